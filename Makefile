@@ -31,7 +31,7 @@ test: ## run the tests: minutes. What needs a program that is missing is left ou
 test-long: build ## run what is long by nature: race detector, more seeds, crashes, upgrades, staged troubles
 	@failed=; try() { echo "$$1:"; name=$$1; shift; "$$@" || failed="$$failed, $$name"; }; \
 	try 'race detector' $(GO) test -race -pgo=off -vet=off -timeout 15m $(RACE_TESTS); \
-	try 'mistakes that must be found' env $(ONE_BUILD) -tags mistakes -run Mistakes ./replication ./server/cluster; \
+	try 'mistakes that must be found' env $(ONE_BUILD) -tags mistakes -run Mistakes ./replication ./failover ./sentinel ./server/cluster; \
 	try 'processes' env $(ONE_BUILD) -timeout 20m ./integration -run '^Test(Long|Random|KilledAtAnyInstant)' \
 	  -args -long -binary $(CURDIR)/vedette -random.commands 100000 -crashes 50; \
 	try 'simulator' env $(ONE_BUILD) -timeout 15m ./integration/sim -run '^Test(Seeds|NoLossSeeds|Pods|Resume|NoFalseAlarm)$$' \
@@ -49,9 +49,10 @@ FROM  ?= 1
 nightly: ## sentinels under the race detector; the simulator lives through SEEDS=10000 schedules of faults
 	$(GO) test -race -timeout 15m $(CLUSTER_TESTS)
 	$(GO) test -c -o bin/sim.test ./integration/sim
-	cd integration/sim && ../../bin/sim.test -test.run '^Test(Seeds|Members|Pods|NoLossSeeds)$$' -test.timeout 24h -seeds $(SEEDS) -noloss-seeds $(SEEDS) -pod-seeds $(SEEDS) -from $(FROM) -report 1m
+	cd integration/sim && ../../bin/sim.test -test.run '^Test(Seeds|Members|Pods|NoLossSeeds|ShardSeeds)$$' -test.timeout 24h -seeds $(SEEDS) -noloss-seeds $(SEEDS) -shard-seeds $(SEEDS) -pod-seeds $(SEEDS) -from $(FROM) -report 1m
 	$(GO) test -tags mistakes -run Mistakes ./integration/sim
 	VEDETTE_TEST_IO_THREADS=random $(ONE_BUILD) -timeout 1h -skip CostGrows ./server ./integration
+	$(ONE_BUILD) -timeout 4h -run TestLongMovesAreKilled ./integration -args -long -kills 200
 	$(GO) test -timeout 24h ./server/cluster -run WorldUnderFaults -args -seeds $(SEEDS) -from $(FROM)
 
 check: ## formatting, vet, staticcheck

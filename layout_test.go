@@ -56,8 +56,14 @@ func own() map[string][]string {
 		"server":                  {"server/", "replication", "internal/"},
 		"server/config":           {"server/command", "internal/"},
 		"server/command":          {"server/codec", "server/keyspace", "server/keyspace/", "server/search/vector", "internal/"},
+		"server/pace":             {},
+		"server/process":          {"server/config", "server/keyspace", "internal/errno"},
+		"server/slow":             {"server/command", "server/config", "internal/resp"},
+		"server/caches":           {"server/keyspace/dict", "internal/ordered"},
+		"server/indexes":          {"server/command", "server/config", "server/keyspace", "server/keyspace/", "server/persist", "server/search", "internal/"},
 		"server/keyspace":         {"server/keyspace/dict", "internal/pages", "internal/slot"},
-		"server/search":           {"internal/geohash", "internal/pages", "server/search/vector"},
+		"server/search":           {"internal/geohash", "internal/pages", "server/search/shape", "server/search/vector"},
+		"server/search/shape":     {},
 		"server/metrics":          {"internal/web", "internal/info"},
 		"server/board":            {"internal/diagnosis"},
 		"server/cluster":          {"internal/mistake", "server/cluster/wire"},
@@ -81,14 +87,14 @@ func own() map[string][]string {
 		"server/codec":            {"server/keyspace", "server/keyspace/", "server/search/vector", "internal/"},
 		"server/loader":           {"server/codec", "server/config", "server/keyspace", "server/persist", "server/persist/aof", "server/script", "internal/"},
 		"server/persist":          {"server/codec", "server/keyspace", "internal/rdb"},
-		"replication":             {"internal/client", "internal/errno", "internal/mistake", "internal/resp", "internal/rdb", "internal/reign"},
-		"failover":                {"internal/diagnosis", "internal/mistake", "internal/reign"},
+		"replication":             {"internal/client", "internal/errno", "internal/info", "internal/mistake", "internal/resp", "internal/rdb", "internal/reign"},
+		"failover":                {"internal/diagnosis", "internal/mistake", "internal/reign", "internal/slot"},
 		"sentinel":                {"sentinel/quorum", "sentinel/overview", "sentinel/dashboard", "failover", "internal/"},
 		"sentinel/overview":       {"sentinel/quorum", "failover", "internal/diagnosis", "internal/info"},
 		"sentinel/dashboard":      {"sentinel/overview", "internal/diagnosis", "internal/conf", "internal/tools/drill", "internal/tools/drill/", "internal/web"},
 		"sentinel/quorum":         {"failover", "internal/client", "internal/resp"},
 		"integration":             {"internal/"},
-		"internal/acl":            {"internal/conf", "internal/glob", "internal/ordered", "internal/passwords", "internal/resp"},
+		"internal/acl":            {"internal/conf", "internal/errno", "internal/glob", "internal/ordered", "internal/passwords", "internal/resp"},
 		"internal/bitpack":        {},
 		"internal/child":          {},
 		"internal/client":         {"internal/resp", "internal/secure"},
@@ -131,15 +137,16 @@ func own() map[string][]string {
 
 		// What operators use.
 		"internal/tools/admin":       {"internal/client", "internal/diagnosis", "internal/info", "internal/resp", "internal/secure"},
-		"internal/tools/audit":       {"internal/tools/admin", "internal/diagnosis", "internal/client", "internal/conf", "internal/info", "internal/passwords", "internal/resp"},
+		"internal/tools/audit":       {"internal/acl", "internal/port", "internal/tools/admin", "internal/diagnosis", "internal/client", "internal/conf", "internal/info", "internal/passwords", "internal/resp"},
 		"internal/tools/console":     {"internal/diagnosis", "internal/tools/admin", "internal/tools/audit"},
 		"internal/tools/demo":        {"internal/child", "internal/tools/admin", "internal/tools/shards", "internal/diagnosis", "internal/slot", "internal/client", "internal/tools/drill", "internal/tools/drill/", "internal/loopback", "internal/resp", "internal/tools/screen"},
 		"internal/tools/drill":       {"internal/tools/admin"},
-		"internal/tools/drill/field": {"internal/tools/admin", "internal/client", "internal/tools/drill", "internal/tools/drill/", "internal/resp", "internal/tools/screen"},
+		"internal/tools/drill/field": {"internal/tools/admin", "internal/tools/shards", "internal/diagnosis", "internal/client", "internal/tools/drill", "internal/tools/drill/", "internal/resp", "internal/tools/screen"},
 		"internal/tools/drill/paper": {"internal/tools/admin", "internal/tools/drill", "internal/resp", "internal/tools/screen"},
-		"internal/tools/drill/probe": {"internal/client", "internal/tools/drill", "internal/resp"},
+		"internal/tools/drill/probe": {"internal/client", "internal/tools/drill", "internal/tools/shards", "internal/resp", "internal/slot"},
 		"internal/tools/drill/shelf": {"internal/tools/drill", "internal/tools/drill/paper"},
 		"internal/tools/screen":      {"internal/resp"},
+		"internal/tools/sh":          {},
 		"internal/tools/shards":      {"internal/client", "internal/diagnosis", "internal/info", "internal/resp", "internal/slot"},
 		"internal/tools/shell":       {"internal/client", "internal/conf", "internal/errno", "internal/info", "internal/resp"},
 		"internal/tools/top":         {"internal/tools/admin", "internal/client", "internal/tools/console", "internal/resp", "internal/tools/screen"},
@@ -273,6 +280,7 @@ func TestDependencyDoors(t *testing.T) {
 		"github.com/prometheus":            {"internal/web"},
 		"golang.org/x/term":                {"internal/cli", "internal/tools/shell"},
 		"github.com/tetratelabs/wazero":    {"server/wasm"},
+		"mvdan.cc/sh":                      {"internal/tools/sh"},
 	}
 	for _, p := range listPackages(t) {
 		name := strings.TrimPrefix(strings.TrimPrefix(p.ImportPath, module), "/")
@@ -290,7 +298,7 @@ func TestDependencyDoors(t *testing.T) {
 func TestDecisionsArePure(t *testing.T) {
 	pure := []string{"bytes", "cmp", "container/heap", "encoding/base64", "encoding/json", "errors", "fmt", "maps", "math", "slices",
 		"sort", "strconv", "strings", "time", "unicode", "unicode/utf8",
-		module + "/internal/diagnosis", module + "/internal/info", module + "/internal/reign",
+		module + "/internal/diagnosis", module + "/internal/info", module + "/internal/reign", module + "/internal/slot",
 		module + "/server/cluster/wire", module + "/internal/mistake"} // the latter is nothing, but for its own tests
 	for _, p := range listPackages(t) {
 		name := strings.TrimPrefix(p.ImportPath, module+"/")

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Builds the container image from a static binary. Nothing is pulled.
 # Usage: deploy/image.sh [name:tag]   (default vedette:latest)
-# With BUSYBOX=/bin/busybox, a static one, the image also has a shell and its tools.
+# With BUSYBOX=/bin/busybox, a static one, the image has all tools of a shell.
 set -eu
 cd "$(dirname "$0")/.."
 tag=${1:-vedette:latest}
@@ -20,7 +20,8 @@ if [ -n "${BUSYBOX:-}" ]; then
     [ "$name" = busybox ] || ln -s busybox "$context/root/bin/$name"
   done
 else
-  ln -s /vedette "$context/root/bin/sh" # says what to write instead
+  ln -s /vedette "$context/root/bin/sh" # a small one: see internal/tools/sh
+  ln -s /vedette "$context/root/bin/bash"
 fi
 cp deploy/Dockerfile "$context/"
 docker build -q -t "$tag" "$context"

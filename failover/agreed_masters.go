@@ -163,7 +163,7 @@ func (b Remove) apply(a *Agreed, e Command) Result {
 		return Result{Reason: NoSuchMaster}
 	}
 	m := &a.Masters[i]
-	if c := a.Redis(b.Name); m.Shard != nil || c != nil && !c.Ending() {
+	if c := a.Redis(b.Name); m.Shard != nil && m.Shard.Slots != "" || m.Shard == nil && c != nil && !c.Ending() {
 		return Result{Reason: BadValue, Text: "its cluster has to be given back first"}
 	}
 	if m.Claim != nil {

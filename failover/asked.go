@@ -114,7 +114,7 @@ func (m *Machine) overrule(b Set) {
 	}
 	a.Edits = slices.DeleteFunc(slices.Clone(a.Edits), func(e Edit) bool {
 		named := slices.ContainsFunc(b.Edits, func(x Edit) bool { return strings.EqualFold(x.Option, e.Option) })
-		if named && !w.settings().holds(e) {
+		if named && ConcernsNoLoss(e.Option) && !w.settings().holds(e) {
 			m.ignoreSetting(w, e)
 		}
 		return named

@@ -3,6 +3,8 @@ package failover
 import (
 	"slices"
 	"strconv"
+
+	"github.com/vedette-ha/vedette/internal/mistake"
 )
 
 // A Redis Cluster that sentinels lead: their log decides who leads each shard, and in which epoch,
@@ -20,6 +22,7 @@ type Cluster struct {
 	// refuse orders that belong to another one.
 	Change uint64 `json:"change"`
 	Given  uint64 `json:"given,omitempty"` // epochs in this change
+	Gives  bool   `json:"gives,omitempty"` // slots have moved between its shards: see ClusterGive
 	// Parts and Nodes are for the end of a change: who led what, and who has not said yet that it is free.
 	Parts []Part `json:"parts,omitempty"`
 	Nodes []Addr `json:"nodes,omitempty"`
@@ -44,6 +47,8 @@ type Shard struct {
 	Cluster string `json:"cluster"`
 	Slots   string `json:"slots"`
 	Epoch   uint64 `json:"epoch"` // in which it leads them
+	// Successor is the shard that got slots of it with this epoch: that one is told first.
+	Successor string `json:"heir,omitempty"`
 }
 
 // An epoch is made of the number of the change in which it was given, a count of the log's, and a count
@@ -222,7 +227,7 @@ func (b ClusterFreed) apply(a *Agreed, _ Command) Result {
 
 // forgetFreed forgets the clusters of which every node is free: they may be taken over again.
 func (a *Agreed) forgetFreed() {
-	a.Clusters = slices.DeleteFunc(a.Clusters, func(c Cluster) bool { return c.Ending() && len(c.Nodes) == 0 })
+	a.Clusters = slices.DeleteFunc(a.Clusters, func(c Cluster) bool { return c.Ending() && (len(c.Nodes) == 0 || mistake.Made(mistake.ForgetEarly)) })
 }
 
 // epochForTarget is the one in which the target of a failover will lead its shard; 0: it is none.
@@ -237,7 +242,7 @@ func (a *Agreed) epochForTarget(m *Master) uint64 {
 func (m *Master) leadShard(epoch uint64) {
 	if m.Shard != nil {
 		shard := *m.Shard
-		shard.Epoch = epoch
+		shard.Epoch, shard.Successor = epoch, ""
 		m.Shard = &shard
 	}
 }

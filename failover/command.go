@@ -40,7 +40,7 @@ var commands = []decoder{
 	decoderOf[Claim](), decoderOf[Select](), decoderOf[TargetFailed](), decoderOf[Switch](), decoderOf[End](),
 	decoderOf[Abort](), decoderOf[Takeover](), decoderOf[Adopt](),
 	decoderOf[Refuse](), decoderOf[Pause](), decoderOf[Resume](), decoderOf[Lead](), decoderOf[CopySet](), decoderOf[Left](),
-	decoderOf[ClusterBegin](), decoderOf[ClusterMap](), decoderOf[ClusterEnd](), decoderOf[ClusterFreed](),
+	decoderOf[ClusterBegin](), decoderOf[ClusterMap](), decoderOf[ClusterEnd](), decoderOf[ClusterFreed](), decoderOf[ClusterGive](),
 }
 
 // envelopeVersion is raised when an older reader must not apply what a newer one

@@ -44,11 +44,16 @@ func (m *Machine) committed(ev Committed) {
 		}
 		return
 	}
-	if w = m.watch(ev.Command.Master()); w != nil {
+	m.reviewAfter(ev.Command)
+}
+
+// reviewAfter reviews the masters that a command concerns.
+func (m *Machine) reviewAfter(c Command) {
+	if w := m.watch(c.Master()); w != nil {
 		m.review(w)
 		return
 	}
-	if _, gone := ev.Command.Body.(Remove); !gone { // a Remove does not concern the other masters
+	if _, gone := c.Body.(Remove); !gone { // a Remove does not concern the other masters
 		m.reviewAll()
 	}
 }
@@ -61,7 +66,7 @@ func (m *Machine) localCommand(ev Local) {
 	}
 	if m.state == m.local {
 		m.changed(ev.Command, r)
-		m.reviewAll()
+		m.reviewAfter(ev.Command)
 	}
 }
 
@@ -126,6 +131,8 @@ func (m *Machine) changed(c Command, r Result) {
 		for _, name := range b.masters() {
 			m.align(name, c)
 		}
+	case ClusterGive:
+		m.followGive(b, c)
 	case Left:
 		m.align(b.Name, c)
 		m.followLeft(b)
@@ -139,7 +146,9 @@ func (m *Machine) changed(c Command, r Result) {
 // sync brings all watches in line with the state in force. If it is quiet, the only event it
 // publishes is +monitor for new masters.
 func (m *Machine) sync(cause Command, quiet bool) {
+	file := m.state == m.local
 	m.state = m.inForce()
+	file = file && m.state != m.local
 	m.synced = true
 	m.quiet = quiet
 	m.announceEpoch(nil)
@@ -149,7 +158,15 @@ func (m *Machine) sync(cause Command, quiet bool) {
 		}
 	}
 	for i := range m.state.Masters {
-		m.align(m.state.Masters[i].Name, cause)
+		name := m.state.Masters[i].Name
+		w := m.watch(name)
+		if w == nil || !file {
+			m.align(name, cause)
+			continue
+		}
+		former := w.master
+		m.align(name, cause)
+		m.seekAgain(w, former)
 	}
 	m.quiet = false
 	m.dirty = true

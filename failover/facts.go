@@ -22,6 +22,9 @@ func (m *Machine) Facts(now time.Time, name string) *diagnosis.Facts {
 		Contested: slices.Contains(m.quorum.Contested, name), Foreign: m.quorum.Strangers,
 		NotInForce: m.NotInForce(name), Copies: m.copyFacts(w), Sentinels: m.sentinelFacts(now, w),
 	}
+	if w.agreed.Shard != nil {
+		f.Cluster = w.agreed.Shard.Cluster
+	}
 	for _, n := range w.nodes {
 		if n.isReplica() && !w.alias(n) {
 			f.Replicas = append(f.Replicas, m.serverFacts(now, w, n))
@@ -67,7 +70,7 @@ func (m *Machine) serverFacts(now time.Time, w *watch, n *node) diagnosis.Server
 	s := diagnosis.Server{
 		Addr: m.shownText(n.id.Addr), Up: n.up, Down: n.sdown.down, Trouble: string(m.trouble(w, n)), Text: n.certificate,
 		Role: n.reported.String(), LinkUp: n.info.MasterLinkUp || n.infoAt.IsZero(), LinkDown: n.info.MasterLinkDown,
-		Syncing: n.info.Syncing, Follows: m.shownText(n.info.MasterAddr),
+		Syncing: n.info.Syncing, Follows: m.shownText(n.info.MasterAddr), Silences: n.silences.count(now),
 	}
 	if m.same(n.info.MasterAddr, w.agreed.Addr) {
 		s.Follows = m.shownText(w.agreed.Addr) // it may know the master by another name
@@ -86,7 +89,11 @@ func (m *Machine) serverFacts(now time.Time, w *watch, n *node) diagnosis.Server
 	}
 	s.MovedTo = m.movedTo(w, n)
 	s.Unfit, s.Copy = m.excluded(w, n, nil), m.copyState(w, n)
-	if m.identify(w, n) == identityRaised && n.info.Role == RoleMaster {
+	if c := w.claim(); c != nil && c.Target == n.id.Addr { // the failover that runs makes it a master
+		if s.Trouble == string(TroubleRole) {
+			s.Trouble = ""
+		}
+	} else if m.identify(w, n) == identityRaised && n.info.Role == RoleMaster {
 		s.Raised = max(time.Millisecond, n.doubtedSince().Add(roleGrace).Sub(now))
 	}
 	if n.info.Role == RoleSlave && !n.followsAt.IsZero() && !m.follows(w, n) && m.identify(w, n) != identityStranger {

@@ -49,6 +49,18 @@ func TestCostGrowsWithTheWork(t *testing.T) {
 				}
 			}
 		}},
+		"change without a cluster": {100, func(_ *Machine, n int) func() {
+			initial := &Agreed{}
+			for i := range n {
+				initial.Masters = append(initial.Masters, formed(name(i), nodes(i)[0]).Masters...)
+			}
+			m := New(Config{ID: "s1", Boot: "1", Now: day, Local: initial})
+			return func() {
+				for i := range n {
+					m.Step(Local{At: day, Command: Command{Body: Reset{Name: name(i)}}})
+				}
+			}
+		}},
 		"forget": {100, func(m *Machine, n int) func() {
 			return func() {
 				for i := range n { // from the end: otherwise the rest of the list moves, which is nothing yet

@@ -53,3 +53,19 @@ func TestIdentify(t *testing.T) {
 		})
 	}
 }
+
+// A replica that the running failover makes a master was not made one by hand.
+func TestPromotedIsNotRaised(t *testing.T) {
+	b := newBench(t, nil)
+	b.commit(formed("m", addr1, addr2))
+	w := b.m.watch("m")
+	n := w.node(addr2)
+	n.info, n.infoAt, n.runID, n.ownRunID, n.served = Info{Keys: 9, Role: RoleMaster}, b.now, "r", "r", true
+	if f := b.m.Facts(b.now, "m"); f.Replicas[0].Raised == 0 {
+		t.Error("made a master by hand, and not told")
+	}
+	w.agreed.Claim = &Attempt{ID: 1, Step: StepSelected, Target: addr2, Manual: true}
+	if f := b.m.Facts(b.now, "m"); f.Replicas[0].Raised != 0 {
+		t.Error("promoted by the failover, and told as made a master by hand")
+	}
+}

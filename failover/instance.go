@@ -48,7 +48,8 @@ type watch struct {
 	wishAsked  time.Time // when a new master was last asked which set of copies it wishes
 
 	tendDue  time.Time // it is not looked at before whether this belongs to a cluster
-	affirmed uint64    // leader: the last question of the master of a shard that was answered
+	affirmed affirmed  // leader: the last question of the master of a shard that was answered
+	gaveAt   time.Time // when its slots last changed
 
 	wantSince   time.Time // since when we try to claim in vain
 	complainDue time.Time // -failover-abort-not-elected is not published earlier
@@ -165,10 +166,11 @@ type node struct {
 	foreign        foreignClaim // another set has its master here
 	toldHistory    bool         // it told us its history when it was last the master
 	troubled       Trouble      // as last announced
-	restartedEmpty bool         // a master that restarted without the data it had; always false for replicas
-	misses         bool         // it says that its files are gone: Info.StartedWithout
-	had            int64        // how many keys it had before its last restart
-	inSync         bool         // a replica that was seen in sync with the master as it is agreed now
+	silences       silences
+	restartedEmpty bool  // a master that restarted without the data it had; always false for replicas
+	misses         bool  // it says that its files are gone: Info.StartedWithout
+	had            int64 // how many keys it had before its last restart
+	inSync         bool  // a replica that was seen in sync with the master as it is agreed now
 	info           Info
 	infoClass      Reply       // the error that the last INFO was answered with; ReplyOther if none
 	infoAt         time.Time   // when info came; zero: never

@@ -192,6 +192,24 @@ func TestUnformedThenFormed(t *testing.T) {
 	}
 }
 
+// Until the log is known, the file says where the master is. Where nobody ever answered is no replica, and the
+// line is named once the set has answered elsewhere.
+func TestFileNamedAnotherMaster(t *testing.T) {
+	local := &Agreed{}
+	local.Apply(0, Command{Body: Monitor{Name: "m", Addr: addr3, Settings: DefaultSettings(2)}})
+	b := newBench(t, local)
+	b.step(Tick{At: b.now})
+	b.commit(formed("m", addr1, addr2))
+	if n := b.m.watch("m").node(addr3); n != nil {
+		t.Errorf("%s became a replica", addr3)
+	}
+	b.step(LinkUp{At: b.now, Node: b.m.watch("m").master.id})
+	b.step(Tick{At: b.now.Add(2 * time.Second)})
+	if lines := b.m.Ignored(b.now, "m"); len(lines) != 1 || lines[0].Option != "monitor" {
+		t.Errorf("the line is not named: %+v", lines)
+	}
+}
+
 // Beside Redis Sentinels that are as many as we are, we leave the decisions to them;
 // once we are more, we make them.
 func TestForeignSentinels(t *testing.T) {

@@ -51,6 +51,20 @@ func (m *Machine) seek(w *watch) {
 	}
 }
 
+// seekAgain looks for the set at the address of former, too, which the file alone named as the master until
+// the log was known. A server that never answered there is no replica.
+func (m *Machine) seekAgain(w *watch, former *node) {
+	addr := former.id.Addr
+	if former == w.master || former.everUp || w.agreed.replica(addr) != nil || m.wasMaster(w, addr) {
+		return
+	}
+	m.drop(w, former)
+	if m.filed == nil {
+		m.filed = map[string]Addr{}
+	}
+	m.filed[w.name] = addr
+}
+
 // answered reports whether a node that is known to belong to the set has answered since the
 // start.
 func (w *watch) answered() bool {

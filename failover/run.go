@@ -134,7 +134,11 @@ func (m *Machine) send(n *node, p Purpose, verify bool, commands ...[]string) ui
 // not the subscribers, see dismissSubscribers.
 func (m *Machine) obey(w *watch, n *node, addr Addr) [][]string {
 	if w.agreed.Shard != nil { // clients of a cluster are redirected, and the node answers when it is on disk
-		return [][]string{m.shardOrder(w, n, addr)}
+		order := [][]string{m.shardOrder(w, n, addr)}
+		if w.agreed.led() && n.info.NoLoss.Copy != "" { // whom it follows, and then whose slots these are
+			order = append(m.roleOrder(w, n, addr), order...)
+		}
+		return order
 	}
 	s := w.settings()
 	commands := slices.Concat([][]string{{s.Command("MULTI")}}, m.roleOrder(w, n, addr), [][]string{
@@ -174,6 +178,7 @@ func (m *Machine) sendReply(ev SendReply) {
 	if n == nil {
 		return
 	}
+	m.shardTold(w, n, ev)
 	if n.repairSeq != 0 && n.repairSeq == ev.Seq {
 		m.repaired(w, n, ev.Err)
 	}

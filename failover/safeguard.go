@@ -312,7 +312,7 @@ func (m *Machine) oldCopy(w *watch) string {
 // wished is called when a leader says that it wishes another set: it is asked which.
 func (m *Machine) wished(ev Wished) {
 	w, n := m.dataNode(ev.Node)
-	if n == nil || n != w.master || !w.settings().NoLoss || !m.leads() || !n.up {
+	if n == nil || n != w.master || !w.settings().NoLoss && w.agreed.Shard == nil || !m.leads() || !n.up {
 		return
 	}
 	m.do(CallRoll{Node: n.id, Command: w.settings().Command("INFO")})
@@ -335,8 +335,6 @@ func (m *Machine) NoLossObjection(name string, s *Settings) string {
 	switch {
 	case w == nil || !m.state.Formed():
 		return notFormed
-	case w.agreed.Shard != nil:
-		return "the master is a shard of a Redis Cluster"
 	case w.agreed.led() && !m.obeysOthers(w, w.master):
 		return ""
 	case w.agreed.Claim != nil:

@@ -100,6 +100,8 @@ func (m *Machine) excluded(w *watch, n *node, c *Attempt) string {
 		return "the master itself"
 	case w.alias(n):
 		return "known by another address"
+	case w.agreed.Shard != nil && !n.infoAt.IsZero() && n.info.Shard.ID == "":
+		return "no Vedette"
 	case w.agreed.Shard != nil && n.info.Shard.Log != m.state.Cluster:
 		return "does not obey the sentinels"
 	case c != nil && slices.Contains(c.Lost, n.id.Addr):

@@ -1,6 +1,10 @@
 package failover
 
-import "strconv"
+import (
+	"strconv"
+
+	"github.com/vedette-ha/vedette/internal/mistake"
+)
 
 // What sentinels tell the nodes of a cluster that they lead. Orders name the change that they belong to and
 // an epoch, so those that come late or twice change nothing.
@@ -11,6 +15,7 @@ type ShardStanding struct {
 	Log      string // the id of the sentinels that it obeys; empty: votes decide
 	Change   uint64 // in which it promised that
 	Epoch    uint64 // in which its shard is led, as far as it knows
+	Wish     *SlotWish
 	Question uint64 // what an order to lead has to name: it is not obeyed if it was on its way for long; 0: none is wanted
 }
 
@@ -35,6 +40,12 @@ func (m *Machine) shardOrder(w *watch, n *node, addr Addr) []string {
 	return order("FOLLOW", id)
 }
 
+// affirmed is an answer to a question of the master of a shard.
+type affirmed struct {
+	question, epoch uint64
+	seq             uint64 // of the order
+}
+
 // leadShard has the master of a shard go on: each of its questions is answered once, by the Raft leader,
 // which proves first that it is. Nodes that joined since the cluster was taken over are told whom they obey.
 func (m *Machine) leadShard(w *watch) {
@@ -42,13 +53,16 @@ func (m *Machine) leadShard(w *watch) {
 	if shard == nil || !m.leads() || w.undecided() != nil {
 		return
 	}
+	m.grant(w)
 	n := w.master
-	if is := &n.info.Shard; n.up && !n.infoAsked.Before(w.changedAt) && is.Log == m.state.Cluster &&
-		is.Question != 0 && is.Question != w.affirmed && !n.restartedEmpty {
-		w.affirmed = is.Question
-		m.send(n, PurposeShard, true, m.shardOrder(w, n, Addr{}))
+	is := &n.info.Shard
+	obeys := is.Log == m.state.Cluster || is.Log == "" && shard.Slots == "" // a new one does when it is told
+	if now := (affirmed{question: is.Question, epoch: shard.Epoch}); n.up && !n.infoAsked.Before(w.changedAt) && obeys &&
+		is.Question != 0 && (now.question != w.affirmed.question || now.epoch != w.affirmed.epoch) && !n.restartedEmpty && !m.waitsForSuccessor(w) {
+		now.seq = m.send(n, PurposeShard, true, m.shardOrder(w, n, Addr{}))
+		w.affirmed = now
 	}
-	if n.info.Shard.Epoch != shard.Epoch {
+	if n.info.Shard.Epoch != shard.Epoch && !mistake.Made(mistake.TellAll) {
 		return // the leader first
 	}
 	for _, r := range w.nodes {

@@ -106,6 +106,38 @@ func (m *Machine) noticeTrouble(w *watch) {
 		if now != TroubleNone {
 			m.onNode(Notice, "+trouble", w, n, "#"+string(now))
 		}
+		if now == TroubleSilent && w.settings().DownAfter > silencesLeast {
+			n.silences.note(m.now)
+		}
 		n.troubled = now
 	}
+}
+
+// silences are the last times at which a node fell silent, the newest first.
+type silences [silencesMost]time.Time
+
+const (
+	silencesMost = 16
+	silencesFor  = 10 * time.Minute // older ones do not count
+	// silencesLeast is a down-after-milliseconds with which the load of a machine alone has nodes fall
+	// silent for moments.
+	silencesLeast = 2 * time.Second
+)
+
+func (s *silences) note(now time.Time) {
+	copy(s[1:], s[:])
+	s[0] = now
+}
+
+// count returns how many there were lately; 0 if that has ended.
+func (s *silences) count(now time.Time) (n int) {
+	if now.Sub(s[0]) > time.Minute {
+		return 0
+	}
+	for _, at := range s {
+		if !at.IsZero() && now.Sub(at) < silencesFor {
+			n++
+		}
+	}
+	return n
 }

@@ -191,6 +191,14 @@ func troubles() []staged {
 			c.do("CLIENT", "KILL", "TYPE", "replica")
 			s.env = []string{"REDISCLI_AUTH=secret"}
 		}, first: "The replica REPLICA", words: map[string]string{"PASSWORD": "secret"}},
+		{name: "a password that was changed while all were connected", stage: func(s *set) {
+			for _, p := range s.data {
+				c := dial(s.t, p)
+				c.do("AUTH", "secret")
+				c.do("CONFIG", "SET", "requirepass", "other", "masterauth", "other")
+			}
+			s.env = []string{"REDISCLI_AUTH=other"}
+		}, first: "The master MASTER has another password than the sentinels send", words: map[string]string{"PASSWORD": "other"}},
 	}
 }
 
@@ -210,20 +218,7 @@ func TestLongCutOff(t *testing.T) {
 	needLong(t)
 	t.Parallel()
 	x := newIsles(t, 3)
-	for i := 1; i <= 3; i++ {
-		args := []string{"server", "--port", "6379", "--protected-mode", "no", "--dir", t.TempDir(), "--save", "", "--repl-diskless-sync-delay", "0"}
-		if i > 1 {
-			args = append(args, "--replicaof", x.addr(1)+" 6379")
-		}
-		x.start(i, args...)
-		dir := t.TempDir()
-		file := filepath.Join(dir, "sentinel.conf")
-		text := fmt.Sprintf("port 26379\nprotected-mode no\ndir %s\nsentinel monitor %s %s 6379 2\nsentinel down-after-milliseconds %s 2000\n", dir, setName, x.addr(1), setName)
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		x.start(i, "sentinel", file)
-	}
+	x.watched(2)
 	x.status(2, "vedette status", 0, "HEALTHY")
 	for _, host := range []int{3, 1} { // a replica's machine, then the master's
 		x.cut(host)
@@ -243,6 +238,42 @@ func TestLongCutOff(t *testing.T) {
 		}
 		x.heal()
 		x.status(host, "vedette status", 0, "HEALTHY")
+	}
+}
+
+// Three sentinels whose files ask for five never form a cluster. Each must be told, and all are named.
+func TestLongQuorumOfFive(t *testing.T) {
+	needLong(t)
+	t.Parallel()
+	x := newIsles(t, 3)
+	x.watched(5)
+	x.status(1, "vedette status", 1, "The quorum is 5, and there are only 3 sentinels")
+	var p admin.Picture
+	if err := json.Unmarshal([]byte(x.status(1, "vedette status --json", 1, "")), &p); err != nil || len(p.Warnings[0].Commands) != 3 {
+		t.Fatalf("%+v %v", p.Warnings, err)
+	}
+	for _, command := range p.Warnings[0].Commands {
+		x.status(1, command, 0, "OK")
+	}
+	x.status(1, "vedette status", 0, "HEALTHY")
+}
+
+// watched starts a master, two replicas and three sentinels whose files have a quorum.
+func (x *isles) watched(quorum int) {
+	x.t.Helper()
+	for i := 1; i <= 3; i++ {
+		args := []string{"server", "--port", "6379", "--protected-mode", "no", "--dir", x.t.TempDir(), "--save", "", "--repl-diskless-sync-delay", "0"}
+		if i > 1 {
+			args = append(args, "--replicaof", x.addr(1)+" 6379")
+		}
+		x.start(i, args...)
+		dir := x.t.TempDir()
+		file := filepath.Join(dir, "sentinel.conf")
+		text := fmt.Sprintf("port 26379\nprotected-mode no\ndir %s\nsentinel monitor %s %s 6379 %d\nsentinel down-after-milliseconds %s 2000\n", dir, setName, x.addr(1), quorum, setName)
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			x.t.Fatal(err)
+		}
+		x.start(i, "sentinel", file)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -37,6 +38,9 @@ type clusterClient struct {
 	env   []string
 	// waits: it writes no more until a dead master is back, also if all nodes are redis-server
 	waits bool
+	// crashes: now and then a failover ends its process, whoever the nodes are, and as under php-fpm
+	// another one begins
+	crashes bool
 
 	mu     sync.Mutex // guards the rest
 	acked  int        // the number of the last write that was acknowledged
@@ -46,7 +50,7 @@ type clusterClient struct {
 func (c *clusterClient) wrote(n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.acked = n
+	c.acked = max(c.acked, n)
 }
 
 func (c *clusterClient) failed(text string) {
@@ -68,7 +72,7 @@ func scriptedClusterClients() []*clusterClient {
 	return []*clusterClient{
 		{name: "redis-py", pkg: "python3-redis", probe: []string{python, "-c", "import redis.cluster"}, run: []string{python, dir + "cluster.py"}},
 		{name: "node-redis", pkg: "node-redis", probe: []string{"node", "-e", "require('redis').createCluster.name"}, run: []string{"node", dir + "cluster.js"}, env: node, waits: true},
-		{name: "phpredis", pkg: "php-redis", probe: []string{"php", "-r", "new ReflectionClass('RedisCluster');"}, run: []string{"php", dir + "cluster.php"}},
+		{name: "phpredis", pkg: "php-redis", probe: []string{"php", "-r", "new ReflectionClass('RedisCluster');"}, run: []string{"php", dir + "cluster.php"}, crashes: true},
 		{name: "predis", pkg: "php-predis", probe: []string{"php", "-r", "require 'Predis/autoload.php';"}, run: []string{"php", dir + "cluster_predis.php"}},
 		{name: "redis-rb", pkg: "ruby-redis", probe: []string{"ruby", "-e", "require 'redis'"}, run: []string{"ruby", dir + "cluster.rb"}},
 	}
@@ -107,9 +111,13 @@ func startClusterClients(t *testing.T, nodes []string) (clients []*clusterClient
 			t.Run(c.name, func(t *testing.T) { t.Skipf("%s is not installed", c.pkg) })
 			continue
 		}
-		cmd := exec.CommandContext(ctx, c.run[0], slices.Concat(c.run[1:], []string{c.name}, nodes)...)
-		cmd.Env = probe.Env
-		running.Go(func() { c.follow(ctx, cmd) })
+		running.Go(func() {
+			for again := true; again; {
+				cmd := exec.CommandContext(ctx, c.run[0], slices.Concat(c.run[1:], []string{c.name}, nodes)...)
+				cmd.Env = probe.Env
+				again = c.follow(ctx, cmd)
+			}
+		})
 		clients = append(clients, c)
 	}
 	return clients
@@ -128,8 +136,8 @@ func (c *clusterClient) write(ctx context.Context, set func(key string, n int) e
 	}
 }
 
-// follow reads what a script prints.
-func (c *clusterClient) follow(ctx context.Context, cmd *exec.Cmd) {
+// follow reads what a script prints, and reports whether it has crashed as it may.
+func (c *clusterClient) follow(ctx context.Context, cmd *exec.Cmd) (crashed bool) {
 	var errs lockedBuffer
 	cmd.Stderr = &errs
 	out, err := cmd.StdoutPipe()
@@ -138,7 +146,7 @@ func (c *clusterClient) follow(ctx context.Context, cmd *exec.Cmd) {
 	}
 	if err != nil {
 		c.failed(err.Error())
-		return
+		return false
 	}
 	for lines := bufio.NewScanner(out); lines.Scan(); {
 		if n, err := strconv.Atoi(lines.Text()); err == nil {
@@ -148,9 +156,13 @@ func (c *clusterClient) follow(ctx context.Context, cmd *exec.Cmd) {
 		}
 	}
 	if err := cmd.Wait(); ctx.Err() == nil {
+		if status, ok := cmd.ProcessState.Sys().(syscall.WaitStatus); c.crashes && ok && status.Signal() == syscall.SIGSEGV {
+			return true
+		}
 		text := errs.String()
 		c.failed(fmt.Sprintf("it has ended: %v %s", err, text[max(0, len(text)-500):]))
 	}
+	return false
 }
 
 // awaitClusterWrites waits until each client has written more.

@@ -20,6 +20,16 @@ func sentinelsOver(t *testing.T, port int) []*process {
 	return s.sentinels
 }
 
+// setAt changes an option of a master at a sentinel. A majority of them has to agree, which may take several
+// tries while the machine is busy.
+func setAt(t *testing.T, p *process, master, option, value string) {
+	t.Helper()
+	eventually(t, patience, func() error {
+		_, err := ask(p, "SENTINEL", "SET", master, option, value)
+		return err
+	})
+}
+
 // shardsOf are the masters that a sentinel knows, by name.
 func shardsOf(p *process) (map[string]string, error) {
 	r, err := ask(p, "SENTINEL", "MASTERS")
@@ -58,6 +68,20 @@ func authorityOf(addr, field string) string {
 	return strings.Fields(value + " -")[0]
 }
 
+// namesAllShards sees that tools take the name of a cluster for all its shards.
+func namesAllShards(t *testing.T, sentinel string) {
+	t.Helper()
+	for _, step := range [][2]string{{"why", setName + "/3 is "}, {"pause", "failovers of " + setName + "/3 are paused"}, {"resume", setName + "/3 are on again"}} {
+		eventually(t, patience, func() error { // a majority has to agree
+			out, err := output(t, exec.Command(vedette, step[0], setName, "--sentinel", sentinel), patience)
+			if err != nil || !strings.Contains(out, step[1]) {
+				return fmt.Errorf("vedette %s, of the cluster: %v\n%s\nwant: %s", step[0], err, out, step[1])
+			}
+			return nil
+		})
+	}
+}
+
 // Three sentinels take over a cluster whose node they monitor. They replace two of three masters at once, which
 // votes could not, and give the cluster back.
 func TestSentinelsLeadCluster(t *testing.T) {
@@ -82,13 +106,18 @@ func TestSentinelsLeadCluster(t *testing.T) {
 		}
 		return nil
 	})
+	namesAllShards(t, sentinels[0].Addr())
 	h.write("before")
 	for i := range 3 {
 		awaitReplica(t, addr(i))
 	}
-	if _, err := ask(sentinels[2], "SENTINEL", "FAILOVER", setName+"/3"); err != nil {
-		t.Fatal(err)
-	}
+	eventually(t, patience, func() error { // a majority has to agree
+		if shards, _ := shardsOf(sentinels[2]); shards[setName+"/3"] == addr(5) {
+			return nil
+		}
+		_, err := ask(sentinels[2], "SENTINEL", "FAILOVER", setName+"/3")
+		return err
+	})
 	awaitShards(t, sentinels[1], addr(0), addr(1), addr(5))
 	h.write("after a failover by hand")
 	c.Nodes[0].Kill()
@@ -104,9 +133,13 @@ func TestSentinelsLeadCluster(t *testing.T) {
 	if r, err := ask(sentinels[0], "SENTINEL", "REMOVE", setName+"/1"); err == nil {
 		t.Errorf("a shard is removed alone: %q", r.text)
 	}
-	if _, err := ask(sentinels[0], "SENTINEL", "REMOVE", setName); err != nil {
-		t.Fatal(err)
-	}
+	eventually(t, patience, func() error {
+		if shards, err := shardsOf(sentinels[0]); err == nil && len(shards) == 0 {
+			return nil
+		}
+		_, err := ask(sentinels[0], "SENTINEL", "REMOVE", setName)
+		return err
+	})
 	awaitShards(t, sentinels[2])
 	for i := range c.Nodes {
 		eventually(t, patience, func() error {

@@ -84,3 +84,31 @@ vars currentEpoch 3 lastVoteEpoch 0
 	}
 	return w
 }
+
+// A slot that was moved here key by key is ours as soon as the node has said so, even if it dies the moment
+// after.
+func TestMovedSlotsOutliveTheProcess(t *testing.T) {
+	t.Parallel()
+	bus, silent, file := freePort(t), holdPort(t), filepath.Join(t.TempDir(), "nodes.conf")
+	text := fmt.Sprintf("%040d 127.0.0.1:0@0 myself,master - 0 0 2 connected 100-16383\n"+
+		"%s 127.0.0.1:%[3]d@%[3]d master - 0 0 1 connected 0-99\nvars currentEpoch 2 lastVoteEpoch 0\n", 1, otherNode, silent)
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	p := startVedette(t, "--cluster-enabled", "yes", "--cluster-port", strconv.Itoa(bus), "--cluster-config-file", file)
+	me := fmt.Sprintf("%040d", 1)
+	for next := 0; next < 60; {
+		for range 1 + next/6 {
+			for _, words := range [][]string{{"IMPORTING", otherNode}, {"NODE", me}} {
+				mustAsk(t, p.Addr(), append([]string{"CLUSTER", "SETSLOT", strconv.Itoa(next)}, words...)...)
+			}
+			next++
+		}
+		p.Kill()
+		p.restart()
+		nodes, err := ask(p, "CLUSTER", "NODES")
+		if want := " 0-" + strconv.Itoa(next-1) + " "; next > 1 && !strings.Contains(nodes.text, want) {
+			t.Fatalf("%d slots were moved here, and it has (%v)\n%s", next, err, nodes.text)
+		}
+	}
+}

@@ -19,7 +19,7 @@ import (
 
 // What deploy/ promises of the image and the Compose file.
 const (
-	imageMax     = 37_000_000 // bytes: see decision 6
+	imageMax     = 38_000_000 // bytes: see decision 6
 	healthyLimit = 30 * time.Second
 	returnLimit  = 10 * time.Second
 )

@@ -6,9 +6,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
+
+	link "github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/tools/shards"
 )
 
 // drill is `vedette drill run` on a set.
@@ -127,5 +131,59 @@ func TestDrillOnRedis(t *testing.T) {
 	r := d.end(0)
 	if !r.Passed || r.Rounds[0].Old != s.data[0].Addr() || r.Rounds[0].New != s.data[1].Addr() || strings.Contains(d.out.String(), "dashboard") {
 		t.Errorf("%+v\n%s", r, d.out)
+	}
+}
+
+// In a cluster that sentinels lead, slots of a shard move away and back under the writes of a drill, and masters
+// are killed or frozen, and replaced.
+func TestLongDrillOfShard(t *testing.T) {
+	needLong(t)
+	t.Parallel()
+	c := startCluster(t, 3, "", "--cluster-node-timeout", "60000") // votes have no part in it
+	addr := func(i int) string { return c.Nodes[i].Addr() }
+	s := &set{t: t, sentinels: sentinelsOver(t, c.Nodes[0].Port)}
+	awaitShards(t, s.sentinels[0], addr(0), addr(1), addr(2))
+	for i := range 3 {
+		awaitReplica(t, addr(i))
+		for _, p := range s.sentinels {
+			eventually(t, patience, func() error {
+				_, err := ask(p, "SENTINEL", "CKQUORUM", fmt.Sprintf("%s/%d", setName, i+1))
+				return err
+			})
+		}
+	}
+	slots := func() (all []string) {
+		masters, err := shards.Masters(t.Context(), addr(1), link.Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer shards.CloseMasters(masters)
+		for _, m := range masters {
+			all = append(all, m.Addr+" "+shards.FormatSlots(m.Slots))
+		}
+		return all
+	}
+	before := slots()
+	d := s.startDrill("move-slots", "--master", setName+"/2")
+	r := d.end(0)
+	if after := slots(); !r.Passed || r.Rounds[0].New != addr(1) || !slices.Equal(before, after) || !strings.Contains(d.out.String(), "writes again") {
+		t.Errorf("%v became %v: %+v\n%s", before, after, r, d.out)
+	}
+	d = s.startDrill("kill-master", "--restarts", "--master", setName+"/1")
+	<-c.Nodes[0].Done()
+	awaitShards(t, s.sentinels[0], addr(3), addr(1), addr(2))
+	if err := c.Nodes[0].Start(); err != nil { // as a service manager would
+		t.Fatal(err)
+	}
+	if r := d.end(0); !r.Passed || r.Rounds[0].Old != addr(0) || r.Rounds[0].New != addr(3) {
+		t.Errorf("%+v\n%s", r, d.out)
+	}
+	if r := s.startDrill("freeze-master", "--master", setName+"/2").end(0); !r.Passed || r.Rounds[0].New != addr(4) {
+		t.Errorf("%+v", r)
+	}
+	for i := 2; i <= 4; i++ {
+		if left, err := askAt(addr(i), "KEYS", "vedette:drill:*"); err != nil || len(left.elems) > 0 {
+			t.Errorf("%s still has %v, %v", addr(i), left.elems, err)
+		}
 	}
 }

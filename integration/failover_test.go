@@ -187,13 +187,20 @@ type ledger struct {
 	stop chan struct{} // closed by end
 	keys chan string   // of acknowledged writes; closed when the writer has ended
 	have []string
+
+	// write is the command that writes a key, and how its answer begins.
+	write func(key string) (words []string, answer string)
 }
 
 // ledgerLimit is how many writes a ledger can note. Then the writer waits for its end.
 const ledgerLimit = 1 << 20
 
 func (s *set) startWriter(name string) *ledger {
-	l := &ledger{set: s, name: name, stop: make(chan struct{}), keys: make(chan string, ledgerLimit)}
+	return s.startWriting(name, func(key string) ([]string, string) { return []string{"SET", key, "v"}, "+OK" })
+}
+
+func (s *set) startWriting(name string, write func(key string) ([]string, string)) *ledger {
+	l := &ledger{set: s, name: name, stop: make(chan struct{}), keys: make(chan string, ledgerLimit), write: write}
 	go l.run()
 	s.t.Cleanup(func() {
 		l.end()
@@ -226,7 +233,7 @@ func (l *ledger) run() {
 			}
 		}
 		key := fmt.Sprintf("%s:%d", l.name, n)
-		if err := conn.trySet(key); err != nil {
+		if err := conn.try(l.write(key)); err != nil {
 			conn.c.Close()
 			conn = nil
 			continue
@@ -258,15 +265,15 @@ func tryDial(t *testing.T, p *process) *peer {
 	return &peer{t, c, bufio.NewReader(c)}
 }
 
-// trySet writes one key.
-func (p *peer) trySet(key string) error {
+// try sends one command, and returns an error unless the reply begins with answer.
+func (p *peer) try(words []string, answer string) error {
 	_ = p.c.SetDeadline(time.Now().Add(2 * time.Second))
-	if _, err := p.c.Write(encode([]string{"SET", key, "v"})); err != nil {
+	if _, err := p.c.Write(encode(words)); err != nil {
 		return err
 	}
 	r, err := readReply(p.br)
-	if err == nil && r.raw != "+OK\r\n" {
-		err = fmt.Errorf("SET: %s", r.text)
+	if err == nil && !strings.HasPrefix(r.raw, answer) {
+		err = fmt.Errorf("%s: %s", words[0], r.text)
 	}
 	return err
 }

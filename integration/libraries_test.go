@@ -263,11 +263,12 @@ func TestNodeRedis(t *testing.T) {
 
 // runClient runs a script that gets the port and prints "all well"; without the
 // program, or the library that probe loads, the test is skipped.
-// The search API of two libraries works as it is.
-func TestSearchOfLibraries(t *testing.T) {
+// The calls of two libraries for search, and of one for the other modules, work as they are.
+func TestModulesOfLibraries(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ program, probe, flag, script string }{
 		{"/usr/bin/python3", "import redis.commands.search", "-c", "search.py"},
+		{"/usr/bin/python3", "import redis.commands.bf", "-c", "modules.py"},
 		{"node", "require('@redis/search')", "-e", "search.js"},
 	} {
 		t.Run(c.script, func(t *testing.T) {

@@ -79,9 +79,7 @@ func TestNoLossPlannedRestart(t *testing.T) {
 	s.data[2].Kill()
 	s.data[2].restart()
 	s.addSentinels(vedette, 3)
-	if v, err := ask(s.sentinels[0], "SENTINEL", "SET", setName, "no-loss", "yes"); err != nil {
-		t.Fatalf("switch it on: %v %v", v.text, err)
-	}
+	setAt(t, s.sentinels[0], setName, "no-loss", "yes")
 	s.awaitSafe()
 	s.store(s.data[0], "before")
 	for _, p := range s.data {

@@ -120,7 +120,8 @@ func runRecipe(t *testing.T, cli string, server *process, page string) {
 		}
 		for i, want := range b.lines {
 			got := term.read()
-			if !alikeLines(got, want) {
+			timed := i > 0 && strings.HasSuffix(b.lines[i-1], `"execution_time"`)
+			if !timed && !alikeLines(got, want) {
 				t.Fatalf("%s:%d: redis-cli prints\n  %s\nand the page says\n  %s", page, b.line+1+i, got, want)
 			}
 		}

@@ -26,7 +26,11 @@ func TestTLSOnOneSide(t *testing.T) {
 				startVedette(t, "--replicaof", "127.0.0.1", strconv.Itoa(tlsPort)):                                                         "speaks TLS",
 				startVedette(t, append(certificate, "--tls-replication", "yes", "--replicaof", "127.0.0.1", strconv.Itoa(master.Port))...): weUseTLS,
 			}
+			watcher := sentinelsOver(t, tlsPort)[0]
 			eventually(t, patience, func() error {
+				if why, err := ask(watcher, "SENTINEL", "WHY", setName); err != nil || !strings.Contains(why.raw, "it speaks TLS on this port") {
+					return fmt.Errorf("a sentinel says %s %v", why.raw, err)
+				}
 				for p, want := range logs {
 					if !strings.Contains(p.out.String(), want) {
 						return fmt.Errorf("a replica says %s", p.out)

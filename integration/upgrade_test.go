@@ -12,8 +12,9 @@ import (
 	"time"
 )
 
-// firstRelease is the commit of the first release.
-const firstRelease = "c5c481f"
+// firstRelease is the commit of the first release, withoutClusters the last one whose sentinels cannot lead a
+// Redis Cluster, and withModules one that runs modules.
+const firstRelease, withoutClusters, withModules = "c5c481f", "c651a33", "4ab1eea"
 
 // A set of the first release is upgraded as docs/upgrade.md says, one process at a time with the
 // files it has, while a client writes, and goes back the same way. Sentinels of both builds decide
@@ -21,7 +22,7 @@ const firstRelease = "c5c481f"
 func TestLongUpgradeFromFirstRelease(t *testing.T) {
 	needLong(t)
 	t.Parallel()
-	old := buildFirstRelease(t)
+	old := buildRelease(t, firstRelease)
 	began := time.Now()
 	u := &upgrade{set: newSet(t, old, old, old)}
 	for _, p := range u.data {
@@ -64,6 +65,87 @@ func TestLongUpgradeFromFirstRelease(t *testing.T) {
 	u.changeData(old)
 	u.allThere()
 	t.Logf("back after %v", time.Since(began).Round(time.Millisecond))
+}
+
+// Sentinels that know nothing of clusters are upgraded. As long as one is left, a cluster that is monitored keeps
+// its votes; then they lead it, and go on if one of them goes back. Their old set has lost nothing.
+func TestLongUpgradeThenCluster(t *testing.T) {
+	needLong(t)
+	t.Parallel()
+	old := buildRelease(t, withoutClusters)
+	u := &upgrade{set: newSet(t, old, old, old)}
+	u.addSentinels(old, 3)
+	u.writer = u.startWriter("during")
+	c := startCluster(t, 3, "")
+	leads := func(shard string, node int) {
+		t.Helper()
+		eventually(t, patience, func() error {
+			r, err := ask(u.sentinels[0], "SENTINEL", "GET-MASTER-ADDR-BY-NAME", shard)
+			if err == nil && (len(r.elems) != 2 || r.elems[1].text != strconv.Itoa(c.Nodes[node].Port)) {
+				err = fmt.Errorf("%s is at %v, not at port %d", shard, r.elems, c.Nodes[node].Port)
+			}
+			return err
+		})
+	}
+	u.change(u.sentinels[0], vedette)
+	if _, err := ask(u.sentinels[0], "SENTINEL", "MONITOR", "orders", "127.0.0.1", strconv.Itoa(c.Nodes[0].Port), "2"); err != nil {
+		t.Fatal(err)
+	}
+	u.change(u.sentinels[1], vedette)
+	u.masterDies()
+	if log := authorityOf(c.Nodes[0].Addr(), "cluster_sentinels"); log != "" {
+		t.Errorf("the cluster obeys %s, though a sentinel does not know clusters", log)
+	}
+	u.change(u.sentinels[2], vedette)
+	u.changeData(vedette)
+	leads("orders/1", 0)
+	setAt(t, u.sentinels[0], "orders", "down-after-milliseconds", "1000")
+	awaitReplica(t, c.Nodes[0].Addr())
+	c.Nodes[0].Kill()
+	leads("orders/1", 3)
+
+	u.replace(u.sentinels[2], old)
+	awaitReplica(t, c.Nodes[1].Addr())
+	c.Nodes[1].Kill()
+	leads("orders/2", 4)
+	u.allThere()
+}
+
+// Data servers are upgraded, and go back, while a client writes values of a module's own type: nothing that
+// was answered is lost.
+func TestLongUpgradeAmidWritesOfAModule(t *testing.T) {
+	needLong(t)
+	t.Parallel()
+	old := buildRelease(t, withModules)
+	u := &upgrade{set: newSetWith(t, "enable-module-command yes\nappendonly yes\n", old, old, old)}
+	u.addSentinels(vedette, 3)
+	module, err := filepath.Abs("../module/examples/roaring.wasm")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := ask(u.data[0], "MODULE", "LOAD", module); err != nil {
+		t.Fatal(err)
+	}
+	number := func(key string) string { return strings.TrimPrefix(key, "n:") }
+	u.writer = u.startWriting("n", func(key string) ([]string, string) {
+		return []string{"ROARING.ADD", "numbers", number(key)}, ":"
+	})
+	u.changeData(vedette)
+	u.changeData(old)
+	master, err := u.agreed()
+	if err != nil {
+		t.Fatal(err)
+	}
+	lost := 0
+	keys := u.writer.end()
+	for _, key := range keys {
+		if r, err := ask(master, "ROARING.HAS", "numbers", number(key)); err != nil || r.text != "1" {
+			lost++
+		}
+	}
+	if lost > 0 || len(keys) == 0 {
+		t.Errorf("%d of %d numbers are lost", lost, len(keys))
+	}
 }
 
 // upgrade is a set whose programs change while a client writes.
@@ -171,16 +253,16 @@ func (u *upgrade) refused(p *process, why string) {
 	})
 }
 
-// buildFirstRelease builds the program of the first release from the history of this repository,
-// with the versions of other modules that are here already.
-func buildFirstRelease(t *testing.T) string {
+// buildRelease builds the program of an earlier commit from the history of this repository, with the versions
+// of other modules that are here already.
+func buildRelease(t *testing.T, commit string) string {
 	t.Helper()
 	git := need(t, "git")
-	if exec.Command(git, "-C", "..", "cat-file", "-e", firstRelease+"^{commit}").Run() != nil {
-		t.Skipf("the first release, commit %s, is not in the history here: this is no full clone", firstRelease)
+	if exec.Command(git, "-C", "..", "cat-file", "-e", commit+"^{commit}").Run() != nil {
+		t.Skipf("commit %s is not in the history here: this is no full clone", commit)
 	}
 	dir := t.TempDir()
-	archive := exec.Command(git, "archive", firstRelease)
+	archive := exec.Command(git, "archive", commit)
 	archive.Dir = ".."
 	unpack := exec.Command("tar", "x", "-C", dir)
 	var err error
@@ -199,10 +281,10 @@ func buildFirstRelease(t *testing.T) string {
 			t.Fatal(err)
 		}
 	}
-	build := exec.Command("go", "build", "-trimpath", "-pgo=off", "-o", "first", ".")
+	build := exec.Command("go", "build", "-trimpath", "-pgo=off", "-o", "earlier", ".")
 	build.Dir, build.Env = dir, append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build the first release: %v\n%s", err, out)
+		t.Fatalf("build %s: %v\n%s", commit, err, out)
 	}
-	return filepath.Join(dir, "first")
+	return filepath.Join(dir, "earlier")
 }

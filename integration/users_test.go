@@ -82,9 +82,12 @@ func TestUsersOfManual(t *testing.T) {
 				t.Errorf("GET: %s", r.raw)
 			}
 			for _, p := range s.data {
-				if r := as(t, p, "admin", "ACL", "LOG"); r.raw != "*0\r\n" {
-					t.Errorf("refused: %s", r.raw)
-				}
+				eventually(t, patience, func() error { // a server that is told its role again hangs up
+					if r := as(t, p, "admin", "ACL", "LOG"); r.raw != "*0\r\n" {
+						return fmt.Errorf("refused: %s", r.raw)
+					}
+					return nil
+				})
 			}
 		})
 	}

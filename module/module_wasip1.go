@@ -68,8 +68,8 @@ func Args() (words [][]byte) {
 // command has ended without an error.
 type Value int32
 
-// Open returns the value under a key, whose type is that of so many lines {"type": …} of the
-// description before it. ok is false if the server refuses: the command fails with its error.
+// Open returns the value under a key. typ is the number of its type among the lines {"type": …} of the
+// description, from 0. ok is false if the server refuses: the command fails with its error.
 func Open(key []byte, typ int) (v Value, ok bool) {
 	p, n := at(key)
 	v = Value(hostOpen(p, n, uint32(typ)))

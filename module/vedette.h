@@ -23,8 +23,8 @@
 // All words of the command, each after its length in four bytes; nothing if they do not fit.
 VEDETTE_IMPORT("args") uint32_t vedette_args(void *buf, uint32_t cap);
 
-// The value under a key, whose type is that of so many lines {"type": …} before it. -1: the server
-// refuses, and the command fails with its error: return.
+// The value under a key. type is the number of its type among the lines {"type": …} of the description,
+// from 0. -1: the server refuses, and the command fails with its error: return.
 VEDETTE_IMPORT("open") int32_t vedette_open(const void *key, uint32_t len, uint32_t type);
 VEDETTE_IMPORT("version") uint32_t vedette_version(int32_t value);
 VEDETTE_IMPORT("size") uint32_t vedette_size(int32_t value); // number of fields

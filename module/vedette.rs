@@ -7,7 +7,7 @@
 //     #[export_name = "hello.say"]
 //     pub extern "C" fn say() { vedette::reply_status("hello") }
 //
-//     rustc --edition 2021 --target wasm32-unknown-unknown --crate-type cdylib -O hello.rs
+//     rustc --edition 2021 --target wasm32-unknown-unknown --crate-type cdylib -O -C strip=debuginfo hello.rs
 #![allow(dead_code)]
 
 #[link(wasm_import_module = "vedette")]
@@ -69,8 +69,8 @@ pub fn words() -> Vec<Vec<u8>> {
 pub struct Value(i32);
 
 impl Value {
-    /// The value under a key, whose type is that of so many lines {"type": …} before it. None: the
-    /// server refuses, and the command fails with its error.
+    /// The value under a key. kind is the number of its type among the lines {"type": …} of the
+    /// description, from 0. None: the server refuses, and the command fails with its error.
     pub fn open(key: &[u8], kind: u32) -> Option<Value> {
         let v = unsafe { open(key.as_ptr(), key.len() as u32, kind) };
         if v < 0 { None } else { Some(Value(v)) }

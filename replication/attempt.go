@@ -33,11 +33,13 @@ type Attempt struct {
 	opt        Options
 	replID     ReplID // history to continue; "" none
 	offset     Offset
+	past       past
 	failover   bool     // ask the master-to-be to take over
 	meets      []string // the command that introduces us in no-loss operation; nil: it is off
 	promised   uint64   // in no-loss operation: the lowest term we follow
 	term       uint64   // in which the master leads; to be read when Run has returned
 	accepted   bool     // PSYNC was granted; to be read when Run has returned
+	lacking    bool     // Options.Alone was told what the master lacks; the same
 
 	state  atomic.Int32
 	total  atomic.Int64 // size of the snapshot; 0 unknown, as it is streamed; -1 not told yet
@@ -110,7 +112,7 @@ func newAttempt(n *Node, now time.Time) *Attempt {
 		conf: n.conf, opt: n.opt, failover: n.failover.state == FailoverInProgress,
 	}
 	if n.link.cached {
-		a.replID, a.offset = n.stream.id, n.stream.Offset()
+		a.replID, a.offset, a.past = n.stream.id, n.stream.Offset(), n.stream.past
 	}
 	if n.keep.on {
 		a.meets, a.promised = n.keep.introduction(), n.keep.promised
@@ -213,6 +215,9 @@ func (h *handshake) run(ctx context.Context) (Outcome, error) {
 	if err := h.meet(); err != nil {
 		return Outcome{}, err
 	}
+	if err := h.compare(); err != nil {
+		return Outcome{}, err
+	}
 	o, full, err := h.psync()
 	if err != nil {
 		return Outcome{}, err
@@ -304,47 +309,6 @@ func (h *handshake) introduce() error {
 		}
 	}
 	return nil
-}
-
-// authenticate logs in. While a password is changed everywhere, the master may still have the
-// former one.
-func (h *handshake) authenticate() error {
-	c := h.conf
-	if c.MasterAuth == "" {
-		return nil
-	}
-	refusal, err := h.login(c.MasterAuth)
-	if refusal == "" || err != nil {
-		return err
-	}
-	if c.MasterFormer != "" {
-		again, err := h.login(c.MasterFormer)
-		if err != nil {
-			return err
-		}
-		if again == "" {
-			h.logf(Notice, "The master refuses masterauth and still takes the one before")
-			return nil
-		}
-	}
-	h.logf(Warning, "Unable to AUTH to MASTER: %s", refusal)
-	return fmt.Errorf("auth: %s", refusal)
-}
-
-// login sends AUTH and returns the master's error, "" if it accepts the password.
-func (h *handshake) login(pass string) (refusal string, err error) {
-	args := []string{"AUTH", pass}
-	if h.conf.MasterUser != "" {
-		args = []string{"AUTH", h.conf.MasterUser, pass}
-	}
-	if err := h.send(args...); err != nil {
-		return "", err
-	}
-	s, err := h.reply()
-	if !strings.HasPrefix(s, "-") {
-		s = ""
-	}
-	return s, err
 }
 
 // errOldTerm ends an attempt to follow a master that leads in no term, or in an old one.

@@ -370,3 +370,31 @@ func FuzzHandshake(f *testing.F) {
 		}
 	})
 }
+
+// A master that was promoted with less of our history than we have on disk lacks the rest. That is told
+// once, also if the attempt fails.
+func TestWhatTheMasterLacks(t *testing.T) {
+	answer := func(id2 ReplID, second int) string {
+		text := fmt.Sprintf("# Replication\r\nmaster_replid2:%s\r\nsecond_repl_offset:%d\r\n", id2, second)
+		return fmt.Sprintf("$%d\r\n%s\r\n", len(text), text)
+	}
+	for master, want := range map[string]Offset{
+		answer(testID(5), 31): 12,
+		answer(testID(5), 42): 1,
+		answer(testID(5), 43): 0,
+		answer(testID(6), 31): 0,
+		answer("", -1):        0,
+		"-NOPERM no\r\n":      0,
+	} {
+		var lacks Offset
+		var a *Attempt
+		_, _, _, err := try(t, strings.NewReader(hello+master+"-LOADING x\r\n"), func(made *Attempt) {
+			a = made
+			a.past = past{testID(5), 42}
+			a.opt.Alone = func(n Offset) { lacks += n }
+		})
+		if err == nil || lacks != want || a.lacking != (want > 0) {
+			t.Errorf("%q: %d bytes, %v (%v)", master, lacks, a.lacking, err)
+		}
+	}
+}

@@ -13,6 +13,7 @@ type Config struct {
 	BacklogTTL  time.Duration // repl-backlog-ttl; 0 keeps the history for good
 	Timeout     time.Duration // repl-timeout
 	PingPeriod  time.Duration // repl-ping-replica-period
+	PingFirst   bool          // the first ping does not wait for it: in a cluster, a replica with offset 0 counts as loading
 
 	Diskless            bool          // repl-diskless-sync
 	DisklessDelay       time.Duration // repl-diskless-sync-delay
@@ -69,6 +70,9 @@ type Options struct {
 	// AOFOffset returns up to which offset the stream is flushed to our append-only file; false
 	// if there is none. nil: there never is.
 	AOFOffset func() (Offset, bool)
+	// Alone is told that our data from disk hold so many bytes of writes that the master lacks. They may be
+	// replaced once it has returned. An attempt calls it on its goroutine; nil: nobody wants to know.
+	Alone func(bytes Offset)
 	// Dial reaches a master (TLS included, when replication uses it).
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Verify reads a received snapshot from start to end before anything is dropped

@@ -228,6 +228,9 @@ func (n *Node) retryLater(now time.Time) {
 
 // Attempted takes the outcome of an attempt, on the loop.
 func (n *Node) Attempted(a *Attempt, o Outcome, err error, now time.Time) {
+	if a.lacking {
+		n.stream.past = past{} // once is enough, however many attempts follow
+	}
 	if a != n.link.attempt {
 		o.Discard() // cancelled meanwhile
 		return
@@ -274,6 +277,7 @@ func (n *Node) mayFollow(a *Attempt) bool {
 // continueStream follows a master that accepted a partial resynchronization.
 func (n *Node) continueStream(o Outcome, now time.Time) {
 	n.logf(Notice, "MASTER <-> REPLICA sync: Master accepted a Partial Resynchronization.")
+	n.stream.past = past{} // the master has it
 	if o.NewID != "" && o.NewID != n.stream.id {
 		n.logf(Notice, "Master replication ID changed to %s", o.NewID)
 		n.stream.follow(o.NewID)

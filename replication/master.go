@@ -260,7 +260,8 @@ func (n *Node) ping(now time.Time) {
 	if len(n.replicas) == 0 || n.lastPing.IsZero() {
 		n.lastPing = now
 	}
-	due := now.Sub(n.lastPing) >= n.conf.PingPeriod
+	due := now.Sub(n.lastPing) >= n.conf.PingPeriod ||
+		n.conf.PingFirst && n.stream.Offset() == 0 && n.AckedBy(0) > 0
 	if !due || !n.IsMaster() || n.failover.state != NoFailover || now.Before(n.hushed) {
 		return
 	}

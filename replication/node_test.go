@@ -411,6 +411,17 @@ func TestPings(t *testing.T) {
 	}
 }
 
+// In a cluster, others take a replica without an offset for one that is loading, and name it to no client.
+func TestFirstPing(t *testing.T) {
+	w := newWorld(t, func(c *Config) { c.PingFirst = true })
+	r := w.online(1)
+	drain(r)
+	w.pass(5 * time.Second)
+	if got := drain(r); got != pingFrame {
+		t.Errorf("in five seconds %q", got)
+	}
+}
+
 // The backlog is freed after its time without replicas, and its id retired.
 func TestBacklogExpires(t *testing.T) {
 	w := newWorld(t, func(c *Config) { c.BacklogTTL = 10 * time.Second })

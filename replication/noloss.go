@@ -90,8 +90,8 @@ const (
 	// heldUp is the time between two checks of the members after which the leader assumes that it
 	// was held up itself.
 	heldUp = 250 * time.Millisecond
-	// termLeap is how far ahead of ours a replica's term may be. A higher one is an error: so many
-	// terms cannot have passed without us. It allows for a thousand reigns.
+	// termLeap is how far ahead of ours a replica's term may be. A higher one is an error: that
+	// many terms cannot have passed without us. It allows for a thousand reigns.
 	termLeap = 1 << 40
 	// overduePast is how much longer than the patience a copy may be late while the leader still
 	// executes commands and holds their answers back. By then the sentinels have removed the copy

@@ -44,6 +44,9 @@ func (p *Peer) set(option, value string) error {
 		if len(value) > maxIPLen {
 			return resp.Errorf("ERR REPLCONF ip-address provided by replica instance is too long: %d bytes", len(value))
 		}
+		if strings.ContainsFunc(value, func(r rune) bool { return r <= ' ' || r == ',' }) { // it would write lines of INFO
+			return resp.Errorf("ERR REPLCONF ip-address is no address")
+		}
 		p.IP = value
 	case "capa":
 		p.capability(value)

@@ -23,6 +23,7 @@ func TestReplconf(t *testing.T) {
 		{"", Peer{}, ""},
 		{"capa", Peer{}, "ERR syntax error"},
 		{"foo bar", Peer{}, "ERR Unrecognized REPLCONF option: foo"},
+		{"ip-address 10.0.0.1,port=1", Peer{}, "ERR REPLCONF ip-address is no address"},
 		{"listening-port x", Peer{}, "ERR value is not an integer or out of range"},
 		{"rdb-only 2", Peer{}, "ERR value is out of range, value must between 0 and 1"},
 		{"rdb-only x", Peer{}, "ERR value is not an integer or out of range"},

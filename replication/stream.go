@@ -21,6 +21,7 @@ type Stream struct {
 	id      ReplID
 	id2     ReplID // the history before the last promotion; "" when none
 	id2End  Offset // id2 is ours up to here
+	past    past   // what was on disk when we started
 	framing Offset // the last bytes that carry no write begin here; see quietFrom
 	framed  bool   // the end of the stream is framing
 	written Offset // the last bytes that change data end here
@@ -172,7 +173,7 @@ func (s *Stream) Adopt(id ReplID, at Offset) {
 	if len(s.cursors) > 0 {
 		panic("replication: stream adopted under an open cursor")
 	}
-	s.id, s.id2, s.id2End = id, "", 0
+	s.id, s.id2, s.id2End, s.past = id, "", 0, past{}
 	s.active, s.framed, s.written, s.db = true, false, at, -1
 	s.ring.reset(at)
 }
@@ -182,6 +183,7 @@ func (s *Stream) Adopt(id ReplID, at Offset) {
 func (s *Stream) Restore(id ReplID, at Offset, asMaster bool) {
 	own := s.id
 	s.Adopt(id, at)
+	s.past = past{id, at}
 	if asMaster {
 		s.id, s.id2, s.id2End = own, id, at
 	}

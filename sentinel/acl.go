@@ -128,7 +128,7 @@ func (c *session) permitted(cmd *command, args [][]byte) error {
 // isPeerTalk says whether a command is one that only sentinels send: those of SENTINEL RAFT
 // but for the operator's.
 func isPeerTalk(cmd *command, args [][]byte) bool {
-	return cmd.Full == "sentinel|raft" && !is(args[2], "status") && !is(args[2], "remove") && !is(args[2], "transfer")
+	return cmd.Full == "sentinel|raft" && !resp.Is(args[2], "status") && !resp.Is(args[2], "remove") && !resp.Is(args[2], "transfer")
 }
 
 // maySpeakAsPeer reports whether a user may send what only sentinels send, though no rule allows it

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
-	"github.com/vedette-ha/vedette/sentinel/quorum"
 )
 
 // What a reply on a command link answers.
@@ -118,47 +117,6 @@ func (lp *loop) sayHello(a failover.SayHello) {
 	n.command.send(nil, []any{a.Command, helloChannel, h.String()})
 }
 
-// send passes commands to a data node. If they may only be sent by the leader, a goroutine of their
-// own first waits for the proof that this sentinel leads.
-func (lp *loop) send(a failover.Send) {
-	note := lp.s.log.Info()
-	if a.Purpose == failover.PurposeShard { // masters of shards ask again and again
-		note = lp.s.log.Debug()
-	}
-	note.Stringer("node", a.Node).Str("purpose", string(a.Purpose)).Msg("a command is sent to a data server")
-	if !a.Verify {
-		lp.sendVerified(a, nil)
-		return
-	}
-	if !lp.s.background(lp.ctx, func(ctx context.Context) {
-		proof, cancel := context.WithTimeout(ctx, verifyTimeout)
-		defer cancel()
-		err := lp.s.quorum.Verify(proof)
-		_ = lp.s.do(ctx, func(lp *loop) { lp.sendVerified(a, err) })
-	}) {
-		lp.sendVerified(a, quorum.ErrNoQuorum)
-	}
-}
-
-func (lp *loop) sendVerified(a failover.Send, err error) {
-	failed := func(text string) {
-		lp.step(failover.SendReply{At: time.Now(), Node: a.Node, Seq: a.Seq, Err: text})
-	}
-	if err != nil {
-		failed(failover.ErrNotLeader)
-		return
-	}
-	cmds := make([][]any, len(a.Commands))
-	for i, words := range a.Commands {
-		for _, w := range words {
-			cmds[i] = append(cmds[i], w)
-		}
-	}
-	if !lp.sendTo(a.Node, sendTag{a.Seq, a.Commands}, cmds...) {
-		failed("the link is down")
-	}
-}
-
 // tellPeers passes our view of a master to one sentinel, or to all that are not Redis's.
 func (lp *loop) tellPeers(a failover.Report) {
 	down := "0"
@@ -178,11 +136,6 @@ func (lp *loop) askMasterDown(a failover.AskMasterDown) {
 		"SENTINEL", "IS-MASTER-DOWN-BY-ADDR", lp.m.Shown(a.Addr).Host, a.Addr.Port, a.CurrentEpoch, "*",
 	})
 }
-
-// Limits of what runs outside the loop.
-const (
-	verifyTimeout = 500 * time.Millisecond // for the proof that we still lead
-)
 
 // propose puts a command into the log. Its outcome is a commit or ProposalFailed.
 func (lp *loop) propose(c failover.Command) {

@@ -5,15 +5,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/mistake"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -22,10 +25,12 @@ import (
 // shards are masters like others.
 
 const (
-	// promiseLimit is how long the masters of a cluster have to promise that they obey.
+	// promiseLimit is how long the masters of a cluster may keep us waiting for the next promise to obey.
 	promiseLimit = 5 * time.Second
 	promiseAgain = 100 * time.Millisecond
 	clusterAsk   = 2 * time.Second // for the answer of a node
+	// clusterAsked is how many nodes are asked at the same time: there may be thousands.
+	clusterAsked = 16
 )
 
 // cluster is one that is taken over, or given back.
@@ -40,10 +45,19 @@ func (lp *loop) tendCluster(a failover.TendCluster) {
 	}
 	lp.tending[a.Name] = lp.s.background(lp.ctx, func(ctx context.Context) {
 		c := &cluster{a, lp.s}
-		if err := c.tend(ctx); err != nil && ctx.Err() == nil {
+		err := c.tend(ctx)
+		if err != nil && ctx.Err() == nil {
 			lp.s.log.Warn().Err(err).Str("cluster", a.Name).Msg("a Redis Cluster is not led by the sentinels yet, or not free of them")
 		}
-		_ = lp.s.do(ctx, func(lp *loop) { delete(lp.tending, a.Name) })
+		_ = lp.s.do(ctx, func(lp *loop) {
+			delete(lp.tending, a.Name)
+			switch {
+			case err != nil:
+				lp.notLed[a.Name] = err.Error()
+			case a.Stage == failover.ClusterBegun || lp.m.Agreed().Master(a.Name) == nil: // else it is tried again, and was in vain
+				delete(lp.notLed, a.Name)
+			}
+		})
 	})
 }
 
@@ -63,27 +77,65 @@ func (c *cluster) begin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	last := uint64(0)
-	for _, n := range nodes {
-		if len(n.Slots) == 0 {
-			continue
-		}
-		addr, err := failover.ParseAddr(n.Addr)
-		if err != nil {
-			return err
-		}
-		answers, err := c.ask(ctx, addr, []any{"INFO", "replication"}, []any{"CLUSTER", "INFO"})
-		if err != nil {
-			return err
-		}
-		change, ours := numberIn(answers[0].Text(), "cluster_change")
-		if !ours {
-			return fmt.Errorf("%s is no Vedette that sentinels can lead: replace it first", addr)
-		}
-		epoch, _ := numberIn(answers[1].Text(), "cluster_current_epoch")
-		last = max(last, change, failover.ChangeOf(epoch))
+	masters := slices.DeleteFunc(nodes, func(n diagnosis.ClusterNode) bool { return len(n.Slots) == 0 })
+	changes := make([]uint64, len(masters))
+	if err := together(len(masters), func(i int) (err error) {
+		changes[i], err = c.lastChange(ctx, masters[i])
+		return err
+	}); err != nil {
+		return err
+	}
+	last := slices.Max(append(changes, 0))
+	if mistake.Made(mistake.SameNumbers) {
+		last = 0
 	}
 	return c.propose(ctx, failover.ClusterBegin{Name: c.Name, Change: last + 1 + last%2})
+}
+
+// lastChange is the highest number of a change that a master has heard of.
+func (c *cluster) lastChange(ctx context.Context, n diagnosis.ClusterNode) (uint64, error) {
+	addr, err := failover.ParseAddr(n.Addr)
+	if err != nil {
+		return 0, err
+	}
+	answers, err := c.ask(ctx, addr, []any{"INFO", "replication"}, []any{"CLUSTER", "INFO"})
+	if err != nil {
+		return 0, err
+	}
+	change, ours := numberIn(answers[0].Text(), "cluster_change")
+	if !ours {
+		return 0, fmt.Errorf("%s is no Vedette that sentinels can lead: replace it first", addr)
+	}
+	epoch, _ := numberIn(answers[1].Text(), "cluster_current_epoch")
+	return max(change, failover.ChangeOf(epoch)), nil
+}
+
+// together calls do with 0 to count−1, some at a time, until one fails.
+func together(count int, do func(i int) error) (failed error) {
+	var (
+		mu      sync.Mutex // guards failed
+		running sync.WaitGroup
+		places  = make(chan struct{}, clusterAsked)
+	)
+	for i := range count {
+		places <- struct{}{}
+		mu.Lock()
+		over := failed != nil
+		mu.Unlock()
+		if over {
+			break
+		}
+		running.Go(func() {
+			defer func() { <-places }()
+			if err := do(i); err != nil {
+				mu.Lock()
+				failed = cmp.Or(failed, err)
+				mu.Unlock()
+			}
+		})
+	}
+	running.Wait()
+	return failed
 }
 
 // numberIn returns a field of INFO that is a number.
@@ -100,11 +152,15 @@ func numberIn(text, name string) (n uint64, there bool) {
 // takeOver collects the promises of all masters, and decides the map. If one refuses, or is silent for too
 // long, everything stays as it was.
 func (c *cluster) takeOver(ctx context.Context) error {
-	p := promises{c: c, masters: map[string]diagnosis.ClusterNode{}}
+	p := promises{c: c, promised: map[string]bool{}, claims: map[claim]bool{}, named: map[string]diagnosis.ClusterNode{}}
 	var err error
 	for end := time.Now().Add(promiseLimit); time.Now().Before(end); time.Sleep(promiseAgain) {
+		before := len(p.promised)
 		if err = p.collect(ctx); err == nil {
 			return c.propose(ctx, failover.ClusterMap{Name: c.Name, Change: c.Change, Parts: p.parts()})
+		}
+		if len(p.promised) > before {
+			end = time.Now().Add(promiseLimit)
 		}
 		var refused *resp.Error
 		if ctx.Err() != nil || errors.As(err, &refused) && refused.Prefix() == "ERR" {
@@ -119,11 +175,15 @@ func (c *cluster) takeOver(ctx context.Context) error {
 
 // promises are what masters said of the slots when they had promised to obey.
 type promises struct {
-	c       *cluster
-	masters map[string]diagnosis.ClusterNode // by id, as each sees itself
-	views   [][]diagnosis.ClusterNode
-	asked   []failover.Addr
-	owners  [diagnosis.SlotCount]diagnosis.ClusterNode // with the newest claims
+	c        *cluster
+	mu       sync.Mutex              // guards what follows
+	promised map[string]bool         // by id
+	view     []diagnosis.ClusterNode // the cluster as the first of them saw it
+	asked    []failover.Addr
+	claims   map[claim]bool                             // that were heard
+	owners   [diagnosis.SlotCount]diagnosis.ClusterNode // with the newest claims
+	named    map[string]diagnosis.ClusterNode           // all owners that they know, who have to promise, too
+	order    []string                                   // their ids
 }
 
 // collect has each master promise that owns a slot in the eyes of anybody.
@@ -132,44 +192,105 @@ func (p *promises) collect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for todo := first; len(todo) > 0; {
-		n := todo[0]
-		todo = todo[1:]
-		if _, promised := p.masters[n.ID]; promised || len(n.Slots) == 0 {
-			continue
-		}
-		addr, err := failover.ParseAddr(n.Addr)
-		if err != nil {
+	if err := together(len(first), func(i int) error { return p.ask(ctx, first[i]) }); err != nil && !p.most() {
+		return err
+	}
+	for from := 0; from < len(p.order); { // it grows meanwhile
+		some := p.order[from:]
+		if err := together(len(some), func(i int) error { return p.ask(ctx, p.ownerOf(some[i])) }); err != nil && !p.most() {
 			return err
 		}
-		if !slices.Contains(p.asked, addr) {
-			p.asked = append(p.asked, addr)
-		}
-		answers, err := p.c.ask(ctx, addr, []any{"CLUSTER", "OBEY", p.c.Log, p.c.Change}, []any{"CLUSTER", "NODES"})
-		if err != nil {
-			return err
-		}
-		view := diagnosis.ReadNodes(answers[1].Text(), n.Addr)
-		p.masters[n.ID] = n
-		p.views = append(p.views, view)
-		todo = append(todo, view...)
+		from += len(some)
 	}
 	return nil
 }
 
-// parts is the map: each slot goes to the newest claim.
-func (p *promises) parts() (parts []failover.Part) {
-	for _, view := range p.views {
-		for _, n := range view {
-			for _, r := range n.Slots {
-				for slot := r.First; slot <= r.Last; slot++ {
-					if o := &p.owners[slot]; o.ID == "" || n.Epoch > o.Epoch {
-						*o = n
-					}
-				}
+// most reports whether most masters have promised, if that is to be enough.
+func (p *promises) most() bool {
+	return mistake.Made(mistake.MostMasters) && len(p.promised) > len(p.named)/2
+}
+
+func (p *promises) ownerOf(id string) diagnosis.ClusterNode {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.named[id]
+}
+
+// ask has a node promise, if it owns slots and has not yet.
+func (p *promises) ask(ctx context.Context, n diagnosis.ClusterNode) error {
+	addr, err := failover.ParseAddr(n.Addr)
+	p.mu.Lock()
+	done := p.promised[n.ID] || len(n.Slots) == 0
+	if !done && err == nil && !slices.Contains(p.asked, addr) {
+		p.asked = append(p.asked, addr)
+	}
+	p.mu.Unlock()
+	switch {
+	case done:
+		return nil
+	case err != nil:
+		return err
+	}
+	answers, err := p.c.ask(ctx, addr, []any{"CLUSTER", "OBEY", p.c.Log, p.c.Change}, []any{"CLUSTER", "NODES"})
+	if err != nil {
+		return err
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.promised[n.ID] = true
+	p.heard(answers[1].Text(), n.Addr)
+	return nil
+}
+
+// claim is a line of CLUSTER NODES without what differs from master to master and does not matter here.
+type claim struct {
+	id   string
+	what string // epoch, state of the link, slots
+}
+
+func claimIn(line string) claim {
+	id, rest, _ := strings.Cut(line, " ")
+	for range 5 { // address, flags, master, two times
+		_, rest, _ = strings.Cut(rest, " ")
+	}
+	return claim{id, rest}
+}
+
+// heard notes what the master at via knows of the slots. With a thousand masters that is long, and nearly all of it
+// was said by others before: each claim is read once.
+func (p *promises) heard(nodes, via string) {
+	if p.view == nil {
+		p.view = diagnosis.ReadNodes(nodes, via)
+	}
+	for line := range strings.Lines(nodes) {
+		if p.claims[claimIn(line)] {
+			continue
+		}
+		line = strings.Clone(line) // and not keep all others
+		p.claims[claimIn(line)] = true
+		for _, n := range diagnosis.ReadNodes(line, via) {
+			p.claimed(n)
+		}
+	}
+}
+
+// claimed notes the slots of a node.
+func (p *promises) claimed(n diagnosis.ClusterNode) {
+	if _, known := p.named[n.ID]; !known && len(n.Slots) > 0 {
+		p.named[n.ID] = n
+		p.order = append(p.order, n.ID)
+	}
+	for _, r := range n.Slots {
+		for slot := r.First; slot <= r.Last; slot++ {
+			if o := &p.owners[slot]; o.ID == "" || n.Epoch > o.Epoch {
+				*o = n
 			}
 		}
 	}
+}
+
+// parts is the map: each slot goes to the newest claim.
+func (p *promises) parts() (parts []failover.Part) {
 	slots := map[string][]string{}
 	var order []diagnosis.ClusterNode
 	for slot := 0; slot < diagnosis.SlotCount; {
@@ -188,7 +309,7 @@ func (p *promises) parts() (parts []failover.Part) {
 	for _, n := range order {
 		part := failover.Part{Slots: strings.Join(slots[n.ID], ",")}
 		part.Addr, _ = failover.ParseAddr(n.Addr)
-		for _, r := range p.views[0] {
+		for _, r := range p.view {
 			if addr, err := failover.ParseAddr(r.Addr); r.Master == n.ID && err == nil {
 				part.Replicas = append(part.Replicas, addr)
 			}
@@ -200,30 +321,39 @@ func (p *promises) parts() (parts []failover.Part) {
 
 // free tells the nodes that votes decide again. Who is away is told later.
 func (c *cluster) free(ctx context.Context) error {
-	var free []failover.Addr
-	var failed error
-	for _, addr := range c.Nodes {
-		order := []any{"CLUSTER", "FREE", c.Log, c.Change}
-		if len(c.Parts) > 0 {
-			epoch := uint64(0)
-			i := slices.IndexFunc(c.Parts, func(p failover.Part) bool { return p.Addr == addr })
-			if i >= 0 {
-				epoch = c.Parts[i].Epoch
-			}
-			if order = append(order, epoch); i >= 0 {
-				order = append(order, c.Parts[i].Slots)
-			}
-		}
-		if _, err := c.ask(ctx, addr, order); err != nil && !isFree(err) {
+	var (
+		mu     sync.Mutex // guards what follows
+		free   []failover.Addr
+		failed error
+	)
+	_ = together(len(c.Nodes), func(i int) error {
+		_, err := c.ask(ctx, c.Nodes[i], c.freeOrder(c.Nodes[i]))
+		mu.Lock()
+		defer mu.Unlock()
+		if err != nil && !isFree(err) {
 			failed = cmp.Or(failed, err)
-			continue
+			return nil
 		}
-		free = append(free, addr)
-	}
+		free = append(free, c.Nodes[i])
+		return nil
+	})
 	if len(free) == 0 {
 		return failed
 	}
 	return errors.Join(failed, c.propose(ctx, failover.ClusterFreed{Name: c.Name, Change: c.Change, Nodes: free}))
+}
+
+// freeOrder frees a node. If there was a map, it says what that gave the node.
+func (c *cluster) freeOrder(addr failover.Addr) []any {
+	order := []any{"CLUSTER", "FREE", c.Log, c.Change}
+	if len(c.Parts) == 0 {
+		return order
+	}
+	i := slices.IndexFunc(c.Parts, func(p failover.Part) bool { return p.Addr == addr })
+	if i < 0 {
+		return append(order, 0)
+	}
+	return append(order, c.Parts[i].Epoch, c.Parts[i].Slots)
 }
 
 // isFree reports whether a node refuses to be freed since it does not obey us: it is one of Redis, obeys
@@ -246,6 +376,14 @@ func (c *cluster) nodes(ctx context.Context, at failover.Addr) ([]diagnosis.Clus
 func (c *cluster) ask(ctx context.Context, at failover.Addr, commands ...[]any) (answers []resp.Value, err error) {
 	ctx, cancel := context.WithTimeout(ctx, clusterAsk)
 	defer cancel()
+	defer func() {
+		switch {
+		case isRefused(err):
+			err = fmt.Errorf("%s does not run", at)
+		case errors.Is(err, os.ErrDeadlineExceeded) || err != nil && ctx.Err() == context.DeadlineExceeded:
+			err = fmt.Errorf("%s does not answer", at)
+		}
+	}()
 	who := c.s.loginOf(failover.Node{Master: c.Name, Addr: at}, c.Greeting)
 	conn, err := client.Dial(ctx, "tcp", at.String(), client.Options{Dial: c.s.dialNode, Username: who.user, Password: who.pass,
 		AuthOptional: true, Name: "sentinel-" + c.s.id[:8] + "-" + string(commandLink)})

@@ -92,8 +92,3 @@ func clientUnblock(_ context.Context, c *session, args [][]byte) error {
 	c.w.Int(0)
 	return nil
 }
-
-// is compares an argument with a word, whatever the case.
-func is(arg []byte, word string) bool {
-	return lowerWord(arg) == word
-}

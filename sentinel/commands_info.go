@@ -51,7 +51,7 @@ func cmdInfo(_ context.Context, c *session, args [][]byte) error {
 	all := len(args) == 1
 	for _, a := range args[1:] {
 		wanted[lowerWord(a)] = true
-		all = all || is(a, "all") || is(a, "default") || is(a, "everything")
+		all = all || resp.Is(a, "all") || resp.Is(a, "default") || resp.Is(a, "everything")
 	}
 	var b strings.Builder
 	for _, section := range infoSections() {
@@ -264,6 +264,9 @@ func (s *Sentinel) infoRaft(b *strings.Builder) {
 	}
 	field(b, "raft_store", store)
 	field(b, "raft_store_error", strings.ReplaceAll(st.Store.Text, "\n", "; "))
+	if in := s.room.fullIn(); in > 0 {
+		field(b, "raft_store_full_in_seconds", max(1, int(in.Seconds())))
+	}
 }
 
 func masterStatus(v failover.MasterView) string {

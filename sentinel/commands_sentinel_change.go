@@ -24,12 +24,22 @@ func (c *session) change(ctx context.Context, body failover.Body) error { return
 
 func (s *Sentinel) change(ctx context.Context, body failover.Body) error {
 	r, err := s.quorum.Propose(ctx, failover.Command{From: s.id, At: time.Now(), Body: body})
+	if err != nil {
+		return notAgreed(err)
+	}
+	return refusal(r)
+}
+
+// notAgreed is what a client reads of a proposal that failed.
+func notAgreed(err error) error {
 	if errors.Is(err, quorum.ErrNoQuorum) || errors.Is(err, quorum.ErrUnformed) {
 		return errNotAgreed
 	}
-	if err != nil {
-		return err
-	}
+	return err
+}
+
+// refusal is the error that a client gets for the result of a change, nil if it was made.
+func refusal(r failover.Result) error {
 	switch r.Reason {
 	case "":
 		return nil
@@ -94,7 +104,7 @@ func (c *session) ok(err error) error {
 
 // SENTINEL REMOVE name [NOW]
 func sentinelRemove(ctx context.Context, c *session, args [][]byte) error {
-	if len(args) > 4 || len(args) == 4 && !is(args[3], "now") {
+	if len(args) > 4 || len(args) == 4 && !resp.Is(args[3], "now") {
 		return resp.BadArity("sentinel|remove")
 	}
 	if done, err := c.giveBack(ctx, string(args[2]), len(args) == 4); done || err != nil {
@@ -110,7 +120,7 @@ var errTakingOver = resp.NewError("INPROG The cluster is being taken over, try a
 // when they are back; now forgets them. It answers false if there is a master of that name to be removed.
 func (c *session) giveBack(ctx context.Context, name string, now bool) (done bool, err error) {
 	var cluster *failover.Cluster
-	monitored := false
+	monitored, keeps := false, ""
 	if err := c.s.do(ctx, func(lp *loop) {
 		agreed := lp.m.Agreed()
 		if known := agreed.Redis(name); known != nil {
@@ -118,6 +128,11 @@ func (c *session) giveBack(ctx context.Context, name string, now bool) (done boo
 			cluster = &its
 		}
 		monitored = agreed.Master(name) != nil
+		for i := range agreed.Masters {
+			if m := &agreed.Masters[i]; m.Shard != nil && m.Shard.Cluster == name && m.Settings.NoLoss {
+				keeps = m.Name
+			}
+		}
 	}); err != nil {
 		return false, err
 	}
@@ -126,6 +141,8 @@ func (c *session) giveBack(ctx context.Context, name string, now bool) (done boo
 		return false, nil
 	case monitored:
 		return false, errTakingOver
+	case !cluster.Ending() && keeps != "":
+		return false, resp.Errorf("ERR %s is in no-loss operation, which votes do not know. First: SENTINEL SET %s no-loss no", keeps, keeps)
 	case !cluster.Ending():
 		return true, c.change(ctx, failover.ClusterEnd{Name: name, Change: cluster.Change})
 	case now:
@@ -140,12 +157,19 @@ func sentinelReset(ctx context.Context, c *session, args [][]byte) error {
 	if err := c.s.do(ctx, func(lp *loop) { names = lp.m.Names() }); err != nil {
 		return err
 	}
-	reset := 0
+	var resets []failover.Command
 	for _, name := range names {
-		if !glob.Match(string(args[2]), name) {
-			continue
+		if glob.Match(string(args[2]), name) {
+			resets = append(resets, failover.Command{From: c.s.id, At: time.Now(), Body: failover.Reset{Name: name}})
 		}
-		switch err := c.change(ctx, failover.Reset{Name: name}); err {
+	}
+	results, err := c.s.quorum.ProposeAll(ctx, resets)
+	if err != nil {
+		return notAgreed(err)
+	}
+	reset := 0
+	for _, r := range results {
+		switch err := refusal(r); err {
 		case nil:
 			reset++
 		case errNoSuchMaster: // removed meanwhile
@@ -163,15 +187,54 @@ func sentinelReset(ctx context.Context, c *session, args [][]byte) error {
 }
 
 // SENTINEL SET name option value [option value ...]: the options before a bad one
-// stay set, as in Redis.
+// stay set, as in Redis. The name of a Redis Cluster that the sentinels lead stands for all its shards.
 func sentinelSet(ctx context.Context, c *session, args [][]byte) error {
-	var settings failover.Settings
-	if err := c.look(ctx, args[2], func(_ *loop, m *failover.Master) { settings = m.Settings.Clone() }); err != nil {
+	return c.ok(c.eachOf(ctx, args[2], func(name string) error { return c.set(ctx, []byte(name), args[3:]) }))
+}
+
+// eachOf calls f with the name of a master, or with those of all shards if it is that of a cluster, until there
+// is an error.
+func (c *session) eachOf(ctx context.Context, name []byte, f func(name string) error) error {
+	shards, err := c.shardsOf(ctx, string(name))
+	if err != nil {
 		return err
 	}
-	edits, bad := c.parseEdits(settings, args[3:])
+	if len(shards) == 0 {
+		shards = []string{string(name)}
+	}
+	for _, shard := range shards {
+		if err := f(shard); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// shardsOf are the masters of a cluster that the sentinels lead; none if a master has that name, or nobody.
+func (c *session) shardsOf(ctx context.Context, cluster string) (names []string, err error) {
+	err = c.s.do(ctx, func(lp *loop) {
+		agreed := lp.m.Agreed()
+		if agreed.Master(cluster) != nil {
+			return
+		}
+		for i := range agreed.Masters {
+			if m := &agreed.Masters[i]; m.Shard != nil && m.Shard.Cluster == cluster {
+				names = append(names, m.Name)
+			}
+		}
+	})
+	return names, err
+}
+
+// set changes the settings of one master.
+func (c *session) set(ctx context.Context, name []byte, options [][]byte) error {
+	var settings failover.Settings
+	if err := c.look(ctx, name, func(_ *loop, m *failover.Master) { settings = m.Settings.Clone() }); err != nil {
+		return err
+	}
+	edits, bad := c.parseEdits(settings, options)
 	begins := bad == nil && beginsNoLoss(edits)
-	if err := c.allowsNoLoss(ctx, args[2], edits, begins); err != nil {
+	if err := c.allowsNoLoss(ctx, name, edits, begins); err != nil {
 		return err
 	}
 	var shared, own []failover.Edit
@@ -183,23 +246,23 @@ func sentinelSet(ctx context.Context, c *session, args [][]byte) error {
 		}
 	}
 	if len(shared) > 0 {
-		from, err := c.noLossBeginning(ctx, args[2], shared)
+		from, err := c.noLossBeginning(ctx, name, shared)
 		if err != nil {
 			return err
 		}
-		if err := c.change(ctx, failover.Set{Name: string(args[2]), Edits: shared, NoLoss: from}); err != nil {
+		if err := c.change(ctx, failover.Set{Name: string(name), Edits: shared, NoLoss: from}); err != nil {
 			return err
 		}
 	}
 	if len(own) > 0 {
-		if err := c.setScripts(ctx, string(args[2]), own); err != nil {
+		if err := c.setScripts(ctx, string(name), own); err != nil {
 			return err
 		}
 	}
 	if begins {
-		return c.ok(c.awaitNoLoss(ctx, args[2]))
+		return c.awaitNoLoss(ctx, name)
 	}
-	return c.ok(bad)
+	return bad
 }
 
 // setScripts changes scripts of this sentinel alone. They are stored only in its sentinel.conf, so it

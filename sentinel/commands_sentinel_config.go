@@ -85,9 +85,9 @@ func setLogLevel(c *Config, value string) bool {
 // SENTINEL CONFIG GET pattern [pattern ...] | SET parameter value [parameter value ...]
 func sentinelConfig(ctx context.Context, c *session, args [][]byte) error {
 	switch {
-	case is(args[2], "set") && len(args) >= 5:
+	case resp.Is(args[2], "set") && len(args) >= 5:
 		return c.configSet(ctx, args[3:])
-	case is(args[2], "get"):
+	case resp.Is(args[2], "get"):
 		c.configGet(args[3:])
 		return nil
 	}
@@ -178,7 +178,7 @@ func checkConfigSet(words [][]byte) error {
 
 func findSetting(name []byte) *setting {
 	for _, s := range settings() {
-		if is(name, s.name) {
+		if resp.Is(name, s.name) {
 			return &s
 		}
 	}

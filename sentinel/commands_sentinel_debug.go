@@ -76,7 +76,7 @@ func setTimers(timers *failover.Timers, words [][]byte) error {
 
 func findTimer(name []byte) *debugTimer {
 	for _, t := range debugTimers() {
-		if is(name, t.name) {
+		if resp.Is(name, t.name) {
 			return &t
 		}
 	}

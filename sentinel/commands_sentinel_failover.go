@@ -31,21 +31,21 @@ func parseFailover(words [][]byte) (r failover.FailoverRequest, takeover bool, e
 	for len(words) > 0 {
 		used := 1
 		switch {
-		case is(words[0], "takeover"):
+		case resp.Is(words[0], "takeover"):
 			takeover = true
-		case is(words[0], "coordinated"):
+		case resp.Is(words[0], "coordinated"):
 			r.Coordinated = true
-		case is(words[0], "force"):
+		case resp.Is(words[0], "force"):
 			r.Force = true
-		case is(words[0], "accept-data-loss"):
+		case resp.Is(words[0], "accept-data-loss"):
 			r.AcceptLoss = true
-		case is(words[0], "to") && len(words) > 2:
+		case resp.Is(words[0], "to") && len(words) > 2:
 			port, err := parsePort(string(words[2]))
 			if err != nil || !isWord(string(words[1])) {
 				return r, false, resp.NewError("ERR Invalid address after TO")
 			}
 			r.To, used = failover.Addr{Host: string(words[1]), Port: port}, 3
-		case is(words[0], "timeout") && len(words) > 1:
+		case resp.Is(words[0], "timeout") && len(words) > 1:
 			ms, ok := resp.ParseInt(words[1])
 			if !ok || ms < 1 || ms > int64(time.Hour/time.Millisecond) {
 				return r, false, resp.NewError("ERR Invalid timeout, it takes 1 to 3600000 milliseconds")
@@ -146,12 +146,12 @@ func (s *Sentinel) failOver(ctx context.Context, name string, request failover.F
 // longestPause is ten years in seconds. More is an error.
 const longestPause = 10 * 365 * 86400
 
-// SENTINEL PAUSE name [FOR seconds]
+// SENTINEL PAUSE name [FOR seconds]; name may be that of a cluster
 func sentinelPause(ctx context.Context, c *session, args [][]byte) error {
-	pause := failover.Pause{Name: string(args[2])}
+	pause := failover.Pause{}
 	switch {
 	case len(args) == 3:
-	case len(args) == 5 && is(args[3], "for"):
+	case len(args) == 5 && resp.Is(args[3], "for"):
 		seconds, ok := resp.ParseInt(args[4])
 		if !ok || seconds < 1 || seconds > longestPause {
 			return resp.NewError("ERR Invalid number of seconds")
@@ -160,10 +160,13 @@ func sentinelPause(ctx context.Context, c *session, args [][]byte) error {
 	default:
 		return resp.ErrSyntax
 	}
-	return c.ok(c.change(ctx, pause))
+	return c.ok(c.eachOf(ctx, args[2], func(name string) error {
+		pause.Name = name
+		return c.change(ctx, pause)
+	}))
 }
 
 // SENTINEL RESUME name
 func sentinelResume(ctx context.Context, c *session, args [][]byte) error {
-	return c.ok(c.change(ctx, failover.Resume{Name: string(args[2])}))
+	return c.ok(c.eachOf(ctx, args[2], func(name string) error { return c.change(ctx, failover.Resume{Name: name}) }))
 }

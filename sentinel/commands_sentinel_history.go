@@ -22,7 +22,7 @@ func sentinelHistory(ctx context.Context, c *session, args [][]byte) error {
 	}
 	if len(words) > 0 {
 		var ok bool
-		if count, ok = resp.ParseInt(words[1]); len(words) != 2 || !is(words[0], "count") || !ok || count < 1 {
+		if count, ok = resp.ParseInt(words[1]); len(words) != 2 || !resp.Is(words[0], "count") || !ok || count < 1 {
 			return resp.ErrSyntax
 		}
 	}
@@ -183,15 +183,15 @@ func parseEvents(words [][]byte) (q eventsQuery, err error) {
 	for ; len(words) > 1; words = words[2:] {
 		n, ok := resp.ParseInt(words[1])
 		switch {
-		case is(words[0], "since") && is(words[1], "$"):
+		case resp.Is(words[0], "since") && resp.Is(words[1], "$"):
 			q.since = -1
 		case !ok || n < 0:
 			return q, resp.ErrNotInteger
-		case is(words[0], "since"):
+		case resp.Is(words[0], "since"):
 			q.since = n
-		case is(words[0], "count"):
+		case resp.Is(words[0], "count"):
 			q.count = int(max(1, min(n, eventsMost)))
-		case is(words[0], "block"):
+		case resp.Is(words[0], "block"):
 			q.blocks, q.block = true, min(time.Duration(min(n, 1<<20))*time.Millisecond, eventsWait)
 			if n == 0 {
 				q.block = eventsWait

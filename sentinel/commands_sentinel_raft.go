@@ -22,16 +22,16 @@ func sentinelRaft(ctx context.Context, c *session, args [][]byte) error {
 	// next command overwrites.
 	words := cloneWords(args[2:])
 	switch {
-	case is(args[2], "status") && len(args) == 3:
+	case resp.Is(args[2], "status") && len(args) == 3:
 		c.raftStatus()
 		return nil
-	case is(args[2], "remove") && len(args) == 4:
+	case resp.Is(args[2], "remove") && len(args) == 4:
 		return c.changedCluster(c.s.quorum.Remove(ctx, string(words[1])))
-	case is(args[2], "transfer") && len(args) <= 4:
+	case resp.Is(args[2], "transfer") && len(args) <= 4:
 		return c.changedCluster(c.s.quorum.Transfer(ctx, string(slices.Concat(words[1:]...))))
-	case is(args[2], "takeover") && len(args) == 3: // with force: this replaces no master, and one sentinel alone is no quorum
+	case resp.Is(args[2], "takeover") && len(args) == 3: // with force: this replaces no master, and one sentinel alone is no quorum
 		return c.ok(c.s.awaitQuorum(ctx, true, true))
-	case is(args[2], "drop-former-secrets") && len(args) == 3:
+	case resp.Is(args[2], "drop-former-secrets") && len(args) == 3:
 		return c.ok(c.s.quorum.DropFormerSecrets())
 	case quorum.IsProof(args):
 		c.handOver = func(conn net.Conn, first []byte) net.Conn {
@@ -42,11 +42,11 @@ func sentinelRaft(ctx context.Context, c *session, args [][]byte) error {
 			return next
 		}
 		return errSessionDone
-	case is(args[2], "report"):
+	case resp.Is(args[2], "report"):
 		return c.takeReport(ctx, args[3:])
-	case is(args[2], "sight") && len(args) == 5:
+	case resp.Is(args[2], "sight") && len(args) == 5:
 		return c.takeSight(ctx, args[3:])
-	case is(args[2], "connect"):
+	case resp.Is(args[2], "connect"):
 		c.handOver = func(conn net.Conn, first []byte) net.Conn {
 			if err := c.s.quorum.HandleConn(conn, words, first); err != nil {
 				c.s.log.Debug().Err(err).Str("peer", address(conn.RemoteAddr())).Msg("raft connection refused")

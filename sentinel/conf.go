@@ -28,6 +28,7 @@ type Conf struct {
 	Idle []IdleLine
 
 	path     string
+	included map[string][]string       // lines of included files, by [rewriteKey]
 	monitors map[string]conf.Directive // by master, for messages
 }
 
@@ -53,6 +54,7 @@ func NewConf(path string, ds []conf.Directive) (*Conf, error) {
 		},
 		RewriteConfig: true, path: path, monitors: map[string]conf.Directive{},
 	}
+	ds = c.sortIncluded(ds)
 	// Lines come in any order: directives that masters depend on are read first, then the
 	// masters, then directives that name one.
 	var queues [queueCount][]conf.Directive

@@ -14,14 +14,14 @@ import (
 // start, so that nobody relies on them.
 type IdleLine struct{ Directive, Why string }
 
-// plainInUse are the directives of redis.conf that a sentinel follows. It accepts the others, since
-// Redis Sentinel does.
-func plainInUse() []string {
+// PlainDirectives are the directives of redis.conf that a sentinel follows. It accepts the others,
+// since Redis Sentinel does. tls-cluster is followed, too, but means something else here.
+func PlainDirectives() []string {
 	return strings.Fields("port tls-port bind protected-mode requirepass requirepass-file requirepass-env user aclfile " +
 		"acllog-max-len acl-pubsub-default maxclients timeout unixsocket unixsocketperm rename-command dir " +
 		"logfile loglevel syslog-enabled syslog-ident syslog-facility daemonize pidfile supervised " +
 		"set-proc-title proc-title-template always-show-logo " +
-		"tls-replication tls-cluster tls-auth-clients tls-cert-file tls-key-file tls-key-file-pass tls-client-cert-file " +
+		"tls-replication tls-auth-clients tls-cert-file tls-key-file tls-key-file-pass tls-client-cert-file " +
 		"tls-client-key-file tls-client-key-file-pass tls-ca-cert-file tls-ca-cert-dir tls-protocols tls-ciphers " +
 		"tls-ciphersuites tls-session-caching tls-session-cache-timeout")
 }
@@ -63,10 +63,15 @@ func idleWhen() map[string]func(c *Config, m *failover.Master, args []string) st
 
 // idle lists the lines among ds that change nothing.
 func (c *Conf) idle(ds []conf.Directive) (lines []IdleLine) {
-	inUse, when := plainInUse(), idleWhen()
+	inUse, when := PlainDirectives(), idleWhen()
 	for _, d := range ds {
 		if d.Name != "sentinel" {
-			if !slices.Contains(inUse, d.Name) {
+			switch {
+			case d.Name == "tls-cluster":
+				if !c.Config.TLSLinks {
+					lines = append(lines, IdleLine{d.Name, "it counts with tls-replication yes only"})
+				}
+			case !slices.Contains(inUse, d.Name):
 				lines = append(lines, IdleLine{d.Name, "it is for data servers"})
 			}
 			continue

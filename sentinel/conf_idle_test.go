@@ -43,6 +43,8 @@ func TestIdleLines(t *testing.T) {
 	for _, c := range []struct{ lines, want string }{
 		{"port 26379\ndaemonize no\n" + monitor, ""},
 		{"appendonly yes\nmaxmemory 1gb\n", "appendonly, maxmemory"},
+		{"tls-cluster yes\n", "tls-cluster"},
+		{"tls-cluster yes\ntls-replication yes\n", ""},
 		{"sentinel min-ack-replicas m 2\n" + monitor, "sentinel min-ack-replicas m"},
 		{"sentinel min-ack-replicas m 2\nsentinel no-loss m yes\n" + monitor, ""},
 		{"sentinel sentinel-user bob\n", "sentinel sentinel-user"},

@@ -26,11 +26,11 @@ func (c *Conf) Rewrite(st State) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return conf.WriteAtomic(c.path, rewriteText(text, st), confMode)
+	return conf.WriteAtomic(c.path, c.rewriteText(text, st), confMode)
 }
 
 // rewriteText is Rewrite of a file's text.
-func rewriteText(text string, st State) []byte {
+func (c *Conf) rewriteText(text string, st State) []byte {
 	var ours []string
 	named := namingDirectives()
 	f := conf.ParseFile(text, func(d conf.Directive) (string, bool) {
@@ -40,9 +40,15 @@ func rewriteText(text string, st State) []byte {
 		}
 		return key, keep
 	})
+	var over []confLine
 	for _, l := range confLines(st) {
-		f.Put(l.key, l.text, l.always)
+		if c.included[l.key] != nil {
+			over = append(over, l)
+		} else {
+			f.Put(l.key, l.text, l.always)
+		}
 	}
+	putOver(f, over, c.included)
 	for _, key := range ours { // a master that was removed, a replica that was forgotten
 		f.Drop(key)
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -23,15 +25,15 @@ func TestRewriteKeepsOurDirectives(t *testing.T) {
 		t.Fatal(err)
 	}
 	st := State{MyID: "0123456789012345678901234567890123456789", Config: c.Config, Agreed: &failover.Agreed{}}
-	once := string(rewriteText(text, st))
+	once := string(new(Conf).rewriteText(text, st))
 	if !strings.HasPrefix(once, text) {
 		t.Errorf("it became\n%s", once)
 	}
-	if twice := string(rewriteText(once, st)); twice != once {
+	if twice := string(new(Conf).rewriteText(once, st)); twice != once {
 		t.Errorf("and then\n%s", twice)
 	}
 	st.Config.HTTPPort, st.Config.HTTPUser = 0, "admin"
-	if changed := string(rewriteText(once, st)); strings.Contains(changed, "http-port") || !strings.Contains(changed, "sentinel http-user admin\n") {
+	if changed := string(new(Conf).rewriteText(once, st)); strings.Contains(changed, "http-port") || !strings.Contains(changed, "sentinel http-user admin\n") {
 		t.Errorf("after changes\n%s", changed)
 	}
 }
@@ -53,9 +55,60 @@ func BenchmarkRewrite(b *testing.B) {
 			})
 		}
 	}
-	text := string(rewriteText("", st))
+	text := string(new(Conf).rewriteText("", st))
 	b.ReportAllocs()
 	for b.Loop() {
-		rewriteText(text, st)
+		new(Conf).rewriteText(text, st)
+	}
+}
+
+// An included file stays as it is. What it says gets no second line in the main file, and what has
+// changed since counts after a restart.
+func TestRewriteWithIncludes(t *testing.T) {
+	dir := t.TempDir()
+	path, part := filepath.Join(dir, "sentinel.conf"), filepath.Join(dir, "part.conf")
+	const said = "sentinel monitor m 127.0.0.1 1 2\nsentinel failover-timeout m 3000\nsentinel rename-command m CONFIG a\nsentinel known-replica m 127.0.0.1 2\n"
+	for name, text := range map[string]string{path: "sentinel down-after-milliseconds m 800\ninclude " + part + "\nport 5\n", part: said} {
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	read := func() *Conf {
+		t.Helper()
+		c, err := ReadConf(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return c
+	}
+	rewritten := func(c *Conf) string {
+		t.Helper()
+		st := State{MyID: "0123456789012345678901234567890123456789", Config: c.Config, Agreed: c.Config.Initial}
+		if err := c.Rewrite(st); err != nil {
+			t.Fatal(err)
+		}
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text)
+	}
+	c := read()
+	if once := rewritten(c); strings.Contains(once, "monitor") || strings.Contains(once, "failover-timeout") {
+		t.Errorf("lines of the included file are repeated:\n%s", once)
+	}
+	m := c.Config.Initial.Master("m")
+	m.Addr.Port, m.Replicas[0].Addr.Port = 2, 1
+	m.Settings.Renames["SLAVEOF"] = "b"
+	changed := rewritten(c)
+	again := read()
+	if got := again.Config.Initial.Master("m"); got.Addr != m.Addr || !reflect.DeepEqual(got.Settings, m.Settings) || !slices.Equal(got.Replicas, m.Replicas) {
+		t.Errorf("read again it is %+v\nwant %+v\n%s", got, m, changed)
+	}
+	if twice := rewritten(again); strings.ReplaceAll(twice, "\n\n", "\n") != strings.ReplaceAll(changed, "\n\n", "\n") {
+		t.Errorf("a second rewrite makes\n%s\nof\n%s", twice, changed)
+	}
+	if text, _ := os.ReadFile(part); string(text) != said {
+		t.Errorf("the included file has become\n%s", text)
 	}
 }

@@ -389,7 +389,7 @@ func FuzzConf(f *testing.F) {
 			return
 		}
 		st := State{Config: c.Config, MyID: idA, Agreed: c.Config.Initial.Clone(), Known: map[string][]KnownSentinel{}}
-		written := rewriteText(text, st)
+		written := new(Conf).rewriteText(text, st)
 		back, err := read(string(written))
 		if err != nil {
 			t.Fatalf("%v\n%s", err, written)
@@ -406,7 +406,7 @@ func FuzzConf(f *testing.F) {
 func TestFileOfASentinelWithoutCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := memnet.New(1)
-		nodes := newFakeSet(n, 2).nodes // 10.0.1.1 and its replica
+		nodes := newFakeSet(n, "10.0.1", 2).nodes // 10.0.1.1 and its replica
 		for _, node := range nodes {
 			node.start(t)
 			defer node.kill()

@@ -22,8 +22,12 @@ type echoes struct {
 	turned   time.Time // when now was last emptied
 }
 
-// is reports whether the same payload was heard a moment ago.
+// is reports whether the same payload was heard a moment ago. A master's note counts each time: it waits
+// for the answer.
 func (e *echoes) is(payload []byte, at time.Time) bool {
+	if string(payload) == wishNote {
+		return false
+	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if at.Sub(e.turned) >= echoTime || len(e.now) >= echoesMax {

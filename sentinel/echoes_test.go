@@ -27,6 +27,8 @@ func TestEchoes(t *testing.T) {
 		{helloPeriod, "a", false},
 		{echoTime, "a", true},
 		{echoTime, "a", false},
+		{0, wishNote, false},
+		{0, wishNote, false},
 	} {
 		now = now.Add(step.after)
 		if got := e.is([]byte(step.payload), now); got != step.echo {

@@ -36,7 +36,7 @@ func (lp *loop) facts(w ownFacts, name string) *diagnosis.Facts {
 	if f == nil {
 		return nil
 	}
-	f.Via = w.self.Addr
+	f.Via, f.NotLed = w.self.Addr, lp.notLed[name]
 	for i := range f.Sentinels {
 		s := &f.Sentinels[i]
 		if s.Self {
@@ -64,10 +64,13 @@ func (lp *loop) said(s *diagnosis.Server, node failover.Node) {
 	if n == nil {
 		return
 	}
-	s.Text = cmp.Or(s.Text, n.reason)
+	if s.Text = cmp.Or(s.Text, n.reason); s.Trouble == string(failover.TroubleDenied) {
+		s.Text = cmp.Or(s.Text, n.noInfo)
+	}
 	if strings.HasPrefix(s.Text, "NOAUTH") && lp.s.loginOf(node, n.set.get().Greeting).pass != "" {
 		s.Text = "WRONGPASS" // AUTH was refused before: PING answers NOAUTH in that case, too
 	}
+	s.LockedOut = lp.lockedOut(node)
 	if !n.infoAt.IsZero() {
 		s.Info, s.Trend = n.said, n.past.Trend(n.infoAt, &n.said)
 	}

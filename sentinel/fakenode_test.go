@@ -3,11 +3,13 @@ package sentinel
 import (
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/memnet"
@@ -17,7 +19,9 @@ import (
 // fakeSet is a replication set of scripted data nodes: each knows its role and
 // whom it follows, and their offsets follow their masters' at once.
 type fakeSet struct {
-	net *memnet.Network
+	net    *memnet.Network
+	shards *fakeCluster // that the set is a shard of; nil: it is none
+	slots  string       // that it serves there
 
 	mu    sync.Mutex // guards what follows and the nodes
 	nodes []*fakeNode
@@ -36,6 +40,9 @@ type fakeNode struct {
 	offset int64
 	link   map[*fakeClient]bool
 	said   []string // SLAVEOF commands taken
+	obeys  fakeOrders
+	// readyAt is when it begins to promise that it obeys.
+	readyAt time.Time
 }
 
 // fakeClient is one connection to a fakeNode.
@@ -50,10 +57,11 @@ type fakeClient struct {
 	queued [][]string
 }
 
-func newFakeSet(n *memnet.Network, count int) *fakeSet {
+// newFakeSet makes nodes at PREFIX.1, PREFIX.2 and so on.
+func newFakeSet(n *memnet.Network, prefix string, count int) *fakeSet {
 	s := &fakeSet{net: n}
 	for i := range count {
-		ip := fmt.Sprintf("10.0.1.%d", i+1)
+		ip := fmt.Sprintf("%s.%d", prefix, i+1)
 		node := &fakeNode{set: s, host: n.Host(ip), ip: ip, offset: 1000, link: map[*fakeClient]bool{}}
 		if i > 0 {
 			node.master = s.nodes[0].ip
@@ -232,6 +240,8 @@ func (c *fakeClient) run(words []string) []byte {
 		w.Status("OK")
 	case "CONFIG":
 		w.Error("ERR The server is running without a config file")
+	case "CLUSTER":
+		n.order(&w, words[1:])
 	default:
 		w.Error("ERR unknown command '" + words[0] + "'")
 	}
@@ -262,8 +272,7 @@ func (n *fakeNode) publish(payload string) (count int64) {
 
 func (n *fakeNode) info() string {
 	var b strings.Builder
-	runID := fmt.Sprintf("%040x", int(n.ip[len(n.ip)-1])*1000+n.runs)
-	fmt.Fprintf(&b, "# Server\r\nredis_version:7.0.15\r\nrun_id:%s\r\n\r\n# Replication\r\n", runID)
+	fmt.Fprintf(&b, "# Server\r\nredis_version:7.0.15\r\nrun_id:%s\r\n\r\n# Replication\r\n%s", n.id(n.runs), n.standing())
 	if n.master == "" {
 		b.WriteString("role:master\r\n")
 		i := 0
@@ -284,6 +293,12 @@ func (n *fakeNode) info() string {
 	fmt.Fprintf(&b, "role:slave\r\nmaster_host:%s\r\nmaster_port:6379\r\nmaster_link_status:%s\r\n%sslave_priority:100\r\n"+
 		"slave_repl_offset:%d\r\nreplica_announced:1\r\n", n.master, status, down, n.offset)
 	return b.String()
+}
+
+// id is made of the address and a number.
+func (n *fakeNode) id(number int) string {
+	ip := netip.MustParseAddr(n.ip).As4()
+	return fmt.Sprintf("%08x%032x", ip, number)
 }
 
 // linked says whether the node's master is there and a master.

@@ -110,6 +110,25 @@ func TestPauseWithWrongClock(t *testing.T) {
 	}
 }
 
+// What sentinels told each other while the network was cut arrives late, and says nothing of clocks.
+func TestLateGreetingIsNoWrongClock(t *testing.T) {
+	inWorld(t, func(w *world) {
+		time.Sleep(10 * time.Second)
+		x, y := w.sens[0], w.sens[1]
+		w.net.Cut(x.host.IP(), y.host.IP())
+		time.Sleep(8 * time.Second)
+		w.net.Heal(x.host.IP(), y.host.IP())
+		for range 50 {
+			time.Sleep(100 * time.Millisecond)
+			for _, s := range w.sens {
+				if text, err := s.do("SENTINEL WHY m"); err != nil || strings.Contains(text, "clock of") {
+					t.Fatalf("s%d: WHY: %s %v", s.n, text, err)
+				}
+			}
+		}
+	})
+}
+
 // Every sentinel shows a pause, and how long it still is, wherever it shows a master;
 // when it is over, by time or by RESUME, nothing is left of it.
 func TestPauseIsShown(t *testing.T) {

@@ -23,7 +23,9 @@ import (
 func (s *Sentinel) httpPort() *web.Port {
 	return &web.Port{Handler: func() http.Handler { return dashboard.New(&observer{s}) }, Admit: s.admitHTTP, Log: s.log,
 		Listen: func(ctx context.Context, port int) ([]net.Listener, error) {
-			return s.listeners.On(ctx, s.place(), port)
+			place := s.place()
+			place.Kind = "http"
+			return s.listeners.On(ctx, place, port)
 		}}
 }
 
@@ -108,14 +110,11 @@ func (lp *loop) view(w ownFacts) overview.View {
 	}
 }
 
-// newsMost is how many masters there may be for their servers to be asked for INFO when a page shows all.
-const newsMost = 20
-
 // News implements [dashboard.Source].
 func (o *observer) News(ctx context.Context, name string) error {
 	names := []string{name}
 	if name == "" {
-		if err := o.s.do(ctx, func(lp *loop) { names = lp.m.Names() }); err != nil || len(names) > newsMost {
+		if err := o.s.do(ctx, func(lp *loop) { names = lp.m.Names() }); err != nil {
 			return err
 		}
 	}

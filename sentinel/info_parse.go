@@ -130,7 +130,31 @@ func setShard(s *failover.ShardStanding, f info.Field) {
 		s.Epoch = number()
 	case "cluster_question":
 		s.Question = number()
+	case "cluster_wish":
+		s.Wish = slotWish(f.Value)
 	}
+}
+
+// slotWish reads "epoch [id host port epoch [slots]]". It returns nil if something is not valid.
+func slotWish(value string) *failover.SlotWish {
+	f := strings.Fields(value)
+	if len(f) != 1 && len(f) != 5 && len(f) != 6 {
+		return nil
+	}
+	number := func(word string) uint64 { return uint64(boundedInt(word, 0, 1<<63-1)) }
+	w := &failover.SlotWish{Epoch: number(f[0])}
+	if len(f) == 1 {
+		return w
+	}
+	port, err := parsePort(f[3])
+	if err != nil || !isWord(f[2]) {
+		return nil
+	}
+	w.To, w.Addr, w.Led = f[1], failover.Addr{Host: f[2], Port: port}, number(f[4])
+	if len(f) == 6 {
+		w.Slots = f[5]
+	}
+	return w
 }
 
 // wishReason returns in words why a leader wants copies to leave.

@@ -14,12 +14,15 @@ import (
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/secure"
 )
 
 const (
 	// mostPending is how many commands of a link may be without a reply, as in Redis. A node
 	// that does not answer gets no more commands.
 	mostPending = 100
+	// mostToSentinel is the same for a sentinel: a thousand masters may die at once, and it is told of each.
+	mostToSentinel = 4096
 	// dialTimeout is how long a dial may take if the host neither accepts nor refuses. TCP
 	// retries at growing intervals; a new dial tries at once, so a host that is back is found
 	// within this time.
@@ -119,10 +122,14 @@ func (e toldError) Unwrap() error { return e.error }
 // noteRefusal notes the reply to a greeting if it is an error after which the other side closes the
 // connection.
 func (l *link) noteRefusal(r client.Reply) {
+	err := r.Value.Err()
+	if err != nil && secure.TurnedAway([]byte("-"+err.Error()+"\r\n")) != nil {
+		return // the next connections find out, see unansweredMost
+	}
 	if r.Err == nil {
 		l.unanswered.Store(0)
 	}
-	if err := r.Value.Err(); err != nil && (strings.HasPrefix(err.Error(), "DENIED") || strings.Contains(err.Error(), "max number of clients")) {
+	if err != nil && (strings.HasPrefix(err.Error(), "DENIED") || strings.Contains(err.Error(), "max number of clients")) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.told = err.Error()
@@ -188,7 +195,7 @@ func (l *link) connection(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	opts := client.LinkOptions{PendingMax: 2 * mostPending}
+	opts := client.LinkOptions{PendingMax: 2 * l.pendingMax()}
 	if l.channel == pubsubLink {
 		quiet := time.AfterFunc(l.env.quiet(), l.reset)
 		defer quiet.Stop()
@@ -278,7 +285,7 @@ func (l *link) send(tag any, cmds ...[]any) bool {
 	l.mu.Lock()
 	lk, ctx := l.lk, l.ctx
 	l.mu.Unlock()
-	if lk == nil || lk.Pending()+len(cmds) > mostPending {
+	if lk == nil || lk.Pending()+len(cmds) > l.pendingMax() {
 		return false
 	}
 	var done func(client.Reply)
@@ -300,6 +307,13 @@ func (l *link) send(tag any, cmds ...[]any) bool {
 		}
 	}
 	return true
+}
+
+func (l *link) pendingMax() int {
+	if l.node.IsSentinel() {
+		return mostToSentinel
+	}
+	return mostPending
 }
 
 // moveTo changes the address; a connection to the old one is dropped.

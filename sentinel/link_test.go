@@ -29,9 +29,13 @@ type linkBench struct {
 }
 
 func newLinkBench(t *testing.T, channel linkChannel, every time.Duration) *linkBench {
+	return newLinkBenchTo(t, testNode, channel, every)
+}
+
+func newLinkBenchTo(t *testing.T, node failover.Node, channel linkChannel, every time.Duration) *linkBench {
 	n := memnet.New(1)
 	b := &linkBench{net: n, node: n.Host("10.0.0.1"), reports: make(chan any, 100)}
-	b.link = newLink(testNode, channel, testNode.Addr.String(), linkEnv{
+	b.link = newLink(node, channel, testNode.Addr.String(), linkEnv{
 		dial:   n.Host("10.0.0.2").Dial,
 		greet:  func(*link) []opening { return []opening{{args: []any{"CLIENT", "SETNAME", "x"}}} },
 		listen: func() string { return "LISTEN" },
@@ -173,24 +177,27 @@ func TestLinkExchanges(t *testing.T) {
 	})
 }
 
-// A node that takes commands and answers none is sent no more than the bound.
+// A node that takes commands and answers none is sent no more than the bound. A sentinel is told of all masters
+// that die at once.
 func TestLinkBoundsPending(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b := newLinkBench(t, commandLink, time.Second)
-		b.serve(t, func([]string) string { return "" })
-		for {
-			if ev, _ := b.next(); isUp(ev) {
-				break
+	for most, node := range map[int]failover.Node{mostPending: testNode, mostToSentinel: {Sentinel: "s"}} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newLinkBenchTo(t, node, commandLink, time.Second)
+			b.serve(t, func([]string) string { return "" })
+			for {
+				if ev, _ := b.next(); isUp(ev) {
+					break
+				}
 			}
-		}
-		sent := 0
-		for b.link.send("tag", []any{"PING"}) && sent < 2*mostPending {
-			sent++
-		}
-		if sent >= mostPending+1 {
-			t.Errorf("%d commands accepted", sent)
-		}
-	})
+			sent := 0
+			for b.link.send("tag", []any{"PING"}) && sent < 2*most {
+				sent++
+			}
+			if sent > most || sent < most-5 { // the greeting has no answer either
+				t.Errorf("%d commands accepted, want %d", sent, most)
+			}
+		})
+	}
 }
 
 func isUp(ev any) bool {

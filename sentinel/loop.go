@@ -44,10 +44,12 @@ type loop struct {
 	answer    map[uint64]func(string)  // by token: called with the Answer
 	renew     map[uint64]func(bool)    // by token: called with the AnswerRenew
 	renewals  renewals
+	proofs    proofs
 	token     uint64
 	answering int // number of data nodes with nodeLinks.answers
 
-	tending map[string]bool // clusters about which somebody is asking nodes
+	tending map[string]bool   // clusters about which somebody is asking nodes
+	notLed  map[string]string // by the same names: why they could not be taken over at the last try
 
 	unmet []KnownSentinel // of sentinel.conf, while the machine does not know them
 

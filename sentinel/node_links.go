@@ -26,8 +26,10 @@ type nodeLinks struct {
 	infoAt time.Time // when it came
 	said   diagnosis.Info
 	reason string // the error that the node answered last, or ended the connection with; empty: none
+	noInfo string // the error of the last INFO; empty: none
 	// tlsMismatch is the error of a connection on which only one side spoke TLS; empty: none.
 	tlsMismatch string
+	lockedOut   string // the error that a new connection got, see [Sentinel.checkLogins]; empty: none
 	past        diagnosis.Past
 	// stream is how the replication stream of a master has grown, for the dashboard and metrics.
 	stream overview.Offsets
@@ -62,6 +64,7 @@ func (lp *loop) connect(a failover.Connect) {
 		for _, l := range n.all() {
 			l.moveTo(a.Addr.String())
 			if old.Greeting != a.Greeting {
+				n.lockedOut = ""
 				l.reset()
 			}
 		}

@@ -9,8 +9,9 @@ import (
 // Bounds of what waits to be written to one client of the sentinel port.
 const (
 	// outboxReplies is how many bytes of replies may wait. Beyond it the session executes no
-	// command until its client has read some.
-	outboxReplies = 1 << 20
+	// command until its client has read some. As much may be on its way to the socket, and clients
+	// that do not read are many: the system's buffers keep the others busy.
+	outboxReplies = 64 << 10
 	// outboxEvents is how many bytes of events may wait for a subscriber. Beyond it the client is
 	// disconnected, since the publisher never waits. It is Redis's hard limit for the class pubsub.
 	outboxEvents = 32 << 20

@@ -63,6 +63,25 @@ func TestOutboxOfAClientThatDoesNotRead(t *testing.T) {
 	})
 }
 
+// Sixty clients that do not read must not fill the memory of a sentinel: each holds some replies.
+func TestUnreadRepliesAreFew(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o, stalled, held := newOutbox(), make(chan struct{}), 0
+		go o.run(writerFunc(func([]byte) (int, error) { <-stalled; return 0, io.ErrClosedPipe }))
+		go func() {
+			for o.reply(make([]byte, readChunk)) == nil {
+				held += readChunk
+			}
+		}()
+		synctest.Wait()
+		if held > 256<<10 {
+			t.Errorf("%d bytes wait for one client", held)
+		}
+		o.close(net.ErrClosed)
+		close(stalled)
+	})
+}
+
 type writerFunc func([]byte) (int, error)
 
 func (f writerFunc) Write(b []byte) (int, error) { return f(b) }

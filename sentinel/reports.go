@@ -140,7 +140,9 @@ func (lp *loop) reply(ev linkReply, now time.Time) {
 	case pingTag:
 		lp.pong(ev.l, last, now)
 	case infoTag:
-		if err := last.Err(); err != nil {
+		err := last.Err()
+		if lp.links[node].noInfo = ""; err != nil {
+			lp.links[node].noInfo = err.Error()
 			lp.step(failover.InfoFailed{At: now, Node: node, Reply: classify(last)})
 			return
 		}

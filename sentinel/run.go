@@ -76,6 +76,7 @@ func (s *Sentinel) Run(ctx context.Context) error {
 	wg.Go(func() { s.rewriteLoop(ctx) })
 	wg.Go(func() { s.scripts.run(ctx) })
 	wg.Go(func() { s.watchPasswords(ctx) })
+	wg.Go(func() { s.checkLogins(ctx) })
 	for _, k := range s.opts.Config.Known {
 		s.quorum.SawSentinel(k.ID, k.Addr.String())
 	}
@@ -124,7 +125,7 @@ func (s *Sentinel) newLoop(ctx context.Context, boot string) *loop {
 		unmet: slices.Clone(s.opts.Config.Known),
 		links: map[failover.Node]*nodeLinks{}, sentinels: map[string]*nodeLinks{},
 		waiting: map[*link]*owed{}, peers: map[string]failover.Peer{},
-		answer: map[uint64]func(string){}, renew: map[uint64]func(bool){}, tending: map[string]bool{},
+		answer: map[uint64]func(string){}, renew: map[uint64]func(bool){}, tending: map[string]bool{}, notLed: map[string]string{},
 	}
 }
 

@@ -221,7 +221,7 @@ type Sentinel struct {
 // errShutdown ends Run after SHUTDOWN.
 var errShutdown = errors.New("SHUTDOWN requested by a client")
 
-// mostJobs is how many jobs may run outside the loop at once: proposals, renewals, proofs.
+// mostJobs is how many jobs may run outside the loop at once: proposals, renewals.
 const mostJobs = 256
 
 // New opens the store. Nothing runs before [Sentinel.Run], which closes it.

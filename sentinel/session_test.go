@@ -154,7 +154,7 @@ func TestSlowSubscriberIsDropped(t *testing.T) {
 		c.says("PSUBSCRIBE *\r\n", "*3\r\n$10\r\npsubscribe\r\n$1\r\n*\r\n:1\r\n")
 		before, _, _ := x.s.clients.counts()
 		start, payload := time.Now(), strings.Repeat("x", 1<<16)
-		for range outboxEvents>>16 + 8 {
+		for range 2*outboxEvents>>16 + 8 { // half of them may be on their way to the socket
 			x.s.publish(event("+a", payload))
 		}
 		if d := time.Since(start); d != 0 {

@@ -54,7 +54,7 @@ func inWorld(t *testing.T, f func(w *world)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		n := memnet.New(1)
-		w := &world{t: t, net: n, set: newFakeSet(n, 3)}
+		w := &world{t: t, net: n, set: newFakeSet(n, "10.0.1", 3)}
 		for _, node := range w.set.nodes {
 			node.start(t)
 		}

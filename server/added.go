@@ -64,7 +64,8 @@ func (s *Server) refusalOfName(d *port.Doc) error {
 func describeFunction(f *script.Function) *port.Doc {
 	cmd := f.Command
 	d := &port.Doc{Name: strings.ToUpper(cmd.Name), Group: "module", Module: f.Library(), Arity: cmd.Arity,
-		Flags: []string{"SKIP_MONITOR"}} // it is shown before what it calls
+		Flags: []string{"NOSCRIPT", // Lua runs no other Lua
+			"SKIP_MONITOR"}} // it is shown before what it calls
 	for _, category := range cmd.Categories {
 		d.ACL = append(d.ACL, strings.ToUpper(category))
 	}

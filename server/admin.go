@@ -8,7 +8,7 @@ import (
 
 // adminCommands: https://redis.io/docs/latest/commands/?group=server
 func (s *Server) adminCommands() []command.Row {
-	return slices.Concat(s.slowlogCommands(), s.configCommands(), s.commandCommands(), s.latencyCommands(), s.memoryCommands(), s.dataCommands(), []command.Row{
+	return slices.Concat(s.slowlog.Commands(), s.configCommands(), s.commandCommands(), s.latency.Commands(), s.memoryCommands(), s.dataCommands(), []command.Row{
 		{Name: "INFO", Run: s.cmdInfo},
 		{Name: "DEBUG", Run: s.cmdDebug},
 		{Name: "LOLWUT", Run: s.cmdLolwut},

@@ -14,6 +14,7 @@ type (
 	Config           = config.Config
 	ConfigUser       = config.User
 	Directive        = config.Directive
+	Dormant          = config.Dormant
 	Endpoint         = config.Endpoint
 	LogLevel         = config.LogLevel
 	MaxMemoryPolicy  = config.MaxMemoryPolicy

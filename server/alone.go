@@ -31,7 +31,23 @@ func (s *Server) keepAlone() {
 	if acked == 0 || written <= acked {
 		return
 	}
-	bytes := int64(written - acked)
+	s.keepData(int64(written - acked))
+}
+
+// keepRestored does so for a server that found such writes on disk when it started, as its new master has
+// told. The attempt to follow that waits until it has begun.
+func (s *Server) keepRestored(bytes replication.Offset) {
+	begun := make(chan struct{})
+	if !s.post(func() { s.keepData(int64(bytes)); close(begun) }) {
+		return
+	}
+	select {
+	case <-begun:
+	case <-s.done:
+	}
+}
+
+func (s *Server) keepData(bytes int64) {
 	s.dropFileSnapshot()
 	j, err := s.beginSnapshot()
 	if err != nil {

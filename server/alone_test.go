@@ -1,6 +1,7 @@
 package server
 
 import (
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -40,4 +41,52 @@ func TestWhatOnlyTheOldMasterHad(t *testing.T) {
 	if files := kept(next); len(files) > 0 {
 		t.Errorf("kept though nothing is lost: %v", files)
 	}
+}
+
+// So does a server that had such writes on disk when it started.
+func TestWhatOnlyADeadMasterHad(t *testing.T) {
+	old, next := ours(t, nil), ours(t, nil)
+	next.follow(old)
+	old.do("SET both 1")
+	next.inStep(old)
+	old.do("SAVE")
+	equal := copyDump(t, old)
+	next.do("REPLICAOF NO ONE")
+	next.do("SET new 1")
+	eventually(t, "the replica is gone", func() bool { return old.info("connected_slaves") == "0" })
+	old.do("SET alone 1")
+	old.do("SAVE")
+	for dir, kept := range map[string]int{equal: 0, copyDump(t, old): 1} {
+		back := ours(t, func(c *config.Config) { c.Dir = dir })
+		back.want("GET both", "1")
+		back.follow(next)
+		back.want("GET new", "1")
+		back.want("GET alone", "(nil)")
+		find := func() []string {
+			files, _ := filepath.Glob(filepath.Join(dir, "dump.rdb.alone-*"))
+			return files
+		}
+		if kept == 0 {
+			if files := find(); len(files) > 0 {
+				t.Errorf("kept though nothing is lost: %v", files)
+			}
+			continue
+		}
+		eventually(t, "a file", func() bool { return len(find()) == 1 })
+		saved := ours(t, func(c *config.Config) { c.Dir, c.DBFilename = dir, filepath.Base(find()[0]) })
+		saved.want("GET alone", "1")
+	}
+}
+
+// copyDump returns a folder with the snapshot that a server has saved.
+func copyDump(t *testing.T, n *node) string {
+	dir := t.TempDir()
+	data, err := os.ReadFile(filepath.Join(n.dir, "dump.rdb"))
+	if err == nil {
+		err = os.WriteFile(filepath.Join(dir, "dump.rdb"), data, 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return dir
 }

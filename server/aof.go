@@ -332,6 +332,15 @@ func (a *appendOnly) flush() {
 	}
 }
 
+// hasten flushes the files again and again until what is before end is on disk.
+func (a *appendOnly) hasten(end replication.Offset) {
+	if a.tail == nil || a.err != nil || a.synced >= end || a.always() || !a.flushes() { // always: it is on its way
+		return
+	}
+	a.flush()
+	a.srv.after(time.Millisecond, func() { a.hasten(end) })
+}
+
 // noticeDelay reports a disk that has kept writes waiting for too long. From then on their
 // clients wait, too: see holding.
 func (a *appendOnly) noticeDelay(t *tail) {

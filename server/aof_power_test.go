@@ -155,6 +155,29 @@ func TestPowerCuts(t *testing.T) {
 	}
 }
 
+// With everysec a flush comes a second after the last one, unless somebody is in a hurry.
+func TestHastenedFlush(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := frail.New("/data")
+		f := startFrail(t, disk, func(c *config.Config) { c.AppendFsync = config.FsyncEverySec })
+		c := f.dial()
+		for i := range 30 {
+			if got, err := c.ask("RPUSH numbers x"); err != nil || got != ":"+strconv.Itoa(i+1) {
+				t.Fatal(got, err)
+			}
+			if err := f.srv.onLoop(func() error { f.srv.aof.hasten(f.srv.repl.Stream().Offset()); return nil }); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(20 * time.Millisecond)
+		}
+		disk = disk.CutPower(rand.New(rand.NewPCG(1, 7)))
+		f.end()
+		if got, err := startFrail(t, disk, func(*config.Config) {}).dial().ask("LLEN numbers"); got != ":30" {
+			t.Errorf("%s of 30 are there, %v", got, err)
+		}
+	})
+}
+
 // A disk that fails: writes are refused, reads are not; nobody is told OK for what is not
 // on disk; and when the disk works again the file is made again, and whole.
 func TestFailingDisk(t *testing.T) {

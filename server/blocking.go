@@ -17,7 +17,7 @@ const (
 	blockedKeys    = "keys"    // for keys to be ready
 	blockedMigrate = "migrate" // for another server to take keys
 	blockedAside   = "aside"   // for its reply, which is made beside the loop
-	blockedSearch  = "search"  // for a search that is done in slices
+	blockedSliced  = "search"  // for work that is done in slices
 )
 
 // Errors that end a wait; the texts are Redis's.
@@ -34,7 +34,7 @@ type blocked struct {
 	timedOut func() // writes the reply for a time that is up; nil if no client ends the wait
 
 	cmd   *command.Command
-	args  [][]byte      // copied: see copyArgs
+	args  [][]byte      // copied: see command.CopyArgs
 	spent time.Duration // executing so far
 	wait  *keyWait      // of blockedKeys
 }
@@ -59,7 +59,7 @@ func (c *session) block(b *blocked) {
 // blockFor is block for the command that runs, which is answered when time is up,
 // after timeout, at the latest; zero is for ever.
 func (c *session) blockFor(b *blocked, timeout time.Duration) {
-	b.cmd, b.args = c.ctx.Cmd, copyArgs(c.ctx.Args)
+	b.cmd, b.args = c.ctx.Cmd, command.CopyArgs(c.ctx.Args)
 	if timeout > 0 {
 		b.timer = c.srv.after(timeout, func() { c.endWait(b.timedOut) })
 	}
@@ -171,6 +171,7 @@ type keyWait struct {
 	db     int
 	kind   keyspace.Kind
 	orGone bool
+	atEnd  [][]byte // the command for when the key is gone; nil: the one that waits
 	keys   []string
 	at     []*list.Element // in their queues
 }
@@ -260,7 +261,7 @@ func (k *keyWaits) markReady(q *keyQueue, db int, key []byte) {
 
 // waitable reports whether commands can wait for values of a kind.
 func waitable(k keyspace.Kind) bool {
-	return k == keyspace.List || k == keyspace.ZSet || k == keyspace.Stream
+	return k == keyspace.List || k == keyspace.ZSet || k == keyspace.Stream || k == keyspace.Series
 }
 
 // serveReady runs the commands of those who wait for keys that are ready now, and for
@@ -307,6 +308,9 @@ func (s *Server) serveKey(r readyKey) (held bool) {
 		case s.pausedFor(w.c, w.c.blocked.cmd):
 			held = true
 		default:
+			if !there && w.atEnd != nil {
+				w.c.blocked.args = w.atEnd
+			}
 			w.c.runAgain()
 		}
 	}
@@ -333,16 +337,9 @@ func (c *session) runAgain() {
 	c.resume()
 }
 
-// copyArgs copies a command that outlives the buffer it came in.
-func copyArgs(args [][]byte) [][]byte {
-	size := 0
-	for _, a := range args {
-		size += len(a)
-	}
-	kept, mem := make([][]byte, len(args)), make([]byte, 0, size)
-	for i, a := range args {
-		mem = append(mem, a...)
-		kept[i] = mem[len(mem)-len(a) : len(mem) : len(mem)]
-	}
-	return kept
+// callAtEnd has a command that only reads write the reply of one that has waited long enough.
+func (c *session) callAtEnd(b *blocked, args [][]byte) {
+	c.again = b
+	c.srv.call(c, b.cmd, args)
+	c.again = nil
 }

@@ -51,6 +51,9 @@ func (s *Server) errBusy() error {
 // Poll implements script.Host.
 func (h scriptHost) Poll() error {
 	s, run := h.Server, &h.scripts.run
+	if run.by == nil { // work on libraries between two calls, which nobody could kill
+		return s.loadOn()
+	}
 	run.polled = s.mono()
 	s.scripts.asked.answer()
 	if !s.scripts.busy.on {

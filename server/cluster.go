@@ -63,12 +63,12 @@ func (s *Server) startCluster() error {
 	if err := s.cluster.adoptData(); err != nil {
 		return err
 	}
-	if err := s.cluster.openBus(); err != nil {
-		return err
-	}
+	s.cluster.bus.serving = true
 	s.every(func() time.Duration { return clusterTick }, func() {
 		s.cluster.Tick(s.now())
 		s.cluster.step()
+		s.cluster.heedLog()
+		s.cluster.callSentinels()
 	})
 	s.every(func() time.Duration { return time.Second }, s.redirectWaiting)
 	return nil
@@ -100,6 +100,8 @@ func (n *clusterNode) do(a cluster.Action) {
 	case cluster.Save:
 		n.file.save(a.Text)
 		n.releaseSlots()
+	case cluster.Note:
+		n.file.note(a.Text)
 	case cluster.Follow:
 		n.follow(a.Master)
 	case cluster.Lead:

@@ -18,6 +18,7 @@ import (
 type bus struct {
 	listeners *port.Listeners                      // nil: it is alone
 	place     port.Place                           // of these
+	serving   bool                                 // the data is there
 	dials     map[*cluster.Link]context.CancelFunc // that go on
 	toWrite   []*busLink                           // in this turn
 
@@ -31,13 +32,12 @@ type bus struct {
 	strangerAt time.Duration // when somebody without the secret was last reported
 }
 
-// openBus begins to accept other nodes. A node that still loads its data must not look alive, so
-// this comes after that.
+// openBus listens for other nodes, before a long load of data that a taken port would make useless.
 func (n *clusterNode) openBus() error {
 	s := n.srv
 	n.bus.dials = make(map[*cluster.Link]context.CancelFunc)
-	if s.given != nil {
-		return nil // a server in a test or a program: it is alone
+	if s.alone() {
+		return nil
 	}
 	l := port.NewListeners(&s.log)
 	l.Greet = s.greet
@@ -47,15 +47,22 @@ func (n *clusterNode) openBus() error {
 		}
 	}
 	n.bus.place, n.bus.listeners = s.busPlace(), l
+	if s.givenBus != nil {
+		l.Use(s.bgCtx, s.givenBus)
+		return nil
+	}
 	if s.cfg.ClusterSecret == "" && !s.onlyLoopback() {
 		s.log.Warn().Msgf("Whoever reaches port %d can take slots of this cluster. Set cluster-secret, if all nodes have it, or close the port to others", s.busPort())
 	}
 	return l.Open(s.bgCtx, n.bus.place)
 }
 
+// alone reports whether other nodes cannot reach this server, which somebody's program or test runs.
+func (s *Server) alone() bool { return s.given != nil && s.givenBus == nil }
+
 // busPlace is where other nodes are accepted.
 func (s *Server) busPlace() port.Place {
-	place := port.Place{Bind: s.cfg.Bind, Backlog: s.cfg.TCPBacklog}
+	place := port.Place{Bind: s.cfg.Bind, Backlog: s.cfg.TCPBacklog, Kind: "cluster"}
 	if s.cfg.TLS.Cluster {
 		place.TLSPort = s.busPort()
 	} else {
@@ -67,7 +74,7 @@ func (s *Server) busPlace() port.Place {
 // moveBus follows a change of the configuration.
 func (n *clusterNode) moveBus() {
 	place := n.srv.busPlace()
-	if n.bus.listeners == nil || reflect.DeepEqual(place, n.bus.place) {
+	if n.bus.listeners == nil || n.srv.givenBus != nil || reflect.DeepEqual(place, n.bus.place) {
 		return
 	}
 	rebind := !slices.Equal(place.Bind, n.bus.place.Bind)
@@ -85,8 +92,10 @@ func (s *Server) onlyLoopback() bool {
 	})
 }
 
+// accept takes another node's connection. A node that still loads its data must not look alive, so
+// it refuses all.
 func (n *clusterNode) accept(nc net.Conn) {
-	if n.Crowded() {
+	if !n.bus.serving || n.Crowded() {
 		nc.Close()
 		return
 	}
@@ -205,6 +214,12 @@ func (n *clusterNode) warnStranger(b *busLink) {
 func (n *clusterNode) close() {
 	if n.bus.listeners != nil {
 		n.bus.listeners.Close()
+	}
+	n.DisconnectAll()
+	for _, a := range n.Take() {
+		if a, ok := a.(cluster.HangUp); ok {
+			n.hangUp(a.Link)
+		}
 	}
 	n.file.lock.Close()
 }

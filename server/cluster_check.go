@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/conf"
 	"github.com/vedette-ha/vedette/server/cluster"
 )
 
@@ -13,14 +14,17 @@ import (
 func CheckNodes(text []byte) (line int, err error) {
 	opt := cluster.Options{NewID: func() string { return randomHex(40) }, Offset: func() int64 { return 0 },
 		Silence: func() time.Duration { return 0 }}
-	if _, err = cluster.Load(text, cluster.Config{}, opt, time.Now()); err != nil {
+	if _, err = cluster.Load(asSaved(text), cluster.Config{}, opt, time.Now()); err != nil {
 		_, _ = fmt.Sscanf(err.Error(), "line %d:", &line)
 	}
 	return line, err
 }
 
+// asSaved is a nodes.conf in UTF-8, which somebody may have saved with an editor on Windows.
+func asSaved(text []byte) []byte { return []byte(conf.UTF8(text)) }
+
 // IsNodes reports whether a text looks like a nodes.conf, sound or not.
 func IsNodes(text []byte) bool {
-	s := string(text)
+	s := string(asSaved(text))
 	return strings.Contains(s, "\nvars currentEpoch ") || strings.Contains(s, " myself,")
 }

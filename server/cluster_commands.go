@@ -48,7 +48,7 @@ func (s *Server) clusterCommands() []command.Row {
 }
 
 // changesCluster is for commands after which the cluster is another one. They are answered
-// when nodes.conf says so.
+// when nodes.conf says so and the other nodes have been told; in a transaction, EXEC is.
 func (s *Server) changesCluster(run func(*command.Ctx) error) func(*command.Ctx) error {
 	return func(ctx *command.Ctx) error {
 		mark := len(ctx.Out.Buf)
@@ -56,21 +56,30 @@ func (s *Server) changesCluster(run func(*command.Ctx) error) func(*command.Ctx)
 		s.cluster.step()
 		s.cluster.releaseSlots()
 		c := sessionOf(ctx)
-		if err != nil || !s.cluster.file.writing || !c.mayWait() {
-			return err
+		if err == nil && c.inExec {
+			c.execSaves = true
+		} else if err == nil {
+			s.cluster.file.holdReply(c, mark)
 		}
-		reply := bytes.Clone(ctx.Out.Buf[mark:])
-		ctx.Out.Buf = ctx.Out.Buf[:mark]
-		s.cluster.file.answer(c, func(error) { c.out.Buf = append(c.out.Buf, reply...) })
-		return nil
+		return err
 	}
 }
 
-// answer makes a session wait until all there is now is on disk, or cannot be written.
-func (f *nodesFile) answer(c *session, reply func(error)) {
+// holdReply keeps what was written since mark until all that was to be written is in the file.
+func (f *nodesFile) holdReply(c *session, mark int) {
+	if f.idle() || !c.mayWait() {
+		return
+	}
+	reply := bytes.Clone(c.out.Buf[mark:])
+	c.out.Buf = c.out.Buf[:mark]
+	f.answer(c, f.idle, func(error) { c.out.Buf = append(c.out.Buf, reply...) })
+}
+
+// answer makes a session wait until there is true, or the file cannot be written.
+func (f *nodesFile) answer(c *session, there func() bool, reply func(error)) {
 	c.blockFor(&blocked{kind: blockedNodes}, 0)
 	b := c.blocked
-	f.waiting = append(f.waiting, func(err error) {
+	f.wait(there, func(err error) {
 		if c.blocked == b {
 			c.endWait(func() { reply(err) })
 		}
@@ -205,20 +214,25 @@ func (s *Server) cmdSetSlot(ctx *command.Ctx) error {
 		id = string(ctx.Args[4])
 	}
 	switch word := ctx.Args[3]; {
-	case equalFold(word, "MIGRATING") && id != "":
+	case resp.Is(word, "MIGRATING") && id != "":
 		return changed(ctx, s.cluster.SetMigrating(number, id))
-	case equalFold(word, "IMPORTING") && id != "":
+	case resp.Is(word, "IMPORTING") && id != "":
+		if s.cluster.Outdated(number) && sessionOf(ctx).mayWait() { // redis-cli does not try again
+			s.cluster.deleteOutdated()
+		}
 		return changed(ctx, s.cluster.SetImporting(number, id))
-	case equalFold(word, "STABLE") && len(ctx.Args) == 4:
+	case resp.Is(word, "STABLE") && len(ctx.Args) == 4:
 		s.cluster.SetStable(number)
 		return changed(ctx, nil)
-	case equalFold(word, "NODE") && id != "":
+	case resp.Is(word, "NODE") && id != "":
 		imported := s.cluster.Importing(number) != nil && id == s.cluster.Myself().ID
 		err := s.cluster.SetOwner(number, id, s.cluster.slotLen(number))
 		s.cluster.releaseSlots()
 		if err == nil && imported {
 			s.cluster.step()
-			return s.cmdSaveConfig(ctx) // the source gives the slot up when we say so
+			return s.kept(ctx, func() bool { // the source gives the slot up when we say so
+				return s.cluster.Keeps(number) || s.cluster.Owner(number) != s.cluster.Myself()
+			})
 		}
 		return changed(ctx, err)
 	}
@@ -255,8 +269,8 @@ func (s *Server) cmdClusterReset(ctx *command.Ctx) error {
 	if len(ctx.Args) > 3 {
 		return resp.BadSubcommand("CLUSTER", ctx.Args[1])
 	}
-	hard := len(ctx.Args) == 3 && equalFold(ctx.Args[2], "HARD")
-	if len(ctx.Args) == 3 && !hard && !equalFold(ctx.Args[2], "SOFT") {
+	hard := len(ctx.Args) == 3 && resp.Is(ctx.Args[2], "HARD")
+	if len(ctx.Args) == 3 && !hard && !resp.Is(ctx.Args[2], "SOFT") {
 		return resp.ErrSyntax
 	}
 	copies := !s.cluster.Myself().IsMaster()
@@ -269,6 +283,19 @@ func (s *Server) cmdClusterReset(ctx *command.Ctx) error {
 
 // CLUSTER SAVECONFIG
 func (s *Server) cmdSaveConfig(ctx *command.Ctx) error {
+	f := &s.cluster.file
+	switch {
+	case !sessionOf(ctx).mayWait():
+	case f.idle():
+		f.save(s.cluster.File())
+	default:
+		s.cluster.Hurry()
+	}
+	return s.kept(ctx, f.idle)
+}
+
+// kept answers OK when nodes.conf has what there asks for.
+func (s *Server) kept(ctx *command.Ctx, there func() bool) error {
 	c, f := sessionOf(ctx), &s.cluster.file
 	reply := func(err error) error {
 		if err != nil {
@@ -280,10 +307,7 @@ func (s *Server) cmdSaveConfig(ctx *command.Ctx) error {
 	if !c.mayWait() {
 		return reply(f.writeNow(s.cluster.File()))
 	}
-	if !f.writing {
-		f.save(s.cluster.File())
-	}
-	f.answer(c, func(err error) {
+	f.answer(c, there, func(err error) {
 		if err := reply(err); err != nil {
 			s.replyError(c, err)
 		}
@@ -293,7 +317,7 @@ func (s *Server) cmdSaveConfig(ctx *command.Ctx) error {
 
 // CLUSTER MEET ip port [cluster-bus-port]
 func (s *Server) cmdClusterMeet(ctx *command.Ctx) error {
-	if s.given != nil {
+	if s.alone() {
 		return resp.Errorf("ERR Other nodes cannot reach this server: the program that runs it gave it listeners of its own, and none is for them")
 	}
 	if len(ctx.Args) > 5 {
@@ -328,9 +352,9 @@ func (s *Server) cmdClusterFailover(ctx *command.Ctx) error {
 	how := cluster.Coordinated
 	switch {
 	case len(ctx.Args) == 2:
-	case len(ctx.Args) == 3 && equalFold(ctx.Args[2], "FORCE"):
+	case len(ctx.Args) == 3 && resp.Is(ctx.Args[2], "FORCE"):
 		how = cluster.Force
-	case len(ctx.Args) == 3 && equalFold(ctx.Args[2], "TAKEOVER"):
+	case len(ctx.Args) == 3 && resp.Is(ctx.Args[2], "TAKEOVER"):
 		how = cluster.Takeover
 	case len(ctx.Args) == 3:
 		return resp.ErrSyntax

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/server/cluster"
+	"github.com/vedette-ha/vedette/server/config"
 )
 
 const (
@@ -34,10 +35,11 @@ func (s *Server) clusterConfig() (cluster.Config, error) {
 		real, at.Port, at.OtherPort = c.TLSPort, secure, plain
 	}
 	at.BusPort = cmp.Or(c.ClusterAnnounceBusPort, c.ClusterPort, real+busPortAbove)
-	conf := cluster.Config{Announce: at, NodeTimeout: time.Duration(c.ClusterNodeTimeout) * time.Millisecond,
+	conf := cluster.Config{Announce: at, HumanName: c.ClusterAnnounceNodeName, NodeTimeout: time.Duration(c.ClusterNodeTimeout) * time.Millisecond,
 		FullCoverage: c.ClusterFullCoverage, NoFailover: c.ClusterNoFailover, ValidityFactor: c.ClusterValidityFactor,
 		PingInterval: time.Duration(c.ClusterPingInterval) * time.Millisecond, ReplPingPeriod: time.Duration(c.ReplPingPeriod) * time.Second,
-		ReplicaMigration: c.ClusterReplicaMigration, MigrationBarrier: c.ClusterMigrationBarrier}
+		ReplicaMigration: c.ClusterReplicaMigration, MigrationBarrier: c.ClusterMigrationBarrier,
+		SyncMoves: c.AppendOnly && c.AppendFsync == config.FsyncAlways}
 	if c.ClusterPort == 0 && real+busPortAbove > maxPort {
 		return conf, fmt.Errorf("port %d is too high for cluster mode, which needs the port %d above it, too: use one up to %d, or set cluster-port",
 			real, busPortAbove, maxPort-busPortAbove)
@@ -74,7 +76,9 @@ func (n *clusterNode) adoptData() error {
 		return nil
 	}
 	db := n.srv.space.DB(0)
-	n.settleStaged(db.StagedSlots())
+	if n.moves.unsettled = n.AwaitsLog(); !n.moves.unsettled {
+		n.settleStaged(db.StagedSlots())
+	}
 	n.Outdate(db.OutdatedSlots())
 	n.deleteSlots(n.OutdatedSlots())
 	n.reopen()

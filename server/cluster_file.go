@@ -19,15 +19,23 @@ import (
 type nodesFile struct {
 	srv     *Server
 	path    string
+	disk    sync.Mutex     // held while something is written
 	lock    *os.File       // the file itself, which is locked: nobody else may use it
-	writing bool           // a goroutine does, or did and the loop has not heard of it
-	ongoing sync.WaitGroup // what it writes
-	waiting []func(error)  // for all that has changed to be on disk
+	failed  bool           // the last try to write it
+	writing int            // goroutines that do, or did and the loop has not heard of it
+	ongoing sync.WaitGroup // what they write
+	waiting []nodesWaiter
+}
+
+// nodesWaiter waits for something to be in the file, or for an error.
+type nodesWaiter struct {
+	there func() bool
+	reply func(error)
 }
 
 const nodesFileMode = 0o644
 
-var errNodesInUse = errors.New("another node of a cluster uses it. Each node needs a cluster-config-file, or a dir, of its own")
+var errNodesInUse = errors.New("is already used by a different Redis Cluster node. Please make sure that different nodes use different cluster configuration files.")
 
 // open reads nodes.conf, or begins a new one.
 func (n *clusterNode) open(conf cluster.Config, opt cluster.Options) error {
@@ -36,7 +44,10 @@ func (n *clusterNode) open(conf cluster.Config, opt cluster.Options) error {
 	if !filepath.IsAbs(f.path) {
 		f.path = filepath.Join(n.srv.cfg.Dir, f.path)
 	}
-	if err := f.relock(); err != nil {
+	switch err := f.relock(); {
+	case errors.Is(err, errNodesInUse):
+		return fmt.Errorf("Sorry, the cluster configuration file %s %w This is %s", n.srv.cfg.ClusterConfigFile, err, f.path)
+	case err != nil:
 		return fmt.Errorf("cluster-config-file %s: %w", f.path, err)
 	}
 	err := n.load(conf, opt)
@@ -54,8 +65,8 @@ func (n *clusterNode) load(conf cluster.Config, opt cluster.Options) error {
 	if len(text) == 0 {
 		n.State = cluster.New(conf, opt)
 		n.srv.log.Info().Msg("No cluster configuration found, I'm " + n.Myself().ID)
-	} else if n.State, err = cluster.Load(text, conf, opt, n.srv.now()); err != nil {
-		return fmt.Errorf("%s: %w. `vedette check %s` says what helps", n.file.path, err, n.file.path)
+	} else if n.State, err = cluster.Load(asSaved(text), conf, opt, n.srv.now()); err != nil {
+		return fmt.Errorf("Unrecoverable error: corrupted cluster config file. %s: %w. `vedette check %s` says what helps", n.file.path, err, n.file.path)
 	} else {
 		n.srv.log.Info().Msg("Node configuration loaded, I'm " + n.Myself().ID)
 	}
@@ -67,7 +78,7 @@ func (n *clusterNode) load(conf cluster.Config, opt cluster.Options) error {
 
 // relock locks the file at path, which may be another one than before.
 func (f *nodesFile) relock() error {
-	file, err := os.OpenFile(f.path, os.O_RDWR|os.O_CREATE, nodesFileMode)
+	file, err := os.OpenFile(f.path, os.O_RDWR|os.O_CREATE|os.O_APPEND, nodesFileMode)
 	if err != nil {
 		return err
 	}
@@ -96,6 +107,8 @@ func sameFile(a, b *os.File) bool {
 }
 
 func (f *nodesFile) write(text []byte) error {
+	f.disk.Lock()
+	defer f.disk.Unlock()
 	if err := conf.WriteAtomic(f.path, text, nodesFileMode); err != nil {
 		return err
 	}
@@ -110,28 +123,63 @@ func (f *nodesFile) writeNow(text []byte) error {
 
 // save has the file replaced, and tells the State.
 func (f *nodesFile) save(text []byte) {
-	f.writing = true
-	f.ongoing.Add(1)
-	f.srv.bg.Go(func() {
-		err := f.write(text)
-		f.ongoing.Done()
-		f.srv.post(func() { f.saved(err) })
+	f.aside(func() error { return f.write(text) }, func(err error) {
+		f.failed = err != nil
+		f.srv.cluster.Saved(err, f.srv.now())
+		f.srv.cluster.step()
+		f.answerWaiting(err)
 	})
 }
 
-func (f *nodesFile) saved(err error) {
-	n := f.srv.cluster
-	f.writing = false
-	n.Saved(err, f.srv.now())
-	if n.step(); f.writing && err == nil {
-		return // there was more
-	}
+// note has a line added to the file, and tells the State.
+func (f *nodesFile) note(line []byte) {
+	f.aside(func() error { return f.add(line) }, func(err error) {
+		f.srv.cluster.Noted(err, f.srv.now())
+		f.srv.cluster.step()
+		f.answerWaiting(nil) // after an error the whole file is being written
+	})
+}
+
+func (f *nodesFile) add(line []byte) error {
+	f.disk.Lock()
+	defer f.disk.Unlock()
+	_, err := f.lock.Write(line)
+	return err
+}
+
+// aside writes on a goroutine, and then calls done on the loop.
+func (f *nodesFile) aside(write func() error, done func(error)) {
+	f.writing++
+	f.ongoing.Add(1)
+	f.srv.bg.Go(func() {
+		err := write()
+		f.ongoing.Done()
+		f.srv.post(func() {
+			f.writing--
+			done(err)
+		})
+	})
+}
+
+// wait calls reply when there is true after something was written, or when that failed.
+func (f *nodesFile) wait(there func() bool, reply func(error)) {
+	f.waiting = append(f.waiting, nodesWaiter{there, reply})
+}
+
+func (f *nodesFile) answerWaiting(err error) {
 	waiting := f.waiting
 	f.waiting = nil
-	for _, fn := range waiting {
-		fn(err)
+	for _, w := range waiting {
+		if err != nil || w.there() {
+			w.reply(err)
+		} else {
+			f.waiting = append(f.waiting, w)
+		}
 	}
 }
+
+// idle tells whether all that was to be written is there.
+func (f *nodesFile) idle() bool { return f.writing == 0 }
 
 // reason is an error without the paths of temporary files.
 func reason(err error) error {

@@ -44,7 +44,11 @@ func epochArg(arg []byte) (uint64, error) {
 	return uint64(n), nil
 }
 
+// slotsArg reads slots; an empty word are none.
 func slotsArg(arg []byte) ([]int, error) {
+	if len(arg) == 0 {
+		return nil, nil
+	}
 	slots, err := cluster.ParseSlots(string(arg))
 	if err != nil {
 		return nil, errBadSlot
@@ -62,6 +66,7 @@ func (s *Server) obeyed(ctx *command.Ctx, err error) error {
 	}
 	s.cluster.step()
 	s.cluster.releaseSlots()
+	s.cluster.heedLog()
 	if !s.cluster.Saving() {
 		ctx.Out.Status("OK")
 		return nil
@@ -150,16 +155,22 @@ func (s *Server) cmdFree(ctx *command.Ctx) error {
 func (n *clusterNode) appendAuthority(b []byte) []byte {
 	log, change := n.Authority()
 	b = fields(b, "cluster_node", n.Myself().ID, "cluster_change", change)
-	if log == "" {
+	if log == "" && n.VotesDecide() {
 		return b
 	}
 	epoch := n.Myself().ConfigEpoch
 	if m := n.Myself().Master; m != nil {
 		epoch = m.ConfigEpoch
 	}
-	b = fields(b, "cluster_sentinels", log, "cluster_epoch", epoch)
+	if log != "" {
+		b = fields(b, "cluster_sentinels", log)
+	}
+	b = fields(b, "cluster_epoch", epoch)
 	if asked, wanted := n.Question(); wanted {
 		b = fields(b, "cluster_question", asked.UnixMilli())
+	}
+	if wish := n.wish(); wish != "" {
+		b = fields(b, "cluster_wish", wish)
 	}
 	return b
 }
@@ -188,7 +199,7 @@ func (s *Server) isNewcomers(name string, ctx *command.Ctx) bool {
 	case "REPLICATE":
 		return log == ""
 	case "RESET": // HARD: it is another node then
-		return s.cluster.Myself().SlotCount() == 0 && len(ctx.Args) == 3 && equalFold(ctx.Args[2], "HARD")
+		return s.cluster.Myself().SlotCount() == 0 && len(ctx.Args) == 3 && resp.Is(ctx.Args[2], "HARD")
 	}
 	return false
 }

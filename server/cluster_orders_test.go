@@ -52,3 +52,19 @@ func TestClusterOrders(t *testing.T) {
 	expect("CLUSTER OBEY c0ffee 1", "ERR This order is outdated")
 	expect("GET a", "2")
 }
+
+// What a transaction changed is on disk, and told to other nodes, before EXEC is answered: redis-cli --cluster
+// fix goes on with another node then, which must know the new epoch.
+func TestClusterTransactionIsKept(t *testing.T) {
+	n := ours(t, func(cfg *config.Config) { cfg.ClusterEnabled = true })
+	for slot := range 20 {
+		n.do("MULTI")
+		n.do(fmt.Sprint("CLUSTER ADDSLOTS ", slot))
+		n.do("CLUSTER BUMPEPOCH")
+		n.do("EXEC")
+		text, err := os.ReadFile(filepath.Join(n.dir, "nodes.conf"))
+		if want := strings.TrimSuffix(fmt.Sprint("connected 0-", slot), "-0"); err != nil || !strings.Contains(string(text), want+"\n") {
+			t.Fatalf("EXEC was answered when nodes.conf had, instead of %q:\n%s%v", want, text, err)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"strconv"
 	"strings"
 	"time"
 
@@ -41,6 +42,7 @@ const (
 	outdatedMark = "outdated slots "
 	stagedMark   = "staged slots "
 	shownMark    = "shown slots "
+	promiseMark  = "slots that may be taken by epoch " // 7 0-99
 )
 
 // tellOutdated lets replicas hide the keys, too. Those that come later in the stream are new.
@@ -49,9 +51,23 @@ func (n *clusterNode) tellOutdated() {
 	n.untold = nil
 }
 
+// tellPromise lets replicas know that slots may be ours by this epoch the next moment.
+func (n *clusterNode) tellPromise(c *session, epoch uint64) {
+	n.tellSlots(promiseMark+strconv.FormatUint(epoch, 10)+" ", c.receives.slots)
+	c.written.at = n.srv.repl.Stream().Offset()
+}
+
 // hearSlots handles the message of a PING of our master, or of a file.
 func (s *Server) hearSlots(message string) {
 	if s.cluster == nil {
+		return
+	}
+	if text, ok := strings.CutPrefix(message, promiseMark); ok {
+		epoch, slots, _ := strings.Cut(text, " ")
+		if n, err := strconv.ParseUint(epoch, 10, 63); err == nil {
+			taken, _ := cluster.ParseSlots(slots)
+			s.cluster.Promise(taken, n)
+		}
 		return
 	}
 	db := s.space.DB(0)
@@ -67,9 +83,20 @@ func (s *Server) hearSlots(message string) {
 
 // deleteSome deletes as many of these keys as a turn has time for. Replicas delete them, too.
 func (n *clusterNode) deleteSome() {
+	n.deleteOutdated()
+	switch {
+	case len(n.outdated) == 0:
+	case n.srv.paused.kind(n.srv.turnWall) != port.PauseNone:
+		n.srv.after(deletePause, n.deleteSome)
+	default:
+		n.srv.after(deleteSlice, n.deleteSome) // half the time is for others
+	}
+}
+
+// deleteOutdated does so, but not while writes are held back.
+func (n *clusterNode) deleteOutdated() {
 	s, db := n.srv, n.srv.space.DB(0)
 	if s.paused.kind(s.turnWall) != port.PauseNone {
-		s.after(deletePause, n.deleteSome)
 		return
 	}
 	n.tellOutdated()
@@ -89,9 +116,6 @@ func (n *clusterNode) deleteSome() {
 		s.deleteKeys(0, keys)
 		s.effects.leave()
 		s.flushEffects()
-	}
-	if len(n.outdated) > 0 {
-		s.after(deleteSlice, n.deleteSome) // half the time is for others
 	}
 }
 

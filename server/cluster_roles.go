@@ -53,6 +53,9 @@ func (n *clusterNode) leave() bool {
 
 func (n *clusterNode) setMaster(host, port string) {
 	s := n.srv
+	if s.repl.Keeping() {
+		return // sentinels say whom it follows, by the orders of no-loss operation
+	}
 	if _, err := s.repl.Replicaof([][]byte{[]byte(host), []byte(port)}, false, "cluster", s.replicationNow()); err != nil {
 		s.log.Warn().Err(err).Msgf("Cannot follow %s", net.JoinHostPort(host, port))
 	}

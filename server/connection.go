@@ -1,8 +1,6 @@
 package server
 
 import (
-	"strings"
-
 	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/tracking"
@@ -166,9 +164,4 @@ func cmdReset(ctx *command.Ctx) error {
 	s.enter(c)
 	ctx.Out.Status("RESET")
 	return nil
-}
-
-// equalFold compares an argument with a keyword, in any case.
-func equalFold(arg []byte, word string) bool {
-	return len(arg) == len(word) && strings.EqualFold(string(arg), word)
 }

@@ -44,7 +44,7 @@ func (s *Server) cron() {
 	s.saveCron()
 	s.aof.cron()
 	s.tellLoading()
-	s.tuneCollector()
+	s.collector.Tune(s.space.Stats(), s.cfg.MaxMemory)
 	s.flushEffects()
 }
 
@@ -54,7 +54,7 @@ func (s *Server) everySecond() {
 	}
 	s.sampleMemory()
 	s.spareOut.trim()
-	s.tidyWhenQuiet()
+	s.collector.TidyWhenQuiet(s.stats.commands)
 	s.refreshSecrets()
 	s.dismissStrangers()
 	s.lookForRoom()

@@ -6,6 +6,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/indexes"
 )
 
 // dataCommands are those that work on whole databases.
@@ -23,9 +24,9 @@ func flushMode(ctx *command.Ctx) (async bool, err error) {
 	switch {
 	case len(ctx.Args) == 1:
 		return ctx.Opt.LazyUserFlush, nil
-	case len(ctx.Args) == 2 && equalFold(ctx.Args[1], "SYNC"):
+	case len(ctx.Args) == 2 && resp.Is(ctx.Args[1], "SYNC"):
 		return false, nil
-	case len(ctx.Args) == 2 && equalFold(ctx.Args[1], "ASYNC"):
+	case len(ctx.Args) == 2 && resp.Is(ctx.Args[1], "ASYNC"):
 		return true, nil
 	}
 	return false, resp.ErrSyntax
@@ -38,7 +39,7 @@ func (s *Server) cmdFlushDB(ctx *command.Ctx) error {
 		return err
 	}
 	s.touchAll(ctx.DBIndex, nil)
-	s.dropIndexes()
+	s.indexes.Clear()
 	ctx.AddDirty(s.space.Flush(ctx.DBIndex, async))
 	s.invalidateAll()
 	s.signalAll(ctx.DBIndex)
@@ -66,7 +67,7 @@ func (s *Server) deleteAll(async bool) {
 	for i := range s.space.Databases() {
 		s.touchAll(i, nil)
 	}
-	s.dropIndexes()
+	s.indexes.Clear()
 	s.dropFileSnapshot()
 	s.dirty += s.space.FlushAll(async)
 	s.invalidateAll()
@@ -110,8 +111,8 @@ func (s *Server) swapDB(a, b int) {
 	s.invalidateAll()
 	s.signalAll(a)
 	s.signalAll(b)
-	if a == indexedDB || b == indexedDB {
-		s.dataExchanged()
+	if a == indexes.DB || b == indexes.DB {
+		s.indexes.Rescan()
 	}
 }
 

@@ -41,7 +41,7 @@ func (s *Server) debugRows() []command.Row {
 // DEBUG subcommand [argument ...]
 func (s *Server) cmdDebug(ctx *command.Ctx) error {
 	for _, r := range slices.Concat(s.debugRows(), s.debugClusterRows(), s.debugSwitches(), s.crashRows()) {
-		if equalFold(ctx.Args[1], r.Name) {
+		if resp.Is(ctx.Args[1], r.Name) {
 			return r.Run(ctx)
 		}
 	}

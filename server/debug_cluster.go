@@ -15,7 +15,7 @@ func (s *Server) debugClusterRows() []command.Row {
 
 // DEBUG CLUSTERLINK KILL <to | from | all> node-id
 func (s *Server) cmdDebugClusterLink(ctx *command.Ctx) error {
-	if len(ctx.Args) != 5 || !equalFold(ctx.Args[2], "KILL") {
+	if len(ctx.Args) != 5 || !resp.Is(ctx.Args[2], "KILL") {
 		return debugUnknown(ctx)
 	}
 	if s.cluster == nil {
@@ -25,8 +25,8 @@ func (s *Server) cmdDebugClusterLink(ctx *command.Ctx) error {
 	if n == nil {
 		return resp.Errorf("ERR Unknown node %s", ctx.Args[4])
 	}
-	all := equalFold(ctx.Args[3], "ALL")
-	to, from := all || equalFold(ctx.Args[3], "TO"), all || equalFold(ctx.Args[3], "FROM")
+	all := resp.Is(ctx.Args[3], "ALL")
+	to, from := all || resp.Is(ctx.Args[3], "TO"), all || resp.Is(ctx.Args[3], "FROM")
 	if !to && !from {
 		return resp.Errorf("ERR Unknown direction %s", ctx.Args[3])
 	}

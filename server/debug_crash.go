@@ -55,7 +55,7 @@ func (s *Server) cmdDebugRestart(ctx *command.Ctx) error {
 	if err != nil {
 		return resp.Errorf("ERR failed to restart the server. Check server logs.")
 	}
-	if equalFold(ctx.Args[1], "RESTART") {
+	if resp.Is(ctx.Args[1], "RESTART") {
 		if s.cfg.File() != "" && s.cfg.Rewrite() != nil || !s.finishShutdown(0) {
 			return resp.Errorf("ERR failed to restart the server. Check server logs.")
 		}

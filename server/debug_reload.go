@@ -18,11 +18,11 @@ func (s *Server) cmdDebugReload(ctx *command.Ctx) error {
 	o := loader.Source{Path: s.rdbPath(), KeepExpired: s.isReplica() || s.feeding()}
 	for _, a := range ctx.Args[2:] {
 		switch {
-		case equalFold(a, "MERGE"):
+		case resp.Is(a, "MERGE"):
 			o.Merge = true
-		case equalFold(a, "NOFLUSH"):
+		case resp.Is(a, "NOFLUSH"):
 			flush = false
-		case equalFold(a, "NOSAVE"):
+		case resp.Is(a, "NOSAVE"):
 			save = false
 		default:
 			return resp.Errorf("ERR DEBUG RELOAD only supports the MERGE, NOFLUSH and NOSAVE options.")

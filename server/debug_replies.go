@@ -88,7 +88,7 @@ func cmdDebugProtocol(ctx *command.Ctx) error {
 	}
 	var names []string
 	for _, r := range protocolReplies() {
-		if !equalFold(ctx.Args[2], r.name) {
+		if !resp.Is(ctx.Args[2], r.name) {
 			names = append(names, r.name)
 			continue
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/keyspace"
+	"github.com/vedette-ha/vedette/server/slow"
 )
 
 // run executes one command of a session, or refuses it, or queues it in a
@@ -46,9 +47,10 @@ func (c *session) runOnce(cmd *command.Command, args [][]byte, err error) {
 	case c.waitsForMove(err):
 		return
 	case err != nil:
+		c.payload = nil
 		s.reject(c, cmd, err)
 		c.noteSkipped(cmd, args, err)
-	case s.pausedFor(c, cmd) && !c.passes(cmd, args):
+	case s.pausedFor(c, cmd) && !s.passes(c, cmd, args):
 		c.block(&blocked{kind: blockedPaused, onCancel: func() { s.paused.waiting.Delete(c) }})
 		s.paused.waiting.Set(c, struct{}{})
 		return
@@ -56,12 +58,14 @@ func (c *session) runOnce(cmd *command.Command, args [][]byte, err error) {
 		return
 	case c.multi != nil && !runsInMulti(cmd):
 		c.queue(cmd, args)
+	case c.readsAside(cmd, args):
+		return
 	default:
 		s.running = c
 		s.call(c, cmd, args)
-		s.running = nil
-		if len(s.search.changed.ends) > 0 {
-			s.followChanges(s.within(indexingSlice))
+		s.running, c.ctx.Payload = nil, nil
+		if s.indexes.Behind() {
+			s.indexes.Follow()
 		}
 		wrote := s.flushEffects()
 		if wrote {
@@ -191,6 +195,7 @@ func (s *Server) refusal(c *session, cmd *command.Command, args [][]byte) error 
 		}
 	}
 	if !c.authenticated && !cmd.Has(command.NoAuth) && !c.mayAct() {
+		s.stats.refusedFrom = c.source()
 		return resp.ErrNoAuth
 	}
 	if c.limited() {
@@ -383,7 +388,7 @@ func (s *Server) keepScratch(ctx *command.Ctx) {
 	if ctx.Scratch != nil && cap(ctx.Scratch) <= scratchKept {
 		s.scratch = ctx.Scratch
 	} else {
-		s.collector.drop(cap(ctx.Scratch))
+		s.collector.Drop(cap(ctx.Scratch))
 	}
 	ctx.Scratch = nil
 }
@@ -424,15 +429,15 @@ func (s *Server) afterCall(c *session, cmd *command.Command, args [][]byte, star
 // account counts a command that has been answered.
 func (s *Server) account(c *session, cmd *command.Command, args [][]byte, took time.Duration) {
 	s.stats.commands++
-	if c.sentinel || c.class == classReplica {
+	if c.sentinel || c.class == classReplica || strings.HasPrefix(c.said.Name, sentinelName) {
 		s.stats.upkeep++
 	}
 	c.calls++
 	cmd.Stats.Record(took, s.cfg.LatencyTracking)
-	if limit := s.cfg.SlowlogLogSlowerThan; limit >= 0 && took >= time.Duration(limit)*time.Microsecond {
-		s.slowlog.add(s, c, cmd, args, took)
+	if s.slowlog.Wants(cmd, took) {
+		s.slowlog.Add(slow.Entry{At: s.turnWall / 1000, Took: took, Args: s.shown(cmd, args), Addr: c.addr(), Name: c.said.Name})
 	}
-	if limit := s.cfg.LatencyMonitorThreshold; limit > 0 && took >= time.Duration(limit)*time.Millisecond {
-		s.latency.add(latencyEventOf(cmd), s.turnWall, took)
+	if s.latency.Wants(took) {
+		s.latency.Add(slow.EventOf(cmd), s.turnWall, took)
 	}
 }

@@ -12,8 +12,8 @@
 // turn), dispatch.go (what is checked before a command runs), host.go (what commands
 // ask of the server), effects.go (how a write leaves it), tracking.go (how clients with
 // a cache hear of it). The commands on keys are in package command, one file for each family;
-// those about the server and its clients are here, in the file of their subject. Package config
-// has the directives.
+// FT.* are in package indexes, SLOWLOG and LATENCY in package slow. Those about the server and its clients
+// are here, in the file of their subject. Package config has the directives.
 //
 // # The append-only file
 //

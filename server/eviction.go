@@ -204,7 +204,7 @@ func (s *Server) memoryExceeded() (now, total time.Duration) {
 
 // noteLatency tells the latency monitor how long something other than a command took.
 func (s *Server) noteLatency(event string, took time.Duration) {
-	if limit := s.cfg.LatencyMonitorThreshold; limit > 0 && took >= time.Duration(limit)*time.Millisecond {
-		s.latency.add(event, s.turnWall, took)
+	if s.latency.Wants(took) {
+		s.latency.Add(event, s.turnWall, took)
 	}
 }

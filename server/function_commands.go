@@ -56,7 +56,7 @@ func (s *Server) cmdFunctionLoad(ctx *command.Ctx) error {
 	words := ctx.Args[2:]
 	replace := false
 	for ; len(words) > 1; words = words[1:] {
-		if !equalFold(words[0], "REPLACE") {
+		if !resp.Is(words[0], "REPLACE") {
 			return resp.Errorf("ERR Unknown option given: %s", words[0])
 		}
 		replace = true
@@ -103,9 +103,9 @@ func (s *Server) cmdFunctionList(ctx *command.Ctx) error {
 	named, code := false, false
 	for args := ctx.Args[2:]; len(args) > 0; args = args[1:] {
 		switch {
-		case !code && equalFold(args[0], "WITHCODE"):
+		case !code && resp.Is(args[0], "WITHCODE"):
 			code = true
-		case !named && equalFold(args[0], "LIBRARYNAME"):
+		case !named && resp.Is(args[0], "LIBRARYNAME"):
 			if args = args[1:]; len(args) == 0 {
 				return resp.Errorf("ERR library name argument was not given")
 			}
@@ -203,10 +203,10 @@ func (s *Server) cmdFunctionRestore(ctx *command.Ctx) error {
 	policy := script.Append
 	if len(ctx.Args) == 4 {
 		switch word := ctx.Args[3]; {
-		case equalFold(word, "APPEND"):
-		case equalFold(word, "REPLACE"):
+		case resp.Is(word, "APPEND"):
+		case resp.Is(word, "REPLACE"):
 			policy = script.Replace
-		case equalFold(word, "FLUSH"):
+		case resp.Is(word, "FLUSH"):
 			policy = script.Clear
 		default:
 			return resp.Errorf("ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.")

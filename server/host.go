@@ -19,8 +19,8 @@ func (s *Server) Effect(db int, args ...[]byte) {
 // those that wait for it are served after this command.
 func (s *Server) Touch(db int, key []byte) {
 	s.Ready(db, key)
-	if s.search.on {
-		s.touchIndexes(db, key)
+	if s.indexes.On() {
+		s.indexes.Touch(db, key)
 	}
 	if s.caches.sessions > 0 {
 		s.changed(key, s.running)
@@ -83,9 +83,14 @@ func (s *Server) Block(ctx *command.Ctx, w *command.Wait) bool {
 		c.block(b) // its time goes on
 	}
 	if w.Args != nil {
-		b.args = copyArgs(w.Args)
+		b.args = command.CopyArgs(w.Args)
 	}
 	b.wait = &keyWait{c: c, db: ctx.DBIndex, kind: w.Kind, orGone: w.OrGone}
+	if w.AtEnd != nil {
+		last := command.CopyArgs(w.AtEnd)
+		b.wait.atEnd = last
+		b.timedOut = func() { c.callAtEnd(b, last) }
+	}
 	s.keyWaits.add(b.wait, w.Keys)
 	return true
 }

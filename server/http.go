@@ -19,7 +19,9 @@ import (
 func (s *Server) httpPort() *web.Port {
 	return &web.Port{Handler: s.httpHandler, Admit: s.admit, Log: s.log,
 		Listen: func(ctx context.Context, port int) ([]net.Listener, error) {
-			return s.listeners.On(ctx, s.place(), port)
+			place := s.place()
+			place.Kind = "http"
+			return s.listeners.On(ctx, place, port)
 		}}
 }
 

@@ -129,7 +129,7 @@ func (s *Server) infoClients(b []byte) []byte {
 			continue
 		}
 		connected++
-		if strings.HasPrefix(c.said.Name, "sentinel-") { // as they all call themselves
+		if strings.HasPrefix(c.said.Name, sentinelName) {
 			sentinels++
 		}
 		s.recent.note(c, s.turnWall)
@@ -218,9 +218,9 @@ func (s *Server) infoStats(b []byte) []byte {
 		"active_defrag_key_misses", 0,
 		"total_active_defrag_time", 0,
 		"current_active_defrag_time", 0,
-		"tracking_total_keys", s.caches.total(),
-		"tracking_total_items", s.caches.held,
-		"tracking_total_prefixes", len(s.caches.prefixes.all),
+		"tracking_total_keys", s.caches.keys.Len(),
+		"tracking_total_items", s.caches.keys.Held(),
+		"tracking_total_prefixes", s.caches.prefixes.Len(),
 		"unexpected_error_replies", t.unexpectedErrors,
 		"total_error_replies", t.errors,
 		"contained_faults", s.scripts.faults,
@@ -240,6 +240,7 @@ func (s *Server) infoStats(b []byte) []byte {
 		"instantaneous_eventloop_cycles_per_sec", int64(t.turnRate.perSecond()),
 		"instantaneous_eventloop_duration_usec", t.turnUsec(),
 		"acl_access_denied_auth", s.users.Denials(acl.DeniedAuth),
+		"acl_access_denied_auth_from", t.refusedAddr(),
 		"acl_access_denied_cmd", s.users.Denials(acl.DeniedCommand),
 		"acl_access_denied_key", s.users.Denials(acl.DeniedKey),
 		"acl_access_denied_channel", s.users.Denials(acl.DeniedChannel),

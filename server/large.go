@@ -1,36 +1,10 @@
 package server
 
-import (
-	"runtime/debug"
-
-	"github.com/vedette-ha/vedette/server/keyspace"
-)
+import "github.com/vedette-ha/vedette/server/keyspace"
 
 // largeMin is the size in bytes from which a buffer is large: it is made in one piece, and its
 // memory goes back to the system when it is no longer used.
 const largeMin = keyspace.OwnMin
-
-// collectFrom is the size in bytes from which a value is worth a garbage collection of its own.
-const collectFrom = 32 << 20
-
-// roomMaker returns what is called before n bytes are taken for one value. If there is much
-// garbage of that kind, it is collected first: the loop makes such values faster than the
-// collector comes for them, and the process would take several times its data. Next to filling
-// n bytes that costs little, unless there are many pointers to follow.
-func (s *Server) roomMaker() func(n int) {
-	freed := int64(0) // how much had been freed when this was last called
-	return func(n int) {
-		if s.collector.off || n < collectFrom {
-			return
-		}
-		ks := s.space.Stats()
-		if ks.BigFreed-freed < int64(n)/2 || ks.ObjectBytes > int64(n) {
-			return
-		}
-		freed = ks.BigFreed
-		debug.FreeOSMemory()
-	}
-}
 
 // largeRoom is how much room a buffer for a large command of n bytes has: some more, so that
 // the value can grow a little where it is.

@@ -4,10 +4,14 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"math/rand/v2"
+	"net"
+	"strconv"
 	"testing"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/server/config"
 )
 
 // A large value keeps the memory it came in. What follows in the same packet, or comes
@@ -54,4 +58,48 @@ func TestLargeValuesKeepTheirMemory(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Threads read large arguments to where the values keep them. Whatever comes with them, in pieces
+// that end anywhere, stays what it is.
+func TestThreadsReadLargeArguments(t *testing.T) {
+	n := ours(t, func(cfg *config.Config) { cfg.IOThreads = 3 })
+	for client := range 4 {
+		t.Run(strconv.Itoa(client), func(t *testing.T) {
+			t.Parallel()
+			nc, err := net.Dial("tcp", n.addr)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer nc.Close()
+			w := newWire(t, nc)
+			for range 8 {
+				expectLargeValue(t, w, strconv.Itoa(client), 50_000+rand.IntN(1_500_000))
+			}
+		})
+	}
+}
+
+// expectLargeValue sets a random value, appends to it, and gets it back.
+func expectLargeValue(t *testing.T, w *wire, key string, size int) {
+	value := make([]byte, size)
+	for i := range value {
+		value[i] = byte(rand.Uint32())
+	}
+	all := resp.AppendCommand(nil, []byte("MSET"), []byte("other"), value[:rand.IntN(size)], []byte(key), value)
+	all = resp.AppendCommand(all, []byte("APPEND"), []byte(key), value[:1000])
+	all = resp.AppendCommand(all, []byte("GET"), []byte(key))
+	go func() {
+		for len(all) > 0 {
+			n := min(len(all), 1+rand.IntN(300_000))
+			_, _ = w.conn.Write(all[:n])
+			all = all[n:]
+		}
+	}()
+	want := append(value, value[:1000]...)
+	w.hears(fmt.Sprintf("+OK\r\n:%d\r\n$%d\r\n", len(want), len(want)))
+	got := make([]byte, len(want)+2)
+	if _, err := io.ReadFull(w.br, got); err != nil || !bytes.Equal(got[:len(want)], want) {
+		t.Fatalf("another value came back (%v)", err)
+	}
 }

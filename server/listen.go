@@ -22,9 +22,13 @@ func (s *Server) listen() error {
 	s.cfg.MaxClients = port.LimitClients(s.cfg.MaxClients, &s.log)
 	if s.given != nil {
 		s.listeners.Use(s.bgCtx, s.given)
+	} else if err := s.listeners.Open(s.bgCtx, s.place()); err != nil {
+		return err
+	}
+	if s.cluster == nil {
 		return nil
 	}
-	return s.listeners.Open(s.bgCtx, s.place())
+	return s.cluster.openBus()
 }
 
 // relisten follows a change of port, of tls-port or, with rebind, of bind. When it fails, the

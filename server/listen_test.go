@@ -125,3 +125,29 @@ func renames(t *testing.T, text string) []conf.Directive {
 	}
 	return lines
 }
+
+// A port that somebody else has ends the start, named as in Redis, and nothing is said of the data.
+func TestTakenPortEndsTheStart(t *testing.T) {
+	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer taken.Close()
+	port := taken.Addr().(*net.TCPAddr).Port
+	for kind, set := range map[string]func(*config.Config){
+		"tcp":     func(c *config.Config) { c.Port = port },
+		"cluster": func(c *config.Config) { c.UnixSocket, c.ClusterEnabled, c.ClusterPort = c.Dir+"/s", true, port },
+	} {
+		cfg := config.New()
+		cfg.Bind, cfg.Dir, cfg.Port = []string{"127.0.0.1"}, t.TempDir(), 0
+		set(cfg)
+		s, err := New(Options{Config: cfg, Log: zerolog.Nop()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		want := fmt.Sprintf("Failed listening on port %d (%s), aborting.", port, kind)
+		if err := s.Run(t.Context()); err == nil || err.Error() != want {
+			t.Errorf("Run = %v, want %s", err, want)
+		}
+	}
+}

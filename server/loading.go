@@ -131,7 +131,7 @@ func (s *Server) endLoading(err error) {
 		s.signalAll(i)
 	}
 	result, err := l.End(err)
-	s.dataExchanged()
+	s.indexes.Rescan()
 	out := loaded{Result: result, commands: l.player.ran, took: s.mono() - l.began}
 	s.save.loadedKeys, s.save.loadExpired = out.Keys, out.Expired
 	if err == nil {

@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -65,4 +66,43 @@ func TestFailedStartIsRedis(t *testing.T) {
 			}
 		})
 	}
+}
+
+// What a server cannot even begin with is said in Redis's words, too.
+func TestFailedStartHasRedissText(t *testing.T) {
+	dir := t.TempDir()
+	var first *Server // its lock on nodes.conf must not be collected
+	start := func(change func(c *config.Config)) error {
+		cfg := config.New()
+		cfg.Dir, cfg.Port, cfg.ClusterConfigFile = dir, 0, "nodes.conf"
+		change(cfg)
+		s, err := New(Options{Config: cfg, Log: zerolog.Nop(), Listeners: []net.Listener{}})
+		if err == nil {
+			first = s
+		}
+		return err
+	}
+	inCluster := func(c *config.Config) { c.ClusterEnabled = true }
+	check := func(err error, want string) {
+		t.Helper()
+		if err == nil || !strings.HasPrefix(err.Error(), want) {
+			t.Errorf("New = %v, want %s", err, want)
+		}
+	}
+	check(start(func(c *config.Config) { c.ACLFile = "/nonexistent" }),
+		"Aborting Redis startup because of ACL errors: Error loading ACLs, opening file '/nonexistent': No such file or directory")
+	nodes := filepath.Join(dir, "nodes.conf")
+	if err := os.WriteFile(nodes, []byte("garbage\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	check(start(inCluster), "Unrecoverable error: corrupted cluster config file. "+nodes+": line 1")
+	if err := os.Remove(nodes); err != nil {
+		t.Fatal(err)
+	}
+	if err := start(inCluster); err != nil {
+		t.Fatal(err)
+	}
+	check(start(inCluster), "Sorry, the cluster configuration file nodes.conf is already used by a different Redis Cluster node. "+
+		"Please make sure that different nodes use different cluster configuration files.")
+	runtime.KeepAlive(first)
 }

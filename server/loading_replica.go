@@ -28,7 +28,7 @@ func (s *Server) loadReplica(path string, sameHistory bool, done func(error)) {
 			s.masterDB = l.At.DB
 			s.skipped = skipped{}
 		case !o.beside:
-			s.dropIndexes()
+			s.indexes.Clear()
 			s.space.FlushAll(true)
 			s.own = nil
 		}
@@ -38,7 +38,7 @@ func (s *Server) loadReplica(path string, sameHistory bool, done func(error)) {
 
 // dropData empties all databases to make room for another data set.
 func (s *Server) dropData() {
-	s.dropIndexes()
+	s.indexes.Clear()
 	for i := range s.space.Databases() {
 		s.touchAll(i, nil)
 	}

@@ -10,7 +10,7 @@ import (
 
 // LOLWUT [VERSION version]
 func (s *Server) cmdLolwut(ctx *command.Ctx) error {
-	if len(ctx.Args) >= 3 && equalFold(ctx.Args[1], "VERSION") {
+	if len(ctx.Args) >= 3 && resp.Is(ctx.Args[1], "VERSION") {
 		if _, ok := resp.ParseInt(ctx.Args[2]); !ok {
 			return resp.ErrNotInteger
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/endpoint"
 	"github.com/vedette-ha/vedette/server/keyspace"
+	"github.com/vedette-ha/vedette/server/pace"
 )
 
 const (
@@ -26,9 +27,9 @@ func (s *Server) loop(ctx context.Context) error {
 	for !s.stopped {
 		s.turn()
 		idle := s.idleFor()
-		if len(evs) > 0 && idle != 0 && s.gather.pays() {
-			s.poller.Rest(gatherFor)
-			s.gather.rested(s.mono() - end)
+		if len(evs) > 0 && idle != 0 && s.rest.Pays() {
+			s.poller.Rest(pace.RestFor)
+			s.rest.Rested(s.mono() - end)
 		}
 		var err error
 		evs, err = s.poller.Wait(evs[:0], idle)
@@ -51,7 +52,8 @@ func (s *Server) loop(ctx context.Context) error {
 		s.replicationTurn() // before output: it settles what each replica gets
 		s.clusterTurn()     // after replication, whose offset it tells the other nodes
 		s.serveReady()      // after all that may let waiting commands run
-		s.stepSearch()      // after what changes keys
+		s.indexes.Step()    // after what changes keys
+		s.stepSliced()      // after it: queries find what has changed
 		s.stepSnapshot()    // after the commands: all that asked for a snapshot in this turn share it
 		s.stepEviction()    // the last to change keys
 		s.tellBroadcasts()  // so this names each key that has changed
@@ -63,8 +65,9 @@ func (s *Server) loop(ctx context.Context) error {
 		s.evictSessions()   // after output: what has been written counts no more
 		now := s.mono()
 		s.stats.turns++
-		s.stats.turnTime += now - s.turnMono
-		s.gather.turned(s.turnMono-end, now)
+		s.lastTurn = now - s.turnMono
+		s.stats.turnTime += s.lastTurn
+		s.rest.Turned(s.turnMono-end, now)
 		s.spread(now)
 		end = now
 		if ctx.Err() != nil {
@@ -78,10 +81,10 @@ func (s *Server) loop(ctx context.Context) error {
 func (s *Server) spread(now time.Duration) {
 	n := s.cfg.IOThreads - 1
 	if n < 0 {
-		if !s.spreading.turned(now-s.turnMono, now) {
+		if !s.spreading.Turned(now-s.turnMono, now) {
 			return
 		}
-		n = s.spreading.decide(now, s.stats.commands, runtime.GOMAXPROCS(0))
+		n = s.spreading.Decide(now, s.stats.commands, runtime.GOMAXPROCS(0))
 	}
 	if n == s.threads {
 		return
@@ -96,7 +99,7 @@ func (s *Server) spread(now time.Duration) {
 // idleFor is how long a turn may wait: not at all while there is work left over.
 func (s *Server) idleFor() time.Duration {
 	if s.snap.walking() || s.loading.busy() || len(s.resumed) > 0 || len(s.inbox) > 0 || len(s.arrived) > 0 ||
-		s.evicting.goesOn || s.indexingBusy() {
+		s.evicting.goesOn || s.indexes.Busy() || len(s.sliced) > 0 {
 		return 0
 	}
 	return s.timers.until(s.mono())
@@ -173,23 +176,27 @@ func (s *Server) handle(ev *endpoint.Event) {
 	if ev.Writable && (c.held || !c.outQueued) { // what is queued may have to wait: see holding
 		c.flush()
 	}
-	if ev.Readable && !c.closed {
+	switch {
+	case !ev.Readable || c.closed:
+	case c.receives != nil:
+		s.readMove(c)
+	default:
 		s.readFrom(c)
 	}
 }
 
-// readFrom reads what has arrived, once, and executes it.
-func (s *Server) readFrom(c *session) {
+// readFrom reads what has arrived, once, and executes it. It reports whether there was something.
+func (s *Server) readFrom(c *session) bool {
 	buf, fresh := c.readBuffer(s.rbuf)
-	n, err := c.conn.Read(buf)
+	n, err := c.read(buf)
 	if err != nil {
 		if !errors.Is(err, endpoint.ErrAgain) {
 			c.close(byItself)
 		}
-		return
+		return false
 	}
 	s.stats.reads++
-	s.gather.read(c.readAt, s.turnMono)
+	s.rest.Read(c.readAt, s.turnMono)
 	c.readAt = s.turnMono
 	s.stats.netIn += uint64(n)
 	c.netIn += uint64(n)
@@ -200,17 +207,17 @@ func (s *Server) readFrom(c *session) {
 	}
 	if fresh {
 		c.consume(buf[:n])
-		return
+		return true
 	}
 	c.in = c.in[:len(c.in)+n]
-	if !c.queryLimitOK() {
-		return
-	}
-	if !c.isBlocked() {
+	switch {
+	case !c.queryLimitOK():
+	case c.isBlocked():
+		c.account()
+	default:
 		c.consume(nil)
-		return
 	}
-	c.account()
+	return true
 }
 
 // endDoomed closes the sessions that doom has marked in this turn.

@@ -28,7 +28,7 @@ func (s *Server) memoryCommands() []command.Row {
 func (s *Server) cmdMemoryUsage(ctx *command.Ctx) error {
 	samples := int64(5)
 	for args := ctx.Args[3:]; len(args) > 0; args = args[2:] {
-		if len(args) < 2 || !equalFold(args[0], "SAMPLES") {
+		if len(args) < 2 || !resp.Is(args[0], "SAMPLES") {
 			return resp.ErrSyntax
 		}
 		var ok bool

@@ -189,17 +189,17 @@ func parseMigrate(args [][]byte) (o migrateOptions, err error) {
 	for i := 6; i < len(args); i++ {
 		more := len(args) - 1 - i
 		switch a := args[i]; {
-		case equalFold(a, "COPY"):
+		case resp.Is(a, "COPY"):
 			o.copy = true
-		case equalFold(a, "REPLACE"):
+		case resp.Is(a, "REPLACE"):
 			o.replace = true
-		case equalFold(a, "AUTH") && more >= 1:
+		case resp.Is(a, "AUTH") && more >= 1:
 			i++
 			o.user, o.password = nil, append([]byte{}, args[i]...)
-		case equalFold(a, "AUTH2") && more >= 2:
+		case resp.Is(a, "AUTH2") && more >= 2:
 			i += 2
 			o.user, o.password = append([]byte{}, args[i-1]...), append([]byte{}, args[i]...)
-		case equalFold(a, "KEYS"):
+		case resp.Is(a, "KEYS"):
 			if len(args[3]) != 0 {
 				return o, resp.Errorf("ERR When using MIGRATE KEYS option, the key argument must be set to the empty string")
 			}
@@ -297,11 +297,27 @@ func (m *migration) send(compress bool) error {
 	}
 	for i := range m.keys {
 		k := &m.keys[i]
-		words := [][]byte{[]byte(m.word), k.key, strconv.AppendInt(nil, k.ttl, 10), m.conn.dump.Dump(k.value, compress)}
+		dump, options := m.conn.dump.Dump(k.value, compress), [][]byte(nil)
 		if m.replace {
-			words = append(words, []byte("REPLACE"))
+			options = [][]byte{[]byte("REPLACE")}
 		}
-		out = resp.AppendCommand(out, words...)
+		out = resp.AppendArrayHeader(out, 4+len(options))
+		for _, word := range [][]byte{[]byte(m.word), k.key, strconv.AppendInt(nil, k.ttl, 10)} {
+			out = resp.AppendBulk(out, word)
+		}
+		out = append(strconv.AppendInt(append(out, '$'), int64(len(dump)), 10), "\r\n"...)
+		if len(dump) >= migrateChunk { // not copied: that may hold up all goroutines
+			for _, p := range [][]byte{out, dump} {
+				if err := m.write(p); err != nil {
+					return err
+				}
+			}
+			out, dump = out[:0], nil
+		}
+		out = append(append(out, dump...), "\r\n"...)
+		for _, word := range options {
+			out = resp.AppendBulk(out, word)
+		}
 		if len(out) < migrateChunk && i < len(m.keys)-1 {
 			continue
 		}

@@ -2,9 +2,9 @@ package server
 
 import (
 	"bytes"
-	"errors"
 	"net"
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -20,11 +20,13 @@ func answersWithin(c *net.TCPConn, lines int, limit time.Duration) (all bool) {
 	_ = raw.Read(func(fd uintptr) bool {
 		for left := limit; left > 0; left = time.Until(end) {
 			wait := unix.NsecToTimespec(int64(left))
-			n, err := unix.Ppoll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, &wait, nil)
-			if errors.Is(err, unix.EINTR) {
+			ready := unix.PollFd{Fd: int32(fd), Events: unix.POLLIN}
+			// The runtime is not told of this wait: else the loop would often have to wait for a processor, too.
+			n, _, errno := unix.RawSyscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&ready)), 1, uintptr(unsafe.Pointer(&wait)), 0, 0, 0)
+			if errno == unix.EINTR {
 				continue
 			}
-			if n < 1 {
+			if errno != 0 || n < 1 {
 				break
 			}
 			got, _, err := unix.Recvfrom(int(fd), buf[:], unix.MSG_PEEK|unix.MSG_DONTWAIT)

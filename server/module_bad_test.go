@@ -49,6 +49,63 @@ func TestModuleCrashChangesNothing(t *testing.T) {
 	}
 }
 
+// Where a command cannot wait, it gets its new instance all the same; one that was queued runs in what
+// has replaced its module, and is unknown once that is gone.
+func TestModuleInATransaction(t *testing.T) {
+	n := bad(t, nil)
+	other := connectNode(t, n.addr, "")
+	all := func(lines ...string) string {
+		n.want("MULTI", "OK")
+		for _, line := range lines {
+			n.want(line, "QUEUED")
+		}
+		file, err := os.ReadFile("testdata/module/bad.wasm")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if v, err := other.c.Do(t.Context(), "MODULE", "RESTORE", file, "bad.wasm", "another"); err != nil {
+			t.Fatalf("MODULE RESTORE: %v %v", v, err)
+		}
+		return n.said("EXEC")
+	}
+	if got := all("BAD.NOT k", "BAD.ADDRESS k", "BAD.NOT k"); got != "[1 ERR module bad: out of bounds memory access 2]" {
+		t.Errorf("a transaction answers %s", got)
+	}
+	if got := all("BAD.NOT k", "MODULE UNLOAD bad", "BAD.NOT k"); !strings.HasPrefix(got, "[3 OK ERR unknown command") {
+		t.Errorf("a transaction that unloads the module answers %s", got)
+	}
+}
+
+// Scripts can call modules: their effects come in the order of the calls, and a call that fails is an
+// error like others.
+func TestScriptsCallModules(t *testing.T) {
+	n, replica := bad(t, nil), ours(t, withModules)
+	replica.follow(n)
+	n.want("MODULE LOAD "+example(t, "limiter"), "OK")
+	n.load(`#!lua name=calls
+redis.register_function{function_name='calls', callback=function(keys)
+  local v = vedette.open(keys[1], 'bad-value')
+  v:put('n', '\9\0\0\0\0\0\0\0')
+  local first = redis.call('BAD.NOT', keys[1])
+  v:put('n', '\29\0\0\0\0\0\0\0')
+  local failed = redis.pcall('BAD.ADDRESS', keys[1])
+  return {first, failed.err, redis.call('BAD.NOT', keys[1]), redis.call('LIMITER.HIT', keys[2], 5, 1000000000)}
+end}
+redis.register_function{function_name='reads', flags={'no-writes'}, callback=function(keys) return redis.call('BAD.NOT', keys[1]) end}`)
+	n.want("SELECT 3", "OK")
+	if got, want := n.said("FCALL calls 2 k l"), "[10 ERR module bad: out of bounds memory access 30 [1 4 0]]"; got != want {
+		t.Errorf("the function returns %s, want %s", got, want)
+	}
+	if got := n.said("FCALL reads 1 k"); !strings.Contains(got, "Write commands are not allowed") {
+		t.Errorf("a function without writes: %s", got)
+	}
+	n.want("BAD.NOT k", "31")
+	replica.inStep(n)
+	if n.do("DEBUG DIGEST") != replica.do("DEBUG DIGEST") {
+		t.Error("the replica differs")
+	}
+}
+
 // While a module runs for long others are answered, and can end it.
 func TestModuleInALoopIsKilled(t *testing.T) {
 	n := bad(t, func(c *config.Config) { c.BusyReplyThreshold = 1 })

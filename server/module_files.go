@@ -30,7 +30,7 @@ func (s *Server) defineModules(commands [][]byte, merge bool) (others [][]byte) 
 	var found []string
 	for _, d := range commands {
 		args, _, err := new(resp.Parser).Next(d, &s.limits)
-		if err != nil || len(args) < 4 || !equalFold(args[0], "MODULE") {
+		if err != nil || len(args) < 4 || !resp.Is(args[0], "MODULE") {
 			others = append(others, d)
 			continue
 		}

@@ -28,9 +28,9 @@ func (s *Server) cmdModuleLoadEx(ctx *command.Ctx) error {
 	words := ctx.Args[3:]
 	switch {
 	case len(words) == 0:
-	case equalFold(words[0], "ARGS"):
+	case resp.Is(words[0], "ARGS"):
 		words = words[1:]
-	case equalFold(words[0], "CONFIG") && len(words) > 2:
+	case resp.Is(words[0], "CONFIG") && len(words) > 2:
 		return resp.Errorf("ERR Error loading the extension: modules have no settings here. Give it arguments: ARGS %s=%s", words[1], words[2])
 	default:
 		return resp.ErrSyntax
@@ -39,21 +39,21 @@ func (s *Server) cmdModuleLoadEx(ctx *command.Ctx) error {
 }
 
 func (s *Server) loadModule(ctx *command.Ctx, path []byte, args [][]byte) error {
-	m, own := &module{path: string(path), args: copyArgs(args)}, s.dottedCommands()
+	m, own := &module{path: string(path), args: command.CopyArgs(args)}, s.dottedCommands()
 	return s.loadFrom(ctx, m, func() ([]byte, error) { return readModule(m.path, own) })
 }
 
 // MODULE RESTORE file path [arg [arg ...]]
 func (s *Server) cmdModuleRestore(ctx *command.Ctx) error {
 	if ctx.Obey {
-		if err := s.restoreModule(copyArgs(ctx.Args)); err != nil {
+		if err := s.restoreModule(command.CopyArgs(ctx.Args)); err != nil {
 			return err
 		}
 		ctx.AddDirty(1)
 		ctx.Out.Status("OK")
 		return nil
 	}
-	words := copyArgs(ctx.Args[2:])
+	words := command.CopyArgs(ctx.Args[2:])
 	return s.loadFrom(ctx, &module{path: string(words[1]), args: words[2:]}, func() ([]byte, error) { return words[0], nil })
 }
 

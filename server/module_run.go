@@ -2,8 +2,11 @@ package server
 
 import (
 	"errors"
+	"slices"
+	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/keyspace"
@@ -13,10 +16,15 @@ import (
 
 // runModule runs a command of a module.
 func (s *Server) runModule(ctx *command.Ctx, m *module, number int) error {
+	if m.gone { // since the command was queued, or began to wait
+		if m, number = s.successor(m, m.Commands[number].Name); number < 0 {
+			return resp.UnknownCommand(ctx.Args)
+		}
+	}
 	switch {
 	case m.failed != nil:
 		return resp.Errorf("ERR module %s cannot run here: %s", m.Name, m.failed)
-	case m.program == nil:
+	case m.program == nil, m.program.Renewing() && sessionOf(ctx).mayWait():
 		return s.awaitModule(ctx, m)
 	}
 	s.monitorScript(ctx)
@@ -34,8 +42,8 @@ func (s *Server) runModule(ctx *command.Ctx, m *module, number int) error {
 		return nil
 	})
 	s.modules.count(m)
-	if crash := (*wasm.Crash)(nil); errors.As(ended, &crash) {
-		s.log.Error().Str("module", m.Name).Str("command", ctx.Cmd.Name).Msgf("A call has failed: %s\n%s", crash.Cause, crash.Trace)
+	if ended != nil {
+		s.afterCrash(ctx, m, ended)
 	}
 	if wait == wasm.Replied || ended != nil || s.stopped {
 		return err
@@ -45,6 +53,16 @@ func (s *Server) runModule(ctx *command.Ctx, m *module, number int) error {
 		ctx.Out.NullArray()
 	}
 	return nil
+}
+
+// successor finds a command in what has replaced its module. The number is -1 if it is gone.
+func (s *Server) successor(m *module, name string) (now *module, number int) {
+	at := s.modules.called(m.Name)
+	if at < 0 {
+		return nil, -1
+	}
+	now = s.modules.all[at]
+	return now, slices.IndexFunc(now.Commands, func(d *port.Doc) bool { return strings.EqualFold(d.Name, name) })
 }
 
 // moduleFlags are what the description of a command says, as functions say it.
@@ -61,7 +79,21 @@ func moduleFlags(cmd *command.Command) (flags script.Flags) {
 	return flags
 }
 
-// awaitModule has a command wait for the machine code of its module.
+// afterCrash has the next instance made beside the loop, if that is what the end of a call was.
+func (s *Server) afterCrash(ctx *command.Ctx, m *module, ended error) {
+	if crash := (*wasm.Crash)(nil); errors.As(ended, &crash) {
+		s.log.Error().Str("module", m.Name).Str("command", ctx.Cmd.Name).Msgf("A call has failed: %s\n%s", crash.Cause, crash.Trace)
+	}
+	if m.program.Crashed() {
+		work := m.program.Renewal(s.bgCtx)
+		s.bg.Go(func() {
+			work()
+			s.post(func() { s.wakeForModule(m) })
+		})
+	}
+}
+
+// awaitModule has a command wait for the machine code of its module, or for its next instance.
 func (s *Server) awaitModule(ctx *command.Ctx, m *module) error {
 	c := sessionOf(ctx)
 	if !c.mayWait() {

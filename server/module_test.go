@@ -17,7 +17,7 @@ func withModules(c *config.Config) {
 }
 
 // example is the path of an example's file.
-func example(t *testing.T, name string) string {
+func example(t testing.TB, name string) string {
 	t.Helper()
 	path, err := filepath.Abs("../module/examples/" + name + ".wasm")
 	if err != nil {

@@ -41,6 +41,7 @@ type module struct {
 	failed  error         // why there is none
 	waiting []*session    // whose commands run when there is
 	counted int64         // its part of modules.used
+	gone    bool          // it was unloaded, or replaced
 }
 
 // owner is who the commands belong to: see Server.offer.
@@ -105,7 +106,7 @@ func (s *Server) dropModule(at int) {
 // endModule gives back what a module has, and lets go on who waits for it.
 func (s *Server) endModule(m *module) {
 	s.modules.used -= m.counted
-	m.counted = 0
+	m.counted, m.gone = 0, true
 	if m.program != nil {
 		m.program.Close()
 	}
@@ -114,7 +115,11 @@ func (s *Server) endModule(m *module) {
 
 // MODULE UNLOAD name
 func (s *Server) cmdModuleUnload(ctx *command.Ctx) error {
-	at := s.modules.called(string(ctx.Args[2]))
+	name := string(ctx.Args[2])
+	at := s.modules.called(name)
+	if at < 0 && slices.ContainsFunc(builtInModules(), func(m builtIn) bool { return m.name == name }) {
+		return resp.Errorf("ERR Error unloading module: its commands are part of this server")
+	}
 	if at < 0 {
 		return resp.Errorf("ERR Error unloading module: no such module with that name")
 	}

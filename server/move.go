@@ -22,6 +22,9 @@ type moves struct {
 	received []*receivedMove
 	waiting  ordered.Map[*session, struct{}] // their commands need slots that are held
 	late     bool                            // that takes too long: such commands are refused
+
+	question  *question // to the log, nil if there is none
+	unsettled bool      // there are keys of a move that the log decided on while this server was down
 }
 
 // movesKept is how many moves CLUSTER GETSLOTMIGRATIONS lists.
@@ -86,8 +89,8 @@ func (s *Server) cmdMigrateSlots(ctx *command.Ctx) error {
 	n := s.cluster
 	var all []*sentMove
 	for args := ctx.Args[2:]; len(args) > 0; {
-		word := slices.IndexFunc(args, func(a []byte) bool { return equalFold(a, "NODE") })
-		if !equalFold(args[0], "SLOTSRANGE") || word < 3 || word%2 == 0 || word+1 >= len(args) {
+		word := slices.IndexFunc(args, func(a []byte) bool { return resp.Is(a, "NODE") })
+		if !resp.Is(args[0], "SLOTSRANGE") || word < 3 || word%2 == 0 || word+1 >= len(args) {
 			return resp.ErrSyntax
 		}
 		slots, err := rangesOf(args[1:word])
@@ -96,7 +99,7 @@ func (s *Server) cmdMigrateSlots(ctx *command.Ctx) error {
 		}
 		id := string(args[word+1])
 		if err := n.CanMove(slots, id); err != nil {
-			return resp.NewError("ERR " + err.Error())
+			return moveRefused(err)
 		}
 		all = append(all, &sentMove{srv: s, slots: slots, to: id})
 		args = args[word+2:]
@@ -189,9 +192,9 @@ var (
 	errSlotLate = redirection{resp.Errorf("TRYAGAIN This slot is moving to another node, which takes longer than usual"), slotElsewhere}
 )
 
-// holdSlots makes commands on these slots wait.
-func (n *clusterNode) holdSlots(slots []int) *timer {
-	n.HoldSlots(slots)
+// holdSlots makes commands on these slots wait, which go to another master.
+func (n *clusterNode) holdSlots(slots []int, to string) *timer {
+	n.HoldSlots(slots, to)
 	n.moves.late = false
 	return n.srv.after(holdMost, func() {
 		n.moves.late = true
@@ -202,7 +205,7 @@ func (n *clusterNode) holdSlots(slots []int) *timer {
 // releaseHeld lets them go on: here, or where the slots are now.
 func (n *clusterNode) releaseHeld(t *timer) {
 	n.srv.cancel(t)
-	n.HoldSlots(nil)
+	n.HoldSlots(nil, "")
 	n.resumeHeld()
 }
 

@@ -7,10 +7,12 @@ import (
 	"io"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/mistake"
 	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/slot"
@@ -34,9 +36,11 @@ type sentMove struct {
 	job     *snapshotJob            // nil: no snapshot has begun
 	walked  chan error              // gets the end of the snapshot
 	follows bool                    // changes go to tail
+	byLog   bool                    // sentinels decide who has the slots
+	asks    bool                    // both ends know that they will be asked
 	held    *timer                  // not nil: commands on the slots wait
-	taking  uint64                  // the epoch by which the target may take the slots; 0: it may not
-	refused bool                    // it has answered that it does not
+	taking  uint64                  // the epoch by which the target may take the slots; 0: no log decides, and it may not
+	final   bool                    // others know by now that it may
 	tail    moveTail
 }
 
@@ -57,8 +61,8 @@ const (
 	movePause = 5 * time.Millisecond
 	// moveSilence is how long the target may take no byte, or give no answer.
 	moveSilence = 30 * time.Second
-	// copiesWait is how long the target's replicas may take for the last changes, in ms.
-	copiesWait = 100
+	// copiesWait is how long the target's replicas, and its disk, may take for the last changes.
+	copiesWait = time.Second
 )
 
 var (
@@ -67,6 +71,8 @@ var (
 	errMoveChased    = errors.New("clients change these slots faster than the target can follow")
 	errMoveSlow      = errors.New("the target did not get the last changes in time")
 	errMoveSilent    = errors.New("the target did not answer when it was to take the slots, so they stay")
+	errMoveCopies    = errors.New("a replica of the target did not get the last changes in time")
+	errMoveDisk      = errors.New("the disk of the target did not take the last changes in time")
 	errMoveLater     = errors.New("not now") // never leaves this file
 )
 
@@ -77,7 +83,7 @@ func (n *clusterNode) nextMove() {
 	}
 	s, m := n.srv, n.moves.queue[0]
 	ctx, stop := context.WithCancelCause(s.bgCtx)
-	m.stop = stop
+	m.stop, m.byLog = stop, n.LogDecides()
 	for _, slot := range m.slots {
 		m.moving[slot] = true
 	}
@@ -101,7 +107,7 @@ func (n *clusterNode) nextMove() {
 // giveUp ends a move early, unless the target may have the slots by now.
 func (m *sentMove) giveUp(why error) {
 	switch {
-	case m.taking != 0:
+	case m.final:
 	case m.stop != nil:
 		m.stop(why)
 	default:
@@ -119,7 +125,12 @@ func (m *sentMove) run(ctx context.Context, addr string, o client.Options, name,
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	t := &moveTarget{Conn: conn}
-	if _, err := t.Do(dialling, "CLUSTER", "RECEIVESLOTS", "BEGIN", name, from, cluster.FormatSlots(m.slots)); err != nil {
+	if m.byLog {
+		if err := m.askFirst(ctx); err != nil {
+			return err
+		}
+	}
+	if err := t.begin(dialling, name, from, cluster.FormatSlots(m.slots)); err != nil {
 		return fmt.Errorf("the target answers: %w", err)
 	}
 	if err := m.sendSnapshot(ctx, t); err != nil {
@@ -127,10 +138,14 @@ func (m *sentMove) run(ctx context.Context, addr string, o client.Options, name,
 	}
 	for round := 0; ; round++ {
 		tail := m.tail.take()
-		if _, _, err := t.follow(ctx, tail); err != nil {
+		_, replicas, err := t.follow(ctx, tail)
+		if err == nil {
+			err = t.copied(ctx, replicas, moveSilence) // else clients would wait for that
+		}
+		if err != nil {
 			return err
 		}
-		if len(tail) <= tailShort {
+		if round > 0 && len(tail) <= tailShort {
 			return m.handOver(ctx, t)
 		}
 		if round == tailRounds {
@@ -245,28 +260,52 @@ func (t *moveTail) take() []byte {
 
 // handOver holds the slots, sends the rest, and has the target take them.
 func (m *sentMove) handOver(ctx context.Context, t *moveTarget) error {
-	if err := m.whenPossible(ctx, m.hold); err != nil {
+	soon, cancel := context.WithTimeoutCause(ctx, holdWithin, errLogSilent)
+	defer cancel()
+	var led uint64
+	if m.byLog {
+		var err error
+		if led, err = m.announce(soon, t); err != nil {
+			return err
+		}
+	}
+	if err := m.whenPossible(soon, m.hold); err != nil {
 		return err
 	}
 	epoch, replicas, err := t.follow(ctx, m.tail.take())
 	if err != nil {
 		return err
 	}
-	if replicas > 0 { // one that is slower may lose the slots if it has to lead now
-		if _, err := t.Do(ctx, "WAIT", replicas, copiesWait); err != nil {
-			return err
-		}
+	if m.byLog {
+		return m.handOverByLog(ctx, t, led, replicas)
 	}
 	if err := m.whenPossible(ctx, func() error { return m.let(epoch) }); err != nil {
+		return err
+	}
+	if _, err := t.Do(ctx, "CLUSTER", "RECEIVESLOTS", "PROMISE", fmt.Sprint(m.taking)); err != nil {
+		return fmt.Errorf("the target answers: %w", err)
+	}
+	if err := t.copied(ctx, replicas, copiesWait); err != nil {
+		return err
+	}
+	return m.haveTaken(ctx, t)
+}
+
+// haveTaken has the target take the slots, and returns nil if it, or who leads in its place, has them.
+func (m *sentMove) haveTaken(ctx context.Context, t *moveTarget) error {
+	if err := m.whenPossible(ctx, func() error {
+		if m.srv.cluster.moves.late {
+			return errMoveSlow
+		}
+		m.final = true
+		return nil
+	}); err != nil {
 		return err
 	}
 	answer, cancel := context.WithTimeout(context.WithoutCancel(ctx), takeAnswerMost)
 	defer cancel()
 	v, err := t.Do(answer, "CLUSTER", "RECEIVESLOTS", "TAKE", fmt.Sprint(m.taking))
-	if err == nil {
-		return nil
-	}
-	if m.refused = v.Err() != nil; m.refused {
+	if err == nil || v.Err() != nil {
 		return err
 	}
 	return m.awaitWord(answer)
@@ -278,16 +317,23 @@ func (m *sentMove) hold() error {
 	if s.paused.kind(s.turnWall) != port.PauseNone || n.HandingOver(s.now()) {
 		return errMoveLater
 	}
-	m.held, m.follows = n.holdSlots(m.slots), false
+	switch {
+	case m.byLog && !n.AwaitsLog():
+		return errLogRefuses
+	case m.byLog && !n.HearsLog():
+		return errMoveLater
+	}
+	slots := m.slots
+	if mistake.Made(mistake.OpenHold) {
+		slots = nil
+	}
+	m.held, m.follows = n.holdSlots(slots, m.to), false
 	n.mark(m.record, moveHandover, "")
 	return nil
 }
 
 // let fixes the epoch by which the target may take the slots. highest is what that one knows of.
 func (m *sentMove) let(highest uint64) error {
-	if m.srv.cluster.moves.late {
-		return errMoveSlow
-	}
 	m.taking = max(highest, m.srv.cluster.HighestEpoch()) + 1
 	return nil
 }
@@ -312,6 +358,14 @@ func (m *sentMove) awaitWord(ctx context.Context) error {
 	}
 }
 
+// release lets clients go on that wait for the slots.
+func (m *sentMove) release() {
+	if m.held != nil {
+		m.srv.cluster.releaseHeld(m.held)
+		m.held = nil
+	}
+}
+
 // ended settles who has the slots, and begins the next move.
 func (m *sentMove) ended(err error) {
 	s, n := m.srv, m.srv.cluster
@@ -324,13 +378,14 @@ func (m *sentMove) ended(err error) {
 	switch {
 	case err == nil:
 		n.YieldSlots(m.slots, m.to, m.taking)
-	case m.taking != 0 && !m.refused && n.Owner(m.slots[0]) == n.Myself():
+	case m.taking != 0 && n.Owner(m.slots[0]) == n.Myself():
 		n.KeepSlots(m.taking)
 	}
 	n.step()
 	n.releaseSlots()
-	if m.held != nil {
-		n.releaseHeld(m.held)
+	m.release()
+	if m.byLog && n.AwaitsLog() && n.moves.question == nil {
+		n.ask(&question{decided: make(chan struct{})}) // the target may wait for the word of the log
 	}
 	n.moves.queue = slices.DeleteFunc(n.moves.queue, func(other *sentMove) bool { return other == m })
 	switch log := s.log.Info().Str("slots", m.record.slots).Str("target", m.to); {
@@ -371,6 +426,40 @@ func (t *moveTarget) Write(p []byte) (n int, err error) {
 		err = fmt.Errorf("the target cannot be written to: %w", err)
 	}
 	return n, err
+}
+
+// begin names the move. A target that was no shard until now may have to hear first that it is one.
+func (t *moveTarget) begin(ctx context.Context, name, from, slots string) error {
+	for {
+		v, err := t.Do(ctx, "CLUSTER", "RECEIVESLOTS", "BEGIN", name, from, slots)
+		if v.Err() == nil || !strings.HasPrefix(v.Text(), "NOTYET") {
+			return err
+		}
+		select {
+		case <-time.After(movePause):
+		case <-ctx.Done():
+			return err
+		}
+	}
+}
+
+// copied waits until the target's replicas and its append-only file have everything that was sent: one of
+// them may have to lead the next moment, and keys that were safe here must not depend on its power.
+func (t *moveTarget) copied(ctx context.Context, replicas int, patience time.Duration) error {
+	v, err := t.Do(ctx, "CLUSTER", "RECEIVESLOTS", "FLUSH", patience.Milliseconds())
+	switch {
+	case err != nil && v.Err() == nil: // an older target does not know the word
+		return err
+	case len(v.Array) > 0 && v.Array[0].Int == 0:
+		return errMoveDisk
+	case replicas == 0 || mistake.Made(mistake.BareTarget):
+		return nil
+	}
+	v, err = t.Do(ctx, "WAIT", replicas, patience.Milliseconds())
+	if err == nil && int(v.Int) < replicas {
+		err = errMoveCopies
+	}
+	return err
 }
 
 // follow has the target execute changes, and returns the highest epoch that it knows, and how many

@@ -4,12 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/slot"
 	"github.com/vedette-ha/vedette/server/cluster"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/pace"
 )
 
 // receivedMove is a move of slots to here. The source is a client that writes keys of slots which are
@@ -24,35 +26,80 @@ type receivedMove struct {
 	told   time.Duration       // when the source last heard of us, since the server started
 	err    error               // why the keys here are not those of the source
 	taken  bool
+	asked  uint64 // the epoch in which the source asks the log to give us the slots; 0: it does not
 }
 
-// CLUSTER RECEIVESLOTS BEGIN name source-id slots | STATE | TAKE epoch
+// moveSlice is how many bytes of a move are executed at once, unless a command has more: to add that
+// much to a large collection takes about half a millisecond.
+const moveSlice = 16 << 10
+
+// readMove reads and executes one slice of a move, and more of them if turns take long anyway.
+func (s *Server) readMove(c *session) {
+	more := s.within(pace.Slice(s.lastTurn))
+	for s.readFrom(c) && !c.closed && !c.isBlocked() && more() {
+	}
+}
+
+// CLUSTER RECEIVESLOTS BEGIN name source-id slots | STATE | FLUSH milliseconds | PROMISE epoch | TAKE epoch | AWAIT epoch
+//
+// FLUSH answers when the append-only file has on disk what has come, or the time is up.
+// Where votes decide, the replicas hear PROMISE, and then TAKE makes the slots ours. Where a log decides
+// AWAIT says that it is asked.
 func (s *Server) cmdReceiveSlots(ctx *command.Ctx) error {
 	c := sessionOf(ctx)
 	switch word := ctx.Args[2]; {
 	case !c.mayWait():
 		return resp.Errorf("ERR A move of slots needs a connection of its own")
-	case equalFold(word, "BEGIN") && len(ctx.Args) == 6:
+	case resp.Is(word, "BEGIN") && len(ctx.Args) == 6:
 		return s.beginReceiving(ctx, c)
 	case c.receives == nil:
 		return resp.Errorf("ERR No slots are moving here on this connection")
-	case equalFold(word, "STATE") && len(ctx.Args) == 3:
+	case resp.Is(word, "STATE") && len(ctx.Args) == 3:
 		if err := c.receives.err; err != nil {
-			return resp.Errorf("ERR The keys did not arrive: %s", err)
+			return keysMissing(err)
 		}
 		c.receives.told = s.mono()
+		if s.noLoss.leads {
+			c.touched = true // all copies must have the keys before they can be ours
+		}
 		ctx.Out.Array(2)
 		ctx.Out.Int(int64(s.cluster.HighestEpoch()))
 		ctx.Out.Int(int64(s.repl.AckedBy(0)))
 		return nil
-	case equalFold(word, "TAKE") && len(ctx.Args) == 4:
-		epoch, ok := resp.ParseInt(ctx.Args[3])
-		if !ok || epoch <= 0 {
-			return resp.ErrNotInteger
+	case resp.Is(word, "FLUSH") && len(ctx.Args) == 4:
+		timeout, err := ctx.TimeoutMillis(ctx.Args[3])
+		if err != nil {
+			return err
 		}
-		return s.takeSlots(c, uint64(epoch))
+		return s.flushReceived(ctx, c, timeout)
+	case len(ctx.Args) == 4:
+		epoch, err := epochArg(ctx.Args[3])
+		switch {
+		case err != nil:
+			return err
+		case c.receives.err != nil:
+			return keysMissing(c.receives.err)
+		case resp.Is(word, "PROMISE"):
+			s.cluster.tellPromise(c, epoch)
+			ctx.Out.Status("OK")
+			return nil
+		case resp.Is(word, "TAKE"):
+			return s.takeSlots(c, epoch)
+		case resp.Is(word, "AWAIT"):
+			return s.awaitSlots(c, epoch)
+		}
 	}
 	return resp.ErrSyntax
+}
+
+func (s *Server) flushReceived(ctx *command.Ctx, c *session, timeout time.Duration) error {
+	if s.aof.tail == nil || !s.aof.flushes() {
+		ctx.Out.Status("OK") // the user does without
+		return nil
+	}
+	w := &waiter{c: c, offset: c.written.at, aof: true, local: 1}
+	s.aof.hasten(w.offset)
+	return s.wait(ctx, w, timeout)
 }
 
 func (s *Server) beginReceiving(ctx *command.Ctx, c *session) error {
@@ -66,7 +113,7 @@ func (s *Server) beginReceiving(ctx *command.Ctx, c *session) error {
 		return resp.Errorf("ERR Slots are moving here on this connection already")
 	}
 	if err := n.CanReceive(slots, from); err != nil {
-		return resp.NewError("ERR " + err.Error())
+		return moveRefused(err)
 	}
 	r := &receivedMove{srv: s, slots: slots, from: from}
 	for _, slot := range slots {
@@ -100,10 +147,23 @@ func (c *session) receivesOwn(cmd *command.Command) bool {
 	return c.receives != nil && cmd == c.srv.scripts.own.apply
 }
 
+// keysMissing is what the source hears when it asks how the keys are.
+func keysMissing(err error) error {
+	return resp.Errorf("ERR The keys did not arrive: %s", strings.TrimPrefix(err.Error(), "ERR "))
+}
+
+// refusedBy is an error as a reply, which it may be already.
+func refusedBy(err error) error {
+	if reply := (*resp.Error)(nil); errors.As(err, &reply) {
+		return reply
+	}
+	return resp.Errorf("ERR %s", err)
+}
+
 // refusal is why the source may not run a command.
 func (r *receivedMove) refusal(q *slotted) error {
 	if r.err != nil {
-		return resp.Errorf("ERR %s", r.err)
+		return refusedBy(r.err)
 	}
 	for _, key := range q.words {
 		if !r.moving[slot.Of(key)] {
@@ -119,20 +179,18 @@ func (s *Server) takeSlots(c *session, epoch uint64) error {
 	switch {
 	case r.taken:
 		return resp.Errorf("ERR The slots have been taken")
-	case r.err != nil:
-		return resp.Errorf("ERR The keys did not arrive: %s", r.err)
 	case s.mono()-r.told > takeWithin:
 		return resp.Errorf("ERR It is too late to take the slots: %v since the last question", s.mono()-r.told)
 	}
 	if err := n.ReceiveSlots(r.slots, r.from, epoch); err != nil {
-		return resp.NewError("ERR " + err.Error())
+		return moveRefused(err)
 	}
 	r.taken = true
 	n.mark(r.record, moveHandover, "")
 	n.step()
 	n.releaseSlots()
 	n.whenSaved(r)
-	n.file.answer(c, func(err error) {
+	n.file.answer(c, n.file.idle, func(err error) {
 		if err != nil {
 			c.close(byItself) // nobody knows who has the slots until the disk works again
 			return
@@ -145,7 +203,7 @@ func (s *Server) takeSlots(c *session, epoch uint64) error {
 // whenSaved shows the keys once nodes.conf says whose the slots are. After a crash before that, they are
 // still the source's.
 func (n *clusterNode) whenSaved(r *receivedMove) {
-	n.file.waiting = append(n.file.waiting, func(err error) {
+	n.file.wait(n.file.idle, func(err error) {
 		if err != nil {
 			n.whenSaved(r)
 			return
@@ -164,13 +222,20 @@ func (c *session) endReceiving() {
 	}
 	n := c.srv.cluster
 	c.receives = nil
-	n.moves.received = slices.DeleteFunc(n.moves.received, func(other *receivedMove) bool { return other == r })
+	if r.asked != 0 {
+		return // the log decides, not the source
+	}
+	n.endReceived(r)
 	if r.taken || c.srv.stopped {
 		return
 	}
 	r.fail(errors.New("the source has ended the move"))
 	n.mark(r.record, moveFailed, r.err.Error())
 	c.srv.after(0, func() { n.settleStaged(r.slots) })
+}
+
+func (n *clusterNode) endReceived(r *receivedMove) {
+	n.moves.received = slices.DeleteFunc(n.moves.received, func(other *receivedMove) bool { return other == r })
 }
 
 // settleStaged says what becomes of keys that have come for slots: they are ours with the slots, or they

@@ -69,7 +69,7 @@ func cmdMulti(ctx *command.Ctx) error {
 // queue copies a command into the transaction. One that holds more than a client may send
 // at once ends the connection.
 func (c *session) queue(cmd *command.Command, args [][]byte) {
-	c.multi.cmds = append(c.multi.cmds, queued{cmd, copyArgs(args)})
+	c.multi.cmds = append(c.multi.cmds, queued{cmd, command.CopyArgs(args)})
 	for _, a := range args {
 		c.multi.bytes += len(a)
 	}
@@ -118,7 +118,12 @@ func cmdExec(ctx *command.Ctx) error {
 		ctx.Out.NullArray()
 		return nil
 	}
+	mark := len(c.out.Buf)
 	s.execAll(c, tx)
+	if c.execSaves {
+		c.execSaves = false
+		s.cluster.file.holdReply(c, mark)
+	}
 	return nil
 }
 
@@ -217,8 +222,8 @@ func (c *session) spoil() {
 
 // touchExpired is Touch for a key that is deleted next because its time has come.
 func (s *Server) touchExpired(db int, key []byte) {
-	if s.search.on {
-		s.touchIndexes(db, key)
+	if s.indexes.On() {
+		s.indexes.Touch(db, key)
 	}
 	if s.caches.sessions > 0 {
 		s.changed(key, nil)

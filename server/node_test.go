@@ -102,6 +102,12 @@ func (n *node) do(line string) string {
 	return v.Text()
 }
 
+// ask runs a command, in which words may be quoted, and returns the reply in one line.
+func (n *node) ask(line string) string {
+	n.t.Helper()
+	return redistest.Ask(n.t, n.c.Do, line)
+}
+
 // info is one field of INFO.
 func (n *node) info(field string) string {
 	for line := range strings.SplitSeq(n.do("INFO everything"), "\r\n") {
@@ -133,11 +139,7 @@ func (n *node) inStep(m *node) {
 
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); !ok(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("waited in vain: %s", what)
-		}
-	}
+	redistest.Eventually(t, what, ok)
 }
 
 func (n *node) want(line, want string) {

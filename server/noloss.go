@@ -55,7 +55,7 @@ func (s *Server) cmdNoLoss(ctx *command.Ctx) error {
 	if s.repl.Loads() {
 		return resp.ErrLoading
 	}
-	if !equalFold(ctx.Args[1], "OFF") {
+	if !resp.Is(ctx.Args[1], "OFF") {
 		if err := s.noLoss.note(); err != nil {
 			s.log.Warn().Err(err).Msg("no-loss operation is refused: a restart would not remember it")
 			return resp.Errorf("ERR NOLOSS cannot remember it on disk: %s", err)
@@ -184,7 +184,7 @@ func (n *noLoss) unmarked(at replication.Offset) bool {
 
 // holds reports whether the output of c waits for other copies.
 func (n *noLoss) holds(c *session) bool {
-	if !c.touched || c.class == classReplica || mistake.Made(mistake.EarlyReply) {
+	if !c.touched || c.class == classReplica || mistake.Made(mistake.EarlyReply) || mistake.Made(mistake.BareTarget) && c.receives != nil {
 		return false
 	}
 	if n.alone || n.srv.repl.Confirmed() >= n.srv.rests() {

@@ -40,11 +40,15 @@ func (c *session) flush() {
 	}
 }
 
-// write writes the next n bytes of output. False tells that the socket did not take all of
-// them, or that the session has ended.
+// writeMost is how many bytes a session sends before it is the turn of others: a client that reads as fast as
+// this server writes would otherwise have the loop to itself until it has a large reply.
+const writeMost = 1 << 20
+
+// write writes the next n bytes of output. False tells that not all of them are sent yet, or that the
+// session has ended.
 func (c *session) write(n int) bool {
 	c.srv.stats.writes++
-	for n > 0 {
+	for most := writeMost; n > 0; {
 		buf := c.firstOutput()
 		took, err := c.conn.Send(buf[c.sent:min(c.sent+n, len(buf))])
 		if err != nil && !errors.Is(err, endpoint.ErrAgain) {
@@ -52,6 +56,7 @@ func (c *session) write(n int) bool {
 			return false
 		}
 		n -= took
+		most -= took
 		c.sent += took
 		c.netOut += uint64(took)
 		c.srv.stats.netOut += uint64(took)
@@ -61,7 +66,7 @@ func (c *session) write(n int) bool {
 		if len(c.full.bufs) > 0 && c.sent == len(buf) {
 			c.dropFull()
 		}
-		if err != nil || took == 0 {
+		if err != nil || took == 0 || most <= 0 && n > 0 {
 			c.setWantWrite(true)
 			c.checkOutputLimit()
 			c.account()
@@ -94,14 +99,19 @@ func (c *session) borrowOutput() {
 	switch {
 	case c.out.Buf == nil:
 	case len(c.out.Buf) >= fullOutput && c != c.srv.running:
-		c.full.bufs = append(c.full.bufs, c.out.Buf)
-		c.full.bytes += len(c.out.Buf)
-		c.full.room += cap(c.out.Buf)
-		c.fit.note(len(c.out.Buf))
+		c.fill(c.out.Buf)
 	default:
 		return
 	}
 	c.out.Buf = c.srv.spareOut.take(c.fit.room())
+}
+
+// fill adds a buffer to those to which nothing is added.
+func (c *session) fill(buf []byte) {
+	c.full.bufs = append(c.full.bufs, buf)
+	c.full.bytes += len(buf)
+	c.full.room += cap(buf)
+	c.fit.note(len(buf))
 }
 
 // firstOutput is the buffer that is written next.
@@ -146,7 +156,7 @@ func (s *Server) roomFor(n int) []byte {
 // recycle keeps a buffer for others, if there are not enough.
 func (s *Server) recycle(buf []byte) {
 	if !s.spareOut.put(buf) {
-		s.collector.drop(cap(buf))
+		s.collector.Drop(cap(buf))
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/endpoint"
 )
 
-// straw is a connection that takes only so many bytes at a time.
+// straw is a connection that takes only a few bytes at a time.
 type straw struct {
 	nowhere
 	most int

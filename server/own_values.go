@@ -23,7 +23,9 @@ type ownValues struct {
 	index  map[ownPlace]*ownValue // of opened, from ownIndexed on
 	spare  []*ownValue            // for the next calls
 	bytes  int                    // of all changes
-	words  [][]byte               // of MODULE APPLY
+	words  [][]byte               // of MODULE APPLY, or of what is judged
+	valid  own.Type               // the last that was opened
+	text   [64]byte               // of some of them: a name of nine letters, and three numbers
 
 	read, apply *command.Command // as which opening and changing are judged: TYPE and MODULE APPLY
 }
@@ -69,10 +71,13 @@ func (h scriptHost) Open(key []byte, t script.Type) (script.Value, error) {
 	if s.scripts.run.by == nil {
 		return nil, errOwnNoCode
 	}
-	if !typ.Valid() {
-		return nil, errOwnType
-	}
 	c, o := s.scripts.caller, &s.scripts.own
+	if typ != o.valid {
+		if !typ.Valid() {
+			return nil, errOwnType
+		}
+		o.valid = typ
+	}
 	if v := o.find(c.ctx.DBIndex, key); v != nil {
 		if v.typ.Name != typ.Name {
 			return nil, resp.ErrWrongType
@@ -88,12 +93,12 @@ func (h scriptHost) Open(key []byte, t script.Type) (script.Value, error) {
 		return nil, err
 	}
 	if there {
-		is := own.ViewOf(e.Value()).Type()
-		if is.Name != typ.Name {
+		is := own.ViewOf(e.Value())
+		if !is.Is(typ.Name) {
 			return nil, resp.ErrWrongType
 		}
-		if is.Version > typ.Version {
-			return nil, resp.Errorf("ERR the value is of version %d of the type %s, and this code knows %d", is.Version, is.Name, typ.Version)
+		if is.Version() > typ.Version {
+			return nil, resp.Errorf("ERR the value is of version %d of the type %s, and this code knows %d", is.Version(), typ.Name, typ.Version)
 		}
 	}
 	return o.open(s, c.ctx.DBIndex, key, typ), nil
@@ -110,8 +115,11 @@ func (s *Server) refusalOfOwn(as *command.Command, key []byte, access acl.Key) e
 			return errScriptKey
 		}
 	}
-	words := [3][]byte{[]byte(as.Name), key, key}
-	return s.refusalByRun(as, words[:max(2, 1+as.Slots.First)])
+	o := &s.scripts.own
+	o.words = append(o.words[:0], wordModule, key, key) // the first is not looked at
+	err := s.refusalByRun(as, o.words[:max(2, 1+as.Slots.First)])
+	clear(o.words)
+	return err
 }
 
 func (o *ownValues) find(db int, key []byte) *ownValue {
@@ -127,9 +135,11 @@ func (o *ownValues) find(db int, key []byte) *ownValue {
 }
 
 func (o *ownValues) open(s *Server, db int, key []byte, typ own.Type) *ownValue {
-	v := new(ownValue)
+	var v *ownValue
 	if last := len(o.spare) - 1; last >= 0 {
 		v, o.spare = o.spare[last], o.spare[:last]
+	} else {
+		v = new(ownValue)
 	}
 	v.srv, v.db, v.key, v.typ, v.mayWrite = s, db, append(v.key[:0], key...), typ, false
 	o.opened = append(o.opened, v)
@@ -162,15 +172,17 @@ func (o *ownValues) forget() {
 // view is what is stored now.
 func (v *ownValue) view() own.View {
 	e, there := v.srv.space.DB(v.db).Peek(v.key)
-	if !there || e.Kind() != keyspace.Own || e.TypeName() != v.typ.Name {
-		return own.View{}
+	if there && e.Kind() == keyspace.Own {
+		if now := own.ViewOf(e.Value()); now.Is(v.typ.Name) {
+			return now
+		}
 	}
-	return own.ViewOf(e.Value())
+	return own.View{}
 }
 
 func (v *ownValue) Version() int {
 	if now := v.view(); now.There() && len(v.draft.Changes()) == 0 {
-		return now.Type().Version
+		return now.Version()
 	}
 	return v.typ.Version
 }
@@ -226,7 +238,7 @@ func (s *Server) carryOut() error {
 		return nil
 	}
 	for _, v := range o.opened {
-		if e, there := s.space.DB(v.db).Peek(v.key); there && len(v.draft.Changes()) > 0 && (e.Kind() != keyspace.Own || e.TypeName() != v.typ.Name) {
+		if _, there := s.space.DB(v.db).Peek(v.key); there && len(v.draft.Changes()) > 0 && !v.view().There() {
 			return resp.ErrWrongType
 		}
 	}
@@ -268,14 +280,16 @@ func (s *Server) applyOwn(v *ownValue, all []own.Pending) error {
 	for i := range all {
 		puts += b2i(!all[i].Goes)
 	}
-	words := append(o.words[:0], wordModule, wordApply, v.key, []byte(v.typ.Name), strconv.AppendInt(nil, int64(v.typ.Version), 10),
-		strconv.AppendInt(nil, int64(puts), 10))
+	name := append(o.text[:0], v.typ.Name...)
+	version := strconv.AppendInt(name[len(name):], int64(v.typ.Version), 10)
+	count := strconv.AppendInt(version[len(version):], int64(puts), 10)
+	words := append(o.words[:0], wordModule, wordApply, v.key, name, version, count)
 	for i := range all {
 		if !all[i].Goes {
 			words = append(words, all[i].Field, all[i].Data)
 		}
 	}
-	words = append(words, strconv.AppendInt(nil, int64(len(all)-puts), 10))
+	words = append(words, strconv.AppendInt(count[len(count):], int64(len(all)-puts), 10))
 	for i := range all {
 		if all[i].Goes {
 			words = append(words, all[i].Field)

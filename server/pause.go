@@ -5,6 +5,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/ordered"
 	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 )
 
@@ -36,16 +37,19 @@ func (p *pauses) appendInfo(b []byte, now int64) []byte {
 	if kind == port.PauseNone {
 		return b
 	}
-	return fields(b, "paused_reason", "client_pause", "paused_actions", [...]string{port.PauseWrite: "write", port.PauseAll: "all"}[kind],
+	return fields(b, "paused_reason", "client_pause", "paused_actions", [...]string{port.PauseWrite: "write", port.PauseAll: "all", port.PauseSilent: "all"}[kind],
 		"paused_timeout_milliseconds", p.client.Until-now)
 }
 
 // passes reports whether no pause holds a command back. Sentinels would take us for dead if we did not
 // answer their questions and pass on their greetings; and a client that comes to end the pause must be
 // able to log in.
-func (c *session) passes(cmd *command.Command, args [][]byte) bool {
-	return cmd.Name == "AUTH" || cmd.Name == "HELLO" || cmd.Full == "client|unpause" || c.sentinel && (cmd.Name == "PING" || cmd.Name == "INFO") ||
-		cmd.Name == "PUBLISH" && len(args) == 3 && string(args[1]) == helloChannel
+func (s *Server) passes(c *session, cmd *command.Command, args [][]byte) bool {
+	if cmd.Name == "AUTH" || cmd.Name == "HELLO" || cmd.Full == "client|unpause" {
+		return true
+	}
+	return s.paused.kind(s.turnWall) != port.PauseSilent && (c.sentinel && (cmd.Name == "PING" || cmd.Name == "INFO") ||
+		cmd.Name == "PUBLISH" && len(args) == 3 && string(args[1]) == helloChannel)
 }
 
 // pausedFor reports whether this command must wait for the end of a pause.
@@ -62,7 +66,7 @@ func (s *Server) pausedFor(c *session, cmd *command.Command) bool {
 		kind = s.paused.client.Now(s.turnWall)
 	}
 	switch kind {
-	case port.PauseAll:
+	case port.PauseAll, port.PauseSilent:
 		return true
 	case port.PauseWrite:
 		return c.effectiveFlags(cmd)&(command.Write|command.MayReplicate) != 0
@@ -111,11 +115,19 @@ func (s *Server) unpause(p *port.Pause) {
 	s.endPauses()
 }
 
-// CLIENT PAUSE timeout [WRITE | ALL]
+// CLIENT PAUSE timeout [WRITE | ALL | SILENT]. SILENT is ours: sentinels take the server for dead, as they
+// do one of Redis that holds all clients back.
 func (s *Server) cmdClientPause(ctx *command.Ctx) error {
-	p, err := port.ParsePause(ctx.Args, ctx.Now)
+	args, silent := ctx.Args, len(ctx.Args) == 4 && resp.Is(ctx.Args[3], "SILENT")
+	if silent {
+		args = args[:3]
+	}
+	p, err := port.ParsePause(args, ctx.Now)
 	if err != nil {
 		return err
+	}
+	if silent {
+		p.Kind = port.PauseSilent
 	}
 	s.setPause(&s.paused.client, p)
 	s.noLoss.handsOver = sessionOf(ctx).sentinel

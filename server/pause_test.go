@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/vedette-ha/vedette/server/config"
 )
@@ -68,6 +69,22 @@ func TestPausedAnswersSentinels(t *testing.T) {
 		t.Errorf("paused for another %d ms: %q", left, field("paused_actions"))
 	}
 	connectNode(t, n.addr, "").want("CLIENT UNPAUSE", "OK") // who ends it is not held back, either
+}
+
+// A server that is paused with SILENT does not answer sentinels, either, until that ends.
+func TestSilentPause(t *testing.T) {
+	n := ours(t, nil)
+	sentinel := connectNode(t, n.addr, "")
+	sentinel.want("PUBLISH __sentinel__:hello here", "0")
+	began := time.Now()
+	n.want("CLIENT PAUSE 300 SILENT", "OK")
+	sentinel.want("PING", "PONG")
+	if waited := time.Since(began); waited < 250*time.Millisecond { // the server's clock counts whole milliseconds
+		t.Errorf("PING was answered after %v", waited)
+	}
+	n.want("CLIENT PAUSE 100000000 SILENT", "OK")
+	connectNode(t, n.addr, "").want("CLIENT UNPAUSE", "OK")
+	sentinel.want("PING", "PONG")
 }
 
 // A replica says why it has no link to its master, until it has one.

@@ -90,7 +90,7 @@ func (s *Server) cmdSave(ctx *command.Ctx) error {
 
 // BGSAVE [SCHEDULE]
 func (s *Server) cmdBGSave(ctx *command.Ctx) error {
-	if len(ctx.Args) > 2 || len(ctx.Args) == 2 && !equalFold(ctx.Args[1], "SCHEDULE") {
+	if len(ctx.Args) > 2 || len(ctx.Args) == 2 && !resp.Is(ctx.Args[1], "SCHEDULE") {
 		return resp.ErrSyntax
 	}
 	switch {

@@ -43,6 +43,9 @@ func (s *Server) infoPersistence(b []byte) []byte {
 	if s.save.missing != "" {
 		b = fields(b, "vedette_started_without", s.save.missing)
 	}
+	if s.cluster != nil && s.cluster.file.failed {
+		b = fields(b, "nodes_conf_last_write_status", status(false))
+	}
 	if s.keepsFiles() && s.room.free >= 0 {
 		b = fields(b, "dir_free_bytes", s.room.free)
 	}

@@ -85,7 +85,7 @@ func (n *node) saved() {
 // The file holds exactly what was there when BGSAVE ran, whatever is written, deleted
 // or flushed while it is made.
 func TestSnapshotIsExact(t *testing.T) {
-	n := ours(t, func(c *config.Config) { c.RDBKeySaveDelay = 5 })
+	n := ours(t, func(c *config.Config) { c.RDBKeySaveDelay = 50 }) // µs, so that the changes come first
 	const keys = 9000
 	want := make(map[string]string)
 	var fill, change []string

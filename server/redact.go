@@ -3,6 +3,7 @@ package server
 import (
 	"strings"
 
+	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 )
 
@@ -16,14 +17,14 @@ func (s *Server) shown(cmd *command.Command, args [][]byte) [][]byte {
 		return hide(args, func(i int) bool { return i > 0 })
 	case "HELLO":
 		return hide(args, func(i int) bool {
-			return i > 2 && equalFold(args[i-1], "AUTH") || i > 3 && equalFold(args[i-2], "AUTH")
+			return i > 2 && resp.Is(args[i-1], "AUTH") || i > 3 && resp.Is(args[i-2], "AUTH")
 		})
 	case "ACL SETUSER", "ACL DELUSER", "ACL GETUSER":
 		return hide(args, func(i int) bool { return i > 1 })
 	case "MIGRATE":
 		return hide(args, func(i int) bool {
-			return i > 6 && (equalFold(args[i-1], "AUTH") || equalFold(args[i-1], "AUTH2") ||
-				i > 7 && equalFold(args[i-2], "AUTH2"))
+			return i > 6 && (resp.Is(args[i-1], "AUTH") || resp.Is(args[i-1], "AUTH2") ||
+				i > 7 && resp.Is(args[i-2], "AUTH2"))
 		})
 	case "CONFIG SET":
 		return hide(args, func(i int) bool { return i > 2 && i%2 == 1 && s.cfg.Secret(string(args[i-1])) })

@@ -48,6 +48,7 @@ func (s *Server) initReplication() {
 		Version: Version,
 		Dial:    s.dialMaster,
 		Verify:  s.verifySnapshot,
+		Alone:   s.keepRestored,
 		AOFOffset: func() (replication.Offset, bool) {
 			return s.aof.synced, s.aof.tail != nil
 		},
@@ -71,6 +72,7 @@ func (s *Server) replicationConfig() replication.Config {
 		BacklogTTL:          time.Duration(min(c.ReplBacklogTTL, math.MaxInt64/int64(time.Second))) * time.Second,
 		Timeout:             seconds(c.ReplTimeout),
 		PingPeriod:          seconds(c.ReplPingPeriod),
+		PingFirst:           c.ClusterEnabled,
 		Diskless:            c.ReplDisklessSync,
 		DisklessDelay:       seconds(c.ReplDisklessSyncDelay),
 		DisklessMaxReplicas: c.ReplDisklessSyncMaxReplicas,

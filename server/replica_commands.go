@@ -85,14 +85,14 @@ func (s *Server) cmdSync(ctx *command.Ctx) error {
 // REPLCONF option value [option value ...]
 func (s *Server) cmdReplconf(ctx *command.Ctx) error {
 	c := sessionOf(ctx)
-	if c.class == classMaster && len(ctx.Args) > 1 && equalFold(ctx.Args[1], "GETACK") {
-		if len(ctx.Args) > 2 && equalFold(ctx.Args[2], "LEASE") {
+	if c.class == classMaster && len(ctx.Args) > 1 && resp.Is(ctx.Args[1], "GETACK") {
+		if len(ctx.Args) > 2 && resp.Is(ctx.Args[2], "LEASE") {
 			s.repl.Promise(s.started.Add(s.mono()))
 		}
 		s.ackDue = true // at the end of the turn, when this command counts too
 		return nil
 	}
-	if len(ctx.Args) > 1 && equalFold(ctx.Args[1], "noloss") {
+	if len(ctx.Args) > 1 && resp.Is(ctx.Args[1], "noloss") {
 		return s.cmdMeet(ctx, c)
 	}
 	ok, err := s.repl.Replconf(c.replica, &c.peer, ctx.Args[1:], s.replicationNow())

@@ -279,9 +279,9 @@ func psyncOf(conn net.Conn) string {
 			}
 			buf = append(buf, chunk[:k]...)
 			continue
-		case equalFold(args[0], "PSYNC"):
+		case resp.Is(args[0], "PSYNC"):
 			return string(args[1]) + " " + string(args[2])
-		case equalFold(args[0], "PING"):
+		case resp.Is(args[0], "PING"):
 			fmt.Fprint(conn, "+PONG\r\n")
 		default:
 			fmt.Fprint(conn, "+OK\r\n")

@@ -20,7 +20,7 @@ const (
 	// spareMax is the most a session gets before it has something to reply.
 	spareMax = 1 << 20
 	// sparesMost is how many bytes the kept buffers may have together; each may have a fourth.
-	sparesMost = 16 << 20
+	sparesMost = 64 << 20
 )
 
 // replyPeakPeriod is how long a session's largest reply is remembered, in ms.
@@ -155,9 +155,9 @@ func (s *Server) cmdDebugReplyBuffer(ctx *command.Ctx) error {
 	switch strings.ToUpper(string(ctx.Args[2])) {
 	case "PEAK-RESET-TIME":
 		switch n, ok := resp.ParseInt(value); {
-		case equalFold(value, "NEVER"):
+		case resp.Is(value, "NEVER"):
 			s.debug.replyPeakPeriod = -1
-		case equalFold(value, "RESET"):
+		case resp.Is(value, "RESET"):
 			s.debug.replyPeakPeriod = replyPeakPeriod
 		case ok:
 			s.debug.replyPeakPeriod = n

@@ -54,7 +54,7 @@ func TestSpareBuffers(t *testing.T) {
 		}
 		p.put(b)
 	}
-	if p.put(make([]byte, 0, 5<<20)) || p.put(nil) {
+	if p.put(make([]byte, 0, sparesMost/4+1)) || p.put(nil) {
 		t.Error("a buffer was kept that is too large, or none")
 	}
 	if want := 1024 + 2048 + 8192 + 1<<20; p.bytes != want {
@@ -68,7 +68,7 @@ func TestSpareBuffers(t *testing.T) {
 	if got := p.large(3<<20 - 10); &got[:1][0] != &large[:1][0] {
 		t.Error("a large buffer was not kept")
 	}
-	for range 40 {
+	for range sparesMost>>20 + 10 {
 		p.put(make([]byte, 0, 1<<20))
 	}
 	if p.bytes > sparesMost {

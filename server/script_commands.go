@@ -108,7 +108,7 @@ func (s *Server) cmdScriptFlush(ctx *command.Ctx) error {
 	return nil
 }
 
-func syncOrAsync(arg []byte) bool { return equalFold(arg, "SYNC") || equalFold(arg, "ASYNC") }
+func syncOrAsync(arg []byte) bool { return resp.Is(arg, "SYNC") || resp.Is(arg, "ASYNC") }
 
 // SCRIPT KILL and FUNCTION KILL
 func (s *Server) cmdKill(ctx *command.Ctx, function bool) error {
@@ -122,10 +122,10 @@ func (s *Server) cmdKill(ctx *command.Ctx, function bool) error {
 // SCRIPT DEBUG YES | SYNC | NO
 func cmdScriptDebug(ctx *command.Ctx) error {
 	switch {
-	case equalFold(ctx.Args[2], "NO"):
+	case resp.Is(ctx.Args[2], "NO"):
 		ctx.Out.Status("OK")
 		return nil
-	case equalFold(ctx.Args[2], "YES"), equalFold(ctx.Args[2], "SYNC"):
+	case resp.Is(ctx.Args[2], "YES"), resp.Is(ctx.Args[2], "SYNC"):
 		return resp.Errorf("ERR SCRIPT DEBUG: this server has no debugger for Lua scripts; use redis.log to follow one")
 	}
 	return resp.Errorf("ERR Use SCRIPT DEBUG YES/SYNC/NO")

@@ -17,6 +17,7 @@ import (
 type scripting struct {
 	engine script.Engine
 	caller *session // what the commands of scripts run as; nil before the first script
+	nested *session // the same, of code that a script calls
 	run    scriptRun
 	own    ownValues
 	busy   busy
@@ -37,6 +38,7 @@ type scriptRun struct {
 	flags      script.Flags
 	readOnly   bool          // it may not write
 	wrote      bool          // it has, so that it cannot be taken back
+	isNested   bool          // a script called it
 	slot       int           // of its keys, in cluster mode; -1: none yet
 	killed     bool          // SCRIPT KILL
 	began      time.Duration // since the server started
@@ -132,10 +134,14 @@ func (s *Server) runCode(ctx *command.Ctx, what code, work func() *script.Failur
 	if flags&script.AllowStale == 0 && by.class != classMaster && s.masterDownAndStrict() {
 		return resp.ErrMasterDown
 	}
-	*run = scriptRun{by: by, cmd: ctx.Cmd, args: ctx.Args, name: what.name, isFunction: what.isFunction, flags: flags,
-		readOnly: calledReadOnly || flags&script.NoWrites != 0, began: s.cmdMono, polled: s.cmdMono}
+	if run.by != nil {
+		defer s.nest()()
+	} else {
+		*run = scriptRun{by: by, name: what.name, isFunction: what.isFunction, began: s.cmdMono, polled: s.cmdMono, slot: -1}
+	}
+	run.cmd, run.args, run.flags, run.readOnly = ctx.Cmd, ctx.Args, flags, calledReadOnly || flags&script.NoWrites != 0
 	s.borrowCaller(by)
-	if run.slot = -1; s.cluster != nil && len(what.keys) > 0 {
+	if s.cluster != nil && len(what.keys) > 0 {
 		run.slot = slot.Of(what.keys[0])
 	}
 	failed := work()
@@ -143,11 +149,13 @@ func (s *Server) runCode(ctx *command.Ctx, what code, work func() *script.Failur
 	if failed == nil {
 		undone = s.carryOut()
 	}
-	s.endBusy()
 	s.scripts.own.forget()
-	run.by, run.cmd, run.args = nil, nil, nil
-	s.effects.without = 0
 	s.scripts.caller.trimReply()
+	if !run.isNested {
+		s.endBusy()
+		run.by, run.cmd, run.args = nil, nil, nil
+		s.effects.without = 0
+	}
 	switch {
 	case failed == nil:
 		return undone
@@ -157,6 +165,18 @@ func (s *Server) runCode(ctx *command.Ctx, what code, work func() *script.Failur
 		return nil
 	}
 	return resp.NewError(failed.Text)
+}
+
+// nest lets a module run that a script calls, or another module: it has a session and values of its
+// own, and is part of the same run otherwise. back goes on with the caller.
+func (s *Server) nest() (back func()) {
+	x := &s.scripts
+	run, caller, own, without := x.run, x.caller, x.own, s.effects.without
+	x.run.isNested, x.caller, x.nested, x.own = true, x.nested, nil, ownValues{read: own.read, apply: own.apply}
+	return func() {
+		run.wrote, run.killed, run.polled = x.run.wrote, x.run.killed, x.run.polled
+		x.run, x.caller, x.nested, x.own, s.effects.without = run, caller, x.caller, own, without
+	}
 }
 
 // borrowCaller makes the session of scripts act for the one that called the script.
@@ -257,11 +277,6 @@ func (s *Server) refusalInScript(cmd *command.Command, args [][]byte) error {
 func (s *Server) refusalByRun(cmd *command.Command, args [][]byte) error {
 	run := &s.scripts.run
 	obeys := run.by.class == classMaster
-	if s.cluster != nil {
-		if err := s.refusalOfSlotInScript(cmd, args); err != nil {
-			return err
-		}
-	}
 	if run.readOnly && cmd.Has(command.Write|command.MayReplicate) {
 		return errScriptReadOnly
 	}
@@ -277,6 +292,9 @@ func (s *Server) refusalByRun(cmd *command.Command, args [][]byte) error {
 	if !cmd.Has(command.Stale) && !obeys && s.masterDownAndStrict() {
 		return errScriptStale
 	}
+	if s.cluster != nil {
+		return s.refusalOfSlotInScript(cmd, args)
+	}
 	return nil
 }
 
@@ -287,13 +305,13 @@ func waitsForStreams(cmd *command.Command, args [][]byte) bool {
 	}
 	for i := 1; i < len(args); i++ {
 		switch {
-		case equalFold(args[i], "BLOCK"):
+		case resp.Is(args[i], "BLOCK"):
 			return i+1 < len(args)
-		case equalFold(args[i], "COUNT"):
+		case resp.Is(args[i], "COUNT"):
 			i++
-		case equalFold(args[i], "GROUP"):
+		case resp.Is(args[i], "GROUP"):
 			i += 2
-		case !equalFold(args[i], "NOACK"):
+		case !resp.Is(args[i], "NOACK"):
 			return false
 		}
 	}
@@ -303,11 +321,16 @@ func waitsForStreams(cmd *command.Command, args [][]byte) bool {
 // harmless tells what scripts may call once DEBUG SET-DISABLE-DENY-SCRIPTS lets them: what needs
 // no client, runs no other script, and does not write half a script's work to a file.
 func harmless(cmd *command.Command, args [][]byte) bool {
-	switch family, _, _ := strings.Cut(cmd.Full, "|"); family {
+	switch family, sub, _ := strings.Cut(cmd.Full, "|"); family {
 	case "acl", "latency":
 		return true
+	case "client":
+		return slices.Contains([]string{"getname", "getredir", "id", "info", "list", "no-evict", "no-touch", "setinfo", "setname", "trackinginfo"}, sub)
+	case "debug":
+		return len(args) > 1 && slices.Contains([]string{"digest", "digest-value", "listpack", "log", "object", "set-active-expire", "sleep"},
+			strings.ToLower(string(args[1])))
 	case "config":
-		return !slices.ContainsFunc(args, func(a []byte) bool { return equalFold(a, "appendonly") })
+		return !slices.ContainsFunc(args, func(a []byte) bool { return resp.Is(a, "appendonly") })
 	}
 	switch cmd.Full {
 	case "function|dump", "function|list", "module|list", "role", "script|exists":

@@ -61,6 +61,41 @@ func TestReplicasAreCountedBeforeTheFirstWrite(t *testing.T) {
 	})
 }
 
+// The work on many libraries, together, is no script that runs for too long: nobody could end it.
+func TestManyLibrariesAreNoBusyScript(t *testing.T) {
+	hostile(t, unchanged, func(t *testing.T, v *virtual) {
+		time.Sleep(time.Minute)
+		client := v.wire()
+		for range 3000 {
+			if got := client.ask(`FUNCTION LOAD "#!lua name=l\nlocal x=1 +"`); !strings.HasPrefix(got, "-ERR Error compiling function") {
+				t.Fatalf("FUNCTION LOAD answers %q", got)
+			}
+		}
+	})
+}
+
+// DEBUG SET-DISABLE-DENY-SCRIPTS opens what harms nobody within a script, and nothing else.
+func TestScriptsMayCallMore(t *testing.T) {
+	hostile(t, func(c *config.Config) { c.EnableDebugCommand = config.ActionYes }, func(t *testing.T, v *virtual) {
+		client := v.wire()
+		const refused = "-ERR This Redis command is not allowed from script"
+		for _, c := range [][2]string{
+			{"'debug','sleep',0", "+OK"}, {"'client','setname','x'", "+OK"}, {"'config','set','hz',20", "+OK"},
+			{"'debug','reload'", refused}, {"'client','reply','off'", refused}, {"'save'", refused},
+		} {
+			script := `EVAL "return redis.call(` + c[0] + `)" 0`
+			client.ask("DEBUG SET-DISABLE-DENY-SCRIPTS 0")
+			if got := client.ask("%s", script); !strings.HasPrefix(got, refused) {
+				t.Errorf("%s answers %q", c[0], got)
+			}
+			client.ask("DEBUG SET-DISABLE-DENY-SCRIPTS 1")
+			if got := client.ask("%s", script); !strings.HasPrefix(got, c[1]) {
+				t.Errorf("%s answers %q with the switch on", c[0], got)
+			}
+		}
+	})
+}
+
 // Time stands still within a script or transaction, and sets are sorted for scripts.
 func TestScriptsAnswerTheSameAgain(t *testing.T) {
 	hostile(t, unchanged, func(t *testing.T, v *virtual) {

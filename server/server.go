@@ -22,9 +22,13 @@ import (
 	"github.com/vedette-ha/vedette/internal/web"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/indexes"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
+	"github.com/vedette-ha/vedette/server/pace"
+	"github.com/vedette-ha/vedette/server/process"
 	"github.com/vedette-ha/vedette/server/script"
+	"github.com/vedette-ha/vedette/server/slow"
 )
 
 // Version is the Redis version whose behaviour is the contract, as INFO says it.
@@ -44,6 +48,8 @@ type Options struct {
 	RoleChanged func(replica bool)
 	// Listeners replaces the listeners of the configuration (in-memory networks).
 	Listeners []net.Listener
+	// Bus is for the other nodes of a cluster, if Listeners are given. nil: the server is alone.
+	Bus []net.Listener
 	// Dial replaces the dialler of the link to a master.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Virtual selects a poller on channels, for in-memory networks and tests in
@@ -92,8 +98,8 @@ type Server struct {
 	bgCtx     context.Context
 	bgStop    context.CancelFunc
 	timers    timerHeap
-	gather    gathering
-	spreading spreading
+	rest      pace.Rest
+	spreading pace.Threads
 	threads   int // that read and write sockets for the loop
 	cronAt    int // where sessionsCron goes on
 
@@ -103,6 +109,7 @@ type Server struct {
 	started           time.Time
 	startedUnix       int64
 	turnMono, cmdMono time.Duration // since started
+	lastTurn          time.Duration // how long the last turn took
 	turnWall, execNow int64         // Unix ms
 	execMicros        int64         // execNow in µs, once a command has asked; 0 before
 
@@ -115,6 +122,7 @@ type Server struct {
 	// Clients.
 	listeners     *port.Listeners
 	given         []net.Listener // instead of the configuration's
+	givenBus      []net.Listener
 	http          *web.Port
 	sessions      ordered.Map[uint64, *session] // by id
 	lastSessionID uint64
@@ -128,9 +136,10 @@ type Server struct {
 	guesses       acl.Guesses
 	passwords     passwords.Watch
 	strangers     port.Strangers[*session]
-	caches        caches
+	caches        tracked
 	paused        pauses
 	blockedCount  int
+	sliced        []*slicedWork // of clients that wait
 	keyWaits      keyWaits
 	watched       []watchers
 	buffers       buffers
@@ -180,15 +189,14 @@ type Server struct {
 	replicationState
 	noLoss  noLoss
 	cluster *clusterNode // nil: cluster-enabled no
-	search  searching
+	indexes *indexes.Set
 
 	// What INFO and its like show, and the memory of the process.
 	stats     stats
-	slowlog   slowlog
-	latency   latencyMonitor
-	collector collector
-	quiet     quiet
-	oom       oomScore
+	slowlog   *slow.Log
+	latency   *slow.Monitor
+	collector *process.Collector
+	oom       process.OOMScore
 }
 
 // New makes a server; [Server.Run] runs it.
@@ -208,7 +216,7 @@ func New(o Options) (*Server, error) {
 		source: source, dialsMaster: dialsMaster,
 		cfg: o.Config, log: o.Log, build: o.Build, dial: o.Dial, ready: o.Ready, showRole: o.RoleChanged,
 		turn: o.Turn, wall: o.Wall,
-		given:   o.Listeners,
+		given: o.Listeners, givenBus: o.Bus,
 		room:    diskRoom{free: -1},
 		inbox:   make(chan func(), inboxSize),
 		arrived: make(chan net.Conn, inboxSize),
@@ -222,13 +230,13 @@ func New(o Options) (*Server, error) {
 	s.startedUnix = s.started.UnixMilli()
 	s.listeners = port.NewListeners(&s.log)
 	s.listeners.Greet, s.listeners.Arrive = s.greet, s.arrive
-	if s.collector.off = o.Virtual; !o.Virtual {
-		s.collector.init()
-	}
+	s.collector = process.NewCollector(o.Virtual, s.bg.Go)
 	s.strangers = newStrangers()
 	s.watched = make([]watchers, s.cfg.Databases)
 	s.keyWaits.keys = make([]map[string]*keyQueue, s.cfg.Databases)
 	s.space = keyspace.New(s.keyspaceOptions())
+	s.slowlog, s.latency = slow.NewLog(s.cfg), slow.NewMonitor(s.cfg, func() *command.Table { return s.table })
+	s.indexes = indexes.New(indexHost{s}, s.space, s.cfg, &s.log)
 	s.scripts.engine = script.Engine{Host: scriptHost{s}, Version: Version}
 	s.scripts.engine.Admit = s.admitFunction
 	s.table = command.NewTable(s.families()...)
@@ -306,7 +314,7 @@ func (s *Server) families() [][]command.Row {
 		s.replicationCommands(),
 		s.moduleCommands(),
 		s.clusterCommands(),
-		s.searchCommands(),
+		s.indexes.Commands(),
 	}
 }
 

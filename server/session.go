@@ -38,8 +38,10 @@ type session struct {
 	gives       bool   // the command that runs may keep its memory
 	given       bool   // the command has kept it: in must not be written to
 	lent        int    // bytes of the loop's buffer that are being executed
+	fetched     int    // up to where a thread may be reading into in; no more than a large argument needs
 	resuming    bool
 	ctx         command.Ctx
+	payload     *command.Payload // of the command that runs next: see readsAside
 	lastCmd     *command.Command
 	scriptFlags command.Flags    // of the script that lastCmd runs, if it runs one
 	lastWord    []byte           // the first word of the last command that was looked up
@@ -86,6 +88,7 @@ type session struct {
 	inExec       bool // EXEC is running the queue
 	execReplied  bool // EXEC has run it, and applied CLIENT REPLY to each reply
 	execTouched  bool // the reply to the last EXEC depends on keys
+	execSaves    bool // a command of EXEC changed the cluster
 	watches      []*watchedKey
 	watchDirty   bool // a watched key changed: nothing is watched until EXEC has failed
 	subs         port.Subscriptions
@@ -192,6 +195,9 @@ func (c *session) readBuffer(shared []byte) (buf []byte, fresh bool) {
 	if len(c.in) == 0 && !c.isBlocked() {
 		return shared, true
 	}
+	if len(c.in) < c.fetched {
+		return c.in[len(c.in):c.fetched], false
+	}
 	least := readSize / 4
 	if c.upload != nil {
 		least = readSize // each read may cost an acknowledgement, for which the master's clients wait
@@ -205,17 +211,40 @@ func (c *session) readBuffer(shared []byte) (buf []byte, fresh bool) {
 	if cap(c.in)-len(c.in) < least {
 		c.growInput(need)
 	}
+	if end := min(c.parser.Need(), cap(c.in)); end-len(c.in) >= endpoint.ReceiveMin {
+		c.fetched = end
+		return c.in[len(c.in):end], false
+	}
 	return c.in[len(c.in):cap(c.in)], false
 }
 
-// believes limits the room made in advance for a big argument to so many times the bytes that have
-// arrived: a client that only claims a great length costs little memory.
+// read reads what has arrived into buf, which is from readBuffer.
+func (c *session) read(buf []byte) (int, error) {
+	if len(c.in) >= c.fetched {
+		if c.receives != nil {
+			buf = buf[:min(len(buf), moveSlice)]
+		}
+		return c.conn.Read(buf)
+	}
+	n, err := c.conn.Receive(buf)
+	if n == len(buf) {
+		c.fetched = 0
+	}
+	return n, err
+}
+
+// believes limits the room made in advance for a big argument: it is at most this many times the bytes
+// that have arrived. So a client that only claims a great length costs little memory.
 const believes = 32
 
-// believed is how much room there should be for a big argument that ends after n bytes.
+// believed is how much room there should be for a big argument that ends after n bytes. Other servers
+// say the truth, and their data need not be copied.
 func (c *session) believed(n int) int {
 	if n >= largeMin {
 		n = largeRoom(n)
+	}
+	if c.receives != nil || c.upload != nil {
+		return n
 	}
 	return min(n, max(believes*len(c.in), len(c.in)+readSize))
 }
@@ -317,7 +346,7 @@ func (c *session) protocolError(err error) {
 		c.srv.stats.errorReply("ERR")
 	}
 	c.closeAfter(byProtocol)
-	c.in = nil
+	c.in, c.fetched = nil, 0
 	c.queueOutput()
 }
 

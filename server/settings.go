@@ -3,6 +3,7 @@ package server
 import (
 	"crypto/rand"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"runtime"
 
@@ -83,7 +84,7 @@ func (s *Server) applyConfig() {
 
 // registerHooks has CONFIG SET act on what is not just read when it is needed.
 func (s *Server) registerHooks() {
-	s.space.OnLarge(s.roomMaker())
+	s.space.OnLarge(func(n int) { s.collector.MakeRoom(n, s.space) })
 	s.cfg.OnChange(s.relisten("Unable to listen on this port. Check server logs.", false), "port")
 	s.cfg.OnChange(s.relisten("Failed to bind to specified addresses.", true), "bind")
 	s.cfg.OnChange(func() error {
@@ -136,4 +137,15 @@ func systemName() string {
 	}
 	return unix.ByteSliceToString(u.Sysname[:]) + " " + unix.ByteSliceToString(u.Release[:]) + " " +
 		unix.ByteSliceToString(u.Machine[:])
+}
+
+var errOOMScore = errors.New("Failed to set current oom_score_adj. Check server logs.") //nolint:staticcheck // Redis's text
+
+// applyOOMScore tells the kernel the score for the role this server has.
+func (s *Server) applyOOMScore() error {
+	if err := s.oom.Set(s.cfg.OOMScoreAdj, s.cfg.OOMScoreAdjValues[b2i(s.isReplica())]); err != nil {
+		s.log.Warn().Msg(err.Error())
+		return errOOMScore
+	}
+	return nil
 }

@@ -62,15 +62,15 @@ func (s *Server) cmdShutdown(ctx *command.Ctx) error {
 func shutdownArgs(args [][]byte) (opt config.ShutdownOn, abort bool, err error) {
 	for _, a := range args {
 		switch {
-		case equalFold(a, "NOSAVE"):
+		case resp.Is(a, "NOSAVE"):
 			opt |= config.ShutdownNoSave
-		case equalFold(a, "SAVE"):
+		case resp.Is(a, "SAVE"):
 			opt |= config.ShutdownSave
-		case equalFold(a, "NOW"):
+		case resp.Is(a, "NOW"):
 			opt |= config.ShutdownNow
-		case equalFold(a, "FORCE"):
+		case resp.Is(a, "FORCE"):
 			opt |= config.ShutdownForce
-		case equalFold(a, "ABORT"):
+		case resp.Is(a, "ABORT"):
 			abort = true
 		default:
 			return 0, false, resp.ErrSyntax

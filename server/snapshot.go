@@ -15,6 +15,7 @@ import (
 	"github.com/vedette-ha/vedette/server/codec"
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/keyspace"
+	"github.com/vedette-ha/vedette/server/pace"
 	"github.com/vedette-ha/vedette/server/persist"
 )
 
@@ -53,8 +54,6 @@ type snapshotJob struct {
 }
 
 const (
-	// snapshotSlice is how long the walk may keep clients waiting in a turn.
-	snapshotSlice = 100 * time.Microsecond
 	// snapshotQueue is how many bytes may wait for the encoder before old values of
 	// keys that change go to a file; the walk holds back from half of it on. It is
 	// most of what a snapshot takes in memory, and milliseconds of the encoder's time.
@@ -230,7 +229,8 @@ func (s *Server) stepSnapshot() {
 	if j.held = j.err == nil && !j.encoder.Ready(); j.held {
 		return
 	}
-	if j.err == nil && !j.walk.Step(s.within(snapshotSlice)) {
+	more := s.within(pace.Slice(s.lastTurn))
+	if j.err == nil && !j.walk.Step(func() bool { return more() && j.encoder.Ready() }) {
 		return
 	}
 	j.send()

@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 	"maps"
+	"net/netip"
 	"time"
 )
 
@@ -29,6 +30,7 @@ type stats struct {
 	aofDelayed                    uint64 // flushes that kept writes waiting
 	peakMemory                    uint64
 	unexpectedErrors              uint64
+	refusedFrom                   netip.Addr // who was refused last for want of the right password
 	errorKinds                    map[string]uint64
 	lazyFreedBefore               int64 // CONFIG RESETSTAT
 	expiredPartsBefore            int64 // the same
@@ -42,6 +44,14 @@ type stats struct {
 	turnRate                      rate
 	turnTimeRate                  rate   // µs per second
 	threadRates                   []rate // the same of each thread that reads and writes sockets
+}
+
+// refusedAddr is refusedFrom as INFO has it, "" if nobody was refused.
+func (t *stats) refusedAddr() string {
+	if !t.refusedFrom.IsValid() {
+		return ""
+	}
+	return t.refusedFrom.Unmap().String()
 }
 
 // errorReply counts an error by its prefix.

@@ -1,38 +1,24 @@
 package server
 
 import (
-	"encoding/binary"
 	"slices"
 
-	"github.com/vedette-ha/vedette/internal/ordered"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/tracking"
+	"github.com/vedette-ha/vedette/server/caches"
 	"github.com/vedette-ha/vedette/server/command"
-	"github.com/vedette-ha/vedette/server/keyspace/dict"
 )
 
-// caches is what clients with CLIENT TRACKING may have cached. A key is remembered when
+// tracked is what clients with CLIENT TRACKING may have cached. A key is remembered when
 // such a client reads it, and forgotten when its holders have been told that it changed:
 // they are told once, until they read it again. As in Redis, keys of the same name in
 // different databases count as one.
-type caches struct {
-	sessions int        // that track
-	keys     *dict.Dict // key → ids of its holders, in order, eight bytes each; nil: nobody tracks
-	held     int        // ids in keys
-	crowds   map[string]*crowd
-	prefixes prefixes
-	draws    dict.Draws
+type tracked struct {
+	sessions int           // that track
+	keys     *caches.Table // nil: nobody tracks
+	prefixes caches.Prefixes[*session]
 	behind   int // how often in a row limitCaches did not reach the limit
 }
-
-// crowd has the holders of a key that has many. In caches.keys the list of such a key is empty: a
-// long list would be copied each time that a holder is added.
-type crowd = ordered.Map[uint64, struct{}]
-
-const (
-	crowdMin    = 64 // how many holders make a crowd
-	crowdedSize = 48 // roughly the memory of one holder in a crowd, in bytes
-)
 
 // trackingChannel is where clients of RESP2 hear of invalid keys.
 const trackingChannel = "__redis__:invalidate"
@@ -58,19 +44,19 @@ func (s *Server) setTracking(c *session, next tracking.Mode) {
 	}
 	c.tracks = next
 	for _, p := range next.Prefixes { // first: what is in both must not lose its changes
-		k.prefixes.add(p, c)
+		k.prefixes.Add(p, c)
 	}
 	for _, p := range was.Prefixes {
 		if _, stays := slices.BinarySearch(next.Prefixes, p); !stays {
-			k.prefixes.remove(p, c)
+			k.prefixes.Remove(p, c)
 		}
 	}
 	k.sessions += b2i(next.On) - b2i(was.On)
 	switch {
 	case k.sessions == 0:
-		*k = caches{}
+		*k = tracked{}
 	case k.keys == nil:
-		k.forget()
+		k.keys = caches.NewTable()
 	}
 }
 
@@ -85,54 +71,17 @@ func (s *Server) remember(c *session, cmd *command.Command, args [][]byte) {
 	if cmd.MovableKeys() {
 		refs, _ := cmd.Keys(args)
 		for _, ref := range refs {
-			s.caches.add(args[ref.Pos], c.id)
+			s.caches.keys.Add(args[ref.Pos], c.id)
 		}
 	} else if first, last, step := cmd.LegacyRange(); first > 0 {
 		if last < 0 {
 			last += len(args)
 		}
 		for i := first; i <= last; i += step {
-			s.caches.add(args[i], c.id)
+			s.caches.keys.Add(args[i], c.id)
 		}
 	}
 	s.limitCaches()
-}
-
-// add makes a session a holder of a key.
-func (k *caches) add(key []byte, id uint64) {
-	ids, there := k.keys.Get(key)
-	if there && len(ids) == 0 {
-		if many := k.crowds[string(key)]; !many.Has(id) {
-			many.Set(id, struct{}{})
-			k.held++
-		}
-		return
-	}
-	at, end := 0, len(ids)/8
-	for at < end {
-		if mid := (at + end) / 2; binary.BigEndian.Uint64(ids[8*mid:]) < id {
-			at = mid + 1
-		} else {
-			end = mid
-		}
-	}
-	if 8*at < len(ids) && binary.BigEndian.Uint64(ids[8*at:]) == id {
-		return
-	}
-	var few [64]byte
-	more := append(few[:0], ids[:8*at]...)
-	more = append(binary.BigEndian.AppendUint64(more, id), ids[8*at:]...)
-	k.held++
-	if len(more) < 8*crowdMin {
-		k.keys.Set(key, more)
-		return
-	}
-	many := new(crowd)
-	for ; len(more) > 0; more = more[8:] {
-		many.Set(binary.BigEndian.Uint64(more), struct{}{})
-	}
-	k.crowds[string(key)] = many
-	k.keys.Set(key, nil)
 }
 
 // limitEffort is how many keys are forgotten at a time beyond tracking-table-max-keys; it
@@ -151,8 +100,7 @@ func (s *Server) limitCaches() {
 			k.behind = 0
 			return
 		}
-		key, _ := k.keys.Random(&k.draws)
-		s.invalidate(slices.Clone(key), nil)
+		s.invalidate(k.keys.Any(), nil)
 	}
 	k.behind++
 }
@@ -160,20 +108,13 @@ func (s *Server) limitCaches() {
 // changed tells clients that may have cached a key that it has changed. by is the client that
 // changed it; nil if no client did, for example when it expired.
 func (s *Server) changed(key []byte, by *session) {
-	k := &s.caches
-	k.prefixes.changed(key, by)
+	s.caches.prefixes.Changed(key, by)
 	s.invalidate(key, by)
 }
 
 // invalidate tells the holders of a key to drop it, and forgets them.
 func (s *Server) invalidate(key []byte, by *session) {
-	k := &s.caches
-	ids, there := k.keys.Get(key)
-	if !there {
-		return
-	}
-	tell := func(id uint64) {
-		k.held--
+	s.caches.keys.Take(key, func(id uint64) {
 		c := s.sessions.Get(id)
 		if c == nil || !c.tracks.On || c.tracks.BCast || c.tracks.NoLoop && c == by {
 			return
@@ -182,17 +123,19 @@ func (s *Server) invalidate(key []byte, by *session) {
 			o.Array(1)
 			o.Bulk(key)
 		})
-	}
-	for i := 0; i < len(ids); i += 8 {
-		tell(binary.BigEndian.Uint64(ids[i:]))
-	}
-	if len(ids) == 0 {
-		for id := range k.crowds[string(key)].All() {
-			tell(id)
-		}
-		delete(k.crowds, string(key))
-	}
-	k.keys.Delete(key)
+	})
+}
+
+// tellBroadcasts tells those with BCAST what has changed in this turn.
+func (s *Server) tellBroadcasts() {
+	s.caches.prefixes.Tell(func(c *session) bool { return c.tracks.NoLoop }, func(c *session, keys []string) {
+		s.tellInvalid(c, func(o *resp.Writer) {
+			o.Array(len(keys))
+			for _, key := range keys {
+				o.BulkString(key)
+			}
+		})
+	})
 }
 
 // invalidateAll tells all who track to drop everything: the data is gone, or another's.
@@ -206,11 +149,8 @@ func (s *Server) invalidateAll() {
 			s.tellInvalid(c, (*resp.Writer).Null)
 		}
 	})
-	k.forget()
+	k.keys = caches.NewTable()
 }
-
-// forget empties the table.
-func (k *caches) forget() { k.keys, k.crowds, k.held = dict.New(), make(map[string]*crowd), 0 }
 
 // tellInvalid sends a client that tracks, or the one it redirects to, which keys are
 // invalid; what writes them.
@@ -243,24 +183,4 @@ func (s *Server) tellInvalid(c *session, what func(*resp.Writer)) {
 	}
 	what(o)
 	s.pushed(to, o)
-}
-
-// memory is what the table takes, in bytes.
-func (k *caches) memory() int64 {
-	if k.keys == nil {
-		return 0
-	}
-	size := k.keys.MemoryUsage(0)
-	for _, many := range k.crowds {
-		size += int64(many.Len()) * crowdedSize
-	}
-	return size
-}
-
-// total is how many keys may be cached.
-func (k *caches) total() int {
-	if k.keys == nil {
-		return 0
-	}
-	return k.keys.Len()
 }

@@ -62,6 +62,7 @@ func (c *session) login(by, name, password []byte) error {
 	if u == nil {
 		c.deny(acl.Denial{Reason: acl.DeniedAuth, Object: string(by)}, string(name), "toplevel")
 		if from := c.source(); from.IsValid() {
+			s.stats.refusedFrom = from
 			s.guesses.Wrong(from, string(name), password, s.replicationNow())
 		}
 		return resp.ErrWrongPass

@@ -144,6 +144,28 @@ tests:
       - {eval_time: 9m, alertname: VedetteFinding}
       - {eval_time: 9m, alertname: VedetteTargetDown}
 
+  - name: one shard of a cluster that sentinels lead has lost its replica
+    interval: 10s
+    input_series:
+      - series: vedette_sentinel_master_up{master="orders/1", instance="s1"}
+        values: 1x60
+      - series: vedette_sentinel_master_up{master="orders/2", instance="s1"}
+        values: 1x60
+      - series: vedette_sentinel_master_replaceable{master="orders/1", instance="s1"}
+        values: 0x60
+      - series: vedette_sentinel_master_replaceable{master="orders/2", instance="s1"}
+        values: 1x60
+      - series: 'vedette_sentinel_finding_text{master="orders/1", kind="refused", about="10.0.0.2:7002", text="The replica 10.0.0.2:7002 does not run.", instance="s1"}'
+        values: 1x60
+    alert_rule_test:
+      - eval_time: 9m
+        alertname: VedetteMasterNotReplaceable
+        exp_alerts:
+          - exp_labels: {severity: critical, master: orders/1}
+            exp_annotations:
+              summary: The replica 10.0.0.2:7002 does not run.
+              runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteMasterNotReplaceable.md
+
   - name: a server that is scraped says itself that it cannot save
     interval: 10s
     input_series:

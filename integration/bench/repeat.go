@@ -28,6 +28,9 @@ const drawnRequests = 1 << 14
 // one command.
 func newRepeated(addr string, l typeLoad) (repeated, error) {
 	words := strings.Fields(l.command)
+	for i := range words {
+		words[i] = strings.ReplaceAll(words[i], blank, " ")
+	}
 	one, err := countLines(addr, words)
 	if err != nil {
 		return repeated{}, err
@@ -55,6 +58,9 @@ func newRepeated(addr string, l typeLoad) (repeated, error) {
 	}
 	return r, nil
 }
+
+// blank is a space within a word of a command.
+const blank = "␣"
 
 // randomWord is what redis-benchmark replaces by a number below spread.
 const randomWord = "__rand_int__"

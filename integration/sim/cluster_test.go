@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -84,14 +85,19 @@ const (
 	observerIP = "10.0.9.1" // of the test itself; nothing is ever cut there
 )
 
-func newCluster(t *testing.T, seed uint64) *cluster {
+func emptyCluster(t *testing.T, seed uint64) *cluster {
 	n := memnet.New(seed)
 	var key [32]byte
 	binary.LittleEndian.PutUint64(key[:], seed)
-	c := &cluster{
+	return &cluster{
 		t: t, net: n, random: &seeded{src: rand.NewChaCha8(key)}, start: time.Now(),
 		ask: &asker{host: n.Host(observerIP)},
 	}
+}
+
+func newCluster(t *testing.T, seed uint64) *cluster {
+	c := emptyCluster(t, seed)
+	n := c.net
 	c.heard = newTestimony(c.start)
 	dir := t.TempDir()
 	for i := range 3 {
@@ -102,16 +108,20 @@ func newCluster(t *testing.T, seed uint64) *cluster {
 		x.configure()
 		x.start("")
 	}
+	c.startSentinels(dir)
+	c.writer = newWriter(c)
+	return c
+}
+
+func (c *cluster) startSentinels(dir string) {
 	for i := range 3 {
 		s := &sentry{c: c, name: fmt.Sprint("s", i+1), disk: sentinel.NewMemoryDisk()}
-		s.at.Store(n.Host(fmt.Sprintf("10.0.2.%d", i+1)))
+		s.at.Store(c.net.Host(fmt.Sprintf("10.0.2.%d", i+1)))
 		s.path, s.log.start = filepath.Join(dir, s.name+".conf"), c.start
 		s.configure()
 		c.sens = append(c.sens, s)
 		s.start()
 	}
-	c.writer = newWriter(c)
-	return c
 }
 
 // stop ends everything that runs.
@@ -199,6 +209,9 @@ type asker struct {
 // patience is how long a client waits for a reply.
 const patience = 500 * time.Millisecond
 
+// errUnsent is why a command had no effect: there was no connection to send it on.
+var errUnsent = errors.New("not sent")
+
 // do sends one command and returns its reply, an error reply as the error.
 func (a *asker) do(ctx context.Context, addr string, args ...any) (resp.Value, error) {
 	return a.doWithin(ctx, patience, addr, args...)
@@ -211,7 +224,7 @@ func (a *asker) doWithin(ctx context.Context, d time.Duration, addr string, args
 	if conn == nil {
 		var err error
 		if conn, err = client.Dial(ctx, "tcp", addr, client.Options{Dial: a.host.Dial, Hurry: true}); err != nil {
-			return resp.Value{}, err
+			return resp.Value{}, fmt.Errorf("%w: %w", errUnsent, err)
 		}
 		if a.conns == nil {
 			a.conns = map[string]*client.Conn{}

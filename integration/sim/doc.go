@@ -14,7 +14,7 @@
 //   - no goroutine is left.
 //
 // members_test.go draws what happens to the sentinels themselves: disks, addresses and
-// identities are lost. pods_test.go has servers and sentinels die and return as Kubernetes does it.
+// identities are lost. shards_test.go has a Redis Cluster that sentinels lead, whose slots move. pods_test.go has servers and sentinels die and return as Kubernetes does it.
 //
 // A run that fails prints its faults as a script that can be run again:
 //

@@ -3,8 +3,7 @@
 package sim
 
 import (
-	"os"
-	"os/exec"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -16,11 +15,25 @@ import (
 func TestMistakesAreFound(t *testing.T) {
 	for _, m := range []mistake.Mistake{mistake.EarlyReply, mistake.LocalRead, mistake.DirtyRead, mistake.SeenOnly} {
 		t.Run(string(m), func(t *testing.T) {
-			test := exec.Command(os.Args[0], "-test.run=^TestCutOffMasterIsSilent$")
-			test.Env = append(os.Environ(), "VEDETTE_MISTAKE="+string(m))
-			if out, _ := test.CombinedOutput(); !strings.Contains(string(out), "is answered") {
+			if out := m.Output("^TestCutOffMasterIsSilent$"); !strings.Contains(out, "is answered") {
 				t.Errorf("not found: %s", out)
 			}
+		})
+	}
+}
+
+// So does it find writes that are lost with slots that move.
+func TestMistakesOfMovesAreFound(t *testing.T) {
+	for m, test := range map[mistake.Mistake]string{
+		mistake.OpenHold: "ShardSeeds", mistake.GiveUpHold: "ShardSeeds", mistake.BareTarget: "MoveWaitsForCopies",
+	} {
+		t.Run(string(m), func(t *testing.T) {
+			for from := 1; from < 200; from += 10 {
+				if strings.Contains(m.Output("^Test"+test+"$", "-shard-seeds", "10", "-from", fmt.Sprint(from)), "not linearizable") {
+					return
+				}
+			}
+			t.Error("not found")
 		})
 	}
 }

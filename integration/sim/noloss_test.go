@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/memnet"
+	"github.com/vedette-ha/vedette/internal/resp"
 )
 
 // With no-loss operation on, what clients see is linearizable whatever happens, and once the
@@ -83,7 +85,7 @@ func (c *cluster) awaitAnswers(h *history) {
 	c.t.Helper()
 	healed := time.Now()
 	c.await(settleTime, "answered write", func() string {
-		if h.answeredSince(healed) || c.nobodyHasAll() {
+		if h.answeredSince(healed, "") || c.nobodyHasAll() {
 			return ""
 		}
 		return "no write is answered, and a copy that has everything lives"
@@ -116,21 +118,62 @@ type history struct {
 
 	mu       sync.Mutex // guards what follows
 	ops      []porcupine.Operation
-	answered time.Time // when a write was last answered
+	answered map[string]time.Time // when a write to a key was last answered
 	unknown  int
 	report   string // of the cluster, for a history that is wrong
 }
 
-func (h *history) answeredSince(t time.Time) bool {
+// answeredSince reports whether a write was answered whose key ends so.
+func (h *history) answeredSince(t time.Time, suffix string) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.answered.After(t)
+	for key, at := range h.answered {
+		if strings.HasSuffix(key, suffix) && at.After(t) {
+			return true
+		}
+	}
+	return false
+}
+
+// written are the keys that must be there.
+func (h *history) written() []string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.Sorted(maps.Keys(h.answered))
 }
 
 // request is what a client does with one key. Each value is written once.
 type request struct {
 	key, verb, value string
 	at               string // the server it was sent to
+}
+
+// words is the command.
+func (r request) words() []any {
+	words := []any{r.verb, r.key}
+	switch r.verb {
+	case "SET", "RPUSH":
+		words = append(words, r.value)
+	case "LRANGE":
+		words = append(words, 0, -1)
+	}
+	return words
+}
+
+func (r request) writes() bool { return r.verb != "GET" && r.verb != "LRANGE" }
+
+// read is the answer as the model has it.
+func (r request) read(v resp.Value) (answer string) {
+	if r.verb == "LRANGE" {
+		for _, x := range v.Array {
+			answer += x.Text() + " "
+		}
+		return answer
+	}
+	if n, ok := v.Int64(); ok {
+		return strconv.FormatInt(n, 10)
+	}
+	return v.Text()
 }
 
 // never is the time of an answer that did not come: its request may take effect at any time.
@@ -142,15 +185,17 @@ func (h *history) note(client int, r request, began, ended time.Time, answer str
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	op := porcupine.Operation{ClientId: client, Input: r, Call: int64(began.Sub(h.begun)), Output: answer, Return: int64(ended.Sub(h.begun))}
-	writes := r.verb != "GET" && r.verb != "LRANGE"
 	switch {
-	case !known && !writes:
+	case !known && !r.writes():
 		return
 	case !known:
 		h.unknown++
 		op.Output, op.Return = "?", never+int64(len(h.ops))
-	case writes:
-		h.answered = ended
+	case r.writes():
+		if h.answered == nil {
+			h.answered = map[string]time.Time{}
+		}
+		h.answered[r.key] = ended
 	}
 	h.ops = append(h.ops, op)
 }
@@ -160,9 +205,10 @@ func (h *history) judge(t *testing.T) {
 	t.Helper()
 	switch porcupine.CheckOperationsTimeout(model(), narrow(h.ops), 2*time.Minute) {
 	case porcupine.Illegal:
+		t.Error("not linearizable")
 		for _, ops := range model().Partition(h.ops) {
-			if !porcupine.CheckOperations(model(), ops) {
-				t.Errorf("not linearizable:\n%s", describe(ops))
+			if porcupine.CheckOperationsTimeout(model(), narrow(ops), 10*time.Second) == porcupine.Illegal {
+				t.Logf("this is not:\n%s", describe(ops))
 			}
 		}
 		t.Log(h.report)
@@ -172,40 +218,61 @@ func (h *history) judge(t *testing.T) {
 	t.Logf("%d requests, %d of them without an answer", len(h.ops), h.unknown)
 }
 
-// narrow returns a history that is linearizable if and only if ops is, and is judged sooner: what
-// was read says when a write without an answer took effect, since each value is written once.
+// narrow returns a history that is linearizable if and only if ops is, and is judged sooner: each value is
+// written once, so what was read says when a write without an answer took effect, and where in a list.
 func narrow(ops []porcupine.Operation) (all []porcupine.Operation) {
-	seen := map[string]int64{} // when the first reading of a value ended
-	last := int64(0)           // when the last reading of the list began
+	seen, last := readings(ops)
+	unread := map[string]bool{} // lists with an answered value that nobody has read
 	for _, o := range ops {
-		verb := o.Input.(request).verb
-		if verb != "GET" && verb != "LRANGE" {
-			continue
-		}
-		if verb == "LRANGE" {
-			last = max(last, o.Call)
-		}
-		for _, value := range strings.Fields(o.Output.(string)) {
-			if at, ok := seen[value]; !ok || o.Return < at {
-				seen[value] = o.Return
-			}
+		r := o.Input.(request)
+		if _, read := seen[r.value]; r.verb == "RPUSH" && o.Output != "?" && !read {
+			unread[r.key] = true
 		}
 	}
 	for _, o := range ops {
 		r := o.Input.(request)
-		at, read := seen[r.value]
+		first, read := seen[r.value]
 		switch {
 		case o.Output != "?" || r.verb == "INCR":
 		case read:
-			o.Return = max(o.Call, at)
-		case r.verb == "SET":
+			o.Return = max(o.Call, first.ended)
+			if r.verb == "RPUSH" {
+				o.Output = strconv.Itoa(first.place)
+			}
+		case !unread[r.key]:
 			continue // it may as well come last of all
 		default: // a list keeps what it was given
-			o.Call = max(o.Call, last)
+			o.Call = max(o.Call, last[r.key])
 		}
 		all = append(all, o)
 	}
 	return all
+}
+
+// reading is the first one of a value to end.
+type reading struct {
+	ended int64
+	place int // of the value in the list, from 1
+}
+
+// readings returns that of each value, and when the last one of each list began.
+func readings(ops []porcupine.Operation) (seen map[string]reading, last map[string]int64) {
+	seen, last = map[string]reading{}, map[string]int64{}
+	for _, o := range ops {
+		r := o.Input.(request)
+		if r.writes() {
+			continue
+		}
+		if r.verb == "LRANGE" {
+			last[r.key] = max(last[r.key], o.Call)
+		}
+		for i, value := range strings.Fields(o.Output.(string)) {
+			if first, ok := seen[value]; !ok || o.Return < first.ended {
+				seen[value] = reading{o.Return, i + 1}
+			}
+		}
+	}
+	return seen, last
 }
 
 // A narrowed history is judged like the whole one.
@@ -214,27 +281,28 @@ func TestNarrow(t *testing.T) {
 	verdicts := map[bool]int{}
 	for range 20000 {
 		var ops []porcupine.Operation
-		written := []string{""}
-		key, write, read := "register", "SET", "GET"
+		written := map[string][]string{"a": {""}, "b": {""}}
+		write, read := "SET", "GET"
 		if r.IntN(2) == 0 {
-			key, write, read = "list", "RPUSH", "LRANGE"
+			write, read = "RPUSH", "LRANGE"
 		}
 		for i := range 2 + r.IntN(5) {
+			key := []string{"a", "a", "b"}[r.IntN(3)]
 			call := r.Int64N(40)
 			o := porcupine.Operation{ClientId: i, Call: call, Return: call + 1 + r.Int64N(20)}
 			if r.IntN(2) == 0 {
 				value := fmt.Sprint("v", i)
 				o.Input = request{key: key, verb: write, value: value}
-				if o.Output = "OK"; key == "list" {
+				if o.Output = "OK"; write == "RPUSH" {
 					o.Output = fmt.Sprint(1 + r.IntN(3))
-					value = written[r.IntN(len(written))] + value + " "
+					value = written[key][r.IntN(len(written[key]))] + value + " "
 				}
 				if r.IntN(3) > 0 {
 					o.Output, o.Return = "?", never+int64(i)
 				}
-				written = append(written, value)
+				written[key] = append(written[key], value)
 			} else {
-				o.Input, o.Output = request{key: key, verb: read}, written[r.IntN(len(written))]
+				o.Input, o.Output = request{key: key, verb: read}, written[key][r.IntN(len(written[key]))]
 			}
 			ops = append(ops, o)
 		}
@@ -332,18 +400,12 @@ func (p *player) play(ctx context.Context) {
 	if p.conn == nil && !p.connect(ctx) {
 		return
 	}
-	r := p.draw()
+	p.made++
+	r := drawRequest(p.r, fmt.Sprintf("%d.%d", p.id, p.made))
 	r.at = p.at
-	args := []any{r.verb, r.key}
-	switch r.verb {
-	case "SET", "RPUSH":
-		args = append(args, r.value)
-	case "LRANGE":
-		args = append(args, 0, -1)
-	}
 	began := time.Now()
 	doCtx, cancel := context.WithTimeout(ctx, patience)
-	v, err := p.conn.Do(doCtx, args...)
+	v, err := p.conn.Do(doCtx, r.words()...)
 	cancel()
 	switch {
 	case v.Err() != nil: // refused: nothing was done
@@ -354,17 +416,7 @@ func (p *player) play(ctx context.Context) {
 		p.h.note(p.id, r, began, time.Now(), "", false)
 		p.hangUp()
 	default:
-		answer := v.Text()
-		if n, ok := v.Int64(); ok {
-			answer = strconv.FormatInt(n, 10)
-		}
-		if r.verb == "LRANGE" {
-			answer = ""
-			for _, x := range v.Array {
-				answer += x.Text() + " "
-			}
-		}
-		p.h.note(p.id, r, began, time.Now(), answer, true)
+		p.h.note(p.id, r, began, time.Now(), r.read(v), true)
 	}
 }
 
@@ -394,10 +446,8 @@ func (p *player) connect(ctx context.Context) bool {
 	return true
 }
 
-func (p *player) draw() request {
-	p.made++
-	value := fmt.Sprintf("%d.%d", p.id, p.made)
-	switch p.r.IntN(6) {
+func drawRequest(r *rand.Rand, value string) request {
+	switch r.IntN(6) {
 	case 0:
 		return request{key: "register", verb: "SET", value: value}
 	case 1:

@@ -100,6 +100,7 @@ type node struct {
 	life *process // nil while it is dead
 	log  journal
 	clock
+	nodesConf string // its nodes.conf in the beginning, if it is a node of a cluster
 }
 
 // nodeConf is what the operator wrote. A killed node leaves everything it has in its
@@ -118,7 +119,11 @@ repl-ping-replica-period 1
 // master.
 func (n *node) configure() {
 	text := nodeConf + "dir " + n.dir + "\n"
-	if n.name != "n1" {
+	switch {
+	case n.nodesConf != "":
+		text += "cluster-enabled yes\ncluster-node-timeout 3000\n"
+		n.c.must(os.WriteFile(filepath.Join(n.dir, "nodes.conf"), []byte(n.nodesConf), 0o644))
+	case n.name != "n1":
 		text += "replicaof " + n.c.nodes[0].host.IP() + " 6379\n"
 	}
 	n.c.must(os.WriteFile(n.confPath(), []byte(text), 0o644))
@@ -144,10 +149,16 @@ func (n *node) start(how string) {
 	ln, err := n.host.Listen(":6379")
 	n.c.must(err)
 	p := &process{host: n.host}
-	s, err := server.New(server.Options{
+	o := server.Options{
 		Config: cfg, Log: n.log.logger(), Listeners: []net.Listener{ln}, Dial: p.dial, Virtual: true,
 		Turn: p.gate.turn, Wall: n.clock.read,
-	})
+	}
+	if n.nodesConf != "" {
+		bus, err := n.host.Listen(":16379")
+		n.c.must(err)
+		o.Bus = []net.Listener{bus}
+	}
+	s, err := server.New(o)
 	n.c.must(err)
 	n.log.begin(how)
 	n.life = p

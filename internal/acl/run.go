@@ -212,9 +212,9 @@ func (e *Env) load(_ [][]byte) error {
 	if e.File == "" {
 		return errNoFile
 	}
-	text, err := conf.ReadText(e.File)
+	text, err := readFile(e.File)
 	if err != nil {
-		return resp.Errorf("ERR Error loading ACLs, opening file '%s': %v", e.File, err)
+		return resp.Errorf("ERR %v", err)
 	}
 	ended, err := e.Users.Load(e.File, text)
 	if err != nil {

@@ -2,8 +2,10 @@ package acl
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/vedette-ha/vedette/internal/conf"
+	"github.com/vedette-ha/vedette/internal/errno"
 	"github.com/vedette-ha/vedette/internal/passwords"
 )
 
@@ -38,7 +40,7 @@ func NewFrom(table *Commands, s Setup) (*Users, error) {
 		if len(s.Lines) > 0 {
 			return nil, errTwoPlaces
 		}
-		text, err := conf.ReadText(s.File)
+		text, err := readFile(s.File)
 		if err == nil {
 			_, err = us.Load(s.File, text)
 		}
@@ -59,4 +61,13 @@ func (us *Users) SetLine(l Line) error {
 	}
 	_, err := us.set(us.table.inFiles(), l.Name, append([]string{"reset"}, l.Rules...))
 	return err
+}
+
+// readFile returns the text of an aclfile. Its error is Redis's.
+func readFile(path string) (string, error) {
+	text, err := conf.ReadText(path)
+	if err != nil {
+		err = fmt.Errorf("Error loading ACLs, opening file '%s': %w", path, errno.Error(err)) //nolint:staticcheck // Redis's text
+	}
+	return text, err
 }

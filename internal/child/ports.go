@@ -7,7 +7,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
-	"sync/atomic"
+	"sync"
 )
 
 // Ports are taken from below those that the system gives to outgoing connections: among these, a
@@ -18,33 +18,64 @@ const (
 	ephemeralRange = "/proc/sys/net/ipv4/ip_local_port_range"
 	lowestPortFew  = 1024 // where the ephemeral ports begin lower
 	fewestPorts    = 2000 // to choose from
-	portAttempts   = 1000
+	blockSize      = 64
 )
 
 // Ports gives out free ports, and another one each time. Safe for concurrent use.
+//
+// No other Ports, of this process or another one, gives out the same: a sentinel goes on to ask a server
+// that is gone, and would join the set of whoever has its port next. So ports are taken in blocks, and who
+// listens on the first one of a block has the others, as long as the Ports is in use.
 type Ports struct {
-	low, count uint32
-	next       atomic.Uint32
+	low, blocks int
+
+	mu    sync.Mutex // guards the rest
+	mine  []net.Listener
+	block int // in mine
+	used  int // ports of that block
 }
 
-// NewPorts begins anywhere: others may look for ports at the same time.
+// NewPorts takes nothing yet.
 func NewPorts() *Ports {
 	low, high := portRange()
-	p := &Ports{low: uint32(low), count: uint32(high - low)}
-	p.next.Store(rand.Uint32N(p.count))
-	return p
+	return &Ports{low: low, blocks: (high - low) / blockSize, used: blockSize}
 }
 
 // Free returns a port that nobody listens on.
 func (p *Ports) Free() (int, error) {
-	for range portAttempts {
-		port := int(p.low + p.next.Add(1)%p.count)
-		if ln, err := net.Listen("tcp", net.JoinHostPort(Host, strconv.Itoa(port))); err == nil {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for range p.blocks * blockSize {
+		if p.used == blockSize && !p.nextBlock() {
+			break
+		}
+		port := p.mine[p.block].Addr().(*net.TCPAddr).Port + p.used
+		p.used++
+		if ln, err := listen(port); err == nil {
 			ln.Close()
 			return port, nil
 		}
 	}
 	return 0, errors.New("no free port found on " + Host)
+}
+
+// nextBlock goes on with a block that nobody has, or if there is none, with our first one again.
+func (p *Ports) nextBlock() bool {
+	p.used = 1
+	for i, first := 0, rand.IntN(p.blocks); i < p.blocks; i++ {
+		if ln, err := listen(p.low + (first+i)%p.blocks*blockSize); err == nil {
+			p.mine, p.block = append(p.mine, ln), len(p.mine)
+			return true
+		}
+	}
+	if len(p.mine) > 0 {
+		p.block = (p.block + 1) % len(p.mine)
+	}
+	return len(p.mine) > 0
+}
+
+func listen(port int) (net.Listener, error) {
+	return net.Listen("tcp", net.JoinHostPort(Host, strconv.Itoa(port)))
 }
 
 // portRange is where to look: [low, high).

@@ -1,28 +1,43 @@
 package child
 
 import (
-	"net"
 	"testing"
 )
 
-// Each port is given once, and none that somebody listens on.
+// Each port is given once, by whomever, and none that somebody listens on.
 func TestPorts(t *testing.T) {
+	seen := map[int]bool{}
+	for _, ports := range []*Ports{NewPorts(), NewPorts()} {
+		for i := range 2 * blockSize {
+			port, err := ports.Free()
+			if err != nil || seen[port] {
+				t.Fatalf("port %d, %v", port, err)
+			}
+			seen[port] = true
+			if i%10 == 0 {
+				if taken, err := listen(port + 1); err == nil {
+					defer taken.Close()
+					seen[port+1] = true
+				}
+			}
+		}
+	}
+}
+
+// When all blocks are taken, a port can come again, but only one that is free.
+func TestFewPorts(t *testing.T) {
 	ports := NewPorts()
 	first, err := ports.Free()
 	if err != nil {
 		t.Fatal(err)
 	}
-	taken, err := net.Listen("tcp", (&Process{Port: first + 1}).Addr())
-	if err != nil {
-		t.Skip("somebody else has the next port")
-	}
-	defer taken.Close()
-	seen := map[int]bool{first: true, first + 1: true}
-	for range 50 {
-		port, err := ports.Free()
-		if err != nil || seen[port] {
-			t.Fatalf("port %d, %v", port, err)
+	ports.blocks, ports.low = 1, first-1 // its own block is the only one
+	for range blockSize - 2 {
+		if _, err := ports.Free(); err != nil {
+			t.Fatal(err)
 		}
-		seen[port] = true
+	}
+	if again, err := ports.Free(); err != nil || again != first {
+		t.Errorf("port %d, %v, want %d", again, err, first)
 	}
 }

@@ -47,6 +47,7 @@ func credentialFlags() []cli.Flag {
 		&cli.StringFlag{Name: "password-file", Usage: "`FILE` with the password; or $VEDETTE_PASSWORD, or $REDISCLI_AUTH"},
 		&cli.BoolFlag{Name: "tls", DisableDefaultText: true, Usage: "connect over TLS; the options below imply it"},
 		&cli.StringFlag{Name: "cacert", Usage: "`FILE` with the authority that signed the servers' certificates"},
+		&cli.StringFlag{Name: "cacertdir", Usage: "`FOLDER` of authorities, with the links of openssl rehash"},
 		&cli.StringFlag{Name: "cert", Usage: "`FILE` with our certificate, if servers ask for one"},
 		&cli.StringFlag{Name: "key", Usage: "`FILE` with its key"},
 		&cli.StringFlag{Name: "sni", Usage: "`NAME` that must be in the servers' certificate"},
@@ -121,12 +122,12 @@ func password(file string, variables ...string) (string, error) {
 
 // tlsConfig is nil unless TLS is asked for.
 func tlsConfig(c *cli.Context) (*tls.Config, error) {
-	asked := c.Bool("tls") || c.String("cacert") != "" || c.String("cert") != "" || c.String("sni") != ""
+	asked := c.Bool("tls") || c.String("cacert")+c.String("cacertdir") != "" || c.String("cert") != "" || c.String("sni") != ""
 	if !asked {
 		return nil, nil
 	}
 	return secure.ClientConfig(secure.ClientOptions{
-		Files:      secure.Files{CACert: c.String("cacert"), Cert: c.String("cert"), Key: c.String("key")},
+		Files:      secure.Files{CACert: c.String("cacert"), CADir: c.String("cacertdir"), Cert: c.String("cert"), Key: c.String("key")},
 		ServerName: c.String("sni"), Insecure: c.Bool("insecure"),
 	})
 }

@@ -5,11 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
+	"os"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/tools/sh"
 )
 
 // Streams are what a process reads and writes when it starts.
@@ -25,11 +26,14 @@ func Run(ctx context.Context, args []string, std Streams) int {
 	if len(args) == 0 {
 		args = []string{"vedette"}
 	}
-	if filepath.Base(args[0]) == "sh" {
-		fmt.Fprintln(std.Err, noShell)
-		return 127 // what a shell answers for a program that is not there
-	}
 	args = programFirst(args)
+	if isShell(args[0]) {
+		shell := sh.Shell{In: std.In, Out: std.Out, Err: std.Err}
+		if std.Out == io.Writer(os.Stdout) {
+			shell.Exec = sh.Replace
+		}
+		return shell.Run(ctx, args[1:])
+	}
 	if status, ok := redisCheck(args, std); ok {
 		return status
 	}
@@ -41,6 +45,11 @@ func Run(ctx context.Context, args []string, std Streams) int {
 		return 1
 	}
 	app := newApp(args, std)
+	if len(args) > 2 && args[1] == "cli" {
+		if args = managed(app, args); len(args) == 3 && args[2] == "-h" { // with a value it is the host
+			args[2] = "--help"
+		}
+	}
 	if inv, ok := redisForm(args, commandNames(app)); ok {
 		return runRedisForm(ctx, inv, args, std)
 	}
@@ -63,10 +72,6 @@ func Run(ctx context.Context, args []string, std Streams) int {
 func complain(std Streams, err error) {
 	fmt.Fprintln(std.Err, "vedette: "+resp.PrintableLines(err.Error()))
 }
-
-// noShell is the error of the container image for a health check or a command that needs a shell.
-const noShell = `This image has no shell. A health check is a list: ["CMD", "redis-cli", "ping"]; so is a command.
-An image with a shell: BUSYBOX=/bin/busybox make image`
 
 // exitStatus ends a subcommand that has said all there is to say.
 type exitStatus int
@@ -143,8 +148,8 @@ or redis-sentinel that points to this binary.`
 // badUsage is for flags that cannot be parsed.
 func badUsage(c *cli.Context, err error, _ bool) error {
 	command := "vedette"
-	if name := c.Command.Name; name != command { // the app itself has its name
-		command += " " + name
+	if c.Command.Name != command { // the app itself has its name
+		command = c.Command.HelpName
 	}
 	return usagef("%v (see %s --help)", err, command)
 }

@@ -137,6 +137,15 @@ func TestCalledAsRedisCLI(t *testing.T) {
 	}
 }
 
+// In the container image it is the shell, too, for health checks that need one.
+func TestCalledAsShell(t *testing.T) {
+	for _, args := range [][]string{{"/bin/sh"}, {"/vedette", "sh"}, {"/vedette", "/bin/bash"}} {
+		if status, out, errs := run(t, append(args, "-c", "echo $0 $1; exit 3", "a", "b")...); status != 3 || out != "a b\n" {
+			t.Errorf("%q: %d, %q, %q", args, status, out, errs)
+		}
+	}
+}
+
 // /proc/net/tcp has addresses in words of the machine's order.
 func TestListener(t *testing.T) {
 	for line, want := range map[string]string{

@@ -131,6 +131,8 @@ func checkNodes(path string, text []byte) []audit.Finding {
 // confSettings is what a configuration file means to this program.
 type confSettings struct {
 	idle    func(names ...string) []string // see [server.Config.Idle]; nil if the file cannot be used
+	dormant []server.Dormant
+	inUse   []string // the directives that count; nil: all
 	scripts []sentinel.MissingScript
 	tls     error           // why certificates cannot be used
 	dial    client.DialFunc // of links, if they use TLS
@@ -141,7 +143,7 @@ func (s *confSettings) server(path string, ds []conf.Directive) error {
 	if err != nil {
 		return err
 	}
-	s.idle = cfg.Idle
+	s.idle, s.dormant = cfg.Idle, cfg.Dormant(s.inUse...)
 	if cfg.TLSPort == 0 && !cfg.TLS.Replication {
 		return nil
 	}
@@ -160,6 +162,7 @@ func (s *confSettings) sentinel(path string, ds []conf.Directive) error {
 		return err
 	}
 	s.scripts = c.Config.MissingScripts
+	s.inUse = sentinel.PlainDirectives()
 	return s.server(path, slices.DeleteFunc(slices.Clone(c.Plain), func(d conf.Directive) bool { return d.Name == "user" }))
 }
 
@@ -172,6 +175,13 @@ func (s *confSettings) findings(path string, ds []conf.Directive) (list []audit.
 		for _, name := range s.idle(d.Name) {
 			list = append(list, audit.Finding{File: d.Pos.File, Line: d.Pos.Line, Text: name + " has no effect in Vedette", Remedy: "The line may stay."})
 		}
+	}
+	for _, set := range s.dormant {
+		f := audit.Finding{File: path, Text: "no effect: " + set.String(), Remedy: "Set what it depends on, or remove it."}
+		if i := slices.IndexFunc(ds, func(d conf.Directive) bool { return slices.Contains(set.Names, strings.ToLower(d.Name)) }); i >= 0 {
+			f.File, f.Line = ds[i].Pos.File, ds[i].Pos.Line
+		}
+		list = append(list, f)
 	}
 	for _, m := range s.scripts {
 		f := audit.Finding{File: path, Grade: audit.Fault, Text: m.Err.Error(), Remedy: "chmod +x, or the right path."}

@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"bufio"
 	"context"
 	"crypto/tls"
 	"fmt"
+	"io"
 	"net"
 	"net/url"
 	"os"
@@ -14,6 +16,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/passwords"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 	"github.com/vedette-ha/vedette/internal/tools/shell"
 	"github.com/vedette-ha/vedette/server"
@@ -65,6 +68,9 @@ func clientFlags() []cli.Flag {
 		&cli.Float64Flag{Name: "interval", Aliases: []string{"i"}, Usage: "seconds between two commands, lines of --stat, or steps of --scan"},
 		flag("exit status 1 if the reply is an error", "e"),
 		flag("go where the nodes of a cluster send you", "c"),
+		&cli.Float64Flag{Name: "t", Usage: "seconds that connecting may take, 0: as long as it likes"},
+		flag("connect over IPv4 only", "4"),
+		flag("connect over IPv6 only", "6"),
 		flag("speak RESP3", "3"),
 		flag("speak RESP2, the default", "2"),
 		flag("only values: the default unless the output is a terminal", "raw"),
@@ -110,12 +116,12 @@ func badClientUsage(c *cli.Context, err error, sub bool) error {
 		return badUsage(c, err, sub)
 	}
 	instead := map[string]string{
-		"cluster":      "`vedette cluster create` makes a cluster, `vedette status --cluster` shows it; for the rest use that of Redis, which works with our nodes",
+		"cluster":      "of its commands there are create, check, info and rebalance; for the rest use that of Redis, which works with our nodes",
 		"cluster-yes":  "it belongs to --cluster",
 		"latency-dist": "use --latency-history", "intrinsic-latency": "use --latency, which includes it; cyclictest measures the machine alone",
 		"lru-test": "use redis-benchmark -t get, and INFO stats for hits and misses", "ldb": "there is no debugger: use redis.log, or MONITOR",
 		"ldb-sync-mode": "there is no debugger: use redis.log, or MONITOR", "replica": "use MONITOR to see commands, or --rdb to copy the data",
-		"slave": "use MONITOR to see commands, or --rdb to copy the data", "cacertdir": "use --cacert with one file of all authorities",
+		"slave":       "use MONITOR to see commands, or --rdb to copy the data",
 		"tls-ciphers": "the server chooses among those that are safe", "tls-ciphersuites": "the server chooses among those that are safe",
 	}[strings.TrimLeft(name, "-")]
 	dashes := "--"
@@ -170,7 +176,7 @@ func connectTo(c *cli.Context) (t target, err error) {
 	}
 	t.options, err = credentials(c)
 	// Where the tools have a password for sentinels, this variable may be that of the data servers.
-	if own := os.Getenv("REDISCLI_AUTH"); own != "" && c.String("pass") == "" && c.String("password-file") == "" {
+	if own := passwords.Of(os.Getenv("REDISCLI_AUTH")); own != "" && c.String("pass") == "" && c.String("password-file") == "" {
 		t.options.Password = own
 	}
 	if t.options.TLS != nil && t.network == "unix" && t.options.TLS.ServerName == "" {
@@ -210,6 +216,11 @@ func newShell(c *cli.Context, std Streams) (*shell.Session, error) {
 		return nil, err
 	}
 	s := &shell.Session{Network: t.network, Addr: t.addr, Locate: t.locate, Options: t.options, DB: c.Int("database"), Cluster: c.Bool("c"), Out: std.Out, Err: std.Err}
+	for _, version := range []string{"4", "6"} {
+		if t.network == "tcp" && c.Bool(version) {
+			s.Network = "tcp" + version
+		}
+	}
 	s.Format = formatOf(c, isTerminal(std.Out))
 	json := s.Format.Style == shell.JSON || s.Format.Style == shell.QuotedJSON
 	s.Options.RESP3 = (c.Bool("3") || json) && !c.Bool("2")
@@ -222,16 +233,28 @@ func newShell(c *cli.Context, std Streams) (*shell.Session, error) {
 	if (c.String("pass") != "" || c.String("url") != "" && s.Options.Password != "") && !c.Bool("no-auth-warning") {
 		fmt.Fprintln(std.Err, "Warning: Using a password with '-a' or '-u' option on the command line interface may not be safe.")
 	}
-	if in, ok := std.In.(*os.File); ok && c.Bool("askpass") {
-		fmt.Fprint(std.Err, "Password: ")
-		pass, err := term.ReadPassword(int(in.Fd()))
-		fmt.Fprintln(std.Err)
-		if err != nil {
+	if c.Bool("askpass") {
+		if s.Options.Password, err = askPassword(std); err != nil {
 			return nil, fmt.Errorf("read the password: %w", err)
 		}
-		s.Options.Password = string(pass)
 	}
 	return s, nil
+}
+
+// askPassword reads a line without showing it. A program that writes it is not asked.
+func askPassword(std Streams) (string, error) {
+	in, ok := std.In.(*os.File)
+	if !ok || !isTerminal(in) {
+		line, err := bufio.NewReader(std.In).ReadString('\n')
+		if err == io.EOF {
+			err = nil
+		}
+		return passwords.Of(line), err
+	}
+	fmt.Fprint(std.Err, "Password: ")
+	pass, err := term.ReadPassword(int(in.Fd()))
+	fmt.Fprintln(std.Err)
+	return string(pass), err
 }
 
 func formatOf(c *cli.Context, terminal bool) shell.Format {

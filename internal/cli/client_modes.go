@@ -32,7 +32,7 @@ func runShell(c *cli.Context, s *shell.Session, std Streams) int {
 		}
 		return 1
 	}
-	if err := s.Connect(c.Context); err != nil {
+	if err := connect(c, s); err != nil {
 		if mode(c) != nil || !prompts {
 			return fail(err)
 		}
@@ -64,6 +64,17 @@ func runShell(c *cli.Context, s *shell.Session, std Streams) int {
 		return fail(err)
 	}
 	return 0
+}
+
+// connect gives up after the time of -t.
+func connect(c *cli.Context, s *shell.Session) error {
+	ctx := c.Context
+	if patience := c.Float64("t"); patience > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Duration(patience*float64(time.Second)))
+		defer cancel()
+	}
+	return s.Connect(ctx)
 }
 
 func once(c *cli.Context, s *shell.Session, words []string, fail func(error) int) int {

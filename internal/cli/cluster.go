@@ -14,8 +14,8 @@ import (
 func clusterCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:      "cluster",
-		Usage:     "make a Redis Cluster of servers that run, and move its slots",
-		UsageText: "vedette cluster create|move|rebalance [option ...] ...",
+		Usage:     "make a Redis Cluster of servers that run, change its nodes, and move its slots",
+		UsageText: "vedette cluster create|status|add|remove|move|rebalance [option ...] ...",
 		Description: `The servers need cluster-enabled yes. The first ones become masters and share the
 16384 slots, the others their replicas:
 
@@ -30,11 +30,11 @@ redis-cli --cluster does works, too. vedette status --cluster shows how the clus
 			Usage:        "make a cluster, or wait until it is there",
 			UsageText:    "vedette cluster create [option ...] HOST:PORT ...",
 			OnUsageError: badUsage,
-			Flags: append(credentialFlags(),
+			Flags: append(credentialFlags(), passFlag(),
 				&cli.IntFlag{Name: "replicas", Value: 0, Usage: "the `NUMBER` of replicas that each master gets"},
 				&cli.DurationFlag{Name: "timeout", Value: 2 * time.Minute, Usage: "`TIME` that all of it may take"}),
 			Action: func(c *cli.Context) error { return createCluster(c, std) },
-		}, moveCommand(std), rebalanceCommand(std)},
+		}, clusterStatusCommand(std), addCommand(std), removeCommand(std), moveCommand(std), rebalanceCommand(std)},
 	}
 }
 
@@ -56,6 +56,13 @@ func createCluster(c *cli.Context, std Streams) (err error) {
 	if err := shards.Create(ctx, p); err != nil {
 		return err
 	}
-	say(std.Out, "The cluster serves all slots: %d masters, %d replicas for each.", p.Masters(), p.Replicas)
+	say(std.Out, "The cluster serves all slots. It has %s, with %s each.", count(p.Masters(), "master"), count(p.Replicas, "replica"))
 	return nil
+}
+
+func count(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprint(n, " ", noun)
 }

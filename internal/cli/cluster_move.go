@@ -12,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/tools/shards"
 )
 
@@ -44,29 +45,44 @@ interruption, and the next call, or redis-cli --cluster fix, closes it.`,
 func rebalanceCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:      "rebalance",
-		Usage:     "give all masters the same number of slots",
+		Usage:     "give all masters the same number of slots, or the same work",
 		UsageText: "vedette cluster rebalance [option ...] HOST:PORT",
 		Description: `Any node of the cluster will do. A master without slots gets its share, so this is also
-how a new one begins to work. It may be interrupted and called again.`,
+how a new one begins to work. It may be interrupted and called again.
+
+Without --by each master gets as many slots. --by keys, bytes or load (commands a second)
+gives them about as much of that.`,
 		OnUsageError: badUsage,
-		Flags:        transferFlags(),
+		Flags: append(transferFlags(), &cli.StringFlag{Name: "by", Value: "slots",
+			Usage: "what the masters have the same `SHARE` of: slots, keys, bytes or load"}),
 		Action: func(c *cli.Context) error {
 			if c.NArg() != 1 {
 				return usagef("name one node of the cluster as host:port (see vedette cluster rebalance --help)")
 			}
+			by := shards.Weight(c.String("by"))
+			if !slices.Contains([]shards.Weight{"slots", shards.ByKeys, shards.ByBytes, shards.ByLoad}, by) {
+				return usagef("--by takes slots, keys, bytes or load; %q is none of them (see vedette cluster rebalance --help)", by)
+			}
 			return transfer(c, std, c.Args().First(), func(masters []shards.Master) ([]shards.Transfer, error) {
-				var slots [][]int
-				for _, m := range masters {
-					slots = append(slots, m.Slots)
+				if by == "slots" {
+					return shards.Balance(slotsOf(masters)), nil
 				}
-				return shards.Balance(slots), nil
+				weights, err := shards.Weigh(c.Context, masters, by)
+				return shards.BalanceBy(slotsOf(masters), weights), err
 			})
 		},
 	}
 }
 
+func slotsOf(masters []shards.Master) (slots [][]int) {
+	for _, m := range masters {
+		slots = append(slots, m.Slots)
+	}
+	return slots
+}
+
 func transferFlags() []cli.Flag {
-	return append(credentialFlags(),
+	return append(credentialFlags(), passFlag(),
 		&cli.BoolFlag{Name: "dry-run", DisableDefaultText: true, Usage: "only say what would move"},
 		&cli.BoolFlag{Name: "json", DisableDefaultText: true, Usage: "for programs"})
 }
@@ -97,20 +113,7 @@ func toOne(masters []shards.Master, slots []int, addr string) (transfers []shard
 	if to < 0 {
 		return nil, fmt.Errorf("%s is no master of this cluster, as its nodes name them: %s", addr, names(masters))
 	}
-	owned := 0
-	for from, m := range masters {
-		some := slices.DeleteFunc(slices.Clone(slots), func(slot int) bool {
-			_, has := slices.BinarySearch(m.Slots, slot)
-			return !has
-		})
-		if owned += len(some); from != to && len(some) > 0 {
-			transfers = append(transfers, shards.Transfer{From: from, To: to, Slots: some})
-		}
-	}
-	if owned < len(slots) {
-		return nil, fmt.Errorf("%d of these slots belong to no master", len(slots)-owned)
-	}
-	return transfers, nil
+	return shards.ToOne(masters, slots, to)
 }
 
 func names(masters []shards.Master) string {
@@ -129,6 +132,7 @@ type transferred struct {
 	Keys    int     `json:"keys"`
 	Moved   int     `json:"moved"` // slots
 	AtOnce  bool    `json:"at_once"`
+	Expect  float64 `json:"expected_seconds"`
 	Seconds float64 `json:"seconds"`
 }
 
@@ -138,6 +142,10 @@ func transfer(c *cli.Context, std Streams, addr string, plan func([]shards.Maste
 	if err != nil {
 		return err
 	}
+	return transferIn(c, std, addr, o, plan)
+}
+
+func transferIn(c *cli.Context, std Streams, addr string, o client.Options, plan func([]shards.Master) ([]shards.Transfer, error)) error {
 	masters, err := shards.Masters(c.Context, addr, o)
 	if err != nil {
 		return err
@@ -147,10 +155,11 @@ func transfer(c *cli.Context, std Streams, addr string, plan func([]shards.Maste
 	if err != nil {
 		return err
 	}
-	progress := std.Out
+	progress := &moveBar{out: std.Out, live: isTerminal(std.Out)}
 	if c.Bool("json") {
-		progress = io.Discard
+		progress = &moveBar{out: io.Discard}
 	}
+	whole := time.Duration(0)
 	done := make([]transferred, len(transfers))
 	keys := make([][]int, len(transfers))
 	for i, t := range transfers {
@@ -159,10 +168,17 @@ func transfer(c *cli.Context, std Streams, addr string, plan func([]shards.Maste
 			return err
 		}
 		done[i] = transferred{From: from.Addr, To: to.Addr, Slots: shards.FormatSlots(t.Slots), Keys: sum(keys[i])}
-		say(progress, "%s gives %s %d slots with %d keys: %s", from.Addr, to.Addr, len(t.Slots), done[i].Keys, done[i].Slots)
+		expected, err := shards.Expect(c.Context, from.Node, done[i].Keys)
+		if err != nil {
+			return err
+		}
+		whole, done[i].Expect = whole+expected, expected.Seconds()
+		say(progress.out, "%s gives %s %s with %s: %s", from.Addr, to.Addr, count(len(t.Slots), "slot"), count(done[i].Keys, "key"), done[i].Slots)
 	}
 	if len(transfers) == 0 {
-		say(progress, "Nothing has to move.")
+		say(progress.out, "Nothing has to move.")
+	} else {
+		say(progress.out, "This takes about %v.", max(whole, time.Second).Round(time.Second))
 	}
 	for i, t := range transfers {
 		if c.Bool("dry-run") || err != nil {
@@ -186,15 +202,16 @@ func sum(all []int) (n int) {
 const (
 	// keysTogether is how many keys move in one part at most: a node sends one thing at a time, and
 	// other replicas must not wait long.
-	keysTogether = 500_000
+	keysTogether = 100_000
 	// openTogether is how many slots are open at the same time where keys move one by one.
 	openTogether = 30
 )
 
 // carry moves the slots of one transfer, part by part.
-func carry(ctx context.Context, masters []shards.Master, t shards.Transfer, keys []int, done *transferred, progress io.Writer) error {
+func carry(ctx context.Context, masters []shards.Master, t shards.Transfer, keys []int, done *transferred, progress *moveBar) error {
 	from, to := masters[t.From].Node, masters[t.To].Node
 	began := time.Now()
+	defer progress.end()
 	done.AtOnce = true
 	for _, part := range shards.Parts(t.Slots, keys, keysTogether) {
 		err := shards.MoveAtOnce(ctx, part, from, to)
@@ -209,9 +226,34 @@ func carry(ctx context.Context, masters []shards.Master, t shards.Transfer, keys
 		spent := time.Since(began)
 		done.Seconds = spent.Seconds()
 		left := spent / time.Duration(done.Moved) * time.Duration(len(t.Slots)-done.Moved)
-		say(progress, "%d of %d slots have moved to %s; %v left", done.Moved, len(t.Slots), to.Addr, left.Round(time.Second/10))
+		progress.show(done.Moved, len(t.Slots), fmt.Sprintf("slots have moved to %s; %v left", to.Addr, left.Round(time.Second/10)))
 	}
 	return nil
+}
+
+// moveBar shows how far a move is: on a terminal in one line that changes.
+type moveBar struct {
+	out         io.Writer
+	live, shown bool
+}
+
+const barWidth = 30
+
+func (b *moveBar) show(done, all int, what string) {
+	if !b.live {
+		say(b.out, "%d of %d %s", done, all, what)
+		return
+	}
+	full := done * barWidth / all
+	fmt.Fprintf(b.out, "\r\x1b[K[%s%s] %d of %d %s", strings.Repeat("#", full), strings.Repeat(".", barWidth-full), done, all, what)
+	b.shown = true
+}
+
+func (b *moveBar) end() {
+	if b.shown {
+		fmt.Fprintln(b.out)
+		b.shown = false
+	}
 }
 
 func keyByKey(ctx context.Context, masters []shards.Master, slots []int, from, to shards.Node) error {

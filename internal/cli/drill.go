@@ -284,7 +284,7 @@ func drillListCommand(std Streams) *cli.Command {
 				}
 				fmt.Fprintln(std.Out)
 			}
-			fmt.Fprintf(std.Out, "%s\n%s\n", drill.Full, wrapped("All of these, one after another: those that end a process with --exec-heal or --restarts alone, partition-master never."))
+			fmt.Fprintf(std.Out, "%s\n%s\n", drill.Full, wrapped("All of these, one after another: those that end a process with --exec-heal or --restarts alone, move-slots in a cluster alone, partition-master never."))
 			return nil
 		},
 	}

@@ -77,3 +77,27 @@ func TestServersGiveTerminalsNoOrders(t *testing.T) {
 		}
 	}
 }
+
+// Neither does what stands in a file, nor the name of a type.
+func TestFilesGiveTerminalsNoOrders(t *testing.T) {
+	write := func(text string) string {
+		path := filepath.Join(t.TempDir(), "a"+orders)
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	aux := "\xfa\x01a" + string(rune(len(orders))) + orders
+	port := scripted(t, ":1\r\n", "*2\r\n$1\r\n0\r\n*1\r\n$1\r\nk\r\n", "+"+orders+"\r\n", ":5\r\n")
+	for _, args := range [][]string{
+		{"server", write("port 0\nfoo" + orders)},
+		{"check", write("port 0\nfoo" + orders)},
+		{"check-rdb", write("REDIS0011" + aux + "\xfe\x00")},
+		{"cli", "-p", port, "--memkeys"},
+	} {
+		_, out, errs := run(t, append([]string{"vedette"}, args...)...)
+		if got := out + errs; got == "" || strings.ContainsAny(got, "\x1b\a\u202e\u009b") {
+			t.Errorf("%s: %q", args[0], got)
+		}
+	}
+}

@@ -40,6 +40,12 @@ func redisProgram(name string) string {
 	return ""
 }
 
+// isShell reports whether a program is that of health checks and commands such as `sh -c …`.
+func isShell(path string) bool {
+	name := filepath.Base(path)
+	return name == "sh" || name == "bash"
+}
+
 // programFirst makes `vedette redis-server …`, as command lines for Redis's container image have
 // it, the same as a link of that name.
 func programFirst(args []string) []string {
@@ -47,6 +53,9 @@ func programFirst(args []string) []string {
 		return args
 	}
 	name := filepath.Base(args[1])
+	if isShell(name) {
+		return args[1:]
+	}
 	if p := redisProgram(name); p == "" || name != p && name != strings.Replace(p, "redis-", "valkey-", 1) {
 		return args // a file such as redis-server.conf
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/vedette-ha/vedette/internal/conf"
 	"github.com/vedette-ha/vedette/server/wasm"
 )
 
@@ -49,7 +50,7 @@ func packModule(c *cli.Context, std Streams) error {
 	if err != nil {
 		return err
 	}
-	packed, err := wasm.Pack(file, description)
+	packed, err := wasm.Pack(file, []byte(conf.UTF8(description)))
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}

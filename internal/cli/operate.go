@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -49,11 +51,29 @@ func lookAt(c *cli.Context, d *admin.Deployment) (*admin.Picture, *admin.Master,
 	case 0:
 		return nil, nil, nobodyKnows(p, d.Access())
 	}
+	return nil, nil, ambiguous(p)
+}
+
+func ambiguous(p *admin.Picture) error {
 	var names []string
 	for i := range p.Masters {
 		names = append(names, p.Masters[i].Name)
 	}
-	return nil, nil, admin.AmbiguousError{Names: names}
+	return admin.AmbiguousError{Names: names}
+}
+
+// lookAtAll is lookAt for commands that take the name of a cluster, too: then it returns all of its masters, first
+// those with the worst trouble.
+func lookAtAll(c *cli.Context, d *admin.Deployment) ([]admin.Master, error) {
+	p := d.Look(c.Context)
+	switch {
+	case len(p.Masters) == 0:
+		return nil, nobodyKnows(p, d.Access())
+	case len(p.Masters) > 1 && d.Access().Master == "":
+		return nil, ambiguous(p)
+	}
+	slices.SortStableFunc(p.Masters, func(a, b admin.Master) int { return cmp.Compare(b.Health, a.Health) })
+	return p.Masters, nil
 }
 
 // nobodyKnows says why there is no master in a picture.
@@ -99,11 +119,15 @@ func whyCommand(std Streams) *cli.Command {
     vedette why
     vedette why mymaster --sentinel 10.0.0.1:26379`,
 	}, nil, func(c *cli.Context, d *admin.Deployment) error {
-		_, m, err := lookAt(c, d)
+		masters, err := lookAtAll(c, d)
 		if err != nil {
 			return err
 		}
-		return print(std.Out, console.Sentences(time.Now(), m.Why, screenStyle(std.Out)))
+		var lines []string
+		for i := range masters {
+			lines = append(lines, console.Sentences(time.Now(), masters[i].Why, screenStyle(std.Out))...)
+		}
+		return print(std.Out, lines)
 	})
 }
 

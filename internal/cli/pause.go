@@ -23,23 +23,27 @@ resume. vedette failover still works.
 	}, []cli.Flag{
 		&cli.DurationFlag{Name: "for", DefaultText: "no end", Usage: "`TIME` that the pause lasts, such as 30m"},
 	}, func(c *cli.Context, d *admin.Deployment) error {
-		_, m, err := lookAt(c, d)
+		masters, err := lookAtAll(c, d)
 		if err != nil {
 			return err
 		}
-		args, until := []any{"SENTINEL", "PAUSE", m.Name}, ""
+		var args []any
+		until := ""
 		if span := c.Duration("for"); c.IsSet("for") {
 			if span < time.Second {
 				return usagef("--for takes a second or more, such as 30m (see vedette pause --help)")
 			}
-			args = append(args, "FOR", int64(span/time.Second))
+			args = []any{"FOR", int64(span / time.Second)}
 			until = " until " + time.Now().Add(span).Format("15:04:05")
 		}
-		if err := tell(c, d, m, args); err != nil {
-			return err
+		for i := range masters {
+			m := &masters[i]
+			if err := tell(c, d, m, append([]any{"SENTINEL", "PAUSE", m.Name}, args...)); err != nil {
+				return err
+			}
+			say(std.Out, "Automatic failovers of %s are paused%s. vedette resume %s ends that.",
+				admin.Printable(m.Name), until, admin.ShellWord(m.Name))
 		}
-		say(std.Out, "Automatic failovers of %s are paused%s. vedette resume %s ends that.",
-			admin.Printable(m.Name), until, admin.ShellWord(m.Name))
 		return nil
 	})
 }
@@ -51,14 +55,17 @@ func resumeCommand(std Streams) *cli.Command {
 		UsageText:   "vedette resume [NAME] [option ...]",
 		Description: "    vedette resume mymaster",
 	}, nil, func(c *cli.Context, d *admin.Deployment) error {
-		_, m, err := lookAt(c, d)
+		masters, err := lookAtAll(c, d)
 		if err != nil {
 			return err
 		}
-		if err := tell(c, d, m, []any{"SENTINEL", "RESUME", m.Name}); err != nil {
-			return err
+		for i := range masters {
+			m := &masters[i]
+			if err := tell(c, d, m, []any{"SENTINEL", "RESUME", m.Name}); err != nil {
+				return err
+			}
+			say(std.Out, "Automatic failovers of %s are on again.", admin.Printable(m.Name))
 		}
-		say(std.Out, "Automatic failovers of %s are on again.", admin.Printable(m.Name))
 		return nil
 	})
 }

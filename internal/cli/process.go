@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/conf"
+	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server"
 )
 
@@ -158,16 +159,19 @@ func (p *process) abort(err error, d *daemon) int {
 func (p *process) fail(err error) int {
 	var line *conf.Error
 	var open *os.PathError
+	tell := func(format string, args ...any) {
+		fmt.Fprint(p.std.Err, resp.PrintableLines(fmt.Sprintf(format, args...)))
+	}
 	switch {
 	case errors.As(err, &line):
-		fmt.Fprintf(p.std.Err, "\n*** FATAL CONFIG FILE ERROR (Vedette %s, Redis %s) ***\n"+
+		tell("\n*** FATAL CONFIG FILE ERROR (Vedette %s, Redis %s) ***\n"+
 			"Reading the configuration file, at line %d of %s\n>>> '%s'\n%v\n",
 			buildVersion(), server.Version, line.Pos.Line, line.Pos.File, withoutSecrets(line.Text), line.Err)
 	case errors.As(err, &open) && open.Path == p.inv.file:
-		fmt.Fprintf(p.std.Err, "Fatal error, can't open config file '%s': %s\n",
+		tell("Fatal error, can't open config file '%s': %s\n",
 			absolute(p.inv.file), reason(open.Err))
 	default:
-		fmt.Fprintf(p.std.Err, "*** FATAL: %v\n", err)
+		tell("*** FATAL: %v\n", err)
 	}
 	return 1
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/conf"
@@ -30,6 +31,13 @@ func withoutSecrets(line string) string {
 	return line
 }
 
+// isRule reports whether a word may follow a password in a line of a user.
+func isRule(word string) bool {
+	rules := "on off nopass reset resetpass resetkeys resetchannels allkeys allchannels allcommands nocommands " +
+		"sanitize-payload skip-sanitize-payload clearselectors"
+	return word != "" && strings.ContainsRune("~%&+-@(", rune(word[0])) || slices.Contains(strings.Fields(rules), strings.ToLower(word))
+}
+
 func withoutUsersPasswords(line string) string {
 	words, err := conf.SplitArgs(line)
 	if err != nil {
@@ -39,6 +47,8 @@ func withoutUsersPasswords(line string) string {
 	for i, w := range words {
 		if w != "" && strings.ContainsRune("<>#!", rune(w[0])) {
 			words[i], found = w[:1]+hidden, true
+		} else if found && !isRule(w) {
+			words[i] = hidden // the rest of a password with blanks, perhaps
 		}
 	}
 	if !found {

@@ -13,6 +13,7 @@ func TestWithoutSecrets(t *testing.T) {
 		"requirepass":                           "requirepass",
 		"maxmemry 5":                            "maxmemry 5",
 		"user a on >x \">two words\" +nosuch":   "user a on >(redacted) >(redacted) +nosuch",
+		"user a on >two words ~* nopass":        "user a on >(redacted) (redacted) ~* nopass",
 		"user a on  +nosuch":                    "user a on  +nosuch",
 		"user a on >\"x":                        "user (redacted)",
 		"sentinel monitor m 127.0.0.1 pass 2 3": "sentinel monitor m 127.0.0.1 pass 2 3",

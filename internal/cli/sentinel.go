@@ -69,7 +69,7 @@ func (p *process) sentinel(ctx context.Context) int {
 	c.Config.Renamed = plain.RenamedCommands
 	c.Config.Certificates = plain.TLS.Cluster && plain.TLS.Replication
 	return p.become(ctx, processSettings(plain), func(ready func()) (node, error) {
-		p.announceNode('X', "sentinel", c.Config.Port, plain)
+		p.announceNode('X', "sentinel", c.Config.Port, plain, sentinel.PlainDirectives()...)
 		c.NameIdle(&p.log.Logger)
 		p.showTitle(plain, c.Config.Port, "[sentinel]")
 		o := sentinel.Options{Config: c.Config, Version: buildVersion(), Log: p.log.Logger,

@@ -114,10 +114,14 @@ func processSettings(cfg *server.Config) settings {
 	return s
 }
 
-// announceNode logs what the process is about to be; role is Redis's letter for it.
-func (p *process) announceNode(role rune, mode string, port int, cfg *server.Config) {
+// announceNode logs what the process is about to be; role is Redis's letter for it. It follows the
+// directives in inUse only; none: all of them.
+func (p *process) announceNode(role rune, mode string, port int, cfg *server.Config, inUse ...string) {
 	if idle := cfg.Idle(); len(idle) > 0 {
 		p.log.Warn().Strs("directives", idle).Msg("Accepted, but without effect in Vedette")
+	}
+	for _, d := range cfg.Dormant(inUse...) {
+		p.log.Warn().Strs("directives", d.Names).Str("why", d.Why).Msg("Accepted, but without effect because of other directives")
 	}
 	switch {
 	case p.log.lines == nil:

@@ -22,7 +22,7 @@ func statusCommand(std Streams) *cli.Command {
 		UsageText:    "vedette status [option ...]",
 		Description:  statusDescription,
 		OnUsageError: badUsage,
-		Flags: append(deploymentFlags(),
+		Flags: append(deploymentFlags(), passFlag(),
 			&cli.StringSliceFlag{Name: "cluster", Usage: "`HOST:PORT,...` of nodes of a Redis Cluster, which has no sentinels; one is enough"},
 			&cli.BoolFlag{Name: "json", DisableDefaultText: true, Usage: "for programs"},
 			&cli.BoolFlag{Name: "watch", Aliases: []string{"w"}, DisableDefaultText: true, Usage: "go on until Ctrl-C; on a terminal, this is vedette top"},

@@ -33,6 +33,9 @@ type Directive struct {
 	Name string   // in lower case
 	Args []string // without their quotes
 	Text string   // the line as written, without surrounding blanks
+
+	Included  bool // its file is one that another includes
+	Generated bool // it stands below [Marker]: a rewrite has put it there
 }
 
 // Error is a line that cannot be used, with its position.
@@ -105,6 +108,9 @@ func matching(path string) ([]string, error) {
 		return []string{path}, nil
 	}
 	matches, err := filepath.Glob(path)
+	if _, closed := os.ReadDir(filepath.Dir(path)); len(matches) == 0 && errors.Is(closed, os.ErrPermission) {
+		return nil, closed // it may have lines, and they would not be in force
+	}
 	slices.Sort(matches)
 	hides := strings.HasPrefix(filepath.Base(path), ".")
 	return slices.DeleteFunc(matches, func(m string) bool {
@@ -139,7 +145,7 @@ type parser struct {
 }
 
 func (p *parser) parse(file, text string, depth int) error {
-	line := 0
+	line, generated := 0, false
 	for raw := range strings.SplitSeq(text, "\n") {
 		line++
 		d, ok, err := parseLine(raw, Pos{file, line})
@@ -150,7 +156,9 @@ func (p *parser) parse(file, text string, depth int) error {
 		case err != nil && !p.survey:
 			return err
 		case err != nil || !ok:
+			generated = generated || strings.TrimSpace(raw) == Marker
 		default:
+			d.Included, d.Generated = depth > 0, generated
 			p.out = append(p.out, d)
 		}
 	}

@@ -12,11 +12,12 @@ import (
 )
 
 func TestParse(t *testing.T) {
-	got, err := Parse("f", "\n# port 1\r\n  # x\r\n PORT 6379\r\nsave \"\"\nrequirepass 'a b' # c")
+	got, err := Parse("f", "\n# port 1\r\n  # x\r\n PORT 6379\r\nsave \"\"\nrequirepass 'a b' # c\n"+Marker+"\nhz 5")
 	want := []Directive{
-		{Pos{"f", 4}, "port", []string{"6379"}, "PORT 6379"},
-		{Pos{"f", 5}, "save", []string{""}, `save ""`},
-		{Pos{"f", 6}, "requirepass", []string{"a b", "#", "c"}, "requirepass 'a b' # c"},
+		{Pos: Pos{"f", 4}, Name: "port", Args: []string{"6379"}, Text: "PORT 6379"},
+		{Pos: Pos{"f", 5}, Name: "save", Args: []string{""}, Text: `save ""`},
+		{Pos: Pos{"f", 6}, Name: "requirepass", Args: []string{"a b", "#", "c"}, Text: "requirepass 'a b' # c"},
+		{Pos: Pos{"f", 8}, Name: "hz", Args: []string{"5"}, Text: "hz 5", Generated: true},
 	}
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v\nwant %+v", got, err, want)
@@ -59,6 +60,9 @@ func TestInclude(t *testing.T) {
 	for _, d := range got {
 		lines = append(lines, fmt.Sprintf("%s:%d %s %s",
 			filepath.Base(d.Pos.File), d.Pos.Line, d.Name, d.Args[0]))
+		if d.Included == (filepath.Base(d.Pos.File) == "main.conf") {
+			t.Errorf("%s is included: %t", d.Pos, d.Included)
+		}
 	}
 	want := "main.conf:1 a 1, one.conf:1 b 1, d1.inc:2 d 1, d2.inc:1 d 2, main.conf:5 z 1"
 	if s := strings.Join(lines, ", "); s != want {
@@ -71,6 +75,20 @@ func TestInclude(t *testing.T) {
 }
 
 // Files that include themselves end with an error and not with the stack.
+// A folder that this user may not read could have lines that matter.
+func TestIncludeOfAClosedFolder(t *testing.T) {
+	if os.Geteuid() == 0 {
+		t.Skip("root may read everything")
+	}
+	dir := filepath.Join(t.TempDir(), "closed")
+	if err := os.Mkdir(dir, 0); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Load(filepath.Join(dir, "*.conf")); !errors.Is(err, fs.ErrPermission) {
+		t.Errorf("Load = %v", err)
+	}
+}
+
 func TestIncludeIsBounded(t *testing.T) {
 	dir := t.TempDir()
 	self := filepath.Join(dir, "self.conf")

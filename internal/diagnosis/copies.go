@@ -55,7 +55,7 @@ func (j *judge) copies() {
 	case first != nil:
 		first.so(then)
 	case len(j.f.Replicas) < c.Need:
-		j.say(kind, "", then).help("One more replica makes up for a server that fails: vedette cli -h HOST -p PORT " + j.replicaOf())
+		j.say(kind, "", then).help("One more replica makes up for a server that fails: " + j.follow("HOST:PORT"))
 	default:
 		j.say(kind, "", then).help("The lag of each replica shows which one the master does not hear from", at(j.f.Master.Addr, "INFO replication"))
 	}

@@ -25,6 +25,10 @@ type Facts struct {
 	Contested  bool   // sentinels of another cluster watch the master, too
 	// NotInForce is a sentence about settings in sentinel.conf that are not in force yet, and why.
 	NotInForce string
+	// Cluster is the name of the Redis Cluster that the sentinels lead, if the set is a shard of it.
+	Cluster string
+	// NotLed is why the sentinels could not take over the Redis Cluster that the master belongs to.
+	NotLed     string
 	Foreign    []string // sentinels that do not prove the cluster-secret, and take no part
 	Running    *Attempt // the failover that runs
 	Copies     *Copies  // no-loss operation; nil: off
@@ -70,9 +74,11 @@ type Server struct {
 	// Silent is how long an answer has been missing, 0 if none is. It counts as down after another
 	// CountsIn.
 	Silent, CountsIn time.Duration
+	Silences         int // how often it fell silent within the last ten minutes, if that goes on
 	// Trouble is one of the kinds in docs/events.md, empty: none. Text is the error of its
 	// connection or its answer, if known.
 	Trouble, Text string
+	LockedOut     string        // it answers, and would refuse a new connection of the sentinel with this error
 	Unfit         string        // why a replica could not be promoted: a code of SENTINEL HISTORY's candidates
 	OtherSet      string        // the set whose master answers at its address
 	Newer         string        // of the two names, the one that was given later

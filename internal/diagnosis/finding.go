@@ -2,6 +2,7 @@ package diagnosis
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -48,6 +49,8 @@ type Finding struct {
 	Commands []string `json:"commands,omitempty"`
 	// Code says that it keeps the master from being replaced: the first word of CKQUORUM's error.
 	Code string `json:"code,omitempty"`
+
+	away []string // of the kind machine: what is silent there
 }
 
 // Line returns the whole finding as one line.
@@ -71,4 +74,49 @@ func (f *Finding) finish() {
 	if len(f.Commands) > 0 {
 		f.Advice = strings.TrimRight(f.Advice, ".:") + ": " + strings.Join(f.Commands, "; ")
 	}
+}
+
+// Unite sorts findings about several sets, and makes one of those about the same machine.
+func Unite(found []Finding) []Finding {
+	united := make([]Finding, 0, len(found)) // JSON has [], not null
+	first := map[string]int{}                // by machine
+	for _, f := range found {
+		host := hostOf(f.About)
+		i, known := first[host]
+		switch {
+		case f.Kind != "machine" || len(f.away) == 0:
+		case known:
+			united[i].with(&f)
+			continue
+		default:
+			first[host] = len(united)
+		}
+		united = append(united, f)
+	}
+	away := map[string]bool{}
+	for i := range united {
+		for _, addr := range united[i].away {
+			away[addr] = true
+		}
+	}
+	united = slices.DeleteFunc(united, func(f Finding) bool { return f.Kind == "sentinel-silent" && away[f.About] }) // of a set with nothing else there
+	Sort(united)
+	return united
+}
+
+// with adds a finding of another set about the same machine.
+func (f *Finding) with(g *Finding) {
+	f.Consequence = strings.TrimSpace(f.ofSet() + " " + g.ofSet())
+	f.Master, f.Health = "", max(f.Health, g.Health)
+	f.away = slices.Compact(slices.Sorted(slices.Values(slices.Concat(f.away, g.away))))
+	f.Cause = machineAway(hostOf(f.About), f.away)
+	f.Text = strings.TrimSpace(f.Cause + " " + f.Consequence)
+}
+
+// ofSet returns the consequence with the name of the set that it is about.
+func (f *Finding) ofSet() string {
+	if f.Consequence == "" || f.Master == "" {
+		return f.Consequence
+	}
+	return f.Master + ": " + f.Consequence
 }

@@ -21,7 +21,7 @@ type Info struct {
 	Clients, ClientsMax, Rejected    int64
 	Loading                          bool
 	LoadingLeft                      time.Duration
-	SaveFailed                       string // the file that cannot be written: "RDB file" or "append-only file"
+	SaveFailed                       string // the file that cannot be written: "RDB file", "append-only file" or "nodes.conf"
 	DiskFree                         int64  // room in its dir, 1 at least; 0: it does not say
 	GoodReplicas                     int64  // with min-replicas-to-write; -1: not set
 	NeedReplicas                     int64  // min-replicas-to-write; 0: it does not say
@@ -39,6 +39,7 @@ type Info struct {
 	SlowFlushes                      int64                // of the append-only file, for which writes waited
 	Resumed                          int64                // links of replicas that had broken
 	BadLogins                        int64                // refused for want of the right password
+	BadLoginFrom                     string               // the machine of the last one; empty: it does not say
 	Misled                           int64                // writes that a replica refused
 	Cluster                          bool
 	Led                              bool      // Cluster: by sentinels
@@ -132,13 +133,15 @@ func (i *Info) set(f info.Field, at time.Time) {
 		i.Loading = value == "1"
 	case "loading_eta_seconds":
 		i.LoadingLeft = time.Duration(number(value)) * time.Second
-	case "rdb_last_bgsave_status", "aof_last_write_status", "aof_last_bgrewrite_status":
+	case "rdb_last_bgsave_status", "aof_last_write_status", "aof_last_bgrewrite_status", "nodes_conf_last_write_status":
 		if value != "err" {
 			return
 		}
-		i.SaveFailed = "append-only file"
-		if key == "rdb_last_bgsave_status" {
+		switch i.SaveFailed = "append-only file"; key {
+		case "rdb_last_bgsave_status":
 			i.SaveFailed = "RDB file"
+		case "nodes_conf_last_write_status":
+			i.SaveFailed = "nodes.conf"
 		}
 	case "slave_read_only":
 		i.Writable = value == "0"
@@ -158,6 +161,8 @@ func (i *Info) set(f info.Field, at time.Time) {
 		i.BadLogins += number(strings.TrimPrefix(value, "count="))
 	case "errorstat_NOAUTH": // a replica without a password tries several commands
 		i.BadLogins += number(strings.TrimPrefix(value, "count=")) / 4
+	case "acl_access_denied_auth_from":
+		i.BadLoginFrom = value
 	case "errorstat_NOREPLICAS":
 		i.Lonely = number(strings.TrimPrefix(value, "count="))
 	case "errorstat_READONLY":

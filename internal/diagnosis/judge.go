@@ -113,6 +113,9 @@ func (j *judge) sentinel(format string, args ...any) string {
 	return at(j.f.Via, "SENTINEL "+fmt.Sprintf(format, args...))
 }
 
+// sentinelPort is where other sentinels probably listen.
+func (j *judge) sentinelPort() string { return cmp.Or(portOf(j.f.Via), "26379") }
+
 // tool is one of vedette's commands for the set.
 func (j *judge) tool(command string, options ...string) string {
 	words := append([]string{"vedette", command, j.name()}, options...)
@@ -124,11 +127,36 @@ func (j *judge) tool(command string, options ...string) string {
 
 func (j *judge) name() string { return ShellWord(j.f.Name) }
 
-// replicaOf is what makes a server a replica of the master.
-func (j *judge) replicaOf() string {
+// follow is the command that makes a server a replica of the master.
+func (j *judge) follow(addr string) string {
+	if j.clustered() {
+		return "vedette cluster add --replica " + j.f.Master.Addr + " " + addr
+	}
 	host, port, _ := net.SplitHostPort(j.f.Master.Addr)
-	return "REPLICAOF " + host + " " + port
+	return at(addr, "REPLICAOF "+host+" "+port)
 }
+
+// comeBack are the commands that make a replica of somebody else one of the master.
+func (j *judge) comeBack(addr string) []string {
+	if j.clustered() {
+		return j.anew(addr)
+	}
+	return []string{j.follow(addr)}
+}
+
+// anew are the commands that have a replica fetch all data again.
+func (j *judge) anew(addr string) []string {
+	if j.clustered() {
+		return []string{"vedette cluster remove " + addr, j.follow(addr)}
+	}
+	return []string{at(addr, "REPLICAOF NO ONE"), j.follow(addr)}
+}
+
+// clustered reports whether the servers are nodes of a Redis Cluster, which refuse REPLICAOF.
+func (j *judge) clustered() bool { return j.f.Cluster != "" || j.f.Master.Info.Cluster }
+
+// whole is the name under which the set can be removed: that of its cluster, if it is a shard.
+func (j *judge) whole() string { return ShellWord(cmp.Or(j.f.Cluster, j.f.Name)) }
 
 // ShellWord quotes a name so that a command with it can be pasted.
 func ShellWord(s string) string {

@@ -39,6 +39,7 @@ type staged struct {
 	edit  func(f *Facts)
 	kind  string // of the first finding
 	cause string // it begins with that
+	then  string // its consequence is that; empty: any
 	help  string // its advice contains that
 	all   int    // findings that are no hints; 0: one
 	hint  bool   // it is one, and there is nothing else
@@ -55,6 +56,9 @@ func (s *staged) test(t *testing.T) {
 	first := found[0]
 	if first.Kind != s.kind || !strings.HasPrefix(first.Cause, s.cause) || !strings.Contains(first.Advice, s.help) {
 		t.Errorf("%s: %s\n-> %s", first.Kind, first.Text, first.Advice)
+	}
+	if s.then != "" && first.Consequence != s.then {
+		t.Errorf("what follows: %s", first.Consequence)
 	}
 	n := 0
 	for _, one := range found {
@@ -79,6 +83,26 @@ func TestAllIsWell(t *testing.T) {
 		t.Errorf("%+v", found)
 	}
 	if lines := Lines(well()); lines[0] != "m is healthy: 10.0.0.1:6379 is the master, and 10.0.0.2:6379 would take its place." {
+		t.Errorf("%q", lines)
+	}
+}
+
+// A cluster is as well as its shards: what is wrong with one names it, and what is wrong with a sentinel stands once.
+func TestCluster(t *testing.T) {
+	var shards []*Facts
+	for _, name := range []string{"m/1", "m/2", "m/3"} {
+		f := well()
+		f.Name, f.Sentinels[1].Store = name, "full"
+		shards = append(shards, f)
+	}
+	shards[2].Master.dies("refused")
+	shards[2].Votes = 3
+	lines := ClusterLines("m", shards)
+	want := []string{"m/3: The master 10.0.0.1:6379 does not run", "The disk of the sentinel 10.0.0.2:26379 is full", "0 of the 3 shards of m are healthy."}
+	if !slices.EqualFunc(lines, want, strings.HasPrefix) {
+		t.Errorf("%q", lines)
+	}
+	if lines = ClusterLines("m", []*Facts{well(), well()}); len(lines) != 1 || lines[0] != "2 of the 2 shards of m are healthy." {
 		t.Errorf("%q", lines)
 	}
 }
@@ -150,6 +174,13 @@ func ofSentinels() []staged {
 			kind: "sentinel-refused", cause: "The sentinel 10.0.0.3:26379 does not run", help: "SENTINEL RESET m"},
 		{name: "a quorum of five with three", edit: func(f *Facts) { f.Quorum, f.Undecided.Code = 5, HighQuorum },
 			kind: "high-quorum", cause: "The quorum is 5, but there are only 3", help: "vedette cli -h 10.0.0.1 -p 26379 SENTINEL SET m quorum 2"},
+		{name: "a quorum of five keeps three from forming a cluster", edit: func(f *Facts) {
+			f.Quorum, f.Undecided.Code = 5, Forming
+			for i := range f.Sentinels {
+				f.Sentinels[i].Asked, f.Sentinels[i].State = true, "forming"
+			}
+		}, kind: "high-quorum", cause: "The quorum is 5, and there are only 3 sentinels: they have not formed a cluster yet",
+			help: "vedette cli -h 10.0.0.3 -p 26379 SENTINEL SET m quorum 2"},
 		{name: "the disk of a sentinel is full", edit: func(f *Facts) { f.Sentinels[1].Store = "full" },
 			kind: "sentinel-disk", cause: "The disk of the sentinel 10.0.0.2:26379 is full", help: "Make room"},
 		{name: "the disk of the one that is asked is full", edit: func(f *Facts) { f.Sentinels[0].Store, f.Undecided.Code = "full", NoMajority },
@@ -162,6 +193,9 @@ func ofSentinels() []staged {
 			kind: "paused", cause: "Automatic failovers of m are paused for another 1 min", help: "vedette resume m --sentinel 10.0.0.1:26379"},
 		{name: "two machines are copies", edit: func(f *Facts) { f.Sentinels[0].Twin = "10.0.0.9:26379" },
 			kind: "twins", cause: "The sentinels 10.0.0.1:26379 and 10.0.0.9:26379 have the same myid", help: "myid"},
+		{name: "the one that is asked is a copy", edit: func(f *Facts) {
+			f.Sentinels[0].Twin, f.Undecided.Code = "10.0.0.9:26379", Forming
+		}, kind: "twins", cause: "The sentinels 10.0.0.1:26379 and 10.0.0.9:26379 have the same myid", help: "myid"},
 		{name: "a sentinel.conf names another address", edit: func(f *Facts) {
 			f.Sentinels[1].Ignored = []Line{{"monitor", []string{"10.0.0.7", "6379", "2"}, "10.0.0.1:6379"}}
 		}, kind: "line-ignored", cause: "A line in the sentinel.conf of the sentinel 10.0.0.2:26379 does not count: sentinel monitor m 10.0.0.7 6379 2.",
@@ -190,6 +224,11 @@ func ofMasters() []staged {
 	return []staged{
 		{name: "the master is dead", edit: func(f *Facts) { f.Master.dies("refused"); f.Votes = 3 },
 			kind: "master-down", cause: "The master 10.0.0.1:6379 does not run", help: "Wait"},
+		{name: "the master is dead, and the disks of most sentinels are full", edit: func(f *Facts) {
+			f.Master.dies("refused")
+			f.Votes, f.Sentinels[1].Store, f.Sentinels[2].Store = 3, "full", "full"
+		}, kind: "master-down", cause: "The master 10.0.0.1:6379 does not run", help: "Make room on the disks of 10.0.0.2:26379 and 10.0.0.3:26379",
+			then: "It is not replaced: 2 sentinels must take part, and 1 can.", all: 3},
 		{name: "the master is dead, and failovers are paused", edit: func(f *Facts) {
 			f.Master.dies("refused")
 			f.Votes, f.Held.Code = 3, Paused
@@ -197,7 +236,12 @@ func ofMasters() []staged {
 		{name: "one sentinel does not see the master", edit: func(f *Facts) { f.Master.dies("silent"); f.Votes = 1 },
 			kind: "master-unseen", cause: "The master 10.0.0.1:6379 does not answer this sentinel, but it answers 10.0.0.2:26379", help: "network"},
 		{name: "the first silent seconds", edit: func(f *Facts) { f.Master.Silent, f.Master.CountsIn = 3*time.Second, 27*time.Second },
-			kind: "silent", cause: "The master 10.0.0.1:6379 has not answered for 3 s", help: "network"},
+			kind: "silent", cause: "The master 10.0.0.1:6379 has not answered for 3 s", help: "network",
+			then: "If it stays silent, it counts as down in 27 s. Then, if enough sentinels agree, 10.0.0.2:6379 takes its place."},
+		{name: "the first seconds without a process", edit: func(f *Facts) {
+			f.Master.Trouble, f.Master.CountsIn, f.Held.Code = "refused", 27*time.Second, Paused
+		}, kind: "refused", cause: "The master 10.0.0.1:6379 does not run", help: "Start it", all: 2,
+			then: "If it stays away, it counts as down in 27 s."},
 		{name: "a wrong password in all files", edit: func(f *Facts) {
 			f.Master.dies("denied")
 			f.Master.Text = "WRONGPASS invalid username-password pair"
@@ -205,11 +249,25 @@ func ofMasters() []staged {
 			f.Replicas, f.Next = nil, ""
 		}, kind: "password", cause: "The master 10.0.0.1:6379 refuses the sentinels' password",
 			help: "vedette cli -h 10.0.0.3 -p 26379 SENTINEL SET m auth-pass PASSWORD"},
+		{name: "a password that was set while the sentinels were connected", edit: func(f *Facts) {
+			f.Master.LockedOut, f.Replicas[0].LockedOut = "NOAUTH Authentication required.", "NOAUTH Authentication required."
+		},
+			kind: "password", cause: "The master 10.0.0.1:6379 wants a password, and the sentinels send none",
+			help: "vedette cli -h 10.0.0.1 -p 26379 SENTINEL SET m auth-pass PASSWORD"},
+		{name: "the sentinels may not send INFO", edit: func(f *Facts) {
+			f.Master.Trouble, f.Master.Text = "denied", "NOPERM User sentinel has no permissions to run the 'info' command"
+		}, kind: "permission", cause: "The master 10.0.0.1:6379 denies the sentinels' user a right", help: "vedette cli -h 10.0.0.1 -p 6379 ACL SETUSER sentinel +info"},
+		{name: "all connections are taken", edit: func(f *Facts) { f.Master.Info.Clients, f.Master.Info.ClientsMax = 12, 12 },
+			kind: "clients-full", cause: "The master 10.0.0.1:6379 has 12 clients, and accepts 12", help: "end one of them"},
 		{name: "one sentinel has the right password by now", edit: func(f *Facts) {
 			f.Undecided.Code, f.Master.Trend.BadLogins, f.Sentinels = Forming, 90, f.Sentinels[:1]
 			f.Sentinels[0].Asked, f.Sentinels[0].State = true, "forming"
 		}, kind: "forming", cause: "The sentinels have not formed a cluster yet. The master refuses somebody's password",
 			help: "vedette cli -h HOST -p 26379 SENTINEL SET m auth-pass PASSWORD"},
+		{name: "the same, and the others are on its machine", edit: func(f *Facts) {
+			f.Undecided.Code, f.Master.Trend.BadLogins, f.Master.Info.BadLoginFrom, f.Sentinels = Forming, 90, "127.0.0.1", f.Sentinels[:1]
+		}, kind: "forming", cause: "The sentinels have not formed a cluster yet. The master refuses somebody's password",
+			help: "vedette cli -h 10.0.0.1 -p PORT SENTINEL SET m auth-pass PASSWORD"},
 		{name: "maxmemory without a policy", edit: func(f *Facts) {
 			i := &f.Master.Info
 			i.MemoryMax, i.MemoryCounted = 100*mb, 100*mb
@@ -223,6 +281,8 @@ func ofMasters() []staged {
 		{name: "an endless function", edit: func(f *Facts) {
 			f.Master.Trouble, f.Master.Text = "busy", "BUSY Redis is busy running a script. You can only call FUNCTION KILL or SHUTDOWN NOSAVE."
 		}, kind: "busy", cause: "The master 10.0.0.1:6379 is kept busy by a script", help: "FUNCTION KILL"},
+		{name: "a node that cannot keep its votes", edit: func(f *Facts) { f.Replicas[0].Info.SaveFailed = "nodes.conf" },
+			kind: "disk", cause: "The replica 10.0.0.2:6379 cannot write its nodes.conf", help: "it goes on by itself"},
 		{name: "a full disk", edit: func(f *Facts) { f.Master.Trouble, f.Master.Info.SaveFailed = "disk_error", "RDB file" },
 			kind: "disk", cause: "The master 10.0.0.1:6379 cannot write its RDB file", help: "Make room there"},
 		{name: "a save that failed, and there is room again", edit: func(f *Facts) {
@@ -258,10 +318,24 @@ func ofMasters() []staged {
 			kind: "disk-slow", cause: "The disk of the master 10.0.0.1:6379 is too slow", help: "iostat"},
 		{name: "too few replicas for writes", edit: func(f *Facts) { f.Master.Info.GoodReplicas = 0 },
 			kind: "few-replicas", cause: "The master 10.0.0.1:6379 refuses writes with NOREPLICAS", help: "CONFIG SET min-replicas-to-write 0"},
+		{name: "a replica of a replica does not count for writes", edit: func(f *Facts) {
+			f.Master.Info.GoodReplicas, f.Master.Info.NeedReplicas, f.Replicas[1].Follows = 1, 2, "10.0.0.2:6379"
+		}, kind: "elsewhere", cause: "The replica 10.0.0.3:6379 follows 10.0.0.2:6379, which is not the master", help: "vedette cli -h 10.0.0.3 -p 6379 REPLICAOF 10.0.0.1 6379"},
 		{name: "one replica less than writes ask for", edit: func(f *Facts) { f.Master.Info.GoodReplicas, f.Master.Info.NeedReplicas = 2, 3 },
 			kind: "few-replicas", cause: "The master 10.0.0.1:6379 refuses writes with NOREPLICAS: min-replicas-to-write asks for more", help: "CONFIG SET min-replicas-to-write 2"},
 		{name: "a Redis refuses writes for want of replicas", edit: func(f *Facts) { f.Master.Info.GoodReplicas, f.Master.Trend.Lonely = 1, 9 },
 			kind: "few-replicas", cause: "The master 10.0.0.1:6379 refuses writes with NOREPLICAS", help: "CONFIG SET min-replicas-to-write 1"},
+		{name: "a new replica on a machine that is known", edit: func(f *Facts) { f.Master.Trend.BadLogins, f.Master.Info.BadLoginFrom = 60, "10.0.0.7" },
+			kind: "logins", cause: "The master 10.0.0.1:6379 refuses the password that somebody on 10.0.0.7 sends",
+			help: "vedette cli -h 10.0.0.7 -p 6379 CONFIG SET masterauth PASSWORD"},
+		{name: "a sentinel that never got in", edit: func(f *Facts) {
+			f.Master.Trend.BadLogins, f.Master.Info.BadLoginFrom, f.Sentinels = 60, "10.0.0.3", f.Sentinels[:2]
+		}, kind: "logins", cause: "The master 10.0.0.1:6379 refuses the password that somebody on 10.0.0.3 sends",
+			help: "vedette cli -h 10.0.0.3 -p 26379 SENTINEL SET m auth-pass PASSWORD"},
+		{name: "an application on the master's machine with an old password", edit: func(f *Facts) { f.Master.Trend.BadLogins, f.Master.Info.BadLoginFrom = 60, "127.0.0.1" },
+			kind: "logins", cause: "The master 10.0.0.1:6379 refuses the password that somebody on 10.0.0.1 sends", help: "ACL LOG 1"},
+		{name: "a limit above the machine's memory", edit: func(f *Facts) { f.Master.Info.MemoryMax, f.Master.Info.MemorySystem = 900*mb, 100*mb },
+			kind: "machine-full", cause: "The master 10.0.0.1:6379 has a maxmemory of 900 MB, and its machine has 100 MB", help: "CONFIG SET maxmemory 50mb", hint: true},
 		{name: "a new replica that never got in", edit: func(f *Facts) { f.Master.Trend.BadLogins = 60 },
 			kind: "logins", cause: "The master 10.0.0.1:6379 refuses somebody's password again and again", help: "vedette cli -h 10.0.0.1 -p 6379 ACL LOG 1"},
 		{name: "too many clients", edit: func(f *Facts) { f.Master.Trouble, f.Master.Text = "silent", "ERR max number of clients reached" },
@@ -295,6 +369,15 @@ func ofReplicas() []staged {
 			r := &f.Replicas[0]
 			r.MovedTo, r.Follows, r.Unfit = "cache", "10.0.0.9:6379", "follows another history"
 		}, kind: "other-set", cause: "The replica 10.0.0.2:6379 follows 10.0.0.9:6379, the master of another set, cache", help: "REPLICAOF 10.0.0.1 6379"},
+		{name: "a shard of a Redis Cluster without a replica", edit: func(f *Facts) {
+			f.Name, f.Cluster, f.Replicas, f.Next = "m/1", "m", nil, ""
+			f.Master.Info.Cluster, f.Master.Info.Led = true, true
+		}, kind: "no-replica", cause: "The master 10.0.0.1:6379 has no replica", help: "server one: vedette cluster add --replica 10.0.0.1:6379 HOST:PORT"},
+		{name: "a replica in a Redis Cluster whose data differ", edit: func(f *Facts) {
+			f.Name, f.Cluster, f.Replicas[0].Info.Skipped = "m/1", "m", 3
+			f.Master.Info.Cluster, f.Replicas[0].Info.Cluster = true, true // it has just joined: nobody leads it yet
+		}, kind: "differs", cause: "The replica 10.0.0.2:6379 could not execute 3 commands",
+			help: "anew: vedette cluster remove 10.0.0.2:6379; vedette cluster add --replica 10.0.0.1:6379 10.0.0.2:6379"},
 		{name: "pointed to another master", edit: func(f *Facts) {
 			r := &f.Replicas[0]
 			r.LinkUp, r.LinkDown, r.Follows, r.BackIn = false, -1, "10.0.0.9:6379", 2*time.Minute
@@ -311,11 +394,33 @@ func ofReplicas() []staged {
 			r.LinkUp, r.LinkDown, r.Unfit = false, 3*time.Second, "never in sync"
 			f.Master.Info.Replicas = map[string]Following{"10.0.0.2:6379": {}}
 		}, kind: "syncing", cause: "The replica 10.0.0.2:6379 waits for the master's data", help: "Wait"},
+		{name: "a replica may hold less than its master", edit: func(f *Facts) {
+			i := &f.Replicas[0].Info
+			i.MemoryMax, i.MemoryCounted, i.Policy = 100*mb, 300*mb, "allkeys-lru"
+		}, kind: "memory-full", cause: "The replica 10.0.0.2:6379 has a maxmemory of 100 MB, and its data take 300 MB",
+			help: "vedette cli -h 10.0.0.2 -p 6379 CONFIG SET maxmemory 451mb", then: "Once it takes over, it deletes keys until they fit."},
+		{name: "all have reached the same limit", edit: func(f *Facts) {
+			for _, i := range []*Info{&f.Master.Info, &f.Replicas[0].Info, &f.Replicas[1].Info} {
+				i.MemoryMax, i.MemoryCounted = 100*mb, 100*mb
+			}
+		}, kind: "memory-full", cause: "The master 10.0.0.1:6379 has reached maxmemory", help: "CONFIG SET maxmemory"},
+		{name: "a link that breaks for moments", edit: func(f *Facts) { f.Replicas[0].Silences = 9 },
+			kind: "flaps", cause: "The replica 10.0.0.2:6379 falls silent for moments, again and again: 9 times", help: "network"},
+		{name: "the sentinel's own link breaks for moments", edit: func(f *Facts) { f.Replicas[0].Silences, f.Replicas[1].Silences, f.Master.Silences = 9, 9, 9 },
+			kind: "flaps", cause: "The master 10.0.0.1:6379 falls silent for moments", help: "network", then: "It is the same with 10.0.0.2:6379 and 10.0.0.3:6379."},
+		{name: "a replica without room receives the data again and again", edit: func(f *Facts) {
+			f.Master.Trend.FullSyncs, f.Replicas[0].Trouble, f.Replicas[0].Info.SaveFailed = 30, "disk_error", "append-only file"
+		}, kind: "disk", cause: "The replica 10.0.0.2:6379 cannot write its append-only file", help: "Make room"},
 		{name: "a replica far behind", edit: func(f *Facts) {
 			f.Master.Info.Offset = 60 * mb
 			f.Master.Info.Replicas = map[string]Following{"10.0.0.2:6379": {Offset: 7 * mb, Online: true}}
 		},
-			kind: "lags", cause: "The replica 10.0.0.2:6379 is 53 MB behind", help: "network"},
+			kind: "lags", cause: "The replica 10.0.0.2:6379 is 53 MB behind", help: "network", then: "If the master dies now, that is lost."},
+		{name: "a replica far behind, and another one in front", edit: func(f *Facts) {
+			f.Master.Info.Offset = 60 * mb
+			f.Master.Info.Replicas = map[string]Following{"10.0.0.3:6379": {Offset: 7 * mb, Online: true}}
+		},
+			kind: "lags", cause: "The replica 10.0.0.3:6379 is 53 MB behind", help: "network", then: "What clients read there is old."},
 		{name: "the disk of a replica is full", edit: func(f *Facts) { f.Replicas[0].Trouble = "disk_error" },
 			kind: "disk", cause: "The replica 10.0.0.2:6379 cannot write its files", help: "Make room"},
 		{name: "promoted by hand", edit: func(f *Facts) {
@@ -335,5 +440,32 @@ func ofReplicas() []staged {
 		}, kind: "unfit", cause: "The replica 10.0.0.2:6379 could not take over: its replica-priority is 0", help: "vedette cli -h 10.0.0.2 -p 6379 CONFIG SET replica-priority 100"},
 		{name: "a replica begins again and again", edit: func(f *Facts) { f.Master.Trend.FullSyncs = 20 },
 			kind: "sync-again", cause: "The master 10.0.0.1:6379 has sent its whole data set 20 times", help: "client-output-buffer-limit"},
+	}
+}
+
+// A machine with servers of several sets is one finding.
+func TestMachineOfSeveralSets(t *testing.T) {
+	var found []Finding
+	for _, name := range []string{"orders/1", "orders/2", "orders/3"} {
+		f := well()
+		f.Name = name
+		f.Sentinels[2].dies(false)
+		if name != "orders/2" {
+			f.Replicas[1].dies("silent")
+		}
+		if name == "orders/3" {
+			f.Replicas = f.Replicas[1:]
+			f.Replicas[0].Addr, f.Next = "10.0.0.3:7002", ""
+		}
+		found = append(found, Judge(f)...)
+	}
+	found = Unite(found)
+	want := "The machine 10.0.0.3 does not answer: 10.0.0.3:26379, 10.0.0.3:6379 and 10.0.0.3:7002 are away. " +
+		"orders/3: If the master died now, no replica could take its place."
+	if found[0].Text != want || found[0].Master != "" || found[0].Advice != "Look at the machine and its network." {
+		t.Errorf("%+v", found[0])
+	}
+	if len(found) != 1 {
+		t.Errorf("more is said of the same machine: %+v", found[1:])
 	}
 }

@@ -1,7 +1,9 @@
 package diagnosis
 
 import (
+	"cmp"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 )
@@ -27,11 +29,12 @@ func (j *judge) prospects() {
 		j.say("failover", "", "A failover of "+f.Name+" is running. "+j.running()).help("Wait for it.")
 		return
 	}
-	explained := slices.ContainsFunc(j.found, func(f *Finding) bool { return f.Kind == "same-address" })
+	copied := f.Undecided.Code == Forming && slices.ContainsFunc(f.Sentinels, func(s Sentinel) bool { return s.Self && s.Twin != "" })
+	explained := copied || slices.ContainsFunc(j.found, func(f *Finding) bool { return f.Kind == "same-address" })
 	if f.Undecided.Code != "" && !explained {
 		j.undecided()
-	} else if usable := f.usable(); usable < max(f.Quorum, len(f.Sentinels)/2+1) && len(f.Sentinels) > 0 && !explained {
-		j.short(usable)
+	} else if why := j.unusable(); f.short() && !explained && why != nil {
+		why.so("If the master died now, nobody would replace it: " + f.shortText())
 	}
 	if f.Held.Code == Paused || f.Held.Code == Interval || f.Held.Code == Veto {
 		advice, commands := j.heldHelp()
@@ -40,15 +43,23 @@ func (j *judge) prospects() {
 	j.unfits()
 }
 
-// short is about sentinels that are too few for a decision, though they still have a leader.
-func (j *judge) short(usable int) {
-	f := j.f
-	for i := range f.Sentinels {
-		if found := j.about(f.Sentinels[i].Addr); found != nil && !f.Sentinels[i].Usable() {
-			found.so(fmt.Sprintf("If the master died now, nobody would replace it: %d sentinels must take part, and %d can.", max(f.Quorum, len(f.Sentinels)/2+1), usable))
-			return
+// short reports whether too few sentinels can take part in a decision, though they may still have a leader.
+func (f *Facts) short() bool { return len(f.Sentinels) > 0 && f.usable() < f.needed() }
+
+func (f *Facts) needed() int { return max(f.Quorum, len(f.Sentinels)/2+1) }
+
+func (f *Facts) shortText() string {
+	return fmt.Sprintf("%d sentinels must take part, and %d can.", f.needed(), f.usable())
+}
+
+// unusable is what was found about the first sentinel that cannot take part; nil if nothing was.
+func (j *judge) unusable() *Finding {
+	for i := range j.f.Sentinels {
+		if found := j.about(j.f.Sentinels[i].Addr); found != nil && !j.f.Sentinels[i].Usable() {
+			return found
 		}
 	}
+	return nil
 }
 
 // undecided is about sentinels that could not decide a failover now.
@@ -61,6 +72,9 @@ func (j *judge) undecided() {
 		}
 	}
 	kind, cause := f.Undecided.Code, capital(j.undecidedText())
+	if f.wantsMore() {
+		kind = HighQuorum
+	}
 	if kind == NoMajority && len(away) > 0 {
 		cause = fmt.Sprintf("%d of the %d sentinels do not answer: %s.", len(away), len(f.Sentinels), list(away))
 		for _, addr := range away {
@@ -68,9 +82,17 @@ func (j *judge) undecided() {
 		}
 	}
 	found := j.say(kind, "", cause).so("If the master died now, nobody would replace it.").help(j.undecidedHelp())
-	if found.Code = NoQuorum; kind == Forming && f.Master.Trend.BadLogins >= loginsWarn { // sentinels find each other through the master
+	if found.Code = NoQuorum; kind == HighQuorum && f.Undecided.Code == Forming {
+		found.help("Start the others. If there are no more, tell each", j.tellEach(fmt.Sprintf("SENTINEL SET %s quorum %d", j.name(), len(f.Sentinels)/2+1))...)
+	}
+	if kind == Forming && f.Master.Trend.BadLogins >= loginsWarn { // sentinels find each other through the master
 		found.Cause += " The master refuses somebody's password again and again: that of other sentinels, perhaps."
-		found.help("Give each of the others the right one", "vedette cli -h HOST -p 26379 SENTINEL SET "+j.name()+" auth-pass PASSWORD")
+		host := cmp.Or(f.Master.badLoginFrom(), "HOST")
+		addr := net.JoinHostPort(host, j.sentinelPort())
+		if addr == f.Via { // another one on this machine, at a port that nobody knows
+			addr = net.JoinHostPort(host, "PORT")
+		}
+		found.help("Give each of the others the right one", at(addr, "SENTINEL SET "+j.name()+" auth-pass PASSWORD"))
 	}
 }
 
@@ -85,6 +107,9 @@ func (j *judge) undecidedText() string {
 	case Behind:
 		return "this sentinel has not heard from the others since it started: it decides nothing, and what it says may be old."
 	case Forming:
+		if f.wantsMore() {
+			return fmt.Sprintf("the quorum is %d, and there are only %d sentinels: they have not formed a cluster yet.", f.Quorum, len(f.Sentinels))
+		}
 		if f.Undecided.Text != "" {
 			return "the sentinels have not formed a cluster yet: this one waits " + f.Undecided.Text + "."
 		}
@@ -100,6 +125,16 @@ func (j *judge) undecidedText() string {
 	return fmt.Sprintf("only %d of %d sentinels can take part, which is no majority.", f.usable(), len(f.Sentinels))
 }
 
+// roomless are the sentinels that cannot write to their disks.
+func (f *Facts) roomless() (addrs []string) {
+	for i := range f.Sentinels {
+		if s := &f.Sentinels[i]; s.Store != "" {
+			addrs = append(addrs, s.Addr)
+		}
+	}
+	return addrs
+}
+
 func (f *Facts) usable() (n int) {
 	for i := range f.Sentinels {
 		if f.Sentinels[i].Usable() {
@@ -107,6 +142,12 @@ func (f *Facts) usable() (n int) {
 		}
 	}
 	return n
+}
+
+// wantsMore reports whether the sentinels have not formed a cluster because the quorum is higher than
+// their number. One that knows no other has not found them yet.
+func (f *Facts) wantsMore() bool {
+	return f.Undecided.Code == Forming && len(f.Sentinels) > 1 && f.Quorum > len(f.Sentinels)
 }
 
 // leaderless reports whether enough sentinels are there, and are about to choose a leader.
@@ -128,6 +169,9 @@ func (j *judge) undecidedHelp() (advice string, command string) {
 	}
 	if f.leaderless() {
 		return "Ask again in some seconds.", ""
+	}
+	if full := f.roomless(); len(full) > 0 {
+		return fmt.Sprintf("Make room on the disks of %s, or repair them.", list(full)), ""
 	}
 	if f.Master.Down {
 		return "Start the sentinels that do not answer. Only if they are lost for good, and run nowhere", j.tool("failover", "--takeover")
@@ -184,7 +228,7 @@ func (j *judge) unfits() {
 	}
 	if len(f.Replicas) == 0 && !f.Master.Down {
 		j.say("no-replica", "", "The master "+f.Master.Addr+" has no replica that could take its place.").
-			help("Make another server one: vedette cli -h HOST -p PORT " + j.replicaOf()).Code = NoGoodReplica
+			help("Make another server one: " + j.follow("HOST:PORT")).Code = NoGoodReplica
 		return
 	}
 	var first *Finding
@@ -210,9 +254,9 @@ func (j *judge) unfits() {
 // unfit is about a replica that answers but could not take over.
 func (j *judge) unfit(r *Server) *Finding {
 	switch r.Unfit {
-	case "known by another address", "the master itself", "info too old", "no valid ping reply", "disconnected":
+	case "known by another address", "the master itself", "info too old", "no valid ping reply", "disconnected", "no Vedette":
 		if j.f.Next != "" {
-			return nil // the next INFO will tell
+			return nil // the next INFO will tell, or it may stay as it is
 		}
 	}
 	f := j.say("unfit", r.Addr, "The replica "+r.Addr+" could not take over: "+r.WhyUnfit()+".")
@@ -220,11 +264,13 @@ func (j *judge) unfit(r *Server) *Finding {
 	case "priority 0":
 		return f.help("If that is not meant", at(r.Addr, "CONFIG SET replica-priority 100"))
 	case "follows another history":
-		return f.help("Have it begin anew", at(r.Addr, "REPLICAOF NO ONE"), at(r.Addr, j.replicaOf()))
+		return f.help("Have it begin anew", j.anew(r.Addr)...)
 	case "lacks answered writes":
 		return f.help("Wait until it has caught up.")
 	case "empty, as the master is":
 		return f.help("Restore a backup.")
+	case "no Vedette":
+		return f.help("Add a Vedette as a replica.")
 	}
 	return f.help("Its log may say more.")
 }
@@ -251,6 +297,10 @@ func (s *Server) WhyUnfit() string {
 		return "its data come from another master"
 	case "empty, as the master is":
 		return "it is as empty as the master"
+	case "no Vedette":
+		return "it is no Vedette, and sentinels that lead a cluster promote no other server"
+	case "does not obey the sentinels":
+		return "it does not obey the sentinels yet"
 	}
 	return s.Unfit
 }

@@ -2,6 +2,7 @@ package diagnosis
 
 import (
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -17,6 +18,7 @@ const (
 	restartsWarn = 3
 	syncsWarn    = 4 // full synchronizations of one replica within some minutes, or links that broke
 	flushesWarn  = 10
+	flapsWarn    = 8
 	cutsWarn     = 5
 	loginsWarn   = 20 // within a minute: a program tries again and again
 	misledWarn   = 20
@@ -29,14 +31,19 @@ func (j *judge) says(s *Server, who string) {
 	if !i.Known() {
 		return
 	}
+	j.lockedOut(s, who)
 	j.memory(s, who)
 	if i.SaveFailed != "" && s.Trouble != "disk_error" {
 		j.disk(s, who)
 	}
 	if i.ClientsMax > 0 && float64(i.Clients) >= nearly*float64(i.ClientsMax) {
-		j.say("clients-full", s.Addr, fmt.Sprintf("%s has %d clients, and accepts %d.", who, i.Clients, i.ClientsMax)).
-			so("Others are refused, sentinels too.").
-			help("Look for clients that open connections and do not close them. Until then", at(s.Addr, fmt.Sprintf("CONFIG SET maxclients %d", 2*i.ClientsMax)))
+		f := j.say("clients-full", s.Addr, fmt.Sprintf("%s has %d clients, and accepts %d.", who, i.Clients, i.ClientsMax))
+		raise := at(s.Addr, fmt.Sprintf("CONFIG SET maxclients %d", 2*i.ClientsMax))
+		if f.so("Others are refused, sentinels too."); i.Clients < i.ClientsMax {
+			f.help("Look for clients that open connections and do not close them. Until then", raise)
+		} else {
+			f.help("This tool is refused, too, until one goes. On that machine, ss -tn names those who have many: end one of them. Then", raise)
+		}
 	}
 	if i.Handover != "" {
 		j.say("handover", s.Addr, fmt.Sprintf("%s hands over by a FAILOVER that somebody sent it: %s.", who, i.Handover)).so("Writes wait.").
@@ -50,9 +57,13 @@ func (j *judge) says(s *Server, who string) {
 		j.say("client-pause", s.Addr, fmt.Sprintf("Somebody paused the clients of %s for another %s (CLIENT PAUSE).", lower(who), Span(i.Paused))).so(what).
 			help("To end that", at(s.Addr, "CLIENT UNPAUSE"))
 	}
-	if i.Cluster && !i.Led {
-		j.say("cluster", s.Addr, who+" is a node of a Redis Cluster.").so("Such a cluster fails over by itself, until the sentinels lead it.").
-			help("They do if all its masters are Vedettes and answer, and no slot is being moved; the log of a sentinel says what is in the way. To leave it alone",
+	if i.Cluster && !i.Led && j.f.Cluster == "" && s.Addr == j.f.Master.Addr {
+		so := "Such a cluster fails over by itself, until the sentinels lead it."
+		if j.f.NotLed != "" {
+			so += " They could not take it over: " + j.f.NotLed + "."
+		}
+		j.say("cluster", s.Addr, who+" is a node of a Redis Cluster.").so(so).
+			help("They do if all its masters are Vedettes and answer, and no slot is being moved; the sentinel that leads the others says what is in the way. To leave it alone",
 				j.sentinel("REMOVE %s", j.name()))
 	}
 	j.expires(s.Addr, who, i.Expires)
@@ -60,6 +71,25 @@ func (j *judge) says(s *Server, who string) {
 		j.clock(s.Addr, who, i.Clock)
 	}
 	j.trends(s, who)
+	j.flaps(s, who)
+}
+
+// lockedOut is about a password that was changed while the sentinels were connected.
+func (j *judge) lockedOut(s *Server, who string) {
+	if s.LockedOut == "" || s.Role == "slave" && j.f.Master.LockedOut != "" { // they all send one password
+		return
+	}
+	cause := who + " has another password than the sentinels send."
+	if strings.HasPrefix(s.LockedOut, "NOAUTH") {
+		cause = who + " wants a password, and the sentinels send none."
+	}
+	f := j.say("password", s.Addr, cause).so("They are still connected. Once that breaks, they do not get in again.")
+	advice := "Tell them the password"
+	if s.Addr == j.f.Master.Addr && len(j.f.Replicas) > 0 {
+		f.so("Nor do replicas whose masterauth is not that password.")
+		advice += ", and the replicas, with CONFIG SET masterauth PASSWORD. For the sentinels"
+	}
+	f.help(advice, j.tellEach("SENTINEL SET "+j.name()+" auth-pass PASSWORD")...)
 }
 
 // memory is about maxmemory, and the machine's.
@@ -68,6 +98,8 @@ func (j *judge) memory(s *Server, who string) {
 	// Only these policies let keys go that have no time to live.
 	evicts := len(i.Policy) > 7 && i.Policy[:7] == "allkeys" || i.Policy != "noeviction" && i.Policy != "" && i.Expiring > 0
 	switch {
+	case i.Role == "slave" && i.MemoryMax > 0 && i.MemoryCounted >= i.MemoryMax: // the limit counts for masters
+		j.smaller(s, who, evicts)
 	case i.MemoryMax > 0 && !evicts && i.Policy != "" && i.MemoryCounted >= i.MemoryMax*99/100:
 		why := "maxmemory-policy " + i.Policy + " lets no key go"
 		if i.Policy != "noeviction" {
@@ -81,7 +113,24 @@ func (j *judge) memory(s *Server, who string) {
 	case i.MemorySystem > 0 && float64(i.MemoryProcess) >= 0.9*float64(i.MemorySystem):
 		j.say("machine-full", s.Addr, fmt.Sprintf("%s takes %s of the %s that its machine has.", who, Size(i.MemoryProcess), Size(i.MemorySystem))).
 			so("The system may kill it.").help("Set a limit below that", at(s.Addr, fmt.Sprintf("CONFIG SET maxmemory %dmb", i.MemorySystem/2>>20)))
+	case i.MemorySystem > 0 && i.MemoryMax > i.MemorySystem:
+		j.say("machine-full", s.Addr, fmt.Sprintf("%s has a maxmemory of %s, and its machine has %s.", who, Size(i.MemoryMax), Size(i.MemorySystem))).
+			so("The system kills it before the limit counts.").help("Set one below that", at(s.Addr, fmt.Sprintf("CONFIG SET maxmemory %dmb", i.MemorySystem/2>>20))).Health = Healthy
 	}
+}
+
+// smaller is about a replica that may not hold as much as its master.
+func (j *judge) smaller(s *Server, who string, evicts bool) {
+	i := &s.Info
+	if most := j.f.Master.Info.MemoryMax; most > 0 && most <= i.MemoryMax {
+		return // the master has the same trouble, or soon has
+	}
+	then := "Once it takes over, it refuses writes with OOM."
+	if evicts {
+		then = "Once it takes over, it deletes keys until they fit."
+	}
+	j.say("memory-full", s.Addr, fmt.Sprintf("%s has a maxmemory of %s, and its data take %s.", who, Size(i.MemoryMax), Size(i.MemoryCounted))).so(then).
+		help("Raise the limit", at(s.Addr, "CONFIG SET maxmemory "+enough(max(i.MemoryCounted, j.f.Master.Info.MemoryMax))))
 }
 
 // expires warns 30 days before a TLS certificate ends. The last week is urgent.
@@ -124,7 +173,7 @@ func (j *judge) trends(s *Server, who string) {
 		j.say("restarts", s.Addr, fmt.Sprintf("%s has restarted %d times within ten minutes.", who, t.Restarts)).
 			help("The last lines of its log before each start say why. Often the system ends it for want of memory (dmesg).")
 	}
-	if replicas := max(1, len(j.f.Replicas)); t.FullSyncs >= int64(syncsWarn*replicas) {
+	if replicas := max(1, len(j.f.Replicas)); t.FullSyncs >= int64(syncsWarn*replicas) && !j.cannotKeep() {
 		j.say("sync-again", s.Addr, fmt.Sprintf("%s has sent its whole data set %d times within minutes: a replica begins again and again.", who, t.FullSyncs)).
 			help("The replica reads too slowly, or its link breaks. More room for what waits",
 				at(s.Addr, "CONFIG SET client-output-buffer-limit 'replica 1gb 512mb 120'"), at(s.Addr, "CONFIG SET repl-backlog-size 256mb"))
@@ -149,6 +198,19 @@ func (j *judge) trends(s *Server, who string) {
 	if t.Misled >= misledWarn && s.Role == "slave" {
 		j.say("misled", s.Addr, fmt.Sprintf("Clients write to %s, which refuses that: %d times within a minute.", lower(who), t.Misled)).
 			help("They must ask the sentinels for the master", j.sentinel("GET-MASTER-ADDR-BY-NAME %s", j.name()))
+	}
+}
+
+// cannotKeep reports whether a replica cannot write what it receives: it begins again and again.
+func (j *judge) cannotKeep() bool {
+	return slices.ContainsFunc(j.f.Replicas, func(s Server) bool { return s.Trouble == "disk_error" || s.Info.SaveFailed != "" })
+}
+
+// flaps is about a server that answers, but fell silent often.
+func (j *judge) flaps(s *Server, who string) {
+	if s.Silences >= flapsWarn {
+		j.say("flaps", s.Addr, fmt.Sprintf("%s falls silent for moments, again and again: %d times within ten minutes.", who, s.Silences)).
+			help("Look at the load of its machine, and at the network between it and this sentinel's.")
 	}
 }
 
@@ -187,6 +249,13 @@ func (j *judge) fewReplicas(s *Server, who string) {
 			return
 		}
 	}
+	for i := range j.f.Replicas {
+		if r := &j.f.Replicas[i]; r.Role == "slave" && r.Follows != "" && r.Follows != s.Addr {
+			j.say("elsewhere", r.Addr, fmt.Sprintf("The replica %s follows %s, which is not the master.", r.Addr, r.Follows)).so(text).
+				help("Have it follow the master", j.comeBack(r.Addr)...)
+			return
+		}
+	}
 	j.say("few-replicas", s.Addr, who+" refuses writes with NOREPLICAS: "+asks).
 		help("Start a replica. Until then, if writes matter more than another copy", at(s.Addr, fmt.Sprintf("CONFIG SET min-replicas-to-write %d", s.Info.GoodReplicas)))
 }
@@ -200,8 +269,37 @@ func (j *judge) refusesLogins(s *Server, who string) {
 	if s.Trend.BadLogins < loginsWarn || slices.ContainsFunc(j.found, known) {
 		return
 	}
-	j.say("logins", s.Addr, fmt.Sprintf("%s refuses somebody's password again and again: %d times within a minute.", who, s.Trend.BadLogins)).
-		help("If that is a new replica, it lacks the right masterauth; else it is an application. Its address is in the log", at(s.Addr, "ACL LOG 1"))
+	from := s.badLoginFrom()
+	if from == "" {
+		j.say("logins", s.Addr, fmt.Sprintf("%s refuses somebody's password again and again: %d times within a minute.", who, s.Trend.BadLogins)).
+			help("If that is a new replica, it lacks the right masterauth; else it is an application. Its address is in the log", at(s.Addr, "ACL LOG 1"))
+		return
+	}
+	f := j.say("logins", s.Addr, fmt.Sprintf("%s refuses the password that somebody on %s sends, or that is missing there: %d times within a minute.", who, from, s.Trend.BadLogins))
+	watched, serves := j.onMachine(from)
+	switch {
+	case watched && serves:
+		f.help("An application, a new replica or another sentinel there has an old one. The log names its user", at(s.Addr, "ACL LOG 1"))
+	case serves:
+		f.help("A sentinel or an application there has an old one. For a sentinel", at(net.JoinHostPort(from, j.sentinelPort()), "SENTINEL SET "+j.name()+" auth-pass PASSWORD"))
+	default:
+		f.help("A new replica or an application there has an old one. For a replica", at(net.JoinHostPort(from, portOf(s.Addr)), "CONFIG SET masterauth PASSWORD"))
+	}
+}
+
+// badLoginFrom returns the machine whose password was refused last; empty: the server does not say.
+func (s *Server) badLoginFrom() string {
+	if net.ParseIP(s.Info.BadLoginFrom).IsLoopback() {
+		return hostOf(s.Addr)
+	}
+	return s.Info.BadLoginFrom
+}
+
+// onMachine reports whether a sentinel, and whether a server of the set, is on a machine.
+func (j *judge) onMachine(host string) (sentinel, server bool) {
+	sentinel = slices.ContainsFunc(j.f.Sentinels, func(s Sentinel) bool { return hostOf(s.Addr) == host })
+	server = slices.ContainsFunc(j.f.Replicas, func(s Server) bool { return hostOf(s.Addr) == host })
+	return sentinel, server || hostOf(j.f.Master.Addr) == host
 }
 
 // follows is about how a replica keeps up with its master.
@@ -213,7 +311,7 @@ func (j *judge) follows(s *Server, who string) {
 	case s.MovedTo != "":
 		j.say("other-set", s.Addr, fmt.Sprintf("%s follows %s, the master of another set, %s.", who, s.Follows, s.MovedTo)).
 			so(fmt.Sprintf("It has no data of %s any more, and could not take over.", j.f.Name)).
-			help("To take it back, "+at(s.Addr, j.replicaOf())+". If it is to stay there, forget it here", j.sentinel("RESET %s", j.name()))
+			help("To take it back, "+strings.Join(j.comeBack(s.Addr), "; ")+". If it is to stay there, forget it here", j.sentinel("RESET %s", j.name()))
 	case s.Follows != "" && s.Follows != m.Addr && s.Role == "slave" && (!s.LinkUp || s.Unfit == "follows another history") && j.stranger(s.Follows):
 		j.elsewhere(s, who)
 	case s.Syncing:
@@ -226,12 +324,17 @@ func (j *judge) follows(s *Server, who string) {
 		j.say("unheard", s.Addr, fmt.Sprintf("The master has not heard from the replica %s for %s.", s.Addr, Span(heard.Heard))).
 			help("Look at its load and the network between them.")
 	case listed && heard.Online && lacks > lagLeast:
-		j.say("lags", s.Addr, fmt.Sprintf("%s is %s behind its master.", who, Size(lacks))).so("If the master dies now, that is lost.").
+		f := j.say("lags", s.Addr, fmt.Sprintf("%s is %s behind its master.", who, Size(lacks))).
 			help("Look at its load, and at the network between them.")
+		if j.f.Next == s.Addr || j.f.Next == "" {
+			f.so("If the master dies now, that is lost.")
+		} else {
+			f.so("What clients read there is old.")
+		}
 	}
 	if s.Info.Skipped > 0 {
 		j.say("differs", s.Addr, fmt.Sprintf("%s could not execute %s of its master: its data differ.", who, plural(int(s.Info.Skipped), "command", "commands"))).
-			help("Its log names them. Install the master's version there, and have it begin anew", at(s.Addr, "REPLICAOF NO ONE"), at(s.Addr, j.replicaOf()))
+			help("Its log names them. Install the master's version there, and have it begin anew", j.anew(s.Addr)...)
 	}
 	if s.Info.Writable {
 		j.say("writable", s.Addr, who+" accepts writes of clients, which the master never sees.").help("If that is not meant", at(s.Addr, "CONFIG SET replica-read-only yes"))
@@ -241,7 +344,7 @@ func (j *judge) follows(s *Server, who string) {
 // elsewhere is about a replica that was told to follow another master.
 func (j *judge) elsewhere(s *Server, who string) {
 	f := j.say("elsewhere", s.Addr, fmt.Sprintf("%s follows %s, which is not the master.", who, s.Follows)).
-		help("If it is to stay there, forget it with SENTINEL RESET "+j.name()+". To take it back now", at(s.Addr, j.replicaOf()))
+		help("If it is to stay there, forget it with SENTINEL RESET "+j.name()+". To take it back now", j.comeBack(s.Addr)...)
 	if s.BackIn > 0 {
 		f.so("The sentinels take it back in " + Span(s.BackIn) + ".")
 	}

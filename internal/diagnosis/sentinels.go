@@ -93,7 +93,7 @@ func (j *judge) watcher(s *Sentinel) {
 		j.say("sentinel-joins", s.Addr, who+" has just started, and is joining the others.")
 	case s.Asked && s.State == "no-quorum":
 		j.say("sentinel-cut-off", s.Addr, who+" does not reach the others: it decides nothing, and what it says may be old.").help("Look at its network.")
-	case s.Self && j.f.Undecided.Code == Forming: // see undecided: that is about all of them
+	case j.f.Undecided.Code == Forming && (s.Self || s.State == Forming): // see undecided: that is about all of them
 	case s.Asked && s.State == "forming":
 		f := j.say("sentinel-forming", s.Addr, who+" has not joined the others yet.").help("All must watch the same master, and reach each other's ports.")
 		if s.Waits != "" {

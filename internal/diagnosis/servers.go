@@ -40,7 +40,8 @@ func (j *judge) refusal(s *Server, who string) *Finding {
 	text := s.Text
 	switch s.Trouble {
 	case "refused":
-		return j.say("refused", s.Addr, who+" does not run: nobody listens at its address.").help("Start it.")
+		f := j.say("refused", s.Addr, who+" does not run: nobody listens at its address.").help("Start it.")
+		return j.countsIn(f, s, "away")
 	case "busy":
 		kill := "SCRIPT KILL"
 		if strings.Contains(text, "FUNCTION KILL") {
@@ -97,7 +98,7 @@ func (j *judge) otherProgram(s *Server, cause string) *Finding {
 
 // rightAddress returns the commands to watch a set at another address.
 func (j *judge) rightAddress() []string {
-	return []string{j.sentinel("REMOVE %s", j.name()), j.sentinel("MONITOR %s HOST 6379 %d", j.name(), j.f.Quorum)}
+	return []string{j.sentinel("REMOVE %s", j.whole()), j.sentinel("MONITOR %s HOST 6379 %d", j.whole(), j.f.Quorum)}
 }
 
 func portOf(addr string) string {
@@ -107,8 +108,11 @@ func portOf(addr string) string {
 
 func (j *judge) denied(s *Server, who string) *Finding {
 	if strings.HasPrefix(s.Text, "NOPERM") {
-		return j.say("permission", s.Addr, fmt.Sprintf("%s denies the sentinels' user a right: %s.", who, strings.TrimRight(s.Text, "."))).
-			help("Its ACL LOG names the command", at(s.Addr, "ACL LOG 1"))
+		f := j.say("permission", s.Addr, fmt.Sprintf("%s denies the sentinels' user a right: %s.", who, strings.TrimRight(s.Text, ".")))
+		if user, command := missingRight(s.Text); command != "" {
+			return f.help("Give it that right", at(s.Addr, "ACL SETUSER "+ShellWord(user)+" "+ShellWord("+"+command)))
+		}
+		return f.help("Its ACL LOG names the command", at(s.Addr, "ACL LOG 1"))
 	}
 	cause := who + " refuses the sentinels' password or user."
 	if strings.HasPrefix(s.Text, "NOAUTH") {
@@ -116,6 +120,17 @@ func (j *judge) denied(s *Server, who string) *Finding {
 	}
 	return j.say("password", s.Addr, cause).
 		help("Each sentinel that says so must be told", j.tellEach("SENTINEL SET "+j.name()+" auth-pass PASSWORD")...)
+}
+
+// missingRight reads the user and the command from an error of a server; before Redis 7.2 it has no name
+// of the user.
+func missingRight(text string) (user, command string) {
+	who, what, _ := strings.Cut(text, " has no permissions to run the '")
+	command, _, _ = strings.Cut(what, "'")
+	if _, name, ok := strings.Cut(who, "User "); ok {
+		return name, command
+	}
+	return "USER", command
 }
 
 // tellEach is a command for each sentinel that may have to hear it: sentinels that have not formed
@@ -151,15 +166,17 @@ func (j *judge) role(s *Server, who string) *Finding {
 	switch {
 	case s.OtherSet != "":
 		return j.say("other-set", s.Addr, fmt.Sprintf("%s is the master of another set, %s. It is left alone.", who, s.OtherSet)).
-			help("To take it back, "+at(s.Addr, j.replicaOf())+". If it is to stay there, forget it here", j.sentinel("RESET %s", j.name()))
+			help("To take it back, "+j.follow(s.Addr)+". If it is to stay there, forget it here", j.sentinel("RESET %s", j.name()))
 	case s.Trouble == "stranger":
 		return j.say("stranger", s.Addr, who+" is gone: a server that is not of this set answers at its address, and is left alone.").
-			help("If it belongs here, "+at(s.Addr, j.replicaOf())+". If not, forget it", j.sentinel("RESET %s", j.name()))
+			help("If it belongs here, "+j.follow(s.Addr)+". If not, forget it", j.sentinel("RESET %s", j.name()))
 	case s.Raised > 0:
 		return j.say("raised", s.Addr, fmt.Sprintf("%s was made a master by hand. It becomes a replica again in %s, and what only it has is lost.", who, Span(s.Raised))).
 			help("To make it the master of the set", j.tool("failover", "--to", s.Addr))
 	case s.Trouble == "empty":
 		return j.say("empty", s.Addr, who+" came back without its data.").help("Its log says why.")
+	case s.Trouble == "wrong_role" && s.Info.SaveFailed == "nodes.conf": // it cannot change its role for good
+		return j.disk(s, who)
 	case s.Trouble == "wrong_role":
 		role := strings.Replace(s.Role, "slave", "replica", 1)
 		if role == "" {
@@ -180,10 +197,19 @@ func (j *judge) silence(s *Server, who string) *Finding {
 	if since == "" {
 		f.Cause = who + " does not answer."
 	}
-	if !s.Down && s.CountsIn > 0 {
-		f.so("If it stays silent, it counts as down in " + Span(s.CountsIn) + ".")
+	return j.countsIn(f, s, "silent").help("Look at its machine and its network.")
+}
+
+// countsIn adds when a server that does not answer counts as down, and what comes then.
+func (j *judge) countsIn(f *Finding, s *Server, as string) *Finding {
+	if s.Down || s.CountsIn <= 0 {
+		return f
 	}
-	return f.help("Look at its machine and its network.")
+	then := "."
+	if s.Addr == j.f.Master.Addr && j.f.Next != "" && j.f.Undecided.Code == "" && j.f.Held.Code == "" {
+		then = ". Then, if enough sentinels agree, " + j.f.Next + " takes its place."
+	}
+	return f.so("If it stays " + as + ", it counts as down in " + Span(s.CountsIn) + then)
 }
 
 // disk is about files that a server cannot write.
@@ -197,13 +223,17 @@ func (j *judge) disk(s *Server, who string) *Finding {
 	if roomy {
 		f.Cause = who + " cannot write its " + what + ", though there is room on its disk."
 	}
-	if s.Addr == j.f.Master.Addr {
+	byItself := what == "append-only file" || what == "nodes.conf"
+	switch {
+	case what == "nodes.conf":
+		f.so("Until it can, it takes no part in a failover, and no slots.")
+	case s.Addr == j.f.Master.Addr:
 		f.so("It may refuse writes with MISCONF.")
 	}
 	switch {
-	case what == "append-only file" && roomy:
+	case byItself && roomy:
 		return f.help("Its log says why: rights of its folder, perhaps. It goes on by itself.")
-	case what == "append-only file":
+	case byItself:
 		return f.help("Make room there: it goes on by itself.")
 	case roomy:
 		return f.help("Have it try again. If that fails, too, its log says why: rights of its folder, perhaps", at(s.Addr, "BGSAVE"))

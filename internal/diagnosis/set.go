@@ -61,14 +61,19 @@ func (j *judge) set() {
 // twoNames is about a master that is also watched under another name. It returns the master
 // without that.
 func (j *judge) twoNames(m *Server) *Server {
+	alone := *m
+	alone.OtherSet = ""
+	if m.OtherSet == j.f.Cluster { // the name by which it was monitored before the sentinels led it
+		j.say("two-names", m.Addr, "A sentinel takes the cluster "+j.f.Cluster+" for a single master: its version cannot lead one.").
+			so("It gives clients no master of a shard.").help("Install this version for all sentinels, and restart the old one.")
+		return &alone
+	}
 	names := []string{j.f.Name, m.OtherSet}
 	slices.Sort(names) // so that both sets have the same finding, with the same remedy
 	newer := cmp.Or(m.Newer, names[1])
 	j.say("two-names", m.Addr, fmt.Sprintf("%s is the master of two sets, %s and %s: the same servers are watched under two names.", m.Addr, names[0], names[1])).
 		so("Each failover is decided twice.").
 		help("Forget the name that no client asks for. If that is "+newer, j.sentinel("REMOVE %s", ShellWord(newer)))
-	alone := *m
-	alone.OtherSet = ""
 	return &alone
 }
 
@@ -179,6 +184,8 @@ func (j *judge) dead(found *Finding) {
 	case f.Votes < f.Quorum:
 		found.so(fmt.Sprintf("It is not replaced: %d sentinels must say that it is down, and %d do.", f.Quorum, f.Votes)).
 			help("Start the sentinels that do not answer.")
+	case f.short():
+		found.so("It is not replaced: " + f.shortText()).help(j.undecidedHelp())
 	case f.Next == "":
 		j.noSuccessor(found)
 	default:
@@ -261,7 +268,8 @@ func (j *judge) machines() {
 		}
 		if first.Kind != "master-down" {
 			first.Kind = "machine"
-			first.Cause = fmt.Sprintf("The machine %s does not answer: %s are away.", host, list(addrs))
+			first.away = addrs
+			first.Cause = machineAway(host, addrs)
 			first.help("Look at the machine and its network.")
 		} else {
 			first.Cause = fmt.Sprintf("The machine %s does not answer, and with it the master %s.", host, j.f.Master.Addr)
@@ -270,6 +278,10 @@ func (j *judge) machines() {
 			j.drop(addr)
 		}
 	}
+}
+
+func machineAway(host string, addrs []string) string {
+	return fmt.Sprintf("The machine %s does not answer: %s are away.", host, list(addrs))
 }
 
 const again = 3 // automatic failovers within an hour

@@ -1,6 +1,10 @@
 package diagnosis
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
 
 // Lines is the answer of SENTINEL WHY: what is wrong, a line each, the most important first; then
 // the state of the set, advice, and what happened last.
@@ -30,6 +34,30 @@ func Lines(f *Facts) []string {
 	return append(lines, last(f))
 }
 
+// ClusterLines is the answer for a cluster that sentinels lead: what is wrong with any of its shards, the most
+// important first, and how many are healthy.
+func ClusterLines(name string, shards []*Facts) (lines []string) {
+	var found []Finding
+	well := 0
+	for _, f := range shards {
+		ill := slices.DeleteFunc(Judge(f), func(one Finding) bool { return one.Health == Healthy })
+		if len(ill) == 0 {
+			well++
+		}
+		found = append(found, ill...)
+	}
+	for _, one := range Unite(found) {
+		line := one.Line()
+		if !strings.Contains(line, one.Master) {
+			line = one.Master + ": " + line
+		}
+		if !slices.Contains(lines, line) { // what is true of a sentinel is found for each shard
+			lines = append(lines, line)
+		}
+	}
+	return append(lines, fmt.Sprintf("%d of the %d shards of %s are healthy.", well, len(shards), name))
+}
+
 func healthy(f *Facts) string {
 	if f.Next == "" {
 		return f.Name + " is healthy."
@@ -47,7 +75,15 @@ func last(f *Facts) string {
 	if r.New == "" {
 		return fmt.Sprintf("Last attempt to replace %s %s: %s.", r.Old, no, r.Outcome)
 	}
-	return fmt.Sprintf("Last failover %s: from %s to %s, %s, %s.", no, r.Old, r.New, r.Outcome, Loss(r.Lost, r.Old))
+	return strings.TrimSpace(fmt.Sprintf("Last failover %s: from %s to %s, %s, %s. %s", no, r.Old, r.New, r.Outcome, Loss(r.Lost, r.Old), Kept(r.Lost, r.Old)))
+}
+
+// Kept says where writes are that a failover lost; empty: it lost none that somebody has.
+func Kept(bytes int64, old string) string {
+	if bytes <= 0 {
+		return ""
+	}
+	return "If " + old + " is a Vedette, it keeps them once it is back: vedette rdb json dump.rdb.alone-DATE-TIME, in its dir."
 }
 
 // Loss says how many bytes of writes a failover lost; below 0: unknown.

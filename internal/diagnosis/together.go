@@ -9,7 +9,7 @@ import (
 // for all servers, and a clock that differs from all others is wrong itself.
 func (j *judge) together() {
 	j.ownClock()
-	for _, kind := range []string{"password", "permission", "renamed", "certificate", "tls", "protected"} {
+	for _, kind := range []string{"password", "permission", "renamed", "certificate", "tls", "protected", "flaps"} {
 		var first *Finding
 		var also []string
 		for _, f := range j.found {

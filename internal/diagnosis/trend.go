@@ -31,6 +31,7 @@ type Past struct {
 	last         counters
 	disk         Room
 	grew         [3]time.Time            // when logins, misled and lonely grew last
+	counted      [5]time.Time            // when fullSyncs, cuts, rejected, resumed and slow grew last
 	restarts     [restartsMost]time.Time // the newest first
 }
 
@@ -73,10 +74,18 @@ func (p *Past) Add(at time.Time, i *Info) {
 			p.grew[i] = at
 		}
 	}
+	was := &p.last
+	for i, more := range [...]bool{is.fullSyncs > was.fullSyncs, is.cuts > was.cuts, is.rejected > was.rejected, is.resumed > was.resumed, is.slow > was.slow} {
+		if more {
+			p.counted[i] = at
+		}
+	}
 	p.last = is
 	p.long.add(at, is, trendOver)
 	p.lately.add(at, is, latelyOver)
-	p.disk.Add(at, i.DiskFree)
+	if i.DiskFree > 0 { // a server that has just started does not know it yet
+		p.disk.Add(at, i.DiskFree)
+	}
 }
 
 // Trend compares an INFO with those before.
@@ -92,6 +101,12 @@ func (p *Past) Trend(at time.Time, i *Info) (t Trend) {
 	then := &p.long.older.was
 	t.FullSyncs, t.Cuts, t.Rejected = i.FullSyncs-then.fullSyncs, i.Cuts-then.cuts, i.Rejected-then.rejected
 	t.Resumed, t.SlowFlushes = i.Resumed-then.resumed, i.SlowFlushes-then.slow
+	for k, n := range [...]*int64{&t.FullSyncs, &t.Cuts, &t.Rejected, &t.Resumed, &t.SlowFlushes} {
+		// It has ended if it did not happen for much longer than it took from one time to the next.
+		if *n > 0 && at.Sub(p.counted[k]) > overAfter+2*at.Sub(p.long.older.at)/time.Duration(*n) {
+			*n = 0
+		}
+	}
 	then = &p.lately.older.was
 	t.BadLogins, t.Misled, t.Lonely = i.BadLogins-then.logins, i.Misled-then.misled, i.Lonely-then.lonely
 	for i, n := range [...]*int64{&t.BadLogins, &t.Misled, &t.Lonely} {

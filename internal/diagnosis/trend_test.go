@@ -15,6 +15,15 @@ func TestDiskFills(t *testing.T) {
 		p.Add(start.Add(after), &i)
 		return p.Trend(start.Add(after), &i).DiskFullIn
 	}
+	left(0, 0)
+	for free := int64(12 * mb); free > 6*mb; free -= mb {
+		start = start.Add(8 * time.Second)
+		left(0, free)
+	}
+	if in := left(0, 6*mb); in == 0 {
+		t.Error("a disk that fills since the server started is not noticed")
+	}
+	start, p = start.Add(time.Hour), Past{}
 	for after := time.Duration(0); after <= 20*time.Minute; after += 10 * time.Second {
 		if in := left(after, 500*mb); in != 0 {
 			t.Fatalf("after %s, full in %s though nothing is written", after, in)
@@ -40,7 +49,9 @@ func TestRestartsAreCounted(t *testing.T) {
 		at = at.Add(time.Minute)
 		p.Add(at, &Info{RunID: run, FullSyncs: 3})
 	}
-	if got := p.Trend(at, &Info{RunID: "d", FullSyncs: 5}); got.Restarts != 3 || got.FullSyncs != 2 {
+	last := Info{RunID: "d", FullSyncs: 5}
+	p.Add(at, &last)
+	if got := p.Trend(at, &last); got.Restarts != 3 || got.FullSyncs != 2 {
 		t.Errorf("%+v", got)
 	}
 }
@@ -65,6 +76,31 @@ func TestTrendsEnd(t *testing.T) {
 		look(45)
 	}
 	if got := look(45); got != 0 {
+		t.Errorf("%d are seen after the end", got)
+	}
+}
+
+// A replica that received the data set again and again, and has them, is no trouble any more.
+func TestSynchronizationsEnd(t *testing.T) {
+	at := time.Date(2026, 12, 24, 3, 0, 0, 0, time.UTC)
+	var p Past
+	look := func(syncs int64) int64 {
+		at = at.Add(10 * time.Second)
+		i := Info{RunID: "a", FullSyncs: syncs}
+		p.Add(at, &i)
+		return p.Trend(at, &i).FullSyncs
+	}
+	look(1)
+	for n := range int64(12) {
+		look(1 + n/2) // each takes 20 s
+	}
+	if got := look(7); got < syncsWarn {
+		t.Errorf("%d synchronizations are seen", got)
+	}
+	for range 10 {
+		look(7)
+	}
+	if got := look(7); got != 0 {
 		t.Errorf("%d are seen after the end", got)
 	}
 }

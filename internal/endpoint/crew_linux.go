@@ -297,7 +297,14 @@ func (c *crew) hear(evs []Event) []Event {
 
 func (c *crew) learn(l *line, it *item, evs []Event) []Event {
 	switch it.kind {
+	case fetched:
+		l.heard += uint64(it.n)
+		l.fetch.add(int(it.n), len(l.in))
+		if !l.paused && !l.due {
+			return c.report(l, evs)
+		}
 	case arrived:
+		l.heard += uint64(it.n)
 		p := l.thread.news.data(it)
 		if l.paused || len(l.in) > 0 {
 			l.keep()
@@ -311,13 +318,14 @@ func (c *crew) learn(l *line, it *item, evs []Event) []Event {
 		}
 	case ended:
 		l.over = true
-		if len(l.in) == 0 && !l.paused {
+		if !l.unread() && !l.paused {
 			return c.report(l, evs)
 		}
 	case drained:
 		l.arm()
 	case left:
 		l.left = true
+		l.gather()
 		l.thread.lines--
 		l.socket.repaid += l.lent
 		l.lent = 0

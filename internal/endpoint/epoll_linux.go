@@ -292,10 +292,15 @@ func (c *fdConn) state() (owner any, write, paused bool) {
 	return c.owner, c.events&unix.EPOLLOUT != 0, c.events&unix.EPOLLIN == 0
 }
 
+// atOnce is how many bytes one call of the system moves at most. Otherwise it goes on for as long as the
+// other side does, and everybody waits.
+const atOnce = 256 << 10
+
 func (c *fdConn) Read(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, ErrAgain
 	}
+	p = p[:min(len(p), atOnce)]
 	n, _, errno := syscall.RawSyscall(unix.SYS_READ, uintptr(c.fd), uintptr(unsafe.Pointer(&p[0])), uintptr(len(p)))
 	if errno != 0 {
 		return 0, ioError(errno)
@@ -306,6 +311,8 @@ func (c *fdConn) Read(p []byte) (int, error) {
 	return int(n), nil
 }
 
+func (c *fdConn) Receive(p []byte) (int, error) { return c.Read(p) }
+
 // Peek returns nothing: the kernel has the bytes.
 func (c *fdConn) Peek() []byte { return nil }
 
@@ -313,6 +320,7 @@ func (c *fdConn) Write(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
+	p = p[:min(len(p), atOnce)]
 	n, _, errno := syscall.RawSyscall6(unix.SYS_SENDTO, uintptr(c.fd), uintptr(unsafe.Pointer(&p[0])), uintptr(len(p)),
 		unix.MSG_NOSIGNAL|unix.MSG_DONTWAIT, 0, 0)
 	if errno != 0 {

@@ -170,6 +170,8 @@ func (c *goConn) Write(p []byte) (int, error) {
 	return n, nil
 }
 
+func (c *goConn) Receive(p []byte) (int, error) { return c.Read(p) }
+
 func (c *goConn) Send(p []byte) (int, error) { return c.Write(p) }
 
 func (c *goConn) WantWrite(on bool) {

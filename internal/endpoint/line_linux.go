@@ -38,6 +38,13 @@ func (s *socket) Read(p []byte) (int, error) {
 	return s.native.Read(p)
 }
 
+func (s *socket) Receive(p []byte) (int, error) {
+	if l := s.line; l != nil {
+		return l.receive(p)
+	}
+	return s.native.Read(p)
+}
+
 func (s *socket) Peek() []byte {
 	if l := s.line; l != nil {
 		return l.in
@@ -101,11 +108,13 @@ type line struct {
 	// The loop's end.
 	in        []byte // what has arrived and was not read
 	kept      bool   // in is not the ring's memory
-	due       bool   // the owner was told of something to read, and has not read it all
-	over      bool   // it has ended, once in is read
-	leaving   bool   // the thread was asked to give it back
-	left      bool   // and has done so
-	home      bool   // the loop drives the socket, and first reads what is still here
+	heard     uint64 // bytes that have arrived so far
+	fetch     fetching
+	due       bool // the owner was told of something to read, and has not read it all
+	over      bool // it has ended, once in is read
+	leaving   bool // the thread was asked to give it back
+	left      bool // and has done so
+	home      bool // the loop drives the socket, and first reads what is still here
 	closed    bool
 	paused    bool // by the owner
 	deaf      bool // the thread was told not to read
@@ -121,19 +130,20 @@ type line struct {
 	loan  []byte        // what was lent last; the thread's, once it has the order
 	end   farEnd
 	why   error // that it has ended; not written again once the loop knows
+
+	wanted atomic.Pointer[wanted] // by the loop; the thread takes it
 }
 
 func (l *line) read(p []byte) (int, error) {
-	if len(l.in) == 0 {
+	if !l.unread() {
 		if !l.over {
 			return 0, ErrAgain
 		}
 		l.settled()
 		return 0, l.why
 	}
-	n := copy(p, l.in)
-	l.in = l.in[n:]
-	if len(l.in) > 0 || l.over {
+	n := l.next(p)
+	if l.unread() || l.over {
 		return n, nil // the next wait reports it again, as epoll does
 	}
 	l.in = nil
@@ -241,7 +251,7 @@ func (l *line) pauseRead(on bool) {
 	}
 	l.paused = on
 	l.listen()
-	if !on && !l.due && (len(l.in) > 0 || l.over) {
+	if !on && !l.due && (l.unread() || l.over) {
 		l.thread.crew.owe(l)
 	}
 }

@@ -75,6 +75,8 @@ func (g *Grist) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+func (g *Grist) Receive(p []byte) (int, error) { return g.Read(p) }
+
 func (g *Grist) Send(p []byte) (int, error) { return g.Write(p) }
 
 // The rest of a Conn.

@@ -12,12 +12,18 @@ import (
 // the poller reports when that changes.
 var ErrAgain = errors.New("endpoint: try again")
 
+// ReceiveMin is from how many bytes on [Conn].Receive has an advantage over Read.
+const ReceiveMin = 64 << 10
+
 // Conn is a connection as an event loop sees it. No method blocks. All methods
 // are for the loop's goroutine alone.
 type Conn interface {
 	// Read copies bytes that have arrived into p. ErrAgain when there are none;
 	// io.EOF or another error when the connection has ended.
 	Read(p []byte) (int, error)
+	// Receive is Read for a caller who leaves p alone until all of it is read, and asks for the
+	// rest next. So a thread can read a p of [ReceiveMin] bytes or more to where it belongs.
+	Receive(p []byte) (int, error)
 	// Peek returns what Read will copy first, if that is in memory already, or nil. It is
 	// valid until the next Read or Wait.
 	Peek() []byte

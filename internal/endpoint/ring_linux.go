@@ -31,7 +31,7 @@ type ring struct {
 	end      uint64 // bytes so far
 	free     uint64 // freed, when it was last looked at
 	freeEnd  uint64 // up to where the bytes were free then
-	awaits   uint64 // goes on once the reader has freed so many items; 0: waits for none
+	awaits   uint64 // goes on once the reader has freed this number of items; 0: waits for none
 	unplaced []item // items without bytes that found no room
 
 	_ [64]byte
@@ -59,6 +59,7 @@ const (
 	take   kind = iota // read and write this socket from now on
 	send               // its bytes
 	lend               // line.loan, from where it is
+	fetch              // bytes to where line.wanted says
 	pause              // do not read
 	resume             // read again
 	leave              // send what you have, and give it back
@@ -66,6 +67,7 @@ const (
 	quit               // end, once all that are to be closed are
 	// From a thread.
 	arrived // these bytes
+	fetched // a number of bytes are where they were wanted
 	ended   // it has ended, or broken: see line.why
 	drained // there is room for more output
 	left    // given back

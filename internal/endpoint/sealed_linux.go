@@ -168,6 +168,8 @@ func (c *sealed) Write(p []byte) (int, error) {
 	return n, nil
 }
 
+func (c *sealed) Receive(p []byte) (int, error) { return c.Read(p) }
+
 func (c *sealed) Send(p []byte) (int, error) { return c.Write(p) }
 
 // send writes out, and keeps what the socket does not take: ErrAgain.

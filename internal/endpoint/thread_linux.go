@@ -43,6 +43,8 @@ type farEnd struct {
 	out     []byte    // output that the socket has not taken
 	lent    bool      // it is the session's memory
 	until   time.Time // for how long a closed connection may take for that
+	read    uint64    // bytes so far
+	wanted  []byte    // memory of the session, to read into
 	flow    int       // bytes that were read since the loop was seen to have caught up
 	last    uint64    // how many items news had with the last of them
 	paused  bool      // by the loop
@@ -107,19 +109,31 @@ func (t *thread) receive(l *line) {
 		t.listen(l)
 		return
 	}
-	n, err := l.end.conn.Read(room[:min(len(room), readMost)])
+	n, err := l.end.conn.Read(room)
+	l.end.read += uint64(max(n, 0))
 	switch {
-	case err == nil:
+	case err != nil:
+		if !errors.Is(err, ErrAgain) {
+			t.end(l, err)
+		}
+	case len(l.end.wanted) > 0:
+		l.end.wanted = l.end.wanted[n:]
+		t.news.say(item{line: l, kind: fetched, n: uint32(n)})
+	default:
 		t.news.add(l, arrived, n)
 		l.end.flow += n
 		l.end.last = t.news.put
-	case !errors.Is(err, ErrAgain):
-		t.end(l, err)
 	}
 }
 
 // roomFor returns memory to read into, or nil if the loop has to catch up first.
 func (t *thread) roomFor(l *line) []byte {
+	if wanted := l.end.wanted; len(wanted) > 0 {
+		if t.news.room(0) == nil {
+			return nil
+		}
+		return wanted[:min(len(wanted), fetchMost)]
+	}
 	if l.end.flow >= flowMost {
 		if l.end.last > t.news.freed.Load() {
 			t.news.await(l.end.last)
@@ -127,7 +141,8 @@ func (t *thread) roomFor(l *line) []byte {
 		}
 		l.end.flow = 0
 	}
-	return t.news.room(ringLeast)
+	room := t.news.room(ringLeast)
+	return room[:min(len(room), readMost)]
 }
 
 // deaf is called when a connection has something to read that nobody wants: as it is
@@ -194,6 +209,8 @@ func (t *thread) obey() {
 			p := l.loan
 			l.loan = nil
 			t.send(l, p, true)
+		case fetch:
+			t.want(l)
 		case pause, resume:
 			l.end.paused = it.kind == pause
 			if !l.end.gone {

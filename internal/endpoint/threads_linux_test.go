@@ -18,6 +18,27 @@ type relay struct {
 	conn   Conn
 	out    []byte
 	paused bool
+	large  []byte // what it reads next belongs here
+	got    int    // of that
+}
+
+// read reads into buf, or now and then a large argument to its place.
+func (r *relay) read(buf []byte) error {
+	if r.large == nil && rand.IntN(4) == 0 {
+		r.large = make([]byte, ReceiveMin+rand.IntN(300_000))
+	}
+	if r.large == nil {
+		n, err := r.conn.Read(buf)
+		r.out = append(r.out, buf[:max(n, 0)]...)
+		return err
+	}
+	n, err := r.conn.Receive(r.large[r.got:])
+	n = max(n, 0)
+	r.out = append(r.out, r.large[r.got:r.got+n]...)
+	if r.got += n; r.got == len(r.large) || rand.IntN(50) == 0 { // or it is given up
+		r.large, r.got = nil, 0
+	}
+	return err
 }
 
 const relayMost = 256 << 10 // of output, before it reads no more
@@ -25,11 +46,9 @@ const relayMost = 256 << 10 // of output, before it reads no more
 // serve does what an event calls for; an error ends the relay.
 func (r *relay) serve(ev Event, buf []byte) error {
 	if ev.Readable && !r.paused {
-		n, err := r.conn.Read(buf)
-		if err != nil && !errors.Is(err, ErrAgain) {
+		if err := r.read(buf); err != nil && !errors.Is(err, ErrAgain) {
 			return err
 		}
-		r.out = append(r.out, buf[:n]...)
 	}
 	for len(r.out) > 0 {
 		n, err := r.conn.Send(r.out)

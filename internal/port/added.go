@@ -67,8 +67,8 @@ func (t *Table[Run]) AddedACL() (list []*acl.Command) {
 
 func specOfAdded(d *Doc) Spec {
 	s := specOf(-1, d)
-	s.Flags |= Module | NoScript // code runs no other code
-	s.Script = false             // whatever its name begins with
+	s.Flags |= Module
+	s.Script = false // whatever its name begins with
 	s.Added = &acl.Command{Name: s.Full}
 	for _, word := range s.Categories() {
 		s.Added.Categories = append(s.Added.Categories, strings.TrimPrefix(word, "@"))
@@ -91,7 +91,7 @@ func ReadDoc(line []byte) (*Doc, error) {
 }
 
 // addable are the flags that a command may have that is added.
-const addable = Write | ReadOnly | DenyOOM | Admin | Blocking | Stale | SkipMonitor | SkipSlowlog | Fast |
+const addable = Write | ReadOnly | DenyOOM | Admin | NoScript | Blocking | Stale | SkipMonitor | SkipSlowlog | Fast |
 	NoMandatoryKeys | TouchesArbitraryKeys
 
 // mostWords is more than a command has words.

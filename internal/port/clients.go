@@ -31,7 +31,7 @@ func (cs *Clients[C]) List(o *resp.Writer, args [][]byte) error {
 	switch args := args[2:]; {
 	case len(args) == 0:
 		cs.Each(add)
-	case len(args) == 2 && is(args[0], "TYPE"):
+	case len(args) == 2 && resp.Is(args[0], "TYPE"):
 		name, err := clientType(args[1])
 		if err != nil {
 			return err
@@ -41,7 +41,7 @@ func (cs *Clients[C]) List(o *resp.Writer, args [][]byte) error {
 				add(c)
 			}
 		})
-	case len(args) > 1 && is(args[0], "ID"):
+	case len(args) > 1 && resp.Is(args[0], "ID"):
 		for _, a := range args[1:] {
 			id, ok := resp.ParseInt(a)
 			if !ok {
@@ -145,7 +145,7 @@ func (v *victims) set(users *acl.Users, option, value []byte) (err error) {
 			return resp.Errorf("ERR maxage should be greater than 0")
 		}
 	case "SKIPME":
-		if v.skipMe = is(value, "yes"); !v.skipMe && !is(value, "no") {
+		if v.skipMe = resp.Is(value, "yes"); !v.skipMe && !resp.Is(value, "no") {
 			return resp.ErrSyntax
 		}
 	default:

@@ -166,12 +166,12 @@ func (t *Table[Run]) answerList(o *resp.Writer, args [][]byte) error {
 	keep := func(*Command[Run]) bool { return true }
 	switch args := args[2:]; {
 	case len(args) == 0:
-	case len(args) == 3 && is(args[0], "FILTERBY") && is(args[1], "MODULE"):
+	case len(args) == 3 && resp.Is(args[0], "FILTERBY") && resp.Is(args[1], "MODULE"):
 		keep = func(c *Command[Run]) bool { return c.Doc.Module != "" && c.Doc.Module == string(args[2]) }
-	case len(args) == 3 && is(args[0], "FILTERBY") && is(args[1], "ACLCAT"):
+	case len(args) == 3 && resp.Is(args[0], "FILTERBY") && resp.Is(args[1], "ACLCAT"):
 		word := "@" + strings.ToLower(string(args[2]))
 		keep = func(c *Command[Run]) bool { return slices.Contains(c.Categories(), word) }
-	case len(args) == 3 && is(args[0], "FILTERBY") && is(args[1], "PATTERN"):
+	case len(args) == 3 && resp.Is(args[0], "FILTERBY") && resp.Is(args[1], "PATTERN"):
 		keep = func(c *Command[Run]) bool { return glob.MatchFold(args[2], c.Full) }
 	default:
 		return resp.ErrSyntax
@@ -201,7 +201,7 @@ func (t *Table[Run]) Each(fn func(*Command[Run])) {
 
 // COMMAND GETKEYS command [arg ...], and GETKEYSANDFLAGS alike
 func (t *Table[Run]) answerKeys(o *resp.Writer, args [][]byte) error {
-	withFlags := is(args[1], "GETKEYSANDFLAGS")
+	withFlags := resp.Is(args[1], "GETKEYSANDFLAGS")
 	args = args[2:]
 	c := t.Lookup(args[0])
 	if c != nil && c.IsContainer() && len(args) > 1 {

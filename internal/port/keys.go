@@ -4,7 +4,8 @@ import (
 	"bytes"
 	"encoding/json"
 	"strconv"
-	"strings"
+
+	"github.com/vedette-ha/vedette/internal/resp"
 )
 
 // KeySpec says where a command's keys are among its words.
@@ -92,11 +93,11 @@ func migrateKeys(args [][]byte, flags []string) (refs []KeyRef, ok bool) {
 	first, end := 3, 4
 	for i := 6; i < len(args); i++ {
 		switch {
-		case is(args[i], "AUTH"):
+		case resp.Is(args[i], "AUTH"):
 			i++
-		case is(args[i], "AUTH2"):
+		case resp.Is(args[i], "AUTH2"):
 			i += 2
-		case is(args[i], "KEYS"):
+		case resp.Is(args[i], "KEYS"):
 			if len(args[3]) > 0 {
 				return nil, false
 			}
@@ -116,9 +117,9 @@ func migrateKeys(args [][]byte, flags []string) (refs []KeyRef, ok bool) {
 func bitfieldFlags(args [][]byte) []string {
 	for i := 2; i < len(args); i++ {
 		switch rest := len(args) - i - 1; {
-		case is(args[i], "GET") && rest >= 2:
+		case resp.Is(args[i], "GET") && rest >= 2:
 			i += 2
-		case is(args[i], "OVERFLOW") && rest >= 1:
+		case resp.Is(args[i], "OVERFLOW") && rest >= 1:
 			i++
 		default:
 			return []string{"RW", "ACCESS", "UPDATE"}
@@ -132,11 +133,11 @@ func appendSortStore(refs []KeyRef, args [][]byte) []KeyRef {
 	at := 0
 	for i := 2; i < len(args); i++ {
 		switch {
-		case is(args[i], "LIMIT"):
+		case resp.Is(args[i], "LIMIT"):
 			i += 2
-		case is(args[i], "GET"), is(args[i], "BY"):
+		case resp.Is(args[i], "GET"), resp.Is(args[i], "BY"):
 			i++
-		case is(args[i], "STORE") && i+1 < len(args):
+		case resp.Is(args[i], "STORE") && i+1 < len(args):
 			at = i + 1
 		}
 	}
@@ -149,7 +150,7 @@ func appendSortStore(refs []KeyRef, args [][]byte) []KeyRef {
 // setFlags are those of SET's key, which it reads if asked for the old value.
 func setFlags(args [][]byte) []string {
 	for _, a := range args[min(3, len(args)):] {
-		if is(a, "GET") {
+		if resp.Is(a, "GET") {
 			return []string{"RW", "ACCESS", "UPDATE"}
 		}
 	}
@@ -240,9 +241,4 @@ func lastOfRange(first, argc, lastKey, limit int) int {
 		return argc + lastKey
 	}
 	return first + (argc-first)/limit + lastKey
-}
-
-// is compares an argument with a word, in any case.
-func is(arg []byte, word string) bool {
-	return len(arg) == len(word) && strings.EqualFold(string(arg), word)
 }

@@ -25,6 +25,18 @@ type Place struct {
 	Backlog        int
 	UnixSocket     string // a path; "": none
 	UnixSocketPerm os.FileMode
+	Kind           string // of port, for the log; "": tcp or tls
+}
+
+// kindOf is what the log calls a port of this place.
+func (p Place) kindOf(port int) string {
+	switch {
+	case p.Kind != "":
+		return p.Kind
+	case port == p.TLSPort && port != p.Port:
+		return "tls"
+	}
+	return "tcp"
 }
 
 // Listeners accept the clients of a process. Its methods are for one goroutine, but for
@@ -120,7 +132,7 @@ func (l *Listeners) listen(ctx context.Context, place Place) (fresh []opened, er
 		}
 		lns, err := l.On(ctx, place, port)
 		if err != nil {
-			return fresh, err
+			return fresh, fmt.Errorf("%w, aborting.", err)
 		}
 		l.open[port] = lns
 		for _, ln := range lns {
@@ -146,7 +158,7 @@ func (l *Listeners) On(ctx context.Context, place Place, port int) (lns []net.Li
 		l.log.Warn().Msgf("Warning: Could not create server TCP listening socket %s:%d: bind: %v", addr, port, errno.Error(err))
 		if !mayBeMissing(err, optional) && !(optional && l.Listen != nil) {
 			closeAll(lns)
-			return nil, fmt.Errorf("Failed listening on port %d (tcp), aborting.", port)
+			return nil, fmt.Errorf("Failed listening on port %d (%s)", port, place.kindOf(port))
 		}
 	}
 	return lns, nil

@@ -13,6 +13,7 @@ const (
 	PauseNone PauseKind = iota
 	PauseWrite
 	PauseAll
+	PauseSilent // a data server does not answer sentinels, either
 )
 
 // Pause holds clients back until a time. The zero value holds nobody.
@@ -45,9 +46,9 @@ func ParsePause(args [][]byte, now int64) (Pause, error) {
 		return Pause{}, resp.BadSubcommand("CLIENT", args[1])
 	}
 	p := Pause{Kind: PauseAll}
-	if len(args) == 4 && is(args[3], "WRITE") {
+	if len(args) == 4 && resp.Is(args[3], "WRITE") {
 		p.Kind = PauseWrite
-	} else if len(args) == 4 && !is(args[3], "ALL") {
+	} else if len(args) == 4 && !resp.Is(args[3], "ALL") {
 		return Pause{}, resp.Errorf("ERR CLIENT PAUSE mode must be WRITE or ALL")
 	}
 	timeout, ok := resp.ParseInt(args[2])

@@ -88,8 +88,8 @@ func (s *Said) setName(o *resp.Writer, args [][]byte) error {
 func (s *Said) setInfo(o *resp.Writer, args [][]byte) error {
 	field, word := &s.LibName, "lib-name"
 	switch {
-	case is(args[2], "LIB-NAME"):
-	case is(args[2], "LIB-VER"):
+	case resp.Is(args[2], "LIB-NAME"):
+	case resp.Is(args[2], "LIB-VER"):
 		field, word = &s.LibVer, "lib-ver"
 	default:
 		return resp.Errorf("ERR Unrecognized option '%s'", args[2])
@@ -105,12 +105,12 @@ func (s *Said) setInfo(o *resp.Writer, args [][]byte) error {
 // CLIENT REPLY ON | OFF | SKIP
 func (s *Said) setReply(o *resp.Writer, args [][]byte) error {
 	switch {
-	case is(args[2], "ON"):
+	case resp.Is(args[2], "ON"):
 		s.Reply = ReplyOn
 		o.Status("OK")
-	case is(args[2], "OFF"):
+	case resp.Is(args[2], "OFF"):
 		s.Reply = ReplyOff
-	case is(args[2], "SKIP"):
+	case resp.Is(args[2], "SKIP"):
 		if s.Reply != ReplyOff {
 			s.Reply = ReplySkipNext
 		}
@@ -122,10 +122,10 @@ func (s *Said) setReply(o *resp.Writer, args [][]byte) error {
 
 // OnOff sets field as the argument says, ON or OFF, and answers OK.
 func OnOff(field *bool, o *resp.Writer, arg []byte) error {
-	if !is(arg, "ON") && !is(arg, "OFF") {
+	if !resp.Is(arg, "ON") && !resp.Is(arg, "OFF") {
 		return resp.ErrSyntax
 	}
-	*field = is(arg, "ON")
+	*field = resp.Is(arg, "ON")
 	o.Status("OK")
 	return nil
 }
@@ -152,10 +152,10 @@ func ParseHello(args [][]byte) (h Hello, err error) {
 	for i := 2; i < len(args); i++ {
 		left := len(args) - 1 - i
 		switch {
-		case is(args[i], "AUTH") && left >= 2:
+		case resp.Is(args[i], "AUTH") && left >= 2:
 			h.User, h.Pass = args[i+1], args[i+2]
 			i += 2
-		case is(args[i], "SETNAME") && left >= 1:
+		case resp.Is(args[i], "SETNAME") && left >= 1:
 			h.Name = args[i+1]
 			if err := resp.CheckClientName("Client names", h.Name); err != nil {
 				return h, err
@@ -189,8 +189,8 @@ func ParseUnblock(args [][]byte) (id int64, withError bool, err error) {
 		return 0, false, resp.BadSubcommand("CLIENT", args[1])
 	}
 	if len(args) == 4 {
-		withError = is(args[3], "ERROR")
-		if !withError && !is(args[3], "TIMEOUT") {
+		withError = resp.Is(args[3], "ERROR")
+		if !withError && !resp.Is(args[3], "TIMEOUT") {
 			return 0, false, resp.Errorf("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
 		}
 	}

@@ -1,7 +1,5 @@
 package rdb
 
-import "math"
-
 // blockBytes is how much memory elements share.
 const blockBytes = 64 << 10
 
@@ -30,12 +28,7 @@ func (m *elementsMemory) leave() {
 }
 
 // atFirst bounds what is allocated for n elements before they have arrived.
-func (in *input) atFirst(n uint64) int {
-	if in.own {
-		return int(n)
-	}
-	return int(min(n, 1024))
-}
+func (in *input) atFirst(n uint64) int { return int(min(n, 1024)) }
 
 // room returns an empty slice for n elements.
 func (in *input) room(n uint64) [][]byte {
@@ -45,18 +38,13 @@ func (in *input) room(n uint64) [][]byte {
 	return in.elems.all[:0]
 }
 
-// elements reads a count and that many times per strings.
-func (in *input) elements(per uint64) [][]byte {
-	at := in.offset()
-	n := in.count()
-	if n > math.MaxUint64/per {
-		in.failf(at, "a value of %d elements", n)
-		return nil
-	}
-	n *= per
+// elements reads n times per strings.
+func (in *input) elements(n uint64, per int) [][]byte {
 	all := in.room(n)
 	for ; n > 0 && in.err == nil; n-- {
-		all = append(all, in.element())
+		for range per {
+			all = append(all, in.element())
+		}
 	}
 	in.elems.all = all
 	return all

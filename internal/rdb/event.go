@@ -37,6 +37,9 @@ type Record struct {
 	// Blob, and the Elements, are valid until the next call of Next; Elements for good after
 	// [Reader.Keep].
 	Value Value
+
+	// More says that the next record has further elements of this value: see ReaderOptions.Pieces.
+	More bool
 }
 
 // OwnedSize is the length in bytes from which a string or a blob is handed over

@@ -34,6 +34,8 @@ type input struct {
 	size     int64 // of the snapshot, 0: unknown
 
 	own    bool   // see ReaderOptions
+	most   uint64 // the same: Pieces
+	rest   rest
 	sum    bool   // whether to keep crc
 	crc    uint64 // of everything before buf[summed]
 	summed int
@@ -139,11 +141,11 @@ func (in *input) uint64() uint64 {
 }
 
 // append appends the next n bytes to dst. No more than arrives is allocated, give
-// or take trusted bytes and a factor of two, unless the size of the snapshot
-// vouches for n.
+// or take trusted bytes and a factor of two, unless the size of the snapshot, or
+// that this process writes it, vouches for n.
 func (in *input) append(dst []byte, n int) []byte {
-	if in.size > 0 && int64(n) <= in.size-in.offset() {
-		dst = slices.Grow(dst, n)
+	if in.own || in.size > 0 && int64(n) <= in.size-in.offset() {
+		dst = grow(dst, n)
 	}
 	for n > 0 && in.err == nil {
 		if in.pos == in.end && n >= inputBuffer {
@@ -161,6 +163,17 @@ func (in *input) append(dst []byte, n int) []byte {
 		n -= step
 	}
 	return dst
+}
+
+// grow makes room for n more bytes. Many are not to be cleared in one go, as slices.Grow does it: that
+// cannot be interrupted, and holds up all goroutines if the garbage collector begins meanwhile.
+func grow(dst []byte, n int) []byte {
+	if cap(dst)-len(dst) >= n {
+		return dst
+	}
+	larger := make([]byte, len(dst), len(dst)+n)
+	copy(larger, dst)
+	return larger
 }
 
 // direct appends the next n bytes to dst without passing them through the buffer,

@@ -15,9 +15,13 @@ type ReaderOptions struct {
 	// length beyond it is refused at once, and strings are allocated in one piece.
 	Size int64
 
-	// Own says that this process writes the snapshot: its counts are true, so there is room for a
-	// large value at once. To copy what was read so far holds up all goroutines.
+	// Own says that this process writes the snapshot: its lengths are true, so there is room for a
+	// large string at once. To copy what was read so far holds up all goroutines.
 	Own bool
+
+	// Pieces is how many elements of a collection are read at once; of a list in nodes it is one node. If
+	// there are more, they come as further records. 0: collections come whole.
+	Pieces int
 }
 
 // Reader reads a snapshot event by event. One goroutine may use it at a time.
@@ -46,6 +50,7 @@ func NewReader(r io.Reader, o ReaderOptions) *Reader {
 			sum:  !o.SkipChecksum,
 			size: o.Size,
 			own:  o.Own,
+			most: uint64(o.Pieces),
 		},
 		meta: NoMeta(),
 	}
@@ -63,6 +68,9 @@ func (r *Reader) Next() (ev Event, err error) {
 		r.header()
 	}
 	for r.in.err == nil && !r.ended {
+		if r.record.More {
+			return r.nextPiece()
+		}
 		if ev := r.element(); ev != nil && r.in.err == nil {
 			return ev, nil
 		}
@@ -207,6 +215,7 @@ func (r *Reader) readRecord(at int64, t Type) Event {
 	r.record.Value = Value{}
 	v := &r.record.Value
 	r.in.value(at, t, v, r.value)
+	r.record.More = r.in.rest.n > 0
 	own := &v.String
 	if v.Blob != nil {
 		own = &v.Blob
@@ -217,6 +226,18 @@ func (r *Reader) readRecord(at int64, t Type) Event {
 		r.value = *own
 	}
 	return &r.record
+}
+
+// nextPiece reads more of the value of the last record.
+func (r *Reader) nextPiece() (Event, error) {
+	r.in.elems.reuse()
+	v := &r.record.Value
+	*v = Value{Kind: v.Kind, Type: v.Type}
+	r.in.collection(r.in.rest, v)
+	if r.record.More = r.in.rest.n > 0; r.in.err != nil {
+		return nil, r.in.err
+	}
+	return &r.record, nil
 }
 
 // reuse empties the memory of the last event for the next.

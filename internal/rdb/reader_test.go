@@ -84,6 +84,54 @@ func TestReadWhatWasWritten(t *testing.T) {
 	}
 }
 
+// A collection that comes in pieces has the same elements in the end, and its key and expiry are with each.
+func TestCollectionsInPieces(t *testing.T) {
+	words := func(s string) (all [][]byte) { return bytes.Fields([]byte(s)) }
+	values := []rdb.Value{
+		{Kind: rdb.KindList, Type: rdb.TypeList, Elements: words("a b c d e")},
+		{Kind: rdb.KindList, Type: rdb.TypeListQuicklist2, Nodes: []rdb.ListNode{{Plain: true, Bytes: []byte("a")}, {Bytes: packOf("b", "c")}}},
+		{Kind: rdb.KindSet, Type: rdb.TypeSet, Elements: words("a b c d")},
+		{Kind: rdb.KindHash, Type: rdb.TypeHash, Elements: words("a 1 b 2 c 3 d 4 e 5")},
+		{Kind: rdb.KindHash, Type: rdb.TypeHashMetadata, Elements: words("a 1 b 2 c 3"), Times: []int64{-1, 1893456000000, 1893456000001}},
+		{Kind: rdb.KindZSet, Type: rdb.TypeZSet2, Elements: words("a b c"), Scores: []float64{1, 2, 3}},
+		{Kind: rdb.KindString, Type: rdb.TypeString, String: []byte("a")},
+	}
+	var out bytes.Buffer
+	w := rdb.NewWriter(&out, rdb.Options{Version: rdb.VersionNewest})
+	w.Header()
+	for i, v := range values {
+		w.Key(rdb.Meta{ExpireAt: int64(i + 1), IdleSeconds: -1, Freq: -1}, []byte{'0' + byte(i)}, v)
+	}
+	if err := w.End(); err != nil {
+		t.Fatal(err)
+	}
+	in := rdb.NewReader(&out, rdb.ReaderOptions{Pieces: 2})
+	for i, want := range values {
+		var got [][]byte
+		var times []int64
+		for more := true; more; {
+			ev, err := in.Next()
+			if err != nil {
+				t.Fatal(err)
+			}
+			r := ev.(*rdb.Record)
+			if string(r.Key) != fmt.Sprint(i) || r.ExpireAt != int64(i+1) || r.Value.Kind != want.Kind || len(r.Value.Words()) > 4 {
+				t.Fatalf("%d: %+v", i, r)
+			}
+			for _, w := range r.Value.Words() {
+				got = append(got, bytes.Clone(w))
+			}
+			times, more = append(times, r.Value.Times...), r.More
+		}
+		if fmt.Sprintf("%q %v", got, times) != fmt.Sprintf("%q %v", want.Words(), want.Times) {
+			t.Errorf("%d: %q %v, want %q %v", i, got, times, want.Words(), want.Times)
+		}
+	}
+	if _, err := in.Next(); err != io.EOF {
+		t.Error(err)
+	}
+}
+
 // After the end Offset is the length of the snapshot, so that what follows it in a
 // file can be found.
 func TestOffsetAtEnd(t *testing.T) {

@@ -186,7 +186,9 @@ func (in *input) streamGroup(t Type) StreamGroup {
 		g.EntriesRead = int64(in.count())
 	}
 	pending := make(map[StreamID]bool) // value: whether a consumer has it
-	for n := in.count(); n > 0 && in.err == nil; n-- {
+	n := in.count()
+	g.Pending = believed[StreamPending](in, n)
+	for ; n > 0 && in.err == nil; n-- {
 		at := in.offset()
 		p := StreamPending{ID: in.rawStreamID(), DeliveredAt: int64(in.uint64()), Deliveries: in.count()}
 		if _, twice := pending[p.ID]; twice {
@@ -201,6 +203,14 @@ func (in *input) streamGroup(t Type) StreamGroup {
 	return g
 }
 
+// believed returns room for n elements if the count is true for sure: see [ReaderOptions].
+func believed[T any](in *input, n uint64) []T {
+	if !in.own || n == 0 || in.err != nil {
+		return nil
+	}
+	return make([]T, 0, n)
+}
+
 // streamConsumer reads a consumer, who has each of its entries alone.
 func (in *input) streamConsumer(t Type, pending map[StreamID]bool) StreamConsumer {
 	c := StreamConsumer{Name: in.string(nil), SeenAt: int64(in.uint64())}
@@ -208,7 +218,9 @@ func (in *input) streamConsumer(t Type, pending map[StreamID]bool) StreamConsume
 	if t >= TypeStreamListpacks3 {
 		c.ActiveAt = int64(in.uint64())
 	}
-	for n := in.count(); n > 0 && in.err == nil; n-- {
+	n := in.count()
+	c.Pending = believed[StreamID](in, n)
+	for ; n > 0 && in.err == nil; n-- {
 		at := in.offset()
 		id := in.rawStreamID()
 		if taken, known := pending[id]; in.err == nil && (!known || taken) {

@@ -25,7 +25,11 @@ func (in *input) timedHash(at int64, t Type, v *Value) {
 		in.packedTimes(at, v)
 		return
 	}
-	n := in.count()
+	in.collection(rest{t: t, n: in.count(), first: first}, v)
+}
+
+// timedPairs reads n fields of such a hash, the earliest of which expires at first.
+func (in *input) timedPairs(first, n uint64, v *Value) {
 	v.Elements = in.room(n)
 	v.Times = make([]int64, 0, in.atFirst(n))
 	for ; n > 0 && in.err == nil; n-- {

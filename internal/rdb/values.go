@@ -15,21 +15,8 @@ func (in *input) value(at int64, t Type, v *Value, buf []byte) {
 	switch t {
 	case TypeString:
 		v.String = in.string(buf)
-	case TypeList:
-		v.Kind = KindList
-		v.Elements = in.elements(1)
-	case TypeSet:
-		v.Kind = KindSet
-		v.Elements = in.elements(1)
-	case TypeHash:
-		v.Kind = KindHash
-		v.Elements = in.elements(2)
-	case TypeZSet, TypeZSet2:
-		v.Kind, v.Type = KindZSet, TypeZSet2
-		in.sortedSet(t, v)
-	case TypeListQuicklist, TypeListQuicklist2:
-		v.Kind, v.Type = KindList, TypeListQuicklist2
-		v.Nodes = in.quicklist(t)
+	case TypeList, TypeSet, TypeHash, TypeZSet, TypeZSet2, TypeListQuicklist, TypeListQuicklist2:
+		in.collection(rest{t: t, n: in.count()}, v)
 	case TypeListZiplist:
 		v.Kind, v.Type = KindList, TypeListQuicklist2
 		v.Nodes = []ListNode{{Bytes: in.repacked(appendZiplist)}}
@@ -44,6 +31,44 @@ func (in *input) value(at int64, t Type, v *Value, buf []byte) {
 		in.fail(at, "a hash whose fields expire, of a Redis 7.4 release candidate; only those of a release can be read")
 	default:
 		in.packed(at, t, v, buf)
+	}
+}
+
+// rest is what is to be read of a collection that is not packed.
+type rest struct {
+	t     Type
+	n     uint64 // elements, pairs of a hash, or nodes of a list
+	first uint64 // of a hash whose fields expire: see there
+}
+
+// collection reads as much of it as there may be at once, and leaves the others in in.rest.
+func (in *input) collection(r rest, v *Value) {
+	n := r.n
+	switch {
+	case in.most == 0:
+	case r.t == TypeListQuicklist || r.t == TypeListQuicklist2:
+		n = min(n, 1)
+	default:
+		n = min(n, in.most)
+	}
+	r.n -= n
+	in.rest = r
+	switch r.t {
+	case TypeList:
+		v.Kind, v.Elements = KindList, in.elements(n, 1)
+	case TypeSet:
+		v.Kind, v.Elements = KindSet, in.elements(n, 1)
+	case TypeHash:
+		v.Kind, v.Elements = KindHash, in.elements(n, 2)
+	case TypeHashMetadata:
+		v.Kind = KindHash
+		in.timedPairs(r.first, n, v)
+	case TypeZSet, TypeZSet2:
+		v.Kind, v.Type = KindZSet, TypeZSet2
+		in.sortedSet(r.t, n, v)
+	case TypeListQuicklist, TypeListQuicklist2:
+		v.Kind, v.Type = KindList, TypeListQuicklist2
+		v.Nodes = in.quicklist(r.t, n)
 	}
 }
 
@@ -106,9 +131,9 @@ func (in *input) repacked(convert func(lp, old []byte) ([]byte, error)) []byte {
 	return lp
 }
 
-// quicklist reads a list in nodes. Empty ones, which Redis skips, are left out.
-func (in *input) quicklist(t Type) (nodes []ListNode) {
-	for n := in.count(); n > 0 && in.err == nil; n-- {
+// quicklist reads n nodes of a list. Empty ones, which Redis skips, are left out.
+func (in *input) quicklist(t Type, n uint64) (nodes []ListNode) {
+	for ; n > 0 && in.err == nil; n-- {
 		node := ListNode{}
 		at, container := in.offset(), uint64(nodePacked)
 		if t == TypeListQuicklist2 {
@@ -137,9 +162,8 @@ const (
 	nodePacked = 2 // a listpack
 )
 
-// sortedSet reads a sorted set that is not packed.
-func (in *input) sortedSet(t Type, v *Value) {
-	n := in.count()
+// sortedSet reads n members of a sorted set, and their scores.
+func (in *input) sortedSet(t Type, n uint64, v *Value) {
 	v.Elements = in.room(n)
 	v.Scores = make([]float64, 0, in.atFirst(n))
 	for ; n > 0 && in.err == nil; n-- {

@@ -1,10 +1,15 @@
 package redistest
 
 import (
+	"context"
+	"errors"
 	"net"
 	"strconv"
 	"strings"
+	"testing"
+	"time"
 
+	"github.com/vedette-ha/vedette/internal/conf"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -61,4 +66,39 @@ func InOneLine(v resp.Value) string {
 		return v.Text() + "d"
 	}
 	return v.Text()
+}
+
+// Ask runs a command, in which words may be quoted, and returns the reply in one line; do is that of a
+// client.
+func Ask(t testing.TB, do func(context.Context, ...any) (resp.Value, error), line string) string {
+	t.Helper()
+	words, err := conf.SplitArgs(line)
+	if err != nil {
+		t.Fatalf("%s: %v", line, err)
+	}
+	args := make([]any, len(words))
+	for i := range words {
+		args[i] = words[i]
+	}
+	v, err := do(t.Context(), args...)
+	var refused *resp.Error
+	if errors.As(err, &refused) {
+		return "-" + refused.Error()
+	} else if err != nil {
+		t.Fatalf("%s: %v", line, err)
+	}
+	return InOneLine(v)
+}
+
+// patience is how long Eventually waits: only a test that fails does.
+const patience = 20 * time.Second
+
+// Eventually waits until something is so.
+func Eventually(t testing.TB, what string, ok func() bool) {
+	t.Helper()
+	for end := time.Now().Add(patience); !ok(); time.Sleep(5 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("waited in vain: %s", what)
+		}
+	}
 }

@@ -27,7 +27,7 @@ func (p *Parser) nextInline(buf []byte, lim *Limits) (args [][]byte, n int, err 
 		return nil, 0, p.fail("unbalanced quotes in request")
 	}
 	args = p.args
-	if len(args) > keepArgs {
+	if len(args) > KeptArgs {
 		p.args = nil
 	}
 	return args, end + 1, nil

@@ -30,9 +30,9 @@ type Parser struct {
 type span struct{ from, to int }
 
 const (
-	// A Parser gives back what it grew beyond these after a big command, so an
-	// idle connection costs little.
-	keepArgs   = 64
+	// KeptArgs and keepInline are what a Parser keeps room for. It gives back what it grew beyond them after a
+	// big command, so an idle connection costs little.
+	KeptArgs   = 64
 	keepInline = 4 << 10
 )
 
@@ -82,17 +82,17 @@ func (p *Parser) Next(buf []byte, lim *Limits) (args [][]byte, n int, err error)
 func (p *Parser) Need() int { return p.bulkEnd }
 
 // Held returns how many bytes a big command takes that has begun, besides its own.
-func (p *Parser) Held() int { return max(cap(p.spans)-keepArgs, 0) * int(unsafe.Sizeof(span{})) }
+func (p *Parser) Held() int { return max(cap(p.spans)-KeptArgs, 0) * int(unsafe.Sizeof(span{})) }
 
 // Reset forgets a command begun and gives back grown memory.
 func (p *Parser) Reset() { *p = Parser{} }
 
 // whole parses a command that is complete, small and written as clients write it,
 // in half the time. It returns its length and sets args, or returns 0 for the
-// resumable way to look at it: a second look at keepArgs headers at most.
+// resumable way to look at it: a second look at KeptArgs headers at most.
 func (p *Parser) whole(buf []byte, lim *Limits) (n int) {
 	count, pos := shortNumber(buf, 0)
-	if count == 0 || count > min(keepArgs, lim.ArrayMax) || lim.Unauthenticated || p.scanned > 0 {
+	if count == 0 || count > min(KeptArgs, lim.ArrayMax) || lim.Unauthenticated || p.scanned > 0 {
 		return 0
 	}
 	if cap(p.args) < count {
@@ -129,7 +129,7 @@ func (p *Parser) take(buf []byte) (args [][]byte, n int, err error) {
 	}
 	n = p.pos
 	p.args, p.spans, p.pos = args, p.spans[:0], 0
-	if len(args) > keepArgs {
+	if len(args) > KeptArgs {
 		p.args, p.spans = nil, nil
 	}
 	return args, n, nil

@@ -160,7 +160,7 @@ func TestParserShrinks(t *testing.T) {
 			t.Fatal(len(args), err)
 		}
 	}
-	if cap(p.args) > keepArgs || cap(p.spans) > keepArgs || cap(p.inline) > keepInline {
+	if cap(p.args) > KeptArgs || cap(p.spans) > KeptArgs || cap(p.inline) > keepInline {
 		t.Errorf("keeps %d args, %d spans, %d bytes", cap(p.args), cap(p.spans), cap(p.inline))
 	}
 }

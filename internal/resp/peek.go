@@ -9,7 +9,7 @@ func Peek(buf []byte) (args [3][]byte, n int) {
 		return args, 0
 	}
 	count, pos := shortNumber(buf, 0)
-	if count < 2 || count > keepArgs {
+	if count < 2 || count > KeptArgs {
 		return args, 0
 	}
 	for i := range count {

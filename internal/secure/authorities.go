@@ -17,15 +17,6 @@ type authorities struct {
 	remarks []string // what is in them and does not count
 }
 
-// pool is for checking others' certificates.
-func (a *authorities) pool() *x509.CertPool {
-	pool := x509.NewCertPool()
-	for _, c := range a.certs {
-		pool.AddCert(c)
-	}
-	return pool
-}
-
 // authorities reads the file and the folders.
 func (f *Files) authorities() (*authorities, error) {
 	a := &authorities{}

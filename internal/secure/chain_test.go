@@ -80,6 +80,35 @@ func TestCertificatesComeWithTheirChain(t *testing.T) {
 	}
 }
 
+// An authority that stands in the file because our own chain needs it lets nobody in, if its root does
+// not count. Alone, it can only be there to be trusted.
+func TestAuthoritiesInBetween(t *testing.T) {
+	ours, public := testca.New(t), testca.New(t)
+	issuer := public.Under("issuer")
+	stranger, strangerKey := issuer.Issue("stranger", time.Hour)
+	for name, c := range map[string]struct {
+		trusted string
+		ok      bool
+	}{
+		"with another root": {joined(t, ours.File, issuer.File), false},
+		"with its own root": {joined(t, ours.File, issuer.File, public.File), true},
+		"alone":             {issuer.File, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := files(ours, "node")
+			f.CACert, f.ClientAuth = c.trusted, tls.RequireAndVerifyClientCert
+			node := open(t, f)
+			other := open(t, Files{Cert: stranger, Key: strangerKey, CACert: joined(t, ours.File, public.File, issuer.File)})
+			if err := greets(t, node, other); (err == nil) != c.ok {
+				t.Errorf("as a client: %v", err)
+			}
+			if _, err := meet(t, other, node); (err == nil) != c.ok {
+				t.Errorf("as a server: %v", err)
+			}
+		})
+	}
+}
+
 // A file may come from another system, or have explanations in it.
 func TestFilesAsPeopleSaveThem(t *testing.T) {
 	ca := testca.New(t)

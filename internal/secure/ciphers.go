@@ -27,7 +27,7 @@ var suites = [...]struct {
 // classes are OpenSSL's words for several suites at once, and what the names of those of ours
 // contain, between hyphens.
 var classes = [...]struct{ words, part string }{
-	{"ALL DEFAULT HIGH ECDHE EECDH kECDHE kEECDH ECDH", "-ECDHE-"},
+	{"ALL DEFAULT PROFILE=SYSTEM HIGH ECDHE EECDH kECDHE kEECDH ECDH", "-ECDHE-"},
 	{"ECDSA aECDSA", "-ECDSA-"},
 	{"aRSA", "-RSA-"},
 	{"AESGCM", "-GCM-"},
@@ -53,6 +53,7 @@ const othersWords = " MEDIUM LOW EXP EXPORT EXPORT40 EXPORT56 COMPLEMENTOFDEFAUL
 type cipherList struct {
 	ids     []uint16
 	missing []string // items that would add what Go does not have
+	others  bool     // some of them are known: it is suites of others that they add
 	level   int      // @SECLEVEL
 }
 
@@ -73,7 +74,7 @@ func readCipherList(list string) (l cipherList, err error) {
 		if !known && item != words && item[0] != '+' {
 			return l, fmt.Errorf("tls-ciphers: %s is not known, so what it excludes would be offered; these are: %s", item, suiteNames())
 		} else if !known || len(chosen) == 0 && words == item {
-			l.missing = append(l.missing, item)
+			l.missing, l.others = append(l.missing, item), l.others || known
 		}
 		among := func(id uint16) bool { return slices.Contains(chosen, id) }
 		switch item[0] {

@@ -43,6 +43,7 @@ func TestCipherListsOfPeople(t *testing.T) {
 	for list, want := range map[string]int{
 		"DEFAULT:!MEDIUM":                                10,
 		"HIGH:!aNULL:!MD5":                               10,
+		"PROFILE=SYSTEM":                                 10, // of Red Hat
 		"DEFAULT@SECLEVEL=1":                             10,
 		"EECDH+AESGCM:EDH+AESGCM":                        4,
 		"ECDHE-RSA-AES128-GCM-SHA256":                    1,
@@ -82,7 +83,7 @@ func TestCipherListsAreThoseOfOpenSSL(t *testing.T) {
 		words = append(words, strings.Fields(c.words)...)
 	}
 	words = slices.DeleteFunc(words, func(w string) bool { // parts of names, and what counts only in front
-		return slices.Contains([]string{"DEFAULT", "CBC", "CBC3", "GCM", "CCM", "CCM8", "128", "256", "POLY1305"}, w)
+		return slices.Contains([]string{"DEFAULT", "PROFILE=SYSTEM", "CBC", "CBC3", "GCM", "CCM", "CCM8", "128", "256", "POLY1305"}, w)
 	})
 	for _, s := range suites {
 		words = append(words, s.name)

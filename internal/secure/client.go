@@ -34,11 +34,14 @@ func ClientConfig(o ClientOptions) (*tls.Config, error) {
 	if len(authorities.certs) == 0 || o.Insecure {
 		return conf, nil
 	}
-	trusted := authorities.pool()
-	conf.RootCAs = trusted
-	if o.ServerName == "" {
-		conf.InsecureSkipVerify = true // VerifyConnection does, but for the name
-		conf.VerifyConnection = func(s tls.ConnectionState) error { return signedBy(trusted, 0, s.PeerCertificates) }
+	trust := authorities.trust(0)
+	conf.InsecureSkipVerify = true // VerifyConnection does
+	conf.VerifyConnection = func(s tls.ConnectionState) error {
+		err := trust.server(s)
+		if err == nil && o.ServerName != "" {
+			err = s.PeerCertificates[0].VerifyHostname(o.ServerName)
+		}
+		return err
 	}
 	return conf, nil
 }

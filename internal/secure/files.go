@@ -80,13 +80,13 @@ func (f *Files) read() (*material, error) {
 	if (f.ClientCert == "") != (f.ClientKey == "") {
 		m.remarks = append(m.remarks, "tls-client-cert-file and tls-client-key-file need each other: without both, links show the certificate of tls-cert-file")
 	}
-	pool := trusted.pool()
+	trust := trusted.trust(level)
 	m.server, m.client = base.Clone(), base.Clone()
-	m.server.Certificates, m.server.ClientAuth, m.server.ClientCAs = []tls.Certificate{own}, f.ClientAuth, pool
+	m.server.Certificates, m.server.ClientAuth, m.server.ClientCAs = []tls.Certificate{own}, f.ClientAuth, trust.all
+	m.server.VerifyConnection = trust.client
 	showAlways(m.client, &asClient)
 	m.client.InsecureSkipVerify = true // VerifyConnection does, but for the name
-	m.client.VerifyConnection = func(s tls.ConnectionState) error { return signedBy(pool, level, s.PeerCertificates) }
-	m.server.VerifyConnection = func(s tls.ConnectionState) error { return longEnough(level, s.PeerCertificates) }
+	m.client.VerifyConnection = trust.server
 	if f.Sessions > 0 {
 		endSessions(m.server, f.Sessions)
 		m.client.ClientSessionCache = tls.NewLRUClientSessionCache(0)
@@ -106,19 +106,4 @@ func (m *material) stamp(paths ...string) {
 // from a server that names other authorities, which could then say only that there is none.
 func showAlways(c *tls.Config, own *tls.Certificate) {
 	c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return own, nil }
-}
-
-// signedBy checks a server's chain without its name.
-func signedBy(trusted *x509.CertPool, level int, chain []*x509.Certificate) error {
-	if len(chain) == 0 {
-		return errNoCertificate
-	}
-	between := x509.NewCertPool()
-	for _, c := range chain[1:] {
-		between.AddCert(c)
-	}
-	if _, err := chain[0].Verify(x509.VerifyOptions{Roots: trusted, Intermediates: between}); err != nil {
-		return err
-	}
-	return longEnough(level, chain)
 }

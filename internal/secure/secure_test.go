@@ -205,7 +205,7 @@ func TestBadFiles(t *testing.T) {
 		"does not match":                             func(f *Files) { _, f.Key = ca.Issue("other", time.Hour) },
 		"TLSv1 and TLSv1.1 can be broken":            func(f *Files) { f.Protocols = "TLSv1 TLSv1.1" },
 		"Invalid tls-protocols":                      func(f *Files) { f.Protocols = "SSLv3" },
-		"leaves none of what is offered: ECDHE-":     func(f *Files) { f.Ciphers = "RC4-MD5" },
+		"leaves none of what is offered: ECDHE-":     func(f *Files) { f.Ciphers, f.Protocols = "RC4-MD5", "TLSv1.2" },
 		"no certificate of an authority":             func(f *Files) { f.CACert = f.Key },
 		"there is no certificate in it, but PRIVATE": func(f *Files) { f.Cert = f.Key },
 		"tls-key-file-pass is not set":               func(f *Files) { f.Key = encrypted(t, f.Key, "secret") },

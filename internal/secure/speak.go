@@ -28,6 +28,9 @@ func (f *Files) speak(c *tls.Config) (remarks []string, level int, err error) {
 		return nil, 0, err
 	case strings.TrimSpace(f.Ciphers) == "" || c.MinVersion > tls.VersionTLS12:
 		chosen.missing = nil // they are for TLS 1.2
+	case len(chosen.ids) == 0 && chosen.others && c.MaxVersion > tls.VersionTLS12:
+		c.MinVersion = tls.VersionTLS13
+		more = append(more, "tls-ciphers: it has no suite of TLS 1.2 that is offered here, so TLS 1.3 is spoken alone")
 	case len(chosen.ids) == 0:
 		return nil, 0, fmt.Errorf("tls-ciphers: %q leaves none of what is offered: %s", f.Ciphers, suiteNames())
 	default:

@@ -26,7 +26,9 @@ func TestListsForOpenSSL(t *testing.T) {
 		{"", "", "TLS_AES_256_GCM_SHA384", 0, 0, "", "TLS_AES_128_GCM_SHA256 and TLS_CHACHA20_POLY1305_SHA256 would be offered, too"},
 		{"TLSv1.2", "", "TLS_AES_256_GCM_SHA384", tls.VersionTLS12, tls.VersionTLS12, "", ""},
 		{"", "DHE-RSA-AES128-GCM-SHA256:HIGH", "", tls.VersionTLS12, tls.VersionTLS13, "left out: DHE-RSA-AES128-GCM-SHA256", ""},
-		{"", "DHE-RSA-AES128-GCM-SHA256", "", 0, 0, "", "leaves none"},
+		{"", "DHE-RSA-AES128-GCM-SHA256", "", tls.VersionTLS13, tls.VersionTLS13, "TLS 1.3 is spoken alone", ""},
+		{"TLSv1.2", "DHE-RSA-AES128-GCM-SHA256", "", 0, 0, "", "leaves none"},
+		{"", "XYZ", "", 0, 0, "", "leaves none"},
 		{"TLSv1.3", "DHE-RSA-AES128-GCM-SHA256", "", tls.VersionTLS13, tls.VersionTLS13, "", ""},
 	} {
 		f := files(ca, "a")

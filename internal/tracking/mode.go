@@ -48,9 +48,9 @@ func (m *Mode) Next(args [][]byte, exists func(id int64) bool) (Mode, error) {
 	switch {
 	case err != nil:
 		return Mode{}, err
-	case is(args[0], "off"):
+	case resp.Is(args[0], "off"):
 		return Mode{}, nil
-	case !is(args[0], "on"):
+	case !resp.Is(args[0], "on"):
 		return Mode{}, resp.ErrSyntax
 	}
 	if err := next.follows(m); err != nil {
@@ -69,31 +69,27 @@ func (m *Mode) Next(args [][]byte, exists func(id int64) bool) (Mode, error) {
 func parse(opts [][]byte, exists func(id int64) bool) (m Mode, err error) {
 	for ; len(opts) > 0; opts = opts[1:] {
 		switch word := opts[0]; {
-		case is(word, "redirect") && len(opts) > 1:
+		case resp.Is(word, "redirect") && len(opts) > 1:
 			opts = opts[1:]
 			if m.Redirect, err = redirectTo(m.Redirect, opts[0], exists); err != nil {
 				return m, err
 			}
-		case is(word, "prefix") && len(opts) > 1:
+		case resp.Is(word, "prefix") && len(opts) > 1:
 			opts = opts[1:]
 			m.Prefixes = append(m.Prefixes, string(opts[0]))
-		case is(word, "bcast"):
+		case resp.Is(word, "bcast"):
 			m.BCast = true
-		case is(word, "optin"):
+		case resp.Is(word, "optin"):
 			m.OptIn = true
-		case is(word, "optout"):
+		case resp.Is(word, "optout"):
 			m.OptOut = true
-		case is(word, "noloop"):
+		case resp.Is(word, "noloop"):
 			m.NoLoop = true
 		default:
 			return m, resp.ErrSyntax
 		}
 	}
 	return m, nil
-}
-
-func is(arg []byte, word string) bool {
-	return len(arg) == len(word) && strings.EqualFold(string(arg), word)
 }
 
 func redirectTo(already int64, arg []byte, exists func(id int64) bool) (int64, error) {
@@ -160,11 +156,11 @@ func (m *Mode) SetCaching(arg []byte) error {
 			"with OPTIN or OPTOUT mode enabled")
 	}
 	switch {
-	case is(arg, "yes"):
+	case resp.Is(arg, "yes"):
 		if !m.OptIn {
 			return resp.Errorf("ERR CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode.")
 		}
-	case is(arg, "no"):
+	case resp.Is(arg, "no"):
 		if !m.OptOut {
 			return resp.Errorf("ERR CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode.")
 		}

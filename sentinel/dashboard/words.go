@@ -230,17 +230,22 @@ func headlineOf(st *overview.State) headline {
 		}
 	}
 	diagnosis.Sort(found)
+	page := "" // that says more
+	if len(found) > 0 {
+		page = found[0].Master
+	}
+	found = diagnosis.Unite(found)
 	switch {
 	case len(st.Masters) == 0:
 		return headline{Text: "No master is monitored."}
 	case len(found) == 0 && len(st.Masters) == 1:
-		return headline{st.Masters[0].Name + " is healthy, at " + st.Masters[0].Addr + ".", st.Masters[0].Name}
+		return headline{Text: st.Masters[0].Name + " is healthy, at " + st.Masters[0].Addr + "."}
 	case len(found) == 0:
 		return headline{Text: fmt.Sprintf("All %d masters are healthy.", len(st.Masters))}
-	case len(st.Masters) == 1:
-		return headline{found[0].Text, found[0].Master}
+	case len(st.Masters) == 1 || found[0].Master == "":
+		return headline{found[0].Text, page}
 	}
-	return headline{found[0].Master + ": " + found[0].Text, found[0].Master}
+	return headline{found[0].Master + ": " + found[0].Text, page}
 }
 
 // troubled lists the masters that are not well first; the others keep their order.

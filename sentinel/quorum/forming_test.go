@@ -277,6 +277,40 @@ func TestUnformedChangesAreMerged(t *testing.T) {
 	})
 }
 
+// Many changes at once have the results of one after the other, before there is a cluster and after.
+func TestProposeAll(t *testing.T) {
+	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+		n := b.nodes[2]
+		n.start()
+		resets := func() (reasons []failover.Reason) {
+			t.Helper()
+			var all []failover.Command
+			for _, name := range []string{"m", "nobody", "m"} {
+				all = append(all, failover.Command{At: time.Now(), Body: failover.Reset{Name: name}})
+			}
+			results, err := n.q.ProposeAll(t.Context(), all)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, r := range results {
+				reasons = append(reasons, r.Reason)
+			}
+			return reasons
+		}
+		want := []failover.Reason{"", failover.NoSuchMaster, ""}
+		if got := resets(); !slices.Equal(got, want) {
+			t.Errorf("alone: %q", got)
+		}
+		n.kill()
+		b.startAll()
+		b.introduceAll()
+		b.await(5*time.Second, "formed", func() bool { return formed(b.nodes...) })
+		if got := resets(); !slices.Equal(got, want) {
+			t.Errorf("in a cluster: %q", got)
+		}
+	})
+}
+
 // A sentinel that lost its store comes back as a new voter in place of the old one.
 func TestLostStore(t *testing.T) {
 	simulate(t, 3, 2, func(t *testing.T, b *bench) {

@@ -348,7 +348,9 @@ func (q *Quorum) hears(g greeting, answer bool) {
 		signal(q.changed)
 	}
 	p.kind, p.greeting, p.said, p.refusal = PeerOurs, g, now, ""
-	p.clockOff = time.Duration(g.Clock-q.wallNow()) * time.Millisecond
+	if answer { // its own greeting may come late, such as when the network was cut meanwhile
+		p.clockOff = time.Duration(g.Clock-q.wallNow()) * time.Millisecond
+	}
 	if g.key != "" {
 		p.proven = now
 	}

@@ -21,17 +21,11 @@ const proposeAgain = 20 * time.Millisecond
 // at the leader. It gives c an ID if it has none. Within two seconds it returns
 // ErrNoQuorum, or the error of ctx. The goroutine that reads Commits must not call it.
 func (q *Quorum) Propose(ctx context.Context, c failover.Command) (failover.Result, error) {
-	if c.ID == "" {
-		c.ID = q.random(12)
-	}
-	if c.From == "" {
-		c.From = q.cfg.MyID
-	}
-	c.At = q.common(c.At)
+	q.sign(&c)
 	ctx, cancel := context.WithTimeoutCause(ctx, proposeTimeout, ErrNoQuorum)
 	defer cancel()
-	if result, ok, err := q.applyLocally(ctx, c); ok || err != nil {
-		return result, err
+	if results, err := q.applyLocally(ctx, c); results != nil || err != nil {
+		return append(results, failover.Result{})[0], err
 	}
 	if why := q.tooNew(c); why != "" {
 		return failover.Result{Reason: failover.TooNew, Text: why}, nil
@@ -42,6 +36,37 @@ func (q *Quorum) Propose(ctx context.Context, c failover.Command) (failover.Resu
 	}
 	p, err := q.enter(ctx, entry)
 	return p.Result, err
+}
+
+// ProposeAll is Propose for many commands. An unformed sentinel stores its state once for all of them.
+func (q *Quorum) ProposeAll(ctx context.Context, cs []failover.Command) (results []failover.Result, err error) {
+	for i := range cs {
+		q.sign(&cs[i])
+	}
+	soon, cancel := context.WithTimeoutCause(ctx, proposeTimeout, ErrNoQuorum)
+	defer cancel()
+	if results, err := q.applyLocally(soon, cs...); results != nil || err != nil {
+		return results, err
+	}
+	for _, c := range cs {
+		r, err := q.Propose(ctx, c)
+		if err != nil {
+			return results, err
+		}
+		results = append(results, r)
+	}
+	return results, nil
+}
+
+// sign says whose command c is, and when it was given.
+func (q *Quorum) sign(c *failover.Command) {
+	if c.ID == "" {
+		c.ID = q.random(12)
+	}
+	if c.From == "" {
+		c.From = q.cfg.MyID
+	}
+	c.At = q.common(c.At)
 }
 
 // proposed is the outcome of a proposal.
@@ -80,29 +105,33 @@ func again[T any](ctx context.Context, q *Quorum, try func() (T, error)) (T, err
 	}
 }
 
-// applyLocally serves an unformed sentinel. ok is false if a cluster decides.
-func (q *Quorum) applyLocally(ctx context.Context, c failover.Command) (r failover.Result, ok bool, err error) {
+// applyLocally serves an unformed sentinel. There are no results if a cluster decides.
+func (q *Quorum) applyLocally(ctx context.Context, cs ...failover.Command) (results []failover.Result, err error) {
 	if _, state := q.cluster(); state != nil && state.released.Load() {
-		return r, false, nil
+		return nil, nil
 	}
 	select {
 	case <-q.turn:
 	case <-q.done:
-		return r, false, ErrStopping
+		return nil, ErrStopping
 	case <-ctx.Done():
-		return r, false, context.Cause(ctx)
+		return nil, context.Cause(ctx)
 	}
 	defer q.unlock()
 	if _, state := q.cluster(); state != nil && (state.released.Load() || q.readMeta().Merged) {
-		return r, false, nil
+		return nil, nil
 	}
 	next := q.localState().Clone()
-	r = next.Apply(0, c)
-	if err := q.storeLocal(next); err != nil {
-		return r, true, err
+	for _, c := range cs {
+		results = append(results, next.Apply(0, c))
 	}
-	q.hand(Commit{Command: c, Result: r})
-	return r, true, nil
+	if err := q.storeLocal(next); err != nil {
+		return results, err
+	}
+	for i, c := range cs {
+		q.hand(Commit{Command: c, Result: results[i]})
+	}
+	return results, nil
 }
 
 // storeLocal makes next the state of this unformed sentinel. The caller has the

@@ -124,7 +124,8 @@ const (
 	levelNoLoss  = 2 // failover.Lead, CopySet, what Select says of copies, and the settings of no-loss operation
 	levelLeft    = 3 // failover.Left
 	levelCluster = 4 // failover.ClusterBegin, and all that follows from it
-	levelOurs    = levelCluster
+	levelGive    = 5 // failover.ClusterGive
+	levelOurs    = levelGive
 )
 
 // tooNew returns why c must not be proposed yet, empty if it may be: it needs more than some
@@ -132,6 +133,9 @@ const (
 func (q *Quorum) tooNew(c failover.Command) string {
 	if _, begins := c.Body.(failover.ClusterBegin); begins && !q.understood(levelCluster) {
 		return "the sentinel at " + q.behind(levelCluster) + " cannot lead a Redis Cluster, or has not been heard yet: upgrade all sentinels first"
+	}
+	if _, gives := c.Body.(failover.ClusterGive); gives && !q.understood(levelGive) {
+		return "the sentinel at " + q.behind(levelGive) + " does not know moves of slots, or has not been heard yet: upgrade all sentinels first"
 	}
 	b, ok := c.Body.(failover.Set)
 	if !ok || !slices.ContainsFunc(b.Edits, func(e failover.Edit) bool { return failover.ConcernsNoLoss(e.Option) }) {

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -119,6 +120,9 @@ func (r *agreedReplica) note() {
 	}
 	if len(r.agreed.Clusters) > 0 {
 		level = levelCluster
+		if slices.ContainsFunc(r.agreed.Clusters, func(c failover.Cluster) bool { return c.Gives }) {
+			level = levelGive
+		}
 	}
 	r.level.Store(level)
 	r.switched.Store(epochs)

@@ -14,6 +14,10 @@ type (
 	// calls Saved; until then no other Save comes.
 	Save struct{ Text []byte }
 
+	// Note asks for Text at the end of nodes.conf, where the crash of this process does not undo it. It
+	// need not be on disk: a Save follows soon. The loop then calls Noted; until then no Save comes.
+	Note struct{ Text []byte }
+
 	// Follow asks for the replication of Master. It comes again when its address changes. Our
 	// keys are replaced by its.
 	Follow struct{ Master *Node }
@@ -65,6 +69,7 @@ type (
 )
 
 func (Save) action()         {}
+func (Note) action()         {}
 func (Follow) action()       {}
 func (Lead) action()         {}
 func (DeleteKeys) action()   {}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/mistake"
+	"github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
 // authority is who decides which node leads a shard: the votes of the masters, as in Redis, or the
@@ -24,6 +25,14 @@ type authority struct {
 	// Whom the log has named leads only while a sentinel says so: another one may have been named.
 	confirmed time.Time // when the newest question was asked that a sentinel answered; zero: none
 	rival     uint64    // the epoch of the newest claim of another master to our slots; 0: none
+	contested wire.Slots
+	doubted   time.Time // when it was heard
+
+	// asked is the epoch in which this node asked the log to decide on a move of slots; 0: it waits for
+	// no such word. After a restart it knows nothing of the move, and leads in a newer epoch only: by
+	// then the log has decided.
+	asked     uint64
+	restarted bool // since then
 }
 
 const (
@@ -67,7 +76,7 @@ func (s *State) mayAnswer() bool {
 		return false
 	case !s.named():
 		return true // as before: all masters have to promise before anybody is named
-	case a.confirmed.IsZero():
+	case a.confirmed.IsZero(), s.MustRenew():
 		return false
 	}
 	return s.since(a.confirmed) <= s.trust() || s.followed()
@@ -82,7 +91,8 @@ func (s *State) trust() time.Duration { return max(s.conf.NodeTimeout, leastTrus
 // Question returns what [State.LeadBy] wants back as asked. Of a master that was confirmed a moment ago
 // nobody need answer it.
 func (s *State) Question() (asked time.Time, wanted bool) {
-	return s.now, !s.self.IsMaster() || !s.named() || s.since(s.authority.confirmed) > s.trust()/3
+	a := &s.authority
+	return s.now, !s.self.IsMaster() || !s.named() || a.asked != 0 || a.rival > s.self.ConfigEpoch || s.since(a.confirmed) > s.trust()/3
 }
 
 // followed reports whether all our replicas have said lately that they are: the sentinels promote
@@ -96,11 +106,11 @@ func (s *State) followed() bool {
 	return true
 }
 
-// doubt stops the service until the log gives us a newer epoch than a rival's, or has us follow it. The
-// keys stay.
-func (s *State) doubt(rival uint64) {
+// doubt stops the service until a sentinel answers a question that was asked since, or the log has us follow the rival, or
+// give it the slots that it claims. The keys stay.
+func (s *State) doubt(rival uint64, claims *wire.Slots) {
 	if rival > s.authority.rival {
-		s.authority.rival, s.standing.due = rival, true
+		s.authority.rival, s.authority.contested, s.authority.doubted, s.standing.due = rival, *claims, s.now, true
 		s.logf("Another master has a newer claim to slots of this node, which waits for the word of a sentinel")
 	}
 }

@@ -35,16 +35,18 @@ func (s *State) contestable(epoch uint64, claims *wire.Slots) *wire.Slots {
 	if s.authority.log == "" || !s.self.IsMaster() || mistake.Made(mistake.BusTakes) {
 		return claims
 	}
-	rest, ours := *claims, false
+	rest, ours := *claims, wire.Slots{}
 	for slot, owner := range s.slots.owner {
 		if owner == s.self && claims.Has(slot) {
 			rest.Remove(slot)
-			ours = true
+			if !s.Holds(slot) || s.authority.asked == 0 { // else the log has given it away, as we asked, and will tell us
+				ours.Add(slot)
+			}
 		}
 	}
 	byLog := epoch/changeEpochs == s.authority.change && epoch%givenEpochs == 0
-	if ours && epoch > s.self.ConfigEpoch && (byLog || !s.named()) {
-		s.doubt(epoch)
+	if ours != (wire.Slots{}) && epoch > s.self.ConfigEpoch && (byLog || !s.named()) {
+		s.doubt(epoch, &ours)
 	}
 	return &rest
 }

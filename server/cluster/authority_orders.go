@@ -3,9 +3,11 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/mistake"
+	"github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
 // The orders of sentinels. Each names the log that it comes from and the change that it belongs to. The
@@ -49,7 +51,7 @@ func (s *State) Obey(o Order) error {
 		return nil // it was told already
 	case !isLog(o.Log) || !ofLog(o.Change*changeEpochs) || o.Change > maxChange:
 		return errors.New("Invalid id of sentinels, or number of a change")
-	case a.log != "" && a.log != o.Log:
+	case a.log != "" && a.log != o.Log && !mistake.Made(mistake.AnySet):
 		return errors.New("This node obeys other sentinels")
 	case o.Change <= a.change, o.Change <= s.highestEpoch()/changeEpochs:
 		return errOldOrder
@@ -72,14 +74,20 @@ func (s *State) Obey(o Order) error {
 // that the log still says so: an order that was on its way for long makes no second master.
 func (s *State) LeadBy(o Order, epoch uint64, asked time.Time, slots []int) error {
 	a := &s.authority
+	if a.log == "" && len(slots) == 0 && s.self.IsMaster() {
+		if err := s.enter(o, epoch); err != nil {
+			return err
+		}
+	}
 	if err := s.belongs(o); err != nil {
 		return err
 	}
 	leader := s.self.leader()
+	contested := slices.ContainsFunc(slots, a.contested.Has)
 	switch {
 	case epoch/changeEpochs != o.Change && !mistake.Made(mistake.AnyChange):
 		return errors.New("Invalid epoch: it is not of this change")
-	case epoch < max(leader.ConfigEpoch, a.rival), epoch == leader.ConfigEpoch && leader != s.self:
+	case epoch < leader.ConfigEpoch && !mistake.Made(mistake.OldOrder), contested && epoch < a.rival && !asked.After(a.doubted), epoch == leader.ConfigEpoch && leader != s.self:
 		return errOldOrder
 	case asked.After(s.now) || s.since(asked) > s.trust():
 		return notYet("the question that this answers is too old")
@@ -87,21 +95,27 @@ func (s *State) LeadBy(o Order, epoch uint64, asked time.Time, slots []int) erro
 	if asked.After(a.confirmed) {
 		a.confirmed, s.standing.due = asked, true
 	}
+	if asked.After(a.doubted) { // the log has not named the rival: somebody had told us of slots that it has no more
+		a.rival, a.contested = 0, wire.Slots{}
+	}
 	if epoch == s.self.ConfigEpoch {
 		return nil
 	}
 	s.logf("The sentinels have made this node the master of %d slots, in epoch %d", len(slots), epoch)
+	a.rival, a.contested, a.asked, a.restarted = 0, wire.Slots{}, 0, false
 	s.self.ConfigEpoch, s.currentEpoch = epoch, max(s.currentEpoch, epoch)
-	if !s.self.IsMaster() {
-		s.lead()
-	}
 	s.hold(slots)
 	s.tell()
 	return nil
 }
 
-// hold makes these slots, in any order, the ones of this node. The keys of others that it had are old.
+// hold makes this node the master of these slots, in any order. The keys of others that it had are old. A
+// replica may have keys of any slot: its master gave them away, and did not come to delete them.
 func (s *State) hold(slots []int) {
+	promoted := !s.self.IsMaster()
+	if promoted {
+		s.lead()
+	}
 	var mine [Slots]bool
 	for _, slot := range slots {
 		if mine[slot] = true; s.slots.owner[slot] != s.self {
@@ -110,8 +124,12 @@ func (s *State) hold(slots []int) {
 	}
 	var lost []int
 	for slot, owner := range s.slots.owner {
-		if owner == s.self && !mine[slot] {
-			s.setOwner(slot, nil) // the bus tells whose it is
+		switch {
+		case mine[slot]:
+		case owner == s.self:
+			s.setOwner(slot, s.successor(slot))
+			lost = append(lost, slot)
+		case promoted && !mistake.Made(mistake.KeepGiven):
 			lost = append(lost, slot)
 		}
 	}
@@ -146,14 +164,41 @@ func (s *State) FollowBy(o Order, epoch uint64, id string) error {
 	s.promote(n)
 	n.ConfigEpoch, s.currentEpoch = max(n.ConfigEpoch, epoch), max(s.currentEpoch, epoch)
 	for slot, owner := range s.slots.owner {
-		if owner == s.self {
-			s.setOwner(slot, n)
+		if owner != s.self {
+			continue
+		}
+		s.setOwner(slot, n)
+		if s.authority.rival != epoch || !s.authority.contested.Has(slot) {
+			s.slots.disown(slot) // others may have got it since: whoever claims it has it
 		}
 	}
-	s.authority.confirmed, s.authority.rival = time.Time{}, 0
+	s.authority = authority{log: o.Log, change: o.Change}
 	s.logf("The sentinels have made this node a replica of %s", id)
 	s.follow(n)
 	return nil
+}
+
+// enter has a new master without slots obey a log that governs already: the bus has told of its epochs.
+func (s *State) enter(o Order, epoch uint64) error {
+	switch {
+	case !isLog(o.Log) || !ofLog(epoch) || epoch/changeEpochs != o.Change:
+		return errors.New("Invalid id of sentinels, number of a change, or epoch")
+	case o.Change <= s.authority.change:
+		return errOldOrder
+	case s.highestEpoch()/changeEpochs != o.Change:
+		return notYet("nothing of that change is known here")
+	case s.self.slots > 0:
+		return errors.New("This node has slots by itself")
+	}
+	s.submit(o)
+	return nil
+}
+
+func (s *State) submit(o Order) {
+	s.authority = authority{log: o.Log, change: o.Change}
+	s.election = election{}
+	s.saving.due, s.saving.urgent, s.standing.due = true, true, true
+	s.logf("The sentinels %s lead this cluster (change %d)", o.Log, o.Change)
 }
 
 // join has this node obey a log that governs already. That this one does is proved by the epoch that it
@@ -169,10 +214,7 @@ func (s *State) join(o Order, epoch uint64, n *Node) error {
 	case s.self.slots > 0:
 		return notYet("this node has slots, and has not heard of a newer owner")
 	}
-	s.authority = authority{log: o.Log, change: o.Change}
-	s.election = election{}
-	s.saving.due, s.saving.urgent, s.standing.due = true, true, true
-	s.logf("The sentinels %s lead this cluster (change %d)", o.Log, o.Change)
+	s.submit(o)
 	return nil
 }
 
@@ -203,9 +245,6 @@ func (s *State) Free(o Order, last Last) error {
 	}
 	if last.Epoch > s.self.leader().ConfigEpoch && !mistake.Made(mistake.FreeForgets) {
 		s.self.ConfigEpoch = last.Epoch
-		if !s.self.IsMaster() {
-			s.lead()
-		}
 		s.hold(last.Slots)
 	}
 	s.free(o.Change, last.Decided && !mistake.Made(mistake.FreeForgets))
@@ -218,7 +257,7 @@ func (s *State) FreeByHand() error {
 		return errors.New("No sentinels lead this cluster")
 	}
 	last := max(s.authority.change, s.highestEpoch()/changeEpochs)
-	s.free(last+2-last%2, true) // the next even one
+	s.free(last+2-last%2, !mistake.Made(mistake.FreeByHand)) // the next even one
 	return nil
 }
 

@@ -222,6 +222,93 @@ func TestNewLeaderIsNoFollower(t *testing.T) {
 	}
 }
 
+// A master that was away hears of a successor that has given slots away since. It does not tell others that the
+// successor has them: their owner would doubt itself.
+func TestSuccessorHasLessSlots(t *testing.T) {
+	m := newMember(t)
+	obey(1)(m)
+	leadBy(1, 1, 0)(m)
+	m.hears(2, &wire.Packet{Type: wire.Ping}, func(p *wire.Packet) { // 5 is its slot, and 6 went to 3
+		p.ConfigEpoch, p.CurrentEpoch = epochOf(1, 4), epochOf(1, 4)
+		p.Slots.Add(5)
+	})
+	if err := m.FollowBy(Order{testLog, 1}, epochOf(1, 4), id(2)); err != nil {
+		t.Fatal(err)
+	}
+	if told := m.claim().slots; !told.Has(5) || told.Has(6) {
+		t.Errorf("it says that the successor has slot 5: %v, and 6: %v", told.Has(5), told.Has(6))
+	}
+	m.hears(3, &wire.Packet{Type: wire.Ping}, func(p *wire.Packet) {
+		p.ConfigEpoch, p.CurrentEpoch = epochOf(1, 3), epochOf(1, 4)
+		p.Slots.Add(6)
+	})
+	if owner := m.Owner(6); owner.ID != id(3) {
+		t.Errorf("slot 6 is %s's", owner.ID)
+	}
+}
+
+// A master that has given slots away by the word of the log sends a message before it says which slots it has
+// now. Whoever gets them must not believe that they have stayed there: it would delete the keys.
+func TestMessageIsNoClaim(t *testing.T) {
+	m := newMember(t)
+	slot := 0
+	for m.Owner(slot) == nil || m.Owner(slot).ID != id(2) {
+		slot++
+	}
+	m.authority = authority{log: id(9), change: m.self.ConfigEpoch / changeEpochs}
+	asked := m.Owner(slot).ConfigEpoch
+	newer := func(p *wire.Packet) { p.ConfigEpoch = asked + 1 }
+	if m.hears(2, &wire.Packet{Type: wire.Publish}, newer); m.Overruled(slot, asked) {
+		t.Error("a message counts as a claim")
+	}
+	if m.hears(2, &wire.Packet{Type: wire.Ping}, newer); !m.Overruled(slot, asked) {
+		t.Error("a claim does not count")
+	}
+}
+
+// Hearsay stops a master only until a sentinel has answered a question that was asked since.
+func TestDoubtEnds(t *testing.T) {
+	script{
+		{obey(1), ""}, {leadBy(1, 1, 0), ""}, {claims(2, epochOf(1, 2)), "01 closed"},
+		{leadBy(1, 1, 0), old},
+		{wait(time.Second), "01 closed"},
+		{leadBy(1, 1, -2*time.Second), old},
+		{leadBy(1, 1, 0), ""},
+		{wait(0), "01 served"},
+	}.run(t)
+}
+
+// A replica that leads from now on may have keys of any slot that the log has given away: its master did not
+// come to delete them.
+func TestNewLeaderDropsWhatWasGiven(t *testing.T) {
+	m := newMember(t)
+	if err := errors.Join(m.DelSlots(ownSlots()), m.Replicate(id(3), 0)); err != nil {
+		t.Fatal(err)
+	}
+	obey(1)(m)
+	var lead, others []int
+	for slot, owner := range m.slots.owner {
+		if owner != nil && owner.ID == id(3) && len(lead) < 10 {
+			lead = append(lead, slot)
+		} else {
+			others = append(others, slot)
+		}
+	}
+	if err := m.LeadBy(Order{testLog, 1}, epochOf(1, 1), m.now, lead); err != nil {
+		t.Fatal(err)
+	}
+	for _, slot := range lead {
+		if m.Outdated(slot) || m.Owner(slot) != m.self {
+			t.Fatalf("slot %d is not its own", slot)
+		}
+	}
+	for _, slot := range others {
+		if !m.Outdated(slot) {
+			t.Fatalf("the keys of slot %d stay", slot)
+		}
+	}
+}
+
 // Free nodes number their epochs above all that the log gave; a master that was not told of its last
 // one hears of it. A change without a map raises nothing.
 func TestFree(t *testing.T) {

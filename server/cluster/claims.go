@@ -39,7 +39,7 @@ func (s *State) insist(n *Node, p *wire.Packet) {
 		}
 	}
 	if older {
-		s.logf("Node %s still claims slots that have moved here: my claim gets a new epoch", n.ID)
+		s.logf("Node %s still claims slots that have moved here: my claim gets a new epoch", n)
 		s.newEpoch()
 	}
 }
@@ -57,7 +57,7 @@ func (s *State) correct(l *Link, n *Node, p *wire.Packet) {
 		if owner == nil || owner == n || !p.Slots.Has(slot) || owner.ConfigEpoch <= p.ConfigEpoch || s.slots.disowned.Has(slot) {
 			continue
 		}
-		c := &wire.Claim{Owner: owner.ID, ConfigEpoch: owner.ConfigEpoch, Slots: owner.claims}
+		c := &wire.Claim{Owner: owner.ID, ConfigEpoch: owner.ConfigEpoch, Slots: s.claimedBy(owner.claims)}
 		if owner == s.self {
 			c.ConfigEpoch, c.Slots = s.saving.shown.epoch, s.saving.shown.slots
 		}
@@ -66,6 +66,18 @@ func (s *State) correct(l *Link, n *Node, p *wire.Packet) {
 		s.send(l, update)
 		return
 	}
+}
+
+// claimedBy returns claims without the slots that their owner does not claim itself any more.
+func (s *State) claimedBy(claims wire.Slots) wire.Slots {
+	if s.slots.abandoned > 0 {
+		for slot := range Slots {
+			if s.slots.disowned.Has(slot) {
+				claims.Remove(slot)
+			}
+		}
+	}
+	return claims
 }
 
 // update handles a newer claim that somebody told us of.
@@ -121,8 +133,12 @@ func (s *State) claimed(n *Node, epoch uint64, claims *wire.Slots) {
 // in total.
 func (s *State) lost(slots []int, n *Node, total int) {
 	leader := s.self.leader()
-	if leader.slots == 0 && (s.conf.ReplicaMigration || total == len(slots)) {
-		s.logf("Configuration change detected. Reconfiguring myself as a replica of %s", n.ID)
+	follows := s.conf.ReplicaMigration || total == len(slots)
+	if s.named() { // a shard without slots is one all the same: only who takes the master's place is followed
+		follows = n.Shard != "" && n.Shard == s.self.Shard
+	}
+	if leader.slots == 0 && follows {
+		s.logf("Configuration change detected. Reconfiguring myself as a replica of %s", n)
 		s.follow(n)
 		return
 	}
@@ -136,7 +152,7 @@ func (s *State) lost(slots []int, n *Node, total int) {
 func (s *State) followHigher() {
 	m := s.self.Master
 	if m != nil && m.Master != nil && m.Master != s.self {
-		s.logf("My master is a replica now. Reconfiguring myself as a replica of %s", m.Master.ID)
+		s.logf("My master is a replica now. Reconfiguring myself as a replica of %s", m.Master)
 		s.follow(m.Master)
 	}
 }
@@ -148,6 +164,7 @@ func (s *State) follow(n *Node) {
 	clear(s.slots.migrating)
 	clear(s.slots.importing)
 	clear(s.slots.taken)
+	s.slots.promised = nil
 	s.slots.outdated = wire.Slots{} // all our keys are replaced
 	s.self.Flags = s.self.Flags&^(Master|MigrateTo) | Replica
 	s.self.Master = n
@@ -172,6 +189,7 @@ func (s *State) lead() {
 			}
 		}
 	}
+	s.keepPromises()
 	s.endHandover()
 	s.election = election{}
 	s.routeAll()

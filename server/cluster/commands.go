@@ -86,7 +86,7 @@ func (s *State) SetMigrating(slot int, id string) error {
 		return err
 	}
 	s.slots.migrating[slot] = to
-	s.changedSlot(slot)
+	s.opened(slot)
 	return nil
 }
 
@@ -95,7 +95,7 @@ func (s *State) SetImporting(slot int, id string) error {
 	if s.slots.owner[slot] == s.self {
 		return fmt.Errorf("I'm already the owner of hash slot %d", slot)
 	}
-	if s.Outdated(slot) || s.saving.shown.outdated.Has(slot) { // after a restart what comes now would be deleted
+	if s.Outdated(slot) {
 		return fmt.Errorf("The keys that slot %d had here are still being deleted. Try again in a moment", slot)
 	}
 	from, err := s.otherEnd(id)
@@ -103,7 +103,7 @@ func (s *State) SetImporting(slot int, id string) error {
 		return err
 	}
 	s.slots.importing[slot] = from
-	s.changedSlot(slot)
+	s.opened(slot)
 	return nil
 }
 
@@ -123,7 +123,7 @@ func (s *State) otherEnd(id string) (*Node, error) {
 func (s *State) SetStable(slot int) {
 	delete(s.slots.migrating, slot)
 	delete(s.slots.importing, slot)
-	s.changedSlot(slot)
+	s.opened(slot)
 }
 
 // SetOwner gives a slot to the master with this id, as this server sees it. keys is how many
@@ -147,10 +147,10 @@ func (s *State) SetOwner(slot int, id string, keys int) error {
 		delete(s.slots.importing, slot)
 		s.slots.taken[slot] = from
 		s.BumpEpoch() // so that our claim is newer than the former owner's
-		s.tell()
+		s.take(slot)
 	}
 	if wasOurs && n != s.self && s.self.slots == 0 && s.conf.ReplicaMigration {
-		s.logf("Configuration change detected. Reconfiguring myself as a replica of %s", n.ID)
+		s.logf("Configuration change detected. Reconfiguring myself as a replica of %s", n)
 		s.follow(n)
 	}
 	return nil

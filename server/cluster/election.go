@@ -151,7 +151,7 @@ func (s *State) vote(r *Node, p *wire.Packet) {
 			s.send(r.to, s.packet(wire.AuthAck))
 		}
 		s.saving.next.votes = append(s.saving.next.votes, r)
-		s.logf("Failover auth granted to %s for epoch %d", r.ID, s.currentEpoch)
+		s.logf("Failover auth granted to %s for epoch %d", r, s.currentEpoch)
 	}
 }
 

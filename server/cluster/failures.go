@@ -49,7 +49,7 @@ func (s *State) answered(n *Node) {
 	if !n.IsMaster() || n.slots == 0 || s.since(n.failedAt) > 2*s.conf.NodeTimeout {
 		n.Flags &^= Failed
 		s.saving.due, s.standing.due = true, true
-		s.logf("Clear FAIL state for node %s: it is reachable again", n.ID)
+		s.logf("Clear FAIL state for node %s: it is reachable again", n)
 	}
 }
 
@@ -108,7 +108,7 @@ func (s *State) believeFailure(n, from *Node) {
 	if n == nil || n == s.self || n.Flags&Failed != 0 {
 		return
 	}
-	s.logf("FAIL message received from %s about %s", from.ID, n.ID)
+	s.logf("FAIL message received from %s about %s", from, n)
 	s.fail(n)
 }
 

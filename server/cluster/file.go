@@ -29,7 +29,28 @@ func (s *State) File() []byte {
 	if s.authority.change > 0 && !mistake.Made(mistake.PromiseInMemory) {
 		b = append(append(b, " authority "...), s.authority.text()...)
 	}
+	if s.authority.asked > 0 {
+		b = fmt.Appendf(b, " asked-epoch %d", s.authority.asked)
+	}
 	return append(b, '\n')
+}
+
+// Lines that [Note] adds begin so. They tell what has happened since the file was written.
+const (
+	noteLine  = "vars "
+	takenLine = noteLine + "taken-slots " // slots that have moved here
+	openLine  = noteLine + "open-slot "   // see appendOpenSlot
+)
+
+// whole is text without a line after the last that a Save wrote, if a loss of power has cut it off.
+func whole(text string) string {
+	added := strings.TrimRight(text, "\x00")
+	end := strings.LastIndexByte(added, '\n') + 1
+	last, saved := added[end:], strings.Contains(added[:end], "\nvars currentEpoch ")
+	if saved && (strings.HasPrefix(last, noteLine) || strings.HasPrefix(noteLine, last)) {
+		return added[:end]
+	}
+	return text
 }
 
 // Load returns the node that text describes: nodes.conf of this program or of Redis 3 to 8.
@@ -38,7 +59,7 @@ func Load(text []byte, conf Config, opt Options, now time.Time) (*State, error) 
 	s := newState(conf, opt)
 	s.now = now
 	var lines [][]string
-	for i, line := range strings.Split(string(text), "\n") {
+	for i, line := range strings.Split(whole(string(text)), "\n") {
 		fields := strings.Fields(line)
 		lines = append(lines, fields)
 		if len(fields) == 0 || fields[0] == "vars" {
@@ -155,6 +176,13 @@ func (s *State) loadVars(fields []string) (err error) {
 			}
 		case "authority":
 			s.authority, err = parseAuthority(value)
+		case "asked-epoch": // after authority
+			s.authority.asked, err = strconv.ParseUint(value, 10, 64)
+			s.authority.restarted = true
+		case "taken-slots":
+			err = s.loadTaken(value)
+		case "open-slot":
+			err = s.loadNoted(value)
 		case "outdated-slots":
 			var slots []int
 			if slots, err = ParseSlots(value); s.self.IsMaster() {
@@ -169,6 +197,30 @@ func (s *State) loadVars(fields []string) (err error) {
 		return fmt.Errorf("%s has no value", fields[0])
 	}
 	return nil
+}
+
+func (s *State) loadTaken(value string) error {
+	slots, err := ParseSlots(value)
+	if !s.self.IsMaster() {
+		return err
+	}
+	for _, slot := range slots {
+		delete(s.slots.importing, slot)
+		s.slots.set(slot, s.self)
+	}
+	return err
+}
+
+// loadNoted reads what appendOpenSlot writes.
+func (s *State) loadNoted(f string) error {
+	number, _, open := strings.Cut(f, "-")
+	slot, err := parseSlot(number)
+	delete(s.slots.migrating, slot)
+	delete(s.slots.importing, slot)
+	if err != nil || !open {
+		return err
+	}
+	return s.loadOpen(s.self, f)
 }
 
 // loadSlots reads 5, 7-9, [93->-ID] or [77-<-ID].

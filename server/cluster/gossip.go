@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"strings"
 	"time"
 
 	"github.com/vedette-ha/vedette/server/cluster/wire"
@@ -25,6 +26,9 @@ func (s *State) greeting(t wire.Type, extends bool) *wire.Packet {
 	}
 	if extends && s.self.Shard != "" {
 		p.Extensions = append(p.Extensions, wire.NewShardID(s.self.Shard))
+	}
+	if extends && s.self.HumanName != "" {
+		p.Extensions = append(p.Extensions, wire.NewName(wire.HumanName, s.self.HumanName))
 	}
 	return p
 }
@@ -100,11 +104,13 @@ func address(g *wire.Gossip) Address {
 
 // learnExtensions reads what newer versions say besides.
 func (s *State) learnExtensions(n *Node, extensions []wire.Extension) {
-	hostname := ""
+	hostname, name := "", ""
 	for _, e := range extensions {
 		switch e.Type {
 		case wire.Hostname:
 			hostname = e.Text()
+		case wire.HumanName:
+			name = e.Text()
 		case wire.ShardID:
 			n.Flags |= Extends
 			if id := e.Text(); isID(id) && id != n.Shard {
@@ -116,6 +122,9 @@ func (s *State) learnExtensions(n *Node, extensions []wire.Extension) {
 				s.forgetToo(id, time.Duration(min(seconds, 3600))*time.Second)
 			}
 		}
+	}
+	if isPlain(name) && name != n.HumanName {
+		n.HumanName = string([]byte(name))
 	}
 	if isHostname(hostname) && hostname != n.Hostname {
 		n.Hostname = string([]byte(hostname))
@@ -131,6 +140,11 @@ func isHostname(name string) bool {
 		}
 	}
 	return len(name) < 256
+}
+
+// isPlain tells whether a name can stand in the log.
+func isPlain(name string) bool {
+	return len(name) < 256 && !strings.ContainsFunc(name, func(c rune) bool { return c <= ' ' || c > '~' })
 }
 
 // adoptShard gives a replica the shard of its master.

@@ -78,7 +78,7 @@ func (s *State) handOver(r *Node) {
 	}
 	if s.handover.replica != r { // else it asks again, and may rely on the offset that it was told
 		s.endHandover()
-		s.logf("Manual failover requested by replica %s.", r.ID)
+		s.logf("Manual failover requested by replica %s.", r)
 	}
 	s.handover = handover{until: s.now.Add(handoverTime), replica: r}
 	s.do(PauseWrites{Until: s.now.Add(handoverPause)})

@@ -15,22 +15,22 @@ func TestWorldHandover(t *testing.T) {
 		w.form(3)
 		w.lag = 30 // busy machines: what was sent first on one connection may be read last
 		for n := range 3 {
-			old, heir := w.machines[n], w.machines[n+3]
+			old, successor := w.machines[n], w.machines[n+3]
 			for _, m := range w.machines {
-				if m.redis = nil; m != old && m != heir {
+				if m.redis = nil; m != old && m != successor {
 					m.watchAsRedis()
 				}
 			}
 			asked := w.now
-			for again := w.now; !heir.self.IsMaster(); w.run(time.Millisecond) {
+			for again := w.now; !successor.self.IsMaster(); w.run(time.Millisecond) {
 				if !w.now.Before(again) {
-					_ = heir.Failover(Coordinated)
-					heir.send(heir.self.Master.to, heir.packet(wire.ManualStart)) // Redis asks its master each time
-					heir.act()
+					_ = successor.Failover(Coordinated)
+					successor.send(successor.self.Master.to, successor.packet(wire.ManualStart)) // Redis asks its master each time
+					successor.act()
 					again = w.now.Add(w.ms(50, 200))
 				}
 				if w.now.Sub(asked) > 2*time.Second {
-					w.failf("seed %d: m%d does not lead %v after it was asked to", seed, heir.n, w.now.Sub(asked))
+					w.failf("seed %d: m%d does not lead %v after it was asked to", seed, successor.n, w.now.Sub(asked))
 				}
 			}
 			for range 1000 {
@@ -41,8 +41,8 @@ func TestWorldHandover(t *testing.T) {
 					}
 				}
 			}
-			if !old.follows(heir) {
-				w.failf("seed %d: m%d does not follow m%d", seed, old.n, heir.n)
+			if !old.follows(successor) {
+				w.failf("seed %d: m%d does not follow m%d", seed, old.n, successor.n)
 			}
 		}
 		if why := w.disagreement(); why != "" {

@@ -24,7 +24,7 @@ func (s *State) Leave(now time.Time) {
 	s.leaving = leaving{on: true}
 	if r := s.bestReplica(); r != nil && r.Flags&Extends != 0 {
 		s.leaving.until = now.Add(answerTime)
-		s.logf("Asking replica %s to take over before this server ends.", r.ID)
+		s.logf("Asking replica %s to take over before this server ends.", r)
 		s.send(r.to, s.packet(wire.ManualStart))
 	}
 }

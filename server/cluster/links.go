@@ -90,6 +90,16 @@ func (s *State) Disconnect(n *Node, to, from bool) {
 	}
 }
 
+// DisconnectAll closes every connection of the bus, before this node ends.
+func (s *State) DisconnectAll() {
+	for _, n := range s.nodes {
+		s.hangUp(n.to)
+	}
+	for _, l := range slices.Clone(s.inbound) {
+		s.hangUp(l)
+	}
+}
+
 func (s *State) unlink(l *Link) {
 	l.open, l.closed = false, true
 	if n := l.Node; n != nil && n.to == l {

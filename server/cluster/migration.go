@@ -26,7 +26,7 @@ func (s *State) migrate() {
 	}
 	for _, n := range s.nodes { // of all who could, the one with the lowest id goes
 		if n == s.self {
-			s.logf("Migrating to orphaned master %s", orphan.ID)
+			s.logf("Migrating to orphaned master %s", orphan)
 			s.follow(orphan)
 			return
 		}

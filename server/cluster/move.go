@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/vedette-ha/vedette/internal/mistake"
 	"github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
 // Slots move at once: the source sends their keys while it goes on serving them, then it holds the
 // slots for a moment, sends the rest, and the target takes them by a new epoch. If the source hears
-// no answer, it keeps them by an even newer one.
+// no answer, it keeps them by an even newer one. While a log decides, that gives them to the target: see
+// authority_moves.go.
 
 // CanMove is why some slots of ours cannot move to the master with this id.
 func (s *State) CanMove(slots []int, to string) error {
@@ -18,8 +20,8 @@ func (s *State) CanMove(slots []int, to string) error {
 	switch {
 	case err != nil:
 		return err
-	case s.Led() != nil:
-		return s.Led()
+	case s.unsettled() != nil:
+		return s.unsettled()
 	case n == s.self:
 		return errors.New("The slots are to move to this node, which has them")
 	case !s.self.IsMaster():
@@ -44,10 +46,10 @@ func (s *State) CanReceive(slots []int, from string) error {
 	switch {
 	case err != nil:
 		return err
-	case s.Led() != nil:
-		return s.Led()
 	case !s.self.IsMaster():
 		return errors.New("Target node is not a master")
+	case s.unsettled() != nil:
+		return s.unsettled()
 	case !s.standing.up:
 		return errors.New("The cluster is down for the target node")
 	}
@@ -68,10 +70,10 @@ func (s *State) CanReceive(slots []int, from string) error {
 func (s *State) HighestEpoch() uint64 { return s.highestEpoch() }
 
 // HoldSlots makes Route send commands on some slots of ours away, while their last writes are on the
-// way to another master. nil ends that.
-func (s *State) HoldSlots(slots []int) {
+// way to the master with the id to. nil ends that.
+func (s *State) HoldSlots(slots []int, to string) {
 	before := s.slots.held
-	s.slots.held = wire.Slots{}
+	s.slots.held, s.slots.heldFor = wire.Slots{}, to
 	for _, slot := range slots {
 		s.slots.held.Add(slot)
 	}
@@ -87,6 +89,9 @@ func (s *State) Holds(slot int) bool { return s.slots.held.Has(slot) }
 // the one that the source has named: it must be new to everybody, so that the source can name a newer
 // one if it does not hear of this.
 func (s *State) ReceiveSlots(slots []int, from string, epoch uint64) error {
+	if !s.VotesDecide() {
+		return errLogDecides
+	}
 	if err := s.CanReceive(slots, from); err != nil {
 		return err
 	}
@@ -125,4 +130,31 @@ func (s *State) KeepSlots(epoch uint64) {
 		s.currentEpoch = max(s.currentEpoch, epoch)
 		s.newEpoch()
 	}
+}
+
+// Promise tells a replica that its master may take slots by this epoch from now on: their keys are here.
+// If that one dies, nobody else may have heard who has them.
+func (s *State) Promise(slots []int, epoch uint64) {
+	if s.slots.promised == nil {
+		s.slots.promised = map[int]uint64{}
+	}
+	for _, slot := range slots {
+		s.slots.promised[slot] = epoch
+	}
+	s.currentEpoch = max(s.currentEpoch, epoch)
+	if m := s.self.Master; m != nil { // who votes may know it already
+		m.ConfigEpoch = max(m.ConfigEpoch, epoch)
+	}
+}
+
+// keepPromises takes the slots that our master may have taken at last, unless somebody has a newer claim.
+func (s *State) keepPromises() {
+	if s.VotesDecide() && !mistake.Made(mistake.BreakPromise) {
+		for slot, epoch := range s.slots.promised {
+			if owner := s.slots.owner[slot]; owner == nil || owner.ConfigEpoch < epoch {
+				s.setOwner(slot, s.self)
+			}
+		}
+	}
+	s.slots.promised = nil
 }

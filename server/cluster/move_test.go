@@ -13,15 +13,15 @@ func TestHeldSlots(t *testing.T) {
 	m.standing.up = true
 	m.routeAll()
 	serves := func(slot int) bool { return m.Route(slot)&Serve != 0 }
-	m.HoldSlots([]int{5, 6})
+	m.HoldSlots([]int{5, 6}, id(2))
 	if serves(5) || serves(6) || !serves(7) || !m.Holds(5) || m.Owner(5) != m.Myself() {
 		t.Error("5 and 6 are held, and nothing else changes")
 	}
-	m.HoldSlots([]int{6, 7})
+	m.HoldSlots([]int{6, 7}, id(2))
 	if !serves(5) || serves(6) || serves(7) {
 		t.Error("now 6 and 7 are held")
 	}
-	if m.HoldSlots(nil); !serves(6) || !serves(7) {
+	if m.HoldSlots(nil, ""); !serves(6) || !serves(7) {
 		t.Error("none is held any more")
 	}
 }

@@ -75,7 +75,7 @@ func (w *world) move(slot int, from, to *machine) {
 	w.log = append(w.log, fmt.Sprintf("slot %d moves from m%d to m%d", slot, from.n, to.n))
 	var next func(i int)
 	next = func(i int) {
-		if i > 4 && to.State != nil && to.Saving() && !to.saving.failed { // it answers when its claim is on disk
+		if i > 4 && to.State != nil && to.Owner(slot) == to.self && !to.Keeps(slot) && !to.saving.failed { // it answers when its claim is on disk
 			w.after(5*time.Millisecond, func() { next(i) })
 			return
 		}

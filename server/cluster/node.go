@@ -24,6 +24,8 @@ type Node struct {
 	PongAt    time.Time // when its last answer came
 	Connected bool      // we have a connection to its bus port
 
+	HumanName string // what its operator calls it; empty: nothing
+
 	slots  int        // how many it owns
 	claims wire.Slots // which
 
@@ -89,6 +91,14 @@ func (f Flags) String() string {
 		return "noflags"
 	}
 	return string(b[:len(b)-1])
+}
+
+// String names the node in the log: by its id, and as people call it.
+func (n *Node) String() string {
+	if n.HumanName == "" {
+		return n.ID
+	}
+	return n.ID + " (" + n.HumanName + ")"
 }
 
 // IsMaster tells whether the node is a master, with or without slots.

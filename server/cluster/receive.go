@@ -66,7 +66,8 @@ func (s *State) heard(n *Node, p *wire.Packet) {
 		s.currentEpoch = p.CurrentEpoch
 		s.saving.due = true
 	}
-	if p.Master == "" && p.ConfigEpoch > n.ConfigEpoch {
+	claims := p.Type == wire.Ping || p.Type == wire.Pong || p.Type == wire.Meet || !s.named() // of others nobody reads the slots
+	if p.Master == "" && p.ConfigEpoch > n.ConfigEpoch && claims {
 		n.ConfigEpoch = p.ConfigEpoch
 		s.saving.due = true
 	}

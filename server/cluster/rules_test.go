@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"strings"
@@ -322,5 +323,157 @@ func TestMovedSlotStays(t *testing.T) {
 	m.hears(2, &wire.Packet{Type: wire.Pong}, claim(90, true))
 	if m.Owner(150) != m.Node(id(2)) {
 		t.Error("it cannot be taken")
+	}
+}
+
+// A move of many slots does not wait for the disk at each: our epoch is there since the first one, and a
+// line at the end of nodes.conf keeps the others. It also comes back from a file that was cut off.
+func TestMovedSlotIsNoted(t *testing.T) {
+	m := newMember(t)
+	var file []byte
+	take := func(slot int) (saves, notes int) {
+		if err := errors.Join(m.SetImporting(slot, id(2)), m.SetOwner(slot, id(1), 0)); err != nil {
+			t.Fatal(err)
+		}
+		m.Turn(m.now)
+		for actions := m.Take(); len(actions) > 0; actions = m.Take() {
+			for _, a := range actions {
+				switch a := a.(type) {
+				case Save:
+					saves, file = saves+1, a.Text
+					m.Saved(nil, m.now)
+				case Note:
+					notes, file = notes+1, append(file, a.Text...)
+					if m.Keeps(slot) {
+						t.Errorf("slot %d is promised before it is written", slot)
+					}
+					m.Noted(nil, m.now)
+				}
+			}
+		}
+		if !m.Keeps(slot) {
+			t.Errorf("slot %d is not kept", slot)
+		}
+		return saves, notes
+	}
+	if saves, notes := take(150); saves != 1 || notes != 0 {
+		t.Errorf("the first slot: %d saves, %d notes", saves, notes)
+	}
+	for slot := 151; slot < 154; slot++ {
+		if saves, notes := take(slot); saves != 0 || notes != 1 {
+			t.Errorf("slot %d: %d saves, %d notes", slot, saves, notes)
+		}
+	}
+	for cut := range len(takenLine) + 4 { // the last line is lost, or whole
+		s, err := Load(file[:len(file)-cut], config(), options(), m.now)
+		if err != nil {
+			t.Fatalf("%d bytes are missing: %v", cut, err)
+		}
+		if got := s.Owner(152) == s.self && (s.Owner(153) == s.self) == (cut == 0) && s.Importing(152) == nil; !got {
+			t.Errorf("%d bytes are missing: slot 153 belongs to %v", cut, s.Owner(153))
+		}
+	}
+	if _, err := Load(file[:bytes.Index(file, []byte("vars"))+10], config(), options(), m.now); err == nil {
+		t.Error("a file without its epochs is accepted")
+	}
+	m.conf.SyncMoves = true
+	if saves, notes := take(154); saves != 1 || notes != 0 {
+		t.Errorf("with each write on disk: %d saves, %d notes", saves, notes)
+	}
+}
+
+// Keys move as soon as a slot is open, so it is open after a restart, too, and closed if it was closed: what
+// nodes.conf said before the last command is not enough.
+func TestOpenSlotIsNoted(t *testing.T) {
+	m := newMember(t)
+	m.tell()
+	var file []byte
+	for _, step := range []struct {
+		do   func() error
+		want string // of the slots 50, which is ours, and 150
+	}{
+		{func() error { return m.SetMigrating(50, id(2)) }, "to " + id(2)},
+		{func() error { return m.SetImporting(150, id(2)) }, "to " + id(2) + " from " + id(2)},
+		{func() error { m.SetStable(50); return nil }, " from " + id(2)},
+		{func() error { m.SetStable(150); return nil }, ""},
+	} {
+		if err := step.do(); err != nil {
+			t.Fatal(err)
+		}
+		m.Turn(m.now)
+		for actions := m.Take(); len(actions) > 0; actions = m.Take() {
+			for _, a := range actions {
+				switch a := a.(type) {
+				case Save:
+					file = a.Text
+					m.Saved(nil, m.now)
+				case Note:
+					file = append(file, a.Text...)
+					m.Noted(nil, m.now)
+				}
+			}
+		}
+		s, err := Load(file, config(), options(), m.now)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := ""
+		if to := s.Migrating(50); to != nil {
+			got = "to " + to.ID
+		}
+		if from := s.Importing(150); from != nil {
+			got += " from " + from.ID
+		}
+		if got != step.want {
+			t.Errorf("after a restart: %q, want %q. The file:\n%s", got, step.want, file)
+		}
+	}
+}
+
+// A slot that is no longer ours by the time that the file can be written is not noted.
+func TestLostSlotIsNotNoted(t *testing.T) {
+	m := newMember(t)
+	m.tell()
+	m.Turn(m.now)
+	if err := errors.Join(m.SetImporting(150, id(2)), m.SetOwner(150, id(1), 0)); err != nil {
+		t.Fatal(err)
+	}
+	m.saving.taken, m.saving.opened = []int{150, 151}, nil
+	m.Saved(nil, m.now)
+	m.saving.due = false
+	m.Take()
+	m.Turn(m.now)
+	if a := m.Take(); len(a) != 1 || string(a[0].(Note).Text) != takenLine+"150\n" {
+		t.Errorf("%v", a)
+	}
+}
+
+// Who waits for nodes.conf waits for what is being written, and for another file only if something has
+// changed since.
+func TestHurryWritesNothingTwice(t *testing.T) {
+	m := newMember(t)
+	saves := func() (n int) {
+		m.Turn(m.now)
+		for _, a := range m.Take() {
+			if _, ok := a.(Save); ok {
+				n++
+			}
+		}
+		return n
+	}
+	m.tell()
+	if n := saves(); n != 1 {
+		t.Fatalf("%d files are written", n)
+	}
+	m.Hurry()
+	if m.Saved(nil, m.now); saves() != 0 {
+		t.Error("the same is written again")
+	}
+	m.tell()
+	saves()
+	m.saving.due = true // a change that nobody waits for
+	m.Hurry()
+	if m.Saved(nil, m.now); saves() != 1 {
+		t.Error("what has changed meanwhile is not written at once")
 	}
 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"slices"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/mistake"
@@ -17,6 +18,12 @@ type saving struct {
 	busy   bool // the loop is writing it
 	failed bool
 	after  time.Time // when the next try may begin, if this is not urgent or the last one failed
+
+	// What the end of the file is to say.
+	taken  []int        // slots that have moved here
+	opened map[int]bool // slots that were opened or closed by hand
+
+	noted []int // of taken, what is being written there
 
 	next promises // what the next file makes safe
 	now  promises // what the one that is being written makes safe
@@ -39,6 +46,7 @@ type claim struct {
 	slots  wire.Slots // ours, or our master's
 
 	outdated wire.Slots // no packet has them
+	asked    uint64     // nor this: see AskLog
 }
 
 func (s *State) claim() (c claim) {
@@ -46,7 +54,7 @@ func (s *State) claim() (c claim) {
 	if leader != s.self {
 		c.master = leader.ID
 	}
-	c.epoch, c.slots, c.outdated = leader.ConfigEpoch, leader.claims, s.slots.outdated
+	c.epoch, c.slots, c.outdated, c.asked = leader.ConfigEpoch, s.claimedBy(leader.claims), s.slots.outdated, s.authority.asked
 	return c
 }
 
@@ -64,7 +72,8 @@ func (s *State) save() {
 	if f.busy || s.now.Before(f.after) && (f.failed || !f.urgent) {
 		return
 	}
-	f.due, f.urgent, f.busy = false, false, true
+	f.due, f.urgent, f.busy, f.taken = false, false, true, nil
+	clear(f.opened)
 	f.after = s.now.Add(savePause)
 	f.now, f.next = f.next, promises{}
 	f.made = s.claim()
@@ -86,7 +95,7 @@ func (s *State) Saved(err error, now time.Time) {
 		return
 	}
 	stepsDown := f.shown.master == "" && f.made.master != "" && f.shown.slots != (wire.Slots{})
-	if stepsDown && !mistake.Made(mistake.QuietHeir) {
+	if stepsDown && !mistake.Made(mistake.QuietSuccessor) {
 		s.nameHeir()
 	}
 	newRole := f.shown.master != f.made.master
@@ -113,5 +122,82 @@ func (s *State) nameHeir() {
 	s.broadcastBack(p, others)
 }
 
+// Hurry has the file written as soon as it can be: somebody waits for that. What is being written already
+// is enough if nothing has changed since.
+func (s *State) Hurry() { s.saving.urgent = s.saving.due }
+
 // tell makes what we claim known to everybody, once it is on disk.
 func (s *State) tell() { s.saving.due, s.saving.urgent, s.saving.next.tell = true, true, true }
+
+// take makes known that a slot has moved here, key by key. A move of many slots must not wait for the disk at
+// each of them: our epoch is there already, so a note is enough for our claim to outlive this process.
+// Who wants the keys themselves on disk before an answer gets that for the slot, too.
+func (s *State) take(slot int) {
+	f := &s.saving
+	if s.conf.SyncMoves || f.failed || f.shown.master != "" || f.shown.epoch != s.self.ConfigEpoch {
+		s.tell()
+		return
+	}
+	f.taken = append(f.taken, slot)
+	delete(f.opened, slot) // that closes it
+}
+
+// opened makes known that a slot was opened or closed by hand: from now on keys move, and after a restart
+// this server must still know where they are. It waits for the disk as take does, or if the file says that
+// what is in the slot is to be deleted.
+func (s *State) opened(slot int) {
+	s.changedSlot(slot)
+	f := &s.saving
+	if s.conf.SyncMoves || f.failed || f.shown.outdated.Has(slot) {
+		s.Hurry()
+		return
+	}
+	if f.opened == nil {
+		f.opened = map[int]bool{}
+	}
+	f.opened[slot] = true
+}
+
+// note writes the slots that have moved here, and are still ours, and those that are open now, or no longer,
+// to the end of nodes.conf.
+func (s *State) note() {
+	f := &s.saving
+	f.noted = slices.DeleteFunc(f.taken, func(slot int) bool { return s.slots.owner[slot] != s.self })
+	var text []byte
+	if len(f.noted) > 0 {
+		text = append(text, takenLine+FormatSlots(f.noted)+"\n"...)
+	}
+	for slot := range f.opened {
+		text = append(s.appendOpenSlot(append(text, openLine...), slot), '\n')
+	}
+	clear(f.opened)
+	if f.taken = nil; len(text) > 0 {
+		f.busy = true
+		s.do(Note{Text: text})
+	}
+}
+
+// Noted must be called when the text of a Note was written, or could not be.
+func (s *State) Noted(err error, now time.Time) {
+	s.now = now
+	f := &s.saving
+	noted := f.noted
+	f.busy, f.noted = false, nil
+	if err != nil {
+		f.due, f.urgent = true, true // a whole file has no half a line at its end
+		return
+	}
+	for _, slot := range noted {
+		if s.slots.owner[slot] == s.self {
+			f.shown.slots.Add(slot)
+			f.made.slots.Add(slot)
+		}
+	}
+	s.tellAll(false)
+}
+
+// Keeps tells whether nodes.conf says that a slot is ours, with our present epoch.
+func (s *State) Keeps(slot int) bool {
+	shown := &s.saving.shown
+	return shown.master == "" && shown.epoch == s.self.ConfigEpoch && shown.slots.Has(slot)
+}

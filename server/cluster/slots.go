@@ -43,6 +43,8 @@ type slots struct {
 
 	outdated wire.Slots // see Outdated
 	held     wire.Slots // see HoldSlots
+	heldFor  string
+	promised map[int]uint64 // see Promise
 }
 
 func (t *slots) init() {
@@ -248,13 +250,19 @@ func (s *State) appendOpen(b []byte) []byte {
 	open := slices.Concat(slices.Collect(maps.Keys(s.slots.migrating)), slices.Collect(maps.Keys(s.slots.importing)))
 	slices.Sort(open)
 	for _, slot := range slices.Compact(open) {
-		b = strconv.AppendInt(append(b, " ["...), int64(slot), 10)
-		if to := s.slots.migrating[slot]; to != nil {
-			b = append(append(b, "->-"...), to.ID...)
-		} else {
-			b = append(append(b, "-<-"...), s.slots.importing[slot].ID...)
-		}
-		b = append(b, ']')
+		b = append(s.appendOpenSlot(append(b, " ["...), slot), ']')
+	}
+	return b
+}
+
+// appendOpenSlot writes 93->-ID, 77-<-ID, or the number alone if the slot is closed.
+func (s *State) appendOpenSlot(b []byte, slot int) []byte {
+	b = strconv.AppendInt(b, int64(slot), 10)
+	if to := s.slots.migrating[slot]; to != nil {
+		return append(append(b, "->-"...), to.ID...)
+	}
+	if from := s.slots.importing[slot]; from != nil {
+		return append(append(b, "-<-"...), from.ID...)
 	}
 	return b
 }

@@ -49,6 +49,7 @@ type Options struct {
 // Config is what the user set. An accepted change is in force with the next tick.
 type Config struct {
 	Announce         Address // of this server, as the others should see it
+	HumanName        string  // cluster-announce-human-nodename
 	NodeTimeout      time.Duration
 	PingInterval     time.Duration // 0: the package decides
 	FullCoverage     bool          // cluster-require-full-coverage
@@ -57,6 +58,7 @@ type Config struct {
 	ReplPingPeriod   time.Duration // repl-ping-replica-period
 	ReplicaMigration bool          // cluster-allow-replica-migration
 	MigrationBarrier int           // cluster-migration-barrier
+	SyncMoves        bool          // a slot that was moved here is on disk before the answer, as each write is
 }
 
 // New returns a node that is alone, with a new id and without slots.
@@ -89,7 +91,7 @@ func (s *State) Configure(c Config) {
 		s.self.Address, s.self.Flags = announce, flags
 		s.saving.due = true
 	}
-	s.conf = c
+	s.conf, s.self.HumanName = c, c.HumanName
 	s.standing.due = true
 }
 
@@ -184,6 +186,9 @@ func (s *State) Turn(now time.Time) {
 	}
 	if s.saving.due {
 		s.save()
+	}
+	if len(s.saving.taken)+len(s.saving.opened) > 0 && !s.saving.busy {
+		s.note()
 	}
 }
 

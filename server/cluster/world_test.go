@@ -221,6 +221,16 @@ func (m *machine) carryOut(a Action) {
 			m.disk = a.Text
 			m.Saved(nil, m.w.now)
 		})
+	case Note:
+		m.soon(m.w.ms(0, 2), func() {
+			if m.full {
+				m.disk = append(m.disk, a.Text[:len(a.Text)/2]...)
+				m.Noted(errors.New("no space left on device"), m.w.now)
+				return
+			}
+			m.disk = append(m.disk, a.Text...)
+			m.Noted(nil, m.w.now)
+		})
 	case Follow:
 		m.note("follows " + a.Master.ID[:4])
 		if m.master != a.Master {
@@ -367,7 +377,7 @@ func (m *machine) crash() {
 	m.life++
 }
 
-// form makes the machines a cluster: so many masters, the rest are replicas.
+// form makes the machines a cluster: the first are masters, the rest replicas.
 func (w *world) form(masters int) {
 	for n, m := range w.machines[:masters] {
 		slots := allSlots()[n*Slots/masters : (n+1)*Slots/masters]

@@ -22,7 +22,8 @@ var errJSON = errors.New("a JSON document is corrupt")
 
 func jsonText(v keyspace.Value) []byte {
 	if v.Object != nil {
-		return v.Object.(*json.Doc).Root().AppendTo(nil)
+		root := v.Object.(*json.Doc).Root()
+		return root.AppendTo(make([]byte, 0, root.Size()))
 	}
 	return v.Bytes
 }
@@ -56,7 +57,7 @@ func JSONText(v *rdb.Value) ([]byte, error) {
 	}
 	switch v.ModuleVersion {
 	case jsonOld, jsonPlain:
-		text, err := json.Append(nil, v.Parts[0].String)
+		text, err := json.Append(make([]byte, 0, len(v.Parts[0].String)), v.Parts[0].String)
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", errJSON, err)
 		}

@@ -126,13 +126,13 @@ func (c *Ctx) parseFieldOps(ops []fieldOp) (_ []fieldOp, last int64, err error) 
 	for args := c.Args[2:]; len(args) > 0; {
 		op, n := fieldOp{over: over}, 4
 		switch word := args[0]; {
-		case fold(word, "GET") && len(args) >= 3:
+		case resp.Is(word, "GET") && len(args) >= 3:
 			op.verb, n = fieldGet, 3
-		case fold(word, "SET") && len(args) >= 4:
+		case resp.Is(word, "SET") && len(args) >= 4:
 			op.verb = fieldSet
-		case fold(word, "INCRBY") && len(args) >= 4:
+		case resp.Is(word, "INCRBY") && len(args) >= 4:
 			op.verb = fieldIncr
-		case fold(word, "OVERFLOW") && len(args) >= 2:
+		case resp.Is(word, "OVERFLOW") && len(args) >= 2:
 			if over, err = parseOverflow(args[1]); err != nil {
 				return nil, 0, err
 			}
@@ -173,11 +173,11 @@ func (c *Ctx) parseFieldOp(op *fieldOp, args [][]byte) (err error) {
 
 func parseOverflow(word []byte) (overflow, error) {
 	switch {
-	case fold(word, "WRAP"):
+	case resp.Is(word, "WRAP"):
 		return overflowWrap, nil
-	case fold(word, "SAT"):
+	case resp.Is(word, "SAT"):
 		return overflowSat, nil
-	case fold(word, "FAIL"):
+	case resp.Is(word, "FAIL"):
 		return overflowFail, nil
 	}
 	return 0, errOverflow

@@ -115,7 +115,7 @@ func (r *bitRange) parse(args [][]byte) error {
 		return resp.ErrNotInteger
 	}
 	if len(args) > 2 {
-		if r.inBits = fold(args[2], "BIT"); !r.inBits && !fold(args[2], "BYTE") {
+		if r.inBits = resp.Is(args[2], "BIT"); !r.inBits && !resp.Is(args[2], "BYTE") {
 			return resp.ErrSyntax
 		}
 	}
@@ -223,13 +223,13 @@ func cmdBitPos(c *Ctx) error {
 func cmdBitOp(c *Ctx) error {
 	var op bitOp
 	switch word := c.Args[1]; {
-	case fold(word, "AND"):
+	case resp.Is(word, "AND"):
 		op = bitAnd
-	case fold(word, "OR"):
+	case resp.Is(word, "OR"):
 		op = bitOr
-	case fold(word, "XOR"):
+	case resp.Is(word, "XOR"):
 		op = bitXor
-	case fold(word, "NOT"):
+	case resp.Is(word, "NOT"):
 		op = bitNot
 	default:
 		return resp.ErrSyntax

@@ -23,13 +23,18 @@ type Wait struct {
 	// Args is the command to run when a key is ready, where it is not the one
 	// received (XREAD, for which $ is the last entry at the time it blocks).
 	Args [][]byte
+
+	// AtEnd is a command that only reads. It gives the reply when the time is up, instead of a
+	// null array, and, with OrGone, when the key is deleted (TS.READ, which then answers with
+	// the samples that there are).
+	AtEnd [][]byte
 }
 
 // Block makes the session wait, and reports true: the handler returns without a
 // reply, and the command runs again, from its start, when one of the keys is ready.
 // It then serves itself, or blocks again, which keeps its place in time: the timeout
 // counts from the first call. When the time is up the server replies with a null
-// array. What w holds is copied.
+// array, or as [Wait] says. What w holds is copied.
 //
 // It returns false where a command cannot wait, such as in a transaction: the
 // handler then replies as if the time were up.

@@ -5,6 +5,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/codec"
 	"github.com/vedette-ha/vedette/server/keyspace"
+	"github.com/vedette-ha/vedette/server/keyspace/own"
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
 )
 
@@ -33,6 +34,9 @@ type Ctx struct {
 	// A handler that keeps the memory sets it to nil.
 	Given []byte
 
+	// Payload is the third argument, if it is large and was read before. Whoever uses it sets it to nil.
+	Payload *Payload
+
 	// Scratch is empty memory, lent for one run, to edit a blob in. Store a grown
 	// slice back, so that the next command has the room.
 	Scratch []byte
@@ -45,6 +49,7 @@ type Ctx struct {
 
 	ids        []stream.ID // lent by lendIDs
 	claimWords [14][]byte  // of the effect of a claim, which comes often
+	ownType    own.Type    // the last that MODULE APPLY named, which comes again
 }
 
 // Host is what a command asks of its server beyond keys and replies. It is called
@@ -155,3 +160,17 @@ func (c *Ctx) Dirty() int { return c.dirty }
 
 // Effects is the number of effects declared so far.
 func (c *Ctx) Effects() int { return c.effects }
+
+// CopyArgs copies a command that outlives the buffer it came in.
+func CopyArgs(args [][]byte) [][]byte {
+	size := 0
+	for _, a := range args {
+		size += len(a)
+	}
+	kept, mem := make([][]byte, len(args)), make([]byte, 0, size)
+	for i, a := range args {
+		mem = append(mem, a...)
+		kept[i] = mem[len(mem)-len(a) : len(mem) : len(mem)]
+	}
+	return kept
+}

@@ -91,15 +91,12 @@ func cmdRestore(c *Ctx) error {
 	if ttl < 0 {
 		return resp.Errorf("ERR Invalid TTL value, must be >= 0")
 	}
-	parse := rdb.ParseDump
-	if c.Opt.SkipChecksums {
-		parse = rdb.ParseDumpUnsummed
+	var val keyspace.Value
+	if p := c.Payload; p != nil {
+		val, err, c.Payload = p.value, p.err, nil
+	} else {
+		val, err = readDump(c.Args[3], c.Opt.SkipChecksums, &c.Opt.Limits)
 	}
-	read, err := parse(c.Args[3])
-	if err != nil {
-		return restoreError(err)
-	}
-	val, err := codec.Read(&read, &c.Opt.Limits)
 	if err != nil {
 		return restoreError(err)
 	}
@@ -169,11 +166,11 @@ func parseRestoreOptions(c *Ctx) (o restoreOptions, err error) {
 	args := c.Args[4:]
 	for i := 0; i < len(args); i++ {
 		switch {
-		case fold(args[i], "REPLACE"):
+		case resp.Is(args[i], "REPLACE"):
 			o.replace = true
-		case fold(args[i], "ABSTTL"):
+		case resp.Is(args[i], "ABSTTL"):
 			o.absTTL = true
-		case fold(args[i], "IDLETIME") && i+1 < len(args) && o.freq == nil:
+		case resp.Is(args[i], "IDLETIME") && i+1 < len(args) && o.freq == nil:
 			i++
 			v, ok := resp.ParseInt(args[i])
 			if !ok {
@@ -183,7 +180,7 @@ func parseRestoreOptions(c *Ctx) (o restoreOptions, err error) {
 				return o, resp.Errorf("ERR Invalid IDLETIME value, must be >= 0")
 			}
 			o.idle = &v
-		case fold(args[i], "FREQ") && i+1 < len(args) && o.idle == nil:
+		case resp.Is(args[i], "FREQ") && i+1 < len(args) && o.idle == nil:
 			i++
 			v, ok := resp.ParseInt(args[i])
 			if !ok {

@@ -55,15 +55,15 @@ func parseStringOptions(args [][]byte, isSet bool) (o stringOptions, err error) 
 	for i := 0; i < len(args); i++ {
 		a := args[i]
 		switch {
-		case isSet && fold(a, "NX") && !o.xx:
+		case isSet && resp.Is(a, "NX") && !o.xx:
 			o.nx = true
-		case isSet && fold(a, "XX") && !o.nx:
+		case isSet && resp.Is(a, "XX") && !o.nx:
 			o.xx = true
-		case isSet && fold(a, "GET"):
+		case isSet && resp.Is(a, "GET"):
 			o.get = true
-		case isSet && fold(a, "KEEPTTL") && o.expireArg == nil:
+		case isSet && resp.Is(a, "KEEPTTL") && o.expireArg == nil:
 			o.keepTTL = true
-		case !isSet && fold(a, "PERSIST") && o.expireArg == nil:
+		case !isSet && resp.Is(a, "PERSIST") && o.expireArg == nil:
 			o.persist = true
 		default:
 			f, ok := expireForm(a)
@@ -80,13 +80,13 @@ func parseStringOptions(args [][]byte, isSet bool) (o stringOptions, err error) 
 
 func expireForm(word []byte) (f timeForm, ok bool) {
 	switch {
-	case fold(word, "EX"):
+	case resp.Is(word, "EX"):
 		return timeForm{seconds: true}, true
-	case fold(word, "PX"):
+	case resp.Is(word, "PX"):
 		return timeForm{}, true
-	case fold(word, "EXAT"):
+	case resp.Is(word, "EXAT"):
 		return timeForm{seconds: true, absolute: true}, true
-	case fold(word, "PXAT"):
+	case resp.Is(word, "PXAT"):
 		return timeForm{absolute: true}, true
 	}
 	return f, false
@@ -120,13 +120,13 @@ type expireCondition struct{ nx, xx, gt, lt bool }
 func parseExpireCondition(args [][]byte) (o expireCondition, err error) {
 	for _, a := range args {
 		switch {
-		case fold(a, "NX"):
+		case resp.Is(a, "NX"):
 			o.nx = true
-		case fold(a, "XX"):
+		case resp.Is(a, "XX"):
 			o.xx = true
-		case fold(a, "GT"):
+		case resp.Is(a, "GT"):
 			o.gt = true
-		case fold(a, "LT"):
+		case resp.Is(a, "LT"):
 			o.lt = true
 		default:
 			return o, resp.Errorf("ERR Unsupported option %s", a)

@@ -176,7 +176,7 @@ func parseScanOptions(args [][]byte, hasType bool) (o scanOptions, err error) {
 			return o, resp.ErrSyntax
 		}
 		switch {
-		case fold(args[0], "COUNT"):
+		case resp.Is(args[0], "COUNT"):
 			v, ok := resp.ParseInt(args[1])
 			if !ok {
 				return o, resp.ErrNotInteger
@@ -185,12 +185,12 @@ func parseScanOptions(args [][]byte, hasType bool) (o scanOptions, err error) {
 				return o, resp.ErrSyntax
 			}
 			o.count = int(v)
-		case fold(args[0], "MATCH"):
+		case resp.Is(args[0], "MATCH"):
 			o.match = args[1]
 			if len(o.match) == 1 && o.match[0] == '*' {
 				o.match = nil
 			}
-		case hasType && fold(args[0], "TYPE"):
+		case hasType && resp.Is(args[0], "TYPE"):
 			o.typ, o.byType = string(lower(args[1])), true
 		default:
 			return o, resp.ErrSyntax
@@ -323,9 +323,9 @@ func cmdCopy(c *Ctx) error {
 	toDB, replace := c.DBIndex, false
 	for i := 3; i < len(c.Args); i++ {
 		switch {
-		case fold(c.Args[i], "REPLACE"):
+		case resp.Is(c.Args[i], "REPLACE"):
 			replace = true
-		case fold(c.Args[i], "DB") && i+1 < len(c.Args):
+		case resp.Is(c.Args[i], "DB") && i+1 < len(c.Args):
 			i++
 			var err error
 			if toDB, err = c.Database(c.Args[i]); err != nil {

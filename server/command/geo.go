@@ -33,7 +33,7 @@ var wordZADD = []byte("zadd") // as Redis writes it to replicas
 func cmdGeoAdd(c *Ctx) error {
 	var o zaddOptions
 	places := c.Args[2:]
-	for len(places) > 0 && (fold(places[0], "NX") || fold(places[0], "XX") || fold(places[0], "CH")) {
+	for len(places) > 0 && (resp.Is(places[0], "NX") || resp.Is(places[0], "XX") || resp.Is(places[0], "CH")) {
 		o.word(places[0])
 		places = places[1:]
 	}
@@ -86,13 +86,13 @@ var errUnit = resp.Errorf("ERR unsupported unit provided. please use M, KM, FT, 
 // parseUnit returns a unit's length in meters.
 func parseUnit(arg []byte) (float64, error) {
 	switch {
-	case fold(arg, "M"):
+	case resp.Is(arg, "M"):
 		return 1, nil
-	case fold(arg, "KM"):
+	case resp.Is(arg, "KM"):
 		return 1000, nil
-	case fold(arg, "FT"):
+	case resp.Is(arg, "FT"):
 		return 0.3048, nil
-	case fold(arg, "MI"):
+	case resp.Is(arg, "MI"):
 		return 1609.34, nil
 	}
 	return 0, errUnit
@@ -151,37 +151,28 @@ func (c *Ctx) writeDistance(d float64) {
 
 // GEOHASH key [member ...]
 func cmdGeoHash(c *Ctx) error {
-	v, _, err := c.readZSet(c.Args[1])
-	if err != nil {
-		return err
-	}
-	c.Out.Array(len(c.Args) - 2)
-	for _, member := range c.Args[2:] {
-		p, ok := placeOf(v, member)
-		if !ok {
-			c.Out.Null()
-			continue
-		}
+	return c.eachPlace(c.Out.Null, func(p geohash.Point) {
 		var text [16]byte
 		c.Out.Bulk(geohash.AppendText(text[:0], p))
-	}
-	return nil
+	})
 }
 
 // GEOPOS key [member ...]
-func cmdGeoPos(c *Ctx) error {
+func cmdGeoPos(c *Ctx) error { return c.eachPlace(c.Out.NullArray, c.writePlace) }
+
+// eachPlace replies with an array: what reply writes for each member that there is, and none for others.
+func (c *Ctx) eachPlace(none func(), reply func(geohash.Point)) error {
 	v, _, err := c.readZSet(c.Args[1])
 	if err != nil {
 		return err
 	}
 	c.Out.Array(len(c.Args) - 2)
 	for _, member := range c.Args[2:] {
-		p, ok := placeOf(v, member)
-		if !ok {
-			c.Out.NullArray()
-			continue
+		if p, ok := placeOf(v, member); ok {
+			reply(p)
+		} else {
+			none()
 		}
-		c.writePlace(p)
 	}
 	return nil
 }

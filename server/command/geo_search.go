@@ -171,19 +171,19 @@ func (q *geoQuery) parseOptions(args [][]byte, f *geoForm) error {
 // flag reads an option of one word, and returns how many words it read.
 func (q *geoQuery) flag(arg []byte, f *geoForm) int {
 	switch {
-	case fold(arg, "WITHDIST"):
+	case resp.Is(arg, "WITHDIST"):
 		q.withDist = true
-	case fold(arg, "WITHHASH"):
+	case resp.Is(arg, "WITHHASH"):
 		q.withHash = true
-	case fold(arg, "WITHCOORD"):
+	case resp.Is(arg, "WITHCOORD"):
 		q.withCoord = true
-	case fold(arg, "ANY"):
+	case resp.Is(arg, "ANY"):
 		q.any = true
-	case fold(arg, "ASC"):
+	case resp.Is(arg, "ASC"):
 		q.sort = 1
-	case fold(arg, "DESC"):
+	case resp.Is(arg, "DESC"):
 		q.sort = -1
-	case f.store && fold(arg, "STOREDIST"):
+	case f.store && resp.Is(arg, "STOREDIST"):
 		q.storeDist = true
 	default:
 		return 0
@@ -196,7 +196,7 @@ func (q *geoQuery) option(args [][]byte, f *geoForm) (int, error) {
 	switch {
 	case len(args) < 2:
 		return 0, nil
-	case fold(args[0], "COUNT"):
+	case resp.Is(args[0], "COUNT"):
 		n, ok := resp.ParseInt(args[1])
 		if !ok {
 			return 0, resp.ErrNotInteger
@@ -205,9 +205,9 @@ func (q *geoQuery) option(args [][]byte, f *geoForm) (int, error) {
 			return 0, errCount
 		}
 		q.count = n
-	case f.storeWord && fold(args[0], "STORE"):
+	case f.storeWord && resp.Is(args[0], "STORE"):
 		q.storeKey, q.isStore, q.storeDist = args[1], true, false
-	case f.storeWord && fold(args[0], "STOREDIST"):
+	case f.storeWord && resp.Is(args[0], "STOREDIST"):
 		q.storeKey, q.isStore, q.storeDist = args[1], true, true
 	default:
 		return 0, nil
@@ -218,20 +218,20 @@ func (q *geoQuery) option(args [][]byte, f *geoForm) (int, error) {
 // where reads GEOSEARCH's place and shape.
 func (q *geoQuery) where(args [][]byte) (n int, err error) {
 	switch {
-	case len(args) > 1 && fold(args[0], "FROMMEMBER") && (!q.hasFrom || q.hasMember):
+	case len(args) > 1 && resp.Is(args[0], "FROMMEMBER") && (!q.hasFrom || q.hasMember):
 		q.hasFrom, q.hasMember = true, true
 		if !q.there {
 			return 2, nil
 		}
 		return 2, q.fromMember(args[1])
-	case len(args) > 2 && fold(args[0], "FROMLONLAT") && !q.hasMember:
+	case len(args) > 2 && resp.Is(args[0], "FROMLONLAT") && !q.hasMember:
 		q.hasFrom = true
 		q.shape.Center, err = parsePlace(args[1:])
 		return 3, err
-	case len(args) > 2 && fold(args[0], "BYRADIUS") && (!q.hasShape || !q.shape.Box):
+	case len(args) > 2 && resp.Is(args[0], "BYRADIUS") && (!q.hasShape || !q.shape.Box):
 		q.hasShape = true
 		return 3, q.byRadius(args[1:])
-	case len(args) > 3 && fold(args[0], "BYBOX") && (!q.hasShape || q.shape.Box):
+	case len(args) > 3 && resp.Is(args[0], "BYBOX") && (!q.hasShape || q.shape.Box):
 		q.hasShape = true
 		return 4, q.byBox(args[1:])
 	}

@@ -98,7 +98,7 @@ func (c *Ctx) fieldTime(arg []byte, f timeForm) (int64, error) {
 // parseFields reads FIELDS numfields field [field ...] to the end of the words;
 // badNumber is the error for a number that is none, or below one.
 func parseFields(args [][]byte, badNumber string) ([][]byte, error) {
-	if len(args) == 0 || !fold(args[0], "FIELDS") {
+	if len(args) == 0 || !resp.Is(args[0], "FIELDS") {
 		return nil, resp.Errorf("ERR Mandatory argument FIELDS is missing or not at the right position")
 	}
 	if len(args) < 2 {
@@ -308,16 +308,16 @@ func (c *Ctx) parseFieldOptions(isSet bool) (o fieldOptions, err error) {
 	for i := 2; i < len(c.Args); i++ {
 		a := c.Args[i]
 		f, isTime := expireForm(a)
-		isLast := fold(a, last)
+		isLast := resp.Is(a, last)
 		switch {
-		case fold(a, "FIELDS"):
+		case resp.Is(a, "FIELDS"):
 			o.fields, err = c.parsePairs(c.Args[i+1:], isSet)
 			return o, err
-		case isSet && (fold(a, "FNX") || fold(a, "FXX")):
+		case isSet && (resp.Is(a, "FNX") || resp.Is(a, "FXX")):
 			if o.fnx || o.fxx {
 				return o, resp.Errorf("ERR Only one of FXX or FNX arguments can be specified")
 			}
-			o.fnx, o.fxx = fold(a, "FNX"), fold(a, "FXX")
+			o.fnx, o.fxx = resp.Is(a, "FNX"), resp.Is(a, "FXX")
 		case !isTime && !isLast:
 			return o, resp.Errorf("ERR unknown argument: %s", a)
 		case o.hasTime || o.keepTTL || o.persist:

@@ -18,7 +18,7 @@ func cmdHRandField(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	withValues := len(c.Args) == 4 && fold(c.Args[3], "WITHVALUES")
+	withValues := len(c.Args) == 4 && resp.Is(c.Args[3], "WITHVALUES")
 	if len(c.Args) > 3 && !withValues {
 		return resp.ErrSyntax
 	}

@@ -41,7 +41,7 @@ func cmdHScan(c *Ctx) error {
 // cutWord removes an option without an argument, where it stands for itself.
 func cutWord(args [][]byte, word string) (rest [][]byte, found bool) {
 	for i := 0; i < len(args); i += 2 {
-		if fold(args[i], word) {
+		if resp.Is(args[i], word) {
 			rest = append(append(rest, args[:i]...), args[i+1:]...)
 			return rest, true
 		}

@@ -253,21 +253,21 @@ func cmdPFDebug(c *Ctx) error {
 		return errPFNoKey
 	}
 	switch word := c.Args[1]; {
-	case fold(word, "GETREG"):
+	case resp.Is(word, "GETREG"):
 		return c.showRegisters(key, b)
-	case fold(word, "DECODE"):
+	case resp.Is(word, "DECODE"):
 		if hll.IsDense(b) {
 			return errPFNotSparse
 		}
 		c.Scratch = hll.Decode(c.Scratch[:0], b)
 		c.Out.Bulk(c.Scratch)
-	case fold(word, "ENCODING"):
+	case resp.Is(word, "ENCODING"):
 		if hll.IsDense(b) {
 			c.Out.Status("dense")
 		} else {
 			c.Out.Status("sparse")
 		}
-	case fold(word, "TODENSE"):
+	case resp.Is(word, "TODENSE"):
 		_, converted, err := c.makeDense(key, b)
 		if err != nil {
 			return err

@@ -2,6 +2,7 @@ package command
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/keyspace"
@@ -78,11 +79,12 @@ func (c *Ctx) findJSON(key []byte) (e keyspace.Entry, there bool, err error) {
 
 // mutableJSON is the document that e was just found to hold, for changes. storeJSON or a
 // deletion of the key must follow.
-func mutableJSON(e keyspace.Entry) *json.Doc {
+func (c *Ctx) mutableJSON(e keyspace.Entry) *json.Doc {
 	if o, large := e.MutableObject(); large {
 		return o.(*json.Doc)
 	}
-	return json.New(e.Bytes())
+	c.Scratch = slices.Grow(c.Scratch[:0], json.TextMax)
+	return json.Editable(e.Bytes(), c.Scratch)
 }
 
 // storeJSON makes d the value of key, and keeps the expiry.
@@ -97,11 +99,17 @@ func (c *Ctx) storeJSON(key []byte, d *json.Doc) error {
 }
 
 // jsonPath reads a path; the root, legacy, where args has none at i.
-func jsonPath(args [][]byte, i int) (*json.Path, error) {
-	if i >= len(args) {
-		return json.ParsePath([]byte{'.'})
+func jsonPath(args [][]byte, i int) (*json.Path, error) { return jsonPathBy(json.ParsePath, args, i) }
+
+// jsonQuery is jsonPath for commands that reply with values, which may be calculated.
+func jsonQuery(args [][]byte, i int) (*json.Path, error) { return jsonPathBy(json.ParseQuery, args, i) }
+
+func jsonPathBy(parse func([]byte) (*json.Path, error), args [][]byte, i int) (*json.Path, error) {
+	text := []byte{'.'}
+	if i < len(args) {
+		text = args[i]
 	}
-	p, err := json.ParsePath(args[i])
+	p, err := parse(text)
 	if err != nil {
 		return nil, resp.Errorf("%v", err)
 	}
@@ -204,7 +212,7 @@ func (ch *jsonChange) run(c *Ctx, key []byte) error {
 		return errJSONPath(ch.text, ch.or)
 	}
 	if wanted.Len() > 0 {
-		d := mutableJSON(e)
+		d := c.mutableJSON(e)
 		d.Change(wanted, func(i int, v json.Value) (json.Value, bool) { return ch.change(d, i, v), true })
 		if ch.anyChanged(wanted.Len()) {
 			if err := c.storeJSON(key, d); err != nil {

@@ -109,7 +109,7 @@ func fromEnd(i, n int) int {
 func cmdJSONArrPop(c *Ctx) error {
 	args, format := c.Args[2:], byte('s')
 	var err error
-	if len(args) > 1 && fold(args[0], "FORMAT") {
+	if len(args) > 1 && resp.Is(args[0], "FORMAT") {
 		if format, err = jsonFormat(c, args[1]); err != nil {
 			return err
 		}

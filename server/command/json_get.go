@@ -24,16 +24,16 @@ func parseJSONGet(c *Ctx) (o jsonGet, err error) {
 	for len(args) > 0 {
 		var target *[]byte
 		switch {
-		case fold(args[0], "INDENT"):
+		case resp.Is(args[0], "INDENT"):
 			target = &o.layout.Indent
-		case fold(args[0], "NEWLINE"):
+		case resp.Is(args[0], "NEWLINE"):
 			target = &o.layout.Newline
-		case fold(args[0], "SPACE"):
+		case resp.Is(args[0], "SPACE"):
 			target = &o.layout.Space
-		case fold(args[0], "NOESCAPE"):
+		case resp.Is(args[0], "NOESCAPE"):
 			args = args[1:]
 			continue
-		case fold(args[0], "FORMAT"):
+		case resp.Is(args[0], "FORMAT"):
 		default:
 			o.paths = append(o.paths, args[0])
 			args = args[1:]
@@ -60,11 +60,11 @@ func jsonFormat(c *Ctx, word []byte) (byte, error) {
 		return 0, resp.Errorf("ERR FORMAT argument is not supported on RESP2")
 	}
 	switch {
-	case fold(word, "STRING"), fold(word, "JSON"):
+	case resp.Is(word, "STRING"), resp.Is(word, "JSON"):
 		return 's', nil
-	case fold(word, "EXPAND"):
+	case resp.Is(word, "EXPAND"):
 		return 'e', nil
-	case fold(word, "EXPAND1"):
+	case resp.Is(word, "EXPAND1"):
 		return '1', nil
 	}
 	return 0, resp.Errorf("ERR wrong JSON format: STRING, JSON, EXPAND or EXPAND1")
@@ -116,7 +116,7 @@ func (c *Ctx) jsonBulk(v json.Value) {
 // text appends what the paths name: one value, or an object with a member for each path.
 func (o *jsonGet) text(dst []byte, root json.Value) ([]byte, error) {
 	if len(o.paths) <= 1 {
-		p, err := jsonPath(o.paths, 0)
+		p, err := jsonQuery(o.paths, 0)
 		if err != nil {
 			return dst, err
 		}
@@ -125,7 +125,7 @@ func (o *jsonGet) text(dst []byte, root json.Value) ([]byte, error) {
 	paths := make([]*json.Path, len(o.paths))
 	first := true // of several matches counts: all paths are legacy
 	for i, text := range o.paths {
-		if p, err := json.ParsePath(text); err == nil { // a bad one is left out
+		if p, err := json.ParseQuery(text); err == nil { // a bad one is left out
 			paths[i] = p
 			first = first && p.Legacy
 		}
@@ -200,7 +200,7 @@ func (c *Ctx) jsonExpanded(root json.Value, o *jsonGet) error {
 	paths := make([]*json.Path, len(o.paths))
 	for i := range paths {
 		var err error
-		if paths[i], err = jsonPath(o.paths, i); err != nil {
+		if paths[i], err = jsonQuery(o.paths, i); err != nil {
 			return err
 		}
 	}
@@ -268,7 +268,7 @@ func (c *Ctx) jsonNumber(v json.Value) {
 // JSON.MGET key [key ...] path
 func cmdJSONMGet(c *Ctx) error {
 	last := len(c.Args) - 1
-	p, err := jsonPath(c.Args, last)
+	p, err := jsonQuery(c.Args, last)
 	if err != nil {
 		return err
 	}
@@ -328,7 +328,7 @@ func cmdJSONResp(c *Ctx) error {
 		c.Out.Null()
 		return nil
 	}
-	p, err := jsonPath(c.Args, 2)
+	p, err := jsonQuery(c.Args, 2)
 	if err != nil {
 		return err
 	}
@@ -372,13 +372,13 @@ func (c *Ctx) jsonNested(v json.Value) {
 
 // JSON.DEBUG MEMORY key [path]
 func cmdJSONDebug(c *Ctx) error {
-	if fold(c.Args[1], "HELP") && len(c.Args) == 2 {
+	if resp.Is(c.Args[1], "HELP") && len(c.Args) == 2 {
 		c.Out.Array(2)
 		c.Out.BulkString("MEMORY <key> [path] - reports memory usage")
 		c.Out.BulkString("HELP                - this message")
 		return nil
 	}
-	if !fold(c.Args[1], "MEMORY") {
+	if !resp.Is(c.Args[1], "MEMORY") {
 		return resp.Errorf("ERR unknown subcommand - try `JSON.DEBUG HELP`")
 	}
 	if len(c.Args) < 3 || len(c.Args) > 4 {

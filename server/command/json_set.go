@@ -6,17 +6,20 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/json"
 )
 
-// JSON.SET key path value [NX | XX] [FORMAT STRING | JSON]
+// JSON.SET key path value [NX | XX] [FORMAT STRING | JSON] [FPHA FP16 | BF16 | FP32 | FP64]
 func cmdJSONSet(c *Ctx) error {
 	var only byte // 'n': if it is not there, 'x': if it is
+	var floats *json.Floats
 	for words := c.Args[4:]; len(words) > 0; words = words[1:] {
 		switch word := words[0]; {
-		case fold(word, "FORMAT") && len(words) > 1 && (fold(words[1], "STRING") || fold(words[1], "JSON")):
+		case resp.Is(word, "FORMAT") && len(words) > 1 && (resp.Is(words[1], "STRING") || resp.Is(words[1], "JSON")):
 			words = words[1:]
-		case fold(word, "NX") && only == 0:
+		case resp.Is(word, "NX") && only == 0:
 			only = 'n'
-		case fold(word, "XX") && only == 0:
+		case resp.Is(word, "XX") && only == 0:
 			only = 'x'
+		case resp.Is(word, "FPHA") && len(words) > 1 && floats == nil && json.FloatsOf(words[1]) != nil:
+			floats, words = json.FloatsOf(words[1]), words[1:]
 		default:
 			return resp.ErrSyntax
 		}
@@ -25,12 +28,21 @@ func cmdJSONSet(c *Ctx) error {
 	if err != nil {
 		return err
 	}
+	if floats != nil {
+		if w.value, err = floats.Round(nil, json.Text(w.value)); err != nil {
+			return resp.Errorf("ERR %v", err)
+		}
+		w.doc = nil
+	}
 	if w.path.Root() {
 		if only != 0 && w.there != (only == 'x') {
 			c.Out.Null()
 			return nil
 		}
-		return c.jsonWritten(json.New(w.value), "json.set")
+		if w.doc == nil {
+			w.doc = json.New(w.value)
+		}
+		return c.jsonWritten(w.doc, "json.set")
 	}
 	t, err := findJSONTarget(w.path, documentOf(w.entry), w.value)
 	if err != nil {
@@ -40,7 +52,7 @@ func cmdJSONSet(c *Ctx) error {
 		c.Out.Null()
 		return nil
 	}
-	d := mutableJSON(w.entry)
+	d := c.mutableJSON(w.entry)
 	t.put(d, json.Of(w.value))
 	return c.jsonWritten(d, "json.set")
 }
@@ -49,6 +61,7 @@ func cmdJSONSet(c *Ctx) error {
 type jsonWrite struct {
 	path  *json.Path
 	value []byte
+	doc   *json.Doc // the value, if it was read before
 	entry keyspace.Entry
 	there bool
 }
@@ -57,7 +70,12 @@ func (c *Ctx) jsonWrite() (w jsonWrite, err error) {
 	if w.path, err = jsonPath(c.Args, 2); err != nil {
 		return w, err
 	}
-	if w.value, err = parseJSON(c.Args[3]); err != nil {
+	if p := c.Payload; p != nil {
+		w.value, w.doc, err, c.Payload = p.text, p.doc, p.err, nil
+	} else {
+		w.value, err = parseJSON(c.Args[3])
+	}
+	if err != nil {
 		return w, err
 	}
 	if w.entry, w.there, err = c.findJSON(c.Args[1]); err == nil && !w.there && !w.path.Root() {
@@ -114,6 +132,9 @@ func findJSONTarget(p *json.Path, root json.Value, value []byte) (jsonTarget, er
 
 // put gives what the path names the value v.
 func (t *jsonTarget) put(d *json.Doc, v json.Value) {
+	if t.there && d.Replace(t.matches, v) {
+		return
+	}
 	d.Change(t.matches, func(_ int, old json.Value) (json.Value, bool) {
 		if t.there {
 			return v, true
@@ -218,7 +239,7 @@ func cmdJSONMerge(c *Ctx) error {
 		c.Out.Null()
 		return nil
 	}
-	d := mutableJSON(w.entry)
+	d := c.mutableJSON(w.entry)
 	patch := json.Of(w.value)
 	if t.there {
 		d.Change(t.matches, func(_ int, old json.Value) (json.Value, bool) { return d.Merge(old, patch), true })
@@ -252,7 +273,7 @@ func cmdJSONDel(c *Ctx) error {
 		return nil
 	}
 	matches = matches.Outermost()
-	d := mutableJSON(e)
+	d := c.mutableJSON(e)
 	left := d.Change(matches, func(int, json.Value) (json.Value, bool) { return json.Value{}, false })
 	if left = left && d.Len() > 0; left {
 		if err := c.storeJSON(key, d); err != nil {
@@ -287,7 +308,7 @@ func cmdJSONClear(c *Ctx) error {
 	}
 	matches = matches.Outermost()
 	if matches.Len() > 0 {
-		d := mutableJSON(e)
+		d := c.mutableJSON(e)
 		d.Change(matches, func(_ int, v json.Value) (json.Value, bool) { return json.Text(cleared(v)), true })
 		if err := c.storeJSON(key, d); err != nil {
 			return err

@@ -40,13 +40,13 @@ func cmdLCS(c *Ctx) error {
 func parseLCSOptions(args [][]byte) (o lcsOptions, err error) {
 	for i := 0; i < len(args); i++ {
 		switch {
-		case fold(args[i], "LEN"):
+		case resp.Is(args[i], "LEN"):
 			o.length = true
-		case fold(args[i], "IDX"):
+		case resp.Is(args[i], "IDX"):
 			o.idx = true
-		case fold(args[i], "WITHMATCHLEN"):
+		case resp.Is(args[i], "WITHMATCHLEN"):
 			o.withLen = true
-		case fold(args[i], "MINMATCHLEN") && i+1 < len(args):
+		case resp.Is(args[i], "MINMATCHLEN") && i+1 < len(args):
 			i++
 			v, ok := resp.ParseInt(args[i])
 			if !ok {

@@ -364,8 +364,8 @@ func cmdLSet(c *Ctx) error {
 // LINSERT key BEFORE | AFTER pivot element
 func cmdLInsert(c *Ctx) error {
 	key, pivot, s := c.Args[1], c.Args[3], c.Args[4]
-	after := fold(c.Args[2], "AFTER")
-	if !after && !fold(c.Args[2], "BEFORE") {
+	after := resp.Is(c.Args[2], "AFTER")
+	if !after && !resp.Is(c.Args[2], "BEFORE") {
 		return resp.ErrSyntax
 	}
 	if len(s) > listElementMax {

@@ -136,7 +136,7 @@ func parseMPop(args [][]byte) (o mpopOptions, err error) {
 		return o, err
 	}
 	for args = args[1:]; len(args) > 0; args = args[2:] {
-		if len(args) < 2 || o.count != 0 || !fold(args[0], "COUNT") {
+		if len(args) < 2 || o.count != 0 || !resp.Is(args[0], "COUNT") {
 			return o, resp.ErrSyntax
 		}
 		if o.count, ok = resp.ParseInt(args[1]); !ok || o.count < 1 {
@@ -150,9 +150,9 @@ func parseMPop(args [][]byte) (o mpopOptions, err error) {
 // parseEnd reads LEFT or RIGHT.
 func parseEnd(arg []byte) (front bool, err error) {
 	switch {
-	case fold(arg, "LEFT"):
+	case resp.Is(arg, "LEFT"):
 		return true, nil
-	case fold(arg, "RIGHT"):
+	case resp.Is(arg, "RIGHT"):
 		return false, nil
 	}
 	return false, resp.ErrSyntax

@@ -48,7 +48,7 @@ func parseLPos(args [][]byte) (o lposOptions, err error) {
 		}
 		v, ok := resp.ParseInt(args[1])
 		switch {
-		case fold(args[0], "RANK"):
+		case resp.Is(args[0], "RANK"):
 			if !ok {
 				return o, resp.ErrNotInteger
 			}
@@ -59,12 +59,12 @@ func parseLPos(args [][]byte) (o lposOptions, err error) {
 				return o, resp.Errorf("ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to start from the end of the list")
 			}
 			o.rank = v
-		case fold(args[0], "COUNT"):
+		case resp.Is(args[0], "COUNT"):
 			if !ok || v < 0 {
 				return o, resp.Errorf("ERR COUNT can't be negative")
 			}
 			o.count, o.all = v, true
-		case fold(args[0], "MAXLEN"):
+		case resp.Is(args[0], "MAXLEN"):
 			if !ok || v < 0 {
 				return o, resp.Errorf("ERR MAXLEN can't be negative")
 			}

@@ -116,23 +116,6 @@ func (c *Ctx) remove(key []byte, lazy bool) bool {
 	return c.DB.Delete(key)
 }
 
-// fold compares an argument with an upper-case keyword, in any case.
-func fold(arg []byte, word string) bool {
-	if len(arg) != len(word) {
-		return false
-	}
-	for i := range arg {
-		ch := arg[i]
-		if 'a' <= ch && ch <= 'z' {
-			ch -= 'a' - 'A'
-		}
-		if ch != word[i] {
-			return false
-		}
-	}
-	return true
-}
-
 // The words of effects.
 var (
 	wordSET       = []byte("SET")

@@ -16,17 +16,20 @@ func OwnCommands() []Row {
 func cmdModuleApply(c *Ctx) error {
 	key := c.Args[2]
 	version, isInt := resp.ParseInt(c.Args[4])
-	t := own.Type{Name: string(c.Args[3]), Version: int(version)}
-	if !isInt || !t.Valid() {
-		return resp.Errorf("ERR invalid type, or version of a type")
+	if t := c.ownType; !isInt || t.Version != int(version) || t.Name != string(c.Args[3]) {
+		if t = (own.Type{Name: string(c.Args[3]), Version: int(version)}); !isInt || !t.Valid() {
+			return resp.Errorf("ERR invalid type, or version of a type")
+		}
+		c.ownType = t
 	}
+	t := c.ownType
 	puts, rest := takeCounted(c.Args[5:], 2)
 	goes, rest := takeCounted(rest, 1)
 	if rest == nil || len(rest) > 0 {
 		return resp.ErrSyntax
 	}
 	e, there, err := c.FindKind(key, keyspace.Own)
-	if err != nil || there && e.TypeName() != t.Name {
+	if err != nil || there && !own.ViewOf(e.Value()).Is(t.Name) {
 		return resp.ErrWrongType
 	}
 	if !there && len(puts) == 0 {

@@ -22,6 +22,7 @@ func SeriesCommands() []Row {
 		{Name: "TS.DECRBY", Run: cmdTSDecrBy},
 		{Name: "TS.DEL", Run: cmdTSDel},
 		{Name: "TS.GET", Run: cmdTSGet},
+		{Name: "TS.READ", Run: cmdTSRead},
 		{Name: "TS.RANGE", Run: cmdTSRange},
 		{Name: "TS.REVRANGE", Run: cmdTSRevRange},
 		{Name: "TS.NRANGE", Run: cmdTSNRange},
@@ -78,7 +79,7 @@ func (c *Ctx) newSeries() seriesOptions { return seriesOptions{Options: c.Opt.De
 // word returns what follows a word among args, and whether the word is there.
 func word(args [][]byte, name string) (value []byte, there bool) {
 	for i, arg := range args {
-		if fold(arg, name) {
+		if resp.Is(arg, name) {
 			if i+1 < len(args) {
 				value = args[i+1]
 			}
@@ -116,7 +117,7 @@ func (o *seriesOptions) parse(args [][]byte) error {
 		o.Uncompressed = true
 	}
 	if v, there := word(args, "ENCODING"); there {
-		if o.Uncompressed = fold(v, "UNCOMPRESSED"); !o.Uncompressed && !fold(v, "COMPRESSED") {
+		if o.Uncompressed = resp.Is(v, "UNCOMPRESSED"); !o.Uncompressed && !resp.Is(v, "COMPRESSED") {
 			return resp.Errorf("ERR TSDB: unknown ENCODING parameter")
 		}
 	}
@@ -148,7 +149,7 @@ func policyOf(name []byte, word string) (series.Policy, error) {
 
 func (o *seriesOptions) parseIgnore(args [][]byte) error {
 	for i, arg := range args {
-		if !fold(arg, "IGNORE") {
+		if !resp.Is(arg, "IGNORE") {
 			continue
 		}
 		if i+2 >= len(args) {
@@ -169,7 +170,7 @@ func (o *seriesOptions) parseIgnore(args [][]byte) error {
 
 func (o *seriesOptions) parseLabels(args [][]byte) error {
 	for i, arg := range args {
-		if !fold(arg, "LABELS") {
+		if !resp.Is(arg, "LABELS") {
 			continue
 		}
 		o.labels, o.hasLabels = nil, true
@@ -202,7 +203,7 @@ func (c *Ctx) sampleTime(arg []byte) (int64, error) {
 
 // sampleValue reads a number as JSON has it, or NaN.
 func sampleValue(arg []byte) (float64, error) {
-	if fold(arg, "NAN") {
+	if resp.Is(arg, "NAN") {
 		return math.NaN(), nil
 	}
 	f, ok := resp.ParseFloat(arg)
@@ -323,21 +324,17 @@ func cmdTSAdd(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	c.timedEffect(2, t)
-	c.Out.Int(stored)
-	return nil
-}
-
-// timedEffect has replicas run the command with the time in the place of argument i. If
-// nothing was changed, nothing is sent.
-func (c *Ctx) timedEffect(i int, t int64) {
-	if c.Dirty() == 0 || string(c.Args[i]) != "*" && c.Effects() == 0 {
-		return
+	if c.Dirty() == 0 || string(c.Args[2]) != "*" && c.Effects() == 0 {
+		c.Out.Int(stored)
+		return nil
 	}
-	given := c.Args[i]
-	c.Args[i] = strconv.AppendInt(c.digits[:0], t, 10)
+	// Replicas run the command with the time, which is the reply, too.
+	given, digits := c.Args[2], strconv.AppendInt(c.digits[:0], t, 10)
+	c.Args[2] = digits
 	c.Effect(c.Args...)
-	c.Args[i] = given
+	c.Args[2] = given
+	c.Out.Buf = append(append(append(c.Out.Buf, ':'), digits...), '\r', '\n')
+	return nil
 }
 
 // addSample adds a sample, and what follows from the rules. It returns the time to answer: an

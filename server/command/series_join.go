@@ -46,7 +46,7 @@ func (c *Ctx) seriesJoined(back bool) error {
 // aggregator, or several with commas, for each of them.
 func parseJoin(args [][]byte, keys int, back bool) ([]seriesRange, error) {
 	queries := make([]seriesRange, keys)
-	at := slices.IndexFunc(args, func(w []byte) bool { return fold(w, "AGGREGATION") }) + 1
+	at := slices.IndexFunc(args, func(w []byte) bool { return resp.Is(w, "AGGREGATION") }) + 1
 	if at == 0 {
 		q, err := parseRange(args, back)
 		for i := range queries {

@@ -13,7 +13,7 @@ import (
 func cmdTSQueryLabels(c *Ctx) error {
 	rest, found := c.Args[2:], make(map[string]bool)
 	note := func(l series.Label) { found[l.Name] = true }
-	if fold(c.Args[1], "VALUES") && len(rest) > 0 {
+	if resp.Is(c.Args[1], "VALUES") && len(rest) > 0 {
 		name := string(rest[0])
 		rest = rest[1:]
 		note = func(l series.Label) {
@@ -21,10 +21,10 @@ func cmdTSQueryLabels(c *Ctx) error {
 				found[l.Value] = true
 			}
 		}
-	} else if !fold(c.Args[1], "LABELS") {
+	} else if !resp.Is(c.Args[1], "LABELS") {
 		return resp.ErrSyntax
 	}
-	if len(rest) > 0 && !fold(rest[0], "FILTER") {
+	if len(rest) > 0 && !resp.Is(rest[0], "FILTER") {
 		return resp.ErrSyntax
 	}
 	if err := c.eachLabel(rest, note); err != nil {

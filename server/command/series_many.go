@@ -117,7 +117,7 @@ type shownLabels struct {
 func parseShownLabels(args [][]byte) (l shownLabels, err error) {
 	_, l.all = word(args, "WITHLABELS")
 	for i, arg := range args {
-		if !fold(arg, "SELECTED_LABELS") {
+		if !resp.Is(arg, "SELECTED_LABELS") {
 			continue
 		}
 		for _, name := range args[i+1:] {
@@ -139,7 +139,7 @@ func parseShownLabels(args [][]byte) (l shownLabels, err error) {
 // isSeriesWord reports whether an argument begins another option of MRANGE.
 func isSeriesWord(arg []byte) bool {
 	for _, w := range []string{"FILTER", "WITHLABELS", "SELECTED_LABELS", "LATEST", "COUNT", "ALIGN", "AGGREGATION", "FILTER_BY_TS", "FILTER_BY_VALUE", "EXCLUDEEMPTY", "GROUPBY"} {
-		if fold(arg, w) {
+		if resp.Is(arg, w) {
 			return true
 		}
 	}
@@ -204,7 +204,7 @@ func cmdTSQueryIndex(c *Ctx) error {
 
 // TS.MGET [LATEST] [WITHLABELS | SELECTED_LABELS label ...] FILTER filter [filter ...]
 func cmdTSMGet(c *Ctx) error {
-	i := slices.IndexFunc(c.Args, func(a []byte) bool { return fold(a, "FILTER") })
+	i := slices.IndexFunc(c.Args, func(a []byte) bool { return resp.Is(a, "FILTER") })
 	if i < 0 {
 		return resp.Errorf("ERR TSDB: missing FILTER argument")
 	}
@@ -243,7 +243,7 @@ func cmdTSMRange(c *Ctx) error { return c.seriesRanges(false) }
 func cmdTSMRevRange(c *Ctx) error { return c.seriesRanges(true) }
 
 func (c *Ctx) seriesRanges(back bool) error {
-	i := slices.IndexFunc(c.Args, func(a []byte) bool { return fold(a, "FILTER") })
+	i := slices.IndexFunc(c.Args, func(a []byte) bool { return resp.Is(a, "FILTER") })
 	if i < 3 {
 		return resp.Errorf("ERR TSDB: missing FILTER argument")
 	}
@@ -256,7 +256,7 @@ func (c *Ctx) seriesRanges(back bool) error {
 		return err
 	}
 	conditions, group := c.Args[i+1:], seriesGroup{}
-	if g := slices.IndexFunc(conditions, func(a []byte) bool { return fold(a, "GROUPBY") }); g >= 0 {
+	if g := slices.IndexFunc(conditions, func(a []byte) bool { return resp.Is(a, "GROUPBY") }); g >= 0 {
 		if group, err = parseSeriesGroup(conditions[g+1:]); err != nil {
 			return err
 		}
@@ -333,7 +333,7 @@ type seriesGroup struct {
 }
 
 func parseSeriesGroup(args [][]byte) (g seriesGroup, err error) {
-	if len(args) != 3 || !fold(args[1], "REDUCE") {
+	if len(args) != 3 || !resp.Is(args[1], "REDUCE") {
 		return g, resp.Errorf("ERR TSDB: wrong number of arguments for GROUPBY label REDUCE reducer")
 	}
 	g.label = string(args[0])

@@ -54,7 +54,7 @@ func parseRange(args [][]byte, back bool) (q seriesRange, err error) {
 	_, q.excludeEmpty = word(words, "EXCLUDEEMPTY")
 	if v, there := word(words, "COUNT"); there {
 		// AGGREGATION count is no COUNT.
-		if i := slices.IndexFunc(words, func(w []byte) bool { return fold(w, "COUNT") }); i > 0 && fold(words[i-1], "AGGREGATION") {
+		if i := slices.IndexFunc(words, func(w []byte) bool { return resp.Is(w, "COUNT") }); i > 0 && resp.Is(words[i-1], "AGGREGATION") {
 			v, there = word(words[i+1:], "COUNT")
 		}
 		if there {
@@ -73,7 +73,7 @@ func (q *seriesRange) parseFilters(words [][]byte) error {
 	for i, w := range words {
 		rest := words[i+1:]
 		switch {
-		case fold(w, "FILTER_BY_TS"):
+		case resp.Is(w, "FILTER_BY_TS"):
 			for _, arg := range rest {
 				t, ok := resp.ParseInt(arg)
 				if !ok {
@@ -85,7 +85,7 @@ func (q *seriesRange) parseFilters(words [][]byte) error {
 				return resp.Errorf("ERR TSDB: FILTER_BY_TS takes 1 to %d times", filteredTimesMax)
 			}
 			slices.Sort(q.Times)
-		case fold(w, "FILTER_BY_VALUE"):
+		case resp.Is(w, "FILTER_BY_VALUE"):
 			if len(rest) < 2 {
 				return resp.Errorf("ERR TSDB: FILTER_BY_VALUE one or more arguments are missing")
 			}
@@ -102,7 +102,7 @@ func (q *seriesRange) parseFilters(words [][]byte) error {
 }
 
 func (q *seriesRange) parseAggregation(words, args [][]byte) error {
-	i := slices.IndexFunc(words, func(w []byte) bool { return fold(w, "AGGREGATION") })
+	i := slices.IndexFunc(words, func(w []byte) bool { return resp.Is(w, "AGGREGATION") })
 	if i < 0 {
 		if _, there := word(words, "ALIGN"); there {
 			return resp.Errorf("ERR TSDB: ALIGN parameter can only be used with AGGREGATION")
@@ -286,7 +286,7 @@ func (c *Ctx) seriesRange(back bool) error {
 
 // TS.GET key [LATEST]
 func cmdTSGet(c *Ctx) error {
-	if len(c.Args) > 3 || len(c.Args) == 3 && !fold(c.Args[2], "LATEST") {
+	if len(c.Args) > 3 || len(c.Args) == 3 && !resp.Is(c.Args[2], "LATEST") {
 		return resp.Errorf("ERR wrong number of arguments for 'ts.get' command")
 	}
 	s, err := c.seriesToRead(c.Args[1])
@@ -318,7 +318,7 @@ func cmdTSInfo(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	debug := len(c.Args) > 2 && fold(c.Args[2], "DEBUG")
+	debug := len(c.Args) > 2 && resp.Is(c.Args[2], "DEBUG")
 	chunks := s.Chunks()
 	last, _ := s.Newest()
 	n := 14

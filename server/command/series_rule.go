@@ -138,7 +138,7 @@ func bucketSize(arg []byte) (int64, error) {
 
 // TS.CREATERULE sourceKey destKey AGGREGATION aggregator bucketDuration [alignTimestamp]
 func cmdTSCreateRule(c *Ctx) error {
-	if len(c.Args) > 7 || !fold(c.Args[3], "AGGREGATION") {
+	if len(c.Args) > 7 || !resp.Is(c.Args[3], "AGGREGATION") {
 		return resp.Errorf("ERR wrong number of arguments for 'ts.createrule' command")
 	}
 	r := series.Rule{To: string(c.Args[2]), Open: -1}

@@ -158,7 +158,7 @@ func parseInterCard(args [][]byte) (keys [][]byte, limit int, err error) {
 	}
 	keys, options := args[2:2+n], args[2+n:]
 	for ; len(options) > 0; options = options[2:] {
-		if len(options) < 2 || !fold(options[0], "LIMIT") {
+		if len(options) < 2 || !resp.Is(options[0], "LIMIT") {
 			return nil, 0, resp.ErrSyntax
 		}
 		v, ok := resp.ParseInt(options[1])

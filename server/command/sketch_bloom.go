@@ -45,9 +45,9 @@ func cmdBFReserve(c *Ctx) error {
 	fixed, expands := false, false
 	for args := c.Args[4:]; len(args) > 0; args = args[1:] {
 		switch {
-		case fold(args[0], "NONSCALING"):
+		case resp.Is(args[0], "NONSCALING"):
 			fixed = true
-		case fold(args[0], "EXPANSION") && len(args) > 1:
+		case resp.Is(args[0], "EXPANSION") && len(args) > 1:
 			if o.Expansion, err = number(args[1], 0, sketch.BloomExpansionMax, "ERR bad expansion"); err != nil {
 				return err
 			}
@@ -99,22 +99,22 @@ func cmdBFInsert(c *Ctx) error {
 	o, keep := c.Opt.Defaults.Bloom, false
 	fixed := false
 	args := c.Args[2:]
-	for ; len(args) > 0 && !fold(args[0], "ITEMS"); args = args[1:] {
+	for ; len(args) > 0 && !resp.Is(args[0], "ITEMS"); args = args[1:] {
 		var err error
 		switch {
-		case fold(args[0], "NOCREATE"):
+		case resp.Is(args[0], "NOCREATE"):
 			keep = true
 			continue
-		case fold(args[0], "NONSCALING"):
+		case resp.Is(args[0], "NONSCALING"):
 			fixed = true
 			continue
 		case len(args) < 2:
 			return resp.Errorf("Unknown argument received")
-		case fold(args[0], "CAPACITY"):
+		case resp.Is(args[0], "CAPACITY"):
 			o.Capacity, err = number(args[1], 1, sketch.BloomCapacityMax, "Bad capacity")
-		case fold(args[0], "EXPANSION"):
+		case resp.Is(args[0], "EXPANSION"):
 			o.Expansion, err = number(args[1], 0, sketch.BloomExpansionMax, "Bad expansion")
-		case fold(args[0], "ERROR"):
+		case resp.Is(args[0], "ERROR"):
 			var ok bool
 			if o.Rate, ok = resp.ParseFloat(args[1]); !ok || !(o.Rate > 0 && o.Rate < 1) {
 				err = resp.Errorf("Bad error rate")
@@ -246,7 +246,7 @@ func cmdBFInfo(c *Ctx) error {
 		return nil
 	}
 	for n, word := range []string{"CAPACITY", "SIZE", "FILTERS", "ITEMS", "EXPANSION"} {
-		if len(c.Args) == 3 && fold(c.Args[2], word) {
+		if len(c.Args) == 3 && resp.Is(c.Args[2], word) {
 			if c.Out.RESP3 {
 				c.pairs(all[n : n+1])
 			} else {

@@ -149,7 +149,7 @@ func cmdCMSMerge(c *Ctx) error {
 		weights[i] = 1
 	}
 	if given := rest[n:]; len(given) > 0 {
-		if !fold(given[0], "WEIGHTS") || int64(len(given)) != n+1 {
+		if !resp.Is(given[0], "WEIGHTS") || int64(len(given)) != n+1 {
 			return resp.Errorf("CMS: wrong number of keys/weights")
 		}
 		for i := range weights {

@@ -43,11 +43,11 @@ func cmdCFReserve(c *Ctx) error {
 		}
 		var err error
 		switch {
-		case fold(args[0], "BUCKETSIZE"):
+		case resp.Is(args[0], "BUCKETSIZE"):
 			o.Bucket, err = number(args[1], 1, sketch.CuckooBucketMax, "BUCKETSIZE: value must be in the range [1, 255]")
-		case fold(args[0], "MAXITERATIONS"):
+		case resp.Is(args[0], "MAXITERATIONS"):
 			o.Iterations, err = number(args[1], 1, 65535, "MAXITERATIONS: value must be in the range [1, 65535]")
-		case fold(args[0], "EXPANSION"):
+		case resp.Is(args[0], "EXPANSION"):
 			o.Expansion, err = number(args[1], 0, 32768, "EXPANSION: value must be in the range [0, 32768]")
 		default:
 			err = resp.ErrSyntax
@@ -118,11 +118,11 @@ func cmdCFInsertNX(c *Ctx) error { return c.cuckooInsert(true) }
 func (c *Ctx) cuckooInsert(once bool) error {
 	o, keep := c.Opt.Defaults.Cuckoo, false
 	args := c.Args[2:]
-	for ; len(args) > 0 && !fold(args[0], "ITEMS"); args = args[1:] {
+	for ; len(args) > 0 && !resp.Is(args[0], "ITEMS"); args = args[1:] {
 		switch {
-		case fold(args[0], "NOCREATE"):
+		case resp.Is(args[0], "NOCREATE"):
 			keep = true
-		case fold(args[0], "CAPACITY") && len(args) > 1:
+		case resp.Is(args[0], "CAPACITY") && len(args) > 1:
 			var ok bool
 			if o.Capacity, ok = resp.ParseInt(args[1]); !ok {
 				return resp.Errorf("Bad capacity")

@@ -44,7 +44,7 @@ func cmdTDigestCreate(c *Ctx) error {
 		if len(c.Args) != 4 {
 			return resp.Errorf("ERR wrong number of arguments for 'tdigest.create' command")
 		}
-		if !fold(c.Args[2], "COMPRESSION") {
+		if !resp.Is(c.Args[2], "COMPRESSION") {
 			return resp.Errorf("ERR T-Digest: wrong keyword")
 		}
 		var err error
@@ -138,9 +138,9 @@ func cmdTDigestMerge(c *Ctx) error {
 	given, override := 0.0, false
 	for args := rest[n:]; len(args) > 0; args = args[1:] {
 		switch {
-		case fold(args[0], "OVERRIDE"):
+		case resp.Is(args[0], "OVERRIDE"):
 			override = true
-		case fold(args[0], "COMPRESSION") && len(args) > 1:
+		case resp.Is(args[0], "COMPRESSION") && len(args) > 1:
 			if given, err = digestCompressionOf(args[1]); err != nil {
 				return err
 			}

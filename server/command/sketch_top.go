@@ -143,7 +143,7 @@ func cmdTopKCount(c *Ctx) error {
 // TOPK.LIST key [WITHCOUNT]
 func cmdTopKList(c *Ctx) error {
 	with := len(c.Args) == 3
-	if len(c.Args) > 3 || with && !fold(c.Args[2], "WITHCOUNT") {
+	if len(c.Args) > 3 || with && !resp.Is(c.Args[2], "WITHCOUNT") {
 		return resp.Errorf("ERR WITHCOUNT keyword expected")
 	}
 	t, err := c.topAt(nil)

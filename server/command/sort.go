@@ -74,13 +74,13 @@ func (s *sorting) parse(c *Ctx, args [][]byte, mayStore bool) error {
 	for len(args) > 0 {
 		used := 2
 		switch word, more := args[0], len(args)-1; {
-		case fold(word, "ASC"):
+		case resp.Is(word, "ASC"):
 			s.desc, used = false, 1
-		case fold(word, "DESC"):
+		case resp.Is(word, "DESC"):
 			s.desc, used = true, 1
-		case fold(word, "ALPHA"):
+		case resp.Is(word, "ALPHA"):
 			s.alpha, used = true, 1
-		case fold(word, "LIMIT") && more >= 2:
+		case resp.Is(word, "LIMIT") && more >= 2:
 			var ok1, ok2 bool
 			s.offset, ok1 = resp.ParseInt(args[1])
 			s.count, ok2 = resp.ParseInt(args[2])
@@ -88,9 +88,9 @@ func (s *sorting) parse(c *Ctx, args [][]byte, mayStore bool) error {
 				return resp.ErrNotInteger
 			}
 			used = 3
-		case fold(word, "STORE") && more >= 1 && mayStore:
+		case resp.Is(word, "STORE") && more >= 1 && mayStore:
 			s.dst = args[1]
-		case fold(word, "BY") && more >= 1:
+		case resp.Is(word, "BY") && more >= 1:
 			s.by = args[1]
 			s.asTheyAre = s.asTheyAre || !hasStar(s.by)
 			if hasStar(s.by) && c.Opt.Cluster {
@@ -99,7 +99,7 @@ func (s *sorting) parse(c *Ctx, args [][]byte, mayStore bool) error {
 			if hasStar(s.by) && !c.Host.ReadsAll(c) {
 				return resp.Errorf("ERR BY option of SORT denied due to insufficient ACL permissions.")
 			}
-		case fold(word, "GET") && more >= 1:
+		case resp.Is(word, "GET") && more >= 1:
 			if c.Opt.Cluster {
 				return resp.Errorf("ERR GET option of SORT denied in Cluster mode.")
 			}

@@ -310,7 +310,7 @@ func cmdXSetID(c *Ctx) error {
 func parseSetID(args [][]byte, id stream.ID) (added *uint64, maxDeleted *stream.ID, err error) {
 	for ; len(args) >= 2; args = args[2:] {
 		switch {
-		case fold(args[0], "ENTRIESADDED"):
+		case resp.Is(args[0], "ENTRIESADDED"):
 			n, ok := resp.ParseInt(args[1])
 			if !ok {
 				return nil, nil, resp.ErrNotInteger
@@ -320,7 +320,7 @@ func parseSetID(args [][]byte, id stream.ID) (added *uint64, maxDeleted *stream.
 			}
 			u := uint64(n)
 			added = &u
-		case fold(args[0], "MAXDELETEDID"):
+		case resp.Is(args[0], "MAXDELETEDID"):
 			d, err := parseID(args[1], 0)
 			if err != nil {
 				return nil, nil, err

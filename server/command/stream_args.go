@@ -151,11 +151,11 @@ func (c *Ctx) parseAddOptions(xadd bool) (o addOptions, err error) {
 	for ; i < len(c.Args) && !(xadd && isWord(c.Args[i], '*')); i++ {
 		more := len(c.Args) - 1 - i
 		switch arg := c.Args[i]; {
-		case more > 0 && (fold(arg, "MAXLEN") || fold(arg, "MINID")):
-			if i, err = c.parseThreshold(&o, i, fold(arg, "MINID")); err != nil {
+		case more > 0 && (resp.Is(arg, "MAXLEN") || resp.Is(arg, "MINID")):
+			if i, err = c.parseThreshold(&o, i, resp.Is(arg, "MINID")); err != nil {
 				return o, err
 			}
-		case more > 0 && fold(arg, "LIMIT"):
+		case more > 0 && resp.Is(arg, "LIMIT"):
 			i++
 			n, ok := resp.ParseInt(c.Args[i])
 			if !ok {
@@ -165,7 +165,7 @@ func (c *Ctx) parseAddOptions(xadd bool) (o addOptions, err error) {
 				return o, errLimit
 			}
 			o.trim.Limit, o.limited = int(n), true
-		case xadd && fold(arg, "NOMKSTREAM"):
+		case xadd && resp.Is(arg, "NOMKSTREAM"):
 			o.noCreate = true
 		case xadd:
 			o.idGiven, o.idAt = true, i

@@ -17,7 +17,7 @@ type pendingOptions struct {
 
 func (c *Ctx) parsePending() (o pendingOptions, err error) {
 	args := c.Args[3:]
-	if fold(args[0], "IDLE") {
+	if resp.Is(args[0], "IDLE") {
 		var ok bool
 		if o.minIdle, ok = resp.ParseInt(args[1]); !ok {
 			return o, resp.ErrNotInteger
@@ -180,19 +180,19 @@ func (o *claimOptions) parse(args [][]byte, now int64) (took int, err error) {
 		return 1, nil
 	}
 	switch more := len(args) > 1; {
-	case fold(args[0], "FORCE"):
+	case resp.Is(args[0], "FORCE"):
 		o.force = true
-	case fold(args[0], "JUSTID"):
+	case resp.Is(args[0], "JUSTID"):
 		o.justID = true
-	case more && fold(args[0], "IDLE"):
+	case more && resp.Is(args[0], "IDLE"):
 		took, err = number(&o.delivered, "IDLE")
 		o.delivered = now - o.delivered
 		return took, err
-	case more && fold(args[0], "TIME"):
+	case more && resp.Is(args[0], "TIME"):
 		return number(&o.delivered, "TIME")
-	case more && fold(args[0], "RETRYCOUNT"):
+	case more && resp.Is(args[0], "RETRYCOUNT"):
 		return number(&o.retryCount, "RETRYCOUNT")
-	case more && fold(args[0], "LASTID"):
+	case more && resp.Is(args[0], "LASTID"):
 		o.lastID, err = parseID(args[1], 0)
 		return 1, err
 	default:
@@ -320,13 +320,13 @@ func (c *Ctx) parseAutoClaim() (o autoClaimOptions, err error) {
 	args := c.Args[6:]
 	for ; len(args) > 0; args = args[1:] {
 		switch {
-		case len(args) > 1 && fold(args[0], "COUNT"):
+		case len(args) > 1 && resp.Is(args[0], "COUNT"):
 			o.count, ok = resp.ParseInt(args[1])
 			if !ok || o.count < 1 || o.count > autoClaimMax {
 				return o, resp.Errorf("ERR COUNT must be > 0")
 			}
 			args = args[1:]
-		case fold(args[0], "JUSTID"):
+		case resp.Is(args[0], "JUSTID"):
 			o.justID = true
 		default:
 			return o, resp.ErrSyntax

@@ -54,10 +54,10 @@ func (c *Ctx) parseGroupOptions(create bool) (o groupOptions, err error) {
 	o.read = stream.ReadUnknown
 	for args := c.Args[5:]; len(args) > 0; {
 		switch {
-		case create && fold(args[0], "MKSTREAM"):
+		case create && resp.Is(args[0], "MKSTREAM"):
 			o.mkstream = true
 			args = args[1:]
-		case fold(args[0], "ENTRIESREAD") && len(args) > 1:
+		case resp.Is(args[0], "ENTRIESREAD") && len(args) > 1:
 			n, ok := resp.ParseInt(args[1])
 			if !ok {
 				return o, resp.ErrNotInteger

@@ -38,7 +38,7 @@ func cmdXInfoStream(c *Ctx) error {
 	case len(o) == 0:
 		c.replyStreamInfo(s)
 		return nil
-	case len(o) != 1 && len(o) != 3, !fold(o[0], "FULL"), len(o) == 3 && !fold(o[1], "COUNT"):
+	case len(o) != 1 && len(o) != 3, !resp.Is(o[0], "FULL"), len(o) == 3 && !resp.Is(o[1], "COUNT"):
 		return c.errSubcommand()
 	}
 	count := int64(infoCount)

@@ -55,7 +55,7 @@ func cmdXRange(c *Ctx, backward bool) error {
 func parseRangeCount(args [][]byte) (int, error) {
 	count := -1
 	for ; len(args) > 0; args = args[2:] {
-		if len(args) < 2 || !fold(args[0], "COUNT") {
+		if len(args) < 2 || !resp.Is(args[0], "COUNT") {
 			return 0, resp.ErrSyntax
 		}
 		n, ok := resp.ParseInt(args[1])

@@ -34,25 +34,25 @@ func (c *Ctx) parseRead(group bool) (o readOptions, err error) {
 	for ; len(args) > 0 && o.keys == nil; args = args[1:] {
 		took := 0
 		switch more := len(args) - 1; {
-		case more > 0 && fold(args[0], "STREAMS"):
+		case more > 0 && resp.Is(args[0], "STREAMS"):
 			if o.keys, o.args, err = c.splitStreams(args[1:], group); err != nil {
 				return o, err
 			}
-		case more > 0 && fold(args[0], "BLOCK"):
+		case more > 0 && resp.Is(args[0], "BLOCK"):
 			o.timeout, err = c.TimeoutMillis(args[1])
 			o.blocks, took = true, 1
-		case more > 0 && fold(args[0], "COUNT"):
+		case more > 0 && resp.Is(args[0], "COUNT"):
 			n, ok := resp.ParseInt(args[1])
 			if !ok {
 				return o, resp.ErrNotInteger
 			}
 			o.count, took = int(max(n, 0)), 1
-		case more > 1 && fold(args[0], "GROUP"):
+		case more > 1 && resp.Is(args[0], "GROUP"):
 			if !group {
 				return o, errReadGroup
 			}
 			o.group, o.consumer, took = args[1], args[2], 2
-		case fold(args[0], "NOACK"):
+		case resp.Is(args[0], "NOACK"):
 			if !group {
 				return o, errReadNoAck
 			}

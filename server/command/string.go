@@ -145,7 +145,7 @@ func (c *Ctx) setEffect(key, val []byte, when int64, o *stringOptions) {
 func withoutGet(args [][]byte) [][]byte {
 	kept := append(make([][]byte, 0, len(args)), args[:3]...)
 	for _, a := range args[3:] {
-		if !fold(a, "GET") {
+		if !resp.Is(a, "GET") {
 			kept = append(kept, a)
 		}
 	}

@@ -31,9 +31,9 @@ func cmdSugAdd(c *Ctx) error {
 	add := false
 	for rest := c.Args[4:]; len(rest) > 0; {
 		switch {
-		case fold(rest[0], "INCR"):
+		case resp.Is(rest[0], "INCR"):
 			add, rest = true, rest[1:]
-		case fold(rest[0], "PAYLOAD") && len(rest) > 1:
+		case resp.Is(rest[0], "PAYLOAD") && len(rest) > 1:
 			e.Payload, rest = string(rest[1]), rest[2:]
 		default:
 			return resp.ErrSyntax

@@ -61,9 +61,9 @@ func (c *Ctx) changedVectors(key []byte) {
 // how many arguments they took.
 func parseVector(args [][]byte) (vec []byte, n int, err error) {
 	switch {
-	case len(args) >= 2 && fold(args[0], "FP32"):
+	case len(args) >= 2 && resp.Is(args[0], "FP32"):
 		vec, n = args[1], 2
-	case len(args) >= 2 && fold(args[0], "VALUES"):
+	case len(args) >= 2 && resp.Is(args[0], "VALUES"):
 		count, ok := resp.ParseInt(args[1])
 		if !ok || count < 1 || count > vector.DimMax || int(count) > len(args)-2 {
 			return nil, 0, errVector
@@ -103,7 +103,7 @@ type vectorAdd struct {
 }
 
 func parseVAdd(args [][]byte) (a vectorAdd, err error) {
-	if len(args) >= 2 && fold(args[0], "REDUCE") {
+	if len(args) >= 2 && resp.Is(args[0], "REDUCE") {
 		n, ok := resp.ParseInt(args[1])
 		if !ok || n < 1 || n > vector.DimMax {
 			return a, errVector
@@ -135,28 +135,28 @@ func (a *vectorAdd) parseOptions(args [][]byte) error {
 	for i := 0; i < len(args); i++ {
 		hasMore := i+1 < len(args)
 		switch arg := args[i]; {
-		case fold(arg, "CAS"): // chooses a thread in Redis
-		case fold(arg, "NOQUANT"):
+		case resp.Is(arg, "CAS"): // chooses a thread in Redis
+		case resp.Is(arg, "NOQUANT"):
 			a.Storage = vector.Exact
-		case fold(arg, "Q8"):
+		case resp.Is(arg, "Q8"):
 			a.Storage = vector.Q8
-		case fold(arg, "BIN"):
+		case resp.Is(arg, "BIN"):
 			a.Storage = vector.Binary
-		case fold(arg, "EF") && hasMore:
+		case resp.Is(arg, "EF") && hasMore:
 			i++
 			n, ok := resp.ParseInt(args[i])
 			if !ok || n < 1 || n > vectorEFMax {
 				return errVectorEF
 			}
 			a.ef = int(n)
-		case fold(arg, "M") && hasMore:
+		case resp.Is(arg, "M") && hasMore:
 			i++
 			n, ok := resp.ParseInt(args[i])
 			if !ok || n < vectorLinksMin || n > vector.LinksMax {
 				return errVectorLinks
 			}
 			a.Links = int(n)
-		case fold(arg, "SETATTR") && hasMore:
+		case resp.Is(arg, "SETATTR") && hasMore:
 			i++
 			a.attributes, a.hasAttributes = args[i], true
 		default:

@@ -83,7 +83,7 @@ func writeAttributes(o *resp.Writer, s *vectors.Set, p uint32) {
 
 // VEMB key element [RAW]
 func cmdVEmb(c *Ctx) error {
-	isRaw := len(c.Args) == 4 && fold(c.Args[3], "RAW")
+	isRaw := len(c.Args) == 4 && resp.Is(c.Args[3], "RAW")
 	if len(c.Args) > 3 && !isRaw {
 		return resp.Errorf("ERR invalid option")
 	}
@@ -145,7 +145,7 @@ func cmdVInfo(c *Ctx) error {
 
 // VLINKS key element [WITHSCORES]
 func cmdVLinks(c *Ctx) error {
-	withScores := len(c.Args) == 4 && fold(c.Args[3], "WITHSCORES")
+	withScores := len(c.Args) == 4 && resp.Is(c.Args[3], "WITHSCORES")
 	if len(c.Args) > 3 && !withScores {
 		return resp.ErrSyntax
 	}
@@ -196,17 +196,36 @@ func cmdVRandMember(c *Ctx) error {
 		c.Out.Array(0)
 	case len(c.Args) == 2:
 		c.Out.Bulk(s.Name(rand.Uint32N(uint32(s.Len()))))
+	case -n > repliesMax/int64(len("$0\r\n\r\n")):
+		return resp.ErrOutOfRange
 	case n < 0:
-		return c.bounded(-n, func() { c.Out.Array(int(-n)) }, func() { c.Out.Bulk(s.Name(rand.Uint32N(uint32(s.Len())))) })
+		c.aside(s, int(-n)*workOfName, func(o *resp.Writer, s *vectors.Set) { repeatedVectors(o, s, int(-n)) })
 	default:
-		c.randomVectors(s, int(min(n, int64(s.Len()))))
+		count := int(min(n, int64(s.Len())))
+		c.aside(s, count*workOfName, func(o *resp.Writer, s *vectors.Set) { randomVectors(o, s, count) })
 	}
 	return nil
 }
 
+// workOfName is how many bytes stand for the work of finding a name anywhere in a set.
+const workOfName = 4096
+
+// repeatedVectors replies with n elements, which may be the same.
+func repeatedVectors(o *resp.Writer, s *vectors.Set, n int) {
+	start := len(o.Buf)
+	o.Array(n)
+	for range n {
+		if o.Bulk(s.Name(rand.Uint32N(uint32(s.Len())))); len(o.Buf)-start > repliesMax {
+			o.Buf = o.Buf[:start]
+			o.Error(resp.ErrOutOfRange.Error())
+			return
+		}
+	}
+}
+
 // randomVectors replies with n different elements. It draws them by Floyd's algorithm.
-func (c *Ctx) randomVectors(s *vectors.Set, n int) {
-	c.Out.Array(n)
+func randomVectors(o *resp.Writer, s *vectors.Set, n int) {
+	o.Array(n)
 	drawn := make(map[uint32]bool, n)
 	for i := s.Len() - n; i < s.Len(); i++ {
 		p := rand.Uint32N(uint32(i) + 1)
@@ -214,7 +233,7 @@ func (c *Ctx) randomVectors(s *vectors.Set, n int) {
 			p = uint32(i)
 		}
 		drawn[p] = true
-		c.Out.Bulk(s.Name(p))
+		o.Bulk(s.Name(p))
 	}
 }
 

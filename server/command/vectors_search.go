@@ -55,7 +55,7 @@ func cmdVSim(c *Ctx) error {
 
 // target reads the element or vector to search for, and returns the arguments after it.
 func (v *vectorSearch) target(s *vectors.Set, args [][]byte) (rest [][]byte, err error) {
-	if fold(args[0], "ELE") {
+	if resp.Is(args[0], "ELE") {
 		p, there := s.Place(args[1])
 		if !there {
 			return nil, errVectorElement
@@ -79,12 +79,12 @@ func (v *vectorSearch) parseOptions(args [][]byte) error {
 		hasMore := i+1 < len(args)
 		var err error
 		switch arg := args[i]; {
-		case fold(arg, "NOTHREAD"): // the server chooses
-		case fold(arg, "TRUTH"):
+		case resp.Is(arg, "NOTHREAD"): // the server chooses
+		case resp.Is(arg, "TRUTH"):
 			v.Exact = true
-		case fold(arg, vectorScoreText):
+		case resp.Is(arg, vectorScoreText):
 			v.scores = true
-		case fold(arg, "WITHATTRIBS"):
+		case resp.Is(arg, "WITHATTRIBS"):
 			v.attributes = true
 		case !hasMore:
 			return resp.Errorf("ERR syntax error in VSIM command")
@@ -114,19 +114,19 @@ func (v *vectorSearch) parseValue(name, value []byte) (err error) {
 		return int(n)
 	}
 	switch {
-	case fold(name, "COUNT"):
+	case resp.Is(name, "COUNT"):
 		v.Count = read(vectorCountMax, "ERR invalid COUNT")
-	case fold(name, "EF"):
+	case resp.Is(name, "EF"):
 		v.EF = read(vectorEFMax, "ERR invalid EF")
-	case fold(name, "FILTER-EF"):
+	case resp.Is(name, "FILTER-EF"):
 		v.Look = read(vectorLookMax, "ERR invalid FILTER-EF")
-	case fold(name, "EPSILON"):
+	case resp.Is(name, "EPSILON"):
 		d, ok := resp.ParseFloat(value)
 		if !ok || d <= 0 {
 			return resp.Errorf("ERR invalid EPSILON")
 		}
 		v.Epsilon = d
-	case fold(name, "FILTER"):
+	case resp.Is(name, "FILTER"):
 		var wrong *vectors.FilterError
 		if v.Filter, err = vectors.ParseFilter(value); errors.As(err, &wrong) {
 			return resp.Errorf("ERR %s", wrong)

@@ -78,17 +78,17 @@ func parseZAdd(args [][]byte, o *zaddOptions) (pairs [][]byte, err error) {
 
 func (o *zaddOptions) word(arg []byte) bool {
 	switch {
-	case fold(arg, "NX"):
+	case resp.Is(arg, "NX"):
 		o.nx = true
-	case fold(arg, "XX"):
+	case resp.Is(arg, "XX"):
 		o.xx = true
-	case fold(arg, "GT"):
+	case resp.Is(arg, "GT"):
 		o.gt = true
-	case fold(arg, "LT"):
+	case resp.Is(arg, "LT"):
 		o.lt = true
-	case fold(arg, "CH"):
+	case resp.Is(arg, "CH"):
 		o.ch = true
-	case fold(arg, "INCR"):
+	case resp.Is(arg, "INCR"):
 		o.incr = true
 	default:
 		return false
@@ -283,7 +283,7 @@ func (c *Ctx) zrank(reverse bool) error {
 		return resp.BadArity(strings.ToLower(c.Cmd.Full))
 	}
 	withScore := len(c.Args) == 4
-	if withScore && !fold(c.Args[3], "WITHSCORE") {
+	if withScore && !resp.Is(c.Args[3], "WITHSCORE") {
 		return resp.ErrSyntax
 	}
 	v, _, err := c.readZSet(c.Args[1])

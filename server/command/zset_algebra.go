@@ -177,7 +177,7 @@ func (a *algebra) parse(args [][]byte) error {
 	scored := a.op != opDiff && !a.cardinality
 	for len(args) > 0 {
 		switch {
-		case scored && len(args) > len(a.inputs) && fold(args[0], "WEIGHTS"):
+		case scored && len(args) > len(a.inputs) && resp.Is(args[0], "WEIGHTS"):
 			for i := range a.inputs {
 				var ok bool
 				if a.inputs[i].weight, ok = resp.ParseFloat(args[1+i]); !ok {
@@ -185,22 +185,22 @@ func (a *algebra) parse(args [][]byte) error {
 				}
 			}
 			args = args[1+len(a.inputs):]
-		case scored && len(args) > 1 && fold(args[0], "AGGREGATE"):
+		case scored && len(args) > 1 && resp.Is(args[0], "AGGREGATE"):
 			switch {
-			case fold(args[1], "SUM"):
+			case resp.Is(args[1], "SUM"):
 				a.aggregate = aggregateSum
-			case fold(args[1], "MIN"):
+			case resp.Is(args[1], "MIN"):
 				a.aggregate = aggregateMin
-			case fold(args[1], "MAX"):
+			case resp.Is(args[1], "MAX"):
 				a.aggregate = aggregateMax
 			default:
 				return resp.ErrSyntax
 			}
 			args = args[2:]
-		case !a.store && !a.cardinality && fold(args[0], "WITHSCORES"):
+		case !a.store && !a.cardinality && resp.Is(args[0], "WITHSCORES"):
 			a.withScores = true
 			args = args[1:]
-		case a.cardinality && len(args) > 1 && fold(args[0], "LIMIT"):
+		case a.cardinality && len(args) > 1 && resp.Is(args[0], "LIMIT"):
 			var ok bool
 			if a.limit, ok = resp.ParseInt(args[1]); !ok || a.limit < 0 {
 				return errLimitNegative

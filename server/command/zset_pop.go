@@ -156,15 +156,15 @@ func parseZMPop(args [][]byte) (keys [][]byte, f zpopForm, err error) {
 	}
 	keys, args = args[:n], args[n:]
 	switch {
-	case fold(args[0], "MAX"):
+	case resp.Is(args[0], "MAX"):
 		f.max = true
-	case !fold(args[0], "MIN"):
+	case !resp.Is(args[0], "MIN"):
 		return nil, f, resp.ErrSyntax
 	}
 	switch {
 	case len(args) == 1:
 		return keys, f, nil
-	case len(args) == 2 || !fold(args[1], "COUNT"):
+	case len(args) == 2 || !resp.Is(args[1], "COUNT"):
 		return nil, f, resp.ErrSyntax
 	}
 	if f.count, ok = resp.ParseInt(args[2]); !ok || f.count < 1 {

@@ -35,7 +35,7 @@ func cmdZRandMember(c *Ctx) error {
 		return resp.Errorf("ERR value is out of range, value must between %d and %d", -math.MaxInt64, math.MaxInt64)
 	}
 	withScores := len(c.Args) == 4
-	if len(c.Args) > 4 || withScores && !fold(c.Args[3], "WITHSCORES") {
+	if len(c.Args) > 4 || withScores && !resp.Is(c.Args[3], "WITHSCORES") {
 		return resp.ErrSyntax
 	}
 	if withScores && (count < -math.MaxInt64/2 || count > math.MaxInt64/2) {

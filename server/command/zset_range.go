@@ -107,9 +107,9 @@ func (f *rangeForm) parse(args [][]byte) error {
 	f.limit = -1
 	for ; len(args) > 0; args = args[1:] {
 		switch {
-		case !f.store && fold(args[0], "WITHSCORES"):
+		case !f.store && resp.Is(args[0], "WITHSCORES"):
 			f.withScores = true
-		case fold(args[0], "LIMIT") && len(args) > 2:
+		case resp.Is(args[0], "LIMIT") && len(args) > 2:
 			var ok1, ok2 bool
 			f.offset, ok1 = resp.ParseInt(args[1])
 			f.limit, ok2 = resp.ParseInt(args[2])
@@ -117,11 +117,11 @@ func (f *rangeForm) parse(args [][]byte) error {
 				return resp.ErrNotInteger
 			}
 			args = args[2:]
-		case !fixedReverse && fold(args[0], "REV"):
+		case !fixedReverse && resp.Is(args[0], "REV"):
 			f.reverse, fixedReverse = true, true
-		case !fixed && fold(args[0], "BYLEX"):
+		case !fixed && resp.Is(args[0], "BYLEX"):
 			f.by, fixed = byLex, true
-		case !fixed && fold(args[0], "BYSCORE"):
+		case !fixed && resp.Is(args[0], "BYSCORE"):
 			f.by, fixed = byScore, true
 		default:
 			return resp.ErrSyntax

@@ -23,6 +23,7 @@ func (c *Config) clusterDirectives() []directive {
 		{name: "cluster-allow-pubsubshard-when-down", v: boolean(&c.ClusterShardPubsubDown, true)},
 		{name: "cluster-announce-ip", v: optional(&c.ClusterAnnounceIP)},
 		{name: "cluster-announce-hostname", v: hostName(&c.ClusterAnnounceHostname)},
+		{name: "cluster-announce-human-nodename", v: nodeName(&c.ClusterAnnounceNodeName)},
 		{name: "cluster-announce-port", v: number(&c.ClusterAnnouncePort, 0, 0, maxPort)},
 		{name: "cluster-announce-tls-port", v: number(&c.ClusterAnnounceTLSPort, 0, 0, maxPort)},
 		{name: "cluster-announce-bus-port", v: number(&c.ClusterAnnounceBusPort, 0, 0, maxPort)},

@@ -63,7 +63,8 @@ type Config struct {
 	ClusterShardPubsubDown  bool // so do messages to shard channels
 	ClusterAnnounceIP       string
 	ClusterAnnounceHostname string
-	ClusterAnnouncePort     int // 0, here and below: the real one
+	ClusterAnnounceNodeName string // for people
+	ClusterAnnouncePort     int    // 0, here and below: the real one
 	ClusterAnnounceTLSPort  int
 	ClusterAnnounceBusPort  int
 	ClusterEndpointType     ClusterEndpointType

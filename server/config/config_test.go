@@ -423,6 +423,8 @@ loadmodule /usr/lib/redis/modules/redisbloom.so ERROR_RATE 0.1
 import-mode no
 primaryauth secret
 commandlog-execution-slower-than 5
+repl-diskless-load flush-before-load
+hash-seed node
 dual-channel-replication-enabled no
 `)
 	if err != nil {
@@ -433,6 +435,7 @@ dual-channel-replication-enabled no
 		"cluster-slot-stats-enabled (" + string(likeSeven) + ")",
 		"search-workers (" + string(ownSearch) + ")",
 		"loadmodule redisbloom.so (" + string(builtIn) + ")",
+		"hash-seed (each process hashes in its own way)",
 	}
 	if got := c.Idle(); !slices.Equal(got, want) {
 		t.Errorf("named are %q\nwant %q", got, want)

@@ -78,7 +78,6 @@ func (c *Config) inertDirectives() []directive {
 	return slices.Concat(defrag.rows, threads.rows, forks.rows, crashes.rows, tests.rows,
 		[]directive{
 			{name: "ignore-warnings", v: text(new(string), ""), idle: "no warning prevents the start"},
-			{name: "cluster-announce-human-nodename", v: text(new(string), ""), idle: "the log names nodes by their ids"},
 			{name: "locale-collate", v: text(new(string), ""), idle: "SORT ALPHA compares bytes"},
 		})
 }

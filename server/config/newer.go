@@ -61,6 +61,7 @@ func newer(name string) reason {
 		"commandlog-request-larger-than":            slowOnly,
 		"slowlog-entry-max-argc":                    "SLOWLOG keeps 32 arguments of a command",
 		"slowlog-entry-max-string-len":              "SLOWLOG keeps 128 bytes of an argument",
+		"hash-seed":                                 "each process hashes in its own way",
 		"log-format":                                ownLog,
 		"log-timestamp-format":                      ownLog,
 		"mptcp":                                     noRDMA,
@@ -79,6 +80,15 @@ func newer(name string) reason {
 		"enable-debug-assert":                       forTests,
 		"debug-client-enforce-reply-list":           forTests,
 	}[name]
+}
+
+// olderValue has the value of a line in the words of Redis, where Valkey has a later one that means
+// the same here.
+func olderValue(d conf.Directive) []string {
+	if d.Name == "repl-diskless-load" && len(d.Args) == 1 && strings.EqualFold(d.Args[0], "flush-before-load") {
+		return []string{"disabled"} // the old data goes before the new is loaded, either way
+	}
+	return d.Args
 }
 
 // mustStay are later directives that would change how the server treats data or clients:

@@ -212,6 +212,24 @@ func hostName(p *string) value {
 	}}
 }
 
+// nodeNameMax is the length of a node's name in bytes: other nodes take no longer one.
+const nodeNameMax = 255
+
+// nodeName is a name that stands in logs, and in lists that commas divide.
+func nodeName(p *string) value {
+	return textValue{p: p, opt: true, valid: func(s string) error {
+		for _, c := range []byte(s) {
+			if c <= ' ' || c > '~' || strings.IndexByte("!\"#$%&'()*+,:;<=>?@[\\]^`{|}~", c) >= 0 {
+				return valueError("Announced human node name contained invalid character")
+			}
+		}
+		if len(s) > nodeNameMax {
+			return valueError("A node name may have up to 255 bytes")
+		}
+		return nil
+	}}
+}
+
 // ExpandTitle fills the variables of a proc-title-template in; {{ stands for {. ok is
 // false if one is not known.
 func ExpandTitle(template string, values map[string]string) (title string, ok bool) {

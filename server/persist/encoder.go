@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"iter"
+	"runtime"
 	"sync"
 	"sync/atomic"
 
@@ -348,7 +349,8 @@ func (e *Encoder) write(out *rdb.Writer, b *Batch) error {
 	return out.Err()
 }
 
-// counted adds to n what w takes.
+// counted adds to n what w takes, and lets others run each time. Without that the loop could wait 10 ms for
+// a processor: the scheduler interrupts nobody earlier who has no need to wait.
 type counted struct {
 	w io.Writer
 	n *atomic.Int64
@@ -357,5 +359,6 @@ type counted struct {
 func (c *counted) Write(p []byte) (int, error) {
 	n, err := c.w.Write(p)
 	c.n.Add(int64(n))
+	runtime.Gosched()
 	return n, err
 }

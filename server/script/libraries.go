@@ -149,6 +149,9 @@ func (e *Engine) register(lib *Library, body string, ended func() error) error {
 		l.open(e)
 	}
 	lib.vm = l.vm
+	vm := l.vm
+	vm.SetHook(0, func() error { return e.ask(ended) }) // no function runs, which poll would ask about
+	defer vm.SetHook(0, e.poll)
 	redis, env := l.vm.NewTable(0, 8), l.vm.NewTable(0, 40)
 	e.constants(l.vm, redis)
 	redis.SetStr("register_function", l.vm.Function(e.registerFunction).Value())
@@ -159,11 +162,9 @@ func (e *Engine) register(lib *Library, body string, ended func() error) error {
 	if err != nil {
 		return resp.NewError("ERR Error compiling function: " + strings.TrimPrefix(message(err), "ERR "))
 	}
-	l.vm.SetHook(0, func() error { return e.ask(ended) })
 	e.loading = lib
 	_, err = l.vm.Call(fn)
 	e.loading = nil
-	l.vm.SetHook(0, e.poll)
 	if err != nil {
 		return resp.NewError("ERR Error registering functions: " + message(err))
 	}

@@ -1,6 +1,9 @@
 package script
 
 import (
+	"cmp"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/lua"
@@ -18,15 +21,10 @@ type Command struct {
 }
 
 // Offered lists the functions that have a command, sorted by library and name.
-func (e *Engine) Offered() (all []*Function) {
-	for _, lib := range e.Libraries() {
-		for _, f := range lib.Functions {
-			if f.Command != nil {
-				all = append(all, f)
-			}
-		}
-	}
-	return all
+func (e *Engine) Offered() []*Function {
+	return slices.SortedFunc(maps.Values(e.libraries.commands), func(a, b *Function) int {
+		return cmp.Or(strings.Compare(a.library.Name, b.library.Name), strings.Compare(a.Name, b.Name))
+	})
 }
 
 // Library returns the name of the function's library.

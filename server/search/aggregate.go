@@ -19,7 +19,10 @@ type Aggregation struct {
 	steps   []step
 	columns []string
 	places  map[string]int
+	paths   map[int]string // what to read of a document, by column; -1: everything
 	read    func(key []byte, path string) Cell
+	source  func(more func() bool) (done bool) // looks for the documents, and pushes their rows
+	stop    func()                             // what is to be done if that ends early; may be nil
 	found   *Search
 	at      int // the step that gets rows; those before it have ended
 	rows    [][]Cell
@@ -108,40 +111,50 @@ func (s *limitStep) push(row []Cell) ([]Cell, bool) {
 // Begin begins to look for the documents. read returns the value of a path in a document; for the path
 // * it is a list of names and values.
 func (a *Aggregation) Begin(ix *Index, o Order, read func(key []byte, path string) Cell) error {
-	a.read = read
-	paths := map[int]string{}
-	for _, l := range a.Load {
-		if l.Path != "*" {
-			paths[a.column(l.Name)] = l.Path
-		}
-	}
-	for i, name := range a.columns {
-		if f := ix.Field(name); f >= 0 && paths[i] == "" && !a.made(name) {
-			paths[i] = ix.Fields[f].Path
-		}
-	}
-	for i, path := range paths {
-		if f := ix.Field(path); f >= 0 {
-			paths[i] = ix.Fields[f].Path
-		}
-	}
-	if slices.Contains(a.Load, Output{"*", "*"}) {
-		paths[-1] = "*"
-	}
-	o.Each = func(key []byte, h *Hit) { a.take(key, h, paths) }
+	a.findPaths(ix, read)
+	o.Each = a.take
 	a.Request.Count = 1
 	found, err := a.Request.Search(ix, o)
 	if err != nil {
 		return err
 	}
-	a.found = found
-	for name := range a.places {
-		known := ix.Field(name) >= 0 || a.made(name) || strings.HasPrefix(name, "__")
+	a.found, a.source = found, found.Step
+	var names []string
+	for _, n := range found.q.yields {
+		names = append(names, n.name)
+	}
+	return a.knowAll(ix, names...)
+}
+
+// findPaths finds out what has to be read of each document.
+func (a *Aggregation) findPaths(ix *Index, read func(key []byte, path string) Cell) {
+	a.read, a.paths = read, map[int]string{}
+	for _, l := range a.Load {
+		if l.Path != "*" {
+			a.paths[a.column(l.Name)] = l.Path
+		}
+	}
+	for i, name := range a.columns {
+		if f := ix.Field(name); f >= 0 && a.paths[i] == "" && !a.made(name) {
+			a.paths[i] = ix.Fields[f].Path
+		}
+	}
+	for i, path := range a.paths {
+		if f := ix.Field(path); f >= 0 {
+			a.paths[i] = ix.Fields[f].Path
+		}
+	}
+	if slices.Contains(a.Load, Output{"*", "*"}) {
+		a.paths[-1] = "*"
+	}
+}
+
+// knowAll returns an error for a property that comes from nowhere: own are those of the search.
+func (a *Aggregation) knowAll(ix *Index, own ...string) error {
+	for _, name := range a.columns {
+		known := ix.Field(name) >= 0 || a.made(name) || strings.HasPrefix(name, "__") || slices.Contains(own, name)
 		for _, l := range a.Load {
 			known = known || l.Name == name || l.Path == "*"
-		}
-		for _, n := range found.q.yields {
-			known = known || n.name == name
 		}
 		if !known {
 			return fmt.Errorf("Property `%s` not loaded nor in schema", name)
@@ -164,10 +177,22 @@ func (a *Aggregation) made(name string) bool {
 	})
 }
 
-// take makes a row of a document.
-func (a *Aggregation) take(key []byte, h *Hit, paths map[int]string) {
+// take makes a row of a document that was found.
+func (a *Aggregation) take(key []byte, h *Hit) {
+	row := a.rowOf(key)
+	if i, there := a.places["__score"]; there {
+		row[i] = NumberCell(h.Score)
+	}
+	for _, d := range a.found.Distances(h) {
+		row = put(row, a.column(d.Name), NumberCell(d.Far))
+	}
+	a.push(0, row)
+}
+
+// rowOf reads what the row of a document needs.
+func (a *Aggregation) rowOf(key []byte) []Cell {
 	row := make([]Cell, len(a.columns))
-	for i, path := range paths {
+	for i, path := range a.paths {
 		switch path {
 		case "__key":
 			row[i] = TextCell(string(key))
@@ -180,13 +205,7 @@ func (a *Aggregation) take(key []byte, h *Hit, paths map[int]string) {
 			row[i] = a.read(key, path)
 		}
 	}
-	if i, there := a.places["__score"]; there {
-		row[i] = NumberCell(h.Score)
-	}
-	for _, d := range a.found.Distances(h) {
-		row = put(row, a.column(d.Name), NumberCell(d.Far))
-	}
-	a.push(0, row)
+	return row
 }
 
 // push sends a row through the steps from number i on.
@@ -209,7 +228,7 @@ func (a *Aggregation) Step(more func() bool) (done bool, err error) {
 	goOn := func() bool { return a.held <= heldMost && more() }
 	done = a.step(goOn)
 	if a.held > heldMost {
-		a.steps, a.rows, a.out, a.found = nil, nil, nil, nil
+		a.steps, a.rows, a.out, a.found, a.source = nil, nil, nil, nil, nil
 		return true, ErrRows
 	}
 	return done, nil
@@ -217,7 +236,7 @@ func (a *Aggregation) Step(more func() bool) (done bool, err error) {
 
 func (a *Aggregation) step(more func() bool) (done bool) {
 	if !a.ended {
-		if a.ended = a.found.Step(more); !a.ended {
+		if a.ended = a.source(more); !a.ended {
 			return false
 		}
 	}
@@ -245,7 +264,15 @@ func (a *Aggregation) step(more func() bool) (done bool) {
 
 // Stop ends the search for documents. Step must still be called until it has done the steps with those that
 // were found.
-func (a *Aggregation) Stop() { a.ended = true }
+func (a *Aggregation) Stop() {
+	if !a.ended && a.stop != nil {
+		a.stop()
+	}
+	a.ended = true
+}
+
+// Searches returns that for the documents, for FT.PROFILE.
+func (a *Aggregation) Searches() []*Search { return []*Search{a.found} }
 
 // Rows returns the next rows, all of them with a negative count, and whether there are more. A row has
 // names and values in turn.

@@ -8,7 +8,7 @@ import (
 
 // ParseAggregation reads what follows the name of the index in FT.AGGREGATE.
 func ParseAggregation(args [][]byte, set *Settings) (*Aggregation, error) {
-	a := &Aggregation{Request: set.request(args[0]), places: map[string]int{}, ReadCount: 1000, MaxIdle: set.MaxIdle}
+	a := newAggregation(args[0], set)
 	w := &words{args[1:]}
 	for len(w.left) > 0 {
 		known, err := a.clause(w)
@@ -24,6 +24,10 @@ func ParseAggregation(args [][]byte, set *Settings) (*Aggregation, error) {
 	}
 	a.options.Dialect = a.Dialect
 	return a, nil
+}
+
+func newAggregation(text []byte, set *Settings) *Aggregation {
+	return &Aggregation{Request: set.request(text), places: map[string]int{}, ReadCount: 1000, MaxIdle: set.MaxIdle}
 }
 
 // general reads options that FT.SEARCH has, too.

@@ -2,6 +2,7 @@ package search
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"strings"
 	"syscall"
@@ -61,23 +62,32 @@ func BenchmarkPut(b *testing.B) {
 	}
 }
 
-// BenchmarkSearch looks in a million documents for a tag that a hundredth of them has, and half of the
-// numbers.
+// BenchmarkSearch looks in a million documents for tags that one document in ten, a hundred or ten thousand has, and
+// for ranges of numbers. best-ns/op is the quickest search: what other programs do does not count.
 func BenchmarkSearch(b *testing.B) {
 	rnd := rand.New(rand.NewPCG(1, 1))
-	ix := NewIndex(definition(b, "SCHEMA city TAG price NUMERIC"))
+	ix := NewIndex(definition(b, "SCHEMA kind TAG city TAG street TAG price NUMERIC weight NUMERIC"))
 	for i := range 1000000 {
-		if err := ix.Put(fmt.Appendf(nil, "doc:%d", i), hashOf(fmt.Sprint("c", rnd.IntN(100)), fmt.Sprint(rnd.IntN(1000)))); err != nil {
+		if err := ix.Put(fmt.Appendf(nil, "doc:%d", i), hashOf(fmt.Sprint("k", rnd.IntN(10)), fmt.Sprint("c", rnd.IntN(100)), fmt.Sprint("s", rnd.IntN(10000)),
+			fmt.Sprint(rnd.IntN(1000)), fmt.Sprint(rnd.Float64()))); err != nil {
 			b.Fatal(err)
 		}
 	}
-	for _, text := range []string{"@city:{c7} @price:[0 500]", "@price:[500 501]", "@price:[0 500]", "@city:{c7}"} {
+	texts := []string{"@kind:{k7}", "@city:{c7}", "@kind:{k7} @city:{c7}", "@city:{c7|c8}", "@city:{c7} -@kind:{k7}", "@city:{c7} @weight:[0.2 0.7]"}
+	for _, tag := range []string{"", "@kind:{k7} ", "@city:{c7} ", "@street:{s7} "} {
+		for _, span := range []string{"@price:[200 200]", "@price:[200 209]", "@price:[200 299]", "@price:[200 699]"} {
+			texts = append(texts, tag+span)
+		}
+	}
+	for _, text := range texts {
 		b.Run(text, func(b *testing.B) {
-			began := cpuTime()
+			best := time.Duration(math.MaxInt64)
 			for range b.N {
+				began := time.Now()
 				find(b, ix, text, Order{Count: 10, By: -1}, func([]byte, *Hit) {})
+				best = min(best, time.Since(began))
 			}
-			b.ReportMetric(float64((cpuTime()-began).Nanoseconds())/float64(b.N), "cpu-ns/op")
+			b.ReportMetric(float64(best.Nanoseconds()), "best-ns/op")
 		})
 	}
 }

@@ -1,12 +1,17 @@
 package search
 
-import "encoding/binary"
+import (
+	"cmp"
+	"encoding/binary"
+)
 
 // cleaning is a walk through all lists that takes dead documents out.
 type cleaning struct {
 	on          bool
 	dead        int    // documents that had died when it began
 	bucket      uint32 // of terms
+	at          int    // in the bucket
+	term        uint32 // there
 	field, span int    // of numbers
 	from        uint32 // document at which the list goes on
 }
@@ -29,12 +34,12 @@ const lonely = pageDocs / 4
 // Lonely visits the documents of one such page. They are to be indexed again, and get numbers next to
 // each other.
 func (ix *Index) Lonely(visit func(key []byte)) {
-	for looked := 0; looked < len(ix.docs.pages); looked++ {
-		if ix.lonely++; ix.lonely >= len(ix.docs.pages)-1 {
+	for looked := 0; looked < len(ix.docs.keys.pages); looked++ {
+		if ix.lonely++; ix.lonely >= len(ix.docs.keys.pages)-1 {
 			ix.lonely = 0
 		}
 		from := uint32(ix.lonely) << docsShift
-		if p := ix.docs.page(from); p == nil || p.count > lonely {
+		if ix.docs.keys.pages[ix.lonely] == 0 || ix.docs.counts[ix.lonely] > lonely {
 			continue
 		}
 		for n := ix.docs.after(from, from+pageDocs); n < from+pageDocs; n = ix.docs.after(n+1, from+pageDocs) {
@@ -61,28 +66,18 @@ func (ix *Index) Clean(more func() bool) (goesOn bool) {
 	return false
 }
 
-// cleanNext cleans the next bucket of terms, or the next range of numbers. A long list takes several
-// calls.
+// cleanNext cleans the next term, or the next range of numbers. A long list takes several calls.
 func (ix *Index) cleanNext() bool {
 	c, t := &ix.clean, &ix.terms.byName
-	if c.bucket < t.buckets {
-		for ref := *t.head(c.bucket); ref != 0; {
-			e := ix.terms.at(ref)
-			next := e.next
-			if !ix.cleanList(&e.list, kind(e.place&3) == word && !ix.NoOffsets) {
-				return true
-			}
-			if e.docs == 0 && kind(e.place&3) != stem { // words may still refer to a stem
-				ix.terms.remove(ref)
-			}
-			ref = next
+	for ; c.bucket < t.buckets; c.bucket, c.at = c.bucket+1, 0 {
+		if ref, ok := t.entry(c.bucket, c.at); ok {
+			ix.cleanTerm(ref)
+			return true
 		}
-		c.bucket++
-		return true
 	}
 	for ; c.field < len(ix.numbers); c.field, c.span = c.field+1, 0 {
 		if col := ix.numbers[c.field]; col != nil && c.span < len(col.ranges) {
-			if ix.cleanList(&col.ranges[c.span].list, false) {
+			if ix.cleanList(&col.ranges[c.span].list, false, bare) {
 				c.span++
 			}
 			return true
@@ -91,34 +86,53 @@ func (ix *Index) cleanNext() bool {
 	return false
 }
 
+// cleanTerm cleans a term, or goes on with it.
+func (ix *Index) cleanTerm(ref uint32) {
+	c, e := &ix.clean, ix.terms.at(ref)
+	if c.term != ref { // another one is there now
+		c.term, c.from = ref, 0
+	}
+	k := kind(e.place & 3)
+	if !ix.cleanList(&e.list, k <= stem, ix.detailOf(k)) {
+		return
+	}
+	if e.docs > 0 || k == stem { // words may still refer to a stem
+		c.at++
+		return
+	}
+	if e.stem != 0 && ix.terms.at(e.stem).stem == ref {
+		ix.terms.at(e.stem).stem = 0
+	}
+	ix.terms.remove(ref) // another one takes its place
+}
+
 // cleanAtOnce is how many blocks of a list are cleaned in one go.
 const cleanAtOnce = 64
 
-// cleanList takes dead documents out of a list, block by block, and reports whether it came to the
-// end. The last posting stays as long as there are others: the next one counts from it.
-func (ix *Index) cleanList(l *list, placed bool) (done bool) {
-	before := uint32(0)
-	ref := l.first
+// cleanList takes dead documents out of a list, which may be that of a word, block by block, and reports whether it came
+// to the end. The last posting stays as long as there are others: the next one counts from it.
+func (ix *Index) cleanList(l *list, words bool, d detail) (done bool) {
+	before, ref := uint32(0), l.first
 	for ref != 0 && ix.mem.block(ref).first < ix.clean.from {
-		before, ref = ref, ix.mem.block(ref).next
+		before, ref = ref, ix.mem.following(l, ref)
 	}
 	for n := 0; ref != 0; n++ {
 		if n == cleanAtOnce {
 			ix.clean.from = ix.mem.block(ref).first
 			return false
 		}
-		next := ix.mem.block(ref).next
-		if now := ix.cleanBlock(l, ref, placed); now != ref {
-			if before == 0 {
-				l.first = now
-			} else {
-				ix.mem.block(before).next = now
-			}
-			if ref = now; now == next {
-				continue // the block is gone
-			}
+		docs := 0
+		first := uint32(0)
+		if words {
+			first, docs = ix.keepMentions(l, ref, d)
+		} else {
+			first, docs = ix.keepPostings(l, ref)
 		}
-		before, ref = ref, next
+		next := ix.mem.following(l, ref)
+		if now := ix.mem.replace(l, before, ref, first, docs, ix.posting); now != 0 {
+			before = now
+		}
+		ref = next
 	}
 	ix.clean.from = 0
 	if l.docs == 1 && !ix.docs.alive(l.latest) {
@@ -127,58 +141,84 @@ func (ix *Index) cleanList(l *list, placed bool) (done bool) {
 	return true
 }
 
-// cleanBlock writes a block anew without its dead documents, which never takes more room. It returns
-// the block that is in its place now, or the next one if nothing is left.
-func (ix *Index) cleanBlock(l *list, ref uint32, placed bool) uint32 {
-	b := ix.mem.block(ref)
-	r := reader{m: ix.mem, placed: placed}
-	r.enter(ref)
-	r.next = 0
-	kept, first, last := ix.posting[:0], uint32(0), uint32(0)
-	docs := uint32(0)
-	for ; r.doc != none; r.seek(r.doc + 1) {
-		if r.doc != l.latest && !ix.docs.alive(r.doc) {
-			l.docs--
-			ix.mem.postings--
+// keeps reports whether a document stays in a list, and takes it out of the count if not.
+func (ix *Index) keeps(l *list, doc uint32) bool {
+	if doc == l.latest || ix.docs.alive(doc) {
+		return true
+	}
+	l.docs--
+	ix.mem.postings--
+	return false
+}
+
+// keepPostings writes the postings of a block without its dead documents to ix.posting, and returns the first document
+// and how many there are.
+func (ix *Index) keepPostings(l *list, ref uint32) (first uint32, docs int) {
+	r := reader{walk: walk{m: ix.mem}}
+	last := uint32(0)
+	ix.posting = ix.posting[:0]
+	for r.enter(ref); r.doc != none; r.seek(r.doc + 1) {
+		if !ix.keeps(l, r.doc) {
 			continue
 		}
 		if docs++; docs == 1 {
-			first, last = r.doc, r.doc
+			first = r.doc
+		} else {
+			ix.posting = binary.AppendUvarint(ix.posting, uint64(r.doc-last))
 		}
-		kept = r.appendPosting(kept, r.doc-last)
 		last = r.doc
 	}
-	ix.posting = kept
-	next, size := b.next, int(b.size)*unitBytes
-	if docs == 0 {
-		ix.mem.give(ref, size)
-		return next
-	}
-	if len(kept) == int(b.used) {
-		return ref
-	}
-	to := ref
-	if need := blockHead + len(kept); need <= size/2 && ref != l.last {
-		ix.mem.give(ref, size)
-		to, size = ix.mem.take(need)
-	}
-	*ix.mem.block(to) = block{next: next, first: first, used: uint16(len(kept)), size: uint16(size / unitBytes)}
-	copy(ix.mem.bytes(to, size)[blockHead:], kept)
-	return to
+	return first, docs
 }
 
-// appendPosting writes the posting at which r stands as one that is so far from the one before.
-func (r *reader) appendPosting(dst []byte, difference uint32) []byte {
-	flag := uint64(0)
-	if r.freq > 1 {
-		flag = 1
+// keepMentions is keepPostings for the list of a word.
+func (ix *Index) keepMentions(l *list, ref uint32, d detail) (first uint32, docs int) {
+	r := mentions{walk: walk{m: ix.mem}, detail: d}
+	w := bitWriter{data: ix.posting[:0]}
+	last := uint32(0)
+	for r.enter(ref); r.doc != none; r.seek(r.doc + 1) {
+		if !ix.keeps(l, r.doc) {
+			continue
+		}
+		if docs++; docs == 1 {
+			first = r.doc
+		} else {
+			w.number(r.doc-last-1, r.gap)
+		}
+		last = r.doc
+		ix.places = r.appendPlaces(ix.places[:0])
+		w.details(d, r.pace, int(r.freq()), ix.places)
 	}
-	dst = binary.AppendUvarint(dst, uint64(difference)<<1|flag)
-	if r.freq > 1 {
-		dst = binary.AppendUvarint(dst, uint64(r.freq))
+	ix.posting = w.end()
+	return first, docs
+}
+
+// replace gives a block other postings, which take no more room, and returns where it is now; 0: it is gone, since
+// there are none. before is the block that leads to it.
+func (m *memory) replace(l *list, before, ref, first uint32, docs int, data []byte) (now uint32) {
+	b, next := *m.block(ref), m.following(l, ref)
+	had, need := blockHead+int(b.used), blockHead+len(data)
+	if docs > 0 {
+		if now = ref; sizeOf(need) < sizeOf(had) {
+			now, _ = m.takeDirty(need)
+		}
+		b.first, b.used = first, uint16(len(data))
+		*m.block(now) = b
+		copy(m.bytes(now, need)[blockHead:], data)
 	}
-	if r.placed {
-		dst = append(dst, r.places...)
+	if now != ref {
+		m.give(ref, had)
 	}
-	return dst
+	if before == 0 {
+		l.first = cmp.Or(now, next)
+	} else {
+		m.block(before).next = cmp.Or(now, next)
+	}
+	switch next {
+	case 0:
+		l.last = now
+	case l.last:
+		m.block(next).next = cmp.Or(now, before)
+	}
+	return now
 }

@@ -62,6 +62,9 @@ func (a *words) list(option string) ([]string, error) {
 	return all, nil
 }
 
+// temporaryMost is the longest time of TEMPORARY, in seconds: a hundred years.
+const temporaryMost = 100 * 366 * 86400
+
 // ParseDefinition reads what follows the name in FT.CREATE.
 func ParseDefinition(args [][]byte) (*Definition, error) {
 	a := &words{args}
@@ -77,9 +80,6 @@ func ParseDefinition(args [][]byte) (*Definition, error) {
 		if !known {
 			return nil, fmt.Errorf("Unknown argument `%s`", a.left[0])
 		}
-	}
-	if d.Temporary > 0 {
-		return nil, fmt.Errorf("TEMPORARY is not there yet")
 	}
 	if d.Filter != "" {
 		var err error
@@ -143,7 +143,7 @@ func (d *Definition) valued(a *words) (known bool, err error) {
 	case a.take("SCORE"):
 		d.Score, err = a.number("SCORE", 0, 1)
 	case a.take("TEMPORARY"):
-		n, e := a.number("TEMPORARY", 0, 1<<40)
+		n, e := a.number("TEMPORARY", 0, temporaryMost)
 		d.Temporary, err = int64(n), e
 	case a.take("STOPWORDS"):
 		d.OwnStopWords, err = a.list("STOPWORDS")
@@ -203,7 +203,10 @@ func (d *Definition) field(a *words) (f Field, err error) {
 		f.Type = Vector
 		f.Vector, err = parseVectorSpec(a)
 	case a.take("GEOSHAPE"):
-		err = fmt.Errorf("Fields of type GEOSHAPE are not there yet: %s", f.Name)
+		f.Type = GeoShape
+		if f.Flat = a.take("FLAT"); !f.Flat {
+			a.take("SPHERICAL")
+		}
 	default:
 		t, _ := a.next()
 		err = fmt.Errorf("Invalid field type for field `%s`: %s", f.Name, t)

@@ -15,10 +15,13 @@ const (
 	Numeric
 	Geo
 	Vector
+	GeoShape
 )
 
 // String returns the word of FT.CREATE.
-func (t Type) String() string { return [...]string{"TEXT", "TAG", "NUMERIC", "GEO", "VECTOR"}[t] }
+func (t Type) String() string {
+	return [...]string{"TEXT", "TAG", "NUMERIC", "GEO", "VECTOR", "GEOSHAPE"}[t]
+}
 
 // Field is a part of documents that is indexed.
 type Field struct {
@@ -31,6 +34,7 @@ type Field struct {
 	Separator     byte // of a TAG; 0: none
 	CaseSensitive bool
 	Vector        *VectorSpec
+	Flat          bool // of a GEOSHAPE: it lies on a plane, and not on the earth
 
 	Sortable, Unnormalized, NoIndex, SuffixTrie, IndexEmpty, IndexMissing bool
 }

@@ -16,15 +16,17 @@
 // # Lists
 //
 // A list has documents in the order of their numbers, as differences in a chain of blocks. Every
-// word of a field has one, with frequencies and places, every stem, every tag, and every range of
-// numbers. So any two can be walked side by side, and a query can stop anywhere: it keeps the
-// number it has come to, and looks at none that is younger than itself.
+// word of a field has one, with frequencies and places, every tag, and every range of numbers. So any
+// two can be walked side by side, and a query can stop anywhere: it keeps the number it has come to,
+// and looks at none that is younger than itself. The list of a stem has the documents of all its words
+// but the first: a query reads that one's own list, too.
 //
 // # Memory
 //
 // All that grows with the documents lies outside the Go heap, in memory.go, and is named by 32-bit
-// references. There are no pointers in it.
+// references. There are no pointers in it. The last block of a list is moved as it grows, so that no
+// list has more memory than it needs; frames.go makes use of the pieces that it leaves behind.
 //
-// Read on in this order: memory.go, list.go, documents.go, terms.go, numbers.go, index.go; then
-// query.go, parse.go, match.go, run.go.
+// Read on in this order: memory.go, list.go, mentions.go, table.go, keys.go, documents.go, terms.go, columns.go, numbers.go,
+// index.go; then query.go, parse.go, match.go, run.go.
 package search

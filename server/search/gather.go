@@ -2,6 +2,7 @@ package search
 
 import (
 	"math"
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -119,15 +120,22 @@ func similar(rows []int, text []rune, name string, most int) bool {
 type marks struct {
 	bits []uint64
 	done bool
-	part int     // of the lists that are marked: where it goes on
-	from float64 // the lowest value of the next range
-	doc  uint32  // in that list
+	part int      // of the lists that are marked: where it goes on
+	from float64  // the lowest value of the next range
+	doc  uint32   // in that list
+	docs []uint32 // in place of bits, if they are few; in order when done
+	few  bool
 }
 
 const (
-	// rareShare is how many documents there are for each one of a range that is worth marking.
-	// Otherwise all values are looked at.
-	rareShare = 8
+	// rareShare is how many documents there are for each one of a range that is worth listing, and rareMost how
+	// many that are at most, since they are sorted in one go. Otherwise all values are looked at.
+	rareShare, rareMost = 512, 4096
+	// circleShare is how many there are for each one of a circle that is worth marking: it takes long to look at
+	// all.
+	circleShare = 8
+	// rangeEffort is how much longer it takes to list a document of a range than to look at one of a tag.
+	rangeEffort = 8
 	// tagsMany is the number of tags from which their documents are marked in advance: looking into
 	// each list for each document would take longer.
 	tagsMany = 16
@@ -152,7 +160,10 @@ func (p *plan) gather(n *node, leads bool) (done bool) {
 			}
 		}
 	case opRange, opGeo:
-		if leads && n.size < int(p.until)/rareShare {
+		switch {
+		case leads && n.size < min(int(p.until)/rareShare, rareMost):
+			return p.listRanges(n)
+		case leads && n.op == opGeo && n.size < int(p.until)/circleShare:
 			return p.markRanges(n)
 		}
 	}
@@ -188,7 +199,40 @@ func (p *plan) markTags(n *node) bool {
 }
 
 func (p *plan) markRanges(n *node) bool {
-	m, c := p.marksOf(n), p.ix.numbers[n.fields[0]]
+	m := p.marksOf(n)
+	m.done = p.eachSpan(n, m, func(l *list) bool { return p.mark(m, l) })
+	return m.done
+}
+
+// listRanges lists the documents of a range that has few.
+func (p *plan) listRanges(n *node) bool {
+	if n.marks == nil {
+		n.marks = &marks{from: math.Inf(-1), few: true}
+	}
+	m, fits := n.marks, p.openNumbers(n).has
+	if !p.eachSpan(n, m, func(l *list) bool {
+		r := p.ix.mem.read(l)
+		for r.seek(m.doc); r.doc < p.until; r.seek(m.doc) {
+			if m.doc = r.doc + 1; fits(r.doc) {
+				m.docs = append(m.docs, r.doc)
+			}
+			if !p.goOn() {
+				return false
+			}
+		}
+		m.doc = 0
+		return true
+	}) {
+		return false
+	}
+	slices.Sort(m.docs)
+	m.docs, m.done = slices.Compact(m.docs), true // one may have several values
+	return true
+}
+
+// eachSpan visits the lists of a range, from where m stopped the last time, until visit returns false.
+func (p *plan) eachSpan(n *node, m *marks, visit func(l *list) bool) (done bool) {
+	c := p.ix.numbers[n.fields[0]]
 	for all := n.ranges(); m.part < len(all); m.part++ {
 		r := all[m.part]
 		if len(c.ranges) == 0 || r[0] > r[1] {
@@ -196,25 +240,27 @@ func (p *plan) markRanges(n *node) bool {
 		}
 		for i := c.spanOf(max(r[0], m.from)); i < len(c.ranges) && c.ranges[i].low <= r[1]; i++ {
 			m.from = c.ranges[i].low
-			if !p.mark(m, &c.ranges[i].list) {
+			if !visit(&c.ranges[i].list) {
 				return false
 			}
 		}
 		m.from = math.Inf(-1)
 	}
-	m.done = true
 	return true
 }
 
+// markAtOnce is how many documents' numbers are marked between looks at the clock.
+const markAtOnce = 1 << 17
+
 // mark marks a list, from where it stopped the last time.
 func (p *plan) mark(m *marks, l *list) bool {
-	r := p.ix.mem.read(l, false)
-	for n := r.seek(m.doc); n < p.until; n = r.seek(n + 1) {
-		if !p.goOn() {
-			m.doc = n
+	r := p.ix.mem.read(l)
+	for r.seek(m.doc); r.doc < p.until; {
+		from := r.doc &^ 63
+		m.doc = min(from+markAtOnce, p.until)
+		if r.fill(m.bits[from>>6:], from, m.doc); !p.spend(64) {
 			return false
 		}
-		m.bits[n>>6] |= 1 << (n & 63)
 	}
 	m.doc = 0
 	return true

@@ -1,7 +1,6 @@
 package search
 
 import (
-	"encoding/binary"
 	"fmt"
 	"hash/maphash"
 	"math"
@@ -36,6 +35,7 @@ type Index struct {
 	terms   *terms
 	numbers []*numbers // of each field; nil: it is no NUMERIC or GEO
 	vectors []*vectors // of each field; nil: it is no VECTOR
+	shapes  []*shapes  // of each field; nil: it is no GEOSHAPE
 	scores  *numbers   // of documents that have one of their own; nil: none has
 	expiry  *numbers   // Unix ms of those that expire; nil: none does
 	clean   cleaning
@@ -50,6 +50,8 @@ type Index struct {
 	found    []uint64 // term and place of each word
 	stems    []uint64
 	posting  []byte
+	places   []uint32
+	touched  byte
 	parsed   [][]float64
 	loose    [][]uint32 // vectors of the version before
 	language string
@@ -57,10 +59,15 @@ type Index struct {
 
 // Failures counts documents that could not be indexed, and has the key and the error of the last one.
 type Failures struct {
+	Failure
+	Field []Failure // of each field
+}
+
+// Failure is how often something failed, and the last time that it did.
+type Failure struct {
 	Count int
 	Text  string
 	Key   string
-	Field []int // of each field
 }
 
 // NewIndex returns an empty index.
@@ -71,19 +78,24 @@ func NewIndex(d *Definition) *Index {
 	ix.numbers = make([]*numbers, len(d.Fields))
 	ix.parsed = make([][]float64, len(d.Fields))
 	ix.vectors, ix.loose = make([]*vectors, len(d.Fields)), make([][]uint32, len(d.Fields))
-	ix.Failures.Field = make([]int, len(d.Fields))
+	ix.shapes = make([]*shapes, len(d.Fields))
+	ix.Failures.Field = make([]Failure, len(d.Fields))
 	for i := range d.Fields {
 		switch d.Fields[i].Type {
 		case Numeric, Geo:
 			ix.numbers[i] = ix.newNumbers()
 		case Vector:
 			ix.vectors[i] = ix.newVectors(&d.Fields[i])
+		case GeoShape:
+			ix.shapes[i] = ix.newShapes()
 		}
 	}
 	return ix
 }
 
-func (ix *Index) newNumbers() *numbers { return &numbers{mem: ix.mem, alive: ix.docs.alive} }
+func (ix *Index) newNumbers() *numbers {
+	return &numbers{columns: columns{mem: ix.mem}, alive: ix.docs.alive}
+}
 
 // Close gives back the memory of an index that nobody uses any more. Searches end.
 func (ix *Index) Close() {
@@ -112,7 +124,7 @@ func (ix *Index) Has(key []byte) bool {
 
 // Memory returns what the index takes, in bytes.
 func (ix *Index) Memory() int64 {
-	n := ix.mem.used + ix.terms.kept() + int64(cap(ix.docs.pages))*4 + ix.Synonyms.Memory()
+	n := ix.mem.used + ix.terms.kept() + ix.docs.keys.heap + ix.Synonyms.Memory()
 	for _, c := range ix.numbers {
 		if c != nil {
 			n += c.kept()
@@ -148,8 +160,13 @@ func (ix *Index) remove(n uint32) {
 			ix.loose[i] = v.take(n)
 		}
 	}
+	for _, s := range ix.shapes {
+		if s != nil {
+			s.drop(n)
+		}
+	}
 	ix.docs.remove(n)
-	if page := int(n >> docsShift); page < len(ix.docs.pages) && ix.docs.pages[page] == 0 {
+	if page := int(n >> docsShift); page < len(ix.docs.keys.pages) && ix.docs.keys.pages[page] == 0 {
 		ix.dropColumns(page)
 	}
 }
@@ -176,6 +193,11 @@ func (ix *Index) dropColumns(page int) {
 			v.of.dropPage(page)
 		}
 	}
+	for _, s := range ix.shapes {
+		if s != nil {
+			s.of.dropPage(page)
+		}
+	}
 }
 
 // Put indexes doc as the document of key, in the place of an earlier version. After an error the index has no
@@ -199,7 +221,7 @@ func (ix *Index) Put(key []byte, doc *Document) error {
 	for i := range ix.Fields {
 		length += ix.add(n, i, &doc.Values[i])
 	}
-	ix.docs.at(n).length = float32(length)
+	ix.docs.lengths.store(n, length)
 	ix.docs.length += length
 	if doc.Score != 1 {
 		if ix.scores == nil {
@@ -218,16 +240,15 @@ func (ix *Index) Put(key []byte, doc *Document) error {
 
 func (ix *Index) failed(key []byte, field int, err error) {
 	f := &ix.Failures
-	f.Count++
-	f.Text, f.Key = err.Error(), string(key)
+	f.Failure = Failure{f.Count + 1, err.Error(), string(key)}
 	if field >= 0 {
-		f.Field[field]++
+		f.Field[field] = Failure{f.Field[field].Count + 1, f.Text, f.Key}
 	}
 }
 
 // parse reads the values of NUMERIC and GEO fields, and checks the others, before the index is changed.
 func (ix *Index) parse(doc *Document) (field int, err error) {
-	if ix.mem.full() || ix.docs.next >= none-pageDocs {
+	if ix.mem.exhausted() || ix.docs.next >= none-pageDocs {
 		return -1, ErrFull
 	}
 	for i := range ix.Fields {
@@ -238,6 +259,11 @@ func (ix *Index) parse(doc *Document) (field int, err error) {
 		for _, one := range v.Vectors {
 			if want := f.Vector.Size(); len(one) != want {
 				return i, fmt.Errorf("Could not add vector with blob size %d (expected size %d)", len(one), want)
+			}
+		}
+		if f.Type == GeoShape {
+			if err := ix.shapes[i].parse(f, v); err != nil {
+				return i, err
 			}
 		}
 		if f.Type != Numeric && f.Type != Geo {
@@ -293,13 +319,15 @@ func (ix *Index) add(n uint32, i int, v *Value) (length float64) {
 	case Vector:
 		ix.vectors[i].set(n, v.Vectors, ix.loose[i])
 		ix.loose[i] = nil
+	case GeoShape:
+		ix.shapes[i].set(n)
 	}
 	return length
 }
 
 func (ix *Index) markField(n uint32, i int, name []byte) {
 	ref, _ := ix.terms.get(placeOf(i, mark), name)
-	ix.mem.post(&ix.terms.at(ref).list, n, false, nil)
+	ix.mem.post(&ix.terms.at(ref).list, n)
 }
 
 func (ix *Index) addTags(n uint32, i int, v *Value) {
@@ -313,7 +341,7 @@ func (ix *Index) addTags(n uint32, i int, v *Value) {
 			}
 			ref, _ := ix.terms.get(placeOf(i, tag), clip(one))
 			if l := &ix.terms.at(ref).list; l.docs == 0 || l.latest != n {
-				ix.mem.post(l, n, false, nil)
+				ix.mem.post(l, n)
 			}
 		})
 	}
@@ -329,7 +357,7 @@ const placeGap = 100
 func (ix *Index) addText(n uint32, i int, v *Value) float64 {
 	f := &ix.Fields[i]
 	ix.found, ix.stems = ix.found[:0], ix.stems[:0]
-	at := uint64(0)
+	at, last := uint64(0), uint64(0)
 	for _, text := range v.Texts {
 		for {
 			var w []byte
@@ -341,6 +369,7 @@ func (ix *Index) addText(n uint32, i int, v *Value) float64 {
 				continue
 			}
 			at++
+			last = at
 			ref, isNew := ix.terms.get(placeOf(i, word), clip(w))
 			ix.found = append(ix.found, uint64(ref)<<32|at)
 			if s := ix.stemFor(f, i, ref, isNew, w); s != 0 {
@@ -355,60 +384,82 @@ func (ix *Index) addText(n uint32, i int, v *Value) float64 {
 		}
 		return 0
 	}
-	ix.file(n, ix.found, !ix.NoOffsets)
-	ix.file(n, ix.stems, false)
+	ix.file(n, ix.found, word, uint32(last))
+	ix.file(n, ix.stems, stem, uint32(last))
 	return float64(len(ix.found)) * f.Weight
 }
 
-// stemFor returns the term of the stem of a word; 0: there is none. A word remembers that of the
-// index's own language.
-func (ix *Index) stemFor(f *Field, i int, ref uint32, isNew bool, w []byte) uint32 {
-	own := ix.language == ix.Language
-	if f.NoStem || own && !isNew {
-		return ix.terms.at(ref).stem
-	}
-	s := stemOf(ix.language, w)
-	if s == "" {
+// stemFor returns the term of the stem in whose list a word is filed; 0: in none. A word remembers its stem in the
+// index's own language. The first word of a stem is not in that one's list: a query looks into the word's own, too.
+func (ix *Index) stemFor(f *Field, i int, ref uint32, isNew bool, w []byte) (s uint32) {
+	if f.NoStem {
 		return 0
 	}
-	found, _ := ix.terms.get(placeOf(i, stem), []byte(s))
-	if own {
-		ix.terms.at(ref).stem = found
+	find := func(language string) (s uint32) {
+		if name := stemOf(language, w); name != "" {
+			s, _ = ix.terms.get(placeOf(i, stem), []byte(name))
+		}
+		return s
 	}
-	return found
-}
-
-// file posts a document to the terms it has; found has the term in the upper half of each number,
-// and the place in the lower.
-func (ix *Index) file(n uint32, found []uint64, placed bool) {
-	slices.Sort(found)
-	for len(found) > 0 {
-		ref, count := uint32(found[0]>>32), 1
-		for count < len(found) && uint32(found[count]>>32) == ref {
-			count++
-		}
-		p := ix.posting[:0]
-		freq := count
-		if placed {
-			freq = min(count, placesMost)
-		}
-		if freq > 1 {
-			p = binary.AppendUvarint(p, uint64(freq))
-		}
-		if placed {
-			before := uint32(0)
-			for _, f := range found[:freq] {
-				p = binary.AppendUvarint(p, uint64(uint32(f)-before))
-				before = uint32(f)
+	if isNew {
+		if s = find(ix.Language); s != 0 {
+			ix.terms.at(ref).stem = s
+			if first := &ix.terms.at(s).stem; *first == 0 {
+				*first = ref
 			}
 		}
-		ix.mem.post(&ix.terms.at(ref).list, n, freq > 1, p)
-		ix.posting, found = p, found[count:]
+	}
+	if s = ix.terms.at(ref).stem; ix.language != ix.Language {
+		s = find(ix.language)
+	}
+	if s != 0 && ix.terms.at(s).stem == ref {
+		return 0
+	}
+	return s
+}
+
+// detailOf returns what the lists of a kind of terms tell of a document.
+func (ix *Index) detailOf(k kind) detail {
+	switch {
+	case k == word && !ix.NoOffsets:
+		return placed
+	case k <= stem && !ix.NoFrequencies:
+		return often
+	}
+	return bare
+}
+
+// file posts a document to the terms it has, and the length of its text; found has the term in the upper half of each
+// number, and the place in the lower.
+func (ix *Index) file(n uint32, found []uint64, k kind, words uint32) {
+	d := ix.detailOf(k)
+	slices.Sort(found)
+	ix.touch(found)
+	for len(found) > 0 {
+		ref, count := uint32(found[0]>>32), 0
+		places := ix.places[:0]
+		for ; count < len(found) && uint32(found[count]>>32) == ref; count++ {
+			if count < placesMost {
+				places = append(places, uint32(found[count]))
+			}
+		}
+		ix.posting = ix.mem.mention(&ix.terms.at(ref).list, d, n, len(places), places, words, ix.posting)
+		ix.places, found = places, found[count:]
+	}
+}
+
+// touch looks at the ends of lists that will be written to. They lie far from each other, and the processor gets many of
+// them at a time if there is nothing else to do in between.
+func (ix *Index) touch(found []uint64) {
+	for _, f := range found {
+		if l := &ix.terms.at(uint32(f >> 32)).list; l.first != 0 {
+			ix.touched += ix.mem.lastByte(l)
+		}
 	}
 }
 
 // placesMost is how often a word counts in one document.
-const placesMost = postingMost / 5
+const placesMost = 4000
 
 // ParsePoint reads longitude and latitude, with a comma or a space between them.
 func ParsePoint(text []byte) (p geohash.Point, ok bool) {

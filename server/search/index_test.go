@@ -36,6 +36,24 @@ func hashOf(values ...string) *Document {
 	return d
 }
 
+// eachIn visits the keys of a list that are alive.
+func (ix *Index) eachIn(l *list, isWord bool, visit func(key string)) {
+	walk := func(doc uint32, seek func(uint32) uint32) {
+		for ; doc != none; doc = seek(doc + 1) {
+			if ix.docs.alive(doc) {
+				visit(string(ix.docs.key(doc)))
+			}
+		}
+	}
+	if isWord {
+		r := ix.mem.mentions(l, placed)
+		walk(r.doc, r.seek)
+	} else {
+		r := ix.mem.read(l)
+		walk(r.doc, r.seek)
+	}
+}
+
 // Lists that are changed, cleaned and walked in any order have what a sorted slice has.
 func TestListsAreSortedSlices(t *testing.T) {
 	for seed := range uint64(5) {
@@ -65,14 +83,10 @@ func TestListsAreSortedSlices(t *testing.T) {
 				}
 			}
 		}
-		check := func(name string, l *list, placed bool, wanted func(doc) bool) {
+		check := func(name string, l *list, isWord bool, wanted func(doc) bool) {
 			t.Helper()
 			var got, want []string
-			for r := ix.mem.read(l, placed); r.doc != none; r.seek(r.doc + 1) {
-				if ix.docs.alive(r.doc) {
-					got = append(got, string(ix.docs.key(r.doc)))
-				}
-			}
+			ix.eachIn(l, isWord, func(key string) { got = append(got, key) })
 			for key, d := range docs {
 				if wanted(d) {
 					want = append(want, key)
@@ -105,5 +119,28 @@ func TestListsAreSortedSlices(t *testing.T) {
 		if seed == 0 {
 			t.Log("ranges", len(ix.numbers[1].ranges), "bytes", ix.mem.used)
 		}
+	}
+}
+
+// Cleaning comes to its end, also with several lists that take more than one go each.
+func TestCleaningEnds(t *testing.T) {
+	ix := NewIndex(definition(t, "SCHEMA tags TAG"))
+	key := func(i int) []byte { return fmt.Append(nil, i) }
+	for i := range 200000 {
+		if err := ix.Put(key(i), hashOf("a,b,c")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for i := range 100001 {
+		ix.Delete(key(i))
+	}
+	goes := 1
+	for ; ix.Clean(func() bool { return false }); goes++ {
+		if goes > 1000 {
+			t.Fatal("there is no end")
+		}
+	}
+	if ix.mem.postings != 3*99999 {
+		t.Errorf("%d postings are left after %d goes", ix.mem.postings, goes)
 	}
 }

@@ -16,6 +16,8 @@ type matcher interface {
 	has(n uint32) bool
 	// score returns how well a document matches that does.
 	score(n uint32) float64
+	// sift clears the bits of documents that do not match.
+	sift(w *sieve)
 }
 
 // unscored is embedded in matchers that add nothing to the score.
@@ -40,40 +42,12 @@ func (matchNone) has(uint32) bool             { return false }
 // matchList matches the documents of one list: of a tag, or of a mark such as "missing".
 type matchList struct {
 	unscored
-	r reader
+	r    reader
+	docs uint32 // about how many
 }
 
 func (m *matchList) next(n, until uint32) uint32 { return min(m.r.seek(n), until) }
 func (m *matchList) has(n uint32) bool           { return m.r.seek(n) == n }
-
-// matchNumbers looks at values one by one.
-type matchNumbers struct {
-	unscored
-	values *numbers
-	fits   func(v float64) bool
-}
-
-func (m *matchNumbers) has(n uint32) bool {
-	if v := m.values.get(n); v == v {
-		return m.fits(v)
-	} else if _, more := several(v); !more {
-		return false
-	}
-	return !m.values.each(n, func(v float64) bool { return !m.fits(v) })
-}
-
-func (m *matchNumbers) next(n, until uint32) uint32 {
-	for ; n < until; n++ {
-		if n&(pageDocs-1) == 0 && (int(n>>docsShift) >= len(m.values.pages) || m.values.pages[n>>docsShift] == 0) {
-			n += pageDocs - 1
-			continue
-		}
-		if m.has(n) {
-			return n
-		}
-	}
-	return until
-}
 
 // matchMarks matches marked documents, if fits is nil or returns true for them.
 type matchMarks struct {
@@ -226,8 +200,8 @@ func inCircle(area *geohash.Shape) func(v float64) bool {
 // matchPhrase matches documents in which words stand near to each other in one field.
 type matchPhrase struct {
 	all     matchAnd
-	words   []*reader // in their order; those of all
-	slop    int       // -1: any
+	words   []*mentions // in their order; those of all
+	slop    int         // -1: any
 	inOrder bool
 	places  [][]uint32
 }
@@ -246,7 +220,9 @@ func (m *matchPhrase) next(n, until uint32) uint32 {
 // together reports whether the words of the document at which all stand are near enough.
 func (m *matchPhrase) together() bool {
 	for i, r := range m.words {
-		m.places[i] = r.appendPlaces(m.places[i][:0])
+		if m.places[i] = r.appendPlaces(m.places[i][:0]); len(m.places[i]) == 0 {
+			return false // the index has no places: NOOFFSETS
+		}
 	}
 	slop := uint32(math.MaxUint32)
 	if m.slop >= 0 {

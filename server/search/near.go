@@ -1,9 +1,6 @@
 package search
 
-import (
-	"cmp"
-	"slices"
-)
+import "container/heap"
 
 // within looks for the documents of VECTOR_RANGE, one by one.
 func (p *plan) within(n *node) bool {
@@ -33,42 +30,56 @@ func (p *plan) within(n *node) bool {
 // those are looked at; a graph is of no use for so few. With exactFew it never is.
 const exactShare, exactFew = 20, 1000
 
-// stepNearest finds the nearest of the documents that the filter has let through.
-func (s *Search) stepNearest(more func() bool) bool {
+// A walk through a graph cannot be interrupted. If it keeps so many candidates that these have walkMost bytes
+// together, but more than candidatesLeast, all vectors are looked at instead, in slices.
+const walkMost, candidatesLeast = 6 << 20, 100
+
+// candidates is how many a walk keeps.
+func (s *Search) candidates() int {
 	near := s.q.nearest
-	v := s.ix.vectors[near.field]
-	if s.allowed != nil && (v.Options().Flat || s.passed < exactFew || s.passed < v.Len()/exactShare) {
-		return s.lookAtAll(v, more)
+	if near.ef > 0 {
+		return max(near.ef, near.k)
 	}
-	if s.allowed == nil && v.Options().Flat {
-		s.allowAll()
-		return s.lookAtAll(v, more)
+	return max(s.ix.Fields[near.field].Vector.ef, 40, 2*near.k)
+}
+
+// looksAtAll reports whether the distance of all vectors that pass the filter is measured.
+func (s *Search) looksAtAll() bool {
+	const overhead = 512 // of a vector, in bytes that are compared meanwhile
+	v := s.ix.vectors[s.q.nearest.field]
+	return v.Options().Flat || s.candidates() > max(candidatesLeast, walkMost/(v.Size()+overhead))
+}
+
+// stepNearest finds the nearest of the documents that the filter has let through, and makes hits of them.
+func (s *Search) stepNearest(more func() bool) bool {
+	if !s.ranked {
+		if v := s.ix.vectors[s.q.nearest.field]; s.allowed == nil ||
+			!s.looksAtAll() && s.passed >= exactFew && s.passed >= v.Len()/exactShare {
+			s.walkGraph(v)
+		} else if !s.lookAtAll(v, more) {
+			return false
+		}
+		s.ranked, s.measured = true, 0
 	}
-	ef := near.ef
-	if ef == 0 {
-		ef = max(s.ix.Fields[near.field].Vector.ef, 40, 2*near.k)
-	}
-	best := map[uint32]float64{}
-	for _, m := range v.Nearest(near.vector, near.k, ef, func(id uint32) bool {
+	return s.takeNearest(more)
+}
+
+// walkGraph leaves those allowed that a graph finds.
+func (s *Search) walkGraph(v *vectors) {
+	near := s.q.nearest
+	near.found = map[uint32]float64{}
+	for _, m := range v.Nearest(near.vector, near.k, s.candidates(), func(id uint32) bool {
 		n := v.docs[id]
 		return n < s.plan.until && (s.allowed == nil && s.ix.docs.alive(n) && s.wanted(n) || s.allowed != nil && s.allowed[n>>6]>>(n&63)&1 != 0)
 	}) {
 		n := v.docs[m.ID]
-		if was, there := best[n]; !there || m.Distance < was {
-			best[n] = m.Distance
+		if was, there := near.found[n]; !there || m.Distance < was {
+			near.found[n] = m.Distance
 		}
 	}
-	near.found = best
-	return true
-}
-
-// allowAll lets all documents through.
-func (s *Search) allowAll() {
 	s.allowed = make([]uint64, s.plan.until/64+1)
-	for n := s.ix.docs.after(0, s.plan.until); n < s.plan.until; n = s.ix.docs.after(n+1, s.plan.until) {
-		if s.wanted(n) {
-			s.allowed[n>>6] |= 1 << (n & 63)
-		}
+	for n := range near.found {
+		s.allowed[n>>6] |= 1 << (n & 63)
 	}
 }
 
@@ -78,48 +89,68 @@ type distant struct {
 	far    float64
 }
 
-// lookAtAll measures the distance of each document that is allowed.
+// farthest is a heap with the farthest of the nearest on top.
+type farthest []distant
+
+func (f farthest) Len() int { return len(f) }
+func (f farthest) Less(i, j int) bool {
+	return f[i].far > f[j].far || f[i].far == f[j].far && f[i].number > f[j].number
+}
+func (f farthest) Swap(i, j int) { f[i], f[j] = f[j], f[i] }
+func (f *farthest) Push(x any)   { *f = append(*f, x.(distant)) }
+func (f *farthest) Pop() any {
+	last := (*f)[len(*f)-1]
+	*f = (*f)[:len(*f)-1]
+	return last
+}
+
+// lookAtAll measures the distance of each document that is allowed, and leaves the nearest allowed.
 func (s *Search) lookAtAll(v *vectors, more func() bool) bool {
 	near := s.q.nearest
+	if near.found == nil {
+		near.found = map[uint32]float64{}
+	}
 	all := &matchMarks{marks: &marks{bits: s.allowed}}
+	looked := 0
 	for n := all.next(s.measured, s.plan.until); n < s.plan.until; n = all.next(n+1, s.plan.until) {
-		if d, ok := v.distance(near.vector, n); ok {
-			s.distances = append(s.distances, distant{n, d})
+		far, ok := v.distance(near.vector, n)
+		leaves := n
+		switch {
+		case ok && len(s.nearest) < near.k:
+			heap.Push(&s.nearest, distant{n, far})
+			near.found[n] = far
+		case ok && far < s.nearest[0].far:
+			leaves = s.nearest[0].number
+			delete(near.found, leaves)
+			s.nearest[0], near.found[n] = distant{n, far}, far
+			heap.Fix(&s.nearest, 0)
+			fallthrough
+		default:
+			s.allowed[leaves>>6] &^= 1 << (leaves & 63)
 		}
-		if len(s.distances) > 4*near.k+1000 {
-			s.keepNearest(near.k)
-		}
-		if s.measured = n + 1; n%64 == 0 && !more() {
+		looked++
+		if s.measured = n + 1; looked%64 == 0 && !more() {
 			return false
 		}
-	}
-	s.keepNearest(near.k)
-	near.found = map[uint32]float64{}
-	for _, d := range s.distances {
-		near.found[d.number] = d.far
 	}
 	return true
 }
 
-func (s *Search) keepNearest(k int) {
-	slices.SortFunc(s.distances, func(a, b distant) int { return cmp.Or(cmp.Compare(a.far, b.far), cmp.Compare(a.number, b.number)) })
-	s.distances = s.distances[:min(k, len(s.distances))]
-}
-
-// takeNearest makes hits of the nearest.
-func (s *Search) takeNearest() {
-	numbers := make([]uint32, 0, len(s.q.nearest.found))
-	for n := range s.q.nearest.found {
+// takeNearest makes hits of those that are allowed.
+func (s *Search) takeNearest(more func() bool) bool {
+	m, all := s.plan.open(s.q.root), &matchMarks{marks: &marks{bits: s.allowed}}
+	looked := 0
+	for n := all.next(s.measured, s.plan.until); n < s.plan.until; n = all.next(n+1, s.plan.until) {
 		if s.ix.docs.alive(n) {
-			numbers = append(numbers, n)
+			m.has(n)
+			s.take(n, m)
+		}
+		looked++
+		if s.measured = n + 1; looked%64 == 0 && !more() {
+			return false
 		}
 	}
-	slices.Sort(numbers)
-	m := s.plan.open(s.q.root)
-	for _, n := range numbers {
-		m.has(n)
-		s.take(n, m)
-	}
+	return true
 }
 
 // Distance is how far a vector of a hit is from one of the query, under the name that it asks for.

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/vedette-ha/vedette/server/search/vector"
@@ -13,8 +15,8 @@ import (
 // graph or behind a narrow filter, and nearly all with one.
 func TestNearest(t *testing.T) {
 	const docs, dim = 3000, 16
-	for _, algorithm := range []string{"FLAT", "HNSW"} {
-		ix := NewIndex(definition(t, "SCHEMA v VECTOR "+algorithm+" 6 TYPE FLOAT32 DIM 16 DISTANCE_METRIC L2 n NUMERIC"))
+	for _, algorithm := range []string{"FLAT 6", "HNSW 6", "SVS-VAMANA 10 GRAPH_MAX_DEGREE 40 SEARCH_WINDOW_SIZE 100"} {
+		ix := NewIndex(definition(t, "SCHEMA v VECTOR "+algorithm+" TYPE FLOAT32 DIM 16 DISTANCE_METRIC L2 n NUMERIC"))
 		rnd := rand.New(rand.NewPCG(1, 2))
 		vectors := map[string][]byte{}
 		random := func() (v []byte) {
@@ -64,9 +66,58 @@ func TestNearest(t *testing.T) {
 					}
 				}
 			}
-			if least := filter.least; found < least || algorithm == "FLAT" && found < 200 {
+			if least := filter.least; found < least || algorithm == "FLAT 6" && found < 200 {
 				t.Errorf("%s, %s: %d of 200", algorithm, filter.text, found)
 			}
+		}
+	}
+}
+
+// A search for very many neighbours is done in slices, too, and finds exactly these.
+func TestManyNearest(t *testing.T) {
+	const docs, k = 8000, 5000
+	ix := NewIndex(definition(t, "SCHEMA v VECTOR HNSW 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2"))
+	for i := range docs {
+		v := ix.Fields[0].AppendNumber(nil, float64(i*7919%docs))
+		if err := ix.Put(fmt.Append(nil, i*7919%docs), &Document{Score: 1, Values: []Value{{There: true, Vectors: [][]byte{v}}}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	q, err := ParseQuery(fmt.Appendf(nil, "*=>[KNN %d @v $v EF_RUNTIME 20000 AS d]", k), ix,
+		&QueryOptions{Dialect: 2, Slop: -1, Params: map[string][]byte{"v": ix.Fields[0].AppendNumber(nil, -1)}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, steps := ix.Search(q, Order{Count: k, By: -1, near: q.nearest}), 1
+	for !s.Step(func() bool { return false }) {
+		steps++
+	}
+	if s.Total != k || steps < (docs+k)/64 {
+		t.Errorf("%d of %d in %d steps", s.Total, k, steps)
+	}
+	s.Hits(func(key []byte, h *Hit) {
+		if i, _ := strconv.Atoi(string(key)); i >= k || float32(s.Distances(h)[0].Far) != float32((i+1)*(i+1)) {
+			t.Fatalf("%s is at %v", key, s.Distances(h)[0].Far)
+		}
+	})
+}
+
+// What SVS-VAMANA is told is in force, or refused.
+func TestVamana(t *testing.T) {
+	const given = "TYPE FLOAT16 DIM 8 DISTANCE_METRIC IP"
+	d := definition(t, "SCHEMA v VECTOR SVS-VAMANA 12 "+given+" GRAPH_MAX_DEGREE 64 COMPRESSION LeanVec4x8 REDUCE 4")
+	v := d.Fields[0].Vector
+	if v.Links != 32 || v.Storage != vector.Q8 || fmt.Sprint(v.Describe()...) != fmt.Sprint("algorithm", "SVS-VAMANA", "data_type", "FLOAT16", "dim", 8,
+		"distance_metric", "IP", "graph_max_degree", 64, "construction_window_size", 200, "compression", "GlobalSQ8") {
+		t.Errorf("%+v: %v", v, v.Describe())
+	}
+	for _, bad := range []string{"8 " + given + " M 16", "8 " + given + " REDUCE 8", "8 " + given + " COMPRESSION ZIP", "6 TYPE INT8 DIM 8 DISTANCE_METRIC L2"} {
+		var all [][]byte
+		for _, word := range strings.Fields("SCHEMA v VECTOR SVS-VAMANA " + bad) {
+			all = append(all, []byte(word))
+		}
+		if _, err := ParseDefinition(all); err == nil {
+			t.Errorf("%s is taken", bad)
 		}
 	}
 }

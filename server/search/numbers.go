@@ -1,7 +1,6 @@
 package search
 
 import (
-	"encoding/binary"
 	"math"
 	"slices"
 	"unsafe"
@@ -10,17 +9,10 @@ import (
 // numbers are the values of a NUMERIC or GEO field, kept twice: by document, to look at the value
 // of one, and in ranges of values, each a list of documents, to find few among many.
 type numbers struct {
-	mem    *memory
+	columns
 	alive  func(n uint32) bool
-	pages  []uint32 // of columns; 0: no document there has a value
-	inUse  int      // pages that there are
-	ranges []span   // by lowest value; the first reaches down to -inf
+	ranges []span // by lowest value; the first reaches down to -inf
 }
-
-// column has the values of pageDocs documents. NaN is none, or several: see several.
-type column [pageDocs]float64
-
-const columnBytes = int(unsafe.Sizeof(column{}))
 
 // span is a list of the documents whose values lie from low up to the next span.
 type span struct {
@@ -29,51 +21,7 @@ type span struct {
 	wait uint32 // documents from which on it is worth trying to split it
 }
 
-const (
-	spanMost = 1024
-	// severalBits, with a reference below, stand for several values.
-	severalBits = 0x7ff9_0000_0000_0000
-	noNumber    = 0x7ff8_0000_0000_0001
-)
-
-func several(v float64) (ref uint32, ok bool) {
-	b := math.Float64bits(v)
-	return uint32(b), b&^math.MaxUint32 == severalBits
-}
-
-// get returns the value of a document: NaN if it has none or several.
-func (c *numbers) get(n uint32) float64 {
-	if i := n >> docsShift; int(i) < len(c.pages) && c.pages[i] != 0 {
-		return (*column)(c.mem.at(c.pages[i]))[n&(pageDocs-1)]
-	}
-	return math.NaN()
-}
-
-// each visits the values of a document until visit returns false. It returns true if it visited all.
-func (c *numbers) each(n uint32, visit func(v float64) bool) bool {
-	v := c.get(n)
-	if v == v {
-		return visit(v)
-	}
-	ref, ok := several(v)
-	if !ok {
-		return true
-	}
-	count := binary.LittleEndian.Uint32(c.mem.bytes(ref, 4))
-	for b := c.mem.bytes(ref, int(8+8*count))[8:]; len(b) > 0; b = b[8:] {
-		if !visit(math.Float64frombits(binary.LittleEndian.Uint64(b))) {
-			return false
-		}
-	}
-	return true
-}
-
-// first returns one value of a document: what it is sorted by.
-func (c *numbers) first(n uint32) (v float64) {
-	v = math.NaN()
-	c.each(n, func(first float64) bool { v = first; return false })
-	return v
-}
+const spanMost = 1024
 
 // valuesMost is how many values a document may have in a field.
 const valuesMost = 4000
@@ -83,59 +31,6 @@ func (c *numbers) set(n uint32, values []float64) {
 	c.assign(n, values)
 	for _, v := range values {
 		c.file(n, v)
-	}
-}
-
-// assign is set without the ranges, for what is only looked up.
-func (c *numbers) assign(n uint32, values []float64) {
-	if len(values) == 0 {
-		return
-	}
-	v := values[0]
-	if len(values) > 1 {
-		ref, _ := c.mem.take(8 + 8*len(values))
-		b := c.mem.bytes(ref, 8+8*len(values))
-		binary.LittleEndian.PutUint32(b, uint32(len(values)))
-		for i, v := range values {
-			binary.LittleEndian.PutUint64(b[8+8*i:], math.Float64bits(v))
-		}
-		v = math.Float64frombits(severalBits | uint64(ref))
-	}
-	c.store(n, v)
-}
-
-// store is assign for one value.
-func (c *numbers) store(n uint32, v float64) {
-	for i := int(n >> docsShift); i >= len(c.pages); {
-		c.pages = append(c.pages, 0)
-	}
-	page := &c.pages[n>>docsShift]
-	if *page == 0 {
-		*page, _ = c.mem.take(columnBytes)
-		c.inUse++
-		col := (*column)(c.mem.at(*page))
-		for i := range col {
-			col[i] = math.Float64frombits(noNumber)
-		}
-	}
-	(*column)(c.mem.at(*page))[n&(pageDocs-1)] = v
-}
-
-// unset forgets the values of a document that dies.
-func (c *numbers) unset(n uint32) {
-	if ref, ok := several(c.get(n)); ok {
-		count := binary.LittleEndian.Uint32(c.mem.bytes(ref, 4))
-		c.mem.give(ref, int(8+8*count))
-		(*column)(c.mem.at(c.pages[n>>docsShift]))[n&(pageDocs-1)] = math.Float64frombits(noNumber)
-	}
-}
-
-// dropPage gives back the values of documents that are all dead.
-func (c *numbers) dropPage(i int) {
-	if i < len(c.pages) && c.pages[i] != 0 {
-		c.mem.give(c.pages[i], columnBytes)
-		c.pages[i] = 0
-		c.inUse--
 	}
 }
 
@@ -165,7 +60,7 @@ func (c *numbers) file(n uint32, v float64) {
 	if s.list.docs > 0 && s.list.latest == n {
 		return // for another value
 	}
-	c.mem.post(&s.list, n, false, nil)
+	c.mem.post(&s.list, n)
 	if s.list.docs >= s.wait {
 		c.split(i)
 	}
@@ -180,7 +75,7 @@ func (c *numbers) split(i int) {
 	}
 	within := func(v float64) bool { return v >= s.low && (v < high || high == math.Inf(1)) }
 	values := make([]float64, 0, s.list.docs)
-	for r := c.mem.read(&s.list, false); r.doc != none; r.seek(r.doc + 1) {
+	for r := c.mem.read(&s.list); r.doc != none; r.seek(r.doc + 1) {
 		if c.alive(r.doc) {
 			c.each(r.doc, func(v float64) bool {
 				if within(v) {
@@ -197,7 +92,7 @@ func (c *numbers) split(i int) {
 		return
 	}
 	low, up := span{low: s.low}, span{low: mid}
-	for r := c.mem.read(&s.list, false); r.doc != none; r.seek(r.doc + 1) {
+	for r := c.mem.read(&s.list); r.doc != none; r.seek(r.doc + 1) {
 		if !c.alive(r.doc) {
 			continue
 		}
@@ -207,10 +102,10 @@ func (c *numbers) split(i int) {
 			return true
 		})
 		if below {
-			c.mem.post(&low.list, r.doc, false, nil)
+			c.mem.post(&low.list, r.doc)
 		}
 		if above {
-			c.mem.post(&up.list, r.doc, false, nil)
+			c.mem.post(&up.list, r.doc)
 		}
 	}
 	low.wait, up.wait = max(spanMost, low.list.docs+1), max(spanMost, up.list.docs+1)
@@ -244,5 +139,5 @@ func middle(values []float64, low, high float64) float64 {
 
 // kept is what the ranges take on the heap, in bytes.
 func (c *numbers) kept() int64 {
-	return int64(cap(c.ranges))*int64(unsafe.Sizeof(span{})) + int64(cap(c.pages))*4
+	return int64(cap(c.ranges))*int64(unsafe.Sizeof(span{})) + int64(cap(c.pages))*int64(unsafe.Sizeof(column{}))
 }

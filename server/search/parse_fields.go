@@ -131,6 +131,9 @@ func (p *parser) brackets(i, at int) *node {
 	case Vector:
 		n.op, n.near = opNear, p.vicinity(i)
 		p.q.yields = append(p.q.yields, n.near)
+	case GeoShape:
+		n.op = opShape
+		p.area(n)
 	default:
 		p.failf("The field %s is a %s and has no ranges", f.Name, f.Type)
 	}
@@ -229,11 +232,11 @@ func (p *parser) nearest() {
 		switch option := strings.ToUpper(p.bare()); option {
 		case "AS":
 			n.name = p.bare()
-		case "EF_RUNTIME":
+		case "EF_RUNTIME", "SEARCH_WINDOW_SIZE":
 			n.ef = p.positive(option)
-		case "BATCH_SIZE":
+		case "BATCH_SIZE", "SEARCH_BUFFER_CAPACITY":
 			p.positive(option)
-		case "HYBRID_POLICY":
+		case "HYBRID_POLICY", "USE_SEARCH_HISTORY":
 			p.bare()
 		case "EPSILON":
 			n.epsilon = p.number()
@@ -307,7 +310,7 @@ func (n *node) attribute(name, value string) error {
 		}
 		n.inOrder = on
 	case "phonetic":
-	case "yield_distance_as", "epsilon", "ef_runtime":
+	case "yield_distance_as", "epsilon", "ef_runtime", "search_window_size":
 		if n.near == nil {
 			return fmt.Errorf("Invalid attribute `%s`", name)
 		}
@@ -316,7 +319,7 @@ func (n *node) attribute(name, value string) error {
 			n.near.name = value
 		case "epsilon":
 			n.near.epsilon = number
-		case "ef_runtime":
+		case "ef_runtime", "search_window_size":
 			n.near.ef = int(number)
 		}
 	default:

@@ -3,7 +3,6 @@ package search
 import (
 	"bytes"
 	"cmp"
-	"fmt"
 	"strings"
 )
 
@@ -317,33 +316,4 @@ func (n *node) closeTogether(slop int, inOrder bool) {
 		k.names = nil
 	}
 	n.op, n.slop, n.inOrder = opPhrase, slop, inOrder
-}
-
-// String is the query as FT.EXPLAIN shows it.
-func (q *Query) String() string {
-	var b strings.Builder
-	q.root.write(&b, 0)
-	return b.String()
-}
-
-func (n *node) write(b *strings.Builder, depth int) {
-	names := [...]string{opAll: "WILDCARD", opNone: "EMPTY", opWord: "WORD", opPrefix: "PREFIX", opSuffix: "SUFFIX", opInfix: "INFIX",
-		opPattern: "WILDCARD PATTERN", opFuzzy: "FUZZY", opPhrase: "EXACT", opAnd: "INTERSECT", opOr: "UNION", opNot: "NOT",
-		opOptional: "OPTIONAL", opTag: "TAG", opRange: "NUMERIC", opGeo: "GEO", opNear: "VECTOR", opMark: "MARK"}
-	fmt.Fprintf(b, "%*s%s", 2*depth, "", names[n.op])
-	if n.text != "" {
-		fmt.Fprintf(b, " %s", strings.Join(n.words(), "|"))
-	}
-	if n.op == opRange {
-		fmt.Fprintf(b, " %v <= x <= %v", n.low, n.high)
-	}
-	if len(n.kids) == 0 {
-		b.WriteString("\n")
-		return
-	}
-	b.WriteString(" {\n")
-	for _, k := range n.kids {
-		k.write(b, depth+1)
-	}
-	fmt.Fprintf(b, "%*s}\n", 2*depth, "")
 }

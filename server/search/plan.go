@@ -16,12 +16,18 @@ type plan struct {
 	until uint32 // documents from this number on came after the search began
 	more  func() bool
 	asked int
+
+	profile bool // matchers count how often they are asked
 }
 
 // goOn asks now and then whether there is time.
-func (p *plan) goOn() bool {
-	p.asked++
-	return p.asked%256 != 0 || p.more()
+func (p *plan) goOn() bool { return p.spend(1) }
+
+// spend is goOn for work that takes n times as long.
+func (p *plan) spend(n int) bool {
+	before := p.asked / 256
+	p.asked += n
+	return p.asked/256 == before || p.more()
 }
 
 // prepare finds out the size of a part, and the words it stands for. It reports false when there was
@@ -40,6 +46,10 @@ func (p *plan) prepare(n *node) bool {
 		if !p.within(n) {
 			return false
 		}
+	case opShape:
+		if !p.compareShapes(n) {
+			return false
+		}
 	case opAll, opNot, opOptional:
 		n.size = p.ix.docs.live
 	case opTag, opMark:
@@ -53,7 +63,7 @@ func (p *plan) prepare(n *node) bool {
 		n.size = p.sizeOf(n, n.names)
 	case opAnd, opPhrase:
 		if n.op == opAnd { // the order of a phrase counts
-			slices.SortStableFunc(n.kids, func(a, b *node) int { return a.size - b.size })
+			slices.SortStableFunc(n.kids, func(a, b *node) int { return a.effort() - b.effort() })
 		}
 		n.size = math.MaxInt
 		for _, k := range n.kids {
@@ -70,6 +80,14 @@ func (p *plan) prepare(n *node) bool {
 	}
 	n.ready = true
 	return true
+}
+
+// effort compares the parts of an intersection: that with the least leads.
+func (n *node) effort() int {
+	if n.op == opRange || n.op == opGeo {
+		return rangeEffort * n.size
+	}
+	return n.size
 }
 
 // ranges are the values that a range of numbers or a circle lies in.
@@ -137,6 +155,9 @@ func (p *plan) lists(n *node, name string) (all []found) {
 	add := func(field int, k kind, name string, part int) {
 		if ref := p.ix.terms.find(placeOf(field, k), []byte(name)); ref != 0 {
 			all = append(all, found{ref, p.ix.Fields[field].Weight, part})
+			if first := p.ix.terms.at(ref).stem; k == stem && first != 0 {
+				all = append(all, found{first, p.ix.Fields[field].Weight, part})
+			}
 		}
 	}
 	if n.op == opMark {
@@ -169,6 +190,9 @@ func (p *plan) lists(n *node, name string) (all []found) {
 // open returns the matcher of a part. It is good until the index changes.
 func (p *plan) open(n *node) matcher {
 	m := p.matcher(n)
+	if p.profile {
+		m = &counted{m, n}
+	}
 	if n.weight != 1 {
 		return &weighted{m, n.weight}
 	}
@@ -176,6 +200,9 @@ func (p *plan) open(n *node) matcher {
 }
 
 func (p *plan) matcher(n *node) matcher {
+	if n.marks != nil && n.marks.few {
+		return &matchFew{docs: n.marks.docs}
+	}
 	if n.marks != nil {
 		return &matchMarks{marks: n.marks, fits: p.check(n)}
 	}
@@ -188,7 +215,7 @@ func (p *plan) matcher(n *node) matcher {
 		return p.openWord(n, n.names)
 	case opTag, opMark:
 		if l := p.lists(n, n.text); l != nil {
-			return &matchList{r: p.ix.mem.read(&p.ix.terms.at(l[0].ref).list, false)}
+			return p.openList(l[0].ref)
 		}
 	case opPhrase:
 		return p.openPhrase(n)
@@ -209,7 +236,7 @@ func (p *plan) matcher(n *node) matcher {
 	case opOptional:
 		return &matchOptional{matchAll{docs: p.ix.docs}, p.open(n.kids[0])}
 	case opRange, opGeo:
-		return &matchNumbers{values: p.ix.numbers[n.fields[0]], fits: n.fits()}
+		return p.openNumbers(n)
 	}
 	return matchNone{}
 }
@@ -228,7 +255,13 @@ func (p *plan) check(n *node) func(uint32) bool {
 	if n.op != opRange && n.op != opGeo {
 		return nil
 	}
-	return (&matchNumbers{values: p.ix.numbers[n.fields[0]], fits: n.fits()}).has
+	return p.openNumbers(n).has
+}
+
+// openList returns the matcher of a tag or a mark.
+func (p *plan) openList(ref uint32) *matchList {
+	l := &p.ix.terms.at(ref).list
+	return &matchList{r: p.ix.mem.read(l), docs: l.docs}
 }
 
 // openWord returns the matcher of words that stand for each other.
@@ -239,7 +272,7 @@ func (p *plan) openWord(n *node, names []string) matcher {
 		for _, f := range p.lists(n, name) {
 			e := p.ix.terms.at(f.ref)
 			if kind(e.place&3) == tag {
-				or.any = append(or.any, &matchList{r: p.ix.mem.read(&e.list, false)})
+				or.any = append(or.any, p.openList(f.ref))
 				continue
 			}
 			m := parts[f.part]
@@ -248,7 +281,7 @@ func (p *plan) openWord(n *node, names []string) matcher {
 				parts[f.part] = m
 				or.any = append(or.any, m)
 			}
-			m.readers = append(m.readers, p.ix.mem.read(&e.list, kind(e.place&3) == word && !p.ix.NoOffsets))
+			m.readers = append(m.readers, p.ix.mem.mentions(&e.list, p.ix.detailOf(kind(e.place&3))))
 			m.weights = append(m.weights, f.weight)
 			m.docs = p.joined(m.docs, float64(e.docs))
 		}
@@ -279,7 +312,7 @@ func (p *plan) openPhrase(n *node) matcher {
 			}
 			e := p.ix.terms.at(ref)
 			w := &matchWord{ix: p.ix, by: p.by, weights: []float64{p.ix.Fields[i].Weight}, docs: float64(e.docs),
-				readers: []reader{p.ix.mem.read(&e.list, !p.ix.NoOffsets)}}
+				readers: []mentions{p.ix.mem.mentions(&e.list, p.ix.detailOf(word))}}
 			m.words = append(m.words, &w.readers[0])
 			m.all.rest = append(m.all.rest, w)
 		}

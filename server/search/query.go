@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/vedette-ha/vedette/internal/geohash"
+	"github.com/vedette-ha/vedette/server/search/shape"
 )
 
 // node is a part of a query.
@@ -22,6 +23,8 @@ type node struct {
 	low, high float64 // of a range, both included
 	area      *geohash.Shape
 	near      *near
+	shape     *shape.Shape
+	relation  shape.Relation // of documents to it
 
 	// What prepare finds out.
 	ready bool
@@ -30,6 +33,7 @@ type node struct {
 	marks *marks   // the documents of a range
 	step  int      // field in which the search for names goes on
 	from  string   // name at which it does
+	asked int      // how often its matcher was, with Order.Profile
 }
 
 // op is what a node does.
@@ -53,6 +57,7 @@ const (
 	opRange
 	opGeo
 	opNear
+	opShape
 	opMark // the field is missing or empty: text says which
 )
 

@@ -16,6 +16,7 @@ type Request struct {
 	NoContent, WithScores, WithPayloads, WithSortKeys, ExplainScore bool
 	Returns                                                         []Output // nil: everything
 	HasReturns                                                      bool
+	Expand                                                          bool // FORMAT EXPAND: JSON as types of RESP3
 	Summary, Highlight                                              *Marking
 
 	Offset, Count int
@@ -135,9 +136,10 @@ func (r *Request) option(a *words) (known bool, err error) {
 		r.Timeout = int64(ms)
 	case a.take("FORMAT"):
 		var f string
-		if f, err = a.value("FORMAT"); err == nil && !strings.EqualFold(f, "STRING") {
-			err = fmt.Errorf("FORMAT %s is not supported", f)
+		if f, err = a.value("FORMAT"); err == nil && !strings.EqualFold(f, "STRING") && !strings.EqualFold(f, "EXPAND") {
+			err = fmt.Errorf("FORMAT %.32s is not supported: it is STRING or EXPAND", f)
 		}
+		r.Expand = strings.EqualFold(f, "EXPAND")
 	default:
 		return false, nil
 	}

@@ -20,8 +20,9 @@ type Order struct {
 	// Keys, if it is not nil, limits the search to documents with these keys.
 	Keys map[string]bool
 	// Each, if it is not nil, gets the hits in place of Hits, in no order that a client asked for.
-	Each func(key []byte, h *Hit)
-	near *near // to sort by its distance; nil: by By
+	Each    func(key []byte, h *Hit)
+	Profile bool  // for [Search.Parts]
+	near    *near // to sort by its distance; nil: by By
 }
 
 // Hit is a document that was found.
@@ -50,27 +51,27 @@ type Search struct {
 	hits  hits
 	words bool // the score depends on the document
 	reads bool // each match is read, which may take long
-	alike bool // all scores are the same, so those that come first stay first
+	given int  // hits that Next has returned
 	epoch int  // Index.closed when it began
 	// Of a search for the nearest:
-	allowed   []uint64 // documents that pass the filter; nil: all
-	passed    int
-	filtered  bool   // allowed is complete
-	measured  uint32 // up to which document distances are known
-	distances []distant
+	allowed  []uint64 // documents that pass the filter, then those of them that are near; nil: all
+	passed   int
+	filtered bool     // allowed has all that pass
+	ranked   bool     // allowed has the nearest alone
+	measured uint32   // up to which document allowed has been followed
+	nearest  farthest // found so far
 }
 
-// windowDocs is how many numbers are looked at between looks at the clock.
-const windowDocs = 4096
-
-// Search begins to answer a query: [Search.Step] does it.
+// Search returns what answers a query: [Search.Step] does it, with the documents that are there when it is
+// called first.
 func (ix *Index) Search(q *Query, o Order) *Search {
 	s := &Search{ix: ix, q: q, o: o}
-	s.plan = plan{ix: ix, q: q, by: o.Scorer.by, until: ix.docs.next}
+	s.plan = plan{ix: ix, q: q, by: o.Scorer.by, profile: o.Profile}
 	s.hits = hits{keep: o.Offset + o.Count, o: &s.o}
 	s.words, s.epoch = q.root.hasWords(), ix.closed
 	s.reads = o.Each != nil || o.near == nil && o.By >= 0 && ix.numbers[o.By] == nil
-	s.alike = !s.words && ix.scores == nil && o.By < 0 && o.near == nil && o.Each == nil
+	// All scores are the same, so those that come first stay first.
+	s.hits.alike = !s.words && ix.scores == nil && o.By < 0 && o.near == nil && o.Each == nil
 	return s
 }
 
@@ -87,21 +88,27 @@ func (n *node) hasWords() bool {
 // and those that have gone are not counted.
 func (s *Search) Step(more func() bool) (done bool) {
 	if s.ix.closed != s.epoch {
-		s.Total, s.hits.all = 0, nil
+		s.Total, s.hits.n, s.hits.left = 0, 0, 0
 		return true
+	}
+	if s.plan.more == nil { // the first call
+		s.plan.until = s.ix.docs.next
 	}
 	s.plan.more = more
 	if !s.plan.prepare(s.q.root) || !s.plan.gather(s.q.root, true) {
 		return false
 	}
 	if s.q.nearest == nil {
-		return s.walk(more, s.take)
+		if s.words && (s.o.By < 0 || s.o.near != nil) {
+			return s.walk(more, s.take)
+		}
+		return s.sift(more, s.take)
 	}
-	if !s.filtered && s.q.root.op != opAll {
+	if !s.filtered && (s.q.root.op != opAll || s.looksAtAll()) {
 		if s.allowed == nil {
 			s.allowed = make([]uint64, s.plan.until/64+1)
 		}
-		if !s.walk(more, func(n uint32, _ matcher) {
+		if !s.sift(more, func(n uint32, _ matcher) {
 			s.allowed[n>>6] |= 1 << (n & 63)
 			s.passed++
 		}) {
@@ -109,14 +116,10 @@ func (s *Search) Step(more func() bool) (done bool) {
 		}
 	}
 	s.filtered = true
-	if !s.stepNearest(more) {
-		return false
-	}
-	s.takeNearest()
-	return true
+	return s.stepNearest(more)
 }
 
-// walk visits the matches from where it stopped the last time.
+// walk visits the matches from where it stopped the last time, with what gives them their scores.
 func (s *Search) walk(more func() bool, visit func(n uint32, m matcher)) (done bool) {
 	m := s.plan.open(s.q.root)
 	for s.at < s.plan.until {
@@ -147,7 +150,7 @@ func (s *Search) wanted(n uint32) bool {
 // take counts a match, and keeps it if it is one of the first.
 func (s *Search) take(n uint32, m matcher) {
 	s.Total++
-	if s.hits.keep == 0 || s.alike && len(s.hits.all) == s.hits.keep {
+	if s.hits.keep == 0 || s.hits.alike && s.hits.n == s.hits.keep {
 		return
 	}
 	h := Hit{number: n}
@@ -178,18 +181,28 @@ func (s *Search) take(n uint32, m matcher) {
 	s.hits.offer(h)
 }
 
-// Hits returns what was found, in order, with their keys, and leaves out what is gone by now.
-func (s *Search) Hits(visit func(key []byte, h *Hit)) {
-	if s.ix.closed != s.epoch {
-		return
-	}
-	all := slices.Clone(s.hits.all)
-	slices.SortFunc(all, func(a, b Hit) int { return s.o.compare(&a, &b) })
-	for i := s.o.Offset; i < len(all); i++ {
-		if s.ix.docs.alive(all[i].number) {
-			visit(s.ix.docs.key(all[i].number), &all[i])
+// Sort puts the hits in order, until more, which is asked now and then, returns false.
+func (s *Search) Sort(more func() bool) (done bool) {
+	for h := &s.hits; h.left > 0; {
+		h.left--
+		h.Swap(0, h.left)
+		if heap.Fix(h, 0); h.left%64 == 0 && !more() {
+			return h.left == 0
 		}
 	}
+	return true
+}
+
+// Next returns the next hit in order with its key, and leaves out what is gone by now; false at the end.
+// The hits must have been sorted.
+func (s *Search) Next() (key []byte, h *Hit, ok bool) {
+	for s.ix.closed == s.epoch && s.o.Offset+s.given < s.hits.n {
+		h = s.hits.at(s.o.Offset + s.given)
+		if s.given++; s.ix.docs.alive(h.number) {
+			return s.ix.docs.key(h.number), h, true
+		}
+	}
+	return nil, nil, false
 }
 
 // compare orders hits. Equal ones come in the order of their last change, with a descending field
@@ -214,28 +227,43 @@ func (o *Order) compare(a, b *Hit) int {
 	return c
 }
 
-// hits are the first of all that were offered: a heap with the last on top.
+// hits are the first of all that were offered: a heap with the last on top, from which Sort takes them.
 type hits struct {
-	keep int
-	o    *Order
-	all  []Hit
+	keep   int
+	o      *Order
+	alike  bool    // they come in order
+	chunks [][]Hit // so that no million of them is ever copied
+	n      int
+	left   int // in the heap; those behind are in order
 }
 
-func (h *hits) Len() int           { return len(h.all) }
-func (h *hits) Less(i, j int) bool { return h.o.compare(&h.all[i], &h.all[j]) > 0 }
-func (h *hits) Swap(i, j int)      { h.all[i], h.all[j] = h.all[j], h.all[i] }
-func (h *hits) Push(x any)         { h.all = append(h.all, x.(Hit)) }
-func (h *hits) Pop() any           { panic("search: nothing is taken off") }
+const (
+	chunkShift = 10
+	chunkHits  = 1 << chunkShift
+)
+
+func (h *hits) at(i int) *Hit      { return &h.chunks[i>>chunkShift][i&(chunkHits-1)] }
+func (h *hits) Len() int           { return h.left }
+func (h *hits) Less(i, j int) bool { return h.o.compare(h.at(i), h.at(j)) > 0 }
+func (h *hits) Swap(i, j int)      { a, b := h.at(i), h.at(j); *a, *b = *b, *a }
+func (h *hits) Push(any)           { panic("search: hits are offered") }
+func (h *hits) Pop() any           { panic("search: Sort takes hits") }
 
 func (h *hits) offer(one Hit) {
-	if len(h.all) < h.keep {
-		if h.all = append(h.all, one); len(h.all) == h.keep {
-			heap.Init(h)
+	if h.n == h.keep {
+		if top := h.at(0); h.o.compare(&one, top) < 0 {
+			*top = one
+			heap.Fix(h, 0)
 		}
 		return
 	}
-	if h.o.compare(&one, &h.all[0]) < 0 {
-		h.all[0] = one
-		heap.Fix(h, 0)
+	if h.n&(chunkHits-1) == 0 {
+		h.chunks = append(h.chunks, make([]Hit, 0, min(h.keep-h.n, chunkHits)))
+	}
+	last := &h.chunks[len(h.chunks)-1]
+	*last = append(*last, one)
+	if h.n++; !h.alike {
+		h.left++
+		heap.Fix(h, h.left-1)
 	}
 }

@@ -34,9 +34,10 @@ type Scorer struct{ by scorer }
 type matchWord struct {
 	ix      *Index
 	by      scorer
-	readers []reader
+	readers []mentions
 	weights []float64
 	docs    float64 // that have it
+	idf     float64 // how much it tells that a document has the word; 0: not yet known
 }
 
 func (m *matchWord) next(n, until uint32) uint32 {
@@ -62,26 +63,35 @@ func (m *matchWord) score(n uint32) float64 {
 	freq := 0.0
 	for i := range m.readers {
 		if r := &m.readers[i]; r.seek(n) == n {
-			freq += m.weights[i] * float64(r.freq)
+			freq += m.weights[i] * float64(r.freq())
 		}
 	}
-	all := float64(m.ix.docs.live)
-	length := float64(m.ix.docs.at(n).length)
-	average := m.ix.docs.length / max(all, 1)
-	idf := math.Log(1 + (max(all, m.docs)-m.docs+0.5)/(m.docs+0.5))
+	if m.idf == 0 {
+		m.idf = m.inverse()
+	}
+	length := m.ix.docs.lengths.get(n)
+	average := m.ix.docs.length / max(float64(m.ix.docs.live), 1)
 	switch m.by {
 	case tfidf, tfidfDocNorm:
-		idf = math.Log2(1 + (all+1)/max(m.docs, 1))
-		return freq / max(length, 1) * idf
+		return freq / max(length, 1) * m.idf
 	case bm25:
-		idf = math.Log2(1 + (all+1)/max(m.docs, 1))
-		return idf * freq / (freq + bm25K*(1-bm25B+bm25B*average))
+		return m.idf * freq / (freq + bm25K*(1-bm25B+bm25B*average))
 	case dismax:
 		return freq
 	case docScore, hamming:
 		return 0
 	}
-	return idf * freq * (bm25K + 1) / (freq + bm25K*(1-bm25B+bm25B*length/max(average, 1e-9)))
+	return m.idf * freq * (bm25K + 1) / (freq + bm25K*(1-bm25B+bm25B*length/max(average, 1e-9)))
+}
+
+// inverse returns the inverse document frequency of the word.
+func (m *matchWord) inverse() float64 {
+	all := float64(m.ix.docs.live)
+	switch m.by {
+	case tfidf, tfidfDocNorm, bm25:
+		return math.Log2(1 + (all+1)/max(m.docs, 1))
+	}
+	return math.Log(1 + (max(all, m.docs)-m.docs+0.5)/(m.docs+0.5))
 }
 
 // finish makes the score of a document from that of its words.

@@ -32,3 +32,12 @@ func find(t testing.TB, ix *Index, text string, o Order, visit func(key []byte, 
 	s.Hits(visit)
 	return s
 }
+
+// Hits visits what was found, in order.
+func (s *Search) Hits(visit func(key []byte, h *Hit)) {
+	for !s.Sort(always) {
+	}
+	for key, h, ok := s.Next(); ok; key, h, ok = s.Next() {
+		visit(key, h)
+	}
+}

@@ -1,5 +1,7 @@
 package search
 
+import "bytes"
+
 // Stats describe an index. Sizes are in bytes.
 type Stats struct {
 	Documents int // alive
@@ -16,10 +18,10 @@ type Stats struct {
 // Stats returns what there is now.
 func (ix *Index) Stats() Stats {
 	st := Stats{Documents: ix.docs.live, Versions: int(ix.docs.next), Dead: ix.docs.dead, Terms: int(ix.terms.byName.count),
-		Postings: ix.mem.postings, Table: int64(ix.docs.inUse) * docPageBytes}
+		Postings: ix.mem.postings, Table: ix.docs.memory()}
 	for _, c := range ix.numbers {
 		if c != nil {
-			st.Columns += int64(c.inUse) * int64(columnBytes)
+			st.Columns += c.bytes
 		}
 	}
 	for _, v := range ix.vectors {
@@ -36,4 +38,12 @@ func (ix *Index) Each(visit func(key []byte)) {
 	for n := ix.docs.after(0, ix.docs.next); n < ix.docs.next; n = ix.docs.after(n+1, ix.docs.next) {
 		visit(ix.docs.key(n))
 	}
+}
+
+// First returns the keys of some documents, most at most.
+func (ix *Index) First(most int) (keys [][]byte) {
+	for n := ix.docs.after(0, ix.docs.next); n < ix.docs.next && len(keys) < most; n = ix.docs.after(n+1, ix.docs.next) {
+		keys = append(keys, bytes.Clone(ix.docs.key(n)))
+	}
+	return keys
 }

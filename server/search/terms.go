@@ -10,9 +10,8 @@ import (
 
 // term is a word, a stem or a tag of one field, with the documents that have it. Its name follows.
 type term struct {
-	link
 	list
-	stem  uint32 // term of the stem of a word; 0: it is its own
+	stem  uint32 // of a word: the term of its stem, 0: it is its own. Of a stem: its first word
 	place uint16 // the field's number and what the term is: see placeOf
 	size  uint16 // of its name
 }
@@ -47,13 +46,21 @@ type terms struct {
 	seed   maphash.Seed
 	byName table
 	order  [][]uint32 // leaves, of up to leafMost
+	recent []seen     // by hash: most words of a text are frequent ones
 }
 
-const leafMost = 512
+// seen is a term that was found a short time ago.
+type seen struct{ hash, ref uint32 }
+
+const (
+	leafMost = 512
+	// recentLeast is how many terms are remembered. With many terms, it grows to a quarter of them and recentMost.
+	recentLeast, recentMost = 64, 8192
+)
 
 func newTerms(m *memory, seed maphash.Seed) *terms {
-	t := &terms{mem: m, seed: seed}
-	t.byName = table{mem: m, link: func(ref uint32) *link { return &t.at(ref).link }}
+	t := &terms{mem: m, seed: seed, recent: make([]seen, recentLeast)}
+	t.byName = table{mem: m, hash: func(ref uint32) uint32 { return t.hash(t.at(ref).place, t.name(ref)) }}
 	return t
 }
 
@@ -72,10 +79,15 @@ func (t *terms) find(place uint16, name []byte) uint32 {
 	return t.lookup(t.hash(place, name), place, name)
 }
 
+func (t *terms) last(hash uint32) *seen { return &t.recent[int(hash)&(len(t.recent)-1)] }
+
 func (t *terms) lookup(hash uint32, place uint16, name []byte) uint32 {
-	return t.byName.find(hash, func(ref uint32) bool {
-		return t.at(ref).place == place && bytes.Equal(t.name(ref), name)
-	})
+	is := func(ref uint32) bool { return t.at(ref).place == place && bytes.Equal(t.name(ref), name) }
+	last := t.last(hash)
+	if last.hash != hash || last.ref == 0 || !is(last.ref) {
+		*last = seen{hash, t.byName.find(hash, is)}
+	}
+	return last.ref
 }
 
 // get returns a term, which isNew if nobody had it.
@@ -88,6 +100,9 @@ func (t *terms) get(place uint16, name []byte) (ref uint32, isNew bool) {
 	*t.at(ref) = term{place: place, size: uint16(len(name))}
 	copy(t.name(ref), name)
 	t.byName.insert(ref, hash)
+	if n := len(t.recent); n < recentMost && int(t.byName.count) > 4*n {
+		t.recent = make([]seen, 2*n)
+	}
 	if ordered(place) {
 		t.enlist(ref)
 	}
@@ -127,13 +142,14 @@ func (t *terms) enlist(ref uint32) {
 		return
 	}
 	i, at := t.search(t.at(ref).place, t.name(ref))
-	leaf := slices.Insert(t.order[i], at, ref)
-	if len(leaf) > leafMost {
-		half := slices.Clone(leaf[leafMost/2:])
-		leaf = leaf[:leafMost/2]
-		t.order = slices.Insert(t.order, i+1, half)
+	if leaf := t.order[i]; len(leaf) == leafMost { // copies have no memory that they do not need
+		t.order[i] = slices.Clone(leaf[:leafMost/2])
+		t.order = slices.Insert(t.order, i+1, slices.Clone(leaf[leafMost/2:]))
+		if at > leafMost/2 {
+			i, at = i+1, at-leafMost/2
+		}
 	}
-	t.order[i] = leaf
+	t.order[i] = slices.Insert(t.order[i], at, ref)
 }
 
 // remove takes a term out that no document has, and gives back its memory.
@@ -145,6 +161,7 @@ func (t *terms) remove(ref uint32) {
 			t.order = slices.Delete(t.order, i, i+1)
 		}
 	}
+	*t.last(t.hash(e.place, t.name(ref))) = seen{}
 	t.byName.remove(ref)
 	t.mem.drop(&e.list)
 	t.mem.give(ref, termHead+int(e.size))
@@ -167,4 +184,6 @@ func (t *terms) from(place uint16, name []byte, visit func(ref uint32) bool) {
 }
 
 // kept is what the order takes on the heap, in bytes.
-func (t *terms) kept() int64 { return int64(t.byName.count)*6 + int64(len(t.order))*24 }
+func (t *terms) kept() int64 {
+	return int64(t.byName.count)*6 + int64(len(t.order))*24 + int64(len(t.recent))*int64(unsafe.Sizeof(seen{}))
+}

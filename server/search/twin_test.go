@@ -193,6 +193,13 @@ func (w *twin) compare(t *testing.T, seed uint64, rnd *rand.Rand, text string) {
 	})
 	slices.Sort(got)
 	slices.Sort(want)
+	// Without scores, documents are looked at in another way.
+	sorted := w.ix.Search(q, Order{Count: rnd.IntN(2) * 5000, By: 3})
+	for !sorted.Step(func() bool { return rnd.IntN(3) > 0 }) {
+	}
+	if found := sorted.hits.n; sorted.Total != len(want) || found != min(len(want), sorted.hits.keep) {
+		t.Errorf("seed %d, %s: sorted %d documents (total %d), want %d", seed, text, found, sorted.Total, len(want))
+	}
 	if !slices.Equal(got, want) || s.Total != len(want) {
 		t.Errorf("seed %d, %s: %d documents (total %d), want %d\n%s", seed, text, len(got), s.Total, len(want), q)
 	}

@@ -22,6 +22,7 @@ type sourceFunction struct {
 	params string // i: 32 bits, l: 64 bits
 	result string
 	locals string
+	groups string // the locals as the file has them, if not ""
 	body   []byte // without its end
 }
 
@@ -60,6 +61,9 @@ func (s source) file() []byte {
 		body := []byte{byte(len(f.locals))}
 		for _, t := range valueTypes(f.locals) {
 			body = append(body, 1, t)
+		}
+		if f.groups != "" {
+			body = []byte(f.groups)
 		}
 		body = append(append(body, f.body...), opEnd)
 		code = append(appendU32(code, uint32(len(body))), body...)

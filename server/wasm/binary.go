@@ -71,7 +71,7 @@ func (r *reader) u32() uint32 {
 	return 0
 }
 
-// signed passes over a signed number of at most so many bytes.
+// signed passes over a signed number, which has at most that many bytes.
 func (r *reader) signed(most int) {
 	for range most {
 		if r.byte() < 0x80 {

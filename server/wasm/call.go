@@ -18,6 +18,8 @@ type call struct {
 	wait   int64
 
 	refused error   // what the server refused first: the command fails with it
+	again   int     // how often it has refused something since
+	moved   int     // bytes that were copied since others could speak
 	answer  replies // of the module
 	reply   []byte  // of the last command that the module called
 	words   [][]byte
@@ -29,7 +31,7 @@ type call struct {
 
 func (c *call) begin(args [][]byte, host Host, out *resp.Writer) {
 	c.host, c.poll, c.polled = host, nil, time.Time{}
-	c.args, c.wait = args, Replied
+	c.args, c.wait, c.again, c.moved = args, Replied, 0, 0
 	c.answer = replies{out: out, from: len(out.Buf), open: c.answer.open[:0]}
 }
 
@@ -62,10 +64,16 @@ func (c *call) verdict() error {
 	return nil
 }
 
-// refuse notes why the server does not do what the module asks.
+// refusalsMost is how often a module may go on after the server has refused something.
+const refusalsMost = 10000
+
+// refuse notes why the server does not do what the module asks. One that does not care is ended.
 func (c *call) refuse(err error) {
 	if c.refused == nil {
 		c.refused = err
+	}
+	if c.again++; c.again > refusalsMost {
+		stop(c.refused)
 	}
 }
 
@@ -84,7 +92,7 @@ const (
 	replyMost   = 512 << 20
 )
 
-// next prepares for one more part, which has so many parts of its own.
+// next prepares for one more part, which consists of a number of parts itself.
 func (r *replies) next(parts int) error {
 	switch {
 	case r.done:

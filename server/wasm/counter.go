@@ -8,12 +8,24 @@ import "slices"
 //
 //	global.get $rounds  i32.const 1  i32.sub  global.set $rounds
 //	global.get $rounds  i32.eqz
-//	if  call $poll  i32.const 10000  global.set $rounds  end
+//	if  global.get $depth  call $poll  i32.const 10000  global.set $rounds  end
+//
+// A function that calls others also counts how deep they are within each other, since an endless
+// recursion would cost hundreds of megabytes before the engine ends it. "return" becomes a branch to
+// the end of the block:
+//
+//	global.get $depth  i32.const 1  i32.add  global.set $depth
+//	block  …  end
+//	global.get $depth  i32.const 1  i32.sub  global.set $depth
 //
 // $poll becomes the last of the imported functions: the numbers of all that follow grow by one.
 
 // rounds is how often a module goes on before it calls the server.
 const rounds = 10000
+
+// depthMost is how many functions may be within each other when the server is called: rounds more are
+// possible. Readers of nested data have some ten thousands.
+const depthMost = 50000
 
 // Names of what is imported for the counter.
 const (
@@ -25,15 +37,29 @@ const (
 const (
 	pageSize  = 64 << 10
 	tableMost = 1 << 20 // entries of a table, of eight bytes
+
+	// Local variables of a function, as browsers have it, and of all. The engine makes a list of them,
+	// which a file of a few bytes could make as long as memory is large.
+	localsMost    = 50000
+	allLocalsMost = 1 << 24
 )
 
 // counter adds the counter to one module.
 type counter struct {
 	imported uint32 // functions
 	globals  uint32 // imported, and its own
-	types    uint32
-	pages    uint32 // of memory that the module may have
-	sequence []byte // see above
+	types    []functionType
+	typeOf   []uint32 // the numbers of its own functions' types
+	pages    uint32   // of memory that the module may have
+	locals   uint64   // of all functions
+
+	sequence, enter, leave []byte // see above: what comes before a round, a block and its end
+}
+
+// functionType is the parameters and results of functions.
+type functionType struct {
+	results []byte
+	block   []byte // the type of a block with these results
 }
 
 // order is that of sections in a file.
@@ -97,11 +123,14 @@ func (c *counter) section(s *section) ([]byte, *Fault) {
 	var out []byte
 	switch s.id {
 	case typeSection:
-		c.types = r.u32()
-		out = append(appendU32(nil, c.types+1), r.bytes(r.left())...)
-		out = append(out, 0x60, 0, 0) // a function without parameters and results
+		out = c.functionTypes(r)
 	case importSection:
 		out = c.imports(r)
+	case functionSection:
+		for range r.count() {
+			c.typeOf = append(c.typeOf, r.u32())
+		}
+		out = s.body
 	case tableSection:
 		out = limited(r, true, tableMost, "a table has too many entries")
 	case memorySection:
@@ -116,6 +145,8 @@ func (c *counter) section(s *section) ([]byte, *Fault) {
 		out = c.elements(r)
 	case codeSection:
 		out = c.code(r)
+	case dataSection:
+		out = c.data(r)
 	default:
 		return s.body, nil
 	}
@@ -124,6 +155,40 @@ func (c *counter) section(s *section) ([]byte, *Fault) {
 	}
 	return out, r.err
 }
+
+// functionTypes copies the types, and adds that of $poll, and those of blocks with several results.
+func (c *counter) functionTypes(r *reader) []byte {
+	const function, i32 = 0x60, 0x7f
+	n := r.count()
+	from := r.at
+	for range n {
+		if r.byte() != function && r.err == nil {
+			r.fail("a type is none of a function")
+		}
+		r.bytes(r.count())
+		c.types = append(c.types, functionType{results: r.bytes(r.count())})
+	}
+	copied := r.data[from:r.at]
+	added := []byte{function, 1, i32, 0}
+	number := uint32(n) + 1
+	for i := range c.types {
+		t := &c.types[i]
+		switch len(t.results) {
+		case 0:
+			t.block = []byte{noResult}
+		case 1:
+			t.block = t.results
+		default:
+			t.block = appendS32(nil, number)
+			added = append(appendU32(append(added, function, 0), uint32(len(t.results))), t.results...)
+			number++
+		}
+	}
+	return append(append(appendU32(nil, number), copied...), added...)
+}
+
+// noResult is the type of a block without results.
+const noResult = 0x40
 
 // shifted is the new number of a function.
 func (c *counter) shifted(function uint32) uint32 {
@@ -159,7 +224,7 @@ func (c *counter) imports(r *reader) []byte {
 	}
 	out := append(appendU32(nil, n+1), r.data[rest:r.at]...)
 	out = appendName(appendName(out, hostModule), pollImport)
-	return appendU32(append(out, kindFunction), c.types)
+	return appendU32(append(out, kindFunction), uint32(len(c.types)))
 }
 
 // limited copies the limits of tables or memories, with a maximum that the module may have.
@@ -203,19 +268,23 @@ func (c *counter) ownGlobals(r *reader) []byte {
 		body = w.out
 		c.globals++
 	}
-	body = append(body, 0x7f, 1, opI32Const)
-	body = append(appendS32(body, rounds), opEnd)
-	c.makeSequence()
-	return append(appendU32(nil, uint32(n+1)), body...)
+	for _, first := range []uint32{rounds, 0} {
+		body = append(body, 0x7f, 1, opI32Const)
+		body = append(appendS32(body, first), opEnd)
+	}
+	c.makeSequences()
+	return append(appendU32(nil, uint32(n+2)), body...)
 }
 
-// makeSequence writes the instructions that count one round.
-func (c *counter) makeSequence() {
-	get := appendU32([]byte{opGlobalGet}, c.globals)
-	set := appendU32([]byte{opGlobalSet}, c.globals)
-	const i32Sub, i32Eqz, noResult = 0x6b, 0x45, 0x40
-	c.sequence = slices.Concat(get, []byte{opI32Const, 1, i32Sub}, set, get, []byte{i32Eqz, opIf, noResult},
+// makeSequences writes the instructions that are added.
+func (c *counter) makeSequences() {
+	const i32Add, i32Sub, i32Eqz = 0x6a, 0x6b, 0x45
+	get, set := appendU32([]byte{opGlobalGet}, c.globals), appendU32([]byte{opGlobalSet}, c.globals)
+	getDepth, setDepth := appendU32([]byte{opGlobalGet}, c.globals+1), appendU32([]byte{opGlobalSet}, c.globals+1)
+	c.sequence = slices.Concat(get, []byte{opI32Const, 1, i32Sub}, set, get, []byte{i32Eqz, opIf, noResult}, getDepth,
 		appendU32([]byte{opCall}, c.imported), appendS32([]byte{opI32Const}, rounds), set, []byte{opEnd})
+	c.enter = slices.Concat(getDepth, []byte{opI32Const, 1, i32Add}, setDepth, []byte{opBlock})
+	c.leave = slices.Concat(getDepth, []byte{opI32Const, 1, i32Sub}, setDepth, []byte{opEnd})
 }
 
 // appendS32 appends a signed number that is not negative.
@@ -287,11 +356,38 @@ func (c *counter) elements(r *reader) []byte {
 	return out
 }
 
+// data copies what the memory begins with.
+func (c *counter) data(r *reader) []byte {
+	const passive, ofMemory = 1, 2
+	w := walker{counter: c, r: r}
+	n := r.count()
+	w.out = appendU32(make([]byte, 0, len(r.data)), uint32(n))
+	for range n {
+		kind := r.u32()
+		if kind > ofMemory {
+			r.fail("data have unknown flags")
+		}
+		w.out = appendU32(w.out, kind)
+		if kind == ofMemory {
+			w.number()
+		}
+		if kind != passive {
+			w.expression()
+		}
+		bytes := r.count()
+		w.out = appendU32(w.out, uint32(bytes))
+		if w.copy(bytes); r.err != nil {
+			break
+		}
+	}
+	return w.out
+}
+
 func (c *counter) code(r *reader) []byte {
 	n := r.count()
 	out := appendU32(make([]byte, 0, r.left()+r.left()/8), uint32(n))
 	w := walker{counter: c}
-	for range n {
+	for i := range n {
 		size := int(r.u32())
 		from := r.from + r.at
 		body := r.bytes(size)
@@ -299,7 +395,11 @@ func (c *counter) code(r *reader) []byte {
 			break
 		}
 		w.r = &reader{data: body, from: from}
-		w.function()
+		if i >= len(c.typeOf) || int64(c.typeOf[i]) >= int64(len(c.types)) {
+			w.r.fail("a function has no type")
+		} else {
+			w.function(c.types[c.typeOf[i]].block)
+		}
 		if w.r.err != nil {
 			r.err = w.r.err
 			break

@@ -86,6 +86,8 @@ func (g *generator) module() []byte {
 			body: code(g.statements(0, 4), g.long(2))})
 	}
 	s.functions[0].export = "f"
+	s.functions = append(s.functions, sourceFunction{params: "i", result: "li", // returns early, or not
+		body: code(opLocalGet, 0, opCall, int(own(generated-1)), opLocalGet, 0, opLocalGet, 0, opIf, 0x40, i64(1), i32(2), opReturn, opEnd)})
 	return s.file()
 }
 
@@ -106,9 +108,11 @@ func (g *generator) statement(depth int) []byte {
 	if depth == loops {
 		return code(g.long(2), localSet, 2)
 	}
-	switch g.IntN(8) {
+	switch g.IntN(9) {
 	case 0:
 		return code(g.int(2), localSet, 1)
+	case 7:
+		return code(g.int(1), opIf, blockVoid, g.long(1), opReturn, opEnd)
 	case 1:
 		return code(g.long(2), opGlobalSet, 0)
 	case 2:
@@ -148,7 +152,7 @@ func (g *generator) int(depth int) []byte {
 // long leaves a number of 64 bits on the stack.
 func (g *generator) long(depth int) []byte {
 	if depth > 0 {
-		switch g.IntN(6) {
+		switch g.IntN(7) {
 		case 0:
 			return code(g.long(depth-1), g.long(depth-1), 0x7c+g.IntN(3))
 		case 1:
@@ -159,6 +163,10 @@ func (g *generator) long(depth int) []byte {
 			if g.function+1 < generated {
 				next := g.function + 1 + g.IntN(generated-g.function-1)
 				return code(g.int(depth-1), opCall, int(own(next)))
+			}
+		case 5:
+			if g.function < generated-1 {
+				return code(g.int(depth-1), opCall, int(own(generated)), drop)
 			}
 		case 4:
 			if g.function < generated-2 { // by the table, whose functions call nothing that calls them

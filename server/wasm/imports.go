@@ -45,7 +45,7 @@ func functions() []function {
 		{"now", "", "l", (*Program).now},
 		{"random", "", "l", func(_ *Program, _ memory, s []uint64) { s[0] = rand.Uint64() }},
 		{"log", "iii", "", (*Program).logLine},
-		{pollImport, "", "", func(p *Program, _ memory, _ []uint64) { p.poll() }},
+		{pollImport, "i", "", func(p *Program, _ memory, s []uint64) { p.poll(uint32(s[0])) }},
 	}
 }
 
@@ -200,6 +200,7 @@ func (p *Program) get(m memory, s []uint64) {
 	p.call.away = nil
 	if there {
 		s[0] = m.give(s[3], s[4], data)
+		p.copied(min(len(data), int(uint32(s[4]))))
 	}
 }
 
@@ -214,6 +215,18 @@ func (p *Program) put(m memory, s []uint64) {
 	p.call.away = nil
 	if err != nil {
 		p.call.refuse(err)
+	}
+	p.copied(len(data))
+}
+
+// copiedMost is how many bytes the server copies for a module before others may speak.
+const copiedMost = 4 << 20
+
+// copied counts bytes that a function has copied: a few calls can take as long as many rounds.
+func (p *Program) copied(n int) {
+	if p.call.moved += n; p.call.moved >= copiedMost {
+		p.call.moved = 0
+		p.poll(0)
 	}
 }
 
@@ -261,6 +274,7 @@ func (p *Program) scan(m memory, s []uint64) {
 	}
 	m.give(s[2], s[3], c.buf)
 	s[0] = next
+	p.copied(len(c.buf))
 }
 
 // call(words, len, buf, cap) → len. Without words it gives the last reply once more.
@@ -352,6 +366,9 @@ func (p *Program) reply(m memory, s []uint64) {
 	default:
 		stop(fmt.Errorf("there is no reply of kind %d", kind))
 	}
+	if kind == replyString {
+		p.copied(int(n))
+	}
 }
 
 // block(ms): the command waits for its keys, and runs again
@@ -389,9 +406,12 @@ func (p *Program) log(level int, text string) {
 	}
 }
 
-// poll is called every ten thousand rounds, and asks the server once in a millisecond or less often
-// whether the module may go on.
-func (p *Program) poll() {
+// poll is called every ten thousand rounds, with the number of functions that are within each other. It
+// asks the server once in a millisecond or less often whether the module may go on.
+func (p *Program) poll(depth uint32) {
+	if depth > depthMost {
+		stop(errors.New("stack overflow"))
+	}
 	c := &p.call
 	now := time.Now()
 	if c.polled.IsZero() {

@@ -2,11 +2,9 @@ package wasm
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/tetratelabs/wazero"
 	"github.com/tetratelabs/wazero/api"
@@ -37,15 +35,12 @@ type Program struct {
 	opt      Options
 	runtime  wazero.Runtime
 	code     wazero.CompiledModule
-	instance api.Module // nil after a crash
-	commands []api.Function
-	taken    int // bytes of the instance's memory, as last seen
+	instance instance // empty after a crash
+	taken    int      // bytes of its memory, as last seen
+	renewal  renewal
 
 	call call
 }
-
-// startTime is how long the code may take that a module runs when it is loaded.
-const startTime = time.Minute
 
 // Compile makes a program of a module's file. It takes up to seconds for a large one, until ctx ends,
 // and can run beside everything else.
@@ -101,63 +96,9 @@ func (p *Program) compile(ctx context.Context, file []byte) error {
 			return fmt.Errorf("the function %q must have no parameters and no result", strings.ToLower(c.Name))
 		}
 	}
-	deadline := time.Now().Add(startTime)
-	return p.start(func() error {
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		if time.Now().After(deadline) {
-			return fmt.Errorf("the module was not ready after %v", startTime)
-		}
-		return nil
-	})
-}
-
-// start makes an instance. What a module runs then can do nothing but compute.
-func (p *Program) start(poll func() error) (err error) {
-	p.call = call{poll: poll, polled: time.Now(), args: p.opt.Args}
-	defer func() {
-		if p.call.away == nil { // else the server has stopped in its midst
-			if r := recover(); r != nil {
-				err = &Crash{Module: p.Name, Cause: fmt.Sprint(r)}
-			}
-		}
-		p.call = call{}
-	}()
-	out := &lines{p: p}
-	conf := wazero.NewModuleConfig().WithName("").WithStartFunctions("_initialize").
-		WithRandSource(rand.Reader).WithSysWalltime().WithSysNanotime().WithStdout(out).WithStderr(out)
-	in, err := p.runtime.InstantiateModule(withMemory(context.Background()), p.code, conf)
-	if p.call.away != nil {
-		panic(fmt.Sprintf("%v, while module %s starts\n%s", err, p.Name, p.call.stack))
-	}
-	if err != nil {
-		return p.failure(err)
-	}
-	p.commands = p.commands[:0]
-	for _, c := range p.Commands {
-		p.commands = append(p.commands, in.ExportedFunction(strings.ToLower(c.Name)))
-	}
-	p.instance = in
-	p.measure()
-	return nil
-}
-
-// Close gives back what the program has. It does not run any more.
-func (p *Program) Close() {
-	if p.runtime != nil {
-		p.runtime.Close(context.Background())
-	}
-}
-
-// Memory is how many bytes of memory the module has taken.
-func (p *Program) Memory() int { return p.taken }
-
-func (p *Program) measure() {
-	p.taken = 0
-	if mem := p.instance.Memory(); mem != nil {
-		p.taken = int(mem.Size())
-	}
+	in, err := p.start(ctx.Err)
+	p.use(in)
+	return err
 }
 
 // Replied is what [Program.Run] returns for a command that does not wait.
@@ -168,32 +109,33 @@ const Replied = -1
 // of them has changed; 0 is for ever. The error is for the client: a *Crash, or what the module or
 // the server said.
 func (p *Program) Run(command int, args [][]byte, host Host, out *resp.Writer) (wait int64, err error) {
+	if p.instance.Module == nil {
+		if err := p.renew(host.Poll); err != nil {
+			p.Calls++
+			return Replied, p.crashed(err)
+		}
+	}
 	if p.call.host != nil {
 		return Replied, resp.Errorf("ERR module %s: a command of it is running already", p.Name)
 	}
 	p.Calls++
-	if p.instance == nil {
-		if err := p.start(host.Poll); err != nil {
-			return Replied, p.crashed(err)
-		}
-	}
 	c := &p.call
 	c.begin(args, host, out)
-	err = p.commands[command].CallWithStack(context.Background(), nil)
+	err = p.instance.commands[command].CallWithStack(context.Background(), nil)
 	if c.away != nil {
 		panic(fmt.Sprintf("%v, in a call of module %s\n%s", err, p.Name, c.stack))
 	}
-	if err == nil {
-		err = c.verdict()
-	} else {
+	crashed := err != nil
+	if crashed {
 		err = p.failure(err)
+	} else {
+		err = c.verdict()
 	}
 	if wait = c.wait; wait != Replied {
 		out.Buf = out.Buf[:c.answer.from] // it begins anew
 	}
 	c.end()
-	var crash *Crash
-	if errors.As(err, &crash) {
+	if crashed {
 		return Replied, p.crashed(err)
 	}
 	p.measure()
@@ -212,10 +154,10 @@ func (c *Crash) Error() string { return "ERR module " + c.Module + ": " + c.Caus
 // crashed throws the instance away: nobody knows in what state it is.
 func (p *Program) crashed(err error) error {
 	p.Crashes++
-	if p.instance != nil {
+	if p.instance.Module != nil {
 		p.instance.Close(context.Background())
 	}
-	p.instance, p.taken = nil, 0
+	p.use(instance{})
 	return err
 }
 

@@ -3,10 +3,12 @@ package wasm
 import (
 	"fmt"
 	"maps"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/vedette-ha/vedette/internal/growth"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/script"
 )
@@ -190,10 +192,12 @@ func TestCrashes(t *testing.T) {
 		{"division by zero", "integer divide by zero", code(i32(1), i32(0), 0x6d, drop)},
 		{"endless recursion", "stack overflow", code(opCall, int(own(3)))},
 		{"an endless loop", "it runs for too long", code(opLoop, blockVoid, opBr, 0, opEnd)},
+		{"a flood of data", "it runs for too long", code(invoke("reply", '*', 0, 1<<20), opLoop, blockVoid, invoke("reply", '$', 0, pageSize), opBr, 0, opEnd)},
+		{"no care for refusals", resp.ErrWrongType.Error(), code(opLoop, blockVoid, invoke("open", 0, 4, 0), drop, opBr, 0, opEnd)},
 		{"a flood of memory", "unreachable", code(opLoop, blockVoid, i32(1), opMemoryGrow, 0, i32(-1), 0x47, opBrIf, 0, opEnd, unreachable)},
 		{"a flood of replies", "a reply has too many arrays within arrays", code(opLoop, blockVoid, invoke("reply", '*', 0, 1), opBr, 0, opEnd)},
 	}
-	src := source{functions: []sourceFunction{{export: "t.good", body: invoke("reply", '+', 0, 0)}}}
+	src := source{data: "list", functions: []sourceFunction{{export: "t.good", body: invoke("reply", '+', 0, 0)}}}
 	names := []string{"t.good"}
 	for i, test := range tests {
 		names = append(names, fmt.Sprintf("t.c%d", i))
@@ -224,6 +228,37 @@ func TestCrashes(t *testing.T) {
 				t.Errorf("the new instance has %d bytes of memory, want %d", p.Memory(), pageSize)
 			}
 		})
+	}
+}
+
+// The instance after a crash can be made on another goroutine: a call that comes earlier waits, and a
+// program that is closed meanwhile gives back what it has.
+func TestRenewal(t *testing.T) {
+	src := source{description: describeCommands("test", "t.bad", "t.good"), functions: []sourceFunction{
+		{export: "t.bad", body: code(unreachable)}, {export: "t.good", body: invoke("reply", '+', 0, 0)}}}
+	p := compile(t, src)
+	for range 20 {
+		if got := run(p, &server{}, 0); got != "-ERR module test: unreachable" {
+			t.Fatalf("answer %q", got)
+		}
+		if !p.Crashed() {
+			t.Fatal("there is an instance after a crash")
+		}
+		work := p.Renewal(t.Context())
+		if !p.Renewing() || p.Crashed() {
+			t.Error("nobody makes a new instance")
+		}
+		go work()
+		if got := run(p, &server{}, 1); got != "+\r\n" || p.Renewing() {
+			t.Fatalf("the next call answered %q", got)
+		}
+	}
+	run(p, &server{}, 0)
+	work := p.Renewal(t.Context())
+	p.Close()
+	work()
+	if got := run(p, &server{}, 1); !strings.HasPrefix(got, "-ERR module test: ") {
+		t.Errorf("a closed program answered %q", got)
 	}
 }
 
@@ -265,6 +300,10 @@ func TestCompileRefuses(t *testing.T) {
 			changed(func(s *source) { s.description = describeCommands("test", "t.other") })},
 		{"a function with a result", `the function "t.it" must have no parameters and no result`,
 			changed(func(s *source) { s.functions = []sourceFunction{{export: "t.it", result: "i", body: i32(1)}} })},
+		{"four billion variables", "there are too many local variables", changed(func(s *source) {
+			s.functions = []sourceFunction{{export: "t.it", groups: "\x01\xff\xff\xff\xff\x0f\x7f"}}
+		})},
+		{"data of four gigabytes", "more is announced than the file has", appendSection(good.file(), dataSection, []byte("\x01\x01\xff\xff\xff\xff\x0f"))},
 		{"too much memory", "the module wants more memory than module-max-memory", changed(func(s *source) { s.pages = 65 })},
 	}
 	for _, test := range tests {
@@ -313,14 +352,40 @@ func TestNativeModules(t *testing.T) {
 	}
 }
 
-func BenchmarkCall(b *testing.B) {
-	p := compile(b, source{description: describeCommands("test", "t.it"), functions: []sourceFunction{{export: "t.it", body: invoke("reply", '_', 0, 0)}}})
-	host, args, out := &server{}, [][]byte{[]byte("t.it")}, resp.Writer{}
-	b.ReportAllocs()
-	for b.Loop() {
-		out.Buf = out.Buf[:0]
-		if _, err := p.Run(0, args, host, &out); err != nil {
-			b.Fatal(err)
-		}
+// What it costs to call a module, and what it costs a module to call the server: the time of both is
+// that of a hundred calls in one command, divided.
+func BenchmarkCalls(b *testing.B) {
+	const times = 100
+	null := invoke("reply", '_', 0, 0)
+	open := code(invoke("open", 0, 1, 0), 0x21, 0)
+	for _, bc := range []struct {
+		name string
+		body []byte
+	}{
+		{"command", null},
+		{"now", code(slices.Repeat(code(invoke("now"), drop), times), null)},
+		{"get", code(open, slices.Repeat(code(opLocalGet, 0, i32(0), i32(1), i32(64), i32(8), opCall, int(imported("get")), drop), times), null)},
+		{"call", code(slices.Repeat(code(invoke("call", 8, 12, 64, 64), drop), times), null)},
+	} {
+		b.Run(bc.name, func(b *testing.B) {
+			p := compile(b, source{description: describeCommands("test", "t.it"), data: "field   \x03\x00\x00\x00GET\x01\x00\x00\x00x",
+				functions: []sourceFunction{{export: "t.it", locals: "i", body: bc.body}}})
+			host, args, out := &server{values: map[string]*value{"f": {fields: map[string]string{"f": "data"}}}}, [][]byte{[]byte("t.it")}, resp.Writer{}
+			runtime.LockOSThread()
+			defer runtime.UnlockOSThread()
+			b.ReportAllocs()
+			before := growth.ThreadTime()
+			for b.Loop() {
+				out.Buf = out.Buf[:0]
+				if _, err := p.Run(0, args, host, &out); err != nil {
+					b.Fatal(err)
+				}
+			}
+			took := float64(growth.ThreadTime()-before) / float64(b.N)
+			b.ReportMetric(took, "cpu-ns/op")
+			if bc.name != "command" {
+				b.ReportMetric(took/times, "cpu-ns/call")
+			}
+		})
 	}
 }

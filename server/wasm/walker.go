@@ -19,6 +19,7 @@ const (
 	opLoop        = 0x03
 	opIf          = 0x04
 	opEnd         = 0x0b
+	opReturn      = 0x0f
 	opBr          = 0x0c
 	opBrIf        = 0x0d
 	opBrTable     = 0x0e
@@ -47,13 +48,17 @@ const (
 	opVector      = 0xfd // likewise
 )
 
-// function copies the body of a function into head and out.
-func (w *walker) function() {
+// function copies the body of a function into head and out. block is the type of one with its results.
+func (w *walker) function(block []byte) {
 	w.head, w.out, w.calls = w.head[:0], w.out[:0], false
-	groups := w.r.count()
+	groups, before := w.r.count(), w.locals
 	for range groups {
-		w.r.u32()
+		w.locals += uint64(w.r.u32())
 		w.r.byte()
+		if w.locals-before > localsMost || w.locals > allLocalsMost {
+			w.r.fail("there are too many local variables")
+			return
+		}
 	}
 	w.head = append(w.head, w.r.data[:w.r.at]...)
 	w.expression()
@@ -61,7 +66,8 @@ func (w *walker) function() {
 		w.r.fail("a function goes on behind its end")
 	}
 	if w.calls { // a recursion has to be counted; whatever else is called comes back
-		w.head = append(w.head, w.sequence...)
+		w.head = append(append(append(w.head, w.sequence...), w.enter...), block...)
+		w.out = append(w.out, w.leave...)
 	}
 }
 
@@ -77,7 +83,11 @@ func (w *walker) expression() {
 			depth--
 		}
 		w.operands(op)
-		if changed := op == opCall || op == opRefFunc; !changed {
+		switch op {
+		case opCall, opRefFunc: // written already
+		case opReturn:
+			w.out = appendU32(append(w.out, opBr), uint32(depth-1))
+		default:
 			w.out = append(w.out, w.r.data[at:w.r.at]...)
 		}
 		if op == opLoop {
@@ -128,7 +138,7 @@ func (w *walker) operands(op byte) {
 		w.more()
 	case op == opVector:
 		w.vector()
-	case op <= 0x01, op == 0x05, op == opEnd, op == 0x0f, op == 0x1a, op == 0x1b, opMemoryGrow < op && op <= opLastPlain, op == opRefIsNull:
+	case op <= 0x01, op == 0x05, op == opEnd, op == opReturn, op == 0x1a, op == 0x1b, opMemoryGrow < op && op <= opLastPlain, op == opRefIsNull:
 	default:
 		w.unknown(uint32(op))
 	}
@@ -198,5 +208,5 @@ func (w *walker) vector() {
 // number copies a number.
 func (w *walker) number() { w.out = appendU32(w.out, w.r.u32()) }
 
-// copy copies so many bytes.
+// copy copies n bytes.
 func (w *walker) copy(n int) { w.out = append(w.out, w.r.bytes(n)...) }

@@ -28,6 +28,8 @@ found = ft.search(Query("*=>[KNN 2 @v $v AS far]").sort_by("far").return_fields(
 assert [(d.id, float(d.far)) for d in found.docs] == [("p:2", 0), ("p:1", 1)], found
 rows = ft.aggregate(AggregateRequest("*").group_by("@brand", reducers.sum("@price").alias("sum")).sort_by(Asc("@sum"))).rows
 assert rows == [[b"brand", b"nike", b"sum", b"20"], [b"brand", b"acme", b"sum", b"40"]], rows
+found, profile = ft.profile(Query("shoe @price:[0 15]"))
+assert found.total == 1 and profile[b"Iterators profile"]["Child iterators"][0][b"Term"] == b"shoe", profile
 ft.alter_schema_add([TagField("color")])
 ft.aliasadd("things")
 r.hset("p:9", mapping={"name": "x", "color": "red"})

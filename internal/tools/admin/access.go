@@ -134,6 +134,16 @@ func (d *Deployment) MasterName(ctx context.Context) (string, error) {
 	return "", AmbiguousError{Names: names}
 }
 
+// chosen are the masters to look at. If none has the name, it is that of a cluster, and stands for its shards.
+func (a *Access) chosen(masters []fields) []fields {
+	for _, f := range masters {
+		if f["name"] == a.Master {
+			return []fields{f}
+		}
+	}
+	return slices.DeleteFunc(masters, func(f fields) bool { return a.Master != "" && !strings.HasPrefix(f["name"], a.Master+"/") })
+}
+
 // AmbiguousError says that a master must be named.
 type AmbiguousError struct{ Names []string }
 

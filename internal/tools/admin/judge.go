@@ -22,6 +22,9 @@ func (p *Picture) facts(m *Master, r *report, nodes map[string]told, accounts []
 		f = r.read(m)
 	}
 	f.At = p.At
+	if s := p.Sentinel(r.witness.addr); s != nil && s.Known == "" {
+		s.Known = f.Via // it knows its own address before the others do
+	}
 	if f.Via == "" || !network(accounts) {
 		f.Via = r.witness.addr
 	}
@@ -29,6 +32,13 @@ func (p *Picture) facts(m *Master, r *report, nodes map[string]told, accounts []
 	for i := range p.Sentinels {
 		if s := &p.Sentinels[i]; s.Known == "" {
 			s.Known = names[s.ID]
+		}
+	}
+	for _, one := range f.Sentinels {
+		for i := range p.Sentinels { // of two with the same myid, the one that waits is the copy
+			if s := &p.Sentinels[i]; one.Twin != "" && s.ID == one.ID && s.State == diagnosis.Forming {
+				s.Known = one.Twin
+			}
 		}
 	}
 	asked(&f.Master, nodes)
@@ -97,6 +107,9 @@ func heard(list []diagnosis.Sentinel, a *account, m *Master, witness bool) []dia
 	i := slices.IndexFunc(list, func(s diagnosis.Sentinel) bool {
 		return s.Self && witness || !s.Self && (s.Addr == a.addr || a.id != "" && s.ID == a.id)
 	})
+	if i >= 0 && list[i].Twin != "" && list[i].Addr != a.addr && a.info["raft_state"] == diagnosis.Forming {
+		return list // it has the myid of another one, which is said already
+	}
 	if i < 0 && a.master(m.Name) == nil {
 		return list // it watches other sets
 	}
@@ -120,6 +133,7 @@ func heard(list []diagnosis.Sentinel, a *account, m *Master, witness bool) []dia
 		s.Store = ""
 	}
 	s.StoreText = a.info["raft_store_error"]
+	s.FullIn = time.Duration(a.info.int("raft_store_full_in_seconds")) * time.Second
 	s.Expires = a.info.expiry()
 	if usec := a.info.int("server_time_usec"); usec > 0 && !a.ours() { // ours compare their clocks themselves
 		s.ClockOff = time.UnixMicro(usec).Sub(a.at)

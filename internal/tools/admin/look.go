@@ -83,10 +83,9 @@ func (d *Deployment) account(ctx context.Context, addr string) *account {
 		a.id = ""
 	}
 	for _, m := range answers[2].Array {
-		if f := pairs(m); d.access.Master == "" || f["name"] == d.access.Master {
-			a.masters = append(a.masters, f)
-		}
+		a.masters = append(a.masters, pairs(m))
 	}
+	a.masters = d.access.chosen(a.masters)
 	if a.ours() {
 		if answers, err := d.askSentinel(ctx, addr, []any{"SENTINEL", "RAFT", "STATUS"}); err == nil {
 			a.raft = answers[0]
@@ -106,9 +105,27 @@ func (a *account) master(name string) fields {
 	return nil
 }
 
+// unasked are the addresses of the members of a cluster that watches nothing, but for accounts.
+func unasked(accounts []*account) (addrs []string) {
+	for _, a := range accounts {
+		for id, addr := range sentinelNames(a.raft) {
+			asked := slices.ContainsFunc(accounts, func(a *account) bool { return a.addr == addr || a.id == id })
+			if addr != "" && !asked && !slices.Contains(addrs, addr) {
+				addrs = append(addrs, addr)
+			}
+		}
+	}
+	slices.Sort(addrs)
+	return addrs
+}
+
 // strangers are the addresses of sentinels that those who answered know, and we have not asked.
 func (d *Deployment) strangers(ctx context.Context, accounts []*account) (addrs []string) {
-	for _, name := range masterNames(accounts) {
+	names := masterNames(accounts)
+	if len(names) == 0 {
+		return unasked(accounts)
+	}
+	for _, name := range names {
 		for _, a := range accounts {
 			if a.err != nil || a.master(name) == nil {
 				continue

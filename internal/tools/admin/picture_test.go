@@ -3,9 +3,27 @@ package admin
 import (
 	"encoding/json"
 	"reflect"
+	"slices"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/resp"
 )
+
+// Sentinels that watch nothing name no others for a master. Their cluster does.
+func TestSentinelsOfNoSet(t *testing.T) {
+	list := func(words ...string) (v resp.Value) {
+		for _, w := range words {
+			v.Array = append(v.Array, resp.Value{Str: []byte(w)})
+		}
+		return v
+	}
+	members := resp.Value{Array: []resp.Value{list("id", "a", "addr", "10.0.0.1:26379"), list("id", "b", "addr", "10.0.0.2:26379")}}
+	asked := &account{addr: "127.0.0.1:26379", id: "a", raft: resp.Value{Array: []resp.Value{{Str: []byte("members")}, members}}}
+	if got := (*Deployment)(nil).strangers(t.Context(), []*account{asked}); !slices.Equal(got, []string{"10.0.0.2:26379"}) {
+		t.Errorf("%q", got)
+	}
+}
 
 // A picture that was saved as JSON reads back as it was.
 func TestPictureAsJSON(t *testing.T) {

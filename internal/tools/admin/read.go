@@ -184,7 +184,7 @@ func (p *Picture) add(found []diagnosis.Finding) {
 		}
 		p.Health = max(p.Health, f.Health)
 	}
-	diagnosis.Sort(p.Warnings)
+	p.Warnings = diagnosis.Unite(p.Warnings)
 }
 
 // byAddr orders host:port, ports as numbers.

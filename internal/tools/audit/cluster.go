@@ -26,7 +26,7 @@ const (
 // clusterNode judges what a node has in its file.
 func clusterNode(f file) (findings []Finding) {
 	if !f.inCluster() {
-		return notEnabled(f)
+		return nil // see [server.Config.Dormant]
 	}
 	if d, ok := f.last("replicaof", "slaveof"); ok && len(d.Args) == 2 && !strings.EqualFold(d.Args[0], "no") {
 		findings = append(findings, at(d, Fault, "a node of a cluster does not start with "+d.Name+": the cluster says whom it follows",
@@ -46,16 +46,6 @@ func clusterNode(f file) (findings []Finding) {
 		}
 	}
 	return append(findings, announcedNode(f)...)
-}
-
-// notEnabled finds lines for a cluster in the file of a server that is none of its nodes.
-func notEnabled(f file) []Finding {
-	for _, d := range f {
-		if strings.HasPrefix(d.Name, "cluster-") && d.Name != "cluster-enabled" {
-			return []Finding{at(d, Hint, "this has no effect: the server is no node of a cluster", "cluster-enabled yes, if it should be one.")}
-		}
-	}
-	return nil
 }
 
 // announcedNode is about the address that other nodes and clients are told.

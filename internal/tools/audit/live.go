@@ -152,12 +152,13 @@ func (l Live) master(ctx context.Context, f file, d conf.Directive) []Finding {
 	defer conn.Close()
 	within, cancel := context.WithTimeout(ctx, l.Patience)
 	defer cancel()
-	v, err := conn.Do(within, "INFO", "replication") // first: rights leaves the connection in a transaction
-	findings := rights(within, conn, d, "the master", o.Username)
+	v, err := conn.Do(within, "INFO") // first: rights leaves the connection in a transaction
+	said := info.Map(v.Text())
+	needed := neededRights(f, name, said["cluster_enabled"] == "1")
+	findings := rights(within, conn, d, "the master", o.Username, needed)
 	if err != nil {
 		return append(findings, at(d, Fault, "the master does not answer INFO: "+client.Reason(err), ""))
 	}
-	said := info.Map(v.Text())
 	if said["role"] == "slave" {
 		return append(findings, at(d, Hint, fmt.Sprintf("this server is a replica of %s now", net.JoinHostPort(said["master_host"], said["master_port"])),
 			"Nothing to do if the sentinels have failed over since; otherwise name the master."))
@@ -166,7 +167,7 @@ func (l Live) master(ctx context.Context, f file, d conf.Directive) []Finding {
 	for _, f := range info.Parse(v.Text()) {
 		if r, ok := f.Replica(); ok {
 			replicas++
-			findings = append(findings, l.replica(ctx, d, r.Addr(), o, credentials)...)
+			findings = append(findings, l.replica(ctx, d, r.Addr(), o, credentials, needed)...)
 		}
 	}
 	if replicas == 0 && !l.runs {
@@ -176,7 +177,7 @@ func (l Live) master(ctx context.Context, f file, d conf.Directive) []Finding {
 }
 
 // replica tries one of the replicas that a master names.
-func (l Live) replica(ctx context.Context, d conf.Directive, addr string, o client.Options, credentials string) []Finding {
+func (l Live) replica(ctx context.Context, d conf.Directive, addr string, o client.Options, credentials string, needed [][]any) []Finding {
 	conn, bad := l.connect(ctx, d, addr, "the replica", o, credentials)
 	if bad != nil {
 		return l.unsaid(bad)
@@ -184,22 +185,32 @@ func (l Live) replica(ctx context.Context, d conf.Directive, addr string, o clie
 	defer conn.Close()
 	ctx, cancel := context.WithTimeout(ctx, l.Patience)
 	defer cancel()
-	return rights(ctx, conn, d, "the replica "+addr, o.Username)
+	return rights(ctx, conn, d, "the replica "+addr, o.Username, needed)
 }
 
-// neededRights are what a sentinel sends to data servers; docs/operations.md has the same list.
-func neededRights() [][]any {
-	return [][]any{
+// neededRights are what a sentinel sends to the servers of a master; docs/operations.md has the same
+// list. No-loss operation and a cluster need one more.
+func neededRights(f file, master string, cluster bool) [][]any {
+	needed := [][]any{
 		{"PING"}, {"INFO"}, {"PUBLISH", "__sentinel__:hello", ""}, {"SUBSCRIBE", "__sentinel__:hello"},
 		{"SLAVEOF", "NO", "ONE"}, {"CONFIG", "REWRITE"}, {"CLIENT", "KILL", "TYPE", "normal"},
 		{"CLIENT", "SETNAME", "x"}, {"CLIENT", "PAUSE", 1}, {"CLIENT", "UNPAUSE"}, {"SCRIPT", "KILL"},
 		{"FUNCTION", "KILL"}, {"FAILOVER"},
 	}
+	for _, d := range f.sentinels("no-loss") {
+		if len(d.Args) == 2 && d.Args[0] == master && d.Args[1] != "no" {
+			needed = append(needed, []any{"NOLOSS", "OFF", 0})
+		}
+	}
+	if cluster {
+		needed = append(needed, []any{"CLUSTER", "INFO"})
+	}
+	return needed
 }
 
 // rights queues what a sentinel sends in a transaction, where rights are checked. The end of the
 // connection drops it: the user need not have the right to DISCARD.
-func rights(ctx context.Context, conn *client.Conn, d conf.Directive, what, user string) (findings []Finding) {
+func rights(ctx context.Context, conn *client.Conn, d conf.Directive, what, user string, needed [][]any) (findings []Finding) {
 	if _, err := conn.Do(ctx, "MULTI"); err != nil {
 		if isNoPerm(err) {
 			findings = append(findings, at(d, Warning, what+" does not let the sentinels' user send MULTI", grant(user, "multi +exec")))
@@ -214,7 +225,7 @@ func rights(ctx context.Context, conn *client.Conn, d conf.Directive, what, user
 	if _, err := conn.Do(ctx, "MULTI"); err != nil {
 		return findings
 	}
-	for _, command := range neededRights() {
+	for _, command := range needed {
 		v, err := conn.Do(ctx, command...)
 		if err == nil && v.Text() != "QUEUED" {
 			return findings // a proxy without transactions: what comes next would not be harmless

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -91,6 +92,13 @@ func announced(f file) (findings []Finding) {
 			findings = append(findings, at(d, Fault, "the other sentinels are told to find this one at "+d.Args[0]+", which is themselves",
 				"sentinel announce-ip ADDRESS-OF-THIS-MACHINE"))
 		}
+		if len(d.Args) != 1 {
+			continue
+		}
+		if _, err := netip.ParseAddr(d.Args[0]); err != nil && len(f.sentinels("resolve-hostnames")) == 0 {
+			findings = append(findings, at(d, Warning, "the other sentinels are told a name, and resolve none without sentinel resolve-hostnames yes",
+				"sentinel resolve-hostnames yes in the files of all, or sentinel announce-ip ADDRESS-OF-THIS-MACHINE"))
+		}
 	}
 	return findings
 }
@@ -110,7 +118,7 @@ func followsWhom(f file) (findings []Finding) {
 	}
 	port := f.value(serverPort, "port")
 	switch {
-	case loopback(d.Args[0]) && d.Args[1] == port:
+	case d.Args[1] == port && (loopback(d.Args[0]) || f.isAt(d.Args[0])):
 		findings = append(findings, at(d, Fault, "this server is told to copy from itself", d.Name+" ADDRESS-OF-THE-MASTER "+d.Args[1]))
 	case nobody(d.Args[0]):
 		findings = append(findings, at(d, Fault, d.Args[0]+" is the address of no machine", d.Name+" ADDRESS-OF-THE-MASTER "+d.Args[1]))
@@ -122,6 +130,13 @@ func followsWhom(f file) (findings []Finding) {
 			"bind ADDRESS-OF-THIS-MACHINE 127.0.0.1"))
 	}
 	return findings
+}
+
+// isAt reports whether the file says that its server is at an address.
+func (f file) isAt(host string) bool {
+	bind, _ := f.last("bind")
+	announced, _ := f.last("replica-announce-ip", "slave-announce-ip")
+	return !nobody(host) && slices.Contains(slices.Concat(bind.Args, announced.Args), host)
 }
 
 func listensNowhere(f file) []Finding {

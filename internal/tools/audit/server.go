@@ -19,6 +19,7 @@ func Server(ds []conf.Directive) (findings []Finding) {
 		repeated, serverPorts, listensNowhere, exposed, followsWhom, followerLogsIn, unequalPasswords, examplePassword, nothingOnDisk,
 		unboundedMemory, memoryLimit, lonelyWrites, replicaTimes, replicaBuffers, writableReplica, listedAddresses, announcedServer,
 		absentFiles, tightLimits, onlyExpiring, neverPromoted, renamed, folder, openSecrets, clusterNode,
+		replicaRights, lateReplicas, twoSupervisors,
 	} {
 		findings = append(findings, rule(f)...)
 	}
@@ -38,11 +39,12 @@ func repeated(f file) (findings []Finding) {
 		if slices.Contains(additive(), d.Name) {
 			continue
 		}
-		if later, ok := counts[d.Name]; ok && !slices.Equal(later.Args, d.Args) {
+		name := strings.Replace(strings.Replace(d.Name, "slaveof", "replicaof", 1), "slave", "replica", 1) // the older names
+		if later, ok := counts[name]; ok && !slices.Equal(later.Args, d.Args) {
 			findings = append(findings, at(d, Warning, fmt.Sprintf("%s is overridden by line %d", d.Name, later.Pos.Line), "Keep one of them."))
 			continue
 		}
-		counts[d.Name] = d
+		counts[name] = d
 	}
 	return findings
 }

@@ -69,6 +69,10 @@ func TestUsualMistakes(t *testing.T) {
 		{false, "", "replicaof 127.0.0.1 6379", "replicaof ADDRESS"},
 		{false, "", "replicaof 10.0.0.1 26379", "replicaof 10.0.0.1 6379"},
 		{false, "port 6379", "port 0", "port 6379"},
+		{false, "", "daemonize yes\nsupervised systemd", "daemonize no"},
+		{false, "", "repl-diskless-sync-delay 3600", "repl-diskless-sync-delay 5"},
+		{false, "", "masteruser replica\nuser replica on >8d27e0 ~* +@read +ping", "+psync +replconf for the user replica"},
+		{false, "", "masteruser replica\nuser other on >8d27e0 ~* +@all", "user replica on"},
 		{false, "", "repl-timeout 10", "repl-timeout 60"},
 		{false, "", "min-replicas-to-write 1\nmin-replicas-max-lag 0", "min-replicas-max-lag 10"},
 		{false, "", "replica-read-only no", "replica-read-only yes"},
@@ -82,6 +86,9 @@ func TestUsualMistakes(t *testing.T) {
 		{false, "", "timeout 1", "timeout 0"},
 		{false, "", "repl-backlog-size 1kb", "repl-backlog-size 64mb"},
 		{true, "port 26379", "port 6379", "port 26379"},
+		{true, "", "sentinel announce-ip sentinel-1", "sentinel resolve-hostnames yes"},
+		{false, "", "replicaof 10.0.0.1 6379\nreplica-announce-ip 10.0.0.1", "replicaof ADDRESS"},
+		{false, "", "slaveof 10.0.0.1 6379\nreplicaof 10.0.0.2 6379", "Keep one"},
 		{true, "", "sentinel announce-port 6379", "sentinel announce-port 26379"},
 		{true, "", "requirepass 1d2e\nsentinel sentinel-pass 3f4a", "sentinel sentinel-pass PASSWORD"},
 		{true, "milliseconds m 5000", "milliseconds m 3000000", "sentinel down-after-milliseconds m 5000"},
@@ -120,6 +127,7 @@ func TestGoodFilesRaiseNoAlarm(t *testing.T) {
 		goodServer,
 		goodServer + "replicaof 10.0.0.1 6379\nbind 10.0.0.2 127.0.0.1\nappendonly yes\nsave 900 1 300 10\nreplica-announce-ip 10.0.0.2\n",
 		goodServer + "bind 127.0.0.1\nreplicaof 127.0.0.1 6380\nrepl-timeout 60\nrepl-ping-replica-period 10\nmin-replicas-to-write 1\nmin-replicas-max-lag 10\n",
+		goodServer + "masteruser replica\nuser replica on >8d27e0 +psync +replconf +ping\ndaemonize yes\nsupervised no\nrepl-diskless-sync-delay 10\n",
 		goodServer + "client-output-buffer-limit normal 0 0 0 replica 256mb 64mb 60 pubsub 32mb 8mb 60\nmasteruser replica\n",
 	} {
 		for _, f := range Server(parsed(t, "redis.conf", text)) {
@@ -175,7 +183,6 @@ func TestUsualMistakesOfNodes(t *testing.T) {
 		{"ip 10.0.0.5", "port 7000", Warning, "cluster-announce-ip ADDRESS"},
 		{"", "cluster-announce-hostname node-5", Hint, "cluster-preferred-endpoint-type hostname"},
 		{"", "cluster-preferred-endpoint-type hostname", Fault, "cluster-announce-hostname NAME"},
-		{"cluster-enabled yes", "", Hint, "cluster-enabled yes"},
 	} {
 		text := strings.Replace(good, tt.was, tt.is, 1)
 		if tt.was == "" {

@@ -81,7 +81,7 @@ func summary(f *admin.Failover) string {
 	if f.Repeats > 0 {
 		parts = append(parts, fmt.Sprintf("%d more times", f.Repeats))
 	}
-	return strings.Join(parts, ", ") + "."
+	return strings.TrimSpace(strings.Join(parts, ", ") + ". " + diagnosis.Kept(f.Lost, f.Old))
 }
 
 // steps returns a table of the steps of a failover, with times counted from its start, and one of the

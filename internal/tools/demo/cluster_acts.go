@@ -155,7 +155,7 @@ func (d *clusterDemo) moveSlots(ctx context.Context) error {
 
 // killMaster kills the second master, and starts it again when it is replaced.
 func (d *clusterDemo) killMaster(ctx context.Context) error {
-	const dead, heir = 1, shardCount + 1
+	const dead, successor = 1, shardCount + 1
 	title := fmt.Sprintf("A master dies: kill -9 of %s. Its client waits, the others hardly notice", nodeName(dead))
 	return d.perform(ctx, "kill-master", title, func(ctx context.Context, _ *clusterAct) error {
 		d.leave(dead)
@@ -163,7 +163,7 @@ func (d *clusterDemo) killMaster(ctx context.Context) error {
 		d.begin(blow)
 		d.cluster.Nodes[dead].Kill()
 		d.tell(blow, drill.Line{Who: nodeName(dead), Role: "drill", Text: "is killed by SIGKILL"})
-		if err := d.watchFailover(ctx, dead, heir); err != nil {
+		if err := d.watchFailover(ctx, dead, successor); err != nil {
 			return err
 		}
 		if err := rest(ctx, breath); err != nil {
@@ -176,28 +176,28 @@ func (d *clusterDemo) killMaster(ctx context.Context) error {
 		if err := until(ctx, nodeName(dead)+" returns", func() error { return d.follows(ctx, dead) }); err != nil {
 			return err
 		}
-		d.tell(time.Now(), drill.Line{Who: nodeName(dead), What: "replica", Text: "of " + nodeName(heir) + ", with all its data"})
+		d.tell(time.Now(), drill.Line{Who: nodeName(dead), What: "replica", Text: "of " + nodeName(successor) + ", with all its data"})
 		return nil
 	})
 }
 
-// watchFailover tells what the heir thinks, until it is the master and all slots are served.
-func (d *clusterDemo) watchFailover(ctx context.Context, dead, heir int) error {
+// watchFailover tells what the successor thinks, until it is the master and all slots are served.
+func (d *clusterDemo) watchFailover(ctx context.Context, dead, successor int) error {
 	told := map[string]bool{}
-	return until(ctx, nodeName(heir)+" takes over", func() error {
+	return until(ctx, nodeName(successor)+" takes over", func() error {
 		at := time.Now()
 		once := func(what, text string) {
 			if !told[what] {
 				told[what] = true
-				d.tell(at, drill.Line{Who: nodeName(heir), What: what, Text: text})
+				d.tell(at, drill.Line{Who: nodeName(successor), What: what, Text: text})
 			}
 		}
-		text, err := d.ask(ctx, heir, "CLUSTER", "NODES")
+		text, err := d.ask(ctx, successor, "CLUSTER", "NODES")
 		if err != nil {
 			return err
 		}
-		view := diagnosis.Cluster{Nodes: diagnosis.ReadNodes(text, d.nodes[heir].Addr)}
-		lost, next := view.Node(d.nodes[dead].ID), view.Node(d.nodes[heir].ID)
+		view := diagnosis.Cluster{Nodes: diagnosis.ReadNodes(text, d.nodes[successor].Addr)}
+		lost, next := view.Node(d.nodes[dead].ID), view.Node(d.nodes[successor].ID)
 		if lost == nil || next == nil {
 			return errors.New("a node is unknown")
 		}
@@ -208,7 +208,7 @@ func (d *clusterDemo) watchFailover(ctx context.Context, dead, heir int) error {
 			return errors.New("it is still a replica")
 		}
 		once("new master", fmt.Sprintf("elected by the other masters, with %d slots", next.Count()))
-		return d.up(ctx, heir)
+		return d.up(ctx, successor)
 	})
 }
 

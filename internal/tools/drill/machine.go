@@ -15,6 +15,9 @@ type Means struct {
 	Break, Mend string
 	Restarts    bool          // a service manager starts again what ends
 	Return      time.Duration // how long to wait for a node that somebody else must start
+	// Slots are those that the probe writes to, as 5,7-9, if the master leads a shard of a cluster,
+	// and Neighbour is the master of another shard, which can take them for a while; "": there is none.
+	Slots, Neighbour string
 }
 
 // step is one thing to do and to wait for.

@@ -9,7 +9,7 @@ import (
 
 func means() map[string]Means {
 	return map[string]Means{
-		"restarted by a service manager": {Restarts: true, Return: time.Minute},
+		"restarted by a service manager": {Restarts: true, Return: time.Minute, Slots: "5,7", Neighbour: "10.0.1.1:6379"},
 		"commands of the operator":       {Break: "is hit", Mend: "is mended", Return: time.Minute},
 	}
 }
@@ -64,6 +64,35 @@ func TestWhatStaysBroken(t *testing.T) {
 	}
 }
 
+// Slots that cannot come back are named, with the command that moves them.
+func TestSlotsStayAway(t *testing.T) {
+	w := newWorld(Means{Slots: "5,7", Neighbour: "10.0.1.1:6379"})
+	w.refuse = MoveBack
+	s, _ := Named("move-slots")
+	out := w.play(s, -1)
+	if len(out.Unrestored) != 1 || out.Unrestored[0].What != "the slots 5,7 are at 10.0.1.1:6379" ||
+		!strings.Contains(out.Unrestored[0].Help, "--to 10.0.0.1:6379 5,7") {
+		t.Errorf("%+v", out)
+	}
+}
+
+// All scenarios together are those that are possible.
+func TestFullDrill(t *testing.T) {
+	for want, means := range map[string]Means{
+		"switchover freeze-master":            {},
+		"switchover move-slots freeze-master": {Neighbour: "10.0.1.1:6379"},
+	} {
+		all, err := Chosen(Full, means)
+		var names []string
+		for _, s := range all {
+			names = append(names, s.Name)
+		}
+		if got := strings.Join(names, " "); got != want || err != nil {
+			t.Errorf("%s, %v; want %s", got, err, want)
+		}
+	}
+}
+
 // A repair that fails is tried again, and the last error is told if none succeeds.
 func TestRepairIsRepeated(t *testing.T) {
 	for _, tt := range []struct {
@@ -86,8 +115,8 @@ func TestRepairIsRepeated(t *testing.T) {
 
 // A drill whose first order is refused changes nothing and says why.
 func TestRefusedOrder(t *testing.T) {
-	for scenario, refuse := range map[string]Deed{"switchover": Failover, "kill-master": Stop, "freeze-master": Freeze, "kill-leader-mid-failover": Arm} {
-		w := newWorld(Means{Restarts: true, Return: 10 * time.Second})
+	for scenario, refuse := range map[string]Deed{"switchover": Failover, "kill-master": Stop, "freeze-master": Freeze, "move-slots": Move, "kill-leader-mid-failover": Arm} {
+		w := newWorld(Means{Restarts: true, Return: 10 * time.Second, Slots: "5,7", Neighbour: "10.0.1.1:6379"})
 		w.refuse = refuse
 		s, _ := Named(scenario)
 		out := w.play(s, -1)

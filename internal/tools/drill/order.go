@@ -18,10 +18,12 @@ const (
 	Failover   Deed = "failover"    // SENTINEL FAILOVER, asked of the sentinel Node
 	Stop       Deed = "stop"        // SHUTDOWN of a data server, with its data saved
 	StopGuard  Deed = "stop-guard"  // SHUTDOWN of a sentinel
-	Freeze     Deed = "freeze"      // CLIENT PAUSE … ALL: Node answers nobody, For so long
+	Freeze     Deed = "freeze"      // CLIENT PAUSE …: Node answers nobody, For so long
 	HoldWrites Deed = "hold-writes" // CLIENT PAUSE … WRITE
 	FreeWrites Deed = "free-writes" // CLIENT UNPAUSE
 	Follow     Deed = "follow"      // REPLICAOF To, and its clients are disconnected
+	Move       Deed = "move"        // the slots of [Means] go to the master To, within For
+	MoveBack   Deed = "move-back"   // and back to the master of the drill: Node, or its successor
 	Arm        Deed = "arm"         // SENTINEL SIMULATE-FAILURE crash-after-election
 	Disarm     Deed = "disarm"      // and no crash any more
 )

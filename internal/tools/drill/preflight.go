@@ -1,6 +1,7 @@
 package drill
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"slices"
@@ -85,7 +86,10 @@ func Preflight(s Scenario, name string, p *admin.Picture, f Facts, means Means) 
 		plan.add(Halt, "Run it where it stays with the majority: "+elsewhere(m, p)+".",
 			"This program runs on the machine of the master %s: cut off with it, it would go on writing there, and lose all that.", m.Addr)
 	}
-	if !s.Possible(means) {
+	switch {
+	case s.Moves && means.Neighbour == "":
+		plan.add(Halt, "It takes a cluster that the sentinels lead.", "%s is in no cluster with another master that has slots.", m.Addr)
+	case !s.Possible(means):
 		plan.add(Halt, "Give --exec-fault and --exec-heal.", "Nothing is known that could do this to %s.", m.Addr)
 	}
 	if plan.Ready() {
@@ -107,7 +111,7 @@ func elsewhere(m *admin.Master, p *admin.Picture) string {
 		add(m.Replicas[i].Addr)
 	}
 	for i := range p.Sentinels {
-		add(p.Sentinels[i].Addr)
+		add(cmp.Or(p.Sentinels[i].Known, p.Sentinels[i].Addr))
 	}
 	if len(hosts) == 0 {
 		return "on a machine of its own"
@@ -248,8 +252,11 @@ func (p *Plan) foretell(s Scenario, name string, m *admin.Master, pic *admin.Pic
 			p.Will = append(p.Will, line)
 		}
 	}
-	moves := s.Fails || s.Name == "switchover"
-	if !moves {
+	if s.Moves {
+		p.Cost = append(p.Cost, "Commands on these slots wait for a moment, twice. No write is lost.")
+		return
+	}
+	if !s.Fails && s.Name != "switchover" {
 		p.Cost = append(p.Cost, unnoticed)
 		return
 	}

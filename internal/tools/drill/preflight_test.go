@@ -39,6 +39,8 @@ func TestPreflight(t *testing.T) {
 		{"nothing that starts it again", "kill-master", func(_ *admin.Picture, _ *Facts, m *Means) { m.Restarts = false }, Mind, "Nothing is known that starts"},
 		{"cut off with the master", "partition-master", func(_ *admin.Picture, f *Facts, m *Means) { f.Beside, m.Break, m.Mend = true, "is hit", "is mended" }, Halt, "runs on the machine of the master"},
 		{"nothing that cuts the network", "partition-master", func(*admin.Picture, *Facts, *Means) {}, Halt, "Nothing is known that could do this"},
+		{"no other shard", "move-slots", func(*admin.Picture, *Facts, *Means) {}, Halt, "is in no cluster"},
+		{"another shard", "move-slots", func(_ *admin.Picture, _ *Facts, m *Means) { m.Neighbour = "10.0.1.1:6379" }, Good, "could take over"},
 		{"a master that may come back without data", "kill-master", func(_ *admin.Picture, _ *Facts, m *Means) { m.Break, m.Mend = "is hit", "is mended" }, Mind, "no append-only file"},
 	} {
 		means := Means{Restarts: true, Return: time.Minute}

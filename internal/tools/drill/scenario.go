@@ -18,6 +18,8 @@ type Scenario struct {
 	Ends bool
 	// NeedsBreak says that only a command of the operator can do it.
 	NeedsBreak bool
+	// Moves says that slots go to another master of a cluster, and come back.
+	Moves bool
 
 	steps func(*Machine) []step
 }
@@ -29,6 +31,12 @@ func Scenarios() []Scenario {
 			Name: "switchover", Title: "Switchover",
 			About: "The sentinels make a replica the master. Writes pause for a moment, and none is lost.",
 			steps: (*Machine).switchover,
+		},
+		{
+			Name: "move-slots", Title: "Move of slots", Moves: true,
+			About: "Some slots of a shard move to another master of the cluster, and back, while clients write to them. None of the writes may be lost.",
+			Needs: "a cluster that the sentinels lead, with two masters or more",
+			steps: (*Machine).moveSlots,
 		},
 		{
 			Name: "kill-sentinel", Title: "Death of a sentinel", Ends: true,
@@ -69,7 +77,8 @@ func Scenarios() []Scenario {
 }
 
 // Full is the name that stands for all scenarios, one after another, but for those that cut the
-// network, and those that end a process which nothing starts again.
+// network, those that end a process which nothing starts again, and without a cluster the one
+// that moves slots.
 const Full = "full"
 
 // Chosen are the scenarios that a name stands for.
@@ -83,7 +92,7 @@ func Chosen(name string, means Means) ([]Scenario, error) {
 	}
 	var all []Scenario
 	for _, s := range Scenarios() {
-		if !s.NeedsBreak && (!s.Ends || means.Mend != "" || means.Restarts) {
+		if !s.NeedsBreak && s.Possible(means) && (!s.Ends || means.Mend != "" || means.Restarts) {
 			all = append(all, s)
 		}
 	}
@@ -102,5 +111,5 @@ func Named(name string) (Scenario, bool) {
 
 // Possible reports whether a drill with these means can do s.
 func (s Scenario) Possible(means Means) bool {
-	return !s.NeedsBreak || means.Break != "" && means.Mend != ""
+	return (!s.NeedsBreak || means.Break != "" && means.Mend != "") && (!s.Moves || means.Neighbour != "")
 }

@@ -13,6 +13,7 @@ const (
 	switchLimit  = 30 * time.Second // from the agreement that a master is down to its successor
 	endLimit     = 30 * time.Second // until a process that was told to end is gone
 	catchUpLimit = 10 * time.Second // until the replicas have what a paused master has
+	moveLimit    = 2 * time.Minute  // until the slots that the probe writes to are elsewhere
 	settleSpare  = 60 * time.Second // for synchronizations, on top of what the sentinels wait for
 	// thawSpare is how much longer than the sentinels need a frozen master stays frozen.
 	thawSpare = 8 * time.Second
@@ -81,6 +82,19 @@ func (m *Machine) coordinated(ask Order) []step {
 			return []Order{{Do: Follow, Node: m.old, Role: "master", To: m.current().Addr, Text: "is made a replica"}}
 		}},
 	}
+}
+
+// moveSlots only moves them away: the way back is what puts things back, also after Ctrl-C.
+func (m *Machine) moveSlots() []step {
+	away := Order{Do: Move, Node: m.old, Role: "master", To: m.means.Neighbour, For: moveLimit, Strikes: true,
+		Text: "gives the slots " + m.means.Slots + " to " + m.means.Neighbour}
+	back := Order{Do: MoveBack, Node: m.old, Role: "master", For: moveLimit, Text: "gets them back"}
+	return []step{{title: "moving slots away", limit: moveLimit, orders: func() []Order {
+		// The way back begins when the way there has ended, so it may take twice as long.
+		m.breaks(&damage{what: "the slots " + m.means.Slots + " are at " + m.means.Neighbour, order: &back, limit: 2 * moveLimit,
+			help: fmt.Sprintf("vedette cluster move --to %s %s moves them back.", m.old, m.means.Slots)})
+		return []Order{away}
+	}}}
 }
 
 func (m *Machine) killMaster() []step {

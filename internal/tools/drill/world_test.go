@@ -43,6 +43,7 @@ type world struct {
 	refusals   int       // how many there are before it is done; 0: it never is
 	stays      string    // a process that never comes back
 	log        []string  // orders that were carried out
+	slotsAt    string    // the master of another shard that has slots of this one, or ""
 }
 
 func newWorld(means Means) *world {
@@ -88,6 +89,10 @@ func (w *world) carryOut(o Order) error {
 		p.held = w.now.Add(o.For)
 	case FreeWrites:
 		p.held = time.Time{}
+	case Move:
+		w.slotsAt = o.To
+	case MoveBack:
+		w.slotsAt = ""
 	case Follow:
 		p.follows = o.To
 	case Arm:
@@ -187,6 +192,9 @@ func (w *world) damaged() string {
 		if !p.answers(w.now) || p.armed || w.now.Before(p.held) {
 			list = append(list, p.addr)
 		}
+	}
+	if w.slotsAt != "" {
+		list = append(list, "slots at "+w.slotsAt)
 	}
 	return strings.Join(list, " ")
 }

@@ -81,7 +81,7 @@ func (c *Client) Do(ctx context.Context, key string, args ...any) (v resp.Value,
 		if node != "" {
 			v, err = c.try(ctx, node, asking, args)
 		}
-		to, redirect := redirection(node, v)
+		to, redirect := Redirection(node, v)
 		switch {
 		case err == nil, ctx.Err() != nil:
 			return v, node, err
@@ -172,8 +172,8 @@ func place(addr, host, port string) string {
 	return net.JoinHostPort(host, port)
 }
 
-// redirection reads "MOVED 3999 127.0.0.1:6381" and "ASK 3999 127.0.0.1:6381" of the node at addr.
-func redirection(addr string, v resp.Value) (to, word string) {
+// Redirection reads "MOVED 3999 127.0.0.1:6381" and "ASK 3999 127.0.0.1:6381" of the node at addr.
+func Redirection(addr string, v resp.Value) (to, word string) {
 	if v.Err() == nil {
 		return "", ""
 	}

@@ -73,6 +73,24 @@ type Transfer struct {
 	Slots    []int
 }
 
+// ToOne says what must move for masters[to] to have all these slots.
+func ToOne(masters []Master, slots []int, to int) (transfers []Transfer, err error) {
+	owned := 0
+	for from, m := range masters {
+		some := slices.DeleteFunc(slices.Clone(slots), func(slot int) bool {
+			_, has := slices.BinarySearch(m.Slots, slot)
+			return !has
+		})
+		if owned += len(some); from != to && len(some) > 0 {
+			transfers = append(transfers, Transfer{From: from, To: to, Slots: some})
+		}
+	}
+	if owned < len(slots) {
+		return nil, fmt.Errorf("%d of these slots belong to no master", len(slots)-owned)
+	}
+	return transfers, nil
+}
+
 // Balance says what must move for all masters to have the same number of slots, give or take one.
 // slots are those of each master.
 func Balance(slots [][]int) (transfers []Transfer) {

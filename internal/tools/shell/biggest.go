@@ -146,14 +146,14 @@ func (c *census) sizeOf(key, kind string) []string {
 
 // kind is nil for a key that is gone.
 func (c *census) kind(name string) *species {
-	i := slices.IndexFunc(c.kinds, func(k *species) bool { return k.name == name })
+	i := slices.IndexFunc(c.kinds, func(k *species) bool { return k.name == resp.Printable(name) })
 	switch {
 	case i >= 0:
 		return c.kinds[i]
 	case name == "none" || c.by != ByMemory:
 		return nil
 	}
-	k := &species{name: name} // of a module
+	k := &species{name: resp.Printable(name)} // of a module
 	c.kinds = append(c.kinds, k)
 	return k
 }

@@ -16,11 +16,11 @@ func (d *Doc) Change(m *Matches, edit Edit) bool {
 	if m.to > 0 {
 		v, keep := edit(0, Value{text: d.root.text[m.from:m.to]})
 		if keep {
-			d.replace(m.from, m.to, v)
-			return true
+			return d.Replace(m, v)
 		}
 		edit = func(int, Value) (Value, bool) { return Value{}, false }
 	}
+	d.room = nil
 	e := editor{matches: m, edit: edit, owner: d.owner}
 	root, keep := e.value(d.root, m.sorted(), 0)
 	if keep {
@@ -29,12 +29,18 @@ func (d *Doc) Change(m *Matches, edit Edit) bool {
 	return keep
 }
 
-// replace puts v in the place of some bytes of a document that is one text.
-func (d *Doc) replace(from, to int, v Value) {
+// Replace puts v in the place of a single match in a document that is one text. It reports false
+// if the matches are others: see [Doc.Change].
+func (d *Doc) Replace(m *Matches, v Value) bool {
+	if m.to == 0 {
+		return false
+	}
 	old := d.root.text
-	text := make([]byte, 0, len(old)-(to-from)+v.Size())
-	text = v.AppendTo(append(text, old[:from]...))
-	d.root = whole(append(text, old[to:]...), d.owner)
+	text := slices.Grow(d.room, len(old)-(m.to-m.from)+v.Size())
+	d.room = nil
+	text = v.AppendTo(append(text, old[:m.from]...))
+	d.root = whole(append(text, old[m.to:]...), d.owner)
+	return true
 }
 
 type editor struct {

@@ -11,11 +11,16 @@ import (
 type Doc struct {
 	root  Value
 	owner *owner // nil until the document is frozen: nobody else has its nodes
+	room  []byte // lent: see Editable
 }
 
 // New returns the document that text says, which [Append] has written. It may keep text if it
 // is small.
 func New(text []byte) *Doc { return &Doc{root: whole(text, nil)} }
+
+// Editable returns the document that text says, to change it once. The new text may lie in room, which
+// is empty.
+func Editable(text, room []byte) *Doc { return &Doc{root: whole(text, nil), room: room} }
 
 // Root returns the whole document.
 func (d *Doc) Root() Value { return d.root }

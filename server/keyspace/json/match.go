@@ -35,7 +35,12 @@ type Place []int32
 // valid during the call. The error says that the path names too much.
 func (p *Path) Each(root Value, visit func(place Place, v Value) bool) error {
 	w := walker{root: root, visit: visit, work: workMin + workTimes*root.Size()}
-	err := w.walk(root, p.steps)
+	var err error
+	if p.result != nil {
+		w.calculate(p.result)
+	} else {
+		err = w.walk(root, p.steps)
+	}
 	switch {
 	case err == errStopped:
 		return nil

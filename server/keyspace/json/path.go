@@ -15,6 +15,7 @@ type Path struct {
 	Static bool
 	steps  []step
 	room   [1]step // for the first of them
+	result *term   // of a query that calculates; it has no steps
 }
 
 // step selects among the members of a value, or, if below is set, of all values in it, too.
@@ -24,7 +25,7 @@ type step struct {
 	names  [][]byte // with quotes
 	places []int    // negative: from the end
 	slice  *slice
-	filter *filter
+	filter *term
 }
 
 // slice is [from:to:every]; nil: not given.
@@ -54,6 +55,38 @@ const (
 // ParsePath understands both dialects: JSONPath if text is $ or begins with "$." or "$[",
 // legacy otherwise.
 func ParsePath(text []byte) (*Path, error) {
+	p, err := ParseQuery(text)
+	if err == nil && p.result != nil {
+		return nil, &PathError{1, "expected a path: only JSON.GET, JSON.MGET and JSON.RESP calculate"}
+	}
+	return p, err
+}
+
+// ParseQuery is ParsePath for commands that only read. They also take what calculates a value,
+// such as "$.a + 1" or "$.list.length()".
+func ParseQuery(text []byte) (*Path, error) {
+	// These would be names of members in the legacy dialect.
+	calculates := bytes.HasPrefix(text, []byte("-$")) || bytes.HasPrefix(text, []byte("+$")) || string(text) == "$~"
+	p, err := parsePath(text)
+	if err == nil && !calculates {
+		return p, nil
+	}
+	s := pathScanner{text: text}
+	result, calcErr := s.calculation()
+	switch {
+	case calcErr == nil && result.isPath:
+		p = &Path{steps: result.path}
+		p.Static = static(p.steps)
+		return p, nil
+	case calcErr == nil:
+		return &Path{result: &result}, nil
+	case err == nil || calcErr.Position > err.(*PathError).Position:
+		return nil, calcErr
+	}
+	return nil, err
+}
+
+func parsePath(text []byte) (*Path, error) {
 	s := pathScanner{text: text}
 	p := &Path{}
 	p.steps = p.room[:0]
@@ -61,7 +94,7 @@ func ParsePath(text []byte) (*Path, error) {
 	case len(text) > 0 && text[0] == '$' && (len(text) == 1 || text[1] == '.' || text[1] == '['):
 		s.at = 1
 	default:
-		p.Legacy = true
+		p.Legacy, s.legacy = true, true
 		if len(text) > 0 && text[0] != '.' && text[0] != '[' {
 			first, err := s.name()
 			if err != nil {
@@ -81,7 +114,7 @@ func ParsePath(text []byte) (*Path, error) {
 }
 
 // Root reports whether the path names the whole document.
-func (p *Path) Root() bool { return len(p.steps) == 0 }
+func (p *Path) Root() bool { return len(p.steps) == 0 && p.result == nil }
 
 // Parent returns a static path, which is not the root, without its last step, and the name in
 // that step, with quotes; nil if it is a number.
@@ -103,9 +136,12 @@ func static(steps []step) bool {
 }
 
 type pathScanner struct {
-	text  []byte
-	at    int
-	depth int
+	text      []byte
+	at        int
+	legacy    bool
+	depth     int // of filters and parentheses
+	filters   int // of them, filters: "@" is the value that is looked at
+	operators int // so far, of those that calculate
 }
 
 func (s *pathScanner) fail(reason string, args ...any) error {
@@ -144,6 +180,7 @@ func (s *pathScanner) steps(steps []step) ([]step, error) {
 		}
 		var next step
 		var err error
+		before := s.at
 		switch {
 		case s.take(".."):
 			next, err = s.afterDot()
@@ -159,6 +196,10 @@ func (s *pathScanner) steps(steps []step) ([]step, error) {
 		}
 		if err != nil {
 			return nil, err
+		}
+		if s.peek() == '(' && s.depth > 0 { // the name was that of a function
+			s.at = before
+			return steps, nil
 		}
 		if steps = append(steps, next); len(steps) > stepsMax {
 			return nil, s.fail("more than %d steps", stepsMax)
@@ -192,6 +233,9 @@ func (s *pathScanner) name() ([]byte, error) {
 	from := s.at
 	for s.at < len(s.text) && unquoted[s.text[s.at]] {
 		s.at++
+	}
+	for !s.legacy && s.at > from+1 && s.text[s.at-1] == '~' {
+		s.at-- // it asks for the names of members
 	}
 	if s.at == from {
 		return nil, s.fail("expected a name")
@@ -355,112 +399,4 @@ func (s *pathScanner) integer() (*int, error) {
 		return nil, s.fail("invalid number")
 	}
 	return &n, nil
-}
-
-// filter is the condition of [?( … )]: any of some terms, of which all parts must hold.
-type filter struct{ any [][]condition }
-
-// condition compares two operands, or holds if the left one exists. An inner filter stands
-// for a condition in parentheses.
-type condition struct {
-	inner       *filter
-	op          string // "": left exists
-	left, right operand
-	pattern     *expression // of =~ with a literal; nil: a path
-}
-
-// operand is a literal, or a path from the value that is looked at or from the root.
-type operand struct {
-	literal  Value
-	path     []step
-	isPath   bool
-	fromRoot bool
-}
-
-func (s *pathScanner) filter() (*filter, error) {
-	if s.depth == filterDepthMax {
-		return nil, s.fail("too many filters in each other")
-	}
-	s.depth++
-	defer func() { s.depth-- }()
-	f := &filter{}
-	for {
-		var all []condition
-		for {
-			c, err := s.condition()
-			if err != nil {
-				return nil, err
-			}
-			all = append(all, c)
-			if s.space(); !s.take("&&") {
-				break
-			}
-		}
-		f.any = append(f.any, all)
-		if s.space(); !s.take("||") {
-			return f, nil
-		}
-	}
-}
-
-func (s *pathScanner) condition() (condition, error) {
-	s.space()
-	if s.take("(") {
-		inner, err := s.filter()
-		if err == nil {
-			if s.space(); !s.take(")") {
-				err = s.fail("expected ')', '&&' or '||'")
-			}
-		}
-		return condition{inner: inner}, err
-	}
-	c := condition{}
-	var err error
-	if c.left, err = s.operand(); err != nil {
-		return c, err
-	}
-	s.space()
-	for _, op := range []string{"==", "!=", "<=", ">=", "=~", "<", ">"} {
-		if s.take(op) {
-			c.op = op
-			break
-		}
-	}
-	if c.op == "" {
-		if !c.left.isPath {
-			err = s.fail("expected a comparison")
-		}
-		return c, err
-	}
-	c.right, err = s.operand()
-	if err == nil && c.op == "=~" && !c.right.isPath && c.right.literal.Type() == String {
-		e := expressionOf(c.right.literal)
-		if c.pattern = &e; e.states > patternStatesMax {
-			err = s.fail("the regular expression is too large")
-		}
-	}
-	return c, err
-}
-
-func (s *pathScanner) operand() (operand, error) {
-	s.space()
-	switch c := s.peek(); {
-	case c == '@' || c == '$':
-		s.at++
-		steps, err := s.steps(nil)
-		return operand{path: steps, isPath: true, fromRoot: c == '$'}, err
-	case c == '\'' || c == '"':
-		text, err := s.quoted()
-		return operand{literal: Text(text)}, err
-	}
-	from := s.at
-	for s.at < len(s.text) && bytes.IndexByte([]byte(" )]&|=!<>,\t"), s.text[s.at]) < 0 {
-		s.at++
-	}
-	text, err := Append(nil, s.text[from:s.at])
-	if err != nil {
-		s.at = from
-		return operand{}, s.fail("expected a path from '@' or '$', a number, a string, true, false or null")
-	}
-	return operand{literal: Text(text)}, nil
 }

@@ -8,7 +8,7 @@ import (
 // matches returns the texts of all matches, with commas between.
 func matches(t testing.TB, path, doc string) string {
 	t.Helper()
-	p, err := ParsePath([]byte(path))
+	p, err := ParseQuery([]byte(path))
 	if err != nil {
 		t.Fatalf("%s: %v", path, err)
 	}
@@ -62,13 +62,91 @@ func TestPathsRefused(t *testing.T) {
 		`$[0:3:0]`:                        "position 8, expected a positive step",
 		`$[?(@.a=1)]`:                     "position 8, expected ')', '&&' or '||'",
 		`$[?(@.a==x)]`:                    "position 10, expected a path",
-		`$[?("a")]`:                       "position 8, expected a comparison",
+		`$[?("a")]`:                       "position 9, expected a comparison",
 		`$[99999999999999999999]`:         "position 3, invalid number",
 		strings.Repeat(".a", 1001):        "more than 1000 steps",
 		"$" + strings.Repeat("[?(@", 100): "too many filters in each other",
 	} {
 		if _, err := ParsePath([]byte(path)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.20s: %v, want %s", path, err, want)
+		}
+	}
+}
+
+// Filters with what Redis 8.10 knows besides comparisons.
+func TestFilters(t *testing.T) {
+	for _, c := range []struct{ doc, path, want string }{
+		{`[{"a":1,"b":1},{"b":2},{"a":1},{"c":3}]`, `$[?!@.a]`, `{"b":2},{"c":3}`},
+		{`[{"a":1,"b":1},{"b":2},{"a":1},{"c":3}]`, `$[?!(@.a==1)]`, `{"b":2},{"c":3}`},
+		{`[{"a":1,"b":1},{"b":2},{"a":1},{"c":3}]`, `$[?!@.a && @.b]`, `{"b":2}`},
+		{`[{"a":1,"b":1},{"b":2}]`, `$[?!!@.a]`, `{"a":1,"b":1}`},
+		{`[[1],[2],[1,2],[1,[2]]]`, `$[?(@ == [1,[2.0]])]`, `[1,[2]]`}, {`[{"x":1},{"x":2},{"y":1}]`, `$[?(@ == {'x':1})]`, `{"x":1}`},
+		{`[{"a":2,"b":3},{"a":5,"b":2}]`, `$[?@.a + 1 == 3]`, `{"a":2,"b":3}`},
+		{`[{"a":2,"b":3},{"a":5,"b":2}]`, `$[?@.a + @.b * 2 == 8]`, `{"a":2,"b":3}`},
+		{`[{"a":2,"b":3},{"a":5,"b":2}]`, `$[?(@.a + @.b) * 2 == 10]`, `{"a":2,"b":3}`},
+		{`[{"a":"x"},{"a":0}]`, `$[?1 / @.a != 5]`, ``},
+		{`{"a":[1,2,3,4],"allow":[2,3]}`, `$.a[?@ in [2,4]]`, `2,4`}, {`{"a":[1,2,3,4],"allow":[2,3]}`, `$.a[?@ nin [2,4]]`, `1,3`},
+		{`{"a":[1,2,3,4],"allow":[2,3]}`, `$.a[?@ in $.allow]`, `2,3`}, {`["S","M","XL"]`, `$[?@ in ['S', "M"]]`, `"S","M"`},
+		{`[[1,2],[1,5],[]]`, `$[?@ subsetof [1,2,3]]`, `[1,2],[]`}, {`[[1,9],[8,9],[]]`, `$[?@ anyof [1,2,3]]`, `[1,9]`},
+		{`[[4,5],[1,9],[],7]`, `$[?@ noneof [1,2,3]]`, `[4,5],[]`}, {`[[4,5],[1],"ab","größe"]`, `$[?@ sizeof 2]`, `[4,5],"ab"`},
+		{`[[4,5],[1],"ab","größe"]`, `$[?@ size 5]`, `"größe"`}, {`[[],[1],"",[2,3],{},{"k":1},5]`, `$[?@ empty true]`, `[],"",{}`},
+		{`[[],[1],"",[2,3],{},{"k":1},5]`, `$[?@ empty false]`, `[1],[2,3],{"k":1}`},
+		{`[[1,2,3],[1],"abcd","x"]`, `$[?length(@) > 2]`, `[1,2,3],"abcd"`}, {`[{"a":1,"b":2,"c":3},{"a":1}]`, `$[?count(@.*) == 3]`, `{"a":1,"b":2,"c":3}`},
+		{`[{"a":1},{"a":2}]`, `$[?value(@.a) == 1]`, `{"a":1}`}, {`["abc","xabc","a","b"]`, `$[?match(@, "a.*")]`, `"abc","a"`},
+		{`["abc","xyz","b"]`, `$[?search(@, "b")]`, `"abc","b"`}, {`[{"x":"a","y":"b"},{"x":"a","y":"c"}]`, `$[?concat(@.x, @.y) == "ab"]`, `{"x":"a","y":"b"}`},
+		{`[2.1,3.9,1.0]`, `$[?ceiling(@) == 3]`, `2.1`}, {`[2.1,2.9,3.5]`, `$[?floor(@) == 2]`, `2.1,2.9`},
+		{`[{"n":-5},{"n":5},{"n":-3}]`, `$[?abs(@.n) == 5]`, `{"n":-5},{"n":5}`}, {`[{"n":[1,2]},{"n":[9,8]}]`, `$[?first(@.n) == 1]`, `{"n":[1,2]}`},
+		{`[{"n":[1,2]},{"n":[9,8]}]`, `$[?last(@.n) == 8]`, `{"n":[9,8]}`}, {`[{"n":[1,2]},{"n":[9,8]}]`, `$[?index(@.n, -1) == 2]`, `{"n":[1,2]}`},
+		{`[{"n":[3,1,2]},{"n":[5,6]}]`, `$[?sum(@.n) == 6]`, `{"n":[3,1,2]}`}, {`[{"n":[3,1,2]},{"n":[5,6]}]`, `$[?avg(@.n) == 2]`, `{"n":[3,1,2]}`},
+		{`[{"a":[1,5]},{"a":[2]}]`, `$[?@.a[*] > 4]`, `{"a":[1,5]}`}, {`[{"in":1},{"in":2}]`, `$[?@.in==2]`, `{"in":2}`},
+	} {
+		if got := matches(t, c.path, c.doc); got != c.want {
+			t.Errorf("%s: %s, want %s", c.path, got, c.want)
+		}
+	}
+}
+
+// Queries that calculate a value.
+func TestCalculations(t *testing.T) {
+	const doc = `{"a":2,"b":4,"arr":[1,2,3],"obj":{"x":1,"y":2},"books":[{"t":"a","price":30},{"t":"b","price":5}],"s":"größe","big":9223372036854775807}`
+	for path, want := range map[string]string{
+		`$.a + 1`: `3`, `$.a * $.b`: `8`, `($.a + $.b) / 2`: `3.0`, `$.arr.length()`: `3`, `length($.arr)`: `3`, `$.a / 0`: ``, `$.a % 0`: ``,
+		`-$.a`: `-2`, `-(-$.a)`: `2`, `$.a - 1 - 1`: `0`, `$.a -1`: `1`, `$.b % 3`: `1`, `$.big + 1`: `9.223372036854776e18`, `$.big * 2.5 * 0`: `0.0`,
+		`$.obj~`: `"x","y"`, `$.obj.keys()`: `"x","y"`, `$.obj.keys().count()`: `2`, `$.books~`: ``, `$~`: `"a","b","arr","obj","books","s","big"`,
+		`$.books[*]~`: `"t","price","t","price"`, `$.arr.append(9)`: `1,2,3,9`, `$.arr.append($.none)`: ``, `$.arr.append($.arr[*])`: `1,2,3,[1,2,3]`,
+		`$.books[?(@.price >= 10)].append({"t":"X"})`: `{"t":"a","price":30},{"t":"X"}`, `$.books[*].price.max()`: `30`, `$.arr.avg()`: `2.0`,
+		`$.arr.stddev()`: `0.816496580927726`, `sum($.arr)`: `6`, `min($.books)`: ``, `length($.a)`: ``, `length($.arr, 1)`: ``, `$.s.length()`: `5`,
+		`($.a)`: `2`, `$.a == 2`: `true`, `$.a in [1]`: `false`, `match($.s, "g.*e")`: `true`, `$.arr.index(-1) + 0.5`: `3.5`,
+	} {
+		if got := matches(t, path, doc); got != want {
+			t.Errorf("%s: %s, want %s", path, got, want)
+		}
+		if p, err := ParsePath([]byte(path)); path != `($.a)` && err == nil {
+			t.Errorf("%s is a path with %d steps", path, len(p.steps))
+		}
+	}
+	for _, path := range []string{`$.obj~.x`, `$.obj~~`, `$.obj.keys()~`, `$.a +`, `$.a.nothing()`, `@.a + 1`, `5 +`, `"x"`, strings.Repeat("($.a+", 20),
+		"$.a" + strings.Repeat(" + 1", 1001), "$.a" + strings.Repeat(".value()", 1001)} {
+		if _, err := ParseQuery([]byte(path)); err == nil {
+			t.Errorf("%.40s is a query", path)
+		}
+	}
+}
+
+// Arrays of numbers get numbers of a format.
+func TestFloats(t *testing.T) {
+	for _, c := range []struct{ format, doc, want string }{
+		{"fp16", `[[1,2,3,4e3],[5,6.0,7,8]]`, `[[1.0,2.0,3.0,4000.0],[5.0,6.0,7.0,8.0]]`},
+		{"FP16", `{"a":1,"b":[0.1,65519,6e-8,1e-9],"c":[1,"x"],"d":[]}`, `{"a":1,"b":[0.099975586,65504.0,5.9604645e-8,0.0],"c":[1,"x"],"d":[]}`},
+		{"BF16", `[0.1,1e38]`, `[0.100097656,9.96921e37]`}, {"FP32", `[0.1,16777217]`, `[0.1,16777216.0]`}, {"FP64", `[0.1,5]`, `[0.1,5.0]`},
+		{"FP16", `[[65520]]`, "value out of range for FP16"}, {"FP32", `[1e39]`, "value out of range for FP32"},
+	} {
+		got, err := FloatsOf([]byte(c.format)).Round(nil, Text([]byte(canonical(t, c.doc))))
+		if err != nil {
+			got = []byte(err.Error())
+		}
+		if string(got) != c.want {
+			t.Errorf("%s %s: %s, want %s", c.format, c.doc, got, c.want)
 		}
 	}
 }
@@ -112,10 +190,21 @@ func TestWorkOfStepsIsLimited(t *testing.T) {
 func FuzzPath(f *testing.F) {
 	f.Add(`$.a[?(@.b==1&&@.c=~"x")]..d[1:2]`)
 	f.Add(`a["b",'c'][-1,2].*`)
+	f.Add(`-$.a[0].b + length($..c) * 2 / count($.b~)`)
+	f.Add(`$.a[?!(@ in [1,{"x":2}]) && concat(@.c,'y') sizeof 2].append(1).index(-1)`)
 	doc := New([]byte(`{"a":[{"b":1,"c":"x"},[1,2,[3]]],"b":{"a":{"b":null}}}`))
 	f.Fuzz(func(t *testing.T, path string) {
-		p, err := ParsePath([]byte(path))
+		p, err := ParseQuery([]byte(path))
 		if err != nil {
+			return
+		}
+		if p.result != nil {
+			_ = p.Each(doc.Root(), func(_ Place, v Value) bool {
+				if _, err := Append(nil, v.AppendTo(nil)); err != nil {
+					t.Errorf("%q calculates %s: %v", path, v.AppendTo(nil), err)
+				}
+				return true
+			})
 			return
 		}
 		m, err := p.Find(doc.Root())

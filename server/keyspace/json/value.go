@@ -195,8 +195,14 @@ func unquote(dst, text []byte) []byte {
 
 // Equal reports whether two values are the same: members of objects in any order, and 3 is
 // not 3.0.
-func Equal(a, b Value) bool {
+func Equal(a, b Value) bool { return alike(a, b, false) }
+
+// alike is Equal; with numbers, 3 is 3.0.
+func alike(a, b Value, numbers bool) bool {
 	t := a.Type()
+	if numbers && isNumber(t) && isNumber(b.Type()) {
+		return compareNumbers(a, b) == 0
+	}
 	if t != b.Type() {
 		return false
 	}
@@ -212,11 +218,11 @@ func Equal(a, b Value) bool {
 	if t == Object {
 		return a.Each(func(_ int, name []byte, v Value) bool {
 			i, other := b.Member(name)
-			return i >= 0 && Equal(v, other)
+			return i >= 0 && alike(v, other, numbers)
 		})
 	}
 	next := b.elements()
-	return a.Each(func(_ int, _ []byte, v Value) bool { return Equal(v, next()) })
+	return a.Each(func(_ int, _ []byte, v Value) bool { return alike(v, next(), numbers) })
 }
 
 // elements returns a function that returns one element after the other.

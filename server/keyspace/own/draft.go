@@ -20,6 +20,9 @@ const indexFrom = 8
 // pendingBytes is about what a change takes besides the field and its data.
 const pendingBytes = 128
 
+// changeKept is how much a change may have held whose memory serves the next draft, in bytes.
+const changeKept = 512
+
 // Changes are all of them.
 func (d *Draft) Changes() []Pending { return d.changes }
 
@@ -28,10 +31,14 @@ func (d *Draft) Bytes() int { return d.bytes }
 
 // Reset forgets the changes.
 func (d *Draft) Reset() {
-	clear(d.changes)
-	if d.changes = d.changes[:0]; cap(d.changes) > indexFrom {
+	keep := cap(d.changes) <= indexFrom
+	for i := 0; keep && i < len(d.changes); i++ {
+		keep = cap(d.changes[i].Field)+cap(d.changes[i].Data) <= changeKept
+	}
+	if !keep {
 		d.changes = nil
 	}
+	d.changes = d.changes[:0]
 	d.index, d.bytes = nil, 0
 }
 
@@ -68,9 +75,15 @@ func (d *Draft) pending(field []byte) *Pending {
 	if i := d.find(field); i >= 0 {
 		return &d.changes[i]
 	}
-	d.changes = append(d.changes, Pending{Field: append([]byte{}, field...)})
+	last := len(d.changes)
+	if last < cap(d.changes) { // with the memory of a change before
+		d.changes = d.changes[:last+1]
+	} else {
+		d.changes = append(d.changes, Pending{})
+	}
+	p := &d.changes[last]
+	p.Field, p.Data, p.Goes = append(p.Field[:0], field...), p.Data[:0], false
 	d.bytes += len(field) + pendingBytes
-	last := len(d.changes) - 1
 	if last == indexFrom {
 		d.index = make(map[string]int)
 		for i := range d.changes {

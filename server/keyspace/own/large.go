@@ -74,10 +74,11 @@ func (e *Edit) Put(field, data []byte) (isNew bool) {
 
 // grow makes a small value large.
 func (e *Edit) grow() {
-	e.large = &Map{typeOf(e.small), dict.New()}
+	m := &Map{typeOf(e.small), dict.New()}
 	for field, data := range (View{small: e.small}).All() {
-		e.large.fields.Set(field, data)
+		m.fields.Set(field, data)
 	}
+	e.large = m
 }
 
 // Delete takes a field out, and reports whether it was there.

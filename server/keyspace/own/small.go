@@ -39,8 +39,10 @@ func appendHead(dst []byte, t Type) []byte {
 }
 
 func typeOf(small []byte) Type {
-	return Type{string(small[:keyspace.OwnName]), int(binary.LittleEndian.Uint16(small[keyspace.OwnName:]))}
+	return Type{string(small[:keyspace.OwnName]), versionOf(small)}
 }
+
+func versionOf(small []byte) int { return int(binary.LittleEndian.Uint16(small[keyspace.OwnName:])) }
 
 // cut takes the first field off the fields of a small value.
 func cut(fields []byte) (field, data, rest []byte) {
@@ -91,6 +93,22 @@ func (v View) Type() Type {
 		return v.large.typ
 	}
 	return typeOf(v.small)
+}
+
+// Is reports whether there is a value, of the type of that name.
+func (v View) Is(name string) bool {
+	if v.large != nil {
+		return v.large.typ.Name == name
+	}
+	return v.small != nil && string(v.small[:keyspace.OwnName]) == name
+}
+
+// Version returns the version of a value that is there.
+func (v View) Version() int {
+	if v.large != nil {
+		return v.large.typ.Version
+	}
+	return versionOf(v.small)
 }
 
 // Len returns the number of fields.

@@ -266,6 +266,25 @@ func (s *Series) Each(from, to int64, visit func(Sample) bool) {
 	}
 }
 
+// CountFrom returns the number of samples from a time on, or at least enough if there are that many.
+func (s *Series) CountFrom(t, enough int64) int64 {
+	t = max(t, s.begin())
+	n := int64(0)
+	for i := s.chunkOf(t); i < len(s.chunks) && n < enough; i++ {
+		if s.chunks[i].first.Time >= t {
+			n += int64(s.chunks[i].n)
+			continue
+		}
+		s.chunks[i].each(func(x Sample) bool {
+			if x.Time >= t {
+				n++
+			}
+			return true
+		})
+	}
+	return n
+}
+
 // Near returns a time from which the answer to a query has the same end as from q.From, but for
 // its first point: the chunks last chunks, and whole buckets.
 func (s *Series) Near(q *Query, chunks int) int64 {

@@ -66,15 +66,45 @@ func (l *Loader) Add(n *Node) error {
 	return nil
 }
 
+// gapsMost is how many ids there may be for each node if a table has them all.
+const gapsMost = 8
+
+// byID returns a function that finds the place of an id.
+func (l *Loader) byID() (find func(id uint64) (at uint32, ok bool), err error) {
+	all := slices.Clone(l.ids)
+	slices.SortFunc(all, func(a, b idAt) int { return cmp.Compare(a.id, b.id) })
+	for i := range all {
+		if all[i].id == 0 || i > 0 && all[i].id == all[i-1].id {
+			return nil, ErrDamaged
+		}
+	}
+	if n := len(all); n == 0 || all[n-1].id > uint64(n)*gapsMost {
+		return func(id uint64) (uint32, bool) {
+			i, ok := slices.BinarySearchFunc(all, id, func(a idAt, id uint64) int { return cmp.Compare(a.id, id) })
+			if !ok {
+				return 0, false
+			}
+			return all[i].at, true
+		}, nil
+	}
+	places := make([]uint32, all[len(all)-1].id+1) // plus one
+	for _, one := range all {
+		places[one.id] = one.at + 1
+	}
+	return func(id uint64) (uint32, bool) {
+		if id >= uint64(len(places)) || places[id] == 0 {
+			return 0, false
+		}
+		return places[id] - 1, true
+	}, nil
+}
+
 // Set returns the set once all nodes are there. If its graph has more links than there is room
 // for, it is made anew.
 func (l *Loader) Set() (*Set, error) {
-	byID := slices.Clone(l.ids)
-	slices.SortFunc(byID, func(a, b idAt) int { return cmp.Compare(a.id, b.id) })
-	for i := range byID {
-		if byID[i].id == 0 || i > 0 && byID[i].id == byID[i-1].id {
-			return nil, ErrDamaged
-		}
+	find, err := l.byID()
+	if err != nil {
+		return nil, err
 	}
 	near, rest := l.set.near, l.links
 	tooMany := false
@@ -85,11 +115,11 @@ func (l *Loader) Set() (*Set, error) {
 			rest = rest[1+rest[0]:]
 			places = places[:0]
 			for _, id := range links {
-				i, ok := slices.BinarySearchFunc(byID, id, func(a idAt, id uint64) int { return cmp.Compare(a.id, id) })
+				at, ok := find(id)
 				if !ok {
 					return nil, ErrDamaged
 				}
-				places = append(places, byID[i].at)
+				places = append(places, at)
 			}
 			if len(places) > near.Room(layer) {
 				tooMany = true

@@ -105,7 +105,14 @@ func reload(t *testing.T, s *Set) *Set {
 	if err != nil {
 		t.Fatal(err)
 	}
+	apart := uint64(1 + s.Len()%2*100) // Redis's ids may have any gaps
 	s.EachNode(func(n *Node) {
+		n.ID *= apart
+		for _, links := range n.Links {
+			for i := range links {
+				links[i] *= apart
+			}
+		}
 		if err := l.Add(n); err != nil {
 			t.Fatal(err)
 		}

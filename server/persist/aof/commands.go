@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"math"
+	"slices"
 	"strconv"
 
 	"github.com/vedette-ha/vedette/internal/rdb"
@@ -14,23 +15,40 @@ import (
 )
 
 // WriteCommands writes the snapshot that encode makes as RDB to w as commands: a base
-// for `aof-use-rdb-preamble no`. One value at a time is in memory.
+// for `aof-use-rdb-preamble no`. One value at a time is in memory, and of a collection only some elements.
 func WriteCommands(w io.Writer, encode func(io.Writer) error) error {
 	from, to := io.Pipe()
 	made := make(chan error, 1)
 	go func() {
-		err := encode(to)
+		err := encode(inSteps{to})
 		to.CloseWithError(err)
 		made <- err
 	}()
-	out := &commandWriter{w: bufio.NewWriterSize(w, 64<<10)}
-	err := out.all(rdb.NewReader(from, rdb.ReaderOptions{SkipChecksum: true, Own: true}))
+	out := &commandWriter{w: bufio.NewWriterSize(w, bufferSize)}
+	err := out.all(rdb.NewReader(from, rdb.ReaderOptions{SkipChecksum: true, Own: true, Pieces: pieceElements}))
 	from.CloseWithError(err)
 	if encodeErr := <-made; encodeErr != nil {
 		return encodeErr
 	}
 	return err
 }
+
+// inSteps hands on some bytes at a time. To copy many at once cannot be interrupted, and if the garbage
+// collector begins meanwhile, everybody waits.
+type inSteps struct{ w io.Writer }
+
+func (s inSteps) Write(p []byte) (n int, err error) {
+	for some := range slices.Chunk(p, bufferSize) {
+		done, err := s.w.Write(some)
+		if n += done; err != nil {
+			return n, err
+		}
+	}
+	return n, nil
+}
+
+// bufferSize is how many bytes are written at once, if there are as many.
+const bufferSize = 64 << 10
 
 // commandWriter writes values as the commands that make them.
 type commandWriter struct {
@@ -40,8 +58,13 @@ type commandWriter struct {
 	err error
 }
 
-// wordsPerCommand is how many elements one command adds at most, as in Redis.
-const wordsPerCommand = 64
+const (
+	// wordsPerCommand is how many words one command adds at most. With its name and the key they are as many
+	// as a parser reads without taking memory for them.
+	wordsPerCommand = resp.KeptArgs - 2
+	// pieceElements is how many elements of a large collection are in memory: as many as some commands add.
+	pieceElements = 8 * wordsPerCommand
+)
 
 func (w *commandWriter) all(in *rdb.Reader) error {
 	w.db = -1
@@ -71,6 +94,20 @@ func (w *commandWriter) command(args ...string) {
 	w.put(resp.AppendCommandString(w.buf[:0], args...))
 }
 
+// lastly writes a command whose last argument may be large: that one is not copied.
+func (w *commandWriter) lastly(last []byte, args ...[]byte) {
+	head := resp.AppendArrayHeader(w.buf[:0], len(args)+1)
+	for _, a := range args {
+		head = resp.AppendBulk(head, a)
+	}
+	head = append(strconv.AppendInt(append(head, '$'), int64(len(last)), 10), "\r\n"...)
+	w.put(head)
+	if w.err == nil {
+		_, w.err = w.w.Write(last)
+	}
+	w.put(append(w.buf[:0], "\r\n"...))
+}
+
 func (w *commandWriter) put(p []byte) {
 	w.buf = p
 	if w.err == nil {
@@ -89,20 +126,16 @@ func (w *commandWriter) record(r *rdb.Record) {
 	key, v := r.Key, &r.Value
 	switch v.Kind {
 	case rdb.KindString:
-		w.put(resp.AppendCommand(w.buf[:0], []byte("SET"), key, v.String))
+		w.lastly(v.String, []byte("SET"), key)
 	case rdb.KindList:
-		w.add("RPUSH", key, 1, v.Words())
+		w.add("RPUSH", key, 1, v)
 	case rdb.KindSet:
-		w.add("SADD", key, 1, v.Words())
+		w.add("SADD", key, 1, v)
 	case rdb.KindHash:
-		w.add("HMSET", key, 2, v.Words())
+		w.add("HMSET", key, 2, v)
 		w.fieldTimes(key, v)
 	case rdb.KindZSet:
-		words := v.Words()
-		for i := 0; i+1 < len(words); i += 2 { // ZADD wants the score first
-			words[i], words[i+1] = words[i+1], words[i]
-		}
-		w.add("ZADD", key, 2, words)
+		w.add("ZADD", key, 2, v)
 	case rdb.KindStream:
 		w.stream(key, v)
 	case rdb.KindJSON:
@@ -110,7 +143,7 @@ func (w *commandWriter) record(r *rdb.Record) {
 	default:
 		w.restore(key, v)
 	}
-	if r.ExpireAt != -1 {
+	if r.ExpireAt != -1 && !r.More {
 		w.command("PEXPIREAT", string(key), strconv.FormatInt(r.ExpireAt, 10))
 	}
 }
@@ -121,20 +154,29 @@ func (w *commandWriter) json(key []byte, v *rdb.Value) {
 		w.err = err
 		return
 	}
-	w.put(resp.AppendCommand(w.buf[:0], []byte("JSON.SET"), key, []byte{'$'}, text))
+	w.lastly(text, []byte("JSON.SET"), key, []byte{'$'})
 }
 
 // restore writes a value for which there is no other command.
 func (w *commandWriter) restore(key []byte, v *rdb.Value) {
-	w.put(resp.AppendCommand(w.buf[:0], []byte("RESTORE"), key, []byte{'0'}, new(rdb.Appender).AppendDump(nil, *v, rdb.Version)))
+	w.lastly(new(rdb.Appender).AppendDump(nil, *v, rdb.Version), []byte("RESTORE"), key, []byte{'0'})
 }
 
-// add writes elements, each of them per words, in commands of a bounded length.
-func (w *commandWriter) add(name string, key []byte, per int, words [][]byte) {
-	for len(words) > 0 {
-		n := min(len(words), wordsPerCommand*per)
-		w.put(resp.AppendCommand(w.buf[:0], append([][]byte{[]byte(name), key}, words[:n]...)...))
-		words = words[n:]
+// add writes elements, each of them per words, in short commands.
+func (w *commandWriter) add(name string, key []byte, per int, v *rdb.Value) {
+	words := v.Words()
+	if v.Kind == rdb.KindZSet {
+		scoresFirst(words)
+	}
+	for some := range slices.Chunk(words, wordsPerCommand/per*per) {
+		w.put(resp.AppendCommand(w.buf[:0], append([][]byte{[]byte(name), key}, some...)...))
+	}
+}
+
+// scoresFirst changes the order of members and scores: ZADD wants it so.
+func scoresFirst(words [][]byte) {
+	for i := 0; i+1 < len(words); i += 2 {
+		words[i], words[i+1] = words[i+1], words[i]
 	}
 }
 

@@ -62,6 +62,11 @@ func manifestIn(dir string) (string, error) {
 			return "", fmt.Errorf("%s holds several manifests; name one: %s", dir, strings.Join(found, ", "))
 		}
 	}
+	for _, folder := range []string{dir, filepath.Join(dir, "appendonlydir")} { // patterns pass over what is closed
+		if _, err := os.ReadDir(folder); errors.Is(err, os.ErrPermission) {
+			return "", cannotOpen(folder, err)
+		}
+	}
 	return "", fmt.Errorf("%s holds no manifest of an append-only file", dir)
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/rdb"
+	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/codec"
 )
 
@@ -16,7 +17,7 @@ var ErrBad = errors.New("the file is not valid")
 
 // CheckRDB reads the file at path from end to end and writes what it finds to out.
 func CheckRDB(out io.Writer, path string, progress Progress) error {
-	fmt.Fprintf(out, "[offset 0] Checking RDB file %s\n", path)
+	fmt.Fprintf(out, "[offset 0] Checking RDB file %s\n", resp.Printable(path))
 	f, err := os.Open(path)
 	if err != nil {
 		return err
@@ -73,7 +74,7 @@ type snapshotCheck struct {
 func (c *snapshotCheck) event(out io.Writer, at int64, ev rdb.Event) error {
 	switch ev := ev.(type) {
 	case *rdb.Aux:
-		fmt.Fprintf(out, "[offset %d] AUX FIELD %s = '%s'\n", at, ev.Key, ev.Value)
+		fmt.Fprintf(out, "[offset %d] AUX FIELD %s = '%s'\n", at, resp.Printable(string(ev.Key)), resp.Printable(string(ev.Value)))
 	case *rdb.SelectDB:
 		fmt.Fprintf(out, "[offset %d] Selecting DB ID %d\n", at, ev.DB)
 	case *rdb.Record:
@@ -98,9 +99,9 @@ func (c *snapshotCheck) fail(out io.Writer, at int64, err error) {
 	if errors.As(err, &bad) {
 		at, reason = bad.Offset, bad.Reason
 	}
-	fmt.Fprintf(out, "--- RDB ERROR DETECTED ---\n[offset %d] %s\n", at, reason)
+	fmt.Fprintf(out, "--- RDB ERROR DETECTED ---\n[offset %d] %s\n", at, resp.Printable(reason))
 	if c.last != nil {
-		fmt.Fprintf(out, "[additional info] After key '%s'\n", c.last)
+		fmt.Fprintf(out, "[additional info] After key '%s'\n", resp.Printable(string(c.last)))
 	}
 	c.totals(out)
 }

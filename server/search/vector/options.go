@@ -33,7 +33,7 @@ const (
 // Storage is how exactly vectors are stored.
 type Storage uint8
 
-// The ways to store vectors. Those but Exact are for numbers of Float32 by Cosine.
+// The ways to store vectors. Q8 is for floats, Binary for numbers of Float32 by Cosine.
 const (
 	Exact  Storage = iota
 	Q8             // a byte for each number
@@ -70,7 +70,7 @@ func (o *Options) complete() error {
 		o.BuildEF = BuildEF
 	}
 	if o.Dim < 1 || o.Dim > DimMax || o.Links < 2 || o.Links > LinksMax || o.BuildEF < 1 || o.Type > Uint8 || o.Metric > Cosine ||
-		o.Storage > Binary || o.Storage != Exact && (o.Type != Float32 || o.Metric != Cosine) {
+		o.Storage > Binary || o.Storage == Q8 && o.Type >= Int8 || o.Storage == Binary && (o.Type != Float32 || o.Metric != Cosine) {
 		return errOptions
 	}
 	return nil

@@ -25,7 +25,8 @@ func plainKernels() kernels {
 // numbers of four bytes that belong to the vector.
 //
 //	Cosine        the norm. Floats are divided by it; Int8 and Uint8 are not
-//	Cosine, Q8    the norm, and the largest number, for which 127 stands
+//	Q8            by Cosine the norm, by L2 the sum of the squares of what is stored; and the
+//	              largest number, for which 127 stands
 //	L2 of bytes   the sum of their squares
 type rows struct {
 	Options
@@ -60,9 +61,13 @@ func (r *rows) measure(k kernels) func(a, b []byte) float32 {
 	n := r.size
 	switch {
 	case r.Storage == Q8:
-		return func(a, b []byte) float32 {
-			return 1 - float32(k.dotInt8(a[:n], b[:n]))*(scalar(a[n+4:])/127)*(scalar(b[n+4:])/127)
+		dot := func(a, b []byte) float32 {
+			return float32(k.dotInt8(a[:n], b[:n])) * (scalar(a[n+4:]) / 127) * (scalar(b[n+4:]) / 127)
 		}
+		if r.Metric == L2 {
+			return func(a, b []byte) float32 { return max(0, scalar(a[n:])+scalar(b[n:])-2*dot(a, b)) }
+		}
+		return func(a, b []byte) float32 { return 1 - dot(a, b) }
 	case r.Storage == Binary:
 		unit := 2 / float32(r.Dim)
 		return func(a, b []byte) float32 { return float32(k.differing(a[:n], b[:n])) * unit }
@@ -118,14 +123,14 @@ func (r *rows) put(row, vector []byte) {
 			squares += x * x
 		}
 	}
-	if r.Metric != Cosine {
+	if r.Metric != Cosine && r.Storage != Q8 {
 		if copy(row, vector); r.width > r.size {
 			le.PutUint32(row[r.size:], uint32(squares))
 		}
 		return
 	}
 	norm := math.Sqrt(squares)
-	if norm == 0 {
+	if norm == 0 || r.Metric != Cosine {
 		norm = 1
 	}
 	putScalar(row[r.size:], float32(norm))
@@ -156,10 +161,14 @@ func (r *rows) putQ8(row, vector []byte, norm float64) {
 	putScalar(row[r.size+scalarBytes:], float32(largest))
 	if largest == 0 || largest != largest {
 		clear(row[:r.size])
-		return
+	} else {
+		for i := range r.Dim {
+			row[i] = byte(int8(math.Round(r.Type.number(vector, i) / norm * 127 / largest)))
+		}
 	}
-	for i := range r.Dim {
-		row[i] = byte(int8(math.Round(r.Type.number(vector, i) / norm * 127 / largest)))
+	if r.Metric == L2 {
+		unit := largest / 127
+		putScalar(row[r.size:], float32(float64(plainDotInt8(row[:r.size], row[:r.size]))*unit*unit))
 	}
 }
 

@@ -41,7 +41,8 @@ func TestIndexEqualsItsTwin(t *testing.T) {
 	options := []Options{
 		{Metric: Cosine}, {Metric: L2}, {Metric: InnerProduct}, {Metric: L2, Flat: true}, {Metric: Cosine, Type: Float64},
 		{Metric: L2, Type: Float64}, {Metric: L2, Type: Float16}, {Metric: Cosine, Type: BFloat16}, {Metric: L2, Type: Int8},
-		{Metric: Cosine, Type: Uint8}, {Metric: Cosine, Storage: Q8}, {Metric: Cosine, Storage: Binary}, {Metric: Cosine, Links: 4},
+		{Metric: Cosine, Type: Uint8}, {Metric: Cosine, Storage: Q8}, {Metric: L2, Storage: Q8}, {Metric: InnerProduct, Type: Float16, Storage: Q8},
+		{Metric: Cosine, Storage: Binary}, {Metric: Cosine, Links: 4},
 	}
 	for i, o := range options {
 		o.Dim = 9 + i
@@ -92,7 +93,11 @@ func compare(t *testing.T, x *Index, twin map[uint32][]byte, query []byte) {
 	}
 	for _, m := range all {
 		far := slowDistance(x.d.rows, query, twin[m.ID])
-		if math.Abs(far-m.Distance) > 1e-2*max(1, math.Abs(far)) {
+		scale := max(1, math.Abs(far))
+		if o := x.Options(); o.Storage == Q8 && o.Metric == InnerProduct {
+			scale = max(scale, 20*20*float64(o.Dim)) // a small product of large vectors is less exact
+		}
+		if math.Abs(far-m.Distance) > 1e-2*scale {
 			t.Fatalf("%+v: distance of %d is %v, not %v", x.Options(), m.ID, m.Distance, far)
 		}
 	}

@@ -17,7 +17,7 @@ const ownName = "vedette-drill"
 // facts asks the master what the picture does not show.
 func (s *Session) facts(ctx context.Context, m *admin.Master, orders []drill.Order) drill.Facts {
 	f := drill.Facts{KeepsAOF: s.keepsAOF(ctx, m.Addr)}
-	key := s.prefix + "trial"
+	key := s.trialKey()
 	if _, f.WriteErr = s.d.Data(ctx, m.Addr, "SET", key, "1", "EX", 10); f.WriteErr == nil {
 		_, f.WriteErr = s.d.Data(ctx, m.Addr, "DEL", key)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -16,9 +17,10 @@ import (
 type hands struct {
 	d             *admin.Deployment
 	name          string     // of the master
+	slots         []int      // that can be moved
 	scenario      string     // under way
 	breaks, mends *Tool      // nil if there is none
-	tool          sync.Mutex // held while one is used: what mends waits for what breaks
+	tool          sync.Mutex // held while one is used, or slots move: what mends waits for what breaks
 	keepsAOF      func(ctx context.Context, addr string) bool
 }
 
@@ -40,6 +42,12 @@ func (h *hands) do(ctx context.Context, o drill.Order) error {
 		return h.use(ctx, h.mends, o)
 	case drill.Stop, drill.StopGuard:
 		return h.stop(ctx, o)
+	case drill.Freeze:
+		return h.freeze(ctx, o)
+	case drill.Move:
+		return h.move(ctx, o, o.To)
+	case drill.MoveBack:
+		return h.moveBack(ctx, o)
 	}
 	ctx, cancel := context.WithTimeout(ctx, failoverPatience)
 	defer cancel()
@@ -85,6 +93,19 @@ func (h *hands) commands(ctx context.Context, o drill.Order) [][]any {
 		return [][]any{{"SENTINEL", "SIMULATE-FAILURE", "help"}} // which ends what was asked for before
 	}
 	return nil
+}
+
+// freeze makes a data server silent. Ours answers sentinels in a usual pause; Redis does not, and refuses
+// the word SILENT.
+func (h *hands) freeze(ctx context.Context, o drill.Order) error {
+	ctx, cancel := context.WithTimeout(ctx, failoverPatience)
+	defer cancel()
+	usual := h.commands(ctx, o)[0]
+	err := h.tell(ctx, o, append(slices.Clip(usual), "SILENT"))
+	if errors.As(err, new(*resp.Error)) {
+		return h.tell(ctx, o, usual)
+	}
+	return err
 }
 
 func (h *hands) tell(ctx context.Context, o drill.Order, command []any) error {

@@ -14,6 +14,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/drill/paper"
 	"github.com/vedette-ha/vedette/internal/tools/drill/probe"
 	"github.com/vedette-ha/vedette/internal/tools/screen"
+	"github.com/vedette-ha/vedette/internal/tools/shards"
 )
 
 // Options say what to practise, and how.
@@ -52,6 +53,8 @@ type Session struct {
 	probe     *probe.Probe
 	name      string // of the master
 	prefix    string // of the probe's keys
+	slots     []int  // where they lie, if the master leads a shard of a cluster
+	neighbour string // the master of another shard, or ""
 	scenarios []drill.Scenario
 	start     *admin.Picture
 	plan      drill.Plan
@@ -90,19 +93,25 @@ func (s *Session) Master() (name, addr string) {
 }
 
 func (s *Session) means() drill.Means {
-	return drill.Means{Break: s.o.Break.text(), Mend: s.o.Mend.text(), Restarts: s.o.Restarts, Return: s.o.Return}
+	return drill.Means{Break: s.o.Break.text(), Mend: s.o.Mend.text(), Restarts: s.o.Restarts, Return: s.o.Return,
+		Slots: shards.FormatSlots(s.slots), Neighbour: s.neighbour}
 }
 
 func (s *Session) prepare(ctx context.Context) (err error) {
 	if s.name, err = s.d.MasterName(ctx); err != nil {
 		return err
 	}
+	s.start = s.d.Look(ctx)
+	s.know(s.start)
+	if m := s.start.Master(s.name); m != nil {
+		if err := s.learnSlots(ctx, m); err != nil {
+			return err
+		}
+	}
 	if s.scenarios, err = drill.Chosen(s.o.Scenario, s.means()); err != nil {
 		return err
 	}
-	s.start = s.d.Look(ctx)
-	s.know(s.start)
-	s.hands = &hands{d: s.d, name: s.name, breaks: s.o.Break, mends: s.o.Mend, keepsAOF: s.keepsAOF}
+	s.hands = &hands{d: s.d, name: s.name, slots: s.slots, breaks: s.o.Break, mends: s.o.Mend, keepsAOF: s.keepsAOF}
 	s.ids = idsOf(s.start)
 	s.plan = s.judge(ctx, s.start, s.scenarios)
 	return nil
@@ -161,7 +170,7 @@ func (s *Session) Run(ctx context.Context) *drill.Report {
 	defer crew.Wait()
 	defer stop()
 	s.probe = probe.New(probe.Config{Sentinels: s.guards(), Master: s.name, Sentinel: s.o.Access.Sentinel, Node: s.o.Access.Node,
-		Writers: s.o.Writers, Every: s.o.Every, Patience: probePatience, Prefix: s.prefix, KeepFor: keepFor, Moved: s.moved})
+		Writers: s.o.Writers, Every: s.o.Every, Patience: probePatience, Prefix: s.prefix, Slots: s.slots, KeepFor: keepFor, Moved: s.moved})
 	var ready sync.WaitGroup
 	for _, addr := range s.guards() {
 		ready.Add(1)

@@ -3,6 +3,7 @@ package probe
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/memnet"
 	"github.com/vedette-ha/vedette/internal/redistest"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/slot"
 	"github.com/vedette-ha/vedette/internal/tools/drill"
 )
 
@@ -29,6 +31,14 @@ type fakeSet struct {
 	mu     sync.Mutex // guards the rest
 	master string     // host
 	data   map[string]map[string]string
+	owner  string // host that has all slots of a cluster, "": there is none
+}
+
+// give makes a server the owner of all slots. Both are masters from then on.
+func (f *fakeSet) give(host string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.owner = host
 }
 
 func newFakeSet(t *testing.T) *fakeSet {
@@ -46,13 +56,16 @@ func newFakeSet(t *testing.T) *fakeSet {
 func (f *fakeSet) answer(host string, args []string) string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if f.owner != "" && f.owner != host && (args[0] == "SET" || args[0] == "GET") {
+		return "-MOVED 77 " + f.owner + ":6379\r\n"
+	}
 	bulk := func(s string) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(s), s) }
 	switch args[0] {
 	case "SENTINEL":
 		return "*2\r\n" + bulk(f.master) + bulk("6379")
 	case "ROLE":
 		role := "slave"
-		if f.master == host {
+		if f.master == host || f.owner != "" {
 			role = "master"
 		}
 		return "*1\r\n" + bulk(role)
@@ -156,6 +169,47 @@ func TestProbeSeesAnOutageAndLosses(t *testing.T) {
 		f.net.Host(firstHost).Kill()
 		f.net.Host(secondHost).Kill()
 		f.net.Host(sentinelHost).Kill()
+	})
+}
+
+// In a cluster each writer keeps to one slot, and follows it to another master and back.
+func TestProbeFollowsItsSlot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFakeSet(t)
+		o := client.Options{Dial: f.net.Host("10.0.0.8").Dial}
+		slots := []int{77, 16383}
+		p := New(Config{Sentinels: []string{sentinelHost + ":6379"}, Master: "m", Sentinel: o, Node: o, Writers: 3, Slots: slots,
+			Every: 10 * time.Millisecond, Patience: 400 * time.Millisecond, Prefix: "p:", KeepFor: time.Minute})
+		ctx, stop := context.WithCancel(t.Context())
+		done := make(chan struct{})
+		go func() { defer close(done); p.Run(ctx) }()
+		for _, owner := range []string{firstHost, secondHost, firstHost} {
+			f.give(owner)
+			time.Sleep(time.Second)
+		}
+		stop()
+		<-done
+		for key := range f.data[firstHost] {
+			if !slices.Contains(slots, slot.Of([]byte(key))) {
+				t.Fatalf("%s is in slot %d", key, slot.Of([]byte(key)))
+			}
+		}
+		r := p.Take()
+		nodes := map[string]int{}
+		for i, l := range r.Logs {
+			for _, a := range l.Acks {
+				nodes[a.Node]++
+			}
+			if len(l.Acks) == 0 || slot.Of([]byte(p.writers[i].prefix)) != slots[i%2] {
+				t.Errorf("writer %d has the prefix %s and %d writes", i+1, p.writers[i].prefix, len(l.Acks))
+			}
+		}
+		if r.Failed() > 0 || nodes[firstHost+":6379"] < 500 || nodes[secondHost+":6379"] < 250 {
+			t.Errorf("%d failed, acknowledged by %v", r.Failed(), nodes)
+		}
+		for _, host := range []string{firstHost, secondHost, sentinelHost} {
+			f.net.Host(host).Kill()
+		}
 	})
 }
 

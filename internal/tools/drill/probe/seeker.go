@@ -10,6 +10,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/tools/shards"
 )
 
 // seeker has a connection to the server that the sentinels call master. Its methods are for one
@@ -29,8 +30,8 @@ type seeker struct {
 // errUnknown says that a sentinel does not know the master.
 var errUnknown = errors.New("the sentinel knows no such master")
 
-// do sends one command to the master, and returns the master's address. After a failure the
-// sentinels are asked again.
+// do sends one command to the master, and returns the master's address: in a cluster that of who
+// has the slot. After a failure the sentinels are asked again.
 func (s *seeker) do(ctx context.Context, args ...any) (v resp.Value, node string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.c.Patience)
 	defer cancel()
@@ -39,7 +40,7 @@ func (s *seeker) do(ctx context.Context, args ...any) (v resp.Value, node string
 		err = s.connect(ctx)
 	}
 	if err == nil {
-		v, err = s.conn.Do(ctx, args...)
+		v, err = s.send(ctx, args)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -49,6 +50,27 @@ func (s *seeker) do(ctx context.Context, args ...any) (v resp.Value, node string
 		s.hangUp()
 	}
 	return v, node, err
+}
+
+// hopsMost is how often one command may be sent to another node of a cluster.
+const hopsMost = 5
+
+// send follows a slot to the node that has it.
+func (s *seeker) send(ctx context.Context, args []any) (v resp.Value, err error) {
+	for range hopsMost {
+		v, err = s.conn.Do(ctx, args...)
+		to, word := shards.Redirection(s.node, v)
+		if word != "MOVED" {
+			break
+		}
+		s.mu.Lock()
+		s.hangUp()
+		s.mu.Unlock()
+		if failed := s.dial(ctx, to); failed != nil {
+			return v, failed
+		}
+	}
+	return v, err
 }
 
 // begin notes an attempt. One after a turn begins with a new connection.
@@ -91,6 +113,11 @@ func (s *seeker) connect(ctx context.Context) error {
 			return err
 		}
 	}
+	return s.dial(ctx, addr)
+}
+
+// dial connects to a master.
+func (s *seeker) dial(ctx context.Context, addr string) error {
 	s.mu.Lock()
 	s.node = addr
 	s.mu.Unlock()

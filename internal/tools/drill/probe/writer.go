@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/slot"
 )
 
 // Config says where and how to write.
@@ -22,6 +23,7 @@ type Config struct {
 	Every     time.Duration // the rest between two writes of a writer
 	Patience  time.Duration // how long a write may take, with all it needs
 	Prefix    string        // of all keys
+	Slots     []int         // of a cluster: the writers' keys lie in these, by turns; nil: anywhere
 	KeepFor   time.Duration // after which the server drops a key that nobody removed
 	// Moved is called with a writer's first acknowledgement by another master than before, and
 	// how long after its last one; it may be nil.
@@ -39,10 +41,27 @@ type Probe struct {
 func New(c Config) *Probe {
 	p := &Probe{config: c}
 	for i := range c.Writers {
-		p.writers = append(p.writers, &writer{seeker: p.seeker(i), name: fmt.Sprintf("writer %d", i+1), prefix: c.Prefix + strconv.Itoa(i+1) + ":"})
+		p.writers = append(p.writers, &writer{seeker: p.seeker(i), name: fmt.Sprintf("writer %d", i+1), prefix: p.prefix(i) + strconv.Itoa(i+1) + ":"})
 	}
 	p.reader = &reader{seeker: p.seeker(0), of: p.writers}
 	return p
+}
+
+// prefix is what the keys of a writer begin with.
+func (p *Probe) prefix(i int) string {
+	if len(p.config.Slots) == 0 {
+		return p.config.Prefix
+	}
+	return PrefixIn(p.config.Prefix, p.config.Slots[i%len(p.config.Slots)])
+}
+
+// PrefixIn lengthens a prefix by a tag in braces, so that all keys with it lie in one slot.
+func PrefixIn(prefix string, number int) string {
+	for n := 0; ; n++ {
+		if tag := strconv.Itoa(n); slot.Of([]byte(tag)) == number {
+			return prefix + "{" + tag + "}:"
+		}
+	}
 }
 
 // seeker begins with another sentinel than the last one did.

@@ -1,0 +1,185 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/vedette-ha/vedette/internal/child"
+	"github.com/vedette-ha/vedette/internal/loopback"
+	"github.com/vedette-ha/vedette/internal/slot"
+)
+
+// atOnce is the third setting of part moves, next to [ours] and [theirs], which move slots key by key.
+const atOnce = "at once"
+
+// The cases of part moves.
+const (
+	movingKeys = "keys"
+	movingHash = "hash"
+)
+
+// movedSlots is how many slots of the first master move, from the first one on.
+var movedSlots = map[string]int{movingKeys: 1000, movingHash: 1}
+
+func movesPart() part {
+	return part{
+		name: "moves", title: "Slots that move", run: runMoves, report: reportMoves,
+		cases: func(*options) []measured {
+			return []measured{{movingKeys, "61 000 keys of 100 B in 1000 slots"}, {movingHash, "a hash of two million fields"}}
+		},
+	}
+}
+
+func runMoves(ctx context.Context, b *bench) error {
+	settings := []string{ours, theirs, atOnce}
+	for pair := range b.pairs {
+		for i := range settings {
+			setting := settings[(pair+i)%len(settings)]
+			for _, c := range b.wants(pair, setting) {
+				f, err := b.moveSlots(ctx, setting, c.name)
+				if err == nil {
+					err = b.journal.add(c.name, setting, pair, f)
+				}
+				if err != nil {
+					return fmt.Errorf("%s, %s: %w", c.name, setting, err)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// moveSlots has the first master of a new cluster give slots to the second one, while a client asks both.
+func (b *bench) moveSlots(ctx context.Context, setting, name string) (figures, error) {
+	bin := b.vedette
+	if setting == theirs {
+		bin = b.redis
+	}
+	c, err := loopback.StartCluster(ctx, loopback.ClusterConfig{Dir: b.dir, Ports: b.ports, Nodes: []string{bin, bin, bin}, Masters: 3, Timeout: 15 * time.Second})
+	if err != nil {
+		return nil, err
+	}
+	defer c.End()
+	source, target := &process{c.Nodes[0]}, &process{c.Nodes[1]}
+	if err := fillSlots(ctx, source, name, b.quick); err != nil {
+		return nil, err
+	}
+	command := []string{b.vedette, "cluster", "move", "--to", target.Addr(), fmt.Sprintf("0-%d", movedSlots[name]-1)}
+	if setting != atOnce {
+		var ids [2]string
+		for i := range ids {
+			if ids[i], err = c.ID(ctx, i); err != nil {
+				return nil, err
+			}
+		}
+		command = []string{"redis-cli", "--cluster", "reshard", source.Addr(), "--cluster-from", ids[0], "--cluster-to", ids[1],
+			"--cluster-slots", strconv.Itoa(movedSlots[name]), "--cluster-timeout", "60000", "--cluster-yes"}
+	}
+	waits := pingAll(ctx, source.Process, target.Process)
+	start := time.Now()
+	out, err := exec.CommandContext(ctx, command[0], command[1:]...).CombinedOutput()
+	took := time.Since(start)
+	all := waits()
+	if err != nil {
+		return nil, fmt.Errorf("%w: %.500s", err, out)
+	}
+	return figures{"s": took.Seconds(), "p99_ms": quantile(all, 0.99), "longest_ms": slices.Max(all)}, nil
+}
+
+// fillSlots writes what is to move.
+func fillSlots(ctx context.Context, p *process, name string, quick bool) error {
+	c := p.client()
+	defer c.Close()
+	keys, fields := 61_000, 2_000_000
+	if quick {
+		keys, fields = keys/10, fields/10
+	}
+	const batch = 1000
+	tags := slotTags(movedSlots[name])
+	if name == movingKeys {
+		for from := 0; from < keys; from += batch {
+			if _, err := c.Pipelined(ctx, func(p redis.Pipeliner) error {
+				for i := from; i < from+batch; i++ {
+					p.Set(ctx, fmt.Sprintf("{%s}%d", tags[i%len(tags)], i), fmt.Sprintf("%0100d", i), 0)
+				}
+				return nil
+			}); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	for from := 0; from < fields; from += batch {
+		var words []any
+		for i := from; i < from+batch; i++ {
+			words = append(words, "field"+strconv.Itoa(i), "value"+strconv.Itoa(i))
+		}
+		if err := c.HSet(ctx, "{"+tags[0]+"}hash", words...).Err(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// slotTags are hash tags, one for each of the first n slots.
+func slotTags(n int) (tags []string) {
+	bySlot := make(map[int]string, n)
+	for i := 0; len(bySlot) < n; i++ {
+		if tag := strconv.Itoa(i); slot.Of([]byte(tag)) < n {
+			bySlot[slot.Of([]byte(tag))] = tag
+		}
+	}
+	for i := range n {
+		tags = append(tags, bySlot[i])
+	}
+	return tags
+}
+
+// pingAll asks each server again and again, and returns what ends that and says how long the answers took, in ms.
+func pingAll(ctx context.Context, servers ...*child.Process) (end func() []float64) {
+	ctx, stop := context.WithCancel(ctx)
+	waits := make([][]float64, len(servers))
+	var wg sync.WaitGroup
+	for i, p := range servers {
+		wg.Go(func() {
+			c := (&process{p}).client()
+			defer c.Close()
+			for ctx.Err() == nil {
+				start := time.Now()
+				if c.Ping(context.WithoutCancel(ctx)).Err() == nil {
+					waits[i] = append(waits[i], milliseconds(time.Since(start)))
+				}
+				_ = sleep(ctx, time.Millisecond)
+			}
+		})
+	}
+	return func() []float64 {
+		stop()
+		wg.Wait()
+		return slices.Concat(waits...)
+	}
+}
+
+func reportMoves(t *table, j *journal, cases []measured) {
+	t.head = []string{"", "at once", "key by key", "Redis, key by key", "key by key, ratio"}
+	for _, c := range cases {
+		if j.pairs(c.name) == 0 {
+			continue
+		}
+		for _, row := range []struct {
+			figure, title string
+			digits        int
+		}{{"s", "s", 2}, {"p99_ms", "PING meanwhile, p99, ms", 2}, {"longest_ms", "PING meanwhile, the longest, ms", 0}} {
+			t.row(c.title+": "+row.title, mid(j.values(c.name, atOnce, row.figure), row.digits), mid(j.values(c.name, ours, row.figure), row.digits),
+				mid(j.values(c.name, theirs, row.figure), row.digits), spread(j.over(c.name, ours, theirs, row.figure), 2))
+		}
+	}
+	t.note("Three masters, `redis-cli` or `vedette cluster move`, and the clients share two cores.")
+}

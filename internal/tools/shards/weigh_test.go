@@ -1,0 +1,30 @@
+package shards
+
+import (
+	"fmt"
+	"testing"
+)
+
+func TestBalanceBy(t *testing.T) {
+	slots := [][]int{{0, 1, 2, 3}, {4, 5}, {}}
+	for _, tt := range []struct {
+		name    string
+		weights [][]float64
+		want    string
+	}{
+		{"one has all", [][]float64{{10, 10, 10, 10}, {0, 0}, {}}, "[{0 1 [3]} {0 2 [2]}]"},
+		{"even", [][]float64{{1, 1, 1, 1}, {2, 2}, {}}, "[{0 2 [3]} {1 2 [5]}]"},
+		{"one big slot", [][]float64{{100, 0, 0, 0}, {0, 0}, {}}, "[]"},
+		{"nothing", [][]float64{{0, 0, 0, 0}, {0, 0}, {}}, "[]"},
+	} {
+		if got := fmt.Sprint(BalanceBy(slots, tt.weights)); got != tt.want {
+			t.Errorf("%s: %s, want %s", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestLeave(t *testing.T) {
+	if got := fmt.Sprint(Leave([][]int{{0, 1}, {2, 3, 4, 5, 6}, {7}}, 1)); got != "[{1 0 [2 3]} {1 2 [4 5 6]}]" {
+		t.Error(got)
+	}
+}

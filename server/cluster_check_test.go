@@ -1,0 +1,16 @@
+package server
+
+import (
+	"strings"
+	"testing"
+)
+
+// Whoever corrects a nodes.conf may have an editor that begins it with a mark.
+func TestNodesFileOfAnEditor(t *testing.T) {
+	text := strings.Repeat("a", 40) + " 10.0.0.1:7000@17000 myself,master - 0 0 3 connected 0-5\r\nvars currentEpoch 3 lastVoteEpoch 0\r\n"
+	for _, start := range []string{"", "\xef\xbb\xbf"} {
+		if line, err := CheckNodes([]byte(start + text)); err != nil || !IsNodes([]byte(start+text)) {
+			t.Errorf("%q: line %d: %v", start, line, err)
+		}
+	}
+}

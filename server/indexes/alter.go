@@ -1,0 +1,147 @@
+package indexes
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/search"
+)
+
+// FT.ALTER index [SKIPINITIALSCAN] SCHEMA ADD field [AS name] type ...
+func (s *Set) cmdFTAlter(ctx *command.Ctx) error {
+	ix, err := s.findIndex(ctx, ctx.Args[1])
+	if err != nil {
+		return err
+	}
+	args := ctx.Args[2:]
+	if resp.Is(args[0], "SKIPINITIALSCAN") {
+		args = args[1:]
+	}
+	if len(args) < 4 || !resp.Is(args[0], "SCHEMA") || !resp.Is(args[1], "ADD") {
+		return resp.Errorf("ALTER must be followed by SCHEMA ADD and fields")
+	}
+	words := append(command.CopyArgs(ix.words), command.CopyArgs(args[2:])...)
+	changed, err := newIndex(words)
+	if err != nil {
+		return err
+	}
+	changed.Synonyms = ix.Synonyms
+	for alias, of := range s.aliases {
+		if of == ix {
+			defer func() { s.aliases[alias] = changed }()
+		}
+	}
+	s.removeIndex(ix)
+	s.addIndex(changed)
+	changed.scans = true
+	ctx.AddDirty(1)
+	ctx.Out.Status("OK")
+	return nil
+}
+
+// FT.ALIASADD alias index, and FT.ALIASUPDATE alike
+func (s *Set) cmdFTAliasAdd(ctx *command.Ctx) error {
+	alias := string(ctx.Args[1])
+	ix := s.byName[string(ctx.Args[2])]
+	if ix == nil {
+		return resp.Errorf("Unknown index name (or name is an alias itself)")
+	}
+	if err := s.permit(ctx, ix, false); err != nil {
+		return err
+	}
+	if old := s.aliases[alias]; old != nil && s.permit(ctx, old, false) != nil {
+		return errIndexPerm
+	}
+	if s.aliases[alias] != nil && ctx.Cmd.Name == "FT.ALIASADD" || s.byName[alias] != nil {
+		return resp.Errorf("Alias already exists")
+	}
+	s.aliases[alias] = ix
+	ctx.AddDirty(1)
+	ctx.Out.Status("OK")
+	return nil
+}
+
+// FT.ALIASDEL alias
+func (s *Set) cmdFTAliasDel(ctx *command.Ctx) error {
+	ix := s.aliases[string(ctx.Args[1])]
+	if ix == nil {
+		return resp.Errorf("Alias does not exist")
+	}
+	if err := s.permit(ctx, ix, false); err != nil {
+		return err
+	}
+	delete(s.aliases, string(ctx.Args[1]))
+	ctx.AddDirty(1)
+	ctx.Out.Status("OK")
+	return nil
+}
+
+// FT.ALIASLIST index
+func (s *Set) cmdFTAliasList(ctx *command.Ctx) error {
+	ix, err := s.findIndex(ctx, ctx.Args[1])
+	if err != nil {
+		return err
+	}
+	var names []string
+	for name, of := range s.aliases {
+		if of == ix {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	ctx.Out.Set(len(names))
+	for _, name := range names {
+		ctx.Out.BulkString(name)
+	}
+	return nil
+}
+
+// FT.TAGVALS index field
+func (s *Set) cmdFTTagVals(ctx *command.Ctx) error {
+	ix, err := s.findIndex(ctx, ctx.Args[1])
+	if err != nil {
+		return err
+	}
+	i := ix.Field(string(ctx.Args[2]))
+	if i < 0 {
+		return resp.Errorf("No such field")
+	}
+	if ix.Fields[i].Type != search.Tag {
+		return resp.Errorf("Not a tag field")
+	}
+	from, n := len(ctx.Out.Buf), 0
+	ix.Tags(i, func(tag []byte) {
+		ctx.Out.Bulk(tag)
+		n++
+	})
+	ctx.Out.SetBefore(from, n)
+	return nil
+}
+
+// FT.EXPLAIN index query [DIALECT n], and FT.EXPLAINCLI alike
+func (s *Set) cmdFTExplain(ctx *command.Ctx) error {
+	ix, err := s.queriedIndex(ctx)
+	if err != nil {
+		return err
+	}
+	r, err := search.ParseRequest(ctx.Args[2:], s.searchSettings())
+	if err != nil {
+		return resp.NewError(err.Error())
+	}
+	plan, err := r.Explain(ix.Index)
+	if err != nil {
+		return resp.NewError(err.Error())
+	}
+	if ctx.Cmd.Name == "FT.EXPLAIN" {
+		ctx.Out.BulkString(plan)
+		return nil
+	}
+	lines := strings.Split(plan, "\n")
+	ctx.Out.Array(len(lines))
+	for _, line := range lines {
+		ctx.Out.BulkString(line)
+	}
+	return nil
+}

@@ -1,0 +1,262 @@
+package indexes_test
+
+import (
+	"flag"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/redistest"
+	"github.com/vedette-ha/vedette/vedettetest"
+)
+
+// server is a server under test, with a connection for commands.
+type server struct {
+	t    *testing.T
+	addr string
+	c    *client.Conn
+}
+
+func start(t *testing.T, directives ...string) *server {
+	t.Helper()
+	return connect(t, vedettetest.Start(t, directives...).Addr())
+}
+
+func connect(t *testing.T, addr string) *server {
+	t.Helper()
+	c, err := client.Dial(t.Context(), "tcp", addr, client.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	return &server{t, addr, c}
+}
+
+// ask runs a command, and returns the reply in one line.
+func (n *server) ask(line string) string {
+	n.t.Helper()
+	return redistest.Ask(n.t, n.c.Do, line)
+}
+
+var writeSearch = flag.Bool("write-search", false, "write what TestSearchScripts answers into its scripts")
+
+// TestSearchScripts runs the scripts of testdata: a line is a command, and the line behind it,
+// which begins with "=", what it answers. An empty line deletes all keys and indexes.
+func TestSearchScripts(t *testing.T) {
+	files, err := filepath.Glob("testdata/*.txt")
+	if err != nil || len(files) == 0 {
+		t.Fatal("no scripts", err)
+	}
+	for _, file := range files {
+		t.Run(filepath.Base(file), func(t *testing.T) { runSearchScript(t, file) })
+	}
+}
+
+// times are what a reply says of itself, and never twice the same.
+var times = regexp.MustCompile(`("execution_time") [^]}]+`)
+
+func runSearchScript(t *testing.T, file string) {
+	n := start(t)
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out []string
+	command, got := "", ""
+	for i, line := range strings.Split(strings.TrimSuffix(string(text), "\n"), "\n") {
+		switch {
+		case line == "":
+			n.ask("FLUSHALL")
+		case line[0] == '=':
+			if want := strings.TrimSpace(line[1:]); got != want && !*writeSearch {
+				t.Errorf("%s:%d: %s\n answers %s\n not     %s", file, i+1, command, got, want)
+			}
+			continue
+		case line[0] != '#':
+			command, got = line, times.ReplaceAllString(strings.TrimSpace(n.ask(line)), "$1 0")
+			if !strings.HasPrefix(line, "HELLO") {
+				line += "\n= " + got
+			}
+		}
+		out = append(out, line)
+	}
+	if *writeSearch {
+		if err := os.WriteFile(file, []byte(strings.Join(out, "\n")+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// An index knows what became of its keys, however that came about.
+func TestIndexesFollowTheirKeys(t *testing.T) {
+	n := start(t, "enable-debug-command yes")
+	found := func(after, want string) {
+		t.Helper()
+		if got := n.ask("FT.SEARCH i @t:{a} NOCONTENT"); got != want {
+			t.Errorf("after %s: %s, want %s", after, got, want)
+		}
+	}
+	n.ask("HSET x:0 t a")
+	n.ask("FT.CREATE i PREFIX 1 x: SCHEMA t TAG n NUMERIC")
+	redistest.Eventually(t, "the scan is over", func() bool { return strings.Contains(n.ask("FT.INFO i"), `"indexing" 0`) })
+	found("FT.CREATE", `[1 "x:0"]`)
+	for _, step := range [][2]string{
+		{"DEL x:0", "[0]"},
+		{"HSET x:1 t a,b n 1", `[1 "x:1"]`},
+		{"HSET x:1 n no-number", "[0]"},
+		{"HSET x:1 n 2", `[1 "x:1"]`},
+		{"RENAME x:1 y:1", "[0]"},
+		{"RENAME y:1 x:2", `[1 "x:2"]`},
+		{"COPY x:2 x:3", `[2 "x:2" "x:3"]`},
+		{"SET x:2 1", `[1 "x:3"]`},
+		{"HDEL x:3 t n", "[0]"},
+		{"HSET x:4 t a", `[1 "x:4"]`},
+		{"PEXPIRE x:4 1", "[0]"},
+		{"HSET x:5 t a z 1", `[1 "x:5"]`},
+		{"HPEXPIRE x:5 1 FIELDS 1 t", "[0]"},
+		{"EVAL \"redis.call('HSET', 'x:6', 't', 'a') redis.call('HSET', 'x:7', 't', 'a') redis.call('DEL', 'x:6')\" 0", `[1 "x:7"]`},
+		{"SWAPDB 0 1", "[0]"},
+		{"SWAPDB 0 1", `[1 "x:7"]`},
+		{"DEBUG RELOAD", `[1 "x:7"]`},
+		{"MOVE x:7 1", "[0]"},
+	} {
+		if got := n.ask(step[0]); got[0] == '-' {
+			t.Errorf("%s: %s", step[0], got)
+		}
+		if strings.Contains(step[0], "EXPIRE") || strings.Contains(step[0], "SWAP") || strings.Contains(step[0], "RELOAD") {
+			redistest.Eventually(t, step[0], func() bool { return n.ask("FT.SEARCH i @t:{a} NOCONTENT") == step[1] })
+		}
+		found(step[0], step[1])
+	}
+	n.ask("FLUSHALL")
+	if got := n.ask("FT._LIST"); got != "[]" {
+		t.Errorf("after FLUSHALL there is %s", got)
+	}
+}
+
+// FILTER of FT.CREATE decides which documents are in the index, also when they change.
+func TestFilterOfAnIndex(t *testing.T) {
+	n := start(t)
+	for _, step := range [][2]string{
+		{`FT.CREATE bad FILTER "@a >" SCHEMA t TAG`, "-Syntax error at offset 4 near "},
+		{`FT.CREATE h FILTER "@price > 10 && @__key != 'x:0'" SCHEMA t TAG p AS price NUMERIC`, "OK"},
+		{`FT.CREATE j ON JSON FILTER "@state == 'open'" SCHEMA $.state AS state TAG`, "OK"},
+		{"HSET x:0 t a p 11", "2"}, {"HSET x:1 t a p 11", "2"}, {"HSET x:2 t a p 9", "2"}, {"HSET x:3 t a", "1"},
+		{"FT.SEARCH h * NOCONTENT", `[1 "x:1"]`},
+		{"HINCRBY x:2 p 5", "14"}, {"HSET x:1 p 10", "0"},
+		{"FT.SEARCH h * NOCONTENT", `[1 "x:2"]`},
+		{`JSON.SET d:1 $ '{"state":"open"}'`, "OK"}, {`JSON.SET d:2 $ '{"state":"shut"}'`, "OK"},
+		{"FT.SEARCH j * NOCONTENT", `[1 "d:1"]`},
+		{`JSON.SET d:1 $.state '"shut"'`, "OK"},
+		{"FT.SEARCH j * NOCONTENT", "[0]"},
+	} {
+		if got := n.ask(step[0]); got != step[1] {
+			t.Errorf("%s: %s, want %s", step[0], got, step[1])
+		}
+	}
+}
+
+// Who may not read all keys of an index gets nothing from it.
+func TestIndexesAndUsers(t *testing.T) {
+	n := start(t)
+	n.ask("FT.CREATE i PREFIX 1 app:a: SCHEMA t TAG")
+	for rule, ok := range map[string]bool{"~*": true, "~app:*": true, "~app:a:*": true, "%R~app:a:*": true, "~app:a:1*": false, "~app:b:*": false,
+		"%W~*": false, "~*a:*": false, "": false} {
+		n.ask("ACL SETUSER u reset on nopass +@all " + rule)
+		other := connect(t, n.addr)
+		other.ask("AUTH u x")
+		if got := other.ask("FT.SEARCH i *"); (got == "[0]") != ok {
+			t.Errorf("with %q the answer is %s", rule, got)
+		}
+	}
+}
+
+// A query that is going on is answered when its index goes.
+func TestIndexGoesDuringQuery(t *testing.T) {
+	n := start(t)
+	other := connect(t, n.addr)
+	for range 3 {
+		n.ask("FT.CREATE i SCHEMA t TEXT n NUMERIC")
+		n.ask(`EVAL "for i=1,20000 do redis.call('HSET', i, 't', 'red shoe ' .. i, 'n', i) end" 0`)
+		done := make(chan string)
+		go func() { done <- other.ask("FT.SEARCH i red SORTBY t LIMIT 0 1 NOCONTENT") }()
+		redistest.Eventually(t, "the query has come", func() bool { return strings.Contains(n.ask("CLIENT LIST"), "cmd=ft.search") })
+		n.ask("FLUSHALL")
+		<-done
+	}
+}
+
+// A query that takes too long is answered with what it has found, or with an error.
+func TestLateQueries(t *testing.T) {
+	n := start(t)
+	n.ask("FT.CREATE i SCHEMA t TEXT")
+	n.ask(`EVAL "for i=1,20000 do redis.call('HSET', i, 't', 'red shoe ' .. i) end" 0`)
+	redistest.Eventually(t, "all are indexed", func() bool { return n.ask("FT.SEARCH i red LIMIT 0 0") == "[20000]" })
+	n.ask("FT.CONFIG SET TIMEOUT 1")
+	for policy, late := range map[string]bool{"return": false, "fail": true} {
+		n.ask("FT.CONFIG SET ON_TIMEOUT " + policy)
+		if got := n.ask("FT.SEARCH i red SORTBY t LIMIT 0 1 NOCONTENT"); (got == "-Timeout limit was reached") != late {
+			t.Errorf("with %s the answer is %s", policy, got)
+		}
+	}
+}
+
+// Who may only read documents does not delete them by their index, and an alias belongs to those who
+// may read what it names.
+func TestIndexesOfOthers(t *testing.T) {
+	n := start(t)
+	n.ask("HSET x:1 t a")
+	n.ask("FT.CREATE i PREFIX 1 x: SCHEMA t TAG")
+	n.ask("FT.ALIASADD name i")
+	n.ask("ACL SETUSER reader on nopass +@all %R~x:*")
+	n.ask("ACL SETUSER stranger on nopass +@all ~y:*")
+	n.ask("FT.CREATE own PREFIX 1 y: SCHEMA t TAG")
+	const refused = "-NOPERM User does not have the required permissions to query the index"
+	for _, test := range [][3]string{
+		{"reader", "FT.SEARCH i * NOCONTENT", `[1 "x:1"]`},
+		{"reader", "FT.DROPINDEX i DD", refused},
+		{"reader", "FT._DROPINDEXIFX i DD", refused},
+		{"reader", "FT.DROP i", refused},
+		{"stranger", "FT.DROPINDEX i", refused},
+		{"stranger", "FT.ALIASADD other i", refused},
+		{"stranger", "FT.ALIASUPDATE name own", refused},
+		{"stranger", "FT.ALIASDEL name", refused},
+		{"stranger", "FT.ALIASADD other own", "OK"},
+		{"reader", "FT.ALIASDEL name", "OK"},
+		{"default", "FT.SEARCH i * NOCONTENT", `[1 "x:1"]`},
+	} {
+		n.ask("AUTH " + test[0] + " x")
+		if got := n.ask(test[1]); got != test[2] {
+			t.Errorf("%s: %s answers %s, want %s", test[0], test[1], got, test[2])
+		}
+	}
+}
+
+// FT.PROFILE answers the query, and tells how often each part of it was asked for documents.
+func TestProfiles(t *testing.T) {
+	n := start(t)
+	n.ask("FT.CREATE i SCHEMA t TEXT n NUMERIC v VECTOR FLAT 6 TYPE INT8 DIM 1 DISTANCE_METRIC L2")
+	n.ask("HSET a t red n 1 v A")
+	for _, hello := range []string{"HELLO 2", "HELLO 3"} {
+		n.ask(hello)
+		for command, want := range map[string][]string{
+			`FT.PROFILE i SEARCH QUERY "red @n:[0 2]" NOCONTENT`:           {`"a"`, `"Total profile time"`, `"Parsing time"`, `"INTERSECT" "Counter" 2 "Size" 1 "Child iterators"`, `"Term" "red"`},
+			`FT.PROFILE i SEARCH LIMITED QUERY "red|blue"`:                 {`"UNION" "Counter" 2 "Size" 1`},
+			`FT.PROFILE i AGGREGATE QUERY * LOAD 1 @t`:                     {`"red"`, `"WILDCARD"`},
+			`FT.PROFILE i HYBRID QUERY SEARCH red VSIM @v $v PARAMS 2 v A`: {`"__key" "a"`, `"Vector iterators profile"`, `"the 10 nearest"`},
+		} {
+			got := n.ask(command)
+			for _, part := range want {
+				if !strings.Contains(got, part) {
+					t.Errorf("%s, %s: %s, and not %s", hello, command, got, part)
+				}
+			}
+			if limited := strings.Contains(command, "LIMITED"); limited == strings.Contains(got, `"Term"`) && strings.Contains(command, "SEARCH") {
+				t.Errorf("%s, %s: %s", hello, command, got)
+			}
+		}
+	}
+}

@@ -1,0 +1,45 @@
+package server
+
+import (
+	"fmt"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/vedette-ha/vedette/internal/growth"
+)
+
+// What commands of modules cost without the socket: sixteen calls in a packet, on many keys. The same
+// work by Lua is in BenchmarkScripts.
+func BenchmarkModules(b *testing.B) {
+	for _, bc := range []struct{ module, line string }{
+		{"limiter", "LIMITER.HIT key:%012d 1000000000 1000000000"},
+		{"delif", "KEY.DELIF key:%012d mine"},
+		{"roaring", "ROARING.HAS key:%012d 7"},
+	} {
+		b.Run(bc.module, func(b *testing.B) {
+			const keys, pipeline = 100_000, 16
+			c := direct(b)
+			if err := c.srv.loadModuleNow(&module{path: example(b, bc.module)}); err != nil {
+				b.Fatal(err)
+			}
+			packets := make([][]byte, keys/pipeline)
+			for i := range packets {
+				for n := range pipeline {
+					packets[i] = append(packets[i], request(strings.Fields(fmt.Sprintf(bc.line, i*pipeline+n))...)...)
+				}
+				c.turn(packets[i])
+			}
+			runtime.LockOSThread()
+			defer runtime.UnlockOSThread()
+			b.ReportAllocs()
+			before := growth.ThreadTime()
+			for i := 0; b.Loop(); i++ {
+				if i%pipeline == 0 {
+					c.turn(packets[i/pipeline%len(packets)])
+				}
+			}
+			b.ReportMetric(float64(growth.ThreadTime()-before)/float64(b.N), "cpu-ns/op")
+		})
+	}
+}

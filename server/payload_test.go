@@ -1,0 +1,67 @@
+package server
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/vedette-ha/vedette/internal/rdb"
+	"github.com/vedette-ha/vedette/internal/resp"
+)
+
+// While a large JSON document, or the value of a RESTORE, is read, other clients are served, and the sender's next commands wait for it.
+func TestLargePayloadsMakeNobodyWait(t *testing.T) {
+	hostile(t, unchanged, func(t *testing.T, v *virtual) {
+		for range cap(v.s.asides) { // no goroutine gets to it yet
+			v.s.asides <- struct{}{}
+		}
+		const elements = asideMin / 4
+		doc := "[" + strings.Repeat("123,", elements) + "4]"
+		list := rdb.Value{Kind: rdb.KindList, Type: rdb.TypeList}
+		for i := range asideMin / 4 {
+			list.Elements = append(list.Elements, []byte(fmt.Sprint(i)))
+		}
+		dump := string(new(rdb.Appender).AppendDump(nil, list, rdb.Version))
+		w, other := v.wire(), v.wire()
+		var all []byte
+		for _, args := range [][]string{
+			{"SET", "text", "v"},
+			{"JSON.SET", "doc", "$", doc},
+			{"JSON.ARRLEN", "doc"},
+			{"JSON.SET", "doc", "$[1]", doc},
+			{"JSON.ARRLEN", "doc", ".[1]"},
+			{"JSON.SET", "doc", "$", doc + "]"},
+			{"JSON.SET", "doc", "$", `["short"]`}, // not the long one from before, which was refused
+			{"JSON.ARRLEN", "doc"},
+			{"JSON.SET", "text", "$", doc},
+			{"MULTI"}, {"JSON.SET", "doc", "$", doc}, {"EXEC"},
+			{"JSON.ARRLEN", "doc"},
+			{"RESTORE", "list", "0", dump},
+			{"RESTORE", "list", "0", dump},
+			{"RESTORE", "list", "0", dump[:len(dump)-1], "REPLACE"},
+			{"LLEN", "list"},
+		} {
+			all = resp.AppendCommandString(all, args...)
+		}
+		go func() { _, _ = w.conn.Write(all) }()
+		w.hears("+OK\r\n")
+		synctest.Wait()
+		other.says("EXISTS doc text\r\n")
+		other.hears(":1\r\n")
+		for range cap(v.s.asides) {
+			<-v.s.asides
+		}
+		w.hears(fmt.Sprintf("+OK\r\n:%d\r\n+OK\r\n:%d\r\n", elements+1, elements+1))
+		if line := w.line(); !strings.HasPrefix(line, "-") {
+			t.Errorf("a text with a bracket too many: %q", line)
+		}
+		w.hears("+OK\r\n:1\r\n")
+		if line := w.line(); !strings.HasPrefix(line, "-") {
+			t.Errorf("a key of another type: %q", line)
+		}
+		w.hears(fmt.Sprintf("+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n:%d\r\n", elements+1))
+		w.hears("+OK\r\n-BUSYKEY Target key name already exists.\r\n-ERR DUMP payload version or checksum are wrong\r\n")
+		w.hears(fmt.Sprintf(":%d\r\n", len(list.Elements)))
+	})
+}

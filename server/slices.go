@@ -1,0 +1,52 @@
+package server
+
+import (
+	"slices"
+	"time"
+
+	"github.com/vedette-ha/vedette/server/command"
+)
+
+// slicedWork is what a client waits for while others are served.
+type slicedWork struct {
+	c     *session
+	step  func(more func() bool) (done bool)
+	reply func()
+}
+
+// workSlice is how long such work goes on before others are served. Commands begin it until a turn is that old.
+const workSlice = 500 * time.Microsecond
+
+// inSlices has a command do what may take long: at once, if nobody waits for such work and there is time left in this turn, and
+// then between the turns of others. In a transaction or a script, which nobody may interrupt, it is done at once.
+func (s *Server) inSlices(ctx *command.Ctx, step func(more func() bool) bool, reply func()) {
+	c := sessionOf(ctx)
+	if !c.mayWait() {
+		for !step(func() bool { return true }) {
+		}
+	} else if more := func() bool { return s.mono() < s.turnMono+workSlice }; len(s.sliced) > 0 || !more() || !step(more) {
+		w := &slicedWork{c: c, step: step, reply: reply}
+		s.sliced = append(s.sliced, w)
+		c.blockFor(&blocked{kind: blockedSliced, onCancel: func() {
+			s.sliced = slices.DeleteFunc(s.sliced, func(o *slicedWork) bool { return o == w })
+		}}, 0)
+		return
+	}
+	reply()
+}
+
+// stepSliced goes on with the work that is first in the queue. What is not done then goes to the end.
+func (s *Server) stepSliced() {
+	more := s.within(workSlice)
+	for goesOn := true; len(s.sliced) > 0 && goesOn; goesOn = more() {
+		w := s.sliced[0]
+		s.sliced = append(s.sliced[1:], w)
+		s.effects.enter()
+		done := w.step(more)
+		s.effects.leave()
+		s.flushEffects()
+		if done {
+			w.c.endWait(w.reply)
+		}
+	}
+}

@@ -1,0 +1,68 @@
+package server
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"os"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/vedette-ha/vedette/server/config"
+)
+
+// spreadForTests has threads read and write the sockets of a server that runs on real ones as
+// VEDETTE_TEST_IO_THREADS says: a value for io-threads, or "random" for another number of them
+// every few milliseconds. So all tests here are tests of the threads, too.
+func spreadForTests(tb testing.TB, s *Server) {
+	tb.Helper()
+	switch asked := os.Getenv("VEDETTE_TEST_IO_THREADS"); asked {
+	case "":
+	case "random":
+		s.cfg.IOThreads = 1 // the rule stays out of it
+		var next time.Duration
+		s.turn = func() {
+			if now := s.mono(); now >= next {
+				next = now + time.Duration(rand.IntN(10))*time.Millisecond
+				if err := s.poller.Spread(rand.IntN(4)); err != nil {
+					tb.Error(err)
+				}
+			}
+		}
+	default:
+		n, err := strconv.Atoi(asked)
+		if err != nil {
+			tb.Fatal(err)
+		}
+		s.cfg.IOThreads = n
+	}
+}
+
+// Who sends on behind a script that does not end is in nobody's way, though one thread reads
+// from all: the script can be killed.
+func TestUnreadBytesAreInNobodysWay(t *testing.T) {
+	cfg := config.New()
+	cfg.IOThreads, cfg.BusyReplyThreshold = 2, 1
+	_, port := startOnPort(t, cfg)
+	nc, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", port))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer nc.Close()
+	if _, err := nc.Write(request("EVAL", "while true do end", "0")); err != nil {
+		t.Fatal(err)
+	}
+	go func() { _, _ = nc.Write(slices.Repeat(request("PING"), 1<<18)) }()
+	other := dialPort(t, port)
+	for end := time.Now().Add(time.Minute); ; {
+		reply, err := other.Do(t.Context(), "SCRIPT", "KILL")
+		if err == nil && reply.Text() == "OK" {
+			return
+		}
+		if time.Now().After(end) {
+			t.Fatalf("SCRIPT KILL = %s, %v", reply.Text(), err)
+		}
+	}
+}
