@@ -307,6 +307,8 @@ func (s *Server) serveKey(r readyKey) (held bool) {
 		case !w.orGone && !(there && e.Kind() == w.kind):
 		case s.pausedFor(w.c, w.c.blocked.cmd):
 			held = true
+		case s.poller.HungUp(w.c.conn):
+			w.c.doom(byItself) // what it took from the key would be lost
 		default:
 			if !there && w.atEnd != nil {
 				w.c.blocked.args = w.atEnd

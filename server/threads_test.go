@@ -5,8 +5,10 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"runtime"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -63,6 +65,53 @@ func TestUnreadBytesAreInNobodysWay(t *testing.T) {
 		}
 		if time.Now().After(end) {
 			t.Fatalf("SCRIPT KILL = %s, %v", reply.Text(), err)
+		}
+	}
+}
+
+// A client that has hung up while it waits takes nothing out of a list, whichever thread the loop
+// hears first.
+func TestWhoHasHungUpTakesNothing(t *testing.T) {
+	cfg := config.New()
+	cfg.IOThreads = 3
+	s, port := startOnPort(t, cfg)
+	observer := dialPort(t, port)
+	await := func(want string, args ...any) {
+		t.Helper()
+		for end := time.Now().Add(time.Minute); ; {
+			reply, err := observer.Do(t.Context(), args...)
+			if err == nil && strings.Contains(reply.Text(), want) {
+				return
+			}
+			if time.Now().After(end) {
+				t.Fatalf("%v = %s, %v; want %s", args, reply.Text(), err, want)
+			}
+		}
+	}
+	send := func(args ...string) net.Conn {
+		nc, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", port))
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { nc.Close() })
+		_, _ = nc.Write(request(args...))
+		return nc
+	}
+	for round := range 20 {
+		key := strconv.Itoa(round)
+		producer := send("CLIENT", "SETNAME", "producer"+key)
+		await("name=producer"+key+" ", "CLIENT", "LIST")
+		worker := send("BLPOP", key, "0")
+		await("blocked_clients:1\r", "INFO", "clients")
+		s.post(func() { // the loop is away while both happen
+			worker.Close()
+			_, _ = producer.Write(request("RPUSH", key, "job"))
+			runtime.Gosched()
+		})
+		await("cmdstat_rpush:calls="+strconv.Itoa(round+1)+",", "INFO", "commandstats")
+		await("blocked_clients:0\r", "INFO", "clients")
+		if reply, _ := observer.Do(t.Context(), "LINDEX", key, 0); reply.Text() != "job" {
+			t.Fatalf("round %d: the job is gone", round)
 		}
 	}
 }

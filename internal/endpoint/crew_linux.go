@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // crew is the threads that read and write a loop's sockets, and the loop's side of that. It
@@ -62,6 +64,19 @@ func (p *Poller) Retain(c Conn, on bool) bool {
 		s.crew.reconsider(s)
 	}
 	return s.line == nil
+}
+
+// HungUp reports whether the peer has closed a connection that a thread reads. The loop hears of
+// that from the thread, so perhaps only after what others sent later. It costs a call of the system.
+// Only the loop's goroutine may call it.
+func (p *Poller) HungUp(c Conn) bool {
+	s, ok := c.(*socket)
+	if !ok || s.line == nil || s.closed {
+		return false
+	}
+	asked := [1]unix.PollFd{{Fd: s.fd, Events: unix.POLLRDHUP}}
+	n, err := unix.Poll(asked[:], 0)
+	return err == nil && n > 0
 }
 
 // Loads returns what each thread does. Only the loop's goroutine may call it.

@@ -16,5 +16,8 @@ func (p *Poller) Spread(int) error { return nil }
 // Retain changes nothing: there are no threads.
 func (p *Poller) Retain(Conn, bool) bool { return true }
 
+// HungUp reports false: there are no threads.
+func (p *Poller) HungUp(Conn) bool { return false }
+
 // Loads returns nothing: there are no threads.
 func (p *Poller) Loads() []Load { return nil }
