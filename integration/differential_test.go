@@ -42,7 +42,7 @@ func TestDifferentialScripts(t *testing.T) {
 	if err != nil || len(scripts) == 0 {
 		t.Fatalf("no scripts: %v", err)
 	}
-	ours, theirs := startVedette(t), startRedis(t)
+	ours, theirs := startInOrder(t), startRedis(t)
 	known := knownDifferences(t)
 	for _, script := range scripts {
 		for _, proto := range []string{"2", "3"} {
@@ -70,7 +70,7 @@ func TestDifferentialScriptsOverTLS(t *testing.T) {
 		p.Port, p.tls = port, speak
 		return &p
 	}
-	ours, theirs := start(startVedette), start(startRedis)
+	ours, theirs := start(startInOrder), start(startRedis)
 	known := knownDifferences(t)
 	for _, script := range []string{"acl", "connection", "pubsub", "string"} {
 		t.Run(script, func(t *testing.T) {

@@ -112,6 +112,16 @@ func startVedette(t *testing.T, args ...string) *process {
 	return startServer(t, vedette, args...)
 }
 
+// startInOrder is startVedette with at most one thread for sockets, for tests that count on the order in
+// which several connections have sent something. Two threads may bring it in either order.
+func startInOrder(t *testing.T, args ...string) *process {
+	t.Helper()
+	if ioThreads() != nil {
+		args = append(args, "--io-threads", "2")
+	}
+	return startVedette(t, args...)
+}
+
 // startRedis starts Debian's redis-server.
 func startRedis(t *testing.T, args ...string) *process {
 	t.Helper()
@@ -127,7 +137,7 @@ func startServer(t *testing.T, bin string, args ...string) *process {
 	p := &process{t: t, name: filepath.Base(bin), Process: child.Process{Program: bin, Port: port, Dir: dir,
 		Args: append([]string{"--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--dir", dir,
 			"--save", "", "--enable-debug-command", "yes"}, args...)}}
-	if bin == vedette {
+	if bin == vedette && !slices.Contains(args, "--io-threads") {
 		p.Args = append(p.Args, ioThreads()...)
 	}
 	p.start()
