@@ -30,10 +30,14 @@ func (f *Files) authorities() (*authorities, error) {
 		a.read = append(a.read, stampOf(dir))
 		a.addFolder(dir)
 	}
-	if len(a.certs) == 0 && f.CACert+f.CADir != "" {
-		return nil, fmt.Errorf("no certificate of an authority in %s: %s", strings.TrimSpace(f.CACert+" "+f.CADir), strings.Join(a.remarks, ", "))
+	if len(a.certs) == 0 && f.CACert != "" {
+		return nil, a.noneIn(f.CACert)
 	}
-	return a, nil
+	return a, nil // a folder may be without any, as for OpenSSL: then nobody is trusted
+}
+
+func (a *authorities) noneIn(path string) error {
+	return fmt.Errorf("no certificate of an authority in %s: %s", path, strings.Join(a.remarks, ", "))
 }
 
 // emptySequence is the size of the trust settings of a certificate that has none.

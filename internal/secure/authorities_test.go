@@ -101,8 +101,22 @@ func TestRemarksOnAuthorities(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 	f.CACert, f.CADir = "", t.TempDir()
-	if _, err := Open(f); err == nil || !strings.Contains(err.Error(), "no certificate of an authority in "+f.CADir) {
+	if _, err := ClientConfig(ClientOptions{Files: f}); err == nil || !strings.Contains(err.Error(), "no certificate of an authority in "+f.CADir) {
 		t.Error(err)
+	}
+}
+
+// A server whose folder has no authority starts, as Redis does, and trusts nobody.
+func TestFolderWithoutAuthority(t *testing.T) {
+	ca := testca.New(t)
+	f := files(ca, "server")
+	f.CACert, f.CADir = "", filepath.Dir(ca.File)
+	server := open(t, f)
+	if got := server.Remarks(); len(got) != 1 || !strings.Contains(got[0], "openssl rehash "+f.CADir) {
+		t.Errorf("%q", got)
+	}
+	if greets(t, server, open(t, files(ca, "client"))) == nil {
+		t.Error("a client is let in")
 	}
 }
 

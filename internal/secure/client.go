@@ -24,6 +24,9 @@ func ClientConfig(o ClientOptions) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
+	if len(authorities.certs) == 0 && o.CADir != "" {
+		return nil, authorities.noneIn(o.CADir)
+	}
 	if o.Cert != "" {
 		own, err := readPair(o.Cert, o.Key, o.KeyPass, authorities.certs)
 		if err != nil {
