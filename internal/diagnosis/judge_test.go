@@ -338,6 +338,14 @@ func ofMasters() []staged {
 			kind: "machine-full", cause: "The master 10.0.0.1:6379 has a maxmemory of 900 MB, and its machine has 100 MB", help: "CONFIG SET maxmemory 50mb", hint: true},
 		{name: "a new replica that never got in", edit: func(f *Facts) { f.Master.Trend.BadLogins = 60 },
 			kind: "logins", cause: "The master 10.0.0.1:6379 refuses somebody's password again and again", help: "vedette cli -h 10.0.0.1 -p 6379 ACL LOG 1"},
+		{name: "the only replica never got in", edit: func(f *Facts) {
+			f.Master.Trend.BadLogins, f.Master.Info.BadLoginFrom, f.Replicas, f.Next = 60, "10.0.0.7", nil, ""
+		}, kind: "logins", cause: "The master 10.0.0.1:6379 refuses the password that somebody on 10.0.0.7 sends",
+			help: "vedette cli -h 10.0.0.7 -p PORT CONFIG SET masterauth PASSWORD", then: "It has no replica that could take its place."},
+		{name: "a limit far below the data", edit: func(f *Facts) {
+			i := &f.Master.Info
+			i.MemoryMax, i.MemoryCounted, i.Policy = 100*mb, 300*mb, "noeviction"
+		}, kind: "memory-full", cause: "The master 10.0.0.1:6379 has reached maxmemory (100 MB)", help: "CONFIG SET maxmemory 451mb"},
 		{name: "too many clients", edit: func(f *Facts) { f.Master.Trouble, f.Master.Text = "silent", "ERR max number of clients reached" },
 			kind: "clients-full", cause: "The master 10.0.0.1:6379 accepts no more connections", help: "maxclients"},
 		{name: "protected mode", edit: func(f *Facts) {

@@ -106,7 +106,7 @@ func (j *judge) memory(s *Server, who string) {
 			why = "no key has a time to live, as maxmemory-policy " + i.Policy + " asks for"
 		}
 		j.say("memory-full", s.Addr, fmt.Sprintf("%s has reached maxmemory (%s), and %s.", who, Size(i.MemoryMax), why)).so("Writes are refused with OOM.").
-			help("Raise the limit, or choose a policy such as allkeys-lru", at(s.Addr, "CONFIG SET maxmemory "+enough(i.MemoryMax)))
+			help("Raise the limit, or choose a policy such as allkeys-lru", at(s.Addr, "CONFIG SET maxmemory "+enough(max(i.MemoryMax, i.MemoryCounted))))
 	case i.MemoryMax > 0 && !evicts && i.Policy != "" && float64(i.MemoryCounted) >= 0.9*float64(i.MemoryMax):
 		j.say("memory-soon", s.Addr, fmt.Sprintf("%s uses %s of the %s that maxmemory allows.", who, Size(i.MemoryCounted), Size(i.MemoryMax))).
 			so("Then writes are refused.").help("Raise the limit, or choose a policy such as allkeys-lru", at(s.Addr, "CONFIG SET maxmemory "+enough(i.MemoryMax)))

@@ -15,9 +15,9 @@ func (j *judge) sentinels() {
 	for i := range j.f.Sentinels {
 		s := &j.f.Sentinels[i]
 		j.watcher(s)
-		j.expires(s.Addr, "The sentinel "+s.Addr, s.Expires)
+		j.expires(s.Addr, s.who(), s.Expires)
 		if off := max(s.ClockOff, -s.ClockOff); off >= clockLeast && !s.Self {
-			j.clock(s.Addr, "The sentinel "+s.Addr, s.ClockOff)
+			j.clock(s.Addr, s.who(), s.ClockOff)
 		}
 		if s.Twin != "" {
 			text := fmt.Sprintf("The sentinels %s and %s have the same myid: one machine is a copy of the other.", s.Addr, s.Twin)
@@ -65,12 +65,17 @@ func (j *judge) sameAddress() {
 	}
 }
 
+// who names a sentinel at the start of a sentence. It learns its own address from its first link.
+func (s *Sentinel) who() string {
+	if s.Addr == "" {
+		return "This sentinel"
+	}
+	return "The sentinel " + s.Addr
+}
+
 // watcher says what is wrong with one sentinel.
 func (j *judge) watcher(s *Sentinel) {
-	who := "The sentinel " + s.Addr
-	if s.Addr == "" {
-		who = "This sentinel"
-	}
+	who := s.who()
 	switch {
 	case s.Store != "":
 		j.store(s, who)

@@ -160,7 +160,7 @@ func (j *judge) dead(found *Finding) {
 	case found.Kind == "unresolved":
 		found.so("This sentinel starts no failover: without an address it cannot tell whether the master is down.")
 	case f.Held.Code == TurnedAway || f.Held.Code == Apart && found.Kind != "master-down":
-		found.so("Who refuses is alive, so no replica takes its place.")
+		found.so("It answers, so no replica takes its place.")
 		if !slices.Contains([]string{"certificate", "tls"}, found.Kind) { // clients may have another password
 			found.Health = Degraded
 		}

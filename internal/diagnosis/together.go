@@ -1,7 +1,9 @@
 package diagnosis
 
 import (
+	"cmp"
 	"fmt"
+	"net"
 	"slices"
 )
 
@@ -9,6 +11,7 @@ import (
 // for all servers, and a clock that differs from all others is wrong itself.
 func (j *judge) together() {
 	j.ownClock()
+	j.replicaLockedOut()
 	for _, kind := range []string{"password", "permission", "renamed", "certificate", "tls", "protected", "flaps"} {
 		var first *Finding
 		var also []string
@@ -30,6 +33,21 @@ func (j *judge) together() {
 		first.so("It is the same with " + list(also) + ".")
 		j.found = slices.DeleteFunc(j.found, func(f *Finding) bool { return f.Kind == kind && f != first })
 	}
+}
+
+// replicaLockedOut is about a master that has no replica and refuses a password again and again. A new
+// replica with a wrong masterauth explains both.
+func (j *judge) replicaLockedOut() {
+	lacks := slices.IndexFunc(j.found, func(f *Finding) bool { return f.Kind == "no-replica" })
+	refuses := slices.IndexFunc(j.found, func(f *Finding) bool { return f.Kind == "logins" && f.About == j.f.Master.Addr })
+	if len(j.f.Replicas) > 0 || lacks < 0 || refuses < 0 {
+		return
+	}
+	host := cmp.Or(j.f.Master.badLoginFrom(), "HOST")
+	j.found[refuses].so("It has no replica that could take its place.").
+		help("If that is a new replica, its masterauth is wrong. Otherwise add one. To mend the password",
+			at(net.JoinHostPort(host, "PORT"), "CONFIG SET masterauth PASSWORD")).Code = NoGoodReplica
+	j.found = slices.Delete(j.found, lacks, lacks+1)
 }
 
 // ownClock is about the clock that all others are compared with.
