@@ -6,6 +6,9 @@ import (
 	"strings"
 )
 
+// A row goes through all steps, with all its columns, before other clients get their turn.
+const stepsMax, columnsMax = 256, 2048
+
 // ParseAggregation reads what follows the name of the index in FT.AGGREGATE.
 func ParseAggregation(args [][]byte, set *Settings) (*Aggregation, error) {
 	a := newAggregation(args[0], set)
@@ -89,6 +92,9 @@ func (a *Aggregation) clause(w *words) (known bool, err error) {
 		a.steps = append(a.steps, s)
 	default:
 		return false, nil
+	}
+	if err == nil && (len(a.steps) > stepsMax || len(a.columns) > columnsMax) {
+		err = fmt.Errorf("An aggregation has at most %d steps and %d properties", stepsMax, columnsMax)
 	}
 	return true, err
 }

@@ -144,3 +144,16 @@ func TestCleaningEnds(t *testing.T) {
 		t.Errorf("%d postings are left after %d goes", ix.mem.postings, goes)
 	}
 }
+
+func TestTooManySteps(t *testing.T) {
+	args := [][]byte{[]byte("*")}
+	for range stepsMax + 1 {
+		args = append(args, []byte("FILTER"), []byte("1"))
+	}
+	if _, err := ParseAggregation(args[:len(args)-2], &Settings{}); err != nil {
+		t.Error(err)
+	}
+	if _, err := ParseAggregation(args, &Settings{}); err == nil || !strings.Contains(err.Error(), "at most 256 steps") {
+		t.Error(err)
+	}
+}
