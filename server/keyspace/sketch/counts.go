@@ -8,8 +8,8 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// CountsMax is how many counters a count-min sketch may have.
-const CountsMax = MemoryMax / 4
+// CountsMax is how many counters a count-min sketch may have. CMS.MERGE goes through all.
+const CountsMax = 1 << 27
 
 // DepthMax is how many rows a new sketch or list may have: every item is counted in each. The
 // smallest probability that there is asks for 1074.

@@ -9,8 +9,9 @@ import (
 // pageBytes is how much is copied when a shared page is written to.
 const pageBytes = 1 << 15
 
-// MemoryMax is how many bytes one array may have.
-const MemoryMax = 512 << 20
+// MemoryMax is how many bytes one array may have: a Bloom filter for a billion items, of which one
+// in a thousand is mistaken, fits.
+const MemoryMax = 2 << 30
 
 // memory is an array of bytes, zero at first, in pages that have memory once something is
 // written to them. It counts as if all of them had.
