@@ -15,13 +15,19 @@ import (
 // series without the label.
 type labelFilter struct {
 	name   string
-	values []string
+	values []string // sorted
 	not    bool
 }
+
+// filtersMax is how many filters a command may have: each series is compared with each.
+const filtersMax = 1000
 
 var errTSLabels = resp.NewError("ERR TSDB: failed parsing labels")
 
 func parseLabelFilters(args [][]byte) ([]labelFilter, error) {
+	if len(args) > filtersMax {
+		return nil, resp.Errorf("ERR TSDB: more than %d filters: one of them can list many values, as in host=(a,b,c)", filtersMax)
+	}
 	filters := make([]labelFilter, 0, len(args))
 	positive := false
 	for _, arg := range args {
@@ -34,7 +40,7 @@ func parseLabelFilters(args [][]byte) ([]labelFilter, error) {
 			if list, ok = strings.CutSuffix(list, ")"); !ok {
 				return nil, errTSLabels
 			}
-			f.values = strings.Split(list, ",")
+			f.values = slices.Compact(slices.Sorted(strings.SplitSeq(list, ",")))
 		}
 		positive = positive || f.positive()
 		filters = append(filters, f)

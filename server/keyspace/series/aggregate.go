@@ -268,9 +268,9 @@ func (r *rangeRun) giveEmpty(from, to int64, last float64) bool {
 func (q *Query) stamp(start int64) int64 {
 	switch q.Stamp {
 	case StampMiddle:
-		return start + q.Bucket/2
+		return start + min(q.Bucket/2, math.MaxInt64-max(start, 0))
 	case StampEnd:
-		return start + q.Bucket
+		return start + min(q.Bucket, math.MaxInt64-max(start, 0))
 	}
 	return start
 }

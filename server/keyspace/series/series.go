@@ -401,15 +401,12 @@ func (s *Series) Freeze() keyspace.Object {
 	return &f
 }
 
-// Matches reports whether a label has one of some values; "" stands for a series without it.
+// Matches reports whether a label has one of some values, which are sorted; "" stands for a series
+// without it.
 func (s *Series) Matches(name string, values []string) bool {
-	v, has := s.Value(name)
-	for _, want := range values {
-		if want == "" && !has || has && want == v {
-			return true
-		}
-	}
-	return false
+	v, _ := s.Value(name)
+	_, found := slices.BinarySearch(values, v)
+	return found
 }
 
 // Valid reports whether a label can have a value.
