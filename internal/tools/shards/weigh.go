@@ -82,6 +82,9 @@ func number(ctx context.Context, n Node, section, name string) (float64, error) 
 // almost is for sums that rounding makes a little too large.
 const almost = 0.999
 
+// tolerance is by how much a master may be above its share and keep its slots.
+const tolerance = 0.02
+
 // BalanceBy says what must move for all masters to have about the same weight. slots are those of each
 // master, weights those of the slots. A slot stays if moving it would make the difference no smaller.
 func BalanceBy(slots [][]int, weights [][]float64) (transfers []Transfer) {
@@ -96,26 +99,36 @@ func BalanceBy(slots [][]int, weights [][]float64) (transfers []Transfer) {
 		over[i] -= share
 	}
 	for from := range slots {
-		moves := make([][]int, len(slots))
-		for i := len(slots[from]) - 1; i >= 0 && over[from] > 0; i-- {
-			w := weights[from][i]
-			to := 0
-			for k := range over {
-				if over[k] < over[to] {
-					to = k
-				}
-			}
-			if w == 0 || w/2 > over[from] || w >= (over[from]-over[to])*almost {
-				continue // it would only change who has too much
-			}
-			moves[to] = append(moves[to], slots[from][i])
+		if over[from] > share*tolerance {
+			transfers = append(transfers, shed(from, slots[from], weights[from], over)...)
+		}
+	}
+	return transfers
+}
+
+// shed gives away the last slots of a master until it has its share. It fills one other master after the
+// other, so that slots stay together: every client loads the list of their ranges.
+func shed(from int, slots []int, weights, over []float64) (transfers []Transfer) {
+	moves := make([][]int, len(over))
+	to, end := from, len(slots) // the slots before end are undecided
+	for i := len(slots) - 1; i >= 0 && over[from] > 0; i-- {
+		w := weights[i]
+		if w == 0 {
+			continue // it goes where its neighbour goes
+		}
+		if over[to]+w/2 > 0 {
+			to = slices.Index(over, slices.Min(over))
+		}
+		if w/2 <= over[from] && w < (over[from]-over[to])*almost { // else it would only change who has too much
+			moves[to] = append(moves[to], slots[i:end]...)
 			over[from], over[to] = over[from]-w, over[to]+w
 		}
-		for to, some := range moves {
-			if len(some) > 0 {
-				slices.Sort(some)
-				transfers = append(transfers, Transfer{from, to, some})
-			}
+		end = i
+	}
+	for to, some := range moves {
+		if len(some) > 0 {
+			slices.Sort(some)
+			transfers = append(transfers, Transfer{from, to, some})
 		}
 	}
 	return transfers

@@ -28,3 +28,18 @@ func TestLeave(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// Slots move in runs, also if some are empty and several masters get them.
+func TestBalanceByKeepsSlotsTogether(t *testing.T) {
+	slots, weights := make([][]int, 3), make([][]float64, 3)
+	for i := range 900 {
+		slots[0], weights[0] = append(slots[0], i), append(weights[0], float64(i%3))
+	}
+	var got []string
+	for _, move := range BalanceBy(slots, weights) {
+		got = append(got, FormatSlots(move.Slots))
+	}
+	if fmt.Sprint(got) != "[601-899 301-600]" {
+		t.Error(got)
+	}
+}
