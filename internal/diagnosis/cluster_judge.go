@@ -104,14 +104,14 @@ func (j *clusterJudge) shards() {
 			continue
 		}
 		switch {
-		case n.Is("fail"), n.Is("fail?") && !j.majority():
+		case n.Is("fail"), n.Is("fail?") && (j.led() || !j.majority()):
 			j.dead(n, j.successors(n))
 		case n.Is("fail?"):
 			j.say("master-unseen", n.Addr, fmt.Sprintf("%s does not answer %s.", n.Addr, j.c.Via)).so("If most masters say the same, a replica takes over.").
 				help("Wait for some seconds. If it stays like that, look at the network between the two.")
 		case copies && len(j.c.Replicas(n.ID)) == 0:
 			j.say("no-replica", n.Addr, n.Addr+" has no replica.").so(fmt.Sprintf("If it dies, its %d slots are gone.", n.Count())).
-				help("Add one", fmt.Sprintf("redis-cli --cluster add-node NEW-HOST:PORT %s --cluster-slave --cluster-master-id %s", j.c.Via, n.ID))
+				help("Add one", "vedette cluster add --replica "+j.c.Via+" NEW-HOST:PORT")
 		}
 	}
 }
@@ -119,7 +119,7 @@ func (j *clusterJudge) shards() {
 // successors are the replicas of a master that could take over.
 func (j *clusterJudge) successors(n *ClusterNode) (alive []*ClusterNode) {
 	for _, r := range j.c.Replicas(n.ID) {
-		if !r.Is("fail") {
+		if !r.Is("fail") && (!r.Is("fail?") || r.Refusal == "") {
 			alive = append(alive, r)
 		}
 	}
@@ -134,6 +134,8 @@ func (j *clusterJudge) dead(n *ClusterNode, replicas []*ClusterNode) {
 		f.help("It has no replica. Start it again. If its data are lost for good, give its slots to the others, empty", j.fix())
 	case len(replicas) == 0:
 		f.help(fmt.Sprintf("Its replica %s has failed, too. Start one of them again. If their data are lost for good, give the slots to the others, empty", all[0].Addr), j.fix())
+	case j.led():
+		f.so("No replica has taken over yet.").help("Sentinels lead this cluster. They know why", "vedette status --sentinel HOST:PORT")
 	case !j.majority():
 		masters, alive := j.masters()
 		f.so(fmt.Sprintf("No replica can be elected: %d of %d masters answer, and it takes more than half.", alive, masters)).
@@ -141,6 +143,11 @@ func (j *clusterJudge) dead(n *ClusterNode, replicas []*ClusterNode) {
 	default:
 		f.so("No replica has taken over yet.").help("Wait for some seconds. If none does, its log says why. To have one take over without an election", at(replicas[0].Addr, "CLUSTER FAILOVER TAKEOVER"))
 	}
+}
+
+// led reports whether sentinels decide who leads, and not the votes of the masters.
+func (j *clusterJudge) led() bool {
+	return slices.ContainsFunc(j.c.Nodes, func(n ClusterNode) bool { return n.Info.Led })
 }
 
 // majority reports whether enough masters work to elect a replica.
@@ -167,10 +174,10 @@ func (j *clusterJudge) elections() {
 	all, alive := j.masters()
 	replicas := slices.ContainsFunc(j.c.Nodes, func(n ClusterNode) bool { return n.Master != "" })
 	switch {
-	case !replicas || alive < all:
+	case !replicas || alive < all || j.led():
 	case all < 3:
 		j.say("few-masters", "", fmt.Sprintf("%s slots: none can be replaced when it dies, since more than half of the masters must agree.", plural(all, "master has", "masters have"))).
-			help("Add masters until there are three, and share the slots", "redis-cli --cluster add-node NEW-HOST:PORT "+j.c.Via, "redis-cli --cluster rebalance "+j.c.Via+" --cluster-use-empty-masters")
+			help("Add masters until there are three, and share the slots", "vedette cluster add "+j.c.Via+" NEW-HOST:PORT")
 	}
 }
 
@@ -251,7 +258,7 @@ func (j *clusterJudge) node(n *ClusterNode) {
 		j.say("node-lost", "", fmt.Sprintf("Nobody knows the address of the node %s.", n.ID)).help("If it is gone for good, forget it", "redis-cli --cluster call "+j.c.Via+" CLUSTER FORGET "+n.ID)
 	case n.Is("handshake"):
 		j.say("node-joins", n.Addr, fmt.Sprintf("%s was told to join, and has not answered yet.", n.Addr)).help(fmt.Sprintf("If that does not end, its bus port %s is closed, or its address is wrong.", n.Bus))
-	case n.Is("fail") && len(n.Slots) == 0 && !j.gone(n.Master):
+	case (n.Is("fail") || n.Is("fail?") && n.Refusal != "") && len(n.Slots) == 0 && !j.gone(n.Master):
 		f := j.say("node-down", n.Addr, n.Addr+" has failed.")
 		if m := j.c.Node(n.Master); m != nil && len(j.successors(m)) == 0 {
 			f.so(fmt.Sprintf("It was the only replica of %s: if that dies, its %d slots are gone.", m.Addr, m.Count()))

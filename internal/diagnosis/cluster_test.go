@@ -78,3 +78,18 @@ func TestJudgeCluster(t *testing.T) {
 		})
 	}
 }
+
+// Where sentinels lead, nobody is told to count votes, or to take over by a command that is refused.
+func TestJudgeClusterOfSentinels(t *testing.T) {
+	judge := func(change ...string) string {
+		c := &Cluster{Via: clusterVia, Up: true, Nodes: ReadNodes(strings.NewReplacer(change...).Replace(sixNodes()), clusterVia)}
+		c.Nodes[0].Info.Led = true
+		return fmt.Sprint(JudgeCluster(c))
+	}
+	if got := judge("0-5460", "0-5460 10923-16383", " 10923-16383\n", "\n"); got != "[]" {
+		t.Errorf("two masters: %s", got)
+	}
+	if got := judge("b master", "b master,fail"); !strings.Contains(got, "vedette status --sentinel") || strings.Contains(got, "TAKEOVER") {
+		t.Errorf("a dead master: %s", got)
+	}
+}

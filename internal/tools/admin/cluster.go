@@ -100,6 +100,9 @@ func (d *Deployment) members(ctx context.Context, f *diagnosis.Cluster) map[stri
 		t := told{err: err}
 		if n.Asked = true; err != nil {
 			n.Refusal = client.Reason(err)
+			if !n.Linked && !n.Is("fail") && !n.Is("fail?") { // the other nodes say so only after their timeout
+				n.Flags = append(n.Flags, "fail?")
+			}
 		} else {
 			t.info, t.said = infoFields(answers[0].Text()), diagnosis.ReadInfo(info.Parse(answers[0].Text()), time.Now())
 			n.Info = t.said
