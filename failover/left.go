@@ -55,6 +55,9 @@ func (m *Machine) loss(w *watch, c *Attempt, n *node) int64 {
 	if s := w.run.coord.step; c.Manual && (s == coordHanding || s == coordCaughtUp) {
 		return 0 // the old master stopped its writes first
 	}
+	if m.complete(w, n) {
+		return 0 // a write that it lacks was never answered
+	}
 	if old := w.master; old.up && !old.sdown.down {
 		if bytes, known := leftBehind(&old.info, &n.info); known {
 			return bytes
