@@ -339,6 +339,7 @@ func bodies() []Body {
 		ClusterMap{Name: "m", Change: 1, Parts: []Part{{Addr: addr1, Slots: "0-16383", Replicas: []Addr{addr2}}}},
 		ClusterFreed{Name: "m", Change: 2, Nodes: []Addr{addr1, addr2}},
 		ClusterGive{Name: "m/1", Epoch: 1, To: addr2, Led: 2, Slots: "0-9"},
+		ClusterLeave{Name: "m/1", Addr: addr2},
 	}
 }
 

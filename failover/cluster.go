@@ -22,7 +22,7 @@ type Cluster struct {
 	// refuse orders that belong to another one.
 	Change uint64 `json:"change"`
 	Given  uint64 `json:"given,omitempty"` // epochs in this change
-	Gives  bool   `json:"gives,omitempty"` // slots have moved between its shards: see ClusterGive
+	Gives  bool   `json:"gives,omitempty"` // its shards have changed: see ClusterGive and ClusterLeave
 	// Parts and Nodes are for the end of a change: who led what, and who has not said yet that it is free.
 	Parts []Part `json:"parts,omitempty"`
 	Nodes []Addr `json:"nodes,omitempty"`

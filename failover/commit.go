@@ -133,6 +133,8 @@ func (m *Machine) changed(c Command, r Result) {
 		}
 	case ClusterGive:
 		m.followGive(b, c)
+	case ClusterLeave:
+		m.followLeave(b, c)
 	case Left:
 		m.align(b.Name, c)
 		m.followLeft(b)

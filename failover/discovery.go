@@ -275,7 +275,7 @@ func (m *Machine) proposeReplicas(w *watch) {
 		return
 	}
 	for _, n := range w.nodes {
-		if !n.isReplica() || n.runID != n.ownRunID {
+		if !n.isReplica() || n.runID != n.ownRunID || m.hasLeft(w, n) {
 			continue // it may belong to somebody else
 		}
 		if r := w.agreed.replica(n.id.Addr); r != nil && (n.runID == "" || r.RunID == n.runID) {

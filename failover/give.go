@@ -45,7 +45,7 @@ func (b ClusterGive) apply(a *Agreed, _ Command) Result {
 	}
 	slots, err := slot.ParseSet(b.Slots)
 	a.Redis(m.Shard.Cluster).Gives = true
-	cluster, settings := m.Shard.Cluster, m.Settings.withoutNoLoss()
+	cluster, settings := m.Shard.Cluster, m.Settings
 	successor := ""
 	switch to := a.shardAt(cluster, b.To); {
 	case b.To.IsZero() || to == b.Name || err != nil: // it gets an answer in any case
@@ -84,16 +84,22 @@ func (a *Agreed) isReplica(cluster string, addr Addr) bool {
 	})
 }
 
-// addShard makes a master without slots a shard, under the first number that is free.
+// addShard makes a master without slots a shard, under the first number that is free. It has the settings
+// of the shard whose slots it gets: no-loss operation begins there as soon as it has the replicas for that.
 func (a *Agreed) addShard(cluster string, addr Addr, s Settings) {
 	n := 1
 	for a.Master(ShardName(cluster, n)) != nil {
 		n++
 	}
-	if n <= partsMax {
-		a.addMaster(Master{Name: ShardName(cluster, n), Addr: addr, Settings: s.Clone(),
-			Shard: &Shard{Cluster: cluster, Epoch: a.Redis(cluster).nextEpoch()}})
+	if n > partsMax {
+		return
 	}
+	shard := Master{Name: ShardName(cluster, n), Addr: addr, Settings: s.Clone(),
+		Shard: &Shard{Cluster: cluster, Epoch: a.Redis(cluster).nextEpoch()}}
+	if s.NoLoss {
+		shard.Safety = &Safety{}
+	}
+	a.addMaster(shard)
 }
 
 // cede takes slots from a shard, if it has all of them.

@@ -68,3 +68,26 @@ func TestApplyGive(t *testing.T) {
 	want(t, "remove a shard with slots", l.do(Remove{Name: "m/3"}), BadValue)
 	want(t, "remove one without", l.do(Remove{Name: "m/1"}), "")
 }
+
+// Slots do not leave no-loss operation by moving to a new master.
+func TestNewShardInheritsNoLoss(t *testing.T) {
+	l := ledgerOfTwoShards(t)
+	want(t, "set", l.do(Set{Name: "m/1", Edits: []Edit{{Option: "no-loss", Values: []string{"yes"}}}}), "")
+	want(t, "give", l.do(ClusterGive{Name: "m/1", Epoch: l.Master("m/1").Shard.Epoch, To: Addr{Host: "10.0.0.9", Port: 6379}}), "")
+	if m := l.Master("m/3"); m.noLossState(false) != "starting" || m.Safety == nil {
+		t.Errorf("the new shard is %+v", m)
+	}
+}
+
+// A replica may leave at any time, a master only without slots.
+func TestApplyLeave(t *testing.T) {
+	l := ledgerOfTwoShards(t)
+	want(t, "a replica", l.do(ClusterLeave{Name: "m/1", Addr: addr2}), "")
+	if replicas := l.Master("m/1").Replicas; len(replicas) != 0 {
+		t.Errorf("the replicas are %v", replicas)
+	}
+	want(t, "a master with slots", l.do(ClusterLeave{Name: "m/1", Addr: addr1}), Outdated)
+	want(t, "give", l.do(ClusterGive{Name: "m/1", Epoch: l.Master("m/1").Shard.Epoch, To: addr3, Led: l.Master("m/2").Shard.Epoch, Slots: "0-99"}), "")
+	want(t, "a master without", l.do(ClusterLeave{Name: "m/1", Addr: addr1}), "")
+	want(t, "again", l.do(ClusterLeave{Name: "m/1", Addr: addr1}), NoSuchMaster)
+}

@@ -194,6 +194,7 @@ type node struct {
 	repairEvent    string
 	repairDue      time.Time // no repair earlier
 	bindDue        time.Time // no order of no-loss operation earlier
+	obeyDue        time.Time // when a replica of a shard may be told again whom it obeys
 	standingAt     time.Time // when info.NoLoss came
 }
 

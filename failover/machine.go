@@ -360,6 +360,7 @@ func (m *Machine) review(w *watch) {
 	m.judgeObjectively(w)
 	m.report(w)
 	m.leadClaims(w)
+	m.forgetLeft(w)
 	m.safeguard(w)
 	m.leadShard(w)
 	m.noticeConcern(w)

@@ -56,7 +56,7 @@ func (m *Machine) wrong(w *watch, n *node) string {
 		return ""
 	}
 	who := m.identify(w, n)
-	if who == identityStranger || n.info.Loading || m.obeysOthers(w, n) {
+	if who == identityStranger || n.info.Loading || m.obeysOthers(w, n) || m.hasLeft(w, n) {
 		return ""
 	}
 	if n.info.Role == RoleMaster && (!n.sdown.down || m.speaks(w, n)) { // one whose disk fails answers, though PING with an error

@@ -215,6 +215,9 @@ func (m *Machine) bind(w *watch) {
 		if !n.isReplica() || !n.up || is.Copy == "" || is.On && is.Term >= w.agreed.term() || !m.follows(w, n) || n.info.Loading {
 			continue
 		}
+		if w.agreed.Shard != nil && n.info.Shard.Log == "" {
+			continue // until it obeys us, the other nodes may tell it to follow another master
+		}
 		if m.mayRepeat(w, &n.bindDue) {
 			m.send(n, PurposeCopies, false, m.roleOrder(w, n, w.agreed.Addr)...)
 			m.askInfo(w, n)
@@ -309,10 +312,11 @@ func (m *Machine) oldCopy(w *watch) string {
 	return ""
 }
 
-// wished is called when a leader says that it wishes another set: it is asked which.
+// wished is called when a leader says that it wishes another set, or a node of a shard has news: it is
+// asked which.
 func (m *Machine) wished(ev Wished) {
 	w, n := m.dataNode(ev.Node)
-	if n == nil || n != w.master || !w.settings().NoLoss && w.agreed.Shard == nil || !m.leads() || !n.up {
+	if n == nil || w.agreed.Shard == nil && (n != w.master || !w.settings().NoLoss) || !m.leads() || !n.up {
 		return
 	}
 	m.do(CallRoll{Node: n.id, Command: w.settings().Command("INFO")})

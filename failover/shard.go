@@ -15,6 +15,7 @@ type ShardStanding struct {
 	Log      string // the id of the sentinels that it obeys; empty: votes decide
 	Change   uint64 // in which it promised that
 	Epoch    uint64 // in which its shard is led, as far as it knows
+	Alone    bool   // it knows no other node, and has no slots
 	Wish     *SlotWish
 	Question uint64 // what an order to lead has to name: it is not obeyed if it was on its way for long; 0: none is wanted
 }
@@ -69,13 +70,9 @@ func (m *Machine) leadShard(w *watch) {
 		if !r.isReplica() || !r.up || !m.follows(w, r) || r.info.Shard.Log != "" || r.info.Shard.ID == "" {
 			continue
 		}
-		if m.now.Before(r.bindDue) {
-			w.wake(r.bindDue)
-			continue
+		if m.mayRepeat(w, &r.obeyDue) {
+			m.send(r, PurposeShard, true, m.shardOrder(w, r, w.agreed.Addr))
+			m.askInfo(w, r)
 		}
-		r.bindDue = m.now.Add(repairRetry)
-		w.wake(r.bindDue)
-		m.send(r, PurposeShard, true, m.shardOrder(w, r, w.agreed.Addr))
-		m.askInfo(w, r)
 	}
 }

@@ -3,11 +3,14 @@ package integration
 import (
 	"fmt"
 	"os/exec"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	link "github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/loopback"
+	"github.com/vedette-ha/vedette/internal/tools/shards"
 )
 
 // sentinelsOver starts three sentinels that monitor a node.
@@ -191,4 +194,80 @@ func tryPageOfShards(t *testing.T, sentinel, node int) {
 		}
 		return nil
 	})
+}
+
+// A cluster in no-loss operation grows by a shard, which has that protection, too, and shrinks again. The
+// sentinels follow without being told.
+func TestLedClusterGrowsAndShrinks(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1, "")
+	first := c.Nodes[0].Addr()
+	sentinel := sentinelsOver(t, c.Nodes[0].Port)[0]
+	awaitShards(t, sentinel, first)
+	setAt(t, sentinel, setName, "no-loss", "yes")
+	protected := func(shard, state, replicas string) {
+		t.Helper()
+		eventually(t, patience, func() error {
+			r, err := ask(sentinel, "SENTINEL", "MASTER", setName+shard)
+			if f := pairs(r); err != nil || f["no-loss-state"] != state || f["num-slaves"] != replicas {
+				return fmt.Errorf("%s is %q with %s replicas, want %q with %s: %v", shard, f["no-loss-state"], f["num-slaves"], state, replicas, err)
+			}
+			return nil
+		})
+	}
+	tool := func(args ...string) error {
+		if out, err := output(t, exec.Command(vedette, append([]string{"cluster"}, args...)...), patience); err != nil {
+			return fmt.Errorf("%w: %s", err, out)
+		}
+		return nil
+	}
+	change := func(args ...string) { // it may be called again
+		t.Helper()
+		eventually(t, patience, func() error { return tool(args...) })
+	}
+	newNode := func() string {
+		return startVedette(t, "--cluster-enabled", "yes", "--cluster-port", strconv.Itoa(freePort(t)), "--repl-diskless-sync-delay", "0").Addr()
+	}
+	protected("/1", "degraded", "1")
+	countAt(t, first, 1)
+	if err := tool("remove", c.Nodes[1].Addr()); err == nil || !strings.Contains(err.Error(), "would refuse all writes") {
+		t.Fatalf("the only replica is removed: %v", err)
+	}
+
+	master, replica := newNode(), newNode()
+	change("add", first, master)
+	protected("/2", "starting", "0")
+	change("add", "--replica", first, replica)
+	protected("/2", "degraded", "1")
+	countAt(t, first, 2)
+
+	change("remove", master)
+	awaitShards(t, sentinel, first)
+	protected("/1", "safe", "2")
+	change("remove", replica)
+	protected("/1", "degraded", "1")
+	if role, err := askAt(replica, "ROLE"); err != nil || role.elems[0].text != "master" {
+		t.Errorf("the replica that has left is %s: %v", role.raw, err)
+	}
+	countAt(t, first, 3)
+}
+
+// countAt adds the member n to sets all over a cluster, which must have all members before it.
+func countAt(t *testing.T, node string, n int) {
+	t.Helper()
+	c := shards.NewClient([]string{node}, link.Options{})
+	defer c.Close()
+	for _, key := range []string{"b", "c", "a"} { // slots 3300, 7365, 15495
+		eventually(t, patience, func() error {
+			_, _, err := c.Do(t.Context(), key, "SADD", key, n)
+			return err
+		})
+		eventually(t, patience, func() error {
+			v, _, err := c.Do(t.Context(), key, "SCARD", key)
+			if err == nil && v.Int != int64(n) {
+				t.Errorf("%s has %d members, want %d", key, v.Int, n)
+			}
+			return err
+		})
+	}
 }

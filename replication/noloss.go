@@ -249,6 +249,7 @@ func (n *Node) appendNoLossInfo(b []byte, now time.Time) []byte {
 		}
 	}
 	line("noloss_set", joinCopies(set))
+	line("noloss_min_copies", strconv.Itoa(k.least+1))
 	if k.wish != nil {
 		line("noloss_wish", joinCopies(k.wish))
 		if k.why != "" {

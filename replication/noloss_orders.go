@@ -209,6 +209,16 @@ func (n *Node) endNoLoss(term uint64, named bool) error {
 	return nil
 }
 
+// LeaveSet ends no-loss operation on a server that leaves; a replica gives up its data. It forgets its terms, too: they would
+// depose the master of the next set that it joins.
+func (n *Node) LeaveSet() {
+	_ = n.endNoLoss(0, false) // refused only with a term
+	n.keep.promised = 0
+	if !n.IsMaster() {
+		n.newCopy()
+	}
+}
+
 // Spoiled tells that a command of our master's stream failed here, so our data differ from the master's. In
 // no-loss operation they become another copy, and a full synchronization follows.
 func (n *Node) Spoiled(now time.Time) {

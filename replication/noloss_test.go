@@ -180,3 +180,14 @@ func TestNoLossSyntax(t *testing.T) {
 		}
 	}
 }
+
+// A replica that has left its set is another copy, and has promised nothing.
+func TestLeaveSet(t *testing.T) {
+	w := newWorld(t, nil)
+	w.order("FOLLOW 7 10.0.0.1 6379", "")
+	before := w.Possession()
+	w.LeaveSet()
+	if after := w.Possession(); w.Keeping() || before.Promised != 7 || after.Promised != 0 || after.Copy == before.Copy {
+		t.Errorf("%+v after %+v", after, before)
+	}
+}

@@ -142,7 +142,7 @@ func (c *session) giveBack(ctx context.Context, name string, now bool) (done boo
 	case monitored:
 		return false, errTakingOver
 	case !cluster.Ending() && keeps != "":
-		return false, resp.Errorf("ERR %s is in no-loss operation, which votes do not know. First: SENTINEL SET %s no-loss no", keeps, keeps)
+		return false, resp.Errorf("ERR %s is in no-loss operation, which votes do not know. First: SENTINEL SET %s no-loss no", keeps, cluster.Name)
 	case !cluster.Ending():
 		return true, c.change(ctx, failover.ClusterEnd{Name: name, Change: cluster.Change})
 	case now:

@@ -275,6 +275,9 @@ func (s *Server) cmdClusterReset(ctx *command.Ctx) error {
 	}
 	copies := !s.cluster.Myself().IsMaster()
 	err := s.cluster.Reset(hard, s.space.DB(0).Len())
+	if err == nil && hard {
+		s.leaveSentinels()
+	}
 	if err == nil && copies {
 		s.deleteAll(true)
 	}

@@ -155,6 +155,9 @@ func (s *Server) cmdFree(ctx *command.Ctx) error {
 func (n *clusterNode) appendAuthority(b []byte) []byte {
 	log, change := n.Authority()
 	b = fields(b, "cluster_node", n.Myself().ID, "cluster_change", change)
+	if n.outside() {
+		b = fields(b, "cluster_alone", 1)
+	}
 	if log == "" && n.VotesDecide() {
 		return b
 	}
@@ -203,3 +206,14 @@ func (s *Server) isNewcomers(name string, ctx *command.Ctx) bool {
 	}
 	return false
 }
+
+// leaveSentinels is for a node that has left its cluster. It is nobody's copy of the data any more, and
+// sentinels that still watch it are told to look.
+func (s *Server) leaveSentinels() {
+	s.repl.LeaveSet()
+	s.actReplication()
+	s.cluster.alertSentinels()
+}
+
+// outside reports whether this node is in no cluster: it knows no other node, and has no slots.
+func (n *clusterNode) outside() bool { return len(n.Nodes()) == 1 && n.Myself().SlotCount() == 0 }

@@ -60,9 +60,12 @@ func (n *clusterNode) wish() string {
 // callSentinels has them read the question.
 func (n *clusterNode) callSentinels() {
 	if n.wish() != "" {
-		n.srv.publish([]byte(helloChannel), []byte("noloss"))
+		n.alertSentinels()
 	}
 }
+
+// alertSentinels has them read INFO at once.
+func (n *clusterNode) alertSentinels() { n.srv.publish([]byte(helloChannel), []byte("noloss")) }
 
 // ask puts a question to the log, as soon as the disk knows that this server waits for the answer.
 func (n *clusterNode) ask(q *question) {

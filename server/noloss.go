@@ -56,6 +56,9 @@ func (s *Server) cmdNoLoss(ctx *command.Ctx) error {
 		return resp.ErrLoading
 	}
 	if !resp.Is(ctx.Args[1], "OFF") {
+		if s.cluster != nil && s.cluster.outside() { // the order was on its way when the node left
+			return resp.Errorf("ERR NOLOSS this node is in no cluster")
+		}
 		if err := s.noLoss.note(); err != nil {
 			s.log.Warn().Err(err).Msg("no-loss operation is refused: a restart would not remember it")
 			return resp.Errorf("ERR NOLOSS cannot remember it on disk: %s", err)

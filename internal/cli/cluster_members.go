@@ -83,8 +83,8 @@ func removeCommand(std Streams) *cli.Command {
 		Usage:     "take a node out of its cluster",
 		UsageText: "vedette cluster remove [option ...] HOST:PORT",
 		Description: `A master gives its slots to the others first. In the end the node is empty, and all others have
-forgotten it: stop it then. It may be interrupted and called again. If sentinels lead the
-cluster, remove a master's replicas before it, and tell them in the end: SENTINEL REMOVE SHARD.`,
+forgotten it: stop it then. Its replicas follow other masters. It may be interrupted and called
+again.`,
 		OnUsageError: badUsage,
 		Flags:        transferFlags(),
 		Action: func(c *cli.Context) error {

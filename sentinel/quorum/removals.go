@@ -124,7 +124,7 @@ const (
 	levelNoLoss  = 2 // failover.Lead, CopySet, what Select says of copies, and the settings of no-loss operation
 	levelLeft    = 3 // failover.Left
 	levelCluster = 4 // failover.ClusterBegin, and all that follows from it
-	levelGive    = 5 // failover.ClusterGive
+	levelGive    = 5 // failover.ClusterGive and ClusterLeave
 	levelOurs    = levelGive
 )
 
@@ -134,8 +134,11 @@ func (q *Quorum) tooNew(c failover.Command) string {
 	if _, begins := c.Body.(failover.ClusterBegin); begins && !q.understood(levelCluster) {
 		return "the sentinel at " + q.behind(levelCluster) + " cannot lead a Redis Cluster, or has not been heard yet: upgrade all sentinels first"
 	}
-	if _, gives := c.Body.(failover.ClusterGive); gives && !q.understood(levelGive) {
-		return "the sentinel at " + q.behind(levelGive) + " does not know moves of slots, or has not been heard yet: upgrade all sentinels first"
+	switch c.Body.(type) {
+	case failover.ClusterGive, failover.ClusterLeave:
+		if !q.understood(levelGive) {
+			return "the sentinel at " + q.behind(levelGive) + " does not know moves of slots, or has not been heard yet: upgrade all sentinels first"
+		}
 	}
 	b, ok := c.Body.(failover.Set)
 	if !ok || !slices.ContainsFunc(b.Edits, func(e failover.Edit) bool { return failover.ConcernsNoLoss(e.Option) }) {

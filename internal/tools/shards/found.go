@@ -52,7 +52,7 @@ func (c *creation) mayJoin(i int) error {
 	}
 	for _, n := range f.knows {
 		if !slices.Contains(c.ids, n.ID) {
-			return fmt.Errorf("it belongs to a cluster, with %s. To add nodes to that: redis-cli --cluster add-node", n.Addr)
+			return fmt.Errorf("it belongs to a cluster, with %s. To add nodes to that: vedette cluster add", n.Addr)
 		}
 	}
 	first, last := c.Slots(i % c.Masters())

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/info"
 )
 
 // Add has empty nodes join the cluster of the node at addr, and returns when all its masters know them.
@@ -152,15 +154,16 @@ func Remove(ctx context.Context, addr string, o client.Options) error {
 	if len(me.Slots) > 0 {
 		return fmt.Errorf("%s has slots", addr)
 	}
-	for _, n := range all {
-		if n.Master == me.ID {
-			err := c.tell(ctx, n.Addr, "REPLICATE", neediest(all, []string{me.ID}))
-			if err != nil && strings.Contains(err.Error(), "Sentinels lead") {
-				return fmt.Errorf("sentinels lead this cluster, and %s is a replica of %s: remove it first. It can be added again", n.Addr, addr)
-			} else if err != nil {
-				return err
-			}
-		}
+	if me.Master != "" {
+		err = c.spare(ctx, me, all)
+	} else if err = empty(ctx, conn); err == nil { // while it has replicas: no-loss operation needs them for that
+		err = c.rehome(ctx, me, all)
+	}
+	if err != nil {
+		return err
+	}
+	if _, all, err = c.myself(ctx, 0, conn); err != nil {
+		return err
 	}
 	for _, n := range all {
 		if n.ID == me.ID || n.Is("fail") || n.Is("noaddr") || n.Is("handshake") {
@@ -170,14 +173,72 @@ func Remove(ctx context.Context, addr string, o client.Options) error {
 			return err
 		}
 	}
-	if me.Master != "" { // a replica has data that are not its own
-		_, err = conn.Do(ctx, "CLUSTER", "RESET", "HARD")
-		return err
-	}
-	if _, err = conn.Do(ctx, "FLUSHALL"); err == nil { // what is left are old keys of slots that have moved
-		_, err = conn.Do(ctx, "CLUSTER", "RESET", "HARD")
+	_, err = conn.Do(ctx, "CLUSTER", "RESET", "HARD")
+	return err
+}
+
+// empty deletes what a master without slots still has: old keys of slots that have moved.
+func empty(ctx context.Context, conn *client.Conn) error {
+	v, err := conn.Do(ctx, "INFO", "keyspace")
+	if err == nil && strings.Contains(v.Text(), "db0:") {
+		_, err = conn.Do(ctx, "FLUSHALL")
 	}
 	return err
+}
+
+// spare is why the master of a replica cannot do without it.
+func (c *creation) spare(ctx context.Context, me *diagnosis.ClusterNode, all []diagnosis.ClusterNode) error {
+	i := slices.IndexFunc(all, func(n diagnosis.ClusterNode) bool { return n.ID == me.Master })
+	if i < 0 || len(all[i].Slots) == 0 || all[i].Is("fail") {
+		return nil
+	}
+	master := all[i].Addr
+	conn, err := client.Dial(ctx, "tcp", master, c.Options)
+	if err != nil {
+		return fmt.Errorf("%s: %w", master, err)
+	}
+	defer conn.Close()
+	v, err := conn.Do(ctx, "INFO", "replication")
+	if err != nil {
+		return fmt.Errorf("%s: %w", master, err)
+	}
+	var copies []string
+	least := 0
+	for _, f := range info.Parse(v.Text()) {
+		switch f.Name {
+		case "noloss_set":
+			copies = strings.Split(f.Value, ",")
+		case "noloss_min_copies":
+			least, _ = strconv.Atoi(f.Value)
+		}
+	}
+	if len(copies) <= least && slices.ContainsFunc(copies, func(one string) bool { return strings.HasPrefix(one, me.Addr+"=") }) {
+		return fmt.Errorf("%s would refuse all writes without %s: no-loss operation takes %d copies of its data. "+
+			"Give it another replica first, with CLUSTER MEET and CLUSTER REPLICATE %s", master, me.Addr, least, me.Master)
+	}
+	return nil
+}
+
+// rehome has the replicas of a master that leaves follow others. Where sentinels lead, a node cannot
+// change its shard: it leaves the cluster, and joins again.
+func (c *creation) rehome(ctx context.Context, me *diagnosis.ClusterNode, all []diagnosis.ClusterNode) error {
+	to := neediest(all, []string{me.ID})
+	for _, n := range all {
+		if n.Master != me.ID || n.Is("fail") || to == "" {
+			continue
+		}
+		err := c.tell(ctx, n.Addr, "REPLICATE", to)
+		if err != nil && strings.Contains(err.Error(), "Sentinels lead") {
+			via := all[slices.IndexFunc(all, func(n diagnosis.ClusterNode) bool { return n.ID == to })].Addr
+			if err = Remove(ctx, n.Addr, c.Options); err == nil {
+				err = Add(ctx, via, []string{n.Addr}, true, c.Options)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (c *creation) tell(ctx context.Context, addr string, words ...any) error {
