@@ -31,7 +31,8 @@ func searchPart() part {
 			for _, l := range searchLoads(o.searchDocuments()) {
 				cases = append(cases, measured{l.name, l.title})
 			}
-			return append(cases, measured{"alone", "GET, while nobody searches"}, measured{"others", "GET, while four others search without a pause"})
+			return append(cases, measured{"alone", "GET, while nobody searches"}, measured{"others", "GET, while four others search without a pause"},
+				measured{"grouping", "GET, while another client groups all documents again and again"})
 		}}
 }
 
@@ -112,7 +113,11 @@ func (b *bench) searchOnce(ctx context.Context, pair int) error {
 		case "alone":
 			f, err = p.repeat(ctx, b.getLoad())
 		case "others":
-			f, err = b.getAmidSearches(ctx, p)
+			search := searchLoads(b.searchDocuments())[2]
+			search.conns = 4
+			f, err = b.getAmid(ctx, p, search)
+		case "grouping":
+			f, err = b.getAmid(ctx, p, typeLoad{command: "FT.AGGREGATE ix * GROUPBY 1 @city REDUCE QUANTILE 2 @price 0.5 TIMEOUT 0", conns: 1, pipeline: 1})
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", wanted.name, err)
@@ -152,11 +157,10 @@ func (b *bench) getLoad() typeLoad {
 	return get
 }
 
-// getAmidSearches has one client read a key while four others search.
-func (b *bench) getAmidSearches(ctx context.Context, p *process) (figures, error) {
+// getAmid has one client read a key while others search.
+func (b *bench) getAmid(ctx context.Context, p *process, search typeLoad) (figures, error) {
 	ctx, stop := context.WithCancel(ctx)
-	search := searchLoads(b.searchDocuments())[2]
-	search.conns, search.requests = 4, 10_000_000 // until it is stopped
+	search.requests = 10_000_000 // until it is stopped
 	ended := make(chan error, 1)
 	go func() {
 		_, err := p.repeat(ctx, search)
@@ -171,13 +175,13 @@ func (b *bench) getAmidSearches(ctx context.Context, p *process) (figures, error
 }
 
 func reportSearch(t *table, j *journal, cases []measured) {
-	t.head = []string{"a million hashes of five fields", "median, ms", "p99, ms", "CPU for each, µs"}
+	t.head = []string{"a million hashes of five fields", "median, ms", "p99, ms", "p99.9, ms", "CPU for each, µs"}
 	for _, c := range cases {
 		if cpu := j.values(c.name, ours, "cpu_us"); len(cpu) > 0 {
-			if c.name == "others" { // most of it is for the searches
+			if c.name == "others" || c.name == "grouping" { // most of it is for the searches
 				cpu = nil
 			}
-			t.row(c.title, mid(j.values(c.name, ours, "p50_ms"), 3), mid(j.values(c.name, ours, "p99_ms"), 2), mid(cpu, 0))
+			t.row(c.title, mid(j.values(c.name, ours, "p50_ms"), 3), mid(j.values(c.name, ours, "p99_ms"), 2), mid(j.values(c.name, ours, "p999_ms"), 2), mid(cpu, 0))
 		}
 	}
 	t.note("Searches return ten documents, and the number of all. One client waits for each reply before it searches again.")

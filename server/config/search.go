@@ -2,7 +2,7 @@ package config
 
 // Search has the defaults for queries.
 type Search struct {
-	Timeout       int64 // ms
+	Timeout       int64 // ms; 0: none
 	FailLate      bool  // a query that takes longer has an error, and not what it has found
 	Dialect       int
 	MinPrefix     int // letters of a prefix, suffix or part of a word
@@ -15,7 +15,7 @@ type Search struct {
 func (c *Config) searchDirectives() []directive {
 	s := &c.Search
 	return []directive{
-		{name: "search-timeout", v: number(&s.Timeout, 500, 1, maxInt)},
+		{name: "search-timeout", v: number(&s.Timeout, 500, 0, maxInt)},
 		{name: "search-on-timeout", v: enum(&s.FailLate, false, enumName[bool]{"return", false}, enumName[bool]{"fail", true})},
 		{name: "search-default-dialect", v: number(&s.Dialect, 1, 1, 4)},
 		{name: "search-min-prefix", v: number(&s.MinPrefix, 2, 1, maxInt)},

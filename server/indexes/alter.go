@@ -1,6 +1,7 @@
 package indexes
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 
@@ -111,12 +112,29 @@ func (s *Set) cmdFTTagVals(ctx *command.Ctx) error {
 	if ix.Fields[i].Type != search.Tag {
 		return resp.Errorf("Not a tag field")
 	}
-	from, n := len(ctx.Out.Buf), 0
-	ix.Tags(i, func(tag []byte) {
-		ctx.Out.Bulk(tag)
-		n++
+	var (
+		tags Pieces
+		from []byte // the tag with which the next slice begins
+		n    int
+	)
+	s.host.InSlices(ctx, func(more func() bool) bool {
+		done, first := true, n
+		ix.Tags(i, from, func(tag []byte) bool {
+			if n > first && n%64 == 0 && !more() {
+				from, done = bytes.Clone(tag), false
+				return false
+			}
+			s.host.Extend(&tags)
+			tags.Bulk(tag)
+			n++
+			return true
+		})
+		return done
+	}, func() error {
+		ctx.Out.Set(n)
+		s.host.Send(ctx, &tags)
+		return nil
 	})
-	ctx.Out.SetBefore(from, n)
 	return nil
 }
 

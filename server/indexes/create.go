@@ -155,33 +155,7 @@ func (s *Set) dropIndex(ctx *command.Ctx, documents bool) error {
 	if err := s.permit(ctx, ix, true); err != nil {
 		return err
 	}
-	return s.dropWithDocuments(ctx, ix)
-}
-
-// dropAtOnce is how many documents are deleted between looks at the clock.
-const dropAtOnce = 16
-
-// dropWithDocuments deletes an index, and then its documents, which are told one by one.
-func (s *Set) dropWithDocuments(ctx *command.Ctx, ix *index) error {
-	s.followAll()
-	var keys [][]byte
-	ix.Each(func(key []byte) { keys = append(keys, append([]byte(nil), key...)) })
-	s.removeIndex(ix)
-	ctx.AddDirty(1)
-	ctx.Effect([]byte("FT.DROPINDEX"), []byte(ix.name))
-	s.host.InSlices(ctx, func(more func() bool) bool {
-		for len(keys) > 0 {
-			n := min(len(keys), dropAtOnce)
-			s.host.Delete(keys[:n])
-			if keys = keys[n:]; !more() {
-				break
-			}
-		}
-		return len(keys) == 0
-	}, func() error {
-		ctx.Out.Status("OK")
-		return nil
-	})
+	s.dropWithDocuments(ctx, ix)
 	return nil
 }
 

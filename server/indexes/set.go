@@ -26,6 +26,7 @@ type Set struct {
 	byName  map[string]*index
 	all     []*index // by name
 	aliases map[string]*index
+	dropped []*index // whose documents are being deleted
 	changed changedKeys
 	doc     search.Document      // used again for each
 	cursors map[int64]*rowCursor // by id
@@ -98,12 +99,15 @@ func (k *changedKeys) take() (key []byte, ok bool) {
 const DB = 0
 
 // On reports whether there are indexes.
-func (s *Set) On() bool { return len(s.all) > 0 }
+func (s *Set) On() bool { return len(s.all)+len(s.dropped) > 0 }
 
 // Touch notes a key that has changed.
 func (s *Set) Touch(db int, key []byte) {
 	if db != DB || s.host.Loading() { // then all is looked at afterwards
 		return
+	}
+	for _, ix := range s.dropped {
+		ix.Delete(key)
 	}
 	for _, ix := range s.all {
 		if ix.Wants(key) {
@@ -232,6 +236,7 @@ func (ix *index) rescan() {
 
 // Rescan has all indexes look at the data anew, which are others now.
 func (s *Set) Rescan() {
+	s.forgetDropped()
 	s.changed = changedKeys{}
 	for _, ix := range s.all {
 		ix.rescan()
@@ -240,6 +245,7 @@ func (s *Set) Rescan() {
 
 // Clear forgets all indexes and dictionaries.
 func (s *Set) Clear() {
+	s.forgetDropped()
 	for _, ix := range s.all {
 		ix.end()
 	}
@@ -267,18 +273,26 @@ func (s *Set) addIndex(ix *index) {
 	}
 }
 
-// removeIndex forgets an index and its aliases.
+// removeIndex forgets an index, and gives up what it holds.
 func (s *Set) removeIndex(ix *index) {
+	s.unlist(ix)
+	ix.end()
+}
+
+// unlist forgets the name of an index and its aliases.
+func (s *Set) unlist(ix *index) {
 	delete(s.byName, ix.name)
 	maps.DeleteFunc(s.aliases, func(_ string, o *index) bool { return o == ix })
 	s.all = slices.DeleteFunc(s.all, func(o *index) bool { return o == ix })
-	ix.end()
 }
 
 // Memory is what the indexes and dictionaries take, in bytes.
 func (s *Set) Memory() (n int64) {
 	n = s.dictionaryBytes
 	for _, ix := range s.all {
+		n += ix.Memory()
+	}
+	for _, ix := range s.dropped {
 		n += ix.Memory()
 	}
 	return n

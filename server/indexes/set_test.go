@@ -2,6 +2,8 @@ package indexes_test
 
 import (
 	"flag"
+	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -201,6 +203,9 @@ func TestLateQueries(t *testing.T) {
 		if got := n.ask("FT.SEARCH i red SORTBY t LIMIT 0 1 NOCONTENT"); (got == "-Timeout limit was reached") != late {
 			t.Errorf("with %s the answer is %s", policy, got)
 		}
+		if got := n.ask("FT.SEARCH i red SORTBY t LIMIT 0 1 NOCONTENT TIMEOUT 0"); got != `[20000 "1"]` {
+			t.Errorf("without a limit the answer is %s", got)
+		}
 	}
 }
 
@@ -258,5 +263,36 @@ func TestProfiles(t *testing.T) {
 				t.Errorf("%s, %s: %s", hello, command, got)
 			}
 		}
+	}
+}
+
+// What takes many slices: all tags are listed once, and the documents of a dropped index go although
+// the client has left, but for one that is written again.
+func TestManyDocuments(t *testing.T) {
+	const many = 50_000
+	n := start(t)
+	n.ask("FT.CREATE i PREFIX 1 x: SCHEMA t TAG")
+	n.ask(fmt.Sprintf(`EVAL "for i = 1, %d do redis.call('HSET', 'x:' .. i, 't', i) end" 0`, many))
+	n.ask("FT.SEARCH i * LIMIT 0 0") // it waits for the index
+	tags, err := n.c.Do(t.Context(), "FT.TAGVALS", "i", "t")
+	different := map[string]bool{}
+	for _, tag := range tags.Array {
+		different[tag.Text()] = true
+	}
+	if err != nil || len(tags.Array) != many || len(different) != many {
+		t.Errorf("%d tags, %d different ones: %v", len(tags.Array), len(different), err)
+	}
+	leaves, err := net.Dial("tcp", n.addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	fmt.Fprint(leaves, "FT.DROPINDEX i DD\r\n")
+	leaves.Close()
+	redistest.Eventually(t, "the index is gone", func() bool { return n.ask("FT._LIST") == "[]" })
+	last := fmt.Sprint("x:", many)
+	n.ask("HSET " + last + " t new")
+	redistest.Eventually(t, "the documents are gone", func() bool { return n.ask("DBSIZE") == "1" })
+	if got := n.ask("HGET " + last + " t"); got != `"new"` {
+		t.Errorf("what was written after the drop is %s", got)
 	}
 }

@@ -1,6 +1,8 @@
 package indexes
 
 import (
+	"cmp"
+	"math"
 	"strings"
 	"time"
 
@@ -18,12 +20,12 @@ func (s *Set) searchSettings() *search.Settings {
 		MaxIdle: int64(c.CursorMaxIdle)}
 }
 
-// timeLimit returns how long a query may take that asks for ms milliseconds; 0 if it names no limit.
+// timeLimit returns how long a query may take that asks for ms milliseconds; 0 is as long as it needs.
 func (s *Set) timeLimit(ms int64) time.Duration {
-	if ms <= 0 {
+	if ms == search.DefaultTimeout {
 		ms = s.cfg.Search.Timeout
 	}
-	return time.Duration(ms) * time.Millisecond
+	return time.Duration(cmp.Or(ms, math.MaxInt32)) * time.Millisecond
 }
 
 // searchOptions are the names that FT.CONFIG has for directives.

@@ -20,25 +20,10 @@ func (s *Set) endUnused(ix *index, most time.Duration) {
 	if !s.host.MayDelete() || ix.scans {
 		left = max(left, patienceTemporary)
 	}
-	if left <= 0 && s.deleteSome(ix) {
+	if left <= 0 && s.deleteSome(ix, s.within(deletingSlice)) {
 		s.host.Changed(1, DB, []byte("FT.DROPINDEX"), []byte(ix.name))
 		s.removeIndex(ix)
 		return
 	}
 	ix.stopTimer = s.host.After(max(left, 0), func() { s.endUnused(ix, most) })
-}
-
-// deletingSlice is how long documents are deleted in one turn.
-const deletingSlice = time.Millisecond
-
-// deleteSome deletes documents of an index for a while, and reports whether none is left.
-func (s *Set) deleteSome(ix *index) (done bool) {
-	for more := s.within(deletingSlice); ix.Len() > 0 && more(); {
-		keys := ix.First(dropAtOnce)
-		s.host.Delete(keys)
-		for _, key := range keys {
-			ix.Delete(key)
-		}
-	}
-	return ix.Len() == 0
 }

@@ -156,7 +156,7 @@ func (s *Set) cmdFTSpellCheck(ctx *command.Ctx) error {
 	if err != nil {
 		return resp.NewError(err.Error())
 	}
-	end, late := s.host.Mono()+s.timeLimit(0), false
+	end, late := s.host.Mono()+s.timeLimit(search.DefaultTimeout), false
 	s.host.InSlices(ctx, func(more func() bool) bool {
 		late = s.host.Mono() > end
 		return late || s.follow(more) && check.Step(more)

@@ -25,10 +25,10 @@ type Aggregation struct {
 	stop    func()                             // what is to be done if that ends early; may be nil
 	found   *Search
 	at      int // the step that gets rows; those before it have ended
-	rows    [][]Cell
+	rows    paged[[]Cell]
 	next    int // of rows
 	ended   bool
-	out     [][]Cell
+	out     paged[[]Cell]
 	given   int // rows of out that were taken
 	held    int // bytes of all rows that are kept
 }
@@ -39,13 +39,13 @@ type step interface {
 	// push takes a row, and returns it if the next step gets it at once.
 	push(row []Cell) ([]Cell, bool)
 	// end makes the rows that were held back, until more returns false.
-	end(more func() bool) (rows [][]Cell, done bool)
+	end(more func() bool) (rows paged[[]Cell], done bool)
 }
 
 // passing is embedded in steps that keep no rows.
 type passing struct{}
 
-func (passing) end(func() bool) ([][]Cell, bool) { return nil, true }
+func (passing) end(func() bool) (rows paged[[]Cell], done bool) { return rows, true }
 
 // column returns the place of a property in rows.
 func (a *Aggregation) column(name string) int {
@@ -216,7 +216,7 @@ func (a *Aggregation) push(i int, row []Cell) {
 			return
 		}
 	}
-	a.out = append(a.out, row)
+	a.out.add(row)
 	a.held += rowSize(row)
 }
 
@@ -228,7 +228,7 @@ func (a *Aggregation) Step(more func() bool) (done bool, err error) {
 	goOn := func() bool { return a.held <= heldMost && more() }
 	done = a.step(goOn)
 	if a.held > heldMost {
-		a.steps, a.rows, a.out, a.found, a.source = nil, nil, nil, nil, nil
+		a.steps, a.rows, a.out, a.found, a.source = nil, paged[[]Cell]{}, paged[[]Cell]{}, nil, nil
 		return true, ErrRows
 	}
 	return done, nil
@@ -242,9 +242,10 @@ func (a *Aggregation) step(more func() bool) (done bool) {
 	}
 	for {
 		switch {
-		case a.next < len(a.rows):
-			a.held -= rowSize(a.rows[a.next])
-			a.push(a.at, a.rows[a.next])
+		case a.next < a.rows.n:
+			row := *a.rows.at(a.next)
+			a.held -= rowSize(row)
+			a.push(a.at, row)
 			a.next++
 		case a.at == len(a.steps):
 			return true
@@ -277,22 +278,17 @@ func (a *Aggregation) Searches() []*Search { return []*Search{a.found} }
 // Rows returns the next rows, all of them with a negative count, and whether there are more. A row has
 // names and values in turn.
 func (a *Aggregation) Rows(count int) (rows [][]Cell, more bool) {
-	left := a.out[a.given:]
-	if count >= 0 {
-		left = left[:min(count, len(left))]
-	}
-	a.given += len(left)
-	for _, row := range left {
+	for ; a.given < a.out.n && len(rows) != count; a.given++ {
 		var all []Cell
-		for i, c := range row {
+		for i, c := range *a.out.at(a.given) {
 			if c.There() && !(c.kind == numberCell && math.IsNaN(c.number)) {
 				all = append(all, TextCell(a.columns[i]), c)
 			}
 		}
 		rows = append(rows, all)
 	}
-	return rows, a.given < len(a.out)
+	return rows, a.given < a.out.n
 }
 
 // Total is how many rows there are.
-func (a *Aggregation) Total() int { return len(a.out) }
+func (a *Aggregation) Total() int { return a.out.n }

@@ -2,8 +2,7 @@ package search
 
 import (
 	"container/heap"
-	"fmt"
-	"strings"
+	"encoding/binary"
 	"unsafe"
 )
 
@@ -40,21 +39,15 @@ type sortStep struct {
 	by    []int
 	desc  []bool
 	most  int
-	rows  [][]Cell
-	order []int // when each of them came
+	rows  paged[[]Cell]
+	order paged[int] // when each of them came
 	came  int
 	left  int // in the heap; those behind are in order
 }
 
 func (s *sortStep) compare(a, b []Cell) int {
-	at := func(row []Cell, i int) Cell {
-		if i < len(row) {
-			return row[i]
-		}
-		return Cell{}
-	}
 	for i, by := range s.by {
-		x, y := at(a, by), at(b, by)
+		x, y := cellAt(a, by), cellAt(b, by)
 		c := compareCells(x, y)
 		if s.desc[i] && x.There() && y.There() {
 			c = -c
@@ -69,19 +62,20 @@ func (s *sortStep) compare(a, b []Cell) int {
 func (s *sortStep) Len() int { return s.left }
 
 func (s *sortStep) Less(i, j int) bool {
-	if c := s.compare(s.rows[i], s.rows[j]); c != 0 {
+	if c := s.compare(*s.rows.at(i), *s.rows.at(j)); c != 0 {
 		return c > 0
 	}
-	return s.order[i] > s.order[j]
+	return *s.order.at(i) > *s.order.at(j)
 }
 
 func (s *sortStep) Swap(i, j int) {
-	s.rows[i], s.rows[j] = s.rows[j], s.rows[i]
-	s.order[i], s.order[j] = s.order[j], s.order[i]
+	s.rows.swap(i, j)
+	s.order.swap(i, j)
 }
 
 func (s *sortStep) Push(row any) {
-	s.rows, s.order = append(s.rows, row.([]Cell)), append(s.order, s.came)
+	s.rows.add(row.([]Cell))
+	s.order.add(s.came)
 	s.left++
 }
 
@@ -97,18 +91,18 @@ func (s *sortStep) push(row []Cell) ([]Cell, bool) {
 	case s.left < s.most:
 		heap.Push(s, row)
 		s.a.held += rowSize(row)
-	case s.most > 0 && s.compare(row, s.rows[0]) < 0:
-		s.a.held += rowSize(row) - rowSize(s.rows[0])
-		s.rows[0], s.order[0] = row, s.came
+	case s.most > 0 && s.compare(row, *s.rows.at(0)) < 0:
+		s.a.held += rowSize(row) - rowSize(*s.rows.at(0))
+		*s.rows.at(0), *s.order.at(0) = row, s.came
 		heap.Fix(s, 0)
 	}
 	return nil, false
 }
 
-func (s *sortStep) end(more func() bool) (rows [][]Cell, done bool) {
+func (s *sortStep) end(more func() bool) (rows paged[[]Cell], done bool) {
 	for s.left > 0 {
 		if heap.Pop(s); s.left%16 == 0 && !more() {
-			return nil, false
+			return rows, false
 		}
 	}
 	return s.rows, true
@@ -121,8 +115,9 @@ type groupStep struct {
 	reducers []reducer
 	into     []int
 	groups   map[string]*group
-	order    []*group
-	rows     [][]Cell
+	order    paged[*group]
+	rows     paged[[]Cell]
+	name     []byte // of the group of the last row
 }
 
 type group struct {
@@ -130,28 +125,34 @@ type group struct {
 	sums   []gatherer
 }
 
-func (s *groupStep) push(row []Cell) ([]Cell, bool) {
-	var name strings.Builder
-	values := make([]Cell, len(s.by))
-	for i, by := range s.by {
-		if by < len(row) {
-			values[i] = row[by]
-		}
-		v := &values[i]
-		fmt.Fprintf(&name, "%t%d:%s", v.There(), len(v.String()), v.String())
-		for _, one := range v.list {
-			fmt.Fprintf(&name, ",%d:%s", len(one.String()), one.String())
-		}
+// appendName appends bytes that only equal cells have.
+func (c Cell) appendName(b []byte) []byte {
+	text := c.String()
+	b = binary.AppendUvarint(append(b, byte(b2i(c.There()))), uint64(len(text)))
+	b = binary.AppendUvarint(append(b, text...), uint64(len(c.list)))
+	for _, one := range c.list {
+		b = one.appendName(b)
 	}
-	g := s.groups[name.String()]
+	return b
+}
+
+func (s *groupStep) push(row []Cell) ([]Cell, bool) {
+	s.name = s.name[:0]
+	for _, by := range s.by {
+		s.name = cellAt(row, by).appendName(s.name)
+	}
+	g := s.groups[string(s.name)]
 	if g == nil {
-		g = &group{values: values}
+		g = &group{}
+		for _, by := range s.by {
+			g.values = append(g.values, cellAt(row, by))
+		}
 		for _, r := range s.reducers {
 			g.sums = append(g.sums, r())
 		}
-		s.groups[name.String()] = g
-		s.order = append(s.order, g)
-		s.a.held += name.Len() + rowSize(values)
+		s.groups[string(s.name)] = g
+		s.order.add(g)
+		s.a.held += len(s.name) + rowSize(g.values)
 	}
 	for _, sum := range g.sums {
 		sum.add(row)
@@ -159,10 +160,9 @@ func (s *groupStep) push(row []Cell) ([]Cell, bool) {
 	return nil, false
 }
 
-func (s *groupStep) end(more func() bool) (rows [][]Cell, done bool) {
-	for len(s.order) > 0 {
-		g := s.order[0]
-		s.order = s.order[1:]
+func (s *groupStep) end(more func() bool) (rows paged[[]Cell], done bool) {
+	for s.rows.n < s.order.n {
+		g := *s.order.at(s.rows.n)
 		var row []Cell
 		for i, by := range s.by {
 			row = put(row, by, g.values[i])
@@ -170,9 +170,9 @@ func (s *groupStep) end(more func() bool) (rows [][]Cell, done bool) {
 		for i, sum := range g.sums {
 			row = put(row, s.into[i], sum.result())
 		}
-		s.rows = append(s.rows, row)
+		s.rows.add(row)
 		if s.a.held += rowSize(row); !more() {
-			return nil, false
+			return rows, false
 		}
 	}
 	return s.rows, true

@@ -78,10 +78,11 @@ func TestSortedInSlices(t *testing.T) {
 		}
 		slices.SortStableFunc(all, s.compare)
 		all = all[:min(len(all), s.most)]
-		rows, done := s.end(func() bool { return rnd.IntN(2) == 0 })
+		sorted, done := s.end(func() bool { return rnd.IntN(2) == 0 })
 		for !done {
-			rows, done = s.end(func() bool { return rnd.IntN(2) == 0 })
+			sorted, done = s.end(func() bool { return rnd.IntN(2) == 0 })
 		}
+		rows := slices.Concat(sorted.pages...)
 		if got, want := fmt.Sprint(rows), fmt.Sprint(all); got != want {
 			t.Fatalf("%d rows:\n%s, not\n%s", s.most, got, want)
 		}
@@ -95,17 +96,18 @@ func TestSortedInSlices(t *testing.T) {
 	}
 }
 
-func TestNth(t *testing.T) {
+func TestQuantile(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(3, 4))
-	for range 200 {
-		all := make([]Cell, 1+rnd.IntN(50))
+	for i := range 200 {
+		q := &quantile{a: &Aggregation{}, share: min(1.1*rnd.Float64(), 1) * float64(b2i(i > 0))}
+		all := make([]float64, 1+rnd.IntN(50*(1+i%100)))
 		for i := range all {
-			all[i] = TextCell(fmt.Sprint(rnd.IntN(30)))
+			all[i] = float64(rnd.IntN(300))
+			q.add([]Cell{TextCell(fmt.Sprint(all[i]))})
 		}
-		sorted, n := slices.Clone(all), rnd.IntN(len(all))
-		slices.SortFunc(sorted, compareCells)
-		if got := nth(all, n); got.String() != sorted[n].String() {
-			t.Fatalf("number %d of %v is %v", n, sorted, got)
+		slices.Sort(all)
+		if got, want := q.result().float(), all[min(int(q.share*float64(len(all))), len(all)-1)]; got != want {
+			t.Fatalf("quantile %v of %d numbers is %v, want %v", q.share, len(all), got, want)
 		}
 	}
 }

@@ -103,6 +103,14 @@ func (ix *Index) Close() {
 	ix.closed++
 }
 
+// KeepKeys gives up all but the keys, which are quicker to delete then. Searches end.
+func (ix *Index) KeepKeys() {
+	clear(ix.numbers)
+	clear(ix.vectors)
+	clear(ix.shapes)
+	ix.closed++
+}
+
 // Reset makes the index empty.
 func (ix *Index) Reset() {
 	closed := ix.closed + 1
@@ -111,9 +119,12 @@ func (ix *Index) Reset() {
 	ix.closed = closed
 }
 
-// Tags visits the tags of a field, in order.
-func (ix *Index) Tags(field int, visit func(tag []byte)) {
-	ix.terms.from(placeOf(field, tag), nil, func(ref uint32) bool { visit(ix.terms.name(ref)); return true })
+// Tags visits the tags of a field in order, from the first that is not before from, until visit returns false.
+// An index that was closed has none.
+func (ix *Index) Tags(field int, from []byte, visit func(tag []byte) bool) {
+	if len(ix.mem.pages) > 0 {
+		ix.terms.from(placeOf(field, tag), from, func(ref uint32) bool { return visit(ix.terms.name(ref)) })
+	}
 }
 
 // Has reports whether a document is in the index.

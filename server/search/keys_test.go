@@ -44,7 +44,9 @@ func TestKeysOfAnyKind(t *testing.T) {
 			there[key] = true
 		}
 		var got []string
-		ix.Each(func(key []byte) { got = append(got, string(key)) })
+		for _, key := range ix.First(ix.Len()) {
+			got = append(got, string(key))
+		}
 		slices.Sort(got)
 		if want := slices.Sorted(maps.Keys(there)); !slices.Equal(got, want) {
 			t.Fatalf("seed %d: %d keys, want %d", seed, len(got), len(want))

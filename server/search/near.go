@@ -45,16 +45,22 @@ func (s *Search) candidates() int {
 
 // looksAtAll reports whether the distance of all vectors that pass the filter is measured.
 func (s *Search) looksAtAll() bool {
-	const overhead = 512 // of a vector, in bytes that are compared meanwhile
 	v := s.ix.vectors[s.q.nearest.field]
-	return v.Options().Flat || s.candidates() > max(candidatesLeast, walkMost/(v.Size()+overhead))
+	return v.Options().Flat || s.candidates() > v.candidatesMost()
+}
+
+// candidatesMost is how many candidates a walk may meet.
+func (v *vectors) candidatesMost() int {
+	const overhead = 2048 // of a candidate, in bytes that are compared meanwhile
+	return max(candidatesLeast, walkMost/(v.Size()+overhead))
 }
 
 // stepNearest finds the nearest of the documents that the filter has let through, and makes hits of them.
 func (s *Search) stepNearest(more func() bool) bool {
 	if !s.ranked {
 		if v := s.ix.vectors[s.q.nearest.field]; s.allowed == nil ||
-			!s.looksAtAll() && s.passed >= exactFew && s.passed >= v.Len()/exactShare {
+			!s.looksAtAll() && s.passed >= exactFew && s.passed >= v.Len()/exactShare &&
+				s.candidates()*v.Len()/s.passed <= v.candidatesMost() { // a walk meets those that do not pass, too
 			s.walkGraph(v)
 		} else if !s.lookAtAll(v, more) {
 			return false

@@ -1,6 +1,7 @@
 package search
 
 import (
+	"container/heap"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -49,42 +50,6 @@ func (s *sums) add(row []Cell) {
 
 func (s *sums) result() Cell { return NumberCell(s.tell(s)) }
 
-// values is the gatherer of reducers that need all values.
-type values struct {
-	a      *Aggregation
-	of, by int // by -1: none
-	all    []Cell
-	keys   []Cell
-	seen   map[string]bool // only distinct ones
-	tell   func(v *values) Cell
-}
-
-func (v *values) add(row []Cell) {
-	at := func(i int) Cell {
-		if i >= 0 && i < len(row) {
-			return row[i]
-		}
-		return Cell{}
-	}
-	c := at(v.of)
-	if !c.There() {
-		return
-	}
-	if v.seen != nil {
-		if v.seen[c.String()] {
-			return
-		}
-		v.seen[c.String()] = true
-	}
-	v.all = append(v.all, c)
-	v.a.held += c.size()
-	if v.by >= 0 {
-		v.keys = append(v.keys, at(v.by))
-	}
-}
-
-func (v *values) result() Cell { return v.tell(v) }
-
 // parseReducer reads the name of a reducer and its arguments, and returns it with the name that its
 // result has without AS.
 func (a *Aggregation) parseReducer(w *words) (r reducer, alias string, err error) {
@@ -108,17 +73,8 @@ func (a *Aggregation) parseReducer(w *words) (r reducer, alias string, err error
 	if tell := sumsOf(upper); tell != nil {
 		return func() gatherer { return &sums{of: of, tell: tell} }, alias, nil
 	}
-	v, err := a.valuesOf(upper, of, args)
-	if err != nil {
-		return nil, "", err
-	}
-	return func() gatherer {
-		one := v
-		if v.seen != nil {
-			one.seen = map[string]bool{}
-		}
-		return &one
-	}, alias, nil
+	r, err = a.keeperOf(upper, of, args)
+	return r, alias, err
 }
 
 func sumsOf(name string) func(*sums) float64 {
@@ -137,89 +93,146 @@ func sumsOf(name string) func(*sums) float64 {
 	}[name]
 }
 
-func (a *Aggregation) valuesOf(name string, of int, args []string) (v values, err error) {
-	v = values{a: a, of: of, by: -1}
+// keeperOf returns a reducer that keeps values. Each does its work as they come, since nobody is served
+// while it tells its result.
+func (a *Aggregation) keeperOf(name string, of int, args []string) (reducer, error) {
 	switch name {
-	case "COUNT_DISTINCT", "COUNT_DISTINCTISH":
-		v.seen = map[string]bool{}
-		v.tell = func(v *values) Cell { return NumberCell(float64(len(v.all))) }
-	case "TOLIST":
-		v.seen = map[string]bool{}
-		v.tell = func(v *values) Cell { return Cell{kind: listCell, list: v.all} }
+	case "COUNT_DISTINCT", "COUNT_DISTINCTISH", "TOLIST":
+		return func() gatherer { return &distinct{a: a, of: of, lists: name == "TOLIST", seen: map[string]bool{}} }, nil
 	case "QUANTILE":
 		q, err := strconv.ParseFloat(args[1], 64)
-		if err != nil || q < 0 || q > 1 {
-			return v, fmt.Errorf("Percentage must be between 0.0 and 1.0")
+		if err != nil || !(0 <= q && q <= 1) {
+			return nil, fmt.Errorf("Percentage must be between 0.0 and 1.0")
 		}
-		v.tell = func(v *values) Cell {
-			if len(v.all) == 0 {
-				return Cell{}
-			}
-			return nth(v.all, min(int(q*float64(len(v.all))), len(v.all)-1))
-		}
+		return func() gatherer { return &quantile{a: a, of: of, share: q} }, nil
 	case "RANDOM_SAMPLE":
 		n, err := strconv.Atoi(args[1])
 		if err != nil || n < 1 || n > 1000 {
-			return v, fmt.Errorf("Sample size too large")
+			return nil, fmt.Errorf("Sample size too large")
 		}
-		v.tell = func(v *values) Cell {
-			rand.Shuffle(len(v.all), func(i, j int) { v.all[i], v.all[j] = v.all[j], v.all[i] })
-			return Cell{kind: listCell, list: v.all[:min(n, len(v.all))]}
-		}
+		return func() gatherer { return &sample{a: a, of: of, size: n} }, nil
 	case "FIRST_VALUE":
-		desc := len(args) > 3 && strings.EqualFold(args[3], "DESC")
+		by, desc := -1, len(args) > 3 && strings.EqualFold(args[3], "DESC")
 		if len(args) > 2 && strings.EqualFold(args[1], "BY") {
-			v.by = a.column(strings.TrimPrefix(args[2], "@"))
+			by = a.column(strings.TrimPrefix(args[2], "@"))
 		}
-		v.tell = func(v *values) Cell { return v.first(desc) }
-	default:
-		return v, fmt.Errorf("No such reducer: %s", name)
+		return func() gatherer { return &firstValue{a: a, of: of, by: by, desc: desc} }, nil
 	}
-	return v, nil
+	return nil, fmt.Errorf("No such reducer: %s", name)
 }
 
-// nth returns the cell that would have place n if all were sorted. It takes time for each of them
-// a few times, and not for the sorting (the algorithm quickselect).
-func nth(all []Cell, n int) Cell {
-	for i := range all {
-		if f := all[i].float(); f == f {
-			all[i].kind, all[i].number = numberCell, f // which is not read again
-		}
+// cellAt returns a cell of a row; none if it has no such column.
+func cellAt(row []Cell, i int) Cell {
+	if i >= 0 && i < len(row) {
+		return row[i]
 	}
-	for {
-		pivot := all[rand.IntN(len(all))]
-		less, same := 0, 0 // all[:less] are smaller, the next same are equal
-		for i := range all {
-			switch c := compareCells(all[i], pivot); {
-			case c < 0:
-				all[less+same], all[i] = all[i], all[less+same]
-				all[less], all[less+same] = all[less+same], all[less]
-				less++
-			case c == 0:
-				all[less+same], all[i] = all[i], all[less+same]
-				same++
-			}
-		}
-		switch {
-		case n < less:
-			all = all[:less]
-		case n < less+same:
-			return pivot
-		default:
-			all, n = all[less+same:], n-less-same
-		}
+	return Cell{}
+}
+
+// distinct counts the different values, or lists them.
+type distinct struct {
+	a     *Aggregation
+	of    int
+	lists bool
+	seen  map[string]bool
+	all   []Cell
+}
+
+func (d *distinct) add(row []Cell) {
+	c := cellAt(row, d.of)
+	if !c.There() || d.seen[c.String()] {
+		return
+	}
+	d.seen[c.String()] = true
+	if d.a.held += c.size(); d.lists {
+		d.all = append(d.all, c)
 	}
 }
 
-func (v *values) first(desc bool) Cell {
-	best := 0
-	for i := range v.keys {
-		if c := compareCells(v.keys[i], v.keys[best]); c < 0 && !desc || c > 0 && desc {
-			best = i
-		}
+func (d *distinct) result() Cell {
+	if d.lists {
+		return ListCell(d.all...)
 	}
-	if len(v.all) == 0 {
+	return NumberCell(float64(len(d.seen)))
+}
+
+// quantile keeps the numbers in two heaps. The result is the largest of the lower ones.
+type quantile struct {
+	a     *Aggregation
+	of    int
+	share float64
+	lower leastFirst // negated
+	upper leastFirst
+}
+
+func (q *quantile) add(row []Cell) {
+	c := cellAt(row, q.of)
+	v := c.float()
+	if !c.There() || v != v {
+		return
+	}
+	q.a.held += 8
+	heap.Push(&q.lower, -v)
+	heap.Push(&q.upper, -heap.Pop(&q.lower).(float64))
+	if n := q.lower.n + q.upper.n; q.lower.n <= min(int(q.share*float64(n)), n-1) {
+		heap.Push(&q.lower, -heap.Pop(&q.upper).(float64))
+	}
+}
+
+func (q *quantile) result() Cell {
+	if q.lower.n == 0 {
 		return Cell{}
 	}
-	return v.all[best]
+	return NumberCell(-*q.lower.at(0))
 }
+
+// leastFirst is a heap of numbers.
+type leastFirst struct{ paged[float64] }
+
+func (h *leastFirst) Len() int           { return h.n }
+func (h *leastFirst) Less(i, j int) bool { return *h.at(i) < *h.at(j) }
+func (h *leastFirst) Swap(i, j int)      { h.swap(i, j) }
+func (h *leastFirst) Push(v any)         { h.add(v.(float64)) }
+func (h *leastFirst) Pop() any           { h.n--; return *h.at(h.n) }
+
+// sample keeps some of the values, each with the same chance.
+type sample struct {
+	a              *Aggregation
+	of, size, came int
+	kept           []Cell
+}
+
+func (s *sample) add(row []Cell) {
+	c := cellAt(row, s.of)
+	if !c.There() {
+		return
+	}
+	if s.came++; len(s.kept) < s.size {
+		s.kept = append(s.kept, c)
+		s.a.held += c.size()
+	} else if i := rand.IntN(s.came); i < s.size {
+		s.a.held += c.size() - s.kept[i].size()
+		s.kept[i] = c
+	}
+}
+
+func (s *sample) result() Cell { return ListCell(s.kept...) }
+
+// firstValue keeps the value of the first row, in the order of the column by, or else as they come.
+type firstValue struct {
+	a          *Aggregation
+	of, by     int
+	desc       bool
+	value, key Cell
+}
+
+func (f *firstValue) add(row []Cell) {
+	value, key := cellAt(row, f.of), cellAt(row, f.by)
+	c := compareCells(key, f.key)
+	if value.There() && (!f.value.There() || c < 0 && !f.desc || c > 0 && f.desc) {
+		f.a.held += value.size() - f.value.size()
+		f.value, f.key = value, key
+	}
+}
+
+func (f *firstValue) result() Cell { return f.value }

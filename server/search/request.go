@@ -22,7 +22,7 @@ type Request struct {
 	Offset, Count int
 	SortBy        string // "": by score
 	Desc          bool
-	Timeout       int64 // ms; 0: the default
+	Timeout       int64 // ms; 0: none, DefaultTimeout: the server's
 	Dialect       int
 
 	countMost int // largest LIMIT
@@ -61,8 +61,11 @@ type Settings struct {
 	MaxIdle       int64 // of a cursor, in ms
 }
 
+// DefaultTimeout is the Timeout of a request that names none.
+const DefaultTimeout = -1
+
 func (set *Settings) request(text []byte) Request {
-	return Request{Text: text, Dialect: set.Dialect, countMost: set.MaxResults,
+	return Request{Text: text, Timeout: DefaultTimeout, Dialect: set.Dialect, countMost: set.MaxResults,
 		options: QueryOptions{Slop: -1, MinPrefix: set.MinPrefix, MaxExpansions: set.MaxExpansions}}
 }
 

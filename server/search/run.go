@@ -75,6 +75,10 @@ func (ix *Index) Search(q *Query, o Order) *Search {
 	return s
 }
 
+func (n *node) hasCircles() bool {
+	return n.op == opGeo || slices.ContainsFunc(n.kids, (*node).hasCircles)
+}
+
 func (n *node) hasWords() bool {
 	switch n.op {
 	case opWord, opPrefix, opSuffix, opInfix, opPattern, opFuzzy, opPhrase:
@@ -229,23 +233,16 @@ func (o *Order) compare(a, b *Hit) int {
 
 // hits are the first of all that were offered: a heap with the last on top, from which Sort takes them.
 type hits struct {
-	keep   int
-	o      *Order
-	alike  bool    // they come in order
-	chunks [][]Hit // so that no million of them is ever copied
-	n      int
-	left   int // in the heap; those behind are in order
+	paged[Hit]
+	keep  int
+	o     *Order
+	alike bool // they come in order
+	left  int  // in the heap; those behind are in order
 }
 
-const (
-	chunkShift = 10
-	chunkHits  = 1 << chunkShift
-)
-
-func (h *hits) at(i int) *Hit      { return &h.chunks[i>>chunkShift][i&(chunkHits-1)] }
 func (h *hits) Len() int           { return h.left }
 func (h *hits) Less(i, j int) bool { return h.o.compare(h.at(i), h.at(j)) > 0 }
-func (h *hits) Swap(i, j int)      { a, b := h.at(i), h.at(j); *a, *b = *b, *a }
+func (h *hits) Swap(i, j int)      { h.swap(i, j) }
 func (h *hits) Push(any)           { panic("search: hits are offered") }
 func (h *hits) Pop() any           { panic("search: Sort takes hits") }
 
@@ -257,12 +254,7 @@ func (h *hits) offer(one Hit) {
 		}
 		return
 	}
-	if h.n&(chunkHits-1) == 0 {
-		h.chunks = append(h.chunks, make([]Hit, 0, min(h.keep-h.n, chunkHits)))
-	}
-	last := &h.chunks[len(h.chunks)-1]
-	*last = append(*last, one)
-	if h.n++; !h.alike {
+	if h.add(one); !h.alike {
 		h.left++
 		heap.Fix(h, h.left-1)
 	}

@@ -174,6 +174,7 @@ func (s *Search) sift(more func() bool, visit func(n uint32, m matcher)) (done b
 	if first, rest := s.leading(m); first != nil {
 		return s.follow(first, rest, more, visit)
 	}
+	light := !s.words && !s.q.root.hasCircles() // a window takes less time than some looks at the clock
 	for asked := 1; s.at < s.plan.until; asked++ {
 		if s.at = earliest(m, s.at, s.plan.until); s.at >= s.plan.until {
 			break
@@ -185,7 +186,7 @@ func (s *Search) sift(more func() bool, visit func(n uint32, m matcher)) (done b
 		} else if !s.visitSieve(&w, m, more, visit) {
 			return false
 		}
-		if s.at = min(w.from+windowDocs, s.plan.until); asked%8 == 0 && !more() {
+		if s.at = min(w.from+windowDocs, s.plan.until); (asked%8 == 0 || !light || !s.onlyCounts()) && !more() {
 			break
 		}
 	}

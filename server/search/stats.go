@@ -33,13 +33,6 @@ func (ix *Index) Stats() Stats {
 	return st
 }
 
-// Each visits the keys of all documents, in the order of their last change.
-func (ix *Index) Each(visit func(key []byte)) {
-	for n := ix.docs.after(0, ix.docs.next); n < ix.docs.next; n = ix.docs.after(n+1, ix.docs.next) {
-		visit(ix.docs.key(n))
-	}
-}
-
 // First returns the keys of some documents, most at most.
 func (ix *Index) First(most int) (keys [][]byte) {
 	for n := ix.docs.after(0, ix.docs.next); n < ix.docs.next && len(keys) < most; n = ix.docs.after(n+1, ix.docs.next) {

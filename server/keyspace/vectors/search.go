@@ -60,13 +60,14 @@ func (s *Set) Search(q *Query) []Found {
 func (s *Set) Effort(q *Query) int {
 	const (
 		perCandidate = 12  // vectors that are looked at
+		step         = 300 // bytes that stand for going from one to the next in the graph
 		attributes   = 500 // bytes that stand for the work of a filter
 	)
 	looks := min(q.EF*perCandidate, s.Len())
+	each := s.near.Width() + step
 	if q.Exact {
-		looks = s.Len()
+		looks, each = s.Len(), s.near.Width()
 	}
-	each := s.near.Width()
 	if q.Filter != nil {
 		each += attributes
 		if !q.Exact {
