@@ -162,9 +162,9 @@ func (m *Machine) shardOf(cluster, id string) *watch {
 	return nil
 }
 
-// heirPatience is how long a master that has given slots away may hear of it after the one that got them:
+// successorPatience is how long a master that has given slots away may hear of it after the one that got them:
 // clients are sent there at once.
-const heirPatience = time.Second
+const successorPatience = time.Second
 
 // waitsForSuccessor reports whether the successor of w is to be told first.
 func (m *Machine) waitsForSuccessor(w *watch) bool {
@@ -176,7 +176,7 @@ func (m *Machine) waitsForSuccessor(w *watch) bool {
 	if successor == nil || successor.agreed.Shard == nil || successor.master.info.Shard.Epoch >= successor.agreed.Shard.Epoch {
 		return false
 	}
-	due := w.gaveAt.Add(heirPatience)
+	due := w.gaveAt.Add(successorPatience)
 	w.wake(due)
 	return m.now.Before(due)
 }
@@ -201,7 +201,7 @@ func (m *Machine) shardTold(w *watch, n *node, ev SendReply) {
 		return
 	}
 	n.info.Shard.Epoch = max(n.info.Shard.Epoch, w.affirmed.epoch)
-	if !m.now.Before(w.gaveAt.Add(heirPatience)) {
+	if !m.now.Before(w.gaveAt.Add(successorPatience)) {
 		return // nobody waits for it: each master is confirmed all the time
 	}
 	for _, other := range m.watches {

@@ -70,7 +70,7 @@ type Options struct {
 	// AOFOffset returns up to which offset the stream is flushed to our append-only file; false
 	// if there is none. nil: there never is.
 	AOFOffset func() (Offset, bool)
-	// Alone is told that our data from disk hold so many bytes of writes that the master lacks. They may be
+	// Alone is told how many bytes of writes our data from disk hold that the master lacks. They may be
 	// replaced once it has returned. An attempt calls it on its goroutine; nil: nobody wants to know.
 	Alone func(bytes Offset)
 	// Dial reaches a master (TLS included, when replication uses it).

@@ -83,7 +83,7 @@ func (n *fakeNode) order(w *resp.Writer, words []string) {
 	w.Status("OK")
 }
 
-// inShards runs f when three sentinels lead a cluster of so many masters with a replica each. Between
+// inShards runs f when three sentinels lead a cluster of this number of masters with a replica each. Between
 // sentinels packets take half a millisecond, and what goes to their disks takes two.
 func inShards(t *testing.T, count int, f func(w *world, c *fakeCluster)) {
 	t.Helper()

@@ -36,7 +36,7 @@ func searchPart() part {
 		}}
 }
 
-// searchLoads are searches of one client. A tag is one of so many, each time another one.
+// searchLoads are searches of one client. Each search is for another tag.
 func searchLoads(documents int) []typeLoad {
 	var loads []typeLoad
 	add := func(name, title, query string) {

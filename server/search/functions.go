@@ -96,7 +96,7 @@ func substr(a []Cell) Cell {
 	return TextCell(s[from : from+n])
 }
 
-// place returns a number in a text of so many bytes, from either end; 0 for what is no number.
+// place returns a number in a text of the given length, from either end; 0 for what is no number.
 func place(f float64, size int) int {
 	if f != f {
 		return 0

@@ -89,7 +89,7 @@ func like(pattern, name string) bool {
 	return i == len(pattern)
 }
 
-// similar reports whether name differs from text by at most so many letters that are changed, added or
+// similar reports whether name differs from text by no more than most letters that are changed, added or
 // left out. rows is memory for one more than the letters of text.
 func similar(rows []int, text []rune, name string, most int) bool {
 	if d := utf8.RuneCountInString(name) - len(text); d > most || -d > most {

@@ -28,7 +28,7 @@ type Hybrid struct {
 
 	ix       *Index
 	searches []*Search
-	searched int // so many of them have ended
+	searched int // how many of them have ended
 }
 
 // The names of the columns that each row has.

@@ -13,7 +13,7 @@ import (
 // size, in two bytes. Then comes, as a varint, the length of what all keys begin with, times two, and these bytes.
 //
 // Keys that end in a number, like "user:1000", add one to the length. The lowest number follows as a varint, then how many
-// bits the others need, and how much higher each is, in so many bits. Of other keys, there is
+// bits the others need, and how much higher each is, in that number of bits. Of other keys, there is
 //
 //	a byte: how much of the one before it a key has, behind what all have (at most 15), times 16, plus
 //	        how many bytes follow (15: a varint has the rest of the number)

@@ -30,7 +30,7 @@ type pace struct{ gap, place uint8 }
 
 const paceMost = 15
 
-// paceFor suits a list that has so many postings at document doc, and texts with so many words.
+// paceFor suits a list that has this number of postings at document doc, and texts of this number of words.
 func paceFor(postings, doc, words uint32) pace {
 	gap := bits.Len32(doc/max(postings, 1)*7/10) - 1
 	return pace{uint8(min(max(gap, 0), paceMost)), uint8(min(bits.Len32(words-1), paceMost))}
@@ -60,7 +60,7 @@ func (w *bitWriter) flush() {
 	w.n -= 32
 }
 
-// number appends v, which has at least so many bits: small numbers take one more, and larger ones two more for each
+// number appends v, with a least number of bits: small numbers take one more, and larger ones two more for each
 // power of two.
 func (w *bitWriter) number(v uint32, least uint8) {
 	x := uint64(v) + 1<<least

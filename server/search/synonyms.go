@@ -28,7 +28,7 @@ const (
 	synonymsMost   = 100000
 )
 
-// Fits tells why so many words cannot be added to a group.
+// Fits tells why this number of words cannot be added to a group.
 func (s *Synonyms) Fits(group string, words int) error {
 	if g := s.groups[group]; words > groupWordsMost || g != nil && len(g.Words)+words > groupWordsMost {
 		return fmt.Errorf("A synonym group has at most %d words", groupWordsMost)

@@ -14,7 +14,7 @@ type work struct {
 	chosen  []near
 	linked  []near
 	left    int // of what a change may cost
-	looked  int // at so many places the last walk has looked
+	looked  int // how many places the last walk has looked at
 }
 
 func (w *work) bytes() int64 {
