@@ -18,6 +18,9 @@ import "slices"
 //	block  …  end
 //	global.get $depth  i32.const 1  i32.sub  global.set $depth
 //
+// An instruction that fills or copies any number of bytes or entries takes a round for each 64 of them
+// first, and calls the server if none is left. Their number is its last operand, which $length keeps meanwhile.
+//
 // $poll becomes the last of the imported functions: the numbers of all that follow grow by one.
 
 // rounds is how often a module goes on before it calls the server.
@@ -54,6 +57,7 @@ type counter struct {
 	locals   uint64   // of all functions
 
 	sequence, enter, leave []byte // see above: what comes before a round, a block and its end
+	bulk                   []byte // and before an instruction that fills or copies
 }
 
 // functionType is the parameters and results of functions.
@@ -268,21 +272,25 @@ func (c *counter) ownGlobals(r *reader) []byte {
 		body = w.out
 		c.globals++
 	}
-	for _, first := range []uint32{rounds, 0} {
+	for _, first := range []uint32{rounds, 0, 0} { // $rounds, $depth, $length
 		body = append(body, 0x7f, 1, opI32Const)
 		body = append(appendS32(body, first), opEnd)
 	}
 	c.makeSequences()
-	return append(appendU32(nil, uint32(n+2)), body...)
+	return append(appendU32(nil, uint32(n+3)), body...)
 }
 
 // makeSequences writes the instructions that are added.
 func (c *counter) makeSequences() {
-	const i32Add, i32Sub, i32Eqz = 0x6a, 0x6b, 0x45
+	const i32Add, i32Sub, i32Eqz, i32Less, i32Shift = 0x6a, 0x6b, 0x45, 0x48, 0x76
 	get, set := appendU32([]byte{opGlobalGet}, c.globals), appendU32([]byte{opGlobalSet}, c.globals)
 	getDepth, setDepth := appendU32([]byte{opGlobalGet}, c.globals+1), appendU32([]byte{opGlobalSet}, c.globals+1)
-	c.sequence = slices.Concat(get, []byte{opI32Const, 1, i32Sub}, set, get, []byte{i32Eqz, opIf, noResult}, getDepth,
+	getLength, setLength := appendU32([]byte{opGlobalGet}, c.globals+2), appendU32([]byte{opGlobalSet}, c.globals+2)
+	poll := slices.Concat([]byte{opIf, noResult}, getDepth,
 		appendU32([]byte{opCall}, c.imported), appendS32([]byte{opI32Const}, rounds), set, []byte{opEnd})
+	c.sequence = slices.Concat(get, []byte{opI32Const, 1, i32Sub}, set, get, []byte{i32Eqz}, poll)
+	c.bulk = slices.Concat(setLength, get, getLength, []byte{opI32Const, 6, i32Shift, i32Sub}, set,
+		get, []byte{opI32Const, 1, i32Less}, poll, getLength)
 	c.enter = slices.Concat(getDepth, []byte{opI32Const, 1, i32Add}, setDepth, []byte{opBlock})
 	c.leave = slices.Concat(getDepth, []byte{opI32Const, 1, i32Sub}, setDepth, []byte{opEnd})
 }

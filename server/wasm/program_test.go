@@ -389,3 +389,16 @@ func BenchmarkCalls(b *testing.B) {
 		})
 	}
 }
+
+// Filling and copying count by their length: the server is called in the middle, though there is no loop.
+func TestBulkWorkIsCounted(t *testing.T) {
+	const memoryCopy, memoryFill, pages = 10, 11, 16
+	for name, op := range map[string][]byte{"fill": {opMore, memoryFill, 0}, "copy": {opMore, memoryCopy, 0, 0}} {
+		once := code(i32(1), i32(0), i32(pages*pageSize-1), op)
+		p := compile(t, source{description: describeCommands("bulk", "t.bulk"), pages: pages,
+			functions: []sourceFunction{{export: "t.bulk", body: slices.Repeat(once, 5000)}}})
+		if got, want := run(p, &server{most: 3}, 0), "-ERR module bulk: it runs for too long"; got != want {
+			t.Errorf("%s: answer %q, want %q", name, got, want)
+		}
+	}
+}

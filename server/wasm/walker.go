@@ -150,7 +150,8 @@ func (w *walker) unknown(op uint32) {
 	}
 }
 
-// more passes over the operands of conversions, and of work on tables and on parts of the memory.
+// more passes over the operands of conversions, and of work on tables and on parts of the memory. Such
+// work is counted.
 func (w *walker) more() {
 	const (
 		lastConversion = 7
@@ -168,7 +169,11 @@ func (w *walker) more() {
 	case op == memoryInit, op == memoryCopy, op == tableInit, op == tableCopy:
 		w.r.u32()
 		w.r.u32()
-	case op == dataDrop, op == memoryFill, op == elemDrop, tableCopy < op && op <= tableFill:
+		w.out = append(w.out, w.bulk...)
+	case op == memoryFill, op == tableFill:
+		w.r.u32()
+		w.out = append(w.out, w.bulk...)
+	case op == dataDrop, op == elemDrop, tableCopy < op && op < tableFill:
 		w.r.u32()
 	default:
 		w.unknown(op)
