@@ -196,6 +196,7 @@ func (s *Server) readFrom(c *session) bool {
 		return false
 	}
 	s.stats.reads++
+	s.stats.threadedReads += uint64(min(s.threads, 1))
 	s.rest.Read(c.readAt, s.turnMono)
 	c.readAt = s.turnMono
 	s.stats.netIn += uint64(n)

@@ -48,6 +48,7 @@ const writeMost = 1 << 20
 // session has ended.
 func (c *session) write(n int) bool {
 	c.srv.stats.writes++
+	c.srv.stats.threadedWrites += uint64(min(c.srv.threads, 1))
 	for most := writeMost; n > 0; {
 		buf := c.firstOutput()
 		took, err := c.conn.Send(buf[c.sent:min(c.sent+n, len(buf))])

@@ -36,6 +36,7 @@ type stats struct {
 	expiredPartsBefore            int64 // the same
 	evictedScriptsBefore          int   // the same
 	reads, writes                 uint64
+	threadedReads, threadedWrites uint64 // of those, while threads served the sockets
 	replyShrinks, replyExpands    uint64
 	ops, in, out, replIn, replOut rate
 	clientOps                     rate // without upkeep
