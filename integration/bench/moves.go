@@ -12,7 +12,6 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/vedette-ha/vedette/internal/child"
-	"github.com/vedette-ha/vedette/internal/loopback"
 	"github.com/vedette-ha/vedette/internal/slot"
 )
 
@@ -58,11 +57,11 @@ func runMoves(ctx context.Context, b *bench) error {
 
 // moveSlots has the first master of a new cluster give slots to the second one, while a client asks both.
 func (b *bench) moveSlots(ctx context.Context, setting, name string) (figures, error) {
-	bin := b.vedette
+	side := ours
 	if setting == theirs {
-		bin = b.redis
+		side = theirs
 	}
-	c, err := loopback.StartCluster(ctx, loopback.ClusterConfig{Dir: b.dir, Ports: b.ports, Nodes: []string{bin, bin, bin}, Masters: 3, Timeout: 15 * time.Second})
+	c, err := b.startCluster(ctx, side, 3, 3, 15*time.Second)
 	if err != nil {
 		return nil, err
 	}
