@@ -105,10 +105,7 @@ func (m *Machine) changed(c Command, r Result) {
 		return
 	}
 	if b, ok := c.Body.(Remove); ok && m.state.Master(b.Name) == nil {
-		delete(m.scripts, b.Name) // if it is monitored again it has no scripts
-		delete(m.asked, b.Name)
-		delete(m.seen, b.Name)
-		delete(m.left, b.Name)
+		m.forgetOwn(b.Name)
 	}
 	if !r.OK() {
 		if _, partly := c.Body.(Set); !partly {
@@ -145,6 +142,14 @@ func (m *Machine) changed(c Command, r Result) {
 	m.dirty = true
 }
 
+// forgetOwn forgets what only this sentinel knows of a master: the next one of that name does not have it.
+func (m *Machine) forgetOwn(name string) {
+	delete(m.scripts, name)
+	delete(m.asked, name)
+	delete(m.seen, name)
+	delete(m.left, name)
+}
+
 // sync brings all watches in line with the state in force. If it is quiet, the only event it
 // publishes is +monitor for new masters.
 func (m *Machine) sync(cause Command, quiet bool) {
@@ -155,8 +160,13 @@ func (m *Machine) sync(cause Command, quiet bool) {
 	m.quiet = quiet
 	m.announceEpoch(nil)
 	for _, w := range slices.Clone(m.watches) {
-		if m.state.Master(w.name) == nil {
-			m.stopWatching(w)
+		if m.state.Master(w.name) != nil {
+			continue
+		}
+		m.stopWatching(w)
+		if shard := w.agreed.Shard; shard != nil { // its cluster was given back
+			m.forgetOwn(w.name)
+			m.forgetOwn(shard.Cluster)
 		}
 	}
 	for i := range m.state.Masters {
@@ -219,6 +229,9 @@ func (m *Machine) startWatching(master *Master, cause Command) {
 	})
 	m.watches = slices.Insert(m.watches, i, w)
 	m.agenda.add(w)
+	if master.Shard != nil {
+		m.inherit(w, cause)
+	}
 	w.master = m.addNode(w, w.agreed.Addr, RoleMaster)
 	for _, r := range w.agreed.Replicas {
 		n := m.addNode(w, r.Addr, RoleSlave)

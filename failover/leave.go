@@ -75,6 +75,7 @@ func (m *Machine) followLeave(b ClusterLeave, c Command) {
 	case w == nil:
 	case m.state.Master(b.Name) == nil:
 		m.stopWatching(w)
+		m.forgetOwn(b.Name)
 	default:
 		m.align(b.Name, c)
 		if n := w.node(b.Addr); n != nil && n != w.master {

@@ -345,6 +345,8 @@ func (m *Machine) NoLossObjection(name string, s *Settings) string {
 		return "a failover is running"
 	case !w.master.up || w.master.infoAt.IsZero() || w.master.sdown.down:
 		return fmt.Sprintf("the master %s does not answer this sentinel", m.Shown(w.agreed.Addr))
+	case w.agreed.Shard == nil && w.master.info.Shard.ID != "":
+		return "the sentinels have not taken over its cluster yet"
 	case w.master.info.NoLoss.Copy == "":
 		return fmt.Sprintf("the master %s is not a Vedette that knows it", m.Shown(w.agreed.Addr))
 	}

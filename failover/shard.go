@@ -76,3 +76,20 @@ func (m *Machine) leadShard(w *watch) {
 		}
 	}
 }
+
+// inherit gives a shard that is watched from now on what sentinel.conf says of its cluster, and only this
+// sentinel knows: the scripts, and the settings that are not in force yet. One that joins later has the
+// scripts of the others.
+func (m *Machine) inherit(w *watch, cause Command) {
+	cluster := w.agreed.Shard.Cluster
+	_, joins := cause.Body.(ClusterGive)
+	if a := m.asked[cluster]; a != nil && !joins && m.asked[w.name] == nil {
+		m.asked[w.name] = &askedState{Asked: a.Asked}
+	}
+	for _, name := range []string{w.name, cause.Master(), cluster, ShardName(cluster, 1)} {
+		if scripts, there := m.scripts[name]; there {
+			m.scripts[w.name] = scripts
+			return
+		}
+	}
+}

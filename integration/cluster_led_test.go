@@ -2,7 +2,9 @@ package integration
 
 import (
 	"fmt"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -270,4 +272,27 @@ func countAt(t *testing.T, node string, n int) {
 			return err
 		})
 	}
+}
+
+// What sentinel.conf says of a cluster holds for its shards: no-loss operation, and scripts.
+func TestShardsFollowTheFile(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 2, "")
+	script, told := filepath.Join(t.TempDir(), "notify"), filepath.Join(t.TempDir(), "told")
+	if err := os.WriteFile(script, []byte("#!/bin/sh\necho \"$@\" >> "+told+"\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	s := &set{t: t, quorum: 2, first: c.Nodes[0].Port, directives: fmt.Sprintf("sentinel no-loss %s yes\nsentinel notification-script %[1]s %s\n", setName, script)}
+	for range 3 {
+		s.addSentinel(vedette)
+	}
+	eventually(t, patience, func() error {
+		text, _ := os.ReadFile(told)
+		for _, shard := range []string{"/1 ", "/2 "} {
+			if want := "+no-loss master " + setName + shard; !strings.Contains(string(text), want) {
+				return fmt.Errorf("no %q in\n%s", want, text)
+			}
+		}
+		return nil
+	})
 }
