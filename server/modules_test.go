@@ -16,25 +16,11 @@ func TestModuleTypesEverywhere(t *testing.T) {
 	debug := func(c *config.Config) { c.EnableDebugCommand = config.ActionYes }
 	master, early, late := ours(t, debug), ours(t, debug), ours(t, debug)
 	early.follow(master)
-	for i, name := range []string{"json", "sketches", "timeseries", "vectors", "suggestions"} {
-		text, err := os.ReadFile("command/testdata/examples/" + name + ".txt")
-		if err != nil {
-			t.Fatal(err)
-		}
+	for i, name := range examplePages() {
 		if i == 1 {
 			late.follow(master)
 		}
-		for _, line := range strings.Split(string(text), "\n") {
-			words, _ := conf.SplitArgs(line)
-			if len(words) > 1 && !strings.ContainsAny(line[:1], "#=") {
-				words[1] = name + words[1] // a key for each page; errors do not matter
-				args := make([]any, len(words))
-				for i := range words {
-					args[i] = words[i]
-				}
-				_, _ = master.c.Do(t.Context(), args...)
-			}
-		}
+		master.playExamples(name)
 	}
 	early.inStep(master)
 	late.inStep(master)
@@ -53,6 +39,48 @@ func TestModuleTypesEverywhere(t *testing.T) {
 	if got := master.do("DEBUG DIGEST"); got != want {
 		t.Error("after DEBUG RELOAD the master differs")
 	}
+}
+
+func examplePages() []string {
+	return []string{"json", "sketches", "timeseries", "vectors", "suggestions"}
+}
+
+// playExamples sends the commands of a page of examples. Their keys begin with its name.
+func (n *node) playExamples(name string) {
+	text, err := os.ReadFile("command/testdata/examples/" + name + ".txt")
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	for _, line := range strings.Split(string(text), "\n") {
+		words, _ := conf.SplitArgs(line)
+		if len(words) > 1 && !strings.ContainsAny(line[:1], "#=") {
+			words[1] = name + words[1]
+			args := make([]any, len(words))
+			for i := range words {
+				args[i] = words[i]
+			}
+			_, _ = n.c.Do(n.t.Context(), args...) // errors do not matter
+		}
+	}
+}
+
+// Values of all types can be written as commands: so they go into an append-only file without RDB, and to
+// the target of a move.
+func TestModuleTypesAsCommands(t *testing.T) {
+	n := ours(t, func(c *config.Config) {
+		c.EnableDebugCommand, c.AppendOnly, c.AOFUseRDBPreamble = config.ActionYes, true, false
+	})
+	for _, name := range examplePages() {
+		n.playExamples(name)
+	}
+	n.load(counters)
+	n.want("COUNTER.HIT own a b a", "3")
+	want, keys := n.do("DEBUG DIGEST"), n.do("DBSIZE")
+	n.do("BGREWRITEAOF")
+	eventually(t, "rewritten", func() bool { return n.info("aof_rewrite_in_progress") == "0" && n.info("aof_rewrites") != "0" })
+	n.want("DEBUG LOADAOF", "OK")
+	n.want("DBSIZE", keys)
+	n.want("DEBUG DIGEST", want)
 }
 
 // A user may have the commands of one type only: each category has commands.

@@ -151,6 +151,12 @@ func (w *Writer) putModule(v *Value) {
 	for i := range v.Parts {
 		w.putPart(&v.Parts[i])
 	}
+	if v.Packed != nil {
+		parts := *v.Packed // a copy: Next uses them up
+		for p, ok := parts.Next(); ok; p, ok = parts.Next() {
+			w.putPart(&p)
+		}
+	}
 	if v.EachPart != nil {
 		v.EachPart(w.putPart)
 	}
