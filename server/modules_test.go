@@ -94,3 +94,13 @@ func TestModuleCategories(t *testing.T) {
 		}
 	}
 }
+
+// A place of a TOPK list that was free is so after loading, too: nothing is driven out of it.
+func TestFreePlacesOfTopLists(t *testing.T) {
+	n := ours(t, func(c *config.Config) { c.EnableDebugCommand = config.ActionYes })
+	n.want("TOPK.RESERVE top 3", "OK")
+	n.want("DEBUG RELOAD", "OK")
+	if v, err := n.c.Do(t.Context(), "TOPK.ADD", "top", "a"); err != nil || !v.Array[0].Null {
+		t.Errorf("TOPK.ADD = %+v, %v", v, err)
+	}
+}

@@ -74,7 +74,10 @@ func (t *Top) Add(item []byte, n uint32) []byte {
 		t.sink(i)
 		return nil
 	}
-	out := t.heap[0].name
+	var out []byte
+	if t.heap[0].count > 0 {
+		out = t.heap[0].name
+	}
 	t.index.forget(&t.heap[0])
 	t.heap[0] = topItem{print, most, append([]byte{}, item...)}
 	t.index.put(t.heap, 0)
