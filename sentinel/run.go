@@ -72,8 +72,11 @@ func (s *Sentinel) Run(ctx context.Context) error {
 		s.opts.Ready()
 	}
 	s.checkOwnScripts(ownScripts(s.opts.Config.Initial))
-	wg.Go(func() { s.fail(s.quorum.Run(ctx)) })
-	wg.Go(func() { s.rewriteLoop(ctx) })
+	storing, closeStore := context.WithCancel(context.WithoutCancel(ctx)) // the last rewrite needs the store
+	defer closeStore()
+	wg.Go(func() { s.fail(s.quorum.Run(storing)) })
+	var rewrites sync.WaitGroup
+	rewrites.Go(func() { s.rewriteLoop(ctx) })
 	wg.Go(func() { s.scripts.run(ctx) })
 	wg.Go(func() { s.watchPasswords(ctx) })
 	wg.Go(func() { s.checkLogins(ctx) })
@@ -81,10 +84,16 @@ func (s *Sentinel) Run(ctx context.Context) error {
 		s.quorum.SawSentinel(k.ID, k.Addr.String())
 	}
 	boot, err := randomHex(s.opts.Random, 8)
+	lp := s.newLoop(ctx, boot)
 	if err == nil {
-		err = s.newLoop(ctx, boot).run(ctx)
+		err = lp.run(ctx)
 	}
 	s.stop(err)
+	late := time.AfterFunc(lastRewriteMost, closeStore)
+	rewrites.Wait()
+	lp.lastRewrite()
+	late.Stop()
+	closeStore()
 	err = context.Cause(ctx)
 	wanted := errors.Is(err, errShutdown) || errors.Is(err, context.Canceled)
 	if wanted {
@@ -188,101 +197,6 @@ func (s *Sentinel) reported(ctx context.Context, ev any) {
 	select {
 	case s.reports <- ev:
 	case <-ctx.Done():
-	}
-}
-
-// rewriteRest is the pause after a rewrite of sentinel.conf, for each master in it. A file with a thousand
-// masters must not keep the loop and the disk busy. One with a few is written almost at once, since
-// operators read it after a switch.
-const rewriteRest = time.Millisecond
-
-// rewriteLoop writes sentinel.conf when something in it has changed. Changes during a rewrite, or the pause
-// after it, lead to one more rewrite together. If the file cannot be written, that is logged once.
-func (s *Sentinel) rewriteLoop(ctx context.Context) {
-	failing := false
-	for {
-		select {
-		case <-s.rewrite:
-		case <-ctx.Done():
-			return
-		}
-		masters, err := s.flushConfig(ctx)
-		switch {
-		case ctx.Err() != nil:
-			return
-		case err != nil && !failing:
-			s.log.Warn().Err(err).Msg("sentinel.conf cannot be rewritten: it is out of date. The store in dir has the current state")
-		case err == nil && failing:
-			s.log.Info().Msg("sentinel.conf can be rewritten again")
-		}
-		failing = err != nil
-		select {
-		case <-time.After(time.Duration(masters) * rewriteRest):
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-// flushConfig writes sentinel.conf now, and returns how many masters are in it.
-func (s *Sentinel) flushConfig(ctx context.Context) (masters int, err error) {
-	if s.opts.Rewrite == nil {
-		return 0, nil
-	}
-	var st State
-	if err := s.do(ctx, func(lp *loop) { st = lp.state() }); err != nil {
-		return 0, err
-	}
-	s.rewriting.Lock()
-	defer s.rewriting.Unlock()
-	masters = len(st.Agreed.Masters)
-	edits, agreed := s.quorum.Edits(), quorum.DirectivesOf(st.Agreed)
-	for _, edit := range edits {
-		st.Agreed.Apply(0, edit) // it is only in the file yet: without this the rewrite would lose it
-	}
-	if !quorum.Removals(edits) {
-		return masters, s.opts.Rewrite(st) // the store still treats the edits as new after a restart
-	}
-	if err := s.quorum.SaveDirectives(agreed); err != nil {
-		return masters, err
-	}
-	if err := s.opts.Rewrite(st); err != nil {
-		return masters, err
-	}
-	return masters, s.quorum.FileWritten()
-}
-
-// state returns everything that the sentinel writes into sentinel.conf.
-func (lp *loop) state() State {
-	a := lp.m.Agreed().Clone()
-	known := map[string][]KnownSentinel{}
-	for i := range a.Masters {
-		name := a.Masters[i].Name
-		if addr, sought := lp.m.Sought(name); sought {
-			a.Masters[i].Addr = addr
-		}
-		lp.addReplicas(&a.Masters[i])
-		a.Masters[i].Settings.SetScripts(lp.m.Scripts(name))
-		lp.m.KeepAsked(name, &a.Masters[i].Settings)
-		lp.m.EachSentinel(name, func(id string, addr failover.Addr) {
-			known[name] = append(known[name], KnownSentinel{ID: id, Addr: addr})
-		})
-	}
-	for _, k := range lp.pruneUnmet() {
-		for _, name := range k.Masters {
-			known[name] = append(known[name], k)
-		}
-	}
-	return State{MyID: lp.s.id, Config: lp.s.settings(), Agreed: a, Known: known, Users: lp.s.userLines()}
-}
-
-// addReplicas adds the replicas that only this sentinel knows of, since no cluster is
-// formed.
-func (lp *loop) addReplicas(m *failover.Master) {
-	for _, v := range lp.m.Replicas(time.Now(), m.Name) {
-		if !slices.ContainsFunc(m.Replicas, func(r failover.Replica) bool { return r.Addr == v.Node.Addr }) {
-			m.Replicas = append(m.Replicas, failover.Replica{Addr: v.Node.Addr, RunID: v.RunID})
-		}
 	}
 }
 

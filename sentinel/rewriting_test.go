@@ -1,0 +1,41 @@
+package sentinel
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/vedette-ha/vedette/internal/memnet"
+)
+
+// What has changed just before the end is written then. Without a change the file stays as it is: an
+// operator may have edited it for the next start.
+func TestLastRewrite(t *testing.T) {
+	for changed, want := range map[bool]int32{true: 2, false: 1} {
+		for range 10 { // the order of goroutines differs
+			synctest.Test(t, func(t *testing.T) {
+				var written atomic.Int32
+				s, stop := runOn(t, memnet.New(1).Host("10.0.0.1"), Options{Log: zerolog.Nop(),
+					Rewrite: func(State) error {
+						time.Sleep(time.Second)
+						written.Add(1)
+						return nil
+					}})
+				time.Sleep(time.Minute)
+				written.Store(0)
+				signal(s.rewrite)
+				synctest.Wait()
+				if changed { // while the file is being written
+					signal(s.rewrite)
+				}
+				stop()
+				if got := written.Load(); got != want {
+					t.Errorf("%d rewrites, want %d", got, want)
+				}
+			})
+		}
+	}
+}
