@@ -135,6 +135,11 @@ func (s *Server) serveBusy() {
 	if err != nil {
 		return // the loop will see it, too
 	}
+	for _, ev := range s.batch { // no wait reports what has been read ahead
+		if c, ok := ev.Owner.(*session); ok && c.ahead != nil {
+			evs = append(evs, endpoint.Event{Owner: c, Readable: true})
+		}
+	}
 	for i := range evs {
 		if evs[i].Owner != any(by) && !s.stopped {
 			s.handle(&evs[i])

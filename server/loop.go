@@ -37,15 +37,7 @@ func (s *Server) loop(ctx context.Context) error {
 			return err
 		}
 		s.startTurn()
-		for i := range evs {
-			if s.stopped {
-				break // what a client sends after the last save is not acknowledged
-			}
-			if s.threads > 0 && i%keyspace.WarmMax == 0 {
-				s.warmAhead(evs[i:])
-			}
-			s.handle(&evs[i])
-		}
+		s.handleAll(evs)
 		s.runInbox()        // first: the steps below continue the work that other goroutines have finished
 		s.runTimers()       // before output: what they send leaves in this turn
 		s.stepLoading()     // before replication, which waits for its end
@@ -159,14 +151,31 @@ func (s *Server) resumeSessions() {
 	for _, c := range todo {
 		c.resuming = false
 		if !c.closed && !c.isBlocked() {
+			s.cmdMono = s.mono()
 			c.consume(nil)
 		}
 	}
 }
 
+// handleAll serves the connections that are ready, some at a time.
+func (s *Server) handleAll(evs []endpoint.Event) {
+	for i := range evs {
+		if s.stopped {
+			break // what a client sends after the last save is not acknowledged
+		}
+		if i%keyspace.WarmMax == 0 && i+1 < len(evs) {
+			s.batch = evs[i:min(i+keyspace.WarmMax, len(evs))]
+			s.readAhead(s.batch)
+		}
+		s.handle(&evs[i])
+	}
+	s.batch = nil
+}
+
 func (s *Server) handle(ev *endpoint.Event) {
 	if b, ok := ev.Owner.(*busLink); ok {
 		b.ready(ev)
+		s.cmdMono = s.mono()
 		return
 	}
 	c, ok := ev.Owner.(*session)
@@ -175,6 +184,7 @@ func (s *Server) handle(ev *endpoint.Event) {
 	}
 	if ev.Writable && (c.held || !c.outQueued) { // what is queued may have to wait: see holding
 		c.flush()
+		s.cmdMono = s.mono()
 	}
 	switch {
 	case !ev.Readable || c.closed:
@@ -187,13 +197,17 @@ func (s *Server) handle(ev *endpoint.Event) {
 
 // readFrom reads what has arrived, once, and executes it. It reports whether there was something.
 func (s *Server) readFrom(c *session) bool {
-	buf, fresh := c.readBuffer(s.rbuf)
-	n, err := c.read(buf)
-	if err != nil {
-		if !errors.Is(err, endpoint.ErrAgain) {
-			c.close(byItself)
+	buf, n, fresh := c.ahead, len(c.ahead), true
+	if c.ahead = nil; buf == nil {
+		buf, fresh = c.readBuffer(s.rbuf)
+		var err error
+		if n, err = c.read(buf); err != nil {
+			if !errors.Is(err, endpoint.ErrAgain) {
+				c.close(byItself)
+			}
+			return false
 		}
-		return false
+		s.cmdMono = s.mono()
 	}
 	s.stats.reads++
 	s.stats.threadedReads += uint64(min(s.threads, 1))

@@ -14,8 +14,6 @@ type endless struct {
 	reads int
 }
 
-func (e *endless) Peek() []byte { return nil }
-
 func (e *endless) Read(p []byte) (int, error) {
 	e.reads++
 	command := request("SET", "key", "value")

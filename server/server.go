@@ -108,7 +108,8 @@ type Server struct {
 	// The time.
 	started           time.Time
 	startedUnix       int64
-	turnMono, cmdMono time.Duration // since started
+	turnMono          time.Duration // when this turn began, since started
+	cmdMono           time.Duration // when the next command begins: set after each, and after other work
 	lastTurn          time.Duration // how long the last turn took
 	turnWall, execNow int64         // Unix ms
 	execMicros        int64         // execNow in µs, once a command has asked; 0 before
@@ -164,6 +165,8 @@ type Server struct {
 
 	// Memory that is lent and used again.
 	rbuf     []byte
+	ahead    []byte                   // see readAhead
+	batch    []endpoint.Event         // whose bytes are there
 	warmed   byte                     // see session.warm: means nothing
 	elements [keyspace.WarmMax][]byte // of session.warmElements
 	streams  stream.Packer
@@ -222,6 +225,7 @@ func New(o Options) (*Server, error) {
 		arrived: make(chan net.Conn, inboxSize),
 		done:    make(chan struct{}),
 		rbuf:    make([]byte, readSize),
+		ahead:   make([]byte, 2*readSize),
 		runID:   randomHex(40),
 		os:      systemName(),
 		started: time.Now(),

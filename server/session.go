@@ -35,6 +35,7 @@ type session struct {
 	// What it sends, and the command that runs.
 	parser      resp.Parser
 	in          []byte // bytes received and not yet executed; nil when there are none
+	ahead       []byte // bytes in Server.ahead, which come first; only within a turn, and while in is empty
 	gives       bool   // the command that runs may keep its memory
 	given       bool   // the command has kept it: in must not be written to
 	lent        int    // bytes of the loop's buffer that are being executed
@@ -296,9 +297,6 @@ func (c *session) keep(rest []byte, fresh bool) {
 
 // execute runs the complete commands in buf and returns how many bytes they took.
 func (c *session) execute(buf []byte) (used int) {
-	if c.srv.threads == 0 || c.lent == 0 { // threads have read: that took no time since the last command
-		c.srv.cmdMono = c.srv.mono()
-	}
 	warm := 0 // how many of the next commands find their keys in the cache
 	for !c.closed && c.leaves == goesOn && c.doomed == goesOn && !c.isBlocked() && !c.srv.stopped {
 		args, n, err := c.parser.Next(buf[used:], c.limits())
@@ -311,7 +309,7 @@ func (c *session) execute(buf []byte) (used int) {
 			return used
 		}
 		if warm--; warm <= 0 && used+n < len(buf) {
-			warm = c.warm(buf[used+n:])
+			warm = c.warm(buf[used:])
 		}
 		if len(args) > 0 {
 			c.give(buf, used, n)

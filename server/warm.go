@@ -80,37 +80,42 @@ func (c *session) warmElements(large keyspace.Warmer, buf []byte) (n int) {
 	return n
 }
 
-// warmAhead does for the next clients what warm does for the next commands of one, as far as
-// what they sent is there: threads have read it.
-func (s *Server) warmAhead(evs []endpoint.Event) {
+// readAhead reads what the next clients have sent before any of it is executed, and does for their
+// first commands what warm does for those of one client.
+func (s *Server) readAhead(evs []endpoint.Event) {
 	var (
 		keys [keyspace.WarmMax][]byte
 		db   *keyspace.DB
 		n    int
 	)
-	for i := range evs[:min(len(evs), len(keys))] {
+	room := s.ahead
+	for i := range evs {
 		c, ok := evs[i].Owner.(*session)
-		if !ok || c.closed || len(c.in) > 0 {
+		if !ok || !evs[i].Readable || !c.readsAhead() || len(room) < readSize {
 			continue
 		}
-		args, used := resp.Peek(c.conn.Peek())
-		if used == 0 {
-			continue
+		size, err := c.conn.Read(room[:readSize])
+		if err != nil {
+			continue // readFrom finds the same
 		}
-		if db == nil {
-			if db = c.ctx.DB; db.Len() < warmWorth {
-				return
-			}
-		}
-		if c.ctx.DB == db {
+		c.ahead, room = room[:size], room[size:]
+		args, used := resp.Peek(c.ahead)
+		if used > 0 && (db == nil || db == c.ctx.DB) {
 			key := keyAmong(args)
-			keys[n] = key[:min(len(key), warmKeyMax)]
+			db, keys[n] = c.ctx.DB, key[:min(len(key), warmKeyMax)]
 			n++
 		}
 	}
-	if n > 1 {
+	if n > 1 && db.Len() >= warmWorth {
 		s.warmed ^= db.Warm(keys[:n])
 	}
+	s.cmdMono = s.mono()
+}
+
+// readsAhead reports whether the next bytes begin a command that is executed as soon as it is the
+// session's turn. Only our master can be made to wait by somebody else.
+func (c *session) readsAhead() bool {
+	return !c.closed && c.ahead == nil && len(c.in) == 0 && !c.isBlocked() && c.upload == nil && c.receives == nil
 }
 
 // keyAmong is the argument that is a key: mostly the first, with EVALSHA the third.

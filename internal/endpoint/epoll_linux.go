@@ -57,7 +57,7 @@ type epoll struct {
 	rests        uint // made so far
 
 	crew    *crew       // the threads of a loop; nil in a thread
-	mayRest func() bool // asked once asleep says that others must wake it; nil: it may
+	mayRest func() bool // asked once asleep says that others must wake it
 	asleep  atomic.Bool
 	began   time.Time
 	slept   atomic.Int64 // for how long since then, in ns, without now
@@ -130,22 +130,25 @@ func (e *epoll) look(evs []Event, timeout time.Duration) ([]Event, error) {
 	return evs, nil
 }
 
-// epollWait asks without blocking first, by a raw call that spares the scheduler's
-// hand-over; only then does it wait, by a call the scheduler knows of.
+// epollWait waits in a call that the scheduler knows of. One that must not wait is a raw call, which
+// spares the hand-over. So is a first look where threads work together: to sleep costs them a wake-up.
 func (e *epoll) epollWait(timeout time.Duration) (int, error) {
-	n, _, errno := syscall.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(e.epfd),
-		uintptr(unsafe.Pointer(&e.evs[0])), maxEvents, 0, 0, 0)
-	if errno != 0 {
-		return 0, errno
-	}
-	if n > 0 || timeout == 0 {
-		return int(n), nil
+	alone := e.crew != nil && !e.crew.busy()
+	if timeout == 0 || !alone {
+		n, _, errno := syscall.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(e.epfd),
+			uintptr(unsafe.Pointer(&e.evs[0])), maxEvents, 0, 0, 0)
+		if errno != 0 {
+			return 0, errno
+		}
+		if n > 0 || timeout == 0 {
+			return int(n), nil
+		}
 	}
 	ms := -1
 	if timeout > 0 {
 		ms = int((timeout + time.Millisecond - 1) / time.Millisecond)
 	}
-	if e.mayRest == nil {
+	if alone {
 		return unix.EpollWait(e.epfd, e.evs[:], ms)
 	}
 	return e.sleep(ms)
@@ -301,7 +304,8 @@ func (c *fdConn) Read(p []byte) (int, error) {
 		return 0, ErrAgain
 	}
 	p = p[:min(len(p), atOnce)]
-	n, _, errno := syscall.RawSyscall(unix.SYS_READ, uintptr(c.fd), uintptr(unsafe.Pointer(&p[0])), uintptr(len(p)))
+	// Not read, which takes a detour through the kernel's code for files.
+	n, _, errno := syscall.RawSyscall6(unix.SYS_RECVFROM, uintptr(c.fd), uintptr(unsafe.Pointer(&p[0])), uintptr(len(p)), 0, 0, 0)
 	if errno != 0 {
 		return 0, ioError(errno)
 	}
@@ -312,9 +316,6 @@ func (c *fdConn) Read(p []byte) (int, error) {
 }
 
 func (c *fdConn) Receive(p []byte) (int, error) { return c.Read(p) }
-
-// Peek returns nothing: the kernel has the bytes.
-func (c *fdConn) Peek() []byte { return nil }
 
 func (c *fdConn) Write(p []byte) (int, error) {
 	if len(p) == 0 {

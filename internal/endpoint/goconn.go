@@ -149,9 +149,6 @@ func (c *goConn) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// Peek returns nothing: another goroutine has the bytes.
-func (c *goConn) Peek() []byte { return nil }
-
 func (c *goConn) Write(p []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -45,13 +45,6 @@ func (s *socket) Receive(p []byte) (int, error) {
 	return s.native.Read(p)
 }
 
-func (s *socket) Peek() []byte {
-	if l := s.line; l != nil {
-		return l.in
-	}
-	return nil
-}
-
 func (s *socket) Write(p []byte) (int, error) {
 	if l := s.line; l != nil && !l.home {
 		return l.write(p)

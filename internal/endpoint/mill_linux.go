@@ -81,7 +81,6 @@ func (g *Grist) Send(p []byte) (int, error) { return g.Write(p) }
 
 // The rest of a Conn.
 
-func (g *Grist) Peek() []byte               { return nil }
 func (g *Grist) WantWrite(bool)             {}
 func (g *Grist) Close()                     {}
 func (g *Grist) RemoteAddr() string         { return "" }

@@ -24,9 +24,6 @@ type Conn interface {
 	// Receive is Read for a caller who leaves p alone until all of it is read, and asks for the
 	// rest next. So a thread can read a p of [ReceiveMin] bytes or more to where it belongs.
 	Receive(p []byte) (int, error)
-	// Peek returns what Read will copy first, if that is in memory already, or nil. It is
-	// valid until the next Read or Wait.
-	Peek() []byte
 	// Write takes as much of p as fits now; ErrAgain when nothing does. After a
 	// short write or ErrAgain the caller asks for a Writable event.
 	Write(p []byte) (int, error)

@@ -9,7 +9,7 @@ import (
 // WarmMax is how many keys [DB.Warm] takes.
 const WarmMax = 16
 
-// cacheLine is as much as the processor fetches at once; small entries take one or two.
+// cacheLine is as much as the processor fetches at once; small entries take up to three.
 const cacheLine = 64
 
 // Warm brings what a lookup of each of keys will read into the processor's cache. A
@@ -22,27 +22,33 @@ func (db *DB) Warm(keys [][]byte) (sink byte) {
 		return 0
 	}
 	var (
-		hashes [WarmMax]uint64
+		tags   [WarmMax]uint8
 		homes  [WarmMax]*bucket
+		cells  [WarmMax]cell
+		found  int // how many cells there are
 		ends   [WarmMax]EndWarmer
 		behind int // how many there are
 	)
+	// Loops that wait for memory do nothing else: the processor looks ahead for a few hundred
+	// instructions only.
 	keys = keys[:min(len(keys), WarmMax)]
 	for i, key := range keys {
 		h := db.space.hash.sum(key)
-		b := t.at(t.home(h))
-		hashes[i], homes[i] = h, b
+		tags[i], homes[i] = tagOf(h), t.at(t.home(h))
+	}
+	for _, b := range homes[:len(keys)] {
 		sink ^= b.tags[0]
 	}
-	for i := range keys {
-		b := homes[i]
-		m := b.match(tagOf(hashes[i]))
-		if m == 0 {
-			continue
+	for i, b := range homes[:len(keys)] {
+		if m := b.match(tags[i]); m != 0 {
+			cells[found] = db.ds.arena.cell(b.refs[bits.TrailingZeros32(m)])
+			found++
 		}
-		ref := b.refs[bits.TrailingZeros32(m)]
-		c := db.ds.arena.cell(ref)
-		sink ^= c[0] ^ c[min(cacheLine, len(c)-1)]
+	}
+	for _, c := range cells[:found] {
+		sink ^= c[0] ^ c[min(cacheLine, len(c)-1)] ^ c[min(2*cacheLine-1, len(c)-1)]
+	}
+	for _, c := range cells[:found] {
 		if c.kind() == Series {
 			_, o := db.ds.arena.valueOf(c, c.layout())
 			if e, ok := o.(EndWarmer); ok {
