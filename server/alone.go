@@ -38,12 +38,12 @@ func (s *Server) keepAlone() {
 // told. The attempt to follow that waits until it has begun.
 func (s *Server) keepRestored(bytes replication.Offset) {
 	begun := make(chan struct{})
-	if !s.post(func() { s.keepData(int64(bytes)); close(begun) }) {
+	if !s.loop.Post(func() { s.keepData(int64(bytes)); close(begun) }) {
 		return
 	}
 	select {
 	case <-begun:
-	case <-s.done:
+	case <-s.loop.Context().Done():
 	}
 }
 
@@ -81,6 +81,6 @@ func (s *Server) aloneEnded(j *snapshotJob, err error) {
 		return
 	}
 	path := s.rdbPath()
-	s.bg.Go(func() { forgetAlone(path) }) // large files take long to remove
+	s.loop.Go(func() { forgetAlone(path) }) // large files take long to remove
 	s.log.Info().Str("file", j.path).Msg("what only this server had is kept in a file: vedette rdb shows it")
 }

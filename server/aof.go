@@ -9,6 +9,7 @@ import (
 
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/loop"
 	"github.com/vedette-ha/vedette/server/persist/aof"
 )
 
@@ -28,10 +29,10 @@ type appendOnly struct {
 	tail    *tail       // the end of the files that the manifest names; nil: they do not hold the data set
 	rewrite *aofRewrite // under way, with a tail of its own
 	result  chan aofResult
-	timer   *timer // of the next flush
-	doubts  int    // how many flushes must be quick before the loop flushes itself: see judge
+	timer   *loop.Timer // of the next flush
+	doubts  int         // how many flushes must be quick before the loop flushes itself: see judge
 	group   flushGroup
-	waits   *timer // ends the wait of the next flush: see flushGroup
+	waits   *loop.Timer // ends the wait of the next flush: see flushGroup
 
 	inserted  int                // how many writes the files got that are not in the stream
 	synced    replication.Offset // of the stream, what is on disk
@@ -158,7 +159,7 @@ func (a *appendOnly) insert(b []byte) {
 		}
 		a.take(t)
 		if len(t.buf) == 0 {
-			t.since = a.srv.turnMono
+			t.since = a.srv.loop.TurnMono
 		}
 		t.buf = append(a.preface(t, t.buf), b...)
 		t.moved = true
@@ -229,7 +230,7 @@ func (a *appendOnly) take(t *tail) {
 		t.cursor.Advance(len(p))
 	}
 	if began == 0 {
-		t.since = a.srv.turnMono
+		t.since = a.srv.loop.TurnMono
 	}
 	t.moved = t.moved || len(t.buf) > began || t.cursor.Pos() > from && !a.srv.isReplica()
 }
@@ -237,7 +238,7 @@ func (a *appendOnly) take(t *tail) {
 // preface appends what goes before the writes of a turn: the time, where that is wanted,
 // and the database at the start of a file.
 func (a *appendOnly) preface(t *tail, b []byte) []byte {
-	if now := a.srv.turnWall / 1000; a.srv.cfg.AOFTimestampEnabled && now != t.remarked {
+	if now := a.srv.loop.TurnWall / 1000; a.srv.cfg.AOFTimestampEnabled && now != t.remarked {
 		t.remarked = now
 		b = appendTime(b, now)
 	}
@@ -265,7 +266,7 @@ func (a *appendOnly) write(t *tail) {
 		if !a.owes() || a.publishing() {
 			return
 		}
-		if len(t.buf) == 0 || !a.waitsForMore(a.srv.mono()-t.since) { // readers do not wait for more clients
+		if len(t.buf) == 0 || !a.waitsForMore(a.srv.loop.Mono()-t.since) { // readers do not wait for more clients
 			a.start(a.jobOf(t, a.flushes()))
 		}
 		return
@@ -275,12 +276,12 @@ func (a *appendOnly) write(t *tail) {
 		a.start(a.jobOf(t, false))
 		return
 	}
-	start := a.srv.mono()
+	start := a.srv.loop.Mono()
 	if err := t.log.WriteQuick(t.buf); err != nil {
 		a.writeFailed(t, err)
 		return
 	}
-	a.srv.noteLatency("aof-write", a.srv.mono()-start)
+	a.srv.noteLatency("aof-write", a.srv.loop.Mono()-start)
 	t.buf = t.buf[:0]
 	if cap(t.buf) > 4*aofDirect {
 		t.buf = nil
@@ -308,14 +309,14 @@ func (a *appendOnly) flushes() bool {
 func (a *appendOnly) wrote(t *tail, end place, size int64) {
 	t.written, t.size = end, size
 	if a.timer == nil && a.srv.cfg.AppendFsync == config.FsyncEverySec {
-		due := t.lastSync + time.Second - a.srv.mono()
-		a.timer = a.srv.after(max(due, 0), a.flush)
+		due := t.lastSync + time.Second - a.srv.loop.Mono()
+		a.timer = a.srv.loop.After(max(due, 0), a.flush)
 	}
 }
 
 // flush brings the files to disk.
 func (a *appendOnly) flush() {
-	a.srv.cancel(a.timer)
+	a.srv.loop.Cancel(a.timer)
 	a.timer = nil
 	again := false
 	for _, t := range a.tails() {
@@ -328,7 +329,7 @@ func (a *appendOnly) flush() {
 		}
 	}
 	if again {
-		a.timer = a.srv.after(10*time.Millisecond, a.flush)
+		a.timer = a.srv.loop.After(10*time.Millisecond, a.flush)
 	}
 }
 
@@ -338,13 +339,13 @@ func (a *appendOnly) hasten(end replication.Offset) {
 		return
 	}
 	a.flush()
-	a.srv.after(time.Millisecond, func() { a.hasten(end) })
+	a.srv.loop.After(time.Millisecond, func() { a.hasten(end) })
 }
 
 // noticeDelay reports a disk that has kept writes waiting for too long. From then on their
 // clients wait, too: see holding.
 func (a *appendOnly) noticeDelay(t *tail) {
-	if t != a.tail || a.slow || a.always() || len(t.buf) == 0 || a.srv.turnMono-t.since < aofSlow {
+	if t != a.tail || a.slow || a.always() || len(t.buf) == 0 || a.srv.loop.TurnMono-t.since < aofSlow {
 		return
 	}
 	a.slow = true
@@ -397,7 +398,7 @@ func (a *appendOnly) syncFailed(t *tail, err error) {
 
 func (a *appendOnly) fail(err error) {
 	a.dropWaiting()
-	a.err, a.retryAt = err, a.srv.mono()+aofRetry
+	a.err, a.retryAt = err, a.srv.loop.Mono()+aofRetry
 	a.srv.refreshSaves()
 }
 
@@ -436,7 +437,7 @@ func (a *appendOnly) cron() {
 	if a.folder == nil && !a.rewrites.scheduled { // BGREWRITEAOF works without appendonly, too
 		return
 	}
-	now := a.srv.mono()
+	now := a.srv.loop.Mono()
 	if t := a.tail; a.err != nil && t != nil && !t.writing && now >= a.retryAt {
 		a.retryAt = now + aofRetry
 		a.start(a.jobOf(t, true))

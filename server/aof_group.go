@@ -33,11 +33,11 @@ func (a *appendOnly) waitsForMore(since time.Duration) bool {
 	s, g := a.srv, &a.group
 	if g.worthWaiting(len(s.held.sessions)+len(s.pendingOut), since) {
 		if a.waits == nil {
-			a.waits = s.after(g.waitMax()-since, func() { a.waits = nil }) // a turn is all it takes
+			a.waits = s.loop.After(g.waitMax()-since, func() { a.waits = nil }) // a turn is all it takes
 		}
 		return true
 	}
-	s.cancel(a.waits)
+	s.loop.Cancel(a.waits)
 	a.waits = nil
 	g.begin(s.held.sessions, s.pendingOut)
 	return false

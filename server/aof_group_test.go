@@ -63,7 +63,7 @@ func TestReaderNeedsNoGroup(t *testing.T) {
 		f := startFrail(t, frail.New("/data"), func(c *config.Config) { c.AppendFsync = config.FsyncAlways })
 		c := f.dial()
 		c.wants(t, []string{"SET a 1", "CONFIG SET appendfsync everysec", "SET a 2"}, "+OK", "+OK", "+OK")
-		f.srv.post(func() { f.srv.aof.group = flushGroup{known: 50, usual: time.Millisecond} })
+		f.srv.loop.Post(func() { f.srv.aof.group = flushGroup{known: 50, usual: time.Millisecond} })
 		began := time.Now()
 		c.wants(t, []string{"CONFIG SET appendfsync always", "EXISTS a"}, "+OK", ":1")
 		if took := time.Since(began); took > 0 {

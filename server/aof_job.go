@@ -37,7 +37,7 @@ func (a *appendOnly) jobOf(t *tail, sync bool) *aofJob {
 func (a *appendOnly) start(j *aofJob) {
 	s, t := a.srv, j.tail
 	if j.sync {
-		t.lastSync = s.mono()
+		t.lastSync = s.loop.Mono()
 	}
 	if j.alone {
 		t.writing = true
@@ -49,9 +49,9 @@ func (a *appendOnly) start(j *aofJob) {
 		a.ended(j.run(log, log.WriteQuick))
 		return
 	}
-	s.bg.Go(func() {
+	s.loop.Go(func() {
 		a.result <- j.run(log, log.Write)
-		s.poller.Wake()
+		s.loop.Poller.Wake()
 	})
 }
 

@@ -165,7 +165,7 @@ func TestHastenedFlush(t *testing.T) {
 			if got, err := c.ask("RPUSH numbers x"); err != nil || got != ":"+strconv.Itoa(i+1) {
 				t.Fatal(got, err)
 			}
-			if err := f.srv.onLoop(func() error { f.srv.aof.hasten(f.srv.repl.Stream().Offset()); return nil }); err != nil {
+			if err := f.srv.loop.Do(func() error { f.srv.aof.hasten(f.srv.repl.Stream().Offset()); return nil }); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(20 * time.Millisecond)

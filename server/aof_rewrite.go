@@ -116,7 +116,7 @@ func (a *appendOnly) form() aof.Form {
 func (a *appendOnly) baseWriter(form aof.Form) func(w io.Writer, encode func(io.Writer) error) error {
 	var at []byte
 	if a.srv.cfg.AOFTimestampEnabled {
-		at = appendTime(nil, a.srv.turnWall/1000)
+		at = appendTime(nil, a.srv.loop.TurnWall/1000)
 	}
 	return func(w io.Writer, encode func(io.Writer) error) error {
 		if form != aof.Commands {
@@ -135,16 +135,16 @@ func (a *appendOnly) newRewrite(form aof.Form, log *aof.Log) *aofRewrite {
 	r := &aofRewrite{tail: a.follow(nil), form: form}
 	a.rewrite = r
 	a.rewrites.scheduled = false
-	a.rewrites.began = s.mono()
+	a.rewrites.began = s.loop.Mono()
 	a.rewrites.count++
 	if log != nil {
 		a.incrementBegun(r, log, nil)
 		return r
 	}
 	folder := a.folder
-	s.bg.Go(func() {
+	s.loop.Go(func() {
 		log, err := folder.Begin()
-		if !s.post(func() { a.incrementBegun(r, log, err) }) && err == nil {
+		if !s.loop.Post(func() { a.incrementBegun(r, log, err) }) && err == nil {
 			log.Close()
 			folder.Discard(log)
 		}
@@ -224,7 +224,7 @@ func (a *appendOnly) completeRewrite(r *aofRewrite) {
 		return
 	}
 	if t.writing {
-		a.srv.after(time.Millisecond, func() {
+		a.srv.loop.After(time.Millisecond, func() {
 			if a.rewrite == r {
 				a.completeRewrite(r)
 			}
@@ -244,10 +244,10 @@ func (a *appendOnly) publishing() bool { return a.rewrite != nil && a.rewrite.pu
 func (a *appendOnly) publish(r *aofRewrite) {
 	s, folder, log := a.srv, a.folder, r.tail.log
 	r.publishing = make(chan error, 1)
-	s.bg.Go(func() {
+	s.loop.Go(func() {
 		_, err := folder.Publish(folder.TempBase(), r.form, log)
 		r.publishing <- err
-		s.poller.Wake()
+		s.loop.Poller.Wake()
 	})
 }
 
@@ -263,7 +263,7 @@ func (a *appendOnly) published(r *aofRewrite, err error) {
 	a.rewrite = nil
 	a.closeTail(a.tail)
 	a.tail, a.remembered.on = r.tail, true
-	h.took, h.failed, h.failures = int64((s.mono()-h.began)/time.Second), false, 0
+	h.took, h.failed, h.failures = int64((s.loop.Mono()-h.began)/time.Second), false, 0
 	a.base = r.size
 	h.sizeAfter = a.size()
 	a.worksAgain()
@@ -288,11 +288,11 @@ func (a *appendOnly) rewriteFailed(r *aofRewrite, err error) {
 	if errors.Is(err, persist.ErrAborted) || errors.Is(err, context.Canceled) {
 		s.log.Warn().Msg("Background AOF rewrite aborted") // on purpose: INFO keeps how the last one ended
 	} else {
-		h.took, h.failed = int64((s.mono()-h.began)/time.Second), true
+		h.took, h.failed = int64((s.loop.Mono()-h.began)/time.Second), true
 		h.failures++
 		s.log.Warn().Msgf("Background AOF rewrite failed: %v", err)
 	}
-	a.retryAt = s.mono() + min(aofRetry<<min(h.failures, 10), time.Minute)
+	a.retryAt = s.loop.Mono() + min(aofRetry<<min(h.failures, 10), time.Minute)
 	if !s.cfg.AppendOnly && a.tail == nil {
 		a.stop()
 	}
@@ -301,7 +301,7 @@ func (a *appendOnly) rewriteFailed(r *aofRewrite, err error) {
 // discard deletes the increment of a rewrite that has failed: it may be large, and the disk full.
 func (a *appendOnly) discard(log *aof.Log) {
 	if folder := a.folder; folder != nil && log != nil {
-		a.srv.bg.Go(func() { folder.Discard(log) })
+		a.srv.loop.Go(func() { folder.Discard(log) })
 	}
 }
 
@@ -311,7 +311,7 @@ func (a *appendOnly) dropHistory() {
 		return
 	}
 	folder, log := a.folder, a.srv.log
-	a.srv.bg.Go(func() {
+	a.srv.loop.Go(func() {
 		if err := folder.DropHistory(); err != nil {
 			log.Warn().Err(err).Msg("Old files of the AOF could not be deleted, the next rewrite tries again")
 		}

@@ -203,7 +203,7 @@ func (a *appendOnly) writeFirst(form aof.Form) error {
 	write := a.baseWriter(form)
 	_, err := a.folder.Create(a.folder.TempBase(), 0, func(w io.Writer) error {
 		return s.encodeNow(true, func(enc *persist.Encoder) error {
-			return write(w, func(w io.Writer) error { return enc.Run(s.bgCtx, w) })
+			return write(w, func(w io.Writer) error { return enc.Run(s.loop.Context(), w) })
 		})
 	})
 	return err

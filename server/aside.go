@@ -21,17 +21,17 @@ func (s *Server) Aside(ctx *command.Ctx, work func(*resp.Writer)) bool {
 	var gone atomic.Bool
 	c.blockFor(&blocked{kind: blockedAside, onCancel: func() { gone.Store(true) }}, 0)
 	out := resp.Writer{RESP3: c.out.RESP3}
-	s.bg.Go(func() {
+	s.loop.Go(func() {
 		select {
 		case s.asides <- struct{}{}:
-		case <-s.bgCtx.Done():
+		case <-s.loop.Context().Done():
 			return
 		}
 		if !gone.Load() {
 			work(&out)
 		}
 		<-s.asides
-		s.post(func() {
+		s.loop.Post(func() {
 			if !gone.Load() {
 				c.endWait(func() { c.out.Raw(out.Buf) })
 			}

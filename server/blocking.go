@@ -8,6 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/keyspace"
+	"github.com/vedette-ha/vedette/server/loop"
 )
 
 // The reasons for which a session executes nothing for now.
@@ -29,7 +30,7 @@ var (
 // blocked is why a session executes nothing for now. Its bytes pile up in session.in.
 type blocked struct {
 	kind     string
-	timer    *timer
+	timer    *loop.Timer
 	onCancel func() // undoes what waiting registered; may be nil
 	timedOut func() // writes the reply for a time that is up; nil if no client ends the wait
 
@@ -61,7 +62,7 @@ func (c *session) block(b *blocked) {
 func (c *session) blockFor(b *blocked, timeout time.Duration) {
 	b.cmd, b.args = c.ctx.Cmd, command.CopyArgs(c.ctx.Args)
 	if timeout > 0 {
-		b.timer = c.srv.after(timeout, func() { c.endWait(b.timedOut) })
+		b.timer = c.srv.loop.After(timeout, func() { c.endWait(b.timedOut) })
 	}
 	c.block(b)
 }
@@ -80,7 +81,7 @@ func (c *session) endBlock() *blocked {
 	if b != nil {
 		c.blocked = nil
 		c.srv.blockedCount--
-		c.srv.cancel(b.timer)
+		c.srv.loop.Cancel(b.timer)
 	}
 	return b
 }
@@ -307,7 +308,7 @@ func (s *Server) serveKey(r readyKey) (held bool) {
 		case !w.orGone && !(there && e.Kind() == w.kind):
 		case s.pausedFor(w.c, w.c.blocked.cmd):
 			held = true
-		case s.poller.HungUp(w.c.conn):
+		case s.loop.Poller.HungUp(w.c.conn):
 			w.c.doom(byItself) // what it took from the key would be lost
 		default:
 			if !there && w.atEnd != nil {
@@ -335,7 +336,7 @@ func (c *session) runAgain() {
 	if c.blocked == b {
 		return
 	}
-	s.cancel(b.timer)
+	s.loop.Cancel(b.timer)
 	c.resume()
 }
 

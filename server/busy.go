@@ -54,8 +54,8 @@ func (h scriptHost) Poll() error {
 	if run.by == nil { // work on libraries between two calls, which nobody could kill
 		return s.loadOn()
 	}
-	run.polled = s.mono()
-	s.scripts.asked.answer()
+	run.polled = s.loop.Mono()
+	s.loop.Answer()
 	if !s.scripts.busy.on {
 		took := run.polled - run.began
 		threshold := time.Duration(s.cfg.BusyReplyThreshold) * time.Millisecond
@@ -66,7 +66,7 @@ func (h scriptHost) Poll() error {
 	}
 	s.serveBusy()
 	switch {
-	case s.stopped:
+	case s.loop.Stopped:
 		s.effects.drop() // the script is only half done
 		return errStopped
 	case run.killed:
@@ -81,7 +81,7 @@ func (h scriptHost) Poll() error {
 
 // loadOn lets a library of our own data take its time: see script.Engine.Load.
 func (s *Server) loadOn() error {
-	s.scripts.asked.answer()
+	s.loop.Answer()
 	return s.ending()
 }
 
@@ -102,7 +102,7 @@ func (s *Server) beginBusy(took time.Duration) {
 		took.Milliseconds(), kill, run.name)
 	b.on, b.rbuf = true, s.rbuf
 	s.rbuf = make([]byte, readSize)
-	b.cmd, b.turn, b.wall = s.cmdMono, s.turnMono, s.turnWall
+	b.cmd, b.turn, b.wall = s.cmdMono, s.loop.TurnMono, s.loop.TurnWall
 	s.keyWaits.serving = true
 	if s.master != nil && s.master != run.by && !s.master.isBlocked() {
 		s.master.block(&blocked{kind: blockedBusy})
@@ -116,7 +116,7 @@ func (s *Server) endBusy() {
 		return
 	}
 	b.on, s.rbuf, b.rbuf = false, b.rbuf, nil
-	s.cmdMono, s.turnMono, s.turnWall = b.cmd, b.turn, b.wall
+	s.cmdMono, s.loop.TurnMono, s.loop.TurnWall = b.cmd, b.turn, b.wall
 	s.keyWaits.serving = false
 	if m := s.master; m != nil && m.isBlocked() && m.blocked.kind == blockedBusy {
 		m.unblock()
@@ -127,11 +127,10 @@ func (s *Server) endBusy() {
 func (s *Server) serveBusy() {
 	s.turn()
 	b, by := &s.scripts.busy, s.scripts.run.by
-	s.turnMono = s.mono()
-	s.turnWall = s.wall(time.Now()).UnixMilli()
+	s.loop.StartTurn()
 	running := s.running
 	s.connectArrived()
-	evs, err := s.poller.Wait(b.events[:0], 0)
+	evs, err := s.loop.Poller.Wait(b.events[:0], 0)
 	if err != nil {
 		return // the loop will see it, too
 	}
@@ -141,7 +140,7 @@ func (s *Server) serveBusy() {
 		}
 	}
 	for i := range evs {
-		if evs[i].Owner != any(by) && !s.stopped {
+		if evs[i].Owner != any(by) && !s.loop.Stopped {
 			s.handle(&evs[i])
 		}
 	}
@@ -165,7 +164,7 @@ func (s *Server) answerOthers() {
 
 // keepLinksAlive sends our replicas and our master a sign of life.
 func (s *Server) keepLinksAlive() {
-	if ack := s.repl.KeepAlive(s.replicationNow()); ack != nil {
+	if ack := s.repl.KeepAlive(s.loop.Now()); ack != nil {
 		s.sendAck(ack)
 	}
 	s.wakeReplicas()
@@ -187,8 +186,8 @@ func (s *Server) connectArrived() {
 func (s *Server) arrive(nc net.Conn) {
 	select {
 	case s.arrived <- nc:
-		s.poller.Wake()
-	case <-s.done:
+		s.loop.Poller.Wake()
+	case <-s.loop.Context().Done():
 		nc.Close()
 	}
 }

@@ -92,7 +92,7 @@ func (c *session) owner() *acl.User {
 }
 
 // age is how many seconds ago the session began.
-func (c *session) age() int64 { return (c.srv.turnWall - c.created) / 1000 }
+func (c *session) age() int64 { return (c.srv.loop.TurnWall - c.created) / 1000 }
 
 // typeName is the session's class as CLIENT LIST TYPE and KILL TYPE name it.
 func (c *session) typeName() string {
@@ -169,7 +169,7 @@ func (c *session) describe(b []byte) []byte {
 	}
 	first := min(c.pendingBytes(), replyBufferMax)
 	more := c.pendingBytes() - first + behind
-	now := c.srv.turnWall
+	now := c.srv.loop.TurnWall
 	return fmt.Appendf(b, "id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d"+
 		" multi=%d watch=%d qbuf=%d qbuf-free=%d argv-mem=%d multi-mem=%d rbs=%d rbp=%d obl=%d oll=%d omem=%d tot-mem=%d"+
 		" events=%s cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s",

@@ -42,7 +42,7 @@ func (s *Server) initCluster() error {
 	opt := cluster.Options{
 		NewID:   func() string { return randomHex(40) },
 		Offset:  func() int64 { return int64(s.repl.Stream().Offset()) },
-		Silence: func() time.Duration { return s.repl.MasterSilence(s.replicationNow()) },
+		Silence: func() time.Duration { return s.repl.MasterSilence(s.loop.Now()) },
 	}
 	if err := n.open(conf, opt); err != nil {
 		return err
@@ -64,18 +64,18 @@ func (s *Server) startCluster() error {
 		return err
 	}
 	s.cluster.bus.serving = true
-	s.every(func() time.Duration { return clusterTick }, func() {
+	s.loop.Every(func() time.Duration { return clusterTick }, func() {
 		s.cluster.Tick(s.now())
 		s.cluster.step()
 		s.cluster.heedLog()
 		s.cluster.callSentinels()
 	})
-	s.every(func() time.Duration { return time.Second }, s.redirectWaiting)
+	s.loop.Every(func() time.Duration { return time.Second }, s.redirectWaiting)
 	return nil
 }
 
 // now is the time of this turn.
-func (s *Server) now() time.Time { return time.UnixMilli(s.turnWall) }
+func (s *Server) now() time.Time { return time.UnixMilli(s.loop.TurnWall) }
 
 // step brings the state up to date after a change, and does what it asks for.
 func (n *clusterNode) step() {

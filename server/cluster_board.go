@@ -11,6 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/web"
 	"github.com/vedette-ha/vedette/server/board"
+	"github.com/vedette-ha/vedette/server/loop"
 )
 
 // clusterBoard serves the page of the cluster. A server that is no node has none.
@@ -23,7 +24,7 @@ func (s *Server) clusterBoard() http.HandlerFunc {
 		}
 		ctx, cancel := context.WithTimeoutCause(r.Context(), probeTimeout, errSilent)
 		defer cancel()
-		view, err := ask(ctx, s, s.clusterView)
+		view, err := loop.Ask(ctx, &s.loop, s.clusterView)
 		if err != nil {
 			web.Answer(w, http.StatusServiceUnavailable, err.Error())
 			return
@@ -49,7 +50,7 @@ func (s *Server) clusterView() *clusterView {
 	if s.cfg.Port == 0 {
 		v.port = s.cfg.TLSPort
 	}
-	v.At, v.Up = time.UnixMilli(s.turnWall), n.Up()
+	v.At, v.Up = time.UnixMilli(s.loop.TurnWall), n.Up()
 	return v
 }
 

@@ -42,19 +42,19 @@ func (n *clusterNode) openBus() error {
 	l := port.NewListeners(&s.log)
 	l.Greet = s.greet
 	l.Arrive = func(nc net.Conn) {
-		if !s.post(func() { n.accept(nc) }) {
+		if !s.loop.Post(func() { n.accept(nc) }) {
 			nc.Close()
 		}
 	}
 	n.bus.place, n.bus.listeners = s.busPlace(), l
 	if s.givenBus != nil {
-		l.Use(s.bgCtx, s.givenBus)
+		l.Use(s.loop.Context(), s.givenBus)
 		return nil
 	}
 	if s.cfg.ClusterSecret == "" && !s.onlyLoopback() {
 		s.log.Warn().Msgf("Whoever reaches port %d can take slots of this cluster. Set cluster-secret, if all nodes have it, or close the port to others", s.busPort())
 	}
-	return l.Open(s.bgCtx, n.bus.place)
+	return l.Open(s.loop.Context(), n.bus.place)
 }
 
 // alone reports whether other nodes cannot reach this server, which somebody's program or test runs.
@@ -79,7 +79,7 @@ func (n *clusterNode) moveBus() {
 	}
 	rebind := !slices.Equal(place.Bind, n.bus.place.Bind)
 	n.bus.place = place
-	if err := n.bus.listeners.Move(n.srv.bgCtx, place, rebind); err != nil {
+	if err := n.bus.listeners.Move(n.srv.loop.Context(), place, rebind); err != nil {
 		n.srv.log.Warn().Err(err).Msg("Other nodes of the cluster cannot reach this one")
 	}
 }
@@ -112,7 +112,7 @@ func hostOf(addr string) string {
 // openLink makes nc a link of the loop, nil if it cannot.
 func (n *clusterNode) openLink(nc net.Conn) *busLink {
 	b := &busLink{node: n}
-	conn, err := n.srv.poller.Add(nc, b)
+	conn, err := n.srv.loop.Poller.Add(nc, b)
 	if err != nil {
 		n.srv.log.Warn().Err(err).Msg("A connection of the cluster bus cannot be used")
 		return nil
@@ -124,13 +124,13 @@ func (n *clusterNode) openLink(nc net.Conn) *busLink {
 // dial connects to another node on a goroutine of its own.
 func (n *clusterNode) dial(a cluster.Dial) {
 	s := n.srv
-	ctx, cancel := context.WithTimeout(s.bgCtx, max(time.Duration(s.cfg.ClusterNodeTimeout)*time.Millisecond, time.Second))
+	ctx, cancel := context.WithTimeout(s.loop.Context(), max(time.Duration(s.cfg.ClusterNodeTimeout)*time.Millisecond, time.Second))
 	n.bus.dials[a.Link] = cancel
 	dial := s.dialerFor(s.cfg.TLS.Cluster, s.dialsMaster)
-	s.bg.Go(func() {
+	s.loop.Go(func() {
 		defer cancel()
 		nc, err := dial(ctx, "tcp", net.JoinHostPort(a.Host, strconv.Itoa(a.Port)))
-		if !s.post(func() { n.dialled(a.Link, nc, err) }) && err == nil {
+		if !s.loop.Post(func() { n.dialled(a.Link, nc, err) }) && err == nil {
 			nc.Close()
 		}
 	})
@@ -204,7 +204,7 @@ func (s *Server) clusterTurn() {
 // warnStranger reports who does not know cluster-secret, now and then.
 func (n *clusterNode) warnStranger(b *busLink) {
 	const pause = time.Minute
-	if now := n.srv.mono(); n.bus.strangerAt == 0 || now-n.bus.strangerAt > pause {
+	if now := n.srv.loop.Mono(); n.bus.strangerAt == 0 || now-n.bus.strangerAt > pause {
 		n.bus.strangerAt = now
 		n.srv.log.Warn().Msgf("%s does not know the cluster-secret of this node, and is not let in", b.conn.RemoteAddr())
 	}

@@ -151,10 +151,10 @@ func (f *nodesFile) add(line []byte) error {
 func (f *nodesFile) aside(write func() error, done func(error)) {
 	f.writing++
 	f.ongoing.Add(1)
-	f.srv.bg.Go(func() {
+	f.srv.loop.Go(func() {
 		err := write()
 		f.ongoing.Done()
-		f.srv.post(func() {
+		f.srv.loop.Post(func() {
 			f.writing--
 			done(err)
 		})

@@ -31,7 +31,7 @@ func (n *clusterNode) deleteSlots(slots []int) {
 	n.untold = append(n.untold, slots...)
 	goesOn := len(n.outdated) > 0
 	if n.outdated = append(n.outdated, slots...); !goesOn && len(slots) > 0 {
-		n.srv.after(0, n.deleteSome)
+		n.srv.loop.After(0, n.deleteSome)
 	}
 }
 
@@ -86,21 +86,21 @@ func (n *clusterNode) deleteSome() {
 	n.deleteOutdated()
 	switch {
 	case len(n.outdated) == 0:
-	case n.srv.paused.kind(n.srv.turnWall) != port.PauseNone:
-		n.srv.after(deletePause, n.deleteSome)
+	case n.srv.paused.kind(n.srv.loop.TurnWall) != port.PauseNone:
+		n.srv.loop.After(deletePause, n.deleteSome)
 	default:
-		n.srv.after(deleteSlice, n.deleteSome) // half the time is for others
+		n.srv.loop.After(deleteSlice, n.deleteSome) // half the time is for others
 	}
 }
 
 // deleteOutdated does so, but not while writes are held back.
 func (n *clusterNode) deleteOutdated() {
 	s, db := n.srv, n.srv.space.DB(0)
-	if s.paused.kind(s.turnWall) != port.PauseNone {
+	if s.paused.kind(s.loop.TurnWall) != port.PauseNone {
 		return
 	}
 	n.tellOutdated()
-	for more := s.within(deleteSlice); len(n.outdated) > 0 && more(); {
+	for more := s.loop.Within(deleteSlice); len(n.outdated) > 0 && more(); {
 		slot := n.outdated[0]
 		if !n.Outdated(slot) || db.SlotLen(slot) == 0 {
 			n.Deleted(slot)

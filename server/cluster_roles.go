@@ -56,7 +56,7 @@ func (n *clusterNode) setMaster(host, port string) {
 	if s.repl.Keeping() {
 		return // sentinels say whom it follows, by the orders of no-loss operation
 	}
-	if _, err := s.repl.Replicaof([][]byte{[]byte(host), []byte(port)}, false, "cluster", s.replicationNow()); err != nil {
+	if _, err := s.repl.Replicaof([][]byte{[]byte(host), []byte(port)}, false, "cluster", s.loop.Now()); err != nil {
 		s.log.Warn().Err(err).Msgf("Cannot follow %s", net.JoinHostPort(host, port))
 	}
 	s.actReplication()
@@ -65,7 +65,7 @@ func (n *clusterNode) setMaster(host, port string) {
 // pauseWrites holds writes back while a replica takes over, and keeps the offset where it is.
 func (n *clusterNode) pauseWrites(until time.Time) {
 	s := n.srv
-	s.repl.Hush(s.replicationNow().Add(until.Sub(s.now())))
+	s.repl.Hush(s.loop.Now().Add(until.Sub(s.now())))
 	s.setPause(&s.paused.failover, port.Pause{Kind: port.PauseWrite, Until: until.UnixMilli()})
 }
 

@@ -247,7 +247,7 @@ func (s *Server) cmdGetKeysInSlot(ctx *command.Ctx) error {
 	}
 	db, c := s.space.DB(0), sessionOf(ctx)
 	count := int(min(n, slotKeysMost))
-	more := s.within(listSlice)
+	more := s.loop.Within(listSlice)
 	if !c.mayWait() {
 		more = nil
 	}
@@ -265,10 +265,10 @@ const slotKeysMost = 1 << 32
 
 // listSlotsFor looks for the keys of slots, a slice a turn, and then answers the session.
 func (s *Server) listSlotsFor(c *session, b *blocked, reply func()) {
-	s.after(time.Microsecond, func() {
+	s.loop.After(time.Microsecond, func() {
 		switch {
 		case c.blocked != b: // it is gone
-		case s.space.DB(0).ListSlots(s.within(listSlice)):
+		case s.space.DB(0).ListSlots(s.loop.Within(listSlice)):
 			c.endWait(reply)
 		default:
 			s.listSlotsFor(c, b, reply)

@@ -10,8 +10,8 @@ import (
 
 // startCron begins the periodic work.
 func (s *Server) startCron() {
-	s.every(s.cronPeriod, s.cron)
-	s.every(func() time.Duration { return time.Second }, s.everySecond)
+	s.loop.Every(s.cronPeriod, s.cron)
+	s.loop.Every(func() time.Duration { return time.Second }, s.everySecond)
 }
 
 // cronPeriod is 1/hz of a second.
@@ -37,7 +37,7 @@ func (s *Server) cron() {
 		return
 	}
 	s.expireCycle()
-	s.space.Maintain(s.within(maintenanceBudget))
+	s.space.Maintain(s.loop.Within(maintenanceBudget))
 	s.sessionsCron()
 	s.limitCaches()
 	s.sampleRates()
@@ -63,7 +63,7 @@ func (s *Server) everySecond() {
 
 // sampleRates feeds the instantaneous figures of INFO.
 func (s *Server) sampleRates() {
-	now, t := s.turnWall, &s.stats
+	now, t := s.loop.TurnWall, &s.stats
 	t.ops.sample(now, t.commands)
 	t.clientOps.sample(now, t.commands-t.upkeep)
 	t.in.sample(now, t.netIn)
@@ -72,7 +72,7 @@ func (s *Server) sampleRates() {
 	t.replOut.sample(now, t.netReplOut)
 	t.turnRate.sample(now, t.turns)
 	t.turnTimeRate.sample(now, uint64(t.turnTime.Microseconds()))
-	loads := s.poller.Loads()
+	loads := s.loop.Poller.Loads()
 	if len(loads) != len(t.threadRates) {
 		t.threadRates = make([]rate, len(loads))
 	}
@@ -94,7 +94,7 @@ func (s *Server) sessionsCron() {
 		if !s.idleTooLong(c) {
 			c.checkOutputLimit()
 			s.fitReplyBuffer(c)
-			s.recent.note(c, s.turnWall)
+			s.recent.note(c, s.loop.TurnWall)
 		}
 	}
 }
@@ -102,7 +102,7 @@ func (s *Server) sessionsCron() {
 // idleTooLong closes a session that timeout says has been silent too long.
 func (s *Server) idleTooLong(c *session) bool {
 	limit := int64(s.cfg.Timeout) * 1000
-	if limit == 0 || c.class != classNormal || c.monitor || c.isBlocked() || s.turnWall-c.lastActive <= limit {
+	if limit == 0 || c.class != classNormal || c.monitor || c.isBlocked() || s.loop.TurnWall-c.lastActive <= limit {
 		return false
 	}
 	c.close(byTimeout)
@@ -111,18 +111,18 @@ func (s *Server) idleTooLong(c *session) bool {
 
 // expireCycle deletes keys that have expired, where that is ours to do.
 func (s *Server) expireCycle() {
-	if s.activeExpire && len(s.own) > 0 && s.loading == nil && s.paused.kind(s.turnWall) == port.PauseNone {
-		s.expireOwn(s.within(maintenanceBudget))
+	if s.activeExpire && len(s.own) > 0 && s.loading == nil && s.paused.kind(s.loop.TurnWall) == port.PauseNone {
+		s.expireOwn(s.loop.Within(maintenanceBudget))
 	}
 	if !s.activeExpire || s.space.ExpirePolicy() != keyspace.ExpireDelete {
 		return
 	}
-	start := s.mono()
+	start := s.loop.Mono()
 	share := time.Duration(expireSharePercent + 2*(s.cfg.ActiveExpireEffort-1))
-	more := s.within(s.cronPeriod() * share / 100)
+	more := s.loop.Within(s.cronPeriod() * share / 100)
 	r := s.space.ActiveExpire(s.cfg.ActiveExpireEffort, more)
 	s.expireFields(more)
-	took := s.mono() - start
+	took := s.loop.Mono() - start
 	s.stats.expireCycleUsec += uint64(took.Microseconds())
 	s.noteLatency("expire-cycle", took)
 	if r.TimeUp {
@@ -163,10 +163,4 @@ func (s *Server) expireFields(more func() bool) {
 			}
 		}
 	}
-}
-
-// within answers true until the budget is spent, for work done in slices.
-func (s *Server) within(budget time.Duration) func() bool {
-	end := s.mono() + budget
-	return func() bool { return s.mono() < end }
 }

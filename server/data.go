@@ -119,7 +119,7 @@ func (s *Server) swapDB(a, b int) {
 // TIME
 func (s *Server) cmdTime(ctx *command.Ctx) error {
 	if s.execMicros == 0 { // one for a whole script or transaction
-		s.execMicros = s.wall(time.Now()).UnixMicro()
+		s.execMicros = s.loop.Wall(time.Now()).UnixMicro()
 	}
 	now := time.UnixMicro(s.execMicros)
 	ctx.Out.Array(2)

@@ -134,7 +134,7 @@ func repliesByPush(cmd *command.Command) bool {
 
 // dropHTTP ends a session that speaks HTTP: see [resp.IsHTTP].
 func (s *Server) dropHTTP(c *session) {
-	if now := s.mono(); s.httpWarnedAt == 0 || now-s.httpWarnedAt >= resp.HTTPWarningPeriod {
+	if now := s.loop.Mono(); s.httpWarnedAt == 0 || now-s.httpWarnedAt >= resp.HTTPWarningPeriod {
 		s.httpWarnedAt = now
 		s.log.Warn().Msgf(resp.HTTPWarning, c.addr())
 	}
@@ -407,7 +407,7 @@ func (s *Server) callTime() int64 {
 
 // afterCall counts the command, and notes it in the slow log if it took long.
 func (s *Server) afterCall(c *session, cmd *command.Command, args [][]byte, start time.Duration) {
-	end := s.mono()
+	end := s.loop.Mono()
 	took := end - start
 	s.cmdMono = end
 	if s.effects.depth == 0 { // EXEC is counted with its commands
@@ -435,9 +435,9 @@ func (s *Server) account(c *session, cmd *command.Command, args [][]byte, took t
 	c.calls++
 	cmd.Stats.Record(took, s.cfg.LatencyTracking)
 	if s.slowlog.Wants(cmd, took) {
-		s.slowlog.Add(slow.Entry{At: s.turnWall / 1000, Took: took, Args: s.shown(cmd, args), Addr: c.addr(), Name: c.said.Name})
+		s.slowlog.Add(slow.Entry{At: s.loop.TurnWall / 1000, Took: took, Args: s.shown(cmd, args), Addr: c.addr(), Name: c.said.Name})
 	}
 	if s.latency.Wants(took) {
-		s.latency.Add(slow.EventOf(cmd), s.turnWall, took)
+		s.latency.Add(slow.EventOf(cmd), s.loop.TurnWall, took)
 	}
 }

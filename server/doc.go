@@ -6,7 +6,7 @@
 // and writes each socket once. Command code therefore takes no lock, and a
 // transaction is atomic because nothing else runs. Slow work (files, fsync, DNS,
 // handshakes, big frees) happens on another goroutine, whose results come back
-// through [Server.post].
+// through [loop.Loop.Post].
 //
 // Reading order: server.go (what there is), session.go (a client), loop.go (a
 // turn), dispatch.go (what is checked before a command runs), host.go (what commands

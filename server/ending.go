@@ -94,7 +94,7 @@ func (c *session) close(why ending) {
 	s.sessions.Delete(c.id)
 	c.in, c.out.Buf, c.full, c.multi = nil, nil, fullBuffers{}, nil
 	c.account()
-	s.cmdMono = s.mono() // so that the next command's time does not include this
+	s.cmdMono = s.loop.Mono() // so that the next command's time does not include this
 }
 
 // closeAfter ends the session once its output is written. Nothing more of it is executed.

@@ -98,8 +98,8 @@ func (s *Server) evict(excess int64) room {
 	}
 	order := evictionOrders[s.cfg.MaxMemoryPolicy]
 	order.Samples = s.cfg.MaxMemorySamples
-	start := s.mono()
-	more := s.within(evictionTime(s.cfg.MaxMemoryEvictionTenacity))
+	start := s.loop.Mono()
+	more := s.loop.Within(evictionTime(s.cfg.MaxMemoryEvictionTenacity))
 	r := roomThere
 	for n := 1; excess > 0; n++ {
 		db, key, ok := e.evictor.Choose(order)
@@ -113,7 +113,7 @@ func (s *Server) evict(excess int64) room {
 			break
 		}
 	}
-	s.noteLatency("eviction-cycle", s.mono()-start)
+	s.noteLatency("eviction-cycle", s.loop.Mono()-start)
 	if r == roomThere && e.goesOn {
 		r = roomSoon
 	}
@@ -124,14 +124,14 @@ func (s *Server) evict(excess int64) room {
 func (s *Server) evictKey(db int, key []byte) int64 {
 	lazy, start := s.cfg.LazyFreeEviction, time.Duration(0)
 	if s.cfg.LatencyMonitorThreshold > 0 {
-		start = s.mono()
+		start = s.loop.Mono()
 	}
 	freed, ok := s.space.Evict(db, key, lazy)
 	if !ok {
 		return 0
 	}
 	if s.cfg.LatencyMonitorThreshold > 0 {
-		s.noteLatency("eviction-del", s.mono()-start)
+		s.noteLatency("eviction-del", s.loop.Mono()-start)
 	}
 	word := wordDel
 	if lazy {
@@ -187,17 +187,17 @@ func (s *Server) noteRoom(r room) {
 	e := &s.evicting
 	switch {
 	case r != roomThere && !e.over:
-		e.over, e.overFrom = true, s.mono()
+		e.over, e.overFrom = true, s.loop.Mono()
 	case r == roomThere && e.over:
 		e.over = false
-		s.stats.evictionExceeded += s.mono() - e.overFrom
+		s.stats.evictionExceeded += s.loop.Mono() - e.overFrom
 	}
 }
 
 // memoryExceeded is how long memory has been above the limit: now, and altogether.
 func (s *Server) memoryExceeded() (now, total time.Duration) {
 	if s.evicting.over {
-		now = s.mono() - s.evicting.overFrom
+		now = s.loop.Mono() - s.evicting.overFrom
 	}
 	return now, s.stats.evictionExceeded + now
 }
@@ -205,6 +205,6 @@ func (s *Server) memoryExceeded() (now, total time.Duration) {
 // noteLatency tells the latency monitor how long something other than a command took.
 func (s *Server) noteLatency(event string, took time.Duration) {
 	if s.latency.Wants(took) {
-		s.latency.Add(event, s.turnWall, took)
+		s.latency.Add(event, s.loop.TurnWall, took)
 	}
 }

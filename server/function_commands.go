@@ -174,7 +174,7 @@ func (s *Server) cmdFunctionStats(ctx *command.Ctx) error {
 			ctx.Out.Bulk(a)
 		}
 		ctx.Out.BulkString("duration_ms")
-		ctx.Out.Int((s.mono() - run.began).Milliseconds())
+		ctx.Out.Int((s.loop.Mono() - run.began).Milliseconds())
 	}
 	m := s.scripts.engine.Memory()
 	ctx.Out.BulkString("engines")

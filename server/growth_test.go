@@ -55,7 +55,7 @@ func (h hall) say(c *session, words ...string) {
 	h.startTurn()
 	c.consume(request(words...))
 	h.resumeSessions()
-	h.runTimers()
+	h.loop.RunTimers()
 	h.serveReady()
 	h.tellBroadcasts()
 	h.flushOutputs()
@@ -287,7 +287,7 @@ func TestCostGrowsWithTheWork(t *testing.T) {
 				h.say(c, "SET", fmt.Sprint("name:", i), "x", "PX", "1")
 			}
 			return func() {
-				h.space.SetNow(h.turnWall + 1000)
+				h.space.SetNow(h.loop.TurnWall + 1000)
 				for h.space.DB(0).Len() > 0 {
 					h.expireCycle()
 				}

@@ -43,7 +43,7 @@ func (s *Server) rests() replication.Offset {
 }
 
 func (h *holding) add(c *session, at replication.Offset) {
-	c.due, c.rests, c.heldAt = c.outputEnd(), place{at, c.srv.aof.inserted}, c.srv.turnMono
+	c.due, c.rests, c.heldAt = c.outputEnd(), place{at, c.srv.aof.inserted}, c.srv.loop.TurnMono
 	h.sessions = append(h.sessions, c)
 }
 
@@ -78,7 +78,7 @@ func (s *Server) free(c *session) {
 		return
 	}
 	if s.noLoss.leads {
-		s.noLoss.waits.Record(s.turnMono-c.heldAt, true)
+		s.noLoss.waits.Record(s.loop.TurnMono-c.heldAt, true)
 	}
 	if c.due == c.outputEnd() {
 		c.letGo()

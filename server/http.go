@@ -6,12 +6,12 @@ import (
 	"net"
 	"net/http"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/web"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/loop"
 	"github.com/vedette-ha/vedette/server/metrics"
 )
 
@@ -39,7 +39,7 @@ func (s *Server) httpHandler() http.Handler {
 			families map[string]metrics.Family
 			familyOf map[string]string
 		}
-		a, err := ask(ctx, s, func() answer {
+		a, err := loop.Ask(ctx, &s.loop, func() answer {
 			return answer{append(s.info(measured), s.clusterMeasures()...), s.familyLatencies(), s.commandFamilies()}
 		})
 		if err == nil {
@@ -60,56 +60,19 @@ func (s *Server) openHTTP() error {
 	if s.cfg.TLSPort > 0 {
 		greet = s.listeners.Secure
 	}
-	return s.http.Open(s.bgCtx, s.cfg.HTTPPort, greet)
+	return s.http.Open(s.loop.Context(), s.cfg.HTTPPort, greet)
 }
 
 // admit refuses clients on other machines while protected-mode refuses them on the other ports.
 func (s *Server) admit(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, probeTimeout, errSilent)
 	defer cancel()
-	protected, err := ask(ctx, s, s.protected)
+	protected, err := loop.Ask(ctx, &s.loop, s.protected)
 	if protected {
 		err = errors.New("protected-mode is on and the default user has no password: only this machine may ask. " +
 			"Set a password, or CONFIG SET protected-mode no")
 	}
 	return err
-}
-
-// questions wait for the loop. They change nothing, so it answers them while a script runs, too,
-// which keeps it from its inbox.
-type questions struct {
-	mu  sync.Mutex
-	all []func()
-}
-
-func (q *questions) add(question func()) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.all = append(q.all, question)
-}
-
-// answer answers all that have been asked. The loop calls it.
-func (q *questions) answer() {
-	q.mu.Lock()
-	all := q.all
-	q.all = nil
-	q.mu.Unlock()
-	for _, question := range all {
-		question()
-	}
-}
-
-// ask returns what fn answers on the loop. If ctx ends first, fn may still run.
-func ask[T any](ctx context.Context, s *Server, fn func() T) (answer T, err error) {
-	out := make(chan T, 1)
-	s.scripts.asked.add(func() { out <- fn() })
-	s.poller.Wake()
-	select {
-	case answer = <-out:
-		return answer, nil
-	case <-ctx.Done():
-		return answer, context.Cause(ctx)
-	}
 }
 
 // probeTimeout is how long the loop may take to answer a probe: longer than a slow command.
@@ -122,7 +85,7 @@ func (s *Server) probe(wrong func() string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeoutCause(r.Context(), probeTimeout, errSilent)
 		defer cancel()
-		why, err := ask(ctx, s, wrong)
+		why, err := loop.Ask(ctx, &s.loop, wrong)
 		if err != nil {
 			why = err.Error()
 		}

@@ -77,7 +77,7 @@ func fields(b []byte, pairs ...any) []byte {
 }
 
 func (s *Server) infoServer(b []byte) []byte {
-	up := int64(s.mono() / time.Second)
+	up := int64(s.loop.Mono() / time.Second)
 	b = fields(b,
 		"redis_version", Version,
 		"vedette_version", s.build,
@@ -101,13 +101,13 @@ func (s *Server) infoServer(b []byte) []byte {
 		"uptime_in_days", up/(24*3600),
 		"hz", s.cfg.Hz,
 		"configured_hz", s.cfg.Hz,
-		"lru_clock", uint32(s.turnWall/1000)&(1<<24-1),
+		"lru_clock", uint32(s.loop.TurnWall/1000)&(1<<24-1),
 		"executable", s.exe,
 		"config_file", s.cfg.File(),
 		"io_threads_active", b2i(s.threads > 0),
 	)
 	if s.shutdown != nil {
-		b = fields(b, "shutdown_in_milliseconds", (s.shutdown.deadline - s.mono()).Milliseconds())
+		b = fields(b, "shutdown_in_milliseconds", (s.shutdown.deadline - s.loop.Mono()).Milliseconds())
 	}
 	for _, f := range s.listeners.Info() {
 		b = fields(b, f[0], f[1])
@@ -132,7 +132,7 @@ func (s *Server) infoClients(b []byte) []byte {
 		if strings.HasPrefix(c.said.Name, sentinelName) {
 			sentinels++
 		}
-		s.recent.note(c, s.turnWall)
+		s.recent.note(c, s.loop.TurnWall)
 		if c.waits() && c.blocked.timer != nil {
 			timed++
 		}
@@ -151,7 +151,7 @@ func (s *Server) infoClients(b []byte) []byte {
 	if s.cluster != nil {
 		links = len(s.cluster.Links())
 	}
-	maxIn, maxOut := s.recent.most(s.turnWall)
+	maxIn, maxOut := s.recent.most(s.loop.TurnWall)
 	b = fields(b,
 		"connected_clients", connected,
 		"cluster_connections", links,
@@ -168,7 +168,7 @@ func (s *Server) infoClients(b []byte) []byte {
 		"total_blocking_keys", s.keyWaits.count(),
 		"total_blocking_keys_on_nokey", s.keyWaits.goneKeys,
 	)
-	return s.paused.appendInfo(b, s.turnWall)
+	return s.paused.appendInfo(b, s.loop.TurnWall)
 }
 
 func (s *Server) infoStats(b []byte) []byte {

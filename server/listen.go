@@ -21,8 +21,8 @@ func (s *Server) place() port.Place {
 func (s *Server) listen() error {
 	s.cfg.MaxClients = port.LimitClients(s.cfg.MaxClients, &s.log)
 	if s.given != nil {
-		s.listeners.Use(s.bgCtx, s.given)
-	} else if err := s.listeners.Open(s.bgCtx, s.place()); err != nil {
+		s.listeners.Use(s.loop.Context(), s.given)
+	} else if err := s.listeners.Open(s.loop.Context(), s.place()); err != nil {
 		return err
 	}
 	if s.cluster == nil {
@@ -35,7 +35,7 @@ func (s *Server) listen() error {
 // configuration is put back and this is called again with what worked before.
 func (s *Server) relisten(complaint string, rebind bool) func() error {
 	return func() error {
-		if s.given == nil && s.listeners.Move(s.bgCtx, s.place(), rebind) != nil {
+		if s.given == nil && s.listeners.Move(s.loop.Context(), s.place(), rebind) != nil {
 			return errors.New(complaint)
 		}
 		return s.openHTTP()

@@ -68,8 +68,8 @@ func (l *loading) refuses(lacks command.Flags) bool {
 // Clients wait for the first loadPatience, so that they do not hear of a load that is over in
 // milliseconds: done may be called before load returns.
 func (s *Server) load(o loadOptions, done func(loaded, error)) {
-	if l := s.beginLoading(o, s.poller.Wake, done); !o.serve {
-		s.endLoading(l.Wait(loadPatience, s.within(loadPatience)))
+	if l := s.beginLoading(o, s.loop.Poller.Wake, done); !o.serve {
+		s.endLoading(l.Wait(loadPatience, s.loop.Within(loadPatience)))
 	}
 }
 
@@ -78,8 +78,8 @@ func (s *Server) beginLoading(o loadOptions, wake func(), done func(loaded, erro
 	if s.loading != nil {
 		panic("server: two data sets are loaded at once")
 	}
-	ctx, stop := context.WithCancel(s.bgCtx)
-	l := &loading{o: o, into: s.space, player: s.newPlayer(o), began: s.mono(), started: s.turnWall / 1000, stop: stop, done: done}
+	ctx, stop := context.WithCancel(s.loop.Context())
+	l := &loading{o: o, into: s.space, player: s.newPlayer(o), began: s.loop.Mono(), started: s.loop.TurnWall / 1000, stop: stop, done: done}
 	if o.beside {
 		l.into = s.space.Beside()
 	}
@@ -87,13 +87,13 @@ func (s *Server) beginLoading(o loadOptions, wake func(), done func(loaded, erro
 	l.Load = loader.New(o.Source, loader.Settings{
 		Limits:       s.valueLimits(),
 		Policy:       s.cfg.MaxMemoryPolicy,
-		Now:          s.turnWall,
+		Now:          s.loop.TurnWall,
 		SkipChecksum: !s.cfg.RDBChecksum || s.debug.skipChecksums,
 		Truncated:    s.cfg.AOFLoadTruncated,
 		KeyDelay:     keyDelay(s.cfg.KeyLoadDelay),
 		Served:       o.serve,
 	}, l.into, l.player, wake)
-	s.bg.Go(func() { l.Decode(ctx) })
+	s.loop.Go(func() { l.Decode(ctx) })
 	s.loading = l
 	return l
 }
@@ -101,7 +101,7 @@ func (s *Server) beginLoading(o loadOptions, wake func(), done func(loaded, erro
 // stepLoading inserts a slice of what has been decoded.
 func (s *Server) stepLoading() {
 	if l := s.loading; l != nil {
-		s.endLoading(l.Step(s.within(loadSlice)))
+		s.endLoading(l.Step(s.loop.Within(loadSlice)))
 	}
 }
 
@@ -132,7 +132,7 @@ func (s *Server) endLoading(err error) {
 	}
 	result, err := l.End(err)
 	s.indexes.Rescan()
-	out := loaded{Result: result, commands: l.player.ran, took: s.mono() - l.began}
+	out := loaded{Result: result, commands: l.player.ran, took: s.loop.Mono() - l.began}
 	s.save.loadedKeys, s.save.loadExpired = out.Keys, out.Expired
 	if err == nil {
 		s.dataAccepted()
@@ -156,7 +156,7 @@ func (s *Server) logLoaded(l loaded) {
 		s.log.Info().Msgf("Loading RDB produced by version %s", l.Version)
 	}
 	if l.Created > 0 {
-		s.log.Info().Msgf("RDB age %d seconds", max(s.turnWall/1000-l.Created, 0))
+		s.log.Info().Msgf("RDB age %d seconds", max(s.loop.TurnWall/1000-l.Created, 0))
 	}
 	if l.UsedMemory > 0 {
 		s.log.Info().Msgf("RDB memory usage when created %.2f Mb", float64(l.UsedMemory)/(1<<20))
@@ -169,7 +169,7 @@ const loadTold = 5 * time.Second
 
 // tellLoading logs the progress of a long load.
 func (s *Server) tellLoading() {
-	l, now := s.loading, s.mono()
+	l, now := s.loading, s.loop.Mono()
 	if l == nil || now-max(l.told, l.began) < loadTold {
 		return
 	}

@@ -72,7 +72,7 @@ func (p *player) Run(args [][]byte) error {
 	}
 	p.ran++
 	ctx.Begin(cmd, args)
-	ctx.Now, ctx.Obey, ctx.Scratch = s.turnWall, true, s.scratch[:0]
+	ctx.Now, ctx.Obey, ctx.Scratch = s.loop.TurnWall, true, s.scratch[:0]
 	out := p.c.out.Buf[:0]
 	p.c.out.Buf = out
 	s.replaying = true

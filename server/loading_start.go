@@ -20,7 +20,7 @@ func (s *Server) failAtStart(err error) {
 		s.log.Error().Msg(line)
 	}
 	s.stopErr = errFatalLoad
-	s.stopped = true
+	s.loop.Stopped = true
 }
 
 // loadSnapshotAtStart is loadAtStart for the RDB file.

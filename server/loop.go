@@ -11,35 +11,30 @@ import (
 	"github.com/vedette-ha/vedette/server/pace"
 )
 
-const (
-	// readSize is the loop's shared read buffer: what one readable socket may
-	// bring in one turn, so that one busy client cannot starve the others.
-	readSize = 64 << 10
-	// inboxSize bounds what other goroutines may have posted and the loop not yet
-	// run. A full inbox makes the poster wait: it has nothing better to do.
-	inboxSize = 1024
-)
+// readSize is the loop's shared read buffer: what one readable socket may
+// bring in one turn, so that one busy client cannot starve the others.
+const readSize = 64 << 10
 
-// loop runs turns until ctx ends and the shutdown that this causes is done.
-func (s *Server) loop(ctx context.Context) error {
+// runTurns runs turns until ctx ends and the shutdown that this causes is done.
+func (s *Server) runTurns(ctx context.Context) error {
 	evs := make([]endpoint.Event, 0, 512)
 	var end time.Duration // of the last turn
-	for !s.stopped {
+	for !s.loop.Stopped {
 		s.turn()
 		idle := s.idleFor()
 		if len(evs) > 0 && idle != 0 && s.rest.Pays() {
-			s.poller.Rest(pace.RestFor)
-			s.rest.Rested(s.mono() - end)
+			s.loop.Poller.Rest(pace.RestFor)
+			s.rest.Rested(s.loop.Mono() - end)
 		}
 		var err error
-		evs, err = s.poller.Wait(evs[:0], idle)
+		evs, err = s.loop.Poller.Wait(evs[:0], idle)
 		if err != nil {
 			return err
 		}
 		s.startTurn()
 		s.handleAll(evs)
 		s.runInbox()        // first: the steps below continue the work that other goroutines have finished
-		s.runTimers()       // before output: what they send leaves in this turn
+		s.loop.RunTimers()  // before output: what they send leaves in this turn
 		s.stepLoading()     // before replication, which waits for its end
 		s.replicationTurn() // before output: it settles what each replica gets
 		s.clusterTurn()     // after replication, whose offset it tells the other nodes
@@ -55,11 +50,11 @@ func (s *Server) loop(ctx context.Context) error {
 		s.flushOutputs()    // holds back what is not safe yet
 		s.release()         // after it: replicas work on what is new while this writes
 		s.evictSessions()   // after output: what has been written counts no more
-		now := s.mono()
+		now := s.loop.Mono()
 		s.stats.turns++
-		s.lastTurn = now - s.turnMono
+		s.lastTurn = now - s.loop.TurnMono
 		s.stats.turnTime += s.lastTurn
-		s.rest.Turned(s.turnMono-end, now)
+		s.rest.Turned(s.loop.TurnMono-end, now)
 		s.spread(now)
 		end = now
 		if ctx.Err() != nil {
@@ -73,7 +68,7 @@ func (s *Server) loop(ctx context.Context) error {
 func (s *Server) spread(now time.Duration) {
 	n := s.cfg.IOThreads - 1
 	if n < 0 {
-		if !s.spreading.Turned(now-s.turnMono, now) {
+		if !s.spreading.Turned(now-s.loop.TurnMono, now) {
 			return
 		}
 		n = s.spreading.Decide(now, s.stats.commands, runtime.GOMAXPROCS(0))
@@ -83,61 +78,36 @@ func (s *Server) spread(now time.Duration) {
 	}
 	s.threads = n
 	s.log.Debug().Int("threads", n).Msg("Threads that read and write sockets")
-	if err := s.poller.Spread(n); err != nil {
+	if err := s.loop.Poller.Spread(n); err != nil {
 		s.log.Warn().Err(err).Msg("Sockets cannot be spread over threads")
 	}
 }
 
 // idleFor is how long a turn may wait: not at all while there is work left over.
 func (s *Server) idleFor() time.Duration {
-	if s.snap.walking() || s.loading.busy() || len(s.resumed) > 0 || len(s.inbox) > 0 || len(s.arrived) > 0 ||
+	if s.snap.walking() || s.loading.busy() || len(s.resumed) > 0 || len(s.arrived) > 0 ||
 		s.evicting.goesOn || s.indexes.Busy() || len(s.sliced) > 0 {
 		return 0
 	}
-	return s.timers.until(s.mono())
+	return s.loop.IdleFor()
 }
 
 // startTurn reads the clocks; within a turn time moves with the commands' own.
 func (s *Server) startTurn() {
-	now := time.Now()
-	s.turnMono = now.Sub(s.started)
-	s.turnWall = s.wall(now).UnixMilli()
-	s.cmdMono = s.turnMono
-	s.space.SetNow(s.turnWall)
+	s.loop.StartTurn()
+	s.cmdMono = s.loop.TurnMono
+	s.space.SetNow(s.loop.TurnWall)
 }
-
-// mono is the time since the server started.
-func (s *Server) mono() time.Duration { return time.Since(s.started) }
 
 // nowMS is the Unix time in ms at the start of the command that runs.
 func (s *Server) nowMS() int64 {
-	return s.turnWall + int64((s.cmdMono-s.turnMono)/time.Millisecond)
+	return s.loop.TurnWall + int64((s.cmdMono-s.loop.TurnMono)/time.Millisecond)
 }
 
-// post runs fn on the loop. It may wait while the inbox is full, and reports false
-// when the server has ended instead. Never call it on the loop itself.
-func (s *Server) post(fn func()) bool {
-	select {
-	case s.inbox <- fn:
-		s.poller.Wake()
-		return true
-	case <-s.done:
-		return false
-	}
-}
-
+// runInbox takes what other goroutines have brought.
 func (s *Server) runInbox() {
 	s.connectArrived()
-	s.scripts.asked.answer()
-	for range inboxSize { // what posts itself again waits for the next turn
-		select {
-		case fn := <-s.inbox:
-			fn()
-		default:
-			s.resumeSessions()
-			return
-		}
-	}
+	s.loop.RunInbox()
 	s.resumeSessions()
 }
 
@@ -151,7 +121,7 @@ func (s *Server) resumeSessions() {
 	for _, c := range todo {
 		c.resuming = false
 		if !c.closed && !c.isBlocked() {
-			s.cmdMono = s.mono()
+			s.cmdMono = s.loop.Mono()
 			c.consume(nil)
 		}
 	}
@@ -160,7 +130,7 @@ func (s *Server) resumeSessions() {
 // handleAll serves the connections that are ready, some at a time.
 func (s *Server) handleAll(evs []endpoint.Event) {
 	for i := range evs {
-		if s.stopped {
+		if s.loop.Stopped {
 			break // what a client sends after the last save is not acknowledged
 		}
 		if i%keyspace.WarmMax == 0 && i+1 < len(evs) {
@@ -175,7 +145,7 @@ func (s *Server) handleAll(evs []endpoint.Event) {
 func (s *Server) handle(ev *endpoint.Event) {
 	if b, ok := ev.Owner.(*busLink); ok {
 		b.ready(ev)
-		s.cmdMono = s.mono()
+		s.cmdMono = s.loop.Mono()
 		return
 	}
 	c, ok := ev.Owner.(*session)
@@ -184,7 +154,7 @@ func (s *Server) handle(ev *endpoint.Event) {
 	}
 	if ev.Writable && (c.held || !c.outQueued) { // what is queued may have to wait: see holding
 		c.flush()
-		s.cmdMono = s.mono()
+		s.cmdMono = s.loop.Mono()
 	}
 	switch {
 	case !ev.Readable || c.closed:
@@ -207,18 +177,18 @@ func (s *Server) readFrom(c *session) bool {
 			}
 			return false
 		}
-		s.cmdMono = s.mono()
+		s.cmdMono = s.loop.Mono()
 	}
 	s.stats.reads++
 	s.stats.threadedReads += uint64(min(s.threads, 1))
-	s.rest.Read(c.readAt, s.turnMono)
-	c.readAt = s.turnMono
+	s.rest.Read(c.readAt, s.loop.TurnMono)
+	c.readAt = s.loop.TurnMono
 	s.stats.netIn += uint64(n)
 	c.netIn += uint64(n)
-	c.lastActive = s.turnWall
+	c.lastActive = s.loop.TurnWall
 	if c.upload != nil {
 		s.stats.netReplIn += uint64(n)
-		s.repl.Received(n, s.replicationNow())
+		s.repl.Received(n, s.loop.Now())
 	}
 	if fresh {
 		c.consume(buf[:n])

@@ -169,7 +169,7 @@ func (s *Server) diagnose(m *memoryUse) (found []string) {
 
 // MEMORY PURGE
 func (s *Server) cmdMemoryPurge(ctx *command.Ctx) error {
-	s.bg.Go(debug.FreeOSMemory) // a full collection: not on the loop
+	s.loop.Go(debug.FreeOSMemory) // a full collection: not on the loop
 	ctx.Out.Status("OK")
 	return nil
 }

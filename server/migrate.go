@@ -91,8 +91,8 @@ func (s *Server) cmdMigrate(ctx *command.Ctx) error {
 		return nil
 	}
 	m.conn = s.migrate.take(o.addr)
-	if m.quick(s.bgCtx, ctx.Opt.RDBCompression) || !x.mayWait() {
-		m.run(s.bgCtx, ctx.Opt.RDBCompression)
+	if m.quick(s.loop.Context(), ctx.Opt.RDBCompression) || !x.mayWait() {
+		m.run(s.loop.Context(), ctx.Opt.RDBCompression)
 		s.endMigration(m)
 		ctx.NoEffect()
 		if m.err == nil {
@@ -109,10 +109,10 @@ func (s *Server) cmdMigrate(ctx *command.Ctx) error {
 func (s *Server) migrateAside(x *session, m *migration, compress bool) {
 	waits := true
 	x.blockFor(&blocked{kind: blockedMigrate, onCancel: func() { waits = false }}, 0)
-	s.setPause(&s.paused.migrate, port.Pause{Kind: port.PauseWrite, Until: s.turnWall + pauseForGood})
-	s.bg.Go(func() {
-		m.run(s.bgCtx, compress)
-		s.post(func() {
+	s.setPause(&s.paused.migrate, port.Pause{Kind: port.PauseWrite, Until: s.loop.TurnWall + pauseForGood})
+	s.loop.Go(func() {
+		m.run(s.loop.Context(), compress)
+		s.loop.Post(func() {
 			s.effects.enter()
 			if !s.isReplica() {
 				s.endMigration(m)
@@ -424,10 +424,10 @@ func (m *migrateCache) keep(s *Server, addr string, conn *migrateConn) {
 			delete(m.conns, other)
 		}
 	}
-	conn.used = s.mono()
+	conn.used = s.loop.Mono()
 	m.conns[addr] = conn
-	s.after(migrateKeep, func() {
-		if m.conns[addr] == conn && s.mono()-conn.used >= migrateKeep {
+	s.loop.After(migrateKeep, func() {
+		if m.conns[addr] == conn && s.loop.Mono()-conn.used >= migrateKeep {
 			conn.Close()
 			delete(m.conns, addr)
 		}

@@ -37,7 +37,7 @@ func benchmarkMill(b *testing.B, command, value string, keys, pipeline int) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	defer s.poller.Close()
+	defer s.loop.Poller.Close()
 	fill := s.newSession()
 	fill.conn = nowhere{}
 	for i := range keys {
@@ -58,7 +58,7 @@ func benchmarkMill(b *testing.B, command, value string, keys, pipeline int) {
 			g.Packets = append(g.Packets, packet)
 		}
 		c := s.newSession()
-		if c.conn, err = s.poller.Grind(g, fd, c); err != nil {
+		if c.conn, err = s.loop.Poller.Grind(g, fd, c); err != nil {
 			b.Fatal(err)
 		}
 		s.addSession(c)
@@ -67,10 +67,10 @@ func benchmarkMill(b *testing.B, command, value string, keys, pipeline int) {
 	defer runtime.UnlockOSThread()
 	runtime.GC()
 	s.stats.commands = 0
-	s.turn = func() { s.stopped = s.stats.commands >= uint64(b.N) }
+	s.turn = func() { s.loop.Stopped = s.stats.commands >= uint64(b.N) }
 	start := threadTime()
 	b.ResetTimer()
-	if err := s.loop(b.Context()); err != nil {
+	if err := s.runTurns(b.Context()); err != nil {
 		b.Fatal(err)
 	}
 	b.ReportMetric(float64(threadTime()-start)/float64(s.stats.commands), "loop-ns/op")

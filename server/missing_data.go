@@ -137,8 +137,8 @@ func (s *Server) countKeys() (keys int64) {
 func (s *Server) rememberSaved() {
 	s.dataAccepted()
 	file, log := filepath.Join(s.cfg.Dir, rememberedName), s.log
-	m := rememberedData{s.countKeys(), s.turnWall / 1000, s.cfg.DBFilename}
-	s.bg.Go(func() {
+	m := rememberedData{s.countKeys(), s.loop.TurnWall / 1000, s.cfg.DBFilename}
+	s.loop.Go(func() {
 		if err := remember(file, m); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			log.Debug().Err(err).Msg("The number of saved keys cannot be written to " + rememberedName)
 		}
@@ -165,12 +165,12 @@ func (a *appendOnly) rememberAppended(atEnd bool) {
 		every = time.Second
 	}
 	switch {
-	case m.last.name != "" && !atEnd && s.turnMono-m.at < every:
+	case m.last.name != "" && !atEnd && s.loop.TurnMono-m.at < every:
 		return
 	case s.save.missing != "" || s.loading != nil: // what is missing stays known
 		return
 	}
-	now := rememberedData{0, s.turnWall / 1000, s.manifestName()}
+	now := rememberedData{0, s.loop.TurnWall / 1000, s.manifestName()}
 	switch {
 	case a.tail != nil && s.cfg.AppendOnly:
 		now.keys = s.countKeys()
@@ -181,10 +181,10 @@ func (a *appendOnly) rememberAppended(atEnd bool) {
 	if m.last.name == now.name && alike(m.last.keys, now.keys) {
 		return
 	}
-	m.last, m.at = now, s.turnMono
+	m.last, m.at = now, s.loop.TurnMono
 	m.newest.Store(&now)
 	file := filepath.Join(s.cfg.Dir, rememberedAppendOnly)
-	s.bg.Go(func() {
+	s.loop.Go(func() {
 		m.disk.Lock()
 		defer m.disk.Unlock()
 		if err := remember(file, *m.newest.Load()); err != nil && !errors.Is(err, fs.ErrNotExist) {

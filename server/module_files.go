@@ -64,7 +64,7 @@ func (s *Server) restoreModule(words [][]byte) error {
 		return resp.Errorf("ERR Error loading the extension: %s", err)
 	}
 	ready := &module{args: m.args}
-	s.compileModule(s.bgCtx, ready, func() ([]byte, error) { return m.file, nil }, func() {
+	s.compileModule(s.loop.Context(), ready, func() ([]byte, error) { return m.file, nil }, func() {
 		if at := s.modules.called(m.Name); at < 0 || s.modules.all[at] != m { // gone, or replaced
 			s.endModule(ready)
 			return

@@ -97,7 +97,7 @@ func (s *Server) loadFrom(ctx *command.Ctx, m *module, read func() ([]byte, erro
 	case !c.mayWait():
 		return resp.Errorf("ERR Error loading the extension: a transaction or a script cannot wait for it")
 	}
-	waits, cancel := context.WithCancel(s.bgCtx)
+	waits, cancel := context.WithCancel(s.loop.Context())
 	c.blockFor(&blocked{kind: blockedAside, onCancel: cancel}, 0)
 	db := ctx.DBIndex
 	s.compileModule(waits, m, read, func() {
@@ -126,7 +126,7 @@ func (s *Server) loadFrom(ctx *command.Ctx, m *module, read func() ([]byte, erro
 // compileModule reads a module and makes machine code of it, beside the loop, where done is called.
 func (s *Server) compileModule(ctx context.Context, m *module, read func() ([]byte, error), done func()) {
 	options := s.moduleOptions(m)
-	s.bg.Go(func() {
+	s.loop.Go(func() {
 		file, err := read()
 		var p *wasm.Program
 		if err == nil {
@@ -139,7 +139,7 @@ func (s *Server) compileModule(ctx context.Context, m *module, read func() ([]by
 			}
 			done()
 		}
-		if !s.post(finish) && p != nil {
+		if !s.loop.Post(finish) && p != nil {
 			p.Close()
 		}
 	})
@@ -199,7 +199,7 @@ func (s *Server) loadModuleNow(m *module) (err error) {
 	if at := s.modules.called(m.Name); at >= 0 && s.modules.all[at].same(m) {
 		return nil // the data have it
 	}
-	if m.program, err = wasm.Compile(s.bgCtx, m.file, s.moduleOptions(m)); err != nil {
+	if m.program, err = wasm.Compile(s.loop.Context(), m.file, s.moduleOptions(m)); err != nil {
 		return err
 	}
 	if err := s.putModule(m, false); err != nil {

@@ -45,7 +45,7 @@ func (s *Server) runModule(ctx *command.Ctx, m *module, number int) error {
 	if ended != nil {
 		s.afterCrash(ctx, m, ended)
 	}
-	if wait == wasm.Replied || ended != nil || s.stopped {
+	if wait == wasm.Replied || ended != nil || s.loop.Stopped {
 		return err
 	}
 	w := command.Wait{Kind: keyspace.Own, Keys: keys, Timeout: time.Duration(wait) * time.Millisecond, OrGone: true}
@@ -85,10 +85,10 @@ func (s *Server) afterCrash(ctx *command.Ctx, m *module, ended error) {
 		s.log.Error().Str("module", m.Name).Str("command", ctx.Cmd.Name).Msgf("A call has failed: %s\n%s", crash.Cause, crash.Trace)
 	}
 	if m.program.Crashed() {
-		work := m.program.Renewal(s.bgCtx)
-		s.bg.Go(func() {
+		work := m.program.Renewal(s.loop.Context())
+		s.loop.Go(func() {
 			work()
-			s.post(func() { s.wakeForModule(m) })
+			s.loop.Post(func() { s.wakeForModule(m) })
 		})
 	}
 }
@@ -109,7 +109,7 @@ func (s *Server) awaitModule(ctx *command.Ctx, m *module) error {
 func (s *Server) wakeForModule(m *module) {
 	if waiting := m.waiting; len(waiting) > 0 {
 		m.waiting = nil
-		s.after(0, func() { s.runAwaiting(waiting) })
+		s.loop.After(0, func() { s.runAwaiting(waiting) })
 	}
 }
 

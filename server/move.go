@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"slices"
 	"strings"
 	"time"
@@ -10,6 +9,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/cluster"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/loop"
 )
 
 // Slots that move at once from one master to another: this file has the commands, and what clients
@@ -58,7 +58,7 @@ func (r *moveRecord) over() bool {
 }
 
 func (n *clusterNode) newMove(r moveRecord) *moveRecord {
-	r.created = n.srv.turnWall / 1000
+	r.created = n.srv.loop.TurnWall / 1000
 	n.moves.log = append(n.moves.log, &r)
 	if len(n.moves.log) > movesKept {
 		if i := slices.IndexFunc(n.moves.log, (*moveRecord).over); i >= 0 {
@@ -71,7 +71,7 @@ func (n *clusterNode) newMove(r moveRecord) *moveRecord {
 
 // mark notes how far a move has come.
 func (n *clusterNode) mark(r *moveRecord, state, message string) {
-	r.state, r.message, r.updated = state, message, n.srv.turnWall/1000
+	r.state, r.message, r.updated = state, message, n.srv.loop.TurnWall/1000
 }
 
 // moveCommands are those of Valkey, and what its source says to the target.
@@ -193,18 +193,18 @@ var (
 )
 
 // holdSlots makes commands on these slots wait, which go to another master.
-func (n *clusterNode) holdSlots(slots []int, to string) *timer {
+func (n *clusterNode) holdSlots(slots []int, to string) *loop.Timer {
 	n.HoldSlots(slots, to)
 	n.moves.late = false
-	return n.srv.after(holdMost, func() {
+	return n.srv.loop.After(holdMost, func() {
 		n.moves.late = true
 		n.resumeHeld()
 	})
 }
 
 // releaseHeld lets them go on: here, or where the slots are now.
-func (n *clusterNode) releaseHeld(t *timer) {
-	n.srv.cancel(t)
+func (n *clusterNode) releaseHeld(t *loop.Timer) {
+	n.srv.loop.Cancel(t)
 	n.HoldSlots(nil, "")
 	n.resumeHeld()
 }
@@ -258,20 +258,6 @@ func (n *clusterNode) tellSlots(mark string, slots []int) {
 		slots = slices.Compact(slices.Sorted(slices.Values(slots)))
 		n.srv.Effect(0, []byte("PING"), []byte(mark+cluster.FormatSlots(slots)))
 		n.srv.flushEffects()
-	}
-}
-
-// onLoop runs fn on the loop and waits for it.
-func (s *Server) onLoop(fn func() error) error {
-	done := make(chan error, 1)
-	if !s.post(func() { done <- fn() }) {
-		return context.Canceled
-	}
-	select {
-	case err := <-done:
-		return err
-	case <-s.done:
-		return context.Canceled
 	}
 }
 

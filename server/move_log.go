@@ -147,10 +147,10 @@ func (m *sentMove) handOverByLog(ctx context.Context, t *moveTarget, led uint64,
 	}
 	select { // whatever happens: nobody else knows who has the slots
 	case <-q.decided:
-	case <-m.srv.done:
+	case <-m.srv.loop.Context().Done():
 		return context.Canceled
 	}
-	return m.srv.onLoop(func() error {
+	return m.srv.loop.Do(func() error {
 		switch n := m.srv.cluster; {
 		case !n.Myself().IsMaster():
 			return errReplaced
@@ -200,7 +200,7 @@ func (n *clusterNode) heedLog() {
 		default:
 			n.endReceived(r)
 			n.mark(r.record, moveFailed, errLogRefuses.Error())
-			n.srv.after(0, func() { n.settleStaged(r.slots) })
+			n.srv.loop.After(0, func() { n.settleStaged(r.slots) })
 		}
 	}
 	if n.moves.unsettled && !n.AwaitsLog() {

@@ -19,6 +19,7 @@ import (
 	"github.com/vedette-ha/vedette/server/cluster"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/keyspace"
+	"github.com/vedette-ha/vedette/server/loop"
 	"github.com/vedette-ha/vedette/server/persist/aof"
 )
 
@@ -38,7 +39,7 @@ type sentMove struct {
 	follows bool                    // changes go to tail
 	byLog   bool                    // sentinels decide who has the slots
 	asks    bool                    // both ends know that they will be asked
-	held    *timer                  // not nil: commands on the slots wait
+	held    *loop.Timer             // not nil: commands on the slots wait
 	taking  uint64                  // the epoch by which the target may take the slots; 0: no log decides, and it may not
 	final   bool                    // others know by now that it may
 	tail    moveTail
@@ -82,7 +83,7 @@ func (n *clusterNode) nextMove() {
 		return
 	}
 	s, m := n.srv, n.moves.queue[0]
-	ctx, stop := context.WithCancelCause(s.bgCtx)
+	ctx, stop := context.WithCancelCause(s.loop.Context())
 	m.stop, m.byLog = stop, n.LogDecides()
 	for _, slot := range m.slots {
 		m.moving[slot] = true
@@ -94,13 +95,13 @@ func (n *clusterNode) nextMove() {
 	}
 	o := client.Options{Dial: s.dialMaster, Username: s.cfg.MasterUser, Password: s.cfg.MasterAuth, AuthOptional: true}
 	name, from := m.record.name, n.Myself().ID
-	s.bg.Go(func() {
+	s.loop.Go(func() {
 		err := m.run(ctx, addr, o, name, from)
 		if cause := context.Cause(ctx); err != nil && cause != nil {
 			err = cause
 		}
 		stop(nil)
-		s.post(func() { m.ended(err) })
+		s.loop.Post(func() { m.ended(err) })
 	})
 }
 
@@ -173,7 +174,7 @@ func (m *sentMove) sendSnapshot(ctx context.Context, t *moveTarget) error {
 // whenPossible runs fn on the loop, again and again while that says errMoveLater.
 func (m *sentMove) whenPossible(ctx context.Context, fn func() error) error {
 	for {
-		err := m.srv.onLoop(func() error {
+		err := m.srv.loop.Do(func() error {
 			if err := context.Cause(ctx); err != nil {
 				return err
 			}
@@ -314,7 +315,7 @@ func (m *sentMove) haveTaken(ctx context.Context, t *moveTarget) error {
 // hold makes clients wait for these slots.
 func (m *sentMove) hold() error {
 	s, n := m.srv, m.srv.cluster
-	if s.paused.kind(s.turnWall) != port.PauseNone || n.HandingOver(s.now()) {
+	if s.paused.kind(s.loop.TurnWall) != port.PauseNone || n.HandingOver(s.now()) {
 		return errMoveLater
 	}
 	switch {
@@ -343,7 +344,7 @@ func (m *sentMove) let(highest uint64) error {
 func (m *sentMove) awaitWord(ctx context.Context) error {
 	for {
 		gone := false
-		err := m.srv.onLoop(func() error {
+		err := m.srv.loop.Do(func() error {
 			gone = m.srv.cluster.Owner(m.slots[0]) != m.srv.cluster.Myself()
 			return nil
 		})
@@ -369,7 +370,7 @@ func (m *sentMove) release() {
 // ended settles who has the slots, and begins the next move.
 func (m *sentMove) ended(err error) {
 	s, n := m.srv, m.srv.cluster
-	if s.stopped {
+	if s.loop.Stopped {
 		return
 	}
 	if m.follows = false; m.job != nil && s.snap.job == m.job {

@@ -35,7 +35,7 @@ const moveSlice = 16 << 10
 
 // readMove reads and executes one slice of a move, and more of them if turns take long anyway.
 func (s *Server) readMove(c *session) {
-	more := s.within(pace.Slice(s.lastTurn))
+	more := s.loop.Within(pace.Slice(s.lastTurn))
 	for s.readFrom(c) && !c.closed && !c.isBlocked() && more() {
 	}
 }
@@ -58,7 +58,7 @@ func (s *Server) cmdReceiveSlots(ctx *command.Ctx) error {
 		if err := c.receives.err; err != nil {
 			return keysMissing(err)
 		}
-		c.receives.told = s.mono()
+		c.receives.told = s.loop.Mono()
 		if s.noLoss.leads {
 			c.touched = true // all copies must have the keys before they can be ours
 		}
@@ -179,8 +179,8 @@ func (s *Server) takeSlots(c *session, epoch uint64) error {
 	switch {
 	case r.taken:
 		return resp.Errorf("ERR The slots have been taken")
-	case s.mono()-r.told > takeWithin:
-		return resp.Errorf("ERR It is too late to take the slots: %v since the last question", s.mono()-r.told)
+	case s.loop.Mono()-r.told > takeWithin:
+		return resp.Errorf("ERR It is too late to take the slots: %v since the last question", s.loop.Mono()-r.told)
 	}
 	if err := n.ReceiveSlots(r.slots, r.from, epoch); err != nil {
 		return moveRefused(err)
@@ -226,12 +226,12 @@ func (c *session) endReceiving() {
 		return // the log decides, not the source
 	}
 	n.endReceived(r)
-	if r.taken || c.srv.stopped {
+	if r.taken || c.srv.loop.Stopped {
 		return
 	}
 	r.fail(errors.New("the source has ended the move"))
 	n.mark(r.record, moveFailed, r.err.Error())
-	c.srv.after(0, func() { n.settleStaged(r.slots) })
+	c.srv.loop.After(0, func() { n.settleStaged(r.slots) })
 }
 
 func (n *clusterNode) endReceived(r *receivedMove) {

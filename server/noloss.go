@@ -64,7 +64,7 @@ func (s *Server) cmdNoLoss(ctx *command.Ctx) error {
 			return resp.Errorf("ERR NOLOSS cannot remember it on disk: %s", err)
 		}
 	}
-	err := s.repl.NoLoss(ctx.Args[1:], s.replicationNow())
+	err := s.repl.NoLoss(ctx.Args[1:], s.loop.Now())
 	s.rememberMaster()
 	s.actReplication()
 	if err != nil {
@@ -104,7 +104,7 @@ func (n *noLoss) review() {
 		return
 	}
 	n.alone = repl.Alone()
-	n.closeFor(repl.Obstacle(s.replicationNow()))
+	n.closeFor(repl.Obstacle(s.loop.Now()))
 	n.cutOff = n.closed && !n.hearsSentinels()
 	n.closeOverdue()
 }
@@ -126,14 +126,14 @@ func (n *noLoss) step() {
 	s := n.srv
 	if n.spoiled {
 		n.spoiled = false
-		s.repl.Spoiled(s.replicationNow())
+		s.repl.Spoiled(s.loop.Now())
 		s.actReplication()
 	}
 	if !n.leads {
 		return
 	}
 	n.alone = s.repl.Alone()
-	if n.handsOver && s.paused.kind(s.turnWall) != port.PauseNone {
+	if n.handsOver && s.paused.kind(s.loop.TurnWall) != port.PauseNone {
 		return // reads wait: markers would put the other replicas ahead of the next leader
 	}
 	if s.repl.LeasedReads() && n.unmarked(s.repl.Stream().Offset()) {
@@ -143,8 +143,8 @@ func (n *noLoss) step() {
 		s.repl.RequestAcks() // whose answer comes after what was read
 		s.wakeReplicas()
 	}
-	if s.repl.Wishes() && s.turnMono-n.toldAt >= wishPeriod {
-		n.toldAt = s.turnMono
+	if s.repl.Wishes() && s.loop.TurnMono-n.toldAt >= wishPeriod {
+		n.toldAt = s.loop.TurnMono
 		s.publish([]byte(helloChannel), []byte("noloss"))
 	}
 }
@@ -152,7 +152,7 @@ func (n *noLoss) step() {
 // useLease lets the reads of this turn go without a marker of their own, if no other server has
 // led until now. The clock is read after they were executed: what they saw was true then.
 func (n *noLoss) useLease() {
-	now := n.srv.started.Add(n.srv.mono())
+	now := n.srv.loop.Started.Add(n.srv.loop.Mono())
 	leased := n.srv.repl.Leased(now)
 	if n.srv.repl.RenewLease(now) {
 		n.srv.wakeReplicas()
@@ -229,7 +229,7 @@ func (n *noLoss) closeOverdue() {
 	limit := time.Duration(s.cfg.NoLossTimeout) * time.Millisecond
 	safe, closed := n.safe(), 0
 	for _, c := range s.held.sessions {
-		if s.turnMono-c.heldAt < limit {
+		if s.loop.TurnMono-c.heldAt < limit {
 			break
 		}
 		if !c.closed && c.rests.at > safe {
@@ -259,7 +259,7 @@ func (n *noLoss) refusal(c *session, flags command.Flags) error {
 // hearsSentinels reports whether a sentinel has sent something lately.
 func (n *noLoss) hearsSentinels() bool {
 	for _, c := range n.srv.sessions.All() {
-		if c.sentinel && n.srv.turnMono-c.readAt < sentinelSilence {
+		if c.sentinel && n.srv.loop.TurnMono-c.readAt < sentinelSilence {
 			return true
 		}
 	}

@@ -69,7 +69,7 @@ func (n *noLoss) restore() {
 	if err := n.note(); err != nil {
 		n.srv.log.Warn().Err(err).Msg("no-loss operation continues, but this cannot be written to the disk")
 	}
-	n.srv.repl.RestoreNoLoss(has, n.srv.started.Add(n.srv.mono()))
+	n.srv.repl.RestoreNoLoss(has, n.srv.loop.Started.Add(n.srv.loop.Mono()))
 	n.review()
 }
 

@@ -62,7 +62,7 @@ func (c *session) write(n int) bool {
 		c.netOut += uint64(took)
 		c.srv.stats.netOut += uint64(took)
 		if took > 0 {
-			c.lastActive = c.srv.turnWall
+			c.lastActive = c.srv.loop.TurnWall
 		}
 		if len(c.full.bufs) > 0 && c.sent == len(buf) {
 			c.dropFull()
@@ -209,7 +209,7 @@ func (c *session) checkOutputLimit() {
 		c.softSince = 0
 		return
 	}
-	now := c.srv.turnWall
+	now := c.srv.loop.TurnWall
 	if c.softSince == 0 {
 		c.softSince = now
 	}

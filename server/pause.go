@@ -7,6 +7,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/loop"
 )
 
 // pauses holds sessions back until a time. CLIENT PAUSE, FAILOVER, SHUTDOWN and MIGRATE use
@@ -14,7 +15,7 @@ import (
 type pauses struct {
 	client, failover, shutdown, migrate port.Pause
 	waiting                             ordered.Map[*session, struct{}] // postponed
-	timer                               *timer
+	timer                               *loop.Timer
 }
 
 // kind is what is held back now.
@@ -48,7 +49,7 @@ func (s *Server) passes(c *session, cmd *command.Command, args [][]byte) bool {
 	if cmd.Name == "AUTH" || cmd.Name == "HELLO" || cmd.Full == "client|unpause" {
 		return true
 	}
-	return s.paused.kind(s.turnWall) != port.PauseSilent && (c.sentinel && (cmd.Name == "PING" || cmd.Name == "INFO") ||
+	return s.paused.kind(s.loop.TurnWall) != port.PauseSilent && (c.sentinel && (cmd.Name == "PING" || cmd.Name == "INFO") ||
 		cmd.Name == "PUBLISH" && len(args) == 3 && string(args[1]) == helloChannel)
 }
 
@@ -58,12 +59,12 @@ func (s *Server) pausedFor(c *session, cmd *command.Command) bool {
 		p.migrate.Kind == port.PauseNone {
 		return false
 	}
-	kind := s.paused.kind(s.turnWall)
+	kind := s.paused.kind(s.loop.TurnWall)
 	switch c.class {
 	case classReplica:
 		return false
 	case classMaster: // its stream waits, so that a paused replica's data stands still, for a client only
-		kind = s.paused.client.Now(s.turnWall)
+		kind = s.paused.client.Now(s.loop.TurnWall)
 	}
 	switch kind {
 	case port.PauseAll, port.PauseSilent:
@@ -76,7 +77,7 @@ func (s *Server) pausedFor(c *session, cmd *command.Command) bool {
 
 // setPause begins or extends a pause.
 func (s *Server) setPause(p *port.Pause, by port.Pause) {
-	p.Extend(by, s.turnWall)
+	p.Extend(by, s.loop.TurnWall)
 	s.armPauses()
 }
 
@@ -86,19 +87,19 @@ const pauseCheck = time.Hour
 
 // armPauses sets the timer to the end of the last pause, or to a look at it.
 func (s *Server) armPauses() {
-	s.cancel(s.paused.timer)
-	left := min(s.paused.until()-s.turnWall, pauseCheck.Milliseconds())
-	s.paused.timer = s.after(time.Duration(left)*time.Millisecond, s.endPauses)
+	s.loop.Cancel(s.paused.timer)
+	left := min(s.paused.until()-s.loop.TurnWall, pauseCheck.Milliseconds())
+	s.paused.timer = s.loop.After(time.Duration(left)*time.Millisecond, s.endPauses)
 }
 
 // endPauses lets the sessions go on that no pause holds back any more.
 func (s *Server) endPauses() {
 	for _, p := range []*port.Pause{&s.paused.client, &s.paused.failover, &s.paused.shutdown, &s.paused.migrate} {
-		if p.Until <= s.turnWall {
+		if p.Until <= s.loop.TurnWall {
 			*p = port.Pause{}
 		}
 	}
-	if s.paused.kind(s.turnWall) != port.PauseNone {
+	if s.paused.kind(s.loop.TurnWall) != port.PauseNone {
 		s.armPauses()
 	}
 	waiting := s.paused.waiting

@@ -25,7 +25,7 @@ func (c *session) readsAside(cmd *command.Command, args [][]byte) bool {
 	}
 	c.conn.PauseRead(true)
 	c.block(&blocked{kind: blockedPaused})
-	c.srv.after(0, func() { c.readPayload(read) }) // later in this turn what was executed before is gone from c.in
+	c.srv.loop.After(0, func() { c.readPayload(read) }) // later in this turn what was executed before is gone from c.in
 	return true
 }
 
@@ -41,15 +41,15 @@ func (c *session) readPayload(read func([]byte) *command.Payload) {
 		panic("server: a command that waits has changed")
 	}
 	arg := args[3]
-	s.bg.Go(func() {
+	s.loop.Go(func() {
 		select {
 		case s.asides <- struct{}{}:
-		case <-s.bgCtx.Done():
+		case <-s.loop.Context().Done():
 			return
 		}
 		payload := read(arg)
 		<-s.asides
-		s.post(func() {
+		s.loop.Post(func() {
 			if !c.closed {
 				c.payload = payload
 				c.conn.PauseRead(false)

@@ -51,7 +51,7 @@ func (s *Server) persistenceCommands() []command.Row {
 }
 
 func (s *Server) initPersistence() {
-	s.save = saves{lastSave: s.startedUnix / 1000, lastTook: -1}
+	s.save = saves{lastSave: s.loop.Started.Unix(), lastTook: -1}
 }
 
 // failedAndStops reports whether writes are refused because saving fails.
@@ -120,7 +120,7 @@ func (s *Server) cmdLastSave(ctx *command.Ctx) error {
 func (s *Server) startSave() error {
 	s.save.scheduled = false
 	s.stats.rdbSaves++
-	s.save.lastTry = s.turnWall / 1000
+	s.save.lastTry = s.loop.TurnWall / 1000
 	j, err := s.beginSnapshot()
 	if err != nil {
 		s.log.Warn().Msgf("Can't save in background: %v", err)
@@ -139,7 +139,7 @@ func (s *Server) saved(j *snapshotJob, err error) {
 	case err == nil:
 		s.log.Info().Msg("Background saving terminated with success")
 		s.dirty -= j.dirty
-		s.save.lastSave = s.turnWall / 1000
+		s.save.lastSave = s.loop.TurnWall / 1000
 		s.save.failed = false
 		if j.sync == nil || !s.dropsSyncFiles() {
 			s.rememberSaved()
@@ -159,7 +159,7 @@ func (s *Server) saveCron() {
 	if s.snap.saving() || s.loading != nil {
 		return
 	}
-	now := s.turnWall / 1000
+	now := s.loop.TurnWall / 1000
 	if s.save.failed && now-s.save.lastTry <= saveRetrySeconds {
 		return
 	}
@@ -191,7 +191,7 @@ func (s *Server) saveFlushed() {
 		return
 	}
 	enc := s.encodeEmpty(nil) // beside any snapshot that is under way for others
-	_ = s.savedNow(saveFile(s.bgCtx, s.rdbPath(), s.fileOptions(), enc, s.saveDelay(enc)))
+	_ = s.savedNow(saveFile(s.loop.Context(), s.rdbPath(), s.fileOptions(), enc, s.saveDelay(enc)))
 }
 
 // encodeEmpty is a snapshot without a key; sync is what it is for, nil if that is a file.
@@ -214,7 +214,7 @@ func (s *Server) savedNow(err error) error {
 	}
 	s.log.Info().Msg("DB saved on disk")
 	s.dirty = 0
-	s.save.lastSave = s.turnWall / 1000
+	s.save.lastSave = s.loop.TurnWall / 1000
 	s.save.failed = false
 	s.rememberSaved()
 	s.refreshSaves()
@@ -232,7 +232,7 @@ func (s *Server) logUnsaved(err error) {
 func (s *Server) writeNow() error {
 	path, o := s.rdbPath(), s.fileOptions()
 	return s.encodeNow(false, func(enc *persist.Encoder) error {
-		return saveFile(s.bgCtx, path, o, enc, s.saveDelay(enc))
+		return saveFile(s.loop.Context(), path, o, enc, s.saveDelay(enc))
 	})
 }
 
@@ -249,7 +249,7 @@ func (s *Server) encodeNow(base bool, run func(*persist.Encoder) error) error {
 	w.encoder = persist.NewEncoder(h, s.encoderOptions(nil))
 	w.batch = w.encoder.Batch()
 	done := make(chan error, 1)
-	s.bg.Go(func() { done <- run(w.encoder) })
+	s.loop.Go(func() { done <- run(w.encoder) })
 	walk.Step(nil)
 	w.send()
 	w.encoder.Finish()

@@ -22,7 +22,7 @@ func (s *Server) infoPersistence(b []byte) []byte {
 		"rdb_last_save_time", s.save.lastSave,
 		"rdb_last_bgsave_status", status(!s.save.failed),
 		"rdb_last_bgsave_time_sec", s.save.lastTook,
-		"rdb_current_bgsave_time_sec", s.snap.seconds(s.mono()),
+		"rdb_current_bgsave_time_sec", s.snap.seconds(s.loop.Mono()),
 		"rdb_saves", s.stats.rdbSaves,
 		"rdb_last_cow_size", 0,
 		"rdb_last_load_keys_expired", s.save.loadExpired,
@@ -53,7 +53,7 @@ func (s *Server) infoPersistence(b []byte) []byte {
 		b = s.aof.appendInfo(b)
 	}
 	if s.loading != nil {
-		b = s.loading.appendInfo(b, s.mono())
+		b = s.loading.appendInfo(b, s.loop.Mono())
 	}
 	return b
 }
@@ -118,7 +118,7 @@ func (a *appendOnly) rewriteSeconds() int64 {
 	if a.rewrite == nil {
 		return -1
 	}
-	return int64((a.srv.mono() - a.rewrites.began) / time.Second)
+	return int64((a.srv.loop.Mono() - a.rewrites.began) / time.Second)
 }
 
 // status is INFO's word for how something ended.

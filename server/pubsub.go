@@ -82,7 +82,7 @@ func (s *Server) cmdPublish(ctx *command.Ctx) error {
 		sessionOf(ctx).sentinel = true
 	}
 	n := s.publish(ctx.Args[1], ctx.Args[2])
-	if !hello || s.paused.kind(s.turnWall) == port.PauseNone { // a pause keeps our offset where it is
+	if !hello || s.paused.kind(s.loop.TurnWall) == port.PauseNone { // a pause keeps our offset where it is
 		s.publishAbroad(ctx, false)
 	}
 	ctx.Out.Int(int64(n))

@@ -104,15 +104,12 @@ func (s *Server) replicationLog(level replication.Level, text string) {
 	}
 }
 
-// replicationNow is the turn's time as the Node takes it.
-func (s *Server) replicationNow() time.Time { return s.started.Add(s.turnMono) }
-
 // startReplication begins to follow the master that the configuration names.
 func (s *Server) startReplication() {
-	s.every(func() time.Duration { return replicationPeriod }, s.replicationTick)
+	s.loop.Every(func() time.Duration { return replicationPeriod }, s.replicationTick)
 	s.noLoss.restore()
 	if m := s.cfg.ReplicaOf; !m.IsZero() {
-		s.repl.FollowAtStart(m.Host, m.Port, s.restoredHistory, s.replicationNow())
+		s.repl.FollowAtStart(m.Host, m.Port, s.restoredHistory, s.loop.Now())
 		s.actReplication()
 	}
 }
@@ -126,7 +123,7 @@ const replicationPeriod = 100 * time.Millisecond
 
 func (s *Server) replicationTick() {
 	s.noLoss.review()
-	s.repl.Tick(s.replicationNow())
+	s.repl.Tick(s.loop.Now())
 	s.actReplication()
 }
 
@@ -145,7 +142,7 @@ func (s *Server) replicationTurn() {
 		s.ackDue = false
 		s.repl.SendAck()
 	}
-	s.repl.Turn(s.replicationNow())
+	s.repl.Turn(s.loop.Now())
 	s.actReplication()
 }
 
@@ -170,7 +167,7 @@ func (s *Server) actReplication() {
 		case replication.CloseReplica:
 			s.closeReplica(a.Replica)
 		case replication.PauseWrites:
-			s.setPause(&s.paused.failover, port.Pause{Kind: port.PauseWrite, Until: s.turnWall + failoverPauseMs})
+			s.setPause(&s.paused.failover, port.Pause{Kind: port.PauseWrite, Until: s.loop.TurnWall + failoverPauseMs})
 		case replication.ResumeWrites:
 			s.unpause(&s.paused.failover)
 		case replication.RoleChanged:
@@ -216,7 +213,7 @@ func (s *Server) expirePolicy() keyspace.ExpirePolicy {
 	switch {
 	case s.running != nil && (s.running.class == classMaster || s.running.receives != nil), s.loading != nil && !s.loading.o.beside:
 		return keyspace.ExpireKeep
-	case s.isReplica(), s.repl.FailoverState() != replication.NoFailover, s.paused.kind(s.turnWall) != port.PauseNone:
+	case s.isReplica(), s.repl.FailoverState() != replication.NoFailover, s.paused.kind(s.loop.TurnWall) != port.PauseNone:
 		return keyspace.ExpireHide
 	}
 	return keyspace.ExpireDelete
@@ -227,7 +224,7 @@ func (s *Server) isReplica() bool { return !s.repl.IsMaster() }
 // enoughReplicas reports whether min-replicas-to-write allows writes now. Every write
 // asks, so it reads the time only if there is something to count.
 func (s *Server) enoughReplicas() bool {
-	return s.cfg.MinReplicasToWrite == 0 || s.repl.EnoughReplicas(s.replicationNow())
+	return s.cfg.MinReplicasToWrite == 0 || s.repl.EnoughReplicas(s.loop.Now())
 }
 
 // masterDownAndStrict reports whether this replica's data is stale and must not be
@@ -241,13 +238,13 @@ func (s *Server) replicationClosed(c *session) {
 	if r := c.replica; r != nil {
 		c.replica = nil
 		s.replicaLeft(r)
-		s.repl.Disconnected(r, s.replicationNow())
+		s.repl.Disconnected(r, s.loop.Now())
 		s.dropUnwantedSnapshot()
 	}
 	if c == s.master {
 		s.forgetMaster()
 		// Nothing but bytes that make no sense closes this session after output.
-		s.repl.MasterLost(c.leaves != goesOn, s.replicationNow())
+		s.repl.MasterLost(c.leaves != goesOn, s.loop.Now())
 	}
 }
 
@@ -263,7 +260,7 @@ func (s *Server) closeReplica(r *replication.Replica) {
 // or by the loop itself: it must not wait for the inbox.
 func (s *Server) wakeFromTransfer() {
 	s.woken.Store(true)
-	s.poller.Wake()
+	s.loop.Poller.Wake()
 }
 
 // wakeReplicas makes the end of this turn write to the replicas what is new.
@@ -323,6 +320,6 @@ func (c *session) flushStream() bool {
 // acknowledgement may come before the next turn looks. What that leads to is done in
 // the next turn, since this one is writing.
 func (s *Server) settleSync() {
-	s.repl.Turn(s.replicationNow())
-	s.after(0, s.actReplication)
+	s.repl.Turn(s.loop.Now())
+	s.loop.After(0, s.actReplication)
 }

@@ -31,7 +31,7 @@ func (s *Server) cmdReplicaof(ctx *command.Ctx) error {
 		return resp.ErrLoading
 	}
 	status, err := s.repl.Replicaof(ctx.Args[1:], c.class == classReplica,
-		string(c.describe(nil)), s.replicationNow())
+		string(c.describe(nil)), s.loop.Now())
 	if err != nil {
 		return err
 	}
@@ -43,7 +43,7 @@ func (s *Server) cmdReplicaof(ctx *command.Ctx) error {
 
 // FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]
 func (s *Server) cmdFailover(ctx *command.Ctx) error {
-	err := s.repl.Failover(ctx.Args[1:], s.replicationNow())
+	err := s.repl.Failover(ctx.Args[1:], s.loop.Now())
 	s.actReplication()
 	if err != nil {
 		return err
@@ -69,7 +69,7 @@ func (s *Server) cmdSync(ctx *command.Ctx) error {
 	}
 	r, err := s.repl.Sync(replication.Caller{
 		Owner: c, Addr: c.addr(), Info: string(c.describe(nil)), Pending: c.pendingBytes() > 0,
-	}, c.peer, ctx.Args, s.replicationNow())
+	}, c.peer, ctx.Args, s.loop.Now())
 	if err != nil {
 		s.actReplication()
 		return err
@@ -87,7 +87,7 @@ func (s *Server) cmdReplconf(ctx *command.Ctx) error {
 	c := sessionOf(ctx)
 	if c.class == classMaster && len(ctx.Args) > 1 && resp.Is(ctx.Args[1], "GETACK") {
 		if len(ctx.Args) > 2 && resp.Is(ctx.Args[2], "LEASE") {
-			s.repl.Promise(s.started.Add(s.mono()))
+			s.repl.Promise(s.loop.Started.Add(s.loop.Mono()))
 		}
 		s.ackDue = true // at the end of the turn, when this command counts too
 		return nil
@@ -95,7 +95,7 @@ func (s *Server) cmdReplconf(ctx *command.Ctx) error {
 	if len(ctx.Args) > 1 && resp.Is(ctx.Args[1], "noloss") {
 		return s.cmdMeet(ctx, c)
 	}
-	ok, err := s.repl.Replconf(c.replica, &c.peer, ctx.Args[1:], s.replicationNow())
+	ok, err := s.repl.Replconf(c.replica, &c.peer, ctx.Args[1:], s.loop.Now())
 	if err != nil {
 		return err
 	}

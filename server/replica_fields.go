@@ -65,12 +65,12 @@ func (s *Server) askForFields(addr, version string) fieldAnswer {
 	}
 	a := fieldAnswer{asking: true}
 	s.fieldAnswers[addr] = a
-	s.bg.Go(func() {
+	s.loop.Go(func() {
 		answer, err := s.askCommand(addr, "HPEXPIREAT")
 		if err != nil {
 			answer = err.Error()
 		}
-		s.post(func() { s.noteFieldAnswer(addr, strings.Contains(answer, "wrong number of arguments"), answer) })
+		s.loop.Post(func() { s.noteFieldAnswer(addr, strings.Contains(answer, "wrong number of arguments"), answer) })
 	})
 	return a
 }
@@ -82,13 +82,13 @@ func (s *Server) noteFieldAnswer(addr string, knows bool, why string) fieldAnswe
 	}
 	a := fieldAnswer{knows: knows}
 	s.fieldAnswers[addr] = a
-	s.after(fieldAskKeep, func() { delete(s.fieldAnswers, addr) })
+	s.loop.After(fieldAskKeep, func() { delete(s.fieldAnswers, addr) })
 	return a
 }
 
 // askCommand sends a command without arguments and returns the error it gets.
 func (s *Server) askCommand(addr, name string) (string, error) {
-	ctx, stop := context.WithTimeout(s.bgCtx, fieldAskTime)
+	ctx, stop := context.WithTimeout(s.loop.Context(), fieldAskTime)
 	defer stop()
 	conn, err := client.Dial(ctx, "tcp", addr, client.Options{Dial: s.dialMaster})
 	if err != nil {

@@ -18,14 +18,14 @@ func (s *Server) runAttempt(a *replication.Attempt) {
 	if s.stopping() {
 		return
 	}
-	ctx, cancel := context.WithCancel(s.bgCtx)
+	ctx, cancel := context.WithCancel(s.loop.Context())
 	s.attempts[a] = cancel
 	host, port := s.repl.Master()
-	s.bg.Go(func() {
+	s.loop.Go(func() {
 		defer cancel()
 		o, err := a.Run(ctx)
 		greeted := a.State() == replication.LinkHandshake
-		if !s.post(func() { s.attempted(a, o, err) }) {
+		if !s.loop.Post(func() { s.attempted(a, o, err) }) {
 			o.Discard()
 		}
 		if err != nil && greeted && !s.secureLinks.Load() { // it may take a second, so the next attempt does not wait
@@ -39,23 +39,23 @@ func (s *Server) explainAttempt(ctx context.Context, addr string, err error) {
 	var language secure.LanguageError
 	if errors.As(secure.Explain(ctx, s.dialMaster, "tcp", addr, err), &language) {
 		s.log.Warn().Msgf("Cannot speak to MASTER %s: %s. Set tls-replication yes, or follow its plain port", addr, language)
-		s.post(func() { s.repl.Explain(language.Error()) })
+		s.loop.Post(func() { s.repl.Explain(language.Error()) })
 	}
 }
 
 func (s *Server) attempted(a *replication.Attempt, o replication.Outcome, err error) {
 	delete(s.attempts, a)
-	s.repl.Attempted(a, o, err, s.replicationNow())
+	s.repl.Attempted(a, o, err, s.loop.Now())
 	s.actReplication()
 }
 
 // openMaster makes a session of the connection on which our master's stream comes.
 func (s *Server) openMaster(link *replication.MasterConn) {
 	c := s.newSession()
-	conn, err := s.poller.Add(link.Conn, c)
+	conn, err := s.loop.Poller.Add(link.Conn, c)
 	if err != nil {
 		s.log.Warn().Err(err).Msg("The connection to the master cannot be used")
-		s.repl.MasterLost(false, s.replicationNow())
+		s.repl.MasterLost(false, s.loop.Now())
 		return
 	}
 	conn.SetKeepAlive(time.Duration(s.cfg.TCPKeepAlive) * time.Second)
@@ -66,7 +66,7 @@ func (s *Server) openMaster(link *replication.MasterConn) {
 	if len(link.Buffered) > 0 {
 		c.in = link.Buffered
 		link.Buffered = nil
-		s.repl.Received(len(c.in), s.replicationNow())
+		s.repl.Received(len(c.in), s.loop.Now())
 		c.resuming = true
 		s.resumed = append(s.resumed, c)
 	}
@@ -103,7 +103,7 @@ func (c *session) streamed(p []byte, command bool) {
 	s := c.srv
 	switch {
 	case c.replica != nil && !command:
-		s.repl.Heard(c.replica, s.replicationNow())
+		s.repl.Heard(c.replica, s.loop.Now())
 	case c == s.master:
 		framing := !command || c.lastCmd != nil && (c.lastCmd.Name == "PING" && len(c.ctx.Args) == 1 || c.lastCmd.Name == "REPLCONF")
 		s.aof.applied(p, framing)
@@ -140,28 +140,28 @@ func (s *Server) applied(p []byte, idle bool) {
 func (s *Server) loadFromMaster(full *replication.FullSync) {
 	path := filepath.Join(s.cfg.Dir, s.cfg.DBFilename)
 	keep := s.aof.suspend()
-	ctx, stop := context.WithCancel(s.bgCtx)
+	ctx, stop := context.WithCancel(s.loop.Context())
 	alive := make(chan struct{})
-	s.bg.Go(func() {
+	s.loop.Go(func() {
 		defer close(alive)
 		full.Conn.KeepAlive(ctx)
 	})
 	done := func(err error) {
 		stop()
 		s.aof.received = s.dirty
-		s.bg.Go(func() { // the loop does not wait for a last newline
+		s.loop.Go(func() { // the loop does not wait for a last newline
 			<-alive
-			if !s.post(func() { s.loadedFromMaster(full, err) }) {
+			if !s.loop.Post(func() { s.loadedFromMaster(full, err) }) {
 				replication.Outcome{Full: full}.Discard()
 			}
 		})
 	}
-	s.bg.Go(func() {
+	s.loop.Go(func() {
 		err := os.Rename(full.Path, path)
 		if err == nil {
 			keep(path)
 		}
-		s.post(func() {
+		s.loop.Post(func() {
 			if err != nil {
 				s.log.Warn().Msgf("Failed trying to rename the temp DB into %s in MASTER <-> REPLICA synchronization: %s",
 					s.cfg.DBFilename, err)
@@ -175,7 +175,7 @@ func (s *Server) loadFromMaster(full *replication.FullSync) {
 }
 
 func (s *Server) loadedFromMaster(full *replication.FullSync, err error) {
-	s.repl.Loaded(full, err, s.replicationNow())
+	s.repl.Loaded(full, err, s.loop.Now())
 	if err == nil {
 		s.aof.resume()
 	}

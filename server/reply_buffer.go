@@ -69,8 +69,8 @@ func (s *Server) fitReplyBuffer(c *session) {
 	case 1:
 		s.stats.replyExpands++
 	}
-	if period := s.debug.replyPeakPeriod; period >= 0 && s.turnWall-c.fit.peakAt > period {
-		c.fit.peak, c.fit.peakAt = min(c.outputEnd(), c.fit.size), s.turnWall
+	if period := s.debug.replyPeakPeriod; period >= 0 && s.loop.TurnWall-c.fit.peakAt > period {
+		c.fit.peak, c.fit.peakAt = min(c.outputEnd(), c.fit.size), s.loop.TurnWall
 		c.fit.need = c.fit.peak
 	}
 }

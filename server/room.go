@@ -20,18 +20,18 @@ const roomPeriod = time.Second
 // lookForRoom begins to ask, if it is time.
 func (s *Server) lookForRoom() {
 	r := &s.room
-	if r.asking || s.turnMono < r.next {
+	if r.asking || s.loop.TurnMono < r.next {
 		return
 	}
-	r.asking, r.next = true, s.turnMono+roomPeriod
+	r.asking, r.next = true, s.loop.TurnMono+roomPeriod
 	dir := s.cfg.Dir
-	s.bg.Go(func() {
+	s.loop.Go(func() {
 		free := int64(-1)
 		var st unix.Statfs_t
 		if unix.Statfs(dir, &st) == nil && st.Blocks > 0 {
 			free = int64(st.Bavail) * st.Bsize
 		}
-		s.post(func() { r.free, r.asking = free, false })
+		s.loop.Post(func() { r.free, r.asking = free, false })
 	})
 }
 

@@ -24,7 +24,6 @@ type scripting struct {
 
 	mustEnd atomic.Bool // a signal asks the server to end, which a long script keeps from seeing it
 	faults  uint64      // of the interpreter
-	asked   questions
 }
 
 // scriptRun is the script or function that runs, or other code. It is part of the command that

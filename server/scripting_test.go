@@ -20,7 +20,7 @@ func TestFaultOfTheInterpreter(t *testing.T) {
 		replica, client := v.wire(), v.wire()
 		replica.follow()
 		ready := make(chan bool)
-		v.s.post(func() { v.s.scripts.engine.Host = faulty{scriptHost{v.s}}; close(ready) })
+		v.s.loop.Post(func() { v.s.scripts.engine.Host = faulty{scriptHost{v.s}}; close(ready) })
 		<-ready
 		for i := range 2 {
 			got := client.ask(`EVAL "redis.call('incr','a') redis.call('incr','b') redis.log(3,'') redis.call('incr','c')" 0`)
@@ -115,8 +115,8 @@ func TestScriptsAnswerTheSameAgain(t *testing.T) {
 			}
 		}
 		ready := make(chan bool)
-		v.s.post(func() {
-			v.s.wall = func(now time.Time) time.Time { return now.Add(time.Duration(v.s.mono())) }
+		v.s.loop.Post(func() {
+			v.s.loop.Wall = func(now time.Time) time.Time { return now.Add(time.Duration(v.s.loop.Mono())) }
 			close(ready)
 		})
 		<-ready

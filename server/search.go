@@ -17,20 +17,20 @@ type indexHost struct{ s *Server }
 
 var _ indexes.Host = indexHost{}
 
-func (h indexHost) Mono() time.Duration { return h.s.mono() }
+func (h indexHost) Mono() time.Duration { return h.s.loop.Mono() }
 
 func (h indexHost) Loading() bool { return h.s.loading != nil }
 
 func (h indexHost) After(d time.Duration, do func()) (cancel func()) {
-	t := h.s.after(d, func() {
+	t := h.s.loop.After(d, func() {
 		do()
 		h.s.flushEffects()
 	})
-	return func() { h.s.cancel(t) }
+	return func() { h.s.loop.Cancel(t) }
 }
 
 func (h indexHost) MayDelete() bool {
-	return !h.s.isReplica() && h.s.loading == nil && h.s.paused.kind(h.s.turnWall) == port.PauseNone
+	return !h.s.isReplica() && h.s.loading == nil && h.s.paused.kind(h.s.loop.TurnWall) == port.PauseNone
 }
 
 func (h indexHost) Delete(keys [][]byte) {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net"
 	"os"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -25,6 +24,7 @@ import (
 	"github.com/vedette-ha/vedette/server/indexes"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
+	"github.com/vedette-ha/vedette/server/loop"
 	"github.com/vedette-ha/vedette/server/pace"
 	"github.com/vedette-ha/vedette/server/process"
 	"github.com/vedette-ha/vedette/server/script"
@@ -64,7 +64,7 @@ type Options struct {
 	Wall func(time.Time) time.Time
 }
 
-// Server is one data server. Everything but done, inbox and arrived belongs to the loop.
+// Server is one data server. Everything belongs to the loop, but for arrived and what is atomic.
 type Server struct {
 	// What it was made from.
 	cfg      *config.Config
@@ -73,7 +73,6 @@ type Server struct {
 	ready    func()
 	showRole func(replica bool)
 	turn     func()
-	wall     func(time.Time) time.Time
 	runID    string
 	os       string // uname, for INFO
 	exe      string // the program's file, for INFO
@@ -89,15 +88,9 @@ type Server struct {
 	source      *sourceDialer
 
 	// The loop, and how others reach it.
-	poller    *endpoint.Poller
-	inbox     chan func()
-	arrived   chan net.Conn  // accepted, to become sessions
-	done      chan struct{}  // closed when the loop has ended
-	bg        sync.WaitGroup // goroutines the server started
-	asides    chan struct{}  // see newAsides
-	bgCtx     context.Context
-	bgStop    context.CancelFunc
-	timers    timerHeap
+	loop      loop.Loop
+	arrived   chan net.Conn // accepted, to become sessions
+	asides    chan struct{} // see newAsides
 	rest      pace.Rest
 	spreading pace.Threads
 	threads   int // that read and write sockets for the loop
@@ -106,16 +99,12 @@ type Server struct {
 	room diskRoom // see lookForRoom
 
 	// The time.
-	started           time.Time
-	startedUnix       int64
-	turnMono          time.Duration // when this turn began, since started
-	cmdMono           time.Duration // when the next command begins: set after each, and after other work
-	lastTurn          time.Duration // how long the last turn took
-	turnWall, execNow int64         // Unix ms
-	execMicros        int64         // execNow in µs, once a command has asked; 0 before
+	cmdMono    time.Duration // when the next command begins: set after each, and after other work
+	lastTurn   time.Duration // how long the last turn took
+	execNow    int64         // of the command that runs, Unix ms
+	execMicros int64         // execNow in µs, once a command has asked; 0 before
 
 	// The end.
-	stopped   bool
 	stopErr   error
 	shutdown  *shutdown
 	stopCause error // the end of the context has been acted on
@@ -144,8 +133,7 @@ type Server struct {
 	keyWaits      keyWaits
 	watched       []watchers
 	buffers       buffers
-	httpWarnedAt  time.Duration // since started
-
+	httpWarnedAt  time.Duration //
 	// Commands.
 	table        *command.Table
 	running      *session // whose command runs
@@ -218,23 +206,20 @@ func New(o Options) (*Server, error) {
 	s := &Server{
 		source: source, dialsMaster: dialsMaster,
 		cfg: o.Config, log: o.Log, build: o.Build, dial: o.Dial, ready: o.Ready, showRole: o.RoleChanged,
-		turn: o.Turn, wall: o.Wall,
+		turn:  o.Turn,
 		given: o.Listeners, givenBus: o.Bus,
 		room:    diskRoom{free: -1},
-		inbox:   make(chan func(), inboxSize),
-		arrived: make(chan net.Conn, inboxSize),
-		done:    make(chan struct{}),
+		arrived: make(chan net.Conn, loop.InboxSize),
 		rbuf:    make([]byte, readSize),
 		ahead:   make([]byte, 2*readSize),
 		runID:   randomHex(40),
 		os:      systemName(),
-		started: time.Now(),
 	}
 	s.exe, _ = os.Executable()
-	s.startedUnix = s.started.UnixMilli()
+	s.loop.Init(o.Wall)
 	s.listeners = port.NewListeners(&s.log)
 	s.listeners.Greet, s.listeners.Arrive = s.greet, s.arrive
-	s.collector = process.NewCollector(o.Virtual, s.bg.Go)
+	s.collector = process.NewCollector(o.Virtual, s.loop.Go)
 	s.strangers = newStrangers()
 	s.watched = make([]watchers, s.cfg.Databases)
 	s.keyWaits.keys = make([]map[string]*keyQueue, s.cfg.Databases)
@@ -246,7 +231,6 @@ func New(o Options) (*Server, error) {
 	s.table = command.NewTable(s.families()...)
 	s.scripts.own.read, s.scripts.own.apply = s.table.Named([]byte("type")), s.table.Named([]byte("module|apply"))
 	s.asides = newAsides()
-	s.bgCtx, s.bgStop = context.WithCancel(context.Background())
 	s.initPersistence()
 	s.initReplication()
 	s.noLoss.srv = s
@@ -274,8 +258,8 @@ func New(o Options) (*Server, error) {
 	}
 	var err error
 	if o.Virtual {
-		s.poller = endpoint.NewChannelPoller()
-	} else if s.poller, err = endpoint.NewPoller(); err != nil {
+		s.loop.Poller = endpoint.NewChannelPoller()
+	} else if s.loop.Poller, err = endpoint.NewPoller(); err != nil {
 		return nil, err
 	}
 	return s, nil
@@ -337,7 +321,7 @@ func (s *Server) Run(ctx context.Context) error {
 	}
 	stop := context.AfterFunc(ctx, func() {
 		s.scripts.mustEnd.Store(true)
-		s.poller.Wake()
+		s.loop.Poller.Wake()
 	})
 	defer stop()
 	s.startCron()
@@ -345,7 +329,7 @@ func (s *Server) Run(ctx context.Context) error {
 		s.serve()
 		s.loadModulesAtStart()
 	})
-	return s.loop(ctx)
+	return s.runTurns(ctx)
 }
 
 // serve begins what only makes sense with the data set there.
@@ -365,16 +349,15 @@ func (s *Server) serve() {
 
 // end closes what is open and waits for the server's goroutines.
 func (s *Server) end() {
-	close(s.done)
-	s.bgStop()
+	s.loop.End()
 	s.listeners.Close()
 	s.http.Close()
 	s.eachSession(func(c *session) { c.close(byShutdown) })
-	s.bg.Wait()
+	s.loop.Wait()
 	s.aof.close()
 	if s.cluster != nil {
 		s.cluster.close()
 	}
 	s.migrate.close()
-	s.poller.Close()
+	s.loop.Poller.Close()
 }

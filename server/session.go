@@ -120,7 +120,7 @@ type session struct {
 
 // connect makes nc a session, or refuses it.
 func (s *Server) connect(nc net.Conn) {
-	if s.stopped {
+	if s.loop.Stopped {
 		nc.Close()
 		return
 	}
@@ -133,7 +133,7 @@ func (s *Server) connect(nc net.Conn) {
 		return
 	}
 	c := s.newSession()
-	conn, err := s.poller.Add(nc, c)
+	conn, err := s.loop.Poller.Add(nc, c)
 	if err != nil {
 		s.log.Warn().Err(err).Msg("A connection of a client cannot be used")
 		return
@@ -154,7 +154,7 @@ func (s *Server) refuse(nc net.Conn, why error) {
 // newSession is a session with no connection and no place in the table yet.
 func (s *Server) newSession() *session {
 	s.lastSessionID++
-	c := &session{srv: s, id: s.lastSessionID, created: s.turnWall, lastActive: s.turnWall,
+	c := &session{srv: s, id: s.lastSessionID, created: s.loop.TurnWall, lastActive: s.loop.TurnWall,
 		fit: replyFit{size: replyBufferMax, peak: replyBufferMax}}
 	c.ctx = command.Ctx{Out: &c.out, Lookups: &s.lookups, Space: s.space, DB: s.space.DB(0), Host: s, Opt: &s.opt, Streams: &s.streams, LZF: &s.lzf, Dumps: &s.dumps, Session: c}
 	c.out.Room = c
@@ -298,7 +298,7 @@ func (c *session) keep(rest []byte, fresh bool) {
 // execute runs the complete commands in buf and returns how many bytes they took.
 func (c *session) execute(buf []byte) (used int) {
 	warm := 0 // how many of the next commands find their keys in the cache
-	for !c.closed && c.leaves == goesOn && c.doomed == goesOn && !c.isBlocked() && !c.srv.stopped {
+	for !c.closed && c.leaves == goesOn && c.doomed == goesOn && !c.isBlocked() && !c.srv.loop.Stopped {
 		args, n, err := c.parser.Next(buf[used:], c.limits())
 		if err != nil {
 			c.protocolError(err)

@@ -23,10 +23,10 @@ func (s *Server) keyspaceOptions() keyspace.Options {
 		Policy:   s.expirePolicy,
 		OnExpire: s.onExpire,
 		OnPerishable: func() {
-			s.repl.DropWithoutFieldTTL(s.replicationNow()) // their data would differ from ours
+			s.repl.DropWithoutFieldTTL(s.loop.Now()) // their data would differ from ours
 		},
 		Background: func(work func()) {
-			s.bg.Go(work)
+			s.loop.Go(work)
 		},
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/loop"
 )
 
 // shutdown is an orderly end under way: it waits for replicas to catch up, with
@@ -19,7 +20,7 @@ type shutdown struct {
 	opt      config.ShutdownOn
 	deadline time.Duration      // since the server started
 	target   replication.Offset // what replicas must have acknowledged
-	timer    *timer
+	timer    *loop.Timer
 }
 
 var errShutdown = resp.Errorf("ERR Errors trying to SHUTDOWN. Check logs.")
@@ -27,7 +28,7 @@ var errShutdown = resp.Errorf("ERR Errors trying to SHUTDOWN. Check logs.")
 const blockedShutdown = "shutdown"
 
 // stopping reports whether the server is about to end: it begins nothing new.
-func (s *Server) stopping() bool { return s.stopped || s.shutdown != nil }
+func (s *Server) stopping() bool { return s.loop.Stopped || s.shutdown != nil }
 
 // SHUTDOWN [NOSAVE | SAVE] [NOW] [FORCE] [ABORT]
 func (s *Server) cmdShutdown(ctx *command.Ctx) error {
@@ -142,8 +143,8 @@ func (s *Server) beginShutdown(opt config.ShutdownOn) bool {
 	s.log.Warn().Msg("User requested shutdown...")
 	timeout := time.Duration(s.cfg.ShutdownTimeout) * time.Second
 	if s.cluster != nil && opt&config.ShutdownNow == 0 && timeout > 0 && s.cluster.leave() {
-		s.shutdown = &shutdown{opt: opt, deadline: s.mono() + timeout}
-		s.shutdown.timer = s.after(shutdownPeriod, s.awaitSuccessor)
+		s.shutdown = &shutdown{opt: opt, deadline: s.loop.Mono() + timeout}
+		s.shutdown.timer = s.loop.After(shutdownPeriod, s.awaitSuccessor)
 		return true
 	}
 	return s.awaitOrEnd(opt, timeout)
@@ -152,12 +153,12 @@ func (s *Server) beginShutdown(opt config.ShutdownOn) bool {
 // awaitSuccessor continues the shutdown when another node of the cluster serves our slots, or none will.
 func (s *Server) awaitSuccessor() {
 	end := s.shutdown
-	if s.mono() < end.deadline && s.cluster.HandingOver(s.now()) {
-		end.timer = s.after(shutdownPeriod, s.awaitSuccessor)
+	if s.loop.Mono() < end.deadline && s.cluster.HandingOver(s.now()) {
+		end.timer = s.loop.After(shutdownPeriod, s.awaitSuccessor)
 		return
 	}
 	s.shutdown = nil
-	if !s.awaitOrEnd(end.opt, max(end.deadline-s.mono(), 0)) {
+	if !s.awaitOrEnd(end.opt, max(end.deadline-s.loop.Mono(), 0)) {
 		s.shutdown = end
 		s.cancelShutdown()
 	}
@@ -171,10 +172,10 @@ func (s *Server) awaitOrEnd(opt config.ShutdownOn, timeout time.Duration) bool {
 		return s.finishShutdown(opt) || s.stay()
 	}
 	s.shutdown = end
-	s.setPause(&s.paused.shutdown, port.Pause{Kind: port.PauseWrite, Until: s.turnWall + pauseForGood})
+	s.setPause(&s.paused.shutdown, port.Pause{Kind: port.PauseWrite, Until: s.loop.TurnWall + pauseForGood})
 	s.getAcks = true
-	end.deadline = s.mono() + timeout
-	end.timer = s.after(shutdownPeriod, s.awaitReplicas)
+	end.deadline = s.loop.Mono() + timeout
+	end.timer = s.loop.After(shutdownPeriod, s.awaitReplicas)
 	s.log.Info().Msg("Waiting for replicas before shutting down.")
 	return true
 }
@@ -195,8 +196,8 @@ func (s *Server) replicasHave(at replication.Offset) bool {
 // awaitReplicas ends the server when the replicas have everything, or the time is up.
 func (s *Server) awaitReplicas() {
 	end := s.shutdown
-	if s.mono() < end.deadline && !s.replicasHave(end.target) {
-		end.timer = s.after(shutdownPeriod, s.awaitReplicas)
+	if s.loop.Mono() < end.deadline && !s.replicasHave(end.target) {
+		end.timer = s.loop.After(shutdownPeriod, s.awaitReplicas)
 		return
 	}
 	if !s.finishShutdown(end.opt) {
@@ -214,7 +215,7 @@ func (s *Server) stay() bool {
 
 // cancelShutdown lets the server go on, and tells those who asked for its end.
 func (s *Server) cancelShutdown() {
-	s.cancel(s.shutdown.timer)
+	s.loop.Cancel(s.shutdown.timer)
 	s.shutdown = nil
 	s.unpause(&s.paused.shutdown)
 	s.wentOn()
@@ -267,14 +268,14 @@ func (s *Server) finishShutdown(opt config.ShutdownOn) bool {
 	}
 	s.wakeReplicas() // with what is left of the stream
 	s.log.Warn().Msg("Redis is now ready to exit, bye bye...")
-	s.stopped = true
+	s.loop.Stopped = true
 	return true
 }
 
 // logLagging names the replicas that have not got everything.
 func (s *Server) logLagging() {
 	replicas, synced := s.repl.Replicas(), 0
-	at, now := s.repl.Stream().Offset(), s.replicationNow()
+	at, now := s.repl.Stream().Offset(), s.loop.Now()
 	for _, r := range replicas {
 		if r.AckOffset() >= s.shutdownTarget(at) {
 			synced++

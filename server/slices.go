@@ -24,7 +24,7 @@ func (s *Server) inSlices(ctx *command.Ctx, step func(more func() bool) bool, re
 	if !c.mayWait() {
 		for !step(func() bool { return true }) {
 		}
-	} else if more := func() bool { return s.mono() < s.turnMono+workSlice }; len(s.sliced) > 0 || !more() || !step(more) {
+	} else if more := func() bool { return s.loop.Mono() < s.loop.TurnMono+workSlice }; len(s.sliced) > 0 || !more() || !step(more) {
 		w := &slicedWork{c: c, step: step, reply: reply}
 		s.sliced = append(s.sliced, w)
 		c.blockFor(&blocked{kind: blockedSliced, onCancel: func() {
@@ -37,7 +37,7 @@ func (s *Server) inSlices(ctx *command.Ctx, step func(more func() bool) bool, re
 
 // stepSliced goes on with the work that is first in the queue. What is not done then goes to the end.
 func (s *Server) stepSliced() {
-	more := s.within(workSlice)
+	more := s.loop.Within(workSlice)
 	for goesOn := true; len(s.sliced) > 0 && goesOn; goesOn = more() {
 		w := s.sliced[0]
 		s.sliced = append(s.sliced[1:], w)

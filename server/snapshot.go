@@ -74,7 +74,7 @@ func (s *snapshots) saving() bool { return s.job != nil }
 // beginSnapshot begins a snapshot of the data as it is now. The caller must say who it is
 // for before the data changes next.
 func (s *Server) beginSnapshot() (*snapshotJob, error) {
-	j := &snapshotJob{srv: s, began: s.mono(), dirty: s.dirty, offset: s.repl.Stream().Offset(),
+	j := &snapshotJob{srv: s, began: s.loop.Mono(), dirty: s.dirty, offset: s.repl.Stream().Offset(),
 		ended: make(chan struct{})}
 	walk, err := s.space.BeginSnapshot(j.record)
 	if err != nil {
@@ -103,19 +103,19 @@ func (j *snapshotJob) seal() {
 		return
 	}
 	s := j.srv
-	o := s.encoderOptions(s.poller.Wake)
+	o := s.encoderOptions(s.loop.Poller.Wake)
 	if j.moves != nil {
 		o.RDB = rdb.Options{NoChecksum: true} // it is read again at once
 	}
 	j.encoder = persist.NewEncoder(j.header(), o)
-	ctx, stop := context.WithCancel(s.bgCtx)
+	ctx, stop := context.WithCancel(s.loop.Context())
 	j.stop = stop
 	produce := j.producer()
-	s.bg.Go(func() {
+	s.loop.Go(func() {
 		defer stop()
 		file, err := produce(ctx)
 		close(j.ended)
-		if !s.post(func() { s.snapshotEnded(j, file, err) }) && file != nil {
+		if !s.loop.Post(func() { s.snapshotEnded(j, file, err) }) && file != nil {
 			file.Close()
 		}
 	})
@@ -145,7 +145,7 @@ func (s *Server) snapshotAux(sync *replication.Sync, base bool) []persist.Aux {
 	aux := []persist.Aux{
 		{Key: "redis-ver", Value: Version},
 		{Key: "redis-bits", Value: strconv.Itoa(strconv.IntSize)},
-		{Key: "ctime", Value: strconv.FormatInt(s.turnWall/1000, 10)},
+		{Key: "ctime", Value: strconv.FormatInt(s.loop.TurnWall/1000, 10)},
 		{Key: "used-mem", Value: strconv.FormatInt(s.measureMemory().used, 10)},
 	}
 	stream := s.repl.Stream()
@@ -229,7 +229,7 @@ func (s *Server) stepSnapshot() {
 	if j.held = j.err == nil && !j.encoder.Ready(); j.held {
 		return
 	}
-	more := s.within(pace.Slice(s.lastTurn))
+	more := s.loop.Within(pace.Slice(s.lastTurn))
 	if j.err == nil && !j.walk.Step(func() bool { return more() && j.encoder.Ready() }) {
 		return
 	}
@@ -367,7 +367,7 @@ func (s *Server) snapshotEnded(j *snapshotJob, file *os.File, err error) {
 	if s.snap.job == j {
 		s.snap.job = nil
 	}
-	if s.stopped { // given up for the final save
+	if s.loop.Stopped { // given up for the final save
 		if file != nil {
 			file.Close()
 		}
@@ -391,7 +391,7 @@ func (s *Server) snapshotEnded(j *snapshotJob, file *os.File, err error) {
 		j.moved <- j.err
 		return
 	}
-	s.save.lastTook = int64((s.mono() - j.began) / time.Second)
+	s.save.lastTook = int64((s.loop.Mono() - j.began) / time.Second)
 	if j.path != "" {
 		s.saved(j, err)
 	} else if err == nil {

@@ -63,7 +63,7 @@ func (s *Server) dropUnwantedSnapshot() {
 // syncWithoutData sends a snapshot that holds no key.
 func (s *Server) syncWithoutData(sy *replication.Sync) {
 	enc := s.encodeEmpty(sy)
-	s.bg.Go(func() { sy.Transfer.Finish(enc.Run(s.bgCtx, sy.Transfer)) })
+	s.loop.Go(func() { sy.Transfer.Finish(enc.Run(s.loop.Context(), sy.Transfer)) })
 }
 
 // syncEnded passes on how the snapshot for replicas ended; file is what they are to
@@ -92,8 +92,8 @@ func (s *Server) sendFile(sy *replication.Sync, file *os.File) {
 		file.Close()
 		return
 	}
-	s.bg.Go(func() {
+	s.loop.Go(func() {
 		defer file.Close()
-		sy.Transfer.CopyFrom(s.bgCtx, file)
+		sy.Transfer.CopyFrom(s.loop.Context(), file)
 	})
 }

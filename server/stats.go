@@ -80,7 +80,7 @@ func (t *stats) turnUsec() int64 {
 func (s *Server) infoThreads(b []byte) []byte {
 	const percent = 100 / 1e6 // of µs per second
 	b = fmt.Appendf(b, "loop_busy_perc:%.2f\r\n", s.stats.turnTimeRate.perSecond()*percent)
-	for i, l := range s.poller.Loads() {
+	for i, l := range s.loop.Poller.Loads() {
 		busy := 0.0
 		if i < len(s.stats.threadRates) {
 			busy = s.stats.threadRates[i].perSecond() * percent

@@ -23,10 +23,10 @@ const retainPeriod = 10 * time.Millisecond
 func (s *Server) enter(c *session) {
 	switch {
 	case c.closed || c.class != classNormal || c.conn == nil || c.mayAct():
-	case s.poller.Retain(c.conn, true):
-		s.strangers.Enter(c, &c.stranger, s.turnMono)
+	case s.loop.Poller.Retain(c.conn, true):
+		s.strangers.Enter(c, &c.stranger, s.loop.TurnMono)
 	default: // the client sent RESET, and a thread still has the socket
-		s.after(retainPeriod, func() { s.enter(c) })
+		s.loop.After(retainPeriod, func() { s.enter(c) })
 	}
 }
 
@@ -34,7 +34,7 @@ func (s *Server) enter(c *session) {
 func (c *session) known() {
 	c.srv.strangers.Leave(&c.stranger)
 	if c.conn != nil {
-		c.srv.poller.Retain(c.conn, false)
+		c.srv.loop.Poller.Retain(c.conn, false)
 	}
 }
 
@@ -43,7 +43,7 @@ func (c *session) tooMuch(n int) bool { return c.stranger.Is() && n > port.Stran
 
 // hasRoom reports whether one more client may come.
 func (s *Server) hasRoom() bool {
-	return s.strangers.MakeRoom(s.sessions.Len, s.cfg.MaxClients, s.turnMono, func(c *session) {
+	return s.strangers.MakeRoom(s.sessions.Len, s.cfg.MaxClients, s.loop.TurnMono, func(c *session) {
 		if !c.isBlocked() {
 			s.readFrom(c) // in a crowd his password may be here, and unread
 		}
@@ -56,7 +56,7 @@ func (s *Server) hasRoom() bool {
 // dismissStrangers applies authentication-timeout.
 func (s *Server) dismissStrangers() {
 	if limit := time.Duration(s.cfg.AuthTimeout) * time.Second; limit > 0 {
-		s.strangers.Late(limit, s.turnMono, func(c *session) { c.close(byNoAuth) })
+		s.strangers.Late(limit, s.loop.TurnMono, func(c *session) { c.close(byNoAuth) })
 	}
 }
 
@@ -86,12 +86,12 @@ func (c *session) mustWait(cmd *command.Command, args [][]byte) bool {
 		c.hasWaited = false
 		return false
 	}
-	wait := s.guesses.Wait(c.source(), s.replicationNow())
+	wait := s.guesses.Wait(c.source(), s.loop.Now())
 	if wait == 0 {
 		return false
 	}
 	c.conn.PauseRead(true)
-	c.block(&blocked{kind: blockedPaused, timer: s.after(wait, func() {
+	c.block(&blocked{kind: blockedPaused, timer: s.loop.After(wait, func() {
 		c.hasWaited = true
 		c.conn.PauseRead(false)
 		c.unblock()

@@ -26,9 +26,9 @@ func spreadForTests(tb testing.TB, s *Server) {
 		s.cfg.IOThreads = 1 // the rule stays out of it
 		var next time.Duration
 		s.turn = func() {
-			if now := s.mono(); now >= next {
+			if now := s.loop.Mono(); now >= next {
 				next = now + time.Duration(rand.IntN(10))*time.Millisecond
-				if err := s.poller.Spread(rand.IntN(4)); err != nil {
+				if err := s.loop.Poller.Spread(rand.IntN(4)); err != nil {
 					tb.Error(err)
 				}
 			}
@@ -103,7 +103,7 @@ func TestWhoHasHungUpTakesNothing(t *testing.T) {
 		await("name=producer"+key+" ", "CLIENT", "LIST")
 		worker := send("BLPOP", key, "0")
 		await("blocked_clients:1\r", "INFO", "clients")
-		s.post(func() { // the loop is away while both happen
+		s.loop.Post(func() { // the loop is away while both happen
 			worker.Close()
 			_, _ = producer.Write(request("RPUSH", key, "job"))
 			runtime.Gosched()

@@ -74,7 +74,7 @@ func (s *Server) refreshSecrets() {
 	if id == nil && !s.passwords.Any() && !s.users.PasswordsElsewhere() || s.tending.Swap(true) {
 		return
 	}
-	s.bg.Go(func() {
+	s.loop.Go(func() {
 		defer s.tending.Store(false)
 		if id != nil {
 			id.Renew(&s.log)
@@ -82,7 +82,7 @@ func (s *Server) refreshSecrets() {
 		}
 		s.users.Refresh(&s.log)
 		if changed := s.passwords.Look(&s.log); changed != nil {
-			s.post(func() { s.renewPasswords(changed) })
+			s.loop.Post(func() { s.renewPasswords(changed) })
 		}
 	})
 }

@@ -55,7 +55,7 @@ func (c *session) mayAct() bool { return c.authenticated || c.srv.users.Default(
 // login makes the session that of a user. by is the command that asks, as it was sent.
 func (c *session) login(by, name, password []byte) error {
 	s := c.srv
-	if c.inExec && s.guesses.Wait(c.source(), s.replicationNow()) > 0 {
+	if c.inExec && s.guesses.Wait(c.source(), s.loop.Now()) > 0 {
 		return errGuessInExec
 	}
 	u := s.users.Authenticate(string(name), password)
@@ -63,7 +63,7 @@ func (c *session) login(by, name, password []byte) error {
 		c.deny(acl.Denial{Reason: acl.DeniedAuth, Object: string(by)}, string(name), "toplevel")
 		if from := c.source(); from.IsValid() {
 			s.stats.refusedFrom = from
-			s.guesses.Wrong(from, string(name), password, s.replicationNow())
+			s.guesses.Wrong(from, string(name), password, s.loop.Now())
 		}
 		return resp.ErrWrongPass
 	}

@@ -1,19 +1,19 @@
-package server
+package loop
 
 import (
 	"container/heap"
 	"time"
 )
 
-// timer is a function the loop calls once, not before at.
-type timer struct {
+// Timer is a function the loop calls once, not before at.
+type Timer struct {
 	at    time.Duration // since the server started
 	fn    func()
 	index int // in the heap; -1 once run or stopped
 }
 
 // timerHeap is the loop's timers, soonest first.
-type timerHeap []*timer
+type timerHeap []*Timer
 
 func (h timerHeap) Len() int           { return len(h) }
 func (h timerHeap) Less(i, j int) bool { return h[i].at < h[j].at }
@@ -22,7 +22,7 @@ func (h timerHeap) Swap(i, j int) {
 	h[i].index, h[j].index = i, j
 }
 func (h *timerHeap) Push(x any) {
-	t := x.(*timer)
+	t := x.(*Timer)
 	t.index = len(*h)
 	*h = append(*h, t)
 }
@@ -43,37 +43,37 @@ func (h timerHeap) until(now time.Duration) time.Duration {
 	return max(h[0].at-now, 0)
 }
 
-// after calls fn on the loop once d has passed.
-func (s *Server) after(d time.Duration, fn func()) *timer {
-	t := &timer{at: s.mono() + d, fn: fn}
-	heap.Push(&s.timers, t)
+// After calls fn on the loop once d has passed.
+func (l *Loop) After(d time.Duration, fn func()) *Timer {
+	t := &Timer{at: l.Mono() + d, fn: fn}
+	heap.Push(&l.timers, t)
 	return t
 }
 
-// cancel stops a timer; nil and timers that ran are fine.
-func (s *Server) cancel(t *timer) {
+// Cancel stops a timer; nil and timers that ran are fine.
+func (l *Loop) Cancel(t *Timer) {
 	if t != nil && t.index >= 0 {
-		heap.Remove(&s.timers, t.index)
+		heap.Remove(&l.timers, t.index)
 		t.index = -1
 	}
 }
 
-// every calls fn on the loop now and then, each period() after the last, until the
+// Every calls fn on the loop now and then, each period() after the last, until the
 // server ends.
-func (s *Server) every(period func() time.Duration, fn func()) {
-	s.after(period(), func() {
+func (l *Loop) Every(period func() time.Duration, fn func()) {
+	l.After(period(), func() {
 		fn()
-		s.every(period, fn)
+		l.Every(period, fn)
 	})
 }
 
-// runTimers runs what is due; a timer set meanwhile waits for the next turn.
-func (s *Server) runTimers() {
-	if len(s.timers) == 0 {
+// RunTimers runs what is due; a timer set meanwhile waits for the next turn.
+func (l *Loop) RunTimers() {
+	if len(l.timers) == 0 {
 		return
 	}
-	now := s.mono()
-	for len(s.timers) > 0 && s.timers[0].at <= now {
-		heap.Pop(&s.timers).(*timer).fn()
+	now := l.Mono()
+	for len(l.timers) > 0 && l.timers[0].at <= now {
+		heap.Pop(&l.timers).(*Timer).fn()
 	}
 }
