@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/internal/port"
 )
 
 // What a reply on a command link answers.
@@ -105,16 +106,16 @@ func (lp *loop) sayHello(a failover.SayHello) {
 	if n == nil {
 		return
 	}
-	ip, port := lp.s.announced(n.command.localIP())
+	ip, ownPort := lp.s.announced(n.command.localIP())
 	if ip == "" {
 		return
 	}
 	h := hello{
-		IP: ip, Port: port, ID: lp.s.id, Epoch: a.CurrentEpoch, Master: a.Master,
+		IP: ip, Port: ownPort, ID: lp.s.id, Epoch: a.CurrentEpoch, Master: a.Master,
 		MasterIP: a.Addr.Host, MasterPort: a.Addr.Port, ConfigEpoch: a.ConfigEpoch,
 	}
 	h.Code = lp.s.quorum.SignHello(h.text())
-	n.command.send(nil, []any{a.Command, helloChannel, h.String()})
+	n.command.send(nil, []any{a.Command, port.HelloChannel, h.String()})
 }
 
 // tellPeers passes our view of a master to one sentinel, or to all that are not Redis's.

@@ -17,6 +17,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/mistake"
+	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -386,7 +387,7 @@ func (c *cluster) ask(ctx context.Context, at failover.Addr, commands ...[]any) 
 	}()
 	who := c.s.loginOf(failover.Node{Master: c.Name, Addr: at}, c.Greeting)
 	conn, err := client.Dial(ctx, "tcp", at.String(), client.Options{Dial: c.s.dialNode, Username: who.user, Password: who.pass,
-		AuthOptional: true, Name: "sentinel-" + c.s.id[:8] + "-" + string(commandLink)})
+		AuthOptional: true, Name: port.SentinelName + c.s.id[:8] + "-" + string(commandLink)})
 	if err != nil {
 		return nil, err
 	}

@@ -21,7 +21,7 @@ func pubsubCommands() []row {
 // PUBLISH __sentinel__:hello message: how sentinels introduce themselves to each
 // other directly.
 func cmdPublish(ctx context.Context, c *session, args [][]byte) error {
-	if string(args[1]) != helloChannel {
+	if string(args[1]) != port.HelloChannel {
 		return resp.Errorf("ERR Only HELLO messages are accepted by Sentinel instances.")
 	}
 	if h, err := parseHello(args[2]); err == nil {

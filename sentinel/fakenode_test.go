@@ -13,6 +13,7 @@ import (
 
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/memnet"
+	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -254,7 +255,7 @@ func (n *fakeNode) publish(payload string) (count int64) {
 	var w resp.Writer
 	w.Array(3)
 	w.BulkString("message")
-	w.BulkString(helloChannel)
+	w.BulkString(port.HelloChannel)
 	w.BulkString(payload)
 	for _, other := range n.set.nodes {
 		if other != n && other.master != n.ip {

@@ -7,10 +7,6 @@ import (
 	"strings"
 )
 
-// helloChannel is where sentinels introduce themselves on the data nodes, and
-// to each other by PUBLISH.
-const helloChannel = "__sentinel__:hello"
-
 // wishNote is the message that a master in no-loss operation publishes there when it wishes another set
 // of copies. Other clients could publish it, too, so it only makes us ask the master.
 const wishNote = "noloss"

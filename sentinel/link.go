@@ -13,6 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/secure"
 )
@@ -219,7 +220,7 @@ func (l *link) connection(ctx context.Context) error {
 		}, first.args...)
 	}
 	if l.channel == pubsubLink {
-		_ = lk.Subscribe(l.env.listen(), helloChannel)
+		_ = lk.Subscribe(l.env.listen(), port.HelloChannel)
 	}
 	l.attach(ctx, conn, lk)
 	l.env.report(ctx, linkUp{l})

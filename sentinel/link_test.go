@@ -14,6 +14,7 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/memnet"
+	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -234,8 +235,8 @@ func TestPubSubLink(t *testing.T) {
 		b := newLinkBench(t, pubsubLink, time.Second)
 		b.serve(t, func(words []string) string {
 			if words[0] == "LISTEN" {
-				confirm := "*3\r\n$9\r\nsubscribe\r\n$18\r\n" + helloChannel + "\r\n:1\r\n"
-				return confirm + "*3\r\n$7\r\nmessage\r\n$18\r\n" + helloChannel + "\r\n$5\r\nhello\r\n"
+				confirm := "*3\r\n$9\r\nsubscribe\r\n$18\r\n" + port.HelloChannel + "\r\n:1\r\n"
+				return confirm + "*3\r\n$7\r\nmessage\r\n$18\r\n" + port.HelloChannel + "\r\n$5\r\nhello\r\n"
 			}
 			return "+OK\r\n"
 		})

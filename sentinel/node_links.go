@@ -8,6 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/sentinel/overview"
 )
 
@@ -149,6 +150,6 @@ func (s *Sentinel) greeting(l *link, set *linkSettings) []opening {
 	if l.node.IsSentinel() {
 		g.Auth, g.Client = "AUTH", "CLIENT"
 	}
-	name := "sentinel-" + s.id[:8] + "-" + string(l.channel)
+	name := port.SentinelName + s.id[:8] + "-" + string(l.channel)
 	return append(set.logins(s.loginOf(l.node, g), g.Auth), opening{args: []any{g.Client, "SETNAME", name}})
 }

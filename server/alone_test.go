@@ -24,7 +24,7 @@ func TestWhatOnlyTheOldMasterHad(t *testing.T) {
 	old.follow(next)
 	old.want("GET alone", "(nil)")
 	old.want("GET new", "1")
-	kept := func(n *node) []string {
+	kept := func(n *testServer) []string {
 		files, _ := filepath.Glob(filepath.Join(n.dir, "dump.rdb.alone-*"))
 		return files
 	}
@@ -79,7 +79,7 @@ func TestWhatOnlyADeadMasterHad(t *testing.T) {
 }
 
 // copyDump returns a folder with the snapshot that a server has saved.
-func copyDump(t *testing.T, n *node) string {
+func copyDump(t *testing.T, n *testServer) string {
 	dir := t.TempDir()
 	data, err := os.ReadFile(filepath.Join(n.dir, "dump.rdb"))
 	if err == nil {

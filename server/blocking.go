@@ -16,6 +16,7 @@ const (
 	blockedPaused  = "pause"   // its command is held back
 	blockedAcks    = "wait"    // for replicas
 	blockedKeys    = "keys"    // for keys to be ready
+	blockedLater   = "later"   // for its answer: see Later
 	blockedMigrate = "migrate" // for another server to take keys
 	blockedAside   = "aside"   // for its reply, which is made beside the loop
 	blockedSliced  = "search"  // for work that is done in slices
@@ -46,10 +47,13 @@ func (c *session) isBlocked() bool { return c.blocked != nil }
 // waits reports whether a command of the session has not been answered yet.
 func (c *session) waits() bool { return c.blocked != nil && c.blocked.kind != blockedPaused }
 
-// mayWait reports whether the command that runs may leave its reply for later.
-func (c *session) mayWait() bool {
+// MayWait implements command.Client.
+func (c *session) MayWait() bool {
 	return !c.inExec && !c.deniesBlocking() && c.class != classMaster && c.class != classReplica
 }
+
+// Wrote implements command.Client.
+func (c *session) Wrote() { c.written.at = c.srv.repl.Stream().Offset() }
 
 // block stops executing for this session until unblock.
 func (c *session) block(b *blocked) {
@@ -102,23 +106,37 @@ func (c *session) cancelBlock() {
 	}
 }
 
-// endWait answers a command that waits, and lets the session go on.
-func (c *session) endWait(reply func()) { c.answer(reply, false) }
-
-// failWait is endWait with an error.
-func (c *session) failWait(err error) {
-	c.answer(func() { c.srv.replyError(c, err) }, true)
+// Later implements command.Client.
+func (c *session) Later(over func()) command.Answer {
+	b := &blocked{kind: blockedLater, onCancel: over}
+	c.blockFor(b, 0)
+	return func(reply func() error) {
+		if c.blocked == b {
+			c.answer(reply)
+		}
+	}
 }
 
-func (c *session) answer(reply func(), failed bool) {
+// endWait answers a command that waits, and lets the session go on.
+func (c *session) endWait(reply func()) {
+	c.answer(func() error {
+		reply()
+		return nil
+	})
+}
+
+// failWait is endWait with an error.
+func (c *session) failWait(err error) { c.answer(func() error { return err }) }
+
+func (c *session) answer(reply func() error) {
 	b := c.blocked
 	if b.onCancel != nil {
 		b.onCancel()
 	}
 	c.borrowOutput()
 	mark := len(c.out.Buf)
-	reply()
-	if failed {
+	if err := reply(); err != nil {
+		c.srv.replyError(c, err)
 		b.cmd.Stats.Failed++
 	}
 	c.srv.account(c, b.cmd, b.args, b.spent)

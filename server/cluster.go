@@ -3,56 +3,24 @@ package server
 import (
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
-	"github.com/vedette-ha/vedette/server/cluster"
-	buswire "github.com/vedette-ha/vedette/server/cluster/wire"
+	"github.com/vedette-ha/vedette/internal/slot"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/node"
+	"github.com/vedette-ha/vedette/server/pace"
+	"github.com/vedette-ha/vedette/server/script"
 )
 
-// clusterNode is this server as a node of a cluster. Package cluster decides; here is what
-// carries it out.
-type clusterNode struct {
-	*cluster.State
-	srv  *Server
-	file nodesFile
-	bus  bus
-	// held are the slots that were served here when somebody looked last.
-	held buswire.Slots
-	// outdated are the slots whose keys are being deleted, and untold those of them that replicas
-	// do not know of; see deleteSlots.
-	outdated, untold []int
-	moves            moves
-	// takeovers counts how often this server, a replica, became the master of its shard.
-	takeovers int
-}
+// The server's part in a cluster: what is asked of package node for each command, and what sessions notice.
 
-// clusterTick is how often the state of the cluster is looked at.
-const clusterTick = 100 * time.Millisecond
-
-// initCluster makes this server a node of a cluster, if cluster-enabled says so.
-func (s *Server) initCluster() error {
+// openCluster makes this server a node of a cluster, if cluster-enabled says so.
+func (s *Server) openCluster() error {
 	if !s.cfg.ClusterEnabled {
 		return nil
 	}
-	conf, err := s.clusterConfig()
-	if err != nil {
-		return err
-	}
-	n := &clusterNode{srv: s}
-	opt := cluster.Options{
-		NewID:   func() string { return randomHex(40) },
-		Offset:  func() int64 { return int64(s.repl.Stream().Offset()) },
-		Silence: func() time.Duration { return s.repl.MasterSilence(s.loop.Now()) },
-	}
-	if err := n.open(conf, opt); err != nil {
-		return err
-	}
-	s.cluster = n
-	if m := n.Myself().Master; m != nil && m.IP != "" {
-		s.cfg.ReplicaOf = n.masterAddr(m) // as if the configuration said so: see startReplication
-	}
-	n.releaseSlots()
-	return nil
+	s.cluster = s.node
+	return s.cluster.Open()
 }
 
 // startCluster begins what only makes sense with the data set there.
@@ -60,87 +28,30 @@ func (s *Server) startCluster() error {
 	if s.cluster == nil {
 		return nil
 	}
-	if err := s.cluster.adoptData(); err != nil {
+	if err := s.cluster.Start(); err != nil {
 		return err
 	}
-	s.cluster.bus.serving = true
-	s.loop.Every(func() time.Duration { return clusterTick }, func() {
-		s.cluster.Tick(s.now())
-		s.cluster.step()
-		s.cluster.heedLog()
-		s.cluster.callSentinels()
-	})
 	s.loop.Every(func() time.Duration { return time.Second }, s.redirectWaiting)
 	return nil
 }
 
-// now is the time of this turn.
-func (s *Server) now() time.Time { return time.UnixMilli(s.loop.TurnWall) }
-
-// step brings the state up to date after a change, and does what it asks for.
-func (n *clusterNode) step() {
-	n.Turn(n.srv.now())
-	for actions := n.Take(); len(actions) > 0; actions = n.Take() {
-		for _, a := range actions {
-			n.do(a)
-		}
+// clusterTurn is the cluster's part of a turn.
+func (s *Server) clusterTurn() {
+	if s.cluster != nil {
+		s.cluster.EndTurn()
 	}
 }
 
-func (n *clusterNode) do(a cluster.Action) {
-	switch a := a.(type) {
-	case cluster.Send:
-		n.send(a)
-	case cluster.Dial:
-		n.dial(a)
-	case cluster.HangUp:
-		n.hangUp(a.Link)
-	case cluster.Deliver:
-		n.deliver(a)
-	case cluster.Save:
-		n.file.save(a.Text)
-		n.releaseSlots()
-	case cluster.Note:
-		n.file.note(a.Text)
-	case cluster.Follow:
-		n.follow(a.Master)
-	case cluster.Lead:
-		n.lead()
-	case cluster.PauseWrites:
-		n.pauseWrites(a.Until)
-	case cluster.ResumeWrites:
-		n.resumeWrites()
-	case cluster.DeleteKeys:
-		n.deleteSlots(a.Slots)
-	case cluster.Log:
-		if a.Warning {
-			n.srv.log.Warn().Msg(a.Text)
-		} else {
-			n.srv.log.Info().Msg(a.Text)
-		}
-	case cluster.Changed:
-		state := "fail"
-		if a.Up {
-			state = "ok"
-		}
-		n.srv.log.Warn().Msg("Cluster state changed: " + state)
-	}
-}
-
-// releaseSlots notices which slots are not served here any more. Who listens to their channels
-// or watches their keys would not hear of what happens to them elsewhere.
-func (n *clusterNode) releaseSlots() {
-	left := n.held.Without(n.Held())
-	n.held = *n.Held()
-	if len(left) > 0 {
-		n.srv.unsubscribeSlots(left)
-		n.srv.spoilSlots(left)
+// hearSlots handles the message of a PING of our master, or of a file.
+func (s *Server) hearSlots(message string) {
+	if s.cluster != nil {
+		s.cluster.Hear(message)
 	}
 }
 
 // infoCluster is the section of INFO.
 func (s *Server) infoCluster(b []byte) []byte {
-	return fields(b, "cluster_enabled", b2i(s.cluster != nil))
+	return info.Append(b, "cluster_enabled", b2i(s.cluster != nil))
 }
 
 // mode is what INFO and HELLO call this server.
@@ -156,7 +67,7 @@ func (s *Server) notInCluster(text string, run func(*command.Ctx) error) func(*c
 	if !s.cfg.ClusterEnabled {
 		return run
 	}
-	return refuse(text)
+	return func(*command.Ctx) error { return resp.NewError(text) }
 }
 
 // oneDatabase refuses a database that is not the only one.
@@ -165,4 +76,106 @@ func (s *Server) oneDatabase(index []byte) error {
 		return resp.Errorf("ERR SELECT is not allowed in cluster mode")
 	}
 	return nil
+}
+
+// slotsOf looks at what is about to run.
+func (c *session) slotsOf(cmd *command.Command, args [][]byte) *node.Request {
+	q := &node.Request{
+		Writes:   c.effectiveFlags(cmd)&command.Write != 0,
+		Asks:     c.cluster.Asking || cmd.Has(command.Asking),
+		Migrates: cmd.Name == "MIGRATE",
+		Channels: cmd.Has(command.PubSub),
+	}
+	if cmd.Name != "EXEC" {
+		q.Words = cmd.InSlots(nil, args)
+	} else if c.multi != nil {
+		for _, t := range c.multi.cmds {
+			q.Words = t.cmd.InSlots(q.Words, t.args)
+		}
+	}
+	return q
+}
+
+// redirect is why a command may not run that Node.Serves is not sure of; nil if it may.
+func (s *Server) redirect(c *session, cmd *command.Command, args [][]byte) error {
+	if c.class == classMaster || c.again != nil {
+		return nil
+	}
+	return s.cluster.Refusal(c, c.slotsOf(cmd, args))
+}
+
+// refusalOfSlotInScript is why a script may not call a command, as far as slots go. One that
+// begins with #! must stay in one slot, unless it says otherwise.
+func (s *Server) refusalOfSlotInScript(cmd *command.Command, args [][]byte) error {
+	run := &s.scripts.run
+	if !s.cluster.Serves(cmd, args) {
+		if err := node.InScript(s.redirect(run.by, cmd, args)); err != nil {
+			return err
+		}
+	}
+	if run.by.class == classMaster || run.flags&(script.Undeclared|script.AllowCrossSlotKeys) != 0 {
+		return nil
+	}
+	words := cmd.InSlots(nil, args)
+	if len(words) == 0 {
+		return nil
+	}
+	number := slot.Of(words[0])
+	if run.slot >= 0 && run.slot != number {
+		return resp.Errorf("ERR Script attempted to access keys that do not hash to the same slot")
+	}
+	run.slot = number
+	return nil
+}
+
+// redirectWaiting ends the waits of clients for keys whose slots have left. It is called once
+// a second.
+func (s *Server) redirectWaiting() {
+	if s.blockedCount == 0 {
+		return
+	}
+	s.eachSession(func(c *session) {
+		b := c.blocked
+		if b == nil || b.wait == nil || s.cluster.Serves(b.cmd, b.args) {
+			return
+		}
+		if err := s.cluster.RefusalOfWait(c, c.slotsOf(b.cmd, b.args)); err != nil {
+			c.failWait(err)
+		}
+	})
+}
+
+// waitForSlot leaves a command for when the slot that it needs has changed hands.
+func (c *session) waitForSlot() {
+	waiting := &c.srv.paused.forSlots
+	c.block(&blocked{kind: blockedPaused, onCancel: func() { waiting.Delete(c) }})
+	waiting.Set(c, struct{}{})
+}
+
+// receives reports whether the session is the source of a move of slots to here.
+func (c *session) receives() bool { return c.cluster.Receives != nil }
+
+// receivesOwn reports whether a command changes a value of an own type that comes with a move: what
+// clients may do with modules does not matter then.
+func (c *session) receivesOwn(cmd *command.Command) bool {
+	return c.receives() && cmd == c.srv.scripts.own.apply
+}
+
+// moveSlice is how many bytes of a move are executed at once, unless a command has more: to add that
+// much to a large collection takes about half a millisecond.
+const moveSlice = 16 << 10
+
+// readMove reads and executes one slice of a move, and more of them if turns take long anyway.
+func (s *Server) readMove(c *session) {
+	more := s.loop.Within(pace.Slice(s.lastTurn))
+	for s.readFrom(c) && !c.closed && !c.isBlocked() && more() {
+	}
+}
+
+// endReceiving tells the node of a session that has ended.
+func (c *session) endReceiving() {
+	if r := c.cluster.Receives; r != nil {
+		c.cluster.Receives = nil
+		c.srv.cluster.SourceLeft(r)
+	}
 }

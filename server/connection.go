@@ -158,7 +158,7 @@ func cmdReset(ctx *command.Ctx) error {
 	c.selectDB(0)
 	c.said.Reset()
 	c.ctx.NoTouch = false
-	c.asking, c.readsReplica = false, false
+	c.cluster.Asking, c.cluster.ReadsReplica = false, false
 	ctx.Out.RESP3 = false
 	c.startOver()
 	s.enter(c)

@@ -40,7 +40,7 @@ func (s *Server) debugRows() []command.Row {
 
 // DEBUG subcommand [argument ...]
 func (s *Server) cmdDebug(ctx *command.Ctx) error {
-	for _, r := range slices.Concat(s.debugRows(), s.debugClusterRows(), s.debugSwitches(), s.crashRows()) {
+	for _, r := range slices.Concat(s.debugRows(), s.node.DebugCommands(), s.debugSwitches(), s.crashRows()) {
 		if resp.Is(ctx.Args[1], r.Name) {
 			return r.Run(ctx)
 		}

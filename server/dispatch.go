@@ -5,10 +5,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/internal/rdb"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/keyspace"
+	"github.com/vedette-ha/vedette/server/node"
 	"github.com/vedette-ha/vedette/server/slow"
 )
 
@@ -44,7 +46,8 @@ func (c *session) runOnce(cmd *command.Command, args [][]byte, err error) {
 	c.borrowOutput()
 	mark := len(c.out.Buf)
 	switch {
-	case c.waitsForMove(err):
+	case err == node.ErrHeld:
+		c.waitForSlot()
 		return
 	case err != nil:
 		c.payload = nil
@@ -98,8 +101,8 @@ func (c *session) afterReply(cmd *command.Command, mark int) {
 	if c.tracks.Caching && c.multi == nil && !(cmd != nil && strings.HasPrefix(cmd.Full, "client|")) {
 		c.tracks.Caching = false // it was about this command, or transaction
 	}
-	if c.asking && c.multi == nil && (cmd == nil || cmd.Name != "ASKING") {
-		c.asking = false // it was about this command, or transaction
+	if c.cluster.Asking && c.multi == nil && (cmd == nil || cmd.Name != "ASKING") {
+		c.cluster.Asking = false // it was about this command, or transaction
 	}
 	c.said.Reply = c.said.Reply.Next()
 }
@@ -203,7 +206,7 @@ func (s *Server) refusal(c *session, cmd *command.Command, args [][]byte) error 
 			return err
 		}
 	}
-	if s.cluster != nil && !s.cluster.serves(cmd, args) {
+	if s.cluster != nil && !s.cluster.Serves(cmd, args) {
 		if err := s.redirect(c, cmd, args); err != nil {
 			return err
 		}
@@ -319,7 +322,7 @@ func (s *Server) reject(c *session, cmd *command.Command, err error) {
 	}
 	switch {
 	case cmd != nil && cmd.Name == "EXEC":
-		if s.discard(c); isRedirection(err) {
+		if s.discard(c); node.IsRedirection(err) {
 			break
 		}
 		err = resp.Errorf("EXECABORT Transaction discarded because of: %s", strings.TrimPrefix(err.Error(), "ERR "))
@@ -344,8 +347,8 @@ func (s *Server) replyError(c *session, err error) {
 	}
 	c.out.Error(re.Error())
 	s.stats.errorReply(re.Prefix())
-	if c.receives != nil {
-		c.receives.fail(re)
+	if c.receives() {
+		c.cluster.Receives.Fail(re)
 	}
 }
 
@@ -356,7 +359,7 @@ func (s *Server) call(c *session, cmd *command.Command, args [][]byte) {
 	ctx.Begin(cmd, args)
 	ctx.Now = s.callTime()
 	ctx.Scratch = s.scratch[:0]
-	ctx.Obey = c.class == classMaster || c.receives != nil
+	ctx.Obey = c.class == classMaster || c.receives()
 	s.effects.enter()
 	mark := len(c.out.Buf)
 	if err := cmd.Run(ctx); err != nil {
@@ -429,7 +432,7 @@ func (s *Server) afterCall(c *session, cmd *command.Command, args [][]byte, star
 // account counts a command that has been answered.
 func (s *Server) account(c *session, cmd *command.Command, args [][]byte, took time.Duration) {
 	s.stats.commands++
-	if c.sentinel || c.class == classReplica || strings.HasPrefix(c.said.Name, sentinelName) {
+	if c.sentinel || c.class == classReplica || strings.HasPrefix(c.said.Name, port.SentinelName) {
 		s.stats.upkeep++
 	}
 	c.calls++

@@ -67,7 +67,7 @@ func (s *Server) propagate(to audience, db int, args ...[]byte) {
 		return
 	}
 	if s.cluster != nil {
-		s.cluster.followMoves(args)
+		s.cluster.Changed(args)
 	}
 	if !s.feeding() {
 		if !s.keepsOwn() {

@@ -71,7 +71,7 @@ func (s *Server) Notify(class command.Class, event string, key []byte, db int) {
 // Block implements command.Host.
 func (s *Server) Block(ctx *command.Ctx, w *command.Wait) bool {
 	c := sessionOf(ctx)
-	if !c.mayWait() {
+	if !c.MayWait() {
 		return false
 	}
 	b := c.again

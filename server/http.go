@@ -10,6 +10,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/web"
 	"github.com/vedette-ha/vedette/replication"
+	"github.com/vedette-ha/vedette/server/board"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/loop"
 	"github.com/vedette-ha/vedette/server/metrics"
@@ -40,7 +41,11 @@ func (s *Server) httpHandler() http.Handler {
 			familyOf map[string]string
 		}
 		a, err := loop.Ask(ctx, &s.loop, func() answer {
-			return answer{append(s.info(measured), s.clusterMeasures()...), s.familyLatencies(), s.commandFamilies()}
+			text := s.info(measured)
+			if s.cluster != nil {
+				text = append(text, s.cluster.Measures()...)
+			}
+			return answer{text, s.familyLatencies(), s.commandFamilies()}
 		})
 		if err == nil {
 			page.Put(out, string(a.text), func(command string) string { return a.familyOf[command] }, a.families)
@@ -51,6 +56,29 @@ func (s *Server) httpHandler() http.Handler {
 	mux.HandleFunc("GET /healthz", s.probe(func() string { return "" }))
 	mux.HandleFunc("GET /readyz", s.probe(s.unready))
 	return mux
+}
+
+// clusterBoard serves the page of the cluster. A server that is no node has none.
+func (s *Server) clusterBoard() http.HandlerFunc {
+	page := board.New()
+	return func(w http.ResponseWriter, r *http.Request) {
+		if s.cluster == nil {
+			http.NotFound(w, r)
+			return
+		}
+		ctx, cancel := context.WithTimeoutCause(r.Context(), probeTimeout, errSilent)
+		defer cancel()
+		view, err := loop.Ask(ctx, &s.loop, s.cluster.View)
+		if err != nil {
+			web.Answer(w, http.StatusServiceUnavailable, err.Error())
+			return
+		}
+		host, _, _ := net.SplitHostPort(r.Host)
+		view.Read(host)
+		if err := page.Write(w, &view.Cluster); err != nil {
+			s.log.Debug().Err(err).Msg("The page of the cluster was not sent")
+		}
+	}
 }
 
 // openHTTP opens the port that the configuration names: at the addresses of the other ports, and

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/acl"
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/config"
@@ -68,17 +69,9 @@ func (s *Server) info(asked [][]byte) []byte {
 	return b
 }
 
-// fields appends "name:value" lines from pairs.
-func fields(b []byte, pairs ...any) []byte {
-	for i := 0; i < len(pairs); i += 2 {
-		b = fmt.Appendf(b, "%s:%v\r\n", pairs[i], pairs[i+1])
-	}
-	return b
-}
-
 func (s *Server) infoServer(b []byte) []byte {
 	up := int64(s.loop.Mono() / time.Second)
-	b = fields(b,
+	b = info.Append(b,
 		"redis_version", Version,
 		"vedette_version", s.build,
 		"redis_git_sha1", "00000000",
@@ -107,13 +100,13 @@ func (s *Server) infoServer(b []byte) []byte {
 		"io_threads_active", b2i(s.threads > 0),
 	)
 	if s.shutdown != nil {
-		b = fields(b, "shutdown_in_milliseconds", (s.shutdown.deadline - s.loop.Mono()).Milliseconds())
+		b = info.Append(b, "shutdown_in_milliseconds", (s.shutdown.deadline - s.loop.Mono()).Milliseconds())
 	}
 	for _, f := range s.listeners.Info() {
-		b = fields(b, f[0], f[1])
+		b = info.Append(b, f[0], f[1])
 	}
 	if id := s.identity.Load(); id != nil && s.tlsWanted() {
-		b = fields(b, "tls_certificate_expires", id.Expires().Unix())
+		b = info.Append(b, "tls_certificate_expires", id.Expires().Unix())
 	}
 	return b
 }
@@ -129,7 +122,7 @@ func (s *Server) infoClients(b []byte) []byte {
 			continue
 		}
 		connected++
-		if strings.HasPrefix(c.said.Name, sentinelName) {
+		if strings.HasPrefix(c.said.Name, port.SentinelName) {
 			sentinels++
 		}
 		s.recent.note(c, s.loop.TurnWall)
@@ -152,7 +145,7 @@ func (s *Server) infoClients(b []byte) []byte {
 		links = len(s.cluster.Links())
 	}
 	maxIn, maxOut := s.recent.most(s.loop.TurnWall)
-	b = fields(b,
+	b = info.Append(b,
 		"connected_clients", connected,
 		"cluster_connections", links,
 		"sentinel_connections", sentinels,
@@ -175,7 +168,7 @@ func (s *Server) infoStats(b []byte) []byte {
 	t, r := &s.stats, s.repl.Stats()
 	exceedsNow, exceeded := s.memoryExceeded()
 	kbps := func(v *rate) string { return fmt.Sprintf("%.2f", v.perSecond()/1024) }
-	return fields(b,
+	return info.Append(b,
 		"total_connections_received", t.connections,
 		"total_commands_processed", t.commands,
 		"instantaneous_ops_per_sec", int64(t.ops.perSecond()),
@@ -253,7 +246,7 @@ func (s *Server) infoReplication(b []byte) []byte {
 		b = fmt.Appendf(b, "slave_skipped_commands:%d\r\n", s.skipped.count)
 	}
 	if s.cluster != nil {
-		b = s.cluster.appendAuthority(b)
+		b = s.cluster.AppendInfo(b)
 	}
 	return s.noLoss.appendInfo(b)
 }

@@ -25,10 +25,10 @@ func (s *Server) listen() error {
 	} else if err := s.listeners.Open(s.loop.Context(), s.place()); err != nil {
 		return err
 	}
-	if s.cluster == nil {
+	if s.cluster == nil || s.given != nil && s.givenBus == nil { // it is alone
 		return nil
 	}
-	return s.cluster.openBus()
+	return s.cluster.Listen(s.givenBus)
 }
 
 // relisten follows a change of port, of tls-port or, with rebind, of bind. When it fails, the

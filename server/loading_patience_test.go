@@ -10,7 +10,7 @@ import (
 // Clients do not hear of a load that is over in milliseconds: those of a replica that gets small
 // data sets wait.
 func TestSmallLoadsAreNotHeardOf(t *testing.T) {
-	masters := []*node{ours(t, nil), ours(t, nil)}
+	masters := []*testServer{ours(t, nil), ours(t, nil)}
 	for _, m := range masters {
 		m.want("SET k v", "OK")
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/endpoint"
 	"github.com/vedette-ha/vedette/server/keyspace"
+	"github.com/vedette-ha/vedette/server/node"
 	"github.com/vedette-ha/vedette/server/pace"
 )
 
@@ -143,12 +144,11 @@ func (s *Server) handleAll(evs []endpoint.Event) {
 }
 
 func (s *Server) handle(ev *endpoint.Event) {
-	if b, ok := ev.Owner.(*busLink); ok {
-		b.ready(ev)
-		s.cmdMono = s.loop.Mono()
-		return
-	}
 	c, ok := ev.Owner.(*session)
+	if !ok && ev.Owner != nil {
+		node.Handle(ev)
+		s.cmdMono = s.loop.Mono()
+	}
 	if !ok || c.closed {
 		return
 	}
@@ -158,7 +158,7 @@ func (s *Server) handle(ev *endpoint.Event) {
 	}
 	switch {
 	case !ev.Readable || c.closed:
-	case c.receives != nil:
+	case c.receives():
 		s.readMove(c)
 	default:
 		s.readFrom(c)

@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/process"
 )
@@ -81,7 +82,7 @@ func (s *Server) infoMemory(b []byte) []byte {
 	replicas, backlog := s.replicationMemory()
 	allocated, active, resident := m.allocated(), m.active(), m.resident()
 	lua := s.scripts.engine.Memory()
-	return fields(b,
+	return info.Append(b,
 		"used_memory", m.used, "used_memory_human", human(m.used),
 		"used_memory_rss", m.rss, "used_memory_rss_human", human(m.rss),
 		"used_memory_peak", peak, "used_memory_peak_human", human(peak),

@@ -91,7 +91,7 @@ func (s *Server) cmdMigrate(ctx *command.Ctx) error {
 		return nil
 	}
 	m.conn = s.migrate.take(o.addr)
-	if m.quick(s.loop.Context(), ctx.Opt.RDBCompression) || !x.mayWait() {
+	if m.quick(s.loop.Context(), ctx.Opt.RDBCompression) || !x.MayWait() {
 		m.run(s.loop.Context(), ctx.Opt.RDBCompression)
 		s.endMigration(m)
 		ctx.NoEffect()

@@ -9,7 +9,7 @@ import (
 )
 
 // bad is the server with a module whose commands fail.
-func bad(t *testing.T, change func(*config.Config)) *node {
+func bad(t *testing.T, change func(*config.Config)) *testServer {
 	t.Helper()
 	file, err := os.ReadFile("testdata/module/bad.wasm")
 	if err != nil {

@@ -14,7 +14,7 @@ func TestModuleDefaults(t *testing.T) {
 	debug := func(c *config.Config) { c.EnableDebugCommand = config.ActionYes }
 	master, replica := ours(t, debug), ours(t, debug)
 	replica.follow(master)
-	ask := func(n *node, line string) string {
+	ask := func(n *testServer, line string) string {
 		var args []any
 		for _, word := range strings.Fields(line) {
 			args = append(args, word)
@@ -46,7 +46,7 @@ func TestModuleDefaults(t *testing.T) {
 		"TS.RANGE s_MAX_1000_5 - + LATEST":         "[[0 2] [5 5]]",
 		"TS.MGET WITHLABELS FILTER time_bucket=10": "[[s_SUM_10 [[kind x] [aggregation SUM] [time_bucket 10]] [0 2]]]",
 	} {
-		for _, n := range []*node{master, replica} {
+		for _, n := range []*testServer{master, replica} {
 			if got := ask(n, line); got != want {
 				t.Errorf("%s: %s, want %s", line, got, want)
 			}

@@ -94,7 +94,7 @@ func (s *Server) loadFrom(ctx *command.Ctx, m *module, read func() ([]byte, erro
 	switch {
 	case s.isReplica() && s.cfg.ReplicaReadOnly:
 		return resp.ErrReadOnly
-	case !c.mayWait():
+	case !c.MayWait():
 		return resp.Errorf("ERR Error loading the extension: a transaction or a script cannot wait for it")
 	}
 	waits, cancel := context.WithCancel(s.loop.Context())

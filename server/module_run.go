@@ -24,7 +24,7 @@ func (s *Server) runModule(ctx *command.Ctx, m *module, number int) error {
 	switch {
 	case m.failed != nil:
 		return resp.Errorf("ERR module %s cannot run here: %s", m.Name, m.failed)
-	case m.program == nil, m.program.Renewing() && sessionOf(ctx).mayWait():
+	case m.program == nil, m.program.Renewing() && sessionOf(ctx).MayWait():
 		return s.awaitModule(ctx, m)
 	}
 	s.monitorScript(ctx)
@@ -96,7 +96,7 @@ func (s *Server) afterCrash(ctx *command.Ctx, m *module, ended error) {
 // awaitModule has a command wait for the machine code of its module, or for its next instance.
 func (s *Server) awaitModule(ctx *command.Ctx, m *module) error {
 	c := sessionOf(ctx)
-	if !c.mayWait() {
+	if !c.MayWait() {
 		return resp.Errorf("LOADING module %s is being compiled", m.Name)
 	}
 	c.blockFor(&blocked{kind: blockedAside}, 0)

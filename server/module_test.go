@@ -71,7 +71,7 @@ func TestModuleExamples(t *testing.T) {
 }
 
 // said is do for replies of any kind.
-func (n *node) said(line string) string {
+func (n *testServer) said(line string) string {
 	n.t.Helper()
 	var args []any
 	for _, w := range strings.Fields(line) {
@@ -120,7 +120,7 @@ func TestModulesAreData(t *testing.T) {
 	master.want("ROARING.DEL set 3", "1")
 	early.inStep(master)
 	late.inStep(master)
-	for _, n := range []*node{early, late} {
+	for _, n := range []*testServer{early, late} {
 		n.want("ROARING.COUNT set", "3")
 		n.want("MODULE LOAD "+example(t, "delif"), "READONLY You can't write against a read only replica.")
 		if got := n.do("KEY.DELIF a b"); !strings.HasPrefix(got, "ERR unknown command") {

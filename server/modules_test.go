@@ -46,7 +46,7 @@ func examplePages() []string {
 }
 
 // playExamples sends the commands of a page of examples. Their keys begin with its name.
-func (n *node) playExamples(name string) {
+func (n *testServer) playExamples(name string) {
 	text, err := os.ReadFile("command/testdata/examples/" + name + ".txt")
 	if err != nil {
 		n.t.Fatal(err)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/endpoint"
+	"github.com/vedette-ha/vedette/server/node"
 )
 
 // endless is the connection of a source that has always sent more.
@@ -24,7 +25,7 @@ func (e *endless) Read(p []byte) (int, error) {
 // arrive ever more slowly on a busy machine.
 func TestMoveGetsOnWhileTurnsTakeLong(t *testing.T) {
 	c, source := direct(t), &endless{}
-	c.conn, c.receives = source, &receivedMove{}
+	c.conn, c.cluster.Receives = source, &node.Arrival{}
 	most := func(last time.Duration) (reads int) { // of some turns: something else may have the processor in one
 		for range 30 {
 			before := source.reads

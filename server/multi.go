@@ -120,9 +120,8 @@ func cmdExec(ctx *command.Ctx) error {
 	}
 	mark := len(c.out.Buf)
 	s.execAll(c, tx)
-	if c.execSaves {
-		c.execSaves = false
-		s.cluster.file.holdReply(c, mark)
+	if s.cluster != nil {
+		s.cluster.Executed(ctx, mark)
 	}
 	return nil
 }

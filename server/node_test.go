@@ -20,8 +20,8 @@ import (
 // patience is how long a peer may take for anything.
 const patience = 20 * time.Second
 
-// node is a server under test, ours or a real one, with a connection for commands.
-type node struct {
+// testServer is a server under test, ours or a real one, with a connection for commands.
+type testServer struct {
 	t    *testing.T
 	addr string
 	c    *client.Conn
@@ -29,7 +29,7 @@ type node struct {
 }
 
 // ours starts a server in this process.
-func ours(t *testing.T, change func(*config.Config)) *node {
+func ours(t *testing.T, change func(*config.Config)) *testServer {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -61,23 +61,23 @@ func ours(t *testing.T, change func(*config.Config)) *node {
 }
 
 // theirs starts a redis-server.
-func theirs(t *testing.T) *node {
+func theirs(t *testing.T) *testServer {
 	t.Helper()
 	return connectNode(t, redistest.Start(t, "--repl-diskless-sync-delay", "0"), "")
 }
 
-func connectNode(t *testing.T, addr, dir string) *node {
+func connectNode(t *testing.T, addr, dir string) *testServer {
 	t.Helper()
 	c, err := client.Dial(t.Context(), "tcp", addr, client.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	return &node{t, addr, c, dir}
+	return &testServer{t, addr, c, dir}
 }
 
 // do runs a command given as words; an error is its text.
-func (n *node) do(line string) string {
+func (n *testServer) do(line string) string {
 	n.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
@@ -103,13 +103,13 @@ func (n *node) do(line string) string {
 }
 
 // ask runs a command, in which words may be quoted, and returns the reply in one line.
-func (n *node) ask(line string) string {
+func (n *testServer) ask(line string) string {
 	n.t.Helper()
 	return redistest.Ask(n.t, n.c.Do, line)
 }
 
 // info is one field of INFO.
-func (n *node) info(field string) string {
+func (n *testServer) info(field string) string {
 	for line := range strings.SplitSeq(n.do("INFO everything"), "\r\n") {
 		if v, ok := strings.CutPrefix(line, field+":"); ok {
 			return v
@@ -119,7 +119,7 @@ func (n *node) info(field string) string {
 }
 
 // follow makes n a replica of m and waits until it is in step.
-func (n *node) follow(m *node) {
+func (n *testServer) follow(m *testServer) {
 	n.t.Helper()
 	host, port, _ := net.SplitHostPort(m.addr)
 	if got := n.do("REPLICAOF " + host + " " + port); got != "OK" {
@@ -129,7 +129,7 @@ func (n *node) follow(m *node) {
 }
 
 // inStep waits until n has all that m has.
-func (n *node) inStep(m *node) {
+func (n *testServer) inStep(m *testServer) {
 	n.t.Helper()
 	eventually(n.t, "the replica has all its master has", func() bool {
 		return n.info("master_link_status") == "up" && n.info("master_replid") == m.info("master_replid") &&
@@ -142,7 +142,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 	redistest.Eventually(t, what, ok)
 }
 
-func (n *node) want(line, want string) {
+func (n *testServer) want(line, want string) {
 	n.t.Helper()
 	if got := n.do(line); got != want {
 		n.t.Errorf("%s at %s: %s, want %s", line, n.addr, got, want)
@@ -150,11 +150,11 @@ func (n *node) want(line, want string) {
 }
 
 // mixes are the pairs of master and replica that must work.
-func mixes(t *testing.T, run func(t *testing.T, master, replica *node)) {
-	us := func(t *testing.T) *node { return ours(t, nil) }
+func mixes(t *testing.T, run func(t *testing.T, master, replica *testServer)) {
+	us := func(t *testing.T) *testServer { return ours(t, nil) }
 	for _, m := range []struct {
 		name            string
-		master, replica func(*testing.T) *node
+		master, replica func(*testing.T) *testServer
 	}{{"ours-ours", us, us}, {"ours-redis", us, theirs}, {"redis-ours", theirs, us}} {
 		t.Run(m.name, func(t *testing.T) { run(t, m.master(t), m.replica(t)) })
 	}

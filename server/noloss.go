@@ -33,9 +33,6 @@ type noLoss struct {
 	waits    command.Stats      // how long answers were held back
 }
 
-// helloChannel is where sentinels tell data servers and each other about themselves.
-const helloChannel = "__sentinel__:hello"
-
 const (
 	// wishPeriod is how often sentinels are asked for another set of copies until they have decided.
 	wishPeriod = 100 * time.Millisecond
@@ -56,7 +53,7 @@ func (s *Server) cmdNoLoss(ctx *command.Ctx) error {
 		return resp.ErrLoading
 	}
 	if !resp.Is(ctx.Args[1], "OFF") {
-		if s.cluster != nil && s.cluster.outside() { // the order was on its way when the node left
+		if s.cluster != nil && s.cluster.Outside() { // the order was on its way when the node left
 			return resp.Errorf("ERR NOLOSS this node is in no cluster")
 		}
 		if err := s.noLoss.note(); err != nil {
@@ -145,7 +142,7 @@ func (n *noLoss) step() {
 	}
 	if s.repl.Wishes() && s.loop.TurnMono-n.toldAt >= wishPeriod {
 		n.toldAt = s.loop.TurnMono
-		s.publish([]byte(helloChannel), []byte("noloss"))
+		s.publish([]byte(port.HelloChannel), []byte("noloss"))
 	}
 }
 
@@ -187,7 +184,7 @@ func (n *noLoss) unmarked(at replication.Offset) bool {
 
 // holds reports whether the output of c waits for other copies.
 func (n *noLoss) holds(c *session) bool {
-	if !c.touched || c.class == classReplica || mistake.Made(mistake.EarlyReply) || mistake.Made(mistake.BareTarget) && c.receives != nil {
+	if !c.touched || c.class == classReplica || mistake.Made(mistake.EarlyReply) || mistake.Made(mistake.BareTarget) && c.receives() {
 		return false
 	}
 	if n.alone || n.srv.repl.Confirmed() >= n.srv.rests() {

@@ -36,7 +36,7 @@ redis.register_function{function_name='total', flags={'no-writes'}, command={nam
 redis.register_function{function_name='cheat', flags={'no-writes'}, callback=function(keys) open(keys[1]):put('total', 0) end}
 `
 
-func (n *node) load(library string) {
+func (n *testServer) load(library string) {
 	n.t.Helper()
 	if v, err := n.c.Do(n.t.Context(), "FUNCTION", "LOAD", "REPLACE", library); err != nil {
 		n.t.Fatalf("FUNCTION LOAD: %v %v", v, err)
@@ -44,7 +44,7 @@ func (n *node) load(library string) {
 }
 
 // sums is what COUNTER.TOTAL answers.
-func (n *node) sums(key string) string {
+func (n *testServer) sums(key string) string {
 	v, err := n.c.Do(n.t.Context(), "COUNTER.TOTAL", key)
 	if err != nil {
 		return err.Error()
@@ -93,7 +93,7 @@ func TestOwnValuesEverywhere(t *testing.T) {
 	early.inStep(master)
 	late.inStep(master)
 	want := master.do("DEBUG DIGEST")
-	for _, n := range []*node{master, early, late} {
+	for _, n := range []*testServer{master, early, late} {
 		if got := n.sums("small"); got != "[5 5 5 1]" {
 			t.Errorf("the counters are %s", got)
 		}

@@ -3,6 +3,7 @@ package server
 import (
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/ordered"
 	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/internal/resp"
@@ -15,6 +16,7 @@ import (
 type pauses struct {
 	client, failover, shutdown, migrate port.Pause
 	waiting                             ordered.Map[*session, struct{}] // postponed
+	forSlots                            ordered.Map[*session, struct{}] // the same, until slots have changed hands
 	timer                               *loop.Timer
 }
 
@@ -38,7 +40,7 @@ func (p *pauses) appendInfo(b []byte, now int64) []byte {
 	if kind == port.PauseNone {
 		return b
 	}
-	return fields(b, "paused_reason", "client_pause", "paused_actions", [...]string{port.PauseWrite: "write", port.PauseAll: "all", port.PauseSilent: "all"}[kind],
+	return info.Append(b, "paused_reason", "client_pause", "paused_actions", [...]string{port.PauseWrite: "write", port.PauseAll: "all", port.PauseSilent: "all"}[kind],
 		"paused_timeout_milliseconds", p.client.Until-now)
 }
 
@@ -50,7 +52,7 @@ func (s *Server) passes(c *session, cmd *command.Command, args [][]byte) bool {
 		return true
 	}
 	return s.paused.kind(s.loop.TurnWall) != port.PauseSilent && (c.sentinel && (cmd.Name == "PING" || cmd.Name == "INFO") ||
-		cmd.Name == "PUBLISH" && len(args) == 3 && string(args[1]) == helloChannel)
+		cmd.Name == "PUBLISH" && len(args) == 3 && string(args[1]) == port.HelloChannel)
 }
 
 // pausedFor reports whether this command must wait for the end of a pause.
@@ -102,12 +104,17 @@ func (s *Server) endPauses() {
 	if s.paused.kind(s.loop.TurnWall) != port.PauseNone {
 		s.armPauses()
 	}
-	waiting := s.paused.waiting
-	s.paused.waiting = ordered.Map[*session, struct{}]{}
-	for c := range waiting.All() {
-		c.unblock() // a command that is still held back queues again
-	}
+	unblockAll(&s.paused.waiting)
 	s.serveReady()
+}
+
+// unblockAll lets postponed sessions go on. A command that is still held back queues again.
+func unblockAll(postponed *ordered.Map[*session, struct{}]) {
+	all := *postponed
+	*postponed = ordered.Map[*session, struct{}]{}
+	for c := range all.All() {
+		c.unblock()
+	}
 }
 
 // unpause ends one of the pauses at once.

@@ -3,12 +3,14 @@ package server
 import (
 	"fmt"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/info"
 )
 
 func (s *Server) infoPersistence(b []byte) []byte {
 	inPlace := s.loading != nil && !s.loading.o.serve
 	keys, keysTotal, part := s.snap.progress()
-	b = fields(b,
+	b = info.Append(b,
 		"loading", b2i(inPlace),
 		"async_loading", b2i(s.loading != nil && !inPlace),
 		"current_cow_peak", 0, // nothing is copied on write
@@ -41,13 +43,13 @@ func (s *Server) infoPersistence(b []byte) []byte {
 		"module_fork_last_cow_size", 0,
 	)
 	if s.save.missing != "" {
-		b = fields(b, "vedette_started_without", s.save.missing)
+		b = info.Append(b, "vedette_started_without", s.save.missing)
 	}
-	if s.cluster != nil && s.cluster.file.failed {
-		b = fields(b, "nodes_conf_last_write_status", status(false))
+	if s.cluster != nil && s.cluster.FileFails() {
+		b = info.Append(b, "nodes_conf_last_write_status", status(false))
 	}
 	if s.keepsFiles() && s.room.free >= 0 {
-		b = fields(b, "dir_free_bytes", s.room.free)
+		b = info.Append(b, "dir_free_bytes", s.room.free)
 	}
 	if s.cfg.AppendOnly {
 		b = s.aof.appendInfo(b)
@@ -60,7 +62,7 @@ func (s *Server) infoPersistence(b []byte) []byte {
 
 // appendInfo adds the fields of an append-only file that is on.
 func (a *appendOnly) appendInfo(b []byte) []byte {
-	return fields(b,
+	return info.Append(b,
 		"aof_current_size", a.size(),
 		"aof_base_size", a.rewrites.sizeAfter,
 		"aof_pending_rewrite", b2i(a.folder != nil && a.tail == nil && a.rewrite == nil),
@@ -80,7 +82,7 @@ func (l *loading) appendInfo(b []byte, now time.Duration) []byte {
 	if elapsed := (now - l.began).Seconds(); elapsed >= 1 && p.Bytes > 0 {
 		eta = int64(elapsed * float64(p.Total-p.Bytes) / float64(p.Bytes))
 	}
-	return fields(b,
+	return info.Append(b,
 		"loading_start_time", l.started,
 		"loading_total_bytes", p.Total,
 		"loading_rdb_used_mem", p.UsedMemory,

@@ -53,7 +53,7 @@ func writeRDB(t *testing.T, path string, fill func(w *rdb.Writer)) {
 
 // pipeline sends commands at once, so that they run in one turn or nearly so, and
 // waits for their replies.
-func (n *node) pipeline(cmds ...string) {
+func (n *testServer) pipeline(cmds ...string) {
 	n.t.Helper()
 	conn, err := net.Dial("tcp", n.addr)
 	if err != nil {
@@ -77,7 +77,7 @@ func (n *node) pipeline(cmds ...string) {
 }
 
 // saved waits until no snapshot is being made.
-func (n *node) saved() {
+func (n *testServer) saved() {
 	n.t.Helper()
 	eventually(n.t, "the save has ended", func() bool { return n.info("rdb_bgsave_in_progress") == "0" })
 }

@@ -77,7 +77,7 @@ func (c *session) updateClass() {
 
 // PUBLISH channel message
 func (s *Server) cmdPublish(ctx *command.Ctx) error {
-	hello := string(ctx.Args[1]) == helloChannel
+	hello := string(ctx.Args[1]) == port.HelloChannel
 	if hello {
 		sessionOf(ctx).sentinel = true
 	}
@@ -100,7 +100,7 @@ func (s *Server) cmdSPublish(ctx *command.Ctx) error {
 // publishAbroad sends the message of PUBLISH or SPUBLISH to other servers: to our replicas, or over the
 // bus to the nodes of the cluster. Sentinels look at each shard by itself, so what they say stays there.
 func (s *Server) publishAbroad(ctx *command.Ctx, sharded bool) {
-	if s.cluster == nil || !sharded && string(ctx.Args[1]) == helloChannel {
+	if s.cluster == nil || !sharded && string(ctx.Args[1]) == port.HelloChannel {
 		ctx.Effect(ctx.Args...)
 		return
 	}

@@ -211,7 +211,7 @@ func (s *Server) rememberMaster() {
 // paused the data and the stream stand still. Then they only look gone.
 func (s *Server) expirePolicy() keyspace.ExpirePolicy {
 	switch {
-	case s.running != nil && (s.running.class == classMaster || s.running.receives != nil), s.loading != nil && !s.loading.o.beside:
+	case s.running != nil && (s.running.class == classMaster || s.running.receives()), s.loading != nil && !s.loading.o.beside:
 		return keyspace.ExpireKeep
 	case s.isReplica(), s.repl.FailoverState() != replication.NoFailover, s.paused.kind(s.loop.TurnWall) != port.PauseNone:
 		return keyspace.ExpireHide

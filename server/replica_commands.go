@@ -185,7 +185,7 @@ func (s *Server) cmdWaitAOF(ctx *command.Ctx) error {
 // wait answers at once, or blocks the session until enough replicas have
 // acknowledged or the time is up.
 func (s *Server) wait(ctx *command.Ctx, w *waiter, timeout time.Duration) error {
-	if s.served(w) || !w.c.mayWait() {
+	if s.served(w) || !w.c.MayWait() {
 		s.answerWait(w)
 		return nil
 	}

@@ -19,7 +19,7 @@ import (
 // A replica gets what is there, then the stream, and after a cut only what it
 // missed.
 func TestReplication(t *testing.T) {
-	mixes(t, func(t *testing.T, master, replica *node) {
+	mixes(t, func(t *testing.T, master, replica *testServer) {
 		master.do("SET key value")
 		master.do("SELECT 5")
 		master.do("SET five 5 EX 1000")
@@ -50,7 +50,7 @@ func TestReplication(t *testing.T) {
 
 // After a promotion the old master continues as replica, and so does a sub-replica.
 func TestPromotion(t *testing.T) {
-	mixes(t, func(t *testing.T, master, replica *node) {
+	mixes(t, func(t *testing.T, master, replica *testServer) {
 		sub := ours(t, nil)
 		master.do("SET key value")
 		replica.follow(master)
@@ -59,7 +59,7 @@ func TestPromotion(t *testing.T) {
 		replica.do("SET key promoted")
 		master.follow(replica)
 		sub.inStep(replica)
-		for _, n := range []*node{master, sub} {
+		for _, n := range []*testServer{master, sub} {
 			n.want("GET key", "promoted")
 		}
 		if got := replica.info("sync_partial_ok"); got != "2" {
@@ -70,7 +70,7 @@ func TestPromotion(t *testing.T) {
 
 // FAILOVER hands over without losing an acknowledged write, and back.
 func TestFailoverCommand(t *testing.T) {
-	mixes(t, func(t *testing.T, master, replica *node) {
+	mixes(t, func(t *testing.T, master, replica *testServer) {
 		replica.follow(master)
 		master.want("SET n 0", "OK")
 		acked := 0
@@ -318,7 +318,7 @@ func TestFullSyncUnderWrites(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		for _, replica := range []*node{ours(t, nil), ours(t, func(c *config.Config) { c.ReplDisklessLoad = config.DisklessLoadSwapDB }), theirs(t)} {
+		for _, replica := range []*testServer{ours(t, nil), ours(t, func(c *config.Config) { c.ReplDisklessLoad = config.DisklessLoadSwapDB }), theirs(t)} {
 			stop, done := make(chan struct{}), make(chan struct{})
 			writer := connectNode(t, master.addr, "")
 			go func() {
@@ -345,7 +345,7 @@ func TestFullSyncUnderWrites(t *testing.T) {
 }
 
 // sameStrings compares every key of two nodes.
-func sameStrings(t *testing.T, a, b *node) {
+func sameStrings(t *testing.T, a, b *testServer) {
 	t.Helper()
 	a.want("DBSIZE", b.do("DBSIZE"))
 	args := []any{"MGET"}
@@ -366,7 +366,7 @@ func sameStrings(t *testing.T, a, b *node) {
 
 // A replica needs no more rights than the manual says.
 func TestReplicaUser(t *testing.T) {
-	mixes(t, func(t *testing.T, master, replica *node) {
+	mixes(t, func(t *testing.T, master, replica *testServer) {
 		master.want("ACL SETUSER replica on >pw +psync +replconf +ping", "OK")
 		master.want("ACL SETUSER default off", "OK")
 		replica.want("CONFIG SET masteruser replica masterauth pw", "OK")
@@ -380,7 +380,7 @@ func TestReplicaUser(t *testing.T) {
 // A password changes at the replica first, then at the master: a link that breaks meanwhile
 // comes back.
 func TestMasterAuthChanges(t *testing.T) {
-	for name, start := range map[string]func(*testing.T) *node{"ours": func(t *testing.T) *node { return ours(t, nil) }, "redis": theirs} {
+	for name, start := range map[string]func(*testing.T) *testServer{"ours": func(t *testing.T) *testServer { return ours(t, nil) }, "redis": theirs} {
 		t.Run(name, func(t *testing.T) {
 			master, replica := start(t), ours(t, nil)
 			master.want("CONFIG SET requirepass one", "OK")

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/port"
-	"github.com/vedette-ha/vedette/internal/rdb"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/config"
@@ -93,8 +92,8 @@ func (h indexHost) Send(ctx *command.Ctx, p *indexes.Pieces) {
 // make them.
 func (s *Server) indexAux() []persist.Aux {
 	all := s.moduleAux()
-	if staged := s.stagedCommand(); staged != nil {
-		all = append(all, persist.Aux{Key: rdb.AuxIndex, Value: string(staged)})
+	if s.cluster != nil {
+		all = append(all, s.cluster.Staged()...)
 	}
 	return append(all, s.indexes.Definitions()...)
 }

@@ -17,7 +17,7 @@ func TestIndexesEverywhere(t *testing.T) {
 	dir := t.TempDir()
 	master, early, late := ours(t, func(c *config.Config) { c.Dir = dir }), ours(t, nil), ours(t, nil)
 	early.follow(master)
-	define := func(n *node) {
+	define := func(n *testServer) {
 		n.ask("FT.CREATE i SCHEMA t TEXT")
 		n.ask("FT.SYNUPDATE i colour red scarlet")
 		n.ask("FT.DICTADD d " + strings.Repeat("x", 2000) + " b " + strings.Repeat("y", 2000) + " a c")
@@ -30,7 +30,7 @@ func TestIndexesEverywhere(t *testing.T) {
 	late.follow(master)
 	early.inStep(master)
 	const want = `[2 "red shoe" "red hat"]`
-	same := func(n *node, who string) {
+	same := func(n *testServer, who string) {
 		t.Helper()
 		eventually(t, who, func() bool { return n.ask("FT.SEARCH i scarlet NOCONTENT") == want })
 		if words := n.ask("FT.DICTDUMP d"); !strings.HasPrefix(words, `["a" "c" "x`) || strings.Count(words, " ") != 3 {
@@ -70,7 +70,7 @@ func TestTemporaryIndexes(t *testing.T) {
 	for _, key := range []string{"k:1", "s:1", "s:2", "other"} {
 		master.ask("HSET " + key + " t a")
 	}
-	for _, n := range []*node{master, replica} {
+	for _, n := range []*testServer{master, replica} {
 		eventually(t, "the index has gone", func() bool { return n.ask("FT._LIST") == `["kept"]` })
 		eventually(t, "its documents have gone", func() bool { return n.ask("EXISTS k:1 s:1 s:2 other") == "2" })
 	}

@@ -19,12 +19,14 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/secure"
 	"github.com/vedette-ha/vedette/internal/web"
+	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/indexes"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
 	"github.com/vedette-ha/vedette/server/loop"
+	"github.com/vedette-ha/vedette/server/node"
 	"github.com/vedette-ha/vedette/server/pace"
 	"github.com/vedette-ha/vedette/server/process"
 	"github.com/vedette-ha/vedette/server/script"
@@ -179,7 +181,8 @@ type Server struct {
 	migrate   migrateCache
 	replicationState
 	noLoss  noLoss
-	cluster *clusterNode // nil: cluster-enabled no
+	node    *node.Node // has the commands of a cluster, also if there is none
+	cluster *node.Node // the same once it is open; nil: cluster-enabled no
 	indexes *indexes.Set
 
 	// What INFO and its like show, and the memory of the process.
@@ -212,7 +215,7 @@ func New(o Options) (*Server, error) {
 		arrived: make(chan net.Conn, loop.InboxSize),
 		rbuf:    make([]byte, readSize),
 		ahead:   make([]byte, 2*readSize),
-		runID:   randomHex(40),
+		runID:   string(replication.NewReplID()),
 		os:      systemName(),
 	}
 	s.exe, _ = os.Executable()
@@ -228,11 +231,12 @@ func New(o Options) (*Server, error) {
 	s.indexes = indexes.New(indexHost{s}, s.space, s.cfg, &s.log)
 	s.scripts.engine = script.Engine{Host: scriptHost{s}, Version: Version}
 	s.scripts.engine.Admit = s.admitFunction
+	s.initReplication()
+	s.node = node.New(nodeHost{s}, s.cfg, &s.log, &s.loop, s.space, s.repl)
 	s.table = command.NewTable(s.families()...)
 	s.scripts.own.read, s.scripts.own.apply = s.table.Named([]byte("type")), s.table.Named([]byte("module|apply"))
 	s.asides = newAsides()
 	s.initPersistence()
-	s.initReplication()
 	s.noLoss.srv = s
 	s.initAppendOnly()
 	s.applyConfig()
@@ -253,7 +257,7 @@ func New(o Options) (*Server, error) {
 	s.activeExpire = true
 	s.debug.replyPeakPeriod = replyPeakPeriod
 	s.startTurn()
-	if err := s.initCluster(); err != nil {
+	if err := s.openCluster(); err != nil {
 		return nil, err
 	}
 	var err error
@@ -301,7 +305,7 @@ func (s *Server) families() [][]command.Row {
 		s.migrateCommands(),
 		s.replicationCommands(),
 		s.moduleCommands(),
-		s.clusterCommands(),
+		s.node.Commands(),
 		s.indexes.Commands(),
 	}
 }
@@ -356,7 +360,7 @@ func (s *Server) end() {
 	s.loop.Wait()
 	s.aof.close()
 	if s.cluster != nil {
-		s.cluster.close()
+		s.cluster.Close()
 	}
 	s.migrate.close()
 	s.loop.Poller.Close()

@@ -13,6 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/tracking"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/node"
 )
 
 // class is the type of a session in client-output-buffer-limit and CLIENT KILL TYPE.
@@ -73,8 +74,6 @@ type session struct {
 	authenticated bool          // as user
 	hasWaited     bool          // its password may be looked at now: see mustWait
 	stranger      port.Stranger // its place in Server.strangers, until it has logged in
-	asking        bool          // the next command may touch a slot that is being imported
-	readsReplica  bool          // READONLY: it reads slots of our master here
 	class         class
 	monitor       bool
 	sentinel      bool // it has published a greeting, as only sentinels do
@@ -89,7 +88,6 @@ type session struct {
 	inExec       bool // EXEC is running the queue
 	execReplied  bool // EXEC has run it, and applied CLIENT REPLY to each reply
 	execTouched  bool // the reply to the last EXEC depends on keys
-	execSaves    bool // a command of EXEC changed the cluster
 	watches      []*watchedKey
 	watchDirty   bool // a watched key changed: nothing is watched until EXEC has failed
 	subs         port.Subscriptions
@@ -104,7 +102,7 @@ type session struct {
 	replica *replication.Replica    // set while this is a replica's connection
 	upload  *replication.MasterConn // set while this is the connection to our master
 
-	receives *receivedMove // slots that come on this connection
+	cluster node.ClientState
 
 	// Counters and limits.
 	created, lastActive int64 // Unix ms
@@ -222,7 +220,7 @@ func (c *session) readBuffer(shared []byte) (buf []byte, fresh bool) {
 // read reads what has arrived into buf, which is from readBuffer.
 func (c *session) read(buf []byte) (int, error) {
 	if len(c.in) >= c.fetched {
-		if c.receives != nil {
+		if c.receives() {
 			buf = buf[:min(len(buf), moveSlice)]
 		}
 		return c.conn.Read(buf)
@@ -244,7 +242,7 @@ func (c *session) believed(n int) int {
 	if n >= largeMin {
 		n = largeRoom(n)
 	}
-	if c.receives != nil || c.upload != nil {
+	if c.receives() || c.upload != nil {
 		return n
 	}
 	return min(n, max(believes*len(c.in), len(c.in)+readSize))

@@ -1,8 +1,6 @@
 package server
 
 import (
-	"crypto/rand"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"runtime"
@@ -79,7 +77,9 @@ func (s *Server) applyConfig() {
 	s.source.setSource(c.BindSourceAddr)
 	s.repl.Configure(s.replicationConfig())
 	s.refreshSaves()
-	s.configureCluster()
+	if s.cluster != nil {
+		s.cluster.Reconfigure()
+	}
 }
 
 // registerHooks has CONFIG SET act on what is not just read when it is needed.
@@ -120,13 +120,6 @@ func (s *Server) valueLimits() codec.Limits {
 		StreamNodeMaxBytes: int(c.StreamNodeMaxBytes),
 		StreamNodeEntries:  int(c.StreamNodeMaxEntries),
 	}
-}
-
-// randomHex is n random hexadecimal digits.
-func randomHex(n int) string {
-	b := make([]byte, (n+1)/2)
-	_, _ = rand.Read(b) // never fails: see crypto/rand
-	return hex.EncodeToString(b)[:n]
 }
 
 // systemName is "Linux 6.1.0 x86_64", for INFO.

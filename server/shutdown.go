@@ -142,7 +142,7 @@ func (s *Server) beginShutdown(opt config.ShutdownOn) bool {
 	}
 	s.log.Warn().Msg("User requested shutdown...")
 	timeout := time.Duration(s.cfg.ShutdownTimeout) * time.Second
-	if s.cluster != nil && opt&config.ShutdownNow == 0 && timeout > 0 && s.cluster.leave() {
+	if s.cluster != nil && opt&config.ShutdownNow == 0 && timeout > 0 && s.cluster.Retire() {
 		s.shutdown = &shutdown{opt: opt, deadline: s.loop.Mono() + timeout}
 		s.shutdown.timer = s.loop.After(shutdownPeriod, s.awaitSuccessor)
 		return true
@@ -153,7 +153,7 @@ func (s *Server) beginShutdown(opt config.ShutdownOn) bool {
 // awaitSuccessor continues the shutdown when another node of the cluster serves our slots, or none will.
 func (s *Server) awaitSuccessor() {
 	end := s.shutdown
-	if s.loop.Mono() < end.deadline && s.cluster.HandingOver(s.now()) {
+	if s.loop.Mono() < end.deadline && s.cluster.Retiring() {
 		end.timer = s.loop.After(shutdownPeriod, s.awaitSuccessor)
 		return
 	}

@@ -38,7 +38,7 @@ func TestShutdownWhileLoadingKeepsFile(t *testing.T) {
 }
 
 // ends sends a command that ends the server: the connection closes without a reply.
-func (n *node) ends(line string) {
+func (n *testServer) ends(line string) {
 	n.t.Helper()
 	conn, err := net.Dial("tcp", n.addr)
 	if err != nil {

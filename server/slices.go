@@ -21,7 +21,7 @@ const workSlice = 500 * time.Microsecond
 // then between the turns of others. In a transaction or a script, which nobody may interrupt, it is done at once.
 func (s *Server) inSlices(ctx *command.Ctx, step func(more func() bool) bool, reply func()) {
 	c := sessionOf(ctx)
-	if !c.mayWait() {
+	if !c.MayWait() {
 		for !step(func() bool { return true }) {
 		}
 	} else if more := func() bool { return s.loop.Mono() < s.loop.TurnMono+workSlice }; len(s.sliced) > 0 || !more() || !step(more) {

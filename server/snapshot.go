@@ -17,6 +17,7 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/pace"
 	"github.com/vedette-ha/vedette/server/persist"
+	"github.com/vedette-ha/vedette/server/persist/aof"
 )
 
 // snapshots is the snapshot that is being made, if any: one at a time.
@@ -281,7 +282,9 @@ func (j *snapshotJob) producer() func(ctx context.Context) (*os.File, error) {
 		return j.baseProducer()
 	}
 	if j.moves != nil {
-		return func(ctx context.Context) (*os.File, error) { return nil, j.moveProducer(ctx) }
+		return func(ctx context.Context) (*os.File, error) {
+			return nil, aof.WriteCommands(j.moves, func(w io.Writer) error { return j.encoder.Run(ctx, w) })
+		}
 	}
 	toSockets, toFile := j.sync, (*replication.Sync)(nil)
 	if j.sync != nil && j.sync.Target == replication.ToFile {

@@ -17,7 +17,7 @@ import (
 
 // secured opens a TLS port on a server, ours or Redis's, and has it speak TLS with its
 // master.
-func (n *node) secured(ca *testca.CA, name string) (port string) {
+func (n *testServer) secured(ca *testca.CA, name string) (port string) {
 	n.t.Helper()
 	cert, key := ca.Issue(name, time.Hour)
 	n.want("CONFIG SET tls-cert-file "+cert+" tls-key-file "+key+" tls-ca-cert-file "+ca.File, "OK")
@@ -61,14 +61,14 @@ func TestTLSPort(t *testing.T) {
 	const refused = "ERR CONFIG SET failed (possibly related to argument '%s') - Unable to update TLS configuration. Check server logs."
 	plain.want("CONFIG SET tls-port 1", fmt.Sprintf(refused, "tls-port"))
 	tlsPort := plain.secured(ca, "one")
-	first := &node{t, "TLS", dialTLS(t, ca, tlsPort), ""}
+	first := &testServer{t, "TLS", dialTLS(t, ca, tlsPort), ""}
 	first.want("SET a "+strings.Repeat("x", 1<<20), "OK")
 	plain.want("STRLEN a", "1048576")
 	if got := len(first.do("GET a")); got != 1<<20 {
 		t.Errorf("reads %d bytes", got)
 	}
 	plain.want("CONFIG SET tls-cert-file /nowhere", fmt.Sprintf(refused, "tls-cert-file"))
-	again := &node{t, "TLS", dialTLS(t, ca, tlsPort), ""}
+	again := &testServer{t, "TLS", dialTLS(t, ca, tlsPort), ""}
 	again.want("PING", "PONG")
 	if err := os.WriteFile(s.cfg.TLS.CertFile, []byte("half"), 0o600); err != nil {
 		t.Fatal(err)
@@ -76,7 +76,7 @@ func TestTLSPort(t *testing.T) {
 	if _, err := s.identity.Load().Refresh(); err == nil {
 		t.Error("takes half a certificate")
 	}
-	again = &node{t, "TLS", dialTLS(t, ca, tlsPort), ""}
+	again = &testServer{t, "TLS", dialTLS(t, ca, tlsPort), ""}
 	again.want("PING", "PONG")
 	plain.want("CONFIG SET tls-port 0", "OK")
 	first.want("PING", "PONG")
@@ -85,11 +85,11 @@ func TestTLSPort(t *testing.T) {
 // A replica follows its master over TLS, ours and Redis's either way.
 func TestTLSReplication(t *testing.T) {
 	ca := testca.New(t)
-	us := func(t *testing.T) *node {
+	us := func(t *testing.T) *testServer {
 		_, port := startOnPort(t, config.New())
 		return connectNode(t, fmt.Sprintf("127.0.0.1:%d", port), "")
 	}
-	for name, sides := range map[string][2]func(*testing.T) *node{
+	for name, sides := range map[string][2]func(*testing.T) *testServer{
 		"ours-ours": {us, us}, "ours-redis": {us, theirs}, "redis-ours": {theirs, us},
 	} {
 		t.Run(name, func(t *testing.T) {

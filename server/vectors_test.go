@@ -25,7 +25,7 @@ func TestReplicaHasTheSameGraph(t *testing.T) {
 	debug := func(c *config.Config) { c.EnableDebugCommand = config.ActionYes }
 	master, replica := ours(t, debug), ours(t, debug)
 	r := rand.New(rand.NewPCG(8, 8))
-	write := func(n *node, times int) {
+	write := func(n *testServer, times int) {
 		for range times {
 			name := fmt.Sprint("e", r.IntN(300))
 			if r.IntN(4) == 0 {

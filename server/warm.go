@@ -115,7 +115,7 @@ func (s *Server) readAhead(evs []endpoint.Event) {
 // readsAhead reports whether the next bytes begin a command that is executed as soon as it is the
 // session's turn. Only our master can be made to wait by somebody else.
 func (c *session) readsAhead() bool {
-	return !c.closed && c.ahead == nil && len(c.in) == 0 && !c.isBlocked() && c.upload == nil && c.receives == nil
+	return !c.closed && c.ahead == nil && len(c.in) == 0 && !c.isBlocked() && c.upload == nil && !c.receives()
 }
 
 // keyAmong is the argument that is a key: mostly the first, with EVALSHA the third.

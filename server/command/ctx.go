@@ -21,9 +21,9 @@ type Ctx struct {
 	Now      int64 // Unix time in ms; one value for a whole transaction
 	Host     Host
 	Opt      *Options
-	Session  any  // the server's session, for the server's own commands
-	NoTouch  bool // CLIENT NO-TOUCH: reads leave the access marks alone
-	InScript bool // a script calls the command
+	Session  Client // who sent the command
+	NoTouch  bool   // CLIENT NO-TOUCH: reads leave the access marks alone
+	InScript bool   // a script calls the command
 	Lookups  *Lookups
 
 	Obey    bool           // the command comes from our master: our own limits do not apply
@@ -73,6 +73,21 @@ type Host interface {
 	// work must not read the arguments, nor anything that may change.
 	Aside(c *Ctx, work func(*resp.Writer)) bool
 }
+
+// Client is the session that a command runs for.
+type Client interface {
+	// MayWait reports whether the command may leave its reply for later: not in a transaction or a
+	// script, and not for a master.
+	MayWait() bool
+	// Later makes the session wait until it is answered. over, which may be nil, is called when the
+	// wait ends, by the answer or without one.
+	Later(over func()) Answer
+	// Wrote counts all that replicas have been sent so far as the session's own writes, for WAIT.
+	Wrote()
+}
+
+// Answer ends a wait, unless that is over: reply writes to the command's Ctx.Out, or returns an error.
+type Answer func(reply func() error)
 
 // Options are the configuration values that commands read. The server keeps them
 // up to date; they change between commands only.

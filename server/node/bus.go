@@ -1,4 +1,4 @@
-package server
+package node
 
 import (
 	"context"
@@ -18,8 +18,10 @@ import (
 type bus struct {
 	listeners *port.Listeners                      // nil: it is alone
 	place     port.Place                           // of these
+	given     bool                                 // they are not those of the configuration
 	serving   bool                                 // the data is there
 	dials     map[*cluster.Link]context.CancelFunc // that go on
+	in        []byte                               // lent to a link for one read
 	toWrite   []*busLink                           // in this turn
 
 	// The packet that was written last, and its bytes: a broadcast writes one to many links.
@@ -32,61 +34,56 @@ type bus struct {
 	strangerAt time.Duration // when somebody without the secret was last reported
 }
 
-// openBus listens for other nodes, before a long load of data that a taken port would make useless.
-func (n *clusterNode) openBus() error {
-	s := n.srv
-	n.bus.dials = make(map[*cluster.Link]context.CancelFunc)
-	if s.alone() {
-		return nil
-	}
-	l := port.NewListeners(&s.log)
-	l.Greet = s.greet
+// Listen accepts other nodes: on the listeners that are given, or else where the configuration says. It is
+// called before a long load of data, which a taken port would make useless. A node that is not told to
+// listen stays alone.
+func (n *Node) Listen(given []net.Listener) error {
+	n.bus.given = given != nil
+	l := port.NewListeners(n.log)
+	l.Greet = n.host.Greet
 	l.Arrive = func(nc net.Conn) {
-		if !s.loop.Post(func() { n.accept(nc) }) {
+		if !n.loop.Post(func() { n.accept(nc) }) {
 			nc.Close()
 		}
 	}
-	n.bus.place, n.bus.listeners = s.busPlace(), l
-	if s.givenBus != nil {
-		l.Use(s.loop.Context(), s.givenBus)
+	n.bus.place, n.bus.listeners = n.busPlace(), l
+	if n.bus.given {
+		l.Use(n.loop.Context(), given)
 		return nil
 	}
-	if s.cfg.ClusterSecret == "" && !s.onlyLoopback() {
-		s.log.Warn().Msgf("Whoever reaches port %d can take slots of this cluster. Set cluster-secret, if all nodes have it, or close the port to others", s.busPort())
+	if n.cfg.ClusterSecret == "" && !n.onlyLoopback() {
+		n.log.Warn().Msgf("Whoever reaches port %d can take slots of this cluster. Set cluster-secret, if all nodes have it, or close the port to others", n.busPort())
 	}
-	return l.Open(s.loop.Context(), n.bus.place)
+	return l.Open(n.loop.Context(), n.bus.place)
 }
 
-// alone reports whether other nodes cannot reach this server, which somebody's program or test runs.
-func (s *Server) alone() bool { return s.given != nil && s.givenBus == nil }
-
 // busPlace is where other nodes are accepted.
-func (s *Server) busPlace() port.Place {
-	place := port.Place{Bind: s.cfg.Bind, Backlog: s.cfg.TCPBacklog, Kind: "cluster"}
-	if s.cfg.TLS.Cluster {
-		place.TLSPort = s.busPort()
+func (n *Node) busPlace() port.Place {
+	place := port.Place{Bind: n.cfg.Bind, Backlog: n.cfg.TCPBacklog, Kind: "cluster"}
+	if n.cfg.TLS.Cluster {
+		place.TLSPort = n.busPort()
 	} else {
-		place.Port = s.busPort()
+		place.Port = n.busPort()
 	}
 	return place
 }
 
 // moveBus follows a change of the configuration.
-func (n *clusterNode) moveBus() {
-	place := n.srv.busPlace()
-	if n.bus.listeners == nil || n.srv.givenBus != nil || reflect.DeepEqual(place, n.bus.place) {
+func (n *Node) moveBus() {
+	place := n.busPlace()
+	if n.bus.listeners == nil || n.bus.given || reflect.DeepEqual(place, n.bus.place) {
 		return
 	}
 	rebind := !slices.Equal(place.Bind, n.bus.place.Bind)
 	n.bus.place = place
-	if err := n.bus.listeners.Move(n.srv.loop.Context(), place, rebind); err != nil {
-		n.srv.log.Warn().Err(err).Msg("Other nodes of the cluster cannot reach this one")
+	if err := n.bus.listeners.Move(n.loop.Context(), place, rebind); err != nil {
+		n.log.Warn().Err(err).Msg("Other nodes of the cluster cannot reach this one")
 	}
 }
 
 // onlyLoopback reports whether other machines cannot reach this server.
-func (s *Server) onlyLoopback() bool {
-	return !slices.ContainsFunc(s.cfg.Bind, func(host string) bool {
+func (n *Node) onlyLoopback() bool {
+	return !slices.ContainsFunc(n.cfg.Bind, func(host string) bool {
 		ip := net.ParseIP(strings.TrimPrefix(host, "-"))
 		return ip == nil || !ip.IsLoopback()
 	})
@@ -94,13 +91,13 @@ func (s *Server) onlyLoopback() bool {
 
 // accept takes another node's connection. A node that still loads its data must not look alive, so
 // it refuses all.
-func (n *clusterNode) accept(nc net.Conn) {
+func (n *Node) accept(nc net.Conn) {
 	if !n.bus.serving || n.Crowded() {
 		nc.Close()
 		return
 	}
 	if b := n.openLink(nc); b != nil {
-		b.link = n.Accept(b, hostOf(b.conn.RemoteAddr()), hostOf(b.conn.LocalAddr()), n.srv.now())
+		b.link = n.Accept(b, hostOf(b.conn.RemoteAddr()), hostOf(b.conn.LocalAddr()), n.now())
 	}
 }
 
@@ -110,11 +107,11 @@ func hostOf(addr string) string {
 }
 
 // openLink makes nc a link of the loop, nil if it cannot.
-func (n *clusterNode) openLink(nc net.Conn) *busLink {
+func (n *Node) openLink(nc net.Conn) *busLink {
 	b := &busLink{node: n}
-	conn, err := n.srv.loop.Poller.Add(nc, b)
+	conn, err := n.loop.Poller.Add(nc, b)
 	if err != nil {
-		n.srv.log.Warn().Err(err).Msg("A connection of the cluster bus cannot be used")
+		n.log.Warn().Err(err).Msg("A connection of the cluster bus cannot be used")
 		return nil
 	}
 	b.conn = conn
@@ -122,21 +119,20 @@ func (n *clusterNode) openLink(nc net.Conn) *busLink {
 }
 
 // dial connects to another node on a goroutine of its own.
-func (n *clusterNode) dial(a cluster.Dial) {
-	s := n.srv
-	ctx, cancel := context.WithTimeout(s.loop.Context(), max(time.Duration(s.cfg.ClusterNodeTimeout)*time.Millisecond, time.Second))
+func (n *Node) dial(a cluster.Dial) {
+	ctx, cancel := context.WithTimeout(n.loop.Context(), max(time.Duration(n.cfg.ClusterNodeTimeout)*time.Millisecond, time.Second))
 	n.bus.dials[a.Link] = cancel
-	dial := s.dialerFor(s.cfg.TLS.Cluster, s.dialsMaster)
-	s.loop.Go(func() {
+	dial := n.host.Dialer(n.cfg.TLS.Cluster)
+	n.loop.Go(func() {
 		defer cancel()
 		nc, err := dial(ctx, "tcp", net.JoinHostPort(a.Host, strconv.Itoa(a.Port)))
-		if !s.loop.Post(func() { n.dialled(a.Link, nc, err) }) && err == nil {
+		if !n.loop.Post(func() { n.dialled(a.Link, nc, err) }) && err == nil {
 			nc.Close()
 		}
 	})
 }
 
-func (n *clusterNode) dialled(l *cluster.Link, nc net.Conn, err error) {
+func (n *Node) dialled(l *cluster.Link, nc net.Conn, err error) {
 	_, wanted := n.bus.dials[l]
 	delete(n.bus.dials, l)
 	var b *busLink
@@ -148,15 +144,15 @@ func (n *clusterNode) dialled(l *cluster.Link, nc net.Conn, err error) {
 		b = n.openLink(nc)
 	}
 	if b == nil {
-		n.Lost(l, n.srv.now())
+		n.Lost(l, n.now())
 		return
 	}
 	b.link, l.Conn = l, b
-	n.Connected(l, hostOf(b.conn.RemoteAddr()), hostOf(b.conn.LocalAddr()), n.srv.now())
+	n.Connected(l, hostOf(b.conn.RemoteAddr()), hostOf(b.conn.LocalAddr()), n.now())
 }
 
 // hangUp ends a connection, or the try to get one.
-func (n *clusterNode) hangUp(l *cluster.Link) {
+func (n *Node) hangUp(l *cluster.Link) {
 	if cancel := n.bus.dials[l]; cancel != nil {
 		delete(n.bus.dials, l)
 		cancel()
@@ -170,10 +166,10 @@ func (n *clusterNode) hangUp(l *cluster.Link) {
 }
 
 // send writes a packet to a link at the end of the turn.
-func (n *clusterNode) send(a cluster.Send) {
+func (n *Node) send(a cluster.Send) {
 	if a.Packet != n.bus.packet {
 		n.bus.packet, n.bus.bytes = a.Packet, a.Packet.Append(nil)
-		if secret := n.srv.cfg.ClusterSecret; secret != "" {
+		if secret := n.cfg.ClusterSecret; secret != "" {
 			buswire.Seal(n.bus.bytes, []byte(secret))
 		}
 	}
@@ -182,7 +178,7 @@ func (n *clusterNode) send(a cluster.Send) {
 }
 
 // flushLinks writes each link that has something to be written, once.
-func (n *clusterNode) flushLinks() {
+func (n *Node) flushLinks() {
 	for i, b := range n.bus.toWrite {
 		n.bus.toWrite[i] = nil
 		if b.isQueued = false; !b.closed {
@@ -193,25 +189,17 @@ func (n *clusterNode) flushLinks() {
 	n.bus.packet, n.bus.bytes = nil, nil
 }
 
-// clusterTurn ends a turn of the loop.
-func (s *Server) clusterTurn() {
-	if s.cluster != nil {
-		s.cluster.step()
-		s.cluster.flushLinks()
-	}
-}
-
 // warnStranger reports who does not know cluster-secret, now and then.
-func (n *clusterNode) warnStranger(b *busLink) {
+func (n *Node) warnStranger(b *busLink) {
 	const pause = time.Minute
-	if now := n.srv.loop.Mono(); n.bus.strangerAt == 0 || now-n.bus.strangerAt > pause {
+	if now := n.loop.Mono(); n.bus.strangerAt == 0 || now-n.bus.strangerAt > pause {
 		n.bus.strangerAt = now
-		n.srv.log.Warn().Msgf("%s does not know the cluster-secret of this node, and is not let in", b.conn.RemoteAddr())
+		n.log.Warn().Msgf("%s does not know the cluster-secret of this node, and is not let in", b.conn.RemoteAddr())
 	}
 }
 
-// close ends what the cluster has opened.
-func (n *clusterNode) close() {
+// Close ends what the node has opened.
+func (n *Node) Close() {
 	if n.bus.listeners != nil {
 		n.bus.listeners.Close()
 	}

@@ -1,4 +1,4 @@
-package server
+package node
 
 import (
 	"bytes"
@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/server/cluster"
 )
 
@@ -24,14 +23,14 @@ const (
 )
 
 // deleteSlots begins to delete the keys of slots that another master took.
-func (n *clusterNode) deleteSlots(slots []int) {
+func (n *Node) deleteSlots(slots []int) {
 	for _, slot := range slots {
-		n.srv.space.DB(0).OutdateSlot(slot)
+		n.space.DB(0).OutdateSlot(slot)
 	}
 	n.untold = append(n.untold, slots...)
 	goesOn := len(n.outdated) > 0
 	if n.outdated = append(n.outdated, slots...); !goesOn && len(slots) > 0 {
-		n.srv.loop.After(0, n.deleteSome)
+		n.loop.After(0, n.deleteSome)
 	}
 }
 
@@ -46,31 +45,28 @@ const (
 )
 
 // tellOutdated lets replicas hide the keys, too. Those that come later in the stream are new.
-func (n *clusterNode) tellOutdated() {
+func (n *Node) tellOutdated() {
 	n.tellSlots(outdatedMark, n.untold)
 	n.untold = nil
 }
 
 // tellPromise lets replicas know that slots may be ours by this epoch the next moment.
-func (n *clusterNode) tellPromise(c *session, epoch uint64) {
-	n.tellSlots(promiseMark+strconv.FormatUint(epoch, 10)+" ", c.receives.slots)
-	c.written.at = n.srv.repl.Stream().Offset()
+func (n *Node) tellPromise(c Client, epoch uint64) {
+	n.tellSlots(promiseMark+strconv.FormatUint(epoch, 10)+" ", c.InCluster().Receives.slots)
+	c.Wrote()
 }
 
-// hearSlots handles the message of a PING of our master, or of a file.
-func (s *Server) hearSlots(message string) {
-	if s.cluster == nil {
-		return
-	}
+// Hear handles the message of a PING of our master, or of a file.
+func (n *Node) Hear(message string) {
 	if text, ok := strings.CutPrefix(message, promiseMark); ok {
 		epoch, slots, _ := strings.Cut(text, " ")
-		if n, err := strconv.ParseUint(epoch, 10, 63); err == nil {
+		if by, err := strconv.ParseUint(epoch, 10, 63); err == nil {
 			taken, _ := cluster.ParseSlots(slots)
-			s.cluster.Promise(taken, n)
+			n.Promise(taken, by)
 		}
 		return
 	}
-	db := s.space.DB(0)
+	db := n.space.DB(0)
 	for mark, change := range map[string]func(slot int){outdatedMark: db.OutdateSlot, stagedMark: db.StageSlot, shownMark: db.ShowSlot} {
 		if text, ok := strings.CutPrefix(message, mark); ok {
 			slots, _ := cluster.ParseSlots(text)
@@ -82,25 +78,25 @@ func (s *Server) hearSlots(message string) {
 }
 
 // deleteSome deletes as many of these keys as a turn has time for. Replicas delete them, too.
-func (n *clusterNode) deleteSome() {
+func (n *Node) deleteSome() {
 	n.deleteOutdated()
 	switch {
 	case len(n.outdated) == 0:
-	case n.srv.paused.kind(n.srv.loop.TurnWall) != port.PauseNone:
-		n.srv.loop.After(deletePause, n.deleteSome)
+	case n.host.Paused():
+		n.loop.After(deletePause, n.deleteSome)
 	default:
-		n.srv.loop.After(deleteSlice, n.deleteSome) // half the time is for others
+		n.loop.After(deleteSlice, n.deleteSome) // half the time is for others
 	}
 }
 
 // deleteOutdated does so, but not while writes are held back.
-func (n *clusterNode) deleteOutdated() {
-	s, db := n.srv, n.srv.space.DB(0)
-	if s.paused.kind(s.loop.TurnWall) != port.PauseNone {
+func (n *Node) deleteOutdated() {
+	db := n.space.DB(0)
+	if n.host.Paused() {
 		return
 	}
 	n.tellOutdated()
-	for more := s.loop.Within(deleteSlice); len(n.outdated) > 0 && more(); {
+	for more := n.loop.Within(deleteSlice); len(n.outdated) > 0 && more(); {
 		slot := n.outdated[0]
 		if !n.Outdated(slot) || db.SlotLen(slot) == 0 {
 			n.Deleted(slot)
@@ -112,17 +108,14 @@ func (n *clusterNode) deleteOutdated() {
 		}
 		var keys [][]byte
 		db.SlotKeys(slot, deleteAtOnce, func(key []byte) { keys = append(keys, bytes.Clone(key)) })
-		s.effects.enter()
-		s.deleteKeys(0, keys)
-		s.effects.leave()
-		s.flushEffects()
+		n.host.Delete(keys)
 	}
 }
 
 // slotLen is how many keys a slot has here, without those that nobody sees.
-func (n *clusterNode) slotLen(slot int) int {
-	if n.Outdated(slot) || n.srv.space.DB(0).IsStaged(slot) {
+func (n *Node) slotLen(slot int) int {
+	if n.Outdated(slot) || n.space.DB(0).IsStaged(slot) {
 		return 0
 	}
-	return n.srv.space.DB(0).SlotLen(slot)
+	return n.space.DB(0).SlotLen(slot)
 }

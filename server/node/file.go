@@ -1,4 +1,4 @@
-package server
+package node
 
 import (
 	"cmp"
@@ -17,7 +17,7 @@ import (
 
 // nodesFile is nodes.conf. A goroutine writes it; the State says when.
 type nodesFile struct {
-	srv     *Server
+	node    *Node
 	path    string
 	disk    sync.Mutex     // held while something is written
 	lock    *os.File       // the file itself, which is locked: nobody else may use it
@@ -37,16 +37,16 @@ const nodesFileMode = 0o644
 
 var errNodesInUse = errors.New("is already used by a different Redis Cluster node. Please make sure that different nodes use different cluster configuration files.")
 
-// open reads nodes.conf, or begins a new one.
-func (n *clusterNode) open(conf cluster.Config, opt cluster.Options) error {
+// openFile locks nodes.conf and loads it.
+func (n *Node) openFile(conf cluster.Config, opt cluster.Options) error {
 	f := &n.file
-	f.srv, f.path = n.srv, n.srv.cfg.ClusterConfigFile
+	f.node, f.path = n, n.cfg.ClusterConfigFile
 	if !filepath.IsAbs(f.path) {
-		f.path = filepath.Join(n.srv.cfg.Dir, f.path)
+		f.path = filepath.Join(n.cfg.Dir, f.path)
 	}
 	switch err := f.relock(); {
 	case errors.Is(err, errNodesInUse):
-		return fmt.Errorf("Sorry, the cluster configuration file %s %w This is %s", n.srv.cfg.ClusterConfigFile, err, f.path)
+		return fmt.Errorf("Sorry, the cluster configuration file %s %w This is %s", n.cfg.ClusterConfigFile, err, f.path)
 	case err != nil:
 		return fmt.Errorf("cluster-config-file %s: %w", f.path, err)
 	}
@@ -57,18 +57,18 @@ func (n *clusterNode) open(conf cluster.Config, opt cluster.Options) error {
 	return err
 }
 
-func (n *clusterNode) load(conf cluster.Config, opt cluster.Options) error {
+func (n *Node) load(conf cluster.Config, opt cluster.Options) error {
 	text, err := os.ReadFile(n.file.path)
 	if err != nil {
 		return err
 	}
 	if len(text) == 0 {
 		n.State = cluster.New(conf, opt)
-		n.srv.log.Info().Msg("No cluster configuration found, I'm " + n.Myself().ID)
-	} else if n.State, err = cluster.Load(asSaved(text), conf, opt, n.srv.now()); err != nil {
+		n.log.Info().Msg("No cluster configuration found, I'm " + n.Myself().ID)
+	} else if n.State, err = cluster.Load(asSaved(text), conf, opt, n.now()); err != nil {
 		return fmt.Errorf("Unrecoverable error: corrupted cluster config file. %s: %w. `vedette check %s` says what helps", n.file.path, err, n.file.path)
 	} else {
-		n.srv.log.Info().Msg("Node configuration loaded, I'm " + n.Myself().ID)
+		n.log.Info().Msg("Node configuration loaded, I'm " + n.Myself().ID)
 	}
 	if err := n.file.write(n.File()); err != nil {
 		return err // one who cannot keep it must not begin
@@ -125,8 +125,8 @@ func (f *nodesFile) writeNow(text []byte) error {
 func (f *nodesFile) save(text []byte) {
 	f.aside(func() error { return f.write(text) }, func(err error) {
 		f.failed = err != nil
-		f.srv.cluster.Saved(err, f.srv.now())
-		f.srv.cluster.step()
+		f.node.Saved(err, f.node.now())
+		f.node.step()
 		f.answerWaiting(err)
 	})
 }
@@ -134,8 +134,8 @@ func (f *nodesFile) save(text []byte) {
 // note has a line added to the file, and tells the State.
 func (f *nodesFile) note(line []byte) {
 	f.aside(func() error { return f.add(line) }, func(err error) {
-		f.srv.cluster.Noted(err, f.srv.now())
-		f.srv.cluster.step()
+		f.node.Noted(err, f.node.now())
+		f.node.step()
 		f.answerWaiting(nil) // after an error the whole file is being written
 	})
 }
@@ -151,10 +151,10 @@ func (f *nodesFile) add(line []byte) error {
 func (f *nodesFile) aside(write func() error, done func(error)) {
 	f.writing++
 	f.ongoing.Add(1)
-	f.srv.loop.Go(func() {
+	f.node.loop.Go(func() {
 		err := write()
 		f.ongoing.Done()
-		f.srv.loop.Post(func() {
+		f.node.loop.Post(func() {
 			f.writing--
 			done(err)
 		})
@@ -177,6 +177,9 @@ func (f *nodesFile) answerWaiting(err error) {
 		}
 	}
 }
+
+// FileFails reports whether the last try to write nodes.conf failed.
+func (n *Node) FileFails() bool { return n.file.failed }
 
 // idle tells whether all that was to be written is there.
 func (f *nodesFile) idle() bool { return f.writing == 0 }

@@ -1,7 +1,6 @@
-package server
+package node
 
 import (
-	"strconv"
 	"strings"
 	"time"
 
@@ -12,67 +11,58 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-const (
-	blockedSlots = "slots" // for the keys of slots to be listed
-	// listSlice is how long the loop looks for the keys of slots in one turn.
-	listSlice = time.Millisecond
-)
+// listSlice is how long the loop looks for the keys of slots in one turn.
+const listSlice = time.Millisecond
 
 // clusterViews are the subcommands of CLUSTER that change nothing.
-func (s *Server) clusterViews() []command.Row {
+func (n *Node) clusterViews() []command.Row {
 	return []command.Row{
 		{Name: "CLUSTER INFO", Run: func(ctx *command.Ctx) error {
-			ctx.Out.Verbatim("txt", s.cluster.Info())
+			ctx.Out.Verbatim("txt", n.Info())
 			return nil
 		}},
 		{Name: "CLUSTER MYID", Run: func(ctx *command.Ctx) error {
-			ctx.Out.BulkString(s.cluster.Myself().ID)
+			ctx.Out.BulkString(n.Myself().ID)
 			return nil
 		}},
 		{Name: "CLUSTER MYSHARDID", Run: func(ctx *command.Ctx) error {
-			ctx.Out.BulkString(s.cluster.Myself().Shard)
+			ctx.Out.BulkString(n.Myself().Shard)
 			return nil
 		}},
-		{Name: "CLUSTER NODES", Run: s.cmdClusterNodes},
-		{Name: "CLUSTER SLOTS", Run: s.cmdClusterSlots},
-		{Name: "CLUSTER SHARDS", Run: s.cmdClusterShards},
-		{Name: "CLUSTER LINKS", Run: s.cmdClusterLinks},
-		{Name: "CLUSTER REPLICAS", Run: s.cmdClusterReplicas},
-		{Name: "CLUSTER SLAVES", Run: s.cmdClusterReplicas},
-		{Name: "CLUSTER COUNT-FAILURE-REPORTS", Run: s.cmdFailureReports},
+		{Name: "CLUSTER NODES", Run: n.cmdClusterNodes},
+		{Name: "CLUSTER SLOTS", Run: n.cmdClusterSlots},
+		{Name: "CLUSTER SHARDS", Run: n.cmdClusterShards},
+		{Name: "CLUSTER LINKS", Run: n.cmdClusterLinks},
+		{Name: "CLUSTER REPLICAS", Run: n.cmdClusterReplicas},
+		{Name: "CLUSTER SLAVES", Run: n.cmdClusterReplicas},
+		{Name: "CLUSTER COUNT-FAILURE-REPORTS", Run: n.cmdFailureReports},
 		{Name: "CLUSTER KEYSLOT", Run: cmdKeySlot},
-		{Name: "CLUSTER COUNTKEYSINSLOT", Run: s.cmdCountKeysInSlot},
-		{Name: "CLUSTER GETKEYSINSLOT", Run: s.cmdGetKeysInSlot},
+		{Name: "CLUSTER COUNTKEYSINSLOT", Run: n.cmdCountKeysInSlot},
+		{Name: "CLUSTER GETKEYSINSLOT", Run: n.cmdGetKeysInSlot},
 	}
-}
-
-// cameByTLS reports whether the session came to the port for TLS.
-func (c *session) cameByTLS() bool {
-	tls := c.srv.cfg.TLSPort
-	return c.conn != nil && tls != 0 && strings.HasSuffix(c.conn.LocalAddr(), ":"+strconv.Itoa(tls))
 }
 
 // otherPort reports whether a client is told the other port of nodes: it came without TLS and
 // the bus has it, or the reverse.
-func (c *session) otherPort() bool { return c.cameByTLS() != c.srv.cfg.TLS.Cluster }
+func (n *Node) otherPort(c Client) bool { return c.CameByTLS() != n.cfg.TLS.Cluster }
 
 // CLUSTER NODES
-func (s *Server) cmdClusterNodes(ctx *command.Ctx) error {
-	lines := s.cluster.Lines(s.cluster.Nodes(), sessionOf(ctx).otherPort())
+func (n *Node) cmdClusterNodes(ctx *command.Ctx) error {
+	lines := n.Lines(n.Nodes(), n.otherPort(clientOf(ctx)))
 	ctx.Out.Verbatim("txt", strings.Join(lines, "\n")+"\n")
 	return nil
 }
 
 // CLUSTER REPLICAS node-id
-func (s *Server) cmdClusterReplicas(ctx *command.Ctx) error {
-	n := s.cluster.Node(string(ctx.Args[2]))
+func (n *Node) cmdClusterReplicas(ctx *command.Ctx) error {
+	node := n.Node(string(ctx.Args[2]))
 	switch {
-	case n == nil:
+	case node == nil:
 		return resp.Errorf("ERR Unknown node %s", ctx.Args[2])
-	case !n.IsMaster():
+	case !node.IsMaster():
 		return resp.Errorf("ERR The specified node is not a master")
 	}
-	lines := s.cluster.Lines(s.cluster.Replicas(n), sessionOf(ctx).otherPort())
+	lines := n.Lines(n.Replicas(node), n.otherPort(clientOf(ctx)))
 	ctx.Out.Array(len(lines))
 	for _, line := range lines {
 		ctx.Out.BulkString(line)
@@ -81,21 +71,21 @@ func (s *Server) cmdClusterReplicas(ctx *command.Ctx) error {
 }
 
 // CLUSTER SLOTS
-func (s *Server) cmdClusterSlots(ctx *command.Ctx) error {
-	ranges := s.cluster.Ranges()
+func (n *Node) cmdClusterSlots(ctx *command.Ctx) error {
+	ranges := n.Ranges()
 	ctx.Out.Array(len(ranges))
 	for _, r := range ranges {
 		nodes := []*cluster.Node{r.Owner}
-		for _, n := range s.cluster.Replicas(r.Owner) {
-			if n.Flags&cluster.Failed == 0 && s.cluster.OffsetOf(n) != 0 {
-				nodes = append(nodes, n)
+		for _, node := range n.Replicas(r.Owner) {
+			if node.Flags&cluster.Failed == 0 && n.OffsetOf(node) != 0 {
+				nodes = append(nodes, node)
 			}
 		}
 		ctx.Out.Array(2 + len(nodes))
 		ctx.Out.Int(int64(r.First))
 		ctx.Out.Int(int64(r.Last))
-		for _, n := range nodes {
-			s.writeNode(ctx, n)
+		for _, node := range nodes {
+			n.writeNode(ctx, node)
 		}
 	}
 	return nil
@@ -103,9 +93,9 @@ func (s *Server) cmdClusterSlots(ctx *command.Ctx) error {
 
 // writeNode describes a node as CLUSTER SLOTS does: where it is, its id, and what else there
 // is to know of its address.
-func (s *Server) writeNode(ctx *command.Ctx, n *cluster.Node) {
-	host, port := s.cluster.endpointOf(sessionOf(ctx), n)
-	o, kind := ctx.Out, s.cfg.ClusterEndpointType
+func (n *Node) writeNode(ctx *command.Ctx, node *cluster.Node) {
+	host, port := n.endpointOf(clientOf(ctx), node)
+	o, kind := ctx.Out, n.cfg.ClusterEndpointType
 	o.Array(4)
 	if kind == config.EndpointUnknown {
 		o.Null()
@@ -113,13 +103,13 @@ func (s *Server) writeNode(ctx *command.Ctx, n *cluster.Node) {
 		o.BulkString(host)
 	}
 	o.Int(int64(port))
-	o.BulkString(n.ID)
+	o.BulkString(node.ID)
 	var more []string
 	if kind != config.EndpointIP {
-		more = append(more, "ip", n.IP)
+		more = append(more, "ip", node.IP)
 	}
-	if kind != config.EndpointHostname && n.Hostname != "" {
-		more = append(more, "hostname", n.Hostname)
+	if kind != config.EndpointHostname && node.Hostname != "" {
+		more = append(more, "hostname", node.Hostname)
 	}
 	o.Map(len(more) / 2)
 	for _, word := range more {
@@ -128,8 +118,8 @@ func (s *Server) writeNode(ctx *command.Ctx, n *cluster.Node) {
 }
 
 // CLUSTER SHARDS
-func (s *Server) cmdClusterShards(ctx *command.Ctx) error {
-	shards := s.cluster.Shards()
+func (n *Node) cmdClusterShards(ctx *command.Ctx) error {
+	shards := n.Shards()
 	ctx.Out.Array(len(shards))
 	for _, shard := range shards {
 		ctx.Out.Map(2)
@@ -141,35 +131,35 @@ func (s *Server) cmdClusterShards(ctx *command.Ctx) error {
 		}
 		ctx.Out.BulkString("nodes")
 		ctx.Out.Array(len(shard.Nodes))
-		for _, n := range shard.Nodes {
-			s.writeShardNode(ctx, n)
+		for _, node := range shard.Nodes {
+			n.writeShardNode(ctx, node)
 		}
 	}
 	return nil
 }
 
-func (s *Server) writeShardNode(ctx *command.Ctx, n *cluster.Node) {
-	host, _ := s.cluster.endpointOf(sessionOf(ctx), n)
-	plain, secure := n.Port, n.OtherPort
-	if s.cfg.TLS.Cluster {
+func (n *Node) writeShardNode(ctx *command.Ctx, node *cluster.Node) {
+	host, _ := n.endpointOf(clientOf(ctx), node)
+	plain, secure := node.Port, node.OtherPort
+	if n.cfg.TLS.Cluster {
 		plain, secure = secure, plain
 	}
 	role := "master"
-	if !n.IsMaster() {
+	if !node.IsMaster() {
 		role = "replica"
 	}
-	pairs := []any{"id", n.ID}
+	pairs := []any{"id", node.ID}
 	if plain != 0 {
 		pairs = append(pairs, "port", plain)
 	}
 	if secure != 0 {
 		pairs = append(pairs, "tls-port", secure)
 	}
-	pairs = append(pairs, "ip", n.IP, "endpoint", host)
-	if n.Hostname != "" {
-		pairs = append(pairs, "hostname", n.Hostname)
+	pairs = append(pairs, "ip", node.IP, "endpoint", host)
+	if node.Hostname != "" {
+		pairs = append(pairs, "hostname", node.Hostname)
 	}
-	pairs = append(pairs, "role", role, "replication-offset", int(s.cluster.OffsetOf(n)), "health", s.cluster.Health(n))
+	pairs = append(pairs, "role", role, "replication-offset", int(n.OffsetOf(node)), "health", n.Health(node))
 	ctx.Out.Map(len(pairs) / 2)
 	for _, v := range pairs {
 		switch v := v.(type) {
@@ -182,8 +172,8 @@ func (s *Server) writeShardNode(ctx *command.Ctx, n *cluster.Node) {
 }
 
 // CLUSTER LINKS
-func (s *Server) cmdClusterLinks(ctx *command.Ctx) error {
-	links := s.cluster.Links()
+func (n *Node) cmdClusterLinks(ctx *command.Ctx) error {
+	links := n.Links()
 	o := ctx.Out
 	o.Array(len(links))
 	for _, l := range links {
@@ -207,12 +197,12 @@ func (s *Server) cmdClusterLinks(ctx *command.Ctx) error {
 }
 
 // CLUSTER COUNT-FAILURE-REPORTS node-id
-func (s *Server) cmdFailureReports(ctx *command.Ctx) error {
-	n, err := s.cluster.FailureReports(string(ctx.Args[2]))
+func (n *Node) cmdFailureReports(ctx *command.Ctx) error {
+	reports, err := n.FailureReports(string(ctx.Args[2]))
 	if err != nil {
 		return resp.NewError("ERR " + err.Error())
 	}
-	ctx.Out.Int(int64(n))
+	ctx.Out.Int(int64(reports))
 	return nil
 }
 
@@ -223,67 +213,62 @@ func cmdKeySlot(ctx *command.Ctx) error {
 }
 
 // CLUSTER COUNTKEYSINSLOT slot
-func (s *Server) cmdCountKeysInSlot(ctx *command.Ctx) error {
-	n, ok := resp.ParseInt(ctx.Args[2])
+func (n *Node) cmdCountKeysInSlot(ctx *command.Ctx) error {
+	number, ok := resp.ParseInt(ctx.Args[2])
 	if !ok {
 		return resp.ErrNotInteger
 	}
-	if n < 0 || n >= slot.Count {
+	if number < 0 || number >= slot.Count {
 		return resp.Errorf("ERR Invalid slot")
 	}
-	ctx.Out.Int(int64(s.cluster.slotLen(int(n))))
+	ctx.Out.Int(int64(n.slotLen(int(number))))
 	return nil
 }
 
 // CLUSTER GETKEYSINSLOT slot count
-func (s *Server) cmdGetKeysInSlot(ctx *command.Ctx) error {
+func (n *Node) cmdGetKeysInSlot(ctx *command.Ctx) error {
 	number, ok1 := resp.ParseInt(ctx.Args[2])
-	n, ok2 := resp.ParseInt(ctx.Args[3])
+	most, ok2 := resp.ParseInt(ctx.Args[3])
 	if !ok1 || !ok2 {
 		return resp.ErrNotInteger
 	}
-	if number < 0 || number >= slot.Count || n < 0 {
+	if number < 0 || number >= slot.Count || most < 0 {
 		return resp.Errorf("ERR Invalid slot or number of keys")
 	}
-	db, c := s.space.DB(0), sessionOf(ctx)
-	count := int(min(n, slotKeysMost))
-	more := s.loop.Within(listSlice)
-	if !c.mayWait() {
+	db, c := n.space.DB(0), clientOf(ctx)
+	count := int(min(most, slotKeysMost))
+	more := n.loop.Within(listSlice)
+	if !c.MayWait() {
 		more = nil
 	}
-	if s.cluster.slotLen(int(number)) == 0 || db.ListSlots(more) {
-		s.writeSlotKeys(&c.out, int(number), count)
-		return nil
+	if n.slotLen(int(number)) == 0 || db.ListSlots(more) {
+		return n.writeSlotKeys(ctx.Out, int(number), count)
 	}
-	c.blockFor(&blocked{kind: blockedSlots}, 0)
-	s.listSlotsFor(c, c.blocked, func() { s.writeSlotKeys(&c.out, int(number), count) })
+	gone := false
+	answer := c.Later(func() { gone = true })
+	var list func() // a slice a turn
+	list = func() {
+		switch {
+		case gone:
+		case db.ListSlots(n.loop.Within(listSlice)):
+			answer(func() error { return n.writeSlotKeys(ctx.Out, int(number), count) })
+		default:
+			n.loop.After(time.Microsecond, list)
+		}
+	}
+	n.loop.After(time.Microsecond, list)
 	return nil
 }
 
 // slotKeysMost stands for all keys that a slot can have.
 const slotKeysMost = 1 << 32
 
-// listSlotsFor looks for the keys of slots, a slice a turn, and then answers the session.
-func (s *Server) listSlotsFor(c *session, b *blocked, reply func()) {
-	s.loop.After(time.Microsecond, func() {
-		switch {
-		case c.blocked != b: // it is gone
-		case s.space.DB(0).ListSlots(s.loop.Within(listSlice)):
-			c.endWait(reply)
-		default:
-			s.listSlotsFor(c, b, reply)
-		}
-	})
-}
-
-func (s *Server) writeSlotKeys(o *resp.Writer, number, count int) {
-	db, there := s.space.DB(0), s.cluster.slotLen(number)
-	if there == 0 {
-		o.Array(0)
-		return
+func (n *Node) writeSlotKeys(o *resp.Writer, number, count int) error {
+	there := n.slotLen(number)
+	if o.Array(min(count, there)); there > 0 {
+		n.space.DB(0).SlotKeys(number, count, func(key []byte) { o.Bulk(key) })
 	}
-	o.Array(min(count, there))
-	db.SlotKeys(number, count, func(key []byte) { o.Bulk(key) })
+	return nil
 }
 
 // CLUSTER HELP

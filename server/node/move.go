@@ -1,11 +1,10 @@
-package server
+package node
 
 import (
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/ordered"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/cluster"
 	"github.com/vedette-ha/vedette/server/command"
@@ -19,9 +18,8 @@ import (
 type moves struct {
 	log      []*moveRecord // the newest last
 	queue    []*sentMove   // the first one is on its way
-	received []*receivedMove
-	waiting  ordered.Map[*session, struct{}] // their commands need slots that are held
-	late     bool                            // that takes too long: such commands are refused
+	received []*Arrival
+	late     bool // slots are held for too long: commands on them are refused
 
 	question  *question // to the log, nil if there is none
 	unsettled bool      // there are keys of a move that the log decided on while this server was down
@@ -57,8 +55,8 @@ func (r *moveRecord) over() bool {
 	return r.state == moveSuccess || r.state == moveFailed || r.state == moveCancelled
 }
 
-func (n *clusterNode) newMove(r moveRecord) *moveRecord {
-	r.created = n.srv.loop.TurnWall / 1000
+func (n *Node) newMove(r moveRecord) *moveRecord {
+	r.created = n.loop.TurnWall / 1000
 	n.moves.log = append(n.moves.log, &r)
 	if len(n.moves.log) > movesKept {
 		if i := slices.IndexFunc(n.moves.log, (*moveRecord).over); i >= 0 {
@@ -70,23 +68,22 @@ func (n *clusterNode) newMove(r moveRecord) *moveRecord {
 }
 
 // mark notes how far a move has come.
-func (n *clusterNode) mark(r *moveRecord, state, message string) {
-	r.state, r.message, r.updated = state, message, n.srv.loop.TurnWall/1000
+func (n *Node) mark(r *moveRecord, state, message string) {
+	r.state, r.message, r.updated = state, message, n.loop.TurnWall/1000
 }
 
 // moveCommands are those of Valkey, and what its source says to the target.
-func (s *Server) moveCommands() []command.Row {
+func (n *Node) moveCommands() []command.Row {
 	return []command.Row{
-		{Name: "CLUSTER MIGRATESLOTS", Run: s.cmdMigrateSlots},
-		{Name: "CLUSTER GETSLOTMIGRATIONS", Run: s.cmdGetSlotMigrations},
-		{Name: "CLUSTER CANCELSLOTMIGRATIONS", Run: s.cmdCancelSlotMigrations},
-		{Name: "CLUSTER RECEIVESLOTS", Run: s.cmdReceiveSlots},
+		{Name: "CLUSTER MIGRATESLOTS", Run: n.cmdMigrateSlots},
+		{Name: "CLUSTER GETSLOTMIGRATIONS", Run: n.cmdGetSlotMigrations},
+		{Name: "CLUSTER CANCELSLOTMIGRATIONS", Run: n.cmdCancelSlotMigrations},
+		{Name: "CLUSTER RECEIVESLOTS", Run: n.cmdReceiveSlots},
 	}
 }
 
 // CLUSTER MIGRATESLOTS SLOTSRANGE start-slot end-slot [start-slot end-slot ...] NODE node-id [SLOTSRANGE ...]
-func (s *Server) cmdMigrateSlots(ctx *command.Ctx) error {
-	n := s.cluster
+func (n *Node) cmdMigrateSlots(ctx *command.Ctx) error {
 	var all []*sentMove
 	for args := ctx.Args[2:]; len(args) > 0; {
 		word := slices.IndexFunc(args, func(a []byte) bool { return resp.Is(a, "NODE") })
@@ -101,14 +98,14 @@ func (s *Server) cmdMigrateSlots(ctx *command.Ctx) error {
 		if err := n.CanMove(slots, id); err != nil {
 			return moveRefused(err)
 		}
-		all = append(all, &sentMove{srv: s, slots: slots, to: id})
+		all = append(all, &sentMove{node: n, slots: slots, to: id})
 		args = args[word+2:]
 	}
 	if slot, twice := n.movesTwice(all); twice {
 		return resp.Errorf("ERR Slot %d is moving already", slot)
 	}
 	for _, m := range all {
-		m.record = n.newMove(moveRecord{name: randomHex(40), sent: true, slots: moveRanges(m.slots), source: n.Myself().ID, target: m.to})
+		m.record = n.newMove(moveRecord{name: newID(), sent: true, slots: moveRanges(m.slots), source: n.Myself().ID, target: m.to})
 		n.moves.queue = append(n.moves.queue, m)
 	}
 	n.nextMove()
@@ -117,7 +114,7 @@ func (s *Server) cmdMigrateSlots(ctx *command.Ctx) error {
 }
 
 // movesTwice finds a slot that is in two moves, those that have begun included.
-func (n *clusterNode) movesTwice(more []*sentMove) (slot int, twice bool) {
+func (n *Node) movesTwice(more []*sentMove) (slot int, twice bool) {
 	var seen [cluster.Slots]bool
 	for _, m := range slices.Concat(n.moves.queue, more) {
 		for _, slot := range m.slots {
@@ -142,10 +139,10 @@ func moveRanges(slots []int) string {
 }
 
 // CLUSTER GETSLOTMIGRATIONS
-func (s *Server) cmdGetSlotMigrations(ctx *command.Ctx) error {
+func (n *Node) cmdGetSlotMigrations(ctx *command.Ctx) error {
 	o := ctx.Out
-	o.Array(len(s.cluster.moves.log))
-	for _, r := range slices.Backward(s.cluster.moves.log) {
+	o.Array(len(n.moves.log))
+	for _, r := range slices.Backward(n.moves.log) {
 		operation := "IMPORT"
 		if r.sent {
 			operation = "EXPORT"
@@ -168,8 +165,8 @@ func (s *Server) cmdGetSlotMigrations(ctx *command.Ctx) error {
 }
 
 // CLUSTER CANCELSLOTMIGRATIONS
-func (s *Server) cmdCancelSlotMigrations(ctx *command.Ctx) error {
-	for _, m := range slices.Clone(s.cluster.moves.queue) {
+func (n *Node) cmdCancelSlotMigrations(ctx *command.Ctx) error {
+	for _, m := range slices.Clone(n.moves.queue) {
 		m.giveUp(errMoveCancelled)
 	}
 	ctx.Out.Status("OK")
@@ -186,61 +183,40 @@ const (
 	takeWithin = 2 * time.Second
 )
 
-// Both are told by redirect: the first makes the command wait.
-var (
-	errSlotHeld = redirection{resp.Errorf("TRYAGAIN This slot is moving to another node"), slotElsewhere}
-	errSlotLate = redirection{resp.Errorf("TRYAGAIN This slot is moving to another node, which takes longer than usual"), slotElsewhere}
-)
+// ErrHeld is the refusal of a command that must wait for [Host.Released], and is then tried again.
+var ErrHeld error = redirection{resp.Errorf("TRYAGAIN This slot is moving to another node"), slotElsewhere}
+
+var errSlotLate = redirection{resp.Errorf("TRYAGAIN This slot is moving to another node, which takes longer than usual"), slotElsewhere}
 
 // holdSlots makes commands on these slots wait, which go to another master.
-func (n *clusterNode) holdSlots(slots []int, to string) *loop.Timer {
+func (n *Node) holdSlots(slots []int, to string) *loop.Timer {
 	n.HoldSlots(slots, to)
 	n.moves.late = false
-	return n.srv.loop.After(holdMost, func() {
+	return n.loop.After(holdMost, func() {
 		n.moves.late = true
-		n.resumeHeld()
+		n.host.Released()
 	})
 }
 
 // releaseHeld lets them go on: here, or where the slots are now.
-func (n *clusterNode) releaseHeld(t *loop.Timer) {
-	n.srv.loop.Cancel(t)
+func (n *Node) releaseHeld(t *loop.Timer) {
+	n.loop.Cancel(t)
 	n.HoldSlots(nil, "")
-	n.resumeHeld()
+	n.host.Released()
 }
 
-func (n *clusterNode) resumeHeld() {
-	waiting := n.moves.waiting
-	n.moves.waiting = ordered.Map[*session, struct{}]{}
-	for c := range waiting.All() {
-		c.unblock()
-	}
-}
-
-// waitsForMove leaves a command for when the slot that it needs has changed hands, if that is why it
-// may not run.
-func (c *session) waitsForMove(err error) bool {
-	if err != error(errSlotHeld) {
-		return false
-	}
-	waiting := &c.srv.cluster.moves.waiting
-	c.block(&blocked{kind: blockedPaused, onCancel: func() { waiting.Delete(c) }})
-	waiting.Set(c, struct{}{})
-	return true
-}
-
-// followMoves hears of each change to the data: the target of a move must, too.
-func (n *clusterNode) followMoves(args [][]byte) {
+// Changed hears of each change to the data: the target of a move must, too.
+func (n *Node) Changed(args [][]byte) {
 	if len(n.moves.queue) == 0 && len(n.moves.received) == 0 {
 		return
 	}
-	cmd := n.srv.table.Original(args[0])
+	cmd := n.host.Command(args[0])
 	if cmd != nil && cmd.IsContainer() && len(args) > 1 {
 		cmd = cmd.Sub(args[1])
 	}
 	if cmd != nil && (cmd.Name == "FLUSHALL" || cmd.Name == "FLUSHDB") {
 		for _, r := range n.moves.received {
-			r.fail(errMoveFlushed)
+			r.Fail(errMoveFlushed)
 		}
 		for _, m := range slices.Clone(n.moves.queue) {
 			m.giveUp(errMoveFlushed)
@@ -252,12 +228,11 @@ func (n *clusterNode) followMoves(args [][]byte) {
 	}
 }
 
-// tellSlots sends replicas, and the append-only file, a message about slots; see hearSlots.
-func (n *clusterNode) tellSlots(mark string, slots []int) {
+// tellSlots sends replicas, and the append-only file, a message about slots; see [Node.Hear].
+func (n *Node) tellSlots(mark string, slots []int) {
 	if len(slots) > 0 {
 		slots = slices.Compact(slices.Sorted(slices.Values(slots)))
-		n.srv.Effect(0, []byte("PING"), []byte(mark+cluster.FormatSlots(slots)))
-		n.srv.flushEffects()
+		n.host.Tell([]byte("PING"), []byte(mark+cluster.FormatSlots(slots)))
 	}
 }
 

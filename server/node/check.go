@@ -1,4 +1,4 @@
-package server
+package node
 
 import (
 	"fmt"
@@ -9,10 +9,10 @@ import (
 	"github.com/vedette-ha/vedette/server/cluster"
 )
 
-// CheckNodes returns why a nodes.conf cannot be used, and the line, 0 if it is about none; nil
+// CheckFile returns why a nodes.conf cannot be used, and the line, 0 if it is about none; nil
 // if it can.
-func CheckNodes(text []byte) (line int, err error) {
-	opt := cluster.Options{NewID: func() string { return randomHex(40) }, Offset: func() int64 { return 0 },
+func CheckFile(text []byte) (line int, err error) {
+	opt := cluster.Options{NewID: newID, Offset: func() int64 { return 0 },
 		Silence: func() time.Duration { return 0 }}
 	if _, err = cluster.Load(asSaved(text), cluster.Config{}, opt, time.Now()); err != nil {
 		_, _ = fmt.Sscanf(err.Error(), "line %d:", &line)
@@ -23,8 +23,8 @@ func CheckNodes(text []byte) (line int, err error) {
 // asSaved is a nodes.conf in UTF-8, which somebody may have saved with an editor on Windows.
 func asSaved(text []byte) []byte { return []byte(conf.UTF8(text)) }
 
-// IsNodes reports whether a text looks like a nodes.conf, sound or not.
-func IsNodes(text []byte) bool {
+// IsFile reports whether a text looks like a nodes.conf, sound or not.
+func IsFile(text []byte) bool {
 	s := string(asSaved(text))
 	return strings.Contains(s, "\nvars currentEpoch ") || strings.Contains(s, " myself,")
 }

@@ -1,28 +1,28 @@
-package server
+package node
 
 import (
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 )
 
-// debugClusterRows are the subcommands for tests of a cluster.
-func (s *Server) debugClusterRows() []command.Row {
+// DebugCommands are the subcommands of DEBUG for tests of a cluster.
+func (n *Node) DebugCommands() []command.Row {
 	return []command.Row{
-		{Name: "CLUSTERLINK", Run: s.cmdDebugClusterLink},
-		{Name: "DROP-CLUSTER-PACKET-FILTER", Run: s.cmdDebugDropPackets},
+		{Name: "CLUSTERLINK", Run: n.cmdDebugClusterLink},
+		{Name: "DROP-CLUSTER-PACKET-FILTER", Run: n.cmdDebugDropPackets},
 	}
 }
 
 // DEBUG CLUSTERLINK KILL <to | from | all> node-id
-func (s *Server) cmdDebugClusterLink(ctx *command.Ctx) error {
+func (n *Node) cmdDebugClusterLink(ctx *command.Ctx) error {
 	if len(ctx.Args) != 5 || !resp.Is(ctx.Args[2], "KILL") {
-		return debugUnknown(ctx)
+		return resp.BadSubcommand("DEBUG", ctx.Args[1])
 	}
-	if s.cluster == nil {
+	if n.State == nil {
 		return resp.Errorf("ERR Debug option only available for cluster mode enabled setup!")
 	}
-	n := s.cluster.Node(string(ctx.Args[4]))
-	if n == nil {
+	node := n.Node(string(ctx.Args[4]))
+	if node == nil {
 		return resp.Errorf("ERR Unknown node %s", ctx.Args[4])
 	}
 	all := resp.Is(ctx.Args[3], "ALL")
@@ -30,24 +30,22 @@ func (s *Server) cmdDebugClusterLink(ctx *command.Ctx) error {
 	if !to && !from {
 		return resp.Errorf("ERR Unknown direction %s", ctx.Args[3])
 	}
-	s.cluster.Disconnect(n, to, from)
-	s.cluster.step()
+	n.Disconnect(node, to, from)
+	n.step()
 	ctx.Out.Status("OK")
 	return nil
 }
 
 // DEBUG DROP-CLUSTER-PACKET-FILTER type
-func (s *Server) cmdDebugDropPackets(ctx *command.Ctx) error {
+func (n *Node) cmdDebugDropPackets(ctx *command.Ctx) error {
 	if len(ctx.Args) != 3 {
-		return debugUnknown(ctx)
+		return resp.BadSubcommand("DEBUG", ctx.Args[1])
 	}
 	t, ok := resp.ParseInt(ctx.Args[2])
 	if !ok {
 		return resp.ErrNotInteger
 	}
-	if s.cluster != nil {
-		s.cluster.bus.deaf, s.cluster.bus.deafTo = t >= 0, int(t)
-	}
+	n.bus.deaf, n.bus.deafTo = t >= 0, int(t)
 	ctx.Out.Status("OK")
 	return nil
 }

@@ -1,10 +1,12 @@
-package server
+package node
 
 import (
 	"errors"
 	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/cluster"
 	"github.com/vedette-ha/vedette/server/command"
@@ -12,23 +14,20 @@ import (
 
 // clusterOrders are the subcommands of CLUSTER by which sentinels lead a cluster. They are answered when
 // nodes.conf has what they changed.
-func (s *Server) clusterOrders() []command.Row {
+func (n *Node) clusterOrders() []command.Row {
 	return []command.Row{
-		{Name: "CLUSTER OBEY", Run: s.cmdObey},
-		{Name: "CLUSTER LEAD", Run: s.cmdLead},
-		{Name: "CLUSTER FOLLOW", Run: s.cmdFollow},
-		{Name: "CLUSTER FREE", Run: s.cmdFree},
+		{Name: "CLUSTER OBEY", Run: n.cmdObey},
+		{Name: "CLUSTER LEAD", Run: n.cmdLead},
+		{Name: "CLUSTER FOLLOW", Run: n.cmdFollow},
+		{Name: "CLUSTER FREE", Run: n.cmdFree},
 	}
 }
-
-// sentinelName begins the name of each connection of a sentinel.
-const sentinelName = "sentinel-"
 
 var errNoSentinel = resp.Errorf("ERR Only sentinels give this order")
 
 // orderArg reads the id of the sentinels and the number of the change, which begin each order.
 func orderArg(ctx *command.Ctx) (o cluster.Order, err error) {
-	if !strings.HasPrefix(sessionOf(ctx).said.Name, sentinelName) {
+	if !strings.HasPrefix(clientOf(ctx).Name(), port.SentinelName) {
 		return o, errNoSentinel
 	}
 	o.Log = string(ctx.Args[2])
@@ -57,34 +56,34 @@ func slotsArg(arg []byte) ([]int, error) {
 }
 
 // obeyed answers an order.
-func (s *Server) obeyed(ctx *command.Ctx, err error) error {
+func (n *Node) obeyed(ctx *command.Ctx, err error) error {
 	switch {
 	case errors.Is(err, cluster.ErrNotYet):
 		return resp.Errorf("NOTYET %s", err)
 	case err != nil:
 		return resp.Errorf("ERR %s", err)
 	}
-	s.cluster.step()
-	s.cluster.releaseSlots()
-	s.cluster.heedLog()
-	if !s.cluster.Saving() {
+	n.step()
+	n.releaseSlots()
+	n.heedLog()
+	if !n.Saving() {
 		ctx.Out.Status("OK")
 		return nil
 	}
-	return s.cmdSaveConfig(ctx)
+	return n.cmdSaveConfig(ctx)
 }
 
 // CLUSTER OBEY sentinels change
-func (s *Server) cmdObey(ctx *command.Ctx) error {
+func (n *Node) cmdObey(ctx *command.Ctx) error {
 	o, err := orderArg(ctx)
 	if err != nil {
 		return err
 	}
-	return s.obeyed(ctx, s.cluster.Obey(o))
+	return n.obeyed(ctx, n.Obey(o))
 }
 
 // CLUSTER LEAD sentinels change epoch question slots
-func (s *Server) cmdLead(ctx *command.Ctx) error {
+func (n *Node) cmdLead(ctx *command.Ctx) error {
 	o, err := orderArg(ctx)
 	if err != nil {
 		return err
@@ -101,11 +100,11 @@ func (s *Server) cmdLead(ctx *command.Ctx) error {
 	if err != nil {
 		return err
 	}
-	return s.obeyed(ctx, s.cluster.LeadBy(o, epoch, time.UnixMilli(asked), slots))
+	return n.obeyed(ctx, n.LeadBy(o, epoch, time.UnixMilli(asked), slots))
 }
 
 // CLUSTER FOLLOW sentinels change epoch node-id
-func (s *Server) cmdFollow(ctx *command.Ctx) error {
+func (n *Node) cmdFollow(ctx *command.Ctx) error {
 	o, err := orderArg(ctx)
 	if err != nil {
 		return err
@@ -114,7 +113,7 @@ func (s *Server) cmdFollow(ctx *command.Ctx) error {
 	if err != nil {
 		return err
 	}
-	return s.obeyed(ctx, s.cluster.FollowBy(o, epoch, string(ctx.Args[5])))
+	return n.obeyed(ctx, n.FollowBy(o, epoch, string(ctx.Args[5])))
 }
 
 // CLUSTER FREE [sentinels change [epoch [slots]]]
@@ -122,12 +121,12 @@ func (s *Server) cmdFollow(ctx *command.Ctx) error {
 // The epoch and the slots are the last that the log gave to this node, 0 and none if it does not lead;
 // without an epoch the log had decided nothing. Without anything it is an operator's, whose sentinels
 // are gone for good.
-func (s *Server) cmdFree(ctx *command.Ctx) error {
+func (n *Node) cmdFree(ctx *command.Ctx) error {
 	if len(ctx.Args) == 2 {
-		if s.noLoss.hearsSentinels() {
+		if n.host.HearsSentinels() {
 			return resp.Errorf("ERR Sentinels are connected. SENTINEL REMOVE gives the cluster back to its nodes")
 		}
-		return s.obeyed(ctx, s.cluster.FreeByHand())
+		return n.obeyed(ctx, n.FreeByHand())
 	}
 	if len(ctx.Args) == 3 || len(ctx.Args) > 6 {
 		return resp.BadArity(ctx.Cmd.Full)
@@ -147,16 +146,16 @@ func (s *Server) cmdFree(ctx *command.Ctx) error {
 			return err
 		}
 	}
-	return s.obeyed(ctx, s.cluster.Free(o, last))
+	return n.obeyed(ctx, n.Free(o, last))
 }
 
-// appendAuthority is what INFO tells sentinels: who this node is, the last change of who decides, and if
+// AppendInfo is what INFO tells sentinels: who this node is, the last change of who decides, and if
 // it obeys sentinels which ones, in which epoch its shard is led, and what an order to lead has to name.
-func (n *clusterNode) appendAuthority(b []byte) []byte {
+func (n *Node) AppendInfo(b []byte) []byte {
 	log, change := n.Authority()
-	b = fields(b, "cluster_node", n.Myself().ID, "cluster_change", change)
-	if n.outside() {
-		b = fields(b, "cluster_alone", 1)
+	b = info.Append(b, "cluster_node", n.Myself().ID, "cluster_change", change)
+	if n.Outside() {
+		b = info.Append(b, "cluster_alone", 1)
 	}
 	if log == "" && n.VotesDecide() {
 		return b
@@ -166,27 +165,27 @@ func (n *clusterNode) appendAuthority(b []byte) []byte {
 		epoch = m.ConfigEpoch
 	}
 	if log != "" {
-		b = fields(b, "cluster_sentinels", log)
+		b = info.Append(b, "cluster_sentinels", log)
 	}
-	b = fields(b, "cluster_epoch", epoch)
+	b = info.Append(b, "cluster_epoch", epoch)
 	if asked, wanted := n.Question(); wanted {
-		b = fields(b, "cluster_question", asked.UnixMilli())
+		b = info.Append(b, "cluster_question", asked.UnixMilli())
 	}
 	if wish := n.wish(); wish != "" {
-		b = fields(b, "cluster_wish", wish)
+		b = info.Append(b, "cluster_wish", wish)
 	}
 	return b
 }
 
 // whileVotesDecide refuses what would interfere with sentinels that lead the cluster.
-func (s *Server) whileVotesDecide(rows []command.Row) {
+func (n *Node) whileVotesDecide(rows []command.Row) {
 	for i := range rows {
 		run := rows[i].Run
 		switch name := strings.TrimPrefix(rows[i].Name, "CLUSTER "); name {
 		case "ADDSLOTS", "ADDSLOTSRANGE", "DELSLOTS", "DELSLOTSRANGE", "FLUSHSLOTS", "SETSLOT", "BUMPEPOCH",
 			"SET-CONFIG-EPOCH", "FAILOVER", "REPLICATE", "RESET":
 			rows[i].Run = func(ctx *command.Ctx) error {
-				if err := s.cluster.Led(); err != nil && !s.isNewcomers(name, ctx) {
+				if err := n.Led(); err != nil && !n.isNewcomers(name, ctx) {
 					return resp.Errorf("ERR %s", err)
 				}
 				return run(ctx)
@@ -196,24 +195,24 @@ func (s *Server) whileVotesDecide(rows []command.Row) {
 }
 
 // isNewcomers tells whether a command is for a node that joins a cluster which sentinels lead, or leaves it.
-func (s *Server) isNewcomers(name string, ctx *command.Ctx) bool {
-	log, _ := s.cluster.Authority()
+func (n *Node) isNewcomers(name string, ctx *command.Ctx) bool {
+	log, _ := n.Authority()
 	switch name {
 	case "REPLICATE":
 		return log == ""
 	case "RESET": // HARD: it is another node then
-		return s.cluster.Myself().SlotCount() == 0 && len(ctx.Args) == 3 && resp.Is(ctx.Args[2], "HARD")
+		return n.Myself().SlotCount() == 0 && len(ctx.Args) == 3 && resp.Is(ctx.Args[2], "HARD")
 	}
 	return false
 }
 
 // leaveSentinels is for a node that has left its cluster. It is nobody's copy of the data any more, and
 // sentinels that still watch it are told to look.
-func (s *Server) leaveSentinels() {
-	s.repl.LeaveSet()
-	s.actReplication()
-	s.cluster.alertSentinels()
+func (n *Node) leaveSentinels() {
+	n.repl.LeaveSet()
+	n.host.Replicate()
+	n.alertSentinels()
 }
 
-// outside reports whether this node is in no cluster: it knows no other node, and has no slots.
-func (n *clusterNode) outside() bool { return len(n.Nodes()) == 1 && n.Myself().SlotCount() == 0 }
+// Outside reports whether this node is in no cluster: it knows no other node, and has no slots.
+func (n *Node) Outside() bool { return len(n.Nodes()) == 1 && n.Myself().SlotCount() == 0 }

@@ -1,4 +1,4 @@
-package server
+package node
 
 import (
 	"errors"
@@ -10,7 +10,7 @@ import (
 
 // busLink is a connection of the cluster bus, as the loop drives it.
 type busLink struct {
-	node *clusterNode
+	node *Node
 	link *cluster.Link
 	conn endpoint.Conn
 
@@ -27,11 +27,12 @@ type busLink struct {
 	closed    bool
 }
 
-// busWrite is how much goes to the socket at once.
+// busWrite is how much goes to the socket at once, or is taken from it.
 const busWrite = 64 << 10
 
-// ready handles an event of the poller.
-func (b *busLink) ready(ev *endpoint.Event) {
+// Handle handles an event of the poller whose owner is a connection of the bus.
+func Handle(ev *endpoint.Event) {
+	b := ev.Owner.(*busLink)
 	if ev.Writable && !b.closed {
 		b.flush()
 	}
@@ -42,15 +43,15 @@ func (b *busLink) ready(ev *endpoint.Event) {
 
 // read takes what has arrived, once, and handles the whole packets in it.
 func (b *busLink) read() {
-	s := b.node.srv
-	n, err := b.conn.Read(s.rbuf)
+	n := b.node
+	size, err := b.conn.Read(n.bus.in)
 	if err != nil {
 		if !errors.Is(err, endpoint.ErrAgain) {
 			b.lost()
 		}
 		return
 	}
-	buf := s.rbuf[:n]
+	buf := n.bus.in[:size]
 	if len(b.in) > 0 {
 		b.in = append(b.in, buf...)
 		buf = b.in
@@ -59,7 +60,7 @@ func (b *busLink) read() {
 	switch {
 	case b.closed:
 	case err != nil:
-		s.log.Warn().Err(err).Msgf("Bad message length or signature received on the cluster bus from %s", b.conn.RemoteAddr())
+		n.log.Warn().Err(err).Msgf("Bad message length or signature received on the cluster bus from %s", b.conn.RemoteAddr())
 		b.lost()
 	case used == len(buf):
 		b.in = nil
@@ -89,7 +90,7 @@ func (b *busLink) handle(buf []byte) (used int, err error) {
 
 // messageMost is how long a message may be. Somebody who is no node that we know gets little memory.
 func (b *busLink) messageMost() int {
-	most := int(b.node.srv.cfg.ProtoMaxBulkLen)
+	most := int(b.node.cfg.ProtoMaxBulkLen)
 	if b.link.Node == nil {
 		return min(most, 1<<20)
 	}
@@ -99,7 +100,7 @@ func (b *busLink) messageMost() int {
 // packet handles one. What cannot be understood is ignored, as other versions may know more.
 func (b *busLink) packet(bytes []byte) {
 	n := b.node
-	if secret := n.srv.cfg.ClusterSecret; secret != "" && !buswire.Sealed(bytes, []byte(secret)) {
+	if secret := n.cfg.ClusterSecret; secret != "" && !buswire.Sealed(bytes, []byte(secret)) {
 		n.warnStranger(b)
 		b.lost()
 		return
@@ -107,14 +108,14 @@ func (b *busLink) packet(bytes []byte) {
 	p, err := buswire.Parse(bytes)
 	if err != nil {
 		if !errors.Is(err, buswire.ErrUnknown) {
-			n.srv.log.Warn().Err(err).Msgf("A packet of the cluster bus from %s makes no sense", b.conn.RemoteAddr())
+			n.log.Warn().Err(err).Msgf("A packet of the cluster bus from %s makes no sense", b.conn.RemoteAddr())
 		}
 		return
 	}
 	if n.bus.deaf && int(p.Type) == n.bus.deafTo {
 		return
 	}
-	n.Received(b.link, p, n.srv.now())
+	n.Received(b.link, p, n.now())
 	n.step() // p is only valid as long as the bytes are
 }
 
@@ -126,10 +127,10 @@ func (b *busLink) send(packet []byte, message bool) {
 		b.packets = append(b.packets, packet)
 	}
 	b.queued += len(packet)
-	if limit := b.node.srv.cfg.ClusterLinkSendbufLimit; limit > 0 && uint64(b.queued) > limit {
-		b.node.srv.log.Warn().Msgf("Freeing cluster link to %s: it exceeds cluster-link-sendbuf-limit", b.conn.RemoteAddr())
+	if limit := b.node.cfg.ClusterLinkSendbufLimit; limit > 0 && uint64(b.queued) > limit {
+		b.node.log.Warn().Msgf("Freeing cluster link to %s: it exceeds cluster-link-sendbuf-limit", b.conn.RemoteAddr())
 		b.close()
-		b.node.Overrun(b.link, b.node.srv.now())
+		b.node.Overrun(b.link, b.node.now())
 		return
 	}
 	b.show()
@@ -194,7 +195,7 @@ func (b *busLink) show() {
 func (b *busLink) lost() {
 	if !b.closed {
 		b.close()
-		b.node.Lost(b.link, b.node.srv.now())
+		b.node.Lost(b.link, b.node.now())
 	}
 }
 

@@ -1,10 +1,9 @@
-package server
+package node
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"slices"
 	"strings"
@@ -13,29 +12,27 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/mistake"
-	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/slot"
 	"github.com/vedette-ha/vedette/server/cluster"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/loop"
-	"github.com/vedette-ha/vedette/server/persist/aof"
 )
 
 // sentMove is a move of slots from here to another master, which gets commands like those of an
 // append-only file: first a snapshot of the slots, then each change since. Its goroutine speaks to the
 // target. What it does to this server it does on the loop, to which all fields but tail belong.
 type sentMove struct {
-	srv    *Server
+	node   *Node
 	record *moveRecord
 	slots  []int
 	to     string // id of the target
 
 	stop    context.CancelCauseFunc // nil: it has not begun
 	moving  [cluster.Slots]bool     // the same as slots
-	job     *snapshotJob            // nil: no snapshot has begun
-	walked  chan error              // gets the end of the snapshot
+	endWalk func()                  // gives the snapshot up, unless it has ended; nil: none has begun
+	walked  <-chan error            // gets the end of the snapshot
 	follows bool                    // changes go to tail
 	byLog   bool                    // sentinels decide who has the slots
 	asks    bool                    // both ends know that they will be asked
@@ -78,12 +75,12 @@ var (
 )
 
 // nextMove begins the first move that waits.
-func (n *clusterNode) nextMove() {
+func (n *Node) nextMove() {
 	if len(n.moves.queue) == 0 || n.moves.queue[0].stop != nil {
 		return
 	}
-	s, m := n.srv, n.moves.queue[0]
-	ctx, stop := context.WithCancelCause(s.loop.Context())
+	m := n.moves.queue[0]
+	ctx, stop := context.WithCancelCause(n.loop.Context())
 	m.stop, m.byLog = stop, n.LogDecides()
 	for _, slot := range m.slots {
 		m.moving[slot] = true
@@ -93,15 +90,15 @@ func (n *clusterNode) nextMove() {
 		at := n.masterAddr(to)
 		addr = net.JoinHostPort(at.Host, fmt.Sprint(at.Port))
 	}
-	o := client.Options{Dial: s.dialMaster, Username: s.cfg.MasterUser, Password: s.cfg.MasterAuth, AuthOptional: true}
+	o := client.Options{Dial: client.DialFunc(n.host.Dialer(n.cfg.TLS.Replication)), Username: n.cfg.MasterUser, Password: n.cfg.MasterAuth, AuthOptional: true}
 	name, from := m.record.name, n.Myself().ID
-	s.loop.Go(func() {
+	n.loop.Go(func() {
 		err := m.run(ctx, addr, o, name, from)
 		if cause := context.Cause(ctx); err != nil && cause != nil {
 			err = cause
 		}
 		stop(nil)
-		s.loop.Post(func() { m.ended(err) })
+		n.loop.Post(func() { m.ended(err) })
 	})
 }
 
@@ -174,11 +171,11 @@ func (m *sentMove) sendSnapshot(ctx context.Context, t *moveTarget) error {
 // whenPossible runs fn on the loop, again and again while that says errMoveLater.
 func (m *sentMove) whenPossible(ctx context.Context, fn func() error) error {
 	for {
-		err := m.srv.loop.Do(func() error {
+		err := m.node.loop.Do(func() error {
 			if err := context.Cause(ctx); err != nil {
 				return err
 			}
-			if err := m.srv.cluster.CanMove(m.slots, m.to); err != nil {
+			if err := m.node.CanMove(m.slots, m.to); err != nil {
 				return err
 			}
 			return fn()
@@ -196,29 +193,16 @@ func (m *sentMove) whenPossible(ctx context.Context, fn func() error) error {
 
 // beginSnapshot takes the slots as they are now. From now on their changes go to the tail.
 func (m *sentMove) beginSnapshot(t *moveTarget) error {
-	s := m.srv
-	if s.snap.saving() || s.loading != nil {
-		return errMoveLater
-	}
-	j, err := s.beginSnapshot()
+	n := m.node
+	walked, giveUp, err := n.host.Snapshot(m.slots, t)
 	if errors.Is(err, keyspace.ErrSnapshotOpen) {
 		return errMoveLater
 	} else if err != nil {
 		return err
 	}
-	j.walk.KeepSlots(m.slots)
-	j.functions, j.indexes, j.sizes, j.moves = nil, nil, nil, t // they are each node's own
-	m.walked = make(chan error, 1)
-	j.moved = m.walked
-	m.job, m.follows = j, true
-	s.cluster.mark(m.record, moveSnapshot, "")
-	j.seal()
+	m.walked, m.endWalk, m.follows = walked, giveUp, true
+	n.mark(m.record, moveSnapshot, "")
 	return nil
-}
-
-// moveProducer is the work of a snapshot's goroutine when it is for a move.
-func (j *snapshotJob) moveProducer(ctx context.Context) error {
-	return aof.WriteCommands(j.moves, func(w io.Writer) error { return j.encoder.Run(ctx, w) })
 }
 
 // follow adds a change to the tail.
@@ -295,7 +279,7 @@ func (m *sentMove) handOver(ctx context.Context, t *moveTarget) error {
 // haveTaken has the target take the slots, and returns nil if it, or who leads in its place, has them.
 func (m *sentMove) haveTaken(ctx context.Context, t *moveTarget) error {
 	if err := m.whenPossible(ctx, func() error {
-		if m.srv.cluster.moves.late {
+		if m.node.moves.late {
 			return errMoveSlow
 		}
 		m.final = true
@@ -314,8 +298,8 @@ func (m *sentMove) haveTaken(ctx context.Context, t *moveTarget) error {
 
 // hold makes clients wait for these slots.
 func (m *sentMove) hold() error {
-	s, n := m.srv, m.srv.cluster
-	if s.paused.kind(s.loop.TurnWall) != port.PauseNone || n.HandingOver(s.now()) {
+	n := m.node
+	if n.host.Paused() || n.HandingOver(n.now()) {
 		return errMoveLater
 	}
 	switch {
@@ -335,7 +319,7 @@ func (m *sentMove) hold() error {
 
 // let fixes the epoch by which the target may take the slots. highest is what that one knows of.
 func (m *sentMove) let(highest uint64) error {
-	m.taking = max(highest, m.srv.cluster.HighestEpoch()) + 1
+	m.taking = max(highest, m.node.HighestEpoch()) + 1
 	return nil
 }
 
@@ -344,8 +328,8 @@ func (m *sentMove) let(highest uint64) error {
 func (m *sentMove) awaitWord(ctx context.Context) error {
 	for {
 		gone := false
-		err := m.srv.loop.Do(func() error {
-			gone = m.srv.cluster.Owner(m.slots[0]) != m.srv.cluster.Myself()
+		err := m.node.loop.Do(func() error {
+			gone = m.node.Owner(m.slots[0]) != m.node.Myself()
 			return nil
 		})
 		if gone || err != nil {
@@ -362,19 +346,19 @@ func (m *sentMove) awaitWord(ctx context.Context) error {
 // release lets clients go on that wait for the slots.
 func (m *sentMove) release() {
 	if m.held != nil {
-		m.srv.cluster.releaseHeld(m.held)
+		m.node.releaseHeld(m.held)
 		m.held = nil
 	}
 }
 
 // ended settles who has the slots, and begins the next move.
 func (m *sentMove) ended(err error) {
-	s, n := m.srv, m.srv.cluster
-	if s.loop.Stopped {
+	n := m.node
+	if n.loop.Stopped {
 		return
 	}
-	if m.follows = false; m.job != nil && s.snap.job == m.job {
-		m.job.giveUp()
+	if m.follows = false; m.endWalk != nil {
+		m.endWalk()
 	}
 	switch {
 	case err == nil:
@@ -389,7 +373,7 @@ func (m *sentMove) ended(err error) {
 		n.ask(&question{decided: make(chan struct{})}) // the target may wait for the word of the log
 	}
 	n.moves.queue = slices.DeleteFunc(n.moves.queue, func(other *sentMove) bool { return other == m })
-	switch log := s.log.Info().Str("slots", m.record.slots).Str("target", m.to); {
+	switch log := n.log.Info().Str("slots", m.record.slots).Str("target", m.to); {
 	case err == nil:
 		n.mark(m.record, moveSuccess, "")
 		log.Msg("Slots have moved to another master")

@@ -1,4 +1,4 @@
-package server
+package node
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/cluster"
 )
@@ -41,7 +42,7 @@ var (
 )
 
 // wish is the question in INFO, empty if there is none.
-func (n *clusterNode) wish() string {
+func (n *Node) wish() string {
 	q := n.moves.question
 	switch {
 	case !n.MayAskLog():
@@ -58,17 +59,17 @@ func (n *clusterNode) wish() string {
 }
 
 // callSentinels has them read the question.
-func (n *clusterNode) callSentinels() {
+func (n *Node) callSentinels() {
 	if n.wish() != "" {
 		n.alertSentinels()
 	}
 }
 
 // alertSentinels has them read INFO at once.
-func (n *clusterNode) alertSentinels() { n.srv.publish([]byte(helloChannel), []byte("noloss")) }
+func (n *Node) alertSentinels() { n.host.Publish([]byte(port.HelloChannel), []byte("noloss"), false) }
 
 // ask puts a question to the log, as soon as the disk knows that this server waits for the answer.
-func (n *clusterNode) ask(q *question) {
+func (n *Node) ask(q *question) {
 	n.moves.question = q
 	n.step()
 	n.callSentinels()
@@ -81,7 +82,7 @@ func (m *sentMove) askFirst(ctx context.Context) error {
 	defer cancel()
 	var q *question
 	if err := m.whenPossible(ctx, func() error {
-		n := m.srv.cluster
+		n := m.node
 		if n.AwaitsLog() {
 			return errMoveLater
 		}
@@ -105,7 +106,7 @@ func (m *sentMove) askFirst(ctx context.Context) error {
 func (m *sentMove) announce(ctx context.Context, t *moveTarget) (led uint64, err error) {
 	var epoch uint64
 	if err := m.whenPossible(ctx, func() error {
-		n := m.srv.cluster
+		n := m.node
 		if n.AwaitsLog() || !n.HearsLog() {
 			return errMoveLater
 		}
@@ -131,7 +132,7 @@ func (m *sentMove) handOverByLog(ctx context.Context, t *moveTarget, led uint64,
 	}
 	var q *question
 	if err := m.whenPossible(ctx, func() error {
-		n := m.srv.cluster
+		n := m.node
 		switch {
 		case n.moves.late:
 			return errMoveSlow
@@ -147,11 +148,11 @@ func (m *sentMove) handOverByLog(ctx context.Context, t *moveTarget, led uint64,
 	}
 	select { // whatever happens: nobody else knows who has the slots
 	case <-q.decided:
-	case <-m.srv.loop.Context().Done():
+	case <-m.node.loop.Context().Done():
 		return context.Canceled
 	}
-	return m.srv.loop.Do(func() error {
-		switch n := m.srv.cluster; {
+	return m.node.loop.Do(func() error {
+		switch n := m.node; {
 		case !n.Myself().IsMaster():
 			return errReplaced
 		case n.Owner(m.slots[0]) == n.Myself():
@@ -162,8 +163,8 @@ func (m *sentMove) handOverByLog(ctx context.Context, t *moveTarget, led uint64,
 }
 
 // awaitSlots promises the source that the keys stay until the log has decided.
-func (s *Server) awaitSlots(c *session, epoch uint64) error {
-	n, r := s.cluster, c.receives
+func (n *Node) awaitSlots(o *resp.Writer, c Client, epoch uint64) error {
+	r := c.InCluster().Receives
 	if err := n.CanReceive(r.slots, r.from); err != nil {
 		return moveRefused(err)
 	}
@@ -174,18 +175,12 @@ func (s *Server) awaitSlots(c *session, epoch uint64) error {
 	n.mark(r.record, moveHandover, "")
 	n.AskLog()
 	n.step()
-	n.file.answer(c, n.file.idle, func(err error) {
-		if err != nil {
-			c.close(byItself) // the source gives up, and the log tells us
-			return
-		}
-		c.out.Int(int64(n.Myself().ConfigEpoch))
-	})
+	n.file.answerSource(c, func() { o.Int(int64(n.Myself().ConfigEpoch)) }) // else it gives up, and the log tells us
 	return nil
 }
 
 // heedLog ends what has waited for the decision of the log.
-func (n *clusterNode) heedLog() {
+func (n *Node) heedLog() {
 	for _, r := range slices.Clone(n.moves.received) {
 		switch {
 		case r.asked == 0:
@@ -200,7 +195,7 @@ func (n *clusterNode) heedLog() {
 		default:
 			n.endReceived(r)
 			n.mark(r.record, moveFailed, errLogRefuses.Error())
-			n.srv.loop.After(0, func() { n.settleStaged(r.slots) })
+			n.loop.After(0, func() { n.settleStaged(r.slots) })
 		}
 	}
 	if n.moves.unsettled && !n.AwaitsLog() {
@@ -214,16 +209,16 @@ func (n *clusterNode) heedLog() {
 		if q.move != nil {
 			q.move.release()
 		}
-	case q == nil && n.AwaitsLog() && !n.MustRenew() && !slices.ContainsFunc(n.moves.received, func(r *receivedMove) bool { return r.asked != 0 }) &&
+	case q == nil && n.AwaitsLog() && !n.MustRenew() && !slices.ContainsFunc(n.moves.received, func(r *Arrival) bool { return r.asked != 0 }) &&
 		(len(n.moves.queue) == 0 || !n.moves.queue[0].asks):
 		n.WithdrawQuestion()
 	}
 }
 
 // strayStaged are slots whose keys have come with a move that this process does not know.
-func (n *clusterNode) strayStaged() []int {
-	return slices.DeleteFunc(n.srv.space.DB(0).StagedSlots(), func(slot int) bool {
-		return slices.ContainsFunc(n.moves.received, func(r *receivedMove) bool { return r.moving[slot] })
+func (n *Node) strayStaged() []int {
+	return slices.DeleteFunc(n.space.DB(0).StagedSlots(), func(slot int) bool {
+		return slices.ContainsFunc(n.moves.received, func(r *Arrival) bool { return r.moving[slot] })
 	})
 }
 

@@ -1,4 +1,4 @@
-package server
+package node
 
 import (
 	"cmp"
@@ -17,8 +17,8 @@ const (
 )
 
 // busPort is where this node listens for others.
-func (s *Server) busPort() int {
-	c := s.cfg
+func (n *Node) busPort() int {
+	c := n.cfg
 	if c.TLS.Cluster {
 		return cmp.Or(c.ClusterPort, c.TLSPort+busPortAbove)
 	}
@@ -26,8 +26,8 @@ func (s *Server) busPort() int {
 }
 
 // clusterConfig is what the directives say of this node.
-func (s *Server) clusterConfig() (cluster.Config, error) {
-	c := s.cfg
+func (n *Node) clusterConfig() (cluster.Config, error) {
+	c := n.cfg
 	plain, secure := cmp.Or(c.ClusterAnnouncePort, c.Port), cmp.Or(c.ClusterAnnounceTLSPort, c.TLSPort)
 	real := c.Port
 	at := cluster.Address{IP: c.ClusterAnnounceIP, Hostname: c.ClusterAnnounceHostname, Port: plain, OtherPort: secure}
@@ -47,35 +47,32 @@ func (s *Server) clusterConfig() (cluster.Config, error) {
 	return conf, nil
 }
 
-// configureCluster applies a change of the directives.
-func (s *Server) configureCluster() {
-	if s.cluster == nil {
-		return
-	}
-	conf, err := s.clusterConfig()
+// Reconfigure applies a change of the directives.
+func (n *Node) Reconfigure() {
+	conf, err := n.clusterConfig()
 	if err != nil {
-		s.log.Warn().Err(err).Msg("The cluster is not told of the new port")
+		n.log.Warn().Err(err).Msg("The cluster is not told of the new port")
 		return
 	}
-	s.cluster.Configure(conf)
-	s.cluster.moveBus()
-	s.cluster.step()
+	n.Configure(conf)
+	n.moveBus()
+	n.step()
 }
 
 var errOtherDatabases = errors.New("You can't have keys in a DB different than DB 0 when in Cluster mode. Exiting.")
 
 // adoptData makes the table of slots agree with the keys that were loaded: what nobody has is
 // ours, and what somebody else has is open until its keys have moved there.
-func (n *clusterNode) adoptData() error {
-	for i := 1; i < n.srv.space.Databases(); i++ {
-		if n.srv.space.DB(i).Len() > 0 {
+func (n *Node) adoptData() error {
+	for i := 1; i < n.space.Databases(); i++ {
+		if n.space.DB(i).Len() > 0 {
 			return errOtherDatabases
 		}
 	}
 	if !n.Myself().IsMaster() {
 		return nil
 	}
-	db := n.srv.space.DB(0)
+	db := n.space.DB(0)
 	if n.moves.unsettled = n.AwaitsLog(); !n.moves.unsettled {
 		n.settleStaged(db.StagedSlots())
 	}
@@ -89,7 +86,7 @@ func (n *clusterNode) adoptData() error {
 		}
 	}
 	if len(unassigned) > 0 {
-		n.srv.log.Warn().Int("slots", len(unassigned)).Msg("I have keys for unassigned slots. Taking responsibility for them.")
+		n.log.Warn().Int("slots", len(unassigned)).Msg("I have keys for unassigned slots. Taking responsibility for them.")
 		if err := n.AddSlots(unassigned); err != nil {
 			return err
 		}
@@ -100,7 +97,7 @@ func (n *clusterNode) adoptData() error {
 
 // reopen sets slots to importing of which a new master has keys and others are the owners. They were
 // moving: only the master before it knew.
-func (n *clusterNode) reopen() {
+func (n *Node) reopen() {
 	open := 0
 	for slot := range cluster.Slots {
 		owner := n.Owner(slot)
@@ -109,6 +106,6 @@ func (n *clusterNode) reopen() {
 		}
 	}
 	if open > 0 {
-		n.srv.log.Warn().Int("slots", open).Msg("I have keys for slots that are assigned to other nodes. Setting them to importing state.")
+		n.log.Warn().Int("slots", open).Msg("I have keys for slots that are assigned to other nodes. Setting them to importing state.")
 	}
 }

@@ -1,0 +1,133 @@
+package server
+
+import (
+	"context"
+	"io"
+	"net"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/secure"
+	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/keyspace"
+	"github.com/vedette-ha/vedette/server/node"
+)
+
+// nodeHost is the server as its node of a cluster sees it: node.Host.
+type nodeHost struct{ s *Server }
+
+func (h nodeHost) Greet(ctx context.Context, nc net.Conn) (net.Conn, error) {
+	return h.s.greet(ctx, nc)
+}
+
+func (h nodeHost) Dialer(tls bool) secure.Dial { return h.s.dialerFor(tls, h.s.dialsMaster) }
+
+func (h nodeHost) Replicate() { h.s.actReplication() }
+
+func (h nodeHost) Tell(command ...[]byte) {
+	h.s.Effect(0, command...)
+	h.s.flushEffects()
+}
+
+func (h nodeHost) Command(name []byte) *command.Command { return h.s.table.Original(name) }
+
+func (h nodeHost) HearsSentinels() bool { return h.s.noLoss.hearsSentinels() }
+
+func (h nodeHost) Delete(keys [][]byte) {
+	h.s.effects.enter()
+	h.s.deleteKeys(0, keys)
+	h.s.effects.leave()
+	h.s.flushEffects()
+}
+
+func (h nodeHost) DeleteAll() { h.s.deleteAll(true) }
+
+func (h nodeHost) Snapshot(slots []int, w io.Writer) (ended <-chan error, giveUp func(), err error) {
+	s := h.s
+	if s.snap.saving() || s.loading != nil {
+		return nil, nil, keyspace.ErrSnapshotOpen
+	}
+	j, err := s.beginSnapshot()
+	if err != nil {
+		return nil, nil, err
+	}
+	j.walk.KeepSlots(slots)
+	j.functions, j.indexes, j.sizes = nil, nil, nil // they are each node's own
+	j.moves, j.moved = w, make(chan error, 1)
+	j.seal()
+	return j.moved, func() {
+		if s.snap.job == j {
+			j.giveUp()
+		}
+	}, nil
+}
+
+func (h nodeHost) Paused() bool { return h.s.paused.kind(h.s.loop.TurnWall) != port.PauseNone }
+
+func (h nodeHost) PauseWrites(until time.Time) {
+	h.s.setPause(&h.s.paused.failover, port.Pause{Kind: port.PauseWrite, Until: until.UnixMilli()})
+}
+
+func (h nodeHost) ResumeWrites() { h.s.unpause(&h.s.paused.failover) }
+
+func (h nodeHost) Released() { unblockAll(&h.s.paused.forSlots) }
+
+func (h nodeHost) Publish(channel, message []byte, sharded bool) {
+	if sharded {
+		h.s.pubsub.PublishShard(channel, message, h.s.deliver)
+	} else {
+		h.s.publish(channel, message)
+	}
+}
+
+func (h nodeHost) Left(elsewhere func(name string) bool) {
+	s := h.s
+	for _, name := range s.pubsub.Names(port.Shards) {
+		if !elsewhere(name) {
+			continue
+		}
+		for _, c := range s.pubsub.Audience(port.Shards, name) {
+			o := s.pushTo(c)
+			s.pubsub.Unsubscribe(o, c, &c.subs, port.Shards, [][]byte{[]byte(name)})
+			s.pushed(c, o)
+			c.updateClass()
+		}
+	}
+	var who []*session
+	for key, watching := range s.watched[0] {
+		if elsewhere(key) {
+			for c := range watching.All() {
+				who = append(who, c)
+			}
+		}
+	}
+	for _, c := range who {
+		c.spoil()
+	}
+}
+
+// A session is a node.Client.
+
+func (c *session) InCluster() *node.ClientState { return &c.cluster }
+func (c *session) Name() string                 { return c.said.Name }
+func (c *session) InExec() bool                 { return c.inExec }
+func (c *session) HangUp()                      { c.close(byItself) }
+func (c *session) AwaitCopies()                 { c.touched = c.touched || c.srv.noLoss.leads }
+
+func (c *session) CameByTLS() bool {
+	tls := c.srv.cfg.TLSPort
+	return c.conn != nil && tls != 0 && strings.HasSuffix(c.conn.LocalAddr(), ":"+strconv.Itoa(tls))
+}
+
+func (c *session) AwaitDisk(timeout time.Duration) error {
+	s := c.srv
+	if s.aof.tail == nil || !s.aof.flushes() {
+		c.out.Status("OK") // the user does without
+		return nil
+	}
+	w := &waiter{c: c, offset: c.written.at, aof: true, local: 1}
+	s.aof.hasten(w.offset)
+	return s.wait(&c.ctx, w, timeout)
+}

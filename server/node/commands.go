@@ -1,0 +1,382 @@
+package node
+
+import (
+	"bytes"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/slot"
+	"github.com/vedette-ha/vedette/server/cluster"
+	"github.com/vedette-ha/vedette/server/command"
+)
+
+// Commands: https://redis.io/docs/latest/commands/?group=cluster
+func (n *Node) Commands() []command.Row {
+	rows := []command.Row{
+		{Name: "ASKING", Run: cmdAsking},
+		{Name: "READONLY", Run: cmdReadonly},
+		{Name: "READWRITE", Run: cmdReadwrite},
+		{Name: "CLUSTER ADDSLOTS", Run: n.changesCluster(n.cmdAddSlots)},
+		{Name: "CLUSTER ADDSLOTSRANGE", Run: n.changesCluster(n.cmdAddSlotsRange)},
+		{Name: "CLUSTER DELSLOTS", Run: n.changesCluster(n.cmdDelSlots)},
+		{Name: "CLUSTER DELSLOTSRANGE", Run: n.changesCluster(n.cmdDelSlotsRange)},
+		{Name: "CLUSTER FLUSHSLOTS", Run: n.changesCluster(n.cmdFlushSlots)},
+		{Name: "CLUSTER SETSLOT", Run: n.cmdSetSlot},
+		{Name: "CLUSTER BUMPEPOCH", Run: n.changesCluster(n.cmdBumpEpoch)},
+		{Name: "CLUSTER SET-CONFIG-EPOCH", Run: n.changesCluster(n.cmdSetConfigEpoch)},
+		{Name: "CLUSTER FORGET", Run: n.changesCluster(n.cmdForget)},
+		{Name: "CLUSTER RESET", Run: n.changesCluster(n.cmdClusterReset)},
+		{Name: "CLUSTER SAVECONFIG", Run: n.cmdSaveConfig},
+		{Name: "CLUSTER MEET", Run: n.cmdClusterMeet},
+		{Name: "CLUSTER REPLICATE", Run: n.changesCluster(n.cmdReplicate)},
+		{Name: "CLUSTER FAILOVER", Run: n.changesCluster(n.cmdClusterFailover)},
+		{Name: "CLUSTER HELP", Run: cmdClusterHelp},
+	}
+	n.whileVotesDecide(rows)
+	rows = slices.Concat(rows, n.clusterViews(), n.clusterOrders(), n.moveCommands())
+	if !n.cfg.ClusterEnabled {
+		for i := range rows {
+			rows[i].Run = func(*command.Ctx) error { return errDisabled }
+		}
+	}
+	return rows
+}
+
+var errDisabled = resp.Errorf("ERR This instance has cluster support disabled")
+
+// changesCluster is for commands after which the cluster is another one. They are answered
+// when nodes.conf says so and the other nodes have been told; in a transaction, EXEC is.
+func (n *Node) changesCluster(run func(*command.Ctx) error) func(*command.Ctx) error {
+	return func(ctx *command.Ctx) error {
+		mark := len(ctx.Out.Buf)
+		err := run(ctx)
+		n.step()
+		n.releaseSlots()
+		if c := clientOf(ctx); err == nil && c.InExec() {
+			c.InCluster().changed = true
+		} else if err == nil {
+			n.file.holdReply(ctx, mark)
+		}
+		return err
+	}
+}
+
+// Executed is called after the commands of a transaction, whose replies begin at mark.
+func (n *Node) Executed(ctx *command.Ctx, mark int) {
+	if c := clientOf(ctx).InCluster(); c.changed {
+		c.changed = false
+		n.file.holdReply(ctx, mark)
+	}
+}
+
+// holdReply keeps what was written since mark until all that was to be written is in the file.
+func (f *nodesFile) holdReply(ctx *command.Ctx, mark int) {
+	if f.idle() || !ctx.Session.MayWait() {
+		return
+	}
+	o := ctx.Out
+	reply := bytes.Clone(o.Buf[mark:])
+	o.Buf = o.Buf[:mark]
+	f.answer(ctx.Session, f.idle, func(error) error {
+		o.Buf = append(o.Buf, reply...)
+		return nil
+	})
+}
+
+// answer makes a client wait until there is true, or the file cannot be written.
+func (f *nodesFile) answer(c command.Client, there func() bool, reply func(error) error) {
+	answer := c.Later(nil)
+	f.wait(there, func(err error) { answer(func() error { return reply(err) }) })
+}
+
+// answerSource replies to the source of a move when all is in the file. If that cannot be written, it
+// closes the connection: no reply would be true.
+func (f *nodesFile) answerSource(c Client, reply func()) {
+	f.answer(c, f.idle, func(err error) error {
+		if err != nil {
+			c.HangUp()
+		} else {
+			reply()
+		}
+		return nil
+	})
+}
+
+// changed answers a command of which the text of the error is Redis's, without "ERR ".
+func changed(ctx *command.Ctx, err error) error {
+	if err != nil {
+		return resp.NewError("ERR " + err.Error())
+	}
+	ctx.Out.Status("OK")
+	return nil
+}
+
+// ASKING
+func cmdAsking(ctx *command.Ctx) error {
+	clientOf(ctx).InCluster().Asking = true
+	ctx.Out.Status("OK")
+	return nil
+}
+
+// READONLY
+func cmdReadonly(ctx *command.Ctx) error {
+	clientOf(ctx).InCluster().ReadsReplica = true
+	ctx.Out.Status("OK")
+	return nil
+}
+
+// READWRITE
+func cmdReadwrite(ctx *command.Ctx) error {
+	clientOf(ctx).InCluster().ReadsReplica = false
+	ctx.Out.Status("OK")
+	return nil
+}
+
+var errBadSlot = resp.Errorf("ERR Invalid or out of range slot")
+
+func slotArg(arg []byte) (int, error) {
+	n, ok := resp.ParseInt(arg)
+	if !ok || n < 0 || n >= slot.Count {
+		return 0, errBadSlot
+	}
+	return int(n), nil
+}
+
+func slotArgs(args [][]byte) (slots []int, err error) {
+	for _, arg := range args {
+		n, err := slotArg(arg)
+		if err != nil {
+			return nil, err
+		}
+		slots = append(slots, n)
+	}
+	return slots, nil
+}
+
+// slotRanges reads pairs of a first and a last slot.
+func slotRanges(ctx *command.Ctx) (slots []int, err error) {
+	if len(ctx.Args)%2 != 0 {
+		return nil, resp.BadArity(ctx.Cmd.Full)
+	}
+	ends, err := slotArgs(ctx.Args[2:])
+	if err != nil {
+		return nil, err
+	}
+	for i := 0; i < len(ends); i += 2 {
+		if ends[i] > ends[i+1] {
+			return nil, resp.Errorf("ERR start slot number %d is greater than end slot number %d", ends[i], ends[i+1])
+		}
+		for n := ends[i]; n <= ends[i+1]; n++ {
+			if slots = append(slots, n); len(slots) > slot.Count {
+				return slots, nil // some come twice: who uses them says which
+			}
+		}
+	}
+	return slots, nil
+}
+
+// CLUSTER ADDSLOTS slot [slot ...]
+func (n *Node) cmdAddSlots(ctx *command.Ctx) error {
+	slots, err := slotArgs(ctx.Args[2:])
+	if err != nil {
+		return err
+	}
+	return changed(ctx, n.AddSlots(slots))
+}
+
+// CLUSTER ADDSLOTSRANGE start-slot end-slot [start-slot end-slot ...]
+func (n *Node) cmdAddSlotsRange(ctx *command.Ctx) error {
+	slots, err := slotRanges(ctx)
+	if err != nil {
+		return err
+	}
+	return changed(ctx, n.AddSlots(slots))
+}
+
+// CLUSTER DELSLOTS slot [slot ...]
+func (n *Node) cmdDelSlots(ctx *command.Ctx) error {
+	slots, err := slotArgs(ctx.Args[2:])
+	if err != nil {
+		return err
+	}
+	return changed(ctx, n.DelSlots(slots))
+}
+
+// CLUSTER DELSLOTSRANGE start-slot end-slot [start-slot end-slot ...]
+func (n *Node) cmdDelSlotsRange(ctx *command.Ctx) error {
+	slots, err := slotRanges(ctx)
+	if err != nil {
+		return err
+	}
+	return changed(ctx, n.DelSlots(slots))
+}
+
+// CLUSTER FLUSHSLOTS
+func (n *Node) cmdFlushSlots(ctx *command.Ctx) error {
+	return changed(ctx, n.FlushSlots(n.space.DB(0).Len()))
+}
+
+// CLUSTER SETSLOT slot IMPORTING node-id | MIGRATING node-id | NODE node-id | STABLE
+func (n *Node) cmdSetSlot(ctx *command.Ctx) error {
+	if !n.Myself().IsMaster() {
+		return resp.Errorf("ERR Please use SETSLOT only with masters.")
+	}
+	number, err := slotArg(ctx.Args[2])
+	if err != nil {
+		return err
+	}
+	id := ""
+	if len(ctx.Args) == 5 {
+		id = string(ctx.Args[4])
+	}
+	switch word := ctx.Args[3]; {
+	case resp.Is(word, "MIGRATING") && id != "":
+		return changed(ctx, n.SetMigrating(number, id))
+	case resp.Is(word, "IMPORTING") && id != "":
+		if n.Outdated(number) && clientOf(ctx).MayWait() { // redis-cli does not try again
+			n.deleteOutdated()
+		}
+		return changed(ctx, n.SetImporting(number, id))
+	case resp.Is(word, "STABLE") && len(ctx.Args) == 4:
+		n.SetStable(number)
+		return changed(ctx, nil)
+	case resp.Is(word, "NODE") && id != "":
+		imported := n.Importing(number) != nil && id == n.Myself().ID
+		err := n.SetOwner(number, id, n.slotLen(number))
+		n.releaseSlots()
+		if err == nil && imported {
+			n.step()
+			return n.kept(ctx, func() bool { // the source gives the slot up when we say so
+				return n.Keeps(number) || n.Owner(number) != n.Myself()
+			})
+		}
+		return changed(ctx, err)
+	}
+	return resp.Errorf("ERR Invalid CLUSTER SETSLOT action or number of arguments. Try CLUSTER HELP")
+}
+
+// CLUSTER BUMPEPOCH
+func (n *Node) cmdBumpEpoch(ctx *command.Ctx) error {
+	epoch, bumped := n.BumpEpoch()
+	word := "STILL"
+	if bumped {
+		word = "BUMPED"
+	}
+	ctx.Out.Status(fmt.Sprintf("%s %d", word, epoch))
+	return nil
+}
+
+// CLUSTER SET-CONFIG-EPOCH config-epoch
+func (n *Node) cmdSetConfigEpoch(ctx *command.Ctx) error {
+	epoch, ok := resp.ParseInt(ctx.Args[2])
+	if !ok {
+		return resp.ErrNotInteger
+	}
+	return changed(ctx, n.SetConfigEpoch(epoch))
+}
+
+// CLUSTER FORGET node-id
+func (n *Node) cmdForget(ctx *command.Ctx) error {
+	return changed(ctx, n.Forget(string(ctx.Args[2])))
+}
+
+// CLUSTER RESET [HARD | SOFT]
+func (n *Node) cmdClusterReset(ctx *command.Ctx) error {
+	if len(ctx.Args) > 3 {
+		return resp.BadSubcommand("CLUSTER", ctx.Args[1])
+	}
+	hard := len(ctx.Args) == 3 && resp.Is(ctx.Args[2], "HARD")
+	if len(ctx.Args) == 3 && !hard && !resp.Is(ctx.Args[2], "SOFT") {
+		return resp.ErrSyntax
+	}
+	copies := !n.Myself().IsMaster()
+	err := n.Reset(hard, n.space.DB(0).Len())
+	if err == nil && hard {
+		n.leaveSentinels()
+	}
+	if err == nil && copies {
+		n.host.DeleteAll()
+	}
+	return changed(ctx, err)
+}
+
+// CLUSTER SAVECONFIG
+func (n *Node) cmdSaveConfig(ctx *command.Ctx) error {
+	f := &n.file
+	switch {
+	case !clientOf(ctx).MayWait():
+	case f.idle():
+		f.save(n.File())
+	default:
+		n.Hurry()
+	}
+	return n.kept(ctx, f.idle)
+}
+
+// kept answers OK when nodes.conf has what there asks for.
+func (n *Node) kept(ctx *command.Ctx, there func() bool) error {
+	c, f := clientOf(ctx), &n.file
+	reply := func(err error) error {
+		if err != nil {
+			return resp.Errorf("ERR error saving the cluster node config: %v", reason(err))
+		}
+		ctx.Out.Status("OK")
+		return nil
+	}
+	if !c.MayWait() {
+		return reply(f.writeNow(n.File()))
+	}
+	f.answer(c, there, reply)
+	return nil
+}
+
+// CLUSTER MEET ip port [cluster-bus-port]
+func (n *Node) cmdClusterMeet(ctx *command.Ctx) error {
+	if n.bus.listeners == nil {
+		return resp.Errorf("ERR Other nodes cannot reach this server: the program that runs it gave it listeners of its own, and none is for them")
+	}
+	if len(ctx.Args) > 5 {
+		return resp.BadSubcommand("CLUSTER", ctx.Args[1])
+	}
+	port, ok := resp.ParseInt(ctx.Args[3])
+	if !ok {
+		return resp.Errorf("ERR Invalid TCP base port specified: %s", ctx.Args[3])
+	}
+	busPort := port + busPortAbove
+	if len(ctx.Args) == 5 {
+		if busPort, ok = resp.ParseInt(ctx.Args[4]); !ok {
+			return resp.Errorf("ERR Invalid TCP bus port specified: %s", ctx.Args[4])
+		}
+	}
+	ip, err := netip.ParseAddr(string(ctx.Args[2]))
+	if err != nil || port <= 0 || port > maxPort || busPort <= 0 || busPort > maxPort {
+		return resp.Errorf("ERR Invalid node address specified: %s:%s", ctx.Args[2], ctx.Args[3])
+	}
+	n.Meet(ip.String(), int(port), int(busPort))
+	ctx.Out.Status("OK")
+	return nil
+}
+
+// CLUSTER REPLICATE node-id
+func (n *Node) cmdReplicate(ctx *command.Ctx) error {
+	return changed(ctx, n.Replicate(string(ctx.Args[2]), n.space.DB(0).Len()))
+}
+
+// CLUSTER FAILOVER [FORCE | TAKEOVER]
+func (n *Node) cmdClusterFailover(ctx *command.Ctx) error {
+	how := cluster.Coordinated
+	switch {
+	case len(ctx.Args) == 2:
+	case len(ctx.Args) == 3 && resp.Is(ctx.Args[2], "FORCE"):
+		how = cluster.Force
+	case len(ctx.Args) == 3 && resp.Is(ctx.Args[2], "TAKEOVER"):
+		how = cluster.Takeover
+	case len(ctx.Args) == 3:
+		return resp.ErrSyntax
+	default:
+		return resp.BadSubcommand("CLUSTER", ctx.Args[1])
+	}
+	return changed(ctx, n.Failover(how))
+}

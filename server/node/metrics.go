@@ -1,0 +1,25 @@
+package node
+
+import (
+	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/slot"
+	"github.com/vedette-ha/vedette/server/cluster"
+)
+
+// Measures is what metrics show of the cluster, in the form of INFO: the text of CLUSTER INFO, and what
+// that does not count.
+func (n *Node) Measures() []byte {
+	open, failed := 0, 0
+	for i := range slot.Count {
+		if n.Migrating(i) != nil || n.Importing(i) != nil {
+			open++
+		}
+	}
+	for _, node := range n.Nodes() {
+		if node.Flags&cluster.Failed != 0 {
+			failed++
+		}
+	}
+	return info.Append([]byte(n.Info()), "cluster_slots_open", open, "cluster_nodes_failed", failed, "cluster_links", len(n.Links()),
+		"cluster_failovers", n.takeovers)
+}
