@@ -13,13 +13,12 @@ import (
 
 // The reasons for which a session executes nothing for now.
 const (
-	blockedPaused  = "pause"   // its command is held back
-	blockedAcks    = "wait"    // for replicas
-	blockedKeys    = "keys"    // for keys to be ready
-	blockedLater   = "later"   // for its answer: see Later
-	blockedMigrate = "migrate" // for another server to take keys
-	blockedAside   = "aside"   // for its reply, which is made beside the loop
-	blockedSliced  = "search"  // for work that is done in slices
+	blockedPaused = "pause"  // its command is held back
+	blockedAcks   = "wait"   // for replicas
+	blockedKeys   = "keys"   // for keys to be ready
+	blockedLater  = "later"  // for its answer: see Later
+	blockedAside  = "aside"  // for its reply, which is made beside the loop
+	blockedSliced = "search" // for work that is done in slices
 )
 
 // Errors that end a wait; the texts are Redis's.

@@ -7,6 +7,8 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/endpoint"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/extensions"
 )
 
 // While a script runs for longer than busy-reply-threshold, the loop reads what other clients send
@@ -52,7 +54,7 @@ func (s *Server) errBusy() error {
 func (h scriptHost) Poll() error {
 	s, run := h.Server, &h.scripts.run
 	if run.by == nil { // work on libraries between two calls, which nobody could kill
-		return s.loadOn()
+		return h.LoadOn()
 	}
 	run.polled = s.loop.Mono()
 	s.loop.Answer()
@@ -79,10 +81,10 @@ func (h scriptHost) Poll() error {
 	return nil
 }
 
-// loadOn lets a library of our own data take its time: see script.Engine.Load.
-func (s *Server) loadOn() error {
-	s.loop.Answer()
-	return s.ending()
+// LoadOn implements extensions.Host.
+func (h scriptHost) LoadOn() error {
+	h.loop.Answer()
+	return h.ending()
 }
 
 // ending returns an error once a signal has asked the server to end.
@@ -192,9 +194,9 @@ func (s *Server) arrive(nc net.Conn) {
 	}
 }
 
-// killScript ends the script that runs, or the function: SCRIPT KILL and FUNCTION KILL.
-func (s *Server) killScript(function bool) error {
-	switch run := &s.scripts.run; {
+// Kill implements extensions.Host.
+func (h scriptHost) Kill(function bool) error {
+	switch run := &h.scripts.run; {
 	case run.by == nil:
 		return errNotBusy
 	case run.by.class == classMaster:
@@ -202,9 +204,31 @@ func (s *Server) killScript(function bool) error {
 	case run.wrote:
 		return errUnkillable
 	case run.isFunction != function:
-		return s.errBusy()
+		return h.errBusy()
 	default:
 		run.killed = true
 		return nil
 	}
+}
+
+// Running implements extensions.Host.
+func (h scriptHost) Running() (*extensions.Running, error) {
+	switch run := &h.scripts.run; {
+	case run.by == nil:
+		return nil, nil
+	case !run.isFunction:
+		return nil, h.errBusy()
+	default:
+		return &extensions.Running{Name: run.name, Args: run.args, Took: h.loop.Mono() - run.began}, nil
+	}
+}
+
+// AsFunction implements extensions.Host.
+func (h scriptHost) AsFunction(ctx *command.Ctx, work func() error) error {
+	run := &h.scripts.run
+	*run = scriptRun{by: sessionOf(ctx), args: ctx.Args, name: ctx.Cmd.Name, isFunction: true, began: h.cmdMono}
+	err := work()
+	h.endBusy()
+	run.by, run.args = nil, nil
+	return err
 }

@@ -158,7 +158,7 @@ func (c *session) receives() bool { return c.cluster.Receives != nil }
 // receivesOwn reports whether a command changes a value of an own type that comes with a move: what
 // clients may do with modules does not matter then.
 func (c *session) receivesOwn(cmd *command.Command) bool {
-	return c.receives() && cmd == c.srv.scripts.own.apply
+	return c.receives() && cmd == c.srv.scripts.apply
 }
 
 // moveSlice is how many bytes of a move are executed at once, unless a command has more: to add that

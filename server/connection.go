@@ -115,7 +115,7 @@ func (c *session) writeHello() {
 		o.BulkString("replica")
 	}
 	o.BulkString("modules")
-	s.writeModules(o)
+	s.code.WriteModules(o)
 }
 
 // SELECT index

@@ -127,3 +127,28 @@ func (s *Server) cmdTime(ctx *command.Ctx) error {
 	ctx.Out.BulkString(strconv.Itoa(now.Nanosecond() / 1000))
 	return nil
 }
+
+// deleteKeys deletes keys without a command, and returns those that existed.
+func (s *Server) deleteKeys(index int, keys [][]byte) [][]byte {
+	words := [][]byte{[]byte("DEL")}
+	db := s.space.DB(index)
+	for _, key := range keys {
+		if !db.Delete(key) {
+			continue
+		}
+		words = append(words, key)
+		s.dirty++
+		s.Touch(index, key)
+	}
+	if len(words) > 1 {
+		s.Effect(index, words...)
+	}
+	return words[1:]
+}
+
+// removeKeys is deleteKeys that subscribers hear of, too.
+func (s *Server) removeKeys(index int, keys [][]byte) {
+	for _, key := range s.deleteKeys(index, keys) {
+		s.Notify(command.Generic, "del", key, index)
+	}
+}

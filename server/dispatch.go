@@ -29,7 +29,7 @@ func (c *session) run(args [][]byte) {
 	c.lastCmd = cmd
 	if err == nil {
 		if cmd.Script {
-			c.scriptFlags = s.scriptFlags(cmd, args)
+			c.scriptFlags = s.code.Flags(cmd, args)
 		}
 		err = s.refusal(c, cmd, args)
 	}

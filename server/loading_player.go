@@ -38,13 +38,12 @@ func (s *Server) newPlayer(o loadOptions) *player {
 }
 
 func (p *player) Libraries(sources [][]byte) error {
-	defer p.s.offerFunctions()
-	return p.s.scripts.engine.Restore(sources, p.policy, p.s.loadOn)
+	return p.s.code.RestoreFunctions(sources, p.policy)
 }
 
 func (p *player) Indexes(commands [][]byte) {
 	merge := p.policy == script.Replace
-	p.s.defineIndexes(p.s.defineModules(commands, merge), merge)
+	p.s.defineIndexes(p.s.code.DefineModules(commands, merge), merge)
 }
 
 func (p *player) Select(db int) { p.c.selectDB(db) }

@@ -46,7 +46,7 @@ const startupBytes = 900 << 10
 // history, and the process itself. All is counted as it changes, so the call is cheap
 // enough for every command.
 func (s *Server) usedMemory() int64 {
-	return s.space.Used() + s.buffers.total() + s.caches.keys.Memory() + s.repl.Stream().Memory() + s.scripts.engine.Kept() + s.indexes.Memory() + s.modules.used + startupBytes
+	return s.space.Used() + s.buffers.total() + s.caches.keys.Memory() + s.repl.Stream().Memory() + s.code.Memory() + s.indexes.Memory() + startupBytes
 }
 
 // notCounted is the part of usedMemory that maxmemory does not limit: what replicas
@@ -68,7 +68,7 @@ func (s *Server) replicationMemory() (replicas, backlog int64) {
 
 // sampleMemory notes the peak for INFO memory.
 func (s *Server) sampleMemory() {
-	s.scripts.engine.Settle()
+	s.code.Engine.Settle()
 	s.stats.peakMemory = max(s.stats.peakMemory, uint64(s.measureMemory().used))
 }
 
@@ -81,7 +81,7 @@ func (s *Server) infoMemory(b []byte) []byte {
 	peak := int64(s.stats.peakMemory)
 	replicas, backlog := s.replicationMemory()
 	allocated, active, resident := m.allocated(), m.active(), m.resident()
-	lua := s.scripts.engine.Memory()
+	lua := s.code.Engine.Memory()
 	return info.Append(b,
 		"used_memory", m.used, "used_memory_human", human(m.used),
 		"used_memory_rss", m.rss, "used_memory_rss_human", human(m.rss),

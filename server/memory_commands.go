@@ -72,7 +72,7 @@ func (s *Server) cmdMemoryStats(ctx *command.Ctx) error {
 		}
 	}
 	replicas, backlog := s.replicationMemory()
-	lua := s.scripts.engine.Memory()
+	lua := s.code.Engine.Memory()
 	o.Map(31 + len(dbs))
 	ints("peak.allocated", int64(s.stats.peakMemory))
 	ints("total.allocated", m.used)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/internal/growth"
+	"github.com/vedette-ha/vedette/server/config"
 )
 
 // What commands of modules cost without the socket: sixteen calls in a packet, on many keys. The same
@@ -20,8 +21,9 @@ func BenchmarkModules(b *testing.B) {
 		b.Run(bc.module, func(b *testing.B) {
 			const keys, pipeline = 100_000, 16
 			c := direct(b)
-			if err := c.srv.loadModuleNow(&module{path: example(b, bc.module)}); err != nil {
-				b.Fatal(err)
+			c.srv.cfg.LoadModules = []config.Module{{Path: example(b, bc.module)}}
+			if c.srv.code.LoadModules(); c.srv.table.Lookup([]byte(strings.Fields(bc.line)[0])) == nil {
+				b.Fatal("the module was not loaded")
 			}
 			packets := make([][]byte, keys/pipeline)
 			for i := range packets {

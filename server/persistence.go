@@ -196,7 +196,7 @@ func (s *Server) saveFlushed() {
 
 // encodeEmpty is a snapshot without a key; sync is what it is for, nil if that is a file.
 func (s *Server) encodeEmpty(sync *replication.Sync) *persist.Encoder {
-	enc := persist.NewEncoder(persist.Header{Aux: append(s.snapshotAux(sync, false), s.indexAux()...), Functions: s.scripts.engine.Codes()}, s.encoderOptions(nil))
+	enc := persist.NewEncoder(persist.Header{Aux: append(s.snapshotAux(sync, false), s.indexAux()...), Functions: s.code.Engine.Codes()}, s.encoderOptions(nil))
 	enc.Finish()
 	return enc
 }
@@ -245,7 +245,7 @@ func (s *Server) encodeNow(base bool, run func(*persist.Encoder) error) error {
 		return fmt.Errorf("begin a snapshot: %w", err)
 	}
 	defer walk.Abort()
-	h := persist.Header{Aux: append(s.snapshotAux(nil, base), s.indexAux()...), Functions: s.scripts.engine.Codes(), Sizes: sizesOf(walk)}
+	h := persist.Header{Aux: append(s.snapshotAux(nil, base), s.indexAux()...), Functions: s.code.Engine.Codes(), Sizes: sizesOf(walk)}
 	w.encoder = persist.NewEncoder(h, s.encoderOptions(nil))
 	w.batch = w.encoder.Batch()
 	done := make(chan error, 1)

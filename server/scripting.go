@@ -10,17 +10,20 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/slot"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/extensions"
 	"github.com/vedette-ha/vedette/server/script"
 )
 
-// scripting is the server's part in scripts and functions; package script runs them.
+// scripting is the server's part in scripts, functions and modules: who may call what while they run.
+// Package extensions keeps them, and has their commands.
 type scripting struct {
-	engine script.Engine
-	caller *session // what the commands of scripts run as; nil before the first script
-	nested *session // the same, of code that a script calls
-	run    scriptRun
-	own    ownValues
-	busy   busy
+	caller      *session // what the commands of scripts run as; nil before the first script
+	nested      *session // the same, of code that a script calls
+	run         scriptRun
+	own         extensions.Values
+	read, apply *command.Command // as which opening and changing these is judged: TYPE and MODULE APPLY
+	judged      [3][]byte        // the words of that
+	busy        busy
 
 	mustEnd atomic.Bool // a signal asks the server to end, which a long script keeps from seeing it
 	faults  uint64      // of the interpreter
@@ -37,91 +40,16 @@ type scriptRun struct {
 	flags      script.Flags
 	readOnly   bool          // it may not write
 	wrote      bool          // it has, so that it cannot be taken back
-	isNested   bool          // a script called it
+	back       func()        // goes on with the script that called it; nil: none did
 	slot       int           // of its keys, in cluster mode; -1: none yet
 	killed     bool          // SCRIPT KILL
 	began      time.Duration // since the server started
 	polled     time.Duration // the same, of the last Poll
 }
 
-// scriptFlags are what dispatch has to know of a call of a script or function: the
-// command's own flags, unless the script says more with "#!lua".
-func (s *Server) scriptFlags(cmd *command.Command, args [][]byte) command.Flags {
-	flags := script.Undeclared
-	switch cmd.Name {
-	case "EVAL", "EVAL_RO":
-		if sc := s.scripts.engine.Find(args[1]); sc != nil {
-			flags = sc.Flags
-		} else if f, _, err := script.ParseHeader(string(args[1])); err == nil {
-			flags = f
-		}
-	case "EVALSHA", "EVALSHA_RO":
-		if sc := s.scripts.engine.FindSHA(args[1]); sc != nil {
-			flags = sc.Flags
-		}
-	default:
-		if f := s.scripts.engine.Function(args[1]); f != nil {
-			flags = f.Flags
-		}
-	}
-	if flags&script.Undeclared != 0 {
-		return cmd.Flags
-	}
-	out := cmd.Flags &^ (command.Stale | command.MayReplicate)
-	if flags&script.NoWrites == 0 {
-		out |= command.Write | command.MayReplicate
-	}
-	if flags&(script.NoWrites|script.AllowOOM) == 0 {
-		out |= command.DenyOOM
-	}
-	if flags&script.AllowStale != 0 {
-		out |= command.Stale
-	}
-	return out
-}
-
-// target is what runs: either a script or a function.
-type target struct {
-	script   *script.Script
-	function *script.Function
-}
-
-func (t target) name() string {
-	if t.function != nil {
-		return t.function.Name
-	}
-	return t.script.SHA
-}
-
-func (t target) flags() script.Flags {
-	if t.function != nil {
-		return t.function.Flags
-	}
-	return t.script.Flags
-}
-
-// runScript runs a script or function within the command ctx.
-func (s *Server) runScript(ctx *command.Ctx, t target, keys, args [][]byte) error {
-	return s.runCode(ctx, code{name: t.name(), isFunction: t.function != nil, flags: t.flags(), keys: keys}, func() *script.Failure {
-		if t.function != nil {
-			return s.scripts.engine.Call(t.function, keys, args, ctx.Out)
-		}
-		return s.scripts.engine.Eval(t.script, keys, args, ctx.Out)
-	})
-}
-
-// code is something that clients brought, and that a command runs.
-type code struct {
-	name       string // for FUNCTION STATS and the log
-	isFunction bool   // FUNCTION KILL ends it, not SCRIPT KILL
-	flags      script.Flags
-	keys       [][]byte // that were announced
-}
-
-// runCode runs a command by work, which may use the methods of scriptHost meanwhile. What it has
-// changed of own values is carried out if it returns nil; only then may it have written a reply.
-func (s *Server) runCode(ctx *command.Ctx, what code, work func() *script.Failure) error {
-	flags := what.flags
+// Begin implements extensions.Host.
+func (h scriptHost) Begin(ctx *command.Ctx, what extensions.Code) error {
+	s, flags := h.Server, what.Flags
 	calledReadOnly := ctx.Cmd.Has(command.ReadOnly)
 	if calledReadOnly && flags&(script.NoWrites|script.Undeclared) == 0 {
 		return resp.Errorf("ERR Can not execute a script with write flag using *_ro command.")
@@ -134,23 +62,30 @@ func (s *Server) runCode(ctx *command.Ctx, what code, work func() *script.Failur
 		return resp.ErrMasterDown
 	}
 	if run.by != nil {
-		defer s.nest()()
+		run.back = s.nest()
 	} else {
-		*run = scriptRun{by: by, name: what.name, isFunction: what.isFunction, began: s.cmdMono, polled: s.cmdMono, slot: -1}
+		*run = scriptRun{by: by, name: what.Name, isFunction: what.IsFunction, began: s.cmdMono, polled: s.cmdMono, slot: -1}
 	}
 	run.cmd, run.args, run.flags, run.readOnly = ctx.Cmd, ctx.Args, flags, calledReadOnly || flags&script.NoWrites != 0
 	s.borrowCaller(by)
-	if s.cluster != nil && len(what.keys) > 0 {
-		run.slot = slot.Of(what.keys[0])
+	if s.cluster != nil && len(what.Keys) > 0 {
+		run.slot = slot.Of(what.Keys[0])
 	}
-	failed := work()
+	return nil
+}
+
+// End implements extensions.Host.
+func (h scriptHost) End(ctx *command.Ctx, failed *script.Failure) error {
+	s, run := h.Server, &h.scripts.run
 	var undone error
 	if failed == nil {
-		undone = s.carryOut()
+		undone = s.scripts.own.CarryOut()
 	}
-	s.scripts.own.forget()
+	s.scripts.own.Forget()
 	s.scripts.caller.trimReply()
-	if !run.isNested {
+	if run.back != nil {
+		run.back()
+	} else {
 		s.endBusy()
 		run.by, run.cmd, run.args = nil, nil, nil
 		s.effects.without = 0
@@ -171,7 +106,7 @@ func (s *Server) runCode(ctx *command.Ctx, what code, work func() *script.Failur
 func (s *Server) nest() (back func()) {
 	x := &s.scripts
 	run, caller, own, without := x.run, x.caller, x.own, s.effects.without
-	x.run.isNested, x.caller, x.nested, x.own = true, x.nested, nil, ownValues{read: own.read, apply: own.apply}
+	x.caller, x.nested, x.own = x.nested, nil, extensions.Values{Host: own.Host}
 	return func() {
 		run.wrote, run.killed, run.polled = x.run.wrote, x.run.killed, x.run.polled
 		x.run, x.caller, x.nested, x.own, s.effects.without = run, caller, x.caller, own, without
@@ -201,7 +136,7 @@ func (c *session) trimReply() {
 	}
 }
 
-// scriptHost is the server as scripts see it: script.Host.
+// scriptHost is the server as code sees it that clients brought: script.Host and extensions.Host.
 type scriptHost struct{ *Server }
 
 // Errors that commands of scripts answer; the texts are Redis's.
@@ -223,7 +158,7 @@ func (h scriptHost) Call(args [][]byte) (reply []byte, due bool) {
 		err = s.refusalInScript(cmd, args)
 	}
 	if err == nil && cmd.Has(command.Write|command.MayReplicate) {
-		if err = s.carryOut(); err == nil {
+		if err = s.scripts.own.CarryOut(); err == nil {
 			s.scripts.run.wrote = s.scripts.run.wrote || cmd.Has(command.Write)
 		}
 		c.out.Buf = c.out.Buf[:0]

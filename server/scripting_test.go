@@ -20,7 +20,7 @@ func TestFaultOfTheInterpreter(t *testing.T) {
 		replica, client := v.wire(), v.wire()
 		replica.follow()
 		ready := make(chan bool)
-		v.s.loop.Post(func() { v.s.scripts.engine.Host = faulty{scriptHost{v.s}}; close(ready) })
+		v.s.loop.Post(func() { v.s.code.Engine.Host = faulty{scriptHost{v.s}}; close(ready) })
 		<-ready
 		for i := range 2 {
 			got := client.ask(`EVAL "redis.call('incr','a') redis.call('incr','b') redis.log(3,'') redis.call('incr','c')" 0`)

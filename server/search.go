@@ -32,11 +32,7 @@ func (h indexHost) MayDelete() bool {
 	return !h.s.isReplica() && h.s.loading == nil && h.s.paused.kind(h.s.loop.TurnWall) == port.PauseNone
 }
 
-func (h indexHost) Delete(keys [][]byte) {
-	for _, key := range h.s.deleteKeys(indexes.DB, keys) {
-		h.s.Notify(command.Generic, "del", key, indexes.DB)
-	}
-}
+func (h indexHost) Delete(keys [][]byte) { h.s.removeKeys(indexes.DB, keys) }
 
 func (h indexHost) Changed(n, db int, command ...[]byte) {
 	h.s.dirty += n
@@ -91,7 +87,7 @@ func (h indexHost) Send(ctx *command.Ctx, p *indexes.Pieces) {
 // indexAux returns what a snapshot has of modules, staged slots, indexes and dictionaries: the commands that
 // make them.
 func (s *Server) indexAux() []persist.Aux {
-	all := s.moduleAux()
+	all := s.code.Definitions()
 	if s.cluster != nil {
 		all = append(all, s.cluster.Staged()...)
 	}

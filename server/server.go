@@ -22,14 +22,15 @@ import (
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/extensions"
 	"github.com/vedette-ha/vedette/server/indexes"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
 	"github.com/vedette-ha/vedette/server/loop"
+	"github.com/vedette-ha/vedette/server/migrate"
 	"github.com/vedette-ha/vedette/server/node"
 	"github.com/vedette-ha/vedette/server/pace"
 	"github.com/vedette-ha/vedette/server/process"
-	"github.com/vedette-ha/vedette/server/script"
 	"github.com/vedette-ha/vedette/server/slow"
 )
 
@@ -140,7 +141,7 @@ type Server struct {
 	table        *command.Table
 	running      *session // whose command runs
 	scripts      scripting
-	modules      modules
+	code         *extensions.Set
 	effects      effects
 	lookups      command.Lookups
 	activeExpire bool // DEBUG SET-ACTIVE-EXPIRE
@@ -178,7 +179,7 @@ type Server struct {
 	snap      snapshots
 	aof       appendOnly
 	replaying bool // a command of the append-only file runs
-	migrate   migrateCache
+	migrate   *migrate.Sender
 	replicationState
 	noLoss  noLoss
 	node    *node.Node // has the commands of a cluster, also if there is none
@@ -229,12 +230,12 @@ func New(o Options) (*Server, error) {
 	s.space = keyspace.New(s.keyspaceOptions())
 	s.slowlog, s.latency = slow.NewLog(s.cfg), slow.NewMonitor(s.cfg, func() *command.Table { return s.table })
 	s.indexes = indexes.New(indexHost{s}, s.space, s.cfg, &s.log)
-	s.scripts.engine = script.Engine{Host: scriptHost{s}, Version: Version}
-	s.scripts.engine.Admit = s.admitFunction
+	s.code, s.scripts.own.Host = extensions.New(scriptHost{s}, s.cfg, &s.log, &s.loop), scriptHost{s}
 	s.initReplication()
 	s.node = node.New(nodeHost{s}, s.cfg, &s.log, &s.loop, s.space, s.repl)
+	s.migrate = migrate.New(migrateHost{s}, &s.loop)
 	s.table = command.NewTable(s.families()...)
-	s.scripts.own.read, s.scripts.own.apply = s.table.Named([]byte("type")), s.table.Named([]byte("module|apply"))
+	s.scripts.read, s.scripts.apply = s.table.Named([]byte("type")), s.table.Named([]byte("module|apply"))
 	s.asides = newAsides()
 	s.initPersistence()
 	s.noLoss.srv = s
@@ -296,15 +297,13 @@ func (s *Server) families() [][]command.Row {
 		s.connectionCommands(),
 		s.clientCommands(),
 		s.transactionCommands(),
-		s.scriptCommands(),
-		s.functionCommands(),
+		s.code.Commands(),
 		s.pubsubCommands(),
 		s.adminCommands(),
 		s.aclCommands(),
 		s.persistenceCommands(),
-		s.migrateCommands(),
+		s.migrate.Commands(),
 		s.replicationCommands(),
-		s.moduleCommands(),
 		s.node.Commands(),
 		s.indexes.Commands(),
 	}
@@ -331,7 +330,7 @@ func (s *Server) Run(ctx context.Context) error {
 	s.startCron()
 	s.loadAtStart(func() {
 		s.serve()
-		s.loadModulesAtStart()
+		s.code.LoadModules()
 	})
 	return s.runTurns(ctx)
 }
@@ -362,6 +361,6 @@ func (s *Server) end() {
 	if s.cluster != nil {
 		s.cluster.Close()
 	}
-	s.migrate.close()
+	s.migrate.Close()
 	s.loop.Poller.Close()
 }

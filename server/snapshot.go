@@ -81,7 +81,7 @@ func (s *Server) beginSnapshot() (*snapshotJob, error) {
 	if err != nil {
 		return nil, fmt.Errorf("begin a snapshot: %w", err)
 	}
-	j.walk, j.sizes, j.functions, j.indexes = walk, sizesOf(walk), s.scripts.engine.Codes(), s.indexAux()
+	j.walk, j.sizes, j.functions, j.indexes = walk, sizesOf(walk), s.code.Engine.Codes(), s.indexAux()
 	s.snap.job = j
 	return j, nil
 }

@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/vedette-ha/vedette/internal/endpoint"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/server/extensions"
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
@@ -120,7 +121,7 @@ func (c *session) readsAhead() bool {
 
 // keyAmong is the argument that is a key: mostly the first, with EVALSHA the third.
 func keyAmong(args [3][]byte) []byte {
-	if len(args[0]) == shaLength && len(args[1]) == 1 && args[2] != nil {
+	if len(args[0]) == extensions.SHALength && len(args[1]) == 1 && args[2] != nil {
 		return args[2]
 	}
 	return args[0]

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vedette-ha/vedette/server/node"
+	clusternode "github.com/vedette-ha/vedette/server/node"
 
 	"github.com/urfave/cli/v2"
 
@@ -74,7 +74,7 @@ work: the file cannot be used, or a server cannot be reached.
 }
 
 func checkConf(c *cli.Context, path string) ([]audit.Finding, audit.File, error) {
-	if text, err := os.ReadFile(path); err == nil && (node.IsFile(text) || filepath.Base(path) == "nodes.conf") {
+	if text, err := os.ReadFile(path); err == nil && (clusternode.IsFile(text) || filepath.Base(path) == "nodes.conf") {
 		return checkNodes(path, text), audit.File{}, nil
 	}
 	ds, findings, err := audit.Read(path)
@@ -122,7 +122,7 @@ const nodesRemedy = "If other nodes live, CLUSTER NODES of one of them is the te
 	"and `redis-cli --cluster fix HOST:PORT` gives it the others."
 
 func checkNodes(path string, text []byte) []audit.Finding {
-	line, err := node.CheckFile(text)
+	line, err := clusternode.CheckFile(text)
 	if err == nil {
 		return nil
 	}

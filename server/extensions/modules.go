@@ -1,4 +1,4 @@
-package server
+package extensions
 
 import (
 	"bytes"
@@ -12,7 +12,7 @@ import (
 )
 
 // moduleCommands: https://redis.io/docs/latest/commands/?group=server
-func (s *Server) moduleCommands() []command.Row {
+func (s *Set) moduleCommands() []command.Row {
 	return []command.Row{
 		{Name: "MODULE LIST", Run: s.cmdModuleList},
 		{Name: "MODULE LOAD", Run: s.cmdModuleLoad},
@@ -39,12 +39,12 @@ type module struct {
 
 	program *wasm.Program // nil until there is machine code
 	failed  error         // why there is none
-	waiting []*session    // whose commands run when there is
+	waiting []func()      // run the commands that wait for it
 	counted int64         // its part of modules.used
 	gone    bool          // it was unloaded, or replaced
 }
 
-// owner is who the commands belong to: see Server.offer.
+// owner is who the commands belong to: see [Host].Offer.
 func (m *module) owner() string { return "module " + m.Name }
 
 // called returns the place of a module by its name, or -1.
@@ -70,10 +70,10 @@ func (m *module) same(o *module) bool {
 // putModule offers the commands of a module, in the place of those it had before. It is called on the
 // loop, between commands or by one. Our master and our files may have a name that has become one of the
 // server: then its own command wins.
-func (s *Server) putModule(m *module, obey bool) error {
+func (s *Set) putModule(m *module, obey bool) error {
 	var all []command.Added
 	for i, d := range m.Commands {
-		if obey && s.table.Taken(d.Name, m.owner()) {
+		if obey && s.host.Table().Taken(d.Name, m.owner()) {
 			s.log.Warn().Str("module", m.Name).Msgf("The server has a command %s already, which cannot be replaced", d.Name)
 			continue
 		}
@@ -82,7 +82,7 @@ func (s *Server) putModule(m *module, obey bool) error {
 		doc.Flags = append(slices.Clip(d.Flags), "SKIP_MONITOR") // it is shown before what it calls
 		all = append(all, command.Added{Doc: &doc, Run: func(ctx *command.Ctx) error { return s.runModule(ctx, m, i) }})
 	}
-	if err := s.offer(m.owner(), all); err != nil {
+	if err := s.host.Offer(m.owner(), all); err != nil {
 		return err
 	}
 	if at := s.modules.called(m.Name); at >= 0 {
@@ -96,15 +96,15 @@ func (s *Server) putModule(m *module, obey bool) error {
 }
 
 // dropModule takes a module's commands away. Values of its types stay.
-func (s *Server) dropModule(at int) {
+func (s *Set) dropModule(at int) {
 	m := s.modules.all[at]
 	s.modules.all = slices.Delete(s.modules.all, at, at+1)
-	_ = s.offer(m.owner(), nil) // to offer nothing cannot fail
+	_ = s.host.Offer(m.owner(), nil) // to offer nothing cannot fail
 	s.endModule(m)
 }
 
 // endModule gives back what a module has, and lets go on who waits for it.
-func (s *Server) endModule(m *module) {
+func (s *Set) endModule(m *module) {
 	s.modules.used -= m.counted
 	m.counted, m.gone = 0, true
 	if m.program != nil {
@@ -114,7 +114,7 @@ func (s *Server) endModule(m *module) {
 }
 
 // MODULE UNLOAD name
-func (s *Server) cmdModuleUnload(ctx *command.Ctx) error {
+func (s *Set) cmdModuleUnload(ctx *command.Ctx) error {
 	name := string(ctx.Args[2])
 	at := s.modules.called(name)
 	if at < 0 && slices.ContainsFunc(builtInModules(), func(m builtIn) bool { return m.name == name }) {
@@ -123,7 +123,7 @@ func (s *Server) cmdModuleUnload(ctx *command.Ctx) error {
 	if at < 0 {
 		return resp.Errorf("ERR Error unloading module: no such module with that name")
 	}
-	if !ctx.Obey && s.isReplica() && s.cfg.ReplicaReadOnly {
+	if !ctx.Obey && s.host.IsReplica() && s.cfg.ReplicaReadOnly {
 		return resp.ErrReadOnly
 	}
 	s.dropModule(at)
@@ -144,7 +144,8 @@ func builtInModules() []builtIn {
 	return []builtIn{{"ReJSON", 80001}, {"bf", 80001}, {"timeseries", 80001}, {"search", 80001}}
 }
 
-func (s *Server) writeModules(o *resp.Writer) {
+// WriteModules writes the reply to MODULE LIST, which HELLO has, too.
+func (s *Set) WriteModules(o *resp.Writer) {
 	all := builtInModules()
 	o.Array(len(all) + len(s.modules.all))
 	write := func(name string, version int64, path string, args [][]byte) {
@@ -170,12 +171,13 @@ func (s *Server) writeModules(o *resp.Writer) {
 }
 
 // MODULE LIST
-func (s *Server) cmdModuleList(ctx *command.Ctx) error {
-	s.writeModules(ctx.Out)
+func (s *Set) cmdModuleList(ctx *command.Ctx) error {
+	s.WriteModules(ctx.Out)
 	return nil
 }
 
-func (s *Server) infoModules(b []byte) []byte {
+// AppendInfo appends the section Modules of INFO.
+func (s *Set) AppendInfo(b []byte) []byte {
 	begin := func(name string, version int64) {
 		b = append(b, "module:name="+name+",ver="...)
 		b = strconv.AppendInt(b, version, 10)

@@ -1,4 +1,4 @@
-package server
+package extensions
 
 import (
 	"strings"
@@ -11,24 +11,13 @@ import (
 
 // Commands that code brings which clients loaded: functions in Lua, and modules.
 
-// offer makes these the commands of an owner, in the place of those it had: see port.Table.Offer.
-// It is called on the loop, between commands or by one. What ACL rules say of such a command holds
-// whenever it comes.
-func (s *Server) offer(owner string, all []command.Added) error {
-	if err := s.table.Offer(owner, all); err != nil {
-		return err
-	}
-	s.users.Add(s.table.AddedACL())
-	return nil
-}
-
 // functionsOwner is the owner of the commands of all functions.
 const functionsOwner = "functions"
 
 // offerFunctions follows a change of the libraries.
-func (s *Server) offerFunctions() {
+func (s *Set) offerFunctions() {
 	var all []command.Added
-	for _, f := range s.scripts.engine.Offered() {
+	for _, f := range s.Engine.Offered() {
 		d := describeFunction(f)
 		if err := s.refusalOfName(d); err != nil { // of our master, or of a file of an older version
 			s.log.Warn().Str("function", f.Name).Msgf("A function can be called by FCALL only: %s", strings.TrimPrefix(err.Error(), "ERR "))
@@ -36,25 +25,25 @@ func (s *Server) offerFunctions() {
 		}
 		all = append(all, command.Added{Doc: d, Run: func(ctx *command.Ctx) error { return s.runOffered(ctx, f.Name) }})
 	}
-	if err := s.offer(functionsOwner, all); err != nil {
+	if err := s.host.Offer(functionsOwner, all); err != nil {
 		s.log.Error().Err(err).Msg("The commands of functions cannot be offered")
 	}
 }
 
 // admitFunction is why a client may not load a function with its command. Our master and our files
 // may: what they have must not fail for a name.
-func (s *Server) admitFunction(f *script.Function) error {
-	if c := s.running; c == nil || c.class == classMaster {
+func (s *Set) admitFunction(f *script.Function) error {
+	if !s.host.ByClient() {
 		return nil
 	}
 	return s.refusalOfName(describeFunction(f))
 }
 
-func (s *Server) refusalOfName(d *port.Doc) error {
+func (s *Set) refusalOfName(d *port.Doc) error {
 	if err := d.Check(); err != nil {
 		return err
 	}
-	if s.table.Taken(d.Name, functionsOwner) {
+	if s.host.Table().Taken(d.Name, functionsOwner) {
 		return resp.Errorf("ERR Command '%s' already exists", d.Name)
 	}
 	return nil
@@ -96,12 +85,12 @@ func describeFunction(f *script.Function) *port.Doc {
 }
 
 // runOffered runs a function by its command. It gets the keys and the other words as by FCALL.
-func (s *Server) runOffered(ctx *command.Ctx, function string) error {
-	f := s.scripts.engine.Function([]byte(function))
+func (s *Set) runOffered(ctx *command.Ctx, function string) error {
+	f := s.Engine.Function([]byte(function))
 	if f == nil || f.Command == nil || !strings.EqualFold(f.Command.Name, ctx.Cmd.Name) { // queued before a change
 		return resp.UnknownCommand(ctx.Args)
 	}
-	s.monitorScript(ctx)
+	s.host.Monitor(ctx)
 	keys, args := ctx.Cmd.Divide(ctx.Args)
 	return s.runScript(ctx, target{function: f}, keys, args)
 }

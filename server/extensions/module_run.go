@@ -1,4 +1,4 @@
-package server
+package extensions
 
 import (
 	"errors"
@@ -15,7 +15,7 @@ import (
 )
 
 // runModule runs a command of a module.
-func (s *Server) runModule(ctx *command.Ctx, m *module, number int) error {
+func (s *Set) runModule(ctx *command.Ctx, m *module, number int) error {
 	if m.gone { // since the command was queued, or began to wait
 		if m, number = s.successor(m, m.Commands[number].Name); number < 0 {
 			return resp.UnknownCommand(ctx.Args)
@@ -24,23 +24,23 @@ func (s *Server) runModule(ctx *command.Ctx, m *module, number int) error {
 	switch {
 	case m.failed != nil:
 		return resp.Errorf("ERR module %s cannot run here: %s", m.Name, m.failed)
-	case m.program == nil, m.program.Renewing() && sessionOf(ctx).MayWait():
+	case m.program == nil, m.program.Renewing() && ctx.Session.MayWait():
 		return s.awaitModule(ctx, m)
 	}
-	s.monitorScript(ctx)
+	s.host.Monitor(ctx)
 	keys, _ := ctx.Cmd.Divide(ctx.Args)
-	wait := int64(wasm.Replied)
-	var ended error
-	err := s.runCode(ctx, code{name: ctx.Cmd.Name, isFunction: true, flags: moduleFlags(ctx.Cmd), keys: keys}, func() *script.Failure {
-		wait, ended = m.program.Run(number, ctx.Args, scriptHost{s}, ctx.Out)
-		switch {
-		case ended != nil:
-			return &script.Failure{Text: ended.Error()}
-		case wait != wasm.Replied: // it will begin anew
-			return &script.Failure{}
-		}
-		return nil
-	})
+	if err := s.host.Begin(ctx, Code{Name: ctx.Cmd.Name, IsFunction: true, Flags: moduleFlags(ctx.Cmd), Keys: keys}); err != nil {
+		return err
+	}
+	var failed *script.Failure
+	wait, ended := m.program.Run(number, ctx.Args, s.host, ctx.Out)
+	switch {
+	case ended != nil:
+		failed = &script.Failure{Text: ended.Error()}
+	case wait != wasm.Replied: // it will begin anew
+		failed = &script.Failure{}
+	}
+	err := s.host.End(ctx, failed)
 	s.modules.count(m)
 	if ended != nil {
 		s.afterCrash(ctx, m, ended)
@@ -56,7 +56,7 @@ func (s *Server) runModule(ctx *command.Ctx, m *module, number int) error {
 }
 
 // successor finds a command in what has replaced its module. The number is -1 if it is gone.
-func (s *Server) successor(m *module, name string) (now *module, number int) {
+func (s *Set) successor(m *module, name string) (now *module, number int) {
 	at := s.modules.called(m.Name)
 	if at < 0 {
 		return nil, -1
@@ -80,7 +80,7 @@ func moduleFlags(cmd *command.Command) (flags script.Flags) {
 }
 
 // afterCrash has the next instance made beside the loop, if that is what the end of a call was.
-func (s *Server) afterCrash(ctx *command.Ctx, m *module, ended error) {
+func (s *Set) afterCrash(ctx *command.Ctx, m *module, ended error) {
 	if crash := (*wasm.Crash)(nil); errors.As(ended, &crash) {
 		s.log.Error().Str("module", m.Name).Str("command", ctx.Cmd.Name).Msgf("A call has failed: %s\n%s", crash.Cause, crash.Trace)
 	}
@@ -94,40 +94,23 @@ func (s *Server) afterCrash(ctx *command.Ctx, m *module, ended error) {
 }
 
 // awaitModule has a command wait for the machine code of its module, or for its next instance.
-func (s *Server) awaitModule(ctx *command.Ctx, m *module) error {
-	c := sessionOf(ctx)
-	if !c.MayWait() {
+func (s *Set) awaitModule(ctx *command.Ctx, m *module) error {
+	if !ctx.Session.MayWait() {
 		return resp.Errorf("LOADING module %s is being compiled", m.Name)
 	}
-	c.blockFor(&blocked{kind: blockedAside}, 0)
-	m.waiting = append(m.waiting, c)
+	m.waiting = append(m.waiting, s.host.Postpone(ctx))
 	return nil
 }
 
 // wakeForModule runs the commands that wait for a module, once no other runs: it is ready, or will
 // never be.
-func (s *Server) wakeForModule(m *module) {
+func (s *Set) wakeForModule(m *module) {
 	if waiting := m.waiting; len(waiting) > 0 {
 		m.waiting = nil
-		s.loop.After(0, func() { s.runAwaiting(waiting) })
+		s.loop.After(0, func() {
+			for _, again := range waiting {
+				again()
+			}
+		})
 	}
-}
-
-func (s *Server) runAwaiting(waiting []*session) {
-	for _, c := range waiting {
-		b := c.blocked
-		if b == nil || b.kind != blockedAside || c.closed {
-			continue
-		}
-		c.blocked = nil
-		s.blockedCount--
-		cmd, err := s.find(c, b.args)
-		if err == nil {
-			err = s.refusal(c, cmd, b.args)
-		}
-		if c.runOnce(cmd, b.args, err); c.blocked == nil {
-			c.resume()
-		}
-	}
-	s.serveReady()
 }

@@ -1,4 +1,4 @@
-package server
+package extensions
 
 import (
 	"iter"
@@ -10,8 +10,8 @@ import (
 	"github.com/vedette-ha/vedette/server/wasm"
 )
 
-// moduleAux is what a snapshot has of modules: the commands that make them, like those of indexes.
-func (s *Server) moduleAux() (all []persist.Aux) {
+// Definitions is what a snapshot has of modules: the commands that make them, like those of indexes.
+func (s *Set) Definitions() (all []persist.Aux) {
 	for _, m := range s.modules.all {
 		all = append(all, persist.Aux{Key: rdb.AuxIndex, Later: m.command()})
 	}
@@ -24,12 +24,14 @@ func (m *module) command() iter.Seq[string] {
 	return func(yield func(string) bool) { yield(string(resp.AppendCommand(nil, words...))) }
 }
 
-// defineModules makes the modules that a snapshot has, and returns the commands about other things. With
+// DefineModules makes the modules that a snapshot has, and returns the commands about other things. With
 // merge those that are there stay.
-func (s *Server) defineModules(commands [][]byte, merge bool) (others [][]byte) {
+func (s *Set) DefineModules(commands [][]byte, merge bool) (others [][]byte) {
 	var found []string
+	limits := resp.DefaultLimits()
+	limits.BulkMax = s.cfg.ProtoMaxBulkLen
 	for _, d := range commands {
-		args, _, err := new(resp.Parser).Next(d, &s.limits)
+		args, _, err := new(resp.Parser).Next(d, &limits)
 		if err != nil || len(args) < 4 || !resp.Is(args[0], "MODULE") {
 			others = append(others, d)
 			continue
@@ -50,7 +52,7 @@ func (s *Server) defineModules(commands [][]byte, merge bool) (others [][]byte) 
 // restoreModule takes a module that our master or our files have: the words of MODULE RESTORE, which it
 // keeps. Its commands are there at once, and run when there is machine code. An error is logged: the data
 // are of use without the code.
-func (s *Server) restoreModule(words [][]byte) error {
+func (s *Set) restoreModule(words [][]byte) error {
 	m := &module{file: words[2], path: string(words[3]), args: words[4:]}
 	var err error
 	if m.Module, err = wasm.Read(m.file); err == nil {

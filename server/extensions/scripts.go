@@ -1,12 +1,13 @@
-package server
+package extensions
 
 import (
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/script"
 )
 
 // scriptCommands: https://redis.io/docs/latest/commands/?group=scripting
-func (s *Server) scriptCommands() []command.Row {
+func (s *Set) scriptCommands() []command.Row {
 	return []command.Row{
 		{Name: "EVAL", Run: s.cmdEval},
 		{Name: "EVAL_RO", Run: s.cmdEval},
@@ -36,52 +37,45 @@ func keyCount(ctx *command.Ctx, notInteger error) (int, error) {
 }
 
 // EVAL script numkeys [key [key ...]] [arg [arg ...]], and EVAL_RO alike
-func (s *Server) cmdEval(ctx *command.Ctx) error {
-	s.monitorScript(ctx)
+func (s *Set) cmdEval(ctx *command.Ctx) error {
+	s.host.Monitor(ctx)
 	keys, err := keyCount(ctx, resp.ErrNotInteger)
 	if err != nil {
 		return err
 	}
-	sc, err := s.scripts.engine.Compile(ctx.Args[1], false)
+	sc, err := s.Engine.Compile(ctx.Args[1], false)
 	if err != nil {
 		return err
 	}
 	return s.runScript(ctx, target{script: sc}, ctx.Args[3:3+keys], ctx.Args[3+keys:])
 }
 
-// shaLength is how long the name of a script is, a SHA-1 in hexadecimal digits.
-const shaLength = 40
+// SHALength is how long the name of a script is, a SHA-1 in hexadecimal digits.
+const SHALength = 40
 
 var errNoScript = resp.Errorf("NOSCRIPT No matching script. Please use EVAL.")
 
 // EVALSHA sha1 numkeys [key [key ...]] [arg [arg ...]], and EVALSHA_RO alike
-func (s *Server) cmdEvalSHA(ctx *command.Ctx) error {
-	s.monitorScript(ctx)
-	if len(ctx.Args[1]) != shaLength {
+func (s *Set) cmdEvalSHA(ctx *command.Ctx) error {
+	s.host.Monitor(ctx)
+	if len(ctx.Args[1]) != SHALength {
 		return errNoScript
 	}
 	keys, err := keyCount(ctx, resp.ErrNotInteger)
 	if err != nil {
 		return err
 	}
-	sc := s.scripts.engine.FindSHA(ctx.Args[1])
+	sc := s.Engine.FindSHA(ctx.Args[1])
 	if sc == nil {
 		return errNoScript
 	}
-	s.scripts.engine.Used(sc)
+	s.Engine.Used(sc)
 	return s.runScript(ctx, target{script: sc}, ctx.Args[3:3+keys], ctx.Args[3+keys:])
 }
 
-// monitorScript shows a call of a script before the commands of the script.
-func (s *Server) monitorScript(ctx *command.Ctx) {
-	if len(s.monitors) > 0 && s.loading == nil {
-		s.showMonitors(sessionOf(ctx), ctx.Cmd, ctx.Args)
-	}
-}
-
 // SCRIPT LOAD script
-func (s *Server) cmdScriptLoad(ctx *command.Ctx) error {
-	sc, err := s.scripts.engine.Compile(ctx.Args[2], true)
+func (s *Set) cmdScriptLoad(ctx *command.Ctx) error {
+	sc, err := s.Engine.Compile(ctx.Args[2], true)
 	if err != nil {
 		return err
 	}
@@ -90,20 +84,20 @@ func (s *Server) cmdScriptLoad(ctx *command.Ctx) error {
 }
 
 // SCRIPT EXISTS sha1 [sha1 ...]
-func (s *Server) cmdScriptExists(ctx *command.Ctx) error {
+func (s *Set) cmdScriptExists(ctx *command.Ctx) error {
 	ctx.Out.Array(len(ctx.Args) - 2)
 	for _, sha := range ctx.Args[2:] {
-		ctx.Out.Int(int64(b2i(s.scripts.engine.FindSHA(sha) != nil)))
+		ctx.Out.Int(int64(b2i(s.Engine.FindSHA(sha) != nil)))
 	}
 	return nil
 }
 
 // SCRIPT FLUSH [ASYNC | SYNC]
-func (s *Server) cmdScriptFlush(ctx *command.Ctx) error {
+func (s *Set) cmdScriptFlush(ctx *command.Ctx) error {
 	if len(ctx.Args) > 3 || len(ctx.Args) == 3 && !syncOrAsync(ctx.Args[2]) {
 		return resp.Errorf("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
 	}
-	s.scripts.engine.Flush()
+	s.Engine.Flush()
 	ctx.Out.Status("OK")
 	return nil
 }
@@ -111,8 +105,8 @@ func (s *Server) cmdScriptFlush(ctx *command.Ctx) error {
 func syncOrAsync(arg []byte) bool { return resp.Is(arg, "SYNC") || resp.Is(arg, "ASYNC") }
 
 // SCRIPT KILL and FUNCTION KILL
-func (s *Server) cmdKill(ctx *command.Ctx, function bool) error {
-	if err := s.killScript(function); err != nil {
+func (s *Set) cmdKill(ctx *command.Ctx, function bool) error {
+	if err := s.host.Kill(function); err != nil {
 		return err
 	}
 	ctx.Out.Status("OK")
@@ -146,4 +140,71 @@ func cmdScriptHelp(ctx *command.Ctx) error {
 		"    Keep a script for EVALSHA without running it.",
 	)
 	return nil
+}
+
+// target is what runs: either a script or a function.
+type target struct {
+	script   *script.Script
+	function *script.Function
+}
+
+func (t target) name() string {
+	if t.function != nil {
+		return t.function.Name
+	}
+	return t.script.SHA
+}
+
+func (t target) flags() script.Flags {
+	if t.function != nil {
+		return t.function.Flags
+	}
+	return t.script.Flags
+}
+
+// runScript runs a script or function within the command ctx.
+func (s *Set) runScript(ctx *command.Ctx, t target, keys, args [][]byte) error {
+	if err := s.host.Begin(ctx, Code{Name: t.name(), IsFunction: t.function != nil, Flags: t.flags(), Keys: keys}); err != nil {
+		return err
+	}
+	if t.function != nil {
+		return s.host.End(ctx, s.Engine.Call(t.function, keys, args, ctx.Out))
+	}
+	return s.host.End(ctx, s.Engine.Eval(t.script, keys, args, ctx.Out))
+}
+
+// Flags are what dispatch has to know of a call of a script or function: the
+// command's own flags, unless the script says more with "#!lua".
+func (s *Set) Flags(cmd *command.Command, args [][]byte) command.Flags {
+	flags := script.Undeclared
+	switch cmd.Name {
+	case "EVAL", "EVAL_RO":
+		if sc := s.Engine.Find(args[1]); sc != nil {
+			flags = sc.Flags
+		} else if f, _, err := script.ParseHeader(string(args[1])); err == nil {
+			flags = f
+		}
+	case "EVALSHA", "EVALSHA_RO":
+		if sc := s.Engine.FindSHA(args[1]); sc != nil {
+			flags = sc.Flags
+		}
+	default:
+		if f := s.Engine.Function(args[1]); f != nil {
+			flags = f.Flags
+		}
+	}
+	if flags&script.Undeclared != 0 {
+		return cmd.Flags
+	}
+	out := cmd.Flags &^ (command.Stale | command.MayReplicate)
+	if flags&script.NoWrites == 0 {
+		out |= command.Write | command.MayReplicate
+	}
+	if flags&(script.NoWrites|script.AllowOOM) == 0 {
+		out |= command.DenyOOM
+	}
+	if flags&script.AllowStale != 0 {
+		out |= command.Stale
+	}
+	return out
 }

@@ -1,4 +1,4 @@
-package server
+package extensions
 
 import (
 	"context"
@@ -19,12 +19,12 @@ import (
 const moduleFileMost = 64 << 20
 
 // MODULE LOAD path [arg [arg ...]]
-func (s *Server) cmdModuleLoad(ctx *command.Ctx) error {
+func (s *Set) cmdModuleLoad(ctx *command.Ctx) error {
 	return s.loadModule(ctx, ctx.Args[2], ctx.Args[3:])
 }
 
 // MODULE LOADEX path [CONFIG name value [CONFIG name value ...]] [ARGS arg [arg ...]]
-func (s *Server) cmdModuleLoadEx(ctx *command.Ctx) error {
+func (s *Set) cmdModuleLoadEx(ctx *command.Ctx) error {
 	words := ctx.Args[3:]
 	switch {
 	case len(words) == 0:
@@ -38,13 +38,13 @@ func (s *Server) cmdModuleLoadEx(ctx *command.Ctx) error {
 	return s.loadModule(ctx, ctx.Args[2], words)
 }
 
-func (s *Server) loadModule(ctx *command.Ctx, path []byte, args [][]byte) error {
+func (s *Set) loadModule(ctx *command.Ctx, path []byte, args [][]byte) error {
 	m, own := &module{path: string(path), args: command.CopyArgs(args)}, s.dottedCommands()
 	return s.loadFrom(ctx, m, func() ([]byte, error) { return readModule(m.path, own) })
 }
 
 // MODULE RESTORE file path [arg [arg ...]]
-func (s *Server) cmdModuleRestore(ctx *command.Ctx) error {
+func (s *Set) cmdModuleRestore(ctx *command.Ctx) error {
 	if ctx.Obey {
 		if err := s.restoreModule(command.CopyArgs(ctx.Args)); err != nil {
 			return err
@@ -58,8 +58,8 @@ func (s *Server) cmdModuleRestore(ctx *command.Ctx) error {
 }
 
 // dottedCommands are the names of our own commands that modules of Redis have, too.
-func (s *Server) dottedCommands() (names []string) {
-	for _, c := range s.table.All() {
+func (s *Set) dottedCommands() (names []string) {
+	for _, c := range s.host.Table().All() {
 		if strings.Contains(c.Name, ".") && c.Added == nil {
 			names = append(names, c.Name)
 		}
@@ -89,16 +89,16 @@ func readModule(path string, own []string) ([]byte, error) {
 }
 
 // loadFrom makes the client wait until the module that read returns can run, or cannot.
-func (s *Server) loadFrom(ctx *command.Ctx, m *module, read func() ([]byte, error)) error {
-	c := sessionOf(ctx)
+func (s *Set) loadFrom(ctx *command.Ctx, m *module, read func() ([]byte, error)) error {
+	c := ctx.Session
 	switch {
-	case s.isReplica() && s.cfg.ReplicaReadOnly:
+	case s.host.IsReplica() && s.cfg.ReplicaReadOnly:
 		return resp.ErrReadOnly
 	case !c.MayWait():
 		return resp.Errorf("ERR Error loading the extension: a transaction or a script cannot wait for it")
 	}
 	waits, cancel := context.WithCancel(s.loop.Context())
-	c.blockFor(&blocked{kind: blockedAside, onCancel: cancel}, 0)
+	answer := c.Later(cancel)
 	db := ctx.DBIndex
 	s.compileModule(waits, m, read, func() {
 		if waits.Err() != nil { // the client has gone
@@ -112,19 +112,24 @@ func (s *Server) loadFrom(ctx *command.Ctx, m *module, read func() ([]byte, erro
 		if err != nil {
 			s.endModule(m)
 			s.log.Warn().Str("path", m.path).Msgf("A module cannot be loaded: %s", strings.TrimPrefix(err.Error(), "ERR "))
-			c.failWait(resp.Errorf("ERR Error loading the extension: %s", strings.TrimPrefix(err.Error(), "ERR ")))
+			answer(func() error {
+				return resp.Errorf("ERR Error loading the extension: %s", strings.TrimPrefix(err.Error(), "ERR "))
+			})
 			return
 		}
 		s.logModule(m)
-		s.tellModule(db, m)
-		c.written.at = s.repl.Stream().Offset()
-		c.endWait(func() { c.out.Status("OK") })
+		s.host.Tell(db, m.words())
+		c.Wrote()
+		answer(func() error {
+			ctx.Out.Status("OK")
+			return nil
+		})
 	})
 	return nil
 }
 
 // compileModule reads a module and makes machine code of it, beside the loop, where done is called.
-func (s *Server) compileModule(ctx context.Context, m *module, read func() ([]byte, error), done func()) {
+func (s *Set) compileModule(ctx context.Context, m *module, read func() ([]byte, error), done func()) {
 	options := s.moduleOptions(m)
 	s.loop.Go(func() {
 		file, err := read()
@@ -145,25 +150,18 @@ func (s *Server) compileModule(ctx context.Context, m *module, read func() ([]by
 	})
 }
 
-func (s *Server) moduleOptions(m *module) wasm.Options {
+func (s *Set) moduleOptions(m *module) wasm.Options {
 	log := s.log
 	return wasm.Options{Memory: int(s.cfg.ModuleMaxMemory), Interpreted: !wasm.MachineCode(), Args: m.args,
 		Log: func(_ int, text string) { log.Info().Msg(text) }}
 }
 
 // logModule says that a module runs, and how.
-func (s *Server) logModule(m *module) {
+func (s *Set) logModule(m *module) {
 	s.log.Info().Msgf("Module '%s' loaded from %s", m.Name, m.path)
 	if !wasm.MachineCode() {
 		s.log.Warn().Msg("Modules are interpreted, which is slower: this process may not make machine code. With systemd, remove MemoryDenyWriteExecute=yes")
 	}
-}
-
-// tellModule tells replicas and the append-only file of a module.
-func (s *Server) tellModule(db int, m *module) {
-	s.dirty++
-	s.Effect(db, m.words()...)
-	s.flushEffects()
 }
 
 // words are the command that makes the module, wherever it came from.
@@ -171,10 +169,10 @@ func (m *module) words() [][]byte {
 	return append([][]byte{[]byte("MODULE"), []byte("RESTORE"), m.file, []byte(m.path)}, m.args...)
 }
 
-// loadModulesAtStart loads those of the configuration, before a client is served. One that is missing
+// LoadModules loads those of the configuration, before a client is served. One that is missing
 // does not keep the server from starting: its data may have it.
-func (s *Server) loadModulesAtStart() {
-	if len(s.cfg.LoadModules) > 0 && s.isReplica() {
+func (s *Set) LoadModules() {
+	if len(s.cfg.LoadModules) > 0 && s.host.IsReplica() {
 		s.log.Info().Msg("The modules of loadmodule are left out: a replica has those of its master")
 		return
 	}
@@ -189,7 +187,7 @@ func (s *Server) loadModulesAtStart() {
 	}
 }
 
-func (s *Server) loadModuleNow(m *module) (err error) {
+func (s *Set) loadModuleNow(m *module) (err error) {
 	if m.file, err = readModule(m.path, s.dottedCommands()); err != nil {
 		return err
 	}
@@ -207,6 +205,6 @@ func (s *Server) loadModuleNow(m *module) (err error) {
 		return err
 	}
 	s.logModule(m)
-	s.tellModule(0, m)
+	s.host.Tell(0, m.words())
 	return nil
 }

@@ -1,11 +1,9 @@
-package server
+package extensions
 
 import (
-	"errors"
 	"slices"
 	"strconv"
 
-	"github.com/vedette-ha/vedette/internal/acl"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/keyspace"
@@ -17,17 +15,27 @@ import (
 // collected, and carried out by MODULE APPLY once it has ended well: so a call that fails has
 // changed nothing, and replicas and files get the commands that were run.
 
-// ownValues are the values that the code which runs has opened.
-type ownValues struct {
+// Values are the values that the code which runs has opened. The zero value with a Host has none.
+type Values struct {
+	Host ValueHost
+
 	opened []*ownValue
 	index  map[ownPlace]*ownValue // of opened, from ownIndexed on
 	spare  []*ownValue            // for the next calls
 	bytes  int                    // of all changes
-	words  [][]byte               // of MODULE APPLY, or of what is judged
+	words  [][]byte               // of MODULE APPLY
 	valid  own.Type               // the last that was opened
-	text   [64]byte               // of some of them: a name of nine letters, and three numbers
+	text   [64]byte               // of some of the words: a name of nine letters, and three numbers
+}
 
-	read, apply *command.Command // as which opening and changing are judged: TYPE and MODULE APPLY
+// ValueHost is the server as [Values] see it, while code runs.
+type ValueHost interface {
+	// RefusalOfKey is why the code may not read a key, or change it.
+	RefusalOfKey(key []byte, writes bool) error
+	// Apply runs a MODULE APPLY in a database.
+	Apply(db int, words [][]byte) error
+	// Poll lets others speak if the code has run for long. An error says that the server ends.
+	Poll() error
 }
 
 const (
@@ -48,8 +56,9 @@ type ownPlace struct {
 
 // ownValue is a value as code sees it: script.Value.
 type ownValue struct {
-	srv      *Server
-	db       int
+	of       *Values
+	db       *keyspace.DB
+	index    int // of db
 	key      []byte
 	typ      own.Type
 	draft    own.Draft
@@ -57,38 +66,30 @@ type ownValue struct {
 }
 
 var (
-	errOwnType   = resp.Errorf("ERR invalid type: its name must have nine letters, digits, '-' and '_', and be none of the server's, and its version must be 0 to 1023")
-	errOwnRoom   = resp.Errorf("ERR a call must not change more than 256 MB before it writes by another command")
-	errOwnNoCode = resp.Errorf("ERR no command runs that could open a value")
+	errOwnType = resp.Errorf("ERR invalid type: its name must have nine letters, digits, '-' and '_', and be none of the server's, and its version must be 0 to 1023")
+	errOwnRoom = resp.Errorf("ERR a call must not change more than 256 MB before it writes by another command")
 )
 
-// Now implements script.OwnHost.
-func (h scriptHost) Now() int64 { return h.execNow }
-
-// Open implements script.OwnHost.
-func (h scriptHost) Open(key []byte, t script.Type) (script.Value, error) {
-	s, typ := h.Server, own.Type(t)
-	if s.scripts.run.by == nil {
-		return nil, errOwnNoCode
-	}
-	c, o := s.scripts.caller, &s.scripts.own
+// Open opens a value for code whose commands run with ctx.
+func (o *Values) Open(ctx *command.Ctx, key []byte, t script.Type) (script.Value, error) {
+	typ := own.Type(t)
 	if typ != o.valid {
 		if !typ.Valid() {
 			return nil, errOwnType
 		}
 		o.valid = typ
 	}
-	if v := o.find(c.ctx.DBIndex, key); v != nil {
+	if v := o.find(ctx.DBIndex, key); v != nil {
 		if v.typ.Name != typ.Name {
 			return nil, resp.ErrWrongType
 		}
 		v.typ = typ
 		return v, nil
 	}
-	if err := s.refusalOfOwn(o.read, key, acl.Key{Name: key, Read: true}); err != nil {
+	if err := o.Host.RefusalOfKey(key, false); err != nil {
 		return nil, err
 	}
-	e, there, err := c.ctx.ReadKind(key, keyspace.Own)
+	e, there, err := ctx.ReadKind(key, keyspace.Own)
 	if err != nil {
 		return nil, err
 	}
@@ -101,62 +102,44 @@ func (h scriptHost) Open(key []byte, t script.Type) (script.Value, error) {
 			return nil, resp.Errorf("ERR the value is of version %d of the type %s, and this code knows %d", is.Version(), typ.Name, typ.Version)
 		}
 	}
-	return o.open(s, c.ctx.DBIndex, key, typ), nil
+	return o.open(ctx, key, typ), nil
 }
 
-// refusalOfOwn is why the code that runs may not use a key, judged as the command that does the same.
-func (s *Server) refusalOfOwn(as *command.Command, key []byte, access acl.Key) error {
-	run := &s.scripts.run
-	if c := run.by; c.limited() {
-		r := run.cmd.ACLRequest(run.args, nil)
-		r.Keys = append(r.Keys[:0], access)
-		if d := c.user.Check(&r); d.Reason != acl.Allowed {
-			c.deny(d, c.user.Name(), "lua")
-			return errScriptKey
-		}
-	}
-	o := &s.scripts.own
-	o.words = append(o.words[:0], wordModule, key, key) // the first is not looked at
-	err := s.refusalByRun(as, o.words[:max(2, 1+as.Slots.First)])
-	clear(o.words)
-	return err
-}
-
-func (o *ownValues) find(db int, key []byte) *ownValue {
+func (o *Values) find(db int, key []byte) *ownValue {
 	if o.index != nil {
 		return o.index[ownPlace{db, string(key)}]
 	}
 	for _, v := range o.opened {
-		if v.db == db && string(v.key) == string(key) {
+		if v.index == db && string(v.key) == string(key) {
 			return v
 		}
 	}
 	return nil
 }
 
-func (o *ownValues) open(s *Server, db int, key []byte, typ own.Type) *ownValue {
+func (o *Values) open(ctx *command.Ctx, key []byte, typ own.Type) *ownValue {
 	var v *ownValue
 	if last := len(o.spare) - 1; last >= 0 {
 		v, o.spare = o.spare[last], o.spare[:last]
 	} else {
 		v = new(ownValue)
 	}
-	v.srv, v.db, v.key, v.typ, v.mayWrite = s, db, append(v.key[:0], key...), typ, false
+	v.of, v.db, v.index, v.key, v.typ, v.mayWrite = o, ctx.DB, ctx.DBIndex, append(v.key[:0], key...), typ, false
 	o.opened = append(o.opened, v)
 	o.bytes += ownValueBytes + len(key)
 	if len(o.opened) == ownIndexed {
 		o.index = make(map[ownPlace]*ownValue)
 		for _, v := range o.opened {
-			o.index[ownPlace{v.db, string(v.key)}] = v
+			o.index[ownPlace{v.index, string(v.key)}] = v
 		}
 	} else if o.index != nil {
-		o.index[ownPlace{db, string(key)}] = v
+		o.index[ownPlace{v.index, string(key)}] = v
 	}
 	return v
 }
 
-// forget ends the use of all values; what has not been carried out comes to nothing.
-func (o *ownValues) forget() {
+// Forget ends the use of all values; what has not been carried out comes to nothing.
+func (o *Values) Forget() {
 	if len(o.opened) == 0 {
 		return
 	}
@@ -171,7 +154,7 @@ func (o *ownValues) forget() {
 
 // view is what is stored now.
 func (v *ownValue) view() own.View {
-	e, there := v.srv.space.DB(v.db).Peek(v.key)
+	e, there := v.db.Peek(v.key)
 	if there && e.Kind() == keyspace.Own {
 		if now := own.ViewOf(e.Value()); now.Is(v.typ.Name) {
 			return now
@@ -210,7 +193,7 @@ func (v *ownValue) change(note func(), size int) error {
 	if err := v.refusal(); err != nil {
 		return err
 	}
-	o := &v.srv.scripts.own
+	o := v.of
 	if o.bytes+size > ownRoom {
 		return errOwnRoom
 	}
@@ -225,25 +208,23 @@ func (v *ownValue) refusal() error {
 	if v.mayWrite {
 		return nil
 	}
-	err := v.srv.refusalOfOwn(v.srv.scripts.own.apply, v.key, acl.Key{Name: v.key, Read: true, Write: true})
+	err := v.of.Host.RefusalOfKey(v.key, true)
 	v.mayWrite = err == nil
 	return err
 }
 
-// carryOut does what has been collected. If another command has put something else under one of the
+// CarryOut does what has been collected. If another command has put something else under one of the
 // keys, nothing of it is done.
-func (s *Server) carryOut() error {
-	o, c := &s.scripts.own, s.scripts.caller
+func (o *Values) CarryOut() error {
 	if len(o.opened) == 0 {
 		return nil
 	}
 	for _, v := range o.opened {
-		if _, there := s.space.DB(v.db).Peek(v.key); there && len(v.draft.Changes()) > 0 && !v.view().There() {
+		if _, there := v.db.Peek(v.key); there && len(v.draft.Changes()) > 0 && !v.view().There() {
 			return resp.ErrWrongType
 		}
 	}
-	db, done := c.ctx.DBIndex, 0 // fields, since others could speak
-	defer c.selectDB(db)
+	done := 0 // fields, since others could speak
 	for _, v := range o.opened {
 		all := v.draft.Changes()
 		if len(all) == 0 {
@@ -252,17 +233,15 @@ func (s *Server) carryOut() error {
 		if len(all) > applied { // the value must not be gone for a moment, with its time to live
 			slices.SortStableFunc(all, func(a, b own.Pending) int { return b2i(a.Goes) - b2i(b.Goes) })
 		}
-		s.scripts.run.wrote = true
-		c.selectDB(v.db)
 		for len(all) > 0 {
 			n := min(applied, len(all))
-			if err := s.applyOwn(v, all[:n]); err != nil {
+			if err := o.apply(v, all[:n]); err != nil {
 				return err
 			}
 			all = all[n:]
 			if done += n; done >= applied {
 				done = 0
-				if err := (scriptHost{s}).Poll(); err != nil {
+				if err := o.Host.Poll(); err != nil {
 					return err // the server ends, and nobody hears of what was done
 				}
 			}
@@ -273,9 +252,8 @@ func (s *Server) carryOut() error {
 	return nil
 }
 
-// applyOwn changes some fields of a value by MODULE APPLY.
-func (s *Server) applyOwn(v *ownValue, all []own.Pending) error {
-	c, o := s.scripts.caller, &s.scripts.own
+// apply changes some fields of a value by MODULE APPLY.
+func (o *Values) apply(v *ownValue, all []own.Pending) error {
 	puts := 0
 	for i := range all {
 		puts += b2i(!all[i].Goes)
@@ -295,16 +273,12 @@ func (s *Server) applyOwn(v *ownValue, all []own.Pending) error {
 			words = append(words, all[i].Field)
 		}
 	}
-	c.out.Buf = c.out.Buf[:0]
-	s.call(c, o.apply, words)
+	err := o.Host.Apply(v.index, words)
 	clear(words)
 	if o.words = nil; cap(words) <= ownValueBytes {
 		o.words = words[:0]
 	}
-	if reply := c.out.Buf; len(reply) > 0 && reply[0] == '-' {
-		return errors.New(string(reply)) // it was checked before
-	}
-	return nil
+	return err
 }
 
 var wordModule, wordApply = []byte("MODULE"), []byte("APPLY")

@@ -1,4 +1,4 @@
-package server
+package extensions
 
 import (
 	"errors"
@@ -12,7 +12,7 @@ import (
 )
 
 // functionCommands: https://redis.io/docs/latest/develop/programmability/functions-intro/
-func (s *Server) functionCommands() []command.Row {
+func (s *Set) functionCommands() []command.Row {
 	return []command.Row{
 		{Name: "FCALL", Run: s.cmdFCall},
 		{Name: "FCALL_RO", Run: s.cmdFCall},
@@ -29,9 +29,9 @@ func (s *Server) functionCommands() []command.Row {
 }
 
 // FCALL function numkeys [key [key ...]] [arg [arg ...]], and FCALL_RO alike
-func (s *Server) cmdFCall(ctx *command.Ctx) error {
-	s.monitorScript(ctx)
-	f := s.scripts.engine.Function(ctx.Args[1])
+func (s *Set) cmdFCall(ctx *command.Ctx) error {
+	s.host.Monitor(ctx)
+	f := s.Engine.Function(ctx.Args[1])
 	if f == nil {
 		return resp.Errorf("ERR Function not found")
 	}
@@ -44,15 +44,15 @@ func (s *Server) cmdFCall(ctx *command.Ctx) error {
 
 // loadTime ends the loading of a library that FUNCTION LOAD brings: a client may keep the server
 // for a moment, and what our master or our files say has been accepted.
-func (s *Server) loadTime(ctx *command.Ctx) (ended func() error) {
+func (s *Set) loadTime(ctx *command.Ctx) (ended func() error) {
 	if ctx.Obey {
-		return s.loadOn
+		return s.host.LoadOn
 	}
 	return script.LoadTime()
 }
 
 // FUNCTION LOAD [REPLACE] function-code
-func (s *Server) cmdFunctionLoad(ctx *command.Ctx) error {
+func (s *Set) cmdFunctionLoad(ctx *command.Ctx) error {
 	words := ctx.Args[2:]
 	replace := false
 	for ; len(words) > 1; words = words[1:] {
@@ -61,7 +61,7 @@ func (s *Server) cmdFunctionLoad(ctx *command.Ctx) error {
 		}
 		replace = true
 	}
-	lib, err := s.scripts.engine.Load(words[0], replace, s.loadTime(ctx))
+	lib, err := s.Engine.Load(words[0], replace, s.loadTime(ctx))
 	if err != nil {
 		return err
 	}
@@ -72,8 +72,8 @@ func (s *Server) cmdFunctionLoad(ctx *command.Ctx) error {
 }
 
 // FUNCTION DELETE library-name
-func (s *Server) cmdFunctionDelete(ctx *command.Ctx) error {
-	if err := s.scripts.engine.Delete(ctx.Args[2]); err != nil {
+func (s *Set) cmdFunctionDelete(ctx *command.Ctx) error {
+	if err := s.Engine.Delete(ctx.Args[2]); err != nil {
 		return err
 	}
 	s.offerFunctions()
@@ -83,14 +83,14 @@ func (s *Server) cmdFunctionDelete(ctx *command.Ctx) error {
 }
 
 // FUNCTION FLUSH [ASYNC | SYNC]
-func (s *Server) cmdFunctionFlush(ctx *command.Ctx) error {
+func (s *Set) cmdFunctionFlush(ctx *command.Ctx) error {
 	switch {
 	case len(ctx.Args) > 3:
 		return resp.BadSubcommand("FUNCTION", ctx.Args[1])
 	case len(ctx.Args) == 3 && !syncOrAsync(ctx.Args[2]):
 		return resp.Errorf("ERR FUNCTION FLUSH only supports SYNC|ASYNC option")
 	}
-	s.scripts.engine.DeleteAll()
+	s.Engine.DeleteAll()
 	s.offerFunctions()
 	ctx.AddDirty(1)
 	ctx.Out.Status("OK")
@@ -98,7 +98,7 @@ func (s *Server) cmdFunctionFlush(ctx *command.Ctx) error {
 }
 
 // FUNCTION LIST [LIBRARYNAME pattern] [WITHCODE]
-func (s *Server) cmdFunctionList(ctx *command.Ctx) error {
+func (s *Set) cmdFunctionList(ctx *command.Ctx) error {
 	var pattern []byte
 	named, code := false, false
 	for args := ctx.Args[2:]; len(args) > 0; args = args[1:] {
@@ -115,7 +115,7 @@ func (s *Server) cmdFunctionList(ctx *command.Ctx) error {
 		}
 	}
 	var found []*script.Library
-	for _, lib := range s.scripts.engine.Libraries() {
+	for _, lib := range s.Engine.Libraries() {
 		if !named || glob.MatchFold(pattern, lib.Name) {
 			found = append(found, lib)
 		}
@@ -155,28 +155,28 @@ func writeLibrary(o *resp.Writer, lib *script.Library, code bool) {
 }
 
 // FUNCTION STATS
-func (s *Server) cmdFunctionStats(ctx *command.Ctx) error {
-	run := &s.scripts.run
-	if run.by != nil && !run.isFunction {
-		return s.errBusy()
+func (s *Set) cmdFunctionStats(ctx *command.Ctx) error {
+	run, err := s.host.Running()
+	if err != nil {
+		return err
 	}
 	ctx.Out.Map(2)
 	ctx.Out.BulkString("running_script")
-	if run.by == nil {
+	if run == nil {
 		ctx.Out.Null()
 	} else {
 		ctx.Out.Map(3)
 		ctx.Out.BulkString("name")
-		ctx.Out.BulkString(run.name)
+		ctx.Out.BulkString(run.Name)
 		ctx.Out.BulkString("command")
-		ctx.Out.Array(len(run.args))
-		for _, a := range run.args {
+		ctx.Out.Array(len(run.Args))
+		for _, a := range run.Args {
 			ctx.Out.Bulk(a)
 		}
 		ctx.Out.BulkString("duration_ms")
-		ctx.Out.Int((s.loop.Mono() - run.began).Milliseconds())
+		ctx.Out.Int(run.Took.Milliseconds())
 	}
-	m := s.scripts.engine.Memory()
+	m := s.Engine.Memory()
 	ctx.Out.BulkString("engines")
 	ctx.Out.Map(1)
 	ctx.Out.BulkString("LUA")
@@ -189,14 +189,14 @@ func (s *Server) cmdFunctionStats(ctx *command.Ctx) error {
 }
 
 // FUNCTION DUMP
-func (s *Server) cmdFunctionDump(ctx *command.Ctx) error {
+func (s *Set) cmdFunctionDump(ctx *command.Ctx) error {
 	a := rdb.Appender{Compress: s.cfg.RDBCompression}
-	ctx.Out.Bulk(a.AppendFunctionDump(nil, s.scripts.engine.Codes(), command.DumpVersion))
+	ctx.Out.Bulk(a.AppendFunctionDump(nil, s.Engine.Codes(), command.DumpVersion))
 	return nil
 }
 
 // FUNCTION RESTORE serialized-value [FLUSH | APPEND | REPLACE]
-func (s *Server) cmdFunctionRestore(ctx *command.Ctx) error {
+func (s *Set) cmdFunctionRestore(ctx *command.Ctx) error {
 	if len(ctx.Args) > 4 {
 		return resp.BadSubcommand("FUNCTION", ctx.Args[1])
 	}
@@ -232,16 +232,17 @@ func (s *Server) cmdFunctionRestore(ctx *command.Ctx) error {
 
 // restoreFunctions loads libraries that another server had. They may take their time, as a
 // function that runs: others are told BUSY, and FUNCTION KILL ends it.
-func (s *Server) restoreFunctions(ctx *command.Ctx, codes [][]byte, policy script.Policy) error {
+func (s *Set) restoreFunctions(ctx *command.Ctx, codes [][]byte, policy script.Policy) error {
 	if ctx.Obey {
-		return s.scripts.engine.Restore(codes, policy, s.loadOn)
+		return s.Engine.Restore(codes, policy, s.host.LoadOn)
 	}
-	run := &s.scripts.run
-	*run = scriptRun{by: sessionOf(ctx), args: ctx.Args, name: "FUNCTION RESTORE", isFunction: true, began: s.cmdMono}
-	err := s.scripts.engine.Restore(codes, policy, scriptHost{s}.Poll)
-	s.endBusy()
-	run.by, run.args = nil, nil
-	return err
+	return s.host.AsFunction(ctx, func() error { return s.Engine.Restore(codes, policy, s.host.Poll) })
+}
+
+// RestoreFunctions loads the libraries of a file.
+func (s *Set) RestoreFunctions(codes [][]byte, policy script.Policy) error {
+	defer s.offerFunctions()
+	return s.Engine.Restore(codes, policy, s.host.LoadOn)
 }
 
 // FUNCTION HELP

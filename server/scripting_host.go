@@ -1,0 +1,100 @@
+package server
+
+import (
+	"errors"
+
+	"github.com/vedette-ha/vedette/internal/acl"
+	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/script"
+)
+
+// What package extensions asks of the server, apart from what scripting.go and busy.go have.
+
+func (h scriptHost) Table() *command.Table { return h.table }
+func (h scriptHost) IsReplica() bool       { return h.isReplica() }
+func (h scriptHost) ByClient() bool        { return h.running != nil && h.running.class != classMaster }
+func (h scriptHost) Now() int64            { return h.execNow }
+
+func (h scriptHost) Monitor(ctx *command.Ctx) {
+	if len(h.monitors) > 0 && h.loading == nil {
+		h.showMonitors(sessionOf(ctx), ctx.Cmd, ctx.Args)
+	}
+}
+
+// Offer tells the users, too: what ACL rules say of such a command holds whenever it comes.
+func (h scriptHost) Offer(owner string, all []command.Added) error {
+	if err := h.table.Offer(owner, all); err != nil {
+		return err
+	}
+	h.users.Add(h.table.AddedACL())
+	return nil
+}
+
+func (h scriptHost) Tell(db int, command [][]byte) {
+	h.dirty++
+	h.Effect(db, command...)
+	h.flushEffects()
+}
+
+func (h scriptHost) Postpone(ctx *command.Ctx) (again func()) {
+	s, c, b := h.Server, sessionOf(ctx), &blocked{kind: blockedLater}
+	c.blockFor(b, 0)
+	return func() {
+		if c.blocked != b {
+			return
+		}
+		c.endBlock()
+		cmd, err := s.find(c, b.args)
+		if err == nil {
+			err = s.refusal(c, cmd, b.args)
+		}
+		if c.runOnce(cmd, b.args, err); c.blocked == nil {
+			c.resume()
+		}
+		s.serveReady()
+	}
+}
+
+var errOwnNoCode = resp.Errorf("ERR no command runs that could open a value")
+
+func (h scriptHost) Open(key []byte, t script.Type) (script.Value, error) {
+	if h.scripts.run.by == nil {
+		return nil, errOwnNoCode
+	}
+	return h.scripts.own.Open(&h.scripts.caller.ctx, key, t)
+}
+
+// RefusalOfKey judges as for the command that does the same.
+func (h scriptHost) RefusalOfKey(key []byte, writes bool) error {
+	x := &h.scripts
+	if c := x.run.by; c.limited() {
+		r := x.run.cmd.ACLRequest(x.run.args, nil)
+		r.Keys = append(r.Keys[:0], acl.Key{Name: key, Read: true, Write: writes})
+		if d := c.user.Check(&r); d.Reason != acl.Allowed {
+			c.deny(d, c.user.Name(), "lua")
+			return errScriptKey
+		}
+	}
+	as := x.read
+	if writes {
+		as = x.apply
+	}
+	x.judged = [3][]byte{1: key, 2: key} // the first word is not looked at
+	err := h.refusalByRun(as, x.judged[:max(2, 1+as.Slots.First)])
+	clear(x.judged[:])
+	return err
+}
+
+func (h scriptHost) Apply(db int, words [][]byte) error {
+	c := h.scripts.caller
+	defer c.selectDB(c.ctx.DBIndex)
+	h.scripts.run.wrote = true
+	c.selectDB(db)
+	c.out.Buf = c.out.Buf[:0]
+	h.call(c, h.scripts.apply, words)
+	if reply := c.out.Buf; len(reply) > 0 && reply[0] == '-' {
+		return errors.New(string(reply)) // it was checked before
+	}
+	return nil
+}
