@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -225,6 +226,24 @@ func TestFounderComesBackLate(t *testing.T) {
 		founder.meet(b.nodes...)
 		others[0].meet(founder)
 		b.await(10*time.Second, "complete", func() bool { return formed(b.nodes...) })
+	})
+}
+
+// The library stores the first term before the first entry. A founder that is killed between the two
+// starts again.
+func TestFounderKilledAtItsFirstTerm(t *testing.T) {
+	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+		founder := b.nodes[0]
+		founder.start()
+		meta := *founder.q.readMeta()
+		founder.kill()
+		meta.Cluster, meta.Key, meta.Founder, meta.Need = strings.Repeat("c", 40), make([]byte, 64), meta.MyID, 2
+		store := founder.disk.Open()
+		check(t, store.saveMeta(&meta))
+		check(t, store.stable.SetUint64([]byte(keyCurrentTerm), 1))
+		b.startAll()
+		b.introduceAll()
+		b.await(10*time.Second, "formed", func() bool { return formed(b.nodes...) })
 	})
 }
 

@@ -57,6 +57,7 @@ type raftNode struct {
 	t      *raftTransport
 	stream *peerStream
 	logs   raft.LogStore
+	stable raft.StableStore
 	spread spreader
 	giveUp chan struct{} // closed by close: what cannot be written is not any more
 
@@ -94,13 +95,13 @@ func openRaft(p raftParts) (*raftNode, error) {
 		MaxRPCsInFlight:       1, // no pipeline: it would bypass our AppendEntries
 		Timeout:               rpcTimeout,
 	})
-	r, err := raft.NewRaft(raftConfig(p.id, logger), fsm{p.state},
-		insistentLogs{p.stores.logs, insist}, insistentStable{p.stores.stable, insist}, p.stores.snaps, t)
+	stable := insistentStable{p.stores.stable, insist}
+	r, err := raft.NewRaft(raftConfig(p.id, logger), fsm{p.state}, insistentLogs{p.stores.logs, insist}, stable, p.stores.snaps, t)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("start raft: %w", err), t.Close())
 	}
 	t.server.Store(r)
-	n := &raftNode{id: p.id, r: r, t: t, stream: p.stream, logs: p.stores.logs, giveUp: stop}
+	n := &raftNode{id: p.id, r: r, t: t, stream: p.stream, logs: p.stores.logs, stable: stable, giveUp: stop}
 	n.spread.send = n.sendCommit
 	n.watching.Go(func() { n.watchLeader(p.led) })
 	return n, nil
@@ -218,7 +219,15 @@ func (n *raftNode) future(ask func() raft.Future) error {
 }
 
 // bootstrap makes this server the only voter of a new cluster.
+//
+// The library stores the first term, and then the first entry. If the process ended between the two, it
+// refuses to try again. Nothing can have happened in that term, so it is taken back.
 func (n *raftNode) bootstrap() error {
+	if n.term() > 0 {
+		if err := n.stable.SetUint64([]byte(keyCurrentTerm), 0); err != nil {
+			return err
+		}
+	}
 	return n.r.BootstrapCluster(raft.Configuration{Servers: []raft.Server{{
 		Suffrage: raft.Voter, ID: raft.ServerID(n.id), Address: n.t.LocalAddr(),
 	}}}).Error()
