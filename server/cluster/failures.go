@@ -47,10 +47,14 @@ func (s *State) answered(n *Node) {
 	}
 	// A master that is back with its slots may have been replaced without our hearing of it.
 	if !n.IsMaster() || n.slots == 0 || s.since(n.failedAt) > 2*s.conf.NodeTimeout {
-		n.Flags &^= Failed
-		s.saving.due, s.standing.due = true, true
-		s.logf("Clear FAIL state for node %s: it is reachable again", n)
+		s.clearFailure(n)
 	}
+}
+
+func (s *State) clearFailure(n *Node) {
+	n.Flags &^= Failed
+	s.saving.due, s.standing.due = true, true
+	s.logf("Clear FAIL state for node %s: it is reachable again", n)
 }
 
 // reported notes whether a master reaches a node.

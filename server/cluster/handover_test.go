@@ -72,6 +72,17 @@ func TestRolesOutOfOrder(t *testing.T) {
 	}
 }
 
+// A node that has failed, came back as a replica and took over may say so before it has answered us. Its
+// slots are served at once, not after twice the timeout.
+func TestFailedReplicaTakesOver(t *testing.T) {
+	m := newMember(t)
+	m.hears(2, &wire.Packet{Type: wire.Fail, Failed: id(4)}, nil)
+	m.hears(4, &wire.Packet{Type: wire.Ping}, func(p *wire.Packet) { p.Master, p.ConfigEpoch, p.CurrentEpoch = "", 9, 9 })
+	if owner := m.Owner(300); owner != m.Node(id(4)) || !m.covered() {
+		t.Errorf("slot 300 belongs to %v, whose flags are %v", owner, owner.Flags)
+	}
+}
+
 // A replica of Redis that is told to take over twice may be read twice by its old master, the second time
 // when it leads: that is no wish to be replaced itself.
 func TestOldRequestToTakeOver(t *testing.T) {

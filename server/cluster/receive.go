@@ -199,6 +199,9 @@ func (s *State) learn(l *Link, n *Node, p *wire.Packet) {
 	}
 	const told = NoFailover | Extends
 	n.Flags = n.Flags&^told | Flags(p.Flags)&told
+	if n.Flags&Failed != 0 && n.slots == 0 && p.Master == "" && p.Slots != (wire.Slots{}) {
+		s.clearFailure(n) // it has taken over since it failed. With its slots it would count as failed for long
+	}
 	s.learnRole(n, p)
 	if s.VotesDecide() {
 		s.learnSlots(l, n, p)
