@@ -1,123 +1,74 @@
 package server
 
 import (
-	"errors"
-	"path/filepath"
-	"strconv"
-	"syscall"
+	"context"
+	"io"
+	"os"
 	"time"
 
-	"github.com/vedette-ha/vedette/replication"
-	"github.com/vedette-ha/vedette/server/config"
-	"github.com/vedette-ha/vedette/server/loop"
-	"github.com/vedette-ha/vedette/server/persist/aof"
+	"github.com/vedette-ha/vedette/server/appendonly"
+	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/persist"
 )
 
-// appendOnly is the append-only file as the loop sees it: one more reader of the
-// replication stream.
-//
-// What is new in the stream is taken at the end of each turn. With appendfsync everysec
-// and no the loop writes it at once, which costs little, and replies follow; a goroutine
-// flushes the file. With always what a turn has brought is written and flushed before its
-// replies leave: by the loop while the disk is quick (see judge), else by a goroutine, and
-// then the loop goes on and replies wait: see holding.
-type appendOnly struct {
-	srv    *Server
-	disk   aof.FS
-	folder *aof.Folder // nil: off
+// aofHost is the server as its append-only file sees it: appendonly.Host.
+type aofHost struct{ s *Server }
 
-	tail    *tail       // the end of the files that the manifest names; nil: they do not hold the data set
-	rewrite *aofRewrite // under way, with a tail of its own
-	result  chan aofResult
-	timer   *loop.Timer // of the next flush
-	doubts  int         // how many flushes must be quick before the loop flushes itself: see judge
-	group   flushGroup
-	waits   *loop.Timer // ends the wait of the next flush: see flushGroup
+func (h aofHost) StreamDB() int                      { return h.s.streamDB() }
+func (h aofHost) Loading() bool                      { return h.s.loading != nil }
+func (h aofHost) Saving() bool                       { return h.s.snap.saving() }
+func (h aofHost) Waiting() int                       { return len(h.s.held.sessions) + len(h.s.pendingOut) }
+func (h aofHost) Release()                           { h.s.release() }
+func (h aofHost) ErrChanged()                        { h.s.refreshSaves() }
+func (h aofHost) Rewritten()                         { h.s.missing.Accepted() }
+func (h aofHost) Took(event string, d time.Duration) { h.s.noteLatency(event, d) }
 
-	inserted  int                // how many writes the files got that are not in the stream
-	synced    replication.Offset // of the stream, what is on disk
-	suspended bool               // another data set is on its way from our master
-	received  int                // Server.dirty when that was in place
+func (h aofHost) EncodeNow(run func(*persist.Encoder) error) error { return h.s.encodeNow(true, run) }
 
-	err        error         // writing failed, and has not worked since
-	retryAt    time.Duration // when to try again, since the server started
-	rewrites   aofHistory
-	base       int64 // size of the files that do not grow
-	remembered appendedData
-	slow       bool // everysec: a flush takes so long that those who write wait
-}
-
-// tail is the end of an increment: a place in the stream, and what has been taken before it
-// and is not in the file yet.
-type tail struct {
-	cursor *replication.Cursor
-	frames []frame // ahead of the cursor
-	log    *aof.Log
-	buf    []byte
-	since  time.Duration // when buf was begun, since the server started
-	db     int           // to be selected before the next write; -1: the stream does it
-
-	written  place              // what is in the file
-	synced   place              // and on disk
-	settled  place              // replies to the writes before it may leave
-	size     int64              // of the file
-	writing  bool               // a goroutine writes: the loop only collects
-	flushing bool               // a goroutine flushes, and does nothing else
-	lastSync time.Duration      // when a flush began last
-	gone     bool               // given up
-	remarked int64              // time of the last remark of it, Unix s
-	history  replication.ReplID // of its last remark; "" none yet: see noteHistory
-	moved    bool               // whether a new remark is due: see noteHistory
-}
-
-// frame is a part of the stream that the file does not get: it changes no data, or a script
-// wants the file to have something else instead.
-type frame struct {
-	at replication.Offset
-	n  int
-}
-
-// place is how far an append-only file has come: in the stream, and in the writes that only the
-// files get.
-type place struct {
-	at       replication.Offset
-	inserted int // see appendOnly.inserted
-}
-
-func (p place) before(q place) bool { return p.at < q.at || p.inserted < q.inserted }
-
-const (
-	// aofDirect is how many bytes the loop writes itself: more may take long.
-	aofDirect = 256 << 10
-	// aofSlow is how long writes may wait for a busy disk before their clients wait too.
-	aofSlow = 2 * time.Second
-	// aofRetry is how long after a failure the next try comes.
-	aofRetry = time.Second
-)
-
-func (s *Server) initAppendOnly() {
-	s.aof = appendOnly{srv: s, disk: aof.Disk{}, result: make(chan aofResult, 8), doubts: firstDoubts, rewrites: aofHistory{took: -1}}
-	s.repl.Stream().OnFraming(s.aof.skip)
-}
-
-// open takes the folder that the configuration names.
-func (a *appendOnly) open() (err error) {
-	c := a.srv.cfg
-	a.folder, err = aof.Take(a.disk, filepath.Join(c.Dir, c.AppendDirname), c.AppendFilename)
+func (h aofHost) BeginBase(r *appendonly.Rewrite) error {
+	j, err := h.s.beginSnapshot()
+	if err == nil {
+		j.aof = r
+	}
 	return err
 }
 
-// follow begins to take the stream from now on into log; nil: it comes.
-func (a *appendOnly) follow(log *aof.Log) *tail {
-	stream := a.srv.repl.Stream()
-	stream.Activate()
-	at := stream.Offset()
-	cursor, ok := stream.Open(at)
-	if !ok {
-		panic("server: the end of the stream is not in it")
+func (h aofHost) GiveUpBase(r *appendonly.Rewrite) {
+	if j := h.s.snap.job; j != nil && j.aof == r {
+		j.giveUp()
 	}
-	here := place{at, a.inserted}
-	return &tail{cursor: cursor, log: log, written: here, synced: here, settled: here, db: a.srv.streamDB()}
+}
+
+func (h aofHost) Flushed(number int) (again int) {
+	for _, some := range [...][]*session{h.s.held.sessions, h.s.pendingOut} {
+		for _, c := range some {
+			again += b2i(c.flushed == number-1)
+			c.flushed = number
+		}
+	}
+	return again
+}
+
+func (h aofHost) DropWaiting() {
+	s := h.s
+	for _, c := range s.pendingOut { // replies of this turn, which no flush has held back yet
+		if !c.closed && c.isClient() {
+			s.hold(c)
+		}
+	}
+	if n := s.dropHeld(byLostWrite); n > 0 {
+		s.log.Warn().Int("clients", n).Msg("Clients are disconnected without a reply: their writes are not on disk")
+	}
+}
+
+// Synced tells clients in WAITAOF, and our master.
+func (h aofHost) Synced() {
+	s := h.s
+	s.checkWaiters()
+	if s.isReplica() {
+		s.repl.SendAck()
+		s.actReplication()
+	}
 }
 
 // streamDB is the database that the next bytes of the stream belong to; -1 if they begin
@@ -129,318 +80,43 @@ func (s *Server) streamDB() int {
 	return s.repl.Stream().DB()
 }
 
-// tails are the places in the stream that writes are taken from: one for the files that
-// count, one for those that a rewrite makes.
-func (a *appendOnly) tails() [2]*tail {
-	if a.rewrite != nil {
-		return [2]*tail{a.tail, a.rewrite.tail}
+// appendOnlyChanged acts on CONFIG SET appendonly.
+func (s *Server) appendOnlyChanged() error {
+	if !s.cfg.AppendOnly {
+		s.failLocalWaits()
 	}
-	return [2]*tail{a.tail}
+	return s.aof.Switch(s.running != nil && s.running.inExec)
 }
 
-// follows reports whether writes go to a file.
-func (a *appendOnly) follows() bool { return a.tails() != [2]*tail{} }
+// BGREWRITEAOF
+func (s *Server) cmdBGRewriteAOF(ctx *command.Ctx) error {
+	return s.aof.RewriteCommand(ctx.Out, sessionOf(ctx).inExec)
+}
 
-// skip notes n bytes of the stream that stay out.
-func (a *appendOnly) skip(at replication.Offset, n int) {
-	for _, t := range a.tails() {
-		if t != nil {
-			t.frames = append(t.frames, frame{at: at, n: n})
+// postponeRewrite makes room for another snapshot: a rewrite under way begins again later.
+func (s *Server) postponeRewrite() {
+	s.aof.Postpone()
+	if j := s.snap.job; j != nil && j.aof != nil {
+		j.abort()
+		s.snap.job = nil
+	}
+}
+
+// baseProducer is the work of the snapshot's goroutine when it is for the base.
+func (j *snapshotJob) baseProducer() func(ctx context.Context) (*os.File, error) {
+	enc, slow, write := j.encoder, j.srv.saveDelay(j.encoder), j.srv.aof.BaseWriter(j.aof)
+	return func(ctx context.Context) (*os.File, error) {
+		err := write(func(w io.Writer) error { return enc.Run(ctx, slow(ctx, w)) })
+		if err != nil {
+			enc.Abort(err) // where the file could not be opened
 		}
+		return nil, err
 	}
 }
 
-// insert appends b to the files, behind all that the stream has now. The stream does not get it.
-func (a *appendOnly) insert(b []byte) {
-	a.inserted++
-	for _, t := range a.tails() {
-		if t == nil {
-			continue
-		}
-		a.take(t)
-		if len(t.buf) == 0 {
-			t.since = a.srv.loop.TurnMono
-		}
-		t.buf = append(a.preface(t, t.buf), b...)
-		t.moved = true
+// rememberAppended keeps the note about the append-only file up to date: see package missing.
+func (s *Server) rememberAppended(atEnd bool) {
+	if s.loading == nil { // what is missing stays known
+		s.missing.Appended(s.aof.Complete(), s.aof.Was(), atEnd)
 	}
-}
-
-// step is the append-only file's part of a turn, before replies are written.
-func (a *appendOnly) step() {
-	if a.folder == nil {
-		return
-	}
-	a.collect()
-	shared := a.srv.sharesHistory()
-	for _, t := range a.tails() {
-		if t != nil && (t.cursor.Lag() > 0 || len(t.buf) > 0 || t.moved && shared || t == a.tail && a.owes()) {
-			a.take(t)
-			if t.moved && shared {
-				a.noteHistory(t, false)
-			}
-			a.write(t)
-		}
-	}
-}
-
-// dropWaiting closes the connections of clients whose replies wait for a file that cannot be
-// written: they must not be told that their writes are safe.
-func (a *appendOnly) dropWaiting() {
-	a.slow = false
-	if !a.always() || a.err != nil { // no reply waits for the file
-		return
-	}
-	for _, c := range a.srv.pendingOut { // replies of this turn, which no flush has held back yet
-		if !c.closed && c.class != classReplica && c.class != classMaster {
-			a.srv.hold(c)
-		}
-	}
-	n := a.srv.dropHeld(byLostWrite)
-	if n == 0 {
-		return
-	}
-	a.srv.log.Warn().Int("clients", n).Msg("Clients are disconnected without a reply: their writes are not on disk")
-}
-
-// take gets what is new in the stream.
-func (a *appendOnly) take(t *tail) {
-	began, from := len(t.buf), t.cursor.Pos()
-	add := func(p []byte) {
-		if len(p) > 0 && len(t.buf) == began {
-			t.buf = a.preface(t, t.buf)
-		}
-		t.buf = append(t.buf, p...)
-	}
-	for p := t.cursor.Next(); len(p) > 0; p = t.cursor.Next() {
-		if len(t.frames) > 0 {
-			f := &t.frames[0]
-			if f.at == t.cursor.Pos() {
-				n := min(len(p), f.n)
-				t.cursor.Advance(n)
-				f.at, f.n = f.at+replication.Offset(n), f.n-n
-				if f.n == 0 {
-					t.frames = t.frames[1:]
-				}
-				continue
-			}
-			p = p[:min(int64(len(p)), int64(f.at-t.cursor.Pos()))]
-		}
-		add(p)
-		t.cursor.Advance(len(p))
-	}
-	if began == 0 {
-		t.since = a.srv.loop.TurnMono
-	}
-	t.moved = t.moved || len(t.buf) > began || t.cursor.Pos() > from && !a.srv.isReplica()
-}
-
-// preface appends what goes before the writes of a turn: the time, where that is wanted,
-// and the database at the start of a file.
-func (a *appendOnly) preface(t *tail, b []byte) []byte {
-	if now := a.srv.loop.TurnWall / 1000; a.srv.cfg.AOFTimestampEnabled && now != t.remarked {
-		t.remarked = now
-		b = appendTime(b, now)
-	}
-	if t.db >= 0 {
-		b = appendSelect(b, t.db)
-		t.db = -1
-	}
-	return b
-}
-
-// appendTime appends the remark that tells when what follows was written, in Unix s.
-func appendTime(b []byte, now int64) []byte {
-	return append(strconv.AppendInt(append(b, "#TS:"...), now, 10), "\r\n"...)
-}
-
-// write gets what was taken into the file, unless a goroutine does that already.
-func (a *appendOnly) write(t *tail) {
-	switch {
-	case t.writing:
-		a.noticeDelay(t)
-		return
-	case t.log == nil || t == a.tail && a.err != nil:
-		return
-	case t == a.tail && a.always():
-		if !a.owes() || a.publishing() {
-			return
-		}
-		if len(t.buf) == 0 || !a.waitsForMore(a.srv.loop.Mono()-t.since) { // readers do not wait for more clients
-			a.start(a.jobOf(t, a.flushes()))
-		}
-		return
-	case len(t.buf) == 0:
-		return
-	case len(t.buf) > aofDirect || t.flushing: // a flush may hold up a write, too
-		a.start(a.jobOf(t, false))
-		return
-	}
-	start := a.srv.loop.Mono()
-	if err := t.log.WriteQuick(t.buf); err != nil {
-		a.writeFailed(t, err)
-		return
-	}
-	a.srv.noteLatency("aof-write", a.srv.loop.Mono()-start)
-	t.buf = t.buf[:0]
-	if cap(t.buf) > 4*aofDirect {
-		t.buf = nil
-	}
-	a.wrote(t, place{t.cursor.Pos(), a.inserted}, t.log.Size())
-}
-
-// always reports whether replies wait until their writes are on disk.
-func (a *appendOnly) always() bool {
-	return a.srv.cfg.AppendFsync == config.FsyncAlways && a.tail != nil
-}
-
-// owes reports whether there are writes that replies wait for.
-func (a *appendOnly) owes() bool {
-	return a.always() && (len(a.tail.buf) > 0 || a.tail.synced.before(a.tail.written) && a.flushes())
-}
-
-// flushes reports whether the file is flushed now: no-appendfsync-on-rewrite spares a disk
-// that is busy with a snapshot.
-func (a *appendOnly) flushes() bool {
-	return a.srv.cfg.AppendFsync != config.FsyncNo && !(a.srv.cfg.NoAppendFsyncOnRewrite && a.srv.snap.saving())
-}
-
-// wrote notes that the file has everything up to end, and its size.
-func (a *appendOnly) wrote(t *tail, end place, size int64) {
-	t.written, t.size = end, size
-	if a.timer == nil && a.srv.cfg.AppendFsync == config.FsyncEverySec {
-		due := t.lastSync + time.Second - a.srv.loop.Mono()
-		a.timer = a.srv.loop.After(max(due, 0), a.flush)
-	}
-}
-
-// flush brings the files to disk.
-func (a *appendOnly) flush() {
-	a.srv.loop.Cancel(a.timer)
-	a.timer = nil
-	again := false
-	for _, t := range a.tails() {
-		switch {
-		case t == nil || t.log == nil || !t.synced.before(t.written) || t == a.tail && a.err != nil:
-		case t.writing || t.flushing || !a.flushes():
-			again = true
-		default:
-			a.start(&aofJob{tail: t, end: t.written, sync: true})
-		}
-	}
-	if again {
-		a.timer = a.srv.loop.After(10*time.Millisecond, a.flush)
-	}
-}
-
-// hasten flushes the files again and again until what is before end is on disk.
-func (a *appendOnly) hasten(end replication.Offset) {
-	if a.tail == nil || a.err != nil || a.synced >= end || a.always() || !a.flushes() { // always: it is on its way
-		return
-	}
-	a.flush()
-	a.srv.loop.After(time.Millisecond, func() { a.hasten(end) })
-}
-
-// noticeDelay reports a disk that has kept writes waiting for too long. From then on their
-// clients wait, too: see holding.
-func (a *appendOnly) noticeDelay(t *tail) {
-	if t != a.tail || a.slow || a.always() || len(t.buf) == 0 || a.srv.loop.TurnMono-t.since < aofSlow {
-		return
-	}
-	a.slow = true
-	a.srv.stats.aofDelayed++
-	a.srv.log.Info().Msg("Asynchronous AOF fsync is taking too long (disk is busy?). " +
-		"Clients that write wait until the disk has taken what was written before.")
-}
-
-// buffered is how many bytes wait to be written.
-func (a *appendOnly) buffered() int {
-	if a.tail == nil {
-		return 0
-	}
-	return len(a.tail.buf)
-}
-
-// full reports whether an error says that there is no room: nothing was lost, and the same
-// file can go on when there is some.
-func full(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EFBIG)
-}
-
-// writeFailed refuses writes from now on. What could not be written is kept if the file
-// can still take it.
-func (a *appendOnly) writeFailed(t *tail, err error) {
-	if t != a.tail {
-		a.cancelRewrite(err)
-		return
-	}
-	if a.err == nil {
-		a.srv.log.Warn().Msgf("Error writing to the AOF file: %v", err)
-	}
-	a.fail(err)
-	if !full(err) {
-		a.abandon()
-	}
-}
-
-// syncFailed gives the file up: the system reports only once that it could not write something, so
-// a second flush that succeeds would prove nothing.
-func (a *appendOnly) syncFailed(t *tail, err error) {
-	if t != a.tail {
-		a.cancelRewrite(err)
-		return
-	}
-	a.srv.log.Warn().Msgf("Fail to fsync the AOF file: %v. It may be incomplete, so a new one is written", err)
-	a.fail(err)
-	a.abandon()
-}
-
-func (a *appendOnly) fail(err error) {
-	a.dropWaiting()
-	a.err, a.retryAt = err, a.srv.loop.Mono()+aofRetry
-	a.srv.refreshSaves()
-}
-
-// worksAgain lets writes in.
-func (a *appendOnly) worksAgain() {
-	if a.err == nil {
-		return
-	}
-	a.srv.log.Warn().Msg("AOF write error looks solved. The AOF file can be written again.")
-	a.err = nil
-	a.srv.refreshSaves()
-}
-
-// abandon leaves the files as they are, until a rewrite makes new ones.
-func (a *appendOnly) abandon() {
-	a.closeTail(a.tail)
-	a.tail = nil
-}
-
-// closeTail gives up a place in the stream. A goroutine that has its file closes that at
-// the end.
-func (a *appendOnly) closeTail(t *tail) {
-	if t == nil || t.gone {
-		return
-	}
-	t.cursor.Close()
-	t.gone = true
-	if t.log != nil && !t.writing && !t.flushing {
-		t.log.Close()
-	}
-}
-
-// cron tries again what failed, and starts rewrites that are due.
-func (a *appendOnly) cron() {
-	a.rememberAppended(false)
-	if a.folder == nil && !a.rewrites.scheduled { // BGREWRITEAOF works without appendonly, too
-		return
-	}
-	now := a.srv.loop.Mono()
-	if t := a.tail; a.err != nil && t != nil && !t.writing && now >= a.retryAt {
-		a.retryAt = now + aofRetry
-		a.start(a.jobOf(t, true))
-	}
-	a.rewriteCron(now)
 }

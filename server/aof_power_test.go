@@ -50,7 +50,7 @@ func startFrail(t *testing.T, disk aof.FS, change func(*config.Config)) *frailSe
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.srv, s.aof.disk = s, disk
+	f.srv, s.aof.Disk = s, disk
 	ctx, stop := context.WithCancel(context.Background())
 	f.stop = stop
 	go func() {
@@ -165,7 +165,7 @@ func TestHastenedFlush(t *testing.T) {
 			if got, err := c.ask("RPUSH numbers x"); err != nil || got != ":"+strconv.Itoa(i+1) {
 				t.Fatal(got, err)
 			}
-			if err := f.srv.loop.Do(func() error { f.srv.aof.hasten(f.srv.repl.Stream().Offset()); return nil }); err != nil {
+			if err := f.srv.loop.Do(func() error { f.srv.aof.Hasten(f.srv.repl.Stream().Offset()); return nil }); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(20 * time.Millisecond)
@@ -188,7 +188,7 @@ func TestFailingDisk(t *testing.T) {
 		for _, run := range []struct {
 			policy config.AppendFsync
 			writes int // before it fails; after some the loop flushes itself
-		}{{config.FsyncAlways, 3}, {config.FsyncAlways, 2 * firstDoubts}, {config.FsyncEverySec, 3}} {
+		}{{config.FsyncAlways, 3}, {config.FsyncAlways, 16}, {config.FsyncEverySec, 3}} {
 			t.Run(fmt.Sprint(name, run), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					disk := frail.New("/data")

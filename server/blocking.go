@@ -52,7 +52,7 @@ func (c *session) MayWait() bool {
 }
 
 // Wrote implements command.Client.
-func (c *session) Wrote() { c.written.at = c.srv.repl.Stream().Offset() }
+func (c *session) Wrote() { c.written.At = c.srv.repl.Stream().Offset() }
 
 // block stops executing for this session until unblock.
 func (c *session) block(b *blocked) {

@@ -156,10 +156,7 @@ func (s *Server) serveBusy() {
 // are answered once the disk and the other copies have their writes. They do not wait for the script.
 func (s *Server) answerOthers() {
 	s.noLoss.step()
-	s.aof.step()
-	if s.aof.timer != nil { // timers do not run while the script does
-		s.aof.flush()
-	}
+	s.aof.StepInScript()
 	s.flushOutputs()
 	s.release()
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/acl"
 	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/replies"
 )
 
 // clientCommands: https://redis.io/docs/latest/commands/?group=connection (CLIENT …)
@@ -167,7 +168,7 @@ func (c *session) describe(b []byte) []byte {
 	if c.replica != nil {
 		behind = int(c.replica.Pending())
 	}
-	first := min(c.pendingBytes(), replyBufferMax)
+	first := min(c.pendingBytes(), replies.BufferMax)
 	more := c.pendingBytes() - first + behind
 	now := c.srv.loop.TurnWall
 	return fmt.Appendf(b, "id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d"+
@@ -175,8 +176,8 @@ func (c *session) describe(b []byte) []byte {
 		" events=%s cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s",
 		c.id, c.addr(), c.localAddr(), fd, c.said.Name, c.age(), (now-c.lastActive)/1000, c.flagLetters(),
 		c.ctx.DBIndex, c.subs.Of(port.Channels), c.subs.Of(port.Patterns), c.subs.Of(port.Shards),
-		multi, len(c.watches), qbuf, qfree, c.argumentMemory(), c.multi.memory(), c.fit.size, c.fit.peak,
-		first, (more+replyBufferMax-1)/replyBufferMax, more, c.memory()+behind,
+		multi, len(c.watches), qbuf, qfree, c.argumentMemory(), c.multi.memory(), c.fit.Size, c.fit.Peak,
+		first, (more+replies.BufferMax-1)/replies.BufferMax, more, c.memory()+behind,
 		events, cmd, user, c.tracks.Redir(), proto, c.said.LibName, c.said.LibVer)
 }
 

@@ -123,11 +123,11 @@ func (c *session) CameByTLS() bool {
 
 func (c *session) AwaitDisk(timeout time.Duration) error {
 	s := c.srv
-	if s.aof.tail == nil || !s.aof.flushes() {
+	if !s.aof.Complete() || !s.aof.Flushes() {
 		c.out.Status("OK") // the user does without
 		return nil
 	}
-	w := &waiter{c: c, offset: c.written.at, aof: true, local: 1}
-	s.aof.hasten(w.offset)
+	w := &waiter{c: c, offset: c.written.At, aof: true, local: 1}
+	s.aof.Hasten(w.offset)
 	return s.wait(&c.ctx, w, timeout)
 }

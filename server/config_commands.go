@@ -75,7 +75,7 @@ func (s *Server) cmdConfigResetStat(ctx *command.Ctx) error {
 	s.stats = stats{peakMemory: s.stats.peakMemory, lazyFreedBefore: data.LazyFreed, expiredPartsBefore: data.ExpiredParts,
 		evictedScriptsBefore: s.code.Engine.Memory().Evicted}
 	s.lookups = command.Lookups{}
-	s.evicting.over = false
+	s.evicting.over, s.aof.Delayed = false, 0
 	s.repl.ResetStats()
 	s.table.Each(func(cmd *command.Command) { cmd.Stats.Reset() })
 	ctx.Out.Status("OK")

@@ -42,7 +42,8 @@ func (s *Server) cron() {
 	s.limitCaches()
 	s.sampleRates()
 	s.saveCron()
-	s.aof.cron()
+	s.rememberAppended(false)
+	s.aof.Cron()
 	s.tellLoading()
 	s.collector.Tune(s.space.Stats(), s.cfg.MaxMemory)
 	s.flushEffects()
@@ -53,7 +54,7 @@ func (s *Server) everySecond() {
 		return
 	}
 	s.sampleMemory()
-	s.spareOut.trim()
+	s.spareOut.Trim()
 	s.collector.TidyWhenQuiet(s.stats.commands)
 	s.refreshSecrets()
 	s.dismissStrangers()

@@ -56,7 +56,7 @@ func (s *Server) cmdFlushAll(ctx *command.Ctx) error {
 	}
 	s.deleteAll(async)
 	ctx.Effect(ctx.Args...)
-	s.dataAccepted()
+	s.missing.Accepted()
 	s.saveFlushed()
 	ctx.Out.Status("OK")
 	return nil

@@ -7,6 +7,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/debugging"
 )
 
 // crashRows are the subcommands of DEBUG that end the process, for those who want to see
@@ -15,7 +16,7 @@ func (s *Server) crashRows() []command.Row {
 	crash := func(sig syscall.Signal, why string) func(*command.Ctx) error {
 		return func(ctx *command.Ctx) error {
 			if len(ctx.Args) != 2 {
-				return debugUnknown(ctx)
+				return debugging.Unknown(ctx)
 			}
 			s.log.Error().Msg(why)
 			return s.crash(sig)

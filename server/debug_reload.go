@@ -1,14 +1,10 @@
 package server
 
 import (
-	"errors"
-	"io/fs"
-	"path/filepath"
-
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/debugging"
 	"github.com/vedette-ha/vedette/server/loader"
-	"github.com/vedette-ha/vedette/server/persist/aof"
 )
 
 // DEBUG RELOAD [MERGE] [NOFLUSH] [NOSAVE]
@@ -47,33 +43,13 @@ func (s *Server) cmdDebugReload(ctx *command.Ctx) error {
 	return nil
 }
 
-// present are the files with the data set as it is now; without appendonly those that it or
-// BGREWRITEAOF has left.
-func (a *appendOnly) present() ([]loader.Part, error) {
-	switch {
-	case a.tail != nil:
-		return a.parts(), a.flushNow()
-	case a.srv.cfg.AppendOnly:
-		return nil, errors.New("a rewrite has yet to complete it")
-	}
-	c := a.srv.cfg
-	folder, err := aof.Open(a.disk, filepath.Join(c.Dir, c.AppendDirname), c.AppendFilename)
-	if err == nil && folder.Empty() {
-		err = fs.ErrNotExist
-	}
-	if err != nil {
-		return nil, err
-	}
-	return partsOf(a.disk, folder), nil
-}
-
 // DEBUG LOADAOF
 func (s *Server) cmdDebugLoadAOF(ctx *command.Ctx) error {
 	if len(ctx.Args) != 2 {
-		return debugUnknown(ctx)
+		return debugging.Unknown(ctx)
 	}
 	s.postponeRewrite()
-	parts, err := s.aof.present()
+	parts, err := s.aof.Present()
 	if err != nil {
 		s.log.Warn().Msgf("The append-only file cannot be loaded: %v", err)
 		return errLoadAOF

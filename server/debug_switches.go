@@ -5,13 +5,15 @@ import (
 	"math/bits"
 	"strings"
 
-	"github.com/vedette-ha/vedette/internal/glob"
+	"github.com/vedette-ha/vedette/internal/conf"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/debugging"
+	"github.com/vedette-ha/vedette/server/replies"
 )
 
-// debugging is what DEBUG has switched.
-type debugging struct {
+// switches are what DEBUG has switched.
+type switches struct {
 	cronPaused        bool
 	fixedReplyBuffers bool
 	replyPeakPeriod   int64 // ms; negative: for ever
@@ -29,7 +31,7 @@ func debugOn(arg []byte) bool {
 func debugSwitch(set func(on bool)) func(*command.Ctx) error {
 	return func(ctx *command.Ctx) error {
 		if len(ctx.Args) != 3 {
-			return debugUnknown(ctx)
+			return debugging.Unknown(ctx)
 		}
 		set(debugOn(ctx.Args[2]))
 		ctx.Out.Status("OK")
@@ -52,20 +54,6 @@ func (s *Server) debugSwitches() []command.Row {
 	}
 }
 
-// DEBUG STRINGMATCH-LEN length pattern
-func cmdDebugStringMatch(ctx *command.Ctx) error {
-	if len(ctx.Args) != 4 {
-		return debugUnknown(ctx)
-	}
-	n, ok := resp.ParseInt(ctx.Args[2])
-	if !ok || n < 0 || n > ctx.Opt.ProtoMaxBulkLen {
-		return resp.ErrNotInteger
-	}
-	text := strings.Repeat("a", int(n))
-	ctx.Out.Int(int64(b2i(glob.Match(ctx.Args[3], text))))
-	return nil
-}
-
 // The sizes, as powers of two, of the sessions that share a line of DEBUG
 // CLIENT-EVICTION.
 const (
@@ -76,7 +64,7 @@ const (
 // DEBUG CLIENT-EVICTION
 func (s *Server) cmdDebugClientEviction(ctx *command.Ctx) error {
 	if len(ctx.Args) != 2 {
-		return debugUnknown(ctx)
+		return debugging.Unknown(ctx)
 	}
 	if s.cfg.MaxMemoryClients == 0 {
 		return resp.Errorf("ERR maxmemory-clients is disabled.")
@@ -108,14 +96,48 @@ func (s *Server) cmdDebugClientEviction(ctx *command.Ctx) error {
 	return nil
 }
 
-// DEBUG CONFIG-REWRITE-FORCE-ALL
-func (s *Server) cmdDebugRewriteAll(ctx *command.Ctx) error {
-	if len(ctx.Args) != 2 {
-		return debugUnknown(ctx)
+// DEBUG REPLYBUFFER PEAK-RESET-TIME NEVER | RESET | milliseconds
+// DEBUG REPLYBUFFER RESIZING 0 | 1
+func (s *Server) cmdDebugReplyBuffer(ctx *command.Ctx) error {
+	if len(ctx.Args) != 4 {
+		return debugging.Unknown(ctx)
 	}
-	if err := s.cfg.RewriteAll(); err != nil {
-		return resp.Errorf("ERR CONFIG-REWRITE-FORCE-ALL failed: %s", err)
+	value := ctx.Args[3]
+	switch strings.ToUpper(string(ctx.Args[2])) {
+	case "PEAK-RESET-TIME":
+		switch n, ok := resp.ParseInt(value); {
+		case resp.Is(value, "NEVER"):
+			s.debug.replyPeakPeriod = -1
+		case resp.Is(value, "RESET"):
+			s.debug.replyPeakPeriod = replies.PeakPeriod
+		case ok:
+			s.debug.replyPeakPeriod = n
+		default:
+			return resp.ErrNotInteger
+		}
+	case "RESIZING":
+		s.debug.fixedReplyBuffers = !debugOn(value)
+	default:
+		return debugging.Unknown(ctx)
 	}
+	ctx.Out.Status("OK")
+	return nil
+}
+
+// plainThresholdMax keeps elements well below what the length of a listpack can say.
+const plainThresholdMax = 1<<32 - 1<<20
+
+// DEBUG QUICKLIST-PACKED-THRESHOLD size
+func (s *Server) cmdDebugPlainThreshold(ctx *command.Ctx) error {
+	if len(ctx.Args) != 3 {
+		return debugging.Unknown(ctx)
+	}
+	n, err := conf.ParseMemory(string(ctx.Args[2]))
+	if err != nil || n > plainThresholdMax {
+		return resp.Errorf("ERR argument must be a memory value bigger than 1 and smaller than 4gb")
+	}
+	s.listLarge = int(n)
+	s.opt.ListLarge = s.listLarge
 	ctx.Out.Status("OK")
 	return nil
 }

@@ -72,9 +72,9 @@ func (c *session) runOnce(cmd *command.Command, args [][]byte, err error) {
 		}
 		wrote := s.flushEffects()
 		if wrote {
-			c.written.at = s.repl.Stream().Offset()
+			c.written.At = s.repl.Stream().Offset()
 		}
-		c.written.inserted = s.aof.inserted
+		c.written.Inserted = s.aof.Inserted
 		if s.noLoss.leads {
 			s.noLoss.executed(c, cmd, wrote)
 		}

@@ -15,18 +15,6 @@
 // FT.* are in package indexes, SLOWLOG and LATENCY in package slow. Those about the server and its clients
 // are here, in the file of their subject. Package config has the directives.
 //
-// # The append-only file
-//
-// Package persist/aof has the files; aof*.go say what goes into them, and when. A tail is a cursor in
-// the replication stream that feeds the increment that grows. It leaves PING and GETACK out, adds the
-// writes that clients of a writable replica make, and begins each file with a SELECT. Remarks in the
-// file tell how far the stream had come (aof.StreamPos).
-//
-// A rewrite begins a snapshot and a new increment, with a tail of its own, in the same turn. Writes go
-// to both increments until the snapshot is the new base; then one new manifest replaces all older
-// files. Work that could hold up the loop is an aofJob: a goroutine has the file, and the loop only
-// collects until it is back.
-//
 // # Loading
 //
 // Package loader reads files on two goroutines: one decodes them, one builds the large collections. The

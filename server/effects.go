@@ -3,9 +3,9 @@ package server
 import (
 	"bytes"
 	"slices"
-	"strconv"
 
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/server/persist/aof"
 )
 
 // effects collects the writes that replicas and the append-only file get for the command (or
@@ -38,7 +38,7 @@ type writes struct {
 
 func (w *writes) add(db int, args [][]byte) {
 	if w.db != db {
-		w.buf = appendSelect(w.buf, db)
+		w.buf = aof.AppendSelect(w.buf, db)
 		w.db = db
 	}
 	w.buf = resp.AppendCommand(w.buf, args...)
@@ -75,10 +75,10 @@ func (s *Server) propagate(to audience, db int, args ...[]byte) {
 		}
 		to &= toFile
 	}
-	if to&toReplicas != 0 && !s.aof.follows() {
+	if to&toReplicas != 0 && !s.aof.Follows() {
 		to = toAll
 	}
-	if to == 0 || to == toFile && !s.aof.follows() {
+	if to == 0 || to == toFile && !s.aof.Follows() {
 		return
 	}
 	if e.count == 0 {
@@ -113,7 +113,7 @@ func (s *Server) feeding() bool { return s.repl.Stream().Active() && !s.isReplic
 // keepsOwn reports whether this is a replica with an append-only file and a write of its own:
 // of a client, where replicas are writable, or for lack of memory. Nobody else hears of it.
 func (s *Server) keepsOwn() bool {
-	return s.isReplica() && !s.replaying && s.aof.follows() && (s.running == nil || s.running.class != classMaster)
+	return s.isReplica() && !s.replaying && s.aof.Follows() && (s.running == nil || s.running.class != classMaster)
 }
 
 // flushEffects hands what was collected to the stream, once no command runs, and
@@ -144,7 +144,7 @@ func (s *Server) flushEffects() bool {
 		s.wakeReplicas()
 	}
 	if e.apart != nil && stream.Offset() > from {
-		s.aof.skip(from, int(stream.Offset()-from))
+		s.aof.Skip(from, int(stream.Offset()-from))
 	}
 	e.apart = nil
 	e.count, e.changes = 0, false
@@ -164,11 +164,7 @@ func (s *Server) insertApart() {
 		file = slices.Concat(streamMulti, file, streamExec)
 	}
 	if db := e.told.db; db >= 0 && db != e.apart.db {
-		file = appendSelect(file, db)
+		file = aof.AppendSelect(file, db)
 	}
-	s.aof.insert(file)
-}
-
-func appendSelect(b []byte, db int) []byte {
-	return resp.AppendCommand(b, []byte("SELECT"), strconv.AppendInt(nil, int64(db), 10))
+	s.aof.Insert(file)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/memory"
 )
 
 // ask sends a command in the inline form and returns the first line of the reply.
@@ -127,7 +128,7 @@ func TestCollectionsCountForTheLimit(t *testing.T) {
 				t.Errorf("%s: %d evicted", grow, n)
 			}
 			w.ask("FLUSHALL")
-			if used := w.infoInt("used_memory"); used > startupBytes+200<<10 {
+			if used := w.infoInt("used_memory"); used > memory.Startup+200<<10 {
 				t.Errorf("%s: %d bytes used without keys", grow, used)
 			}
 		})

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/vedette-ha/vedette/replication"
+	"github.com/vedette-ha/vedette/server/appendonly"
 )
 
 // holding is the sessions whose output may not leave yet.
@@ -21,11 +22,13 @@ type holding struct {
 // everything is an offset that no stream reaches.
 const everything replication.Offset = math.MaxInt64
 
-// allOfIt is a place that no append-only file reaches.
-var allOfIt = place{everything, math.MaxInt}
-
 // holds reports whether the output of c has to wait.
-func (s *Server) holds(c *session) bool { return s.aof.holds(c) || s.noLoss.leads && s.noLoss.holds(c) }
+func (s *Server) holds(c *session) bool {
+	return c.isClient() && s.aof.Holds(c.written) || s.noLoss.leads && s.noLoss.holds(c)
+}
+
+// isClient reports whether the session is neither a replica nor our master.
+func (c *session) isClient() bool { return c.class != classReplica && c.class != classMaster }
 
 // hold keeps the output of c until it is safe.
 func (s *Server) hold(c *session) {
@@ -43,7 +46,7 @@ func (s *Server) rests() replication.Offset {
 }
 
 func (h *holding) add(c *session, at replication.Offset) {
-	c.due, c.rests, c.heldAt = c.outputEnd(), place{at, c.srv.aof.inserted}, c.srv.loop.TurnMono
+	c.due, c.rests, c.heldAt = c.outputEnd(), appendonly.Place{At: at, Inserted: c.srv.aof.Inserted}, c.srv.loop.TurnMono
 	h.sessions = append(h.sessions, c)
 }
 
@@ -52,10 +55,10 @@ func (s *Server) release() {
 	if len(s.held.sessions) == 0 {
 		return
 	}
-	safe := s.aof.safe()
-	safe.at = min(safe.at, s.noLoss.safe())
+	safe := s.aof.Safe()
+	safe.At = min(safe.At, s.noLoss.safe())
 	n := 0
-	for n < len(s.held.sessions) && (s.held.sessions[n].closed || !safe.before(s.held.sessions[n].rests)) {
+	for n < len(s.held.sessions) && (s.held.sessions[n].closed || !safe.Before(s.held.sessions[n].rests)) {
 		n++
 	}
 	if n == 0 {
@@ -113,29 +116,4 @@ func (s *Server) dropHeld(why ending) (dropped int) {
 		dropped++
 	}
 	return dropped
-}
-
-// holds reports whether the output of c waits for the append-only file.
-func (a *appendOnly) holds(c *session) bool {
-	if a.tail == nil || a.err != nil || c.class == classReplica || c.class == classMaster {
-		return false
-	}
-	return a.always() && (a.tail.writing || a.owes() || a.publishing()) || a.slow && a.tail.written.before(c.written)
-}
-
-// safe is how much the file has, as far as answers wait for that.
-func (a *appendOnly) safe() place {
-	t := a.tail
-	switch {
-	case t == nil || a.err != nil:
-		return allOfIt
-	case !a.always():
-		if a.slow {
-			return t.written
-		}
-		return allOfIt
-	case t.writing || a.owes() || a.publishing() || t.cursor.Lag() > 0:
-		return t.settled
-	}
-	return allOfIt
 }

@@ -135,7 +135,7 @@ func (s *Server) endLoading(err error) {
 	out := loaded{Result: result, commands: l.player.ran, took: s.loop.Mono() - l.began}
 	s.save.loadedKeys, s.save.loadExpired = out.Keys, out.Expired
 	if err == nil {
-		s.dataAccepted()
+		s.missing.Accepted()
 		s.logLoaded(out)
 	}
 	l.done(out, s.forLog(err))

@@ -2,11 +2,14 @@ package server
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/loader"
+	"github.com/vedette-ha/vedette/server/persist/aof"
 )
 
 // maxCollectedDels bounds what is kept of DELs while loading, in bytes.
@@ -23,6 +26,67 @@ func (s *Server) failAtStart(err error) {
 	s.loop.Stopped = true
 }
 
+// loadAtStart loads the data set from its files, if there are any, and calls ready when
+// it is there. Clients are answered meanwhile, as far as that goes. Files that cannot be
+// loaded end the server, and are left as they are.
+func (s *Server) loadAtStart(ready func()) {
+	if !s.cfg.AppendOnly {
+		s.loadSnapshotAtStart(ready)
+		return
+	}
+	switch parts, goOn, err := s.aof.Find(); {
+	case err != nil:
+		s.failAtStart(err)
+	case goOn != nil:
+		s.loadAppended(parts, goOn, ready)
+	default:
+		s.missing.InsteadOfAppended()
+		s.loadSnapshotAtStart(func() {
+			if err := s.aof.Found(s.save.loadedFrom); err != nil {
+				s.failAtStart(fmt.Errorf("begin the append-only file: %w", err))
+				return
+			}
+			ready()
+		})
+	}
+}
+
+// loadAppended loads the append-only file. then opens it for what comes next.
+func (s *Server) loadAppended(parts []loader.Part, then func(cut *aof.Error) error, ready func()) {
+	if !s.cfg.ReplicaOf.IsZero() { // not a master even for the time of loading
+		s.repl.FollowAfterLoad(s.cfg.ReplicaOf.Host, s.cfg.ReplicaOf.Port)
+	}
+	from := loader.Source{Path: filepath.Dir(parts[0].Path), AppendOnly: parts, KeepExpired: true}
+	s.load(loadOptions{Source: from}, func(l loaded, err error) {
+		if err != nil {
+			s.failAtStart(err)
+			return
+		}
+		s.logCut(l.Cut, parts)
+		s.restoreHistory(&l)
+		if l.Keys == 0 && l.commands == 0 {
+			s.missing.EmptyAppended()
+		}
+		if err := then(l.Cut); err != nil {
+			s.failAtStart(fmt.Errorf("go on with the append-only file: %w", err))
+			return
+		}
+		s.log.Info().Msgf("DB loaded from append only file: %.3f seconds", l.took.Seconds())
+		ready()
+	})
+}
+
+// logCut tells what is lost at the end of the last file, in Redis's words.
+func (s *Server) logCut(cut *aof.Error, parts []loader.Part) {
+	if cut == nil {
+		return
+	}
+	name := parts[len(parts)-1].Name
+	s.log.Warn().Msgf("!!! Warning: short read while loading the AOF file %s!!!", name)
+	s.log.Warn().Msgf("!!! Truncating the AOF %s at offset %d !!! (%s)", name, cut.Offset, cut.Reason)
+	s.log.Warn().Msgf("AOF %s loaded anyway because aof-load-truncated is enabled", name)
+}
+
 // loadSnapshotAtStart is loadAtStart for the RDB file.
 func (s *Server) loadSnapshotAtStart(ready func()) {
 	o := loader.Source{Path: s.rdbPath(), KeepExpired: !s.cfg.ReplicaOf.IsZero()}
@@ -30,7 +94,7 @@ func (s *Server) loadSnapshotAtStart(ready func()) {
 		o.CollectDels = int(min(s.cfg.ReplBacklogSize, maxCollectedDels))
 	}
 	if _, err := os.Stat(o.Path); errors.Is(err, fs.ErrNotExist) {
-		s.missesData()
+		s.missing.NoFile()
 		ready()
 		return
 	}

@@ -46,7 +46,7 @@ func (s *Server) runTurns(ctx context.Context) error {
 		s.stepEviction()    // the last to change keys
 		s.tellBroadcasts()  // so this names each key that has changed
 		s.noLoss.step()     // after the last read: it asks the copies to confirm what reads rest on, too
-		s.aof.step()        // before output: no reply may be ahead of the file
+		s.aof.Step()        // before output: no reply may be ahead of the file
 		s.endDoomed()       // before output: they get none
 		s.flushOutputs()    // holds back what is not safe yet
 		s.release()         // after it: replicas work on what is new while this writes

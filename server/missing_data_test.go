@@ -68,7 +68,7 @@ func TestMissingAppendOnlyFile(t *testing.T) {
 func TestNothingIsMissingAfterASynchronization(t *testing.T) {
 	dir := t.TempDir()
 	text := []byte("7 1700000000 dump.rdb\n")
-	if err := os.WriteFile(filepath.Join(dir, rememberedName), text, 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "vedette-data"), text, 0o644); err != nil {
 		t.Fatal(err)
 	}
 	n := ours(t, func(c *config.Config) { c.Dir = dir })

@@ -229,7 +229,7 @@ func (n *noLoss) closeOverdue() {
 		if s.loop.TurnMono-c.heldAt < limit {
 			break
 		}
-		if !c.closed && c.rests.at > safe {
+		if !c.closed && c.rests.At > safe {
 			c.close(byUnconfirmed)
 			closed++
 		}

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/vedette-ha/vedette/internal/endpoint"
+	"github.com/vedette-ha/vedette/server/replies"
 )
 
 // queueOutput makes the end of this turn write the session's output.
@@ -104,7 +105,7 @@ func (c *session) borrowOutput() {
 	default:
 		return
 	}
-	c.out.Buf = c.srv.spareOut.take(c.fit.room())
+	c.out.Buf = c.srv.spareOut.Take(c.fit.Room())
 }
 
 // fill adds a buffer to those to which nothing is added.
@@ -112,7 +113,7 @@ func (c *session) fill(buf []byte) {
 	c.full.bufs = append(c.full.bufs, buf)
 	c.full.bytes += len(buf)
 	c.full.room += cap(buf)
-	c.fit.note(len(buf))
+	c.fit.Note(len(buf))
 }
 
 // firstOutput is the buffer that is written next.
@@ -137,7 +138,7 @@ func (c *session) dropFull() {
 // releaseOutput hands an emptied buffer to the session that writes next, so that an idle
 // session holds none.
 func (c *session) releaseOutput() {
-	c.fit.note(len(c.out.Buf))
+	c.fit.Note(len(c.out.Buf))
 	buf := c.out.Buf
 	c.out.Buf = nil
 	if len(c.full.bufs) == 0 {
@@ -148,7 +149,7 @@ func (c *session) releaseOutput() {
 
 // roomFor returns an empty buffer for n bytes.
 func (s *Server) roomFor(n int) []byte {
-	if buf := s.spareOut.large(n); buf != nil {
+	if buf := s.spareOut.Large(n); buf != nil {
 		return buf
 	}
 	return s.space.Large(n)
@@ -156,7 +157,7 @@ func (s *Server) roomFor(n int) []byte {
 
 // recycle keeps a buffer for others, if there are not enough.
 func (s *Server) recycle(buf []byte) {
-	if !s.spareOut.put(buf) {
+	if !s.spareOut.Put(buf) {
 		s.collector.Drop(cap(buf))
 	}
 }
@@ -183,11 +184,11 @@ func (c *session) pendingBytes() int { return c.outputEnd() - c.sent }
 // that fits into the session's first buffer does not count, and the rest counts as one block at least.
 // So the client that sets a very small limit still gets its OK.
 func (c *session) limitedBytes() uint64 {
-	n := c.pendingBytes() - c.fit.size
+	n := c.pendingBytes() - c.fit.Size
 	if n <= 0 {
 		return 0
 	}
-	return uint64(max(n, replyBufferMax))
+	return uint64(max(n, replies.BufferMax))
 }
 
 // checkOutputLimit closes a session over client-output-buffer-limit.
@@ -236,4 +237,18 @@ func (c *session) doom(why ending) {
 		c.doomed = why
 		c.srv.doomed = append(c.srv.doomed, c)
 	}
+}
+
+// fitReplyBuffer is done for each session about once a second.
+func (s *Server) fitReplyBuffer(c *session) {
+	if s.debug.fixedReplyBuffers {
+		return
+	}
+	switch c.fit.Adjust() {
+	case -1:
+		s.stats.replyShrinks++
+	case 1:
+		s.stats.replyExpands++
+	}
+	c.fit.Forget(s.loop.TurnWall, s.debug.replyPeakPeriod, c.outputEnd())
 }

@@ -28,7 +28,6 @@ type saves struct {
 
 	loadedKeys, loadExpired int    // by the last load
 	loadedFrom              string // the RDB file of the start; "" none
-	missing                 string // a file with data that the start lacked; "" none
 }
 
 // saveRetrySeconds is how long after a failure the save points try again.
@@ -63,8 +62,8 @@ func (s *Server) refreshSaves() {
 	switch {
 	case s.save.failed && s.cfg.StopWritesOnBGSaveError && len(s.cfg.SavePoints) > 0:
 		s.save.stops = resp.ErrBGSave
-	case s.aof.err != nil:
-		why, known := errno.Text(s.aof.err)
+	case s.aof.Err() != nil:
+		why, known := errno.Text(s.aof.Err())
 		if !known {
 			why = "see the log"
 		}
@@ -142,7 +141,7 @@ func (s *Server) saved(j *snapshotJob, err error) {
 		s.save.lastSave = s.loop.TurnWall / 1000
 		s.save.failed = false
 		if j.sync == nil || !s.dropsSyncFiles() {
-			s.rememberSaved()
+			s.missing.Saved()
 		}
 	case errors.Is(err, persist.ErrAborted), errors.Is(err, context.Canceled):
 		s.log.Warn().Msg("Background saving aborted")
@@ -216,7 +215,7 @@ func (s *Server) savedNow(err error) error {
 	s.dirty = 0
 	s.save.lastSave = s.loop.TurnWall / 1000
 	s.save.failed = false
-	s.rememberSaved()
+	s.missing.Saved()
 	s.refreshSaves()
 	return nil
 }

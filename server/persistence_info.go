@@ -22,54 +22,35 @@ func (s *Server) infoPersistence(b []byte) []byte {
 		"rdb_changes_since_last_save", s.dirty,
 		"rdb_bgsave_in_progress", b2i(s.snap.saving() && s.snap.job.aof == nil),
 		"rdb_last_save_time", s.save.lastSave,
-		"rdb_last_bgsave_status", status(!s.save.failed),
+		"rdb_last_bgsave_status", info.Status(!s.save.failed),
 		"rdb_last_bgsave_time_sec", s.save.lastTook,
 		"rdb_current_bgsave_time_sec", s.snap.seconds(s.loop.Mono()),
 		"rdb_saves", s.stats.rdbSaves,
 		"rdb_last_cow_size", 0,
 		"rdb_last_load_keys_expired", s.save.loadExpired,
 		"rdb_last_load_keys_loaded", s.save.loadedKeys,
-		"aof_enabled", b2i(s.cfg.AppendOnly),
-		"aof_rewrite_in_progress", b2i(s.aof.rewrite != nil),
-		"aof_rewrite_scheduled", b2i(s.aof.rewrites.scheduled),
-		"aof_last_rewrite_time_sec", s.aof.rewrites.took,
-		"aof_current_rewrite_time_sec", s.aof.rewriteSeconds(),
-		"aof_last_bgrewrite_status", status(!s.aof.rewrites.failed),
-		"aof_rewrites", s.aof.rewrites.count,
-		"aof_rewrites_consecutive_failures", s.aof.rewrites.failures,
-		"aof_last_write_status", status(s.aof.err == nil),
+	)
+	b = info.Append(s.aof.AppendInfo(b),
 		"aof_last_cow_size", 0,
 		"module_fork_in_progress", 0,
 		"module_fork_last_cow_size", 0,
 	)
-	if s.save.missing != "" {
-		b = info.Append(b, "vedette_started_without", s.save.missing)
+	if s.missing.File != "" {
+		b = info.Append(b, "vedette_started_without", s.missing.File)
 	}
 	if s.cluster != nil && s.cluster.FileFails() {
-		b = info.Append(b, "nodes_conf_last_write_status", status(false))
+		b = info.Append(b, "nodes_conf_last_write_status", info.Status(false))
 	}
 	if s.keepsFiles() && s.room.free >= 0 {
 		b = info.Append(b, "dir_free_bytes", s.room.free)
 	}
 	if s.cfg.AppendOnly {
-		b = s.aof.appendInfo(b)
+		b = s.aof.AppendSizes(b)
 	}
 	if s.loading != nil {
 		b = s.loading.appendInfo(b, s.loop.Mono())
 	}
 	return b
-}
-
-// appendInfo adds the fields of an append-only file that is on.
-func (a *appendOnly) appendInfo(b []byte) []byte {
-	return info.Append(b,
-		"aof_current_size", a.size(),
-		"aof_base_size", a.rewrites.sizeAfter,
-		"aof_pending_rewrite", b2i(a.folder != nil && a.tail == nil && a.rewrite == nil),
-		"aof_buffer_length", a.buffered(),
-		"aof_pending_bio_fsync", b2i(a.tail != nil && a.tail.flushing),
-		"aof_delayed_fsync", a.srv.stats.aofDelayed,
-	)
 }
 
 // appendInfo adds how far a load has come.
@@ -113,20 +94,4 @@ func (s *snapshots) seconds(now time.Duration) int64 {
 		return -1
 	}
 	return int64((now - s.job.began) / time.Second)
-}
-
-// rewriteSeconds is the same for the rewrite of the append-only file.
-func (a *appendOnly) rewriteSeconds() int64 {
-	if a.rewrite == nil {
-		return -1
-	}
-	return int64((a.srv.loop.Mono() - a.rewrites.began) / time.Second)
-}
-
-// status is INFO's word for how something ended.
-func status(ok bool) string {
-	if ok {
-		return "ok"
-	}
-	return "err"
 }

@@ -24,7 +24,7 @@ func TestLittleIsRememberedOfHugeWords(t *testing.T) {
 		runtime.GC()
 		var m runtime.MemStats
 		runtime.ReadMemStats(&m)
-		return int(m.HeapAlloc) - s.spareOut.bytes // which are limited: see TestSpareBuffers
+		return int(m.HeapAlloc) - s.spareOut.Bytes // which are limited: see TestSpareBuffers
 	}
 	before := heap()
 	for _, words := range [][]string{

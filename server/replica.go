@@ -32,6 +32,7 @@ type replicationState struct {
 	masterDB  int      // the database that stream has selected
 	unapplied []byte   // of that stream: executed as part of an open transaction
 	skipped   skipped  // of that stream
+	received  int      // Server.dirty when the last data set of our master was in place
 	ackDue    bool     // our master asked for an acknowledgement in this turn
 	getAcks   bool     // somebody waits for our replicas' acknowledgements
 	waiters   ordered.Map[*session, *waiter]
@@ -50,7 +51,7 @@ func (s *Server) initReplication() {
 		Verify:  s.verifySnapshot,
 		Alone:   s.keepRestored,
 		AOFOffset: func() (replication.Offset, bool) {
-			return s.aof.synced, s.aof.tail != nil
+			return s.aof.Synced()
 		},
 	})
 }
@@ -195,7 +196,7 @@ func (s *Server) roleChanged(master bool) {
 	} else {
 		s.reached = s.repl.Stream().Offset()
 		s.own = nil // the expire cycle of a master finds them
-		s.aof.resume()
+		s.aof.Resume(s.dirty != s.received)
 	}
 }
 

@@ -118,7 +118,8 @@ type waiter struct {
 
 // locally is 1 if our own append-only file has what the waiter waits for.
 func (s *Server) locally(w *waiter) int {
-	return b2i(s.aof.tail != nil && s.aof.synced >= w.offset)
+	at, complete := s.aof.Synced()
+	return b2i(complete && at >= w.offset)
 }
 
 // served reports whether the waiter has what it waits for.
@@ -149,7 +150,7 @@ func (s *Server) cmdWait(ctx *command.Ctx) error {
 	if err != nil {
 		return err
 	}
-	w := &waiter{c: sessionOf(ctx), offset: sessionOf(ctx).written.at, replicas: int(n)}
+	w := &waiter{c: sessionOf(ctx), offset: sessionOf(ctx).written.At, replicas: int(n)}
 	return s.wait(ctx, w, timeout)
 }
 
@@ -178,7 +179,7 @@ func (s *Server) cmdWaitAOF(ctx *command.Ctx) error {
 	if local > 0 && !s.cfg.AppendOnly {
 		return errNoLocalFile
 	}
-	w := &waiter{c: sessionOf(ctx), offset: sessionOf(ctx).written.at, replicas: int(n), aof: true, local: int(local)}
+	w := &waiter{c: sessionOf(ctx), offset: sessionOf(ctx).written.At, replicas: int(n), aof: true, local: int(local)}
 	return s.wait(ctx, w, timeout)
 }
 

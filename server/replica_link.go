@@ -106,7 +106,7 @@ func (c *session) streamed(p []byte, command bool) {
 		s.repl.Heard(c.replica, s.loop.Now())
 	case c == s.master:
 		framing := !command || c.lastCmd != nil && (c.lastCmd.Name == "PING" && len(c.ctx.Args) == 1 || c.lastCmd.Name == "REPLCONF")
-		s.aof.applied(p, framing)
+		s.aof.Applied(s.repl.Stream().Offset()+replication.Offset(len(s.unapplied)), p, framing)
 		s.applied(p, framing || c.lastCmd != nil && (c.lastCmd.Name == "PUBLISH" || c.lastCmd.Name == "SELECT"))
 		s.serveReady() // whose writes come after this one in the append-only file
 	}
@@ -139,7 +139,8 @@ func (s *Server) applied(p []byte, idle bool) {
 // name of our own file, as it is our data now, and is loaded in slices.
 func (s *Server) loadFromMaster(full *replication.FullSync) {
 	path := filepath.Join(s.cfg.Dir, s.cfg.DBFilename)
-	keep := s.aof.suspend()
+	s.postponeRewrite()
+	keep := s.aof.Suspend()
 	ctx, stop := context.WithCancel(s.loop.Context())
 	alive := make(chan struct{})
 	s.loop.Go(func() {
@@ -148,7 +149,7 @@ func (s *Server) loadFromMaster(full *replication.FullSync) {
 	})
 	done := func(err error) {
 		stop()
-		s.aof.received = s.dirty
+		s.received = s.dirty
 		s.loop.Go(func() { // the loop does not wait for a last newline
 			<-alive
 			if !s.loop.Post(func() { s.loadedFromMaster(full, err) }) {
@@ -177,7 +178,7 @@ func (s *Server) loadFromMaster(full *replication.FullSync) {
 func (s *Server) loadedFromMaster(full *replication.FullSync, err error) {
 	s.repl.Loaded(full, err, s.loop.Now())
 	if err == nil {
-		s.aof.resume()
+		s.aof.Resume(s.dirty != s.received)
 	}
 	s.actReplication()
 }

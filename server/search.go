@@ -63,7 +63,7 @@ func (h indexHost) InSlices(ctx *command.Ctx, step func(more func() bool) bool, 
 
 func (h indexHost) Extend(p *indexes.Pieces) {
 	if len(p.Buf) >= fullOutput {
-		p.Full, p.Buf = append(p.Full, p.Buf), h.s.spareOut.take(fullOutput)
+		p.Full, p.Buf = append(p.Full, p.Buf), h.s.spareOut.Take(fullOutput)
 	}
 }
 

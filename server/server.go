@@ -20,6 +20,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/secure"
 	"github.com/vedette-ha/vedette/internal/web"
 	"github.com/vedette-ha/vedette/replication"
+	"github.com/vedette-ha/vedette/server/appendonly"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/extensions"
@@ -28,9 +29,11 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
 	"github.com/vedette-ha/vedette/server/loop"
 	"github.com/vedette-ha/vedette/server/migrate"
+	"github.com/vedette-ha/vedette/server/missing"
 	"github.com/vedette-ha/vedette/server/node"
 	"github.com/vedette-ha/vedette/server/pace"
 	"github.com/vedette-ha/vedette/server/process"
+	"github.com/vedette-ha/vedette/server/replies"
 	"github.com/vedette-ha/vedette/server/slow"
 )
 
@@ -146,7 +149,7 @@ type Server struct {
 	lookups      command.Lookups
 	activeExpire bool // DEBUG SET-ACTIVE-EXPIRE
 	listLarge    int  // DEBUG QUICKLIST-PACKED-THRESHOLD
-	debug        debugging
+	debug        switches
 
 	// Derived from the configuration: see applyConfig.
 	opt          command.Options
@@ -164,7 +167,7 @@ type Server struct {
 	lzf      lzf.Compressor
 	dumps    command.Dumper
 	scratch  []byte // lent to the command that runs: Ctx.Scratch
-	spareOut spareBuffers
+	spareOut replies.Spares
 	asideOut resp.Writer
 	recent   recentBuffers
 	aclKeys  []acl.Key // for the check of one command
@@ -177,7 +180,8 @@ type Server struct {
 	loading   *loading // set while a data set is loaded
 	save      saves
 	snap      snapshots
-	aof       appendOnly
+	aof       *appendonly.File
+	missing   *missing.Notes
 	replaying bool // a command of the append-only file runs
 	migrate   *migrate.Sender
 	replicationState
@@ -239,7 +243,8 @@ func New(o Options) (*Server, error) {
 	s.asides = newAsides()
 	s.initPersistence()
 	s.noLoss.srv = s
-	s.initAppendOnly()
+	s.aof = appendonly.New(aofHost{s}, s.cfg, &s.log, &s.loop, s.repl)
+	s.missing = missing.New(s.cfg, &s.log, &s.loop, s.space)
 	s.applyConfig()
 	s.registerHooks()
 	s.http = s.httpPort()
@@ -256,7 +261,7 @@ func New(o Options) (*Server, error) {
 		}
 	}
 	s.activeExpire = true
-	s.debug.replyPeakPeriod = replyPeakPeriod
+	s.debug.replyPeakPeriod = replies.PeakPeriod
 	s.startTurn()
 	if err := s.openCluster(); err != nil {
 		return nil, err
@@ -357,7 +362,7 @@ func (s *Server) end() {
 	s.http.Close()
 	s.eachSession(func(c *session) { c.close(byShutdown) })
 	s.loop.Wait()
-	s.aof.close()
+	s.aof.Close()
 	if s.cluster != nil {
 		s.cluster.Close()
 	}

@@ -12,8 +12,10 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/tracking"
 	"github.com/vedette-ha/vedette/replication"
+	"github.com/vedette-ha/vedette/server/appendonly"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/node"
+	"github.com/vedette-ha/vedette/server/replies"
 )
 
 // class is the type of a session in client-output-buffer-limit and CLIENT KILL TYPE.
@@ -54,9 +56,9 @@ type session struct {
 	out       resp.Writer
 	aside     []byte // pushes to this session that wait for the reply to its own command
 	sent      int    // how much the socket has taken of the first buffer
-	fit       replyFit
+	fit       replies.Fit
 	outQueued bool
-	flushed   int // the last flush that an answer waited for: see flushGroup
+	flushed   int // the last flush that an answer waited for: see pace.Flushes
 	wantWrite bool
 	touched   bool // a command has used keys: see noLoss
 
@@ -64,9 +66,9 @@ type session struct {
 	// While held, it is in Server.held once, and sent <= free <= due <= outputEnd(): nothing
 	// beyond free is written, whatever the socket takes.
 	held      bool
-	free, due int           // up to where output may be written, and once rests is safe
-	rests     place         // the writes that the output up to due depends on
-	heldAt    time.Duration // since when, since the server started
+	free, due int              // up to where output may be written, and once rests is safe
+	rests     appendonly.Place // the writes that the output up to due depends on
+	heldAt    time.Duration    // since when, since the server started
 
 	// Who it is.
 	said          port.Said
@@ -98,7 +100,7 @@ type session struct {
 
 	// Replication.
 	peer    replication.Peer        // what REPLCONF has told
-	written place                   // how far the stream and the append-only file were after its last write
+	written appendonly.Place        // how far the stream and the append-only file were after its last write
 	replica *replication.Replica    // set while this is a replica's connection
 	upload  *replication.MasterConn // set while this is the connection to our master
 
@@ -153,7 +155,7 @@ func (s *Server) refuse(nc net.Conn, why error) {
 func (s *Server) newSession() *session {
 	s.lastSessionID++
 	c := &session{srv: s, id: s.lastSessionID, created: s.loop.TurnWall, lastActive: s.loop.TurnWall,
-		fit: replyFit{size: replyBufferMax, peak: replyBufferMax}}
+		fit: replies.NewFit()}
 	c.ctx = command.Ctx{Out: &c.out, Lookups: &s.lookups, Space: s.space, DB: s.space.DB(0), Host: s, Opt: &s.opt, Streams: &s.streams, LZF: &s.lzf, Dumps: &s.dumps, Session: c}
 	c.out.Room = c
 	c.startOver()

@@ -255,11 +255,12 @@ func (s *Server) finishShutdown(opt config.ShutdownOn) bool {
 			s.log.Warn().Msg("Error trying to save the DB. Exit anyway.")
 		}
 	}
-	if !s.aof.finish(opt&config.ShutdownForce != 0) {
+	s.rememberAppended(true)
+	if !s.aof.Finish(opt&config.ShutdownForce != 0) {
 		s.log.Warn().Msg("Errors trying to shut down the server. Check the logs for more information.")
 		return false
 	}
-	if saved || s.aof.folder != nil {
+	if saved || s.aof.On() {
 		s.noLoss.keepCopy()
 	}
 	if s.cluster != nil && opt&config.ShutdownNow == 0 && s.replicasHave(s.shutdownTarget(s.repl.Stream().Offset())) {

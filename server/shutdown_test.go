@@ -115,7 +115,7 @@ func listing(t *testing.T, dir string) string {
 	}
 	var names []string
 	for _, e := range entries {
-		if !strings.HasPrefix(e.Name(), rememberedName) { // a note about the others
+		if !strings.HasPrefix(e.Name(), "vedette-data") { // a note about the others
 			names = append(names, e.Name())
 		}
 	}

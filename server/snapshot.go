@@ -12,6 +12,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/rdb"
 	"github.com/vedette-ha/vedette/replication"
+	"github.com/vedette-ha/vedette/server/appendonly"
 	"github.com/vedette-ha/vedette/server/codec"
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/keyspace"
@@ -34,13 +35,13 @@ type snapshotJob struct {
 	began     time.Duration // since the server started
 	dirty     int           // Server.dirty at the begin
 	offset    replication.Offset
-	path      string            // of the file; "" none
-	sync      *replication.Sync // nil: none
-	aof       *aofRewrite       // the base of the append-only file it becomes; nil: none
-	moves     io.Writer         // gets it as commands: slots that move; nil: none do
-	moved     chan error        // gets the end of that
-	alone     bool              // see keepAlone
-	forSync   bool              // began for replicas: nobody has asked for the file
+	path      string              // of the file; "" none
+	sync      *replication.Sync   // nil: none
+	aof       *appendonly.Rewrite // the base of the append-only file it becomes; nil: none
+	moves     io.Writer           // gets it as commands: slots that move; nil: none do
+	moved     chan error          // gets the end of that
+	alone     bool                // see keepAlone
+	forSync   bool                // began for replicas: nobody has asked for the file
 	walk      *keyspace.Snapshot
 	sizes     []persist.Size
 	functions [][]byte         // sources of the libraries
@@ -59,8 +60,6 @@ const (
 	// keys that change go to a file; the walk holds back from half of it on. It is
 	// most of what a snapshot takes in memory, and milliseconds of the encoder's time.
 	snapshotQueue = 2 << 20
-	// fsyncEvery is after how many bytes rdb-save-incremental-fsync flushes a file.
-	fsyncEvery = 4 << 20
 )
 
 // walking reports whether there is work for the loop, which then does not sleep.
@@ -147,7 +146,7 @@ func (s *Server) snapshotAux(sync *replication.Sync, base bool) []persist.Aux {
 		{Key: "redis-ver", Value: Version},
 		{Key: "redis-bits", Value: strconv.Itoa(strconv.IntSize)},
 		{Key: "ctime", Value: strconv.FormatInt(s.loop.TurnWall/1000, 10)},
-		{Key: "used-mem", Value: strconv.FormatInt(s.measureMemory().used, 10)},
+		{Key: "used-mem", Value: strconv.FormatInt(s.usedMemory(), 10)},
 	}
 	stream := s.repl.Stream()
 	id, offset, db := stream.ID(), stream.Offset(), stream.DB()
@@ -358,7 +357,7 @@ func (s *Server) dropsSyncFiles() bool {
 
 func (s *Server) fileOptions() persist.FileOptions {
 	if s.cfg.RDBIncrementalFsync {
-		return persist.FileOptions{FsyncEvery: fsyncEvery}
+		return persist.FileOptions{FsyncEvery: persist.FsyncEvery}
 	}
 	return persist.FileOptions{}
 }
@@ -383,7 +382,7 @@ func (s *Server) snapshotEnded(j *snapshotJob, file *os.File, err error) {
 		}
 	}
 	if j.aof != nil {
-		s.aof.baseEnded(j.aof, err)
+		s.aof.BaseEnded(j.aof, err)
 		return
 	}
 	if j.alone {

@@ -27,7 +27,6 @@ type stats struct {
 	expireCycleUsec               uint64
 	forks                         uint64
 	rdbSaves                      uint64
-	aofDelayed                    uint64 // flushes that kept writes waiting
 	peakMemory                    uint64
 	unexpectedErrors              uint64
 	refusedFrom                   netip.Addr // who was refused last for want of the right password

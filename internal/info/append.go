@@ -9,3 +9,19 @@ func Append(b []byte, pairs ...any) []byte {
 	}
 	return b
 }
+
+// Status is INFO's word for how something ended.
+func Status(ok bool) string {
+	if ok {
+		return "ok"
+	}
+	return "err"
+}
+
+// Flag is INFO's number for yes or no.
+func Flag(on bool) int {
+	if on {
+		return 1
+	}
+	return 0
+}

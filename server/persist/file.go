@@ -10,6 +10,9 @@ import (
 	"time"
 )
 
+// FsyncEvery is after how many bytes rdb-save-incremental-fsync and its like flush a file.
+const FsyncEvery = 4 << 20
+
 // FileOptions say how SaveFile writes.
 type FileOptions struct {
 	// FsyncEvery is after how many bytes the file is flushed to disk on the way, so

@@ -1,4 +1,4 @@
-package server
+package memory
 
 import (
 	"fmt"
@@ -7,17 +7,26 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/loop"
 )
 
-// memoryCommands: https://redis.io/docs/latest/commands/memory/
-func (s *Server) memoryCommands() []command.Row {
+// commands is what they use besides their command.Ctx.
+type commands struct {
+	loop    *loop.Loop
+	measure func() *Use
+}
+
+// Commands: https://redis.io/docs/latest/commands/memory/
+func Commands(cfg *config.Config, l *loop.Loop, measure func() *Use) []command.Row {
+	s := &commands{l, measure}
 	return []command.Row{
 		{Name: "MEMORY USAGE", Run: s.cmdMemoryUsage},
 		{Name: "MEMORY STATS", Run: s.cmdMemoryStats},
 		{Name: "MEMORY DOCTOR", Run: s.cmdMemoryDoctor},
 		{Name: "MEMORY PURGE", Run: s.cmdMemoryPurge},
 		{Name: "MEMORY MALLOC-STATS", Run: func(ctx *command.Ctx) error {
-			ctx.Out.Verbatim("txt", string(s.infoMemory(nil)))
+			ctx.Out.Verbatim("txt", string(s.measure().AppendInfo(nil, cfg)))
 			return nil
 		}},
 		{Name: "MEMORY HELP", Run: cmdMemoryHelp},
@@ -25,7 +34,7 @@ func (s *Server) memoryCommands() []command.Row {
 }
 
 // MEMORY USAGE key [SAMPLES count]
-func (s *Server) cmdMemoryUsage(ctx *command.Ctx) error {
+func (s *commands) cmdMemoryUsage(ctx *command.Ctx) error {
 	samples := int64(5)
 	for args := ctx.Args[3:]; len(args) > 0; args = args[2:] {
 		if len(args) < 2 || !resp.Is(args[0], "SAMPLES") {
@@ -39,7 +48,7 @@ func (s *Server) cmdMemoryUsage(ctx *command.Ctx) error {
 			return resp.ErrSyntax
 		}
 	}
-	e, ok := s.space.DB(ctx.DBIndex).Stored(ctx.Args[2])
+	e, ok := ctx.Space.DB(ctx.DBIndex).Stored(ctx.Args[2])
 	if !ok {
 		ctx.Out.Null()
 		return nil
@@ -49,12 +58,12 @@ func (s *Server) cmdMemoryUsage(ctx *command.Ctx) error {
 }
 
 // MEMORY STATS
-func (s *Server) cmdMemoryStats(ctx *command.Ctx) error {
-	m := s.measureMemory()
+func (s *commands) cmdMemoryStats(ctx *command.Ctx) error {
+	m := s.measure()
 	ks := m.keyspace
 	perKey := int64(0)
 	if ks.Keys > 0 {
-		perKey = (m.used - startupBytes) / int64(ks.Keys)
+		perKey = (m.Used - Startup) / int64(ks.Keys)
 	}
 	o := ctx.Out
 	ints := func(name string, v int64) {
@@ -66,26 +75,26 @@ func (s *Server) cmdMemoryStats(ctx *command.Ctx) error {
 		o.Double(float64(a) / float64(max(b, 1)))
 	}
 	var dbs []int
-	for i := range s.space.Databases() {
-		if s.space.DB(i).Len() > 0 {
+	for i := range ctx.Space.Databases() {
+		if ctx.Space.DB(i).Len() > 0 {
 			dbs = append(dbs, i)
 		}
 	}
-	replicas, backlog := s.replicationMemory()
-	lua := s.code.Engine.Memory()
+	replicas, backlog := m.Replicas, m.Backlog
+	lua := m.Lua
 	o.Map(31 + len(dbs))
-	ints("peak.allocated", int64(s.stats.peakMemory))
-	ints("total.allocated", m.used)
-	ints("startup.allocated", startupBytes)
+	ints("peak.allocated", m.Peak)
+	ints("total.allocated", m.Used)
+	ints("startup.allocated", Startup)
 	ints("replication.backlog", backlog)
 	ints("clients.slaves", replicas)
-	ints("clients.normal", s.buffers.clients)
+	ints("clients.normal", m.Clients)
 	ints("cluster.links", 0)
 	ints("aof.buffer", 0)
 	ints("lua.caches", int64(lua.ScriptBytes))
 	ints("functions.caches", int64(lua.LibraryBytes))
 	for _, i := range dbs {
-		db := s.space.DB(i)
+		db := ctx.Space.DB(i)
 		o.BulkString(fmt.Sprintf("db.%d", i))
 		o.Map(3)
 		ints("overhead.hashtable.main", ks.TableBytes*int64(db.Len())/int64(max(ks.Keys+ks.Volatile, 1)))
@@ -99,8 +108,8 @@ func (s *Server) cmdMemoryStats(ctx *command.Ctx) error {
 	ints("keys.count", int64(ks.Keys))
 	ints("keys.bytes-per-key", perKey)
 	ints("dataset.bytes", m.dataset)
-	ratio("dataset.percentage", 100*m.dataset, m.used-startupBytes)
-	ratio("peak.percentage", 100*m.used, int64(s.stats.peakMemory))
+	ratio("dataset.percentage", 100*m.dataset, m.Used-Startup)
+	ratio("peak.percentage", 100*m.Used, m.Peak)
 	allocated, active, resident := m.allocated(), m.active(), m.resident()
 	ints("allocator.allocated", allocated)
 	ints("allocator.active", active)
@@ -112,8 +121,8 @@ func (s *Server) cmdMemoryStats(ctx *command.Ctx) error {
 	ints("allocator-rss.bytes", resident-active)
 	ratio("rss-overhead.ratio", m.rss, resident)
 	ints("rss-overhead.bytes", m.rss-resident)
-	ratio("fragmentation", m.rss, m.used)
-	ints("fragmentation.bytes", m.rss-m.used)
+	ratio("fragmentation", m.rss, m.Used)
+	ints("fragmentation.bytes", m.rss-m.Used)
 	return nil
 }
 
@@ -121,13 +130,13 @@ func (s *Server) cmdMemoryStats(ctx *command.Ctx) error {
 const doctorMin = 5 << 20
 
 // MEMORY DOCTOR
-func (s *Server) cmdMemoryDoctor(ctx *command.Ctx) error {
-	m := s.measureMemory()
-	if m.used < doctorMin {
+func (s *commands) cmdMemoryDoctor(ctx *command.Ctx) error {
+	m := s.measure()
+	if m.Used < doctorMin {
 		ctx.Out.Verbatim("txt", "The data set is too small to say anything useful about its memory.\n")
 		return nil
 	}
-	found := s.diagnose(&m)
+	found := m.diagnose()
 	if len(found) == 0 {
 		ctx.Out.Verbatim("txt", "No memory problem was found.\n")
 		return nil
@@ -137,28 +146,22 @@ func (s *Server) cmdMemoryDoctor(ctx *command.Ctx) error {
 }
 
 // diagnose lists what is out of proportion; the thresholds are Redis's.
-func (s *Server) diagnose(m *memoryUse) (found []string) {
+func (m *Use) diagnose() (found []string) {
 	const worthIt = 10 << 20
 	exceeds := func(a, b int64, times float64) bool {
 		return float64(a) > times*float64(b) && a-b > worthIt
-	}
-	replicas := int64(0)
-	for _, c := range s.sessions.All() {
-		if c.class == classReplica {
-			replicas++
-		}
 	}
 	for _, d := range []struct {
 		is   bool
 		says string
 	}{
-		{exceeds(int64(s.stats.peakMemory), m.used, 1.5), "Peak memory: the peak was more than 1.5 times what is used now; the process may still hold some of it. MEMORY PURGE gives back what it can."},
-		{exceeds(m.rss, m.used, 1.4), "Fragmentation: the process holds more than 1.4 times what is used. Compaction works on it a little at a time; look at mem_chunk_bytes and mem_heap_held in INFO memory."},
+		{exceeds(m.Peak, m.Used, 1.5), "Peak memory: the peak was more than 1.5 times what is used now; the process may still hold some of it. MEMORY PURGE gives back what it can."},
+		{exceeds(m.rss, m.Used, 1.4), "Fragmentation: the process holds more than 1.4 times what is used. Compaction works on it a little at a time; look at mem_chunk_bytes and mem_heap_held in INFO memory."},
 		{exceeds(m.active(), m.allocated(), 1.1), "Allocator fragmentation: more than a tenth of the memory for data is lost between values. Compaction works on it a little at a time."},
 		{exceeds(m.resident(), m.active(), 1.1), "Reserve: the heap holds more than a tenth beyond what it uses. MEMORY PURGE gives it back."},
 		{exceeds(m.rss, m.resident(), 1.1), "Process overhead: more than a tenth of the process is neither data nor heap."},
-		{replicas > 0 && s.buffers.replicas/max(replicas, 1) > worthIt, "Big replica buffers: replicas have more than 10 MB each waiting on average. INFO replication shows how far they are behind."},
-		{s.buffers.clients/int64(max(s.sessions.Len(), 1)) > 200<<10, "Big client buffers: clients use more than 200 KB each on average. CLIENT LIST shows qbuf and omem."},
+		{m.ReplicaBuffers > worthIt, "Big replica buffers: replicas have more than 10 MB each waiting on average. INFO replication shows how far they are behind."},
+		{m.Clients/int64(max(m.Sessions, 1)) > 200<<10, "Big client buffers: clients use more than 200 KB each on average. CLIENT LIST shows qbuf and omem."},
 	} {
 		if d.is {
 			found = append(found, d.says)
@@ -168,7 +171,7 @@ func (s *Server) diagnose(m *memoryUse) (found []string) {
 }
 
 // MEMORY PURGE
-func (s *Server) cmdMemoryPurge(ctx *command.Ctx) error {
+func (s *commands) cmdMemoryPurge(ctx *command.Ctx) error {
 	s.loop.Go(debug.FreeOSMemory) // a full collection: not on the loop
 	ctx.Out.Status("OK")
 	return nil

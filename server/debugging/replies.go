@@ -1,4 +1,4 @@
-package server
+package debugging
 
 import (
 	"fmt"
@@ -9,18 +9,18 @@ import (
 )
 
 // DEBUG ERROR string: a reply like any other, which counts as no failure
-func cmdDebugError(ctx *command.Ctx) error {
+func cmdError(ctx *command.Ctx) error {
 	if len(ctx.Args) != 3 {
-		return debugUnknown(ctx)
+		return Unknown(ctx)
 	}
 	ctx.Out.Error(string(ctx.Args[2]))
 	return nil
 }
 
 // DEBUG LOG message
-func (s *Server) cmdDebugLog(ctx *command.Ctx) error {
+func (s *commands) cmdLog(ctx *command.Ctx) error {
 	if len(ctx.Args) != 3 {
-		return debugUnknown(ctx)
+		return Unknown(ctx)
 	}
 	s.log.Warn().Msgf("DEBUG LOG: %s", ctx.Args[2])
 	ctx.Out.Status("OK")
@@ -82,9 +82,9 @@ func pushReply(o *resp.Writer) {
 }
 
 // DEBUG PROTOCOL type
-func cmdDebugProtocol(ctx *command.Ctx) error {
+func cmdProtocol(ctx *command.Ctx) error {
 	if len(ctx.Args) != 3 {
-		return debugUnknown(ctx)
+		return Unknown(ctx)
 	}
 	var names []string
 	for _, r := range protocolReplies() {
@@ -102,9 +102,9 @@ func cmdDebugProtocol(ctx *command.Ctx) error {
 }
 
 // DEBUG REPLICATE target argument [argument ...]
-func cmdDebugReplicate(ctx *command.Ctx) error {
+func cmdReplicate(ctx *command.Ctx) error {
 	if len(ctx.Args) < 3 {
-		return debugUnknown(ctx)
+		return Unknown(ctx)
 	}
 	ctx.Effect(ctx.Args[2:]...)
 	ctx.Out.Status("OK")

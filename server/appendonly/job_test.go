@@ -1,4 +1,4 @@
-package server
+package appendonly
 
 import (
 	"testing"
@@ -8,7 +8,7 @@ import (
 // The loop flushes while the disk is quick. After one slow flush it does not, for longer the
 // longer that took; further slow ones count anew.
 func TestOneSlowFlushIsNoticed(t *testing.T) {
-	a := appendOnly{doubts: firstDoubts}
+	a := File{doubts: firstDoubts}
 	const quick, slow = 200 * time.Microsecond, 50 * time.Millisecond
 	for i, step := range []struct {
 		took          time.Duration

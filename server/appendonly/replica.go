@@ -1,4 +1,4 @@
-package server
+package appendonly
 
 import (
 	"errors"
@@ -11,21 +11,17 @@ import (
 // files stay as they are: a server that dies has the old one. The snapshot that was
 // received becomes the new base.
 
-// suspend brings the files to disk and takes nothing more until resume. keep, called on
-// any goroutine, keeps the received snapshot at path for that.
-func (a *appendOnly) suspend() (keep func(path string)) {
+// Suspend brings the files to disk and takes nothing more until resume. keep, called on
+// any goroutine, keeps the received snapshot at path for that. No rewrite may be under way.
+func (a *File) Suspend() (keep func(path string)) {
 	if a.folder == nil {
-		return func(string) {}
-	}
-	a.srv.postponeRewrite()
-	if a.folder == nil { // there was only what BGREWRITEAOF had begun
 		return func(string) {}
 	}
 	a.rewrites.scheduled = false // resume makes a new base anyhow
 	_ = a.flushNow()             // has logged why
 	a.abandon()
 	a.suspended = true
-	disk, folder := a.disk, a.folder
+	disk, folder := a.Disk, a.folder
 	return func(path string) {
 		temp := folder.Path(folder.TempBase())
 		_ = disk.Remove(temp)
@@ -33,28 +29,29 @@ func (a *appendOnly) suspend() (keep func(path string)) {
 	}
 }
 
-// resume begins new files with the data set as it is now.
-func (a *appendOnly) resume() {
+// Resume begins new files with the data set as it is now. changed says that it is not what was
+// received any more.
+func (a *File) Resume(changed bool) {
 	if !a.suspended {
 		return
 	}
 	a.suspended, a.retryAt = false, 0
-	if a.folder == nil || a.srv.repl.IsMaster() || a.srv.dirty != a.received {
+	if a.folder == nil || a.repl.IsMaster() || changed {
 		return // cron begins a rewrite
 	}
-	r := a.newRewrite(aof.RDB, nil)
-	a.baseEnded(r, nil) // if it is not there, the rewrite fails, and cron begins another one
+	r := &Rewrite{form: aof.RDB}
+	a.startRewrite(r, nil)
+	a.BaseEnded(r, nil) // if it is not there, the rewrite fails, and cron begins another one
 }
 
-// applied notes bytes of our master's stream that come next in ours.
-func (a *appendOnly) applied(p []byte, framing bool) {
+// Applied notes bytes of our master's stream that will be at an offset in ours.
+func (a *File) Applied(at replication.Offset, p []byte, framing bool) {
 	if a.folder == nil || len(p) == 0 {
 		return
 	}
-	s := a.srv
 	switch {
 	case framing:
-		a.skip(s.repl.Stream().Offset()+replication.Offset(len(s.unapplied)), len(p))
+		a.Skip(at, len(p))
 	case p[0] != '*':
 		a.fail(errors.New("the master sends commands that cannot be in an append-only file"))
 		a.abandon()

@@ -1,4 +1,4 @@
-package server
+package appendonly
 
 import (
 	"context"
@@ -8,19 +8,18 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/resp"
-	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/loader"
 	"github.com/vedette-ha/vedette/server/persist"
 	"github.com/vedette-ha/vedette/server/persist/aof"
 )
 
-// aofRewrite is a new base on its way: one more consumer of the snapshot. An increment that
+// Rewrite is a new base on its way: one more consumer of the snapshot. An increment that
 // continues it begins in the turn in which the snapshot does.
 //
 // Until both are complete every write goes to the old files as before, and to the new
 // increment, too. Then one new manifest replaces the old files by the new ones: whenever the
 // server dies, it finds the one or the other.
-type aofRewrite struct {
+type Rewrite struct {
 	tail       *tail // of the new increment
 	form       aof.Form
 	size       int64      // of the base
@@ -28,8 +27,8 @@ type aofRewrite struct {
 	publishing chan error // gets the result once the manifest is being replaced; nil before
 }
 
-// aofHistory is what INFO says about rewrites.
-type aofHistory struct {
+// history is what INFO says about rewrites.
+type history struct {
 	count     int
 	failures  int // in a row
 	began     time.Duration
@@ -44,30 +43,29 @@ var (
 	errRewriteFailed = resp.Errorf("ERR Can't execute an AOF background rewriting. Please check the server logs for more information.")
 )
 
-// BGREWRITEAOF
-func (s *Server) cmdBGRewriteAOF(ctx *command.Ctx) error {
-	a := &s.aof
+// RewriteCommand is BGREWRITEAOF. In a transaction the rewrite begins later.
+func (a *File) RewriteCommand(o *resp.Writer, inExec bool) error {
 	switch {
 	case a.rewrite != nil:
 		return errRewriting
-	case s.snap.saving() || sessionOf(ctx).inExec:
+	case a.host.Saving() || inExec:
 		a.rewrites.scheduled = true
-		ctx.Out.Status("Background append only file rewriting scheduled")
+		o.Status("Background append only file rewriting scheduled")
 		return nil
 	}
 	if err := a.rewriteNow(); err != nil {
-		s.log.Warn().Msgf("Can't rewrite append only file in background: %s", loader.LogLines(err)[0])
-		if !s.cfg.AppendOnly {
+		a.log.Warn().Msgf("Can't rewrite append only file in background: %s", loader.LogLines(err)[0])
+		if !a.cfg.AppendOnly {
 			a.stop()
 		}
 		return errRewriteFailed
 	}
-	ctx.Out.Status("Background append only file rewriting started")
+	o.Status("Background append only file rewriting started")
 	return nil
 }
 
 // rewriteNow begins a rewrite for a client, who is told if the folder takes no new file.
-func (a *appendOnly) rewriteNow() error {
+func (a *File) rewriteNow() error {
 	if a.folder == nil {
 		if err := a.open(); err != nil {
 			return err
@@ -87,36 +85,35 @@ func (a *appendOnly) rewriteNow() error {
 
 // beginRewrite begins a new base of the data as it is now. log is the increment that continues
 // it; nil: a goroutine begins one.
-func (a *appendOnly) beginRewrite(log *aof.Log) error {
-	s := a.srv
+func (a *File) beginRewrite(log *aof.Log) error {
 	if a.folder == nil { // BGREWRITEAOF without appendonly: files with the present data, and no more
 		if err := a.open(); err != nil {
 			return err
 		}
 	}
-	j, err := s.beginSnapshot()
-	if err != nil {
+	r := &Rewrite{form: a.form()}
+	if err := a.host.BeginBase(r); err != nil {
 		return err
 	}
-	j.aof = a.newRewrite(a.form(), log)
-	s.log.Info().Msgf("Background append only file rewriting started by pid %d", os.Getpid())
+	a.startRewrite(r, log)
+	a.log.Info().Msgf("Background append only file rewriting started by pid %d", os.Getpid())
 	return nil
 }
 
 // form is how bases are written.
-func (a *appendOnly) form() aof.Form {
-	if a.srv.cfg.AOFUseRDBPreamble {
+func (a *File) form() aof.Form {
+	if a.cfg.AOFUseRDBPreamble {
 		return aof.RDB
 	}
 	return aof.Commands
 }
 
-// baseWriter returns what writes the snapshot of encode in a form. Commands begin with the time,
+// inForm returns what writes the snapshot of encode in a form. Commands begin with the time,
 // where that is wanted.
-func (a *appendOnly) baseWriter(form aof.Form) func(w io.Writer, encode func(io.Writer) error) error {
+func (a *File) inForm(form aof.Form) func(w io.Writer, encode func(io.Writer) error) error {
 	var at []byte
-	if a.srv.cfg.AOFTimestampEnabled {
-		at = appendTime(nil, a.srv.loop.TurnWall/1000)
+	if a.cfg.AOFTimestampEnabled {
+		at = appendTime(nil, a.loop.TurnWall/1000)
 	}
 	return func(w io.Writer, encode func(io.Writer) error) error {
 		if form != aof.Commands {
@@ -129,30 +126,27 @@ func (a *appendOnly) baseWriter(form aof.Form) func(w io.Writer, encode func(io.
 	}
 }
 
-// newRewrite takes what follows a base of the data as it is now into log: see beginRewrite.
-func (a *appendOnly) newRewrite(form aof.Form, log *aof.Log) *aofRewrite {
-	s := a.srv
-	r := &aofRewrite{tail: a.follow(nil), form: form}
-	a.rewrite = r
+// startRewrite takes what follows a base of the data as it is now into log: see beginRewrite.
+func (a *File) startRewrite(r *Rewrite, log *aof.Log) {
+	r.tail, a.rewrite = a.follow(nil), r
 	a.rewrites.scheduled = false
-	a.rewrites.began = s.loop.Mono()
+	a.rewrites.began = a.loop.Mono()
 	a.rewrites.count++
 	if log != nil {
 		a.incrementBegun(r, log, nil)
-		return r
+		return
 	}
 	folder := a.folder
-	s.loop.Go(func() {
+	a.loop.Go(func() {
 		log, err := folder.Begin()
-		if !s.loop.Post(func() { a.incrementBegun(r, log, err) }) && err == nil {
+		if !a.loop.Post(func() { a.incrementBegun(r, log, err) }) && err == nil {
 			log.Close()
 			folder.Discard(log)
 		}
 	})
-	return r
 }
 
-func (a *appendOnly) incrementBegun(r *aofRewrite, log *aof.Log, err error) {
+func (a *File) incrementBegun(r *Rewrite, log *aof.Log, err error) {
 	switch {
 	case a.rewrite != r:
 		if err == nil {
@@ -162,48 +156,42 @@ func (a *appendOnly) incrementBegun(r *aofRewrite, log *aof.Log, err error) {
 	case err != nil:
 		a.cancelRewrite(err)
 	default:
-		a.srv.log.Info().Msgf("Creating AOF incr file %s on background rewrite", log.Entry.Name)
+		a.log.Info().Msgf("Creating AOF incr file %s on background rewrite", log.Entry.Name)
 		r.tail.log = log
 		a.completeRewrite(r)
 	}
 }
 
 // cancelRewrite ends the rewrite early.
-func (a *appendOnly) cancelRewrite(err error) {
+func (a *File) cancelRewrite(err error) {
 	r := a.rewrite
 	if r == nil {
 		return
 	}
 	a.rewriteFailed(r, err)
-	if j := a.srv.snap.job; j != nil && j.aof == r {
-		j.giveUp()
-	}
+	a.host.GiveUpBase(r)
 }
 
-// baseProducer is the work of the snapshot's goroutine when it is for the base.
-func (j *snapshotJob) baseProducer() func(ctx context.Context) (*os.File, error) {
-	s, r, enc := j.srv, j.aof, j.encoder
-	folder, slow, log, write := s.aof.folder, s.saveDelay(j.encoder), s.log, s.aof.baseWriter(r.form)
+// BaseWriter returns the work of the snapshot's goroutine: it makes the base of what encode writes.
+func (a *File) BaseWriter(r *Rewrite) func(encode func(io.Writer) error) error {
+	folder, log, write := a.folder, *a.log, a.inForm(r.form)
 	every := int64(0)
-	if s.cfg.AOFIncrementalFsync {
-		every = fsyncEvery
+	if a.cfg.AOFIncrementalFsync {
+		every = persist.FsyncEvery
 	}
-	return func(ctx context.Context) (*os.File, error) {
-		size, err := folder.Create(folder.TempBase(), every, func(w io.Writer) error {
-			return write(w, func(w io.Writer) error { return enc.Run(ctx, slow(ctx, w)) })
-		})
+	return func(encode func(io.Writer) error) error {
+		size, err := folder.Create(folder.TempBase(), every, func(w io.Writer) error { return write(w, encode) })
 		if err != nil {
-			enc.Abort(err) // where the file could not be opened
-			return nil, err
+			return err
 		}
 		r.size = size
 		log.Info().Msgf("Successfully created the temporary AOF base file %s", folder.TempBase())
-		return nil, nil
+		return nil
 	}
 }
 
-// baseEnded continues the rewrite when its base is written, or ends it when that failed.
-func (a *appendOnly) baseEnded(r *aofRewrite, err error) {
+// BaseEnded continues the rewrite when its base is written, or ends it when that failed.
+func (a *File) BaseEnded(r *Rewrite, err error) {
 	if a.rewrite != r {
 		return // given up
 	}
@@ -211,20 +199,20 @@ func (a *appendOnly) baseEnded(r *aofRewrite, err error) {
 		a.rewriteFailed(r, err)
 		return
 	}
-	a.srv.log.Info().Msg("Background AOF rewrite terminated with success")
+	a.log.Info().Msg("Background AOF rewrite terminated with success")
 	r.complete = true
 	a.completeRewrite(r)
 }
 
 // completeRewrite brings the new increment to disk when base and increment are there. What
 // comes from then on is little.
-func (a *appendOnly) completeRewrite(r *aofRewrite) {
+func (a *File) completeRewrite(r *Rewrite) {
 	t := r.tail
 	if !r.complete || t.log == nil {
 		return
 	}
 	if t.writing {
-		a.srv.loop.After(time.Millisecond, func() {
+		a.loop.After(time.Millisecond, func() {
 			if a.rewrite == r {
 				a.completeRewrite(r)
 			}
@@ -238,20 +226,20 @@ func (a *appendOnly) completeRewrite(r *aofRewrite) {
 }
 
 // publishing reports whether the old files may stop counting at any moment.
-func (a *appendOnly) publishing() bool { return a.rewrite != nil && a.rewrite.publishing != nil }
+func (a *File) publishing() bool { return a.rewrite != nil && a.rewrite.publishing != nil }
 
 // publish replaces the old files by the new ones.
-func (a *appendOnly) publish(r *aofRewrite) {
-	s, folder, log := a.srv, a.folder, r.tail.log
+func (a *File) publish(r *Rewrite) {
+	folder, log := a.folder, r.tail.log
 	r.publishing = make(chan error, 1)
-	s.loop.Go(func() {
+	a.loop.Go(func() {
 		_, err := folder.Publish(folder.TempBase(), r.form, log)
 		r.publishing <- err
-		s.loop.Poller.Wake()
+		a.loop.Poller.Wake()
 	})
 }
 
-func (a *appendOnly) published(r *aofRewrite, err error) {
+func (a *File) published(r *Rewrite, err error) {
 	if err != nil {
 		a.rewriteFailed(r, err)
 		if errors.Is(err, aof.ErrUncertain) && a.tail != nil {
@@ -259,11 +247,11 @@ func (a *appendOnly) published(r *aofRewrite, err error) {
 		}
 		return
 	}
-	s, h := a.srv, &a.rewrites
+	h := &a.rewrites
 	a.rewrite = nil
 	a.closeTail(a.tail)
-	a.tail, a.remembered.on = r.tail, true
-	h.took, h.failed, h.failures = int64((s.loop.Mono()-h.began)/time.Second), false, 0
+	a.tail, a.was = r.tail, true
+	h.took, h.failed, h.failures = int64((a.loop.Mono()-h.began)/time.Second), false, 0
 	a.base = r.size
 	h.sizeAfter = a.size()
 	a.worksAgain()
@@ -271,67 +259,63 @@ func (a *appendOnly) published(r *aofRewrite, err error) {
 	if !a.always() { // what came while the manifest was written
 		a.flush()
 	}
-	s.dataAccepted()
-	s.log.Info().Msg("Background AOF rewrite finished successfully")
+	a.host.Rewritten()
+	a.log.Info().Msg("Background AOF rewrite finished successfully")
 	a.dropHistory()
-	if !s.cfg.AppendOnly {
+	if !a.cfg.AppendOnly {
 		a.stop()
 	}
 }
 
 // rewriteFailed goes on with the old files, if there are any that hold the data set.
-func (a *appendOnly) rewriteFailed(r *aofRewrite, err error) {
-	s, h := a.srv, &a.rewrites
+func (a *File) rewriteFailed(r *Rewrite, err error) {
+	h := &a.rewrites
 	a.rewrite = nil
 	a.closeTail(r.tail)
 	a.discard(r.tail.log)
 	if errors.Is(err, persist.ErrAborted) || errors.Is(err, context.Canceled) {
-		s.log.Warn().Msg("Background AOF rewrite aborted") // on purpose: INFO keeps how the last one ended
+		a.log.Warn().Msg("Background AOF rewrite aborted") // on purpose: INFO keeps how the last one ended
 	} else {
-		h.took, h.failed = int64((s.loop.Mono()-h.began)/time.Second), true
+		h.took, h.failed = int64((a.loop.Mono()-h.began)/time.Second), true
 		h.failures++
-		s.log.Warn().Msgf("Background AOF rewrite failed: %v", err)
+		a.log.Warn().Msgf("Background AOF rewrite failed: %v", err)
 	}
-	a.retryAt = s.loop.Mono() + min(aofRetry<<min(h.failures, 10), time.Minute)
-	if !s.cfg.AppendOnly && a.tail == nil {
+	a.retryAt = a.loop.Mono() + min(retryAfter<<min(h.failures, 10), time.Minute)
+	if !a.cfg.AppendOnly && a.tail == nil {
 		a.stop()
 	}
 }
 
 // discard deletes the increment of a rewrite that has failed: it may be large, and the disk full.
-func (a *appendOnly) discard(log *aof.Log) {
+func (a *File) discard(log *aof.Log) {
 	if folder := a.folder; folder != nil && log != nil {
-		a.srv.loop.Go(func() { folder.Discard(log) })
+		a.loop.Go(func() { folder.Discard(log) })
 	}
 }
 
 // dropHistory deletes the files that have been replaced.
-func (a *appendOnly) dropHistory() {
-	if a.srv.cfg.AOFDisableAutoGC {
+func (a *File) dropHistory() {
+	if a.cfg.AOFDisableAutoGC {
 		return
 	}
-	folder, log := a.folder, a.srv.log
-	a.srv.loop.Go(func() {
+	folder, log := a.folder, *a.log
+	a.loop.Go(func() {
 		if err := folder.DropHistory(); err != nil {
 			log.Warn().Err(err).Msg("Old files of the AOF could not be deleted, the next rewrite tries again")
 		}
 	})
 }
 
-// postponeRewrite makes room for another snapshot: a rewrite under way begins again later.
-func (s *Server) postponeRewrite() {
-	if s.aof.rewrite != nil {
-		s.aof.cancelRewrite(persist.ErrAborted)
-		s.aof.rewrites.scheduled = true
-	}
-	if j := s.snap.job; j != nil && j.aof != nil {
-		j.abort()
-		s.snap.job = nil
+// Postpone gives up a rewrite that is under way. It begins again later.
+func (a *File) Postpone() {
+	if a.rewrite != nil {
+		a.cancelRewrite(persist.ErrAborted)
+		a.rewrites.scheduled = true
 	}
 }
 
 // size is how many bytes the files take.
-func (a *appendOnly) size() int64 {
+func (a *File) size() int64 {
 	if a.tail == nil {
 		return a.base
 	}
@@ -340,9 +324,9 @@ func (a *appendOnly) size() int64 {
 
 // rewriteCron begins a rewrite that is due: asked for, needed, or by the growth of the
 // files.
-func (a *appendOnly) rewriteCron(now time.Duration) {
-	s, h := a.srv, &a.rewrites
-	if a.rewrite != nil || s.snap.saving() || s.loading != nil || a.suspended {
+func (a *File) rewriteCron(now time.Duration) {
+	h := &a.rewrites
+	if a.rewrite != nil || a.host.Saving() || a.host.Loading() || a.suspended {
 		return
 	}
 	growth := a.growth()
@@ -351,20 +335,20 @@ func (a *appendOnly) rewriteCron(now time.Duration) {
 	case now < a.retryAt:
 		return
 	case a.tail == nil:
-	case s.cfg.AutoAOFRewritePercentage > 0 && a.err == nil && a.size() > s.cfg.AutoAOFRewriteMinSize &&
-		growth >= int64(s.cfg.AutoAOFRewritePercentage):
-		s.log.Info().Msgf("Starting automatic rewriting of AOF on %d%% growth", growth)
+	case a.cfg.AutoAOFRewritePercentage > 0 && a.err == nil && a.size() > a.cfg.AutoAOFRewriteMinSize &&
+		growth >= int64(a.cfg.AutoAOFRewritePercentage):
+		a.log.Info().Msgf("Starting automatic rewriting of AOF on %d%% growth", growth)
 	default:
 		return
 	}
 	if err := a.beginRewrite(nil); err != nil {
-		s.log.Warn().Msgf("Can't rewrite append only file in background: %v", err)
-		a.retryAt = now + aofRetry
+		a.log.Warn().Msgf("Can't rewrite append only file in background: %v", err)
+		a.retryAt = now + retryAfter
 		h.scheduled, h.failed = false, true
 	}
 }
 
 // growth is by how many percent the files have grown since the last rewrite.
-func (a *appendOnly) growth() int64 {
+func (a *File) growth() int64 {
 	return a.size()*100/max(a.rewrites.sizeAfter, 1) - 100
 }

@@ -1,4 +1,9 @@
-package server
+// Package missing notices a start without the data that were there before.
+//
+// A master that starts without the data it used to have is the worst accident there is: its replicas
+// copy the empty data set. So a file next to the others says that there was data, and in which file. A
+// server that starts without it reports that in the log and in INFO.
+package missing
 
 import (
 	"errors"
@@ -12,12 +17,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/rs/zerolog"
+
+	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/keyspace"
+	"github.com/vedette-ha/vedette/server/loop"
 	"github.com/vedette-ha/vedette/server/persist"
 )
-
-// A master that starts without the data it used to have is the worst accident there is: its replicas
-// copy the empty data set. So a file next to the others says that there was data, and in which file. A
-// server that starts without it reports that in the log and in INFO.
 
 // The files that remember: of the RDB file, and of the append-only file. They have one line:
 // how many keys, when (Unix s), and the name of the RDB file, or of the manifest.
@@ -25,6 +31,31 @@ const (
 	rememberedName       = "vedette-data"
 	rememberedAppendOnly = "vedette-data.aof"
 )
+
+// Notes writes and reads these files. It belongs to the server's loop.
+type Notes struct {
+	File string // with data, that the start lacked; "" none
+
+	cfg      *config.Config
+	log      *zerolog.Logger
+	loop     *loop.Loop
+	space    *keyspace.Space
+	appended appendedData
+}
+
+// appendedData remembers what the append-only file holds.
+type appendedData struct {
+	last   rememberedData // noted; name "": nothing yet
+	at     time.Duration  // when, since the server started
+	soon   bool           // it has changed on purpose
+	newest atomic.Pointer[rememberedData]
+	disk   sync.Mutex // locked while the file is written
+}
+
+// New makes the Notes about a data set.
+func New(cfg *config.Config, log *zerolog.Logger, l *loop.Loop, space *keyspace.Space) *Notes {
+	return &Notes{cfg: cfg, log: log, loop: l, space: space}
+}
 
 // rememberedData is what such a file says.
 type rememberedData struct {
@@ -60,19 +91,19 @@ func remembered(file string) (m rememberedData, ok bool) {
 }
 
 // manifestName is where the append-only file's manifest lies, seen from dir.
-func (s *Server) manifestName() string {
+func (s *Notes) manifestName() string {
 	return filepath.Join(s.cfg.AppendDirname, s.cfg.AppendFilename+".manifest")
 }
 
 // there reports whether dir has a file of that name.
-func (s *Server) there(name string) bool {
+func (s *Notes) there(name string) bool {
 	_, err := os.Stat(filepath.Join(s.cfg.Dir, name))
 	return err == nil
 }
 
-// missesData warns if the server is about to start without data that it had. With appendonly yes only
+// NoFile warns if the server, which finds no file to load, had data. With appendonly yes only
 // the append-only file counts, if it is known what that held.
-func (s *Server) missesData() {
+func (s *Notes) NoFile() {
 	c := s.cfg
 	if !c.ReplicaOf.IsZero() {
 		return // a replica gets everything from its master
@@ -91,18 +122,18 @@ func (s *Server) missesData() {
 	}
 }
 
-// missesAppended looks at an append-only file that was loaded and has never held anything: it
+// EmptyAppended looks at an append-only file that was loaded and has never held anything: it
 // was begun by a start without the data.
-func (s *Server) missesAppended(l *loaded) {
+func (s *Notes) EmptyAppended() {
 	m, _ := remembered(filepath.Join(s.cfg.Dir, rememberedAppendOnly))
-	if l.Keys == 0 && l.commands == 0 && m.keys > 0 && s.cfg.ReplicaOf.IsZero() {
+	if m.keys > 0 && s.cfg.ReplicaOf.IsZero() {
 		s.startsWithout(m.name, fmt.Sprintf("%s is new and empty: the one before held %d keys on %s", m.name, m.keys, m.when()))
 	}
 }
 
-// insteadOfAppended warns of an RDB file that is loaded where there was an append-only file: it
+// InsteadOfAppended warns of an RDB file that is loaded where there was an append-only file: it
 // was restored, or is old.
-func (s *Server) insteadOfAppended() {
+func (s *Notes) InsteadOfAppended() {
 	m, _ := remembered(filepath.Join(s.cfg.Dir, rememberedAppendOnly))
 	if m.keys > 0 && s.there(s.cfg.DBFilename) {
 		s.log.Warn().Msgf("%s, which held %d keys on %s, is not there: %s is loaded in its place", m.name, m.keys, m.when(), s.cfg.DBFilename)
@@ -111,7 +142,7 @@ func (s *Server) insteadOfAppended() {
 
 // misses reports, in the log and in INFO, that the file which m remembers is not loaded. configured
 // is the file that the server looks for instead.
-func (s *Server) misses(m rememberedData, configured string) {
+func (s *Notes) misses(m rememberedData, configured string) {
 	text := fmt.Sprintf("%s is missing: it held %d keys on %s", m.name, m.keys, m.when())
 	if s.there(m.name) {
 		text = fmt.Sprintf("%s, which is not there, but %s is: it held %d keys", configured, m.name, m.keys)
@@ -119,24 +150,24 @@ func (s *Server) misses(m rememberedData, configured string) {
 	s.startsWithout(m.name, text)
 }
 
-func (s *Server) startsWithout(file, why string) {
-	s.save.missing = file
+func (s *Notes) startsWithout(file, why string) {
+	s.File = file
 	s.log.Error().Msg("STARTING WITHOUT DATA that was here before. " + why + ". If that is not what you want, " +
 		"stop this server before its replicas copy it, and restore the file. FLUSHALL or a save ends this warning")
 }
 
 // countKeys is how many keys there are in all databases.
-func (s *Server) countKeys() (keys int64) {
+func (s *Notes) countKeys() (keys int64) {
 	for i := range s.space.Databases() {
 		keys += int64(s.space.DB(i).Len())
 	}
 	return keys
 }
 
-// rememberSaved notes a save that has succeeded.
-func (s *Server) rememberSaved() {
-	s.dataAccepted()
-	file, log := filepath.Join(s.cfg.Dir, rememberedName), s.log
+// Saved notes a save that has succeeded.
+func (s *Notes) Saved() {
+	s.Accepted()
+	file, log := filepath.Join(s.cfg.Dir, rememberedName), *s.log
 	m := rememberedData{s.countKeys(), s.loop.TurnWall / 1000, s.cfg.DBFilename}
 	s.loop.Go(func() {
 		if err := remember(file, m); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -145,21 +176,11 @@ func (s *Server) rememberSaved() {
 	})
 }
 
-// appendedData remembers what the append-only file holds.
-type appendedData struct {
-	last   rememberedData // noted; name "": nothing yet
-	at     time.Duration  // when, since the server started
-	soon   bool           // it has changed on purpose
-	on     bool           // there has been one since the start
-	newest atomic.Pointer[rememberedData]
-	disk   sync.Mutex // locked while the file is written
-}
-
-// rememberAppended notes how many keys the append-only file holds when that has changed by
-// much: once a minute at most, since some data sets are empty now and then. Switched off, it
-// holds nothing that could be missed.
-func (a *appendOnly) rememberAppended(atEnd bool) {
-	s, m := a.srv, &a.remembered
+// Appended notes how many keys the append-only file holds when that has changed by much: once a minute
+// at most, since some data sets are empty now and then. Switched off, it holds nothing that could be
+// missed. complete says that it holds the data set now, was that it did at some time since the start.
+func (s *Notes) Appended(complete, was, atEnd bool) {
+	m := &s.appended
 	every := time.Minute
 	if m.soon {
 		every = time.Second
@@ -167,14 +188,14 @@ func (a *appendOnly) rememberAppended(atEnd bool) {
 	switch {
 	case m.last.name != "" && !atEnd && s.loop.TurnMono-m.at < every:
 		return
-	case s.save.missing != "" || s.loading != nil: // what is missing stays known
+	case s.File != "": // what is missing stays known
 		return
 	}
 	now := rememberedData{0, s.loop.TurnWall / 1000, s.manifestName()}
 	switch {
-	case a.tail != nil && s.cfg.AppendOnly:
+	case complete && s.cfg.AppendOnly:
 		now.keys = s.countKeys()
-	case !m.on || s.cfg.AppendOnly:
+	case !was || s.cfg.AppendOnly:
 		return // it has not been on, or is not complete yet
 	}
 	m.soon = false
@@ -193,8 +214,8 @@ func (a *appendOnly) rememberAppended(atEnd bool) {
 	})
 }
 
-// dataAccepted ends the warning: the data set that is there now is the one that the server should have.
-func (s *Server) dataAccepted() {
-	s.save.missing = ""
-	s.aof.remembered.soon = true
+// Accepted ends the warning: the data set that is there now is the one that the server should have.
+func (s *Notes) Accepted() {
+	s.File = ""
+	s.appended.soon = true
 }

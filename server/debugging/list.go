@@ -1,7 +1,6 @@
-package server
+package debugging
 
 import (
-	"github.com/vedette-ha/vedette/internal/conf"
 	"github.com/vedette-ha/vedette/internal/listpack"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
@@ -9,28 +8,10 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/list"
 )
 
-// plainThresholdMax keeps elements well below what the length of a listpack can say.
-const plainThresholdMax = 1<<32 - 1<<20
-
-// DEBUG QUICKLIST-PACKED-THRESHOLD size
-func (s *Server) cmdDebugPlainThreshold(ctx *command.Ctx) error {
-	if len(ctx.Args) != 3 {
-		return debugUnknown(ctx)
-	}
-	n, err := conf.ParseMemory(string(ctx.Args[2]))
-	if err != nil || n > plainThresholdMax {
-		return resp.Errorf("ERR argument must be a memory value bigger than 1 and smaller than 4gb")
-	}
-	s.listLarge = int(n)
-	s.opt.ListLarge = s.listLarge
-	ctx.Out.Status("OK")
-	return nil
-}
-
 // DEBUG LISTPACK key
-func (s *Server) cmdDebugListpack(ctx *command.Ctx) error {
+func (s *commands) cmdListpack(ctx *command.Ctx) error {
 	if len(ctx.Args) != 3 {
-		return debugUnknown(ctx)
+		return Unknown(ctx)
 	}
 	e, ok := ctx.DB.Peek(ctx.Args[2])
 	if !ok {
@@ -49,9 +30,9 @@ func (s *Server) cmdDebugListpack(ctx *command.Ctx) error {
 }
 
 // DEBUG QUICKLIST key [0 | 1]
-func (s *Server) cmdDebugQuicklist(ctx *command.Ctx) error {
+func (s *commands) cmdQuicklist(ctx *command.Ctx) error {
 	if len(ctx.Args) != 3 && len(ctx.Args) != 4 {
-		return debugUnknown(ctx)
+		return Unknown(ctx)
 	}
 	e, ok := ctx.DB.Peek(ctx.Args[2])
 	if !ok {
@@ -75,7 +56,7 @@ func (s *Server) cmdDebugQuicklist(ctx *command.Ctx) error {
 }
 
 // logListpack writes what a listpack is, and what it holds, to the log.
-func (s *Server) logListpack(lp []byte, elements bool) {
+func (s *commands) logListpack(lp []byte, elements bool) {
 	s.log.Warn().Int("bytes", len(lp)).Int("elements", listpack.Len(lp)).Msg("Listpack")
 	if !elements || s.cfg.HideUserDataFromLog {
 		return

@@ -1,22 +1,22 @@
-package server
+package debugging
 
 import (
-	stdbytes "bytes"
+	"bytes"
 	"math/rand/v2"
 
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 )
 
-// LOLWUT [VERSION version]
-func (s *Server) cmdLolwut(ctx *command.Ctx) error {
+// Lolwut is LOLWUT [VERSION version].
+func Lolwut(ctx *command.Ctx) error {
 	if len(ctx.Args) >= 3 && resp.Is(ctx.Args[1], "VERSION") {
 		if _, ok := resp.ParseInt(ctx.Args[2]); !ok {
 			return resp.ErrNotInteger
 		}
 	}
 	rnd := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
-	ctx.Out.Verbatim("txt", sentryAtNight(rnd)+"\nRedis ver. "+Version+"\n")
+	ctx.Out.Verbatim("txt", sentryAtNight(rnd)+"\nRedis ver. "+resp.RedisVersion+"\n")
 	return nil
 }
 
@@ -39,7 +39,7 @@ var rider = [...]string{
 func sentryAtNight(rnd *rand.Rand) string {
 	night := make([][]byte, nightHeight)
 	for y := range night {
-		night[y] = stdbytes.Repeat([]byte{' '}, nightWidth)
+		night[y] = bytes.Repeat([]byte{' '}, nightWidth)
 		for range rnd.IntN(3) {
 			night[y][rnd.IntN(nightWidth)] = ".*+'"[rnd.IntN(4)]
 		}
@@ -61,7 +61,7 @@ func sentryAtNight(rnd *rand.Rand) string {
 			}
 		}
 	}
-	return string(stdbytes.Join(night, []byte{'\n'})) + "\n"
+	return string(bytes.Join(night, []byte{'\n'})) + "\n"
 }
 
 // hills are the heights of the ground, from the top, column by column.

@@ -1,4 +1,4 @@
-package server
+package debugging
 
 import (
 	"math/rand/v2"

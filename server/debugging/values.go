@@ -1,10 +1,11 @@
-package server
+package debugging
 
 import (
 	"fmt"
 	"slices"
 	"strconv"
 
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/codec"
 	"github.com/vedette-ha/vedette/server/command"
@@ -12,13 +13,13 @@ import (
 )
 
 // DEBUG DIGEST
-func (s *Server) cmdDebugDigest(ctx *command.Ctx) error {
+func (s *commands) cmdDigest(ctx *command.Ctx) error {
 	if len(ctx.Args) != 2 {
-		return debugUnknown(ctx)
+		return Unknown(ctx)
 	}
 	var all codec.Digest
-	for i := range s.space.Databases() {
-		db := s.space.DB(i)
+	for i := range ctx.Space.Databases() {
+		db := ctx.Space.DB(i)
 		if db.Len() == 0 {
 			continue
 		}
@@ -36,11 +37,11 @@ func (s *Server) cmdDebugDigest(ctx *command.Ctx) error {
 }
 
 // DEBUG DIGEST-VALUE key [key ...]
-func (s *Server) cmdDebugDigestValue(ctx *command.Ctx) error {
+func (s *commands) cmdDigestValue(ctx *command.Ctx) error {
 	ctx.Out.Array(len(ctx.Args) - 2)
 	for _, key := range ctx.Args[2:] {
 		var d codec.Digest
-		if e, ok := s.space.DB(ctx.DBIndex).Stored(key); ok {
+		if e, ok := ctx.Space.DB(ctx.DBIndex).Stored(key); ok {
 			d.MixValue(e.Value(), e.ExpireAt() != keyspace.NoExpire)
 		}
 		ctx.Out.Status(fmt.Sprintf("%x", d[:]))
@@ -49,11 +50,11 @@ func (s *Server) cmdDebugDigestValue(ctx *command.Ctx) error {
 }
 
 // DEBUG OBJECT key
-func (s *Server) cmdDebugObject(ctx *command.Ctx) error {
+func (s *commands) cmdObject(ctx *command.Ctx) error {
 	if len(ctx.Args) != 3 {
-		return debugUnknown(ctx)
+		return Unknown(ctx)
 	}
-	e, ok := s.space.DB(ctx.DBIndex).Stored(ctx.Args[2])
+	e, ok := ctx.Space.DB(ctx.DBIndex).Stored(ctx.Args[2])
 	if !ok {
 		return resp.ErrNoSuchKey
 	}
@@ -61,16 +62,16 @@ func (s *Server) cmdDebugObject(ctx *command.Ctx) error {
 		0, ctx.RefCount(e), e.Encoding(), command.SerializedLength(e, ctx.Opt.RDBCompression), (ctx.Now/1000-e.IdleSeconds())&(1<<24-1), e.IdleSeconds())
 	if nodes, size, ok := codec.ListNodes(e.Value()); ok {
 		text += fmt.Sprintf(" ql_nodes:%d ql_avg_node:%.2f ql_listpack_max:%d ql_compressed:%d ql_uncompressed_size:%d",
-			nodes, float64(e.Object().Len())/float64(nodes), ctx.Opt.ListMaxSize, b2i(ctx.Opt.ListCompressDepth != 0), size)
+			nodes, float64(e.Object().Len())/float64(nodes), ctx.Opt.ListMaxSize, info.Flag(ctx.Opt.ListCompressDepth != 0), size)
 	}
 	ctx.Out.Status(text)
 	return nil
 }
 
 // DEBUG POPULATE count [prefix] [size]
-func (s *Server) cmdDebugPopulate(ctx *command.Ctx) error {
+func (s *commands) cmdPopulate(ctx *command.Ctx) error {
 	if len(ctx.Args) < 3 || len(ctx.Args) > 5 {
-		return debugUnknown(ctx)
+		return Unknown(ctx)
 	}
 	count, ok := resp.ParseInt(ctx.Args[2])
 	if !ok || count < 0 {
@@ -108,26 +109,26 @@ func (s *Server) cmdDebugPopulate(ctx *command.Ctx) error {
 var errNotPositive = resp.Errorf("ERR value is out of range, must be positive")
 
 // DEBUG HTSTATS dbid [FULL]
-func (s *Server) cmdDebugHTStats(ctx *command.Ctx) error {
+func (s *commands) cmdHTStats(ctx *command.Ctx) error {
 	if len(ctx.Args) != 3 && len(ctx.Args) != 4 {
-		return debugUnknown(ctx)
+		return Unknown(ctx)
 	}
 	n, ok := resp.ParseInt(ctx.Args[2])
 	if !ok {
 		return resp.ErrNotInteger
 	}
-	if n < 0 || n >= int64(s.space.Databases()) {
+	if n < 0 || n >= int64(ctx.Space.Databases()) {
 		return resp.Errorf("ERR Out of range database")
 	}
-	keys, volatile := s.space.DB(int(n)).TableStats()
+	keys, volatile := ctx.Space.DB(int(n)).TableStats()
 	ctx.Out.Verbatim("txt", "[Dictionary HT]\n"+tableText(keys)+"[Expires HT]\n"+tableText(volatile))
 	return nil
 }
 
 // DEBUG HTSTATS-KEY key [FULL]
-func cmdDebugHTStatsKey(ctx *command.Ctx) error {
+func cmdHTStatsKey(ctx *command.Ctx) error {
 	if len(ctx.Args) != 3 && len(ctx.Args) != 4 {
-		return debugUnknown(ctx)
+		return Unknown(ctx)
 	}
 	e, ok := ctx.DB.Peek(ctx.Args[2])
 	if !ok {

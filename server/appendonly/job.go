@@ -1,4 +1,4 @@
-package server
+package appendonly
 
 import (
 	"slices"
@@ -7,19 +7,19 @@ import (
 	"github.com/vedette-ha/vedette/server/persist/aof"
 )
 
-// aofJob is work on one file that may take long, for a goroutine.
-type aofJob struct {
+// job is work on one file that may take long, for a goroutine.
+type job struct {
 	tail  *tail
 	write []byte // appended to the file
-	end   place  // how far the file has come afterwards
+	end   Place  // how far the file has come afterwards
 	alone bool   // nobody else writes to the file meanwhile
 	sync  bool   // whether the file is then flushed
 	done  func() // called on the loop when the job has succeeded; may be nil
 }
 
-// aofResult is how a job ended.
-type aofResult struct {
-	job      *aofJob
+// result is how a job ended.
+type result struct {
+	job      *job
 	size     int64 // of the file, if something was written
 	took     time.Duration
 	writeErr error
@@ -27,17 +27,17 @@ type aofResult struct {
 }
 
 // jobOf returns the job that writes what was taken from the stream.
-func (a *appendOnly) jobOf(t *tail, sync bool) *aofJob {
-	j := &aofJob{tail: t, write: t.buf, end: place{t.cursor.Pos(), a.inserted}, alone: true, sync: sync}
+func (a *File) jobOf(t *tail, sync bool) *job {
+	j := &job{tail: t, write: t.buf, end: Place{t.cursor.Pos(), a.Inserted}, alone: true, sync: sync}
 	t.buf = nil
 	return j
 }
 
 // start runs a job.
-func (a *appendOnly) start(j *aofJob) {
-	s, t := a.srv, j.tail
+func (a *File) start(j *job) {
+	t := j.tail
 	if j.sync {
-		t.lastSync = s.loop.Mono()
+		t.lastSync = a.loop.Mono()
 	}
 	if j.alone {
 		t.writing = true
@@ -45,13 +45,13 @@ func (a *appendOnly) start(j *aofJob) {
 		t.flushing = true
 	}
 	log := t.log
-	if a.always() && t == a.tail && j.alone && j.sync && !t.flushing && len(j.write) <= aofDirect && a.doubts == 0 {
+	if a.always() && t == a.tail && j.alone && j.sync && !t.flushing && len(j.write) <= directMost && a.doubts == 0 {
 		a.ended(j.run(log, log.WriteQuick))
 		return
 	}
-	s.loop.Go(func() {
+	a.loop.Go(func() {
 		a.result <- j.run(log, log.Write)
-		s.loop.Poller.Wake()
+		a.loop.Poller.Wake()
 	})
 }
 
@@ -66,14 +66,14 @@ const (
 // the loop, takes longer than the flush of a good disk, so the loop writes and flushes itself
 // as long as that is quick. After a slow flush goroutines do it, until there have been four
 // quick ones for each millisecond that it took: a disk that hangs holds up the loop once.
-func (a *appendOnly) judge(took time.Duration) {
+func (a *File) judge(took time.Duration) {
 	a.doubts = max(a.doubts-1, 0)
 	if took > quickFlush {
 		a.doubts = max(a.doubts, int(4*took/time.Millisecond))
 	}
 }
 
-func (j *aofJob) run(log *aof.Log, write func([]byte) error) (r aofResult) {
+func (j *job) run(log *aof.Log, write func([]byte) error) (r result) {
 	start := time.Now()
 	defer func() { r.took = time.Since(start) }()
 	r.job = j
@@ -90,7 +90,7 @@ func (j *aofJob) run(log *aof.Log, write func([]byte) error) (r aofResult) {
 }
 
 // collect acts on the results of what goroutines have done: jobs, and the new manifest.
-func (a *appendOnly) collect() {
+func (a *File) collect() {
 	for len(a.result) > 0 {
 		a.ended(<-a.result)
 	}
@@ -100,23 +100,23 @@ func (a *appendOnly) collect() {
 }
 
 // await waits until no goroutine has a file of t. The server answers nobody meanwhile.
-func (a *appendOnly) await(t *tail) {
+func (a *File) await(t *tail) {
 	for t != nil && (t.writing || t.flushing) {
 		a.ended(<-a.result)
 	}
-	a.srv.release() // this may be the last turn
+	a.host.Release() // this may be the last turn
 }
 
 // ended acts on the result of a job.
-func (a *appendOnly) ended(r aofResult) {
+func (a *File) ended(r result) {
 	j := r.job
 	t := j.tail
 	if j.alone {
 		t.writing = false
 		if j.sync && t == a.tail && a.always() {
 			a.judge(r.took)
-			a.group.took(r.took)
-			a.srv.noteLatency("aof-fsync-always", r.took)
+			a.Group.Took(r.took)
+			a.host.Took("aof-fsync-always", r.took)
 		}
 	} else {
 		t.flushing = false
@@ -137,14 +137,14 @@ func (a *appendOnly) ended(r aofResult) {
 	}
 	if len(j.write) > 0 {
 		a.wrote(t, j.end, r.size)
-		if len(t.buf) == 0 && cap(j.write) <= 4*aofDirect {
+		if len(t.buf) == 0 && cap(j.write) <= 4*directMost {
 			t.buf = j.write[:0]
 		}
 	}
-	if j.sync && t.synced.before(j.end) {
+	if j.sync && t.synced.Before(j.end) {
 		t.synced = j.end
 	}
-	if t.settled.before(j.end) && (t != a.tail || !a.publishing()) { // or it may not count any more
+	if t.settled.Before(j.end) && (t != a.tail || !a.publishing()) { // or it may not count any more
 		t.settled = j.end
 	}
 	if t == a.tail {
@@ -156,7 +156,7 @@ func (a *appendOnly) ended(r aofResult) {
 }
 
 // settled acts on the success of a job on the files that hold the data set.
-func (a *appendOnly) settled(j *aofJob) {
+func (a *File) settled(j *job) {
 	if j.alone {
 		a.worksAgain()
 	}
@@ -170,17 +170,10 @@ func (a *appendOnly) settled(j *aofJob) {
 }
 
 // tellSynced tells clients in WAITAOF and our master how much is on disk now.
-func (a *appendOnly) tellSynced() {
-	if a.tail == nil || a.tail.synced.at <= a.synced {
+func (a *File) tellSynced() {
+	if a.tail == nil || a.tail.synced.At <= a.synced {
 		return
 	}
-	a.synced = a.tail.synced.at
-	s := a.srv
-	if s.waiters.Len() > 0 {
-		s.checkWaiters()
-	}
-	if s.isReplica() {
-		s.repl.SendAck()
-		s.actReplication()
-	}
+	a.synced = a.tail.synced.At
+	a.host.Synced()
 }

@@ -1,0 +1,42 @@
+package appendonly
+
+import (
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/info"
+)
+
+// AppendInfo adds the fields of INFO persistence that are there even if it is off.
+func (a *File) AppendInfo(b []byte) []byte {
+	return info.Append(b,
+		"aof_enabled", info.Flag(a.cfg.AppendOnly),
+		"aof_rewrite_in_progress", info.Flag(a.rewrite != nil),
+		"aof_rewrite_scheduled", info.Flag(a.rewrites.scheduled),
+		"aof_last_rewrite_time_sec", a.rewrites.took,
+		"aof_current_rewrite_time_sec", a.rewriteSeconds(),
+		"aof_last_bgrewrite_status", info.Status(!a.rewrites.failed),
+		"aof_rewrites", a.rewrites.count,
+		"aof_rewrites_consecutive_failures", a.rewrites.failures,
+		"aof_last_write_status", info.Status(a.err == nil),
+	)
+}
+
+// AppendSizes adds the fields of an append-only file that is on.
+func (a *File) AppendSizes(b []byte) []byte {
+	return info.Append(b,
+		"aof_current_size", a.size(),
+		"aof_base_size", a.rewrites.sizeAfter,
+		"aof_pending_rewrite", info.Flag(a.folder != nil && a.tail == nil && a.rewrite == nil),
+		"aof_buffer_length", a.buffered(),
+		"aof_pending_bio_fsync", info.Flag(a.tail != nil && a.tail.flushing),
+		"aof_delayed_fsync", a.Delayed,
+	)
+}
+
+// rewriteSeconds is how long the rewrite has taken; -1 if there is none.
+func (a *File) rewriteSeconds() int64 {
+	if a.rewrite == nil {
+		return -1
+	}
+	return int64((a.loop.Mono() - a.rewrites.began) / time.Second)
+}
