@@ -32,7 +32,7 @@ func outsized() map[string]int {
 		"integration/tls_change_test.go:TestChangingToTLSAndBack":             95,
 		"internal/lua/machine.go:State.execute":                               417,
 		"internal/lua/pattern.go:matcher.follow":                              84,
-		"sentinel/conf_test.go:TestRewrite":                                   73,
+		"sentinel/config/read_test.go:TestRewrite":                            73,
 		"sentinel/dashboard/dashboard_test.go:TestOpenAPIDescribesTheAnswers": 73,
 		"server/aof_replica_test.go:TestReplicaKeepsItsOwnWrites":             72,
 	}

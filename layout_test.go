@@ -50,7 +50,7 @@ func listPackages(t *testing.T) []pkg {
 func own() map[string][]string {
 	return map[string][]string{
 		"":                        {"internal/cli", "internal/proctitle"},
-		"internal/cli":            {"server", "server/persist/inspect", "server/wasm", "sentinel", "internal/"},
+		"internal/cli":            {"server", "server/node", "server/persist/inspect", "server/wasm", "sentinel", "internal/"},
 		"internal/diagnosis":      {"internal/info"},
 		"internal/licences":       {},
 		"server":                  {"server/", "replication", "internal/"},
@@ -89,7 +89,7 @@ func own() map[string][]string {
 		"server/persist":          {"server/codec", "server/keyspace", "internal/rdb"},
 		"replication":             {"internal/client", "internal/errno", "internal/info", "internal/mistake", "internal/resp", "internal/rdb", "internal/reign"},
 		"failover":                {"internal/diagnosis", "internal/mistake", "internal/reign", "internal/slot"},
-		"sentinel":                {"sentinel/quorum", "sentinel/overview", "sentinel/dashboard", "failover", "internal/"},
+		"sentinel":                {"sentinel/", "failover", "internal/"},
 		"sentinel/overview":       {"sentinel/quorum", "failover", "internal/diagnosis", "internal/info"},
 		"sentinel/dashboard":      {"sentinel/overview", "internal/diagnosis", "internal/conf", "internal/tools/drill", "internal/tools/drill/", "internal/web"},
 		"sentinel/quorum":         {"failover", "internal/client", "internal/resp"},
@@ -134,6 +134,22 @@ func own() map[string][]string {
 		"integration/bench":       {"internal/"},
 		"integration/embedded":    {"server", "sentinel"}, // a program of somebody else
 		"vedettetest":             {"server", "sentinel", "internal/"},
+
+		// Parts of the data server, and of the sentinel. None of them knows a session.
+		"server/loop":       {"internal/endpoint"},
+		"server/node":       {"replication", "server/cluster", "server/cluster/wire", "server/command", "server/config", "server/keyspace", "server/loop", "server/persist", "internal/"},
+		"server/migrate":    {"server/command", "server/keyspace", "server/loop", "internal/client", "internal/resp"},
+		"server/extensions": {"server/command", "server/config", "server/keyspace", "server/keyspace/own", "server/loop", "server/persist", "server/script", "server/wasm", "internal/"},
+		"server/appendonly": {"replication", "server/config", "server/loader", "server/loop", "server/pace", "server/persist", "server/persist/aof", "internal/info", "internal/resp"},
+		"server/missing":    {"server/config", "server/keyspace", "server/loop", "server/persist"},
+		"server/memory":     {"server/command", "server/config", "server/keyspace", "server/loop", "server/process", "server/script", "internal/info", "internal/resp"},
+		"server/debugging":  {"server/codec", "server/command", "server/config", "server/keyspace", "server/keyspace/list", "internal/"},
+		"server/replies":    {},
+		"sentinel/config":   {"failover", "sentinel/quorum", "sentinel/scripts", "internal/"},
+		"sentinel/scripts":  {"failover"},
+		"sentinel/link":     {"failover", "sentinel/parse", "internal/"},
+		"sentinel/parse":    {"failover", "internal/info"},
+		"sentinel/journal":  {"failover"},
 
 		// What operators use.
 		"internal/tools/admin":       {"internal/client", "internal/diagnosis", "internal/info", "internal/resp", "internal/secure"},

@@ -2,11 +2,11 @@ package sentinel
 
 import (
 	"context"
-	"net"
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/sentinel/parse"
 )
 
 // What a reply on a command link answers.
@@ -59,7 +59,7 @@ func (lp *loop) act(a failover.Action) {
 		lp.s.publish(a)
 		lp.s.simulate(a.Event)
 	case failover.RunScript:
-		lp.s.scripts.add(a.Path, a.Args)
+		lp.s.scripts.Add(a.Path, a.Args)
 	case failover.RunCheck:
 		lp.runCheck(a)
 	case failover.Sight:
@@ -78,12 +78,12 @@ func (lp *loop) act(a failover.Action) {
 // sendTo sends commands on a node's command link; false if that is down or full.
 func (lp *loop) sendTo(node failover.Node, tag any, cmds ...[]any) bool {
 	n := lp.links[node]
-	return n != nil && n.command.send(tag, cmds...)
+	return n != nil && n.command.Send(tag, cmds...)
 }
 
 func (lp *loop) ping(a failover.Ping) {
 	n := lp.links[a.Node]
-	if n == nil || !n.command.send(pingTag{}, []any{a.Command}) {
+	if n == nil || !n.command.Send(pingTag{}, []any{a.Command}) {
 		return
 	}
 	if _, waits := lp.waiting[n.command]; !waits {
@@ -106,16 +106,16 @@ func (lp *loop) sayHello(a failover.SayHello) {
 	if n == nil {
 		return
 	}
-	ip, ownPort := lp.s.announced(n.command.localIP())
+	ip, ownPort := lp.s.announced(n.command.LocalIP())
 	if ip == "" {
 		return
 	}
-	h := hello{
+	h := parse.Hello{
 		IP: ip, Port: ownPort, ID: lp.s.id, Epoch: a.CurrentEpoch, Master: a.Master,
 		MasterIP: a.Addr.Host, MasterPort: a.Addr.Port, ConfigEpoch: a.ConfigEpoch,
 	}
-	h.Code = lp.s.quorum.SignHello(h.text())
-	n.command.send(nil, []any{a.Command, port.HelloChannel, h.String()})
+	h.Code = lp.s.quorum.SignHello(h.Text())
+	n.command.Send(nil, []any{a.Command, port.HelloChannel, h.String()})
 }
 
 // tellPeers passes our view of a master to one sentinel, or to all that are not Redis's.
@@ -127,7 +127,7 @@ func (lp *loop) tellPeers(a failover.Report) {
 	cmd := []any{"SENTINEL", "RAFT", "REPORT", lp.s.id, a.Master, a.Addr.Host, a.Addr.Port, a.Epoch, down}
 	for id, n := range lp.sentinels {
 		if a.To == id || a.To == "" && !lp.peers[id].Foreign {
-			n.command.send(nil, cmd)
+			n.command.Send(nil, cmd)
 		}
 	}
 }
@@ -156,24 +156,6 @@ func (lp *loop) answerRequest(a failover.Answer) {
 		delete(lp.answer, a.Token)
 		f(a.Err)
 	}
-}
-
-// localIP is this sentinel's own address on the link, empty while it is down.
-func (l *link) localIP() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.conn == nil {
-		return ""
-	}
-	return hostOf(l.conn.NetConn().LocalAddr())
-}
-
-func hostOf(a net.Addr) string {
-	host, _, err := net.SplitHostPort(address(a))
-	if err != nil {
-		return ""
-	}
-	return host
 }
 
 // yield has another sentinel lead.

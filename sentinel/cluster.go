@@ -19,6 +19,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/mistake"
 	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/sentinel/link"
 )
 
 // How the Raft leader takes a Redis Cluster over, and gives it back: it asks the nodes on connections of
@@ -379,7 +380,7 @@ func (c *cluster) ask(ctx context.Context, at failover.Addr, commands ...[]any) 
 	defer cancel()
 	defer func() {
 		switch {
-		case isRefused(err):
+		case link.IsRefused(err):
 			err = fmt.Errorf("%s does not run", at)
 		case errors.Is(err, os.ErrDeadlineExceeded) || err != nil && ctx.Err() == context.DeadlineExceeded:
 			err = fmt.Errorf("%s does not answer", at)
@@ -387,7 +388,7 @@ func (c *cluster) ask(ctx context.Context, at failover.Addr, commands ...[]any) 
 	}()
 	who := c.s.loginOf(failover.Node{Master: c.Name, Addr: at}, c.Greeting)
 	conn, err := client.Dial(ctx, "tcp", at.String(), client.Options{Dial: c.s.dialNode, Username: who.user, Password: who.pass,
-		AuthOptional: true, Name: port.SentinelName + c.s.id[:8] + "-" + string(commandLink)})
+		AuthOptional: true, Name: port.SentinelName + c.s.id[:8] + "-" + string(link.Command)})
 	if err != nil {
 		return nil, err
 	}

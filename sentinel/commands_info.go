@@ -224,7 +224,7 @@ func (s *Sentinel) infoSentinel(b *strings.Builder) {
 	field(b, "sentinel_masters", len(lines))
 	field(b, "sentinel_tilt", tilt)
 	field(b, "sentinel_tilt_since_seconds", since)
-	running, queued := s.scripts.counts()
+	running, queued := s.scripts.Counts()
 	field(b, "sentinel_running_scripts", running)
 	field(b, "sentinel_scripts_queue_length", queued)
 	field(b, "sentinel_simulate_failure_flags", s.failures.Load())

@@ -5,6 +5,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/sentinel/parse"
 )
 
 // pubsubCommands: https://redis.io/docs/latest/commands/?group=pubsub
@@ -24,7 +25,7 @@ func cmdPublish(ctx context.Context, c *session, args [][]byte) error {
 	if string(args[1]) != port.HelloChannel {
 		return resp.Errorf("ERR Only HELLO messages are accepted by Sentinel instances.")
 	}
-	if h, err := parseHello(args[2]); err == nil {
+	if h, err := parse.ReadHello(args[2]); err == nil {
 		c.s.reported(ctx, helloHeard{h})
 	}
 	c.w.Int(1)

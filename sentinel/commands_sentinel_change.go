@@ -9,7 +9,9 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/glob"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/sentinel/parse"
 	"github.com/vedette-ha/vedette/sentinel/quorum"
+	"github.com/vedette-ha/vedette/sentinel/scripts"
 )
 
 // errNotAgreed tells a client that its change may or may not have been made.
@@ -68,7 +70,7 @@ func sentinelMonitor(ctx context.Context, c *session, args [][]byte) error {
 	if !c.s.knowsHost(ctx, host) {
 		return resp.NewError("ERR Invalid IP address or hostname specified")
 	}
-	if !isWord(string(args[2])) {
+	if !parse.IsWord(string(args[2])) {
 		return resp.NewError("ERR Invalid master name")
 	}
 	if port <= 0 || port > 65535 {
@@ -85,12 +87,12 @@ func sentinelMonitor(ctx context.Context, c *session, args [][]byte) error {
 // knowsHost says whether host is an IP address or, with resolve-hostnames, the name of
 // one.
 func (s *Sentinel) knowsHost(ctx context.Context, host string) bool {
-	if !s.usable(host) || !isWord(host) {
+	if !s.usable(host) || !parse.IsWord(host) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	ip, _ := s.names.resolve(ctx, host)
+	ip, _ := s.names.Resolve(ctx, host)
 	return ip != ""
 }
 
@@ -269,7 +271,7 @@ func (c *session) set(ctx context.Context, name []byte, options [][]byte) error 
 // is an error if that cannot be written.
 func (c *session) setScripts(ctx context.Context, master string, edits []failover.Edit) error {
 	for _, e := range edits {
-		if why := scriptTrouble(e.Values[0]); why != "" {
+		if why := scripts.Trouble(e.Values[0]); why != "" {
 			c.s.explainScript(e.Values[0], why)
 		}
 	}
@@ -336,21 +338,10 @@ func (c *session) checkScript(e failover.Edit) error {
 		return resp.NewError("ERR Reconfiguration of scripts path is denied for security reasons. " +
 			"Check the deny-scripts-reconfig configuration directive in your Sentinel configuration")
 	}
-	if path := e.Values[0]; path != "" && !executable(path) {
-		return resp.Errorf("ERR %s script seems non existing or non executable", scriptKind(e.Option))
+	if path := e.Values[0]; path != "" && !scripts.Executable(path) {
+		return resp.Errorf("ERR %s script seems non existing or non executable", scripts.Kind(e.Option))
 	}
 	return nil
-}
-
-// scriptKind is what error messages call the script of an option.
-func scriptKind(option string) string {
-	switch option {
-	case "notification-script":
-		return "Notification"
-	case "client-reconfig-script":
-		return "Client reconfiguration"
-	}
-	return "Pre-failover"
 }
 
 // SENTINEL FLUSHCONFIG

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/sentinel/config"
+
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/conf"
 	"github.com/vedette-ha/vedette/internal/glob"
@@ -54,7 +56,7 @@ func settings() []setting {
 			setPort(func(c *Config) *int { return &c.AnnouncePort })},
 		named("sentinel-user", text(func(c *Config) *string { return &c.SentinelUser })),
 		named("sentinel-pass", text(func(c *Config) *string { return &c.SentinelPass })),
-		{"cluster-secret", nil, func(c *Config, value string) bool { c.ClusterSecret = value; return isClusterSecret(value) }},
+		{"cluster-secret", nil, func(c *Config, value string) bool { c.ClusterSecret = value; return config.IsClusterSecret(value) }},
 		{"http-port", func(c *Config) string { return strconv.Itoa(c.HTTPPort) }, setPort(func(c *Config) *int { return &c.HTTPPort })},
 		named("http-user", text(func(c *Config) *string { return &c.HTTPUser })),
 		named("http-password-file", text(func(c *Config) *string { return &c.HTTPPasswordFile })),
@@ -116,7 +118,7 @@ func (c *session) configSet(ctx context.Context, words [][]byte) error {
 	if err := checkConfigSet(words); err != nil {
 		return err
 	}
-	if err := c.s.settings().Elsewhere.refusal(words); err != nil {
+	if err := c.s.settings().Elsewhere.Refusal(words); err != nil {
 		return err
 	}
 	before, after := c.s.configure(func(config *Config) {
@@ -198,7 +200,7 @@ func (s *Sentinel) configure(change func(*Config)) (before, after Config) {
 func (lp *loop) reopenPeers() {
 	for node, n := range lp.links {
 		if node.IsSentinel() {
-			n.command.reset()
+			n.command.Reset()
 		}
 	}
 }

@@ -183,7 +183,7 @@ func TestInfoCache(t *testing.T) {
 func TestConfigSetOfAPasswordElsewhere(t *testing.T) {
 	e := Elsewhere{"sentinel-pass": {File: "/run/pass"}}
 	for words, want := range map[string]string{"loglevel debug": "", "loglevel debug SENTINEL-PASS x": "comes from /run/pass: change it there"} {
-		if err := e.refusal(bytes.Fields([]byte(words))); want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
+		if err := e.Refusal(bytes.Fields([]byte(words))); want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: %v", words, err)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/sentinel/scripts"
 )
 
 // debugTimer is a parameter of SENTINEL DEBUG, in milliseconds.
@@ -89,7 +90,7 @@ func (s *Sentinel) timers() failover.Timers { return *s.periods.Load() }
 func (lp *loop) setTimers(t failover.Timers) {
 	lp.s.periods.Store(&t)
 	lp.step(failover.SetTimers{At: time.Now(), Timers: t})
-	signal(lp.s.scripts.wake)
+	lp.s.scripts.Wake()
 }
 
 // Simulated failures, as INFO shows them.
@@ -140,7 +141,7 @@ func exit(status int) { os.Exit(status) }
 
 // SENTINEL PENDING-SCRIPTS
 func sentinelPendingScripts(_ context.Context, c *session, _ [][]byte) error {
-	list := c.s.scripts.pending()
+	list := c.s.scripts.Pending()
 	c.w.Array(len(list))
 	for _, p := range list {
 		c.writePending(p)
@@ -148,23 +149,23 @@ func sentinelPendingScripts(_ context.Context, c *session, _ [][]byte) error {
 	return nil
 }
 
-func (c *session) writePending(p pendingScript) {
+func (c *session) writePending(p scripts.Pending) {
 	state, clock := "scheduled", "run-delay"
-	if p.running {
+	if p.Running {
 		state, clock = "running", "run-time"
 	}
 	w := &c.w
 	w.Map(5)
 	w.BulkString("argv")
-	w.Array(len(p.argv))
-	for _, a := range p.argv {
+	w.Array(len(p.Argv))
+	for _, a := range p.Argv {
 		w.BulkString(a)
 	}
 	for _, s := range []string{
 		"flags", state,
-		"pid", strconv.Itoa(p.pid),
-		clock, strconv.FormatInt(p.time.Milliseconds(), 10),
-		"retry-num", strconv.Itoa(p.retries),
+		"pid", strconv.Itoa(p.PID),
+		clock, strconv.FormatInt(p.Time.Milliseconds(), 10),
+		"retry-num", strconv.Itoa(p.Retries),
 	} {
 		w.BulkString(s)
 	}

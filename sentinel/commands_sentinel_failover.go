@@ -6,6 +6,7 @@ import (
 
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/sentinel/parse"
 	"github.com/vedette-ha/vedette/sentinel/quorum"
 )
 
@@ -40,8 +41,8 @@ func parseFailover(words [][]byte) (r failover.FailoverRequest, takeover bool, e
 		case resp.Is(words[0], "accept-data-loss"):
 			r.AcceptLoss = true
 		case resp.Is(words[0], "to") && len(words) > 2:
-			port, err := parsePort(string(words[2]))
-			if err != nil || !isWord(string(words[1])) {
+			port, err := parse.Port(string(words[2]))
+			if err != nil || !parse.IsWord(string(words[1])) {
 				return r, false, resp.NewError("ERR Invalid address after TO")
 			}
 			r.To, used = failover.Addr{Host: string(words[1]), Port: port}, 3

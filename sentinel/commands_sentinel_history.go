@@ -218,15 +218,15 @@ func sentinelEvents(ctx context.Context, c *session, args [][]byte) error {
 	}
 	j := &c.s.journal
 	if q.since < 0 {
-		q.since = j.newest()
+		q.since = j.Newest()
 	}
 	ctx, cancel := context.WithTimeout(ctx, q.block)
 	defer cancel()
-	events, lost, more := j.since(q.since, q.count)
+	events, lost, more := j.Since(q.since, q.count)
 	for q.blocks && len(events) == 0 && ctx.Err() == nil {
 		select {
 		case <-more:
-			events, lost, more = j.since(q.since, q.count)
+			events, lost, more = j.Since(q.since, q.count)
 		case <-ctx.Done():
 		case <-c.out.gone:
 			return errSessionDone
@@ -234,7 +234,7 @@ func sentinelEvents(ctx context.Context, c *session, args [][]byte) error {
 	}
 	next := q.since
 	if len(events) > 0 {
-		next = events[len(events)-1].id
+		next = events[len(events)-1].ID
 	}
 	c.w.Map(3)
 	c.w.BulkString("next")
@@ -245,10 +245,10 @@ func sentinelEvents(ctx context.Context, c *session, args [][]byte) error {
 	c.w.Array(len(events))
 	for _, e := range events {
 		c.w.Array(4)
-		c.w.Int(e.id)
-		c.w.Int(e.at.UnixMilli())
-		c.w.BulkString(e.name)
-		c.w.BulkString(e.payload)
+		c.w.Int(e.ID)
+		c.w.Int(e.At.UnixMilli())
+		c.w.BulkString(e.Name)
+		c.w.BulkString(e.Payload)
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/sentinel/parse"
 	"github.com/vedette-ha/vedette/sentinel/quorum"
 )
 
@@ -64,9 +65,9 @@ func (c *session) takeReport(ctx context.Context, words [][]byte) error {
 	if len(words) != 6 {
 		return resp.BadArity("sentinel|raft")
 	}
-	port, err := parsePort(string(words[3]))
+	port, err := parse.Port(string(words[3]))
 	epoch, err2 := strconv.ParseUint(string(words[4]), 10, 64)
-	if err != nil || err2 != nil || !isRunID(string(words[0])) {
+	if err != nil || err2 != nil || !parse.IsRunID(string(words[0])) {
 		return resp.ErrSyntax
 	}
 	if !c.s.quorum.Credits(c.conn, string(words[0])) {
@@ -82,7 +83,7 @@ func (c *session) takeReport(ctx context.Context, words [][]byte) error {
 // takeSight reads the arguments of SIGHT: id, number of nodes.
 func (c *session) takeSight(ctx context.Context, words [][]byte) error {
 	nodes, ok := resp.ParseInt(words[1])
-	if !ok || nodes < 0 || nodes > math.MaxInt32 || !isRunID(string(words[0])) {
+	if !ok || nodes < 0 || nodes > math.MaxInt32 || !parse.IsRunID(string(words[0])) {
 		return resp.ErrSyntax
 	}
 	if !c.s.quorum.Credits(c.conn, string(words[0])) {

@@ -88,7 +88,7 @@ func (lp *loop) masterFields(name string) fields {
 // pending returns the field link-pending-commands of a node.
 func (lp *loop) pending(node failover.Node) int {
 	if n := lp.links[node]; n != nil {
-		return n.command.pending()
+		return n.command.Pending()
 	}
 	return 0
 }

@@ -122,7 +122,7 @@ func (lp *loop) newsOf(name string, since time.Time) bool {
 		return true
 	}
 	for _, node := range lp.nodesOf(m) {
-		if n := lp.links[node]; n != nil && n.command.up() && n.infoAt.Before(since) {
+		if n := lp.links[node]; n != nil && n.command.Up() && n.infoAt.Before(since) {
 			return false
 		}
 	}

@@ -1,7 +1,7 @@
 // Package sentinel carries out what package failover decides, and serves the clients of a sentinel.
 //
 // It has three kinds of goroutines. The loop (loop.go) owns a [failover.Machine]: it gives the machine
-// one event after the other, and carries out the actions that come back. Each link (link.go) talks to a
+// one event after the other, and carries out the actions that come back. Each link (package link) talks to a
 // data node or another sentinel. Each session (session.go) serves a client of the sentinel port. Links
 // and sessions never touch the machine: they send events to the loop's queue, or functions for the loop
 // to run. Package quorum puts commands into the log that all sentinels share. A committed command comes
@@ -11,9 +11,8 @@
 // own. [Sentinel.Run] owns them all and returns when they have ended.
 //
 // Reading order: sentinel.go (the types), run.go (start and end), loop.go, act.go (from an action to the
-// network) and reports.go (from the network to an event); node_links.go and link.go; session.go,
-// dispatch.go and outbox.go, then a file of commands for each family. conf.go reads sentinel.conf,
-// conf_rewrite.go writes it.
+// network) and reports.go (from the network to an event); node_links.go; session.go, dispatch.go and
+// outbox.go, then a file of commands for each family. Package config reads and writes sentinel.conf.
 //
 // The package does not depend on the data server, nor on the Raft library.
 //

@@ -1,15 +1,11 @@
 package sentinel
 
 import (
-	"context"
 	"regexp"
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
-
-	"github.com/vedette-ha/vedette/failover"
 )
 
 // After a failover every sentinel has the same record of it: who saw what, whom there
@@ -195,40 +191,6 @@ func TestPauseIsShown(t *testing.T) {
 	})
 }
 
-// EVENTS goes on where a client left off, waits for what comes, and says when some are
-// gone.
-func TestEventsWithoutGaps(t *testing.T) {
-	var j journal
-	now := time.UnixMilli(1_800_000_000_000)
-	if events, lost, more := j.since(0, 10); len(events) != 0 || lost || more == nil {
-		t.Fatalf("of an empty journal: %v %v", events, lost)
-	}
-	for i := range journalMax + 5 {
-		j.add(now, failover.Publish{Event: "+e", Payload: strings.Repeat("x", i%3)})
-	}
-	events, lost, _ := j.since(0, 2)
-	if len(events) != 2 || lost || events[1].id != events[0].id+1 || events[0].id != now.UnixMicro()+5 {
-		t.Errorf("from the begin: %v, lost %v", events, lost)
-	}
-	if events, lost, _ = j.since(now.UnixMicro()+1, 1); !lost || len(events) != 1 {
-		t.Errorf("after what is gone: %v, lost %v", events, lost)
-	}
-	if events, lost, _ = j.since(now.UnixMicro()+4, 1); lost || len(events) != 1 {
-		t.Errorf("after the last that is gone: %v, lost %v", events, lost)
-	}
-	_, _, more := j.since(j.newest(), 1)
-	select {
-	case <-more:
-		t.Error("woken by nothing")
-	default:
-	}
-	j.add(now, failover.Publish{Event: "+last"})
-	<-more
-	if events, _, _ = j.since(j.newest()-1, 5); len(events) != 1 || events[0].name != "+last" {
-		t.Errorf("the newest: %v", events)
-	}
-}
-
 // A client that blocks in EVENTS is answered at the next event, and no longer than it
 // asked for.
 func TestEventsBlock(t *testing.T) {
@@ -328,45 +290,4 @@ func TestCutOffSinceTheStart(t *testing.T) {
 			return err == nil && strings.Contains(text, "10.0.1.1") && x.master()["no-quorum"] == ""
 		})
 	})
-}
-
-// The pre-failover script's answer decides; what cannot be run, or hangs, is no veto.
-func TestPreFailoverScript(t *testing.T) {
-	for _, c := range []struct {
-		name string
-		p    func() scriptProcess
-		want failover.CheckDone
-	}{
-		{"consents", func() scriptProcess { return endedScript{} }, failover.CheckDone{Allowed: true}},
-		{"refuses", func() scriptProcess { return endedScript{scriptExit{code: 3}} }, failover.CheckDone{Text: "exit status 3"}},
-		{"is killed", func() scriptProcess { return endedScript{scriptExit{signal: 9}} }, failover.CheckDone{Text: "ended by signal 9"}},
-		{"hangs", func() scriptProcess { return &hangingScript{stop: make(chan struct{})} }, failover.CheckDone{Allowed: true}},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				got := make(chan failover.CheckDone, 1)
-				askScript(context.Background(), c.p(), func(allowed bool, text string) {
-					got <- failover.CheckDone{Allowed: allowed, Text: text}
-				})
-				if answer := <-got; answer != c.want {
-					t.Errorf("%+v, want %+v", answer, c.want)
-				}
-			})
-		})
-	}
-}
-
-type endedScript struct{ exit scriptExit }
-
-func (endedScript) pid() int           { return 1 }
-func (endedScript) kill()              {}
-func (s endedScript) wait() scriptExit { return s.exit }
-
-type hangingScript struct{ stop chan struct{} }
-
-func (*hangingScript) pid() int { return 1 }
-func (s *hangingScript) kill()  { close(s.stop) }
-func (s *hangingScript) wait() scriptExit {
-	<-s.stop
-	return scriptExit{signal: 9}
 }

@@ -151,10 +151,10 @@ func (o *observer) Finished(ctx context.Context) (fs []overview.Finished, err er
 
 // Events implements [dashboard.Source].
 func (o *observer) Events(name string, after int64, count int) ([]overview.Event, <-chan struct{}) {
-	noted, more := o.s.journal.about(name, after, count)
+	noted, more := o.s.journal.About(name, after, count)
 	events := make([]overview.Event, 0, len(noted))
 	for _, e := range noted {
-		events = append(events, overview.Event{ID: e.id, At: e.at.Round(0), Name: e.name, Master: e.master, Text: e.payload})
+		events = append(events, overview.Event{ID: e.ID, At: e.At.Round(0), Name: e.Name, Master: e.Master, Text: e.Payload})
 	}
 	return events, more
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/sentinel/link"
 )
 
 // A password that is changed on a server keeps nobody out who is in. So all looks well until connections
@@ -51,15 +52,15 @@ func (s *Sentinel) checkLogins(ctx context.Context) {
 func (s *Sentinel) tryLogin(ctx context.Context, n *nodeLinks) (refusal string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, loginWait)
 	defer cancel()
-	conn, err := client.Dial(ctx, "tcp", n.command.address(), client.Options{
-		Dial: s.dialNode, Limits: linkReaderLimits(), BufferBytes: linkBuffer, Hurry: true,
+	conn, err := client.Dial(ctx, "tcp", n.command.Address(), client.Options{
+		Dial: s.dialNode, Limits: link.ReaderLimits(), BufferBytes: link.BufferBytes, Hurry: true,
 	})
 	if err != nil {
 		return "", err
 	}
 	defer conn.Close()
 	for _, first := range s.greeting(n.command, n.set) {
-		v, err := conn.Do(ctx, first.args...)
+		v, err := conn.Do(ctx, first.Args...)
 		switch refused := v.Err(); {
 		case refused == nil && err != nil:
 			return "", err

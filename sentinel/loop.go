@@ -9,6 +9,7 @@ import (
 
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/secure"
+	"github.com/vedette-ha/vedette/sentinel/link"
 	"github.com/vedette-ha/vedette/sentinel/quorum"
 )
 
@@ -35,7 +36,7 @@ type loop struct {
 	ctx       context.Context // of the loop, for what it starts
 	links     map[failover.Node]*nodeLinks
 	sentinels map[string]*nodeLinks // those of links that go to sentinels, by id
-	waiting   map[*link]*owed       // pings without an answer
+	waiting   map[*link.Link]*owed  // pings without an answer
 
 	store     string                   // what is wrong with the store, as last published
 	expiry    int                      // how soon our certificate expires, as last published
@@ -171,7 +172,7 @@ func (lp *loop) anyUnread() bool {
 		if now.Before(o.overdue) || now.Sub(o.looked) < lookAgain {
 			continue
 		}
-		if l.unread() {
+		if l.Unread() {
 			return true
 		}
 		o.looked = now
@@ -238,7 +239,7 @@ func (lp *loop) pollQuorum(now time.Time) {
 		}
 		if n := lp.sentinels[p.ID]; n != nil && n.proof != p.Proof {
 			if n.proof != "" {
-				n.command.reset() // a new connection uses the proof that is valid now
+				n.command.Reset() // a new connection uses the proof that is valid now
 			}
 			n.proof = p.Proof
 		}

@@ -2,6 +2,7 @@ package sentinel
 
 import (
 	"context"
+	"net"
 	"sync"
 	"time"
 
@@ -9,13 +10,14 @@ import (
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/sentinel/link"
 	"github.com/vedette-ha/vedette/sentinel/overview"
 )
 
 // nodeLinks are the links to one node, and what was learned over them. Only the loop uses it.
 type nodeLinks struct {
-	command *link
-	pubsub  *link // nil for a sentinel
+	command *link.Link
+	pubsub  *link.Link // nil for a sentinel
 	set     *linkSettings
 	stop    context.CancelFunc
 	answers bool // the last PING had a valid reply and the link has been up since
@@ -63,10 +65,10 @@ func (lp *loop) connect(a failover.Connect) {
 	if n := lp.links[a.Node]; n != nil {
 		old := n.set.replace(a)
 		for _, l := range n.all() {
-			l.moveTo(a.Addr.String())
+			l.MoveTo(a.Addr.String())
 			if old.Greeting != a.Greeting {
 				n.lockedOut = ""
-				l.reset()
+				l.Reset()
 			}
 		}
 		return
@@ -74,38 +76,38 @@ func (lp *loop) connect(a failover.Connect) {
 	set := &linkSettings{Connect: a}
 	ctx, stop := context.WithCancel(lp.ctx)
 	n := &nodeLinks{set: set, stop: stop}
-	env := linkEnv{
-		dial:   lp.s.dialNode,
-		greet:  func(l *link) []opening { return lp.s.greeting(l, set) },
-		listen: func() string { return set.get().Subscribe },
-		quiet:  func() time.Duration { return quietPeriods * max(helloPeriod, lp.s.timers().PublishPeriod) },
-		retry:  func(*link) time.Duration { return set.get().Every },
-		turns:  lp.s.opening,
-		echo:   lp.s.echoes.is,
-		report: lp.s.reported,
+	env := link.Env{
+		Dial:   lp.s.dialNode,
+		Greet:  func(l *link.Link) []link.Opening { return lp.s.greeting(l, set) },
+		Listen: func() string { return set.get().Subscribe },
+		Quiet:  func() time.Duration { return link.QuietPeriods * max(link.HelloPeriod, lp.s.timers().PublishPeriod) },
+		Retry:  func(*link.Link) time.Duration { return set.get().Every },
+		Turns:  lp.s.opening,
+		Echo:   lp.s.echoes.Is,
+		Report: lp.s.reported,
 	}
 	if a.Node.IsSentinel() {
-		env.dial = lp.s.quorum.Dialer(env.dial)
+		env.Dial = lp.s.quorum.Dialer(env.Dial)
 	}
-	n.command = newLink(a.Node, commandLink, a.Addr.String(), env)
+	n.command = link.New(a.Node, link.Command, a.Addr.String(), env)
 	if !a.Node.IsSentinel() {
-		n.pubsub = newLink(a.Node, pubsubLink, a.Addr.String(), env)
-		n.command.leads, n.pubsub.follows = n.pubsub, n.command
+		n.pubsub = link.New(a.Node, link.PubSub, a.Addr.String(), env)
+		n.pubsub.Follow(n.command)
 	}
 	lp.links[a.Node] = n
 	if a.Node.IsSentinel() {
 		lp.sentinels[a.Node.Sentinel] = n
 	}
 	for _, l := range n.all() {
-		lp.s.wg.Go(func() { l.run(ctx) })
+		lp.s.wg.Go(func() { l.Run(ctx) })
 	}
 }
 
-func (n *nodeLinks) all() []*link {
+func (n *nodeLinks) all() []*link.Link {
 	if n.pubsub == nil {
-		return []*link{n.command}
+		return []*link.Link{n.command}
 	}
-	return []*link{n.command, n.pubsub}
+	return []*link.Link{n.command, n.pubsub}
 }
 
 // disconnect closes the links of a node; later reports of theirs are ignored.
@@ -123,13 +125,13 @@ func (lp *loop) disconnect(node failover.Node) {
 
 func (lp *loop) reconnect(node failover.Node) {
 	if n := lp.links[node]; n != nil {
-		n.command.reset()
+		n.command.Reset()
 	}
 }
 
 // current reports whether a link is still in use.
-func (lp *loop) current(l *link) bool {
-	n := lp.links[l.node]
+func (lp *loop) current(l *link.Link) bool {
+	n := lp.links[l.Node]
 	return n != nil && (n.command == l || n.pubsub == l)
 }
 
@@ -145,11 +147,25 @@ func (lp *loop) keepInfo(node failover.Node, at time.Time, text string, fields [
 }
 
 // greeting returns the first commands of a new connection: the login, and the name of this client.
-func (s *Sentinel) greeting(l *link, set *linkSettings) []opening {
+func (s *Sentinel) greeting(l *link.Link, set *linkSettings) []link.Opening {
 	g := set.get().Greeting
-	if l.node.IsSentinel() {
+	if l.Node.IsSentinel() {
 		g.Auth, g.Client = "AUTH", "CLIENT"
 	}
-	name := port.SentinelName + s.id[:8] + "-" + string(l.channel)
-	return append(set.logins(s.loginOf(l.node, g), g.Auth), opening{args: []any{g.Client, "SETNAME", name}})
+	name := port.SentinelName + s.id[:8] + "-" + string(l.Channel)
+	return append(set.logins(s.loginOf(l.Node, g), g.Auth), link.Opening{Args: []any{g.Client, "SETNAME", name}})
+}
+
+// resolved reports the new address of a host name.
+type resolved struct{ host, ip string }
+
+// usable reports whether a host that others have sent may be used: an IP address or, with
+// resolve-hostnames, a name.
+func (s *Sentinel) usable(host string) bool {
+	return net.ParseIP(host) != nil || s.settings().ResolveHostnames
+}
+
+// dialNode connects to a data node or a sentinel.
+func (s *Sentinel) dialNode(ctx context.Context, network, addr string) (net.Conn, error) {
+	return s.names.Dial(ctx, s.opts.Dial, network, addr)
 }

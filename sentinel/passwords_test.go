@@ -1,6 +1,7 @@
 package sentinel
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -8,7 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/conf"
+	"github.com/vedette-ha/vedette/sentinel/link"
 	"github.com/vedette-ha/vedette/sentinel/quorum"
 )
 
@@ -126,4 +129,27 @@ func TestSecretRotation(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A link begins with what the node calls AUTH and CLIENT; other sentinels rename nothing.
+func TestGreeting(t *testing.T) {
+	s := &Sentinel{id: strings.Repeat("0123456789", 4), config: Config{RequirePass: "ours"}}
+	node := failover.Greeting{User: "u", Pass: "p", Auth: "LOGIN", Client: "GUEST", Subscribe: "LISTEN"}
+	for _, c := range []struct {
+		node failover.Node
+		want string
+	}{
+		{failover.Node{Master: "m"}, "[[LOGIN u p] [GUEST SETNAME sentinel-01234567-cmd]]"},
+		{failover.Node{Sentinel: "x"}, "[[AUTH ours] [CLIENT SETNAME sentinel-01234567-cmd]]"},
+	} {
+		l := link.New(c.node, link.Command, "", link.Env{})
+		set := &linkSettings{Connect: failover.Connect{Greeting: node}}
+		var words [][]any
+		for _, first := range s.greeting(l, set) {
+			words = append(words, first.Args)
+		}
+		if got := fmt.Sprint(words); got != c.want {
+			t.Errorf("%+v: %s, want %s", c.node, got, c.want)
+		}
+	}
 }

@@ -12,7 +12,7 @@ import (
 func (s *Sentinel) publish(a failover.Publish) {
 	s.log.WithLevel(logLevel(a.Level)).Str("payload", a.Payload).Msg(a.Event)
 	if a.Level != failover.Debug {
-		s.journal.add(time.Now(), a)
+		s.journal.Add(time.Now(), a)
 		s.subscribers.publish(a.Event, a.Payload)
 	}
 }

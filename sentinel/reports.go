@@ -1,9 +1,7 @@
 package sentinel
 
 import (
-	"context"
 	"errors"
-	"net"
 	"slices"
 	"strings"
 	"time"
@@ -13,10 +11,12 @@ import (
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/secure"
+	"github.com/vedette-ha/vedette/sentinel/link"
+	"github.com/vedette-ha/vedette/sentinel/parse"
 )
 
 // helloHeard is a hello that another sentinel has published to this one.
-type helloHeard struct{ hello }
+type helloHeard struct{ hello parse.Hello }
 
 // report turns a report of a link or a peer into events for the machine. Reports of a link that was closed
 // meanwhile are ignored.
@@ -25,16 +25,16 @@ func (lp *loop) report(ev any) {
 	switch ev := ev.(type) {
 	case resolved:
 		lp.step(failover.Resolved{At: now, Host: ev.host, IP: ev.ip})
-	case linkUp:
-		if lp.current(ev.l) {
-			lp.linkUp(ev.l, now)
+	case link.Up:
+		if lp.current(ev.Link) {
+			lp.linkUp(ev.Link, now)
 		}
-	case linkDown:
-		if lp.current(ev.l) {
+	case link.Down:
+		if lp.current(ev.Link) {
 			lp.linkDown(ev, now)
 		}
-	case linkReply:
-		if lp.current(ev.l) {
+	case link.Reply:
+		if lp.current(ev.Link) {
 			lp.reply(ev, now)
 		}
 	case failover.PeerReport:
@@ -45,100 +45,78 @@ func (lp *loop) report(ev any) {
 		lp.step(ev)
 	case helloHeard:
 		lp.heard(ev.hello, now)
-	case linkMessage:
-		if string(ev.payload) == wishNote && lp.current(ev.l) {
-			lp.step(failover.Wished{At: now, Node: ev.l.node})
+	case link.Message:
+		if string(ev.Payload) == parse.WishNote && lp.current(ev.Link) {
+			lp.step(failover.Wished{At: now, Node: ev.Link.Node})
 			return
 		}
-		if h, err := parseHello(ev.payload); err == nil && lp.current(ev.l) {
+		if h, err := parse.ReadHello(ev.Payload); err == nil && lp.current(ev.Link) {
 			lp.heard(h, now)
 		}
 	}
 }
 
-func (lp *loop) linkUp(l *link, now time.Time) {
-	node := l.node
-	if l.channel == pubsubLink {
+func (lp *loop) linkUp(l *link.Link, now time.Time) {
+	node := l.Node
+	if l.Channel == link.PubSub {
 		lp.step(failover.PubSubUp{At: now, Node: node})
 		return
 	}
-	if ip := l.localIP(); ip != "" {
+	if ip := l.LocalIP(); ip != "" {
 		lp.s.sawOwnIP(ip)
 	}
-	if ip := lp.s.names.last(node.Addr.Host); ip != "" {
+	if ip := lp.s.names.Last(node.Addr.Host); ip != "" {
 		lp.step(failover.Resolved{At: now, Host: node.Addr.Host, IP: ip})
 	}
 	lp.step(failover.LinkUp{At: now, Node: node})
 }
 
-func (lp *loop) linkDown(ev linkDown, now time.Time) {
-	delete(lp.waiting, ev.l)
-	if ev.l.channel == pubsubLink {
-		lp.step(failover.PubSubDown{At: now, Node: ev.l.node})
+func (lp *loop) linkDown(ev link.Down, now time.Time) {
+	delete(lp.waiting, ev.Link)
+	if ev.Link.Channel == link.PubSub {
+		lp.step(failover.PubSubDown{At: now, Node: ev.Link.Node})
 		return
 	}
-	lp.noteAnswers(ev.l.node, false)
+	lp.noteAnswers(ev.Link.Node, false)
 	lp.noteCertificate(ev)
 	lp.noteReason(ev)
-	var stale *staleError
 	lp.step(failover.LinkDown{
-		At: now, Node: ev.l.node, Fault: faultOf(ev.cause), Unresolved: errors.As(ev.cause, &stale),
-		Certificate: secure.Trouble(ev.cause),
+		At: now, Node: ev.Link.Node, Fault: ev.Fault(), Unresolved: ev.Unresolved(),
+		Certificate: secure.Trouble(ev.Cause),
 	})
 }
 
 // noteReason stores why a connection ended, if that is known. Otherwise the last reason stays.
-func (lp *loop) noteReason(ev linkDown) {
-	var told toldError
+func (lp *loop) noteReason(ev link.Down) {
+	told, wasTold := ev.Told()
 	var language secure.LanguageError
-	switch n := lp.links[ev.l.node]; {
-	case errors.As(ev.cause, &told):
-		n.reason = told.text
-	case errors.As(ev.cause, &language):
+	switch n := lp.links[ev.Link.Node]; {
+	case wasTold:
+		n.reason = told
+	case errors.As(ev.Cause, &language):
 		n.reason, n.tlsMismatch = language.Error(), language.Error()
-	case errors.Is(ev.cause, resp.ErrBadReply):
+	case errors.Is(ev.Cause, resp.ErrBadReply):
 		n.reason = diagnosis.OtherProtocol
-	case isRefused(ev.cause):
+	case link.IsRefused(ev.Cause):
 		n.reason = ""
 	}
 }
 
 // noteCertificate logs that a link failed because of a TLS certificate, once for each reason.
-func (lp *loop) noteCertificate(ev linkDown) {
-	n, why := lp.links[ev.l.node], secure.Trouble(ev.cause)
+func (lp *loop) noteCertificate(ev link.Down) {
+	n, why := lp.links[ev.Link.Node], secure.Trouble(ev.Cause)
 	if why != "" && why != n.certificate {
-		lp.s.log.Warn().Stringer("node", ev.l.node).Str("why", why).Msg("a TLS certificate is not accepted")
+		lp.s.log.Warn().Stringer("node", ev.Link.Node).Str("why", why).Msg("a TLS certificate is not accepted")
 		n.certificate = why
 	}
 }
 
-// faultOf returns the kind of fault behind the end of a connection or a failed dial.
-func faultOf(err error) failover.Fault {
-	var name *nameError
-	var timeout net.Error
-	switch {
-	case errors.Is(err, errLinkReset):
-		return failover.FaultClosed
-	case secure.Trouble(err) != "":
-		return failover.FaultCertificate
-	case isRefused(err):
-		return failover.FaultRefused
-	case errors.As(err, &name):
-		return failover.FaultName
-	case errors.Is(err, context.DeadlineExceeded), errors.As(err, &timeout) && timeout.Timeout():
-		return failover.FaultTimeout
-	case errors.Is(err, errLinkEnded):
-		return failover.FaultLost
-	}
-	return failover.FaultUnreachable
-}
-
 // reply turns the replies to a command into an event, by the tag of the command.
-func (lp *loop) reply(ev linkReply, now time.Time) {
-	node, last := ev.l.node, ev.values[len(ev.values)-1]
-	switch tag := ev.tag.(type) {
+func (lp *loop) reply(ev link.Reply, now time.Time) {
+	node, last := ev.Link.Node, ev.Values[len(ev.Values)-1]
+	switch tag := ev.Tag.(type) {
 	case pingTag:
-		lp.pong(ev.l, last, now)
+		lp.pong(ev.Link, last, now)
 	case infoTag:
 		err := last.Err()
 		if lp.links[node].noInfo = ""; err != nil {
@@ -159,7 +137,7 @@ func (lp *loop) reply(ev linkReply, now time.Time) {
 			lp.step(failover.RollCall{At: now, Node: node, Replicas: said.Replicas, NoLoss: said.NoLoss, Shard: said.Shard})
 		}
 	case sendTag:
-		lp.step(failover.SendReply{At: now, Node: node, Seq: tag.seq, Err: firstError(tag.commands, ev.values)})
+		lp.step(failover.SendReply{At: now, Node: node, Seq: tag.seq, Err: firstError(tag.commands, ev.Values)})
 	case downTag:
 		if a := last.Array; len(a) == 3 {
 			lp.step(failover.PeerReport{
@@ -171,21 +149,21 @@ func (lp *loop) reply(ev linkReply, now time.Time) {
 
 // usableInfo returns the INFO of a node, without the replicas whose addresses may not be used.
 func (lp *loop) usableInfo(fields []info.Field) failover.Info {
-	said := infoOf(fields)
+	said := parse.Info(fields)
 	said.Replicas = slices.DeleteFunc(said.Replicas, func(a failover.Addr) bool { return !lp.s.usable(a.Host) })
 	return said
 }
 
-func (lp *loop) pong(l *link, v resp.Value, now time.Time) {
+func (lp *loop) pong(l *link.Link, v resp.Value, now time.Time) {
 	delete(lp.waiting, l)
 	class := classify(v)
-	if lp.links[l.node].reason = ""; v.Err() != nil && class != failover.ReplyLoading && class != failover.ReplyMasterDown {
-		lp.links[l.node].reason = v.Err().Error()
+	if lp.links[l.Node].reason = ""; v.Err() != nil && class != failover.ReplyLoading && class != failover.ReplyMasterDown {
+		lp.links[l.Node].reason = v.Err().Error()
 	}
 	if class == failover.ReplyPong || class == failover.ReplyLoading || class == failover.ReplyMasterDown {
-		lp.noteAnswers(l.node, true)
+		lp.noteAnswers(l.Node, true)
 	}
-	lp.step(failover.PingReply{At: now, Node: l.node, Reply: class})
+	lp.step(failover.PingReply{At: now, Node: l.Node, Reply: class})
 }
 
 // classify returns the kind of a reply to PING or INFO.
@@ -241,7 +219,7 @@ func firstError(commands [][]string, values []resp.Value) string {
 }
 
 // heard handles a hello message, from a data node's channel or published to this sentinel.
-func (lp *loop) heard(h hello, now time.Time) {
+func (lp *loop) heard(h parse.Hello, now time.Time) {
 	addr := failover.Addr{Host: h.IP, Port: h.Port}
 	if h.ID == lp.s.id {
 		lp.s.sawOurself(addr)
@@ -253,7 +231,7 @@ func (lp *loop) heard(h hello, now time.Time) {
 	if !lp.s.usable(h.MasterIP) {
 		h.ConfigEpoch = 0 // so that the machine does not follow the address
 	}
-	at, all := lp.s.quorum.Heard(h.ID, addr.String(), h.text(), h.Code)
+	at, all := lp.s.quorum.Heard(h.ID, addr.String(), h.Text(), h.Code)
 	if addr, _ = failover.ParseAddr(at); addr.IsZero() {
 		return
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/sentinel/link"
 	"github.com/vedette-ha/vedette/sentinel/quorum"
 )
 
@@ -30,7 +31,7 @@ func (s *Sentinel) openQuorum() error {
 		MyID: c.MyID, Store: st, Initial: c.Initial, Announce: s.announcedAddr, Options: s.peerOptions,
 		Secret: c.ClusterSecret, Certificates: c.Certificates, Acquainted: c.MyID != "" || len(c.Known) > 0,
 		Answer: s.answerPeer, EditsDone: func() { signal(s.rewrite) }, SawRoom: s.room.saw, Expect: c.BootstrapExpect,
-		CleanupAfter: c.PeerCleanupAfter, HelloPeriod: helloPeriod,
+		CleanupAfter: c.PeerCleanupAfter, HelloPeriod: link.HelloPeriod,
 		Random: s.opts.Random, Wall: s.opts.Wall, Log: s.log,
 	})
 	if err != nil {
@@ -77,7 +78,7 @@ func (s *Sentinel) Run(ctx context.Context) error {
 	wg.Go(func() { s.fail(s.quorum.Run(storing)) })
 	var rewrites sync.WaitGroup
 	rewrites.Go(func() { s.rewriteLoop(ctx) })
-	wg.Go(func() { s.scripts.run(ctx) })
+	wg.Go(func() { s.scripts.Run(ctx) })
 	wg.Go(func() { s.watchPasswords(ctx) })
 	wg.Go(func() { s.checkLogins(ctx) })
 	for _, k := range s.opts.Config.Known {
@@ -133,7 +134,7 @@ func (s *Sentinel) newLoop(ctx context.Context, boot string) *loop {
 			Filed: s.filedAddrs(), Asked: s.quorum.Asked(), Hostnames: s.settings().AnnounceHostnames, Wall: s.opts.Wall}),
 		unmet: slices.Clone(s.opts.Config.Known),
 		links: map[failover.Node]*nodeLinks{}, sentinels: map[string]*nodeLinks{},
-		waiting: map[*link]*owed{}, peers: map[string]failover.Peer{},
+		waiting: map[*link.Link]*owed{}, peers: map[string]failover.Peer{},
 		answer: map[uint64]func(string){}, renew: map[uint64]func(bool){}, tending: map[string]bool{}, notLed: map[string]string{},
 	}
 }

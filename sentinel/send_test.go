@@ -7,11 +7,13 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/sentinel/link"
 )
 
 // Orders that only the leader may send are all sent, however many come up at once.
 func TestManyOrdersAtOnce(t *testing.T) {
-	const each = mostPending - 10 // to a node, and all together are more than mostJobs
+	const each = link.MostPending - 10 // to a node, and all together are more than mostJobs
 	inWorld(t, func(w *world) {
 		var leader *worldSentinel
 		w.await(10*time.Second, "leader", func() bool {
@@ -39,4 +41,30 @@ func TestManyOrdersAtOnce(t *testing.T) {
 			return !slices.ContainsFunc(w.set.nodes, func(n *fakeNode) bool { return len(n.said) != each })
 		})
 	})
+}
+
+func TestFirstError(t *testing.T) {
+	promote := [][]string{{"MULTI"}, {"SLAVEOF", "NO", "ONE"}, {"CONFIG", "REWRITE"}, {"EXEC"}}
+	ok, fault := resp.Value{Kind: resp.KindStatus, Str: []byte("OK")}, resp.Value{Kind: resp.KindError, Str: []byte("ERR x")}
+	exec := func(vs ...resp.Value) resp.Value { return resp.Value{Kind: resp.KindArray, Array: vs} }
+	tests := []struct {
+		name   string
+		cmds   [][]string
+		values []resp.Value
+		want   string
+	}{
+		{"executed", promote, []resp.Value{ok, ok, ok, exec(ok, ok)}, ""},
+		{"CONFIG REWRITE without a file", promote, []resp.Value{ok, ok, ok, exec(ok, fault)}, ""},
+		{"SLAVEOF refused", promote, []resp.Value{ok, ok, ok, exec(fault, ok)}, "ERR x"},
+		{"MULTI not allowed", promote, []resp.Value{fault, ok, ok, fault}, "ERR x"},
+		{"EXEC aborted", promote, []resp.Value{ok, fault, ok, fault}, "ERR x"},
+		{"one command", [][]string{{"SCRIPT", "KILL"}}, []resp.Value{fault}, "ERR x"},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			if got := firstError(tt.cmds, tt.values); got != tt.want {
+				t.Errorf("firstError = %q, want %q", got, tt.want)
+			}
+		})
+	}
 }

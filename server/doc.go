@@ -11,9 +11,11 @@
 // Reading order: server.go (what there is), session.go (a client), loop.go (a
 // turn), dispatch.go (what is checked before a command runs), host.go (what commands
 // ask of the server), effects.go (how a write leaves it), tracking.go (how clients with
-// a cache hear of it). The commands on keys are in package command, one file for each family;
-// FT.* are in package indexes, SLOWLOG and LATENCY in package slow. Those about the server and its clients
-// are here, in the file of their subject. Package config has the directives.
+// a cache hear of it). Commands about the server and its clients are here, in the file of their subject;
+// those on keys are in package command, and Server.families lists the packages that have others.
+//
+// The packages below this one know no sessions. Those that need the server have an interface Host, which
+// a small type here implements: aof.go, cluster_host.go, scripting_host.go, search.go, migrate.go.
 //
 // # Loading
 //

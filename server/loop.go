@@ -122,7 +122,6 @@ func (s *Server) resumeSessions() {
 	for _, c := range todo {
 		c.resuming = false
 		if !c.closed && !c.isBlocked() {
-			s.cmdMono = s.loop.Mono()
 			c.consume(nil)
 		}
 	}
@@ -147,14 +146,12 @@ func (s *Server) handle(ev *endpoint.Event) {
 	c, ok := ev.Owner.(*session)
 	if !ok && ev.Owner != nil {
 		node.Handle(ev)
-		s.cmdMono = s.loop.Mono()
 	}
 	if !ok || c.closed {
 		return
 	}
 	if ev.Writable && (c.held || !c.outQueued) { // what is queued may have to wait: see holding
 		c.flush()
-		s.cmdMono = s.loop.Mono()
 	}
 	switch {
 	case !ev.Readable || c.closed:
@@ -177,7 +174,6 @@ func (s *Server) readFrom(c *session) bool {
 			}
 			return false
 		}
-		s.cmdMono = s.loop.Mono()
 	}
 	s.stats.reads++
 	s.stats.threadedReads += uint64(min(s.threads, 1))

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/endpoint"
 	"github.com/vedette-ha/vedette/server/config"
 )
 
@@ -132,4 +133,49 @@ func TestScriptsAnswerTheSameAgain(t *testing.T) {
 			t.Errorf("a transaction is told %q", told)
 		}
 	})
+}
+
+// sends is a connection on which a client has sent something, once.
+type sends struct {
+	nowhere
+	in, out []byte
+}
+
+func (c *sends) Read(p []byte) (int, error) {
+	if len(c.in) == 0 {
+		return 0, endpoint.ErrAgain
+	}
+	n := copy(p, c.in)
+	c.in = c.in[n:]
+	return n, nil
+}
+
+func (c *sends) Send(p []byte) (int, error) {
+	c.out = append(c.out, p...)
+	return len(p), nil
+}
+
+// What was read ahead is in no socket any more. It is executed all the same when a script before it does
+// not end: it may be the SCRIPT KILL.
+func TestReadAheadBehindALongScript(t *testing.T) {
+	s := direct(t).srv
+	s.cfg.BusyReplyThreshold = 1
+	var evs []endpoint.Event
+	conns := []*sends{{in: request("EVAL", "while true do end", "0")}, {in: request("GET", "key")}, {in: request("SCRIPT", "KILL")}}
+	for _, conn := range conns {
+		c := s.newSession()
+		c.conn = conn
+		s.addSession(c)
+		evs = append(evs, endpoint.Event{Owner: c, Readable: true})
+	}
+	giveUp := time.AfterFunc(patience, func() { s.scripts.mustEnd.Store(true) })
+	defer giveUp.Stop()
+	s.startTurn()
+	s.handleAll(evs)
+	s.flushOutputs()
+	for i, want := range []string{"-ERR Script killed by user", "-BUSY ", "+OK\r\n"} {
+		if got := string(conns[i].out); !strings.HasPrefix(got, want) || strings.Count(got, "\n") != 1 {
+			t.Errorf("client %d got %q, want %q…", i, got, want)
+		}
+	}
 }

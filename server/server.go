@@ -105,7 +105,7 @@ type Server struct {
 	room diskRoom // see lookForRoom
 
 	// The time.
-	cmdMono    time.Duration // when the next command begins: set after each, and after other work
+	cmdMono    time.Duration // when the next command begins, since the server started
 	lastTurn   time.Duration // how long the last turn took
 	execNow    int64         // of the command that runs, Unix ms
 	execMicros int64         // execNow in µs, once a command has asked; 0 before

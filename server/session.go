@@ -297,6 +297,9 @@ func (c *session) keep(rest []byte, fresh bool) {
 
 // execute runs the complete commands in buf and returns how many bytes they took.
 func (c *session) execute(buf []byte) (used int) {
+	if c.srv.threads == 0 || c.lent == 0 { // threads have read: that took no time since the last command
+		c.srv.cmdMono = c.srv.loop.Mono()
+	}
 	warm := 0 // how many of the next commands find their keys in the cache
 	for !c.closed && c.leaves == goesOn && c.doomed == goesOn && !c.isBlocked() && !c.srv.loop.Stopped {
 		args, n, err := c.parser.Next(buf[used:], c.limits())

@@ -110,7 +110,6 @@ func (s *Server) readAhead(evs []endpoint.Event) {
 	if n > 1 && db.Len() >= warmWorth {
 		s.warmed ^= db.Warm(keys[:n])
 	}
-	s.cmdMono = s.loop.Mono()
 }
 
 // readsAhead reports whether the next bytes begin a command that is executed as soon as it is the

@@ -1,4 +1,4 @@
-package sentinel
+package parse
 
 import (
 	"reflect"
@@ -59,7 +59,7 @@ func TestInfoOf(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			if got := infoOf(info.Parse(tt.in)); !reflect.DeepEqual(got, tt.want) {
+			if got := Info(info.Parse(tt.in)); !reflect.DeepEqual(got, tt.want) {
 				t.Errorf("got  %+v\nwant %+v", got, tt.want)
 			}
 		})
@@ -72,19 +72,19 @@ func FuzzInfo(f *testing.F) {
 	f.Add("role:slave\r\nmaster_host:::1\r\nmaster_port:6379\r\nmaster_link_down_since_seconds:9999999999999999999\r\n")
 	f.Add(strings.Repeat("slave1:1.1.1.1,1\n", mostReplicas+1))
 	f.Fuzz(func(t *testing.T, text string) {
-		got := infoOf(info.Parse(text))
+		got := Info(info.Parse(text))
 		if len(got.Replicas) > mostReplicas {
 			t.Errorf("%d replicas", len(got.Replicas))
 		}
 		for _, r := range got.Replicas {
-			if !isWord(r.Host) || r.Port < 1 || r.Port > 65535 {
+			if !IsWord(r.Host) || r.Port < 1 || r.Port > 65535 {
 				t.Errorf("replica %+v", r)
 			}
 		}
 		if got.MasterLinkDown < -time.Second || got.Priority < 0 {
 			t.Errorf("link down %v, priority %d", got.MasterLinkDown, got.Priority)
 		}
-		if !reflect.DeepEqual(got, infoOf(info.Parse(text))) {
+		if !reflect.DeepEqual(got, Info(info.Parse(text))) {
 			t.Error("equal bytes, different INFO")
 		}
 	})

@@ -1,4 +1,4 @@
-package sentinel
+package config
 
 import (
 	"errors"
@@ -12,6 +12,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/conf"
 	"github.com/vedette-ha/vedette/internal/passwords"
 	"github.com/vedette-ha/vedette/sentinel/quorum"
+	"github.com/vedette-ha/vedette/sentinel/scripts"
 )
 
 // The order in which directives are read.
@@ -227,13 +228,14 @@ func readMyID(c *Conf, _ conf.Directive, args []string) error {
 }
 
 func readClusterSecret(c *Conf, d conf.Directive, args []string) error {
-	if c.Config.ClusterSecret = args[0]; !isClusterSecret(args[0]) {
+	if c.Config.ClusterSecret = args[0]; !IsClusterSecret(args[0]) {
 		return &conf.Error{Pos: d.Pos, Text: "sentinel cluster-secret ...", Err: quorum.ErrShortSecret} // the line is not for the log
 	}
 	return nil
 }
 
-func isClusterSecret(s string) bool { return s == "" || len(s) >= quorum.SecretLeast }
+// IsClusterSecret reports whether a cluster-secret is long enough, or none.
+func IsClusterSecret(s string) bool { return s == "" || len(s) >= quorum.SecretLeast }
 
 func readEpoch(text string) (uint64, error) {
 	n, err := strconv.ParseUint(text, 10, 63)
@@ -277,10 +279,10 @@ func readSetting(c *Conf, d conf.Directive, option string, args []string) error 
 	if err != nil {
 		return err
 	}
-	if strings.HasSuffix(option, "-script") && !executable(c.inDir(args[1])) {
+	if strings.HasSuffix(option, "-script") && !scripts.Executable(c.inDir(args[1])) {
 		c.Config.MissingScripts = append(c.Config.MissingScripts, MissingScript{
 			Directive: append([]string{option}, args...),
-			Err:       d.Errorf("%s script seems non existing or non executable: %s", scriptKind(option), args[1]),
+			Err:       d.Errorf("%s script seems non existing or non executable: %s", scripts.Kind(option), args[1]),
 		})
 	}
 	if _, twice := m.Settings.Renames[strings.ToUpper(args[1])]; twice && option == "rename-command" {

@@ -1,4 +1,4 @@
-package sentinel
+package parse
 
 import (
 	"strconv"
@@ -12,9 +12,9 @@ import (
 // mostReplicas is how many replicas one master may name.
 const mostReplicas = 512
 
-// infoOf returns the part of INFO that the machine needs. It ignores unknown fields and invalid values: a
+// Info returns the part of INFO that the machine needs. It ignores unknown fields and invalid values: a
 // data node of another make must not be declared down because of an odd line.
-func infoOf(fields []info.Field) failover.Info {
+func Info(fields []info.Field) failover.Info {
 	i := failover.Info{Priority: 100, Announced: true, Written: -1}
 	for _, f := range fields {
 		setInfo(&i, f)
@@ -25,17 +25,17 @@ func infoOf(fields []info.Field) failover.Info {
 func setInfo(i *failover.Info, f info.Field) {
 	switch value := f.Value; f.Name {
 	case "run_id":
-		if len(value) == 40 && isWord(value) {
+		if len(value) == 40 && IsWord(value) {
 			i.RunID = value
 		}
 	case "role":
 		i.Role = roleOf(value)
 	case "master_host":
-		if isWord(value) {
+		if IsWord(value) {
 			i.MasterAddr.Host = value
 		}
 	case "master_port":
-		if p, err := parsePort(value); err == nil {
+		if p, err := Port(value); err == nil {
 			i.MasterAddr.Port = p
 		}
 	case "master_link_status":
@@ -119,7 +119,7 @@ func setShard(s *failover.ShardStanding, f info.Field) {
 	number := func() uint64 { return uint64(boundedInt(f.Value, 0, 1<<63-1)) }
 	switch f.Name {
 	case "cluster_node":
-		if len(f.Value) == 40 && isWord(f.Value) {
+		if len(f.Value) == 40 && IsWord(f.Value) {
 			s.ID = f.Value
 		}
 	case "cluster_sentinels":
@@ -148,8 +148,8 @@ func slotWish(value string) *failover.SlotWish {
 	if len(f) == 1 {
 		return w
 	}
-	port, err := parsePort(f[3])
-	if err != nil || !isWord(f[2]) {
+	port, err := Port(f[3])
+	if err != nil || !IsWord(f[2]) {
 		return nil
 	}
 	w.To, w.Addr, w.Led = f[1], failover.Addr{Host: f[2], Port: port}, number(f[4])
@@ -175,7 +175,7 @@ func copies(value string) []failover.Copy {
 	var set []failover.Copy
 	for _, word := range strings.Split(value, ",") {
 		c, ok := failover.ParseCopy(word)
-		if !ok || !isWord(c.Addr.Host) {
+		if !ok || !IsWord(c.Addr.Host) {
 			return nil
 		}
 		set = append(set, c)
@@ -185,7 +185,7 @@ func copies(value string) []failover.Copy {
 
 // replID reads the id of a history; empty if it is not valid or all zeros, which stand for none.
 func replID(value string) string {
-	if len(value) != 40 || !isWord(value) || strings.Trim(value, "0") == "" {
+	if len(value) != 40 || !IsWord(value) || strings.Trim(value, "0") == "" {
 		return ""
 	}
 	return value
@@ -214,7 +214,7 @@ func addReplica(i *failover.Info, f info.Field) {
 	if !ok || len(i.Replicas) >= mostReplicas {
 		return
 	}
-	if p, err := parsePort(r.Port); err == nil && isWord(r.Host) {
+	if p, err := Port(r.Port); err == nil && IsWord(r.Host) {
 		i.Replicas = append(i.Replicas, failover.Addr{Host: r.Host, Port: p})
 	}
 }

@@ -1,4 +1,6 @@
-package sentinel
+// Package parse reads what a sentinel is told by others, who cannot be trusted: hello messages, and the
+// INFO of data nodes. It is pure.
+package parse
 
 import (
 	"errors"
@@ -7,15 +9,15 @@ import (
 	"strings"
 )
 
-// wishNote is the message that a master in no-loss operation publishes there when it wishes another set
+// WishNote is what a master in no-loss operation publishes on port.HelloChannel when it wishes another set
 // of copies. Other clients could publish it, too, so it only makes us ask the master.
-const wishNote = "noloss"
+const WishNote = "noloss"
 
 // longestHello is the limit of a hello message, in bytes; a real one has about 150.
 const longestHello = 1024
 
-// hello is what a sentinel says about itself and one master.
-type hello struct {
+// Hello is what a sentinel says about itself and one master.
+type Hello struct {
 	IP          string // announced, may be a host name
 	Port        int
 	ID          string // 40 hexadecimal digits
@@ -30,46 +32,46 @@ type hello struct {
 
 var errHello = errors.New("malformed hello message")
 
-// parseHello reads the eight comma-separated fields of a hello message, which may come from anyone who
+// ReadHello reads the eight comma-separated fields of a hello message, which may come from anyone who
 // may publish on a data node. The code follows the last field after a colon: Redis's sentinels read only
 // the number before it.
-func parseHello(b []byte) (hello, error) {
+func ReadHello(b []byte) (Hello, error) {
 	if len(b) > longestHello {
-		return hello{}, errHello
+		return Hello{}, errHello
 	}
 	f := strings.Split(string(b), ",")
 	if len(f) != 8 {
-		return hello{}, errHello
+		return Hello{}, errHello
 	}
-	h := hello{IP: f[0], ID: f[2], Master: f[4], MasterIP: f[5]}
+	h := Hello{IP: f[0], ID: f[2], Master: f[4], MasterIP: f[5]}
 	f[7], h.Code, _ = strings.Cut(f[7], ":")
 	var errs [4]error
-	h.Port, errs[0] = parsePort(f[1])
+	h.Port, errs[0] = Port(f[1])
 	h.Epoch, errs[1] = strconv.ParseUint(f[3], 10, 64)
-	h.MasterPort, errs[2] = parsePort(f[6])
+	h.MasterPort, errs[2] = Port(f[6])
 	h.ConfigEpoch, errs[3] = strconv.ParseUint(f[7], 10, 64)
-	if errors.Join(errs[:]...) != nil || !isRunID(h.ID) || !isWord(h.IP) || !isWord(h.Master) || !isWord(h.MasterIP) {
-		return hello{}, errHello
+	if errors.Join(errs[:]...) != nil || !IsRunID(h.ID) || !IsWord(h.IP) || !IsWord(h.Master) || !IsWord(h.MasterIP) {
+		return Hello{}, errHello
 	}
 	return h, nil
 }
 
 // String returns the message as it is published.
-func (h hello) String() string {
+func (h Hello) String() string {
 	if h.Code != "" {
-		return h.text() + ":" + h.Code
+		return h.Text() + ":" + h.Code
 	}
-	return h.text()
+	return h.Text()
 }
 
-// text returns the message without the code, which is calculated from it.
-func (h hello) text() string {
+// Text returns the message without the code, which is calculated from it.
+func (h Hello) Text() string {
 	return fmt.Sprintf("%s,%d,%s,%d,%s,%s,%d,%d",
 		h.IP, h.Port, h.ID, h.Epoch, h.Master, h.MasterIP, h.MasterPort, h.ConfigEpoch)
 }
 
-// parsePort reads a TCP port, 1 to 65535.
-func parsePort(s string) (int, error) {
+// Port reads a TCP port, 1 to 65535.
+func Port(s string) (int, error) {
 	p, err := strconv.ParseUint(s, 10, 16)
 	if err == nil && p == 0 {
 		err = errors.New("port 0")
@@ -77,9 +79,9 @@ func parsePort(s string) (int, error) {
 	return int(p), err
 }
 
-// isRunID says whether s looks like the id of a Redis process: 40 lower-case
+// IsRunID says whether s looks like the id of a Redis process: 40 lower-case
 // hexadecimal digits.
-func isRunID(s string) bool {
+func IsRunID(s string) bool {
 	if len(s) != 40 {
 		return false
 	}
@@ -91,9 +93,9 @@ func isRunID(s string) bool {
 	return true
 }
 
-// isWord says whether s can be a field of an event or of a list: printable and
+// IsWord says whether s can be a field of an event or of a list: printable and
 // without spaces.
-func isWord(s string) bool {
+func IsWord(s string) bool {
 	if s == "" {
 		return false
 	}

@@ -1,31 +1,33 @@
-package sentinel
+package link
 
 import (
 	"sync"
 	"time"
+
+	"github.com/vedette-ha/vedette/sentinel/parse"
 )
 
 const (
 	// echoTime is how long an equal hello counts as an echo at least; at most it is twice as
-	// long. That is shorter than helloPeriod, after which senders repeat theirs.
-	echoTime = helloPeriod / 4
+	// long. That is shorter than HelloPeriod, after which senders repeat theirs.
+	echoTime = HelloPeriod / 4
 	// echoesMax is how many hellos are remembered: those of eight thousand masters.
 	echoesMax = 1 << 14
 )
 
-// echoes recognises copies of a hello. One that is published on a master also arrives from each of its
+// Echoes recognises copies of a hello. One that is published on a master also arrives from each of its
 // replicas, and every sentinel publishes on all of them. Only the first copy goes to the loop. Safe for
 // concurrent use; the zero value is empty.
-type echoes struct {
+type Echoes struct {
 	mu       sync.Mutex // guards what follows
 	now, old map[string]struct{}
 	turned   time.Time // when now was last emptied
 }
 
-// is reports whether the same payload was heard a moment ago. A master's note counts each time: it waits
+// Is reports whether the same payload was heard a moment ago. A master's note counts each time: it waits
 // for the answer.
-func (e *echoes) is(payload []byte, at time.Time) bool {
-	if string(payload) == wishNote {
+func (e *Echoes) Is(payload []byte, at time.Time) bool {
+	if string(payload) == parse.WishNote {
 		return false
 	}
 	e.mu.Lock()
@@ -44,7 +46,7 @@ func (e *echoes) is(payload []byte, at time.Time) bool {
 }
 
 // turn forgets the hellos from before the last turn.
-func (e *echoes) turn(at time.Time) {
+func (e *Echoes) turn(at time.Time) {
 	if e.now == nil {
 		e.now, e.old = map[string]struct{}{}, map[string]struct{}{}
 	}

@@ -1,4 +1,4 @@
-package sentinel
+package config
 
 import (
 	"os"
@@ -11,7 +11,7 @@ import (
 // The example file is the manual: it names every directive, knows no other, and is
 // itself a file that a sentinel starts from.
 func TestExampleFileCoversEveryDirective(t *testing.T) {
-	b, err := os.ReadFile("../sentinel.conf.example")
+	b, err := os.ReadFile("../../sentinel.conf.example")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package sentinel
+package scripts
 
 import (
 	"context"
@@ -18,7 +18,7 @@ import (
 
 // scriptBench is a queue of scripts in virtual time whose processes are made up.
 type scriptBench struct {
-	q *scripts
+	q *Queue
 
 	mu     sync.Mutex // guards what follows
 	begun  []*fakeScript
@@ -30,14 +30,14 @@ type fakeScript struct {
 	id   int
 	argv []string
 	at   time.Time
-	end  chan scriptExit
+	end  chan status
 }
 
-func (p *fakeScript) pid() int         { return p.id }
-func (p *fakeScript) kill()            { p.end <- scriptExit{signal: int(syscall.SIGKILL)} }
-func (p *fakeScript) wait() scriptExit { return <-p.end }
+func (p *fakeScript) pid() int     { return p.id }
+func (p *fakeScript) kill()        { p.end <- status{signal: int(syscall.SIGKILL)} }
+func (p *fakeScript) wait() status { return <-p.end }
 
-func (b *scriptBench) start(argv []string) (scriptProcess, error) {
+func (b *scriptBench) start(argv []string) (process, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch argv[0] {
@@ -46,7 +46,7 @@ func (b *scriptBench) start(argv []string) (scriptProcess, error) {
 	case "/crowded":
 		return nil, syscall.EAGAIN
 	}
-	p := &fakeScript{len(b.begun) + 1, argv, time.Now(), make(chan scriptExit, 1)}
+	p := &fakeScript{len(b.begun) + 1, argv, time.Now(), make(chan status, 1)}
 	b.begun = append(b.begun, p)
 	return p, nil
 }
@@ -67,13 +67,13 @@ func withScripts(t *testing.T, f func(b *scriptBench)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		b := &scriptBench{}
-		b.q = &scripts{
+		b.q = &Queue{
 			start: b.start, publish: b.publish, explain: func(string, string) {}, wake: make(chan struct{}, 1),
 			limits: func() (time.Duration, time.Duration) { return time.Minute, 30 * time.Second },
 		}
 		ctx, stop := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
-		wg.Go(func() { b.q.run(ctx) })
+		wg.Go(func() { b.q.Run(ctx) })
 		f(b)
 		stop()
 		wg.Wait()
@@ -96,30 +96,30 @@ func (b *scriptBench) wants(t *testing.T, events ...string) {
 func TestScriptsQueue(t *testing.T) {
 	withScripts(t, func(b *scriptBench) {
 		for i := range 16 {
-			b.q.add("/s", []string{strconv.Itoa(i)})
+			b.q.Add("/s", []string{strconv.Itoa(i)})
 		}
 		synctest.Wait()
 		for i := 16; i < 300; i++ {
-			b.q.add("/s", []string{strconv.Itoa(i)})
+			b.q.Add("/s", []string{strconv.Itoa(i)})
 		}
 		synctest.Wait()
-		if running, queued := b.q.counts(); running != 16 || queued != 256 {
+		if running, queued := b.q.Counts(); running != 16 || queued != 256 {
 			t.Errorf("%d run of %d", running, queued)
 		}
-		list := b.q.pending()
-		if first, next := list[0], list[16]; !first.running || first.pid != 1 || first.retries != 1 ||
-			next.running || next.argv[1] != "60" {
+		list := b.q.Pending()
+		if first, next := list[0], list[16]; !first.Running || first.PID != 1 || first.Retries != 1 ||
+			next.Running || next.Argv[1] != "60" {
 			t.Errorf("first %+v, next %+v", first, next)
 		}
-		b.begun[0].end <- scriptExit{}
+		b.begun[0].end <- status{}
 		synctest.Wait()
 		if p := b.begun[16]; p.argv[1] != "60" {
 			t.Errorf("next to run is %q", p.argv)
 		}
-		for len(b.q.pending()) > 0 {
+		for len(b.q.Pending()) > 0 {
 			for _, p := range b.begun {
 				select {
-				case p.end <- scriptExit{}:
+				case p.end <- status{}:
 				default:
 				}
 			}
@@ -132,7 +132,7 @@ func TestScriptsQueue(t *testing.T) {
 // one before, ten in all; 2 and more do not.
 func TestScriptsAreRetried(t *testing.T) {
 	withScripts(t, func(b *scriptBench) {
-		b.q.add("/s", []string{"a", "b c"})
+		b.q.Add("/s", []string{"a", "b c"})
 		var pauses []time.Duration
 		last := time.Now()
 		for i := range mostScriptRetries {
@@ -142,7 +142,7 @@ func TestScriptsAreRetried(t *testing.T) {
 			}
 			pauses = append(pauses, b.begun[i].at.Sub(last).Round(time.Second))
 			last = b.begun[i].at
-			b.begun[i].end <- scriptExit{code: 1}
+			b.begun[i].end <- status{code: 1}
 			synctest.Wait()
 		}
 		want := []time.Duration{0}
@@ -156,12 +156,12 @@ func TestScriptsAreRetried(t *testing.T) {
 			t.Errorf("last event %q", got)
 		}
 		b.events = nil
-		b.q.add("/s", nil)
+		b.q.Add("/s", nil)
 		synctest.Wait()
-		b.begun[mostScriptRetries].end <- scriptExit{code: 2}
+		b.begun[mostScriptRetries].end <- status{code: 2}
 		b.wants(t, "+script-child 11", "-script-child 11 2 0", "-script-error /s 0 2")
-		b.q.add("/missing", nil)
-		b.q.add("/crowded", nil)
+		b.q.Add("/missing", nil)
+		b.q.Add("/crowded", nil)
 		b.wants(t, "-script-error /missing 0 2", "-script-error /crowded 99 0")
 	})
 }
@@ -169,17 +169,17 @@ func TestScriptsAreRetried(t *testing.T) {
 // A script that takes longer than a minute is killed, which counts as a signal.
 func TestScriptTakesTooLong(t *testing.T) {
 	withScripts(t, func(b *scriptBench) {
-		b.q.add("/s", nil)
+		b.q.Add("/s", nil)
 		time.Sleep(59 * time.Second)
 		b.wants(t, "+script-child 1")
 		time.Sleep(2 * time.Second)
 		b.wants(t, "-script-timeout /s 1", "-script-child 1 0 9")
-		if p := b.q.pending(); len(p) != 1 || p[0].running || p[0].time > 30*time.Second || p[0].retries != 1 {
+		if p := b.q.Pending(); len(p) != 1 || p[0].Running || p[0].Time > 30*time.Second || p[0].Retries != 1 {
 			t.Errorf("pending %+v", p)
 		}
 		time.Sleep(30 * time.Second)
 		b.wants(t, "+script-child 2")
-		b.begun[1].end <- scriptExit{}
+		b.begun[1].end <- status{}
 		b.wants(t, "-script-child 2 0 0")
 	})
 }
@@ -196,11 +196,11 @@ func TestRealScript(t *testing.T) {
 	t.Chdir(dir)
 	for _, c := range []struct {
 		path, first string
-		want        scriptExit
+		want        status
 	}{
-		{path, "+sdown", scriptExit{code: 3}},
-		{path, "kill", scriptExit{signal: 9}},
-		{"script", "+odown", scriptExit{code: 3}},
+		{path, "+sdown", status{code: 3}},
+		{path, "kill", status{signal: 9}},
+		{"script", "+odown", status{code: 3}},
 	} {
 		p, err := startScript([]string{c.path, c.first, "master m 1.2.3.4 5"})
 		if err != nil {
@@ -236,8 +236,51 @@ func TestScriptTrouble(t *testing.T) {
 		if err := os.WriteFile(path, []byte(text), 0o700); err != nil {
 			t.Fatal(err)
 		}
-		if got := scriptTrouble(path); !strings.Contains(got, want) || want == "" && got != "" {
+		if got := Trouble(path); !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%q: %q, want %q", text, got, want)
 		}
 	}
+}
+
+// The pre-failover script's answer decides; what cannot be run, or hangs, is no veto.
+func TestPreFailoverScript(t *testing.T) {
+	for _, c := range []struct {
+		name string
+		p    func() process
+		want failover.CheckDone
+	}{
+		{"consents", func() process { return endedScript{} }, failover.CheckDone{Allowed: true}},
+		{"refuses", func() process { return endedScript{status{code: 3}} }, failover.CheckDone{Text: "exit status 3"}},
+		{"is killed", func() process { return endedScript{status{signal: 9}} }, failover.CheckDone{Text: "ended by signal 9"}},
+		{"hangs", func() process { return &hangingScript{stop: make(chan struct{})} }, failover.CheckDone{Allowed: true}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				got := make(chan failover.CheckDone, 1)
+				askScript(context.Background(), c.p(), func(allowed bool, text string) {
+					got <- failover.CheckDone{Allowed: allowed, Text: text}
+				})
+				if answer := <-got; answer != c.want {
+					t.Errorf("%+v, want %+v", answer, c.want)
+				}
+			})
+		})
+	}
+}
+
+type endedScript struct{ exit status }
+
+func (endedScript) pid() int       { return 1 }
+func (endedScript) kill()          {}
+func (s endedScript) wait() status { return s.exit }
+
+type hangingScript struct{ stop chan struct{} }
+
+func (*hangingScript) pid() int { return 1 }
+
+func (s *hangingScript) kill() { close(s.stop) }
+
+func (s *hangingScript) wait() status {
+	<-s.stop
+	return status{signal: 9}
 }

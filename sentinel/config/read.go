@@ -1,4 +1,4 @@
-package sentinel
+package config
 
 import (
 	"errors"
@@ -10,7 +10,9 @@ import (
 	"strings"
 
 	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/internal/acl"
 	"github.com/vedette-ha/vedette/internal/conf"
+	"github.com/vedette-ha/vedette/internal/port"
 )
 
 // Conf is a sentinel.conf that was read: the settings of the sentinel and the masters, and the
@@ -199,4 +201,31 @@ func (c *Conf) known(k KnownSentinel) {
 		}
 	}
 	c.Config.Known = append(c.Config.Known, k)
+}
+
+// readUsers checks the lines "user name rules…" and keeps them. It is called after the other
+// directives are read, since acl-pubsub-default changes what a rule means.
+func (c *Conf) readUsers() error {
+	var us *acl.Users
+	for _, d := range c.Plain {
+		if d.Name != "user" {
+			continue
+		}
+		if len(d.Args) == 0 {
+			return d.Errorf("wrong number of arguments; it is: user <name> <rule> [<rule> ...]")
+		}
+		u := User{Name: d.Args[0], Rules: d.Args[1:]}
+		if slices.ContainsFunc(c.Config.Users, func(o User) bool { return o.Name == u.Name }) {
+			return d.Errorf("Error in user declaration '%s': Duplicate user found. A user can only be defined once in config files", u.Name)
+		}
+		if us == nil {
+			us = acl.New(port.OfSentinel.ACL())
+			us.Configure(c.Config.ACLAllChannels, 0)
+		}
+		if err := us.SetLine(u); err != nil {
+			return d.Errorf("Error in user declaration '%s': %w", u.Name, err)
+		}
+		c.Config.Users = append(c.Config.Users, u)
+	}
+	return nil
 }

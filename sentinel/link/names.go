@@ -1,4 +1,4 @@
-package sentinel
+package link
 
 import (
 	"context"
@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/client"
 )
 
 const (
@@ -20,11 +22,11 @@ const (
 	mostNames = 4096
 )
 
-// names looks up the IP addresses of host names and remembers them. It may block, so the loop does not
-// call resolve. Safe for concurrent use.
-type names struct {
-	lookup func(ctx context.Context, host string) ([]string, error)
-	news   func(ctx context.Context, host, ip string) // called when the address of a name has changed
+// Names looks up the IP addresses of host names and remembers them. It may block, so the loop does not
+// call Resolve. Safe for concurrent use.
+type Names struct {
+	Lookup func(ctx context.Context, host string) ([]string, error)
+	News   func(ctx context.Context, host, ip string) // called when the address of a name has changed
 
 	mu    sync.Mutex // guards what follows; never held while looking up
 	known map[string]*name
@@ -38,9 +40,9 @@ type name struct {
 	asking chan struct{} // closed at the end of the running look-up; nil: none runs
 }
 
-// resolve returns the IP address of a host, which may be one already. If a name does not resolve any more,
+// Resolve returns the IP address of a host, which may be one already. If a name does not resolve any more,
 // it returns its last address together with the error.
-func (r *names) resolve(ctx context.Context, host string) (string, error) {
+func (r *Names) Resolve(ctx context.Context, host string) (string, error) {
 	if net.ParseIP(host) != nil {
 		return host, nil
 	}
@@ -64,7 +66,7 @@ func (n name) fresh() bool { return n.ip != "" && time.Since(n.at) < freshName }
 
 // enter returns what is known of a host. If that is old, the caller waits for the running look-up, or
 // calls ask if wait is nil.
-func (r *names) enter(host string) (n name, wait <-chan struct{}) {
+func (r *Names) enter(host string) (n name, wait <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.known == nil {
@@ -85,14 +87,14 @@ func (r *names) enter(host string) (n name, wait <-chan struct{}) {
 }
 
 // ask looks a name up, also for the others that wait for it. last is its address so far, if any.
-func (r *names) ask(ctx context.Context, host, last string) (string, error) {
+func (r *Names) ask(ctx context.Context, host, last string) (string, error) {
 	asking := ctx
 	if last != "" {
 		var cancel context.CancelFunc
 		asking, cancel = context.WithTimeout(ctx, staleName)
 		defer cancel()
 	}
-	ips, err := r.lookup(asking, host)
+	ips, err := r.Lookup(asking, host)
 	if err == nil && len(ips) == 0 {
 		err = &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
 	}
@@ -102,14 +104,14 @@ func (r *names) ask(ctx context.Context, host, last string) (string, error) {
 	}
 	r.leave(host, ip, err)
 	if err == nil && ip != last {
-		r.news(ctx, host, ip)
+		r.News(ctx, host, ip)
 	}
 	return ip, err
 }
 
 // leave notes the result of a look-up and wakes those that wait for it. After a failed one the last
 // address counts as fresh for a while, so that the name is not looked up with each dial.
-func (r *names) leave(host, ip string, err error) {
+func (r *Names) leave(host, ip string, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	n := r.known[host]
@@ -123,8 +125,8 @@ func (r *names) leave(host, ip string, err error) {
 	}
 }
 
-// last returns the last known address of a host name, empty if there is none. It does not block.
-func (r *names) last(host string) string {
+// Last returns the last known address of a host name, empty if there is none. It does not block.
+func (r *Names) Last(host string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if n := r.known[host]; n != nil {
@@ -133,20 +135,17 @@ func (r *names) last(host string) string {
 	return ""
 }
 
-// resolved reports the new address of a host name.
-type resolved struct{ host, ip string }
-
-// dialNode connects to a data node or a sentinel.
-func (s *Sentinel) dialNode(ctx context.Context, network, addr string) (net.Conn, error) {
+// Dial has dial connect to the IP address that the host in addr has.
+func (r *Names) Dial(ctx context.Context, dial client.DialFunc, network, addr string) (net.Conn, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		return nil, err
 	}
-	ip, unresolved := s.names.resolve(ctx, host)
+	ip, unresolved := r.Resolve(ctx, host)
 	if ip == "" {
 		return nil, &nameError{unresolved}
 	}
-	conn, err := s.opts.Dial(ctx, network, net.JoinHostPort(ip, port))
+	conn, err := dial(ctx, network, net.JoinHostPort(ip, port))
 	if err != nil && unresolved != nil {
 		return nil, &staleError{err, unresolved}
 	}
@@ -163,9 +162,3 @@ type staleError struct{ error, name error }
 
 func (e *staleError) Error() string { return e.error.Error() + " (" + e.name.Error() + ")" }
 func (e *staleError) Unwrap() error { return e.error }
-
-// usable reports whether a host that others have sent may be used: an IP address or, with
-// resolve-hostnames, a name.
-func (s *Sentinel) usable(host string) bool {
-	return net.ParseIP(host) != nil || s.settings().ResolveHostnames
-}

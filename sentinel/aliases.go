@@ -1,0 +1,38 @@
+package sentinel
+
+import (
+	"github.com/vedette-ha/vedette/internal/conf"
+	"github.com/vedette-ha/vedette/sentinel/config"
+)
+
+// Package config holds what these names stand for. A program that runs a sentinel in itself may use either.
+
+// Types of the configuration.
+type (
+	Conf          = config.Conf
+	Config        = config.Config
+	Elsewhere     = config.Elsewhere
+	IdleLine      = config.IdleLine
+	KnownSentinel = config.KnownSentinel
+	MissingScript = config.MissingScript
+	NodePasswords = config.NodePasswords
+	State         = config.State
+	User          = config.User
+)
+
+// DefaultPort is [config.DefaultPort].
+const DefaultPort = config.DefaultPort
+
+// ReadConf is [config.ReadConf].
+func ReadConf(path string, more ...conf.Directive) (*Conf, error) {
+	return config.ReadConf(path, more...)
+}
+
+// NewConf is [config.NewConf].
+func NewConf(path string, ds []conf.Directive) (*Conf, error) { return config.NewConf(path, ds) }
+
+// DirectiveNames is [config.DirectiveNames].
+func DirectiveNames() []string { return config.DirectiveNames() }
+
+// PlainDirectives is [config.PlainDirectives].
+func PlainDirectives() []string { return config.PlainDirectives() }
