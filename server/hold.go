@@ -24,7 +24,7 @@ const everything replication.Offset = math.MaxInt64
 
 // holds reports whether the output of c has to wait.
 func (s *Server) holds(c *session) bool {
-	return c.isClient() && s.aof.Holds(c.written) || s.noLoss.leads && s.noLoss.holds(c)
+	return s.aof.Holds(c.written) && c.isClient() || s.noLoss.leads && s.noLoss.holds(c)
 }
 
 // isClient reports whether the session is neither a replica nor our master.

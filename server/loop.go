@@ -9,7 +9,6 @@ import (
 	"github.com/vedette-ha/vedette/internal/endpoint"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/node"
-	"github.com/vedette-ha/vedette/server/pace"
 )
 
 // readSize is the loop's shared read buffer: what one readable socket may
@@ -24,7 +23,7 @@ func (s *Server) runTurns(ctx context.Context) error {
 		s.turn()
 		idle := s.idleFor()
 		if len(evs) > 0 && idle != 0 && s.rest.Pays() {
-			s.loop.Poller.Rest(pace.RestFor)
+			s.loop.Poller.Rest(s.rest.For())
 			s.rest.Rested(s.loop.Mono() - end)
 		}
 		var err error

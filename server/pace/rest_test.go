@@ -8,7 +8,7 @@ import (
 const microsecond = time.Microsecond
 
 // clients are those of a loop in virtual time: each sends again think after its reply,
-// and costs the loop work. A rest takes rest.
+// and costs the loop work. The shortest rest takes rest.
 type clients struct {
 	n                 int
 	think, work, rest time.Duration
@@ -28,8 +28,9 @@ func (cl clients) run(g *Rest) float64 {
 		turns++
 		if g.Pays() {
 			rests++
-			now += cl.rest
-			g.Rested(cl.rest)
+			took := cl.rest + g.For() - restLeast
+			now += took
+			g.Rested(took)
 		}
 		next := cs[0].sends
 		for _, c := range cs {
@@ -74,7 +75,7 @@ func TestRest(t *testing.T) {
 		{"heavy commands", clients{n: 200, think: 100 * time.Millisecond, work: 400 * microsecond, rest: rest}, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			part := c.clients.run(&Rest{rest: RestFor})
+			part := c.clients.run(&Rest{rest: restLeast})
 			if c.rests && part < 0.8 || !c.rests && part > 0.1 {
 				t.Fatalf("%.2f of the turns began with a rest", part)
 			}
@@ -82,10 +83,29 @@ func TestRest(t *testing.T) {
 	}
 }
 
+// Rests grow where clients do not notice, and the loop has the time.
+func TestRestGrows(t *testing.T) {
+	for name, c := range map[string]struct {
+		n           int
+		think       time.Duration
+		least, most time.Duration
+	}{
+		"clients that send again soon": {25, 300 * microsecond, restLeast, restLeast},
+		"a loop with time":             {200, 3600 * microsecond, restLeast + restExtra, restLeast + restExtra},
+		"a loop with little time":      {200, 2550 * microsecond, restLeast, restLeast + restExtra*3/4},
+	} {
+		g := &Rest{rest: restLeast}
+		part := clients{n: c.n, think: c.think, work: 10 * microsecond, rest: 25 * microsecond}.run(g)
+		if part < 0.2 || g.For() < c.least || g.For() > c.most {
+			t.Errorf("%s: %.2f of the turns began with a rest of %v", name, part, g.For())
+		}
+	}
+}
+
 // TestRestTriesAgain: a rest that took long for a while does not end resting for
 // good.
 func TestRestTriesAgain(t *testing.T) {
-	g := &Rest{rest: RestFor}
+	g := &Rest{rest: restLeast}
 	many := clients{n: 200, think: 3 * time.Millisecond, work: 10 * microsecond, rest: 4 * time.Millisecond}
 	many.run(g)
 	g.since = 0 // time starts anew
