@@ -48,6 +48,14 @@ func (c *session) turn(packet []byte) {
 // longWord is too long for a small collection.
 var longWord = strings.Repeat("long", 30)
 
+// What every turn of the loop does besides its commands allocates nothing.
+func TestTurnAllocatesNothing(t *testing.T) {
+	s := direct(t).srv
+	if n := testing.AllocsPerRun(100, s.finishTurn); n > 0 {
+		t.Errorf("%v allocations", n)
+	}
+}
+
 // Executing the commands that matter allocates nothing.
 func TestNoAllocations(t *testing.T) {
 	for _, args := range [][]string{

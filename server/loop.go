@@ -33,23 +33,7 @@ func (s *Server) runTurns(ctx context.Context) error {
 		}
 		s.startTurn()
 		s.handleAll(evs)
-		s.runInbox()        // first: the steps below continue the work that other goroutines have finished
-		s.loop.RunTimers()  // before output: what they send leaves in this turn
-		s.stepLoading()     // before replication, which waits for its end
-		s.replicationTurn() // before output: it settles what each replica gets
-		s.clusterTurn()     // after replication, whose offset it tells the other nodes
-		s.serveReady()      // after all that may let waiting commands run
-		s.indexes.Step()    // after what changes keys
-		s.stepSliced()      // after it: queries find what has changed
-		s.stepSnapshot()    // after the commands: all that asked for a snapshot in this turn share it
-		s.stepEviction()    // the last to change keys
-		s.tellBroadcasts()  // so this names each key that has changed
-		s.noLoss.step()     // after the last read: it asks the copies to confirm what reads rest on, too
-		s.aof.Step()        // before output: no reply may be ahead of the file
-		s.endDoomed()       // before output: they get none
-		s.flushOutputs()    // holds back what is not safe yet
-		s.release()         // after it: replicas work on what is new while this writes
-		s.evictSessions()   // after output: what has been written counts no more
+		s.finishTurn()
 		now := s.loop.Mono()
 		s.stats.turns++
 		s.lastTurn = now - s.loop.TurnMono
@@ -62,6 +46,27 @@ func (s *Server) runTurns(ctx context.Context) error {
 		}
 	}
 	return s.stopErr
+}
+
+// finishTurn is what follows the commands of a turn, in an order on which the data depend.
+func (s *Server) finishTurn() {
+	s.runInbox()        // first: the steps below continue the work that other goroutines have finished
+	s.loop.RunTimers()  // before output: what they send leaves in this turn
+	s.stepLoading()     // before replication, which waits for its end
+	s.replicationTurn() // before output: it settles what each replica gets
+	s.clusterTurn()     // after replication, whose offset it tells the other nodes
+	s.serveReady()      // after all that may let waiting commands run
+	s.indexes.Step()    // after what changes keys
+	s.stepSliced()      // after it: queries find what has changed
+	s.stepSnapshot()    // after the commands: all that asked for a snapshot in this turn share it
+	s.stepEviction()    // the last to change keys
+	s.tellBroadcasts()  // so this names each key that has changed
+	s.noLoss.step()     // after the last read: it asks the copies to confirm what reads rest on, too
+	s.aof.Step()        // before output: no reply may be ahead of the file
+	s.endDoomed()       // before output: they get none
+	s.flushOutputs()    // holds back what is not safe yet
+	s.release()         // after it: replicas work on what is new while this writes
+	s.evictSessions()   // after output: what has been written counts no more
 }
 
 // spread has threads read and write the sockets if that pays, or io-threads says so.

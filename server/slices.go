@@ -37,6 +37,9 @@ func (s *Server) inSlices(ctx *command.Ctx, step func(more func() bool) bool, re
 
 // stepSliced goes on with the work that is first in the queue. What is not done then goes to the end.
 func (s *Server) stepSliced() {
+	if len(s.sliced) == 0 {
+		return
+	}
 	more := s.loop.Within(workSlice)
 	for goesOn := true; len(s.sliced) > 0 && goesOn; goesOn = more() {
 		w := s.sliced[0]

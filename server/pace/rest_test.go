@@ -87,18 +87,20 @@ func TestRest(t *testing.T) {
 func TestRestGrows(t *testing.T) {
 	for name, c := range map[string]struct {
 		n           int
-		think       time.Duration
-		least, most time.Duration
+		think, want time.Duration
 	}{
-		"clients that send again soon": {25, 300 * microsecond, restLeast, restLeast},
-		"a loop with time":             {200, 3600 * microsecond, restLeast + restExtra, restLeast + restExtra},
-		"a loop with little time":      {200, 2550 * microsecond, restLeast, restLeast + restExtra*3/4},
+		"clients that send again soon": {25, 300 * microsecond, restLeast},
+		"a loop with time":             {200, 3600 * microsecond, restLeast + restExtra},
 	} {
 		g := &Rest{rest: restLeast}
 		part := clients{n: c.n, think: c.think, work: 10 * microsecond, rest: 25 * microsecond}.run(g)
-		if part < 0.2 || g.For() < c.least || g.For() > c.most {
+		if part < 0.2 || g.For() != c.want {
 			t.Errorf("%s: %.2f of the turns began with a rest of %v", name, part, g.For())
 		}
+	}
+	busy := Rest{rest: 25 * microsecond, idle: restWindow / 5, reads: 160}
+	if extra := busy.lengthen(restWindow); 5*(busy.rest+extra) != restRound {
+		t.Errorf("a loop that waits for a fifth of the time rests %v longer", extra)
 	}
 }
 
