@@ -14,7 +14,7 @@ ONE_BUILD = CGO_ENABLED=0 $(GO) test -pgo=off -vet=off -count=1
 CLUSTER_TESTS = ./sentinel/...
 RACE_TESTS    = $(shell $(GO) list ./... | grep -v -e /integration -e /sentinel)
 
-.PHONY: build demo test test-long test-crash nightly check vulncheck contents bench bench-sentinel profile fuzz image install deb release clean help
+.PHONY: build demo test test-long test-crash test-again nightly check vulncheck contents bench bench-sentinel profile fuzz image install deb release clean help
 
 build: ## build ./vedette, a static binary
 	CGO_ENABLED=0 $(GO) build -buildvcs=auto -trimpath -ldflags '$(LDFLAGS)' -o vedette .
@@ -39,6 +39,13 @@ test-long: build ## run what is long by nature: race detector, more seeds, crash
 	try 'threads that come and go' env VEDETTE_TEST_IO_THREADS=random $(ONE_BUILD) -timeout 15m -skip CostGrows ./server; \
 	try 'threads for sockets' env VEDETTE_TEST_IO_THREADS=3 $(ONE_BUILD) -timeout 30m -skip CostGrows ./integration; \
 	test -z "$$failed" || { echo "failed: $${failed#, }"; exit 1; }
+
+RUNS     ?= 100
+PACKAGES ?= ./...
+test-again: ## run the tests RUNS=100 times on a busy machine, and count those that fail: a night
+	@mkdir -p bin/again; rm -f bin/again/*.log; \
+	seq $(RUNS) | xargs -P 2 -I % sh -c 'env $(ONE_BUILD) -p 3 -timeout 30m $(PACKAGES) >bin/again/%.log 2>&1 && rm bin/again/%.log; echo "run % of $(RUNS)"'; \
+	! grep -shE '^(--- FAIL|FAIL.*/|panic)' bin/again/*.log | cut -d' ' -f1-3 | cut -f1-2 | sort | uniq -c | grep . || { echo 'bin/again has what they wrote'; exit 1; }
 
 CRASHES ?= 300
 test-crash: ## kill a data server CRASHES=300 times at random instants while it writes
