@@ -203,7 +203,7 @@ func (s *Server) infoStats(b []byte) []byte {
 		"pubsubshard_channels", s.pubsub.Len(port.Shards),
 		"latest_fork_usec", 0,
 		"total_forks", t.forks,
-		"migrate_cached_sockets", 0,
+		"migrate_cached_sockets", s.migrate.Kept(),
 		"slave_expires_tracked_keys", len(s.own),
 		"active_defrag_hits", 0,
 		"active_defrag_misses", 0,

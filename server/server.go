@@ -139,7 +139,8 @@ type Server struct {
 	keyWaits      keyWaits
 	watched       []watchers
 	buffers       buffers
-	httpWarnedAt  time.Duration //
+	httpWarnedAt  time.Duration // since the server started
+
 	// Commands.
 	table        *command.Table
 	running      *session // whose command runs

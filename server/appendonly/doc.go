@@ -1,9 +1,9 @@
 // Package appendonly keeps the append-only file of a running server: what goes into the files, and when.
 // Package persist/aof has the files themselves. Everything belongs to the server's loop.
 //
-// A tail is a cursor in the replication stream that feeds the increment that grows. It leaves PING and GETACK out, adds the
-// writes that clients of a writable replica make, and begins each file with a SELECT. Remarks in the
-// file tell how far the stream had come (aof.StreamPos).
+// A tail is a cursor in the replication stream that feeds the increment that grows. It leaves PING and
+// GETACK out, adds the writes that clients of a writable replica make, and begins each file with a
+// SELECT. Remarks in the file tell how far the stream had come (aof.StreamPos).
 //
 // A rewrite begins a snapshot and a new increment, with a tail of its own, in the same turn. Writes go
 // to both increments until the snapshot is the new base; then one new manifest replaces all older

@@ -115,9 +115,11 @@ func New(host Host, cfg *config.Config, log *zerolog.Logger, l *loop.Loop, repl 
 // On reports whether there is a folder of files, complete or not.
 func (a *File) On() bool { return a.folder != nil }
 
-// Complete reports whether the files hold the data set, and Was whether they ever did since the start.
+// Complete reports whether the files hold the data set.
 func (a *File) Complete() bool { return a.tail != nil }
-func (a *File) Was() bool      { return a.was }
+
+// Was reports whether they ever did since the start.
+func (a *File) Was() bool { return a.was }
 
 // Synced is up to where the stream is on disk, if the files are complete.
 func (a *File) Synced() (at replication.Offset, complete bool) { return a.synced, a.tail != nil }

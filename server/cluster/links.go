@@ -15,11 +15,6 @@ type Link struct {
 	Since    time.Time
 	Conn     any // the loop's
 
-	// Its queue, as the loop keeps it up to date for CLUSTER LINKS.
-	Writing      bool // not all has been sent
-	BufferBytes  int  // what the queue takes
-	WaitingBytes int  // what is in it
-
 	remote, local string // IPs of its ends
 	open          bool
 	closed        bool

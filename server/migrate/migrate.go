@@ -417,6 +417,9 @@ func (s *Sender) keep(addr string, conn *connection) {
 	})
 }
 
+// Kept is how many connections are kept.
+func (s *Sender) Kept() int { return len(s.conns) }
+
 // Close closes the connections that are kept.
 func (s *Sender) Close() {
 	for _, c := range s.conns {

@@ -133,7 +133,6 @@ func (b *busLink) send(packet []byte, message bool) {
 		b.node.Overrun(b.link, b.node.now())
 		return
 	}
-	b.show()
 	if !b.isQueued && !b.wantWrite {
 		b.isQueued = true
 		b.node.bus.toWrite = append(b.node.bus.toWrite, b)
@@ -157,7 +156,6 @@ func (b *busLink) flush() {
 			break
 		}
 	}
-	b.show()
 	if want := b.queued > 0; want != b.wantWrite {
 		b.wantWrite = want
 		b.conn.WantWrite(want)
@@ -184,11 +182,6 @@ func (b *busLink) refill() {
 	if *queue = (*queue)[taken:]; len(*queue) == 0 {
 		*queue = nil
 	}
-}
-
-// show keeps what CLUSTER LINKS says up to date.
-func (b *busLink) show() {
-	b.link.Writing, b.link.WaitingBytes, b.link.BufferBytes = b.queued > 0, b.queued, b.queued
 }
 
 // lost ends a connection that is of no use, and tells the State.

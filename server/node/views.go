@@ -181,17 +181,21 @@ func (n *Node) cmdClusterLinks(ctx *command.Ctx) error {
 		if l.Outbound {
 			direction = "to"
 		}
+		events, queued := "r", l.Conn.(*busLink).queued
+		if queued > 0 {
+			events = "rw"
+		}
 		o.Map(6)
 		for _, v := range []string{"direction", direction, "node", l.Node.ID, "create-time"} {
 			o.BulkString(v)
 		}
 		o.Int(l.Since.UnixMilli())
 		o.BulkString("events")
-		o.BulkString("r")
+		o.BulkString(events)
 		o.BulkString("send-buffer-allocated")
-		o.Int(0)
+		o.Int(int64(queued))
 		o.BulkString("send-buffer-used")
-		o.Int(0)
+		o.Int(int64(queued))
 	}
 	return nil
 }

@@ -374,7 +374,9 @@ func (p *Program) reply(m memory, s []uint64) {
 // block(ms): the command waits for its keys, and runs again
 func (p *Program) block(_ memory, s []uint64) {
 	p.host()
-	p.call.wait = max(int64(s[0]), 0)
+	if p.call.wait = int64(s[0]); p.call.wait < 0 { // a deadline that has passed
+		p.call.wait = 1
+	}
 }
 
 // now() → ms

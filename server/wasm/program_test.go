@@ -148,6 +148,7 @@ func TestImports(t *testing.T) {
 		{"random", code(invoke("random"), invoke("random"), 0x51, number), ":0\r\n"}, // are they equal?
 		{"log", code(invoke("log", 2, 64, 5), invoke("reply", '_', 0, 0)), "$-1\r\n"},
 		{"block", invoke("block", 50), "waits for 50"},
+		{"block until a time that is past", invoke("block", -5), "waits for 1"},
 		{"an array", code(invoke("reply", '*', 0, 2), invoke("reply", '%', 0, 1), invoke("reply", '$', 0, 3),
 			invoke("reply", '*', 0, 0), invoke("reply", '-', 8, 5)), "*2\r\n*2\r\n$3\r\nkey\r\n*0\r\n-field\r\n"},
 		{"an error", invoke("reply", '-', 8, 5), "-field"},

@@ -1,0 +1,20 @@
+package server
+
+import (
+	"net"
+	"testing"
+)
+
+// The connection to another server is kept for the next MIGRATE, and INFO says so.
+func TestMigrateKeepsItsConnection(t *testing.T) {
+	from, to := ours(t, nil), ours(t, nil)
+	host, port, _ := net.SplitHostPort(to.addr)
+	for _, key := range []string{"a", "b"} {
+		from.want("SET "+key+" 1", "OK")
+		from.want("MIGRATE "+host+" "+port+" "+key+" 0 60000", "OK")
+	}
+	to.want("DBSIZE", "2")
+	if got := from.info("migrate_cached_sockets"); got != "1" {
+		t.Errorf("migrate_cached_sockets:%s", got)
+	}
+}
