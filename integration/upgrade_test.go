@@ -52,6 +52,13 @@ func TestLongUpgradeFromFirstRelease(t *testing.T) {
 		eventually(t, patience, func() error { return inFile(p, "no-loss", false) })
 	}
 	u.change(u.sentinels[0], old)
+	eventually(t, patience, func() error { // until the others have heard what it is now, asked in a way that changes nothing
+		_, err := ask(u.sentinels[1], "SENTINEL", "SET", setName, "no-loss", "no")
+		if err == nil || !strings.Contains(err.Error(), "upgrade all") {
+			return fmt.Errorf("the earlier version is not noticed: %v", err)
+		}
+		return nil
+	})
 	u.refused(u.sentinels[1], "upgrade all sentinels first")
 	u.change(u.sentinels[1], old)
 	last := u.sentinels[2]
