@@ -228,7 +228,7 @@ func TestComplaintAboutTheFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var full atomic.Bool
 		var log bytes.Buffer
-		s, stop := runOn(t, memnet.New(1).Host("10.0.0.1"), Options{Log: zerolog.New(&log),
+		s, stop := runOn(t, memnet.New(1).Host("10.0.0.1"), Options{Log: zerolog.New(zerolog.SyncWriter(&log)),
 			Rewrite: func(State) error {
 				if full.Load() {
 					return syscall.ENOSPC

@@ -53,7 +53,7 @@ func TestFailedStartIsRedis(t *testing.T) {
 				}
 			}
 			var log stdbytes.Buffer
-			s, err := New(Options{Config: cfg, Log: zerolog.New(&log), Listeners: []net.Listener{}})
+			s, err := New(Options{Config: cfg, Log: zerolog.New(zerolog.SyncWriter(&log)), Listeners: []net.Listener{}})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -233,7 +233,7 @@ func TestBadFileIsRefused(t *testing.T) {
 			}
 			var log stdbytes.Buffer
 			ready := false
-			s, err := New(Options{Config: cfg, Log: zerolog.New(&log), Listeners: []net.Listener{}, Ready: func() { ready = true }})
+			s, err := New(Options{Config: cfg, Log: zerolog.New(zerolog.SyncWriter(&log)), Listeners: []net.Listener{}, Ready: func() { ready = true }})
 			if err != nil {
 				t.Fatal(err)
 			}
