@@ -28,7 +28,7 @@ func TestWritableReplicaExpiresItsOwn(t *testing.T) {
 			r.do("SET", "set", "v", "PX", "50")
 			r.do("RPUSH", "expired", "a")
 			r.do("PEXPIRE", "expired", "50")
-			r.do("SET", "kept", "v", "PX", "50")
+			r.do("SET", "kept", "v", "PX", "100000")
 			r.do("PERSIST", "kept")
 			eventually(t, 20*time.Second, func() error {
 				size, tracked := r.do("DBSIZE").text, infoFields(r.do("INFO", "stats").text)["slave_expires_tracked_keys"]
