@@ -29,7 +29,7 @@ func (s *Server) lookForRoom() {
 		free := int64(-1)
 		var st unix.Statfs_t
 		if unix.Statfs(dir, &st) == nil && st.Blocks > 0 {
-			free = int64(st.Bavail) * st.Bsize
+			free = int64(st.Bavail) * int64(st.Bsize)
 		}
 		s.loop.Post(func() { r.free, r.asking = free, false })
 	})
