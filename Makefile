@@ -45,7 +45,8 @@ PACKAGES ?= ./...
 test-again: ## run the tests RUNS=100 times on a busy machine, and count those that fail: a night
 	@mkdir -p bin/again; rm -f bin/again/*.log; \
 	seq $(RUNS) | xargs -P 2 -I % sh -c 'env $(ONE_BUILD) -p 3 -timeout 30m $(PACKAGES) >bin/again/%.log 2>&1 && rm bin/again/%.log; echo "run % of $(RUNS)"'; \
-	! grep -shE '^(--- FAIL|FAIL.*/|panic)' bin/again/*.log | cut -d' ' -f1-3 | cut -f1-2 | sort | uniq -c | grep . || { echo 'bin/again has what they wrote'; exit 1; }
+	grep -shE '^(--- FAIL|FAIL.*/|panic)' bin/again/*.log | cut -d' ' -f1-3 | cut -f1-2 | sort | uniq -c; \
+	test -z "$$(find bin/again -name '*.log')" || { echo 'bin/again has what the runs wrote that failed'; exit 1; }
 
 CRASHES ?= 300
 test-crash: ## kill a data server CRASHES=300 times at random instants while it writes

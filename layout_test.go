@@ -89,7 +89,7 @@ func own() map[string][]string {
 		"server/persist":          {"server/codec", "server/keyspace", "internal/rdb"},
 		"replication":             {"internal/client", "internal/errno", "internal/info", "internal/mistake", "internal/resp", "internal/rdb", "internal/reign"},
 		"failover":                {"internal/diagnosis", "internal/mistake", "internal/reign", "internal/slot"},
-		"sentinel":                {"sentinel/", "failover", "internal/"},
+		"sentinel":                {"sentinel/quorum", "sentinel/overview", "sentinel/dashboard", "sentinel/config", "sentinel/scripts", "sentinel/link", "sentinel/parse", "sentinel/journal", "failover", "internal/"},
 		"sentinel/overview":       {"sentinel/quorum", "failover", "internal/diagnosis", "internal/info"},
 		"sentinel/dashboard":      {"sentinel/overview", "internal/diagnosis", "internal/conf", "internal/tools/drill", "internal/tools/drill/", "internal/web"},
 		"sentinel/quorum":         {"failover", "internal/client", "internal/resp"},

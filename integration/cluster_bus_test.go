@@ -65,14 +65,7 @@ func TestClusterWithRedis(t *testing.T) {
 	}
 	for i := range 20 {
 		want := "without " + nodes[1].name
-		got := ""
-		eventually(t, 30*time.Second, func() error { // a node of Redis may still take the last master for failed
-			if got = strings.TrimSpace(cli(t, nodes[0], "", "-c", "GET", fmt.Sprint("key", i))); strings.HasPrefix(got, "CLUSTERDOWN") {
-				return errors.New(got)
-			}
-			return nil
-		})
-		if got != want {
+		if got := strings.TrimSpace(cli(t, nodes[0], "", "-c", "GET", fmt.Sprint("key", i))); got != want {
 			t.Errorf("key%d is %q, want %q", i, got, want)
 		}
 	}

@@ -76,6 +76,10 @@ func TestClusterIsSeen(t *testing.T) {
 		if exit != 2 || len(s.Warnings) == 0 || s.Warnings[0].Kind != "cluster-master-down" {
 			return fmt.Errorf("status %d: %+v", exit, s)
 		}
+		// The masters agree on each of the two by itself.
+		if nodes, err := askAt(c.Nodes[0].Addr(), "CLUSTER", "NODES"); strings.Count(nodes.text, ",fail ") != 2 {
+			return fmt.Errorf("not two have failed: %v\n%s", err, nodes.text)
+		}
 		return nil
 	})
 	url := fmt.Sprintf("http://127.0.0.1:%d", page)

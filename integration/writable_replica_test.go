@@ -28,8 +28,10 @@ func TestWritableReplicaExpiresItsOwn(t *testing.T) {
 			r.do("SET", "set", "v", "PX", "50")
 			r.do("RPUSH", "expired", "a")
 			r.do("PEXPIRE", "expired", "50")
-			r.do("SET", "kept", "v", "PX", "100000")
+			r.do("MULTI") // so that the time cannot run out between the two
+			r.do("SET", "kept", "v", "PX", "50")
 			r.do("PERSIST", "kept")
+			r.do("EXEC")
 			eventually(t, 20*time.Second, func() error {
 				size, tracked := r.do("DBSIZE").text, infoFields(r.do("INFO", "stats").text)["slave_expires_tracked_keys"]
 				if size != "3" || tracked != "1" { // masters, stays, kept

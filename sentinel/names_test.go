@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/sentinel/link"
 )
 
 // A master monitored by name is shown by its address, or by its name if that is
@@ -126,7 +128,7 @@ func TestNameServerIsAway(t *testing.T) {
 func TestNameGoesWithItsHost(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.byName()
-		time.Sleep(2 * time.Second)
+		time.Sleep(2 * link.FreshName)
 		w.dns.away.Store(true)
 		w.set.nodes[0].kill()
 		w.await(5*time.Second, "a failover", func() bool { return w.count("+switch-master n 10.0.1.1 6379 10.0.1.") == 3 })

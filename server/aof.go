@@ -42,7 +42,7 @@ func (h aofHost) GiveUpBase(r *appendonly.Rewrite) {
 func (h aofHost) Flushed(number int) (again int) {
 	for _, some := range [...][]*session{h.s.held.sessions, h.s.pendingOut} {
 		for _, c := range some {
-			again += b2i(c.flushed == number-1)
+			again += b2i(c.flushed == number-1 && number > 1)
 			c.flushed = number
 		}
 	}

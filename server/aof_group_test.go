@@ -30,3 +30,23 @@ func TestReaderNeedsNoGroup(t *testing.T) {
 		f.end()
 	})
 }
+
+// A flush knows how many of its clients the one before it has served, too. One that waits in two ways
+// counts once.
+func TestClientsOfTwoFlushes(t *testing.T) {
+	s := direct(t).srv
+	a, b, c := s.newSession(), s.newSession(), s.newSession()
+	for i, flush := range []struct {
+		held, pending []*session
+		again         int
+	}{
+		{nil, []*session{a, b}, 0},
+		{[]*session{a}, []*session{a, c}, 1},
+		{[]*session{a, b}, []*session{c}, 2},
+	} {
+		s.held.sessions, s.pendingOut = flush.held, flush.pending
+		if got := (aofHost{s}).Flushed(1 + i); got != flush.again {
+			t.Errorf("flush %d: %d clients again, want %d", 1+i, got, flush.again)
+		}
+	}
+}

@@ -18,6 +18,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/vedette-ha/vedette/internal/memnet"
+	"github.com/vedette-ha/vedette/server/appendonly"
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/persist/aof"
 	"github.com/vedette-ha/vedette/server/persist/aof/frail"
@@ -188,7 +189,7 @@ func TestFailingDisk(t *testing.T) {
 		for _, run := range []struct {
 			policy config.AppendFsync
 			writes int // before it fails; after some the loop flushes itself
-		}{{config.FsyncAlways, 3}, {config.FsyncAlways, 16}, {config.FsyncEverySec, 3}} {
+		}{{config.FsyncAlways, 3}, {config.FsyncAlways, 2 * appendonly.FirstDoubts}, {config.FsyncEverySec, 3}} {
 			t.Run(fmt.Sprint(name, run), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					disk := frail.New("/data")

@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// freshName is how long the result of a look-up is used: links to a node that is away are
+	// FreshName is how long the result of a look-up is used: links to a node that is away are
 	// dialled several times a second.
-	freshName = time.Second
+	FreshName = time.Second
 	// staleName is how long a look-up may take before the last result is used, if there is one:
 	// a name server that is away must not stop a failover.
 	staleName = 300 * time.Millisecond
@@ -62,7 +62,7 @@ func (r *Names) Resolve(ctx context.Context, host string) (string, error) {
 	}
 }
 
-func (n name) fresh() bool { return n.ip != "" && time.Since(n.at) < freshName }
+func (n name) fresh() bool { return n.ip != "" && time.Since(n.at) < FreshName }
 
 // enter returns what is known of a host. If that is old, the caller waits for the running look-up, or
 // calls ask if wait is nil.

@@ -44,17 +44,17 @@ func TestNamesAreRemembered(t *testing.T) {
 		}
 		wg.Wait()
 		want("10.0.0.1", 0, 1)
-		time.Sleep(freshName)
+		time.Sleep(FreshName)
 		answer = []string{"10.0.0.2", "10.0.0.1"} // the order means nothing
 		want("10.0.0.1", takes, 2)
-		time.Sleep(freshName)
+		time.Sleep(FreshName)
 		answer = []string{"10.0.0.3"}
 		want("10.0.0.3", takes, 3)
-		time.Sleep(freshName)
+		time.Sleep(FreshName)
 		fails, resolves = errors.New("no name server"), false
 		want("10.0.0.3", takes, 4)
 		want("10.0.0.3", 0, 4)
-		time.Sleep(freshName)
+		time.Sleep(FreshName)
 		takes = time.Minute
 		want("10.0.0.3", staleName, 5)
 		if heard.Load() != 2 {

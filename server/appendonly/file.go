@@ -107,7 +107,7 @@ const (
 // New makes a File that is off.
 func New(host Host, cfg *config.Config, log *zerolog.Logger, l *loop.Loop, repl *replication.Node) *File {
 	a := &File{Disk: aof.Disk{}, host: host, cfg: cfg, log: log, loop: l, repl: repl,
-		result: make(chan result, 8), doubts: firstDoubts, rewrites: history{took: -1}}
+		result: make(chan result, 8), doubts: FirstDoubts, rewrites: history{took: -1}}
 	repl.Stream().OnFraming(a.Skip)
 	return a
 }

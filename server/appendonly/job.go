@@ -58,8 +58,8 @@ func (a *File) start(j *job) {
 const (
 	// quickFlush is how long a flush may take for the loop to wait for the next one itself.
 	quickFlush = 10 * time.Millisecond
-	// firstDoubts is how many quick flushes must come before the loop does its first one itself.
-	firstDoubts = 8
+	// FirstDoubts is how many quick flushes must come before the loop does its first one itself.
+	FirstDoubts = 8
 )
 
 // judge follows how long the disk takes with appendfsync always. To wake a goroutine, and then
