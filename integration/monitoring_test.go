@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -269,4 +270,24 @@ func TestMonitoringPage(t *testing.T) {
 	if err := bash.Run(); err != nil || strings.Count(out.String(), `"result": "ok"`) != 2 {
 		t.Errorf("%v: %s", err, out)
 	}
+}
+
+// Metrics say how long the loop has worked, and each thread.
+func TestMetricsOfThreads(t *testing.T) {
+	t.Parallel()
+	if runtime.GOOS != "linux" {
+		t.Skip("threads for sockets need Linux")
+	}
+	port := strconv.Itoa(freePort(t))
+	dial(t, startVedette(t, "--io-threads", "3", "--http-port", port)).do("PING")
+	eventually(t, 10*time.Second, func() error {
+		_, text, err := fetch("http://127.0.0.1:" + port + "/metrics")
+		for _, want := range []string{"loop_busy_seconds_total ", `io_thread_busy_seconds_total{thread="0"} `, `io_thread_busy_seconds_total{thread="1"} `} {
+			if !strings.Contains(text, "\nvedette_server_"+want) {
+				return fmt.Errorf("no %s: %v", want, err)
+			}
+		}
+		checkMetrics(t, "threads", text)
+		return nil
+	})
 }

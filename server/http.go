@@ -30,7 +30,7 @@ func (s *Server) httpPort() *web.Port {
 func (s *Server) httpHandler() http.Handler {
 	page := metrics.New()
 	var measured [][]byte // sections of INFO
-	for _, name := range strings.Fields("server clients memory persistence stats replication commandstats errorstats keyspace") {
+	for _, name := range strings.Fields("server clients memory persistence stats replication cpu commandstats errorstats keyspace") {
 		measured = append(measured, []byte(name))
 	}
 	mux := http.NewServeMux()
