@@ -58,7 +58,7 @@ type watch struct {
 	run      *run     // the running failover; nil unless the log says that it is ours
 	token    uint64   // FailoverRequest waiting for its claim
 	waiting  bool     // token is valid
-	inquiry  *inquiry // a FailoverRequest that waits for INFO of the replicas; nil: none
+	inquiry  *inquiry // a FailoverRequest that waits before its claim is proposed; nil: none
 }
 
 // proposal is a Propose without outcome so far.

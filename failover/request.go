@@ -13,7 +13,7 @@ const (
 	redialled    = 300 * time.Millisecond // within this time a server that is back gets a connection
 )
 
-// inquiry is a request that waits for INFO of the replicas.
+// inquiry is a request that waits: for INFO of the replicas, or for its turn in the log.
 type inquiry struct {
 	request FailoverRequest
 	since   time.Time
@@ -37,6 +37,10 @@ func (m *Machine) failoverRequest(ev FailoverRequest) {
 	}
 	if refusal == "" && !m.propose(w, Claim{Name: w.name, Addr: w.agreed.Addr, ConfigEpoch: w.agreed.ConfigEpoch,
 		Claimant: m.id, Manual: true, Coordinated: ev.Coordinated, Wanted: ev.Wanted, Evidence: m.evidence(w)}) {
+		if !w.proposal.claim {
+			m.queueRequest(w, ev)
+			return
+		}
 		refusal = inProgress
 	}
 	if refusal != "" {
@@ -45,6 +49,18 @@ func (m *Machine) failoverRequest(ev FailoverRequest) {
 		return
 	}
 	w.token, w.waiting = ev.Token, true
+}
+
+// queueRequest keeps back a request while the log decides something else about this master, such as
+// a setting. That is no failover, and usually takes milliseconds.
+func (m *Machine) queueRequest(w *watch, ev FailoverRequest) {
+	limit := ev.At.Add(inquiryLimit)
+	if !m.now.Before(limit) {
+		m.do(Answer{Token: ev.Token, Err: noQuorum})
+		return
+	}
+	w.inquiry = &inquiry{request: ev, since: ev.At}
+	w.wake(limit)
 }
 
 // objection returns the error with which a requested failover is refused, empty if it may start.
