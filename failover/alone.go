@@ -12,22 +12,33 @@ import (
 // the data of two masters cannot be merged.
 func (m *Machine) TakeoverRisk() string {
 	var silent []string
-	for _, id := range m.quorum.Voters {
-		p := m.peer(id)
-		switch {
-		case id == m.id:
-		case p == nil:
-			silent = append(silent, m.sentinelName(id))
-		case p.up && m.now.Sub(p.lastReply) < CutOffAfter, !p.up && p.fault == FaultRefused:
-		default:
-			silent = append(silent, m.sentinelName(id))
+	known := 0 // voters that are on this side, or have ended
+	for _, id := range slices.Concat(m.quorum.Voters, m.quorum.Joining) {
+		if m.unheard(id) {
+			silent = append(silent, m.sentinelName(id)) // one that was joining may have its vote by now
+		} else if slices.Contains(m.quorum.Voters, id) {
+			known++
 		}
 	}
-	if 2*len(silent) <= len(m.quorum.Voters) {
+	if len(silent) <= known {
 		return ""
 	}
 	slices.Sort(silent)
 	return fmt.Sprintf("This sentinel cannot know whether the others are lost, or it is cut off from them: no answer comes from %s. "+
 		"If they are alive, they go on with the master they reach, and what clients write there is lost when the network is back. "+
 		"Ask another sentinel. Only if these are lost for good and run nowhere, add FORCE", strings.Join(silent, ", "))
+}
+
+// unheard reports whether the sentinel id neither answers nor refuses connections.
+func (m *Machine) unheard(id string) bool {
+	switch p := m.peer(id); {
+	case id == m.id:
+		return false
+	case p == nil:
+		return true
+	case p.up:
+		return m.now.Sub(p.lastReply) >= CutOffAfter
+	default:
+		return p.fault != FaultRefused
+	}
 }

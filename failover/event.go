@@ -138,6 +138,8 @@ type (
 		Behind bool     // of a cluster whose decisions have not come since the start
 		Leader string   // id of the sentinel that leads, empty if none is known
 		Voters []string // ids, self included
+		// Joining are the ids of members that have no vote yet. The leader gives it at any moment.
+		Joining []string
 		// Full are the voters whose disk is full or fails: they cannot vote.
 		Full []string
 		// Mixed: not every member understands all that this one writes into the log.

@@ -211,6 +211,8 @@ func (lp *loop) pollQuorum(now time.Time) {
 	for _, m := range st.Members {
 		if m.Voter {
 			q.Voters = append(q.Voters, m.ID)
+		} else {
+			q.Joining = append(q.Joining, m.ID)
 		}
 		if m.Voter && m.Store != "" {
 			q.Full = append(q.Full, m.ID)
@@ -247,7 +249,7 @@ func (lp *loop) pollQuorum(now time.Time) {
 	if q.Formed != lp.quorum.Formed || q.Behind != lp.quorum.Behind || q.Leader != lp.quorum.Leader || q.Waits != lp.quorum.Waits || q.Outdated != lp.quorum.Outdated || q.Mixed != lp.quorum.Mixed ||
 		!slices.Equal(q.Voters, lp.quorum.Voters) || !slices.Equal(q.Full, lp.quorum.Full) || !slices.Equal(q.Contested, lp.quorum.Contested) ||
 		q.Ahead.Round(time.Second) != lp.quorum.Ahead.Round(time.Second) || !maps.Equal(q.Clocks, lp.quorum.Clocks) ||
-		!slices.Equal(q.Lacking, lp.quorum.Lacking) || !slices.Equal(q.Strangers, lp.quorum.Strangers) {
+		!slices.Equal(q.Joining, lp.quorum.Joining) || !slices.Equal(q.Lacking, lp.quorum.Lacking) || !slices.Equal(q.Strangers, lp.quorum.Strangers) {
 		lp.noteClocks(q.Clocks)
 		lp.quorum = q
 		lp.step(q)

@@ -75,11 +75,21 @@ func inWorld(t *testing.T, f func(w *world)) {
 		w.await(10*time.Second, "a cluster that knows everything", func() bool {
 			return !slices.ContainsFunc(w.sens, func(s *worldSentinel) bool {
 				m := s.master()
-				return m["num-slaves"] != "2" || m["num-other-sentinels"] != "2" || !s.s.quorum.Status().Formed
+				return m["num-slaves"] != "2" || m["num-other-sentinels"] != "2" || !s.s.quorum.Status().Formed || s.voters() != 3
 			})
 		})
 		f(w)
 	})
+}
+
+// voters is how many members have a vote, as far as this sentinel knows.
+func (x *worldSentinel) voters() (n int) {
+	for _, m := range x.s.quorum.Status().Members {
+		if m.Voter {
+			n++
+		}
+	}
+	return n
 }
 
 // start runs the sentinel with what its disk holds.
