@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"os"
@@ -23,6 +24,7 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/conf"
 	"github.com/vedette-ha/vedette/internal/memnet"
+	"github.com/vedette-ha/vedette/internal/redistest"
 	"github.com/vedette-ha/vedette/sentinel/quorum"
 )
 
@@ -69,14 +71,15 @@ func TestMissingScript(t *testing.T) {
 
 // Redis Sentinel starts from a file that we rewrote.
 func TestRedisReadsRewrittenFile(t *testing.T) {
-	redis := lookRedis(t)
-	path := writeConf(t, "port "+freePort(t)+"\nbind 127.0.0.1\nsentinel monitor m 127.0.0.1 6379 2\nsentinel failover-timeout m 60000\n")
+	redis := redistest.Program(t)
+	path := writeConf(t, fmt.Sprintf("port %d\nbind 127.0.0.1\nsentinel monitor m 127.0.0.1 %d 2\nsentinel failover-timeout m 60000\n",
+		redistest.FreePort(t), redistest.FreePort(t)))
 	c, err := ReadConf(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	a := c.Config.Initial
-	a.Apply(0, failover.Command{Body: failover.LearnReplica{Name: "m", Addr: failover.Addr{Host: "127.0.0.1", Port: 6381}}})
+	a.Apply(0, failover.Command{Body: failover.LearnReplica{Name: "m", Addr: failover.Addr{Host: "127.0.0.1", Port: redistest.FreePort(t)}}})
 	c.Config.AllowScriptsReconfig, c.Config.AnnounceIP, c.Config.AnnouncePort = true, "127.0.0.1", 1234
 	st := State{Config: c.Config, MyID: idA, Agreed: a, Known: map[string][]KnownSentinel{
 		"m": {{ID: idB, Addr: failover.Addr{Host: "127.0.0.1", Port: 1}}},

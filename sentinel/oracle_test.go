@@ -2,10 +2,7 @@ package sentinel
 
 import (
 	"context"
-	"net"
-	"os"
-	"os/exec"
-	"path/filepath"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,24 +13,23 @@ import (
 
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/redistest"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
 // The same commands go to Redis's Sentinel and to ours, both alone with one master
 // and its replica; the raw answers must be equal.
 func TestRepliesAreThoseOfRedis(t *testing.T) {
-	redis := lookRedis(t)
-	var masters [2]string // one each, or they would find each other
+	var masters [2]failover.Addr // one each, or they would find each other
 	for i := range masters {
-		masters[i] = freePort(t)
-		startRedis(t, redis, masters[i])
-		startRedis(t, redis, freePort(t), "--replicaof", "127.0.0.1", masters[i])
+		masters[i] = startPair(t)
 	}
-	theirs := dialSentinel(t, startRedisSentinel(t, redis, masters[0]))
+	file := writeConf(t, fmt.Sprintf("sentinel monitor m %s %d 1\n", masters[0].Host, masters[0].Port))
+	theirs := dialSentinel(t, redistest.StartSentinel(t, file))
 	ours := dialSentinel(t, startOurs(t, masters[1]))
-	for _, c := range []*client.Conn{theirs, ours} {
-		waitFor(t, "a replica", func() bool { return len(ask(t, c, "SENTINEL REPLICAS m").Array) == 1 })
-	}
+	waitFor(t, "replica at Redis's", func() bool { return len(ask(t, theirs, "SENTINEL REPLICAS m").Array) == 1 })
+	// Our CKQUORUM also asks for a replica that has the data.
+	waitFor(t, "replica that could take over", func() bool { return ask(t, ours, "SENTINEL CKQUORUM m").Err() == nil })
 	for _, cmd := range equalReplies() {
 		want, got := ask(t, theirs, cmd), ask(t, ours, cmd)
 		if show(want) != show(got) {
@@ -91,75 +87,21 @@ func equalReplies() []string {
 	}
 }
 
-func lookRedis(t *testing.T) string {
+// startPair runs a master of Redis with a replica until the test ends.
+func startPair(t *testing.T) failover.Addr {
 	t.Helper()
-	path, err := exec.LookPath("redis-server")
-	if err != nil {
-		t.Skip("redis-server is not installed")
-	}
-	return path
-}
-
-func freePort(t *testing.T) string {
-	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	master, err := failover.ParseAddr(redistest.Start(t, "--repl-diskless-sync-delay", "0"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer ln.Close()
-	return strconv.Itoa(ln.Addr().(*net.TCPAddr).Port)
-}
-
-// startRedis runs a data server until the test ends.
-func startRedis(t *testing.T, path, port string, args ...string) {
-	t.Helper()
-	run(t, exec.Command(path, append([]string{
-		"--port", port, "--save", "", "--appendonly", "no", "--dir", t.TempDir(), "--repl-diskless-sync-delay", "0",
-	}, args...)...), port)
-}
-
-func startRedisSentinel(t *testing.T, path, masterPort string) string {
-	t.Helper()
-	port, dir := freePort(t), t.TempDir()
-	file := filepath.Join(dir, "sentinel.conf")
-	conf := "port " + port + "\nbind 127.0.0.1\ndir " + dir + "\nsentinel monitor m 127.0.0.1 " + masterPort + " 1\n"
-	if err := os.WriteFile(file, []byte(conf), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	run(t, exec.Command(path, file, "--sentinel"), port)
-	return port
-}
-
-// run starts a process, waits for its port and kills it at the end of the test.
-func run(t *testing.T, cmd *exec.Cmd, port string) {
-	t.Helper()
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-	})
-	waitFor(t, "port "+port, func() bool {
-		conn, err := net.Dial("tcp", "127.0.0.1:"+port)
-		if err == nil {
-			conn.Close()
-		}
-		return err == nil
-	})
+	redistest.Start(t, "--replicaof", master.Host, strconv.Itoa(master.Port))
+	return master
 }
 
 // startOurs runs a sentinel of ours in this process.
-func startOurs(t *testing.T, masterPort string) string {
+func startOurs(t *testing.T, master failover.Addr) (addr string) {
 	t.Helper()
-	port, err := strconv.Atoi(freePort(t))
-	if err != nil {
-		t.Fatal(err)
-	}
-	master, err := failover.ParseAddr("127.0.0.1:" + masterPort)
-	if err != nil {
-		t.Fatal(err)
-	}
+	port := redistest.FreePort(t)
 	s, err := New(Options{
 		Version: "0", Log: zerolog.Nop(), Disk: NewMemoryDisk(),
 		Config: Config{Port: port, Bind: []string{"127.0.0.1"}, Initial: &failover.Agreed{Masters: []failover.Master{{
@@ -178,15 +120,15 @@ func startOurs(t *testing.T, masterPort string) string {
 			t.Errorf("Run = %v", err)
 		}
 	})
-	return strconv.Itoa(port)
+	return "127.0.0.1:" + strconv.Itoa(port)
 }
 
-func dialSentinel(t *testing.T, port string) *client.Conn {
+func dialSentinel(t *testing.T, addr string) *client.Conn {
 	t.Helper()
 	var conn *client.Conn
-	waitFor(t, "sentinel "+port, func() (ok bool) {
+	waitFor(t, "sentinel "+addr, func() (ok bool) {
 		var err error
-		conn, err = client.Dial(t.Context(), "tcp", "127.0.0.1:"+port, client.Options{})
+		conn, err = client.Dial(t.Context(), "tcp", addr, client.Options{})
 		return err == nil
 	})
 	t.Cleanup(func() { conn.Close() })
@@ -248,9 +190,9 @@ func infoNames(v resp.Value) (names []string) {
 // waitFor polls a condition until it holds; real processes have no other clock.
 func waitFor(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(15 * time.Second); !ok(); time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); !ok(); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("no %s after 15 s", what)
+			t.Fatalf("no %s after a minute", what)
 		}
 	}
 }

@@ -11,22 +11,18 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/conf"
+	"github.com/vedette-ha/vedette/internal/redistest"
 	"github.com/vedette-ha/vedette/server/config"
 )
 
 // startOnPort runs a server on a free loopback port until the test ends.
 func startOnPort(t testing.TB, cfg *config.Config) (*Server, int) {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	port := ln.Addr().(*net.TCPAddr).Port
+	port := redistest.FreePort(t)
 	cfg.Port = port
 	cfg.Bind = []string{"127.0.0.1"}
 	cfg.SavePoints = nil
 	cfg.Dir = t.TempDir()
-	ln.Close()
 	ready := make(chan struct{})
 	s, err := New(Options{Config: cfg, Log: zerolog.Nop(), Ready: func() { close(ready) }})
 	if err != nil {
@@ -74,12 +70,7 @@ func TestConfigSetPort(t *testing.T) {
 		t.Errorf("a taken port: %v, want %s", err, want)
 	}
 	dialPort(t, old)
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	port := free.Addr().(*net.TCPAddr).Port
-	free.Close()
+	port := redistest.FreePort(t)
 	if _, err := c.Do(t.Context(), "CONFIG", "SET", "port", port); err != nil {
 		t.Fatal(err)
 	}

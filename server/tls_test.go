@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/redistest"
 	"github.com/vedette-ha/vedette/internal/secure"
 	"github.com/vedette-ha/vedette/internal/secure/testca"
 	"github.com/vedette-ha/vedette/server/config"
@@ -22,15 +24,8 @@ func (n *testServer) secured(ca *testca.CA, name string) (port string) {
 	cert, key := ca.Issue(name, time.Hour)
 	n.want("CONFIG SET tls-cert-file "+cert+" tls-key-file "+key+" tls-ca-cert-file "+ca.File, "OK")
 	n.want("CONFIG SET tls-replication yes repl-diskless-sync-delay 0", "OK")
-	eventually(n.t, "a port is free", func() bool {
-		ln, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			return false
-		}
-		_, port, _ = net.SplitHostPort(ln.Addr().String())
-		ln.Close()
-		return n.do("CONFIG SET tls-port "+port) == "OK"
-	})
+	port = strconv.Itoa(redistest.FreePort(n.t))
+	n.want("CONFIG SET tls-port "+port, "OK")
 	return port
 }
 

@@ -59,6 +59,15 @@ func (p *Ports) Free() (int, error) {
 	return 0, errors.New("no free port found on " + Host)
 }
 
+// Close gives the blocks back. The Ports must not be used afterwards.
+func (p *Ports) Close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, ln := range p.mine {
+		ln.Close()
+	}
+}
+
 // nextBlock goes on with a block that nobody has, or if there is none, with our first one again.
 func (p *Ports) nextBlock() bool {
 	p.used = 1

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/redistest"
 	"github.com/vedette-ha/vedette/server"
 )
 
@@ -121,12 +122,7 @@ func TestDaemonizeFails(t *testing.T) {
 // A sentinel answers on its port, keeps its state in the configured dir, and
 // ends with status 0 on SIGTERM.
 func TestSentinel(t *testing.T) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	port := strconv.Itoa(ln.Addr().(*net.TCPAddr).Port)
-	ln.Close()
+	port := strconv.Itoa(redistest.FreePort(t))
 	cmd := program(t, "redis-sentinel", "s.conf", "--bind", "127.0.0.1", "--port", port)
 	text := "sentinel monitor m 127.0.0.1 1 2\ndaemonize no\nsentinel deny-scripts-reconfig yes\n"
 	if err := os.WriteFile(filepath.Join(cmd.Dir, "s.conf"), []byte(text), 0o600); err != nil {

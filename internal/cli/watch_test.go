@@ -4,12 +4,13 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/redistest"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
 
@@ -17,12 +18,7 @@ const refused = "connect: connection refused"
 
 // nobody is an address that refuses connections.
 func nobody(t *testing.T) string {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ln.Close()
-	return ln.Addr().String()
+	return "127.0.0.1:" + strconv.Itoa(redistest.FreePort(t))
 }
 
 // A watch that ends without a single write fails and says why, on its lines and at the end.

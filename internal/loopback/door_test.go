@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/child"
+	"github.com/vedette-ha/vedette/internal/redistest"
 )
 
 // Nothing passes a door that is shut, and nothing is lost by it.
@@ -21,10 +21,7 @@ func TestDoor(t *testing.T) {
 			go func() { _, _ = io.Copy(c, c) }()
 		}
 	}()
-	port, err := child.NewPorts().Free()
-	if err != nil {
-		t.Fatal(err)
-	}
+	port := redistest.FreePort(t)
 	d, err := OpenDoor(port, ln.Addr().String())
 	if err != nil {
 		t.Fatal(err)

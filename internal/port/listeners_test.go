@@ -16,6 +16,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/vedette-ha/vedette/internal/memnet"
+	"github.com/vedette-ha/vedette/internal/redistest"
 	"github.com/vedette-ha/vedette/internal/secure"
 	"github.com/vedette-ha/vedette/internal/secure/testca"
 )
@@ -42,17 +43,6 @@ func (l *Listeners) opens(t *testing.T, place Place) error {
 	ctx, cancel := context.WithCancel(t.Context())
 	t.Cleanup(func() { cancel(); l.Close() })
 	return l.Open(ctx, place)
-}
-
-// freePort is one that nobody listens on.
-func freePort(t *testing.T) int {
-	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ln.Close()
-	return ln.Addr().(*net.TCPAddr).Port
 }
 
 // hears connects and returns what it is told.
@@ -84,7 +74,7 @@ func TestPortsMove(t *testing.T) {
 	}
 	l := newListeners(t)
 	l.Greet = id.Greet
-	first, second := freePort(t), freePort(t)
+	first, second := redistest.FreePort(t), redistest.FreePort(t)
 	place := Place{Port: first, Bind: []string{"127.0.0.1"}, Backlog: 16}
 	if err := l.opens(t, place); err != nil {
 		t.Fatal(err)
@@ -129,7 +119,7 @@ func TestSilentClientAtTheEnd(t *testing.T) {
 func endWithSilentClient(t *testing.T) time.Duration {
 	l := newListeners(t)
 	l.Greet = func(context.Context, net.Conn) (net.Conn, error) { return nil, net.ErrClosed }
-	port := freePort(t)
+	port := redistest.FreePort(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	if err := l.Open(ctx, Place{Port: port, TLSPort: port, Bind: []string{"127.0.0.1"}}); err != nil {
@@ -189,7 +179,7 @@ func TestWhatMayBeMissing(t *testing.T) {
 // A Unix socket is one more way in. That of a process that has our port stays.
 func TestUnixSocket(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "sock")
-	place := Place{Port: freePort(t), Bind: []string{"127.0.0.1"}, UnixSocket: path, UnixSocketPerm: 0o640}
+	place := Place{Port: redistest.FreePort(t), Bind: []string{"127.0.0.1"}, UnixSocket: path, UnixSocketPerm: 0o640}
 	l := newListeners(t)
 	if err := l.opens(t, place); err != nil {
 		t.Fatal(err)

@@ -4,6 +4,7 @@ package redistest
 
 import (
 	"os/exec"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -11,36 +12,53 @@ import (
 	"github.com/vedette-ha/vedette/internal/child"
 )
 
-// startAttempts is how often a port that somebody took meanwhile is replaced.
-const startAttempts = 5
+// FreePort returns a port of 127.0.0.1 that nobody listens on, and that no other test and no outgoing
+// connection is given until the test ends.
+func FreePort(t testing.TB) int {
+	t.Helper()
+	ports := child.NewPorts()
+	t.Cleanup(ports.Close)
+	port, err := ports.Free()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return port
+}
+
+// Program returns the path of redis-server. Without it the test is skipped.
+func Program(t testing.TB) string {
+	t.Helper()
+	path, err := exec.LookPath("redis-server")
+	if err != nil {
+		t.Skip("redis-server is not installed")
+	}
+	return path
+}
 
 // Start runs redis-server on a free port of 127.0.0.1, without persistence, and
 // returns its address. More arguments are directives, as on its command line. The
 // process ends with the test. Without redis-server the test is skipped.
 func Start(t testing.TB, directives ...string) (addr string) {
 	t.Helper()
-	binary, err := exec.LookPath("redis-server")
-	if err != nil {
-		t.Skip("redis-server is not installed")
+	return start(t, nil, append([]string{"--save", "", "--appendonly", "no"}, directives...))
+}
+
+// StartSentinel is Start for Redis Sentinel with a configuration file.
+func StartSentinel(t testing.TB, file string) (addr string) {
+	t.Helper()
+	return start(t, []string{file, "--sentinel"}, nil)
+}
+
+func start(t testing.TB, first, last []string) (addr string) {
+	t.Helper()
+	p := &child.Process{Program: Program(t), Port: FreePort(t), Dir: t.TempDir()}
+	p.Args = slices.Concat(first, []string{"--port", strconv.Itoa(p.Port), "--bind", child.Host, "--dir", p.Dir}, last)
+	if err := p.Start(); err != nil {
+		t.Fatal(err)
 	}
-	ports := child.NewPorts()
-	for range startAttempts {
-		port, err := ports.Free()
-		if err != nil {
-			t.Fatal(err)
-		}
-		p := &child.Process{Program: binary, Port: port, Dir: t.TempDir()}
-		p.Args = append([]string{"--port", strconv.Itoa(port), "--bind", child.Host, "--save", "",
-			"--appendonly", "no", "--dir", p.Dir}, directives...)
-		if err := p.Start(); err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(p.Kill)
-		if err = p.Ready(t.Context(), time.Minute); err == nil {
-			return p.Addr()
-		}
-		t.Log(err)
+	t.Cleanup(p.Kill)
+	if err := p.Ready(t.Context(), time.Minute); err != nil {
+		t.Fatal(err)
 	}
-	t.Fatal("redis-server does not start")
-	return ""
+	return p.Addr()
 }

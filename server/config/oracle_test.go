@@ -13,6 +13,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/conf"
+	"github.com/vedette-ha/vedette/internal/redistest"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -27,10 +28,7 @@ type oracle struct {
 // directory %DIR% is replaced.
 func startOracle(t *testing.T, text string) *oracle {
 	t.Helper()
-	bin, err := exec.LookPath("redis-server")
-	if err != nil {
-		t.Skip("redis-server is not installed")
-	}
+	bin := redistest.Program(t)
 	o := &oracle{t: t, dir: t.TempDir()}
 	path := o.file()
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
