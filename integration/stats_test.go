@@ -5,6 +5,7 @@ import (
 	"net"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -16,7 +17,7 @@ import (
 func TestClientListFields(t *testing.T) {
 	t.Parallel()
 	w := newTwins(t, startVedette(t), startRedis(t), "3")
-	p := w.conn("1")
+	p, began := w.conn("1"), time.Now()
 	for _, args := range [][]string{{"SELECT", "3"}, {"CLIENT", "SETNAME", "me"}, {"WATCH", "k"}, {"SUBSCRIBE", "a"}, {"PSUBSCRIBE", "b*"}, {"SSUBSCRIBE", "c"}, {"CLIENT", "NO-EVICT", "on"}, {"MULTI"}, {"GET", "k"}} {
 		w.do(p, args...)
 	}
@@ -40,10 +41,20 @@ func TestClientListFields(t *testing.T) {
 		}
 		for _, f := range theirs {
 			switch f[0] {
-			case "name", "flags", "db", "sub", "psub", "ssub", "multi", "events", "cmd", "user", "redir", "resp", "idle":
-				if i := slices.IndexFunc(ours, func(o [2]string) bool { return o[0] == f[0] }); i < 0 || ours[i][1] != f[1] {
+			case "name", "flags", "db", "sub", "psub", "ssub", "multi", "events", "cmd", "user", "redir", "resp":
+				if !slices.Contains(ours, f) {
 					t.Errorf("%q: %s=%s missing in %q", args, f[0], f[1], a.text)
 				}
+			}
+		}
+		// Redis counts the turns of a second, so its idle may be 1 at once. Ours is the time that has passed.
+		most := int(time.Since(began).Seconds())
+		if args[1] == "INFO" {
+			most = 0 // of the client that asks
+		}
+		if i := slices.IndexFunc(ours, func(f [2]string) bool { return f[0] == "idle" }); i >= 0 {
+			if idle, err := strconv.Atoi(ours[i][1]); err != nil || idle < 0 || idle > most {
+				t.Errorf("%q: idle=%s, and at most %d seconds have passed", args, ours[i][1], most)
 			}
 		}
 	}
