@@ -264,6 +264,9 @@ func (c *session) dispatch(ctx context.Context, args [][]byte) error {
 	if err == nil || errors.Is(err, errSessionDone) {
 		return err
 	}
+	if ctx.Err() != nil {
+		return context.Cause(ctx) // the sentinel ends, or the client was killed: nothing has failed
+	}
 	c.s.stats.errors.Add(1)
 	var forClient *resp.Error
 	if errors.As(err, &forClient) {

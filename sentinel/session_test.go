@@ -223,3 +223,21 @@ func TestIdleClients(t *testing.T) {
 		listener.says("PING\r\n", "*2\r\n$4\r\npong\r\n$0\r\n\r\n")
 	})
 }
+
+// A command that waits when its sentinel ends has not failed: the connection closes without an error.
+func TestEndAmidACommand(t *testing.T) {
+	inWorld(t, func(w *world) {
+		x := w.sens[0]
+		s, c := x.s, w.dial(x)
+		go s.do(w.t.Context(), func(*loop) { time.Sleep(500 * time.Millisecond) })
+		time.Sleep(10 * time.Millisecond)
+		c.says("SENTINEL MASTERS\r\n", "") // waits for the loop
+		time.Sleep(10 * time.Millisecond)
+		before := s.stats.errors.Load()
+		s.stop(errShutdown)
+		c.closed()
+		if n := s.stats.errors.Load() - before; n > 0 {
+			w.t.Errorf("%d commands have failed", n)
+		}
+	})
+}
