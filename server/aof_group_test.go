@@ -1,6 +1,10 @@
 package server
 
 import (
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -49,4 +53,34 @@ func TestClientsOfTwoFlushes(t *testing.T) {
 			t.Errorf("flush %d: %d clients again, want %d", 1+i, got, flush.again)
 		}
 	}
+}
+
+// What a full disk does not take waits in memory, and INFO says so.
+func TestUnwrittenBytesAreCounted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := frail.New("/data")
+		var full atomic.Bool
+		disk.Fail = func(_ int, op, _ string) error {
+			if op == "write" && full.Load() {
+				return syscall.ENOSPC
+			}
+			return nil
+		}
+		f := startFrail(t, disk, func(*config.Config) {})
+		writer, c := f.dial(), f.dial()
+		full.Store(true)
+		go writer.ask("SET a " + strings.Repeat("v", 5000))
+		time.Sleep(5 * time.Second)
+		for _, name := range []string{"mem_aof_buffer", "mem_not_counted_for_evict"} {
+			if n, _ := strconv.Atoi(c.field(t, name)); n < 5000 {
+				t.Errorf("%s is %d", name, n)
+			}
+		}
+		full.Store(false)
+		time.Sleep(5 * time.Second)
+		if got := c.field(t, "mem_aof_buffer"); got != "0" {
+			t.Errorf("mem_aof_buffer is %s when all is written", got)
+		}
+		f.end()
+	})
 }

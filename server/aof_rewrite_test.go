@@ -15,10 +15,14 @@ import (
 	"github.com/vedette-ha/vedette/server/persist/aof/frail"
 )
 
-// field is what INFO persistence says of name.
+// field is what INFO says of name.
 func (c *frailClient) field(t *testing.T, name string) string {
 	t.Helper()
-	if _, err := c.ask("INFO persistence"); err != nil {
+	section := "persistence"
+	if strings.HasPrefix(name, "mem_") {
+		section = "memory"
+	}
+	if _, err := c.ask("INFO " + section); err != nil {
 		t.Fatal(err)
 	}
 	value := "no " + name

@@ -9,9 +9,14 @@ import (
 
 // measureMemory adds up the known parts. It walks neither sessions nor keys.
 func (s *Server) measureMemory() *memory.Use {
-	m := memory.Measure(s.space, s.usedMemory())
+	aof, links := int64(s.aof.Buffered()), int64(0) // no eviction frees these, so maxmemory leaves them out
+	if s.cluster != nil {
+		links = s.cluster.Unsent()
+	}
+	m := memory.Measure(s.space, s.usedMemory()+aof+links)
+	m.AOF, m.ClusterLinks = aof, links
 	s.stats.peakMemory = max(s.stats.peakMemory, uint64(m.Used))
-	m.Peak, m.NotCounted, m.Stream = int64(s.stats.peakMemory), s.notCounted(), s.repl.Stream().Memory()
+	m.Peak, m.NotCounted, m.Stream = int64(s.stats.peakMemory), s.notCounted()+aof+links, s.repl.Stream().Memory()
 	m.Replicas, m.Backlog = s.replicationMemory()
 	m.Clients, m.Sessions = s.buffers.clients, s.sessions.Len()
 	m.ReplicaBuffers = s.buffers.replicas / int64(max(len(s.repl.Replicas()), 1))

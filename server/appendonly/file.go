@@ -362,8 +362,8 @@ func (a *File) noticeDelay(t *tail) {
 		"Clients that write wait until the disk has taken what was written before.")
 }
 
-// buffered is how many bytes wait to be written.
-func (a *File) buffered() int {
+// Buffered is how many bytes wait to be written.
+func (a *File) Buffered() int {
 	if a.tail == nil {
 		return 0
 	}

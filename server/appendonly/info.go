@@ -27,7 +27,7 @@ func (a *File) AppendSizes(b []byte) []byte {
 		"aof_current_size", a.size(),
 		"aof_base_size", a.rewrites.sizeAfter,
 		"aof_pending_rewrite", info.Flag(a.folder != nil && a.tail == nil && a.rewrite == nil),
-		"aof_buffer_length", a.buffered(),
+		"aof_buffer_length", a.Buffered(),
 		"aof_pending_bio_fsync", info.Flag(a.tail != nil && a.tail.flushing),
 		"aof_delayed_fsync", a.Delayed,
 	)

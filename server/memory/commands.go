@@ -89,8 +89,8 @@ func (s *commands) cmdMemoryStats(ctx *command.Ctx) error {
 	ints("replication.backlog", backlog)
 	ints("clients.slaves", replicas)
 	ints("clients.normal", m.Clients)
-	ints("cluster.links", 0)
-	ints("aof.buffer", 0)
+	ints("cluster.links", m.ClusterLinks)
+	ints("aof.buffer", m.AOF)
 	ints("lua.caches", int64(lua.ScriptBytes))
 	ints("functions.caches", int64(lua.LibraryBytes))
 	for _, i := range dbs {

@@ -28,6 +28,9 @@ type Use struct {
 	Backlog        int64 // the rest of the history
 	Stream         int64 // all of it
 
+	AOF          int64 // waits to be written to the append-only file
+	ClusterLinks int64 // waits to be sent to other nodes of a cluster
+
 	Lua             script.Memory
 	Indexes         int64
 	LazyFreedBefore int64 // objects, at CONFIG RESETSTAT
@@ -94,7 +97,7 @@ func (m *Use) AppendInfo(b []byte, cfg *config.Config) []byte {
 		"mem_total_replication_buffers", m.Stream,
 		"mem_clients_slaves", replicas, "mem_clients_normal", m.Clients,
 		"mem_search_indexes", m.Indexes,
-		"mem_cluster_links", 0, "mem_aof_buffer", 0,
+		"mem_cluster_links", m.ClusterLinks, "mem_aof_buffer", m.AOF,
 		"mem_overhead_db_hashtable_rehashing", 0,
 		"mem_allocator", "go", "mem_chunk_bytes", ks.ChunkBytes, "mem_chunks", ks.Chunks,
 		"mem_chunks_max", ks.ChunksMax, "mem_table_bytes", ks.TableBytes, "mem_big_values_bytes", ks.BigBytes,

@@ -171,6 +171,14 @@ func (n *Node) writeShardNode(ctx *command.Ctx, node *cluster.Node) {
 	}
 }
 
+// Unsent is how many bytes wait on all links of the bus.
+func (n *Node) Unsent() (bytes int64) {
+	for _, l := range n.Links() {
+		bytes += int64(l.Conn.(*busLink).queued)
+	}
+	return bytes
+}
+
 // CLUSTER LINKS
 func (n *Node) cmdClusterLinks(ctx *command.Ctx) error {
 	links := n.Links()

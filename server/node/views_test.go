@@ -38,4 +38,7 @@ func TestLinksShowWhatWaits(t *testing.T) {
 	if got := string(out.Buf); !strings.Contains(got, "\nrw\r") || !strings.HasSuffix(got, "send-buffer-used\r\n:1234\r\n") {
 		t.Errorf("%q", got)
 	}
+	if got := n.Unsent(); got != 1234 {
+		t.Errorf("Unsent = %d", got)
+	}
 }

@@ -30,8 +30,8 @@ func (p *plan) within(n *node) bool {
 // those are looked at; a graph is of no use for so few. With exactFew it never is.
 const exactShare, exactFew = 20, 1000
 
-// A walk through a graph cannot be interrupted. If it keeps so many candidates that these have walkMost bytes
-// together, but more than candidatesLeast, all vectors are looked at instead, in slices.
+// A walk through a graph cannot be interrupted. If it would keep more than candidatesLeast candidates, and
+// these have walkMost bytes together, all vectors are looked at instead, in slices.
 const walkMost, candidatesLeast = 6 << 20, 100
 
 // candidates is how many a walk keeps.
