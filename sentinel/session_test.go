@@ -6,6 +6,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
@@ -236,6 +237,7 @@ func TestEndAmidACommand(t *testing.T) {
 		before := s.stats.errors.Load()
 		s.stop(errShutdown)
 		c.closed()
+		synctest.Wait()
 		if n := s.stats.errors.Load() - before; n > 0 {
 			w.t.Errorf("%d commands have failed", n)
 		}
