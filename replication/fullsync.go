@@ -200,11 +200,12 @@ func (s *Sync) live() (rs []*Replica) {
 	return rs
 }
 
-// joinable reports whether a further replica would still get every byte.
+// joinable reports whether a further replica would still get every byte. Without readers the producer
+// may have given up already, and not said so yet.
 func (t *Transfer) joinable() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.ring.first == 0 && !t.finished
+	return t.ring.first == 0 && !t.finished && len(t.readers) > 0
 }
 
 // over reports whether the producer has ended.

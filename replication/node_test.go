@@ -201,6 +201,28 @@ func TestReplicasShareASnapshot(t *testing.T) {
 	w.wantLog("Waiting for end of BGSAVE for SYNC")
 }
 
+// A snapshot whose replicas have all left is about to be given up: one that comes now gets the next.
+func TestAbandonedSnapshotIsNotShared(t *testing.T) {
+	for _, diskless := range []bool{true, false} {
+		w := newWorld(t, func(c *Config) { c.Diskless, c.DisklessDelay = diskless, 0 })
+		w.drop(w.replica(1, "PSYNC ? -1", modern), w.now)
+		w.actions()
+		w.busy = true
+		late := w.replica(2, "PSYNC ? -1", modern)
+		if diskless {
+			w.syncs[0].Transfer.Finish(ErrNoReaders)
+		} else {
+			w.SyncFailed(w.syncs[0], errors.New("given up"))
+		}
+		w.busy = false
+		w.pass(time.Second)
+		w.wantActions("")
+		if len(w.syncs) != 2 || late.sync != w.syncs[1] {
+			t.Errorf("diskless %v: %d snapshots, and the replica is in state %v", diskless, len(w.syncs), late.State())
+		}
+	}
+}
+
 func TestEnoughReplicasNeedNoDelay(t *testing.T) {
 	w := newWorld(t, func(c *Config) { c.DisklessMaxReplicas = 2 })
 	w.replica(1, "PSYNC ? -1", modern)
