@@ -20,6 +20,8 @@ func hostile(t *testing.T, change func(*config.Config), test func(t *testing.T, 
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		v := startVirtual(t, change)
+		defer v.ended() // also after a failure, which would otherwise end all tests as a deadlock
+		defer v.stop(nil)
 		v.conn.Close()
 		synctest.Wait() // or it would count among the clients of the test
 		test(t, v)
@@ -28,8 +30,6 @@ func hostile(t *testing.T, change func(*config.Config), test func(t *testing.T, 
 		if line, err := last.br.ReadString('\n'); line != "+PONG\r\n" && !strings.HasPrefix(line, "-NOAUTH") {
 			t.Errorf("afterwards PING answers %q, %v", line, err)
 		}
-		v.stop(nil)
-		v.ended()
 	})
 }
 
