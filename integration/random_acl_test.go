@@ -29,6 +29,7 @@ func TestRandomUsers(t *testing.T) {
 		_, commands := w.do(setup, "ACL", "CAT", c)
 		u.commands = append(u.commands, commands.strings()...)
 	}
+	slices.Sort(u.commands)                                          // Redis lists them in another order at each start, and the seed would repeat nothing
 	u.commands = slices.DeleteFunc(u.commands, func(c string) bool { // newer forms, and one whose destination Redis overlooks
 		return slices.Contains([]string{"zrank", "zrevrank", "command|getkeys", "command|getkeysandflags", "pfmerge"}, c)
 	})

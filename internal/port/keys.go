@@ -97,13 +97,11 @@ func migrateKeys(args [][]byte, flags []string) (refs []KeyRef, ok bool) {
 			i++
 		case resp.Is(args[i], "AUTH2"):
 			i += 2
-		case resp.Is(args[i], "KEYS"):
+		case resp.Is(args[i], "KEYS") && i+1 < len(args):
 			if len(args[3]) > 0 {
 				return nil, false
 			}
-			if i+1 < len(args) {
-				first, end = i+1, len(args)
-			}
+			first, end = i+1, len(args)
 			i = len(args)
 		}
 	}
