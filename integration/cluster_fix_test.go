@@ -3,6 +3,7 @@ package integration
 import (
 	"fmt"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -61,11 +62,25 @@ func mustAsk(t *testing.T, addr string, args ...string) {
 	})
 }
 
-// outcome says which nodes serve the slot, and how many keys of it each has.
-func (m brokenMove) outcome(t *testing.T, c *loopback.Cluster) string {
+// fixed is what became of a brokenMove.
+type fixed struct {
+	brokenMove
+	servers []int    // the nodes that serve the slot
+	counts  []string // how many of its keys each node has
+	// drawn: redis-cli has chosen its node at random. Nodes of Redis tell each other late of a new
+	// epoch, so now and then a fix leaves an empty slot to nobody, and the next one covers it.
+	drawn bool
+}
+
+func (f fixed) like(g fixed) bool {
+	return slices.Equal(f.counts, g.counts) && len(f.servers) == len(g.servers) && (f.drawn || g.drawn || slices.Equal(f.servers, g.servers))
+}
+
+var drawnSlots = regexp.MustCompile(`uncovered slots have no keys across the cluster:\s+\[(.*)\]`)
+
+func (m brokenMove) outcome(t *testing.T, c *loopback.Cluster) fixed {
 	t.Helper()
-	var serves []int
-	var keys []string
+	f := fixed{brokenMove: m}
 	for i, n := range c.Nodes {
 		eventually(t, patience, func() error {
 			r, err := askAt(n.Addr(), "EXISTS", "{"+m.tag+"}0")
@@ -73,7 +88,7 @@ func (m brokenMove) outcome(t *testing.T, c *loopback.Cluster) string {
 				return nil
 			}
 			if err == nil {
-				serves = append(serves, i)
+				f.servers = append(f.servers, i)
 			}
 			return err
 		})
@@ -81,16 +96,15 @@ func (m brokenMove) outcome(t *testing.T, c *loopback.Cluster) string {
 		if err != nil {
 			t.Fatal(err)
 		}
-		keys = append(keys, count.text)
+		f.counts = append(f.counts, count.text)
 	}
-	return fmt.Sprintf("%d steps with %d keys: served by %v, keys %v", m.steps, m.keys, serves, keys)
+	return f
 }
 
 // fixMoves has moves break off after each step, and returns what redis-cli --cluster fix makes of them. Here
 // restarted, a node that is killed in between, may be -1: only redis-cli is gone.
-func fixMoves(t *testing.T, restarted int, programs ...string) (outcomes []string) {
+func fixMoves(t *testing.T, restarted int, programs ...string) (outcomes []fixed) {
 	t.Helper()
-	redisCLI := need(t, "redis-cli")
 	c, err := loopback.StartCluster(t.Context(), loopback.ClusterConfig{Dir: t.TempDir(), Ports: ports, Masters: 3,
 		Timeout: 3 * time.Second, Nodes: programs, More: []string{"--appendonly", "yes", "--appendfsync", "always"}})
 	if err != nil {
@@ -127,18 +141,36 @@ func fixMoves(t *testing.T, restarted int, programs ...string) (outcomes []strin
 		}
 		return nil
 	})
+	drawn := fixUntilWhole(t, c.Nodes[2].Addr(), slices.ContainsFunc(programs, func(p string) bool { return p != vedette }))
+	for _, m := range moves {
+		f := m.outcome(t, c)
+		f.drawn = slices.Contains(drawn, strconv.Itoa(m.slot))
+		outcomes = append(outcomes, f)
+	}
+	return outcomes
+}
+
+// fixUntilWhole runs redis-cli --cluster fix until the check is content. With cover it may cover slots that
+// nobody has; those that it gave to a random node are returned.
+func fixUntilWhole(t *testing.T, addr string, cover bool) (drawn []string) {
+	t.Helper()
+	redisCLI := need(t, "redis-cli")
 	eventually(t, patience, func() error {
-		fix, err := output(t, exec.Command(redisCLI, "--cluster", "fix", c.Nodes[2].Addr(), "--cluster-yes"), 3*patience)
-		check, err2 := output(t, exec.Command(redisCLI, "--cluster", "check", c.Nodes[2].Addr()), patience)
+		cmd := exec.Command(redisCLI, "--cluster", "fix", addr, "--cluster-yes")
+		if cover {
+			cmd.Stdin = strings.NewReader("yes\n") // it asks in spite of --cluster-yes
+		}
+		fix, err := output(t, cmd, 3*patience)
+		if m := drawnSlots.FindStringSubmatch(fix); m != nil {
+			drawn = append(drawn, strings.Split(m[1], "],[")...)
+		}
+		check, err2 := output(t, exec.Command(redisCLI, "--cluster", "check", addr), patience)
 		if err != nil || err2 != nil || strings.Contains(check, "[ERR]") || strings.Contains(check, "[WARNING]") {
 			return fmt.Errorf("fix: %v\n%s\ncheck: %v\n%s", err, fix, err2, check)
 		}
 		return nil
 	})
-	for _, m := range moves {
-		outcomes = append(outcomes, m.outcome(t, c))
-	}
-	return outcomes
+	return drawn
 }
 
 // A move of a slot breaks off after any step, since redis-cli, the source or the target dies. One command
@@ -152,8 +184,8 @@ func TestClusterFix(t *testing.T) {
 	} {
 		for restarted, gone := range []string{"redis-cli", "source", "target"} {
 			t.Run(name+", without "+gone, func(t *testing.T) {
-				if got := fixMoves(t, restarted-1, programs...); !slices.Equal(got, want) {
-					t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+				if got := fixMoves(t, restarted-1, programs...); !slices.EqualFunc(got, want, fixed.like) {
+					t.Errorf("got\n%+v\nwant\n%+v", got, want)
 				}
 			})
 		}
