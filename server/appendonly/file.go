@@ -70,6 +70,7 @@ type tail struct {
 	settled  Place              // replies to the writes before it may leave
 	size     int64              // of the file
 	writing  bool               // a goroutine writes: the loop only collects
+	given    int                // the number of bytes that it writes
 	flushing bool               // a goroutine flushes, and does nothing else
 	lastSync time.Duration      // when a flush began last
 	gone     bool               // given up
@@ -367,7 +368,7 @@ func (a *File) Buffered() int {
 	if a.tail == nil {
 		return 0
 	}
-	return len(a.tail.buf)
+	return len(a.tail.buf) + a.tail.given
 }
 
 // full reports whether an error says that there is no room: nothing was lost, and the same

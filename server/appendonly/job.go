@@ -40,7 +40,7 @@ func (a *File) start(j *job) {
 		t.lastSync = a.loop.Mono()
 	}
 	if j.alone {
-		t.writing = true
+		t.writing, t.given = true, len(j.write)
 	} else {
 		t.flushing = true
 	}
@@ -112,7 +112,7 @@ func (a *File) ended(r result) {
 	j := r.job
 	t := j.tail
 	if j.alone {
-		t.writing = false
+		t.writing, t.given = false, 0
 		if j.sync && t == a.tail && a.always() {
 			a.judge(r.took)
 			a.Group.Took(r.took)
