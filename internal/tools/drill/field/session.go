@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -42,6 +43,9 @@ const (
 	probePatience = time.Second
 	// keepFor is when a key of the probe goes by itself, should the drill be killed.
 	keepFor = time.Hour
+	// electionLimit is how long the preflight waits for sentinels that cannot decide, and electionPause
+	// the time between its looks.
+	electionLimit, electionPause = 5 * time.Second, 250 * time.Millisecond
 )
 
 // Session is a drill on a deployment.
@@ -101,7 +105,7 @@ func (s *Session) prepare(ctx context.Context) (err error) {
 	if s.name, err = s.d.MasterName(ctx); err != nil {
 		return err
 	}
-	s.start = s.d.Look(ctx)
+	s.start = afterElection(ctx, s.name, s.d.Look)
 	s.know(s.start)
 	if m := s.start.Master(s.name); m != nil {
 		if err := s.learnSlots(ctx, m); err != nil {
@@ -115,6 +119,22 @@ func (s *Session) prepare(ctx context.Context) (err error) {
 	s.ids = idsOf(s.start)
 	s.plan = s.judge(ctx, s.start, s.scenarios)
 	return nil
+}
+
+// afterElection looks until the sentinels could decide on the master name. A drill that a timer starts must not
+// be refused because they choose a new leader at that moment.
+func afterElection(ctx context.Context, name string, look func(context.Context) *admin.Picture) *admin.Picture {
+	for began := time.Now(); ; {
+		p := look(ctx)
+		if m := p.Master(name); m == nil || !strings.HasPrefix(m.Verdict, "NOQUORUM") || time.Since(began) >= electionLimit {
+			return p
+		}
+		select {
+		case <-ctx.Done():
+			return p
+		case <-time.After(electionPause):
+		}
+	}
 }
 
 // know takes all sentinels of a picture for those to ask from now on: the one that was named
