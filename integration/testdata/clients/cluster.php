@@ -12,7 +12,7 @@ for ($n = 1;; usleep(5000)) {
         } else {
             echo "error ", $cluster->getLastError(), "\n";
         }
-    } catch (RedisClusterException $e) {
+    } catch (RedisClusterException | RedisException $e) { // the second if a node dies while it is asked for the slots
         echo "error ", get_class($e), " ", $e->getMessage(), "\n";
         $cluster = null; // the old one may crash the process once a master has died
     }
