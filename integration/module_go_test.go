@@ -18,7 +18,7 @@ func TestLongModuleInGo(t *testing.T) {
 			t.Fatalf("%v: %v\n%s", step, err, out)
 		}
 	}
-	p := startVedette(t, "--enable-module-command", "yes")
+	c := dial(t, startVedette(t, "--enable-module-command", "yes")) // it waits longer than ask: compiling takes seconds
 	for _, step := range [][]string{
 		{"OK", "MODULE", "LOAD", file},
 		{"OK", "SET", "lock", "me"},
@@ -26,8 +26,8 @@ func TestLongModuleInGo(t *testing.T) {
 		{"1", "KEY.DELIF", "lock", "me"},
 		{"0", "EXISTS", "lock"},
 	} {
-		if got, err := ask(p, step[1:]...); err != nil || got.text != step[0] {
-			t.Errorf("%v: %s, %v; want %s", step[1:], got.text, err, step[0])
+		if got := c.do(step[1:]...); got.text != step[0] {
+			t.Errorf("%v: %q, want %s", step[1:], got.raw, step[0])
 		}
 	}
 }
