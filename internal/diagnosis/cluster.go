@@ -37,6 +37,7 @@ type ClusterNode struct {
 	Asked   bool // a tool asked it, too
 	Refusal string
 	Info    Info // if it answered
+	Down    bool // it says that it serves nothing
 	// Differs names the slots for which this node names another owner than Via does: "5 slots".
 	Differs int
 }

@@ -17,9 +17,8 @@ func JudgeCluster(c *Cluster) []Finding {
 	for i := range c.Nodes {
 		j.node(&c.Nodes[i])
 	}
-	if !c.Up && !slices.ContainsFunc(j.found, func(f *Finding) bool { return f.Health == Down }) {
-		j.say("cluster-down", c.Via, fmt.Sprintf("%s serves nothing, and names no slot that is missing.", c.Via)).
-			so("It may not reach most of the masters.").help("Look at the network between the nodes, and at their bus ports. What another node says", "vedette status --cluster HOST:PORT")
+	if !slices.ContainsFunc(j.found, func(f *Finding) bool { return f.Health == Down }) {
+		j.refusing()
 	}
 	return j.finished()
 }
@@ -32,6 +31,21 @@ type clusterJudge struct {
 
 // fix returns the command that repairs slots.
 func (j *clusterJudge) fix() string { return "redis-cli --cluster fix " + j.c.Via }
+
+// refusing is about nodes that answer CLUSTERDOWN though no slot is missing. Each node decides that for itself.
+func (j *clusterJudge) refusing() {
+	addr := j.c.Via
+	if j.c.Up {
+		i := slices.IndexFunc(j.c.Nodes, func(n ClusterNode) bool { return n.Down && len(n.Slots) > 0 })
+		if i < 0 {
+			return
+		}
+		addr = j.c.Nodes[i].Addr
+	}
+	j.say("cluster-down", addr, fmt.Sprintf("%s serves nothing, and names no slot that is missing.", addr)).
+		so("It may not reach most of the masters, or has only just started.").
+		help("Look at the network between the nodes, and at their bus ports. What another node says", "vedette status --cluster HOST:PORT")
+}
 
 // slots is about slots without an owner.
 func (j *clusterJudge) slots() {

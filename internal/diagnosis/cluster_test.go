@@ -79,6 +79,21 @@ func TestJudgeCluster(t *testing.T) {
 	}
 }
 
+// All is not well while a master refuses its clients, whatever the node that was asked first says.
+func TestAnotherMasterServesNothing(t *testing.T) {
+	for down, want := range map[int]string{1: "cluster-down 10.0.0.2:7000", 3: ""} { // a master, a replica
+		c := &Cluster{Via: clusterVia, Up: true, Nodes: ReadNodes(sixNodes(), clusterVia)}
+		c.Nodes[down].Down = true
+		got := ""
+		for _, f := range JudgeCluster(c) {
+			got += f.Kind + " " + strings.Fields(f.Text)[0]
+		}
+		if got != want {
+			t.Errorf("node %d is down: %q, want %q", down, got, want)
+		}
+	}
+}
+
 // Where sentinels lead, nobody is told to count votes, or to take over by a command that is refused.
 func TestJudgeClusterOfSentinels(t *testing.T) {
 	judge := func(change ...string) string {

@@ -76,7 +76,7 @@ func (d *Deployment) Cluster(ctx context.Context, addrs []string) (*Cluster, err
 	return nil, failed
 }
 
-// members asks every node for its INFO, and for its view of the slots.
+// members asks every node for its INFO, its view of the slots, and whether it serves its own.
 func (d *Deployment) members(ctx context.Context, f *diagnosis.Cluster) map[string]told {
 	owners := diagnosis.Owners(f.Nodes)
 	var mu sync.Mutex
@@ -93,7 +93,7 @@ func (d *Deployment) members(ctx context.Context, f *diagnosis.Cluster) map[stri
 		if n.Is("myself") {
 			addr = f.Via // which we reach
 		}
-		answers, err := d.askNode(ctx, addr, []any{"INFO"}, []any{"CLUSTER", "NODES"})
+		answers, err := d.askNode(ctx, addr, []any{"INFO"}, []any{"CLUSTER", "NODES"}, []any{"CLUSTER", "INFO"})
 		if err == nil {
 			err = cmp.Or(answers[0].Err(), answers[1].Err())
 		}
@@ -105,7 +105,7 @@ func (d *Deployment) members(ctx context.Context, f *diagnosis.Cluster) map[stri
 			}
 		} else {
 			t.info, t.said = infoFields(answers[0].Text()), diagnosis.ReadInfo(info.Parse(answers[0].Text()), time.Now())
-			n.Info = t.said
+			n.Info, n.Down = t.said, infoFields(answers[2].Text())["cluster_state"] == "fail"
 			n.Believe(answers[1].Text(), &owners)
 		}
 		mu.Lock()
@@ -137,7 +137,7 @@ func composeCluster(f *diagnosis.Cluster, nodes map[string]told) *Cluster {
 				s.Ranges = append(s.Ranges, r.String())
 			}
 		}
-		if f.Up && !n.Is("fail") {
+		if f.Up && !n.Is("fail") && !n.Down {
 			c.Served += s.Slots
 		}
 		for _, r := range f.Replicas(n.ID) {
