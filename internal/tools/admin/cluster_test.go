@@ -1,0 +1,42 @@
+package admin
+
+import (
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/redistest"
+)
+
+// Each master is asked whether it serves its slots: the first one does not know that of the others.
+func TestEveryMasterIsAsked(t *testing.T) {
+	var listeners [2]net.Listener
+	for i := range listeners {
+		ln, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer ln.Close()
+		listeners[i] = ln
+	}
+	first, second := listeners[0].Addr().String(), listeners[1].Addr().String()
+	nodes := fmt.Sprintf("a %s@1 master - 0 0 1 connected 0-99\nb %s@2 master - 0 0 2 connected 100-16383\n", first, second)
+	for i, state := range []string{"ok", "fail"} {
+		go redistest.Serve(listeners[i], func(args []string) string {
+			text := map[string]string{"CLUSTER NODES": nodes, "CLUSTER INFO": "cluster_state:" + state + "\r\n"}[strings.Join(args, " ")]
+			return fmt.Sprintf("$%d\r\n%s\r\n", len(text), text)
+		})
+	}
+	d := Open(Access{Patience: time.Minute})
+	defer d.Close()
+	c, err := d.Cluster(t.Context(), []string{first})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if c.Health != diagnosis.Down || c.Served != 100 || !strings.HasPrefix(c.Warnings[0].Text, second+" serves nothing") {
+		t.Errorf("%+v", c)
+	}
+}
