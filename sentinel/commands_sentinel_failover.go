@@ -17,8 +17,9 @@ const failoverTimeout = 2 * time.Second
 // How long SENTINEL FAILOVER waits for the other sentinels before it is refused.
 const (
 	electionPatience = 2 * time.Second
-	// formingPatience is for a sentinel that has just started, or belongs to no cluster.
-	formingPatience = 10 * time.Second
+	// formingPatience is for a sentinel that has just started, or belongs to no cluster. One that is alone
+	// looks for others for ten seconds, and only then founds its own.
+	formingPatience = 15 * time.Second
 	youngProcess    = 30 * time.Second
 )
 

@@ -3,6 +3,7 @@ package sentinel
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -33,6 +34,24 @@ func TestTakeoverByWhoeverIsCutOff(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		if text, err := w.sens[0].do("SENTINEL FAILOVER m TAKEOVER"); err != nil {
 			t.Errorf("the others have ended: %s %v", text, err)
+		}
+	})
+}
+
+// A sentinel that is alone looks for others before it decides anything. A failover that is requested
+// meanwhile waits for the end of that, however early it comes.
+func TestFailoverRightAfterALoneStart(t *testing.T) {
+	inWorld(t, func(w *world) {
+		for _, x := range w.sens {
+			x.kill()
+		}
+		x := w.sens[0]
+		x.disk = NewMemoryDisk()
+		x.tune = func(c *Config) { c.Initial.Masters[0].FirstQuorum, c.Initial.Masters[0].Settings.Quorum = 1, 1 }
+		x.start()
+		synctest.Wait()
+		if text, err := x.do("SENTINEL FAILOVER m"); err != nil {
+			t.Errorf("%s %v", text, err)
 		}
 	})
 }

@@ -16,8 +16,8 @@ const (
 	actingMax = 4
 	// wrongPause is how long the answer to a wrong password is delayed.
 	wrongPause = 500 * time.Millisecond
-	// actTimeout covers an election that is under way.
-	actTimeout  = 15 * time.Second
+	// actTimeout covers an election that is under way, and sentinels that are still finding each other.
+	actTimeout  = 20 * time.Second
 	longestSpan = 10 * 365 * 24 * time.Hour
 )
 
