@@ -27,7 +27,7 @@ type hands struct {
 const (
 	// failoverPatience is how long SENTINEL FAILOVER may take: a sentinel that has just lost
 	// its leader waits for the next one.
-	failoverPatience = 15 * time.Second
+	failoverPatience = 20 * time.Second
 	// shutdownPatience is how long to listen for a refusal. A server that saves much data
 	// says nothing for longer.
 	shutdownPatience = 2 * time.Second
