@@ -48,7 +48,7 @@ func (r SwitchRequest) command() ([]any, error) {
 
 // switchAnswer is how long a sentinel may take to say yes or no: one that has just started
 // waits for the others.
-const switchAnswer = 15 * time.Second
+const switchAnswer = 25 * time.Second
 
 // switchPoll spaces the questions how far it is.
 const switchPoll = 50 * time.Millisecond
