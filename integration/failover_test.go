@@ -111,10 +111,14 @@ func checkFailoverEvents(t *testing.T, s *set, watchers []*watcher, old, master 
 	})
 	sentinel := fmt.Sprintf(" sentinel %s 127.0.0.1 %d @ %s 127.0.0.1 %d", id.text, s.sentinels[claimant].Port, setName, old.Port)
 	odown := regexp.MustCompile(`(?m)^\+odown` + regexp.QuoteMeta(was) + ` #quorum [23]/2$`)
+	agreed := 0 // with the claimant. A sentinel that was held up judges later, and may hear of the switch first
 	for i, w := range watchers {
 		if i != claimant {
 			w.await(t, []string{"+new-epoch 1", vote, "+config-update-from" + sentinel, switched})
-			w.await(t, []string{"+sdown" + was, switched})
+			if w.count("+sdown master") > 0 {
+				w.await(t, []string{"+sdown" + was, switched})
+				agreed++
+			}
 			if n := w.count("+try-failover") + w.count("+elected-leader"); n > 0 {
 				t.Errorf("sentinel %d claimed too", i)
 			}
@@ -124,6 +128,9 @@ func checkFailoverEvents(t *testing.T, s *set, watchers []*watcher, old, master 
 		w.await(t, []string{switched, "+slave" + now(old)})
 		w.await(t, []string{switched, "+slave" + now(other)})
 		w.await(t, []string{switched, "+sdown" + now(old)})
+	}
+	if agreed == 0 {
+		t.Error("only the claimant called the master down")
 	}
 }
 
