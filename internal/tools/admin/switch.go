@@ -46,9 +46,9 @@ func (r SwitchRequest) command() ([]any, error) {
 	return args, nil
 }
 
-// switchAnswer is how long a sentinel may take to say yes or no: one that has just started
+// SwitchAnswer is how long a sentinel may take to say yes or no: one that has just started
 // waits for the others.
-const switchAnswer = 25 * time.Second
+const SwitchAnswer = 25 * time.Second
 
 // switchPoll spaces the questions how far it is.
 const switchPoll = 50 * time.Millisecond
@@ -69,7 +69,7 @@ func (d *Deployment) Switch(ctx context.Context, r SwitchRequest, told func(Step
 		return nil, err
 	}
 	before, noHistory := d.newest(ctx, r)
-	asking, cancel := context.WithTimeout(ctx, switchAnswer)
+	asking, cancel := context.WithTimeout(ctx, SwitchAnswer)
 	defer cancel()
 	if _, err := d.Sentinel(asking, r.Sentinel, command...); err != nil {
 		return nil, err

@@ -25,9 +25,6 @@ type hands struct {
 }
 
 const (
-	// failoverPatience is how long SENTINEL FAILOVER may take: a sentinel that has just lost
-	// its leader waits for the next one.
-	failoverPatience = 20 * time.Second
 	// shutdownPatience is how long to listen for a refusal. A server that saves much data
 	// says nothing for longer.
 	shutdownPatience = 2 * time.Second
@@ -49,7 +46,7 @@ func (h *hands) do(ctx context.Context, o drill.Order) error {
 	case drill.MoveBack:
 		return h.moveBack(ctx, o)
 	}
-	ctx, cancel := context.WithTimeout(ctx, failoverPatience)
+	ctx, cancel := context.WithTimeout(ctx, admin.SwitchAnswer)
 	defer cancel()
 	for _, c := range h.commands(ctx, o) {
 		if err := h.tell(ctx, o, c); err != nil {
@@ -98,7 +95,7 @@ func (h *hands) commands(ctx context.Context, o drill.Order) [][]any {
 // freeze makes a data server silent. Ours answers sentinels in a usual pause; Redis does not, and refuses
 // the word SILENT.
 func (h *hands) freeze(ctx context.Context, o drill.Order) error {
-	ctx, cancel := context.WithTimeout(ctx, failoverPatience)
+	ctx, cancel := context.WithTimeout(ctx, admin.SwitchAnswer)
 	defer cancel()
 	usual := h.commands(ctx, o)[0]
 	err := h.tell(ctx, o, append(slices.Clip(usual), "SILENT"))
