@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -165,4 +166,47 @@ func inSync(p *process) error {
 		err = fmt.Errorf("%s does not follow its master", p.name)
 	}
 	return err
+}
+
+// What a stopped node does not read shows as memory of the sender, until cluster-link-sendbuf-limit
+// closes the link.
+func TestClusterLinkThatIsNotRead(t *testing.T) {
+	t.Parallel()
+	start := func() *process {
+		return startVedette(t, "--cluster-enabled", "yes", "--cluster-port", strconv.Itoa(freePort(t)), "--cluster-node-timeout", "600000")
+	}
+	sender, stopped := start(), start()
+	c := dial(t, sender)
+	c.do("CLUSTER", "MEET", "127.0.0.1", strconv.Itoa(stopped.Port), busPortOf(t, stopped))
+	id := dial(t, stopped).do("CLUSTER", "MYID").text
+	eventually(t, 30*time.Second, func() error {
+		if links := c.do("CLUSTER", "LINKS").raw; strings.Count(links, id) != 2 {
+			return fmt.Errorf("no link in each direction: %q", links)
+		}
+		return nil
+	})
+	stopped.signal(syscall.SIGSTOP)
+	const mb = 1 << 20
+	message := strings.Repeat("x", mb)
+	waiting := func() int {
+		n, err := strconv.Atoi(c.info("memory", "mem_cluster_links"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return n
+	}
+	for sent := 0; waiting() < 8*mb; sent++ { // the kernel takes the first ones
+		if sent == 200 {
+			t.Fatalf("after %d MB, mem_cluster_links is %d", sent, waiting())
+		}
+		c.do("PUBLISH", "news", message)
+	}
+	c.do("CONFIG", "SET", "cluster-link-sendbuf-limit", "2mb")
+	c.do("PUBLISH", "news", message)
+	if info := c.do("CLUSTER", "INFO").text; !strings.Contains(info, "total_cluster_links_buffer_limit_exceeded:1\r") {
+		t.Errorf("the link was not closed:\n%s", info)
+	}
+	if n := waiting(); n < 0 || n >= mb {
+		t.Errorf("mem_cluster_links is %d after the link was closed", n)
+	}
 }

@@ -23,6 +23,7 @@ type bus struct {
 	dials     map[*cluster.Link]context.CancelFunc // that go on
 	in        []byte                               // lent to a link for one read
 	toWrite   []*busLink                           // in this turn
+	queued    int                                  // bytes, on all links together
 
 	// The packet that was written last, and its bytes: a broadcast writes one to many links.
 	packet *buswire.Packet

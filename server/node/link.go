@@ -126,7 +126,7 @@ func (b *busLink) send(packet []byte, message bool) {
 	} else {
 		b.packets = append(b.packets, packet)
 	}
-	b.queued += len(packet)
+	b.count(len(packet))
 	if limit := b.node.cfg.ClusterLinkSendbufLimit; limit > 0 && uint64(b.queued) > limit {
 		b.node.log.Warn().Msgf("Freeing cluster link to %s: it exceeds cluster-link-sendbuf-limit", b.conn.RemoteAddr())
 		b.close()
@@ -137,6 +137,12 @@ func (b *busLink) send(packet []byte, message bool) {
 		b.isQueued = true
 		b.node.bus.toWrite = append(b.node.bus.toWrite, b)
 	}
+}
+
+// count notes that more bytes wait, or fewer.
+func (b *busLink) count(bytes int) {
+	b.queued += bytes
+	b.node.bus.queued += bytes
 }
 
 // flush writes what the socket takes, and asks to be told when it takes more.
@@ -151,7 +157,7 @@ func (b *busLink) flush() {
 			return
 		}
 		b.writing = b.writing[n:]
-		b.queued -= n
+		b.count(-n)
 		if err != nil || len(b.writing) > 0 {
 			break
 		}
@@ -194,6 +200,7 @@ func (b *busLink) lost() {
 
 func (b *busLink) close() {
 	b.closed = true
-	b.packets, b.messages, b.writing, b.in, b.queued = nil, nil, nil, nil, 0
+	b.count(-b.queued)
+	b.packets, b.messages, b.writing, b.in = nil, nil, nil, nil
 	b.conn.Close()
 }

@@ -172,12 +172,7 @@ func (n *Node) writeShardNode(ctx *command.Ctx, node *cluster.Node) {
 }
 
 // Unsent is how many bytes wait on all links of the bus.
-func (n *Node) Unsent() (bytes int64) {
-	for _, l := range n.Links() {
-		bytes += int64(l.Conn.(*busLink).queued)
-	}
-	return bytes
-}
+func (n *Node) Unsent() int64 { return int64(n.bus.queued) }
 
 // CLUSTER LINKS
 func (n *Node) cmdClusterLinks(ctx *command.Ctx) error {
