@@ -38,6 +38,32 @@ func TestTakeoverByWhoeverIsCutOff(t *testing.T) {
 	})
 }
 
+// One of two voters is cut off while a third sentinel joins. The other two may be a majority by now.
+func TestTakeoverWhileAThirdJoins(t *testing.T) {
+	inWorld(t, func(w *world) {
+		for _, y := range w.sens {
+			y.kill()
+			y.disk = NewMemoryDisk()
+		}
+		x, second, third := w.sens[0], w.sens[1], w.sens[2]
+		x.start()
+		second.start()
+		w.await(time.Minute, "cluster of two", func() bool { return x.voters() == 2 && second.voters() == 2 })
+		for _, y := range w.sens[:2] {
+			w.net.Delay(third.host.IP(), y.host.IP(), 50*time.Millisecond, 0) // so that catching up takes a while
+		}
+		third.start()
+		w.await(time.Minute, "member without a vote", func() bool { return len(x.s.quorum.Status().Members) == 3 && x.voters() == 2 })
+		for _, y := range w.sens[1:] {
+			w.net.Cut(x.host.IP(), y.host.IP())
+		}
+		time.Sleep(5 * time.Second)
+		if text, err := x.do("SENTINEL FAILOVER m TAKEOVER"); err == nil || !strings.Contains(err.Error(), "no answer comes from 10.0.2.2:26379, 10.0.2.3:26379") {
+			t.Errorf("%s %v", text, err)
+		}
+	})
+}
+
 // A sentinel that is alone looks for others before it decides anything. A failover that is requested
 // meanwhile waits for the end of that, however early it comes.
 func TestFailoverRightAfterALoneStart(t *testing.T) {
