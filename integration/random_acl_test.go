@@ -15,11 +15,7 @@ var newerNames = regexp.MustCompile(`^(User \S+|This user) has`)
 // whether they may run them.
 func TestRandomUsers(t *testing.T) {
 	t.Parallel()
-	seed := *randomSeed
-	if seed == 0 {
-		seed = rand.Uint64()%1_000_000 + 1
-	}
-	t.Logf("-random.seed %d", seed)
+	seed := drawSeed(t)
 	g := &generator{r: rand.New(rand.NewPCG(seed, 0))}
 	w := newTwins(t, startVedette(t), startRedis(t), "2")
 	setup := w.conn("1")

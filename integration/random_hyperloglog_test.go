@@ -44,11 +44,7 @@ func (g *generator) pfadd(key string, n int) []string {
 // after merges.
 func TestHyperLogLogsHaveRedisBytes(t *testing.T) {
 	t.Parallel()
-	seed := *randomSeed
-	if seed == 0 {
-		seed = rand.Uint64()%1_000_000 + 1
-	}
-	t.Logf("-random.seed %d", seed)
+	seed := drawSeed(t)
 	g := &generator{r: rand.New(rand.NewPCG(seed, 0))}
 	w := newTwins(t, startVedette(t), startRedis(t), "2")
 	same := func(args ...string) {

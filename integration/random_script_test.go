@@ -14,11 +14,7 @@ const randomScripts = 3000
 // Scripts drawn at random do to the data, and answer, what they do in redis-server.
 func TestRandomScripts(t *testing.T) {
 	t.Parallel()
-	seed := *randomSeed
-	if seed == 0 {
-		seed = rand.Uint64()%1_000_000 + 1
-	}
-	t.Logf("-random.seed %d", seed)
+	seed := drawSeed(t)
 	g := &scriptGenerator{generator{r: rand.New(rand.NewPCG(seed, 0))}}
 	w := newTwins(t, startVedette(t), startRedis(t), "3")
 	// Addresses of tables and functions, fractions, and how long strings are that have them.

@@ -3,6 +3,7 @@ package integration
 import (
 	"math/rand/v2"
 	"strconv"
+	"strings"
 	"testing"
 )
 
@@ -23,6 +24,24 @@ func (g *generator) sorts() []string {
 	return args
 }
 
+// sortedByZero reports whether the replies are of a SORT whose key holds elements that are equal up
+// to a zero byte, and not after it. Redis gives these in any order (difference sort-zero-byte).
+func (w *randomRun) sortedByZero(conn *pair, args []string, a, b reply) bool {
+	if !strings.HasPrefix(args[0], "SORT") || a.kind != '*' || b.kind != '*' || len(a.elems) != len(b.elems) {
+		return false
+	}
+	_, all := w.do(conn, "SORT_RO", args[1], "BY", "nosort")
+	seen := map[string]string{}
+	for _, elem := range all.strings() {
+		head, _, _ := strings.Cut(elem, "\x00")
+		if other, ok := seen[head]; ok && other != elem {
+			return true
+		}
+		seen[head] = elem
+	}
+	return false
+}
+
 func (g *generator) sortOption() []string {
 	switch g.r.IntN(5) {
 	case 0:
@@ -37,11 +56,7 @@ func (g *generator) sortOption() []string {
 // and sorted sets.
 func TestRandomSorts(t *testing.T) {
 	t.Parallel()
-	seed := *randomSeed
-	if seed == 0 {
-		seed = rand.Uint64()%1_000_000 + 1
-	}
-	t.Logf("-random.seed %d", seed)
+	seed := drawSeed(t)
 	g := &generator{r: rand.New(rand.NewPCG(seed, 0))}
 	w := newTwins(t, startVedette(t), startRedis(t), "2")
 	var last []string

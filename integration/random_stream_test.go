@@ -114,11 +114,7 @@ func (g *generator) streamBound() string {
 // on the clock is left out.
 func TestRandomStreamGroups(t *testing.T) {
 	t.Parallel()
-	seed := *randomSeed
-	if seed == 0 {
-		seed = rand.Uint64()%1_000_000 + 1
-	}
-	t.Logf("-random.seed %d", seed)
+	seed := drawSeed(t)
 	g := &generator{r: rand.New(rand.NewPCG(seed, 1))}
 	w := newRandomRun(t, startVedette(t), startRedis(t))
 	w.do(w.conn("1"), "CONFIG", "SET", "stream-node-max-entries", "5")

@@ -17,6 +17,17 @@ var (
 	randomCommands = flag.Int("random.commands", 20_000, "how many random commands to compare; 0 goes on until something differs or -timeout ends it")
 )
 
+// drawSeed is the seed of a test's random commands.
+func drawSeed(t *testing.T) uint64 {
+	t.Helper()
+	seed := *randomSeed
+	if seed == 0 {
+		seed = rand.Uint64()%1_000_000 + 1
+	}
+	t.Logf("-random.seed %d", seed)
+	return seed
+}
+
 // TestRandomCommands sends random commands over several connections to us and to
 // redis-server and compares every reply, every keyspace event, and from time to time
 // every key, the statistics and the number of changes. The seed is printed:
@@ -24,11 +35,7 @@ var (
 //	go test ./integration -run TestRandomCommands -random.seed 17
 func TestRandomCommands(t *testing.T) {
 	t.Parallel()
-	seed := *randomSeed
-	if seed == 0 {
-		seed = rand.Uint64()%1_000_000 + 1
-	}
-	t.Logf("-random.seed %d", seed)
+	seed := drawSeed(t)
 	ours, theirs := startVedette(t), startRedis(t)
 	g := &generator{r: rand.New(rand.NewPCG(seed, 0))}
 	w := newRandomRun(t, ours, theirs)
@@ -37,7 +44,7 @@ func TestRandomCommands(t *testing.T) {
 		name := strconv.Itoa(1 + g.r.IntN(randomConns))
 		args := g.command()
 		a, b := w.do(w.conn(name), args...)
-		if !w.alike(args, a, b) {
+		if !w.alike(args, a, b) && !w.sortedByZero(w.conn(name), args, a, b) {
 			w.explain(a)
 			t.Fatalf("command %d, connection %s: %.500q\n  vedette %.500q\n  redis   %.500q", i, name, args, a.raw, b.raw)
 		}

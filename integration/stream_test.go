@@ -17,11 +17,7 @@ import (
 // Times that were relative may differ by what passes between the two.
 func TestReplicationStreams(t *testing.T) {
 	t.Parallel()
-	seed := *randomSeed
-	if seed == 0 {
-		seed = rand.Uint64()%1_000_000 + 1
-	}
-	t.Logf("-random.seed %d", seed)
+	seed := drawSeed(t)
 	directives := []string{"--repl-diskless-sync-delay", "0", "--repl-timeout", "3600"} // the replicas here acknowledge nothing
 	ours, theirs := startVedette(t, directives...), startRedis(t, directives...)
 	g := &generator{r: rand.New(rand.NewPCG(seed, 1))}

@@ -97,17 +97,6 @@ func TestReplicasEndEqual(t *testing.T) {
 	}
 }
 
-// drawSeed is the seed of a test's random commands.
-func drawSeed(t *testing.T) uint64 {
-	t.Helper()
-	seed := *randomSeed
-	if seed == 0 {
-		seed = rand.Uint64()%1_000_000 + 1
-	}
-	t.Logf("-random.seed %d", seed)
-	return seed
-}
-
 // send sends random commands over one connection.
 func (g *generator) send(p *peer, n int) {
 	p.t.Helper()
