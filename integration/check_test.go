@@ -9,6 +9,11 @@ import (
 	"testing"
 )
 
+// checkLive is vedette check --live, with time for a busy machine.
+func checkLive(file string) *exec.Cmd {
+	return exec.Command(vedette, "check", "--live", "--json", "--timeout", patience.String(), file)
+}
+
 // vedette check --live has nothing to say against users with exactly the rights of the manual, and
 // names each right that is taken away. Nothing happens to the servers.
 func TestCheckKnowsAllRights(t *testing.T) {
@@ -35,7 +40,7 @@ func TestCheckKnowsAllRights(t *testing.T) {
 			if out, err := output(t, exec.Command(vedette, args...), patience); err != nil || !strings.HasPrefix(out, "OK") {
 				t.Fatalf("%q: %v %s", args, err, out)
 			}
-			out, _ := output(t, exec.Command(vedette, "check", "--live", "--json", file), patience)
+			out, _ := output(t, checkLive(file), patience)
 			return out
 		}
 		if out := check(""); strings.Contains(out, "does not let") {
@@ -65,7 +70,7 @@ func TestCheckKnowsRightsOfSettings(t *testing.T) {
 		if out, err := output(t, exec.Command(vedette, args...), patience); err != nil || !strings.HasPrefix(out, "OK") {
 			t.Fatalf("%q: %v %s", args, err, out)
 		}
-		out, _ := output(t, exec.Command(vedette, "check", "--live", "--json", file), patience)
+		out, _ := output(t, checkLive(file), patience)
 		_, lacks, _ := strings.Cut(out, "does not let the sentinels' user send ")
 		if lacks, _, _ = strings.Cut(lacks, `"`); lacks != want {
 			t.Errorf("with %s: it lacks %q, want %q\n%s", more, lacks, want, out)

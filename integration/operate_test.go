@@ -138,12 +138,12 @@ func TestCheckFindsEverything(t *testing.T) {
 		t.Fatal(err)
 	}
 	pasted := exec.Command("bash", "-c", codeOf(t, "tools.md", "check", "")[0])
-	pasted.Dir, pasted.Env = dir, append(os.Environ(), "PATH="+filepath.Dir(vedette)+":"+os.Getenv("PATH"))
+	pasted.Dir, pasted.Env = dir, append(os.Environ(), "PATH="+filepath.Dir(vedette)+":"+os.Getenv("PATH"), "VEDETTE_TIMEOUT="+patience.String())
 	if out, _ := output(t, pasted, patience); !strings.Contains(out, "fault  redis.conf:2  maxmemory") || !strings.Contains(out, "fault  redis.conf:3  http-port") || pasted.ProcessState.ExitCode() != 2 {
 		t.Errorf("as the page has it: %s", out)
 	}
 
-	out, err := exec.Command(vedette, "check", "--live", "--json", file).Output()
+	out, err := checkLive(file).Output()
 	var findings []struct {
 		Line                int
 		Grade, Text, Remedy string

@@ -45,7 +45,7 @@ work: the file cannot be used, or a server cannot be reached.
 			&cli.BoolFlag{Name: "live", DisableDefaultText: true, Usage: "also test connections, passwords, rights and names"},
 			&cli.BoolFlag{Name: "sentinel", DisableDefaultText: true, Usage: "the files are for sentinels, although no line says so"},
 			&cli.BoolFlag{Name: "json", DisableDefaultText: true, Usage: "for programs"},
-			&cli.DurationFlag{Name: "timeout", Value: time.Second, Usage: "with --live: `TIME` that one server may take to answer"},
+			&cli.DurationFlag{Name: "timeout", Value: time.Second, EnvVars: []string{"VEDETTE_TIMEOUT"}, Usage: "with --live: `TIME` that one server may take to answer"},
 		},
 		Action: func(c *cli.Context) error {
 			if !c.Args().Present() {

@@ -43,9 +43,11 @@ func (l Live) Server(ctx context.Context, ds []conf.Directive) []Finding {
 	defer cancel()
 	// With these words PSYNC is refused by every master, after it has looked at rights.
 	for _, command := range [][]any{{"PING"}, {"REPLCONF", "capa", "eof"}, {"PSYNC", "?", "-1", "FAILOVER"}} {
-		if _, err := conn.Do(ctx, command...); isNoPerm(err) {
-			findings = append(findings, at(d, Fault, "the master does not let this user replicate: "+err.Error(), grant(o.Username, "psync +replconf +ping")))
-			break
+		switch _, err := conn.Do(ctx, command...); {
+		case isNoPerm(err):
+			return append(findings, at(d, Fault, "the master does not let this user replicate: "+err.Error(), grant(o.Username, "psync +replconf +ping")))
+		case isBroken(err):
+			return append(findings, untried(d, "the master", err))
 		}
 	}
 	return findings
@@ -153,6 +155,9 @@ func (l Live) master(ctx context.Context, f file, d conf.Directive) []Finding {
 	within, cancel := context.WithTimeout(ctx, l.Patience)
 	defer cancel()
 	v, err := conn.Do(within, "INFO") // first: rights leaves the connection in a transaction
+	if isBroken(err) {
+		return []Finding{untried(d, "the master", err)}
+	}
 	said := info.Map(v.Text())
 	needed := neededRights(f, name, said["cluster_enabled"] == "1")
 	findings := rights(within, conn, d, "the master", o.Username, needed)
@@ -186,69 +191,6 @@ func (l Live) replica(ctx context.Context, d conf.Directive, addr string, o clie
 	ctx, cancel := context.WithTimeout(ctx, l.Patience)
 	defer cancel()
 	return rights(ctx, conn, d, "the replica "+addr, o.Username, needed)
-}
-
-// neededRights are what a sentinel sends to the servers of a master; docs/operations.md has the same
-// list. No-loss operation and a cluster need one more.
-func neededRights(f file, master string, cluster bool) [][]any {
-	needed := [][]any{
-		{"PING"}, {"INFO"}, {"PUBLISH", "__sentinel__:hello", ""}, {"SUBSCRIBE", "__sentinel__:hello"},
-		{"SLAVEOF", "NO", "ONE"}, {"CONFIG", "REWRITE"}, {"CLIENT", "KILL", "TYPE", "normal"},
-		{"CLIENT", "SETNAME", "x"}, {"CLIENT", "PAUSE", 1}, {"CLIENT", "UNPAUSE"}, {"SCRIPT", "KILL"},
-		{"FUNCTION", "KILL"}, {"FAILOVER"},
-	}
-	for _, d := range f.sentinels("no-loss") {
-		if len(d.Args) == 2 && d.Args[0] == master && d.Args[1] != "no" {
-			needed = append(needed, []any{"NOLOSS", "OFF", 0})
-		}
-	}
-	if cluster {
-		needed = append(needed, []any{"CLUSTER", "INFO"})
-	}
-	return needed
-}
-
-// rights queues what a sentinel sends in a transaction, where rights are checked. The end of the
-// connection drops it: the user need not have the right to DISCARD.
-func rights(ctx context.Context, conn *client.Conn, d conf.Directive, what, user string, needed [][]any) (findings []Finding) {
-	if _, err := conn.Do(ctx, "MULTI"); err != nil {
-		if isNoPerm(err) {
-			findings = append(findings, at(d, Warning, what+" does not let the sentinels' user send MULTI", grant(user, "multi +exec")))
-		}
-		return findings
-	}
-	var lacks []string
-	// EXEC of nothing, refused as EXECABORT. Either way the transaction is over: begin another.
-	if _, err := conn.Do(ctx, "EXEC"); err != nil && strings.Contains(err.Error(), "NOPERM") {
-		lacks = append(lacks, "exec")
-	}
-	if _, err := conn.Do(ctx, "MULTI"); err != nil {
-		return findings
-	}
-	for _, command := range needed {
-		v, err := conn.Do(ctx, command...)
-		if err == nil && v.Text() != "QUEUED" {
-			return findings // a proxy without transactions: what comes next would not be harmless
-		}
-		if isNoPerm(err) {
-			name := strings.ToLower(fmt.Sprint(command[0]))
-			if len(command) > 1 && (name == "config" || name == "client" || name == "script" || name == "function") {
-				name += "|" + strings.ToLower(fmt.Sprint(command[1]))
-			}
-			lacks = append(lacks, name)
-		}
-	}
-	if len(lacks) > 0 {
-		findings = append(findings, at(d, Fault, what+" does not let the sentinels' user send "+strings.Join(lacks, ", "), grant(user, strings.Join(lacks, " +"))))
-	}
-	return findings
-}
-
-func grant(user, rights string) string {
-	if user == "" {
-		user = "default"
-	}
-	return "ACL SETUSER " + user + " +" + rights + ", there."
 }
 
 // unsaid is a failure to connect, unless the sentinel has told of it. It does not know a password
@@ -295,9 +237,4 @@ func (l Live) dial(ctx context.Context, addr string, o client.Options, dial clie
 		return nil, err
 	}
 	return conn, nil
-}
-
-func isNoPerm(err error) bool {
-	var refused *resp.Error
-	return errors.As(err, &refused) && refused.Prefix() == "NOPERM"
 }
