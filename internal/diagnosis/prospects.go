@@ -36,11 +36,16 @@ func (j *judge) prospects() {
 	} else if why := j.unusable(); f.short() && !explained && why != nil {
 		why.so("If the master died now, nobody would replace it: " + f.shortText())
 	}
-	if f.Held.Code == Paused || f.Held.Code == Interval || f.Held.Code == Veto {
+	if f.onHold() {
 		advice, commands := j.heldHelp()
 		j.say(f.Held.Code, "", capital(j.heldText())+".").so("If the master died now, it would not be replaced.").help(advice, commands...).Code = OnHold
 	}
 	j.unfits()
+}
+
+// onHold reports whether an operator or a setting keeps failovers from starting.
+func (f *Facts) onHold() bool {
+	return f.Held.Code == Paused || f.Held.Code == Interval || f.Held.Code == Veto
 }
 
 // short reports whether too few sentinels can take part in a decision, though they may still have a leader.

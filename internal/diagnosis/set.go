@@ -118,11 +118,11 @@ func (j *judge) cutOff() bool {
 	}
 	if f.Undecided.Code == Behind && len(silent) == 0 {
 		found := j.say("cut-off", self, who+" does not know yet what the others decided: it decides nothing, and what it knows of the set may be old.")
-		found.help("Ask another one, or this one again in some seconds.")
+		found.help("Ask another one, or this one again in some seconds.").Code = NoQuorum
 		return true
 	}
 	found := j.say("cut-off", self, who+" is cut off from the others: it decides nothing, and what it knows of the set may be old.")
-	if len(silent) == 0 {
+	if found.Code = NoQuorum; len(silent) == 0 {
 		found.help("Ask another one.")
 		return true
 	}
@@ -167,7 +167,7 @@ func (j *judge) dead(found *Finding) {
 	case f.Running != nil:
 		found.so(j.running()).help("Wait for it.")
 	case f.Undecided.Code != "":
-		found.so("It is not replaced: " + j.undecidedText()).help(j.undecidedHelp())
+		found.so("It is not replaced: " + j.undecidedText()).help(j.undecidedHelp()).Code = NoQuorum
 	case f.Held.Code != "":
 		advice, commands := j.heldHelp()
 		switch {
@@ -177,6 +177,9 @@ func (j *judge) dead(found *Finding) {
 			advice, commands = trimmed(start)+". If the address is wrong, watch the right one", j.rightAddress()
 		}
 		found.so("It is not replaced yet: "+j.heldText()+".").help(advice, commands...)
+		if f.onHold() {
+			found.Code = OnHold
+		}
 	case f.Votes < f.Quorum && len(alive) > 0:
 		found.Kind, found.Health = "master-unseen", Degraded
 		found.Cause = fmt.Sprintf("The master %s does not answer this sentinel, but it answers %s.", m.Addr, list(alive))
