@@ -49,7 +49,7 @@ type Clock struct {
 // clocksLocked names them. The caller holds mu.
 func (q *Quorum) clocksLocked() (differ []Clock) {
 	for _, p := range q.peers {
-		if q.fresh(p) && p.greeting.Clock != 0 && p.clockOff.Abs() > 2*clockSlack {
+		if q.fresh(p) && p.clockOff.Abs() > 2*clockSlack {
 			differ = append(differ, Clock{p.id, p.clockOff.Round(time.Second)})
 		}
 	}

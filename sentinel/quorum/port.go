@@ -348,7 +348,9 @@ func (q *Quorum) hears(g greeting, answer bool) {
 		signal(q.changed)
 	}
 	p.kind, p.greeting, p.said, p.refusal = PeerOurs, g, now, ""
-	if answer { // its own greeting may come late, such as when the network was cut meanwhile
+	if g.Clock == 0 { // an earlier version does not say what time it is
+		p.clockOff = 0
+	} else if answer { // its own greeting may come late, such as when the network was cut meanwhile
 		p.clockOff = time.Duration(g.Clock-q.wallNow()) * time.Millisecond
 	}
 	if g.key != "" {
