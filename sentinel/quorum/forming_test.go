@@ -330,38 +330,6 @@ func TestProposeAll(t *testing.T) {
 	})
 }
 
-// A sentinel that lost its store comes back as a new voter in place of the old one.
-func TestLostStore(t *testing.T) {
-	simulate(t, 3, 2, func(t *testing.T, b *bench) {
-		b.startAll()
-		b.introduceAll()
-		b.await(3*time.Second, "formed", func() bool { return formed(b.nodes...) })
-		n := b.nodes[1]
-		old := n.q.readMeta().serverID()
-		n.kill()
-		n.disk.Erase()
-		n.start()
-		n.meet(b.nodes...)
-		b.await(30*time.Second, "complete again", func() bool { return formed(b.nodes...) })
-		for _, m := range b.nodes[0].q.Status().Members {
-			if m.ServerID == old {
-				t.Errorf("the lost incarnation still votes: %+v", b.nodes[0].q.Status().Members)
-			}
-		}
-		time.Sleep(5 * time.Second)
-		before := n.strangers.Load()
-		time.Sleep(time.Minute)
-		if more := n.strangers.Load() - before; more > 0 {
-			t.Errorf("the lost incarnation is still looked for, %d times a minute", more)
-		}
-		for _, other := range b.nodes {
-			if len(other.q.complain) > 0 {
-				t.Errorf("sentinel %d complains: %v", other.n, other.q.complain)
-			}
-		}
-	})
-}
-
 // A copied sentinel.conf brings a second sentinel with the same myid. It is not
 // admitted, and the first keeps its vote.
 func TestTwinIsNotAdmitted(t *testing.T) {

@@ -33,6 +33,14 @@ type bench struct {
 	nodes []*benchNode
 	start time.Time
 	log   bool
+
+	warned sync.Map // the messages of all warnings
+}
+
+func (b *bench) note(_ *zerolog.Event, level zerolog.Level, message string) {
+	if level == zerolog.WarnLevel {
+		b.warned.Store(message, true)
+	}
 }
 
 // benchNode is one sentinel's consensus half. It survives being killed.
@@ -129,7 +137,7 @@ func (n *benchNode) meet(others ...*benchNode) {
 
 func (n *benchNode) start() {
 	n.b.t.Helper()
-	log := zerolog.Nop()
+	log := zerolog.New(io.Discard).Level(zerolog.WarnLevel)
 	if n.b.log {
 		log = zerolog.New(zerolog.ConsoleWriter{Out: testWriter{n.b.t, n.b.start}, NoColor: true,
 			PartsExclude: []string{"time"}}).With().Int("n", n.n).Logger().Level(zerolog.InfoLevel)
@@ -143,7 +151,7 @@ func (n *benchNode) start() {
 		Answer: func(kind string, body []byte) ([]byte, error) {
 			return append([]byte(kind+" "), body...), nil
 		},
-		Log: log,
+		Log: log.Hook(zerolog.HookFunc(n.b.note)),
 	})
 	if err != nil {
 		n.b.t.Fatal(err)

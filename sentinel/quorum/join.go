@@ -361,8 +361,13 @@ func (q *Quorum) duties(node *raftNode, state *agreedReplica, meta *storeMeta) [
 		for _, c := range q.candidates(node) {
 			todo = append(todo, func(ctx context.Context) error { return q.admit(ctx, node, state, c) })
 		}
-		if m := q.departed(node, state); m != nil && meta.Ready {
-			todo = append(todo, func(context.Context) error { return q.dismiss(node, *m) })
+		if meta.Ready && q.departed(node, state) != nil {
+			todo = append(todo, func(context.Context) error {
+				if m := q.departed(node, state); m != nil { // anew: admitting takes time, and changes the members
+					return q.dismiss(node, *m)
+				}
+				return nil
+			})
 		}
 		if meta.Ready && !state.formed.Load() {
 			todo = append(todo, func(ctx context.Context) error { return q.proposeForm(ctx) })
