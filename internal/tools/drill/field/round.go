@@ -46,8 +46,12 @@ func (s *Session) round(ctx, work context.Context, sc drill.Scenario, last bool,
 	s.hands.scenario = sc.Name
 	m := drill.New(sc, s.name, start, s.means())
 	zero := s.drive(ctx, work, m)
-	ended := time.Now()
 	out := m.Outcome()
+	if out.Failure == "" { // an outage ends with a client's write, and the set may be whole before that
+		s.screen.Progress("waiting for the clients to write")
+		s.probe.AwaitWrites(ctx, time.Duration(r.Objectives.MaxOutage))
+	}
+	ended := time.Now()
 	s.screen.Progress("looking up what was written")
 	time.Sleep(coolDown)
 	if last || out.Failure != "" {

@@ -107,6 +107,14 @@ func (f *fakeSet) promote(without int) {
 	}
 }
 
+// end closes all connections.
+func (f *fakeSet) end() {
+	f.net.HealAll()
+	for _, host := range []string{firstHost, secondHost, sentinelHost} {
+		f.net.Host(host).Kill()
+	}
+}
+
 // ask talks to the second server.
 func (f *fakeSet) ask(t *testing.T) func(context.Context, ...any) (resp.Value, error) {
 	c, err := client.Dial(t.Context(), "tcp", secondHost+":6379", client.Options{Dial: f.net.Host("10.0.0.8").Dial})
@@ -171,10 +179,7 @@ func TestProbeSeesAnOutageAndLosses(t *testing.T) {
 		if left := len(f.data[secondHost]); left > 0 {
 			t.Errorf("%d keys were left behind", left)
 		}
-		f.net.HealAll()
-		f.net.Host(firstHost).Kill()
-		f.net.Host(secondHost).Kill()
-		f.net.Host(sentinelHost).Kill()
+		f.end()
 	})
 }
 
@@ -242,4 +247,32 @@ func TestLongestGap(t *testing.T) {
 			t.Errorf("%s: %v from %v", tt.name, gap, began.Sub(zero))
 		}
 	}
+}
+
+// The sentinels have a new master, and a writer still waits for the old one: its outage goes on.
+func TestAwaitWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFakeSet(t)
+		o := client.Options{Dial: f.net.Host("10.0.0.8").Dial}
+		p := New(Config{Sentinels: []string{sentinelHost + ":6379"}, Master: "m", Sentinel: o, Node: o, Writers: 2,
+			Every: 10 * time.Millisecond, Patience: 3 * time.Second, Prefix: "p:", KeepFor: time.Minute})
+		ctx, stop := context.WithCancel(t.Context())
+		done := make(chan struct{})
+		go func() { defer close(done); p.Run(ctx) }()
+		time.Sleep(995 * time.Millisecond)
+		blow := time.Now()
+		f.net.Isolate(firstHost)
+		f.promote(0)
+		p.AwaitWrites(ctx, time.Second)
+		if took := time.Since(blow); took != time.Second {
+			t.Errorf("with a limit of a second it took %v", took)
+		}
+		p.AwaitWrites(ctx, time.Minute)
+		if took := time.Since(blow); took < 3*time.Second || took > 4*time.Second || p.LastAck().Before(blow) {
+			t.Errorf("it took %v; the last write was at %v", took, p.LastAck().Sub(blow))
+		}
+		stop()
+		<-done
+		f.end()
+	})
 }

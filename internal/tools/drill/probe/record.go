@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -55,6 +56,27 @@ func (p *Probe) LastAck() (at time.Time) {
 		w.mu.Unlock()
 	}
 	return at
+}
+
+// AwaitWrites returns when each writer has had an acknowledgement for a write that began after the call,
+// or after limit.
+func (p *Probe) AwaitWrites(ctx context.Context, limit time.Duration) {
+	const look = 5 * time.Millisecond
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	since := time.Now()
+	for _, w := range p.writers {
+		for ctx.Err() == nil && !w.wroteSince(since) {
+			rest(ctx, look)
+		}
+	}
+}
+
+func (w *writer) wroteSince(t time.Time) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	acks := w.log.Acks
+	return len(acks) > 0 && acks[len(acks)-1].At.Sub(t) >= acks[len(acks)-1].Took
 }
 
 // Acked is the number of acknowledged writes.
