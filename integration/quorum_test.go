@@ -162,18 +162,22 @@ func claimantDies(t *testing.T, s *set) {
 	eventually(t, patience, func() error { return s.followed(master) })
 }
 
-// newcomerVotes adds a sentinel with a fresh file, after one has died for good. Of
-// four voters one is dead, so nothing is decided without the newcomer.
+// newcomerVotes adds a sentinel with a fresh file, after one has died for good. The dead one loses its
+// vote. Then another one dies, so nothing is decided without the newcomer.
 func newcomerVotes(t *testing.T, s *set) {
 	t.Helper()
 	p := s.addSentinel(vedette)
 	eventually(t, patience, func() error {
-		if err := formed(p, len(s.sentinels)+1); err != nil {
-			return err
+		for _, each := range s.sentinels {
+			raft := dial(t, each).do("INFO", "raft").text
+			if !strings.Contains(raft, "raft_voters:3\r\nraft_members:3\r\n") || !strings.Contains(raft, "raft_formed:1\r\n") {
+				return fmt.Errorf("%s says %q", each.name, raft)
+			}
 		}
 		_, err := s.agreed()
 		return err
 	})
+	s.sentinels[0].Kill()
 	eventually(t, patience, func() error { return allWell(p, "REPLICAS") })
 	s.holds(s.failOver(p), "before")
 }
