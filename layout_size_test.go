@@ -26,7 +26,7 @@ func outsized() map[string]int {
 		"integration/aof_tools_test.go:TestChecksAgreeWithRedis":              72,
 		"integration/migrate_test.go:TestMigrateAnswers":                      79,
 		"integration/noloss_amid_test.go:isles.stopBeforeAnswer":              71,
-		"integration/random_test.go":                                          566,
+		"integration/random_test.go":                                          556,
 		"integration/scripting_test.go:TestScriptThatTakesLong":               79,
 		"integration/sentinel_directives_test.go:TestSentinelDirectives":      72,
 		"integration/tls_change_test.go:TestChangingToTLSAndBack":             95,
