@@ -63,8 +63,8 @@ func (m *Machine) leadShard(w *watch) {
 		now.seq = m.send(n, PurposeShard, true, m.shardOrder(w, n, Addr{}))
 		w.affirmed = now
 	}
-	if n.info.Shard.Epoch != shard.Epoch && !mistake.Made(mistake.TellAll) {
-		return // the leader first
+	if n.info.Shard.Epoch != shard.Epoch && !n.sdown.down && !mistake.Made(mistake.TellAll) {
+		return // the leader first, unless it is down: only a replica that obeys can take its place
 	}
 	for _, r := range w.nodes {
 		if !r.isReplica() || !r.up || !m.follows(w, r) || r.info.Shard.Log != "" || r.info.Shard.ID == "" {

@@ -296,3 +296,24 @@ func TestShardsFollowTheFile(t *testing.T) {
 		return nil
 	})
 }
+
+// A master promises to obey, and dies before it hears that it leads. The other masters vote no more, so
+// the sentinels must replace it, though its replica has not been told of them.
+func TestMasterDiesWhileClusterIsTakenOver(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3, "", "--cluster-node-timeout", "60000")
+	addr := func(i int) string { return c.Nodes[i].Addr() }
+	mustAsk(t, addr(0), "ACL", "SETUSER", "default", "-cluster|lead")
+	mustAsk(t, addr(0), "SET", "{b}", "in the first shard")
+	awaitReplica(t, addr(0))
+	sentinels := sentinelsOver(t, c.Nodes[1].Port)
+	awaitShards(t, sentinels[0], addr(0), addr(1), addr(2))
+	c.Nodes[0].Kill()
+	awaitShards(t, sentinels[0], addr(3), addr(1), addr(2))
+	eventually(t, patience, func() error {
+		if r, err := askAt(addr(3), "GET", "{b}"); err != nil || r.text != "in the first shard" {
+			return fmt.Errorf("GET: %q, %v", r.raw, err)
+		}
+		return nil
+	})
+}

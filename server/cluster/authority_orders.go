@@ -141,8 +141,12 @@ func (s *State) hold(slots []int) {
 
 // FollowBy makes this node a replica of the node with this id, which leads its shard in this epoch. One
 // that obeys nobody yet, as it joined or came back after the masters had promised, obeys from now on.
+// Sentinels that have never reached its master know no id: then it stays with the master that it has.
 func (s *State) FollowBy(o Order, epoch uint64, id string) error {
 	n := s.Node(id)
+	if id == "" && s.authority.log == "" {
+		n = s.self.Master
+	}
 	if n != nil && s.authority.log == "" {
 		if err := s.join(o, epoch, n); err != nil {
 			return err
@@ -202,14 +206,16 @@ func (s *State) submit(o Order) {
 }
 
 // join has this node obey a log that governs already. That this one does is proved by the epoch that it
-// gave to n, which the bus has told us: there is one map for each change.
+// gave to n, which the bus has told us: there is one map for each change. A replica of n takes any epoch of
+// that change as proof, since n may have died before it heard of its own.
 func (s *State) join(o Order, epoch uint64, n *Node) error {
+	stays := s.self.Master == n && s.highestEpoch()/changeEpochs == o.Change
 	switch {
 	case !isLog(o.Log) || !ofLog(epoch) || epoch/changeEpochs != o.Change:
 		return errors.New("Invalid id of sentinels, number of a change, or epoch")
 	case o.Change <= s.authority.change:
 		return errOldOrder
-	case n.ConfigEpoch != epoch:
+	case n.ConfigEpoch != epoch && !stays:
 		return notYet("node %s does not lead in that epoch, as far as is known here", n.ID)
 	case s.self.slots > 0:
 		return notYet("this node has slots, and has not heard of a newer owner")

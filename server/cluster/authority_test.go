@@ -346,3 +346,24 @@ func TestLatecomerObeys(t *testing.T) {
 		{func(m *member) string { log, _ := m.Authority(); return log }, testLog},
 	}.run(t)
 }
+
+// A replica whose master has died without its epoch obeys, once the bus has told that there is a map.
+func TestReplicaOfADeadMasterObeys(t *testing.T) {
+	for _, master := range []string{id(3), ""} {
+		m := newMember(t)
+		if err := errors.Join(m.DelSlots(ownSlots()), m.Replicate(id(3), 0)); err != nil {
+			t.Fatal(err)
+		}
+		follow := func(change uint64) error { return m.FollowBy(Order{testLog, change}, epochOf(change, 2), master) }
+		if err := follow(3); !errors.Is(err, ErrNotYet) {
+			t.Errorf("%q, before any map is heard of: %v", master, err)
+		}
+		m.hears(2, &wire.Packet{Type: wire.Ping}, func(p *wire.Packet) { p.ConfigEpoch, p.CurrentEpoch = epochOf(3, 1), epochOf(3, 1) })
+		if err := follow(1); !errors.Is(err, ErrNotYet) {
+			t.Errorf("%q, by an earlier change: %v", master, err)
+		}
+		if err := follow(3); err != nil || m.VotesDecide() || m.self.Master != m.Node(id(3)) {
+			t.Errorf("%q: %v; votes decide: %v", master, err, m.VotesDecide())
+		}
+	}
+}

@@ -214,7 +214,8 @@ func (c *council) correct(m *machine) {
 	for _, s := range c.shards {
 		epoch, leader := s.epoch, s.leader
 		told := leader.State != nil && leader.self.IsMaster() && leader.saving.shown.epoch >= epoch // the leader first
-		if master := m.self.leader(); told && (master == m.Owner(s.slots[0]) || master.ID == leader.id) {
+		orphan := m.VotesDecide() && !s.missing.IsZero() && m.self.Master != nil && m.self.Master.ID == leader.id
+		if master := m.self.leader(); orphan || told && (master == m.Owner(s.slots[0]) || master.ID == leader.id) {
 			c.tell(m, func() error { return m.FollowBy(o, epoch, leader.id) }, nil)
 		}
 	}
