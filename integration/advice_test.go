@@ -222,8 +222,8 @@ func TestLongCutOff(t *testing.T) {
 	x.status(2, "vedette status", 0, "HEALTHY")
 	for _, host := range []int{3, 1} { // a replica's machine, then the master's
 		x.cut(host)
-		out := x.status(host, "vedette status", 3, "This sentinel ("+x.sentinel(host)+")")
-		if strings.Contains(out, "takeover") || !strings.Contains(out, "CUT OFF: 1 problem ") {
+		out := x.status(host, "vedette status", 3, "CUT OFF: 1 problem ", "This sentinel ("+x.sentinel(host)+")")
+		if strings.Contains(out, "takeover") {
 			t.Errorf("on the machine that is cut off:\n%s", out)
 		}
 		others := []string{x.sentinel(1), x.sentinel(2), x.sentinel(3)}
@@ -232,10 +232,7 @@ func TestLongCutOff(t *testing.T) {
 		if !strings.Contains(strings.Join(strings.Fields(out), " "), advice) {
 			t.Errorf("no %q in\n%s", advice, out)
 		}
-		out = x.status(2, advice, 1, "The machine "+x.addr(host)+" does not answer")
-		if !strings.Contains(out, "DEGRADED: 1 problem ") {
-			t.Errorf("from elsewhere:\n%s", out)
-		}
+		x.status(2, advice, 1, "DEGRADED: 1 problem ", "The machine "+x.addr(host)+" does not answer") // once the others have a leader
 		x.heal()
 		x.status(host, "vedette status", 0, "HEALTHY")
 	}
@@ -249,7 +246,7 @@ func TestLongQuorumOfFive(t *testing.T) {
 	x.watched(5)
 	x.status(1, "vedette status", 1, "The quorum is 5, and there are only 3 sentinels")
 	var p admin.Picture
-	if err := json.Unmarshal([]byte(x.status(1, "vedette status --json", 1, "")), &p); err != nil || len(p.Warnings[0].Commands) != 3 {
+	if err := json.Unmarshal([]byte(x.status(1, "vedette status --json", 1)), &p); err != nil || len(p.Warnings[0].Commands) != 3 {
 		t.Fatalf("%+v %v", p.Warnings, err)
 	}
 	for _, command := range p.Warnings[0].Commands {
@@ -277,16 +274,17 @@ func (x *isles) watched(quorum int) {
 	}
 }
 
-// status types a command on a host until it ends with a status and shows a text.
-func (x *isles) status(host int, command string, want int, text string) (out string) {
+// status types a command on a host until it ends with a status and shows all texts.
+func (x *isles) status(host int, command string, want int, texts ...string) (out string) {
 	x.t.Helper()
 	eventually(x.t, patience, func() error {
 		cmd := exec.Command("ip", "netns", "exec", x.host(host), "sh", "-c", command)
 		cmd.Env = append(os.Environ(), "PATH="+filepath.Dir(vedette)+":"+os.Getenv("PATH"))
 		b, _ := cmd.CombinedOutput()
 		out = string(b)
-		if got := cmd.ProcessState.ExitCode(); got != want || !strings.Contains(out, text) {
-			return fmt.Errorf("%s = %d, not %d with %q\n%s", command, got, want, text, out)
+		lacks := slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(out, text) })
+		if got := cmd.ProcessState.ExitCode(); got != want || lacks {
+			return fmt.Errorf("%s = %d, not %d with %q\n%s", command, got, want, texts, out)
 		}
 		return nil
 	})

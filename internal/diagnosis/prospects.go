@@ -80,7 +80,7 @@ func (j *judge) undecided() {
 	if f.wantsMore() {
 		kind = HighQuorum
 	}
-	if kind == NoMajority && len(away) > 0 {
+	if kind == NoMajority && len(away) > 0 && !f.leaderless() { // in an election, who is away is not the reason
 		cause = fmt.Sprintf("%d of the %d sentinels do not answer: %s.", len(away), len(f.Sentinels), list(away))
 		for _, addr := range away {
 			j.drop(addr)
