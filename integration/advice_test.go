@@ -36,6 +36,9 @@ type staged struct {
 	// words stand for those of the commands that only an operator knows.
 	words map[string]string
 	mend  func(s *set) // what the advice asks for, where there is no command
+	// passes says that the sentinels end it after some seconds. It is staged again if it was over before all
+	// screens had shown it.
+	passes bool
 }
 
 // Whoever asks gets the same first line, and the commands that it advises heal the set.
@@ -73,6 +76,9 @@ func (one *staged) test(s *set, http string) {
 	eventually(s.t, patience, func() error {
 		var p admin.Picture
 		out, status := s.look(&p)
+		if status == 0 && one.passes {
+			one.stage(s)
+		}
 		if status == 0 || !strings.HasPrefix(p.Warnings[0].Text, want) {
 			return fmt.Errorf("status = %d, wants %q\n%s", status, want, out)
 		}
@@ -111,6 +117,19 @@ func shown(port string) (string, error) {
 		return "", errors.Join(err, errors.New("no finding"))
 	}
 	return m.Findings[0].Text, nil
+}
+
+// tell sends a sentinel a subcommand of SENTINEL that changes something, and again while the others do not
+// agree: on a busy machine they may be electing a leader.
+func (s *set) tell(sentinel int, args ...string) {
+	s.t.Helper()
+	eventually(s.t, patience, func() error {
+		_, err := ask(s.sentinels[sentinel], append([]string{"SENTINEL"}, args...)...)
+		if err != nil && strings.Contains(err.Error(), "Duplicate master name") {
+			return nil // an earlier try has arrived
+		}
+		return err
+	})
 }
 
 // enter types a command into a shell, as an operator would.
@@ -152,9 +171,9 @@ func troubles() []staged {
 			first: "The replica REPLICA does not run", mend: func(s *set) { s.data[1].restart() }},
 		{name: "a sentinel is dead", stage: func(s *set) { s.sentinels[2].Kill() },
 			first: "The sentinel SENTINEL does not run", mend: func(s *set) { s.sentinels[2].restart() }},
-		{name: "failovers are paused", stage: func(s *set) { _, _ = ask(s.sentinels[1], "SENTINEL", "PAUSE", setName) },
+		{name: "failovers are paused", stage: func(s *set) { s.tell(1, "PAUSE", setName) },
 			first: "Automatic failovers of " + setName + " are paused"},
-		{name: "the quorum is too high", stage: func(s *set) { _, _ = ask(s.sentinels[1], "SENTINEL", "SET", setName, "quorum", "5") },
+		{name: "the quorum is too high", stage: func(s *set) { s.tell(1, "SET", setName, "quorum", "5") },
 			first: "The quorum is 5, but there are only 3 sentinels"},
 		{name: "memory is full", stage: func(s *set) {
 			c := dial(s.t, s.data[0])
@@ -165,6 +184,8 @@ func troubles() []staged {
 			}
 		}, first: "The master MASTER has reached maxmemory"},
 		{name: "a script does not end", stage: func(s *set) {
+			s.tell(0, "SET", setName, "down-after-milliseconds", "600000") // after that the sentinels kill it
+			s.t.Cleanup(func() { s.tell(0, "SET", setName, "down-after-milliseconds", fmt.Sprint(downAfter.Milliseconds())) })
 			c := dial(s.t, s.data[0])
 			c.do("CONFIG", "SET", "busy-reply-threshold", "100")
 			c.send("EVAL", "while true do end", "0")
@@ -173,16 +194,16 @@ func troubles() []staged {
 			first: "Somebody paused the clients of the master MASTER"},
 		{name: "one set has two names", stage: func(s *set) {
 			_, port, _ := net.SplitHostPort(s.data[0].Addr())
-			_, _ = ask(s.sentinels[0], "SENTINEL", "MONITOR", "second", "127.0.0.1", port, "2")
+			s.tell(0, "MONITOR", "second", "127.0.0.1", port, "2")
 		}, first: "MASTER is the master of two sets, " + setName + " and second"},
 		{name: "no replica may be promoted", stage: func(s *set) {
 			config(1, "replica-priority", "0")(s)
 		}, first: "The replica REPLICA could not take over: its replica-priority is 0"},
 		{name: "promoted by hand", stage: func(s *set) { dial(s.t, s.data[1]).do("REPLICAOF", "NO", "ONE") },
-			first: "The replica REPLICA was made a master by hand"},
+			first: "The replica REPLICA was made a master by hand", passes: true},
 		{name: "a password that the replica lacks", stage: func(s *set) {
-			for _, p := range s.sentinels {
-				_, _ = ask(p, "SENTINEL", "SET", setName, "auth-pass", "secret")
+			for i := range s.sentinels {
+				s.tell(i, "SET", setName, "auth-pass", "secret")
 			}
 			c := dial(s.t, s.data[0])
 			c.do("CONFIG", "SET", "requirepass", "secret", "masterauth", "secret")

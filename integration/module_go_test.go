@@ -18,9 +18,12 @@ func TestLongModuleInGo(t *testing.T) {
 			t.Fatalf("%v: %v\n%s", step, err, out)
 		}
 	}
-	c := dial(t, startVedette(t, "--enable-module-command", "yes")) // it waits longer than ask: compiling takes seconds
+	c := dial(t, startVedette(t, "--enable-module-command", "yes"))
+	c.send("MODULE", "LOAD", file)
+	if loaded, err := readReply(c.br); err != nil || loaded.text != "OK" { // without a limit: it compiles for seconds of processor time
+		t.Fatalf("MODULE LOAD: %q, %v", loaded.raw, err)
+	}
 	for _, step := range [][]string{
-		{"OK", "MODULE", "LOAD", file},
 		{"OK", "SET", "lock", "me"},
 		{"0", "KEY.DELIF", "lock", "you"},
 		{"1", "KEY.DELIF", "lock", "me"},

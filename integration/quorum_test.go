@@ -39,25 +39,18 @@ func TestSentinelsComeAndGo(t *testing.T) {
 func settingsApplyEverywhere(t *testing.T, s *set) {
 	t.Helper()
 	other := launchData(t)
-	tell := func(i int, args ...string) {
-		t.Helper()
-		eventually(t, patience, func() error {
-			_, err := ask(s.sentinels[i], args...)
-			return err
-		})
-	}
 	all := func(check func(p *process) error) {
 		t.Helper()
 		for _, p := range s.sentinels {
 			eventually(t, patience, func() error { return check(p) })
 		}
 	}
-	tell(0, "SENTINEL", "MONITOR", "other", "127.0.0.1", strconv.Itoa(other.Port), "2")
+	s.tell(0, "MONITOR", "other", "127.0.0.1", strconv.Itoa(other.Port), "2")
 	all(func(p *process) error {
 		_, err := ask(p, "SENTINEL", "MASTER", "other")
 		return err
 	})
-	tell(1, "SENTINEL", "SET", "other", "down-after-milliseconds", "4321", "parallel-syncs", "3")
+	s.tell(1, "SET", "other", "down-after-milliseconds", "4321", "parallel-syncs", "3")
 	all(func(p *process) error {
 		m, err := askMap(p, "SENTINEL", "MASTER", "other")
 		if err != nil {
@@ -68,7 +61,7 @@ func settingsApplyEverywhere(t *testing.T, s *set) {
 		}
 		return inFile(p, "sentinel monitor other 127.0.0.1 "+strconv.Itoa(other.Port)+" 2", true)
 	})
-	tell(2, "SENTINEL", "REMOVE", "other")
+	s.tell(2, "REMOVE", "other")
 	all(func(p *process) error {
 		r, err := ask(p, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "other")
 		if err != nil {

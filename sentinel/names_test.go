@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -54,9 +55,15 @@ func TestMasterByHostName(t *testing.T) {
 }
 
 // hosts is a name server for the data nodes, "redis-1" and so on.
-type hosts struct{ away atomic.Bool }
+type hosts struct {
+	away  atomic.Bool
+	moved sync.Map // addresses by name, where they are not the usual ones
+}
 
 func (h *hosts) lookup(_ context.Context, host string) ([]string, error) {
+	if ip, ok := h.moved.Load(host); ok {
+		return []string{ip.(string)}, nil
+	}
 	if n, ok := strings.CutPrefix(host, "redis-"); ok && !h.away.Load() {
 		return []string{"10.0.1." + n}, nil
 	}
@@ -135,5 +142,26 @@ func TestNameGoesWithItsHost(t *testing.T) {
 		if n := w.count("+trouble master n 10.0.1.1 6379 #unresolved"); n != 3 {
 			t.Errorf("%d times +trouble #unresolved, want 3\n%s", n, strings.Join(w.events(), "\n"))
 		}
+	})
+}
+
+// The container of a master is made again after a failover, with another address: within seconds it is a replica.
+func TestNameComesBackElsewhere(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.byName()
+		w.set.nodes[0].kill()
+		w.await(5*time.Second, "a failover", func() bool { return w.count("+switch-master n 10.0.1.1 6379 10.0.1.") == 3 })
+		time.Sleep(time.Minute)
+		back := &fakeNode{set: w.set, host: w.net.Host("10.0.1.9"), ip: "10.0.1.9", link: map[*fakeClient]bool{}}
+		w.set.mu.Lock()
+		w.set.nodes = append(w.set.nodes, back)
+		w.set.mu.Unlock()
+		back.start(t)
+		w.dns.moved.Store("redis-1", back.ip)
+		w.await(10*time.Second, "a replica at the new address", func() bool {
+			w.set.mu.Lock()
+			defer w.set.mu.Unlock()
+			return back.master != ""
+		})
 	})
 }
