@@ -73,7 +73,7 @@ func (one *staged) test(s *set, http string) {
 	want := strings.NewReplacer("MASTER", master.Addr(), "REPLICA", s.data[1].Addr(), "SENTINEL", s.sentinels[2].Addr()).Replace(one.first)
 	one.stage(s)
 	var first admin.Warning
-	eventually(s.t, patience, func() error {
+	eventually(s.t, func() error {
 		var p admin.Picture
 		out, status := s.look(&p)
 		if status == 0 && one.passes {
@@ -123,7 +123,7 @@ func shown(port string) (string, error) {
 // agree: on a busy machine they may be electing a leader.
 func (s *set) tell(sentinel int, args ...string) {
 	s.t.Helper()
-	eventually(s.t, patience, func() error {
+	eventually(s.t, func() error {
 		_, err := ask(s.sentinels[sentinel], append([]string{"SENTINEL"}, args...)...)
 		if err != nil && strings.Contains(err.Error(), "Duplicate master name") {
 			return nil // an earlier try has arrived
@@ -153,7 +153,7 @@ func (s *set) enter(command string, words map[string]string) {
 // healthy waits until status says that nothing is wrong.
 func (s *set) healthy() {
 	s.t.Helper()
-	eventually(s.t, patience, func() error {
+	eventually(s.t, func() error {
 		if out, status := s.tool("status"); status != 0 {
 			return errors.New(out)
 		}
@@ -298,7 +298,7 @@ func (x *isles) watched(quorum int) {
 // status types a command on a host until it ends with a status and shows all texts.
 func (x *isles) status(host int, command string, want int, texts ...string) (out string) {
 	x.t.Helper()
-	eventually(x.t, patience, func() error {
+	eventually(x.t, func() error {
 		cmd := exec.Command("ip", "netns", "exec", x.host(host), "sh", "-c", command)
 		cmd.Env = append(os.Environ(), "PATH="+filepath.Dir(vedette)+":"+os.Getenv("PATH"))
 		b, _ := cmd.CombinedOutput()

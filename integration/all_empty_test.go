@@ -22,7 +22,7 @@ func TestAllComeBackEmpty(t *testing.T) {
 		p.start()
 	}
 	began := time.Now()
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		master, err := s.agreed()
 		if err != nil {
 			return err

@@ -53,7 +53,7 @@ func TestAppendOnlyFilesAreInterchangeable(t *testing.T) {
 // rewritten waits for the end of a rewrite.
 func rewritten(t *testing.T, p *peer) {
 	t.Helper()
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		if p.info("persistence", "aof_rewrite_in_progress")+p.info("persistence", "aof_rewrite_scheduled") != "00" {
 			return os.ErrDeadlineExceeded
 		}

@@ -51,7 +51,7 @@ func TestLongClients(t *testing.T) {
 	awaitWrites(t, clients)
 
 	old.restart()
-	eventually(t, patience, func() error { return s.followed(master) })
+	eventually(t, func() error { return s.followed(master) })
 	s.awaitSettled()
 	from := numbers(clients)
 	next := s.failOver(s.sentinels[0])
@@ -80,7 +80,7 @@ func numbers(clients []*client) []int64 {
 func awaitWrites(t *testing.T, clients []*client) {
 	t.Helper()
 	from := numbers(clients)
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		for i, c := range clients {
 			if n := c.acked.Load(); n < from[i]+3 {
 				return fmt.Errorf("%s does not write: %d, then %d", c.name, from[i], n)

@@ -34,7 +34,7 @@ func TestClusterWithRedis(t *testing.T) {
 	put := func(at *process, value string) {
 		t.Helper()
 		for i := range 20 { // in all three shards
-			eventually(t, 30*time.Second, func() error {
+			eventually(t, func() error {
 				set := exec.Command(redisCLI, "-p", strconv.Itoa(at.Port), "-c", "SET", fmt.Sprint("key", i), value)
 				out, err := output(t, set, 10*time.Second)
 				if strings.TrimSpace(out) != "OK" {
@@ -46,14 +46,14 @@ func TestClusterWithRedis(t *testing.T) {
 	}
 	put(nodes[2], "before")
 	for _, p := range nodes {
-		eventually(t, 30*time.Second, func() error { return inSync(p) })
+		eventually(t, func() error { return inSync(p) })
 	}
 	for _, master := range nodes[:2] {
 		master.Kill()
 		put(nodes[2], "without "+master.name)
 		master.restart()
-		eventually(t, 30*time.Second, func() error { return isReplica(master) })
-		eventually(t, 30*time.Second, func() error { // Redis gives a try five seconds
+		eventually(t, func() error { return isReplica(master) })
+		eventually(t, func() error { // Redis gives a try five seconds
 			cli(t, master, "", "CLUSTER", "FAILOVER")
 			var role string
 			for end := time.Now().Add(6 * time.Second); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
@@ -90,7 +90,7 @@ func TestClusterLosesSlots(t *testing.T) {
 	}
 	keys := func(p *process, want string) {
 		t.Helper()
-		eventually(t, 30*time.Second, func() error {
+		eventually(t, func() error {
 			if r, err := ask(p, "DBSIZE"); err != nil || r.raw != want {
 				return fmt.Errorf("%s has %q keys, want %q: %v", p.name, r.raw, want, err)
 			}
@@ -106,7 +106,7 @@ func TestClusterLosesSlots(t *testing.T) {
 		cli(t, old, "", "CLUSTER", "MEET", "127.0.0.1", strconv.Itoa(p.Port), busPortOf(t, p))
 	}
 	id := strings.TrimSpace(cli(t, old, "", "CLUSTER", "MYID"))
-	eventually(t, 30*time.Second, func() error {
+	eventually(t, func() error {
 		if out := cli(t, replica, "", "CLUSTER", "REPLICATE", id); strings.TrimSpace(out) != "OK" {
 			return errors.New(out)
 		}
@@ -116,7 +116,7 @@ func TestClusterLosesSlots(t *testing.T) {
 	cli(t, old, "", "SET", "{b}", "1")
 	keys(replica, ":200002\r\n")
 	slot := strings.TrimSpace(cli(t, old, "", "CLUSTER", "KEYSLOT", "{a}"))
-	eventually(t, 30*time.Second, func() error {
+	eventually(t, func() error {
 		c := dial(t, taker) // in one step: the owner's next packet would claim the slot again
 		c.do("MULTI")
 		c.do("CLUSTER", "DELSLOTS", slot)
@@ -131,7 +131,7 @@ func TestClusterLosesSlots(t *testing.T) {
 	keys(old, ":1\r\n")
 	gone := func(p *process) { // nothing is imported before the old keys are gone
 		t.Helper()
-		eventually(t, 30*time.Second, func() error {
+		eventually(t, func() error {
 			if out := cli(t, p, "", "CLUSTER", "SETSLOT", slot, "IMPORTING", strings.TrimSpace(cli(t, taker, "", "CLUSTER", "MYID"))); strings.TrimSpace(out) != "OK" {
 				return errors.New(out)
 			}
@@ -143,7 +143,7 @@ func TestClusterLosesSlots(t *testing.T) {
 		keys(p, ":1\r\n")
 	}
 	old.Kill()
-	eventually(t, 30*time.Second, func() error {
+	eventually(t, func() error {
 		cli(t, replica, "", "CLUSTER", "FAILOVER", "TAKEOVER")
 		if r, err := ask(replica, "ROLE"); err != nil || !strings.Contains(r.raw, "master") {
 			return fmt.Errorf("the replica does not take over: %q %v", r.raw, err)
@@ -179,7 +179,7 @@ func TestClusterLinkThatIsNotRead(t *testing.T) {
 	c := dial(t, sender)
 	c.do("CLUSTER", "MEET", "127.0.0.1", strconv.Itoa(stopped.Port), busPortOf(t, stopped))
 	id := dial(t, stopped).do("CLUSTER", "MYID").text
-	eventually(t, 30*time.Second, func() error {
+	eventually(t, func() error {
 		if links := c.do("CLUSTER", "LINKS").raw; strings.Count(links, id) != 2 {
 			return fmt.Errorf("no link in each direction: %q", links)
 		}

@@ -171,7 +171,7 @@ func awaitClusterWrites(t *testing.T, clients []*clusterClient) {
 	const more = 20
 	for _, c := range clients {
 		from, _ := c.seen()
-		eventually(t, patience, func() error {
+		eventually(t, func() error {
 			if now, errs := c.seen(); now < from+more {
 				return fmt.Errorf("%s has written %d, then %d; errors: %q", c.name, from, now, errs)
 			}
@@ -190,7 +190,7 @@ func lostWrites(t *testing.T, nodes []string, clients []*clusterClient) map[stri
 		last, _ := c.seen()
 		for from := 1; from <= last; from += 1000 {
 			var cmds []goredis.Cmder
-			eventually(t, patience, func() (err error) {
+			eventually(t, func() (err error) {
 				cmds, err = db.Pipelined(t.Context(), func(p goredis.Pipeliner) error {
 					for n := from; n <= min(last, from+999); n++ {
 						p.Get(t.Context(), fmt.Sprintf("%s:%d", c.name, n))
@@ -248,7 +248,7 @@ func moveSome(t *testing.T, c *loopback.Cluster, nodes []shards.Node, from, to i
 // takeOver makes a replica the master of its shard, on request.
 func takeOver(t *testing.T, n shards.Node) {
 	t.Helper()
-	eventually(t, patience, func() error { // Redis gives a try five seconds
+	eventually(t, func() error { // Redis gives a try five seconds
 		role, err := askAt(n.Addr, "ROLE")
 		if err != nil || role.elems[0].text == "master" {
 			return err

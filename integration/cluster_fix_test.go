@@ -53,7 +53,7 @@ func (m brokenMove) breakOff(t *testing.T, c *loopback.Cluster, ids []string) {
 // mustAsk asks again if a busy machine makes the cluster look down.
 func mustAsk(t *testing.T, addr string, args ...string) {
 	t.Helper()
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		r, err := askAt(addr, args...)
 		if err == nil && r.text != "OK" {
 			err = fmt.Errorf("%q: %q", args, r.raw)
@@ -82,7 +82,7 @@ func (m brokenMove) outcome(t *testing.T, c *loopback.Cluster) fixed {
 	t.Helper()
 	f := fixed{brokenMove: m}
 	for i, n := range c.Nodes {
-		eventually(t, patience, func() error {
+		eventually(t, func() error {
 			r, err := askAt(n.Addr(), "EXISTS", "{"+m.tag+"}0")
 			if strings.HasPrefix(r.text, "MOVED") {
 				return nil
@@ -133,7 +133,7 @@ func fixMoves(t *testing.T, restarted int, programs ...string) (outcomes []fixed
 			t.Fatal(err)
 		}
 	}
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		for _, n := range c.Nodes {
 			if r, err := askAt(n.Addr(), "CLUSTER", "INFO"); err != nil || !strings.Contains(r.text, "cluster_state:ok") {
 				return fmt.Errorf("%s: %q %v", n.Addr(), r.text, err)
@@ -155,7 +155,7 @@ func fixMoves(t *testing.T, restarted int, programs ...string) (outcomes []fixed
 func fixUntilWhole(t *testing.T, addr string, cover bool) (drawn []string) {
 	t.Helper()
 	redisCLI := need(t, "redis-cli")
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		cmd := exec.Command(redisCLI, "--cluster", "fix", addr, "--cluster-yes")
 		if cover {
 			cmd.Stdin = strings.NewReader("yes\n") // it asks in spite of --cluster-yes

@@ -85,7 +85,7 @@ func (k *killer) run(victims ...moveVictim) {
 func (k *killer) written() {
 	k.t.Helper()
 	from := k.w.count()
-	eventually(k.t, patience, func() error {
+	eventually(k.t, func() error {
 		if n := k.w.count() - from; n < 200 {
 			return fmt.Errorf("%d writes", n)
 		}
@@ -104,7 +104,7 @@ func (k *killer) kill(v moveVictim, step string) {
 			k.t.Fatal(err)
 		}
 	} else {
-		eventually(k.t, patience, func() error { // old keys may have to go first, or the move before this one goes on
+		eventually(k.t, func() error { // old keys may have to go first, or the move before this one goes on
 			at = ownerOf(k.t, k.c, k.tags[0])
 			return sendSlots(k.c, at, 1-at, killSlots)
 		})
@@ -129,7 +129,7 @@ func (k *killer) kill(v moveVictim, step string) {
 	case killsTool:
 		_ = tool.Process.Kill()
 		_ = tool.Wait()
-		eventually(k.t, patience, func() error { // it moves many keys in several parts: called again, it goes on
+		eventually(k.t, func() error { // it moves many keys in several parts: called again, it goes on
 			if out, err := exec.Command(vedette, move...).CombinedOutput(); err != nil {
 				return fmt.Errorf("%w: %s", err, out)
 			}
@@ -145,7 +145,7 @@ func (k *killer) kill(v moveVictim, step string) {
 // raftLeader is the sentinel that leads the others.
 func raftLeader(t *testing.T, sentinels []*process) (leader *process) {
 	t.Helper()
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		for _, p := range sentinels {
 			if info, err := ask(p, "INFO", "raft"); err == nil && strings.Contains(info.text, "raft_leading:1") {
 				leader = p
@@ -166,7 +166,7 @@ func (k *killer) count() {
 		}
 	}
 	where := map[string]int{}
-	eventually(k.t, patience, func() error { // a node may have to hear who has the slots, and the last move may go on
+	eventually(k.t, func() error { // a node may have to hear who has the slots, and the last move may go on
 		clear(where)
 		for _, addr := range k.nodes {
 			for _, key := range keysOf(k.t, addr) {
@@ -247,7 +247,7 @@ func TestTargetDiesAsItTakesSlots(t *testing.T) {
 		}
 	}
 	c.Nodes[1].Kill()
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		if r, err := askAt(c.Nodes[4].Addr(), "GET", key); err != nil || r.text != "v" {
 			return fmt.Errorf("the replica answers %q, %v", r.text, err)
 		}

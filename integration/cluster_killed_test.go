@@ -36,7 +36,7 @@ func ackedBy(clients []*clusterClient) map[string]int {
 func awaitReplica(t *testing.T, master string) {
 	t.Helper()
 	want := 0
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		role, err := askAt(master, "ROLE") // master, offset, [[host, port, offset]]
 		if err != nil {
 			return err
@@ -61,7 +61,7 @@ func killMaster(t *testing.T, c *loopback.Cluster, master, replica int, clients 
 	k.safe = ackedBy(clients)
 	awaitReplica(t, c.Nodes[master].Addr())
 	c.Nodes[master].Kill()
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		role, err := askAt(c.Nodes[replica].Addr(), "ROLE")
 		if err == nil && role.elems[0].text != "master" {
 			err = fmt.Errorf("node %d is %s", replica, role.elems[0].text)

@@ -29,7 +29,7 @@ func sentinelsOver(t *testing.T, port int) []*process {
 // tries while the machine is busy.
 func setAt(t *testing.T, p *process, master, option, value string) {
 	t.Helper()
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		_, err := ask(p, "SENTINEL", "SET", master, option, value)
 		return err
 	})
@@ -49,7 +49,7 @@ func shardsOf(p *process) (map[string]string, error) {
 // awaitShards waits until a sentinel says who leads each shard.
 func awaitShards(t *testing.T, p *process, want ...string) {
 	t.Helper()
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		shards, err := shardsOf(p)
 		for i, addr := range want {
 			if err == nil && shards[fmt.Sprintf("%s/%d", setName, i+1)] != addr {
@@ -77,7 +77,7 @@ func authorityOf(addr, field string) string {
 func namesAllShards(t *testing.T, sentinel string) {
 	t.Helper()
 	for _, step := range [][2]string{{"why", setName + "/3 is "}, {"pause", "failovers of " + setName + "/3 are paused"}, {"resume", setName + "/3 are on again"}} {
-		eventually(t, patience, func() error { // a majority has to agree
+		eventually(t, func() error { // a majority has to agree
 			out, err := output(t, exec.Command(vedette, step[0], setName, "--sentinel", sentinel), patience)
 			if err != nil || !strings.Contains(out, step[1]) {
 				return fmt.Errorf("vedette %s, of the cluster: %v\n%s\nwant: %s", step[0], err, out, step[1])
@@ -98,14 +98,14 @@ func TestSentinelsLeadCluster(t *testing.T) {
 	sentinels := sentinelsOver(t, c.Nodes[0].Port)
 	awaitShards(t, sentinels[0], addr(0), addr(1), addr(2))
 	for i := range c.Nodes {
-		eventually(t, patience, func() error {
+		eventually(t, func() error {
 			if authorityOf(addr(i), "cluster_sentinels") == "" {
 				return fmt.Errorf("node %d does not obey the sentinels", i)
 			}
 			return nil
 		})
 	}
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		if r, err := ask(sentinels[0], "SENTINEL", "WHY", setName+"/1"); err != nil || strings.Contains(r.raw, "Redis Cluster") {
 			return fmt.Errorf("WHY says that the sentinels do not lead: %s %v", r.raw, err)
 		}
@@ -116,7 +116,7 @@ func TestSentinelsLeadCluster(t *testing.T) {
 	for i := range 3 {
 		awaitReplica(t, addr(i))
 	}
-	eventually(t, patience, func() error { // a majority has to agree
+	eventually(t, func() error { // a majority has to agree
 		if shards, _ := shardsOf(sentinels[2]); shards[setName+"/3"] == addr(5) {
 			return nil
 		}
@@ -138,7 +138,7 @@ func TestSentinelsLeadCluster(t *testing.T) {
 	if r, err := ask(sentinels[0], "SENTINEL", "REMOVE", setName+"/1"); err == nil {
 		t.Errorf("a shard is removed alone: %q", r.text)
 	}
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		if shards, err := shardsOf(sentinels[0]); err == nil && len(shards) == 0 {
 			return nil
 		}
@@ -147,7 +147,7 @@ func TestSentinelsLeadCluster(t *testing.T) {
 	})
 	awaitShards(t, sentinels[2])
 	for i := range c.Nodes {
-		eventually(t, patience, func() error {
+		eventually(t, func() error {
 			if authorityOf(addr(i), "cluster_sentinels") != "" {
 				return fmt.Errorf("node %d still obeys the sentinels", i)
 			}
@@ -168,7 +168,7 @@ func takesOverByVotes(t *testing.T, c *loopback.Cluster, node int) {
 		}
 	}
 	addr, asked := c.Nodes[node].Addr(), time.Time{}
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		role, err := askAt(addr, "ROLE")
 		if err != nil || role.elems[0].text == "master" {
 			return err
@@ -190,7 +190,7 @@ func tryPageOfShards(t *testing.T, sentinel, node int) {
 	if out, err := output(t, exec.Command("sh", "-c", monitor), patience); err != nil || out != "OK\n" {
 		t.Errorf("%s: %v\n%s", monitor, err, out)
 	}
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		if out, err := output(t, exec.Command("sh", "-c", look), patience); err != nil || !strings.HasPrefix(out, "127.0.0.1\n") {
 			return fmt.Errorf("%s: %v\n%s", look, err, out)
 		}
@@ -209,7 +209,7 @@ func TestLedClusterGrowsAndShrinks(t *testing.T) {
 	setAt(t, sentinel, setName, "no-loss", "yes")
 	protected := func(shard, state, replicas string) {
 		t.Helper()
-		eventually(t, patience, func() error {
+		eventually(t, func() error {
 			r, err := ask(sentinel, "SENTINEL", "MASTER", setName+shard)
 			if f := pairs(r); err != nil || f["no-loss-state"] != state || f["num-slaves"] != replicas {
 				return fmt.Errorf("%s is %q with %s replicas, want %q with %s: %v", shard, f["no-loss-state"], f["num-slaves"], state, replicas, err)
@@ -225,7 +225,7 @@ func TestLedClusterGrowsAndShrinks(t *testing.T) {
 	}
 	change := func(args ...string) { // it may be called again
 		t.Helper()
-		eventually(t, patience, func() error { return tool(args...) })
+		eventually(t, func() error { return tool(args...) })
 	}
 	newNode := func() string {
 		return startVedette(t, "--cluster-enabled", "yes", "--cluster-port", strconv.Itoa(freePort(t)), "--repl-diskless-sync-delay", "0").Addr()
@@ -260,11 +260,11 @@ func countAt(t *testing.T, node string, n int) {
 	c := shards.NewClient([]string{node}, link.Options{})
 	defer c.Close()
 	for _, key := range []string{"b", "c", "a"} { // slots 3300, 7365, 15495
-		eventually(t, patience, func() error {
+		eventually(t, func() error {
 			_, _, err := c.Do(t.Context(), key, "SADD", key, n)
 			return err
 		})
-		eventually(t, patience, func() error {
+		eventually(t, func() error {
 			v, _, err := c.Do(t.Context(), key, "SCARD", key)
 			if err == nil && v.Int != int64(n) {
 				t.Errorf("%s has %d members, want %d", key, v.Int, n)
@@ -286,7 +286,7 @@ func TestShardsFollowTheFile(t *testing.T) {
 	for range 3 {
 		s.addSentinel(vedette)
 	}
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		text, _ := os.ReadFile(told)
 		for _, shard := range []string{"/1 ", "/2 "} {
 			if want := "+no-loss master " + setName + shard; !strings.Contains(string(text), want) {
@@ -310,7 +310,7 @@ func TestMasterDiesWhileClusterIsTakenOver(t *testing.T) {
 	awaitShards(t, sentinels[0], addr(0), addr(1), addr(2))
 	c.Nodes[0].Kill()
 	awaitShards(t, sentinels[0], addr(3), addr(1), addr(2))
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		if r, err := askAt(addr(3), "GET", "{b}"); err != nil || r.text != "in the first shard" {
 			return fmt.Errorf("GET: %q, %v", r.raw, err)
 		}

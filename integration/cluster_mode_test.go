@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 )
 
 const (
@@ -74,7 +73,7 @@ vars currentEpoch 3 lastVoteEpoch 0
 	}
 	if !alone {
 		for _, p := range w.procs {
-			eventually(t, 20*time.Second, func() error {
+			eventually(t, func() error {
 				if info := dial(t, p).do("CLUSTER", "INFO").text; !strings.Contains(info, "cluster_state:ok") {
 					return fmt.Errorf("%s is down: %s", p.name, info)
 				}

@@ -114,7 +114,7 @@ func TestMoveAtOnce(t *testing.T) {
 	}
 	want, keys := digest(source), len(keysOf(t, source))
 	do("SET", tagsIn(slots, 2*slots, 1)[0], "stays")
-	eventually(t, patience, func() error { // a node that is held up may need another try
+	eventually(t, func() error { // a node that is held up may need another try
 		_ = sendSlots(c, 0, 1, slots) // refused while a move goes on, and after the last one
 		return lastMove(source)
 	})
@@ -198,7 +198,7 @@ func (w *moveWriter) count() int {
 func ownerOf(t *testing.T, c *loopback.Cluster, tag string) (owner int) {
 	t.Helper()
 	number := slot.Of([]byte(tag))
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		var ids []string
 		for _, p := range c.Nodes {
 			r, err := askAt(p.Addr(), "CLUSTER", "NODES")

@@ -44,7 +44,7 @@ func (h *hand) order(node int, args ...string) error {
 // until repeats an order while it is refused: the bus may not have told the node of others yet.
 func (h *hand) until(node int, args func() []string) {
 	h.t.Helper()
-	eventually(h.t, patience, func() error { return h.order(node, args()...) })
+	eventually(h.t, func() error { return h.order(node, args()...) })
 }
 
 func (h *hand) obey(node int) {
@@ -88,7 +88,7 @@ func (h *hand) follow(node, leader int) {
 func (h *hand) write(value string) {
 	h.t.Helper()
 	for _, key := range []string{"b", "c", "a"} { // slots 3300, 7365, 15495
-		eventually(h.t, patience, func() error {
+		eventually(h.t, func() error {
 			at := h.c.Nodes[2].Addr()
 			r, err := askAt(at, "SET", key, value)
 			if moved := strings.Fields(r.text); len(moved) == 3 && moved[0] == "MOVED" {

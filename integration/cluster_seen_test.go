@@ -63,7 +63,7 @@ func TestClusterIsSeen(t *testing.T) {
 	if _, err := askAt(c.Nodes[0].Addr(), "CONFIG", "SET", "http-port", strconv.Itoa(page)); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		if s, exit := statusOf(t, c.Nodes[4].Addr()); exit != 0 || s.Served != 16384 || len(s.Shards) != 3 || len(s.Shards[2].Replicas) != 1 {
 			return fmt.Errorf("status %d: %+v", exit, s)
 		}
@@ -71,7 +71,7 @@ func TestClusterIsSeen(t *testing.T) {
 	})
 	c.Nodes[1].Kill()
 	c.Nodes[4].Kill()
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		s, exit := statusOf(t, c.Nodes[0].Addr())
 		if exit != 2 || len(s.Warnings) == 0 || s.Warnings[0].Kind != "cluster-master-down" {
 			return fmt.Errorf("status %d: %+v", exit, s)

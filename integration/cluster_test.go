@@ -116,7 +116,7 @@ func (s *set) addSentinels(bin string, n int) {
 // awaitSettled waits until all sentinels say that all is well, and agree.
 func (s *set) awaitSettled() {
 	s.t.Helper()
-	eventually(s.t, patience, func() error {
+	eventually(s.t, func() error {
 		for _, p := range s.sentinels {
 			if err := s.settled(p); err != nil {
 				return fmt.Errorf("%s: %w", p.name, err)
@@ -218,7 +218,7 @@ func (s *set) nodeAt(addr []string) *process {
 // the living others follow, and returns it.
 func (s *set) awaitMaster(old *process) (master *process) {
 	s.t.Helper()
-	eventually(s.t, patience, func() (err error) {
+	eventually(s.t, func() (err error) {
 		if master, err = s.agreed(); err != nil {
 			return err
 		}
@@ -403,7 +403,7 @@ func (w *watcher) missing(want []string) string {
 // await waits for events that must come in that order, among others.
 func (w *watcher) await(t *testing.T, want []string) {
 	t.Helper()
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		if m := w.missing(want); m != "" {
 			return fmt.Errorf("no event %q, or not in its place, among\n%s", m, strings.Join(w.seen(), "\n"))
 		}

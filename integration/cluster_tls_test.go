@@ -31,7 +31,7 @@ func TestClusterOverTLS(t *testing.T) {
 		t.Fatalf("redis-cli creates no cluster: %v\n%s", err, out)
 	}
 	for _, p := range nodes {
-		eventually(t, patience, func() error {
+		eventually(t, func() error {
 			if r, err := ask(p, "CLUSTER", "INFO"); err != nil || !strings.Contains(r.text, "cluster_state:ok") {
 				return fmt.Errorf("%s: %q, %v", p.name, r.text, err)
 			}

@@ -68,7 +68,7 @@ func TestComposeCluster(t *testing.T) {
 			t.Fatalf("%q: %v\n%s", create, err, out)
 		}
 	}
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		r, err := askAt(first, "CLUSTER", "SLOTS")
 		if err != nil || len(r.elems) != 3 {
 			return fmt.Errorf("%d masters: %v", len(r.elems), err)

@@ -57,7 +57,7 @@ func TestLongCompose(t *testing.T) {
 		t.Errorf("%s has its old address again: %s", master, is)
 	}
 	addrs := map[string]string{master: d.at(master), next: d.at(next)}
-	eventually(t, patience, func() error { return follows(addrs, master, next) })
+	eventually(t, func() error { return follows(addrs, master, next) })
 	t.Logf("%s is a replica after %v", master, time.Since(began))
 	d.awaitMaster(func(now string) bool { return now == next })
 	d.drill("partition-master")
@@ -167,7 +167,7 @@ func (d *deployment) bringUp() {
 	if len(services) != 7 {
 		d.t.Errorf("services: %q", services)
 	}
-	eventually(d.t, patience, func() error {
+	eventually(d.t, func() error {
 		for _, line := range strings.Split(d.docker("ps", "-a", "--filter",
 			"label=com.docker.compose.project="+d.project, "--format", "{{.Names}} {{.Status}}"), "\n") {
 			if !strings.Contains(line, "(healthy)") {
@@ -234,7 +234,7 @@ func (d *deployment) awaitMaster(wanted func(name string) bool) (master string) 
 	for i := range 3 {
 		sentinels = append(sentinels, d.at(fmt.Sprintf("sentinel%d", i+1)))
 	}
-	eventually(d.t, patience, func() error {
+	eventually(d.t, func() error {
 		master = ""
 		for _, addr := range sentinels {
 			r, err := askAt(addr, "SENTINEL", "MASTER", setName)
@@ -264,7 +264,7 @@ func (d *deployment) awaitMaster(wanted func(name string) bool) (master string) 
 // write stores a key that both replicas confirm to have.
 func (d *deployment) write(master string) {
 	d.t.Helper()
-	eventually(d.t, patience, func() error {
+	eventually(d.t, func() error {
 		c, err := net.DialTimeout("tcp", d.at(master), 2*time.Second)
 		if err != nil {
 			return err

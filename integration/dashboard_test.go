@@ -120,7 +120,7 @@ func (b *browser) do(actions ...chromedp.Action[chromedp.Void]) {
 func (b *browser) open(url string) {
 	b.t.Helper()
 	var res *http.Response
-	eventually(b.t, patience, func() (err error) {
+	eventually(b.t, func() (err error) {
 		if res, err = http.Get(url); err == nil {
 			err = res.Body.Close()
 		}
@@ -141,7 +141,7 @@ func (b *browser) is(condition string) bool {
 
 func (b *browser) until(condition string) {
 	b.t.Helper()
-	eventually(b.t, patience, func() error {
+	eventually(b.t, func() error {
 		if !b.is(condition) {
 			text, _ := chromedp.Run(b.ctx, chromedp.Evaluate[string](`document.body.innerText`))
 			return fmt.Errorf("%s is not true of\n%s", condition, text)

@@ -33,7 +33,7 @@ func TestCommandsWhileTheMasterIsDead(t *testing.T) {
 		t.Fatalf("%s was promoted", m.name)
 	}
 	first.restart()
-	eventually(t, patience, func() error { return s.followed(replica) })
+	eventually(t, func() error { return s.followed(replica) })
 
 	replica.Kill()
 	for _, p := range s.sentinels {
@@ -60,7 +60,7 @@ func TestCommandsWhileTheMasterIsDead(t *testing.T) {
 func orderSentinel(t *testing.T, p *process, words ...string) {
 	t.Helper()
 	again := false
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		_, err := ask(p, append([]string{"SENTINEL"}, words...)...)
 		if err != nil && again && strings.Contains(err.Error(), ": ERR ") {
 			return nil

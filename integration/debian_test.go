@@ -11,7 +11,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/vedette-ha/vedette/internal/child"
 )
@@ -31,7 +30,7 @@ func TestDebianFiles(t *testing.T) {
 
 	s := startDaemon(t, dir, "redis-server", redis, server)
 	d := startDaemon(t, dir, "redis-sentinel", watch, sentinel)
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		r, err := ask(&d.process, "SENTINEL", "MASTER", "mymaster")
 		if m := pairs(r); err == nil && m["flags"] != "master" {
 			err = fmt.Errorf("flags %q", m["flags"])
@@ -108,7 +107,7 @@ func startDaemon(t *testing.T, dir, name, file string, port int) *daemon {
 			_ = syscall.Kill(d.pid, syscall.SIGKILL)
 		}
 	})
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		text, err := os.ReadFile(filepath.Join(d.home, "pid"))
 		if err != nil {
 			return err
@@ -148,7 +147,7 @@ func checkDaemon(t *testing.T, d *daemon, name, said string) {
 	if err := syscall.Kill(d.pid, syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, 20*time.Second, func() error {
+	eventually(t, func() error {
 		if d.alive() {
 			return fmt.Errorf("%s does not end on SIGTERM:\n%s", name, d.log())
 		}

@@ -83,7 +83,7 @@ func TestDrill(t *testing.T) {
 	old := s.data[0]
 
 	d := s.startDrill("freeze-master", "--exec-fault", fmt.Sprint("kill -STOP ", old.PID()), "--exec-heal", fmt.Sprint("kill -CONT ", old.PID()))
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		if !strings.Contains(d.out.String(), "is hit by --exec-fault\n") {
 			return fmt.Errorf("no fault yet: %s", d.out)
 		}
@@ -146,7 +146,7 @@ func TestLongDrillOfShard(t *testing.T) {
 	for i := range 3 {
 		awaitReplica(t, addr(i))
 		for _, p := range s.sentinels {
-			eventually(t, patience, func() error {
+			eventually(t, func() error {
 				_, err := ask(p, "SENTINEL", "CKQUORUM", fmt.Sprintf("%s/%d", setName, i+1))
 				return err
 			})

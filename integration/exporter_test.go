@@ -19,7 +19,7 @@ func TestPrometheusExporter(t *testing.T) {
 	t.Parallel()
 	redis := need(t, "redis-server")
 	sides := [2]scraped{scrapedSet(t, vedette), scrapedSet(t, redis)}
-	eventually(t, patience, func() error { // some metrics are of what a set comes to only in time
+	eventually(t, func() error { // some metrics are of what a set comes to only in time
 		ours, theirs := sides[0].metrics(), sides[1].metrics()
 		for role := range ours {
 			if n := len(theirs[role]); n < 40 {
@@ -106,7 +106,7 @@ func startExporter(t *testing.T) exporter {
 	p := launch(t, need(t, "prometheus-redis-exporter"), port, t.TempDir(), "-redis.addr", "",
 		"-web.listen-address", "127.0.0.1:"+strconv.Itoa(port), "-redis-only-metrics", "-ping-on-connect",
 		"-include-config-metrics", "-include-system-metrics", "-export-client-list")
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		r, err := http.Get("http://" + p.Addr() + "/health")
 		if err != nil {
 			return err

@@ -60,7 +60,7 @@ func killAndReturn(t *testing.T, s *set) {
 	checkFailoverEvents(t, s, watchers, old, master)
 
 	old.restart()
-	eventually(t, patience, func() error { return s.followed(master) })
+	eventually(t, func() error { return s.followed(master) })
 	s.holds(old, "before")
 	s.awaitSettled()
 	replica := fmt.Sprintf(" slave 127.0.0.1:%d 127.0.0.1 %d @ %s 127.0.0.1 %d", old.Port, old.Port, setName, master.Port)
@@ -81,7 +81,7 @@ func killAndReturn(t *testing.T, s *set) {
 func checkFailoverEvents(t *testing.T, s *set, watchers []*watcher, old, master *process) {
 	t.Helper()
 	claimant := -1
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		claimant = slices.IndexFunc(watchers, func(w *watcher) bool { return w.count("+failover-end") > 0 })
 		if claimant < 0 {
 			return fmt.Errorf("no +failover-end")
@@ -173,7 +173,7 @@ func (s *set) failOver(p *process, refusals ...string) *process {
 		s.t.Fatal(err)
 	}
 	passing := regexp.MustCompile(": (" + strings.Join(append(refusals, "NOQUORUM", "INPROG"), "|") + ") ")
-	eventually(s.t, patience, func() error {
+	eventually(s.t, func() error {
 		if now, err := s.agreed(); err == nil && now != old {
 			return nil // it was done, though refused
 		}

@@ -29,7 +29,7 @@ func TestFullDiskOfLeader(t *testing.T) {
 		}
 	}
 	free := fillDisk(t, leader)
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		n := time.Now().UnixNano() % 1000 // each change is an entry more for the full disk
 		if _, err := ask(others[0], "SENTINEL", "SET", setName, "failover-timeout", fmt.Sprint(10000+n)); err != nil {
 			return err
@@ -45,22 +45,22 @@ func TestFullDiskOfLeader(t *testing.T) {
 			return nil
 		}
 	}
-	eventually(t, patience, checks("OK 2 usable Sentinels."))
+	eventually(t, checks("OK 2 usable Sentinels."))
 	freeOther := fillDisk(t, others[1]) // nothing is written: it is known all the same
-	eventually(t, patience, checks("NOQUORUM 1 usable Sentinels."))
+	eventually(t, checks("NOQUORUM 1 usable Sentinels."))
 	freeOther()
-	eventually(t, patience, checks("OK 2 usable Sentinels."))
+	eventually(t, checks("OK 2 usable Sentinels."))
 	s.data[0].Kill()
 	want := strconv.Itoa(s.data[1].Port)
 	for _, p := range others {
-		eventually(t, patience, func() error { return names(p, want) })
+		eventually(t, func() error { return names(p, want) })
 	}
 	if err := names(leader, strconv.Itoa(s.data[0].Port)); err != nil {
 		t.Errorf("the full one, which cannot know: %v", err)
 	}
 	free()
-	eventually(t, patience, func() error { return names(leader, want) })
-	eventually(t, patience, func() error { return says(leader, "raft_store:ok\r\n", "raft_state:ok\r\n") })
+	eventually(t, func() error { return names(leader, want) })
+	eventually(t, func() error { return says(leader, "raft_store:ok\r\n", "raft_state:ok\r\n") })
 	if leader.ended() {
 		t.Error("the sentinel with the full disk ended")
 	}
@@ -91,7 +91,7 @@ func (s *set) addSentinelOnSmallDisk() {
 // leading is the sentinel that leads the others.
 func (s *set) leading() (leader *process) {
 	s.t.Helper()
-	eventually(s.t, patience, func() error {
+	eventually(s.t, func() error {
 		for _, p := range s.sentinels {
 			if says(p, "raft_leading:1\r\n") == nil {
 				leader = p

@@ -196,11 +196,17 @@ func (p *process) stop() int {
 	return p.State().ExitCode()
 }
 
-// eventually calls check until it returns nil, or fails the test after the limit, which is never
-// short: on a busy machine what takes a moment may take long.
-func eventually(t *testing.T, limit time.Duration, check func() error) {
+// eventually calls check until it returns nil. It fails the test only after patience: on a busy machine
+// what takes a moment may take long.
+func eventually(t *testing.T, check func() error) {
 	t.Helper()
-	deadline := time.Now().Add(max(limit, patience))
+	within(t, patience, check)
+}
+
+// within is eventually for what takes longer.
+func within(t *testing.T, limit time.Duration, check func() error) {
+	t.Helper()
+	deadline := time.Now().Add(limit)
 	for {
 		err := check()
 		if err == nil {

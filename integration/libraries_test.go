@@ -120,7 +120,7 @@ func TestRueidis(t *testing.T) {
 	go func() {
 		_ = c.Receive(listening, c.B().Subscribe().Channel("news").Build(), func(m rueidis.PubSubMessage) { heard <- m.Message })
 	}()
-	eventually(t, 10*time.Second, func() error {
+	eventually(t, func() error {
 		if n, err := c.Do(ctx, c.B().Publish().Channel("news").Message("hello").Build()).AsInt64(); err != nil || n != 1 {
 			return fmt.Errorf("%d receivers, %v", n, err)
 		}
@@ -146,7 +146,7 @@ func cachesReads(ctx context.Context, t *testing.T, c rueidis.Client, p *process
 		t.Errorf("the second read is %q, from the cache: %v", v, hit)
 	}
 	other.do("SET", "cached", "2")
-	eventually(t, 10*time.Second, func() error {
+	eventually(t, func() error {
 		if v, _ := get(); v != "2" {
 			return fmt.Errorf("after the change it reads %q", v)
 		}

@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 )
 
 // fillEveryKind gives a server values of every kind and encoding.
@@ -175,7 +174,7 @@ func TestMigrateHoldsOnlyWrites(t *testing.T) {
 		t.Errorf("CLIENT UNBLOCK: %q", r.raw)
 	}
 	c.send("SET", "k", "w")
-	eventually(t, 10*time.Second, func() error {
+	eventually(t, func() error {
 		if list := b.do("CLIENT", "LIST").text; !strings.Contains(list, "flags=b") {
 			return fmt.Errorf("nobody is blocked: %s", list)
 		}

@@ -95,11 +95,11 @@ func TestMonitoring(t *testing.T) {
 	}
 
 	firing := startPrometheus(t, m)
-	eventually(t, patience, func() error { return firing() }) // it has looked, and all is well
+	eventually(t, func() error { return firing() }) // it has looked, and all is well
 	replica.Kill()
-	eventually(t, patience, func() error { return firing("VedetteMasterNotReplaceable") })
+	eventually(t, func() error { return firing("VedetteMasterNotReplaceable") })
 	master.Kill()
-	eventually(t, patience, func() error { return firing("VedetteMasterDown") })
+	eventually(t, func() error { return firing("VedetteMasterDown") })
 	if status, text, _ := fetch(m.url(sentinel, "/primary/"+setName)); status != http.StatusServiceUnavailable {
 		t.Errorf("/primary of a dead master: %d %s", status, text)
 	}
@@ -280,7 +280,7 @@ func TestMetricsOfThreads(t *testing.T) {
 	}
 	port := strconv.Itoa(freePort(t))
 	dial(t, startVedette(t, "--io-threads", "3", "--http-port", port)).do("PING")
-	eventually(t, 10*time.Second, func() error {
+	eventually(t, func() error {
 		_, text, err := fetch("http://127.0.0.1:" + port + "/metrics")
 		for _, want := range []string{"loop_busy_seconds_total ", `io_thread_busy_seconds_total{thread="0"} `, `io_thread_busy_seconds_total{thread="1"} `} {
 			if !strings.Contains(text, "\nvedette_server_"+want) {

@@ -94,7 +94,7 @@ func (x *isles) stopBeforeAnswer(when string, cut bool) (acked []string) {
 			acked = append(acked, key)
 		})
 	}
-	eventually(x.t, patience, func() error {
+	eventually(x.t, func() error {
 		v, err := x.ask(4, at, "INFO", "replication")
 		_, held, _ := strings.Cut(v, "noloss_held_clients:")
 		held, _, _ = strings.Cut(held, "\r\n")
@@ -124,7 +124,7 @@ func (x *isles) stopBeforeAnswer(when string, cut bool) (acked []string) {
 func (p *process) freeze() {
 	p.t.Helper()
 	p.signal(syscall.SIGSTOP)
-	eventually(p.t, patience, func() error {
+	eventually(p.t, func() error {
 		threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", p.PID()))
 		for _, file := range threads {
 			stat, _ := os.ReadFile(file)

@@ -24,7 +24,7 @@ func TestNoLossUnderOtherSentinels(t *testing.T) {
 	for _, p := range old {
 		p.restart()
 	}
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		m, err := askMap(old[0], "SENTINEL", "MASTER", setName)
 		if err == nil && m["no-loss-state"] != "superseded" {
 			err = errors.New(m["no-loss-state"])
@@ -62,7 +62,7 @@ func (s *set) replaceSentinels() (old []*process) {
 // setNoLoss switches no-loss operation on or off. It may come into force later.
 func (s *set) setNoLoss(value string) {
 	s.t.Helper()
-	eventually(s.t, patience, func() error {
+	eventually(s.t, func() error {
 		_, err := ask(s.sentinels[0], "SENTINEL", "SET", setName, "no-loss", value)
 		if err != nil && strings.Contains(err.Error(), "NOTYET") {
 			return nil
@@ -74,7 +74,7 @@ func (s *set) setNoLoss(value string) {
 // says waits until SENTINEL WHY contains some words.
 func (s *set) says(words string) {
 	s.t.Helper()
-	eventually(s.t, patience, func() error {
+	eventually(s.t, func() error {
 		r, err := ask(s.sentinels[0], "SENTINEL", "WHY", setName)
 		if text := strings.Join(r.strings(), "\n"); err == nil && !strings.Contains(text, words) {
 			err = fmt.Errorf("WHY: %s", text)

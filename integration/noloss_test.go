@@ -96,7 +96,7 @@ func TestNoLossPlannedRestart(t *testing.T) {
 		p.restart()
 	}
 	var master *process
-	eventually(t, patience, func() (err error) {
+	eventually(t, func() (err error) {
 		if master, err = s.agreed(); err != nil {
 			return err
 		}
@@ -113,7 +113,7 @@ func TestNoLossPlannedRestart(t *testing.T) {
 // awaitSafe waits until no-loss operation can do without one server.
 func (s *set) awaitSafe() {
 	s.t.Helper()
-	eventually(s.t, patience, func() error {
+	eventually(s.t, func() error {
 		m, err := askMap(s.sentinels[0], "SENTINEL", "MASTER", setName)
 		if err == nil && m["no-loss-state"] != "safe" {
 			err = fmt.Errorf("%s, copies %s", m["no-loss-state"], m["no-loss-copies"])
@@ -233,7 +233,7 @@ func (x *isles) deploy() {
 // the view of every sentinel, since one that was cut off may believe it for a moment longer.
 func (x *isles) settled() {
 	x.t.Helper()
-	eventually(x.t, patience, func() error {
+	eventually(x.t, func() error {
 		masters := map[string]bool{}
 		for i := 1; i <= 3; i++ {
 			if v, err := x.ask(5, x.sentinel(i), "SENTINEL", "CKQUORUM", setName); err != nil {
@@ -276,7 +276,7 @@ func (x *isles) master(from int) int {
 // awaitMasterBut waits until there is another master than old.
 func (x *isles) awaitMasterBut(old int) {
 	x.t.Helper()
-	eventually(x.t, patience, func() error {
+	eventually(x.t, func() error {
 		if m := x.master(5); m == old || m == 0 {
 			return fmt.Errorf("%d is still the master", old)
 		}

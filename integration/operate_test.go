@@ -40,7 +40,7 @@ func TestToolsPage(t *testing.T) {
 				t.Fatalf("failover = %d\n%s", status, out)
 			}
 			if ours {
-				eventually(t, patience, func() error {
+				eventually(t, func() error {
 					if out, status := s.tool("status"); status != 0 {
 						return errors.New(out)
 					}
@@ -59,7 +59,7 @@ func TestToolsPage(t *testing.T) {
 				}
 			}
 			replica.Kill()
-			eventually(t, patience, func() error {
+			eventually(t, func() error {
 				out, status := s.look(&p)
 				told := slices.ContainsFunc(p.Warnings, func(w admin.Warning) bool {
 					return w.About == replica.Addr() && strings.HasPrefix(w.Text, "The replica "+replica.Addr()+" does not run")

@@ -285,7 +285,7 @@ func TestOperationsPages(t *testing.T) {
 			t.Errorf("the commands of the night do not name the master: %s", out)
 		}
 	}
-	eventually(t, patience, func() error { // between two leaders of the sentinels, it says to try again
+	eventually(t, func() error { // between two leaders of the sentinels, it says to try again
 		if out := set[0].run(codeOf(t, "no-loss.md", "", "")[0]); strings.Count(out, "OK") != 2 {
 			return fmt.Errorf("no-loss operation begins and ends: %s", out)
 		}

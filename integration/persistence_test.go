@@ -83,7 +83,7 @@ func TestSnapshotFilesAreInterchangeable(t *testing.T) {
 // saved waits for the end of a background save.
 func saved(t *testing.T, p *peer) {
 	t.Helper()
-	eventually(t, 10*time.Second, func() error {
+	eventually(t, func() error {
 		if p.info("persistence", "rdb_bgsave_in_progress") != "0" {
 			return fmt.Errorf("the save is not over")
 		}
@@ -123,7 +123,7 @@ func TestKillDuringSaveKeepsOldFile(t *testing.T) {
 	if got := p.do("BGSAVE").text; got != "Background saving started" {
 		t.Fatal(got)
 	}
-	eventually(t, 10*time.Second, func() error {
+	eventually(t, func() error {
 		_, err := os.Stat(filepath.Join(s.Dir, fmt.Sprintf("temp-%d-dump.rdb", s.PID())))
 		return err
 	})
@@ -202,7 +202,7 @@ func TestSignalWithFailingSave(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.signal(syscall.SIGTERM)
-	eventually(t, 10*time.Second, func() error {
+	eventually(t, func() error {
 		if !strings.Contains(s.out.String(), "Error trying to save the DB, can't exit.") {
 			return fmt.Errorf("the log does not say that saving failed:\n%s", s.out)
 		}
@@ -239,7 +239,7 @@ func TestInfoPersistenceFields(t *testing.T) {
 		p.Kill()
 		p.Args = append(p.Args, "--key-load-delay", "3000", "--loading-process-events-interval-bytes", "1024")
 		p.start()
-		eventually(t, 10*time.Second, func() error {
+		eventually(t, func() error {
 			conn, err := net.DialTimeout("tcp", p.Addr(), time.Second)
 			if err != nil {
 				return err
@@ -274,7 +274,7 @@ func TestFailingSaveIsAnsweredAsRedisDoes(t *testing.T) {
 		do := func(line string) { fmt.Fprintf(&b, "%s: %q\n", line, p.do(strings.Fields(line)...).raw) }
 		do("SET a 1")
 		do("BGSAVE")
-		eventually(t, 10*time.Second, func() error {
+		eventually(t, func() error {
 			if p.info("persistence", "rdb_last_bgsave_status") != "err" {
 				return fmt.Errorf("the save has not failed")
 			}

@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 )
 
 // procFile reads a file of /proc about the process, without what surrounds its text.
@@ -64,7 +63,7 @@ func TestTitleKeepsEnvironment(t *testing.T) {
 	c.do("CONFIG", "SET", "proc-title-template", strings.Repeat("=", 4000))
 	c.send("DEBUG", "RESTART") // starts itself, with the arguments and the environment it had
 	readOrEOF(c)
-	eventually(t, 10*time.Second, func() error {
+	eventually(t, func() error {
 		out, err := exec.Command("redis-cli", "-p", strconv.Itoa(p.Port), "CONFIG", "GET", "port").CombinedOutput()
 		if err != nil || !strings.Contains(string(out), strconv.Itoa(p.Port)) {
 			return fmt.Errorf("%v: %s", err, out)

@@ -42,7 +42,7 @@ func settingsApplyEverywhere(t *testing.T, s *set) {
 	all := func(check func(p *process) error) {
 		t.Helper()
 		for _, p := range s.sentinels {
-			eventually(t, patience, func() error { return check(p) })
+			eventually(t, func() error { return check(p) })
 		}
 	}
 	s.tell(0, "MONITOR", "other", "127.0.0.1", strconv.Itoa(other.Port), "2")
@@ -132,7 +132,7 @@ func claimantDies(t *testing.T, s *set) {
 	}
 	old.Kill()
 	var claimant *process
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		for i, w := range watchers {
 			if w.count("+elected-leader") > 0 {
 				claimant = s.sentinels[i]
@@ -152,7 +152,7 @@ func claimantDies(t *testing.T, s *set) {
 	}
 	s.sentinels = slices.DeleteFunc(s.sentinels, func(p *process) bool { return p == claimant })
 	old.restart()
-	eventually(t, patience, func() error { return s.followed(master) })
+	eventually(t, func() error { return s.followed(master) })
 }
 
 // newcomerVotes adds a sentinel with a fresh file, after one has died for good. The dead one loses its
@@ -160,7 +160,7 @@ func claimantDies(t *testing.T, s *set) {
 func newcomerVotes(t *testing.T, s *set) {
 	t.Helper()
 	p := s.addSentinel(vedette)
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		for _, each := range s.sentinels {
 			raft := dial(t, each).do("INFO", "raft").text
 			if !strings.Contains(raft, "raft_voters:3\r\nraft_members:3\r\n") || !strings.Contains(raft, "raft_formed:1\r\n") {
@@ -171,6 +171,6 @@ func newcomerVotes(t *testing.T, s *set) {
 		return err
 	})
 	s.sentinels[0].Kill()
-	eventually(t, patience, func() error { return allWell(p, "REPLICAS") })
+	eventually(t, func() error { return allWell(p, "REPLICAS") })
 	s.holds(s.failOver(p), "before")
 }

@@ -17,7 +17,7 @@ func TestRandomWords(t *testing.T) {
 	seed := drawSeed(t)
 	master := startVedette(t)
 	replica := startVedette(t, "--replicaof", "127.0.0.1 "+strconv.Itoa(master.Port))
-	eventually(t, patience, func() error { return isReplica(replica) })
+	eventually(t, func() error { return isReplica(replica) })
 	p := dial(t, master)
 	w := words{&generator{r: rand.New(rand.NewPCG(seed, 5))}, commandsOfWords(p)}
 	for range *randomCommands {
@@ -30,13 +30,13 @@ func TestRandomWords(t *testing.T) {
 		r, err := ask(p, "DEBUG", "DIGEST")
 		return fmt.Sprint(r.text, err)
 	}
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		if want, got := digest(master), digest(replica); got != want {
 			return fmt.Errorf("the replica has %s, its master %s", got, want)
 		}
 		return nil
 	})
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		want, reload, got := digest(master), p.do("DEBUG", "RELOAD").text, digest(master)
 		if reload != "OK" || got != want {
 			return fmt.Errorf("DEBUG RELOAD: %s, then %s, not %s", reload, got, want)

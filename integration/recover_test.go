@@ -34,11 +34,11 @@ func TestSentinelRecover(t *testing.T) {
 		t.Fatalf("recovery: %v\n%s", err, out)
 	}
 	left.start()
-	eventually(t, patience, func() error { return formed(left, 1) })
+	eventually(t, func() error { return formed(left, 1) })
 	if r, err := ask(left, "SENTINEL", "SENTINELS", setName); err != nil || len(r.elems) != 0 {
 		t.Errorf("it still knows %v, %v", r, err)
 	}
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		_, err := ask(left, "SENTINEL", "SET", setName, "quorum", "1")
 		return err
 	})
@@ -48,7 +48,7 @@ func TestSentinelRecover(t *testing.T) {
 	s.addSentinel(vedette)
 	s.addSentinel(vedette)
 	for _, p := range s.sentinels {
-		eventually(t, patience, func() error { return formed(p, 3) })
+		eventually(t, func() error { return formed(p, 3) })
 	}
 	if out, err := recoverIt("--yes", "/nonexistent/sentinel.conf"); err == nil {
 		t.Errorf("no such file: %s", out)

@@ -37,7 +37,7 @@ func (s *set) replaceSentinel(i int, bin string) {
 	p.Program = bin
 	p.name = fmt.Sprintf("sentinel %d, now %s", i, bin)
 	p.restart()
-	eventually(s.t, 2*patience, func() error {
+	within(s.t, 2*patience, func() error {
 		for _, p := range s.sentinels {
 			m, err := askMap(p, "SENTINEL", "MASTER", setName)
 			if err != nil {
@@ -70,7 +70,7 @@ func (s *set) killMaster(prefix string) {
 	master := s.awaitMaster(old)
 	s.holds(master, prefix)
 	old.restart()
-	eventually(s.t, redisRepairs, func() error { return s.followed(master) })
+	eventually(s.t, func() error { return s.followed(master) })
 }
 
 // makes names the programs of the sentinels.

@@ -141,7 +141,7 @@ func TestFunctionsReachReplicas(t *testing.T) {
 			r := dial(t, replica)
 			reads := func(want string, args ...string) {
 				t.Helper()
-				eventually(t, 20*time.Second, func() error {
+				eventually(t, func() error {
 					if got := r.do(args...).text; got != want {
 						return fmt.Errorf("%q answers %q, want %q", args, got, want)
 					}
@@ -177,7 +177,7 @@ func TestScriptThatTakesLong(t *testing.T) {
 	m, r := dial(t, master), dial(t, replica)
 	has := func(want string) {
 		t.Helper()
-		eventually(t, 20*time.Second, func() error {
+		eventually(t, func() error {
 			if got := r.do("GET", "k").text; got != want {
 				return fmt.Errorf("the replica has %q, want %q", got, want)
 			}
@@ -187,7 +187,7 @@ func TestScriptThatTakesLong(t *testing.T) {
 	isBusy := func(p *process) *peer {
 		t.Helper()
 		c := dial(t, p) // strangers are let in, too
-		eventually(t, 20*time.Second, func() error {
+		eventually(t, func() error {
 			if got := c.do("PING").text; got != busyScript {
 				return fmt.Errorf("PING answers %q", got)
 			}

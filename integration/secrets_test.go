@@ -57,7 +57,7 @@ func TestSecretsStayHidden(t *testing.T) {
 	} {
 		do(args...)
 	}
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		if r := do("INFO", "replication"); !strings.Contains(r.text, "master_link_status:up") {
 			return fmt.Errorf("the password of the environment does not do: %s", r.text)
 		}
@@ -65,7 +65,7 @@ func TestSecretsStayHidden(t *testing.T) {
 	})
 	write("pass", "marker-2\n")
 	write("alice", "marker-new\n")
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		for user, pass := range map[string]string{"default": "marker-2", "alice": "marker-new"} {
 			if r := dial(t, p).do("AUTH", user, pass); r.text != "OK" {
 				return fmt.Errorf("%s: %s", user, r.raw)

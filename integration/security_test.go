@@ -209,7 +209,7 @@ func (v *victim) publishingHellos(t *testing.T) {
 		}
 		return r.elems[1].text
 	}
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		v.admin.do("PUBLISH", "__sentinel__:hello", "127.0.0.1,"+evil+","+strings.Repeat("e", 40)+",7,m,127.0.0.1,"+evil+",7")
 		why, err := ask(closed, "SENTINEL", "WHY", "m")
 		if err != nil || !strings.Contains(why.raw, "127.0.0.1:"+evil+" does not prove the cluster-secret") {

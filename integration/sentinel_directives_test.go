@@ -59,16 +59,16 @@ func TestSentinelDirectives(t *testing.T) {
 	s.sentinels = append(s.sentinels, p)
 	s.awaitSettled()
 	first, second := s.data[0], s.data[1]
-	eventually(t, patience, func() error { _, err := ask(p, "SENTINEL", "FAILOVER", setName); return err })
+	eventually(t, func() error { _, err := ask(p, "SENTINEL", "FAILOVER", setName); return err })
 	if m := s.awaitMaster(first); m != second {
 		t.Fatalf("the master is %s", m.name)
 	}
-	eventually(t, patience, func() error { return allWell(p, "REPLICAS") })
+	eventually(t, func() error { return allWell(p, "REPLICAS") })
 	second.Kill()
 	s.awaitMaster(second)
 	there := fmt.Sprintf("7|%s|leader|start|127.0.0.1|%d|127.0.0.1|%d\n", setName, first.Port, second.Port)
 	back := fmt.Sprintf("7|%s|leader|start|127.0.0.1|%d|127.0.0.1|%d\n", setName, second.Port, first.Port)
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		called, err := os.ReadFile(out)
 		if err != nil {
 			return err
@@ -84,7 +84,7 @@ func TestSentinelDirectives(t *testing.T) {
 		}
 		return nil
 	})
-	eventually(t, patience, func() error { // the last one may still run; none waits for another attempt
+	eventually(t, func() error { // the last one may still run; none waits for another attempt
 		r, err := ask(p, "SENTINEL", "PENDING-SCRIPTS")
 		if err == nil && len(r.elems) != 0 {
 			err = fmt.Errorf("pending scripts: %q", r.raw)

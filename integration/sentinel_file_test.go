@@ -37,7 +37,7 @@ func TestSentinelFileThereAndBack(t *testing.T) {
 	for i, bin := range []string{redis, vedette} {
 		p.Program = bin
 		p.start()
-		eventually(t, patience, func() error { return s.failsOver(p, i) })
+		eventually(t, func() error { return s.failsOver(p, i) })
 		p.stop()
 		text, err := os.ReadFile(file)
 		if err != nil {
@@ -61,7 +61,7 @@ func TestSentinelFileThereAndBack(t *testing.T) {
 	}
 	p.Program = redis
 	p.start()
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		m, err := askMap(p, "SENTINEL", "MASTER", setName)
 		if err == nil && (m["config-epoch"] != "2" || m["num-slaves"] != "1") {
 			err = fmt.Errorf("config-epoch %s, %s replicas", m["config-epoch"], m["num-slaves"])

@@ -35,7 +35,7 @@ func newSentinelTwins(t *testing.T) *sentinelTwins {
 	}
 	s.twins = newTwins(t, procs[0], procs[1], "2")
 	s.awaitLinks()
-	eventually(t, patience, func() error { return formed(procs[0], 1) })
+	eventually(t, func() error { return formed(procs[0], 1) })
 	return s
 }
 
@@ -43,7 +43,7 @@ func newSentinelTwins(t *testing.T) *sentinelTwins {
 func (s *sentinelTwins) awaitLinks() {
 	s.t.Helper()
 	for _, p := range s.procs {
-		eventually(s.t, patience, func() error {
+		eventually(s.t, func() error {
 			m, err := askMap(p, "SENTINEL", "MASTER", setName)
 			if err == nil && (m["flags"] != "master" || m["num-slaves"] != "1") {
 				err = fmt.Errorf("%s has flags %q and %s replicas", p.name, m["flags"], m["num-slaves"])
@@ -147,7 +147,7 @@ func (s *sentinelTwins) crash() {
 	s.awaitLinks()
 	s.both("SENTINEL", "SIMULATE-FAILURE", "crash-after-promotion")
 	for _, p := range s.procs {
-		eventually(s.t, patience, func() error {
+		eventually(s.t, func() error {
 			if p.ended() {
 				return nil
 			}
@@ -240,7 +240,7 @@ func (s *sentinelTwins) events() {
 func (s *sentinelTwins) both(args ...string) {
 	s.t.Helper()
 	for i, p := range s.procs {
-		eventually(s.t, patience, func() error {
+		eventually(s.t, func() error {
 			_, err := ask(p, args...)
 			if err != nil {
 				return fmt.Errorf("%s: %w", s.procs[i].name, err)

@@ -47,7 +47,7 @@ func TestSentinelUsersOfManual(t *testing.T) {
 	sentinels := []*process{one, two}
 	one.waitReady()
 	two.waitReady()
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		for _, p := range sentinels {
 			if r := as(t, p, "admin", "INFO", "raft"); !strings.Contains(r.text, "raft_voters:2\r\n") || !strings.Contains(r.text, "raft_formed:1\r\n") {
 				return fmt.Errorf("%s: %s", p.name, r.raw)
@@ -127,7 +127,7 @@ func toolsOverTLS(t *testing.T, server, sentinel *process, port, ca, cert, key s
 	if err := run(1, "TLS certificate", "status", access...); err != nil {
 		t.Error(err)
 	}
-	eventually(t, patience, func() error { // on a busy machine a second may be too short for a write
+	eventually(t, func() error { // on a busy machine a second may be too short for a write
 		return run(0, "", "watch", append([]string{"--for", "1s"}, access...)...)
 	})
 }

@@ -5,7 +5,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 )
 
 // clientField is a field of CLIENT LIST, of the line of a session with that name.
@@ -26,7 +25,7 @@ func clientField(p *peer, name, field string) string {
 // untilField waits until a field of a session's line has the value.
 func untilField(t *testing.T, p *peer, name, field, want string) {
 	t.Helper()
-	eventually(t, 10*time.Second, func() error {
+	eventually(t, func() error {
 		if got := clientField(p, name, field); got != want {
 			return fmt.Errorf("%s=%s, want %s", field, got, want)
 		}
@@ -77,7 +76,7 @@ func TestReplyBufferFollowsNeed(t *testing.T) {
 			x.do("SET", "big", strings.Repeat("x", 32<<10))
 			untilField(t, c, "x", "rbs", "1024")
 			c.do("DEBUG", "REPLYBUFFER", "PEAK-RESET-TIME", "NEVER")
-			eventually(t, 10*time.Second, func() error {
+			eventually(t, func() error {
 				x.do("GET", "big")
 				if got := clientField(c, "x", "rbs"); got != "16384" {
 					return fmt.Errorf("rbs=%s", got)
@@ -119,7 +118,7 @@ func TestClientListShowsWhatIsHeld(t *testing.T) {
 			for range 20 {
 				full.send("GET", "big")
 			}
-			eventually(t, 10*time.Second, func() error {
+			eventually(t, func() error {
 				if len(clientField(c, "full", "omem")) < len("1000000") || clientField(c, "full", "oll") == "0" {
 					return fmt.Errorf("omem=%s oll=%s", clientField(c, "full", "omem"), clientField(c, "full", "oll"))
 				}
@@ -153,7 +152,7 @@ func TestSlowReplicaShows(t *testing.T) {
 				}
 				return n
 			}
-			eventually(t, 10*time.Second, func() error {
+			eventually(t, func() error {
 				mem := infoFields(c.do("INFO", "memory").text)
 				behind, backlog := number(mem["mem_clients_slaves"]), number(mem["mem_replication_backlog"])
 				if behind < 8<<20 || backlog < 1<<20 || backlog > 11<<20/10 || number(mem["mem_total_replication_buffers"]) < behind {
@@ -167,7 +166,7 @@ func TestSlowReplicaShows(t *testing.T) {
 				return nil
 			})
 			slow.p.c.Close()
-			eventually(t, 10*time.Second, func() error {
+			eventually(t, func() error {
 				if got := infoFields(c.do("INFO", "memory").text)["mem_clients_slaves"]; got != "0" {
 					return fmt.Errorf("mem_clients_slaves:%s without a replica", got)
 				}
@@ -186,7 +185,7 @@ func TestShutdownThatWaits(t *testing.T) {
 			c := dial(t, proc)
 			c.do("SET", "k", "v")
 			c.send("SHUTDOWN")
-			eventually(t, 10*time.Second, func() error {
+			eventually(t, func() error {
 				x := dial(t, proc)
 				if got := infoFields(x.do("INFO", "server").text)["shutdown_in_milliseconds"]; len(got) != len("3599000") {
 					return fmt.Errorf("shutdown_in_milliseconds:%s", got)

@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"testing"
-	"time"
 )
 
 // What SPOP takes is chance, and its replicas must lose the same: with a replica of the
@@ -21,7 +20,7 @@ func TestPoppedMembersAreGoneFromReplicas(t *testing.T) {
 			replica := start[1](t, "--replicaof", "127.0.0.1 "+strconv.Itoa(master.Port))
 			m, r := dial(t, master), dial(t, replica)
 			m.do("SADD", "before", "a", "b", "1") // comes with the full synchronization
-			eventually(t, 20*time.Second, func() error {
+			eventually(t, func() error {
 				if up := r.info("replication", "master_link_status"); up != "up" {
 					return fmt.Errorf("master_link_status:%s", up)
 				}

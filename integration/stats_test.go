@@ -177,7 +177,7 @@ func TestManyConnections(t *testing.T) {
 		}
 	}
 	c := dial(t, p)
-	eventually(t, 20*time.Second, func() error {
+	eventually(t, func() error {
 		if r := c.do("PUBLISH", "all", "x"); r.text != fmt.Sprint(want*3/4) {
 			return fmt.Errorf("%s receivers", r.text)
 		}
@@ -195,7 +195,7 @@ func TestManyConnections(t *testing.T) {
 		conn.Close()
 	}
 	conns = nil
-	eventually(t, 20*time.Second, func() error {
+	eventually(t, func() error {
 		if n := c.info("clients", "connected_clients"); n != "1" {
 			return fmt.Errorf("%s clients", n)
 		}

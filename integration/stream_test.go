@@ -70,7 +70,7 @@ func followStream(t *testing.T, proc *process) *stream {
 		_, _ = io.CopyN(io.Discard, s.br, int64(n))
 	}
 	control := dial(t, proc)
-	eventually(t, 10*time.Second, func() error {
+	eventually(t, func() error {
 		if state := control.info("replication", "slave0"); !strings.Contains(state, "state=online") {
 			return fmt.Errorf("replica: %s", state)
 		}

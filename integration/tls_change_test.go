@@ -55,7 +55,7 @@ func (s *set) writeSteadily(name string, secure *tls.Config) *steadyWriter {
 // end waits for a hundred writes at least, and checks that all of them went well.
 func (w *steadyWriter) end(t *testing.T) {
 	t.Helper()
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		if n := w.wrote.Load(); n < 100 {
 			return fmt.Errorf("%s wrote %d times", w.name, n)
 		}
@@ -99,7 +99,7 @@ func TestChangingToTLSAndBack(t *testing.T) {
 	}
 	decides := func(p *process, when string) {
 		t.Helper()
-		eventually(t, patience, func() error {
+		eventually(t, func() error {
 			r, err := ask(p, "SENTINEL", "CKQUORUM", setName)
 			if err != nil || !strings.HasPrefix(r.text, "OK") && !strings.Contains(r.text, "(tilt)") { // a busy machine held it up
 				return fmt.Errorf("%s, %s: %s, %v", p.name, when, r.raw, err)

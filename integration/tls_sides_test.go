@@ -27,7 +27,7 @@ func TestTLSOnOneSide(t *testing.T) {
 				startVedette(t, append(certificate, "--tls-replication", "yes", "--replicaof", "127.0.0.1", strconv.Itoa(master.Port))...): weUseTLS,
 			}
 			watcher := sentinelsOver(t, tlsPort)[0]
-			eventually(t, patience, func() error {
+			eventually(t, func() error {
 				if why, err := ask(watcher, "SENTINEL", "WHY", setName); err != nil || !strings.Contains(why.raw, "it speaks TLS on this port") {
 					return fmt.Errorf("a sentinel says %s %v", why.raw, err)
 				}

@@ -49,7 +49,7 @@ func failOverTLS(t *testing.T, sentinel string, count int, masters, replicas str
 	replica, second := launchSecured(t, ca, replicas, "replica", "save \"\"\nreplicaof 127.0.0.1 "+first+"\n")
 	master.waitReady()
 	replica.waitReady()
-	eventually(t, patience, func() error { // Redis's sentinel asks for replicas at once, and then after ten seconds
+	eventually(t, func() error { // Redis's sentinel asks for replicas at once, and then after ten seconds
 		if r, err := ask(master, "INFO", "replication"); !strings.Contains(r.text, "state=online") {
 			return fmt.Errorf("the master has no replica: %s, %v", r.text, err)
 		}
@@ -62,7 +62,7 @@ func failOverTLS(t *testing.T, sentinel string, count int, masters, replicas str
 			setName, first, count/2+1, setName, downAfter.Milliseconds()), "--sentinel")
 		sentinels, ports = append(sentinels, p), append(ports, port)
 	}
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		for i, p := range sentinels {
 			if sentinel == vedette {
 				if err := formed(p, len(sentinels)); err != nil {
@@ -89,7 +89,7 @@ func failOverTLS(t *testing.T, sentinel string, count int, masters, replicas str
 		return nil
 	})
 	master.Kill()
-	eventually(t, patience, func() error {
+	eventually(t, func() error {
 		for _, p := range sentinels {
 			addr, err := ask(p, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", setName)
 			if got := addr.strings(); err != nil || len(got) != 2 || got[1] != second {

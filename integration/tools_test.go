@@ -80,7 +80,7 @@ func TestRedisCLI(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer func() { _ = cmd.Process.Kill(); _ = cmd.Wait() }()
-		eventually(t, patience, func() error {
+		eventually(t, func() error {
 			if s := out.String(); !strings.Contains(s, "2001 ") || !strings.Contains(s, "(+1)") {
 				return fmt.Errorf("%q", s)
 			}
@@ -117,7 +117,7 @@ func TestRedisCLIMonitor(t *testing.T) {
 	}
 	defer func() { _ = cmd.Process.Kill(); _ = cmd.Wait() }()
 	c := dial(t, p)
-	eventually(t, 10*time.Second, func() error {
+	eventually(t, func() error {
 		c.do("SELECT", "3")
 		c.do("SET", "k", "a\r\n\"\x00")
 		c.do("AUTH", "secret")

@@ -61,7 +61,7 @@ func TestDiskError(t *testing.T) {
 			}
 			// It follows, though it has no disk to receive a data set on.
 			follows := fmt.Sprintf("slave 127.0.0.1 %d ", s.data[1].Port)
-			eventually(t, patience, func() error {
+			eventually(t, func() error {
 				r, err := ask(master, "ROLE")
 				if err != nil || !strings.HasPrefix(strings.Join(r.strings(), " "), follows) {
 					return fmt.Errorf("the old master says %s, %v", r.raw, err)
@@ -116,7 +116,7 @@ func TestVeto(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.awaitMaster(master)
-	eventually(t, patience, func() error { return recorded(s.sentinels[0], "done") })
+	eventually(t, func() error { return recorded(s.sentinels[0], "done") })
 }
 
 // recorded is nil if the last record of a sentinel has the words.

@@ -1,13 +1,6 @@
 package integration
 
-import (
-	"testing"
-	"time"
-)
-
-// redisRepairs bounds how long Redis Sentinel takes to make a returned master a
-// replica: it watches it for ten seconds first.
-const redisRepairs = 60 * time.Second
+import "testing"
 
 // Data servers of ours are failed over by Redis's own sentinels, and taken back.
 func TestUnderRedisSentinels(t *testing.T) {
@@ -23,6 +16,6 @@ func TestUnderRedisSentinels(t *testing.T) {
 	s.holds(s.third(old, master), "before")
 
 	old.restart()
-	eventually(t, redisRepairs, func() error { return s.followed(master) })
+	eventually(t, func() error { return s.followed(master) })
 	s.holds(old, "before")
 }

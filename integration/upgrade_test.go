@@ -49,10 +49,10 @@ func TestLongUpgradeFromFirstRelease(t *testing.T) {
 
 	u.setNoLoss("no")
 	for _, p := range u.sentinels { // an old one does not start with a line it does not know
-		eventually(t, patience, func() error { return inFile(p, "no-loss", false) })
+		eventually(t, func() error { return inFile(p, "no-loss", false) })
 	}
 	u.change(u.sentinels[0], old)
-	eventually(t, patience, func() error { // until the others have heard what it is now, asked in a way that changes nothing
+	eventually(t, func() error { // until the others have heard what it is now, asked in a way that changes nothing
 		_, err := ask(u.sentinels[1], "SENTINEL", "SET", setName, "no-loss", "no")
 		if err == nil || !strings.Contains(err.Error(), "upgrade all") {
 			return fmt.Errorf("the earlier version is not noticed: %v", err)
@@ -68,7 +68,7 @@ func TestLongUpgradeFromFirstRelease(t *testing.T) {
 		t.Fatal(err)
 	}
 	u.change(last, old)
-	eventually(t, patience, func() error { return formed(last, 3) })
+	eventually(t, func() error { return formed(last, 3) })
 	u.changeData(old)
 	u.allThere()
 	t.Logf("back after %v", time.Since(began).Round(time.Millisecond))
@@ -86,7 +86,7 @@ func TestLongUpgradeThenCluster(t *testing.T) {
 	c := startCluster(t, 3, "")
 	leads := func(shard string, node int) {
 		t.Helper()
-		eventually(t, patience, func() error {
+		eventually(t, func() error {
 			r, err := ask(u.sentinels[0], "SENTINEL", "GET-MASTER-ADDR-BY-NAME", shard)
 			if err == nil && (len(r.elems) != 2 || r.elems[1].text != strconv.Itoa(c.Nodes[node].Port)) {
 				err = fmt.Errorf("%s is at %v, not at port %d", shard, r.elems, c.Nodes[node].Port)
@@ -165,7 +165,7 @@ type upgrade struct {
 func (u *upgrade) change(p *process, bin string) {
 	u.t.Helper()
 	u.replace(p, bin)
-	eventually(u.t, patience, func() error {
+	eventually(u.t, func() error {
 		_, err := ask(p, "SENTINEL", "CKQUORUM", setName)
 		return err
 	})
@@ -191,7 +191,7 @@ func (u *upgrade) changeData(bin string) {
 func (u *upgrade) changeReplica(p *process, bin string) {
 	u.t.Helper()
 	u.replace(p, bin)
-	eventually(u.t, patience, func() error {
+	eventually(u.t, func() error {
 		r, err := ask(p, "INFO", "replication")
 		if err == nil && !strings.Contains(r.text, "master_link_status:up") {
 			err = errors.New(r.text)
@@ -248,7 +248,7 @@ func (u *upgrade) allThere() {
 // refused waits until a sentinel says why no-loss operation cannot be switched on.
 func (u *upgrade) refused(p *process, why string) {
 	u.t.Helper()
-	eventually(u.t, patience, func() error {
+	eventually(u.t, func() error {
 		r, err := ask(p, "SENTINEL", "SET", setName, "no-loss", "yes")
 		if err == nil {
 			u.t.Fatalf("SENTINEL SET no-loss yes: %q", r.text)

@@ -69,7 +69,7 @@ func TestUsersOfManual(t *testing.T) {
 			if _, err := ask(s.sentinels[0], "SENTINEL", "FAILOVER", setName); err != nil {
 				t.Fatal(err)
 			}
-			eventually(t, patience, func() error {
+			eventually(t, func() error {
 				if r := as(t, master, "admin", "ROLE"); len(r.elems) != 3 || r.elems[0].text != "master" || len(r.elems[2].elems) != 1 {
 					return fmt.Errorf("the new master: %s", r.raw)
 				}
@@ -82,7 +82,7 @@ func TestUsersOfManual(t *testing.T) {
 				t.Errorf("GET: %s", r.raw)
 			}
 			for _, p := range s.data {
-				eventually(t, patience, func() error { // a server that is told its role again hangs up
+				eventually(t, func() error { // a server that is told its role again hangs up
 					if r := as(t, p, "admin", "ACL", "LOG"); r.raw != "*0\r\n" {
 						return fmt.Errorf("refused: %s", r.raw)
 					}

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 	"testing"
-	"time"
 )
 
 // everyStart is how a server of each make is started.
@@ -50,7 +49,7 @@ func TestFilesHoldEveryKind(t *testing.T) {
 // caughtUp waits until a replica has all that its master has written.
 func caughtUp(t *testing.T, replica, master *peer) {
 	t.Helper()
-	eventually(t, 60*time.Second, func() error {
+	eventually(t, func() error {
 		if up := replica.info("replication", "master_link_status"); up != "up" {
 			return fmt.Errorf("master_link_status:%s", up)
 		}
@@ -80,7 +79,7 @@ func TestReplicasEndEqual(t *testing.T) {
 				g.send(m, 2000)
 				m.do("CONFIG", "SET", "rdb-key-save-delay", "20000") // slower than the commands are
 				r.do("REPLICAOF", "127.0.0.1", strconv.Itoa(master.Port))
-				eventually(t, 20*time.Second, func() error {
+				eventually(t, func() error {
 					if m.info("persistence", "rdb_bgsave_in_progress") == "0" {
 						return fmt.Errorf("no full synchronization")
 					}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strconv"
 	"testing"
-	"time"
 )
 
 // What clients of a writable replica let expire goes there, too, though the master knows
@@ -18,7 +17,7 @@ func TestWritableReplicaExpiresItsOwn(t *testing.T) {
 			m, r := dial(t, master), dial(t, replica)
 			m.do("DEBUG", "SET-ACTIVE-EXPIRE", "0")
 			m.do("SET", "masters", "v", "PX", "50")
-			eventually(t, 20*time.Second, func() error {
+			eventually(t, func() error {
 				if got := r.do("DBSIZE").text; got != "1" {
 					return fmt.Errorf("%s keys from the master", got)
 				}
@@ -32,7 +31,7 @@ func TestWritableReplicaExpiresItsOwn(t *testing.T) {
 			r.do("SET", "kept", "v", "PX", "50")
 			r.do("PERSIST", "kept")
 			r.do("EXEC")
-			eventually(t, 20*time.Second, func() error {
+			eventually(t, func() error {
 				size, tracked := r.do("DBSIZE").text, infoFields(r.do("INFO", "stats").text)["slave_expires_tracked_keys"]
 				if size != "3" || tracked != "1" { // masters, stays, kept
 					return fmt.Errorf("%s keys, %s tracked", size, tracked)
@@ -40,7 +39,7 @@ func TestWritableReplicaExpiresItsOwn(t *testing.T) {
 				return nil
 			})
 			r.do("REPLICAOF", "NO", "ONE")
-			eventually(t, 20*time.Second, func() error {
+			eventually(t, func() error {
 				if size := r.do("DBSIZE").text; size != "2" {
 					return fmt.Errorf("as a master: %s keys", size)
 				}
