@@ -162,9 +162,9 @@ func newcomerVotes(t *testing.T, s *set) {
 	p := s.addSentinel(vedette)
 	eventually(t, func() error {
 		for _, each := range s.sentinels {
-			raft := dial(t, each).do("INFO", "raft").text
-			if !strings.Contains(raft, "raft_voters:3\r\nraft_members:3\r\n") || !strings.Contains(raft, "raft_formed:1\r\n") {
-				return fmt.Errorf("%s says %q", each.name, raft)
+			raft, err := ask(each, "INFO", "raft")
+			if !strings.Contains(raft.text, "raft_voters:3\r\nraft_members:3\r\n") || !strings.Contains(raft.text, "raft_formed:1\r\n") {
+				return fmt.Errorf("%s says %q: %v", each.name, raft.text, err)
 			}
 		}
 		_, err := s.agreed()
