@@ -163,6 +163,9 @@ type ClusterEnd struct {
 	Name   string `json:"name"`
 	Change uint64 `json:"change"` // the one that ends
 	Nodes  []Addr `json:"nodes,omitempty"`
+	// GivesUp is for an attempt to take it over that has failed. That ends nothing if another one has
+	// succeeded: a former leader may still be trying.
+	GivesUp bool `json:"gives_up,omitempty"`
 }
 
 func (ClusterEnd) kind() string     { return "cluster-end" }
@@ -170,7 +173,7 @@ func (b ClusterEnd) master() string { return b.Name }
 
 func (b ClusterEnd) apply(a *Agreed, e Command) Result {
 	c := a.Redis(b.Name)
-	if c == nil || c.Change != b.Change || c.Ending() {
+	if c == nil || c.Change != b.Change || c.Ending() || b.GivesUp && c.Given > 0 {
 		return Result{Reason: Outdated}
 	}
 	c.Change++

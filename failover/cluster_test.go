@@ -34,6 +34,7 @@ func TestApplyCluster(t *testing.T) {
 	if names := l.Names(); !reflect.DeepEqual(names, []string{"m/1", "m/2"}) {
 		t.Fatalf("the shards are %v", names)
 	}
+	want(t, "a former leader gives up", l.do(ClusterEnd{Name: "m", Change: 3, GivesUp: true}), Outdated)
 	epoch("m/1", 1)
 	epoch("m/2", 2)
 	want(t, "remove a shard", l.do(Remove{Name: "m/1"}), BadValue)
@@ -59,4 +60,5 @@ func TestApplyCluster(t *testing.T) {
 	want(t, "freed", l.do(ClusterFreed{Name: "m", Change: 4, Nodes: []Addr{addr1, addr2}}), "")
 	want(t, "the last is freed", l.do(ClusterFreed{Name: "m", Change: 4, Nodes: []Addr{addr3}}), "")
 	want(t, "begin again", l.do(ClusterBegin{Name: "m", Change: 5}), "")
+	want(t, "give up before the map", l.do(ClusterEnd{Name: "m", Change: 5, GivesUp: true}), "")
 }

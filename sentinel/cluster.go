@@ -172,7 +172,7 @@ func (c *cluster) takeOver(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return errors.Join(err, c.propose(ctx, failover.ClusterEnd{Name: c.Name, Change: c.Change, Nodes: p.asked}))
+	return errors.Join(err, c.propose(ctx, failover.ClusterEnd{Name: c.Name, Change: c.Change, Nodes: p.asked, GivesUp: true}))
 }
 
 // promises are what masters said of the slots when they had promised to obey.
