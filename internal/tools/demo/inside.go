@@ -1,6 +1,7 @@
 package demo
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -73,16 +74,20 @@ func (d *demo) switchNoLossOn(ctx context.Context) error {
 	access.Patience = settleLimit
 	set := admin.Open(access)
 	defer set.Close()
-	if _, err := set.Any(ctx, "SENTINEL", "SET", masterName, "no-loss", "yes"); err != nil && !strings.Contains(err.Error(), "NOTYET") {
-		return err
-	}
-	for began := time.Now(); ; {
+	var refusal error
+	for began, agreed := time.Now(), false; ; {
+		if !agreed { // it is asked again while the sentinels elect a leader
+			_, refusal = set.Any(ctx, "SENTINEL", "SET", masterName, "no-loss", "yes")
+			if agreed = refusal == nil || strings.Contains(refusal.Error(), "NOTYET"); !agreed && !strings.Contains(refusal.Error(), "NOQUORUM") {
+				return refusal
+			}
+		}
 		m, err := set.Any(ctx, "SENTINEL", "MASTER", masterName)
 		if state, _ := m.Lookup("no-loss-state"); err == nil && state.Text() == "safe" {
 			return nil
 		}
 		if err == nil && time.Since(began) > settleLimit {
-			err = errors.New("the set is not safe yet")
+			err = cmp.Or(refusal, errors.New("the set is not safe yet"))
 		}
 		if err != nil {
 			return err
