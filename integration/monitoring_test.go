@@ -203,7 +203,7 @@ func startPrometheus(t *testing.T, m monitored) (firing func(names ...string) er
 	// What lasts for minutes there shows at once here.
 	rules = regexp.MustCompile(`(?m)^ +for: .*\n`).ReplaceAll(rules, nil)
 	config := fmt.Sprintf(`
-global: {scrape_interval: 300ms, scrape_timeout: 300ms, evaluation_interval: 300ms}
+global: {scrape_interval: 2s, scrape_timeout: 2s, evaluation_interval: 1s}
 rule_files: [%s/rules.yml]
 scrape_configs:
 - {job_name: vedette-sentinel, static_configs: [{targets: ["127.0.0.1:%d"]}]}
