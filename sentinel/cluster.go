@@ -48,13 +48,13 @@ func (lp *loop) tendCluster(a failover.TendCluster) {
 	lp.tending[a.Name] = lp.s.background(lp.ctx, func(ctx context.Context) {
 		c := &cluster{a, lp.s}
 		err := c.tend(ctx)
-		if err != nil && ctx.Err() == nil {
-			lp.s.log.Warn().Err(err).Str("cluster", a.Name).Msg("a Redis Cluster is not led by the sentinels yet, or not free of them")
-		}
 		_ = lp.s.do(ctx, func(lp *loop) {
 			delete(lp.tending, a.Name)
 			switch {
 			case err != nil:
+				if lp.notLed[a.Name] != err.Error() && ctx.Err() == nil { // it is tried every second
+					lp.s.log.Warn().Err(err).Str("cluster", a.Name).Msg("a Redis Cluster is not led by the sentinels yet, or not free of them")
+				}
 				lp.notLed[a.Name] = err.Error()
 			case a.Stage == failover.ClusterBegun || lp.m.Agreed().Master(a.Name) == nil: // else it is tried again, and was in vain
 				delete(lp.notLed, a.Name)
