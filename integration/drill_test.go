@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -20,12 +21,36 @@ type drill struct {
 	t    *testing.T
 	cmd  *exec.Cmd
 	out  *lockedBuffer
-	file string // of the report
+	file string        // of the report
+	done chan struct{} // closed when it has ended
 }
 
-func (s *set) startDrill(scenario string, args ...string) *drill {
+// drillLine is a line of the timeline, which begins with its time.
+var drillLine = regexp.MustCompile(`(?m)^ +[-+]?[\d.]+ m?s  `)
+
+// startDrill returns when a drill has begun. It refuses to while a server does not answer in time or
+// a sentinel is in TILT, as happens on a busy machine.
+func (s *set) startDrill(scenario string, args ...string) (d *drill) {
 	s.t.Helper()
-	d := &drill{t: s.t, out: &lockedBuffer{}, file: filepath.Join(s.t.TempDir(), "report.json")}
+	eventually(s.t, func() error {
+		const notBegun = 2
+		if d == nil || d.ended() && d.cmd.ProcessState.ExitCode() == notBegun {
+			refused := d
+			if d = s.launchDrill(scenario, args); refused != nil {
+				s.t.Logf("the drill did not begin:\n%s", refused.out)
+			}
+		}
+		if !drillLine.MatchString(d.out.String()) {
+			return fmt.Errorf("the drill has not begun:\n%s", d.out)
+		}
+		return nil
+	})
+	return d
+}
+
+func (s *set) launchDrill(scenario string, args []string) *drill {
+	s.t.Helper()
+	d := &drill{t: s.t, out: &lockedBuffer{}, file: filepath.Join(s.t.TempDir(), "report.json"), done: make(chan struct{})}
 	// One sentinel is enough, also if it is the one that ends.
 	d.cmd = exec.Command(vedette, append([]string{"drill", "run", scenario, "--yes", "--sentinel", s.sentinels[0].Addr(),
 		"--output", d.file, "--max-outage", patience.String()}, args...)...)
@@ -34,7 +59,30 @@ func (s *set) startDrill(scenario string, args ...string) *drill {
 	if err := d.cmd.Start(); err != nil {
 		s.t.Fatal(err)
 	}
+	go func() {
+		defer close(d.done)
+		_ = d.cmd.Wait()
+	}()
 	return d
+}
+
+func (d *drill) ended() bool {
+	select {
+	case <-d.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// awaitEndOf waits until the drill has ended a server, which closes gone.
+func (d *drill) awaitEndOf(gone <-chan struct{}) {
+	d.t.Helper()
+	select {
+	case <-gone:
+	case <-d.done:
+		d.t.Fatalf("the drill has ended, and the server has not:\n%s", d.out)
+	}
 }
 
 // drillReport is what the tests read of a report.
@@ -55,7 +103,7 @@ type drillReport struct {
 // end waits for the end of a drill, and reads its report.
 func (d *drill) end(status int) (r drillReport) {
 	d.t.Helper()
-	_ = d.cmd.Wait()
+	<-d.done
 	if got := d.cmd.ProcessState.ExitCode(); got != status {
 		d.t.Fatalf("exit status %d, want %d:\n%s", got, status, d.out)
 	}
@@ -108,7 +156,7 @@ func TestDrill(t *testing.T) {
 		t.Fatal(err)
 	}
 	d = s.startDrill("kill-master", "--restarts")
-	<-old.Done()
+	d.awaitEndOf(old.Done())
 	s.awaitMaster(old)
 	old.restart() // as a service manager would
 	r := d.end(0)
@@ -170,7 +218,7 @@ func TestLongDrillOfShard(t *testing.T) {
 		t.Errorf("%v became %v: %+v\n%s", before, after, r, d.out)
 	}
 	d = s.startDrill("kill-master", "--restarts", "--master", setName+"/1")
-	<-c.Nodes[0].Done()
+	d.awaitEndOf(c.Nodes[0].Done())
 	awaitShards(t, s.sentinels[0], addr(3), addr(1), addr(2))
 	if err := c.Nodes[0].Start(); err != nil { // as a service manager would
 		t.Fatal(err)
