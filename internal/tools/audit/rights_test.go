@@ -40,8 +40,10 @@ func TestServerThatFallsSilent(t *testing.T) {
 	replica := parsed(t, "redis.conf", "port 0\nreplicaof 127.0.0.1 6379\n")
 	sentinel := file(parsed(t, "sentinel.conf", "sentinel monitor m 127.0.0.1 6379 2\n"))
 	for who, check := range map[string]func(Live) []Finding{
-		"replica":  func(l Live) []Finding { return l.Server(context.Background(), replica) },
-		"sentinel": func(l Live) []Finding { return l.master(context.Background(), sentinel, sentinel.sentinels("monitor")[0]) },
+		"replica": func(l Live) []Finding { return l.Server(context.Background(), replica) },
+		"sentinel": func(l Live) []Finding {
+			return l.master(context.Background(), sentinel, sentinel.sentinels("monitor")[0])
+		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			for answers, silent := 0, true; silent; answers++ {
