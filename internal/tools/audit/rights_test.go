@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,7 +16,7 @@ import (
 )
 
 // fallsSilent dials a server that allows everything, and gives only that many answers.
-func fallsSilent(answers int, silent *bool) client.DialFunc {
+func fallsSilent(answers int, silent *atomic.Bool) client.DialFunc {
 	return func(context.Context, string, string) (net.Conn, error) {
 		ours, theirs := net.Pipe()
 		go func() {
@@ -27,7 +28,7 @@ func fallsSilent(answers int, silent *bool) client.DialFunc {
 				if left > 0 {
 					_, _ = io.WriteString(theirs, "+QUEUED\r\n")
 				} else {
-					*silent = true
+					silent.Store(true)
 				}
 			}
 		}()
@@ -47,9 +48,10 @@ func TestServerThatFallsSilent(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			for answers, silent := 0, true; silent; answers++ {
-				silent = false
-				findings := check(Live{Dial: fallsSilent(answers, &silent), Patience: time.Second})
+				var fell atomic.Bool
+				findings := check(Live{Dial: fallsSilent(answers, &fell), Patience: time.Second})
 				synctest.Wait()
+				silent = fell.Load()
 				said := slices.ContainsFunc(findings, func(f Finding) bool {
 					return f.Grade == Fault && strings.HasSuffix(f.Text, "no answer in time")
 				})
