@@ -240,8 +240,9 @@ func TestLongCutOff(t *testing.T) {
 	t.Parallel()
 	x := newIsles(t, 3)
 	x.watched(2)
-	x.status(2, "vedette status", 0, "HEALTHY", x.addr(2)+":6379  in sync", x.addr(3)+":6379  in sync") // it is healthy with one replica, too
-	for _, host := range []int{3, 1} {                                                                  // a replica's machine, then the master's
+	// It is healthy with one replica, too: both must be known before the cut.
+	x.status(2, "vedette status", 0, "HEALTHY", x.addr(2)+":6379  in sync", x.addr(3)+":6379  in sync")
+	for _, host := range []int{3, 1} { // a replica's machine, then the master's
 		x.cut(host)
 		out := x.status(host, "vedette status", 3, "CUT OFF: 1 problem ", "This sentinel ("+x.sentinel(host)+")")
 		if strings.Contains(out, "takeover") {
