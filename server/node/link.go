@@ -121,6 +121,9 @@ func (b *busLink) packet(bytes []byte) {
 
 // send queues a packet. The bytes may be shared with other links.
 func (b *busLink) send(packet []byte, message bool) {
+	if b.closed { // by an earlier packet of the same decision
+		return
+	}
 	if message {
 		b.messages = append(b.messages, packet)
 	} else {

@@ -42,3 +42,12 @@ func TestLinksShowWhatWaits(t *testing.T) {
 		t.Errorf("Unsent = %d", got)
 	}
 }
+
+// A link may be closed while more packets for it are on their way. Nothing would ever take them off the count.
+func TestClosedLinkTakesNothing(t *testing.T) {
+	n := &Node{cfg: config.New()}
+	b := &busLink{node: n, closed: true}
+	if b.send(make([]byte, 1234), false); n.Unsent() != 0 {
+		t.Errorf("Unsent = %d", n.Unsent())
+	}
+}
