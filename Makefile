@@ -8,11 +8,10 @@ LDFLAGS  = -s -w
 # everything would be compiled once more, and, like the program, without cgo.
 ONE_BUILD = CGO_ENABLED=0 $(GO) test -pgo=off -vet=off -count=1
 
-# The race detector needs a build of its own. It does without the processes and clusters of
-# integration, which it makes ten times slower, and of sentinel, whose thousands of goroutines
-# crash it now and then (CHECK failed in tsan_rtl.cpp): that is for `make nightly`.
-CLUSTER_TESTS = ./sentinel/...
-RACE_TESTS    = $(shell $(GO) list ./... | grep -v -e /integration -e /sentinel)
+# The race detector needs a build of its own. It does without the processes of integration, which it
+# makes ten times slower. Each package has one processor: in a bubble of testing/synctest, two timers
+# that fire at once on two threads crash the detector itself (https://go.dev/issue/78156).
+RACE_TESTS = -race -cpu 1 $(shell $(GO) list ./... | grep -v /integration)
 
 .PHONY: build demo test test-long test-crash test-again nightly check vulncheck contents bench bench-sentinel profile fuzz image install deb release clean help
 
@@ -30,7 +29,7 @@ test: ## run the tests: minutes. What needs a program that is missing is left ou
 # What one stage finds does not keep the next from running.
 test-long: build ## run what is long by nature: race detector, more seeds, crashes, upgrades, staged troubles
 	@failed=; try() { echo "$$1:"; name=$$1; shift; "$$@" || failed="$$failed, $$name"; }; \
-	try 'race detector' $(GO) test -race -pgo=off -vet=off -timeout 15m $(RACE_TESTS); \
+	try 'race detector' $(GO) test -pgo=off -vet=off -timeout 15m $(RACE_TESTS); \
 	try 'mistakes that must be found' env $(ONE_BUILD) -tags mistakes -run Mistakes ./replication ./failover ./sentinel ./server/cluster; \
 	try 'processes' env $(ONE_BUILD) -timeout 20m ./integration -run '^Test(Long|Random|KilledAtAnyInstant)' \
 	  -args -long -binary $(CURDIR)/vedette -random.commands 100000 -crashes 50; \
@@ -54,8 +53,7 @@ test-crash: ## kill a data server CRASHES=300 times at random instants while it 
 
 SEEDS ?= 10000
 FROM  ?= 1
-nightly: ## sentinels under the race detector; the simulator lives through SEEDS=10000 schedules of faults
-	$(GO) test -race -timeout 15m $(CLUSTER_TESTS)
+nightly: ## the simulator lives through SEEDS=10000 schedules of faults
 	$(GO) test -c -o bin/sim.test ./integration/sim
 	cd integration/sim && ../../bin/sim.test -test.run '^Test(Seeds|Members|Pods|NoLossSeeds|ShardSeeds)$$' -test.timeout 24h -seeds $(SEEDS) -noloss-seeds $(SEEDS) -shard-seeds $(SEEDS) -pod-seeds $(SEEDS) -from $(FROM) -report 1m
 	$(GO) test -tags mistakes -run Mistakes ./integration/sim
