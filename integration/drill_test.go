@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -18,61 +17,44 @@ import (
 
 // drill is `vedette drill run` on a set.
 type drill struct {
-	t    *testing.T
-	cmd  *exec.Cmd
-	out  *lockedBuffer
-	file string        // of the report
-	done chan struct{} // closed when it has ended
+	*process
+	file string // of the report
 }
 
 // drillLine is a line of the timeline, which begins with its time.
 var drillLine = regexp.MustCompile(`(?m)^ +[-+]?[\d.]+ m?s  `)
 
-// startDrill returns when a drill has begun. It refuses to while a server does not answer in time or
-// a sentinel is in TILT, as happens on a busy machine.
-func (s *set) startDrill(scenario string, args ...string) (d *drill) {
+func (d *drill) begun() bool { return drillLine.MatchString(d.out.String()) }
+
+// refused reports that the drill has ended, and says that it has touched nothing.
+func (d *drill) refused() bool { return d.ended() && d.State().ExitCode() == 2 }
+
+// drill starts one. It asks one sentinel: that is enough, also if it is the one that ends.
+func (s *set) drill(scenario string, args ...string) *drill {
 	s.t.Helper()
-	eventually(s.t, func() error {
-		const notBegun = 2
-		if d == nil || d.ended() && d.cmd.ProcessState.ExitCode() == notBegun {
-			refused := d
-			if d = s.launchDrill(scenario, args); refused != nil {
-				s.t.Logf("the drill did not begin:\n%s", refused.out)
-			}
+	dir := s.t.TempDir()
+	d := &drill{file: filepath.Join(dir, "report.json")}
+	d.process = launch(s.t, vedette, 0, dir, append([]string{"drill", "run", scenario, "--yes", "--sentinel", s.sentinels[0].Addr(),
+		"--output", d.file, "--max-outage", patience.String()}, args...)...)
+	d.name = "the drill " + scenario
+	return d
+}
+
+// begin returns when the drill has begun. It refuses to while a server does not answer in time or
+// a sentinel is in TILT, as happens on a busy machine: then it is started again.
+func (d *drill) begin() *drill {
+	d.t.Helper()
+	eventually(d.t, func() error {
+		if d.begun() {
+			return nil
 		}
-		if !drillLine.MatchString(d.out.String()) {
-			return fmt.Errorf("the drill has not begun:\n%s", d.out)
+		said := d.out.String()
+		if d.refused() {
+			d.start()
 		}
-		return nil
+		return fmt.Errorf("the drill has not begun:\n%s", said)
 	})
 	return d
-}
-
-func (s *set) launchDrill(scenario string, args []string) *drill {
-	s.t.Helper()
-	d := &drill{t: s.t, out: &lockedBuffer{}, file: filepath.Join(s.t.TempDir(), "report.json"), done: make(chan struct{})}
-	// One sentinel is enough, also if it is the one that ends.
-	d.cmd = exec.Command(vedette, append([]string{"drill", "run", scenario, "--yes", "--sentinel", s.sentinels[0].Addr(),
-		"--output", d.file, "--max-outage", patience.String()}, args...)...)
-	d.cmd.Stdout, d.cmd.Stderr = d.out, d.out
-	d.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := d.cmd.Start(); err != nil {
-		s.t.Fatal(err)
-	}
-	go func() {
-		defer close(d.done)
-		_ = d.cmd.Wait()
-	}()
-	return d
-}
-
-func (d *drill) ended() bool {
-	select {
-	case <-d.done:
-		return true
-	default:
-		return false
-	}
 }
 
 // awaitEndOf waits until the drill has ended a server, which closes gone.
@@ -80,8 +62,8 @@ func (d *drill) awaitEndOf(gone <-chan struct{}) {
 	d.t.Helper()
 	select {
 	case <-gone:
-	case <-d.done:
-		d.t.Fatalf("the drill has ended, and the server has not:\n%s", d.out)
+	case <-d.Done():
+		d.t.Fatal("the drill has ended, and the server has not")
 	}
 }
 
@@ -103,16 +85,16 @@ type drillReport struct {
 // end waits for the end of a drill, and reads its report.
 func (d *drill) end(status int) (r drillReport) {
 	d.t.Helper()
-	<-d.done
-	if got := d.cmd.ProcessState.ExitCode(); got != status {
-		d.t.Fatalf("exit status %d, want %d:\n%s", got, status, d.out)
+	<-d.Done()
+	if got := d.State().ExitCode(); got != status {
+		d.t.Fatalf("exit status %d, want %d", got, status)
 	}
 	text, err := os.ReadFile(d.file)
 	if err == nil {
 		err = json.Unmarshal(text, &r)
 	}
 	if err != nil || len(r.Rounds) != 1 || r.Rounds[0].Writes.Checked == 0 || r.Rounds[0].Writes.Lost > 0 {
-		d.t.Fatalf("%v, %+v\n%s", err, r, d.out)
+		d.t.Fatalf("%v, %+v", err, r)
 	}
 	return r
 }
@@ -122,24 +104,30 @@ func (s *set) keysLeft(master *process) string {
 	return strings.TrimSpace(dial(s.t, master).do("KEYS", "vedette:drill:*").raw)
 }
 
-// A drill on sentinels of ours that is interrupted puts things back at once; one that may go on
-// takes the set through the death of its master and its return.
+// A drill does not begin while failovers are paused. One that is interrupted puts things back at once;
+// one that may go on takes the set through the death of its master and its return.
 func TestDrill(t *testing.T) {
 	t.Parallel()
 	s := newSet(t, vedette, vedette, vedette)
 	s.addSentinels(vedette, 3)
 	old := s.data[0]
 
-	d := s.startDrill("freeze-master", "--exec-fault", fmt.Sprint("kill -STOP ", old.PID()), "--exec-heal", fmt.Sprint("kill -CONT ", old.PID()))
+	s.tell(0, "PAUSE", setName)
+	d := s.drill("freeze-master", "--exec-fault", fmt.Sprint("kill -STOP ", old.PID()), "--exec-heal", fmt.Sprint("kill -CONT ", old.PID()))
+	if <-d.Done(); !d.refused() || d.begun() {
+		t.Fatal("the drill did not refuse, though failovers are paused")
+	}
+	s.tell(0, "RESUME", setName)
+	d.begin()
 	eventually(t, func() error {
 		if !strings.Contains(d.out.String(), "is hit by --exec-fault\n") {
 			return fmt.Errorf("no fault yet: %s", d.out)
 		}
 		return nil
 	})
-	_ = d.cmd.Process.Signal(os.Interrupt)
+	d.signal(syscall.SIGINT)
 	if r := d.end(130); r.Passed || r.Interrupted == "" || len(r.Problems) != 1 {
-		t.Errorf("interrupted: %+v\n%s", r, d.out)
+		t.Errorf("interrupted: %+v", r)
 	}
 	kept := 0
 	for _, p := range s.sentinels {
@@ -147,7 +135,7 @@ func TestDrill(t *testing.T) {
 		kept += len(reports)
 	}
 	if kept == 0 {
-		t.Errorf("no sentinel keeps the report:\n%s", d.out)
+		t.Error("no sentinel keeps the report")
 	}
 	s.awaitSettled()
 
@@ -155,14 +143,14 @@ func TestDrill(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d = s.startDrill("kill-master", "--restarts")
+	d = s.drill("kill-master", "--restarts").begin()
 	d.awaitEndOf(old.Done())
 	s.awaitMaster(old)
 	old.restart() // as a service manager would
 	r := d.end(0)
 	now, err := s.agreed()
 	if err != nil || !r.Passed || r.Rounds[0].Old != old.Addr() || r.Rounds[0].New != now.Addr() {
-		t.Fatalf("%v, %+v\n%s", err, r, d.out)
+		t.Fatalf("%v, %+v", err, r)
 	}
 	if left := s.keysLeft(now); left != "*0" {
 		t.Errorf("keys are left: %q", left)
@@ -175,10 +163,10 @@ func TestDrillOnRedis(t *testing.T) {
 	t.Parallel()
 	s := newSet(t, redis, redis)
 	s.addSentinels(redis, 3)
-	d := s.startDrill("switchover")
+	d := s.drill("switchover").begin()
 	r := d.end(0)
 	if !r.Passed || r.Rounds[0].Old != s.data[0].Addr() || r.Rounds[0].New != s.data[1].Addr() || strings.Contains(d.out.String(), "dashboard") {
-		t.Errorf("%+v\n%s", r, d.out)
+		t.Errorf("%+v", r)
 	}
 }
 
@@ -212,21 +200,21 @@ func TestLongDrillOfShard(t *testing.T) {
 		return all
 	}
 	before := slots()
-	d := s.startDrill("move-slots", "--master", setName+"/2")
+	d := s.drill("move-slots", "--master", setName+"/2").begin()
 	r := d.end(0)
 	if after := slots(); !r.Passed || r.Rounds[0].New != addr(1) || !slices.Equal(before, after) || !strings.Contains(d.out.String(), "writes again") {
-		t.Errorf("%v became %v: %+v\n%s", before, after, r, d.out)
+		t.Errorf("%v became %v: %+v", before, after, r)
 	}
-	d = s.startDrill("kill-master", "--restarts", "--master", setName+"/1")
+	d = s.drill("kill-master", "--restarts", "--master", setName+"/1").begin()
 	d.awaitEndOf(c.Nodes[0].Done())
 	awaitShards(t, s.sentinels[0], addr(3), addr(1), addr(2))
 	if err := c.Nodes[0].Start(); err != nil { // as a service manager would
 		t.Fatal(err)
 	}
 	if r := d.end(0); !r.Passed || r.Rounds[0].Old != addr(0) || r.Rounds[0].New != addr(3) {
-		t.Errorf("%+v\n%s", r, d.out)
+		t.Errorf("%+v", r)
 	}
-	if r := s.startDrill("freeze-master", "--master", setName+"/2").end(0); !r.Passed || r.Rounds[0].New != addr(4) {
+	if r := s.drill("freeze-master", "--master", setName+"/2").begin().end(0); !r.Passed || r.Rounds[0].New != addr(4) {
 		t.Errorf("%+v", r)
 	}
 	for i := 2; i <= 4; i++ {
