@@ -4,6 +4,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+	"time"
 )
 
 // A module that is written in Go, as docs/modules.md says.
@@ -20,7 +21,8 @@ func TestLongModuleInGo(t *testing.T) {
 	}
 	c := dial(t, startVedette(t, "--enable-module-command", "yes"))
 	c.send("MODULE", "LOAD", file)
-	if loaded, err := readReply(c.br); err != nil || loaded.text != "OK" { // without a limit: it compiles for seconds of processor time
+	_ = c.c.SetReadDeadline(time.Now().Add(5 * patience)) // it compiles for seconds of processor time
+	if loaded, err := readReply(c.br); err != nil || loaded.text != "OK" {
 		t.Fatalf("MODULE LOAD: %q, %v", loaded.raw, err)
 	}
 	for _, step := range [][]string{
