@@ -74,31 +74,29 @@ func (d *demo) switchNoLossOn(ctx context.Context) error {
 	access.Patience = settleLimit
 	set := admin.Open(access)
 	defer set.Close()
-	var refusal error
-	for began, agreed := time.Now(), false; ; {
-		if !agreed { // it is asked again while the sentinels elect a leader
-			_, refusal = set.Any(ctx, "SENTINEL", "SET", masterName, "no-loss", "yes")
-			if agreed = refusal == nil || strings.Contains(refusal.Error(), "NOTYET"); !agreed && !strings.Contains(refusal.Error(), "NOQUORUM") {
-				return refusal
-			}
+	var answer error
+	if err := until(ctx, "a leader among the sentinels", func() error {
+		if _, answer = set.Any(ctx, "SENTINEL", "SET", masterName, "no-loss", "yes"); says(answer, "NOQUORUM") {
+			return answer
 		}
-		m, err := set.Any(ctx, "SENTINEL", "MASTER", masterName)
-		if state, _ := m.Lookup("no-loss-state"); err == nil && state.Text() == "safe" {
-			return nil
-		}
-		if err == nil && time.Since(began) > settleLimit {
-			err = cmp.Or(refusal, errors.New("the set is not safe yet"))
-		}
-		if err != nil {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-time.After(untilPause):
-		}
+		return nil
+	}); err != nil {
+		return err
 	}
+	if answer != nil && !says(answer, "NOTYET") {
+		return answer
+	}
+	return until(ctx, "no-loss operation", func() error {
+		m, err := set.Any(ctx, "SENTINEL", "MASTER", masterName)
+		if state, _ := m.Lookup("no-loss-state"); err == nil && state.Text() != "safe" {
+			return cmp.Or(answer, errors.New("the set is not safe yet"))
+		}
+		return err
+	})
 }
+
+// says reports whether err is a refusal with that word.
+func says(err error, word string) bool { return err != nil && strings.Contains(err.Error(), word) }
 
 // partitionLines is the comparison at the end.
 func partitionLines(ps []partition, p screen.Painter) []string {
