@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -316,4 +317,43 @@ func TestMasterDiesWhileClusterIsTakenOver(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+// With a single shard, no master is left to tell the replica of the sentinels. The master is started
+// again, as docs/cluster.md says: it serves, and from then on it is replaced like any other.
+func TestOnlyMasterDiesWhileClusterIsTakenOver(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1, "", "--cluster-node-timeout", "60000", "--appendonly", "yes", "--appendfsync", "always")
+	master, replica := c.Nodes[0], c.Nodes[1].Addr()
+	serves := func(addr string) error {
+		if r, err := askAt(addr, "GET", "k"); err != nil || r.text != "kept" {
+			return fmt.Errorf("GET: %q, %v", r.raw, err)
+		}
+		return nil
+	}
+	mustAsk(t, master.Addr(), "ACL", "SETUSER", "default", "-cluster|lead") // until it restarts
+	mustAsk(t, master.Addr(), "SET", "k", "kept")
+	awaitReplica(t, master.Addr())
+	sentinels := sentinelsOver(t, master.Port)
+	awaitShards(t, sentinels[0], master.Addr())
+	master.Kill()
+	eventually(t, func() error {
+		if m, err := askMap(sentinels[0], "SENTINEL", "MASTER", setName+"/1"); err != nil || !strings.Contains(m["flags"], "o_down") {
+			return fmt.Errorf("%v, %v", m["flags"], err)
+		}
+		return nil
+	})
+	if err := master.Start(); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, func() error {
+		if authorityOf(replica, "cluster_sentinels") == "" {
+			return errors.New("the replica obeys nobody")
+		}
+		return serves(master.Addr())
+	})
+	awaitReplica(t, master.Addr())
+	master.Kill()
+	awaitShards(t, sentinels[0], replica)
+	eventually(t, func() error { return serves(replica) })
 }
