@@ -320,10 +320,10 @@ func TestMasterDiesWhileClusterIsTakenOver(t *testing.T) {
 }
 
 // With a single shard, no master is left to tell the replica of the sentinels. The master is started
-// again, as docs/cluster.md says: it serves, and from then on it is replaced like any other.
+// again with the replica's data, as docs/cluster.md says: it serves, and is then replaced like any other.
 func TestOnlyMasterDiesWhileClusterIsTakenOver(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 1, "", "--cluster-node-timeout", "60000", "--appendonly", "yes", "--appendfsync", "always")
+	c := startCluster(t, 1, "", "--cluster-node-timeout", "60000")
 	master, replica := c.Nodes[0], c.Nodes[1].Addr()
 	serves := func(addr string) error {
 		if r, err := askAt(addr, "GET", "k"); err != nil || r.text != "kept" {
@@ -343,6 +343,10 @@ func TestOnlyMasterDiesWhileClusterIsTakenOver(t *testing.T) {
 		}
 		return nil
 	})
+	mustAsk(t, replica, "SAVE")
+	if err := os.Rename(filepath.Join(c.Nodes[1].Dir, "dump.rdb"), filepath.Join(master.Dir, "dump.rdb")); err != nil {
+		t.Fatal(err)
+	}
 	if err := master.Start(); err != nil {
 		t.Fatal(err)
 	}
