@@ -6,6 +6,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -360,4 +362,37 @@ func TestOnlyMasterDiesWhileClusterIsTakenOver(t *testing.T) {
 	master.Kill()
 	awaitShards(t, sentinels[0], replica)
 	eventually(t, func() error { return serves(replica) })
+}
+
+// A master with an open slot refuses to obey. The sentinels try again, say why once, and lead
+// when the slot is closed.
+func TestClusterWithOpenSlotIsLedLater(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 2, "", "--cluster-node-timeout", "60000")
+	first, second := c.Nodes[0].Addr(), c.Nodes[1].Addr()
+	id, err := askAt(second, "CLUSTER", "MYID")
+	if err != nil {
+		t.Fatal(err)
+	}
+	mustAsk(t, first, "CLUSTER", "SETSLOT", "0", "MIGRATING", id.text)
+	sentinels := sentinelsOver(t, c.Nodes[0].Port)
+	refusals := regexp.MustCompile(`cmdstat_cluster\|obey:.*failed_calls=([2-9]|\d\d)`)
+	eventually(t, func() error {
+		if r, err := askAt(first, "INFO", "commandstats"); err != nil || !refusals.MatchString(r.text) {
+			return fmt.Errorf("no second refusal: %q, %v", r.text, err)
+		}
+		return nil
+	})
+	mustAsk(t, first, "CLUSTER", "SETSLOT", "0", "STABLE")
+	awaitShards(t, sentinels[0], first, second)
+	var reasons []string
+	for _, p := range sentinels {
+		said := regexp.MustCompile(`is not led by the sentinels yet.*`).FindAllString(p.out.String(), -1)
+		if reasons = append(reasons, said...); len(slices.Compact(slices.Clone(said))) < len(said) {
+			t.Errorf("%s repeats itself: %q", p.name, said)
+		}
+	}
+	if !strings.Contains(strings.Join(reasons, "\n"), "Slots are open") {
+		t.Errorf("nobody says why: %q", reasons)
+	}
 }
