@@ -45,6 +45,36 @@ func TestCutOffMasterIsSilent(t *testing.T) {
 	})
 }
 
+// A master is cut off together with a sentinel. Another one answers writes within down-after and half
+// a second, also if a Raft leader has to be elected first.
+func TestNoLossOutageOfAPartition(t *testing.T) {
+	for _, tt := range []struct {
+		with    string
+		stopped bool
+	}{{"followers", false}, {"l", false}, {"l", true}} {
+		inCluster(t, 1, func(c *cluster) {
+			way{noLoss: true}.prepare(c)
+			time.Sleep(quiet)
+			sentinel, _, _ := strings.Cut(c.called(tt.with), ",")
+			cut := time.Now()
+			if tt.stopped {
+				c.do("pause n1")
+			}
+			c.do("part n1 " + sentinel)
+			c.await(10*time.Second, "write", func() string {
+				for _, n := range c.nodes[1:] {
+					if _, err := c.ask.do(context.Background(), n.addr(), "INCR", "probe"); err == nil {
+						return ""
+					}
+				}
+				return "none was answered"
+			})
+			c.within(1500*time.Millisecond, fmt.Sprintf("%+v: a write was answered", tt), cut)
+			c.calm()
+		})
+	}
+}
+
 // liveWithoutLoss lives through faults with no-loss operation on and returns what clients saw.
 func liveWithoutLoss(t *testing.T, n uint64, faults []fault) *history {
 	h := &history{}
