@@ -4,7 +4,9 @@ import (
 	"errors"
 	"net"
 	"os"
+	"runtime"
 	"runtime/pprof"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -170,19 +172,28 @@ func TestNothingIsLeft(t *testing.T) {
 		}
 		ln.Close()
 	}
-	var stacks strings.Builder
-	if err := pprof.Lookup("goroutine").WriteTo(&stacks, 1); err != nil {
-		t.Fatal(err)
-	}
-	for _, stack := range strings.Split(stacks.String(), "\n\n") {
-		ours := strings.Contains(stack, "vedette-ha/vedette/") || strings.Contains(stack, "hashicorp/raft")
-		if ours && !strings.Contains(stack, t.Name()) {
-			t.Errorf("a goroutine is left:\n%s", stack)
+	// A goroutine that was told to end may not have had the processor yet: Raft's transport waits for none.
+	for began := time.Now(); len(goroutines(t)) > 0; runtime.Gosched() {
+		if time.Since(began) > time.Minute {
+			t.Fatalf("goroutines are left:\n%s", strings.Join(goroutines(t), "\n\n"))
 		}
 	}
 	if now := openFiles(t); len(now) > len(files) {
 		t.Errorf("open files: %v, before: %v", now, files)
 	}
+}
+
+// goroutines are the stacks of those that Vedette has started.
+func goroutines(t *testing.T) []string {
+	t.Helper()
+	var stacks strings.Builder
+	if err := pprof.Lookup("goroutine").WriteTo(&stacks, 1); err != nil {
+		t.Fatal(err)
+	}
+	return slices.DeleteFunc(strings.Split(stacks.String(), "\n\n"), func(stack string) bool {
+		ours := strings.Contains(stack, "vedette-ha/vedette/") || strings.Contains(stack, "hashicorp/raft")
+		return !ours || strings.Contains(stack, t.Name())
+	})
 }
 
 // openFiles are the names of what this process has open, where the system tells.

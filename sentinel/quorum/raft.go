@@ -188,10 +188,10 @@ func raftConfig(id string, logger hclog.Logger) *raft.Config {
 	return c
 }
 
-// close stops the server and returns when all its goroutines have ended. What was
-// asked of it before is answered first: the library forgets some of its futures
-// when it is shut down, and a caller that waits for one waits for ever. Without a
-// majority that takes as long as the leader's lease.
+// close stops the server and returns when its goroutines have ended, but for those of the
+// library's transport, which end a moment later. What was asked of it before is answered
+// first: the library forgets some of its futures when it is shut down, and a caller that
+// waits for one waits for ever. Without a majority that takes as long as the leader's lease.
 func (n *raftNode) close() error {
 	n.mu.Lock()
 	n.closing = true
