@@ -52,6 +52,7 @@ func holdPort(t *testing.T) int {
 
 func clusterTwins(t *testing.T, proto string, silent int, alone bool) *twins {
 	w := newTwins(t, nil, nil, proto)
+	var hidden []string
 	for i, start := range []func(*testing.T, ...string) *process{startVedette, startRedis} {
 		bus, file := freePort(t), filepath.Join(t.TempDir(), "nodes.conf")
 		if !alone {
@@ -69,8 +70,9 @@ vars currentEpoch 3 lastVoteEpoch 0
 		w.procs[i] = p
 		id := dial(t, p).do("CLUSTER", "MYID").text
 		w.own[i] = map[string]string{"{me}": id}
-		w.hides[i] = strings.NewReplacer(id, strings.Repeat("I", 40), strconv.Itoa(p.Port), "PORT", strconv.Itoa(bus), "BUS")
+		hidden = append(hidden, id, strings.Repeat("I", 40), strconv.Itoa(p.Port), "PORT", strconv.Itoa(bus), "BUS")
 	}
+	w.hides = strings.NewReplacer(hidden...)
 	if !alone {
 		for _, p := range w.procs {
 			eventually(t, func() error {

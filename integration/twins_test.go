@@ -20,8 +20,10 @@ type twins struct {
 	conns map[string]*pair
 	proto string // what new connections speak: "2" or "3"
 
-	own   [2]map[string]string // more placeholders
-	hides [2]*strings.Replacer // for what must differ in replies, such as ids; nil: nothing
+	own [2]map[string]string // more placeholders
+	// hides is for what must differ in replies, such as ports; nil: nothing. It is one for both, so that
+	// a slot with the number of a port is hidden in both replies.
+	hides *strings.Replacer
 }
 
 // pair is one connection to each of the twins.
@@ -115,8 +117,8 @@ func (w *twins) fill(arg string, i int) string {
 // read reads one reply at both ends; the end of a connection reads as "EOF".
 func (w *twins) read(p *pair) (a, b reply) {
 	a, b = readOrEOF(p.peers[0]), readOrEOF(p.peers[1])
-	if w.hides[0] != nil {
-		a.raw, b.raw = w.hides[0].Replace(a.raw), w.hides[1].Replace(b.raw)
+	if w.hides != nil {
+		a.raw, b.raw = w.hides.Replace(a.raw), w.hides.Replace(b.raw)
 	}
 	return a, b
 }
