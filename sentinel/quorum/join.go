@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -89,7 +90,7 @@ func (q *Quorum) startAnew(why error) error {
 // openNode starts Raft on our store. The caller has the turn.
 func (q *Quorum) openNode() error {
 	meta := q.readMeta()
-	catchUp, err := q.cfg.Store.lastCommand()
+	catchUp, err := q.cfg.Store.lastCommand(math.MaxUint64)
 	if err != nil {
 		return err
 	}
@@ -110,7 +111,7 @@ func (q *Quorum) openNode() error {
 		node.look() // there is nobody whose heartbeat it could wait for
 	}
 	q.mu.Lock()
-	q.node, q.state, q.catchUp, q.idle = node, state, catchUp, time.Time{}
+	q.node, q.state, q.catchUp = node, state, catchUp
 	q.ledSince = time.Now() // there can be no leader earlier
 	q.meetMembers(node)
 	q.mu.Unlock()
@@ -330,25 +331,17 @@ func (q *Quorum) warnLeaderless(node *raftNode) {
 			"if most are lost for good, send SENTINEL FAILOVER <master> TAKEOVER to one that is left")
 }
 
-// releaseReplayed hands the state out once it holds what our log held when we
-// started. The entry that was the last may have been replaced by one without a
-// command; then it is enough that for some time nothing is left to apply: an entry that is
-// on its way to the state is not counted as left.
+// releaseReplayed hands the state out once it holds what our log held when we started: none of that
+// is news. The log is read anew each time, since a leader removes what never had a majority.
 func (q *Quorum) releaseReplayed(node *raftNode, state *agreedReplica) {
 	if node.leader() == "" {
 		return
 	}
-	now := time.Now()
 	q.mu.Lock()
-	until := q.catchUp
-	if node.commitIndex() < until || !node.applied() {
-		q.idle = time.Time{}
-	} else if q.idle.IsZero() {
-		q.idle = now
-	}
-	idle := !q.idle.IsZero() && now.Sub(q.idle) >= q.cfg.HelloPeriod/10
+	written := q.catchUp
 	q.mu.Unlock()
-	if state.index.Load() >= until || idle {
+	last, err := q.cfg.Store.lastCommand(written) // it fails while entries are removed
+	if err == nil && last <= max(state.index.Load(), node.snapshotIndex()) {
 		state.release(true)
 		signal(q.changed)
 	}

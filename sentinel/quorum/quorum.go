@@ -118,7 +118,6 @@ type Quorum struct {
 	copied   *agreedReplica     // what the copy on disk is of, and ...
 	copiedAt uint64             // ... its index then
 	copyNext time.Time          // no copy before
-	idle     time.Time          // since when nothing has been left to apply; zero if something is
 	joined   map[string]joinAnswer
 	closed   bool            // no new tasks
 	complain map[string]bool // what was logged once already

@@ -285,10 +285,7 @@ func TestAcknowledgedSurvivesCrash(t *testing.T) {
 			b.introduceAll()
 			b.await(10*time.Second, "back", func() bool { return formed(b.nodes...) })
 			for _, n := range b.nodes {
-				b.await(time.Second, "replayed", func() bool { return len(n.seen()) > 0 })
-				if c := n.seen()[0]; c.State == nil || !c.Replayed {
-					t.Fatalf("first commit after a start: %+v", c)
-				}
+				n.awaitReplay()
 				names := n.names()
 				for _, want := range acked {
 					if !slices.Contains(names, want) {

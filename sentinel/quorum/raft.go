@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -340,9 +341,10 @@ func (n *raftNode) term() uint64        { return n.r.CurrentTerm() }
 func (n *raftNode) commitIndex() uint64 { return n.r.CommitIndex() }
 func (n *raftNode) lastIndex() uint64   { return n.r.LastIndex() }
 
-// applied reports that nothing committed is left to be handed to the replica.
-func (n *raftNode) applied() bool {
-	return n.r.AppliedIndex() >= n.r.CommitIndex() && n.r.Stats()["fsm_pending"] == "0"
+// snapshotIndex is that of the newest snapshot, which the replica holds; 0 if there is none.
+func (n *raftNode) snapshotIndex() uint64 {
+	index, _ := strconv.ParseUint(n.r.Stats()["last_snapshot_index"], 10, 64)
+	return index
 }
 
 func (n *raftNode) lastContact() time.Time { return n.r.LastContact() }

@@ -273,15 +273,15 @@ func (s *Store) intact() error {
 	return damage
 }
 
-// lastCommand is the index of the newest entry with a command, 0 if there is none
+// lastCommand is the index of the newest entry with a command, up to an index; 0 if there is none
 // that a snapshot does not hold already.
-func (s *Store) lastCommand() (uint64, error) {
+func (s *Store) lastCommand(upTo uint64) (uint64, error) {
 	first, err1 := s.logs.FirstIndex()
 	last, err2 := s.logs.LastIndex()
 	if err := errors.Join(err1, err2); err != nil {
 		return 0, fmt.Errorf("read the sentinel's log: %w", err)
 	}
-	for i := last; i > 0 && i >= first; i-- {
+	for i := min(last, upTo); i > 0 && i >= first; i-- {
 		var e raft.Log
 		if err := s.logs.GetLog(i, &e); err != nil {
 			return 0, fmt.Errorf("read the sentinel's log: %w", err)

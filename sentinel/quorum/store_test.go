@@ -77,8 +77,10 @@ func TestStoreKeepsAndForgets(t *testing.T) {
 			if m, err := s.readMeta(); err != nil || !reflect.DeepEqual(m, meta) {
 				t.Errorf("read back %+v, %v", m, err)
 			}
-			if n, err := s.lastCommand(); n != 4 || err != nil {
-				t.Errorf("last command at %d, %v", n, err)
+			for upTo, want := range map[uint64]uint64{9: 4, 3: 3, 0: 0} {
+				if n, err := s.lastCommand(upTo); n != want || err != nil {
+					t.Errorf("last command up to %d at %d, %v", upTo, n, err)
+				}
 			}
 			check(t, s.forget())
 			if n, _ := s.logs.LastIndex(); n != 0 {
