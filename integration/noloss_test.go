@@ -329,12 +329,15 @@ func (x *isles) ask(from int, addr string, args ...any) (string, error) {
 	return text, err
 }
 
-// must is ask for what has to work.
+// must is ask for what has to work, and can be repeated: sentinels refuse during an election.
 func (x *isles) must(from int, addr string, args ...any) {
 	x.t.Helper()
-	if v, err := x.ask(from, addr, args...); err != nil {
-		x.t.Fatalf("%v: %v %v", args, v, err)
-	}
+	eventually(x.t, func() error {
+		if _, err := x.ask(from, addr, args...); err != nil {
+			return fmt.Errorf("%v: %w", args, err)
+		}
+		return nil
+	})
 }
 
 // missing returns the keys that the master does not have.

@@ -95,9 +95,7 @@ func TestLongUpgradeThenCluster(t *testing.T) {
 		})
 	}
 	u.change(u.sentinels[0], vedette)
-	if _, err := ask(u.sentinels[0], "SENTINEL", "MONITOR", "orders", "127.0.0.1", strconv.Itoa(c.Nodes[0].Port), "2"); err != nil {
-		t.Fatal(err)
-	}
+	u.tell(0, "MONITOR", "orders", "127.0.0.1", strconv.Itoa(c.Nodes[0].Port), "2")
 	u.change(u.sentinels[1], vedette)
 	u.masterDies()
 	if log := authorityOf(c.Nodes[0].Addr(), "cluster_sentinels"); log != "" {

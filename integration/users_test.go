@@ -66,9 +66,13 @@ func TestUsersOfManual(t *testing.T) {
 				t.Errorf("FLUSHALL: %s", r.raw)
 			}
 			as(t, old, "admin", "ACL", "LOG", "RESET")
-			if _, err := ask(s.sentinels[0], "SENTINEL", "FAILOVER", setName); err != nil {
-				t.Fatal(err)
-			}
+			eventually(t, func() error { // failOver would not log in
+				m, err := askMap(s.sentinels[0], "SENTINEL", "MASTER", setName)
+				if err == nil && m["config-epoch"] == "0" {
+					_, err = ask(s.sentinels[0], "SENTINEL", "FAILOVER", setName)
+				}
+				return err
+			})
 			eventually(t, func() error {
 				if r := as(t, master, "admin", "ROLE"); len(r.elems) != 3 || r.elems[0].text != "master" || len(r.elems[2].elems) != 1 {
 					return fmt.Errorf("the new master: %s", r.raw)
