@@ -88,6 +88,13 @@ func (n *testServer) said(line string) string {
 func TestRoaringExampleIsASet(t *testing.T) {
 	n := ours(t, withModules)
 	n.want("MODULE LOAD "+example(t, "roaring"), "OK")
+	dense := "ROARING.ADD dense"
+	for i := range 4096 { // as a list, they would be as long as a bitmap
+		dense += fmt.Sprint(" ", i)
+	}
+	n.want(dense, "4096")
+	n.want("ROARING.COUNT dense", "4096")
+	n.want("DEL dense", "1")
 	line := func(command string, from, to int) string {
 		var b strings.Builder
 		b.WriteString(command + " set")

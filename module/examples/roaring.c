@@ -1,6 +1,6 @@
 // A set of numbers of 32 bits, as a type of its own. The upper 16 bits of a number are a field of the
 // value, whose data are the lower ones of all such numbers: sorted, two bytes each, or 65536 bits once
-// there are more than 4096. So a sparse set is small, and a change writes 8 KiB at most.
+// there are 4096. So a sparse set is small, and a change writes 8 KiB at most.
 //
 // ROARING.ADD key number [number ...]    how many are new
 // ROARING.DEL key number [number ...]    how many were there
@@ -24,7 +24,8 @@ VEDETTE_LINE({"name":"ROARING.COUNT","summary":"Counts the numbers of a set.","a
 	"key_specs":[{"flags":["RO","ACCESS"],"begin_search":{"index":{"pos":1}},"find_keys":{"range":{"lastkey":0,"step":1,"limit":0}}}],
 	"arguments":[{"name":"key","type":"key","key_spec_index":0}]});
 
-enum { LIST = 4096, BITS = 8192 }; // numbers at most in a list; bytes of a bitmap
+// Numbers at most in a list, and bytes of a bitmap. Only its length tells a list from a bitmap.
+enum { LIST = 4095, BITS = 8192 };
 
 static uint8_t args[60000];
 static vedette_word w[8000];
@@ -78,7 +79,7 @@ static int ones(const uint8_t *bitmap) {
 }
 
 static void add(uint16_t low) {
-	if (count == LIST) { // a bitmap is smaller now
+	if (count == LIST) { // a bitmap is no larger now
 		for (int i = 0; i < BITS; i++)
 			bits[i] = 0;
 		for (int i = 0; i < count; i++)
