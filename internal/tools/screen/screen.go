@@ -44,6 +44,7 @@ type Screen struct {
 	mu       sync.Mutex  // guards the rest, and the order of what is written
 	failed   func(error) // told once when out cannot be written to
 	began    time.Time   // zero of the timeline
+	waits    bool        // for the next zero: Live shows nothing
 	held     []Event
 	transit  string // the progress line on the terminal
 	redrawn  time.Time
@@ -114,18 +115,29 @@ func (s *Screen) Live(done <-chan struct{}) {
 			return
 		case now := <-tick.C:
 			s.mu.Lock()
-			s.flush(now.Add(-holdBack))
+			if !s.waits {
+				s.flush(now.Add(-holdBack))
+			}
 			s.mu.Unlock()
 		}
 	}
+}
+
+// AwaitZero holds events back until the next [Screen.Zero]. They count from it, with a minus.
+func (s *Screen) AwaitZero() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.waits = true
 }
 
 // Zero begins a new count of milliseconds.
 func (s *Screen) Zero(at time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.flush(at)
-	s.began = at
+	if !s.waits {
+		s.flush(at)
+	}
+	s.began, s.waits = at, false
 }
 
 // Close shows what is left and takes the progress line away.

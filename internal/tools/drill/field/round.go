@@ -26,6 +26,7 @@ const (
 // returns false if no other scenario may follow.
 func (s *Session) round(ctx, work context.Context, sc drill.Scenario, last bool, silence func()) bool {
 	s.screen.Print("", s.screen.Paint.Bold("  "+sc.Title), "")
+	s.screen.AwaitZero()
 	r := drill.Round{Scenario: sc.Name, Title: sc.Title, Objectives: s.objectives(sc)}
 	s.screen.Progress("writing")
 	began := time.Now()
