@@ -95,6 +95,7 @@ func own() map[string][]string {
 		"sentinel/quorum":         {"failover", "internal/client", "internal/resp"},
 		"integration":             {"internal/"},
 		"internal/acl":            {"internal/conf", "internal/errno", "internal/glob", "internal/ordered", "internal/passwords", "internal/resp"},
+		"internal/bit":            {}, // all may import it
 		"internal/bitpack":        {},
 		"internal/child":          {},
 		"internal/client":         {"internal/resp", "internal/secure"},
@@ -269,7 +270,7 @@ func TestImportRules(t *testing.T) {
 			continue
 		}
 		for _, imp := range p.Imports {
-			if !strings.HasPrefix(imp, module) {
+			if !strings.HasPrefix(imp, module) || imp == module+"/internal/bit" {
 				continue
 			}
 			imp = strings.TrimPrefix(imp, module+"/")
@@ -314,7 +315,7 @@ func TestDependencyDoors(t *testing.T) {
 func TestDecisionsArePure(t *testing.T) {
 	pure := []string{"bytes", "cmp", "container/heap", "encoding/base64", "encoding/json", "errors", "fmt", "maps", "math", "slices",
 		"sort", "strconv", "strings", "time", "unicode", "unicode/utf8",
-		module + "/internal/diagnosis", module + "/internal/info", module + "/internal/reign", module + "/internal/slot",
+		module + "/internal/bit", module + "/internal/diagnosis", module + "/internal/info", module + "/internal/reign", module + "/internal/slot",
 		module + "/server/cluster/wire", module + "/internal/mistake"} // the latter is nothing, but for its own tests
 	for _, p := range listPackages(t) {
 		name := strings.TrimPrefix(p.ImportPath, module+"/")

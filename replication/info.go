@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -71,7 +72,7 @@ func (n *Node) appendLinkInfo(b []byte, now time.Time) []byte {
 		}
 	}
 	return fmt.Appendf(b, "slave_priority:%d\r\nslave_read_only:%d\r\nreplica_announced:%d\r\n",
-		n.conf.Priority, digit(n.conf.ReadOnly), digit(n.conf.Announced))
+		n.conf.Priority, bit.Of(n.conf.ReadOnly), bit.Of(n.conf.Announced))
 }
 
 func (n *Node) appendTransferInfo(b []byte, now time.Time) []byte {
@@ -100,14 +101,7 @@ func (s *Stream) appendInfo(b []byte) []byte {
 	return fmt.Appendf(b, "master_replid:%s\r\nmaster_replid2:%s\r\nmaster_repl_offset:%d\r\n"+
 		"second_repl_offset:%d\r\nrepl_backlog_active:%d\r\nrepl_backlog_size:%d\r\n"+
 		"repl_backlog_first_byte_offset:%d\r\nrepl_backlog_histlen:%d\r\nvedette_written_offset:%d\r\n",
-		s.id, s.id2.orZeros(), s.ring.end, s.secondOffset(), digit(s.active), s.size, firstByte, length, s.written)
-}
-
-func digit(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
+		s.id, s.id2.orZeros(), s.ring.end, s.secondOffset(), bit.Of(s.active), s.size, firstByte, length, s.written)
 }
 
 // WriteRole writes the reply to ROLE.

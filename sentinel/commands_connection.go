@@ -3,6 +3,7 @@ package sentinel
 import (
 	"context"
 
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/tracking"
@@ -118,18 +119,11 @@ func (c *session) writeHello() {
 	w.BulkString("version")
 	w.BulkString(resp.RedisVersion)
 	w.BulkString("proto")
-	w.Int(int64(2 + b2i(w.RESP3)))
+	w.Int(int64(2 + bit.Of(w.RESP3)))
 	w.BulkString("id")
 	w.Int(c.id)
 	w.BulkString("mode")
 	w.BulkString("sentinel")
 	w.BulkString("modules")
 	w.Array(0)
-}
-
-func b2i(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/acl"
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -217,7 +218,7 @@ func (s *Sentinel) infoSentinel(b *strings.Builder) {
 		}
 		for _, name := range lp.m.Names() {
 			v, _ := lp.m.Master(now, name)
-			paused += b2i(v.Paused)
+			paused += bit.Of(v.Paused)
 			lines = append(lines, line{name, masterStatus(v), v.Addr.String(), v.NumSlaves, v.NumOthers + 1})
 		}
 	})
@@ -244,16 +245,16 @@ func (s *Sentinel) infoRaft(b *strings.Builder) {
 	st := s.quorum.Status()
 	voters := 0
 	for _, m := range st.Members {
-		voters += b2i(m.Voter)
+		voters += bit.Of(m.Voter)
 	}
 	field(b, "raft_state", st.Health())
 	if st.Waits != "" {
 		field(b, "raft_waits", st.Waits)
 	}
-	field(b, "raft_formed", b2i(st.Formed))
+	field(b, "raft_formed", bit.Of(st.Formed))
 	field(b, "raft_cluster", st.Cluster)
 	field(b, "raft_leader", st.Leader)
-	field(b, "raft_leading", b2i(st.Leading))
+	field(b, "raft_leading", bit.Of(st.Leading))
 	field(b, "raft_term", st.Term)
 	field(b, "raft_commit_index", st.Commit)
 	field(b, "raft_voters", voters)

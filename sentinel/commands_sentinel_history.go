@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/sentinel/overview"
 )
@@ -132,7 +133,7 @@ func writeEvidence(w *resp.Writer, e *failover.Evidence) {
 		w.BulkString("id")
 		w.BulkString(x.Sentinel)
 		w.BulkString("down")
-		w.Int(int64(b2i(x.Down)))
+		w.Int(int64(bit.Of(x.Down)))
 		w.BulkString("at")
 		w.Int(unixMS(x.At))
 	}
@@ -143,7 +144,7 @@ func writeEvidence(w *resp.Writer, e *failover.Evidence) {
 		w.BulkString("addr")
 		w.BulkString(addrText(x.Addr))
 		w.BulkString("master-link-up")
-		w.Int(int64(b2i(x.LinkUp)))
+		w.Int(int64(bit.Of(x.LinkUp)))
 		w.BulkString("at")
 		w.Int(unixMS(x.At))
 	}
@@ -240,7 +241,7 @@ func sentinelEvents(ctx context.Context, c *session, args [][]byte) error {
 	c.w.BulkString("next")
 	c.w.Int(next)
 	c.w.BulkString("lost")
-	c.w.Int(int64(b2i(lost)))
+	c.w.Int(int64(bit.Of(lost)))
 	c.w.BulkString("events")
 	c.w.Array(len(events))
 	for _, e := range events {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/sentinel/quorum"
@@ -170,7 +171,7 @@ func sentinelIsMasterDown(ctx context.Context, c *session, args [][]byte) error 
 		return err
 	}
 	c.w.Array(3)
-	c.w.Int(int64(b2i(down)))
+	c.w.Int(int64(bit.Of(down)))
 	c.w.BulkString("*")
 	c.w.Int(0)
 	return nil

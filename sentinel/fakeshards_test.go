@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/memnet"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
@@ -147,7 +148,7 @@ func (c *fakeCluster) awaitLed(w *world) {
 	for start := time.Now(); !c.led(w); time.Sleep(200 * time.Millisecond) {
 		if time.Since(start) > time.Minute {
 			disobey := 0
-			c.all(func(n *fakeNode) bool { disobey += b2i(n.obeys.log == ""); return true })
+			c.all(func(n *fakeNode) bool { disobey += bit.Of(n.obeys.log == ""); return true })
 			known := ""
 			for _, x := range w.sens {
 				masters, replicas := 0, 0

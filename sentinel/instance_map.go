@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
@@ -122,7 +123,7 @@ func replicaFields(v failover.ReplicaView) (f fields) {
 	f.num("master-port", int64(v.MasterPort))
 	f.num("slave-priority", int64(v.Priority))
 	f.num("slave-repl-offset", v.Offset)
-	f.num("replica-announced", int64(b2i(v.ReplicaAnnounced)))
+	f.num("replica-announced", int64(bit.Of(v.ReplicaAnnounced)))
 	f.trouble(v.InstanceView)
 	return f
 }

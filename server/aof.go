@@ -6,6 +6,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/server/appendonly"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/persist"
@@ -42,7 +43,7 @@ func (h aofHost) GiveUpBase(r *appendonly.Rewrite) {
 func (h aofHost) Flushed(number int) (again int) {
 	for _, some := range [...][]*session{h.s.held.sessions, h.s.pendingOut} {
 		for _, c := range some {
-			again += b2i(c.flushed == number-1 && number > 1)
+			again += bit.Of(c.flushed == number-1 && number > 1)
 			c.flushed = number
 		}
 	}

@@ -3,6 +3,7 @@ package server
 import (
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/slot"
@@ -51,7 +52,7 @@ func (s *Server) hearSlots(message string) {
 
 // infoCluster is the section of INFO.
 func (s *Server) infoCluster(b []byte) []byte {
-	return info.Append(b, "cluster_enabled", b2i(s.cluster != nil))
+	return info.Append(b, "cluster_enabled", bit.Of(s.cluster != nil))
 }
 
 // mode is what INFO and HELLO call this server.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/acl"
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/server/command"
@@ -97,7 +98,7 @@ func (s *Server) infoServer(b []byte) []byte {
 		"lru_clock", uint32(s.loop.TurnWall/1000)&(1<<24-1),
 		"executable", s.exe,
 		"config_file", s.cfg.File(),
-		"io_threads_active", b2i(s.threads > 0),
+		"io_threads_active", bit.Of(s.threads > 0),
 	)
 	if s.shutdown != nil {
 		b = info.Append(b, "shutdown_in_milliseconds", (s.shutdown.deadline - s.loop.Mono()).Milliseconds())

@@ -56,13 +56,6 @@ func (s *Server) sampleMemory() {
 
 func (s *Server) infoMemory(b []byte) []byte { return s.measureMemory().AppendInfo(b, s.cfg) }
 
-func b2i(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
-}
-
 func (s *Server) infoCPU(b []byte) []byte {
 	for _, u := range []struct {
 		name string

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/info"
 )
 
@@ -11,8 +12,8 @@ func (s *Server) infoPersistence(b []byte) []byte {
 	inPlace := s.loading != nil && !s.loading.o.serve
 	keys, keysTotal, part := s.snap.progress()
 	b = info.Append(b,
-		"loading", b2i(inPlace),
-		"async_loading", b2i(s.loading != nil && !inPlace),
+		"loading", bit.Of(inPlace),
+		"async_loading", bit.Of(s.loading != nil && !inPlace),
 		"current_cow_peak", 0, // nothing is copied on write
 		"current_cow_size", 0,
 		"current_cow_size_age", 0,
@@ -20,7 +21,7 @@ func (s *Server) infoPersistence(b []byte) []byte {
 		"current_save_keys_processed", keys,
 		"current_save_keys_total", keysTotal,
 		"rdb_changes_since_last_save", s.dirty,
-		"rdb_bgsave_in_progress", b2i(s.snap.saving() && s.snap.job.aof == nil),
+		"rdb_bgsave_in_progress", bit.Of(s.snap.saving() && s.snap.job.aof == nil),
 		"rdb_last_save_time", s.save.lastSave,
 		"rdb_last_bgsave_status", info.Status(!s.save.failed),
 		"rdb_last_bgsave_time_sec", s.save.lastTook,

@@ -3,6 +3,7 @@ package server
 import (
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
@@ -119,7 +120,7 @@ type waiter struct {
 // locally is 1 if our own append-only file has what the waiter waits for.
 func (s *Server) locally(w *waiter) int {
 	at, complete := s.aof.Synced()
-	return b2i(complete && at >= w.offset)
+	return bit.Of(complete && at >= w.offset)
 }
 
 // served reports whether the waiter has what it waits for.

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/codec"
@@ -136,7 +137,7 @@ var errOOMScore = errors.New("Failed to set current oom_score_adj. Check server 
 
 // applyOOMScore tells the kernel the score for the role this server has.
 func (s *Server) applyOOMScore() error {
-	if err := s.oom.Set(s.cfg.OOMScoreAdj, s.cfg.OOMScoreAdjValues[b2i(s.isReplica())]); err != nil {
+	if err := s.oom.Set(s.cfg.OOMScoreAdj, s.cfg.OOMScoreAdjValues[bit.Of(s.isReplica())]); err != nil {
 		s.log.Warn().Msg(err.Error())
 		return errOOMScore
 	}

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/rdb"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/appendonly"
@@ -159,7 +160,7 @@ func (s *Server) snapshotAux(sync *replication.Sync, base bool) []persist.Aux {
 			persist.Aux{Key: "repl-id", Value: string(id)},
 			persist.Aux{Key: "repl-offset", Value: strconv.FormatInt(int64(offset), 10)})
 	}
-	return append(aux, persist.Aux{Key: "aof-base", Value: strconv.Itoa(b2i(base))})
+	return append(aux, persist.Aux{Key: "aof-base", Value: strconv.Itoa(bit.Of(base))})
 }
 
 // record takes one entry: from the walk, or from a write that is about to change it.

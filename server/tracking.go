@@ -3,6 +3,7 @@ package server
 import (
 	"slices"
 
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/tracking"
 	"github.com/vedette-ha/vedette/server/caches"
@@ -51,7 +52,7 @@ func (s *Server) setTracking(c *session, next tracking.Mode) {
 			k.prefixes.Remove(p, c)
 		}
 	}
-	k.sessions += b2i(next.On) - b2i(was.On)
+	k.sessions += bit.Of(next.On) - bit.Of(was.On)
 	switch {
 	case k.sessions == 0:
 		*k = tracked{}

@@ -5,6 +5,8 @@ import (
 	"net"
 	"slices"
 	"strings"
+
+	"github.com/vedette-ha/vedette/internal/bit"
 )
 
 // JudgeCluster returns what is wrong with a Redis Cluster, the most important first.
@@ -217,7 +219,7 @@ func (j *clusterJudge) open() {
 	for _, p := range order {
 		half := 0
 		for _, n := range sides[p] {
-			half += b2i(n == 1)
+			half += bit.Of(n == 1)
 		}
 		cause := fmt.Sprintf("%s from %s to %s.", open(len(sides[p])), j.addr(p.from), j.addr(p.to))
 		if half > 0 && j.asked(p.from) && j.asked(p.to) {
@@ -237,13 +239,6 @@ func open(slots int) string {
 		return "One slot is on its way"
 	}
 	return fmt.Sprintf("%d slots are on their way", slots)
-}
-
-func b2i(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
 }
 
 // addr names a node in sentences.

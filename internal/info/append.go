@@ -17,11 +17,3 @@ func Status(ok bool) string {
 	}
 	return "err"
 }
-
-// Flag is INFO's number for yes or no.
-func Flag(on bool) int {
-	if on {
-		return 1
-	}
-	return 0
-}

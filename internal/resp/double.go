@@ -3,6 +3,8 @@ package resp
 import (
 	"math"
 	"strconv"
+
+	"github.com/vedette-ha/vedette/internal/bit"
 )
 
 // AppendDouble appends f as Redis 7.2 prints a double in replies: integers up to
@@ -53,7 +55,7 @@ func appendDigits(dst, digits []byte, exp int) []byte {
 		dst = append(dst, '.')
 		dst = append(dst, digits[1:]...)
 	}
-	dst = append(dst, 'e', "+-"[b2i(exp < 0)])
+	dst = append(dst, 'e', "+-"[bit.Of(exp < 0)])
 	return strconv.AppendInt(dst, int64(size), 10)
 }
 
@@ -62,11 +64,4 @@ func appendZeros(dst []byte, n int) []byte {
 		dst = append(dst, '0')
 	}
 	return dst
-}
-
-func b2i(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
 }

@@ -7,6 +7,8 @@ import (
 	"io"
 	"math"
 	"strconv"
+
+	"github.com/vedette-ha/vedette/internal/bit"
 )
 
 // ReaderLimits bound one whole reply, whatever it is made of.
@@ -138,7 +140,7 @@ func (r *Reader) scalar(kind Kind, text []byte) (v Value, err error) {
 	case KindNull:
 		v.Null, ok = true, len(text) == 0
 	case KindBool:
-		v.Int, ok = int64(b2i(string(text) == "t")), string(text) == "t" || string(text) == "f"
+		v.Int, ok = int64(bit.Of(string(text) == "t")), string(text) == "t" || string(text) == "f"
 		v.Str = nil
 	case KindDouble:
 		v.Float, ok = parseWireDouble(text)

@@ -3,6 +3,8 @@ package resp
 import (
 	"slices"
 	"strconv"
+
+	"github.com/vedette-ha/vedette/internal/bit"
 )
 
 // Writer appends replies to Buf. The zero value writes RESP2, in which the types
@@ -180,7 +182,7 @@ func (w *Writer) Double(f float64) {
 func (w *Writer) Bool(b bool) {
 	switch {
 	case !w.RESP3:
-		w.Int(int64(b2i(b)))
+		w.Int(int64(bit.Of(b)))
 	case b:
 		w.Buf = append(w.Buf, "#t\r\n"...)
 	default:

@@ -3,15 +3,16 @@ package appendonly
 import (
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/info"
 )
 
 // AppendInfo adds the fields of INFO persistence that are there even if it is off.
 func (a *File) AppendInfo(b []byte) []byte {
 	return info.Append(b,
-		"aof_enabled", info.Flag(a.cfg.AppendOnly),
-		"aof_rewrite_in_progress", info.Flag(a.rewrite != nil),
-		"aof_rewrite_scheduled", info.Flag(a.rewrites.scheduled),
+		"aof_enabled", bit.Of(a.cfg.AppendOnly),
+		"aof_rewrite_in_progress", bit.Of(a.rewrite != nil),
+		"aof_rewrite_scheduled", bit.Of(a.rewrites.scheduled),
 		"aof_last_rewrite_time_sec", a.rewrites.took,
 		"aof_current_rewrite_time_sec", a.rewriteSeconds(),
 		"aof_last_bgrewrite_status", info.Status(!a.rewrites.failed),
@@ -26,9 +27,9 @@ func (a *File) AppendSizes(b []byte) []byte {
 	return info.Append(b,
 		"aof_current_size", a.size(),
 		"aof_base_size", a.rewrites.sizeAfter,
-		"aof_pending_rewrite", info.Flag(a.folder != nil && a.tail == nil && a.rewrite == nil),
+		"aof_pending_rewrite", bit.Of(a.folder != nil && a.tail == nil && a.rewrite == nil),
 		"aof_buffer_length", a.Buffered(),
-		"aof_pending_bio_fsync", info.Flag(a.tail != nil && a.tail.flushing),
+		"aof_pending_bio_fsync", bit.Of(a.tail != nil && a.tail.flushing),
 		"aof_delayed_fsync", a.Delayed,
 	)
 }

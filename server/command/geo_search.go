@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/geohash"
 	"github.com/vedette-ha/vedette/internal/listpack"
 	"github.com/vedette-ha/vedette/internal/resp"
@@ -317,7 +318,7 @@ func (q *geoQuery) searchRange(found []geoFound, r geohash.Range, limit int64) [
 }
 
 func (q *geoQuery) reply(c *Ctx, found []geoFound) {
-	options := int(boolInt(q.withDist) + boolInt(q.withHash) + boolInt(q.withCoord))
+	options := bit.Of(q.withDist) + bit.Of(q.withHash) + bit.Of(q.withCoord)
 	c.Out.Array(len(found))
 	for i := range found {
 		p := &found[i]

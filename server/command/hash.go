@@ -1,6 +1,7 @@
 package command
 
 import (
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/listpack"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/keyspace"
@@ -174,15 +175,8 @@ func cmdHExists(c *Ctx) error {
 		return err
 	}
 	_, ok := v.get(c.Args[2])
-	c.Out.Int(boolInt(ok))
+	c.Out.Int(int64(bit.Of(ok)))
 	return nil
-}
-
-func boolInt(b bool) int64 {
-	if b {
-		return 1
-	}
-	return 0
 }
 
 // HDEL key field [field ...]

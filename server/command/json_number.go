@@ -5,6 +5,7 @@ import (
 	"math"
 	"math/big"
 
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/keyspace/json"
 )
@@ -143,7 +144,7 @@ func cmdJSONToggle(c *Ctx) error {
 			if p.Legacy {
 				c.Out.Bulk(truthText(now[i]))
 			} else {
-				c.Out.Int(truth(now[i]))
+				c.Out.Int(int64(bit.Of(now[i])))
 			}
 		},
 	}

@@ -3,6 +3,7 @@ package command
 import (
 	"strconv"
 
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/glob"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/keyspace"
@@ -135,7 +136,7 @@ func cmdSIsMember(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	c.Out.Int(truth(v.has(member{Str: c.Args[2]})))
+	c.Out.Int(int64(bit.Of(v.has(member{Str: c.Args[2]}))))
 	return nil
 }
 
@@ -147,16 +148,9 @@ func cmdSMIsMember(c *Ctx) error {
 	}
 	c.Out.Array(len(c.Args) - 2)
 	for _, m := range c.Args[2:] {
-		c.Out.Int(truth(v.has(member{Str: m})))
+		c.Out.Int(int64(bit.Of(v.has(member{Str: m}))))
 	}
 	return nil
-}
-
-func truth(b bool) int64 {
-	if b {
-		return 1
-	}
-	return 0
 }
 
 // SMEMBERS key
@@ -186,7 +180,7 @@ func cmdSMove(c *Ctx) error {
 	src, _ := c.DB.Peek(from) // the look at the other may have moved it
 	v := setOf(src, there)
 	if string(from) == string(to) || !v.has(m) {
-		c.Out.Int(truth(v.has(m)))
+		c.Out.Int(int64(bit.Of(v.has(m))))
 		return nil
 	}
 	c.makeMutable(src, &v)

@@ -12,6 +12,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/codec"
 	"github.com/vedette-ha/vedette/server/keyspace"
@@ -275,7 +276,7 @@ func (s setTwin) look(w *setWorld, key, other string, ms []string) {
 	w.t.Helper()
 	s.expect(w, len(s[key]), "SCARD "+key)
 	for _, m := range ms {
-		s.expect(w, int(truth(s[key][m])), "SISMEMBER "+key+" "+m)
+		s.expect(w, bit.Of(s[key][m]), "SISMEMBER "+key+" "+m)
 	}
 	_, rest, _ := strings.Cut(w.run("SSCAN "+key+" 0 COUNT 1000"), "0\r\n")
 	if got := members(rest); !slices.Equal(got, sortedMembers(s[key])) {

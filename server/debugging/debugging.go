@@ -9,8 +9,8 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/glob"
-	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/config"
@@ -72,7 +72,7 @@ func cmdStringMatch(ctx *command.Ctx) error {
 		return resp.ErrNotInteger
 	}
 	text := strings.Repeat("a", int(n))
-	ctx.Out.Int(int64(info.Flag(glob.Match(ctx.Args[3], text))))
+	ctx.Out.Int(int64(bit.Of(glob.Match(ctx.Args[3], text))))
 	return nil
 }
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/codec"
 	"github.com/vedette-ha/vedette/server/command"
@@ -62,7 +62,7 @@ func (s *commands) cmdObject(ctx *command.Ctx) error {
 		0, ctx.RefCount(e), e.Encoding(), command.SerializedLength(e, ctx.Opt.RDBCompression), (ctx.Now/1000-e.IdleSeconds())&(1<<24-1), e.IdleSeconds())
 	if nodes, size, ok := codec.ListNodes(e.Value()); ok {
 		text += fmt.Sprintf(" ql_nodes:%d ql_avg_node:%.2f ql_listpack_max:%d ql_compressed:%d ql_uncompressed_size:%d",
-			nodes, float64(e.Object().Len())/float64(nodes), ctx.Opt.ListMaxSize, info.Flag(ctx.Opt.ListCompressDepth != 0), size)
+			nodes, float64(e.Object().Len())/float64(nodes), ctx.Opt.ListMaxSize, bit.Of(ctx.Opt.ListCompressDepth != 0), size)
 	}
 	ctx.Out.Status(text)
 	return nil

@@ -89,10 +89,3 @@ func (s *Set) Commands() []command.Row {
 
 // Memory is how many bytes they count with for maxmemory.
 func (s *Set) Memory() int64 { return s.Engine.Kept() + s.modules.used }
-
-func b2i(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
-}

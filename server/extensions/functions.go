@@ -3,6 +3,7 @@ package extensions
 import (
 	"errors"
 
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/glob"
 	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/internal/rdb"
@@ -128,7 +129,7 @@ func (s *Set) cmdFunctionList(ctx *command.Ctx) error {
 }
 
 func writeLibrary(o *resp.Writer, lib *script.Library, code bool) {
-	o.Map(3 + b2i(code))
+	o.Map(3 + bit.Of(code))
 	o.BulkString("library_name")
 	o.BulkString(lib.Name)
 	o.BulkString("engine")

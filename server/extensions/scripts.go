@@ -1,6 +1,7 @@
 package extensions
 
 import (
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/script"
@@ -87,7 +88,7 @@ func (s *Set) cmdScriptLoad(ctx *command.Ctx) error {
 func (s *Set) cmdScriptExists(ctx *command.Ctx) error {
 	ctx.Out.Array(len(ctx.Args) - 2)
 	for _, sha := range ctx.Args[2:] {
-		ctx.Out.Int(int64(b2i(s.Engine.FindSHA(sha) != nil)))
+		ctx.Out.Int(int64(bit.Of(s.Engine.FindSHA(sha) != nil)))
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/keyspace"
@@ -231,7 +232,7 @@ func (o *Values) CarryOut() error {
 			continue
 		}
 		if len(all) > applied { // the value must not be gone for a moment, with its time to live
-			slices.SortStableFunc(all, func(a, b own.Pending) int { return b2i(a.Goes) - b2i(b.Goes) })
+			slices.SortStableFunc(all, func(a, b own.Pending) int { return bit.Of(a.Goes) - bit.Of(b.Goes) })
 		}
 		for len(all) > 0 {
 			n := min(applied, len(all))
@@ -256,7 +257,7 @@ func (o *Values) CarryOut() error {
 func (o *Values) apply(v *ownValue, all []own.Pending) error {
 	puts := 0
 	for i := range all {
-		puts += b2i(!all[i].Goes)
+		puts += bit.Of(!all[i].Goes)
 	}
 	name := append(o.text[:0], v.typ.Name...)
 	version := strconv.AppendInt(name[len(name):], int64(v.typ.Version), 10)

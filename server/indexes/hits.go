@@ -3,6 +3,7 @@ package indexes
 import (
 	"slices"
 
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/keyspace/json"
@@ -105,7 +106,7 @@ func (a *answer) writeHit(h *hit) {
 	name := func(string) {}
 	if o.RESP3 {
 		name = o.BulkString
-		o.Map(2 + b2i(r.WithScores) + b2i(r.WithPayloads) + b2i(r.WithSortKeys) + b2i(!r.NoContent))
+		o.Map(2 + bit.Of(r.WithScores) + bit.Of(r.WithPayloads) + bit.Of(r.WithSortKeys) + bit.Of(!r.NoContent))
 	}
 	name("id")
 	o.Bulk(h.key)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/search"
@@ -42,7 +43,7 @@ func (s *Set) cmdFTInfo(ctx *command.Ctx) error {
 	const mb = 1 << 20
 	megabytes := func(n int64) float64 { return float64(n) / mb }
 	each := func(sum, n int) float64 { return float64(sum) / float64(max(n, 1)) }
-	own := b2i(ix.OwnStopWords != nil)
+	own := bit.Of(ix.OwnStopWords != nil)
 	o.Map(34 + own)
 	writePairs(o, "index_name", ix.name, "index_options", ix.optionWords())
 	ix.writeDefinition(o)
@@ -59,7 +60,7 @@ func (s *Set) cmdFTInfo(ctx *command.Ctx) error {
 		"records_per_doc_avg", each(st.Postings, st.Documents), "bytes_per_record_avg", each(int(st.Lists), st.Postings),
 		"offsets_per_term_avg", 0.0, "offset_bits_per_record_avg", 0.0,
 		"hash_indexing_failures", ix.Failures.Count, "total_indexing_time", float64(ix.took.Microseconds())/1000,
-		"indexing", b2i(ix.scans), "percent_indexed", s.shareIndexed(ix), "number_of_uses", ix.uses, "cleaning", b2i(ix.Dirty()))
+		"indexing", bit.Of(ix.scans), "percent_indexed", s.shareIndexed(ix), "number_of_uses", ix.uses, "cleaning", bit.Of(ix.Dirty()))
 	o.BulkString("gc_stats")
 	o.Map(8) // clients read the first seven by position
 	writePairs(o, "bytes_collected", 0, "total_ms_run", 0, "total_cycles", 0, "average_cycle_time_ms", 0.0, "last_run_time_ms", 0,
@@ -72,7 +73,7 @@ func (s *Set) cmdFTInfo(ctx *command.Ctx) error {
 	}
 	o.BulkString("dialect_stats")
 	o.Map(4)
-	writePairs(o, "dialect_1", b2i(ix.dialects[1]), "dialect_2", b2i(ix.dialects[2]), "dialect_3", b2i(ix.dialects[3]), "dialect_4", b2i(ix.dialects[4]))
+	writePairs(o, "dialect_1", bit.Of(ix.dialects[1]), "dialect_2", bit.Of(ix.dialects[2]), "dialect_3", bit.Of(ix.dialects[3]), "dialect_4", bit.Of(ix.dialects[4]))
 	ix.writeFailures(o)
 	return nil
 }
@@ -176,11 +177,4 @@ func writeFailure(o *resp.Writer, f *search.Failure) {
 	o.BulkString("Index Errors")
 	o.Map(3)
 	writePairs(o, "indexing failures", f.Count, "last indexing error", cmp.Or(f.Text, "N/A"), "last indexing error key", cmp.Or(f.Key, "N/A"))
-}
-
-func b2i(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/search"
@@ -90,11 +91,11 @@ func (p *profile) writePart(o *resp.Writer, part *search.QueryPart) {
 	if p.limited && part.Type == "UNION" {
 		kids = nil
 	}
-	names := 3 + b2i(part.Text != "")
+	names := 3 + bit.Of(part.Text != "")
 	if o.RESP3 {
-		o.Map(names + b2i(len(kids) > 0))
+		o.Map(names + bit.Of(len(kids) > 0))
 	} else {
-		o.Array(2*names + b2i(len(kids) > 0) + len(kids))
+		o.Array(2*names + bit.Of(len(kids) > 0) + len(kids))
 	}
 	writePairs(o, "Type", part.Type)
 	if part.Text != "" {

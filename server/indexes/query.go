@@ -3,6 +3,7 @@ package indexes
 import (
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/search"
@@ -133,7 +134,7 @@ func (a *answer) reply() error {
 		}
 		beginResults(o, a.found.Total, a.hits, a.late, format)
 	} else {
-		each := 1 + b2i(r.WithScores) + b2i(r.WithPayloads) + b2i(r.WithSortKeys) + b2i(!r.NoContent)
+		each := 1 + bit.Of(r.WithScores) + bit.Of(r.WithPayloads) + bit.Of(r.WithSortKeys) + bit.Of(!r.NoContent)
 		o.Array(1 + each*a.hits)
 		o.Int(int64(a.found.Total))
 	}

@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/search"
@@ -153,7 +154,7 @@ func beginResults(o *resp.Writer, total, n int, late bool, format string) {
 }
 
 func writeWarnings(o *resp.Writer, late bool) {
-	o.Array(b2i(late))
+	o.Array(bit.Of(late))
 	if late {
 		o.BulkString("Timeout limit was reached")
 	}

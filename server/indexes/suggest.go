@@ -4,6 +4,7 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/keyspace"
@@ -50,7 +51,7 @@ func (s *Set) cmdFTSugGet(ctx *command.Ctx) error {
 		return done
 	}, func() error {
 		found := find.Found()
-		ctx.Out.Array(len(found) * (1 + b2i(scores) + b2i(payloads)))
+		ctx.Out.Array(len(found) * (1 + bit.Of(scores) + bit.Of(payloads)))
 		for _, one := range found {
 			ctx.Out.BulkString(one.Text)
 			if scores {

@@ -5,6 +5,7 @@ package memory
 import (
 	"fmt"
 
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/keyspace"
@@ -102,7 +103,7 @@ func (m *Use) AppendInfo(b []byte, cfg *config.Config) []byte {
 		"mem_allocator", "go", "mem_chunk_bytes", ks.ChunkBytes, "mem_chunks", ks.Chunks,
 		"mem_chunks_max", ks.ChunksMax, "mem_table_bytes", ks.TableBytes, "mem_big_values_bytes", ks.BigBytes,
 		"mem_objects_bytes", ks.ObjectBytes, "mem_heap_live", m.heap.Objects, "mem_heap_held", m.heap.Held,
-		"active_defrag_running", info.Flag(ks.Compacting),
+		"active_defrag_running", bit.Of(ks.Compacting),
 		"lazyfree_pending_objects", ks.LazyPending, "lazyfreed_objects", ks.LazyFreed-m.LazyFreedBefore,
 	)
 }

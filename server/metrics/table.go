@@ -3,6 +3,7 @@ package metrics
 import (
 	"strconv"
 
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/web"
 )
 
@@ -64,7 +65,7 @@ func table() map[string][]row {
 	gauge("connected_slaves", "replicas", "Connected replicas.")
 	gauge("master_repl_offset", "replication_offset_bytes", "Length of the replication stream so far.")
 	put("master_link_status", web.Gauge(prefix+"master_link_up", "1 if this replica is connected to its master."),
-		func(text string) (float64, bool) { return flag(text == "up"), true })
+		func(text string) (float64, bool) { return float64(bit.Of(text == "up")), true })
 	put("master_last_io_seconds_ago", web.Gauge(prefix+"master_last_io_seconds", "Time since the master was heard."), known)
 	gauge("master_sync_in_progress", "master_sync_in_progress", "1 while this replica receives the whole data set.")
 	put("master_link_down_since_seconds", web.Gauge(prefix+"master_link_down_seconds", "Time since the master was lost."), known)
@@ -115,11 +116,4 @@ func micros(text string) (float64, bool) {
 	return v / 1e6, ok
 }
 
-func okay(text string) (float64, bool) { return flag(text == "ok"), true }
-
-func flag(on bool) float64 {
-	if on {
-		return 1
-	}
-	return 0
-}
+func okay(text string) (float64, bool) { return float64(bit.Of(text == "ok")), true }

@@ -4,6 +4,8 @@ import (
 	"container/heap"
 	"encoding/binary"
 	"unsafe"
+
+	"github.com/vedette-ha/vedette/internal/bit"
 )
 
 const (
@@ -128,7 +130,7 @@ type group struct {
 // appendName appends bytes that only equal cells have.
 func (c Cell) appendName(b []byte) []byte {
 	text := c.String()
-	b = binary.AppendUvarint(append(b, byte(b2i(c.There()))), uint64(len(text)))
+	b = binary.AppendUvarint(append(b, byte(bit.Of(c.There()))), uint64(len(text)))
 	b = binary.AppendUvarint(append(b, text...), uint64(len(c.list)))
 	for _, one := range c.list {
 		b = one.appendName(b)

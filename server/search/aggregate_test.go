@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/vedette-ha/vedette/internal/bit"
 )
 
 // aggregate answers FT.AGGREGATE * of an index with one document.
@@ -99,7 +101,7 @@ func TestSortedInSlices(t *testing.T) {
 func TestQuantile(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(3, 4))
 	for i := range 200 {
-		q := &quantile{a: &Aggregation{}, share: min(1.1*rnd.Float64(), 1) * float64(b2i(i > 0))}
+		q := &quantile{a: &Aggregation{}, share: min(1.1*rnd.Float64(), 1) * float64(bit.Of(i > 0))}
 		all := make([]float64, 1+rnd.IntN(50*(1+i%100)))
 		for i := range all {
 			all[i] = float64(rnd.IntN(300))

@@ -5,6 +5,8 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"github.com/vedette-ha/vedette/internal/bit"
 )
 
 // Cell is a value of a row. The zero Cell is none.
@@ -68,7 +70,7 @@ func (c Cell) isTrue() bool {
 
 func compareCells(a, b Cell) int {
 	if !a.There() || !b.There() { // those without a value come last
-		return b2i(b.There()) - b2i(a.There())
+		return bit.Of(b.There()) - bit.Of(a.There())
 	}
 	x, y := a.float(), b.float()
 	switch {
@@ -77,13 +79,6 @@ func compareCells(a, b Cell) int {
 	case x < y:
 		return -1
 	case x > y:
-		return 1
-	}
-	return 0
-}
-
-func b2i(b bool) int {
-	if b {
 		return 1
 	}
 	return 0

@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"strings"
+
+	"github.com/vedette-ha/vedette/internal/bit"
 )
 
 // reducer makes what gathers the rows of one group.
@@ -63,7 +65,7 @@ func (a *Aggregation) parseReducer(w *words) (r reducer, alias string, err error
 	}
 	alias = "__generated_alias" + strings.ToLower(name+strings.ReplaceAll(strings.Join(args, ","), "@", ""))
 	upper := strings.ToUpper(name)
-	if least := map[string]int{"COUNT": 0, "QUANTILE": 2, "RANDOM_SAMPLE": 2}; len(args) < max(least[upper], b2i(upper != "COUNT")) {
+	if least := map[string]int{"COUNT": 0, "QUANTILE": 2, "RANDOM_SAMPLE": 2}; len(args) < max(least[upper], bit.Of(upper != "COUNT")) {
 		return nil, "", fmt.Errorf("Bad arguments for %s: too few", name)
 	}
 	of := -1

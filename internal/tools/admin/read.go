@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/info"
@@ -100,7 +101,7 @@ func (a *account) soundness() int {
 const newcomer = 3
 
 // seasoned is 0 for a sentinel that has just started.
-func (a *account) seasoned() int { return b2i(a.info.int("uptime_in_seconds") >= newcomer) }
+func (a *account) seasoned() int { return bit.Of(a.info.int("uptime_in_seconds") >= newcomer) }
 
 func (a *account) rank() int { return int(a.info.int("raft_leading")) }
 
@@ -404,11 +405,4 @@ func lastFailover(records []Failover) *Failover {
 		return nil
 	}
 	return &records[i]
-}
-
-func b2i(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
 }

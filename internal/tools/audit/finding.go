@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/conf"
 	"github.com/vedette-ha/vedette/internal/passwords"
 )
@@ -69,15 +70,8 @@ func Subject(line string) string {
 // Order sorts findings: what runs, then the worst first, then by file and line.
 func Order(findings []Finding) {
 	slices.SortStableFunc(findings, func(a, b Finding) int {
-		return cmp.Or(b2i(b.Running)-b2i(a.Running), int(b.Grade-a.Grade), strings.Compare(a.File, b.File), b2i(a.Line == 0)-b2i(b.Line == 0), a.Line-b.Line)
+		return cmp.Or(bit.Of(b.Running)-bit.Of(a.Running), int(b.Grade-a.Grade), strings.Compare(a.File, b.File), bit.Of(a.Line == 0)-bit.Of(b.Line == 0), a.Line-b.Line)
 	})
-}
-
-func b2i(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
 }
 
 // Worst is the highest grade there is.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/conf"
 )
 
@@ -76,7 +77,7 @@ func quorumOf(sentinels []file) (findings []Finding) {
 			watch := 0
 			for _, other := range sentinels {
 				for _, o := range other.sentinels("monitor") {
-					watch += b2i(len(o.Args) == 4 && o.Args[0] == d.Args[0])
+					watch += bit.Of(len(o.Args) == 4 && o.Args[0] == d.Args[0])
 				}
 			}
 			if quorum, _ := strconv.Atoi(d.Args[3]); watch > 1 && quorum > watch {

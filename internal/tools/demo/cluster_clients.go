@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/slot"
 	"github.com/vedette-ha/vedette/internal/tools/drill"
@@ -172,16 +173,9 @@ func (w *shardWriter) since(began time.Time, before shards.Seen) clientSum {
 		}
 	}
 	for _, f := range w.log.Failures {
-		sum.Failed += b2i(f.At.After(began))
+		sum.Failed += bit.Of(f.At.After(began))
 	}
 	return sum
-}
-
-func b2i(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
 }
 
 // lookUp looks every answered write up, and every key that was there before.
@@ -228,7 +222,7 @@ func (w *shardWriter) missing(ctx context.Context, c *shards.Client, acks []prob
 		return 0, err
 	}
 	for i, a := range acks {
-		lost += b2i(v.Array[i].Text() != valueOf(a.Seq))
+		lost += bit.Of(v.Array[i].Text() != valueOf(a.Seq))
 	}
 	return lost, nil
 }

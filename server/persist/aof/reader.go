@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"github.com/vedette-ha/vedette/internal/bit"
 )
 
 // Error says at which byte of a file what is wrong.
@@ -230,7 +232,7 @@ func (r *Reader) parse(b []byte) (c Command, n, need int, bad *flaw) {
 			return c, 0, to + 2, nil
 		}
 		if b[to] != '\r' || b[to+1] != '\n' {
-			return c, 0, 0, flawf(to+b2i(b[to] == '\r'), "a word of %d bytes does not end where it should, at offset %d",
+			return c, 0, 0, flawf(to+bit.Of(b[to] == '\r'), "a word of %d bytes does not end where it should, at offset %d",
 				size, r.Offset()+int64(to))
 		}
 		args = append(args, b[from:to:to])
@@ -241,13 +243,6 @@ func (r *Reader) parse(b []byte) (c Command, n, need int, bad *flaw) {
 		r.args = nil
 	}
 	return Command{Args: args, Lines: 1 + 2*len(args)}, at, 0, nil
-}
-
-func b2i(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
 }
 
 // keptArgs is how long a list of arguments is kept for the next command.
