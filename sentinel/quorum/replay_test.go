@@ -82,3 +82,33 @@ func TestReplayOfALogThatShrinks(t *testing.T) {
 		}
 	})
 }
+
+// The state in a snapshot knows nothing of an entry that could not be read, which a newer sentinel may
+// have written. The replay does not wait for that entry.
+func TestReplayOfASnapshotThatEndsUnread(t *testing.T) {
+	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+		b.formThree()
+		leader, n := b.leader(), b.follower()
+		if _, err := leader.monitor("kept"); err != nil {
+			t.Fatal(err)
+		}
+		node, _ := leader.q.cluster()
+		unread, _, err := node.propose([]byte("unreadable"), time.Second)
+		if err != nil {
+			t.Fatal(err)
+		}
+		node, state := n.q.cluster()
+		state.await(t.Context(), unread)
+		if err := node.r.Snapshot().Error(); err != nil {
+			t.Fatal(err)
+		}
+		n.kill()
+		n.commits = nil
+		n.start()
+		b.introduceAll()
+		b.await(5*time.Second, "a leader for it", func() bool { return n.q.Status().Leader != "" })
+		if names := n.awaitReplay(); !slices.Contains(names, "kept") {
+			t.Errorf("the replay ends with %v", names)
+		}
+	})
+}
