@@ -126,8 +126,9 @@ func startDaemon(t *testing.T, dir, name, file string, port int) *daemon {
 
 // alive reports whether the pid is still ours.
 func (d *daemon) alive() bool {
-	exe, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", d.pid))
-	return err == nil && exe == vedette
+	exe, err1 := os.Stat(fmt.Sprintf("/proc/%d/exe", d.pid))
+	ours, err2 := os.Stat(vedette)
+	return err1 == nil && err2 == nil && os.SameFile(exe, ours)
 }
 
 func (d *daemon) log() string {
