@@ -286,7 +286,8 @@ func buildRelease(t *testing.T, commit string) string {
 			t.Fatal(err)
 		}
 	}
-	build := exec.Command("go", "build", "-trimpath", "-pgo=off", "-o", "earlier", ".")
+	// The flags are those of the tests: with others, all libraries would be compiled once more.
+	build := exec.Command("go", "build", "-pgo=off", "-o", "earlier", ".")
 	build.Dir, build.Env = dir, append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build %s: %v\n%s", commit, err, out)
