@@ -14,6 +14,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"github.com/rs/zerolog"
+
+	"github.com/vedette-ha/vedette/internal/bit"
 )
 
 // Timing of the consensus. A leader that dies is replaced after one heartbeat timeout
@@ -28,6 +30,9 @@ const (
 	// need three timeouts for that; a leader that is slow for a moment is not to lose its
 	// place at once.
 	silenceLimit = 3 * heartbeatTimeout / 2
+	// candidateLead is how long a candidate has to itself before the next one asks for votes: enough
+	// for two round trips and three writes to a disk.
+	candidateLead = 50 * time.Millisecond
 	// leadingTimeout is the leader's own heartbeatTimeout, of which a heartbeat is sent
 	// every tenth to fifth: each wakes two processes, and nothing else is to be done on
 	// most of these occasions.
@@ -126,6 +131,7 @@ func (n *raftNode) watchLeader(led func()) {
 		case leads := <-n.r.LeaderCh():
 			n.setPace(leads)
 		case <-look.C:
+			n.takeTurn()
 			look.Reset(n.noticeSilence())
 			continue
 		case <-n.giveUp:
@@ -141,6 +147,20 @@ func (n *raftNode) setPace(leads bool) {
 		timeout = leadingTimeout
 	}
 	n.setTimeout(timeout)
+}
+
+// takeTurn finds our place among those that will stand for election when the leader is gone: the
+// other voters, in the order of their ids.
+func (n *raftNode) takeTurn() {
+	leader := n.leader()
+	if leader == "" {
+		return // too late to know who will be missing
+	}
+	turn := 0
+	for _, m := range n.configuration() {
+		turn += bit.Of(m.Voter && m.ID != leader && m.ID < n.id)
+	}
+	n.t.turn.Store(int64(turn))
 }
 
 // noticeSilence has the library look whether the leader is silent if it is, and returns

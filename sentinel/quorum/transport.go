@@ -47,14 +47,16 @@ type raftAddr string
 func (raftAddr) Network() string  { return "sentinel" }
 func (a raftAddr) String() string { return string(a) }
 
-// raftTransport is Raft's transport with two additions: it falls silent while
-// our store is stalled, and it ends the growing pauses (up to ten seconds) in
-// which Raft does not try a peer that was away as soon as that peer is back.
+// raftTransport is Raft's transport with three additions: it falls silent while
+// our store is stalled, it lets candidates ask for votes in turn, and it ends the
+// growing pauses (up to ten seconds) in which Raft does not try a peer that was
+// away as soon as that peer is back.
 type raftTransport struct {
 	*raft.NetworkTransport
 	stalled func() time.Duration
 	missed  func(server string)       // called when a heartbeat is not answered; does not block
 	server  atomic.Pointer[raft.Raft] // nil until it runs
+	turn    atomic.Int64              // how many candidates go before us
 
 	mu      sync.Mutex                      // guards what follows
 	back    map[raft.ServerID]chan struct{} // closed by the next heartbeat that is answered
@@ -82,6 +84,14 @@ func (t *raftTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress,
 		return err
 	}
 	return t.NetworkTransport.AppendEntries(id, to, req, resp)
+}
+
+// RequestPreVote waits for our turn. Followers that last heard of the leader by the same entry miss it at
+// the same instant: asking at once, each would vote for itself, and all would wait an election timeout.
+func (t *raftTransport) RequestPreVote(id raft.ServerID, to raft.ServerAddress,
+	req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+	time.Sleep(time.Duration(t.turn.Load()) * candidateLead)
+	return t.NetworkTransport.RequestPreVote(id, to, req, resp)
 }
 
 func isHeartbeat(req *raft.AppendEntriesRequest) bool {
