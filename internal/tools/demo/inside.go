@@ -74,17 +74,16 @@ func (d *demo) switchNoLossOn(ctx context.Context) error {
 	access.Patience = settleLimit
 	set := admin.Open(access)
 	defer set.Close()
+	// With this set every refusal passes: it is for an election, a failover or a replica that is behind.
 	var answer error
-	if err := until(ctx, "a leader among the sentinels", func() error {
-		if _, answer = set.Any(ctx, "SENTINEL", "SET", masterName, "no-loss", "yes"); says(answer, "NOQUORUM") {
-			return answer
+	if err := until(ctx, "the consent of the sentinels", func() error {
+		_, answer = set.Any(ctx, "SENTINEL", "SET", masterName, "no-loss", "yes")
+		if answer != nil && strings.Contains(answer.Error(), "NOTYET") { // agreed, and not in force yet
+			return nil
 		}
-		return nil
+		return answer
 	}); err != nil {
 		return err
-	}
-	if answer != nil && !says(answer, "NOTYET") {
-		return answer
 	}
 	return until(ctx, "no-loss operation", func() error {
 		m, err := set.Any(ctx, "SENTINEL", "MASTER", masterName)
@@ -94,9 +93,6 @@ func (d *demo) switchNoLossOn(ctx context.Context) error {
 		return err
 	})
 }
-
-// says reports whether err is a refusal with that word.
-func says(err error, word string) bool { return err != nil && strings.Contains(err.Error(), word) }
 
 // partitionLines is the comparison at the end.
 func partitionLines(ps []partition, p screen.Painter) []string {
