@@ -355,8 +355,9 @@ func (c *crew) learn(l *line, it *item, evs []Event) []Event {
 	return evs
 }
 
-// busy reports whether a wait has to look after threads.
-func (c *crew) busy() bool { return len(c.threads)+len(c.ending) > 0 }
+// busy reports whether a wait has to look after threads, or after what they have read: that may
+// wait for a paused owner when the last of them has long ended.
+func (c *crew) busy() bool { return len(c.threads)+len(c.ending) > 0 || c.due > 0 }
 
 // publish tells the threads what is new for them.
 func (c *crew) publish() {

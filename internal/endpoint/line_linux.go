@@ -146,6 +146,7 @@ func (l *line) read(p []byte) (int, error) {
 	}
 	if l.home {
 		l.socket.line = nil
+		l.socket.native.PauseRead(l.paused) // TLS reports its own input again: that event may have been spent on ours
 	}
 	return n, nil
 }

@@ -161,10 +161,12 @@ func socketsMove(t *testing.T, secured bool) {
 		stop     atomic.Bool
 		loop     sync.WaitGroup
 		moved    time.Time
+		served   atomic.Int32
 	)
 	loop.Go(func() {
 		relays(t, accepted, func(p *Poller) {
-			if time.Since(moved) < 3*time.Millisecond {
+			// In the end they stay where they are: a further move would make up for an event that was lost.
+			if time.Since(moved) < 3*time.Millisecond || served.Load() >= 10 {
 				return
 			}
 			moved = time.Now()
@@ -182,6 +184,7 @@ func socketsMove(t *testing.T, secured bool) {
 				return
 			}
 			expectEcho(t, nc, rand.IntN(2<<20)+1)
+			served.Add(1)
 		})
 	}
 	clients.Wait()
@@ -324,5 +327,88 @@ func TestRetain(t *testing.T) {
 			}
 		}
 		conn.Close()
+	}
+}
+
+// givenBack returns a connection of which a thread has read "ab", and which it has given back to the loop
+// before it ended. The owner has paused, and read nothing.
+func givenBack(t *testing.T, secured bool) (p *Poller, conn *socket, client net.Conn) {
+	accepted := make(chan net.Conn, 1)
+	client, err := listenFor(t, accepted, secured)()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { client.Close() })
+	if p, err = NewPoller(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(p.Close)
+	added, err := p.Add(<-accepted, "owner")
+	if err != nil {
+		t.Fatal(err)
+	}
+	conn = added.(*socket)
+	t.Cleanup(conn.Close)
+	spread := func(threads int, until func() bool) {
+		for err = p.Spread(threads); err == nil && !until(); {
+			_, err = p.Wait(nil, time.Millisecond)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	spread(1, func() bool { return conn.line != nil })
+	if _, err := client.Write([]byte("ab")); err != nil {
+		t.Fatal(err)
+	}
+	spread(1, conn.line.unread)
+	conn.PauseRead(true)
+	spread(0, func() bool { return len(conn.crew.threads)+len(conn.crew.ending) == 0 })
+	return p, conn, client
+}
+
+// readByEvents reads a byte for each event, until a wait brings none.
+func readByEvents(t *testing.T, p *Poller, conn Conn) string {
+	var got []byte
+	for {
+		evs, err := p.Wait(nil, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(evs) == 0 {
+			return string(got)
+		}
+		for _, ev := range evs {
+			if b := make([]byte, 1); ev.Readable {
+				n, _ := conn.Read(b)
+				got = append(got, b[:n]...)
+			}
+		}
+	}
+}
+
+// What a thread has read is reported when no thread is left, though the socket has nothing.
+func TestInputOutlastsItsThread(t *testing.T) {
+	p, conn, _ := givenBack(t, false)
+	conn.PauseRead(false)
+	if got := readByEvents(t, p, conn); got != "ab" {
+		t.Errorf("the owner gets %q", got)
+	}
+}
+
+// What TLS has taken from the socket is reported after what a thread has read before it.
+func TestDecryptedInputFollowsThatOfAThread(t *testing.T) {
+	p, conn, client := givenBack(t, true)
+	if _, err := client.Write([]byte("-cd")); err != nil {
+		t.Fatal(err)
+	}
+	for n, err := 0, ErrAgain; n == 0; n, err = conn.native.Read(make([]byte, 1)) { // as if the thread had no room for more
+		if !errors.Is(err, ErrAgain) {
+			t.Fatal(err)
+		}
+	}
+	conn.PauseRead(false)
+	if got := readByEvents(t, p, conn); got != "abcd" {
+		t.Errorf("the owner gets %q", got)
 	}
 }
