@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 // A leader that dies is replaced as soon as the others have noticed: the one that notices
@@ -32,6 +34,23 @@ func TestElectionAfterADecision(t *testing.T) {
 		})
 		if usual := took[40]; usual > silenceLimit+electionTimeout/2 {
 			t.Errorf("one election of five takes longer than %v", usual)
+		}
+	})
+}
+
+// The last of very many voters may be the only one whose log lets it win. It has its answers before
+// it gives its election up.
+func TestLastCandidateAsksInTime(t *testing.T) {
+	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+		b.formThree()
+		node, _ := b.follower().q.cluster()
+		other := node.others()[0]
+		node.t.turn.Store(30)
+		begun := time.Now()
+		err := node.t.RequestPreVote(raft.ServerID(other.ID), target(other.ID, other.Addr),
+			&raft.RequestPreVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}, &raft.RequestPreVoteResponse{})
+		if took := time.Since(begun); err != nil || took >= electionTimeout {
+			t.Errorf("after %v: %v", took, err)
 		}
 	})
 }

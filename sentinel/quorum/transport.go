@@ -88,9 +88,10 @@ func (t *raftTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress,
 
 // RequestPreVote waits for our turn. Followers that last heard of the leader by the same entry miss it at
 // the same instant: asking at once, each would vote for itself, and all would wait an election timeout.
+// The last of many wait together, or their answers would come after their election is over.
 func (t *raftTransport) RequestPreVote(id raft.ServerID, to raft.ServerAddress,
 	req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	time.Sleep(time.Duration(t.turn.Load()) * candidateLead)
+	time.Sleep(min(time.Duration(t.turn.Load())*candidateLead, electionTimeout/2))
 	return t.NetworkTransport.RequestPreVote(id, to, req, resp)
 }
 
