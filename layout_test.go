@@ -51,7 +51,7 @@ func own() map[string][]string {
 	return map[string][]string{
 		"":                        {"internal/cli", "internal/proctitle"},
 		"internal/cli":            {"server", "server/node", "server/persist/inspect", "server/wasm", "sentinel", "internal/"},
-		"internal/diagnosis":      {"internal/info"},
+		"internal/diagnosis":      {"internal/info", "internal/bit"},
 		"internal/licences":       {},
 		"server":                  {"server/", "replication", "internal/"},
 		"server/config":           {"server/command", "internal/"},
@@ -62,9 +62,9 @@ func own() map[string][]string {
 		"server/caches":           {"server/keyspace/dict", "internal/ordered"},
 		"server/indexes":          {"server/command", "server/config", "server/keyspace", "server/keyspace/", "server/persist", "server/search", "internal/"},
 		"server/keyspace":         {"server/keyspace/dict", "internal/pages", "internal/slot"},
-		"server/search":           {"internal/geohash", "internal/pages", "server/search/shape", "server/search/vector"},
+		"server/search":           {"internal/geohash", "internal/pages", "server/search/shape", "server/search/vector", "internal/bit"},
 		"server/search/shape":     {},
-		"server/metrics":          {"internal/web", "internal/info"},
+		"server/metrics":          {"internal/web", "internal/info", "internal/bit"},
 		"server/board":            {"internal/diagnosis"},
 		"server/cluster":          {"internal/mistake", "server/cluster/wire"},
 		"server/cluster/wire":     {},
@@ -87,15 +87,15 @@ func own() map[string][]string {
 		"server/codec":            {"server/keyspace", "server/keyspace/", "server/search/vector", "internal/"},
 		"server/loader":           {"server/codec", "server/config", "server/keyspace", "server/persist", "server/persist/aof", "server/script", "internal/"},
 		"server/persist":          {"server/codec", "server/keyspace", "internal/rdb"},
-		"replication":             {"internal/client", "internal/errno", "internal/info", "internal/mistake", "internal/resp", "internal/rdb", "internal/reign"},
+		"replication":             {"internal/client", "internal/errno", "internal/info", "internal/mistake", "internal/resp", "internal/rdb", "internal/reign", "internal/bit"},
 		"failover":                {"internal/diagnosis", "internal/mistake", "internal/reign", "internal/slot"},
 		"sentinel":                {"sentinel/quorum", "sentinel/overview", "sentinel/dashboard", "sentinel/config", "sentinel/scripts", "sentinel/link", "sentinel/parse", "sentinel/journal", "failover", "internal/"},
 		"sentinel/overview":       {"sentinel/quorum", "failover", "internal/diagnosis", "internal/info"},
 		"sentinel/dashboard":      {"sentinel/overview", "internal/diagnosis", "internal/conf", "internal/tools/drill", "internal/tools/drill/", "internal/web"},
-		"sentinel/quorum":         {"failover", "internal/client", "internal/resp"},
+		"sentinel/quorum":         {"failover", "internal/client", "internal/resp", "internal/bit"},
 		"integration":             {"internal/"},
 		"internal/acl":            {"internal/conf", "internal/errno", "internal/glob", "internal/ordered", "internal/passwords", "internal/resp"},
-		"internal/bit":            {}, // all may import it
+		"internal/bit":            {},
 		"internal/bitpack":        {},
 		"internal/child":          {},
 		"internal/client":         {"internal/resp", "internal/secure"},
@@ -123,7 +123,7 @@ func own() map[string][]string {
 		"internal/quoted":         {},
 		"internal/rdb":            {"internal/intset", "internal/listpack", "internal/lzf"},
 		"internal/reign":          {},
-		"internal/resp":           {"internal/quoted"},
+		"internal/resp":           {"internal/quoted", "internal/bit"},
 		"internal/slot":           {},
 		"internal/tracking":       {"internal/resp"},
 		"internal/web":            {"internal/ordered"},
@@ -141,9 +141,9 @@ func own() map[string][]string {
 		"server/node":       {"replication", "server/cluster", "server/cluster/wire", "server/command", "server/config", "server/keyspace", "server/loop", "server/persist", "internal/"},
 		"server/migrate":    {"server/command", "server/keyspace", "server/loop", "internal/client", "internal/resp"},
 		"server/extensions": {"server/command", "server/config", "server/keyspace", "server/keyspace/own", "server/loop", "server/persist", "server/script", "server/wasm", "internal/"},
-		"server/appendonly": {"replication", "server/config", "server/loader", "server/loop", "server/pace", "server/persist", "server/persist/aof", "internal/info", "internal/resp"},
+		"server/appendonly": {"replication", "server/config", "server/loader", "server/loop", "server/pace", "server/persist", "server/persist/aof", "internal/info", "internal/resp", "internal/bit"},
 		"server/missing":    {"server/config", "server/keyspace", "server/loop", "server/persist"},
-		"server/memory":     {"server/command", "server/config", "server/keyspace", "server/loop", "server/process", "server/script", "internal/info", "internal/resp"},
+		"server/memory":     {"server/command", "server/config", "server/keyspace", "server/loop", "server/process", "server/script", "internal/info", "internal/resp", "internal/bit"},
 		"server/debugging":  {"server/codec", "server/command", "server/config", "server/keyspace", "server/keyspace/list", "internal/"},
 		"server/replies":    {},
 		"sentinel/config":   {"failover", "sentinel/quorum", "sentinel/scripts", "internal/"},
@@ -153,10 +153,10 @@ func own() map[string][]string {
 		"sentinel/journal":  {"failover"},
 
 		// What operators use.
-		"internal/tools/admin":       {"internal/client", "internal/diagnosis", "internal/info", "internal/resp", "internal/secure"},
-		"internal/tools/audit":       {"internal/acl", "internal/port", "internal/tools/admin", "internal/diagnosis", "internal/client", "internal/conf", "internal/info", "internal/passwords", "internal/resp"},
+		"internal/tools/admin":       {"internal/client", "internal/diagnosis", "internal/info", "internal/resp", "internal/secure", "internal/bit"},
+		"internal/tools/audit":       {"internal/acl", "internal/port", "internal/tools/admin", "internal/diagnosis", "internal/client", "internal/conf", "internal/info", "internal/passwords", "internal/resp", "internal/bit"},
 		"internal/tools/console":     {"internal/diagnosis", "internal/tools/admin", "internal/tools/audit"},
-		"internal/tools/demo":        {"internal/child", "internal/tools/admin", "internal/tools/shards", "internal/diagnosis", "internal/slot", "internal/client", "internal/tools/drill", "internal/tools/drill/", "internal/loopback", "internal/resp", "internal/tools/screen"},
+		"internal/tools/demo":        {"internal/child", "internal/tools/admin", "internal/tools/shards", "internal/diagnosis", "internal/slot", "internal/client", "internal/tools/drill", "internal/tools/drill/", "internal/loopback", "internal/resp", "internal/tools/screen", "internal/bit"},
 		"internal/tools/drill":       {"internal/tools/admin"},
 		"internal/tools/drill/field": {"internal/tools/admin", "internal/tools/shards", "internal/diagnosis", "internal/client", "internal/tools/drill", "internal/tools/drill/", "internal/resp", "internal/tools/screen"},
 		"internal/tools/drill/paper": {"internal/tools/admin", "internal/tools/drill", "internal/resp", "internal/tools/screen"},
@@ -270,7 +270,7 @@ func TestImportRules(t *testing.T) {
 			continue
 		}
 		for _, imp := range p.Imports {
-			if !strings.HasPrefix(imp, module) || imp == module+"/internal/bit" {
+			if !strings.HasPrefix(imp, module) {
 				continue
 			}
 			imp = strings.TrimPrefix(imp, module+"/")
