@@ -31,6 +31,13 @@ type fakeOrders struct {
 // nodeID names a node in the cluster.
 func (n *fakeNode) nodeID() string { return n.id(0) }
 
+// loadFor has the node put off its promise for that long from now.
+func (n *fakeNode) loadFor(d time.Duration) {
+	n.set.mu.Lock()
+	defer n.set.mu.Unlock()
+	n.readyAt = time.Now().Add(d)
+}
+
 // standing is what INFO says of the cluster.
 func (n *fakeNode) standing() string {
 	if n.set.shards == nil {

@@ -3,6 +3,7 @@ package sentinel
 import (
 	"flag"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -86,14 +87,43 @@ func TestMastersPromiseLate(t *testing.T) {
 		do("SENTINEL REMOVE orders")
 		w.await(10*time.Second, "free nodes", func() bool { return c.all(func(n *fakeNode) bool { return n.obeys.log == "" }) })
 		for i, set := range c.sets {
-			set.mu.Lock()
-			set.nodes[0].readyAt = time.Now().Add(time.Duration(i) * promiseLimit * 4 / 5)
-			set.mu.Unlock()
+			set.nodes[0].loadFor(time.Duration(i) * promiseLimit * 4 / 5)
 		}
 		do("SENTINEL MONITOR orders " + first.ip + " 6379 2")
 		c.awaitLed(w)
 		if got := first.obeys.change; got != change+2 {
 			t.Errorf("the cluster was taken over by change %d, want %d: the first try", got, change+2)
+		}
+	})
+}
+
+// A leader is cut off while it collects promises, and the next one takes the cluster over. When the first
+// gives up, that changes nothing.
+func TestFormerLeaderGivesUp(t *testing.T) {
+	inShards(t, 3, func(w *world, c *fakeCluster) {
+		former := w.sens[slices.IndexFunc(w.sens, func(x *worldSentinel) bool { return x.s.quorum.Status().Leading })]
+		first, last := c.sets[0].nodes[0], c.sets[2].nodes[0]
+		if _, err := former.do("SENTINEL REMOVE orders"); err != nil {
+			t.Fatal(err)
+		}
+		w.await(10*time.Second, "free nodes", func() bool { return c.all(func(n *fakeNode) bool { return n.obeys.log == "" }) })
+		last.loadFor(time.Hour)
+		if _, err := former.do("SENTINEL MONITOR orders " + first.ip + " 6379 2"); err != nil {
+			t.Fatal(err)
+		}
+		w.await(time.Minute, "promise", func() bool { return !c.all(func(n *fakeNode) bool { return n.obeys.log == "" }) })
+		change := first.obeys.change
+		w.net.Isolate(former.host.IP())
+		last.loadFor(0)
+		w.await(promiseLimit, "map", func() bool { return w.sens[(former.n+1)%3].named("orders/3")["ip"] == last.ip })
+		for _, x := range w.sens {
+			w.net.Heal(former.host.IP(), x.host.IP())
+		}
+		time.Sleep(2 * promiseLimit)
+		w.net.HealAll()
+		c.awaitLed(w)
+		if !c.all(func(n *fakeNode) bool { return n.obeys.change == change }) {
+			t.Errorf("the cluster is led by change %d, want %d", first.obeys.change, change)
 		}
 	})
 }
