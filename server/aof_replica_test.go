@@ -28,7 +28,7 @@ func TestReplicaKeepsItsOwnWrites(t *testing.T) {
 			below := ours(t, nil)
 			below.follow(replica)
 
-			waiting := connectNode(t, replica.addr, "")
+			waiting := replica.another()
 			waiting.want("SELECT 3", "OK")
 			popped := make(chan struct{})
 			go func() { waiting.do("BLPOP queue 0"); close(popped) }()

@@ -53,7 +53,7 @@ func TestModuleCrashChangesNothing(t *testing.T) {
 // has replaced its module, and is unknown once that is gone.
 func TestModuleInATransaction(t *testing.T) {
 	n := bad(t, nil)
-	other := connectNode(t, n.addr, "")
+	other := n.another()
 	all := func(lines ...string) string {
 		n.want("MULTI", "OK")
 		for _, line := range lines {
@@ -109,7 +109,7 @@ redis.register_function{function_name='reads', flags={'no-writes'}, callback=fun
 // While a module runs for long others are answered, and can end it.
 func TestModuleInALoopIsKilled(t *testing.T) {
 	n := bad(t, func(c *config.Config) { c.BusyReplyThreshold = 1 })
-	other := connectNode(t, n.addr, "")
+	other := n.another()
 	answer := make(chan string)
 	go func() {
 		_, err := n.c.Do(t.Context(), "BAD.LOOP", "k")
@@ -127,7 +127,7 @@ func TestModuleInALoopIsKilled(t *testing.T) {
 // A command that waits for its key has changed nothing before, and runs again when it changes.
 func TestModuleWaitsForAKey(t *testing.T) {
 	n := bad(t, nil)
-	other := connectNode(t, n.addr, "")
+	other := n.another()
 	answer := make(chan string)
 	go func() {
 		v, err := n.c.Do(t.Context(), "BAD.WAIT", "k")

@@ -156,7 +156,7 @@ func TestModuleFailsOverAndIsReplaced(t *testing.T) {
 	replica.follow(master)
 	path := example(t, "roaring")
 	master.want("MODULE LOAD "+path, "OK")
-	writer := connectNode(t, master.addr, "")
+	writer := master.another()
 	begun, last := make(chan bool), make(chan int)
 	go func() {
 		for n := 0; ; n++ {

@@ -7,11 +7,13 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/rs/zerolog"
 
 	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/memnet"
 	"github.com/vedette-ha/vedette/internal/redistest"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/config"
@@ -26,7 +28,13 @@ type testServer struct {
 	addr string
 	c    *client.Conn
 	dir  string // of ours
+	dial dialer // leads to it
 }
+
+type (
+	dialer  = func(ctx context.Context, network, addr string) (net.Conn, error)
+	starter = func(*testing.T, func(*config.Config)) *testServer
+)
 
 // ours starts a server in this process.
 func ours(t *testing.T, change func(*config.Config)) *testServer {
@@ -35,17 +43,45 @@ func ours(t *testing.T, change func(*config.Config)) *testServer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg := config.New()
-	cfg.Dir, cfg.Port, cfg.SavePoints = t.TempDir(), ln.Addr().(*net.TCPAddr).Port, nil
-	cfg.ReplDisklessSyncDelay = 0
+	return serve(t, Options{Listeners: []net.Listener{ln}}, new(net.Dialer).DialContext, change)
+}
+
+// inVirtualTime runs a test that has to act before something is over, as a load or the life of a key. Its
+// ours starts servers on a network in memory, and time passes only while the test waits.
+func inVirtualTime(t *testing.T, test func(t *testing.T, ours starter)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		network, started := memnet.New(1), 0
+		test(t, func(t *testing.T, change func(*config.Config)) *testServer {
+			t.Helper()
+			started++
+			host := network.Host(fmt.Sprint("10.0.1.", started))
+			ln, err := host.Listen(":6379")
+			if err != nil {
+				t.Fatal(err)
+			}
+			return serve(t, Options{Listeners: []net.Listener{ln}, Virtual: true, Dial: host.Dial}, network.Host("10.0.0.1").Dial, change)
+		})
+	})
+}
+
+// serve runs a server on the listener of o until the test ends.
+func serve(t *testing.T, o Options, dial dialer, change func(*config.Config)) *testServer {
+	t.Helper()
+	addr, cfg := o.Listeners[0].Addr(), config.New()
+	cfg.Dir, cfg.Port, cfg.SavePoints = t.TempDir(), addr.(*net.TCPAddr).Port, nil
+	cfg.ReplDisklessSyncDelay, cfg.ProtectedMode = 0, !o.Virtual
 	if change != nil {
 		change(cfg)
 	}
-	s, err := New(Options{Config: cfg, Log: zerolog.New(zerolog.NewTestWriter(t)), Listeners: []net.Listener{ln}})
+	o.Config, o.Log = cfg, zerolog.New(zerolog.NewTestWriter(t))
+	s, err := New(o)
 	if err != nil {
 		t.Fatal(err)
 	}
-	spreadForTests(t, s)
+	if !o.Virtual {
+		spreadForTests(t, s)
+	}
 	ctx, stop := context.WithCancel(context.Background())
 	done := make(chan error)
 	go func() { done <- s.Run(ctx) }()
@@ -55,7 +91,7 @@ func ours(t *testing.T, change func(*config.Config)) *testServer {
 			t.Errorf("server: %v", err)
 		}
 	})
-	n := connectNode(t, ln.Addr().String(), cfg.Dir)
+	n := testServer{t: t, addr: addr.String(), dir: cfg.Dir, dial: dial}.another()
 	n.do("PING") // the listener accepts before the dump is looked for
 	return n
 }
@@ -63,17 +99,24 @@ func ours(t *testing.T, change func(*config.Config)) *testServer {
 // theirs starts a redis-server.
 func theirs(t *testing.T) *testServer {
 	t.Helper()
-	return connectNode(t, redistest.Start(t, "--repl-diskless-sync-delay", "0"), "")
+	return connectNode(t, redistest.Start(t, "--repl-diskless-sync-delay", "0"))
 }
 
-func connectNode(t *testing.T, addr, dir string) *testServer {
+// connectNode connects to a server on loopback.
+func connectNode(t *testing.T, addr string) *testServer {
 	t.Helper()
-	c, err := client.Dial(t.Context(), "tcp", addr, client.Options{})
-	if err != nil {
-		t.Fatal(err)
+	return testServer{t: t, addr: addr, dial: new(net.Dialer).DialContext}.another()
+}
+
+// another is the same server with a connection of its own.
+func (n testServer) another() *testServer {
+	n.t.Helper()
+	var err error
+	if n.c, err = client.Dial(n.t.Context(), "tcp", n.addr, client.Options{Dial: n.dial}); err != nil {
+		n.t.Fatal(err)
 	}
-	t.Cleanup(func() { c.Close() })
-	return &testServer{t, addr, c, dir}
+	n.t.Cleanup(func() { n.c.Close() })
+	return &n
 }
 
 // do runs a command given as words; an error is its text.

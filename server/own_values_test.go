@@ -147,7 +147,7 @@ func TestOwnValuesFailOver(t *testing.T) {
 	master.load(counters)
 	answered := 0
 	for range 3 {
-		writer := connectNode(t, master.addr, "")
+		writer := master.another()
 		begun, last := make(chan bool), make(chan int)
 		go func(n int) {
 			for first := n; ; n++ {

@@ -32,7 +32,7 @@ func TestPausedReplica(t *testing.T) {
 // replicas goes on.
 func TestWaitAOFWhenSwitchedOff(t *testing.T) {
 	n := ours(t, func(c *config.Config) { c.AppendOnly, c.AppendFsync = true, config.FsyncNo })
-	waits := connectNode(t, n.addr, "")
+	waits := n.another()
 	waits.want("SET a 1", "OK")
 	done := make(chan string)
 	go func() { done <- waits.do("WAITAOF 1 0 0") }()
@@ -47,7 +47,7 @@ func TestWaitAOFWhenSwitchedOff(t *testing.T) {
 // leaves its offset where it is.
 func TestPausedAnswersSentinels(t *testing.T) {
 	n := ours(t, nil)
-	sentinel := connectNode(t, n.addr, "")
+	sentinel := n.another()
 	sentinel.want("PUBLISH __sentinel__:hello here", "0")
 	ours(t, nil).follow(n) // there is an offset
 	n.want("CLIENT PAUSE 100000000 ALL", "OK")
@@ -68,13 +68,13 @@ func TestPausedAnswersSentinels(t *testing.T) {
 	if left, _ := strconv.Atoi(field("paused_timeout_milliseconds")); left < 90000000 || left > 100000000 || field("paused_actions") != "all" {
 		t.Errorf("paused for another %d ms: %q", left, field("paused_actions"))
 	}
-	connectNode(t, n.addr, "").want("CLIENT UNPAUSE", "OK") // who ends it is not held back, either
+	n.another().want("CLIENT UNPAUSE", "OK") // who ends it is not held back, either
 }
 
 // A server that is paused with SILENT does not answer sentinels, either, until that ends.
 func TestSilentPause(t *testing.T) {
 	n := ours(t, nil)
-	sentinel := connectNode(t, n.addr, "")
+	sentinel := n.another()
 	sentinel.want("PUBLISH __sentinel__:hello here", "0")
 	began := time.Now()
 	n.want("CLIENT PAUSE 300 SILENT", "OK")
@@ -83,7 +83,7 @@ func TestSilentPause(t *testing.T) {
 		t.Errorf("PING was answered after %v", waited)
 	}
 	n.want("CLIENT PAUSE 100000000 SILENT", "OK")
-	connectNode(t, n.addr, "").want("CLIENT UNPAUSE", "OK")
+	n.another().want("CLIENT UNPAUSE", "OK")
 	sentinel.want("PING", "PONG")
 }
 

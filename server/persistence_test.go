@@ -55,7 +55,7 @@ func writeRDB(t *testing.T, path string, fill func(w *rdb.Writer)) {
 // waits for their replies.
 func (n *testServer) pipeline(cmds ...string) {
 	n.t.Helper()
-	conn, err := net.Dial("tcp", n.addr)
+	conn, err := n.dial(n.t.Context(), "tcp", n.addr)
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -85,85 +85,90 @@ func (n *testServer) saved() {
 // The file holds exactly what was there when BGSAVE ran, whatever is written, deleted
 // or flushed while it is made.
 func TestSnapshotIsExact(t *testing.T) {
-	n := ours(t, func(c *config.Config) { c.RDBKeySaveDelay = 50 }) // µs, so that the changes come first
-	const keys = 9000
-	want := make(map[string]string)
-	var fill, change []string
-	for i := range keys {
-		db := i % 3
-		fill = append(fill, fmt.Sprintf("SELECT %d", db), fmt.Sprintf("SET k%d old%d", i, i))
-		want[fmt.Sprintf("%d/k%d", db, i)] = fmt.Sprintf("old%d", i)
-		switch i % 5 {
-		case 0:
-			change = append(change, fmt.Sprintf("SELECT %d", db), fmt.Sprintf("SET k%d changed", i))
-		case 1:
-			change = append(change, fmt.Sprintf("SELECT %d", db), fmt.Sprintf("DEL k%d", i))
-		case 2:
-			change = append(change, fmt.Sprintf("SELECT %d", db), fmt.Sprintf("PEXPIRE k%d 1", i))
-		case 3:
-			change = append(change, fmt.Sprintf("APPEND new%d x", i))
+	inVirtualTime(t, func(t *testing.T, ours starter) {
+		n := ours(t, func(c *config.Config) { c.RDBKeySaveDelay = 50 }) // µs, so that the changes come first
+		const keys = 9000
+		want := make(map[string]string)
+		var fill, change []string
+		for i := range keys {
+			db := i % 3
+			fill = append(fill, fmt.Sprintf("SELECT %d", db), fmt.Sprintf("SET k%d old%d", i, i))
+			want[fmt.Sprintf("%d/k%d", db, i)] = fmt.Sprintf("old%d", i)
+			switch i % 5 {
+			case 0:
+				change = append(change, fmt.Sprintf("SELECT %d", db), fmt.Sprintf("SET k%d changed", i))
+			case 1:
+				change = append(change, fmt.Sprintf("SELECT %d", db), fmt.Sprintf("DEL k%d", i))
+			case 2:
+				change = append(change, fmt.Sprintf("SELECT %d", db), fmt.Sprintf("PEXPIRE k%d 1", i))
+			case 3:
+				change = append(change, fmt.Sprintf("APPEND new%d x", i))
+			}
 		}
-	}
-	big := strings.Repeat("b", 100<<10)
-	fill = append(fill, "SELECT 4", "SET big "+big)
-	want["4/big"] = big
-	change = append(change, "SWAPDB 0 1", "SELECT 2", "FLUSHDB", "SELECT 4", "APPEND big more", "SELECT 1", "FLUSHDB")
-	n.pipeline(fill...)
-	n.pipeline(append([]string{"BGSAVE"}, change...)...)
-	if n.info("rdb_bgsave_in_progress") != "1" {
-		t.Error("the save was over before the changes: nothing was tested")
-	}
-	n.saved()
-	n.want("LASTSAVE", n.info("rdb_last_save_time"))
-	got := contentsOf(t, filepath.Join(n.dir, "dump.rdb"))
-	if len(got) != len(want) {
-		t.Errorf("%d keys saved, want %d", len(got), len(want))
-	}
-	wrong := 0
-	for k, v := range want {
-		if got[k] != v {
-			wrong++
+		big := strings.Repeat("b", 100<<10)
+		fill = append(fill, "SELECT 4", "SET big "+big)
+		want["4/big"] = big
+		change = append(change, "SWAPDB 0 1", "SELECT 2", "FLUSHDB", "SELECT 4", "APPEND big more", "SELECT 1", "FLUSHDB")
+		n.pipeline(fill...)
+		n.pipeline(append([]string{"BGSAVE"}, change...)...)
+		if n.info("rdb_bgsave_in_progress") != "1" {
+			t.Error("the save was over before the changes: nothing was tested")
 		}
-	}
-	if wrong > 0 {
-		t.Errorf("%d keys are not what they were", wrong)
-	}
+		n.saved()
+		n.want("LASTSAVE", n.info("rdb_last_save_time"))
+		got := contentsOf(t, filepath.Join(n.dir, "dump.rdb"))
+		if len(got) != len(want) {
+			t.Errorf("%d keys saved, want %d", len(got), len(want))
+		}
+		wrong := 0
+		for k, v := range want {
+			if got[k] != v {
+				wrong++
+			}
+		}
+		if wrong > 0 {
+			t.Errorf("%d keys are not what they were", wrong)
+		}
+	})
 }
 
 // What is saved comes back; what has expired meanwhile does not.
 func TestSaveAndLoad(t *testing.T) {
-	dir := t.TempDir()
-	n := ours(t, func(c *config.Config) { c.Dir, c.SavePoints = dir, []config.SavePoint{{Seconds: 3600, Changes: 1}} })
-	n.want("SET a 1", "OK")
-	n.want("SET later x PXAT 99999999999999", "OK")
-	n.want("SET soon x PX 1", "OK")
-	n.want("SELECT 9", "OK")
-	n.want("SET c 0000000000000000000000000000000000000000000000000000000000000000000000000", "OK")
-	n.want("SAVE", "OK")
-	if got := n.info("rdb_changes_since_last_save"); got != "0" {
-		t.Errorf("changes: %s", got)
-	}
-	m := ours(t, func(c *config.Config) { c.Dir, c.EnableDebugCommand = dir, config.ActionYes })
-	eventually(t, "it is loaded", func() bool { return m.info("loading") == "0" })
-	m.want("GET a", "1")
-	m.want("OBJECT ENCODING a", "int")
-	m.want("PEXPIRETIME later", "99999999999999")
-	m.want("EXISTS soon", "0")
-	m.want("DBSIZE", "2")
-	m.want("SELECT 9", "OK")
-	m.want("STRLEN c", "73")
-	if k, e := m.info("rdb_last_load_keys_loaded"), m.info("rdb_last_load_keys_expired"); k != "3" || e != "1" {
-		t.Errorf("%s keys loaded, %s expired", k, e)
-	}
-	m.want("DEBUG RELOAD", "OK")
-	m.want("STRLEN c", "73")
-	m.want("SET c new", "OK")
-	m.want("DEBUG RELOAD NOSAVE", "OK")
-	m.want("STRLEN c", "73")
-	m.want("SET c new", "OK")
-	m.want("DEBUG RELOAD NOSAVE NOFLUSH MERGE", "OK")
-	m.want("STRLEN c", "73")
-	m.want("DEBUG RELOAD BOGUS", "ERR DEBUG RELOAD only supports the MERGE, NOFLUSH and NOSAVE options.")
+	inVirtualTime(t, func(t *testing.T, ours starter) {
+		dir := t.TempDir()
+		n := ours(t, func(c *config.Config) { c.Dir, c.SavePoints = dir, []config.SavePoint{{Seconds: 3600, Changes: 1}} })
+		n.want("SET a 1", "OK")
+		n.want("SET later x PXAT 99999999999999", "OK")
+		n.want("SET soon x PX 1", "OK")
+		n.want("SELECT 9", "OK")
+		n.want("SET c 0000000000000000000000000000000000000000000000000000000000000000000000000", "OK")
+		n.want("SAVE", "OK")
+		if got := n.info("rdb_changes_since_last_save"); got != "0" {
+			t.Errorf("changes: %s", got)
+		}
+		time.Sleep(2 * time.Millisecond)
+		m := ours(t, func(c *config.Config) { c.Dir, c.EnableDebugCommand = dir, config.ActionYes })
+		eventually(t, "it is loaded", func() bool { return m.info("loading") == "0" })
+		m.want("GET a", "1")
+		m.want("OBJECT ENCODING a", "int")
+		m.want("PEXPIRETIME later", "99999999999999")
+		m.want("EXISTS soon", "0")
+		m.want("DBSIZE", "2")
+		m.want("SELECT 9", "OK")
+		m.want("STRLEN c", "73")
+		if k, e := m.info("rdb_last_load_keys_loaded"), m.info("rdb_last_load_keys_expired"); k != "3" || e != "1" {
+			t.Errorf("%s keys loaded, %s expired", k, e)
+		}
+		m.want("DEBUG RELOAD", "OK")
+		m.want("STRLEN c", "73")
+		m.want("SET c new", "OK")
+		m.want("DEBUG RELOAD NOSAVE", "OK")
+		m.want("STRLEN c", "73")
+		m.want("SET c new", "OK")
+		m.want("DEBUG RELOAD NOSAVE NOFLUSH MERGE", "OK")
+		m.want("STRLEN c", "73")
+		m.want("DEBUG RELOAD BOGUS", "ERR DEBUG RELOAD only supports the MERGE, NOFLUSH and NOSAVE options.")
+	})
 }
 
 // A file that is not sound, or holds what cannot be held here, ends the start, and is
@@ -272,26 +277,28 @@ func TestSyncFileIsDropped(t *testing.T) {
 func TestSnapshotNobodyWaitsFor(t *testing.T) {
 	for _, points := range [][]config.SavePoint{nil, {{Seconds: 3600, Changes: 1000}}} {
 		t.Run(fmt.Sprint(points), func(t *testing.T) {
-			master := ours(t, func(c *config.Config) {
-				c.ReplDisklessSync, c.RDBKeySaveDelay, c.SavePoints = false, 30_000, points
+			inVirtualTime(t, func(t *testing.T, ours starter) {
+				master := ours(t, func(c *config.Config) {
+					c.ReplDisklessSync, c.RDBKeySaveDelay, c.SavePoints = false, 30_000, points
+				})
+				for i := range 20 {
+					master.want(fmt.Sprintf("SET key%d value", i), "OK")
+				}
+				replica := ours(t, nil)
+				host, port, _ := net.SplitHostPort(master.addr)
+				replica.want("REPLICAOF "+host+" "+port, "OK")
+				eventually(t, "the snapshot begins", func() bool { return master.info("rdb_bgsave_in_progress") == "1" })
+				replica.want("REPLICAOF NO ONE", "OK")
+				eventually(t, "the replica is gone", func() bool { return master.info("connected_slaves") == "0" })
+				eventually(t, "the snapshot ends", func() bool { return master.info("rdb_bgsave_in_progress") == "0" })
+				_, err := os.Stat(filepath.Join(master.dir, "dump.rdb"))
+				if there := err == nil; there != (points != nil) {
+					t.Errorf("the file is there: %v", there)
+				}
+				if got := master.info("rdb_last_bgsave_status"); got != "ok" {
+					t.Errorf("rdb_last_bgsave_status:%s", got)
+				}
 			})
-			for i := range 20 {
-				master.want(fmt.Sprintf("SET key%d value", i), "OK")
-			}
-			replica := ours(t, nil)
-			host, port, _ := net.SplitHostPort(master.addr)
-			replica.want("REPLICAOF "+host+" "+port, "OK")
-			eventually(t, "the snapshot begins", func() bool { return master.info("rdb_bgsave_in_progress") == "1" })
-			replica.want("REPLICAOF NO ONE", "OK")
-			eventually(t, "the replica is gone", func() bool { return master.info("connected_slaves") == "0" })
-			eventually(t, "the snapshot ends", func() bool { return master.info("rdb_bgsave_in_progress") == "0" })
-			_, err := os.Stat(filepath.Join(master.dir, "dump.rdb"))
-			if there := err == nil; there != (points != nil) {
-				t.Errorf("the file is there: %v", there)
-			}
-			if got := master.info("rdb_last_bgsave_status"); got != "ok" {
-				t.Errorf("rdb_last_bgsave_status:%s", got)
-			}
 		})
 	}
 }
@@ -435,22 +442,24 @@ func TestRestartContinuesHistory(t *testing.T) {
 // A master that comes back takes its replicas on from where they are, and has them
 // delete what expired while it was away.
 func TestRestartedMasterContinues(t *testing.T) {
-	dir := t.TempDir()
-	master := ours(t, func(c *config.Config) { c.Dir = dir })
-	replica := ours(t, nil)
-	replica.follow(master)
-	master.want("SET stays 1", "OK")
-	master.want("SET soon 1 PX 300", "OK")
-	replica.inStep(master)
-	master.ends("SHUTDOWN SAVE NOW")
-	eventually(t, "the key has expired", func() bool { return replica.do("EXISTS soon") == "0" })
-	replica.want("DBSIZE", "2")
-	again := ours(t, func(c *config.Config) { c.Dir = dir })
-	replica.follow(again)
-	eventually(t, "the key is deleted", func() bool { return replica.do("DBSIZE") == "1" })
-	if f, p := again.info("sync_full"), again.info("sync_partial_ok"); f != "0" || p != "1" {
-		t.Errorf("%s full and %s partial synchronizations", f, p)
-	}
+	inVirtualTime(t, func(t *testing.T, ours starter) {
+		dir := t.TempDir()
+		master := ours(t, func(c *config.Config) { c.Dir = dir })
+		replica := ours(t, nil)
+		replica.follow(master)
+		master.want("SET stays 1", "OK")
+		master.want("SET soon 1 PX 300", "OK")
+		replica.inStep(master)
+		master.ends("SHUTDOWN SAVE NOW")
+		eventually(t, "the key has expired", func() bool { return replica.do("EXISTS soon") == "0" })
+		replica.want("DBSIZE", "2")
+		again := ours(t, func(c *config.Config) { c.Dir = dir })
+		replica.follow(again)
+		eventually(t, "the key is deleted", func() bool { return replica.do("DBSIZE") == "1" })
+		if f, p := again.info("sync_full"), again.info("sync_partial_ok"); f != "0" || p != "1" {
+			t.Errorf("%s full and %s partial synchronizations", f, p)
+		}
+	})
 }
 
 func atoi(s string) (n int) {

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/redistest"
@@ -27,32 +28,38 @@ var recorded = []string{"bitmap", "generic", "geo", "hash", "hyperloglog", "lcs"
 
 // TestRecordedReplies compares what commands answer with what redis-server answered, on any
 // machine. Parts of scripts that need more than one connection are left to the integration
-// tests.
+// tests. Time is virtual: what TTL answers does not depend on how long a command had to wait.
 func TestRecordedReplies(t *testing.T) {
-	addr := ""
 	if *record {
-		addr = redistest.Start(t, "--enable-debug-command", "yes")
-	} else {
-		n := ours(t, func(c *config.Config) { c.EnableDebugCommand = config.ActionYes })
-		addr = n.c.NetConn().RemoteAddr().String()
+		recordReplies(t)
+		return
 	}
-	conn, err := net.Dial("tcp", addr)
+	for _, name := range recorded {
+		t.Run(name, func(t *testing.T) {
+			script := redistest.ReadScript(t, scriptsDir, name)
+			synctest.Test(t, func(t *testing.T) {
+				v := startVirtual(t, func(c *config.Config) { c.EnableDebugCommand = config.ActionYes })
+				defer v.ended()
+				defer v.stop(nil)
+				script.Compare(t, (&answering{v.conn, v.br}).run(t, script))
+			})
+		})
+	}
+}
+
+// recordReplies has redis-server answer the scripts.
+func recordReplies(t *testing.T) {
+	conn, err := net.Dial("tcp", redistest.Start(t, "--enable-debug-command", "yes"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
 	server := &answering{conn, bufio.NewReader(conn)}
 	for _, name := range recorded {
-		t.Run(name, func(t *testing.T) {
-			script := redistest.ReadScript(t, scriptsDir, name)
-			if *record {
-				first := server.run(t, script)
-				time.Sleep(1100 * time.Millisecond) // what depends on the time is not kept
-				script.Record(t, first, server.run(t, script))
-				return
-			}
-			script.Compare(t, server.run(t, script))
-		})
+		script := redistest.ReadScript(t, scriptsDir, name)
+		first := server.run(t, script)
+		time.Sleep(1100 * time.Millisecond) // what depends on the time is not kept
+		script.Record(t, first, server.run(t, script))
 	}
 }
 

@@ -75,7 +75,7 @@ func TestFailoverCommand(t *testing.T) {
 		master.want("SET n 0", "OK")
 		acked := 0
 		for range 2 {
-			writer := connectNode(t, master.addr, "")
+			writer := master.another()
 			last := make(chan int, 1)
 			first := acked + 1 // on a busy machine a round may end before its first write
 			go func() {
@@ -320,7 +320,7 @@ func TestFullSyncUnderWrites(t *testing.T) {
 		}
 		for _, replica := range []*testServer{ours(t, nil), ours(t, func(c *config.Config) { c.ReplDisklessLoad = config.DisklessLoadSwapDB }), theirs(t)} {
 			stop, done := make(chan struct{}), make(chan struct{})
-			writer := connectNode(t, master.addr, "")
+			writer := master.another()
 			go func() {
 				defer close(done)
 				for i := 0; ; i++ {

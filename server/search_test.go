@@ -63,17 +63,19 @@ func TestIndexesEverywhere(t *testing.T) {
 
 // A temporary index goes with its documents, on replicas, too, when nobody has used it for its time.
 func TestTemporaryIndexes(t *testing.T) {
-	master, replica := ours(t, nil), ours(t, nil)
-	replica.follow(master)
-	master.ask("FT.CREATE kept PREFIX 1 k: TEMPORARY 1000 SCHEMA t TAG")
-	master.ask("FT.CREATE short PREFIX 1 s: TEMPORARY 1 SCHEMA t TAG")
-	for _, key := range []string{"k:1", "s:1", "s:2", "other"} {
-		master.ask("HSET " + key + " t a")
-	}
-	for _, n := range []*testServer{master, replica} {
-		eventually(t, "the index has gone", func() bool { return n.ask("FT._LIST") == `["kept"]` })
-		eventually(t, "its documents have gone", func() bool { return n.ask("EXISTS k:1 s:1 s:2 other") == "2" })
-	}
+	inVirtualTime(t, func(t *testing.T, ours starter) {
+		master, replica := ours(t, nil), ours(t, nil)
+		replica.follow(master)
+		master.ask("FT.CREATE kept PREFIX 1 k: TEMPORARY 1000 SCHEMA t TAG")
+		master.ask("FT.CREATE short PREFIX 1 s: TEMPORARY 1 SCHEMA t TAG")
+		for _, key := range []string{"k:1", "s:1", "s:2", "other"} {
+			master.ask("HSET " + key + " t a")
+		}
+		for _, n := range []*testServer{master, replica} {
+			eventually(t, "the index has gone", func() bool { return n.ask("FT._LIST") == `["kept"]` })
+			eventually(t, "its documents have gone", func() bool { return n.ask("EXISTS k:1 s:1 s:2 other") == "2" })
+		}
+	})
 }
 
 // A reply of many documents is written in pieces, and is complete and in order.

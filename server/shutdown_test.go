@@ -3,7 +3,6 @@ package server
 import (
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,29 +17,31 @@ import (
 
 // A server that ends while it loads must not save what it has so far.
 func TestShutdownWhileLoadingKeepsFile(t *testing.T) {
-	dir := t.TempDir()
-	path := filepath.Join(dir, "dump.rdb")
-	writeRDB(t, path, func(w *rdb.Writer) {
-		w.SelectDB(0)
-		for i := range 1000 {
-			w.StringKey(rdb.NoMeta(), fmt.Appendf(nil, "key%d", i), []byte("value"))
+	inVirtualTime(t, func(t *testing.T, ours starter) {
+		dir := t.TempDir()
+		path := filepath.Join(dir, "dump.rdb")
+		writeRDB(t, path, func(w *rdb.Writer) {
+			w.SelectDB(0)
+			for i := range 1000 {
+				w.StringKey(rdb.NoMeta(), fmt.Appendf(nil, "key%d", i), []byte("value"))
+			}
+		})
+		before, _ := os.ReadFile(path)
+		n := ours(t, func(c *config.Config) {
+			c.Dir, c.KeyLoadDelay, c.SavePoints = dir, 10_000, []config.SavePoint{{Seconds: 1, Changes: 1}}
+		})
+		n.want("GET key1", "LOADING Redis is loading the dataset in memory")
+		n.ends("SHUTDOWN SAVE")
+		if after, _ := os.ReadFile(path); !slices.Equal(before, after) {
+			t.Error("the file was changed")
 		}
 	})
-	before, _ := os.ReadFile(path)
-	n := ours(t, func(c *config.Config) {
-		c.Dir, c.KeyLoadDelay, c.SavePoints = dir, 10_000, []config.SavePoint{{Seconds: 1, Changes: 1}}
-	})
-	n.want("GET key1", "LOADING Redis is loading the dataset in memory")
-	n.ends("SHUTDOWN SAVE")
-	if after, _ := os.ReadFile(path); !slices.Equal(before, after) {
-		t.Error("the file was changed")
-	}
 }
 
 // ends sends a command that ends the server: the connection closes without a reply.
 func (n *testServer) ends(line string) {
 	n.t.Helper()
-	conn, err := net.Dial("tcp", n.addr)
+	conn, err := n.dial(n.t.Context(), "tcp", n.addr)
 	if err != nil {
 		n.t.Fatal(err)
 	}

@@ -52,18 +52,18 @@ func dialTLS(t *testing.T, ca *testca.CA, port string) *client.Conn {
 func TestTLSPort(t *testing.T) {
 	ca := testca.New(t)
 	s, port := startOnPort(t, config.New())
-	plain := connectNode(t, fmt.Sprintf("127.0.0.1:%d", port), "")
+	plain := connectNode(t, fmt.Sprintf("127.0.0.1:%d", port))
 	const refused = "ERR CONFIG SET failed (possibly related to argument '%s') - Unable to update TLS configuration. Check server logs."
 	plain.want("CONFIG SET tls-port 1", fmt.Sprintf(refused, "tls-port"))
 	tlsPort := plain.secured(ca, "one")
-	first := &testServer{t, "TLS", dialTLS(t, ca, tlsPort), ""}
+	first := &testServer{t: t, addr: "TLS", c: dialTLS(t, ca, tlsPort)}
 	first.want("SET a "+strings.Repeat("x", 1<<20), "OK")
 	plain.want("STRLEN a", "1048576")
 	if got := len(first.do("GET a")); got != 1<<20 {
 		t.Errorf("reads %d bytes", got)
 	}
 	plain.want("CONFIG SET tls-cert-file /nowhere", fmt.Sprintf(refused, "tls-cert-file"))
-	again := &testServer{t, "TLS", dialTLS(t, ca, tlsPort), ""}
+	again := &testServer{t: t, addr: "TLS", c: dialTLS(t, ca, tlsPort)}
 	again.want("PING", "PONG")
 	if err := os.WriteFile(s.cfg.TLS.CertFile, []byte("half"), 0o600); err != nil {
 		t.Fatal(err)
@@ -71,7 +71,7 @@ func TestTLSPort(t *testing.T) {
 	if _, err := s.identity.Load().Refresh(); err == nil {
 		t.Error("takes half a certificate")
 	}
-	again = &testServer{t, "TLS", dialTLS(t, ca, tlsPort), ""}
+	again = &testServer{t: t, addr: "TLS", c: dialTLS(t, ca, tlsPort)}
 	again.want("PING", "PONG")
 	plain.want("CONFIG SET tls-port 0", "OK")
 	first.want("PING", "PONG")
@@ -82,7 +82,7 @@ func TestTLSReplication(t *testing.T) {
 	ca := testca.New(t)
 	us := func(t *testing.T) *testServer {
 		_, port := startOnPort(t, config.New())
-		return connectNode(t, fmt.Sprintf("127.0.0.1:%d", port), "")
+		return connectNode(t, fmt.Sprintf("127.0.0.1:%d", port))
 	}
 	for name, sides := range map[string][2]func(*testing.T) *testServer{
 		"ours-ours": {us, us}, "ours-redis": {us, theirs}, "redis-ours": {theirs, us},
