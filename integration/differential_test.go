@@ -104,6 +104,7 @@ func (r scriptRun) run(script string) {
 
 func (r scriptRun) fresh() {
 	r.closeOthers()
+	r.emptied = time.Now()
 	r.do(r.conn("1"), "FLUSHALL")
 }
 
@@ -141,7 +142,18 @@ func (r scriptRun) line(where, line string) {
 		r.send(p, args)
 	}
 	a, b := r.read(p)
+	if len(args) > 0 && args[0] == "TTL" && alikeTTLs(a, b, time.Since(r.emptied)) {
+		return
+	}
 	r.compare(where, line, mode, a, b)
+}
+
+// alikeTTLs reports whether two replies to TTL differ by no more than the key has aged, at most. Below
+// half a second that is nothing; on a busy machine one server may have waited for longer.
+func alikeTTLs(a, b reply, age time.Duration) bool {
+	x, errA := strconv.ParseUint(a.text, 10, 64)
+	y, errB := strconv.ParseUint(b.text, 10, 64)
+	return a.kind == b.kind && errA == nil && errB == nil && max(x, y)-min(x, y) <= uint64(age.Round(time.Second).Seconds())
 }
 
 // parse splits what follows the connection of a line.

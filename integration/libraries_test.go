@@ -26,17 +26,17 @@ func TestGoRedis(t *testing.T) {
 	p := startVedette(t, "--requirepass", "secret")
 	for _, proto := range []int{2, 3} {
 		t.Run("resp"+strconv.Itoa(proto), func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), patience)
 			defer cancel()
 			c := goredis.NewClient(&goredis.Options{Addr: p.Addr(), Password: "secret", Protocol: proto, ClientName: "test", DB: 1})
 			defer c.Close()
 			must(t, c.FlushDB(ctx).Err())
-			must(t, c.Set(ctx, "k", "v", time.Minute).Err())
+			must(t, c.Set(ctx, "k", "v", time.Hour).Err())
 			equal(t, c.Get(ctx, "k").Val(), "v")
 			if err := c.Get(ctx, "nokey").Err(); !errors.Is(err, goredis.Nil) {
 				t.Errorf("missing key: %v", err)
 			}
-			if ttl := c.TTL(ctx, "k").Val(); ttl != time.Minute {
+			if ttl := c.TTL(ctx, "k").Val(); ttl > time.Hour || ttl < time.Hour-patience {
 				t.Errorf("TTL %v", ttl)
 			}
 			cmds, err := c.Pipelined(ctx, func(pipe goredis.Pipeliner) error {
@@ -92,7 +92,7 @@ func scanAll(ctx context.Context, t *testing.T, c *goredis.Client) []string {
 func TestRueidis(t *testing.T) {
 	t.Parallel()
 	p := startVedette(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{p.Addr()}})
 	must(t, err)

@@ -20,6 +20,8 @@ type twins struct {
 	conns map[string]*pair
 	proto string // what new connections speak: "2" or "3"
 
+	emptied time.Time // no key is older
+
 	own [2]map[string]string // more placeholders
 	// hides is for what must differ in replies, such as ports; nil: nothing. It is one for both, so that
 	// a slot with the number of a port is hidden in both replies.
