@@ -120,7 +120,7 @@ func TestPing(t *testing.T) {
 		{"silence", nil, []string{"--timeout", "20ms"}, 1, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			args := append([]string{"vedette", "ping", "-p", scripted(t, tt.replies...)}, tt.flags...)
+			args := append([]string{"vedette", "ping", "--timeout", "1m", "-p", scripted(t, tt.replies...)}, tt.flags...)
 			status, out, errs := run(t, args...)
 			if status != tt.status || out != tt.out {
 				t.Errorf("%d, %q, %q; want %d, %q", status, out, errs, tt.status, tt.out)

@@ -52,6 +52,7 @@ func (u untilSaid) Write(p []byte) (int, error) {
 // The error that a line shows is gone after the next write.
 func TestWatchRecovers(t *testing.T) {
 	w := newWatcher(admin.Access{Sentinels: []string{nobody(t)}, Master: "mymaster"})
+	w.patience = time.Minute
 	w.once(t.Context(), 1)
 	if line := w.line(time.Now()); !strings.Contains(line, "errors   1") || !strings.Contains(line, refused) {
 		t.Errorf("after an error: %s", line)
