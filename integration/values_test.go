@@ -80,7 +80,8 @@ func TestReplicasEndEqual(t *testing.T) {
 				m.do("CONFIG", "SET", "rdb-key-save-delay", "20000") // slower than the commands are
 				r.do("REPLICAOF", "127.0.0.1", strconv.Itoa(master.Port))
 				eventually(t, func() error {
-					if m.info("persistence", "rdb_bgsave_in_progress") == "0" {
+					// On a busy machine it may be over before we look.
+					if m.info("persistence", "rdb_bgsave_in_progress") == "0" && r.info("replication", "master_link_status") != "up" {
 						return fmt.Errorf("no full synchronization")
 					}
 					return nil

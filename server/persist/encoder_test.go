@@ -295,7 +295,7 @@ func TestRoomWakesTheWalker(t *testing.T) {
 		var sink slowSink
 		done := start(t.Context(), e, &sink)
 		for i := range 50 {
-			if !e.Ready() {
+			if synctest.Wait(); !e.Ready() { // room that comes during the call is reported, too, and then in vain
 				<-room
 				if !e.Ready() {
 					t.Error("told of room that is not there")
