@@ -69,11 +69,17 @@ func TestUnreadBytesAreInNobodysWay(t *testing.T) {
 	}
 }
 
-// A client that has hung up while it waits takes nothing out of a list, whichever thread the loop
-// hears first.
+// A client that has hung up while it waits takes nothing out of a list, whichever socket or thread the
+// loop hears first.
 func TestWhoHasHungUpTakesNothing(t *testing.T) {
+	for _, threads := range []int{1, 3} {
+		t.Run(strconv.Itoa(threads), func(t *testing.T) { hungUpTakesNothing(t, threads) })
+	}
+}
+
+func hungUpTakesNothing(t *testing.T, threads int) {
 	cfg := config.New()
-	cfg.IOThreads = 3
+	cfg.IOThreads = threads
 	s, port := startOnPort(t, cfg)
 	observer := dialPort(t, port)
 	await := func(want string, args ...any) {
@@ -104,8 +110,10 @@ func TestWhoHasHungUpTakesNothing(t *testing.T) {
 		worker := send("BLPOP", key, "0")
 		await("blocked_clients:1\r", "INFO", "clients")
 		s.loop.Post(func() { // the loop is away while both happen
+			push := request("RPUSH", key, "job")
+			_, _ = producer.Write(push[:1]) // so its socket is reported first
 			worker.Close()
-			_, _ = producer.Write(request("RPUSH", key, "job"))
+			_, _ = producer.Write(push[1:])
 			runtime.Gosched()
 		})
 		await("cmdstat_rpush:calls="+strconv.Itoa(round+1)+",", "INFO", "commandstats")

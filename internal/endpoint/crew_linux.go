@@ -66,12 +66,12 @@ func (p *Poller) Retain(c Conn, on bool) bool {
 	return s.line == nil
 }
 
-// HungUp reports whether the peer has closed a connection that a thread reads. The loop hears of
-// that from the thread, so perhaps only after what others sent later. It costs a call of the system.
+// HungUp reports whether the peer has closed a connection. A wait may report that only after what others
+// sent later: neither epoll nor the threads keep an order among sockets. It costs a call of the system.
 // Only the loop's goroutine may call it.
 func (p *Poller) HungUp(c Conn) bool {
 	s, ok := c.(*socket)
-	if !ok || s.line == nil || s.closed {
+	if !ok || s.closed {
 		return false
 	}
 	asked := [1]unix.PollFd{{Fd: s.fd, Events: unix.POLLRDHUP}}

@@ -16,7 +16,7 @@ func (p *Poller) Spread(int) error { return nil }
 // Retain changes nothing: there are no threads.
 func (p *Poller) Retain(Conn, bool) bool { return true }
 
-// HungUp reports false: there are no threads.
+// HungUp reports false: the end of a connection is known only when it is read.
 func (p *Poller) HungUp(Conn) bool { return false }
 
 // Loads returns nothing: there are no threads.
