@@ -30,7 +30,7 @@ func TestWhatOnlyTheOldMasterHad(t *testing.T) {
 	}
 	eventually(t, "a file", func() bool { return len(kept(old)) == 1 })
 	saved := ours(t, func(c *config.Config) { c.Dir, c.DBFilename = old.dir, filepath.Base(kept(old)[0]) })
-	eventually(t, "it is loaded", func() bool { return saved.do("GET alone") == "1" })
+	saved.want("GET alone", "1")
 	saved.want("GET both", "1")
 	saved.want("GET new", "(nil)")
 

@@ -36,7 +36,7 @@ func TestFirstBase(t *testing.T) {
 	n = ours(t, func(c *config.Config) {
 		c.Dir, c.AppendOnly, c.AOFUseRDBPreamble, c.AOFTimestampEnabled = dir, true, false, true
 	})
-	eventually(t, "it is loaded", func() bool { return n.do("GET a") == "1" })
+	n.want("GET a", "1")
 	base, err := os.ReadFile(filepath.Join(dir, "appendonlydir", "appendonly.aof.1.base.aof"))
 	if err != nil || !strings.HasPrefix(string(base), "#TS:") || !strings.Contains(string(base), "\r\nSET\r\n") {
 		t.Errorf("%v, the base is %q", err, base)
@@ -60,7 +60,7 @@ func TestInterruptedUpgrade(t *testing.T) {
 		}
 	}
 	n := ours(t, func(c *config.Config) { c.Dir, c.AppendOnly = dir, true })
-	eventually(t, "it is loaded", func() bool { return n.do("GET a") == "1" })
+	n.want("GET a", "1")
 	if _, err := os.Stat(filepath.Join(folder, "appendonly.aof")); err != nil {
 		t.Error(err)
 	}

@@ -49,7 +49,6 @@ func TestMissingAppendOnlyFile(t *testing.T) {
 					start.config(c)
 				}
 			})
-			eventually(t, "it is loaded", func() bool { return n.info("loading") == "0" })
 			if got := n.info("vedette_started_without"); got != start.misses {
 				t.Errorf("vedette_started_without:%s, want %q", got, start.misses)
 			}

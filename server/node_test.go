@@ -36,14 +36,16 @@ type (
 	starter = func(*testing.T, func(*config.Config)) *testServer
 )
 
-// ours starts a server in this process.
+// ours starts a server in this process, and waits until it has loaded its files.
 func ours(t *testing.T, change func(*config.Config)) *testServer {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	return serve(t, Options{Listeners: []net.Listener{ln}}, new(net.Dialer).DialContext, change)
+	n := serve(t, Options{Listeners: []net.Listener{ln}}, new(net.Dialer).DialContext, change)
+	eventually(t, "it has loaded its files", func() bool { return !strings.HasPrefix(n.do("PING"), "LOADING") })
+	return n
 }
 
 // inVirtualTime runs a test that has to act before something is over, as a load or the life of a key. Its
@@ -91,9 +93,7 @@ func serve(t *testing.T, o Options, dial dialer, change func(*config.Config)) *t
 			t.Errorf("server: %v", err)
 		}
 	})
-	n := testServer{t: t, addr: addr.String(), dir: cfg.Dir, dial: dial}.another()
-	n.do("PING") // the listener accepts before the dump is looked for
-	return n
+	return testServer{t: t, addr: addr.String(), dir: cfg.Dir, dial: dial}.another()
 }
 
 // theirs starts a redis-server.
