@@ -112,6 +112,8 @@ func TestDrill(t *testing.T) {
 	s.addSentinels(vedette, 3)
 	old := s.data[0]
 
+	// The interruption comes before the sentinels notice, however late it is.
+	s.tell(0, "SET", setName, "down-after-milliseconds", "60000")
 	s.tell(0, "PAUSE", setName)
 	d := s.drill("freeze-master", "--exec-fault", fmt.Sprint("kill -STOP ", old.PID()), "--exec-heal", fmt.Sprint("kill -CONT ", old.PID()))
 	if <-d.Done(); !d.refused() || d.begun() {
@@ -138,6 +140,7 @@ func TestDrill(t *testing.T) {
 		t.Error("no sentinel keeps the report")
 	}
 	s.awaitSettled()
+	s.tell(0, "SET", setName, "down-after-milliseconds", fmt.Sprint(downAfter.Milliseconds()))
 
 	old, err := s.agreed()
 	if err != nil {

@@ -161,7 +161,7 @@ func TestMigrateHoldsOnlyWrites(t *testing.T) {
 	_, port, _ := net.SplitHostPort(ln.Addr().String())
 	a, b, c := dial(t, ours), dial(t, ours), dial(t, ours)
 	a.do("SET", "k", "v")
-	a.send("MIGRATE", "127.0.0.1", port, "k", "0", "10000")
+	a.send("MIGRATE", "127.0.0.1", port, "k", "0", fmt.Sprint(patience.Milliseconds()))
 	slow, err := ln.Accept()
 	if err != nil {
 		t.Fatal(err)

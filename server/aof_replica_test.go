@@ -25,6 +25,7 @@ func TestReplicaKeepsItsOwnWrites(t *testing.T) {
 				c.ReplicaOf = config.Endpoint{Host: host, Port: atoi(port)}
 			})
 			replica.inStep(master)
+			eventually(t, "the files for the new data are there", func() bool { return replica.info("aof_rewrite_in_progress") == "0" })
 			below := ours(t, nil)
 			below.follow(replica)
 
