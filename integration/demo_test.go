@@ -69,7 +69,7 @@ func TestDemo(t *testing.T) {
 // A client that is cut off with the master loses what it was answered, but for no-loss operation.
 func TestDemoNoLoss(t *testing.T) {
 	t.Parallel()
-	out, err := exec.Command(vedette, "demo", "--no-loss", "--json").Output()
+	out, err := exec.Command(vedette, "demo", "--no-loss", "--json", "--down-after", "3s").Output()
 	var got demoOutcome
 	if err != nil || json.Unmarshal(out, &got) != nil || !got.Passed || len(got.Partitions) != 2 {
 		t.Fatalf("vedette demo --no-loss: %v\n%s", err, out)
