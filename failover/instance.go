@@ -190,7 +190,9 @@ type node struct {
 	dismissDue     time.Time // when its subscribers will be disconnected; zero: never
 	reconf         reconf
 	reconfAt       time.Time
-	repairSeq      uint64 // Send of the last repair without reply
+	reconfSeq      uint64    // Send that last pointed it to the new master
+	reconfAgain    time.Time // when that is repeated, since it was refused; zero: never
+	repairSeq      uint64    // Send of the last repair without reply
 	repairEvent    string
 	repairDue      time.Time // no repair earlier
 	bindDue        time.Time // no order of no-loss operation earlier

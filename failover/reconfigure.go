@@ -51,14 +51,31 @@ func (m *Machine) pointNext(w *watch, c *Attempt, room int) {
 			continue
 		}
 		room--
-		m.send(n, PurposeReconf, false, m.obey(w, n, w.agreed.Addr)...)
-		if c.Manual {
-			n.dismissDue = m.now.Add(subscribersGrace)
-		}
-		m.askInfo(w, n)
+		m.point(w, n, c)
 		n.reconf, n.reconfAt = reconfSent, m.now
 		m.publish(Notice, "+slave-reconf-sent", m.slaveText(w.name, n.id.Addr, c.Old), w)
 		w.wake(m.now.Add(m.timers.SlaveReconfTimeout))
+	}
+}
+
+// point tells n to follow the new master.
+func (m *Machine) point(w *watch, n *node, c *Attempt) {
+	n.reconfSeq, n.reconfAgain = m.send(n, PurposeReconf, false, m.obey(w, n, w.agreed.Addr)...), time.Time{}
+	if c.Manual {
+		n.dismissDue = m.now.Add(subscribersGrace)
+	}
+	m.askInfo(w, n)
+}
+
+// pointAgain repeats an order that n could not take, as while it loads. Until it does, n follows the old
+// master and holds a place of parallel-syncs.
+func (m *Machine) pointAgain(w *watch, n *node, c *Attempt) {
+	switch {
+	case n.reconfAgain.IsZero():
+	case m.now.Before(n.reconfAgain):
+		w.wake(n.reconfAgain)
+	case n.up && m.leased(w):
+		m.point(w, n, c)
 	}
 }
 
@@ -83,6 +100,7 @@ func (m *Machine) followUp(w *watch, n *node, c *Attempt) {
 	due := n.reconfAt.Add(m.timers.SlaveReconfTimeout)
 	if m.now.Before(due) {
 		w.wake(due)
+		m.pointAgain(w, n, c)
 		return
 	}
 	n.reconf = reconfDone // it is not waited for; repair points it to the master later

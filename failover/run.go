@@ -182,6 +182,9 @@ func (m *Machine) sendReply(ev SendReply) {
 	if n.repairSeq != 0 && n.repairSeq == ev.Seq {
 		m.repaired(w, n, ev.Err)
 	}
+	if ev.Seq == n.reconfSeq && transient(ev.Err) {
+		n.reconfAgain = m.now.Add(repairRetry)
+	}
 	if r := w.run; r != nil {
 		switch ev.Seq {
 		case r.promoteSeq:
