@@ -34,7 +34,6 @@ func outsized() map[string]int {
 		"internal/lua/pattern.go:matcher.follow":                              84,
 		"sentinel/config/read_test.go:TestRewrite":                            73,
 		"sentinel/dashboard/dashboard_test.go:TestOpenAPIDescribesTheAnswers": 73,
-		"server/aof_replica_test.go:TestReplicaKeepsItsOwnWrites":             72,
 	}
 }
 

@@ -65,24 +65,31 @@ func TestReplicaKeepsItsOwnWrites(t *testing.T) {
 				t.Errorf("offset %s, the master's is %s", got, master.info("master_repl_offset"))
 			}
 
-			copied := t.TempDir() // as a crash leaves it
-			if err := os.CopyFS(copied, os.DirFS(dir)); err != nil {
-				t.Fatal(err)
-			}
-			full := master.info("sync_full")
-			again := ours(t, func(c *config.Config) {
-				c.Dir, c.AppendOnly, c.EnableDebugCommand = copied, true, config.ActionYes
-				c.ReplicaOf = config.Endpoint{Host: host, Port: atoi(port)}
-			})
-			again.inStep(master)
-			if got := master.info("sync_full"); got != full {
-				t.Errorf("after a crash it took a full synchronization")
-			}
-			if got := again.do("DEBUG DIGEST"); got != want {
-				text, _ := filepath.Glob(filepath.Join(copied, "appendonlydir", "*.incr.aof"))
-				file, _ := os.ReadFile(text[len(text)-1])
-				t.Errorf("after a crash: %s, want %s\n%s", got, want, strings.ReplaceAll(string(file), "\r\n", " "))
-			}
+			survivesACrash(t, dir, master, want)
 		})
+	}
+}
+
+// survivesACrash starts a replica of master on a copy of dir. It must go on where it was, with the digest want.
+func survivesACrash(t *testing.T, dir string, master *testServer, want string) {
+	t.Helper()
+	host, port, _ := net.SplitHostPort(master.addr)
+	copied := t.TempDir() // as a crash leaves it
+	if err := os.CopyFS(copied, os.DirFS(dir)); err != nil {
+		t.Fatal(err)
+	}
+	full := master.info("sync_full")
+	again := ours(t, func(c *config.Config) {
+		c.Dir, c.AppendOnly, c.EnableDebugCommand = copied, true, config.ActionYes
+		c.ReplicaOf = config.Endpoint{Host: host, Port: atoi(port)}
+	})
+	again.inStep(master)
+	if got := master.info("sync_full"); got != full {
+		t.Errorf("after a crash it took a full synchronization")
+	}
+	if got := again.do("DEBUG DIGEST"); got != want {
+		text, _ := filepath.Glob(filepath.Join(copied, "appendonlydir", "*.incr.aof"))
+		file, _ := os.ReadFile(text[len(text)-1])
+		t.Errorf("after a crash: %s, want %s\n%s", got, want, strings.ReplaceAll(string(file), "\r\n", " "))
 	}
 }
