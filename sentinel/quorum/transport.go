@@ -47,10 +47,10 @@ type raftAddr string
 func (raftAddr) Network() string  { return "sentinel" }
 func (a raftAddr) String() string { return string(a) }
 
-// raftTransport is Raft's transport with three additions: it falls silent while
-// our store is stalled, it lets candidates ask for votes in turn, and it ends the
+// raftTransport is Raft's transport with four additions: it falls silent while
+// our store is stalled, it lets candidates ask for votes in turn, it ends the
 // growing pauses (up to ten seconds) in which Raft does not try a peer that was
-// away as soon as that peer is back.
+// away as soon as that peer is back, and an append commits nothing beyond its end.
 type raftTransport struct {
 	*raft.NetworkTransport
 	stalled func() time.Duration
@@ -71,6 +71,9 @@ func (t *raftTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress,
 	if t.stalled() > stallLimit {
 		return errStalled
 	}
+	// The library's follower commits up to its own last entry, which may be one that a former leader never
+	// committed. And its leader reads the commit index after it has chosen the entries, so that may be beyond them.
+	req.LeaderCommitIndex = min(req.LeaderCommitIndex, req.PrevLogEntry+uint64(len(req.Entries)))
 	err := t.NetworkTransport.AppendEntries(id, to, req, resp)
 	if isHeartbeat(req) {
 		if err == nil {
