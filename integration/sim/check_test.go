@@ -24,6 +24,28 @@ func (c *cluster) settled() string {
 			return fmt.Sprintf("%s says %q, not %q", n.name, got, want)
 		}
 	}
+	return c.otherHistory()
+}
+
+// otherHistory names a sentinel that tells of other failovers than the first one does. It has applied
+// other entries, though it may name the same master.
+func (c *cluster) otherHistory() string {
+	var first []string
+	for i, s := range c.sens {
+		records, err := c.records(s)
+		if err != nil {
+			return fmt.Sprintf("%s: HISTORY: %v", s.name, err)
+		}
+		var told []string
+		for _, r := range records {
+			told = append(told, fmt.Sprintf("%s by %.4s in epoch %s", r["outcome"].Text(), r["claimant"].Text(), r["epoch"].Text()))
+		}
+		if i == 0 {
+			first = told
+		} else if !slices.Equal(told, first) {
+			return fmt.Sprintf("%s has the history %q, %s %q", s.name, told, c.sens[0].name, first)
+		}
+	}
 	return ""
 }
 
