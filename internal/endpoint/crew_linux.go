@@ -67,12 +67,16 @@ func (p *Poller) Retain(c Conn, on bool) bool {
 }
 
 // HungUp reports whether the peer has closed a connection. A wait may report that only after what others
-// sent later: neither epoll nor the threads keep an order among sockets. It costs a call of the system.
+// sent later: neither epoll nor the threads keep an order among sockets. With threads it costs a call of the system.
 // Only the loop's goroutine may call it.
 func (p *Poller) HungUp(c Conn) bool {
 	s, ok := c.(*socket)
 	if !ok || s.closed {
 		return false
+	}
+	if s.line == nil && !s.crew.busy() { // the last wait has looked at all sockets at once
+		joined := p.w.(*epoll).conns[s.fd]
+		return joined != nil && joined.hungUp
 	}
 	asked := [1]unix.PollFd{{Fd: s.fd, Events: unix.POLLRDHUP}}
 	n, err := unix.Poll(asked[:], 0)

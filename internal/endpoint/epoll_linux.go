@@ -117,13 +117,14 @@ func (e *epoll) look(evs []Event, timeout time.Duration) ([]Event, error) {
 		if c == nil {
 			continue
 		}
+		c.hungUp = ev.Events&(unix.EPOLLHUP|unix.EPOLLERR|unix.EPOLLRDHUP) != 0
 		writable := ev.Events&unix.EPOLLOUT != 0
 		if writable && c.sealed != nil {
 			writable = c.sealed.writable()
 		}
 		evs = append(evs, Event{
 			Owner:    c.owner,
-			Readable: ev.Events&(unix.EPOLLIN|unix.EPOLLHUP|unix.EPOLLERR|unix.EPOLLRDHUP) != 0,
+			Readable: ev.Events&unix.EPOLLIN != 0 || c.hungUp,
 			Writable: writable,
 		})
 	}
@@ -257,6 +258,7 @@ type fdConn struct {
 	events        uint32
 	sealed        *sealed // TLS above it; nil for most
 	unix          bool
+	hungUp        bool // says its last event
 	remote, local string
 }
 
