@@ -13,7 +13,7 @@ ONE_BUILD = CGO_ENABLED=0 $(GO) test -pgo=off -vet=off -count=1
 # that fire at once on two threads crash the detector itself (https://go.dev/issue/78156).
 RACE_TESTS = -race -cpu 1 $(shell $(GO) list ./... | grep -v /integration)
 
-.PHONY: build demo test test-long test-crash test-again nightly check vulncheck contents bench bench-sentinel profile fuzz image install deb release clean help
+.PHONY: build demo test test-long test-crash test-again test-paused nightly check vulncheck contents bench bench-sentinel profile fuzz image install deb release clean help
 
 build: ## build ./vedette, a static binary
 	CGO_ENABLED=0 $(GO) build -buildvcs=auto -trimpath -ldflags '$(LDFLAGS)' -o vedette .
@@ -43,9 +43,14 @@ RUNS     ?= 100
 PACKAGES ?= ./...
 test-again: ## run the tests RUNS=100 times on a busy machine, and count those that fail: a night
 	@mkdir -p bin/again; rm -f bin/again/*.log; \
-	seq $(RUNS) | xargs -P 2 -I % sh -c 'env $(ONE_BUILD) -p 3 -timeout 30m $(PACKAGES) >bin/again/%.log 2>&1 && rm bin/again/%.log; echo "run % of $(RUNS)"'; \
+	seq $(RUNS) | xargs -P 2 -I % sh -c 'env $(ONE_BUILD) -p 3 -timeout 30m $(PAUSED) $(PACKAGES) >bin/again/%.log 2>&1 && rm bin/again/%.log; echo "run % of $(RUNS)"'; \
 	grep -shE '^(--- FAIL|FAIL.*/|panic)' bin/again/*.log | cut -d' ' -f1-3 | cut -f1-2 | sort | uniq -c; \
 	test -z "$$(find bin/again -name '*.log')" || { echo 'bin/again has what the runs wrote that failed'; exit 1; }
+
+# GOFLAGS also reaches the build of the program that integration starts.
+test-paused: ## test-again, with goroutines that are held up at random lines: it finds much more in a run
+	@rm -rf bin/pauses; $(GO) run ./integration/pauses bin/pauses $$($(GO) list -f '{{.Dir}}' ./...)
+	@GOFLAGS="$$($(GO) env GOFLAGS) -overlay=$(CURDIR)/bin/pauses/overlay.json" $(MAKE) --no-print-directory test-again PAUSED='-skip CostGrows'
 
 CRASHES ?= 300
 test-crash: ## kill a data server CRASHES=300 times at random instants while it writes

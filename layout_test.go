@@ -133,6 +133,7 @@ func own() map[string][]string {
 		"internal/redistest":      {"internal/child", "internal/conf", "internal/resp"}, // tests only
 		"integration/sim":         {"server", "sentinel", "internal/"},                  // tests only
 		"integration/bench":       {"internal/"},
+		"integration/pauses":      {},
 		"integration/embedded":    {"server", "sentinel"}, // a program of somebody else
 		"vedettetest":             {"server", "sentinel", "internal/"},
 

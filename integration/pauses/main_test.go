@@ -1,0 +1,41 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// The go command takes the copies: they compile, keep their lines, and pass their places.
+func TestCopiesAreTaken(t *testing.T) {
+	dir, out := t.TempDir(), t.TempDir()
+	for name, text := range map[string]string{
+		"go.mod": "module example\ngo 1.26\n",
+		"main.go": `package main
+import "runtime"
+func main() {
+	c := make(chan int)
+	go func() { _, _, line, _ := runtime.Caller(0); c <- line }()
+	select {
+	case line := <-c:
+		switch {
+		case line > 0:
+			println("line", line, "of", len(pauseVisits)-1, "places")
+		}
+	}
+}`} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := run([]string{out, dir}); err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.Command("go", "run", "-overlay", filepath.Join(out, "overlay.json"), ".")
+	cmd.Dir = dir
+	if said, err := cmd.CombinedOutput(); err != nil || strings.TrimSpace(string(said)) != "line 5 of 6 places" {
+		t.Errorf("%s, %v", said, err)
+	}
+}
