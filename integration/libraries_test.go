@@ -31,12 +31,13 @@ func TestGoRedis(t *testing.T) {
 			c := goredis.NewClient(&goredis.Options{Addr: p.Addr(), Password: "secret", Protocol: proto, ClientName: "test", DB: 1})
 			defer c.Close()
 			must(t, c.FlushDB(ctx).Err())
+			set := time.Now()
 			must(t, c.Set(ctx, "k", "v", time.Hour).Err())
 			equal(t, c.Get(ctx, "k").Val(), "v")
 			if err := c.Get(ctx, "nokey").Err(); !errors.Is(err, goredis.Nil) {
 				t.Errorf("missing key: %v", err)
 			}
-			if ttl := c.TTL(ctx, "k").Val(); ttl > time.Hour || ttl < time.Hour-patience {
+			if ttl := c.TTL(ctx, "k").Val(); ttl > time.Hour || ttl < time.Hour-time.Since(set).Round(time.Second) {
 				t.Errorf("TTL %v", ttl)
 			}
 			cmds, err := c.Pipelined(ctx, func(pipe goredis.Pipeliner) error {
