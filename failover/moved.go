@@ -44,6 +44,7 @@ func (m *Machine) seek(w *watch) {
 	case !m.state.Formed():
 		m.applyLocally(adopt)
 	case !m.leads() || !w.allDown():
+	case w.undecided() != nil: // the log would refuse, and each try take the place of that failover's next step
 	case m.sightedElsewhere():
 		w.wake(m.now.Add(sightPeriod))
 	default:

@@ -238,35 +238,51 @@ func (c *cluster) takeOver() {
 
 // Everything is stopped and comes back with new addresses and its folders. The sentinels
 // remember addresses where nobody is any more; the new one of the master in sentinel.conf
-// brings them together, and counts from then on.
+// brings them together, and counts from then on. With slow disks a failover at the old addresses
+// is under way by then, which has to end first.
 func TestEverythingMoves(t *testing.T) {
-	inUnchecked(t, 1, func(c *cluster) {
-		c.do("failover s1")
-		c.await(5*time.Second, "switch", c.leaves(c.nodes[0].addr(), c.sens...))
-		time.Sleep(quiet)
-		for _, s := range c.sens {
-			s.kill()
+	for _, delay := range []time.Duration{0, 200 * time.Millisecond} {
+		t.Run(delay.String(), func(t *testing.T) { inUnchecked(t, 1, func(c *cluster) { c.moveEverything(delay) }) })
+	}
+}
+
+// moveEverything gives all new addresses, and the sentinels disks that take that long for a write until
+// a failover has begun.
+func (c *cluster) moveEverything(delay time.Duration) {
+	c.do("failover s1")
+	c.await(5*time.Second, "switch", c.leaves(c.nodes[0].addr(), c.sens...))
+	time.Sleep(quiet)
+	for _, s := range c.sens {
+		s.kill()
+	}
+	for _, n := range c.nodes {
+		n.kill()
+	}
+	for i, n := range c.nodes {
+		n.host.PowerOff()
+		n.host = c.net.Host(fmt.Sprintf("10.0.5.%d", i+1))
+	}
+	for _, n := range c.nodes {
+		n.start("anew")
+	}
+	for i, s := range c.sens {
+		s.host().PowerOff()
+		s.at.Store(c.net.Host(fmt.Sprintf("10.0.6.%d", i+1)))
+		s.disk.SetDelay(delay)
+		s.configure()
+		s.start()
+	}
+	for end := time.Now().Add(10 * time.Second); delay > 0 && time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+		if m, _ := c.master(c.sens[0]); strings.Contains(m["flags"], "failover_in_progress") {
+			break
 		}
-		for _, n := range c.nodes {
-			n.kill()
-		}
-		for i, n := range c.nodes {
-			n.host.PowerOff()
-			n.host = c.net.Host(fmt.Sprintf("10.0.5.%d", i+1))
-		}
-		for _, n := range c.nodes {
-			n.start("anew")
-		}
-		for i, s := range c.sens {
-			s.host().PowerOff()
-			s.at.Store(c.net.Host(fmt.Sprintf("10.0.6.%d", i+1)))
-			s.configure()
-			s.start()
-		}
-		c.await(15*time.Second, "a set that agrees", c.disunited)
-		c.nodes[0].kill()
-		c.await(5*time.Second, "switch", c.leaves(c.nodes[0].addr(), c.sens...))
-	})
+	}
+	for _, s := range c.sens {
+		s.disk.SetDelay(0)
+	}
+	c.await(15*time.Second, "a set that agrees", c.disunited)
+	c.nodes[0].kill()
+	c.await(5*time.Second, "switch", c.leaves(c.nodes[0].addr(), c.sens...))
 }
 
 // A line of sentinel.conf with another address is not followed while the set is where it was,
