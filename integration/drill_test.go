@@ -112,7 +112,7 @@ func TestDrill(t *testing.T) {
 	s.addSentinels(vedette, 3)
 	old := s.data[0]
 
-	// The interruption comes before the sentinels notice, however late it is.
+	// The interruption comes before the sentinels notice, also on a busy machine.
 	s.tell(0, "SET", setName, "down-after-milliseconds", "60000")
 	s.tell(0, "PAUSE", setName)
 	d := s.drill("freeze-master", "--exec-fault", fmt.Sprint("kill -STOP ", old.PID()), "--exec-heal", fmt.Sprint("kill -CONT ", old.PID()))

@@ -11,14 +11,9 @@ import (
 // before that entry must not commit it, though the leader has committed another one in its place.
 func TestAppendCommitsOnlyWhatItVouchesFor(t *testing.T) {
 	simulate(t, 3, 2, func(t *testing.T, b *bench) {
-		b.startAll()
-		b.introduceAll()
-		b.await(10*time.Second, "cluster", func() bool { return formed(b.nodes...) })
+		b.formThree()
 		time.Sleep(4 * commitTimeout)
-		leader, follower := b.leader(), b.nodes[0]
-		if follower == leader {
-			follower = b.nodes[1]
-		}
+		leader, follower := b.leader(), b.follower()
 		from, _ := leader.q.cluster()
 		to, _ := follower.q.cluster()
 		last, term := from.r.LastIndex(), from.r.CurrentTerm()
