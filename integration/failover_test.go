@@ -324,10 +324,15 @@ func killSentinels(t *testing.T, s *set) {
 		t.Fatal(err)
 	}
 	for _, p := range s.sentinels {
+		eventually(t, func() error { return checkRewrittenConf(s, p, master) })
+	}
+	for _, p := range s.sentinels {
 		p.Kill()
 	}
 	for _, p := range s.sentinels {
-		checkRewrittenConf(t, s, p, master)
+		if err := checkRewrittenConf(s, p, master); err != nil {
+			t.Error(err)
+		}
 	}
 	if redis, err := exec.LookPath("redis-server"); err == nil {
 		readByRedis(t, redis, s.sentinels[0], master)
@@ -355,11 +360,10 @@ func killSentinels(t *testing.T, s *set) {
 }
 
 // checkRewrittenConf looks at the sentinel.conf of a sentinel after two failovers.
-func checkRewrittenConf(t *testing.T, s *set, p, master *process) {
-	t.Helper()
+func checkRewrittenConf(s *set, p, master *process) error {
 	b, err := os.ReadFile(filepath.Join(p.Dir, "sentinel.conf"))
 	if err != nil {
-		t.Fatal(err)
+		return err
 	}
 	text := string(b)
 	want := []string{fmt.Sprintf("sentinel monitor %s 127.0.0.1 %d %d", setName, master.Port, s.quorum),
@@ -376,9 +380,10 @@ func checkRewrittenConf(t *testing.T, s *set, p, master *process) {
 	}
 	for _, line := range want {
 		if strings.Count(text, "\n"+line) != 1 {
-			t.Errorf("%s has not one line %q:\n%s", p.name, line, text)
+			return fmt.Errorf("%s has not one line %q:\n%s", p.name, line, text)
 		}
 	}
+	return nil
 }
 
 // readByRedis starts Redis Sentinel on a copy of what a sentinel of ours left.

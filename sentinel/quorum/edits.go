@@ -158,8 +158,10 @@ func (q *Quorum) fileFollowed(now [][]string) error {
 }
 
 // SaveDirectives must be called before sentinel.conf is rewritten, with the
-// [DirectivesOf] of what is agreed, and FileWritten when that is done.
+// [DirectivesOf] of what is agreed, and FileWritten when that is done. It also stores new addresses of
+// masters: a sentinel starts from its store, and must then name the master that its file names.
 func (q *Quorum) SaveDirectives(lines [][]string) error {
+	q.keepSwitches()
 	return q.changeDirectives(func(m *storeMeta) {
 		if sameLines(m.LastRead, lines) {
 			return

@@ -313,3 +313,29 @@ func TestEmptyFileRemovesNothing(t *testing.T) {
 		}
 	})
 }
+
+// The store has a new address before sentinel.conf has it, without waiting for a tick.
+func TestStoreIsNotBehindTheFile(t *testing.T) {
+	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+		b.formThree()
+		n := b.follower()
+		addr := n.q.localState().Master("m").Addr
+		for epoch := range uint64(3) { // no tick falls between all of them
+			next := failover.Addr{Host: addr.Host, Port: addr.Port + 1}
+			adopt := failover.Adopt{Name: "m", Old: addr, Addr: next, ConfigEpoch: epoch + 1, Why: "redirect"}
+			if r, err := n.q.Propose(t.Context(), failover.Command{At: time.Now(), Body: adopt}); err != nil || !r.OK() {
+				t.Fatalf("%+v, %v", r, err)
+			}
+			if err := n.q.SaveDirectives(DirectivesOf(n.q.localState())); err != nil {
+				t.Fatal(err)
+			}
+			stored, err := failover.ReadSnapshot(n.q.readMeta().Local)
+			if err != nil {
+				t.Fatalf("the store has no state: %v", err)
+			}
+			if addr = next; stored.Master("m").Addr != addr {
+				t.Fatalf("the master is %v, and the store has %v", addr, stored.Master("m").Addr)
+			}
+		}
+	})
+}

@@ -84,8 +84,18 @@ func (q *Quorum) copyDue(state *agreedReplica) bool {
 		return false
 	}
 	due := q.lastSeen == index || q.switched != switched
-	q.lastSeen, q.switched = index, switched
+	q.lastSeen = index
 	return due
+}
+
+// keepSwitches is keepLocal if a master has a new address since the last copy.
+func (q *Quorum) keepSwitches() {
+	q.mu.Lock()
+	due := q.state != nil && q.state.released.Load() && q.state.switched.Load() != q.switched
+	q.mu.Unlock()
+	if due {
+		q.keepLocal()
+	}
 }
 
 // errChanged says that what a decision was based on is no longer so.
@@ -359,12 +369,13 @@ func (q *Quorum) keepLocal() {
 func (q *Quorum) keepLocalLocked() {
 	began := time.Now()
 	_, state := q.cluster()
-	index, due := uint64(0), state != nil && state.released.Load()
+	var index, switched uint64
+	due := state != nil && state.released.Load()
 	if due {
-		index = state.index.Load()
+		index, switched = state.index.Load(), state.switched.Load()
 	}
 	q.mu.Lock()
-	due = due && (q.copied != state || q.copiedAt != index)
+	due = due && (q.copied != state || q.copiedAt != index || q.switched != switched)
 	meta, addrs := q.meta, map[string]string{}
 	for id, p := range q.peers {
 		if p.addr != "" && p.kind != PeerForeign {
@@ -394,7 +405,7 @@ func (q *Quorum) keepLocalLocked() {
 	}
 	if due {
 		q.mu.Lock()
-		q.copied, q.copiedAt = state, index
+		q.copied, q.copiedAt, q.switched = state, index, switched
 		q.copyNext = time.Now().Add(min(copyRest*time.Since(began), copyRestMost))
 		q.mu.Unlock()
 	}

@@ -114,9 +114,9 @@ type Quorum struct {
 	pending  bool               // more of them came meanwhile
 	catchUp  uint64             // index up to which the log was written before we started
 	lastSeen uint64             // index at the last tick
-	switched uint64             // [agreedReplica.switched] at the last tick
 	copied   *agreedReplica     // what the copy on disk is of, and ...
-	copiedAt uint64             // ... its index then
+	copiedAt uint64             // ... its index then, and ...
+	switched uint64             // ... its [agreedReplica.switched]
 	copyNext time.Time          // no copy before
 	joined   map[string]joinAnswer
 	closed   bool            // no new tasks
