@@ -41,13 +41,14 @@ func TestSentinelReadsBackWhatItAccepted(t *testing.T) {
 			p.stop()
 			p.start()
 			p.waitReady()
-			after := kept(t, dial(t, p), file)
-			for _, line := range without(before, after) {
-				t.Errorf("lost: %s", line)
-			}
-			for _, line := range without(after, before) {
-				t.Errorf("new: %s", line)
-			}
+			c = dial(t, p)
+			eventually(t, func() error { // a host name is shown until it has been looked up
+				after := kept(t, c, file)
+				if lost, added := without(before, after), without(after, before); len(lost)+len(added) > 0 {
+					return fmt.Errorf("lost: %q\nnew: %q", lost, added)
+				}
+				return nil
+			})
 		})
 	}
 }
