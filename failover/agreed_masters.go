@@ -33,10 +33,10 @@ func (b Form) apply(a *Agreed, _ Command) Result {
 	return Result{}
 }
 
-// Merge brings in what a joining sentinel knew. Unknown masters are added, unless
-// removed lately; for a known one the higher config-epoch decides the address, if
-// no failover is running and this cluster has not decided one itself. Replicas
-// are united.
+// Merge brings in what a joining sentinel knew. Unknown masters are added, unless they were
+// removed lately or have become the shards of a Redis Cluster. For a known one the higher
+// config-epoch decides the address, if no failover is running and this cluster has not decided
+// one itself. Replicas are united.
 type Merge struct {
 	Epoch   uint64   `json:"epoch"`
 	Masters []Master `json:"masters"`
@@ -48,7 +48,7 @@ func (Merge) master() string { return "" }
 func (b Merge) apply(a *Agreed, e Command) Result {
 	a.Epoch = max(a.Epoch, b.Epoch)
 	for _, m := range b.Masters {
-		if a.Master(m.Name) == nil && a.tombstone(m.Name, e.At) != nil {
+		if a.Master(m.Name) == nil && (a.tombstone(m.Name, e.At) != nil || a.ledCluster(m.Name) != nil) {
 			continue
 		}
 		a.mergeMaster(m)
@@ -128,7 +128,7 @@ func (b Monitor) apply(a *Agreed, _ Command) Result {
 		}
 		return Result{Reason: DuplicateMaster}
 	}
-	if c := a.Redis(b.Name); c != nil && !c.Ending() {
+	if c := a.ledCluster(b.Name); c != nil {
 		if c.First == b.Addr && c.FirstQuorum == b.Settings.Quorum {
 			return Result{NoOp: true}
 		}
@@ -163,7 +163,7 @@ func (b Remove) apply(a *Agreed, e Command) Result {
 		return Result{Reason: NoSuchMaster}
 	}
 	m := &a.Masters[i]
-	if c := a.Redis(b.Name); m.Shard != nil && m.Shard.Slots != "" || m.Shard == nil && c != nil && !c.Ending() {
+	if m.Shard != nil && m.Shard.Slots != "" || m.Shard == nil && a.ledCluster(b.Name) != nil {
 		return Result{Reason: BadValue, Text: "its cluster has to be given back first"}
 	}
 	if m.Claim != nil {

@@ -75,6 +75,14 @@ func (a *Agreed) Redis(name string) *Cluster {
 	return &a.Clusters[i]
 }
 
+// ledCluster is like Redis, but nil for a cluster that is being given back: its name is free.
+func (a *Agreed) ledCluster(name string) *Cluster {
+	if c := a.Redis(name); c != nil && !c.Ending() {
+		return c
+	}
+	return nil
+}
+
 // Ending reports whether the nodes are told that votes decide again.
 func (c *Cluster) Ending() bool { return c.Change%2 == 0 }
 

@@ -31,6 +31,7 @@ func TestApplyCluster(t *testing.T) {
 	want(t, "remove", l.do(Remove{Name: "m"}), BadValue)
 	want(t, "a map of another change", l.do(ClusterMap{Name: "m", Change: 5, Parts: parts}), Outdated)
 	want(t, "map", l.do(ClusterMap{Name: "m", Change: 3, Parts: parts}), "")
+	want(t, "a sentinel joins whose file names the cluster", l.do(Merge{Masters: []Master{{Name: "m", Addr: addr1, Settings: DefaultSettings(2)}}}), "")
 	if names := l.Names(); !reflect.DeepEqual(names, []string{"m/1", "m/2"}) {
 		t.Fatalf("the shards are %v", names)
 	}

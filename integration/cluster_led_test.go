@@ -277,7 +277,8 @@ func countAt(t *testing.T, node string, n int) {
 	}
 }
 
-// What sentinel.conf says of a cluster holds for its shards: no-loss operation, and scripts.
+// What sentinel.conf says of a cluster holds for its shards: no-loss operation, and scripts. A sentinel
+// that joins later with the same file brings no master of the cluster's name.
 func TestShardsFollowTheFile(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 2, "")
@@ -298,6 +299,7 @@ func TestShardsFollowTheFile(t *testing.T) {
 		}
 		return nil
 	})
+	awaitShards(t, s.addSentinel(vedette), c.Nodes[0].Addr(), c.Nodes[1].Addr())
 }
 
 // A master promises to obey, and dies before it hears that it leads. The other masters vote no more, so
