@@ -93,6 +93,9 @@ func (y *conspiracy) end() []moment {
 func (y *conspiracy) meet(s *sentry, addr string, b []byte, write func([]byte) (int, error)) (int, error) {
 	y.mu.Lock()
 	cut, hit := y.look(s, addr, b)
+	if hit && cut == 0 {
+		y.strike(s) // under the lock: else the same entry may leave for another sentinel meanwhile
+	}
 	y.mu.Unlock()
 	if !hit {
 		return write(b)
@@ -102,8 +105,8 @@ func (y *conspiracy) meet(s *sentry, addr string, b []byte, write func([]byte) (
 		if n, err := write(b[:cut]); err != nil {
 			return n, err
 		}
+		y.strike(s)
 	}
-	y.strike(s)
 	y.struck <- s
 	if life.dead.Load() {
 		return cut, syscall.ECONNRESET
