@@ -24,6 +24,7 @@ type Cluster struct {
 	Given  uint64 `json:"given,omitempty"` // epochs in this change
 	Gives  bool   `json:"gives,omitempty"` // its shards have changed: see ClusterGive and ClusterLeave
 	// Parts and Nodes are for the end of a change: who led what, and who has not said yet that it is free.
+	// Between ClusterBegin and ClusterMap, Nodes are the masters that are asked to promise.
 	Parts []Part `json:"parts,omitempty"`
 	Nodes []Addr `json:"nodes,omitempty"`
 	// Settings are those of its first shard then: how to log in. What it points to never changes.
@@ -96,10 +97,12 @@ func (c *Cluster) nextEpoch() uint64 {
 }
 
 // ClusterBegin begins to take over the cluster to which a monitored master belongs. Change must be above
-// that of each node, and above that of each epoch that they know.
+// that of each node, and above that of each epoch that they know. A cluster is led under one name only:
+// else each of its shards would be failed over twice, perhaps to two replicas.
 type ClusterBegin struct {
-	Name   string `json:"name"`
-	Change uint64 `json:"change"`
+	Name    string `json:"name"`
+	Change  uint64 `json:"change"`
+	Masters []Addr `json:"masters,omitempty"` // of the cluster
 }
 
 func (ClusterBegin) kind() string     { return "cluster-begin" }
@@ -117,8 +120,31 @@ func (b ClusterBegin) apply(a *Agreed, _ Command) Result {
 	case b.Change%2 == 0 || b.Change > changesMax:
 		return Result{Reason: BadValue, Text: "change"}
 	}
-	a.Clusters = append(a.Clusters, Cluster{Name: b.Name, Change: b.Change, First: m.First, FirstQuorum: m.FirstQuorum})
+	if other := a.clusterOf(b.Masters); other != "" {
+		return Result{Reason: DuplicateMaster, Text: "its cluster is led under the name " + other}
+	}
+	a.Clusters = append(a.Clusters, Cluster{Name: b.Name, Change: b.Change, Nodes: slices.Clone(b.Masters), First: m.First, FirstQuorum: m.FirstQuorum})
 	return Result{}
+}
+
+// clusterOf returns the name under which the sentinels lead one of these masters of a Redis Cluster, or
+// are taking it over; empty if there is none.
+func (a *Agreed) clusterOf(masters []Addr) string {
+	named := map[Addr]bool{}
+	for _, addr := range masters {
+		named[addr] = true
+	}
+	for i := range a.Clusters {
+		if c := &a.Clusters[i]; !c.Ending() && slices.ContainsFunc(c.Nodes, func(n Addr) bool { return named[n] }) {
+			return c.Name
+		}
+	}
+	for i := range a.Masters {
+		if m := &a.Masters[i]; m.Shard != nil && m.Shard.Slots != "" && named[m.Addr] {
+			return m.Shard.Cluster
+		}
+	}
+	return ""
 }
 
 // ClusterMap says who leads what, from the promises of all masters. The master by which the cluster was
@@ -153,7 +179,7 @@ func (b ClusterMap) apply(a *Agreed, _ Command) Result {
 		}
 	}
 	i, _ := a.place(b.Name)
-	a.Masters = slices.Delete(a.Masters, i, i+1)
+	a.Masters, c.Nodes = slices.Delete(a.Masters, i, i+1), nil
 	for i, p := range b.Parts {
 		shard := Master{Name: ShardName(b.Name, i+1), Addr: p.Addr, Settings: settings.Clone(),
 			Shard: &Shard{Cluster: b.Name, Slots: p.Slots, Epoch: c.nextEpoch()}}

@@ -63,3 +63,20 @@ func TestApplyCluster(t *testing.T) {
 	want(t, "begin again", l.do(ClusterBegin{Name: "m", Change: 5}), "")
 	want(t, "give up before the map", l.do(ClusterEnd{Name: "m", Change: 5, GivesUp: true}), "")
 }
+
+// Two monitored masters are nodes of one cluster: it is led under the name that came first.
+func TestClusterHasOneName(t *testing.T) {
+	l := newLedger()
+	want(t, "monitor", l.do(Monitor{Name: "other", Addr: addr3, Settings: DefaultSettings(2)}), "")
+	second := ClusterBegin{Name: "other", Change: 1, Masters: []Addr{addr3, addr1}}
+	want(t, "begin", l.do(ClusterBegin{Name: "m", Change: 1, Masters: []Addr{addr1, addr3}}), "")
+	want(t, "while it is taken over", l.do(second), DuplicateMaster)
+	want(t, "map", l.do(ClusterMap{Name: "m", Change: 1, Parts: []Part{{Addr: addr1, Slots: "0-99"}, {Addr: addr3, Slots: "100-16383"}}}), "")
+	second.Change = 3
+	want(t, "while it is led", l.do(second), DuplicateMaster)
+	want(t, "end", l.do(ClusterEnd{Name: "m", Change: 1}), "")
+	want(t, "when it is given back", l.do(second), "")
+	want(t, "monitor", l.do(Monitor{Name: "m", Addr: addr2, Settings: DefaultSettings(2)}), "")
+	want(t, "freed", l.do(ClusterFreed{Name: "m", Change: 2, Nodes: []Addr{addr1, addr3}}), "")
+	want(t, "another cluster", l.do(ClusterBegin{Name: "m", Change: 1, Masters: []Addr{addr2}}), "")
+}

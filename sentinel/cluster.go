@@ -80,9 +80,11 @@ func (c *cluster) begin(ctx context.Context) error {
 		return err
 	}
 	masters := slices.DeleteFunc(nodes, func(n diagnosis.ClusterNode) bool { return len(n.Slots) == 0 })
-	changes := make([]uint64, len(masters))
+	addrs, changes := make([]failover.Addr, len(masters)), make([]uint64, len(masters))
 	if err := together(len(masters), func(i int) (err error) {
-		changes[i], err = c.lastChange(ctx, masters[i])
+		if addrs[i], err = failover.ParseAddr(masters[i].Addr); err == nil {
+			changes[i], err = c.lastChange(ctx, addrs[i])
+		}
 		return err
 	}); err != nil {
 		return err
@@ -91,15 +93,11 @@ func (c *cluster) begin(ctx context.Context) error {
 	if mistake.Made(mistake.SameNumbers) {
 		last = 0
 	}
-	return c.propose(ctx, failover.ClusterBegin{Name: c.Name, Change: last + 1 + last%2})
+	return c.propose(ctx, failover.ClusterBegin{Name: c.Name, Change: last + 1 + last%2, Masters: addrs})
 }
 
 // lastChange is the highest number of a change that a master has heard of.
-func (c *cluster) lastChange(ctx context.Context, n diagnosis.ClusterNode) (uint64, error) {
-	addr, err := failover.ParseAddr(n.Addr)
-	if err != nil {
-		return 0, err
-	}
+func (c *cluster) lastChange(ctx context.Context, addr failover.Addr) (uint64, error) {
 	answers, err := c.ask(ctx, addr, []any{"INFO", "replication"}, []any{"CLUSTER", "INFO"})
 	if err != nil {
 		return 0, err
