@@ -398,3 +398,56 @@ func TestClusterWithOpenSlotIsLedLater(t *testing.T) {
 		t.Errorf("nobody says why: %q", reasons)
 	}
 }
+
+// One sentinel goes on without the lost others. It says that the nodes do not obey it, and leads them again
+// after the steps of docs/cluster.md. A second name for the cluster then gets no shards.
+func TestLongClusterIsLedAnew(t *testing.T) {
+	needLong(t)
+	t.Parallel()
+	c := startCluster(t, 2, "", "--cluster-node-timeout", "60000")
+	first, second := c.Nodes[0], c.Nodes[1]
+	s := &set{t: t, quorum: 2, first: first.Port}
+	left, lost := s.addSentinel(vedette), []*process{s.addSentinel(vedette), s.addSentinel(vedette)}
+	awaitShards(t, left, first.Addr(), second.Addr())
+	succeeds := func(addr string, command ...string) {
+		t.Helper()
+		eventually(t, func() error {
+			_, err := askAt(addr, command...)
+			return err
+		})
+	}
+	says := func(name, words string) {
+		t.Helper()
+		eventually(t, func() error {
+			if r, err := ask(left, "SENTINEL", "WHY", name); err != nil || !strings.Contains(string(r.raw), words) {
+				return fmt.Errorf("no %q in %s, %v", words, r.raw, err)
+			}
+			return nil
+		})
+	}
+	for _, p := range lost {
+		p.Kill()
+	}
+	eventually(t, func() error { // as long as it believes in a leader, TAKEOVER does nothing
+		if m, err := askMap(left, "SENTINEL", "MASTER", setName+"/1"); err != nil || m["no-quorum"] != "yes" {
+			return fmt.Errorf("no-quorum %s, %v", m["no-quorum"], err)
+		}
+		return nil
+	})
+	succeeds(left.Addr(), "SENTINEL", "RAFT", "TAKEOVER")
+	says(setName+"/1", "send CLUSTER FREE to each node")
+	succeeds(left.Addr(), "SENTINEL", "REMOVE", setName+"/1")
+	succeeds(left.Addr(), "SENTINEL", "REMOVE", setName+"/2")
+	for _, n := range c.Nodes {
+		if authorityOf(n.Addr(), "cluster_sentinels") != "" { // a replica may not have been told
+			succeeds(n.Addr(), "CLUSTER", "FREE")
+		}
+	}
+	succeeds(left.Addr(), "SENTINEL", "MONITOR", setName, "127.0.0.1", strconv.Itoa(first.Port), "1")
+	awaitShards(t, left, first.Addr(), second.Addr())
+
+	succeeds(left.Addr(), "SENTINEL", "MONITOR", "other", "127.0.0.1", strconv.Itoa(second.Port), "1")
+	says("other", "its cluster is led under the name "+setName)
+	succeeds(left.Addr(), "SENTINEL", "REMOVE", "other")
+	awaitShards(t, left, first.Addr(), second.Addr())
+}

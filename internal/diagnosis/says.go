@@ -57,14 +57,8 @@ func (j *judge) says(s *Server, who string) {
 		j.say("client-pause", s.Addr, fmt.Sprintf("Somebody paused the clients of %s for another %s (CLIENT PAUSE).", lower(who), Span(i.Paused))).so(what).
 			help("To end that", at(s.Addr, "CLIENT UNPAUSE"))
 	}
-	if i.Cluster && !i.Led && j.f.Cluster == "" && s.Addr == j.f.Master.Addr {
-		so := "Such a cluster fails over by itself, until the sentinels lead it."
-		if j.f.NotLed != "" {
-			so += " They could not take it over: " + j.f.NotLed + "."
-		}
-		j.say("cluster", s.Addr, who+" is a node of a Redis Cluster.").so(so).
-			help("They do if all its masters are Vedettes and answer, and no slot is being moved; the sentinel that leads the others says what is in the way. To leave it alone",
-				j.sentinel("REMOVE %s", j.name()))
+	if i.Cluster && j.f.Cluster == "" && s.Addr == j.f.Master.Addr {
+		j.notLed(s, who, i.Led)
 	}
 	j.expires(s.Addr, who, i.Expires)
 	if off := max(i.Clock, -i.Clock); off >= clockLeast {
@@ -72,6 +66,23 @@ func (j *judge) says(s *Server, who string) {
 	}
 	j.trends(s, who)
 	j.flaps(s, who)
+}
+
+// notLed is about a master that is a node of a Redis Cluster, and no shard. obeys: it has promised that
+// to some sentinels.
+func (j *judge) notLed(s *Server, who string, obeys bool) {
+	f, remove := j.say("cluster", s.Addr, who+" is a node of a Redis Cluster."), j.sentinel("REMOVE %s", j.name())
+	if obeys {
+		f.so("It obeys sentinels, but is no shard of this name yet: its cluster does not vote, and nothing here replaces it.").
+			help("If that stays so, it is led under another name or by other sentinels. If those are gone for good, as after SENTINEL RAFT TAKEOVER: "+
+				"remove all its names here, send CLUSTER FREE to each node, and monitor it again. In each case", remove)
+	} else {
+		f.so("Such a cluster fails over by itself, until the sentinels lead it.").
+			help("They do if all its masters are Vedettes and answer, and no slot is being moved; the sentinel that leads the others says what is in the way. To leave it alone", remove)
+	}
+	if j.f.NotLed != "" {
+		f.so("They could not take it over: " + j.f.NotLed + ".")
+	}
 }
 
 // lockedOut is about a password that was changed while the sentinels were connected.
