@@ -4,6 +4,10 @@ GO      ?= go
 
 LDFLAGS  = -s -w
 
+# Programs and tests are linked without information for debuggers, so the compiler need not make it:
+# an eighth of its work. GOFLAGS also reaches what the tests build.
+export GOFLAGS := $(shell $(GO) env GOFLAGS) -gcflags=all=-dwarf=false
+
 # All tests share one build, and the program they test is of it, too: without default.pgo, for which
 # everything would be compiled once more, and, like the program, without cgo.
 ONE_BUILD = CGO_ENABLED=0 $(GO) test -pgo=off -vet=off -count=1
@@ -33,8 +37,8 @@ test-long: build ## run what is long by nature: race detector, more seeds, crash
 	try 'mistakes that must be found' env $(ONE_BUILD) -tags mistakes -run Mistakes ./replication ./failover ./sentinel ./server/cluster; \
 	try 'processes' env $(ONE_BUILD) -timeout 20m ./integration -run '^Test(Long|Random|KilledAtAnyInstant)' \
 	  -args -long -binary $(CURDIR)/vedette -random.commands 100000 -crashes 50; \
-	try 'simulator' env $(ONE_BUILD) -timeout 15m ./integration/sim -run '^Test(Seeds|NoLossSeeds|Pods|Resume|NoFalseAlarm)$$' \
-	  -args -long -from 61 -seeds 400 -noloss-seeds 400 -pod-seeds 20; \
+	try 'simulator' env $(ONE_BUILD) -timeout 15m ./integration/sim -run '^Test(Seeds|NoLossSeeds|Members|Pods|Resume|NoFalseAlarm)$$' \
+	  -args -long -from 31 -seeds 430 -noloss-seeds 430 -member-seeds 30 -pod-seeds 20; \
 	try 'threads that come and go' env VEDETTE_TEST_IO_THREADS=random $(ONE_BUILD) -timeout 15m -skip CostGrows ./server; \
 	try 'threads for sockets' env VEDETTE_TEST_IO_THREADS=3 $(ONE_BUILD) -timeout 30m -skip CostGrows ./integration; \
 	test -z "$$failed" || { echo "failed: $${failed#, }"; exit 1; }
@@ -47,10 +51,9 @@ test-again: ## run the tests RUNS=100 times on a busy machine, and count those t
 	grep -shE '^(--- FAIL|FAIL.*/|panic)' bin/again/*.log | cut -d' ' -f1-3 | cut -f1-2 | sort | uniq -c; \
 	test -z "$$(find bin/again -name '*.log')" || { echo 'bin/again has what the runs wrote that failed'; exit 1; }
 
-# GOFLAGS also reaches the build of the program that integration starts.
 test-paused: ## test-again, with goroutines that are held up at random lines: it finds much more in a run
 	@rm -rf bin/pauses; $(GO) run ./integration/pauses bin/pauses $$($(GO) list -f '{{.Dir}}' ./...)
-	@GOFLAGS="$$($(GO) env GOFLAGS) -overlay=$(CURDIR)/bin/pauses/overlay.json" $(MAKE) --no-print-directory test-again PAUSED='-skip CostGrows'
+	@GOFLAGS="$(GOFLAGS) -overlay=$(CURDIR)/bin/pauses/overlay.json" $(MAKE) --no-print-directory test-again PAUSED='-skip CostGrows'
 
 CRASHES ?= 300
 test-crash: ## kill a data server CRASHES=300 times at random instants while it writes
@@ -60,15 +63,17 @@ SEEDS ?= 10000
 FROM  ?= 1
 nightly: ## the simulator lives through SEEDS=10000 schedules of faults
 	$(GO) test -c -o bin/sim.test ./integration/sim
-	cd integration/sim && ../../bin/sim.test -test.run '^Test(Seeds|Members|Pods|NoLossSeeds|ShardSeeds)$$' -test.timeout 24h -seeds $(SEEDS) -noloss-seeds $(SEEDS) -shard-seeds $(SEEDS) -pod-seeds $(SEEDS) -from $(FROM) -report 1m
+	cd integration/sim && ../../bin/sim.test -test.run '^Test(Seeds|Members|Pods|NoLossSeeds|ShardSeeds)$$' -test.timeout 24h -seeds $(SEEDS) -noloss-seeds $(SEEDS) -member-seeds $(SEEDS) -shard-seeds $(SEEDS) -pod-seeds $(SEEDS) -from $(FROM) -report 1m
 	$(GO) test -tags mistakes -run Mistakes ./integration/sim
 	VEDETTE_TEST_IO_THREADS=random $(ONE_BUILD) -timeout 1h -skip CostGrows ./server ./integration
 	$(ONE_BUILD) -timeout 4h -run TestLongMovesAreKilled ./integration -args -long -kills 200
 	$(GO) test -timeout 24h ./server/cluster -run WorldUnderFaults -args -seeds $(SEEDS) -from $(FROM)
 
+# What these compile serves the tests, too.
+check: export CGO_ENABLED = 0
 check: ## formatting, vet, staticcheck
 	@test -z "$$(gofmt -l .)" || { echo 'gofmt would change:'; gofmt -l .; exit 1; }
-	$(GO) vet ./...
+	$(GO) vet -pgo=off ./...
 	$(GO) tool staticcheck ./...
 
 VULNDB ?= https://vuln.go.dev

@@ -19,7 +19,7 @@ import (
 // and when it dies there is another one. An operator has to help only where most sentinels
 // were lost at once and nothing proves that they are.
 func TestMembers(t *testing.T) {
-	eachSeed(t, *seeds, func(t *testing.T, n uint64) {
+	eachSeed(t, *memberSeeds, func(t *testing.T, n uint64) {
 		inUnchecked(t, n, func(c *cluster) { c.replaceMembers(rand.New(rand.NewPCG(n, 2))) })
 	})
 }

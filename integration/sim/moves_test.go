@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-var shardSeeds = flag.Uint64("shard-seeds", max(seedsByDefault/8, 1), "how many seeds of slots that move while both ends fail over")
+var shardSeeds = flag.Uint64("shard-seeds", seedsByDefault/4, "how many seeds of slots that move while both ends fail over")
 
 // Slots move to and fro between two shards, while masters, replicas and sentinels die, stop and are cut off.
 // What clients see of each key is linearizable, and afterwards every key is in one place.

@@ -9,4 +9,4 @@ const starvedFor = 10 * time.Minute
 
 // seedsByDefault is how many seeds run with all other tests: each takes about 0.2 s of a core.
 // `make test-long` goes on where they end.
-const seedsByDefault = 60
+const seedsByDefault = 30

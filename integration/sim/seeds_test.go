@@ -16,7 +16,8 @@ import (
 var (
 	seeds       = flag.Uint64("seeds", seedsByDefault, "how many seeds of random faults")
 	noLossSeeds = flag.Uint64("noloss-seeds", seedsByDefault, "how many seeds of random faults with no-loss operation on")
-	podSeeds    = flag.Uint64("pod-seeds", max(seedsByDefault/10, 1), "how many seeds of pods that die and return")
+	memberSeeds = flag.Uint64("member-seeds", seedsByDefault, "how many seeds of sentinels that move or are replaced")
+	podSeeds    = flag.Uint64("pod-seeds", seedsByDefault/5, "how many seeds of pods that die and return")
 	long        = flag.Bool("long", false, "interrupt a failover at every moment, and starve processes for an hour")
 	from        = flag.Uint64("from", 1, "the first of -seeds")
 	seed        = flag.Uint64("seed", 0, "the only seed to run, or of the network under -script; 0: -seeds")
