@@ -50,7 +50,7 @@ func statusCommand(std Streams) *cli.Command {
 			}
 			switch {
 			case !c.Bool("watch"):
-				p := d.Look(c.Context)
+				p := admin.AfterElection(c.Context, d.Look, (*admin.Picture).Electing)
 				if len(p.Masters) == 0 { // the address may be that of a cluster's node
 					if _, err := d.Cluster(c.Context, a.Sentinels); err == nil {
 						return clusterStatus(c, std, d, a.Sentinels)

@@ -174,6 +174,10 @@ func ofSentinels() []staged {
 			f.Undecided.Code = NoMajority
 			f.Sentinels[2].dies(true)
 		}, kind: "no-majority", cause: "The sentinels have no leader at the moment", help: "Ask again", all: 2},
+		{name: "one of Redis's sentinels does not run, and the quorum asks for all", edit: func(f *Facts) {
+			f.Undecided.Code, f.Quorum = NoMajority, 3
+			f.Sentinels[2].dies(true)
+		}, kind: "no-majority", cause: "1 of the 3 sentinels do not answer", help: "Start the sentinels"},
 		{name: "one sentinel does not run", edit: func(f *Facts) { f.Sentinels[2].dies(true) },
 			kind: "sentinel-refused", cause: "The sentinel 10.0.0.3:26379 does not run", help: "SENTINEL RESET m"},
 		{name: "a quorum of five with three", edit: func(f *Facts) { f.Quorum, f.Undecided.Code = 5, HighQuorum },

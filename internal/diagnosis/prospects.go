@@ -80,7 +80,7 @@ func (j *judge) undecided() {
 	if f.wantsMore() {
 		kind = HighQuorum
 	}
-	if kind == NoMajority && len(away) > 0 && !f.leaderless() { // in an election, who is away is not the reason
+	if kind == NoMajority && len(away) > 0 && !f.Leaderless() { // in an election, who is away is not the reason
 		cause = fmt.Sprintf("%d of the %d sentinels do not answer: %s.", len(away), len(f.Sentinels), list(away))
 		for _, addr := range away {
 			j.drop(addr)
@@ -124,7 +124,7 @@ func (j *judge) undecidedText() string {
 	case HighQuorum:
 		return fmt.Sprintf("the quorum is %d, but there are only %d sentinels.", f.Quorum, len(f.Sentinels))
 	}
-	if f.leaderless() {
+	if f.Leaderless() {
 		return "the sentinels have no leader at the moment."
 	}
 	return fmt.Sprintf("only %d of %d sentinels can take part, which is no majority.", f.usable(), len(f.Sentinels))
@@ -155,9 +155,9 @@ func (f *Facts) wantsMore() bool {
 	return f.Undecided.Code == Forming && len(f.Sentinels) > 1 && f.Quorum > len(f.Sentinels)
 }
 
-// leaderless reports whether enough sentinels are there, and are about to choose a leader.
-func (f *Facts) leaderless() bool {
-	return f.Undecided.Code == NoMajority && f.usable() > len(f.Sentinels)/2
+// Leaderless reports whether enough sentinels are there, and are about to choose a leader.
+func (f *Facts) Leaderless() bool {
+	return f.Undecided.Code == NoMajority && f.usable() >= max(len(f.Sentinels)/2+1, f.Quorum)
 }
 
 func (j *judge) undecidedHelp() (advice string, command string) {
@@ -172,7 +172,7 @@ func (j *judge) undecidedHelp() (advice string, command string) {
 	case Outvoted:
 		return "Stop the Redis Sentinels, or go on with them.", ""
 	}
-	if f.leaderless() {
+	if f.Leaderless() {
 		return "Ask again in some seconds.", ""
 	}
 	if full := f.roomless(); len(full) > 0 {

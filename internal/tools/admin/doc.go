@@ -2,7 +2,7 @@
 //
 //	d := admin.Open(admin.Access{Sentinels: []string{"10.0.0.1:26379"}})
 //	defer d.Close()
-//	p, err := d.Look(ctx)                     // masters, replicas, sentinels, warnings
+//	p := d.Look(ctx)                          // masters, replicas, sentinels, warnings
 //	v, err := d.Any(ctx, "SENTINEL", "…")     // of the first sentinel that answers
 //	v, err = d.Data(ctx, p.Masters[0].Addr, "INFO")
 //

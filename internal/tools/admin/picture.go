@@ -14,6 +14,8 @@ type Picture struct {
 	Masters   []Master   `json:"masters"`
 	Sentinels []Sentinel `json:"sentinels"`
 	Warnings  []Warning  `json:"warnings"` // the worst first
+
+	electing bool
 }
 
 // Master returns the master of that name, or nil.

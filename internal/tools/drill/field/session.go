@@ -43,9 +43,6 @@ const (
 	probePatience = time.Second
 	// keepFor is when a key of the probe goes by itself, should the drill be killed.
 	keepFor = time.Hour
-	// electionLimit is how long the preflight waits for sentinels that cannot decide, and electionPause
-	// the time between its looks.
-	electionLimit, electionPause = 5 * time.Second, 250 * time.Millisecond
 )
 
 // Session is a drill on a deployment.
@@ -124,17 +121,10 @@ func (s *Session) prepare(ctx context.Context) (err error) {
 // afterElection looks until the sentinels could decide on the master name. A drill that a timer starts must not
 // be refused because they choose a new leader at that moment.
 func afterElection(ctx context.Context, name string, look func(context.Context) *admin.Picture) *admin.Picture {
-	for began := time.Now(); ; {
-		p := look(ctx)
-		if m := p.Master(name); m == nil || !strings.HasPrefix(m.Verdict, "NOQUORUM") || time.Since(began) >= electionLimit {
-			return p
-		}
-		select {
-		case <-ctx.Done():
-			return p
-		case <-time.After(electionPause):
-		}
-	}
+	return admin.AfterElection(ctx, look, func(p *admin.Picture) bool {
+		m := p.Master(name)
+		return m != nil && strings.HasPrefix(m.Verdict, "NOQUORUM")
+	})
 }
 
 // know takes all sentinels of a picture for those to ask from now on: the one that was named

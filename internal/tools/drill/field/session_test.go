@@ -16,7 +16,7 @@ func TestPreflightWaitsForAnElection(t *testing.T) {
 		lasts, want time.Duration
 	}{
 		{"NOQUORUM 3 usable Sentinels.", time.Second, time.Second},
-		{"NOQUORUM 1 usable Sentinels.", time.Hour, electionLimit},
+		{"NOQUORUM 1 usable Sentinels.", time.Hour, admin.ElectionLimit},
 		{"NOGOODSLAVE 3 usable Sentinels.", time.Second, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -1,0 +1,63 @@
+package cli
+
+import (
+	"encoding/json"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/redistest"
+	"github.com/vedette-ha/vedette/internal/resp"
+)
+
+// status waits for sentinels that choose a leader, and says at once that too few are left for that.
+func TestStatusWaitsForAnElection(t *testing.T) {
+	for _, c := range []struct {
+		name      string
+		othersRun bool
+		looks     int32
+	}{{"an election", true, 2}, {"no majority", false, 1}} {
+		t.Run(c.name, func(t *testing.T) {
+			var looks atomic.Int32
+			addr := sentinelWith(t, func() diagnosis.Facts {
+				f := diagnosis.Facts{Name: "m", Quorum: 2, Sentinels: []diagnosis.Sentinel{{Self: true, Up: true},
+					{Addr: "b:26379", Up: c.othersRun, Refused: !c.othersRun}, {Addr: "c:26379", Up: c.othersRun, Refused: !c.othersRun}}}
+				if looks.Add(1) == 1 {
+					f.Undecided.Code = diagnosis.NoMajority
+				}
+				return f
+			})
+			_, out, errs := run(t, "vedette", "status", "--json", "--timeout", "1m", "--sentinel", addr)
+			if looks.Load() != c.looks || strings.Contains(out, diagnosis.NoMajority) == c.othersRun {
+				t.Errorf("after %d looks: %s%s", looks.Load(), out, errs)
+			}
+		})
+	}
+}
+
+// sentinelWith is one of our sentinels that knows nothing but the facts of the master m, which does not run.
+func sentinelWith(t *testing.T, facts func() diagnosis.Facts) (addr string) {
+	t.Helper()
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { ln.Close() })
+	host, port, _ := net.SplitHostPort(nobody(t))
+	masters := "*1\r\n" + string(resp.AppendCommandString(nil, "name", "m", "ip", host, "port", port))
+	go redistest.Serve(ln, func(args []string) string {
+		switch strings.Join(args, " ") {
+		case "INFO":
+			return "+vedette_version:1\r\n"
+		case "SENTINEL MASTERS":
+			return masters
+		case "SENTINEL FACTS m":
+			text, _ := json.Marshal(facts())
+			return "+" + string(text) + "\r\n"
+		}
+		return "*0\r\n"
+	})
+	return ln.Addr().String()
+}
