@@ -72,7 +72,7 @@ func resumeCommand(std Streams) *cli.Command {
 
 // tell has a sentinel change something that all agree on.
 func tell(c *cli.Context, d *admin.Deployment, m *admin.Master, args []any) error {
-	_, err := d.Sentinel(c.Context, m.Source, args...)
+	err := d.Propose(c.Context, m.Source, args...)
 	if admin.Unknown(err) {
 		return errors.New("these are Redis's sentinels, which cannot pause")
 	}

@@ -28,3 +28,12 @@ func AfterElection(ctx context.Context, look func(context.Context) *Picture, ele
 
 // Electing reports whether the sentinels have no leader, and are enough to choose one.
 func (p *Picture) Electing() bool { return p.electing }
+
+// Propose is [Deployment.Sentinel] for a change that all agree on. In an election, the answer to
+// that comes when there is a leader.
+func (d *Deployment) Propose(ctx context.Context, addr string, args ...any) error {
+	ctx, cancel := context.WithTimeout(ctx, ElectionLimit+d.access.Patience)
+	defer cancel()
+	_, err := d.Sentinel(ctx, addr, args...)
+	return err
+}
