@@ -98,13 +98,17 @@ func TestClientsPage(t *testing.T) {
 	launch(t, vedette, port, dir, "sentinel", conf).waitReady()
 	here := strings.NewReplacer("10.0.0.1", "127.0.0.1", "10.0.0.2", "127.0.0.1", "10.0.0.3", "127.0.0.1", "26379", strconv.Itoa(port))
 
-	run := func(t *testing.T, file, program string, command ...string) string {
+	save := func(t *testing.T, file, program string) string {
 		t.Helper()
 		path := filepath.Join(t.TempDir(), file)
 		if err := os.WriteFile(path, []byte(here.Replace(program)), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		out, err := output(t, exec.Command(command[0], append(command[1:], path)...), 3*patience) // Go compiles first
+		return path
+	}
+	run := func(t *testing.T, program string, args ...string) string {
+		t.Helper()
+		out, err := output(t, exec.Command(program, args...), patience)
 		if err != nil || !strings.Contains(out, "hello") {
 			t.Errorf("%v: %s", err, out)
 		}
@@ -117,7 +121,12 @@ func TestClientsPage(t *testing.T) {
 	for _, library := range []string{"go-redis", "rueidis"} {
 		t.Run(library, func(t *testing.T) {
 			t.Parallel()
-			run(t, "main.go", codeOf(t, "clients.md", "Go: "+library, "go")[0], "go", "run")
+			// The compiler has no limit: with an empty cache it needs minutes of a busy machine.
+			source, client := save(t, "main.go", codeOf(t, "clients.md", "Go: "+library, "go")[0]), filepath.Join(t.TempDir(), "client")
+			if out, err := exec.Command("go", "build", "-o", client, source).CombinedOutput(); err != nil {
+				t.Fatalf("%v: %s", err, out)
+			}
+			run(t, client)
 		})
 	}
 	t.Run("redis-py", func(t *testing.T) {
@@ -126,7 +135,7 @@ func TestClientsPage(t *testing.T) {
 		if exec.Command(python, "-c", "import redis").Run() != nil {
 			t.Skip("python3-redis is not installed")
 		}
-		run(t, "client.py", codeOf(t, "clients.md", "Python: redis-py", "python")[0], python)
+		run(t, python, save(t, "client.py", codeOf(t, "clients.md", "Python: redis-py", "python")[0]))
 	})
 	t.Run("phpredis", func(t *testing.T) {
 		t.Parallel()
@@ -135,8 +144,8 @@ func TestClientsPage(t *testing.T) {
 		}
 		program := strings.Join(codeOf(t, "clients.md", "PHP: phpredis", "php"), "") +
 			"session_write_close();\necho implode(' ', $db->keys('PHPREDIS_SESSION:*'));\n"
-		php := []string{"php", "-d", "output_buffering=1", "-d", "session.use_cookies=0", "-d", "session.cache_limiter="}
-		if out := run(t, "client.php", program, php...); !strings.Contains(out, "PHPREDIS_SESSION:") {
+		out := run(t, "php", "-d", "output_buffering=1", "-d", "session.use_cookies=0", "-d", "session.cache_limiter=", save(t, "client.php", program))
+		if !strings.Contains(out, "PHPREDIS_SESSION:") {
 			t.Errorf("no session is stored: %s", out)
 		}
 	})
