@@ -27,14 +27,15 @@ var (
 		"from the outside.")
 )
 
-// refusalTime is how long a refused client may take to receive the reason.
-const refusalTime = 100 * time.Millisecond
+// refusalTime is how long writing the reason may take. The reason fits the socket's buffer, so it is
+// not the client that uses this time up, but a machine that is too busy to begin the write.
+const refusalTime = 5 * time.Second
 
 // Refuse tells a connection why it is not served, and closes it. It does not wait.
 func Refuse(nc net.Conn, why error) {
-	_ = nc.SetWriteDeadline(time.Now().Add(refusalTime))
 	go func() {
-		_, _ = nc.Write([]byte("-" + why.Error() + "\r\n")) // it fits the socket's buffer
+		_ = nc.SetWriteDeadline(time.Now().Add(refusalTime))
+		_, _ = nc.Write([]byte("-" + why.Error() + "\r\n"))
 		nc.Close()
 	}()
 }
