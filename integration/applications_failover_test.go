@@ -111,7 +111,7 @@ func TestRedlock(t *testing.T) {
 		servers, pools = append(servers, p), append(pools, redsyncpool.NewPool(c))
 	}
 	locks := redsync.New(pools...)
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	quick := redsync.WithRetryDelay(time.Millisecond)
 	count := func() {

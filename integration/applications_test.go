@@ -37,7 +37,7 @@ func TestLongApplicationsWithScripts(t *testing.T) {
 				t.Skip("the library is not installed")
 			}
 			p := startVedette(t)
-			ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), patience)
 			defer cancel()
 			cmd := exec.CommandContext(ctx, app.run[0], append(app.run[1:], strconv.Itoa(p.Port))...)
 			cmd.Dir = "testdata/applications"
@@ -55,7 +55,7 @@ const releaseScript = `if redis.call("GET", KEYS[1]) == ARGV[1] then return redi
 func TestScriptsOfGoClients(t *testing.T) {
 	t.Parallel()
 	p := startVedette(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 
 	c := goredis.NewClient(&goredis.Options{Addr: p.Addr()})

@@ -136,7 +136,7 @@ func runRecipe(t *testing.T, cli string, server *process, page string) {
 // waitBlocked waits until a client waits in a blocking command.
 func waitBlocked(p *peer) {
 	p.t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); p.info("clients", "blocked_clients") == "0"; {
+	for deadline := time.Now().Add(patience); p.info("clients", "blocked_clients") == "0"; {
 		if time.Now().After(deadline) {
 			p.t.Fatal("nobody is blocked")
 		}

@@ -97,7 +97,7 @@ func TestRedisCLI(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "copy.rdb")
 		cli(t, p, "", "--rdb", file)
 		if check, err := exec.LookPath("redis-check-rdb"); err == nil {
-			out, err := output(t, exec.Command(check, file), 20*time.Second)
+			out, err := output(t, exec.Command(check, file), patience)
 			if err != nil || !strings.Contains(out, "RDB looks OK") {
 				t.Errorf("%v: %s", err, out)
 			}

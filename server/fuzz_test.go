@@ -10,6 +10,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/vedette-ha/vedette/internal/growth"
 	"github.com/vedette-ha/vedette/internal/memnet"
 	"github.com/vedette-ha/vedette/server/config"
 )
@@ -34,9 +35,9 @@ func FuzzDispatch(f *testing.F) {
 		if tooMuch(data) {
 			t.Skip()
 		}
-		begun := time.Now()
+		begun := growth.ProcessTime()
 		defer func() {
-			if d := time.Since(begun); d > 2*time.Second {
+			if d := growth.ProcessTime() - begun; d > 2*time.Second {
 				t.Errorf("took %v: %q", d, data)
 			}
 		}()

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/growth"
 	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/server/config"
 )
@@ -221,14 +222,14 @@ func TestCommandInManyPackets(t *testing.T) {
 		for i := range n {
 			fmt.Fprintf(&b, "$6\r\n%06d\r\n$1\r\nv\r\n", i)
 		}
-		start := cpuTime()
+		start := growth.ProcessTime()
 		for raw := b.String(); raw != ""; {
 			piece := raw[:min(len(raw), 1400)]
 			raw = raw[len(piece):]
 			w.says(piece)
 		}
 		w.hears("+OK\r\n")
-		if took := cpuTime() - start; took > 4*time.Second {
+		if took := growth.ProcessTime() - start; took > 4*time.Second {
 			t.Errorf("%d words in small packets took %v of CPU", 2*n, took)
 		}
 	})

@@ -64,10 +64,10 @@ func (n *testServer) pipeline(cmds ...string) {
 	for _, line := range append(cmds, "ECHO through") {
 		out = resp.AppendCommandString(out, strings.Fields(line)...)
 	}
-	_ = conn.SetDeadline(time.Now().Add(patience))
 	go conn.Write(out)
 	var got []byte
 	for buf := make([]byte, 1<<16); !stdbytes.HasSuffix(got, []byte("through\r\n")); {
+		_ = conn.SetReadDeadline(time.Now().Add(patience))
 		c, err := conn.Read(buf)
 		if err != nil {
 			n.t.Fatal(err)

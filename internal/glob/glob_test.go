@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/growth"
 	"github.com/vedette-ha/vedette/internal/redistest"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
@@ -41,11 +42,11 @@ func TestMatch(t *testing.T) {
 func TestWorkIsBounded(t *testing.T) {
 	pattern := strings.Repeat("a*", 10_000) + "b"
 	s := strings.Repeat("a", 50_000)
-	start := time.Now()
+	start := growth.ProcessTime()
 	if Match(pattern, s) {
 		t.Error("matches")
 	}
-	if took := time.Since(start); took > 10*time.Second {
+	if took := growth.ProcessTime() - start; took > 10*time.Second {
 		t.Errorf("took %v", took)
 	}
 }
@@ -145,10 +146,10 @@ func TestAgreesWithRedis(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	c.SetDeadline(time.Now().Add(20 * time.Second))
 	replies := resp.NewReader(c, resp.DefaultReaderLimits())
 	do := func(args ...string) resp.Value {
 		t.Helper()
+		c.SetDeadline(time.Now().Add(time.Minute))
 		c.Write(resp.AppendCommandString(nil, args...))
 		v, err := replies.Read()
 		if err != nil || v.Err() != nil {

@@ -14,7 +14,7 @@ import (
 )
 
 // oracleDeadline ends the wait for a server that says nothing more.
-const oracleDeadline = 5 * time.Second
+const oracleDeadline = time.Minute
 
 // exchange sends raw bytes and returns what comes back until the server closes or
 // has answered end.

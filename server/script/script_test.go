@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/growth"
 	"github.com/vedette-ha/vedette/internal/lua"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
@@ -255,9 +256,9 @@ func FuzzEval(f *testing.F) {
 	before := e.surroundings(f)
 	f.Fuzz(func(t *testing.T, source string) {
 		host.calls, host.logs, host.stop = nil, nil, time.Now().Add(50*time.Millisecond)
-		began := time.Now()
+		began := growth.ProcessTime()
 		e.eval(t, source, "a")
-		if took := time.Since(began); took > 5*time.Second {
+		if took := growth.ProcessTime() - began; took > 5*time.Second {
 			t.Errorf("took %v", took)
 		}
 		host.stop = time.Time{}

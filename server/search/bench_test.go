@@ -5,9 +5,10 @@ import (
 	"math"
 	"math/rand/v2"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/growth"
 )
 
 // zipf returns texts of words that are as frequent as those of a language.
@@ -28,13 +29,6 @@ func zipf(rnd *rand.Rand, words int) func() string {
 	}
 }
 
-// cpuTime is what the process has used: other programs do not count.
-func cpuTime() time.Duration {
-	var u syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u)
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
-}
-
 func BenchmarkPut(b *testing.B) {
 	for _, words := range []int{8, 46} {
 		b.Run(fmt.Sprint(words), func(b *testing.B) {
@@ -49,13 +43,13 @@ func BenchmarkPut(b *testing.B) {
 				}
 			}
 			b.ResetTimer()
-			began := cpuTime()
+			began := growth.ProcessTime()
 			for i := range b.N {
 				if err := ix.Put(fmt.Appendf(nil, "doc:%d", i), docs[i&(1<<14-1)]); err != nil {
 					b.Fatal(err)
 				}
 			}
-			b.ReportMetric(float64((cpuTime()-began).Nanoseconds())/float64(b.N), "cpu-ns/op")
+			b.ReportMetric(float64((growth.ProcessTime()-began).Nanoseconds())/float64(b.N), "cpu-ns/op")
 			b.ReportMetric(float64(ix.Memory())/float64(b.N), "bytes/doc")
 			b.ReportMetric(float64(size)/float64(len(docs)), "text/doc")
 		})
