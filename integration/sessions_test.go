@@ -214,7 +214,9 @@ func TestNoTouch(t *testing.T) {
 	c.do("SET", "k", "v")
 	dump := c.do("DUMP", "k").text
 	idle := func() string {
-		if c.do("OBJECT", "IDLETIME", "k").text == "0" {
+		seconds, err := strconv.Atoi(c.do("OBJECT", "IDLETIME", "k").text)
+		must(t, err)
+		if seconds < 500 { // not 0: the next second may have begun
 			return "used"
 		}
 		return "idle"
