@@ -46,7 +46,7 @@ func TestWaitAOFWhenSwitchedOff(t *testing.T) {
 // Sentinels hear from a paused server for how long it is paused. What they tell each other meanwhile
 // leaves its offset where it is.
 func TestPausedAnswersSentinels(t *testing.T) {
-	n := ours(t, nil)
+	n := ours(t, func(c *config.Config) { c.ReplPingPeriod = 3600 }) // a PING to the replicas moves the offset
 	sentinel := n.another()
 	sentinel.want("PUBLISH __sentinel__:hello here", "0")
 	ours(t, nil).follow(n) // there is an offset
