@@ -74,7 +74,7 @@ func ignore(c fail) fail {
 // servers have the same values.
 func TestModuleTypesFailOver(t *testing.T) {
 	t.Parallel()
-	set := vedettetest.StartSet(t, vedettetest.SetOptions{Server: []string{"enable-debug-command yes"}})
+	set := vedettetest.StartSet(t, vedettetest.SetOptions{DownAfter: downAfter, Server: []string{"enable-debug-command yes"}})
 	for _, protocol := range []int{2, 3} {
 		c := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: set.Name, SentinelAddrs: set.SentinelAddrs(), Protocol: protocol, MaxRetries: 10})
 		defer c.Close()
