@@ -150,17 +150,6 @@ func (s *set) enter(command string, words map[string]string) {
 	}
 }
 
-// healthy waits until status says that nothing is wrong.
-func (s *set) healthy() {
-	s.t.Helper()
-	eventually(s.t, func() error {
-		if out, status := s.tool("status"); status != 0 {
-			return errors.New(out)
-		}
-		return nil
-	})
-}
-
 // troubles of a master, two replicas and three sentinels.
 func troubles() []staged {
 	config := func(i int, args ...string) func(s *set) {

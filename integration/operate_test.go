@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -28,9 +29,7 @@ func TestToolsPage(t *testing.T) {
 			s.addSentinels(need(t, bin), 3)
 			replica := s.data[1]
 
-			if out, status := s.tool("status"); status != 0 || !strings.HasPrefix(out, "HEALTHY") {
-				t.Fatalf("status = %d\n%s", status, out)
-			}
+			s.healthy()
 			args := []string{setName, "--yes"}
 			if ours {
 				args = append(args, "--to", replica.Addr(), "--here")
@@ -40,12 +39,7 @@ func TestToolsPage(t *testing.T) {
 				t.Fatalf("failover = %d\n%s", status, out)
 			}
 			if ours {
-				eventually(t, func() error {
-					if out, status := s.tool("status"); status != 0 {
-						return errors.New(out)
-					}
-					return nil
-				})
+				s.healthy()
 				s.paste(codeOf(t, "tools.md", "In short", "")[0])
 				s.paste(codeOf(t, "tools.md", "status", "")[0])
 			} else if out, status := s.tool("history"); status != 1 || !strings.Contains(out, "Redis's sentinels") {
@@ -84,6 +78,18 @@ func (s *set) tool(command string, args ...string) (out string, status int) {
 	return string(text), cmd.ProcessState.ExitCode()
 }
 
+// healthy waits until status finds nothing. On a busy machine it rightly finds, now and then, a
+// server that has been silent for a second.
+func (s *set) healthy() {
+	s.t.Helper()
+	eventually(s.t, func() error {
+		if out, status := s.tool("status"); status != 0 || !strings.HasPrefix(out, "HEALTHY") {
+			return fmt.Errorf("status = %d\n%s", status, out)
+		}
+		return nil
+	})
+}
+
 func duplicate(t *testing.T, program string) string {
 	t.Helper()
 	other := filepath.Join(t.TempDir(), filepath.Base(program))
@@ -112,9 +118,12 @@ func (s *set) look(p *admin.Picture) (out string, status int) {
 	return out, status
 }
 
-// paste runs the lines of a page, each of which has to succeed.
+// paste runs the lines of a page, each of which has to succeed: status is waited for, as in
+// [set.healthy]; the others have one try.
 func (s *set) paste(block string) {
 	s.t.Helper()
+	block = fmt.Sprintf(`vedette() { until command vedette "$@"; do [[ $1 = status && $SECONDS -lt %.0f ]] || return; sleep 0.2; done; }`,
+		patience.Seconds()) + "\n" + block
 	cmd := exec.Command("bash", "-e")
 	cmd.Stdin = strings.NewReader(strings.ReplaceAll(block, "127.0.0.1:26379", s.sentinels[0].Addr()))
 	cmd.Env = append(os.Environ(), "PATH="+filepath.Dir(vedette)+":"+os.Getenv("PATH"), "VEDETTE_SENTINELS="+s.sentinels[0].Addr(), "VEDETTE_TIMEOUT="+patience.String())
