@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"regexp"
@@ -33,9 +34,11 @@ func TestReadme(t *testing.T) {
 		return ports[p]
 	})
 	pasted = strings.ReplaceAll(strings.ReplaceAll(pasted, "/tmp", t.TempDir()), "./vedette", vedette)
-	pasted = strings.Replace(pasted, "sleep 3", "sleep 8", 1) // other tests may have the machine busy
+	// A busy machine keeps a master silent for longer than the README allows, and is slower to replace it.
+	pasted = strings.NewReplacer("mymaster 1000", fmt.Sprint("mymaster ", downAfter.Milliseconds()), "sleep 3", fmt.Sprintf(
+		"until redis-cli -p %s sentinel get-master-addr-by-name mymaster | grep -qx %s; do sleep 0.2; done", ports["26379"], ports["6380"])).Replace(pasted)
 
-	bash := exec.Command("timeout", "--foreground", "60", "bash", "-m") // job control, as at a prompt
+	bash := exec.Command("timeout", "--foreground", fmt.Sprint(patience.Seconds()), "bash", "-m") // job control, as at a prompt
 	bash.Stdin = strings.NewReader(pasted)
 	bash.WaitDelay = time.Minute
 	out := &lockedBuffer{}
