@@ -1,6 +1,7 @@
 package secure
 
 import (
+	"bufio"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -103,12 +104,12 @@ func speaksPlainly(ctx context.Context, dial Dial, network, addr string) bool {
 	}
 	defer nc.Close()
 	defer context.AfterFunc(ctx, func() { nc.Close() })()
-	var first [1]byte
 	if _, err := io.WriteString(nc, "PING\r\n"); err != nil {
 		return false
 	}
-	_, err = nc.Read(first[:])
-	return err == nil && (first[0] == '+' || first[0] == '-') // it may want a password
+	// An error is an answer, as when it wants a password; but not the error of a port with TLS.
+	line, _ := bufio.NewReader(nc).ReadSlice('\n')
+	return len(line) > 0 && (line[0] == '+' || line[0] == '-') && string(line) != onlyTLS
 }
 
 // Explain returns a [LanguageError] if a plain connection ended with err, before it brought
