@@ -117,7 +117,7 @@ func TestManySearchesShareTheirTurns(t *testing.T) {
 	before := turns()
 	const searches = 300
 	w := newWire(t, conn)
-	w.says(strings.Repeat("FT.SEARCH i red LIMIT 0 0\r\n", searches))
+	w.says(strings.Repeat("FT.SEARCH i red LIMIT 0 0 TIMEOUT 600000\r\n", searches))
 	w.hears(strings.Repeat("*1\r\n:20000\r\n", searches))
 	if after := turns(); after-before < searches/10 {
 		t.Errorf("%d searches took %d turns", searches, after-before)
