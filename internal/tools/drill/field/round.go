@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/tools/admin"
 	"github.com/vedette-ha/vedette/internal/tools/drill"
 	"github.com/vedette-ha/vedette/internal/tools/drill/probe"
 )
@@ -159,6 +160,10 @@ func (s *Session) measure(ctx context.Context, r *drill.Round, began, zero, ende
 	p.Stale += rec.Stale
 }
 
+// lookupPatience is how long the master may take to accept the connection of lookUp, and for each of its
+// commands. Nobody waits for them, and a server that is busy for a moment must not spoil the report.
+const lookupPatience = 30 * time.Second
+
 // lookUp looks up the writes on the master there is now.
 func (s *Session) lookUp(ctx context.Context, r *drill.Round, rec *probe.Record, zero time.Time) {
 	master, err := s.d.MasterAddr(ctx, s.name)
@@ -166,8 +171,12 @@ func (s *Session) lookUp(ctx context.Context, r *drill.Round, rec *probe.Record,
 		r.Writes.Error = err.Error()
 		return
 	}
+	access := s.d.Access()
+	access.Patience = max(access.Patience, lookupPatience)
+	patient := admin.Open(access)
+	defer patient.Close()
 	missing, checked, err := s.probe.Lookup(ctx, rec, func(ctx context.Context, args ...any) (resp.Value, error) {
-		return s.d.Data(ctx, master, args...)
+		return patient.Data(ctx, master, args...)
 	})
 	r.Writes.Checked, r.Writes.Lost, r.Writes.Missing = checked, len(missing), []drill.Lost{}
 	if err != nil {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/vedette-ha/vedette/internal/resp"
 )
@@ -13,10 +12,6 @@ import (
 // lookupBatch is how many keys are looked up with one command. That keeps a server busy for
 // less than a millisecond.
 const lookupBatch = 200
-
-// lookupPatience is how long the master may take for each of these commands. Nobody waits for them, and a
-// server that is busy for a moment must not spoil the report.
-const lookupPatience = 30 * time.Second
 
 // Missing is an acknowledged write that is not there.
 type Missing struct {
@@ -27,20 +22,13 @@ type Missing struct {
 // Ask sends one command to the master.
 type Ask func(ctx context.Context, args ...any) (resp.Value, error)
 
-// patiently is ask with lookupPatience.
-func (ask Ask) patiently(ctx context.Context, args ...any) (resp.Value, error) {
-	ctx, cancel := context.WithTimeout(ctx, lookupPatience)
-	defer cancel()
-	return ask(ctx, args...)
-}
-
 // Lookup looks up every acknowledged write of r, and removes the keys, those of failed writes
 // as well: some of them may have got through. checked is how many were looked up before err.
 func (p *Probe) Lookup(ctx context.Context, r *Record, ask Ask) (missing []Missing, checked int, err error) {
 	for i, l := range r.Logs {
 		prefix := p.writers[i].prefix
 		for acks := range slices.Chunk(l.Acks, lookupBatch) {
-			gone, err := lookup(ctx, prefix, acks, ask.patiently)
+			gone, err := lookup(ctx, prefix, acks, ask)
 			if err != nil {
 				return missing, checked, err
 			}
@@ -48,7 +36,7 @@ func (p *Probe) Lookup(ctx context.Context, r *Record, ask Ask) (missing []Missi
 			checked += len(acks)
 		}
 		for failures := range slices.Chunk(l.Failures, lookupBatch) {
-			if _, err := ask.patiently(ctx, append([]any{"DEL"}, keysOf(prefix, failures)...)...); err != nil {
+			if _, err := ask(ctx, append([]any{"DEL"}, keysOf(prefix, failures)...)...); err != nil {
 				return missing, checked, err
 			}
 		}

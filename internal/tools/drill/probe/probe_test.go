@@ -122,13 +122,7 @@ func (f *fakeSet) ask(t *testing.T) func(context.Context, ...any) (resp.Value, e
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	return func(ctx context.Context, args ...any) (resp.Value, error) {
-		// The tools wait only a second for an answer, unless ctx has a deadline.
-		if deadline, _ := ctx.Deadline(); time.Until(deadline) < 10*time.Second {
-			t.Errorf("%s must be answered by %v", args[0], deadline)
-		}
-		return c.Do(ctx, args...)
-	}
+	return c.Do
 }
 
 // The master goes silent for a second and is replaced: the probe finds the new one, knows how
