@@ -34,6 +34,9 @@ func TestReadme(t *testing.T) {
 		return ports[p]
 	})
 	pasted = strings.ReplaceAll(strings.ReplaceAll(pasted, "/tmp", t.TempDir()), "./vedette", vedette)
+	if !strings.Contains(pasted, "down-after-milliseconds mymaster 1000\\n") || !strings.Contains(pasted, "\nsleep 3\n") {
+		t.Fatal("the README no longer waits three seconds for a master that is down after one: is its sleep long enough?")
+	}
 	// A busy machine keeps a master silent for longer than the README allows, and is slower to replace it.
 	pasted = strings.NewReplacer("mymaster 1000", fmt.Sprint("mymaster ", downAfter.Milliseconds()), "sleep 3", fmt.Sprintf(
 		"until redis-cli -p %s sentinel get-master-addr-by-name mymaster | grep -qx %s; do sleep 0.2; done", ports["26379"], ports["6380"])).Replace(pasted)
