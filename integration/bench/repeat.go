@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/growth"
 )
 
 // repeated is a command, or a pipeline of one, whose replies always have as many lines, so
@@ -138,12 +140,12 @@ func (p *process) repeat(ctx context.Context, l typeLoad) (figures, error) {
 	if err != nil {
 		return nil, err
 	}
-	start, busyBefore := time.Now(), ownCPU()
+	start, busyBefore := time.Now(), growth.ProcessTime()
 	took, err := r.exchange(ctx, epoll, all, l.requests/l.pipeline)
 	if err != nil {
 		return nil, err
 	}
-	wall, busy := time.Since(start), ownCPU()-busyBefore
+	wall, busy := time.Since(start), growth.ProcessTime()-busyBefore
 	after, err := p.cpu()
 	if err != nil {
 		return nil, err
@@ -156,15 +158,6 @@ func (p *process) repeat(ctx context.Context, l typeLoad) (figures, error) {
 		"p50_ms": at(0.5), "p99_ms": at(0.99), "p999_ms": at(0.999),
 		"client_busy": busy.Seconds() / wall.Seconds(),
 	}, nil
-}
-
-// ownCPU is the processor time that this process has taken.
-func ownCPU() time.Duration {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		return 0
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
 // exchange sends n requests and returns how long each took.

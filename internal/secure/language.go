@@ -109,7 +109,7 @@ func speaksPlainly(ctx context.Context, dial Dial, network, addr string) bool {
 	}
 	// An error is an answer, as when it wants a password; but not the error of a port with TLS.
 	line, _ := bufio.NewReader(nc).ReadSlice('\n')
-	return len(line) > 0 && (line[0] == '+' || line[0] == '-') && string(line) != onlyTLS
+	return len(line) > 0 && (line[0] == '+' || line[0] == '-') && TurnedAway(line) == nil
 }
 
 // Explain returns a [LanguageError] if a plain connection ended with err, before it brought
