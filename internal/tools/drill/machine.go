@@ -58,7 +58,8 @@ type Machine struct {
 	acted  time.Time        // when the last order was given or carried out
 	steps  []step           // what is left; the first is under way
 	began  time.Time        // when the first step was begun, zero: not yet
-	open   map[int]struct{} // orders that are not done
+	open   map[int]struct{} // orders of that step that are not done
+	late   int              // orders of steps that were given up, and are not done
 	ids    int
 	lacks  string
 	again  time.Time // when a repair that failed is tried again, zero: it is not
@@ -127,11 +128,12 @@ func (m *Machine) Step(ev Event) []Order {
 }
 
 func (m *Machine) done(ev Done) {
+	m.seen, m.acted = nil, ev.At
 	if _, mine := m.open[ev.ID]; !mine {
-		return // of a step that was given up
+		m.late--
+		return
 	}
 	delete(m.open, ev.ID)
-	m.seen, m.acted = nil, ev.At
 	if ev.Err == nil || len(m.steps) == 0 {
 		return
 	}
@@ -161,6 +163,10 @@ func (m *Machine) advance() (orders []Order) {
 		if s.mendAll {
 			m.steps = append(m.repairs(), m.steps[1:]...)
 			continue
+		}
+		if m.late > 0 { // or a repair would overtake the blow, which then stays. Each order has a time limit
+			m.lacks = "an earlier order is still under way"
+			return orders
 		}
 		if m.began.IsZero() {
 			m.began, m.lacks = m.now, ""
@@ -269,8 +275,14 @@ func (m *Machine) next() {
 	if d := m.steps[0].mends; d != nil {
 		m.damage = slices.DeleteFunc(m.damage, func(e *damage) bool { return e == d })
 	}
-	m.steps = m.steps[1:]
+	m.goOnWith(m.steps[1:])
+}
+
+// goOnWith leaves the step that is under way.
+func (m *Machine) goOnWith(steps []step) {
+	m.steps = steps
 	m.began, m.again, m.vain, m.lacks = time.Time{}, time.Time{}, time.Time{}, ""
+	m.late += len(m.open)
 	clear(m.open)
 }
 
@@ -286,9 +298,7 @@ func (m *Machine) fail(why string) {
 		}
 		return
 	}
-	m.steps = nil
-	m.began, m.again, m.vain, m.lacks = time.Time{}, time.Time{}, time.Time{}, ""
-	clear(m.open)
+	m.goOnWith(nil)
 }
 
 // end begins the last part, or ends it.

@@ -51,7 +51,8 @@ type (
 		Began, At time.Time
 		Picture   *admin.Picture
 	}
-	// Done says what became of an order; Err is nil if it was carried out.
+	// Done says what became of an order; Err is nil if it was carried out. It comes once for each
+	// order but Say, within a time limit.
 	Done struct {
 		At  time.Time
 		ID  int

@@ -200,15 +200,20 @@ func (w *world) damaged() string {
 }
 
 // play takes a machine through a scenario. At the given look it is interrupted, unless that is
-// negative.
+// negative; what it has just ordered then takes half a second to arrive.
 func (w *world) play(s Scenario, interruptAt int) Outcome {
+	const delay = int(time.Second / 2 / lookEvery)
 	m := New(s, "m", w.look(), w.means)
-	for i := 0; !m.Over(); i++ {
+	var slow []Order
+	for i := 0; !m.Over() || len(slow) > 0; i++ {
 		began := w.now
 		w.tick()
 		orders := m.Step(Seen{Began: began, At: w.now, Picture: w.look()})
-		if i == interruptAt {
-			orders = append(orders, m.Step(Interrupted{At: w.now, Why: "Ctrl-C"})...)
+		switch {
+		case i == interruptAt:
+			slow, orders = orders, m.Step(Interrupted{At: w.now, Why: "Ctrl-C"})
+		case i == interruptAt+delay:
+			slow, orders = nil, append(orders, slow...)
 		}
 		for len(orders) > 0 {
 			o := orders[0]

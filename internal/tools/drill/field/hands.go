@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/resp"
@@ -16,11 +15,10 @@ import (
 // hands carry out orders.
 type hands struct {
 	d             *admin.Deployment
-	name          string     // of the master
-	slots         []int      // that can be moved
-	scenario      string     // under way
-	breaks, mends *Tool      // nil if there is none
-	tool          sync.Mutex // held while one is used, or slots move: what mends waits for what breaks
+	name          string // of the master
+	slots         []int  // that can be moved
+	scenario      string // under way
+	breaks, mends *Tool  // nil if there is none
 	keepsAOF      func(ctx context.Context, addr string) bool
 }
 
@@ -57,8 +55,6 @@ func (h *hands) do(ctx context.Context, o drill.Order) error {
 }
 
 func (h *hands) use(ctx context.Context, t *Tool, o drill.Order) error {
-	h.tool.Lock()
-	defer h.tool.Unlock()
 	return t.Use(ctx, Target{Addr: o.Node, Role: o.Role, Master: h.name, Scenario: h.scenario})
 }
 

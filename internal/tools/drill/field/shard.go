@@ -76,8 +76,6 @@ func (h *hands) moveBack(ctx context.Context, o drill.Order) error {
 
 // move gives the slots to the master at an address. Those that it has stay there.
 func (h *hands) move(ctx context.Context, o drill.Order, to string) error {
-	h.tool.Lock()
-	defer h.tool.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, o.For)
 	defer cancel()
 	id, err := h.d.Data(ctx, to, "CLUSTER", "MYID") // sentinels may have another name for it than the cluster
