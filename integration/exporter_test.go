@@ -75,7 +75,9 @@ func scrapedSet(t *testing.T, bin string) scraped {
 	c.do("SET", "word", "v")
 	c.do("XADD", "stream", "*", "f", "v")
 	c.do("XGROUP", "CREATE", "stream", "group", "0")
-	c.do("nonsense")
+	for _, p := range s.data { // or only a replica that a sentinel has met while it loaded has errors to count
+		dial(t, p).do("nonsense")
+	}
 	return scraped{s, startExporter(t)}
 }
 
