@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
@@ -317,6 +318,7 @@ func TestSwitchSurvivesCrash(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+		synctest.Wait() // the copy is written beside the log: no time passes, but its goroutine must have run
 		b.stopAll()
 		for _, n := range b.nodes {
 			n.start()
