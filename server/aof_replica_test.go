@@ -70,14 +70,22 @@ func TestReplicaKeepsItsOwnWrites(t *testing.T) {
 	}
 }
 
+// asACrashLeaves copies the folder of a running server. That renames and deletes files in the background:
+// a copy counts if none went meanwhile.
+func asACrashLeaves(t *testing.T, dir string) (copied string) {
+	t.Helper()
+	eventually(t, "the folder is copied", func() bool {
+		copied = t.TempDir()
+		return os.CopyFS(copied, os.DirFS(dir)) == nil
+	})
+	return copied
+}
+
 // survivesACrash starts a replica of master on a copy of dir. It must go on where it was, with the digest want.
 func survivesACrash(t *testing.T, dir string, master *testServer, want string) {
 	t.Helper()
 	host, port, _ := net.SplitHostPort(master.addr)
-	copied := t.TempDir() // as a crash leaves it
-	if err := os.CopyFS(copied, os.DirFS(dir)); err != nil {
-		t.Fatal(err)
-	}
+	copied := asACrashLeaves(t, dir)
 	full := master.info("sync_full")
 	again := ours(t, func(c *config.Config) {
 		c.Dir, c.AppendOnly, c.EnableDebugCommand = copied, true, config.ActionYes

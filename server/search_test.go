@@ -3,7 +3,6 @@ package server
 import (
 	"fmt"
 	"net"
-	"os"
 	"strconv"
 	"strings"
 	"testing"
@@ -51,12 +50,7 @@ func TestIndexesEverywhere(t *testing.T) {
 		n.ask("BGREWRITEAOF")
 		eventually(t, "rewritten", func() bool { return n.info("aof_rewrite_in_progress") == "0" && n.info("aof_rewrites") != "0" })
 		n.ask(`HSET "red hat" t "red hat"`)
-		copied := "" // the first server has locked its own, and may be deleting what the rewrite replaced
-		eventually(t, "copied", func() bool {
-			copied = t.TempDir()
-			return os.CopyFS(copied, os.DirFS(folder)) == nil
-		})
-		folder = copied
+		folder = asACrashLeaves(t, folder) // the first server has locked its own
 		same(ours(t, open), "a server that loads the append-only file finds")
 	}
 }
