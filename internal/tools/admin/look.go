@@ -28,6 +28,7 @@ type account struct {
 type report struct {
 	witness   *account
 	master    fields
+	err       error // it did not tell the rest
 	replicas  []fields
 	sentinels []fields
 	verdict   resp.Value // CKQUORUM
@@ -160,31 +161,46 @@ func masterNames(accounts []*account) (names []string) {
 	return slices.Compact(names)
 }
 
-// reports has the best witness of each master tell all.
+// reports has the best witness of each master tell all. If that falls silent, the next best does: a
+// tool that looks once must not take a missing answer for a master without replicas.
 func (d *Deployment) reports(ctx context.Context, accounts []*account) []*report {
 	names := masterNames(accounts)
 	reports := make([]*report, len(names))
 	each(names, func(i int, name string) {
-		w := witness(accounts, name)
-		r := &report{witness: w, master: w.master(name)}
-		reports[i] = r
-		commands := [][]any{{"SENTINEL", "REPLICAS", name}, {"SENTINEL", "SENTINELS", name},
-			{"SENTINEL", "CKQUORUM", name}, {"SENTINEL", "INFO-CACHE", name}}
-		if w.ours() {
-			commands = append(commands, []any{"SENTINEL", "WHY", name}, []any{"SENTINEL", "HISTORY", name, "COUNT", historyDepth},
-				[]any{"SENTINEL", "FACTS", name})
-		}
-		answers, err := d.askSentinel(ctx, w.addr, commands...)
-		if err != nil {
-			return // it has just answered: the next look will tell
-		}
-		r.replicas, r.sentinels = maps(answers[0]), maps(answers[1])
-		r.verdict, r.cache = answers[2], answers[3]
-		if w.ours() {
-			r.why, r.history, r.facts = answers[4], answers[5], factsOf(answers[6], name)
+		left := slices.Clone(accounts)
+		for w := witness(left, name); w != nil; w = witness(left, name) {
+			r := d.report(ctx, w, name)
+			if r.err == nil || reports[i] == nil {
+				reports[i] = r
+			}
+			if r.err == nil {
+				return
+			}
+			left = slices.DeleteFunc(left, func(a *account) bool { return a == w })
 		}
 	})
 	return reports
+}
+
+func (d *Deployment) report(ctx context.Context, w *account, name string) *report {
+	r := &report{witness: w, master: w.master(name)}
+	commands := [][]any{{"SENTINEL", "REPLICAS", name}, {"SENTINEL", "SENTINELS", name},
+		{"SENTINEL", "CKQUORUM", name}, {"SENTINEL", "INFO-CACHE", name}}
+	if w.ours() {
+		commands = append(commands, []any{"SENTINEL", "WHY", name}, []any{"SENTINEL", "HISTORY", name, "COUNT", historyDepth},
+			[]any{"SENTINEL", "FACTS", name})
+	}
+	answers, err := d.askSentinel(ctx, w.addr, commands...)
+	if err != nil {
+		r.err = err
+		return r
+	}
+	r.replicas, r.sentinels = maps(answers[0]), maps(answers[1])
+	r.verdict, r.cache = answers[2], answers[3]
+	if w.ours() {
+		r.why, r.history, r.facts = answers[4], answers[5], factsOf(answers[6], name)
+	}
+	return r
 }
 
 func factsOf(v resp.Value, name string) *diagnosis.Facts {

@@ -144,6 +144,9 @@ func (r *report) compose(nodes map[string]told) Master {
 		Replicas: []Replica{}, Why: []string{},
 		Last: lastFailover(records(r.history, sentinelNames(r.witness.raft))),
 	}
+	if r.err != nil {
+		m.Replaceable, m.Verdict = false, "no sentinel says whether it could fail over: "+client.Reason(r.err)
+	}
 	for _, line := range r.why.Array {
 		m.Why = append(m.Why, line.Text())
 	}
