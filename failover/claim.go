@@ -210,7 +210,7 @@ func (m *Machine) proposalFailed(ev ProposalFailed) {
 			continue
 		}
 		w.proposal = proposal{retry: m.now.Add(retryPeriod)}
-		m.answerRequest(w, noQuorum)
+		m.answerRequest(w, NotAgreed)
 		m.review(w)
 		return
 	}

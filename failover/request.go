@@ -13,6 +13,10 @@ const (
 	redialled    = 300 * time.Millisecond // within this time a server that is back gets a connection
 )
 
+// TurnLimit is how long after its time a [FailoverRequest] may still be proposed: it waits that long
+// for the sentinels to elect a leader, and for the log to decide something else about its master.
+const TurnLimit = 2 * time.Second
+
 // inquiry is a request that waits: for INFO of the replicas, or for its turn in the log.
 type inquiry struct {
 	request FailoverRequest
@@ -27,8 +31,12 @@ func (m *Machine) failoverRequest(ev FailoverRequest) {
 		m.do(Answer{Token: ev.Token, Err: "ERR No such master with that name"})
 		return
 	}
-	if !m.state.Formed() || m.quorum.Leader == "" || !m.outnumbers(w) {
+	if !m.state.Formed() || !m.outnumbers(w) {
 		m.do(Answer{Token: ev.Token, Err: noQuorum})
+		return
+	}
+	if m.quorum.Leader == "" && w.inquiry == nil {
+		m.queueRequest(w, ev)
 		return
 	}
 	refusal := m.objection(w, &ev)
@@ -51,10 +59,10 @@ func (m *Machine) failoverRequest(ev FailoverRequest) {
 	w.token, w.waiting = ev.Token, true
 }
 
-// queueRequest keeps back a request while the log decides something else about this master, such as
-// a setting. That is no failover, and usually takes milliseconds.
+// queueRequest keeps back a request during an election, or while the log decides something else about
+// this master, such as a setting. That is no failover, and usually takes less than a second.
 func (m *Machine) queueRequest(w *watch, ev FailoverRequest) {
-	limit := ev.At.Add(inquiryLimit)
+	limit := ev.At.Add(TurnLimit)
 	if !m.now.Before(limit) {
 		m.do(Answer{Token: ev.Token, Err: noQuorum})
 		return
@@ -93,6 +101,9 @@ func (m *Machine) unsuitable(w *watch, ev *FailoverRequest) string {
 const inProgress = "INPROG Failover already in progress"
 
 const noQuorum = "NOQUORUM No quorum of sentinels can be reached to decide the failover"
+
+// NotAgreed tells a client that its change was proposed, and may or may not have been made.
+const NotAgreed = "NOQUORUM No majority of sentinels answered in time, try again"
 
 // answerRequest answers the FailoverRequest that waits for the proposal id.
 func (m *Machine) answerRequest(w *watch, err string) {

@@ -14,8 +14,7 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/scripts"
 )
 
-// errNotAgreed tells a client that its change may or may not have been made.
-var errNotAgreed = resp.NewError("NOQUORUM No majority of sentinels answered in time, try again")
+var errNotAgreed = resp.NewError(failover.NotAgreed)
 
 // lookupTimeout is how long the look-up of a host name may take for a client.
 const lookupTimeout = 2 * time.Second

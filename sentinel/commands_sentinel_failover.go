@@ -10,9 +10,9 @@ import (
 	"github.com/vedette-ha/vedette/sentinel/quorum"
 )
 
-// failoverTimeout is how long the answer to SENTINEL FAILOVER may take; the failover itself may take
-// longer.
-const failoverTimeout = 2 * time.Second
+// failoverTimeout is how long the answer to SENTINEL FAILOVER may take: the wait for its turn, and the
+// proposal. The failover itself may take longer.
+const failoverTimeout = failover.TurnLimit + 2*time.Second
 
 // How long SENTINEL FAILOVER waits for the other sentinels before it is refused.
 const (
