@@ -39,16 +39,12 @@ func TestDashboardInABrowser(t *testing.T) {
 	b.until(`document.querySelector('.actions') !== null`) // the page is live
 
 	b.open(page + "/failover")
-	submit := func(password string) {
-		b.do(chromedp.SetValue("#user", "admin"), chromedp.SetValue("#password", password),
-			chromedp.Click("input[name=confirm]"), chromedp.Click("button"))
-	}
-	submit("wrong")
+	b.submit("admin", "wrong")
 	b.until(`document.getElementById('error')?.textContent.includes('Wrong user or password')`)
 	if got, _ := m.agreed(); got != master {
 		t.Fatalf("the master is %v", got)
 	}
-	submit("secret")
+	b.submit("admin", "secret")
 	b.until(`location.pathname === '/masters/` + setName + `'`)
 	b.until(isMaster(replica))
 	m.awaitMaster(master)
@@ -127,6 +123,35 @@ func (b *browser) open(url string) {
 		return err
 	})
 	b.do(chromedp.Navigate(url))
+}
+
+// submit fills in the form of an action and sends it. It returns when the answer has loaded.
+func (b *browser) submit(user, password string) {
+	b.t.Helper()
+	b.do(chromedp.Evaluate[chromedp.Void](fmt.Sprintf(
+		`document.getElementById('user').value = %q; document.getElementById('password').value = %q`, user, password)),
+		b.click("input[name=confirm]"))
+	ctx, cancel := context.WithTimeout(b.ctx, patience)
+	defer cancel()
+	if _, err := chromedp.RunResponse(ctx, b.click("button")); err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+// click is a click of the mouse where an element is now. [chromedp.Click] would go by the number of a
+// node, which may still be that of the page before.
+func (b *browser) click(selector string) chromedp.Action[chromedp.Void] {
+	b.t.Helper()
+	at, err := chromedp.Run(b.ctx, chromedp.Evaluate[[2]float64](fmt.Sprintf(`{
+		const e = document.querySelector(%q);
+		e.scrollIntoView({block: 'center', behavior: 'instant'});
+		const r = e.getBoundingClientRect();
+		[r.x + r.width/2, r.y + r.height/2]
+	}`, selector)))
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	return chromedp.MouseClickXY(at[0], at[1])
 }
 
 // is evaluates a condition in the page.
