@@ -101,6 +101,18 @@ func checkFailoverEvents(t *testing.T, s *set, watchers []*watcher, old, master 
 	now := func(p *process) string {
 		return fmt.Sprintf(" slave 127.0.0.1:%d 127.0.0.1 %d @ %s 127.0.0.1 %d", p.Port, p.Port, setName, master.Port)
 	}
+	for _, w := range watchers {
+		w.await(t, []string{"+new-epoch 1", vote})
+		w.await(t, []string{switched, "+slave" + now(old)})
+		w.await(t, []string{switched, "+slave" + now(other)})
+		w.await(t, []string{switched, "+sdown" + now(old)})
+	}
+	// A claimant that is held up for a second loses its failover to another sentinel, at any step.
+	if watchers[claimant].count("+vote-for-leader") > 1 {
+		t.Log("the failover was taken over: it is not checked who published which step")
+		watchers[claimant].await(t, []string{vote, "+elected-leader" + was, "+failover-end" + was})
+		return
+	}
 
 	watchers[claimant].await(t, []string{
 		"+sdown" + was, "+new-epoch 1", "+try-failover" + was, vote, "+elected-leader" + was,
@@ -125,9 +137,6 @@ func checkFailoverEvents(t *testing.T, s *set, watchers []*watcher, old, master 
 		} else if !odown.MatchString(strings.Join(w.seen(), "\n")) {
 			t.Errorf("no +odown among\n%s", strings.Join(w.seen(), "\n"))
 		}
-		w.await(t, []string{switched, "+slave" + now(old)})
-		w.await(t, []string{switched, "+slave" + now(other)})
-		w.await(t, []string{switched, "+sdown" + now(old)})
 	}
 	if agreed == 0 {
 		t.Error("only the claimant called the master down")
