@@ -36,7 +36,15 @@ func TestRequestWaitsForItsTurn(t *testing.T) {
 			t.Errorf("the request was answered %q", got)
 		}
 	})
-	t.Run("it does not", func(t *testing.T) {
+	t.Run("its own proposal fails", func(t *testing.T) {
+		b, other := begin(t)
+		b.step(Committed{At: b.now, Index: 2, Command: other})
+		b.step(ProposalFailed{At: b.now, ID: b.m.watch("m").proposal.id})
+		if got := text[Answer](b.all); got != "{7 "+NotAgreed+"}" {
+			t.Errorf("the request was answered %q", got)
+		}
+	})
+	t.Run("the log does not decide", func(t *testing.T) {
 		b, other := begin(t)
 		for end := b.now.Add(TurnLimit); b.now.Before(end); {
 			b.now = b.now.Add(lateSlack / 2)

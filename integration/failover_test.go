@@ -111,6 +111,13 @@ func checkFailoverEvents(t *testing.T, s *set, watchers []*watcher, old, master 
 	if watchers[claimant].count("+vote-for-leader") > 1 {
 		t.Log("the failover was taken over: it is not checked who published which step")
 		watchers[claimant].await(t, []string{vote, "+elected-leader" + was, "+failover-end" + was})
+		down, agreed, claims := 0, 0, 0
+		for _, w := range watchers {
+			down, agreed, claims = down+w.count("+sdown master"), agreed+w.count("+odown"), claims+w.count("+try-failover")
+		}
+		if down < 2 || agreed == 0 || claims != 1 {
+			t.Errorf("%d +sdown of the master, %d +odown and %d +try-failover", down, agreed, claims)
+		}
 		return
 	}
 
