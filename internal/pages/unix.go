@@ -45,5 +45,7 @@ func Huge(n int) (pages []*Page) {
 // Free gives p back. A page that came from the Go heap is not known to
 // Munmap, and goes the way of all garbage.
 func Free(p *Page) {
-	_ = syscall.Munmap(p[:])
+	if p != nil { // else slicing checks it by reading, and the kernel has to find memory for that
+		_ = syscall.Munmap(p[:])
+	}
 }
