@@ -61,8 +61,8 @@ func ordered(v Value) any {
 // check looks at every piece of a document.
 func check(t testing.TB, v Value) {
 	t.Helper()
-	text := v.AppendTo(nil)
-	if again, err := Append(nil, text); err != nil || string(again) != string(text) {
+	text := v.AppendTo(make([]byte, 0, v.Size()))
+	if again, err := Append(make([]byte, 0, len(text)), text); err != nil || string(again) != string(text) {
 		t.Fatalf("the text is not as it should be: %v", err)
 	}
 	if v.Size() != len(text) {
