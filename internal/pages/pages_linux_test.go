@@ -1,3 +1,7 @@
+//go:build !race
+
+// The race detector has memory of its own, whose page faults would be counted.
+
 package pages
 
 import (
