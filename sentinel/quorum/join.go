@@ -102,7 +102,7 @@ func (q *Quorum) openNode() error {
 	if err != nil {
 		return err
 	}
-	if meta.Founder == meta.MyID && node.lastIndex() == 0 {
+	if meta.founded() && node.lastIndex() == 0 {
 		if err := node.bootstrap(); err != nil {
 			return errors.Join(fmt.Errorf("bootstrap the cluster: %w", err), node.close())
 		}
@@ -164,7 +164,7 @@ func (q *Quorum) found(need int, also func(m *storeMeta) error) error {
 			return errChanged
 		}
 		m.Cluster, m.Key = q.random(20), []byte(q.random(32))
-		m.Founder, m.Need, m.Ready, m.Merged = m.MyID, need, false, false
+		m.Founder, m.Joined, m.Need, m.Ready, m.Merged = m.MyID, false, need, false, false
 		return also(m)
 	})
 	if err != nil {
@@ -222,7 +222,7 @@ func (q *Quorum) enterCluster(r joinRequest) error {
 			return errors.New("a member of another cluster already")
 		}
 		m.Cluster, m.Key, m.Founder, m.Need, m.Ready = r.Cluster, r.Key, r.Founder, r.Need, r.Ready
-		m.Merged, m.Supersedes = false, lineage(m.Supersedes, r.Supersedes...)
+		m.Joined, m.Merged, m.Supersedes = true, false, lineage(m.Supersedes, r.Supersedes...)
 		return nil
 	})
 	if errors.Is(err, errChanged) {

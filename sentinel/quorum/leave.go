@@ -96,7 +96,7 @@ func (q *Quorum) whyLeave(node *raftNode, state *agreedReplica) string {
 	if q.led != "" || time.Since(later(q.ledSince, q.started)) <= leaderlessFor {
 		return ""
 	}
-	if len(members) == 0 && meta.Founder != meta.MyID && !meta.Ready && q.founderGone(meta) {
+	if len(members) == 0 && !meta.founded() && !meta.Ready && q.founderGone(meta) {
 		return leaveUnheard
 	}
 	if hopeless(m.Voters, q.goneLocked(members)) {

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -253,6 +254,53 @@ func TestLostStore(t *testing.T) {
 			if len(other.q.complain) > 0 {
 				t.Errorf("sentinel %d complains: %v", other.n, other.q.complain)
 			}
+		}
+	})
+}
+
+// A founder that has lost its store is called into its old cluster like any other sentinel, and
+// hears nothing more for a while. If it began a log of its own, that would replace the others'.
+func TestFounderLosesItsStore(t *testing.T) {
+	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+		b.startAll()
+		b.introduceAll()
+		b.await(5*time.Second, "formed", func() bool { return formed(b.nodes...) })
+		if why := b.decides("before"); why != "" {
+			t.Fatal(why)
+		}
+		meta := b.leader().q.readMeta()
+		founder := b.nodes[slices.IndexFunc(b.nodes, func(n *benchNode) bool { return n.id == meta.Founder })]
+		withOthers := func(change func(a, b string)) {
+			for _, n := range b.nodes {
+				if n != founder {
+					change(founder.host.IP(), n.host.IP())
+				}
+			}
+		}
+		founder.kill()
+		founder.disk.Erase()
+		withOthers(b.net.Cut)
+		founder.start()
+		call, err := json.Marshal(joinRequest{Cluster: meta.Cluster, Key: meta.Key, Founder: meta.Founder,
+			Need: meta.Need, Ready: true, Server: founder.q.readMeta().serverID()})
+		check(t, err)
+		_, err = founder.q.join(t.Context(), call)
+		check(t, err)
+		for _, when := range []string{"once it has joined", "after a restart", "after another one"} {
+			b.live(2 * time.Second)
+			if node, _ := founder.q.cluster(); node.leading() || node.lastIndex() > 0 {
+				t.Errorf("%s it has %d entries of its own; it leads: %v", when, node.lastIndex(), node.leading())
+			}
+			founder.kill()
+			founder.start()
+		}
+		withOthers(b.net.Heal)
+		b.live(10 * time.Second)
+		if why := b.decides("after"); why != "" {
+			t.Fatal(why)
+		}
+		for _, n := range b.nodes {
+			b.await(time.Second, "all masters known", func() bool { return len(n.names()) == 3 })
 		}
 	})
 }

@@ -139,7 +139,7 @@ func (r *Recovery) depart(d departure) error {
 	if err != nil {
 		return fmt.Errorf("encode the state: %w", err)
 	}
-	m.Cluster, m.Key, m.Founder, m.Need, m.Ready, m.Merged = "", nil, "", 0, false, false
+	m.Cluster, m.Key, m.Founder, m.Joined, m.Need, m.Ready, m.Merged = "", nil, "", false, 0, false, false
 	m.Promise, m.Incarnation, m.Local, m.Peers = promise{}, "", local, d.peers
 	if err := r.stores.saveMeta(&m); err != nil {
 		return err

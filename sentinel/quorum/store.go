@@ -46,6 +46,7 @@ type storeMeta struct {
 	// Keys are those of cluster-secrets that count, of sentinel.conf's first; nil: there is none.
 	Keys    []string `json:"keys,omitempty"`
 	Founder string   `json:"founder,omitempty"` // myid of who bootstrapped Cluster
+	Joined  bool     `json:"joined,omitempty"`  // a leader called us into Cluster
 	Need    int      `json:"need,omitempty"`    // voters before Cluster may decide
 	Ready   bool     `json:"ready,omitempty"`   // Cluster had Need voters once
 	Merged  bool     `json:"merged,omitempty"`  // what our file said is in the log
@@ -69,6 +70,10 @@ type storeMeta struct {
 // serverID is the Raft id of this store's owner. A sentinel that lost its store
 // has another one and can never vote twice.
 func (m *storeMeta) serverID() string { return m.MyID + "-" + m.Incarnation }
+
+// founded reports that Cluster began in this store. The name alone does not tell: a founder that
+// has lost its store joins under the same myid, and must not begin the log a second time.
+func (m *storeMeta) founded() bool { return m.Founder == m.MyID && !m.Joined }
 
 // Store is everything a sentinel keeps on disk: Raft's entries, votes and
 // snapshots, and its own [storeMeta]. Opening locks it; close releases it.
