@@ -42,15 +42,7 @@ func (m *Machine) Facts(now time.Time, name string) *diagnosis.Facts {
 		f.Running = m.attemptFacts(c)
 		f.Running.Since = m.since(now, time.Time{}, c.Started)
 	}
-	if r := m.state.lastRecord(name); r != nil {
-		f.Last = m.attemptFacts(&r.Attempt)
-		f.Last.Outcome, f.Last.Repeats, f.Last.EndedAt = r.Outcome, r.Repeats, r.Ended
-	}
-	for _, r := range m.state.History {
-		if r.Name == name && !r.Manual && !r.Switched.IsZero() && f.At.Sub(r.Ended) < time.Hour && !strings.HasPrefix(r.Outcome, "adopted") {
-			f.Failovers++
-		}
-	}
+	m.historyFacts(f, w)
 	return f
 }
 
@@ -63,7 +55,7 @@ func (m *Machine) shownText(a Addr) string {
 
 func (m *Machine) attemptFacts(c *Attempt) *diagnosis.Attempt {
 	return &diagnosis.Attempt{ID: c.ID, Old: m.shownText(c.Old), New: m.shownText(c.Target), By: m.sentinelName(c.Claimant),
-		Step: string(c.Step), Manual: c.Manual, Lost: c.Loss}
+		Step: string(c.Step), Manual: c.Manual, Lost: c.Loss, SwitchedAt: c.Switched}
 }
 
 func (m *Machine) serverFacts(now time.Time, w *watch, n *node) diagnosis.Server {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 	"github.com/vedette-ha/vedette/internal/tools/console"
 )
@@ -81,7 +82,10 @@ func failOver(c *cli.Context, d *admin.Deployment, std Streams) error {
 	case !f.Succeeded():
 		return fmt.Errorf("%s is still the master: %s. vedette why %s says more", f.Old, admin.Printable(f.Outcome), admin.ShellWord(m.Name))
 	}
-	say(std.Out, "%s is the master now, %s.", f.New, console.Loss(f.Lost))
+	say(std.Out, "%s is the master now, %s.", f.New, diagnosis.Loss(f.Lost))
+	if f.Lost > 0 {
+		say(std.Out, "%s", diagnosis.RescueAdvice)
+	}
 	return nil
 }
 

@@ -71,7 +71,8 @@ A Redis Cluster has no sentinels: name one of its nodes with --cluster.
 
 The exit status is 0 if all is well, 1 if clients are served but something needs a hand,
 2 if a master is down or no sentinel answers, and 3 if the sentinel that was asked is cut
-off from the others: it cannot know, so ask another one.
+off from the others: it cannot know, so ask another one. Writes lost within the last
+hour are shown next to the verdict, and do not change the exit status.
 
     vedette status
     vedette status --sentinel 10.0.0.1:26379,10.0.0.2:26379 --master mymaster

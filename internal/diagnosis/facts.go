@@ -35,6 +35,8 @@ type Facts struct {
 	Last       *Attempt // the last failover that ended
 	Failovers  int      // automatic ones that ended within the last hour
 	Unrecorded bool     // nobody keeps records of failovers
+	// Losses are the records of the last [LossWindow] that lost writes or may have, newest first.
+	Losses []Attempt
 }
 
 // Reason is why something does not happen. Codes are constants below.
@@ -120,18 +122,19 @@ type Copies struct {
 	NeverLed, Led bool
 }
 
-// Attempt is a failover.
+// Attempt is a history record: a failover, or a restart or restore of the master.
 type Attempt struct {
-	ID       uint64
-	Old, New string
-	By       string // the sentinel that carries it out
-	Step     string // claimed, selected or switched
-	Manual   bool
-	Outcome  string
-	Since    time.Duration // since it began, or since it ended
-	Lost     int64         // bytes; -1: unknown
-	Repeats  int
-	EndedAt  time.Time
+	ID         uint64
+	Old, New   string
+	By         string // the sentinel that carries it out
+	Step       string // claimed, selected or switched
+	Manual     bool
+	Outcome    string
+	Since      time.Duration // since it began, or since it ended
+	Lost       int64         // bytes of the replication stream, at least; 0: proven lossless; -1: unknown
+	Repeats    int
+	EndedAt    time.Time
+	SwitchedAt time.Time // when New took over; zero if it did not
 }
 
 // Sentinel is one of those that watch the set.

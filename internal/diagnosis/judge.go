@@ -14,6 +14,7 @@ import (
 func Judge(f *Facts) []Finding {
 	j := &judge{f: f, because: map[string]*Finding{}}
 	j.set()
+	j.losses()
 	return j.finished()
 }
 

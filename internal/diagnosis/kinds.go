@@ -23,6 +23,8 @@ var kinds = [...]Row{
 	{"cluster-master-down", "a master of a Redis Cluster is gone, and no replica took over", Down, true},
 	{"cluster-down", "a node of a Redis Cluster reaches too few masters, and serves nothing", Down, true},
 	{"master-down", "the master is gone", Down, false},
+	{kindWritesLost, "a loss of writes was recorded within the last hour; the health of the set is not affected", Healthy, false},
+	{kindLossUnknown, "a failover, restart or restore of the last hour may have lost writes; the health of the set is not affected", Healthy, false},
 	{"machine", "all that runs on a machine is silent", Degraded, false},
 	{"master-unseen", "the master answers other sentinels, but not this one", Degraded, false},
 	{"blocked", "no-loss operation: writes wait for a copy that is missing", Degraded, false},

@@ -7,22 +7,26 @@ import (
 )
 
 // Lines is the answer of SENTINEL WHY: what is wrong, a line each, the most important first; then
-// the state of the set, advice, and what happened last.
+// recent losses, the state of the set, advice, and what happened last.
 func Lines(f *Facts) []string {
 	found := Judge(f)
-	var lines, hints []string
+	var lines, losses, hints []string
 	health := Healthy
 	for i := range found {
 		health = max(health, found[i].Health)
-		if line := found[i].Line(); found[i].Health > Healthy {
+		switch line := found[i].Line(); {
+		case found[i].Health > Healthy:
 			lines = append(lines, line)
-		} else {
+		case found[i].IsLoss():
+			losses = append(losses, line)
+		default:
 			hints = append(hints, line)
 		}
 	}
 	if len(lines) == 0 {
 		lines = append(lines, healthy(f))
 	}
+	lines = append(lines, losses...)
 	state := ""
 	if health > Healthy {
 		state = health.String() + ". Its master is "
@@ -40,8 +44,8 @@ func ClusterLines(name string, shards []*Facts) (lines []string) {
 	var found []Finding
 	well := 0
 	for _, f := range shards {
-		ill := slices.DeleteFunc(Judge(f), func(one Finding) bool { return one.Health == Healthy })
-		if len(ill) == 0 {
+		ill := slices.DeleteFunc(Judge(f), func(one Finding) bool { return one.Health == Healthy && !one.IsLoss() })
+		if len(ill) == 0 || ill[0].Health == Healthy {
 			well++
 		}
 		found = append(found, ill...)
@@ -72,29 +76,10 @@ func last(f *Facts) string {
 		return "There was no failover yet."
 	}
 	no := fmt.Sprintf("(no. %d, %s)", r.ID, stamp(r.EndedAt))
-	if r.New == "" {
+	if r.SwitchedAt.IsZero() {
 		return fmt.Sprintf("Last attempt to replace %s %s: %s.", r.Old, no, r.Outcome)
 	}
-	return strings.TrimSpace(fmt.Sprintf("Last failover %s: from %s to %s, %s, %s. %s", no, r.Old, r.New, r.Outcome, Loss(r.Lost, r.Old), Kept(r.Lost, r.Old)))
-}
-
-// Kept says where writes are that a failover lost; empty: it lost none that somebody has.
-func Kept(bytes int64, old string) string {
-	if bytes <= 0 {
-		return ""
-	}
-	return "If " + old + " is a Vedette, it keeps them once it is back: vedette rdb json dump.rdb.alone-DATE-TIME, in its dir."
-}
-
-// Loss says how many bytes of writes a failover lost; below 0: unknown.
-func Loss(bytes int64, old string) string {
-	switch {
-	case bytes < 0:
-		return "loss unknown"
-	case bytes == 0:
-		return "nothing lost"
-	}
-	return fmt.Sprintf("%s, which only %s had, are lost", Size(bytes), old)
+	return fmt.Sprintf("Last failover %s: from %s to %s, %s, %s.", no, r.Old, r.New, r.Outcome, Loss(r.Lost))
 }
 
 // Troubles are the kinds of trouble that sentinels tell apart, with how each is told afterwards:

@@ -17,6 +17,7 @@ type metrics struct {
 	votes, quorum, known, usable, spare, replicas        web.Metric
 	replicaUp, promotable, linkUp, lagBytes, lagSeconds  web.Metric
 	failovers, steps, finding, text                      web.Metric
+	lostBytes, unknownLosses                             web.Metric
 	hasQuorum, leading, term, commit, contact            web.Metric
 	voters, alive                                        web.Metric
 	storeWrites, storeStalled, storeTrouble, storeFreeBy web.Metric
@@ -44,6 +45,9 @@ func describe() metrics {
 		spare: web.Gauge(p+"master_sentinels_spare",
 			"How many more sentinels may be lost while a failover can still be decided; below 0 none can be now.", "master"),
 		replicas: web.Gauge(p+"master_replicas", "Known replicas.", "master"),
+
+		lostBytes:     web.Gauge(p+"master_recent_lost_bytes", "Lower bound of the bytes of the replication stream recorded as lost within the last hour.", "master"),
+		unknownLosses: web.Gauge(p+"master_recent_unknown_losses", "Failovers, restarts and restores of the last hour whose loss is unknown.", "master"),
 
 		replicaUp:  web.Gauge(p+"replica_up", "1 if the replica answers.", "master", "replica"),
 		promotable: web.Gauge(p+"replica_promotable", "1 if the replica could be promoted now.", "master", "replica"),
@@ -135,6 +139,8 @@ func (m *metrics) master(s *web.Samples, x *overview.Master) {
 	s.Put(m.usable, float64(x.Sentinels.Usable), x.Name)
 	s.Put(m.spare, float64(x.Sentinels.Spare), x.Name)
 	s.Put(m.replicas, float64(len(x.Replicas)), x.Name)
+	s.Put(m.lostBytes, float64(x.RecentLoss.Bytes), x.Name)
+	s.Put(m.unknownLosses, float64(x.RecentLoss.Unknown), x.Name)
 	for _, r := range x.Replicas {
 		s.Flag(m.replicaUp, r.Up, x.Name, r.Addr)
 		s.Flag(m.promotable, r.Unfit == "", x.Name, r.Addr)

@@ -29,6 +29,7 @@ func helpers() template.FuncMap {
 		"newest":   newest,
 		"lanes":    lanes,
 		"outcome":  outcomeText,
+		"rescue":   func() string { return diagnosis.RescueAdvice },
 		"reason":   reasonText,
 		"headline": headlineOf,
 		"meaning":  diagnosis.Event,
@@ -163,7 +164,7 @@ func lanes(f overview.Failover) (out []lane) {
 	if begin.IsZero() {
 		begin = f.Started
 	}
-	if end.IsZero() || f.Switched.IsZero() || !end.After(begin) {
+	if end.IsZero() || f.Switched.IsZero() || !end.After(begin) || diagnosis.KeepsMaster(f.Outcome) {
 		return nil
 	}
 	whole := end.Sub(begin).Seconds()
@@ -182,15 +183,21 @@ func lanes(f overview.Failover) (out []lane) {
 	return out
 }
 
-// outcomeText is how a failover ended, in a few words.
+// outcomeText is the kind of a record, how it ended and what it lost, in a few words.
 func outcomeText(f overview.Failover) string {
+	text := f.Kind
 	switch {
 	case f.Running:
-		return "running"
+		text += ", running"
 	case f.Outcome == "done":
-		return "succeeded"
+		text += ", succeeded"
+	case f.Outcome != f.Kind:
+		text += ", " + f.Outcome
 	}
-	return f.Outcome
+	if !f.Switched.IsZero() {
+		text += ", " + diagnosis.Loss(f.Lost)
+	}
+	return text
 }
 
 // reasonText is why a failover began.
@@ -202,6 +209,8 @@ func reasonText(f overview.Failover) string {
 		}
 	}
 	switch {
+	case diagnosis.KeepsMaster(f.Outcome):
+		return diagnosis.Rollback(f.Outcome, f.Old) + ". This was not a failover."
 	case f.Kind == "manual":
 		return "An operator asked for it."
 	case f.Kind == "adopted":
@@ -224,7 +233,7 @@ func headlineOf(st *overview.State) headline {
 	var found []diagnosis.Finding
 	for i := range st.Masters {
 		for _, f := range st.Masters[i].Findings {
-			if f.Master = st.Masters[i].Name; f.Health > diagnosis.Healthy {
+			if f.Master = st.Masters[i].Name; f.Health > diagnosis.Healthy || f.IsLoss() {
 				found = append(found, f)
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/internal/diagnosis"
 )
 
 // Failovers returns up to count of them, the newest first, those that run before all others.
@@ -62,9 +63,9 @@ func (v View) by(id string) string {
 	return v.Name(id)
 }
 
-// KindOf is automatic, manual, adopted, refused or removed.
+// KindOf is automatic, manual, adopted, refused, removed, restarted or restored.
 func KindOf(r *failover.Record) string {
-	for _, kind := range []string{"adopted", "refused", "removed"} {
+	for _, kind := range []string{"adopted", "refused", "removed", diagnosis.Restarted, diagnosis.Restored} {
 		if strings.HasPrefix(r.Outcome, kind) {
 			return kind
 		}
@@ -75,14 +76,8 @@ func KindOf(r *failover.Record) string {
 	return "automatic"
 }
 
-// LostBytes is how much of the master's stream was lost, -1 if nobody knows: nothing is known
-// of what others switched.
-func LostBytes(r *failover.Record) int64 {
-	if KindOf(r) == "adopted" {
-		return -1
-	}
-	return r.Loss
-}
+// LostBytes is [failover.Record.LostBytes].
+func LostBytes(r *failover.Record) int64 { return r.LostBytes() }
 
 // Outcomes are the first words that the outcome of a finished failover begins with.
 func Outcomes() []string {
@@ -107,6 +102,9 @@ func (v View) Finished(after time.Time) (out []Finished) {
 	history := v.Machine.Agreed().History
 	for i := len(history) - 1; i >= 0 && history[i].Ended.After(after); i-- {
 		r := &history[i]
+		if diagnosis.KeepsMaster(r.Outcome) {
+			continue
+		}
 		outcome, _, _ := strings.Cut(r.Outcome, ":")
 		f := Finished{ID: r.ID, Times: r.Repeats + 1, Master: r.Name, Outcome: outcome, Steps: map[string]time.Duration{}}
 		at := []time.Time{r.Evidence.DownSince, r.Started, r.Selected, r.Switched, r.Ended}

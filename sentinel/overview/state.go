@@ -60,6 +60,8 @@ type Master struct {
 	Problems []Problem `json:"problems"`
 	// Warnings are what an operator should look after before it becomes a problem.
 	Warnings []string `json:"warnings,omitempty"`
+	// RecentLoss sums up the losses of the last hour. It affects neither Status nor Health.
+	RecentLoss diagnosis.LossTotal `json:"recent_loss"`
 
 	Paused      bool       `json:"paused"`
 	PausedUntil *time.Time `json:"paused_until,omitempty"` // absent: until somebody resumes
@@ -159,7 +161,7 @@ type Writes struct {
 type Failover struct {
 	ID       uint64 `json:"id"`
 	Master   string `json:"master"`
-	Kind     string `json:"kind"`    // automatic, manual, adopted, refused or removed
+	Kind     string `json:"kind"`    // automatic, manual, adopted, refused, removed, restarted or restored
 	Outcome  string `json:"outcome"` // running, done, timeout, superseded, "aborted: …" and so on
 	Running  bool   `json:"running"`
 	Old      string `json:"old"`

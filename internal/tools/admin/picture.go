@@ -119,6 +119,8 @@ type Master struct {
 	Why         []string  `json:"why"`           // as SENTINEL WHY has it
 	DownAfter   Span      `json:"down_after_ms"`
 	Timeout     Span      `json:"failover_timeout_ms"`
+	// RecentLoss sums up the losses of the last hour. It does not affect Health.
+	RecentLoss diagnosis.LossTotal `json:"recent_loss"`
 }
 
 // Replica follows a master.
@@ -166,7 +168,7 @@ type Sight struct {
 type Failover struct {
 	ID         int64       `json:"id"`
 	Master     string      `json:"master"`
-	Kind       string      `json:"kind"`    // automatic, manual, adopted, refused or removed
+	Kind       string      `json:"kind"`    // automatic, manual, adopted, refused, removed, restarted or restored
 	Outcome    string      `json:"outcome"` // done, running, or what else became of it
 	Old        string      `json:"old"`
 	New        string      `json:"new"` // "" before a replica was selected
@@ -180,13 +182,13 @@ type Failover struct {
 	Ended      time.Time   `json:"ended,omitzero"`
 	Takeovers  int64       `json:"takeovers"`
 	Repeats    int64       `json:"repeats"`
-	Lost       int64       `json:"lost_bytes"` // -1: nobody can know
+	Lost       int64       `json:"lost_bytes"` // a lower bound; -1: unknown
 	Candidates []Candidate `json:"candidates"`
 	Steps      []Step      `json:"steps"`
 }
 
 // Succeeded reports whether there was a new master in the end.
-func (f *Failover) Succeeded() bool { return !f.Switched.IsZero() }
+func (f *Failover) Succeeded() bool { return !f.Switched.IsZero() && !diagnosis.KeepsMaster(f.Outcome) }
 
 // Candidate is a replica that was looked at.
 type Candidate struct {

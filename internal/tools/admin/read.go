@@ -115,6 +115,7 @@ func compose(now time.Time, accounts []*account, reports []*report, nodes map[st
 		for i := range m.Replicas {
 			m.Replicas[i].explain(f)
 		}
+		m.RecentLoss = f.RecentLoss()
 		p.electing = p.electing || f.Leaderless()
 		found := diagnosis.Judge(f)
 		for i := range found {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -121,6 +122,9 @@ func (d *Deployment) follow(ctx context.Context, r SwitchRequest, before mark, t
 			running := f.Outcome == "running"
 			if !running && (mark{f.ID, f.Repeats}) == before {
 				break // it and all that follow are older
+			}
+			if diagnosis.KeepsMaster(f.Outcome) {
+				continue
 			}
 			for ; seen < len(f.Steps); seen++ {
 				told(f.Steps[seen])

@@ -48,15 +48,21 @@ func began(f *admin.Failover) time.Time {
 }
 
 func outcomeColor(f *admin.Failover) color {
-	switch {
-	case f.Succeeded(), f.Outcome == "running":
+	if f.Lost == 0 && (f.Succeeded() || f.Outcome == "running") {
 		return plain
 	}
 	return yellow
 }
 
-// summary is a failover in a sentence.
+// summary describes a record, and says where to look for the writes that it lost.
 func summary(f *admin.Failover) string {
+	end := "."
+	if f.Lost > 0 {
+		end += " " + diagnosis.RescueAdvice
+	}
+	if diagnosis.KeepsMaster(f.Outcome) {
+		return diagnosis.Rollback(f.Outcome, f.Old) + ", " + diagnosis.Loss(f.Lost) + end
+	}
 	var parts []string
 	switch {
 	case f.Succeeded():
@@ -64,7 +70,7 @@ func summary(f *admin.Failover) string {
 		if !f.Started.IsZero() && f.Switched.After(f.Started) {
 			parts = append(parts, fmt.Sprintf("in %s", admin.Span(f.Switched.Sub(f.Started))))
 		}
-		parts = append(parts, Loss(f.Lost))
+		parts = append(parts, diagnosis.Loss(f.Lost))
 	case f.Old != "":
 		parts = append(parts, fmt.Sprintf("%s was not replaced", f.Old))
 	}
@@ -81,7 +87,7 @@ func summary(f *admin.Failover) string {
 	if f.Repeats > 0 {
 		parts = append(parts, fmt.Sprintf("%d more times", f.Repeats))
 	}
-	return strings.TrimSpace(strings.Join(parts, ", ") + ". " + diagnosis.Kept(f.Lost, f.Old))
+	return strings.Join(parts, ", ") + end
 }
 
 // steps returns a table of the steps of a failover, with times counted from its start, and one of the

@@ -33,7 +33,7 @@ type Event struct {
 func (v *Live) Lines(s Style) []string {
 	p := v.Picture
 	lines := []string{s.headline(p), ""}
-	if n := problems(p); n > 0 {
+	if n := prominent(p); n > 0 {
 		lines = append(append(lines, v.troubles(s, p.Warnings[:n])...), "")
 	}
 	for i := range p.Masters {

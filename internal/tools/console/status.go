@@ -18,7 +18,7 @@ const fullMost = 3
 // Status is the whole deployment on one screen: what is wrong first, hints last.
 func Status(p *admin.Picture, s Style) []string {
 	lines := []string{s.headline(p), ""}
-	n := problems(p)
+	n := prominent(p)
 	if n > 0 {
 		lines = append(append(lines, s.warnings(p, p.Warnings[:n])...), "")
 	}
@@ -47,13 +47,18 @@ func (s Style) headline(p *admin.Picture) string {
 	if n := problems(p); n > 0 {
 		text = fmt.Sprintf(": %d %s", n, plural(n, "problem", "problems"))
 	}
+	c := healthColor(p.Health)
+	if label := recentLoss(p).Label(); label != "" {
+		text += ", " + label
+		c = healthColor(max(p.Health, admin.Degraded))
+	}
 	clock := p.At
 	if s.Zone != nil {
 		clock = clock.In(s.Zone)
 	}
 	stamp := clock.Format("Mon 2 Jan 15:04:05 MST")
 	pad := max(1, s.width()-len(word)-len(text)-len(stamp))
-	return s.paint(healthColor(p.Health), word) + text + strings.Repeat(" ", pad) + s.paint(dim, stamp)
+	return s.paint(c, word) + text + strings.Repeat(" ", pad) + s.paint(dim, stamp)
 }
 
 // problems is the number of warnings that are no hints. They come first.
@@ -64,6 +69,32 @@ func problems(p *admin.Picture) (n int) {
 		}
 	}
 	return n
+}
+
+// prominent is the number of warnings shown below the headline: the problems, and the recent losses,
+// which sort next.
+func prominent(p *admin.Picture) int {
+	n := problems(p)
+	for n < len(p.Warnings) && p.Warnings[n].IsLoss() {
+		n++
+	}
+	return n
+}
+
+func recentLoss(p *admin.Picture) (total diagnosis.LossTotal) {
+	for i := range p.Masters {
+		total.Bytes += p.Masters[i].RecentLoss.Bytes
+		total.Unknown += p.Masters[i].RecentLoss.Unknown
+	}
+	return total
+}
+
+// verdict is the health of a set. It is never green after a recent loss.
+func verdict(m *admin.Master, h admin.Health) cell {
+	if label := m.RecentLoss.Label(); label != "" {
+		return cell{h.String() + ", " + label, healthColor(max(h, admin.Degraded))}
+	}
+	return cell{h.String(), healthColor(h)}
 }
 
 func plural(n int, one, many string) string {
@@ -99,12 +130,12 @@ func briefly(m *admin.Master, h admin.Health) []cell {
 	if n := len(m.Replicas); n > 0 {
 		replicas = fmt.Sprintf("%d of %d %s can take over", fit, n, plural(n, "replica", "replicas"))
 	}
-	return []cell{{admin.Printable(m.Name), bold}, {h.String(), healthColor(h)}, {m.Addr, plain}, {replicas, plain}}
+	return []cell{{admin.Printable(m.Name), bold}, verdict(m, h), {m.Addr, plain}, {replicas, plain}}
 }
 
 func (s Style) master(p *admin.Picture, m *admin.Master) []string {
-	h := healthOf(p, m)
-	lines := []string{s.paint(bold, admin.Printable(m.Name)) + "  " + s.paint(healthColor(h), h.String())}
+	v := verdict(m, healthOf(p, m))
+	lines := []string{s.paint(bold, admin.Printable(m.Name)) + "  " + s.paint(v.color, v.text)}
 	table := [][]cell{{{"master", plain}, {m.Addr, bold}, masterState(m), {load(&m.Node), plain}}}
 	for i := range m.Replicas {
 		table = append(table, replicaRow(&m.Replicas[i]))
@@ -194,18 +225,7 @@ func lastFailover(now time.Time, m *admin.Master, s Style) string {
 	if trouble := f.TroubleText(); trouble != "" {
 		text += " (the old master " + trouble + ")"
 	}
-	return text + ", " + Loss(f.Lost)
-}
-
-// Loss says what a failover cost; -1: nobody can know.
-func Loss(bytes int64) string {
-	switch {
-	case bytes < 0:
-		return "loss unknown"
-	case bytes == 0:
-		return "nothing lost"
-	}
-	return diagnosis.Size(bytes) + " lost"
+	return text + ", " + diagnosis.Loss(f.Lost)
 }
 
 func (s Style) sentinels(p *admin.Picture) []string {
@@ -281,8 +301,8 @@ func sentinelRow(x *admin.Sentinel) []cell {
 // warnings lists what is wrong, with what helps.
 func (s Style) warnings(p *admin.Picture, list []admin.Warning) (lines []string) {
 	for _, w := range list {
-		mark, c := "!", healthColor(w.Health)
-		if w.Health == admin.Healthy {
+		mark, c := "!", healthColor(max(w.Health, admin.Degraded))
+		if w.Health == admin.Healthy && !w.IsLoss() {
 			mark, c = "-", dim
 		}
 		text := s.local(p.At, admin.Printable(w.Text))

@@ -1,0 +1,60 @@
+package failover
+
+import (
+	"strings"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/diagnosis"
+)
+
+// historyFacts sets f.Last, f.Failovers and f.Losses.
+func (m *Machine) historyFacts(f *diagnosis.Facts, w *watch) {
+	// Repointing the replicas can take until failover-timeout, but the loss happens at the switch.
+	if c := w.claim(); c != nil && !c.Switched.IsZero() && c.Loss != 0 {
+		f.Losses = append(f.Losses, *m.attemptFacts(c))
+	}
+	for i := len(m.state.History) - 1; i >= 0; i-- {
+		r := &m.state.History[i]
+		if r.Name != w.name {
+			continue
+		}
+		switched := !r.Switched.IsZero()
+		if switched && r.LostBytes() != 0 && f.At.Sub(r.updatedAt()) < diagnosis.LossWindow {
+			f.Losses = append(f.Losses, *m.recordFacts(r))
+		}
+		if diagnosis.KeepsMaster(r.Outcome) {
+			continue
+		}
+		if f.Last == nil {
+			f.Last = m.recordFacts(r)
+		}
+		if switched && !r.Manual && !r.adopted() && f.At.Sub(r.Ended) < time.Hour {
+			f.Failovers++
+		}
+	}
+}
+
+func (m *Machine) recordFacts(r *Record) *diagnosis.Attempt {
+	a := m.attemptFacts(&r.Attempt)
+	a.Outcome, a.Repeats, a.EndedAt, a.Lost = r.Outcome, r.Repeats, r.Ended, r.LostBytes()
+	return a
+}
+
+// LostBytes returns a lower bound of the lost bytes of the replication stream, or -1 if the loss is
+// unknown. An adopted switch is never proven lossless, except a redirect, which changes no master.
+func (r *Record) LostBytes() int64 {
+	if r.Loss == 0 && r.adopted() && r.Outcome != "adopted: redirect" {
+		return unknownBytes
+	}
+	return r.Loss
+}
+
+func (r *Record) adopted() bool { return strings.HasPrefix(r.Outcome, "adopted") }
+
+// updatedAt returns when r last changed. A loss may be measured long after the record ended.
+func (r *Record) updatedAt() time.Time {
+	if n := len(r.Moments); n > 0 {
+		return later(r.Ended, r.Moments[n-1].At)
+	}
+	return r.Ended
+}

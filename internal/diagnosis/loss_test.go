@@ -1,0 +1,23 @@
+package diagnosis
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestLossFollowsTheVerdict(t *testing.T) {
+	f := well()
+	f.Held.Code = Interval // another hint, which must not come first
+	f.Losses = []Attempt{{ID: 4, Old: "10.0.0.3:6379", New: "10.0.0.1:6379", Lost: 2048, SwitchedAt: f.At}}
+	lines := Lines(f)
+	if !strings.HasPrefix(lines[0], "m is healthy") || !strings.Contains(lines[1], "at least 2.0 KB") || !strings.Contains(lines[1], "dump.rdb.alone-*") {
+		t.Errorf("%q", lines)
+	}
+	if first := Judge(f)[0]; first.Kind != "writes-lost" || first.Health != Healthy {
+		t.Errorf("%+v", first)
+	}
+	lines = ClusterLines("c", []*Facts{f})
+	if len(lines) != 2 || !strings.Contains(lines[0], "at least 2.0 KB") || !strings.HasPrefix(lines[1], "1 of the 1") {
+		t.Errorf("%q", lines)
+	}
+}
