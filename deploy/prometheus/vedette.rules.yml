@@ -61,6 +61,18 @@ groups:
         annotations:
           summary: '{{ $labels.master }} has a new master'
           runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteFailover.md
+      - alert: VedetteWritesLost
+        expr: 'max by (master) (vedette_sentinel_master_recent_lost_bytes) > 0'
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.master }} lost at least {{ $value | printf "%.0f" }} bytes of writes'
+          runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteWritesLost.md
+      - alert: VedetteWritesPossiblyLost
+        expr: 'max by (master) (vedette_sentinel_master_recent_unknown_losses) > 0'
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.master }} may have lost writes; the amount is unknown'
+          runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteWritesPossiblyLost.md
       - alert: VedetteFailoverFailed
         expr: 'max by (master, outcome) (increase(vedette_sentinel_failovers_total{outcome=~"aborted|timeout|refused"}[10m])) > 0 unless on (master) max by (master) (vedette_sentinel_master_up) == 0'
         labels: {severity: warning}

@@ -279,3 +279,32 @@ tests:
               runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteServerLostMaster.md
       - {eval_time: 12m, alertname: VedetteReplicaLags}
       - {eval_time: 12m, alertname: VedetteFinding}
+
+  - name: a loss is unknown until the old master returns, and is then reported for an hour
+    interval: 1m
+    input_series:
+      - series: vedette_sentinel_master_recent_unknown_losses{master="m", instance="s1"}
+        values: 0 0 1x4 0x70
+      - series: vedette_sentinel_master_recent_lost_bytes{master="m", instance="s1"}
+        values: 0x6 2048x59 0x10
+      - series: vedette_sentinel_master_recent_lost_bytes{master="m", instance="s2"}
+        values: 0x6 2048x59 0x10
+    alert_rule_test:
+      - {eval_time: 1m, alertname: VedetteWritesPossiblyLost}
+      - eval_time: 3m
+        alertname: VedetteWritesPossiblyLost
+        exp_alerts:
+          - exp_labels: {severity: warning, master: m}
+            exp_annotations:
+              summary: m may have lost writes; the amount is unknown
+              runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteWritesPossiblyLost.md
+      - {eval_time: 3m, alertname: VedetteWritesLost}
+      - eval_time: 8m
+        alertname: VedetteWritesLost
+        exp_alerts:
+          - exp_labels: {severity: critical, master: m}
+            exp_annotations:
+              summary: m lost at least 2048 bytes of writes
+              runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteWritesLost.md
+      - {eval_time: 8m, alertname: VedetteWritesPossiblyLost}
+      - {eval_time: 70m, alertname: VedetteWritesLost}
