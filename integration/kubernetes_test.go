@@ -23,6 +23,8 @@ func TestKubernetesFolders(t *testing.T) {
 			t.Errorf("%s: %v: %s", folder, err, text)
 		case strings.Count(text, "\nkind: StatefulSet\n") != 2 || strings.Count(text, "\nkind: PodDisruptionBudget\n") != 2:
 			t.Errorf("%s lacks a part of the set:\n%s", folder, text)
+		case strings.Count(text, "publishNotReadyAddresses: true") != 2 || strings.Count(text, "podManagementPolicy: Parallel") != 2:
+			t.Errorf("%s can deadlock: pods must start and resolve each other before they are ready:\n%s", folder, text)
 		case !strings.Contains(text, differs.with) || strings.Contains(text, differs.without):
 			t.Errorf("%s must have %q and not %q:\n%s", folder, differs.with, differs.without, text)
 		}

@@ -129,6 +129,16 @@ func TestPing(t *testing.T) {
 	}
 }
 
+func TestPingReady(t *testing.T) {
+	for field, want := range map[string]int{"vedette_guard:on": 0, "vedette_not_ready:never synchronized": 1} {
+		port := scripted(t, "+PONG\r\n", "$0\r\n\r\n", "+"+field+"\r\n")
+		status, _, errs := run(t, "vedette", "ping", "--ready", "--timeout", "1m", "-p", port)
+		if status != want || strings.Contains(errs, "not ready: never synchronized") != (want == 1) {
+			t.Errorf("%s: %d, %q", field, status, errs)
+		}
+	}
+}
+
 // The client answers to the name of Redis's.
 func TestCalledAsRedisCLI(t *testing.T) {
 	status, out, errs := run(t, "/usr/bin/redis-cli", "-p", scripted(t, ":7\r\n"), "--no-raw", "dbsize")

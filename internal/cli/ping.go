@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -46,7 +47,9 @@ and 1 if there was none in time, or a refusal.
 
 A server that loads its data (-LOADING) or has lost its master (-MASTERDOWN) is
 alive, and a restart would not help it. With --ready these count as failures, and
-so does a sentinel that is cut off from the others.
+so do a sentinel without a quorum and any server whose /readyz fails: a master that
+waits for a sentinel's confirmation, or a replica that has not synchronized since it
+started, refuses to, or has diverged.
 
 With --here it finds the port by itself, and also accepts an answer that asks for a
 password. This is the health check of the container image.
@@ -137,6 +140,9 @@ func askPing(ctx context.Context, ready bool, network, addr string, o client.Opt
 		if err := askQuorum(ctx, conn); err != nil {
 			return "", err
 		}
+		if err := askServerReady(ctx, conn); err != nil {
+			return "", err
+		}
 	}
 	return string(v.Str), nil
 }
@@ -149,6 +155,19 @@ func askQuorum(ctx context.Context, conn *client.Conn) error {
 	}
 	if strings.Contains(v.Text(), "raft_state:no-quorum") {
 		return errors.New("the sentinel is cut off from the quorum")
+	}
+	return nil
+}
+
+// askServerReady returns an error if conn leads to a server whose /readyz fails. It sends its own INFO
+// because Redis before 7.0 accepts only one section per command.
+func askServerReady(ctx context.Context, conn *client.Conn) error {
+	v, err := conn.Do(ctx, "INFO", "replication")
+	if err != nil {
+		return describe(err)
+	}
+	if reason, ok := info.Map(v.Text())["vedette_not_ready"]; ok {
+		return errors.New("not ready: " + reason)
 	}
 	return nil
 }

@@ -6,7 +6,7 @@ metadata:
   labels: {app: vedette}
 spec:
   clusterIP: None
-  publishNotReadyAddresses: true # the others must find a server that still loads its data
+  publishNotReadyAddresses: true # a server becomes ready only after sentinels or its master have reached it
   selector: {app: vedette}
   ports:
     - {name: redis, port: 6379}
@@ -29,7 +29,7 @@ metadata:
 spec:
   serviceName: vedette
   replicas: 3
-  podManagementPolicy: Parallel # a pod that cannot start does not keep the others from it
+  podManagementPolicy: Parallel # after a full stop, a pod may need the others to become ready
   minReadySeconds: 15 # an upgrade gives each server time to get its data
   selector:
     matchLabels: {app: vedette}
