@@ -3,6 +3,10 @@
 #   docker-compose -f docker-compose.yml -f redis.yml up -d
 #
 # The data have volumes of their own: the user in these images is another one.
+#
+# Add `--appendonly yes` for new volumes. It is not set here because Redis, unlike Vedette, then
+# ignores an existing dump.rdb and starts empty. With existing data, first send each server
+# CONFIG SET appendonly yes, and wait for the rewrite to finish.
 
 x-redis: &redis
   image: ${REDIS_IMAGE:-redis:7}

@@ -41,12 +41,22 @@ stop() { kill "$1"; wait "$1" || true; }
 
 before=$(ours || true) redis=$(redis)
 
+# An unmodified configuration survives an upgrade that changes the template.
+dpkg-deb -R /tmp/old.deb /tmp/older
+sed -i '/^appendonly/d' /tmp/older/usr/share/vedette/server.conf
+dpkg-deb -Znone -b /tmp/older /tmp/older.deb
+put /tmp/older.deb
+put /tmp/new.deb
+cmp /tmp/older/usr/share/vedette/server.conf /etc/vedette/server.conf || fail "the upgrade replaced an unmodified configuration"
+dpkg --no-triggers --purge vedette
+
 put /tmp/old.deb
 start server 6379
 server=$pid
 echo 'sentinel monitor mymaster 127.0.0.1 6379 1' >>/etc/vedette/sentinel.conf
 start sentinel 26379
 sentinel=$pid
+vedette cli config get appendonly | grep -x yes || fail "a new installation has no append-only file"
 vedette cli set greeting hello
 vedette cli config set maxmemory 123mb
 vedette cli config rewrite
