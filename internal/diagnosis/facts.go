@@ -37,6 +37,10 @@ type Facts struct {
 	Unrecorded bool     // nobody keeps records of failovers
 	// Losses are the records of the last [LossWindow] that lost writes or may have, newest first.
 	Losses []Attempt
+	// Awaited are the servers that have, or may have, newer data than any that could be master now, best
+	// first. The sentinels continue without them after AwaitedFor; 0: only when an operator decides.
+	Awaited    []string
+	AwaitedFor time.Duration
 }
 
 // Reason is why something does not happen. Codes are constants below.

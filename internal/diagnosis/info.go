@@ -31,6 +31,9 @@ type Info struct {
 	Offset                           int64                // of the stream it writes, or follows
 	Replicas                         map[string]Following // of a master, by host:port
 	Skipped                          int64                // commands of its master that a replica could not execute
+	UnexpectedErrors                 int64                // unexpected_error_replies; a full sync does not reset it
+	Vedette                          bool                 // false for Redis and Valkey
+	Guard                            string               // vedette_guard; empty if the server has no such field
 	Writable                         bool                 // a replica that accepts writes
 	LinkError                        string               // why a replica's link to its master is down
 	Handover                         string               // state of a FAILOVER that somebody sent it
@@ -110,6 +113,8 @@ func (i *Info) setNumber(key, value string) bool {
 		to = &i.Resumed
 	case "master_repl_offset":
 		to = &i.Offset
+	case "unexpected_error_replies":
+		to = &i.UnexpectedErrors
 	case "slave_skipped_commands":
 		to = &i.Skipped
 	default:
@@ -125,6 +130,10 @@ func (i *Info) set(f info.Field, at time.Time) {
 		i.RunID = value
 	case "role":
 		i.Role = value
+	case "vedette_version":
+		i.Vedette = true
+	case "vedette_guard":
+		i.Guard = value
 	case "maxmemory_policy":
 		i.Policy = value
 	case "server_time_usec":

@@ -30,7 +30,7 @@ func Alone(at time.Time, s Server) []Finding {
 		if s.Role == "master" && s.lacksReplicas() {
 			j.fewReplicas(&s, who)
 		}
-		if s.Info.LinkError != "" {
+		if s.Info.LinkError != "" && s.Info.Guard != GuardRefusing {
 			j.unlinked(&s, who)
 		}
 	}

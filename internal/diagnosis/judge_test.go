@@ -397,7 +397,7 @@ func ofReplicas() []staged {
 			f.Name, f.Cluster, f.Replicas[0].Info.Skipped = "m/1", "m", 3
 			f.Master.Info.Cluster, f.Replicas[0].Info.Cluster = true, true // it has just joined: nobody leads it yet
 		}, kind: "differs", cause: "The replica 10.0.0.2:6379 could not execute 3 commands",
-			help: "anew: vedette cluster remove 10.0.0.2:6379; vedette cluster add --replica 10.0.0.1:6379 10.0.0.2:6379"},
+			help: "full sync: vedette cluster remove 10.0.0.2:6379; vedette cluster add --replica 10.0.0.1:6379 10.0.0.2:6379"},
 		{name: "pointed to another master", edit: func(f *Facts) {
 			r := &f.Replicas[0]
 			r.LinkUp, r.LinkDown, r.Follows, r.BackIn = false, -1, "10.0.0.9:6379", 2*time.Minute

@@ -213,6 +213,9 @@ func (j *judge) heldText() string {
 func (j *judge) heldHelp() (string, []string) {
 	switch j.f.Held.Code {
 	case Paused:
+		if j.f.Master.rolledBack() {
+			return j.keepMasterAdvice() + " To keep the newer data of a replica", []string{j.tool("resume")}
+		}
 		return "To allow them again", []string{j.tool("resume")}
 	case Interval:
 		return "To fail over all the same", []string{j.tool("failover", "--force")}
@@ -272,6 +275,10 @@ func (j *judge) unfit(r *Server) *Finding {
 		return f.help("Have it begin anew", j.anew(r.Addr)...)
 	case "lacks answered writes":
 		return f.help("Wait until it has caught up.")
+	case UnfitBehind, UnfitNoNewer:
+		return f.help("It catches up once it replicates from a master with the newest data.")
+	case UnfitUnverified:
+		return f.help("Start the other servers of the set: in no-loss mode, data recovered from disk must be compared with a second copy.")
 	case "empty, as the master is":
 		return f.help("Restore a backup.")
 	case "no Vedette":
@@ -296,6 +303,14 @@ func (s *Server) WhyUnfit() string {
 		return "it lost the master " + Span(s.LinkDown) + " ago, and lacks what was written since"
 	case "lacks answered writes":
 		return "it is not among the copies that hold every answered write"
+	case UnfitBehind:
+		return "it lacks writes that another server is known to have"
+	case UnfitDiverged:
+		return "it has diverged from its master"
+	case UnfitNoNewer:
+		return "its data is no newer than the master's"
+	case UnfitUnverified:
+		return "it restarted, and its data has not been verified"
 	case "obeys other sentinels":
 		return "it is in no-loss operation by the word of other sentinels"
 	case "follows another history":
@@ -317,6 +332,7 @@ func (s *Server) away() string {
 		"disk_error": "it cannot write to its disk", "denied": "it refuses the sentinels' password or user",
 		"renamed_command": "it does not know PING or INFO", "unresolved": "its host name does not resolve",
 		"wrong_role": "it has another role than it should", "empty": "it came back without its data",
+		"stale":    "it restarted with older data",
 		"stranger": "a server of another set answers at its address",
 	}[s.Trouble]
 	switch {

@@ -31,6 +31,7 @@ func (j *judge) says(s *Server, who string) {
 	if !i.Known() {
 		return
 	}
+	j.guard(s, who)
 	j.lockedOut(s, who)
 	j.memory(s, who)
 	if i.SaveFailed != "" && s.Trouble != "disk_error" {
@@ -325,6 +326,7 @@ func (j *judge) follows(s *Server, who string) {
 			help("To take it back, "+strings.Join(j.comeBack(s.Addr), "; ")+". If it is to stay there, forget it here", j.sentinel("RESET %s", j.name()))
 	case s.Follows != "" && s.Follows != m.Addr && s.Role == "slave" && (!s.LinkUp || s.Unfit == "follows another history") && j.stranger(s.Follows):
 		j.elsewhere(s, who)
+	case s.Info.Guard == GuardRefusing: // guard reports why the link is down
 	case s.Syncing:
 		j.say("syncing", s.Addr, who+" is receiving the master's data.").help("Wait until it has them.")
 	case !s.LinkUp && listed && !heard.Online && s.Info.LinkError == "" && m.Up:
@@ -343,9 +345,8 @@ func (j *judge) follows(s *Server, who string) {
 			f.so("What clients read there is old.")
 		}
 	}
-	if s.Info.Skipped > 0 {
-		j.say("differs", s.Addr, fmt.Sprintf("%s could not execute %s of its master: its data differ.", who, plural(int(s.Info.Skipped), "command", "commands"))).
-			help("Its log names them. Install the master's version there, and have it begin anew", j.anew(s.Addr)...)
+	if s.Diverged() {
+		j.diverged(s, who)
 	}
 	if s.Info.Writable {
 		j.say("writable", s.Addr, who+" accepts writes of clients, which the master never sees.").help("If that is not meant", at(s.Addr, "CONFIG SET replica-read-only yes"))

@@ -174,7 +174,9 @@ func (j *judge) role(s *Server, who string) *Finding {
 		return j.say("raised", s.Addr, fmt.Sprintf("%s was made a master by hand. It becomes a replica again in %s, and what only it has is lost.", who, Span(s.Raised))).
 			help("To make it the master of the set", j.tool("failover", "--to", s.Addr))
 	case s.Trouble == "empty":
-		return j.say("empty", s.Addr, who+" came back without its data.").help("Its log says why.")
+		return j.say("empty", s.Addr, who+" came back without its data.").help("Start any server that still has the data. " + j.keepMasterAdvice())
+	case s.Trouble == "stale":
+		return j.say("stale", s.Addr, who+" restarted with older data than the set had.").help("Start any server that has newer data. " + j.keepMasterAdvice())
 	case s.Trouble == "wrong_role" && s.Info.SaveFailed == "nodes.conf": // it cannot change its role for good
 		return j.disk(s, who)
 	case s.Trouble == "wrong_role":

@@ -47,6 +47,7 @@ func (j *judge) set() {
 	if m := &j.f.Master; !ill && m.Info.Known() && m.lacksReplicas() {
 		j.fewReplicas(m, who)
 	}
+	j.awaited()
 	j.copies()
 	j.prospects()
 	for i := range j.f.Replicas {
@@ -180,6 +181,11 @@ func (j *judge) dead(found *Finding) {
 		if f.onHold() {
 			found.Code = OnHold
 		}
+	case len(f.Awaited) > 0 && f.Next == "" && f.Votes >= f.Quorum && !f.short():
+		found.so(j.awaitedText()).help(j.awaitedAdvice()).Code = NoGoodReplica
+	case f.Votes < f.Quorum && (m.rolledBack() || m.Trouble == "loading"): // it responds: the network is not the cause
+		found.so(fmt.Sprintf("It is not replaced yet. Quorum: %d. Reporting down: %d.", f.Quorum, f.Votes)).
+			help("If this lasts, check that the other sentinels run the same version and can reach all servers of the set.")
 	case f.Votes < f.Quorum && len(alive) > 0:
 		found.Kind, found.Health = "master-unseen", Degraded
 		found.Cause = fmt.Sprintf("The master %s does not answer this sentinel, but it answers %s.", m.Addr, list(alive))

@@ -48,3 +48,15 @@ func TestRestartIsNoFailover(t *testing.T) {
 		t.Error("the restart is shown as a failover")
 	}
 }
+
+func TestStaleMasterAndDivergedReplica(t *testing.T) {
+	s := newSet()
+	m := &s.state.Masters[0]
+	m.Up, m.Trouble, m.Replicas[0].Diverged = false, "stale", true
+	_, page := ask(t, s, "GET", "/", "", nil)
+	for _, want := range []string{"restarted with older data", "diverged from the master"} {
+		if !strings.Contains(page, want) {
+			t.Errorf("the page lacks %q", want)
+		}
+	}
+}

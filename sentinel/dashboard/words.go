@@ -22,6 +22,7 @@ func helpers() template.FuncMap {
 		"seconds":  secondsText,
 		"count":    countText,
 		"health":   healthText,
+		"down":     downText,
 		"stamp":    func(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) },
 		"clock":    func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") },
 		"millis":   func(t time.Time) string { return t.UTC().Format("15:04:05.000") },
@@ -117,6 +118,17 @@ func countText(n int64) string {
 func healthText(h diagnosis.Health) string {
 	text := h.String()
 	return strings.ToUpper(text[:1]) + text[1:]
+}
+
+// downText says why a master counts as down. It may still respond.
+func downText(trouble string) string {
+	switch trouble {
+	case "stale", "empty":
+		return diagnosis.Troubles()[trouble]
+	case "loading":
+		return "is loading its data"
+	}
+	return "does not answer"
 }
 
 // stepText says what happened in a step of a failover.

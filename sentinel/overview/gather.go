@@ -96,7 +96,7 @@ func (v View) replica(m failover.MasterView, r failover.ReplicaView, master said
 	text, at := v.Info(r.Node)
 	out := Replica{
 		Addr: r.Addr.String(), Flags: r.Flags, Node: v.node(r.InstanceView, parse(text), at),
-		LinkUp: r.MasterLinkUp, Priority: r.Priority, Unfit: facts.WhyUnfit(),
+		LinkUp: r.MasterLinkUp, Priority: r.Priority, Unfit: facts.WhyUnfit(), Diverged: facts.Diverged(),
 	}
 	out.LagBytes, out.LagSeconds = v.lag(m.Node, r, master, masterAt)
 	return out

@@ -109,8 +109,9 @@ type Replica struct {
 	LagBytes   int64   `json:"lag_bytes"`
 	LagSeconds float64 `json:"lag_seconds"`
 	// Unfit is why it could not be promoted now, empty if it could be.
-	Unfit string `json:"unfit,omitempty"`
-	Next  bool   `json:"next"` // it would be
+	Unfit    string `json:"unfit,omitempty"`
+	Next     bool   `json:"next"`     // it would be
+	Diverged bool   `json:"diverged"` // it failed or skipped a write of its master
 }
 
 // Cluster is how the sentinels agree: their Raft cluster.

@@ -81,8 +81,9 @@ type Node struct {
 	Answered bool   `json:"answered"` // to us
 	Refusal  string `json:"refusal"`  // why it did not
 
-	Version   string  `json:"version"` // "Vedette 1.2" or "Redis 7.0.15"
-	Role      string  `json:"role"`    // master or slave, as it says
+	Version   string  `json:"version"`         // "Vedette 1.2" or "Redis 7.0.15"
+	Role      string  `json:"role"`            // master or slave, as it says
+	Guard     string  `json:"guard,omitempty"` // vedette_guard of INFO
 	Loading   bool    `json:"loading"`
 	Offset    int64   `json:"offset"` // -1: unknown
 	Clients   int64   `json:"clients"`
@@ -133,7 +134,8 @@ type Replica struct {
 	Lag      int64  `json:"lag_bytes"` // -1: unknown
 	Silent   Span   `json:"silent_ms"` // since the master heard from it; -1 ms: unknown
 	Priority int    `json:"priority"`
-	Unfit    string `json:"unfit"` // why it cannot be promoted, "" if it can
+	Unfit    string `json:"unfit"`    // why it cannot be promoted, "" if it can
+	Diverged bool   `json:"diverged"` // it failed or skipped a write of its master
 }
 
 // Sentinel is one of those who watch.

@@ -163,7 +163,7 @@ func (r *report) compose(nodes map[string]told) Master {
 func (r *Replica) explain(f *diagnosis.Facts) {
 	for i := range f.Replicas {
 		if f.Replicas[i].Addr == r.Addr {
-			r.Unfit = f.Replicas[i].WhyUnfit()
+			r.Unfit, r.Diverged = f.Replicas[i].WhyUnfit(), f.Replicas[i].Diverged()
 		}
 	}
 }
@@ -239,6 +239,7 @@ func node(f fields, nodes map[string]told, cache map[string]fields) Node {
 		return n
 	}
 	n.Version, n.Role, n.Loading = versionOf(info), info["role"], info["loading"] == "1"
+	n.Guard = info["vedette_guard"]
 	if n.Offset = info.known("master_repl_offset"); n.Role == "slave" {
 		n.Offset = info.known("slave_repl_offset")
 	}

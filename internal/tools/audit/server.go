@@ -141,8 +141,8 @@ func nothingOnDisk(f file) []Finding {
 	if f.inCluster() {
 		return []Finding{at(d, Hint, "nothing is kept on disk: a master that restarts within cluster-node-timeout comes back empty, and its replicas follow", "appendonly yes; or no automatic restart.")}
 	}
-	return []Finding{at(d, Hint, "nothing is kept on disk: a master that restarts before the sentinels act comes back empty, and its replicas follow",
-		"appendonly yes; or sentinel empty-master-guard NAME yes in sentinel.conf; or no automatic restart.")}
+	return []Finding{at(d, Hint, "nothing is kept on disk: a server that restarts comes back empty, and the data is lost if all servers of the set stop",
+		"appendonly yes. Otherwise disable automatic restarts unless both servers and sentinels are Vedette: replicas may copy an empty master.")}
 }
 
 func unboundedMemory(f file) []Finding {

@@ -133,7 +133,7 @@ func liveState(r *admin.Replica) cell {
 		return cell{"down", red}
 	}
 	state := replicaState(r)
-	if r.LinkUp && !r.Syncing && !r.Loading {
+	if r.LinkUp && !r.Syncing && !r.Loading && !r.Diverged {
 		state.text = "in sync"
 	}
 	if r.Unfit != "" {

@@ -34,3 +34,15 @@ func TestRestartIsNoFailover(t *testing.T) {
 		}
 	}
 }
+
+func TestGuardedAndDivergedStates(t *testing.T) {
+	for want, got := range map[string]cell{
+		"waiting":      masterState(&admin.Master{Node: admin.Node{Up: true, Guard: "waiting"}}),
+		"refuses sync": replicaState(&admin.Replica{Node: admin.Node{Up: true, Guard: "refusing"}}),
+		"diverged":     replicaState(&admin.Replica{Node: admin.Node{Up: true}, LinkUp: true, Diverged: true}),
+	} {
+		if got != (cell{want, yellow}) {
+			t.Errorf("%v, want %s in yellow", got, want)
+		}
+	}
+}

@@ -153,6 +153,8 @@ func masterState(m *admin.Master) cell {
 		return cell{downFor(m.DownFor), red}
 	case m.Trouble != "":
 		return cell{strings.ReplaceAll(m.Trouble, "_", " "), yellow}
+	case m.Guard == diagnosis.GuardWaiting, m.Guard == diagnosis.GuardUnconfirmed:
+		return cell{m.Guard, yellow}
 	}
 	return cell{"up", green}
 }
@@ -194,6 +196,10 @@ func replicaState(r *admin.Replica) cell {
 		return cell{downFor(r.DownFor), red}
 	case r.Syncing || r.Loading:
 		return cell{"loading", yellow}
+	case r.Guard == diagnosis.GuardRefusing:
+		return cell{"refuses sync", yellow}
+	case r.Diverged:
+		return cell{"diverged", yellow}
 	case !r.LinkUp:
 		return cell{"no link", yellow}
 	case r.Lag > 0:
