@@ -87,8 +87,8 @@ func own() map[string][]string {
 		"server/codec":            {"server/keyspace", "server/keyspace/", "server/search/vector", "internal/"},
 		"server/loader":           {"server/codec", "server/config", "server/keyspace", "server/persist", "server/persist/aof", "server/script", "internal/"},
 		"server/persist":          {"server/codec", "server/keyspace", "internal/rdb"},
-		"replication":             {"internal/client", "internal/errno", "internal/info", "internal/mistake", "internal/resp", "internal/rdb", "internal/reign", "internal/bit"},
-		"failover":                {"internal/diagnosis", "internal/mistake", "internal/reign", "internal/slot"},
+		"replication":             {"internal/client", "internal/errno", "internal/info", "internal/lineage", "internal/mistake", "internal/resp", "internal/rdb", "internal/reign", "internal/bit"},
+		"failover":                {"internal/diagnosis", "internal/lineage", "internal/mistake", "internal/reign", "internal/slot"},
 		"sentinel":                {"sentinel/quorum", "sentinel/overview", "sentinel/dashboard", "sentinel/config", "sentinel/scripts", "sentinel/link", "sentinel/parse", "sentinel/journal", "failover", "internal/"},
 		"sentinel/overview":       {"sentinel/quorum", "failover", "internal/diagnosis", "internal/info"},
 		"sentinel/dashboard":      {"sentinel/overview", "internal/diagnosis", "internal/conf", "internal/tools/drill", "internal/tools/drill/", "internal/web"},
@@ -108,6 +108,7 @@ func own() map[string][]string {
 		"internal/hugepages":      {},
 		"internal/intset":         {},
 		"internal/errno":          {},
+		"internal/lineage":        {},
 		"internal/listpack":       {},
 		"internal/info":           {},
 		"internal/loopback":       {"internal/child", "internal/client", "internal/resp", "internal/tools/shards"},
@@ -150,7 +151,7 @@ func own() map[string][]string {
 		"sentinel/config":   {"failover", "sentinel/quorum", "sentinel/scripts", "internal/"},
 		"sentinel/scripts":  {"failover"},
 		"sentinel/link":     {"failover", "sentinel/parse", "internal/"},
-		"sentinel/parse":    {"failover", "internal/info"},
+		"sentinel/parse":    {"failover", "internal/info", "internal/lineage"},
 		"sentinel/journal":  {"failover"},
 
 		// What operators use.
@@ -317,10 +318,10 @@ func TestDecisionsArePure(t *testing.T) {
 	pure := []string{"bytes", "cmp", "container/heap", "encoding/base64", "encoding/json", "errors", "fmt", "maps", "math", "slices",
 		"sort", "strconv", "strings", "time", "unicode", "unicode/utf8",
 		module + "/internal/bit", module + "/internal/diagnosis", module + "/internal/info", module + "/internal/reign", module + "/internal/slot",
-		module + "/server/cluster/wire", module + "/internal/mistake"} // the latter is nothing, but for its own tests
+		module + "/internal/lineage", module + "/server/cluster/wire", module + "/internal/mistake"} // the latter is nothing, but for its own tests
 	for _, p := range listPackages(t) {
 		name := strings.TrimPrefix(p.ImportPath, module+"/")
-		if name != "failover" && name != "internal/diagnosis" && name != "server/cluster" {
+		if name != "failover" && name != "internal/diagnosis" && name != "server/cluster" && name != "internal/lineage" {
 			continue
 		}
 		for _, imp := range p.Imports {

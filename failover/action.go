@@ -181,6 +181,8 @@ const (
 	PurposeRewrite     Purpose = "rewrite"      // CONFIG REWRITE likewise
 	PurposeAbort       Purpose = "abort"        // FAILOVER ABORT
 	PurposeCopies      Purpose = "copies"       // NOLOSS SET, or OFF
+	PurposeGuard       Purpose = "guard"        // SLAVEOF GUARD
+	PurposeRelease     Purpose = "release"      // SLAVEOF GUARD OFF, right before a Disconnect
 	PurposeShard       Purpose = "shard"        // CLUSTER LEAD to who leads a shard, CLUSTER FOLLOW to who joins it
 )
 

@@ -71,6 +71,8 @@ type Master struct {
 	Safety *Safety `json:"safety,omitempty"`
 	// Shard is what it leads of a cluster; nil if it stands alone. What it points to never changes.
 	Shard *Shard `json:"shard,omitempty"`
+	// Lineage says which data are the valid ones; nil until a master is confirmed.
+	Lineage *Lineage `json:"lineage,omitempty"`
 }
 
 // Paused says that an operator wants no automatic failover for a while.
@@ -123,9 +125,13 @@ type Attempt struct {
 	Evidence   Evidence    `json:"evidence,omitzero"`
 	Candidates []Candidate `json:"candidates,omitempty"` // as of the last Select or Abort
 	Moments    []Moment    `json:"moments,omitempty"`
-	// Loss is an estimate of the bytes that were lost; -1 if unknown, zero before the
-	// switch.
+	// Loss is how many bytes of the replication stream were lost at least, -1 if unknown. After the
+	// switch it is zero only with proof.
 	Loss int64 `json:"loss,omitempty"`
+	// ReplID is the new master's, and OldRunID that of the process it replaced. With them Loss is
+	// corrected when a server returns.
+	ReplID   string `json:"repl_id,omitempty"`
+	OldRunID string `json:"old_run_id,omitempty"`
 }
 
 // Wanted are an operator's wishes for a manual failover.
@@ -133,6 +139,7 @@ type Wanted struct {
 	To         Addr          `json:"to,omitzero"`           // this replica and no other
 	Timeout    time.Duration `json:"timeout,omitempty"`     // for the target to catch up; 0: the default
 	AcceptLoss bool          `json:"accept_loss,omitempty"` // also a replica that was never in sync
+	Restore    bool          `json:"restore,omitempty"`     // the target keeps the data it has, and does not catch up
 }
 
 // Stand returns what the command for the next step of a has to name: see [Stand].
@@ -147,7 +154,7 @@ type Record struct {
 	Ended time.Time `json:"ended"`
 	// Repeats counts further attempts with the same outcome; Ended is the end of the last.
 	Repeats int    `json:"repeats,omitempty"`
-	Outcome string `json:"outcome"` // "done", "timeout", "superseded", "aborted: …", "adopted: …", "refused: …", "removed: …"
+	Outcome string `json:"outcome"` // "done", "timeout", "superseded", "aborted: …", "adopted: …", "refused: …", "removed: …", "restarted", "restored"
 }
 
 // Running returns the running failover of m as a record without end. m.Claim is not nil.

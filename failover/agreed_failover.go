@@ -155,7 +155,9 @@ func (b TargetFailed) apply(a *Agreed, e Command) Result {
 // address. Loss is an estimate of the bytes lost, -1 if unknown.
 type Switch struct {
 	Stand
-	Loss int64 `json:"loss,omitempty"`
+	Loss     int64    `json:"loss,omitempty"`
+	Lineage  *Lineage `json:"lineage,omitempty"`    // that begins with the target
+	OldRunID string   `json:"old_run_id,omitempty"` // see Attempt
 }
 
 func (Switch) kind() string { return "switch" }
@@ -169,6 +171,9 @@ func (b Switch) apply(a *Agreed, e Command) Result {
 	m.moveTo(c.Target)
 	m.leadShard(c.ShardEpoch)
 	m.ConfigEpoch = c.Epoch
+	if m.Lineage = b.Lineage; b.Lineage != nil {
+		c.ReplID, c.OldRunID = b.Lineage.Chain.ID(), b.OldRunID
+	}
 	m.Decided = true
 	m.Failed = 0
 	m.SwitchedAt = e.At
@@ -289,6 +294,9 @@ func (b Adopt) apply(a *Agreed, e Command) Result {
 	m.Claim = &Attempt{
 		ID: a.Records, Claimant: b.Source, Epoch: b.ConfigEpoch, Old: m.Addr, Step: StepSwitched, Target: b.Addr,
 		Started: e.At, Switched: e.At, Evidence: Evidence{MasterOffset: unknownBytes},
+	}
+	if b.Addr != m.Addr && b.Why != "moved" {
+		m.Lineage = nil // others have chosen the data
 	}
 	m.moveTo(b.Addr)
 	m.ConfigEpoch = b.ConfigEpoch

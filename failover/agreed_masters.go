@@ -72,6 +72,7 @@ func (a *Agreed) mergeMaster(in Master) {
 	}
 	if in.ConfigEpoch > m.ConfigEpoch && m.Claim == nil && !m.Decided {
 		m.moveTo(in.Addr)
+		m.Lineage = nil // others have chosen the data
 		m.ConfigEpoch = in.ConfigEpoch
 	}
 	if in.Addr != m.Addr {

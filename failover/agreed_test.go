@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
 var (
@@ -340,6 +342,8 @@ func bodies() []Body {
 		ClusterFreed{Name: "m", Change: 2, Nodes: []Addr{addr1, addr2}},
 		ClusterGive{Name: "m/1", Epoch: 1, To: addr2, Led: 2, Slots: "0-9"},
 		ClusterLeave{Name: "m/1", Addr: addr2},
+		Confirm{Name: "m", Addr: addr1, Lineage: Lineage{Chain: lineage.Root("a").Fork("b", 7), RunID: "r"}, Outcome: "restarted", Loss: 3},
+		Progress{Samples: []Sample{{Name: "m", ReplID: "b", Positions: Positions{Written: 9, Replicas: []Position{{Addr: addr2, Acked: 8, Sent: 9}}}}}},
 	}
 }
 

@@ -41,7 +41,7 @@ var commands = []decoder{
 	decoderOf[Abort](), decoderOf[Takeover](), decoderOf[Adopt](),
 	decoderOf[Refuse](), decoderOf[Pause](), decoderOf[Resume](), decoderOf[Lead](), decoderOf[CopySet](), decoderOf[Left](),
 	decoderOf[ClusterBegin](), decoderOf[ClusterMap](), decoderOf[ClusterEnd](), decoderOf[ClusterFreed](), decoderOf[ClusterGive](),
-	decoderOf[ClusterLeave](),
+	decoderOf[ClusterLeave](), decoderOf[Confirm](), decoderOf[Progress](),
 }
 
 // envelopeVersion is raised when an older reader must not apply what a newer one

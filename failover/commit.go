@@ -32,6 +32,10 @@ func (m *Machine) committed(ev Committed) {
 		m.rejoinLog()
 		return
 	}
+	if b, ok := ev.Command.Body.(Progress); ok && m.state == m.log {
+		m.followProgress(b)
+		return
+	}
 	w := m.watch(ev.Command.Master())
 	m.changed(ev.Command, r)
 	m.learned(ev.Command.ID)
@@ -118,6 +122,7 @@ func (m *Machine) changed(c Command, r Result) {
 		m.sync(c, false)
 	case Remove:
 		if w := m.watch(b.Name); w != nil && m.state.Master(b.Name) == nil {
+			m.release(w)
 			m.stopWatching(w)
 		}
 	case Set:
@@ -135,6 +140,10 @@ func (m *Machine) changed(c Command, r Result) {
 	case Left:
 		m.align(b.Name, c)
 		m.followLeft(b)
+	case Confirm:
+		m.align(b.Name, c)
+		m.followConfirm(m.watch(b.Name), b)
+		return // not in sentinel.conf
 	case NewEpoch:
 	default:
 		m.align(c.Master(), c)

@@ -83,7 +83,7 @@ func (m *Machine) coordinate(w *watch, c *Attempt) bool {
 	if c.Coordinated && w.master.sdown.down && !w.run.told {
 		return m.refuseToForce(w, c)
 	}
-	if !c.Manual || w.master.sdown.down || m.handedOverElsewhere(w, c) {
+	if !c.Manual || c.Restore || w.master.sdown.down || m.handedOverElsewhere(w, c) {
 		return true
 	}
 	if !o.began.IsZero() && o.step < coordCaughtUp && m.overdue(w, c, o) {
@@ -303,6 +303,9 @@ func (m *Machine) settleOldMaster(w *watch, c *Attempt) {
 			[]string{s.Command("CONFIG"), "REWRITE"},
 			[]string{s.Command("CLIENT"), "KILL", "TYPE", "normal"},
 			[]string{s.Command("EXEC")})
+		if permit := w.permitOrder(old); permit != nil { // one that is stopping waits for this
+			m.send(old, PurposeGuard, false, permit...)
+		}
 		m.send(w.master, PurposeRewrite, false, []string{s.Command("CONFIG"), "REWRITE"})
 	} else {
 		m.send(old, PurposeReconf, false, m.obey(w, old, w.agreed.Addr)...)

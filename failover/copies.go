@@ -151,6 +151,7 @@ func (m *Machine) followSafety(w *watch, old *Master) {
 	if was == is {
 		return
 	}
+	w.safetyAt = m.now
 	if was == nil {
 		was = &Safety{}
 	}

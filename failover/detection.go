@@ -338,7 +338,7 @@ func (m *Machine) silent(w *watch, h *health) bool {
 // replica, or restarted and does not get ready.
 func (m *Machine) unfit(w *watch, n *node) bool {
 	s := w.settings()
-	if m.missed(w, n) || m.lacks(w, n) || m.passedOver(w) {
+	if m.stale(w) || m.loadsTooLong(w) || m.lacks(w, n) && !m.restores(w) || m.passedOver(w) {
 		return true
 	}
 	if n.reported == RoleSlave && (w.claim() == nil || n.sdown.down) {

@@ -31,13 +31,21 @@ func (m *Machine) keepInformed(w *watch, n *node) {
 		period = max(period, infoStuck)
 	}
 	due := n.lastAsk.Add(period)
-	if m.now.Before(due) {
+	if m.now.Before(due) && !m.infoNeeded(w, n) {
 		w.wake(due)
 		m.callRoll(w, n)
 		return
 	}
 	m.askInfo(w, n)
 	w.wake(m.now.Add(period))
+}
+
+// infoNeeded reports whether n has to be compared with a server that has returned since its last INFO.
+func (m *Machine) infoNeeded(w *watch, n *node) bool {
+	if n != w.master {
+		return m.unconfirmed(w) && n.lastAsk.Before(w.master.metAt)
+	}
+	return slices.ContainsFunc(w.nodes, func(r *node) bool { return n.lastAsk.Before(r.changed) && m.challenges(w, r) })
 }
 
 func (m *Machine) infoPeriod(w *watch, n *node) time.Duration {
@@ -49,7 +57,9 @@ func (m *Machine) infoPeriod(w *watch, n *node) time.Duration {
 		}
 	}
 	switch {
-	case n.probe, m.now.Sub(n.changed) < youngLink:
+	case n == w.master && n.info.Loading && m.unconfirmed(w):
+		return confirmPoll
+	case n.probe, m.unconfirmed(w), m.now.Sub(n.changed) < youngLink:
 		return fast
 	case n.infoClass.denies(), n.infoClass == ReplyUnknown:
 		return fast // so that it shows when an operator has mended it
@@ -93,6 +103,10 @@ func (m *Machine) rollCall(ev RollCall) {
 	for _, addr := range ev.Replicas {
 		m.meetReplica(w, addr)
 	}
+	if ev.Info.ReplID != "" && ev.Info.ReplID != n.info.ReplID {
+		m.askInfo(w, n) // the new ID has to be confirmed
+	}
+	m.sample(w, &ev.Info)
 	if len(w.nodes) > known || w.settings().NoLoss {
 		n.info.NoLoss, n.standingAt = ev.NoLoss, m.now
 		m.review(w)
@@ -127,7 +141,9 @@ func (m *Machine) infoReply(ev InfoReply) {
 		for _, addr := range ev.Info.Replicas {
 			m.meetReplica(w, addr)
 		}
+		m.sample(w, &n.info)
 	}
+	m.noteLeft(w, n)
 	m.redirect(w, n)
 	m.review(w)
 }
@@ -144,9 +160,9 @@ func (m *Machine) infoFailed(ev InfoFailed) {
 
 func (m *Machine) noticeRestart(w *watch, n *node, now *Info) {
 	runID := now.RunID
-	n.misses = now.StartedWithout
-	if n.restartedEmpty && (!n.lostData(w, now.Keys) || now.Role != RoleMaster) {
-		n.restartedEmpty = false
+	if runID != n.info.RunID || n.infoAt.IsZero() {
+		n.metAt, n.metInPause, n.formerRunID, n.handedOver = m.now, w.paused, n.info.RunID, false
+		n.spentTerm = w.agreed.term()
 	}
 	if runID == n.runID || runID == "" {
 		return
@@ -159,57 +175,25 @@ func (m *Machine) noticeRestart(w *watch, n *node, now *Info) {
 		return
 	}
 	n.inSync, n.served = false, false
-	n.had = n.info.Keys
-	n.restartedEmpty = n == w.master && now.Role == RoleMaster && (n.had > 0 || n.misses) &&
-		n.lostData(w, now.Keys) && !now.Loading
 	m.onNode(Notice, "+reboot", w, n)
 	if n == w.master && w.settings().RebootDownAfter > 0 {
 		n.rebooted, n.rebootedAt = true, m.now
 	}
 }
 
-// lostData reports whether a server with this number of keys has lost the data that the master n
-// had. With empty-master-guard, or if n says that its files are gone, a tenth of the keys counts as
-// lost, too: clients write as soon as a master is back.
-func (n *node) lostData(w *watch, keys int64) bool {
-	return keys == 0 || (w.settings().EmptyMasterGuard || n.misses) && 10*keys <= n.had
-}
-
-// missed reports whether the master lacks data that it should have, and must be replaced: the
-// settings say so, or it says that its files are gone and a replica still has the data, or a server
-// with far more data is back (see betterIsBack).
-func (m *Machine) missed(w *watch, n *node) bool {
-	switch {
-	case m.betterIsBack(w):
-		return true
-	case !n.restartedEmpty || w.settings().EmptyMasterGuard:
-		return n.restartedEmpty
-	}
-	return n.misses && w.replicaHasData(n)
-}
-
-// replicaHasData reports whether a replica still has the data that the master n restarted without.
-func (w *watch) replicaHasData(n *node) bool {
-	return slices.ContainsFunc(w.nodes, func(r *node) bool {
-		return r.isReplica() && r.up && !n.lostData(w, r.info.Keys)
-	})
-}
-
-// lineageMax is how many histories of one master are remembered.
-const lineageMax = 16
-
 // noticeHistory notes the histories that the master has had, and which replicas are in sync with it.
 func (m *Machine) noticeHistory(w *watch, n *node) {
-	if n == w.master && n.info.Role == RoleMaster && !n.restartedEmpty {
+	restarted := w.agreed.Lineage != nil && m.unconfirmed(w)
+	if n == w.master && n.info.Role == RoleMaster && !restarted {
 		n.toldHistory = n.info.ReplID != ""
 		for _, id := range []string{n.info.ReplID2, n.info.ReplID} {
-			if id != "" && !slices.Contains(w.lineage, id) {
-				w.lineage = dropOldest(append(w.lineage, id), lineageMax)
+			if id != "" && !slices.Contains(w.replIDs, id) {
+				w.replIDs = dropOldest(append(w.replIDs, id), maxRecordedBranches)
 			}
 		}
 	}
 	switch follows := m.follows(w, n); {
-	case !n.isReplica() || w.master.restartedEmpty:
+	case !n.isReplica() || restarted:
 	case !follows:
 		n.inSync = false
 	case n.info.MasterLinkUp:

@@ -1,6 +1,10 @@
 package failover
 
-import "time"
+import (
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/lineage"
+)
 
 // Event is something that happened to this sentinel. At is the time when it is passed to
 // [Machine.Step], with its monotonic reading. It never goes back from one Event to the next (an
@@ -61,6 +65,18 @@ type (
 		Replicas []Addr
 		NoLoss   Standing
 		Shard    ShardStanding
+		Info     Info // all fields of INFO replication
+	}
+	// Stopped: a data server announces that the process RunID is ending gracefully.
+	Stopped struct {
+		At    time.Time
+		Node  Node
+		RunID string
+	}
+	// HandoverAsked: a master asks to be replaced before it stops.
+	HandoverAsked struct {
+		At   time.Time
+		Node Node
 	}
 	// Wished: a master says that it wishes another set of copies.
 	Wished struct {
@@ -144,6 +160,8 @@ type (
 		Full []string
 		// Mixed: not every member understands all that this one writes into the log.
 		Mixed bool
+		// PreLineage: a member is known to be of a version that ignores [Confirm].
+		PreLineage bool
 		// Outdated is the address of a member that does not know no-loss operation, or was not
 		// heard yet; empty: there is none.
 		Outdated string
@@ -319,14 +337,30 @@ type Info struct {
 	Loading        bool          // a data set is being loaded
 	StartedWithout bool          // its folder used to hold data that it did not find: vedette_started_without
 	DiskError      bool          // the last save or append failed
-	Skipped        int64         // commands of its master's stream that failed there: slave_skipped_commands
+	Skipped        int64         // commands of its master's stream that failed there: slave_skipped_commands, unexpected_error_replies
 	NoLoss         Standing
 	Shard          ShardStanding
+
+	Acks      []Ack           // of the replicas that are online
+	Dataset   lineage.Dataset // vedette_lineage
+	Demoted   lineage.Dataset // vedette_demoted_lineage: what it had when it last stopped being a master
+	Guard     lineage.Guard
+	LastStop  lineage.Stop
+	LastRunID string // of the process before, if that stopped gracefully
+	Handover  bool   // it is stopping, and waits for a successor
 
 	CertificateExpires time.Time // tls_certificate_expires; zero: it speaks no TLS, or does not say
 	Expiring           int       // grows 30, 7 and 1 days before that time, and then every day; 0: not soon
 }
 
+// Ack is the offset that a replica has acknowledged to its master.
+type Ack struct {
+	Addr   Addr
+	Offset int64
+}
+
+func (e Stopped) when() time.Time         { return e.At }
+func (e HandoverAsked) when() time.Time   { return e.At }
 func (e Tick) when() time.Time            { return e.At }
 func (e Look) when() time.Time            { return e.At }
 func (e LinkUp) when() time.Time          { return e.At }

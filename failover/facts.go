@@ -42,8 +42,30 @@ func (m *Machine) Facts(now time.Time, name string) *diagnosis.Facts {
 		f.Running = m.attemptFacts(c)
 		f.Running.Since = m.since(now, time.Time{}, c.Started)
 	}
+	if f.Next == "" {
+		m.awaitedFacts(now, f, w)
+	}
 	m.historyFacts(f, w)
 	return f
+}
+
+// awaitedFacts names the servers that the best available one is waiting for.
+func (m *Machine) awaitedFacts(now time.Time, f *diagnosis.Facts, w *watch) {
+	n := m.best(w, &Attempt{Wanted: Wanted{AcceptLoss: true}})
+	if m.unconfirmed(w) && m.reporting(w, w.master) && !m.lacks(w, w.master) && (n == nil || !w.newer(w.holding(n), w.holding(w.master))) {
+		n = w.master
+	}
+	if n == nil {
+		return
+	}
+	limited := true
+	for _, r := range m.awaited(w, n) {
+		f.Awaited = append(f.Awaited, m.shownText(r.id.Addr))
+		f.AwaitedFor, limited = max(f.AwaitedFor, r.until.Sub(now)), limited && !r.until.IsZero()
+	}
+	if !limited {
+		f.AwaitedFor = 0
+	}
 }
 
 func (m *Machine) shownText(a Addr) string {

@@ -280,6 +280,9 @@ func (m *Machine) followPause(w *watch, old *Master) {
 func (m *Machine) endPause(w *watch) {
 	if w.paused {
 		w.paused = false
+		if n := w.master; n.stoppedInPause != "" && n.stoppedInPause == n.runID {
+			w.notBefore = later(w.notBefore, m.now.Add(confirmWait)) // it may have been started just now
+		}
 		m.onMaster(Warning, "-failover-paused", w)
 	}
 }

@@ -44,7 +44,7 @@ func (m *Machine) identify(w *watch, n *node) identity {
 	former := abandoned || m.wasMaster(w, n.id.Addr)
 	// That its history is unknown proves nothing if a restart changes it, or if the node was the
 	// master for too short a time to tell us. Then the number of keys is compared.
-	similar := (info.Forgetful || former && !n.toldHistory) && n.resembles()
+	similar := !info.Dataset.Known() && (info.Forgetful || former && !n.toldHistory) && n.resembles()
 	switch {
 	case info.Role == RoleMaster && m.servesOtherSet(w, n) != "":
 		return identityStranger
@@ -56,7 +56,7 @@ func (m *Machine) identify(w *watch, n *node) identity {
 		return identityOurs // a master that is back: without data it has nothing to lose
 	case info.Role == RoleMaster && len(info.Replicas) > 0 && !m.anyOfOurs(w, info.Replicas):
 		return identityStranger
-	case info.Keys == 0, similar, info.ReplID == "", len(w.lineage) == 0:
+	case info.Keys == 0, similar, info.ReplID == "", !w.knowsHistory():
 		return identityUnsure
 	case former:
 		// A master that restarted twice before anybody asked it has a history that nobody
@@ -71,9 +71,12 @@ func (n *node) doubtedSince() time.Time { return later(n.reportedAt, n.newsAt) }
 
 // sharesHistory reports whether n has, or had, a history that the master of w had.
 func (w *watch) sharesHistory(n *node) bool {
-	return n.info.ReplID != "" && slices.Contains(w.lineage, n.info.ReplID) ||
-		n.info.ReplID2 != "" && slices.Contains(w.lineage, n.info.ReplID2)
+	return w.recorded(n.info.dataset()) || n.info.ReplID != "" && slices.Contains(w.replIDs, n.info.ReplID) ||
+		n.info.ReplID2 != "" && slices.Contains(w.replIDs, n.info.ReplID2)
 }
+
+// knowsHistory reports whether any replication ID of the master is known.
+func (w *watch) knowsHistory() bool { return len(w.replIDs) > 0 || w.agreed.Lineage != nil }
 
 // resembles reports whether n has about as many keys as the last process there that was ours.
 func (n *node) resembles() bool {

@@ -34,7 +34,7 @@ func TestIdentify(t *testing.T) {
 			b := newBench(t, nil)
 			b.commit(formed("m", addr1, addr2))
 			w := b.m.watch("m")
-			w.lineage = []string{"ours"}
+			w.replIDs = []string{"ours"}
 			n := w.node(addr2)
 			n.info, n.infoAt, n.runID, n.ownRunID = tt.info, b.now, "other", "r"
 			n.info.Role = RoleMaster

@@ -32,24 +32,27 @@ type watch struct {
 	voted         string    // claimant of the last claim seen
 	votedIn       uint64    // its epoch
 
-	ignored []ignored // lines of sentinel.conf that do not count
+	announcedLeft Left      // see recordLeft
+	ignored       []ignored // lines of sentinel.conf that do not count
 
 	paused  bool // the pause of agreed is announced
 	aliases bool // two nodes may be one server, see alias
 	// lastResort: the master was promoted for want of a better one, see betterIsBack.
 	lastResort bool
-	lineage    []string // ids of the histories the master was seen to have, oldest first
+	replIDs    []string // ids of the histories the master was seen to have, oldest first
 	refused    string   // why no failover was started since the master is objectively down, as recorded
 	check      check    // of the pre-failover script
 
 	told       told   // leader: the newest order to the master in no-loss operation
 	noLossSaid string // the last event about such orders
 	concern    concern
+	safetyAt   time.Time // when the term or the in-sync set last changed
 	wishAsked  time.Time // when a new master was last asked which set of copies it wishes
 
-	tendDue  time.Time // it is not looked at before whether this belongs to a cluster
-	affirmed affirmed  // leader: the last question of the master of a shard that was answered
-	gaveAt   time.Time // when its slots last changed
+	sampleDue time.Time // positions are not recorded earlier
+	tendDue   time.Time // it is not looked at before whether this belongs to a cluster
+	affirmed  affirmed  // leader: the last question of the master of a shard that was answered
+	gaveAt    time.Time // when its slots last changed
 
 	wantSince   time.Time // since when we try to claim in vain
 	complainDue time.Time // -failover-abort-not-elected is not published earlier
@@ -159,45 +162,50 @@ type node struct {
 	filed bool // a probe since sentinel.conf names it, see seek
 	sdown verdict
 
-	runID          string       // of the process that answered last
-	ownRunID       string       // of the last one that was known to belong to the set
-	ownKeys        int64        // how many keys that had
-	served         bool         // the process has followed the master as it is agreed now
-	foreign        foreignClaim // another set has its master here
-	toldHistory    bool         // it told us its history when it was last the master
-	troubled       Trouble      // as last announced
-	silences       silences
-	restartedEmpty bool  // a master that restarted without the data it had; always false for replicas
-	misses         bool  // it says that its files are gone: Info.StartedWithout
-	had            int64 // how many keys it had before its last restart
-	inSync         bool  // a replica that was seen in sync with the master as it is agreed now
-	info           Info
-	infoClass      Reply       // the error that the last INFO was answered with; ReplyOther if none
-	infoAt         time.Time   // when info came; zero: never
-	infoAsked      time.Time   // when info was asked for: its content may be as old as this
-	asks           []time.Time // when the INFOs left that have no answer, oldest first
-	lastAsk        time.Time
-	lastRoll       time.Time // when it was last asked for its replicas alone
-	relayed        int       // hellos skipped since the last one sent to it, see relays
-	learnDue       time.Time // no LearnReplica about it earlier
-	newsAt         time.Time // when it became known here, or its run id or role last changed
-	reported       Role      // role in info, or the configured one before
-	reportedAt     time.Time // since when
-	followsAt      time.Time // since when info.MasterAddr is what it is
-	rebooted       bool
-	rebootedAt     time.Time
-	killed         bool      // SCRIPT KILL was sent
-	dismissDue     time.Time // when its subscribers will be disconnected; zero: never
-	reconf         reconf
-	reconfAt       time.Time
-	reconfSeq      uint64    // Send that last pointed it to the new master
-	reconfAgain    time.Time // when that is repeated, since it was refused; zero: never
-	repairSeq      uint64    // Send of the last repair without reply
-	repairEvent    string
-	repairDue      time.Time // no repair earlier
-	bindDue        time.Time // no order of no-loss operation earlier
-	obeyDue        time.Time // when a replica of a shard may be told again whom it obeys
-	standingAt     time.Time // when info.NoLoss came
+	runID       string       // of the process that answered last
+	ownRunID    string       // of the last one that was known to belong to the set
+	ownKeys     int64        // how many keys that had
+	served      bool         // the process has followed the master as it is agreed now
+	foreign     foreignClaim // another set has its master here
+	toldHistory bool         // it told us its history when it was last the master
+	troubled    Trouble      // as last announced
+	silences    silences
+	inSync      bool // a replica that was seen in sync with the master as it is agreed now
+	info        Info
+	infoClass   Reply       // the error that the last INFO was answered with; ReplyOther if none
+	infoAt      time.Time   // when info came; zero: never
+	infoAsked   time.Time   // when info was asked for: its content may be as old as this
+	asks        []time.Time // when the INFOs left that have no answer, oldest first
+	lastAsk     time.Time
+	lastRoll    time.Time // when it was last asked for its replicas alone
+	relayed     int       // hellos skipped since the last one sent to it, see relays
+	learnDue    time.Time // no LearnReplica about it earlier
+	newsAt      time.Time // when it became known here, or its run id or role last changed
+	reported    Role      // role in info, or the configured one before
+	reportedAt  time.Time // since when
+	followsAt   time.Time // since when info.MasterAddr is what it is
+	rebooted    bool
+	rebootedAt  time.Time
+	killed      bool      // SCRIPT KILL was sent
+	dismissDue  time.Time // when its subscribers will be disconnected; zero: never
+	reconf      reconf
+	reconfAt    time.Time
+	reconfSeq   uint64    // Send that last pointed it to the new master
+	reconfAgain time.Time // when that is repeated, since it was refused; zero: never
+	repairSeq   uint64    // Send of the last repair without reply
+	repairEvent string
+	repairDue   time.Time // no repair earlier
+	bindDue     time.Time // no order of no-loss operation earlier
+	obeyDue     time.Time // when a replica of a shard may be told again whom it obeys
+	standingAt  time.Time // when info.NoLoss came
+
+	metAt          time.Time // when the process first responded to this sentinel
+	spentTerm      uint64    // no-loss mode: an earlier process may have led in this term
+	metInPause     bool      // failovers were paused then
+	formerRunID    string    // of the process before it
+	stoppedInPause string    // run ID of a master that announced a graceful stop during a pause
+	handedOver     bool      // the failover that the process asks for was proposed
+	guarded        guardOrder
 }
 
 // peer is another sentinel.

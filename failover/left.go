@@ -1,15 +1,19 @@
 package failover
 
 import (
+	"cmp"
+	"math"
 	"slices"
 	"strconv"
+
+	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
-// A master that was cut off may come back with writes that its successor lacks. They are lost when
-// it is made a replica. By then the offsets of both are known, so the history can say how many bytes
-// were lost, which is unknown at the failover.
+// What a failover has lost is usually unknown at first: the master may have acknowledged writes that no other
+// server has seen. When a server returns with such writes, or with proof that there were none, the record
+// is corrected.
 
-// Left says how many bytes of writes only a former master had when it came back.
+// Left says how many bytes of writes only the server at Addr had when it came back.
 type Left struct {
 	Name  string `json:"name"`
 	ID    uint64 `json:"id"` // of the record of the failover that replaced it
@@ -24,8 +28,8 @@ func (b Left) apply(a *Agreed, e Command) Result {
 	if b.Bytes < 0 {
 		return Result{Reason: BadValue, Text: "bytes"}
 	}
-	r := a.replaced(b.Name, b.Addr)
-	if r == nil || r.ID != b.ID {
+	r := a.findSwitch(b.Name, func(c *Attempt) bool { return c.ID == b.ID })
+	if r == nil {
 		return Result{Reason: Outdated}
 	}
 	r.Loss = b.Bytes
@@ -36,85 +40,110 @@ func (b Left) apply(a *Agreed, e Command) Result {
 
 const oldMasterBack = "old master back"
 
-// replaced returns the last failover that replaced the master at addr, nil if there was none.
-func (a *Agreed) replaced(name string, addr Addr) *Attempt {
-	if m := a.Master(name); m != nil && m.Claim != nil && m.Claim.Step == StepSwitched && m.Claim.Old == addr {
+// findSwitch returns the newest matching record in which a master took up its role, nil if there is none.
+func (a *Agreed) findSwitch(name string, match func(*Attempt) bool) *Attempt {
+	if m := a.Master(name); m != nil && m.Claim != nil && m.Claim.Step == StepSwitched && match(m.Claim) {
 		return m.Claim
 	}
 	for i := len(a.History) - 1; i >= 0; i-- {
-		if r := &a.History[i]; r.Name == name && r.Old == addr && !r.Switched.IsZero() {
+		if r := &a.History[i]; r.Name == name && !r.Switched.IsZero() && match(&r.Attempt) {
 			return &r.Attempt
 		}
 	}
 	return nil
 }
 
-// loss returns the bytes that the switch to the target of c, which is n, is known to lose; -1 if
-// nothing is known.
+func (a *Agreed) lastSwitch(name string) *Attempt {
+	return a.findSwitch(name, func(*Attempt) bool { return true })
+}
+
+// loss returns [Attempt.Loss] for the switch to the target of c, which is n.
 func (m *Machine) loss(w *watch, c *Attempt, n *node) int64 {
-	if s := w.run.coord.step; c.Manual && (s == coordHanding || s == coordCaughtUp) {
+	step := w.run.coord.step
+	switch {
+	case n.info.Skipped > 0:
+	case c.Manual && (step == coordHanding || step == coordCaughtUp) && !w.master.sdown.down:
 		return 0 // the old master stopped its writes first
+	case m.complete(w, n) && !w.run.rivalled && !c.AcceptLoss:
+		return 0 // a write that it lacks was never acknowledged
+	case w.agreed.Lineage == nil:
+		return lossOf(c.Candidates, c.Target)
 	}
-	if m.complete(w, n) {
-		return 0 // a write that it lacks was never answered
+	return m.knownLoss(w, n)
+}
+
+// knownLoss returns how many bytes of writes n lacks that the Raft log or another server knows of. Without
+// any it returns -1: the master may have had more than either knows.
+func (m *Machine) knownLoss(w *watch, n *node) int64 {
+	l, has := w.agreed.Lineage, w.holding(n)
+	if l == nil || has.anonymous {
+		return unknownBytes
 	}
-	if old := w.master; old.up && !old.sdown.down {
-		if bytes, known := leftBehind(&old.info, &n.info); known {
-			return bytes
+	bytes := has.Lacks(l.at(l.Written))
+	for _, other := range w.nodes {
+		if !other.probe && !other.info.Loading {
+			bytes = max(bytes, has.Lacks(l.valid(w.holding(other).Dataset)))
 		}
 	}
-	bytes := lossOf(c.Candidates, c.Target)
-	if bytes < 0 && c.Evidence.Trouble == TroubleRefused && n.info.idleSince(c.Evidence.MasterOffset) {
-		return 0 // the old master has ended, and had nothing to write
-	}
-	return bytes
+	return cmp.Or(bytes, unknownBytes)
 }
 
-// idleSince reports whether a stream has no write beyond an offset that its master told.
-func (i *Info) idleSince(offset int64) bool {
-	return offset >= 0 && i.Written >= 0 && i.Vedette && i.Written <= offset && i.MasterOffset >= offset
-}
-
-// noteLeft notes how many bytes of writes n has and the master lacks, before n is made a replica.
+// noteLeft compares what n holds, and what it held as a master, with the valid history. The leader corrects
+// the record of the failover at which they parted.
 func (m *Machine) noteLeft(w *watch, n *node) {
-	c := m.state.replaced(w.name, n.id.Addr)
-	if c == nil || slices.ContainsFunc(c.Moments, func(x Moment) bool { return x.What == oldMasterBack }) {
+	l := w.agreed.Lineage
+	if l == nil || !m.leads() || !n.isReplica() || w.alias(n) || n.info.Loading || w.undecided() != nil || m.unconfirmed(w) {
 		return
 	}
-	bytes, known := leftBehind(&n.info, &w.master.info)
-	if w.agreed.keeps() { // a write that only it has was never answered
-		bytes, known = 0, true
+	note := func(c *Attempt, bytes int64) {
+		// In no-loss mode the writes that only one server has were never acknowledged.
+		acknowledged := !w.agreed.keeps() || !n.info.NoLoss.On && n.info.Role == RoleMaster
+		if c != nil && bytes > c.Loss && (acknowledged || c.Loss != 0) {
+			m.left[w.name] = Left{Name: w.name, ID: c.ID, Addr: n.id.Addr, Bytes: bytes}
+		}
 	}
-	if known {
-		m.left[w.name] = Left{Name: w.name, ID: c.ID, Addr: n.id.Addr, Bytes: bytes}
+	valid, has, had := l.at(math.MaxInt64), w.holding(n), n.info.Demoted
+	if bytes := valid.Lacks(has.Dataset); bytes > 0 && !has.anonymous && !m.supersedes(w, n) {
+		c := m.partedAt(w, has.Chain)
+		if c == nil && n.info.Role == RoleMaster && !n.served && m.identify(w, n) != identityStranger {
+			c = m.state.lastSwitch(w.name) // it has served clients without being confirmed
+		}
+		if c != nil && (c.Loss <= 0 || n.info.Role != RoleMaster) { // once is enough while the amount still grows
+			note(c, bytes)
+		}
+	}
+	if !had.Known() {
+		return
+	}
+	c, bytes := m.partedAt(w, had.Chain), valid.Lacks(had)
+	if c != nil && (bytes > 0 || c.OldRunID == n.runID || c.OldRunID == n.info.LastRunID && n.info.LastStop == lineage.StopClean) {
+		note(c, bytes)
 	}
 }
 
-// leftBehind returns how many bytes of writes a former master has beyond the point at which the
-// history of its successor begins.
-func leftBehind(was, is *Info) (bytes int64, known bool) {
-	if is.ReplID2 == "" || is.SecondOffset < 1 || is.ReplID2 != was.ReplID && is.ReplID2 != was.ReplID2 {
-		return 0, false
+// partedAt returns the record with which the valid history left chain, nil if there is none.
+func (m *Machine) partedAt(w *watch, chain lineage.Chain) *Attempt {
+	valid := w.agreed.Lineage.Chain
+	i := slices.IndexFunc(valid, func(b lineage.Branch) bool { return chain.Has(b.ID) })
+	if i < 1 {
+		return nil
 	}
-	end := was.Written // only PING and hellos of sentinels follow
-	if end < 0 {
-		end = was.MasterOffset
-	}
-	return max(0, end-(is.SecondOffset-1)), true
+	return m.state.findSwitch(w.name, func(c *Attempt) bool { return c.ReplID == valid[i-1].ID })
 }
 
 // recordLeft puts what noteLeft has noted into the log. While there are members of an older version,
 // which cannot read it, only this sentinel announces it.
 func (m *Machine) recordLeft(w *watch) {
 	b, waits := m.left[w.name]
-	if c := m.state.replaced(w.name, b.Addr); waits && (c == nil || c.ID != b.ID) {
-		delete(m.left, w.name) // it has been replaced again
+	if !waits || !m.state.Formed() {
 		return
 	}
-	switch {
-	case !waits || !m.state.Formed():
-	case m.quorum.Mixed:
+	switch c := m.state.findSwitch(w.name, func(c *Attempt) bool { return c.ID == b.ID }); {
+	case c == nil || c.Loss >= b.Bytes || w.announcedLeft == b:
 		delete(m.left, w.name)
+	case m.quorum.Mixed && m.quorum.PreLineage:
+		delete(m.left, w.name)
+		w.announcedLeft = b
 		m.announceLeft(w, b)
 	default:
 		m.propose(w, b)

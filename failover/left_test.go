@@ -3,11 +3,14 @@ package failover
 import (
 	"strings"
 	"testing"
+
+	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
 // When a former master comes back, what it alone had is counted, announced and recorded.
 func TestLeftBehind(t *testing.T) {
 	const before, after = "aaaa", "bbbb" // the histories of the old master and the new one
+	idle := lineage.Dataset{Chain: lineage.Root(before), Offset: 1042, Written: 990}
 	for _, c := range []struct {
 		name  string
 		was   Info // of the old master; the new one began at 1000
@@ -17,10 +20,13 @@ func TestLeftBehind(t *testing.T) {
 	}{
 		{"writes", Info{ReplID: before, MasterOffset: 1597, Written: 1597}, false, 597, "#597 bytes that only 10.0.0.1:6379 had"},
 		{"writes, then PING", Info{ReplID: before, MasterOffset: 1597, Written: 1100}, false, 100, "#100 bytes that"},
-		{"nothing but PING", Info{ReplID: before, MasterOffset: 1042, Written: 990}, false, 0, ""},
-		{"never a write", Info{ReplID: before, MasterOffset: 1818}, false, 0, ""},
+		{"still a master, so it may get writes", Info{RunID: "old", ReplID: before, MasterOffset: 1042, Written: 990}, false, -1, ""},
+		{"demoted after nothing but PING", Info{RunID: "old", Demoted: idle}, false, 0, ""},
+		{"stopped gracefully", Info{RunID: "new", LastRunID: "old", LastStop: lineage.StopClean, Demoted: idle}, false, 0, ""},
+		{"crashed, so its disk proves nothing", Info{RunID: "new", Demoted: idle}, false, -1, ""},
+		{"the disk of an earlier stop", Info{RunID: "new", LastRunID: "older", LastStop: lineage.StopClean, Demoted: idle}, false, -1, ""},
 		{"a Redis", Info{ReplID: before, MasterOffset: 1100, Written: -1}, false, 100, "#100 bytes that"},
-		{"restarted with its data", Info{ReplID: "cccc", ReplID2: before, MasterOffset: 1200, Written: 1200}, false, 200, "#200 bytes that"},
+		{"restarted with its data", Info{ReplID: "cccc", ReplID2: before, SecondOffset: 1201, MasterOffset: 1200, Written: 1200}, false, 200, "#200 bytes that"},
 		{"restarted without", Info{ReplID: "cccc"}, false, -1, ""},
 		{"among older sentinels", Info{ReplID: before, MasterOffset: 1597, Written: 1597}, true, -1, "#597 bytes that"},
 	} {
@@ -32,13 +38,13 @@ func TestLeftBehind(t *testing.T) {
 			l.do(Monitor{Name: "m", Addr: addr1, Settings: DefaultSettings(2)})
 			add(Claim{Name: "m", Addr: addr1, Claimant: "s2"})
 			add(Select{Stand: l.stand(), Pick: addr2})
-			add(Switch{Stand: l.stand(), Loss: unknownBytes})
+			add(Switch{Stand: l.stand(), Loss: unknownBytes, OldRunID: "old", Lineage: &Lineage{Chain: lineage.Root(before).Fork(after, 1000)}})
 			add(End{Stand: l.stand()})
-			b.step(Quorum{At: b.now, Formed: true, Leader: "s1", Voters: []string{"s1", "s2"}, Mixed: c.mixed})
+			b.step(Quorum{At: b.now, Formed: true, Leader: "s1", Voters: []string{"s1", "s2"}, Mixed: c.mixed, PreLineage: c.mixed})
 			w := b.m.watch("m")
 			w.master.info = Info{Role: RoleMaster, ReplID: after, ReplID2: before, SecondOffset: 1001}
 			old := w.node(addr1)
-			old.info = c.was
+			old.info, old.runID = c.was, c.was.RunID
 			b.m.noteLeft(w, old)
 			b.m.recordLeft(w)
 			for id, body := range b.m.left {
@@ -55,25 +61,6 @@ func TestLeftBehind(t *testing.T) {
 				t.Errorf("no %q in\n%s", c.event, got)
 			}
 		})
-	}
-}
-
-// A master that died idle has lost nothing: its successor got no write after the last offset that it
-// told.
-func TestIdleSince(t *testing.T) {
-	for _, c := range []struct {
-		name string
-		next Info
-		idle bool
-	}{
-		{"nothing but PING since", Info{Vedette: true, Written: 900, MasterOffset: 1042}, true},
-		{"a write since", Info{Vedette: true, Written: 1010, MasterOffset: 1042}, false},
-		{"it lacks something", Info{Vedette: true, Written: 900, MasterOffset: 950}, false},
-		{"a Redis does not say", Info{Written: -1, MasterOffset: 1042}, false},
-	} {
-		if got := c.next.idleSince(1000); got != c.idle {
-			t.Errorf("%s: %v", c.name, got)
-		}
 	}
 }
 

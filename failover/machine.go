@@ -47,7 +47,7 @@ func DefaultTimers() Timers {
 const (
 	pingLeast       = 50 * time.Millisecond  // fastest ping cadence
 	calmPings       = 4                      // pings within down-after, see slowPing
-	dialEvery       = 250 * time.Millisecond // slowest redial, so that a returned node is seen
+	dialEvery       = 100 * time.Millisecond // slowest redial: a restarted master waits for us
 	lateSlack       = 50 * time.Millisecond  // a deadline missed by less is the scheduler's noise
 	reportExpiry    = 5                      // ask periods
 	renewPeriod     = 200 * time.Millisecond
@@ -140,6 +140,7 @@ type Machine struct {
 	seenEpoch     uint64    // last announced by +new-epoch
 	epochProposed uint64
 	learning      learning
+	sampling      sampling
 	removed       []removedSet // masters that were watched, oldest first
 	dirty         bool         // sentinel.conf has changed
 	tendDue       time.Time    // no TendCluster before
@@ -187,6 +188,7 @@ func (m *Machine) Step(ev Event) []Action {
 	m.route(ev)
 	m.rejoinLog()
 	m.proposeLearned()
+	m.proposeSamples()
 	if m.dirty {
 		m.dirty = false
 		m.do(Rewrite{})
@@ -217,8 +219,20 @@ func (m *Machine) route(ev Event) {
 		m.infoFailed(ev)
 	case Wished:
 		m.wished(ev)
+	case Stopped:
+		m.stopped(ev)
+	case HandoverAsked:
+		m.handoverAsked(ev)
 	case SendReply:
 		m.sendReply(ev)
+	default:
+		m.routeOwn(ev)
+	}
+}
+
+// routeOwn routes the events that come from sentinels and operators, not from a link.
+func (m *Machine) routeOwn(ev Event) {
+	switch ev := ev.(type) {
 	case Hello:
 		m.hello(ev)
 	case Peer:
@@ -351,9 +365,10 @@ func (m *Machine) review(w *watch) {
 	m.judgeProbes(w)
 	m.noticeTrouble(w)
 	m.noticeExpiry(w)
-	m.acceptEmptyMaster(w)
 	m.judge(w)
 	m.reconsider(w)
+	m.confirm(w) // also in tilt mode: a master waits for it, and it rests on offsets
+	m.guard(w)
 	if !m.tiltSince.IsZero() {
 		return // observe, act on nothing
 	}
@@ -365,6 +380,7 @@ func (m *Machine) review(w *watch) {
 	m.leadShard(w)
 	m.noticeConcern(w)
 	m.seek(w)
+	m.handOver(w)
 	m.failOver(w)
 	m.repair(w)
 	m.followFile(w)

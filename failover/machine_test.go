@@ -140,7 +140,7 @@ func TestProposalDecidedInSnapshot(t *testing.T) {
 	b.step(Quorum{At: b.now, Formed: true, Leader: "s2", Voters: []string{"s1", "s2", "s3"}})
 	w := b.m.watch("m")
 	*w.node(addr2) = *candidate(b.now, addr2, nil)
-	b.step(FailoverRequest{At: b.now, Master: "m", Token: 7})
+	b.step(FailoverRequest{At: b.now, Master: "m", Token: 7, informed: true})
 	var claim Command
 	for _, a := range b.got {
 		if p, ok := a.(Propose); ok {
@@ -343,7 +343,7 @@ func TestSettingsTakeEffect(t *testing.T) {
 		{"auth-pass", []string{"secret"}}, {"rename-command", []string{"ping", "pong"}},
 	}})
 	b.published("+set master m 10.0.0.1 6379 auth-pass ******", "+set master m 10.0.0.1 6379 rename-command ping pong")
-	if got := text[Connect](b.got); got != "{m 10.0.0.1:6379 10.0.0.1:6379 250ms { secret AUTH CLIENT SUBSCRIBE}}" {
+	if got := text[Connect](b.got); got != "{m 10.0.0.1:6379 10.0.0.1:6379 100ms { secret AUTH CLIENT SUBSCRIBE}}" {
 		t.Errorf("connect %s", got)
 	}
 	rename := func(old, name string) *bench {
@@ -354,7 +354,7 @@ func TestSettingsTakeEffect(t *testing.T) {
 	}
 	rename("auth", "login")
 	rename("client", "guest")
-	if got := text[Connect](rename("subscribe", "listen").got); got != "{m 10.0.0.1:6379 10.0.0.1:6379 250ms { secret login guest listen}}" {
+	if got := text[Connect](rename("subscribe", "listen").got); got != "{m 10.0.0.1:6379 10.0.0.1:6379 100ms { secret login guest listen}}" {
 		t.Errorf("connect %s", got)
 	}
 	b.step(LinkUp{At: b.now, Node: Node{Master: "m", Addr: addr1}})

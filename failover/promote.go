@@ -3,6 +3,8 @@ package failover
 import (
 	"slices"
 	"strings"
+
+	"github.com/vedette-ha/vedette/internal/diagnosis"
 )
 
 // promote is StepSelected: the target is told to become a master and watched until it says that it is
@@ -18,7 +20,7 @@ func (m *Machine) promote(w *watch, c *Attempt) {
 	n := w.node(c.Target)
 	why := m.failure(w, c, n)
 	switch {
-	case why == "" && n.saysMaster(r) && m.leadsAsChosen(w, n):
+	case why == "" && n.saysMaster(r) && !n.info.Loading && m.leadsAsChosen(w, n):
 		m.promotionSeen(w, c, n)
 	case why != "":
 		m.unpause(w)
@@ -47,6 +49,8 @@ func (m *Machine) failure(w *watch, c *Attempt, n *node) string {
 		return ""
 	case n.sdown.down:
 		return "s_down"
+	case n.info.Skipped > 0 && !r.told && !c.AcceptLoss && !w.master.sdown.down:
+		return diagnosis.UnfitDiverged
 	}
 	since := later(n.unanswered, r.targetSince)
 	other := m.nextBest(w, c)
@@ -88,7 +92,14 @@ func (m *Machine) promotionSeen(w *watch, c *Attempt, n *node) {
 		m.waitsForPromotion(w, n) // a master that hands over promotes it before we tell it to
 		m.onSlave(Warning, "+promoted-slave", w, n.id.Addr)
 	}
-	m.propose(w, Switch{Stand: c.Stand(w.name), Loss: m.loss(w, c, n)})
+	b := Switch{Stand: c.Stand(w.name), Loss: m.loss(w, c, n), Lineage: w.lineageOf(n, c.Epoch)}
+	if b.Lineage != nil {
+		b.Lineage.Provisional = !c.Manual && !m.supersedes(w, n) && (c.AcceptLoss || w.run.rivalled)
+	}
+	if old := w.agreed.Lineage; old != nil && n.info.Skipped == 0 { // else equal offsets prove nothing
+		b.OldRunID = old.RunID
+	}
+	m.propose(w, b)
 }
 
 // tell sends the promotion if our lease is valid and it was not sent on this connection yet. After a

@@ -47,7 +47,7 @@ func (m *Machine) pointNext(w *watch, c *Attempt, room int) {
 		if room <= 0 {
 			return
 		}
-		if !m.toReconfigure(w, n, c) || n.reconf != reconfNone || n.sdown.down || !n.up || !m.leased(w) {
+		if !m.toReconfigure(w, n, c) || n.reconf != reconfNone || n.sdown.down || !n.up || !m.leased(w) || m.unconfirmed(w) {
 			continue
 		}
 		room--

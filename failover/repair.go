@@ -11,20 +11,15 @@ func (m *Machine) repair(w *watch) {
 		return
 	}
 	m.reinstate(w)
-	if !m.looksSane(w) || m.missed(w, w.master) {
-		return
-	}
 	for _, n := range w.nodes {
 		event := m.wrong(w, n)
-		if event == "" || n.repairSeq != 0 {
+		if event == "" || n.repairSeq != 0 || !m.mayOverwrite(w, n) {
 			continue
 		}
 		if !m.mayRepeat(w, &n.repairDue) {
 			continue
 		}
-		if n.repairEvent = event; event == "+convert-to-slave" {
-			m.noteLeft(w, n)
-		}
+		n.repairEvent = event
 		n.repairSeq = m.send(n, PurposeRepair, true, m.obey(w, n, w.agreed.Addr)...)
 		m.askInfo(w, n)
 	}

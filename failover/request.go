@@ -4,9 +4,8 @@ import (
 	"time"
 )
 
-// SENTINEL FAILOVER. It is not refused because our view of the replicas is old: one may just have come
-// back, and its next INFO may be due only in seconds. So before a request is refused since no replica
-// is fit, all of them are asked for INFO.
+// SENTINEL FAILOVER. Our view of the replicas may be seconds old: one may just have come back, or have
+// diverged. So all of them are asked for INFO before a request is accepted or refused.
 
 const (
 	inquiryLimit = time.Second            // how long a request may wait for that
@@ -40,7 +39,7 @@ func (m *Machine) failoverRequest(ev FailoverRequest) {
 		return
 	}
 	refusal := m.objection(w, &ev)
-	if refusal != "" && m.inquire(w, &ev) {
+	if m.inquire(w, &ev) {
 		return
 	}
 	if refusal == "" && !m.propose(w, Claim{Name: w.name, Addr: w.agreed.Addr, ConfigEpoch: w.agreed.ConfigEpoch,
@@ -113,10 +112,10 @@ func (m *Machine) answerRequest(w *watch, err string) {
 	}
 }
 
-// inquire keeps back a request that would be refused for want of a replica, and asks all nodes for
+// inquire keeps back a request and asks all nodes for
 // INFO. It reports whether it did: it does so once for each request.
 func (m *Machine) inquire(w *watch, ev *FailoverRequest) bool {
-	if ev.informed || w.claim() != nil || w.waiting || w.inquiry != nil || m.best(w, &Attempt{Wanted: ev.Wanted}) != nil {
+	if ev.informed || w.claim() != nil || w.waiting || w.inquiry != nil {
 		return false
 	}
 	w.inquiry = &inquiry{request: *ev, since: m.now}
@@ -132,7 +131,8 @@ func (m *Machine) reconsider(w *watch) {
 		return
 	}
 	limit := q.since.Add(inquiryLimit)
-	if m.now.Before(limit) && m.best(w, &Attempt{Wanted: q.request.Wanted}) == nil && !m.informed(w, q.since) {
+	best := m.best(w, &Attempt{Wanted: q.request.Wanted})
+	if m.now.Before(limit) && (best == nil || best.infoAsked.Before(q.since)) && !m.informed(w, q.since) {
 		w.wake(limit)
 		return
 	}

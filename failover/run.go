@@ -13,6 +13,7 @@ type run struct {
 	resumed  bool      // not from the claim on: the target may have been told already
 	leasedAt time.Time // when the last renewal that was granted left
 	renewDue time.Time
+	rivalled bool // the target was chosen though another server may have newer data
 
 	target      Addr // StepSelected: the target the fields below are about
 	targetSince time.Time
@@ -141,7 +142,11 @@ func (m *Machine) obey(w *watch, n *node, addr Addr) [][]string {
 		return order
 	}
 	s := w.settings()
-	commands := slices.Concat([][]string{{s.Command("MULTI")}}, m.roleOrder(w, n, addr), [][]string{
+	order := m.roleOrder(w, n, addr)
+	if !addr.IsZero() {
+		order = append(order, w.permitOrder(n)...)
+	}
+	commands := slices.Concat([][]string{{s.Command("MULTI")}}, order, [][]string{
 		{s.Command("CONFIG"), "REWRITE"},
 		{s.Command("CLIENT"), "KILL", "TYPE", "normal"},
 	})

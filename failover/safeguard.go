@@ -21,6 +21,9 @@ type Standing struct {
 	Wish    []Copy // the set that a leader asks for; nil: the one it has
 	Why     string // why copies leave the set with that
 	Stuck   bool   // a leader that cannot answer now, since it waits for copies
+	// Recovered: the copy comes from disk, and has not led or caught up with a leader since.
+	Recovered bool
+	Fenced    bool // and it follows no leader until it is told a term
 }
 
 // freshWish is how old a leader's wish may be when it is put into the log. The leader may have died
@@ -47,16 +50,18 @@ func (m *Machine) safeguard(w *watch) {
 	}
 	n := w.master
 	m.askForWish(w, n)
-	if !n.up || n.infoAt.IsZero() || n.infoAsked.Before(w.changedAt) {
+	if !n.heard() || n.infoAsked.Before(w.changedAt) {
 		return
 	}
 	s, is := w.agreed.Safety, &n.info.NoLoss
 	switch {
 	case is.Copy == "":
 		m.announceNoLoss(w, "-no-loss-impossible", "#the master does not know no-loss operation")
+	case m.unconfirmed(w), n.info.Loading: // see confirm
 	case mistake.Made(mistake.ResumeTerm) && s.Leader.ID == is.Copy && is.Term == s.Term && !is.Leads:
 		m.instruct(w, n, true)
-	case !w.agreed.led() || s.Leader.ID != is.Copy || is.Term > s.Term || is.Term == s.Term && !is.Leads:
+	case !w.agreed.led() || s.Leader.ID != is.Copy || is.Term > s.Term || is.Term == s.Term && !is.Leads,
+		is.Recovered && s.Term <= n.spentTerm: // its disk may have forgotten that it led
 		m.appoint(w, n)
 	case is.Term < s.Term:
 		m.instruct(w, n, true)
@@ -167,7 +172,7 @@ func (m *Machine) NoLossBeginning(name string) *Beginning {
 
 // lacks reports whether n is known to lack answered writes.
 func (m *Machine) lacks(w *watch, n *node) bool {
-	return w.agreed.keeps() && !m.obeysOthers(w, n) && !n.infoAt.IsZero() && !w.agreed.Safety.has(n.info.NoLoss.Copy) && !mistake.Made(mistake.AnyTarget)
+	return w.agreed.keeps() && !m.obeysOthers(w, n) && !n.infoAt.IsZero() && !m.complete(w, n) && !mistake.Made(mistake.AnyTarget)
 }
 
 // givesUp reports whether a copy that lacks answered writes may lead: availability is preferred, and
@@ -180,9 +185,9 @@ func (m *Machine) givesUp(w *watch) bool {
 	})
 }
 
-// complete reports whether n is known to have every answered write.
+// complete reports whether n holds a copy of the in-sync set. A recovered one has to be verified, too.
 func (m *Machine) complete(w *watch, n *node) bool {
-	return w.agreed.keeps() && w.agreed.Safety.has(n.info.NoLoss.Copy)
+	return w.agreed.keeps() && w.agreed.Safety.has(n.info.NoLoss.Copy) && !m.rolledBack(w, n)
 }
 
 // instruct tells n, the leader of the newest term by the log, that it leads or which set it has.
@@ -215,11 +220,14 @@ func (m *Machine) bind(w *watch) {
 		if !n.isReplica() || !n.up || is.Copy == "" || is.On && is.Term >= w.agreed.term() || !m.follows(w, n) || n.info.Loading {
 			continue
 		}
+		if is.Fenced && w.master.lastValid.Before(n.metAt) {
+			continue // the master may be dead: see copyRivals
+		}
 		if w.agreed.Shard != nil && n.info.Shard.Log == "" {
 			continue // until it obeys us, the other nodes may tell it to follow another master
 		}
 		if m.mayRepeat(w, &n.bindDue) {
-			m.send(n, PurposeCopies, false, m.roleOrder(w, n, w.agreed.Addr)...)
+			m.send(n, PurposeCopies, is.Fenced, m.roleOrder(w, n, w.agreed.Addr)...)
 			m.askInfo(w, n)
 		}
 	}
@@ -287,6 +295,10 @@ func (m *Machine) roleOrder(w *watch, n *node, addr Addr) [][]string {
 	slaveof := []string{s.Command("SLAVEOF"), host, port}
 	if n.info.NoLoss.On && !s.NoLoss && w.agreed.Safety != nil { // it was away when that was switched off
 		return [][]string{m.offOrder(w), slaveof}
+	}
+	if master := &w.master.info; !addr.IsZero() && master.Skipped > 0 && !master.Dataset.Known() && n.info.ReplID != master.ReplID {
+		// A diverged Redis replica was promoted. A new replication ID makes n copy all its data.
+		return [][]string{slaveof, {s.Command("SLAVEOF"), "NO", "ONE"}, slaveof}
 	}
 	return [][]string{slaveof}
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/diagnosis"
 )
 
 // chooseTarget is StepClaimed: it waits a moment for new offsets of the replicas, picks one by
@@ -18,6 +20,7 @@ func (m *Machine) chooseTarget(w *watch, c *Attempt) {
 		m.propose(w, Abort{Stand: c.Stand(w.name), Why: "no-good-slave", Candidates: m.candidates(w, c)})
 		return
 	}
+	w.run.rivalled = w.master.sdown.down && len(m.rivals(w, best)) > 0
 	pick := Select{Stand: c.Stand(w.name), Pick: best.id.Addr, RunID: best.runID, Candidates: m.candidates(w, c)}
 	if w.agreed.led() {
 		pick.Copy = best.info.NoLoss.Copy
@@ -70,7 +73,7 @@ func (m *Machine) best(w *watch, c *Attempt) *node {
 		if !n.isReplica() || m.excluded(w, n, c) != "" {
 			continue
 		}
-		if best == nil || cmp.Or(c.dataFirst(n, best), better(n, best)) < 0 {
+		if best == nil || cmp.Or(c.dataFirst(n, best), intactFirst(n, best), m.newestFirst(w, n, best), better(n, best)) < 0 {
 			best = n
 		}
 	}
@@ -91,7 +94,6 @@ func (c *Attempt) dataFirst(a, b *node) int {
 func (m *Machine) excluded(w *watch, n *node, c *Attempt) string {
 	ping := 5 * m.timers.PingPeriod
 	info := 3 * m.timers.InfoPeriod
-	careless := c != nil && c.AcceptLoss
 	if w.master.sdown.down {
 		info = ping
 	}
@@ -122,17 +124,33 @@ func (m *Machine) excluded(w *watch, n *node, c *Attempt) string {
 		return "info too old"
 	case m.obeysOthers(w, n):
 		return obeysOthers
-	case !careless && m.lacks(w, n) && !m.givesUp(w):
-		return lacksWrites
-	case m.complete(w, n):
+	case c != nil && c.AcceptLoss:
 		return ""
-	case !careless && n.neverSynced():
+	}
+	return m.excludedForData(w, n)
+}
+
+// excludedForData returns what is wrong with the data of a replica, empty if nothing is.
+func (m *Machine) excludedForData(w *watch, n *node) string {
+	awaited, recorded := m.awaited(w, n), w.recorded(n.info.dataset())
+	switch {
+	case m.lacks(w, n) && !m.givesUp(w):
+		return lacksWrites
+	case m.complete(w, n) && len(awaited) == 0, m.supersedes(w, n):
+		return ""
+	case !recorded && n.neverSynced():
 		return "never in sync"
-	case !careless && w.master.restartedEmpty && w.master.lostData(w, n.info.Keys):
-		return "empty, as the master is"
-	case !careless && m.otherHistory(w, n):
+	case m.otherHistory(w, n):
 		return "follows another history"
-	case !careless && m.outdated(w, n):
+	case slices.ContainsFunc(awaited, func(r rival) bool { return r.known }):
+		return diagnosis.UnfitBehind
+	case len(awaited) > 0:
+		return diagnosis.UnfitUnverified
+	case n.info.Skipped > 0 && !w.master.sdown.down:
+		return diagnosis.UnfitDiverged
+	case m.unconfirmed(w) && m.describesMaster(w) && !m.lacks(w, w.master) && w.newer(w.holding(w.master), w.holding(n)):
+		return diagnosis.UnfitNoNewer
+	case (!recorded || !w.master.sdown.down) && m.outdated(w, n): // otherwise its position decides
 		return "master link down too long"
 	}
 	return ""
@@ -148,8 +166,7 @@ func (n *node) neverSynced() bool {
 // must replace, as after an operator pointed it elsewhere. Where little is known of
 // the master's histories, or the replica was seen in sync, it is not.
 func (m *Machine) otherHistory(w *watch, n *node) bool {
-	return len(w.lineage) > 0 && !n.inSync && n.info.ReplID != "" &&
-		!slices.Contains(w.lineage, n.info.ReplID) && !slices.Contains(w.lineage, n.info.ReplID2)
+	return w.knowsHistory() && !n.inSync && n.info.ReplID != "" && !w.sharesHistory(n)
 }
 
 // outdated reports whether the link of a replica to the master had been down for long when the master
@@ -201,7 +218,7 @@ func (w *watch) lostByAll() time.Duration {
 // lower priority; the larger offset; the smaller run id, without case, a missing one last.
 func better(a, b *node) int {
 	return cmp.Or(
-		cmp.Compare(min(a.info.Skipped, 1), min(b.info.Skipped, 1)),
+		intactFirst(a, b),
 		cmp.Compare(a.diskFails(), b.diskFails()),
 		cmp.Compare(a.info.Priority, b.info.Priority),
 		-cmp.Compare(a.info.Offset, b.info.Offset),
@@ -209,6 +226,9 @@ func better(a, b *node) int {
 		a.id.Addr.compare(b.id.Addr), // never equal
 	)
 }
+
+// intactFirst puts a replica that has executed every command before one that has diverged.
+func intactFirst(a, b *node) int { return cmp.Compare(min(a.info.Skipped, 1), min(b.info.Skipped, 1)) }
 
 // diskFails is 1 for a server that cannot write to its disk, else 0.
 func (n *node) diskFails() int {

@@ -59,7 +59,7 @@ func (m *Machine) leadShard(w *watch) {
 	is := &n.info.Shard
 	obeys := is.Log == m.state.Cluster || is.Log == "" && shard.Slots == "" // a new one does when it is told
 	if now := (affirmed{question: is.Question, epoch: shard.Epoch}); n.up && !n.infoAsked.Before(w.changedAt) && obeys &&
-		is.Question != 0 && (now.question != w.affirmed.question || now.epoch != w.affirmed.epoch) && !n.restartedEmpty && !m.waitsForSuccessor(w) {
+		is.Question != 0 && (now.question != w.affirmed.question || now.epoch != w.affirmed.epoch) && !m.unconfirmed(w) && !m.waitsForSuccessor(w) {
 		now.seq = m.send(n, PurposeShard, true, m.shardOrder(w, n, Addr{}))
 		w.affirmed = now
 	}

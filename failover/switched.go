@@ -22,7 +22,7 @@ func (m *Machine) switched(w *watch, old *Master, cause Command) {
 		w.run.switchedAt = m.now
 	}
 	for _, n := range w.nodes {
-		n.inSync, n.restartedEmpty, n.served = false, false, false
+		n.inSync, n.served = false, false
 		n.reported, n.reportedAt, n.helloDue = n.role, m.now, m.now
 		n.reconf, n.rebooted, n.repairDue, n.newsAt = reconfNone, false, time.Time{}, m.now
 		if !n.probe && n != next {

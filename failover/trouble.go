@@ -21,6 +21,7 @@ const (
 	TroubleCert     Trouble = "certificate"     // its TLS certificate, or ours, is not accepted
 	TroubleRole     Trouble = "wrong_role"      // it says that it has another role than it should
 	TroubleEmpty    Trouble = "empty"           // a master that came back without data
+	TroubleStale    Trouble = "stale"           // a master that came back with older data
 	TroubleStranger Trouble = "stranger"        // a server that is not of this set has its address
 	troubleGrace            = 2 * time.Second   // how long a role may differ: it may be changing
 	troubleSilentAt         = 2                 // silent after down-after divided by this
@@ -47,8 +48,11 @@ func (m *Machine) trouble(w *watch, n *node) Trouble {
 	switch {
 	case m.identify(w, n) == identityStranger:
 		return TroubleStranger
-	case n == w.master && n.restartedEmpty:
-		return TroubleEmpty
+	case n == w.master && m.stale(w):
+		if n.info.Keys == 0 {
+			return TroubleEmpty
+		}
+		return TroubleStale
 	case n.lastClass == ReplyLoading:
 		return TroubleLoading
 	case n.lastClass == ReplyBusy:

@@ -45,18 +45,13 @@ func (m *Machine) lost(w *watch, n *node) bool {
 // be there.
 func (n *node) heard() bool { return n.up && !n.infoAt.IsZero() && !n.infoAsked.Before(n.changed) }
 
-// replicaWithMore returns a replica that holds data which the master lacks; nil if none is known.
-func (m *Machine) replicaWithMore(w *watch) *node {
-	master := &w.master.info
-	i := slices.IndexFunc(w.nodes, func(n *node) bool {
-		return n.isReplica() && !w.alias(n) && n.heard() && n.info.Keys > 0 &&
-			m.identify(w, n) != identityStranger &&
-			(master.Keys == 0 || n.info.Offset > master.Offset && w.sharesHistory(n))
+// replicaIsNewer reports whether a replica has said that it holds data which the master lacks.
+func (m *Machine) replicaIsNewer(w *watch) bool {
+	return slices.ContainsFunc(w.nodes, func(n *node) bool {
+		has := w.holding(n)
+		has.member = true // the master follows it, or it follows the master
+		return n.isReplica() && !w.alias(n) && n.heard() && m.identify(w, n) != identityStranger && w.newer(has, w.holding(w.master))
 	})
-	if i < 0 {
-		return nil
-	}
-	return w.nodes[i]
 }
 
 // expectsData reports whether a server of the set other than except may still turn out to hold
@@ -87,7 +82,7 @@ func (m *Machine) dataDue(w *watch, patience time.Duration, except *node) (until
 // for good and a replica has data that it lacks.
 func (m *Machine) passedOver(w *watch) bool {
 	due, leftRole := m.leftRole(w)
-	if !leftRole || m.replicaWithMore(w) == nil {
+	if !leftRole || !m.replicaIsNewer(w) {
 		return false
 	}
 	if m.now.Before(due) {
@@ -101,7 +96,8 @@ func (m *Machine) passedOver(w *watch) bool {
 // data. Like repair, which calls it, it runs on the Raft leader only.
 func (m *Machine) reinstate(w *watch) {
 	n := w.master
-	if n.repairSeq != 0 || w.claim() != nil || !m.lost(w, n) || m.lacks(w, n) || m.replicaWithMore(w) != nil {
+	if n.repairSeq != 0 || w.claim() != nil || !m.lost(w, n) || m.lacks(w, n) || m.replicaIsNewer(w) ||
+		m.unconfirmed(w) && (m.comparing(w) || len(m.awaited(w, n)) > 0) {
 		return
 	}
 	due, leftRole := m.leftRole(w)
@@ -132,7 +128,11 @@ func (m *Machine) wanted(w *watch) Wanted {
 	if m.best(w, nil) != nil || w.agreed.keeps() || m.expectsData(w, w.lateData(), nil) || m.ambiguous(w) {
 		return Wanted{}
 	}
-	return Wanted{AcceptLoss: true}
+	careless := Wanted{AcceptLoss: true}
+	if n := m.best(w, &Attempt{Wanted: careless}); n != nil && len(m.awaited(w, n)) > 0 {
+		return Wanted{}
+	}
+	return careless
 }
 
 // ambiguous reports whether only replicas with old data answer, while a silent server may come back
@@ -145,7 +145,7 @@ func (m *Machine) ambiguous(w *watch) bool {
 		case !n.heard():
 			silent = true
 		case n.isReplica() && !n.neverSynced() && n.info.Keys > 0:
-			old = old || m.otherHistory(w, n) || m.outdated(w, n)
+			old = old || m.otherHistory(w, n) || !w.recorded(n.info.dataset()) && m.outdated(w, n)
 		}
 	}
 	return silent && old
@@ -156,43 +156,11 @@ func (m *Machine) nextMaster(w *watch) *node {
 	return m.best(w, &Attempt{Wanted: m.wanted(w)})
 }
 
-// acceptEmptyMaster accepts a master that restarted without its data, once no other server can be
-// expected to have them.
-func (m *Machine) acceptEmptyMaster(w *watch) {
-	if n := w.master; n.restartedEmpty && !w.replicaHasData(n) && !m.expectsData(w, w.lateData(), n) {
-		n.restartedEmpty = false
-	}
-}
-
-// betterIsBack reports whether a server with far more data than the master is back, after the master
-// restarted without its data or was promoted for want of a better one. That server would lose the data
-// if it were made a replica.
-func (m *Machine) betterIsBack(w *watch) bool {
-	if !w.lastResort && !w.master.restartedEmpty {
-		return false
-	}
-	return slices.ContainsFunc(w.nodes, func(n *node) bool {
-		return n.isReplica() && n.heard() && n.info.Keys > 0 && 10*w.master.info.Keys <= n.info.Keys &&
-			(n.info.Role == RoleMaster || w.lastResort && !n.info.MasterLinkUp) && m.identify(w, n) != identityStranger
-	})
-}
-
 // lastResort reports whether the master of that name was promoted for want of a better one.
 func (a *Agreed) lastResort(name string) bool {
 	m, r := a.Master(name), a.lastSwitch(name)
+	if m != nil && m.Lineage != nil {
+		return m.Lineage.Provisional
+	}
 	return m != nil && r != nil && r.AcceptLoss && !r.Manual && r.Target == m.Addr
-}
-
-// lastSwitch returns the newest failover of a master that came to its switch, nil if there is
-// none.
-func (a *Agreed) lastSwitch(name string) *Attempt {
-	if m := a.Master(name); m != nil && m.Claim != nil && m.Claim.Step == StepSwitched {
-		return m.Claim
-	}
-	for i := len(a.History) - 1; i >= 0; i-- {
-		if r := &a.History[i]; r.Name == name && !r.Switched.IsZero() {
-			return &r.Attempt
-		}
-	}
-	return nil
 }

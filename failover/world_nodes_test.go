@@ -11,7 +11,7 @@ import (
 // Data nodes.
 
 func (w *world) info(n *simNode) Info {
-	i := Info{RunID: n.runID, Role: n.role, Priority: n.priority, Announced: true}
+	i := Info{RunID: n.runID, Role: n.role, Priority: n.priority, Announced: true, Written: -1}
 	i.Vedette = n.features == "failover"
 	i.Shard = n.shard
 	i.Shard.Question = uint64(w.now.UnixMilli())

@@ -43,6 +43,9 @@ type (
 	// or that this was switched on or off.
 	TermChanged struct{}
 
+	// GateChanged tells that the startup gate has closed or opened: see Node.Gated.
+	GateChanged struct{}
+
 	// Deposed asks to close the sessions whose answers are held back. They must never be sent:
 	// this server leads no more.
 	Deposed struct{}
@@ -59,4 +62,5 @@ func (PauseWrites) action()  {}
 func (ResumeWrites) action() {}
 func (RoleChanged) action()  {}
 func (TermChanged) action()  {}
+func (GateChanged) action()  {}
 func (Deposed) action()      {}

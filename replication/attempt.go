@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/errno"
+	"github.com/vedette-ha/vedette/internal/lineage"
 	"github.com/vedette-ha/vedette/internal/mistake"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
@@ -33,13 +34,21 @@ type Attempt struct {
 	opt        Options
 	replID     ReplID // history to continue; "" none
 	offset     Offset
-	past       past
 	failover   bool     // ask the master-to-be to take over
 	meets      []string // the command that introduces us in no-loss operation; nil: it is off
 	promised   uint64   // in no-loss operation: the lowest term we follow
+	fenced     bool     // in no-loss mode: we only introduce ourselves, so that the sentinels find us
 	term       uint64   // in which the master leads; to be read when Run has returned
 	accepted   bool     // PSYNC was granted; to be read when Run has returned
-	lacking    bool     // Options.Alone was told what the master lacks; the same
+
+	// For the comparison with the master: see compare.go.
+	own             lineage.Dataset
+	master          lineage.Dataset // to be read when Run has returned
+	ancestryUnknown bool            // the master has told nothing but its replication ID
+	monitored       bool
+	guarded         bool // the replica guard applies; in no-loss mode terms take its place
+	permit          *atomic.Value
+	refused         atomic.Bool // the guard has rejected the master
 
 	state  atomic.Int32
 	total  atomic.Int64 // size of the snapshot; 0 unknown, as it is streamed; -1 not told yet
@@ -101,6 +110,8 @@ type FullSync struct {
 	Offset Offset // where the stream goes on; -1 when the master told none
 	Path   string // temporary file, for the loop to rename or remove
 	Size   int64
+	// Dataset is the lineage of the snapshot. The loop replaces it if the file records one.
+	Dataset lineage.Dataset
 }
 
 // Remove deletes the temporary file.
@@ -110,12 +121,13 @@ func newAttempt(n *Node, now time.Time) *Attempt {
 	a := &Attempt{
 		host: n.link.host, port: n.link.port, addr: addrOf(n.link.host, n.link.port),
 		conf: n.conf, opt: n.opt, failover: n.failover.state == FailoverInProgress,
+		own: n.Dataset(), monitored: n.guard.monitored, guarded: n.guard.monitored && !n.keep.on, permit: &n.guard.permit,
 	}
-	if n.link.cached {
-		a.replID, a.offset, a.past = n.stream.id, n.stream.Offset(), n.stream.past
+	if n.link.cached && !n.stream.skipped {
+		a.replID, a.offset = n.stream.id, n.stream.Offset()
 	}
 	if n.keep.on {
-		a.meets, a.promised = n.keep.introduction(), n.keep.promised
+		a.meets, a.promised, a.fenced = n.keep.introduction(), n.keep.promised, n.keep.recovery.fenced
 	}
 	a.state.Store(int32(LinkConnecting))
 	a.lastIO.Store(now.UnixNano())
@@ -215,7 +227,7 @@ func (h *handshake) run(ctx context.Context) (Outcome, error) {
 	if err := h.meet(); err != nil {
 		return Outcome{}, err
 	}
-	if err := h.compare(); err != nil {
+	if err := h.askLineage(); err != nil {
 		return Outcome{}, err
 	}
 	o, full, err := h.psync()
@@ -226,11 +238,18 @@ func (h *handshake) run(ctx context.Context) (Outcome, error) {
 		o.Conn = h.handOn()
 		return o, nil
 	}
+	if err := h.acceptFullSync(ctx, full); err != nil {
+		return Outcome{}, err
+	}
 	h.state.Store(int32(LinkTransfer))
 	if err := h.receive(ctx, full); err != nil {
 		return Outcome{}, err
 	}
 	full.Conn = h.handOn()
+	if err := h.rescue(ctx, full); err != nil {
+		full.Remove()
+		return Outcome{}, err
+	}
 	return Outcome{Full: full}, nil
 }
 
@@ -314,6 +333,8 @@ func (h *handshake) introduce() error {
 // errOldTerm ends an attempt to follow a master that leads in no term, or in an old one.
 var errOldTerm = errors.New("the master does not lead")
 
+var errFenced = errors.New("waiting for a sentinel to tell the current term")
+
 // meet tells the master, in no-loss operation, which copy of the data we have, and learns the term in
 // which it leads. It returns errOldTerm if we may not follow it.
 func (h *handshake) meet() error {
@@ -326,6 +347,10 @@ func (h *handshake) meet() error {
 	s, err := h.reply()
 	if err != nil {
 		return err
+	}
+	if h.fenced {
+		h.logf(Notice, "No-loss mode: %s", errFenced)
+		return errFenced
 	}
 	if digits, ok := strings.CutPrefix(s, "+"); ok {
 		h.term, _ = strconv.ParseUint(digits, 10, 63)

@@ -11,11 +11,13 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/iotest"
 	"testing/synctest"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/lineage"
 	"github.com/vedette-ha/vedette/internal/rdb"
 )
 
@@ -36,7 +38,7 @@ func (c *canned) SetWriteDeadline(time.Time) error { return nil }
 // try runs an attempt against a canned master.
 func try(t testing.TB, in io.Reader, change func(*Attempt)) (o Outcome, c *canned, log *lines, err error) {
 	c, log = &canned{in: in}, &lines{}
-	a := &Attempt{addr: "10.0.0.1:6379", conf: defaultConfig()}
+	a := &Attempt{addr: "10.0.0.1:6379", conf: defaultConfig(), own: lineage.Dataset{Empty: true}, permit: new(atomic.Value)}
 	a.conf.Dir, a.conf.AnnouncePort = t.TempDir(), 6380
 	a.opt = Options{PID: 7, Log: log.add, Dial: func(context.Context, string, string) (net.Conn, error) { return c, nil }}
 	if change != nil {
@@ -278,7 +280,7 @@ func TestSilentMaster(t *testing.T) {
 			go io.Copy(io.Discard, theirs)
 			go io.WriteString(theirs, full[:n])
 			said := ""
-			a := &Attempt{conf: defaultConfig(), opt: Options{
+			a := &Attempt{conf: defaultConfig(), own: lineage.Dataset{Empty: true}, permit: new(atomic.Value), opt: Options{
 				Dial: func(context.Context, string, string) (net.Conn, error) { return ours, nil },
 				Log:  func(_ Level, text string) { said += text + "\n" },
 			}}
@@ -311,7 +313,7 @@ func TestCancelledAttempt(t *testing.T) {
 			ours, theirs := net.Pipe()
 			go io.Copy(io.Discard, theirs)
 			go io.WriteString(theirs, full[:n])
-			a := &Attempt{conf: defaultConfig(), opt: Options{
+			a := &Attempt{conf: defaultConfig(), own: lineage.Dataset{Empty: true}, permit: new(atomic.Value), opt: Options{
 				Dial: func(context.Context, string, string) (net.Conn, error) { return ours, nil },
 			}}
 			a.conf.Dir = t.TempDir()
@@ -369,32 +371,4 @@ func FuzzHandshake(f *testing.F) {
 			t.Fatal("neither an error nor an outcome")
 		}
 	})
-}
-
-// A master that was promoted with less of our history than we have on disk lacks the rest. That is told
-// once, also if the attempt fails.
-func TestWhatTheMasterLacks(t *testing.T) {
-	answer := func(id2 ReplID, second int) string {
-		text := fmt.Sprintf("# Replication\r\nmaster_replid2:%s\r\nsecond_repl_offset:%d\r\n", id2, second)
-		return fmt.Sprintf("$%d\r\n%s\r\n", len(text), text)
-	}
-	for master, want := range map[string]Offset{
-		answer(testID(5), 31): 12,
-		answer(testID(5), 42): 1,
-		answer(testID(5), 43): 0,
-		answer(testID(6), 31): 0,
-		answer("", -1):        0,
-		"-NOPERM no\r\n":      0,
-	} {
-		var lacks Offset
-		var a *Attempt
-		_, _, _, err := try(t, strings.NewReader(hello+master+"-LOADING x\r\n"), func(made *Attempt) {
-			a = made
-			a.past = past{testID(5), 42}
-			a.opt.Alone = func(n Offset) { lacks += n }
-		})
-		if err == nil || lacks != want || a.lacking != (want > 0) {
-			t.Errorf("%q: %d bytes, %v (%v)", master, lacks, a.lacking, err)
-		}
-	}
 }

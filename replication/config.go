@@ -20,6 +20,9 @@ type Config struct {
 	DisklessMaxReplicas int           // repl-diskless-sync-max-replicas; 0 waits out the delay
 	Output              OutputLimit   // client-output-buffer-limit replica
 
+	Durable     bool          // every write is flushed to the AOF; needs Options.AOFOffset
+	GateTimeout time.Duration // startup-gate-timeout; 0: the gate never closes
+
 	MinReplicas int           // min-replicas-to-write
 	MaxLag      time.Duration // min-replicas-max-lag
 
@@ -70,8 +73,13 @@ type Options struct {
 	// AOFOffset returns up to which offset the stream is flushed to our append-only file; false
 	// if there is none. nil: there never is.
 	AOFOffset func() (Offset, bool)
-	// Alone is told how many bytes of writes our data from disk hold that the master lacks. They may be
-	// replaced once it has returned. An attempt calls it on its goroutine; nil: nobody wants to know.
+	// Empty reports whether the dataset has no keys; nil: it counts as empty unless Alone is set.
+	Empty func() bool
+	// Rescue saves the dataset before a full synchronization discards writes that the master lacks: that many
+	// bytes of the stream, -1 if unknown. An error cancels the synchronization. An attempt calls it on its
+	// goroutine; may be nil.
+	Rescue func(ctx context.Context, bytes Offset) error
+	// Alone is like Rescue, but cannot fail; may be nil.
 	Alone func(bytes Offset)
 	// Dial reaches a master (TLS included, when replication uses it).
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)

@@ -41,7 +41,7 @@ type Sync struct {
 
 // startDueSync starts the next full synchronization when it is time for one.
 func (n *Node) startDueSync(now time.Time) {
-	if !n.syncDue(now) || n.opt.Source.SyncBusy() {
+	if n.Gated() || !n.syncDue(now) || n.opt.Source.SyncBusy() {
 		return
 	}
 	s := n.planSync()

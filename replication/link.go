@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/lineage"
 	"github.com/vedette-ha/vedette/internal/mistake"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
@@ -40,6 +41,7 @@ type link struct {
 	useless int       // how many snapshots in a row could not be read
 	failed  int       // how many attempts in a row have failed; in no-loss operation
 	fault   fault     // of the last attempt
+	refused bool      // the replica guard ended the last attempt
 
 	cached     bool      // our stream is the master's so far: ask to continue it
 	old        bool      // the master knows SYNC only: no acknowledgements
@@ -94,9 +96,14 @@ func (n *Node) MasterSilence(now time.Time) time.Duration {
 }
 
 // Replicaof answers REPLICAOF and SLAVEOF, args without the command's name: NO ONE,
-// or a host and a port. byReplica tells that the caller is a replica's connection,
+// a host and a port, or an order for the guard. byReplica tells that the caller is a replica's connection,
 // info how CLIENT LIST shows it. The status line is the reply.
 func (n *Node) Replicaof(args [][]byte, byReplica bool, info string, now time.Time) (string, error) {
+	if lower(args[0]) == "guard" { // unless a port follows: it is a valid host name
+		if known, err := n.guardOrder(lower(args[1]), now); known {
+			return "OK", err
+		}
+	}
 	if n.failover.state != NoFailover {
 		return "", errReplicaofFailover
 	}
@@ -104,6 +111,7 @@ func (n *Node) Replicaof(args [][]byte, byReplica bool, info string, now time.Ti
 		return "", errNoLossRole
 	}
 	if lower(args[0]) == "no" && lower(args[1]) == "one" {
+		n.confirmRole()
 		if !n.IsMaster() {
 			n.promote(now)
 			n.logf(Notice, "MASTER MODE enabled (user request from '%s')", info)
@@ -119,6 +127,10 @@ func (n *Node) Replicaof(args [][]byte, byReplica bool, info string, now time.Ti
 	}
 	host := string(args[0])
 	if !n.IsMaster() && strings.EqualFold(host, n.link.host) && int(port) == n.link.port {
+		refusing := n.refusing()
+		if n.permit(anyMaster, now); refusing {
+			return "OK", nil
+		}
 		n.logf(Notice, "REPLICAOF would result into synchronization with the master "+
 			"we are already connected with. No operation performed.")
 		return "OK Already connected to specified master", nil
@@ -147,6 +159,15 @@ func (n *Node) FollowAtStart(host string, port int, continued bool, now time.Tim
 // whether their history goes on.
 func (n *Node) setMaster(host string, port int, now time.Time) {
 	wasMaster := n.IsMaster()
+	if wasMaster {
+		n.guard.demoted = n.stream.Dataset()
+	}
+	if n.Gated() {
+		n.stream.unshift()  // so that the new master recognizes our history
+		n.dropReplicas(now) // they wait for a snapshot of data that were not confirmed
+	}
+	n.confirmRole()
+	n.guard.permit.Store(anyMaster) // a sentinel narrows this in the same transaction
 	if n.link.state == LinkConnected {
 		n.do(CloseMaster{})
 		n.logf(Notice, "Connection with master lost.")
@@ -188,6 +209,7 @@ func (n *Node) promote(now time.Time) {
 		n.stream.Renew() // the data set is being replaced: it no longer belongs to the old history
 	}
 	n.link = link{}
+	n.confirmRole()
 	n.stream.Shift()
 	n.logf(Notice, "Setting secondary replication ID to %s, valid up to offset: %d. New replication ID is %s",
 		n.stream.id2, n.stream.secondOffset(), n.stream.id)
@@ -228,9 +250,6 @@ func (n *Node) retryLater(now time.Time) {
 
 // Attempted takes the outcome of an attempt, on the loop.
 func (n *Node) Attempted(a *Attempt, o Outcome, err error, now time.Time) {
-	if a.lacking {
-		n.stream.past = past{} // once is enough, however many attempts follow
-	}
 	if a != n.link.attempt {
 		o.Discard() // cancelled meanwhile
 		return
@@ -247,8 +266,9 @@ func (n *Node) Attempted(a *Attempt, o Outcome, err error, now time.Time) {
 		err = errOldTerm
 	}
 	n.link.fault.note(err)
+	n.link.refused = errors.Is(err, errMasterLacksData)
 	switch {
-	case errors.Is(err, errUnusable):
+	case errors.Is(err, errUnusable), errors.Is(err, errNoRescue), n.link.refused && a.accepted: // each costs the master a snapshot
 		n.link.useless++
 		n.retryLater(now)
 	case err != nil:
@@ -256,7 +276,7 @@ func (n *Node) Attempted(a *Attempt, o Outcome, err error, now time.Time) {
 	case o.Full != nil:
 		n.beginLoad(o.Full)
 	default:
-		n.continueStream(o, now)
+		n.continueStream(o, a.master, now)
 	}
 }
 
@@ -275,12 +295,18 @@ func (n *Node) mayFollow(a *Attempt) bool {
 }
 
 // continueStream follows a master that accepted a partial resynchronization.
-func (n *Node) continueStream(o Outcome, now time.Time) {
+func (n *Node) continueStream(o Outcome, master lineage.Dataset, now time.Time) {
 	n.logf(Notice, "MASTER <-> REPLICA sync: Master accepted a Partial Resynchronization.")
-	n.stream.past = past{} // the master has it
+	if n.recovered() {
+		n.keep.recovery = recovery{pending: true, linked: true, target: Offset(master.Offset)}
+	}
 	if o.NewID != "" && o.NewID != n.stream.id {
 		n.logf(Notice, "Master replication ID changed to %s", o.NewID)
+		before := n.stream.chain
 		n.stream.follow(o.NewID)
+		if master.Chain.ID() == string(o.NewID) { // it knows where its branch began
+			n.stream.chain = master.Chain.Graft(before).Newest(lineage.MaxBranches)
+		}
 		n.dropReplicas(now) // they must learn the new id
 	}
 	n.follow(o.Conn, now)
@@ -318,9 +344,13 @@ func (n *Node) Loaded(f *FullSync, err error, now time.Time) {
 		return
 	}
 	n.link.old = f.Offset < 0
-	if n.link.old {
+	switch {
+	case n.link.old:
 		n.stream.Adopt(n.opt.NewID(), n.stream.Offset())
-	} else {
+	case f.Dataset.Chain.ID() == string(f.ReplID) && f.Dataset.Offset == int64(f.Offset):
+		n.stream.RestoreDataset(f.Dataset, false)
+		n.stream.skipped = false // a diverged master disconnects us when it has synchronized again
+	default:
 		n.stream.Adopt(f.ReplID, f.Offset)
 	}
 	n.logf(Notice, "MASTER <-> REPLICA sync: Finished with success")
@@ -333,6 +363,7 @@ func (n *Node) follow(c *MasterConn, now time.Time) {
 	l := &n.link
 	l.state, l.cached, l.downSince, l.useless, l.failed = LinkConnected, !l.old, time.Time{}, 0, 0
 	l.readOffset, l.lastIO, l.silent = n.stream.Offset(), now, false
+	n.guard.permit.Store(ReplID(""))
 	n.do(OpenMaster{c})
 	n.SendAck() // a master that streamed its snapshot waits for it
 }
@@ -424,10 +455,10 @@ func (n *Node) acknowledgement() []byte {
 	if n.link.state != LinkConnected || n.link.old {
 		return nil
 	}
-	args := []string{"REPLCONF", "ACK", strconv.FormatInt(int64(n.stream.Offset()), 10)}
+	args := []string{"REPLCONF", "ACK", strconv.FormatInt(int64(n.stream.ackable(n.durableOffset())), 10)}
 	if n.opt.AOFOffset != nil {
 		if at, on := n.opt.AOFOffset(); on {
-			args = append(args, "FACK", strconv.FormatInt(int64(at), 10))
+			args = append(args, "FACK", strconv.FormatInt(int64(n.stream.ackable(at)), 10))
 		}
 	}
 	return resp.AppendCommandString(nil, args...)

@@ -47,6 +47,7 @@ func (n *Node) Sync(c Caller, p Peer, args [][]byte, now time.Time) (*Replica, e
 	}
 	r := &Replica{Owner: c.Owner, peer: p, host: hostOf(c.Addr), old: q.Old, movedAt: now}
 	n.missing.comes(r)
+	delete(n.guard.waiting, p.Addr(c.Addr))
 	n.logf(Notice, "Replica %s asks for synchronization", r.Name())
 	if err != nil {
 		n.logf(Warning, "Replica %s asks for synchronization but with a wrong offset", r.Name())
@@ -78,6 +79,7 @@ func (n *Node) startPartial(r *Replica, q Request, now time.Time) {
 	n.replicas = append(n.replicas, r)
 	n.logf(Notice, "Partial resynchronization request from %s accepted. "+
 		"Sending %d bytes of backlog starting from offset %d.", r.Name(), c.Lag(), q.Offset)
+	n.renewAcks(r)
 }
 
 // startFull registers a replica that waits for a snapshot.
@@ -203,10 +205,10 @@ func (n *Node) Heard(r *Replica, now time.Time) { r.ackAt = now }
 // AckedBy counts the replicas that have acknowledged everything up to at (WAIT);
 // AOFAckedBy those that also have it in their append-only file (WAITAOF).
 func (n *Node) AckedBy(at Offset) int {
-	return n.count(func(r *Replica) bool { return r.ackOffset >= at })
+	return n.count(func(r *Replica) bool { return r.Acked(at, false) })
 }
 func (n *Node) AOFAckedBy(at Offset) int {
-	return n.count(func(r *Replica) bool { return r.aofOffset >= at })
+	return n.count(func(r *Replica) bool { return r.Acked(at, true) })
 }
 
 // GoodReplicas counts the replicas whose last acknowledgement is no older than
@@ -241,6 +243,7 @@ func (n *Node) RequestAcks() {
 // replicasCron is the once-a-second part of being a master.
 func (n *Node) replicasCron(now time.Time) {
 	n.missing.cron(now)
+	n.guard.expireWaiting(now)
 	n.ping(now)
 	n.eachReplica(func(r *Replica) {
 		if r.state == WaitStart || (r.state == WaitEnd && r.sync.Target == ToFile) {
@@ -262,7 +265,7 @@ func (n *Node) ping(now time.Time) {
 	}
 	due := now.Sub(n.lastPing) >= n.conf.PingPeriod ||
 		n.conf.PingFirst && n.stream.Offset() == 0 && n.AckedBy(0) > 0
-	if !due || !n.IsMaster() || n.failover.state != NoFailover || now.Before(n.hushed) {
+	if !due || !n.IsMaster() || n.failover.state != NoFailover || now.Before(n.hushed) || n.Gated() {
 		return
 	}
 	n.lastPing = now
@@ -317,7 +320,7 @@ func (n *Node) overrun(r *Replica, now time.Time) bool {
 // expireBacklog frees the history when no replica has been there for
 // repl-backlog-ttl. A new id goes with it, since writes are not recorded from now on.
 func (n *Node) expireBacklog(now time.Time) {
-	if !n.IsMaster() || len(n.replicas) > 0 || n.conf.BacklogTTL == 0 || n.keep.on ||
+	if !n.IsMaster() || len(n.replicas) > 0 || n.conf.BacklogTTL == 0 || n.RecordsLineage() ||
 		!n.stream.Active() || len(n.stream.cursors) > 0 {
 		return
 	}

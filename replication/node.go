@@ -22,6 +22,8 @@ type Node struct {
 	link     link
 	failover failover
 	keep     keeping
+	guard    guard
+	resync   resync
 
 	lastCron, lastPing time.Time
 	hushed             time.Time // until when the stream gets no pings: see Hush
@@ -93,6 +95,8 @@ func (n *Node) Tick(now time.Time) {
 		n.replicasCron(now)
 	}
 	n.ackAgain(now)
+	n.expireGate(now)
+	n.resyncIfDue(now)
 	if n.keep.on && n.link.state == LinkConnect {
 		n.connectAgain(now) // without waiting for cronPeriod: the master's answers may wait for us
 	}

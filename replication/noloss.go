@@ -29,10 +29,11 @@ func (c Copy) String() string { return c.Addr + "=" + c.ID }
 // keeping is a server's part in no-loss operation.
 type keeping struct {
 	on       bool
-	promised uint64    // the highest term it has heard of; while on it never falls
-	copy     string    // id of the copy that it has; a new one as soon as any of the data may be lost
-	next     string    // id that the copy will have after the next full synchronization
-	restored bool      // it has kept its copy over a restart, and neither led nor followed since
+	promised uint64 // the highest term it has heard of; while on it never falls
+	copy     string // id of the copy that it has; a new one as soon as any of the data may be lost
+	next     string // id that the copy will have after the next full synchronization
+	restored bool   // it has kept its copy over a restart, and neither led nor followed since
+	recovery recovery
 	bound    time.Time // it has promised not to lead earlier
 
 	leading // while it leads
@@ -51,6 +52,7 @@ type leading struct {
 	// now. If one of these were missing here, it could be chosen as leader without every answered write.
 	members   []*member
 	confirmed Offset // all members have the stream up to here; in a term it only grows
+	barrier   Offset // confirmed stays until all members have acknowledged this: see renewAcks
 	wish      []Copy // the set it wants; nil: the one it has
 	why       string // why copies leave the set with that, as INFO shows it
 	lease     lease
@@ -111,13 +113,15 @@ var (
 
 // newCopy gives our copy a new id. It must be called whenever some of the data may be lost, or differ from
 // the master's: the old id stands for a copy with every answered write.
-func (n *Node) newCopy() { n.keep.copy, n.keep.next = n.keep.next, n.opt.NewCopy() }
+func (n *Node) newCopy() {
+	n.keep.copy, n.keep.next, n.keep.recovery = n.keep.next, n.opt.NewCopy(), recovery{}
+}
 
 // NewCopy returns a random id for a copy.
 func NewCopy() string { return string(NewReplID())[:16] }
 
 // RestoreNoLoss puts a server that starts into no-loss operation again. It has no term, and serves nobody as
-// a master until a sentinel gives it one. After an orderly end p has its copy and its promises; otherwise p
+// a master until a sentinel gives it one. If its disk has all it acknowledged, p has its copy and its promises; otherwise p
 // is the zero value.
 func (n *Node) RestoreNoLoss(p Possession, now time.Time) {
 	n.keep.on = true
@@ -125,19 +129,20 @@ func (n *Node) RestoreNoLoss(p Possession, now time.Time) {
 		return
 	}
 	n.keep.copy, n.keep.promised, n.keep.restored = p.Copy, p.Promised, true
+	n.keep.recovery = recovery{pending: true, fenced: true}
 	if p.Bound && !mistake.Made(mistake.ForgetPromise) {
 		n.Promise(now)
 	}
 }
 
-// Possession is the state of no-loss operation that a server keeps over an orderly restart.
+// Possession is the state of no-loss operation that a server keeps over a restart.
 type Possession struct {
 	Copy     string
 	Promised uint64 // the highest term it has heard of
 	Bound    bool   // it may have promised not to lead yet
 }
 
-// Possession returns the value to save at an orderly end, for RestoreNoLoss.
+// Possession returns the value to save for RestoreNoLoss.
 func (n *Node) Possession() Possession {
 	return Possession{n.keep.copy, n.keep.promised, !n.keep.bound.IsZero()}
 }
@@ -237,7 +242,17 @@ func (n *Node) appendNoLossInfo(b []byte, now time.Time) []byte {
 	line := func(name, value string) { b = append(append(append(append(b, name...), ':'), value...), "\r\n"...) }
 	line("noloss_state", n.noLossState(now))
 	line("noloss_copy", k.copy)
-	line("noloss_term", strconv.FormatUint(k.promised, 10))
+	term := k.promised
+	if k.recovery.fenced && !n.IsMaster() && term > 0 {
+		term-- // sentinels of every version send NOLOSS FOLLOW to a replica whose term is behind
+	}
+	line("noloss_term", strconv.FormatUint(term, 10))
+	switch {
+	case k.recovery.fenced:
+		line("noloss_recovered", "fenced")
+	case n.recovered():
+		line("noloss_recovered", "following")
+	}
 	if k.term == 0 {
 		return b
 	}

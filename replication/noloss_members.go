@@ -31,8 +31,19 @@ func (n *Node) Confirmed() Offset {
 		}
 		at = min(at, r.ackOffset)
 	}
-	k.confirmed = max(k.confirmed, at)
+	if at >= k.barrier {
+		k.confirmed = max(k.confirmed, at)
+	}
 	return k.confirmed
+}
+
+// renewAcks voids the acknowledgements so far when a member reconnects. Meanwhile it may have vouched for
+// another member that restarted, and whose old connection still looks alive.
+func (n *Node) renewAcks(r *Replica) {
+	if n.keep.member(r.copy) != nil {
+		n.RequestAcks()
+		n.keep.barrier = n.stream.Offset()
+	}
 }
 
 // Alone reports whether a leader may answer without waiting for any replica.

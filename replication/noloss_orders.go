@@ -118,6 +118,8 @@ func (n *Node) lead(term uint64, id string, l leading, now time.Time) error {
 	} else {
 		n.promote(now)
 	}
+	n.confirmRole()
+	k.recovery = recovery{}
 	l.term, l.backoffs = term, map[string]*backoff{}
 	k.on, k.promised, k.leading, k.restored = true, term, l, false
 	n.watchMembers(now)
@@ -162,6 +164,8 @@ func (n *Node) followIn(term uint64, host string, port int, now time.Time) error
 		return errTermOver
 	case k.term != 0 && k.term == term:
 		return errLeadsItself
+	case k.recovery.fenced:
+		k.recovery.fenced = false
 	case k.on && k.promised == term && !n.IsMaster() && strings.EqualFold(host, n.link.host) && port == n.link.port &&
 		(n.link.state != LinkConnected || n.link.term == term):
 		return nil // it does already, or tries to
@@ -205,6 +209,7 @@ func (n *Node) endNoLoss(term uint64, named bool) error {
 		n.logf(Notice, "No-loss operation is switched off")
 	}
 	k.on, k.promised, k.leading = false, max(k.promised, term), leading{}
+	k.recovery = recovery{}
 	n.do(TermChanged{})
 	return nil
 }

@@ -9,10 +9,12 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/lineage"
 	"github.com/vedette-ha/vedette/internal/redistest"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
@@ -88,7 +90,7 @@ func TestReplicaOfRedis(t *testing.T) {
 		dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, network, addr)
 		}
-		a := &Attempt{addr: p.addr, conf: defaultConfig(), opt: Options{Dial: dial, PID: os.Getpid()}}
+		a := &Attempt{addr: p.addr, conf: defaultConfig(), own: lineage.Dataset{Empty: true}, permit: new(atomic.Value), opt: Options{Dial: dial, PID: os.Getpid()}}
 		a.conf.Dir = t.TempDir()
 		o, err := a.Run(t.Context())
 		if err != nil || o.Full == nil {

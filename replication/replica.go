@@ -145,3 +145,11 @@ func hostOf(addr string) string {
 }
 
 func addrOf(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
+
+// Acked reports whether it is online and has acknowledged at; with aof, as flushed to its append-only file.
+func (r *Replica) Acked(at Offset, aof bool) bool {
+	if aof {
+		return r.state == Online && r.aofOffset >= at
+	}
+	return r.state == Online && r.ackOffset >= at
+}

@@ -3,6 +3,8 @@ package replication
 import (
 	"slices"
 	"strconv"
+
+	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
 // Stream is the history of one server's writes: the newest part of it as bytes,
@@ -19,13 +21,16 @@ type Stream struct {
 	cursors []*Cursor
 
 	id      ReplID
-	id2     ReplID // the history before the last promotion; "" when none
-	id2End  Offset // id2 is ours up to here
-	past    past   // what was on disk when we started
-	framing Offset // the last bytes that carry no write begin here; see quietFrom
-	framed  bool   // the end of the stream is framing
-	written Offset // the last bytes that change data end here
-	db      int    // database of the last SELECT in the stream; -1 unknown
+	id2     ReplID        // the history before the last promotion; "" when none
+	id2End  Offset        // id2 is ours up to here
+	chain   lineage.Chain // id and its ancestors
+	framing Offset        // the last bytes that carry no write begin here; see quietFrom
+	framed  bool          // the end of the stream is framing
+	written Offset        // the last bytes that change data end here
+	db      int           // database of the last SELECT in the stream; -1 unknown
+
+	skipped   bool // a command of our master has failed here, the first one at skippedAt
+	skippedAt Offset
 
 	newID     func() ReplID
 	onFraming func(at Offset, n int)
@@ -37,7 +42,15 @@ func (s *Stream) OnFraming(told func(at Offset, n int)) { s.onFraming = told }
 // NewStream returns an inactive, empty stream with a fresh id. backlogSize is in
 // bytes; newID draws ids (NewReplID outside tests).
 func NewStream(backlogSize int64, newID func() ReplID) *Stream {
-	return &Stream{size: backlogSize, id: newID(), newID: newID, db: -1}
+	s := &Stream{size: backlogSize, newID: newID, db: -1}
+	s.Renew()
+	return s
+}
+
+// Dataset returns the lineage of the data that the stream has produced.
+func (s *Stream) Dataset() lineage.Dataset {
+	return lineage.Dataset{Chain: s.chain, Offset: int64(s.ring.end), Written: int64(s.written),
+		Skipped: s.skipped, SkippedAt: int64(s.skippedAt)}
 }
 
 // ID is master_replid; ID2 is master_replid2, empty when there is none.
@@ -173,7 +186,7 @@ func (s *Stream) Adopt(id ReplID, at Offset) {
 	if len(s.cursors) > 0 {
 		panic("replication: stream adopted under an open cursor")
 	}
-	s.id, s.id2, s.id2End, s.past = id, "", 0, past{}
+	s.begin(id)
 	s.active, s.framed, s.written, s.db = true, false, at, -1
 	s.ring.reset(at)
 }
@@ -181,28 +194,68 @@ func (s *Stream) Adopt(id ReplID, at Offset) {
 // Restore continues the history of a snapshot on disk. A replica keeps the id; a master gets a new one, and has
 // the old one as its second id, so that its replicas can continue.
 func (s *Stream) Restore(id ReplID, at Offset, asMaster bool) {
+	s.RestoreDataset(lineage.FromInfo(string(id), "", int64(at), 0), asMaster)
+}
+
+// RestoreDataset is Restore for files that record their lineage.
+func (s *Stream) RestoreDataset(d lineage.Dataset, asMaster bool) {
 	own := s.id
-	s.Adopt(id, at)
-	s.past = past{id, at}
+	s.Adopt(ReplID(d.Chain.ID()), Offset(d.Offset))
+	s.chain, s.written, s.skipped, s.skippedAt = d.Chain, Offset(d.Written), d.Skipped, Offset(d.SkippedAt)
 	if asMaster {
-		s.id, s.id2, s.id2End = own, id, at
+		s.branch(own)
+	}
+}
+
+// RestoreAtLeast is for files that hold d and possibly more, of which extra bytes are known. The dataset gets a
+// branch of its own, so it can be compared with others, but no partial resynchronization starts from it.
+func (s *Stream) RestoreAtLeast(d lineage.Dataset, extra int64) {
+	s.RestoreDataset(d, true)
+	s.id2, s.id2End = "", 0
+	if extra > 0 {
+		s.written = Offset(d.Offset + extra)
+		s.ring.reset(s.written)
 	}
 }
 
 // Shift begins a new history at the current offset, as a promotion does: the id so
 // far becomes the second one, and replicas of it may continue up to here.
 func (s *Stream) Shift() {
-	s.follow(s.newID())
+	s.branch(s.newID())
 	s.db = -1
+}
+
+// branch begins a history of our own. If a command was skipped, it really began there, and no replica may
+// continue the old one.
+func (s *Stream) branch(id ReplID) {
+	if !s.skipped {
+		s.follow(id)
+		return
+	}
+	chain := s.chain.Fork(string(id), int64(s.skippedAt))
+	s.begin(id)
+	s.chain = chain
+}
+
+// unshift returns to the second id if nothing was appended under the first.
+func (s *Stream) unshift() {
+	if s.id2 != "" && s.id2End == s.ring.end && len(s.chain) > 1 {
+		s.id, s.id2, s.id2End, s.chain = s.id2, "", 0, s.chain[1:]
+	}
 }
 
 // follow continues under id; the id so far becomes the second one.
 func (s *Stream) follow(id ReplID) {
 	s.id, s.id2, s.id2End = id, s.id, s.ring.end
+	s.chain = s.chain.Fork(string(id), int64(s.ring.end))
 }
 
 // Renew begins a history that shares nothing with the one before.
-func (s *Stream) Renew() { s.id, s.id2, s.id2End = s.newID(), "", 0 }
+func (s *Stream) Renew() { s.begin(s.newID()) }
+
+func (s *Stream) begin(id ReplID) {
+	s.id, s.id2, s.id2End, s.chain, s.skipped = id, "", 0, lineage.Root(string(id)), false
+}
 
 // secondOffset is second_repl_offset: the first byte that is not in ID2's history.
 func (s *Stream) secondOffset() int64 {

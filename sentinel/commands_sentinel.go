@@ -30,6 +30,7 @@ func sentinelCommands() []row {
 		{Name: "SENTINEL REMOVE", Run: sentinelRemove},
 		{Name: "SENTINEL REPLICAS", Run: sentinelReplicas},
 		{Name: "SENTINEL RESET", Run: sentinelReset},
+		{Name: "SENTINEL ACCEPT-DATA", Run: sentinelAcceptData},
 		{Name: "SENTINEL RESUME", Run: sentinelResume},
 		{Name: "SENTINEL SENTINELS", Run: sentinelSentinels},
 		{Name: "SENTINEL SET", Run: sentinelSet},
@@ -39,7 +40,9 @@ func sentinelCommands() []row {
 	}
 }
 
-const sentinelHelp = `CKQUORUM <master-name>
+const sentinelHelp = `ACCEPT-DATA <master-name> <ip> <port>
+    Make the data of that server win, even if other servers have newer data.
+CKQUORUM <master-name>
     Check whether the master would be replaced if it died now: enough Sentinels
     that can decide, and a replica that can be promoted.
 CONFIG SET param value [param value ...]

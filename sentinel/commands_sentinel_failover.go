@@ -145,6 +145,39 @@ func (s *Sentinel) failOver(ctx context.Context, name string, request failover.F
 	}
 }
 
+// SENTINEL ACCEPT-DATA name ip port: the data of that server win, even if others have newer ones.
+func sentinelAcceptData(ctx context.Context, c *session, args [][]byte) error {
+	port, err := parse.Port(string(args[4]))
+	if err != nil || !parse.IsWord(string(args[3])) {
+		return resp.NewError("ERR Invalid address")
+	}
+	name, addr := string(args[2]), failover.Addr{Host: string(args[3]), Port: port}
+	if err := c.s.awaitQuorum(ctx, false, false); err != nil {
+		return err
+	}
+	var confirm failover.Body
+	var refused error
+	for deadline := time.Now().Add(acceptPatience); ; time.Sleep(acceptPatience / 20) {
+		if err := c.s.look(ctx, name, func(lp *loop, m *failover.Master) { confirm, refused = lp.m.AcceptData(m.Name, addr) }); err != nil {
+			return err
+		}
+		if refused == nil || time.Now().After(deadline) {
+			break
+		}
+	}
+	switch {
+	case refused != nil:
+		return resp.Errorf("ERR The data of %s cannot be accepted: %s", addr, refused)
+	case confirm != nil:
+		return c.ok(c.change(ctx, confirm))
+	}
+	wanted := failover.Wanted{To: addr, AcceptLoss: true, Restore: true}
+	return c.ok(c.s.failOver(ctx, name, failover.FailoverRequest{Force: true, Wanted: wanted}, false))
+}
+
+// acceptPatience is how long ACCEPT-DATA waits for a master that has only just started.
+const acceptPatience = time.Second
+
 // longestPause is ten years in seconds. More is an error.
 const longestPause = 10 * 365 * 86400
 

@@ -16,11 +16,12 @@ import (
 
 // nodeLinks are the links to one node, and what was learned over them. Only the loop uses it.
 type nodeLinks struct {
-	command *link.Link
-	pubsub  *link.Link // nil for a sentinel
-	set     *linkSettings
-	stop    context.CancelFunc
-	answers bool // the last PING had a valid reply and the link has been up since
+	command  *link.Link
+	pubsub   *link.Link // nil for a sentinel
+	set      *linkSettings
+	stop     context.CancelFunc
+	released bool // it was told that it is not monitored any more
+	answers  bool // the last PING had a valid reply and the link has been up since
 
 	proof       string // of a sentinel, see [quorum.PeerInfo]
 	certificate string // the last problem with a TLS certificate that was logged
@@ -110,13 +111,20 @@ func (n *nodeLinks) all() []*link.Link {
 	return []*link.Link{n.command, n.pubsub}
 }
 
+// releaseLinger is how long the links of a removed node stay open for its last order to be written.
+const releaseLinger = 100 * time.Millisecond
+
 // disconnect closes the links of a node; later reports of theirs are ignored.
 func (lp *loop) disconnect(node failover.Node) {
 	n := lp.links[node]
 	if n == nil {
 		return
 	}
-	n.stop()
+	if n.released {
+		time.AfterFunc(releaseLinger, n.stop)
+	} else {
+		n.stop()
+	}
 	lp.noteAnswers(node, false)
 	delete(lp.links, node)
 	delete(lp.sentinels, node.Sentinel)

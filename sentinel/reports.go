@@ -1,6 +1,7 @@
 package sentinel
 
 import (
+	"bytes"
 	"errors"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/lineage"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/secure"
 	"github.com/vedette-ha/vedette/sentinel/link"
@@ -46,11 +48,23 @@ func (lp *loop) report(ev any) {
 	case helloHeard:
 		lp.heard(ev.hello, now)
 	case link.Message:
-		if string(ev.Payload) == parse.WishNote && lp.current(ev.Link) {
-			lp.step(failover.Wished{At: now, Node: ev.Link.Node})
-			return
+		if lp.current(ev.Link) {
+			lp.message(ev.Link.Node, ev.Payload, now)
 		}
-		if h, err := parse.ReadHello(ev.Payload); err == nil && lp.current(ev.Link) {
+	}
+}
+
+// message handles what a data server or a sentinel has published on a node's hello channel.
+func (lp *loop) message(node failover.Node, payload []byte, now time.Time) {
+	switch runID, stopped := bytes.CutPrefix(payload, []byte(lineage.NoteStopped)); {
+	case stopped:
+		lp.step(failover.Stopped{At: now, Node: node, RunID: string(runID)})
+	case string(payload) == lineage.NoteHandover:
+		lp.step(failover.HandoverAsked{At: now, Node: node})
+	case string(payload) == parse.WishNote:
+		lp.step(failover.Wished{At: now, Node: node})
+	default:
+		if h, err := parse.ReadHello(payload); err == nil {
 			lp.heard(h, now)
 		}
 	}
@@ -134,7 +148,7 @@ func (lp *loop) reply(ev link.Reply, now time.Time) {
 	case rollTag:
 		if last.Err() == nil {
 			said := lp.usableInfo(info.Parse(last.Text()))
-			lp.step(failover.RollCall{At: now, Node: node, Replicas: said.Replicas, NoLoss: said.NoLoss, Shard: said.Shard})
+			lp.step(failover.RollCall{At: now, Node: node, Replicas: said.Replicas, NoLoss: said.NoLoss, Shard: said.Shard, Info: said})
 		}
 	case sendTag:
 		lp.step(failover.SendReply{At: now, Node: node, Seq: tag.seq, Err: firstError(tag.commands, ev.Values)})

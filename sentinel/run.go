@@ -289,6 +289,10 @@ func (s *Sentinel) isOwnIP(ip net.IP) bool {
 }
 
 // committed starts a rewrite of sentinel.conf after a change of the agreed state.
-func (s *Sentinel) committed(quorum.Commit) { signal(s.rewrite) }
+func (s *Sentinel) committed(c quorum.Commit) {
+	if _, routine := c.Command.Body.(failover.Progress); !routine {
+		signal(s.rewrite)
+	}
+}
 
 var errUnknownQuestion = resp.Errorf("ERR unknown question")

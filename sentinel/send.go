@@ -30,7 +30,7 @@ type order struct {
 // send passes commands to a data node.
 func (lp *loop) send(a failover.Send) {
 	note := lp.s.log.Info()
-	if a.Purpose == failover.PurposeShard { // masters of shards ask again and again
+	if a.Purpose == failover.PurposeShard || a.Purpose == failover.PurposeGuard { // these are routine
 		note = lp.s.log.Debug()
 	}
 	note.Stringer("node", a.Node).Str("purpose", string(a.Purpose)).Msg("a command is sent to a data server")
@@ -72,6 +72,9 @@ func (lp *loop) prove() {
 }
 
 func (lp *loop) sendNow(a failover.Send) {
+	if n := lp.links[a.Node]; n != nil && a.Purpose == failover.PurposeRelease {
+		n.released = true
+	}
 	cmds := make([][]any, len(a.Commands))
 	for i, words := range a.Commands {
 		for _, w := range words {

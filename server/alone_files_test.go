@@ -18,7 +18,7 @@ func TestForgetsOldFilesOfFormerMasters(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	forgetAlone(filepath.Join(dir, "dump.rdb"))
+	pruneRescueFiles(filepath.Join(dir, "dump.rdb"), filepath.Join(dir, "dump.rdb.alone-5"), 3)
 	var left []string
 	entries, _ := os.ReadDir(dir)
 	for _, e := range entries {

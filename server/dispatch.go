@@ -229,6 +229,9 @@ func (s *Server) refusal(c *session, cmd *command.Command, args [][]byte) error 
 	if c.multi != nil && cmd.Has(command.NoMulti) {
 		return resp.Errorf("ERR Command not allowed inside a transaction")
 	}
+	if s.gate.refuses && flags&(command.Write|command.MayReplicate) != 0 && !s.passes(c, cmd, args) {
+		return errGated
+	}
 	if err := s.refusalOfWrite(flags); err != nil {
 		return err
 	}
@@ -370,6 +373,9 @@ func (s *Server) call(c *session, cmd *command.Command, args [][]byte) {
 	}
 	if n := ctx.Dirty(); n > 0 {
 		s.dirty += n
+		if s.foreign != nil {
+			s.checkForeign(cmd)
+		}
 		if ctx.Effects() == 0 {
 			s.Effect(ctx.DBIndex, args...)
 		}

@@ -132,12 +132,10 @@ func (s *Server) unready() string {
 		return "loading the data set"
 	case s.scripts.busy.on:
 		return "busy running a script"
-	case s.isReplica() && s.repl.LinkState() == replication.LinkTransfer:
-		return "receiving the master's data set"
-	case s.masterDownAndStrict():
+	case s.masterDownAndStrict() && s.repl.LinkState() != replication.LinkTransfer:
 		return "no link to the master (replica-serve-stale-data no)"
 	}
-	return ""
+	return s.repl.NotReady()
 }
 
 // latencyBounds are the bounds of the latency histograms by family, in microseconds: powers of two,

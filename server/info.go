@@ -244,12 +244,12 @@ func (s *Server) infoStats(b []byte) []byte {
 func (s *Server) infoReplication(b []byte) []byte {
 	b = s.repl.AppendInfo(b, time.Now())
 	if s.isReplica() {
-		b = fmt.Appendf(b, "slave_skipped_commands:%d\r\n", s.skipped.count)
+		b = fmt.Appendf(b, "slave_skipped_commands:%d\r\n", s.skippedCommands())
 	}
 	if s.cluster != nil {
 		b = s.cluster.AppendInfo(b)
 	}
-	return s.noLoss.appendInfo(b)
+	return s.appendLineageInfo(s.noLoss.appendInfo(b))
 }
 
 func (s *Server) infoCommandStats(b []byte) []byte {

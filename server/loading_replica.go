@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 
+	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/loader"
 )
@@ -16,7 +17,8 @@ func (s *Server) verifySnapshot(ctx context.Context, path string) error {
 // loadReplica loads a master's snapshot, verified, in the place of the data set, or
 // next to it with repl-diskless-load swapdb, and calls done. After an error the data set is
 // empty, or the old one. Clients may read the old data meanwhile if its history is the same.
-func (s *Server) loadReplica(path string, sameHistory bool, done func(error)) {
+func (s *Server) loadReplica(path string, full *replication.FullSync, done func(error)) {
+	sameHistory := full.ReplID == s.repl.Stream().ID()
 	beside := s.cfg.ReplDisklessLoad == config.DisklessLoadSwapDB
 	o := loadOptions{Source: loader.Source{Path: path, KeepExpired: true}, beside: beside, serve: beside && sameHistory}
 	if !o.beside {
@@ -27,6 +29,9 @@ func (s *Server) loadReplica(path string, sameHistory bool, done func(error)) {
 		case err == nil:
 			s.masterDB = l.At.DB
 			s.skipped = skipped{}
+			if l.Trail.Dataset.Known() {
+				full.Dataset = l.Trail.Dataset
+			}
 		case !o.beside:
 			s.indexes.Clear()
 			s.space.FlushAll(true)

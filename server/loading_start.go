@@ -63,6 +63,7 @@ func (s *Server) loadAppended(parts []loader.Part, then func(cut *aof.Error) err
 			return
 		}
 		s.logCut(l.Cut, parts)
+		s.noLoss.loadedAOF = l.Trail.Dataset.Known()
 		s.restoreHistory(&l)
 		if l.Keys == 0 && l.commands == 0 {
 			s.missing.EmptyAppended()
@@ -89,7 +90,8 @@ func (s *Server) logCut(cut *aof.Error, parts []loader.Part) {
 
 // loadSnapshotAtStart is loadAtStart for the RDB file.
 func (s *Server) loadSnapshotAtStart(ready func()) {
-	o := loader.Source{Path: s.rdbPath(), KeepExpired: !s.cfg.ReplicaOf.IsZero()}
+	// A monitored master may turn out to be a replica, so it expires nothing before it is confirmed.
+	o := loader.Source{Path: s.rdbPath(), KeepExpired: !s.cfg.ReplicaOf.IsZero() || s.marker.found}
 	if !o.KeepExpired {
 		o.CollectDels = int(min(s.cfg.ReplBacklogSize, maxCollectedDels))
 	}
@@ -98,7 +100,7 @@ func (s *Server) loadSnapshotAtStart(ready func()) {
 		ready()
 		return
 	}
-	if o.KeepExpired { // not a master even for the time of loading
+	if !s.cfg.ReplicaOf.IsZero() { // not a master even for the time of loading
 		s.repl.FollowAfterLoad(s.cfg.ReplicaOf.Host, s.cfg.ReplicaOf.Port)
 	}
 	s.load(loadOptions{Source: o}, func(l loaded, err error) {
@@ -118,11 +120,18 @@ func (s *Server) loadSnapshotAtStart(ready func()) {
 func (s *Server) restoreHistory(l *loaded) {
 	s.noLoss.loaded = snapshotOf{replication.ReplID(l.At.ID), replication.Offset(l.At.Offset)}
 	asMaster := s.cfg.ReplicaOf.IsZero()
-	if l.At.ID == "" || l.At.Offset < 0 || asMaster && l.Expired > len(l.Dels) {
+	stream, recorded := s.repl.Stream(), l.Trail.Dataset
+	switch {
+	case l.At.ID == "" || l.At.Offset < 0 || asMaster && l.Expired > len(l.Dels):
+		if recorded.Known() {
+			stream.RestoreAtLeast(recorded, l.Trail.Extra)
+		}
 		return
+	case recorded.Chain.ID() == l.At.ID && recorded.Offset == l.At.Offset:
+		stream.RestoreDataset(recorded, asMaster)
+	default:
+		stream.Restore(replication.ReplID(l.At.ID), replication.Offset(l.At.Offset), asMaster)
 	}
-	stream := s.repl.Stream()
-	stream.Restore(replication.ReplID(l.At.ID), replication.Offset(l.At.Offset), asMaster)
 	if !asMaster {
 		stream.SetDB(l.At.DB)
 		s.masterDB = l.At.DB

@@ -25,12 +25,14 @@ type noLoss struct {
 	// the leader.
 	handsOver bool
 
-	lastRead replication.Offset // the end of the stream when something was read; 0: nothing was
-	toldAt   time.Duration      // when sentinels were last asked for another set of copies
-	spoiled  bool               // a command of our master's stream failed
-	noted    string             // the file that note has written; "" none
-	loaded   snapshotOf         // what was loaded at the start
-	waits    command.Stats      // how long answers were held back
+	lastRead  replication.Offset     // the end of the stream when something was read; 0: nothing was
+	toldAt    time.Duration          // when sentinels were last asked for another set of copies
+	spoiled   bool                   // a command of our master's stream failed
+	noted     string                 // the file that note has written; "" none
+	loaded    snapshotOf             // what was loaded at the start
+	loadedAOF bool                   // it was an AOF that records its lineage
+	durable   replication.Possession // what the file says that the AOF holds
+	waits     command.Stats          // how long answers were held back
 }
 
 const (
@@ -125,6 +127,9 @@ func (n *noLoss) step() {
 		n.spoiled = false
 		s.repl.Spoiled(s.loop.Now())
 		s.actReplication()
+	}
+	if n.noted != "" {
+		n.noteDurable()
 	}
 	if !n.leads {
 		return

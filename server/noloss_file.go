@@ -1,6 +1,7 @@
 package server
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -12,7 +13,8 @@ import (
 // A server in no-loss operation that comes back must not serve anybody before it knows whether
 // it may. A file next to the snapshot remembers that. After an orderly end it also says which
 // copy the snapshot is. The next start removes that statement before it does anything else, since it
-// is only true once: the data change from then on.
+// is only true once: the data change from then on. With appendfsync always the file names the copy
+// all the time, since the AOF has every write that this server has acknowledged.
 
 // noLossSuffix makes the name of that file from the snapshot's.
 const noLossSuffix = ".no-loss"
@@ -37,7 +39,7 @@ func (n *noLoss) note() error {
 		return err
 	}
 	n.forget()
-	n.noted = path
+	n.noted, n.durable = path, replication.Possession{}
 	return nil
 }
 
@@ -62,9 +64,12 @@ func (n *noLoss) restore() {
 	if _, last, ok := strings.Cut(string(text), "\ncopy "); ok {
 		var is snapshotOf
 		_, err := fmt.Sscanf(last, "%s %d %s %d %t\n", &has.Copy, &has.Promised, &is.id, &is.offset, &has.Bound)
-		if err != nil || is != n.loaded || n.note() != nil {
+		if err != nil || is != n.loaded || n.readDurable(string(text)).Copy == "" && n.note() != nil {
 			has.Copy = ""
 		}
+	}
+	if durable := n.readDurable(string(text)); durable.Copy != "" {
+		has, n.noted, n.durable = durable, n.path(), durable
 	}
 	if err := n.note(); err != nil {
 		n.srv.log.Warn().Err(err).Msg("no-loss operation continues, but this cannot be written to the disk")
@@ -82,7 +87,51 @@ func (n *noLoss) keepCopy() {
 	}
 	has, stream := repl.Possession(), repl.Stream()
 	line := fmt.Sprintf("copy %s %d %s %d %t\n", has.Copy, has.Promised, stream.ID(), stream.Offset(), has.Bound)
-	if err := persist.ReplaceFile(n.path(), []byte(noLossText+line)); err != nil {
+	if err := persist.ReplaceFile(n.path(), []byte(noLossText+line+durableLine(n.durable))); err != nil {
 		n.srv.log.Warn().Err(err).Msg("the next start will not know that the snapshot has every answered write")
+	}
+}
+
+// durableFormat: copy ID, promised term, and whether a read lease may be running.
+const durableFormat = "durable %s %d %t\n"
+
+func durableLine(p replication.Possession) string {
+	if p.Copy == "" {
+		return ""
+	}
+	return fmt.Sprintf(durableFormat, p.Copy, p.Promised, p.Bound)
+}
+
+// readDurable returns the copy that the file names, if the dataset was loaded from the AOF.
+func (n *noLoss) readDurable(text string) (p replication.Possession) {
+	i := strings.Index(text, "\ndurable ")
+	if i < 0 || !n.loadedAOF {
+		return p
+	}
+	if _, err := fmt.Sscanf(text[i+1:], durableFormat, &p.Copy, &p.Promised, &p.Bound); err != nil {
+		return replication.Possession{}
+	}
+	return p
+}
+
+// noteDurable keeps the file's claim true. It is called before replies and acknowledgements leave, and
+// writes only when the copy, the term or the configuration has changed.
+func (n *noLoss) noteDurable() {
+	s := n.srv
+	var has replication.Possession
+	switch {
+	case !s.repl.Config().Durable:
+	case s.aof.Complete() && !s.repl.Loads():
+		has = s.repl.Possession()
+	case n.durable.Copy != "": // the old files stay, and nothing is acknowledged, until new ones are complete
+		has = s.repl.Possession()
+		has.Copy = n.durable.Copy
+	}
+	if has == n.durable || s.loop.Stopped {
+		return
+	}
+	n.durable = has
+	if err := persist.ReplaceFile(n.noted, []byte(noLossText+durableLine(has))); err != nil {
+		s.log.Warn().Err(errors.Join(err, os.Truncate(n.noted, 0))).Msg("No-loss mode: this copy will not count after a crash")
 	}
 }

@@ -11,19 +11,19 @@ import (
 	"github.com/vedette-ha/vedette/server/loop"
 )
 
-// pauses holds sessions back until a time. CLIENT PAUSE, FAILOVER, SHUTDOWN and MIGRATE use
-// it independently: what holds is the strictest of them.
+// pauses holds sessions back until a time. CLIENT PAUSE, FAILOVER, SHUTDOWN, MIGRATE and the startup
+// gate use it independently: what holds is the strictest of them.
 type pauses struct {
-	client, failover, shutdown, migrate port.Pause
-	waiting                             ordered.Map[*session, struct{}] // postponed
-	forSlots                            ordered.Map[*session, struct{}] // the same, until slots have changed hands
-	timer                               *loop.Timer
+	client, failover, shutdown, migrate, gate port.Pause
+	waiting                                   ordered.Map[*session, struct{}] // postponed
+	forSlots                                  ordered.Map[*session, struct{}] // the same, until slots have changed hands
+	timer                                     *loop.Timer
 }
 
 // kind is what is held back now.
 func (p *pauses) kind(now int64) port.PauseKind {
 	k := port.PauseNone
-	for _, one := range []port.Pause{p.client, p.failover, p.shutdown, p.migrate} {
+	for _, one := range []port.Pause{p.client, p.failover, p.shutdown, p.migrate, p.gate} {
 		k = max(k, one.Now(now))
 	}
 	return k
@@ -31,7 +31,7 @@ func (p *pauses) kind(now int64) port.PauseKind {
 
 // until is when the last of the pauses ends, Unix ms.
 func (p *pauses) until() int64 {
-	return max(p.client.Until, p.failover.Until, p.shutdown.Until, p.migrate.Until)
+	return max(p.client.Until, p.failover.Until, p.shutdown.Until, p.migrate.Until, p.gate.Until)
 }
 
 // appendInfo says for how long CLIENT PAUSE still holds clients back, while it does.
@@ -58,7 +58,7 @@ func (s *Server) passes(c *session, cmd *command.Command, args [][]byte) bool {
 // pausedFor reports whether this command must wait for the end of a pause.
 func (s *Server) pausedFor(c *session, cmd *command.Command) bool {
 	if p := &s.paused; p.client.Kind == port.PauseNone && p.failover.Kind == port.PauseNone && p.shutdown.Kind == port.PauseNone &&
-		p.migrate.Kind == port.PauseNone {
+		p.migrate.Kind == port.PauseNone && p.gate.Kind == port.PauseNone {
 		return false
 	}
 	kind := s.paused.kind(s.loop.TurnWall)
@@ -96,7 +96,7 @@ func (s *Server) armPauses() {
 
 // endPauses lets the sessions go on that no pause holds back any more.
 func (s *Server) endPauses() {
-	for _, p := range []*port.Pause{&s.paused.client, &s.paused.failover, &s.paused.shutdown, &s.paused.migrate} {
+	for _, p := range []*port.Pause{&s.paused.client, &s.paused.failover, &s.paused.shutdown, &s.paused.migrate, &s.paused.gate} {
 		if p.Until <= s.loop.TurnWall {
 			*p = port.Pause{}
 		}

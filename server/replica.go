@@ -19,7 +19,8 @@ import (
 // replicationState connects the loop with its replication.Node: the Node decides what is to be
 // done, and the functions here do it.
 type replicationState struct {
-	fieldAnswers map[string]fieldAnswer // of replicas, by address
+	fieldAnswers map[string]fieldAnswer     // of replicas, by address
+	foreign      map[string]*foreignReplica // by address
 	repl         *replication.Node
 	attempts     map[*replication.Attempt]context.CancelFunc
 	woken        atomic.Bool // a snapshot has bytes for the replicas
@@ -36,7 +37,9 @@ type replicationState struct {
 	ackDue    bool     // our master asked for an acknowledgement in this turn
 	getAcks   bool     // somebody waits for our replicas' acknowledgements
 	waiters   ordered.Map[*session, *waiter]
-	reached   replication.Offset // of what this master wrote, by any replica; 0: there was none
+
+	gate   gate
+	marker marker
 }
 
 func (s *Server) initReplication() {
@@ -49,7 +52,8 @@ func (s *Server) initReplication() {
 		Version: Version,
 		Dial:    s.dialMaster,
 		Verify:  s.verifySnapshot,
-		Alone:   s.keepRestored,
+		Rescue:  s.rescue,
+		Empty:   s.isEmpty,
 		AOFOffset: func() (replication.Offset, bool) {
 			return s.aof.Synced()
 		},
@@ -68,7 +72,13 @@ func (s *Server) replicationConfig() replication.Config {
 			port = c.TLSPort
 		}
 	}
+	gateTimeout := time.Duration(c.StartupGateTimeout) * time.Millisecond
+	if c.StartupGate == config.GateNo || c.ClusterEnabled { // a cluster gives its nodes their roles
+		gateTimeout = 0
+	}
 	return replication.Config{
+		GateTimeout:         gateTimeout,
+		Durable:             c.AppendOnly && c.AppendFsync == config.FsyncAlways && !c.NoAppendFsyncOnRewrite,
 		BacklogSize:         c.ReplBacklogSize,
 		BacklogTTL:          time.Duration(min(c.ReplBacklogTTL, math.MaxInt64/int64(time.Second))) * time.Second,
 		Timeout:             seconds(c.ReplTimeout),
@@ -109,6 +119,8 @@ func (s *Server) replicationLog(level replication.Level, text string) {
 func (s *Server) startReplication() {
 	s.loop.Every(func() time.Duration { return replicationPeriod }, s.replicationTick)
 	s.noLoss.restore()
+	s.resumeMonitored()
+	s.closeGateAtStart()
 	if m := s.cfg.ReplicaOf; !m.IsZero() {
 		s.repl.FollowAtStart(m.Host, m.Port, s.restoredHistory, s.loop.Now())
 		s.actReplication()
@@ -124,6 +136,7 @@ const replicationPeriod = 100 * time.Millisecond
 
 func (s *Server) replicationTick() {
 	s.noLoss.review()
+	s.updateMarker()
 	s.repl.Tick(s.loop.Now())
 	s.actReplication()
 }
@@ -175,6 +188,8 @@ func (s *Server) actReplication() {
 			s.roleChanged(a.Master)
 		case replication.TermChanged:
 			s.noLoss.review()
+		case replication.GateChanged:
+			s.gateChanged()
 		case replication.Deposed:
 			s.noLoss.deposed()
 		}
@@ -192,9 +207,7 @@ func (s *Server) roleChanged(master bool) {
 	s.invalidateAll()     // clients that stay with this server must read again what they cached
 	if !master {
 		s.failWaits()
-		s.keepAlone()
 	} else {
-		s.reached = s.repl.Stream().Offset()
 		s.own = nil // the expire cycle of a master finds them
 		s.aof.Resume(s.dirty != s.received)
 	}
@@ -222,6 +235,16 @@ func (s *Server) expirePolicy() keyspace.ExpirePolicy {
 
 func (s *Server) isReplica() bool { return !s.repl.IsMaster() }
 
+// isEmpty reports whether no database has a key.
+func (s *Server) isEmpty() bool {
+	for i := range s.space.Databases() {
+		if s.space.DB(i).Len() > 0 {
+			return false
+		}
+	}
+	return true
+}
+
 // enoughReplicas reports whether min-replicas-to-write allows writes now. Every write
 // asks, so it reads the time only if there is something to count.
 func (s *Server) enoughReplicas() bool {
@@ -238,7 +261,6 @@ func (s *Server) masterDownAndStrict() bool {
 func (s *Server) replicationClosed(c *session) {
 	if r := c.replica; r != nil {
 		c.replica = nil
-		s.replicaLeft(r)
 		s.repl.Disconnected(r, s.loop.Now())
 		s.dropUnwantedSnapshot()
 	}
@@ -253,7 +275,6 @@ func (s *Server) replicationClosed(c *session) {
 func (s *Server) closeReplica(r *replication.Replica) {
 	c := r.Owner.(*session)
 	c.replica = nil
-	s.replicaLeft(r)
 	c.close(byReplication)
 }
 

@@ -25,7 +25,7 @@ func (s *Server) replicationCommands() []command.Row {
 	}
 }
 
-// REPLICAOF host port | NO ONE
+// REPLICAOF host port | NO ONE | GUARD replid|HOLD|OFF
 func (s *Server) cmdReplicaof(ctx *command.Ctx) error {
 	c := sessionOf(ctx)
 	if s.repl.Loads() {
@@ -37,6 +37,8 @@ func (s *Server) cmdReplicaof(ctx *command.Ctx) error {
 		return err
 	}
 	s.rememberMaster()
+	s.updateMarker()
+	s.noteRoleOrder()
 	s.actReplication()
 	ctx.Out.Status(status)
 	return nil
@@ -76,6 +78,9 @@ func (s *Server) cmdSync(ctx *command.Ctx) error {
 		return err
 	}
 	c.replica, c.class = r, classReplica
+	if vedette := c.peer.FieldTTL && c.peer.Version != ""; !vedette && c.peer.Port > 0 {
+		s.meetForeign(c)
+	}
 	if s.cfg.ReplDisableTCPNoDelay {
 		c.conn.SetNoDelay(false)
 	}
@@ -94,7 +99,13 @@ func (s *Server) cmdReplconf(ctx *command.Ctx) error {
 		return nil
 	}
 	if len(ctx.Args) > 1 && resp.Is(ctx.Args[1], "noloss") {
+		s.repl.Introduced(&c.peer, c.addr(), s.loop.Now())
 		return s.cmdMeet(ctx, c)
+	}
+	if len(ctx.Args) == 3 && resp.Is(ctx.Args[1], "lineage") && s.loading == nil {
+		s.repl.Introduced(&c.peer, c.addr(), s.loop.Now())
+		ctx.Out.Status(s.repl.Stream().Dataset().String())
+		return nil
 	}
 	ok, err := s.repl.Replconf(c.replica, &c.peer, ctx.Args[1:], s.loop.Now())
 	if err != nil {
@@ -130,10 +141,11 @@ func (s *Server) served(w *waiter) bool {
 
 // acked is how many replicas have what the waiter waits for.
 func (s *Server) acked(w *waiter) int {
-	if w.aof {
-		return s.repl.AOFAckedBy(w.offset)
+	n := 0
+	for _, r := range s.repl.Replicas() {
+		n += bit.Of(r.Acked(w.offset, w.aof) && countsForWait(r))
 	}
-	return s.repl.AckedBy(w.offset)
+	return n
 }
 
 var errWaitOnReplica = resp.Errorf("ERR WAIT cannot be used with replica instances. Please also note that since Redis 4.0 if a replica is configured to be writable (which is not the default) writes to replicas are just local and are not propagated.")

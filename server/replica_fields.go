@@ -37,9 +37,7 @@ func (s *Server) refusalOfFields(c *session) error {
 	if c.peer.KnowsFieldTTL() || !s.space.Perishing() {
 		return nil
 	}
-	own := c.peer
-	own.IP = "" // or a client could choose with REPLCONF ip-address whom we connect to
-	addr := own.Addr(c.addr())
+	addr := c.listeningAddr()
 	a, there := s.fieldAnswers[addr]
 	if !there {
 		a = s.askForFields(addr, c.peer.Version)
@@ -52,6 +50,13 @@ func (s *Server) refusalOfFields(c *session) error {
 		return nil
 	}
 	return errFieldTTL
+}
+
+// listeningAddr returns where a replica can be asked.
+func (c *session) listeningAddr() string {
+	own := c.peer
+	own.IP = "" // or a client could choose with REPLCONF ip-address whom we connect to
+	return own.Addr(c.addr())
 }
 
 // askForFields finds out whether the replica at addr knows them. version is what it said

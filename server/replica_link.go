@@ -106,7 +106,8 @@ func (c *session) streamed(p []byte, command bool) {
 		s.repl.Heard(c.replica, s.loop.Now())
 	case c == s.master:
 		framing := !command || c.lastCmd != nil && (c.lastCmd.Name == "PING" && len(c.ctx.Args) == 1 || c.lastCmd.Name == "REPLCONF")
-		s.aof.Applied(s.repl.Stream().Offset()+replication.Offset(len(s.unapplied)), p, framing)
+		unknown := c.lastCmd == nil || c.lastCmd.Run == nil // it would keep the append-only file from loading
+		s.aof.Applied(s.repl.Stream().Offset()+replication.Offset(len(s.unapplied)), p, framing || unknown)
 		s.applied(p, framing || c.lastCmd != nil && (c.lastCmd.Name == "PUBLISH" || c.lastCmd.Name == "SELECT"))
 		s.serveReady() // whose writes come after this one in the append-only file
 	}
@@ -170,7 +171,7 @@ func (s *Server) loadFromMaster(full *replication.FullSync) {
 				done(err)
 				return
 			}
-			s.loadReplica(path, full.ReplID == s.repl.Stream().ID(), done)
+			s.loadReplica(path, full, done)
 		})
 	})
 }

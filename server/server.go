@@ -68,6 +68,9 @@ type Options struct {
 	// Wall is what the wall clock shows at a time of time.Now, for simulations of a clock
 	// that is set; nil: that time.
 	Wall func(time.Time) time.Time
+	// StartupGrace is how long a master that remembers no sentinels delays writes after its start. It may
+	// have lost its disk, and its sentinels need a moment to reach it and close the startup gate.
+	StartupGrace time.Duration
 }
 
 // Server is one data server. Everything belongs to the loop, but for arrived and what is atomic.
@@ -224,6 +227,7 @@ func New(o Options) (*Server, error) {
 		runID:   string(replication.NewReplID()),
 		os:      systemName(),
 	}
+	s.gate.grace = o.StartupGrace
 	s.exe, _ = os.Executable()
 	s.loop.Init(o.Wall)
 	s.listeners = port.NewListeners(&s.log)
@@ -334,6 +338,7 @@ func (s *Server) Run(ctx context.Context) error {
 	})
 	defer stop()
 	s.startCron()
+	s.readMarker()
 	s.loadAtStart(func() {
 		s.serve()
 		s.code.LoadModules()

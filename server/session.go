@@ -102,6 +102,7 @@ type session struct {
 	peer    replication.Peer        // what REPLCONF has told
 	written appendonly.Place        // how far the stream and the append-only file were after its last write
 	replica *replication.Replica    // set while this is a replica's connection
+	foreign *foreignReplica         // of a replica that is not Vedette
 	upload  *replication.MasterConn // set while this is the connection to our master
 
 	cluster node.ClientState

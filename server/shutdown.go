@@ -21,6 +21,7 @@ type shutdown struct {
 	deadline time.Duration      // since the server started
 	target   replication.Offset // what replicas must have acknowledged
 	timer    *loop.Timer
+	handover *handover // nil unless the sentinels are being asked for a successor
 }
 
 var errShutdown = resp.Errorf("ERR Errors trying to SHUTDOWN. Check logs.")
@@ -28,7 +29,9 @@ var errShutdown = resp.Errorf("ERR Errors trying to SHUTDOWN. Check logs.")
 const blockedShutdown = "shutdown"
 
 // stopping reports whether the server is about to end: it begins nothing new.
-func (s *Server) stopping() bool { return s.loop.Stopped || s.shutdown != nil }
+func (s *Server) stopping() bool {
+	return s.loop.Stopped || s.shutdown != nil && s.shutdown.handover == nil
+}
 
 // SHUTDOWN [NOSAVE | SAVE] [NOW] [FORCE] [ABORT]
 func (s *Server) cmdShutdown(ctx *command.Ctx) error {
@@ -116,6 +119,9 @@ func (s *Server) shutdownFor(sig syscall.Signal) {
 	case syscall.SIGTERM:
 		s.log.Warn().Msg("Received SIGTERM scheduling shutdown...")
 		opt = s.cfg.ShutdownOnSIGTERM
+		if s.shutdown == nil && s.beginHandover(opt) {
+			return
+		}
 	case syscall.SIGINT:
 		s.log.Warn().Msg("Received SIGINT scheduling shutdown...")
 		opt = s.cfg.ShutdownOnSIGINT
@@ -137,9 +143,6 @@ func (s *Server) wentOn() {
 // beginShutdown ends the server now, or once other servers are ready for that. It returns false if
 // the server cannot end.
 func (s *Server) beginShutdown(opt config.ShutdownOn) bool {
-	if s.loading != nil {
-		opt = opt&^config.ShutdownSave | config.ShutdownNoSave // half a data set must not replace the file
-	}
 	s.log.Warn().Msg("User requested shutdown...")
 	timeout := time.Duration(s.cfg.ShutdownTimeout) * time.Second
 	if s.cluster != nil && opt&config.ShutdownNow == 0 && timeout > 0 && s.cluster.Retire() {
@@ -150,10 +153,10 @@ func (s *Server) beginShutdown(opt config.ShutdownOn) bool {
 	return s.awaitOrEnd(opt, timeout)
 }
 
-// awaitSuccessor continues the shutdown when another node of the cluster serves our slots, or none will.
+// awaitSuccessor continues the shutdown when another server has taken our place, or none will.
 func (s *Server) awaitSuccessor() {
 	end := s.shutdown
-	if s.loop.Mono() < end.deadline && s.cluster.Retiring() {
+	if s.loop.Mono() < end.deadline && s.expectsSuccessor() {
 		end.timer = s.loop.After(shutdownPeriod, s.awaitSuccessor)
 		return
 	}
@@ -168,7 +171,7 @@ func (s *Server) awaitSuccessor() {
 // server cannot end.
 func (s *Server) awaitOrEnd(opt config.ShutdownOn, timeout time.Duration) bool {
 	end := &shutdown{opt: opt, target: s.repl.Stream().Offset()}
-	if opt&config.ShutdownNow != 0 || timeout == 0 || s.replicasHave(end.target) {
+	if opt&config.ShutdownNow != 0 || timeout == 0 || s.repl.Gated() || s.replicasHave(end.target) {
 		return s.finishShutdown(opt) || s.stay()
 	}
 	s.shutdown = end
@@ -232,6 +235,9 @@ func (s *Server) cancelShutdown() {
 // finishShutdown saves what must be saved and stops the loop. It returns false if
 // saving failed: then the server goes on.
 func (s *Server) finishShutdown(opt config.ShutdownOn) bool {
+	if s.loading != nil {
+		opt = opt&^config.ShutdownSave | config.ShutdownNoSave // half a data set must not replace the file
+	}
 	s.logLagging()
 	if s.snap.saving() {
 		if s.snap.job.aof != nil {
@@ -267,6 +273,7 @@ func (s *Server) finishShutdown(opt config.ShutdownOn) bool {
 		s.cluster.Farewell()
 		s.clusterTurn()
 	}
+	s.noteGracefulStop()
 	s.wakeReplicas() // with what is left of the stream
 	s.log.Warn().Msg("Redis is now ready to exit, bye bye...")
 	s.loop.Stopped = true

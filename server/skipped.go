@@ -15,6 +15,14 @@ type skipped struct {
 // skippedNamesMax bounds how many names of commands are told: the master could send any.
 const skippedNamesMax = 128
 
+// skippedCommands is slave_skipped_commands. The count does not survive a restart, but the divergence does.
+func (s *Server) skippedCommands() uint64 {
+	if !s.repl.Stream().Dataset().Skipped {
+		return 0
+	}
+	return max(1, s.skipped.count)
+}
+
 // noteSkipped takes note of an error that a command of our master's stream ended with.
 func (c *session) noteSkipped(cmd *command.Command, args [][]byte, err error) {
 	if c.class != classMaster {
@@ -24,6 +32,7 @@ func (c *session) noteSkipped(cmd *command.Command, args [][]byte, err error) {
 	s.stats.unexpectedErrors++
 	s.skipped.count++
 	s.noLoss.spoiled = true
+	s.repl.Skipped(s.loop.Now())
 	name := string(args[0][:min(len(args[0]), 128)])
 	if cmd != nil {
 		name = cmd.Full

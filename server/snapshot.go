@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/bit"
+	"github.com/vedette-ha/vedette/internal/lineage"
 	"github.com/vedette-ha/vedette/internal/rdb"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/appendonly"
@@ -41,7 +42,7 @@ type snapshotJob struct {
 	aof       *appendonly.Rewrite // the base of the append-only file it becomes; nil: none
 	moves     io.Writer           // gets it as commands: slots that move; nil: none do
 	moved     chan error          // gets the end of that
-	alone     bool                // see keepAlone
+	rescued   chan<- error        // gets the outcome if it is a rescue file
 	forSync   bool                // began for replicas: nobody has asked for the file
 	walk      *keyspace.Snapshot
 	sizes     []persist.Size
@@ -159,6 +160,9 @@ func (s *Server) snapshotAux(sync *replication.Sync, base bool) []persist.Aux {
 			persist.Aux{Key: "repl-stream-db", Value: strconv.Itoa(max(db, 0))},
 			persist.Aux{Key: "repl-id", Value: string(id)},
 			persist.Aux{Key: "repl-offset", Value: strconv.FormatInt(int64(offset), 10)})
+	}
+	if s.repl.RecordsLineage() && id == stream.ID() && offset == stream.Offset() {
+		aux = append(aux, persist.Aux{Key: lineage.AuxField, Value: stream.Dataset().String()})
 	}
 	return append(aux, persist.Aux{Key: "aof-base", Value: strconv.Itoa(bit.Of(base))})
 }
@@ -386,8 +390,8 @@ func (s *Server) snapshotEnded(j *snapshotJob, file *os.File, err error) {
 		s.aof.BaseEnded(j.aof, err)
 		return
 	}
-	if j.alone {
-		s.aloneEnded(j, err)
+	if j.rescued != nil {
+		s.rescueEnded(j, err)
 		return
 	}
 	if j.moved != nil {

@@ -36,6 +36,8 @@ type cluster struct {
 	done   []string
 	moved  int // how many sentinels got another address
 
+	moreConf string // lines of the servers' original configuration, after nodeConf
+
 	over    context.Context // ends with the test
 	scripts sync.WaitGroup  // of operators
 }

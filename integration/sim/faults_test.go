@@ -17,6 +17,10 @@ import (
 //	3s start n1              it comes back with its data and its rewritten file
 //	3s start n1 anew         with its data and its first file
 //	3s start n1 empty        without data, when others have them; waits until it has
+//	3s start n1 wiped        with an empty directory and its first file
+//	3s start n1 rolled-back  with its directory as it was at "backup n1"
+//	1.5s crash n1            like kill, but a server saves nothing on its way out
+//	0s durable               all servers get appendfsync always, and no-loss yes in their first file
 //	2s pause s2              as SIGSTOP; resume ends it
 //	2s freeze s2             only its network stands still, its timers go on; thaw ends it
 //	2s slow n1 5ms           each turn of its loop waits up to so long for the processor
@@ -191,6 +195,13 @@ func (c *cluster) do(line string) {
 	switch word[0] {
 	case "kill":
 		c.kill(who)
+	case "crash":
+		c.nodes[slices.Index(hostNames(), who)].crash()
+	case "backup":
+		c.nodes[slices.Index(hostNames(), who)].backup()
+	case "durable":
+		c.durable()
+		c.moreConf += "no-loss yes\n"
 	case "start":
 		c.begin(who, word[2])
 	case "pause", "resume", "slow":

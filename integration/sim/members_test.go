@@ -56,7 +56,7 @@ func (c *cluster) replaceMembers(r *rand.Rand) {
 	c.await(rejoined, "a set that agrees again", c.disunited)
 }
 
-func oneOf(r *rand.Rand, of ...time.Duration) time.Duration { return of[r.IntN(len(of))] }
+func oneOf[T any](r *rand.Rand, of ...T) T { return of[r.IntN(len(of))] }
 
 // change draws what happens to the sentinels, or to those who watch them.
 func (d *drawer) change() string {

@@ -115,7 +115,7 @@ func (c *cluster) awaitAnswers(h *history) {
 	c.t.Helper()
 	healed := time.Now()
 	c.await(settleTime, "answered write", func() string {
-		if h.answeredSince(healed, "") || c.nobodyHasAll() {
+		if h.answeredSince(healed, "") || !strings.Contains(c.moreConf, "appendfsync always") && c.nobodyHasAll() {
 			return ""
 		}
 		return "no write is answered, and a copy that has everything lives"

@@ -118,7 +118,7 @@ repl-ping-replica-period 1
 // configure writes the node's file as it was in the beginning: the first node is the
 // master.
 func (n *node) configure() {
-	text := nodeConf + "dir " + n.dir + "\n"
+	text := nodeConf + n.c.moreConf + "dir " + n.dir + "\n"
 	switch {
 	case n.nodesConf != "":
 		text += "cluster-enabled yes\ncluster-node-timeout 3000\n"
@@ -138,6 +138,10 @@ func (n *node) start(how string) {
 	case "empty":
 		n.c.must(os.RemoveAll(filepath.Join(n.dir, "dump.rdb")))
 		n.configure()
+	case "wiped":
+		n.wipe()
+	case "rolled-back":
+		n.c.copyDir(n.dir+".backup", n.dir)
 	case "anew":
 		n.configure()
 		n.forgetCopy()
@@ -151,7 +155,7 @@ func (n *node) start(how string) {
 	p := &process{host: n.host}
 	o := server.Options{
 		Config: cfg, Log: n.log.logger(), Listeners: []net.Listener{ln}, Dial: p.dial, Virtual: true,
-		Turn: p.gate.turn, Wall: n.clock.read,
+		Turn: p.gate.turn, Wall: n.clock.read, StartupGrace: server.DefaultStartupGrace,
 	}
 	if n.nodesConf != "" {
 		bus, err := n.host.Listen(":16379")

@@ -14,15 +14,16 @@ import (
 )
 
 var (
-	seeds       = flag.Uint64("seeds", seedsByDefault, "how many seeds of random faults")
-	noLossSeeds = flag.Uint64("noloss-seeds", seedsByDefault, "how many seeds of random faults with no-loss operation on")
-	memberSeeds = flag.Uint64("member-seeds", seedsByDefault, "how many seeds of sentinels that move or are replaced")
-	podSeeds    = flag.Uint64("pod-seeds", seedsByDefault/5, "how many seeds of pods that die and return")
-	long        = flag.Bool("long", false, "interrupt a failover at every moment, and starve processes for an hour")
-	from        = flag.Uint64("from", 1, "the first of -seeds")
-	seed        = flag.Uint64("seed", 0, "the only seed to run, or of the network under -script; 0: -seeds")
-	report      = flag.Duration("report", 0, "how often to say how far it is; 0: never")
-	script      = flag.String("script", "", "a file with faults for TestScript")
+	seeds         = flag.Uint64("seeds", seedsByDefault, "how many seeds of random faults")
+	noLossSeeds   = flag.Uint64("noloss-seeds", seedsByDefault, "how many seeds of random faults with no-loss operation on")
+	memberSeeds   = flag.Uint64("member-seeds", seedsByDefault, "how many seeds of sentinels that move or are replaced")
+	podSeeds      = flag.Uint64("pod-seeds", seedsByDefault/5, "how many seeds of pods that die and return")
+	comebackSeeds = flag.Uint64("comeback-seeds", seedsByDefault, "how many seeds of servers that return with any disk")
+	long          = flag.Bool("long", false, "interrupt a failover at every moment, and starve processes for an hour")
+	from          = flag.Uint64("from", 1, "the first of -seeds")
+	seed          = flag.Uint64("seed", 0, "the only seed to run, or of the network under -script; 0: -seeds")
+	report        = flag.Duration("report", 0, "how often to say how far it is; 0: never")
+	script        = flag.String("script", "", "a file with faults for TestScript")
 )
 
 // Random faults, several at once, then none: whatever happened, what package sim

@@ -81,7 +81,7 @@ func (p *process) server(ctx context.Context) int {
 			"loglevel")
 		return server.New(server.Options{
 			Config: cfg, Log: p.log.Logger, Build: buildVersion(), Ready: ready, RoleChanged: p.showRole,
-			Turn: p.pulse.turn,
+			Turn: p.pulse.turn, StartupGrace: server.DefaultStartupGrace,
 		})
 	})
 }

@@ -278,7 +278,7 @@ func (j *judge) unfit(r *Server) *Finding {
 	case UnfitBehind, UnfitNoNewer:
 		return f.help("It catches up once it replicates from a master with the newest data.")
 	case UnfitUnverified:
-		return f.help("Start the other servers of the set: in no-loss mode, data recovered from disk must be compared with a second copy.")
+		return f.help("Start the other servers of the set: data recovered from disk must be compared with a second copy.")
 	case "empty, as the master is":
 		return f.help("Restore a backup.")
 	case "no Vedette":

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/lineage"
 	"github.com/vedette-ha/vedette/sentinel/parse"
 )
 
@@ -27,7 +28,7 @@ type Echoes struct {
 // Is reports whether the same payload was heard a moment ago. A master's note counts each time: it waits
 // for the answer.
 func (e *Echoes) Is(payload []byte, at time.Time) bool {
-	if string(payload) == parse.WishNote {
+	if string(payload) == parse.WishNote || string(payload) == lineage.NoteHandover {
 		return false
 	}
 	e.mu.Lock()

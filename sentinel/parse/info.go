@@ -7,6 +7,7 @@ import (
 
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
 // mostReplicas is how many replicas one master may name.
@@ -48,8 +49,6 @@ func setInfo(i *failover.Info, f info.Field) {
 		i.Priority = int(boundedInt(value, 0, 1<<31-1))
 	case "slave_repl_offset":
 		i.Offset = boundedInt(value, -1, 1<<63-1)
-	case "slave_skipped_commands":
-		i.Skipped = boundedInt(value, 0, 1<<63-1)
 	case "master_repl_offset":
 		i.MasterOffset = boundedInt(value, -1, 1<<63-1)
 	case "second_repl_offset":
@@ -86,9 +85,40 @@ func setInfo(i *failover.Info, f info.Field) {
 	default:
 		setNoLoss(&i.NoLoss, f)
 		setShard(&i.Shard, f)
+		setLineage(i, f)
 		addReplica(i, f)
 		if keys, _, ok := f.Keys(); ok {
 			i.Keys += min(max(keys, 0), mostKeys)
+		}
+	}
+}
+
+// setLineage takes what a server says of its dataset.
+func setLineage(i *failover.Info, f info.Field) {
+	switch value := f.Value; f.Name {
+	case "slave_skipped_commands":
+		i.Skipped = boundedInt(value, 0, 1<<63-1)
+	case "unexpected_error_replies":
+		if !i.Vedette { // the server section comes first
+			i.Skipped = boundedInt(value, 0, 1<<63-1)
+		}
+	case lineage.InfoField:
+		i.Dataset = lineage.Parse(value)
+	case "vedette_demoted_lineage":
+		i.Demoted = lineage.Parse(value)
+	case "vedette_guard":
+		i.Guard = lineage.Guard(value)
+	case "vedette_last_stop":
+		i.LastStop = lineage.Stop(value)
+	case "vedette_last_run_id":
+		i.LastRunID = value
+	case "vedette_handover":
+		i.Handover = value == "1"
+	case "vedette_waiting_replicas":
+		for word := range strings.SplitSeq(value, ",") {
+			if addr, err := failover.ParseAddr(word); err == nil && IsWord(addr.Host) && len(i.Replicas) < mostReplicas {
+				i.Replicas = append(i.Replicas, addr)
+			}
 		}
 	}
 }
@@ -107,6 +137,8 @@ func setNoLoss(n *failover.Standing, f info.Field) {
 		if failover.IsCopyID(value) {
 			n.Copy = value
 		}
+	case "noloss_recovered":
+		n.Recovered, n.Fenced = true, value == "fenced"
 	case "noloss_wish":
 		n.Wish = copies(value)
 	case "noloss_wish_reason":
@@ -215,7 +247,11 @@ func addReplica(i *failover.Info, f info.Field) {
 		return
 	}
 	if p, err := Port(r.Port); err == nil && IsWord(r.Host) {
-		i.Replicas = append(i.Replicas, failover.Addr{Host: r.Host, Port: p})
+		addr := failover.Addr{Host: r.Host, Port: p}
+		i.Replicas = append(i.Replicas, addr)
+		if r.Online && r.Offset >= 0 {
+			i.Acks = append(i.Acks, failover.Ack{Addr: addr, Offset: r.Offset})
+		}
 	}
 }
 

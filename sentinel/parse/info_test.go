@@ -23,6 +23,7 @@ func TestInfoOf(t *testing.T) {
 				"slave1:ip=::1,port=6380,state=wait_bgsave,offset=0,lag=3\r\nmaster_repl_offset:43\r\n",
 			failover.Info{
 				RunID: runIDa, Role: failover.RoleMaster, Priority: 100, Announced: true, Written: -1, MasterOffset: 43,
+				Acks:     []failover.Ack{{Addr: failover.Addr{Host: "10.0.0.2", Port: 6379}, Offset: 42}},
 				Replicas: []failover.Addr{{Host: "10.0.0.2", Port: 6379}, {Host: "::1", Port: 6380}},
 			},
 		},
@@ -48,6 +49,7 @@ func TestInfoOf(t *testing.T) {
 				"slave2:ip=10.0.0.2,port=41234,state=send_bulk,offset=0,lag=0,type=rdb-channel\n" +
 				"slave3:ip=10.0.0.3,port=6379,state=online,offset=9,lag=0,type=replica\n",
 			failover.Info{Role: failover.RoleMaster, Priority: 100, Announced: true, Written: -1, Forgetful: true,
+				Acks:     []failover.Ack{{Addr: failover.Addr{Host: "10.0.0.3", Port: 6379}, Offset: 9}},
 				Replicas: []failover.Addr{{Host: "10.0.0.2", Port: 6379}, {Host: "10.0.0.3", Port: 6379}}},
 		},
 		{

@@ -125,7 +125,8 @@ const (
 	levelLeft    = 3 // failover.Left
 	levelCluster = 4 // failover.ClusterBegin, and all that follows from it
 	levelGive    = 5 // failover.ClusterGive and ClusterLeave
-	levelOurs    = levelGive
+	levelLineage = 6 // failover.Confirm and Progress
+	levelOurs    = levelLineage
 )
 
 // tooNew returns why c must not be proposed yet, empty if it may be: it needs more than some
@@ -198,4 +199,12 @@ func (q *Quorum) behindLocked(level int) string {
 		}
 	}
 	return ""
+}
+
+// knownBehindLocked reports whether a peer has said that it does not understand level. The caller holds mu.
+func (q *Quorum) knownBehindLocked(level int) bool {
+	return q.node != nil && slices.ContainsFunc(q.node.configuration(), func(m member) bool {
+		p := q.peers[myIDOf(m.ID)]
+		return p != nil && p.greeting.Server == m.ID && p.greeting.Level < level
+	})
 }

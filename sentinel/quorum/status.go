@@ -30,6 +30,8 @@ type Status struct {
 	Minority bool
 	// Mixed: a member does not understand all that we write into the log, or was not heard yet.
 	Mixed bool
+	// PreLineage: a member has said that it does not understand failover.Confirm.
+	PreLineage bool
 	// Outdated is the address of a member that does not know no-loss operation, or was not heard
 	// yet; "" if there is none.
 	Outdated string
@@ -163,7 +165,8 @@ func (q *Quorum) Status() Status {
 	if s.Formed && q.state.level.Load() < levelNoLoss {
 		s.Outdated = q.behindLocked(levelNoLoss)
 	}
-	s.Mixed = q.behindLocked(levelOurs) != ""
+	s.Mixed = q.behindLocked(levelGive) != ""
+	s.PreLineage = q.knownBehindLocked(levelLineage)
 	s.ClockAhead, s.Clocks = q.clockAheadLocked(), q.clocksLocked()
 	s.Contested = q.contestedLocked()
 	s.Lacking, s.Strangers = q.lackingLocked(q.node), q.strangersLocked()

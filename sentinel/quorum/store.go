@@ -286,6 +286,13 @@ func (s *Store) lastCommand(upTo uint64) (uint64, error) {
 	if err := errors.Join(err1, err2); err != nil {
 		return 0, fmt.Errorf("read the sentinel's log: %w", err)
 	}
+	snapshots, err := s.snaps.List() // newest first
+	if err != nil {
+		return 0, fmt.Errorf("list the sentinel's snapshots: %w", err)
+	}
+	if len(snapshots) > 0 { // a snapshot from the leader leaves a gap in the log before it
+		first = max(first, snapshots[0].Index+1)
+	}
 	for i := min(last, upTo); i > 0 && i >= first; i-- {
 		var e raft.Log
 		if err := s.logs.GetLog(i, &e); err != nil {

@@ -96,6 +96,20 @@ func TestStoreKeepsAndForgets(t *testing.T) {
 	}
 }
 
+// A sentinel that caught up by snapshot and then saw an election has a gap before its last entry.
+func TestLastCommandStopsAtTheSnapshot(t *testing.T) {
+	s := NewMemoryDisk().Open()
+	check(t, s.logs.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogCommand}))
+	_, transport := raft.NewInmemTransport("")
+	sink, err := s.snaps.Create(raft.SnapshotVersionMax, 2000, 1, raft.Configuration{}, 1, transport)
+	check(t, err)
+	check(t, sink.Close())
+	check(t, s.logs.StoreLog(&raft.Log{Index: 2001, Term: 2, Type: raft.LogNoop}))
+	if n, err := s.lastCommand(2001); n != 0 || err != nil {
+		t.Errorf("last command at %d, %v", n, err)
+	}
+}
+
 func check(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {

@@ -77,6 +77,9 @@ type tail struct {
 	remarked int64              // time of the last remark of it, Unix s
 	history  replication.ReplID // of its last remark; "" none yet: see noteHistory
 	moved    bool               // whether a new remark is due: see noteHistory
+
+	lineageOf replication.ReplID // in its last lineage annotation; "" none yet
+	skipped   bool               // that annotation says that a command was skipped
 }
 
 // frame is a part of the stream that the file does not get: it changes no data, or a script

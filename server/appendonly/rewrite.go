@@ -219,7 +219,9 @@ func (a *File) completeRewrite(r *Rewrite) {
 		})
 		return
 	}
-	a.take(t)
+	if a.take(t); a.repl.RecordsLineage() {
+		a.noteHistory(t, false) // a base of commands has no position of its own
+	}
 	j := a.jobOf(t, true)
 	j.done = func() { a.publish(r) }
 	a.start(j)
@@ -255,6 +257,7 @@ func (a *File) published(r *Rewrite, err error) {
 	a.base = r.size
 	h.sizeAfter = a.size()
 	a.worksAgain()
+	a.synced = min(a.synced, a.tail.synced.At-1) // a full synchronization may have moved the offset back
 	a.tellSynced()
 	if !a.always() { // what came while the manifest was written
 		a.flush()

@@ -215,7 +215,9 @@ func (a *File) flushNow() error {
 func (a *File) flushTail(t *tail) {
 	a.await(t)
 	if t != nil && !t.gone && (t != a.tail || a.err == nil) {
-		a.take(t)
+		if a.take(t); t.moved && a.sharesHistory() {
+			a.noteHistory(t, false)
+		}
 		a.start(a.jobOf(t, true))
 		a.await(t)
 	}

@@ -162,6 +162,9 @@ type Config struct {
 	ReplicaLazyFlush             bool
 	ReplicaIgnoreDiskWriteErrors bool
 	PropagationErrorBehavior     PropagationError
+	StartupGate                  StartupGate
+	StartupGateTimeout           int // ms
+	RescueFiles                  int
 	NoLoss                       bool
 	NoLossTimeout                int // ms
 	MinReplicasToWrite           int
@@ -385,6 +388,16 @@ const (
 	PropagationIgnore PropagationError = iota
 	PropagationPanic
 	PropagationPanicOnReplicas
+)
+
+// StartupGate says when a master waits for a sentinel after its start.
+type StartupGate int
+
+// The values of startup-gate.
+const (
+	GateAuto StartupGate = iota // if sentinels have monitored it before
+	GateYes                     // always, even with an empty directory
+	GateNo                      // never
 )
 
 // ShutdownOn is the set of options SHUTDOWN gets for a signal.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/hugepages"
+	"github.com/vedette-ha/vedette/internal/lineage"
 	"github.com/vedette-ha/vedette/internal/rdb"
 	"github.com/vedette-ha/vedette/server/codec"
 	"github.com/vedette-ha/vedette/server/config"
@@ -210,6 +211,8 @@ func (d *decoder) aux(a *rdb.Aux) {
 		d.usedMemory.Store(f.UsedMemory)
 	case rdb.AuxIndex:
 		d.cur.indexes = append(d.cur.indexes, bytes.Clone(a.Value))
+	case lineage.AuxField:
+		f.Trail.Dataset = lineage.Parse(value)
 	case "repl-id":
 		if len(value) == aof.ReplIDLength {
 			f.At.ID = value

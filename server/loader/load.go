@@ -89,6 +89,7 @@ type Facts struct {
 	Version    string        // redis-ver
 	Created    int64         // ctime, Unix s; 0 not said
 	UsedMemory int64         // used-mem, bytes; 0 not said
+	Trail      aof.Trail     // the lineage that a monitored server has recorded in its files
 	At         aof.StreamPos // repl-id, repl-offset and repl-stream-db, or the end of an append-only file
 }
 

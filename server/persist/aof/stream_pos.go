@@ -53,31 +53,37 @@ func (p StreamPos) Append(b []byte, before string, atEnd bool) []byte {
 
 // Read takes the position out of a remark, if it has one.
 func (p *StreamPos) Read(remark []byte) {
-	id, text := p.goesOn, remark
-	if rest, ok := bytes.CutPrefix(text, []byte(historyGoesOn)); ok {
-		text = rest
-	} else if rest, ok := bytes.CutPrefix(text, []byte(historyAtEnd)); ok {
-		id, text = cutWord(rest)
-	} else if rest, ok := bytes.CutPrefix(text, []byte(historyOnWay)); ok {
-		var boot string
-		boot, rest = cutWord(rest)
-		if id, text = cutWord(rest); boot == "" || boot != bootID() {
-			id = ""
+	at, boot, ok := parsePosition(remark)
+	switch {
+	case bytes.HasPrefix(remark, []byte(historyGoesOn)):
+		at.ID = p.goesOn
+	case bytes.HasPrefix(remark, []byte(historyOnWay)):
+		if boot == "" || boot != bootID() {
+			at.ID = ""
 		}
-		p.goesOn = id
-	} else {
-		return
+		p.goesOn = at.ID
 	}
-	words := bytes.Fields(text)
-	if len(id) != ReplIDLength || len(words) != 2 {
-		return
+	if ok && len(at.ID) == ReplIDLength {
+		p.ID, p.Offset, p.DB = at.ID, at.Offset, at.DB
 	}
-	offset, err1 := strconv.ParseInt(string(words[0]), 10, 64)
-	db, err2 := strconv.Atoi(string(words[1]))
-	if err1 != nil || err2 != nil || offset < 0 || db < 0 {
-		return
+}
+
+// parsePosition reads any of the three remarks. The IDs are empty where the remark leaves them out.
+func parsePosition(remark []byte) (at StreamPos, boot string, ok bool) {
+	var text []byte
+	if rest, ok := bytes.CutPrefix(remark, []byte(historyGoesOn)); ok {
+		text = rest
+	} else if rest, ok := bytes.CutPrefix(remark, []byte(historyAtEnd)); ok {
+		at.ID, text = cutWord(rest)
+	} else if rest, ok := bytes.CutPrefix(remark, []byte(historyOnWay)); ok {
+		boot, rest = cutWord(rest)
+		at.ID, text = cutWord(rest)
 	}
-	p.ID, p.Offset, p.DB = id, offset, db
+	offset, db, _ := bytes.Cut(bytes.TrimSpace(text), []byte(" "))
+	var err1, err2 error
+	at.Offset, err1 = strconv.ParseInt(string(offset), 10, 64)
+	at.DB, err2 = strconv.Atoi(string(db))
+	return at, boot, err1 == nil && err2 == nil && at.Offset >= 0 && at.DB >= 0
 }
 
 // Forget is for a command that follows the last remark.

@@ -1,0 +1,133 @@
+package failover
+
+import (
+	"slices"
+
+	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/lineage"
+)
+
+// Lineage is what the Raft log records of a set's data: which history is the valid one, and how much of
+// it each server had. It is immutable.
+//
+// Sentinels of older versions ignore it. No command that they know depends on it, so it is recorded
+// during a rolling upgrade, too.
+type Lineage struct {
+	Chain lineage.Chain `json:"chain"`  // the master's replication ID and its ancestors
+	RunID string        `json:"run_id"` // of the process that is confirmed as master
+	// Provisional is set if that process was chosen while a server that may have newer data was away.
+	Provisional bool `json:"provisional,omitempty"`
+	Positions
+}
+
+// Positions are offsets on the chain of a [Lineage]. Each marks the end of a write.
+type Positions struct {
+	Written int64 `json:"written"` // of the master
+	// Settled is Written one sample earlier. A replica that lacks it is stale; one that lacks only what
+	// follows has ordinary replication lag.
+	Settled  int64      `json:"settled"`
+	Keys     int64      `json:"keys,omitempty"`
+	Empty    bool       `json:"empty,omitempty"`
+	Replicas []Position `json:"replicas,omitempty"`
+}
+
+// Position is how far a replica was when its master last listed it as online.
+type Position struct {
+	Addr  Addr   `json:"addr"`
+	RunID string `json:"run_id,omitempty"`
+	Acked int64  `json:"acked"` // it had at least this
+	Sent  int64  `json:"sent"`  // and may have had this
+}
+
+// maxRecordedBranches is how many failovers and restarts a server may miss and still be recognized.
+const maxRecordedBranches = 32
+
+// at returns the dataset that ends at an offset of the chain.
+func (l *Lineage) at(offset int64) lineage.Dataset {
+	return lineage.Dataset{Chain: l.Chain, Offset: offset, Written: offset, Empty: l.Empty}
+}
+
+func (p *Positions) replica(addr Addr) (Position, bool) {
+	i := slices.IndexFunc(p.Replicas, func(r Position) bool { return r.Addr == addr })
+	if i < 0 {
+		return Position{}, false
+	}
+	return p.Replicas[i], true
+}
+
+// Confirm accepts the dataset of the process at the master's address as the valid one.
+type Confirm struct {
+	Name        string  `json:"name"`
+	Addr        Addr    `json:"addr"`
+	ConfigEpoch uint64  `json:"config_epoch"`
+	Previous    string  `json:"previous,omitempty"` // Lineage.RunID as the proposer knew it
+	Lineage     Lineage `json:"lineage"`
+	Loss        int64   `json:"loss,omitempty"` // as in Attempt
+
+	// These may be set only if all members know the command.
+	Outcome string `json:"outcome,omitempty"` // of the record for the history; empty: none
+	Copy    string `json:"copy,omitempty"`    // no-loss mode: a new in-sync set begins with this copy
+}
+
+func (Confirm) kind() string     { return "confirm" }
+func (b Confirm) master() string { return b.Name }
+
+func (b Confirm) apply(a *Agreed, e Command) Result {
+	m := a.Master(b.Name)
+	switch {
+	case m == nil:
+		return Result{Reason: NoSuchMaster}
+	case m.Addr != b.Addr || m.ConfigEpoch != b.ConfigEpoch,
+		m.Lineage != nil && b.Previous != "" && m.Lineage.RunID != b.Previous:
+		return Result{Reason: Outdated, Text: "the master has changed, try again"}
+	case m.Claim != nil && m.Claim.Step != StepSwitched:
+		return Result{Reason: Claimed, Text: "a failover is running, try again"}
+	case len(b.Lineage.Chain) == 0:
+		return Result{Reason: BadValue, Text: "lineage"}
+	}
+	m.Lineage = &b.Lineage
+	if m.keeps() && IsCopyID(b.Copy) {
+		leader := Copy{Addr: m.Addr, ID: b.Copy}
+		m.Safety = &Safety{Term: m.Safety.Term + 1, Leader: leader, Set: []Copy{leader}, Kept: true, Why: "has data from before the restore"}
+	}
+	if b.Outcome == "" {
+		return Result{}
+	}
+	a.Records++
+	r := Attempt{
+		ID: a.Records, Claimant: e.From, Epoch: m.ConfigEpoch, Old: m.Addr, Target: m.Addr, TargetID: b.Lineage.RunID,
+		Manual: b.Outcome == diagnosis.Restored, Step: StepSwitched, Started: e.At, Switched: e.At,
+		Evidence: Evidence{MasterOffset: unknownBytes}, Loss: b.Loss, ReplID: b.Lineage.Chain.ID(),
+	}
+	r.note(e.At, b.Outcome, e.From, m.Addr.String())
+	a.keep(Record{Name: m.Name, Attempt: r, Ended: e.At, Outcome: b.Outcome})
+	return Result{}
+}
+
+// Progress updates the positions of several sets.
+type Progress struct {
+	Samples []Sample `json:"samples"`
+}
+
+// Sample holds the positions of one set.
+type Sample struct {
+	Name   string `json:"name"`
+	ReplID string `json:"repl_id"` // of the master that reported them
+	Positions
+}
+
+func (Progress) kind() string   { return "progress" }
+func (Progress) master() string { return "" }
+
+func (b Progress) apply(a *Agreed, _ Command) Result {
+	for _, s := range b.Samples {
+		m := a.Master(s.Name)
+		if m == nil || m.Lineage == nil || m.Lineage.Chain.ID() != s.ReplID || s.Written < m.Lineage.Written {
+			continue
+		}
+		next := *m.Lineage
+		next.Positions = s.Positions
+		m.Lineage = &next
+	}
+	return Result{}
+}

@@ -1,0 +1,113 @@
+package failover
+
+import (
+	"slices"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/lineage"
+)
+
+// The Raft leader records how far the master and its replicas are, so that after a full stop the sentinels
+// still know who had the newest data. An idle set of Vedette servers adds nothing to the Raft log.
+
+const (
+	samplePeriod    = 800 * time.Millisecond // a little less than rollPeriod
+	samplePerMaster = 10 * time.Millisecond  // with many masters the period grows, to bound the log's rate
+	progressPeriod  = 200 * time.Millisecond // between two batches of samples
+	// redisNoise is how far the offset of a master that does not report its last write must move to count
+	// as a write: hello messages move it, too.
+	redisNoise = 4 << 10
+)
+
+// sampling holds the samples for the next Progress. One that gets lost is taken again.
+type sampling struct {
+	next []Sample
+	due  time.Time
+}
+
+// sample notes the positions in an INFO of the master, if they differ from the recorded ones.
+func (m *Machine) sample(w *watch, info *Info) {
+	l, d := w.agreed.Lineage, info.dataset()
+	if l == nil || !m.leads() || w.undecided() != nil || info.Role != RoleMaster || d.Chain.ID() != l.Chain.ID() {
+		return
+	}
+	p := Positions{Written: d.Written, Settled: l.Written, Keys: w.master.info.Keys}
+	if info.Written < 0 && p.Keys == l.Keys && p.Written-l.Written < redisNoise {
+		p.Written = l.Written
+	}
+	p.Empty = p.Keys == 0 && info.Written <= 0 // the key count may be older than the last write
+	for _, n := range w.nodes {
+		at, known := l.replica(n.id.Addr)
+		if i := slices.IndexFunc(info.Acks, func(a Ack) bool { return m.same(a.Addr, n.id.Addr) }); i >= 0 {
+			at, known = Position{Addr: n.id.Addr, RunID: n.runID, Acked: min(info.Acks[i].Offset, p.Written), Sent: p.Written}, true
+		}
+		if known && n.isReplica() {
+			p.Replicas = append(p.Replicas, at)
+		}
+	}
+	same := p.Written == l.Written && p.Settled == l.Settled && p.Keys == l.Keys && slices.Equal(p.Replicas, l.Replicas)
+	if same || m.now.Before(w.sampleDue) {
+		return
+	}
+	w.sampleDue = m.now.Add(max(samplePeriod, time.Duration(len(m.watches))*samplePerMaster))
+	m.sampling.next = append(m.sampling.next, Sample{Name: w.name, ReplID: l.Chain.ID(), Positions: p})
+}
+
+// proposeSamples sends the batch off when it is due.
+func (m *Machine) proposeSamples() {
+	if s := &m.sampling; len(s.next) > 0 && !m.now.Before(s.due) {
+		m.do(Propose{Command: m.command(Progress{Samples: s.next})})
+		*s = sampling{due: m.now.Add(progressPeriod)}
+	}
+}
+
+// followProgress takes in committed samples. They change nothing else, not even sentinel.conf.
+func (m *Machine) followProgress(b Progress) {
+	for _, s := range b.Samples {
+		if w, now := m.watch(s.Name), m.state.Master(s.Name); w != nil && now != nil {
+			w.agreed.Lineage = now.Lineage
+		}
+	}
+}
+
+// lineageOf returns the lineage that begins when n is master in an epoch, nil if n reports no history.
+// The positions of the other servers end where the history of n leaves the recorded one.
+func (w *watch) lineageOf(n *node, epoch uint64) *Lineage {
+	d := w.holding(n).Dataset
+	if !d.Known() {
+		return nil
+	}
+	next := &Lineage{Chain: slices.Clone(d.Chain.Newest(maxRecordedBranches)), RunID: n.info.RunID,
+		Positions: Positions{Written: d.Written, Keys: n.info.Keys, Empty: d.Empty}}
+	next.Chain[0].Epoch = epoch
+	old := w.agreed.Lineage
+	if old == nil {
+		return next
+	}
+	shared, related := lineage.Shared(d, old.at(d.Written))
+	if !related {
+		return next
+	}
+	next.Settled = min(old.Settled, shared)
+	for _, other := range w.nodes {
+		if at, known := w.position(other); known && other != n {
+			if at.Acked = min(at.Acked, shared); at.Sent >= min(old.Written, shared) {
+				at.Sent = d.Written // it was up to date
+			}
+			next.Replicas = append(next.Replicas, at)
+		}
+	}
+	return next
+}
+
+// position returns what the Raft log records of n.
+func (w *watch) position(n *node) (at Position, known bool) {
+	l := w.agreed.Lineage
+	switch {
+	case l == nil:
+		return at, false
+	case n == w.master:
+		return Position{Addr: n.id.Addr, RunID: l.RunID, Acked: l.Written, Sent: l.Written}, true
+	}
+	return l.replica(n.id.Addr)
+}

@@ -1,0 +1,32 @@
+package lineage
+
+// Guard is vedette_guard in INFO replication: how a data server protects its dataset. It is empty
+// for servers that have no guard.
+type Guard string
+
+// The states of the guard.
+const (
+	GuardOff         Guard = "off"         // no sentinel has monitored the server
+	GuardOn          Guard = "on"          // a replica, or a master whose role is confirmed
+	GuardWaiting     Guard = "waiting"     // a master that accepts no writes until it is confirmed
+	GuardUnconfirmed Guard = "unconfirmed" // a master that serves because no sentinel reached it in time
+	GuardRefusing    Guard = "refusing"    // a replica that keeps its data, which its master lacks
+)
+
+// Stop is vedette_last_stop in INFO replication: how the previous process ended, and what became of
+// its data. It is empty for servers that do not report it.
+type Stop string
+
+// The ways in which the previous process may have ended.
+const (
+	StopUnknown  Stop = "unknown"  // it crashed, or the directory is new
+	StopClean    Stop = "clean"    // gracefully, and all its data were loaded
+	StopUnsaved  Stop = "unsaved"  // gracefully, but without saving all its data
+	StopReplaced Stop = "replaced" // gracefully, and its files were replaced afterwards
+)
+
+// Messages that a data server publishes on the sentinels' hello channel.
+const (
+	NoteHandover = "handover" // a master asks to be replaced before it stops; INFO confirms it
+	NoteStopped  = "stopped " // followed by the run ID of a process that is ending gracefully
+)

@@ -1,0 +1,59 @@
+package server
+
+import (
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/server/loop"
+)
+
+// gate is the loop's part of the startup gate, which package replication opens and closes. Writes wait
+// at first, since a confirmation usually takes milliseconds. After that they get an error.
+type gate struct {
+	grace   time.Duration // see Options.StartupGrace
+	refuses bool
+	timer   *loop.Timer // sets refuses
+}
+
+// DefaultStartupGrace is the [Options.StartupGrace] of the vedette command: twice the interval at which
+// sentinels dial a server that is down.
+const DefaultStartupGrace = 200 * time.Millisecond
+
+// gatePatience is how long writes wait for the gate to open before they are refused.
+const gatePatience = time.Second
+
+// errGated has the prefix that clients expect of a server that has just restarted, and retry.
+var errGated = resp.NewError("LOADING This master has restarted and waits for a sentinel to confirm its role")
+
+// closeGateAtStart is called when the dataset is loaded.
+func (s *Server) closeGateAtStart() {
+	wait := s.gate.grace
+	if s.repl.Monitored() {
+		wait = s.repl.Config().GateTimeout
+	}
+	if wait == 0 || !s.cfg.ReplicaOf.IsZero() {
+		return
+	}
+	if s.repl.Monitored() {
+		s.log.Info().Msg("Sentinels monitor this server: writes wait until one of them confirms the master role")
+	}
+	s.repl.CloseGate(s.loop.Started.Add(s.loop.Mono() + wait))
+	s.loop.After(wait, s.replicationTick)
+	s.actReplication()
+}
+
+// gateChanged pauses or resumes writes, and expiry and eviction with them.
+func (s *Server) gateChanged() {
+	s.loop.Cancel(s.gate.timer)
+	s.gate.refuses, s.gate.timer = false, nil
+	if !s.repl.Gated() {
+		s.unpause(&s.paused.gate)
+		return
+	}
+	s.setPause(&s.paused.gate, port.Pause{Kind: port.PauseWrite, Until: s.loop.TurnWall + failoverPauseMs})
+	s.gate.timer = s.loop.After(gatePatience, func() {
+		s.gate.refuses, s.gate.timer = true, nil
+		s.endPauses() // the commands that wait get the error
+	})
+}
