@@ -78,7 +78,7 @@ func (b Confirm) apply(a *Agreed, e Command) Result {
 	case m == nil:
 		return Result{Reason: NoSuchMaster}
 	case m.Addr != b.Addr || m.ConfigEpoch != b.ConfigEpoch,
-		m.Lineage != nil && b.Previous != "" && m.Lineage.RunID != b.Previous:
+		m.Lineage != nil && m.Lineage.RunID != b.Previous:
 		return Result{Reason: Outdated, Text: "the master has changed, try again"}
 	case m.Claim != nil && m.Claim.Step != StepSwitched:
 		return Result{Reason: Claimed, Text: "a failover is running, try again"}

@@ -66,7 +66,7 @@ func (a *Agreed) mergeMaster(in Master) {
 	if m == nil {
 		a.addMaster(Master{
 			Name: in.Name, Addr: in.Addr, ConfigEpoch: in.ConfigEpoch, Settings: in.Settings.withoutNoLoss().Clone(),
-			First: in.First, FirstQuorum: in.FirstQuorum,
+			First: in.First, FirstQuorum: in.FirstQuorum, Lineage: in.Lineage,
 		})
 		m = a.Master(in.Name)
 	}

@@ -143,7 +143,6 @@ func (m *Machine) changed(c Command, r Result) {
 	case Confirm:
 		m.align(b.Name, c)
 		m.followConfirm(m.watch(b.Name), b)
-		return // not in sentinel.conf
 	case NewEpoch:
 	default:
 		m.align(c.Master(), c)

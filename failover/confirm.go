@@ -17,6 +17,8 @@ import (
 const (
 	confirmPoll = 25 * time.Millisecond // between INFOs to a master that is loading after a restart
 	confirmWait = time.Second           // for a replica that is connected, but slow to report its offset
+	// introductionWait is how long sentinels that do not know the set yet let replicas find a gated master.
+	introductionWait = 2 * time.Second
 	// loadingGrace is how long a master may load next to a complete replica. A short load costs less than
 	// a failover.
 	loadingGrace = time.Second
@@ -48,14 +50,19 @@ func (m *Machine) stale(w *watch) bool {
 // comparing reports whether a replica is about to say what it has after the master's restart.
 func (m *Machine) comparing(w *watch) bool {
 	since := w.master.metAt
-	limit := since.Add(confirmWait)
-	if !m.now.Before(limit) || w.final(w.master) {
-		return false
+	if due := since.Add(introductionWait); w.agreed.Lineage == nil && w.master.info.Guard == lineage.GuardWaiting && m.now.Before(due) {
+		w.wake(due)
+		return true
 	}
-	w.wake(limit)
-	return slices.ContainsFunc(w.nodes, func(n *node) bool {
+	return !w.final(w.master) && slices.ContainsFunc(w.nodes, func(n *node) bool {
+		limit := later(since, n.newsAt).Add(confirmWait)
 		dialling := !n.up && n.fault == FaultLost
-		return n.isReplica() && !n.sdown.down && (dialling || n.up && (!n.heard() || n.infoAsked.Before(since)))
+		expected := n.isReplica() && !n.sdown.down && m.now.Before(limit) &&
+			(dialling || n.up && (!n.heard() || n.infoAsked.Before(since)))
+		if expected {
+			w.wake(limit)
+		}
+		return expected
 	})
 }
 
@@ -89,15 +96,18 @@ func (m *Machine) confirm(w *watch) {
 }
 
 // describesMaster reports whether the last INFO of the master is of the process that is there now, with
-// its data loaded and in its role.
+// its data loaded and in its role. In no-loss mode the role comes with the term, after the confirmation.
 func (m *Machine) describesMaster(w *watch) bool {
 	n := w.master
 	return n.heard() && m.speaks(w, n) && !n.infoAsked.Before(w.changedAt) && !n.info.Loading &&
-		n.info.Role == RoleMaster && n.info.dataset().Known()
+		(n.info.Role == RoleMaster || w.agreed.led() && m.unconfirmed(w)) && n.info.dataset().Known()
 }
 
 // mayConfirm reports whether it is this sentinel's turn. It is the leader's, unless that may be too old.
 func (m *Machine) mayConfirm(w *watch) bool {
+	if m.state != m.log {
+		return false // after a start it has only a saved copy, until the Raft log is replayed
+	}
 	return m.leads() || m.quorum.PreLineage && m.now.Sub(later(w.master.metAt, w.changedAt)) >= confirmWait
 }
 

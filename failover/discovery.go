@@ -283,7 +283,8 @@ func (m *Machine) proposeReplicas(w *watch) {
 // asked and, if it is a master, adopted. That is safe only as long as no failover of this master was
 // ever decided or tried: one that was given up may have promoted its target.
 func (m *Machine) redirect(w *watch, n *node) {
-	if w.agreed.Shard != nil || w.agreed.ConfigEpoch > 0 || w.agreed.Decided || w.agreed.Failed > 0 || w.claim() != nil {
+	if w.agreed.Shard != nil || w.agreed.ConfigEpoch > 0 || w.agreed.Decided || w.agreed.Failed > 0 || w.claim() != nil ||
+		m.restartedAsReplica(w) {
 		return
 	}
 	if n == w.master && n.info.Role == RoleSlave && !n.info.MasterAddr.IsZero() {

@@ -55,7 +55,7 @@ func (m *Machine) guardWord(w *watch, n *node) string {
 			return head
 		}
 	case n != w.master:
-		if waiting && m.identify(w, n) != identityStranger {
+		if waiting && m.identify(w, n) == identityOurs {
 			return guardHold
 		}
 	case !m.unconfirmed(w):

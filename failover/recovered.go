@@ -14,8 +14,8 @@ func (m *Machine) recovered(w *watch, n *node) bool {
 // copyRivals is rivals in no-loss mode.
 //
 // A leader that still runs may count an acknowledgement that n sent before its restart. So what another
-// member reports is final only if it can follow no leader: it is fenced, or the leader of its term has
-// stopped leading.
+// member reports is final only if it is that leader, or can follow none: it is fenced, or the leader of
+// its term has stopped leading.
 func (m *Machine) copyRivals(w *watch, n *node) []rival {
 	s := w.agreed.Safety
 	if !m.recovered(w, n) || w.final(n) && s.Leader.ID == n.info.NoLoss.Copy {
@@ -43,10 +43,10 @@ func (m *Machine) copyRivals(w *watch, n *node) []rival {
 			}
 		case ahead:
 			newer = append(newer, rival{node: other, known: true})
-		case is.Fenced || deposed && is.Term >= s.Term:
+		case is.Fenced || is.Leads || deposed && is.Term >= s.Term || m.leaderless(w):
 			compared, verified = compared+1, verified || !m.recovered(w, other)
 		default:
-			open = append(open, rival{node: other})
+			open = append(open, rival{node: other, known: !m.recovered(w, other)}) // that one needs no verification
 		}
 	}
 	if verified || compared >= w.settings().Copies() {
@@ -58,6 +58,11 @@ func (m *Machine) copyRivals(w *watch, n *node) []rival {
 		}
 	}
 	return append(newer, open...)
+}
+
+// leaderless reports whether every server has said that it does not lead.
+func (m *Machine) leaderless(w *watch) bool {
+	return !slices.ContainsFunc(w.nodes, func(n *node) bool { return !m.reporting(w, n) || n.info.NoLoss.Leads })
 }
 
 // serverOf returns the server that holds a copy, else the one at its recorded address, else nil.

@@ -82,7 +82,7 @@ func (m *Machine) dataDue(w *watch, patience time.Duration, except *node) (until
 // for good and a replica has data that it lacks.
 func (m *Machine) passedOver(w *watch) bool {
 	due, leftRole := m.leftRole(w)
-	if !leftRole || !m.replicaIsNewer(w) {
+	if !leftRole || m.unconfirmed(w) || !m.replicaIsNewer(w) {
 		return false
 	}
 	if m.now.Before(due) {
@@ -96,22 +96,15 @@ func (m *Machine) passedOver(w *watch) bool {
 // data. Like repair, which calls it, it runs on the Raft leader only.
 func (m *Machine) reinstate(w *watch) {
 	n := w.master
-	if n.repairSeq != 0 || w.claim() != nil || !m.lost(w, n) || m.lacks(w, n) || m.replicaIsNewer(w) ||
-		m.unconfirmed(w) && (m.comparing(w) || len(m.awaited(w, n)) > 0) {
+	if n.repairSeq != 0 || w.claim() != nil || m.lacks(w, n) {
 		return
 	}
-	due, leftRole := m.leftRole(w)
-	if !leftRole { // an operator may have made it follow another server: wait longer, and only if no replica can replace it
-		if !n.sdown.down || m.nextMaster(w) != nil {
-			return
-		}
-		due = n.followsAt.Add(w.settings().FailoverTimeout)
+	due, ok := m.reinstateDue(w)
+	if !ok {
+		return
 	}
 	if due = later(due, n.repairDue); m.now.Before(due) {
 		w.wake(due)
-		return
-	}
-	if n.info.Keys == 0 && m.expectsData(w, roleGrace, n) {
 		return
 	}
 	n.repairDue = m.now.Add(repairRetry)
@@ -119,6 +112,32 @@ func (m *Machine) reinstate(w *watch) {
 	n.repairEvent = "+restore-master"
 	n.repairSeq = m.send(n, PurposeRepair, true, m.obey(w, n, Addr{})...)
 	m.askInfo(w, n)
+}
+
+// restartedAsReplica reports whether the master came back as a replica within its own set, as it does with a
+// configuration from before a failover.
+func (m *Machine) restartedAsReplica(w *watch) bool {
+	return m.unconfirmed(w) && w.master.info.Role == RoleSlave && m.followsOurs(w, w.master)
+}
+
+// reinstateDue returns when the master gets its role back, and false if it does not.
+func (m *Machine) reinstateDue(w *watch) (due time.Time, ok bool) {
+	n := w.master
+	switch {
+	case w.agreed.led() && m.recovered(w, n): // it needs a new term: see safeguard
+		return due, false
+	case m.unconfirmed(w) && !m.restores(w) && (m.comparing(w) || len(m.awaited(w, n)) > 0):
+		return due, false
+	case m.restartedAsReplica(w):
+		return due, m.reporting(w, n)
+	case !m.lost(w, n) || m.replicaIsNewer(w) || n.info.Keys == 0 && m.expectsData(w, roleGrace, n):
+		return due, false
+	}
+	if due, leftRole := m.leftRole(w); leftRole {
+		return due, true
+	}
+	// An operator may have made it follow another server: wait longer, and only if no replica can replace it.
+	return n.followsAt.Add(w.settings().FailoverTimeout), n.sdown.down && m.nextMaster(w) == nil
 }
 
 // wanted returns the wishes for an automatic failover of w. If no replica is fit, and no missing server

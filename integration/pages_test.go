@@ -367,7 +367,8 @@ func TestMigrationPage(t *testing.T) {
 	if out, want := m.run(blocks[1]), "127.0.1.1\n"+strconv.Itoa(master.Port); !strings.Contains(out, want) {
 		t.Errorf("our sentinel names %s, want %s", out, want)
 	}
-	m.run(codeOf(t, "migrate.md", "Data servers", "")[0] + "redis-cli -p 6380 role | grep -x master\n")
+	m.run(codeOf(t, "migrate.md", "Data servers", "")[0] + "redis-cli -p 6380 role | grep -x master\n" +
+		"redis-cli -p 6380 shutdown\n") // SIGTERM would hand the role back
 	if log := m.units["vedette-sentinel"].out.String(); strings.Contains(log, `"level":"error"`) {
 		t.Errorf("a sentinel that is alone as it should be complains: %s", log)
 	}

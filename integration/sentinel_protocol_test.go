@@ -207,6 +207,9 @@ func (s *sentinelTwins) line(where, line string) {
 	switch mode {
 	case "%":
 		x, y = s.masked(0, a), s.masked(1, b)
+		if strings.Contains(y, "$runid\n$\n") { // Redis counts a connection to a closed port as up until it fails
+			y = strings.Replace(y, "$runid\n$\n$flags\n$master\n", "$runid\n$\n$flags\n$master,disconnected\n", 1)
+		}
 	case "~":
 		x, y = a.sorted(), b.sorted()
 	case "?":

@@ -24,6 +24,9 @@ const everything replication.Offset = math.MaxInt64
 
 // holds reports whether the output of c has to wait.
 func (s *Server) holds(c *session) bool {
+	if s.noLoss.leads && !c.touched {
+		return false // it would queue behind replies that wait for a dead replica, and sentinels must get through
+	}
 	return s.aof.Holds(c.written) && c.isClient() || s.noLoss.leads && s.noLoss.holds(c)
 }
 
