@@ -154,6 +154,12 @@ func own() map[string][]string {
 		"sentinel/parse":    {"failover", "internal/info", "internal/lineage"},
 		"sentinel/journal":  {"failover"},
 
+		// make chaos.
+		"integration/internal/chaos":          {"integration/internal/chaos/", "internal/child", "internal/client", "internal/info", "internal/resp"},
+		"integration/internal/chaos/judge":    {},
+		"integration/internal/chaos/sandbox":  {},
+		"integration/internal/chaos/schedule": {},
+
 		// What operators use.
 		"internal/tools/admin":       {"internal/client", "internal/diagnosis", "internal/info", "internal/resp", "internal/secure", "internal/bit"},
 		"internal/tools/audit":       {"internal/acl", "internal/port", "internal/tools/admin", "internal/diagnosis", "internal/client", "internal/conf", "internal/info", "internal/passwords", "internal/resp", "internal/bit"},

@@ -1,0 +1,56 @@
+package schedule
+
+import (
+	"reflect"
+	"testing"
+	"time"
+)
+
+func TestSeedDeterminesPlan(t *testing.T) {
+	rounds := func(seed uint64) []Round { return Draw(seed, Default, Filter{}).Rounds }
+	if first := rounds(1); !reflect.DeepEqual(first, rounds(1)) || reflect.DeepEqual(first, rounds(4)) {
+		t.Error("want equal plans for equal seeds only")
+	}
+}
+
+func TestRoundsOverlapWithinBudget(t *testing.T) {
+	for seed := range uint64(300) {
+		for _, r := range Draw(seed, NoLoss, Filter{}).Rounds {
+			var end time.Duration
+			disks := map[string]int{}
+			for _, f := range r.Faults {
+				if f.At > end {
+					t.Errorf("seed %d: %v overlaps no earlier fault", seed, f)
+				}
+				end = max(end, f.End())
+				if f.Kind == Wipe || f.Kind == Rollback {
+					disks[f.Targets[0].class()]++
+				}
+			}
+			if len(r.Faults) < 2 || len(r.Faults) > 5 || disks["server"] > 1 || disks["sentinel"] > 1 {
+				t.Errorf("seed %d: %v", seed, r.Faults)
+			}
+		}
+	}
+}
+
+func TestFilter(t *testing.T) {
+	all := 2 * len(Kinds())
+	for list, want := range map[string]int{
+		"": all, "-move,-sentinel:wipe": all - 3, "kill,server:pause": 3, "sentinel:wipe": 1,
+		"kil": 0, "client:kill": 0, "kill,-kill": 0,
+	} {
+		filter, err := ParseFilter(list)
+		drawn := map[string]bool{}
+		for seed := uint64(0); err == nil && seed < 50; seed++ {
+			for _, r := range Draw(seed, Default, filter).Rounds {
+				for _, f := range r.Faults {
+					drawn[f.Targets[0].class()+":"+string(f.Kind)] = true
+				}
+			}
+		}
+		if len(drawn) != want {
+			t.Errorf("%q: drew %v (error %v), want %d kinds", list, drawn, err, want)
+		}
+	}
+}

@@ -1,0 +1,134 @@
+package schedule
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// The size of a world.
+const (
+	Servers   = 3
+	Sentinels = 3
+	Nodes     = Servers + Sentinels
+)
+
+// A Target names a process: first the servers, by their role at the start of the round, then the sentinels.
+type Target int
+
+// Master is the server that is master at the start of the round.
+const Master Target = 0
+
+// IsServer distinguishes data servers from sentinels.
+func (t Target) IsServer() bool { return t < Servers }
+
+func (t Target) class() string {
+	if t.IsServer() {
+		return "server"
+	}
+	return "sentinel"
+}
+
+func (t Target) String() string {
+	switch {
+	case t == Master:
+		return "master"
+	case t.IsServer():
+		return fmt.Sprint("replica", int(t))
+	}
+	return fmt.Sprint("sentinel", int(t-Servers))
+}
+
+// Kind is a kind of fault.
+type Kind string
+
+// The kinds of faults. All but Pause, Partition, OneWay and SlowFsync stop their targets for Fault.For.
+const (
+	Kill      Kind = "kill"
+	Term      Kind = "term"
+	Restart   Kind = "restart" // shorter than down-after-milliseconds
+	Pause     Kind = "pause"   // SIGSTOP
+	Partition Kind = "partition"
+	OneWay    Kind = "one-way" // drops packets from Targets to Peers
+	SlowFsync Kind = "slow-fsync"
+	Wipe      Kind = "wipe"
+	Rollback  Kind = "rollback"
+	Move      Kind = "move" // to a new address
+	Swap      Kind = "swap" // two processes exchange addresses
+	FullStop  Kind = "full-stop"
+)
+
+// Kinds lists all kinds.
+func Kinds() []Kind {
+	return []Kind{Kill, Term, Restart, Pause, Partition, OneWay, SlowFsync, Wipe, Rollback, Move, Swap, FullStop}
+}
+
+// A Fault begins At after the first fault of its round and heals by itself.
+type Fault struct {
+	Kind    Kind
+	At, For time.Duration
+	Targets []Target // in start order
+	Peers   []Target // the other side of a partition
+
+	Graceful       bool          // stop with SIGTERM instead of SIGKILL
+	OriginalConfig bool          // discard the rewritten configuration file
+	Stagger        time.Duration // between the starts of two targets
+	FsyncDelay     time.Duration
+	CopyAge        time.Duration // Rollback: how long the process runs after the copy
+	CleanCopy      bool          // Rollback: copy after a graceful stop instead of while running
+}
+
+// End is when the fault heals if processes stop without delay.
+func (f Fault) End() time.Duration {
+	return f.At + f.CopyAge + f.For + f.Stagger*time.Duration(len(f.Targets)-1)
+}
+
+func (f Fault) String() string {
+	text := fmt.Sprint(f.Kind, " ", f.Targets)
+	add := func(applies bool, words ...any) {
+		if applies {
+			text += fmt.Sprint(words...)
+		}
+	}
+	add(f.Peers != nil, " | ", f.Peers)
+	add(true, " for ", f.For)
+	add(f.Graceful, ", graceful")
+	add(f.OriginalConfig, ", original configuration")
+	add(f.Stagger > 0, ", one start every ", f.Stagger)
+	add(f.FsyncDelay > 0, ", delay ", f.FsyncDelay)
+	add(f.CopyAge > 0, ", copy aged ", f.CopyAge)
+	add(f.CleanCopy, ", copied after a clean stop")
+	return text
+}
+
+// A Filter restricts the faults that are drawn. The zero value allows all.
+type Filter struct{ include, exclude []string }
+
+// ParseFilter parses a comma-separated list such as "kill,server:wipe" or "-move,-sentinel:rollback".
+// A leading minus excludes. The class of a fault is that of its first target.
+func ParseFilter(list string) (Filter, error) {
+	var f Filter
+	for word := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' }) {
+		name, excluded := strings.CutPrefix(word, "-")
+		if !slices.ContainsFunc(Kinds(), func(k Kind) bool {
+			return name == string(k) || name == "server:"+string(k) || name == "sentinel:"+string(k)
+		}) {
+			return f, fmt.Errorf("unknown fault kind %q: choose from %v", word, Kinds())
+		}
+		if excluded {
+			f.exclude = append(f.exclude, name)
+		} else {
+			f.include = append(f.include, name)
+		}
+	}
+	if !slices.ContainsFunc(Kinds(), func(k Kind) bool { return f.allows(k, Master) || f.allows(k, Servers) }) {
+		return f, fmt.Errorf("%q excludes every fault kind", list)
+	}
+	return f, nil
+}
+
+func (f Filter) allows(k Kind, t Target) bool {
+	matches := func(name string) bool { return name == string(k) || name == t.class()+":"+string(k) }
+	return (f.include == nil || slices.ContainsFunc(f.include, matches)) && !slices.ContainsFunc(f.exclude, matches)
+}
