@@ -1,0 +1,114 @@
+package judge
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// The names of violations.
+const (
+	LostWrite      = "lost-write"
+	AvoidableLoss  = "avoidable-loss"
+	UnreportedLoss = "unreported-loss"
+	FalseHealthy   = "false-healthy"
+	NoRecovery     = "no-recovery"
+)
+
+const (
+	// RecoveryLimit is the time from healing to complete recovery.
+	RecoveryLimit = 30 * time.Second
+	// TimeFormat is the layout of times in reports.
+	TimeFormat = "15:04:05.000"
+
+	// A failover may be about to begin when status says HEALTHY, and a replication link may
+	// still be in TCP's retransmission backoff.
+	healthyWriteLimit    = 5 * time.Second
+	healthyConvergeLimit = 15 * time.Second
+)
+
+// A Violation is a broken invariant.
+type Violation struct{ Name, Detail string }
+
+// Check returns the violations of the round, at most one for each invariant.
+func (r *Round) Check() []Violation {
+	return slices.DeleteFunc([]Violation{
+		{LostWrite, r.lostWrite()},
+		{AvoidableLoss, r.avoidableLoss()},
+		{UnreportedLoss, r.unreportedLoss()},
+		{FalseHealthy, r.falseHealthy()},
+		{NoRecovery, r.noRecovery()},
+	}, func(v Violation) bool { return v.Detail == "" })
+}
+
+// Lost returns the acknowledged writes that the recovered set lacks.
+func (r *Round) Lost() (lost []Write) {
+	for _, w := range r.Writes {
+		if r.Final != nil && !r.Final.Has(w.Key) {
+			lost = append(lost, w)
+		}
+	}
+	return lost
+}
+
+// LossReported reports whether a record that was made or updated in this round admits a loss.
+func (r *Round) LossReported() bool {
+	return slices.ContainsFunc(r.HistoryAfter, func(rec Record) bool {
+		return rec.Switched != 0 && (rec.LostBytes > 0 || rec.LostBytes == -1) && !slices.Contains(r.HistoryBefore, rec)
+	})
+}
+
+func describe(lost []Write) string {
+	w := lost[0]
+	return fmt.Sprintf("%d acknowledged writes lost, first key %d (sent to %s at %s)", len(lost), w.Key, w.Server, w.Sent.Format(TimeFormat))
+}
+
+func (r *Round) lostWrite() string {
+	if lost := r.Lost(); r.NoLoss && len(lost) > 0 {
+		return describe(lost)
+	}
+	return ""
+}
+
+func (r *Round) avoidableLoss() string {
+	lost := slices.DeleteFunc(r.Lost(), func(w Write) bool { return r.NoLoss || r.protection(w) == "" })
+	if len(lost) == 0 {
+		return ""
+	}
+	return describe(lost) + ": " + r.protection(lost[0])
+}
+
+func (r *Round) unreportedLoss() string {
+	if lost := r.Lost(); len(lost) > 0 && !r.LossReported() {
+		return describe(lost) + ": no new or updated record in SENTINEL HISTORY reports a loss"
+	}
+	return ""
+}
+
+func (r *Round) falseHealthy() string {
+	for i, p := range r.Probes {
+		switch at := p.At.Format(TimeFormat); {
+		case !p.Healthy:
+		case failsUntil(r.Probes[i:], p.At.Add(healthyWriteLimit), func(q Probe) bool { return q.Writable }):
+			return fmt.Sprintf("HEALTHY at %s, but no new client could write for %v", at, healthyWriteLimit)
+		case failsUntil(r.Probes[i:], p.At.Add(healthyConvergeLimit), func(q Probe) bool { return q.Converged }):
+			return fmt.Sprintf("HEALTHY at %s, but the digests differed for %v", at, healthyConvergeLimit)
+		}
+	}
+	return ""
+}
+
+// failsUntil reports whether all probes failed, up to and including one after the deadline.
+func failsUntil(probes []Probe, deadline time.Time, ok func(Probe) bool) bool {
+	i := slices.IndexFunc(probes, func(p Probe) bool { return ok(p) || p.At.After(deadline) })
+	return i >= 0 && !ok(probes[i])
+}
+
+func (r *Round) noRecovery() string {
+	for _, p := range r.Probes {
+		if p.Pending != "" && p.At.Sub(r.Healed) > RecoveryLimit {
+			return fmt.Sprintf("%v after healing: %s", RecoveryLimit, p.Pending)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,85 @@
+// Package judge checks the invariants of a chaos run against what clients and observers recorded.
+// It is pure: it reads no clock and does no I/O. docs/testing.md states the invariants.
+package judge
+
+import "time"
+
+// Round is the evidence of one round. Processes are identified by name, not by address.
+type Round struct {
+	NoLoss          bool
+	FailoverTimeout time.Duration
+
+	Writes   []Write             // acknowledged in this round, or inherited from earlier ones
+	Samples  map[string][]Sample // by server, oldest first
+	Views    map[string][]View   // by sentinel, oldest first
+	Outages  []Outage
+	Restarts []Restart
+
+	FirstFault, Healed time.Time
+	Probes             []Probe // after healing, oldest first
+	Final              *Set    // the master's keys after recovery; nil without recovery
+
+	HistoryBefore, HistoryAfter []Record
+}
+
+// A Write is an acknowledged SET of a unique key.
+type Write struct {
+	Key           int
+	Sent          time.Time
+	Server, RunID string // the process that acknowledged it
+	Inherited     bool   // all servers held it when the round began
+}
+
+// A Sample lists the keys that a server held at some instant between Asked and At.
+type Sample struct {
+	Asked, At time.Time
+	Keys      Set
+}
+
+// A View is a sentinel's opinion. RunID is that of its master, or empty if the sentinel did not
+// reply, considers the master down or knows of a failover.
+type View struct {
+	At    time.Time
+	RunID string
+}
+
+// An Outage is a period in which some sentinel may have been unable to reach Node.
+type Outage struct {
+	Node     string
+	From, To time.Time
+}
+
+// A Restart is the end of a server's process.
+type Restart struct {
+	Server  string
+	At      time.Time
+	Durable time.Time // what the server held by this time is certainly on its disk
+	// Replaced means that the next process has another disk or address.
+	Replaced bool
+}
+
+// A Probe is one inspection of the healed set. The fields were measured in this order.
+type Probe struct {
+	At        time.Time
+	Healthy   bool   // vedette status said HEALTHY
+	Writable  bool   // a new client wrote
+	Converged bool   // all servers have the same digest
+	Pending   string // why recovery is incomplete; empty if it is complete
+}
+
+// A Record is an entry of SENTINEL HISTORY.
+type Record struct{ ID, Started, Switched, Repeats, LostBytes int64 }
+
+// Set is a set of small non-negative integers. The zero value is empty.
+type Set struct{ words []uint64 }
+
+// Add inserts key.
+func (s *Set) Add(key int) {
+	for len(s.words) <= key/64 {
+		s.words = append(s.words, 0)
+	}
+	s.words[key/64] |= 1 << (key % 64)
+}
+
+// Has reports whether key is in the set.
+func (s *Set) Has(key int) bool { return key/64 < len(s.words) && s.words[key/64]&(1<<(key%64)) != 0 }
