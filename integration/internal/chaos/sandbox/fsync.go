@@ -1,0 +1,94 @@
+//go:build linux
+
+package sandbox
+
+import (
+	"fmt"
+	"os"
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// notification and response are struct seccomp_notif and seccomp_notif_resp of seccomp_unotify(2).
+type (
+	notification struct {
+		id uint64
+		_  [72]byte
+	}
+	response struct {
+		id uint64
+		_  [16]byte // zero: the system call returns 0
+	}
+)
+
+// AddFsyncDelay changes the duration of each fsync on the host by d, which may be negative.
+func (h *Host) AddFsyncDelay(d time.Duration) { h.fsyncDelay.Add(int64(d)) }
+
+// FsyncError says why AddFsyncDelay has no effect, or is nil if it works.
+func (h *Host) FsyncError() error { return h.fsyncErr }
+
+// interceptFsync routes fsync and fdatasync of the calling thread and its future children to the
+// returned listener.
+func interceptFsync() (*os.File, error) {
+	const jumpIfEqual = unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K
+	filter := []unix.SockFilter{
+		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS}, // the system call number
+		{Code: jumpIfEqual, K: unix.SYS_FSYNC, Jt: 2},
+		{Code: jumpIfEqual, K: unix.SYS_FDATASYNC, Jt: 1},
+		{Code: unix.BPF_RET, K: unix.SECCOMP_RET_ALLOW},
+		{Code: unix.BPF_RET, K: unix.SECCOMP_RET_USER_NOTIF},
+	}
+	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
+	fd, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER,
+		unix.SECCOMP_FILTER_FLAG_NEW_LISTENER|unix.SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV, uintptr(unsafe.Pointer(&program)))
+	if errno != 0 {
+		return nil, fmt.Errorf("seccomp user notification (Linux 5.19 or later): %w", errno)
+	}
+	_ = unix.SetNonblock(int(fd), true) // cannot fail on a valid descriptor
+	return os.NewFile(fd, "seccomp"), nil
+}
+
+// serveFsyncs completes each intercepted call after the current delay, until the host is closed.
+// It skips the real fsync: the page cache survives every simulated fault, and hosts must not slow
+// each other down through the disk that they share.
+func (h *Host) serveFsyncs() {
+	listener, err := h.fsyncs.SyscallConn()
+	if err != nil {
+		return
+	}
+	_ = listener.Read(func(fd uintptr) bool {
+		for readable(fd) {
+			var n notification
+			if ioctl(fd, unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(&n)) != 0 {
+				continue // the caller was interrupted or killed
+			}
+			time.AfterFunc(time.Duration(h.fsyncDelay.Load()), func() {
+				_ = listener.Control(func(fd uintptr) {
+					_ = ioctl(fd, unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&response{id: n.id})) // likewise
+				})
+			})
+		}
+		return false
+	})
+}
+
+// readable is needed because SECCOMP_IOCTL_NOTIF_RECV ignores O_NONBLOCK.
+func readable(fd uintptr) bool {
+	for {
+		fds := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
+		// The listener reports POLLERR if a signal interrupts the wait for its lock.
+		if _, err := unix.Poll(fds, 0); err != unix.EINTR && fds[0].Revents != unix.POLLERR {
+			return fds[0].Revents&unix.POLLIN != 0
+		}
+	}
+}
+
+func ioctl(fd, request uintptr, arg unsafe.Pointer) unix.Errno {
+	for {
+		if _, _, errno := unix.Syscall(unix.SYS_IOCTL, fd, request, uintptr(arg)); errno != unix.EINTR {
+			return errno
+		}
+	}
+}

@@ -1,0 +1,93 @@
+//go:build linux
+
+package sandbox
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"sync/atomic"
+)
+
+// A Network is a set of hosts on one bridge. It is safe for concurrent use.
+type Network struct {
+	Hub   *Host // holds the bridge; reaches all hosts regardless of partitions
+	Hosts []*Host
+
+	lastIP, lastTable atomic.Int32
+}
+
+// A Link is one direction between two hosts, given as indexes into Network.Hosts.
+type Link struct{ From, To int }
+
+// New creates a network. Its hosts have no address until [Network.SetIP].
+func New(hosts int) (*Network, error) {
+	for _, program := range []string{"ip", "nft"} {
+		if _, err := exec.LookPath(program); err != nil {
+			return nil, fmt.Errorf("root and the packages iproute2 and nftables are required: %w", err)
+		}
+	}
+	hub, err := newHost()
+	if err != nil {
+		return nil, err
+	}
+	n := &Network{Hub: hub}
+	lines := []string{"link set lo up", "link add br0 address 02:00:00:00:00:01 type bridge", "addr add 10.77.0.254/24 dev br0", "link set br0 up"}
+	for i := range hosts {
+		h, err := newHost()
+		if err != nil {
+			n.Close()
+			return nil, err
+		}
+		n.Hosts = append(n.Hosts, h)
+		lines = append(lines,
+			fmt.Sprintf("link add p%d type veth peer name eth0 netns /proc/%d/fd/%d", i, os.Getpid(), h.namespace.Fd()),
+			fmt.Sprintf("link set p%d master br0 up", i))
+	}
+	if err := hub.ip(lines...); err != nil {
+		n.Close()
+		return nil, err
+	}
+	return n, nil
+}
+
+// Close releases the namespaces. No other call may be in progress.
+func (n *Network) Close() {
+	for _, h := range n.Hosts {
+		h.close()
+	}
+	n.Hub.close()
+}
+
+// NewIP returns an address that has not been used in this network.
+func (n *Network) NewIP() string { return fmt.Sprint("10.77.0.", n.lastIP.Add(1)) }
+
+// SetIP replaces the address of a host.
+func (n *Network) SetIP(host int, ip string) error {
+	return n.Hosts[host].ip("link set lo up", "addr flush dev eth0", "addr add "+ip+"/24 dev eth0", "link set eth0 up")
+}
+
+// FlushARP makes all hosts notice changed addresses immediately.
+func (n *Network) FlushARP() error {
+	err := n.Hub.ip("neigh flush dev br0")
+	for _, h := range n.Hosts {
+		err = errors.Join(err, h.ip("neigh flush dev eth0"))
+	}
+	return err
+}
+
+// Drop silently discards the IP packets on links until heal is called. Calls may overlap.
+func (n *Network) Drop(links []Link) (heal func() error, err error) {
+	table := fmt.Sprint("table bridge partition", n.lastTable.Add(1))
+	rules := table + " {\nchain links {\ntype filter hook forward priority 0;\n"
+	for _, l := range links {
+		rules += fmt.Sprintf("iifname p%d oifname p%d ether type ip drop\n", l.From, l.To)
+	}
+	nft := func(script string) error {
+		_, err := n.Hub.Run(context.Background(), script+"\n", "nft", "-f", "-")
+		return err
+	}
+	return func() error { return nft("delete " + table) }, nft(rules + "}\n}")
+}
