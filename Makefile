@@ -17,7 +17,7 @@ ONE_BUILD = CGO_ENABLED=0 $(GO) test -pgo=off -vet=off -count=1
 # that fire at once on two threads crash the detector itself (https://go.dev/issue/78156).
 RACE_TESTS = -race -cpu 1 $(shell $(GO) list ./... | grep -v /integration)
 
-.PHONY: build demo test test-long test-crash test-again test-paused nightly check vulncheck contents bench bench-sentinel profile fuzz image install deb release clean help
+.PHONY: build demo test test-long test-crash test-again test-paused chaos nightly check vulncheck contents bench bench-sentinel profile fuzz image install deb release clean help
 
 build: ## build ./vedette, a static binary
 	CGO_ENABLED=0 $(GO) build -buildvcs=auto -trimpath -ldflags '$(LDFLAGS)' -o vedette .
@@ -59,15 +59,22 @@ CRASHES ?= 300
 test-crash: ## kill a data server CRASHES=300 times at random instants while it writes
 	$(GO) test -count=1 -timeout 60m ./integration -v -run '^TestKilledAtAnyInstant$$' -args -crashes $(CRASHES)
 
+FAULTS ?= 200
+MODE   ?= both
+chaos: $(if $(BINARY),,build) ## inject faults into real processes, as root: FAULTS=200 MODE=default|no-loss|both SEED= KINDS= BINARY=
+	CGO_ENABLED=0 $(GO) build -pgo=off -o bin/chaos ./integration/internal/chaos
+	bin/chaos -binary '$(or $(BINARY),vedette)' -mode $(MODE) -faults $(FAULTS) -from $(FROM) -seed $(or $(SEED),0) -kinds '$(KINDS)' $(CHAOSFLAGS)
+
 SEEDS ?= 10000
 FROM  ?= 1
-nightly: ## the simulator lives through SEEDS=10000 schedules of faults
+nightly: ## the simulator lives through SEEDS=10000 schedules of faults; then make chaos FAULTS=2000
 	$(GO) test -c -o bin/sim.test ./integration/sim
 	cd integration/sim && ../../bin/sim.test -test.run '^Test(Seeds|Members|Pods|NoLossSeeds|ShardSeeds)$$' -test.timeout 24h -seeds $(SEEDS) -noloss-seeds $(SEEDS) -member-seeds $(SEEDS) -shard-seeds $(SEEDS) -pod-seeds $(SEEDS) -from $(FROM) -report 1m
 	$(GO) test -tags mistakes -run Mistakes ./integration/sim
 	VEDETTE_TEST_IO_THREADS=random $(ONE_BUILD) -timeout 1h -skip CostGrows ./server ./integration
 	$(ONE_BUILD) -timeout 4h -run TestLongMovesAreKilled ./integration -args -long -kills 200
 	$(GO) test -timeout 24h ./server/cluster -run WorldUnderFaults -args -seeds $(SEEDS) -from $(FROM)
+	$(MAKE) --no-print-directory chaos FAULTS=2000
 
 # What these compile serves the tests, too.
 check: export CGO_ENABLED = 0

@@ -1,0 +1,132 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/vedette-ha/vedette/integration/internal/chaos/judge"
+	"github.com/vedette-ha/vedette/integration/internal/chaos/sandbox"
+	"github.com/vedette-ha/vedette/integration/internal/chaos/schedule"
+	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/resp"
+)
+
+const (
+	writeInterval = 200 * time.Millisecond
+	dialTimeout   = 400 * time.Millisecond
+	replyTimeout  = 2 * time.Second
+)
+
+// A session is a connection that is dialed on demand, and again after an error.
+type session struct {
+	from     *sandbox.Host
+	ip, port string
+	conn     *client.Conn
+}
+
+func (s *session) do(ctx context.Context, args ...any) (v resp.Value, err error) {
+	if s.conn == nil {
+		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+		defer cancel()
+		s.conn, err = client.Dial(ctx, "tcp", net.JoinHostPort(s.ip, s.port), client.Options{Dial: s.from.Dial, Hurry: true, BufferBytes: 4096})
+		if err != nil {
+			return v, err
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, replyTimeout)
+	defer cancel()
+	if v, err = s.conn.Do(ctx, args...); err != nil {
+		s.close()
+	}
+	return v, err
+}
+
+func (s *session) close() {
+	if s.conn != nil {
+		s.conn.Close()
+		s.conn = nil
+	}
+}
+
+// discover returns the master's address according to the first sentinel that replies.
+func (w *world) discover(ctx context.Context, from *sandbox.Host, first int) (ip string, err error) {
+	for i := range schedule.Sentinels {
+		s := session{from: from, ip: w.sentinels()[(first+i)%schedule.Sentinels].ip(), port: sentinelPort}
+		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+		v, err := s.do(ctx, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", masterName)
+		cancel()
+		s.close()
+		if err == nil && len(v.Array) == 2 {
+			return v.Array[0].Text(), nil
+		}
+	}
+	return "", errors.New("no sentinel names a master")
+}
+
+func (w *world) serverAt(ip string) (*node, error) {
+	for _, n := range w.servers() {
+		if n.ip() == ip {
+			return n, nil
+		}
+	}
+	return nil, fmt.Errorf("the sentinels name %q, where no server is", ip)
+}
+
+// A writer is a Sentinel-aware client. It stays with its master until a command fails.
+type writer struct {
+	session
+	server *node
+	runID  string
+}
+
+func (w *world) connect(ctx context.Context, c *writer, firstSentinel int) (err error) {
+	c.port = serverPort
+	if c.ip, err = w.discover(ctx, c.from, firstSentinel); err != nil {
+		return err
+	}
+	v, err := c.do(ctx, "INFO", "server", "replication")
+	if err != nil {
+		return err
+	}
+	fields := info.Map(v.Text())
+	if fields["role"] != "master" {
+		return fmt.Errorf("the sentinels name %s, which is a replica", c.ip)
+	}
+	c.runID = fields["run_id"]
+	c.server, err = w.serverAt(c.ip)
+	return err
+}
+
+// write sets a new key, and records it if the server acknowledges it.
+func (w *world) write(ctx context.Context, c *writer) error {
+	key := int(w.lastKey.Add(1))
+	if c.conn == nil {
+		if err := w.connect(ctx, c, key); err != nil {
+			c.close()
+			return err
+		}
+	}
+	sent := time.Now()
+	if _, err := c.do(ctx, "SET", key, key); err != nil {
+		return err
+	}
+	w.locked(func() {
+		w.round.Writes = append(w.round.Writes, judge.Write{Key: key, Sent: sent, Server: c.server.name, RunID: c.runID})
+		w.result.writes++
+	})
+	return nil
+}
+
+func (w *world) writeLoop(ctx context.Context, from *sandbox.Host) {
+	c := writer{session: session{from: from}}
+	defer c.close()
+	for sleep(ctx, writeInterval) {
+		_ = w.write(ctx, &c) // an unacknowledged write may or may not survive
+	}
+}

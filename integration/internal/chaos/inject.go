@@ -1,0 +1,220 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/vedette-ha/vedette/integration/internal/chaos/judge"
+	"github.com/vedette-ha/vedette/integration/internal/chaos/sandbox"
+	"github.com/vedette-ha/vedette/integration/internal/chaos/schedule"
+)
+
+// inject waits for the fault's time, applies it, and returns when it has healed.
+func (w *world) inject(ctx context.Context, f schedule.Fault, cast []*node) {
+	if !sleep(ctx, f.At) {
+		return
+	}
+	w.logf("%v", f)
+	resolve := func(targets []schedule.Target) (nodes []*node) {
+		for _, t := range targets {
+			nodes = append(nodes, cast[t])
+		}
+		return nodes
+	}
+	nodes := resolve(f.Targets)
+	n := nodes[0]
+	switch f.Kind {
+	case schedule.Kill, schedule.Term, schedule.Restart, schedule.FullStop:
+		w.restart(ctx, f, nodes, func() {})
+	case schedule.Pause:
+		w.pause(ctx, n, f.For)
+	case schedule.Partition, schedule.OneWay:
+		w.partition(ctx, f, nodes, resolve(f.Peers))
+	case schedule.SlowFsync:
+		w.slowFsync(ctx, f, n)
+	case schedule.Wipe:
+		w.restart(ctx, f, nodes, func() { w.replaceDisk(n, w.newDisk(n)) })
+	case schedule.Rollback:
+		disk := w.copyDisk(ctx, n, f.CleanCopy)
+		sleep(ctx, f.CopyAge)
+		w.restart(ctx, f, nodes, func() { w.replaceDisk(n, disk) })
+	case schedule.Move:
+		w.restart(ctx, f, nodes, func() { w.readdress(ctx, nodes, w.network.NewIP()) })
+	case schedule.Swap:
+		w.restart(ctx, f, nodes, func() { w.readdress(ctx, nodes, nodes[1].ip(), n.ip()) })
+	default:
+		panic("chaos: unknown fault kind " + f.Kind)
+	}
+}
+
+// beginOutage records that the sentinels may be unable to reach n until end is called, or else
+// for the rest of the round.
+func (w *world) beginOutage(n *node) (end func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	i := len(w.round.Outages)
+	w.round.Outages = append(w.round.Outages, judge.Outage{Node: n.name, From: time.Now(), To: time.Now().Add(time.Hour)})
+	return sync.OnceFunc(func() { w.locked(func() { w.round.Outages[i].To = time.Now() }) })
+}
+
+// restart stops the nodes concurrently and starts them in order.
+func (w *world) restart(ctx context.Context, f schedule.Fault, nodes []*node, beforeStart func()) {
+	var stops sync.WaitGroup
+	for _, n := range nodes {
+		stops.Go(func() {
+			w.hold(ctx, n, f.Graceful)
+			if f.OriginalConfig {
+				// The first master's current address, as a host name would resolve.
+				n.locked(func() { w.configure(n, w.nodes[0].ip()) })
+			}
+		})
+	}
+	stops.Wait()
+	sleep(ctx, f.For)
+	beforeStart()
+	for i, n := range nodes {
+		if i > 0 {
+			sleep(ctx, f.Stagger)
+		}
+		w.release(n)
+	}
+}
+
+func (w *world) pause(ctx context.Context, n *node, d time.Duration) {
+	defer w.beginOutage(n)()
+	n.locked(func() {
+		n.pauses++
+		n.signal(syscall.SIGSTOP)
+	})
+	sleep(ctx, d)
+	n.locked(func() {
+		if n.pauses--; n.pauses == 0 {
+			n.signal(syscall.SIGCONT)
+			w.logf("  %v: pause ended", n)
+		}
+	})
+}
+
+func (w *world) partition(ctx context.Context, f schedule.Fault, near, far []*node) {
+	var links []sandbox.Link
+	for _, a := range near {
+		for _, b := range far {
+			links = append(links, sandbox.Link{From: a.index, To: b.index})
+			if f.Kind == schedule.Partition {
+				links = append(links, sandbox.Link{From: b.index, To: a.index})
+			}
+			if !a.isServer() {
+				defer w.beginOutage(b)()
+			}
+			if !b.isServer() {
+				defer w.beginOutage(a)()
+			}
+		}
+	}
+	if heal, err := w.network.Drop(links); w.check(err) {
+		sleep(ctx, f.For)
+		w.check(heal())
+		w.logf("  %v | %v: reconnected", near, far)
+	}
+}
+
+func (w *world) slowFsync(ctx context.Context, f schedule.Fault, n *node) {
+	defer w.beginOutage(n)()
+	n.host.AddFsyncDelay(f.FsyncDelay)
+	sleep(ctx, f.For)
+	n.host.AddFsyncDelay(-f.FsyncDelay)
+	w.logf("  %v: fsync delay ended", n)
+}
+
+// newDisk returns an empty directory next to n's data directory.
+func (w *world) newDisk(n *node) string {
+	dir, err := os.MkdirTemp(n.process.Dir, "disk-")
+	w.check(err)
+	return dir
+}
+
+// copyDisk takes an atomic copy of n's data directory, like a volume snapshot.
+func (w *world) copyDisk(ctx context.Context, n *node, afterCleanStop bool) string {
+	if afterCleanStop {
+		w.hold(ctx, n, true)
+		defer w.release(n)
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.signal(syscall.SIGSTOP)
+	sleep(ctx, 50*time.Millisecond) // signals are asynchronous
+	disk := w.newDisk(n)
+	if disk != "" {
+		w.check(os.CopyFS(disk, os.DirFS(n.dataDir())))
+	}
+	if n.pauses == 0 {
+		n.signal(syscall.SIGCONT)
+	}
+	w.logf("  %v: directory copied", n)
+	return disk
+}
+
+// replaceDisk makes disk the data directory of the stopped node n. The old one is kept as evidence.
+func (w *world) replaceDisk(n *node, disk string) {
+	if disk == "" {
+		return // newDisk has reported the error
+	}
+	n.locked(func() {
+		w.check(errors.Join(os.Rename(n.dataDir(), disk+".old"), os.Rename(disk, n.dataDir())))
+	})
+	w.recordReplacement(n)
+	w.logf("  %v: directory replaced; the previous one is %s.old", n, filepath.Base(disk))
+}
+
+func (w *world) recordReplacement(n *node) {
+	w.locked(func() {
+		w.round.Restarts = append(w.round.Restarts, judge.Restart{Server: n.name, At: time.Now(), Replaced: true})
+	})
+}
+
+// readdress gives stopped nodes other addresses. Like an orchestrator, it configures a server
+// with the master that the sentinels name.
+func (w *world) readdress(ctx context.Context, nodes []*node, ips ...string) {
+	masterIP := w.master.ip()
+	if ip, err := w.discover(ctx, w.network.Hub, 0); err == nil {
+		masterIP = ip
+	}
+	for i, n := range nodes {
+		w.setIP(n, ips[i])
+		w.recordReplacement(n)
+		w.beginOutage(n) // the time of its discovery is unknown
+		if n.isServer() {
+			n.locked(func() {
+				w.configure(n, masterIP)
+				n.undiscovered = true
+			})
+		}
+	}
+	w.check(w.network.FlushARP())
+}
+
+// reconcile restarts a moved server that the sentinels cannot discover because it does not
+// replicate from their master. It leaves servers that they know to them.
+func (w *world) reconcile(ctx context.Context, master *node) {
+	for _, n := range w.servers() {
+		if !n.undiscovered {
+			continue
+		}
+		if n == master || slices.ContainsFunc(w.sentinels(), func(s *node) bool { return s.replicaFlags(ctx, n) != "" }) {
+			n.undiscovered = false
+		} else if fields, err := n.replication(ctx); err == nil && fields["master_host"] != master.ip() {
+			w.logf("orchestrator: restarting %v as a replica of %v", n, master)
+			w.hold(ctx, n, false)
+			w.configure(n, master.ip())
+			w.release(n)
+		}
+	}
+}

@@ -1,0 +1,158 @@
+//go:build linux
+
+// Chaos injects seeded combinations of faults into real servers and sentinels and checks the
+// outcome from outside. Package schedule draws the faults, this package injects them and records
+// the evidence, and package judge checks it. See docs/testing.md.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/vedette-ha/vedette/integration/internal/chaos/sandbox"
+	"github.com/vedette-ha/vedette/integration/internal/chaos/schedule"
+)
+
+type options struct {
+	binary, dir, kinds string
+	persistence        string
+	modes              []schedule.Mode
+	filter             schedule.Filter
+	seed, from         uint64
+	faults, parallel   int
+	keep               bool
+}
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	o, err := parseFlags()
+	if err == nil {
+		err = run(ctx, o)
+	}
+	stop()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "chaos:", err)
+		os.Exit(1)
+	}
+}
+
+func parseFlags() (o options, err error) {
+	mode := flag.String("mode", "both", "default, no-loss or both")
+	flag.StringVar(&o.binary, "binary", "./vedette", "the program under test")
+	flag.StringVar(&o.dir, "dir", os.TempDir(), "where to create the worlds' directories")
+	flag.StringVar(&o.kinds, "kinds", "", fmt.Sprint("comma-separated [-][server:|sentinel:]KIND; a minus excludes. Kinds: ", schedule.Kinds()))
+	flag.StringVar(&o.persistence, "persistence", "", fmt.Sprint("override the seed's choice with one of ", schedule.Persistences()))
+	flag.Uint64Var(&o.seed, "seed", 0, "run only this seed")
+	flag.Uint64Var(&o.from, "from", 1, "the first seed")
+	flag.IntVar(&o.faults, "faults", 200, "faults to schedule in each mode")
+	flag.IntVar(&o.parallel, "parallel", 10, "worlds that run concurrently")
+	flag.BoolVar(&o.keep, "keep", false, "also keep the directories of worlds that pass")
+	flag.Parse()
+	o.modes = slices.DeleteFunc([]schedule.Mode{schedule.Default, schedule.NoLoss}, func(m schedule.Mode) bool {
+		return *mode != "both" && *mode != string(m)
+	})
+	switch {
+	case len(o.modes) == 0:
+		return o, fmt.Errorf("unknown mode %q: choose default, no-loss or both", *mode)
+	case o.persistence != "" && !slices.Contains(schedule.Persistences(), schedule.Persistence(o.persistence)):
+		return o, fmt.Errorf("unknown persistence %q: choose from %v", o.persistence, schedule.Persistences())
+	case flag.NArg() > 0:
+		return o, fmt.Errorf("unexpected argument %q", flag.Arg(0))
+	case o.faults < 1 || o.parallel < 1 || o.from < 1:
+		return o, errors.New("-faults, -parallel and -from must be positive")
+	case o.seed != 0:
+		o.from, o.faults = o.seed, 1
+	}
+	if o.binary, err = filepath.Abs(o.binary); err != nil {
+		return o, err
+	}
+	if o.dir, err = filepath.Abs(o.dir); err != nil {
+		return o, err
+	}
+	_, err = exec.LookPath(o.binary)
+	return o, err
+}
+
+// preflight checks that this machine can inject the faults, and sets the filter accordingly.
+func (o *options) preflight() error {
+	network, err := sandbox.New(0)
+	if err != nil {
+		return err
+	}
+	defer network.Close()
+	if _, err := network.Drop(nil); err != nil {
+		return fmt.Errorf("partitions require the bridge family of nftables: %w", err)
+	}
+	if err := network.Hub.FsyncError(); err != nil {
+		fmt.Println("slow-fsync is unavailable and excluded:", err)
+		o.kinds += ",-" + string(schedule.SlowFsync)
+	}
+	o.filter, err = schedule.ParseFilter(o.kinds)
+	return err
+}
+
+func run(ctx context.Context, o options) error {
+	if err := o.preflight(); err != nil {
+		return err
+	}
+	failed := 0
+	for _, mode := range o.modes {
+		failed += runMode(ctx, o, mode)
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+	}
+	if failed > 0 {
+		return fmt.Errorf("failed worlds: %d", failed)
+	}
+	return nil
+}
+
+// runMode returns the number of worlds that failed.
+func runMode(ctx context.Context, o options, mode schedule.Mode) int {
+	var plans []schedule.Plan
+	for faults := 0; faults < o.faults; faults += plans[len(plans)-1].Faults() {
+		plans = append(plans, schedule.Draw(o.from+uint64(len(plans)), mode, o.filter))
+	}
+	fmt.Printf("%s: seeds %d to %d, up to %d concurrently\n", mode, o.from, plans[len(plans)-1].Seed, o.parallel)
+	total := totals{began: time.Now(), planned: len(plans), violations: map[string]int{}}
+	slots := make(chan struct{}, o.parallel)
+	var worlds sync.WaitGroup
+	for _, plan := range plans {
+		if o.persistence != "" {
+			plan.Persistence = schedule.Persistence(o.persistence)
+		}
+		slots <- struct{}{}
+		if !sleep(ctx, 300*time.Millisecond) { // spreads the load of starting
+			break
+		}
+		worlds.Go(func() {
+			defer func() { <-slots }()
+			if r := runWorld(ctx, o, plan); ctx.Err() == nil {
+				total.add(plan, r)
+			}
+		})
+	}
+	worlds.Wait()
+	total.print(mode)
+	return total.failed
+}
+
+// sleep returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return ctx.Err() == nil
+}

@@ -1,0 +1,182 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/vedette-ha/vedette/integration/internal/chaos/judge"
+	"github.com/vedette-ha/vedette/integration/internal/chaos/sandbox"
+	"github.com/vedette-ha/vedette/integration/internal/chaos/schedule"
+	"github.com/vedette-ha/vedette/internal/child"
+)
+
+const (
+	masterName      = "mymaster"
+	serverPort      = "6379"
+	sentinelPort    = "26379"
+	downAfter       = time.Second
+	failoverTimeout = 15 * time.Second
+	// shutdownLimit leaves room for shutdown-timeout (10 s), a handover and slow fsyncs.
+	shutdownLimit = 40 * time.Second
+)
+
+// A node is a server or a sentinel with its host and directory.
+type node struct {
+	index      int
+	name, port string
+	host       *sandbox.Host
+	address    atomic.Value // string
+
+	mu           sync.Mutex // serializes overlapping faults
+	process      child.Process
+	running      bool
+	holds        int    // faults that keep the process stopped
+	pauses       int    // faults that keep it paused
+	endOutage    func() // of the current stop
+	undiscovered bool   // it has moved, and the sentinels may not know the new address
+}
+
+func (n *node) String() string     { return n.name }
+func (n *node) isServer() bool     { return n.index < schedule.Servers }
+func (n *node) ip() string         { return n.address.Load().(string) }
+func (n *node) dataDir() string    { return filepath.Join(n.process.Dir, "data") }
+func (n *node) configFile() string { return filepath.Join(n.process.Dir, "vedette.conf") }
+
+func (n *node) locked(f func()) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	f()
+}
+
+// signal requires n.mu.
+func (n *node) signal(sig syscall.Signal) {
+	if n.running {
+		_ = n.process.Signal(sig) // detectCrash reports a process that has exited
+	}
+}
+
+// newNode returns a node that starts on its first release.
+func (w *world) newNode(i int) *node {
+	n := &node{index: i, port: serverPort, host: w.network.Hosts[i], holds: 1, endOutage: func() {}}
+	command, number := "server", i
+	if !n.isServer() {
+		command, number, n.port = "sentinel", i-schedule.Servers, sentinelPort
+	}
+	n.name = fmt.Sprint(command, number)
+	n.process = child.Process{Program: w.options.binary, Dir: filepath.Join(w.dir, n.name)}
+	n.process.Args = []string{command, n.configFile()}
+	w.check(os.MkdirAll(n.dataDir(), 0o700))
+	w.setIP(n, w.network.NewIP())
+	return n
+}
+
+func (w *world) setIP(n *node, ip string) {
+	w.check(w.network.SetIP(n.index, ip))
+	n.address.Store(ip)
+	w.logf("  %v: address %s", n, ip)
+}
+
+// configure replaces n's configuration file with one that names masterIP as the master.
+func (w *world) configure(n *node, masterIP string) {
+	lines := []string{"port " + n.port, "protected-mode no", "dir " + strconv.Quote(n.dataDir())}
+	noLoss := "no-loss yes"
+	if n.isServer() {
+		lines = append(lines, "enable-debug-command local", "repl-diskless-sync-delay 0", map[schedule.Persistence]string{
+			schedule.None:        `save ""`,
+			schedule.RDB:         "save 3600 1",
+			schedule.AOFEverysec: "appendonly yes\nappendfsync everysec",
+			schedule.AOFAlways:   "appendonly yes\nappendfsync always",
+		}[w.plan.Persistence])
+		if masterIP != n.ip() {
+			lines = append(lines, "replicaof "+masterIP+" "+serverPort)
+		}
+	} else {
+		noLoss = "sentinel no-loss " + masterName + " yes"
+		lines = append(lines,
+			fmt.Sprintf("sentinel monitor %s %s %s %d", masterName, masterIP, serverPort, schedule.Sentinels/2+1),
+			fmt.Sprintf("sentinel down-after-milliseconds %s %d", masterName, downAfter.Milliseconds()),
+			fmt.Sprintf("sentinel failover-timeout %s %d", masterName, failoverTimeout.Milliseconds()))
+	}
+	if w.plan.Mode == schedule.NoLoss {
+		lines = append(lines, noLoss)
+	}
+	w.check(os.WriteFile(n.configFile(), []byte(strings.Join(lines, "\n")+"\n"), 0o600))
+}
+
+// hold stops n, and keeps it stopped until the matching release.
+func (w *world) hold(ctx context.Context, n *node, graceful bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.holds++
+	if w.detectCrash(n); !n.running {
+		return
+	}
+	n.endOutage = w.beginOutage(n)
+	if graceful {
+		w.logf("  %v: SIGTERM", n)
+		w.terminate(ctx, n)
+	}
+	n.process.Kill()
+	n.running = false
+	w.logf("  %v: stopped (%v)", n, n.process.State())
+	restart := judge.Restart{Server: n.name, At: time.Now()}
+	w.locked(func() {
+		switch {
+		case n.process.State().Success() && w.plan.Persistence != schedule.None:
+			restart.Durable = restart.At
+		case w.plan.Persistence == schedule.AOFEverysec:
+			// Later writes may have been waiting for a slow fsync or a rewrite.
+			restart.Durable = w.round.FirstFault.Add(-2 * time.Second)
+		}
+		w.round.Restarts = append(w.round.Restarts, restart)
+	})
+}
+
+func (w *world) terminate(ctx context.Context, n *node) {
+	n.signal(syscall.SIGTERM)
+	n.signal(syscall.SIGCONT) // as systemd does
+	select {
+	case <-n.process.Done():
+		if n.process.State().ExitCode() > 0 {
+			w.fail(crashed, fmt.Sprintf("%v after SIGTERM: %v", n, n.process.State()))
+		}
+	case <-time.After(shutdownLimit):
+		w.fail(hungShutdown, fmt.Sprintf("%v still runs %v after SIGTERM", n, shutdownLimit))
+		n.signal(syscall.SIGQUIT) // writes the goroutine stacks to its log file
+		sleep(ctx, time.Second)
+	case <-ctx.Done():
+	}
+}
+
+// release starts n unless another fault holds it.
+func (w *world) release(n *node) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.holds--; n.holds == 0 {
+		n.running = w.check(n.host.Do(n.process.Start))
+		n.endOutage()
+		w.logf("  %v: started", n)
+	}
+}
+
+// detectCrash requires n.mu while faults are active.
+func (w *world) detectCrash(n *node) {
+	select {
+	case <-n.process.Done():
+		if n.running {
+			n.running = false
+			w.fail(crashed, fmt.Sprintf("%v exited by itself: %v", n, n.process.State()))
+		}
+	default:
+	}
+}

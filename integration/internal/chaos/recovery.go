@@ -1,0 +1,149 @@
+//go:build linux
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/vedette-ha/vedette/integration/internal/chaos/judge"
+	"github.com/vedette-ha/vedette/integration/internal/chaos/schedule"
+)
+
+const (
+	probeInterval = 400 * time.Millisecond
+	// statusEvery limits the probes that run vedette status, which costs a process.
+	statusEvery = 3
+	// stableProbes consecutive probes must succeed for a round to end.
+	stableProbes = 2
+	// tiltPeriod is how long a sentinel stays passive after a pause. The default of 30 s would use
+	// up all of judge.RecoveryLimit.
+	tiltPeriod = 3 * time.Second
+)
+
+// awaitRecovery probes the set until it has recovered or the limit has passed.
+func (w *world) awaitRecovery(ctx context.Context, healed time.Time) {
+	w.locked(func() { w.round.Healed = healed })
+	for _, n := range w.sentinels() {
+		_, _ = n.query(ctx, "SENTINEL", "DEBUG", "tilt-period", tiltPeriod.Milliseconds()) // probes report a silent sentinel
+	}
+	var previous judge.Probe
+	for i, streak := 0, 0; ctx.Err() == nil; i++ {
+		p, keys := w.probe(ctx, i%statusEvery == 0)
+		w.locked(func() { w.round.Probes = append(w.round.Probes, p) })
+		if p.Pending != "" {
+			streak = 0
+			if p.Pending != previous.Pending {
+				w.logf("  waiting: %s", p.Pending)
+			}
+			if p.At.Sub(healed) > judge.RecoveryLimit {
+				return
+			}
+		} else if streak++; streak == stableProbes {
+			w.locked(func() {
+				w.round.Final = &keys
+				w.result.slowest = max(w.result.slowest, previous.At.Sub(healed))
+			})
+			return
+		}
+		previous = p
+	}
+}
+
+// probe inspects the set once. If it has recovered, keys are those of its master.
+func (w *world) probe(ctx context.Context, withStatus bool) (p judge.Probe, keys judge.Set) {
+	if withStatus && strings.Contains(w.status(ctx), "HEALTHY") {
+		p.Healthy = true
+		w.locked(func() { w.result.healthy++ })
+	}
+	p.At = time.Now()
+	c := writer{session: session{from: w.network.Hub}}
+	defer c.close()
+	writeErr := w.write(ctx, &c)
+	if writeErr != nil {
+		writeErr = fmt.Errorf("a new client cannot write: %w", writeErr)
+	}
+	if c.server != nil {
+		w.master = c.server
+		w.reconcile(ctx, c.server)
+	}
+	sleep(ctx, probeInterval)
+	digestErr := w.compareDigests(ctx)
+	p.Writable, p.Converged = writeErr == nil, digestErr == nil
+	err := cmp.Or(writeErr, digestErr)
+	if err == nil {
+		err = w.checkTopology(ctx)
+	}
+	if err == nil {
+		keys, err = readKeys(ctx, &c.session)
+	}
+	if err != nil {
+		p.Pending = err.Error()
+	}
+	return p, keys
+}
+
+func (w *world) status(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	var addrs []string
+	for _, n := range w.sentinels() {
+		addrs = append(addrs, net.JoinHostPort(n.ip(), n.port))
+	}
+	// The exit status only repeats the verdict.
+	out, _ := w.network.Hub.Run(ctx, "", w.options.binary, "status", "--master", masterName, "--sentinel", strings.Join(addrs, ","))
+	return out
+}
+
+func (w *world) compareDigests(ctx context.Context) error {
+	holders := map[string][]string{}
+	for _, n := range w.servers() {
+		v, err := n.query(ctx, "DEBUG", "DIGEST")
+		if err != nil {
+			return fmt.Errorf("digest of %v: %w", n, err)
+		}
+		holders[v.Text()] = append(holders[v.Text()], n.name)
+	}
+	if len(holders) > 1 {
+		return fmt.Errorf("digests differ: %v", slices.SortedFunc(maps.Values(holders), slices.Compare))
+	}
+	return nil
+}
+
+// checkTopology requires full redundancy, which the fault budget of the next round assumes.
+func (w *world) checkTopology(ctx context.Context) error {
+	for _, s := range w.sentinels() {
+		v, err := s.query(ctx, "SENTINEL", "MASTER", masterName)
+		if err == nil {
+			_, err = s.query(ctx, "SENTINEL", "CKQUORUM", masterName)
+		}
+		switch {
+		case err != nil:
+			return fmt.Errorf("%v: %w", s, err)
+		case field(v, "ip") != w.master.ip() || field(v, "flags") != "master":
+			return fmt.Errorf("%v names %s (%s); the writable master is %s", s, field(v, "ip"), field(v, "flags"), w.master.ip())
+		case w.plan.Mode == schedule.NoLoss && field(v, "no-loss-state") != "safe":
+			return fmt.Errorf("%v: no-loss-state is %q", s, field(v, "no-loss-state"))
+		}
+	}
+	for _, n := range w.servers() {
+		if n == w.master {
+			continue
+		}
+		if fields, _ := n.replication(ctx); fields["master_host"] != w.master.ip() || fields["master_link_status"] != "up" {
+			return fmt.Errorf("%v does not replicate directly from %v", n, w.master)
+		}
+		for _, s := range w.sentinels() {
+			if flags := s.replicaFlags(ctx, n); flags != "slave" {
+				return fmt.Errorf("%v does not list %v as a working replica (flags %q)", s, n, flags)
+			}
+		}
+	}
+	return nil
+}

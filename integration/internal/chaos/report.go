@@ -1,0 +1,153 @@
+//go:build linux
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/vedette-ha/vedette/integration/internal/chaos/judge"
+	"github.com/vedette-ha/vedette/integration/internal/chaos/schedule"
+	"github.com/vedette-ha/vedette/internal/resp"
+)
+
+type counters struct {
+	rounds, faults, writes, lost int
+	healthy                      int           // HEALTHY verdicts that were checked
+	slowest                      time.Duration // from healing to recovery
+}
+
+// result is the outcome of one world.
+type result struct {
+	counters
+	violations []judge.Violation
+	report     string // empty unless the directory was kept
+}
+
+func (r *result) failed() bool { return len(r.violations) > 0 }
+
+func (r *result) verdict() string {
+	if !r.failed() {
+		return "ok\n"
+	}
+	text := fmt.Sprintf("FAILED in round %d\n", r.rounds)
+	for _, v := range r.violations {
+		text += "  " + v.Name + ": " + v.Detail + "\n"
+	}
+	return text
+}
+
+// totals sums up the worlds of one mode.
+type totals struct {
+	mu sync.Mutex
+	counters
+	began                 time.Time
+	planned, done, failed int
+	violations            map[string]int
+}
+
+// add counts a world and prints its progress line.
+func (t *totals) add(plan schedule.Plan, r result) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.done++
+	t.rounds += r.rounds
+	t.faults += r.faults
+	t.writes += r.writes
+	t.lost += r.lost
+	t.healthy += r.healthy
+	t.slowest = max(t.slowest, r.slowest)
+	if r.failed() {
+		t.failed++
+	}
+	for _, v := range r.violations {
+		t.violations[v.Name]++
+	}
+	fmt.Printf("[%v, %d/%d worlds, %d faults] %s seed %d (%s): %s%s", time.Since(t.began).Round(time.Second),
+		t.done, t.planned, t.faults, plan.Mode, plan.Seed, plan.Persistence, r.verdict(), r.report)
+}
+
+func (t *totals) print(mode schedule.Mode) {
+	fmt.Printf("%s: %d of %d worlds failed; %d faults in %d rounds; %d of %d acknowledged writes lost; %d HEALTHY verdicts checked; slowest recovery %.1fs\n",
+		mode, t.failed, t.done, t.faults, t.rounds, t.lost, t.writes, t.healthy, t.slowest.Seconds())
+	for _, name := range slices.Sorted(maps.Keys(t.violations)) {
+		fmt.Printf("  %d %s\n", t.violations[name], name)
+	}
+}
+
+// writeReport saves the evidence and the state of all processes in the world's directory.
+func (w *world) writeReport(ctx context.Context) {
+	save := func(name, text string) { w.check(os.WriteFile(filepath.Join(w.dir, name), []byte(text), 0o600)) }
+	header := fmt.Sprintf("  replay: make chaos MODE=%s SEED=%d BINARY=%s", w.plan.Mode, w.plan.Seed, w.options.binary)
+	if w.options.kinds != "" {
+		header += " KINDS=" + w.options.kinds
+	}
+	if w.options.persistence != "" {
+		header += " CHAOSFLAGS=-persistence=" + w.options.persistence
+	}
+	header += "\n  files: " + w.dir + "\n"
+	w.result.report = header
+	for _, line := range w.timeline {
+		if line[len(judge.TimeFormat)+1] != ' ' { // indented details go to the file only
+			w.result.report += "    " + line + "\n"
+		}
+	}
+	save("report.txt", w.result.verdict()+header+strings.Join(w.timeline, "\n")+"\n")
+	save("status.txt", w.status(ctx))
+	save("lost.txt", w.lostWrites())
+	for _, n := range w.nodes {
+		commands := [][]any{{"INFO", "replication"}, {"INFO", "persistence"}, {"DBSIZE"}}
+		if !n.isServer() {
+			commands = [][]any{
+				{"SENTINEL", "WHY", masterName}, {"SENTINEL", "HISTORY", masterName, "COUNT", 1000},
+				{"SENTINEL", "MASTER", masterName}, {"SENTINEL", "REPLICAS", masterName}, {"INFO"},
+			}
+		}
+		text := ""
+		for _, args := range commands {
+			text += "> " + fmt.Sprintln(args...) + render(n.query(ctx, args...)) + "\n\n"
+		}
+		save(filepath.Join(n.name, "state.txt"), text)
+	}
+}
+
+// lostWrites lists the lost writes of the last round, and when each server was last seen with them.
+func (w *world) lostWrites() string {
+	var b strings.Builder
+	for _, write := range w.round.Lost() {
+		fmt.Fprintf(&b, "key %d sent to %s (run ID %.8s) at %s", write.Key, write.Server, write.RunID, write.Sent.Format(judge.TimeFormat))
+		for _, n := range w.servers() {
+			for _, s := range slices.Backward(w.round.Samples[n.name]) {
+				if s.Keys.Has(write.Key) {
+					fmt.Fprintf(&b, "; on %v until %s", n, s.At.Format(judge.TimeFormat))
+					break
+				}
+			}
+		}
+		b.WriteByte('\n')
+	}
+	return b.String()
+}
+
+// render formats a reply, with each nested array on a line of its own.
+func render(v resp.Value, err error) string {
+	if err != nil {
+		return err.Error()
+	}
+	if len(v.Array) == 0 {
+		return cmp.Or(v.Text(), `""`)
+	}
+	var parts []string
+	for _, element := range v.Array {
+		parts = append(parts, strings.ReplaceAll(render(element, nil), "\n", "\n  "))
+	}
+	return "\n[" + strings.Join(parts, " ") + "]"
+}
