@@ -200,7 +200,7 @@ func (m *Machine) rivalry(w *watch, n, other *node) (r rival, is bool) {
 	}
 	at, known := w.position(other)
 	switch {
-	case !known || !has.Known() || w.final(n) || n.inSync && !w.recorded(has.Dataset):
+	case !known || !has.Known() || w.final(n):
 		return r, false
 	case w.newer(w.recordedAt(at.Sent), has):
 		if !other.heard() || !other.info.Loading || !m.speaks(w, other) { // a load is worth waiting for
@@ -209,7 +209,8 @@ func (m *Machine) rivalry(w *watch, n, other *node) (r rival, is bool) {
 		return r, true
 	}
 	r.known, r.until = false, n.metAt.Add(min(absentGrace, timeout))
-	return r, at.Sent >= l.Written && !slices.ContainsFunc(w.nodes, func(x *node) bool { return m.witness(w, x) })
+	missing := w.newer(w.recordedAt(l.Written), has) // the server with those writes may return at any address
+	return r, (missing || at.Sent >= l.Written) && !slices.ContainsFunc(w.nodes, func(x *node) bool { return m.witness(w, x) })
 }
 
 // fedByMaster reports whether n has its data from the process that is master now. It can seem ahead only
