@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/vedette-ha/vedette/server/config"
 )
@@ -100,4 +101,20 @@ func survivesACrash(t *testing.T, dir string, master *testServer, want string) {
 		file, _ := os.ReadFile(text[len(text)-1])
 		t.Errorf("after a crash: %s, want %s\n%s", got, want, strings.ReplaceAll(string(file), "\r\n", " "))
 	}
+}
+
+// The append-only file can be switched on between the load of a snapshot and the start of its stream.
+func TestAppendOnlyDuringAFullSync(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, ours starter) {
+		master := ours(t, func(c *config.Config) { c.ReplDisklessSyncDelay = 0 })
+		replica := ours(t, func(c *config.Config) { c.KeyLoadDelay = 20_000 })
+		master.do("MSET a 1 b 2 c 3")
+		replica.do("REPLICAOF " + strings.Replace(master.addr, ":", " ", 1))
+		time.Sleep(10 * time.Millisecond) // the command waits for this short load, and runs right after it
+		replica.want("CONFIG SET appendonly yes", "OK")
+		replica.inStep(master)
+		eventually(t, "a complete file", func() bool {
+			return replica.info("aof_rewrites") == "1" && replica.info("aof_rewrite_in_progress") == "0"
+		})
+	})
 }

@@ -48,7 +48,7 @@ func (a *File) RewriteCommand(o *resp.Writer, inExec bool) error {
 	switch {
 	case a.rewrite != nil:
 		return errRewriting
-	case a.host.Saving() || inExec:
+	case a.host.Saving() || a.repl.Loads() || inExec:
 		a.rewrites.scheduled = true
 		o.Status("Background append only file rewriting scheduled")
 		return nil
@@ -329,7 +329,7 @@ func (a *File) size() int64 {
 // files.
 func (a *File) rewriteCron(now time.Duration) {
 	h := &a.rewrites
-	if a.rewrite != nil || a.host.Saving() || a.host.Loading() || a.suspended {
+	if a.rewrite != nil || a.host.Saving() || a.host.Loading() || a.repl.Loads() || a.suspended {
 		return
 	}
 	growth := a.growth()

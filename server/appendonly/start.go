@@ -193,7 +193,7 @@ func (a *File) Switch(inExec bool) error {
 		return errNoAppendOnly
 	}
 	a.retryAt = 0
-	if a.host.Saving() || inExec {
+	if a.host.Saving() || a.repl.Loads() || inExec {
 		a.log.Info().Msg("AOF was enabled but there is already another background operation. An AOF background was scheduled to start when possible.")
 		a.rewrites.scheduled = true
 		return nil
