@@ -37,8 +37,8 @@ test-long: build ## run what is long by nature: race detector, more seeds, crash
 	try 'mistakes that must be found' env $(ONE_BUILD) -tags mistakes -run Mistakes ./replication ./failover ./sentinel ./server/cluster; \
 	try 'processes' env $(ONE_BUILD) -timeout 20m ./integration -run '^Test(Long|Random|KilledAtAnyInstant)' \
 	  -args -long -binary $(CURDIR)/vedette -random.commands 100000 -crashes 50; \
-	try 'simulator' env $(ONE_BUILD) -timeout 15m ./integration/sim -run '^Test(Seeds|NoLossSeeds|Members|Pods|Resume|NoFalseAlarm)$$' \
-	  -args -long -from 31 -seeds 430 -noloss-seeds 430 -member-seeds 30 -pod-seeds 20; \
+	try 'simulator' env $(ONE_BUILD) -timeout 15m ./integration/sim -run '^Test(Seeds|NoLossSeeds|Members|Pods|ComebackSeeds|PowerCutSeeds|Resume|NoFalseAlarm)$$' \
+	  -args -long -from 31 -seeds 430 -noloss-seeds 430 -member-seeds 30 -pod-seeds 20 -comeback-seeds 150; \
 	try 'threads that come and go' env VEDETTE_TEST_IO_THREADS=random $(ONE_BUILD) -timeout 15m -skip CostGrows ./server; \
 	try 'threads for sockets' env VEDETTE_TEST_IO_THREADS=3 $(ONE_BUILD) -timeout 30m -skip CostGrows ./integration; \
 	test -z "$$failed" || { echo "failed: $${failed#, }"; exit 1; }
@@ -69,7 +69,7 @@ SEEDS ?= 10000
 FROM  ?= 1
 nightly: ## the simulator lives through SEEDS=10000 schedules of faults; then make chaos FAULTS=2000
 	$(GO) test -c -o bin/sim.test ./integration/sim
-	cd integration/sim && ../../bin/sim.test -test.run '^Test(Seeds|Members|Pods|NoLossSeeds|ShardSeeds)$$' -test.timeout 24h -seeds $(SEEDS) -noloss-seeds $(SEEDS) -member-seeds $(SEEDS) -shard-seeds $(SEEDS) -pod-seeds $(SEEDS) -from $(FROM) -report 1m
+	cd integration/sim && ../../bin/sim.test -test.run '^Test(Seeds|Members|Pods|NoLossSeeds|ShardSeeds|ComebackSeeds|PowerCutSeeds)$$' -test.timeout 24h -comeback-seeds $(SEEDS) -seeds $(SEEDS) -noloss-seeds $(SEEDS) -member-seeds $(SEEDS) -shard-seeds $(SEEDS) -pod-seeds $(SEEDS) -from $(FROM) -report 1m
 	$(GO) test -tags mistakes -run Mistakes ./integration/sim
 	VEDETTE_TEST_IO_THREADS=random $(ONE_BUILD) -timeout 1h -skip CostGrows ./server ./integration
 	$(ONE_BUILD) -timeout 4h -run TestLongMovesAreKilled ./integration -args -long -kills 200

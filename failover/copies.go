@@ -215,7 +215,7 @@ func (m *Machine) noLossState(w *watch) string {
 	if w.settings().NoLoss && m.obeysOthers(w, w.master) {
 		return "superseded"
 	}
-	return w.agreed.noLossState(w.master.info.NoLoss.Stuck || w.master.sdown.down)
+	return w.agreed.noLossState(w.master.info.NoLoss.Stuck || w.master.sdown.down || m.unconfirmed(w))
 }
 
 // noLossState returns the state of no-loss operation: "" if it is off, "starting" until enough

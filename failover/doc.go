@@ -40,7 +40,8 @@
 //   - the Machine: machine.go, which routes events, and instance.go, which has the fields;
 //   - a failover, step by step: discovery.go, detection.go, odown.go, claim.go, run.go, select.go,
 //     promote.go, coordinate.go, reconfigure.go, repair.go, record.go;
-//   - no-loss operation: copies.go for the log, safeguard.go for the servers;
+//   - which data survive: agreed_lineage.go, positions.go, newest.go, confirm.go, guard.go, left.go;
+//   - no-loss operation: copies.go for the log, safeguard.go for the servers, recovered.go;
 //   - what SENTINEL commands show: view.go, facts.go.
 //
 // Each other file is about one special case, which its first comment describes.

@@ -77,7 +77,7 @@ func (m *Machine) serverOf(w *watch, c Copy) *node {
 // acknowledged by every in-sync replica.
 func (m *Machine) rolledBack(w *watch, n *node) bool {
 	l := w.agreed.Lineage
-	if l == nil || !m.recovered(w, n) {
+	if l == nil || !m.recovered(w, n) || n.info.Loading {
 		return false
 	}
 	acked := l.Settled

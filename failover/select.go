@@ -9,8 +9,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 )
 
-// chooseTarget is StepClaimed: it waits a moment for new offsets of the replicas, picks one by
-// Redis's rules and proposes it.
+// chooseTarget is StepClaimed: it waits a moment for new offsets of the replicas, picks the best
+// one and proposes it.
 func (m *Machine) chooseTarget(w *watch, c *Attempt) {
 	if !m.upToDate(w, c) {
 		return

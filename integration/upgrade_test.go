@@ -153,6 +153,54 @@ func TestLongUpgradeAmidWritesOfAModule(t *testing.T) {
 	}
 }
 
+// withoutLineage is the last release whose sentinels record no lineage.
+const withoutLineage = "e3a198b"
+
+// That release and this one fail over together, and open each other's append-only files and Raft stores.
+// Once all processes are upgraded, a master that lost its directory overwrites nothing.
+func TestLongUpgradeToLineage(t *testing.T) {
+	needLong(t)
+	t.Parallel()
+	old := buildRelease(t, withoutLineage)
+	u := &upgrade{set: newSet(t, old, old, old)}
+	u.store(u.data[0], "before")
+	for _, p := range u.data {
+		dial(t, p).do("CONFIG", "SET", "appendonly", "yes")
+		p.Args = append(p.Args, "--appendonly", "yes")
+	}
+	u.addSentinels(old, 3)
+	u.writer = u.startWriter("during")
+	u.change(u.sentinels[0], vedette)
+	u.changeData(vedette)
+	u.failOver(u.sentinels[1], "NOGOODSLAVE") // led by an old one
+	u.change(u.sentinels[1], vedette)
+	u.change(u.sentinels[2], vedette)
+	u.allThere()
+
+	master, err := u.agreed()
+	if err != nil {
+		t.Fatal(err)
+	}
+	u.awaitGuards()
+	u.store(master, "wiped")
+	master.Kill()
+	for _, name := range []string{"appendonlydir", "dump.rdb", "dump.rdb.monitored"} {
+		if err := os.RemoveAll(filepath.Join(master.Dir, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	master.restart()
+	u.holds(u.awaitMaster(master), "wiped")
+	u.awaitSettled()
+
+	u.writer = u.startWriter("later")
+	for _, p := range u.sentinels {
+		u.change(p, old)
+	}
+	u.changeData(old)
+	u.allThere()
+}
+
 // upgrade is a set whose programs change while a client writes.
 type upgrade struct {
 	*set

@@ -127,7 +127,7 @@ func newAttempt(n *Node, now time.Time) *Attempt {
 		a.replID, a.offset = n.stream.id, n.stream.Offset()
 	}
 	if n.keep.on {
-		a.meets, a.promised, a.fenced = n.keep.introduction(), n.keep.promised, n.keep.recovery.fenced
+		a.meets, a.promised, a.fenced = n.keep.introduction(n.conf.Durable), n.keep.promised, n.keep.recovery.fenced
 	}
 	a.state.Store(int32(LinkConnecting))
 	a.lastIO.Store(now.UnixNano())

@@ -34,3 +34,8 @@ func (n *Node) recovered() bool {
 	r := n.keep.recovery
 	return r.pending && !(r.linked && n.stream.Offset() >= r.target)
 }
+
+// keepsCopy reports whether the copy outlives the attempt's full synchronization. A durable one does: its
+// old files stay until the new ones are complete, and both hold every write that it has acknowledged. With a
+// new ID it would not count if the power failed before the Raft log had that ID.
+func (a *Attempt) keepsCopy() bool { return a.meets != nil && a.conf.Durable }

@@ -274,6 +274,9 @@ func (n *Node) Attempted(a *Attempt, o Outcome, err error, now time.Time) {
 	case err != nil:
 		n.retryLater(now)
 	case o.Full != nil:
+		if !a.keepsCopy() {
+			n.newCopy()
+		}
 		n.beginLoad(o.Full)
 	default:
 		n.continueStream(o, a.master, now)
@@ -318,7 +321,6 @@ func (n *Node) beginLoad(f *FullSync) {
 		n.logf(Notice, "Discarding previously cached master state.")
 	}
 	n.link.state, n.link.loading, n.link.cached = LinkTransfer, f, false
-	n.newCopy()
 	n.dropReplicas(time.Time{}) // their history ends here
 	n.logf(Notice, "MASTER <-> REPLICA sync: Flushing old data")
 	n.logf(Notice, "MASTER <-> REPLICA sync: Loading DB in memory")
@@ -343,7 +345,7 @@ func (n *Node) Loaded(f *FullSync, err error, now time.Time) {
 		n.retryLater(now)
 		return
 	}
-	n.link.old = f.Offset < 0
+	n.link.old, n.keep.recovery = f.Offset < 0, recovery{}
 	switch {
 	case n.link.old:
 		n.stream.Adopt(n.opt.NewID(), n.stream.Offset())

@@ -148,8 +148,12 @@ func (n *Node) Possession() Possession {
 }
 
 // introduction returns the command REPLCONF noloss of a replica; see [Node.Meet].
-func (k *keeping) introduction() []string {
-	return []string{"REPLCONF", "noloss", strconv.FormatUint(k.promised, 10), k.copy, k.next}
+func (k *keeping) introduction(keepsCopy bool) []string {
+	next := k.next
+	if keepsCopy {
+		next = k.copy
+	}
+	return []string{"REPLCONF", "noloss", strconv.FormatUint(k.promised, 10), k.copy, next}
 }
 
 // Meet answers REPLCONF noloss term copy next, from a replica that is about to ask for synchronization: the

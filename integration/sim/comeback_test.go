@@ -144,8 +144,8 @@ func (c *cluster) startInTurn(r *rand.Rand, disks [3]disk) (newest int) {
 			newest = max(newest, c.counter(n))
 			continue
 		}
-		how := oneOf(r, "", "", "anew", "wiped", "rolled-back")
-		newest = max(newest, map[string]int{"": disks[i].now, "anew": disks[i].now, "rolled-back": disks[i].backup}[how])
+		how := oneOf(r, "", "rebooted", "anew", "wiped", "rolled-back")
+		newest = max(newest, map[string]int{"": disks[i].now, "rebooted": disks[i].now, "anew": disks[i].now, "rolled-back": disks[i].backup}[how])
 		starts, down = append(starts, "start "+n.name+" "+how), append(down, n)
 	}
 	if len(down) > 1 && r.IntN(4) == 0 {
@@ -187,7 +187,9 @@ func TestPowerCutSeeds(t *testing.T) {
 		for _, i := range r.Perm(3) {
 			line := "start " + hostNames()[i]
 			if hostNames()[i] == bad {
-				line += oneOf(r, "", " wiped", " rolled-back")
+				line += oneOf(r, " rebooted", " wiped", " rolled-back")
+			} else if seed%4 < 2 {
+				line += " rebooted"
 			}
 			then(oneOf(r, 0, 3*time.Second), line)
 		}

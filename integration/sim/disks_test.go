@@ -1,9 +1,11 @@
 package sim
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing/synctest"
 )
@@ -29,6 +31,20 @@ func (n *node) crash() {
 	n.life.kill(func() { n.c.copyDir(n.dir, n.dir+".crashed") })
 	n.life = nil
 	n.c.copyDir(n.dir+".crashed", n.dir)
+}
+
+// reboot makes the append-only file of a crashed server one from before the machine's last start.
+func (n *node) reboot() {
+	files, _ := filepath.Glob(filepath.Join(n.dir, "appendonlydir", "*.incr.aof"))
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		n.c.must(err)
+		text = bytes.ReplaceAll(text, []byte("#REPL@"), []byte("#REPL@earlier-"))
+		if len(files) == 1 {
+			text = append(text, "*3\r\n$3\r\nSE"...) // a torn write
+		}
+		n.c.must(os.WriteFile(file, text, 0o644))
+	}
 }
 
 // shutdown stops the server by command, so that the sentinels hear of it.

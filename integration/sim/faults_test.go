@@ -19,6 +19,7 @@ import (
 //	3s start n1 empty        without data, when others have them; waits until it has
 //	3s start n1 wiped        with an empty directory and its first file
 //	3s start n1 rolled-back  with its directory as it was at "backup n1"
+//	3s start n1 rebooted     with an append-only file as a power cut leaves it
 //	1.5s crash n1            like kill, but a server saves nothing on its way out
 //	0s durable               all servers get appendfsync always, and no-loss yes in their first file
 //	2s pause s2              as SIGSTOP; resume ends it

@@ -138,6 +138,8 @@ func (n *node) start(how string) {
 	case "empty":
 		n.c.must(os.RemoveAll(filepath.Join(n.dir, "dump.rdb")))
 		n.configure()
+	case "rebooted":
+		n.reboot()
 	case "wiped":
 		n.wipe()
 	case "rolled-back":
