@@ -158,6 +158,7 @@ type Switch struct {
 	Loss     int64    `json:"loss,omitempty"`
 	Lineage  *Lineage `json:"lineage,omitempty"`    // that begins with the target
 	OldRunID string   `json:"old_run_id,omitempty"` // see Attempt
+	Failback bool     `json:"failback,omitempty"`   // the target has the writes that the last switch gave up
 }
 
 func (Switch) kind() string { return "switch" }
@@ -168,6 +169,10 @@ func (b Switch) apply(a *Agreed, e Command) Result {
 		return r
 	}
 	c := m.Claim
+	if last := a.lastSwitch(m.Name); b.Failback && last != nil && last.Loss > 0 {
+		last.Loss, last.Moments = unknownBytes, slices.Clone(last.Moments) // copies of the state share them
+		last.note(e.At, "data recovered", c.Claimant, c.Target.String())
+	}
 	m.moveTo(c.Target)
 	m.leadShard(c.ShardEpoch)
 	m.ConfigEpoch = c.Epoch

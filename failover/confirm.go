@@ -127,7 +127,7 @@ func (m *Machine) confirmation(w *watch, outcome string) Confirm {
 		b.Lineage.Provisional = l.Provisional
 	case w.final(n), m.complete(w, n) && len(m.rivals(w, n)) == 0:
 	default:
-		b.Outcome, b.Loss, b.Lineage.Provisional = outcome, m.knownLoss(w, n), len(m.rivals(w, n)) > 0
+		b.Outcome, b.Loss, b.Lineage.Provisional = outcome, m.knownLoss(w, n), m.secondBest(w, n)
 	}
 	if m.quorum.PreLineage {
 		b.Outcome, b.Copy = "", ""

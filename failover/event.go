@@ -347,6 +347,7 @@ type Info struct {
 	Guard     lineage.Guard
 	LastStop  lineage.Stop
 	LastRunID string // of the process before, if that stopped gracefully
+	HasData   bool   // even without keys: function libraries, search indexes or modules
 	Handover  bool   // it is stopping, and waits for a successor
 
 	CertificateExpires time.Time // tls_certificate_expires; zero: it speaks no TLS, or does not say

@@ -30,7 +30,7 @@ func (i *Info) dataset() lineage.Dataset {
 			d.Written = min(i.Written, d.Offset)
 		}
 	}
-	d.Empty = i.Keys == 0
+	d.Empty = i.Keys == 0 && !i.HasData
 	return d
 }
 
@@ -38,7 +38,7 @@ func (w *watch) holding(n *node) holding {
 	h := holding{Dataset: n.info.dataset(), keys: n.info.Keys,
 		member: n.inSync || n.info.Guard == lineage.GuardRefusing, served: n.info.Guard == lineage.GuardUnconfirmed}
 	if l := w.agreed.Lineage; l != nil {
-		h.Chain = h.Chain.Graft(l.Chain)
+		h.Chain, h.member = h.Chain.Graft(l.Chain), h.member || n.info.Role == RoleSlave && n.served
 		h.anonymous = n.info.Forgetful && !n.info.Dataset.Known() && !h.Empty && !w.recorded(h.Dataset)
 	}
 	return h
@@ -71,7 +71,10 @@ func (w *watch) newer(a, b holding) bool {
 	l := w.agreed.Lineage
 	switch {
 	case a.anonymous || b.anonymous: // key counts are all there is to go by
-		return !w.recorded(b.Dataset) && (farMore(a.keys, b.keys) || w.settings().EmptyMasterGuard && 10*b.keys < 9*a.keys)
+		if w.recorded(a.Dataset) {
+			return 10*b.keys < 9*a.keys || w.settings().EmptyMasterGuard && b.keys < a.keys
+		}
+		return !w.recorded(b.Dataset) && farMore(a.keys, b.keys)
 	case !w.recorded(a.Dataset) && !w.recorded(b.Dataset):
 		_, related := lineage.Shared(a.Dataset, b.Dataset)
 		r := lineage.Compare(a.Dataset, b.Dataset)
@@ -229,7 +232,7 @@ func (m *Machine) witness(w *watch, n *node) bool {
 // awaited returns the rivals of n that it still has to wait for. While failovers are paused, the master
 // waits without limit for those with evidence: an operator is at work.
 func (m *Machine) awaited(w *watch, n *node) []rival {
-	if !w.master.sdown.down && !m.unconfirmed(w) || m.supersedes(w, n) {
+	if !w.master.sdown.down && !m.unconfirmed(w) && !m.complete(w, n) || m.supersedes(w, n) {
 		return nil
 	}
 	var awaited []rival
@@ -247,15 +250,21 @@ func (m *Machine) awaited(w *watch, n *node) []rival {
 	return awaited
 }
 
+// secondBest reports whether newer data than those of n may exist, even on a server that was forgotten.
+func (m *Machine) secondBest(w *watch, n *node) bool {
+	l := w.agreed.Lineage
+	return len(m.rivals(w, n)) > 0 || l != nil && !m.complete(w, n) && w.newer(w.recordedAt(l.Settled), w.holding(n))
+}
+
 // supersedes reports whether n is back with data that should replace those of a master that was chosen as
-// a last resort: it has every write of that master and more, or the master has next to nothing.
+// a last resort: it has every write of that master and more, or the master began empty and still has little.
 func (m *Machine) supersedes(w *watch, n *node) bool {
 	if !m.challenges(w, n) || w.master.infoAsked.Before(n.changed) {
 		return false
 	}
 	has, master := w.holding(n), w.holding(w.master)
-	return lineage.Compare(has.Dataset, master.Dataset) == lineage.Ahead ||
-		!master.Contains(has.Dataset) && farMore(has.keys, master.keys)
+	r := lineage.Compare(has.Dataset, master.Dataset)
+	return r == lineage.Ahead || r == lineage.Unrelated && farMore(has.keys, master.keys)
 }
 
 // challenges reports whether n has to be compared with such a master before it may be overwritten.

@@ -35,7 +35,7 @@ func (m *Machine) sample(w *watch, info *Info) {
 	if info.Written < 0 && p.Keys == l.Keys && p.Written-l.Written < redisNoise {
 		p.Written = l.Written
 	}
-	p.Empty = p.Keys == 0 && info.Written <= 0 // the key count may be older than the last write
+	p.Empty = w.holding(w.master).Empty && info.Written <= 0 // the key count may be older than the last write
 	for _, n := range w.nodes {
 		at, known := l.replica(n.id.Addr)
 		if i := slices.IndexFunc(info.Acks, func(a Ack) bool { return m.same(a.Addr, n.id.Addr) }); i >= 0 {

@@ -51,6 +51,8 @@ func (m *Machine) failure(w *watch, c *Attempt, n *node) string {
 		return "s_down"
 	case n.info.Skipped > 0 && !r.told && !c.AcceptLoss && !w.master.sdown.down:
 		return diagnosis.UnfitDiverged
+	case c.Manual && !r.told && !c.AcceptLoss && !w.agreed.keeps() && !n.infoAsked.Before(w.doubtSince()) && len(m.awaited(w, n)) > 0:
+		return diagnosis.UnfitBehind // the master went down before the target had caught up
 	}
 	since := later(n.unanswered, r.targetSince)
 	other := m.nextBest(w, c)
@@ -92,9 +94,9 @@ func (m *Machine) promotionSeen(w *watch, c *Attempt, n *node) {
 		m.waitsForPromotion(w, n) // a master that hands over promotes it before we tell it to
 		m.onSlave(Warning, "+promoted-slave", w, n.id.Addr)
 	}
-	b := Switch{Stand: c.Stand(w.name), Loss: m.loss(w, c, n), Lineage: w.lineageOf(n, c.Epoch)}
+	b := Switch{Stand: c.Stand(w.name), Loss: m.loss(w, c, n), Lineage: w.lineageOf(n, c.Epoch), Failback: w.run.failback}
 	if b.Lineage != nil {
-		b.Lineage.Provisional = !c.Manual && !m.supersedes(w, n) && (c.AcceptLoss || w.run.rivalled)
+		b.Lineage.Provisional = !c.Manual && !b.Failback && (c.AcceptLoss || w.run.rivalled)
 	}
 	if old := w.agreed.Lineage; old != nil && n.info.Skipped == 0 { // else equal offsets prove nothing
 		b.OldRunID = old.RunID

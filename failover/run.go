@@ -14,6 +14,7 @@ type run struct {
 	leasedAt time.Time // when the last renewal that was granted left
 	renewDue time.Time
 	rivalled bool // the target was chosen though another server may have newer data
+	failback bool // the target supersedes a master that was a last resort
 
 	target      Addr // StepSelected: the target the fields below are about
 	targetSince time.Time

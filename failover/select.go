@@ -20,7 +20,7 @@ func (m *Machine) chooseTarget(w *watch, c *Attempt) {
 		m.propose(w, Abort{Stand: c.Stand(w.name), Why: "no-good-slave", Candidates: m.candidates(w, c)})
 		return
 	}
-	w.run.rivalled = w.master.sdown.down && len(m.rivals(w, best)) > 0
+	w.run.rivalled, w.run.failback = w.master.sdown.down && m.secondBest(w, best), m.supersedes(w, best)
 	pick := Select{Stand: c.Stand(w.name), Pick: best.id.Addr, RunID: best.runID, Candidates: m.candidates(w, c)}
 	if w.agreed.led() {
 		pick.Copy = best.info.NoLoss.Copy

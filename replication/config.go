@@ -73,7 +73,7 @@ type Options struct {
 	// AOFOffset returns up to which offset the stream is flushed to our append-only file; false
 	// if there is none. nil: there never is.
 	AOFOffset func() (Offset, bool)
-	// Empty reports whether the dataset has no keys; nil: it counts as empty unless Alone is set.
+	// Empty reports whether the dataset holds nothing; nil: it counts as empty unless Alone is set.
 	Empty func() bool
 	// Rescue saves the dataset before a full synchronization discards writes that the master lacks: that many
 	// bytes of the stream, -1 if unknown. An error cancels the synchronization. An attempt calls it on its

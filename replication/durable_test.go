@@ -3,6 +3,7 @@ package replication
 import (
 	"strings"
 	"testing"
+	"time"
 )
 
 // In no-loss mode with appendfsync always, a replica acknowledges no write that is not on its disk.
@@ -25,5 +26,21 @@ func TestAcknowledgesAfterFsync(t *testing.T) {
 		if got := strings.Fields(string(n.acknowledgement()))[6]; got != tt.want {
 			t.Errorf("%+v: acknowledged %s", tt, got)
 		}
+	}
+}
+
+// A copy that connects again replaces its old connection, which may never fail by itself.
+func TestCopyReplacesItsConnection(t *testing.T) {
+	n := NewNode(Config{}, Options{})
+	n.stream.Activate()
+	for _, id := range []string{"a", "b", "a", "", ""} {
+		psync := [][]byte{[]byte("PSYNC"), []byte(n.stream.ID()), []byte("1")}
+		r, err := n.Sync(Caller{}, Peer{copy: id}, psync, time.Time{})
+		if err != nil || id != "" && n.holder(id) != r {
+			t.Fatalf("copy %q is not on its new connection: %v", id, err)
+		}
+	}
+	if got := len(n.Replicas()); got != 4 {
+		t.Errorf("%d replicas, want 4", got)
 	}
 }

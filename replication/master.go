@@ -59,6 +59,11 @@ func (n *Node) Sync(c Caller, p Peer, args [][]byte, now time.Time) (*Replica, e
 	} else {
 		n.startPartial(r, q, now)
 	}
+	n.eachReplica(func(old *Replica) {
+		if old != r && p.copy != "" && old.copy == p.copy {
+			n.drop(old, now) // a dead connection of the same copy would hide its acknowledgements
+		}
+	})
 	return r, nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/lineage"
 	"github.com/vedette-ha/vedette/internal/port"
@@ -111,6 +112,7 @@ func (s *Server) noteGracefulStop() {
 // appendLineageInfo appends the lines of INFO replication from which sentinels judge our dataset.
 func (s *Server) appendLineageInfo(b []byte) []byte {
 	b = info.Append(b, lineage.InfoField, s.repl.Stream().Dataset().String())
+	b = info.Append(b, "vedette_has_data", bit.Of(!s.isEmpty()))
 	if why := s.unready(); why != "" {
 		b = info.Append(b, "vedette_not_ready", why)
 	}

@@ -235,14 +235,14 @@ func (s *Server) expirePolicy() keyspace.ExpirePolicy {
 
 func (s *Server) isReplica() bool { return !s.repl.IsMaster() }
 
-// isEmpty reports whether no database has a key.
+// isEmpty reports whether there is no key, function library, search index or module.
 func (s *Server) isEmpty() bool {
 	for i := range s.space.Databases() {
 		if s.space.DB(i).Len() > 0 {
 			return false
 		}
 	}
-	return true
+	return len(s.code.Engine.Codes()) == 0 && len(s.indexAux()) == 0
 }
 
 // enoughReplicas reports whether min-replicas-to-write allows writes now. Every write

@@ -33,7 +33,9 @@ func (s *Server) keyspaceOptions() keyspace.Options {
 // onExpire is called just before the data set deletes an expired key.
 func (s *Server) onExpire(db int, key []byte) {
 	s.stats.expired++
+	changes := s.effects.changes
 	s.propagate(toAll, db, s.expireWord(), key)
+	s.effects.changes = changes // any server with this key would delete it, so the dataset is no newer for it
 	s.touchExpired(db, key)
 	s.Notify(command.Expired, "expired", key, db)
 	s.flushEffects() // at once, unless a command runs

@@ -200,6 +200,7 @@ func TestPowerCutSeeds(t *testing.T) {
 // A replica that missed writes waits for the dead master until failover-timeout. WHY names the master.
 func TestStaleReplicaWaits(t *testing.T) {
 	quietSet(t, 1, func(c *cluster) {
+		c.command(c.nodes[0].addr(), "SET", "expires", "1", "EX", 5)
 		c.count()
 		c.do("cut n1 n2,n3")
 		c.count()
@@ -211,10 +212,67 @@ func TestStaleReplicaWaits(t *testing.T) {
 		}
 		c.await(5*time.Second, "switch", c.leaves(c.nodes[0].addr(), c.sens...))
 		c.wantLossReported()
-		c.calm() // nothing was written meanwhile, so the newest data can still win
+		time.Sleep(time.Second)
+		c.calm() // a key has expired, but no client has written, so the newest data can still win
 		time.Sleep(time.Second)
 		c.wantCounter(2)
 	})
+}
+
+// What a client wrote to a master of last resort is not rolled back, however little it is.
+func TestNewWritesAreNotRolledBack(t *testing.T) {
+	quietSet(t, 1, func(c *cluster) {
+		old := c.nodes[0]
+		c.command(old.addr(), "EVAL", "for i = 1, 200 do redis.call('SET', i, i) end", 0)
+		c.count()
+		c.do("cut n1 n2,n3")
+		c.count()
+		old.kill()
+		c.await(settleTime, "switch", c.leaves(old.addr(), c.sens...))
+		c.command(c.newest(), "FLUSHALL")
+		c.calm()
+		if c.wantCounter(0); len(old.rescueFiles()) != 1 {
+			c.t.Errorf("rescue files: %v", old.rescueFiles())
+		}
+	})
+}
+
+// A replica that SENTINEL RESET has forgotten still wins with the newest data, be they only a function.
+func TestForgottenReplicaReturns(t *testing.T) {
+	quietSet(t, 1, func(c *cluster) {
+		c.command(c.nodes[0].addr(), "FLUSHALL")
+		c.command(c.nodes[0].addr(), "FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() return 1 end)")
+		time.Sleep(3 * time.Second)
+		for _, line := range []string{"kill n1", "kill n2", "kill n3", "start n1 wiped"} {
+			c.do(line)
+		}
+		time.Sleep(2 * time.Second)
+		c.command(c.sens[0].addr(), "SENTINEL", "RESET", "m")
+		time.Sleep(2 * time.Second)
+		c.calm()
+		c.wantCounter(0)
+		c.command(c.newest(), "FCALL", "f", 0)
+	})
+}
+
+// A planned failover does not fall back on a rolled-back copy while the master's death is still unnoticed.
+func TestPlannedFailoverAmidAPowerCut(t *testing.T) {
+	script, err := readScript(`0s durable
+		1s backup n3
+		2.01s oneway n1 s1,s2,s3
+		2.03s failover s1
+		2.03s crash n1
+		2.33s crash n3
+		2.63s crash n2
+		2.63s start n3 rolled-back
+		2.63s start n2
+		5.63s start n1`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for seed := range uint64(4) { // run IDs decide which replica is tried first
+		liveWithoutLoss(t, seed, script).judge(t)
+	}
 }
 
 // Older data win only by an operator's decision, in either mode.

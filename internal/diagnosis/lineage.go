@@ -61,6 +61,11 @@ func (j *judge) awaited() {
 
 func (j *judge) awaitedText() string {
 	text := "The sentinels wait for " + list(j.f.Awaited) + ", which may have newer data."
+	for _, r := range j.f.Replicas {
+		if r.Unfit == "priority 0" && slices.Contains(j.f.Awaited, r.Addr) {
+			text += " " + r.Addr + " is running, but has replica-priority 0."
+		}
+	}
 	switch {
 	case j.f.AwaitedFor <= 0:
 		return text + " They continue only when that data is available or an operator decides."

@@ -97,7 +97,7 @@ func (j *judge) losses() {
 	}
 	if len(unknown) > 0 {
 		j.say(kindLossUnknown, "", "Writes may have been lost "+listLosses(unknown)+".").so("The amount is unknown.").
-			help("Start any server that is down, so that the sentinels can compare its data. "+RescueAdvice+" Details", j.tool("history"))
+			help("If a server is still down, start it, so that the sentinels can compare its data. "+RescueAdvice+" Details", j.tool("history"))
 	}
 }
 

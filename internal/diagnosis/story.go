@@ -97,7 +97,7 @@ func Troubles() map[string]string {
 		"wrong_role":      "was no master any more",
 		"certificate":     "had trouble with a TLS certificate",
 		"empty":           "came back without its data",
-		"stale":           "restarted with older data",
+		"stale":           "had older data than another server",
 		"stranger":        "was a server of another set",
 	}
 }

@@ -67,7 +67,7 @@ type Dataset struct {
 	// Written is where its last write ends. Only PING and Pub/Sub messages follow, so
 	// Written <= Offset. For a server that does not report it, it equals Offset.
 	Written int64
-	// Empty is set if it has no keys, so that an unrelated dataset can replace it without loss.
+	// Empty is set if it holds nothing, so that an unrelated dataset can replace it without loss.
 	Empty bool
 	// Skipped is set if a command of the stream failed on this replica, first at SkippedAt.
 	// Compare ignores both: they say how the stream was applied, not how much of it arrived.

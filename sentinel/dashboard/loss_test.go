@@ -54,7 +54,7 @@ func TestStaleMasterAndDivergedReplica(t *testing.T) {
 	m := &s.state.Masters[0]
 	m.Up, m.Trouble, m.Replicas[0].Diverged = false, "stale", true
 	_, page := ask(t, s, "GET", "/", "", nil)
-	for _, want := range []string{"restarted with older data", "diverged from the master"} {
+	for _, want := range []string{"had older data than another server", "diverged from the master"} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the page lacks %q", want)
 		}

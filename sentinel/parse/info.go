@@ -112,6 +112,8 @@ func setLineage(i *failover.Info, f info.Field) {
 		i.LastStop = lineage.Stop(value)
 	case "vedette_last_run_id":
 		i.LastRunID = value
+	case "number_of_libraries", "vedette_has_data":
+		i.HasData = i.HasData || boundedInt(value, 0, 1) > 0
 	case "vedette_handover":
 		i.Handover = value == "1"
 	case "vedette_waiting_replicas":
