@@ -23,6 +23,9 @@ func (c *cluster) settled() string {
 		if got := c.role(n); n.life == nil || got != want {
 			return fmt.Sprintf("%s says %q, not %q", n.name, got, want)
 		}
+		if v, err := c.ask.do(context.Background(), n.addr(), "INFO", "replication"); !strings.Contains(v.Text(), "vedette_guard:on") {
+			return fmt.Sprintf("the guard of %s is not on: %v", n.name, err)
+		}
 	}
 	return c.otherHistory()
 }
