@@ -40,7 +40,6 @@ test-long: build ## run what is long by nature: race detector, more seeds, crash
 	try 'simulator' env $(ONE_BUILD) -timeout 15m ./integration/sim -run '^Test(Seeds|NoLossSeeds|Members|Pods|ComebackSeeds|PowerCutSeeds|Resume|NoFalseAlarm)$$' \
 	  -args -long -from 31 -seeds 430 -noloss-seeds 430 -member-seeds 30 -pod-seeds 20 -comeback-seeds 150; \
 	try 'threads that come and go' env VEDETTE_TEST_IO_THREADS=random $(ONE_BUILD) -timeout 15m -skip CostGrows ./server; \
-	try 'threads for sockets' env VEDETTE_TEST_IO_THREADS=3 $(ONE_BUILD) -timeout 30m -skip CostGrows ./integration; \
 	test -z "$$failed" || { echo "failed: $${failed#, }"; exit 1; }
 
 RUNS     ?= 100
@@ -71,6 +70,7 @@ nightly: ## the simulator lives through SEEDS=10000 schedules of faults; then ma
 	$(GO) test -c -o bin/sim.test ./integration/sim
 	cd integration/sim && ../../bin/sim.test -test.run '^Test(Seeds|Members|Pods|NoLossSeeds|ShardSeeds|ComebackSeeds|PowerCutSeeds)$$' -test.timeout 24h -comeback-seeds $(SEEDS) -seeds $(SEEDS) -noloss-seeds $(SEEDS) -member-seeds $(SEEDS) -shard-seeds $(SEEDS) -pod-seeds $(SEEDS) -from $(FROM) -report 1m
 	$(GO) test -tags mistakes -run Mistakes ./integration/sim
+	VEDETTE_TEST_IO_THREADS=3 $(ONE_BUILD) -timeout 30m -skip CostGrows ./integration
 	VEDETTE_TEST_IO_THREADS=random $(ONE_BUILD) -timeout 1h -skip CostGrows ./server ./integration
 	$(ONE_BUILD) -timeout 4h -run TestLongMovesAreKilled ./integration -args -long -kills 200
 	$(GO) test -timeout 24h ./server/cluster -run WorldUnderFaults -args -seeds $(SEEDS) -from $(FROM)
