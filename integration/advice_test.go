@@ -243,7 +243,11 @@ func TestLongCutOff(t *testing.T) {
 		if !strings.Contains(strings.Join(strings.Fields(out), " "), advice) {
 			t.Errorf("no %q in\n%s", advice, out)
 		}
-		x.status(2, advice, 1, "DEGRADED: 1 problem ", "The machine "+x.addr(host)+" does not answer") // once the others have a leader
+		verdict := "DEGRADED: 1 problem "
+		if host == 1 { // a partitioned master may have accepted writes
+			verdict = "DEGRADED: 1 problem, writes possibly lost "
+		}
+		x.status(2, advice, 1, verdict, "The machine "+x.addr(host)+" does not answer") // once the others have a leader
 		x.heal()
 		x.status(host, "vedette status", 0, "HEALTHY")
 	}

@@ -255,15 +255,19 @@ func snapshotOf(t *testing.T, dir string) string {
 // when the server is killed then. Those that come after it hear that the server is busy.
 func TestAnsweredBehindABusyScript(t *testing.T) {
 	t.Parallel()
-	for _, policy := range []string{"always", "no"} {
-		t.Run(policy, func(t *testing.T) {
+	for _, name := range []string{"always", "no", "no, after a pause"} {
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := startVedette(t, "--appendonly", "yes", "--appendfsync", policy, "--busy-reply-threshold", "50")
+			policy, paused := strings.CutSuffix(name, ", after a pause")
+			s := startVedette(t, "--startup-gate", "no", "--appendonly", "yes", "--appendfsync", policy, "--busy-reply-threshold", "50")
 			var writers []*peer
 			for range 12 {
 				writers = append(writers, dial(t, s))
 			}
 			runs := dial(t, s)
+			if paused {
+				runs.do("CLIENT", "PAUSE", "300", "WRITE")
+			}
 			s.signal(syscall.SIGSTOP) // so that they come together
 			for i, w := range writers {
 				if i == len(writers)*3/4 {

@@ -147,6 +147,9 @@ func (s *Server) serveBusy() {
 		}
 	}
 	b.events = evs
+	if !s.loop.Stopped {
+		s.resumeSessions()
+	}
 	s.running = running
 	s.keepLinksAlive()
 	s.answerOthers()

@@ -116,14 +116,16 @@ func (s *Server) runInbox() {
 	s.resumeSessions()
 }
 
-// resumeSessions goes on with sessions that were blocked and have bytes waiting.
+// resumeSessions goes on with sessions that were blocked and have bytes waiting. Each stays in the queue until
+// its turn: if an earlier one runs a long script, serveBusy calls this again for the rest.
 func (s *Server) resumeSessions() {
-	if len(s.resumed) == 0 {
-		return
-	}
-	todo := s.resumed
-	s.resumed = nil
-	for _, c := range todo {
+	for n := len(s.resumed); n > 0 && len(s.resumed) > 0; n-- {
+		c := s.resumed[0]
+		s.resumed[0], s.resumed = nil, s.resumed[1:]
+		if c == s.scripts.run.by {
+			s.resumed = append(s.resumed, c)
+			continue
+		}
 		c.resuming = false
 		if !c.closed && !c.isBlocked() {
 			c.consume(nil)
