@@ -143,6 +143,13 @@ func (m *Machine) infoReply(ev InfoReply) {
 		}
 		m.sample(w, &n.info)
 	}
+	if w.master.sdown.down && m.complete(w, n) { // the master may be back at a new address
+		for _, addr := range ev.Info.Replicas {
+			if slices.Contains(ev.Info.Waiting, addr) {
+				m.meetReplica(w, addr)
+			}
+		}
+	}
 	m.noteLeft(w, n)
 	m.redirect(w, n)
 	m.review(w)

@@ -341,6 +341,7 @@ type Info struct {
 	NoLoss         Standing
 	Shard          ShardStanding
 
+	Waiting   []Addr          // those of Replicas that have only introduced themselves
 	Acks      []Ack           // of the replicas that are online
 	Dataset   lineage.Dataset // vedette_lineage
 	Demoted   lineage.Dataset // vedette_demoted_lineage: what it had when it last stopped being a master

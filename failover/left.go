@@ -62,7 +62,7 @@ func (m *Machine) loss(w *watch, c *Attempt, n *node) int64 {
 	step := w.run.coord.step
 	switch {
 	case n.info.Skipped > 0:
-	case c.Manual && (step == coordHanding || step == coordCaughtUp) && !w.master.sdown.down:
+	case c.Manual && (step == coordHanding || step == coordCaughtUp) && !w.master.sdown.down && !m.unconfirmed(w):
 		return 0 // the old master stopped its writes first
 	case m.complete(w, n) && !w.run.rivalled && !c.AcceptLoss:
 		return 0 // a write that it lacks was never acknowledged

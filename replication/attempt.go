@@ -129,6 +129,9 @@ func newAttempt(n *Node, now time.Time) *Attempt {
 	if n.keep.on {
 		a.meets, a.promised, a.fenced = n.keep.introduction(n.conf.Durable), n.keep.promised, n.keep.recovery.fenced
 	}
+	if a.fenced {
+		a.seek(n.keep.peers, n.link.failed)
+	}
 	a.state.Store(int32(LinkConnecting))
 	a.lastIO.Store(now.UnixNano())
 	a.total.Store(-1)

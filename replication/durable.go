@@ -1,5 +1,11 @@
 package replication
 
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
 // In no-loss mode with appendfsync always a copy outlives its process. A replica then acknowledges only what
 // is on its disk, so that after a power cut every member of the in-sync set has every acknowledged write.
 
@@ -39,3 +45,31 @@ func (n *Node) recovered() bool {
 // old files stay until the new ones are complete, and both hold every write that it has acknowledged. With a
 // new ID it would not count if the power failed before the Raft log had that ID.
 func (a *Attempt) keepsCopy() bool { return a.meets != nil && a.conf.Durable }
+
+// notePeers remembers the other members of the in-sync set when there is a new one.
+func (k *keeping) notePeers() {
+	var addrs []string
+	known, grown := strings.Split(k.peers, ","), false
+	for _, m := range k.members {
+		if m.agreed && m.ID != k.copy {
+			addrs, grown = append(addrs, m.Addr), grown || !slices.Contains(known, m.Addr)
+		}
+	}
+	if grown {
+		k.peers = strings.Join(addrs, ",")
+	}
+}
+
+// seekTimeout limits an introduction, so that a dead address does not delay the next.
+const seekTimeout = 2 * time.Second
+
+// seek makes a fenced replica introduce itself to its master and its former replicas in turn. A master that
+// returns at a new address is told to follow its old one, where the sentinels would never find it, and the
+// remaining copy may not be verifiable without it.
+func (a *Attempt) seek(peers string, turn int) {
+	if peers == "" {
+		return
+	}
+	addrs := append([]string{a.addr}, strings.Split(peers, ",")...)
+	a.addr, a.conf.Timeout = addrs[turn%len(addrs)], seekTimeout
+}

@@ -34,6 +34,7 @@ type keeping struct {
 	next     string // id that the copy will have after the next full synchronization
 	restored bool   // it has kept its copy over a restart, and neither led nor followed since
 	recovery recovery
+	peers    string    // see Possession
 	bound    time.Time // it has promised not to lead earlier
 
 	leading // while it leads
@@ -129,7 +130,7 @@ func (n *Node) RestoreNoLoss(p Possession, now time.Time) {
 		return
 	}
 	n.keep.copy, n.keep.promised, n.keep.restored = p.Copy, p.Promised, true
-	n.keep.recovery = recovery{pending: true, fenced: true}
+	n.keep.recovery, n.keep.peers = recovery{pending: true, fenced: true}, p.Peers
 	if p.Bound && !mistake.Made(mistake.ForgetPromise) {
 		n.Promise(now)
 	}
@@ -140,11 +141,12 @@ type Possession struct {
 	Copy     string
 	Promised uint64 // the highest term it has heard of
 	Bound    bool   // it may have promised not to lead yet
+	Peers    string // addresses of the replicas it had as a leader, separated by commas
 }
 
 // Possession returns the value to save for RestoreNoLoss.
 func (n *Node) Possession() Possession {
-	return Possession{n.keep.copy, n.keep.promised, !n.keep.bound.IsZero()}
+	return Possession{n.keep.copy, n.keep.promised, !n.keep.bound.IsZero(), n.keep.peers}
 }
 
 // introduction returns the command REPLCONF noloss of a replica; see [Node.Meet].

@@ -123,6 +123,7 @@ func (n *Node) lead(term uint64, id string, l leading, now time.Time) error {
 	l.term, l.backoffs = term, map[string]*backoff{}
 	k.on, k.promised, k.leading, k.restored = true, term, l, false
 	n.watchMembers(now)
+	k.notePeers()
 	n.logf(Notice, "No-loss operation: leading in term %d", term)
 	n.do(TermChanged{})
 	return nil
@@ -153,6 +154,7 @@ func (n *Node) learnSet(term uint64, l leading, now time.Time) error {
 	k.version, k.least, k.patience, k.members = l.version, l.least, l.patience, l.members
 	k.localReads, k.leasedReads, k.lease = l.localReads, l.leasedReads, l.lease
 	n.watchMembers(now)
+	k.notePeers()
 	return nil
 }
 

@@ -61,14 +61,17 @@ func (n *noLoss) restore() {
 		return
 	}
 	var has replication.Possession
+	durable := n.readDurable(string(text))
 	if _, last, ok := strings.Cut(string(text), "\ncopy "); ok {
 		var is snapshotOf
 		_, err := fmt.Sscanf(last, "%s %d %s %d %t\n", &has.Copy, &has.Promised, &is.id, &is.offset, &has.Bound)
-		if err != nil || is != n.loaded || n.readDurable(string(text)).Copy == "" && n.note() != nil {
+		if err != nil || is != n.loaded || durable.Copy == "" && n.note() != nil {
 			has.Copy = ""
 		}
 	}
-	if durable := n.readDurable(string(text)); durable.Copy != "" {
+	_, has.Peers, _ = strings.Cut(string(text), "\n"+peersPrefix)
+	if durable.Copy != "" {
+		durable.Peers = has.Peers
 		has, n.noted, n.durable = durable, n.path(), durable
 	}
 	if err := n.note(); err != nil {
@@ -87,13 +90,16 @@ func (n *noLoss) keepCopy() {
 	}
 	has, stream := repl.Possession(), repl.Stream()
 	line := fmt.Sprintf("copy %s %d %s %d %t\n", has.Copy, has.Promised, stream.ID(), stream.Offset(), has.Bound)
-	if err := persist.ReplaceFile(n.path(), []byte(noLossText+line+durableLine(n.durable))); err != nil {
+	if err := persist.ReplaceFile(n.path(), []byte(noLossText+line+durableLine(n.durable)+peersPrefix+has.Peers)); err != nil {
 		n.srv.log.Warn().Err(err).Msg("the next start will not know that the snapshot has every answered write")
 	}
 }
 
 // durableFormat: copy ID, promised term, and whether a read lease may be running.
 const durableFormat = "durable %s %d %t\n"
+
+// peersPrefix begins the last line of the file.
+const peersPrefix = "peers "
 
 func durableLine(p replication.Possession) string {
 	if p.Copy == "" {
@@ -131,7 +137,7 @@ func (n *noLoss) noteDurable() {
 		return
 	}
 	n.durable = has
-	if err := persist.ReplaceFile(n.noted, []byte(noLossText+durableLine(has))); err != nil {
+	if err := persist.ReplaceFile(n.noted, []byte(noLossText+durableLine(has)+peersPrefix+has.Peers)); err != nil {
 		s.log.Warn().Err(errors.Join(err, os.Truncate(n.noted, 0))).Msg("No-loss mode: this copy will not count after a crash")
 	}
 }

@@ -119,7 +119,7 @@ func setLineage(i *failover.Info, f info.Field) {
 	case "vedette_waiting_replicas":
 		for word := range strings.SplitSeq(value, ",") {
 			if addr, err := failover.ParseAddr(word); err == nil && IsWord(addr.Host) && len(i.Replicas) < mostReplicas {
-				i.Replicas = append(i.Replicas, addr)
+				i.Replicas, i.Waiting = append(i.Replicas, addr), append(i.Waiting, addr)
 			}
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"sync"
 	"sync/atomic"
 )
 
@@ -16,6 +17,7 @@ type Network struct {
 	Hub   *Host // holds the bridge; reaches all hosts regardless of partitions
 	Hosts []*Host
 
+	flushing          sync.Mutex // ip fails if an entry that it flushes disappears concurrently
 	lastIP, lastTable atomic.Int32
 }
 
@@ -66,11 +68,15 @@ func (n *Network) NewIP() string { return fmt.Sprint("10.77.0.", n.lastIP.Add(1)
 
 // SetIP replaces the address of a host.
 func (n *Network) SetIP(host int, ip string) error {
+	n.flushing.Lock()
+	defer n.flushing.Unlock()
 	return n.Hosts[host].ip("link set lo up", "addr flush dev eth0", "addr add "+ip+"/24 dev eth0", "link set eth0 up")
 }
 
 // FlushARP makes all hosts notice changed addresses immediately.
 func (n *Network) FlushARP() error {
+	n.flushing.Lock()
+	defer n.flushing.Unlock()
 	err := n.Hub.ip("neigh flush dev br0")
 	for _, h := range n.Hosts {
 		err = errors.Join(err, h.ip("neigh flush dev eth0"))
