@@ -25,7 +25,7 @@ const removeGrace = 60 * time.Second
 // JSON encoding is the snapshot. It is not safe for concurrent use; take a Clone.
 type Agreed struct {
 	Index   uint64   `json:"index"`             // of the last applied entry of the log
-	Cluster string   `json:"cluster,omitempty"` // set by Form
+	Cluster string   `json:"cluster,omitempty"` // set by Form, and by ReclaimShards
 	Epoch   uint64   `json:"epoch"`             // current-epoch: the highest ever seen
 	Masters []Master `json:"masters"`           // by name
 
@@ -36,6 +36,9 @@ type Agreed struct {
 	Answers    []Answered  `json:"answers,omitempty"` // oldest first
 
 	Clusters []Cluster `json:"clusters,omitempty"` // of Redis's kind, that the sentinels have to do with
+
+	FormedAt time.Time `json:"formed_at,omitzero"`
+	Origin   *Origin   `json:"origin,omitempty"` // of the state that was inherited; it never changes in place
 }
 
 // Master is one monitored master.
@@ -73,6 +76,10 @@ type Master struct {
 	Shard *Shard `json:"shard,omitempty"`
 	// Lineage says which data are the valid ones; nil until a master is confirmed.
 	Lineage *Lineage `json:"lineage,omitempty"`
+	// Edited is set once an operator has changed its settings or pause in this cluster.
+	Edited bool `json:"edited,omitempty"`
+	// Former waits for the servers to confirm it. What it points to never changes.
+	Former *Former `json:"former,omitempty"`
 }
 
 // Paused says that an operator wants no automatic failover for a while.

@@ -18,14 +18,14 @@ type Form struct {
 func (Form) kind() string   { return "form" }
 func (Form) master() string { return "" }
 
-func (b Form) apply(a *Agreed, _ Command) Result {
+func (b Form) apply(a *Agreed, e Command) Result {
 	if a.Formed() {
 		return Result{Reason: AlreadyFormed}
 	}
 	if b.Cluster == "" {
 		return Result{Reason: BadValue, Text: "empty cluster id"}
 	}
-	a.Cluster = b.Cluster
+	a.Cluster, a.FormedAt = b.Cluster, e.At
 	a.Epoch = max(a.Epoch, b.Epoch)
 	for _, m := range b.Masters {
 		a.mergeMaster(m)
@@ -222,6 +222,7 @@ func (b Set) apply(a *Agreed, _ Command) Result {
 			return Result{Reason: BadValue, Text: err.Error()}
 		}
 		m.followNoLoss(e, b.NoLoss)
+		m.Edited = true
 	}
 	return Result{}
 }

@@ -342,6 +342,9 @@ func bodies() []Body {
 		ClusterFreed{Name: "m", Change: 2, Nodes: []Addr{addr1, addr2}},
 		ClusterGive{Name: "m/1", Epoch: 1, To: addr2, Led: 2, Slots: "0-9"},
 		ClusterLeave{Name: "m/1", Addr: addr2},
+		Inherit{Origin: &Origin{Cluster: "b", Index: 9}, Masters: []Master{m}, Former: []Former{{Log: "b", Master: m}}, Overruled: []Overruled{{Name: "m", Addr: addr2}}},
+		ReclaimNoLoss{Name: "m", Addr: addr2, Safety: Safety{Term: 7, Leader: Copy{addr2, "bb"}, Set: []Copy{{addr2, "bb"}}}},
+		ReclaimShards{Name: "m", Log: "b", Gap: 1000, Shards: []Former{{Log: "b", Master: m, Cluster: &Cluster{Name: "c"}}}},
 		Confirm{Name: "m", Addr: addr1, Lineage: Lineage{Chain: lineage.Root("a").Fork("b", 7), RunID: "r"}, Outcome: "restarted", Loss: 3},
 		Progress{Samples: []Sample{{Name: "m", ReplID: "b", Positions: Positions{Written: 9, Replicas: []Position{{Addr: addr2, Acked: 8, Sent: 9}}}}}},
 	}

@@ -20,7 +20,7 @@ func (m *Machine) TakeoverRisk() string {
 			known++
 		}
 	}
-	if len(silent) <= known {
+	if len(silent) == 0 || len(silent) < known { // at a tie, the other half could take over as well
 		return ""
 	}
 	slices.Sort(silent)
@@ -41,4 +41,26 @@ func (m *Machine) unheard(id string) bool {
 	default:
 		return p.fault != FaultRefused
 	}
+}
+
+// TakeoverRefusal returns the error for SENTINEL FAILOVER with TAKEOVER, or "" if this sentinel may take over
+// and can then fail the master over. A failover that the lost sentinels left unfinished is no obstacle.
+func (m *Machine) TakeoverRefusal(name string, r FailoverRequest) string {
+	if risk := m.TakeoverRisk(); risk != "" && !r.Force {
+		return "NOQUORUM " + risk
+	}
+	if why := m.obstacle(m.watch(name), &r); why != "" {
+		return why + ". Nothing was changed; SENTINEL RAFT TAKEOVER takes over without a failover"
+	}
+	return ""
+}
+
+// Replacing reports whether the master old is being replaced as r asks, and else whether r would be accepted.
+func (m *Machine) Replacing(name string, old Addr, r FailoverRequest) (begun, possible bool) {
+	w := m.watch(name)
+	next := w.agreed.Addr
+	if c := w.undecided(); c != nil && !c.Target.IsZero() {
+		next = c.Target
+	}
+	return next != old && (r.To.IsZero() || m.same(r.To, next)), m.objection(w, &r) == "" && m.outnumbers(w)
 }

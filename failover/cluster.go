@@ -20,9 +20,10 @@ type Cluster struct {
 	Name string `json:"name"`
 	// Change is the number of the last change of who decides: odd to the log, even to votes. Nodes
 	// refuse orders that belong to another one.
-	Change uint64 `json:"change"`
-	Given  uint64 `json:"given,omitempty"` // epochs in this change
-	Gives  bool   `json:"gives,omitempty"` // its shards have changed: see ClusterGive and ClusterLeave
+	Change  uint64 `json:"change"`
+	Given   uint64 `json:"given,omitempty"`   // epochs in this change
+	Skipped uint64 `json:"skipped,omitempty"` // up to this count, epochs belong to a former log
+	Gives   bool   `json:"gives,omitempty"`   // its shards have changed: see ClusterGive and ClusterLeave
 	// Parts and Nodes are for the end of a change: who led what, and who has not said yet that it is free.
 	// Between ClusterBegin and ClusterMap, Nodes are the masters that are asked to promise.
 	Parts []Part `json:"parts,omitempty"`

@@ -118,8 +118,11 @@ func (m *Machine) changed(c Command, r Result) {
 	}
 	m.announceEpoch(m.watch(c.Master()))
 	switch b := c.Body.(type) {
-	case Form, Merge, ClusterMap, ClusterEnd:
+	case Form, Merge, ClusterMap, ClusterEnd, ReclaimShards:
 		m.sync(c, false)
+	case Inherit:
+		m.sync(c, false)
+		m.announceOverruled(b)
 	case Remove:
 		if w := m.watch(b.Name); w != nil && m.state.Master(b.Name) == nil {
 			m.release(w)

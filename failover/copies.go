@@ -82,12 +82,16 @@ func (m *Master) term() uint64 {
 const reignsApart = 1000
 
 // newReign returns the last term before a new reign, which is later than that of the term heard.
-func (a *Agreed) newReign(heard uint64) uint64 {
-	own := uint64(0)
-	for _, c := range []byte(a.Cluster) {
-		own = (own*31 + uint64(c)) % reignsApart
+func newReign(id string, heard uint64) uint64 {
+	return (reign.Of(heard) + 1 + spread(id)) * reign.Terms
+}
+
+// spread maps an ID to a number below reignsApart.
+func spread(id string) (n uint64) {
+	for _, c := range []byte(id) {
+		n = (n*31 + uint64(c)) % reignsApart
 	}
-	return (reign.Of(heard) + 1 + own) * reign.Terms
+	return n
 }
 
 // Beginning is what is known of no-loss operation by the sentinel that switches it on or off. All
@@ -140,8 +144,12 @@ func (s *Settings) beginFrom(from *Beginning) {
 // withoutNoLoss returns s with no-loss operation off and its settings at their defaults. So a
 // master begins in a cluster, whose log knows no copies of its data yet. Members of an older
 // version, which ignore these settings, have the same state then.
-func (s Settings) withoutNoLoss() Settings {
-	s.NoLoss, s.MinAckReplicas, s.AckPatience, s.Reads, s.PreferAvailability = false, 0, 0, "", false
+func (s Settings) withoutNoLoss() Settings { return s.withNoLossOf(&Settings{}) }
+
+// withNoLossOf returns s with the settings of no-loss mode that o has.
+func (s Settings) withNoLossOf(o *Settings) Settings {
+	s.NoLoss, s.MinAckReplicas, s.AckPatience = o.NoLoss, o.MinAckReplicas, o.AckPatience
+	s.Reads, s.PreferAvailability = o.Reads, o.PreferAvailability
 	return s
 }
 

@@ -118,7 +118,7 @@ func TestNewReign(t *testing.T) {
 		t.Errorf("%+v where there was nothing", s)
 	}
 	a, b := &Agreed{Cluster: "a"}, &Agreed{Cluster: "b"}
-	if x, y := a.newReign(7), b.newReign(7); reign.Of(x) < 1 || x == y {
+	if x, y := newReign(a.Cluster, 7), newReign(b.Cluster, 7); reign.Of(x) < 1 || x == y {
 		t.Errorf("clusters begin at %d and %d", x, y)
 	}
 }

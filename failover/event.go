@@ -162,6 +162,8 @@ type (
 		Mixed bool
 		// PreLineage: a member is known to be of a version that ignores [Confirm].
 		PreLineage bool
+		// PreInherit: likewise for the commands of CarriesOver.
+		PreInherit bool
 		// Outdated is the address of a member that does not know no-loss operation, or was not
 		// heard yet; empty: there is none.
 		Outdated string

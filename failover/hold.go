@@ -63,7 +63,7 @@ func (b Pause) apply(a *Agreed, e Command) Result {
 	if m == nil {
 		return Result{Reason: NoSuchMaster}
 	}
-	m.Paused = &Paused{Since: e.At, By: e.From}
+	m.Paused, m.Edited = &Paused{Since: e.At, By: e.From}, true
 	if b.For > 0 {
 		m.Paused.Until = e.At.Add(b.For)
 	}
@@ -83,7 +83,7 @@ func (b Resume) apply(a *Agreed, _ Command) Result {
 	if m == nil {
 		return Result{Reason: NoSuchMaster}
 	}
-	m.Paused = nil
+	m.Paused, m.Edited = nil, true
 	return Result{}
 }
 

@@ -366,6 +366,9 @@ func (m *Machine) review(w *watch) {
 	m.noticeTrouble(w)
 	m.noticeExpiry(w)
 	m.judge(w)
+	if m.reclaim(w) {
+		return
+	}
 	m.reconsider(w)
 	m.confirm(w) // also in tilt mode: a master waits for it, and it rests on offsets
 	m.guard(w)

@@ -72,9 +72,15 @@ func (m *Machine) queueRequest(w *watch, ev FailoverRequest) {
 
 // objection returns the error with which a requested failover is refused, empty if it may start.
 func (m *Machine) objection(w *watch, ev *FailoverRequest) string {
-	switch {
-	case w.claim() != nil || w.waiting || w.inquiry != nil:
+	if w.claim() != nil || w.waiting || w.inquiry != nil {
 		return inProgress
+	}
+	return m.obstacle(w, ev)
+}
+
+// obstacle is objection, apart from a running failover.
+func (m *Machine) obstacle(w *watch, ev *FailoverRequest) string {
+	switch {
 	case !ev.To.IsZero() && !m.hasReplica(w, ev.To):
 		return "ERR No such replica: " + ev.To.String()
 	case m.best(w, &Attempt{Wanted: ev.Wanted}) == nil:

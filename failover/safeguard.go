@@ -18,6 +18,7 @@ type Standing struct {
 	Leads   bool   // in Term
 	Term    uint64 // the highest it has heard of
 	Version uint64 // of the set, as a leader knows it
+	Set     []Copy // of that version
 	Wish    []Copy // the set that a leader asks for; nil: the one it has
 	Why     string // why copies leave the set with that
 	Stuck   bool   // a leader that cannot answer now, since it waits for copies
@@ -38,7 +39,9 @@ func (m *Machine) safeguard(w *watch) {
 		return
 	}
 	if m.obeysOthers(w, w.master) {
-		m.announceNoLoss(w, "-no-loss-impossible", "#the master is in no-loss operation, but not by the word of these sentinels")
+		if w.agreed.Former == nil {
+			m.announceNoLoss(w, "-no-loss-impossible", "#the master is in no-loss operation, but not by the word of these sentinels")
+		}
 		return
 	}
 	if w.agreed.Safety == nil {
@@ -58,6 +61,7 @@ func (m *Machine) safeguard(w *watch) {
 	case is.Copy == "":
 		m.announceNoLoss(w, "-no-loss-impossible", "#the master does not know no-loss operation")
 	case m.unconfirmed(w), n.info.Loading: // see confirm
+	case !m.quorum.PreInherit && slices.ContainsFunc(w.nodes, w.aheadOfLog): // see reclaim
 	case mistake.Made(mistake.ResumeTerm) && s.Leader.ID == is.Copy && is.Term == s.Term && !is.Leads:
 		m.instruct(w, n, true)
 	case !w.agreed.led() || s.Leader.ID != is.Copy || is.Term > s.Term || is.Term == s.Term && !is.Leads,
@@ -105,7 +109,7 @@ func (m *Machine) appoint(w *watch, n *node) {
 	}
 	above := w.highestTerm()
 	if !w.agreed.led() {
-		above = m.state.newReign(above)
+		above = newReign(m.state.Cluster, above)
 	}
 	m.propose(w, Lead{Name: w.name, Copy: Copy{Addr: w.agreed.Addr, ID: n.info.NoLoss.Copy}, Term: w.agreed.term(), Above: above})
 }

@@ -122,7 +122,7 @@ func (m *Machine) excluded(w *watch, n *node, c *Attempt) string {
 		return "priority 0"
 	case n.infoAt.IsZero() || m.now.Sub(n.infoAt) > info:
 		return "info too old"
-	case m.obeysOthers(w, n):
+	case m.obeysOthers(w, n), m.foreignEpoch(w, n), w.agreed.awaitsShard():
 		return obeysOthers
 	case c != nil && c.AcceptLoss:
 		return ""
@@ -134,6 +134,8 @@ func (m *Machine) excluded(w *watch, n *node, c *Attempt) string {
 func (m *Machine) excludedForData(w *watch, n *node) string {
 	awaited, recorded := m.awaited(w, n), w.recorded(n.info.dataset())
 	switch {
+	case m.leads() && !m.quorum.PreInherit && slices.ContainsFunc(w.nodes, w.aheadOfLog):
+		return diagnosis.UnfitUnverified
 	case m.lacks(w, n) && !m.givesUp(w):
 		return lacksWrites
 	case m.complete(w, n) && len(awaited) == 0, m.supersedes(w, n):

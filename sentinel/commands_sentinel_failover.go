@@ -62,34 +62,19 @@ func parseFailover(words [][]byte) (r failover.FailoverRequest, takeover bool, e
 }
 
 // awaitQuorum returns nil when the sentinels can decide. It waits for an election, and for sentinels
-// that are about to find each other. If that fails, takeover makes this sentinel go on alone, but only
-// with force if the others may be alive.
-func (s *Sentinel) awaitQuorum(ctx context.Context, takeover, force bool) error {
-	patience := electionPatience
-	st := s.quorum.Status()
-	if !st.Formed && !st.Behind || !takeover && time.Since(s.started) < youngProcess {
-		patience = formingPatience
-	}
-	if s.formedWithin(ctx, patience) {
-		return nil
-	}
-	if !takeover {
+// that are about to find each other.
+func (s *Sentinel) awaitQuorum(ctx context.Context) error {
+	if !s.formedWithin(ctx, s.quorumPatience(false)) {
 		return errMajorityLost
 	}
-	risk := ""
-	if err := s.do(ctx, func(lp *loop) { risk = lp.m.TakeoverRisk() }); err != nil {
-		return err
-	}
-	if risk != "" && !force {
-		return resp.NewError("NOQUORUM " + risk)
-	}
-	if err := s.quorum.TakeOver(ctx); err != nil {
-		return err
-	}
-	if !s.formedWithin(ctx, formingPatience) {
-		return errNotAgreed
-	}
 	return nil
+}
+
+func (s *Sentinel) quorumPatience(takeover bool) time.Duration {
+	if st := s.quorum.Status(); !st.Formed && !st.Behind || !takeover && time.Since(s.started) < youngProcess {
+		return formingPatience
+	}
+	return electionPatience
 }
 
 // formedWithin waits until the sentinels can decide and the loop knows it. It returns false if that
@@ -109,15 +94,22 @@ func sentinelFailover(ctx context.Context, c *session, args [][]byte) error {
 	if err != nil {
 		return err
 	}
-	return c.ok(c.s.failOver(ctx, string(args[2]), request, takeover))
+	if !takeover {
+		return c.ok(c.s.failOver(ctx, string(args[2]), request))
+	}
+	status, err := c.s.takeOverAndFailOver(ctx, string(args[2]), request)
+	if err == nil {
+		c.w.Status(status)
+	}
+	return err
 }
 
 // failOver starts a manual failover, and returns when it has begun or was refused.
-func (s *Sentinel) failOver(ctx context.Context, name string, request failover.FailoverRequest, takeover bool) error {
+func (s *Sentinel) failOver(ctx context.Context, name string, request failover.FailoverRequest) error {
 	if err := s.look(ctx, name, func(*loop, *failover.Master) {}); err != nil {
 		return err
 	}
-	if err := s.awaitQuorum(ctx, takeover, request.Force); err != nil {
+	if err := s.awaitQuorum(ctx); err != nil {
 		return err
 	}
 	caller := ctx
@@ -152,7 +144,7 @@ func sentinelAcceptData(ctx context.Context, c *session, args [][]byte) error {
 		return resp.NewError("ERR Invalid address")
 	}
 	name, addr := string(args[2]), failover.Addr{Host: string(args[3]), Port: port}
-	if err := c.s.awaitQuorum(ctx, false, false); err != nil {
+	if err := c.s.awaitQuorum(ctx); err != nil {
 		return err
 	}
 	var confirm failover.Body
@@ -172,7 +164,7 @@ func sentinelAcceptData(ctx context.Context, c *session, args [][]byte) error {
 		return c.ok(c.change(ctx, confirm))
 	}
 	wanted := failover.Wanted{To: addr, AcceptLoss: true, Restore: true}
-	return c.ok(c.s.failOver(ctx, name, failover.FailoverRequest{Force: true, Wanted: wanted}, false))
+	return c.ok(c.s.failOver(ctx, name, failover.FailoverRequest{Force: true, Wanted: wanted}))
 }
 
 // acceptPatience is how long ACCEPT-DATA waits for a master that has only just started.

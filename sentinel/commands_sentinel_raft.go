@@ -31,7 +31,7 @@ func sentinelRaft(ctx context.Context, c *session, args [][]byte) error {
 	case resp.Is(args[2], "transfer") && len(args) <= 4:
 		return c.changedCluster(c.s.quorum.Transfer(ctx, string(slices.Concat(words[1:]...))))
 	case resp.Is(args[2], "takeover") && len(args) == 3: // with force: this replaces no master, and one sentinel alone is no quorum
-		return c.ok(c.s.awaitQuorum(ctx, true, true))
+		return c.ok(c.s.takeOver(ctx))
 	case resp.Is(args[2], "drop-former-secrets") && len(args) == 3:
 		return c.ok(c.s.quorum.DropFormerSecrets())
 	case quorum.IsProof(args):

@@ -214,7 +214,7 @@ func (o *observer) FailOver(ctx context.Context, name, to string) error {
 		}
 		request.To = addr
 	}
-	return o.done("failover", name, o.s.failOver(ctx, name, request, false))
+	return o.done("failover", name, o.s.failOver(ctx, name, request))
 }
 
 // Pause implements [dashboard.Source].

@@ -81,3 +81,33 @@ func TestFailoverRightAfterALoneStart(t *testing.T) {
 		}
 	})
 }
+
+// An error means that the sentinel has not taken over, and a takeover is never reported as an error.
+func TestTakeoverIsAllOrNothing(t *testing.T) {
+	for _, tt := range []struct {
+		options        string
+		leaderOnly, ok bool
+	}{
+		{options: "FORCE", ok: true},
+		{options: "FORCE TO 10.9.9.9 6379"},
+		{leaderOnly: true}, // the other follower still has a leader
+	} {
+		inWorld(t, func(w *world) {
+			x := w.sens[0]
+			if x.s.quorum.Status().Leading {
+				x = w.sens[1]
+			}
+			for _, y := range w.sens {
+				if y != x && (!tt.leaderOnly || y.s.quorum.Status().Leading) {
+					w.net.Cut(x.host.IP(), y.host.IP())
+				}
+			}
+			time.Sleep(5 * time.Second)
+			before := x.s.quorum.Status().Cluster
+			text, err := x.do("SENTINEL FAILOVER m TAKEOVER " + tt.options)
+			if took := x.s.quorum.Status().Cluster != before; took != tt.ok || (err == nil) != tt.ok {
+				t.Errorf("%+v: reply %q, %v; took over: %v", tt, text, err, took)
+			}
+		})
+	}
+}

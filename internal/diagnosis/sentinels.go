@@ -42,7 +42,7 @@ func (j *judge) sentinels() {
 	}
 	if j.f.Contested {
 		j.say("contested", "", "Sentinels of another cluster watch "+j.f.Name+", too, and may fail it over by themselves.").
-			help("A sentinel belongs to one cluster: run one of its own for each set. Who belongs to this one", j.sentinel("RAFT STATUS"))
+			help("A sentinel belongs to one cluster: run one of its own for each set. Who belongs to this one", j.sentinel("RAFT STATUS")).Code = NoQuorum
 	}
 }
 

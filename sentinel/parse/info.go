@@ -141,6 +141,8 @@ func setNoLoss(n *failover.Standing, f info.Field) {
 		}
 	case "noloss_recovered":
 		n.Recovered, n.Fenced = true, value == "fenced"
+	case "noloss_set":
+		n.Set = copies(value)
 	case "noloss_wish":
 		n.Wish = copies(value)
 	case "noloss_wish_reason":

@@ -6,11 +6,10 @@
 // user passes what peers send there to [Quorum.HandleCommand] and [Quorum.HandleConn].
 //
 // Reading order: quorum.go (what a [Quorum] is), status.go (what it says of itself), propose.go
-// (how a command reaches the log) and state.go (how it comes back). forming.go is the rule by
-// which sentinels that do not know each other become one cluster; loop.go follows it, join.go
-// enters a cluster and does a member's duties, admit.go takes others in, leave.go gives a
-// cluster up, incomplete.go proves that one never decided anything, dismiss.go and members.go
-// take voters out. port.go and greeting.go are what sentinels say to each other; conn.go is how
+// (how a command reaches the log) and state.go (how it comes back). Package membership decides who
+// belongs to the cluster, from what view.go and history.go tell it. loop.go, join.go, admit.go and
+// leave.go carry that out, merge.go brings a new member's state in, and members.go serves
+// operators. port.go and greeting.go are what sentinels say to each other; conn.go is how
 // a connection becomes a Raft stream. raft.go and transport.go wrap the library. store.go is the
 // disk, watch.go knows how writing to it goes, recover.go is the way out when a majority is
 // lost. directives.go and edits.go find what an operator changed in sentinel.conf.

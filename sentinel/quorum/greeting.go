@@ -7,6 +7,7 @@ import (
 	"net"
 
 	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/sentinel/internal/membership"
 )
 
 // The subcommands of SENTINEL RAFT, by which sentinels of ours speak to each other
@@ -34,16 +35,22 @@ const greetingVersion = 1
 
 // greeting is what a sentinel says about itself, in a HELLO and in the answer to one.
 type greeting struct {
-	Version int     `json:"v"`
-	ID      string  `json:"id"`     // myid
-	Server  string  `json:"server"` // "<myid>-<incarnation>"
-	Addr    string  `json:"addr,omitempty"`
-	Cluster string  `json:"cluster,omitempty"`
-	Ready   bool    `json:"ready,omitempty"`   // that cluster may decide
-	Voters  int     `json:"voters,omitempty"`  // of that cluster
-	Decided bool    `json:"decided,omitempty"` // it has decided a failover
-	Index   uint64  `json:"index,omitempty"`   // of the log, applied
-	Promise promise `json:"promise,omitzero"`
+	Version int                `json:"v"`
+	ID      string             `json:"id"`     // myid
+	Server  string             `json:"server"` // "<myid>-<incarnation>"
+	Addr    string             `json:"addr,omitempty"`
+	Cluster string             `json:"cluster,omitempty"`
+	Ready   bool               `json:"ready,omitempty"`   // that cluster may decide
+	Voters  int                `json:"voters,omitempty"`  // of that cluster
+	Decided bool               `json:"decided,omitempty"` // it has decided a failover
+	Index   uint64             `json:"index,omitempty"`   // of the log, applied
+	Promise membership.Promise `json:"promise,omitzero"`
+
+	HasLeader bool                `json:"has_leader,omitempty"`
+	Live      int                 `json:"live,omitempty"` // voters that respond
+	Last      membership.Position `json:"last,omitzero"`  // of the sender's log
+	Applied   checkpoint          `json:"applied,omitzero"`
+
 	// Supersedes are clusters whose members give way to the sender's.
 	Supersedes []string `json:"supersedes,omitempty"`
 	// Reach lists the myids that answered the sender lately.
@@ -72,6 +79,13 @@ type greeting struct {
 	key string // the one proven on the connection it came by
 }
 
+// cluster describes the sender's cluster.
+func (g *greeting) cluster() membership.Cluster {
+	return membership.Cluster{
+		ID: g.Cluster, Ready: g.Ready, Decided: g.Decided, HasLeader: g.HasLeader, Voters: g.Voters, Live: g.Live, Supersedes: g.Supersedes,
+	}
+}
+
 // joinRequest takes an unformed sentinel into a cluster. Without a cluster-secret, every client that
 // may use the port can send one.
 type joinRequest struct {
@@ -90,6 +104,7 @@ type joinAnswer struct {
 	Greeting greeting          `json:"greeting"`
 	Epoch    uint64            `json:"epoch,omitempty"`
 	Masters  []failover.Master `json:"masters,omitempty"`
+	Survivor bool              `json:"survivor,omitempty"` // that state comes from a former cluster
 }
 
 var errBadGreeting = errors.New("malformed greeting")

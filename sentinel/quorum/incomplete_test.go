@@ -3,8 +3,6 @@ package quorum
 import (
 	"testing"
 	"time"
-
-	"github.com/hashicorp/raft"
 )
 
 // Of three that begin a cluster one dies before it has joined, the other one after
@@ -73,48 +71,4 @@ func (b *bench) incomplete(size int) (founder *benchNode) {
 	}
 	b.await(10*time.Second, "all others joined", func() bool { return votersOf(founder) == size-1 })
 	return founder
-}
-
-func TestIndispensable(t *testing.T) {
-	const us, other, third = idA + "-1", idB + "-1", idB + "-2"
-	voters := func(term uint64, ids ...string) raft.Log {
-		var c raft.Configuration
-		for _, id := range ids {
-			c.Servers = append(c.Servers, raft.Server{ID: raft.ServerID(id), Address: target(id, "10.0.0.1:26379")})
-		}
-		return raft.Log{Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(c)}
-	}
-	noop := func(term uint64) raft.Log { return raft.Log{Term: term, Type: raft.LogNoop} }
-	for name, c := range map[string]struct {
-		log         []raft.Log
-		term, voted uint64
-		votedFor    string
-		want        bool
-	}{
-		"nothing yet":            {nil, 0, 0, "", false},
-		"alone":                  {[]raft.Log{voters(1, us), noop(2)}, 2, 2, us, true},
-		"with one other":         {[]raft.Log{voters(1, us), noop(2), voters(2, us, other)}, 2, 2, us, true},
-		"led again":              {[]raft.Log{voters(1, us), noop(2), voters(2, us, other), noop(3)}, 3, 3, us, true},
-		"the other one led":      {[]raft.Log{voters(1, us), noop(2), voters(2, us, other), noop(3)}, 3, 3, other, false},
-		"the other one may lead": {[]raft.Log{voters(1, us), noop(2), voters(2, us, other)}, 3, 3, other, false},
-		"no entry in our term":   {[]raft.Log{voters(1, us), noop(2), voters(2, us, other)}, 4, 4, us, false},
-		"a newer term":           {[]raft.Log{voters(1, us), noop(2), voters(2, us, other)}, 3, 2, us, false},
-		"three, once":            {[]raft.Log{voters(1, us), voters(2, us, other), voters(2, us, other, third), voters(2, us, other)}, 2, 2, us, false},
-		"it was there before us": {[]raft.Log{voters(1, other), noop(2), voters(2, other, us), noop(3)}, 3, 3, us, false},
-		"a decision":             {[]raft.Log{voters(1, us), {Term: 2, Type: raft.LogCommand}}, 2, 2, us, false},
-	} {
-		t.Run(name, func(t *testing.T) {
-			s := NewMemoryDisk().Open()
-			for i, e := range c.log {
-				e.Index = uint64(i + 1)
-				check(t, s.logs.StoreLog(&e))
-			}
-			check(t, s.stable.SetUint64([]byte(keyCurrentTerm), c.term))
-			check(t, s.stable.SetUint64([]byte(keyLastVoteTerm), c.voted))
-			check(t, s.stable.Set([]byte(keyLastVoteCand), []byte(target(c.votedFor, "10.0.0.2:26379"))))
-			if got := s.indispensable(us); got != c.want {
-				t.Errorf("%v, want %v", got, c.want)
-			}
-		})
-	}
 }

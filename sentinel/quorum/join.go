@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/sentinel/internal/membership"
 )
 
 // Times of growing a cluster.
@@ -95,8 +96,11 @@ func (q *Quorum) openNode() error {
 		return err
 	}
 	state := newAgreedReplica(q.log, q.hand, func() { signal(q.wake) })
+	if applied, err := failover.ReadSnapshot(meta.Local); err == nil {
+		state.history.committed.Store(applied.Index)
+	}
 	node, err := openRaft(raftParts{
-		id: meta.serverID(), addr: q.cfg.Announce, stores: q.cfg.Store, state: state,
+		id: meta.serverID(), addr: q.cfg.Announce, stores: q.cfg.Store, state: state, history: &state.history,
 		stream: newPeerStream(q.connect), addrOf: q.addrOf, led: func() { signal(q.wake) }, missed: q.missed, log: q.log,
 	})
 	if err != nil {
@@ -112,7 +116,7 @@ func (q *Quorum) openNode() error {
 	}
 	q.mu.Lock()
 	q.node, q.state, q.catchUp = node, state, catchUp
-	q.ledSince = time.Now() // there can be no leader earlier
+	q.opened, q.ledSince = time.Now(), time.Now() // there can be no leader earlier
 	q.meetMembers(node)
 	q.mu.Unlock()
 	return nil
@@ -142,14 +146,14 @@ func (q *Quorum) closeNode() error {
 }
 
 // bootstrap founds a cluster of which we are the only voter, for now.
-func (q *Quorum) bootstrap(step formingStep) error {
+func (q *Quorum) bootstrap(step membership.BootstrapStep) error {
 	if !q.lock() {
 		return nil
 	}
 	defer q.unlock()
 	inherited := q.inherited(step.Promise)
 	return q.found(step.Need, func(m *storeMeta) error {
-		if m.Promise != step.Promise && m.Promise != (promise{}) {
+		if m.Promise != step.Promise && m.Promise != (membership.Promise{}) {
 			return errChanged
 		}
 		m.Promise, m.Round, m.Supersedes = step.Promise, step.Round, lineage(m.Supersedes, inherited...)
@@ -175,8 +179,8 @@ func (q *Quorum) found(need int, also func(m *storeMeta) error) error {
 	return q.openNode()
 }
 
-// inherited are the clusters that those left who promised to join us.
-func (q *Quorum) inherited(own promise) (clusters []string) {
+// inherited are the clusters that an operator declared lost on the sentinels that promised to join us.
+func (q *Quorum) inherited(own membership.Promise) (clusters []string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, id := range slices.Sorted(maps.Keys(q.peers)) {
@@ -206,8 +210,9 @@ func (q *Quorum) join(_ context.Context, b []byte) ([]byte, error) {
 	if err := q.enterCluster(r); err != nil {
 		return nil, err
 	}
-	local := q.localState()
-	return json.Marshal(joinAnswer{Greeting: q.greeting(), Epoch: local.Epoch, Masters: local.Masters})
+	answer := answerWith(q.localState())
+	answer.Greeting = q.greeting()
+	return json.Marshal(answer)
 }
 
 // enterCluster makes us a member, once. The caller has the turn.
@@ -222,7 +227,7 @@ func (q *Quorum) enterCluster(r joinRequest) error {
 			return errors.New("a member of another cluster already")
 		}
 		m.Cluster, m.Key, m.Founder, m.Need, m.Ready = r.Cluster, r.Key, r.Founder, r.Need, r.Ready
-		m.Joined, m.Merged, m.Supersedes = true, false, lineage(m.Supersedes, r.Supersedes...)
+		m.Joined, m.Merged, m.Supersedes = true, false, lineage(nil, r.Supersedes...)
 		return nil
 	})
 	if errors.Is(err, errChanged) {
@@ -232,9 +237,6 @@ func (q *Quorum) enterCluster(r joinRequest) error {
 		return err
 	}
 	q.log.Info().Str("cluster", r.Cluster).Str("founder", r.Founder).Msg("this sentinel joins a cluster")
-	q.mu.Lock()
-	q.entered = time.Now()
-	q.mu.Unlock()
 	if err := q.openNode(); err != nil {
 		return err
 	}
@@ -250,9 +252,11 @@ func (q *Quorum) tend(ctx context.Context, node *raftNode, state *agreedReplica)
 		return err
 	}
 	q.dropRemoved(node)
-	if why := q.whyLeave(node, state); why != "" {
-		return q.leave(why)
+	steps := membership.Decide(q.view(node, state))
+	if len(steps) > 0 && steps[0].Action == membership.Leave {
+		return q.leave(steps[0].Reason)
 	}
+	q.warnOfRivals()
 	if err := q.settleKeys(node); err != nil {
 		return err
 	}
@@ -260,7 +264,7 @@ func (q *Quorum) tend(ctx context.Context, node *raftNode, state *agreedReplica)
 	if meta.Merged && !state.released.Load() {
 		q.releaseReplayed(node, state)
 	}
-	todo := q.duties(node, state, meta)
+	todo := q.duties(node, state, meta, len(steps) > 0)
 	if len(todo) > 0 {
 		q.work(ctx, todo)
 	}
@@ -296,6 +300,7 @@ func (q *Quorum) logLeader(node *raftNode) {
 	q.mu.Unlock()
 	if changed {
 		q.log.Info().Str("leader", leader).Uint64("term", node.term()).Msg("raft leader")
+		q.greetAll()
 		signal(q.changed)
 	}
 }
@@ -322,7 +327,8 @@ func (q *Quorum) warnLeaderless(node *raftNode) {
 		if !m.Voter {
 			continue
 		}
-		if voters++; m.ID != node.id && q.absence(m, members) != (absence{}) {
+		voters++
+		if is := q.memberLocked(m, members, false); is.Replaced || is.Silent > 0 {
 			away = append(away, q.addrOfLocked(m.ID, m.Addr))
 		}
 	}
@@ -348,26 +354,18 @@ func (q *Quorum) releaseReplayed(node *raftNode, state *agreedReplica) {
 }
 
 // duties returns the work that takes calls to others or proposals, in the order in which to do it.
-func (q *Quorum) duties(node *raftNode, state *agreedReplica, meta *storeMeta) []func(context.Context) error {
-	var todo []func(context.Context) error
-	if node.leading() {
-		for _, c := range q.candidates(node) {
-			todo = append(todo, func(ctx context.Context) error { return q.admit(ctx, node, state, c) })
-		}
-		if meta.Ready && q.departed(node, state) != nil {
-			todo = append(todo, func(context.Context) error {
-				if m := q.departed(node, state); m != nil { // anew: admitting takes time, and changes the members
-					return q.dismiss(node, *m)
-				}
-				return nil
-			})
-		}
-		if meta.Ready && !state.formed.Load() {
-			todo = append(todo, func(ctx context.Context) error { return q.proposeForm(ctx) })
-		}
+func (q *Quorum) duties(node *raftNode, state *agreedReplica, meta *storeMeta, reconfigure bool) (todo []func(context.Context) error) {
+	if reconfigure {
+		todo = append(todo, func(ctx context.Context) error { return q.reconfigure(ctx, node, state) })
+	}
+	if node.leading() && meta.Ready && !state.formed.Load() {
+		todo = append(todo, q.proposeForm)
 	}
 	if meta.Ready && !meta.Merged && state.formed.Load() {
 		todo = append(todo, func(ctx context.Context) error { return q.merge(ctx, state) })
+	}
+	if state.uncompacted.Load() > 0 {
+		todo = append(todo, func(context.Context) error { return q.compact(node, state) })
 	}
 	return todo
 }
@@ -396,47 +394,16 @@ func (q *Quorum) work(ctx context.Context, todo []func(context.Context) error) {
 	})
 }
 
-// proposeForm writes the first state of the cluster: ours, and what those who
-// joined so far know better.
-func (q *Quorum) proposeForm(ctx context.Context) error {
-	first := q.localState().Clone()
-	q.mu.Lock()
-	joined := maps.Clone(q.joined)
-	q.mu.Unlock()
-	for _, id := range slices.Sorted(maps.Keys(joined)) {
-		a := joined[id]
-		first.Apply(0, failover.Command{From: id, At: time.Now(), Body: failover.Merge{Epoch: a.Epoch, Masters: a.Masters}})
-	}
-	return q.enterBody(ctx, failover.Form{Cluster: q.readMeta().Cluster, Epoch: first.Epoch, Masters: first.Masters})
-}
-
 // enterBody puts a command of our own into the log.
 func (q *Quorum) enterBody(ctx context.Context, b failover.Body) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, proposeTimeout, ErrNoQuorum)
 	defer cancel()
-	entry, err := failover.Command{ID: q.random(12), From: q.cfg.MyID, At: time.Now(), Body: b}.Encode()
+	entry, err := failover.Command{ID: q.random(12), From: q.cfg.MyID, At: q.common(time.Now()), Body: b}.Encode()
 	if err != nil {
 		return err
 	}
-	_, err = q.enter(ctx, entry)
-	return err
-}
-
-// merge brings in what our file and our time alone knew; from then on the log
-// alone counts. Commands that come meanwhile wait for the turn.
-func (q *Quorum) merge(ctx context.Context, state *agreedReplica) error {
-	if !q.lock() {
-		return ErrStopping
-	}
-	defer q.unlock()
-	local := q.localState()
-	if err := q.enterBody(ctx, failover.Merge{Epoch: local.Epoch, Masters: local.Masters}); err != nil {
+	if _, err = q.enter(ctx, entry); err != nil {
 		return err
 	}
-	if err := q.change(func(m *storeMeta) error { m.Merged = true; return nil }); err != nil {
-		return err
-	}
-	state.release(false)
-	signal(q.changed)
-	return nil
+	return context.Cause(ctx) // it may not be applied here yet
 }

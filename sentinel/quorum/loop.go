@@ -13,6 +13,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/sentinel/internal/membership"
 )
 
 // greetTimeout is how long a peer may take to answer a greeting.
@@ -104,7 +105,7 @@ var errChanged = errors.New("the state has changed meanwhile")
 // form takes the next step towards a cluster.
 func (q *Quorum) form() error {
 	v := q.formingView()
-	step := decideForming(v)
+	step := membership.Bootstrap(v)
 	q.logWait(step)
 	switch {
 	case step.Bootstrap:
@@ -115,12 +116,12 @@ func (q *Quorum) form() error {
 	return q.promise(v, step)
 }
 
-// formingView is what we know, for decideForming.
-func (q *Quorum) formingView() formingView {
+// formingView is what we know, for membership.Bootstrap.
+func (q *Quorum) formingView() membership.BootstrapView {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	now := time.Now()
-	v := formingView{
+	v := membership.BootstrapView{
 		Self: q.meta.MyID, Server: q.meta.serverID(), Round: q.meta.Round, Promise: q.meta.Promise,
 		Quorum: highestQuorum(q.local), Expect: q.cfg.Expect, Period: q.cfg.HelloPeriod,
 		Looking: now.Sub(q.started),
@@ -133,7 +134,7 @@ func (q *Quorum) formingView() formingView {
 		if p.tenant != (tenant{}) {
 			continue // it is gone, and who has its place is among them
 		}
-		fp := formingPeer{
+		fp := membership.BootstrapPeer{
 			ID: id, Server: p.greeting.Server, Fresh: q.fresh(p),
 			Cluster: p.greeting.Cluster, Promise: p.greeting.Promise,
 			Silent: now.Sub(p.heard),
@@ -148,7 +149,7 @@ func (q *Quorum) formingView() formingView {
 }
 
 // promise stores a new promise, then tells everybody.
-func (q *Quorum) promise(v formingView, step formingStep) error {
+func (q *Quorum) promise(v membership.BootstrapView, step membership.BootstrapStep) error {
 	if !q.lock() {
 		return nil
 	}
@@ -180,7 +181,7 @@ func (q *Quorum) greetAll() {
 }
 
 // logWait says what forming waits for when that changes.
-func (q *Quorum) logWait(step formingStep) {
+func (q *Quorum) logWait(step membership.BootstrapStep) {
 	q.mu.Lock()
 	changed := q.waitsFor != step.Wait
 	q.waitsFor = step.Wait
@@ -214,7 +215,7 @@ func (q *Quorum) greetDue(ctx context.Context) {
 // greetPeriod is how often a peer is greeted with nothing new. The caller holds mu.
 func (q *Quorum) greetPeriod(p *peer) time.Duration {
 	switch {
-	case q.node == nil:
+	case q.node == nil, q.led == "":
 		return q.cfg.HelloPeriod / 4
 	case !p.lost.IsZero():
 		return q.cfg.HelloPeriod / 2
@@ -230,6 +231,7 @@ func (q *Quorum) greetPeriod(p *peer) time.Duration {
 func (q *Quorum) greet(ctx context.Context, p *peer, addr string) {
 	ctx, cancel := context.WithTimeout(ctx, greetTimeout)
 	defer cancel()
+	checkLeader := q.leaderCheck()
 	g, err := q.sayHello(ctx, addr)
 	q.mu.Lock()
 	p.calling = false
@@ -239,6 +241,7 @@ func (q *Quorum) greet(ctx context.Context, p *peer, addr string) {
 	q.mu.Unlock()
 	switch {
 	case err == nil && g.ID == p.id:
+		checkLeader(g)
 		q.hears(g, true)
 	case err == nil:
 		q.wrongAddress(p, tenant{g.Server, addr})

@@ -79,9 +79,11 @@ func (q *Quorum) removeAbsent() error {
 		if there[i] {
 			continue
 		}
-		if err := q.dismiss(node, m); err != nil {
+		if err := q.dismiss(node, m.ID); err != nil {
 			return err
 		}
+		signal(q.wake)
+		signal(q.changed)
 	}
 	return nil
 }

@@ -201,9 +201,10 @@ func TestResetTakesTheDeadOut(t *testing.T) {
 	})
 }
 
-// A sentinel that is known to two clusters belongs to one, and says which masters both watch.
+// Two clusters that each have masters of their own stay apart, and say which masters both watch.
 func TestTwoClusters(t *testing.T) {
 	simulate(t, 5, 2, func(t *testing.T, b *bench) {
+		b.nodes[0].file, b.nodes[4].file = fileState("left", 2, 0), fileState("right", 2, 0)
 		b.startAll()
 		first, second := b.nodes[:3], b.nodes[3:]
 		for _, set := range [][]*benchNode{first, second} {
@@ -215,6 +216,7 @@ func TestTwoClusters(t *testing.T) {
 		if s := first[0].q.Status(); len(s.Contested) != 0 {
 			t.Errorf("before they meet: %v", s.Contested)
 		}
+		time.Sleep(5 * time.Second)
 		first[0].meet(second...)
 		time.Sleep(3 * time.Second)
 		if s := first[0].q.Status(); !slices.Equal(s.Contested, []string{"m"}) || !formed(first...) || !formed(second...) {

@@ -137,14 +137,15 @@ func (q *Quorum) greeting() greeting {
 	m := q.meta
 	g := greeting{
 		Version: greetingVersion, ID: m.MyID, Server: m.serverID(), Addr: q.cfg.Announce(),
-		Cluster: m.Cluster, Ready: m.Ready, Promise: m.Promise, Supersedes: m.Supersedes,
+		Cluster: m.Cluster, Ready: m.Ready, Promise: m.Promise, Supersedes: m.superseded(),
 		Dropped: q.droppedLocked(), Level: levelOurs, Clock: q.wallNow(), Store: q.storeTrouble().Kind, Secret: q.keys[0].name,
 		Boot: q.boot,
 	}
 	agreed := q.local
 	if q.node != nil {
-		g.Voters, g.Index = q.node.voters(), q.state.index.Load()
-		g.Decided = q.state.decided.Load()
+		c := q.clusterLocked(q.node, q.state, q.node.configuration())
+		g.Voters, g.Live, g.HasLeader, g.Decided = c.Voters, c.Live, c.HasLeader, c.Decided
+		g.Index, g.Applied, g.Last = q.state.index.Load(), q.state.history.last(), q.node.lastPosition()
 	}
 	g.Masters = agreed.Names()
 	for _, p := range q.peers {
@@ -183,11 +184,15 @@ type peer struct {
 	member   bool      // of our cluster, at the last tick
 	tooOld   bool      // see tooOldLocked
 
-	clockOff time.Duration // by how much its clock is ahead of ours
+	announced bool          // a hello about one of our masters, or sentinel.conf, has named it
+	clockOff  time.Duration // by how much its clock is ahead of ours
 }
 
 // tenant is a sentinel that answered at another one's address.
 type tenant struct{ server, addr string }
+
+// freshFor is for how many hello periods a reply to a greeting counts as contact.
+const freshFor = 2
 
 // fresh reports that p answered lately. The caller holds mu.
 func (q *Quorum) fresh(p *peer) bool {
@@ -206,7 +211,10 @@ func (q *Quorum) SawSentinel(id, addr string) {
 		return // our own hello; a stranger under our id is found by its greeting
 	}
 	p := q.peerLocked(id)
-	if p == nil || p.addr == addr {
+	if p == nil {
+		return
+	}
+	if p.announced = true; p.addr == addr {
 		return
 	}
 	if q.fresh(p) {

@@ -108,7 +108,7 @@ type Quorum struct {
 	waitsFor string             // what forming waits for, as logged last
 	led      string             // the leader, as logged last
 	ledSince time.Time          // when that changed
-	entered  time.Time          // when we joined our cluster, if we did since the start
+	opened   time.Time          // when node was
 	warned   bool               // it was said that there is none for long
 	busy     bool               // a goroutine is at [Quorum.duties]
 	pending  bool               // more of them came meanwhile

@@ -10,6 +10,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/sentinel/internal/membership"
 )
 
 // Recovery is the way back for a sentinel whose cluster has lost the majority of its
@@ -82,7 +83,7 @@ func (r *Recovery) dropClaims() {
 // newestOf is the state of the log or, if that was never complete here, the copy this
 // sentinel kept for a start without the others.
 func newestOf(log *failover.Agreed, meta *storeMeta) *failover.Agreed {
-	if log.Formed() {
+	if log.Formed() && meta.Merged {
 		return log
 	}
 	if a, err := failover.ReadSnapshot(meta.Local); len(meta.Local) > 0 && err == nil {
@@ -103,14 +104,15 @@ func (r *Recovery) Forget(alone bool) error {
 	if r.Cluster == "" {
 		return errors.New("this sentinel belongs to no cluster: there is nothing to recover from")
 	}
-	return r.depart(departure{alone: alone, inherits: true})
+	return r.depart(departure{alone: alone, lost: []string{r.Cluster}})
 }
 
 // departure is how a sentinel leaves its cluster.
 type departure struct {
-	alone    bool              // it goes on as the only member of a new one
-	inherits bool              // the new one stands in for the old one
-	peers    map[string]string // addresses of those it keeps in mind
+	alone bool              // it goes on as the only member of a new one
+	why   membership.Reason // if it leaves by a rule
+	lost  []string          // the clusters that an operator has declared lost
+	peers map[string]string // addresses of those it keeps in mind
 }
 
 // epochGap is left between the epochs of a cluster and of one that stands in for it: what
@@ -131,16 +133,17 @@ func (r *Recovery) depart(d departure) error {
 	}
 	// A crash half-way leaves a meta that says the rest must be forgotten.
 	m := *r.meta
-	if d.inherits {
-		m.Supersedes = lineage(m.Supersedes, m.Cluster)
+	m.Supersedes = lineage(m.superseded(), d.lost...)
+	r.local = r.Agreed.Detach(d.why == membership.Diverged || d.why == membership.Outranked)
+	if len(d.lost) > 0 || d.why == membership.Stranded && m.Merged {
+		r.local.Epoch += epochGap
 	}
-	r.unform(d.inherits)
 	local, err := r.local.Snapshot()
 	if err != nil {
 		return fmt.Errorf("encode the state: %w", err)
 	}
 	m.Cluster, m.Key, m.Founder, m.Joined, m.Need, m.Ready, m.Merged = "", nil, "", false, 0, false, false
-	m.Promise, m.Incarnation, m.Local, m.Peers = promise{}, "", local, d.peers
+	m.Promise, m.Incarnation, m.Local, m.Peers = membership.Promise{}, "", local, d.peers
 	if err := r.stores.saveMeta(&m); err != nil {
 		return err
 	}
@@ -167,13 +170,4 @@ func lineage(old []string, more ...string) []string {
 		}
 	}
 	return all[max(0, len(all)-lineageMax):]
-}
-
-// unform makes what is known the state of a sentinel without a cluster.
-func (r *Recovery) unform(gap bool) {
-	r.local = r.Agreed.Clone()
-	r.local.Index, r.local.Cluster, r.local.Answers = 0, "", nil
-	if gap {
-		r.local.Epoch += epochGap
-	}
 }

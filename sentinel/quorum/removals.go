@@ -126,7 +126,8 @@ const (
 	levelCluster = 4 // failover.ClusterBegin, and all that follows from it
 	levelGive    = 5 // failover.ClusterGive and ClusterLeave
 	levelLineage = 6 // failover.Confirm and Progress
-	levelOurs    = levelLineage
+	levelInherit = 7 // the commands of failover.CarriesOver, and greeting.Last
+	levelOurs    = levelInherit
 )
 
 // tooNew returns why c must not be proposed yet, empty if it may be: it needs more than some
@@ -154,6 +155,9 @@ func (q *Quorum) tooNew(c failover.Command) string {
 // tooOldLocked reports whether p must not become a member, since what is agreed on needs more
 // than it understands. The caller holds mu.
 func (q *Quorum) tooOldLocked(p *peer) bool {
+	if q.state != nil && q.state.uncompacted.Load() > 0 && p.greeting.Level < levelInherit {
+		return true // for a moment
+	}
 	if q.state == nil || int64(p.greeting.Level) >= q.state.level.Load() {
 		return false
 	}

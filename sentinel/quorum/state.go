@@ -50,6 +50,10 @@ type agreedReplica struct {
 	decided  atomic.Bool   // agreed has decided a failover
 	level    atomic.Int64  // what a member has to understand: see levelOurs
 	switched atomic.Uint64 // the config epochs of all masters together: each new address adds to it
+	quorum   atomic.Int64  // the highest of the masters
+
+	history     history
+	uncompacted atomic.Uint64 // index of an entry that [Quorum.compact] has to remove; 0: none
 }
 
 func newAgreedReplica(log zerolog.Logger, hand func(Commit), news func()) *agreedReplica {
@@ -95,6 +99,11 @@ func (r *agreedReplica) apply(index uint64, entry []byte) any {
 	}
 	r.mu.Lock()
 	result := r.agreed.Apply(index, c)
+	r.history.record(r.agreed, false)
+	if failover.CarriesOver(c.Body) {
+		r.uncompacted.Store(index)
+		r.news()
+	}
 	r.note()
 	r.mu.Unlock()
 	if r.released.Load() {
@@ -125,6 +134,7 @@ func (r *agreedReplica) note() {
 		}
 	}
 	r.level.Store(level)
+	r.quorum.Store(int64(highestQuorum(r.agreed)))
 	r.switched.Store(epochs)
 }
 
@@ -151,6 +161,7 @@ func (r *agreedReplica) decode(state []byte) error {
 	defer func() { r.order <- struct{}{} }()
 	r.mu.Lock()
 	r.agreed = a
+	r.history.record(a, true)
 	r.note()
 	r.mu.Unlock()
 	if r.released.Load() {

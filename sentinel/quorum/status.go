@@ -32,6 +32,10 @@ type Status struct {
 	Mixed bool
 	// PreLineage: a member has said that it does not understand failover.Confirm.
 	PreLineage bool
+	// PreInherit: likewise for failover.Inherit.
+	PreInherit bool
+	// LeaderElsewhere is the address of a member that has a leader while we have none.
+	LeaderElsewhere string
 	// Outdated is the address of a member that does not know no-loss operation, or was not heard
 	// yet; "" if there is none.
 	Outdated string
@@ -166,7 +170,12 @@ func (q *Quorum) Status() Status {
 		s.Outdated = q.behindLocked(levelNoLoss)
 	}
 	s.Mixed = q.behindLocked(levelGive) != ""
-	s.PreLineage = q.knownBehindLocked(levelLineage)
+	s.PreLineage, s.PreInherit = q.knownBehindLocked(levelLineage), q.knownBehindLocked(levelInherit)
+	for _, p := range q.peers {
+		if g := &p.greeting; s.Leader == "" && q.responds(p) && g.Cluster == s.Cluster && g.Ready && g.HasLeader && p.said.Sub(q.ledSince) > time.Second {
+			s.LeaderElsewhere = max(s.LeaderElsewhere, p.addr)
+		}
+	}
 	s.ClockAhead, s.Clocks = q.clockAheadLocked(), q.clocksLocked()
 	s.Contested = q.contestedLocked()
 	s.Lacking, s.Strangers = q.lackingLocked(q.node), q.strangersLocked()

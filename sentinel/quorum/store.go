@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/sentinel/internal/membership"
 )
 
 // storeKey is where the stable store keeps the [storeMeta].
@@ -50,11 +52,11 @@ type storeMeta struct {
 	Need    int      `json:"need,omitempty"`    // voters before Cluster may decide
 	Ready   bool     `json:"ready,omitempty"`   // Cluster had Need voters once
 	Merged  bool     `json:"merged,omitempty"`  // what our file said is in the log
-	// Supersedes are clusters, the newest last, that Cluster stands in for.
+	// Supersedes are clusters, the newest last, that an operator has declared lost.
 	Supersedes []string `json:"supersedes,omitempty"`
 
-	Promise promise `json:"promise,omitzero"`
-	Round   uint64  `json:"round,omitempty"` // our candidacies so far
+	Promise membership.Promise `json:"promise,omitzero"`
+	Round   uint64             `json:"round,omitempty"` // our candidacies so far
 
 	// Local is the agreed state of an unformed sentinel.
 	Local json.RawMessage `json:"local,omitempty"`
@@ -70,6 +72,11 @@ type storeMeta struct {
 // serverID is the Raft id of this store's owner. A sentinel that lost its store
 // has another one and can never vote twice.
 func (m *storeMeta) serverID() string { return m.MyID + "-" + m.Incarnation }
+
+// superseded is Supersedes without our own cluster, which older versions may have put there.
+func (m *storeMeta) superseded() []string {
+	return slices.DeleteFunc(slices.Clone(m.Supersedes), func(id string) bool { return id == m.Cluster })
+}
 
 // founded reports that Cluster began in this store. The name alone does not tell: a founder that
 // has lost its store joins under the same myid, and must not begin the log a second time.

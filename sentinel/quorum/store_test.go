@@ -9,6 +9,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/rs/zerolog"
+
+	"github.com/vedette-ha/vedette/sentinel/internal/membership"
 )
 
 // The store is a private folder named after the port, and one process's at a time.
@@ -60,7 +62,7 @@ func TestStoreKeepsAndForgets(t *testing.T) {
 				t.Fatalf("new store: %+v, %v", m, err)
 			}
 			meta := &storeMeta{Version: storeVersion, MyID: idA, Incarnation: "x", Need: 2,
-				Promise: promise{"c", 3}, LastRead: [][]string{{"monitor", "m"}}, Peers: map[string]string{idB: "h:1"}}
+				Promise: membership.Promise{"c", 3}, LastRead: [][]string{{"monitor", "m"}}, Peers: map[string]string{idB: "h:1"}}
 			check(t, s.saveMeta(meta))
 			for i := uint64(1); i <= 5; i++ {
 				kind := raft.LogCommand

@@ -11,7 +11,7 @@ import (
 // When most sentinels of a cluster are lost for good, those that are left cannot know it: they
 // may be cut off and go on deciding. An operator does, and says so by a command. The
 // sentinel that is told founds a cluster of its own, which stands in for the old one: what
-// is left of that, and what comes back of it, gives way and joins (see [Quorum.whyLeave]).
+// is left of that, and what comes back of it, gives way and joins (see [membership.Superseded]).
 
 // errTrouble refuses a takeover by a sentinel that could not remember it.
 var errTrouble = errors.New("this sentinel cannot write its store")
@@ -82,13 +82,13 @@ func (q *Quorum) takeOver(answer chan error) error {
 // goAlone founds a cluster of which we are the only member. The caller has the turn.
 func (q *Quorum) goAlone() error {
 	q.forgetSilent()
-	if q.readMeta().Cluster != "" {
-		if err := q.depart(departure{alone: true, inherits: true}); err != nil {
+	seen := q.clustersSeen()
+	if own := q.readMeta().Cluster; own != "" {
+		if err := q.depart(departure{alone: true, lost: append(seen, own)}); err != nil {
 			return err
 		}
 		return q.openNode()
 	}
-	seen := q.clustersSeen()
 	return q.found(1, func(m *storeMeta) error {
 		m.Supersedes = lineage(m.Supersedes, seen...)
 		return nil
@@ -103,12 +103,12 @@ func (q *Quorum) forgetSilent() {
 	signal(q.changed)
 }
 
-// clustersSeen are the clusters of sentinels that answer us.
+// clustersSeen are the clusters of the sentinels that respond, and that a takeover replaces.
 func (q *Quorum) clustersSeen() (ids []string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, p := range q.peers {
-		if q.fresh(p) && p.greeting.Cluster != "" {
+		if q.fresh(p) && p.greeting.Cluster != "" && (q.node == nil || q.sameSetLocked(p)) {
 			ids = append(ids, p.greeting.Cluster)
 		}
 	}

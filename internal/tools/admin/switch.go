@@ -72,8 +72,12 @@ func (d *Deployment) Switch(ctx context.Context, r SwitchRequest, told func(Step
 	before, noHistory := d.newest(ctx, r)
 	asking, cancel := context.WithTimeout(ctx, SwitchAnswer)
 	defer cancel()
-	if _, err := d.Sentinel(asking, r.Sentinel, command...); err != nil {
+	reply, err := d.Sentinel(asking, r.Sentinel, command...)
+	if err != nil {
 		return nil, err
+	}
+	if but, is := strings.CutPrefix(reply.Text(), "OK "); is { // a takeover without a failover
+		return nil, errors.New(Printable(but))
 	}
 	if noHistory != nil { // one of Redis's
 		return d.followRedis(ctx, r, old)

@@ -1,9 +1,12 @@
-package quorum
+package membership
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // The rules by which sentinels that do not know each other become one
-// Raft cluster, as a pure function: formingView in, formingStep out.
+// Raft cluster, as a pure function: BootstrapView in, BootstrapStep out.
 //
 // An unformed sentinel promises itself to one candidate, the smallest id among
 // those it reaches and that reach it. The promise is durable. A candidate that
@@ -18,26 +21,24 @@ const (
 	// aloneAfter is how long a sentinel with quorum 1 looks for others before it
 	// forms a cluster of its own.
 	aloneAfter = 5
-	// freshFor is how long an answer to a greeting counts as contact.
-	freshFor = 2
 	// promiseLapses is how long a candidate may be silent before a promise to it is
 	// taken back.
 	promiseLapses = 10
 )
 
-// promise says whose cluster a sentinel is ready to join. The round makes promises
+// Promise says whose cluster a sentinel is ready to join. The round makes promises
 // that a candidate gave up with its candidacy worthless.
-type promise struct {
+type Promise struct {
 	Candidate string `json:"candidate,omitempty"` // server id
 	Round     uint64 `json:"round,omitempty"`     // of that candidate
 }
 
-// formingView is what an unformed sentinel knows.
-type formingView struct {
+// BootstrapView is what an unformed sentinel knows.
+type BootstrapView struct {
 	Self    string // myid
 	Server  string // our server id
 	Round   uint64 // our candidacies so far
-	Promise promise
+	Promise Promise
 
 	Quorum int // the highest of the monitored masters; 0 if there are none
 	Expect int // bootstrap-expect, 0 if not set
@@ -46,23 +47,23 @@ type formingView struct {
 	Reaching time.Duration
 	// Looking is how long we have been looking for others.
 	Looking time.Duration
-	Peers   []formingPeer // all known, foreign ones included, sorted by id
+	Peers   []BootstrapPeer // all known, foreign ones included, sorted by id
 }
 
-// formingPeer is another sentinel.
-type formingPeer struct {
+// BootstrapPeer is another sentinel.
+type BootstrapPeer struct {
 	ID      string
 	Server  string // "" if it never answered
 	Fresh   bool   // it answered lately
 	Mutual  bool   // fresh, and it reaches us too
 	Silent  time.Duration
 	Cluster string  // "" while unformed
-	Promise promise // to itself if it is a candidate
+	Promise Promise // to itself if it is a candidate
 }
 
-// formingStep is what to do next.
-type formingStep struct {
-	Promise   promise // as it shall be
+// BootstrapStep is what to do next.
+type BootstrapStep struct {
+	Promise   Promise // as it shall be
 	Round     uint64
 	Bootstrap bool // found a cluster now
 	Need      int  // voters it takes before it may decide
@@ -70,9 +71,9 @@ type formingStep struct {
 	Wait      string
 }
 
-// decideForming is the whole rule.
-func decideForming(v formingView) formingStep {
-	s := formingStep{Promise: v.Promise, Round: v.Round, Need: v.need()}
+// Bootstrap returns the next step of a sentinel that belongs to no cluster.
+func Bootstrap(v BootstrapView) BootstrapStep {
+	s := BootstrapStep{Promise: v.Promise, Round: v.Round, Need: v.need()}
 	if p := v.memberAmong(); p != "" {
 		s.Wait = "to be taken in by the cluster of " + p
 		return s
@@ -98,12 +99,12 @@ func decideForming(v formingView) formingStep {
 
 // need is how many sentinels make a cluster: the quorum, and a majority of all
 // that are known, the dead and the foreign included.
-func (v formingView) need() int {
+func (v BootstrapView) need() int {
 	return max(v.Quorum, (len(v.Peers)+1)/2+1, v.Expect, 1)
 }
 
 // memberAmong returns the name of a live peer that belongs to a cluster.
-func (v formingView) memberAmong() string {
+func (v BootstrapView) memberAmong() string {
 	for _, p := range v.Peers {
 		if p.Fresh && p.Cluster != "" {
 			return p.ID
@@ -113,7 +114,7 @@ func (v formingView) memberAmong() string {
 }
 
 // choose gives, keeps or takes back the promise.
-func (s *formingStep) choose(v formingView) {
+func (s *BootstrapStep) choose(v BootstrapView) {
 	best := v.candidate()
 	switch {
 	case s.Promise.Candidate == v.Server:
@@ -125,12 +126,12 @@ func (s *formingStep) choose(v formingView) {
 		s.Promise = best.Promise
 	default:
 		s.Round++
-		s.Promise = promise{v.Server, s.Round}
+		s.Promise = Promise{v.Server, s.Round}
 	}
 }
 
 // candidate is the peer with the smallest id that is one, nil if that is us.
-func (v formingView) candidate() *formingPeer {
+func (v BootstrapView) candidate() *BootstrapPeer {
 	for i, p := range v.Peers {
 		if p.ID > v.Self {
 			return nil
@@ -144,10 +145,10 @@ func (v formingView) candidate() *formingPeer {
 
 // lapsed reports that a promise to somebody else no longer binds us: the candidate
 // stepped back, started over, or is gone.
-func (v formingView) lapsed(given promise) bool {
+func (v BootstrapView) lapsed(given Promise) bool {
 	for _, p := range v.Peers {
 		if p.Server != given.Candidate {
-			if p.Fresh && p.ID == myIDOf(given.Candidate) {
+			if p.Fresh && strings.HasPrefix(given.Candidate, p.ID) {
 				return true // it has lost its store, or left a cluster, and is another server
 			}
 			continue
@@ -160,7 +161,7 @@ func (v formingView) lapsed(given promise) bool {
 }
 
 // held counts the promises for our candidacy, our own included.
-func (v formingView) held(own promise) int {
+func (v BootstrapView) held(own Promise) int {
 	n := 1
 	for _, p := range v.Peers {
 		if p.Fresh && p.Cluster == "" && p.Promise == own {

@@ -1,0 +1,212 @@
+package membership
+
+import (
+	"math/bits"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/bit"
+)
+
+// The model abstracts Raft and keeps the rules. A log holds only configuration changes. A voter can lead if
+// it reaches a majority whose logs are no longer than its own. Greetings are current, and at any moment the
+// timeouts may or may not have expired.
+
+// sentinel is one process and its disk.
+type sentinel struct {
+	life       byte   // counts its server IDs
+	movedIn    byte   // earlier lives had another address and myid, so they are silent rather than replaced
+	cluster    byte   // 0: none
+	log        string // two bytes an entry: the Action and the server
+	supersedes string // a byte for each cluster
+}
+
+// world is one state of the model.
+type world struct {
+	nodes    [5]sentinel
+	size     int
+	side     uint8 // the sentinels behind the partition
+	clusters byte  // ever bootstrapped; the first is the original one
+
+	faults                int
+	damaged               uint8 // whose disks were wiped or rolled back
+	partitioned, tookOver bool
+	unprovable            bool // a sentinel was replaced or rolled back, which the others cannot prove
+}
+
+func newWorld(size int) world {
+	w := world{size: size}
+	w.found(1<<size-1, "")
+	return w
+}
+
+func (w *world) server(i int) string   { return string([]byte{byte(i)<<5 | w.nodes[i].life}) }
+func (w *world) reaches(i, j int) bool { return w.side>>i&1 == w.side>>j&1 }
+func (w *world) minorityDamaged() bool { return 2*bits.OnesCount8(w.damaged) < w.size && !w.tookOver }
+
+func indexOf(server string) int            { return int(server[0] >> 5) }
+func entry(a Action, server string) string { return string([]byte{byte(a)}) + server }
+
+func (w *world) found(founders uint8, supersedes string) {
+	w.clusters++
+	log := ""
+	for i := range w.size {
+		if founders>>i&1 == 1 {
+			log += entry(Promote, w.server(i))
+		}
+	}
+	for i := range w.size {
+		if n := &w.nodes[i]; founders>>i&1 == 1 {
+			n.cluster, n.log, n.supersedes = w.clusters, log, supersedes
+		}
+	}
+}
+
+func (w *world) leave(i int) {
+	n := &w.nodes[i]
+	n.life, n.cluster, n.log = n.life+1, 0, ""
+}
+
+func (w *world) takeOver(i int) {
+	lost := w.nodes[i].supersedes
+	for j, n := range w.nodes[:w.size] {
+		if id := string([]byte{n.cluster}); w.reaches(i, j) && n.cluster != 0 && !strings.Contains(lost, id) {
+			lost += id
+		}
+	}
+	w.leave(i)
+	w.found(1<<i, lost)
+	w.tookOver = true
+}
+
+func configuration(log string) []Member {
+	members := make([]Member, 0, 6)
+	for ; log != ""; log = log[2:] {
+		members = slices.DeleteFunc(members, func(m Member) bool { return m.Server == log[1:2] })
+		if a := Action(log[0]); a != Remove {
+			members = append(members, Member{Server: log[1:2], Voter: a == Promote})
+		}
+	}
+	return members
+}
+
+// present reports whether i reaches that server.
+func (w *world) present(i int, server string) bool {
+	return w.reaches(i, indexOf(server)) && w.server(indexOf(server)) == server
+}
+
+func related(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
+
+// leaders returns whom each sentinel follows, or -1. Of several candidates the longest log wins.
+func (w *world) leaders() [5]int {
+	leaders := [5]int{-1, -1, -1, -1, -1}
+	order := []int{0, 1, 2, 3, 4}[:w.size]
+	slices.SortStableFunc(order, func(a, b int) int { return len(w.nodes[b].log) - len(w.nodes[a].log) })
+	for _, i := range order {
+		members, votes, voters := configuration(w.nodes[i].log), 0, 0
+		for _, m := range members {
+			if !m.Voter {
+				continue
+			}
+			voters++
+			if j := indexOf(m.Server); w.present(i, m.Server) && leaders[j] < 0 && len(w.nodes[j].log) <= len(w.nodes[i].log) {
+				votes++
+			}
+		}
+		if leaders[i] >= 0 || votes < majority(voters) || !slices.Contains(members, Member{Server: w.server(i), Voter: true}) {
+			continue
+		}
+		for _, m := range members {
+			if j := indexOf(m.Server); w.present(i, m.Server) && leaders[j] < 0 {
+				leaders[j] = i
+			}
+		}
+	}
+	return leaders
+}
+
+func (w *world) greeting(i int, leaders [5]int) Peer {
+	n := w.nodes[i]
+	p := Peer{Server: w.server(i), Last: Position{Index: uint64(len(n.log))}, Admissible: true, Replicates: true, SameSet: true}
+	if n.cluster == 0 {
+		return p
+	}
+	p.Cluster = Cluster{ID: string([]byte{n.cluster}), Ready: true, HasLeader: leaders[i] >= 0, Supersedes: strings.Split(n.supersedes, "")}
+	for _, m := range configuration(n.log) {
+		if m.Voter {
+			p.Cluster.Voters++
+			if w.present(i, m.Server) {
+				p.Cluster.Live++
+			}
+		}
+	}
+	return p
+}
+
+// view is what i knows after nothing has changed for that long.
+func (w *world) view(i, leader int, greetings []Peer, waited time.Duration) View {
+	n, self := w.nodes[i], greetings[i]
+	v := View{
+		Self: self.Server, Cluster: self.Cluster, Last: self.Last, Leading: leader == i, Merged: true,
+		Truncated: leader >= 0 && !strings.HasPrefix(w.nodes[leader].log, n.log),
+		Members:   configuration(n.log), Quorum: 2, CleanupAfter: time.Minute,
+	}
+	if leader < 0 {
+		v.Leaderless = waited
+	}
+	for k, m := range v.Members {
+		if j := indexOf(m.Server); !w.present(i, m.Server) {
+			v.Members[k].Silent, v.Members[k].Replaced = waited, w.reaches(i, j) && m.Server[0]&31 >= w.nodes[j].movedIn
+		}
+	}
+	for j, p := range greetings {
+		if other := w.nodes[j]; j != i && w.reaches(i, j) {
+			p.Conflicts = other.cluster == n.cluster &&
+				(!related(other.log, n.log) || v.Leading && v.Cluster.Voters == 1 && len(other.log) > len(n.log))
+			v.Peers = append(v.Peers, p)
+		}
+	}
+	return v
+}
+
+// replicate gives the leader's log to the members that it reaches.
+func (w *world) replicate(leader int) {
+	from := w.nodes[leader]
+	for _, m := range configuration(from.log) {
+		if n := &w.nodes[indexOf(m.Server)]; w.present(leader, m.Server) && strings.HasPrefix(from.log, n.log) {
+			n.cluster, n.log, n.supersedes = from.cluster, from.log, from.supersedes
+		}
+	}
+}
+
+// bootstrap lets the sentinels that i reaches form a cluster. In the worst case they know of no others.
+func (w *world) bootstrap(i int, greetings []Peer) {
+	own, founders := Promise{w.server(i), 1}, uint8(1)<<i
+	v := BootstrapView{Self: own.Candidate, Server: own.Candidate, Promise: own, Quorum: 2}
+	for j, p := range greetings {
+		if j != i && w.reaches(i, j) {
+			founders |= 1 << j
+			v.Peers = append(v.Peers, BootstrapPeer{ID: p.Server, Server: p.Server, Fresh: true, Cluster: p.Cluster.ID, Promise: own})
+		}
+	}
+	if Bootstrap(v).Bootstrap {
+		w.found(founders, w.nodes[i].supersedes)
+	}
+}
+
+// compact forgets the order of entries that all members have. Only a rollback could tell the difference.
+func (w *world) compact() {
+	before := w.nodes
+	for i, n := range before {
+		if slices.ContainsFunc(before[:], func(o sentinel) bool { return o.cluster == n.cluster && o.log != n.log }) {
+			continue
+		}
+		members := configuration(n.log)
+		slices.SortFunc(members, func(a, b Member) int { return strings.Compare(a.Server, b.Server) })
+		w.nodes[i].log = ""
+		for _, m := range members {
+			w.nodes[i].log += entry(Admit+Action(bit.Of(m.Voter)), m.Server)
+		}
+	}
+}

@@ -1,0 +1,114 @@
+package quorum
+
+import (
+	"hash/fnv"
+	"io"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/sentinel/internal/membership"
+)
+
+// Raft assumes that a disk keeps what it has acknowledged. A sentinel restored from a disk snapshot can
+// elect a leader that lacks committed entries, or a second leader for one term. In the first case the
+// leader truncates entries that others have applied. In the second case Raft notices nothing, because
+// different entries have the same index and term. So members also compare what they have applied.
+
+// maxCheckpoints is how many commands a peer may be behind and still be compared.
+const maxCheckpoints = 1024
+
+// checkpoint identifies the commands that were applied up to an index.
+type checkpoint struct {
+	Index  uint64 `json:"index"`
+	Digest uint64 `json:"digest"`
+}
+
+// history remembers what this sentinel has applied. It is safe for concurrent use.
+type history struct {
+	committed atomic.Uint64 // the highest index that was applied, also before a restart
+	truncated atomic.Bool
+
+	mu     sync.Mutex   // guards recent
+	recent []checkpoint // one for each command, without gaps, oldest first
+}
+
+// record notes the state after a command, or after a snapshot was restored. The digest covers the IDs of
+// the last commands, which every version keeps in its snapshots.
+func (h *history) record(a *failover.Agreed, restored bool) {
+	digest := fnv.New64a()
+	for i := range a.Answers {
+		_, _ = io.WriteString(digest, a.Answers[i].ID)
+	}
+	h.committed.Store(max(h.committed.Load(), a.Index))
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if restored {
+		h.recent = nil
+	}
+	h.recent = append(h.recent[max(0, len(h.recent)+1-maxCheckpoints):], checkpoint{a.Index, digest.Sum64()})
+}
+
+func (h *history) last() checkpoint {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if len(h.recent) == 0 {
+		return checkpoint{}
+	}
+	return h.recent[len(h.recent)-1]
+}
+
+// conflicts reports whether a peer's checkpoint is known to be none of ours.
+func (h *history) conflicts(c checkpoint) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	n := len(h.recent)
+	return n > 0 && c.Index > 0 && h.recent[0].Index <= c.Index && c.Index <= h.recent[n-1].Index && !slices.Contains(h.recent, c)
+}
+
+// watchedLogs is a log that notices the truncation of applied entries.
+type watchedLogs struct {
+	raft.LogStore
+	history *history
+}
+
+func (l watchedLogs) DeleteRange(from, to uint64) error {
+	if first, err := l.FirstIndex(); err == nil && first < from && from <= l.history.committed.Load() { // compaction starts at first
+		l.history.truncated.Store(true)
+	}
+	return l.LogStore.DeleteRange(from, to)
+}
+
+// leaderCheck returns a function for the reply to a greeting that is sent afterwards. A leader's log has
+// every entry that was committed before. If ours are compacted, the leader cannot truncate them.
+func (q *Quorum) leaderCheck() func(greeting) {
+	node, state := q.cluster()
+	if node == nil {
+		return func(greeting) {}
+	}
+	committed, term, leader := state.history.committed.Load(), node.term(), node.leader()
+	return func(g greeting) {
+		if g.Server == leader && g.Last.Term == term && g.Last.Index < committed {
+			state.history.truncated.Store(true)
+		}
+	}
+}
+
+// lastPosition returns the end of the log. It does not read the disk, which may hang.
+func (n *raftNode) lastPosition() membership.Position {
+	stats := n.r.Stats()
+	position := func(of string) (p membership.Position) {
+		p.Term, _ = strconv.ParseUint(stats[of+"_term"], 10, 64)
+		p.Index, _ = strconv.ParseUint(stats[of+"_index"], 10, 64)
+		return p
+	}
+	entry, snapshot := position("last_log"), position("last_snapshot")
+	if snapshot.Index > entry.Index {
+		return snapshot
+	}
+	return entry
+}

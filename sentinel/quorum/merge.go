@@ -1,0 +1,82 @@
+package quorum
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/internal/bit"
+)
+
+// How the state that sentinels bring along becomes that of their cluster.
+
+// proposeForm writes the first state of the cluster: ours, and what those who joined so far know better.
+// State from a former cluster goes before state from a file.
+func (q *Quorum) proposeForm(ctx context.Context) error {
+	states := []joinAnswer{answerWith(q.localState())}
+	q.mu.Lock()
+	for _, id := range slices.Sorted(maps.Keys(q.joined)) {
+		states = append(states, q.joined[id])
+	}
+	q.mu.Unlock()
+	slices.SortStableFunc(states, func(a, b joinAnswer) int { return bit.Of(b.Survivor) - bit.Of(a.Survivor) })
+	var first failover.Agreed
+	for _, s := range states {
+		first.Apply(0, failover.Command{At: time.Now(), Body: failover.Merge{Epoch: s.Epoch, Masters: s.Masters}})
+	}
+	return q.enterBody(ctx, failover.Form{Cluster: q.readMeta().Cluster, Epoch: first.Epoch, Masters: first.Masters})
+}
+
+func answerWith(local *failover.Agreed) joinAnswer {
+	return joinAnswer{Epoch: local.Epoch, Masters: local.Masters, Survivor: local.Origin != nil}
+}
+
+// merge brings in what we knew before we joined; from then on the log alone counts. Commands that come
+// meanwhile wait for the turn.
+func (q *Quorum) merge(ctx context.Context, state *agreedReplica) error {
+	if !q.lock() {
+		return ErrStopping
+	}
+	defer q.unlock()
+	if _, current := q.cluster(); current != state || q.readMeta().Merged {
+		return errChanged
+	}
+	local := q.localState()
+	// Once this entry is applied here, we have caught up and can compare.
+	if err := q.enterBody(ctx, failover.NewEpoch{Epoch: local.Epoch}); err != nil {
+		return err
+	}
+	merge, inherit := state.clone().Join(local, q.common(time.Now()))
+	if err := q.enterBody(ctx, merge); err != nil {
+		return err
+	}
+	if inherit != nil && !q.Status().PreInherit {
+		if err := q.enterBody(ctx, *inherit); err != nil {
+			return err
+		}
+	}
+	if err := q.change(func(m *storeMeta) error { m.Merged = true; return nil }); err != nil {
+		return err
+	}
+	state.release(false)
+	signal(q.changed)
+	return nil
+}
+
+// compact replaces the log by a snapshot. Older versions cannot apply the commands of levelInherit, but
+// they read the resulting state from a snapshot. So they can still join, and a downgrade still works.
+func (q *Quorum) compact(node *raftNode, state *agreedReplica) error {
+	index := state.uncompacted.Load()
+	node.reload(func(c *raft.ReloadableConfig) { c.TrailingLogs = 0 })
+	defer node.reload(func(c *raft.ReloadableConfig) { c.TrailingLogs = trailingLogs })
+	if err := node.future(func() raft.Future { return node.r.Snapshot() }); err != nil {
+		return err
+	}
+	state.uncompacted.CompareAndSwap(index, 0)
+	signal(q.wake)
+	return nil
+}
