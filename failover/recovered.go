@@ -82,7 +82,7 @@ func (m *Machine) rolledBack(w *watch, n *node) bool {
 	}
 	acked := l.Settled
 	for _, c := range w.agreed.Safety.Set {
-		if !m.same(c.Addr, w.agreed.Addr) {
+		if c.ID != w.agreed.Safety.Leader.ID {
 			at, _ := l.replica(m.asKnown(w, c.Addr))
 			acked = min(acked, at.Acked)
 		}

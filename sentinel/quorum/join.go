@@ -76,8 +76,7 @@ func (q *Quorum) renewStore(why error) error {
 // it in again. The caller has the turn.
 func (q *Quorum) startAnew(why error) error {
 	q.log.Error().Err(why).Msg("the log of this sentinel cannot be used: it leaves its cluster and joins again")
-	r := &Recovery{stores: q.cfg.Store, meta: q.readMeta(), random: q.cfg.Random, Agreed: q.localState().Clone()}
-	r.dropClaims()
+	r := q.localRecovery()
 	if err := r.depart(departure{peers: r.meta.Peers}); err != nil {
 		return err
 	}
@@ -100,7 +99,7 @@ func (q *Quorum) openNode() error {
 		state.history.committed.Store(applied.Index)
 	}
 	node, err := openRaft(raftParts{
-		id: meta.serverID(), addr: q.cfg.Announce, stores: q.cfg.Store, state: state, history: &state.history,
+		id: meta.serverID(), addr: q.cfg.Announce, stores: q.cfg.Store, state: state,
 		stream: newPeerStream(q.connect), addrOf: q.addrOf, led: func() { signal(q.wake) }, missed: q.missed, log: q.log,
 	})
 	if err != nil {

@@ -28,13 +28,10 @@ func (q *Quorum) depart(d departure) error {
 		return err
 	}
 	r, err := readRecovery(q.cfg.Store, q.cfg.Random)
-	if err != nil {
-		return err
+	if err != nil || !r.Agreed.Formed() || !r.meta.Merged || d.why == membership.Diverged {
+		r = q.localRecovery()
 	}
-	if d.peers = r.meta.Peers; !r.Agreed.Formed() || !r.meta.Merged || d.why == membership.Diverged {
-		r.Agreed = q.localState().Clone()
-		r.dropClaims()
-	}
+	d.peers = r.meta.Peers
 	if err := r.depart(d); err != nil {
 		return err
 	}
@@ -46,4 +43,11 @@ func (q *Quorum) depart(d departure) error {
 	q.greetAll()
 	signal(q.changed)
 	return nil
+}
+
+// localRecovery is a Recovery from our copy of the state, for when the log is of no use.
+func (q *Quorum) localRecovery() *Recovery {
+	r := &Recovery{stores: q.cfg.Store, meta: q.readMeta(), random: q.cfg.Random, Agreed: q.localState().Clone()}
+	r.dropClaims()
+	return r
 }

@@ -63,6 +63,7 @@ func (q *Quorum) tick(ctx context.Context) error {
 	}
 	q.lookAtRoom()
 	q.greetDue(ctx)
+	q.greetVacant(ctx)
 	if state != nil && state.released.Load() && q.copyDue(state) {
 		q.keepLocal()
 	}

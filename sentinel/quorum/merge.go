@@ -46,6 +46,9 @@ func (q *Quorum) merge(ctx context.Context, state *agreedReplica) error {
 		return errChanged
 	}
 	local := q.localState()
+	if local.Origin != nil && q.awaitsGreetings() {
+		return errChanged
+	}
 	// Once this entry is applied here, we have caught up and can compare.
 	if err := q.enterBody(ctx, failover.NewEpoch{Epoch: local.Epoch}); err != nil {
 		return err
@@ -67,13 +70,29 @@ func (q *Quorum) merge(ctx context.Context, state *agreedReplica) error {
 	return nil
 }
 
-// compact replaces the log by a snapshot. Older versions cannot apply the commands of levelInherit, but
-// they read the resulting state from a snapshot. So they can still join, and a downgrade still works.
+// awaitsGreetings reports whether a member may be about to tell us its version.
+func (q *Quorum) awaitsGreetings() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.behindLocked(levelReasons) != "" && time.Since(q.opened) < q.cfg.HelloPeriod
+}
+
+// compact takes a snapshot and deletes the first entry, so that new members begin with the snapshot. Older
+// versions cannot apply the commands of levelInherit, but they can read the resulting state. So they can
+// still join, and a downgrade still works.
 func (q *Quorum) compact(node *raftNode, state *agreedReplica) error {
 	index := state.uncompacted.Load()
-	node.reload(func(c *raft.ReloadableConfig) { c.TrailingLogs = 0 })
-	defer node.reload(func(c *raft.ReloadableConfig) { c.TrailingLogs = trailingLogs })
 	if err := node.future(func() raft.Future { return node.r.Snapshot() }); err != nil {
+		return err
+	}
+	if !q.lock() {
+		return ErrStopping
+	}
+	defer q.unlock()
+	if current, _ := q.cluster(); current != node {
+		return errChanged // the store holds another log by now
+	}
+	if err := node.logs.DeleteRange(1, 1); err != nil {
 		return err
 	}
 	state.uncompacted.CompareAndSwap(index, 0)

@@ -119,6 +119,7 @@ type Quorum struct {
 	switched uint64             // ... its [agreedReplica.switched]
 	copyNext time.Time          // no copy before
 	joined   map[string]joinAnswer
+	vacant   vacancies
 	closed   bool            // no new tasks
 	complain map[string]bool // what was logged once already
 

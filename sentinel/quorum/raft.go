@@ -69,23 +69,22 @@ type raftNode struct {
 
 	watching sync.WaitGroup // for watchLeader
 
-	mu      sync.Mutex // guards closing, and orders calls of reload
+	mu      sync.Mutex // guards closing
 	closing bool
 	asked   sync.WaitGroup // futures of the library somebody waits for
 }
 
 // raftParts is what a raftNode is made of.
 type raftParts struct {
-	id      string
-	addr    func() string // our own, "" while unknown
-	stores  *Store
-	state   replica
-	history *history
-	stream  *peerStream
-	addrOf  func(id string) string // newest address of a server, "" if unknown
-	led     func()                 // called when another server leads, or none; does not block
-	missed  func(server string)    // called when we lead and it does not answer; does not block
-	log     zerolog.Logger
+	id     string
+	addr   func() string // our own, "" while unknown
+	stores *Store
+	state  *agreedReplica
+	stream *peerStream
+	addrOf func(id string) string // newest address of a server, "" if unknown
+	led    func()                 // called when another server leads, or none; does not block
+	missed func(server string)    // called when we lead and it does not answer; does not block
+	log    zerolog.Logger
 }
 
 // openRaft starts the server on what its store holds. The caller must close it.
@@ -103,7 +102,7 @@ func openRaft(p raftParts) (*raftNode, error) {
 		Timeout:               rpcTimeout,
 	})
 	stable := insistentStable{p.stores.stable, insist}
-	r, err := raft.NewRaft(raftConfig(p.id, logger), fsm{p.state}, insistentLogs{watchedLogs{p.stores.logs, p.history}, insist}, stable, p.stores.snaps, t)
+	r, err := raft.NewRaft(raftConfig(p.id, logger), fsm{p.state}, insistentLogs{watchedLogs{p.stores.logs, &p.state.history}, insist}, stable, p.stores.snaps, t)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("start raft: %w", err), t.Close())
 	}
@@ -186,17 +185,10 @@ func (n *raftNode) look() {
 
 // setTimeout is for look and setPace alone.
 func (n *raftNode) setTimeout(timeout time.Duration) {
-	n.reload(func(c *raft.ReloadableConfig) { c.HeartbeatTimeout, c.ElectionTimeout = timeout, timeout })
-}
-
-// reload changes the library's configuration.
-func (n *raftNode) reload(edit func(*raft.ReloadableConfig)) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
 	c := n.r.ReloadableConfig()
-	edit(&c)
+	c.HeartbeatTimeout, c.ElectionTimeout = timeout, timeout
 	if err := n.r.ReloadConfig(c); err != nil {
-		panic("quorum: raft configuration: " + err.Error())
+		panic("quorum: raft timing: " + err.Error())
 	}
 }
 

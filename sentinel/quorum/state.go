@@ -53,7 +53,7 @@ type agreedReplica struct {
 	quorum   atomic.Int64  // the highest of the masters
 
 	history     history
-	uncompacted atomic.Uint64 // index of an entry that [Quorum.compact] has to remove; 0: none
+	uncompacted atomic.Uint64 // index of an entry that waits for [Quorum.compact]; 0: none
 }
 
 func newAgreedReplica(log zerolog.Logger, hand func(Commit), news func()) *agreedReplica {

@@ -81,6 +81,7 @@ func (q *Quorum) takeOver(answer chan error) error {
 
 // goAlone founds a cluster of which we are the only member. The caller has the turn.
 func (q *Quorum) goAlone() error {
+	q.rememberSilent()
 	q.forgetSilent()
 	seen := q.clustersSeen()
 	if own := q.readMeta().Cluster; own != "" {
@@ -114,4 +115,45 @@ func (q *Quorum) clustersSeen() (ids []string) {
 	}
 	slices.Sort(ids)
 	return ids
+}
+
+// vacantFor is how long the addresses of lost sentinels are greeted after a takeover. Their replacements
+// hear no hellos if their files name a dead master.
+const vacantFor = 10 * time.Minute
+
+// vacancies are those addresses.
+type vacancies struct {
+	addrs       []string
+	next, until time.Time
+}
+
+func (q *Quorum) rememberSilent() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.vacant = vacancies{until: time.Now().Add(vacantFor)}
+	for _, p := range q.peers {
+		if !q.responds(p) && p.kind != PeerForeign && p.addr != "" {
+			q.vacant.addrs = append(q.vacant.addrs, p.addr)
+		}
+	}
+}
+
+// greetVacant greets them if that is due.
+func (q *Quorum) greetVacant(ctx context.Context) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	now := time.Now()
+	if now.After(q.vacant.until) || now.Before(q.vacant.next) || q.closed {
+		return
+	}
+	q.vacant.next = now.Add(q.cfg.HelloPeriod)
+	for _, addr := range q.vacant.addrs {
+		q.tasks.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, greetTimeout)
+			defer cancel()
+			if g, err := q.sayHello(ctx, addr); err == nil {
+				q.hears(g, true)
+			}
+		})
+	}
 }
