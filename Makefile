@@ -60,21 +60,24 @@ test-crash: ## kill a data server CRASHES=300 times at random instants while it 
 
 FAULTS ?= 200
 MODE   ?= both
-chaos: $(if $(BINARY),,build) ## inject faults into real processes, as root: FAULTS=200 MODE=default|no-loss|both SEED= KINDS= BINARY=
+chaos: $(if $(BINARY),,build) ## inject faults into real processes, as root: FAULTS=200 MODE=default|no-loss|both SEED= KINDS= BINARY= OLD=
 	CGO_ENABLED=0 $(GO) build -pgo=off -o bin/chaos ./integration/internal/chaos
-	bin/chaos -binary '$(or $(BINARY),vedette)' -mode $(MODE) -faults $(FAULTS) -from $(FROM) -seed $(or $(SEED),0) -kinds '$(KINDS)' $(CHAOSFLAGS)
+	bin/chaos -binary '$(or $(BINARY),vedette)' -mode $(MODE) -faults $(FAULTS) -from $(FROM) -seed $(or $(SEED),0) -kinds '$(KINDS)' $(if $(OLD),-old '$(OLD)') $(CHAOSFLAGS)
 
 SEEDS ?= 10000
 FROM  ?= 1
 nightly: ## the simulator lives through SEEDS=10000 schedules of faults; then make chaos FAULTS=2000
 	$(GO) test -c -o bin/sim.test ./integration/sim
-	cd integration/sim && ../../bin/sim.test -test.run '^Test(Seeds|Members|Pods|NoLossSeeds|ShardSeeds|ComebackSeeds|PowerCutSeeds)$$' -test.timeout 24h -comeback-seeds $(SEEDS) -seeds $(SEEDS) -noloss-seeds $(SEEDS) -member-seeds $(SEEDS) -shard-seeds $(SEEDS) -pod-seeds $(SEEDS) -from $(FROM) -report 1m
+	cd integration/sim && ../../bin/sim.test -test.run '^Test(Seeds|Members|Pods|NoLossSeeds|ShardSeeds|.*SurvivorSeeds|RestoredSentinelSeeds|ComebackSeeds|PowerCutSeeds)$$' -test.timeout 24h -comeback-seeds $(SEEDS) -seeds $(SEEDS) -noloss-seeds $(SEEDS) -member-seeds $(SEEDS) -shard-seeds $(SEEDS) -pod-seeds $(SEEDS) -from $(FROM) -report 1m
 	$(GO) test -tags mistakes -run Mistakes ./integration/sim
 	VEDETTE_TEST_IO_THREADS=3 $(ONE_BUILD) -timeout 30m -skip CostGrows ./integration
 	VEDETTE_TEST_IO_THREADS=random $(ONE_BUILD) -timeout 1h -skip CostGrows ./server ./integration
 	$(ONE_BUILD) -timeout 4h -run TestLongMovesAreKilled ./integration -args -long -kills 200
 	$(GO) test -timeout 24h ./server/cluster -run WorldUnderFaults -args -seeds $(SEEDS) -from $(FROM)
-	$(MAKE) --no-print-directory chaos FAULTS=2000
+	$(GO) test -timeout 24h ./sentinel/internal/membership -run Model -args -more-faults 1
+	rm -rf bin/old && mkdir bin/old && git archive e3a198b | tar -x -C bin/old && cd bin/old && $(GO) build -buildvcs=false -o ../vedette-old .
+	rm -rf bin/old
+	$(MAKE) --no-print-directory chaos FAULTS=2000 OLD=bin/vedette-old
 
 # What these compile serves the tests, too.
 check: export CGO_ENABLED = 0

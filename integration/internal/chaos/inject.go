@@ -39,7 +39,13 @@ func (w *world) inject(ctx context.Context, f schedule.Fault, cast []*node) {
 	case schedule.Partition, schedule.OneWay:
 		w.partition(ctx, f, nodes, resolve(f.Peers))
 	case schedule.SlowFsync:
-		w.slowFsync(ctx, f, n)
+		w.slowFsync(ctx, f, nodes)
+	case schedule.CrashLoop:
+		w.crashLoop(ctx, f, n)
+	case schedule.Corrupt:
+		w.restart(ctx, f, nodes, func() { w.corrupt(f, n) })
+	case schedule.WipeMajority, schedule.Takeover:
+		w.restart(ctx, f, nodes, func() { w.loseMajority(ctx, f, nodes, cast[f.Peers[0]]) })
 	case schedule.Wipe:
 		w.restart(ctx, f, nodes, func() { w.replaceDisk(n, w.newDisk(n)) })
 	case schedule.Rollback:
@@ -126,12 +132,14 @@ func (w *world) partition(ctx context.Context, f schedule.Fault, near, far []*no
 	}
 }
 
-func (w *world) slowFsync(ctx context.Context, f schedule.Fault, n *node) {
-	defer w.beginOutage(n)()
-	n.host.AddFsyncDelay(f.FsyncDelay)
+func (w *world) slowFsync(ctx context.Context, f schedule.Fault, nodes []*node) {
+	for _, n := range nodes {
+		defer w.beginOutage(n)()
+		n.host.AddFsyncDelay(f.FsyncDelay)
+		defer n.host.AddFsyncDelay(-f.FsyncDelay)
+	}
 	sleep(ctx, f.For)
-	n.host.AddFsyncDelay(-f.FsyncDelay)
-	w.logf("  %v: fsync delay ended", n)
+	w.logf("  %v: fsync delay ends", nodes)
 }
 
 // newDisk returns an empty directory next to n's data directory.

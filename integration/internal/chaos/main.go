@@ -25,13 +25,16 @@ import (
 
 type options struct {
 	binary, dir, kinds string
-	persistence        string
+	persistence, old   string
 	modes              []schedule.Mode
 	filter             schedule.Filter
 	seed, from         uint64
 	faults, parallel   int
 	keep               bool
 }
+
+// mixed reports whether one sentinel of that seed runs the older version.
+func (o options) mixed(seed uint64) bool { return o.old != "" && seed%8 == 0 }
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
@@ -49,6 +52,10 @@ func main() {
 func parseFlags() (o options, err error) {
 	mode := flag.String("mode", "both", "default, no-loss or both")
 	flag.StringVar(&o.binary, "binary", "./vedette", "the program under test")
+	flag.Func("old", "an older version, for one sentinel in every eighth seed", func(path string) (err error) {
+		o.old, err = filepath.Abs(path)
+		return err
+	})
 	flag.StringVar(&o.dir, "dir", os.TempDir(), "where to create the worlds' directories")
 	flag.StringVar(&o.kinds, "kinds", "", fmt.Sprint("comma-separated [-][server:|sentinel:]KIND; a minus excludes. Kinds: ", schedule.Kinds()))
 	flag.StringVar(&o.persistence, "persistence", "", fmt.Sprint("override the seed's choice with one of ", schedule.Persistences()))
@@ -80,7 +87,7 @@ func parseFlags() (o options, err error) {
 		return o, err
 	}
 	_, err = exec.LookPath(o.binary)
-	return o, err
+	return o, errors.Join(err, os.MkdirAll(o.dir, 0o700))
 }
 
 // preflight checks that this machine can inject the faults, and sets the filter accordingly.
@@ -122,7 +129,11 @@ func run(ctx context.Context, o options) error {
 func runMode(ctx context.Context, o options, mode schedule.Mode) int {
 	var plans []schedule.Plan
 	for faults := 0; faults < o.faults; faults += plans[len(plans)-1].Faults() {
-		plans = append(plans, schedule.Draw(o.from+uint64(len(plans)), mode, o.filter))
+		seed, filter := o.from+uint64(len(plans)), o.filter
+		if o.mixed(seed) {
+			filter = filter.Mixed()
+		}
+		plans = append(plans, schedule.Draw(seed, mode, filter))
 	}
 	fmt.Printf("%s: seeds %d to %d, up to %d concurrently\n", mode, o.from, plans[len(plans)-1].Seed, o.parallel)
 	total := totals{began: time.Now(), planned: len(plans), violations: map[string]int{}}

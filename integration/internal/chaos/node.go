@@ -74,6 +74,9 @@ func (w *world) newNode(i int) *node {
 	}
 	n.name = fmt.Sprint(command, number)
 	n.process = child.Process{Program: w.options.binary, Dir: filepath.Join(w.dir, n.name)}
+	if i == schedule.Nodes-1 && w.options.mixed(w.plan.Seed) {
+		n.process.Program = w.options.old
+	}
 	n.process.Args = []string{command, n.configFile()}
 	w.check(os.MkdirAll(n.dataDir(), 0o700))
 	w.setIP(n, w.network.NewIP())

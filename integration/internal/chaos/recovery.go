@@ -128,6 +128,8 @@ func (w *world) checkTopology(ctx context.Context) error {
 			return fmt.Errorf("%v: %w", s, err)
 		case field(v, "ip") != w.master.ip() || field(v, "flags") != "master":
 			return fmt.Errorf("%v names %s (%s); the writable master is %s", s, field(v, "ip"), field(v, "flags"), w.master.ip())
+		case w.setting != "" && field(v, "parallel-syncs") != w.setting:
+			return fmt.Errorf("%v has forgotten parallel-syncs %s", s, w.setting)
 		case w.plan.Mode == schedule.NoLoss && field(v, "no-loss-state") != "safe":
 			return fmt.Errorf("%v: no-loss-state is %q", s, field(v, "no-loss-state"))
 		}

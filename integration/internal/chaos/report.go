@@ -90,6 +90,9 @@ func (w *world) writeReport(ctx context.Context) {
 	if w.options.kinds != "" {
 		header += " KINDS=" + w.options.kinds
 	}
+	if w.options.mixed(w.plan.Seed) {
+		header += " OLD=" + w.options.old
+	}
 	if w.options.persistence != "" {
 		header += " CHAOSFLAGS=-persistence=" + w.options.persistence
 	}

@@ -38,6 +38,7 @@ type world struct {
 	network *sandbox.Network
 	nodes   []*node // servers, then sentinels
 	master  *node   // as of the last recovery
+	setting string  // parallel-syncs, as last acknowledged
 	lastKey atomic.Int64
 
 	mu       sync.Mutex // guards the following while a round's goroutines run
@@ -128,6 +129,7 @@ func (w *world) runRound(ctx context.Context, round schedule.Round) {
 	cast := slices.Clone(w.nodes) // indexed by schedule.Target
 	cast[schedule.Master], cast[w.master.index] = w.master, cast[schedule.Master]
 	w.logf("ROUND %d: master, replica1, replica2 = %v", w.result.rounds, cast[:schedule.Servers])
+	w.changeSetting(ctx)
 
 	stopObservers := spawn(ctx, w.nodes, w.observe)
 	// A client next to each server shares that server's side of every partition.

@@ -134,7 +134,11 @@ func tolerable(mode Mode, faults []Fault) bool {
 	if mode == NoLoss && count(true, Wipe, Rollback, Move) > 1 {
 		return false
 	}
-	return count(true, Move, Swap) <= 1 && count(false, Wipe, Rollback, Move, Swap) <= 1
+	// A survivor's state carries over only where the servers confirm it.
+	if count(false, WipeMajority, Takeover) > 0 && count(true, Wipe, Rollback, Move, Swap) > 0 {
+		return false
+	}
+	return count(true, Move, Swap) <= 1 && count(false, Wipe, Rollback, Move, Swap, CrashLoop, Corrupt, WipeMajority, Takeover) <= 1
 }
 
 func (s source) fault() Fault {
@@ -156,6 +160,15 @@ func (s source) fault() Fault {
 		}
 	case SlowFsync:
 		f.FsyncDelay = s.millis(50, 1500)
+		if !t.IsServer() && s.oneIn(2) {
+			f.Targets = otherSentinels(t)
+		}
+	case WipeMajority, Takeover:
+		if f.OriginalConfig = s.oneIn(2); !t.IsServer() {
+			f.Targets, f.Peers = otherSentinels(t), f.Targets
+		}
+	case CrashLoop:
+		f.OriginalConfig = !s.oneIn(3)
 	default:
 		s.restartOptions(&f)
 	}
@@ -170,6 +183,8 @@ func (s source) restartOptions(f *Fault) {
 	switch f.Kind {
 	case Rollback:
 		f.CopyAge, f.CleanCopy = s.millis(1000, 4000), s.oneIn(2)
+	case Corrupt:
+		f.IntactPercent = s.IntN(60)
 	case Swap:
 		first, size := Master, Target(Servers)
 		if !f.Targets[0].IsServer() {
@@ -201,4 +216,8 @@ func (s source) shuffled(n int) (targets []Target) {
 		targets = append(targets, Target(i))
 	}
 	return targets
+}
+
+func otherSentinels(t Target) []Target {
+	return slices.DeleteFunc([]Target{Servers, Servers + 1, Servers + 2}, func(o Target) bool { return o == t })
 }

@@ -57,11 +57,21 @@ const (
 	Move      Kind = "move" // to a new address
 	Swap      Kind = "swap" // two processes exchange addresses
 	FullStop  Kind = "full-stop"
+
+	// For sentinels only.
+	CrashLoop    Kind = "crash-loop" // wiped three times
+	Corrupt      Kind = "corrupt"    // raft.db
+	WipeMajority Kind = "wipe-majority"
+	Takeover     Kind = "takeover" // the same, with SENTINEL RAFT TAKEOVER on the survivor
 )
 
 // Kinds lists all kinds.
 func Kinds() []Kind {
-	return []Kind{Kill, Term, Restart, Pause, Partition, OneWay, SlowFsync, Wipe, Rollback, Move, Swap, FullStop}
+	return []Kind{Kill, Term, Restart, Pause, Partition, OneWay, SlowFsync, Wipe, Rollback, Move, Swap, FullStop, CrashLoop, Corrupt, WipeMajority, Takeover}
+}
+
+func (k Kind) forServers() bool {
+	return !slices.Contains([]Kind{CrashLoop, Corrupt, WipeMajority, Takeover}, k)
 }
 
 // A Fault begins At after the first fault of its round and heals by itself.
@@ -69,12 +79,13 @@ type Fault struct {
 	Kind    Kind
 	At, For time.Duration
 	Targets []Target // in start order
-	Peers   []Target // the other side of a partition
+	Peers   []Target // the other side of a partition, or the surviving sentinel
 
 	Graceful       bool          // stop with SIGTERM instead of SIGKILL
 	OriginalConfig bool          // discard the rewritten configuration file
 	Stagger        time.Duration // between the starts of two targets
 	FsyncDelay     time.Duration
+	IntactPercent  int           // Corrupt: how much of the file is left. If it is even, the rest is zeroed
 	CopyAge        time.Duration // Rollback: how long the process runs after the copy
 	CleanCopy      bool          // Rollback: copy after a graceful stop instead of while running
 }
@@ -97,6 +108,7 @@ func (f Fault) String() string {
 	add(f.OriginalConfig, ", original configuration")
 	add(f.Stagger > 0, ", one start every ", f.Stagger)
 	add(f.FsyncDelay > 0, ", delay ", f.FsyncDelay)
+	add(f.Kind == Corrupt, ", ", f.IntactPercent, " % intact")
 	add(f.CopyAge > 0, ", copy aged ", f.CopyAge)
 	add(f.CleanCopy, ", copied after a clean stop")
 	return text
@@ -130,5 +142,20 @@ func ParseFilter(list string) (Filter, error) {
 
 func (f Filter) allows(k Kind, t Target) bool {
 	matches := func(name string) bool { return name == string(k) || name == t.class()+":"+string(k) }
-	return (f.include == nil || slices.ContainsFunc(f.include, matches)) && !slices.ContainsFunc(f.exclude, matches)
+	return (k.forServers() || !t.IsServer()) && (f.include == nil || slices.ContainsFunc(f.include, matches)) && !slices.ContainsFunc(f.exclude, matches)
+}
+
+// Mixed restricts f for a world in which one sentinel is of an older version. As the leader it would not
+// protect a server that returns with older data, nor carry state over.
+func (f Filter) Mixed() Filter {
+	f.exclude = slices.Clone(f.exclude)
+	for _, k := range Kinds() {
+		switch {
+		case k == FullStop || k == Rollback || !k.forServers():
+			f.exclude = append(f.exclude, string(k))
+		case k != Pause && k != SlowFsync:
+			f.exclude = append(f.exclude, "server:"+string(k))
+		}
+	}
+	return f
 }

@@ -1,0 +1,54 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strconv"
+	"time"
+
+	"github.com/vedette-ha/vedette/integration/internal/chaos/schedule"
+)
+
+// crashLoop restarts a sentinel without a volume three times.
+func (w *world) crashLoop(ctx context.Context, f schedule.Fault, n *node) {
+	f.For /= 6
+	for range 3 {
+		w.restart(ctx, f, []*node{n}, func() { w.replaceDisk(n, w.newDisk(n)) })
+		sleep(ctx, f.For)
+	}
+}
+
+// corrupt truncates the Raft store of a stopped sentinel, or zeroes its end.
+func (w *world) corrupt(f schedule.Fault, n *node) {
+	path := filepath.Join(n.dataDir(), "vedette-sentinel-"+sentinelPort, "raft.db")
+	stat, err := os.Stat(path)
+	if w.check(err) && w.check(os.Truncate(path, stat.Size()*int64(f.IntactPercent)/100)) && f.IntactPercent%2 == 0 {
+		w.check(os.Truncate(path, stat.Size()))
+	}
+}
+
+// loseMajority wipes stopped sentinels. With schedule.Takeover an operator tells the survivor to continue.
+func (w *world) loseMajority(ctx context.Context, f schedule.Fault, lost []*node, survivor *node) {
+	for _, n := range lost {
+		w.replaceDisk(n, w.newDisk(n))
+	}
+	if f.Kind != schedule.Takeover {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	out, err := survivor.host.Run(ctx, "", w.options.binary, "cli", "-p", sentinelPort, "SENTINEL", "RAFT", "TAKEOVER")
+	w.logf("  %v: TAKEOVER: %q %v", survivor, out, err) // another fault may have stopped it
+}
+
+// changeSetting sets a value that is in no original file. checkTopology expects it after the round.
+func (w *world) changeSetting(ctx context.Context) {
+	w.setting = strconv.Itoa(1 + w.result.rounds)
+	if _, err := w.sentinels()[0].query(ctx, "SENTINEL", "SET", masterName, "parallel-syncs", w.setting); err != nil {
+		w.logf("  SENTINEL SET: %v", err)
+		w.setting = ""
+	}
+}
