@@ -67,6 +67,7 @@ type member struct {
 	agreed bool      // it is in the set of the log: the leader must wait for it until the log says otherwise
 	wished bool      // the leader has asked for it to be in the set, so it may be: it must be waited for, too
 	joins  Offset    // up to here it has every write answered before we waited for it; it is not wished earlier
+	moved  bool      // the Raft log has another address for it
 	seen   bool      // it was connected in this term
 	owes   Offset    // the offset that it must acknowledge, never beyond the end of the stream
 	since  time.Time // since when; zero: at the last check it had acknowledged everything

@@ -103,7 +103,7 @@ func (n *Node) keepSet(now time.Time) {
 // allSettled reports whether the set needs no change: the common case.
 func (n *Node) allSettled(now time.Time) bool {
 	for _, m := range n.keep.members {
-		if !m.agreed || n.late(m, now) {
+		if !m.agreed || m.moved || n.late(m, now) {
 			return false
 		}
 	}
@@ -123,6 +123,10 @@ func (n *Node) watchMembers(now time.Time) {
 			continue
 		}
 		r := n.holder(m.ID)
+		if r != nil && !r.located { // a durable copy keeps its ID at a new address
+			addr := addrOf(r.Addr())
+			m.Addr, m.moved, r.located = addr, m.moved || m.Addr != addr, true
+		}
 		switch {
 		case r == nil:
 			if m.since.IsZero() {
@@ -203,6 +207,7 @@ func (n *Node) wishSet(now time.Time) {
 	change := out > 0
 	for _, m := range k.members {
 		if m.agreed {
+			change = change || m.moved
 			continue
 		}
 		if r := n.holder(m.ID); r != nil && r.ackOffset >= m.joins && !n.late(m, now) {

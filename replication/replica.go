@@ -53,8 +53,9 @@ type Replica struct {
 	ackAt     time.Time
 	softSince time.Time // continuously above the soft output limit; zero: not
 
-	copy string // in no-loss operation: the id of the copy that it has; "": none
-	acks bool   // it has acknowledged something
+	copy    string // in no-loss operation: the id of the copy that it has; "": none
+	acks    bool   // it has acknowledged something
+	located bool   // its address was compared with that in the in-sync set
 }
 
 // Name is how logs call it; Addr the address and port INFO and FAILOVER know it by.

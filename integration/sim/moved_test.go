@@ -2,8 +2,11 @@ package sim
 
 import (
 	"os"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/info"
 )
 
 // The in-sync set is the master and one replica. Both crash, and the master returns at a new address, told to
@@ -52,5 +55,26 @@ func TestPlannedFailoverAcrossAFullStop(t *testing.T) {
 		c.calm()
 		c.wantCounter(0)
 		c.wantLossReported()
+	})
+}
+
+// A durable copy keeps its ID at a new address. The in-sync set has to follow, or the positions that are
+// recorded by address would be taken for those of another copy.
+func TestInSyncSetFollowsAddresses(t *testing.T) {
+	quietSet(t, 1, func(c *cluster) {
+		way{noLoss: true}.prepare(c)
+		c.durable()
+		c.count()
+		c.do("crash n2")
+		c.do("crash n3")
+		c.nodes[1].swap(c.nodes[2])
+		c.calm()
+		c.count()
+		for _, n := range c.nodes {
+			want := n.addr() + "=" + info.Map(c.command(n.addr(), "INFO", "replication"))["noloss_copy"]
+			if m, _ := c.master(c.sens[0]); !strings.Contains(m["no-loss-copies"], want) {
+				c.t.Errorf("the in-sync set %s lacks %s", m["no-loss-copies"], want)
+			}
+		}
 	})
 }
