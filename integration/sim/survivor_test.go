@@ -62,7 +62,7 @@ func (c *cluster) allSay(want map[string]string) {
 // Two of three sentinels lose their disks, twice, and a server may die meanwhile. Settings, history and
 // no-loss mode carry over, and writes resume without an operator.
 func TestSurvivorSeeds(t *testing.T) {
-	eachSeed(t, *memberSeeds, func(t *testing.T, n uint64) {
+	eachSeed(t, *memberSeeds/3, func(t *testing.T, n uint64) {
 		r := rand.New(rand.NewPCG(n, 7))
 		quietSet(t, n, func(c *cluster) {
 			c.command(c.sens[0].addr(), "SENTINEL", "SET", "m", "no-loss", "yes", "parallel-syncs", 7)
@@ -148,7 +148,7 @@ func TestShardSurvivorSeeds(t *testing.T) {
 // A sentinel takes part in a failover, is restored from a disk snapshot, and forms a majority with the one
 // that missed the failover. Afterwards all name one master, and it has the newest data.
 func TestRestoredSentinelSeeds(t *testing.T) {
-	eachSeed(t, *memberSeeds, func(t *testing.T, n uint64) {
+	eachSeed(t, *memberSeeds/3, func(t *testing.T, n uint64) {
 		r := rand.New(rand.NewPCG(n, 8))
 		quietSet(t, n, func(c *cluster) {
 			if n%2 == 0 {

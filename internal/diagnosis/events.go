@@ -61,6 +61,7 @@ func Event(event string) string {
 
 		"+certificate-expires":       "A TLS certificate expires soon",
 		"+data-accepted":             "An operator chose the master's data over newer data",
+		"+decisions-lost":            "The sentinels had diverged, and some of their decisions were discarded",
 		"+writes-lost":               "Writes that only the old master had are lost",
 		"-setting-ignored":           "A line of sentinel.conf does not count: the sentinels agreed on something else",
 		"-address-ignored":           "sentinel.conf names an address that the sentinels did not agree on",

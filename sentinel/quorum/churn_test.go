@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/failover"
 )
 
 // split separates some sentinels from all others, and ends earlier partitions.
@@ -133,18 +135,18 @@ func TestTwoTakeoversUnite(t *testing.T) {
 // Two of five lose their disks behind a partition, and bootstrap a cluster of their own.
 func TestMinorityClusterYields(t *testing.T) {
 	simulate(t, 5, 2, func(t *testing.T, b *bench) {
-		cluster, two := b.formAll(), b.nodes[:2]
-		b.split(two...)
-		for _, n := range two {
-			n.kill()
-			n.renew(0)
-		}
-		for _, n := range two {
-			n.start()
-			n.meet(two...)
-		}
-		b.await(10*time.Second, "a second cluster", func() bool { return formed(two...) })
+		cluster := b.formAll()
+		b.bootstrapApart(b.nodes[:2])
+		elsewhere := failover.Addr{Host: "10.0.1.2", Port: 6379}
+		_, err := b.nodes[0].q.Propose(t.Context(), failover.Command{
+			Body: failover.Adopt{Name: "m", Old: b.nodes[0].file.Masters[0].Addr, Addr: elsewhere, ConfigEpoch: 9},
+		})
+		check(t, err)
+		time.Sleep(20 * time.Second)
 		b.wantUnited(cluster)
+		if _, state := b.nodes[4].q.cluster(); state.clone().Master("m").Addr == elsewhere {
+			t.Error("the minority has deposed the master")
+		}
 	})
 }
 
@@ -210,4 +212,32 @@ func TestRolledBackToSoleVoter(t *testing.T) {
 			t.Error("a healthy sentinel has discarded its log")
 		}
 	})
+}
+
+// Two wiped sentinels hear of each other first, and of the three that they cannot reach a moment later.
+func TestPrematureBootstrap(t *testing.T) {
+	simulate(t, 5, 2, func(t *testing.T, b *bench) {
+		cluster, two := b.formAll(), b.nodes[:2]
+		b.bootstrapApart(two)
+		b.live(10 * time.Second)
+		for _, n := range two {
+			if s := n.q.Status(); s.Leader != "" {
+				t.Errorf("two of five can decide: %+v", s)
+			}
+		}
+		b.wantUnited(cluster)
+	})
+}
+
+func (b *bench) bootstrapApart(some []*benchNode) {
+	b.split(some...)
+	for _, n := range some {
+		n.kill()
+		n.renew(0)
+	}
+	for _, n := range some {
+		n.start()
+		n.meet(some...)
+	}
+	b.await(10*time.Second, "a second cluster", func() bool { return formed(some...) })
 }

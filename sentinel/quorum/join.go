@@ -151,6 +151,9 @@ func (q *Quorum) bootstrap(step membership.BootstrapStep) error {
 	}
 	defer q.unlock()
 	inherited := q.inherited(step.Promise)
+	q.mu.Lock()
+	q.probation = time.Now().Add(3 * q.cfg.HelloPeriod)
+	q.mu.Unlock()
 	return q.found(step.Need, func(m *storeMeta) error {
 		if m.Promise != step.Promise && m.Promise != (membership.Promise{}) {
 			return errChanged

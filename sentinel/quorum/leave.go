@@ -36,7 +36,7 @@ func (q *Quorum) depart(d departure) error {
 		return err
 	}
 	q.mu.Lock()
-	q.meta, q.local = r.meta, r.local
+	q.meta, q.local, q.probation = r.meta, r.local, time.Time{}
 	q.led, q.ledSince, q.joined, q.copied = "", time.Now(), nil, nil
 	q.mu.Unlock()
 	q.hand(Commit{State: r.local.Clone()})

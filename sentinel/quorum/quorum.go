@@ -97,31 +97,32 @@ type Quorum struct {
 
 	boot string // names this process
 
-	mu       sync.Mutex // guards what follows; never held during I/O
-	meta     *storeMeta // as stored; replaced as a whole, never changed in place
-	local    *failover.Agreed
-	edits    []failover.Command // of sentinel.conf that are not agreed on yet
-	peers    map[string]*peer   // by myid
-	node     *raftNode          // nil while we belong to no cluster
-	state    *agreedReplica     // behind node
-	reaching time.Time          // since when a data node answers us; zero: none does
-	waitsFor string             // what forming waits for, as logged last
-	led      string             // the leader, as logged last
-	ledSince time.Time          // when that changed
-	opened   time.Time          // when node was
-	warned   bool               // it was said that there is none for long
-	busy     bool               // a goroutine is at [Quorum.duties]
-	pending  bool               // more of them came meanwhile
-	catchUp  uint64             // index up to which the log was written before we started
-	lastSeen uint64             // index at the last tick
-	copied   *agreedReplica     // what the copy on disk is of, and ...
-	copiedAt uint64             // ... its index then, and ...
-	switched uint64             // ... its [agreedReplica.switched]
-	copyNext time.Time          // no copy before
-	joined   map[string]joinAnswer
-	vacant   vacancies
-	closed   bool            // no new tasks
-	complain map[string]bool // what was logged once already
+	mu        sync.Mutex // guards what follows; never held during I/O
+	meta      *storeMeta // as stored; replaced as a whole, never changed in place
+	local     *failover.Agreed
+	edits     []failover.Command // of sentinel.conf that are not agreed on yet
+	peers     map[string]*peer   // by myid
+	node      *raftNode          // nil while we belong to no cluster
+	state     *agreedReplica     // behind node
+	reaching  time.Time          // since when a data node answers us; zero: none does
+	waitsFor  string             // what forming waits for, as logged last
+	led       string             // the leader, as logged last
+	ledSince  time.Time          // when that changed
+	opened    time.Time          // when node was
+	warned    bool               // it was said that there is none for long
+	busy      bool               // a goroutine is at [Quorum.duties]
+	pending   bool               // more of them came meanwhile
+	catchUp   uint64             // index up to which the log was written before we started
+	lastSeen  uint64             // index at the last tick
+	copied    *agreedReplica     // what the copy on disk is of, and ...
+	copiedAt  uint64             // ... its index then, and ...
+	switched  uint64             // ... its [agreedReplica.switched]
+	copyNext  time.Time          // no copy before
+	joined    map[string]joinAnswer
+	probation time.Time // until then, the cluster that we bootstrapped may turn out to be a minority
+	vacant    vacancies
+	closed    bool            // no new tasks
+	complain  map[string]bool // what was logged once already
 
 	keys      []*passkey // that count, that of our configuration first; never changed in place
 	keyed     time.Time  // since when

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/sentinel/internal/membership"
 )
 
@@ -32,6 +33,8 @@ func (q *Quorum) view(node *raftNode, state *agreedReplica) membership.View {
 	for _, id := range slices.Sorted(maps.Keys(q.peers)) {
 		p := q.peers[id]
 		if !q.responds(p) {
+			unreached := p.announced && p.heard.IsZero() && !p.lost.IsZero() && p.tenant == (tenant{})
+			v.Overlooked += bit.Of(unreached && time.Now().Before(q.probation))
 			continue
 		}
 		g, ours := &p.greeting, p.greeting.Cluster == q.meta.Cluster

@@ -16,6 +16,7 @@ const (
 	Diverged   Reason = "it has applied entries that the other sentinels have lost"
 	Superseded Reason = "an operator has let another cluster take over"
 	Outranked  Reason = "a stronger cluster monitors the same masters"
+	Premature  Reason = "its founders were not a majority of the sentinels"
 	Stranded   Reason = "the cluster cannot elect a leader again"
 )
 
@@ -31,6 +32,8 @@ func (v View) reasonToLeave() Reason {
 		return Superseded
 	case slices.ContainsFunc(v.Peers, v.outrankedBy):
 		return Outranked
+	case v.Overlooked >= max(len(v.Peers)+1, v.Cluster.Voters):
+		return Premature
 	case v.stranded():
 		return Stranded
 	}

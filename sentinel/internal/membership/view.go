@@ -27,6 +27,9 @@ type View struct {
 
 	Members []Member // of the newest configuration in our log, including us
 	Peers   []Peer   // the sentinels that respond, members or not
+	// Overlooked counts the sentinels that a founder has heard of and cannot reach, until every sentinel has
+	// had the time to announce itself. Otherwise it is 0.
+	Overlooked int
 
 	Quorum       int           // the highest of the monitored masters
 	CleanupAfter time.Duration // peer-cleanup-after; negative: never
