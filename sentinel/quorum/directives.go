@@ -52,6 +52,18 @@ func fileEdits(before, now [][]string, file *failover.Agreed, at time.Time) []fa
 	return cs
 }
 
+// changedInTemplate drops the changes of settings that the template has not made. A container that starts
+// from the same template each time must not undo SENTINEL SET for all sentinels.
+func changedInTemplate(edits []failover.Command, before, now [][]string) []failover.Command {
+	was, is := byMaster(before), byMaster(now)
+	return slices.DeleteFunc(edits, func(c failover.Command) bool {
+		b, ok := c.Body.(failover.Set)
+		return ok && !slices.ContainsFunc(settingEdits(was.of[b.Name], is.of[b.Name]), func(e failover.Edit) bool {
+			return e.Option == b.Edits[0].Option
+		})
+	})
+}
+
 // directiveSet sorts directives by the master they name.
 type directiveSet struct {
 	names []string // as in their monitor lines

@@ -24,6 +24,9 @@ func (q *Quorum) findEdits() []failover.Command {
 	q.asked = askedOf(now, m.LastRead == nil)
 	if m.LastRead != nil && !sameLines(m.LastRead, now) && !sameLines(m.ReadBefore, now) {
 		edits = fileEdits(m.LastRead, now, q.cfg.Initial, at)
+		if !q.cfg.Acquainted && m.Template != nil {
+			edits = changedInTemplate(edits, m.Template, now)
+		}
 		edits = takeNoLoss(edits, q.asked)
 	}
 	edits = append(edits, newerInFile(q.cfg.Initial, q.localState(), at)...)
@@ -148,6 +151,9 @@ func (q *Quorum) editsDone() {
 // fileFollowed remembers that the file we started from has nothing new any more.
 func (q *Quorum) fileFollowed(now [][]string) error {
 	return q.changeDirectives(func(m *storeMeta) {
+		if !q.cfg.Acquainted {
+			m.Template = now
+		}
 		switch {
 		case sameLines(m.LastRead, q.foundRead):
 			m.LastRead, m.ReadBefore = now, nil
@@ -180,7 +186,7 @@ func (q *Quorum) FileWritten() error {
 	return q.changeDirectives(func(m *storeMeta) { m.ReadBefore = nil })
 }
 
-// changeDirectives stores what edit makes of LastRead and ReadBefore, if that is anything.
+// changeDirectives stores what edit makes of LastRead, ReadBefore and Template, if that is anything.
 func (q *Quorum) changeDirectives(edit func(m *storeMeta)) error {
 	if !q.lock() {
 		return ErrStopping
@@ -188,11 +194,12 @@ func (q *Quorum) changeDirectives(edit func(m *storeMeta)) error {
 	defer q.unlock()
 	was := q.readMeta()
 	next := *was
-	if edit(&next); sameLines(was.LastRead, next.LastRead) && sameLines(was.ReadBefore, next.ReadBefore) {
+	if edit(&next); sameLines(was.LastRead, next.LastRead) && sameLines(was.ReadBefore, next.ReadBefore) &&
+		sameLines(was.Template, next.Template) {
 		return nil
 	}
 	return q.change(func(m *storeMeta) error {
-		m.LastRead, m.ReadBefore = next.LastRead, next.ReadBefore
+		m.LastRead, m.ReadBefore, m.Template = next.LastRead, next.ReadBefore, next.Template
 		return nil
 	})
 }

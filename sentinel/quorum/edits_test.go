@@ -26,6 +26,8 @@ func TestEditsAfterRewrites(t *testing.T) {
 		{"nothing happened", nil, 2, 0},
 		{"a rewrite", []int{3}, 3, 0},
 		{"a rewrite, and its opposite by hand", []int{3}, 2, 1},
+		{"a rewrite, and the same template again", []int{3}, 2, 0},
+		{"a rewrite, and a changed template", []int{3}, 4, 1},
 		{"a rewrite that failed", []int{-3}, 2, 0},
 		{"several that failed", []int{-3, -4}, 2, 0},
 		{"one that failed, one that did not", []int{-3, 4}, 4, 0},
@@ -36,7 +38,8 @@ func TestEditsAfterRewrites(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			disk := NewMemoryDisk()
 			open := func(quorum int) *Quorum {
-				q, err := New(Config{MyID: idA, Store: disk.Open(), Initial: fileState("m", quorum, 0), Log: zerolog.Nop()})
+				q, err := New(Config{MyID: idA, Store: disk.Open(), Initial: fileState("m", quorum, 0), Log: zerolog.Nop(),
+					Acquainted: !strings.Contains(c.name, "template")})
 				if err != nil {
 					t.Fatal(err)
 				}

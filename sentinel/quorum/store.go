@@ -64,6 +64,8 @@ type storeMeta struct {
 	// ReadBefore what it said when a rewrite last succeeded, while one has not.
 	LastRead   [][]string `json:"lastRead,omitempty"`
 	ReadBefore [][]string `json:"readBefore,omitempty"`
+	// Template holds the directives of the last sentinel.conf that no sentinel had rewritten.
+	Template [][]string `json:"template,omitempty"`
 	// Peers are the newest addresses by myid, so that peers are found when every
 	// data node is down and the file lists none.
 	Peers map[string]string `json:"peers,omitempty"`

@@ -77,7 +77,7 @@ func (w *world) restart(ctx context.Context, f schedule.Fault, nodes []*node, be
 	for _, n := range nodes {
 		stops.Go(func() {
 			w.hold(ctx, n, f.Graceful)
-			if f.OriginalConfig {
+			if f.OriginalConfig && n.process.Program != w.options.old { // an older sentinel would undo SENTINEL SET
 				// The first master's current address, as a host name would resolve.
 				n.locked(func() { w.configure(n, w.nodes[0].ip()) })
 			}
