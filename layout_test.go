@@ -149,7 +149,7 @@ func own() map[string][]string {
 		"server/memory":     {"server/command", "server/config", "server/keyspace", "server/loop", "server/process", "server/script", "internal/info", "internal/resp", "internal/bit"},
 		"server/debugging":  {"server/codec", "server/command", "server/config", "server/keyspace", "server/keyspace/list", "internal/"},
 		"server/replies":    {},
-		"sentinel/config":   {"failover", "sentinel/quorum", "sentinel/scripts", "internal/"},
+		"sentinel/config":   {"failover", "sentinel/parse", "sentinel/quorum", "sentinel/scripts", "internal/"},
 		"sentinel/scripts":  {"failover"},
 		"sentinel/link":     {"failover", "sentinel/parse", "internal/"},
 		"sentinel/parse":    {"failover", "internal/info", "internal/lineage"},

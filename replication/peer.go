@@ -5,6 +5,7 @@ import (
 	"net"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/vedette-ha/vedette/internal/resp"
 )
@@ -44,7 +45,7 @@ func (p *Peer) set(option, value string) error {
 		if len(value) > maxIPLen {
 			return resp.Errorf("ERR REPLCONF ip-address provided by replica instance is too long: %d bytes", len(value))
 		}
-		if strings.ContainsFunc(value, func(r rune) bool { return r <= ' ' || r == ',' }) { // it would write lines of INFO
+		if strings.ContainsFunc(value, func(r rune) bool { return r == ' ' || r == ',' || unicode.IsControl(r) }) { // it would write lines of INFO
 			return resp.Errorf("ERR REPLCONF ip-address is no address")
 		}
 		p.IP = value

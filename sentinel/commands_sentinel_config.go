@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/sentinel/config"
+	"github.com/vedette-ha/vedette/sentinel/parse"
 
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/conf"
@@ -51,7 +52,8 @@ func settings() []setting {
 	return []setting{
 		named("resolve-hostnames", onOff(func(c *Config) *bool { return &c.ResolveHostnames })),
 		named("announce-hostnames", onOff(func(c *Config) *bool { return &c.AnnounceHostnames })),
-		named("announce-ip", text(func(c *Config) *string { return &c.AnnounceIP })),
+		{"announce-ip", func(c *Config) string { return c.AnnounceIP },
+			func(c *Config, value string) bool { c.AnnounceIP = value; return value == "" || parse.IsHost(value) }},
 		{"announce-port", func(c *Config) string { return strconv.Itoa(c.AnnouncePort) },
 			setPort(func(c *Config) *int { return &c.AnnouncePort })},
 		named("sentinel-user", text(func(c *Config) *string { return &c.SentinelUser })),

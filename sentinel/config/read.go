@@ -13,6 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/acl"
 	"github.com/vedette-ha/vedette/internal/conf"
 	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/sentinel/parse"
 )
 
 // Conf is a sentinel.conf that was read: the settings of the sentinel and the masters, and the
@@ -181,6 +182,9 @@ func (c *Conf) addr(host, port string) (failover.Addr, error) {
 	n, err := strconv.Atoi(port)
 	if err != nil || n < 1 || n > 65535 {
 		return failover.Addr{}, fmt.Errorf("Invalid port number: %s; 1 to 65535 are allowed", port)
+	}
+	if !parse.IsWord(host) {
+		return failover.Addr{}, fmt.Errorf("Invalid hostname %q", host)
 	}
 	if _, err := netip.ParseAddr(host); err != nil && !c.Config.ResolveHostnames && c.Config.MyID == "" {
 		return failover.Addr{}, fmt.Errorf("Can't resolve instance hostname %s: "+

@@ -11,6 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/conf"
 	"github.com/vedette-ha/vedette/internal/passwords"
+	"github.com/vedette-ha/vedette/sentinel/parse"
 	"github.com/vedette-ha/vedette/sentinel/quorum"
 	"github.com/vedette-ha/vedette/sentinel/scripts"
 )
@@ -45,7 +46,7 @@ func sentinelDirectives() []sentinelDirective {
 		{name: "current-epoch", syntax: "<epoch>", queue: queueBefore, args: 1, read: readCurrentEpoch},
 		{name: "announce-ip", syntax: "<ip or host name>", queue: queueBefore, args: 1,
 			value: func(c *Config) string { return c.AnnounceIP },
-			read:  setText(func(c *Conf) *string { return &c.Config.AnnounceIP })},
+			read:  readAnnounceIP},
 		{name: "announce-port", syntax: "<port>", queue: queueBefore, args: 1,
 			value: func(c *Config) string { return nonZero(c.AnnouncePort) },
 			read:  setNumber(func(c *Conf) *int { return &c.Config.AnnouncePort }, 0, 65535)},
@@ -192,6 +193,14 @@ func yesIf(set bool, word string) string {
 }
 
 type confReader = func(c *Conf, d conf.Directive, args []string) error
+
+func readAnnounceIP(c *Conf, _ conf.Directive, args []string) error {
+	if args[0] != "" && !parse.IsHost(args[0]) {
+		return errors.New("announce-ip must not contain control characters, spaces or commas")
+	}
+	c.Config.AnnounceIP = args[0]
+	return nil
+}
 
 func setText(field func(c *Conf) *string) confReader {
 	return func(c *Conf, _ conf.Directive, args []string) error {

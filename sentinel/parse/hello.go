@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"unicode"
 )
 
 // WishNote is what a master in no-loss operation publishes on port.HelloChannel when it wishes another set
@@ -93,6 +94,10 @@ func IsRunID(s string) bool {
 	return true
 }
 
+// IsHost reports whether s can be announced as a host: a word without the comma that separates the
+// fields of a hello.
+func IsHost(s string) bool { return IsWord(s) && !strings.Contains(s, ",") }
+
 // IsWord says whether s can be a field of an event or of a list: printable and
 // without spaces.
 func IsWord(s string) bool {
@@ -100,7 +105,7 @@ func IsWord(s string) bool {
 		return false
 	}
 	for _, r := range s {
-		if r <= ' ' || r == 0x7f {
+		if r == ' ' || unicode.IsControl(r) {
 			return false
 		}
 	}

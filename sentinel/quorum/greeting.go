@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
+	"unicode"
 
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/sentinel/internal/membership"
@@ -147,7 +149,7 @@ func IsSentinelID(id string) bool {
 
 func isAddr(addr string) bool {
 	host, port, err := net.SplitHostPort(addr)
-	return err == nil && host != "" && port != ""
+	return err == nil && host != "" && port != "" && !strings.ContainsFunc(addr, func(r rune) bool { return r == ' ' || unicode.IsControl(r) })
 }
 
 // myIDOf is the myid of a server id.

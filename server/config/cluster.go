@@ -1,6 +1,11 @@
 package config
 
-import "github.com/vedette-ha/vedette/internal/conf"
+import (
+	"strings"
+	"unicode"
+
+	"github.com/vedette-ha/vedette/internal/conf"
+)
 
 // ClusterEndpointType says how a node tells clients where another one is.
 type ClusterEndpointType int
@@ -21,7 +26,7 @@ func (c *Config) clusterDirectives() []directive {
 		{name: "cluster-require-full-coverage", v: boolean(&c.ClusterFullCoverage, true)},
 		{name: "cluster-allow-reads-when-down", v: boolean(&c.ClusterReadsWhenDown, false)},
 		{name: "cluster-allow-pubsubshard-when-down", v: boolean(&c.ClusterShardPubsubDown, true)},
-		{name: "cluster-announce-ip", v: optional(&c.ClusterAnnounceIP)},
+		{name: "cluster-announce-ip", v: announcedHost(&c.ClusterAnnounceIP)},
 		{name: "cluster-announce-hostname", v: hostName(&c.ClusterAnnounceHostname)},
 		{name: "cluster-announce-human-nodename", v: nodeName(&c.ClusterAnnounceNodeName)},
 		{name: "cluster-announce-port", v: number(&c.ClusterAnnouncePort, 0, 0, maxPort)},
@@ -43,4 +48,14 @@ func (c *Config) refuseMaster(lines []conf.Directive) error {
 		}
 	}
 	return nil
+}
+
+// announcedHost is an address that other nodes put into line-based replies and files.
+func announcedHost(p *string) value {
+	return textValue{p: p, opt: true, valid: func(s string) error {
+		if strings.ContainsFunc(s, unicode.IsControl) {
+			return valueError("Addresses must not contain control characters")
+		}
+		return nil
+	}}
 }

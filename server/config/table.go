@@ -213,7 +213,7 @@ func (c *Config) replicationDirectives() []directive {
 			v: boolean(&c.ReplicaServeStale, true)},
 		{name: "replica-priority", alias: "slave-priority",
 			v: number(&c.ReplicaPriority, 100, 0, maxInt)},
-		{name: "replica-announce-ip", alias: "slave-announce-ip", v: optional(&c.ReplicaAnnounceIP)},
+		{name: "replica-announce-ip", alias: "slave-announce-ip", v: announcedHost(&c.ReplicaAnnounceIP)},
 		{name: "replica-announce-port", alias: "slave-announce-port",
 			v: number(&c.ReplicaAnnouncePort, 0, 0, maxPort)},
 		{name: "replica-announced", v: boolean(&c.ReplicaAnnounced, true)},
