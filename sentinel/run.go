@@ -30,7 +30,8 @@ func (s *Sentinel) openQuorum() error {
 	s.quorum, err = quorum.New(quorum.Config{
 		MyID: c.MyID, Store: st, Initial: c.Initial, Announce: s.announcedAddr, Options: s.peerOptions,
 		Secret: c.ClusterSecret, Certificates: c.Certificates, Acquainted: c.MyID != "" || len(c.Known) > 0,
-		Answer: s.answerPeer, EditsDone: func() { signal(s.rewrite) }, SawRoom: s.room.saw, Expect: c.BootstrapExpect,
+		KnownAddrs: knownAddrs(c.Known),
+		Answer:     s.answerPeer, EditsDone: func() { signal(s.rewrite) }, SawRoom: s.room.saw, Expect: c.BootstrapExpect,
 		CleanupAfter: c.PeerCleanupAfter, HelloPeriod: link.HelloPeriod,
 		Random: s.opts.Random, Wall: s.opts.Wall, Log: s.log,
 	})
@@ -296,3 +297,10 @@ func (s *Sentinel) committed(c quorum.Commit) {
 }
 
 var errUnknownQuestion = resp.Errorf("ERR unknown question")
+
+func knownAddrs(known []KnownSentinel) (addrs []string) {
+	for _, k := range known {
+		addrs = append(addrs, k.Addr.String())
+	}
+	return addrs
+}

@@ -70,12 +70,30 @@ func (q *Quorum) Dialer(dial client.DialFunc) client.DialFunc {
 			return nil, err
 		}
 		proven, err := q.prove(ctx, conn)
+		if err == nil && keyProven(proven) == "" && !q.mayLogInUnproven(addr) {
+			err = errUnproven
+		}
 		if err != nil {
 			conn.Close()
 			return nil, err
 		}
 		return proven, nil
 	}
+}
+
+// mayLogInUnproven reports whether addr may get our password, and count as a Redis Sentinel, without a
+// proof. While a secret is being introduced, hellos are not authenticated yet, so an address that only a
+// hello has named may not.
+func (q *Quorum) mayLogInUnproven(addr string) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.keys[0].kept == "" || slices.Contains(q.priorAddrs, addr) {
+		return true
+	}
+	return q.node != nil && slices.ContainsFunc(q.node.configuration(), func(m member) bool {
+		p := q.peers[myIDOf(m.ID)]
+		return m.Addr == addr || p != nil && p.greeting.Addr == addr
+	})
 }
 
 // prove is the dialling side's half.
@@ -227,6 +245,13 @@ func (q *Quorum) Heard(id, addr, text, code string) (at string, all bool) {
 	return "", false
 }
 
+// Authentic reports whether a hello proves the cluster secret, or does not have to.
+func (q *Quorum) Authentic(text, code string) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return !q.closedLocked() || q.signedLocked(text, code)
+}
+
 func (q *Quorum) signedLocked(text, code string) bool {
 	for _, k := range q.keys {
 		if k.kept == certificateKey || k.hello != nil && sameProof(code, k.helloCode(text)) {
@@ -249,7 +274,7 @@ const (
 
 // strangeLocked notes a stranger, and logs its address if it is new. The caller holds mu.
 func (q *Quorum) strangeLocked(id, addr string) {
-	if !isAddr(addr) || strings.ContainsFunc(addr, func(r rune) bool { return r <= ' ' || r == 0x7f }) {
+	if !isAddr(addr) {
 		return
 	}
 	if p := q.peers[id]; p != nil && p.greeting.key != "" {

@@ -52,6 +52,8 @@ type Config struct {
 	Certificates bool
 	// Acquainted: sentinel.conf has been in use, so others may be there that know of no secret.
 	Acquainted bool
+	// KnownAddrs are the addresses of the known-sentinel lines.
+	KnownAddrs []string
 	// Options say how to connect to a peer's sentinel port: dialler, TLS, AUTH.
 	Options func() client.Options
 	// Answer serves a peer's [Quorum.Ask] while this sentinel leads.
@@ -124,13 +126,14 @@ type Quorum struct {
 	closed    bool            // no new tasks
 	complain  map[string]bool // what was logged once already
 
-	keys      []*passkey // that count, that of our configuration first; never changed in place
-	keyed     time.Time  // since when
-	spread    time.Time  // when a peer last said that it has another key than before
-	strangers []stranger // who wanted to be one of ours lately
-	twins     map[string]sighting
-	copy      bool // we were told that another process has our store
-	streams   map[*raftStream]bool
+	keys       []*passkey // that count, that of our configuration first; never changed in place
+	keyed      time.Time  // since when
+	spread     time.Time  // when a peer last said that it has another key than before
+	priorAddrs []string   // of the peers that were known before the cluster secret was set
+	strangers  []stranger // who wanted to be one of ours lately
+	twins      map[string]sighting
+	copy       bool // we were told that another process has our store
+	streams    map[*raftStream]bool
 }
 
 // Commit is one change of the agreed state, in the order in which all sentinels

@@ -137,7 +137,7 @@ func (q *Quorum) readKeys() error {
 	if q.keys, err = passkeys(q.meta.Keys); err != nil {
 		return err
 	}
-	q.keyed = time.Now()
+	q.keyed, q.priorAddrs = time.Now(), slices.Clone(q.cfg.KnownAddrs)
 	switch {
 	case key == "" && len(q.keys) == 1:
 		q.log.Warn().Msg("no cluster-secret: everybody who reaches this port, or may publish to the hello channel of a master, " +
@@ -215,6 +215,12 @@ func (q *Quorum) useKeys(kept []string) error {
 		return err
 	}
 	q.mu.Lock()
+	if q.keys[0].kept == "" {
+		q.priorAddrs = nil
+		for _, p := range q.peers {
+			q.priorAddrs = append(q.priorAddrs, p.addr)
+		}
+	}
 	q.keys, q.keyed = keys, time.Now()
 	if q.closedLocked() {
 		q.dropUnproven()
