@@ -83,7 +83,7 @@ type (
 		Epoch  uint64
 		Down   bool
 	}
-	// AskMasterDown sends SENTINEL IS-MASTER-DOWN-BY-ADDR with * to a foreign peer;
+	// AskMasterDown sends SENTINEL IS-MASTER-DOWN-BY-ADDR with * to a peer;
 	// the answer is a PeerReport.
 	AskMasterDown struct {
 		To           string

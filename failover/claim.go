@@ -42,6 +42,9 @@ func (m *Machine) claimIfDue(w *watch) {
 		w.wantSince = m.now
 	}
 	m.complainIfNotElected(w)
+	if !m.freshODown(w) {
+		return
+	}
 	m.propose(w, Claim{
 		Name: w.name, Addr: w.agreed.Addr, ConfigEpoch: w.agreed.ConfigEpoch, Claimant: m.id,
 		Wanted: m.wanted(w), Evidence: m.evidence(w),

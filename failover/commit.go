@@ -190,6 +190,7 @@ func (m *Machine) sync(cause Command, quiet bool) {
 		former := w.master
 		m.align(name, cause)
 		m.seekAgain(w, former)
+		m.loadSupervision(w)
 	}
 	m.quiet = false
 	m.dirty = true
@@ -257,6 +258,7 @@ func (m *Machine) startWatching(master *Master, cause Command) {
 	m.onMaster(Warning, "+monitor", w, "quorum", strconv.Itoa(w.settings().Quorum))
 	m.quiet = quiet
 	m.probeRemoved(w)
+	m.loadSupervision(w)
 	if c := w.claim(); c != nil {
 		w.voted, w.votedIn = c.Claimant, c.Epoch
 	}

@@ -62,10 +62,10 @@ func reopenAfter(h *health, s *Settings) time.Duration {
 	return max(h.reopenGap, s.DownAfter/2, time.Second)
 }
 
-// greet publishes hello through a data node. It skips the master while a manual failover may have
+// greet publishes hello through a data node. It skips a server while a manual failover may have
 // paused its writes: PUBLISH would block our link to it.
 func (m *Machine) greet(w *watch, n *node) {
-	if n.probe && !n.filed {
+	if n.probe && !n.filed || w.supervision.standby || n.info.inFailover() {
 		return
 	}
 	if c := w.undecided(); c != nil && c.Manual && n == w.master {
@@ -184,6 +184,9 @@ func (h *health) disconnected(ev LinkDown, now time.Time) {
 		h.up, h.changed = false, now
 	}
 	f := ev.Fault
+	if f == FaultRefused {
+		h.refusedAt = now
+	}
 	if f != FaultName {
 		h.foundOut(now)
 	}
@@ -237,7 +240,7 @@ func (m *Machine) pingReply(ev PingReply) {
 	if ev.Reply == ReplyPong {
 		n.rebooted = false
 	}
-	if ev.Reply == ReplyBusy && !n.killed && !m.now.Before(n.unanswered.Add(w.settings().DownAfter)) {
+	if ev.Reply == ReplyBusy && !n.killed && !w.passive() && !m.now.Before(n.unanswered.Add(w.settings().DownAfter)) {
 		n.killed = true
 		m.send(n, PurposeScriptKill, false, []string{w.settings().Command("SCRIPT"), "KILL"})
 		m.send(n, PurposeScriptKill, false, []string{w.settings().Command("FUNCTION"), "KILL"})
@@ -338,10 +341,10 @@ func (m *Machine) silent(w *watch, h *health) bool {
 // replica, or restarted and does not get ready.
 func (m *Machine) unfit(w *watch, n *node) bool {
 	s := w.settings()
-	if m.stale(w) || m.loadsTooLong(w) || m.lacks(w, n) && !m.restores(w) || m.passedOver(w) {
+	if m.stale(w) || m.loadsTooLong(w) || m.lacks(w, n) && !m.restores(w) || m.passedOver(w) || m.stuckAndReplaceable(w) {
 		return true
 	}
-	if n.reported == RoleSlave && (w.claim() == nil || n.sdown.down) {
+	if n.reported == RoleSlave && !w.passive() && (w.claim() == nil || n.sdown.down) {
 		due := n.reportedAt.Add(s.DownAfter + 2*m.timers.InfoPeriod)
 		if !m.now.Before(due) {
 			return true
@@ -407,7 +410,7 @@ func (m *Machine) turnedAway(w *watch, n *node) bool {
 // reviewed when they are due.
 func (m *Machine) reviewLost(p *peer) {
 	for _, w := range m.watches {
-		if s := w.sight(p.id); s != nil && s.sdown.down {
+		if s := w.sight(p.id); s != nil && (s.sdown.down || s.contact.lost) {
 			m.review(w)
 		}
 	}

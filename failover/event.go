@@ -122,6 +122,8 @@ type (
 		Masters []string // names it watches; nil: all (a voter)
 		Foreign bool     // a Redis Sentinel: it takes no part in our log
 		Refusal string   // the error with which it keeps us out of its cluster, empty: none
+		// AtOurAddr: Addr is this sentinel's own, so the peer is its predecessor.
+		AtOurAddr bool
 	}
 	// Forget: the sentinel is gone for good (removed as a voter, or by RESET of a
 	// foreign one).
@@ -130,7 +132,7 @@ type (
 		ID string
 	}
 	// PeerReport is a peer's view of a master ([Report] of another machine, or a
-	// foreign sentinel's answer to [AskMasterDown]; then Epoch is 0).
+	// sentinel's reply to [AskMasterDown]; then Epoch is 0).
 	PeerReport struct {
 		At     time.Time
 		From   string
@@ -138,6 +140,8 @@ type (
 		Addr   Addr
 		Epoch  uint64 // config-epoch
 		Down   bool
+		// Solicited marks a reply to [AskMasterDown].
+		Solicited bool
 	}
 
 	// PeerSight is how many data nodes a peer reaches ([Sight] of another machine).

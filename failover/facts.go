@@ -146,6 +146,8 @@ func (m *Machine) undecided(now time.Time, w *watch) (why diagnosis.Reason) {
 	since, tilt := m.Tilt()
 	_, known := m.Usable(w.name)
 	switch {
+	case w.supervision.standby, w.passive() && m.state.Formed():
+		return diagnosis.Reason{Code: diagnosis.Standby, Text: w.supervisor()}
 	case tilt:
 		return diagnosis.Reason{Code: diagnosis.Tilt, For: m.timers.TiltPeriod - now.Sub(since)}
 	case m.quorum.Behind:

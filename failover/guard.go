@@ -92,7 +92,7 @@ func (m *Machine) mayOverwrite(w *watch, n *node) bool {
 // release turns the guards off when an operator removes a healthy set: without sentinels its servers
 // behave as Redis does.
 func (m *Machine) release(w *watch) {
-	if !m.looksSane(w) || m.unconfirmed(w) {
+	if !m.looksSane(w) || m.unconfirmed(w) || w.passive() {
 		return
 	}
 	for _, n := range w.nodes {

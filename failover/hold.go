@@ -204,6 +204,10 @@ func (m *Machine) followRefusal(w *watch, b *Refuse) {
 	if b.Manual {
 		return
 	}
+	if name, ok := strings.CutPrefix(b.Why, supervisedAs); ok {
+		w.supervision.name, w.supervision.recorded = name, true
+		return
+	}
 	w.refused = b.Why
 	m.onMaster(Warning, "-failover-refused", w, "#"+b.Why)
 	if text, ok := strings.CutPrefix(b.Why, vetoed); ok {

@@ -20,6 +20,10 @@ type watch struct {
 	relocated bool      // we proposed to follow it to a new address, see seek
 	lostAt    time.Time // when the master fell silent, noted at a RESET or REMOVE; zero: it has answered since
 
+	supervision supervision
+	// Whether this sentinel reaches a majority of the voters, a Raft leader, and any server of the set.
+	majorityContact, leaderContact, serverContact contact
+
 	odown      bool
 	odownSince time.Time
 	reportDue  time.Time // while the master is down
@@ -133,6 +137,7 @@ type health struct {
 	lastClass  Reply     // of the last answer to PING
 	denied     bool      // the last answer or dial failed for our password, permissions, its name or a certificate
 
+	refusedAt time.Time     // when a dial was last refused
 	reopenGap time.Duration // how long a connection may be silent before it is replaced; grows
 	helloDue  time.Time
 }
@@ -221,6 +226,8 @@ type peer struct {
 	next    time.Time // when reviewPeer is due
 	greeted int       // hellos sent to it: each is about the next master in turn
 
+	atOurAddr bool // see Peer
+
 	reaches   int       // how many data nodes it says it reaches
 	reachesAt time.Time // when it said so
 	pingFrom  time.Time // from then on, any tick sends its ping
@@ -237,7 +244,10 @@ type sight struct {
 	saidAt   time.Time
 	saidOf   Addr
 	saidIn   uint64
-	askDue   time.Time // foreign: next AskMasterDown
+	askDue   time.Time // next AskMasterDown
+
+	contact    contact
+	verifiedAt time.Time // when it last replied "down" to AskMasterDown
 }
 
 func newHealth(now time.Time) health {

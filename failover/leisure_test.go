@@ -22,6 +22,7 @@ func newCalm(t *testing.T) *calm {
 	for _, addr := range []Addr{addr1, addr2} {
 		c.feed([]Addr{addr1, addr2}, LinkUp{At: c.now, Node: Node{Master: "m", Addr: addr}})
 	}
+	c.feed(nil, LinkUp{At: c.now, Node: Node{Sentinel: "s2"}})
 	c.live(20*time.Second, addr1, addr2) // links are not young any more
 	return c
 }
@@ -50,7 +51,7 @@ func (c *calm) feed(answering []Addr, events ...Event) {
 			switch a := a.(type) {
 			case Ping:
 				c.pings[a.Node.Addr]++
-				if slices.Contains(answering, a.Node.Addr) {
+				if a.Node.IsSentinel() || slices.Contains(answering, a.Node.Addr) {
 					events = append(events, PingReply{At: c.now, Node: a.Node, Reply: ReplyPong})
 				}
 			case SayHello:

@@ -235,6 +235,8 @@ func (m *Machine) routeOwn(ev Event) {
 	switch ev := ev.(type) {
 	case Hello:
 		m.hello(ev)
+	case OtherHello:
+		m.otherHello(ev)
 	case Peer:
 		m.peerKnown(ev)
 	case Forget:
@@ -369,7 +371,13 @@ func (m *Machine) review(w *watch) {
 	if m.reclaim(w) {
 		return
 	}
+	m.trackContact(w)
+	m.reviewSupervision(w)
 	m.reconsider(w)
+	if w.passive() {
+		m.judgeObjectively(w)
+		return
+	}
 	m.confirm(w) // also in tilt mode: a master waits for it, and it rests on offsets
 	m.guard(w)
 	if !m.tiltSince.IsZero() {

@@ -381,7 +381,7 @@ func TestSentinelAddresses(t *testing.T) {
 		"+sentinel sentinel s3 10.0.1.9 26379 @ m 10.0.0.1 6379")
 	hello("s1", "10.0.1.7")
 	b.published()
-	if usable, known := b.m.Usable("m"); usable != 3 || known != 3 {
+	if usable, known := b.m.Usable("m"); usable != 2 || known != 3 {
 		t.Errorf("%d of %d usable", usable, known)
 	}
 	b.step(Forget{At: b.now, ID: "s2"})

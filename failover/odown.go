@@ -68,16 +68,22 @@ func (m *Machine) report(w *watch) {
 	}
 	w.wake(w.reportDue)
 	for _, s := range w.sights {
-		if !s.peer.foreign || !s.peer.up {
-			continue
+		if s.peer.foreign {
+			m.askMasterDown(w, s)
 		}
-		if !m.now.Before(s.askDue) {
-			s.askDue = m.now.Add(m.timers.AskPeriod)
-			m.do(AskMasterDown{To: s.peer.id, Master: w.name, Addr: w.agreed.Addr,
-				CurrentEpoch: m.state.Epoch})
-		}
-		w.wake(s.askDue)
 	}
+}
+
+// askMasterDown asks a peer for its view, at most once per ask period.
+func (m *Machine) askMasterDown(w *watch, s *sight) {
+	if !s.peer.up {
+		return
+	}
+	if !m.now.Before(s.askDue) {
+		s.askDue = m.now.Add(m.timers.AskPeriod)
+		m.do(AskMasterDown{To: s.peer.id, Master: w.name, Addr: w.agreed.Addr, CurrentEpoch: m.state.Epoch})
+	}
+	w.wake(s.askDue)
 }
 
 func (m *Machine) reportFor(w *watch, to string, down bool) Report {
@@ -101,6 +107,17 @@ func (m *Machine) peerReport(ev PeerReport) {
 	s := w.sight(ev.From)
 	if s == nil {
 		return // not known yet: its hello will come
+	}
+	if ev.Solicited {
+		ev.Epoch = s.saidIn
+	}
+	switch {
+	case !ev.Down:
+		s.verifiedAt = time.Time{}
+	case ev.Solicited:
+		s.verifiedAt = m.now
+	case !s.saysDown && w.master.unanswered.IsZero():
+		m.askInfo(w, w.master) // it replies to us, so the reason may be in its INFO
 	}
 	s.saysDown, s.saidAt, s.saidOf, s.saidIn = ev.Down, m.now, ev.Addr, ev.Epoch
 	m.review(w)

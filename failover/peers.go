@@ -167,7 +167,7 @@ func (m *Machine) peerKnown(ev Peer) {
 	if p == nil {
 		p = m.addPeer(ev.ID)
 	}
-	p.foreign, p.stated, p.refusal = ev.Foreign, true, ev.Refusal
+	p.foreign, p.stated, p.refusal, p.atOurAddr = ev.Foreign, true, ev.Refusal, ev.AtOurAddr
 	p.masters = slices.Clone(ev.Masters)
 	if !ev.Addr.IsZero() && ev.Addr != p.addr {
 		p.addr = ev.Addr

@@ -10,6 +10,7 @@ func (m *Machine) repair(w *watch) {
 	if !m.state.Formed() || !m.leads() || !m.trusts() || w.undecided() != nil || !m.outnumbers(w) {
 		return
 	}
+	m.restoreStuck(w)
 	m.reinstate(w)
 	for _, n := range w.nodes {
 		event := m.wrong(w, n)
@@ -73,9 +74,10 @@ func (m *Machine) wrong(w *watch, n *node) string {
 }
 
 // patience returns how long a replica may follow another server than the master. It is 0 if that one
-// was the master before, else failover-timeout as in Redis: an operator may be at work.
+// was the master before or the replica is stuck in FAILOVER,
+// else failover-timeout as in Redis: an operator may be at work.
 func (m *Machine) patience(w *watch, n *node) time.Duration {
-	if m.wasMaster(w, n.info.MasterAddr) {
+	if m.wasMaster(w, n.info.MasterAddr) || n.info.handingOver() {
 		return 0
 	}
 	return w.settings().FailoverTimeout

@@ -30,6 +30,10 @@ func (m *Machine) failoverRequest(ev FailoverRequest) {
 		m.do(Answer{Token: ev.Token, Err: "ERR No such master with that name"})
 		return
 	}
+	if w.passive() {
+		m.do(Answer{Token: ev.Token, Err: w.standbyRefusal()})
+		return
+	}
 	if !m.state.Formed() || !m.outnumbers(w) {
 		m.do(Answer{Token: ev.Token, Err: noQuorum})
 		return

@@ -147,7 +147,7 @@ func (m *Machine) obey(w *watch, n *node, addr Addr) [][]string {
 	if !addr.IsZero() {
 		order = append(order, w.permitOrder(n)...)
 	}
-	commands := slices.Concat([][]string{{s.Command("MULTI")}}, order, [][]string{
+	commands := slices.Concat([][]string{{s.Command("MULTI")}}, w.abortOrder(n), order, [][]string{
 		{s.Command("CONFIG"), "REWRITE"},
 		{s.Command("CLIENT"), "KILL", "TYPE", "normal"},
 	})

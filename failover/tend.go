@@ -26,7 +26,7 @@ func (m *Machine) tendClusters() {
 	}
 	m.tendDue = m.now.Add(tendPeriod)
 	for _, w := range m.watches {
-		if w.agreed.Shard == nil && !w.agreed.awaitsShard() && w.master.up && w.master.info.Shard.ID != "" && w.claim() == nil {
+		if w.agreed.Shard == nil && !w.agreed.awaitsShard() && w.master.up && w.master.info.Shard.ID != "" && w.claim() == nil && !w.passive() {
 			m.tendFound(w, m.state.Redis(w.name))
 		}
 	}

@@ -335,10 +335,18 @@ func (m *Machine) Usable(name string) (usable, known int) {
 	if known = 1; !slices.Contains(m.quorum.Full, m.id) {
 		usable = 1
 	}
+	// A wiped sentinel has a new ID, and also replies to the PINGs for its predecessor. That one still counts
+	// toward the majority as long as it is a voter.
+	taken := map[Addr]bool{}
 	for _, s := range w.sights {
-		known++
-		if !s.sdown.down && !slices.Contains(m.quorum.Full, s.peer.id) {
+		p := s.peer
+		replaced := p.atOurAddr || taken[p.addr]
+		if !replaced || p.voter {
+			known++
+		}
+		if !replaced && !s.sdown.down && (p.up || !p.addr.IsZero()) && !slices.Contains(m.quorum.Full, p.id) {
 			usable++
+			taken[p.addr] = !p.addr.IsZero()
 		}
 	}
 	return usable, known

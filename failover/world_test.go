@@ -281,7 +281,11 @@ func (w *world) act(s *simSentinel, a Action) {
 	case Yield:
 		w.printf("%s yields to %s, which reaches %d nodes, not %d", s.name, a.To, a.Reaches, a.Here)
 		w.after(w.delay(time.Millisecond), func() { w.yield(s, a.To) })
-	case Rewrite, AskMasterDown, AnswerRenew, TendCluster:
+	case AskMasterDown:
+		w.request(s, Node{Sentinel: a.To}, func() Event {
+			return PeerReport{At: w.now, From: a.To, Master: a.Master, Addr: a.Addr, Down: w.sentinel(a.To).m.MasterDown(a.Addr), Solicited: true}
+		})
+	case Rewrite, AnswerRenew, TendCluster:
 	default:
 		panic(fmt.Sprintf("world: %T", a))
 	}

@@ -18,7 +18,7 @@ type (
 		seq      uint64
 		commands [][]string
 	}
-	downTag struct { // SENTINEL IS-MASTER-DOWN-BY-ADDR to a foreign sentinel
+	downTag struct { // SENTINEL IS-MASTER-DOWN-BY-ADDR
 		master string
 		addr   failover.Addr
 	}

@@ -94,6 +94,13 @@ func sentinelFailover(ctx context.Context, c *session, args [][]byte) error {
 	if err != nil {
 		return err
 	}
+	var refusal string
+	if err := c.s.do(ctx, func(lp *loop) { refusal = lp.m.Standby(string(args[2])) }); err != nil {
+		return err
+	}
+	if refusal != "" {
+		return resp.NewError(refusal)
+	}
 	if !takeover {
 		return c.ok(c.s.failOver(ctx, string(args[2]), request))
 	}

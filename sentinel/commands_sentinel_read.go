@@ -213,7 +213,7 @@ func quorumText(usable, known, quorum int, found []diagnosis.Finding) (text stri
 	if usable < known/2+1 {
 		missing = append(missing, "Not enough available Sentinels to reach the majority and authorize a failover")
 	}
-	if len(missing) > 0 {
+	if len(missing) > 0 && !slices.ContainsFunc(found, func(f diagnosis.Finding) bool { return f.Kind == diagnosis.Standby }) {
 		return "NOQUORUM " + n + strings.Join(missing, ". "), false
 	}
 	code := ""

@@ -225,6 +225,7 @@ func (lp *loop) pollQuorum(now time.Time) {
 	for _, p := range peers {
 		peer := failover.Peer{ID: p.ID, Foreign: p.Kind == quorum.PeerForeign, Refusal: p.Refusal}
 		peer.Addr, _ = failover.ParseAddr(p.Addr)
+		peer.AtOurAddr = p.Addr != "" && p.Addr == lp.s.announcedAddr()
 		if !p.Member {
 			if lp.s.quorum.ForgetAbsent(p.ID) {
 				delete(lp.peers, p.ID)
@@ -234,7 +235,7 @@ func (lp *loop) pollQuorum(now time.Time) {
 			peer.Masters = []string{}
 		}
 		if old, known := lp.peers[p.ID]; !known || old.Addr != peer.Addr || old.Foreign != peer.Foreign || old.Refusal != peer.Refusal ||
-			(old.Masters == nil) != (peer.Masters == nil) {
+			(old.Masters == nil) != (peer.Masters == nil) || old.AtOurAddr != peer.AtOurAddr {
 			lp.peers[p.ID] = peer
 			peer.At = now
 			lp.step(peer)

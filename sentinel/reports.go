@@ -46,7 +46,7 @@ func (lp *loop) report(ev any) {
 		ev.At = now
 		lp.step(ev)
 	case helloHeard:
-		lp.heard(ev.hello, now)
+		lp.heard(failover.Node{}, ev.hello, now)
 	case link.Message:
 		if lp.current(ev.Link) {
 			lp.message(ev.Link.Node, ev.Payload, now)
@@ -65,7 +65,7 @@ func (lp *loop) message(node failover.Node, payload []byte, now time.Time) {
 		lp.step(failover.Wished{At: now, Node: node})
 	default:
 		if h, err := parse.ReadHello(payload); err == nil {
-			lp.heard(h, now)
+			lp.heard(node, h, now)
 		}
 	}
 }
@@ -155,7 +155,7 @@ func (lp *loop) reply(ev link.Reply, now time.Time) {
 	case downTag:
 		if a := last.Array; len(a) == 3 {
 			lp.step(failover.PeerReport{
-				At: now, From: node.Sentinel, Master: tag.master, Addr: tag.addr, Down: a[0].Int == 1,
+				At: now, From: node.Sentinel, Master: tag.master, Addr: tag.addr, Down: a[0].Int == 1, Solicited: true,
 			})
 		}
 	}
@@ -232,11 +232,18 @@ func firstError(commands [][]string, values []resp.Value) string {
 	return ""
 }
 
-// heard handles a hello message, from a data node's channel or published to this sentinel.
-func (lp *loop) heard(h parse.Hello, now time.Time) {
+// heard handles a hello message, from the data node via or, if that is zero, published to this sentinel.
+func (lp *loop) heard(via failover.Node, h parse.Hello, now time.Time) {
 	addr := failover.Addr{Host: h.IP, Port: h.Port}
 	if h.ID == lp.s.id {
 		lp.s.sawOurself(addr)
+		return
+	}
+	if lp.m.FromOtherCluster(via, h.ID, h.Master) {
+		lp.step(failover.OtherHello{
+			Hello: failover.Hello{At: now, ID: h.ID, Name: h.Master, Master: failover.Addr{Host: h.MasterIP, Port: h.MasterPort}},
+			Node:  via, Authentic: lp.s.quorum.Authentic(h.Text(), h.Code),
+		})
 		return
 	}
 	if !lp.s.usable(h.IP) {

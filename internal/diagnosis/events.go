@@ -53,6 +53,8 @@ func Event(event string) string {
 		"-trouble":       "That is over",
 		"+tilt":          "This sentinel was held up and does not trust itself",
 		"-tilt":          "This sentinel trusts itself again",
+		"+standby":       "Another sentinel cluster supervises these servers",
+		"-standby":       "No other sentinel cluster supervises these servers any more",
 		"+no-quorum":     "This sentinel reaches no majority",
 		"-no-quorum":     "This sentinel reaches a majority again",
 		"+store-trouble": "This sentinel cannot write to its disk",

@@ -57,6 +57,7 @@ const (
 	Forming    = "forming"     // the sentinels have not found each other; Text says what they wait for
 	NoMajority = "no-majority" // too few of the others can be reached
 	Outvoted   = "outvoted"    // as many Redis Sentinels watch the set: they decide
+	Standby    = "standby"     // another sentinel cluster supervises the servers under the name in Text; empty: it may
 	HighQuorum = "high-quorum" // more sentinels are asked for than there are
 )
 

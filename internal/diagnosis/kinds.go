@@ -63,6 +63,7 @@ var kinds = [...]Row{
 	{"forming", "the sentinels have not found each other", Degraded, false},
 	{"behind", "a sentinel has not heard from the others since it started", Degraded, true},
 	{"tilt", "a sentinel was held up, and does not trust itself", Degraded, true},
+	{"standby", "another sentinel cluster supervises these servers under another name", Degraded, false},
 	{"outvoted", "Redis Sentinels decide for the set", Degraded, false},
 	{"paused", "somebody paused automatic failovers", Degraded, false},
 	{"veto", "the pre-failover-script says no", Degraded, false},

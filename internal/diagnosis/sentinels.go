@@ -140,3 +140,21 @@ func (j *judge) turnedAway(s *Sentinel) {
 		f.help("Change the password that this one sends", j.sentinel("CONFIG SET sentinel-pass PASSWORD"))
 	}
 }
+
+// StandbyText explains [Standby], given the master's name in the other cluster.
+func StandbyText(name string) string {
+	if name == "" {
+		return "this sentinel is checking whether another sentinel cluster supervises these servers."
+	}
+	return "another sentinel cluster supervises these servers as " + name + "."
+}
+
+func (j *judge) standby() {
+	name := j.f.Undecided.Text
+	found := j.say(Standby, "", capital(StandbyText(name))).so("This sentinel does not reconfigure them, and starts no failover.")
+	if found.Code = NoQuorum; name == "" {
+		found.help("Ask again in some seconds.")
+		return
+	}
+	found.help("To join that cluster, start with an empty directory and its name for the master. Otherwise", j.sentinel("REMOVE %s", j.name()))
+}

@@ -10,6 +10,10 @@ import (
 
 // set looks at all parts, and then at what their state means for the set.
 func (j *judge) set() {
+	if j.f.Undecided.Code == Standby { // any other advice would interfere with the supervising cluster
+		j.standby()
+		return
+	}
 	j.sentinels()
 	cutOff := j.cutOff()
 	m := &j.f.Master

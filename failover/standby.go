@@ -1,0 +1,221 @@
+package failover
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/lineage"
+)
+
+// Two sentinel clusters may monitor the same servers under different names. The one that came first
+// supervises them. The other is on standby: it observes, and sends neither orders nor hellos.
+//
+// Hellos are the only evidence that all servers and sentinels provide, and those of another cluster cannot
+// be authenticated. So they count only during probation, the first hello period of a new master. A standby
+// is recorded in the history, so that it survives restarts.
+
+const (
+	// helloReplyDelay lets a newcomer subscribe before the supervising sentinels reply to its hello.
+	helloReplyDelay = 100 * time.Millisecond
+	// helloReplyLimit is when that reply has arrived. A later first hello may be from a still newer cluster.
+	helloReplyLimit = 500 * time.Millisecond
+	// standbyPeriods is the number of hello periods after which a silent cluster counts as gone.
+	standbyPeriods = 10
+	// supervisedAs precedes the other cluster's name for the master in the reason of a [Refuse].
+	supervisedAs = "supervised by another sentinel cluster as "
+)
+
+// supervision is what a sentinel knows of other clusters that monitor the servers of a watch.
+type supervision struct {
+	probation bool
+	since     time.Time // when probation began: the master's first INFO
+	standby   bool
+	name      string    // the master's name in the cluster that came first; kept after a standby
+	recorded  bool      // name is in the history
+	sender    string    // ID of a sentinel of the other cluster
+	heardAt   time.Time // its last hello, or when we last could have missed one
+	repliedAt time.Time // when we last replied to a hello
+}
+
+// OtherHello is a hello, received on Node, for which [Machine.FromOtherCluster] is true.
+type OtherHello struct {
+	Hello
+	Node      Node
+	Authentic bool // it proves our cluster secret, or none is required
+}
+
+// FromOtherCluster reports whether a hello on a data node is from an unknown sentinel that monitors the
+// node under another name than we do. Such a sentinel must not become a peer.
+func (m *Machine) FromOtherCluster(via Node, id, name string) bool {
+	w, n := m.dataNode(via)
+	if n == nil || name == w.name || m.KnowsSentinel(id) {
+		return false
+	}
+	if shard := w.agreed.Shard; shard != nil && (name == shard.Cluster || strings.HasPrefix(name, shard.Cluster+"/")) {
+		return false
+	}
+	if n.info.Shard.ID != "" && strings.HasPrefix(name, w.name+"/") {
+		return false // a shard of the Redis Cluster that we were told to monitor
+	}
+	named := m.watch(name)
+	return named == nil || !m.anyOfOurs(named, []Addr{via.Addr})
+}
+
+// loadSupervision derives from the agreed state whether w is new to this cluster.
+func (m *Machine) loadSupervision(w *watch) {
+	s := &w.supervision
+	s.recorded = false
+	for i := range m.state.History {
+		if r := &m.state.History[i]; r.Name == w.name {
+			if name, ok := strings.CutPrefix(r.Outcome, "refused: "+supervisedAs); ok {
+				s.name, s.recorded = name, true
+			}
+		}
+	}
+	if s.probation = !w.established() && (s.recorded || w.agreed.Lineage == nil); !s.probation {
+		m.endStandby(w)
+		*s = supervision{}
+	}
+}
+
+// established reports whether the servers have been failed over, or taken over as a shard, under our name.
+func (w *watch) established() bool { return w.agreed.ConfigEpoch > 0 || w.agreed.Shard != nil }
+
+// passive reports whether this sentinel must leave the servers alone: on standby, and during probation if
+// there is a sign of other sentinels.
+func (w *watch) passive() bool {
+	s, info := &w.supervision, &w.master.info
+	return w.claim() == nil && (s.standby || s.probation && !s.since.IsZero() &&
+		(s.recorded || w.agreed.Lineage == nil && (info.Role == RoleSlave || info.Guard == lineage.GuardOn)))
+}
+
+func (m *Machine) otherHello(ev OtherHello) {
+	via, n := m.dataNode(ev.Node)
+	if n == nil {
+		return
+	}
+	// Duplicates of a hello are dropped, so this one stands for all watches of these servers.
+	for _, w := range m.watches {
+		if w == via && !n.probe || m.anyOfOurs(w, []Addr{n.id.Addr}) {
+			m.contest(w, ev.Hello)
+			m.review(w)
+		}
+	}
+	if ev.Authentic && !via.supervision.standby {
+		m.heardOfOtherSet(ev.Hello)
+	}
+}
+
+// contest decides whether the sender of a hello or this sentinel came first.
+func (m *Machine) contest(w *watch, h Hello) {
+	s := &w.supervision
+	// A hello that names another master may be meant for a server that has left the sender's set.
+	overlaps := w.master.info.Role == RoleSlave || m.same(h.Master, w.agreed.Addr)
+	switch {
+	case w.established():
+	case h.Name == s.name && (s.standby || overlaps || m.anyOfOurs(w, []Addr{h.Master})):
+		m.beginStandby(w, h)
+	case !s.probation || !overlaps || s.standby:
+	case w.passive(), s.since.IsZero(), m.now.Sub(s.since) < helloReplyLimit,
+		h.ID == s.sender && m.now.Sub(s.heardAt) > m.timers.PublishPeriod/2: // it has not yielded to our reply
+		m.beginStandby(w, h)
+	case s.sender == "":
+		s.sender, s.heardAt = h.ID, m.now
+	}
+	if m.now.Sub(s.repliedAt) >= helloReplyLimit/2 { // a reply to our reply comes sooner, and gets none
+		s.repliedAt = m.now
+		w.master.helloDue = earlier(w.master.helloDue, m.now.Add(helloReplyDelay))
+	}
+}
+
+func (m *Machine) beginStandby(w *watch, h Hello) {
+	s := &w.supervision
+	s.recorded = s.recorded && s.name == h.Name
+	s.name, s.sender, s.heardAt = h.Name, h.ID, m.now
+	if s.standby {
+		return
+	}
+	for _, n := range w.nodes { // Redis Sentinels would never open a guard that we have turned on
+		if n.up && n.guarded.word != "" && n.info.Guard == lineage.GuardOn {
+			n.guarded = guardOrder{}
+			m.send(n, PurposeGuard, false, w.guardCommand(guardOff))
+		}
+	}
+	s.standby = true
+	m.onMaster(Warning, "+standby", w, "#"+supervisedAs+h.Name)
+}
+
+func (m *Machine) endStandby(w *watch) {
+	if w.supervision.standby {
+		w.supervision.standby = false
+		w.master.reportedAt = m.now // a replica gets time for the redirect before it counts as down
+		m.onMaster(Warning, "-standby", w)
+	}
+}
+
+// reviewSupervision ends probation and standby when they are over.
+func (m *Machine) reviewSupervision(w *watch) {
+	s := &w.supervision
+	if s.standby {
+		m.reviewStandby(w)
+	}
+	if !s.probation || w.master.infoAt.IsZero() {
+		return
+	}
+	if s.since.IsZero() {
+		s.since = m.now
+	}
+	if due := later(s.since, s.heardAt).Add(m.timers.PublishPeriod * 5 / 4); m.now.Before(due) && !w.established() {
+		w.wake(due)
+		return
+	}
+	if w.passive() {
+		m.askInfo(w, w.master) // the reply starts a redirect
+	}
+	s.probation = false
+}
+
+func (m *Machine) reviewStandby(w *watch) {
+	s := &w.supervision
+	if !m.tiltSince.IsZero() || slices.ContainsFunc(w.nodes, func(n *node) bool {
+		return !n.probe && (!n.pubsub || !m.speaks(w, n) || m.lost(w, n))
+	}) {
+		s.heardAt = m.now // the other cluster may be behind a partition
+	}
+	periods := time.Duration(standbyPeriods)
+	if w.name > s.name {
+		periods += 2 // clusters that start simultaneously yield to each other: one has to resume first
+	}
+	switch {
+	case m.KnowsSentinel(s.sender): // our own cluster has both names
+		m.endStandby(w)
+		s.name = ""
+	case m.now.Sub(s.heardAt) >= periods*m.timers.PublishPeriod:
+		m.endStandby(w)
+	case !s.recorded && m.state.Formed():
+		m.propose(w, m.refusal(w, &Attempt{}, supervisedAs+s.name))
+	}
+}
+
+// standbyRefusal is the reply to SENTINEL FAILOVER while w is passive.
+func (w *watch) standbyRefusal() string {
+	return "NOQUORUM No failover: " + diagnosis.StandbyText(w.supervisor())
+}
+
+// Standby returns the reply to SENTINEL FAILOVER if another cluster supervises the master, else "".
+func (m *Machine) Standby(name string) string {
+	if w := m.watch(name); w != nil && w.supervision.standby {
+		return w.standbyRefusal()
+	}
+	return ""
+}
+
+// supervisor returns the master's name in the cluster that supervises it instead of ours, if there is one.
+func (w *watch) supervisor() string {
+	if !w.supervision.standby {
+		return ""
+	}
+	return w.supervision.name
+}
