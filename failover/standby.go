@@ -180,7 +180,7 @@ func (m *Machine) reviewSupervision(w *watch) {
 func (m *Machine) reviewStandby(w *watch) {
 	s := &w.supervision
 	if !m.tiltSince.IsZero() || slices.ContainsFunc(w.nodes, func(n *node) bool {
-		return !n.probe && (!n.pubsub || !m.speaks(w, n) || m.lost(w, n))
+		return !n.probe && (!m.speaks(w, n) || m.lost(w, n))
 	}) {
 		s.heardAt = m.now // the other cluster may be behind a partition
 	}

@@ -205,7 +205,7 @@ func (s *Sentinel) reported(ctx context.Context, ev any) {
 // peerOptions returns how the quorum connects to other sentinels.
 func (s *Sentinel) peerOptions() client.Options {
 	user, pass := s.peerAuth()
-	return client.Options{Dial: s.dialNode, Username: user, Password: pass}
+	return client.Options{Dial: s.dialNode, Username: user, Password: pass, AuthOptional: true}
 }
 
 // peerAuth returns the login for other sentinels: sentinel-user and sentinel-pass, else our own requirepass.

@@ -85,9 +85,10 @@ func (q *Quorum) Dialer(dial client.DialFunc) client.DialFunc {
 // proof. While a secret is being introduced, hellos are not authenticated yet, so an address that only a
 // hello has named may not.
 func (q *Quorum) mayLogInUnproven(addr string) bool {
+	harmless := q.cfg.Options().Password == "" && !q.readMeta().Ready // Redis Sentinels are still being discovered
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.keys[0].kept == "" || slices.Contains(q.priorAddrs, addr) {
+	if harmless || q.keys[0].kept == "" || slices.Contains(q.priorAddrs, addr) {
 		return true
 	}
 	return q.node != nil && slices.ContainsFunc(q.node.configuration(), func(m member) bool {
