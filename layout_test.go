@@ -93,7 +93,8 @@ func own() map[string][]string {
 		"sentinel/overview":            {"sentinel/quorum", "failover", "internal/diagnosis", "internal/info"},
 		"sentinel/dashboard":           {"sentinel/overview", "internal/diagnosis", "internal/conf", "internal/tools/drill", "internal/tools/drill/", "internal/web"},
 		"sentinel/internal/membership": {"internal/bit"},
-		"sentinel/quorum":              {"failover", "sentinel/internal/membership", "internal/client", "internal/resp", "internal/bit"},
+		"sentinel/internal/boltcheck":  {},
+		"sentinel/quorum":              {"failover", "sentinel/internal/boltcheck", "sentinel/internal/membership", "internal/client", "internal/resp", "internal/bit"},
 		"integration":                  {"internal/"},
 		"internal/acl":                 {"internal/conf", "internal/errno", "internal/glob", "internal/ordered", "internal/passwords", "internal/resp"},
 		"internal/bit":                 {},
@@ -134,7 +135,7 @@ func own() map[string][]string {
 		"internal/growth":              {},                                                   // tests only
 		"internal/redistest":           {"internal/child", "internal/conf", "internal/resp"}, // tests only
 		"integration/sim":              {"server", "sentinel", "internal/"},                  // tests only
-		"integration/bench":            {"internal/"},
+		"integration/bench":            {"integration/internal/chaos/sandbox", "internal/"},
 		"integration/pauses":           {},
 		"integration/embedded":         {"server", "sentinel"}, // a program of somebody else
 		"vedettetest":                  {"server", "sentinel", "internal/"},
@@ -295,18 +296,18 @@ func TestImportRules(t *testing.T) {
 // One door for each dependency: the packages that may import it.
 func TestDependencyDoors(t *testing.T) {
 	doors := map[string][]string{
-		"github.com/blevesearch":           {"server/search"},
-		"github.com/tidwall/redcon":        {"internal/endpoint"},
-		"github.com/urfave/cli":            {"internal/cli"},
-		"charm.land/bubbletea":             {"internal/tools/top"},
-		"github.com/hashicorp/raft":        {"sentinel/quorum"},
-		"github.com/hashicorp/raft-boltdb": {"sentinel/quorum"},
-		"go.etcd.io/bbolt":                 {"sentinel/quorum"},
-		"github.com/redis/go-redis":        {"integration/bench"},
-		"github.com/prometheus":            {"internal/web"},
-		"golang.org/x/term":                {"internal/cli", "internal/tools/shell"},
-		"github.com/tetratelabs/wazero":    {"server/wasm"},
-		"mvdan.cc/sh":                      {"internal/tools/sh"},
+		"github.com/blevesearch":          {"server/search"},
+		"github.com/tidwall/redcon":       {"internal/endpoint"},
+		"github.com/urfave/cli":           {"internal/cli"},
+		"charm.land/bubbletea":            {"internal/tools/top"},
+		"github.com/hashicorp/raft":       {"sentinel/quorum"},
+		"github.com/hashicorp/go-msgpack": {"sentinel/quorum"},
+		"go.etcd.io/bbolt":                {"sentinel/quorum"},
+		"github.com/redis/go-redis":       {"integration/bench"},
+		"github.com/prometheus":           {"internal/web"},
+		"golang.org/x/term":               {"internal/cli", "internal/tools/shell"},
+		"github.com/tetratelabs/wazero":   {"server/wasm"},
+		"mvdan.cc/sh":                     {"internal/tools/sh"},
 	}
 	for _, p := range listPackages(t) {
 		name := strings.TrimPrefix(strings.TrimPrefix(p.ImportPath, module), "/")

@@ -93,7 +93,7 @@ type (
 	}
 
 	// Propose puts a command into the log, through the leader. The outcome is its
-	// Committed, or ProposalFailed within two seconds.
+	// Committed, or ProposalFailed within two seconds and Quorum.Slack.
 	Propose struct{ Command Command }
 	// Renew asks the leader To to go on with a claimed failover: a RenewRequest there,
 	// a Renewed here. If To is this sentinel: verify the leadership (VerifyLeader), then

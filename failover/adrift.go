@@ -60,7 +60,7 @@ func (m *Machine) rejoinLog() {
 		m.propose(m.watch(ours.Name), Adopt{Name: ours.Name, Old: agreed.Addr, Addr: ours.Addr,
 			ConfigEpoch: ours.ConfigEpoch, Why: "foreign", Source: m.id})
 	}
-	if ahead && m.now.Sub(a.back) < proposalLimit {
+	if ahead && m.now.Sub(a.back) < m.proposalTimeout() {
 		return
 	}
 	m.adrift = nil

@@ -29,7 +29,7 @@ func (m *Machine) claimIfDue(w *watch) {
 		w.lackedReplica = false
 		w.notBefore = earlier(w.notBefore, w.settledAt.Add(retryDelayLeast))
 	}
-	due := later(later(w.notBefore, m.distrustUntil), m.turn(w))
+	due := later(m.trustedFrom(w.odownSince), later(w.notBefore, m.turn(w)))
 	if m.now.Before(due) {
 		w.wake(due)
 		return
@@ -49,6 +49,18 @@ func (m *Machine) claimIfDue(w *watch) {
 		Name: w.name, Addr: w.agreed.Addr, ConfigEpoch: w.agreed.ConfigEpoch, Claimant: m.id,
 		Wanted: m.wanted(w), Evidence: m.evidence(w),
 	})
+}
+
+// trustedFrom returns when the machine's own lateness no longer explains a silence that has been
+// overdue since due. A starved process is always late, but each pause short of tilt mode ends within
+// TiltTrigger: after two of them it has had time to send a request and to read the reply.
+func (m *Machine) trustedFrom(due time.Time) time.Time {
+	return earlier(m.distrustUntil, due.Add(2*m.timers.TiltTrigger))
+}
+
+// trustsSince is trusts for a silence that has been overdue since due.
+func (m *Machine) trustsSince(due time.Time) bool {
+	return m.tiltSince.IsZero() && !m.now.Before(m.trustedFrom(due))
 }
 
 // turn returns when this sentinel may claim. The leader may at once if it hears a replica, since
@@ -122,7 +134,7 @@ func (m *Machine) leadClaims(w *watch) {
 		return
 	}
 	due := m.takeoverDue(w, c)
-	if m.now.Before(due) || !m.trusts() {
+	if m.now.Before(due) || !m.trustsSince(due) {
 		w.wake(later(due, m.now.Add(pingLeast)))
 		return
 	}
@@ -175,11 +187,13 @@ func (m *Machine) takeoverDue(w *watch, c *Attempt) time.Time {
 
 // Proposals.
 
+func (m *Machine) proposalTimeout() time.Duration { return proposalLimit + m.quorum.Slack }
+
 // propose sends the next step of w to the log. Only one may be without outcome at a time; propose
 // reports whether b was sent.
 func (m *Machine) propose(w *watch, b Body) bool {
 	if w.proposal.id != "" {
-		if due := w.proposal.at.Add(proposalLimit); m.now.Before(due) {
+		if due := w.proposal.at.Add(m.proposalTimeout()); m.now.Before(due) {
 			w.wake(due)
 			return false
 		}
@@ -194,7 +208,7 @@ func (m *Machine) propose(w *watch, b Body) bool {
 	c := m.command(b)
 	_, claim := b.(Claim)
 	w.proposal = proposal{id: c.ID, at: m.now, claim: claim}
-	w.wake(m.now.Add(proposalLimit))
+	w.wake(m.now.Add(m.proposalTimeout()))
 	m.do(Propose{Command: c})
 	return true
 }

@@ -81,7 +81,7 @@ func (m *Machine) applyLocally(b Body) {
 }
 
 func (m *Machine) restored(ev Restored) {
-	m.log = ev.State.Clone()
+	m.log, m.stored = ev.State.Clone(), nil
 	if !m.log.Formed() { // the cluster was given up
 		m.local, m.log = m.log, &Agreed{}
 	}

@@ -49,7 +49,7 @@ func (m *Machine) reopen(h *health, id Node, s *Settings) time.Time {
 	if due := h.lastPing.Add(patience); m.now.Before(due) {
 		return due
 	}
-	if ok, again := m.mayJudge(); !ok {
+	if ok, again := m.mayJudge(m.now); !ok {
 		return again // the reply may be waiting in the socket, and would be lost
 	}
 	m.do(Reconnect{Node: id})
@@ -93,9 +93,10 @@ func (m *Machine) relays(w *watch, n *node) bool {
 }
 
 func (m *Machine) helloFor(w *watch, to Node, command string) SayHello {
+	master := m.Certain(&w.agreed)
 	return SayHello{
 		Node: to, Command: command, CurrentEpoch: m.state.Epoch,
-		Master: w.name, Addr: m.Shown(w.agreed.Addr), ConfigEpoch: w.agreed.ConfigEpoch,
+		Master: w.name, Addr: m.Shown(master.Addr), ConfigEpoch: master.ConfigEpoch,
 	}
 }
 
@@ -304,11 +305,17 @@ func sdownEvent(down bool) string {
 // pronounce records a verdict and reports whether it has changed. Nobody is pronounced down while
 // this sentinel distrusts itself, or has not read all replies that have arrived.
 func (m *Machine) pronounce(w *watch, v *verdict, down bool) bool {
+	if !down {
+		v.withheld = time.Time{}
+	}
 	if down == v.down {
 		return false
 	}
 	if down {
-		if ok, again := m.mayJudge(); !ok {
+		if v.withheld.IsZero() {
+			v.withheld = m.now
+		}
+		if ok, again := m.mayJudge(v.withheld); !ok {
 			w.wake(again)
 			return false
 		}

@@ -155,7 +155,9 @@ type (
 	Quorum struct {
 		At     time.Time
 		Formed bool
-		Behind bool     // of a cluster whose decisions have not come since the start
+		Behind bool // of a cluster whose decisions have not come since the start
+		// Slack extends the wait for a proposal, for a slow disk or a long election timeout.
+		Slack  time.Duration
 		Leader string   // id of the sentinel that leads, empty if none is known
 		Voters []string // ids, self included
 		// Joining are the ids of members that have no vote yet. The leader gives it at any moment.

@@ -144,8 +144,9 @@ type health struct {
 
 // verdict is whether something is subjectively down.
 type verdict struct {
-	down  bool
-	since time.Time
+	down     bool
+	since    time.Time
+	withheld time.Time // since when SDOWN has been due without interruption; zero: it is not
 }
 
 // reconf is how far a replica is with following the new master.

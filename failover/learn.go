@@ -29,7 +29,7 @@ func (m *Machine) learn(r LearnReplica) {
 // proposeLearned sends the batch off, unless one is on its way.
 func (m *Machine) proposeLearned() {
 	l := &m.learning
-	if len(l.next) == 0 || m.quorum.Leader == "" || l.id != "" && m.now.Sub(l.at) < proposalLimit {
+	if len(l.next) == 0 || m.quorum.Leader == "" || l.id != "" && m.now.Sub(l.at) < m.proposalTimeout() {
 		return
 	}
 	n := min(len(l.next), learnMax)

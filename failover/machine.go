@@ -90,6 +90,7 @@ type Config struct {
 	Hostnames bool
 	Scripts   map[string]Scripts // by master
 	Local     *Agreed            // the state of an unformed sentinel (its sentinel.conf); nil: empty
+	Logged    []Master           // switches in the Raft log that Local lacks; see tentative.go
 	Filed     map[string]Addr    // the masters' addresses in sentinel.conf, by name
 	Asked     map[string]Asked   // by master
 }
@@ -118,6 +119,7 @@ type Machine struct {
 	agenda  agenda   // the same by when they are due
 	peers   []*peer  // by id
 	names   map[string]string
+	stored  map[string]Master      // what Config.Logged has replaced, by name
 	filed   map[string]Addr        // of sentinel.conf, as long as they may count: see seek
 	asked   map[string]*askedState // likewise: see followFile
 	seen    map[string]seen        // by master
@@ -166,12 +168,14 @@ func New(c Config) *Machine {
 	for name, a := range c.Asked {
 		asked[name] = &askedState{Asked: a}
 	}
-	return &Machine{
+	m := &Machine{
 		scripts: scripts, asked: asked, seen: map[string]seen{}, left: map[string]Left{},
 		id: c.ID, boot: c.Boot, timers: c.Timers, wall: c.Wall, now: c.Now, expected: c.Now.Add(idleDeadline),
 		asNames: c.Hostnames, log: &Agreed{}, local: local, state: local, names: map[string]string{},
 		filed: maps.Clone(c.Filed), born: c.Now,
 	}
+	m.assumeSwitches(c.Logged)
+	return m
 }
 
 // Step takes one event and returns the actions that it calls for, in order. The slice is valid until
@@ -421,12 +425,12 @@ func (m *Machine) trusts() bool {
 	return m.tiltSince.IsZero() && !m.now.Before(m.distrustUntil)
 }
 
-// mayJudge reports whether silence may be judged at this moment. If not it returns when to
+// mayJudge reports whether a silence overdue since due may be judged now. If not it returns when to
 // try again.
-func (m *Machine) mayJudge() (ok bool, again time.Time) {
+func (m *Machine) mayJudge(due time.Time) (ok bool, again time.Time) {
 	switch {
-	case !m.trusts():
-		return false, later(m.distrustUntil, m.now.Add(pingLeast))
+	case !m.trustsSince(due):
+		return false, later(m.trustedFrom(due), m.now.Add(pingLeast))
 	case !m.settled:
 		return false, m.now
 	}

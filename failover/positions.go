@@ -14,6 +14,7 @@ const (
 	samplePeriod    = 800 * time.Millisecond // a little less than rollPeriod
 	samplePerMaster = 10 * time.Millisecond  // with many masters the period grows, to bound the log's rate
 	progressPeriod  = 200 * time.Millisecond // between two batches of samples
+	maxSampleDelay  = 10 * time.Second       // on a slow disk the period grows, to keep the disk free for decisions
 	// redisNoise is how far the offset of a master that does not report its last write must move to count
 	// as a write: hello messages move it, too.
 	redisNoise = 4 << 10
@@ -49,7 +50,7 @@ func (m *Machine) sample(w *watch, info *Info) {
 	if same || m.now.Before(w.sampleDue) {
 		return
 	}
-	w.sampleDue = m.now.Add(max(samplePeriod, time.Duration(len(m.watches))*samplePerMaster))
+	w.sampleDue = m.now.Add(max(samplePeriod, time.Duration(len(m.watches))*samplePerMaster, min(m.quorum.Slack, maxSampleDelay)))
 	m.sampling.next = append(m.sampling.next, Sample{Name: w.name, ReplID: l.Chain.ID(), Positions: p})
 }
 

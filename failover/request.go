@@ -65,7 +65,7 @@ func (m *Machine) failoverRequest(ev FailoverRequest) {
 // queueRequest keeps back a request during an election, or while the log decides something else about
 // this master, such as a setting. That is no failover, and usually takes less than a second.
 func (m *Machine) queueRequest(w *watch, ev FailoverRequest) {
-	limit := ev.At.Add(TurnLimit)
+	limit := ev.At.Add(TurnLimit + m.quorum.Slack)
 	if !m.now.Before(limit) {
 		m.do(Answer{Token: ev.Token, Err: noQuorum})
 		return

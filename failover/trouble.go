@@ -99,7 +99,7 @@ func (m *Machine) noticeTrouble(w *watch) {
 			continue
 		}
 		if now == TroubleSilent {
-			if ok, again := m.mayJudge(); !ok {
+			if ok, again := m.mayJudge(m.now); !ok {
 				w.wake(again)
 				continue
 			}

@@ -265,6 +265,9 @@ func (s *Sentinel) infoRaft(b *strings.Builder) {
 	}
 	field(b, "raft_store", store)
 	field(b, "raft_store_error", strings.ReplaceAll(st.Store.Text, "\n", "; "))
+	if took := s.quorum.SlowWrites(); took > 0 {
+		field(b, "raft_store_slow_write_ms", took.Milliseconds())
+	}
 	if in := s.room.fullIn(); in > 0 {
 		field(b, "raft_store_full_in_seconds", max(1, int(in.Seconds())))
 	}

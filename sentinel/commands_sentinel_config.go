@@ -1,6 +1,7 @@
 package sentinel
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -62,6 +63,9 @@ func settings() []setting {
 		{"http-port", func(c *Config) string { return strconv.Itoa(c.HTTPPort) }, setPort(func(c *Config) *int { return &c.HTTPPort })},
 		named("http-user", text(func(c *Config) *string { return &c.HTTPUser })),
 		named("http-password-file", text(func(c *Config) *string { return &c.HTTPPasswordFile })),
+		{"raft-election-timeout", func(c *Config) string {
+			return strconv.FormatInt(cmp.Or(c.RaftElectionTimeout, quorum.DefaultElectionTimeout).Milliseconds(), 10)
+		}, func(c *Config, value string) bool { return c.SetRaftElectionTimeout(value) == nil }},
 		{"loglevel", func(c *Config) string { return c.LogLevel }, setLogLevel},
 	}
 }
@@ -133,6 +137,9 @@ func (c *session) configSet(ctx context.Context, words [][]byte) error {
 			c.s.configure(func(config *Config) { config.HTTPPort = before.HTTPPort })
 			return resp.Errorf("ERR %s", errors.Join(err, c.s.openHTTP(ctx)))
 		}
+	}
+	if before.RaftElectionTimeout != after.RaftElectionTimeout {
+		c.s.quorum.SetElectionTimeout(after.RaftElectionTimeout)
 	}
 	if before.LogLevel != after.LogLevel && c.s.opts.SetLogLevel != nil {
 		c.s.opts.SetLogLevel(after.LogLevel)

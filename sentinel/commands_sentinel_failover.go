@@ -120,7 +120,7 @@ func (s *Sentinel) failOver(ctx context.Context, name string, request failover.F
 		return err
 	}
 	caller := ctx
-	ctx, cancel := context.WithTimeoutCause(ctx, failoverTimeout, quorum.ErrNoQuorum)
+	ctx, cancel := context.WithTimeoutCause(ctx, failoverTimeout+2*s.quorum.Slack(), quorum.ErrNoQuorum)
 	defer cancel()
 	answer, token := make(chan string, 1), uint64(0)
 	if err := s.look(ctx, name, func(lp *loop, m *failover.Master) {

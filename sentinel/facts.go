@@ -22,7 +22,7 @@ func (s *Sentinel) ownFacts() ownFacts {
 	w := ownFacts{name: s.peerNames(), twins: s.quorum.Twins()}
 	st := s.quorum.Status()
 	w.self = diagnosis.Sentinel{Addr: s.announcedAddr(), Self: true, Up: true, Store: st.Store.Kind, StoreText: st.Store.Text, Twin: w.twins[s.id]}
-	w.self.FullIn = s.room.fullIn()
+	w.self.FullIn, w.self.SlowWrites = s.room.fullIn(), s.quorum.SlowWrites()
 	if expires := s.opts.CertificateExpires; expires != nil {
 		w.self.Expires = expires()
 	}

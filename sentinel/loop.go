@@ -204,7 +204,7 @@ func (lp *loop) pollQuorum(now time.Time) {
 	lp.noteStore(st.Store)
 	lp.noteExpiry(now)
 	q := failover.Quorum{At: now, Formed: st.Formed, Behind: st.Behind, Leader: st.Leader, Mixed: st.Mixed, PreLineage: st.PreLineage, PreInherit: st.PreInherit, Outdated: st.Outdated, Waits: st.Waits, Contested: st.Contested,
-		Lacking: st.Lacking, Strangers: st.Strangers, Ahead: st.ClockAhead, Clocks: map[string]time.Duration{}}
+		Slack: lp.s.quorum.Slack(), Lacking: st.Lacking, Strangers: st.Strangers, Ahead: st.ClockAhead, Clocks: map[string]time.Duration{}}
 	for _, c := range st.Clocks {
 		q.Clocks[c.ID] = c.Ahead
 	}
@@ -250,7 +250,7 @@ func (lp *loop) pollQuorum(now time.Time) {
 	if q.Formed != lp.quorum.Formed || q.Behind != lp.quorum.Behind || q.Leader != lp.quorum.Leader || q.Waits != lp.quorum.Waits || q.Outdated != lp.quorum.Outdated || q.Mixed != lp.quorum.Mixed ||
 		q.PreLineage != lp.quorum.PreLineage || q.PreInherit != lp.quorum.PreInherit || !slices.Equal(q.Voters, lp.quorum.Voters) || !slices.Equal(q.Full, lp.quorum.Full) || !slices.Equal(q.Contested, lp.quorum.Contested) ||
 		q.Ahead.Round(time.Second) != lp.quorum.Ahead.Round(time.Second) || !maps.Equal(q.Clocks, lp.quorum.Clocks) ||
-		!slices.Equal(q.Joining, lp.quorum.Joining) || !slices.Equal(q.Lacking, lp.quorum.Lacking) || !slices.Equal(q.Strangers, lp.quorum.Strangers) {
+		q.Slack != lp.quorum.Slack || !slices.Equal(q.Joining, lp.quorum.Joining) || !slices.Equal(q.Lacking, lp.quorum.Lacking) || !slices.Equal(q.Strangers, lp.quorum.Strangers) {
 		lp.noteClocks(q.Clocks)
 		lp.quorum = q
 		lp.step(q)

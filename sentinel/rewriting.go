@@ -26,6 +26,7 @@ func (s *Sentinel) rewriteLoop(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
+		s.quorum.YieldToFailover(ctx)
 		masters, err := s.flushConfig(ctx)
 		switch {
 		case ctx.Err() != nil:
@@ -96,6 +97,7 @@ func (lp *loop) state() State {
 	a := lp.m.Agreed().Clone()
 	known := map[string][]KnownSentinel{}
 	for i := range a.Masters {
+		a.Masters[i] = *lp.m.Certain(&a.Masters[i])
 		name := a.Masters[i].Name
 		if addr, sought := lp.m.Sought(name); sought {
 			a.Masters[i].Addr = addr
@@ -119,7 +121,7 @@ func (lp *loop) state() State {
 // formed.
 func (lp *loop) addReplicas(m *failover.Master) {
 	for _, v := range lp.m.Replicas(time.Now(), m.Name) {
-		if !slices.ContainsFunc(m.Replicas, func(r failover.Replica) bool { return r.Addr == v.Node.Addr }) {
+		if v.Node.Addr != m.Addr && !slices.ContainsFunc(m.Replicas, func(r failover.Replica) bool { return r.Addr == v.Node.Addr }) {
 			m.Replicas = append(m.Replicas, failover.Replica{Addr: v.Node.Addr, RunID: v.RunID})
 		}
 	}

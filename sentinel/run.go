@@ -32,7 +32,7 @@ func (s *Sentinel) openQuorum() error {
 		Secret: c.ClusterSecret, Certificates: c.Certificates, Acquainted: c.MyID != "" || len(c.Known) > 0,
 		KnownAddrs: knownAddrs(c.Known),
 		Answer:     s.answerPeer, EditsDone: func() { signal(s.rewrite) }, SawRoom: s.room.saw, Expect: c.BootstrapExpect,
-		CleanupAfter: c.PeerCleanupAfter, HelloPeriod: link.HelloPeriod,
+		CleanupAfter: c.PeerCleanupAfter, ElectionTimeout: c.RaftElectionTimeout, HelloPeriod: link.HelloPeriod,
 		Random: s.opts.Random, Wall: s.opts.Wall, Log: s.log,
 	})
 	if err != nil {
@@ -58,7 +58,7 @@ func (s *Sentinel) openStore() (*quorum.Store, error) {
 }
 
 // Run watches the masters and serves clients until ctx ends or a client sends SHUTDOWN; neither is an
-// error. It returns when everything that it started has ended.
+// error. It returns when everything that it started has ended, or after five seconds if the disk hangs.
 func (s *Sentinel) Run(ctx context.Context) error {
 	ctx, s.stop = context.WithCancelCause(ctx)
 	defer s.stop(nil)
@@ -91,25 +91,44 @@ func (s *Sentinel) Run(ctx context.Context) error {
 		err = lp.run(ctx)
 	}
 	s.stop(err)
-	late := time.AfterFunc(lastRewriteMost, closeStore)
-	rewrites.Wait()
-	lp.lastRewrite()
-	late.Stop()
-	closeStore()
 	err = context.Cause(ctx)
 	wanted := errors.Is(err, errShutdown) || errors.Is(err, context.Canceled)
 	if wanted {
 		s.logShutdown(err)
 	}
+	rewritten := inBackground(func() { rewrites.Wait(); lp.lastRewrite() })
+	closesWithin(rewritten, lastRewriteMost)
+	closeStore()
 	s.listeners.Close()
 	s.http.Close()
-	s.wg.Wait()
-	wg.Wait()
+	if !closesWithin(inBackground(func() { <-rewritten; s.wg.Wait(); wg.Wait() }), shutdownLimit) {
+		s.log.Error().Msg("the disk or Raft does not respond: exiting without waiting for it")
+	}
 	if !wanted {
 		return err
 	}
 	s.log.Warn().Msg("Sentinel is now ready to exit, bye bye...")
 	return nil
+}
+
+// shutdownLimit bounds the wait for goroutines after the last rewrite. Abandoning a write is as safe as
+// a crash, and the store stays locked until it returns.
+const shutdownLimit = 3 * time.Second
+
+// inBackground runs f and closes the channel when it has returned.
+func inBackground(f func()) <-chan struct{} {
+	done := make(chan struct{})
+	go func() { f(); close(done) }()
+	return done
+}
+
+func closesWithin(c <-chan struct{}, limit time.Duration) bool {
+	select {
+	case <-c:
+		return true
+	case <-time.After(limit):
+		return false
+	}
 }
 
 // logShutdown says why the sentinel ends, with the words scripts wait for.
@@ -132,7 +151,7 @@ func (s *Sentinel) newLoop(ctx context.Context, boot string) *loop {
 	return &loop{
 		s: s, ctx: ctx,
 		m: failover.New(failover.Config{ID: s.id, Boot: boot, Now: time.Now(), Local: s.quorum.Local(), Scripts: ownScripts(s.opts.Config.Initial),
-			Filed: s.filedAddrs(), Asked: s.quorum.Asked(), Hostnames: s.settings().AnnounceHostnames, Wall: s.opts.Wall}),
+			Logged: s.quorum.LoggedSwitches(), Filed: s.filedAddrs(), Asked: s.quorum.Asked(), Hostnames: s.settings().AnnounceHostnames, Wall: s.opts.Wall}),
 		unmet: slices.Clone(s.opts.Config.Known),
 		links: map[failover.Node]*nodeLinks{}, sentinels: map[string]*nodeLinks{},
 		waiting: map[*link.Link]*owed{}, peers: map[string]failover.Peer{},

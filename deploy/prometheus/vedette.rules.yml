@@ -48,6 +48,13 @@ groups:
         annotations:
           summary: 'The sentinel {{ $labels.instance }} cannot write to its disk'
           runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteSentinelStoreTrouble.md
+      - alert: VedetteSentinelDiskSlow
+        expr: 'rate(vedette_raft_store_write_duration_seconds_sum[15m]) / rate(vedette_raft_store_write_duration_seconds_count[15m]) > 0.2'
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The disk of the sentinel {{ $labels.instance }} is slow: failovers take longer'
+          runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteSentinelDiskSlow.md
       - alert: VedetteSentinelTilt
         expr: 'vedette_sentinel_tilt == 1'
         for: 2m

@@ -308,3 +308,23 @@ tests:
               runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteWritesLost.md
       - {eval_time: 8m, alertname: VedetteWritesPossiblyLost}
       - {eval_time: 70m, alertname: VedetteWritesLost}
+
+  - name: one sentinel has a slow disk
+    interval: 10s
+    input_series:
+      - series: vedette_raft_store_write_duration_seconds_sum{instance="s1"}
+        values: 0+4x60
+      - series: vedette_raft_store_write_duration_seconds_count{instance="s1"}
+        values: 0+10x60
+      - series: vedette_raft_store_write_duration_seconds_sum{instance="s2"}
+        values: 0+0.1x60
+      - series: vedette_raft_store_write_duration_seconds_count{instance="s2"}
+        values: 0+10x60
+    alert_rule_test:
+      - eval_time: 8m
+        alertname: VedetteSentinelDiskSlow
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: s1}
+            exp_annotations:
+              summary: 'The disk of the sentinel s1 is slow: failovers take longer'
+              runbook_url: https://github.com/vedette-ha/vedette/blob/main/docs/runbooks/VedetteSentinelDiskSlow.md

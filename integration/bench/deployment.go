@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"strings"
 	"syscall"
 	"time"
 
@@ -26,13 +27,22 @@ type deployment struct {
 	sentinels []*process
 }
 
+// slowDisk delays every fsync of the processes that are started through Do.
+type slowDisk interface {
+	Do(start func() error) error
+	AddFsyncDelay(time.Duration)
+}
+
 // startDeployment returns once every sentinel knows everything and a majority of them may
 // fail over.
-func startDeployment(ctx context.Context, b *bench, side string, s scenario) (*deployment, error) {
+func startDeployment(ctx context.Context, b *bench, side string, s scenario, disk slowDisk) (*deployment, error) {
 	c := loopback.Config{Dir: b.dir, Ports: b.ports, Doors: s.fault == isolate,
 		Watch: loopback.Watch{Name: masterName, Quorum: 2, DownAfter: time.Second}}
 	for range members {
 		c.Data, c.Sentinels = append(c.Data, b.binary(side)), append(c.Sentinels, b.binary(side))
+	}
+	if disk != nil {
+		c.OnHost = disk.Do
 	}
 	if side == ours {
 		c.Env = s.env
@@ -58,6 +68,19 @@ func (d *deployment) killSentinel(port int) {
 			p.Kill()
 		}
 	}
+}
+
+// raftLeader returns the port of the Raft leader. Redis has none, so it is the first sentinel's.
+func (d *deployment) raftLeader(ctx context.Context) int {
+	for _, p := range d.sentinels {
+		c := p.client()
+		info := c.Info(ctx, "raft").Val()
+		c.Close()
+		if strings.Contains(info, "raft_leading:1") {
+			return p.Port
+		}
+	}
+	return d.sentinels[0].Port
 }
 
 // stop ends everything.

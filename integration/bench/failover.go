@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"time"
 )
@@ -13,8 +14,9 @@ type scenario struct {
 	name, title string
 	fault       fault
 	oursOnly    bool
-	conf        []string // further lines of sentinel.conf; "%s" stands for the master's name
-	env         []string // of our sentinels
+	conf        []string      // further lines of sentinel.conf; "%s" stands for the master's name
+	env         []string      // of our sentinels
+	fsync       time.Duration // of the sentinels of both sides, from the warm-up on; 0: the real disk
 }
 
 // fault is what happens to the set.
@@ -24,6 +26,7 @@ const (
 	killMaster   fault = iota
 	freezeMaster       // SIGSTOP, and SIGCONT later
 	killClaimant       // kill -9 of the master, and of the sentinel that says +elected-leader
+	killLeader         // kill -9 of the master and the Raft leader together
 	manual             // SENTINEL FAILOVER
 	isolate            // the master and one client of it are cut off from everything else
 )
@@ -40,6 +43,8 @@ func scenarios() []scenario {
 		{name: "claimant", title: "(c) kill -9 of the master, then of the sentinel elected", fault: killClaimant},
 		{name: "manual", title: "(d) SENTINEL FAILOVER", fault: manual},
 		{name: "isolate", title: "(e) master and one client cut off", fault: isolate},
+		{name: "fsync-400", title: "(f) kill -9 of the master, 400 ms per fsync", fault: killMaster, fsync: 400 * time.Millisecond},
+		{name: "fsync-400-leader", title: "(g) as (f), and of the Raft leader (Redis: of one sentinel)", fault: killLeader, fsync: 400 * time.Millisecond},
 		{name: "crash-200", title: "(a) with crash-down-after-milliseconds 200", fault: killMaster, oursOnly: true, conf: crash},
 		{name: "kill-slow", title: "(a), 10 ms more for each write of the store", fault: killMaster, oursOnly: true, env: slow},
 		{name: "crash-200-slow", title: "(a) with crash-down-after-milliseconds 200, 10 ms more for each write", fault: killMaster, oursOnly: true, conf: crash, env: slow},
@@ -102,7 +107,16 @@ const (
 func (s scenario) run(ctx context.Context, b *bench, side string) (figures, error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	d, err := startDeployment(ctx, b, side, s)
+	var disk slowDisk
+	if s.fsync > 0 {
+		slow, release, err := newSlowDisk()
+		if err != nil {
+			return nil, err
+		}
+		defer release()
+		disk = slow
+	}
+	d, err := startDeployment(ctx, b, side, s, disk)
 	if err != nil {
 		return nil, err
 	}
@@ -110,6 +124,11 @@ func (s scenario) run(ctx context.Context, b *bench, side string) (figures, erro
 	w := d.watch(ctx)
 	defer w.close()
 	writers := d.startWriters(ctx)
+	if disk != nil {
+		time.Sleep(warmUp) // the sentinels finish storing what they have discovered
+		disk.AddFsyncDelay(s.fsync)
+		time.Sleep(rand.N(warmUp)) // the fault must not keep step with periodic writes
+	}
 	time.Sleep(warmUp)
 	f, err := s.execute(ctx, d, w)
 	stop()
@@ -126,6 +145,10 @@ func (s scenario) run(ctx context.Context, b *bench, side string) (figures, erro
 func (s scenario) execute(ctx context.Context, d *deployment, w *watch) (figures, error) {
 	if s.fault == killClaimant {
 		w.onElected = d.killSentinel
+	}
+	if s.fault == killLeader {
+		w.dead = d.raftLeader(ctx)
+		d.killSentinel(w.dead)
 	}
 	w.begin()
 	if err := s.harm(ctx, d); err != nil {
@@ -153,6 +176,9 @@ func (s scenario) execute(ctx context.Context, d *deployment, w *watch) (figures
 		return nil, err
 	}
 	f := w.figures()
+	if s.fsync > 0 {
+		f["fsyncs"] = (f["switch_ms"] - f["odown_ms"]) / milliseconds(s.fsync)
+	}
 	if s.fault != manual && returned {
 		f["return_role_ms"] = milliseconds(role.Sub(back))
 		f["return_link_ms"] = milliseconds(link.Sub(back))
@@ -172,7 +198,7 @@ func sleep(ctx context.Context, d time.Duration) error {
 // harm is the fault.
 func (s scenario) harm(ctx context.Context, d *deployment) error {
 	switch s.fault {
-	case killMaster, killClaimant:
+	case killMaster, killClaimant, killLeader:
 		d.nodes[0].Kill()
 	case freezeMaster:
 		return d.nodes[0].Signal(sigStop)
@@ -189,7 +215,7 @@ func (s scenario) harm(ctx context.Context, d *deployment) error {
 // repair undoes the fault.
 func (s scenario) repair(d *deployment) error {
 	switch s.fault {
-	case killMaster, killClaimant:
+	case killMaster, killClaimant, killLeader:
 		return d.nodes[0].Start()
 	case freezeMaster:
 		return d.nodes[0].Signal(sigCont)
@@ -248,6 +274,10 @@ func reportFailover(t *table, j *journal, cases []measured) {
 	}
 	t.note("Milliseconds from the fault (the return: from the old master's restart, SIGCONT or reconnection), medians; in parentheses the first and third quartile of the outage, and the least and most writes lost in a run. False failovers in all runs: ours %.0f, Redis's %.0f.",
 		falseOnes[ours], falseOnes[theirs])
+	if fsyncs := j.values("fsync-400", ours, "fsyncs"); len(fsyncs) > 0 {
+		t.note("Sequential fsyncs in (f), as the time from the first +odown to the first +switch-master divided by 400 ms: ours %s, Redis's %s.",
+			spread(fsyncs, 1), spread(j.values("fsync-400", theirs, "fsyncs"), 1))
+	}
 }
 
 func sum(values []float64) float64 {

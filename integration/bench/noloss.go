@@ -37,7 +37,7 @@ func noLossLoads() []typeLoad {
 func runNoLoss(ctx context.Context, b *bench) error {
 	sets := map[string]*deployment{}
 	for _, side := range []string{ours, theirs} {
-		d, err := startDeployment(ctx, b, side, scenario{})
+		d, err := startDeployment(ctx, b, side, scenario{}, nil)
 		if err != nil {
 			return err
 		}

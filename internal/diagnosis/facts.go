@@ -144,25 +144,26 @@ type Attempt struct {
 
 // Sentinel is one of those that watch the set.
 type Sentinel struct {
-	Addr      string
-	ID        string // myid
-	Self      bool   // the facts are its view
-	Up        bool   // it answers the one whose view this is
-	Down      bool   // it counts as down
-	Silent    time.Duration
-	Refused   bool          // nobody listens at its address
-	Refusal   string        // the error with which it turns the one away whose view this is
-	Text      string        // which TLS certificate is not accepted
-	Language  string        // one side speaks TLS, and the other does not: which
-	SaysDown  bool          // the master
-	Unproven  bool          // it has another cluster-secret
-	Store     string        // its disk: full, failing or stalled; empty: well
-	StoreText string        // the error
-	FullIn    time.Duration // at the rate of the last minutes; 0: not soon
-	ClockOff  time.Duration // its clock is ahead by that
-	Expires   time.Time     // its TLS certificate
-	Twin      string        // the address of another sentinel that has the same myid
-	Ignored   []Line        // of its sentinel.conf, about the set, that do not count
+	Addr       string
+	ID         string // myid
+	Self       bool   // the facts are its view
+	Up         bool   // it answers the one whose view this is
+	Down       bool   // it counts as down
+	Silent     time.Duration
+	Refused    bool          // nobody listens at its address
+	Refusal    string        // the error with which it turns the one away whose view this is
+	Text       string        // which TLS certificate is not accepted
+	Language   string        // one side speaks TLS, and the other does not: which
+	SaysDown   bool          // the master
+	Unproven   bool          // it has another cluster-secret
+	Store      string        // its disk: full, failing or stalled; empty: well
+	StoreText  string        // the error
+	SlowWrites time.Duration // how long recent writes to its store took; 0: not slow
+	FullIn     time.Duration // at the rate of the last minutes; 0: not soon
+	ClockOff   time.Duration // its clock is ahead by that
+	Expires    time.Time     // its TLS certificate
+	Twin       string        // the address of another sentinel that has the same myid
+	Ignored    []Line        // of its sentinel.conf, about the set, that do not count
 
 	// The fields below are set by a tool that has asked it.
 	Asked         bool

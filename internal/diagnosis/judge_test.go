@@ -193,6 +193,8 @@ func ofSentinels() []staged {
 			kind: "sentinel-disk", cause: "The disk of the sentinel 10.0.0.2:26379 is full", help: "Make room"},
 		{name: "the disk of the one that is asked is full", edit: func(f *Facts) { f.Sentinels[0].Store, f.Undecided.Code = "full", NoMajority },
 			kind: "sentinel-disk", cause: "The disk of the sentinel 10.0.0.1:26379 is full", help: "Make room"},
+		{name: "the disk of a sentinel is slow", edit: func(f *Facts) { f.Sentinels[0].SlowWrites = 800 * time.Millisecond },
+			kind: "sentinel-disk-slow", cause: "The disk of the sentinel 10.0.0.1:26379 is slow: a write takes 800 ms", help: "Move its dir"},
 		{name: "the disk of a sentinel will be full", edit: func(f *Facts) { f.Sentinels[0].FullIn = 50 * time.Minute },
 			kind: "disk-soon", cause: "The disk of the sentinel 10.0.0.1:26379 is full in 50 min", help: "Make room"},
 		{name: "the clock of a sentinel is wrong", edit: func(f *Facts) { f.Sentinels[1].ClockOff = -time.Hour },

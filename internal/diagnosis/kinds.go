@@ -98,6 +98,7 @@ var kinds = [...]Row{
 	{"rejected", "a server refuses connections", Degraded, false},
 	{"memory-soon", "`maxmemory` will be reached, and no key may go", Degraded, false},
 	{"machine-full", "a server takes nearly all memory of its machine", Degraded, false},
+	{"sentinel-disk-slow", "the disk of a sentinel is slow: failovers take longer", Degraded, true},
 	{"disk-soon", "a disk will be full soon", Degraded, false},
 	{"clock", "clocks differ", Degraded, true},
 	{"cluster", "the server is a node of a Redis Cluster", Degraded, false},

@@ -107,6 +107,10 @@ func (j *judge) watcher(s *Sentinel) {
 	case s.Tilt:
 		j.say("tilt", s.Addr, who+" was held up and does not trust its own clock: it decides nothing for half a minute.").help("Look at the load of its machine.")
 	}
+	if s.SlowWrites > 0 && s.Store == "" {
+		j.say("sentinel-disk-slow", s.Addr, fmt.Sprintf("The disk of the sentinel %s is slow: a write takes %d ms.", s.Addr, s.SlowWrites.Milliseconds())).
+			so("A failover waits for three writes, and for about nine if the Raft leader fails, too.").help("Move its dir to a faster or less busy disk.")
+	}
 	if s.FullIn > 0 && s.Store == "" {
 		j.say("disk-soon", s.Addr, fmt.Sprintf("The disk of the sentinel %s is full in %s, if it goes on like that.", s.Addr, Span(s.FullIn))).so("Then it decides nothing.").help("Make room there.")
 	}

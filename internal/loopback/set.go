@@ -24,6 +24,8 @@ type Config struct {
 	Env       []string // of the sentinels, on top of ours
 	Watch     Watch    // but for the port
 	Doors     bool     // each data server is behind a [Door], and known by its address alone
+	// OnHost, if set, is given the function that starts a sentinel, and calls it.
+	OnHost func(start func() error) error
 }
 
 // Watch is what the sentinels are told of the master.
@@ -171,7 +173,12 @@ func (s *Set) addSentinel(program string) error {
 		return err
 	}
 	p.Env = s.config.Env
-	if err := p.Start(); err != nil {
+	if s.config.OnHost != nil {
+		err = s.config.OnHost(p.Start)
+	} else {
+		err = p.Start()
+	}
+	if err != nil {
 		return err
 	}
 	s.Sentinels = append(s.Sentinels, p)

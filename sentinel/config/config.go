@@ -3,12 +3,15 @@
 package config
 
 import (
+	"fmt"
 	"os"
+	"strconv"
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/acl"
 	"github.com/vedette-ha/vedette/internal/conf"
+	"github.com/vedette-ha/vedette/sentinel/quorum"
 )
 
 // Config holds the settings of a sentinel from sentinel.conf, and the masters with which it starts. A
@@ -55,6 +58,8 @@ type Config struct {
 	// PeerCleanupAfter is how long a sentinel may be away before it loses its vote; 0: a
 	// minute, negative: it never does.
 	PeerCleanupAfter time.Duration
+	// RaftElectionTimeout scales the timeouts of Raft; 0: the default.
+	RaftElectionTimeout time.Duration
 	// StrictDiscovery: clients get an error instead of the address of a master while the quorum
 	// cannot be reached, since the address may be an old one.
 	StrictDiscovery bool
@@ -112,4 +117,18 @@ type User = acl.Line
 type MissingScript struct {
 	Directive []string // option, master, path
 	Err       error
+}
+
+// SetRaftElectionTimeout parses a value of raft-election-timeout. The default is stored as 0, so that
+// a rewrite drops the directive, which earlier releases reject.
+func (c *Config) SetRaftElectionTimeout(milliseconds string) error {
+	n, err := strconv.ParseInt(milliseconds, 10, 32)
+	d := time.Duration(n) * time.Millisecond
+	if err != nil || d < quorum.DefaultElectionTimeout || d > quorum.MaxElectionTimeout {
+		return fmt.Errorf("it takes %d to %d milliseconds", quorum.DefaultElectionTimeout.Milliseconds(), quorum.MaxElectionTimeout.Milliseconds())
+	}
+	if c.RaftElectionTimeout = d; d == quorum.DefaultElectionTimeout {
+		c.RaftElectionTimeout = 0
+	}
+	return nil
 }

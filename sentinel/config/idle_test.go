@@ -12,7 +12,7 @@ import (
 // alwaysActs are the directives behind the word "sentinel" that have an effect wherever they
 // stand. A new one belongs here, or into idleWhen.
 const alwaysActs = `myid current-epoch announce-ip announce-port sentinel-pass sentinel-pass-file sentinel-pass-env
-	deny-scripts-reconfig resolve-hostnames bootstrap-expect peer-cleanup-after cluster-secret cluster-secret-file
+	deny-scripts-reconfig resolve-hostnames bootstrap-expect peer-cleanup-after raft-election-timeout cluster-secret cluster-secret-file
 	cluster-secret-env strict-discovery http-port rewrite-config monitor config-epoch leader-epoch known-replica known-slave
 	known-sentinel auth-pass auth-pass-file auth-pass-env down-after-milliseconds failover-timeout parallel-syncs
 	notification-script client-reconfig-script pre-failover-script master-reboot-down-after-period

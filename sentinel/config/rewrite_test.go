@@ -15,7 +15,7 @@ import (
 
 // What only Vedette knows stays in the file as the operator wrote it, or as a client changed it.
 func TestRewriteKeepsOurDirectives(t *testing.T) {
-	text := "sentinel strict-discovery yes\nsentinel bootstrap-expect 3\nsentinel peer-cleanup-after 5\nsentinel http-port 8379\nsentinel rewrite-config yes\n"
+	text := "sentinel strict-discovery yes\nsentinel bootstrap-expect 3\nsentinel peer-cleanup-after 5\nsentinel raft-election-timeout 2000\nsentinel http-port 8379\nsentinel rewrite-config yes\n"
 	path := filepath.Join(t.TempDir(), "sentinel.conf")
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)

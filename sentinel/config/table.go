@@ -94,6 +94,9 @@ func sentinelDirectives() []sentinelDirective {
 				}
 				return nil
 			}},
+		{name: "raft-election-timeout", syntax: "<milliseconds>", queue: queueBefore, args: 1, ours: true,
+			value: func(c *Config) string { return nonZero(int(c.RaftElectionTimeout.Milliseconds())) },
+			read:  func(c *Conf, _ conf.Directive, args []string) error { return c.Config.SetRaftElectionTimeout(args[0]) }},
 		{name: "cluster-secret", syntax: "<secret>", queue: queueBefore, args: 1, ours: true,
 			value: func(c *Config) string {
 				if !c.Elsewhere["cluster-secret"].IsZero() {

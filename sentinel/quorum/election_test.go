@@ -13,11 +13,21 @@ import (
 // first is not elected by one that still has a leader.
 func TestElectionIsQuick(t *testing.T) {
 	simulate(t, 3, 2, func(t *testing.T, b *bench) {
-		if usual := b.elections(func(*benchNode) {})[45]; usual > silenceLimit+100*time.Millisecond {
+		if usual := b.elections(func(*benchNode) {})[45]; usual > 100*time.Millisecond {
 			t.Errorf("one election of ten takes longer than %v", usual)
 		}
 	})
 }
+
+func TestElectionAfterSilence(t *testing.T) {
+	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+		if usual := b.elections(b.isolate)[45]; usual > silenceLimit+100*time.Millisecond {
+			t.Errorf("one election of ten takes longer than %v", usual)
+		}
+	})
+}
+
+func (b *bench) isolate(n *benchNode) { b.net.Isolate(n.host.IP()) }
 
 // After a decision all followers have heard of the leader at the same instant, so they miss it at
 // the same instant, too. They do not split the vote, which would cost an election timeout.
@@ -31,6 +41,7 @@ func TestElectionAfterADecision(t *testing.T) {
 				t.Fatal(err)
 			}
 			time.Sleep(10 * time.Millisecond) // the followers are told of the commit
+			b.isolate(leader)
 		})
 		if usual := took[40]; usual > silenceLimit+electionTimeout/2 {
 			t.Errorf("one election of five takes longer than %v", usual)
@@ -84,6 +95,7 @@ func (b *bench) elections(lastDeed func(leader *benchNode)) []time.Duration {
 		begun := time.Now()
 		b.await(5*time.Second, "another leader", func() bool { return slices.ContainsFunc(b.nodes, leads) })
 		took = append(took, time.Since(begun))
+		b.net.HealAll()
 		old.start()
 		old.meet(b.nodes...)
 		time.Sleep(time.Second)

@@ -1,6 +1,9 @@
 package quorum
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // StoreHealth is how writing to the store goes, for metrics.
 type StoreHealth struct {
@@ -27,6 +30,22 @@ func (q *Quorum) StoreHealth() StoreHealth {
 		h.Buckets[(shortestWrite << i).Seconds()] = seen
 	}
 	return h
+}
+
+const (
+	slowWrite  = 200 * time.Millisecond // two fsyncs
+	slowExpiry = time.Hour              // an idle sentinel does not notice that its disk has recovered
+)
+
+// SlowWrites returns the shortest of the last three writes if all were slow, and otherwise 0.
+func (q *Quorum) SlowWrites() time.Duration {
+	w := &q.cfg.Store.writes
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if took := slices.Min(w.recent[:]); took >= slowWrite && time.Since(w.recentAt) < slowExpiry {
+		return took
+	}
+	return 0
 }
 
 // shortestWrite is the first bound of the durations that are told apart. Each is twice the one

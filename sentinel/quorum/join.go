@@ -48,7 +48,7 @@ func (q *Quorum) unusable() error {
 	if q.toldCopy() {
 		return errCopy
 	}
-	return q.cfg.Store.writes.distrust()
+	return q.cfg.Store.distrust()
 }
 
 // renewStore replaces a file that the disk may have lost parts of, or that another sentinel has, too.
@@ -99,8 +99,8 @@ func (q *Quorum) openNode() error {
 		state.history.committed.Store(applied.Index)
 	}
 	node, err := openRaft(raftParts{
-		id: meta.serverID(), addr: q.cfg.Announce, stores: q.cfg.Store, state: state,
-		stream: newPeerStream(q.connect), addrOf: q.addrOf, led: func() { signal(q.wake) }, missed: q.missed, log: q.log,
+		id: meta.serverID(), addr: q.cfg.Announce, stores: q.cfg.Store, state: state, timing: q.timing(),
+		stream: newPeerStream(q.connect), addrOf: q.addrOf, led: func() { signal(q.wake); signal(q.changed) }, missed: q.missed, log: q.log,
 	})
 	if err != nil {
 		return err
@@ -398,7 +398,7 @@ func (q *Quorum) work(ctx context.Context, todo []func(context.Context) error) {
 
 // enterBody puts a command of our own into the log.
 func (q *Quorum) enterBody(ctx context.Context, b failover.Body) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, proposeTimeout, ErrNoQuorum)
+	ctx, cancel := q.proposalContext(ctx)
 	defer cancel()
 	entry, err := failover.Command{ID: q.random(12), From: q.cfg.MyID, At: q.common(time.Now()), Body: b}.Encode()
 	if err != nil {

@@ -58,6 +58,8 @@ func (q *Quorum) tick(ctx context.Context) error {
 		err = q.renewStore(why)
 	} else if node == nil {
 		err = q.form()
+	} else if node.t.timing != q.timing() && !q.failingOver() {
+		err = q.restartNode()
 	} else {
 		err = q.tend(ctx, node, state)
 	}
@@ -73,21 +75,36 @@ func (q *Quorum) tick(ctx context.Context) error {
 	return err
 }
 
-// copyDue reports that nothing was committed since the last tick: a copy of the
-// state is no reason to make a decision wait for the disk. A new address of a master
-// is copied at once: after a start, this sentinel must not go back to the old one
-// until it has found the others. With a thousand masters a copy is not free: while
-// they fail over one after the other it takes a tenth of the time at most.
+// progressCopyAfter is how long the Raft log must be idle before Progress entries alone are copied.
+// They stop when a master dies, so an earlier copy would delay its failover.
+const progressCopyAfter = time.Minute
+
+// copyDue reports whether to store a copy of the state now. A new address of a master is copied
+// immediately; anything else waits until the write is unlikely to delay a decision. With a thousand
+// masters a copy is expensive, so copies take a tenth of the time at most.
 func (q *Quorum) copyDue(state *agreedReplica) bool {
-	index, switched := state.index.Load(), state.switched.Load()
+	switched, failingOver := state.switched.Load(), q.failingOver()
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if time.Now().Before(q.copyNext) {
 		return false
 	}
-	due := q.lastSeen == index || q.switched != switched
-	q.lastSeen = index
-	return due
+	idle := q.lastSeen == q.activity.decision && !failingOver
+	q.lastSeen = q.activity.decision
+	onlyProgress := q.copied == state && q.activity.decision <= q.copiedAt && time.Since(q.activity.progressAt) < progressCopyAfter &&
+		maps.Equal(q.peerAddrsLocked(), q.meta.Peers)
+	return q.switched != switched || idle && !onlyProgress
+}
+
+// peerAddrsLocked returns the addresses for storeMeta.Peers. The caller holds mu.
+func (q *Quorum) peerAddrsLocked() map[string]string {
+	addrs := map[string]string{}
+	for id, p := range q.peers {
+		if p.addr != "" && p.kind != PeerForeign {
+			addrs[id] = p.addr
+		}
+	}
+	return addrs
 }
 
 // keepSwitches is keepLocal if a master has a new address since the last copy.
@@ -380,12 +397,7 @@ func (q *Quorum) keepLocalLocked() {
 	}
 	q.mu.Lock()
 	due = due && (q.copied != state || q.copiedAt != index || q.switched != switched)
-	meta, addrs := q.meta, map[string]string{}
-	for id, p := range q.peers {
-		if p.addr != "" && p.kind != PeerForeign {
-			addrs[id] = p.addr
-		}
-	}
+	meta, addrs := q.meta, q.peerAddrsLocked()
 	q.mu.Unlock()
 	local := meta.Local
 	if due {

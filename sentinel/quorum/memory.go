@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"sync"
@@ -88,6 +89,7 @@ func (d *MemoryDisk) Open() *Store {
 	return &Store{
 		logs:          h,
 		stable:        h,
+		setVote:       h.setVote,
 		snaps:         memorySnapshots{h},
 		dropSnapshots: func() error { return h.saveSnapshot(nil) },
 		renew:         func() error { return nil },
@@ -178,6 +180,12 @@ func (h *memoryHandle) Set(k, v []byte) error {
 
 func (h *memoryHandle) SetUint64(k []byte, v uint64) error {
 	return h.write(func(s *raft.InmemStore) error { return s.SetUint64(k, v) })
+}
+
+func (h *memoryHandle) setVote(term uint64, candidate []byte) error {
+	return h.write(func(s *raft.InmemStore) error {
+		return errors.Join(s.SetUint64([]byte(keyLastVoteTerm), term), s.Set([]byte(keyLastVoteCand), candidate))
+	})
 }
 
 func (h *memoryHandle) saveSnapshot(s *memorySnapshot) error {

@@ -117,7 +117,7 @@ func (q *Quorum) fromMember(args [][]byte, serve func(kind string, body []byte) 
 }
 
 func (q *Quorum) proposeFor(ctx context.Context, entry []byte) ([]byte, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, proposeTimeout, ErrNoQuorum)
+	ctx, cancel := q.proposalContext(ctx)
 	defer cancel()
 	node, _ := q.cluster()
 	if node == nil {

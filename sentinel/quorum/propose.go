@@ -18,11 +18,11 @@ import (
 const proposeAgain = 20 * time.Millisecond
 
 // Propose makes c part of the agreed state and returns what Apply said, here or
-// at the leader. It gives c an ID if it has none. Within two seconds it returns
+// at the leader. It gives c an ID if it has none. Within two seconds and Slack it returns
 // ErrNoQuorum, or the error of ctx. The goroutine that reads Commits must not call it.
 func (q *Quorum) Propose(ctx context.Context, c failover.Command) (failover.Result, error) {
 	q.sign(&c)
-	ctx, cancel := context.WithTimeoutCause(ctx, proposeTimeout, ErrNoQuorum)
+	ctx, cancel := q.proposalContext(ctx)
 	defer cancel()
 	if results, err := q.applyLocally(ctx, c); results != nil || err != nil {
 		return append(results, failover.Result{})[0], err
@@ -43,7 +43,7 @@ func (q *Quorum) ProposeAll(ctx context.Context, cs []failover.Command) (results
 	for i := range cs {
 		q.sign(&cs[i])
 	}
-	soon, cancel := context.WithTimeoutCause(ctx, proposeTimeout, ErrNoQuorum)
+	soon, cancel := q.proposalContext(ctx)
 	defer cancel()
 	if results, err := q.applyLocally(soon, cs...); results != nil || err != nil {
 		return results, err
@@ -118,7 +118,7 @@ func (q *Quorum) applyLocally(ctx context.Context, cs ...failover.Command) (resu
 		return nil, context.Cause(ctx)
 	}
 	defer q.unlock()
-	if _, state := q.cluster(); state != nil && (state.released.Load() || q.readMeta().Merged) {
+	if _, state := q.cluster(); q.readMeta().Merged || state != nil && state.released.Load() {
 		return nil, nil
 	}
 	next := q.localState().Clone()
@@ -165,6 +165,7 @@ func (q *Quorum) cluster() (*raftNode, *agreedReplica) {
 
 // hand gives a commit to the main loop, and lets ours look at a new address.
 func (q *Quorum) hand(c Commit) {
+	q.noteActivity(c)
 	select {
 	case q.commits <- c:
 	case <-q.done:
@@ -205,7 +206,13 @@ func (q *Quorum) append(ctx context.Context, node *raftNode, entry []byte) (prop
 	}
 	done := make(chan outcome, 1)
 	if !q.spawn(func() {
-		index, answer, err := node.propose(entry, proposeTimeout)
+		release, err := q.admitClaim(ctx, entry)
+		if err != nil {
+			done <- outcome{err: err}
+			return
+		}
+		defer release()
+		index, answer, err := node.propose(entry, proposeTimeout+q.Slack())
 		done <- outcome{index, answer, err}
 	}) {
 		return proposed{}, ErrStopping
@@ -229,7 +236,7 @@ func (e RefusedError) Error() string { return string(e) }
 // Ask sends body to the leader, our own Answer if we lead, outside the log: for
 // renewals. Errors: ErrUnformed, ErrNoQuorum, ctx's, or the text of the leader's.
 func (q *Quorum) Ask(ctx context.Context, kind string, body []byte) ([]byte, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, proposeTimeout, ErrNoQuorum)
+	ctx, cancel := q.proposalContext(ctx)
 	defer cancel()
 	return again(ctx, q, func() ([]byte, error) {
 		node, _ := q.cluster()

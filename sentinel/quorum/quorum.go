@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -27,9 +29,6 @@ var (
 	// ErrUnformed: there is no leader to ask, and will not be until a cluster forms.
 	ErrUnformed = errors.New("no cluster of sentinels is formed")
 )
-
-// proposeTimeout bounds a proposal, the way to the leader included.
-const proposeTimeout = 1800 * time.Millisecond
 
 // commitQueue is how many commits may wait for the main loop. When it is full the
 // log is not applied any further, here and only here, until the loop has read:
@@ -68,6 +67,8 @@ type Config struct {
 	// CleanupAfter is how long a voter may be away before it loses its vote, if enough
 	// others remain; 0: DefaultCleanupAfter, negative: for ever.
 	CleanupAfter time.Duration
+	// ElectionTimeout is raft-election-timeout; 0 is DefaultElectionTimeout.
+	ElectionTimeout time.Duration
 	// HelloPeriod is how often data nodes carry our hello; 0 is two seconds.
 	HelloPeriod time.Duration
 	Random      io.Reader                 // nil is crypto/rand
@@ -82,22 +83,25 @@ type Config struct {
 // Before there is a cluster, Propose applies commands to this sentinel's own
 // state, which is durable and becomes part of the cluster's when it forms.
 type Quorum struct {
-	cfg       Config
-	log       zerolog.Logger
-	commits   chan Commit   // never closed
-	changed   chan struct{} // holds a token when Status may have changed
-	wake      chan struct{} // holds a token when the forming loop has something to look at
-	takeovers chan chan error
-	done      chan struct{} // closed when Run ends: nothing is proposed or handed out any more
-	turn      chan struct{} // holds a token unless the store or the raft node is being changed
-	calls     caller
-	started   time.Time
-	room      room
-	tasks     sync.WaitGroup // goroutines of Run, HandleCommand and Propose
-	foundRead [][]string     // the store's LastRead when we started
-	asked     map[string]failover.Asked
+	cfg            Config
+	log            zerolog.Logger
+	commits        chan Commit   // never closed
+	changed        chan struct{} // holds a token when Status may have changed
+	wake           chan struct{} // holds a token when the forming loop has something to look at
+	takeovers      chan chan error
+	done           chan struct{} // closed when Run ends: nothing is proposed or handed out any more
+	turn           chan struct{} // holds a token unless the store or the raft node is being changed
+	calls          caller
+	started        time.Time
+	room           room
+	tasks          sync.WaitGroup    // goroutines of Run, HandleCommand and Propose
+	claims         sync.Map          // master name to a channel that is closed when its claim has an outcome
+	foundRead      [][]string        // the store's LastRead when we started
+	loggedSwitches []failover.Master // see readSwitches
+	asked          map[string]failover.Asked
 
-	boot string // names this process
+	boot            string       // names this process
+	electionTimeout atomic.Int64 // see SetElectionTimeout
 
 	mu        sync.Mutex // guards what follows; never held during I/O
 	meta      *storeMeta // as stored; replaced as a whole, never changed in place
@@ -115,11 +119,12 @@ type Quorum struct {
 	busy      bool               // a goroutine is at [Quorum.duties]
 	pending   bool               // more of them came meanwhile
 	catchUp   uint64             // index up to which the log was written before we started
-	lastSeen  uint64             // index at the last tick
+	lastSeen  uint64             // activity.decision at the last tick
 	copied    *agreedReplica     // what the copy on disk is of, and ...
 	copiedAt  uint64             // ... its index then, and ...
 	switched  uint64             // ... its [agreedReplica.switched]
 	copyNext  time.Time          // no copy before
+	activity  activity
 	joined    map[string]joinAnswer
 	probation time.Time // until then, the cluster that we bootstrapped may turn out to be a minority
 	vacant    vacancies
@@ -190,6 +195,7 @@ func newQuorum(cfg Config) (*Quorum, error) {
 		complain: map[string]bool{},
 		streams:  map[*raftStream]bool{},
 	}
+	q.electionTimeout.Store(int64(cfg.ElectionTimeout))
 	q.boot = q.random(8)
 	q.calls.options = q.peerOptions
 	q.turn <- struct{}{}
@@ -244,7 +250,23 @@ func (q *Quorum) readStore() error {
 	for id, addr := range m.Peers {
 		q.peers[id] = &peer{id: id, addr: addr}
 	}
+	if m.Merged {
+		q.loggedSwitches = q.readSwitches()
+	}
 	return nil
+}
+
+// readSwitches returns the masters whose address in the Raft log is newer than in the stored copy.
+// A switch is in the log before it is published, and in the copy only afterwards.
+func (q *Quorum) readSwitches() []failover.Master {
+	logged, err := q.cfg.Store.survive()
+	if err != nil {
+		return nil // resume handles an unreadable log
+	}
+	return slices.DeleteFunc(logged.agreed.Masters, func(m failover.Master) bool {
+		copied := q.local.Master(m.Name)
+		return copied == nil || copied.ConfigEpoch >= m.ConfigEpoch
+	})
 }
 
 // MyID is who this sentinel is.
@@ -267,6 +289,10 @@ func (q *Quorum) Local() *failover.Agreed {
 	}
 	return a
 }
+
+// LoggedSwitches returns the masters that had a newer address in the Raft log than in Local at the
+// start. The entries may be uncommitted.
+func (q *Quorum) LoggedSwitches() []failover.Master { return q.loggedSwitches }
 
 // signal leaves a token in c unless one is there.
 func signal(c chan struct{}) {
@@ -291,7 +317,9 @@ func (q *Quorum) Run(ctx context.Context) error {
 	q.mu.Unlock()
 	close(q.done)
 	q.calls.close()
-	q.keepLocal() // what was committed since the last time
+	<-q.turn            // lock may fail from now on
+	q.keepLocalLocked() // what was committed since the last time
+	q.unlock()
 	err = errors.Join(err, q.closeNode())
 	q.tasks.Wait()
 	return errors.Join(err, q.cfg.Store.close())

@@ -9,42 +9,12 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"github.com/rs/zerolog"
-
-	"github.com/vedette-ha/vedette/internal/bit"
-)
-
-// Timing of the consensus. A leader that dies is replaced after one heartbeat timeout
-// to one and a half (silenceLimit); one that is cut off stops leading after its lease, before
-// anyone else can have been elected.
-const (
-	heartbeatTimeout = 500 * time.Millisecond
-	electionTimeout  = heartbeatTimeout
-	leaderLease      = 400 * time.Millisecond
-	// silenceLimit is how long a follower hears nothing of its leader before it looks
-	// whether heartbeatTimeout is over. The library looks at times of its own, and may
-	// need three timeouts for that; a leader that is slow for a moment is not to lose its
-	// place at once.
-	silenceLimit = 3 * heartbeatTimeout / 2
-	// candidateLead is how long a candidate has to itself before the next one asks for votes: enough
-	// for two round trips and three writes to a disk.
-	candidateLead = 50 * time.Millisecond
-	// leadingTimeout is the leader's own heartbeatTimeout, of which a heartbeat is sent
-	// every tenth to fifth: each wakes two processes, and nothing else is to be done on
-	// most of these occasions.
-	leadingTimeout = time.Second
-	// commitTimeout is how late a follower may learn of a commit nobody told it
-	// about, up to twice that; [raftNode.spread] tells all of them at once.
-	commitTimeout = 500 * time.Millisecond
-	// rpcTimeout is how long a peer may take to answer, its disk included.
-	rpcTimeout = time.Second
-	// stallLimit is how long a leader's store may hang before it falls silent,
-	// so that the others elect one that can write.
-	stallLimit = heartbeatTimeout
 )
 
 // Bounds of the log. Entries are small (a decision) and rare.
@@ -56,18 +26,21 @@ const (
 )
 
 // raftNode is this sentinel's Raft server. Its methods are safe for concurrent
-// use. The library it wraps is seen here, in transport.go, store.go and memory.go only.
+// use.
 type raftNode struct {
-	id     string
-	r      *raft.Raft
-	t      *raftTransport
-	stream *peerStream
-	logs   raft.LogStore
-	stable raft.StableStore
-	spread spreader
-	giveUp chan struct{} // closed by close: what cannot be written is not any more
+	id      string
+	r       *raft.Raft
+	t       *raftTransport
+	stream  *peerStream
+	logs    raft.LogStore
+	stable  raft.StableStore
+	commits spreader      // for sendCommit
+	eager   spreader      // for sendEagerly
+	giveUp  chan struct{} // closed by close: what cannot be written is not any more
 
-	watching sync.WaitGroup // for watchLeader
+	watching sync.WaitGroup // for watchLeader, electEarly and forwardRequests
+	electing atomic.Bool    // electEarly runs
+	addrOf   func(id string) string
 
 	mu      sync.Mutex // guards closing
 	closing bool
@@ -79,6 +52,7 @@ type raftParts struct {
 	id     string
 	addr   func() string // our own, "" while unknown
 	stores *Store
+	timing timing
 	state  *agreedReplica
 	stream *peerStream
 	addrOf func(id string) string // newest address of a server, "" if unknown
@@ -90,114 +64,41 @@ type raftParts struct {
 // openRaft starts the server on what its store holds. The caller must close it.
 func openRaft(p raftParts) (*raftNode, error) {
 	logger := raftLogger(p.log)
-	t := &raftTransport{stalled: p.stores.writes.stalled, missed: p.missed}
+	t := &raftTransport{timing: p.timing, missed: p.missed, requests: make(chan raft.RPC),
+		backoff: map[raft.ServerID]time.Duration{}, heartbeatAt: map[raft.ServerID]time.Time{}}
 	stop := make(chan struct{})
 	insist := func(write func() error) error { return p.stores.writes.insist(stop, write) }
 	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		ServerAddressProvider: addressBook{p.id, p.addr, p.addrOf},
 		Logger:                logger,
-		Stream:                streamLayer{p.stream, p.id, p.addr},
+		Stream:                streamLayer{p.stream, p.id, p.addr, t.rpcSlack},
 		MaxPool:               3,
 		MaxRPCsInFlight:       1, // no pipeline: it would bypass our AppendEntries
-		Timeout:               rpcTimeout,
+		Timeout:               p.timing.scaled(rpcTimeout),
 	})
-	stable := insistentStable{p.stores.stable, insist}
-	r, err := raft.NewRaft(raftConfig(p.id, logger), fsm{p.state}, insistentLogs{watchedLogs{p.stores.logs, &p.state.history}, insist}, stable, p.stores.snaps, t)
+	// The cache also keeps the library, which panics if it cannot read a committed entry, away from a
+	// file that was damaged while open. It flattens errors, so insist must see them first.
+	logs, _ := raft.NewLogCache(trailingLogs, insistentLogs{watchedLogs{p.stores.logs, &p.state.history}, insist}) // fails only for a size of 0
+	n := &raftNode{id: p.id, t: t, stream: p.stream, logs: logs, giveUp: stop, addrOf: p.addrOf,
+		stable: &insistentStable{StableStore: p.stores.stable, insist: insist, setVote: p.stores.setVote}}
+	r, err := raft.NewRaft(raftConfig(p.id, p.timing, logger), fsm{p.state},
+		eagerLogs{logs, n}, n.stable, p.stores.snaps, t)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("start raft: %w", err), t.Close())
 	}
+	n.r = r
 	t.server.Store(r)
-	n := &raftNode{id: p.id, r: r, t: t, stream: p.stream, logs: p.stores.logs, stable: stable, giveUp: stop}
-	n.spread.send = n.sendCommit
+	n.watching.Go(n.forwardRequests)
 	n.watching.Go(func() { n.watchLeader(p.led) })
 	return n, nil
 }
 
-// watchLeader calls led when the leader has changed. While we lead it has fewer heartbeats
-// sent than the library would; when we follow, we become a candidate as soon as the others.
-func (n *raftNode) watchLeader(led func()) {
-	changed := make(chan raft.Observation, 1) // one that is dropped says what the one in it does
-	o := raft.NewObserver(changed, false, func(o *raft.Observation) bool {
-		_, ok := o.Data.(raft.LeaderObservation)
-		return ok
-	})
-	n.r.RegisterObserver(o)
-	defer n.r.DeregisterObserver(o)
-	look := time.NewTimer(silenceLimit)
-	defer look.Stop()
-	for {
-		select {
-		case <-changed:
-		case leads := <-n.r.LeaderCh():
-			n.setPace(leads)
-		case <-look.C:
-			n.takeTurn()
-			look.Reset(n.noticeSilence())
-			continue
-		case <-n.giveUp:
-			return
-		}
-		led()
-	}
-}
-
-func (n *raftNode) setPace(leads bool) {
-	timeout := heartbeatTimeout
-	if leads {
-		timeout = leadingTimeout
-	}
-	n.setTimeout(timeout)
-}
-
-// takeTurn finds our place among those that will stand for election when the leader is gone: the
-// other voters, in the order of their ids.
-func (n *raftNode) takeTurn() {
-	leader := n.leader()
-	if leader == "" {
-		return // too late to know who will be missing
-	}
-	turn := 0
-	for _, m := range n.configuration() {
-		turn += bit.Of(m.Voter && m.ID != leader && m.ID < n.id)
-	}
-	n.t.turn.Store(int64(turn))
-}
-
-// noticeSilence has the library look whether the leader is silent if it is, and returns
-// when to look again.
-func (n *raftNode) noticeSilence() time.Duration {
-	if _, leader := n.r.LeaderWithID(); leader == "" || n.r.State() != raft.Follower {
-		return silenceLimit
-	}
-	if left := silenceLimit - time.Since(n.r.LastContact()); left > 0 {
-		return left
-	}
-	n.look()
-	return silenceLimit
-}
-
-// look has a follower look now whether there is a leader, and become a candidate if there is
-// none. It is for watchLeader, and for a server that has just started.
-func (n *raftNode) look() {
-	n.setTimeout(heartbeatTimeout + 1) // the library looks when the timeout becomes shorter
-	n.setTimeout(heartbeatTimeout)
-}
-
-// setTimeout is for look and setPace alone.
-func (n *raftNode) setTimeout(timeout time.Duration) {
-	c := n.r.ReloadableConfig()
-	c.HeartbeatTimeout, c.ElectionTimeout = timeout, timeout
-	if err := n.r.ReloadConfig(c); err != nil {
-		panic("quorum: raft timing: " + err.Error())
-	}
-}
-
-func raftConfig(id string, logger hclog.Logger) *raft.Config {
+func raftConfig(id string, t timing, logger hclog.Logger) *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(id)
-	c.HeartbeatTimeout = heartbeatTimeout
-	c.ElectionTimeout = electionTimeout
-	c.LeaderLeaseTimeout = leaderLease
+	c.HeartbeatTimeout = t.election
+	c.ElectionTimeout = t.election
+	c.LeaderLeaseTimeout = t.scaled(leaderLease)
 	c.CommitTimeout = commitTimeout
 	c.MaxAppendEntries = raftBatch
 	c.SnapshotInterval = snapshotInterval
@@ -221,9 +122,11 @@ func (n *raftNode) close() error {
 	n.watching.Wait()
 	n.asked.Wait()
 	n.t.stop()
-	err := n.r.Shutdown().Error()
-	n.spread.close()
-	return errors.Join(err, n.t.Close())
+	stopped := n.r.Shutdown()
+	err := errors.Join(n.t.Close(), stopped.Error()) // closing ends the calls that Raft waits for
+	n.commits.close()
+	n.eager.close()
+	return err
 }
 
 // future asks the library for something and waits for its answer.
@@ -231,12 +134,18 @@ func (n *raftNode) future(ask func() raft.Future) error {
 	n.mu.Lock()
 	if n.closing {
 		n.mu.Unlock()
-		return ErrStopping
+		return errNotLeader // Raft may be restarting
 	}
 	n.asked.Add(1)
 	n.mu.Unlock()
 	defer n.asked.Done()
-	return raftError(ask().Error())
+	err := raftError(ask().Error())
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if err != nil && n.closing {
+		return errLostLeader // our write was abandoned, but the followers may have the entry
+	}
+	return err
 }
 
 // bootstrap makes this server the only voter of a new cluster.
@@ -264,7 +173,7 @@ func (n *raftNode) propose(entry []byte, timeout time.Duration) (index uint64, a
 		return 0, nil, err
 	}
 	applied := f.Response().(applied)
-	n.spread.tell(n.others(), applied.index, applied.term)
+	n.sendCommit(applied.index, applied.term)
 	return applied.index, applied.answer, nil
 }
 
@@ -283,7 +192,7 @@ func (n *raftNode) reconfigure(change func() raft.IndexFuture) error {
 	}
 	var entry raft.Log
 	if n.logs.GetLog(f.Index(), &entry) == nil {
-		n.spread.tell(n.others(), entry.Index, entry.Term)
+		n.sendCommit(entry.Index, entry.Term)
 	}
 	return nil
 }
@@ -379,9 +288,6 @@ func (n *raftNode) transfer(to *member) error {
 		return n.r.LeadershipTransferToServer(raft.ServerID(to.ID), target(to.ID, to.Addr))
 	})
 }
-
-// verify returns nil if a majority still takes us for the leader.
-func (n *raftNode) verify() error { return n.future(n.r.VerifyLeader) }
 
 // target is how an address is written in the configuration: with the id, which
 // keeps it unique and tells the dialler whom to expect there.

@@ -7,8 +7,6 @@ import (
 	"io"
 	"slices"
 
-	"github.com/rs/zerolog"
-
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/sentinel/internal/membership"
 )
@@ -32,7 +30,7 @@ type Recovery struct {
 // OpenRecovery reads the store a sentinel has in dir for its port. The caller must
 // Close it.
 func OpenRecovery(dir string, port int) (*Recovery, error) {
-	st, err := OpenStore(dir, port, zerolog.Nop())
+	st, err := openIntactStore(dir, port)
 	if err != nil {
 		return nil, err
 	}

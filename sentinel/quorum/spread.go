@@ -2,12 +2,9 @@ package quorum
 
 import "sync"
 
-// spreader tells followers of a commit at once, each over a call of its own. A
-// follower that is slow gets only the newest news: what it missed in between is
-// implied. The zero value with send set works. Safe for concurrent use.
+// spreader makes one call at a time to each follower. A slow follower gets only the newest of the
+// calls that are waiting. The zero value is ready, and safe for concurrent use.
 type spreader struct {
-	send func(to member, index, term uint64)
-
 	mu     sync.Mutex // guards what follows; not held while sending
 	next   map[string]*news
 	closed bool
@@ -16,13 +13,14 @@ type spreader struct {
 
 // news is what one follower is still to be told.
 type news struct {
-	to          member
-	index, term uint64
-	fresh       bool // not yet sent
+	to    member
+	index uint64
+	send  func(to member)
+	fresh bool // not yet sent
 }
 
 // tell starts or extends the calls to these followers. It does not wait.
-func (s *spreader) tell(followers []member, index, term uint64) {
+func (s *spreader) tell(followers []member, index uint64, send func(to member)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
@@ -30,13 +28,15 @@ func (s *spreader) tell(followers []member, index, term uint64) {
 	}
 	for _, f := range followers {
 		if n := s.next[f.ID]; n != nil {
-			n.to, n.index, n.term, n.fresh = f, max(n.index, index), max(n.term, term), true
+			if index >= n.index {
+				*n = news{f, index, send, true}
+			}
 			continue
 		}
 		if s.next == nil {
 			s.next = map[string]*news{}
 		}
-		s.next[f.ID] = &news{f, index, term, true}
+		s.next[f.ID] = &news{f, index, send, true}
 		s.calls.Go(func() { s.run(f.ID) })
 	}
 }
@@ -52,9 +52,9 @@ func (s *spreader) run(id string) {
 			return
 		}
 		n.fresh = false
-		to, index, term := n.to, n.index, n.term
+		to, send := n.to, n.send
 		s.mu.Unlock()
-		s.send(to, index, term)
+		send(to)
 	}
 }
 

@@ -103,7 +103,7 @@ func (w *writeWatch) trouble() StoreTrouble {
 	if err := w.failure(); err != nil {
 		return StoreTrouble{StoreFailing, err.Error()}
 	}
-	if w.stalled() > stallLimit {
+	if w.stalled() > stallLimit+writesAwaited*w.latency() {
 		return StoreTrouble{Kind: StoreStalled}
 	}
 	return StoreTrouble{}
@@ -150,7 +150,7 @@ func (q *Quorum) Status() Status {
 		s.Formed = q.state.released.Load()
 		s.Leader = myIDOf(q.node.leader())
 		s.Leading = q.node.leading()
-		if s.Leading && s.Store.Stops() {
+		if s.Leading && (s.Store.Kind == StoreFailing || q.node.t.handsOver()) {
 			s.Leader, s.Leading = "", false // the library has yet to notice
 		}
 		s.Term, s.Commit = q.node.term(), q.node.commitIndex()

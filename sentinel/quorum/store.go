@@ -13,9 +13,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	boltstore "github.com/hashicorp/raft-boltdb/v2"
 	"github.com/rs/zerolog"
-	"go.etcd.io/bbolt"
 	"golang.org/x/sys/unix"
 
 	"github.com/vedette-ha/vedette/failover"
@@ -91,16 +89,35 @@ type Store struct {
 	stable raft.StableStore
 	snaps  raft.SnapshotStore
 	writes writeWatch
+	bolt   *boltStore // behind logs and stable; nil for a MemoryDisk
 
+	setVote       func(term uint64, candidate []byte) error // one atomic write
 	dropSnapshots func() error
 	renew         func() error // puts an empty file in the place of one that lost data
 	close         func() error
 	free          func() (bytes uint64, known bool) // room on the disk; nil: there is no disk
 }
 
-// OpenStore opens or creates <dir>/vedette-sentinel-<port>, mode 0700. It fails
-// if another process has it open.
+// The contents of a store's directory.
+const (
+	boltFile     = "raft.db"
+	snapshotsDir = "snapshots" // named by the library
+)
+
+// OpenStore opens or creates <dir>/vedette-sentinel-<port>, mode 0700. It fails if another process
+// has it open. A corrupt store is moved to a subdirectory and replaced by an empty one.
 func OpenStore(dir string, port int, log zerolog.Logger) (*Store, error) {
+	return openStore(dir, port, log, func(path string, cause error) error { return quarantine(path, cause, log) })
+}
+
+// openIntactStore is OpenStore, but leaves a corrupt store in place and fails.
+func openIntactStore(dir string, port int) (*Store, error) {
+	return openStore(dir, port, zerolog.Nop(), func(_ string, cause error) error {
+		return fmt.Errorf("%w. Nothing was changed. Recover on another sentinel, or start this one: it replaces the store and uses sentinel.conf", cause)
+	})
+}
+
+func openStore(dir string, port int, log zerolog.Logger, onCorrupt func(path string, cause error) error) (*Store, error) {
 	path := filepath.Join(dir, fmt.Sprintf("vedette-sentinel-%d", port))
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return nil, fmt.Errorf("create the sentinel's store: %w", err)
@@ -112,46 +129,53 @@ func OpenStore(dir string, port int, log zerolog.Logger) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := openBolt(path, log)
+	s := &Store{
+		dropSnapshots: func() error { return emptyFolder(filepath.Join(path, snapshotsDir)) },
+		free:          func() (uint64, bool) { return freeBytes(path) },
+	}
+	if err = s.openFiles(path, log); errors.Is(err, errCorrupt) {
+		if err = onCorrupt(path, err); err == nil {
+			err = s.openFiles(path, log)
+		}
+	}
 	if err != nil {
 		return nil, errors.Join(err, lock.Close())
 	}
-	closeBolt := s.close
-	s.close = func() error { return errors.Join(closeBolt(), lock.Close()) }
+	s.close = func() error { return errors.Join(s.bolt.close(), lock.Close()) }
 	s.renew = func() error {
-		err := errors.Join(closeBolt(), os.RemoveAll(filepath.Join(path, "raft.db")), s.dropSnapshots())
-		fresh, err2 := openBolt(path, log)
-		if err2 != nil {
-			closeBolt = func() error { return nil }
-			return fmt.Errorf("%w: %w", errUnwritable, errors.Join(err, err2))
+		err := s.bolt.close()
+		if cause := s.bolt.corruption(); cause != nil {
+			err = errors.Join(err, onCorrupt(path, cause))
 		}
-		s.logs, s.stable, s.snaps, closeBolt = fresh.logs, fresh.stable, fresh.snaps, fresh.close
+		err = errors.Join(err, os.RemoveAll(filepath.Join(path, boltFile)), s.dropSnapshots())
+		if openErr := s.openFiles(path, log); openErr != nil {
+			return fmt.Errorf("%w: %w", errUnwritable, errors.Join(err, openErr))
+		}
 		return nil
 	}
 	return s, nil
 }
 
-func openBolt(path string, log zerolog.Logger) (*Store, error) {
-	db, err := boltstore.New(boltstore.Options{
-		Path:        filepath.Join(path, "raft.db"),
-		BoltOptions: &bbolt.Options{Timeout: time.Second, FreelistType: bbolt.FreelistMapType},
-	})
+func (s *Store) openFiles(path string, log zerolog.Logger) error {
+	file := filepath.Join(path, boltFile)
+	db, err := openBolt(file)
 	if err != nil {
-		return nil, fmt.Errorf("open the sentinel's store %s: %w", path, err)
+		return fmt.Errorf("open the sentinel's store %s: %w", file, err)
 	}
 	snaps, err := raft.NewFileSnapshotStoreWithLogger(path, snapshotsKept, raftLogger(log))
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("open the sentinel's snapshots: %w", err), db.Close())
+		return errors.Join(fmt.Errorf("open the sentinel's snapshots: %w", err), db.close())
 	}
-	return &Store{
-		logs:   db,
-		stable: db,
-		snaps:  snaps,
-		// The folder the snapshot store made, and makes again when it is opened.
-		dropSnapshots: func() error { return emptyFolder(filepath.Join(path, "snapshots")) },
-		close:         db.Close,
-		free:          func() (uint64, bool) { return freeBytes(path) },
-	}, nil
+	s.bolt, s.logs, s.stable, s.setVote, s.snaps = db, db, db, db.setVote, snaps
+	return nil
+}
+
+// distrust returns why the open store may have lost data, or nil.
+func (s *Store) distrust() error {
+	if s.bolt == nil {
+		return s.writes.distrust()
+	}
+	return errors.Join(s.writes.distrust(), s.bolt.corruption())
 }
 
 func emptyFolder(path string) error {
@@ -200,20 +224,25 @@ func forgetful(path string) string {
 }
 
 // readMeta returns what saveMeta last stored, or nil for a new store.
-func (s *Store) readMeta() (*storeMeta, error) {
-	b, err := s.stable.Get([]byte(storeKey))
+func (s *Store) readMeta() (*storeMeta, error) { return readStoreMeta(s.stable) }
+
+func readStoreMeta(stable raft.StableStore) (*storeMeta, error) {
+	b, err := stable.Get([]byte(storeKey))
 	if len(b) == 0 { // both kinds of store answer an unknown key with an error
-		if err != nil && err.Error() != boltstore.ErrKeyNotFound.Error() {
+		if err != nil && err.Error() != errKeyNotFound.Error() {
 			return nil, fmt.Errorf("read the sentinel's store: %w", err)
 		}
 		return nil, nil
 	}
 	var m storeMeta
-	if err := json.Unmarshal(b, &m); err != nil {
-		return nil, fmt.Errorf("read the sentinel's store: %w", err)
-	}
-	if m.Version != storeVersion {
+	err = json.Unmarshal(b, &m)
+	switch {
+	case !validMetaChecksum(b):
+		return nil, fmt.Errorf("%w: %s has a wrong checksum", errCorrupt, storeKey)
+	case m.Version > storeVersion: // its fields may have other types
 		return nil, fmt.Errorf("the sentinel's store has version %d, this program knows %d", m.Version, storeVersion)
+	case err != nil || m.Version != storeVersion:
+		return nil, fmt.Errorf("%w: %s is invalid", errCorrupt, storeKey)
 	}
 	return &m, nil
 }
@@ -227,7 +256,7 @@ func (s *Store) saveMeta(m *storeMeta) error {
 	if err != nil {
 		panic("quorum: store meta: " + err.Error())
 	}
-	if err := s.writes.once(func() error { return s.stable.Set([]byte(storeKey), b) }); err != nil {
+	if err := s.writes.once(func() error { return s.stable.Set([]byte(storeKey), addMetaChecksum(b)) }); err != nil {
 		return fmt.Errorf("%w: %w", errUnwritable, err)
 	}
 	return nil
@@ -335,17 +364,28 @@ func (l insistentLogs) DeleteRange(first, last uint64) error {
 
 type insistentStable struct {
 	raft.StableStore
-	insist func(write func() error) error
+	insist  func(write func() error) error
+	setVote func(term uint64, candidate []byte) error
+	// voteTerm waits for its candidate. The library sets one directly after the other, on its main
+	// goroutine, and grants the vote only after both.
+	voteTerm uint64
 }
 
-func (s insistentStable) Set(k, v []byte) error {
+func (s *insistentStable) Set(k, v []byte) error {
+	if string(k) == keyLastVoteCand {
+		return s.insist(func() error { return s.setVote(s.voteTerm, v) })
+	}
 	return s.insist(func() error { return s.StableStore.Set(k, v) })
 }
 
 // SetUint64 answers that a term is stored when it was not and Raft is being stopped: the
 // library panics otherwise. It can promise nothing any more in that term: its votes and
 // entries are not stored either.
-func (s insistentStable) SetUint64(k []byte, v uint64) error {
+func (s *insistentStable) SetUint64(k []byte, v uint64) error {
+	if string(k) == keyLastVoteTerm {
+		s.voteTerm = v
+		return nil
+	}
 	err := s.insist(func() error { return s.StableStore.SetUint64(k, v) })
 	if string(k) == keyCurrentTerm {
 		return nil

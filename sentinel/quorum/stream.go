@@ -3,8 +3,10 @@ package quorum
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"sync"
+	"syscall"
 	"time"
 )
 
@@ -27,6 +29,7 @@ type peerStream struct {
 	connect func(ctx context.Context, to string) (net.Conn, error)
 
 	incoming chan net.Conn // not closed; Accept ends with ctx
+	hangUps  chan struct{} // holds a token when a peer has closed a connection
 	// ctx is the stream's life: the library's interface to it passes none.
 	ctx  context.Context
 	stop context.CancelFunc
@@ -40,6 +43,7 @@ func newPeerStream(connect func(context.Context, string) (net.Conn, error)) *pee
 	return &peerStream{
 		connect:  connect,
 		incoming: make(chan net.Conn),
+		hangUps:  make(chan struct{}, 1),
 		ctx:      ctx,
 		stop:     stop,
 		conns:    map[*streamConn]struct{}{},
@@ -131,6 +135,9 @@ func (c *streamConn) Read(b []byte) (int, error) {
 		return 0, errRPCTooBig
 	}
 	n, err := c.Conn.Read(b[:min(len(b), left)])
+	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
+		signal(c.stream.hangUps)
+	}
 	c.mu.Lock()
 	c.left -= n
 	c.mu.Unlock()

@@ -32,13 +32,27 @@ func (b addressBook) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 // streamLayer lets Raft's transport use connections of the sentinel port.
 type streamLayer struct {
 	*peerStream
-	self string
-	addr func() string
+	self  string
+	addr  func() string
+	slack func(raft.ServerID) time.Duration
 }
 
 func (s streamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	return s.dial(string(to), timeout)
+	conn, err := s.dial(string(to), timeout)
+	if err != nil {
+		return nil, err
+	}
+	id, _ := splitTarget(string(to))
+	return rpcConn{conn, func() time.Duration { return s.slack(raft.ServerID(id)) }}, nil
 }
+
+// rpcConn extends the library's fixed RPC deadline.
+type rpcConn struct {
+	net.Conn
+	slack func() time.Duration
+}
+
+func (c rpcConn) SetDeadline(t time.Time) error { return c.Conn.SetDeadline(t.Add(c.slack())) }
 
 func (s streamLayer) Addr() net.Addr { return raftAddr(target(s.self, s.addr())) }
 
@@ -48,19 +62,24 @@ func (raftAddr) Network() string  { return "sentinel" }
 func (a raftAddr) String() string { return string(a) }
 
 // raftTransport is Raft's transport with four additions: it falls silent while
-// our store is stalled, it lets candidates ask for votes in turn, it ends the
+// our store is stalled, it paces elections (election.go), it ends the
 // growing pauses (up to ten seconds) in which Raft does not try a peer that was
 // away as soon as that peer is back, and an append commits nothing beyond its end.
 type raftTransport struct {
 	*raft.NetworkTransport
-	stalled func() time.Duration
-	missed  func(server string)       // called when a heartbeat is not answered; does not block
-	server  atomic.Pointer[raft.Raft] // nil until it runs
-	turn    atomic.Int64              // how many candidates go before us
+	timing   timing
+	election election
+	requests chan raft.RPC             // see Consumer
+	race     atomic.Pointer[writeRace] // of the leader's write in progress, or nil
+	missed   func(server string)       // called when a heartbeat is not answered; does not block
+	server   atomic.Pointer[raft.Raft] // nil until it runs
+	turn     atomic.Int64              // how many candidates go before us
 
-	mu      sync.Mutex                      // guards what follows
-	back    map[raft.ServerID]chan struct{} // closed by the next heartbeat that is answered
-	stopped bool
+	mu          sync.Mutex                      // guards what follows
+	back        map[raft.ServerID]chan struct{} // closed by the next heartbeat that is answered
+	backoff     map[raft.ServerID]time.Duration // see rpcSlack
+	heartbeatAt map[raft.ServerID]time.Time     // of the last reply
+	stopped     bool
 }
 
 var errStalled = errors.New("our store is stalled")
@@ -68,13 +87,13 @@ var errStalled = errors.New("our store is stalled")
 // AppendEntries also carries the heartbeats.
 func (t *raftTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress,
 	req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	if t.stalled() > stallLimit {
+	if t.handsOver() {
 		return errStalled
 	}
 	// The library's follower commits up to its own last entry, which may be one that a former leader never
 	// committed. And its leader reads the commit index after it has chosen the entries, so that may be beyond them.
 	req.LeaderCommitIndex = min(req.LeaderCommitIndex, req.PrevLogEntry+uint64(len(req.Entries)))
-	err := t.NetworkTransport.AppendEntries(id, to, req, resp)
+	err := t.timedAppend(id, to, req, resp)
 	if isHeartbeat(req) {
 		if err == nil {
 			t.answered(id)
@@ -86,16 +105,36 @@ func (t *raftTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress,
 	if err == nil || !t.awaitBack(id) {
 		return err
 	}
-	return t.NetworkTransport.AppendEntries(id, to, req, resp)
+	return t.timedAppend(id, to, req, resp)
 }
 
-// RequestPreVote waits for our turn. Followers that last heard of the leader by the same entry miss it at
-// the same instant: asking at once, each would vote for itself, and all would wait an election timeout.
-// The last of many wait together, or their answers would come after their election is over.
-func (t *raftTransport) RequestPreVote(id raft.ServerID, to raft.ServerAddress,
-	req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	time.Sleep(min(time.Duration(t.turn.Load())*candidateLead, electionTimeout/2))
-	return t.NetworkTransport.RequestPreVote(id, to, req, resp)
+// rpcSlack is added to the timeout of an RPC: for a disk like ours, or for a follower that replies to
+// heartbeats but is slower with appends.
+func (t *raftTransport) rpcSlack(id raft.ServerID) time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return max(t.timing.withDisk(0), t.backoff[id])
+}
+
+// timedAppend allows the next append rpcTimeout more than twice what this one took.
+func (t *raftTransport) timedAppend(id raft.ServerID, to raft.ServerAddress,
+	req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	sent := time.Now()
+	err := t.NetworkTransport.AppendEntries(id, to, req, resp)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch took := time.Since(sent); {
+	case isHeartbeat(req) && err == nil:
+		t.heartbeatAt[id] = time.Now()
+	case isHeartbeat(req):
+		delete(t.heartbeatAt, id)
+		delete(t.backoff, id)
+	case took > rpcTimeout/2 && t.heartbeatAt[id].After(sent.Add(took/2)):
+		t.backoff[id] = 2 * min(took, maxLatency)
+	default:
+		delete(t.backoff, id)
+	}
+	return err
 }
 
 func isHeartbeat(req *raft.AppendEntriesRequest) bool {
@@ -116,7 +155,7 @@ func (t *raftTransport) answered(id raft.ServerID) {
 // lead, or id was removed before that.
 func (t *raftTransport) awaitBack(id raft.ServerID) bool {
 	back := t.backOf(id)
-	tick := time.NewTicker(heartbeatTimeout)
+	tick := time.NewTicker(electionTimeout)
 	defer tick.Stop()
 	for {
 		select {
@@ -171,30 +210,3 @@ func (t *raftTransport) stop() {
 		delete(t.back, id)
 	}
 }
-
-// sendCommit tells one follower that the entry at index, of our term, is
-// committed: the append without entries that Raft itself would send a commit
-// timeout later. It is true only of the term in which we proposed that entry and
-// saw it committed as leader; a follower in a later term ignores it. One that has
-// not stored the entry yet, since a majority was quicker, is told again.
-func (n *raftNode) sendCommit(to member, index, term uint64) {
-	addr := n.t.EncodePeer(raft.ServerID(n.id), n.t.LocalAddr())
-	req := &raft.AppendEntriesRequest{
-		RPCHeader:         raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.id), Addr: addr},
-		Term:              term,
-		PrevLogEntry:      index,
-		PrevLogTerm:       term,
-		LeaderCommitIndex: index,
-	}
-	for pause := sendCommitPause; pause < commitTimeout/2; pause *= 2 {
-		var resp raft.AppendEntriesResponse
-		err := n.t.NetworkTransport.AppendEntries(raft.ServerID(to.ID), target(to.ID, to.Addr), req, &resp)
-		if err != nil || resp.Success || resp.Term > term || n.t.isStopped() {
-			return // best effort: it learns of the commit as always
-		}
-		time.Sleep(pause)
-	}
-}
-
-// sendCommitPause is how long the first wait is for a follower to store an entry.
-const sendCommitPause = time.Millisecond

@@ -26,6 +26,9 @@ type writeWatch struct {
 	wrong [2]error             // why the newest writes of Raft, and of the meta, failed
 	lossy error                // the disk lost what was written: see distrust
 	took  durations            // of the writes that have ended
+
+	recent   [3]time.Duration // of the last successful writes, newest first
+	recentAt time.Time        // when the newest ended
 }
 
 const (
@@ -36,14 +39,14 @@ const (
 // once writes.
 func (w *writeWatch) once(write func() error) error {
 	defer w.begin()()
-	return w.note(metaWrites, write())
+	return w.attempt(metaWrites, write)
 }
 
 // insist writes until it succeeds, or stop is closed: then it returns the last error.
 func (w *writeWatch) insist(stop <-chan struct{}, write func() error) error {
 	defer w.begin()()
 	for {
-		err := w.note(raftWrites, write())
+		err := w.attempt(raftWrites, write)
 		if err == nil {
 			return nil
 		}
@@ -56,6 +59,30 @@ func (w *writeWatch) insist(stop <-chan struct{}, write func() error) error {
 	}
 }
 
+// attempt writes, and records the outcome.
+func (w *writeWatch) attempt(kind int, write func() error) error {
+	begun := time.Now()
+	time.Sleep(w.delay)
+	if err := w.note(kind, write()); err != nil {
+		return err
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	copy(w.recent[1:], w.recent[:])
+	w.recent[0], w.recentAt = time.Since(begun), time.Now()
+	return nil
+}
+
+// maxLatency bounds how far a disk that hung once stretches the timeouts.
+const maxLatency = 15 * time.Second
+
+// latency is how long the next write is expected to take.
+func (w *writeWatch) latency() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return min(w.recent[0], maxLatency)
+}
+
 // begin counts a write as under way until the answer is called.
 func (w *writeWatch) begin() (end func()) {
 	w.mu.Lock()
@@ -66,9 +93,6 @@ func (w *writeWatch) begin() (end func()) {
 	}
 	w.begun[n] = time.Now()
 	w.mu.Unlock()
-	if w.delay > 0 {
-		time.Sleep(w.delay)
-	}
 	return func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()

@@ -133,6 +133,7 @@ func heard(list []diagnosis.Sentinel, a *account, m *Master, witness bool) []dia
 		s.Store = ""
 	}
 	s.StoreText = a.info["raft_store_error"]
+	s.SlowWrites = time.Duration(a.info.int("raft_store_slow_write_ms")) * time.Millisecond
 	s.FullIn = time.Duration(a.info.int("raft_store_full_in_seconds")) * time.Second
 	s.Expires = a.info.expiry()
 	if usec := a.info.int("server_time_usec"); usec > 0 && !a.ours() { // ours compare their clocks themselves

@@ -23,6 +23,24 @@ type (
 	}
 )
 
+// NewLocalHost returns a host in the caller's network namespace, for AddFsyncDelay alone. It needs
+// no privileges. Call release after its processes have ended.
+func NewLocalHost() (h *Host, release func(), err error) {
+	h = startThread()
+	err = h.Do(func() (err error) {
+		if err = unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err == nil {
+			h.fsyncs, err = interceptFsync()
+		}
+		return err
+	})
+	if err != nil {
+		h.close()
+		return nil, nil, err
+	}
+	go h.serveFsyncs()
+	return h, h.close, nil
+}
+
 // AddFsyncDelay changes the duration of each fsync on the host by d, which may be negative.
 func (h *Host) AddFsyncDelay(d time.Duration) { h.fsyncDelay.Add(int64(d)) }
 

@@ -31,7 +31,8 @@ type Host struct {
 	fsyncDelay atomic.Int64
 }
 
-func newHost() (*Host, error) {
+// startThread returns a host that is not isolated yet.
+func startThread() *Host {
 	h := &Host{calls: make(chan func())}
 	go func() {
 		// Never unlocked: the thread ends with the goroutine, and takes its namespace and filter along.
@@ -40,6 +41,11 @@ func newHost() (*Host, error) {
 			call()
 		}
 	}()
+	return h
+}
+
+func newHost() (*Host, error) {
+	h := startThread()
 	err := h.Do(func() (err error) {
 		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 			return fmt.Errorf("creating a network namespace requires root (CAP_SYS_ADMIN and CAP_NET_ADMIN): %w", err)

@@ -1,0 +1,28 @@
+package failover
+
+// After a restart, a sentinel cannot tell which entries of its Raft log are committed until it
+// reaches a leader. It may have published a switch among them, so it gives clients the new address.
+// Hello messages and sentinel.conf keep the old one: a higher config epoch there could be adopted,
+// and would turn an uncommitted entry into a decision.
+
+func (m *Machine) assumeSwitches(logged []Master) {
+	m.stored = map[string]Master{}
+	for i := range logged {
+		if master := m.local.Master(logged[i].Name); master != nil {
+			stored := master.clone()
+			*master = logged[i].clone()
+			master.Settings, m.stored[master.Name] = stored.Settings, stored
+			if m.filed[master.Name] == stored.Addr {
+				delete(m.filed, master.Name) // the file is outdated, not edited
+			}
+		}
+	}
+}
+
+// Certain returns master, or its state before a switch that may be uncommitted.
+func (m *Machine) Certain(master *Master) *Master {
+	if stored, tentative := m.stored[master.Name]; tentative {
+		return new(stored.clone())
+	}
+	return master
+}

@@ -1,0 +1,9 @@
+//go:build !linux
+
+package main
+
+import "errors"
+
+func newSlowDisk() (disk slowDisk, release func(), err error) {
+	return nil, nil, errors.New("delaying fsync requires Linux")
+}

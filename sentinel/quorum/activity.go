@@ -1,0 +1,95 @@
+package quorum
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/vedette-ha/vedette/failover"
+)
+
+// activity describes the latest commits, so that other writes keep out of a failover's way.
+type activity struct {
+	decision   uint64    // index of the last commit other than Progress
+	progressAt time.Time // of the last Progress
+	stepAt     time.Time // of the last step of a failover before its switch; zero afterwards
+}
+
+func (q *Quorum) noteActivity(c Commit) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	switch c.Command.Body.(type) {
+	case failover.Progress:
+		q.activity.progressAt = time.Now()
+		return
+	case failover.Claim, failover.Select, failover.TargetFailed:
+		if c.Result.OK() {
+			q.activity.stepAt = time.Now()
+		}
+	case failover.Switch, failover.Abort:
+		q.activity.stepAt = time.Time{}
+	}
+	q.activity.decision = c.Index
+}
+
+// failingOver reports whether a failover is about to commit its next step.
+func (q *Quorum) failingOver() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return time.Since(q.activity.stepAt) < q.timing().withDisk(proposeTimeout)
+}
+
+// YieldToFailover delays a write that can wait until a running failover has switched, for at most
+// the timeout of a proposal.
+func (q *Quorum) YieldToFailover(ctx context.Context) {
+	ctx, cancel := q.proposalContext(ctx)
+	defer cancel()
+	for _, state := q.cluster(); state != nil && ctx.Err() == nil; {
+		next := state.index.Load() + 1
+		if !q.failingOver() {
+			return
+		}
+		state.await(ctx, next)
+	}
+}
+
+var errClaimed = errors.New("the failover is already claimed")
+
+// admitClaim keeps an automatic claim that would lose out of the Raft log, where its write would
+// delay the winner. Other entries pass. Call release when the entry has an outcome.
+func (q *Quorum) admitClaim(ctx context.Context, entry []byte) (release func(), err error) {
+	c, _ := failover.DecodeCommand(entry)
+	claim, ok := c.Body.(failover.Claim)
+	if !ok || claim.Manual {
+		return func() {}, nil
+	}
+	ours := make(chan struct{})
+	for {
+		other, pending := q.claims.LoadOrStore(claim.Name, ours)
+		if !pending {
+			break
+		}
+		select {
+		case <-other.(chan struct{}):
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	}
+	release = func() { q.claims.Delete(claim.Name); close(ours) }
+	if _, state := q.cluster(); state != nil && state.claimedBefore(claim.Name, c.ID) {
+		release()
+		return nil, errClaimed
+	}
+	return release, nil
+}
+
+// claimedBefore reports whether a failover is claimed and has not switched yet, unless the proposal
+// id is a repetition, which must get its first result.
+func (r *agreedReplica) claimedBefore(name, id string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	m := r.agreed.Master(name)
+	return m != nil && m.Claim != nil && m.Claim.Step != failover.StepSwitched &&
+		!slices.ContainsFunc(r.agreed.Answers, func(a failover.Answered) bool { return a.ID == id })
+}

@@ -1,0 +1,107 @@
+package quorum
+
+import (
+	"cmp"
+	"context"
+	"time"
+)
+
+// Bounds of raft-election-timeout. The default is the minimum: a shorter one would expire between
+// the heartbeats of a leader that has the default.
+const (
+	DefaultElectionTimeout = electionTimeout
+	MaxElectionTimeout     = time.Minute
+)
+
+// Timeouts with the default raft-election-timeout and a fast disk; see [timing]. None of them
+// affects safety.
+const (
+	electionTimeout = 500 * time.Millisecond
+	// leaderLease is how long a leader continues without replies from a majority.
+	leaderLease = 400 * time.Millisecond
+	// silenceLimit is when a follower campaigns at the latest. The library checks at random times,
+	// and may need three election timeouts.
+	silenceLimit = 3 * electionTimeout / 2
+	// voteTimeout is how long a candidate waits for votes if none was denied. A voter writes twice.
+	voteTimeout = 5 * time.Second
+	// rivalTimeout is how long a candidate defers to another one that does not reply.
+	rivalTimeout = 4 * time.Second
+	// rpcTimeout is how long a peer may take to reply.
+	rpcTimeout = time.Second
+	// proposeTimeout bounds a proposal, including forwarding to the leader.
+	proposeTimeout = 1800 * time.Millisecond
+	// stallLimit is how much longer than expected a write may take before it counts as stalled.
+	stallLimit = electionTimeout
+	// hungLimit is when a stalled leader hands over without knowing that other disks are faster.
+	hungLimit = 5 * time.Second
+)
+
+// Intervals that do not scale.
+const (
+	// candidateLead is the head start of a candidate over the next one.
+	candidateLead = 50 * time.Millisecond
+	// leadingTimeout is the leader's HeartbeatTimeout. The library sends a heartbeat every tenth to
+	// fifth of it, and each one wakes two idle processes.
+	leadingTimeout = time.Second
+	// commitTimeout is how late a follower may learn of a commit, up to twice that, if
+	// [raftNode.sendCommit] has failed.
+	commitTimeout = 500 * time.Millisecond
+)
+
+const (
+	// writesAwaited is how many sequential writes a timeout allows for: the leader's and a
+	// follower's, each queued behind another one.
+	writesAwaited = 4
+	// maxBackoff is how often failed elections double the timeout.
+	maxBackoff = 4
+)
+
+// timing adapts the default timeouts to the configuration and to the disk.
+type timing struct {
+	election time.Duration // raft-election-timeout
+	writes   *writeWatch
+}
+
+// scaled is for a timeout that covers only the network and the CPU.
+func (t timing) scaled(d time.Duration) time.Duration {
+	return time.Duration(float64(d) * (float64(t.election) / float64(electionTimeout)))
+}
+
+// withDisk is for a timeout that also covers writes.
+func (t timing) withDisk(d time.Duration) time.Duration {
+	return t.scaled(d) + writesAwaited*t.writes.latency()
+}
+
+func (q *Quorum) timing() timing {
+	return timing{cmp.Or(time.Duration(q.electionTimeout.Load()), electionTimeout), &q.cfg.Store.writes}
+}
+
+// SetElectionTimeout changes raft-election-timeout; 0 is the default. Raft restarts in the
+// background, since the library cannot change the lease of a running server.
+func (q *Quorum) SetElectionTimeout(d time.Duration) {
+	q.electionTimeout.Store(int64(d))
+	signal(q.wake)
+}
+
+// restartNode puts a new raft-election-timeout into effect.
+func (q *Quorum) restartNode() error {
+	if !q.lock() {
+		return nil
+	}
+	defer q.unlock()
+	q.keepLocalLocked()
+	if err := q.closeNode(); err != nil {
+		return err
+	}
+	return q.openNode()
+}
+
+// Slack is how much longer than by default a proposal may take now, in whole seconds.
+func (q *Quorum) Slack() time.Duration {
+	return (q.timing().withDisk(proposeTimeout) - proposeTimeout).Truncate(time.Second)
+}
+
+// proposalContext ends with ErrNoQuorum when a proposal has taken too long.
+func (q *Quorum) proposalContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeoutCause(ctx, proposeTimeout+q.Slack(), ErrNoQuorum)
+}
