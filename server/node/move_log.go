@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/cluster"
@@ -117,11 +118,24 @@ func (m *sentMove) announce(ctx context.Context, t *moveTarget) (led uint64, err
 	}); err != nil {
 		return 0, err
 	}
-	v, err := t.Do(ctx, "CLUSTER", "RECEIVESLOTS", "AWAIT", fmt.Sprint(epoch))
-	if err != nil {
+	if led, err = t.await(ctx, epoch); err != nil {
 		return 0, fmt.Errorf("the target answers: %w", err)
 	}
 	_, _, err = t.follow(ctx, m.tail.take()) // the changes since then, or clients would wait for them, too
+	return led, err
+}
+
+// await returns the epoch in which the target promises to keep the keys. An older version may reply with an epoch
+// that it got after the promise, when it has dropped them, so the reply must match its epoch before the request.
+func (t *moveTarget) await(ctx context.Context, sourceEpoch uint64) (uint64, error) {
+	before, err := t.Do(ctx, "CLUSTER", "INFO")
+	if err != nil && before.Err() == nil { // the ACL may deny it
+		return 0, err
+	}
+	v, err := t.Do(ctx, "CLUSTER", "RECEIVESLOTS", "AWAIT", fmt.Sprint(sourceEpoch))
+	if err == nil && info.Int(info.Map(before.Text())["cluster_my_epoch"], v.Int) != v.Int {
+		err = errLogRefuses
+	}
 	return uint64(v.Int), err
 }
 
@@ -162,7 +176,8 @@ func (m *sentMove) handOverByLog(ctx context.Context, t *moveTarget, led uint64,
 	})
 }
 
-// awaitSlots promises the source that the keys stay until the log has decided.
+// awaitSlots replies with this node's epoch, and promises to keep the keys as long as it has that epoch. The Raft
+// log assigns the slots only in that epoch, which is the source's proof that it may delete its keys.
 func (n *Node) awaitSlots(o *resp.Writer, c Client, epoch uint64) error {
 	r := c.InCluster().Receives
 	if err := n.CanReceive(r.slots, r.from); err != nil {
@@ -175,7 +190,8 @@ func (n *Node) awaitSlots(o *resp.Writer, c Client, epoch uint64) error {
 	n.mark(r.record, moveHandover, "")
 	n.AskLog()
 	n.step()
-	n.file.answerSource(c, func() { o.Int(int64(n.Myself().ConfigEpoch)) }) // else it gives up, and the log tells us
+	promised := n.Myself().ConfigEpoch // another migration may change it before the reply is sent
+	n.file.answerSource(c, func() { o.Int(int64(promised)) })
 	return nil
 }
 
@@ -194,6 +210,7 @@ func (n *Node) heedLog() {
 			}
 		default:
 			n.endReceived(r)
+			r.Fail(errLogRefuses) // the source may still be sending
 			n.mark(r.record, moveFailed, errLogRefuses.Error())
 			n.loop.After(0, func() { n.settleStaged(r.slots) })
 		}

@@ -64,14 +64,15 @@ const (
 )
 
 var (
-	errMoveCancelled = errors.New("cancelled")
-	errMoveFlushed   = errors.New("all keys were deleted meanwhile")
-	errMoveChased    = errors.New("clients change these slots faster than the target can follow")
-	errMoveSlow      = errors.New("the target did not get the last changes in time")
-	errMoveSilent    = errors.New("the target did not answer when it was to take the slots, so they stay")
-	errMoveCopies    = errors.New("a replica of the target did not get the last changes in time")
-	errMoveDisk      = errors.New("the disk of the target did not take the last changes in time")
-	errMoveLater     = errors.New("not now") // never leaves this file
+	errMoveCancelled  = errors.New("cancelled")
+	errMoveFlushed    = errors.New("all keys were deleted meanwhile")
+	errMoveChased     = errors.New("clients change these slots faster than the target can follow")
+	errMoveSlow       = errors.New("the target did not get the last changes in time")
+	errMoveSilent     = errors.New("the target did not answer when it was to take the slots, so they stay")
+	errMoveCopies     = errors.New("a replica of the target did not get the last changes in time")
+	errMoveDisk       = errors.New("the disk of the target did not take the last changes in time")
+	errMoveOverridden = errors.New("this node got a newer epoch during the handover. Try again")
+	errMoveLater      = errors.New("not now") // never leaves this file
 )
 
 // nextMove begins the first move that waits.
@@ -194,6 +195,9 @@ func (m *sentMove) whenPossible(ctx context.Context, fn func() error) error {
 // beginSnapshot takes the slots as they are now. From now on their changes go to the tail.
 func (m *sentMove) beginSnapshot(t *moveTarget) error {
 	n := m.node
+	if slices.ContainsFunc(m.slots, n.space.DB(0).IsStaged) {
+		return errMoveLater // they have just arrived, and are hidden until nodes.conf is written
+	}
 	walked, giveUp, err := n.host.Snapshot(m.slots, t)
 	if errors.Is(err, keyspace.ErrSnapshotOpen) {
 		return errMoveLater
@@ -363,6 +367,9 @@ func (m *sentMove) ended(err error) {
 	switch {
 	case err == nil:
 		n.YieldSlots(m.slots, m.to, m.taking)
+		if !m.byLog && n.Owner(m.slots[0]) == n.Myself() {
+			err = errMoveOverridden
+		}
 	case m.taking != 0 && n.Owner(m.slots[0]) == n.Myself():
 		n.KeepSlots(m.taking)
 	}

@@ -150,6 +150,8 @@ func (n *Node) takeSlots(o *resp.Writer, c Client, epoch uint64) error {
 	switch {
 	case r.taken:
 		return resp.Errorf("ERR The slots have been taken")
+	case n.overridesExport(epoch):
+		return resp.Errorf("ERR The target is handing over other slots. Try again")
 	case n.loop.Mono()-r.told > takeWithin:
 		return resp.Errorf("ERR It is too late to take the slots: %v since the last question", n.loop.Mono()-r.told)
 	}
@@ -163,6 +165,12 @@ func (n *Node) takeSlots(o *resp.Writer, c Client, epoch uint64) error {
 	n.whenSaved(r)
 	n.file.answerSource(c, func() { o.Status("OK") }) // else nobody knows who has the slots until the disk works again
 	return nil
+}
+
+// overridesExport reports whether adopting an epoch would win back slots that this node is handing over. It claims
+// them until their target replies, and that target would delete the writes that it has acknowledged since.
+func (n *Node) overridesExport(epoch uint64) bool {
+	return slices.ContainsFunc(n.moves.queue, func(m *sentMove) bool { return m.taking != 0 && epoch >= m.taking })
 }
 
 // whenSaved shows the keys once nodes.conf says whose the slots are. After a crash before that, they are
