@@ -115,6 +115,9 @@ func (n *Node) takeOver(c Caller, q Request, now time.Time) error {
 	if n.IsMaster() {
 		return errFailoverToMaster
 	}
+	if n.Loads() {
+		return resp.ErrLoading
+	}
 	if q.ID != n.stream.id {
 		return errFailoverReplID
 	}

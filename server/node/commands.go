@@ -291,6 +291,9 @@ func (n *Node) cmdClusterReset(ctx *command.Ctx) error {
 	if len(ctx.Args) == 3 && !hard && !resp.Is(ctx.Args[2], "SOFT") {
 		return resp.ErrSyntax
 	}
+	if n.repl.Loads() {
+		return resp.ErrLoading
+	}
 	copies := !n.Myself().IsMaster()
 	err := n.Reset(hard, n.space.DB(0).Len())
 	if err == nil && hard {

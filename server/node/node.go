@@ -37,6 +37,8 @@ type Node struct {
 	moves            moves
 	// takeovers counts how often this server, a replica, became the master of its shard.
 	takeovers int
+	// rolePending is set while replication lags behind the role in State; see deferRole.
+	rolePending bool
 }
 
 // tick is how often the state of the cluster is looked at.
@@ -90,6 +92,7 @@ func (n *Node) Start() error {
 
 // EndTurn does what has become due in a turn of the loop, and writes to the other nodes.
 func (n *Node) EndTurn() {
+	n.applyPendingRole()
 	n.step()
 	n.flushLinks()
 }

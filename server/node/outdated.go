@@ -82,17 +82,20 @@ func (n *Node) deleteSome() {
 	n.deleteOutdated()
 	switch {
 	case len(n.outdated) == 0:
-	case n.host.Paused():
+	case !n.mayWrite():
 		n.loop.After(deletePause, n.deleteSome)
 	default:
 		n.loop.After(deleteSlice, n.deleteSome) // half the time is for others
 	}
 }
 
+// mayWrite reports whether the node may change the dataset and append to the replication stream.
+func (n *Node) mayWrite() bool { return !n.host.Paused() && !n.rolePending }
+
 // deleteOutdated does so, but not while writes are held back.
 func (n *Node) deleteOutdated() {
 	db := n.space.DB(0)
-	if n.host.Paused() {
+	if !n.mayWrite() {
 		return
 	}
 	n.tellOutdated()

@@ -23,7 +23,7 @@ func (n *Node) masterAddr(m *cluster.Node) config.Endpoint {
 
 // follow makes this server a replica of m, wherever that is now.
 func (n *Node) follow(m *cluster.Node) {
-	if m.IP != "" { // else it comes again when the address is known
+	if !n.deferRole() && m.IP != "" { // else it comes again when the address is known
 		at := n.masterAddr(m)
 		n.setMaster(at.Host, strconv.Itoa(at.Port))
 	}
@@ -32,6 +32,9 @@ func (n *Node) follow(m *cluster.Node) {
 // lead makes it a master, which finishes what the last one had begun to delete. One without slots has
 // left its shard.
 func (n *Node) lead() {
+	if n.deferRole() {
+		return
+	}
 	if *n.Held() != (buswire.Slots{}) {
 		n.takeovers++
 	}
@@ -41,6 +44,24 @@ func (n *Node) lead() {
 	n.Outdate(slots)
 	n.deleteSlots(slots)
 	n.reopen()
+}
+
+// deferRole reports whether a role change has to wait, because a master's snapshot is being loaded. REPLICAOF is
+// refused during a load, but a change that comes over the bus cannot be.
+func (n *Node) deferRole() bool {
+	n.rolePending = n.repl.Loads()
+	return n.rolePending
+}
+
+// applyPendingRole applies the current role once the load has ended.
+func (n *Node) applyPendingRole() {
+	switch me := n.Myself(); {
+	case !n.rolePending:
+	case me.IsMaster():
+		n.lead()
+	case me.Master != nil:
+		n.follow(me.Master)
+	}
 }
 
 // Retire prepares the end of this server, and tells whether to wait for a replica that takes over.
