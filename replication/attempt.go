@@ -233,6 +233,9 @@ func (h *handshake) run(ctx context.Context) (Outcome, error) {
 	if err := h.askLineage(); err != nil {
 		return Outcome{}, err
 	}
+	if err := h.verifyNode(); err != nil {
+		return Outcome{}, err
+	}
 	o, full, err := h.psync()
 	if err != nil {
 		return Outcome{}, err

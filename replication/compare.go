@@ -30,10 +30,7 @@ func (h *handshake) askLineage() error {
 	if h.own.Empty && !h.guarded && h.meets == nil || h.failover {
 		return nil
 	}
-	if err := h.send("REPLCONF", "lineage", "?"); err != nil {
-		return err
-	}
-	s, err := h.reply()
+	s, err := h.request("REPLCONF", "lineage", "?")
 	if err != nil {
 		return err
 	}
@@ -45,10 +42,7 @@ func (h *handshake) askLineage() error {
 
 // askInfo reads the history of a master that does not know REPLCONF lineage.
 func (h *handshake) askInfo() error {
-	if err := h.send("INFO", "replication"); err != nil {
-		return err
-	}
-	s, err := h.reply()
+	s, err := h.request("INFO", "replication")
 	if err != nil {
 		return err
 	}

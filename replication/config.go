@@ -81,6 +81,9 @@ type Options struct {
 	Rescue func(ctx context.Context, bytes Offset) error
 	// Alone is like Rescue, but cannot fail; may be nil.
 	Alone func(bytes Offset)
+	// MasterNode returns the cluster node ID of our master. An attempt calls it on its goroutine. It is nil
+	// outside cluster mode.
+	MasterNode func() string
 	// Dial reaches a master (TLS included, when replication uses it).
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Verify reads a received snapshot from start to end before anything is dropped

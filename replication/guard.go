@@ -212,6 +212,11 @@ func (n *Node) AppendGuardInfo(b []byte) []byte {
 	if n.guard.demoted.Known() {
 		b = fmt.Appendf(b, "vedette_demoted_lineage:%s\r\n", n.guard.demoted)
 	}
+	return n.AppendWaitingReplicas(b)
+}
+
+// AppendWaitingReplicas appends the line of INFO replication that lists replicas which do not synchronize yet.
+func (n *Node) AppendWaitingReplicas(b []byte) []byte {
 	if len(n.guard.waiting) > 0 {
 		b = fmt.Appendf(b, "vedette_waiting_replicas:%s\r\n", strings.Join(slices.Sorted(maps.Keys(n.guard.waiting)), ","))
 	}

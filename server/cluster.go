@@ -50,6 +50,20 @@ func (s *Server) hearSlots(message string) {
 	}
 }
 
+// masterNode returns the node ID of our master, empty if there is none. It must not be called on the loop.
+func (s *Server) masterNode() string {
+	id := ""
+	if err := s.loop.Do(func() error {
+		if m := s.cluster.Myself().Master; m != nil {
+			id = m.ID
+		}
+		return nil
+	}); err != nil {
+		return ""
+	}
+	return id
+}
+
 // infoCluster is the section of INFO.
 func (s *Server) infoCluster(b []byte) []byte {
 	return info.Append(b, "cluster_enabled", bit.Of(s.cluster != nil))

@@ -117,7 +117,7 @@ func (s *Server) appendLineageInfo(b []byte) []byte {
 		b = info.Append(b, "vedette_not_ready", why)
 	}
 	if s.cfg.ClusterEnabled {
-		return b
+		return s.repl.AppendWaitingReplicas(b)
 	}
 	b = info.Append(s.repl.AppendGuardInfo(b), "vedette_last_stop", string(s.marker.lastStop))
 	if s.marker.lastRunID != "" {

@@ -44,6 +44,10 @@ type replicationState struct {
 
 func (s *Server) initReplication() {
 	s.attempts = make(map[*replication.Attempt]context.CancelFunc)
+	var masterNode func() string
+	if s.cfg.ClusterEnabled {
+		masterNode = s.masterNode
+	}
 	s.repl = replication.NewNode(s.replicationConfig(), replication.Options{
 		Source:  syncSource{s},
 		Log:     s.replicationLog,
@@ -57,6 +61,7 @@ func (s *Server) initReplication() {
 		AOFOffset: func() (replication.Offset, bool) {
 			return s.aof.Synced()
 		},
+		MasterNode: masterNode,
 	})
 }
 

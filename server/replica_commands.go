@@ -107,6 +107,10 @@ func (s *Server) cmdReplconf(ctx *command.Ctx) error {
 		ctx.Out.Status(s.repl.Stream().Dataset().String())
 		return nil
 	}
+	if len(ctx.Args) == 3 && resp.Is(ctx.Args[1], "cluster-node") && s.cluster != nil {
+		ctx.Out.Status(s.cluster.Myself().ID)
+		return nil
+	}
 	ok, err := s.repl.Replconf(c.replica, &c.peer, ctx.Args[1:], s.loop.Now())
 	if err != nil {
 		return err

@@ -83,7 +83,7 @@ func (s *State) learnGossip(from *Node, gossip []wire.Gossip) {
 		if from.IsMaster() {
 			s.reported(n, from, fails)
 		}
-		if !fails && flags&NoAddress == 0 && g.IP != "" && n.Flags&(Suspect|Failed) != 0 {
+		if !fails && flags&NoAddress == 0 && g.IP != "" && n.Flags&(Suspect|Failed|NoAddress) != 0 {
 			s.move(n, address(g)) // silent for us, but not there
 		}
 	}

@@ -80,7 +80,7 @@ func (s *State) heard(n *Node, p *wire.Packet) {
 // heard of newer claims by then.
 func (s *State) greeted(l *Link, sender *Node, p *wire.Packet) {
 	if p.Type != wire.Pong {
-		s.learnAddress(l, p.Type)
+		s.learnAddress(l, sender, p.Type)
 	}
 	if s.identify(l, sender, p) {
 		s.learn(l, s.Node(p.Sender), p)
@@ -90,9 +90,12 @@ func (s *State) greeted(l *Link, sender *Node, p *wire.Packet) {
 	}
 }
 
-// learnAddress takes our own IP from the connection on which somebody found us.
-func (s *State) learnAddress(l *Link, t wire.Type) {
-	if s.conf.Announce.IP == "" && l.local != "" && l.local != s.self.IP && (t == wire.Meet || s.self.IP == "") {
+// learnAddress takes our own IP from the connection on which somebody found us. The one in nodes.conf may be from
+// before a restart, so the first known node that connects corrects it.
+func (s *State) learnAddress(l *Link, sender *Node, t wire.Type) {
+	first := !s.addressChecked && !l.Outbound && sender != nil && sender != s.self
+	s.addressChecked = s.addressChecked || first
+	if s.conf.Announce.IP == "" && l.local != "" && l.local != s.self.IP && (t == wire.Meet || s.self.IP == "" || first) {
 		s.self.IP = l.local
 		s.saving.due = true
 		s.logf("IP address for this node updated to %s", l.local)

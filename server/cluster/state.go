@@ -33,6 +33,8 @@ type State struct {
 
 	authority authority
 
+	addressChecked bool // see learnAddress
+
 	actions []Action
 }
 

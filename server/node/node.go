@@ -86,6 +86,7 @@ func (n *Node) Start() error {
 		n.step()
 		n.heedLog()
 		n.callSentinels()
+		n.listPredecessors()
 	})
 	return nil
 }

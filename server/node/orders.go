@@ -8,6 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/cluster"
 	"github.com/vedette-ha/vedette/server/command"
 )
@@ -17,9 +18,23 @@ import (
 func (n *Node) clusterOrders() []command.Row {
 	return []command.Row{
 		{Name: "CLUSTER OBEY", Run: n.cmdObey},
-		{Name: "CLUSTER LEAD", Run: n.cmdLead},
-		{Name: "CLUSTER FOLLOW", Run: n.cmdFollow},
+		{Name: "CLUSTER LEAD", Run: n.addressed(7, n.cmdLead)},
+		{Name: "CLUSTER FOLLOW", Run: n.addressed(6, n.cmdFollow)},
 		{Name: "CLUSTER FREE", Run: n.cmdFree},
+	}
+}
+
+// addressed checks the option NODE node-id, which follows the first arity words of an order and names its recipient.
+func (n *Node) addressed(arity int, run func(*command.Ctx) error) func(*command.Ctx) error {
+	return func(ctx *command.Ctx) error {
+		switch option := ctx.Args[arity:]; {
+		case len(option) == 0: // an older sentinel
+		case len(option) != 2 || !resp.Is(option[0], "NODE"):
+			return resp.ErrSyntax
+		case string(option[1]) != n.Myself().ID:
+			return resp.Errorf("WRONGNODE This is node %s", n.Myself().ID)
+		}
+		return run(ctx)
 	}
 }
 
@@ -82,7 +97,7 @@ func (n *Node) cmdObey(ctx *command.Ctx) error {
 	return n.obeyed(ctx, n.Obey(o))
 }
 
-// CLUSTER LEAD sentinels change epoch question slots
+// CLUSTER LEAD sentinels change epoch question slots [NODE node-id]
 func (n *Node) cmdLead(ctx *command.Ctx) error {
 	o, err := orderArg(ctx)
 	if err != nil {
@@ -100,10 +115,13 @@ func (n *Node) cmdLead(ctx *command.Ctx) error {
 	if err != nil {
 		return err
 	}
+	if err := n.CheckLead(slots, n.space.DB(0).IsStaged); err != nil {
+		return n.obeyed(ctx, err)
+	}
 	return n.obeyed(ctx, n.LeadBy(o, epoch, time.UnixMilli(asked), slots))
 }
 
-// CLUSTER FOLLOW sentinels change epoch node-id
+// CLUSTER FOLLOW sentinels change epoch master-id [NODE node-id]
 func (n *Node) cmdFollow(ctx *command.Ctx) error {
 	o, err := orderArg(ctx)
 	if err != nil {
@@ -112,6 +130,9 @@ func (n *Node) cmdFollow(ctx *command.Ctx) error {
 	epoch, err := epochArg(ctx.Args[4])
 	if err != nil {
 		return err
+	}
+	if err := n.CheckFollow(string(ctx.Args[5])); err != nil {
+		return n.obeyed(ctx, err)
 	}
 	return n.obeyed(ctx, n.FollowBy(o, epoch, string(ctx.Args[5])))
 }
@@ -146,6 +167,9 @@ func (n *Node) cmdFree(ctx *command.Ctx) error {
 			return err
 		}
 	}
+	if n.CheckLead(last.Slots, n.space.DB(0).IsStaged) != nil {
+		last.Epoch, last.Slots = 0, nil // they are for the node that had this address before
+	}
 	return n.obeyed(ctx, n.Free(o, last))
 }
 
@@ -153,7 +177,7 @@ func (n *Node) cmdFree(ctx *command.Ctx) error {
 // it obeys sentinels which ones, in which epoch its shard is led, and what an order to lead has to name.
 func (n *Node) AppendInfo(b []byte) []byte {
 	log, change := n.Authority()
-	b = info.Append(b, "cluster_node", n.Myself().ID, "cluster_change", change)
+	b = info.Append(b, "cluster_node", n.Myself().ID, "cluster_change", change, "cluster_named_orders", 1)
 	if n.Outside() {
 		b = info.Append(b, "cluster_alone", 1)
 	}
@@ -216,3 +240,12 @@ func (n *Node) leaveSentinels() {
 
 // Outside reports whether this node is in no cluster: it knows no other node, and has no slots.
 func (n *Node) Outside() bool { return len(n.Nodes()) == 1 && n.Myself().SlotCount() == 0 }
+
+// listPredecessors lists former masters as waiting replicas in INFO. Sentinels cannot otherwise find one that has
+// returned at a new address.
+func (n *Node) listPredecessors() {
+	for _, former := range n.Predecessors() {
+		at := n.masterAddr(former)
+		n.repl.Introduced(&replication.Peer{IP: at.Host, Port: at.Port}, "", n.loop.Now())
+	}
+}

@@ -1,0 +1,33 @@
+package node
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+)
+
+// Older sentinels name no node, so a node also recognizes an order for another shard by its content.
+func TestOrdersForAnotherNodeAreRefused(t *testing.T) {
+	for _, self := range []string{idA, idA1} {
+		synctest.Test(t, func(t *testing.T) {
+			h := newFakeHost(t, self, true)
+			c, before := h.client(), string(h.n.File())
+			follow := fmt.Sprintf("FOLLOW c0ffee 1 %d ", logEpoch(5))
+			c.want(h.lead(5, "0-8191")+" NODE "+idB, "-WRONGNODE")
+			c.want(follow+idA+" NODE "+idB1, "-WRONGNODE")
+			c.want(h.lead(5, "0-8191")+" NODE", "-ERR syntax")
+			for _, order := range []string{h.lead(5, "8192-16383"), h.lead(5, "8000-16383"), h.lead(5, ""), follow + idB, follow + idB1} {
+				c.want(order, "-NOTYET")
+			}
+			if after := string(h.n.File()); after != before {
+				t.Fatalf("nodes.conf changed:\n%s", after)
+			}
+			c.want(h.lead(5, "0-8191")+" NODE "+self, "+OK")
+			c.want(h.lead(6, "0-8191"), "+OK")
+			c.want(fmt.Sprintf("FREE c0ffee 2 %d 8192-16383", logEpoch(7)), "+OK")
+			if held := h.n.Held(); !held.Has(0) || held.Has(8192) || !h.n.VotesDecide() {
+				t.Errorf("after FREE with the slots of another shard:\n%s", h.n.File())
+			}
+		})
+	}
+}
