@@ -15,6 +15,8 @@ import (
 type Lineage struct {
 	Chain lineage.Chain `json:"chain"`  // the master's replication ID and its ancestors
 	RunID string        `json:"run_id"` // of the process that is confirmed as master
+	// Node is the cluster node ID of that process, empty outside cluster mode. Apply never reads it.
+	Node string `json:"node,omitempty"`
 	// Provisional is set if that process was chosen while a server that may have newer data was away.
 	Provisional bool `json:"provisional,omitempty"`
 	Positions

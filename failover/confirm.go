@@ -84,6 +84,7 @@ func (m *Machine) confirm(w *watch) {
 		return
 	}
 	switch {
+	case m.displaced(w):
 	case renamed:
 		m.propose(w, m.confirmation(w, ""))
 	case m.restores(w):

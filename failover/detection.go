@@ -348,7 +348,7 @@ func (m *Machine) silent(w *watch, h *health) bool {
 // replica, or restarted and does not get ready.
 func (m *Machine) unfit(w *watch, n *node) bool {
 	s := w.settings()
-	if m.stale(w) || m.loadsTooLong(w) || m.lacks(w, n) && !m.restores(w) || m.passedOver(w) || m.stuckAndReplaceable(w) {
+	if m.stale(w) || m.displaced(w) || m.loadsTooLong(w) || m.lacks(w, n) && !m.restores(w) || m.passedOver(w) || m.stuckAndReplaceable(w) {
 		return true
 	}
 	if n.reported == RoleSlave && !w.passive() && (w.claim() == nil || n.sdown.down) {

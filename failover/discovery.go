@@ -226,7 +226,7 @@ func (m *Machine) noticeRole(w *watch, n *node) {
 
 // meetReplica adds a replica the master lists.
 func (m *Machine) meetReplica(w *watch, addr Addr) {
-	if m.same(addr, w.agreed.Addr) || len(w.nodes) > replicasMax {
+	if m.same(addr, w.agreed.Addr) || len(w.nodes) > replicasMax || m.displaced(w) {
 		return
 	}
 	for _, n := range w.nodes {

@@ -38,7 +38,7 @@ func (m *Machine) identify(w *watch, n *node) identity {
 		return identityOurs // nearly always
 	}
 	if w.agreed.Shard != nil && info.Shard.Log == m.state.Cluster {
-		return identityOurs // it says itself whom it obeys
+		return m.identifyInCluster(w, n)
 	}
 	abandoned := slices.Contains(w.agreed.Abandoned, n.id.Addr) // we may have made it a master
 	former := abandoned || m.wasMaster(w, n.id.Addr)

@@ -78,7 +78,7 @@ func (w *watch) lineageOf(n *node, epoch uint64) *Lineage {
 	if !d.Known() {
 		return nil
 	}
-	next := &Lineage{Chain: slices.Clone(d.Chain.Newest(maxRecordedBranches)), RunID: n.info.RunID,
+	next := &Lineage{Chain: slices.Clone(d.Chain.Newest(maxRecordedBranches)), RunID: n.info.RunID, Node: n.info.Shard.ID,
 		Positions: Positions{Written: d.Written, Keys: n.info.Keys, Empty: d.Empty}}
 	next.Chain[0].Epoch = epoch
 	old := w.agreed.Lineage

@@ -18,6 +18,8 @@ type ShardStanding struct {
 	Alone    bool   // it knows no other node, and has no slots
 	Wish     *SlotWish
 	Question uint64 // what an order to lead has to name: it is not obeyed if it was on its way for long; 0: none is wanted
+
+	NamedOrders bool // it accepts the option NODE in orders
 }
 
 // shardOrder makes n a replica of addr, or the master of its shard if that is zero.
@@ -29,6 +31,9 @@ func (m *Machine) shardOrder(w *watch, n *node, addr Addr) []string {
 	}
 	number := func(n uint64) string { return strconv.FormatUint(n, 10) }
 	order := func(word string, args ...string) []string {
+		if n.info.Shard.NamedOrders {
+			args = append(args, "NODE", w.nodeID(n))
+		}
 		return append([]string{w.settings().Command("CLUSTER"), word, m.state.Cluster, number(epoch / changeEpochs), number(epoch)}, args...)
 	}
 	if addr.IsZero() {
@@ -36,9 +41,41 @@ func (m *Machine) shardOrder(w *watch, n *node, addr Addr) []string {
 	}
 	id := ""
 	if leader := w.node(addr); leader != nil {
-		id = leader.info.Shard.ID
+		id = w.nodeID(leader)
 	}
 	return order("FOLLOW", id)
+}
+
+// nodeID returns the ID of the cluster node that is expected at the address of n. The Raft log records the master's.
+func (w *watch) nodeID(n *node) string {
+	if l := w.agreed.Lineage; n == w.master && l != nil && l.Node != "" {
+		return l.Node
+	}
+	return n.info.Shard.ID
+}
+
+// displaced reports whether another node of the cluster responds at the master's address. The master counts as down.
+func (m *Machine) displaced(w *watch) bool {
+	is := &w.master.info.Shard
+	return w.agreed.Shard != nil && is.Log == m.state.Cluster && is.ID != w.nodeID(w.master)
+}
+
+// identifyInCluster identifies a node that these sentinels supervise. Its epoch or its lineage may show that it
+// belongs to another shard.
+func (m *Machine) identifyInCluster(w *watch, n *node) identity {
+	data := n.info.dataset()
+	for _, other := range m.watches {
+		if s := other.agreed.Shard; other != w && s != nil && s.Cluster == w.agreed.Shard.Cluster &&
+			(s.Epoch == n.info.Shard.Epoch || other.recorded(data) && !w.recorded(data)) {
+			return identityStranger
+		}
+	}
+	return identityOurs
+}
+
+// mayServe reports whether the process at the master's address may serve the slots of the shard.
+func (m *Machine) mayServe(w *watch) bool {
+	return !m.unconfirmed(w) && !m.displaced(w) && !m.lacks(w, w.master)
 }
 
 // affirmed is an answer to a question of the master of a shard.
@@ -59,7 +96,7 @@ func (m *Machine) leadShard(w *watch) {
 	is := &n.info.Shard
 	obeys := is.Log == m.state.Cluster || is.Log == "" && shard.Slots == "" // a new one does when it is told
 	if now := (affirmed{question: is.Question, epoch: shard.Epoch}); n.up && !n.infoAsked.Before(w.changedAt) && obeys &&
-		is.Question != 0 && (now.question != w.affirmed.question || now.epoch != w.affirmed.epoch) && !m.unconfirmed(w) && !m.waitsForSuccessor(w) {
+		is.Question != 0 && (now.question != w.affirmed.question || now.epoch != w.affirmed.epoch) && m.mayServe(w) && !m.waitsForSuccessor(w) {
 		now.seq = m.send(n, PurposeShard, true, m.shardOrder(w, n, Addr{}))
 		w.affirmed = now
 	}

@@ -1,7 +1,10 @@
 package sim
 
 import (
+	"fmt"
+	"strings"
 	"testing"
+	"time"
 )
 
 func TestFailoverWhileReplicaLoads(t *testing.T) {
@@ -19,4 +22,81 @@ func TestFailoverWhileReplicaLoads(t *testing.T) {
 			s.t.Errorf("the replica has %s keys", keys)
 		}
 	})
+}
+
+// restartSwapped restarts two nodes with each other's address.
+func (s *sharded) restartSwapped(i, k int) {
+	a, b := s.nodes[i], s.nodes[k]
+	a.kill()
+	b.kill()
+	a.swap(b)
+	a.start("")
+	b.start("")
+}
+
+func TestNodesSwapAddresses(t *testing.T) {
+	for _, mode := range []supervision{unsupervised, supervised, supervisedNoLoss} {
+		for _, pair := range [][2]int{{0, 1}, {3, 4}, {0, 4}, {0, 3}} {
+			t.Run(fmt.Sprint(mode, pair), func(t *testing.T) {
+				t.Parallel()
+				inSharded(t, *from, mode, 1, func(s *sharded) {
+					s.fill("key", 20)
+					s.restartSwapped(pair[0], pair[1])
+					time.Sleep(15 * time.Second) // longer than failover-timeout
+					s.await(settleTime, "complete dataset", s.missing)
+					s.await(settleTime, "healthy cluster", s.unhealthy)
+					s.fill("key", 10)
+				})
+			})
+		}
+	}
+}
+
+// No replica can replace these masters, so they keep their keys until they have their addresses back.
+func TestMastersWithoutReplicasSwapAddresses(t *testing.T) {
+	inSharded(t, 1, supervised, 0, func(s *sharded) {
+		s.fill("key", 20)
+		s.restartSwapped(0, 1)
+		time.Sleep(15 * time.Second)
+		s.restartSwapped(0, 1)
+		s.await(settleTime, "complete dataset", s.missing)
+	})
+}
+
+func TestIncompleteNoLossMasterServesNoReads(t *testing.T) {
+	inSharded(t, 1, supervisedNoLoss, 1, func(s *sharded) {
+		s.fill(tagOf(0), 5)
+		master, replica := s.nodes[0], s.nodes[3]
+		replica.kill()
+		master.crash()
+		master.start("")
+		for range 30 {
+			time.Sleep(500 * time.Millisecond)
+			if v, err := s.send(master, "GET", s.keys[0]); err == nil {
+				s.t.Fatalf("stale read: %q", v.Text())
+			}
+		}
+		replica.start("")
+		s.await(settleTime, "complete dataset", s.missing)
+	})
+}
+
+func TestNodesReturnAtNewAddresses(t *testing.T) {
+	for _, mode := range []supervision{unsupervised, supervised, supervisedNoLoss} {
+		inSharded(t, *from, mode, 1, func(s *sharded) {
+			s.fill("key", 20)
+			for _, i := range []int{0, 3, 4} {
+				n := s.nodes[i]
+				n.kill()
+				n.host = s.net.Host(fmt.Sprint("10.0.4.", i+1))
+				n.start("")
+				time.Sleep(3 * time.Second)
+				s.await(settleTime, "healthy cluster", s.unhealthy)
+				s.await(settleTime, "complete dataset", s.missing)
+				if view := s.command(n.addr(), "CLUSTER", "NODES"); !strings.Contains(view, n.addr()+"@16379 myself") {
+					s.t.Errorf("%s, %s: %s advertises its old address", mode, n.addr(), n.name)
+				}
+			}
+		})
+	}
 }

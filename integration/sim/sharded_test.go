@@ -53,7 +53,7 @@ func inSharded(t *testing.T, seed uint64, mode supervision, replicas int, f func
 		dir := t.TempDir()
 		defer func() {
 			if t.Failed() {
-				t.Log(s.report())
+				t.Log(s.explain(), s.report())
 			}
 			s.stop()
 		}()
@@ -192,4 +192,16 @@ func (s *sharded) lastExport(n *node) (state, message string) {
 		}
 	}
 	return "", ""
+}
+
+// explain returns SENTINEL WHY, if there are sentinels.
+func (s *sharded) explain() (text string) {
+	if len(s.sens) == 0 {
+		return ""
+	}
+	v, _ := s.ask.do(context.Background(), s.sens[0].addr(), "SENTINEL", "WHY", "m")
+	for _, line := range append(v.Array, v) {
+		text += line.Text() + "\n"
+	}
+	return text
 }

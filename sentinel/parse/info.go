@@ -160,6 +160,8 @@ func setShard(s *failover.ShardStanding, f info.Field) {
 		}
 	case "cluster_sentinels":
 		s.Log = f.Value
+	case "cluster_named_orders":
+		s.NamedOrders = f.Value == "1"
 	case "cluster_alone":
 		s.Alone = f.Value == "1"
 	case "cluster_change":
