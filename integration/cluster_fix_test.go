@@ -191,3 +191,41 @@ func TestClusterFix(t *testing.T) {
 		}
 	}
 }
+
+// redis-cli gives a half-migrated slot to the node with more of its keys before it moves the rest there.
+func TestClusterFixAfterFailover(t *testing.T) {
+	t.Parallel()
+	c, err := loopback.StartCluster(t.Context(), loopback.ClusterConfig{Dir: t.TempDir(), Ports: ports, Masters: 2,
+		Timeout: 3 * time.Second, Nodes: slices.Repeat([]string{vedette}, 4)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.End)
+	source, target, successor := c.Nodes[0].Addr(), c.Nodes[1].Addr(), c.Nodes[2].Addr()
+	text := func(addr string, args ...string) string {
+		r, _ := askAt(addr, args...)
+		return r.text
+	}
+	number := strconv.Itoa(slot.Of([]byte("b")))
+	migrate := []string{"MIGRATE", "127.0.0.1", strconv.Itoa(c.Nodes[1].Port), "", "0", "60000", "KEYS"}
+	for i := range 100 {
+		key := fmt.Sprint("{b}", i)
+		if mustAsk(t, source, "SET", key, "v"); i < 60 {
+			migrate = append(migrate, key)
+		}
+	}
+	mustAsk(t, target, "CLUSTER", "SETSLOT", number, "IMPORTING", text(source, "CLUSTER", "MYID"))
+	mustAsk(t, source, "CLUSTER", "SETSLOT", number, "MIGRATING", text(target, "CLUSTER", "MYID"))
+	mustAsk(t, source, migrate...)
+	mustAsk(t, successor, "CLUSTER", "FAILOVER")
+	eventually(t, func() error {
+		if view := text(source, "CLUSTER", "NODES"); !strings.Contains(view, "myself,slave") {
+			return fmt.Errorf("no failover yet:\n%s", view)
+		}
+		return nil
+	})
+	fixUntilWhole(t, target, false)
+	if got := text(target, "CLUSTER", "COUNTKEYSINSLOT", number); got != "100" {
+		t.Errorf("the target has %s of 100 keys", got)
+	}
+}

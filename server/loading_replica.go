@@ -24,6 +24,7 @@ func (s *Server) loadReplica(path string, full *replication.FullSync, done func(
 	if !o.beside {
 		s.dropData()
 	}
+	s.node.ResetMigrating()
 	s.load(o, func(l loaded, err error) {
 		switch {
 		case err == nil:

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 )
@@ -53,6 +54,42 @@ func (s *sharded) migrateConcurrently(round int, tags [3]string) {
 				return ""
 			}
 			return fmt.Sprintf("%s reports %s, and GET returns %v", n.name, state, err)
+		})
+	}
+}
+
+// The target of a key-by-key migration claims the slot early, as redis-cli --cluster fix makes it. The source's
+// shard keeps the remaining keys, whatever has happened to it.
+func TestHalfMigratedSlotKeepsItsKeys(t *testing.T) {
+	for _, events := range []string{"", "restart", "failover", "resync failover", "failover failover", "failover restart"} {
+		t.Run(events, func(t *testing.T) {
+			inSharded(t, 1, unsupervised, 1, func(s *sharded) {
+				source, replica, target := s.nodes[0], s.nodes[3], s.nodes[1]
+				s.fill(tagOf(0), 4)
+				s.command(target.addr(), "CLUSTER", "SETSLOT", 0, "IMPORTING", nodeID(0))
+				s.command(source.addr(), "CLUSTER", "SETSLOT", 0, "MIGRATING", nodeID(1))
+				s.fill(tagOf(0), 6) // ASK sends these to the target
+				for event := range strings.FieldsSeq(events) {
+					switch event {
+					case "restart":
+						source.kill()
+						source.start("")
+					case "resync":
+						replica.crash()
+						replica.start("")
+					case "failover":
+						s.command(replica.addr(), "CLUSTER", "FAILOVER")
+						source, replica = replica, source
+					}
+					time.Sleep(3 * time.Second)
+					s.await(settleTime, "complete dataset", s.missing)
+				}
+				s.command(target.addr(), "CLUSTER", "SETSLOT", 0, "NODE", nodeID(1))
+				time.Sleep(time.Second)
+				if left := s.command(source.addr(), "CLUSTER", "COUNTKEYSINSLOT", 0); left != "4" {
+					s.t.Errorf("the source has %s of 4 keys", left)
+				}
+			})
 		})
 	}
 }

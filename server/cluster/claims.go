@@ -118,7 +118,10 @@ func (s *State) claimed(n *Node, epoch uint64, claims *wire.Slots) {
 		if owner != nil && !s.slots.disowned.Has(slot) && owner.ConfigEpoch >= epoch && !mistake.Made(mistake.OldClaim) {
 			continue
 		}
-		if owner == leader {
+		if s.halfMigrated(slot, n) {
+			s.warnf("Node %s has claimed slot %d before all its keys were migrated. Keeping them for redis-cli --cluster fix", n, slot)
+			s.slots.importing[slot] = n
+		} else if owner == leader {
 			lost = append(lost, slot)
 			if mistake.Made(mistake.DeleteOwn) {
 				continue
@@ -132,6 +135,12 @@ func (s *State) claimed(n *Node, epoch uint64, claims *wire.Slots) {
 	}
 }
 
+// halfMigrated reports whether this node still has keys of a slot that it is migrating to n. They exist nowhere
+// else, so n's claim does not make them outdated.
+func (s *State) halfMigrated(slot int, n *Node) bool {
+	return s.slots.migrating[slot] == n && s.opt.HasKeys != nil && s.opt.HasKeys(slot)
+}
+
 // lost follows the loss of slots that were ours, or our master's, to n, which claims that many
 // in total.
 func (s *State) lost(slots []int, n *Node, total int) {
@@ -140,7 +149,7 @@ func (s *State) lost(slots []int, n *Node, total int) {
 	if s.named() { // a shard without slots is one all the same: only who takes the master's place is followed
 		follows = n.Shard != "" && n.Shard == s.self.Shard
 	}
-	if leader.slots == 0 && follows {
+	if leader.slots == 0 && follows && !s.holdsKeysOf(n) {
 		s.logf("Configuration change detected. Reconfiguring myself as a replica of %s", n)
 		s.follow(n)
 		return
@@ -149,6 +158,16 @@ func (s *State) lost(slots []int, n *Node, total int) {
 		s.Outdate(slots)
 		s.do(DeleteKeys{slots})
 	}
+}
+
+// holdsKeysOf reports whether this node has keys of an open slot that n owns. Replicating n would discard them.
+func (s *State) holdsKeysOf(n *Node) bool {
+	for slot := range s.slots.importing {
+		if s.slots.owner[slot] == n && n.Shard != s.self.Shard && s.opt.HasKeys != nil && s.opt.HasKeys(slot) {
+			return true
+		}
+	}
+	return false
 }
 
 // followHigher follows the master of our master, if that became a replica.

@@ -119,6 +119,9 @@ func (s *State) Owner(slot int) *Node { return s.slots.owner[slot] }
 // Migrating is the node that keys of our slot are moving to, nil if it is closed.
 func (s *State) Migrating(slot int) *Node { return s.slots.migrating[slot] }
 
+// MigratingSlots lists the slots for which Migrating is not nil, in any order.
+func (s *State) MigratingSlots() []int { return slices.Collect(maps.Keys(s.slots.migrating)) }
+
 // Importing is the node that keys of a slot come from, nil if we are not importing it.
 func (s *State) Importing(slot int) *Node { return s.slots.importing[slot] }
 

@@ -43,6 +43,9 @@ type Options struct {
 	NewID  func() string // 40 random digits, hexadecimal and lower case
 	Offset func() int64  // our replication offset
 
+	// HasKeys reports whether this server has keys of a slot; nil: it has none.
+	HasKeys func(slot int) bool
+
 	// Silence is how long we have not heard our master: by that a replica judges whether its
 	// data are too old to lead.
 	Silence func() time.Duration

@@ -227,6 +227,9 @@ func (n *Node) cmdSetSlot(ctx *command.Ctx) error {
 	if err != nil {
 		return err
 	}
+	if clientOf(ctx).MayWait() { // in a transaction the next tick does it
+		defer n.replicateMigrating(number)
+	}
 	id := ""
 	if len(ctx.Args) == 5 {
 		id = string(ctx.Args[4])

@@ -2,6 +2,7 @@ package node
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -227,12 +228,16 @@ func (n *Node) settleStaged(slots []int) {
 	}
 }
 
-// Staged is what a snapshot has of staged slots: a command for [Node.Hear], if there are any.
-func (n *Node) Staged() []persist.Aux {
-	slots := n.space.DB(0).StagedSlots()
-	if len(slots) == 0 {
-		return nil
+// Staged returns what a snapshot records of staged and MIGRATING slots: commands for [Node.Hear].
+func (n *Node) Staged() (all []persist.Aux) {
+	add := func(message string) {
+		all = append(all, persist.Aux{Key: rdb.AuxIndex, Value: string(resp.AppendCommandString(nil, "PING", message))})
 	}
-	ping := resp.AppendCommandString(nil, "PING", stagedMark+cluster.FormatSlots(slots))
-	return []persist.Aux{{Key: rdb.AuxIndex, Value: string(ping)}}
+	if slots := n.space.DB(0).StagedSlots(); len(slots) > 0 {
+		add(stagedMark + cluster.FormatSlots(slots))
+	}
+	for _, slot := range slices.Sorted(maps.Keys(n.migrating)) {
+		add(migratingMessage(slot, n.migrating[slot]))
+	}
+	return all
 }

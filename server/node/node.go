@@ -35,6 +35,8 @@ type Node struct {
 	// do not know of; see deleteSlots.
 	outdated, untold []int
 	moves            moves
+	// migrating holds the target's ID for each MIGRATING slot, as the replication stream has it.
+	migrating map[int]string
 	// takeovers counts how often this server, a replica, became the master of its shard.
 	takeovers int
 	// rolePending is set while replication lags behind the role in State; see deferRole.
@@ -47,7 +49,7 @@ const tick = 100 * time.Millisecond
 // New makes the node of a server. Only its commands may be used before [Node.Open]; they refuse
 // everybody unless cluster-enabled says yes.
 func New(host Host, cfg *config.Config, log *zerolog.Logger, l *loop.Loop, space *keyspace.Space, repl *replication.Node) *Node {
-	return &Node{host: host, cfg: cfg, log: log, loop: l, space: space, repl: repl}
+	return &Node{host: host, cfg: cfg, log: log, loop: l, space: space, repl: repl, migrating: map[int]string{}}
 }
 
 // newID returns the name of a node or of a move.
@@ -62,6 +64,7 @@ func (n *Node) Open() error {
 	}
 	opt := cluster.Options{
 		NewID:   newID,
+		HasKeys: func(slot int) bool { return n.slotLen(slot) > 0 },
 		Offset:  func() int64 { return int64(n.repl.Stream().Offset()) },
 		Silence: func() time.Duration { return n.repl.MasterSilence(n.loop.Now()) },
 	}
@@ -87,6 +90,7 @@ func (n *Node) Start() error {
 		n.heedLog()
 		n.callSentinels()
 		n.listPredecessors()
+		n.replicateAllMigrating()
 	})
 	return nil
 }

@@ -58,6 +58,10 @@ func (n *Node) tellPromise(c Client, epoch uint64) {
 
 // Hear handles the message of a PING of our master, or of a file.
 func (n *Node) Hear(message string) {
+	if text, ok := strings.CutPrefix(message, migratingMark); ok {
+		n.hearMigrating(text)
+		return
+	}
 	if text, ok := strings.CutPrefix(message, promiseMark); ok {
 		epoch, slots, _ := strings.Cut(text, " ")
 		if by, err := strconv.ParseUint(epoch, 10, 63); err == nil {

@@ -44,6 +44,7 @@ func (n *Node) lead() {
 	n.Outdate(slots)
 	n.deleteSlots(slots)
 	n.reopen()
+	n.resumeMigrating()
 }
 
 // deferRole reports whether a role change has to wait, because a master's snapshot is being loaded. REPLICAOF is

@@ -1,0 +1,68 @@
+package node
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// A master replicates which of its slots are MIGRATING, and to which node. A promoted replica then continues to reply
+// ASK for keys that have moved, and knows that its remaining keys are the only copies.
+
+// migratingMark begins the message of a PING. The slot follows, and the target's ID unless the slot is stable again.
+const migratingMark = "migrating slot "
+
+func migratingMessage(slot int, target string) string {
+	return migratingMark + strconv.Itoa(slot) + " " + target
+}
+
+// replicateMigrating tells the replicas if the state of a slot has changed.
+func (n *Node) replicateMigrating(slot int) {
+	target := ""
+	if to := n.Migrating(slot); to != nil {
+		target = to.ID
+	}
+	if target != n.migrating[slot] && n.Myself().IsMaster() && n.mayWrite() {
+		n.setMigrating(slot, target)
+		n.host.Tell([]byte("PING"), []byte(migratingMessage(slot, target)))
+	}
+}
+
+// replicateAllMigrating covers changes that came over the bus, or while writes were paused.
+func (n *Node) replicateAllMigrating() {
+	for _, slot := range slices.AppendSeq(n.MigratingSlots(), maps.Keys(n.migrating)) {
+		n.replicateMigrating(slot)
+	}
+}
+
+func (n *Node) setMigrating(slot int, target string) {
+	if target == "" {
+		delete(n.migrating, slot)
+	} else {
+		n.migrating[slot] = target
+	}
+}
+
+// hearMigrating handles what follows migratingMark in a message.
+func (n *Node) hearMigrating(text string) {
+	number, target, _ := strings.Cut(text, " ")
+	if slot, err := slotArg([]byte(number)); err == nil {
+		n.setMigrating(slot, target)
+	}
+}
+
+// ResetMigrating must be called before a master's snapshot is loaded, which carries the current state.
+func (n *Node) ResetMigrating() { clear(n.migrating) }
+
+// resumeMigrating reopens the slots that the previous master was migrating.
+func (n *Node) resumeMigrating() {
+	for slot, id := range n.migrating {
+		if to := n.Node(id); to != nil && to.Master != nil {
+			id = to.Master.ID // the target has failed over, too
+		}
+		if n.VotesDecide() && id != n.Myself().ID {
+			_ = n.SetMigrating(slot, id) // fails if the slot or the target is gone
+		}
+	}
+}
