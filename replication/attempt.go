@@ -49,6 +49,7 @@ type Attempt struct {
 	guarded         bool // the replica guard applies; in no-loss mode terms take its place
 	permit          *atomic.Value
 	refused         atomic.Bool // the guard has rejected the master
+	verified        atomic.Bool // verifyNode has accepted it
 
 	state  atomic.Int32
 	total  atomic.Int64 // size of the snapshot; 0 unknown, as it is streamed; -1 not told yet
@@ -236,6 +237,7 @@ func (h *handshake) run(ctx context.Context) (Outcome, error) {
 	if err := h.verifyNode(); err != nil {
 		return Outcome{}, err
 	}
+	h.verified.Store(true)
 	o, full, err := h.psync()
 	if err != nil {
 		return Outcome{}, err

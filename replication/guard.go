@@ -19,6 +19,7 @@ import (
 // protects against a master that lost its disk, and with it the gate: see [handshake.mayReplace].
 type guard struct {
 	monitored bool
+	inShard   bool      // a cluster node in a shard with replicas
 	confirmed bool      // a sentinel or an operator has given this process its role
 	gateUntil time.Time // when the closed gate opens by itself; zero: it is open
 
@@ -55,7 +56,9 @@ func (n *Node) Monitor() {
 }
 
 // RecordsLineage reports whether the server's files must include the lineage of their dataset.
-func (n *Node) RecordsLineage() bool { return n.guard.monitored || n.keep.on || n.stream.skipped }
+func (n *Node) RecordsLineage() bool {
+	return n.guard.monitored || n.guard.inShard || n.keep.on || n.stream.skipped
+}
 
 // Gated reports whether the startup gate is closed.
 func (n *Node) Gated() bool { return !n.guard.gateUntil.IsZero() }
@@ -178,6 +181,8 @@ func (n *Node) NotReady() string {
 	switch {
 	case n.Gated() && n.guard.monitored, n.IsMaster() && n.keep.on && !n.Leads():
 		return "waiting for a sentinel to confirm the master role"
+	case n.Gated() && n.guard.inShard:
+		return "comparing its data with the replicas'"
 	case n.IsMaster():
 		return ""
 	case n.LinkState() == LinkTransfer:

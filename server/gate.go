@@ -24,10 +24,14 @@ const DefaultStartupGrace = 200 * time.Millisecond
 const gatePatience = time.Second
 
 // errGated has the prefix that clients expect of a server that has just restarted, and retry.
-var errGated = resp.NewError("LOADING This master has restarted and waits for a sentinel to confirm its role")
+var errGated = resp.NewError("LOADING This master has restarted and waits for its role to be confirmed")
 
 // closeGateAtStart is called when the dataset is loaded.
 func (s *Server) closeGateAtStart() {
+	if s.cluster != nil {
+		s.cluster.CloseGate()
+		return
+	}
 	wait := s.gate.grace
 	if s.repl.Monitored() {
 		wait = s.repl.Config().GateTimeout

@@ -90,8 +90,9 @@ func (s *Server) logCut(cut *aof.Error, parts []loader.Part) {
 
 // loadSnapshotAtStart is loadAtStart for the RDB file.
 func (s *Server) loadSnapshotAtStart(ready func()) {
-	// A monitored master may turn out to be a replica, so it expires nothing before it is confirmed.
-	o := loader.Source{Path: s.rdbPath(), KeepExpired: !s.cfg.ReplicaOf.IsZero() || s.marker.found}
+	// A gated master may turn out to be a replica, so it expires nothing before it is confirmed.
+	gated := s.marker.found || s.cluster != nil && s.cluster.StartsGated()
+	o := loader.Source{Path: s.rdbPath(), KeepExpired: !s.cfg.ReplicaOf.IsZero() || gated}
 	if !o.KeepExpired {
 		o.CollectDels = int(min(s.cfg.ReplBacklogSize, maxCollectedDels))
 	}

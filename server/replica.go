@@ -78,7 +78,7 @@ func (s *Server) replicationConfig() replication.Config {
 		}
 	}
 	gateTimeout := time.Duration(c.StartupGateTimeout) * time.Millisecond
-	if c.StartupGate == config.GateNo || c.ClusterEnabled { // a cluster gives its nodes their roles
+	if c.StartupGate == config.GateNo {
 		gateTimeout = 0
 	}
 	return replication.Config{

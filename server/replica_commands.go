@@ -108,7 +108,10 @@ func (s *Server) cmdReplconf(ctx *command.Ctx) error {
 		return nil
 	}
 	if len(ctx.Args) == 3 && resp.Is(ctx.Args[1], "cluster-node") && s.cluster != nil {
-		ctx.Out.Status(s.cluster.Myself().ID)
+		if s.loading != nil { // the gate is not closed yet
+			return resp.ErrLoading
+		}
+		ctx.Out.Status(s.repl.DescribeNode(s.cluster.Myself().ID, s.space.DB(0).Len()))
 		return nil
 	}
 	ok, err := s.repl.Replconf(c.replica, &c.peer, ctx.Args[1:], s.loop.Now())

@@ -1,7 +1,10 @@
 package sim
 
 import (
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -97,6 +100,68 @@ func TestNodesReturnAtNewAddresses(t *testing.T) {
 					s.t.Errorf("%s, %s: %s advertises its old address", mode, n.addr(), n.name)
 				}
 			}
+		})
+	}
+}
+
+// Masters crash and return before any node suspects them.
+func TestStaleMasterIsReplaced(t *testing.T) {
+	for _, mode := range []supervision{unsupervised, supervised} {
+		for _, disk := range []string{"empty", "old", "all old", "wiped"} {
+			t.Run(string(mode)+" "+disk, func(t *testing.T) {
+				t.Parallel()
+				inSharded(t, *from, mode, 1+int(*from+1)%2, func(s *sharded) {
+					s.restartStale(disk)
+					for range 30 {
+						s.write("key")
+						time.Sleep(200 * time.Millisecond)
+					}
+					s.await(time.Second, "complete dataset", s.missing)
+					s.fill("key", 10)
+				})
+			})
+		}
+	}
+}
+
+func (s *sharded) restartStale(disk string) {
+	masters := s.nodes[:1]
+	if disk == "all old" {
+		masters = s.nodes[:3]
+	}
+	s.fill("key", 10)
+	s.command(masters[0].addr(), "SET", tagOf(0), "expires before the restart", "PX", 50)
+	for _, n := range masters {
+		if disk != "empty" {
+			s.command(n.addr(), "SAVE")
+		}
+	}
+	s.fill("key", 10)
+	for _, n := range masters {
+		if n.crash(); disk == "wiped" {
+			s.must(errors.Join(os.Remove(filepath.Join(n.dir, "nodes.conf")), os.Remove(filepath.Join(n.dir, "dump.rdb"))))
+		}
+		n.start("")
+	}
+}
+
+func TestRestartedMasterKeepsItsRole(t *testing.T) {
+	for name, prepare := range map[string]func(s *sharded){
+		"complete AOF": func(s *sharded) { s.durable() },
+		"dead replica": func(s *sharded) { s.nodes[3].kill() },
+		"no gate":      func(s *sharded) { s.moreConf = "startup-gate no\n"; s.nodes[0].configure() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSharded(t, 1, unsupervised, 1, func(s *sharded) {
+				prepare(s)
+				time.Sleep(time.Second)
+				s.restartStale("old")
+				s.fill(tagOf(0), 1)
+				s.await(settleTime, "healthy cluster", s.unhealthy)
+				if role := s.role(s.nodes[0]); role != "master" {
+					s.t.Errorf("n1 says %s", role)
+				}
+			})
 		})
 	}
 }

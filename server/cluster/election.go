@@ -15,6 +15,7 @@ type election struct {
 	since  time.Time // when it could have begun; zero: there is no reason for one
 	epoch  uint64    // that votes are asked for; 0: none yet
 	asked  time.Time
+	retry  time.Time // when to start over if too few have voted
 	voters []*Node
 	warned bool // that our data are too old
 }
@@ -33,17 +34,22 @@ const (
 // after the same time.
 func (s *State) voteTime() time.Duration { return max(2*s.conf.NodeTimeout, 2*time.Second) }
 
+// backoff returns a random delay, so that replicas that have split the vote do not retry together.
+func (s *State) backoff() time.Duration {
+	return shardDelay + time.Duration(s.roll(int(shardDelay.Milliseconds())))*time.Millisecond
+}
+
 // stand is the part of a replica: it begins an election when there is reason to.
 func (s *State) stand() {
 	m, e := s.self.Master, &s.election
-	if m == nil || m.slots == 0 || s.leaving.on || !s.handover.ready && (m.Flags&Failed == 0 || s.conf.NoFailover) {
+	if m == nil || m.slots == 0 || s.leaving.on || !s.handover.ready && (m.Flags&Failed == 0 && !s.masterStale() || s.conf.NoFailover) {
 		s.election = election{}
 		return
 	}
-	if !s.handover.ready && s.tooOld() {
+	if !s.handover.ready && !s.masterStale() && s.tooOld() {
 		return
 	}
-	if e.epoch != 0 && s.since(e.asked) > s.voteTime()+shardDelay {
+	if e.epoch != 0 && s.now.After(e.retry) {
 		s.election = election{} // too few voted: again
 	}
 	if e.since.IsZero() {
@@ -53,10 +59,12 @@ func (s *State) stand() {
 		return
 	}
 	s.currentEpoch++
-	e.epoch, e.asked = s.currentEpoch, s.now
+	e.epoch, e.asked, e.retry = s.currentEpoch, s.now, s.now.Add(s.voteTime()+s.backoff())
 	s.saving.due, s.saving.urgent, s.saving.next.request = true, true, true
 	s.logf("Starting a failover election for epoch %d.", e.epoch)
 }
+
+func (s *State) masterStale() bool { return s.opt.MasterStale != nil && s.opt.MasterStale() }
 
 // tooOld tells whether we have been without our master for too long to take its place.
 func (s *State) tooOld() bool {
@@ -77,6 +85,9 @@ func (s *State) patience(master *Node) (d time.Duration) {
 	for _, r := range s.Replicas(master) {
 		if r != s.self && r.Flags&(Failed|Suspect|NoFailover) == 0 && (r.Offset > offset || r.Offset == offset && r.ID < s.self.ID) {
 			d += rankDelay
+			if r.Offset > offset && s.masterStale() {
+				d += siblingDelay // it notices a stale master only when it next reconnects
+			}
 		}
 	}
 	first := map[*Node]bool{} // failed masters before ours that can be replaced
@@ -98,7 +109,7 @@ func (s *State) requestVotes() {
 	if m.Flags&Failed != 0 {
 		s.broadcast(s.failPacket(m), nil)
 	}
-	if s.handover.ready {
+	if s.handover.ready || s.masterStale() {
 		p.Marks |= wire.Forced
 	}
 	s.broadcast(p, nil)
@@ -126,6 +137,9 @@ func (s *State) vote(r *Node, p *wire.Packet) {
 	if m != nil && m == s.self.Master && s.election.epoch == 0 {
 		s.election.since = s.now.Add(siblingDelay)
 	}
+	if e := &s.election; e.epoch != 0 && m != s.self.Master && p.CurrentEpoch >= e.epoch && s.masterStale() {
+		e.retry = s.now.Add(s.backoff()) // masters that restart together cause elections in the same epoch
+	}
 	if !s.self.IsMaster() || s.self.slots == 0 {
 		return
 	}
@@ -139,12 +153,12 @@ func (s *State) vote(r *Node, p *wire.Packet) {
 		refuse("it is a master, or its master is not known")
 	case m.Flags&Failed == 0 && p.Marks&wire.Forced == 0:
 		refuse("its master is up")
-	case s.since(m.votedAt) < 2*s.conf.NodeTimeout && !mistake.Made(mistake.SecondVote):
+	case (m.votedFor != r || p.Marks&wire.Forced == 0) && s.since(m.votedAt) < 2*s.conf.NodeTimeout && !mistake.Made(mistake.SecondVote):
 		refuse("another replica of its master had a vote a moment ago")
 	case s.hasNewer(p):
 		refuse("a slot that it claims has a newer owner")
 	default:
-		m.votedAt = s.now
+		m.votedAt, m.votedFor = s.now, r
 		s.lastVoteEpoch = s.currentEpoch
 		s.saving.due, s.saving.urgent = true, true
 		if mistake.Made(mistake.EarlyVote) {

@@ -21,7 +21,10 @@ func (s *State) silence(n *Node) time.Duration {
 // tickFailures suspects those that have not answered for the timeout.
 func (s *State) tickFailures() {
 	for _, n := range s.nodes {
-		if n.Flags&(Myself|NoAddress|Handshake) != 0 || n.PingSent.IsZero() {
+		if n.Flags&NoAddress != 0 && n.PingSent.IsZero() {
+			n.PingSent = s.now // it cannot be pinged, and must time out all the same
+		}
+		if n.Flags&(Myself|Handshake) != 0 || n.PingSent.IsZero() {
 			continue
 		}
 		if n.Flags&(Suspect|Failed) == 0 && s.silence(n) > s.conf.NodeTimeout {

@@ -36,7 +36,7 @@ func (s *State) greeting(t wire.Type, extends bool) *wire.Packet {
 func (s *State) entries(to *Node) []wire.Gossip {
 	entries := make([]wire.Gossip, 0, max(3, len(s.nodes)/10)+1)
 	for _, n := range s.nodes {
-		if n.Flags&Suspect != 0 && n.Flags&(Handshake|NoAddress) == 0 {
+		if n.Flags&Suspect != 0 && n.Flags&Handshake == 0 {
 			entries = append(entries, entryOf(n))
 		}
 	}

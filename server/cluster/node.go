@@ -40,6 +40,7 @@ type Node struct {
 	promotedAt time.Time // when this replica became a master
 	followedAt time.Time // when we asked what it answered last as a replica of ours
 	votedAt    time.Time // when we voted for a replica of this master
+	votedFor   *Node     // that replica
 	orphanedAt time.Time // since when this master has no working replica; zero: it has, or needs none
 }
 

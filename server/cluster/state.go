@@ -46,6 +46,9 @@ type Options struct {
 	// HasKeys reports whether this server has keys of a slot; nil: it has none.
 	HasKeys func(slot int) bool
 
+	// MasterStale reports whether our master has restarted with older data than ours; nil: never.
+	MasterStale func() bool
+
 	// Silence is how long we have not heard our master: by that a replica judges whether its
 	// data are too old to lead.
 	Silence func() time.Duration

@@ -37,6 +37,8 @@ type Node struct {
 	moves            moves
 	// migrating holds the target's ID for each MIGRATING slot, as the replication stream has it.
 	migrating map[int]string
+	// gateSince is when the timeout of the startup gate began.
+	gateSince time.Time
 	// takeovers counts how often this server, a replica, became the master of its shard.
 	takeovers int
 	// rolePending is set while replication lags behind the role in State; see deferRole.
@@ -63,10 +65,11 @@ func (n *Node) Open() error {
 		return err
 	}
 	opt := cluster.Options{
-		NewID:   newID,
-		HasKeys: func(slot int) bool { return n.slotLen(slot) > 0 },
-		Offset:  func() int64 { return int64(n.repl.Stream().Offset()) },
-		Silence: func() time.Duration { return n.repl.MasterSilence(n.loop.Now()) },
+		NewID:       newID,
+		MasterStale: n.repl.RefusesMaster,
+		HasKeys:     func(slot int) bool { return n.slotLen(slot) > 0 },
+		Offset:      func() int64 { return int64(n.repl.Stream().Offset()) },
+		Silence:     func() time.Duration { return n.repl.MasterSilence(n.loop.Now()) },
 	}
 	if err := n.openFile(conf, opt); err != nil {
 		return err
@@ -90,6 +93,8 @@ func (n *Node) Start() error {
 		n.heedLog()
 		n.callSentinels()
 		n.listPredecessors()
+		n.recordLineage()
+		n.updateGate()
 		n.replicateAllMigrating()
 	})
 	return nil

@@ -81,6 +81,7 @@ func (n *Node) obeyed(ctx *command.Ctx, err error) error {
 	n.step()
 	n.releaseSlots()
 	n.heedLog()
+	n.updateGate()
 	if !n.Saving() {
 		ctx.Out.Status("OK")
 		return nil

@@ -1,0 +1,71 @@
+package node
+
+import (
+	"time"
+
+	"github.com/vedette-ha/vedette/server/cluster"
+)
+
+// A master may restart with older data than its replicas before any node suspects it. So it starts with the startup
+// gate closed: it accepts no writes and serves no full synchronization. A replica with newer data refuses to
+// synchronize, and is elected or promoted by the sentinels.
+
+// electionTimeouts is how many times cluster-node-timeout the gate stays closed, in addition to startup-gate-timeout,
+// for a replica with newer data. That is enough for three elections.
+const electionTimeouts = 5
+
+// StartsGated reports whether this node closes the startup gate.
+func (n *Node) StartsGated() bool {
+	me := n.Myself()
+	return n.repl.Config().GateTimeout > 0 && me.SlotCount() > 0 && len(n.Replicas(me)) > 0
+}
+
+// CloseGate is called when the dataset is loaded. In no-loss mode, terms take the place of the gate.
+func (n *Node) CloseGate() {
+	if n.StartsGated() && !n.repl.Keeping() {
+		n.log.Info().Msg("Writes wait until this master's data have been compared with its replicas'")
+		n.repl.RecordLineage()
+		n.gateSince = n.loop.Now()
+		n.repl.CloseGate(n.gateSince.Add(n.repl.Config().GateTimeout))
+		n.host.Replicate()
+		n.updateGate()
+	}
+}
+
+// recordLineage makes the datasets of a shard comparable as soon as it has a replica.
+func (n *Node) recordLineage() {
+	if me := n.Myself(); !n.repl.RecordsLineage() && (!me.IsMaster() || len(n.Replicas(me)) > 0) {
+		n.repl.RecordLineage()
+	}
+}
+
+// updateGate opens the gate once a sentinel has confirmed this master or, without sentinels, all reachable replicas
+// have accepted it. The timeout runs only while the cluster is up: no replica could be elected otherwise.
+func (n *Node) updateGate() {
+	if !n.repl.Gated() {
+		return
+	}
+	if !n.Up() {
+		n.gateSince = n.loop.Now()
+	}
+	reachable, timeout := 0, n.repl.Config().GateTimeout
+	for _, r := range n.Replicas(n.Myself()) {
+		if r.Flags&(cluster.Suspect|cluster.Failed) != 0 {
+			continue
+		}
+		reachable++
+		if r.Flags&cluster.NoFailover == 0 && r.Offset > int64(n.repl.Stream().Offset()) {
+			timeout = n.repl.Config().GateTimeout + electionTimeouts*time.Duration(n.cfg.ClusterNodeTimeout)*time.Millisecond
+		}
+	}
+	confirmed := len(n.repl.Replicas()) >= reachable && (n.Up() || reachable > 0)
+	if n.LogDecides() {
+		confirmed = n.HearsLog()
+	}
+	if confirmed || n.repl.Config().GateTimeout == 0 {
+		n.repl.ConfirmMaster()
+	} else {
+		n.repl.CloseGate(n.gateSince.Add(timeout))
+	}
+	n.host.Replicate()
+}
