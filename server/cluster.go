@@ -143,8 +143,8 @@ func (s *Server) refusalOfSlotInScript(cmd *command.Command, args [][]byte) erro
 	return nil
 }
 
-// redirectWaiting ends the waits of clients for keys whose slots have left. It is called once
-// a second.
+// redirectWaiting ends the waits of clients for keys whose slots have left. It is called when
+// slots leave, and once a second.
 func (s *Server) redirectWaiting() {
 	if s.blockedCount == 0 {
 		return

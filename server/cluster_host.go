@@ -84,6 +84,7 @@ func (h nodeHost) Publish(channel, message []byte, sharded bool) {
 
 func (h nodeHost) Left(elsewhere func(name string) bool) {
 	s := h.s
+	s.redirectWaiting()
 	for _, name := range s.pubsub.Names(port.Shards) {
 		if !elsewhere(name) {
 			continue

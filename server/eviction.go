@@ -74,7 +74,11 @@ func (s *Server) makeRoom() room {
 		return roomThere
 	}
 	r := roomFailed
-	if s.cfg.MaxMemoryPolicy != config.NoEviction {
+	switch {
+	case s.cfg.MaxMemoryPolicy == config.NoEviction:
+	case s.cluster != nil && s.cluster.FreeMemory():
+		r = roomSoon
+	default:
 		r = s.evict(excess)
 	}
 	s.noteRoom(r)

@@ -1,10 +1,15 @@
 package sim
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/resp"
 )
 
 // All masters migrate a slot at about the same time, to random targets. A migration may fail, but it loses no
@@ -90,6 +95,115 @@ func TestHalfMigratedSlotKeepsItsKeys(t *testing.T) {
 					s.t.Errorf("the source has %s of 4 keys", left)
 				}
 			})
+		})
+	}
+}
+
+// migrateFirstSlot migrates slot 0 from n1 to n2, and returns how that ended.
+func (s *sharded) migrateFirstSlot() (state, message string) {
+	s.command(s.nodes[0].addr(), "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 0, "NODE", nodeID(1))
+	s.until("end of the migration", func() bool {
+		state, message = s.lastExport(s.nodes[0])
+		return state == "success" || state == "failed"
+	})
+	return state, message
+}
+
+// connect opens a connection of its own, and sends a command without waiting for the reply.
+func (s *sharded) connect(n *node, args ...any) *client.Conn {
+	conn, err := client.Dial(s.t.Context(), "tcp", n.addr(), client.Options{Dial: s.ask.host.Dial})
+	s.must(err)
+	s.must(errors.Join(conn.Send(args...), conn.Flush(s.t.Context())))
+	return conn
+}
+
+func TestMigrationEvictsNothing(t *testing.T) {
+	inSharded(t, 1, unsupervised, 0, func(s *sharded) {
+		target, tag := s.nodes[1], tagOf(0)
+		s.fill("key", 100)
+		for i := range 80 {
+			s.command(s.nodes[0].addr(), "SETRANGE", fmt.Sprint(tag, i), 100_000, "x")
+		}
+		limit := info.Int(s.info(target, "used_memory"), 0) + 4<<20
+		s.command(target.addr(), "CONFIG", "SET", "maxmemory", limit, "maxmemory-policy", "allkeys-lru")
+		if state, message := s.migrateFirstSlot(); state != "failed" || !strings.Contains(message, "maxmemory") {
+			s.t.Errorf("migration: %s, %s", state, message)
+		}
+		time.Sleep(time.Second)
+		s.await(0, "complete dataset", s.missing)
+		s.command(target.addr(), "CONFIG", "SET", "maxmemory", 10*limit)
+		if state, message := s.migrateFirstSlot(); state != "success" {
+			s.t.Errorf("with more memory: %s, %s", state, message)
+		}
+	})
+}
+
+func TestMigrationPreservesStreams(t *testing.T) {
+	inSharded(t, *from, unsupervised, 1, func(s *sharded) {
+		source, tag, want := s.nodes[0].addr(), tagOf(0), map[string]string{}
+		describe := func(key string) string {
+			v, err := s.route("XINFO", "STREAM", key, "FULL")
+			s.must(err)
+			return flatten(v)
+		}
+		for i := range 40 {
+			key := fmt.Sprint(tag, i)
+			for id := range 6 {
+				s.command(source, "XADD", key, id+1, "field", id)
+			}
+			for _, group := range []string{"g", "h"} {
+				s.command(source, "XGROUP", "CREATE", key, group, 0)
+				s.command(source, "XREADGROUP", "GROUP", group, "c", "COUNT", 1+s.r.IntN(6), "STREAMS", key, ">")
+			}
+			s.command(source, "XDEL", key, 1+s.r.IntN(12), 1+s.r.IntN(12))
+			s.command(source, "XTRIM", key, "MAXLEN", s.r.IntN(7))
+			want[key] = describe(key)
+		}
+		s.migrateFirstSlot()
+		for key := range want {
+			if got := describe(key); got != want[key] {
+				s.t.Fatalf("got  %s\nwant %s", got, want[key])
+			}
+		}
+	})
+}
+
+// flatten formats XINFO STREAM FULL without the fields that a migration may change.
+func flatten(v resp.Value) string {
+	text := v.Text()
+	for i := 0; i < len(v.Array); i++ {
+		if name := v.Array[i].Text(); strings.HasPrefix(name, "radix-") || strings.HasSuffix(name, "-time") {
+			i++
+		} else {
+			text += " " + flatten(v.Array[i])
+		}
+	}
+	return text
+}
+
+func TestMigrationOnlyRedirectsClients(t *testing.T) {
+	for _, mode := range []supervision{unsupervised, supervised} {
+		inSharded(t, 1, mode, 1, func(s *sharded) {
+			ctx, key := s.t.Context(), tagOf(0)
+			s.command(s.nodes[0].addr(), "XGROUP", "CREATE", key, "g", 0, "MKSTREAM")
+			blocked := s.connect(s.nodes[0], "XREADGROUP", "GROUP", "g", "c", "BLOCK", 0, "STREAMS", key, ">")
+			var subscribers []*client.Conn
+			for _, n := range []*node{s.nodes[1], s.nodes[4]} {
+				s.command(n.addr(), "CONFIG", "SET", "notify-keyspace-events", "KA")
+				subscribers = append(subscribers, s.connect(n, "SUBSCRIBE", "__keyspace@0__:"+key))
+			}
+			time.Sleep(10 * time.Millisecond)
+			s.migrateFirstSlot()
+			if v, _ := blocked.Receive(ctx); !strings.HasPrefix(v.Text(), "MOVED") {
+				s.t.Errorf("blocked XREADGROUP: %s", v.Text())
+			}
+			s.command(s.nodes[1].addr(), "DEL", key)
+			for _, conn := range subscribers {
+				_, _ = conn.Receive(ctx) // the reply to SUBSCRIBE
+				if v, err := conn.Receive(ctx); err != nil || v.Array[2].Text() != "del" {
+					s.t.Errorf("first event: %s, %v", flatten(v), err)
+				}
+			}
 		})
 	}
 }

@@ -47,8 +47,8 @@ type Host interface {
 	Released()
 	// Publish delivers a message to the subscribers of this server.
 	Publish(channel, message []byte, sharded bool)
-	// Left ends the subscriptions to channels, and spoils the watches of keys, that are served
-	// elsewhere now.
+	// Left redirects blocked clients, ends subscriptions and invalidates WATCH for keys and channels
+	// that are served elsewhere now.
 	Left(elsewhere func(name string) bool)
 }
 

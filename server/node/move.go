@@ -16,10 +16,11 @@ import (
 
 // moves are the moves of slots from this node and to it.
 type moves struct {
-	log      []*moveRecord // the newest last
-	queue    []*sentMove   // the first one is on its way
-	received []*Arrival
-	late     bool // slots are held for too long: commands on them are refused
+	log        []*moveRecord // the newest last
+	queue      []*sentMove   // the first one is on its way
+	received   []*Arrival
+	discarding int  // failed arrivals whose keys are about to be deleted
+	late       bool // slots are held for too long: commands on them are refused
 
 	question  *question // to the log, nil if there is none
 	unsettled bool      // there are keys of a move that the log decided on while this server was down

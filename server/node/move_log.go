@@ -209,10 +209,7 @@ func (n *Node) heedLog() {
 				n.ask(&question{decided: make(chan struct{})})
 			}
 		default:
-			n.endReceived(r)
-			r.Fail(errLogRefuses) // the source may still be sending
-			n.mark(r.record, moveFailed, errLogRefuses.Error())
-			n.loop.After(0, func() { n.settleStaged(r.slots) })
+			n.discard(r, errLogRefuses)
 		}
 	}
 	if n.moves.unsettled && !n.AwaitsLog() {

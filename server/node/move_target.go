@@ -19,14 +19,15 @@ import (
 // not ours yet: nobody sees them, and replicas know that, too. If its connection ends before the slots
 // are ours, the keys are deleted.
 type Arrival struct {
-	record *moveRecord
-	slots  []int
-	moving [cluster.Slots]bool // the same
-	from   string              // id of the source
-	told   time.Duration       // when the source last heard of us, since the server started
-	err    error               // why the keys here are not those of the source
-	taken  bool
-	asked  uint64 // the epoch in which the source asks the log to give us the slots; 0: it does not
+	record   *moveRecord
+	slots    []int
+	moving   [cluster.Slots]bool // the same
+	from     string              // id of the source
+	told     time.Duration       // when the source last heard of us, since the server started
+	err      error               // why the keys here are not those of the source
+	taken    bool
+	promised bool   // the replicas were told that the slots may be taken
+	asked    uint64 // the epoch in which the source asks the log to give us the slots; 0: it does not
 }
 
 // CLUSTER RECEIVESLOTS BEGIN name source-id slots | STATE | FLUSH milliseconds | PROMISE epoch | TAKE epoch | AWAIT epoch
@@ -68,6 +69,7 @@ func (n *Node) cmdReceiveSlots(ctx *command.Ctx) error {
 		case r.err != nil:
 			return keysMissing(r.err)
 		case resp.Is(word, "PROMISE"):
+			r.promised = true
 			n.tellPromise(c, epoch)
 			ctx.Out.Status("OK")
 			return nil
@@ -194,12 +196,40 @@ func (n *Node) SourceLeft(r *Arrival) {
 		return // the log decides, not the source
 	}
 	n.endReceived(r)
-	if r.taken || n.loop.Stopped {
-		return
+	if !r.taken && !n.loop.Stopped && !r.record.over() {
+		n.discard(r, errors.New("the source has ended the move"))
 	}
-	r.Fail(errors.New("the source has ended the move"))
+}
+
+// discard fails an incoming migration and deletes its keys. What the source still sends is refused.
+func (n *Node) discard(r *Arrival, why error) {
+	n.endReceived(r)
+	r.Fail(why)
 	n.mark(r.record, moveFailed, r.err.Error())
-	n.loop.After(0, func() { n.settleStaged(r.slots) })
+	n.moves.discarding++
+	n.loop.After(0, func() {
+		n.moves.discarding--
+		n.settleStaged(r.slots)
+	})
+}
+
+var errTargetFull = errors.New("the target has reached maxmemory, and evicts no keys for a migration. Raise maxmemory, or migrate fewer slots")
+
+// FreeMemory is called before keys are evicted. It fails the incoming migrations whose handover has not begun, and
+// reports whether hidden keys are being deleted, which eviction should wait for.
+func (n *Node) FreeMemory() bool {
+	for _, r := range slices.Clone(n.moves.received) {
+		if r.asked == 0 && !r.promised && !r.taken {
+			n.discard(r, errTargetFull)
+		}
+	}
+	return n.moves.discarding > 0 || len(n.outdated) > 0
+}
+
+// Arriving reports whether a key is part of an incoming migration. Writing it causes no keyspace notification.
+func (n *Node) Arriving(key []byte) bool {
+	number := slot.Of(key)
+	return n.space.DB(0).IsStaged(number) && !n.Held().Has(number)
 }
 
 func (n *Node) endReceived(r *Arrival) {

@@ -102,6 +102,7 @@ func (n *Node) deleteOutdated() {
 	if !n.mayWrite() {
 		return
 	}
+	n.releaseSlots() // blocked clients get MOVED before their keys disappear
 	n.tellOutdated()
 	for more := n.loop.Within(deleteSlice); len(n.outdated) > 0 && more(); {
 		slot := n.outdated[0]

@@ -2,7 +2,9 @@ package aof
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
+	"fmt"
 	"io"
 	"math"
 	"slices"
@@ -197,8 +199,17 @@ func (w *commandWriter) stream(key []byte, v *rdb.Value) {
 	s, k := value.Object.(*stream.Stream), string(key)
 	var p stream.Packer
 	last := stream.ID{MS: math.MaxUint64, Seq: math.MaxUint64}
+	dangling := danglingIDs(s, &p)
+	rest, trimmed := dangling, len(dangling) // trimmed: how many precede the first entry
+	placehold := func(upTo stream.ID) {
+		for ; len(rest) > 0 && !upTo.Less(rest[0]); rest = rest[1:] {
+			w.command("XADD", k, rest[0].String(), "x", "y")
+		}
+	}
 	it := s.Range(&p, stream.ID{}, last)
 	for it.Next() {
+		placehold(it.ID())
+		trimmed = min(trimmed, len(dangling)-len(rest))
 		args := [][]byte{[]byte("XADD"), key, it.ID().Append(nil)}
 		for range it.Pairs() {
 			field, value := it.Pair()
@@ -206,18 +217,57 @@ func (w *commandWriter) stream(key []byte, v *rdb.Value) {
 		}
 		w.put(resp.AppendCommand(w.buf[:0], args...))
 	}
-	if s.Len() == 0 { // a stream that was emptied: an entry that goes at once
+	placehold(last)
+	if s.Len() == 0 && len(dangling) == 0 { // a stream that was emptied: an entry that goes at once
 		id := s.LastID()
 		if id.IsZero() {
 			id = stream.ID{Seq: 1}
 		}
 		w.command("XADD", k, "MAXLEN", "0", id.String(), "x", "y")
 	}
-	w.command("XSETID", k, s.LastID().String(), "ENTRIESADDED", strconv.FormatUint(s.Added(), 10),
-		"MAXDELETEDID", s.MaxDeletedID().String())
+	if len(dangling) == 0 {
+		w.streamCounters(k, s)
+	}
 	for _, g := range s.Groups() {
 		w.group(k, g)
 	}
+	if len(dangling) > 0 {
+		w.removePlaceholders(k, s, dangling[trimmed:])
+	}
+}
+
+// danglingIDs returns the sorted IDs that are pending although their entries were trimmed or deleted. XCLAIM ignores
+// such IDs, so each needs a placeholder entry until the groups are restored.
+func danglingIDs(s *stream.Stream, p *stream.Packer) (ids []stream.ID) {
+	for _, g := range s.Groups() {
+		for c := range g.Consumers() {
+			for id := range c.All(stream.ID{}) {
+				if !s.Has(p, id) {
+					ids = append(ids, id)
+				}
+			}
+		}
+	}
+	slices.SortFunc(ids, func(a, b stream.ID) int { return cmp.Or(cmp.Compare(a.MS, b.MS), cmp.Compare(a.Seq, b.Seq)) })
+	return slices.Compact(ids)
+}
+
+// removePlaceholders deletes those that follow the first entry, and trims the others: XDEL would raise
+// max-deleted-entry-id, which XSETID cannot reset to zero.
+func (w *commandWriter) removePlaceholders(key string, s *stream.Stream, deleted []stream.ID) {
+	for _, id := range deleted {
+		w.command("XDEL", key, id.String())
+	}
+	w.command("XTRIM", key, "MAXLEN", fmt.Sprint(s.Len()))
+	w.streamCounters(key, s)
+	for _, g := range s.Groups() {
+		w.command("XGROUP", "SETID", key, string(g.Name()), g.LastID.String(), "ENTRIESREAD", strconv.FormatInt(g.EntriesRead, 10))
+	}
+}
+
+func (w *commandWriter) streamCounters(key string, s *stream.Stream) {
+	w.command("XSETID", key, s.LastID().String(), "ENTRIESADDED", strconv.FormatUint(s.Added(), 10),
+		"MAXDELETEDID", s.MaxDeletedID().String())
 }
 
 func (w *commandWriter) group(key string, g *stream.Group) {
