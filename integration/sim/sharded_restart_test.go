@@ -165,3 +165,24 @@ func TestRestartedMasterKeepsItsRole(t *testing.T) {
 		})
 	}
 }
+
+// Each replica shares a site with one of the two voters, so simultaneous requests would split the vote.
+func TestElectionAcrossSites(t *testing.T) {
+	eachSeed(t, max(*shardSeeds/4, 2), func(t *testing.T, seed uint64) {
+		inSharded(t, seed, unsupervised, 2, func(s *sharded) {
+			for _, i := range []int{0, 1, 3, 4, 5} {
+				for _, k := range []int{2, 6, 7, 8} {
+					a, b := s.nodes[i].host.IP(), s.nodes[k].host.IP()
+					s.net.Delay(a, b, 80*time.Millisecond, 5*time.Millisecond)
+					s.net.Delay(b, a, 80*time.Millisecond, 5*time.Millisecond)
+				}
+			}
+			time.Sleep(time.Second + time.Duration(s.r.IntN(1000))*time.Millisecond)
+			s.nodes[0].crash()
+			took := s.until("failover", func() bool { return s.role(s.nodes[3]) == "master" || s.role(s.nodes[6]) == "master" })
+			if s.t.Log("failover after", took); took > 4*time.Second {
+				s.t.Error("more than a second after cluster-node-timeout")
+			}
+		})
+	})
+}

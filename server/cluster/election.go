@@ -84,7 +84,7 @@ func (s *State) patience(master *Node) (d time.Duration) {
 	offset := s.opt.Offset()
 	for _, r := range s.Replicas(master) {
 		if r != s.self && r.Flags&(Failed|Suspect|NoFailover) == 0 && (r.Offset > offset || r.Offset == offset && r.ID < s.self.ID) {
-			d += rankDelay
+			d += rankDelay + min(2*r.roundTrip, siblingDelay) // its request must reach us and the voters first
 			if r.Offset > offset && s.masterStale() {
 				d += siblingDelay // it notices a stale master only when it next reconnects
 			}

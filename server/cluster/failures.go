@@ -40,6 +40,9 @@ func (s *State) tickFailures() {
 
 // answered notes that a node has answered our PING.
 func (s *State) answered(n *Node) {
+	if !n.PingSent.IsZero() {
+		n.roundTrip = s.since(n.PingSent)
+	}
 	n.PongAt, n.PingSent, n.dials = s.now, time.Time{}, 0
 	if n.Flags&Suspect != 0 {
 		n.Flags &^= Suspect

@@ -32,8 +32,9 @@ type Node struct {
 	to, from  *Link     // the connections to it, and from it
 	createdAt time.Time // when it became known
 	dialAfter time.Time
-	dials     int       // while it did not answer
-	dataAt    time.Time // when the last packet came
+	dials     int           // while it did not answer
+	roundTrip time.Duration // of the last PING
+	dataAt    time.Time     // when the last packet came
 
 	reports    []report  // of masters that do not reach it
 	failedAt   time.Time // since when it has the flag Failed
