@@ -183,7 +183,7 @@ func (c *creation) place(ctx context.Context, i int, conn *client.Conn) error {
 		}
 	}
 	if i >= c.Masters() && me.Master == "" && len(me.Slots) == 0 {
-		if _, err := conn.Do(ctx, "CLUSTER", "REPLICATE", c.ids[i%c.Masters()]); err != nil {
+		if _, err := conn.Do(ctx, "CLUSTER", "REPLICATE", c.ids[c.placement()[i]]); err != nil {
 			return err
 		}
 	}
