@@ -13,6 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/node"
+	"github.com/vedette-ha/vedette/server/persist"
 )
 
 // nodeHost is the server as its node of a cluster sees it: node.Host.
@@ -32,6 +33,10 @@ func (h nodeHost) Tell(command ...[]byte) {
 }
 
 func (h nodeHost) Command(name []byte) *command.Command { return h.s.table.Original(name) }
+
+func (h nodeHost) Definitions() []persist.Aux {
+	return append(h.s.code.Definitions(), h.s.indexes.Definitions()...)
+}
 
 func (h nodeHost) HearsSentinels() bool { return h.s.noLoss.hearsSentinels() }
 

@@ -64,6 +64,15 @@ replicas of the masters that have fewest. It may be interrupted and called again
 			if err := shards.Add(c.Context, nodes[0], nodes[1:], c.Bool("replica"), o); err != nil {
 				return err
 			}
+			for _, node := range nodes[1:] {
+				warnings, err := shards.Provision(c.Context, nodes[0], node, !c.Bool("replica"), o)
+				for _, w := range warnings {
+					say(std.Err, "%s: %s", node, w)
+				}
+				if err != nil {
+					return err
+				}
+			}
 			if !c.Bool("json") {
 				say(std.Out, "The cluster has %s more.", count(len(nodes)-1, "node"))
 			}

@@ -32,6 +32,7 @@ func (n *Node) Commands() []command.Row {
 		{Name: "CLUSTER MEET", Run: n.cmdClusterMeet},
 		{Name: "CLUSTER REPLICATE", Run: n.changesCluster(n.cmdReplicate)},
 		{Name: "CLUSTER FAILOVER", Run: n.changesCluster(n.cmdClusterFailover)},
+		{Name: "CLUSTER DEFINITIONS", Run: n.cmdDefinitions},
 		{Name: "CLUSTER HELP", Run: cmdClusterHelp},
 	}
 	n.whileVotesDecide(rows)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/secure"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/persist"
 )
 
 // Host is the server as its node sees it.
@@ -29,6 +30,8 @@ type Host interface {
 	Tell(command ...[]byte)
 	// Command returns a command by the name that replicas get, or nil.
 	Command(name []byte) *command.Command
+	// Definitions returns the commands that create the modules and search indexes.
+	Definitions() []persist.Aux
 	// HearsSentinels reports whether a sentinel has sent something lately.
 	HearsSentinels() bool
 

@@ -1,0 +1,46 @@
+package sim
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/vedette-ha/vedette/internal/client"
+	tool "github.com/vedette-ha/vedette/internal/tools/shards"
+)
+
+func TestProvisionCopiesDefinitions(t *testing.T) {
+	inSharded(t, 1, unsupervised, 0, func(s *sharded) {
+		from, to := s.nodes[0], s.nodes[1]
+		s.moreConf = "enable-module-command yes\n"
+		for _, n := range []*node{from, to} {
+			n.kill()
+			n.start("anew")
+		}
+		s.await(settleTime, "healthy cluster", s.unhealthy)
+		module, err := filepath.Abs("../../module/examples/delif.wasm")
+		s.must(err)
+		for _, command := range [][]any{
+			{"ACL", "SETUSER", "app", "on", ">secret", "~app:*", "+@read", "(+set ~other:*)"},
+			{"FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() return 1 end)"},
+			{"MODULE", "LOAD", module},
+			{"FT.CREATE", "index", "SCHEMA", "title", "TEXT"},
+			{"FT.ALTER", "index", "SCHEMA", "ADD", "year", "NUMERIC"},
+			{"FT.ALIASADD", "alias", "index"},
+			{"FT.DICTADD", "dictionary", "word"},
+		} {
+			s.command(from.addr(), command...)
+		}
+		for range 2 {
+			_, err := tool.Provision(s.t.Context(), from.addr(), to.addr(), true, client.Options{Dial: s.ask.host.Dial})
+			s.must(err)
+		}
+		for _, query := range [][]any{
+			{"ACL", "LIST"}, {"FCALL", "f", 0}, {"MODULE", "LIST"}, {"FT.SEARCH", "alias", "@year:[1 2]"}, {"FT.DICTDUMP", "dictionary"},
+		} {
+			want, _ := s.send(from, query...)
+			if got, err := s.send(to, query...); err != nil || flatten(got) != flatten(want) {
+				s.t.Errorf("%v: %s, want %s", query, flatten(got), flatten(want))
+			}
+		}
+	})
+}

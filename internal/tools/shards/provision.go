@@ -1,0 +1,130 @@
+package shards
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/resp"
+)
+
+// Provision copies to a new node what no slot migration carries: the ACL users that it lacks and, for a master,
+// functions, modules and search indexes. It may be repeated. What cannot be read is reported as a warning; if the
+// new node refuses something, that is an error.
+func Provision(ctx context.Context, from, to string, master bool, o client.Options) (warnings []string, err error) {
+	var p provisioning
+	if p.from, err = client.Dial(ctx, "tcp", from, o); err != nil {
+		return nil, fmt.Errorf("%s: %w", from, err)
+	}
+	defer p.from.Close()
+	if p.to, err = client.Dial(ctx, "tcp", to, o); err != nil {
+		return nil, fmt.Errorf("%s: %w", to, err)
+	}
+	defer p.to.Close()
+	if err = p.copyUsers(ctx); err == nil && master {
+		err = errors.Join(p.copyFunctions(ctx), p.copyDefinitions(ctx))
+	}
+	if err != nil {
+		err = fmt.Errorf("provision %s: %w", to, err)
+	}
+	return p.warnings, err
+}
+
+type provisioning struct {
+	from, to *client.Conn
+	warnings []string
+}
+
+// read sends a command to both nodes. If either refuses it, both replies are empty.
+func (p *provisioning) read(ctx context.Context, what string, command ...any) (want, has resp.Value, err error) {
+	if want, err = p.from.Do(ctx, command...); err == nil {
+		has, err = p.to.Do(ctx, command...)
+	}
+	if want.Err() != nil || has.Err() != nil {
+		p.warnings = append(p.warnings, fmt.Sprintf("%s were not copied: %v", what, err))
+		return resp.Value{}, resp.Value{}, nil
+	}
+	return want, has, err
+}
+
+// copyUsers leaves existing users as they are, including the default user.
+func (p *provisioning) copyUsers(ctx context.Context) error {
+	want, has, err := p.read(ctx, "ACL users", "ACL", "LIST")
+	if err != nil {
+		return err
+	}
+	added := false
+	for _, line := range want.Array {
+		name, rules, _ := strings.Cut(strings.TrimPrefix(line.Text(), "user "), " ")
+		if slices.ContainsFunc(has.Array, func(v resp.Value) bool { return strings.HasPrefix(v.Text(), "user "+name+" ") }) {
+			continue
+		}
+		command := []any{"ACL", "SETUSER", name}
+		for rule := range strings.SplitSeq(rules, " ") {
+			command = append(command, rule)
+		}
+		if _, err := p.to.Do(ctx, command...); err != nil {
+			return fmt.Errorf("ACL user %s: %w", name, err)
+		}
+		added = true
+	}
+	if !added {
+		return nil
+	}
+	if _, err := p.to.Do(ctx, "ACL", "SAVE"); err != nil {
+		p.warnings = append(p.warnings, "the copied ACL users are not saved: send CONFIG REWRITE, or add them to the configuration")
+	}
+	return nil
+}
+
+func (p *provisioning) copyFunctions(ctx context.Context) error {
+	want, has, err := p.read(ctx, "functions", "FUNCTION", "DUMP")
+	if err == nil && want.Text() != has.Text() {
+		_, err = p.to.Do(ctx, "FUNCTION", "RESTORE", want.Text(), "REPLACE")
+	}
+	if err != nil && strings.Contains(err.Error(), "payload version") { // between Redis and Vedette
+		p.warnings = append(p.warnings, fmt.Sprintf("functions were not copied: %v", err))
+		return nil
+	}
+	return err
+}
+
+func (p *provisioning) copyDefinitions(ctx context.Context) error {
+	want, has, err := p.read(ctx, "modules and search indexes", "CLUSTER", "DEFINITIONS")
+	if err != nil {
+		return err
+	}
+	for _, definition := range want.Array {
+		command := wordsOf(definition)
+		if slices.ContainsFunc(has.Array, func(v resp.Value) bool { return sameDefinition(wordsOf(v), command) }) {
+			continue
+		}
+		if _, err := p.to.Do(ctx, command...); err != nil {
+			return fmt.Errorf("%s: %w", command[:min(len(command), 2)], err)
+		}
+	}
+	return nil
+}
+
+// sameDefinition reports whether two commands define the same thing: a module with the same code, whatever its path,
+// or an index of the same name, which an operator may have created in other words.
+func sameDefinition(a, b []any) bool {
+	switch {
+	case len(a) < 3 || len(b) < 3:
+	case a[0] == "MODULE":
+		a, b = a[:3], b[:3]
+	case strings.EqualFold(fmt.Sprint(a[0]), "FT.CREATE") && strings.EqualFold(fmt.Sprint(b[0]), "FT.CREATE"):
+		return a[1] == b[1]
+	}
+	return slices.Equal(a, b)
+}
+
+func wordsOf(v resp.Value) (words []any) {
+	for _, word := range v.Array {
+		words = append(words, word.Text())
+	}
+	return words
+}
