@@ -39,6 +39,7 @@ type Node struct {
 	migrating map[int]string
 	// gateSince is when the timeout of the startup gate began.
 	gateSince time.Time
+	demotion  *followOrder // see retryDemotion
 	// takeovers counts how often this server, a replica, became the master of its shard.
 	takeovers int
 	// rolePending is set while replication lags behind the role in State; see deferRole.
@@ -89,6 +90,7 @@ func (n *Node) Start() error {
 	n.bus.serving = true
 	n.loop.Every(func() time.Duration { return tick }, func() {
 		n.Tick(n.now())
+		n.retryDemotion()
 		n.step()
 		n.heedLog()
 		n.callSentinels()

@@ -132,10 +132,34 @@ func (n *Node) cmdFollow(ctx *command.Ctx) error {
 	if err != nil {
 		return err
 	}
-	if err := n.CheckFollow(string(ctx.Args[5])); err != nil {
-		return n.obeyed(ctx, err)
+	return n.obeyed(ctx, n.tryFollow(&followOrder{o, epoch, string(ctx.Args[5])}))
+}
+
+// followOrder holds the arguments of CLUSTER FOLLOW.
+type followOrder struct {
+	cluster.Order
+	epoch  uint64
+	master string
+}
+
+// tryFollow executes the order, or keeps it for retryDemotion.
+func (n *Node) tryFollow(o *followOrder) error {
+	n.demotion = nil
+	if err := n.CheckFollow(o.master); err != nil {
+		n.demotion = o
+		return err
 	}
-	return n.obeyed(ctx, n.FollowBy(o, epoch, string(ctx.Args[5])))
+	return n.FollowBy(o.Order, o.epoch, o.master)
+}
+
+// retryDemotion repeats an order that came before the bus had told this master of its successor. In no-loss mode the
+// sentinels do not repeat it, because NOLOSS FOLLOW has changed the role that INFO reports.
+func (n *Node) retryDemotion() {
+	if o := n.demotion; o != nil && n.Myself().IsMaster() && n.LogDecides() && n.Myself().SlotCount() > 0 {
+		_ = n.tryFollow(o) // an outdated order changes nothing
+	} else {
+		n.demotion = nil
+	}
 }
 
 // CLUSTER FREE [sentinels change [epoch [slots]]]

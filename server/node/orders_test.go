@@ -31,3 +31,18 @@ func TestOrdersForAnotherNodeAreRefused(t *testing.T) {
 		})
 	}
 }
+
+// After a restart a master knows the shard of its successor only once that node has sent a PING.
+func TestRefusedDemotionIsRetried(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newFakeHost(t, idA, true)
+		h.client().want(fmt.Sprintf("FOLLOW c0ffee 1 %d %s", logEpoch(5), idB1), "-NOTYET")
+		if h.n.retryDemotion(); !h.n.Myself().IsMaster() {
+			t.Fatal("it follows a node of another shard")
+		}
+		h.n.Node(idB1).Shard = h.n.Myself().Shard
+		if h.n.retryDemotion(); h.n.Myself().Master != h.n.Node(idB1) {
+			t.Error("it does not follow its successor")
+		}
+	})
+}
