@@ -29,7 +29,14 @@ func (m *Machine) reclaim(w *watch) bool {
 func (w *watch) aheadOfLog(n *node) bool {
 	s, is := w.agreed.Safety, &n.info.NoLoss
 	return w.agreed.keeps() && is.On && reign.Of(is.Term) == reign.Of(s.Term) &&
-		(is.Term > s.Term && (is.Leads || n.info.Role == RoleSlave) || is.Term == s.Term && is.Leads && is.Version > s.Version)
+		(is.Term > s.Term && (is.Leads || n.info.Role == RoleSlave) || is.Term == s.Term && is.Leads && is.Version > s.Version) &&
+		!w.ofOtherShard(n)
+}
+
+// ofOtherShard reports whether n holds the data of another shard. Shards share a reign, so its term says nothing of w.
+func (w *watch) ofOtherShard(n *node) bool {
+	d := n.info.dataset()
+	return w.agreed.Shard != nil && w.agreed.Lineage != nil && d.Written > 0 && !w.recorded(d)
 }
 
 // promised returns the highest term that a server knows. A fenced replica reports one less.
@@ -103,7 +110,7 @@ func (m *Machine) witnessesOfTerm(w *watch) (witnesses []*node, top uint64) {
 		return nil, 0
 	}
 	for _, n := range w.nodes {
-		if m.responsive(w, n) && !n.info.Loading && !w.alias(n) && n.info.NoLoss.On && n.promised() > 0 {
+		if m.responsive(w, n) && !n.info.Loading && !w.alias(n) && n.info.NoLoss.On && n.promised() > 0 && !w.ofOtherShard(n) {
 			witnesses, top = append(witnesses, n), max(top, n.promised())
 		}
 	}

@@ -399,8 +399,8 @@ func TestClusterWithOpenSlotIsLedLater(t *testing.T) {
 	}
 }
 
-// One sentinel goes on without the lost others. It says that the nodes do not obey it, and leads them again
-// after the steps of docs/cluster.md. A second name for the cluster then gets no shards.
+// One sentinel goes on without the lost others. The nodes still accept its orders: it releases them, and
+// supervises them again. A second name for the cluster then gets no shards.
 func TestLongClusterIsLedAnew(t *testing.T) {
 	needLong(t)
 	t.Parallel()
@@ -435,13 +435,14 @@ func TestLongClusterIsLedAnew(t *testing.T) {
 		return nil
 	})
 	succeeds(left.Addr(), "SENTINEL", "RAFT", "TAKEOVER")
-	says(setName+"/1", "send CLUSTER FREE to each node")
-	succeeds(left.Addr(), "SENTINEL", "REMOVE", setName+"/1")
-	succeeds(left.Addr(), "SENTINEL", "REMOVE", setName+"/2")
+	succeeds(left.Addr(), "SENTINEL", "REMOVE", setName)
 	for _, n := range c.Nodes {
-		if authorityOf(n.Addr(), "cluster_sentinels") != "" { // a replica may not have been told
-			succeeds(n.Addr(), "CLUSTER", "FREE")
-		}
+		eventually(t, func() error {
+			if id := authorityOf(n.Addr(), "cluster_sentinels"); id != "" {
+				return fmt.Errorf("%s is still supervised by %s", n.Addr(), id)
+			}
+			return nil
+		})
 	}
 	succeeds(left.Addr(), "SENTINEL", "MONITOR", setName, "127.0.0.1", strconv.Itoa(first.Port), "1")
 	awaitShards(t, left, first.Addr(), second.Addr())

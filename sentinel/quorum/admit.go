@@ -54,7 +54,7 @@ func (q *Quorum) take(ctx context.Context, node *raftNode, state *agreedReplica,
 	if s.Action == membership.Remove {
 		return q.dismiss(node, s.Server)
 	}
-	if err := node.addVoter(s.Server, addr, joinTimeout); err != nil {
+	if err := node.addVoter(s.Server, addr, joinTimeout+q.Slack()); err != nil {
 		return err
 	}
 	q.log.Info().Str("peer", myIDOf(s.Server)).Str("addr", addr).Msg("a sentinel joined our cluster")
@@ -66,7 +66,7 @@ func (q *Quorum) admit(ctx context.Context, node *raftNode, state *agreedReplica
 	if err := q.callIn(ctx, server, addr); err != nil {
 		return err
 	}
-	if err := node.addNonvoter(server, addr, joinTimeout); err != nil {
+	if err := node.addNonvoter(server, addr, joinTimeout+q.Slack()); err != nil {
 		return err
 	}
 	return q.awaitCaughtUp(ctx, server, addr, max(1, state.index.Load()))
@@ -75,7 +75,7 @@ func (q *Quorum) admit(ctx context.Context, node *raftNode, state *agreedReplica
 // dismiss removes a member. If it comes back, it joins as a newcomer does.
 func (q *Quorum) dismiss(node *raftNode, server string) error {
 	addr, id := q.addrOf(server), myIDOf(server)
-	if err := node.remove(server, joinTimeout); err != nil {
+	if err := node.remove(server, joinTimeout+q.Slack()); err != nil {
 		return err
 	}
 	q.mu.Lock()
@@ -169,7 +169,7 @@ func (q *Quorum) contestedLocked() (names []string) {
 
 // callIn asks an unformed sentinel to enter our cluster.
 func (q *Quorum) callIn(ctx context.Context, server, addr string) error {
-	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
+	ctx, cancel := context.WithTimeout(ctx, joinTimeout+q.Slack())
 	defer cancel()
 	// What it heard of us last may be from before we had a cluster: it would leave ours at once.
 	meta := q.readMeta()
@@ -202,7 +202,7 @@ func (q *Quorum) callIn(ctx context.Context, server, addr string) error {
 
 // awaitCaughtUp asks a server until it has applied the log up to index.
 func (q *Quorum) awaitCaughtUp(ctx context.Context, server, addr string, index uint64) error {
-	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
+	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout+q.Slack())
 	defer cancel()
 	for pause := catchUpLook; ctx.Err() == nil; pause = min(2*pause, catchUpLookMost) {
 		g, err := q.sayHello(ctx, addr)

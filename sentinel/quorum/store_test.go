@@ -62,7 +62,7 @@ func TestStoreKeepsAndForgets(t *testing.T) {
 				t.Fatalf("new store: %+v, %v", m, err)
 			}
 			meta := &storeMeta{Version: storeVersion, MyID: idA, Incarnation: "x", Need: 2,
-				Promise: membership.Promise{"c", 3}, LastRead: [][]string{{"monitor", "m"}}, Peers: map[string]string{idB: "h:1"}}
+				Promise: membership.Promise{Candidate: "c", Round: 3}, LastRead: [][]string{{"monitor", "m"}}, Peers: map[string]string{idB: "h:1"}}
 			check(t, s.saveMeta(meta))
 			for i := uint64(1); i <= 5; i++ {
 				kind := raft.LogCommand
