@@ -215,7 +215,8 @@ func (m *Machine) reclaimShards(w *watch) Body {
 	return b
 }
 
-// confirmsShard reports whether the newest epoch among the nodes of a shard is the recorded one.
+// confirmsShard reports whether the newest epoch among the nodes of a shard is the recorded one, or
+// its master has yet to be told that epoch.
 func (m *Machine) confirmsShard(w *watch, log string) bool {
 	newest := uint64(0)
 	for _, n := range w.nodes {
@@ -223,7 +224,10 @@ func (m *Machine) confirmsShard(w *watch, log string) bool {
 			newest = max(newest, n.info.Shard.Epoch)
 		}
 	}
-	return m.surveyed(w) && newest/givenEpochs == w.agreed.Former.Master.Shard.Epoch/givenEpochs
+	record, n := &w.agreed.Former.Master, w.master
+	undelivered := newest < record.Shard.Epoch && n.id.Addr == record.Addr && m.responsive(w, n) &&
+		n.info.Role == RoleMaster && n.info.Shard.Log == log
+	return m.surveyed(w) && (undelivered || newest/givenEpochs == record.Shard.Epoch/givenEpochs)
 }
 
 // foreignEpoch reports whether n has a newer epoch than its shard that this log has not given out. Our slot
