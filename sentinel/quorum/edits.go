@@ -153,6 +153,8 @@ func (q *Quorum) fileFollowed(now [][]string) error {
 	return q.changeDirectives(func(m *storeMeta) {
 		if !q.cfg.Acquainted {
 			m.Template = now
+		} else if m.Template == nil { // any setting in a rewritten file may come from SENTINEL SET
+			m.Template = slices.DeleteFunc(slices.Clone(now), func(d []string) bool { return d[0] != "monitor" })
 		}
 		switch {
 		case sameLines(m.LastRead, q.foundRead):

@@ -342,3 +342,17 @@ func TestStoreIsNotBehindTheFile(t *testing.T) {
 		}
 	})
 }
+
+// A store that has seen only rewritten files knows no template. A line that the first one lacks resets nothing.
+func TestFirstTemplateResetsNothing(t *testing.T) {
+	disk, rewritten := NewMemoryDisk(), fileState("m", 2, 0)
+	rewritten.Masters[0].Settings.ParallelSyncs = 7
+	q, err := New(Config{MyID: idA, Store: disk.Open(), Initial: rewritten, Acquainted: true, Log: zerolog.Nop()})
+	check(t, err)
+	check(t, q.fileFollowed(DirectivesOf(rewritten)))
+	q, err = New(Config{Store: disk.Open(), Initial: fileState("m", 3, 0), Log: zerolog.Nop()})
+	check(t, err)
+	if edits := q.Edits(); len(edits) != 1 || lineOf(edits[0]) != "sentinel quorum m 3" {
+		t.Errorf("edits: %+v", edits)
+	}
+}

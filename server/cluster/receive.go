@@ -90,7 +90,7 @@ func (s *State) greeted(l *Link, sender *Node, p *wire.Packet) {
 	}
 }
 
-// learnAddress takes our own IP from the connection on which somebody found us. The one in nodes.conf may be from
+// learnAddress takes our own IP from the connection that another node opened. The one in nodes.conf may be from
 // before a restart, so the first known node that connects corrects it.
 func (s *State) learnAddress(l *Link, sender *Node, t wire.Type) {
 	first := !s.addressChecked && !l.Outbound && sender != nil && sender != s.self
