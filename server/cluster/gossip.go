@@ -36,27 +36,32 @@ func (s *State) greeting(t wire.Type, extends bool) *wire.Packet {
 func (s *State) entries(to *Node) []wire.Gossip {
 	entries := make([]wire.Gossip, 0, max(3, len(s.nodes)/10)+1)
 	for _, n := range s.nodes {
-		if n.Flags&Suspect != 0 && n.Flags&Handshake == 0 {
-			entries = append(entries, entryOf(n))
+		if n.Flags&Suspect != 0 && n.Flags&Handshake == 0 || s.overdue(n) {
+			entries = append(entries, s.entryOf(n))
 		}
 	}
 	// A run of neighbours from a random place on is as good as a random choice.
 	wanted, at := max(3, len(s.nodes)/10), s.roll(len(s.nodes))
 	for i := 0; i < len(s.nodes) && wanted > 0; i++ {
 		n := s.nodes[(at+i)%len(s.nodes)]
-		if n == to || n.Flags&(Myself|Handshake|NoAddress|Suspect) != 0 || n.to == nil && n.slots == 0 {
+		if n == to || n.Flags&(Myself|Handshake|NoAddress|Suspect) != 0 || s.overdue(n) || n.to == nil && n.slots == 0 {
 			continue
 		}
-		entries = append(entries, entryOf(n))
+		entries = append(entries, s.entryOf(n))
 		wanted--
 	}
 	return entries
 }
 
-func entryOf(n *Node) wire.Gossip {
+// entryOf describes n. It shows a PING only if the PONG is overdue, because that activates the receiver.
+func (s *State) entryOf(n *Node) wire.Gossip {
+	var pingSent time.Time
+	if s.overdue(n) {
+		pingSent = n.PingSent
+	}
 	return wire.Gossip{
 		ID:           n.ID,
-		PingSent:     uint32(unixMilli(n.PingSent) / 1000),
+		PingSent:     uint32(unixMilli(pingSent) / 1000),
 		PongReceived: uint32(unixMilli(n.PongAt) / 1000),
 		IP:           n.IP,
 		Port:         uint16(n.Port),
@@ -78,6 +83,9 @@ func (s *State) learnGossip(from *Node, gossip []wire.Gossip) {
 		if n == nil {
 			s.introduced(g)
 			continue
+		}
+		if g.PingSent != 0 && n.Flags&Failed == 0 {
+			s.activate()
 		}
 		fails := flags&(Suspect|Failed) != 0
 		if from.IsMaster() {

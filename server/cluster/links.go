@@ -121,23 +121,9 @@ func (s *State) bind(l *Link, n *Node) {
 	s.hangUp(old)
 }
 
-// smallCluster is up to how many nodes we can ping often, so that a dead one is noticed soon.
-const smallCluster = 50
-
-// pingInterval is how old the last answer of a node may be.
-func (s *State) pingInterval() time.Duration {
-	switch {
-	case s.conf.PingInterval > 0:
-		return s.conf.PingInterval
-	case len(s.nodes) > smallCluster:
-		return s.conf.NodeTimeout / 2
-	}
-	return min(s.conf.NodeTimeout/10, time.Second)
-}
-
 // tickLinks dials, pings, and renews connections that may be broken.
 func (s *State) tickLinks() {
-	interval := s.pingInterval()
+	s.tickRate()
 	for _, n := range slices.Clone(s.nodes) {
 		switch {
 		case n == s.self:
@@ -150,10 +136,11 @@ func (s *State) tickLinks() {
 			s.hangUp(n.to)
 		case s.handover.replica == n: // it waits for our offset
 			s.ping(n)
-		case n.PingSent.IsZero() && s.since(n.PongAt) >= interval:
+		case n.PingSent.IsZero() && s.pingDue(n):
 			s.ping(n)
 		}
 	}
+	s.pingInTurn()
 }
 
 // mayBeBroken tells whether another connection is worth a try: nothing came on this one for

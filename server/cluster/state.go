@@ -26,6 +26,7 @@ type State struct {
 	handover handover
 	leaving  leaving
 	saving   saving
+	pings    pings
 	inbound  []*Link
 	stats    Stats
 	overruns int // links that had too much to write
@@ -193,6 +194,7 @@ func (s *State) Turn(now time.Time) {
 		s.stand()
 	}
 	if s.saving.due {
+		s.activate()
 		s.save()
 	}
 	if len(s.saving.taken)+len(s.saving.opened) > 0 && !s.saving.busy {

@@ -1,0 +1,72 @@
+package cluster
+
+import (
+	"testing"
+	"time"
+
+	"github.com/vedette-ha/vedette/server/cluster/wire"
+)
+
+const defaultTimeout = 15 * time.Second
+
+// idleWorld returns a cluster with the default timeout in which nothing has happened for a minute. A positive
+// interval fixes the ping rate.
+func idleWorld(t *testing.T, seed uint64, nodes int, interval time.Duration) *world {
+	w := newWorld(t, seed, nodes)
+	w.form(nodes / 2)
+	for _, m := range w.machines {
+		conf := m.conf
+		conf.NodeTimeout, conf.PingInterval = defaultTimeout, interval
+		m.Configure(conf)
+	}
+	w.run(time.Minute + w.ms(0, 7500))
+	return w
+}
+
+func TestIdleClusterSendsFewPackets(t *testing.T) {
+	w := idleWorld(t, 1, 20, 0)
+	sent := func() (packets int64) {
+		for _, m := range w.machines {
+			packets += m.stats.Sent[wire.Ping] + m.stats.Sent[wire.Pong]
+		}
+		return packets
+	}
+	before := sent()
+	w.run(time.Minute)
+	if rate := float64(sent()-before) / 20 / 60; rate > 6 { // 38 at the active rate
+		t.Errorf("a node sends %.1f packets per second", rate)
+	}
+}
+
+// A partitioned master is replaced, and stops accepting writes, as early as if every node pinged all others
+// every second.
+func TestIdleRateDelaysNoFailover(t *testing.T) {
+	const seeds = 8
+	mean := func(nodes int, interval time.Duration) (replaced, fenced time.Duration) {
+		const step = 10 * time.Millisecond
+		for seed := range uint64(seeds) {
+			w := idleWorld(t, seed, nodes, interval)
+			for n := range nodes {
+				w.cut[[2]int{0, n}] = true
+			}
+			for range (defaultTimeout + 2*time.Second) / step {
+				w.run(step)
+				if w.machines[nodes/2].self.slots == 0 {
+					replaced += step
+				}
+				if w.machines[0].Up() {
+					fenced += step
+				}
+			}
+		}
+		return replaced / seeds, fenced / seeds
+	}
+	for _, nodes := range []int{6, 12} {
+		replaced, fenced := mean(nodes, 0)
+		wantReplaced, wantFenced := mean(nodes, time.Second)
+		t.Log(nodes, "nodes:", replaced, fenced, "at a fixed rate:", wantReplaced, wantFenced)
+		if replaced > wantReplaced || fenced > wantFenced || replaced < defaultTimeout {
+			t.Errorf("%d nodes: replaced after %v and fenced after %v, want at most %v and %v", nodes, replaced, fenced, wantReplaced, wantFenced)
+		}
+	}
+}
