@@ -22,7 +22,8 @@ const handoverPatience = time.Second
 // beginHandover starts that phase, and returns false if no failover can be expected.
 func (s *Server) beginHandover(opt config.ShutdownOn) bool {
 	timeout := time.Duration(s.cfg.ShutdownTimeout) * time.Second
-	if !s.repl.Monitored() || s.isReplica() || s.repl.Gated() || s.repl.AckedBy(0) == 0 ||
+	supervised := s.repl.Monitored() || s.cluster != nil && s.cluster.LogDecides()
+	if !supervised || s.isReplica() || s.repl.Gated() || s.repl.AckedBy(0) == 0 ||
 		opt&config.ShutdownNow != 0 || timeout == 0 ||
 		s.publish([]byte(port.HelloChannel), []byte(lineage.NoteHandover)) == 0 {
 		return false
@@ -40,7 +41,9 @@ func (s *Server) expectsSuccessor() bool {
 	switch {
 	case h == nil:
 		return s.cluster.Retiring()
-	case h.done, !s.isReplica() && len(s.repl.Replicas()) == 0 && s.paused.kind(s.loop.TurnWall) == port.PauseNone:
+	case h.done, s.cluster != nil && !s.cluster.Myself().IsMaster():
+		return false
+	case !s.isReplica() && len(s.repl.Replicas()) == 0 && s.paused.kind(s.loop.TurnWall) == port.PauseNone:
 		return false
 	case !s.isReplica() && len(s.repl.Replicas()) > 0 && s.paused.kind(s.loop.TurnWall) != port.PauseNone:
 		h.giveUpAt = now + handoverPatience // the target is catching up

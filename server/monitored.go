@@ -116,15 +116,15 @@ func (s *Server) appendLineageInfo(b []byte) []byte {
 	if why := s.unready(); why != "" {
 		b = info.Append(b, "vedette_not_ready", why)
 	}
+	if s.shutdown != nil && s.shutdown.handover != nil {
+		b = info.Append(b, "vedette_handover", 1)
+	}
 	if s.cfg.ClusterEnabled {
 		return s.repl.AppendWaitingReplicas(b)
 	}
 	b = info.Append(s.repl.AppendGuardInfo(b), "vedette_last_stop", string(s.marker.lastStop))
 	if s.marker.lastRunID != "" {
 		b = info.Append(b, "vedette_last_run_id", s.marker.lastRunID)
-	}
-	if s.shutdown != nil && s.shutdown.handover != nil {
-		b = info.Append(b, "vedette_handover", 1)
 	}
 	return b
 }

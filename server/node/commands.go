@@ -298,8 +298,11 @@ func (n *Node) cmdClusterReset(ctx *command.Ctx) error {
 	if n.repl.Loads() {
 		return resp.ErrLoading
 	}
-	copies := !n.Myself().IsMaster()
+	copies, former := !n.Myself().IsMaster(), n.slotsToRedirect()
 	err := n.Reset(hard, n.space.DB(0).Len())
+	if err == nil {
+		n.former = former
+	}
 	if err == nil && hard {
 		n.leaveSentinels()
 	}

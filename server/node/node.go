@@ -44,6 +44,7 @@ type Node struct {
 	takeovers int
 	// rolePending is set while replication lags behind the role in State; see deferRole.
 	rolePending bool
+	former      formerSlots
 }
 
 // tick is how often the state of the cluster is looked at.
@@ -69,7 +70,7 @@ func (n *Node) Open() error {
 		NewID:       newID,
 		MasterStale: n.repl.RefusesMaster,
 		HasKeys:     func(slot int) bool { return n.slotLen(slot) > 0 },
-		Offset:      func() int64 { return int64(n.repl.Stream().Offset()) },
+		Offset:      n.usableOffset,
 		Silence:     func() time.Duration { return n.repl.MasterSilence(n.loop.Now()) },
 	}
 	if err := n.openFile(conf, opt); err != nil {
@@ -80,6 +81,15 @@ func (n *Node) Open() error {
 	}
 	n.releaseSlots()
 	return nil
+}
+
+// usableOffset is the replication offset for the bus. It is 0 during a full synchronization, which hides a replica
+// from CLUSTER SLOTS.
+func (n *Node) usableOffset() int64 {
+	if n.repl.Loads() || n.repl.LinkState() == replication.LinkTransfer {
+		return 0
+	}
+	return int64(n.repl.Stream().Offset())
 }
 
 // Start begins what only makes sense with the data set there.
@@ -105,6 +115,7 @@ func (n *Node) Start() error {
 // EndTurn does what has become due in a turn of the loop, and writes to the other nodes.
 func (n *Node) EndTurn() {
 	n.applyPendingRole()
+	n.expireRedirects()
 	n.step()
 	n.flushLinks()
 }

@@ -92,7 +92,7 @@ func (n *Node) Refusal(c Client, q *Request) error {
 	owner := n.Owner(number)
 	switch {
 	case owner == nil:
-		return errUnserved
+		return n.refusalWithoutOwner(c, number)
 	case q.differs():
 		return errCrossSlot
 	}

@@ -77,7 +77,7 @@ func (n *Node) cmdClusterSlots(ctx *command.Ctx) error {
 	for _, r := range ranges {
 		nodes := []*cluster.Node{r.Owner}
 		for _, node := range n.Replicas(r.Owner) {
-			if node.Flags&cluster.Failed == 0 && n.OffsetOf(node) != 0 {
+			if node.Flags&cluster.Failed == 0 && n.OffsetOf(node) != 0 && (node.Connected || node == n.Myself()) {
 				nodes = append(nodes, node)
 			}
 		}

@@ -1,0 +1,50 @@
+package node
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func (*fakeHost) DeleteAll()        {}
+func (*fakeClient) CameByTLS() bool { return false }
+
+// wantRefusal checks the error for a key of slot 12182, which B owns.
+func (c *fakeClient) wantRefusal(prefix string) {
+	c.h.t.Helper()
+	c.h.settle()
+	if err := c.h.n.Refusal(c, &Request{Words: [][]byte{[]byte("foo")}}); err == nil || !strings.HasPrefix(err.Error(), prefix) {
+		c.h.t.Errorf("GET foo: %v, want %s", err, prefix)
+	}
+}
+
+func TestRemovedNodeRedirects(t *testing.T) {
+	for name, end := range map[string]func(c *fakeClient){
+		"clients have left": func(*fakeClient) { time.Sleep(redirectIdle + time.Second) },
+		"it gets slots":     func(c *fakeClient) { c.want("ADDSLOTS 1", "+OK"); c.want("DELSLOTS 1", "+OK") },
+		"it is reset again": func(c *fakeClient) { c.want("RESET", "+OK") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newFakeHost(t, idA1, false).client()
+				c.want("RESET HARD", "+OK")
+				for range 3 {
+					time.Sleep(redirectIdle / 2)
+					c.wantRefusal("MOVED 12182 127.0.0.1:7001")
+				}
+				end(c)
+				c.wantRefusal("CLUSTERDOWN Hash slot not served")
+			})
+		})
+	}
+}
+
+// A master that is reset with its slots has not been removed: the cluster is being dismantled.
+func TestResetOwnerDoesNotRedirect(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newFakeHost(t, idA, false).client()
+		c.want("RESET", "+OK")
+		c.wantRefusal("CLUSTERDOWN Hash slot not served")
+	})
+}
