@@ -161,7 +161,7 @@ type Record struct {
 	Ended time.Time `json:"ended"`
 	// Repeats counts further attempts with the same outcome; Ended is the end of the last.
 	Repeats int    `json:"repeats,omitempty"`
-	Outcome string `json:"outcome"` // "done", "timeout", "superseded", "aborted: …", "adopted: …", "refused: …", "removed: …", "restarted", "restored"
+	Outcome string `json:"outcome"` // "done", "timeout", "superseded", "aborted: …", "adopted: …", "refused: …", "removed: …", "restarted", "restored", "discarded"
 }
 
 // Running returns the running failover of m as a record without end. m.Claim is not nil.

@@ -19,6 +19,9 @@ type Lineage struct {
 	Node string `json:"node,omitempty"`
 	// Provisional is set if that process was chosen while a server that may have newer data was away.
 	Provisional bool `json:"provisional,omitempty"`
+	// Presumed is set if the Raft log had no record of a set that had been monitored before. A server with newer
+	// data may be unknown.
+	Presumed bool `json:"presumed,omitempty"`
 	Positions
 }
 

@@ -42,7 +42,7 @@ var commands = []decoder{
 	decoderOf[Refuse](), decoderOf[Pause](), decoderOf[Resume](), decoderOf[Lead](), decoderOf[CopySet](), decoderOf[Left](),
 	decoderOf[ClusterBegin](), decoderOf[ClusterMap](), decoderOf[ClusterEnd](), decoderOf[ClusterFreed](), decoderOf[ClusterGive](),
 	decoderOf[ClusterLeave](), decoderOf[Confirm](), decoderOf[Progress](),
-	decoderOf[Inherit](), decoderOf[ReclaimNoLoss](), decoderOf[ReclaimShards](),
+	decoderOf[Inherit](), decoderOf[ReclaimNoLoss](), decoderOf[ReclaimShards](), decoderOf[Discard](),
 }
 
 // envelopeVersion is raised when an older reader must not apply what a newer one

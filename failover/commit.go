@@ -143,6 +143,8 @@ func (m *Machine) changed(c Command, r Result) {
 	case Left:
 		m.align(b.Name, c)
 		m.followLeft(b)
+	case Discard:
+		m.announceLeft(m.watch(b.Name), Left{Addr: b.Addr, Bytes: b.Bytes})
 	case Confirm:
 		m.align(b.Name, c)
 		m.followConfirm(m.watch(b.Name), b)
@@ -375,7 +377,7 @@ func (m *Machine) followReplicas(w *watch) {
 	for _, r := range w.agreed.Replicas {
 		n := w.node(r.Addr)
 		if n == nil {
-			m.meetReplica(w, r.Addr)
+			m.addReplica(w, r.Addr)
 			n = w.node(r.Addr)
 		}
 		if n != nil && n.probe {

@@ -49,8 +49,11 @@ func (m *Machine) stale(w *watch) bool {
 
 // comparing reports whether a replica is about to say what it has after the master's restart.
 func (m *Machine) comparing(w *watch) bool {
-	since := w.master.metAt
-	if due := since.Add(introductionWait); w.agreed.Lineage == nil && w.master.info.Guard == lineage.GuardWaiting && m.now.Before(due) {
+	since, wait := w.master.metAt, introductionWait
+	if len(w.master.info.Dataset.Chain) > 1 && !slices.ContainsFunc(w.nodes, (*node).isReplica) {
+		wait = absentGrace // it has replicated before, and none of the others is back
+	}
+	if due := since.Add(wait); w.agreed.Lineage == nil && w.master.info.Guard == lineage.GuardWaiting && m.now.Before(due) {
 		w.wake(due)
 		return true
 	}
@@ -124,8 +127,9 @@ func (m *Machine) confirmation(w *watch, outcome string) Confirm {
 	case outcome == diagnosis.Restored:
 		b.Outcome, b.Loss, b.Copy = outcome, m.knownLoss(w, n), n.info.NoLoss.Copy
 	case l == nil:
+		b.Lineage.Presumed = n.info.Guard == lineage.GuardWaiting || n.info.Guard == lineage.GuardUnconfirmed
 	case outcome == "":
-		b.Lineage.Provisional = l.Provisional
+		b.Lineage.Provisional, b.Lineage.Presumed = l.Provisional, l.Presumed
 	case w.final(n), m.complete(w, n) && len(m.rivals(w, n)) == 0:
 	default:
 		b.Outcome, b.Loss, b.Lineage.Provisional = outcome, m.knownLoss(w, n), m.secondBest(w, n)

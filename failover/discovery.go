@@ -226,7 +226,14 @@ func (m *Machine) noticeRole(w *watch, n *node) {
 
 // meetReplica adds a replica the master lists.
 func (m *Machine) meetReplica(w *watch, addr Addr) {
-	if m.same(addr, w.agreed.Addr) || len(w.nodes) > replicasMax || m.displaced(w) {
+	if !m.displaced(w) {
+		m.addReplica(w, addr)
+	}
+}
+
+// addReplica monitors the server at addr as a replica, unless it is known.
+func (m *Machine) addReplica(w *watch, addr Addr) {
+	if m.same(addr, w.agreed.Addr) || len(w.nodes) > replicasMax {
 		return
 	}
 	for _, n := range w.nodes {

@@ -78,6 +78,12 @@ type (
 		At   time.Time
 		Node Node
 	}
+	// ClusterView is CLUSTER NODES of a node of a supervised cluster, in response to [ClusterLocating].
+	ClusterView struct {
+		At      time.Time
+		Name    string
+		Members []ClusterMember
+	}
 	// Wished: a master says that it wishes another set of copies.
 	Wished struct {
 		At   time.Time
@@ -168,7 +174,7 @@ type (
 		Mixed bool
 		// PreLineage: a member is known to be of a version that ignores [Confirm].
 		PreLineage bool
-		// PreInherit: likewise for the commands of CarriesOver.
+		// PreInherit: likewise for Discard and the commands of CarriesOver.
 		PreInherit bool
 		// Outdated is the address of a member that does not know no-loss operation, or was not
 		// heard yet; empty: there is none.
@@ -352,6 +358,7 @@ type Info struct {
 	Waiting   []Addr          // those of Replicas that have only introduced themselves
 	Acks      []Ack           // of the replicas that are online
 	Dataset   lineage.Dataset // vedette_lineage
+	Discarded lineage.Dataset // vedette_discarded_lineage: what a full synchronization has recently replaced
 	Demoted   lineage.Dataset // vedette_demoted_lineage: what it had when it last stopped being a master
 	Guard     lineage.Guard
 	LastStop  lineage.Stop
@@ -371,6 +378,7 @@ type Ack struct {
 
 func (e Stopped) when() time.Time         { return e.At }
 func (e HandoverAsked) when() time.Time   { return e.At }
+func (e ClusterView) when() time.Time     { return e.At }
 func (e Tick) when() time.Time            { return e.At }
 func (e Look) when() time.Time            { return e.At }
 func (e LinkUp) when() time.Time          { return e.At }

@@ -115,18 +115,19 @@ type Machine struct {
 	replaying bool    // log entries from before the start are coming in
 	synced    bool    // watches follow state
 
-	watches []*watch // by name
-	agenda  agenda   // the same by when they are due
-	peers   []*peer  // by id
-	names   map[string]string
-	stored  map[string]Master      // what Config.Logged has replaced, by name
-	filed   map[string]Addr        // of sentinel.conf, as long as they may count: see seek
-	asked   map[string]*askedState // likewise: see followFile
-	seen    map[string]seen        // by master
-	left    map[string]Left        // by master: not recorded yet
-	born    time.Time
-	scripts map[string]Scripts // by master, see Scripts
-	asNames bool               // host names are shown as they are
+	watches   []*watch // by name
+	agenda    agenda   // the same by when they are due
+	peers     []*peer  // by id
+	names     map[string]string
+	stored    map[string]Master      // what Config.Logged has replaced, by name
+	filed     map[string]Addr        // of sentinel.conf, as long as they may count: see seek
+	asked     map[string]*askedState // likewise: see followFile
+	seen      map[string]seen        // by master
+	locations int                    // see locate
+	left      map[string]Left        // by master: not recorded yet
+	born      time.Time
+	scripts   map[string]Scripts // by master, see Scripts
+	asNames   bool               // host names are shown as they are
 
 	quorum      Quorum
 	leaderSince time.Time // when quorum.Leader last changed
@@ -227,6 +228,8 @@ func (m *Machine) route(ev Event) {
 		m.stopped(ev)
 	case HandoverAsked:
 		m.handoverAsked(ev)
+	case ClusterView:
+		m.clusterView(ev)
 	case SendReply:
 		m.sendReply(ev)
 	default:
@@ -400,6 +403,7 @@ func (m *Machine) review(w *watch) {
 	m.repair(w)
 	m.followFile(w)
 	m.recordLeft(w)
+	m.recordDiscards(w)
 }
 
 // noticeLateness notes that this process was held up, since an event comes after its deadline. For as

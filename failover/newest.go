@@ -264,6 +264,9 @@ func (m *Machine) supersedes(w *watch, n *node) bool {
 	}
 	has, master := w.holding(n), w.holding(w.master)
 	r := lineage.Compare(has.Dataset, master.Dataset)
+	if l := w.agreed.Lineage; r == lineage.Unrelated && l != nil && l.Presumed && !has.member {
+		return false // a new replica with data from elsewhere
+	}
 	return r == lineage.Ahead || r == lineage.Unrelated && farMore(has.keys, master.keys)
 }
 

@@ -140,9 +140,9 @@ func (m *Machine) excludedForData(w *watch, n *node) string {
 		return lacksWrites
 	case m.complete(w, n) && len(awaited) == 0, m.supersedes(w, n):
 		return ""
-	case !recorded && n.neverSynced():
+	case !recorded && n.neverSynced() && !w.movedMaster(n):
 		return "never in sync"
-	case m.otherHistory(w, n):
+	case m.otherHistory(w, n) && !w.movedMaster(n):
 		return "follows another history"
 	case slices.ContainsFunc(awaited, func(r rival) bool { return r.known }):
 		return diagnosis.UnfitBehind

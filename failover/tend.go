@@ -7,9 +7,10 @@ type ClusterStage int
 
 // The stages, apart from the one in which all is well.
 const (
-	ClusterFound  ClusterStage = iota // a node of it is monitored
-	ClusterBegun                      // its masters are asked to promise that they obey
-	ClusterEnding                     // its nodes are told that votes decide again
+	ClusterFound    ClusterStage = iota // a node of it is monitored
+	ClusterBegun                        // its masters are asked to promise that they obey
+	ClusterEnding                       // its nodes are told that votes decide again
+	ClusterLocating                     // some of its nodes are down, and may have moved
 )
 
 const (
@@ -37,6 +38,8 @@ func (m *Machine) tendClusters() {
 				a.Greeting = c.Settings.greeting()
 			}
 			m.do(a)
+		} else {
+			m.locate(c)
 		}
 	}
 }

@@ -179,7 +179,7 @@ func (m *Machine) nextMaster(w *watch) *node {
 func (a *Agreed) lastResort(name string) bool {
 	m, r := a.Master(name), a.lastSwitch(name)
 	if m != nil && m.Lineage != nil {
-		return m.Lineage.Provisional
+		return m.Lineage.Provisional || m.Lineage.Presumed
 	}
 	return m != nil && r != nil && r.AcceptLoss && !r.Manual && r.Target == m.Addr
 }

@@ -113,6 +113,8 @@ type FullSync struct {
 	Size   int64
 	// Dataset is the lineage of the snapshot. The loop replaces it if the file records one.
 	Dataset lineage.Dataset
+
+	discards bool // the master lacks writes that this server has
 }
 
 // Remove deletes the temporary file.

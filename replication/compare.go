@@ -110,6 +110,7 @@ func (h *handshake) rescue(ctx context.Context, full *FullSync) error {
 	if !h.needsRescue() {
 		return nil
 	}
+	full.discards = true
 	bytes := Offset(h.master.Lacks(h.own))
 	if h.opt.Alone != nil {
 		h.opt.Alone(bytes)

@@ -31,6 +31,10 @@ type guard struct {
 	// writes a failover has lost.
 	demoted lineage.Dataset
 
+	// discarded is the last dataset that was replaced although it had writes of its own, until discardedUntil.
+	discarded      lineage.Dataset
+	discardedUntil time.Time
+
 	// waiting holds when each replica last introduced itself without synchronizing, by address.
 	// INFO lists them, so that sentinels discover a replica that refuses this master.
 	waiting map[string]time.Time
@@ -172,7 +176,21 @@ func (n *Node) Introduced(p *Peer, from string, now time.Time) {
 	}
 }
 
-func (g *guard) expireWaiting(now time.Time) {
+// noteDiscard reports the current dataset in INFO as discarded. An estimated branch is left out, because the master
+// may have those writes: see [Stream.RestoreAtLeast].
+func (n *Node) noteDiscard(now time.Time) {
+	d := n.stream.Dataset()
+	if n.stream.id == n.stream.estimated && len(d.Chain) > 1 {
+		d.Chain = d.Chain[1:]
+	}
+	n.guard.discarded, n.guard.discardedUntil = d, now.Add(lineage.DiscardReportTime)
+}
+
+// expireReports ends what INFO shows for a limited time.
+func (g *guard) expireReports(now time.Time) {
+	if now.After(g.discardedUntil) {
+		g.discarded = lineage.Dataset{}
+	}
 	maps.DeleteFunc(g.waiting, func(_ string, at time.Time) bool { return now.Sub(at) > waitingReplicaTTL })
 }
 
@@ -216,6 +234,9 @@ func (n *Node) AppendGuardInfo(b []byte) []byte {
 	b = fmt.Appendf(b, "vedette_guard:%s\r\n", n.guardState())
 	if n.guard.demoted.Known() {
 		b = fmt.Appendf(b, "vedette_demoted_lineage:%s\r\n", n.guard.demoted)
+	}
+	if n.guard.discarded.Known() {
+		b = fmt.Appendf(b, "vedette_discarded_lineage:%s\r\n", n.guard.discarded)
 	}
 	return n.AppendWaitingReplicas(b)
 }

@@ -277,7 +277,7 @@ func (n *Node) Attempted(a *Attempt, o Outcome, err error, now time.Time) {
 		if !a.keepsCopy() {
 			n.newCopy()
 		}
-		n.beginLoad(o.Full)
+		n.beginLoad(o.Full, now)
 	default:
 		n.continueStream(o, a.master, now)
 	}
@@ -316,7 +316,10 @@ func (n *Node) continueStream(o Outcome, master lineage.Dataset, now time.Time) 
 }
 
 // beginLoad gives up the old history for a received snapshot; the loop loads it.
-func (n *Node) beginLoad(f *FullSync) {
+func (n *Node) beginLoad(f *FullSync, now time.Time) {
+	if f.discards {
+		n.noteDiscard(now)
+	}
 	if n.link.cached {
 		n.logf(Notice, "Discarding previously cached master state.")
 	}

@@ -251,7 +251,7 @@ func (n *Node) RequestAcks() {
 // replicasCron is the once-a-second part of being a master.
 func (n *Node) replicasCron(now time.Time) {
 	n.missing.cron(now)
-	n.guard.expireWaiting(now)
+	n.guard.expireReports(now)
 	n.ping(now)
 	n.eachReplica(func(r *Replica) {
 		if r.state == WaitStart || (r.state == WaitEnd && r.sync.Target == ToFile) {

@@ -29,6 +29,8 @@ type Stream struct {
 	written Offset        // the last bytes that change data end here
 	db      int           // database of the last SELECT in the stream; -1 unknown
 
+	estimated ReplID // the branch that RestoreAtLeast began
+
 	skipped   bool // a command of our master has failed here, the first one at skippedAt
 	skippedAt Offset
 
@@ -211,7 +213,7 @@ func (s *Stream) RestoreDataset(d lineage.Dataset, asMaster bool) {
 // branch of its own, so it can be compared with others, but no partial resynchronization starts from it.
 func (s *Stream) RestoreAtLeast(d lineage.Dataset, extra int64) {
 	s.RestoreDataset(d, true)
-	s.id2, s.id2End = "", 0
+	s.id2, s.id2End, s.estimated = "", 0, s.id
 	if extra > 0 {
 		s.written = Offset(d.Offset + extra)
 		s.ring.reset(s.written)

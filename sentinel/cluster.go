@@ -69,8 +69,29 @@ func (c *cluster) tend(ctx context.Context) error {
 		return c.begin(ctx)
 	case failover.ClusterBegun:
 		return c.takeOver(ctx)
+	case failover.ClusterLocating:
+		c.locate(ctx)
+		return nil
 	}
 	return c.free(ctx)
+}
+
+// locate gives the machine a node's view of the cluster. If that node does not respond, the machine asks another.
+func (c *cluster) locate(ctx context.Context) {
+	nodes, err := c.nodes(ctx, c.Nodes[0])
+	if err != nil {
+		return
+	}
+	view := failover.ClusterView{Name: c.Name}
+	for _, n := range nodes {
+		if addr, err := failover.ParseAddr(n.Addr); err == nil {
+			view.Members = append(view.Members, failover.ClusterMember{ID: n.ID, Master: n.Master, Addr: addr, Connected: n.Linked})
+		}
+	}
+	_ = c.s.do(ctx, func(lp *loop) {
+		view.At = time.Now()
+		lp.step(view)
+	})
 }
 
 // begin chooses a number for the change, above all that the masters have heard of.

@@ -55,14 +55,15 @@ func TestNodesSwapAddresses(t *testing.T) {
 	}
 }
 
-// No replica can replace these masters, so they keep their keys until they have their addresses back.
+// No replica can replace these masters, so the sentinels have to follow them.
 func TestMastersWithoutReplicasSwapAddresses(t *testing.T) {
 	inSharded(t, 1, supervised, 0, func(s *sharded) {
-		s.fill("key", 20)
-		s.restartSwapped(0, 1)
-		time.Sleep(15 * time.Second)
-		s.restartSwapped(0, 1)
-		s.await(settleTime, "complete dataset", s.missing)
+		for range 2 {
+			s.fill("key", 20)
+			s.restartSwapped(0, 1)
+			time.Sleep(15 * time.Second)
+			s.await(settleTime, "complete dataset", s.missing)
+		}
 	})
 }
 

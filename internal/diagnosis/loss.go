@@ -13,6 +13,7 @@ const LossWindow = time.Hour
 const (
 	Restarted = "restarted" // the master restarted, and lost writes or may have
 	Restored  = "restored"  // an operator chose older data
+	Discarded = "discarded" // another server gave up writes that the master lacks
 )
 
 // Kinds of findings about past losses. Their grade is Healthy, because the grade describes how the set
@@ -27,8 +28,10 @@ const maxLossesListed = 3 // in one finding
 // RescueAdvice says where lost writes may still be found.
 const RescueAdvice = "A Vedette server saves its data before it discards writes: look for dump.rdb.alone-* in its dir, and read it with vedette rdb json FILE."
 
-// KeepsMaster reports whether an outcome is that of a restart or restore rather than a failover.
-func KeepsMaster(outcome string) bool { return outcome == Restarted || outcome == Restored }
+// KeepsMaster reports whether an outcome is one of those, and not that of a failover.
+func KeepsMaster(outcome string) bool {
+	return outcome == Restarted || outcome == Restored || outcome == Discarded
+}
 
 // IsLoss reports whether f is about writes that were lost or may have been.
 func (f *Finding) IsLoss() bool { return f.Kind == kindWritesLost || f.Kind == kindLossUnknown }
@@ -45,11 +48,14 @@ func Loss(bytes int64) string {
 }
 
 // Rollback describes a record for which [KeepsMaster] holds: a sentence without its period.
-func Rollback(outcome, master string) string {
-	if outcome == Restored {
-		return "An operator restored older data on " + master
+func Rollback(outcome, server string) string {
+	switch outcome {
+	case Restored:
+		return "An operator restored older data on " + server
+	case Discarded:
+		return "The server " + server + " discarded data that the master lacks"
 	}
-	return "The master " + master + " restarted"
+	return "The master " + server + " restarted"
 }
 
 // LossTotal sums up history records that are not proven lossless.

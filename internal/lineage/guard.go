@@ -1,5 +1,7 @@
 package lineage
 
+import "time"
+
 // Guard is vedette_guard in INFO replication: how a data server protects its dataset. It is empty
 // for servers that have no guard.
 type Guard string
@@ -30,3 +32,6 @@ const (
 	NoteHandover = "handover" // a master asks to be replaced before it stops; INFO confirms it
 	NoteStopped  = "stopped " // followed by the run ID of a process that is ending gracefully
 )
+
+// DiscardReportTime is how long INFO shows a dataset whose writes a full synchronization has discarded.
+const DiscardReportTime = 5 * time.Minute

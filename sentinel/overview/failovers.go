@@ -63,9 +63,9 @@ func (v View) by(id string) string {
 	return v.Name(id)
 }
 
-// KindOf is automatic, manual, adopted, refused, removed, restarted or restored.
+// KindOf is automatic, manual, adopted, refused, removed, restarted, restored or discarded.
 func KindOf(r *failover.Record) string {
-	for _, kind := range []string{"adopted", "refused", "removed", diagnosis.Restarted, diagnosis.Restored} {
+	for _, kind := range []string{"adopted", "refused", "removed", diagnosis.Restarted, diagnosis.Restored, diagnosis.Discarded} {
 		if strings.HasPrefix(r.Outcome, kind) {
 			return kind
 		}

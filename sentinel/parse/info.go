@@ -106,6 +106,8 @@ func setLineage(i *failover.Info, f info.Field) {
 		i.Dataset = lineage.Parse(value)
 	case "vedette_demoted_lineage":
 		i.Demoted = lineage.Parse(value)
+	case "vedette_discarded_lineage":
+		i.Discarded = lineage.Parse(value)
 	case "vedette_guard":
 		i.Guard = lineage.Guard(value)
 	case "vedette_last_stop":

@@ -126,7 +126,7 @@ const (
 	levelCluster = 4 // failover.ClusterBegin, and all that follows from it
 	levelGive    = 5 // failover.ClusterGive and ClusterLeave
 	levelLineage = 6 // failover.Confirm and Progress
-	levelInherit = 7 // the commands of failover.CarriesOver, and greeting.Last
+	levelInherit = 7 // the commands of failover.CarriesOver, failover.Discard, and greeting.Last
 	levelOurs    = levelInherit
 )
 
@@ -137,6 +137,10 @@ func (q *Quorum) tooNew(c failover.Command) string {
 		return "the sentinel at " + q.behind(levelCluster) + " cannot lead a Redis Cluster, or has not been heard yet: upgrade all sentinels first"
 	}
 	switch c.Body.(type) {
+	case failover.Discard:
+		if !q.understood(levelInherit) {
+			return "the sentinel at " + q.behind(levelInherit) + " cannot record discarded writes, or has not been heard yet"
+		}
 	case failover.ClusterGive, failover.ClusterLeave:
 		if !q.understood(levelGive) {
 			return "the sentinel at " + q.behind(levelGive) + " does not know moves of slots, or has not been heard yet: upgrade all sentinels first"
