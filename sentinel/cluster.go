@@ -422,6 +422,13 @@ func (c *cluster) ask(ctx context.Context, at failover.Addr, commands ...[]any) 
 	return answers, nil
 }
 
+// isMaster asks a server for its role, on a connection of its own.
+func (s *Sentinel) isMaster(ctx context.Context, m *failover.Master, addr failover.Addr) bool {
+	c := cluster{failover.TendCluster{Name: m.Name, Greeting: failover.Greeting{User: m.Settings.AuthUser, Pass: m.Settings.AuthPass}}, s}
+	replies, err := c.ask(ctx, addr, []any{m.Settings.Command("INFO"), "replication"})
+	return err == nil && info.Map(replies[0].Text())["role"] == "master"
+}
+
 // propose puts an entry into the log.
 func (c *cluster) propose(ctx context.Context, body failover.Body) error {
 	r, err := c.s.quorum.Propose(ctx, failover.Command{From: c.s.id, At: time.Now(), Body: body})

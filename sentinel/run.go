@@ -30,8 +30,8 @@ func (s *Sentinel) openQuorum() error {
 	s.quorum, err = quorum.New(quorum.Config{
 		MyID: c.MyID, Store: st, Initial: c.Initial, Announce: s.announcedAddr, Options: s.peerOptions,
 		Secret: c.ClusterSecret, Certificates: c.Certificates, Acquainted: c.MyID != "" || len(c.Known) > 0,
-		KnownAddrs: knownAddrs(c.Known),
-		Answer:     s.answerPeer, EditsDone: func() { signal(s.rewrite) }, SawRoom: s.room.saw, Expect: c.BootstrapExpect,
+		KnownAddrs: knownAddrs(c.Known), IsMaster: s.isMaster,
+		Answer: s.answerPeer, EditsDone: func() { signal(s.rewrite) }, SawRoom: s.room.saw, Expect: c.BootstrapExpect,
 		CleanupAfter: c.PeerCleanupAfter, ElectionTimeout: c.RaftElectionTimeout, HelloPeriod: link.HelloPeriod,
 		Random: s.opts.Random, Wall: s.opts.Wall, Log: s.log,
 	})

@@ -25,13 +25,16 @@ func (q *Quorum) findEdits() []failover.Command {
 	if m.LastRead != nil && !sameLines(m.LastRead, now) && !sameLines(m.ReadBefore, now) {
 		edits = fileEdits(m.LastRead, now, q.cfg.Initial, at)
 		if !q.cfg.Acquainted && m.Template != nil {
-			edits = changedInTemplate(edits, m.Template, now)
+			edits, q.omitted = takeOmissions(changedInTemplate(edits, m.Template, now), now)
 		}
 		edits = takeNoLoss(edits, q.asked)
 	}
 	edits = append(edits, newerInFile(q.cfg.Initial, q.localState(), at)...)
 	for i := range edits {
 		edits[i].ID = q.random(12)
+	}
+	for i := range q.omitted {
+		q.omitted[i].reset.ID = q.random(12)
 	}
 	return edits
 }
@@ -94,7 +97,7 @@ func (q *Quorum) proposeEdits(ctx context.Context) {
 		if removal(c) != "" {
 			continue
 		}
-		if !q.proposeEdit(ctx, c) {
+		if b, adopts := c.Body.(failover.Adopt); !(adopts && q.refuted(ctx, b.Name, b.Old, b.Addr)) && !q.proposeEdit(ctx, c) {
 			return
 		}
 		more := q.furtherEdits(c)

@@ -142,7 +142,7 @@ func (q *Quorum) formingView() membership.BootstrapView {
 	v := membership.BootstrapView{
 		Self: q.meta.MyID, Server: q.meta.serverID(), Round: q.meta.Round, Promise: q.meta.Promise,
 		Quorum: highestQuorum(q.local), Expect: q.cfg.Expect, Period: q.cfg.HelloPeriod,
-		Looking: now.Sub(q.started),
+		Looking: now.Sub(q.started), Excluded: q.otherSecretsLocked(),
 	}
 	if !q.reaching.IsZero() {
 		v.Reaching = now.Sub(q.reaching)

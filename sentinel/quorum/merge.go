@@ -53,7 +53,12 @@ func (q *Quorum) merge(ctx context.Context, state *agreedReplica) error {
 	if err := q.enterBody(ctx, failover.NewEpoch{Epoch: local.Epoch}); err != nil {
 		return err
 	}
-	merge, inherit := state.clone().Join(local, q.common(time.Now()))
+	agreed := state.clone()
+	merge, inherit := agreed.Join(local, q.common(time.Now()))
+	merge.Masters = slices.DeleteFunc(merge.Masters, func(in failover.Master) bool {
+		m := agreed.Master(in.Name)
+		return m != nil && local.Origin == nil && in.ConfigEpoch > m.ConfigEpoch && q.refuted(ctx, in.Name, m.Addr, in.Addr)
+	})
 	if err := q.enterBody(ctx, merge); err != nil {
 		return err
 	}
@@ -68,6 +73,18 @@ func (q *Quorum) merge(ctx context.Context, state *agreedReplica) error {
 	state.release(false)
 	signal(q.changed)
 	return nil
+}
+
+// refuted reports whether the servers contradict a failover that only our sentinel.conf knows of: the agreed master
+// still has its role, and the server in the file does not. Such a file is from another installation.
+func (q *Quorum) refuted(ctx context.Context, name string, agreed, filed failover.Addr) bool {
+	m := q.localState().Master(name)
+	if m == nil || agreed == filed || q.cfg.IsMaster == nil || !q.cfg.IsMaster(ctx, m, agreed) || q.cfg.IsMaster(ctx, m, filed) {
+		return false
+	}
+	q.log.Warn().Str("master", name).Stringer("addr", filed).
+		Msg("sentinel.conf names a server that is not a master, in a higher config-epoch: the agreed master stays")
+	return true
 }
 
 // awaitsGreetings reports whether a member may be about to tell us its version.

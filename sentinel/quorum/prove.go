@@ -227,6 +227,9 @@ func (q *Quorum) Heard(id, addr, text, code string) (at string, all bool) {
 	closed := q.closedLocked()
 	if closed && !q.signedLocked(text, code) {
 		q.strangeLocked(id, addr)
+		if i := slices.IndexFunc(q.strangers, func(s stranger) bool { return s.id == id }); i >= 0 {
+			q.strangers[i].signs = code != ""
+		}
 		q.mu.Unlock()
 		return "", false
 	}
@@ -266,6 +269,7 @@ func (q *Quorum) signedLocked(text, code string) bool {
 type stranger struct {
 	id, addr string
 	at       time.Time // when last heard
+	signs    bool      // its hellos are signed, with another secret
 }
 
 const (
@@ -292,10 +296,21 @@ func (q *Quorum) strangeLocked(id, addr string) {
 	if len(q.strangers) >= strangersMax {
 		return
 	}
-	q.strangers = append(q.strangers, stranger{id, addr, now})
+	q.strangers = append(q.strangers, stranger{id: id, addr: addr, at: now})
 	signal(q.changed)
 	q.log.Warn().Str("peer", id).Str("addr", addr).Msg("a sentinel does not prove our cluster-secret: it takes part in no decision. " +
 		"If it belongs here, SENTINEL CONFIG SET cluster-secret on it lets it in")
+}
+
+// otherSecretsLocked counts the sentinels that monitor our masters under another cluster secret, and that are not
+// among our peers. The caller holds mu.
+func (q *Quorum) otherSecretsLocked() (count int) {
+	for _, s := range q.strangers {
+		if s.signs && q.peers[s.id] == nil && s.id != q.meta.MyID && time.Since(s.at) <= freshFor*q.cfg.HelloPeriod {
+			count++
+		}
+	}
+	return count
 }
 
 // strangersLocked returns the addresses of those who lately wanted to be sentinels of ours and have

@@ -57,6 +57,8 @@ type Config struct {
 	Options func() client.Options
 	// Answer serves a peer's [Quorum.Ask] while this sentinel leads.
 	Answer func(kind string, body []byte) ([]byte, error)
+	// IsMaster reports whether the server at addr responds as a master; m says how to log in. nil: none does.
+	IsMaster func(ctx context.Context, m *failover.Master, addr failover.Addr) bool
 	// EditsDone, if it is not nil, hears that the edits of sentinel.conf are agreed on.
 	EditsDone func()
 	// SawRoom, if it is not nil, hears now and then how many bytes are free on the store's disk.
@@ -106,6 +108,7 @@ type Quorum struct {
 	mu        sync.Mutex // guards what follows; never held during I/O
 	meta      *storeMeta // as stored; replaced as a whole, never changed in place
 	local     *failover.Agreed
+	omitted   []omission
 	edits     []failover.Command // of sentinel.conf that are not agreed on yet
 	peers     map[string]*peer   // by myid
 	node      *raftNode          // nil while we belong to no cluster

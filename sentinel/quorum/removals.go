@@ -24,12 +24,15 @@ func removal(c failover.Command) string {
 	return ""
 }
 
-// droppedLocked returns the masters that our file names no more. The caller holds mu.
+// droppedLocked returns the masters and settings that our file names no more. The caller holds mu.
 func (q *Quorum) droppedLocked() (names []string) {
 	for _, c := range q.edits {
 		if name := removal(c); name != "" && len(names) < droppedMax {
 			names = append(names, name)
 		}
+	}
+	for _, o := range q.omitted[:min(len(q.omitted), droppedMax-len(names))] {
+		names = append(names, o.key())
 	}
 	return names
 }
@@ -79,6 +82,10 @@ func (q *Quorum) awaitRemovals(ctx context.Context) {
 		q.log.Warn().Str("master", removal(c)).Msg("sentinel.conf has no monitor line for this master any more: it is " +
 			"monitored until the line is gone from most sentinels' files, or SENTINEL REMOVE removes it")
 	}
+	for _, o := range q.omitted {
+		q.log.Warn().Str("master", o.line[1]).Str("setting", o.line[0]).Msg("sentinel.conf lacks a setting that it had: " +
+			"it stays in effect until a majority of the sentinels start without it, or SENTINEL SET changes it")
+	}
 	for {
 		for _, c := range q.Edits() {
 			name := removal(c)
@@ -97,7 +104,7 @@ func (q *Quorum) awaitRemovals(ctx context.Context) {
 			q.mu.Unlock()
 			q.editsDone()
 		}
-		if len(q.Edits()) == 0 {
+		if !q.settleOmissions(ctx) && len(q.Edits()) == 0 {
 			return
 		}
 		select {

@@ -44,7 +44,9 @@ func (q *Quorum) Twins() map[string]string {
 			delete(q.twins, id)
 			continue
 		}
-		addrs[id] = s.addr
+		if p := q.peers[id]; p == nil || p.addr != s.addr { // otherwise it has replaced its predecessor
+			addrs[id] = s.addr
+		}
 	}
 	return addrs
 }

@@ -29,6 +29,9 @@ func (q *Quorum) view(node *raftNode, state *agreedReplica) membership.View {
 	for _, m := range members {
 		v.Members = append(v.Members, q.memberLocked(m, members, v.Leading))
 	}
+	if time.Now().Before(q.probation) {
+		v.Overlooked = q.otherSecretsLocked()
+	}
 	soleVoter := v.Leading && v.Cluster.Voters == 1 // its log has everything, unless it was rolled back
 	for _, id := range slices.Sorted(maps.Keys(q.peers)) {
 		p := q.peers[id]

@@ -48,6 +48,8 @@ type BootstrapView struct {
 	// Looking is how long we have been looking for others.
 	Looking time.Duration
 	Peers   []BootstrapPeer // all known, foreign ones included, sorted by id
+	// Excluded counts the sentinels with another cluster secret. They cannot join, but may decide for the same masters.
+	Excluded int
 }
 
 // BootstrapPeer is another sentinel.
@@ -87,7 +89,7 @@ func Bootstrap(v BootstrapView) BootstrapStep {
 	switch {
 	case v.Quorum == 0:
 		s.Wait = "for a master to monitor"
-	case len(v.Peers) == 0 && v.Expect <= 1:
+	case len(v.Peers)+v.Excluded == 0 && v.Expect <= 1:
 		s.Bootstrap = v.Quorum == 1 && v.Reaching >= aloneAfter*v.Period && v.Looking >= aloneAfter*v.Period
 		s.Wait = "for other sentinels"
 	default:
@@ -100,7 +102,7 @@ func Bootstrap(v BootstrapView) BootstrapStep {
 // need is how many sentinels make a cluster: the quorum, and a majority of all
 // that are known, the dead and the foreign included.
 func (v BootstrapView) need() int {
-	return max(v.Quorum, (len(v.Peers)+1)/2+1, v.Expect, 1)
+	return max(v.Quorum, (len(v.Peers)+v.Excluded+1)/2+1, v.Expect, 1)
 }
 
 // memberAmong returns the name of a live peer that belongs to a cluster.

@@ -1,0 +1,57 @@
+package quorum
+
+import (
+	"context"
+	"slices"
+
+	"github.com/vedette-ha/vedette/failover"
+)
+
+// A truncated sentinel.conf looks like a template from which settings were removed. So such a setting returns to
+// its default only when the files of a majority lack it, as with a monitor line.
+
+// omission is a setting that our template had, and lacks now.
+type omission struct {
+	line  []string // as in DirectivesOf
+	reset failover.Command
+}
+
+// key names the setting in greeting.Dropped. No master's name contains a space.
+func (o omission) key() string { return o.line[1] + " " + o.line[0] }
+
+// takeOmissions removes from edits those for which the directives have no line.
+func takeOmissions(edits []failover.Command, directives [][]string) (rest []failover.Command, omitted []omission) {
+	file := byMaster(directives)
+	for _, c := range edits {
+		if b, ok := c.Body.(failover.Set); ok {
+			line := append([]string{b.Edits[0].Option, b.Name}, b.Edits[0].Values...)
+			if !slices.ContainsFunc(file.of[b.Name], sameOption(line)) {
+				omitted = append(omitted, omission{line, c})
+				continue
+			}
+		}
+		rest = append(rest, c)
+	}
+	return rest, omitted
+}
+
+// settleOmissions resets the settings that a majority omits, and reports whether others still wait. It is called by
+// the goroutine that proposes the edits.
+func (q *Quorum) settleOmissions(ctx context.Context) (waiting bool) {
+	_, state := q.cluster()
+	if len(q.omitted) == 0 || state != nil && !state.released.Load() {
+		return len(q.omitted) > 0
+	}
+	current := q.localState()
+	if state != nil {
+		current = state.clone()
+	}
+	agreed := byMaster(DirectivesOf(current))
+	rest := slices.DeleteFunc(slices.Clone(q.omitted), func(o omission) bool {
+		return !slices.ContainsFunc(agreed.of[o.line[1]], sameOption(o.line)) || q.mostDropped(o.key()) && q.proposeEdit(ctx, o.reset)
+	})
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.omitted = rest
+	return len(rest) > 0
+}
