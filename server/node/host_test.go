@@ -79,6 +79,7 @@ func newFakeHost(t *testing.T, self string, supervised bool) *fakeHost {
 	t.Cleanup(func() { l.End(); l.Wait(); h.n.Close(); space.Close() })
 	h.settle()
 	time.Sleep(3 * time.Second) // a master does not serve right after its start
+	l.StartTurn()
 	h.n.Reconfigure()
 	h.settle()
 	return h

@@ -14,8 +14,8 @@ func (*fakeClient) CameByTLS() bool { return false }
 func (c *fakeClient) wantRefusal(prefix string) {
 	c.h.t.Helper()
 	c.h.settle()
-	if err := c.h.n.Refusal(c, &Request{Words: [][]byte{[]byte("foo")}}); err == nil || !strings.HasPrefix(err.Error(), prefix) {
-		c.h.t.Errorf("GET foo: %v, want %s", err, prefix)
+	if got := c.refusal(Request{}, "foo"); !strings.HasPrefix(got, prefix) {
+		c.h.t.Errorf("GET foo: %s, want %s", got, prefix)
 	}
 }
 
