@@ -1,0 +1,104 @@
+package main
+
+import (
+	"context"
+	"strconv"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/loopback"
+)
+
+const (
+	idleCase    = "idle-20"
+	idleNodes   = 20
+	idleTimeout = 15 * time.Second // the default cluster-node-timeout
+)
+
+func idleClusterPart() part {
+	return part{name: "idlecluster", title: "An idle cluster", run: runIdleCluster, report: reportIdleCluster,
+		cases: func(*options) []measured { return []measured{{idleCase, "ten masters with a replica each"}} }}
+}
+
+// runIdleCluster measures both clusters over the same intervals.
+func runIdleCluster(ctx context.Context, b *bench) error {
+	clusters := map[string]*loopback.Cluster{}
+	for _, side := range sides(0) {
+		c, err := b.startCluster(ctx, side, idleNodes, idleNodes/2, idleTimeout)
+		if err != nil {
+			return err
+		}
+		defer c.End()
+		clusters[side] = c
+	}
+	interval := 2 * idleTimeout
+	if b.quick {
+		interval = time.Second
+	}
+	if err := sleep(ctx, interval); err != nil { // until the gossip has settled
+		return err
+	}
+	for pair := range b.pairs {
+		if b.journal.has(idleCase, ours, pair) && b.journal.has(idleCase, theirs, pair) {
+			continue
+		}
+		before, err := clusterUsage(ctx, clusters)
+		if err == nil {
+			err = sleep(ctx, interval)
+		}
+		if err != nil {
+			return err
+		}
+		after, err := clusterUsage(ctx, clusters)
+		if err != nil {
+			return err
+		}
+		for side, f := range after {
+			for name := range f {
+				f[name] = (f[name] - before[side][name]) / idleNodes / interval.Seconds()
+			}
+			if err := b.journal.add(idleCase, side, pair, f); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// clusterUsage returns the CPU time and the packets sent of each cluster so far.
+func clusterUsage(ctx context.Context, clusters map[string]*loopback.Cluster) (map[string]figures, error) {
+	usage := map[string]figures{}
+	for side, c := range clusters {
+		usage[side] = figures{}
+		for _, n := range c.Nodes {
+			p := &process{n}
+			cpu, err := p.cpu()
+			if err != nil {
+				return nil, err
+			}
+			client := p.client()
+			text, err := client.ClusterInfo(ctx).Result()
+			client.Close()
+			if err != nil {
+				return nil, err
+			}
+			packets, err := strconv.ParseFloat(info.Map(text)["cluster_stats_messages_sent"], 64)
+			if err != nil {
+				return nil, err
+			}
+			usage[side]["cpu_ms"] += cpu.Seconds() * 1000
+			usage[side]["packets"] += packets
+		}
+	}
+	return usage, nil
+}
+
+func reportIdleCluster(t *table, j *journal, _ []measured) {
+	t.head = []string{"one of twenty idle nodes, per second", "Vedette", "Redis", "ratio"}
+	for _, f := range [][2]string{{"cpu_ms", "CPU time, ms"}, {"packets", "packets sent"}} {
+		if j.pairs(idleCase) > 0 {
+			t.row(f[1], spread(j.values(idleCase, ours, f[0]), 2), spread(j.values(idleCase, theirs, f[0]), 2),
+				spread(j.over(idleCase, ours, theirs, f[0]), 2))
+		}
+	}
+}
