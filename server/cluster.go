@@ -66,7 +66,11 @@ func (s *Server) masterNode() string {
 
 // infoCluster is the section of INFO.
 func (s *Server) infoCluster(b []byte) []byte {
-	return info.Append(b, "cluster_enabled", bit.Of(s.cluster != nil))
+	b = info.Append(b, "cluster_enabled", bit.Of(s.cluster != nil))
+	if s.cluster != nil {
+		b = s.cluster.AppendSupervision(b)
+	}
+	return b
 }
 
 // mode is what INFO and HELLO call this server.

@@ -58,6 +58,9 @@ func (s *Server) cmdNoLoss(ctx *command.Ctx) error {
 		if s.cluster != nil && s.cluster.Outside() { // the order was on its way when the node left
 			return resp.Errorf("ERR NOLOSS this node is in no cluster")
 		}
+		if s.cluster != nil && s.cluster.Released() {
+			return resp.Errorf("ERR NOLOSS sentinels no longer supervise this node")
+		}
 		if err := s.noLoss.note(); err != nil {
 			s.log.Warn().Err(err).Msg("no-loss operation is refused: a restart would not remember it")
 			return resp.Errorf("ERR NOLOSS cannot remember it on disk: %s", err)

@@ -80,6 +80,9 @@ func (s *Server) cmdPublish(ctx *command.Ctx) error {
 	hello := string(ctx.Args[1]) == port.HelloChannel
 	if hello {
 		sessionOf(ctx).sentinel = true
+		if s.cluster != nil {
+			s.cluster.HearHello(ctx.Args[2])
+		}
 	}
 	n := s.publish(ctx.Args[1], ctx.Args[2])
 	if !hello || s.paused.kind(s.loop.TurnWall) == port.PauseNone { // a pause keeps our offset where it is

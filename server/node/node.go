@@ -40,6 +40,8 @@ type Node struct {
 	// gateSince is when the timeout of the startup gate began.
 	gateSince time.Time
 	demotion  *followOrder // see retryDemotion
+	// sentinels are those that have published a hello here, the most recent last.
+	sentinels []heardSentinel
 	// takeovers counts how often this server, a replica, became the master of its shard.
 	takeovers int
 	// rolePending is set while replication lags behind the role in State; see deferRole.

@@ -165,14 +165,10 @@ func (n *Node) retryDemotion() {
 // CLUSTER FREE [sentinels change [epoch [slots]]]
 //
 // The epoch and the slots are the last that the log gave to this node, 0 and none if it does not lead;
-// without an epoch the log had decided nothing. Without anything it is an operator's, whose sentinels
-// are gone for good.
+// without an epoch the log had decided nothing. For the forms that operators use, see freeByOperator.
 func (n *Node) cmdFree(ctx *command.Ctx) error {
-	if len(ctx.Args) == 2 {
-		if n.host.HearsSentinels() {
-			return resp.Errorf("ERR Sentinels are connected. SENTINEL REMOVE gives the cluster back to its nodes")
-		}
-		return n.obeyed(ctx, n.FreeByHand())
+	if len(ctx.Args) == 2 || len(ctx.Args) == 4 && resp.Is(ctx.Args[2], "FORCE") {
+		return n.freeByOperator(ctx)
 	}
 	if len(ctx.Args) == 3 || len(ctx.Args) > 6 {
 		return resp.BadArity(ctx.Cmd.Full)

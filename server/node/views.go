@@ -303,7 +303,7 @@ func cmdClusterHelp(ctx *command.Ctx) error {
 		"    Forget the slots of this node, which must be empty.",
 		"FORGET <node-id>",
 		"    Remove another node.",
-		"FREE",
+		"FREE [FORCE <sentinels-id>]",
 		"    Let votes decide again, after the loss of the sentinels that led this node.",
 		"GETKEYSINSLOT <slot> <count>",
 		"    Name up to <count> keys of a slot on this node.",
