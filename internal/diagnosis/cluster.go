@@ -40,6 +40,8 @@ type ClusterNode struct {
 	Down    bool // it says that it serves nothing
 	// Differs names the slots for which this node names another owner than Via does: "5 slots".
 	Differs int
+
+	Definitions Definitions // if it replied
 }
 
 // SlotRange is a run of slots with one owner.

@@ -16,6 +16,9 @@ func JudgeCluster(c *Cluster) []Finding {
 	j.shards()
 	j.elections()
 	j.open()
+	j.supervisors()
+	j.definitions()
+	j.colocation()
 	for i := range c.Nodes {
 		j.node(&c.Nodes[i])
 	}
@@ -32,7 +35,17 @@ type clusterJudge struct {
 }
 
 // fix returns the command that repairs slots.
-func (j *clusterJudge) fix() string { return "redis-cli --cluster fix " + j.c.Via }
+func (j *clusterJudge) fix() string { return "vedette cluster fix " + j.c.Via }
+
+// fixWithLoss returns the command that gives up the slots of a dead master.
+func (j *clusterJudge) fixWithLoss() string {
+	return "vedette cluster fix --accept-data-loss " + j.c.Via
+}
+
+// remove returns the command that removes a dead node.
+func (j *clusterJudge) remove(n *ClusterNode) string {
+	return "vedette cluster remove --via " + j.c.Via + " " + n.ID
+}
 
 // refusing is about nodes that answer CLUSTERDOWN though no slot is missing. Each node decides that for itself.
 func (j *clusterJudge) refusing() {
@@ -147,9 +160,9 @@ func (j *clusterJudge) dead(n *ClusterNode, replicas []*ClusterNode) {
 	f := j.say("cluster-master-down", n.Addr, fmt.Sprintf("%s has failed, and with it %d slots: %s.", n.Addr, n.Count(), runs(n.Slots))).so(j.refused())
 	switch all := j.c.Replicas(n.ID); {
 	case len(all) == 0:
-		f.help("It has no replica. Start it again. If its data are lost for good, give its slots to the others, empty", j.fix())
+		f.help("It has no replica. Start it again. If its data are lost for good, give its slots to the others, empty", j.fixWithLoss())
 	case len(replicas) == 0:
-		f.help(fmt.Sprintf("Its replica %s has failed, too. Start one of them again. If their data are lost for good, give the slots to the others, empty", all[0].Addr), j.fix())
+		f.help(fmt.Sprintf("Its replica %s has failed, too. Start one of them again. If their data are lost for good, give the slots to the others, empty", all[0].Addr), j.fixWithLoss())
 	case j.led():
 		f.so("No replica has taken over yet.").help("Sentinels lead this cluster. They know why", "vedette status --sentinel HOST:PORT")
 	case !j.majority():
@@ -264,7 +277,7 @@ func (j *clusterJudge) asked(id string) bool {
 func (j *clusterJudge) node(n *ClusterNode) {
 	switch {
 	case n.Is("noaddr"):
-		j.say("node-lost", "", fmt.Sprintf("Nobody knows the address of the node %s.", n.ID)).help("If it is gone for good, forget it", "redis-cli --cluster call "+j.c.Via+" CLUSTER FORGET "+n.ID)
+		j.say("node-lost", "", fmt.Sprintf("Nobody knows the address of the node %s.", n.ID)).help("If it is gone for good, forget it", j.remove(n))
 	case n.Is("handshake"):
 		j.say("node-joins", n.Addr, fmt.Sprintf("%s was told to join, and has not answered yet.", n.Addr)).help(fmt.Sprintf("If that does not end, its bus port %s is closed, or its address is wrong.", n.Bus))
 	case (n.Is("fail") || n.Is("fail?") && n.Refusal != "") && len(n.Slots) == 0 && !j.gone(n.Master):
@@ -272,14 +285,14 @@ func (j *clusterJudge) node(n *ClusterNode) {
 		if m := j.c.Node(n.Master); m != nil && len(j.successors(m)) == 0 {
 			f.so(fmt.Sprintf("It was the only replica of %s: if that dies, its %d slots are gone.", m.Addr, m.Count()))
 		}
-		f.help("Start it again. If it is gone for good, forget it", "redis-cli --cluster call "+j.c.Via+" CLUSTER FORGET "+n.ID)
+		f.help("Start it again. If it is gone for good, forget it", j.remove(n))
 	case n.Asked && n.Refusal != "" && !n.Is("fail") && !n.Is("fail?"):
 		j.say("not-reached", n.Addr, fmt.Sprintf("%s answers the other nodes but not this tool: %s.", n.Addr, n.Refusal)).
 			help("It may only be reachable from their network. If it asks for a password, --user and --password-file say who you are.")
 	}
 	if n.Differs > 0 {
 		j.say("views-differ", n.Addr, fmt.Sprintf("%s names another owner of %s than %s does.", n.Addr, plural(n.Differs, "slot", "slots"), j.c.Via)).
-			so("Clients are sent to and fro.").help("That ends within seconds after a change. If it stays, the two do not reach each other", j.fix())
+			so("Clients are sent to and fro.").help("That ends within seconds after a change. If it stays, check the bus connection between the two.")
 	}
 	if !n.Info.Known() {
 		return

@@ -48,6 +48,9 @@ type Info struct {
 	Led                              bool      // Cluster: by sentinels
 	Sentinel                         bool      // it is no data server
 	Expires                          time.Time // its TLS certificate
+
+	Supervision Supervision
+	Modules     []LoadedModule
 }
 
 // Following is what a master says of a replica.
@@ -190,6 +193,8 @@ func (i *Info) set(f info.Field, at time.Time) {
 		keys, expiring, _ := f.Keys()
 		i.Keys, i.Expiring = i.Keys+keys, i.Expiring+expiring
 		i.replica(f)
+		i.readModule(f)
+		i.Supervision.read(f)
 	}
 }
 

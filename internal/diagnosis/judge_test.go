@@ -394,7 +394,7 @@ func ofReplicas() []staged {
 		{name: "a node of a Redis Cluster that votes", edit: func(f *Facts) { f.Master.Info.Cluster = true },
 			kind: "cluster", cause: "The master 10.0.0.1:6379 is a node of a Redis Cluster", help: "no slot is being moved"},
 		{name: "a node of a Redis Cluster that obeys others", edit: func(f *Facts) { f.Master.Info.Cluster, f.Master.Info.Led = true, true },
-			kind: "cluster", cause: "The master 10.0.0.1:6379 is a node of a Redis Cluster", help: "send CLUSTER FREE to each node"},
+			kind: "cluster", cause: "The master 10.0.0.1:6379 is a node of a Redis Cluster", help: "run vedette cluster free"},
 		{name: "a replica in a Redis Cluster whose data differ", edit: func(f *Facts) {
 			f.Name, f.Cluster, f.Replicas[0].Info.Skipped = "m/1", "m", 3
 			f.Master.Info.Cluster, f.Replicas[0].Info.Cluster = true, true // it has just joined: nobody leads it yet

@@ -76,7 +76,7 @@ func (j *judge) notLed(s *Server, who string, obeys bool) {
 	if obeys {
 		f.so("It obeys sentinels, but is no shard of this name yet: its cluster does not vote, and nothing here replaces it.").
 			help("If that stays so, it is led under another name or by other sentinels. If those are gone for good, as after SENTINEL RAFT TAKEOVER: "+
-				"remove all its names here, send CLUSTER FREE to each node, and monitor it again. In each case", remove)
+				"remove all its names here, run vedette cluster free, and monitor it again. In each case", remove)
 	} else {
 		f.so("Such a cluster fails over by itself, until the sentinels lead it.").
 			help("They do if all its masters are Vedettes and answer, and no slot is being moved; the sentinel that leads the others says what is in the way. To leave it alone", remove)

@@ -1,0 +1,123 @@
+package diagnosis
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/vedette-ha/vedette/internal/info"
+)
+
+// DefinitionKind is a kind of state that applications expect on every shard, and that the cluster does not spread.
+type DefinitionKind string
+
+// The kinds of definitions. Replicas get all but ACL users from their master.
+const (
+	ACLUser         DefinitionKind = "ACL user"
+	Module          DefinitionKind = "module"
+	FunctionLibrary DefinitionKind = "function library"
+	SearchIndex     DefinitionKind = "search index"
+)
+
+// Definitions holds the content of a node's definitions, by kind and name. A kind that could not be read is absent.
+// An empty content is not compared.
+type Definitions map[DefinitionKind]map[string]string
+
+// LoadedModule is a module that is not built in.
+type LoadedModule struct{ Name, Version string }
+
+func (i *Info) readModule(f info.Field) {
+	if f.Name != "module" {
+		return
+	}
+	if pairs := info.Pairs(f.Value); pairs["state"] != "" {
+		i.Modules = append(i.Modules, LoadedModule{pairs["name"], pairs["ver"]})
+	}
+}
+
+// Difference is a definition that is not the same on all nodes.
+type Difference struct {
+	Kind    DefinitionKind
+	Name    string
+	Has     []*ClusterNode // the first version found; never empty
+	Differs []*ClusterNode // other versions
+	Lacks   []*ClusterNode
+}
+
+// Harmless reports whether the difference may be intended: nodes may have their own passwords.
+func (d *Difference) Harmless() bool { return d.Kind == ACLUser && len(d.Lacks) == 0 }
+
+func (d *Difference) String() string {
+	text := fmt.Sprintf("The %s %q", d.Kind, d.Name)
+	switch {
+	case len(d.Differs) == 0:
+		return fmt.Sprintf("%s is missing on %s.", text, addrList(d.Lacks))
+	case len(d.Lacks) > 0:
+		text += fmt.Sprintf(" is missing on %s, and", addrList(d.Lacks))
+	}
+	return fmt.Sprintf("%s differs between %s and %s.", text, d.Has[0].Addr, d.Differs[0].Addr)
+}
+
+func addrList(nodes []*ClusterNode) string {
+	const maxNamed = 3
+	var names []string
+	for _, n := range nodes[:min(len(nodes), maxNamed)] {
+		names = append(names, n.Addr)
+	}
+	if len(nodes) > maxNamed {
+		names = append(names, fmt.Sprint(len(nodes)-maxNamed, " more"))
+	}
+	return list(names)
+}
+
+// CompareDefinitions compares the ACL users of all nodes, and the other definitions of all masters.
+func CompareDefinitions(nodes []ClusterNode) (differences []Difference) {
+	for _, kind := range []DefinitionKind{ACLUser, Module, FunctionLibrary, SearchIndex} {
+		var compared []*ClusterNode
+		names := map[string]string{}
+		for i := range nodes {
+			if n := &nodes[i]; n.Definitions[kind] != nil && (kind == ACLUser || n.Is("master")) {
+				compared = append(compared, n)
+				maps.Copy(names, n.Definitions[kind])
+			}
+		}
+		for _, name := range slices.Sorted(maps.Keys(names)) {
+			if d := compareDefinition(compared, kind, name); len(d.Has) < len(compared) {
+				differences = append(differences, d)
+			}
+		}
+	}
+	return differences
+}
+
+func compareDefinition(nodes []*ClusterNode, kind DefinitionKind, name string) Difference {
+	d, first := Difference{Kind: kind, Name: name}, ""
+	for _, n := range nodes {
+		switch content, ok := n.Definitions[kind][name]; {
+		case !ok:
+			d.Lacks = append(d.Lacks, n)
+		case content != "" && first != "" && content != first:
+			d.Differs = append(d.Differs, n)
+		default:
+			d.Has = append(d.Has, n)
+			if first == "" {
+				first = content
+			}
+		}
+	}
+	return d
+}
+
+// definitions reports shards that differ.
+func (j *clusterJudge) definitions() {
+	for _, d := range CompareDefinitions(j.c.Nodes) {
+		switch {
+		case d.Harmless():
+			j.say("users-differ", "", d.String()).help("If that is not intended, compare ACL GETUSER on both.")
+		case len(d.Differs) > 0:
+			j.say("shards-differ", "", d.String()).so("Results depend on the shard.").help("Choose a version, and install it on all nodes.")
+		default:
+			j.say("shards-differ", "", d.String()).so("Clients that use it fail there.").help("Delete it everywhere, or copy it", j.fix())
+		}
+	}
+}
