@@ -163,7 +163,7 @@ func own() map[string][]string {
 		"integration/internal/chaos/schedule": {},
 
 		// What operators use.
-		"internal/tools/admin":       {"internal/client", "internal/diagnosis", "internal/info", "internal/resp", "internal/secure", "internal/bit"},
+		"internal/tools/admin":       {"internal/client", "internal/diagnosis", "internal/info", "internal/resp", "internal/secure", "internal/bit", "internal/tools/shards"},
 		"internal/tools/audit":       {"internal/acl", "internal/port", "internal/tools/admin", "internal/diagnosis", "internal/client", "internal/conf", "internal/info", "internal/passwords", "internal/resp", "internal/bit"},
 		"internal/tools/console":     {"internal/diagnosis", "internal/tools/admin", "internal/tools/audit"},
 		"internal/tools/demo":        {"internal/child", "internal/tools/admin", "internal/tools/shards", "internal/diagnosis", "internal/slot", "internal/client", "internal/tools/drill", "internal/tools/drill/", "internal/loopback", "internal/resp", "internal/tools/screen", "internal/bit"},

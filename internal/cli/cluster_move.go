@@ -12,7 +12,6 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/tools/shards"
 )
 
@@ -27,16 +26,28 @@ func moveCommand(std Streams) *cli.Command {
 
 If it is interrupted, slots that have not moved stay where they are: call it again. Nodes of
 Redis give and take slots key by key, which is slower; a slot may then stay open after an
-interruption, and the next call, or redis-cli --cluster fix, closes it.`,
+interruption, and the next call, or vedette cluster fix, closes it.`,
 		OnUsageError: badUsage,
 		Flags:        append(transferFlags(), &cli.StringFlag{Name: "to", Usage: "`HOST:PORT` of the master that gets the slots"}),
 		Action: func(c *cli.Context) error {
 			slots, err := parseSlots(c.Args().First())
-			if err != nil || c.NArg() != 1 || c.String("to") == "" {
+			if err != nil || c.NArg() != 1 || !isHostPort(c.String("to")) {
 				return usagef("name the slots, such as 0-999,2000, and the master that gets them with --to (see vedette cluster move --help)")
 			}
-			return transfer(c, std, c.String("to"), func(masters []shards.Master) ([]shards.Transfer, error) {
-				return toOne(masters, slots, c.String("to"))
+			a, err := clusterAdmin(c, std)
+			if err != nil {
+				return err
+			}
+			id, err := shards.NodeID(c.Context, c.String("to"), a.ClientOptions())
+			if err != nil {
+				return err
+			}
+			return transfer(c, std, a, c.String("to"), func(masters []shards.Master) ([]shards.Transfer, error) {
+				to := indexOfMaster(masters, id)
+				if to < 0 {
+					return nil, fmt.Errorf("%s is no master of this cluster. Its masters are %s", c.String("to"), names(masters))
+				}
+				return shards.ToOne(masters, slots, to)
 			})
 		},
 	}
@@ -56,14 +67,18 @@ gives them about as much of that.`,
 		Flags: append(transferFlags(), &cli.StringFlag{Name: "by", Value: "slots",
 			Usage: "what the masters have the same `SHARE` of: slots, keys, bytes or load"}),
 		Action: func(c *cli.Context) error {
-			if c.NArg() != 1 {
+			if c.NArg() != 1 || !isHostPort(c.Args().First()) {
 				return usagef("name one node of the cluster as host:port (see vedette cluster rebalance --help)")
 			}
 			by := shards.Weight(c.String("by"))
 			if !slices.Contains([]shards.Weight{"slots", shards.ByKeys, shards.ByBytes, shards.ByLoad}, by) {
 				return usagef("--by takes slots, keys, bytes or load; %q is none of them (see vedette cluster rebalance --help)", by)
 			}
-			return transfer(c, std, c.Args().First(), func(masters []shards.Master) ([]shards.Transfer, error) {
+			a, err := clusterAdmin(c, std)
+			if err != nil {
+				return err
+			}
+			return transfer(c, std, a, c.Args().First(), func(masters []shards.Master) ([]shards.Transfer, error) {
 				if by == "slots" {
 					return shards.Balance(slotsOf(masters)), nil
 				}
@@ -82,9 +97,7 @@ func slotsOf(masters []shards.Master) (slots [][]int) {
 }
 
 func transferFlags() []cli.Flag {
-	return append(credentialFlags(), passFlag(),
-		&cli.BoolFlag{Name: "dry-run", DisableDefaultText: true, Usage: "only say what would move"},
-		&cli.BoolFlag{Name: "json", DisableDefaultText: true, Usage: "for programs"})
+	return append(adminFlags(), switchFlag("skip-memory-check", "proceed although the data may not fit under a target's maxmemory"))
 }
 
 // parseSlots reads 5,7-9.
@@ -107,13 +120,8 @@ func parseSlots(text string) (slots []int, err error) {
 	return slices.Compact(slots), nil
 }
 
-// toOne is what must move for one master to have all these slots.
-func toOne(masters []shards.Master, slots []int, addr string) (transfers []shards.Transfer, err error) {
-	to := slices.IndexFunc(masters, func(m shards.Master) bool { return m.Addr == addr })
-	if to < 0 {
-		return nil, fmt.Errorf("%s is no master of this cluster, as its nodes name them: %s", addr, names(masters))
-	}
-	return shards.ToOne(masters, slots, to)
+func indexOfMaster(masters []shards.Master, id string) int {
+	return slices.IndexFunc(masters, func(m shards.Master) bool { return m.ID == id })
 }
 
 func names(masters []shards.Master) string {
@@ -136,38 +144,51 @@ type transferred struct {
 	Seconds float64 `json:"seconds"`
 }
 
-// transfer makes a plan for the cluster of the node at addr, says what it is, and carries it out.
-func transfer(c *cli.Context, std Streams, addr string, plan func([]shards.Master) ([]shards.Transfer, error)) error {
-	o, err := credentials(c)
-	if err != nil {
-		return err
+type planner func([]shards.Master) ([]shards.Transfer, error)
+
+// planTransfers connects to the masters, which the caller closes, and makes the plan. If an interrupted migration has
+// left slots of the plan open, it finishes that first.
+func planTransfers(ctx context.Context, a *shards.Admin, addr string, plan planner) ([]shards.Master, []shards.Transfer, error) {
+	for {
+		masters, err := shards.Masters(ctx, addr, a.ClientOptions())
+		if err != nil {
+			return nil, nil, err
+		}
+		transfers, err := plan(masters)
+		open := shards.OpenSlots(masters, transfers)
+		if err == nil && len(open) > 0 {
+			err = a.CloseSlots(ctx, addr, open)
+		}
+		if err == nil && (len(open) == 0 || a.DryRun) {
+			return masters, transfers, nil
+		}
+		if shards.CloseMasters(masters); err != nil {
+			return nil, nil, err
+		}
 	}
-	return transferIn(c, std, addr, o, plan)
 }
 
-func transferIn(c *cli.Context, std Streams, addr string, o client.Options, plan func([]shards.Master) ([]shards.Transfer, error)) error {
-	masters, err := shards.Masters(c.Context, addr, o)
+// transfer makes a plan for the cluster of the node at addr, says what it is, checks that the data fit, and carries it out.
+func transfer(c *cli.Context, std Streams, a *shards.Admin, addr string, plan planner) error {
+	masters, transfers, err := planTransfers(c.Context, a, addr, plan)
 	if err != nil {
 		return err
 	}
 	defer shards.CloseMasters(masters)
-	transfers, err := plan(masters)
-	if err != nil {
-		return err
-	}
 	progress := &moveBar{out: std.Out, live: isTerminal(std.Out)}
 	if c.Bool("json") {
 		progress = &moveBar{out: io.Discard}
 	}
 	whole := time.Duration(0)
 	done := make([]transferred, len(transfers))
-	keys := make([][]int, len(transfers))
+	keys, totals := make([][]int, len(transfers)), make([]int, len(transfers))
 	for i, t := range transfers {
 		from, to := masters[t.From], masters[t.To]
 		if keys[i], err = shards.KeysOf(c.Context, from.Node, t.Slots); err != nil {
 			return err
 		}
-		done[i] = transferred{From: from.Addr, To: to.Addr, Slots: shards.FormatSlots(t.Slots), Keys: sum(keys[i])}
+		totals[i] = sum(keys[i])
+		done[i] = transferred{From: from.Addr, To: to.Addr, Slots: shards.FormatSlots(t.Slots), Keys: totals[i]}
 		expected, err := shards.Expect(c.Context, from.Node, done[i].Keys)
 		if err != nil {
 			return err
@@ -175,9 +196,12 @@ func transferIn(c *cli.Context, std Streams, addr string, o client.Options, plan
 		whole, done[i].Expect = whole+expected, expected.Seconds()
 		say(progress.out, "%s gives %s %s with %s: %s", from.Addr, to.Addr, count(len(t.Slots), "slot"), count(done[i].Keys, "key"), done[i].Slots)
 	}
+	if !c.Bool("skip-memory-check") {
+		err = shards.CheckCapacity(c.Context, masters, transfers, totals)
+	}
 	if len(transfers) == 0 {
 		say(progress.out, "Nothing has to move.")
-	} else {
+	} else if err == nil {
 		say(progress.out, "This takes about %v.", max(whole, time.Second).Round(time.Second))
 	}
 	for i, t := range transfers {

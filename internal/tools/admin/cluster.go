@@ -13,6 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/tools/shards"
 )
 
 // Cluster is a Redis Cluster at one time, as its nodes describe it.
@@ -107,6 +108,9 @@ func (d *Deployment) members(ctx context.Context, f *diagnosis.Cluster) map[stri
 			t.info, t.said = infoFields(answers[0].Text()), diagnosis.ReadInfo(info.Parse(answers[0].Text()), time.Now())
 			n.Info, n.Down = t.said, infoFields(answers[2].Text())["cluster_state"] == "fail"
 			n.Believe(answers[1].Text(), &owners)
+			if replies, err := d.askNode(ctx, addr, shards.DefinitionQueries()...); err == nil { // apart: they may be large
+				n.Definitions = shards.ReadDefinitions(&n.Info, replies)
+			}
 		}
 		mu.Lock()
 		defer mu.Unlock()

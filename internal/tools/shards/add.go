@@ -2,253 +2,190 @@ package shards
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"slices"
-	"strconv"
-	"strings"
-
-	"github.com/vedette-ha/vedette/internal/client"
-	"github.com/vedette-ha/vedette/internal/diagnosis"
-	"github.com/vedette-ha/vedette/internal/info"
+	"net"
 )
 
-// Add has empty nodes join the cluster of the node at addr, and returns when all its masters know them.
-// As replicas they then follow the masters that have fewest, and have their data.
-func Add(ctx context.Context, addr string, nodes []string, replicas bool, o client.Options) error {
-	c := &creation{Plan: Plan{Nodes: append([]string{addr}, nodes...), Options: o}, ids: make([]string, 1+len(nodes)), bus: make([]string, 1+len(nodes))}
-	for i := range c.Nodes {
-		if err := c.until(ctx, i, func(conn *client.Conn) error { return c.look(ctx, i, conn) }); err != nil {
-			return err
-		}
-	}
-	for i := 1; i < len(c.Nodes); i++ {
-		if err := c.mayEnter(i); err != nil {
-			return fmt.Errorf("%s: %w", c.Nodes[i], err)
-		}
-	}
-	for i := 1; i < len(c.Nodes); i++ {
-		if err := c.until(ctx, i, func(conn *client.Conn) error {
-			me, _, err := c.myself(ctx, i, conn)
-			if err == nil {
-				c.bus[i] = me.Bus
-			}
-			return err
-		}); err != nil {
-			return err
-		}
-		if err := c.until(ctx, 0, func(conn *client.Conn) error { return c.meet(ctx, i, conn) }); err != nil {
-			return err
-		}
-	}
-	return c.until(ctx, 0, func(conn *client.Conn) error { return c.known(ctx, conn, replicas) })
+// Role is the role in which nodes are added.
+type Role struct {
+	Replica bool
+	Master  string // address or node ID of the replicas' master; empty: the master with the fewest replicas
 }
 
-// mayEnter is why a node cannot join the cluster of the first one.
-func (c *creation) mayEnter(i int) error {
-	switch f := &c.found[i]; {
-	case f.sameNode != "":
-		return fmt.Errorf("it is the same node as %s", f.sameNode)
-	case slices.ContainsFunc(f.knows, func(n diagnosis.ClusterNode) bool { return n.ID == c.ids[0] }):
-		return nil // an earlier try came further
-	case len(f.knows) > 0:
-		return fmt.Errorf("it belongs to a cluster, with %s", f.knows[0].Addr)
-	case len(f.slots) > 0 || f.hasKeys:
-		return errors.New("it has keys or slots. A new node has to be empty")
-	}
-	return nil
-}
-
-// known is nil when all masters know the new nodes, and these are what they should be.
-func (c *creation) known(ctx context.Context, conn *client.Conn, replicas bool) error {
-	_, all, err := c.myself(ctx, 0, conn)
+// Add joins empty nodes to the cluster of the node at via, and provisions them. It returns when all masters know
+// them and, if they are replicas, they have their master's data. New masters get no slots.
+func (a *Admin) Add(ctx context.Context, via string, addrs []string, role Role) error {
+	t, err := a.survey(ctx, via)
 	if err != nil {
 		return err
 	}
-	for _, n := range all {
-		if !n.Is("master") || n.Is("fail") || n.Is("noaddr") {
-			continue
+	var master *member
+	if role.Master != "" {
+		if master, err = a.findMaster(ctx, t, role.Master); err != nil {
+			return err
 		}
-		view, err := c.viewOf(ctx, n.Addr)
+	}
+	var nodes topology
+	for _, addr := range addrs {
+		m, err := a.inspectNew(ctx, t, addr)
 		if err != nil {
 			return err
 		}
-		for i, id := range c.ids[1:] {
-			if !slices.ContainsFunc(view, func(n diagnosis.ClusterNode) bool { return n.ID == id && !n.Is("handshake") }) {
-				return fmt.Errorf("%s does not know %s yet", n.Addr, c.Nodes[i+1])
+		if same := append(topology{t[0]}, nodes...).byID(m.ID); same != nil {
+			return fmt.Errorf("%s: it is the same node as %s", addr, same.endpoint)
+		}
+		if role.Replica {
+			if err := checkReplicates(m, master); err != nil {
+				return err
 			}
 		}
+		nodes = append(nodes, m)
 	}
-	if !replicas {
+	if a.DryRun {
 		return nil
 	}
-	for i := 1; i < len(c.Nodes); i++ {
-		if err := c.replicate(ctx, i, all); err != nil {
+	for _, m := range nodes {
+		if err := a.join(ctx, t[0], m); err != nil {
 			return err
+		}
+		if err := a.provision(ctx, t[0], m, !role.Replica); err != nil {
+			return err
+		}
+		if role.Replica {
+			if err := a.replicate(ctx, via, m.ID, master); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
 }
 
-func (c *creation) viewOf(ctx context.Context, addr string) ([]diagnosis.ClusterNode, error) {
-	conn, err := client.Dial(ctx, "tcp", addr, c.Options)
-	if err != nil {
+// findMaster returns the live master with that address or node ID.
+func (a *Admin) findMaster(ctx context.Context, t topology, name string) (*member, error) {
+	m, err := a.find(ctx, t, name)
+	switch {
+	case err != nil:
+		return nil, err
+	case m == nil || !m.isMaster():
+		return nil, fmt.Errorf("%s is not a master of this cluster. Its masters are %v", name, t.liveMasters())
+	}
+	return m, m.err
+}
+
+// inspectNew returns the node at addr if it is empty, or a member already. It waits for a node that is starting.
+func (a *Admin) inspectNew(ctx context.Context, t topology, addr string) (m *member, err error) {
+	if err := retry(ctx, a.timeout(), a.Progress, func() (err error) {
+		m, err = inspect(ctx, addr, a.ClientOptions())
+		return err
+	}); err != nil {
 		return nil, err
 	}
-	defer conn.Close()
-	v, err := conn.Do(ctx, "CLUSTER", "NODES")
-	return diagnosis.ReadNodes(v.Text(), addr), err
-}
-
-// replicate makes a new node a replica, and is nil when it has the data.
-func (c *creation) replicate(ctx context.Context, i int, all []diagnosis.ClusterNode) error {
-	conn, err := client.Dial(ctx, "tcp", c.Nodes[i], c.Options)
-	if err != nil {
-		return err
+	if t.byID(m.ID) != nil || m.sees(t[0].ID) != nil {
+		return m, nil
 	}
-	defer conn.Close()
-	me, _, err := c.myself(ctx, i, conn)
-	if err != nil {
-		return err
-	}
-	if me.Master == "" {
-		if _, err := conn.Do(ctx, "CLUSTER", "REPLICATE", neediest(all, c.ids[1:])); err != nil {
-			return err
-		}
-		return errors.New("it has just been told whom to follow") // all is looked at again before the next one
-	}
-	role, err := conn.Do(ctx, "INFO", "replication")
-	if err == nil && !strings.Contains(role.Text(), "master_link_status:up") {
-		err = fmt.Errorf("%s does not have its master's data yet", c.Nodes[i])
-	}
-	return err
-}
-
-// neediest is the id of the master with slots that has the fewest replicas.
-func neediest(all []diagnosis.ClusterNode, but []string) (id string) {
-	replicas, fewest := map[string]int{}, 0
-	for _, n := range all {
-		replicas[n.Master]++
-	}
-	for _, n := range all {
-		if n.Is("master") && len(n.Slots) > 0 && !slices.Contains(but, n.ID) && (id == "" || replicas[n.ID] < fewest) {
-			id, fewest = n.ID, replicas[n.ID]
+	for _, n := range m.view {
+		if n.ID != m.ID {
+			return nil, fmt.Errorf("%s: it belongs to a cluster, with %s", addr, n.Addr)
 		}
 	}
-	return id
+	if len(m.Slots) > 0 || m.hasKeys() {
+		return nil, fmt.Errorf("%s: it has keys or slots. A new node has to be empty", addr)
+	}
+	return m, nil
 }
 
-// Remove takes a node without slots out of its cluster: the others forget it, and it forgets them. Its
-// replicas follow others from then on.
-func Remove(ctx context.Context, addr string, o client.Options) error {
-	c := &creation{Plan: Plan{Nodes: []string{addr}, Options: o}, ids: []string{""}}
-	conn, err := client.Dial(ctx, "tcp", addr, o)
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	me, all, err := c.myself(ctx, 0, conn)
-	if err != nil {
-		return err
-	}
-	if len(me.Slots) > 0 {
-		return fmt.Errorf("%s has slots", addr)
-	}
-	if me.Master != "" {
-		err = c.spare(ctx, me, all)
-	} else if err = empty(ctx, conn); err == nil { // while it has replicas: no-loss operation needs them for that
-		err = c.rehome(ctx, me, all)
-	}
-	if err != nil {
-		return err
-	}
-	if _, all, err = c.myself(ctx, 0, conn); err != nil {
-		return err
-	}
-	for _, n := range all {
-		if n.ID == me.ID || n.Is("fail") || n.Is("noaddr") || n.Is("handshake") {
-			continue
-		}
-		if err := c.tell(ctx, n.Addr, "FORGET", me.ID); err != nil && !strings.Contains(err.Error(), "Unknown node") {
-			return err
-		}
-	}
-	_, err = conn.Do(ctx, "CLUSTER", "RESET", "HARD")
-	return err
-}
-
-// empty deletes what a master without slots still has: old keys of slots that have moved.
-func empty(ctx context.Context, conn *client.Conn) error {
-	v, err := conn.Do(ctx, "INFO", "keyspace")
-	if err == nil && strings.Contains(v.Text(), "db0:") {
-		_, err = conn.Do(ctx, "FLUSHALL")
-	}
-	return err
-}
-
-// spare is why the master of a replica cannot do without it.
-func (c *creation) spare(ctx context.Context, me *diagnosis.ClusterNode, all []diagnosis.ClusterNode) error {
-	i := slices.IndexFunc(all, func(n diagnosis.ClusterNode) bool { return n.ID == me.Master })
-	if i < 0 || len(all[i].Slots) == 0 || all[i].Is("fail") {
-		return nil
-	}
-	master := all[i].Addr
-	conn, err := client.Dial(ctx, "tcp", master, c.Options)
-	if err != nil {
-		return fmt.Errorf("%s: %w", master, err)
-	}
-	defer conn.Close()
-	v, err := conn.Do(ctx, "INFO", "replication")
-	if err != nil {
-		return fmt.Errorf("%s: %w", master, err)
-	}
-	var copies []string
-	least := 0
-	for _, f := range info.Parse(v.Text()) {
-		switch f.Name {
-		case "noloss_set":
-			copies = strings.Split(f.Value, ",")
-		case "noloss_min_copies":
-			least, _ = strconv.Atoi(f.Value)
-		}
-	}
-	if len(copies) <= least && slices.ContainsFunc(copies, func(one string) bool { return strings.HasPrefix(one, me.Addr+"=") }) {
-		return fmt.Errorf("%s would refuse all writes without %s: no-loss operation takes %d copies of its data. "+
-			"Give it another replica first, with CLUSTER MEET and CLUSTER REPLICATE %s", master, me.Addr, least, me.Master)
+// checkReplicates returns an error unless m can become a replica of master, or is one. A nil master is any.
+func checkReplicates(m, master *member) error {
+	switch {
+	case master != nil && master.ID == m.ID:
+		return refusef("%s cannot replicate itself", m.endpoint)
+	case m.isMaster() && (len(m.Slots) > 0 || m.hasKeys()):
+		return refusef("%s is a master with keys or slots, and cannot become a replica", m.endpoint)
+	case !m.isMaster() && master != nil && m.Master != master.ID:
+		return refusef("%s is a replica of another master. To move it, remove it from the cluster first", m.endpoint)
 	}
 	return nil
 }
 
-// rehome has the replicas of a master that leaves follow others. Where sentinels lead, a node cannot
-// change its shard: it leaves the cluster, and joins again.
-func (c *creation) rehome(ctx context.Context, me *diagnosis.ClusterNode, all []diagnosis.ClusterNode) error {
-	to := neediest(all, []string{me.ID})
-	for _, n := range all {
-		if n.Master != me.ID || n.Is("fail") || to == "" {
-			continue
+// join introduces m to the cluster of entry, and waits until m and all live masters know each other.
+func (a *Admin) join(ctx context.Context, entry, m *member) error {
+	if entry.sees(m.ID) == nil {
+		_, port, _ := net.SplitHostPort(m.endpoint)
+		if _, err := a.do(ctx, entry, "CLUSTER", "MEET", m.ip, port, m.Bus); err != nil {
+			return err
 		}
-		err := c.tell(ctx, n.Addr, "REPLICATE", to)
-		if err != nil && strings.Contains(err.Error(), "Sentinels lead") {
-			via := all[slices.IndexFunc(all, func(n diagnosis.ClusterNode) bool { return n.ID == to })].Addr
-			if err = Remove(ctx, n.Addr, c.Options); err == nil {
-				err = Add(ctx, via, []string{n.Addr}, true, c.Options)
-			}
-		}
+	}
+	return a.awaitGossip(ctx, func() error {
+		t, err := a.survey(ctx, entry.endpoint)
 		if err != nil {
 			return err
 		}
-	}
-	return nil
+		joined := t.byID(m.ID)
+		switch {
+		case joined == nil:
+			return fmt.Errorf("%s has not joined: %s must reach its bus port %s, with the same cluster-secret and TLS settings", m.endpoint, entry.endpoint, m.Bus)
+		case !joined.up():
+			return joined.err
+		}
+		for _, peer := range t.liveMasters() {
+			if peer.sees(m.ID) == nil || joined.sees(peer.ID) == nil {
+				return fmt.Errorf("%v and %s have not met", peer, m.endpoint)
+			}
+		}
+		return nil
+	})
 }
 
-func (c *creation) tell(ctx context.Context, addr string, words ...any) error {
-	conn, err := client.Dial(ctx, "tcp", addr, c.Options)
-	if err != nil {
-		return fmt.Errorf("%s: %w", addr, err)
+func (a *Admin) provision(ctx context.Context, from, to *member, master bool) error {
+	warnings, err := Provision(ctx, from.endpoint, to.endpoint, master, a.ClientOptions())
+	for _, w := range warnings {
+		a.report("%s: %s", to.endpoint, w)
 	}
-	defer conn.Close()
-	if _, err = conn.Do(ctx, append([]any{"CLUSTER"}, words...)...); err != nil {
-		return fmt.Errorf("%s: %w", addr, err)
+	return err
+}
+
+// replicate makes an empty member a replica, and waits until it has the data. A nil master is the one with the
+// fewest replicas.
+func (a *Admin) replicate(ctx context.Context, via, id string, master *member) error {
+	var m *member
+	if err := a.awaitGossip(ctx, func() error {
+		t, err := a.survey(ctx, via)
+		if err != nil {
+			return err
+		}
+		if m = t.byID(id); m == nil {
+			return fmt.Errorf("%s does not know node %s", via, id)
+		} else if !m.up() || !m.isMaster() {
+			return m.err
+		}
+		to := master
+		if to == nil {
+			to = t.neediest()
+		}
+		if to == nil {
+			return refusef("the cluster has no live master with slots for %v to replicate", m)
+		}
+		_, err = a.do(ctx, m, "CLUSTER", "REPLICATE", to.ID)
+		return err
+	}); err != nil {
+		return err
 	}
-	return nil
+	return a.awaitSync(ctx, func() error {
+		now, err := inspect(ctx, m.endpoint, a.ClientOptions())
+		if err != nil {
+			return err
+		}
+		return now.checkSynced()
+	})
+}
+
+// checkSynced returns an error unless m is a replica with a working link.
+func (m *member) checkSynced() error {
+	switch {
+	case m.linkUp():
+		return nil
+	case m.Info.LinkError != "":
+		return fmt.Errorf("%v has no link to its master: %s", m, m.Info.LinkError)
+	}
+	return fmt.Errorf("%v does not have its master's data yet", m)
 }

@@ -7,7 +7,6 @@ import (
 	"net"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
@@ -19,10 +18,8 @@ type Plan struct {
 	Nodes    []string // host:port; the first ones become masters, which share the slots
 	Replicas int      // of each master
 	Options  client.Options
+	Progress func(line string) // receives the reasons of long waits; may be nil
 }
-
-// formPause is the rest between two looks at nodes that have yet to do something.
-const formPause = 50 * time.Millisecond
 
 // Masters is how many of the nodes become masters.
 func (p *Plan) Masters() int { return len(p.Nodes) / (1 + p.Replicas) }
@@ -40,7 +37,7 @@ func Create(ctx context.Context, p Plan) error {
 	if p.Masters() == 0 || p.Replicas < 0 || len(p.Nodes)%(1+p.Replicas) != 0 {
 		return fmt.Errorf("%d nodes cannot be masters with %d replicas each", len(p.Nodes), p.Replicas)
 	}
-	c := &creation{Plan: p, ids: make([]string, len(p.Nodes)), bus: make([]string, len(p.Nodes))}
+	c := &creation{Plan: p, ids: make([]string, len(p.Nodes)), ips: make([]string, len(p.Nodes)), bus: make([]string, len(p.Nodes))}
 	for i := range p.Nodes {
 		if err := c.until(ctx, i, func(conn *client.Conn) error { return c.look(ctx, i, conn) }); err != nil {
 			return err
@@ -75,70 +72,32 @@ func Create(ctx context.Context, p Plan) error {
 // creation is one call of Create.
 type creation struct {
 	Plan
-	ids, bus []string // of the nodes
-	found    []found
+	ids, ips, bus []string // of the nodes
+	found         []found
 }
 
-// refusal is an error that waiting does not end.
-type refusal struct{ error }
-
-// until has a node do something, again and again until it can. Who is not there yet may come.
+// until retries a step on a node, which may still be starting, until ctx ends.
 func (c *creation) until(ctx context.Context, i int, do func(*client.Conn) error) error {
-	var conn *client.Conn
-	defer func() {
-		if conn != nil {
-			conn.Close()
+	return retry(ctx, 0, c.Progress, func() error {
+		conn, err := dial(ctx, c.Nodes[i], c.Options)
+		if err != nil {
+			return err
 		}
-	}()
-	for {
-		var err error
-		if conn == nil {
-			conn, err = client.Dial(ctx, "tcp", c.Nodes[i], c.Options)
+		defer conn.Close()
+		if err = do(conn); err != nil && !strings.HasPrefix(err.Error(), c.Nodes[i]) {
+			err = nodeError{c.Nodes[i], err}
 		}
-		if err == nil {
-			err = do(conn)
-		} else {
-			conn = nil
-		}
-		switch {
-		case err == nil:
-			return nil
-		case errors.As(err, new(refusal)):
-			return fmt.Errorf("%s: %w", c.Nodes[i], err)
-		case errors.Is(err, client.ErrBroken):
-			conn.Close()
-			conn = nil
-		}
-		if failed := pause(ctx, formPause); failed != nil {
-			return fmt.Errorf("%s: %w; the last reason: %w", c.Nodes[i], failed, err)
-		}
-	}
-}
-
-// myself is how a node sees itself and the others.
-func (c *creation) myself(ctx context.Context, i int, conn *client.Conn) (me *diagnosis.ClusterNode, all []diagnosis.ClusterNode, err error) {
-	v, err := conn.Do(ctx, "CLUSTER", "NODES")
-	if err != nil {
-		if text := v.Text(); v.Err() != nil && !strings.HasPrefix(text, "LOADING") {
-			err = refusal{err}
-		}
-		return nil, nil, err
-	}
-	all = diagnosis.ReadNodes(v.Text(), c.Nodes[i])
-	at := slices.IndexFunc(all, func(n diagnosis.ClusterNode) bool { return n.Is("myself") })
-	if at < 0 {
-		return nil, nil, errors.New("it does not list itself")
-	}
-	return &all[at], all, nil
+		return err
+	})
 }
 
 // prepare gives a master its slots, and every node an epoch of its own, before any of them meet.
 func (c *creation) prepare(ctx context.Context, i int, conn *client.Conn) error {
-	me, all, err := c.myself(ctx, i, conn)
+	me, all, err := readView(ctx, conn, c.Nodes[i])
 	if err != nil {
 		return err
 	}
-	c.ids[i], c.bus[i] = me.ID, me.Bus
+	c.ids[i], c.ips[i], c.bus[i] = me.ID, remoteIP(conn), me.Bus
 	if len(all) > 1 {
 		return nil // an earlier try came further
 	}
@@ -159,26 +118,22 @@ func (c *creation) prepare(ctx context.Context, i int, conn *client.Conn) error 
 
 // meet introduces a node to the first one. CLUSTER MEET takes no names.
 func (c *creation) meet(ctx context.Context, i int, conn *client.Conn) error {
-	host, port, err := net.SplitHostPort(c.Nodes[i])
+	_, port, err := net.SplitHostPort(c.Nodes[i])
 	if err != nil {
 		return refusal{err}
 	}
-	ips, err := net.DefaultResolver.LookupHost(ctx, host)
-	if err != nil {
-		return err
-	}
-	_, err = conn.Do(ctx, "CLUSTER", "MEET", ips[0], port, c.bus[i])
+	_, err = conn.Do(ctx, "CLUSTER", "MEET", c.ips[i], port, c.bus[i])
 	return err
 }
 
 // place is nil once a node knows all others and is what it should be.
 func (c *creation) place(ctx context.Context, i int, conn *client.Conn) error {
-	me, all, err := c.myself(ctx, i, conn)
+	me, all, err := readView(ctx, conn, c.Nodes[i])
 	if err != nil {
 		return err
 	}
 	for k, id := range c.ids {
-		if !slices.ContainsFunc(all, func(n diagnosis.ClusterNode) bool { return n.ID == id && !n.Is("handshake") }) {
+		if !slices.ContainsFunc(all, func(n diagnosis.ClusterNode) bool { return n.ID == id }) {
 			return fmt.Errorf("it has not met %s yet", c.Nodes[k])
 		}
 	}

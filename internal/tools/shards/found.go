@@ -22,7 +22,7 @@ type found struct {
 
 // look asks a node, which stays as it is.
 func (c *creation) look(ctx context.Context, i int, conn *client.Conn) error {
-	me, all, err := c.myself(ctx, i, conn)
+	me, all, err := readView(ctx, conn, c.Nodes[i])
 	if err != nil {
 		return err
 	}
@@ -32,7 +32,7 @@ func (c *creation) look(ctx context.Context, i int, conn *client.Conn) error {
 	}
 	f := found{id: me.ID, slots: me.Slots, follows: me.Master != "", hasKeys: keys.Int > 0}
 	for _, n := range all {
-		if n.ID != me.ID && !n.Is("handshake") {
+		if n.ID != me.ID {
 			f.knows = append(f.knows, n)
 		}
 	}

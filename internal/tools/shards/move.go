@@ -15,6 +15,50 @@ type Node struct {
 	ID   string
 	Addr string // host:port
 	Conn *client.Conn
+
+	login []any // the arguments of AUTH; nil: no password
+}
+
+func loginOf(o client.Options) []any {
+	switch {
+	case o.Password == "":
+		return nil
+	case o.Username == "":
+		return []any{o.Password}
+	}
+	return []any{o.Username, o.Password}
+}
+
+// migrateAuth returns the options with which MIGRATE logs in at the target. A target without a password gets none,
+// since it would reject them.
+func migrateAuth(ctx context.Context, to Node) []any {
+	if to.login == nil {
+		return nil
+	}
+	if _, err := to.Conn.Do(ctx, append([]any{"AUTH"}, to.login...)...); err != nil {
+		return nil
+	}
+	if len(to.login) == 1 {
+		return append([]any{"AUTH"}, to.login...)
+	}
+	return append([]any{"AUTH2"}, to.login...)
+}
+
+func migrateCommand(to Node, options []any, keys []string) []any {
+	host, port, _ := net.SplitHostPort(to.Addr)
+	command := append([]any{"MIGRATE", host, port, "", 0, strconv.Itoa(migratePatience)}, options...)
+	command = append(command, "KEYS")
+	for _, key := range keys {
+		command = append(command, key)
+	}
+	return command
+}
+
+func texts(v resp.Value) (list []string) {
+	for _, element := range v.Array {
+		list = append(list, element.Text())
+	}
+	return list
 }
 
 const (
@@ -58,10 +102,7 @@ func setSlots(ctx context.Context, slots []int, at Node, what, id string) error 
 
 // moveKeys goes on until the slots are empty at the source.
 func moveKeys(ctx context.Context, slots []int, from, to Node) (moved int, err error) {
-	host, port, err := net.SplitHostPort(to.Addr)
-	if err != nil {
-		return 0, err
-	}
+	auth := migrateAuth(ctx, to)
 	for ctx.Err() == nil {
 		var ask, move [][]any
 		for _, s := range slots {
@@ -75,11 +116,7 @@ func moveKeys(ctx context.Context, slots []int, from, to Node) (moved int, err e
 			if len(v.Array) == 0 {
 				continue
 			}
-			args := []any{"MIGRATE", host, port, "", 0, strconv.Itoa(migratePatience), "KEYS"}
-			for _, k := range v.Array {
-				args = append(args, k.Text())
-			}
-			move = append(move, args)
+			move = append(move, migrateCommand(to, auth, texts(v)))
 			moved += len(v.Array)
 		}
 		if len(move) == 0 {

@@ -15,17 +15,13 @@ import (
 // functions, modules and search indexes. It may be repeated. What cannot be read is reported as a warning; if the
 // new node refuses something, that is an error.
 func Provision(ctx context.Context, from, to string, master bool, o client.Options) (warnings []string, err error) {
-	var p provisioning
-	if p.from, err = client.Dial(ctx, "tcp", from, o); err != nil {
-		return nil, fmt.Errorf("%s: %w", from, err)
+	p, err := openProvisioning(ctx, from, to, o)
+	if err != nil {
+		return nil, err
 	}
-	defer p.from.Close()
-	if p.to, err = client.Dial(ctx, "tcp", to, o); err != nil {
-		return nil, fmt.Errorf("%s: %w", to, err)
-	}
-	defer p.to.Close()
-	if err = p.copyUsers(ctx); err == nil && master {
-		err = errors.Join(p.copyFunctions(ctx), p.copyDefinitions(ctx))
+	defer p.close()
+	if err = p.copyUsers(ctx, func(string) bool { return true }); err == nil && master {
+		err = errors.Join(p.copyFunctions(ctx), p.copyDefinitions(ctx, func([]any) bool { return true }))
 	}
 	if err != nil {
 		err = fmt.Errorf("provision %s: %w", to, err)
@@ -36,6 +32,24 @@ func Provision(ctx context.Context, from, to string, master bool, o client.Optio
 type provisioning struct {
 	from, to *client.Conn
 	warnings []string
+	copied   int // users and definitions
+}
+
+func openProvisioning(ctx context.Context, from, to string, o client.Options) (p *provisioning, err error) {
+	p = &provisioning{}
+	if p.from, err = dial(ctx, from, o); err != nil {
+		return nil, err
+	}
+	if p.to, err = dial(ctx, to, o); err != nil {
+		p.from.Close()
+		return nil, err
+	}
+	return p, nil
+}
+
+func (p *provisioning) close() {
+	p.from.Close()
+	p.to.Close()
 }
 
 // read sends a command to both nodes. If either refuses it, both replies are empty.
@@ -51,15 +65,14 @@ func (p *provisioning) read(ctx context.Context, what string, command ...any) (w
 }
 
 // copyUsers leaves existing users as they are, including the default user.
-func (p *provisioning) copyUsers(ctx context.Context) error {
+func (p *provisioning) copyUsers(ctx context.Context, wanted func(name string) bool) error {
 	want, has, err := p.read(ctx, "ACL users", "ACL", "LIST")
 	if err != nil {
 		return err
 	}
-	added := false
 	for _, line := range want.Array {
 		name, rules, _ := strings.Cut(strings.TrimPrefix(line.Text(), "user "), " ")
-		if slices.ContainsFunc(has.Array, func(v resp.Value) bool { return strings.HasPrefix(v.Text(), "user "+name+" ") }) {
+		if !wanted(name) || slices.ContainsFunc(has.Array, func(v resp.Value) bool { return strings.HasPrefix(v.Text(), "user "+name+" ") }) {
 			continue
 		}
 		command := []any{"ACL", "SETUSER", name}
@@ -69,9 +82,9 @@ func (p *provisioning) copyUsers(ctx context.Context) error {
 		if _, err := p.to.Do(ctx, command...); err != nil {
 			return fmt.Errorf("ACL user %s: %w", name, err)
 		}
-		added = true
+		p.copied++
 	}
-	if !added {
+	if p.copied == 0 {
 		return nil
 	}
 	if _, err := p.to.Do(ctx, "ACL", "SAVE"); err != nil {
@@ -92,19 +105,20 @@ func (p *provisioning) copyFunctions(ctx context.Context) error {
 	return err
 }
 
-func (p *provisioning) copyDefinitions(ctx context.Context) error {
+func (p *provisioning) copyDefinitions(ctx context.Context, wanted func(command []any) bool) error {
 	want, has, err := p.read(ctx, "modules and search indexes", "CLUSTER", "DEFINITIONS")
 	if err != nil {
 		return err
 	}
 	for _, definition := range want.Array {
 		command := wordsOf(definition)
-		if slices.ContainsFunc(has.Array, func(v resp.Value) bool { return sameDefinition(wordsOf(v), command) }) {
+		if !wanted(command) || slices.ContainsFunc(has.Array, func(v resp.Value) bool { return sameDefinition(wordsOf(v), command) }) {
 			continue
 		}
 		if _, err := p.to.Do(ctx, command...); err != nil {
 			return fmt.Errorf("%s: %w", command[:min(len(command), 2)], err)
 		}
+		p.copied++
 	}
 	return nil
 }

@@ -23,41 +23,68 @@ const SlotCount = slot.Count
 type Master struct {
 	Node
 	Slots []int
+	Open  []int // migrating or importing
 }
 
-// Masters connects to all masters of the cluster that the node at addr belongs to. Close them.
+// Masters connects to all masters of the cluster that the node at addr belongs to, except dead ones without slots.
+// Close them.
 func Masters(ctx context.Context, addr string, o client.Options) (masters []Master, err error) {
 	defer func() {
 		if err != nil {
 			CloseMasters(masters)
 		}
 	}()
-	conn, err := client.Dial(ctx, "tcp", addr, o)
+	conn, err := dial(ctx, addr, o)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", addr, err)
+		return nil, err
 	}
 	defer conn.Close()
-	v, err := conn.Do(ctx, "CLUSTER", "NODES")
+	_, view, err := readView(ctx, conn, addr)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", addr, err)
+		return nil, err
 	}
-	for _, n := range diagnosis.ReadNodes(v.Text(), addr) {
-		if !n.Is("master") || n.Is("handshake") || n.Is("noaddr") {
+	for _, n := range view {
+		if !n.Is("master") || n.Is("noaddr") {
 			continue
 		}
-		m := Master{Node: Node{ID: n.ID, Addr: n.Addr}}
-		for _, r := range n.Slots {
-			for slot := r.First; slot <= r.Last; slot++ {
-				m.Slots = append(m.Slots, slot)
-			}
+		m, err := connectMaster(ctx, &n, o)
+		if err == nil {
+			masters = append(masters, m)
+		} else if len(n.Slots) > 0 || !isSuspect(&n) {
+			return masters, err
 		}
-		if m.Conn, err = client.Dial(ctx, "tcp", m.Addr, o); err != nil {
-			return masters, fmt.Errorf("%s: %w", m.Addr, err)
-		}
-		masters = append(masters, m)
 	}
 	slices.SortFunc(masters, func(a, b Master) int { return cmp.Compare(a.Addr, b.Addr) })
 	return masters, nil
+}
+
+func connectMaster(ctx context.Context, n *diagnosis.ClusterNode, o client.Options) (m Master, err error) {
+	m = Master{Node: Node{ID: n.ID, Addr: n.Addr, login: loginOf(o)}, Slots: expand(n.Slots)}
+	if m.Conn, err = dial(ctx, m.Addr, o); err != nil {
+		return m, err
+	}
+	own, _, err := readView(ctx, m.Conn, m.Addr)
+	if err == nil && own.ID != n.ID {
+		err = nodeError{m.Addr, errDisplaced}
+	}
+	if err != nil {
+		m.Conn.Close()
+	}
+	for _, open := range own.Open {
+		m.Open = append(m.Open, open.Slot)
+	}
+	return m, err
+}
+
+// NodeID returns the ID of the node at addr.
+func NodeID(ctx context.Context, addr string, o client.Options) (string, error) {
+	conn, err := dial(ctx, addr, o)
+	if err != nil {
+		return "", err
+	}
+	defer conn.Close()
+	me, _, err := readView(ctx, conn, addr)
+	return me.ID, err
 }
 
 // CloseMasters closes their connections.
@@ -71,6 +98,18 @@ func CloseMasters(masters []Master) {
 type Transfer struct {
 	From, To int
 	Slots    []int
+}
+
+// OpenSlots returns the slots of the transfers that a master has open.
+func OpenSlots(masters []Master, transfers []Transfer) (open []int) {
+	for _, m := range masters {
+		for _, slot := range m.Open {
+			if slices.ContainsFunc(transfers, func(t Transfer) bool { return slices.Contains(t.Slots, slot) }) {
+				open = append(open, slot)
+			}
+		}
+	}
+	return open
 }
 
 // ToOne says what must move for masters[to] to have all these slots.
@@ -191,6 +230,8 @@ func MoveAtOnce(ctx context.Context, slots []int, from, to Node) (err error) {
 			return err
 		case strings.Contains(strings.ToLower(err.Error()), "unknown subcommand"):
 			return ErrKeyByKey
+		case mentions(err, "maxmemory"):
+			return fmt.Errorf("move slots from %s to %s: %w", from.Addr, to.Addr, err)
 		}
 		if failed := pause(ctx, movePause); failed != nil {
 			return failed
@@ -226,13 +267,16 @@ func awaitMove(ctx context.Context, first int, from, to Node) error {
 
 func begins(ranges string, slot int) bool { return strings.HasPrefix(ranges, strconv.Itoa(slot)+"-") }
 
-func text(m resp.Value, field string) string {
+func text(m resp.Value, name string) string { return field(m, name).Text() }
+
+// field returns a value of a map in RESP2.
+func field(m resp.Value, name string) resp.Value {
 	for i := 0; i+1 < len(m.Array); i += 2 {
-		if m.Array[i].Text() == field {
-			return m.Array[i+1].Text()
+		if m.Array[i].Text() == name {
+			return m.Array[i+1]
 		}
 	}
-	return ""
+	return resp.Value{}
 }
 
 // cancelled ends the moves of a source, since nobody waits for them any more.

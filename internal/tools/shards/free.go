@@ -1,0 +1,127 @@
+package shards
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/vedette-ha/vedette/internal/info"
+)
+
+// Free ends the supervision of a cluster whose sentinels are permanently lost, and with it no-loss mode. It returns
+// the addresses of the nodes that it has released. Unless force is set, it refuses while those sentinels are alive.
+func (a *Admin) Free(ctx context.Context, via string, force bool) (freed []string, err error) {
+	t, err := a.survey(ctx, via)
+	if err != nil {
+		return nil, err
+	}
+	nodes, err := t.planFree(force)
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range t.filter(func(m *member) bool { return !m.up() }) {
+		a.report("%v is down. If it returns, run this command again to release it.", m)
+	}
+	for _, m := range nodes {
+		if !a.DryRun {
+			if err := a.release(ctx, m); err != nil {
+				return freed, err
+			}
+		}
+		freed = append(freed, m.Addr)
+	}
+	if a.DryRun || len(nodes) == 0 {
+		return freed, nil
+	}
+	if slices.ContainsFunc(nodes, (*member).noLoss) {
+		a.report("No-loss mode has ended on the released nodes. It needs sentinels: SENTINEL SET name no-loss yes enables it again.")
+	}
+	if err := a.awaitGossip(ctx, func() error { return a.checkServing(ctx, via) }); err != nil {
+		return freed, fmt.Errorf("the nodes are released, but the cluster does not serve all slots: %w", err)
+	}
+	return freed, nil
+}
+
+// planFree returns the nodes to release. Masters come first: a restarted one closes its startup gate when it is
+// released, and only then does a replica with newer data refuse to copy it.
+func (t topology) planFree(force bool) (topology, error) {
+	if err := t.checkReachable(); err != nil && !force {
+		return nil, fmt.Errorf("%w. It may be in contact with the sentinels; --force releases the other nodes anyway", err)
+	}
+	// A node may only have heard of the sentinels, and CLUSTER FREE of older versions leaves no-loss mode on.
+	nodes := t.live().filter(func(m *member) bool { return m.supervised() || m.noLoss() })
+	nodes = append(nodes.filter((*member).isMaster), nodes.filter(func(m *member) bool { return !m.isMaster() })...)
+	if force {
+		return nodes, nil
+	}
+	if confirmed := nodes.filter(func(m *member) bool { return m.Info.Supervision.Confirmed }); len(confirmed) > 0 {
+		// A node that was down during an earlier run still waits for the lost sentinels, while new ones supervise the rest.
+		stale := nodes.filter(func(m *member) bool {
+			return m.sentinelLog() != "" && !slices.ContainsFunc(confirmed, func(c *member) bool { return c.sentinelLog() == m.sentinelLog() })
+		})
+		if len(stale) == 0 {
+			return nil, fmt.Errorf("the sentinels are alive: they have confirmed %v within cluster-node-timeout. "+
+				"SENTINEL REMOVE ends their supervision. If they have just been lost, try again after that timeout, or use --force", confirmed[0])
+		}
+		return stale, nil
+	}
+	known := slices.ContainsFunc(nodes, func(m *member) bool { return m.Info.Supervision.Known })
+	for _, m := range nodes {
+		if !known && info.Int(m.info["sentinel_connections"], 0) > 0 {
+			return nil, fmt.Errorf("sentinels are connected to %v. Stop them, or use --force", m)
+		}
+		for _, s := range m.Info.Supervision.Sentinels {
+			if !s.Silent() {
+				return nil, fmt.Errorf("the sentinel %s is alive, although it may lack a majority. "+
+					"Restart the other sentinels; or stop this one and try again after 10 seconds, or use --force", s.Addr)
+			}
+		}
+	}
+	return nodes, nil
+}
+
+// release names the sentinels, so that it cannot end the supervision of new ones that have taken over meanwhile.
+func (a *Admin) release(ctx context.Context, m *member) error {
+	if m.Info.Supervision.Known && m.sentinelLog() != "" {
+		_, err := a.do(ctx, m, "CLUSTER", "FREE", "FORCE", m.sentinelLog())
+		return err
+	}
+	now, err := inspect(ctx, m.endpoint, a.ClientOptions()) // the bus may have told it of the end
+	if err != nil || now.sentinelLog() != m.sentinelLog() {
+		return err
+	}
+	if now.supervised() {
+		if _, err := a.do(ctx, m, "CLUSTER", "FREE"); err != nil && !mentions(err, "No sentinels lead") {
+			return err
+		}
+	}
+	if m.noLoss() {
+		_, err := a.do(ctx, m, "NOLOSS", "OFF")
+		return err
+	}
+	return nil
+}
+
+// checkServing returns an error unless live masters own all slots, and report the cluster as up.
+func (a *Admin) checkServing(ctx context.Context, via string) error {
+	t, err := a.survey(ctx, via)
+	if err != nil {
+		return err
+	}
+	for _, m := range t {
+		if !m.up() && len(t.strandedSlots(m)) > 0 {
+			return fmt.Errorf("%v is down and owns slots. %s", m, t.recoveryAdvice(m))
+		}
+	}
+	for _, m := range t.liveMasters() {
+		v, err := a.do(ctx, m, "CLUSTER", "INFO")
+		if err != nil {
+			return err
+		}
+		if !strings.Contains(v.Text(), "cluster_state:ok") {
+			return fmt.Errorf("%v reports the cluster as down", m)
+		}
+	}
+	return nil
+}

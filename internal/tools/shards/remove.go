@@ -1,0 +1,298 @@
+package shards
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha1"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/vedette-ha/vedette/internal/info"
+)
+
+// Remove takes a node, named by its address or node ID, out of its cluster: the others forget it and, if it is up,
+// it is reset. via is another node, and may be empty if the node is up and named by its address. If the node has
+// slots, drain must migrate them. removed is false if the node was not a member.
+func (a *Admin) Remove(ctx context.Context, via, node string, drain func(addr, id string) error) (removed bool, err error) {
+	t, m, err := a.locate(ctx, via, node)
+	if err != nil || m == nil {
+		return false, err
+	}
+	if err := cmp.Or(t.checkReachable(), t.checkRemovable(m)); err != nil {
+		return false, err
+	}
+	if open := t.openSlotsOf(m); m.up() && len(open) > 0 {
+		if err := a.CloseSlots(ctx, m.endpoint, open); err != nil {
+			return false, err
+		}
+	}
+	if m.up() && m.isMaster() {
+		if err := drain(m.endpoint, m.ID); err != nil {
+			return false, err
+		}
+	}
+	if a.DryRun {
+		return true, nil
+	}
+	return true, a.expel(ctx, t[0].endpoint, m.ID, IsNodeID(node))
+}
+
+// locate surveys the cluster, and finds a node in it. m is nil if the node is not a member.
+func (a *Admin) locate(ctx context.Context, via, node string) (t topology, m *member, err error) {
+	if via == "" {
+		if t, err = a.survey(ctx, node); err != nil && !isPermanent(err) {
+			err = fmt.Errorf("%w. If the node is dead, name a live one with --via", err)
+		}
+		if err != nil || t[0].alone() && len(t[0].Slots) == 0 {
+			return nil, nil, err
+		}
+		return t, t[0], nil
+	}
+	if t, err = a.survey(ctx, via); err != nil {
+		return nil, nil, err
+	}
+	if m, err = a.find(ctx, t, node); m != nil || err != nil || IsNodeID(node) {
+		return t, m, err
+	}
+	// An interrupted run may have made the others forget the node, which still knows them.
+	if own, err := a.survey(ctx, node); err == nil && own.byID(t[0].ID) != nil {
+		return own, own[0], nil
+	}
+	if lost := t.filter((*member).lostAddress); len(lost) > 0 {
+		return nil, nil, fmt.Errorf("no node has the address %s. If it is one that has lost its address, name it by its ID: %v", node, lost)
+	}
+	return t, nil, nil
+}
+
+// checkRemovable returns an error if removing m could lose data, or stop writes.
+func (t topology) checkRemovable(m *member) error {
+	if !m.up() {
+		if slots := t.strandedSlots(m); len(slots) > 0 {
+			return refusef("%v is down and still owns %d slots. %s", m, len(slots), t.recoveryAdvice(m))
+		}
+		if len(t.openSlotsOf(m)) > 0 {
+			return refusef("%v is down and may have keys of an unfinished slot migration. Run vedette cluster fix %s first", m, t[0].endpoint)
+		}
+		return nil
+	}
+	master := t.byID(m.Master)
+	switch {
+	case m.isMaster():
+		return nil
+	case master == nil:
+		if m.hasKeys() && slices.ContainsFunc(t.claims(), func(owners topology) bool { return len(owners) == 0 }) {
+			return refusef("%v has no master, and its keys may be the last copy of slots that no live master owns", m)
+		}
+	case !master.up():
+		if len(t.strandedSlots(master)) > 0 {
+			return refusef("the master of %v is down, so this replica may have the last copy of its data. %s", m, t.recoveryAdvice(master))
+		}
+	case len(master.Slots) == 0:
+	case !m.linkUp() && m.hasKeys() && m.info["master_sync_in_progress"] != "1" && m.offset() > master.offset():
+		return fmt.Errorf("%v is disconnected from its master %v and has a higher replication offset, so it may have the last copy of some writes", m, master)
+	default:
+		return checkInSyncSet(master, m)
+	}
+	return nil
+}
+
+// recoveryAdvice says how the slots of a dead master can be served again.
+func (t topology) recoveryAdvice(dead *member) string {
+	replicas := t.liveReplicasOf(dead)
+	switch {
+	case len(replicas) > 0 && t.supervised():
+		return "Restart it, or wait until the sentinels promote a replica: SENTINEL WHY says what prevents that"
+	case len(replicas) > 0:
+		best := slices.MaxFunc(replicas, func(a, b *member) int { return cmp.Compare(a.offset(), b.offset()) })
+		return fmt.Sprintf("Restart it, or wait for the failover. If no replica is elected, send CLUSTER FAILOVER TAKEOVER to %v", best)
+	case t.supervised():
+		return "Restart it or one of its replicas. If their data are permanently lost, " + endSupervision +
+			", and run vedette cluster fix --accept-data-loss " + t[0].endpoint
+	}
+	return "Restart it or one of its replicas. If their data are permanently lost, run vedette cluster fix --accept-data-loss " + t[0].endpoint
+}
+
+const endSupervision = "end the supervision with SENTINEL REMOVE (vedette cluster free if the sentinels are lost)"
+
+// inSyncSet returns the addresses in the in-sync set of a master in no-loss mode, including its own.
+func (m *member) inSyncSet() (addrs []string) {
+	for entry := range strings.SplitSeq(m.info["noloss_set"], ",") {
+		if addr, _, ok := strings.Cut(entry, "="); ok {
+			addrs = append(addrs, addr)
+		}
+	}
+	return addrs
+}
+
+// checkInSyncSet returns an error if a master in no-loss mode depends on this replica.
+func checkInSyncSet(master, replica *member) error {
+	set, least := master.inSyncSet(), int(info.Int(master.info["noloss_min_copies"], 0))
+	if len(set) <= least && slices.Contains(set, replica.Addr) {
+		return refusef("%v would refuse all writes without %v: no-loss mode needs %d in-sync servers. Use vedette cluster replace, "+
+			"or add a replica first: vedette cluster add --replica --master %[1]v %[1]v NEW-HOST:PORT", master, replica, least)
+	}
+	return nil
+}
+
+// openSlotsOf returns the slots that are migrating from or to m.
+func (t topology) openSlotsOf(m *member) (slots []int) {
+	for _, peer := range t.live() {
+		for _, o := range peer.Open {
+			if peer == m || o.Other == m.ID {
+				slots = append(slots, o.Slot)
+			}
+		}
+	}
+	return slots
+}
+
+// expel removes a member without slots. A second run must find it after any step: by its address it is found until
+// it is reset, by its ID until it is forgotten. resetFirst chooses the order accordingly.
+func (a *Admin) expel(ctx context.Context, via, id string, resetFirst bool) error {
+	var t topology
+	var m *member
+	if err := a.awaitGossip(ctx, func() (err error) {
+		if t, err = a.survey(ctx, via); err != nil {
+			return err
+		}
+		if m = t.byID(id); m == nil {
+			return nil
+		}
+		if err := cmp.Or(t.checkReachable(), t.checkRemovable(m), t.checkSlotless(m)); err != nil {
+			return err
+		}
+		if err := a.deleteOutdatedKeys(ctx, m); err != nil { // while it has replicas, which no-loss mode needs for that
+			return err
+		}
+		return a.rehomeReplicas(ctx, t, m)
+	}); err != nil || m == nil {
+		return err
+	}
+	steps := []func() error{func() error { return a.forget(ctx, t, m) }, func() error { return a.reset(ctx, m) }}
+	if resetFirst {
+		slices.Reverse(steps)
+	}
+	for _, step := range steps {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	if !m.up() && t.supervised() {
+		a.report("The sentinels may still list %v as down. SENTINEL RESET with the shard's name drops a dead replica, SENTINEL REMOVE a dead shard without slots.", m)
+	}
+	return nil
+}
+
+// checkSlotless returns an error while any node attributes a slot to m.
+func (t topology) checkSlotless(m *member) error {
+	for _, peer := range t {
+		if n := peer.sees(m.ID); n != nil && len(n.Slots)+len(n.Open) > 0 {
+			return fmt.Errorf("%v still lists slots for %v", peer, m)
+		}
+	}
+	return nil
+}
+
+// deleteOutdatedKeys empties a master without slots. It deletes only keys that the node itself hides because
+// their slots have migrated.
+func (a *Admin) deleteOutdatedKeys(ctx context.Context, m *member) error {
+	if !m.up() || !m.isMaster() || !m.hasKeys() {
+		return nil
+	}
+	if err := a.countForeignKeys(ctx, m); err != nil {
+		return err
+	}
+	if len(m.keys) > 0 {
+		return refusef("%v has keys in %d slots that it does not own, and they may exist nowhere else. Run vedette cluster fix %[1]v", m, len(m.keys))
+	}
+	_, err := a.do(ctx, m, "FLUSHALL", "ASYNC")
+	return err
+}
+
+// forget makes all live nodes forget m.
+func (a *Admin) forget(ctx context.Context, t topology, m *member) error {
+	for _, peer := range t.live() {
+		if peer == m || peer.sees(m.ID) == nil {
+			continue
+		}
+		if _, err := a.do(ctx, peer, "CLUSTER", "FORGET", m.ID); err != nil && !mentions(err, "Unknown node") {
+			return err
+		}
+	}
+	return nil
+}
+
+// reset makes m forget its cluster, if it is up. A replica deletes its data.
+func (a *Admin) reset(ctx context.Context, m *member) error {
+	if !m.up() {
+		return nil
+	}
+	return a.awaitSync(ctx, func() error {
+		_, err := a.do(ctx, m, "CLUSTER", "RESET", "HARD")
+		if err != nil && !hasPrefix(err, "LOADING") {
+			return refusal{err}
+		}
+		return err
+	})
+}
+
+// rehomeReplicas takes one step towards moving the replicas of a leaving master to other masters. It returns nil
+// only if nothing was left to do.
+//
+// A supervised replica cannot change its shard, so it is reset and joins again under a new ID. Until it replicates
+// it looks like any empty master. A script in its cache marks it, so that a second run recognizes it.
+func (a *Admin) rehomeReplicas(ctx context.Context, t topology, leaving *member) error {
+	marker := "-- vedette cluster remove " + leaving.ID
+	to := t.neediest()
+	for _, m := range t {
+		var err error
+		switch follows := m.Master == leaving.ID; {
+		case m == leaving:
+			continue
+		case follows && m.lostAddress():
+			if !slices.ContainsFunc(t.live(), func(n *member) bool { return n.Addr == m.Addr }) && a.isMarked(ctx, m, marker) {
+				return fmt.Errorf("%s has not joined again", m.Addr)
+			}
+			err = a.forget(ctx, t, m)
+		case !m.up():
+			continue
+		case !follows && (!m.isMaster() || len(m.Slots) > 0 || !a.isMarked(ctx, m, marker)):
+			continue
+		case to == nil:
+			return refusef("%v has replicas, and there is no other master with slots for them", leaving)
+		case follows && m.sentinelLog() != "":
+			err = a.rejoin(ctx, m, to, marker)
+		default:
+			_, err = a.do(ctx, m, "CLUSTER", "REPLICATE", to.ID)
+		}
+		return cmp.Or(err, fmt.Errorf("%v is moving to another master", m))
+	}
+	return nil
+}
+
+func (a *Admin) isMarked(ctx context.Context, m *member, marker string) bool {
+	if m.Is("noaddr") {
+		return false
+	}
+	v, err := a.do(ctx, m, "SCRIPT", "EXISTS", fmt.Sprintf("%x", sha1.Sum([]byte(marker))))
+	return err == nil && len(v.Array) == 1 && v.Array[0].Int == 1
+}
+
+// rejoin resets a replica, and waits until it is a member again. RESET and MEET are one transaction, so that no
+// interruption leaves it outside the cluster.
+func (a *Admin) rejoin(ctx context.Context, m, to *member, marker string) error {
+	if _, err := a.do(ctx, m, "SCRIPT", "LOAD", marker); err != nil {
+		return err
+	}
+	_, port, _ := net.SplitHostPort(to.Addr)
+	if err := a.transaction(ctx, m, []any{"CLUSTER", "RESET", "HARD"}, []any{"CLUSTER", "MEET", to.Host(), port, to.Bus}); err != nil {
+		return err
+	}
+	again, err := inspect(ctx, m.endpoint, a.ClientOptions())
+	if err != nil {
+		return err
+	}
+	return a.join(ctx, to, again)
+}
