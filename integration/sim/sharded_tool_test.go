@@ -239,8 +239,17 @@ func TestToolReplace(t *testing.T) {
 		master, replica := s.startEmpty(), s.startEmpty()
 		s.whileWriting(func() {
 			replace(tool.Replacement{Old: s.nodes[0].addr(), New: master.addr()})
-			replace(tool.Replacement{Old: s.nodes[3].addr(), New: replica.addr()})
+			_, err := s.tool().Replace(s.t.Context(), tool.Replacement{Old: s.nodes[3].addr(), New: replica.addr()})
+			s.must(err)
 		})
+		for _, sen := range s.sens { // before the operator stops the old node
+			s.await(2*time.Second, "sentinel that has dropped the old replica", func() string {
+				if v, _ := s.ask.do(s.t.Context(), sen.addr(), "SENTINEL", "REPLICAS", "m/1"); strings.Contains(flatten(v), s.nodes[3].addr()) {
+					return flatten(v)
+				}
+				return ""
+			})
+		}
 		if role := s.role(replica); role != "slave of "+master.addr()+" connected" {
 			s.t.Errorf("the new replica is %s", role)
 		}

@@ -217,7 +217,7 @@ func (a *Admin) tryCloseSlot(ctx context.Context, r *slotRepair, acceptLoss bool
 	slot := r.slots[0]
 	setSlot := func(m *member, words ...any) error {
 		_, err := a.do(ctx, m, append([]any{"CLUSTER", "SETSLOT", slot}, words...)...)
-		if m != r.owner && mentions(err, "only with masters") { // it has lost its last slot, and become a replica
+		if m != r.owner && isDemoted(err) {
 			return nil
 		}
 		return err

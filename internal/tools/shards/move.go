@@ -82,12 +82,16 @@ func Move(ctx context.Context, slots []int, from, to Node, others []Node) (keys 
 		return keys, fmt.Errorf("move keys from %s to %s: %w", from.Addr, to.Addr, err)
 	}
 	for _, n := range append([]Node{to, from}, others...) { // the new owner first: else the slots have none if we die here
-		if err := setSlots(ctx, slots, n, "NODE", to.ID); err != nil {
+		err := setSlots(ctx, slots, n, "NODE", to.ID)
+		if err != nil && (n.ID == to.ID || !isDemoted(err)) {
 			return keys, err
 		}
 	}
 	return keys, nil
 }
+
+// isDemoted reports whether CLUSTER SETSLOT failed because the node has lost its last slot, and become a replica.
+func isDemoted(err error) bool { return mentions(err, "only with masters") }
 
 func setSlots(ctx context.Context, slots []int, at Node, what, id string) error {
 	var commands [][]any

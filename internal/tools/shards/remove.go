@@ -234,8 +234,23 @@ func (a *Admin) reset(ctx context.Context, m *member) error {
 		if err != nil && !hasPrefix(err, "LOADING") {
 			return refusal{err}
 		}
+		if err == nil && m.supervised() {
+			a.disconnectSentinels(ctx, m)
+		}
 		return err
 	})
+}
+
+// disconnectSentinels makes the sentinels reconnect to a node that was reset, and so notice that it has left. If that
+// fails they notice with their next INFO, unless the node is stopped first.
+func (a *Admin) disconnectSentinels(ctx context.Context, m *member) {
+	v, _ := a.do(ctx, m, "CLIENT", "LIST")
+	for line := range strings.Lines(v.Text()) {
+		if id, ok := strings.CutPrefix(line, "id="); ok && strings.Contains(line, " name=sentinel-") {
+			id, _, _ = strings.Cut(id, " ")
+			_, _ = a.do(ctx, m, "CLIENT", "KILL", "ID", id)
+		}
+	}
 }
 
 // rehomeReplicas takes one step towards moving the replicas of a leaving master to other masters. It returns nil
@@ -290,6 +305,7 @@ func (a *Admin) rejoin(ctx context.Context, m, to *member, marker string) error 
 	if err := a.transaction(ctx, m, []any{"CLUSTER", "RESET", "HARD"}, []any{"CLUSTER", "MEET", to.Host(), port, to.Bus}); err != nil {
 		return err
 	}
+	a.disconnectSentinels(ctx, m)
 	again, err := inspect(ctx, m.endpoint, a.ClientOptions())
 	if err != nil {
 		return err
