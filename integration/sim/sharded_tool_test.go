@@ -237,6 +237,7 @@ func TestToolReplace(t *testing.T) {
 		}
 		s.fill("key", 30)
 		master, replica := s.startEmpty(), s.startEmpty()
+		s.net.Delay(s.nodes[0].host.IP(), master.host.IP(), 40*time.Millisecond, 0) // a forced failover would lose writes
 		s.whileWriting(func() {
 			replace(tool.Replacement{Old: s.nodes[0].addr(), New: master.addr()})
 			_, err := s.tool().Replace(s.t.Context(), tool.Replacement{Old: s.nodes[3].addr(), New: replica.addr()})

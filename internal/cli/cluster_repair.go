@@ -82,7 +82,7 @@ over by themselves.
 It refuses while the supervising sentinels are alive: use SENTINEL REMOVE then. Run it again
 when a node returns that was down.`,
 		OnUsageError: badUsage,
-		Flags:        append(adminFlags(), switchFlag("force", "proceed although sentinels are alive, or a running node is unreachable")),
+		Flags:        append(adminFlags(), switchFlag("force", "proceed although sentinels are alive, or nodes that matter are unreachable")),
 		Action: func(c *cli.Context) error {
 			if c.NArg() != 1 || !isHostPort(c.Args().First()) {
 				return usagef("name one node of the cluster as host:port (see vedette cluster free --help)")

@@ -162,3 +162,16 @@ func TestReplicaWithNewerDataIsNotRemoved(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestFreeWaitsForTheLastInSyncReplica(t *testing.T) {
+	for state, refused := range map[string]bool{"leading": false, "no_term": true} {
+		top := topologyOf("a master - 0-16383", "b slave,fail a")
+		top[0].info = map[string]string{"noloss_state": state, "cluster_epoch": "1"}
+		if _, err := top.planFree(false); (err != nil) != refused {
+			t.Errorf("%s: %v", state, err)
+		}
+		if nodes, err := top.planFree(true); err != nil || len(nodes) != 1 {
+			t.Errorf("%s, forced: %v, %v", state, nodes, err)
+		}
+	}
+}

@@ -66,6 +66,9 @@ func (t topology) planFree(force bool) (topology, error) {
 		}
 		return stale, nil
 	}
+	if err := t.checkAcknowledgedWrites(); err != nil {
+		return nil, err
+	}
 	known := slices.ContainsFunc(nodes, func(m *member) bool { return m.Info.Supervision.Known })
 	for _, m := range nodes {
 		if !known && info.Int(m.info["sentinel_connections"], 0) > 0 {
@@ -79,6 +82,21 @@ func (t topology) planFree(force bool) (topology, error) {
 		}
 	}
 	return nodes, nil
+}
+
+// checkAcknowledgedWrites returns an error if, in no-loss mode, a shard's master is dead or has restarted, and a dead
+// replica may be the only server with all acknowledged writes.
+func (t topology) checkAcknowledgedWrites() error {
+	if !slices.ContainsFunc(t, (*member).noLoss) {
+		return nil
+	}
+	for _, m := range t {
+		if master := t.byID(m.Master); !m.up() && master != nil && (!master.up() || master.info["noloss_state"] == "no_term") {
+			return fmt.Errorf("the replica %v is down, and may have acknowledged writes that no live node has, since its master %v "+
+				"is down or has restarted. Start the replica, or use --force", m, master)
+		}
+	}
+	return nil
 }
 
 // release names the sentinels, so that it cannot end the supervision of new ones that have taken over meanwhile.

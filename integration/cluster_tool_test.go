@@ -1,0 +1,43 @@
+package integration
+
+import (
+	"fmt"
+	"os/exec"
+	"strings"
+	"testing"
+)
+
+// The command line of vedette cluster. The simulator tests the operations themselves.
+func TestClusterToolChecksBeforeMigrating(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3, "", "--cluster-node-timeout", "60000")
+	addr := func(i int) string { return c.Nodes[i].Addr() }
+	name := func(i int) string { return fmt.Sprint("localhost:", c.Nodes[i].Port) }
+	id := func(i int) string {
+		id, err := c.ID(t.Context(), i)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return id
+	}
+	run := func(succeeds bool, want string, args ...string) {
+		t.Helper()
+		out, err := output(t, exec.Command(vedette, append([]string{"cluster"}, args...)...), patience)
+		if (err == nil) != succeeds || !strings.Contains(out, want) {
+			t.Fatalf("%v: %v, want %q in\n%s", args, err, want, out)
+		}
+	}
+	mustAsk(t, addr(0), "SETRANGE", "{b}large", "4000000", "x") // slot 3300
+	mustAsk(t, addr(0), "SET", "{b}moved", "v")
+	mustAsk(t, addr(2), "CONFIG", "SET", "maxmemory", "1mb", "maxmemory-policy", "allkeys-lru")
+	run(false, "would not fit", "move", "3300", "--to", name(2))
+	run(false, "would not fit", "remove", name(0))
+	mustAsk(t, addr(2), "CONFIG", "SET", "maxmemory", "0")
+
+	// An interrupted migration has left a key on a third master.
+	mustAsk(t, addr(1), "CLUSTER", "SETSLOT", "3300", "IMPORTING", id(0))
+	mustAsk(t, addr(0), "CLUSTER", "SETSLOT", "3300", "MIGRATING", id(1))
+	mustAsk(t, addr(0), "MIGRATE", "127.0.0.1", fmt.Sprint(c.Nodes[1].Port), "{b}moved", "0", "60000")
+	run(true, "1 slot with 2 keys", "move", "--to", name(2), "3300")
+	run(true, "Nothing to fix", "fix", name(1))
+}
