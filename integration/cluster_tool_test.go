@@ -27,12 +27,17 @@ func TestClusterToolChecksBeforeMigrating(t *testing.T) {
 			t.Fatalf("%v: %v, want %q in\n%s", args, err, want, out)
 		}
 	}
-	mustAsk(t, addr(0), "SETRANGE", "{b}large", "4000000", "x") // slot 3300
+	mustAsk(t, addr(0), "SET", "{b}large", strings.Repeat("x", 2<<20)) // slot 3300
 	mustAsk(t, addr(0), "SET", "{b}moved", "v")
-	mustAsk(t, addr(2), "CONFIG", "SET", "maxmemory", "1mb", "maxmemory-policy", "allkeys-lru")
+	limitTargets := func(maxmemory string) {
+		for _, i := range []int{1, 2} {
+			mustAsk(t, addr(i), "CONFIG", "SET", "maxmemory", maxmemory, "maxmemory-policy", "allkeys-lru")
+		}
+	}
+	limitTargets("1mb")
 	run(false, "would not fit", "move", "3300", "--to", name(2))
 	run(false, "would not fit", "remove", name(0))
-	mustAsk(t, addr(2), "CONFIG", "SET", "maxmemory", "0")
+	limitTargets("0")
 
 	// An interrupted migration has left a key on a third master.
 	mustAsk(t, addr(1), "CLUSTER", "SETSLOT", "3300", "IMPORTING", id(0))
