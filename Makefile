@@ -60,13 +60,13 @@ test-crash: ## kill a data server CRASHES=300 times at random instants while it 
 
 FAULTS ?= 200
 MODE   ?= both
-chaos: $(if $(BINARY),,build) ## inject faults into real processes, as root: FAULTS=200 MODE=default|no-loss|both SEED= KINDS= BINARY= OLD=
+chaos: $(if $(BINARY),,build) ## inject faults into real processes, as root: FAULTS=200 MODE=default|no-loss|both|cluster|supervised SEED= KINDS= BINARY= OLD=
 	CGO_ENABLED=0 $(GO) build -pgo=off -o bin/chaos ./integration/internal/chaos
 	bin/chaos -binary '$(or $(BINARY),vedette)' -mode $(MODE) -faults $(FAULTS) -from $(FROM) -seed $(or $(SEED),0) -kinds '$(KINDS)' $(if $(OLD),-old '$(OLD)') $(CHAOSFLAGS)
 
 SEEDS ?= 10000
 FROM  ?= 1
-nightly: ## the simulator lives through SEEDS=10000 schedules of faults; then make chaos FAULTS=2000
+nightly: ## the simulator lives through SEEDS=10000 schedules of faults; then make chaos in all modes
 	$(GO) test -c -o bin/sim.test ./integration/sim
 	cd integration/sim && ../../bin/sim.test -test.run '^Test(Seeds|Members|Pods|NoLossSeeds|ShardSeeds|.*SurvivorSeeds|RestoredSentinelSeeds|ComebackSeeds|PowerCutSeeds)$$' -test.timeout 24h -comeback-seeds $(SEEDS) -seeds $(SEEDS) -noloss-seeds $(SEEDS) -member-seeds $(SEEDS) -shard-seeds $(SEEDS) -pod-seeds $(SEEDS) -from $(FROM) -report 1m
 	$(GO) test -tags mistakes -run Mistakes ./integration/sim
@@ -78,6 +78,7 @@ nightly: ## the simulator lives through SEEDS=10000 schedules of faults; then ma
 	rm -rf bin/old && mkdir bin/old && git archive e3a198b | tar -x -C bin/old && cd bin/old && $(GO) build -buildvcs=false -o ../vedette-old .
 	rm -rf bin/old
 	$(MAKE) --no-print-directory chaos FAULTS=2000 OLD=bin/vedette-old
+	$(MAKE) --no-print-directory chaos FAULTS=1000 MODE=cluster,supervised
 
 # What these compile serves the tests, too.
 check: export CGO_ENABLED = 0

@@ -157,8 +157,8 @@ func own() map[string][]string {
 		"sentinel/journal":  {"failover"},
 
 		// make chaos.
-		"integration/internal/chaos":          {"integration/internal/chaos/", "internal/child", "internal/client", "internal/info", "internal/resp"},
-		"integration/internal/chaos/judge":    {},
+		"integration/internal/chaos":          {"integration/internal/chaos/", "internal/child", "internal/client", "internal/info", "internal/resp", "internal/slot"},
+		"integration/internal/chaos/judge":    {"internal/slot"},
 		"integration/internal/chaos/sandbox":  {},
 		"integration/internal/chaos/schedule": {},
 

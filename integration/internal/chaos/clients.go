@@ -75,7 +75,7 @@ func (w *world) serverAt(ip string) (*node, error) {
 			return n, nil
 		}
 	}
-	return nil, fmt.Errorf("the sentinels name %q, where no server is", ip)
+	return nil, fmt.Errorf("no server has the address %q", ip)
 }
 
 // A writer is a Sentinel-aware client. It stays with its master until a command fails.
@@ -116,14 +116,18 @@ func (w *world) write(ctx context.Context, c *writer) error {
 	if _, err := c.do(ctx, "SET", key, key); err != nil {
 		return err
 	}
-	w.locked(func() {
-		w.round.Writes = append(w.round.Writes, judge.Write{Key: key, Sent: sent, Server: c.server.name, RunID: c.runID})
-		w.result.writes++
-	})
+	w.acknowledged(judge.Write{Key: key, Sent: sent, Server: c.server.name, RunID: c.runID})
 	return nil
 }
 
-func (w *world) writeLoop(ctx context.Context, from *sandbox.Host) {
+func (w *world) acknowledged(write judge.Write) {
+	w.locked(func() {
+		w.round.Writes = append(w.round.Writes, write)
+		w.result.writes++
+	})
+}
+
+func (w *replicatedSet) writeLoop(ctx context.Context, from *sandbox.Host) {
 	c := writer{session: session{from: from}}
 	defer c.close()
 	for sleep(ctx, writeInterval) {

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -37,6 +36,9 @@ func (w *world) inject(ctx context.Context, f schedule.Fault, cast []*node) {
 	case schedule.Pause:
 		w.pause(ctx, n, f.For)
 	case schedule.Partition, schedule.OneWay:
+		for _, n := range resolve(w.topology.disconnected(f)) {
+			defer w.beginOutage(n)()
+		}
 		w.partition(ctx, f, nodes, resolve(f.Peers))
 	case schedule.SlowFsync:
 		w.slowFsync(ctx, f, nodes)
@@ -47,6 +49,7 @@ func (w *world) inject(ctx context.Context, f schedule.Fault, cast []*node) {
 	case schedule.WipeMajority, schedule.Takeover:
 		w.restart(ctx, f, nodes, func() { w.loseMajority(ctx, f, nodes, cast[f.Peers[0]]) })
 	case schedule.Wipe:
+		n.locked(func() { n.wiped = true })
 		w.restart(ctx, f, nodes, func() { w.replaceDisk(n, w.newDisk(n)) })
 	case schedule.Rollback:
 		disk := w.copyDisk(ctx, n, f.CleanCopy)
@@ -61,7 +64,7 @@ func (w *world) inject(ctx context.Context, f schedule.Fault, cast []*node) {
 	}
 }
 
-// beginOutage records that the sentinels may be unable to reach n until end is called, or else
+// beginOutage records that other nodes may be unable to reach n until end is called, or else
 // for the rest of the round.
 func (w *world) beginOutage(n *node) (end func()) {
 	w.mu.Lock()
@@ -116,12 +119,6 @@ func (w *world) partition(ctx context.Context, f schedule.Fault, near, far []*no
 			links = append(links, sandbox.Link{From: a.index, To: b.index})
 			if f.Kind == schedule.Partition {
 				links = append(links, sandbox.Link{From: b.index, To: a.index})
-			}
-			if !a.isServer() {
-				defer w.beginOutage(b)()
-			}
-			if !b.isServer() {
-				defer w.beginOutage(a)()
 			}
 		}
 	}
@@ -191,10 +188,7 @@ func (w *world) recordReplacement(n *node) {
 // readdress gives stopped nodes other addresses. Like an orchestrator, it configures a server
 // with the master that the sentinels name.
 func (w *world) readdress(ctx context.Context, nodes []*node, ips ...string) {
-	masterIP := w.master.ip()
-	if ip, err := w.discover(ctx, w.network.Hub, 0); err == nil {
-		masterIP = ip
-	}
+	masterIP := w.topology.masterIP(ctx)
 	for i, n := range nodes {
 		w.setIP(n, ips[i])
 		w.recordReplacement(n)
@@ -207,22 +201,4 @@ func (w *world) readdress(ctx context.Context, nodes []*node, ips ...string) {
 		}
 	}
 	w.check(w.network.FlushARP())
-}
-
-// reconcile restarts a moved server that the sentinels cannot discover because it does not
-// replicate from their master. It leaves servers that they know to them.
-func (w *world) reconcile(ctx context.Context, master *node) {
-	for _, n := range w.servers() {
-		if !n.undiscovered {
-			continue
-		}
-		if n == master || slices.ContainsFunc(w.sentinels(), func(s *node) bool { return s.replicaFlags(ctx, n) != "" }) {
-			n.undiscovered = false
-		} else if fields, err := n.replication(ctx); err == nil && fields["master_host"] != master.ip() {
-			w.logf("orchestrator: restarting %v as a replica of %v", n, master)
-			w.hold(ctx, n, false)
-			w.configure(n, master.ip())
-			w.release(n)
-		}
-	}
 }

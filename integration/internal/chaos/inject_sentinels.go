@@ -45,7 +45,7 @@ func (w *world) loseMajority(ctx context.Context, f schedule.Fault, lost []*node
 }
 
 // changeSetting sets a value that is in no original file. checkTopology expects it after the round.
-func (w *world) changeSetting(ctx context.Context) {
+func (w *replicatedSet) changeSetting(ctx context.Context) {
 	w.setting = strconv.Itoa(1 + w.result.rounds)
 	if _, err := w.sentinels()[0].query(ctx, "SENTINEL", "SET", masterName, "parallel-syncs", w.setting); err != nil {
 		w.logf("  SENTINEL SET: %v", err)

@@ -15,6 +15,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -34,7 +35,9 @@ type options struct {
 }
 
 // mixed reports whether one sentinel of that seed runs the older version.
-func (o options) mixed(seed uint64) bool { return o.old != "" && seed%8 == 0 }
+func (o options) mixed(mode schedule.Mode, seed uint64) bool {
+	return o.old != "" && !mode.Sharded() && seed%8 == 0
+}
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
@@ -50,9 +53,9 @@ func main() {
 }
 
 func parseFlags() (o options, err error) {
-	mode := flag.String("mode", "both", "default, no-loss or both")
+	mode := flag.String("mode", "both", fmt.Sprint("comma-separated, from ", schedule.Modes(), "; both means default,no-loss"))
 	flag.StringVar(&o.binary, "binary", "./vedette", "the program under test")
-	flag.Func("old", "an older version, for one sentinel in every eighth seed", func(path string) (err error) {
+	flag.Func("old", "an older version, for one sentinel in every eighth seed of a replicated set", func(path string) (err error) {
 		o.old, err = filepath.Abs(path)
 		return err
 	})
@@ -65,12 +68,15 @@ func parseFlags() (o options, err error) {
 	flag.IntVar(&o.parallel, "parallel", 10, "worlds that run concurrently")
 	flag.BoolVar(&o.keep, "keep", false, "also keep the directories of worlds that pass")
 	flag.Parse()
-	o.modes = slices.DeleteFunc([]schedule.Mode{schedule.Default, schedule.NoLoss}, func(m schedule.Mode) bool {
-		return *mode != "both" && *mode != string(m)
-	})
+	for name := range strings.SplitSeq(strings.ReplaceAll(*mode, "both", "default,no-loss"), ",") {
+		if !slices.Contains(schedule.Modes(), schedule.Mode(name)) {
+			return o, fmt.Errorf("unknown mode %q: choose both, or from %v", name, schedule.Modes())
+		}
+		o.modes = append(o.modes, schedule.Mode(name))
+	}
 	switch {
-	case len(o.modes) == 0:
-		return o, fmt.Errorf("unknown mode %q: choose default, no-loss or both", *mode)
+	case o.persistence != "" && slices.ContainsFunc(o.modes, schedule.Mode.Sharded):
+		return o, errors.New("-persistence does not apply to clusters: their faults depend on the seed's choice")
 	case o.persistence != "" && !slices.Contains(schedule.Persistences(), schedule.Persistence(o.persistence)):
 		return o, fmt.Errorf("unknown persistence %q: choose from %v", o.persistence, schedule.Persistences())
 	case flag.NArg() > 0:
@@ -130,10 +136,14 @@ func runMode(ctx context.Context, o options, mode schedule.Mode) int {
 	var plans []schedule.Plan
 	for faults := 0; faults < o.faults; faults += plans[len(plans)-1].Faults() {
 		seed, filter := o.from+uint64(len(plans)), o.filter
-		if o.mixed(seed) {
+		if o.mixed(mode, seed) {
 			filter = filter.Mixed()
 		}
 		plans = append(plans, schedule.Draw(seed, mode, filter))
+		if faults == 0 && len(plans) > 100 {
+			fmt.Printf("%s: -kinds leaves no fault for this mode\n", mode)
+			return 1
+		}
 	}
 	fmt.Printf("%s: seeds %d to %d, up to %d concurrently\n", mode, o.from, plans[len(plans)-1].Seed, o.parallel)
 	total := totals{began: time.Now(), planned: len(plans), violations: map[string]int{}}

@@ -33,6 +33,7 @@ const (
 // A node is a server or a sentinel with its host and directory.
 type node struct {
 	index      int
+	sentinel   bool
 	name, port string
 	host       *sandbox.Host
 	address    atomic.Value // string
@@ -44,10 +45,11 @@ type node struct {
 	pauses       int    // faults that keep it paused
 	endOutage    func() // of the current stop
 	undiscovered bool   // it has moved, and the sentinels may not know the new address
+	wiped        bool   // its directory was emptied, so a cluster has to add it as a new node
 }
 
 func (n *node) String() string     { return n.name }
-func (n *node) isServer() bool     { return n.index < schedule.Servers }
+func (n *node) isServer() bool     { return !n.sentinel }
 func (n *node) ip() string         { return n.address.Load().(string) }
 func (n *node) dataDir() string    { return filepath.Join(n.process.Dir, "data") }
 func (n *node) configFile() string { return filepath.Join(n.process.Dir, "vedette.conf") }
@@ -67,14 +69,14 @@ func (n *node) signal(sig syscall.Signal) {
 
 // newNode returns a node that starts on its first release.
 func (w *world) newNode(i int) *node {
-	n := &node{index: i, port: serverPort, host: w.network.Hosts[i], holds: 1, endOutage: func() {}}
+	n := &node{index: i, sentinel: i >= w.numServers, port: serverPort, host: w.network.Hosts[i], holds: 1, endOutage: func() {}}
 	command, number := "server", i
 	if !n.isServer() {
-		command, number, n.port = "sentinel", i-schedule.Servers, sentinelPort
+		command, number, n.port = "sentinel", i-w.numServers, sentinelPort
 	}
 	n.name = fmt.Sprint(command, number)
 	n.process = child.Process{Program: w.options.binary, Dir: filepath.Join(w.dir, n.name)}
-	if i == schedule.Nodes-1 && w.options.mixed(w.plan.Seed) {
+	if i == schedule.Nodes-1 && w.options.mixed(w.plan.Mode, w.plan.Seed) {
 		n.process.Program = w.options.old
 	}
 	n.process.Args = []string{command, n.configFile()}
@@ -92,7 +94,6 @@ func (w *world) setIP(n *node, ip string) {
 // configure replaces n's configuration file with one that names masterIP as the master.
 func (w *world) configure(n *node, masterIP string) {
 	lines := []string{"port " + n.port, "protected-mode no", "dir " + strconv.Quote(n.dataDir())}
-	noLoss := "no-loss yes"
 	if n.isServer() {
 		lines = append(lines, "enable-debug-command local", "repl-diskless-sync-delay 0", map[schedule.Persistence]string{
 			schedule.None:        `save ""`,
@@ -100,18 +101,15 @@ func (w *world) configure(n *node, masterIP string) {
 			schedule.AOFEverysec: "appendonly yes\nappendfsync everysec",
 			schedule.AOFAlways:   "appendonly yes\nappendfsync always",
 		}[w.plan.Persistence])
-		if masterIP != n.ip() {
-			lines = append(lines, "replicaof "+masterIP+" "+serverPort)
-		}
+		lines = append(lines, w.topology.serverDirectives(n, masterIP)...)
 	} else {
-		noLoss = "sentinel no-loss " + masterName + " yes"
 		lines = append(lines,
 			fmt.Sprintf("sentinel monitor %s %s %s %d", masterName, masterIP, serverPort, schedule.Sentinels/2+1),
 			fmt.Sprintf("sentinel down-after-milliseconds %s %d", masterName, downAfter.Milliseconds()),
 			fmt.Sprintf("sentinel failover-timeout %s %d", masterName, failoverTimeout.Milliseconds()))
-	}
-	if w.plan.Mode == schedule.NoLoss {
-		lines = append(lines, noLoss)
+		if w.plan.NoLoss {
+			lines = append(lines, "sentinel no-loss "+masterName+" yes")
+		}
 	}
 	w.check(os.WriteFile(n.configFile(), []byte(strings.Join(lines, "\n")+"\n"), 0o600))
 }

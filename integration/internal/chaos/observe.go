@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/integration/internal/chaos/judge"
-	"github.com/vedette-ha/vedette/integration/internal/chaos/schedule"
 	"github.com/vedette-ha/vedette/internal/child"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
@@ -32,8 +31,8 @@ func (n *node) replication(ctx context.Context) (map[string]string, error) {
 }
 
 // replicaFlags returns the flags that sentinel n shows for replica, or "" if it does not list it.
-func (n *node) replicaFlags(ctx context.Context, replica *node) string {
-	v, _ := n.query(ctx, "SENTINEL", "REPLICAS", masterName)
+func (n *node) replicaFlags(ctx context.Context, name string, replica *node) string {
+	v, _ := n.query(ctx, "SENTINEL", "REPLICAS", name)
 	for _, r := range v.Array {
 		if field(r, "ip") == replica.ip() {
 			return field(r, "flags")
@@ -47,25 +46,30 @@ func field(v resp.Value, name string) string {
 	return value.Text()
 }
 
-// observe samples a server's keys or a sentinel's view until ctx ends.
+// observe samples a node until ctx ends.
 func (w *world) observe(ctx context.Context, n *node) {
-	if w.plan.Mode == schedule.NoLoss {
+	if w.plan.NoLoss {
 		return // no loss is allowed, whichever server held the write
 	}
 	s := n.local()
 	defer s.close()
 	for last := time.Now(); sleep(ctx, sampleInterval); last = time.Now() {
-		if n.isServer() {
-			w.sampleKeys(ctx, n, s)
-		} else {
-			w.sampleView(ctx, n, s)
-		}
+		w.topology.sample(ctx, n, s)
 		// An overloaded machine causes outages that are not in the schedule.
 		if time.Since(last) > downAfter {
 			w.locked(func() {
 				w.round.Outages = append(w.round.Outages, judge.Outage{Node: n.name, From: last, To: time.Now()})
 			})
 		}
+	}
+}
+
+// sample records a server's keys or a sentinel's view.
+func (w *replicatedSet) sample(ctx context.Context, n *node, s *session) {
+	if n.isServer() {
+		w.sampleKeys(ctx, n, s)
+	} else {
+		w.sampleView(ctx, n, s)
 	}
 }
 

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/integration/internal/chaos/judge"
-	"github.com/vedette-ha/vedette/integration/internal/chaos/schedule"
 )
 
 const (
@@ -27,15 +26,16 @@ const (
 	tiltPeriod = 3 * time.Second
 )
 
-// awaitRecovery probes the set until it has recovered or the limit has passed.
+// awaitRecovery probes the world until it has recovered or the limit has passed.
 func (w *world) awaitRecovery(ctx context.Context, healed time.Time) {
 	w.locked(func() { w.round.Healed = healed })
-	for _, n := range w.sentinels() {
-		_, _ = n.query(ctx, "SENTINEL", "DEBUG", "tilt-period", tiltPeriod.Milliseconds()) // probes report a silent sentinel
-	}
 	var previous judge.Probe
 	for i, streak := 0, 0; ctx.Err() == nil; i++ {
-		p, keys := w.probe(ctx, i%statusEvery == 0)
+		// A sentinel that is still starting misses the first attempt.
+		for _, n := range w.sentinels() {
+			_, _ = n.query(ctx, "SENTINEL", "DEBUG", "tilt-period", tiltPeriod.Milliseconds()) // probes report a silent sentinel
+		}
+		p, keys := w.topology.probe(ctx, i%statusEvery == 0)
 		w.locked(func() { w.round.Probes = append(w.round.Probes, p) })
 		if p.Pending != "" {
 			streak = 0
@@ -57,7 +57,7 @@ func (w *world) awaitRecovery(ctx context.Context, healed time.Time) {
 }
 
 // probe inspects the set once. If it has recovered, keys are those of its master.
-func (w *world) probe(ctx context.Context, withStatus bool) (p judge.Probe, keys judge.Set) {
+func (w *replicatedSet) probe(ctx context.Context, withStatus bool) (p judge.Probe, keys judge.Set) {
 	if withStatus && strings.Contains(w.status(ctx), "HEALTHY") {
 		p.Healthy = true
 		w.locked(func() { w.result.healthy++ })
@@ -74,7 +74,7 @@ func (w *world) probe(ctx context.Context, withStatus bool) (p judge.Probe, keys
 		w.reconcile(ctx, c.server)
 	}
 	sleep(ctx, probeInterval)
-	digestErr := w.compareDigests(ctx)
+	digestErr := compareDigests(ctx, w.servers())
 	p.Writable, p.Converged = writeErr == nil, digestErr == nil
 	err := cmp.Or(writeErr, digestErr)
 	if err == nil {
@@ -89,7 +89,7 @@ func (w *world) probe(ctx context.Context, withStatus bool) (p judge.Probe, keys
 	return p, keys
 }
 
-func (w *world) status(ctx context.Context) string {
+func (w *replicatedSet) status(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	var addrs []string
@@ -101,9 +101,9 @@ func (w *world) status(ctx context.Context) string {
 	return out
 }
 
-func (w *world) compareDigests(ctx context.Context) error {
+func compareDigests(ctx context.Context, servers []*node) error {
 	holders := map[string][]string{}
-	for _, n := range w.servers() {
+	for _, n := range servers {
 		v, err := n.query(ctx, "DEBUG", "DIGEST")
 		if err != nil {
 			return fmt.Errorf("digest of %v: %w", n, err)
@@ -117,7 +117,7 @@ func (w *world) compareDigests(ctx context.Context) error {
 }
 
 // checkTopology requires full redundancy, which the fault budget of the next round assumes.
-func (w *world) checkTopology(ctx context.Context) error {
+func (w *replicatedSet) checkTopology(ctx context.Context) error {
 	for _, s := range w.sentinels() {
 		v, err := s.query(ctx, "SENTINEL", "MASTER", masterName)
 		if err == nil {
@@ -130,7 +130,7 @@ func (w *world) checkTopology(ctx context.Context) error {
 			return fmt.Errorf("%v names %s (%s); the writable master is %s", s, field(v, "ip"), field(v, "flags"), w.master.ip())
 		case w.setting != "" && field(v, "parallel-syncs") != w.setting:
 			return fmt.Errorf("%v has forgotten parallel-syncs %s", s, w.setting)
-		case w.plan.Mode == schedule.NoLoss && field(v, "no-loss-state") != "safe":
+		case w.plan.NoLoss && field(v, "no-loss-state") != "safe":
 			return fmt.Errorf("%v: no-loss-state is %q", s, field(v, "no-loss-state"))
 		}
 	}
@@ -142,7 +142,7 @@ func (w *world) checkTopology(ctx context.Context) error {
 			return fmt.Errorf("%v does not replicate directly from %v", n, w.master)
 		}
 		for _, s := range w.sentinels() {
-			if flags := s.replicaFlags(ctx, n); flags != "slave" {
+			if flags := s.replicaFlags(ctx, masterName, n); flags != "slave" {
 				return fmt.Errorf("%v does not list %v as a working replica (flags %q)", s, n, flags)
 			}
 		}

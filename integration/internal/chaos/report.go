@@ -21,6 +21,7 @@ import (
 
 type counters struct {
 	rounds, faults, writes, lost int
+	migrations, migrated         int           // slot migrations that a source accepted, and that it reported as successful
 	healthy                      int           // HEALTHY verdicts that were checked
 	slowest                      time.Duration // from healing to recovery
 }
@@ -63,6 +64,8 @@ func (t *totals) add(plan schedule.Plan, r result) {
 	t.faults += r.faults
 	t.writes += r.writes
 	t.lost += r.lost
+	t.migrations += r.migrations
+	t.migrated += r.migrated
 	t.healthy += r.healthy
 	t.slowest = max(t.slowest, r.slowest)
 	if r.failed() {
@@ -76,8 +79,12 @@ func (t *totals) add(plan schedule.Plan, r result) {
 }
 
 func (t *totals) print(mode schedule.Mode) {
-	fmt.Printf("%s: %d of %d worlds failed; %d faults in %d rounds; %d of %d acknowledged writes lost; %d HEALTHY verdicts checked; slowest recovery %.1fs\n",
-		mode, t.failed, t.done, t.faults, t.rounds, t.lost, t.writes, t.healthy, t.slowest.Seconds())
+	specific := fmt.Sprintf("%d HEALTHY verdicts checked", t.healthy)
+	if mode.Sharded() {
+		specific = fmt.Sprintf("%d migrations started, %d succeeded", t.migrations, t.migrated)
+	}
+	fmt.Printf("%s: %d of %d worlds failed; %d faults in %d rounds; %d of %d acknowledged writes lost; %s; slowest recovery %.1fs\n",
+		mode, t.failed, t.done, t.faults, t.rounds, t.lost, t.writes, specific, t.slowest.Seconds())
 	for _, name := range slices.Sorted(maps.Keys(t.violations)) {
 		fmt.Printf("  %d %s\n", t.violations[name], name)
 	}
@@ -90,7 +97,7 @@ func (w *world) writeReport(ctx context.Context) {
 	if w.options.kinds != "" {
 		header += " KINDS=" + w.options.kinds
 	}
-	if w.options.mixed(w.plan.Seed) {
+	if w.options.mixed(w.plan.Mode, w.plan.Seed) {
 		header += " OLD=" + w.options.old
 	}
 	if w.options.persistence != "" {
@@ -104,18 +111,11 @@ func (w *world) writeReport(ctx context.Context) {
 		}
 	}
 	save("report.txt", w.result.verdict()+header+strings.Join(w.timeline, "\n")+"\n")
-	save("status.txt", w.status(ctx))
+	save("status.txt", w.topology.status(ctx))
 	save("lost.txt", w.lostWrites())
 	for _, n := range w.nodes {
-		commands := [][]any{{"INFO", "replication"}, {"INFO", "persistence"}, {"DBSIZE"}}
-		if !n.isServer() {
-			commands = [][]any{
-				{"SENTINEL", "WHY", masterName}, {"SENTINEL", "HISTORY", masterName, "COUNT", 1000},
-				{"SENTINEL", "MASTER", masterName}, {"SENTINEL", "REPLICAS", masterName}, {"INFO"},
-			}
-		}
 		text := ""
-		for _, args := range commands {
+		for _, args := range w.topology.stateCommands(n) {
 			text += "> " + fmt.Sprintln(args...) + render(n.query(ctx, args...)) + "\n\n"
 		}
 		save(filepath.Join(n.name, "state.txt"), text)
@@ -127,6 +127,9 @@ func (w *world) lostWrites() string {
 	var b strings.Builder
 	for _, write := range w.round.Lost() {
 		fmt.Fprintf(&b, "key %d sent to %s (run ID %.8s) at %s", write.Key, write.Server, write.RunID, write.Sent.Format(judge.TimeFormat))
+		if w.plan.Mode.Sharded() {
+			fmt.Fprintf(&b, "; slot %d", judge.Slot(write.Key))
+		}
 		for _, n := range w.servers() {
 			for _, s := range slices.Backward(w.round.Samples[n.name]) {
 				if s.Keys.Has(write.Key) {

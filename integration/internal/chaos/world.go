@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,10 +16,10 @@ import (
 )
 
 const (
-	// warmUp precedes the faults of a round, so that the sentinels know of all earlier writes.
-	warmUp = judge.KnownAfter + time.Second
-	// reportLimit is how long after recovery a loss may remain unreported: more than one INFO period.
-	reportLimit = 12 * time.Second
+	// setWarmUp precedes the faults of a round, so that the sentinels know of all earlier writes.
+	setWarmUp = judge.KnownAfter + time.Second
+	// clusterWarmUp lets all servers persist the keys of earlier rounds.
+	clusterWarmUp = 2 * time.Second
 )
 
 // Failures other than the invariants of package judge.
@@ -30,16 +29,46 @@ const (
 	harnessError = "harness-error"
 )
 
+// A topology is the part of a world that differs between a replicated set and a cluster.
+type topology interface {
+	// deploy starts the nodes and connects them.
+	deploy(ctx context.Context)
+	// beginRound returns the nodes by their current roles, indexed by schedule.Target.
+	beginRound(ctx context.Context) (cast []*node)
+	// writeLoop is a client that writes unique keys until ctx ends.
+	writeLoop(ctx context.Context, from *sandbox.Host)
+	// operate does what an operator does during the faults of a round.
+	operate(ctx context.Context, round schedule.Round)
+	// sample records the state of n, which s is connected to.
+	sample(ctx context.Context, n *node, s *session)
+	// probe inspects the healed world once. If it has recovered, keys are those of its masters.
+	probe(ctx context.Context, withStatus bool) (p judge.Probe, keys judge.Set)
+	// violations judges the evidence of the round.
+	violations(ctx context.Context) []judge.Violation
+
+	// serverDirectives returns the lines of a server's configuration that define its role.
+	serverDirectives(n *node, masterIP string) []string
+	// masterIP is the address for a new configuration file.
+	masterIP(ctx context.Context) string
+	// disconnected returns the nodes for which a partition is an outage.
+	disconnected(f schedule.Fault) []schedule.Target
+	// status returns the output of vedette status.
+	status(ctx context.Context) string
+	// stateCommands returns the commands whose replies describe n in a report.
+	stateCommands(n *node) [][]any
+}
+
 // A world is one deployment that lives through one plan.
 type world struct {
-	options options
-	plan    schedule.Plan
-	dir     string
-	network *sandbox.Network
-	nodes   []*node // servers, then sentinels
-	master  *node   // as of the last recovery
-	setting string  // parallel-syncs, as last acknowledged
-	lastKey atomic.Int64
+	topology   topology
+	options    options
+	plan       schedule.Plan
+	dir        string
+	network    *sandbox.Network
+	nodes      []*node // servers, then sentinels
+	numServers int
+	warmUp     time.Duration
+	lastKey    atomic.Int64
 
 	mu       sync.Mutex // guards the following while a round's goroutines run
 	round    judge.Round
@@ -47,8 +76,8 @@ type world struct {
 	result   result
 }
 
-func (w *world) servers() []*node   { return w.nodes[:schedule.Servers] }
-func (w *world) sentinels() []*node { return w.nodes[schedule.Servers:] }
+func (w *world) servers() []*node   { return w.nodes[:w.numServers] }
+func (w *world) sentinels() []*node { return w.nodes[w.numServers:] }
 
 func (w *world) locked(f func()) {
 	w.mu.Lock()
@@ -77,15 +106,28 @@ func (w *world) check(err error) bool {
 // runWorld runs a plan up to the first round that fails.
 func runWorld(ctx context.Context, o options, plan schedule.Plan) result {
 	w := &world{options: o, plan: plan}
+	w.topology, w.numServers, w.warmUp = &replicatedSet{world: w}, schedule.Servers, setWarmUp
+	if plan.Mode.Sharded() {
+		w.topology, w.numServers, w.warmUp = &cluster{world: w}, schedule.ClusterServers, clusterWarmUp
+	}
+	hosts := w.numServers
+	if plan.Mode != schedule.Cluster {
+		hosts += schedule.Sentinels
+	}
 	var err error
-	if w.network, err = sandbox.New(schedule.Nodes); !w.check(err) {
+	if w.network, err = sandbox.New(hosts); !w.check(err) {
 		return w.result
 	}
 	defer w.network.Close()
 	if w.dir, err = os.MkdirTemp(o.dir, fmt.Sprintf("vedette-chaos-%s-%d-", plan.Mode, plan.Seed)); !w.check(err) {
 		return w.result
 	}
-	w.deploy(ctx)
+	for i := range hosts {
+		w.nodes = append(w.nodes, w.newNode(i))
+	}
+	w.topology.deploy(ctx)
+	w.awaitRecovery(ctx, time.Now())
+	w.judgeRound(ctx)
 	for _, round := range plan.Rounds {
 		if ctx.Err() == nil && !w.result.failed() {
 			w.runRound(ctx, round)
@@ -106,42 +148,24 @@ func runWorld(ctx context.Context, o options, plan schedule.Plan) result {
 	return w.result
 }
 
-func (w *world) deploy(ctx context.Context) {
-	for i := range schedule.Nodes {
-		w.nodes = append(w.nodes, w.newNode(i))
-	}
-	w.master = w.nodes[0]
-	for _, n := range w.nodes {
-		if n == w.sentinels()[0] {
-			sleep(ctx, 1500*time.Millisecond) // so that the first INFO lists the replicas
-		}
-		w.configure(n, w.master.ip())
-		w.release(n)
-	}
-	w.awaitRecovery(ctx, time.Now())
-	w.judgeRound(ctx)
-}
-
 func (w *world) runRound(ctx context.Context, round schedule.Round) {
 	w.resetEvidence()
 	w.result.rounds++
 	w.result.faults += len(round.Faults)
-	cast := slices.Clone(w.nodes) // indexed by schedule.Target
-	cast[schedule.Master], cast[w.master.index] = w.master, cast[schedule.Master]
-	w.logf("ROUND %d: master, replica1, replica2 = %v", w.result.rounds, cast[:schedule.Servers])
-	w.changeSetting(ctx)
+	cast := w.topology.beginRound(ctx)
 
 	stopObservers := spawn(ctx, w.nodes, w.observe)
 	// A client next to each server shares that server's side of every partition.
-	stopClients := spawn(ctx, append([]*sandbox.Host{w.network.Hub}, w.network.Hosts[:schedule.Servers]...), w.writeLoop)
-	for i := range schedule.Servers {
+	stopClients := spawn(ctx, append([]*sandbox.Host{w.network.Hub}, w.network.Hosts[:w.numServers]...), w.topology.writeLoop)
+	for i := range w.numServers {
 		if i < len(round.Saves) {
 			n := cast[round.Saves[i]]
 			w.logf("  %v: SAVE: %s", n, render(n.query(ctx, "SAVE")))
 		}
-		sleep(ctx, warmUp/schedule.Servers)
+		sleep(ctx, w.warmUp/time.Duration(w.numServers))
 	}
 	w.locked(func() { w.round.FirstFault = time.Now() })
+	stopOperator := spawn(ctx, []schedule.Round{round}, w.topology.operate)
 	var faults sync.WaitGroup
 	for _, f := range round.Faults {
 		faults.Go(func() { w.inject(ctx, f, cast) })
@@ -153,6 +177,7 @@ func (w *world) runRound(ctx context.Context, round schedule.Round) {
 	sleep(ctx, time.Second)
 	stopClients()
 	w.awaitRecovery(ctx, healed)
+	stopOperator()
 	stopObservers()
 	w.judgeRound(ctx)
 }
@@ -171,7 +196,7 @@ func spawn[T any](ctx context.Context, items []T, f func(context.Context, T)) (s
 func (w *world) resetEvidence() {
 	previous := w.round
 	w.round = judge.Round{
-		NoLoss: w.plan.Mode == schedule.NoLoss, FailoverTimeout: failoverTimeout, HistoryBefore: previous.HistoryAfter,
+		NoLoss: w.plan.NoLoss, FailoverTimeout: failoverTimeout, HistoryBefore: previous.HistoryAfter,
 		Samples: map[string][]judge.Sample{}, Views: map[string][]judge.View{},
 	}
 	for _, write := range previous.Writes {
@@ -183,17 +208,12 @@ func (w *world) resetEvidence() {
 }
 
 func (w *world) judgeRound(ctx context.Context) {
-	lost := len(w.round.Lost())
-	for began := time.Now(); ; {
-		w.round.HistoryAfter = w.history(ctx)
-		if lost == 0 || w.round.LossReported() || time.Since(began) > reportLimit || !sleep(ctx, time.Second) {
-			break
-		}
-	}
+	violations := w.topology.violations(ctx)
 	for _, n := range w.nodes {
 		w.detectCrash(n)
 	}
+	lost := len(w.round.Lost())
 	w.logf("judged: %d of %d acknowledged writes lost", lost, len(w.round.Writes))
 	w.result.lost += lost
-	w.result.violations = append(w.result.violations, w.round.Check()...)
+	w.result.violations = append(w.result.violations, violations...)
 }

@@ -43,7 +43,7 @@ type View struct {
 	RunID string
 }
 
-// An Outage is a period in which some sentinel may have been unable to reach Node.
+// An Outage is a period in which some sentinel, or node of a cluster, may have been unable to reach Node.
 type Outage struct {
 	Node     string
 	From, To time.Time
@@ -79,6 +79,16 @@ func (s *Set) Add(key int) {
 		s.words = append(s.words, 0)
 	}
 	s.words[key/64] |= 1 << (key % 64)
+}
+
+// All returns the keys in ascending order.
+func (s *Set) All() (keys []int) {
+	for key := range 64 * len(s.words) {
+		if s.Has(key) {
+			keys = append(keys, key)
+		}
+	}
+	return keys
 }
 
 // Has reports whether key is in the set.

@@ -13,9 +13,17 @@ type Mode string
 
 // The modes.
 const (
-	Default Mode = "default"
-	NoLoss  Mode = "no-loss"
+	Default    Mode = "default"
+	NoLoss     Mode = "no-loss"
+	Cluster    Mode = "cluster"    // without sentinels
+	Supervised Mode = "supervised" // a cluster with sentinels; odd seeds are in no-loss mode
 )
+
+// Modes lists all modes.
+func Modes() []Mode { return []Mode{Default, NoLoss, Cluster, Supervised} }
+
+// Sharded distinguishes clusters from replicated sets.
+func (m Mode) Sharded() bool { return m == Cluster || m == Supervised }
 
 // Persistence is how the servers store their data.
 type Persistence string
@@ -33,16 +41,19 @@ func Persistences() []Persistence { return []Persistence{None, RDB, AOFEverysec,
 
 // A Plan is the life of one world.
 type Plan struct {
-	Seed        uint64
-	Mode        Mode
-	Persistence Persistence
-	Rounds      []Round
+	Seed         uint64
+	Mode         Mode
+	Persistence  Persistence
+	NoLoss       bool
+	FullCoverage bool // cluster-require-full-coverage
+	Rounds       []Round
 }
 
 // A Round is a combination of overlapping faults.
 type Round struct {
-	Saves  []Target // servers that run SAVE, one after another, before the faults
-	Faults []Fault  // ordered by At
+	Saves      []Target // servers that run SAVE, one after another, before the faults
+	Faults     []Fault  // ordered by At
+	Migrations []Migration
 }
 
 // Faults counts the faults of all rounds.
@@ -59,7 +70,14 @@ const (
 	maxDraws = 2000
 )
 
-type source struct{ *rand.Rand }
+// A source draws faults for the processes of one kind of world.
+type source struct {
+	*rand.Rand
+	servers, sentinels []Target
+	weighted           []Target // a fault's first target is drawn from these
+}
+
+func (s source) nodes() []Target { return slices.Concat(s.servers, s.sentinels) }
 
 func (s source) oneIn(n int) bool { return s.IntN(n) == 0 }
 
@@ -69,32 +87,47 @@ func (s source) millis(low, high int) time.Duration {
 
 // Draw returns the plan of a seed.
 func Draw(seed uint64, mode Mode, filter Filter) Plan {
-	s := source{rand.New(rand.NewPCG(seed, 0))}
-	p := Plan{Seed: seed, Mode: mode, Persistence: AOFAlways}
+	if mode.Sharded() {
+		return drawCluster(seed, mode, filter)
+	}
+	s := source{
+		Rand: rand.New(rand.NewPCG(seed, 0)), servers: []Target{Master, 1, 2}, sentinels: []Target{3, 4, 5},
+		weighted: []Target{Master, Master, Master, Master, 1, 1, 2, 3, 4, 5},
+	}
+	p := Plan{Seed: seed, Mode: mode, Persistence: AOFAlways, NoLoss: mode == NoLoss}
 	if mode == Default {
 		p.Persistence = []Persistence{None, RDB, AOFEverysec}[seed%3]
 	}
 	for range roundsPerWorld {
-		r := Round{Faults: s.combination(mode, filter)}
-		for _, t := range s.shuffled(Servers) {
-			if p.Persistence == RDB && s.oneIn(2) {
-				r.Saves = append(r.Saves, t)
-			}
+		var opening []Fault
+		if stale := s.staleReplica(); s.oneIn(12) && filter.allows(stale[0].Kind, 1) && filter.allows(FullStop, 1) {
+			opening = stale
 		}
-		p.Rounds = append(p.Rounds, r)
+		faults := s.combination(opening, filter, func(faults []Fault) bool { return tolerable(mode, faults) })
+		p.Rounds = append(p.Rounds, Round{Faults: faults, Saves: s.saves(p.Persistence)})
 	}
 	return p
 }
 
-func (s source) combination(mode Mode, filter Filter) (faults []Fault) {
+func (s source) saves(p Persistence) (servers []Target) {
+	for _, t := range s.shuffled(s.servers) {
+		if p == RDB && s.oneIn(2) {
+			servers = append(servers, t)
+		}
+	}
+	return servers
+}
+
+// combination appends overlapping faults, as far as the filter and the budget allow them.
+func (s source) combination(faults []Fault, filter Filter, withinBudget func([]Fault) bool) []Fault {
 	var at, end time.Duration
-	if opening := s.staleReplica(); s.oneIn(12) && filter.allows(opening[0].Kind, 1) && filter.allows(FullStop, 1) {
-		faults, at, end = opening, opening[1].At, opening[1].End()
+	for _, f := range faults {
+		at, end = f.At, f.End()
 	}
 	for want, draws := 2+s.IntN(4), 0; len(faults) < want && draws < maxDraws; draws++ {
 		f := s.fault()
 		f.At = at
-		if !filter.allows(f.Kind, f.Targets[0]) || !tolerable(mode, append(slices.Clip(faults), f)) {
+		if !filter.allows(f.Kind, f.Targets[0]) || !withinBudget(append(slices.Clip(faults), f)) {
 			continue
 		}
 		faults = append(faults, f)
@@ -121,30 +154,31 @@ func (s source) staleReplica() []Fault {
 
 // tolerable reports whether the product is expected to recover from the combination by itself.
 func tolerable(mode Mode, faults []Fault) bool {
-	count := func(server bool, kinds ...Kind) (n int) {
-		for _, f := range faults {
-			if f.Targets[0].IsServer() == server && slices.Contains(kinds, f.Kind) {
-				n++
-			}
-		}
-		return n
-	}
 	// Sentinels discover a moved server only through a working master, so until then its data
 	// is as unavailable as that of a wiped one.
-	if mode == NoLoss && count(true, Wipe, Rollback, Move) > 1 {
+	if mode == NoLoss && count(faults, true, Wipe, Rollback, Move) > 1 {
 		return false
 	}
 	// A survivor's state carries over only where the servers confirm it.
-	if count(false, WipeMajority, Takeover) > 0 && count(true, Wipe, Rollback, Move, Swap) > 0 {
+	if count(faults, false, WipeMajority, Takeover) > 0 && count(faults, true, Wipe, Rollback, Move, Swap) > 0 {
 		return false
 	}
-	return count(true, Move, Swap) <= 1 && count(false, Wipe, Rollback, Move, Swap, CrashLoop, Corrupt, WipeMajority, Takeover) <= 1
+	return count(faults, true, Move, Swap) <= 1 && count(faults, false, Wipe, Rollback, Move, Swap, CrashLoop, Corrupt, WipeMajority, Takeover) <= 1
+}
+
+// count returns how many faults of these kinds hit servers, or else sentinels.
+func count(faults []Fault, server bool, kinds ...Kind) (n int) {
+	for _, f := range faults {
+		if f.Targets[0].IsServer() == server && slices.Contains(kinds, f.Kind) {
+			n++
+		}
+	}
+	return n
 }
 
 func (s source) fault() Fault {
 	kinds := Kinds()
-	weighted := []Target{Master, Master, Master, Master, 1, 1, 2, 3, 4, 5}
-	t := weighted[s.IntN(len(weighted))]
+	t := s.weighted[s.IntN(len(s.weighted))]
 	f := Fault{Kind: kinds[s.IntN(len(kinds))], Targets: []Target{t}, For: s.millis(1000, 6000)}
 	if s.oneIn(40) {
 		f.For = s.millis(16000, 20000) // outlasts failover-timeout
@@ -186,24 +220,25 @@ func (s source) restartOptions(f *Fault) {
 	case Corrupt:
 		f.IntactPercent = s.IntN(60)
 	case Swap:
-		first, size := Master, Target(Servers)
+		class := s.servers
 		if !f.Targets[0].IsServer() {
-			first, size = Servers, Sentinels
+			class = s.sentinels
 		}
+		first, size := class[0], Target(len(class))
 		step := Target(1 + s.IntN(int(size)-1))
 		f.Targets = append(f.Targets, first+(f.Targets[0]-first+step)%size)
 	case FullStop:
-		f.Targets, f.Stagger = s.shuffled(Nodes), s.millis(0, 1200)
+		f.Targets, f.Stagger = s.shuffled(s.nodes()), s.millis(0, 1200)
 		if s.oneIn(3) {
-			f.Targets, f.Stagger = s.shuffled(Servers), s.millis(0, 3000)
+			f.Targets, f.Stagger = s.shuffled(s.servers), s.millis(0, 3000)
 		}
 	}
 }
 
 // sides separates t, sometimes with companions, from the other servers, the other sentinels or both.
 func (s source) sides(t Target) (near, far []Target) {
-	others := slices.DeleteFunc(s.shuffled(Nodes), func(o Target) bool { return o == t })
-	if s.oneIn(3) {
+	others := slices.DeleteFunc(s.shuffled(s.nodes()), func(o Target) bool { return o == t })
+	if s.oneIn(3) && s.sentinels != nil {
 		servers := s.oneIn(2)
 		return []Target{t}, slices.DeleteFunc(others, func(o Target) bool { return o.IsServer() != servers })
 	}
@@ -211,9 +246,9 @@ func (s source) sides(t Target) (near, far []Target) {
 	return append([]Target{t}, others[:companions]...), others[companions:]
 }
 
-func (s source) shuffled(n int) (targets []Target) {
-	for _, i := range s.Perm(n) {
-		targets = append(targets, Target(i))
+func (s source) shuffled(all []Target) (targets []Target) {
+	for _, i := range s.Perm(len(all)) {
+		targets = append(targets, all[i])
 	}
 	return targets
 }

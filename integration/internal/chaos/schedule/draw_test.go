@@ -1,6 +1,8 @@
 package schedule
 
 import (
+	"fmt"
+	"hash/crc32"
 	"reflect"
 	"testing"
 	"time"
@@ -52,5 +54,20 @@ func TestFilter(t *testing.T) {
 		if len(drawn) != want {
 			t.Errorf("%q: drew %v (error %v), want %d kinds", list, drawn, err, want)
 		}
+	}
+}
+
+// Seeds are quoted in bug reports, so a change of the generator must not change their faults.
+func TestSeedsOfReplicatedSetsAreStable(t *testing.T) {
+	sum := crc32.NewIEEE()
+	for seed := range uint64(300) {
+		for _, r := range append(Draw(seed, Default, Filter{}).Rounds, Draw(seed, NoLoss, Filter{}.Mixed()).Rounds...) {
+			for _, f := range r.Faults {
+				fmt.Fprintln(sum, r.Saves, f.At, f)
+			}
+		}
+	}
+	if got := sum.Sum32(); got != 0xd849baa1 {
+		t.Errorf("checksum of the plans: %#x", got)
 	}
 }

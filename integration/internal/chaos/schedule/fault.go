@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// The size of a world.
+// The size of a replicated set.
 const (
 	Servers   = 3
 	Sentinels = 3
@@ -15,13 +15,14 @@ const (
 )
 
 // A Target names a process: first the servers, by their role at the start of the round, then the sentinels.
+// The servers of a cluster follow these: see [ShardMaster].
 type Target int
 
 // Master is the server that is master at the start of the round.
 const Master Target = 0
 
 // IsServer distinguishes data servers from sentinels.
-func (t Target) IsServer() bool { return t < Servers }
+func (t Target) IsServer() bool { return t < Servers || t >= Nodes }
 
 func (t Target) class() string {
 	if t.IsServer() {
@@ -34,6 +35,10 @@ func (t Target) String() string {
 	switch {
 	case t == Master:
 		return "master"
+	case t >= ShardReplica(0):
+		return fmt.Sprint("replica", t.shard())
+	case t >= ShardMaster(0):
+		return fmt.Sprint("master", t.shard())
 	case t.IsServer():
 		return fmt.Sprint("replica", int(t))
 	}

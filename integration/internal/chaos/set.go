@@ -1,0 +1,110 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/vedette-ha/vedette/integration/internal/chaos/judge"
+	"github.com/vedette-ha/vedette/integration/internal/chaos/schedule"
+)
+
+// reportLimit is how long after recovery a loss may remain unreported: more than one INFO period.
+const reportLimit = 12 * time.Second
+
+// A replicatedSet is the topology of one master, two replicas and three sentinels.
+type replicatedSet struct {
+	*world
+	master  *node  // as of the last recovery
+	setting string // parallel-syncs, as last acknowledged
+}
+
+func (w *replicatedSet) deploy(ctx context.Context) {
+	w.master = w.nodes[0]
+	for _, n := range w.nodes {
+		if n == w.sentinels()[0] {
+			sleep(ctx, 1500*time.Millisecond) // so that the first INFO lists the replicas
+		}
+		w.configure(n, w.master.ip())
+		w.release(n)
+	}
+}
+
+func (w *replicatedSet) serverDirectives(n *node, masterIP string) (lines []string) {
+	if masterIP != n.ip() {
+		lines = append(lines, "replicaof "+masterIP+" "+serverPort)
+	}
+	if w.plan.NoLoss {
+		lines = append(lines, "no-loss yes")
+	}
+	return lines
+}
+
+func (w *replicatedSet) masterIP(ctx context.Context) string {
+	if ip, err := w.discover(ctx, w.network.Hub, 0); err == nil {
+		return ip
+	}
+	return w.master.ip()
+}
+
+func (w *replicatedSet) beginRound(ctx context.Context) []*node {
+	cast := slices.Clone(w.nodes)
+	cast[schedule.Master], cast[w.master.index] = w.master, cast[schedule.Master]
+	w.logf("ROUND %d: master, replica1, replica2 = %v", w.result.rounds, cast[:schedule.Servers])
+	w.changeSetting(ctx)
+	return cast
+}
+
+func (w *replicatedSet) operate(context.Context, schedule.Round) {}
+
+// disconnected returns the nodes that have a sentinel on the other side.
+func (w *replicatedSet) disconnected(f schedule.Fault) (nodes []schedule.Target) {
+	isSentinel := func(t schedule.Target) bool { return !t.IsServer() }
+	if slices.ContainsFunc(f.Peers, isSentinel) {
+		nodes = append(nodes, f.Targets...)
+	}
+	if slices.ContainsFunc(f.Targets, isSentinel) {
+		nodes = append(nodes, f.Peers...)
+	}
+	return nodes
+}
+
+// reconcile restarts a moved server that the sentinels cannot discover because it does not
+// replicate from their master. It leaves servers that they know to them.
+func (w *replicatedSet) reconcile(ctx context.Context, master *node) {
+	for _, n := range w.servers() {
+		if !n.undiscovered {
+			continue
+		}
+		if n == master || slices.ContainsFunc(w.sentinels(), func(s *node) bool { return s.replicaFlags(ctx, masterName, n) != "" }) {
+			n.undiscovered = false
+		} else if fields, err := n.replication(ctx); err == nil && fields["master_host"] != master.ip() {
+			w.logf("orchestrator: restarting %v as a replica of %v", n, master)
+			w.hold(ctx, n, false)
+			w.configure(n, master.ip())
+			w.release(n)
+		}
+	}
+}
+
+func (w *replicatedSet) violations(ctx context.Context) []judge.Violation {
+	lost := len(w.round.Lost())
+	for began := time.Now(); ; {
+		w.round.HistoryAfter = w.history(ctx)
+		if lost == 0 || w.round.LossReported() || time.Since(began) > reportLimit || !sleep(ctx, time.Second) {
+			return w.round.Check()
+		}
+	}
+}
+
+func (w *replicatedSet) stateCommands(n *node) [][]any {
+	if n.isServer() {
+		return [][]any{{"INFO", "replication"}, {"INFO", "persistence"}, {"DBSIZE"}}
+	}
+	return [][]any{
+		{"SENTINEL", "WHY", masterName}, {"SENTINEL", "HISTORY", masterName, "COUNT", 1000},
+		{"SENTINEL", "MASTER", masterName}, {"SENTINEL", "REPLICAS", masterName}, {"INFO"},
+	}
+}
