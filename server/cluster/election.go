@@ -106,6 +106,9 @@ func (s *State) requestVotes() {
 		return
 	}
 	p := s.packet(wire.AuthRequest)
+	for _, epoch := range s.slots.promised { // the voters may know our master by this epoch already
+		p.ConfigEpoch = max(p.ConfigEpoch, epoch)
+	}
 	if m.Flags&Failed != 0 {
 		s.broadcast(s.failPacket(m), nil)
 	}

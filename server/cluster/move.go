@@ -142,9 +142,6 @@ func (s *State) Promise(slots []int, epoch uint64) {
 		s.slots.promised[slot] = epoch
 	}
 	s.currentEpoch = max(s.currentEpoch, epoch)
-	if m := s.self.Master; m != nil { // who votes may know it already
-		m.ConfigEpoch = max(m.ConfigEpoch, epoch)
-	}
 }
 
 // keepPromises takes the slots that our master may have taken at last, unless somebody has a newer claim.

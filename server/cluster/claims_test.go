@@ -1,0 +1,37 @@
+package cluster
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/vedette-ha/vedette/server/cluster/wire"
+)
+
+// newReplica is a member that replicates node 3. Slots 0 to 99 have no owner.
+func newReplica(t *testing.T) *member {
+	m := newMember(t)
+	if err := m.DelSlots(ownSlots()); err != nil {
+		t.Fatal(err)
+	}
+	if err := m.Replicate(id(3), 0); err != nil {
+		t.Fatal(err)
+	}
+	m.decisions()
+	return m
+}
+
+func TestPromisedEpochIsOnlyForVotes(t *testing.T) {
+	m := newReplica(t)
+	m.Promise([]int{150}, 9) // the migration fails
+	got := m.hears(2, &wire.Packet{Type: wire.Ping}, func(p *wire.Packet) { p.ConfigEpoch = 8; p.Slots.Add(200) })
+	if strings.Contains(got, "update") || m.Owner(200) != m.Node(id(2)) {
+		t.Errorf("slot 200 has migrated in epoch 8, but its owner is %s: %s", m.Owner(200).ID[38:], got)
+	}
+	m.election.epoch = 10
+	m.requestVotes()
+	for _, a := range m.Take() {
+		if send, ok := a.(Send); ok && send.Packet.ConfigEpoch != 9 {
+			t.Errorf("%v with config epoch %d", send.Packet.Type, send.Packet.ConfigEpoch)
+		}
+	}
+}
