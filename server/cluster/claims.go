@@ -86,13 +86,22 @@ func (s *State) claimedBy(claims wire.Slots) wire.Slots {
 // update handles a newer claim that somebody told us of.
 func (s *State) update(c *wire.Claim) {
 	n := s.Node(c.Owner)
-	if n == nil || n == s.self || n.ConfigEpoch >= c.ConfigEpoch || c.ConfigEpoch > maxEpoch {
+	if n == nil || n == s.self || n.ConfigEpoch >= c.ConfigEpoch || c.ConfigEpoch > maxEpoch || s.takesForOtherShard(n, c) {
 		return
 	}
 	s.promote(n)
 	n.ConfigEpoch = c.ConfigEpoch
 	s.saving.due = true
 	s.claimed(n, c.ConfigEpoch, &c.Slots)
+}
+
+// takesForOtherShard reports whether a claim would move slots of this master to another shard. An UPDATE is not
+// enough for that: its slots may be older than its epoch, and include some that have migrated here since.
+func (s *State) takesForOtherShard(n *Node, c *wire.Claim) bool {
+	if n.Master == s.self || n.Shard == "" || s.self.Shard == "" || n.Shard == s.self.Shard {
+		return false
+	}
+	return len(s.self.claims.Without(&c.Slots)) < s.self.slots
 }
 
 // claimed gives a master the slots that it claims, where the claim is newer than what we know.

@@ -35,3 +35,16 @@ func TestPromisedEpochIsOnlyForVotes(t *testing.T) {
 		}
 	}
 }
+
+func TestUpdateTakesNoSlotsForAnotherShard(t *testing.T) {
+	m := newMember(t)
+	m.self.Shard, m.Node(id(2)).Shard = id(11), id(12)
+	claim := &wire.Claim{Owner: id(2), ConfigEpoch: 9, Slots: m.Node(id(2)).claims}
+	claim.Slots.Add(5)
+	if got := m.hears(3, &wire.Packet{Type: wire.Update, Claim: claim}, nil); got != "" || m.Owner(5) != m.Myself() {
+		t.Errorf("after a third node's UPDATE: %s", got)
+	}
+	if got := m.hears(2, &wire.Packet{Type: wire.Ping}, func(p *wire.Packet) { p.ConfigEpoch = 9; p.Slots.Add(5) }); !strings.Contains(got, "delete [5]") {
+		t.Errorf("after the owner's PING: %s", got)
+	}
+}
