@@ -158,7 +158,9 @@ func (s *State) lost(slots []int, n *Node, total int) {
 	if s.named() { // a shard without slots is one all the same: only who takes the master's place is followed
 		follows = n.Shard != "" && n.Shard == s.self.Shard
 	}
-	if leader.slots == 0 && follows && !s.holdsKeysOf(n) {
+	// Slots that our successor does not claim have migrated away since it was elected.
+	replaced := s.VotesDecide() && n.promotedFrom == s.self && n.promotedAt.Equal(s.now)
+	if (leader.slots == 0 && follows || replaced) && !s.holdsKeysOf(n) {
 		s.logf("Configuration change detected. Reconfiguring myself as a replica of %s", n)
 		s.follow(n)
 		return

@@ -48,3 +48,16 @@ func TestUpdateTakesNoSlotsForAnotherShard(t *testing.T) {
 		t.Errorf("after the owner's PING: %s", got)
 	}
 }
+
+func TestReplacedMasterFollowsItsSuccessor(t *testing.T) {
+	m := newMember(t)
+	m.hears(4, &wire.Packet{Type: wire.Ping}, func(p *wire.Packet) { p.Master = id(1) })
+	got := m.hears(4, &wire.Packet{Type: wire.Ping}, func(p *wire.Packet) {
+		p.Master, p.ConfigEpoch = "", 8
+		p.Slots.Remove(5) // it has migrated to node 2
+	})
+	got += m.hears(2, &wire.Packet{Type: wire.Ping}, func(p *wire.Packet) { p.ConfigEpoch = 9; p.Slots.Add(5) })
+	if m.Myself().Master != m.Node(id(4)) || m.Owner(5) != m.Node(id(2)) {
+		t.Errorf("want a replica of node 4: %s", got)
+	}
+}

@@ -36,13 +36,14 @@ type Node struct {
 	roundTrip time.Duration // of the last PING
 	dataAt    time.Time     // when the last packet came
 
-	reports    []report  // of masters that do not reach it
-	failedAt   time.Time // since when it has the flag Failed
-	promotedAt time.Time // when this replica became a master
-	followedAt time.Time // when we asked what it answered last as a replica of ours
-	votedAt    time.Time // when we voted for a replica of this master
-	votedFor   *Node     // that replica
-	orphanedAt time.Time // since when this master has no working replica; zero: it has, or needs none
+	reports      []report  // of masters that do not reach it
+	failedAt     time.Time // since when it has the flag Failed
+	promotedAt   time.Time // when this replica became a master
+	promotedFrom *Node     // its master until then
+	followedAt   time.Time // when we asked what it answered last as a replica of ours
+	votedAt      time.Time // when we voted for a replica of this master
+	votedFor     *Node     // that replica
+	orphanedAt   time.Time // since when this master has no working replica; zero: it has, or needs none
 }
 
 // Address is where a node is reached.

@@ -254,6 +254,6 @@ func (s *State) promote(n *Node) {
 		s.slots.replace(n.Master, n)
 	}
 	n.Flags = n.Flags&^Replica | Master | MigrateTo
-	n.Master, n.promotedAt = nil, s.now
+	n.Master, n.promotedFrom, n.promotedAt = nil, n.Master, s.now
 	s.saving.due, s.standing.due = true, true
 }
