@@ -207,3 +207,17 @@ func TestMigrationOnlyRedirectsClients(t *testing.T) {
 		})
 	}
 }
+
+func TestStaleMasterMigratesNothing(t *testing.T) {
+	inSharded(t, 1, unsupervised, 1, func(s *sharded) {
+		source, replica := s.nodes[0], s.nodes[3]
+		s.fill(tagOf(0), 5)
+		source.crash()
+		s.net.Isolate(replica.host.IP())
+		source.start("")
+		time.Sleep(200 * time.Millisecond)
+		s.migrateFirstSlot()
+		s.net.HealAll()
+		s.await(settleTime, "complete dataset", s.missing)
+	})
+}

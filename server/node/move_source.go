@@ -72,6 +72,7 @@ var (
 	errMoveCopies     = errors.New("a replica of the target did not get the last changes in time")
 	errMoveDisk       = errors.New("the disk of the target did not take the last changes in time")
 	errMoveOverridden = errors.New("this node got a newer epoch during the handover. Try again")
+	errMoveGated      = errors.New("this master has restarted, and its data have not been compared with its replicas' yet. Try again")
 	errMoveLater      = errors.New("not now") // never leaves this file
 )
 
@@ -178,6 +179,9 @@ func (m *sentMove) whenPossible(ctx context.Context, fn func() error) error {
 			}
 			if err := m.node.CanMove(m.slots, m.to); err != nil {
 				return err
+			}
+			if m.node.repl.Gated() {
+				return errMoveGated
 			}
 			return fn()
 		})

@@ -95,6 +95,9 @@ func (n *Node) beginReceiving(ctx *command.Ctx, c Client) error {
 	if err := n.CanReceive(slots, from); err != nil {
 		return moveRefused(err)
 	}
+	if n.repl.Gated() {
+		return moveRefused(errMoveGated)
+	}
 	r := &Arrival{slots: slots, from: from}
 	for _, slot := range slots {
 		if db.SlotLen(slot) > 0 || db.IsStaged(slot) {
