@@ -221,3 +221,21 @@ func TestStaleMasterMigratesNothing(t *testing.T) {
 		s.await(settleTime, "complete dataset", s.missing)
 	})
 }
+
+// A replica that lacks the migrated keys could be promoted after the source has deleted them.
+func TestMigrationNeedsAllReplicasOfTheTarget(t *testing.T) {
+	for _, mode := range []supervision{unsupervised, supervised} {
+		inSharded(t, 1, mode, 1, func(s *sharded) {
+			target, replica := s.nodes[1], s.nodes[4]
+			s.fill(tagOf(0), 5)
+			s.net.Isolate(replica.host.IP())
+			s.command(target.addr(), "CLIENT", "KILL", "TYPE", "replica")
+			if state, message := s.migrateFirstSlot(); state != "failed" || !strings.Contains(message, "replica") {
+				s.t.Errorf("%s: migration: %s, %s", mode, state, message)
+			}
+			target.kill()
+			s.net.HealAll()
+			s.await(settleTime, "complete dataset", s.missing)
+		})
+	}
+}

@@ -138,11 +138,7 @@ func (m *sentMove) run(ctx context.Context, addr string, o client.Options, name,
 	}
 	for round := 0; ; round++ {
 		tail := m.tail.take()
-		_, replicas, err := t.follow(ctx, tail)
-		if err == nil {
-			err = t.copied(ctx, replicas, moveSilence) // else clients would wait for that
-		}
-		if err != nil {
+		if err := t.catchUp(ctx, tail); err != nil { // else clients would wait for that
 			return err
 		}
 		if round > 0 && len(tail) <= tailShort {
@@ -434,6 +430,20 @@ func (t *moveTarget) begin(ctx context.Context, name, from, slots string) error 
 		select {
 		case <-time.After(movePause):
 		case <-ctx.Done():
+			return err
+		}
+	}
+}
+
+// catchUp sends changes, and waits up to moveSilence until the target has replicated and persisted them. It waits
+// in steps, because the target's replicas may change.
+func (t *moveTarget) catchUp(ctx context.Context, changes []byte) error {
+	for began := time.Now(); ; changes = nil {
+		_, replicas, err := t.follow(ctx, changes)
+		if err == nil {
+			err = t.copied(ctx, replicas, copiesWait)
+		}
+		if !errors.Is(err, errMoveCopies) && !errors.Is(err, errMoveDisk) || time.Since(began) >= moveSilence {
 			return err
 		}
 	}

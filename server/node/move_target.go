@@ -49,11 +49,15 @@ func (n *Node) cmdReceiveSlots(ctx *command.Ctx) error {
 		if err := r.err; err != nil {
 			return keysMissing(err)
 		}
+		replicas, err := n.replicasToAwait()
+		if err != nil {
+			return err
+		}
 		r.told = n.loop.Mono()
 		c.AwaitCopies() // all must have the keys before they can be ours
 		ctx.Out.Array(2)
 		ctx.Out.Int(int64(n.HighestEpoch()))
-		ctx.Out.Int(int64(n.repl.AckedBy(0)))
+		ctx.Out.Int(int64(replicas))
 		return nil
 	case resp.Is(word, "FLUSH") && len(ctx.Args) == 4:
 		timeout, err := ctx.TimeoutMillis(ctx.Args[3])
@@ -80,6 +84,22 @@ func (n *Node) cmdReceiveSlots(ctx *command.Ctx) error {
 		}
 	}
 	return resp.ErrSyntax
+}
+
+// replicasToAwait returns how many replicas must have the arriving keys. A disconnected one counts, because it could
+// be promoted without them. In no-loss mode only in-sync replicas are promoted, and STATE waits for these.
+func (n *Node) replicasToAwait() (int, error) {
+	online := n.repl.AckedBy(0)
+	known := slices.DeleteFunc(n.Replicas(n.Myself()), func(r *cluster.Node) bool { return r.Flags&cluster.NoFailover != 0 })
+	if online >= len(known) || n.repl.Keeping() {
+		return online, nil
+	}
+	for _, r := range known {
+		if r.Flags&cluster.Failed != 0 {
+			return 0, resp.Errorf("ERR The target's replica %s is down, and could be promoted without the keys. Start it, or CLUSTER FORGET it", r.ID)
+		}
+	}
+	return len(known), nil
 }
 
 func (n *Node) beginReceiving(ctx *command.Ctx, c Client) error {
