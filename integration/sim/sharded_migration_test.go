@@ -239,3 +239,27 @@ func TestMigrationNeedsAllReplicasOfTheTarget(t *testing.T) {
 		})
 	}
 }
+
+// The source's replica has deleted the keys, but has not heard from the target when it takes over.
+func TestPromotedReplicaClaimsNoMigratedSlot(t *testing.T) {
+	inSharded(t, 1, unsupervised, 1, func(s *sharded) {
+		source, replica := s.nodes[0], s.nodes[3]
+		s.fill(tagOf(0), 5)
+		s.net.Delay(replica.host.IP(), source.host.IP(), 50*time.Millisecond, 0) // delays the source's UPDATE
+		for _, n := range s.nodes {
+			if n != source && n != replica {
+				s.net.Cut(replica.host.IP(), n.host.IP())
+			}
+		}
+		s.command(source.addr(), "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 0, "NODE", nodeID(1))
+		for i := 0; i < 1000 && s.command(replica.addr(), "DBSIZE") != "0"; i++ {
+			time.Sleep(time.Millisecond)
+		}
+		source.kill()
+		s.command(replica.addr(), "CLUSTER", "BUMPEPOCH")
+		s.command(replica.addr(), "CLUSTER", "FAILOVER", "TAKEOVER")
+		s.net.HealAll()
+		time.Sleep(5 * time.Second)
+		s.await(settleTime, "complete dataset", s.missing)
+	})
+}

@@ -144,6 +144,22 @@ func (s *State) Promise(slots []int, epoch uint64) {
 	s.currentEpoch = max(s.currentEpoch, epoch)
 }
 
+// MasterYielded tells a replica that its master deletes the keys of slots, which belong to the node with this id
+// by this epoch. An append-only file repeats old messages, so a newer claim of the master stands.
+func (s *State) MasterYielded(slots []int, to string, epoch uint64) {
+	master, owner := s.self.Master, s.Node(to)
+	if master == nil || !s.VotesDecide() {
+		return
+	}
+	for _, slot := range slots {
+		delete(s.slots.promised, slot)
+		if owner != nil && owner.IsMaster() && s.slots.owner[slot] == master && master.ConfigEpoch < epoch {
+			s.setOwner(slot, owner)
+			owner.ConfigEpoch, s.currentEpoch = max(owner.ConfigEpoch, epoch), max(s.currentEpoch, epoch)
+		}
+	}
+}
+
 // keepPromises takes the slots that our master may have taken at last, unless somebody has a newer claim.
 func (s *State) keepPromises() {
 	if s.VotesDecide() && !mistake.Made(mistake.BreakPromise) {

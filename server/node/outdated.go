@@ -2,6 +2,9 @@ package node
 
 import (
 	"bytes"
+	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -42,10 +45,21 @@ const (
 	stagedMark   = "staged slots "
 	shownMark    = "shown slots "
 	promiseMark  = "slots that may be taken by epoch " // 7 0-99
+	ownerMark    = "slots owned by "                   // ID 7 0-99
 )
 
-// tellOutdated lets replicas hide the keys, too. Those that come later in the stream are new.
+// tellOutdated lets replicas hide the keys, too. Those that come later in the stream are new. It names the
+// owners first: a replica that is promoted before it hears of them on the bus must not claim the empty slots.
 func (n *Node) tellOutdated() {
+	byOwner := map[string][]int{}
+	for _, slot := range n.untold {
+		if owner := n.Owner(slot); owner != nil && owner != n.Myself() {
+			byOwner[owner.ID] = append(byOwner[owner.ID], slot)
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(byOwner)) {
+		n.tellSlots(fmt.Sprintf("%s%s %d ", ownerMark, id, n.Node(id).ConfigEpoch), byOwner[id])
+	}
 	n.tellSlots(outdatedMark, n.untold)
 	n.untold = nil
 }
@@ -67,6 +81,15 @@ func (n *Node) Hear(message string) {
 		if by, err := strconv.ParseUint(epoch, 10, 63); err == nil {
 			taken, _ := cluster.ParseSlots(slots)
 			n.Promise(taken, by)
+		}
+		return
+	}
+	if text, ok := strings.CutPrefix(message, ownerMark); ok {
+		var id, ranges string
+		var epoch uint64
+		if _, err := fmt.Sscan(text, &id, &epoch, &ranges); err == nil {
+			slots, _ := cluster.ParseSlots(ranges)
+			n.MasterYielded(slots, id, epoch)
 		}
 		return
 	}
