@@ -62,6 +62,9 @@ func (s *State) correct(l *Link, n *Node, p *wire.Packet) {
 		}
 		c := &wire.Claim{Owner: owner.ID, ConfigEpoch: owner.ConfigEpoch, Slots: s.claimedBy(owner.claims)}
 		if owner == s.self {
+			if s.saving.shown.master != "" {
+				return // our promotion is not on disk yet
+			}
 			c.ConfigEpoch, c.Slots = s.saving.shown.epoch, s.saving.shown.slots
 		}
 		update := s.packet(wire.Update)

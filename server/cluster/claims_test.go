@@ -61,3 +61,13 @@ func TestReplacedMasterFollowsItsSuccessor(t *testing.T) {
 		t.Errorf("want a replica of node 4: %s", got)
 	}
 }
+
+func TestNoUpdateBeforePromotionIsSaved(t *testing.T) {
+	m := newReplica(t)
+	old := m.Node(id(3)).claims
+	m.self.ConfigEpoch = 9
+	m.lead()
+	if got := m.hears(3, &wire.Packet{Type: wire.Ping}, func(p *wire.Packet) { p.Slots = old }); strings.Contains(got, "update") {
+		t.Errorf("before nodes.conf is written: %s", got)
+	}
+}
