@@ -34,6 +34,7 @@ type Node struct {
 	// outdated are the slots whose keys are being deleted, and untold those of them that replicas
 	// do not know of; see deleteSlots.
 	outdated, untold []int
+	wasStaged        map[int]bool // the previous state of untold slots; see undoUntold
 	moves            moves
 	// migrating holds the target's ID for each MIGRATING slot, as the replication stream has it.
 	migrating map[int]string
@@ -55,7 +56,7 @@ const tick = 100 * time.Millisecond
 // New makes the node of a server. Only its commands may be used before [Node.Open]; they refuse
 // everybody unless cluster-enabled says yes.
 func New(host Host, cfg *config.Config, log *zerolog.Logger, l *loop.Loop, space *keyspace.Space, repl *replication.Node) *Node {
-	return &Node{host: host, cfg: cfg, log: log, loop: l, space: space, repl: repl, migrating: map[int]string{}}
+	return &Node{host: host, cfg: cfg, log: log, loop: l, space: space, repl: repl, migrating: map[int]string{}, wasStaged: map[int]bool{}}
 }
 
 // newID returns the name of a node or of a move.

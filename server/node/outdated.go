@@ -27,8 +27,12 @@ const (
 
 // deleteSlots begins to delete the keys of slots that another master took.
 func (n *Node) deleteSlots(slots []int) {
+	db := n.space.DB(0)
 	for _, slot := range slots {
-		n.space.DB(0).OutdateSlot(slot)
+		if _, known := n.wasStaged[slot]; !known && !db.IsOutdated(slot) {
+			n.wasStaged[slot] = db.IsStaged(slot)
+		}
+		db.OutdateSlot(slot)
 	}
 	n.untold = append(n.untold, slots...)
 	goesOn := len(n.outdated) > 0
@@ -62,6 +66,20 @@ func (n *Node) tellOutdated() {
 	}
 	n.tellSlots(outdatedMark, n.untold)
 	n.untold = nil
+	clear(n.wasStaged)
+}
+
+// undoUntold reverts deleteSlots as far as it is not in the replication stream. A replica must be in the state that
+// its offset implies, because it may continue with a partial resynchronization.
+func (n *Node) undoUntold() {
+	db := n.space.DB(0)
+	for slot, staged := range n.wasStaged {
+		if db.StageSlot(slot); !staged {
+			db.ShowSlot(slot)
+		}
+	}
+	n.untold = nil
+	clear(n.wasStaged)
 }
 
 // tellPromise lets replicas know that slots may be ours by this epoch the next moment.

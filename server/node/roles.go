@@ -23,6 +23,7 @@ func (n *Node) masterAddr(m *cluster.Node) config.Endpoint {
 
 // follow makes this server a replica of m, wherever that is now.
 func (n *Node) follow(m *cluster.Node) {
+	n.undoUntold()
 	if !n.deferRole() && m.IP != "" { // else it comes again when the address is known
 		at := n.masterAddr(m)
 		n.setMaster(at.Host, strconv.Itoa(at.Port))
