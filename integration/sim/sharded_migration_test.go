@@ -263,3 +263,28 @@ func TestPromotedReplicaClaimsNoMigratedSlot(t *testing.T) {
 		s.await(settleTime, "complete dataset", s.missing)
 	})
 }
+
+// The source's replica hears of the new owner, but not of the deletion of the keys.
+func TestPromotedReplicaDeletesMigratedKeys(t *testing.T) {
+	inSharded(t, 1, unsupervised, 1, func(s *sharded) {
+		source, target, replica := s.nodes[0], s.nodes[1], s.nodes[3]
+		s.fill(tagOf(0), 5)
+		s.net.Delay(source.host.IP(), target.host.IP(), 20*time.Millisecond, 0)
+		s.command(source.addr(), "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 0, "NODE", nodeID(1))
+		for range 1000 {
+			if state, _ := s.lastExport(source); state == "handover" {
+				break
+			}
+			time.Sleep(time.Millisecond)
+		}
+		time.Sleep(5 * time.Millisecond)
+		s.net.Cut(source.host.IP(), replica.host.IP())
+		time.Sleep(time.Second)
+		source.kill()
+		s.until("promotion", func() bool { return s.role(replica) == "master" })
+		s.await(settleTime, "complete dataset", s.missing)
+		if nodes := s.command(replica.addr(), "CLUSTER", "NODES"); strings.Contains(nodes, "[") || s.command(replica.addr(), "DBSIZE") != "0" {
+			s.t.Errorf("the replica has kept the keys:\n%s", nodes)
+		}
+	})
+}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	buswire "github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
 // A master replicates which of its slots are MIGRATING, and to which node. A promoted replica then continues to reply
@@ -49,11 +51,15 @@ func (n *Node) hearMigrating(text string) {
 	number, target, _ := strings.Cut(text, " ")
 	if slot, err := slotArg([]byte(number)); err == nil {
 		n.setMigrating(slot, target)
+		n.exported.Remove(slot) // keys that remain here may be the only copies
 	}
 }
 
 // ResetMigrating must be called before a master's snapshot is loaded, which carries the current state.
-func (n *Node) ResetMigrating() { clear(n.migrating) }
+func (n *Node) ResetMigrating() {
+	clear(n.migrating)
+	n.exported = buswire.Slots{}
+}
 
 // resumeMigrating reopens the slots that the previous master was migrating.
 func (n *Node) resumeMigrating() {

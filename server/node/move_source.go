@@ -312,6 +312,7 @@ func (m *sentMove) hold() error {
 	case m.byLog && !n.HearsLog():
 		return errMoveLater
 	}
+	n.tellSlots(exportMark, m.slots)
 	slots := m.slots
 	if mistake.Made(mistake.OpenHold) {
 		slots = nil

@@ -36,6 +36,8 @@ type Node struct {
 	outdated, untold []int
 	wasStaged        map[int]bool // the previous state of untold slots; see undoUntold
 	moves            moves
+	// exported are the slots whose handover our master has begun, until it deletes their keys.
+	exported buswire.Slots
 	// migrating holds the target's ID for each MIGRATING slot, as the replication stream has it.
 	migrating map[int]string
 	// gateSince is when the timeout of the startup gate began.

@@ -49,6 +49,7 @@ const (
 	stagedMark   = "staged slots "
 	shownMark    = "shown slots "
 	promiseMark  = "slots that may be taken by epoch " // 7 0-99
+	exportMark   = "exported slots "                   // their handover has begun
 	ownerMark    = "slots owned by "                   // ID 7 0-99
 )
 
@@ -82,6 +83,16 @@ func (n *Node) undoUntold() {
 	clear(n.wasStaged)
 }
 
+// leftBehind returns the slots that the previous master has migrated away without deleting their keys.
+func (n *Node) leftBehind() (slots []int) {
+	for slot := range cluster.Slots {
+		if owner := n.Owner(slot); n.exported.Has(slot) && owner != nil && owner != n.Myself() && n.slotLen(slot) > 0 {
+			slots = append(slots, slot)
+		}
+	}
+	return slots
+}
+
 // tellPromise lets replicas know that slots may be ours by this epoch the next moment.
 func (n *Node) tellPromise(c Client, epoch uint64) {
 	n.tellSlots(promiseMark+strconv.FormatUint(epoch, 10)+" ", c.InCluster().Receives.slots)
@@ -112,7 +123,8 @@ func (n *Node) Hear(message string) {
 		return
 	}
 	db := n.space.DB(0)
-	for mark, change := range map[string]func(slot int){outdatedMark: db.OutdateSlot, stagedMark: db.StageSlot, shownMark: db.ShowSlot} {
+	outdate := func(slot int) { db.OutdateSlot(slot); n.exported.Remove(slot) }
+	for mark, change := range map[string]func(slot int){outdatedMark: outdate, exportMark: n.exported.Add, stagedMark: db.StageSlot, shownMark: db.ShowSlot} {
 		if text, ok := strings.CutPrefix(message, mark); ok {
 			slots, _ := cluster.ParseSlots(text)
 			for _, slot := range slots {

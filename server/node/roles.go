@@ -41,7 +41,8 @@ func (n *Node) lead() {
 	}
 	n.setMaster("no", "one")
 	n.settleStaged(n.space.DB(0).StagedSlots())
-	slots := n.space.DB(0).OutdatedSlots()
+	slots := append(n.space.DB(0).OutdatedSlots(), n.leftBehind()...)
+	n.exported = buswire.Slots{}
 	n.Outdate(slots)
 	n.deleteSlots(slots)
 	n.reopen()
