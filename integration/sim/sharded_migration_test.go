@@ -271,12 +271,7 @@ func TestPromotedReplicaDeletesMigratedKeys(t *testing.T) {
 		s.fill(tagOf(0), 5)
 		s.net.Delay(source.host.IP(), target.host.IP(), 20*time.Millisecond, 0)
 		s.command(source.addr(), "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 0, "NODE", nodeID(1))
-		for range 1000 {
-			if state, _ := s.lastExport(source); state == "handover" {
-				break
-			}
-			time.Sleep(time.Millisecond)
-		}
+		s.awaitHandover(source)
 		time.Sleep(5 * time.Millisecond)
 		s.net.Cut(source.host.IP(), replica.host.IP())
 		time.Sleep(time.Second)
@@ -287,4 +282,35 @@ func TestPromotedReplicaDeletesMigratedKeys(t *testing.T) {
 			s.t.Errorf("the replica has kept the keys:\n%s", nodes)
 		}
 	})
+}
+
+// The target falls silent at any step of the handover, and no packet ends the connection.
+func TestSilentTargetReleasesHeldSlots(t *testing.T) {
+	for step := range 4 {
+		inSharded(t, 1, unsupervised, 1, func(s *sharded) {
+			source, target := s.nodes[0], s.nodes[1]
+			s.fill(tagOf(0), 5)
+			s.net.Delay(source.host.IP(), target.host.IP(), 20*time.Millisecond, 0)
+			s.command(source.addr(), "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 0, "NODE", nodeID(1))
+			s.awaitHandover(source)
+			time.Sleep(time.Duration(step) * 20 * time.Millisecond)
+			s.net.Cut(source.host.IP(), target.host.IP())
+			time.Sleep(6 * time.Second)
+			if state, _ := s.lastExport(source); state != "failed" {
+				s.t.Errorf("step %d: the migration is in the state %s", step, state)
+			}
+			s.await(0, "complete dataset", s.missing)
+		})
+	}
+}
+
+// awaitHandover returns within a millisecond after the source has begun to hold the slots.
+func (s *sharded) awaitHandover(source *node) {
+	for range 1000 {
+		if state, _ := s.lastExport(source); state == "handover" {
+			return
+		}
+		time.Sleep(time.Millisecond)
+	}
+	s.t.Fatal("no handover")
 }

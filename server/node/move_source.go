@@ -261,6 +261,8 @@ func (m *sentMove) handOver(ctx context.Context, t *moveTarget) error {
 	if err := m.whenPossible(soon, m.hold); err != nil {
 		return err
 	}
+	ctx, cancel = context.WithTimeout(ctx, takeAnswerMost) // clients wait from here on
+	defer cancel()
 	epoch, replicas, err := t.follow(ctx, m.tail.take())
 	if err != nil {
 		return err
@@ -453,6 +455,8 @@ func (t *moveTarget) catchUp(ctx context.Context, changes []byte) error {
 // copied waits until the target's replicas and its append-only file have everything that was sent: one of
 // them may have to lead the next moment, and keys that were safe here must not depend on its power.
 func (t *moveTarget) copied(ctx context.Context, replicas int, patience time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, moveSilence)
+	defer cancel()
 	v, err := t.Do(ctx, "CLUSTER", "RECEIVESLOTS", "FLUSH", patience.Milliseconds())
 	switch {
 	case err != nil && v.Err() == nil: // an older target does not know the word
