@@ -109,6 +109,9 @@ func (s *State) takesForOtherShard(n *Node, c *wire.Claim) bool {
 
 // claimed gives a master the slots that it claims, where the claim is newer than what we know.
 func (s *State) claimed(n *Node, epoch uint64, claims *wire.Slots) {
+	if epoch < n.replacedIn && s.VotesDecide() {
+		return // it is about to follow its successor, and would discard the keys of any slot that it wins
+	}
 	leader := s.self.leader()
 	var lost []int // of ours, or of our master's
 	total := 0
@@ -138,6 +141,9 @@ func (s *State) claimed(n *Node, epoch uint64, claims *wire.Slots) {
 			if mistake.Made(mistake.DeleteOwn) {
 				continue
 			}
+		}
+		if owner != nil && owner == n.promotedFrom && n.promotedAt.Equal(s.now) {
+			owner.replacedIn = epoch
 		}
 		delete(s.slots.migrating, slot)
 		s.setOwner(slot, n)

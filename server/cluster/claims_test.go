@@ -71,3 +71,14 @@ func TestNoUpdateBeforePromotionIsSaved(t *testing.T) {
 		t.Errorf("before nodes.conf is written: %s", got)
 	}
 }
+
+// Slot 5 has migrated here from node 3, which was partitioned before the reply and kept it by a newer epoch.
+func TestReplacedMasterWinsNoSlotBack(t *testing.T) {
+	m := newMember(t)
+	old := m.Node(id(3)).claims
+	m.hears(4, &wire.Packet{Type: wire.Ping}, func(p *wire.Packet) { p.Master, p.ConfigEpoch = "", 9 })
+	got := m.hears(3, &wire.Packet{Type: wire.Ping}, func(p *wire.Packet) { p.ConfigEpoch, p.Slots = 7, old; p.Slots.Add(5) })
+	if m.Owner(5) != m.Myself() || got != "update to 03" {
+		t.Errorf("slot 5 belongs to node %s: %s", m.Owner(5).ID[38:], got)
+	}
+}

@@ -40,6 +40,7 @@ type Node struct {
 	failedAt     time.Time // since when it has the flag Failed
 	promotedAt   time.Time // when this replica became a master
 	promotedFrom *Node     // its master until then
+	replacedIn   uint64    // the epoch in which its replica last took its slots
 	followedAt   time.Time // when we asked what it answered last as a replica of ours
 	votedAt      time.Time // when we voted for a replica of this master
 	votedFor     *Node     // that replica
