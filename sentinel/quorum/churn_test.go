@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -240,4 +241,22 @@ func (b *bench) bootstrapApart(some []*benchNode) {
 		n.meet(some...)
 	}
 	b.await(10*time.Second, "a second cluster", func() bool { return formed(some...) })
+}
+
+// On one CPU, the owner of a Quorum always asks about a new peer before the first greeting has started.
+func TestNewPeerIsNotAbsent(t *testing.T) {
+	simulate(t, 3, 2, func(t *testing.T, b *bench) {
+		b.formThree()
+		time.Sleep(2 * DefaultCleanupAfter)
+		q, id := b.nodes[0].q, strings.Repeat("9", 40)
+		q.mu.Lock()
+		q.peerLocked(id)
+		q.mu.Unlock()
+		if q.ForgetAbsent(id) {
+			t.Fatal("it was forgotten before it could reply")
+		}
+		if time.Sleep(DefaultCleanupAfter); !q.ForgetAbsent(id) {
+			t.Error("it is remembered although it has never replied")
+		}
+	})
 }

@@ -172,6 +172,7 @@ type peer struct {
 	kind     PeerKind
 	refusal  string    // why it refuses us, empty if it does not
 	greeting greeting  // the newest, Version 0 if there is none
+	met      time.Time // when it became known; zero: before our start
 	heard    time.Time // when it last answered us
 	said     time.Time // when it last said anything
 	proven   time.Time // when it last proved a cluster-secret
@@ -301,7 +302,7 @@ func (q *Quorum) peerLocked(id string) *peer {
 		if len(q.peers) >= PeersMax {
 			return nil
 		}
-		p = &peer{id: id}
+		p = &peer{id: id, met: time.Now()}
 		q.peers[id] = p
 		signal(q.changed)
 	}

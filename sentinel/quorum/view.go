@@ -120,7 +120,7 @@ func (q *Quorum) ForgetAbsent(id string) bool {
 	if p.tenant != (tenant{}) {
 		limit = membership.SurplusAfter
 	}
-	if time.Since(later(p.heard, q.started)) < limit {
+	if time.Since(later(later(p.heard, p.met), q.started)) < limit {
 		return false
 	}
 	delete(q.peers, id)
