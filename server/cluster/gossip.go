@@ -103,6 +103,9 @@ func (s *State) introduced(g *wire.Gossip) {
 	if _, forgotten := s.forgotten[g.ID]; forgotten || flags&(NoAddress|Handshake) != 0 || g.IP == "" {
 		return
 	}
+	if g.IP == s.self.IP && int(g.BusPort) == s.self.BusPort {
+		return // this server before a reset: it would outlive the CLUSTER FORGET that the others are getting
+	}
 	s.add(&Node{ID: string([]byte(g.ID)), Address: address(g), Flags: flags & (Master | Replica)})
 }
 

@@ -84,3 +84,17 @@ func TestTakeover(t *testing.T) {
 		w.failf("the old master does not follow the new one")
 	}
 }
+
+func TestResetNodeDoesNotLearnItsFormerID(t *testing.T) {
+	w := newWorld(t, 1, 6)
+	w.form(3)
+	m := w.machines[5]
+	former := m.self.ID
+	entry := w.machines[0].entryOf(w.machines[0].Node(former))
+	if err := m.Reset(true, 0); err != nil {
+		t.Fatal(err)
+	}
+	if m.introduced(&entry); m.Node(former) != nil {
+		t.Error("it lists its former ID as another node")
+	}
+}
