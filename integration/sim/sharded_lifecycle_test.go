@@ -135,3 +135,20 @@ func TestWholeClusterMoves(t *testing.T) {
 		})
 	}
 }
+
+func TestSentinelsDropAForgottenReplica(t *testing.T) {
+	inSharded(t, *from, supervised, 1, func(s *sharded) {
+		listed := func() bool {
+			v, _ := s.ask.do(s.t.Context(), s.sens[1].addr(), "SENTINEL", "REPLICAS", "m/1")
+			return len(v.Array) > 0
+		}
+		s.nodes[3].kill()
+		if time.Sleep(8 * time.Second); !listed() {
+			s.t.Fatal("a replica that is only down was dropped")
+		}
+		began := time.Now()
+		s.command(s.nodes[0].addr(), "CLUSTER", "FORGET", nodeID(3))
+		s.until("removal", func() bool { return !listed() })
+		s.within(7*time.Second, "the replica was dropped", began)
+	})
+}

@@ -32,7 +32,10 @@ func (n *node) replication(ctx context.Context) (map[string]string, error) {
 
 // replicaFlags returns the flags that sentinel n shows for replica, or "" if it does not list it.
 func (n *node) replicaFlags(ctx context.Context, name string, replica *node) string {
-	v, _ := n.query(ctx, "SENTINEL", "REPLICAS", name)
+	v, err := n.query(ctx, "SENTINEL", "REPLICAS", name)
+	if err != nil {
+		return "unknown: " + err.Error()
+	}
 	for _, r := range v.Array {
 		if field(r, "ip") == replica.ip() {
 			return field(r, "flags")

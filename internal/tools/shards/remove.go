@@ -180,7 +180,7 @@ func (a *Admin) expel(ctx context.Context, via, id string, resetFirst bool) erro
 		}
 	}
 	if !m.up() && t.supervised() {
-		a.report("The sentinels may still list %v as down. SENTINEL RESET with the shard's name drops a dead replica, SENTINEL REMOVE a dead shard without slots.", m)
+		a.report("If %v was the master of a shard without slots, the sentinels list it until SENTINEL REMOVE with the shard's name.", m)
 	}
 	return nil
 }
