@@ -128,6 +128,9 @@ func (m *Machine) confirmation(w *watch, outcome string) Confirm {
 		b.Outcome, b.Loss, b.Copy = outcome, m.knownLoss(w, n), n.info.NoLoss.Copy
 	case l == nil:
 		b.Lineage.Presumed = n.info.Guard == lineage.GuardWaiting || n.info.Guard == lineage.GuardUnconfirmed
+		if stop := n.info.LastStop; b.Lineage.Presumed && stop != lineage.StopClean && stop != lineage.StopUnknown {
+			b.Outcome, b.Loss = diagnosis.Restarted, unknownBytes // no record says what it had before
+		}
 	case outcome == "":
 		b.Lineage.Provisional, b.Lineage.Presumed = l.Provisional, l.Presumed
 	case w.final(n), m.complete(w, n) && len(m.rivals(w, n)) == 0:

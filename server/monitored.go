@@ -40,7 +40,9 @@ func (s *Server) readMarker() {
 	text, err := os.ReadFile(s.rdbPath() + markerSuffix)
 	_, s.marker.stopLine, _ = strings.Cut(string(text), "\n")
 	s.marker.found = !s.cfg.ClusterEnabled && (err == nil || s.cfg.StartupGate == config.GateYes)
-	s.marker.lastStop = lineage.StopUnknown
+	if s.marker.lastStop = lineage.StopUnknown; err == nil {
+		s.marker.lastStop = lineage.StopCrashed // unless resumeMonitored finds a stop line
+	}
 }
 
 // resumeMonitored turns the guard on again when the dataset is loaded, and consumes the stop line.

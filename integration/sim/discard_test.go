@@ -64,8 +64,8 @@ func TestDiscardedWritesAreReported(t *testing.T) {
 			quietSet(t, *from, func(c *cluster) {
 				diverge(c)
 				time.Sleep(30 * time.Second)
-				if losses := c.losses(); len(losses) != 1 || losses[0] <= 0 {
-					c.t.Errorf("lost-bytes: %v, want one loss", losses)
+				if losses := slices.DeleteFunc(c.losses(), func(n int64) bool { return n <= 0 }); len(losses) != 1 {
+					c.t.Errorf("lost-bytes: %v, want one measured loss", losses)
 				}
 				if why := c.command(c.sens[1].addr(), "SENTINEL", "WHY", "m"); !strings.Contains(why, "Writes were lost") {
 					c.t.Errorf("SENTINEL WHY: %s", why)
@@ -89,4 +89,33 @@ func TestRebootedReplicaIsNoLoss(t *testing.T) {
 			c.t.Errorf("lost-bytes: %v", losses)
 		}
 	})
+}
+
+// Sentinels without state cannot know what a master had before its restart, unless it has stopped gracefully.
+func TestNewSentinelsReportACrash(t *testing.T) {
+	for stop, want := range map[string][]int64{"crash": {-1}, "graceful": nil} {
+		quietSet(t, *from, func(c *cluster) {
+			c.count()
+			for _, s := range c.sens {
+				s.wipe()
+			}
+			for _, n := range c.nodes {
+				if stop == "crash" {
+					n.crash()
+				} else {
+					n.shutdown("SAVE")
+				}
+			}
+			for _, n := range c.nodes {
+				n.start("")
+			}
+			for _, s := range c.sens {
+				s.start()
+			}
+			c.count()
+			if losses := c.losses(); !slices.Equal(losses, want) {
+				c.t.Errorf("%s: lost-bytes %v, want %v", stop, losses, want)
+			}
+		})
+	}
 }

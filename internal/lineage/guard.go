@@ -21,7 +21,8 @@ type Stop string
 
 // The ways in which the previous process may have ended.
 const (
-	StopUnknown  Stop = "unknown"  // it crashed, or the directory is new
+	StopUnknown  Stop = "unknown"  // it was not monitored, or the directory is new
+	StopCrashed  Stop = "crashed"  // without a graceful shutdown
 	StopClean    Stop = "clean"    // gracefully, and all its data were loaded
 	StopUnsaved  Stop = "unsaved"  // gracefully, but without saving all its data
 	StopReplaced Stop = "replaced" // gracefully, and its files were replaced afterwards
