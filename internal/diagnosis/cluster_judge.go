@@ -160,9 +160,9 @@ func (j *clusterJudge) dead(n *ClusterNode, replicas []*ClusterNode) {
 	f := j.say("cluster-master-down", n.Addr, fmt.Sprintf("%s has failed, and with it %d slots: %s.", n.Addr, n.Count(), runs(n.Slots))).so(j.refused())
 	switch all := j.c.Replicas(n.ID); {
 	case len(all) == 0:
-		f.help("It has no replica. Start it again. If its data are lost for good, give its slots to the others, empty", j.fixWithLoss())
+		f.help("It has no replica. Start it again. If its data are permanently lost, give its slots to the others, empty", j.fixWithLoss())
 	case len(replicas) == 0:
-		f.help(fmt.Sprintf("Its replica %s has failed, too. Start one of them again. If their data are lost for good, give the slots to the others, empty", all[0].Addr), j.fixWithLoss())
+		f.help(fmt.Sprintf("Its replica %s has failed, too. Start one of them again. If their data are permanently lost, give the slots to the others, empty", all[0].Addr), j.fixWithLoss())
 	case j.led():
 		f.so("No replica has taken over yet.").help("Sentinels lead this cluster. They know why", "vedette status --sentinel HOST:PORT")
 	case !j.majority():
@@ -277,7 +277,7 @@ func (j *clusterJudge) asked(id string) bool {
 func (j *clusterJudge) node(n *ClusterNode) {
 	switch {
 	case n.Is("noaddr"):
-		j.say("node-lost", "", fmt.Sprintf("Nobody knows the address of the node %s.", n.ID)).help("If it is gone for good, forget it", j.remove(n))
+		j.say("node-lost", "", fmt.Sprintf("Nobody knows the address of the node %s.", n.ID)).help("If it is permanently gone, forget it", j.remove(n))
 	case n.Is("handshake"):
 		j.say("node-joins", n.Addr, fmt.Sprintf("%s was told to join, and has not answered yet.", n.Addr)).help(fmt.Sprintf("If that does not end, its bus port %s is closed, or its address is wrong.", n.Bus))
 	case (n.Is("fail") || n.Is("fail?") && n.Refusal != "") && len(n.Slots) == 0 && !j.gone(n.Master):
@@ -285,7 +285,7 @@ func (j *clusterJudge) node(n *ClusterNode) {
 		if m := j.c.Node(n.Master); m != nil && len(j.successors(m)) == 0 {
 			f.so(fmt.Sprintf("It was the only replica of %s: if that dies, its %d slots are gone.", m.Addr, m.Count()))
 		}
-		f.help("Start it again. If it is gone for good, forget it", j.remove(n))
+		f.help("Start it again. If it is permanently gone, forget it", j.remove(n))
 	case n.Asked && n.Refusal != "" && !n.Is("fail") && !n.Is("fail?"):
 		j.say("not-reached", n.Addr, fmt.Sprintf("%s answers the other nodes but not this tool: %s.", n.Addr, n.Refusal)).
 			help("It may only be reachable from their network. If it asks for a password, --user and --password-file say who you are.")
