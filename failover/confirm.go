@@ -36,6 +36,12 @@ func (m *Machine) unconfirmed(w *watch) bool {
 	return l.RunID != info.RunID
 }
 
+// presumedServing reports whether the master is unconfirmed only because the Raft log has no record yet. A planned
+// failover can catch up with it.
+func (w *watch) presumedServing() bool {
+	return w.agreed.Lineage == nil && !w.master.sdown.down && w.master.info.Guard != lineage.GuardWaiting
+}
+
 // stale reports whether the master responds, but has to be replaced because of the data it has.
 func (m *Machine) stale(w *watch) bool {
 	n := w.master

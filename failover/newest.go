@@ -235,6 +235,9 @@ func (m *Machine) awaited(w *watch, n *node) []rival {
 	if !w.master.sdown.down && !m.unconfirmed(w) && !m.complete(w, n) || m.supersedes(w, n) {
 		return nil
 	}
+	if n != w.master && w.presumedServing() && !w.agreed.keeps() {
+		return nil
+	}
 	var awaited []rival
 	for _, r := range m.rivals(w, n) {
 		switch {

@@ -150,7 +150,7 @@ func (m *Machine) excludedForData(w *watch, n *node) string {
 		return diagnosis.UnfitUnverified
 	case n.info.Skipped > 0 && !w.master.sdown.down:
 		return diagnosis.UnfitDiverged
-	case m.unconfirmed(w) && m.reporting(w, w.master) && !m.lacks(w, w.master) && w.newer(w.holding(w.master), w.holding(n)):
+	case m.unconfirmed(w) && !w.presumedServing() && m.reporting(w, w.master) && !m.lacks(w, w.master) && w.newer(w.holding(w.master), w.holding(n)):
 		return diagnosis.UnfitNoNewer
 	case (!recorded || !w.master.sdown.down) && m.outdated(w, n): // otherwise its position decides
 		return "master link down too long"
