@@ -20,19 +20,29 @@ func (s *Server) Aside(ctx *command.Ctx, work func(*resp.Writer)) bool {
 	}
 	var gone atomic.Bool
 	c.blockFor(&blocked{kind: blockedAside, onCancel: func() { gone.Store(true) }}, 0)
-	out := resp.Writer{RESP3: c.out.RESP3}
+	cmd, out := ctx.Cmd, resp.Writer{RESP3: c.out.RESP3}
 	s.loop.Go(func() {
 		select {
 		case s.asides <- struct{}{}:
 		case <-s.loop.Context().Done():
 			return
 		}
-		if !gone.Load() {
-			work(&out)
-		}
+		cause, stack := containAside(cmd, func() {
+			if !gone.Load() {
+				work(&out)
+			}
+		})
 		<-s.asides
 		s.loop.Post(func() {
-			if !gone.Load() {
+			var err error
+			if cause != nil {
+				err = s.reportPanic(cmd, cause, stack)
+			}
+			switch {
+			case gone.Load():
+			case err != nil:
+				c.failWait(err)
+			default:
 				c.endWait(func() { c.out.Raw(out.Buf) })
 			}
 		})

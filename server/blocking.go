@@ -134,7 +134,7 @@ func (c *session) answer(reply func() error) {
 	}
 	c.borrowOutput()
 	mark := len(c.out.Buf)
-	if err := reply(); err != nil {
+	if err := c.contain(b.cmd, func(*command.Ctx) error { return reply() }); err != nil {
 		c.srv.replyError(c, err)
 		b.cmd.Stats.Failed++
 	}

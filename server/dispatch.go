@@ -365,8 +365,8 @@ func (s *Server) call(c *session, cmd *command.Command, args [][]byte) {
 	ctx.Obey = c.class == classMaster || c.receives()
 	s.effects.enter()
 	mark := len(c.out.Buf)
-	if err := cmd.Run(ctx); err != nil {
-		c.out.Buf = c.out.Buf[:mark]
+	if err := c.contain(cmd, cmd.Run); err != nil {
+		c.out.Buf = c.out.Buf[:min(mark, len(c.out.Buf))]
 		s.replyError(c, err)
 		c.noteSkipped(cmd, args, err)
 		cmd.Stats.Failed++

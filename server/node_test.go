@@ -48,6 +48,16 @@ func ours(t *testing.T, change func(*config.Config)) *testServer {
 	return n
 }
 
+// oursWith starts a server that prepare has modified.
+func oursWith(t *testing.T, prepare func(*Server)) *testServer {
+	t.Helper()
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return serve(t, Options{Listeners: []net.Listener{ln}}, new(net.Dialer).DialContext, nil, prepare)
+}
+
 // inVirtualTime runs a test that has to act before something is over, as a load or the life of a key. Its
 // ours starts servers on a network in memory, and time passes only while the test waits.
 func inVirtualTime(t *testing.T, test func(t *testing.T, ours starter)) {
@@ -68,7 +78,7 @@ func inVirtualTime(t *testing.T, test func(t *testing.T, ours starter)) {
 }
 
 // serve runs a server on the listener of o until the test ends.
-func serve(t *testing.T, o Options, dial dialer, change func(*config.Config)) *testServer {
+func serve(t *testing.T, o Options, dial dialer, change func(*config.Config), prepare ...func(*Server)) *testServer {
 	t.Helper()
 	addr, cfg := o.Listeners[0].Addr(), config.New()
 	cfg.Dir, cfg.Port, cfg.SavePoints = t.TempDir(), addr.(*net.TCPAddr).Port, nil
@@ -80,6 +90,9 @@ func serve(t *testing.T, o Options, dial dialer, change func(*config.Config)) *t
 	s, err := New(o)
 	if err != nil {
 		t.Fatal(err)
+	}
+	for _, p := range prepare {
+		p(s)
 	}
 	if !o.Virtual {
 		spreadForTests(t, s)

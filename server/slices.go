@@ -10,6 +10,7 @@ import (
 // slicedWork is what a client waits for while others are served.
 type slicedWork struct {
 	c     *session
+	cmd   *command.Command
 	step  func(more func() bool) (done bool)
 	reply func()
 }
@@ -25,7 +26,7 @@ func (s *Server) inSlices(ctx *command.Ctx, step func(more func() bool) bool, re
 		for !step(func() bool { return true }) {
 		}
 	} else if more := func() bool { return s.loop.Mono() < s.loop.TurnMono+workSlice }; len(s.sliced) > 0 || !more() || !step(more) {
-		w := &slicedWork{c: c, step: step, reply: reply}
+		w := &slicedWork{c: c, cmd: ctx.Cmd, step: step, reply: reply}
 		s.sliced = append(s.sliced, w)
 		c.blockFor(&blocked{kind: blockedSliced, onCancel: func() {
 			s.sliced = slices.DeleteFunc(s.sliced, func(o *slicedWork) bool { return o == w })
@@ -45,10 +46,16 @@ func (s *Server) stepSliced() {
 		w := s.sliced[0]
 		s.sliced = append(s.sliced[1:], w)
 		s.effects.enter()
-		done := w.step(more)
+		var done bool
+		err := w.c.contain(w.cmd, func(*command.Ctx) error {
+			done = w.step(more)
+			return nil
+		})
 		s.effects.leave()
 		s.flushEffects()
-		if done {
+		if err != nil {
+			w.c.failWait(err)
+		} else if done {
 			w.c.endWait(w.reply)
 		}
 	}

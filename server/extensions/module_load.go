@@ -160,7 +160,7 @@ func (s *Set) moduleOptions(m *module) wasm.Options {
 func (s *Set) logModule(m *module) {
 	s.log.Info().Msgf("Module '%s' loaded from %s", m.Name, m.path)
 	if !wasm.MachineCode() {
-		s.log.Warn().Msg("Modules are interpreted, which is slower: this process may not make machine code. With systemd, remove MemoryDenyWriteExecute=yes")
+		s.log.Warn().Msg("Modules are interpreted, which is slower: the CPU lacks SSE4.1, or this process may not generate machine code. With systemd, remove MemoryDenyWriteExecute=yes")
 	}
 }
 

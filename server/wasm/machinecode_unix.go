@@ -5,12 +5,15 @@ package wasm
 import (
 	"runtime"
 	"syscall"
+
+	"golang.org/x/sys/cpu"
 )
 
 // MachineCode reports whether this process may make machine code. Where it may not, as under
-// systemd's MemoryDenyWriteExecute, modules are interpreted.
+// systemd's MemoryDenyWriteExecute, or on an amd64 CPU without SSE4.1, which the compiler
+// requires, modules are interpreted.
 func MachineCode() bool {
-	if runtime.GOARCH != "amd64" && runtime.GOARCH != "arm64" {
+	if !(runtime.GOARCH == "amd64" && cpu.X86.HasSSE41) && runtime.GOARCH != "arm64" {
 		return false
 	}
 	page, err := syscall.Mmap(-1, 0, syscall.Getpagesize(), syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE)

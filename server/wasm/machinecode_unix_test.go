@@ -1,0 +1,20 @@
+//go:build unix
+
+package wasm
+
+import (
+	"runtime"
+	"testing"
+
+	"golang.org/x/sys/cpu"
+)
+
+func TestNoMachineCodeWithoutSSE41(t *testing.T) {
+	if runtime.GOARCH != "amd64" {
+		t.Skip("not amd64")
+	}
+	defer func(has bool) { cpu.X86.HasSSE41 = has }(cpu.X86.HasSSE41)
+	if cpu.X86.HasSSE41 = false; MachineCode() {
+		t.Error("the compiler is used without SSE4.1")
+	}
+}
