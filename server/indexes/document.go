@@ -119,11 +119,14 @@ func (s *Set) readJSONDocument(ix *index, e keyspace.Entry) {
 	for i := range ix.Fields {
 		v := &d.Values[i]
 		*v = search.Value{Texts: v.Texts[:0], Vectors: v.Vectors[:0], Numbers: v.Numbers[:0]}
-		_ = ix.paths[i].Each(root, func(_ json.Place, found json.Value) bool {
+		err := ix.paths[i].Each(root, func(_ json.Place, found json.Value) bool {
 			v.There = true
 			addJSON(&ix.Fields[i], v, found, true)
 			return v.Wrong == ""
 		})
+		if err != nil {
+			v.Wrong = err.Error()
+		}
 	}
 	one := func(path string) (json.Value, bool) {
 		p, err := json.ParsePath([]byte(path))

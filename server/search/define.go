@@ -168,10 +168,9 @@ func (d *Definition) addFields(a *words) error {
 		if d.Field(f.Name) >= 0 {
 			return fmt.Errorf("Duplicate field in schema - %s", f.Name)
 		}
-		d.Fields = append(d.Fields, f)
-	}
-	if len(d.Fields) > fieldsMost {
-		return fmt.Errorf("Schema is limited to %d fields", fieldsMost)
+		if d.Fields = append(d.Fields, f); len(d.Fields) > fieldsMost {
+			return fmt.Errorf("Schema is limited to %d fields", fieldsMost)
+		}
 	}
 	if d.count(Text) > textFieldsMost {
 		return fmt.Errorf("Schema is limited to %d TEXT fields", textFieldsMost)

@@ -102,13 +102,15 @@ type expressionParser struct {
 	at    int
 	depth int
 	names []string
+
+	functions map[string]function // built on first use
 }
 
 // ParseExpression reads an expression.
 func ParseExpression(text string) (e *Expression, err error) {
 	p := &expressionParser{text: text}
 	defer func() {
-		if wrong, ok := recover().(*QueryError); ok {
+		if wrong := parseFailure(recover()); wrong != nil {
 			e, err = nil, wrong
 		}
 	}()
@@ -290,7 +292,10 @@ func (p *expressionParser) numberOrCall() func(Row) Cell {
 		}
 		return func(Row) Cell { return NumberCell(n) }
 	}
-	f, ok := functions()[strings.ToLower(name)]
+	if p.functions == nil {
+		p.functions = functions()
+	}
+	f, ok := p.functions[strings.ToLower(name)]
 	if !ok || minus || !p.take("(") {
 		p.at = from
 		p.fail(fmt.Sprintf("Unknown function name '%.32s'", name))

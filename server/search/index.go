@@ -267,6 +267,12 @@ func (ix *Index) parse(doc *Document) (field int, err error) {
 		if v.Wrong != "" {
 			return i, fmt.Errorf("%s", v.Wrong)
 		}
+		if len(v.Vectors) > maxColumnValues {
+			return i, fmt.Errorf("More than %d vectors in the field %s", maxColumnValues, f.Name)
+		}
+		if len(v.Texts) > maxTexts {
+			return i, fmt.Errorf("More than %d values in the field %s", maxTexts, f.Name)
+		}
 		for _, one := range v.Vectors {
 			if want := f.Vector.Size(); len(one) != want {
 				return i, fmt.Errorf("Could not add vector with blob size %d (expected size %d)", len(one), want)
@@ -363,6 +369,9 @@ func (ix *Index) addTags(n uint32, i int, v *Value) {
 
 // placeGap lies between the texts of a list, so that no phrase reaches from one into the next.
 const placeGap = 100
+
+// maxTexts limits the strings of one field, so that word positions fit in 32 bits.
+const maxTexts = 1 << 24
 
 // addText files the words of a text, and their stems.
 func (ix *Index) addText(n uint32, i int, v *Value) float64 {

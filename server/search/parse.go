@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -17,13 +18,15 @@ type parser struct {
 	depth int
 	nodes int
 	q     *Query
+
+	fieldDepth int // as in @a:@b:word
 }
 
 // ParseQuery reads a query for ix. Errors about the text itself are of type *QueryError.
 func ParseQuery(text []byte, ix *Index, o *QueryOptions) (q *Query, err error) {
 	p := &parser{o: o, ix: ix, text: text, q: &Query{language: cmp.Or(o.Language, ix.Language), fields: o.Fields, expansions: cmp.Or(o.MaxExpansions, namesMost)}}
 	defer func() {
-		if e, wrong := recover().(*QueryError); wrong {
+		if e := parseFailure(recover()); e != nil {
 			q, err = nil, e
 		}
 	}()
@@ -45,6 +48,15 @@ func ParseQuery(text []byte, ix *Index, o *QueryOptions) (q *Query, err error) {
 		p.q.root.closeTogether(o.Slop, o.InOrder)
 	}
 	return p.q, nil
+}
+
+// parseFailure returns the error that a parser has panicked with. Any other panic continues.
+func parseFailure(cause any) *QueryError {
+	e, ok := cause.(*QueryError)
+	if cause != nil && !ok {
+		panic(cause)
+	}
+	return e
 }
 
 // fail ends the parsing: [ParseQuery] returns the error. It is a panic so that the grammar can be
@@ -129,6 +141,9 @@ func (p *parser) alternatives(fields []int, one func() *node) *node {
 	for p.take("|") {
 		all.kids = append(all.kids, one())
 	}
+	if all.kids = slices.DeleteFunc(all.kids, func(k *node) bool { return k == nil }); len(all.kids) == 0 {
+		return nil // only stop words
+	}
 	return all
 }
 
@@ -209,6 +224,10 @@ func (p *parser) operand(fields []int) *node {
 		p.expect(")")
 		return n
 	case c == '@':
+		if p.fieldDepth++; p.fieldDepth > depthMost {
+			p.failf("More than %d nested fields", depthMost)
+		}
+		defer func() { p.fieldDepth-- }()
 		return p.field()
 	case c == '"' || c == '\'':
 		return p.phrase(fields)

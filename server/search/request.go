@@ -234,7 +234,9 @@ func (r *Request) query(a *words) (known bool, err error) {
 		}
 		var f filter
 		f, err = parseFilter(a, geo)
-		r.filters = append(r.filters, f)
+		if r.filters = append(r.filters, f); len(r.filters) > fieldsMost { // each one nests the query deeper
+			err = fmt.Errorf("A query has at most %d filters", fieldsMost)
+		}
 	}
 	return true, err
 }
@@ -245,7 +247,7 @@ func parseParams(a *words) (map[string][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if int(n)%2 != 0 {
+	if math.Mod(n, 2) != 0 {
 		return nil, fmt.Errorf("Parameters must be specified in PARAM VALUE pairs")
 	}
 	params := make(map[string][]byte)
