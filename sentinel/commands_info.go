@@ -20,10 +20,10 @@ import (
 
 // portStats counts what happens on the sentinel port.
 type portStats struct {
-	commands atomic.Int64
+	commands meter
 	errors   atomic.Int64
-	bytesIn  atomic.Int64
-	bytesOut atomic.Int64
+	bytesIn  meter
+	bytesOut meter
 	reads    atomic.Int64
 	writes   atomic.Int64
 }
@@ -113,16 +113,18 @@ func (s *Sentinel) infoServer(b *strings.Builder) {
 
 func (s *Sentinel) infoClients(b *strings.Builder) {
 	open, _, _ := s.clients.counts()
+	maxIn, maxOut := 0, 0
 	tracked := s.clients.list(func(c *session) bool {
 		c.stats.mu.Lock()
 		defer c.stats.mu.Unlock()
+		maxIn, maxOut = max(maxIn, readChunk, c.stats.queued), max(maxOut, c.out.size())
 		return c.stats.tracking.On
 	})
 	field(b, "connected_clients", open)
 	field(b, "cluster_connections", 0)
 	field(b, "maxclients", s.clients.max)
-	field(b, "client_recent_max_input_buffer", 0)
-	field(b, "client_recent_max_output_buffer", 0)
+	field(b, "client_recent_max_input_buffer", maxIn)
+	field(b, "client_recent_max_output_buffer", maxOut)
 	field(b, "blocked_clients", 0)
 	field(b, "tracking_clients", len(tracked))
 	field(b, "clients_in_timeout_table", 0)
@@ -133,12 +135,17 @@ func (s *Sentinel) infoClients(b *strings.Builder) {
 func (s *Sentinel) infoStats(b *strings.Builder) {
 	_, total, rejected := s.clients.counts()
 	field(b, "total_connections_received", total)
-	field(b, "total_commands_processed", s.stats.commands.Load())
-	field(b, "instantaneous_ops_per_sec", 0)
-	field(b, "total_net_input_bytes", s.stats.bytesIn.Load())
-	field(b, "total_net_output_bytes", s.stats.bytesOut.Load())
+	commands, ops := s.stats.commands.read()
+	in, inRate := s.stats.bytesIn.read()
+	out, outRate := s.stats.bytesOut.read()
+	field(b, "total_commands_processed", commands)
+	field(b, "instantaneous_ops_per_sec", int64(ops))
+	field(b, "total_net_input_bytes", in)
+	field(b, "total_net_output_bytes", out)
 	zeros(b, "total_net_repl_input_bytes", "total_net_repl_output_bytes")
-	for _, name := range []string{"input", "output", "input_repl", "output_repl"} {
+	field(b, "instantaneous_input_kbps", fmt.Sprintf("%.2f", inRate/1024))
+	field(b, "instantaneous_output_kbps", fmt.Sprintf("%.2f", outRate/1024))
+	for _, name := range []string{"input_repl", "output_repl"} {
 		field(b, "instantaneous_"+name+"_kbps", "0.00")
 	}
 	field(b, "rejected_connections", rejected)

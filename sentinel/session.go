@@ -121,13 +121,14 @@ func (s *Sentinel) serveSession(ctx context.Context, conn net.Conn) (next net.Co
 
 // countWriter counts what it writes, in bytes and in calls.
 type countWriter struct {
-	w        io.Writer
-	n, calls *atomic.Int64
+	w     io.Writer
+	n     *meter
+	calls *atomic.Int64
 }
 
 func (c countWriter) Write(b []byte) (int, error) {
 	n, err := c.w.Write(b)
-	c.n.Add(int64(n))
+	c.n.add(int64(n))
 	c.calls.Add(1)
 	return n, err
 }
@@ -156,7 +157,7 @@ func (c *session) readLoop(ctx context.Context) error {
 		c.expire()
 		n, err := c.conn.Read(buf[len(buf):cap(buf)])
 		buf = buf[:len(buf)+n]
-		c.s.stats.bytesIn.Add(int64(n))
+		c.s.stats.bytesIn.add(int64(n))
 		c.s.stats.reads.Add(1)
 		used, execErr := c.executeAll(ctx, buf)
 		if execErr != nil {
@@ -244,7 +245,7 @@ func (c *session) execute(ctx context.Context, args [][]byte) error {
 // dispatch finds and runs the command. An error it returns ends the session; errors
 // for the client are written.
 func (c *session) dispatch(ctx context.Context, args [][]byte) error {
-	c.s.stats.commands.Add(1)
+	c.s.stats.commands.add(1)
 	cmd, err := c.s.table.Find(args)
 	if cmd == nil && resp.IsHTTP(args[0]) {
 		c.warnOfHTTP()

@@ -15,7 +15,7 @@ func newAsides() chan struct{} { return make(chan struct{}, max(runtime.GOMAXPRO
 // Aside implements command.Host.
 func (s *Server) Aside(ctx *command.Ctx, work func(*resp.Writer)) bool {
 	c := sessionOf(ctx)
-	if !c.MayWait() {
+	if !c.MayWait() || c.isBlocked() { // or it is being answered after a wait
 		return false
 	}
 	var gone atomic.Bool

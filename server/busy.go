@@ -201,7 +201,7 @@ func (h scriptHost) Kill(function bool) error {
 		return errNotBusy
 	case run.by.class == classMaster:
 		return errMastersOwn
-	case run.wrote:
+	case run.wrote && !run.isModule:
 		return errUnkillable
 	case run.isFunction != function:
 		return h.errBusy()

@@ -63,6 +63,7 @@ func (c *session) runOnce(cmd *command.Command, args [][]byte, err error) {
 		c.queue(cmd, args)
 	case c.readsAside(cmd, args):
 		return
+	case c.runsCode(cmd) && s.code.AwaitModules(&c.ctx, cmd, args):
 	default:
 		s.running = c
 		s.call(c, cmd, args)

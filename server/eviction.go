@@ -9,6 +9,7 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/keyspace"
+	"github.com/vedette-ha/vedette/server/memory"
 )
 
 // Evicting keys at maxmemory:
@@ -89,6 +90,12 @@ func (s *Server) makeRoom() room {
 func (s *Server) memoryOver() int64 {
 	over := s.usedMemory() - s.notCounted() - int64(min(s.cfg.MaxMemory, math.MaxInt64))
 	return max(over, 0)
+}
+
+// valueLimit implements command.Options.ValueLimit: maxmemory, less what eviction cannot free.
+func (s *Server) valueLimit() int64 {
+	fixed := memory.Startup + s.code.Memory() + min(s.repl.Stream().Memory(), s.repl.Stream().Size())
+	return int64(min(s.cfg.MaxMemory, math.MaxInt64)) - fixed
 }
 
 // evictionsBetweenLooks is how many keys are evicted between two looks at the clock.

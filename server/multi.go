@@ -14,6 +14,7 @@ type transaction struct {
 	flags command.Flags // of all commands together
 	lacks command.Flags // flags that at least one command does not have
 	keys  bool          // at least one command uses keys
+	code  bool          // at least one command runs a script, a function or a module
 	dirty bool          // a command was refused: EXEC will answer EXECABORT
 }
 
@@ -77,10 +78,16 @@ func (c *session) queue(cmd *command.Command, args [][]byte) {
 	c.multi.flags |= flags
 	c.multi.lacks |= ^flags
 	c.multi.keys = c.multi.keys || c.touches(cmd)
+	c.multi.code = c.multi.code || c.runsCode(cmd)
 	c.out.Status("QUEUED")
 	if limit := c.srv.cfg.ClientQueryBufferLimit; limit > 0 && int64(c.multi.memory()) > limit && c.class != classMaster {
 		c.closeAfter(byQueryLimit)
 	}
+}
+
+// runsCode reports whether cmd runs a script, a function or a module.
+func (c *session) runsCode(cmd *command.Command) bool {
+	return cmd.Script || cmd.Added != nil || c.multi != nil && c.multi.code && cmd.Name == "EXEC"
 }
 
 // DISCARD

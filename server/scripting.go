@@ -37,6 +37,7 @@ type scriptRun struct {
 	args       [][]byte         // the same, as it was sent
 	name       string           // of the function, or the script's SHA-1
 	isFunction bool
+	isModule   bool // the client called a command of a module
 	flags      script.Flags
 	readOnly   bool          // it may not write
 	wrote      bool          // it has, so that it cannot be taken back
@@ -64,7 +65,7 @@ func (h scriptHost) Begin(ctx *command.Ctx, what extensions.Code) error {
 	if run.by != nil {
 		run.back = s.nest()
 	} else {
-		*run = scriptRun{by: by, name: what.Name, isFunction: what.IsFunction, began: s.cmdMono, polled: s.cmdMono, slot: -1}
+		*run = scriptRun{by: by, name: what.Name, isFunction: what.IsFunction, isModule: what.IsModule, began: s.cmdMono, polled: s.cmdMono, slot: -1}
 	}
 	run.cmd, run.args, run.flags, run.readOnly = ctx.Cmd, ctx.Args, flags, calledReadOnly || flags&script.NoWrites != 0
 	s.borrowCaller(by)

@@ -75,6 +75,9 @@ func (s *Server) applyConfig() {
 		ListLarge:         s.listLarge,
 		Limits:            s.valueLimits(),
 	}
+	if c.MaxMemory > 0 {
+		s.opt.ValueLimit = s.valueLimit
+	}
 	s.space.SetAccess(keyspace.Access{Frequency: c.MaxMemoryPolicy.LFU(),
 		LogFactor: c.LFULogFactor, DecayMinutes: c.LFUDecayTime})
 	s.source.setSource(c.BindSourceAddr)

@@ -68,12 +68,12 @@ func writeChunks(w *partsWriter, s *series.Series) {
 	})
 }
 
-// writeRule writes a rule with what Redis notes of the bucket that is not complete. We need no
-// notes: the samples are there.
+// writeRule writes a rule with Redis's running state of the open bucket. We do not read that state:
+// a series keeps the samples of the bucket, even past its retention.
 func writeRule(w *partsWriter, s *series.Series, r *series.Rule) {
 	w.strings([]byte(r.To))
 	open := max(r.Open, 0)
-	w.ints(uint64(r.Bucket), uint64(r.Align), uint64(r.Aggregator), uint64(open))
+	w.ints(uint64(r.Bucket), uint64(r.Align), uint64(r.Aggregator), uint64(r.Open))
 	value := func(a series.Aggregator) float64 {
 		if r.Open < 0 {
 			return 0

@@ -44,6 +44,7 @@ type Ctx struct {
 	warmed  byte // see warm: means nothing
 	dirty   int
 	effects int
+	spent   int       // of the command's budget: see spend
 	words   [4][]byte // of an effect, which would be allocated otherwise
 	digits  [20]byte  // of a number in it
 
@@ -106,6 +107,10 @@ type Options struct {
 	HLLSparseMaxBytes int
 	Defaults          Defaults
 
+	// ValueLimit returns the size in bytes of the largest value that fits below maxmemory once all
+	// other keys are gone. It is nil without maxmemory.
+	ValueLimit func() int64
+
 	codec.Limits     // up to which sizes collections are small
 	ListLarge    int // bytes from which list elements get plain nodes; 0: the default
 }
@@ -137,7 +142,7 @@ const (
 // Begin prepares for one run of cmd.
 func (c *Ctx) Begin(cmd *Command, args [][]byte) {
 	c.Cmd, c.Args = cmd, args
-	c.dirty, c.effects = 0, 0
+	c.dirty, c.effects, c.spent = 0, 0, 0
 }
 
 // Changed says that the command changed key: watchers are told, the change counts

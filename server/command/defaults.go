@@ -45,7 +45,7 @@ func (c *Ctx) createBloom(key []byte, o BloomOptions) (*sketch.Bloom, error) {
 	if b == nil {
 		return nil, errFilterSize
 	}
-	if err := c.StoreObject(key, b); err != nil {
+	if err := c.reserve(key, b); err != nil {
 		return nil, err
 	}
 	c.Changed(ModuleEvent, "bf.reserve", key)
@@ -65,7 +65,7 @@ func (c *Ctx) createCuckoo(key []byte, o CuckooOptions) (*sketch.Cuckoo, error) 
 	if f == nil {
 		return nil, errFilterSize
 	}
-	if err := c.StoreObject(key, f); err != nil {
+	if err := c.reserve(key, f); err != nil {
 		return nil, err
 	}
 	c.Changed(ModuleEvent, "cf.reserve", key)

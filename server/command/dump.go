@@ -100,6 +100,11 @@ func cmdRestore(c *Ctx) error {
 	if err != nil {
 		return restoreError(err)
 	}
+	if val.Kind >= keyspace.Bloom && val.Kind <= keyspace.Top { // their zeros compress to almost nothing
+		if err := c.checkFits(val.Object); err != nil {
+			return err
+		}
+	}
 	if ttl > 0 && !o.absTTL {
 		ttl += c.Now
 	}

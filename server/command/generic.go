@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/vedette-ha/vedette/internal/glob"
 	"github.com/vedette-ha/vedette/internal/resp"
@@ -142,7 +143,7 @@ func (c *Ctx) scan(cursor uint64, o *scanOptions) (keys [][]byte, next uint64) {
 		if o.byType {
 			c.Lookups.Hits++
 		}
-		if !o.byType || o.typ == e.TypeName() {
+		if !o.byType || isType(e, o.typ) {
 			keys = append(keys, e.Key())
 		}
 	})
@@ -151,6 +152,9 @@ func (c *Ctx) scan(cursor uint64, o *scanOptions) (keys [][]byte, next uint64) {
 	}
 	return keys, next
 }
+
+// isType reports whether e has the named type. Case is ignored, as in Redis.
+func isType(e keyspace.Entry, name string) bool { return strings.EqualFold(name, e.TypeName()) }
 
 // parseCursor takes what strtoul takes of a cursor: digits with a sign; a negative
 // number wraps.
@@ -191,7 +195,7 @@ func parseScanOptions(args [][]byte, hasType bool) (o scanOptions, err error) {
 				o.match = nil
 			}
 		case hasType && resp.Is(args[0], "TYPE"):
-			o.typ, o.byType = string(lower(args[1])), true
+			o.typ, o.byType = string(args[1]), true
 		default:
 			return o, resp.ErrSyntax
 		}

@@ -161,14 +161,35 @@ func errJSONPath(path []byte, or string) error {
 	return resp.Errorf("ERR Path '$.%s' does not exist%s", path, or)
 }
 
+// jsonCopyCost is the cost of a byte that is copied to a further place, relative to one that is
+// scanned: a command may copy 64 MB.
+const jsonCopyCost = 8
+
 // jsonGrows returns an error if a text some levels below each of several places would make a
 // document too large or too deep. A single place takes no more bytes than what was sent.
-func jsonGrows(root json.Value, places *json.Matches, text []byte, levels int) error {
-	if n := places.Len(); n > 1 && root.Size()+n*len(text) > json.TextLimit {
-		return resp.Errorf("ERR the value in %d places would make the document larger than %d MB", n, json.TextLimit>>20)
+func (c *Ctx) jsonGrows(root json.Value, places *json.Matches, text []byte, levels int) error {
+	if n := places.Len(); n > 1 && len(text) > 0 {
+		switch {
+		case root.Size()+n*len(text) > json.TextLimit:
+			return resp.Errorf("ERR the value in %d places would make the document larger than %d MB", n, json.TextLimit>>20)
+		case !c.spend(jsonCopyCost * (n - 1) * len(text)):
+			return resp.Errorf("ERR the value in %d places would write more than %d MB in one command", n, budget/jsonCopyCost>>20)
+		case int64(n*len(text)) > c.valueLimit():
+			return errNeverFits
+		}
 	}
 	if own := json.Depth(text); own > 0 && places.Depth()+levels+own > json.DepthMax {
 		return resp.Errorf("ERR recursion limit exceeded: the document would have more than %d levels", json.DepthMax)
+	}
+	return nil
+}
+
+// jsonScans charges a command with several paths for one that may read the whole document. The
+// first path is free: its work is limited by package json.
+func (c *Ctx) jsonScans(nth int, p *json.Path, root json.Value) error {
+	const scanCost = 2
+	if nth > 0 && !p.Static && !c.spend(scanCost*root.Size()) {
+		return resp.Errorf("ERR the paths would read more than %d MB in one command", budget/scanCost>>20)
 	}
 	return nil
 }
@@ -205,7 +226,7 @@ func (ch *jsonChange) run(c *Ctx, key []byte) error {
 	if err != nil {
 		return err
 	}
-	if err := jsonGrows(root, wanted, ch.more, 1); err != nil {
+	if err := c.jsonGrows(root, wanted, ch.more, 1); err != nil {
 		return err
 	}
 	if ch.path.Legacy && wanted.Len() == 0 {

@@ -154,7 +154,10 @@ func cmdJSONArrPop(c *Ctx) error {
 			}
 		},
 	}
-	return ch.run(c, c.Args[1])
+	if err = ch.run(c, c.Args[1]); c.Dirty() > 0 && len(args) < len(c.Args)-2 {
+		c.Effect(append(c.Args[:2:2], args...)...) // replication uses RESP2, which has no FORMAT
+	}
+	return err
 }
 
 // JSON.ARRINDEX key path value [start [stop]]

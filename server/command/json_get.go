@@ -56,7 +56,7 @@ func parseJSONGet(c *Ctx) (o jsonGet, err error) {
 }
 
 func jsonFormat(c *Ctx, word []byte) (byte, error) {
-	if !c.Out.RESP3 {
+	if !c.Out.RESP3 && !c.Obey { // older masters propagate the option
 		return 0, resp.Errorf("ERR FORMAT argument is not supported on RESP2")
 	}
 	switch {
@@ -91,7 +91,7 @@ func cmdJSONGet(c *Ctx) error {
 	if o.format != 's' {
 		return c.jsonExpanded(root, &o)
 	}
-	text, err := o.text(c.Scratch[:0], root)
+	text, err := o.text(c, c.Scratch[:0], root)
 	if err != nil {
 		return err
 	}
@@ -114,7 +114,7 @@ func (c *Ctx) jsonBulk(v json.Value) {
 }
 
 // text appends what the paths name: one value, or an object with a member for each path.
-func (o *jsonGet) text(dst []byte, root json.Value) ([]byte, error) {
+func (o *jsonGet) text(c *Ctx, dst []byte, root json.Value) ([]byte, error) {
 	if len(o.paths) <= 1 {
 		p, err := jsonQuery(o.paths, 0)
 		if err != nil {
@@ -131,9 +131,14 @@ func (o *jsonGet) text(dst []byte, root json.Value) ([]byte, error) {
 		}
 	}
 	dst = append(dst, '{')
+	seen := make(map[string]bool)
 	for i, p := range paths {
-		if p == nil || repeated(o.paths, i) {
+		if p == nil || seen[string(o.paths[i])] {
 			continue
+		}
+		seen[string(o.paths[i])] = true
+		if err := c.jsonScans(i, p, root); err != nil {
+			return dst, err
 		}
 		if dst[len(dst)-1] != '{' {
 			dst = append(dst, ',')
@@ -152,15 +157,6 @@ func (o *jsonGet) text(dst []byte, root json.Value) ([]byte, error) {
 
 // errJSONReply says that the reply would be too large: a value is in it once for each path that names it.
 var errJSONReply = resp.Errorf("ERR the reply would be larger than %d MB", json.TextLimit>>20)
-
-func repeated(words [][]byte, i int) bool {
-	for _, w := range words[:i] {
-		if bytes.Equal(w, words[i]) {
-			return true
-		}
-	}
-	return false
-}
 
 // appendJSONMatches appends the first match, or all of them as an array.
 func appendJSONMatches(dst []byte, p *json.Path, text [][]byte, root json.Value, first bool) ([]byte, error) {
@@ -201,6 +197,9 @@ func (c *Ctx) jsonExpanded(root json.Value, o *jsonGet) error {
 	for i := range paths {
 		var err error
 		if paths[i], err = jsonQuery(o.paths, i); err != nil {
+			return err
+		}
+		if err := c.jsonScans(i, paths[i], root); err != nil {
 			return err
 		}
 	}

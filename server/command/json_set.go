@@ -44,7 +44,7 @@ func cmdJSONSet(c *Ctx) error {
 		}
 		return c.jsonWritten(w.doc, "json.set")
 	}
-	t, err := findJSONTarget(w.path, documentOf(w.entry), w.value)
+	t, err := c.findJSONTarget(w.path, documentOf(w.entry), w.value)
 	if err != nil {
 		return err
 	}
@@ -103,13 +103,13 @@ type jsonTarget struct {
 }
 
 // findJSONTarget finds the places for a value.
-func findJSONTarget(p *json.Path, root json.Value, value []byte) (jsonTarget, error) {
+func (c *Ctx) findJSONTarget(p *json.Path, root json.Value, value []byte) (jsonTarget, error) {
 	matches, err := p.Find(root)
 	if err != nil {
 		return jsonTarget{}, resp.Errorf("ERR %v", err)
 	}
 	if matches.Len() > 0 {
-		return jsonTarget{matches: matches, there: true}, jsonGrows(root, matches, value, 0)
+		return jsonTarget{matches: matches, there: true}, c.jsonGrows(root, matches, value, 0)
 	}
 	if !p.Static {
 		return jsonTarget{}, resp.Errorf("Err wrong static path")
@@ -127,7 +127,7 @@ func findJSONTarget(p *json.Path, root json.Value, value []byte) (jsonTarget, er
 	if matches, err = parent.Find(root); err != nil {
 		return jsonTarget{}, resp.Errorf("ERR %v", err)
 	}
-	return jsonTarget{matches: matches, name: name}, jsonGrows(root, matches, value, 1)
+	return jsonTarget{matches: matches, name: name}, c.jsonGrows(root, matches, value, 1)
 }
 
 // put gives what the path names the value v.
@@ -196,7 +196,7 @@ func cmdJSONMSet(c *Ctx) error {
 // jsonMSet makes the new documents, and changes no key: if a part cannot be done, none is.
 func (c *Ctx) jsonMSet(triples []jsonTriple) (map[string]*json.Doc, error) {
 	docs := make(map[string]*json.Doc)
-	for _, t := range triples {
+	for i, t := range triples {
 		d := docs[string(t.key)]
 		if t.path.Root() {
 			docs[string(t.key)] = json.New(t.value)
@@ -210,7 +210,10 @@ func (c *Ctx) jsonMSet(triples []jsonTriple) (map[string]*json.Doc, error) {
 				d = json.New(e.Bytes())
 			}
 		}
-		target, err := findJSONTarget(t.path, d.Root(), t.value)
+		if err := c.jsonScans(i, t.path, d.Root()); err != nil {
+			return nil, err
+		}
+		target, err := c.findJSONTarget(t.path, d.Root(), t.value)
 		if err != nil {
 			return nil, err
 		}
@@ -231,7 +234,7 @@ func cmdJSONMerge(c *Ctx) error {
 	if !w.there {
 		return c.jsonWritten(json.New(w.value), "json.merge")
 	}
-	t, err := findJSONTarget(w.path, documentOf(w.entry), w.value)
+	t, err := c.findJSONTarget(w.path, documentOf(w.entry), w.value)
 	if err != nil {
 		return err
 	}

@@ -354,49 +354,9 @@ func (c *Ctx) addSample(key []byte, s *series.Series, x series.Sample, onTwice s
 	if _, err := s.Add(x, policy); err != nil {
 		return 0, resp.Errorf("ERR TSDB: %v", err)
 	}
-	if err := c.compact(key, s, x.Time); err != nil {
-		return 0, err
-	}
+	c.compact(key, s, x.Time)
 	c.Changed(ModuleEvent, "ts.add", key)
 	return x.Time, nil
-}
-
-// TS.MADD key timestamp value [key timestamp value ...]
-func cmdTSMAdd(c *Ctx) error {
-	if len(c.Args)%3 != 1 {
-		return resp.Errorf("ERR wrong number of arguments for 'ts.madd' command")
-	}
-	effect := [][]byte{c.Args[0]}
-	c.Out.Array(len(c.Args) / 3)
-	for i := 1; i < len(c.Args); i += 3 {
-		t, err := c.addOne(c.Args[i], c.Args[i+1], c.Args[i+2])
-		if err != nil {
-			c.Out.Error(err.Error())
-			continue
-		}
-		effect = append(effect, c.Args[i], strconv.AppendInt(nil, t, 10), c.Args[i+2])
-		c.Out.Int(t)
-	}
-	if c.Dirty() > 0 {
-		c.Effect(effect...)
-	}
-	return nil
-}
-
-func (c *Ctx) addOne(key, at, value []byte) (int64, error) {
-	s, err := c.seriesToChange(key)
-	if err != nil || s == nil {
-		return 0, errTSNotOurs
-	}
-	t, err := c.sampleTime(at)
-	if err != nil {
-		return 0, err
-	}
-	v, err := sampleValue(value)
-	if err != nil {
-		return 0, err
-	}
-	return c.addSample(key, s, series.Sample{Time: t, Value: v}, series.NoPolicy)
 }
 
 // TS.INCRBY key addend [TIMESTAMP timestamp] [options]
@@ -430,12 +390,14 @@ func (c *Ctx) seriesIncrement(sign float64, event string) error {
 		return resp.Errorf("TSDB: timestamp must be equal to or higher than the maximum existing timestamp")
 	}
 	x := series.Sample{Time: t, Value: last.Value + sign*by}
+	if s.Ignores(x) && !c.Obey { // a master does not propagate what it ignored
+		c.Out.Int(last.Time)
+		return nil
+	}
 	if _, err := s.Add(x, series.Last); err != nil {
 		return resp.Errorf("ERR TSDB: %v", err)
 	}
-	if err := c.compact(c.Args[1], s, t); err != nil {
-		return err
-	}
+	c.compact(c.Args[1], s, t)
 	c.Changed(Generic, event, c.Args[1])
 	if !given || c.Effects() > 0 {
 		// In front of the labels, which have no end.
@@ -460,7 +422,7 @@ func cmdTSDel(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	if last, some := s.Newest(); some && len(s.Rules) > 0 && s.Retention > 0 && from < last.Time-s.Retention {
+	if last, some := s.Newest(); some && s.Retention > 0 && from < last.Time-s.Retention && !c.Obey && len(c.rulesOf(c.Args[1], s)) > 0 {
 		return resp.Errorf("ERR TSDB: When a series has compactions, deleting samples or compaction buckets beyond the series retention period is not possible")
 	}
 	s, err = c.seriesToChange(c.Args[1])
@@ -469,9 +431,7 @@ func cmdTSDel(c *Ctx) error {
 	}
 	n := s.Delete(from, to)
 	if n > 0 {
-		if err := c.compactAgain(c.Args[1], s, from, to); err != nil {
-			return err
-		}
+		c.compactAgain(c.Args[1], s, from, to)
 	}
 	c.Changed(ModuleEvent, "ts.del", c.Args[1])
 	c.Out.Int(int64(n))

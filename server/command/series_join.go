@@ -26,7 +26,7 @@ func (c *Ctx) seriesJoined(back bool) error {
 	if err != nil {
 		return err
 	}
-	answers, left := make([][]series.Point, len(keys)), answerMax
+	found := make([]namedSeries, len(keys))
 	for i, key := range keys {
 		s, err := c.seriesToRead(key)
 		if err != nil {
@@ -35,11 +35,17 @@ func (c *Ctx) seriesJoined(back bool) error {
 		if err := s.Check(&queries[i].Query); err != nil {
 			return resp.Errorf("ERR TSDB: %s: %v", key, err)
 		}
-		if answers[i], err = c.points(string(key), s, &queries[i], &left); err != nil {
-			return err
-		}
+		found[i] = namedSeries{key: string(key), Series: s}
 	}
-	return c.replyJoined(queries, answers)
+	return c.replySeries(found, func(i int) *seriesRange { return &queries[i] }, func(c *Ctx) (err error) {
+		answers, left := make([][]series.Point, len(found)), answerMax
+		for i := range found {
+			if answers[i], err = queries[i].points(&found[i], &left); err != nil {
+				return err
+			}
+		}
+		return c.replyJoined(queries, answers)
+	})
 }
 
 // parseJoin reads the ends and the words that follow, once for each key: AGGREGATION names an

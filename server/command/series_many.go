@@ -58,6 +58,10 @@ func (f *labelFilter) positive() bool { return !f.not && !slices.Contains(f.valu
 type namedSeries struct {
 	key string
 	*series.Series
+
+	// For LATEST: the series that is compacted into this one, if any, and its rule.
+	source *series.Series
+	rule   series.Rule
 }
 
 // seriesWhere returns the series that match all filters, in the order of their keys.
@@ -74,7 +78,7 @@ func (c *Ctx) seriesWhere(filters []labelFilter) ([]namedSeries, error) {
 		}
 		s := e.Object().(*series.Series)
 		if !slices.ContainsFunc(filters, func(f labelFilter) bool { return s.Matches(f.name, f.values) == f.not }) {
-			found = append(found, namedSeries{key, s})
+			found = append(found, namedSeries{key: key, Series: s})
 		}
 	}
 	return found, nil
@@ -284,16 +288,17 @@ func (c *Ctx) seriesRanges(back bool) error {
 			return resp.Errorf("ERR TSDB: %s: %v", s.key, err)
 		}
 	}
-	from, left := len(c.Out.Buf), answerMax
+	each := q
 	if group.label != "" {
-		err = c.seriesGroups(found, &group, &q, &shown, &left)
-	} else {
-		err = c.seriesAnswers(found, &q, &shown, &left)
+		each.count = -1
 	}
-	if err != nil {
-		c.Out.Buf = c.Out.Buf[:from]
-	}
-	return err
+	return c.replySeries(found, func(int) *seriesRange { return &each }, func(c *Ctx) error {
+		left := answerMax
+		if group.label != "" {
+			return c.seriesGroups(found, &group, &q, &shown, &left)
+		}
+		return c.seriesAnswers(found, &q, &shown, &left)
+	})
 }
 
 // seriesAnswers replies with one answer for each series.
@@ -317,7 +322,7 @@ func (c *Ctx) seriesAnswers(found []namedSeries, q *seriesRange, shown *shownLab
 				c.Out.Status(series.AggregatorNames[a])
 			}
 		}
-		all, err := c.points(s.key, s.Series, q, left)
+		all, err := q.points(&s, left)
 		if err != nil {
 			return err
 		}
@@ -393,7 +398,7 @@ func (c *Ctx) seriesGroups(found []namedSeries, g *seriesGroup, q *seriesRange, 
 				c.Out.BulkString(key)
 			}
 		}
-		all, err := c.reduced(members, g.reducer, q, left)
+		all, err := q.reduced(members, g.reducer, left)
 		if err != nil {
 			return err
 		}
@@ -409,25 +414,23 @@ func (c *Ctx) seriesGroups(found []namedSeries, g *seriesGroup, q *seriesRange, 
 }
 
 // reduced joins the answers of several series: one point for each time that any of them has.
-func (c *Ctx) reduced(members []namedSeries, by series.Aggregator, q *seriesRange, left *int) ([]series.Point, error) {
-	one := *q
-	one.count, one.back = -1, false
-	values := make(map[int64][]float64)
+func (q *seriesRange) reduced(members []namedSeries, by series.Aggregator, left *int) ([]series.Point, error) {
+	var sum series.Reduction
+	add := func(p series.Point) bool {
+		sum.Add(p.Time, p.Values[0])
+		*left--
+		return *left >= 0
+	}
 	for _, s := range members {
-		points, err := c.points(s.key, s.Series, &one, left)
-		if err != nil {
-			return nil, err
+		s.Range(&q.Query, add)
+		if p, open := q.latestPoint(&s); open {
+			add(p)
 		}
-		for _, p := range points {
-			values[p.Time] = append(values[p.Time], p.Values[0])
-		}
-	}
-	all := make([]series.Point, 0, len(values))
-	for _, t := range slices.Sorted(maps.Keys(values)) {
-		if v, some := by.Of(values[t]); some {
-			all = append(all, series.Point{Time: t, Values: []float64{v}})
+		if *left < 0 {
+			return nil, errTSAnswer
 		}
 	}
+	all := sum.Points(by)
 	if q.back {
 		slices.Reverse(all)
 	}

@@ -172,12 +172,12 @@ const answerMax = 1 << 24
 
 var errTSAnswer = resp.Errorf("ERR TSDB: the answer has more than %d values: ask for fewer with COUNT, AGGREGATION or a shorter time", answerMax)
 
-// points returns the samples that a query finds in the series at key. left is how many more the
-// reply may have, and is reduced by their number.
-func (c *Ctx) points(key string, s *series.Series, q *seriesRange, left *int) ([]series.Point, error) {
-	all := q.pointsOf(s, int64(*left/q.width()))
-	if x, open := c.openBucket(key, s); q.latest && open && x.Time >= q.From && x.Time <= q.To && len(q.Aggregators) == 0 {
-		all = append(all, series.Point{Time: x.Time, Values: []float64{x.Value}})
+// points returns the samples that a query finds in a series. left is how many more the reply may
+// have, and is reduced by their number.
+func (q *seriesRange) points(s *namedSeries, left *int) ([]series.Point, error) {
+	all := q.pointsOf(s.Series, int64(*left/q.width()))
+	if p, open := q.latestPoint(s); open {
+		all = append(all, p)
 	}
 	if q.back {
 		slices.Reverse(all)
@@ -189,6 +189,78 @@ func (c *Ctx) points(key string, s *series.Series, q *seriesRange, left *int) ([
 		return nil, errTSAnswer
 	}
 	return all, nil
+}
+
+// latestPoint returns the point that LATEST adds.
+func (q *seriesRange) latestPoint(s *namedSeries) (series.Point, bool) {
+	if s.source == nil || len(q.Aggregators) > 0 {
+		return series.Point{}, false
+	}
+	x, open := s.source.Bucket(&s.rule, s.rule.Open)
+	return series.Point{Time: x.Time, Values: []float64{x.Value}}, open && x.Time >= q.From && x.Time <= q.To
+}
+
+// inlineMax is how many samples a query may visit on the loop: about two milliseconds.
+const inlineMax = 1 << 14
+
+// cost estimates how many samples the query visits in s.
+func (q *seriesRange) cost(s *namedSeries) int64 {
+	const perSeries = 8
+	cost := s.Cost(&q.Query)
+	if q.count >= 0 && len(q.Aggregators) == 0 && !q.ByValue && q.Times == nil {
+		cost = min(cost, q.count)
+	}
+	if s.source != nil {
+		cost += s.source.Cost(&series.Query{From: s.rule.Open, To: math.MaxInt64})
+	}
+	return cost*int64(q.width()) + perSeries
+}
+
+// replySeries has reply answer a query about some series: in the background and from frozen copies if
+// that takes long, so that other clients are served. reply may use only the Out of its Ctx, and must
+// not refer to the arguments.
+func (c *Ctx) replySeries(found []namedSeries, query func(i int) *seriesRange, reply func(*Ctx) error) error {
+	cost := int64(0)
+	for i := range found {
+		s, q := &found[i], query(i)
+		if q.latest {
+			if source, r := c.sourceOf(s.key, s.Series); source != nil && r.Open >= 0 {
+				s.source, s.rule = source, *r
+			}
+		}
+		cost += q.cost(s)
+	}
+	if cost <= inlineMax || c.Session == nil || !c.Session.MayWait() {
+		return reply(c)
+	}
+	for i := range found {
+		s := &found[i]
+		if s.Series = s.Freeze().(*series.Series); s.source != nil {
+			s.source = s.source.Freeze().(*series.Series)
+		}
+	}
+	if c.Host.Aside(c, func(out *resp.Writer) {
+		if err := reply(&Ctx{Out: out}); err != nil {
+			out.Buf = nil
+			out.Error(err.Error())
+		}
+	}) {
+		return nil
+	}
+	return reply(c)
+}
+
+// replyRange answers a query about the series at key.
+func (c *Ctx) replyRange(key []byte, s *series.Series, q *seriesRange) error {
+	found := []namedSeries{{key: string(key), Series: s}}
+	return c.replySeries(found, func(int) *seriesRange { return q }, func(c *Ctx) error {
+		left := answerMax
+		all, err := q.points(&found[0], &left)
+		if err == nil {
+			c.replyPoints(all)
+		}
+		return err
+	})
 }
 
 // pointsOf returns the points of the answer in the order of time, up to one more than most. Of
@@ -231,17 +303,8 @@ func lastPoints(s *series.Series, q *series.Query) []series.Point {
 
 // openBucket is what the source of a series has for it that is not complete yet.
 func (c *Ctx) openBucket(key string, s *series.Series) (series.Sample, bool) {
-	if s.Source == "" {
-		return series.Sample{}, false
-	}
-	source, err := c.seriesToRead([]byte(s.Source))
-	if err != nil {
-		return series.Sample{}, false
-	}
-	for i := range source.Rules {
-		if r := &source.Rules[i]; r.To == key && r.Open >= 0 {
-			return source.Bucket(r, r.Open)
-		}
+	if source, r := c.sourceOf(key, s); source != nil && r.Open >= 0 {
+		return source.Bucket(r, r.Open)
 	}
 	return series.Sample{}, false
 }
@@ -275,13 +338,7 @@ func (c *Ctx) seriesRange(back bool) error {
 	if err := s.Check(&q.Query); err != nil {
 		return resp.Errorf("ERR TSDB: %v", err)
 	}
-	left := answerMax
-	all, err := c.points(string(c.Args[1]), s, &q, &left)
-	if err != nil {
-		return err
-	}
-	c.replyPoints(all)
-	return nil
+	return c.replyRange(c.Args[1], s, &q)
 }
 
 // TS.GET key [LATEST]
@@ -310,91 +367,4 @@ func (c *Ctx) newest(key string, s *series.Series, latest bool) {
 		return
 	}
 	c.sample(x)
-}
-
-// TS.INFO key [DEBUG]
-func cmdTSInfo(c *Ctx) error {
-	s, err := c.seriesToRead(c.Args[1])
-	if err != nil {
-		return err
-	}
-	debug := len(c.Args) > 2 && resp.Is(c.Args[2], "DEBUG")
-	chunks := s.Chunks()
-	last, _ := s.Newest()
-	n := 14
-	if debug {
-		n += 2
-	}
-	c.Out.Map(n)
-	for _, p := range []pair{{"totalSamples", int64(s.Len())}, {"memoryUsage", s.MemoryUsage(0)}, {"firstTimestamp", s.First()},
-		{"lastTimestamp", last.Time}, {"retentionTime", s.Retention}, {"chunkCount", int64(max(len(chunks), 1))}, {"chunkSize", int64(s.ChunkSize)}} {
-		c.Out.Status(p.name)
-		c.Out.Int(p.value)
-	}
-	c.Out.Status("chunkType")
-	if s.Uncompressed {
-		c.Out.Status("uncompressed")
-	} else {
-		c.Out.Status("compressed")
-	}
-	c.Out.Status("duplicatePolicy")
-	if s.Policy == series.NoPolicy {
-		c.Out.Null()
-	} else {
-		c.Out.Status(series.PolicyNames[s.Policy])
-	}
-	c.Out.Status("labels")
-	c.allLabels(s)
-	c.Out.Status("sourceKey")
-	if s.Source == "" {
-		c.Out.Null()
-	} else {
-		c.Out.BulkString(s.Source)
-	}
-	c.Out.Status("rules")
-	c.rules(s)
-	c.Out.Status("ignoreMaxTimeDiff")
-	c.Out.Int(s.IgnoreTime)
-	c.Out.Status("ignoreMaxValDiff")
-	c.seriesValue(s.IgnoreValue)
-	if debug {
-		c.debugSeries(chunks)
-	}
-	return nil
-}
-
-func (c *Ctx) rules(s *series.Series) {
-	if c.Out.RESP3 {
-		c.Out.Map(len(s.Rules))
-	} else {
-		c.Out.Array(len(s.Rules))
-	}
-	for _, r := range s.Rules {
-		if c.Out.RESP3 {
-			c.Out.BulkString(r.To)
-			c.Out.Array(3)
-		} else {
-			c.Out.Array(4)
-			c.Out.BulkString(r.To)
-		}
-		c.Out.Int(r.Bucket)
-		c.Out.Status(strings.ToUpper(series.AggregatorNames[r.Aggregator]))
-		c.Out.Int(r.Align)
-	}
-}
-
-func (c *Ctx) debugSeries(chunks []series.ChunkInfo) {
-	c.Out.Status("keySelfName")
-	c.Out.Bulk(c.Args[1])
-	c.Out.Status("Chunks")
-	c.Out.Array(len(chunks))
-	for _, k := range chunks {
-		c.Out.Map(5)
-		for _, p := range []pair{{"startTimestamp", k.First}, {"endTimestamp", k.Last}, {"samples", int64(k.Samples)}, {"size", int64(k.Bytes)}} {
-			c.Out.Status(p.name)
-			c.Out.Int(p.value)
-		}
-		c.Out.Status("bytesPerSample")
-		c.seriesValue(float64(k.Bytes) / float64(k.Samples))
-	}
 }

@@ -43,13 +43,7 @@ func cmdTSRead(c *Ctx) error {
 		return nil
 	}
 	q := seriesRange{Query: series.Query{From: o.from, To: math.MaxInt64}, count: o.most}
-	left := answerMax
-	all, err := c.points("", s, &q, &left)
-	if err != nil {
-		return err
-	}
-	c.replyPoints(all)
-	return nil
+	return c.replyRange(c.Args[1], s, &q)
 }
 
 func (c *Ctx) parseReadSeries() (o readSeries, err error) {

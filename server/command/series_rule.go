@@ -10,26 +10,59 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/series"
 )
 
-// target finds the series that a rule of the one at key writes to; nil if it has gone, or
-// belongs to another one.
+// A rule is in effect only while its source and its destination name each other. Either key can be
+// deleted, expire, be evicted or be overwritten without the other one being told, so every use of a
+// rule checks both ends.
+
+// peekSeries returns the series at key, to read it; nil if there is none.
+func (c *Ctx) peekSeries(key string) *series.Series {
+	if e, there := c.DB.Peek([]byte(key)); there && e.Kind() == keyspace.Series {
+		return e.Object().(*series.Series)
+	}
+	return nil
+}
+
+// inEffect reports whether the destination of a rule of the series at key still belongs to it.
+func (c *Ctx) inEffect(key []byte, r *series.Rule) bool {
+	to := c.peekSeries(r.To)
+	return to != nil && to.Source == string(key) && r.To != string(key)
+}
+
+// rulesOf returns a copy of the rules of the series at key that are in effect.
+func (c *Ctx) rulesOf(key []byte, s *series.Series) []series.Rule {
+	return slices.DeleteFunc(slices.Clone(s.Rules), func(r series.Rule) bool { return !c.inEffect(key, &r) })
+}
+
+// sourceOf returns the series and the rule that write to the series at key; nil if none is in effect.
+func (c *Ctx) sourceOf(key string, s *series.Series) (*series.Series, *series.Rule) {
+	if s.Source == "" || s.Source == key {
+		return nil, nil
+	}
+	if source := c.peekSeries(s.Source); source != nil {
+		if i := slices.IndexFunc(source.Rules, func(r series.Rule) bool { return r.To == key }); i >= 0 {
+			return source, &source.Rules[i]
+		}
+	}
+	return nil, nil
+}
+
+// target returns the destination of a rule of the series at key, to change it; nil if the rule is not
+// in effect.
 func (c *Ctx) target(key []byte, r *series.Rule) *series.Series {
-	s, err := c.seriesToChange([]byte(r.To))
-	if err != nil || s == nil || s.Source != string(key) {
+	if !c.inEffect(key, r) {
 		return nil
 	}
+	s, _ := c.seriesToChange([]byte(r.To))
 	return s
 }
 
-// compact keeps the rules after a sample at t: a bucket is written when the first sample of a
-// later one comes, and again when a sample comes late.
-func (c *Ctx) compact(key []byte, s *series.Series, t int64) error {
+// compact applies the rules after samples were stored at some times, which are all late, or one. A
+// bucket is written when the first sample of a later one arrives, and again when it changes.
+func (c *Ctx) compact(key []byte, s *series.Series, times ...int64) {
 	for i := 0; i < len(s.Rules); i++ {
 		r := &s.Rules[i]
-		start := series.BucketOf(t, r.Bucket, r.Align)
-		if r.Open < 0 {
-			r.Open = start
-		}
-		if start == r.Open {
+		closed, again := advance(s, r, times)
+		if closed < 0 && len(again) == 0 {
 			continue
 		}
 		to := c.target(key, r)
@@ -38,72 +71,123 @@ func (c *Ctx) compact(key []byte, s *series.Series, t int64) error {
 			i--
 			continue
 		}
-		write := start
-		if start > r.Open {
-			write, r.Open = r.Open, start
+		if closed >= 0 {
+			c.writeBuckets(to, r, []int64{closed}, s.Bucket)
 		}
-		if err := c.writeBucket(to, s, r, write); err != nil {
-			return err
-		}
+		c.writeBuckets(to, r, again, s.Rebucket)
 	}
-	return nil
 }
 
-// writeBucket writes what a rule makes of a bucket, or deletes it if no sample is left.
-func (c *Ctx) writeBucket(to, s *series.Series, r *series.Rule, start int64) error {
-	x, some := s.Bucket(r, start)
-	if !some {
+// advance moves the open bucket of a rule. It returns the bucket that this closed, or -1, and the
+// buckets that were already closed and have changed.
+func advance(s *series.Series, r *series.Rule, times []int64) (closed int64, again []int64) {
+	closed = -1
+	for _, t := range times {
+		start := series.BucketOf(t, r.Bucket, r.Align)
+		switch {
+		case start > r.Open:
+			if closed >= 0 {
+				again = append(again, closed)
+			}
+			closed, r.Open = r.Open, start
+			continue
+		case start < r.Open:
+			again = append(again, start)
+		}
+		if r.Aggregator == series.AggTWA && s.Late(t) {
+			again = append(again, neighbours(s, r, t, t)...)
+		}
+	}
+	return closed, again
+}
+
+// neighbours returns the closed buckets of the samples before from and after to: their time-weighted
+// means depend on what lies between.
+func neighbours(s *series.Series, r *series.Rule, from, to int64) (starts []int64) {
+	if before, _, has, _ := s.Around(from); has {
+		starts = append(starts, series.BucketOf(before.Time, r.Bucket, r.Align))
+	}
+	if _, after, _, has := s.Around(min(to, math.MaxInt64-1) + 1); has {
+		starts = append(starts, series.BucketOf(after.Time, r.Bucket, r.Align))
+	}
+	return slices.DeleteFunc(starts, func(start int64) bool { return start >= r.Open })
+}
+
+// writeBuckets writes the values of a rule's buckets, and deletes those that have no samples left. A
+// bucket past the retention of the destination is left out.
+func (c *Ctx) writeBuckets(to *series.Series, r *series.Rule, starts []int64, value func(*series.Rule, int64) (series.Sample, bool)) {
+	if len(starts) == 0 {
+		return
+	}
+	slices.Sort(starts)
+	late, gone := to.Backfill(), []int64(nil)
+	for _, start := range slices.Compact(starts) {
+		var err error
+		switch x, some := value(r, start); {
+		case !some:
+			gone = append(gone, start)
+		case to.Late(start) && late.Held() < backfillMax:
+			err = late.Add(x, series.Last)
+		default:
+			late.Flush()
+			_, err = to.Add(x, series.Last)
+		}
+		if err == nil {
+			c.Changed(ModuleEvent, "ts.add:dest", []byte(r.To))
+		}
+	}
+	late.Flush()
+	for _, start := range gone {
 		to.Delete(start, start)
-	} else if _, err := to.Add(x, series.Last); err != nil {
-		return nil // past the retention of the target: it is not kept there
 	}
-	c.Changed(ModuleEvent, "ts.add:dest", []byte(r.To))
-	return nil
 }
 
-// compactAgain writes those buckets anew from which samples were deleted.
-func (c *Ctx) compactAgain(key []byte, s *series.Series, from, to int64) error {
+// compactAgain updates the closed buckets from which samples were deleted. Only the first and the
+// last can have samples left.
+func (c *Ctx) compactAgain(key []byte, s *series.Series, from, to int64) {
 	for i := range s.Rules {
 		r := &s.Rules[i]
 		target := c.target(key, r)
-		if target == nil || r.Open < 0 {
+		if target == nil || r.Open <= 0 {
 			continue
 		}
-		var starts []int64
-		first, last := series.BucketOf(from, r.Bucket, r.Align), min(to, r.Open-1)
-		target.Each(first, last, func(x series.Sample) bool {
-			starts = append(starts, x.Time)
-			return true
-		})
-		for _, start := range starts {
-			if err := c.writeBucket(target, s, r, start); err != nil {
-				return err
-			}
+		first, last := series.BucketOf(from, r.Bucket, r.Align), series.BucketOf(min(to, r.Open), r.Bucket, r.Align)
+		if first < last-1 && target.Delete(first+1, last-1) > 0 {
+			c.Changed(ModuleEvent, "ts.add:dest", []byte(r.To))
 		}
+		starts := []int64{first, last}
+		if r.Aggregator == series.AggTWA {
+			starts = append(starts, neighbours(s, r, from, to)...)
+		}
+		c.writeBuckets(target, r, slices.DeleteFunc(starts, func(start int64) bool {
+			_, x, _, has := target.Around(start)
+			return start >= r.Open || !has || x.Time != start
+		}), s.Rebucket)
 	}
-	return nil
 }
 
-// seriesRenamed tells the partners of a series its new name.
+// seriesRenamed tells the partners of a series its new name. Rules that were no longer in effect are
+// dropped, so that the new name cannot revive them.
 func (c *Ctx) seriesRenamed(from, to []byte) {
-	e, _ := c.DB.Peek(to)
-	if e.Kind() != keyspace.Series {
+	if c.peekSeries(string(to)) == nil {
 		return
 	}
 	s, _ := c.seriesToChange(to)
+	s.Rules = c.rulesOf(from, s)
 	for i := range s.Rules {
-		if t, err := c.seriesToChange([]byte(s.Rules[i].To)); err == nil && t != nil && t.Source == string(from) {
+		if t := c.target(from, &s.Rules[i]); t != nil {
 			t.Source = string(to)
 		}
 	}
-	if s.Source == "" {
+	if source, _ := c.sourceOf(string(from), s); source == nil {
+		s.Source = ""
 		return
 	}
-	if source, err := c.seriesToChange([]byte(s.Source)); err == nil && source != nil {
-		for i := range source.Rules {
-			if source.Rules[i].To == string(from) {
-				source.Rules[i].To = string(to)
-			}
+	source, _ := c.seriesToChange([]byte(s.Source))
+	source.Rules = slices.DeleteFunc(source.Rules, func(r series.Rule) bool { return r.To == string(to) })
+	for i := range source.Rules {
+		if source.Rules[i].To == string(from) {
+			source.Rules[i].To = string(to)
 		}
 	}
 }
@@ -161,23 +245,23 @@ func cmdTSCreateRule(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	if source.Source != "" {
+	if feeds, _ := c.sourceOf(string(c.Args[1]), source); feeds != nil {
 		return resp.Errorf("ERR TSDB: the source key already has a source rule")
 	}
 	to, err := c.seriesToRead(c.Args[2])
 	if err != nil {
 		return err
 	}
-	if to.Source != "" {
+	if feeds, _ := c.sourceOf(r.To, to); feeds != nil {
 		return resp.Errorf("ERR TSDB: the destination key already has a src rule")
 	}
-	if len(to.Rules) > 0 {
+	if len(c.rulesOf(c.Args[2], to)) > 0 {
 		return resp.Errorf("ERR TSDB: the destination key already has a dst rule")
 	}
 	source, _ = c.seriesToChange(c.Args[1])
 	to, _ = c.seriesToChange(c.Args[2])
-	source.Rules = append(source.Rules, r)
-	to.Source = string(c.Args[1])
+	source.Rules = append(slices.DeleteFunc(c.rulesOf(c.Args[1], source), func(o series.Rule) bool { return o.To == r.To }), r)
+	source.Source, to.Source, to.Rules = "", string(c.Args[1]), nil
 	c.Changed(ModuleEvent, "ts.createrule:src", c.Args[1])
 	c.Changed(ModuleEvent, "ts.createrule:dest", c.Args[2])
 	c.Out.Status("OK")
@@ -191,7 +275,11 @@ func cmdTSDeleteRule(c *Ctx) error {
 		return err
 	}
 	i := slices.IndexFunc(source.Rules, func(r series.Rule) bool { return r.To == string(c.Args[2]) })
-	if i < 0 {
+	if i < 0 || !c.inEffect(c.Args[1], &source.Rules[i]) {
+		if c.Obey { // an older master deletes rules that are no longer in effect
+			c.Out.Status("OK")
+			return nil
+		}
 		return resp.Errorf("ERR TSDB: compaction rule does not exist")
 	}
 	if source, err = c.seriesToChange(c.Args[1]); err != nil {

@@ -25,10 +25,10 @@ func TestSeriesAnswers(t *testing.T) {
 		t.Fatal(err)
 	}
 	left := 3
-	if all, err := w.ctx.points("a", s, &q, &left); len(all) != 2 || err != nil {
+	if all, err := q.points(&namedSeries{Series: s}, &left); len(all) != 2 || err != nil {
 		t.Errorf("%v, %v", all, err)
 	}
-	if all, err := w.ctx.points("a", s, &q, &left); err != errTSAnswer {
+	if all, err := q.points(&namedSeries{Series: s}, &left); err != errTSAnswer {
 		t.Errorf("one sample more than allowed: %v, %v", all, err)
 	}
 }

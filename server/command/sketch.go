@@ -1,8 +1,11 @@
 package command
 
 import (
+	"errors"
+
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/keyspace"
+	"github.com/vedette-ha/vedette/server/keyspace/sketch"
 )
 
 // readObject finds the value of one type at key for a command that reads it.
@@ -26,11 +29,27 @@ func changeObject[T keyspace.Object](c *Ctx, key []byte, k keyspace.Kind) (v T, 
 
 // createObject stores a new value, and publishes the command's name as the event.
 func (c *Ctx) createObject(key []byte, v keyspace.Object) error {
-	if err := c.StoreObject(key, v); err != nil {
+	if err := c.reserve(key, v); err != nil {
 		return err
 	}
 	c.changedObject(key)
 	return nil
+}
+
+// reserve stores a new sketch, unless it can never fit below maxmemory.
+func (c *Ctx) reserve(key []byte, v keyspace.Object) error {
+	if err := c.checkFits(v); err != nil {
+		return err
+	}
+	return c.StoreObject(key, v)
+}
+
+// filterError is the reply for an item that a filter refused.
+func filterError(prefix string, err error) error {
+	if errors.Is(err, sketch.ErrTooLarge) {
+		return errNeverFits
+	}
+	return resp.Errorf("%s%v", prefix, err)
 }
 
 func (c *Ctx) changedObject(key []byte) { c.Changed(ModuleEvent, c.Cmd.Full, key) }

@@ -80,12 +80,12 @@ func cmdBFAdd(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	added, err := b.Add(c.Args[2])
+	added, err := b.AddWithin(c.Args[2], c.valueLimit())
 	if err != nil {
-		return resp.Errorf("ERR %v", err)
+		return filterError("ERR ", err)
 	}
 	if added {
-		c.changedObject(c.Args[1])
+		c.addedItems(0)
 	}
 	c.Out.Bool(added)
 	return nil
@@ -145,10 +145,14 @@ func (c *Ctx) bloomToFill(o BloomOptions, keep bool) (*sketch.Bloom, error) {
 	if keep {
 		return nil, resp.Errorf("ERR not found")
 	}
-	if b, err = c.createBloom(c.Args[1], o); err == nil {
-		c.Effect(c.Args...) // the items
-	}
-	return b, err
+	return c.createBloom(c.Args[1], o)
+}
+
+// addedItems announces that a filter has changed. The last refused arguments are items that were not
+// added; they are not propagated, since a replica has no memory limit and would accept them.
+func (c *Ctx) addedItems(refused int) {
+	c.changedObject(c.Args[1])
+	c.Effect(c.Args[:len(c.Args)-refused]...)
 }
 
 // bloomAdd adds items, and ends with the first that has no room.
@@ -158,18 +162,18 @@ func (c *Ctx) bloomAdd(o BloomOptions, keep bool, items [][]byte) error {
 		return err
 	}
 	results := make([]bool, 0, len(items))
-	changed := false
+	changed, limit := false, c.valueLimit()
 	var full error
 	for _, item := range items {
 		var added bool
-		if added, full = b.Add(item); full != nil {
+		if added, full = b.AddWithin(item, limit); full != nil {
 			break
 		}
 		results = append(results, added)
 		changed = changed || added
 	}
 	if changed {
-		c.changedObject(c.Args[1])
+		c.addedItems(len(items) - len(results))
 	}
 	n := len(results)
 	if full != nil {
@@ -180,7 +184,7 @@ func (c *Ctx) bloomAdd(o BloomOptions, keep bool, items [][]byte) error {
 		c.Out.Bool(added)
 	}
 	if full != nil {
-		c.Out.Error("ERR " + full.Error())
+		c.Out.Error(filterError("ERR ", full).Error())
 	}
 	return nil
 }

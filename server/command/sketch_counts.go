@@ -171,6 +171,10 @@ func cmdCMSMerge(c *Ctx) error {
 			return resp.Errorf("CMS: width/depth is not equal")
 		}
 	}
+	const counterCost = 2
+	if !c.spend(counterCost * sketch.MergeWork(from)) {
+		return resp.Errorf("CMS: too many counters for one MERGE: merge fewer or smaller sketches")
+	}
 	sum := sketch.MergeCounts(from, weights)
 	if sum == nil {
 		return resp.Errorf("CMS: MERGE overflow")

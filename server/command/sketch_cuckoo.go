@@ -1,6 +1,8 @@
 package command
 
 import (
+	"slices"
+
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/keyspace/sketch"
@@ -80,10 +82,7 @@ func (c *Ctx) cuckooToFill(o CuckooOptions, keep bool) (*sketch.Cuckoo, error) {
 	if keep {
 		return nil, resp.Errorf("ERR not found")
 	}
-	if f, err = c.createCuckoo(c.Args[1], o); err == nil {
-		c.Effect(c.Args...) // the items
-	}
-	return f, err
+	return c.createCuckoo(c.Args[1], o)
 }
 
 // CF.ADD key item
@@ -101,10 +100,10 @@ func (c *Ctx) cuckooAdd(once bool) error {
 		c.Out.Bool(false)
 		return nil
 	}
-	if err := f.Add(c.Args[2]); err != nil {
-		return resp.Errorf("%v", err)
+	if err := f.AddWithin(c.Args[2], c.valueLimit()); err != nil {
+		return filterError("", err)
 	}
-	c.changedObject(c.Args[1])
+	c.addedItems(0)
 	c.Out.Bool(true)
 	return nil
 }
@@ -143,24 +142,28 @@ func (c *Ctx) cuckooInsert(once bool) error {
 		return err
 	}
 	c.Out.Array(len(args) - 1)
-	changed := false
+	head, limit := len(c.Args)-len(args)+1, c.valueLimit()
+	effect := slices.Clone(c.Args[:head]) // with the items that were added: see addedItems
 	for _, item := range args[1:] {
 		result := int64(0)
 		if !once || !f.Has(item) {
 			result = 1
-			if f.Add(item) != nil {
+			if f.AddWithin(item, limit) != nil {
 				result = -1
 			}
 		}
-		changed = changed || result == 1
+		if result == 1 {
+			effect = append(effect, item)
+		}
 		if c.Out.RESP3 && !once {
 			c.Out.Bool(result == 1)
 		} else {
 			c.Out.Int(result)
 		}
 	}
-	if changed {
+	if len(effect) > head {
 		c.changedObject(c.Args[1])
+		c.Effect(effect...)
 	}
 	return nil
 }

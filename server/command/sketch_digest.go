@@ -167,6 +167,9 @@ func cmdTDigestMerge(c *Ctx) error {
 	if given > 0 {
 		compression = given
 	}
+	if err := c.checkDigestMerge(from); err != nil {
+		return err
+	}
 	merged := sketch.NewDigest(compression)
 	for _, d := range from {
 		merged.Merge(d)
@@ -175,6 +178,21 @@ func cmdTDigestMerge(c *Ctx) error {
 		return err
 	}
 	c.Out.Status("OK")
+	return nil
+}
+
+// checkDigestMerge refuses a merge that overflows or takes too long.
+func (c *Ctx) checkDigestMerge(from []*sketch.Digest) error {
+	const nodeCost = 256 // each node is sorted
+	weight := 0.0
+	for _, d := range from {
+		if weight += d.Weight(); weight > sketch.WeightMax && !c.Obey {
+			return resp.Errorf("ERR T-Digest: overflow detected")
+		}
+		if !c.spend(nodeCost * d.Len()) {
+			return resp.Errorf("ERR T-Digest: too many nodes for one MERGE: merge fewer digests at a time")
+		}
+	}
 	return nil
 }
 

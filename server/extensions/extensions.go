@@ -53,6 +53,7 @@ type Host interface {
 type Code struct {
 	Name       string // for FUNCTION STATS and the log
 	IsFunction bool   // FUNCTION KILL ends it, not SCRIPT KILL
+	IsModule   bool   // FUNCTION KILL ends it even after a write, like a crash
 	Flags      script.Flags
 	Keys       [][]byte // that were announced
 }

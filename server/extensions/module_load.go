@@ -1,6 +1,7 @@
 package extensions
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -194,8 +195,15 @@ func (s *Set) loadModuleNow(m *module) (err error) {
 	if m.Module, err = wasm.Read(m.file); err != nil {
 		return err
 	}
-	if at := s.modules.called(m.Name); at >= 0 && s.modules.all[at].same(m) {
-		return nil // the data have it
+	if at := s.modules.called(m.Name); at >= 0 {
+		switch stored := s.modules.all[at]; {
+		case stored.same(m):
+			return nil
+		case stored.Version > m.Version, stored.Version == m.Version && stored.path != m.path && !bytes.Equal(stored.file, m.file):
+			s.log.Warn().Str("path", m.path).Msgf("loadmodule is ignored: it has version %d of module '%s', and the data have version %d from %s. "+
+				"Use MODULE LOAD to replace it", m.Version, m.Name, stored.Version, stored.path)
+			return nil
+		}
 	}
 	if m.program, err = wasm.Compile(s.loop.Context(), m.file, s.moduleOptions(m)); err != nil {
 		return err

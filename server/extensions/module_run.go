@@ -29,7 +29,7 @@ func (s *Set) runModule(ctx *command.Ctx, m *module, number int) error {
 	}
 	s.host.Monitor(ctx)
 	keys, _ := ctx.Cmd.Divide(ctx.Args)
-	if err := s.host.Begin(ctx, Code{Name: ctx.Cmd.Name, IsFunction: true, Flags: moduleFlags(ctx.Cmd), Keys: keys}); err != nil {
+	if err := s.host.Begin(ctx, Code{Name: ctx.Cmd.Name, IsFunction: true, IsModule: true, Flags: moduleFlags(ctx.Cmd), Keys: keys}); err != nil {
 		return err
 	}
 	var failed *script.Failure
@@ -100,6 +100,19 @@ func (s *Set) awaitModule(ctx *command.Ctx, m *module) error {
 	}
 	m.waiting = append(m.waiting, s.host.Postpone(ctx))
 	return nil
+}
+
+// AwaitModules postpones a command that may call any module, such as EXEC or a script, while one is
+// being compiled, and reports whether it did. Otherwise the command could fail halfway.
+func (s *Set) AwaitModules(ctx *command.Ctx, cmd *command.Command, args [][]byte) bool {
+	for _, m := range s.modules.all {
+		if m.program == nil && m.failed == nil && ctx.Session.MayWait() {
+			ctx.Begin(cmd, args)
+			m.waiting = append(m.waiting, s.host.Postpone(ctx))
+			return true
+		}
+	}
+	return false
 }
 
 // wakeForModule runs the commands that wait for a module, once no other runs: it is ready, or will

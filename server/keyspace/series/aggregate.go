@@ -37,7 +37,7 @@ var AggregatorNames = [...]string{AggMin: "min", AggMax: "max", AggSum: "sum", A
 type bucket struct {
 	n, nan      int
 	min, max    float64
-	sum, square float64
+	sum         float64
 	first, last float64
 	mean, m2    float64 // of Welford's algorithm
 }
@@ -53,10 +53,25 @@ func (b *bucket) add(v float64) {
 	b.n++
 	b.min, b.max, b.last = min(b.min, v), max(b.max, v), v
 	b.sum += v
-	b.square += v * v
 	d := v - b.mean
 	b.mean += d / float64(b.n)
 	b.m2 += d * (v - b.mean)
+}
+
+// join adds the samples of a bucket that follow those of b.
+func (b *bucket) join(o *bucket) {
+	nan := b.nan + o.nan
+	switch {
+	case b.n == 0:
+		*b = *o
+	case o.n > 0:
+		d, share := o.mean-b.mean, float64(o.n)/float64(b.n+o.n)
+		b.m2 += o.m2 + d*d*float64(b.n)*share
+		b.mean += d * share
+		b.n, b.sum = b.n+o.n, b.sum+o.sum
+		b.min, b.max, b.last = min(b.min, o.min), max(b.max, o.max), o.last
+	}
+	b.nan = nan
 }
 
 // value returns the result of an aggregator for the bucket; false if it has none.
@@ -283,14 +298,19 @@ var ErrEmpty = fmt.Errorf("EMPTY would give more than %d buckets: ask for a shor
 
 // Check returns why a query has no answer; nil if it has one.
 func (s *Series) Check(q *Query) error {
-	if len(q.Aggregators) == 0 || !q.Empty || s.n == 0 {
-		return nil
-	}
-	from, to := max(q.From, s.chunks[0].first.Time), min(q.To, s.last.Time)
-	if to > from && (to-from)/q.Bucket >= EmptyMax {
+	if s.emptyBuckets(q) >= EmptyMax {
 		return ErrEmpty
 	}
 	return nil
+}
+
+// emptyBuckets returns how many buckets EMPTY adds at most, up to EmptyMax.
+func (s *Series) emptyBuckets(q *Query) int64 {
+	if len(q.Aggregators) == 0 || !q.Empty || s.n == 0 {
+		return 0
+	}
+	from, to := max(q.From, s.chunks[0].first.Time, s.begin()), min(q.To, s.last.Time)
+	return min(max(to-from, 0)/q.Bucket, EmptyMax)
 }
 
 // rangeWeighted is Range where the time-weighted mean is asked for, which looks at the samples

@@ -70,7 +70,9 @@ type Series struct {
 	Labels []Label
 	Source string // the key that a rule compacts into this one; "": none
 
-	_ [16]byte // so that the first lines of the processor's cache have all that comes above
+	summaries map[*chunk]*summary // see Rebucket
+
+	_ [8]byte // so that the first lines of the processor's cache have all that comes above
 }
 
 // New returns an empty series.
@@ -131,23 +133,27 @@ func (s *Series) Add(new Sample, p Policy) (Sample, error) {
 			return s.last, err
 		}
 	}
-	all := s.chunks[i].samples()
-	at := sort.Search(len(all), func(k int) bool { return all[k].Time >= new.Time })
-	if all[at].Time == new.Time {
-		var err error
-		if new.Value, err = p.choose(all[at].Value, new.Value); err != nil {
-			return new, err
-		}
-		all[at] = new
-	} else {
-		all = slices.Insert(all, at, new)
-		s.n++
+	all, new, err := upsert(s.chunks[i].samples(), new, p)
+	if err != nil {
+		return new, err
 	}
 	s.put(i, all)
 	if new.Time == s.last.Time {
 		s.last = new
 	}
 	return new, nil
+}
+
+// upsert puts a sample among others, the last of which is not earlier. It returns what is stored.
+func upsert(all []Sample, new Sample, p Policy) (_ []Sample, _ Sample, err error) {
+	at := sort.Search(len(all), func(k int) bool { return all[k].Time >= new.Time })
+	if all[at].Time != new.Time {
+		return slices.Insert(all, at, new), new, nil
+	}
+	if new.Value, err = p.choose(all[at].Value, new.Value); err == nil {
+		all[at] = new
+	}
+	return all, new, err
 }
 
 // addAgain is Add for the time of the last sample, as it often comes. It reports false if the
@@ -212,15 +218,24 @@ func (s *Series) append(new Sample) {
 	s.n++
 }
 
-// forget drops whole chunks that are past the retention.
+// forget drops whole chunks that are past the retention, unless a rule still needs them: a bucket
+// that can change is computed from all of its samples.
 func (s *Series) forget() {
-	begin, gone := s.begin(), 0
+	begin, gone, spare := s.begin(), 0, 0
+	for i := range s.Rules {
+		r := &s.Rules[i]
+		if begin = min(begin, BucketOf(s.begin(), r.Bucket, r.Align)); r.Open >= 0 {
+			begin = min(begin, r.Open)
+		}
+		if r.Aggregator == AggTWA {
+			spare = 1 // for the sample before the bucket
+		}
+	}
 	for gone < len(s.chunks)-1 && s.chunks[gone].last.Time < begin {
-		s.n -= int(s.chunks[gone].n)
 		gone++
 	}
-	if gone > 0 {
-		s.chunks = slices.Delete(s.chunks, 0, gone)
+	if gone > spare {
+		s.replace(0, gone-spare, nil)
 	}
 }
 
@@ -231,26 +246,38 @@ func (s *Series) chunkOf(t int64) int {
 
 // put writes chunk i anew.
 func (s *Series) put(i int, all []Sample) {
-	s.chunks = slices.Replace(s.chunks, i, i+1, pack(all, s.owner, !s.Uncompressed, s.ChunkSize)...)
+	s.replace(i, i+1, pack(all, s.owner, !s.Uncompressed, s.ChunkSize))
+}
+
+// replace puts other chunks in the place of those from i up to k.
+func (s *Series) replace(i, k int, with []*chunk) {
+	for _, c := range s.chunks[i:k] {
+		s.n -= int(c.n)
+		delete(s.summaries, c)
+	}
+	for _, c := range with {
+		s.n += int(c.n)
+	}
+	s.chunks = slices.Replace(s.chunks, i, k, with...)
 }
 
 // Delete deletes the samples from one time to another, both included, and returns their number.
 func (s *Series) Delete(from, to int64) int {
 	s.own()
-	deleted := 0
-	for i := s.chunkOf(from); i < len(s.chunks) && s.chunks[i].first.Time <= to; {
-		all := s.chunks[i].samples()
-		left := slices.DeleteFunc(all, func(x Sample) bool { return from <= x.Time && x.Time <= to })
-		deleted += int(s.chunks[i].n) - len(left)
-		before := len(s.chunks)
-		s.put(i, left)
-		i += 1 + len(s.chunks) - before
+	before, i := s.n, s.chunkOf(from)
+	k := i
+	var kept []*chunk
+	for ; k < len(s.chunks) && s.chunks[k].first.Time <= to; k++ {
+		if c := s.chunks[k]; c.first.Time < from || c.last.Time > to {
+			left := slices.DeleteFunc(c.samples(), func(x Sample) bool { return from <= x.Time && x.Time <= to })
+			kept = append(kept, pack(left, s.owner, !s.Uncompressed, s.ChunkSize)...)
+		}
 	}
-	s.n -= deleted
+	s.replace(i, k, kept)
 	if len(s.chunks) > 0 {
 		s.last = s.chunks[len(s.chunks)-1].last
 	}
-	return deleted
+	return before - s.n
 }
 
 // Each visits the samples from one time to another, both included, until visit returns false.
@@ -285,6 +312,15 @@ func (s *Series) CountFrom(t, enough int64) int64 {
 	return n
 }
 
+// Cost estimates how many samples and empty buckets a query visits.
+func (s *Series) Cost(q *Query) int64 {
+	if s.n == 0 {
+		return 0
+	}
+	chunks := max(min(s.chunkOf(q.To)+1, len(s.chunks))-s.chunkOf(max(q.From, s.begin())), 0)
+	return int64(chunks)*int64(s.n)/int64(len(s.chunks)) + s.emptyBuckets(q)
+}
+
 // Near returns a time from which the answer to a query has the same end as from q.From, but for
 // its first point: the chunks last chunks, and whole buckets.
 func (s *Series) Near(q *Query, chunks int) int64 {
@@ -302,6 +338,12 @@ func (s *Series) Near(q *Query, chunks int) int64 {
 // Around returns the samples next to a time: the last one before it, and the first one at it
 // or later.
 func (s *Series) Around(t int64) (before, after Sample, hasBefore, hasAfter bool) {
+	before, after, hasBefore, hasAfter = s.around(t)
+	return before, after, hasBefore && before.Time >= s.begin(), hasAfter
+}
+
+// around is Around without regard to the retention.
+func (s *Series) around(t int64) (before, after Sample, hasBefore, hasAfter bool) {
 	i := s.chunkOf(t)
 	if i > 0 {
 		before, hasBefore = s.chunks[i-1].last, true
@@ -316,7 +358,7 @@ func (s *Series) Around(t int64) (before, after Sample, hasBefore, hasAfter bool
 			return false
 		})
 	}
-	return before, after, hasBefore && before.Time >= s.begin(), hasAfter
+	return before, after, hasBefore, hasAfter
 }
 
 // ChunkInfo is what TS.INFO tells of a chunk.
@@ -375,16 +417,21 @@ func (s *Series) MemoryUsage(samples int) int64 {
 	for _, l := range s.Labels {
 		total += int64(unsafe.Sizeof(l)) + int64(len(l.Name)+len(l.Value))
 	}
+	for i := range s.Rules {
+		total += int64(unsafe.Sizeof(Rule{})) + int64(len(s.Rules[i].To))
+	}
+	total += int64(len(s.Source)) + int64(len(s.summaries))*int64(unsafe.Sizeof(summary{})+24)
 	look := s.chunks
-	if samples > 0 && len(look) > samples {
-		look = look[len(look)-samples:]
+	step := 1
+	if samples > 0 {
+		step = max(len(look)/samples, 1)
 	}
-	bytes := 0
-	for _, c := range look {
-		bytes += int(unsafe.Sizeof(*c)) + cap(c.bits.data)
+	bytes, seen := 0, 0
+	for i := len(look) - 1; i >= 0; i -= step {
+		bytes, seen = bytes+int(unsafe.Sizeof(*look[i]))+cap(look[i].bits.data), seen+1
 	}
-	if len(look) > 0 {
-		total += int64(bytes) * int64(len(s.chunks)) / int64(len(look))
+	if seen > 0 {
+		total += int64(bytes) * int64(len(look)) / int64(seen)
 	}
 	return total
 }
@@ -396,7 +443,7 @@ func (s *Series) FreeEffort() int { return len(s.chunks) }
 func (s *Series) Freeze() keyspace.Object {
 	s.owner, s.lent = new(owner), true
 	f := *s
-	f.owner = new(owner)
+	f.owner, f.summaries = new(owner), nil
 	f.Rules = slices.Clone(s.Rules)
 	return &f
 }

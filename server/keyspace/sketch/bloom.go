@@ -26,6 +26,11 @@ const (
 // ErrFull says that a filter that does not grow is full.
 var ErrFull = errors.New("non scaling filter is full")
 
+// ErrTooLarge says that a filter would have to grow beyond the caller's limit.
+var ErrTooLarge = errors.New("the filter cannot grow beyond the memory limit")
+
+var errGrowth = errors.New("problem inserting into filter: it cannot grow any further")
+
 // errData says that data are none of a filter.
 var errData = errors.New("received bad data")
 
@@ -55,7 +60,7 @@ func NewBloom(rate float64, capacity uint64, expansion uint32) *Bloom {
 	b := &Bloom{expansion: expansion}
 	rate = min(rate, bloomErrorMax)
 	if expansion > 0 {
-		rate /= 2
+		rate = max(rate/2, math.SmallestNonzeroFloat64)
 	}
 	b.links = []bloomLink{newBloomLink(rate, capacity)}
 	if b.links[0].bits.size > MemoryMax {
@@ -144,28 +149,44 @@ func (b *Bloom) Warm(items [][]byte) (sink byte) {
 }
 
 // Add adds an item, and reports whether it was surely not there.
-func (b *Bloom) Add(item []byte) (bool, error) {
+func (b *Bloom) Add(item []byte) (bool, error) { return b.AddWithin(item, math.MaxInt64) }
+
+// AddWithin is Add for a filter that may grow to limit bytes.
+func (b *Bloom) AddWithin(item []byte, limit int64) (bool, error) {
 	h := hashBloom(item)
 	if b.has(h) {
 		return false, nil
 	}
 	b.own()
-	last := &b.links[len(b.links)-1]
-	if last.items >= last.capacity {
-		capacity := last.capacity * uint64(b.expansion)
-		if b.expansion == 0 || capacity > BloomCapacityMax*BloomExpansionMax {
-			return false, ErrFull
+	if last := &b.links[len(b.links)-1]; last.items >= last.capacity {
+		if err := b.grow(limit); err != nil {
+			return false, err
 		}
-		next := newBloomLink(last.error/2, capacity)
-		if next.bits.size > MemoryMax { // from here on links are of one size
-			next = newBloomLink(last.error/2, uint64(MemoryMax*8/(next.perItem+1)))
-		}
-		b.links = append(b.links, next)
-		last = &b.links[len(b.links)-1]
 	}
-	last.add(h)
+	b.links[len(b.links)-1].add(h)
 	b.items++
 	return true, nil
+}
+
+// grow appends a link. It only creates links that AddLink accepts.
+func (b *Bloom) grow(limit int64) error {
+	last := &b.links[len(b.links)-1]
+	if b.expansion == 0 || last.capacity > BloomCapacityMax*BloomExpansionMax/uint64(b.expansion) {
+		return ErrFull
+	}
+	rate := last.error / 2
+	if !(rate > 0 && rate <= 0.5) || last.capacity == 0 || len(b.links) >= linksMax {
+		return errGrowth
+	}
+	next := newBloomLink(rate, last.capacity*uint64(b.expansion))
+	if next.bits.size > MemoryMax { // from here on links are of one size
+		next = newBloomLink(rate, uint64(MemoryMax*8/(next.perItem+1)))
+	}
+	if b.MemoryUsage(0)+int64(next.bits.size) > limit {
+		return ErrTooLarge
+	}
+	b.links = append(b.links, next)
+	return nil
 }
 
 // own makes links ours.
@@ -278,7 +299,7 @@ func BloomOf(header []byte) (*Bloom, error) {
 		b.expansion = 0
 	}
 	n := int(le.Uint32(header[8:]))
-	if n == 0 || n != (len(header)-bloomHeaderBytes)/bloomLinkBytes {
+	if n == 0 || b.expansion > BloomExpansionMax || n != (len(header)-bloomHeaderBytes)/bloomLinkBytes {
 		return nil, errData
 	}
 	for p := header[bloomHeaderBytes:]; len(p) > 0; p = p[bloomLinkBytes:] {
@@ -305,8 +326,11 @@ type BloomLink struct {
 	Data                          [][]byte // the bits, in pieces; one of them when the link is read
 }
 
-// linksMax is how many links a filter may have.
-const linksMax = 256
+// Each link halves the error rate and adds a hash, and a float64 can be halved about 1075 times.
+const (
+	linksMax  = 1100
+	hashesMax = 1100
+)
 
 // ReadBloom returns a filter without links.
 func ReadBloom(items, options, expansion uint64) *Bloom {
@@ -319,7 +343,6 @@ func ReadBloom(items, options, expansion uint64) *Bloom {
 
 // AddLink adds a link that has been read.
 func (b *Bloom) AddLink(l BloomLink) error {
-	const hashesMax = 1 << 10
 	size := l.Bits / 8
 	if l.Bits%64 != 0 || l.Bits == 0 || size > MemoryMax || len(b.links) == linksMax || l.Hashes == 0 || l.Hashes > hashesMax ||
 		len(l.Data) == 1 && uint64(len(l.Data[0])) != size {

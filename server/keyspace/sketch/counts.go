@@ -107,6 +107,17 @@ func MergeCounts(from []*Counts, weights []int64) *Counts {
 	return sum
 }
 
+// MergeWork returns how many counters MergeCounts reads at most.
+func MergeWork(from []*Counts) int {
+	work := 0
+	for at := 0; at < from[0].cells.size && work < math.MaxInt32; at += pageBytes {
+		if work += len(from); slices.ContainsFunc(from, func(c *Counts) bool { return c.cells.read(at) != nil }) {
+			work += len(from) * min(pageBytes, from[0].cells.size-at) / 4
+		}
+	}
+	return work
+}
+
 func (c *Counts) add(at int, from []*Counts, weights []int64) bool {
 	n := 0.0 // exact, or far out of range
 	for i, other := range from {

@@ -3,6 +3,7 @@ package sketch
 import (
 	"encoding/binary"
 	"errors"
+	"math"
 	"math/bits"
 
 	"github.com/vedette-ha/vedette/server/keyspace"
@@ -142,7 +143,10 @@ func (c *Cuckoo) own() {
 func (l *cuckooLink) set(at int, print byte) { l.slots.page(at)[at%pageBytes] = print }
 
 // Add adds an item once more.
-func (c *Cuckoo) Add(item []byte) error {
+func (c *Cuckoo) Add(item []byte) error { return c.AddWithin(item, math.MaxInt64) }
+
+// AddWithin is Add for a filter that may grow to limit bytes.
+func (c *Cuckoo) AddWithin(item []byte, limit int64) error {
 	h := hashCuckoo(item)
 	c.own()
 	for {
@@ -162,10 +166,13 @@ func (c *Cuckoo) Add(item []byte) error {
 		}
 		buckets := c.buckets
 		for range c.links {
-			buckets *= c.expansion
+			buckets = min(buckets*c.expansion, MemoryMax+1)
 		}
 		if len(c.links) == CuckooLinksMax || buckets*uint64(c.bucketSize) > MemoryMax {
 			return ErrCuckooLinks
+		}
+		if c.MemoryUsage(0)+int64(buckets)*int64(c.bucketSize) > limit {
+			return ErrTooLarge
 		}
 		c.grow(buckets)
 	}

@@ -12,6 +12,10 @@ import (
 // CompressionMax is how exact a digest can be made.
 const CompressionMax = 1 << 20
 
+// WeightMax is the largest number of observations that a digest counts exactly. Beyond it the
+// quantiles of neighbouring nodes are equal, and compression no longer joins them.
+const WeightMax = 1 << 53
+
 // Digest is a t-digest, which knows about the quantiles of the numbers that were added: a
 // merging digest after Dunning and Ertl, "Computing Extremely Accurate Quantiles Using
 // t-Digests". A [keyspace.Object].
@@ -52,7 +56,8 @@ func (d *Digest) Weight() float64 { return d.mergedWeight + d.newWeight }
 
 // Add adds a number with a weight.
 func (d *Digest) Add(value, weight float64) {
-	if len(d.nodes) >= d.capacity() {
+	// If compression has left the digest full, compressing again for each number would be quadratic.
+	if n := len(d.nodes); n >= d.capacity() && (d.merged < d.capacity() || n >= 2*d.merged) {
 		d.compress()
 	}
 	if d.lent {
@@ -105,8 +110,7 @@ func (d *Digest) compress() {
 		joined := nodes[last].weight + n.weight
 		q0, q1 := before/total, (before+joined)/total
 		if z := joined * share; z <= q0*(1-q0) && z <= q1*(1-q1) {
-			nodes[last].weight = joined
-			nodes[last].mean += (n.mean - nodes[last].mean) * n.weight / joined
+			nodes[last] = digestNode{joinedMean(nodes[last], n), joined}
 			continue
 		}
 		before += nodes[last].weight
@@ -117,6 +121,17 @@ func (d *Digest) compress() {
 	d.mergedWeight, d.newWeight = total, 0
 	d.compressions++
 }
+
+// joinedMean returns the mean of two nodes, of which a has the smaller one. It does not overflow.
+func joinedMean(a, b digestNode) float64 {
+	weight := a.weight + b.weight
+	if mean := a.mean + (b.mean-a.mean)*b.weight/weight; isFinite(mean) {
+		return mean
+	}
+	return min(max(a.mean*(a.weight/weight)+b.mean*(b.weight/weight), a.mean), b.mean)
+}
+
+func isFinite(f float64) bool { return f-f == 0 }
 
 // Min returns the smallest number; not a number if there is none.
 func (d *Digest) Min() float64 { return d.orNaN(d.min) }
@@ -279,16 +294,21 @@ func (d *Digest) Parts() DigestParts {
 func ReadDigest(p *DigestParts) (*Digest, error) {
 	n := len(p.Means)
 	if !(p.Compression >= 1 && p.Compression <= CompressionMax) || len(p.Weights) != n || p.Merged < 0 || p.Unmerged < 0 ||
-		p.Merged > int64(n) || p.Unmerged != int64(n)-p.Merged || math.IsNaN(p.Min+p.Max+p.MergedWeight+p.UnmergedWeight) {
+		p.Merged > int64(n) || p.Unmerged != int64(n)-p.Merged || !isFinite(p.Min) || !isFinite(p.Max) || math.IsNaN(p.MergedWeight+p.UnmergedWeight) {
 		return nil, errData
 	}
 	d := &Digest{compression: p.Compression, min: p.Min, max: p.Max, merged: int(p.Merged), mergedWeight: p.MergedWeight,
 		newWeight: p.UnmergedWeight, compressions: p.Times, nodes: make([]digestNode, n)}
 	for i := range d.nodes {
-		if math.IsNaN(p.Means[i]) || !(p.Weights[i] > 0) {
+		if !(p.Weights[i] > 0) {
 			return nil, errData
 		}
 		d.nodes[i] = digestNode{p.Means[i], p.Weights[i]}
+		if !isFinite(p.Means[i]) { // older versions let means overflow: the previous node is the best estimate
+			if d.nodes[i].mean = p.Min; i > 0 {
+				d.nodes[i].mean = d.nodes[i-1].mean
+			}
+		}
 	}
 	return d, nil
 }

@@ -25,6 +25,7 @@ type Top struct {
 	decay           float64
 	cells           memory // a fingerprint and a count, four bytes each
 	heap            []topItem
+	nameBytes       int       // of all items in heap
 	index           *topIndex // of a long heap, once it is searched; nil: none
 	lent            bool      // somebody else reads heap
 	dice            uint64    // the state of the random numbers: replicas have the same
@@ -79,6 +80,7 @@ func (t *Top) Add(item []byte, n uint32) []byte {
 		out = t.heap[0].name
 	}
 	t.index.forget(&t.heap[0])
+	t.nameBytes += len(item) - len(t.heap[0].name)
 	t.heap[0] = topItem{print, most, append([]byte{}, item...)}
 	t.index.put(t.heap, 0)
 	t.sink(0)
@@ -237,6 +239,7 @@ func ReadTop(k, width, depth uint64, decay float64, cells, heap []byte, names []
 			return nil, errData
 		}
 		t.heap[i] = topItem{le.Uint32(h), le.Uint32(h[16:]), name}
+		t.nameBytes += len(name)
 	}
 	return t, nil
 }
@@ -251,20 +254,12 @@ func (t *Top) Encoding() keyspace.Encoding { return keyspace.Raw }
 func (t *Top) Len() int { return t.k }
 
 // MemoryUsage implements [keyspace.Object].
-func (t *Top) MemoryUsage(samples int) int64 {
-	total := 160 + int64(t.cells.bytes()) + int64(len(t.heap))*32
+func (t *Top) MemoryUsage(int) int64 {
+	total := 160 + int64(t.cells.bytes()) + int64(len(t.heap))*32 + int64(t.nameBytes)
 	if t.index != nil {
 		total += int64(len(t.index.at)) * 24
 	}
-	n := len(t.heap)
-	if samples > 0 {
-		n = min(n, samples)
-	}
-	names := 0
-	for _, h := range t.heap[:n] {
-		names += cap(h.name)
-	}
-	return total + int64(names)*int64(len(t.heap))/int64(n)
+	return total
 }
 
 // FreeEffort implements [keyspace.Object].

@@ -1,0 +1,94 @@
+package server
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/extensions"
+)
+
+// badVersion writes the test module with a version from 1 to 9, and returns its path.
+func badVersion(t *testing.T, version string) string {
+	file, err := os.ReadFile("testdata/module/bad.wasm")
+	path := filepath.Join(t.TempDir(), "bad.wasm")
+	if err == nil {
+		err = os.WriteFile(path, bytes.Replace(file, []byte(`"bad","version":1`), []byte(`"bad","version":`+version), 1), 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// At startup the higher version wins, whether the data or loadmodule has it.
+func TestLoadModuleKeepsAnUpgrade(t *testing.T) {
+	first := ours(t, withModules)
+	first.want("MODULE LOAD "+badVersion(t, "2"), "OK")
+	first.want("SAVE", "OK")
+	for configured, want := range map[string]string{"1": "2", "3": "3"} {
+		n := ours(t, func(c *config.Config) {
+			c.Dir, c.LoadModules = first.dir, []config.Module{{Path: badVersion(t, configured)}}
+		})
+		if info := n.do("INFO modules"); !strings.Contains(info, "name=bad,ver="+want) {
+			t.Errorf("loadmodule has version %s: %s", configured, info)
+		}
+	}
+}
+
+// A transaction or a script that arrives while a module compiles runs completely.
+func TestNothingRunsHalfwayWhileCompiling(t *testing.T) {
+	for lines, want := range map[string]string{
+		"MULTI;SET a 1;BAD.NOT k;EXEC":                                    "[OK 1]",
+		"EVAL redis.call('SET','a',1)return(redis.call('BAD.NOT','k')) 0": "1",
+	} {
+		// The module is restored as from a master, in the same turn as the commands that follow.
+		other := oursWith(t, func(s *Server) {
+			restore := s.table.Lookup([]byte("ECHO"))
+			echo := restore.Run
+			restore.Run = func(ctx *command.Ctx) error {
+				s.code.DefineModules([][]byte{ctx.Args[1]}, true)
+				return echo(ctx)
+			}
+		})
+		file, _ := os.ReadFile("testdata/module/bad.wasm")
+		_ = other.c.Send("ECHO", resp.AppendCommandString(nil, "MODULE", "RESTORE", string(file), "bad.wasm"))
+		sent := strings.Split(lines, ";")
+		for _, line := range sent {
+			var args []any
+			for _, w := range strings.Fields(line) {
+				args = append(args, w)
+			}
+			_ = other.c.Send(args...)
+		}
+		_ = other.c.Flush(t.Context())
+		var last resp.Value
+		for range 1 + len(sent) {
+			last, _ = other.c.Receive(t.Context())
+		}
+		if got := flat(last); got != want {
+			t.Errorf("%s: %s, want %s", lines, got, want)
+		}
+	}
+}
+
+// A module can be killed after a write, unlike a function.
+func TestModuleIsKilledAfterAWrite(t *testing.T) {
+	for _, isModule := range []bool{true, false} {
+		c := direct(t)
+		host := scriptHost{c.srv}
+		c.ctx.Begin(c.srv.table.Lookup([]byte("FCALL")), nil)
+		if err := host.Begin(&c.ctx, extensions.Code{IsFunction: true, IsModule: isModule}); err != nil {
+			t.Fatal(err)
+		}
+		host.Call([][]byte{[]byte("SET"), []byte("k"), []byte("v")})
+		if err := host.Kill(true); (err == nil) != isModule {
+			t.Errorf("module: %v, FUNCTION KILL: %v", isModule, err)
+		}
+	}
+}
