@@ -3,6 +3,7 @@ package failover
 import (
 	"strconv"
 
+	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/mistake"
 )
 
@@ -58,6 +59,20 @@ func (w *watch) nodeID(n *node) string {
 func (m *Machine) displaced(w *watch) bool {
 	is := &w.master.info.Shard
 	return w.agreed.Shard != nil && is.Log == m.state.Cluster && is.ID != w.nodeID(w.master)
+}
+
+// adoptFormerReplica makes the node that has displaced the master the new master, if it is of the same shard and
+// no failover can find data as new. A replica obeys an order to lead only in a new epoch, so that comes first.
+func (m *Machine) adoptFormerReplica(w *watch) {
+	n, shard := w.master, w.agreed.Shard
+	switch {
+	case !m.leads() || !n.sdown.down || !w.recorded(n.info.dataset()) || m.identifyInCluster(w, n) != identityOurs:
+	case m.comparing(w) || len(m.awaited(w, n)) > 0 || m.lacks(w, n) || m.best(w, nil) != nil:
+	case n.info.Shard.Epoch == shard.Epoch:
+		m.propose(w, ClusterGive{Name: w.name, Epoch: shard.Epoch})
+	default:
+		m.propose(w, m.confirmation(w, diagnosis.Restarted))
+	}
 }
 
 // identifyInCluster identifies a node that these sentinels supervise. Its epoch or its lineage may show that it

@@ -12,8 +12,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// All masters migrate a slot at about the same time, to random targets. A migration may fail, but it loses no
-// write, and its state says where the slot is.
+// All masters migrate a slot at about the same time, to random targets. Each migration succeeds, and loses no
+// write.
 func TestConcurrentMigrations(t *testing.T) {
 	const rounds = 10
 	var tags [rounds][3]string
@@ -53,12 +53,12 @@ func (s *sharded) migrateConcurrently(round int, tags [3]string) {
 	time.Sleep(time.Second)
 	for i, n := range s.nodes {
 		s.await(settleTime, "end of the migration", func() string {
-			state, _ := s.lastExport(n)
+			state, message := s.lastExport(n)
 			_, err := s.send(n, "GET", tags[i])
-			if state == "success" && err != nil || state == "failed" && err == nil {
+			if state == "success" && err != nil {
 				return ""
 			}
-			return fmt.Sprintf("%s reports %s, and GET returns %v", n.name, state, err)
+			return fmt.Sprintf("%s reports %s %q, and GET returns %v", n.name, state, message, err)
 		})
 	}
 }

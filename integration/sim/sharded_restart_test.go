@@ -187,3 +187,23 @@ func TestElectionAcrossSites(t *testing.T) {
 		})
 	})
 }
+
+// The node with the newest data returns at the master's address, but is its former replica.
+func TestNewerReplicaTakesTheMastersAddress(t *testing.T) {
+	for _, mode := range []supervision{unsupervised, supervised, supervisedNoLoss} {
+		t.Run(string(mode), func(t *testing.T) {
+			t.Parallel()
+			inSharded(t, *from, mode, 1, func(s *sharded) {
+				s.fill("key", 10)
+				s.command(s.nodes[0].addr(), "SAVE")
+				s.fill("key", 20)
+				s.nodes[0].crash()
+				s.restartSwapped(0, 3)
+				time.Sleep(15 * time.Second)
+				s.await(settleTime, "complete dataset", s.missing)
+				s.await(settleTime, "healthy cluster", s.unhealthy)
+				s.fill("key", 10)
+			})
+		})
+	}
+}

@@ -15,13 +15,7 @@ func (s *State) learnSlots(l *Link, n *Node, p *wire.Packet) {
 		}
 		s.correct(l, n, p)
 	}
-	if s.slots.heldFor != "" {
-		return // a new epoch would win back the slots that are being handed over
-	}
-	if n.IsMaster() && s.self.IsMaster() && n.ConfigEpoch == s.self.ConfigEpoch && s.self.ID < n.ID {
-		s.newEpoch() // two masters with one epoch: one of them takes the next
-		s.warnf("configEpoch collision with node %s, updating my configEpoch to %d", n.ID, s.self.ConfigEpoch)
-	}
+	s.resolveCollision(n, p)
 }
 
 // insist keeps slots whose keys have moved here. Their former owner may not have heard of that, and

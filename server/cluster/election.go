@@ -161,7 +161,7 @@ func (s *State) vote(r *Node, p *wire.Packet) {
 	case s.hasNewer(p):
 		refuse("a slot that it claims has a newer owner")
 	default:
-		m.votedAt, m.votedFor = s.now, r
+		m.votedAt, m.votedFor, m.votedEpoch = s.now, r, s.currentEpoch
 		s.lastVoteEpoch = s.currentEpoch
 		s.saving.due, s.saving.urgent = true, true
 		if mistake.Made(mistake.EarlyVote) {

@@ -168,7 +168,7 @@ func (s *State) dial(n *Node) {
 // ping asks a node whether it is there. The age of an older question counts on.
 func (s *State) ping(n *Node) {
 	if n.PingSent.IsZero() {
-		n.PingSent = s.now
+		n.PingSent, n.requested = s.now, endorsement{at: s.now, epoch: s.saving.shown.epoch}
 	}
 	s.send(n.to, s.gossip(wire.Ping, n))
 }

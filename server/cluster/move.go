@@ -60,7 +60,7 @@ func (s *State) CanReceive(slots []int, from string) error {
 		case s.slots.importing[slot] != nil:
 			return fmt.Errorf("Slot %d is moving key by key", slot)
 		case s.Outdated(slot) || s.saving.shown.outdated.Has(slot): // after a restart what comes now would be deleted
-			return fmt.Errorf("The keys that slot %d had there before are still being deleted. Try again in a moment", slot)
+			return notYet("the keys that slot %d had there before are still being deleted", slot)
 		}
 		return nil
 	})
@@ -123,8 +123,8 @@ func (s *State) YieldSlots(slots []int, to string, epoch uint64) {
 	s.claimed(n, epoch, &claims)
 }
 
-// KeepSlots claims our slots anew after a move that nobody has heard the end of: the target may have
-// received them by this epoch, and be gone.
+// KeepSlots overrides the claim that the target of a failed migration may have made with this epoch. The caller
+// must have checked [State.Endorsed].
 func (s *State) KeepSlots(epoch uint64) {
 	if s.VotesDecide() {
 		s.currentEpoch = max(s.currentEpoch, epoch)

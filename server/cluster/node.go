@@ -36,6 +36,9 @@ type Node struct {
 	roundTrip time.Duration // of the last PING
 	dataAt    time.Time     // when the last packet came
 
+	requested   endorsement // the PING that awaits its PONG
+	endorsement endorsement // the last one that got it
+
 	reports      []report  // of masters that do not reach it
 	failedAt     time.Time // since when it has the flag Failed
 	promotedAt   time.Time // when this replica became a master
@@ -44,6 +47,7 @@ type Node struct {
 	followedAt   time.Time // when we asked what it answered last as a replica of ours
 	votedAt      time.Time // when we voted for a replica of this master
 	votedFor     *Node     // that replica
+	votedEpoch   uint64    // the epoch of that vote
 	orphanedAt   time.Time // since when this master has no working replica; zero: it has, or needs none
 }
 

@@ -37,6 +37,7 @@ func (s *State) Received(l *Link, p *wire.Packet, now time.Time) {
 	case wire.Fail:
 		s.believeFailure(s.Node(p.Failed), sender)
 	case wire.Update:
+		sender.requested.disputed = sender.requested.disputed || l.Outbound // it precedes the PONG
 		s.heedUpdate(p.Claim)
 	case wire.AuthRequest:
 		if s.VotesDecide() {
@@ -86,7 +87,11 @@ func (s *State) greeted(l *Link, sender *Node, p *wire.Packet) {
 		s.learn(l, s.Node(p.Sender), p)
 	}
 	if p.Type != wire.Pong {
-		s.send(l, s.gossip(wire.Pong, s.Node(p.Sender)))
+		pong := s.gossip(wire.Pong, s.Node(p.Sender))
+		if s.disputes(s.Node(p.Sender), p) {
+			pong.Marks |= wire.Disputed
+		}
+		s.send(l, pong)
 	}
 }
 
@@ -192,6 +197,8 @@ func (s *State) learn(l *Link, n *Node, p *wire.Packet) {
 		if p.Master == s.self.ID && p.Marks&wire.LeadsAlready == 0 && !n.PingSent.IsZero() {
 			n.followedAt = n.PingSent // the answer may have waited for us
 		}
+		n.requested.disputed = n.requested.disputed || p.Marks&wire.Disputed != 0
+		n.endorsement = n.requested
 		s.answered(n)
 		if host := l.remote; n.Flags&NoAddress != 0 || p.IP == "" && host != "" && host != n.IP {
 			n.IP, n.Flags = host, n.Flags&^NoAddress // it was found by its name

@@ -220,11 +220,15 @@ func TestSlotComesBack(t *testing.T) {
 	}
 }
 
-// Two masters with one epoch: the one with the lower id takes another.
+// Of two masters with one epoch, the one with the lower ID takes another once a majority endorses its claim.
 func TestEpochsCollide(t *testing.T) {
 	m := newMember(t)
-	m.hears(2, &wire.Packet{Type: wire.Pong}, func(p *wire.Packet) { p.ConfigEpoch = 1 })
 	m.self.ConfigEpoch = 2
+	m.tell()
+	m.decisions()
+	if m.hears(2, &wire.Packet{Type: wire.Pong}, nil); m.self.ConfigEpoch != 2 {
+		t.Error("a PONG to an earlier claim counts")
+	}
 	m.hears(2, &wire.Packet{Type: wire.Pong}, nil)
 	if m.self.ConfigEpoch != 4 || m.Node(id(2)).ConfigEpoch != 2 {
 		t.Errorf("epochs %d and %d, want 4 and 2", m.self.ConfigEpoch, m.Node(id(2)).ConfigEpoch)

@@ -121,8 +121,7 @@ func (m *sentMove) announce(ctx context.Context, t *moveTarget) (led uint64, err
 	if led, err = t.await(ctx, epoch); err != nil {
 		return 0, fmt.Errorf("the target answers: %w", err)
 	}
-	_, _, err = t.follow(ctx, m.tail.take()) // the changes since then, or clients would wait for them, too
-	return led, err
+	return led, nil
 }
 
 // await returns the epoch in which the target promises to keep the keys. An older version may reply with an epoch

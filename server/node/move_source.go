@@ -29,6 +29,9 @@ type sentMove struct {
 	slots  []int
 	to     string // id of the target
 
+	attempt   int  // how many have failed before
+	abandoned bool // there is to be no other attempt
+
 	stop    context.CancelCauseFunc // nil: it has not begun
 	moving  [cluster.Slots]bool     // the same as slots
 	endWalk func()                  // gives the snapshot up, unless it has ended; nil: none has begun
@@ -95,9 +98,13 @@ func (n *Node) nextMove() {
 	o := client.Options{Dial: client.DialFunc(n.host.Dialer(n.cfg.TLS.Replication)), Username: n.cfg.MasterUser, Password: n.cfg.MasterAuth, AuthOptional: true}
 	name, from := m.record.name, n.Myself().ID
 	n.loop.Go(func() {
+		m.backOff(ctx)
 		err := m.run(ctx, addr, o, name, from)
 		if cause := context.Cause(ctx); err != nil && cause != nil {
 			err = cause
+		}
+		if err != nil && m.taking != 0 {
+			err = m.reclaim(err)
 		}
 		stop(nil)
 		n.loop.Post(func() { m.ended(err) })
@@ -106,6 +113,7 @@ func (n *Node) nextMove() {
 
 // giveUp ends a move early, unless the target may have the slots by now.
 func (m *sentMove) giveUp(why error) {
+	m.abandoned = true
 	switch {
 	case m.final:
 	case m.stop != nil:
@@ -198,6 +206,9 @@ func (m *sentMove) beginSnapshot(t *moveTarget) error {
 	if slices.ContainsFunc(m.slots, n.space.DB(0).IsStaged) {
 		return errMoveLater // they have just arrived, and are hidden until nodes.conf is written
 	}
+	if _, err := n.replicasToAwait(sourceReplicaDown); err != nil && !m.byLog {
+		return err
+	}
 	walked, giveUp, err := n.host.Snapshot(m.slots, t)
 	if errors.Is(err, keyspace.ErrSnapshotOpen) {
 		return errMoveLater
@@ -251,12 +262,18 @@ func (t *moveTail) take() []byte {
 func (m *sentMove) handOver(ctx context.Context, t *moveTarget) error {
 	soon, cancel := context.WithTimeoutCause(ctx, holdWithin, errLogSilent)
 	defer cancel()
+	if err := m.prepareHandover(soon); err != nil {
+		return err
+	}
 	var led uint64
 	if m.byLog {
 		var err error
 		if led, err = m.announce(soon, t); err != nil {
 			return err
 		}
+	}
+	if _, _, err := t.follow(soon, m.tail.take()); err != nil { // the changes since then, or clients would wait for them
+		return err
 	}
 	if err := m.whenPossible(soon, m.hold); err != nil {
 		return err
@@ -270,36 +287,7 @@ func (m *sentMove) handOver(ctx context.Context, t *moveTarget) error {
 	if m.byLog {
 		return m.handOverByLog(ctx, t, led, replicas)
 	}
-	if err := m.whenPossible(ctx, func() error { return m.let(epoch) }); err != nil {
-		return err
-	}
-	if _, err := t.Do(ctx, "CLUSTER", "RECEIVESLOTS", "PROMISE", fmt.Sprint(m.taking)); err != nil {
-		return fmt.Errorf("the target answers: %w", err)
-	}
-	if err := t.copied(ctx, replicas, copiesWait); err != nil {
-		return err
-	}
-	return m.haveTaken(ctx, t)
-}
-
-// haveTaken has the target take the slots, and returns nil if it, or who leads in its place, has them.
-func (m *sentMove) haveTaken(ctx context.Context, t *moveTarget) error {
-	if err := m.whenPossible(ctx, func() error {
-		if m.node.moves.late {
-			return errMoveSlow
-		}
-		m.final = true
-		return nil
-	}); err != nil {
-		return err
-	}
-	answer, cancel := context.WithTimeout(context.WithoutCancel(ctx), takeAnswerMost)
-	defer cancel()
-	v, err := t.Do(answer, "CLUSTER", "RECEIVESLOTS", "TAKE", fmt.Sprint(m.taking))
-	if err == nil || v.Err() != nil {
-		return err
-	}
-	return m.awaitWord(answer)
+	return m.handOverByEpoch(ctx, t, epoch, replicas)
 }
 
 // hold makes clients wait for these slots.
@@ -314,7 +302,6 @@ func (m *sentMove) hold() error {
 	case m.byLog && !n.HearsLog():
 		return errMoveLater
 	}
-	n.tellSlots(exportMark, m.slots)
 	slots := m.slots
 	if mistake.Made(mistake.OpenHold) {
 		slots = nil
@@ -322,32 +309,6 @@ func (m *sentMove) hold() error {
 	m.held, m.follows = n.holdSlots(slots, m.to), false
 	n.mark(m.record, moveHandover, "")
 	return nil
-}
-
-// let fixes the epoch by which the target may take the slots. highest is what that one knows of.
-func (m *sentMove) let(highest uint64) error {
-	m.taking = max(highest, m.node.HighestEpoch()) + 1
-	return nil
-}
-
-// awaitWord waits for any node to say that the target has the slots, although the connection to it is
-// gone.
-func (m *sentMove) awaitWord(ctx context.Context) error {
-	for {
-		gone := false
-		err := m.node.loop.Do(func() error {
-			gone = m.node.Owner(m.slots[0]) != m.node.Myself()
-			return nil
-		})
-		if gone || err != nil {
-			return err
-		}
-		select {
-		case <-time.After(movePause):
-		case <-ctx.Done():
-			return errMoveSilent
-		}
-	}
 }
 
 // release lets clients go on that wait for the slots.
@@ -367,14 +328,11 @@ func (m *sentMove) ended(err error) {
 	if m.follows = false; m.endWalk != nil {
 		m.endWalk()
 	}
-	switch {
-	case err == nil:
+	if err == nil && !m.slotsLeft() {
 		n.YieldSlots(m.slots, m.to, m.taking)
-		if !m.byLog && n.Owner(m.slots[0]) == n.Myself() {
+		if !m.byLog && !m.slotsLeft() {
 			err = errMoveOverridden
 		}
-	case m.taking != 0 && n.Owner(m.slots[0]) == n.Myself():
-		n.KeepSlots(m.taking)
 	}
 	n.step()
 	n.releaseSlots()
@@ -390,6 +348,9 @@ func (m *sentMove) ended(err error) {
 	case errors.Is(err, errMoveCancelled):
 		n.mark(m.record, moveCancelled, "")
 		log.Msg("A move of slots was cancelled")
+	case m.retry(err):
+		n.mark(m.record, moveWaits, err.Error())
+		log.Err(err).Msg("Retrying a slot migration")
 	default:
 		n.mark(m.record, moveFailed, err.Error())
 		log.Err(err).Msg("Slots could not be moved and stay here")

@@ -2,6 +2,7 @@ package node
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -49,10 +50,11 @@ func (n *Node) cmdReceiveSlots(ctx *command.Ctx) error {
 		if err := r.err; err != nil {
 			return keysMissing(err)
 		}
-		replicas, err := n.replicasToAwait()
+		replicas, err := n.replicasToAwait(targetReplicaDown)
 		if err != nil {
-			return err
+			return refusedBy(err)
 		}
+		n.Endorsed() // renews the endorsements that TAKE needs
 		r.told = n.loop.Mono()
 		c.AwaitCopies() // all must have the keys before they can be ours
 		ctx.Out.Array(2)
@@ -78,7 +80,10 @@ func (n *Node) cmdReceiveSlots(ctx *command.Ctx) error {
 			ctx.Out.Status("OK")
 			return nil
 		case resp.Is(word, "TAKE"):
-			return n.takeSlots(ctx.Out, c, epoch)
+			if err := n.takeSlots(ctx.Out, c, epoch); err != nil {
+				ctx.Out.Error(err.Error()) // a returned error would fail the migration, but the source may offer again
+			}
+			return nil
 		case resp.Is(word, "AWAIT"):
 			return n.awaitSlots(ctx.Out, c, epoch)
 		}
@@ -86,9 +91,15 @@ func (n *Node) cmdReceiveSlots(ctx *command.Ctx) error {
 	return resp.ErrSyntax
 }
 
-// replicasToAwait returns how many replicas must have the arriving keys. A disconnected one counts, because it could
-// be promoted without them. In no-loss mode only in-sync replicas are promoted, and STATE waits for these.
-func (n *Node) replicasToAwait() (int, error) {
+// The reasons why a migration needs a replica that is down.
+const (
+	targetReplicaDown = "The target's replica %s is down, and could be promoted without the keys. Start it, or CLUSTER FORGET it"
+	sourceReplicaDown = "The source's replica %s is down, and could be promoted with stale keys. Start it, or CLUSTER FORGET it"
+)
+
+// replicasToAwait returns how many replicas must know of a migration. A disconnected one counts, because it could
+// be promoted. In no-loss mode only in-sync replicas are promoted, and STATE waits for these.
+func (n *Node) replicasToAwait(down string) (int, error) {
 	online := n.repl.AckedBy(0)
 	known := slices.DeleteFunc(n.Replicas(n.Myself()), func(r *cluster.Node) bool { return r.Flags&cluster.NoFailover != 0 })
 	if online >= len(known) || n.repl.Keeping() {
@@ -96,7 +107,7 @@ func (n *Node) replicasToAwait() (int, error) {
 	}
 	for _, r := range known {
 		if r.Flags&cluster.Failed != 0 {
-			return 0, resp.Errorf("ERR The target's replica %s is down, and could be promoted without the keys. Start it, or CLUSTER FORGET it", r.ID)
+			return 0, fmt.Errorf(down, r.ID)
 		}
 	}
 	return len(known), nil
@@ -118,9 +129,15 @@ func (n *Node) beginReceiving(ctx *command.Ctx, c Client) error {
 	if n.repl.Gated() {
 		return moveRefused(errMoveGated)
 	}
+	if !n.Endorsed() {
+		return errTargetDisputed
+	}
 	r := &Arrival{slots: slots, from: from}
 	for _, slot := range slots {
-		if db.SlotLen(slot) > 0 || db.IsStaged(slot) {
+		if db.IsStaged(slot) {
+			return resp.Errorf("NOTYET There are keys of slot %d already, from an earlier attempt", slot)
+		}
+		if db.SlotLen(slot) > 0 {
 			return resp.Errorf("ERR There are keys of slot %d already", slot)
 		}
 		r.moving[slot] = true
@@ -180,6 +197,8 @@ func (n *Node) takeSlots(o *resp.Writer, c Client, epoch uint64) error {
 		return resp.Errorf("ERR The target is handing over other slots. Try again")
 	case n.loop.Mono()-r.told > takeWithin:
 		return resp.Errorf("ERR It is too late to take the slots: %v since the last question", n.loop.Mono()-r.told)
+	case !n.Endorsed():
+		return errTargetDisputed
 	}
 	if err := n.ReceiveSlots(r.slots, r.from, epoch); err != nil {
 		return moveRefused(err)
@@ -235,6 +254,8 @@ func (n *Node) discard(r *Arrival, why error) {
 		n.settleStaged(r.slots)
 	})
 }
+
+var errTargetDisputed = resp.Errorf("NOTYET A majority of the masters does not confirm the target's slots")
 
 var errTargetFull = errors.New("the target has reached maxmemory, and evicts no keys for a migration. Raise maxmemory, or migrate fewer slots")
 

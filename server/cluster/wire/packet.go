@@ -88,6 +88,7 @@ const (
 	Forced                          // vote although the master is up
 	HasExtensions                   // the sender understands extensions
 	LeadsAlready                    // the sender says that it is a replica until its disk has it that it leads
+	Disputed                        // in a PONG: the sender knows of a rival for the slots of the PING's sender
 )
 
 // Slots is a set of slots, a bit each.

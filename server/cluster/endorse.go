@@ -1,0 +1,87 @@
+package cluster
+
+import (
+	"time"
+
+	"github.com/vedette-ha/vedette/server/cluster/wire"
+)
+
+// A config epoch covers all slots of a master. One that raises its epoch with a stale view therefore wins back
+// every slot that it has lost without noticing, and the rightful owner deletes acknowledged writes. Voters prevent
+// that in an election. For atomic migrations and epoch collisions, a master asks the same majority by PING: a PONG
+// endorses its claim unless the sender knows of a rival.
+
+const (
+	// endorsementTTL is how long a PONG endorses a claim, counted from the PING.
+	endorsementTTL = time.Second
+	// endorsementRetry is the minimum time between two requests to one node for the same epoch.
+	endorsementRetry = 50 * time.Millisecond
+)
+
+// endorsement is a PING that carried this node's claim.
+type endorsement struct {
+	at       time.Time
+	epoch    uint64
+	disputed bool // by an UPDATE, or by the PONG
+}
+
+// Endorsed reports whether this master may raise its config epoch or hand over slots. It sends the PINGs that are
+// missing, so a caller that gets false can ask again a round trip later.
+func (s *State) Endorsed() bool {
+	if s.self.slots == 0 || !s.VotesDecide() {
+		return true
+	}
+	epoch, count := s.self.ConfigEpoch, 1
+	for _, n := range s.nodes {
+		if n == s.self || !n.IsMaster() || n.slots == 0 {
+			continue
+		}
+		e, renew := n.endorsement, endorsementTTL/2
+		if e.disputed {
+			renew = endorsementRetry
+		} else if e.epoch == epoch && s.since(e.at) < endorsementTTL {
+			count++
+		}
+		if n.PingSent.IsZero() && s.saving.shown.epoch == epoch && (e.epoch != epoch || s.since(e.at) >= renew) {
+			s.ping(n)
+		}
+	}
+	return count >= s.quorum() && s.handover.replica == nil && !s.challenged(s.self)
+}
+
+// challenged reports whether a replica of master may be winning an election with this node's vote.
+func (s *State) challenged(master *Node) bool {
+	return master.ConfigEpoch < master.votedEpoch && s.since(master.votedAt) <= s.voteTime()
+}
+
+// disputes reports whether this node withholds its endorsement of the claim in a PING from n.
+func (s *State) disputes(n *Node, p *wire.Packet) bool {
+	if n == nil || !n.IsMaster() || !s.VotesDecide() {
+		return false
+	}
+	if s.challenged(n) || n.Flags&Failed != 0 && len(s.Replicas(n)) > 0 {
+		return true
+	}
+	for _, slot := range p.Slots.Without(&n.claims) {
+		if owner := s.slots.owner[slot]; owner != nil && owner.ConfigEpoch >= p.ConfigEpoch {
+			return true
+		}
+	}
+	return false
+}
+
+// resolveCollision gives this master a new epoch if n has the same. Normally the lower ID takes it. Of two masters
+// that claim the same slots, only one may be endorsed.
+func (s *State) resolveCollision(n *Node, p *wire.Packet) {
+	if !n.IsMaster() || !s.self.IsMaster() || n.ConfigEpoch != s.self.ConfigEpoch {
+		return
+	}
+	if s.slots.heldFor != "" {
+		return // a new epoch would win back the slots that are being handed over
+	}
+	rival := p.ConfigEpoch == s.self.ConfigEpoch && len(s.self.claims.Without(&p.Slots)) < s.self.slots
+	if (s.self.ID < n.ID || rival) && s.Endorsed() {
+		s.newEpoch()
+		s.warnf("configEpoch collision with node %s, updating my configEpoch to %d", n.ID, s.self.ConfigEpoch)
+	}
+}
