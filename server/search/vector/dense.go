@@ -23,8 +23,10 @@ const (
 // Dense holds vectors in the places 0 to Len−1.
 type Dense struct {
 	*rows
-	n     int
-	bytes pages[byte]
+	n int
+	// linked is how many places, from 0 on, are in the graph. It is below n only in an [Index].
+	linked int
+	bytes  pages[byte]
 	// base has the links of each vector in layer 0, as places + 1, the unused ones zero, and
 	// last its first record in upper, + 1. Such a record has the links in one layer above, and
 	// last the record of the next layer, + 1.
@@ -35,6 +37,9 @@ type Dense struct {
 	entry uint32 // the place where every search begins
 	top   int    // its layer
 	work  *work
+	// changes counts the changes that a suspended [Query] must adapt to, and swaps those among them that
+	// can move a vector to a higher place.
+	changes, swaps int
 }
 
 // NewDense returns an empty one.
@@ -44,8 +49,7 @@ func NewDense(o Options) (*Dense, error) {
 	}
 	d := &Dense{rows: newRows(o, fastKernels())}
 	d.bytes = newPages[byte](d.width, rowPage)
-	d.base = newPages[uint32](d.Room(0)+1, linkPage/4)
-	d.upper = newPages[uint32](d.Room(1)+1, linkPage/4)
+	d.unlinkAll()
 	return d, nil
 }
 
@@ -55,33 +59,55 @@ func (d *Dense) Len() int { return d.n }
 // Append adds a vector in the place Len. layer is the highest one it is in: as a rule 0, and
 // each higher one with a quarter of the probability. ef is BuildEF for this vector; 0: the usual.
 func (d *Dense) Append(vector []byte, layer, ef int) {
-	d.begin()
+	d.store(vector)
+	d.linkNext(layer, ef)
+}
+
+// store adds a vector in the place Len, outside the graph.
+func (d *Dense) store(vector []byte) {
 	d.bytes.resize(d.n + 1)
 	d.put(d.bytes.own(uint32(d.n)), vector)
+	d.n++
+	d.changes++
+}
+
+// linkNext adds the first unlinked vector to the graph.
+func (d *Dense) linkNext(layer, ef int) {
+	d.begin()
 	d.place(layer)
-	d.enter(uint32(d.n-1), layer, ef)
+	d.enter(uint32(d.linked-1), layer, ef)
+}
+
+// unlinkAll discards the graph.
+func (d *Dense) unlinkAll() {
+	d.base, d.upper = newPages[uint32](d.Room(0)+1, linkPage/4), newPages[uint32](d.Room(1)+1, linkPage/4)
+	d.linked, d.free, d.used, d.entry, d.top = 0, 0, 0, 0, 0
 }
 
 // begin allows a change its share of work.
-func (d *Dense) begin() { d.lend().left = changeMax }
+func (d *Dense) begin() {
+	d.lend().left = changeMax
+	d.changes++
+}
 
-// near returns a place with its distance from a row, for a change.
-func (d *Dense) near(row []byte, p uint32) near {
-	d.work.left -= d.width + compareBytes
-	return nearAt(d.distance(row, d.bytes.at(p)), p)
+// measureFor is distances for a change, which pays for them.
+func (d *Dense) measureFor(row []byte, places []uint32) []float32 {
+	d.work.left -= len(places) * (d.width + compareBytes)
+	return d.distances(d.work, row, places)
 }
 
 // tired reports whether a change has done its share of work.
 func (d *Dense) tired() bool { return d.work.left < 0 }
 
-// place makes the last row a vector without links.
+// place makes the first unlinked vector a node of the graph, without links.
 func (d *Dense) place(layer int) {
-	p := uint32(d.n)
-	d.n++
+	p := uint32(d.linked)
+	d.linked++
+	d.changes++
 	if d.Flat {
 		return
 	}
-	d.base.resize(d.n)
+	d.base.resize(d.linked)
 	below := uint32(0)
 	for i := range layer {
 		record := d.newUpper() // may move the others
@@ -117,24 +143,34 @@ func (d *Dense) Replace(p uint32, vector []byte, ef int) {
 }
 
 // Remove removes the vector in a place. The last one takes the place.
-func (d *Dense) Remove(p uint32) {
+func (d *Dense) Remove(p uint32) { d.remove(p, func(_, _ uint32) {}) }
+
+// remove removes the vector in a place, and calls moved for each vector that fills a gap: the last
+// one of the graph, and then the last one outside it.
+func (d *Dense) remove(p uint32, moved func(from, to uint32)) {
 	d.begin()
-	d.leave(p)
-	last := uint32(d.n - 1)
-	if !d.Flat {
-		d.freeUpper(p)
-		if p != last {
-			d.move(last, p)
+	fill := func(last int) {
+		if from := uint32(last); from != p {
+			copy(d.bytes.own(p), d.bytes.at(from))
+			moved(from, p)
+			p = from
 		}
 	}
-	if p != last {
-		copy(d.bytes.own(p), d.bytes.at(last))
+	if int(p) < d.linked {
+		d.leave(p)
+		d.linked--
+		if !d.Flat {
+			if d.freeUpper(p); int(p) != d.linked {
+				d.move(uint32(d.linked), p)
+			}
+			d.base.resize(d.linked)
+		}
+		fill(d.linked)
 	}
 	d.n--
+	fill(d.n)
 	d.bytes.resize(d.n)
-	if !d.Flat {
-		d.base.resize(d.n)
-	}
+	clear(d.work.rows) // they may point into a page that was dropped
 }
 
 func (d *Dense) freeUpper(p uint32) {

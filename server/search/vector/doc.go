@@ -14,6 +14,6 @@
 //
 // Nothing is safe for concurrent use, but a frozen value may be read on another goroutine.
 //
-// Read on in this order: pages.go, rows.go (a vector in bytes), dense.go, walk.go (the search),
-// join.go and part.go (links made and taken away), index.go.
+// Read on in this order: pages.go, rows.go (a vector in bytes), dense.go, batch.go (distances),
+// walk.go, join.go and part.go (links made and taken away), index.go, query.go (the search), saved.go.
 package vector

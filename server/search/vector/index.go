@@ -11,6 +11,7 @@ type Index struct {
 	// places has the place of each number, + 1, and numbers the number in each place.
 	places  map[uint32]uint32
 	numbers pages[uint32]
+	saved   *savedGraph // nil: none is being restored
 }
 
 // New returns an empty index.
@@ -39,15 +40,56 @@ func (x *Index) Has(id uint32) bool {
 
 // Set gives a number a vector of Size bytes, in place of the one it may have.
 func (x *Index) Set(id uint32, vector []byte) {
-	if p, ok := x.places[id]; ok {
-		x.d.Replace(p, vector, 0)
-		return
-	}
-	p := uint32(x.d.n)
+	x.Add(id, vector)
+	x.Link(func() bool { return true })
+}
+
+// Add is Set, but leaves the work on the graph to [Index.Link]. Until then each search compares the
+// vector with its query.
+func (x *Index) Add(id uint32, vector []byte) {
+	x.Delete(id)
 	x.numbers.resize(x.d.n + 1)
-	x.numbers.own(p)[0] = id
-	x.places[id] = p
-	x.d.Append(vector, LayerOf(uint64(id)), 0)
+	x.assign(uint32(x.d.n), id)
+	if x.d.store(vector); x.d.Flat {
+		x.d.place(0)
+	}
+}
+
+func (x *Index) assign(p, id uint32) { x.numbers.own(p)[0], x.places[id] = id, p }
+
+// Unlinked returns how many vectors are not in the graph yet.
+func (x *Index) Unlinked() int { return x.d.n - x.d.linked }
+
+// Link adds vectors to the graph until all are in it (true) or more, which is called after each,
+// returns false.
+func (x *Index) Link(more func() bool) (done bool) {
+	for spent := 0; x.saved != nil; {
+		if spent += x.restore(); spent >= yieldBytes {
+			if spent = 0; !more() {
+				return false
+			}
+		}
+	}
+	for x.Unlinked() > 0 {
+		// One vector in 16 rises by each layer, which shortens the descent.
+		x.d.linkNext(LayerOf(uint64(*x.numbers.first(uint32(x.d.linked))))/2, 0)
+		if !more() {
+			break
+		}
+	}
+	return x.Unlinked() == 0
+}
+
+// swap exchanges two unlinked vectors.
+func (x *Index) swap(p, q uint32) {
+	d := x.d
+	row, a, b := slices.Clone(d.bytes.at(p)), *x.numbers.first(p), *x.numbers.first(q)
+	copy(d.bytes.own(p), d.bytes.at(q))
+	copy(d.bytes.own(q), row)
+	x.assign(p, b)
+	x.assign(q, a)
+	d.changes++
+	d.swaps++
 }
 
 // Delete takes the vector of a number away, if there is one.
@@ -57,12 +99,7 @@ func (x *Index) Delete(id uint32) bool {
 		return false
 	}
 	delete(x.places, id)
-	x.d.Remove(p)
-	if last := uint32(x.d.n); p != last {
-		moved := x.numbers.at(last)[0]
-		x.numbers.own(p)[0] = moved
-		x.places[moved] = p
-	}
+	x.d.remove(p, func(from, to uint32) { x.assign(to, *x.numbers.first(from)) })
 	x.numbers.resize(x.d.n)
 	return true
 }
@@ -77,27 +114,16 @@ type Match struct {
 // allow is true, if it is not nil. ef is how many candidates are kept on the way, k at least;
 // the more, the surer are the best found.
 func (x *Index) Nearest(query []byte, k, ef int, allow func(id uint32) bool) []Match {
-	var places func(p uint32) bool
-	if allow != nil {
-		places = func(p uint32) bool { return allow(x.numbers.at(p)[0]) }
+	if k = min(k, x.Len()); k <= 0 {
+		return nil
 	}
-	return x.matches(x.d.Nearest(query, Search{K: k, EF: ef, Allow: places}))
+	return x.Search(query, Request{K: k, EF: ef, Owner: ownerIf(allow)}).matches()
 }
 
 // Within returns the vectors whose distance from query is at most radius, the nearest first:
 // those for which allow is true, if it is not nil. Each is looked at.
 func (x *Index) Within(query []byte, radius float64, allow func(id uint32) bool) []Match {
-	row := slices.Clone(x.d.query(query))
-	var found []Match
-	for p := range uint32(x.d.n) {
-		if id := x.numbers.at(p)[0]; allow == nil || allow(id) {
-			if far := x.d.far(row, p); far <= radius {
-				found = append(found, Match{id, far})
-			}
-		}
-	}
-	sortMatches(found)
-	return found
+	return x.Search(query, Request{Radius: radius, Exact: true, Owner: ownerIf(allow)}).matches()
 }
 
 // Distance returns that of a number's vector from query; false if it has none.
@@ -109,17 +135,14 @@ func (x *Index) Distance(query []byte, id uint32) (float64, bool) {
 	return x.d.far(x.d.query(query), p), true
 }
 
-func (x *Index) matches(all []Match) []Match {
-	for i := range all {
-		all[i].ID = x.numbers.at(all[i].ID)[0]
-	}
-	return all
-}
-
 // Memory returns the bytes that the index takes.
 func (x *Index) Memory() int64 {
 	const mapped = 20 // bytes for a number and its place
-	return x.d.Memory() + x.numbers.bytes(4) + int64(len(x.places))*mapped
+	n := x.d.Memory() + x.numbers.bytes(4) + int64(len(x.places))*mapped
+	if x.saved != nil {
+		n += x.saved.memory()
+	}
+	return n
 }
 
 // LayerOf makes of a number, or of a hash, the highest layer of a vector: a quarter of them

@@ -7,7 +7,7 @@ func (d *Dense) enter(p uint32, layer, ef int) {
 	if d.Flat {
 		return
 	}
-	if d.n == 1 {
+	if d.linked == 1 {
 		d.entry, d.top = p, layer
 		return
 	}
@@ -15,14 +15,10 @@ func (d *Dense) enter(p uint32, layer, ef int) {
 		ef = d.BuildEF
 	}
 	row := d.bytes.at(p)
-	at := nearAt(d.distance(row, d.bytes.at(d.entry)), d.entry)
-	for l := d.top; l > layer; l-- {
-		at = d.descend(row, at, l)
-	}
-	from := []near{at}
+	from := []near{d.descend(d.work, row, layer)}
 	for l := min(layer, d.top); l >= 0; l-- {
 		most := max(d.work.left, 0)/(d.width+compareBytes) + 1
-		from = d.walk(row, from, l, ef, most/2+1, nil)
+		from = d.walk(row, from, l, ef, most/2+1)
 		d.work.left -= d.work.looked * (d.width + compareBytes)
 		d.join(p, l, from)
 	}
@@ -56,12 +52,19 @@ func (d *Dense) join(p uint32, layer int, others []near) {
 // from.
 func (d *Dense) covered(n near, others []near) bool {
 	row := d.bytes.at(n.place())
-	for _, o := range others {
+	for group := range slices.Chunk(others, batchRows) {
 		if d.tired() {
 			return false
 		}
-		if d.near(row, o.place())>>32 < n>>32 {
-			return true
+		places := d.work.places[:0]
+		for _, o := range group {
+			places = append(places, o.place())
+		}
+		d.work.places = places
+		for _, far := range d.measureFor(row, places) {
+			if nearAt(far, 0)>>32 < n>>32 {
+				return true
+			}
 		}
 	}
 	return false
@@ -82,10 +85,14 @@ func (d *Dense) link(p uint32, other near, layer int, must bool) bool {
 	}
 	row := d.bytes.at(q)
 	all := append(d.work.linked[:0], other>>32<<32|near(p))
+	places := d.work.places[:0]
 	for _, l := range links {
-		all = append(all, d.near(row, l-1))
+		places = append(places, l-1)
 	}
-	d.work.linked = all
+	for i, far := range d.measureFor(row, places) {
+		all = append(all, nearAt(far, places[i]))
+	}
+	d.work.linked, d.work.places = all, places
 	slices.Sort(all)
 	gone := d.dispensable(all, layer, p, must)
 	if gone == p {

@@ -19,6 +19,10 @@ func fastKernels() kernels {
 		l2BFloat16:  inBlocks(16, l2BFloat16AVX2, plainL2BFloat16),
 		dotInt8:     inBlocks(16, dotInt8AVX2, plainDotInt8),
 		differing:   plainDiffering,
+
+		dotFloat32Batch: dotFloat32BatchAVX2,
+		l2Float32Batch:  l2Float32BatchAVX2,
+		dotInt8Batch:    dotInt8BatchAVX2,
 	}
 }
 
@@ -48,6 +52,15 @@ func l2BFloat16AVX2(a, b []byte) float32
 
 //go:noescape
 func dotInt8AVX2(a, b []byte) int32
+
+//go:noescape
+func dotFloat32BatchAVX2(query []byte, rows **byte, out *float32, n int)
+
+//go:noescape
+func l2Float32BatchAVX2(query []byte, rows **byte, out *float32, n int)
+
+//go:noescape
+func dotInt8BatchAVX2(query []byte, rows **byte, out *float32, n int)
 
 // prefetch has the processor get a row from memory while it does something else.
 //

@@ -1,6 +1,9 @@
 package vector
 
-import "math"
+import (
+	"math"
+	"math/bits"
+)
 
 // near is a place with its distance from something: the nearer, the smaller. Equal distances
 // are in the order of the places.
@@ -70,8 +73,9 @@ func (h *heap) sink(x near) {
 		if down >= len(s) {
 			break
 		}
-		if down+1 < len(s) && s[down+1] < s[down] {
-			down++
+		if down+1 < len(s) { // without a branch on the comparison, which is unpredictable
+			_, less := bits.Sub64(uint64(s[down+1]), uint64(s[down]), 0)
+			down += int(less)
 		}
 		if s[down] >= x {
 			break

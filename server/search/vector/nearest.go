@@ -1,9 +1,6 @@
 package vector
 
-import (
-	"cmp"
-	"slices"
-)
+import "slices"
 
 // SearchEF is how many candidates a search keeps unless told.
 const SearchEF = 10
@@ -29,44 +26,30 @@ func (d *Dense) nearest(row []byte, s Search) []Match {
 	if d.n == 0 || s.K <= 0 {
 		return nil
 	}
-	k := min(s.K, d.n)
-	var found []near
-	if d.Flat || s.Exact {
-		found = d.scan(row, k, s.Allow)
-	} else {
-		at := nearAt(d.distance(row, d.bytes.at(d.entry)), d.entry)
-		for l := d.top; l > 0; l-- {
-			at = d.descend(row, at, l)
-		}
-		most := d.n
-		if s.Most > 0 {
-			most = s.Most
-		}
-		found = d.walk(row, []near{at}, 0, min(max(s.EF, k, SearchEF), d.n), most, s.Allow)
+	q := d.search(row, Request{K: min(s.K, d.n), EF: s.EF, Exact: s.Exact, Owner: ownerIf(s.Allow)})
+	q.most = s.Most
+	return q.matches()
+}
+
+// ownerIf makes each vector its own owner, if allow is nil or true for it.
+func ownerIf(allow func(id uint32) bool) func(uint32) (uint32, bool) {
+	if allow == nil {
+		return nil
 	}
-	matches := make([]Match, min(k, len(found)))
-	for i := range matches {
-		matches[i] = Match{found[i].place(), float64(found[i].distance())}
-		if d.exact != nil {
-			matches[i].Distance = d.exact(row, d.bytes.at(found[i].place()))
-		}
-	}
-	if d.exact != nil {
-		sortMatches(matches)
-	}
-	return matches
+	return func(id uint32) (uint32, bool) { return id, allow(id) }
 }
 
 // far returns the distance of a place from a row.
 func (d *Dense) far(row []byte, p uint32) float64 {
 	if d.exact != nil {
-		return d.exact(row, d.bytes.at(p))
+		return d.clamp(d.exact(row, d.bytes.at(p)))
 	}
-	return float64(d.distance(row, d.bytes.at(p)))
+	return d.clamp(float64(d.distances(d.lend(), row, []uint32{p})[0]))
 }
 
 func sortMatches(all []Match) {
 	slices.SortFunc(all, func(a, b Match) int {
-		return cmp.Or(cmp.Compare(a.Distance, b.Distance), cmp.Compare(a.ID, b.ID))
+		x, y := rankAt(a.Distance, a.ID), rankAt(b.Distance, b.ID)
+		return y.before(x) - x.before(y)
 	})
 }

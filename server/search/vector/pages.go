@@ -24,8 +24,15 @@ func newPages[T any](width, size int) pages[T] {
 
 // at returns record i, to be read before the next change.
 func (p *pages[T]) at(i uint32) []T {
-	from := int(i&(1<<p.shift-1)) * p.width
-	return p.all[i>>p.shift][from : from+p.width : from+p.width]
+	shift := p.shift & 31
+	from := int(i&(1<<shift-1)) * p.width
+	return p.all[i>>shift][from : from+p.width : from+p.width]
+}
+
+// first returns the first element of record i, to be read before the next change.
+func (p *pages[T]) first(i uint32) *T {
+	shift := p.shift & 31
+	return &p.all[i>>shift][int(i&(1<<shift-1))*p.width]
 }
 
 // own returns record i, to write to.

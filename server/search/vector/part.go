@@ -25,7 +25,7 @@ func (d *Dense) leave(p uint32) {
 // layer it is the lowest, so that it need not be stored.
 func (d *Dense) newEntry(p uint32, layer int) {
 	d.entry = 0
-	if p == 0 && d.n > 1 {
+	if p == 0 && d.linked > 1 {
 		d.entry = 1
 	}
 	for ; layer >= 0; layer-- {
@@ -43,16 +43,19 @@ func (d *Dense) mend(places []uint32, layer int) {
 	for i, l := range places {
 		p := l - 1
 		links := linked(d.links(p, layer))
-		best := near(farthest)
+		others := d.work.places[:0]
 		for j, o := range places {
-			q := o - 1
-			if best != farthest && d.tired() {
+			if len(others) > 0 && d.tired() {
 				break
 			}
-			if j == i || slices.Contains(links, o) || d.links(q, layer)[len(d.links(q, layer))-1] != 0 {
-				continue
+			if theirs := d.links(o-1, layer); j != i && theirs[len(theirs)-1] == 0 && !slices.Contains(links, o) {
+				others = append(others, o-1)
 			}
-			best = min(best, d.near(d.bytes.at(p), q))
+		}
+		d.work.places = others
+		best := near(farthest)
+		for j, far := range d.measureFor(d.bytes.at(p), others) {
+			best = min(best, nearAt(far, others[j]))
 		}
 		if best != farthest && d.links(p, layer)[len(d.links(p, layer))-1] == 0 {
 			d.add(p, best.place(), layer)

@@ -9,6 +9,8 @@ type kernels struct {
 	dotFloat16, l2Float16   func(a, b []byte) float32
 	dotBFloat16, l2BFloat16 func(a, b []byte) float32
 	dotInt8, differing      func(a, b []byte) int32
+
+	dotFloat32Batch, l2Float32Batch, dotInt8Batch batchKernel // nil: none
 }
 
 func plainKernels() kernels {
@@ -35,6 +37,8 @@ type rows struct {
 	// distance is that between two rows. Rows of Float64 have an exact one, too.
 	distance func(a, b []byte) float32
 	exact    func(a, b []byte) float64
+	kernels  kernels
+	batch    batchKernel // nil: none
 }
 
 const scalarBytes = 4
@@ -52,7 +56,7 @@ func newRows(o Options, k kernels) *rows {
 		r.size = (o.Dim + 63) / 64 * 8
 	}
 	r.width = r.size + scalars*scalarBytes
-	r.distance = r.measure(k)
+	r.distance, r.kernels, r.batch = r.measure(k), k, r.batchKernel(k)
 	return r
 }
 
@@ -110,6 +114,14 @@ func (r *rows) measureBytes(dot func(a, b []byte) float64) func(a, b []byte) flo
 	return func(a, b []byte) float32 { return float32(1 - dot(a[:n], b[:n])) }
 }
 
+// clamp removes the rounding errors that put a cosine distance outside its range.
+func (r *rows) clamp(distance float64) float64 {
+	if r.Metric == Cosine {
+		return min(max(distance, 0), 2)
+	}
+	return distance
+}
+
 func scalar(b []byte) float32           { return math.Float32frombits(le.Uint32(b)) }
 func putScalar(b []byte, x float32)     { le.PutUint32(b, math.Float32bits(x)) }
 func (r *rows) norm(row []byte) float32 { return scalar(row[r.size:]) }
@@ -118,10 +130,7 @@ func (r *rows) norm(row []byte) float32 { return scalar(row[r.size:]) }
 func (r *rows) put(row, vector []byte) {
 	squares := 0.0
 	if r.width > r.size {
-		for i := range r.Dim {
-			x := r.Type.number(vector, i)
-			squares += x * x
-		}
+		squares = r.squares(vector)
 	}
 	if r.Metric != Cosine && r.Storage != Q8 {
 		if copy(row, vector); r.width > r.size {
@@ -146,6 +155,10 @@ func (r *rows) put(row, vector []byte) {
 		}
 	case r.Type >= Int8:
 		copy(row, vector)
+	case r.Type == Float32:
+		for i := 0; i < r.size; i += 4 {
+			putScalar(row[i:i+4], float32(float64(scalar(vector[i:i+4]))/norm))
+		}
 	default:
 		for i := range r.Dim {
 			Append(row[:i*r.Type.Size()], r.Type, r.Type.number(vector, i)/norm)
@@ -153,11 +166,28 @@ func (r *rows) put(row, vector []byte) {
 	}
 }
 
-func (r *rows) putQ8(row, vector []byte, norm float64) {
-	largest := 0.0
-	for i := range r.Dim {
-		largest = max(largest, math.Abs(r.Type.number(vector, i)/norm))
+// squares returns the sum of the squares of a vector's numbers.
+func (r *rows) squares(vector []byte) (sum float64) {
+	if r.Type == Float32 { // the common type, without a call for each number
+		for v := vector[:r.Dim*4]; len(v) >= 4; v = v[4:] {
+			x := float64(scalar(v))
+			sum += x * x
+		}
+		return sum
 	}
+	for i := range r.Dim {
+		x := r.Type.number(vector, i)
+		sum += x * x
+	}
+	return sum
+}
+
+func (r *rows) putQ8(row, vector []byte, norm float64) {
+	var magnitude uint64 // the bits of non-negative floats have their order, with NaN last
+	for i := range r.Dim {
+		magnitude = max(magnitude, math.Float64bits(r.Type.number(vector, i))&^(1<<63))
+	}
+	largest := math.Float64frombits(magnitude) / norm
 	putScalar(row[r.size+scalarBytes:], float32(largest))
 	if largest == 0 || largest != largest {
 		clear(row[:r.size])

@@ -44,6 +44,7 @@ func (d *Dense) AppendStored(numbers []byte, norm, largest float32, layer int) b
 	if d.Storage == Q8 {
 		putScalar(row[d.size+scalarBytes:], largest)
 	}
+	d.n++
 	d.place(layer)
 	return true
 }
@@ -94,12 +95,11 @@ func (d *Dense) Build() {
 			clear(d.ownLinks(uint32(p), layer))
 		}
 	}
-	n := d.n
-	for d.n = 1; d.n <= n; d.n++ {
+	for p, layer := range layers {
 		d.begin()
-		d.enter(uint32(d.n-1), layers[d.n-1], 0)
+		d.linked = p + 1
+		d.enter(uint32(p), layer, 0)
 	}
-	d.n = n
 }
 
 // Room returns how many links a place may have in a layer.

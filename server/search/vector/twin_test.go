@@ -10,18 +10,18 @@ import (
 // check fails if a link is not mutual, or leads to a place or a layer that is not there.
 func (d *Dense) check(t *testing.T) {
 	t.Helper()
-	if d.Flat || d.n == 0 {
+	if d.Flat || d.linked == 0 {
 		return
 	}
 	if d.Layer(d.entry) != d.top {
 		t.Fatalf("entry %d is in layer %d, not %d", d.entry, d.Layer(d.entry), d.top)
 	}
-	for p := range uint32(d.n) {
+	for p := range uint32(d.linked) {
 		for layer := range d.Layer(p) + 1 {
 			all := d.links(p, layer)
 			links := linked(all)
 			for i, l := range links {
-				if l-1 == p || int(l) > d.n || slices.Contains(links[:i], l) {
+				if l-1 == p || int(l) > d.linked || slices.Contains(links[:i], l) {
 					t.Fatalf("place %d of %d is linked to %v in layer %d", p, d.n, links, layer)
 				}
 				if d.Layer(l-1) < layer || !slices.Contains(linked(d.links(l-1, layer)), p+1) {

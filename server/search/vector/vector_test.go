@@ -53,8 +53,8 @@ func recall(x *Index, queries [][]byte, k, ef int) float64 {
 	hits := 0
 	for _, q := range queries {
 		truth := map[uint32]bool{}
-		for _, n := range x.d.scan(x.d.query(q), k, nil) {
-			truth[x.numbers.at(n.place())[0]] = true
+		for _, m := range x.Search(q, Request{K: k, Exact: true}).matches() {
+			truth[m.ID] = true
 		}
 		for _, m := range x.Nearest(q, k, ef, nil) {
 			if truth[m.ID] {

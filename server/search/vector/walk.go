@@ -2,23 +2,28 @@ package vector
 
 import "slices"
 
-// work is memory that searches use again.
+// work is memory that searches reuse.
 type work struct {
 	seen    []uint64 // a bit for each place
 	visited []uint32 // those whose bit is set
-	fresh   []uint32 // those to be looked at next
+	places  []uint32 // the argument of distances
+	far     []float32
+	rows    []*byte
 	next    heap
 	best    heap // the farthest first: its members are inverted
 	found   []near
 	row     []byte
 	chosen  []near
 	linked  []near
+	beam    ranking
+	results ranking
 	left    int // of what a change may cost
 	looked  int // how many places the last walk has looked at
 }
 
 func (w *work) bytes() int64 {
-	return int64(cap(w.seen)+cap(w.next)+cap(w.best)+cap(w.found)+cap(w.chosen)+cap(w.linked))*8 + int64(cap(w.visited)+cap(w.fresh))*4 + int64(cap(w.row))
+	return int64(cap(w.seen)+cap(w.next)+cap(w.best)+cap(w.found)+cap(w.chosen)+cap(w.linked)+cap(w.rows))*8 +
+		int64(cap(w.visited)+cap(w.places)+cap(w.far))*4 + int64(cap(w.beam.heap)+cap(w.results.heap))*16 + int64(cap(w.row))
 }
 
 func (d *Dense) lend() *work {
@@ -36,6 +41,13 @@ func (d *Dense) query(vector []byte) []byte {
 	return w.row
 }
 
+// reserve makes room to mark n places as seen.
+func (w *work) reserve(n int) {
+	if words := (n + 63) / 64; len(w.seen) < words {
+		w.seen = append(w.seen, make([]uint64, words+words/4-len(w.seen))...)
+	}
+}
+
 func (w *work) see(p uint32) (isNew bool) {
 	word, bit := &w.seen[p/64], uint64(1)<<(p%64)
 	if *word&bit != 0 {
@@ -47,41 +59,43 @@ func (w *work) see(p uint32) (isNew bool) {
 }
 
 func (w *work) forget() {
-	for _, p := range w.visited {
-		w.seen[p/64] = 0
+	if len(w.seen) < 8*len(w.visited) {
+		clear(w.seen)
+	} else {
+		for _, p := range w.visited {
+			w.seen[p/64] = 0
+		}
 	}
 	w.visited = w.visited[:0]
 }
 
-// descend goes from a place in one layer to the nearest it finds there, step by step.
-func (d *Dense) descend(row []byte, from near, layer int) near {
-	for {
-		at := from
-		for _, l := range linked(d.links(at.place(), layer)) {
-			from = min(from, nearAt(d.distance(row, d.bytes.at(l-1)), l-1))
+// descend searches the layers above floor greedily, and returns the nearest place that it finds.
+func (d *Dense) descend(w *work, row []byte, floor int) near {
+	w.reserve(d.n)
+	w.see(d.entry)
+	best := nearAt(d.distances(w, row, w.visited)[0], d.entry)
+	for layer := d.top; layer > floor; {
+		at := best
+		fresh := d.unseen(w, at.place(), layer) // a place that was seen is no nearer than best
+		for i, far := range d.distances(w, row, fresh) {
+			best = min(best, nearAt(far, fresh[i]))
 		}
-		if from == at {
-			return at
+		if best == at {
+			layer--
 		}
 	}
+	w.forget()
+	return best
 }
 
-// ahead is how many rows before its turn a row is got from memory.
-const ahead = 2
-
-// walk returns the nearest places in a layer, ef at most, the nearest first; they are valid
-// until the next walk. It begins at some places, and looks at most at others. Those that allow
-// refuses are followed, but not returned.
-func (d *Dense) walk(row []byte, from []near, layer, ef, most int, allow func(p uint32) bool) []near {
-	w := d.lend()
-	if words := (d.n + 63) / 64; len(w.seen) < words {
-		w.seen = make([]uint64, words+words/4)
-	}
+// walk returns the candidates for links in a layer, ef at most, the nearest first; they are valid
+// until the next walk. It begins at some places, and stops once it has looked at most others.
+func (d *Dense) walk(row []byte, from []near, layer, ef, most int) []near {
+	w := d.work
 	w.next, w.best = w.next[:0], w.best[:0]
 	for _, n := range from {
 		if w.see(n.place()) {
-			w.next.push(n)
-			w.keep(n, ef, allow)
+			w.keep(n, ef)
 		}
 	}
 	for len(w.next) > 0 && len(w.visited) < most {
@@ -89,20 +103,10 @@ func (d *Dense) walk(row []byte, from []near, layer, ef, most int, allow func(p 
 		if len(w.best) == ef && at > ^w.best[0] {
 			break
 		}
-		w.fresh = w.fresh[:0]
-		for _, l := range linked(d.links(at.place(), layer)) {
-			if w.see(l - 1) {
-				w.fresh = append(w.fresh, l-1)
-			}
-		}
-		for i, p := range w.fresh {
-			if i+ahead < len(w.fresh) {
-				prefetch(d.bytes.at(w.fresh[i+ahead]))
-			}
-			n := nearAt(d.distance(row, d.bytes.at(p)), p)
-			if len(w.best) < ef || n < ^w.best[0] {
-				w.next.push(n)
-				w.keep(n, ef, allow)
+		fresh := d.unseen(w, at.place(), layer)
+		for i, far := range d.distances(w, row, fresh) {
+			if n := nearAt(far, fresh[i]); len(w.best) < ef || n < ^w.best[0] {
+				w.keep(n, ef)
 			}
 		}
 	}
@@ -111,11 +115,9 @@ func (d *Dense) walk(row []byte, from []near, layer, ef, most int, allow func(p 
 	return w.sorted()
 }
 
-// keep takes a place into the best ef, if it is allowed.
-func (w *work) keep(n near, ef int, allow func(p uint32) bool) {
-	if allow != nil && !allow(n.place()) {
-		return
-	}
+// keep makes a place a candidate, and one of the best ef if it is near enough.
+func (w *work) keep(n near, ef int) {
+	w.next.push(n)
 	if len(w.best) < ef {
 		w.best.push(^n)
 	} else if n < ^w.best[0] {
@@ -130,16 +132,4 @@ func (w *work) sorted() []near {
 		w.found[i] = ^w.best.pop()
 	}
 	return w.found
-}
-
-// scan is walk over all vectors.
-func (d *Dense) scan(row []byte, k int, allow func(p uint32) bool) []near {
-	w := d.lend()
-	w.best = w.best[:0]
-	for p := range uint32(d.n) {
-		if allow == nil || allow(p) {
-			w.keep(nearAt(d.distance(row, d.bytes.at(p)), p), k, nil)
-		}
-	}
-	return w.sorted()
 }
