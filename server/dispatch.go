@@ -69,7 +69,7 @@ func (c *session) runOnce(cmd *command.Command, args [][]byte, err error) {
 		s.call(c, cmd, args)
 		s.running, c.ctx.Payload = nil, nil
 		if s.indexes.Behind() {
-			s.indexes.Follow()
+			s.followWrite(c)
 		}
 		wrote := s.flushEffects()
 		if wrote {

@@ -51,6 +51,7 @@ func (s *Server) runTurns(ctx context.Context) error {
 // finishTurn is what follows the commands of a turn, in an order on which the data depend.
 func (s *Server) finishTurn() {
 	s.runInbox()        // first: the steps below continue the work that other goroutines have finished
+	s.resumeYielded()   // with the other commands
 	s.loop.RunTimers()  // before output: what they send leaves in this turn
 	s.stepLoading()     // before replication, which waits for its end
 	s.replicationTurn() // before output: it settles what each replica gets
@@ -90,7 +91,7 @@ func (s *Server) spread(now time.Duration) {
 
 // idleFor is how long a turn may wait: not at all while there is work left over.
 func (s *Server) idleFor() time.Duration {
-	if s.snap.walking() || s.loading.busy() || len(s.resumed) > 0 || len(s.arrived) > 0 ||
+	if s.snap.walking() || s.loading.busy() || len(s.resumed) > 0 || len(s.yielded) > 0 || len(s.arrived) > 0 ||
 		s.evicting.goesOn || s.indexes.Busy() || len(s.sliced) > 0 {
 		return 0
 	}
@@ -161,6 +162,7 @@ func (s *Server) handle(ev *endpoint.Event) {
 	}
 	switch {
 	case !ev.Readable || c.closed:
+	case c.yielded && c.ahead == nil: // the socket stays readable
 	case c.receives():
 		s.readMove(c)
 	default:

@@ -85,13 +85,13 @@ func (h indexHost) Send(ctx *command.Ctx, p *indexes.Pieces) {
 }
 
 // indexAux returns what a snapshot has of modules, staged slots, indexes and dictionaries: the commands that
-// make them.
+// make them, and the graphs of vector fields.
 func (s *Server) indexAux() []persist.Aux {
 	all := s.code.Definitions()
 	if s.cluster != nil {
 		all = append(all, s.cluster.Staged()...)
 	}
-	return append(all, s.indexes.Definitions()...)
+	return append(append(all, s.indexes.Definitions()...), s.indexes.Graphs()...)
 }
 
 // defineIndexes makes the indexes and dictionaries of a snapshot. With merge the existing ones stay. An

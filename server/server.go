@@ -128,6 +128,7 @@ type Server struct {
 	pendingOut    []*session
 	held          holding
 	resumed       []*session
+	yielded       []*session
 	doomed        []*session // to be closed at the end of the turn
 	monitors      []*session
 	pubsub        port.Subscribers[*session]

@@ -44,6 +44,7 @@ type session struct {
 	lent        int    // bytes of the loop's buffer that are being executed
 	fetched     int    // up to where a thread may be reading into in; no more than a large argument needs
 	resuming    bool
+	yielded     bool // it is in Server.yielded: see followWrite
 	ctx         command.Ctx
 	payload     *command.Payload // of the command that runs next: see readsAside
 	lastCmd     *command.Command
@@ -302,7 +303,7 @@ func (c *session) execute(buf []byte) (used int) {
 		c.srv.cmdMono = c.srv.loop.Mono()
 	}
 	warm := 0 // how many of the next commands find their keys in the cache
-	for !c.closed && c.leaves == goesOn && c.doomed == goesOn && !c.isBlocked() && !c.srv.loop.Stopped {
+	for !c.closed && c.leaves == goesOn && c.doomed == goesOn && !c.isBlocked() && !c.yielded && !c.srv.loop.Stopped {
 		args, n, err := c.parser.Next(buf[used:], c.limits())
 		if err != nil {
 			c.protocolError(err)

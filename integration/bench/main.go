@@ -5,7 +5,7 @@
 //	go run ./integration/bench [flags] [PART ...]
 //
 // The parts are serving, cores, types, scripts, memory, typememory, stalls, snapshot, fullsync, aof,
-// failover, noloss, cluster, shards, idlecluster, moves, sentinels, tls, modules and search; without one, all run. Each run's figures are appended to a file per part in the folder of -out as
+// failover, noloss, cluster, shards, idlecluster, moves, sentinels, tls, modules, search and vectors; without one, all run. Each run's figures are appended to a file per part in the folder of -out as
 // soon as they are known, and a call goes on where the last one was stopped; -fresh
 // begins again. `bench report` prints the tables of what is there, and -write puts
 // them between the markers of a Markdown page.
@@ -65,7 +65,7 @@ type measured struct {
 // parts in the order they run.
 func parts() []part {
 	return []part{servingPart(), coresPart(), typesPart(), scriptsPart(), memoryPart(), typeMemoryPart(), stallsPart(), snapshotPart(), fullSyncPart(), aofPart(),
-		failoverPart(), noLossPart(), clusterPart(), shardsPart(), idleClusterPart(), movesPart(), sentinelsPart(), tlsPart(), modulesPart(), searchPart()}
+		failoverPart(), noLossPart(), clusterPart(), shardsPart(), idleClusterPart(), movesPart(), sentinelsPart(), tlsPart(), modulesPart(), searchPart(), vectorsPart()}
 }
 
 func main() {

@@ -15,6 +15,10 @@ type Aux struct{ Key, Value []byte }
 // builds pass over it.
 const AuxIndex = "vedette-index"
 
+// AuxGraph is the name of an Aux whose value is a command with a chunk of the graph of a vector field.
+// It only saves time: a reader that skips it, as Redis and older builds do, builds the graph again.
+const AuxGraph = "vedette-graph"
+
 // SelectDB says which database the following records are in. Records say it too.
 type SelectDB struct{ DB int }
 

@@ -14,8 +14,8 @@ const (
 	vectorSearchEF  = 100
 	vectorLook      = 100 // FILTER-EF for each element that is asked for
 	vectorLookMax   = 1 << 30
-	vectorEpsilon   = 2       // all scores
-	vectorAsideMin  = 4 << 20 // bytes that a search reads on the loop at most: about half a millisecond
+	vectorEpsilon   = 2        // all scores
+	vectorAsideMin  = 16 << 20 // bytes that a search reads on the loop at most: about a millisecond
 	vectorCountMax  = 1 << 30
 	vectorScoreText = "WITHSCORES"
 )

@@ -64,6 +64,8 @@ func (s *Set) Define(args [][]byte) error {
 		if ix := s.byName[name]; ix != nil && len(args) > 4 {
 			ix.Synonyms.Add(string(args[2]), args[4:])
 		}
+	case resp.Is(args[0], graphCommand):
+		s.loadGraph(args)
 	case resp.Is(args[0], "FT.DICTADD"):
 		s.changeWords(name, args[2:], (*search.Dictionary).Add)
 	case s.byName[name] == nil:

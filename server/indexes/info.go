@@ -60,7 +60,7 @@ func (s *Set) cmdFTInfo(ctx *command.Ctx) error {
 		"records_per_doc_avg", each(st.Postings, st.Documents), "bytes_per_record_avg", each(int(st.Lists), st.Postings),
 		"offsets_per_term_avg", 0.0, "offset_bits_per_record_avg", 0.0,
 		"hash_indexing_failures", ix.Failures.Count, "total_indexing_time", float64(ix.took.Microseconds())/1000,
-		"indexing", bit.Of(ix.scans), "percent_indexed", s.shareIndexed(ix), "number_of_uses", ix.uses, "cleaning", bit.Of(ix.Dirty()))
+		"indexing", bit.Of(ix.scans || ix.Unlinked()), "percent_indexed", s.shareIndexed(ix), "number_of_uses", ix.uses, "cleaning", bit.Of(ix.Dirty()))
 	o.BulkString("gc_stats")
 	o.Map(8) // clients read the first seven by position
 	writePairs(o, "bytes_collected", 0, "total_ms_run", 0, "total_cycles", 0, "average_cycle_time_ms", 0.0, "last_run_time_ms", 0,
@@ -83,7 +83,7 @@ const cursorsMost = 128
 
 // shareIndexed is how far the first scan of an index has come.
 func (s *Set) shareIndexed(ix *index) float64 {
-	if !ix.scans {
+	if !ix.scans && !ix.Unlinked() {
 		return 1
 	}
 	return min(float64(ix.scanned)/float64(max(s.space.DB(DB).Len(), 1)), 0.99)

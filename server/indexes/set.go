@@ -181,7 +181,7 @@ func (s *Set) reindex(ix *index, key []byte) {
 
 // Busy reports whether there is work for the loop, which then does not sleep.
 func (s *Set) Busy() bool {
-	return s.On() && (s.Behind() || slices.ContainsFunc(s.all, func(ix *index) bool { return ix.scans || ix.Dirty() || ix.Sparse() }))
+	return s.On() && (s.Behind() || slices.ContainsFunc(s.all, func(ix *index) bool { return ix.scans || ix.Unlinked() || ix.Dirty() || ix.Sparse() }))
 }
 
 // Step goes on with what takes long: scans of new indexes, and cleaning.
@@ -195,7 +195,11 @@ func (s *Set) Step() {
 	}
 	more := s.within(indexingSlice)
 	for _, ix := range s.all {
-		if ix.scans {
+		if ix.links() { // before the scan adds more
+			began := s.host.Mono()
+			ix.Link(more)
+			ix.took += s.host.Mono() - began
+		} else if ix.scans {
 			s.scanFor(ix, more)
 		} else if ix.Dirty() {
 			ix.Clean(more)

@@ -209,7 +209,7 @@ func (d *decoder) aux(a *rdb.Aux) {
 	case "used-mem":
 		f.UsedMemory = number(0)
 		d.usedMemory.Store(f.UsedMemory)
-	case rdb.AuxIndex:
+	case rdb.AuxIndex, rdb.AuxGraph:
 		d.cur.indexes = append(d.cur.indexes, bytes.Clone(a.Value))
 	case lineage.AuxField:
 		f.Trail.Dataset = lineage.Parse(value)

@@ -11,7 +11,7 @@ type words struct{ left [][]byte }
 
 // take returns the next word if it is w, in any case.
 func (a *words) take(w string) bool {
-	if len(a.left) > 0 && strings.EqualFold(string(a.left[0]), w) {
+	if len(a.left) > 0 && len(a.left[0]) == len(w) && strings.EqualFold(string(a.left[0]), w) {
 		a.left = a.left[1:]
 		return true
 	}

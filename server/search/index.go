@@ -113,10 +113,11 @@ func (ix *Index) KeepKeys() {
 
 // Reset makes the index empty.
 func (ix *Index) Reset() {
-	closed := ix.closed + 1
+	closed, vectors := ix.closed+1, ix.vectors
 	ix.mem.close()
 	*ix = *NewIndex(ix.Definition)
 	ix.closed = closed
+	ix.keepLoadedGraphs(vectors)
 }
 
 // Tags visits the tags of a field in order, from the first that is not before from, until visit returns false.

@@ -1,158 +1,136 @@
 package search
 
-import "container/heap"
+import (
+	"cmp"
+	"slices"
 
-// within looks for the documents of VECTOR_RANGE, one by one.
+	"github.com/vedette-ha/vedette/server/search/vector"
+)
+
+// request returns the vector search for n, without its callbacks.
+func (n *near) request(ix *Index) vector.Request {
+	spec := ix.Fields[n.field].Vector
+	return vector.Request{K: n.k, Radius: n.radius, Epsilon: cmp.Or(n.epsilon, spec.epsilon),
+		EF: cmp.Or(n.ef, max(spec.ef, defaultCandidates, 2*n.k)), Shared: ix.vectors[n.field].shared > 0}
+}
+
+// defaultCandidates is how many candidates a graph search keeps at least, unless the query names a number.
+const defaultCandidates = 40
+
+// within marks the documents of VECTOR_RANGE.
 func (p *plan) within(n *node) bool {
 	m, v, near := p.marksOf(n), p.ix.vectors[n.near.field], n.near
-	if near.found == nil {
+	if near.query == nil {
 		near.found = map[uint32]float64{}
+		r := near.request(p.ix)
+		r.Owner = func(id uint32) (uint32, bool) { return v.docs[id], v.docs[id] < p.until }
+		r.Found = func(doc uint32, distance float64) {
+			if was, before := near.found[doc]; !before || distance < was {
+				near.found[doc] = distance
+				m.bits[doc>>6] |= 1 << (doc & 63)
+			}
+		}
+		near.query = v.Search(near.vector, r)
 	}
-	for ; int(m.doc) < len(v.docs); m.doc++ {
-		if !p.goOn() {
-			return false
-		}
-		doc := v.docs[m.doc]
-		if doc >= p.until {
-			continue
-		}
-		d, ok := v.Distance(near.vector, m.doc)
-		if was, before := near.found[doc]; ok && d <= near.radius && (!before || d < was) {
-			near.found[doc] = d
-			m.bits[doc>>6] |= 1 << (doc & 63)
-		}
+	if !near.query.Step(p.more) {
+		return false
 	}
 	n.size, m.done = len(near.found), true
 	return true
 }
 
-// exactShare is how many vectors there are at least for each one that passes the filter if all of
-// those are looked at; a graph is of no use for so few. With exactFew it never is.
-const exactShare, exactFew = 20, 1000
-
-// A walk through a graph cannot be interrupted. If it would keep more than candidatesLeast candidates, and
-// these have walkMost bytes together, all vectors are looked at instead, in slices.
-const walkMost, candidatesLeast = 6 << 20, 100
-
-// candidates is how many a walk keeps.
-func (s *Search) candidates() int {
-	near := s.q.nearest
-	if near.ef > 0 {
-		return max(near.ef, near.k)
-	}
-	return max(s.ix.Fields[near.field].Vector.ef, 40, 2*near.k)
-}
-
-// looksAtAll reports whether the distance of all vectors that pass the filter is measured.
-func (s *Search) looksAtAll() bool {
-	v := s.ix.vectors[s.q.nearest.field]
-	return v.Options().Flat || s.candidates() > v.candidatesMost()
-}
-
-// candidatesMost is how many candidates a walk may meet.
-func (v *vectors) candidatesMost() int {
-	const overhead = 2048 // of a candidate, in bytes that are compared meanwhile
-	return max(candidatesLeast, walkMost/(v.Size()+overhead))
-}
+const (
+	// The documents that pass a filter are compared one by one if there are fewer than exactFew, or fewer
+	// than one in exactShare: a graph search would mostly meet others.
+	exactShare, exactFew = 20, 1000
+	// scanShare: with more than one document in so many, scanning all vectors is faster than looking each up.
+	scanShare = 3
+	// listedAtOnce is how many vectors are looked up for one batch.
+	listedAtOnce = 32
+	// sortedMost is how many results are sorted in one step. A bitmap orders larger numbers.
+	sortedMost = 4096
+)
 
 // stepNearest finds the nearest of the documents that the filter has let through, and makes hits of them.
 func (s *Search) stepNearest(more func() bool) bool {
+	near := s.q.nearest
+	if near.query == nil {
+		near.query = s.ix.vectors[near.field].Search(near.vector, s.nearestRequest())
+	}
 	if !s.ranked {
-		if v := s.ix.vectors[s.q.nearest.field]; s.allowed == nil ||
-			!s.looksAtAll() && s.passed >= exactFew && s.passed >= v.Len()/exactShare &&
-				s.candidates()*v.Len()/s.passed <= v.candidatesMost() { // a walk meets those that do not pass, too
-			s.walkGraph(v)
-		} else if !s.lookAtAll(v, more) {
+		if !near.query.Step(more) {
 			return false
 		}
+		slices.Sort(s.nearest.docs)
 		s.ranked, s.measured = true, 0
 	}
 	return s.takeNearest(more)
 }
 
-// walkGraph leaves those allowed that a graph finds.
-func (s *Search) walkGraph(v *vectors) {
-	near := s.q.nearest
-	near.found = map[uint32]float64{}
-	for _, m := range v.Nearest(near.vector, near.k, s.candidates(), func(id uint32) bool {
-		n := v.docs[id]
-		return n < s.plan.until && (s.allowed == nil && s.ix.docs.alive(n) && s.wanted(n) || s.allowed != nil && s.allowed[n>>6]>>(n&63)&1 != 0)
-	}) {
-		n := v.docs[m.ID]
-		if was, there := near.found[n]; !there || m.Distance < was {
-			near.found[n] = m.Distance
+// nearestRequest chooses how to search, and collects the results in s.nearest.
+func (s *Search) nearestRequest() vector.Request {
+	near, v := s.q.nearest, s.ix.vectors[s.q.nearest.field]
+	r := near.request(s.ix)
+	r.Owner = func(id uint32) (uint32, bool) {
+		n := v.docs[id] // alive, or none
+		if s.allowed != nil {
+			return n, n < s.plan.until && s.allowed[n>>6]>>(n&63)&1 != 0
+		}
+		return n, n < s.plan.until && s.wanted(n)
+	}
+	if s.allowed != nil {
+		r.Exact = v.Options().Flat || s.passed < max(exactFew, r.EF, s.ix.docs.live/exactShare)
+		if r.Exact && s.passed < s.ix.docs.live/scanShare {
+			r.Only = s.listAllowed(v)
 		}
 	}
-	s.allowed = make([]uint64, s.plan.until/64+1)
-	for n := range near.found {
-		s.allowed[n>>6] |= 1 << (n & 63)
+	near.found = make(map[uint32]float64, min(near.k, sortedMost))
+	if near.k > sortedMost {
+		s.nearest.bits = make([]uint64, s.plan.until/64+1)
+	} else {
+		s.nearest.docs = make([]uint32, 0, near.k)
 	}
-}
-
-// distant is a document and how far its vector is away.
-type distant struct {
-	number uint32
-	far    float64
-}
-
-// farthest is a heap with the farthest of the nearest on top.
-type farthest []distant
-
-func (f farthest) Len() int { return len(f) }
-func (f farthest) Less(i, j int) bool {
-	return f[i].far > f[j].far || f[i].far == f[j].far && f[i].number > f[j].number
-}
-func (f farthest) Swap(i, j int) { f[i], f[j] = f[j], f[i] }
-func (f *farthest) Push(x any)   { *f = append(*f, x.(distant)) }
-func (f *farthest) Pop() any {
-	last := (*f)[len(*f)-1]
-	*f = (*f)[:len(*f)-1]
-	return last
-}
-
-// lookAtAll measures the distance of each document that is allowed, and leaves the nearest allowed.
-func (s *Search) lookAtAll(v *vectors, more func() bool) bool {
-	near := s.q.nearest
-	if near.found == nil {
-		near.found = map[uint32]float64{}
-	}
-	all := &matchMarks{marks: &marks{bits: s.allowed}}
-	looked := 0
-	for n := all.next(s.measured, s.plan.until); n < s.plan.until; n = all.next(n+1, s.plan.until) {
-		far, ok := v.distance(near.vector, n)
-		leaves := n
-		switch {
-		case ok && len(s.nearest) < near.k:
-			heap.Push(&s.nearest, distant{n, far})
-			near.found[n] = far
-		case ok && far < s.nearest[0].far:
-			leaves = s.nearest[0].number
-			delete(near.found, leaves)
-			s.nearest[0], near.found[n] = distant{n, far}, far
-			heap.Fix(&s.nearest, 0)
-			fallthrough
-		default:
-			s.allowed[leaves>>6] &^= 1 << (leaves & 63)
-		}
-		looked++
-		if s.measured = n + 1; looked%64 == 0 && !more() {
-			return false
+	r.Found = func(n uint32, distance float64) {
+		if near.found[n] = distance; s.nearest.bits != nil {
+			s.nearest.bits[n>>6] |= 1 << (n & 63)
+		} else {
+			s.nearest.docs = append(s.nearest.docs, n)
 		}
 	}
-	return true
+	return r
 }
 
-// takeNearest makes hits of those that are allowed.
+// listAllowed returns a function that lists the vectors of the documents that pass the filter.
+func (s *Search) listAllowed(v *vectors) func([]uint32) []uint32 {
+	all, from := &matchMarks{marks: &marks{bits: s.allowed}}, uint32(0)
+	return func(ids []uint32) []uint32 {
+		for len(ids) < listedAtOnce {
+			n := all.next(from, s.plan.until)
+			if n >= s.plan.until {
+				break
+			}
+			if from = n + 1; s.ix.docs.alive(n) {
+				v.of.each(n, func(id float64) bool { ids = append(ids, uint32(id)); return true })
+			}
+		}
+		return ids
+	}
+}
+
+// takeNearest makes hits of the nearest documents.
 func (s *Search) takeNearest(more func() bool) bool {
-	m, all := s.plan.open(s.q.root), &matchMarks{marks: &marks{bits: s.allowed}}
-	looked := 0
+	var all matcher = &matchFew{docs: s.nearest.docs}
+	if s.nearest.bits != nil {
+		all = &matchMarks{marks: &s.nearest}
+	}
+	m, looked := s.plan.open(s.q.root), 0
 	for n := all.next(s.measured, s.plan.until); n < s.plan.until; n = all.next(n+1, s.plan.until) {
 		if s.ix.docs.alive(n) {
 			m.has(n)
 			s.take(n, m)
 		}
 		looked++
-		if s.measured = n + 1; looked%64 == 0 && !more() {
+		if s.measured = n + 1; (s.reads || looked%64 == 0) && !more() {
 			return false
 		}
 	}

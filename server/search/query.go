@@ -5,6 +5,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/geohash"
 	"github.com/vedette-ha/vedette/server/search/shape"
+	"github.com/vedette-ha/vedette/server/search/vector"
 )
 
 // node is a part of a query.
@@ -71,6 +72,7 @@ type near struct {
 	epsilon float64
 	name    string // of the distance in the reply; "": none
 
+	query *vector.Query      // nil: not begun
 	found map[uint32]float64 // how far the documents are that are near
 }
 

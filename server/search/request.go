@@ -95,15 +95,18 @@ func ParseRequest(args [][]byte, set *Settings) (*Request, error) {
 }
 
 func (r *Request) flag(a *words) bool {
-	flags := map[string]*bool{"NOCONTENT": &r.NoContent, "VERBATIM": &r.options.Verbatim, "NOSTOPWORDS": &r.options.KeepStop,
-		"WITHSCORES": &r.WithScores, "WITHPAYLOADS": &r.WithPayloads, "WITHSORTKEYS": &r.WithSortKeys, "EXPLAINSCORE": &r.ExplainScore,
-		"INORDER": &r.options.InOrder, "WITHCOUNT": new(bool), "WITHOUTCOUNT": new(bool)}
-	flag := flags[strings.ToUpper(string(a.left[0]))]
-	if flag == nil {
-		return false
+	for _, f := range [...]struct {
+		name string
+		on   *bool
+	}{{"NOCONTENT", &r.NoContent}, {"VERBATIM", &r.options.Verbatim}, {"NOSTOPWORDS", &r.options.KeepStop},
+		{"WITHSCORES", &r.WithScores}, {"WITHPAYLOADS", &r.WithPayloads}, {"WITHSORTKEYS", &r.WithSortKeys},
+		{"EXPLAINSCORE", &r.ExplainScore}, {"INORDER", &r.options.InOrder}} {
+		if a.take(f.name) {
+			*f.on = true
+			return true
+		}
 	}
-	a.left, *flag = a.left[1:], true
-	return true
+	return a.take("WITHCOUNT") || a.take("WITHOUTCOUNT")
 }
 
 // option reads an option about the reply.

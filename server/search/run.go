@@ -54,12 +54,12 @@ type Search struct {
 	given int  // hits that Next has returned
 	epoch int  // Index.closed when it began
 	// Of a search for the nearest:
-	allowed  []uint64 // documents that pass the filter, then those of them that are near; nil: all
+	allowed  []uint64 // documents that pass the filter; nil: all
 	passed   int
-	filtered bool     // allowed has all that pass
-	ranked   bool     // allowed has the nearest alone
-	measured uint32   // up to which document allowed has been followed
-	nearest  farthest // found so far
+	filtered bool   // allowed has all that pass
+	ranked   bool   // nearest is complete
+	measured uint32 // up to which document nearest has been followed
+	nearest  marks
 }
 
 // Search returns what answers a query: [Search.Step] does it, with the documents that are there when it is
@@ -108,7 +108,7 @@ func (s *Search) Step(more func() bool) (done bool) {
 		}
 		return s.sift(more, s.take)
 	}
-	if !s.filtered && (s.q.root.op != opAll || s.looksAtAll()) {
+	if !s.filtered && s.q.root.op != opAll {
 		if s.allowed == nil {
 			s.allowed = make([]uint64, s.plan.until/64+1)
 		}

@@ -1,9 +1,8 @@
 package search
 
 import (
-	"bytes"
+	"cmp"
 	"hash/maphash"
-	"math"
 	"slices"
 
 	"github.com/vedette-ha/vedette/server/search/vector"
@@ -18,11 +17,13 @@ func (f *Field) AppendNumber(dst []byte, n float64) []byte {
 // when something else in it changes: to link one anew takes as long as a hundred words.
 type vectors struct {
 	*vector.Index
-	seed maphash.Seed
-	of   *numbers // document → its vectors
-	docs []uint32 // vector → document
-	sums []uint64 // of its bytes
-	free []uint32
+	seed   maphash.Seed
+	of     *numbers // document → its vectors
+	docs   []uint32 // vector → document
+	sums   []uint64 // of its bytes
+	free   []uint32
+	dead   []uint32 // vectors of no document that are still in the graph
+	shared int      // documents with several vectors
 }
 
 func (ix *Index) newVectors(f *Field) *vectors {
@@ -39,34 +40,60 @@ func (v *vectors) take(n uint32) (ids []uint32) {
 	for _, id := range ids {
 		v.docs[id] = none
 	}
+	if len(ids) > 1 {
+		v.shared--
+	}
 	v.of.unset(n)
 	return ids
 }
 
-// drop deletes vectors.
+// droppedAtOnce is how many vectors of a document are removed from a graph immediately.
+const droppedAtOnce = 2
+
+// drop deletes vectors that belong to no document, or leaves that to purge.
 func (v *vectors) drop(ids []uint32) {
-	for _, id := range ids {
+	for i, id := range ids {
+		if i == droppedAtOnce && !v.Options().Flat {
+			v.dead = append(v.dead, ids[i:]...)
+			return
+		}
 		v.Delete(id)
 		v.free = append(v.free, id)
 	}
 }
 
+// purge deletes dead vectors until none is left (true) or more returns false.
+func (v *vectors) purge(more func() bool) (done bool) {
+	for n := len(v.dead); n > 0; n-- {
+		v.drop(v.dead[n-1:])
+		if v.dead = v.dead[:n-1]; n > 1 && !more() {
+			return false
+		}
+	}
+	v.dead = nil
+	return true
+}
+
 // set gives a document its vectors. Those of before that are equal stay.
 func (v *vectors) set(n uint32, all [][]byte, before []uint32) {
+	bySum := func(id uint32, sum uint64) int { return cmp.Compare(v.sums[id], sum) }
+	slices.SortFunc(before, func(a, b uint32) int { return bySum(a, v.sums[b]) })
 	var ids []float64
 	for _, one := range all {
 		sum := maphash.Bytes(v.seed, one)
-		at := slices.IndexFunc(before, func(id uint32) bool { return v.sums[id] == sum })
 		var id uint32
-		if at >= 0 {
+		if at, there := slices.BinarySearchFunc(before, sum, bySum); there {
 			id = before[at]
 			before = slices.Delete(before, at, at+1)
 		} else {
 			id = v.place()
-			v.Set(id, bytes.Clone(one))
+			v.Add(id, one)
 		}
 		v.docs[id], v.sums[id] = n, sum
 		ids = append(ids, float64(id))
+	}
+	if len(ids) > 1 {
+		v.shared++
 	}
 	v.drop(before)
 	v.of.assign(n, ids)
@@ -84,15 +111,3 @@ func (v *vectors) place() uint32 {
 }
 
 func (v *vectors) memory() int64 { return v.Index.Memory() + int64(len(v.docs))*12 }
-
-// distance returns that of the nearest vector of a document; false if it has none.
-func (v *vectors) distance(query []byte, n uint32) (least float64, ok bool) {
-	least = math.Inf(1)
-	v.of.each(n, func(id float64) bool {
-		if d, there := v.Distance(query, uint32(id)); there {
-			least, ok = min(least, d), true
-		}
-		return true
-	})
-	return least, ok
-}

@@ -59,14 +59,13 @@ func (s *Set) Search(q *Query) []Found {
 // Effort is about how many bytes a search reads.
 func (s *Set) Effort(q *Query) int {
 	const (
-		perCandidate = 12  // vectors that are looked at
-		step         = 300 // bytes that stand for going from one to the next in the graph
-		attributes   = 500 // bytes that stand for the work of a filter
+		step       = 512  // bytes that stand for ranking one vector
+		attributes = 2000 // bytes that stand for the work of a filter
 	)
-	looks := min(q.EF*perCandidate, s.Len())
+	looks := min(q.EF*s.near.Room(1), s.Len()) // about half of each candidate's links are new
 	each := s.near.Width() + step
 	if q.Exact {
-		looks, each = s.Len(), s.near.Width()
+		looks = s.Len()
 	}
 	if q.Filter != nil {
 		each += attributes

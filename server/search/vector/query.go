@@ -77,6 +77,9 @@ func (d *Dense) search(row []byte, r Request) *Query {
 	q.w.results.reset(r.K)
 	if r.K == 0 {
 		q.w.results.bound = float32(r.Radius)
+		if d.Metric == Cosine && r.Radius >= 2 { // see clamp
+			q.w.results.bound = float32(math.Inf(1))
+		}
 	}
 	switch {
 	case r.Only != nil:
