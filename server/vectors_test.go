@@ -64,7 +64,7 @@ func TestReplicaHasTheSameGraph(t *testing.T) {
 // cannot wait, and the commands behind it come after it.
 func TestLongSearchRunsBeside(t *testing.T) {
 	n := ours(t, nil)
-	const dim, elements = 4096, 300 // 4.9 MB
+	const dim, elements = 16384, 270 // 17.7 MB
 	r := rand.New(rand.NewPCG(9, 9))
 	for i := range elements {
 		if _, err := n.c.Do(t.Context(), "VADD", "v", "FP32", randomVector(r, dim), fmt.Sprint(i), "NOQUANT", "EF", "10"); err != nil {

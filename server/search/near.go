@@ -10,12 +10,17 @@ import (
 // request returns the vector search for n, without its callbacks.
 func (n *near) request(ix *Index) vector.Request {
 	spec := ix.Fields[n.field].Vector
+	candidates := knnCandidates
+	if n.k == 0 {
+		candidates = rangeCandidates
+	}
 	return vector.Request{K: n.k, Radius: n.radius, Epsilon: cmp.Or(n.epsilon, spec.epsilon),
-		EF: cmp.Or(n.ef, max(spec.ef, defaultCandidates, 2*n.k)), Shared: ix.vectors[n.field].shared > 0}
+		EF: cmp.Or(n.ef, max(spec.ef, candidates, 2*n.k)), Shared: ix.vectors[n.field].shared > 0}
 }
 
-// defaultCandidates is how many candidates a graph search keeps at least, unless the query names a number.
-const defaultCandidates = 40
+// How many candidates a graph search keeps at least, unless the query names a number. A range gets more,
+// since its result is taken to be complete.
+const knnCandidates, rangeCandidates = 40, 100
 
 // within marks the documents of VECTOR_RANGE.
 func (p *plan) within(n *node) bool {

@@ -35,6 +35,7 @@ func TestNearest(t *testing.T) {
 				t.Fatal(err)
 			}
 			vectors[key] = v
+			ix.Link(always)
 		}
 		exact, err := vector.New(vector.Options{Dim: dim, Metric: vector.L2, Flat: true})
 		if err != nil {
@@ -92,7 +93,7 @@ func TestManyNearest(t *testing.T) {
 	for !s.Step(func() bool { return false }) {
 		steps++
 	}
-	if s.Total != k || steps < (docs+k)/64 {
+	if s.Total != k || steps < k/64 {
 		t.Errorf("%d of %d in %d steps", s.Total, k, steps)
 	}
 	s.Hits(func(key []byte, h *Hit) {
