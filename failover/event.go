@@ -349,6 +349,7 @@ type Info struct {
 	Loaded         int64         // keys that were loaded from a snapshot at its start
 	Forgetful      bool          // after a restart it has its data but another ReplID: an append-only file, or Redis before 7
 	Loading        bool          // a data set is being loaded
+	Indexing       bool          // a search index is incomplete: vedette_indexes_building
 	StartedWithout bool          // its folder used to hold data that it did not find: vedette_started_without
 	DiskError      bool          // the last save or append failed
 	Skipped        int64         // commands of its master's stream that failed there: slave_skipped_commands, unexpected_error_replies

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 )
 
@@ -217,13 +218,15 @@ func (w *watch) lostByAll() time.Duration {
 
 // better orders eligible replicas, the best first: those that have executed every command of their
 // master; those that can write to their disks, since others would soon refuse writes as a master; the
-// lower priority; the larger offset; the smaller run id, without case, a missing one last.
+// lower priority; the larger offset; those whose search indexes are complete; the smaller run id,
+// without case, a missing one last.
 func better(a, b *node) int {
 	return cmp.Or(
 		intactFirst(a, b),
 		cmp.Compare(a.diskFails(), b.diskFails()),
 		cmp.Compare(a.info.Priority, b.info.Priority),
 		-cmp.Compare(a.info.Offset, b.info.Offset),
+		cmp.Compare(bit.Of(a.info.Indexing), bit.Of(b.info.Indexing)),
 		compareRunID(a.runID, b.runID),
 		a.id.Addr.compare(b.id.Addr), // never equal
 	)

@@ -135,7 +135,11 @@ func (s *Server) unready() string {
 	case s.masterDownAndStrict() && s.repl.LinkState() != replication.LinkTransfer:
 		return "no link to the master (replica-serve-stale-data no)"
 	}
-	return s.repl.NotReady()
+	why := s.repl.NotReady()
+	if why == "" && s.indexes.Recovering() {
+		return "rebuilding search indexes"
+	}
+	return why
 }
 
 // latencyBounds are the bounds of the latency histograms by family, in microseconds: powers of two,

@@ -92,7 +92,7 @@ func (s *Server) spread(now time.Duration) {
 // idleFor is how long a turn may wait: not at all while there is work left over.
 func (s *Server) idleFor() time.Duration {
 	if s.snap.walking() || s.loading.busy() || len(s.resumed) > 0 || len(s.yielded) > 0 || len(s.arrived) > 0 ||
-		s.evicting.goesOn || s.indexes.Busy() || len(s.sliced) > 0 {
+		s.evicting.goesOn || s.indexes.Busy() || s.hasSlicedWork() {
 		return 0
 	}
 	return s.loop.IdleFor()

@@ -115,6 +115,9 @@ func (s *Server) noteGracefulStop() {
 func (s *Server) appendLineageInfo(b []byte) []byte {
 	b = info.Append(b, lineage.InfoField, s.repl.Stream().Dataset().String())
 	b = info.Append(b, "vedette_has_data", bit.Of(!s.isEmpty()))
+	if n := s.indexes.Building(); n > 0 {
+		b = info.Append(b, "vedette_indexes_building", n)
+	}
 	if why := s.unready(); why != "" {
 		b = info.Append(b, "vedette_not_ready", why)
 	}

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"math"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/port"
@@ -28,8 +29,14 @@ func (h indexHost) After(d time.Duration, do func()) (cancel func()) {
 	return func() { h.s.loop.Cancel(t) }
 }
 
+func (h indexHost) IsReplica() bool { return h.s.isReplica() }
+
+func (h indexHost) Room() int64 {
+	return int64(min(h.s.cfg.MaxMemory, math.MaxInt64)) - h.s.usedMemory() + h.s.notCounted()
+}
+
 func (h indexHost) MayDelete() bool {
-	return !h.s.isReplica() && h.s.loading == nil && h.s.paused.kind(h.s.loop.TurnWall) == port.PauseNone
+	return !h.s.isReplica() && h.s.loading == nil && !h.s.noLoss.closed && h.s.paused.kind(h.s.loop.TurnWall) == port.PauseNone
 }
 
 func (h indexHost) Delete(keys [][]byte) { h.s.removeKeys(indexes.DB, keys) }
@@ -59,6 +66,19 @@ func (h indexHost) InSlices(ctx *command.Ctx, step func(more func() bool) bool, 
 			h.s.replyError(sessionOf(ctx), err)
 		}
 	})
+}
+
+func (h indexHost) Finally(ctx *command.Ctx, do func()) {
+	b := sessionOf(ctx).blocked
+	if b == nil || b.kind != blockedSliced {
+		do()
+		return
+	}
+	cancel := b.onCancel
+	b.onCancel = func() {
+		cancel()
+		do()
+	}
 }
 
 func (h indexHost) Extend(p *indexes.Pieces) {

@@ -36,15 +36,28 @@ func (s *Server) inSlices(ctx *command.Ctx, step func(more func() bool) bool, re
 	reply()
 }
 
+// suspended reports whether a pause holds back the rest of a write command.
+func (s *Server) suspended(w *slicedWork) bool {
+	return w.cmd.Has(command.Write) && s.pausedFor(w.c, w.cmd)
+}
+
+// hasSlicedWork reports whether some work can continue.
+func (s *Server) hasSlicedWork() bool {
+	return slices.ContainsFunc(s.sliced, func(w *slicedWork) bool { return !s.suspended(w) })
+}
+
 // stepSliced goes on with the work that is first in the queue. What is not done then goes to the end.
 func (s *Server) stepSliced() {
 	if len(s.sliced) == 0 {
 		return
 	}
 	more := s.loop.Within(workSlice)
-	for goesOn := true; len(s.sliced) > 0 && goesOn; goesOn = more() {
+	for goesOn := true; goesOn && s.hasSlicedWork(); goesOn = more() {
 		w := s.sliced[0]
 		s.sliced = append(s.sliced[1:], w)
+		if s.suspended(w) {
+			continue
+		}
 		s.effects.enter()
 		var done bool
 		err := w.c.contain(w.cmd, func(*command.Ctx) error {

@@ -28,15 +28,18 @@ func (s *Set) cmdFTAlter(ctx *command.Ctx) error {
 	if err != nil {
 		return err
 	}
-	changed.Synonyms = ix.Synonyms
-	for alias, of := range s.aliases {
-		if of == ix {
-			defer func() { s.aliases[alias] = changed }()
-		}
+	if err := s.permitDefining(ctx, ix); err != nil {
+		return err
 	}
-	s.removeIndex(ix)
-	s.addIndex(changed)
-	changed.scans = true
+	scan := keyScan{completeFields: len(ix.Fields), recovers: ix.recovers}
+	if ix.scans {
+		scan.completeFields = ix.completeFields
+	}
+	ix.words, ix.paths = changed.words, changed.paths
+	if reads := ix.FilterReads(changed.Fields[len(ix.Fields):]); !ix.Extend(changed.Definition) || reads {
+		scan.completeFields = 0
+	}
+	s.beginScan(ix, scan)
 	ctx.AddDirty(1)
 	ctx.Out.Status("OK")
 	return nil
@@ -117,7 +120,9 @@ func (s *Set) cmdFTTagVals(ctx *command.Ctx) error {
 		from []byte // the tag with which the next slice begins
 		n    int
 	)
-	s.host.InSlices(ctx, func(more func() bool) bool {
+	q := s.newQuery(ctx, ix, search.DefaultTimeout)
+	defer q.finally()
+	q.run(func(more func() bool) bool {
 		done, first := true, n
 		ix.Tags(i, from, func(tag []byte) bool {
 			if n > first && n%64 == 0 && !more() {

@@ -1,6 +1,8 @@
 package indexes
 
 import (
+	"cmp"
+
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/keyspace/json"
@@ -88,6 +90,14 @@ func (s *Set) permit(ctx *command.Ctx, ix *index, writes bool) error {
 	return nil
 }
 
+// permitDefining returns an error if the index deletes keys when it expires, and the user may not.
+func (s *Set) permitDefining(ctx *command.Ctx, ix *index) error {
+	if ix.Temporary == 0 {
+		return nil
+	}
+	return cmp.Or(s.permit(ctx, ix, false), s.permit(ctx, ix, true))
+}
+
 // FT.CREATE index [ON HASH | JSON] [PREFIX n prefix ...] ... SCHEMA field [AS name] type ...
 func (s *Set) cmdFTCreate(ctx *command.Ctx) error {
 	if ctx.DBIndex != DB {
@@ -100,8 +110,15 @@ func (s *Set) cmdFTCreate(ctx *command.Ctx) error {
 	if err != nil {
 		return err
 	}
-	s.addIndex(ix)
-	ix.scans = !ix.SkipScan
+	if err := s.permitDefining(ctx, ix); err != nil {
+		return err
+	}
+	if shadowed := s.aliases[ix.name]; shadowed != nil && s.permit(ctx, shadowed, false) != nil {
+		return errIndexPerm
+	}
+	if s.addIndex(ix); !ix.SkipScan {
+		s.beginScan(ix, keyScan{})
+	}
 	ctx.AddDirty(1)
 	ctx.Out.Status("OK")
 	return nil

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 )
 
@@ -12,68 +13,125 @@ const (
 	dropAtOnce = 16
 	// deletingSlice is how long documents are deleted in one turn.
 	deletingSlice = time.Millisecond
+	// deletingRetry is how long deletion waits while writes are paused.
+	deletingRetry = 100 * time.Millisecond
 )
 
-// dropWithDocuments deletes an index, and then its documents, which replicas are told one by one. That goes on
-// if the client leaves. A document that is written meanwhile stays: see [Set.Touch].
+var errAbandoned = resp.NewError("The index was dropped, but the dataset or the role changed before all its documents were deleted")
+
+// deletion is the state of an index whose documents are being deleted.
+type deletion struct {
+	spared    map[string]bool // keys written since, while the scan is running
+	local     bool            // a client of a writable replica has asked for it
+	abandoned bool
+}
+
+// dropWithDocuments implements DD. The deletion continues if the client disconnects.
 func (s *Set) dropWithDocuments(ctx *command.Ctx, ix *index) {
-	s.followAll()
-	s.unlist(ix)
-	ix.KeepKeys()
-	s.dropped = append(s.dropped, ix)
 	ctx.AddDirty(1)
 	ctx.Effect([]byte("FT.DROPINDEX"), []byte(ix.name))
-	if ix.stopTimer != nil {
-		ix.stopTimer()
-	}
-	s.dropLater(ix, 0)
+	ix.local = s.host.IsReplica()
+	s.beginDrop(ix)
 	s.host.InSlices(ctx, func(more func() bool) bool { return s.drop(ix, more) }, func() error {
+		if ix.abandoned {
+			return errAbandoned
+		}
 		ctx.Out.Status("OK")
 		return nil
 	})
 }
 
-// dropLater goes on deleting the documents of a dropped index.
+// beginDrop removes an index and starts to delete its documents, including those that it has not indexed yet.
+// Replicas receive a DEL for them. A document that is written meanwhile stays: see [Set.spare].
+func (s *Set) beginDrop(ix *index) {
+	s.unlist(ix)
+	ix.KeepKeys()
+	pending := s.changed
+	for pending.next < len(pending.ends) {
+		if key, _ := pending.take(); ix.Wants(key) {
+			ix.Delete(key) // its current value decides
+			ix.queued.add(key)
+			ix.wrapped, ix.scans = ix.wrapped || !ix.scans, true
+		}
+	}
+	if ix.stopTimer != nil {
+		ix.stopTimer()
+	}
+	s.dropped = append(s.dropped, ix)
+	s.dropLater(ix, 0)
+}
+
+// spare excludes a key from the deletion, because it has changed since the index was dropped.
+func (s *Set) spare(ix *index, key []byte) {
+	if ix.Delete(key); !ix.scans || !ix.Wants(key) || ix.spared[string(key)] {
+		return
+	}
+	if _, there := s.space.DB(DB).Stored(key); there {
+		if ix.spared == nil {
+			ix.spared = map[string]bool{}
+		}
+		ix.spared[string(key)] = true
+	}
+}
+
+// dropLater continues the deletion in the background. A server that has become a replica abandons it: the
+// keys are its master's now.
 func (s *Set) dropLater(ix *index, wait time.Duration) {
 	ix.stopTimer = s.host.After(wait, func() {
-		if !s.host.MayDelete() {
-			s.dropLater(ix, patienceTemporary)
-		} else if !s.drop(ix, s.within(deletingSlice)) {
+		switch {
+		case s.host.IsReplica() && !ix.local:
+			s.forgetDropped()
+		case !s.host.MayDelete():
+			s.dropLater(ix, deletingRetry)
+		case !s.drop(ix, s.within(deletingSlice)):
 			s.dropLater(ix, 0)
 		}
 	})
 }
 
-// drop deletes documents of a dropped index, and reports whether that is over.
+// drop deletes documents of a dropped index, and reports whether that is finished.
 func (s *Set) drop(ix *index, more func() bool) (done bool) {
-	i := slices.Index(s.dropped, ix)
-	if i < 0 {
+	if !slices.Contains(s.dropped, ix) {
 		return true
 	}
-	if !s.deleteSome(ix, more) {
+	if ix.scans {
+		s.walk(ix, more, func(key []byte) {
+			e, there := s.space.DB(DB).Stored(key)
+			if there && !ix.spared[string(key)] && !ix.poisoned[string(key)] && s.readDocument(ix, e) && ix.Accepts(&s.doc) {
+				s.deleteDocuments(ix, key)
+			}
+		})
+		if ix.scans {
+			return false
+		}
+	}
+	for goesOn := true; ix.Len() > 0 && goesOn; goesOn = more() {
+		s.deleteDocuments(ix, ix.First(dropAtOnce)...)
+	}
+	if ix.Len() > 0 {
 		return false
 	}
-	s.dropped = slices.Delete(s.dropped, i, i+1)
+	s.dropped = slices.DeleteFunc(s.dropped, func(o *index) bool { return o == ix })
 	ix.end()
 	return true
 }
 
-// forgetDropped deletes no more documents of dropped indexes: the keys are others by now.
+// deleteDocuments deletes keys, except those of slots that this node does not serve.
+func (s *Set) deleteDocuments(ix *index, keys ...[]byte) {
+	for _, key := range keys {
+		ix.Delete(key)
+	}
+	if hidden := s.space.DB(DB).HiddenKeys(); hidden != nil {
+		keys = slices.DeleteFunc(keys, hidden)
+	}
+	s.host.Delete(keys)
+}
+
+// forgetDropped abandons all deletions: the keys are not the same any more.
 func (s *Set) forgetDropped() {
 	for _, ix := range s.dropped {
+		ix.abandoned = true
 		ix.end()
 	}
 	s.dropped = nil
-}
-
-// deleteSome deletes documents of an index until more returns false, and reports whether none is left.
-func (s *Set) deleteSome(ix *index, more func() bool) (done bool) {
-	for goesOn := true; ix.Len() > 0 && goesOn; goesOn = more() {
-		keys := ix.First(dropAtOnce)
-		s.host.Delete(keys)
-		for _, key := range keys {
-			ix.Delete(key)
-		}
-	}
-	return ix.Len() == 0
 }

@@ -74,6 +74,7 @@ func (s *Set) Define(args [][]byte) error {
 			return err
 		}
 		s.addIndex(ix)
+		s.beginScan(ix, keyScan{recovers: true})
 	}
 	return nil
 }

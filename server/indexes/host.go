@@ -15,6 +15,10 @@ type Host interface {
 	After(d time.Duration, do func()) (cancel func())
 	// Loading reports whether a data set is being loaded: [Set.Rescan] follows.
 	Loading() bool
+	// IsReplica reports whether the server has a master.
+	IsReplica() bool
+	// Room returns how many bytes are left below maxmemory. It is negative above it.
+	Room() int64
 	// MayDelete reports whether the server may delete keys that no client has named: a replica waits
 	// for its master, and everybody for the end of a pause.
 	MayDelete() bool
@@ -32,6 +36,9 @@ type Host interface {
 	// reply; between the steps, which go on while more returns true, other clients are served. Only ctx.Out
 	// may be used of the context by then. In a transaction or a script all is done at once.
 	InSlices(ctx *command.Ctx, step func(more func() bool) (done bool), reply func() error)
+	// Finally calls do when the work of InSlices ends, before the reply or because the client has gone. It
+	// does so immediately if the command is not waiting.
+	Finally(ctx *command.Ctx, do func())
 	// Extend makes sure that a long reply has room for more.
 	Extend(*Pieces)
 	// Send adds a long reply to what reply writes.

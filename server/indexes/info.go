@@ -38,8 +38,18 @@ func (s *Set) cmdFTInfo(ctx *command.Ctx) error {
 	if err != nil {
 		return err
 	}
-	s.followAll()
-	o, st := ctx.Out, ix.Stats()
+	s.host.InSlices(ctx, s.follow, func() error {
+		if s.byName[ix.name] != ix {
+			return errNoIndex
+		}
+		s.writeInfo(ctx.Out, ix)
+		return nil
+	})
+	return nil
+}
+
+func (s *Set) writeInfo(o *resp.Writer, ix *index) {
+	st := ix.Stats()
 	const mb = 1 << 20
 	megabytes := func(n int64) float64 { return float64(n) / mb }
 	each := func(sum, n int) float64 { return float64(sum) / float64(max(n, 1)) }
@@ -67,7 +77,7 @@ func (s *Set) cmdFTInfo(ctx *command.Ctx) error {
 		"gc_numeric_trees_missed", 0, "gc_blocks_denied", 0, "dead_documents", st.Dead)
 	o.BulkString("cursor_stats")
 	o.Map(4)
-	writePairs(o, "global_idle", 0, "global_total", 0, "index_capacity", cursorsMost, "index_total", ix.cursors)
+	writePairs(o, "global_idle", 0, "global_total", 0, "index_capacity", maxCursors, "index_total", ix.cursors)
 	if own == 1 {
 		writePairs(o, "stopwords_list", ix.OwnStopWords)
 	}
@@ -75,11 +85,7 @@ func (s *Set) cmdFTInfo(ctx *command.Ctx) error {
 	o.Map(4)
 	writePairs(o, "dialect_1", bit.Of(ix.dialects[1]), "dialect_2", bit.Of(ix.dialects[2]), "dialect_3", bit.Of(ix.dialects[3]), "dialect_4", bit.Of(ix.dialects[4]))
 	ix.writeFailures(o)
-	return nil
 }
-
-// cursorsMost is how many cursors an index may have.
-const cursorsMost = 128
 
 // shareIndexed is how far the first scan of an index has come.
 func (s *Set) shareIndexed(ix *index) float64 {

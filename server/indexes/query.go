@@ -1,8 +1,6 @@
 package indexes
 
 import (
-	"time"
-
 	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
@@ -36,15 +34,20 @@ func (s *Set) answerSearch(ctx *command.Ctx, args [][]byte, p *profile) error {
 	if r.Expand && (!ix.JSON || !ctx.Out.RESP3) {
 		return resp.Errorf("FORMAT EXPAND is for indexes of JSON documents, and for clients of RESP3")
 	}
-	found, err := r.Search(ix.Index, search.Order{Now: ctx.Now, Profile: p != nil, Text: func(key []byte) (string, bool) { return s.sortText(ix, r.SortBy, key) }})
+	q := s.newQuery(ctx, ix, r.Timeout)
+	defer q.finally()
+	order := q.order(p)
+	order.Text = func(key []byte) (string, bool) { return s.sortText(ix, r.SortBy, key) }
+	found, err := r.Search(ix.Index, order)
 	if err != nil {
 		return resp.NewError(err.Error())
 	}
 	s.usedIndex(ix, r.Dialect)
-	a := &answer{s: s, ctx: ctx, ix: ix, r: r, found: found, end: s.host.Mono() + s.timeLimit(r.Timeout), profile: p}
+	q.searches = []*search.Search{found}
+	a := &answer{query: q, r: r, found: found, profile: p}
 	a.out.RESP3 = ctx.Out.RESP3
 	p.hasParsed()
-	s.host.InSlices(ctx, a.step, a.reply)
+	q.run(a.step, a.reply)
 	return nil
 }
 
@@ -57,15 +60,11 @@ func (s *Set) usedIndex(ix *index, dialect int) {
 
 // answer is the reply of FT.SEARCH.
 type answer struct {
-	s        *Set
-	ctx      *command.Ctx
-	ix       *index
+	*query
 	r        *search.Request
 	found    *search.Search
 	marks    *search.Marker
-	end      time.Duration // when the search has to stop
 	searched bool
-	late     bool // the time was up
 	out      Pieces
 	hits     int // in out
 	size     int // bytes of their fields
@@ -79,18 +78,16 @@ var errAnswer = resp.Errorf("The reply has more than %d MB: ask for fewer docume
 
 // step searches, and then writes what was found, until more returns false.
 func (a *answer) step(more func() bool) (done bool) {
-	s := a.s
 	if !a.searched {
-		if !s.follow(more) {
-			return false
-		}
-		a.late = s.host.Mono() > a.end
-		if !a.found.Step(func() bool { return more() && s.host.Mono() < a.end }) && !a.late {
-			return false
+		if !a.found.Step(func() bool { return more() && a.inTime() }) {
+			if a.inTime() {
+				return false
+			}
+			a.expire()
 		}
 		a.searched, a.marks = true, a.found.Marker(a.r)
 	}
-	return a.late && s.cfg.Search.FailLate || a.found.Sort(more) && a.write(more)
+	return a.err != nil || a.found.Sort(more) && a.write(more)
 }
 
 // write writes the hits. A document that has gone since it was found is left out.
@@ -110,7 +107,7 @@ func (a *answer) write(more func() bool) (done bool) {
 		}
 		a.s.host.Extend(&a.out)
 		a.writeHit(&one)
-		if a.hits++; a.hits%8 == 0 && !more() {
+		if a.hits++; !more() {
 			return false
 		}
 	}
@@ -119,9 +116,6 @@ func (a *answer) write(more func() bool) (done bool) {
 
 // reply sends what step has written.
 func (a *answer) reply() error {
-	if a.late && a.s.cfg.Search.FailLate {
-		return errSearchLate
-	}
 	if a.size > answerMost {
 		return errAnswer
 	}
@@ -132,7 +126,7 @@ func (a *answer) reply() error {
 		if r.Expand {
 			format = "EXPAND"
 		}
-		beginResults(o, a.found.Total, a.hits, a.late, format)
+		beginResults(o, a.found.Total, a.hits, a.warnings(), format)
 	} else {
 		each := 1 + bit.Of(r.WithScores) + bit.Of(r.WithPayloads) + bit.Of(r.WithSortKeys) + bit.Of(!r.NoContent)
 		o.Array(1 + each*a.hits)

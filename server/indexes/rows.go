@@ -1,83 +1,123 @@
 package indexes
 
 import (
-	"math/rand/v2"
+	"math"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/resp"
-	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/search"
 )
 
 // rowsAnswer is the reply of commands whose results are rows.
 type rowsAnswer struct {
-	s        *Set
-	ctx      *command.Ctx
+	*query
 	rows     *search.Aggregation
 	hybrid   *search.Hybrid // of FT.HYBRID, whose reply has another form
 	cursor   *rowCursor     // that has the rest; nil: all rows come at once
+	cursorID int64          // for the reply; 0: no rows are left
 	count    int            // rows to write; -1: all
 	began    time.Duration
-	end      time.Duration // when the search has to stop
-	late     bool          // the time was up
-	computed bool          // the rows are there
-	err      error
+	computed bool // all rows have been computed
 	out      Pieces
 	written  int
-	more     bool // rows are left
+	size     int // bytes in out
 	profile  *profile
 }
 
-// answerRows begins the answer of a query.
-func (s *Set) answerRows(ctx *command.Ctx, ix *index, a *search.Aggregation, p *profile) *rowsAnswer {
-	s.usedIndex(ix, a.Dialect)
-	now := s.host.Mono()
-	w := &rowsAnswer{s: s, ctx: ctx, rows: a, count: -1, began: now, end: now + s.timeLimit(a.Timeout), profile: p}
-	w.out.RESP3 = ctx.Out.RESP3
+// answerRows begins the reply of an aggregation.
+func (q *query) answerRows(a *search.Aggregation, p *profile) *rowsAnswer {
+	q.s.usedIndex(q.ix, a.Dialect)
+	w := &rowsAnswer{query: q, rows: a, count: -1, began: q.s.host.Mono(), profile: p}
+	w.out.RESP3 = q.ctx.Out.RESP3
 	p.hasParsed()
 	return w
 }
 
-// step computes the rows, and then writes them, until more returns false.
+// rowBatch is how many rows are computed before they are written.
+const rowBatch = 1024
+
+// step computes and writes rows until more returns false.
 func (w *rowsAnswer) step(more func() bool) (done bool) {
-	if !w.computed {
-		if !w.s.follow(more) {
-			return false
+	defer func() { w.charge(w.rows.Memory()) }()
+	for w.write(more) {
+		if left := w.rows.Pending() > 0; left || w.computed {
+			w.finish(left)
+			return true
 		}
-		if w.late = w.late || w.s.host.Mono() > w.end; w.late {
+		if w.compute(more); w.err != nil || !more() {
+			break
+		}
+	}
+	return false
+}
+
+// compute produces some rows. For a cursor that is one more than the reply needs, which shows that rows are left.
+func (w *rowsAnswer) compute(more func() bool) {
+	wanted := rowBatch
+	if w.count >= 0 {
+		wanted = min(w.count-w.written, rowBatch) + 1
+	}
+	w.rows.Budget = w.s.rowBudget() + w.memory
+	var err error
+	w.computed, err = w.rows.Step(func() bool {
+		return w.rows.Pending() < wanted && more() && (!w.rows.Searching() || w.inTime())
+	})
+	if err != nil {
+		w.err = resp.NewError(err.Error())
+	} else if w.rows.Searching() && !w.inTime() {
+		w.expire()
+		if w.err == nil {
 			w.rows.Stop()
 		}
-		if w.computed, w.err = w.rows.Step(more); !w.computed {
-			return false
-		}
 	}
-	if w.err != nil || w.late && w.s.cfg.Search.FailLate {
-		return true
+}
+
+// rowShare: queries may always use one part in rowShare of maxmemory, since a cache is always full.
+const rowShare = 10
+
+// rowBudget returns how many more bytes all aggregations together may keep.
+func (s *Set) rowBudget() int64 {
+	if s.cfg.MaxMemory == 0 {
+		return math.MaxInt64 / 2
 	}
-	for w.more = true; w.more && w.written != w.count; {
-		var rows [][]search.Cell
-		rows, w.more = w.rows.Rows(1)
-		for _, row := range rows {
-			w.s.host.Extend(&w.out)
-			w.writeRow(row)
-			w.written++
+	return max(min(s.host.Room(), math.MaxInt64/2), int64(s.cfg.MaxMemory/rowShare)-s.queryBytes, 0)
+}
+
+// write writes the rows that are ready and wanted. It returns false if it was interrupted. Its time does not
+// count for the timeout.
+func (w *rowsAnswer) write(more func() bool) (done bool) {
+	began := w.s.host.Mono()
+	defer func() { w.deadline += w.s.host.Mono() - began }()
+	for w.rows.Pending() > 0 && w.written != w.count {
+		rows, _ := w.rows.Rows(1)
+		w.s.host.Extend(&w.out)
+		before := len(w.out.Buf)
+		w.writeRow(rows[0])
+		if w.size += len(w.out.Buf) - before; w.size > answerMost {
+			w.err = resp.NewError(search.ErrRows.Error())
 		}
-		if w.written%8 == 0 && !more() {
+		if w.written++; w.err != nil || !more() {
 			return false
 		}
 	}
 	return true
 }
 
+// finish suspends the cursor if rows are left.
+func (w *rowsAnswer) finish(left bool) {
+	switch cur := w.cursor; {
+	case cur == nil || !left:
+	case cur.gone:
+		w.err = resp.Errorf("Cursor not found, id: %d", cur.id)
+	case cur.id == 0 && w.ix.cursors >= maxCursors:
+		w.err = errTooManyCursors
+	default:
+		w.cursorID = w.s.keepCursor(cur)
+	}
+}
+
 // reply sends what step has written.
 func (w *rowsAnswer) reply() error {
-	switch {
-	case w.err != nil:
-		return resp.NewError(w.err.Error())
-	case w.late && w.s.cfg.Search.FailLate:
-		return errSearchLate
-	}
 	o, cur := w.ctx.Out, w.cursor
 	w.profile.begin(o)
 	if cur != nil {
@@ -90,29 +130,21 @@ func (w *rowsAnswer) reply() error {
 		o.BulkString("results")
 		o.Array(w.written)
 	case o.RESP3:
-		beginResults(o, w.total(), w.written, w.late, "STRING")
+		beginResults(o, w.total(), w.written, w.warnings(), "STRING")
 	default:
 		o.Array(1 + w.written)
 		o.Int(int64(w.total()))
 	}
 	w.s.host.Send(w.ctx, &w.out)
 	if w.hybrid != nil {
-		o.BulkString("warnings")
-		writeWarnings(o, w.late)
+		writePairs(o, "warnings", w.warnings())
 		writePairs(o, "execution_time", float64((w.s.host.Mono()-w.began).Microseconds())/1000)
 	}
 	if cur != nil {
-		o.Int(w.s.keepCursor(cur, w.more))
+		o.Int(w.cursorID)
 	}
-	w.profile.write(o, w.searches()...)
+	w.profile.write(o, w.searches...)
 	return nil
-}
-
-func (w *rowsAnswer) searches() []*search.Search {
-	if w.hybrid != nil {
-		return w.hybrid.Searches()
-	}
-	return w.rows.Searches()
 }
 
 // total is the number before the rows, which means nothing with a cursor.
@@ -123,41 +155,14 @@ func (w *rowsAnswer) total() int {
 	return w.rows.Total()
 }
 
-// keepCursor returns the id of a cursor that has more rows. Others go, and 0 is returned.
-func (s *Set) keepCursor(cur *rowCursor, more bool) int64 {
-	if !more || cur.gone {
-		s.dropCursor(cur)
-		return 0
-	}
-	if cur.id == 0 {
-		cur.id = rand.Int64N(1<<31-1) + 1
-		s.cursors[cur.id] = cur
-		cur.ix.cursors++
-	}
-	if cur.stopTimer != nil {
-		cur.stopTimer()
-	}
-	cur.stopTimer = s.host.After(time.Duration(cur.rows.MaxIdle)*time.Millisecond, func() { s.dropCursor(cur) })
-	return cur.id
-}
-
 // beginResults begins the reply of RESP3 to a query. n results must follow.
-func beginResults(o *resp.Writer, total, n int, late bool, format string) {
+func beginResults(o *resp.Writer, total, n int, warnings []string, format string) {
 	o.Map(5)
 	o.BulkString("attributes")
 	o.Array(0)
-	o.BulkString("warning")
-	writeWarnings(o, late)
-	writePairs(o, "total_results", total, "format", format)
+	writePairs(o, "warning", warnings, "total_results", total, "format", format)
 	o.BulkString("results")
 	o.Array(n)
-}
-
-func writeWarnings(o *resp.Writer, late bool) {
-	o.Array(bit.Of(late))
-	if late {
-		o.BulkString("Timeout limit was reached")
-	}
 }
 
 func (w *rowsAnswer) writeRow(row []search.Cell) {

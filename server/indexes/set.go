@@ -31,6 +31,10 @@ type Set struct {
 	doc     search.Document      // used again for each
 	cursors map[int64]*rowCursor // by id
 
+	queryBytes  int64 // rows of running aggregations and of cursors
+	passive     bool  // see noteRole
+	activeSince time.Duration
+
 	dictionaries    map[string]*search.Dictionary // of FT.SPELLCHECK
 	dictionaryBytes int64
 }
@@ -44,15 +48,15 @@ func New(h Host, space *keyspace.Space, cfg *config.Config, log *zerolog.Logger)
 // index is one index with its name.
 type index struct {
 	*search.Index
-	name      string
-	words     [][]byte // FT.CREATE as it came, for files and replicas
-	scan      uint64   // cursor of the initial scan
-	scans     bool     // it goes on
-	scanned   int
-	took      time.Duration // in indexing
-	uses      int64         // queries
-	lastUse   time.Duration // when there was a query or a write
-	stopTimer func()        // the one that ends a temporary index
+	name  string
+	words [][]byte // FT.CREATE as it came, for files and replicas
+	keyScan
+	deletion
+	poisoned  map[string]bool // keys whose indexing has panicked
+	took      time.Duration   // in indexing
+	uses      int64           // queries
+	lastUse   time.Duration   // when there was a query or a write
+	stopTimer func()          // the one that ends a temporary index
 	cursors   int
 	dialects  [5]bool      // that they came in
 	paths     []*json.Path // of the fields, with JSON
@@ -107,7 +111,7 @@ func (s *Set) Touch(db int, key []byte) {
 		return
 	}
 	for _, ix := range s.dropped {
-		ix.Delete(key)
+		s.spare(ix, key)
 	}
 	for _, ix := range s.all {
 		if ix.Wants(key) {
@@ -140,7 +144,7 @@ func (s *Set) Follow() { s.follow(s.within(indexingSlice)) }
 
 func (s *Set) follow(more func() bool) (done bool) {
 	k := &s.changed
-	for n := 1; ; n++ {
+	for {
 		key, ok := k.take()
 		if !ok {
 			return true
@@ -150,32 +154,9 @@ func (s *Set) follow(more func() bool) (done bool) {
 				s.reindex(ix, key)
 			}
 		}
-		if n%8 == 0 && len(k.ends)-k.next < changesMost && !more() {
+		if left := len(k.ends) - k.next; left > 0 && left < changesMost && !more() {
 			return false
 		}
-	}
-}
-
-// followAll is follow to the end, for commands that cannot wait.
-func (s *Set) followAll() {
-	for !s.follow(func() bool { return true }) {
-	}
-}
-
-// reindex has an index read a key.
-func (s *Set) reindex(ix *index, key []byte) {
-	e, there := s.space.DB(DB).Stored(key)
-	if !there || !s.readDocument(ix, e) {
-		ix.Delete(key)
-		return
-	}
-	_ = ix.Put(key, &s.doc) // FT.INFO tells of failures
-	if ix.Temporary > 0 {
-		ix.lastUse = s.host.Mono()
-	}
-	if ix.Worn() {
-		s.log.Info().Str("index", ix.name).Msg("An index has had four billion changes, and is built anew")
-		ix.rescan()
 	}
 }
 
@@ -189,6 +170,7 @@ func (s *Set) Step() {
 	if !s.On() {
 		return
 	}
+	s.noteRole()
 	s.Follow()
 	if s.host.Loading() {
 		return
@@ -212,45 +194,11 @@ func (s *Set) Step() {
 	}
 }
 
-// scanFor goes on with the scan of the keys that were there before an index. What has changed since is
-// in it already.
-func (s *Set) scanFor(ix *index, more func() bool) {
-	began := s.host.Mono()
-	db := s.space.DB(DB)
-	for goOn := true; goOn; goOn = ix.scans && more() {
-		var keys [][]byte
-		ix.scan = db.ScanMatch(ix.scan, 16, func(e keyspace.Entry) bool { return ix.Wants(e.Key()) }, func(e keyspace.Entry) {
-			keys = append(keys, e.Key())
-		})
-		for _, key := range keys {
-			if ix.scanned++; !ix.Has(key) {
-				s.reindex(ix, key)
-			}
-		}
-		ix.scans = ix.scan != 0
-	}
-	ix.took += s.host.Mono() - began
-}
-
-// rescan begins the scan of an index, whose documents may be others now.
-func (ix *index) rescan() {
-	ix.Reset()
-	ix.scan, ix.scans, ix.scanned = 0, true, 0
-}
-
-// Rescan has all indexes look at the data anew, which are others now.
-func (s *Set) Rescan() {
-	s.forgetDropped()
-	s.changed = changedKeys{}
-	for _, ix := range s.all {
-		ix.rescan()
-	}
-}
-
 // Clear forgets all indexes and dictionaries.
 func (s *Set) Clear() {
 	s.forgetDropped()
 	for _, ix := range s.all {
+		s.dropCursors(ix)
 		ix.end()
 	}
 	clear(s.byName)
@@ -283,16 +231,17 @@ func (s *Set) removeIndex(ix *index) {
 	ix.end()
 }
 
-// unlist forgets the name of an index and its aliases.
+// unlist forgets the name of an index, its aliases and its cursors.
 func (s *Set) unlist(ix *index) {
+	s.dropCursors(ix)
 	delete(s.byName, ix.name)
 	maps.DeleteFunc(s.aliases, func(_ string, o *index) bool { return o == ix })
 	s.all = slices.DeleteFunc(s.all, func(o *index) bool { return o == ix })
 }
 
-// Memory is what the indexes and dictionaries take, in bytes.
+// Memory is what the indexes, dictionaries, queries and cursors take, in bytes.
 func (s *Set) Memory() (n int64) {
-	n = s.dictionaryBytes
+	n = s.dictionaryBytes + s.queryBytes
 	for _, ix := range s.all {
 		n += ix.Memory()
 	}

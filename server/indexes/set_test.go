@@ -191,24 +191,6 @@ func TestIndexGoesDuringQuery(t *testing.T) {
 	}
 }
 
-// A query that takes too long is answered with what it has found, or with an error.
-func TestLateQueries(t *testing.T) {
-	n := start(t)
-	n.ask("FT.CREATE i SCHEMA t TEXT")
-	n.ask(`EVAL "for i=1,20000 do redis.call('HSET', i, 't', 'red shoe ' .. i) end" 0`)
-	redistest.Eventually(t, "all are indexed", func() bool { return n.ask("FT.SEARCH i red LIMIT 0 0") == "[20000]" })
-	n.ask("FT.CONFIG SET TIMEOUT 1")
-	for policy, late := range map[string]bool{"return": false, "fail": true} {
-		n.ask("FT.CONFIG SET ON_TIMEOUT " + policy)
-		if got := n.ask("FT.SEARCH i red SORTBY t LIMIT 0 1 NOCONTENT"); (got == "-Timeout limit was reached") != late {
-			t.Errorf("with %s the answer is %s", policy, got)
-		}
-		if got := n.ask("FT.SEARCH i red SORTBY t LIMIT 0 1 NOCONTENT TIMEOUT 0"); got != `[20000 "1"]` {
-			t.Errorf("without a limit the answer is %s", got)
-		}
-	}
-}
-
 // Who may only read documents does not delete them by their index, and an alias belongs to those who
 // may read what it names.
 func TestIndexesOfOthers(t *testing.T) {

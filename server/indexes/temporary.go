@@ -1,29 +1,35 @@
 package indexes
 
-import (
-	"time"
-)
+import "time"
 
-// endLater has a temporary index end, with its documents, when nobody has used it for its time.
+// endLater schedules the expiry of a temporary index.
 func (s *Set) endLater(ix *index) {
 	most := time.Duration(ix.Temporary) * time.Second
 	ix.lastUse = s.host.Mono()
 	ix.stopTimer = s.host.After(most, func() { s.endUnused(ix, most) })
 }
 
-// patienceTemporary is how long an index is left alone that may not be deleted for now.
-const patienceTemporary = time.Second
-
-// endUnused ends an index that was not used for most, or looks again later. Replicas wait for their master.
-func (s *Set) endUnused(ix *index, most time.Duration) {
-	left := ix.lastUse + most - s.host.Mono()
-	if !s.host.MayDelete() || ix.scans {
-		left = max(left, patienceTemporary)
+// noteRole restarts the idle time of temporary indexes while this server may not delete keys, and when that
+// ends. A replica does not see the queries of its master, and a paused server may receive none.
+func (s *Set) noteRole() {
+	passive := !s.host.MayDelete()
+	if passive || s.passive {
+		s.activeSince = s.host.Mono()
 	}
-	if left <= 0 && s.deleteSome(ix, s.within(deletingSlice)) {
-		s.host.Changed(1, DB, []byte("FT.DROPINDEX"), []byte(ix.name))
-		s.removeIndex(ix)
+	s.passive = passive
+}
+
+// endUnused drops an index with its documents if it has been idle for most, or checks again later.
+func (s *Set) endUnused(ix *index, most time.Duration) {
+	s.noteRole()
+	left := max(ix.lastUse, s.activeSince) + most - s.host.Mono()
+	if ix.scans {
+		left = most
+	}
+	if left > 0 {
+		ix.stopTimer = s.host.After(left, func() { s.endUnused(ix, most) })
 		return
 	}
-	ix.stopTimer = s.host.After(max(left, 0), func() { s.endUnused(ix, most) })
+	s.host.Changed(1, DB, []byte("FT.DROPINDEX"), []byte(ix.name))
+	s.beginDrop(ix)
 }

@@ -156,14 +156,15 @@ func (s *Set) cmdFTSpellCheck(ctx *command.Ctx) error {
 	if err != nil {
 		return resp.NewError(err.Error())
 	}
-	end, late := s.host.Mono()+s.timeLimit(search.DefaultTimeout), false
-	s.host.InSlices(ctx, func(more func() bool) bool {
-		late = s.host.Mono() > end
-		return late || s.follow(more) && check.Step(more)
-	}, func() error {
-		if late && s.cfg.Search.FailLate {
-			return errSearchLate
+	q := s.newQuery(ctx, ix, search.DefaultTimeout)
+	defer q.finally()
+	q.run(func(more func() bool) bool {
+		done := check.Step(func() bool { return more() && q.inTime() })
+		if !done && !q.inTime() {
+			q.err = errSearchLate
 		}
+		return done
+	}, func() error {
 		writeUnknown(ctx.Out, check.Unknown)
 		return nil
 	})

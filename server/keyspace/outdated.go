@@ -110,3 +110,13 @@ func (ds *dataset) whyUnseen(c cell) unseen {
 	}
 	return ds.unseen.why[slot.Of(ds.arena.keyOf(c, c.layout()))]
 }
+
+// HiddenKeys returns a function that reports whether a key is in an outdated or staged slot; nil if no slot
+// is. It is valid until the next change of the database.
+func (db *DB) HiddenKeys() func(key []byte) bool {
+	u := db.ds.unseen
+	if u == nil {
+		return nil
+	}
+	return func(key []byte) bool { return u.why[slot.Of(key)] != shown }
+}

@@ -1,6 +1,7 @@
 package search
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -15,6 +16,9 @@ type Aggregation struct {
 	Cursor     bool
 	ReadCount  int   // rows that a cursor gives at a time
 	MaxIdle    int64 // ms
+	// Budget is how many bytes of rows may be kept, if that is less than the general limit. It may change
+	// between steps.
+	Budget int64
 
 	steps   []step
 	columns []string
@@ -223,16 +227,30 @@ func (a *Aggregation) push(i int, row []Cell) {
 // ErrRows says that an aggregation would keep more than it may.
 var ErrRows = fmt.Errorf("the rows take more than %d MB: group them, load less, or set a LIMIT behind SORTBY", heldMost>>20)
 
-// Step goes on as [Search.Step] does. The only error is ErrRows, after which nothing goes on.
+// ErrBudget says that an aggregation would keep more than its Budget.
+var ErrBudget = errors.New("OOM the rows of the query do not fit in 'maxmemory': group them, load less, or set a LIMIT behind SORTBY")
+
+// Step goes on as [Search.Step] does. The errors are ErrRows and ErrBudget, after which nothing goes on.
 func (a *Aggregation) Step(more func() bool) (done bool, err error) {
-	goOn := func() bool { return a.held <= heldMost && more() }
-	done = a.step(goOn)
-	if a.held > heldMost {
-		a.steps, a.rows, a.out, a.found, a.source = nil, paged[[]Cell]{}, paged[[]Cell]{}, nil, nil
-		return true, ErrRows
+	limit := int(min(a.Budget, heldMost))
+	if done = a.step(func() bool { return a.held <= limit && more() }); a.held <= limit {
+		return done, nil
 	}
-	return done, nil
+	if err = ErrBudget; a.held > heldMost {
+		err = ErrRows
+	}
+	a.steps, a.rows, a.out, a.found, a.source, a.held = nil, paged[[]Cell]{}, paged[[]Cell]{}, nil, nil, 0
+	return true, err
 }
+
+// Memory returns about how many bytes the rows and groups take.
+func (a *Aggregation) Memory() int64 { return int64(a.held) }
+
+// Pending returns how many rows [Aggregation.Rows] can return now. It may be called between steps.
+func (a *Aggregation) Pending() int { return a.out.n - a.given }
+
+// Searching reports whether documents are still being searched for.
+func (a *Aggregation) Searching() bool { return !a.ended }
 
 func (a *Aggregation) step(more func() bool) (done bool) {
 	if !a.ended {
@@ -243,7 +261,7 @@ func (a *Aggregation) step(more func() bool) (done bool) {
 	for {
 		switch {
 		case a.next < a.rows.n:
-			row := *a.rows.at(a.next)
+			row := a.rows.take(a.next)
 			a.held -= rowSize(row)
 			a.push(a.at, row)
 			a.next++
@@ -280,7 +298,9 @@ func (a *Aggregation) Searches() []*Search { return []*Search{a.found} }
 func (a *Aggregation) Rows(count int) (rows [][]Cell, more bool) {
 	for ; a.given < a.out.n && len(rows) != count; a.given++ {
 		var all []Cell
-		for i, c := range *a.out.at(a.given) {
+		row := a.out.take(a.given)
+		a.held -= rowSize(row)
+		for i, c := range row {
 			if c.There() && !(c.kind == numberCell && math.IsNaN(c.number)) {
 				all = append(all, TextCell(a.columns[i]), c)
 			}

@@ -30,7 +30,7 @@ func ParseAggregation(args [][]byte, set *Settings) (*Aggregation, error) {
 }
 
 func newAggregation(text []byte, set *Settings) *Aggregation {
-	return &Aggregation{Request: set.request(text), places: map[string]int{}, ReadCount: 1000, MaxIdle: set.MaxIdle}
+	return &Aggregation{Request: set.request(text), places: map[string]int{}, ReadCount: 1000, MaxIdle: set.MaxIdle, Budget: heldMost}
 }
 
 // general reads options that FT.SEARCH has, too.

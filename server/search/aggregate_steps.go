@@ -28,7 +28,11 @@ func (c *Cell) size() int {
 	return n
 }
 
-func rowSize(row []Cell) (n int) {
+// Bytes that a group, one of its reducers and an entry of a map take besides their cells.
+const groupOverhead, reducerOverhead, entryOverhead = 128, 96, 48
+
+func rowSize(row []Cell) int {
+	n := int(unsafe.Sizeof(row))
 	for i := range row {
 		n += row[i].size()
 	}
@@ -154,7 +158,7 @@ func (s *groupStep) push(row []Cell) ([]Cell, bool) {
 		}
 		s.groups[string(s.name)] = g
 		s.order.add(g)
-		s.a.held += len(s.name) + rowSize(g.values)
+		s.a.held += len(s.name) + rowSize(g.values) + groupOverhead + len(g.sums)*reducerOverhead
 	}
 	for _, sum := range g.sums {
 		sum.add(row)

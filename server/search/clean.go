@@ -20,13 +20,20 @@ type cleaning struct {
 const deadShare = 2
 
 // Dirty reports whether there is something for [Index.Clean] to do.
-func (ix *Index) Dirty() bool { return ix.clean.on || ix.docs.dead > ix.docs.live/deadShare+pageDocs }
+func (ix *Index) Dirty() bool { return len(ix.versions.orphans) > 0 || ix.listsDirty() }
+
+func (ix *Index) listsDirty() bool {
+	return ix.clean.on || ix.docs.dead > ix.docs.live/deadShare+pageDocs
+}
 
 // Worn reports whether nearly all document numbers are used up: the index has to be built anew.
 func (ix *Index) Worn() bool { return ix.docs.next >= none-2*pageDocs }
 
 // Sparse reports whether much memory is taken by pages in which few documents are alive.
-func (ix *Index) Sparse() bool { return ix.docs.inUse > 4*(ix.docs.live/pageDocs)+64 }
+// Nothing can be done about that while snapshots are open.
+func (ix *Index) Sparse() bool {
+	return ix.docs.inUse > 4*(ix.docs.live/pageDocs)+64 && len(ix.versions.snapshots) == 0
+}
 
 // lonely is the most documents alive in a page that is not worth its memory.
 const lonely = pageDocs / 4
@@ -52,6 +59,9 @@ func (ix *Index) Lonely(visit func(key []byte)) {
 // Clean takes dead documents out of the lists, until all are clean (false) or more, which is asked
 // now and then, returns false.
 func (ix *Index) Clean(more func() bool) (goesOn bool) {
+	if len(ix.versions.orphans) > 0 {
+		return !ix.releaseOrphans(more) || ix.listsDirty()
+	}
 	c := &ix.clean
 	if !c.on {
 		*c = cleaning{on: true, dead: ix.docs.dead}

@@ -54,7 +54,7 @@ func (d *documents) around(n uint32) *living {
 	return nil
 }
 
-// alive reports whether n is the present version of a document.
+// alive reports whether n is the current version of a document, or is retained for a [Snapshot].
 func (d *documents) alive(n uint32) bool {
 	l := d.around(n)
 	return l != nil && l[n&(livingDocs-1)>>6]>>(n&63)&1 != 0
@@ -110,14 +110,18 @@ func (d *documents) add(key []byte, hash uint32) uint32 {
 	return n
 }
 
-// remove marks a document as dead. A page is given back with its last live document.
-func (d *documents) remove(n uint32) {
+// unlist makes a version cease to be the current one of its key. It stays alive until remove.
+func (d *documents) unlist(n uint32) {
 	d.byKey.remove(n + 1)
 	d.length -= d.lengths.get(n)
+	d.live--
+}
+
+// remove marks an unlisted version as dead. A page is given back with its last live document.
+func (d *documents) remove(n uint32) {
 	word := &d.around(n)[n&(livingDocs-1)>>6]
 	*word &^= 1 << (n & 63)
 	d.keys.remove(n, bits.OnesCount32(uint32(*word>>(n&63&^(groupDocs-1)))))
-	d.live--
 	d.dead++
 	d.counts[n>>docsShift]--
 	if n>>docsShift != d.next>>docsShift {

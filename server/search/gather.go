@@ -29,10 +29,14 @@ func (p *plan) expand(n *node) (done bool) {
 				return false
 			}
 			ok, over := wanted(name)
+			if ok && len(n.names) == p.q.expansions {
+				p.truncated = true
+				return false
+			}
 			if ok {
 				n.names = append(n.names, name)
 			}
-			return !over && len(n.names) < p.q.expansions
+			return !over
 		})
 		if !done {
 			return false

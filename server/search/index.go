@@ -42,6 +42,9 @@ type Index struct {
 	lonely  int // page that was visited last
 	closed  int // how often everything has been dropped
 
+	versions   versions
+	extendedAt uint32 // first version that has all fields: see Extend
+
 	// Failures are documents that could not be indexed.
 	Failures Failures
 
@@ -75,21 +78,7 @@ func NewIndex(d *Definition) *Index {
 	ix := &Index{Definition: d, mem: new(memory)}
 	seed := maphash.MakeSeed()
 	ix.docs, ix.terms = newDocuments(ix.mem, seed), newTerms(ix.mem, seed)
-	ix.numbers = make([]*numbers, len(d.Fields))
-	ix.parsed = make([][]float64, len(d.Fields))
-	ix.vectors, ix.loose = make([]*vectors, len(d.Fields)), make([][]uint32, len(d.Fields))
-	ix.shapes = make([]*shapes, len(d.Fields))
-	ix.Failures.Field = make([]Failure, len(d.Fields))
-	for i := range d.Fields {
-		switch d.Fields[i].Type {
-		case Numeric, Geo:
-			ix.numbers[i] = ix.newNumbers()
-		case Vector:
-			ix.vectors[i] = ix.newVectors(&d.Fields[i])
-		case GeoShape:
-			ix.shapes[i] = ix.newShapes()
-		}
-	}
+	ix.addFields()
 	return ix
 }
 
@@ -107,7 +96,6 @@ func (ix *Index) Close() {
 func (ix *Index) KeepKeys() {
 	clear(ix.numbers)
 	clear(ix.vectors)
-	clear(ix.shapes)
 	ix.closed++
 }
 
@@ -156,11 +144,13 @@ func (ix *Index) Len() int { return ix.docs.live }
 // Delete takes a document out, if it is there.
 func (ix *Index) Delete(key []byte) {
 	if n, _, there := ix.docs.find(key); there {
+		ix.docs.unlist(n)
 		ix.remove(n)
 		ix.dropLoose()
 	}
 }
 
+// remove frees a version that has been unlisted.
 func (ix *Index) remove(n uint32) {
 	for _, c := range ix.numbers {
 		if c != nil {
@@ -216,11 +206,14 @@ func (ix *Index) dropColumns(page int) {
 // document of that key.
 func (ix *Index) Put(key []byte, doc *Document) error {
 	old, hash, there := ix.docs.find(key)
+	field, err := ix.parse(doc)
 	if there {
-		ix.remove(old)
+		if ix.docs.unlist(old); err != nil || !ix.versions.retain(old, ix.docs.next) {
+			ix.remove(old)
+		}
 	}
 	defer ix.dropLoose()
-	if field, err := ix.parse(doc); err != nil {
+	if err != nil {
 		ix.failed(key, field, err)
 		return err
 	}
@@ -249,6 +242,15 @@ func (ix *Index) Put(key []byte, doc *Document) error {
 	}
 	return nil
 }
+
+// Accepts reports whether [Index.Put] would succeed.
+func (ix *Index) Accepts(doc *Document) bool {
+	_, err := ix.parse(doc)
+	return err == nil
+}
+
+// Fail counts a document as an indexing failure.
+func (ix *Index) Fail(key []byte, err error) { ix.failed(key, -1, err) }
 
 func (ix *Index) failed(key []byte, field int, err error) {
 	f := &ix.Failures

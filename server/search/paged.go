@@ -23,3 +23,12 @@ func (p *paged[T]) add(item T) {
 	p.pages[page] = append(p.pages[page][:p.n&(pagedItems-1)], item)
 	p.n++
 }
+
+// take returns item i and forgets it. Items must be taken in order.
+func (p *paged[T]) take(i int) (item T) {
+	item, *p.at(i) = *p.at(i), item
+	if i&(pagedItems-1) == pagedItems-1 {
+		p.pages[i>>pagedShift] = nil
+	}
+	return item
+}

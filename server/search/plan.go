@@ -17,7 +17,8 @@ type plan struct {
 	more  func() bool
 	asked int
 
-	profile bool // matchers count how often they are asked
+	truncated bool // see Search.Truncated
+	profile   bool // matchers count how often they are asked
 }
 
 // goOn asks now and then whether there is time.

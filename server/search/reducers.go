@@ -146,7 +146,7 @@ func (d *distinct) add(row []Cell) {
 		return
 	}
 	d.seen[c.String()] = true
-	if d.a.held += c.size(); d.lists {
+	if d.a.held += c.size() + entryOverhead; d.lists {
 		d.all = append(d.all, c)
 	}
 }

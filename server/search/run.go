@@ -21,8 +21,10 @@ type Order struct {
 	Keys map[string]bool
 	// Each, if it is not nil, gets the hits in place of Hits, in no order that a client asked for.
 	Each    func(key []byte, h *Hit)
-	Profile bool  // for [Search.Parts]
-	near    *near // to sort by its distance; nil: by By
+	Profile bool // for [Search.Parts]
+	// Snapshot, if it is not nil, keeps documents visible that are updated between the steps.
+	Snapshot *Snapshot
+	near     *near // to sort by its distance; nil: by By
 }
 
 // Hit is a document that was found.
@@ -96,7 +98,7 @@ func (s *Search) Step(more func() bool) (done bool) {
 		return true
 	}
 	if s.plan.more == nil { // the first call
-		s.plan.until = s.ix.docs.next
+		s.plan.until = s.o.Snapshot.limit(s.ix)
 	}
 	s.plan.more = more
 	if !s.plan.prepare(s.q.root) || !s.plan.gather(s.q.root, true) {
@@ -148,8 +150,14 @@ func (s *Search) wanted(n uint32) bool {
 	if s.ix.expiry != nil && s.ix.expiry.get(n) < float64(s.o.Now) {
 		return false
 	}
-	return s.o.Keys == nil || s.o.Keys[string(s.ix.docs.key(n))]
+	return s.visible(n) && (s.o.Keys == nil || s.o.Keys[string(s.ix.docs.key(n))])
 }
+
+// IsKNN reports whether the search is for nearest neighbors. It has no hits until it is nearly finished.
+func (s *Search) IsKNN() bool { return s.q.nearest != nil }
+
+// Truncated reports whether a pattern has matched more words than [QueryOptions.MaxExpansions].
+func (s *Search) Truncated() bool { return s.plan.truncated }
 
 // take counts a match, and keeps it if it is one of the first.
 func (s *Search) take(n uint32, m matcher) {

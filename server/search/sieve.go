@@ -195,7 +195,7 @@ func (s *Search) sift(more func() bool, visit func(n uint32, m matcher)) (done b
 
 // onlyCounts reports whether all hits that are returned are known, and further matches need not be visited.
 func (s *Search) onlyCounts() bool {
-	return s.hits.alike && s.hits.n == s.hits.keep && s.q.nearest == nil && s.ix.expiry == nil && s.o.Keys == nil
+	return s.hits.alike && s.hits.n == s.hits.keep && s.q.nearest == nil && !s.restricted()
 }
 
 // visitSieve visits what is left of a window. It returns false if it stopped within.

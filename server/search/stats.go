@@ -36,7 +36,9 @@ func (ix *Index) Stats() Stats {
 // First returns the keys of some documents, most at most.
 func (ix *Index) First(most int) (keys [][]byte) {
 	for n := ix.docs.after(0, ix.docs.next); n < ix.docs.next && len(keys) < most; n = ix.docs.after(n+1, ix.docs.next) {
-		keys = append(keys, bytes.Clone(ix.docs.key(n)))
+		if ix.current(n) {
+			keys = append(keys, bytes.Clone(ix.docs.key(n)))
+		}
 	}
 	return keys
 }

@@ -1,0 +1,114 @@
+package search
+
+import (
+	"bytes"
+	"slices"
+)
+
+// A Snapshot lets a search that runs in slices see each document exactly once, although documents are updated
+// in between. An update gives a document a new number, which the search ignores. The index therefore retains
+// the superseded version until no snapshot sees it. Deleted documents are not retained.
+type Snapshot struct {
+	// Hidden, if not nil, reports keys that must not be found although they are indexed.
+	Hidden func(key []byte) bool
+
+	ix       *Index
+	epoch    int
+	open     bool
+	until    uint32   // versions from this number on are too new
+	retained []uint32 // superseded versions that this snapshot is responsible for
+}
+
+// versions is what an index keeps for its snapshots.
+type versions struct {
+	snapshots []*Snapshot
+	successor map[uint32]uint32 // of each superseded version that is still alive
+	orphans   [][]uint32        // those retained by closed snapshots; Clean hands them on or removes them
+}
+
+// Snapshot returns a snapshot for [Order.Snapshot]. It takes effect with the first step of a search, and
+// must be closed.
+func (ix *Index) Snapshot() *Snapshot {
+	s := &Snapshot{ix: ix, epoch: ix.closed}
+	ix.versions.snapshots = append(ix.versions.snapshots, s)
+	return s
+}
+
+// Valid reports whether the index has been neither closed nor reset since the snapshot was created.
+func (s *Snapshot) Valid() bool { return s.ix.closed == s.epoch }
+
+// Close releases the snapshot. It may be repeated.
+func (s *Snapshot) Close() {
+	v := &s.ix.versions
+	if i := slices.Index(v.snapshots, s); i >= 0 {
+		if v.snapshots = slices.Delete(v.snapshots, i, i+1); s.retained != nil {
+			v.orphans, s.retained = append(v.orphans, s.retained), nil
+		}
+	}
+}
+
+// limit returns the first version that a search must ignore. s may be nil.
+func (s *Snapshot) limit(ix *Index) uint32 {
+	if s == nil {
+		return ix.docs.next
+	}
+	if !s.open {
+		s.open, s.until = true, ix.docs.next
+	}
+	return s.until
+}
+
+// retain reports whether a snapshot sees version n, and makes that snapshot responsible for it.
+func (v *versions) retain(n, successor uint32) bool {
+	for _, s := range v.snapshots {
+		if n < s.until && s.until <= successor {
+			if s.retained = append(s.retained, n); v.successor == nil {
+				v.successor = map[uint32]uint32{}
+			}
+			v.successor[n] = successor
+			return true
+		}
+	}
+	return false
+}
+
+// releaseOrphans removes the superseded versions that no snapshot sees any more.
+func (ix *Index) releaseOrphans(more func() bool) (done bool) {
+	for v := &ix.versions; len(v.orphans) > 0; {
+		n := v.orphans[0][0]
+		if v.orphans[0] = v.orphans[0][1:]; len(v.orphans[0]) == 0 {
+			v.orphans = slices.Delete(v.orphans, 0, 1)
+		}
+		if !v.retain(n, v.successor[n]) {
+			if delete(v.successor, n); len(v.successor) == 0 {
+				v.successor = nil
+			}
+			ix.remove(n)
+			ix.dropLoose()
+		}
+		if !more() {
+			return false
+		}
+	}
+	return true
+}
+
+// current reports whether n is the latest version of an indexed document.
+func (ix *Index) current(n uint32) bool {
+	return ix.docs.alive(n) && (ix.versions.successor == nil || ix.versions.successor[n] == 0)
+}
+
+// restricted reports whether a search may have to reject versions that are alive and match.
+func (s *Search) restricted() bool {
+	return s.ix.expiry != nil || s.o.Keys != nil || s.ix.versions.successor != nil || s.o.Snapshot != nil && s.o.Snapshot.Hidden != nil
+}
+
+// visible reports whether version n, which is alive, belongs to the snapshot of a search.
+func (s *Search) visible(n uint32) bool {
+	if all := s.ix.versions.successor; all != nil {
+		if next := all[n]; next != 0 && (next < s.plan.until || !s.ix.Has(bytes.Clone(s.ix.docs.key(n)))) {
+			return false
+		}
+	}
+	return s.o.Snapshot == nil || s.o.Snapshot.Hidden == nil || !s.o.Snapshot.Hidden(s.ix.docs.key(n))
+}
