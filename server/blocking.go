@@ -116,6 +116,23 @@ func (c *session) Later(over func()) command.Answer {
 	}
 }
 
+// runPostponed runs the command of a wait again from its start, unless the wait has ended.
+func (c *session) runPostponed(b *blocked) {
+	if c.blocked != b {
+		return
+	}
+	s := c.srv
+	c.endBlock()
+	cmd, err := s.find(c, b.args)
+	if err == nil {
+		err = s.refusal(c, cmd, b.args)
+	}
+	if c.runOnce(cmd, b.args, err); c.blocked == nil {
+		c.resume()
+	}
+	s.serveReady()
+}
+
 // endWait answers a command that waits, and lets the session go on.
 func (c *session) endWait(reply func()) {
 	c.answer(func() error {

@@ -159,6 +159,7 @@ func cmdReset(ctx *command.Ctx) error {
 	c.said.Reset()
 	c.ctx.NoTouch = false
 	c.cluster.Asking, c.cluster.ReadsReplica = false, false
+	c.fanout = fanoutState{}
 	ctx.Out.RESP3 = false
 	c.startOver()
 	s.enter(c)

@@ -3,6 +3,7 @@ package server
 import (
 	"strconv"
 
+	"github.com/vedette-ha/vedette/internal/acl"
 	"github.com/vedette-ha/vedette/server/command"
 )
 
@@ -97,6 +98,5 @@ func (s *Server) Block(ctx *command.Ctx, w *command.Wait) bool {
 
 // ReadsAll implements command.Host.
 func (s *Server) ReadsAll(ctx *command.Ctx) bool {
-	c := sessionOf(ctx)
-	return !c.limited() || c.user.ReadsAll(ctx.Cmd.ID)
+	return sessionOf(ctx).permits(func(u *acl.User) bool { return u.ReadsAll(ctx.Cmd.ID) })
 }

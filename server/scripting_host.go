@@ -38,22 +38,9 @@ func (h scriptHost) Tell(db int, command [][]byte) {
 }
 
 func (h scriptHost) Postpone(ctx *command.Ctx) (again func()) {
-	s, c, b := h.Server, sessionOf(ctx), &blocked{kind: blockedLater}
+	c, b := sessionOf(ctx), &blocked{kind: blockedLater}
 	c.blockFor(b, 0)
-	return func() {
-		if c.blocked != b {
-			return
-		}
-		c.endBlock()
-		cmd, err := s.find(c, b.args)
-		if err == nil {
-			err = s.refusal(c, cmd, b.args)
-		}
-		if c.runOnce(cmd, b.args, err); c.blocked == nil {
-			c.resume()
-		}
-		s.serveReady()
-	}
+	return func() { c.runPostponed(b) }
 }
 
 var errOwnNoCode = resp.Errorf("ERR no command runs that could open a value")

@@ -4,6 +4,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/acl"
 	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
@@ -47,8 +48,7 @@ func (h indexHost) Changed(n, db int, command ...[]byte) {
 }
 
 func (h indexHost) MayUse(ctx *command.Ctx, prefix []byte, writes bool) bool {
-	c := sessionOf(ctx)
-	return !c.limited() || c.user.HasPrefix(ctx.Cmd.ID, string(prefix), writes)
+	return sessionOf(ctx).permits(func(u *acl.User) bool { return u.HasPrefix(ctx.Cmd.ID, string(prefix), writes) })
 }
 
 func (h indexHost) Configure(ctx *command.Ctx, name, value string) error {

@@ -25,6 +25,7 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/extensions"
 	"github.com/vedette-ha/vedette/server/indexes"
+	"github.com/vedette-ha/vedette/server/internal/fanout"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
 	"github.com/vedette-ha/vedette/server/loop"
@@ -100,6 +101,7 @@ type Server struct {
 	loop      loop.Loop
 	arrived   chan net.Conn // accepted, to become sessions
 	asides    chan struct{} // see newAsides
+	shardPool *fanout.Pool  // nil before the first fan-out
 	rest      pace.Rest
 	spreading pace.Threads
 	threads   int // that read and write sockets for the loop
@@ -245,6 +247,7 @@ func New(o Options) (*Server, error) {
 	s.node = node.New(nodeHost{s}, s.cfg, &s.log, &s.loop, s.space, s.repl)
 	s.migrate = migrate.New(migrateHost{s}, &s.loop)
 	s.table = command.NewTable(s.families()...)
+	s.enableFanout()
 	s.scripts.read, s.scripts.apply = s.table.Named([]byte("type")), s.table.Named([]byte("module|apply"))
 	s.asides = newAsides()
 	s.initPersistence()
@@ -312,6 +315,7 @@ func (s *Server) families() [][]command.Row {
 		s.pubsubCommands(),
 		s.adminCommands(),
 		s.aclCommands(),
+		{{Name: "CLUSTER FANOUT", Run: s.cmdClusterFanout}},
 		s.persistenceCommands(),
 		s.migrate.Commands(),
 		s.replicationCommands(),

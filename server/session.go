@@ -107,6 +107,7 @@ type session struct {
 	upload  *replication.MasterConn // set while this is the connection to our master
 
 	cluster node.ClientState
+	fanout  fanoutState
 
 	// Counters and limits.
 	created, lastActive int64 // Unix ms

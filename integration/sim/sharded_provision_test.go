@@ -20,6 +20,7 @@ func TestProvisionCopiesDefinitions(t *testing.T) {
 		module, err := filepath.Abs("../../module/examples/delif.wasm")
 		s.must(err)
 		for _, command := range [][]any{
+			{"CONFIG", "SET", "cluster-fanout", "no"},
 			{"ACL", "SETUSER", "app", "on", ">secret", "~app:*", "+@read", "(+set ~other:*)"},
 			{"FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() return 1 end)"},
 			{"MODULE", "LOAD", module},
@@ -34,6 +35,7 @@ func TestProvisionCopiesDefinitions(t *testing.T) {
 			_, err := tool.Provision(s.t.Context(), from.addr(), to.addr(), true, client.Options{Dial: s.ask.host.Dial})
 			s.must(err)
 		}
+		s.command(to.addr(), "CONFIG", "SET", "cluster-fanout", "no")
 		for _, query := range [][]any{
 			{"ACL", "LIST"}, {"FCALL", "f", 0}, {"MODULE", "LIST"}, {"FT.SEARCH", "alias", "@year:[1 2]"}, {"FT.DICTDUMP", "dictionary"},
 		} {

@@ -359,6 +359,7 @@ func TestToolFixesDefinitions(t *testing.T) {
 			{"MODULE", "LOAD", module},
 			{"FT.CREATE", "index", "SCHEMA", "title", "TEXT"},
 		} {
+			s.command(s.nodes[i%3].addr(), "CONFIG", "SET", "cluster-fanout", "no")
 			s.command(s.nodes[i%3].addr(), command...)
 		}
 		if got := s.findings(); !slices.Equal(got, slices.Repeat([]string{"shards-differ"}, 4)) {

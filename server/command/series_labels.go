@@ -69,7 +69,7 @@ func (c *Ctx) labelOf(term string) (series.Label, bool) {
 	_, keys := c.DB.LabelledBy(term)
 	for key := range keys {
 		e, there := c.DB.Peek([]byte(key))
-		if !there || e.Kind() != keyspace.Series {
+		if !there || e.Kind() != keyspace.Series || !c.owned([]byte(key)) {
 			continue
 		}
 		for _, l := range e.Object().(*series.Series).Labels {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/server/internal/fanout"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/keyspace/series"
 )
@@ -62,6 +63,8 @@ type namedSeries struct {
 	// For LATEST: the series that is compacted into this one, if any, and its rule.
 	source *series.Series
 	rule   series.Rule
+
+	exported []byte // the points of a series of another shard: see exportMembers
 }
 
 // seriesWhere returns the series that match all filters, in the order of their keys.
@@ -73,7 +76,7 @@ func (c *Ctx) seriesWhere(filters []labelFilter) ([]namedSeries, error) {
 	var found []namedSeries
 	for _, key := range slices.Sorted(maps.Keys(candidates)) {
 		e, there := c.DB.Peek([]byte(key))
-		if !there || e.Kind() != keyspace.Series {
+		if !there || e.Kind() != keyspace.Series || !c.owned([]byte(key)) {
 			continue
 		}
 		s := e.Object().(*series.Series)
@@ -279,6 +282,10 @@ func (c *Ctx) seriesRanges(back bool) error {
 	if err != nil {
 		return err
 	}
+	part := fanout.PartOf(c.Session)
+	if part.Merging() {
+		return c.mergeGroups(part.Gathered, &group, &q, &shown)
+	}
 	found, err := c.seriesWhere(filters)
 	if err != nil {
 		return err
@@ -294,7 +301,10 @@ func (c *Ctx) seriesRanges(back bool) error {
 	}
 	return c.replySeries(found, func(int) *seriesRange { return &each }, func(c *Ctx) error {
 		left := answerMax
-		if group.label != "" {
+		switch {
+		case group.label != "" && part.OnShard():
+			return c.exportMembers(found, &group, &q, &left)
+		case group.label != "":
 			return c.seriesGroups(found, &group, &q, &shown, &left)
 		}
 		return c.seriesAnswers(found, &q, &shown, &left)
@@ -344,7 +354,7 @@ type seriesGroup struct {
 }
 
 func parseSeriesGroup(args [][]byte) (g seriesGroup, err error) {
-	if len(args) != 3 || !resp.Is(args[1], "REDUCE") {
+	if len(args) != 3 || len(args[0]) == 0 || !resp.Is(args[1], "REDUCE") {
 		return g, resp.Errorf("ERR TSDB: wrong number of arguments for GROUPBY label REDUCE reducer")
 	}
 	g.label = string(args[0])
@@ -416,18 +426,9 @@ func (c *Ctx) seriesGroups(found []namedSeries, g *seriesGroup, q *seriesRange, 
 // reduced joins the answers of several series: one point for each time that any of them has.
 func (q *seriesRange) reduced(members []namedSeries, by series.Aggregator, left *int) ([]series.Point, error) {
 	var sum series.Reduction
-	add := func(p series.Point) bool {
-		sum.Add(p.Time, p.Values[0])
-		*left--
-		return *left >= 0
-	}
 	for _, s := range members {
-		s.Range(&q.Query, add)
-		if p, open := q.latestPoint(&s); open {
-			add(p)
-		}
-		if *left < 0 {
-			return nil, errTSAnswer
+		if err := q.eachOfMember(&s, left, sum.Add); err != nil {
+			return nil, err
 		}
 	}
 	all := sum.Points(by)

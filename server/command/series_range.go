@@ -239,15 +239,7 @@ func (c *Ctx) replySeries(found []namedSeries, query func(i int) *seriesRange, r
 			s.source = s.source.Freeze().(*series.Series)
 		}
 	}
-	if c.Host.Aside(c, func(out *resp.Writer) {
-		if err := reply(&Ctx{Out: out}); err != nil {
-			out.Buf = nil
-			out.Error(err.Error())
-		}
-	}) {
-		return nil
-	}
-	return reply(c)
+	return c.replyAside(reply)
 }
 
 // replyRange answers a query about the series at key.

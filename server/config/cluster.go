@@ -24,6 +24,7 @@ func (c *Config) clusterDirectives() []directive {
 		{name: "cluster-port", v: number(&c.ClusterPort, 0, 0, maxPort), flags: immutable},
 		{name: "cluster-node-timeout", v: number(&c.ClusterNodeTimeout, 15000, 0, maxLong)},
 		{name: "cluster-require-full-coverage", v: boolean(&c.ClusterFullCoverage, true)},
+		{name: "cluster-fanout", v: boolean(&c.ClusterFanout, true)},
 		{name: "cluster-allow-reads-when-down", v: boolean(&c.ClusterReadsWhenDown, false)},
 		{name: "cluster-allow-pubsubshard-when-down", v: boolean(&c.ClusterShardPubsubDown, true)},
 		{name: "cluster-announce-ip", v: announcedHost(&c.ClusterAnnounceIP)},

@@ -60,6 +60,7 @@ type Config struct {
 	ClusterNodeTimeout      int64
 	ClusterFullCoverage     bool // serve nothing while a slot has no owner
 	ClusterReadsWhenDown    bool
+	ClusterFanout           bool // FT.* and queries over series concern all shards
 	ClusterShardPubsubDown  bool // so do messages to shard channels
 	ClusterAnnounceIP       string
 	ClusterAnnounceHostname string

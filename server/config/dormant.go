@@ -39,7 +39,7 @@ func dependencies() []dependency {
 		{"maxmemory-clients", func(c *Config) bool { return c.MaxMemoryClients < 0 && c.MaxMemory == 0 },
 			"a percentage counts with maxmemory only"},
 		{"masteruser", func(c *Config) bool { return c.MasterAuth == "" }, "it counts with masterauth only"},
-		{"cluster-config-file cluster-port cluster-node-timeout cluster-require-full-coverage " +
+		{"cluster-config-file cluster-port cluster-node-timeout cluster-require-full-coverage cluster-fanout " +
 			"cluster-allow-reads-when-down cluster-allow-pubsubshard-when-down cluster-announce-ip cluster-announce-hostname cluster-announce-human-nodename " +
 			"cluster-announce-port cluster-announce-tls-port cluster-announce-bus-port cluster-preferred-endpoint-type " +
 			"cluster-secret cluster-secret-file cluster-secret-env cluster-replica-no-failover cluster-replica-validity-factor " +

@@ -112,7 +112,7 @@ func notIn70() []string {
 	return []string{"set-max-listpack-entries", "set-max-listpack-value",
 		"cluster-announce-human-nodename", "locale-collate", "hide-user-data-from-log", "max-new-connections-per-cycle",
 		"max-new-tls-connections-per-cycle", "http-port", "module-max-memory", "no-loss", "no-loss-timeout",
-		"startup-gate", "startup-gate-timeout", "rescue-files",
+		"startup-gate", "startup-gate-timeout", "rescue-files", "cluster-fanout",
 		"bf-error-rate", "bf-expansion-factor", "bf-initial-size", "cf-bucket-size", "cf-expansion-factor", "cf-initial-size",
 		"cf-max-expansions", "cf-max-iterations", "ts-chunk-size-bytes", "ts-compaction-policy", "ts-duplicate-policy", "ts-encoding",
 		"ts-ignore-max-time-diff", "ts-ignore-max-val-diff", "ts-num-threads", "ts-retention-policy",

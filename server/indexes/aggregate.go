@@ -30,6 +30,7 @@ func (s *Set) answerAggregate(ctx *command.Ctx, args [][]byte, p *profile) error
 		return resp.NewError(err.Error())
 	}
 	q.searches = a.Searches()
+	q.distribute(a)
 	w := q.answerRows(a, p)
 	if a.Cursor {
 		w.cursor, w.count = &rowCursor{name: string(ctx.Args[1]), q: q, rows: a}, a.ReadCount
@@ -58,6 +59,7 @@ func (s *Set) answerHybrid(ctx *command.Ctx, args [][]byte, p *profile) error {
 		return resp.NewError(err.Error())
 	}
 	q.searches, q.warns = h.Searches(), true
+	q.distribute(h)
 	w := q.answerRows(h.Aggregation, p)
 	w.hybrid = h
 	q.run(w.step, w.reply)

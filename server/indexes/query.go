@@ -4,6 +4,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/fanout"
 	"github.com/vedette-ha/vedette/server/search"
 )
 
@@ -45,7 +46,7 @@ func (s *Set) answerSearch(ctx *command.Ctx, args [][]byte, p *profile) error {
 	s.usedIndex(ix, r.Dialect)
 	q.searches = []*search.Search{found}
 	a := &answer{query: q, r: r, found: found, profile: p}
-	a.out.RESP3 = ctx.Out.RESP3
+	a.out.RESP3, a.ranking = ctx.Out.RESP3, shardRanking(ctx, r, found)
 	p.hasParsed()
 	q.run(a.step, a.reply)
 	return nil
@@ -69,6 +70,7 @@ type answer struct {
 	hits     int // in out
 	size     int // bytes of their fields
 	profile  *profile
+	ranking  *fanout.Ranking // nil unless this is one shard's part
 }
 
 // answerMost is how many bytes of fields one reply may have: RETURN can name one again and again.
@@ -107,6 +109,7 @@ func (a *answer) write(more func() bool) (done bool) {
 		}
 		a.s.host.Extend(&a.out)
 		a.writeHit(&one)
+		a.rank(h)
 		if a.hits++; !more() {
 			return false
 		}

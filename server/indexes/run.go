@@ -41,6 +41,8 @@ type query struct {
 	kept     bool          // a cursor has taken over the snapshot and the memory
 	memory   int64         // counted in Set.queryBytes
 	err      error
+
+	shardWarnings []string // see distribute
 }
 
 // newQuery begins a query. The caller defers [query.finally]. timeout is in milliseconds.
@@ -146,5 +148,5 @@ func (q *query) warnings() (all []string) {
 	if slices.ContainsFunc(q.searches, (*search.Search).Truncated) {
 		all = append(all, "Max prefix expansions limit was reached")
 	}
-	return all
+	return append(all, q.shardWarnings...)
 }

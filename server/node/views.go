@@ -299,6 +299,8 @@ func cmdClusterHelp(ctx *command.Ctx) error {
 		"    DELSLOTS for all slots from a first to a last one.",
 		"FAILOVER [FORCE|TAKEOVER]",
 		"    Make this replica the master of its shard.",
+		"FANOUT LOCAL",
+		"    Limit the search and time series commands of this connection to this node.",
 		"FLUSHSLOTS",
 		"    Forget the slots of this node, which must be empty.",
 		"FORGET <node-id>",

@@ -28,7 +28,8 @@ type Hybrid struct {
 
 	ix       *Index
 	searches []*Search
-	searched int // how many of them have ended
+	searched int                  // how many of them have ended
+	export   func([2][]candidate) // replaces fuse on a shard
 }
 
 // The names of the columns that each row has.
@@ -246,26 +247,49 @@ func (h *Hybrid) look(more func() bool) (done bool) {
 // joined is a document that one of the searches has found, or both.
 type joined struct {
 	key    string
+	row    []Cell
 	scores [3]float64 // as in Hybrid.names
 	found  [3]bool
 }
 
-// join makes rows of what the searches have found, the best first.
+// candidate is a hit of one of the searches, with its score or its distance.
+type candidate struct {
+	key   string
+	value float64
+	row   []Cell // nil: not read yet
+}
+
+// join makes rows of what the searches have found.
 func (h *Hybrid) join() {
-	byKey, all := map[string]*joined{}, []*joined(nil)
+	var lists [2][]candidate
 	for i, s := range h.searches {
 		for !s.Sort(func() bool { return true }) {
 		}
-		rank := h.constant
 		for key, hit, ok := s.Next(); ok; key, hit, ok = s.Next() {
-			one := byKey[string(key)]
+			lists[i] = append(lists[i], candidate{key: string(key), value: [2]float64{hit.Score, hit.Sort.Number}[i]})
+		}
+	}
+	if h.export != nil {
+		h.export(lists)
+	} else {
+		h.fuse(lists, 0)
+	}
+}
+
+// fuse ranks the hits of both searches, and sends their rows to a step, the best first.
+func (h *Hybrid) fuse(lists [2][]candidate, step int) {
+	byKey, all := map[string]*joined{}, []*joined(nil)
+	for i, list := range lists {
+		rank := h.constant
+		for _, hit := range list {
+			one := byKey[hit.key]
 			if one == nil {
-				one = &joined{key: string(key), found: [3]bool{2: true}}
+				one = &joined{key: hit.key, row: hit.row, found: [3]bool{2: true}}
 				byKey[one.key], all = one, append(all, one)
 			}
-			score, weight := hit.Score, h.alpha
+			score, weight := hit.value, h.alpha
 			if i == 1 {
-				score, weight = h.likeness(hit.Sort.Number), h.beta
+				score, weight = h.likeness(hit.value), h.beta
 			}
 			one.scores[i], one.found[i] = score, true
 			if rank++; h.linear {
@@ -278,13 +302,16 @@ func (h *Hybrid) join() {
 	slices.SortStableFunc(all, func(a, b *joined) int { return cmp.Compare(b.scores[2], a.scores[2]) })
 	h.Found = len(all)
 	for _, one := range all {
-		row := h.rowOf([]byte(one.key))
+		row := one.row
+		if row == nil {
+			row = h.rowOf([]byte(one.key))
+		}
 		for i, name := range h.names {
 			if name != "" && one.found[i] {
 				row = put(row, h.column(name), NumberCell(one.scores[i]))
 			}
 		}
-		h.push(0, row)
+		h.push(step, row)
 	}
 }
 

@@ -110,6 +110,9 @@ func (p *provisioning) copyDefinitions(ctx context.Context, wanted func(command 
 	if err != nil {
 		return err
 	}
+	// The definitions are for this node alone. A node that refuses the command does not fan out either, or tolerates
+	// shards that already have them.
+	_, _ = p.to.Do(ctx, "CLUSTER", "FANOUT", "LOCAL")
 	for _, definition := range want.Array {
 		command := wordsOf(definition)
 		if !wanted(command) || slices.ContainsFunc(has.Array, func(v resp.Value) bool { return sameDefinition(wordsOf(v), command) }) {

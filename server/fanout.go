@@ -1,0 +1,279 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/server/cluster"
+	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/fanout"
+)
+
+// The coordinator's side of commands that concern all shards of a cluster; see package fanout. The
+// shard's side is in fanout_shard.go.
+
+// fanoutPlan says how a command fans out.
+type fanoutPlan struct {
+	defines bool         // it changes a definition
+	merge   fanout.Merge // of a query; nil: the command itself runs again with the replies
+	counts  bool         // it reports counters, from which keys in a migration cannot be excluded
+	refused bool         // it cannot be merged
+}
+
+// fanoutPlanOf returns the plan of a command; false if the command concerns only this node.
+func fanoutPlanOf(name string, args [][]byte) (fanoutPlan, bool) {
+	switch name {
+	case "FT.CREATE", "FT.ALTER", "FT.DROPINDEX", "FT.DROP", "FT.ALIASADD", "FT.ALIASUPDATE", "FT.ALIASDEL", "FT.SYNUPDATE",
+		"FT.DICTADD", "FT.DICTDEL", "FT._CREATEIFNX", "FT._ALTERIFNX", "FT._DROPINDEXIFX", "FT._ALIASADDIFNX", "FT._ALIASDELIFX":
+		return fanoutPlan{defines: true}, true
+	case "FT.SEARCH":
+		return fanoutPlan{merge: fanout.Hits}, true
+	case "FT.AGGREGATE", "FT.HYBRID":
+		return fanoutPlan{}, true
+	case "FT.INFO":
+		return fanoutPlan{merge: fanout.Info, counts: true}, true
+	case "FT.SPELLCHECK":
+		return fanoutPlan{merge: fanout.Spelling}, true
+	case "FT.PROFILE":
+		return fanoutPlan{refused: true}, true
+	case "FT.TAGVALS", "TS.QUERYINDEX", "TS.QUERYLABELS":
+		return fanoutPlan{merge: fanout.Union}, true
+	case "TS.MGET":
+		return fanoutPlan{merge: fanout.ByKey}, true
+	case "TS.MRANGE", "TS.MREVRANGE":
+		filter := slices.IndexFunc(args, func(a []byte) bool { return resp.Is(a, "FILTER") })
+		if slices.ContainsFunc(args[filter+1:], func(a []byte) bool { return resp.Is(a, "GROUPBY") }) {
+			return fanoutPlan{}, true
+		}
+		return fanoutPlan{merge: fanout.ByKey}, true
+	}
+	return fanoutPlan{}, false
+}
+
+// enableFanout puts the fan-out in front of the commands that have a plan.
+func (s *Server) enableFanout() {
+	for _, cmd := range s.table.All() {
+		if _, has := fanoutPlanOf(cmd.Name, nil); has && s.cfg.ClusterEnabled {
+			local := cmd.Run
+			cmd.Run = func(ctx *command.Ctx) error { return s.runClusterWide(ctx, local) }
+		}
+	}
+}
+
+func (s *Server) runClusterWide(ctx *command.Ctx, local func(*command.Ctx) error) error {
+	c := sessionOf(ctx)
+	plan, _ := fanoutPlanOf(ctx.Cmd.Name, ctx.Args)
+	by := c
+	if ctx.InScript {
+		by = s.scripts.run.by
+	}
+	switch {
+	case c.fanout.part.OnShard():
+		return c.runPart(plan, local)
+	case c.fanout.part.Merging(), by.fanout.local, ctx.Obey, !s.cfg.ClusterFanout, s.cluster == nil:
+		return local(ctx)
+	}
+	shards, err := s.fanoutShards(plan)
+	me := s.cluster.Myself()
+	switch {
+	case err != nil:
+		return err
+	case len(shards) == 1 && (shards[0].ID == me.ID || me.Master != nil && shards[0].ID == me.Master.ID):
+		return local(ctx)
+	case plan.refused:
+		return resp.Errorf("ERR %s cannot be merged across shards: send CLUSTER FANOUT LOCAL first to run it on this shard alone", ctx.Cmd.Name)
+	case !c.MayWait():
+		return resp.Errorf("ERR %s involves all shards, and cannot run in a transaction or a script", ctx.Cmd.Name)
+	}
+	s.startFanout(c, plan, shards)
+	return nil
+}
+
+// fanoutShards returns the masters that a command goes to, in the order of their slots. Definitions
+// also go to masters without slots, which may get some.
+func (s *Server) fanoutShards(plan fanoutPlan) (shards []fanout.Shard, err error) {
+	bitmaps, covered := make(map[*cluster.Node][]byte), 0
+	for _, r := range s.cluster.Ranges() {
+		if bitmaps[r.Owner] == nil {
+			bitmaps[r.Owner] = make([]byte, cluster.Slots/8)
+			shards = append(shards, fanout.Shard{ID: r.Owner.ID, Addr: s.shardAddr(r.Owner)})
+			if !plan.defines {
+				shards[len(shards)-1].Slots = bitmaps[r.Owner]
+			}
+		}
+		bitmap := bitmaps[r.Owner]
+		for slot := r.First; slot <= r.Last; slot++ {
+			bitmap[slot/8] |= 1 << (slot % 8)
+		}
+		covered += r.Last - r.First + 1
+	}
+	if !plan.defines {
+		if covered < cluster.Slots {
+			return nil, resp.Errorf("CLUSTERDOWN %d hash slots are not served", cluster.Slots-covered)
+		}
+		return shards, s.failedShard(shards)
+	}
+	me := s.cluster.Myself()
+	if bitmaps[me] == nil {
+		shards = append(shards, fanout.Shard{ID: me.ID, Addr: s.shardAddr(me)})
+	}
+	for _, n := range s.cluster.Nodes() {
+		if n != me && n.IsMaster() && bitmaps[n] == nil && n.Flags&(unreachable|cluster.Handshake) == 0 {
+			shards = append(shards, fanout.Shard{ID: n.ID, Addr: s.shardAddr(n), Optional: true})
+		}
+	}
+	return shards, s.failedShard(shards)
+}
+
+// unreachable are the flags of a node from which no reply is expected.
+const unreachable = cluster.Suspect | cluster.Failed | cluster.NoAddress
+
+// failedShard returns an error if the cluster bus has lost contact with one of the shards.
+func (s *Server) failedShard(shards []fanout.Shard) error {
+	for _, shard := range shards {
+		if n := s.cluster.Node(shard.ID); !shard.Optional && (n == nil || n != s.cluster.Myself() && n.Flags&unreachable != 0) {
+			return resp.Errorf("CLUSTERDOWN Shard %s is unreachable", shard.Addr)
+		}
+	}
+	return nil
+}
+
+// shardAddr is where a master is reached: on the port that replication uses.
+func (s *Server) shardAddr(n *cluster.Node) string {
+	port := n.Port
+	if tls := s.cfg.TLS; tls.Replication != tls.Cluster && n.OtherPort != 0 {
+		port = n.OtherPort
+	}
+	return net.JoinHostPort(n.IP, strconv.Itoa(port))
+}
+
+const (
+	// A query that meets a change of slots is repeated fanoutRetries times, after fanoutPause each.
+	fanoutRetries = 10
+	fanoutPause   = 50 * time.Millisecond
+	// fanoutWatch is how often a waiting command checks that its shards are alive.
+	fanoutWatch = 250 * time.Millisecond
+)
+
+// fanoutRun is a command that waits for the shards.
+type fanoutRun struct {
+	c       *session
+	plan    fanoutPlan
+	call    fanout.Call
+	wait    *blocked
+	retries int
+	cancel  context.CancelCauseFunc // of the current attempt
+}
+
+func (s *Server) startFanout(c *session, plan fanoutPlan, shards []fanout.Shard) {
+	if s.shardPool == nil {
+		s.shardPool = fanout.NewPool()
+		s.loop.Go(func() { s.shardPool.Run(s.loop.Context()) })
+	}
+	r := &fanoutRun{c: c, plan: plan, wait: &blocked{kind: blockedLater}}
+	if !plan.defines { // a definition is completed even if the client leaves
+		r.wait.onCancel = func() { r.cancel(context.Canceled) }
+	}
+	c.blockFor(r.wait, 0)
+	o := client.Options{Dial: client.DialFunc(nodeHost{s}.Dialer(s.cfg.TLS.Replication)), AuthOptional: true, Hurry: true,
+		Password: cmp.Or(s.cfg.MasterAuth, s.cfg.RequirePass), RESP3: c.out.RESP3}
+	if s.cfg.MasterAuth != "" {
+		o.Username = s.cfg.MasterUser
+	}
+	r.call = fanout.Call{User: c.user.Name(), Args: r.wait.args, Options: o,
+		Timeout: time.Duration(min(max(s.cfg.ClusterNodeTimeout, 1000), 60_000)) * time.Millisecond}
+	r.attempt(shards)
+}
+
+// attempt sends the command to the shards. Waiting for them and merging happen in the background.
+func (r *fanoutRun) attempt(shards []fanout.Shard) {
+	s, out := r.c.srv, resp.Writer{RESP3: r.c.out.RESP3}
+	ctx, cancel := context.WithCancelCause(s.loop.Context())
+	r.call.Shards, r.cancel = shards, cancel
+	r.watch(ctx)
+	s.loop.Go(func() {
+		var replies []fanout.Reply
+		var err error
+		cause, stack := containAside(r.wait.cmd, func() { replies, err = r.exchange(ctx, &out) })
+		cancel(nil)
+		s.loop.Post(func() {
+			if cause != nil {
+				err = s.reportPanic(r.wait.cmd, cause, stack)
+			}
+			r.finish(replies, out.Buf, err)
+		})
+	})
+}
+
+// exchange writes the reply to out, or returns what the command has to merge itself.
+func (r *fanoutRun) exchange(ctx context.Context, out *resp.Writer) ([]fanout.Reply, error) {
+	pool := r.c.srv.shardPool
+	if r.plan.defines {
+		v, err := pool.Define(ctx, &r.call)
+		if err == nil {
+			fanout.Write(out, v)
+		}
+		return nil, err
+	}
+	replies, err := pool.Query(ctx, &r.call)
+	if err != nil || r.plan.merge == nil {
+		return replies, err
+	}
+	fanout.Write(out, r.plan.merge(replies))
+	return nil, nil
+}
+
+// watch ends an attempt when one of its shards fails.
+func (r *fanoutRun) watch(attempt context.Context) {
+	s := r.c.srv
+	s.loop.After(fanoutWatch, func() {
+		if attempt.Err() != nil {
+			return
+		}
+		if err := s.failedShard(r.call.Shards); err != nil {
+			r.cancel(err)
+			return
+		}
+		r.watch(attempt)
+	})
+}
+
+func (r *fanoutRun) finish(replies []fanout.Reply, reply []byte, err error) {
+	c, s := r.c, r.c.srv
+	var refused *resp.Error
+	switch {
+	case c.blocked != r.wait: // the client has left
+	case errors.As(err, &refused) && refused.Prefix() == "TRYAGAIN" && !r.plan.defines && r.retries < fanoutRetries:
+		r.retries++
+		s.loop.After(fanoutPause, r.retry)
+	case err != nil:
+		c.failWait(err)
+	case replies != nil:
+		c.fanout.part = &fanout.Part{Gathered: replies}
+		c.runPostponed(r.wait)
+		c.fanout.part = nil
+	default:
+		if r.plan.defines {
+			c.Wrote()
+		}
+		c.endWait(func() { c.out.Raw(reply) })
+	}
+}
+
+func (r *fanoutRun) retry() {
+	if r.c.blocked != r.wait {
+		return
+	}
+	if shards, err := r.c.srv.fanoutShards(r.plan); err != nil {
+		r.c.failWait(err)
+	} else {
+		r.attempt(shards)
+	}
+}

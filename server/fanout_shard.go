@@ -1,0 +1,129 @@
+package server
+
+import (
+	"bytes"
+
+	"github.com/vedette-ha/vedette/internal/acl"
+	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/server/cluster"
+	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/fanout"
+)
+
+// The shard's side of commands that concern all shards of a cluster; see package fanout.
+
+// fanoutState is a session's part in fan-outs.
+type fanoutState struct {
+	local bool // its commands concern this node only
+	part  *fanout.Part
+
+	// Between BEGIN and END. The permissions of user apply in addition to the session's own, so naming
+	// a user gains nothing.
+	user  *acl.User
+	slots []byte // that the coordinator expects; empty: any
+}
+
+// FanoutPart is for fanout.PartOf.
+func (c *session) FanoutPart() *fanout.Part { return c.fanout.part }
+
+// permits reports whether the session's user, and the one on whose behalf it acts, pass a check.
+func (c *session) permits(check func(*acl.User) bool) bool {
+	other := c.fanout.user
+	return (!c.limited() || check(c.user)) && (other == nil || other.Unlimited() || check(other))
+}
+
+var errSlotsChanging = resp.Errorf("TRYAGAIN Slots are being migrated or have changed their master, so the result could be incomplete")
+
+// CLUSTER FANOUT LOCAL | BEGIN user slots | END
+func (s *Server) cmdClusterFanout(ctx *command.Ctx) error {
+	c, args := sessionOf(ctx), ctx.Args[2:]
+	switch {
+	case s.cluster == nil:
+		return resp.Errorf("ERR This instance has cluster support disabled")
+	case resp.Is(args[0], "LOCAL") && len(args) == 1:
+		c.fanout = fanoutState{local: true}
+	case resp.Is(args[0], "BEGIN") && len(args) == 3 && c.fanout.local:
+		if err := c.beginPart(string(args[1]), args[2]); err != nil {
+			return err
+		}
+	case resp.Is(args[0], "END") && len(args) == 1 && c.fanout.part != nil:
+		return c.endPart()
+	default:
+		return resp.ErrSyntax
+	}
+	ctx.Out.Status("OK")
+	return nil
+}
+
+func (c *session) beginPart(name string, slots []byte) error {
+	s := c.srv
+	user := s.users.Get(name)
+	if user == nil {
+		return resp.Errorf("NOPERM User %s does not exist on shard %s", name, s.shardAddr(s.cluster.Myself()))
+	}
+	if err := s.checkSlots(slots); err != nil {
+		return err
+	}
+	c.fanout = fanoutState{local: true, part: new(fanout.Part), user: user, slots: bytes.Clone(slots)}
+	return nil
+}
+
+func (c *session) endPart() error {
+	s, ended := c.srv, c.fanout
+	c.fanout = fanoutState{local: true}
+	if err := s.checkSlots(ended.slots); err != nil {
+		return err
+	}
+	if ended.part.Export != nil {
+		ended.part.Export(&c.out)
+	} else {
+		c.out.Status("OK")
+	}
+	return nil
+}
+
+// checkSlots returns an error unless this node serves exactly the slots of a bitmap, and has all of
+// their keys. An empty bitmap only requires a master.
+func (s *Server) checkSlots(bitmap []byte) error {
+	n := s.cluster
+	switch {
+	case !n.Myself().IsMaster():
+		return errSlotsChanging
+	case len(bitmap) == 0:
+		return nil
+	case !n.Up() && !s.cfg.ClusterReadsWhenDown:
+		return resp.Errorf("CLUSTERDOWN The cluster is down")
+	case !bytes.Equal(bitmap, n.Held()[:]):
+		return errSlotsChanging
+	}
+	held, db := n.Held(), s.space.DB(0)
+	for number := range cluster.Slots {
+		if n.Route(number)&cluster.Serve != 0 {
+			continue
+		}
+		if held.Has(number) && (n.Migrating(number) != nil || n.Holds(number) || n.Outdated(number) || db.IsOutdated(number)) ||
+			n.Importing(number) != nil && db.SlotLen(number) > 0 {
+			return errSlotsChanging
+		}
+	}
+	return nil
+}
+
+// runPart runs the command of a coordinator on this shard.
+func (c *session) runPart(plan fanoutPlan, local func(*command.Ctx) error) error {
+	ctx, user := &c.ctx, c.fanout.user
+	request := ctx.Cmd.ACLRequest(ctx.Args, nil)
+	if d := user.Check(&request); d.Reason != acl.Allowed {
+		c.deny(d, user.Name(), "toplevel")
+		return resp.NewError(d.Error(user))
+	}
+	if plan.counts && ctx.DB.HiddenKeys() != nil {
+		return errSlotsChanging
+	}
+	err := local(ctx)
+	if err != nil && plan.defines && c.srv.indexes.Applied(ctx, err) {
+		ctx.Out.Status(fanout.Unchanged + err.Error())
+		return nil
+	}
+	return err
+}

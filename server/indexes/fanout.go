@@ -1,0 +1,97 @@
+package indexes
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/fanout"
+	"github.com/vedette-ha/vedette/server/search"
+)
+
+// What the commands do differently as a part of a query over all shards of a cluster: see package fanout.
+
+// Applied reports whether a command that changes a definition has failed with err only because its
+// change is already in place.
+func (s *Set) Applied(ctx *command.Ctx, err error) bool {
+	if err == errIndexPerm {
+		return false
+	}
+	name, args := string(ctx.Args[1]), ctx.Args[2:]
+	ix := s.byName[name]
+	if ix == nil {
+		ix = s.aliases[name]
+	}
+	switch ctx.Cmd.Name {
+	case "FT.CREATE":
+		return ix != nil && slices.EqualFunc(ix.words[2:], args, bytes.Equal)
+	case "FT.ALTER":
+		fields := args[slices.IndexFunc(args, func(a []byte) bool { return resp.Is(a, "ADD") })+1:]
+		return ix != nil && len(fields) > 1 && len(fields) < min(len(args), len(ix.words)) &&
+			slices.EqualFunc(ix.words[len(ix.words)-len(fields):], fields, bytes.Equal)
+	case "FT.DROPINDEX", "FT.DROP":
+		return err == errNoIndex
+	case "FT.ALIASADD":
+		return ix != nil && s.aliases[name] == s.byName[string(args[0])] && s.byName[name] == nil
+	case "FT.ALIASDEL":
+		return s.aliases[name] == nil
+	}
+	return false
+}
+
+// shardRanking prepares a search that is one shard's part, and returns where the ranks of its hits go;
+// nil for other searches.
+func shardRanking(ctx *command.Ctx, r *search.Request, found *search.Search) *fanout.Ranking {
+	part := fanout.PartOf(ctx.Session)
+	if !part.OnShard() {
+		return nil
+	}
+	ranking := &fanout.Ranking{Offset: r.Offset, Count: r.Count}
+	ranking.Nearest, ranking.Descending = found.AsShard()
+	part.Export = ranking.Export
+	return ranking
+}
+
+// rank notes a hit that has been written.
+func (a *answer) rank(h *search.Hit) {
+	if a.ranking != nil {
+		by, distance := a.found.Rank(h)
+		a.ranking.Hits = append(a.ranking.Hits, fanout.Rank{Missing: !by.There, Number: by.Number, Text: by.Text, Distance: distance})
+	}
+}
+
+// distributed is an aggregation whose steps can be divided between the shards and the coordinator.
+type distributed interface {
+	AsShard() (rows func() [][]byte)
+	AsCoordinator(rows [][]byte)
+}
+
+// distribute prepares an aggregation that has begun for its part in a fan-out, if it has one.
+func (q *query) distribute(a distributed) {
+	switch part := fanout.PartOf(q.ctx.Session); {
+	case part.OnShard():
+		rows := a.AsShard()
+		part.Export = func(o *resp.Writer) {
+			o.Array(len(rows()))
+			for _, batch := range rows() {
+				o.Bulk(batch)
+			}
+		}
+	case part.Merging():
+		var rows [][]byte
+		for _, r := range part.Gathered {
+			for _, batch := range r.Exported.Array {
+				rows = append(rows, batch.Str)
+			}
+			for _, name := range []string{"warning", "warnings"} {
+				warnings, _ := r.Value.Lookup(name)
+				for _, w := range warnings.Array {
+					q.shardWarnings = append(q.shardWarnings, w.Text())
+				}
+			}
+		}
+		q.shardWarnings = slices.Compact(slices.Sorted(slices.Values(q.shardWarnings)))
+		a.AsCoordinator(rows)
+	}
+}

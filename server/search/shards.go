@@ -1,0 +1,234 @@
+package search
+
+import (
+	"cmp"
+	"encoding/binary"
+	"math"
+	"slices"
+)
+
+// Queries over several shards. Each shard computes a part, and a coordinator merges the parts.
+
+// AsShard makes a search that has not begun return all hits that can be on the requested page of the
+// merged result. It returns the k of a KNN query, or -1, and the direction in which [Search.Rank] sorts.
+func (s *Search) AsShard() (nearest int, descending bool) {
+	o := &s.o
+	nearest = -1
+	if o.Count > 0 {
+		o.Count += o.Offset
+	}
+	if n := s.q.nearest; n != nil {
+		if nearest = n.k; o.Count > 0 && (o.near != n || o.Desc) {
+			o.Count = n.k // any of them may be among the k nearest of all shards
+		}
+	}
+	o.Offset, s.hits.keep = 0, o.Count
+	return nearest, o.Desc || o.By < 0 && o.near == nil
+}
+
+// Rank returns what a hit is sorted by, and its distance in a KNN query.
+func (s *Search) Rank(h *Hit) (by Sort, distance float64) {
+	if by = h.Sort; s.o.By < 0 && s.o.near == nil {
+		by = Sort{There: true, Number: h.Score}
+	}
+	if n := s.q.nearest; n != nil {
+		distance = n.found[h.number]
+	}
+	return by, distance
+}
+
+// Columns that exist only between the shards and the coordinator.
+const (
+	distanceColumn  = "\x00distance"
+	candidateColumn = "\x00candidate" // of FT.HYBRID: the number of the search, the key, and the value
+)
+
+// shardSteps returns how many of the first steps treat each row by itself, and so run on the shards.
+// None does in a KNN query, whose rows are only known after the merge.
+func (a *Aggregation) shardSteps() int {
+	n := 0
+	for ; n < len(a.steps) && a.found.q.nearest == nil; n++ {
+		if _, ok := a.steps[n].(*applyStep); !ok {
+			break
+		}
+	}
+	return n
+}
+
+// AsShard makes an aggregation that has begun compute one shard's rows. It has no rows of its own then:
+// once it is done, rows returns them encoded for [Aggregation.AsCoordinator].
+func (a *Aggregation) AsShard() (rows func() [][]byte) {
+	n, export := a.shardSteps(), &exportStep{a: a}
+	steps := slices.Clone(a.steps[:n])
+	if nearest := a.found.q.nearest; nearest != nil {
+		take := a.found.o.Each
+		a.found.o.Each = func(key []byte, h *Hit) {
+			export.extra = []Cell{TextCell(distanceColumn), NumberCell(nearest.found[h.number])}
+			take(key, h)
+		}
+	} else if n < len(a.steps) {
+		switch next := a.steps[n].(type) { // the coordinator repeats these
+		case *sortStep:
+			steps = append(steps, next)
+		case *limitStep:
+			steps = append(steps, &limitStep{count: next.offset + next.count})
+		}
+	}
+	a.steps, a.Cursor = append(steps, export), false
+	return func() [][]byte { return export.batches }
+}
+
+// AsCoordinator makes an aggregation that has begun take the rows of the shards, instead of searching.
+func (a *Aggregation) AsCoordinator(rows [][]byte) {
+	steps := []step{a.importRows(rows)}
+	if n := a.found.q.nearest; n != nil {
+		by := a.column(distanceColumn)
+		steps = append(steps, &sortStep{a: a, by: []int{by}, desc: []bool{false}, most: n.k}, &dropStep{column: by})
+	}
+	a.steps, a.ended = append(steps, a.steps[a.shardSteps():]...), true
+}
+
+// AsShard is [Aggregation.AsShard] for FT.HYBRID. The rows are the hits of both searches.
+func (h *Hybrid) AsShard() (rows func() [][]byte) {
+	export := &exportStep{a: h.Aggregation}
+	h.steps, h.export = nil, func(lists [2][]candidate) {
+		for i, list := range lists {
+			for _, c := range list {
+				export.extra = []Cell{TextCell(candidateColumn), ListCell(NumberCell(float64(i)), TextCell(c.key), NumberCell(c.value))}
+				export.push(h.rowOf([]byte(c.key)))
+			}
+		}
+	}
+	return func() [][]byte { return export.batches }
+}
+
+// AsCoordinator is [Aggregation.AsCoordinator] for FT.HYBRID.
+func (h *Hybrid) AsCoordinator(rows [][]byte) {
+	h.steps, h.ended = append([]step{h.importRows(rows), &fuseStep{h: h}}, h.steps...), true
+}
+
+// fuseStep is the second step of a coordinator of FT.HYBRID. It keeps the best hits of each search.
+type fuseStep struct {
+	h     *Hybrid
+	lists [2][]candidate
+}
+
+func (s *fuseStep) push(row []Cell) ([]Cell, bool) {
+	at := s.h.column(candidateColumn)
+	c := row[at].list
+	i := int(c[0].number)
+	s.lists[i] = append(s.lists[i], candidate{c[1].text, c[2].number, put(row, at, Cell{})})
+	return nil, false
+}
+
+func (s *fuseStep) end(func() bool) (rows paged[[]Cell], done bool) {
+	window, text, near := int(s.h.window), s.lists[0], s.lists[1]
+	slices.SortStableFunc(text, func(a, b candidate) int { return cmp.Compare(b.value, a.value) })
+	slices.SortStableFunc(near, func(a, b candidate) int { return cmp.Compare(a.value, b.value) })
+	s.h.fuse([2][]candidate{text[:min(len(text), window)], near[:min(len(near), cmp.Or(s.h.near.k, window))]}, 2)
+	return rows, true
+}
+
+// dropStep removes a column.
+type dropStep struct {
+	passing
+	column int
+}
+
+func (s *dropStep) push(row []Cell) ([]Cell, bool) { return put(row, s.column, Cell{}), true }
+
+// exportStep encodes rows. A row is the number of its cells, and the name and the value of each.
+type exportStep struct {
+	passing
+	a       *Aggregation
+	extra   []Cell // names and values that the next row has in addition
+	batches [][]byte
+}
+
+// batchBytes is the size from which a batch of rows is complete.
+const batchBytes = 64 << 10
+
+func (s *exportStep) push(row []Cell) ([]Cell, bool) {
+	if n := len(s.batches); n == 0 || len(s.batches[n-1]) >= batchBytes {
+		s.batches = append(s.batches, nil)
+	}
+	cells := slices.Clone(s.extra)
+	for i, c := range row {
+		if c.There() {
+			cells = append(cells, TextCell(s.a.columns[i]), c)
+		}
+	}
+	batch := &s.batches[len(s.batches)-1]
+	before := len(*batch)
+	*batch = ListCell(cells...).appendTo(*batch)
+	s.a.held += len(*batch) - before
+	return nil, false
+}
+
+func (c Cell) appendTo(b []byte) []byte {
+	b = append(b, byte(c.kind))
+	switch c.kind {
+	case numberCell:
+		b = binary.LittleEndian.AppendUint64(b, math.Float64bits(c.number))
+	case textCell:
+		b = append(binary.AppendUvarint(b, uint64(len(c.text))), c.text...)
+	case listCell:
+		b = binary.AppendUvarint(b, uint64(len(c.list)))
+		for _, one := range c.list {
+			b = one.appendTo(b)
+		}
+	}
+	return b
+}
+
+// readCell decodes what appendTo has written on another node of the cluster.
+func readCell(b []byte) (c Cell, rest []byte) {
+	c.kind, b = cellKind(b[0]), b[1:]
+	switch c.kind {
+	case numberCell:
+		c.number, b = math.Float64frombits(binary.LittleEndian.Uint64(b)), b[8:]
+	case textCell:
+		n, size := binary.Uvarint(b)
+		c.text, b = string(b[size:][:n]), b[size:][n:]
+	case listCell:
+		n, size := binary.Uvarint(b)
+		c.list, b = make([]Cell, min(n, uint64(len(b)))), b[size:]
+		for i := range c.list {
+			c.list[i], b = readCell(b)
+		}
+	}
+	return c, b
+}
+
+// importStep is the first step of a coordinator. It sends the rows of the shards through the others.
+type importStep struct {
+	a       *Aggregation
+	batches [][]byte
+}
+
+func (a *Aggregation) importRows(batches [][]byte) *importStep {
+	for _, b := range batches {
+		a.held += len(b)
+	}
+	return &importStep{a: a, batches: batches}
+}
+
+func (s *importStep) push(row []Cell) ([]Cell, bool) { return row, true }
+
+func (s *importStep) end(more func() bool) (rows paged[[]Cell], done bool) {
+	for len(s.batches) > 0 {
+		cells, rest := readCell(s.batches[0])
+		s.a.held -= len(s.batches[0]) - len(rest)
+		if s.batches[0] = rest; len(rest) == 0 {
+			s.batches[0], s.batches = nil, s.batches[1:]
+		}
+		var row []Cell
+		for pair := range slices.Chunk(cells.list, 2) {
+			row = put(row, s.a.column(pair[0].text), pair[1])
+		}
+		if s.a.push(1, row); !more() {
+			return rows, false
+		}
+	}
+	return rows, true
+}
