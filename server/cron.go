@@ -45,7 +45,7 @@ func (s *Server) cron() {
 	s.rememberAppended(false)
 	s.aof.Cron()
 	s.tellLoading()
-	s.collector.Tune(s.space.Stats(), s.cfg.MaxMemory)
+	s.collector.Tune(s.footprint(), s.cfg.MaxMemory)
 	s.flushEffects()
 }
 

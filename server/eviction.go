@@ -69,21 +69,31 @@ func (s *Server) makeRoom() room {
 	if !s.mayEvict() {
 		return roomThere
 	}
-	excess := s.memoryOver()
-	if excess <= 0 {
+	if s.memoryOver() <= 0 {
 		s.noteRoom(roomThere)
 		return roomThere
 	}
-	r := roomFailed
+	r, excess := roomFailed, s.excess(false)
 	switch {
+	case excess <= 0:
+		r = roomSoon
 	case s.cfg.MaxMemoryPolicy == config.NoEviction:
 	case s.cluster != nil && s.cluster.FreeMemory():
 		r = roomSoon
 	default:
 		r = s.evict(excess)
 	}
+	if r == roomFailed && s.indexes.On() && s.excess(true) <= 0 {
+		r = roomSoon
+	}
 	s.noteRoom(r)
 	return r
+}
+
+// excess returns how many bytes eviction has to free, after what the search indexes are about to.
+func (s *Server) excess(cleanAll bool) int64 {
+	pending := s.indexes.Reclaim(cleanAll)
+	return s.memoryOver() - pending
 }
 
 // memoryOver returns how many bytes more than maxmemory are in use.
@@ -118,8 +128,10 @@ func (s *Server) evict(excess int64) room {
 			r = roomFailed
 			break
 		}
-		excess -= s.evictKey(db, key)
-		if n%evictionsBetweenLooks == 0 && !more() {
+		if excess -= s.evictKey(db, key); s.indexes.On() {
+			excess = min(excess, s.excess(false))
+		}
+		if (n%evictionsBetweenLooks == 0 || s.indexes.On()) && !more() {
 			e.goesOn = true
 			break
 		}

@@ -34,6 +34,7 @@ func infoSections() []infoSection {
 		{"replication", "Replication", false, (*Server).infoReplication},
 		{"cpu", "CPU", false, (*Server).infoCPU},
 		{"modules", "Modules", false, func(s *Server, b []byte) []byte { return s.code.AppendInfo(b) }},
+		{"search", "Search", true, func(s *Server, b []byte) []byte { return s.indexes.AppendInfo(b) }},
 		{"commandstats", "Commandstats", true, (*Server).infoCommandStats},
 		{"errorstats", "Errorstats", false, (*Server).infoErrorStats},
 		{"latencystats", "Latencystats", true, (*Server).infoLatencyStats},

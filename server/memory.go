@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 
+	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/memory"
 	"github.com/vedette-ha/vedette/server/process"
 )
@@ -29,6 +30,14 @@ func (s *Server) measureMemory() *memory.Use {
 // enough for every command.
 func (s *Server) usedMemory() int64 {
 	return s.space.Used() + s.buffers.total() + s.caches.keys.Memory() + s.repl.Stream().Memory() + s.code.Memory() + s.indexes.Memory() + memory.Startup
+}
+
+// footprint returns the statistics of the keyspace, plus the memory of search indexes, for the garbage collector.
+func (s *Server) footprint() keyspace.Stats {
+	st := s.space.Stats()
+	mapped, heap := s.indexes.Footprint()
+	st.ChunkBytes, st.ObjectBytes = st.ChunkBytes+mapped, st.ObjectBytes+heap
+	return st
 }
 
 // notCounted is the part of usedMemory that maxmemory does not limit: what replicas

@@ -52,6 +52,15 @@ func (s *Set) dropCursor(cur *rowCursor) {
 	}
 }
 
+func (s *Set) idleCursors() (n int) {
+	for _, cur := range s.cursors {
+		if cur.stopTimer != nil {
+			n++
+		}
+	}
+	return n
+}
+
 func (s *Set) dropCursors(ix *index) {
 	for _, cur := range s.cursors {
 		if cur.q.ix == ix {

@@ -2,9 +2,12 @@ package indexes
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
+	"time"
 
 	"github.com/vedette-ha/vedette/internal/bit"
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/search"
@@ -64,20 +67,24 @@ func (s *Set) writeInfo(o *resp.Writer, ix *index) {
 	}
 	writePairs(o, "num_docs", st.Documents, "max_doc_id", st.Versions, "num_terms", st.Terms, "num_records", st.Postings,
 		"inverted_sz_mb", megabytes(st.Lists), "vector_index_sz_mb", megabytes(st.Vectors),
-		"total_inverted_index_blocks", st.Terms, "offset_vectors_sz_mb", 0.0,
-		"doc_table_size_mb", megabytes(st.Table), "sortable_values_size_mb", megabytes(st.Columns), "key_table_size_mb", 0.0,
-		"tag_overhead_sz_mb", 0.0, "text_overhead_sz_mb", 0.0, "total_index_memory_sz_mb", megabytes(ix.Memory()), "geoshapes_sz_mb", 0.0,
+		"total_inverted_index_blocks", st.Blocks, "offset_vectors_sz_mb", megabytes(int64(st.PlaceBits))/8,
+		"doc_table_size_mb", megabytes(st.Table), "sortable_values_size_mb", megabytes(st.Columns), "key_table_size_mb", megabytes(st.KeyTable),
+		"tag_overhead_sz_mb", megabytes(st.Tags), "text_overhead_sz_mb", megabytes(st.Words),
+		"total_index_memory_sz_mb", megabytes(ix.Memory()), "geoshapes_sz_mb", megabytes(st.Shapes),
 		"records_per_doc_avg", each(st.Postings, st.Documents), "bytes_per_record_avg", each(int(st.Lists), st.Postings),
-		"offsets_per_term_avg", 0.0, "offset_bits_per_record_avg", 0.0,
+		"offsets_per_term_avg", each(st.Places, st.Postings), "offset_bits_per_record_avg", each(st.PlaceBits, st.Places),
 		"hash_indexing_failures", ix.Failures.Count, "total_indexing_time", float64(ix.took.Microseconds())/1000,
 		"indexing", bit.Of(ix.scans || ix.Unlinked()), "percent_indexed", s.shareIndexed(ix), "number_of_uses", ix.uses, "cleaning", bit.Of(ix.Dirty()))
 	o.BulkString("gc_stats")
 	o.Map(8) // clients read the first seven by position
-	writePairs(o, "bytes_collected", 0, "total_ms_run", 0, "total_cycles", 0, "average_cycle_time_ms", 0.0, "last_run_time_ms", 0,
+	writePairs(o, "bytes_collected", ix.Collected.Bytes, "total_ms_run", ix.cleaning.total.Milliseconds(), "total_cycles", ix.Collected.Cycles,
+		"average_cycle_time_ms", each(int(ix.cleaning.total.Microseconds()), ix.Collected.Cycles)/1000,
+		"last_run_time_ms", ix.cleaning.lastCycle.Milliseconds(),
+		// These count conflicts of a forked collector with writers. Cleaning runs on the loop, and has none.
 		"gc_numeric_trees_missed", 0, "gc_blocks_denied", 0, "dead_documents", st.Dead)
 	o.BulkString("cursor_stats")
 	o.Map(4)
-	writePairs(o, "global_idle", 0, "global_total", 0, "index_capacity", maxCursors, "index_total", ix.cursors)
+	writePairs(o, "global_idle", s.idleCursors(), "global_total", len(s.cursors), "index_capacity", maxCursors, "index_total", ix.cursors)
 	if own == 1 {
 		writePairs(o, "stopwords_list", ix.OwnStopWords)
 	}
@@ -85,6 +92,37 @@ func (s *Set) writeInfo(o *resp.Writer, ix *index) {
 	o.Map(4)
 	writePairs(o, "dialect_1", bit.Of(ix.dialects[1]), "dialect_2", bit.Of(ix.dialects[2]), "dialect_3", bit.Of(ix.dialects[3]), "dialect_4", bit.Of(ix.dialects[4]))
 	ix.writeFailures(o)
+}
+
+// AppendInfo appends the fields of INFO search.
+func (s *Set) AppendInfo(b []byte) []byte {
+	var (
+		documents, failures, cycles int
+		vectors, collected          int64
+		indexing, cleaning          time.Duration
+		fields                      [search.GeoShape + 1]int
+	)
+	for _, ix := range s.all {
+		documents, failures, cycles = documents+ix.Len(), failures+ix.Failures.Count, cycles+ix.Collected.Cycles
+		vectors, collected = vectors+ix.Stats().Vectors, collected+ix.Collected.Bytes
+		indexing, cleaning = indexing+ix.took, cleaning+ix.cleaning.total
+		for i := range ix.Fields {
+			fields[ix.Fields[i].Type]++
+		}
+	}
+	b = info.Append(b, "search_number_of_indexes", len(s.all), "search_indexing", s.Building(), "search_total_num_docs_in_indexes", documents)
+	for t, n := range fields {
+		if name := search.Type(t).String(); n > 0 {
+			b = info.Append(b, "search_fields_"+strings.ToLower(name), fmt.Sprintf("%s%s=%d", name[:1], strings.ToLower(name[1:]), n))
+		}
+	}
+	mapped, _ := s.Footprint()
+	return info.Append(b, "search_used_memory_indexes", s.Memory()-s.queryBytes, "search_used_memory_vector_index", vectors,
+		"search_used_memory_queries", s.queryBytes, "search_mapped_memory", mapped, "search_total_indexing_time", indexing.Milliseconds(),
+		"search_global_idle", s.idleCursors(), "search_global_total", len(s.cursors),
+		"search_bytes_collected", collected, "search_total_cycles", cycles, "search_total_ms_run", cleaning.Milliseconds(),
+		"search_total_queries_processed", s.counts.queries, "search_total_queries_timed_out", s.counts.timedOut,
+		"search_total_queries_refused_loading", s.counts.refused, "search_errors_indexing_failures", failures)
 }
 
 // shareIndexed is how far the first scan of an index has come.

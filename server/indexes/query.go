@@ -55,6 +55,7 @@ func (s *Set) answerSearch(ctx *command.Ctx, args [][]byte, p *profile) error {
 // usedIndex notes a query.
 func (s *Set) usedIndex(ix *index, dialect int) {
 	ix.uses++
+	s.counts.queries++
 	ix.dialects[dialect] = true
 	ix.lastUse = s.host.Mono()
 }

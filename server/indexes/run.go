@@ -92,10 +92,19 @@ func (q *query) run(step func(more func() bool) (done bool), reply func() error)
 			q.err = errDropped
 		case q.started || q.start(more):
 			q.snapshot.Hidden = s.space.DB(DB).HiddenKeys()
-			return step(more) || q.err != nil
+			done := step(more)
+			for _, one := range q.searches {
+				if err := one.Err(); err != nil {
+					q.err = resp.NewError(err.Error())
+				}
+			}
+			return done || q.err != nil
 		}
 		return q.err != nil
 	}, func() error {
+		if q.err == errBuilding {
+			s.counts.refused++
+		}
 		if q.err != nil {
 			return q.err
 		}
@@ -135,6 +144,7 @@ func (q *query) inTime() bool { return q.s.host.Mono() < q.deadline }
 // and the results so far are of use.
 func (q *query) expire() {
 	q.late = true
+	q.s.counts.timedOut++
 	if q.s.cfg.Search.FailLate || !q.warns || len(q.searches) == 1 && q.searches[0].IsKNN() {
 		q.err = errSearchLate
 	}

@@ -32,7 +32,8 @@ type Set struct {
 	cursors map[int64]*rowCursor // by id
 
 	queryBytes  int64 // rows of running aggregations and of cursors
-	passive     bool  // see noteRole
+	counts      struct{ queries, timedOut, refused int64 }
+	passive     bool // see noteRole
 	activeSince time.Duration
 
 	dictionaries    map[string]*search.Dictionary // of FT.SPELLCHECK
@@ -54,9 +55,10 @@ type index struct {
 	deletion
 	poisoned  map[string]bool // keys whose indexing has panicked
 	took      time.Duration   // in indexing
-	uses      int64           // queries
-	lastUse   time.Duration   // when there was a query or a write
-	stopTimer func()          // the one that ends a temporary index
+	cleaning  cleaningTime
+	uses      int64         // queries
+	lastUse   time.Duration // when there was a query or a write
+	stopTimer func()        // the one that ends a temporary index
 	cursors   int
 	dialects  [5]bool      // that they came in
 	paths     []*json.Path // of the fields, with JSON
@@ -184,7 +186,7 @@ func (s *Set) Step() {
 		} else if ix.scans {
 			s.scanFor(ix, more)
 		} else if ix.Dirty() {
-			ix.Clean(more)
+			s.clean(ix, more)
 		} else if ix.Sparse() {
 			ix.Lonely(s.changed.add)
 		}
@@ -237,16 +239,4 @@ func (s *Set) unlist(ix *index) {
 	delete(s.byName, ix.name)
 	maps.DeleteFunc(s.aliases, func(_ string, o *index) bool { return o == ix })
 	s.all = slices.DeleteFunc(s.all, func(o *index) bool { return o == ix })
-}
-
-// Memory is what the indexes, dictionaries, queries and cursors take, in bytes.
-func (s *Set) Memory() (n int64) {
-	n = s.dictionaryBytes + s.queryBytes
-	for _, ix := range s.all {
-		n += ix.Memory()
-	}
-	for _, ix := range s.dropped {
-		n += ix.Memory()
-	}
-	return n
 }

@@ -161,7 +161,8 @@ func (s *Set) cmdFTSpellCheck(ctx *command.Ctx) error {
 	q.run(func(more func() bool) bool {
 		done := check.Step(func() bool { return more() && q.inTime() })
 		if !done && !q.inTime() {
-			q.err = errSearchLate
+			q.warns = false
+			q.expire()
 		}
 		return done
 	}, func() error {

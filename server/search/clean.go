@@ -8,22 +8,77 @@ import (
 // cleaning is a walk through all lists that takes dead documents out.
 type cleaning struct {
 	on          bool
-	dead        int    // documents that had died when it began
-	bucket      uint32 // of terms
-	at          int    // in the bucket
-	term        uint32 // there
-	field, span int    // of numbers
-	from        uint32 // document at which the list goes on
+	dead        int     // documents that had died when it began
+	deadLength  float64 // of those
+	expected    int64   // bytes that it is still expected to free
+	work        int     // lists and blocks since the last look at the clock
+	bucket      uint32  // of terms
+	at          int     // in the bucket
+	term        uint32  // there
+	field, span int     // of numbers
+	from        uint32  // document at which the list goes on
 }
 
-// deadShare is how many documents there may be alive for each dead one before lists are cleaned.
-const deadShare = 2
+// Collected is what cleaning has achieved.
+type Collected struct {
+	Cycles int
+	Bytes  int64
+}
+
+const (
+	// Lists are cleaned when this share of the index is dead. Below maxmemory a low share would waste CPU;
+	// at maxmemory a high one would evict keys to make room for garbage.
+	routineShare, pressureShare = 1.0 / 3, 1.0 / 8
+	// minGarbage is how many bytes are worth a routine cleaning, even if few documents have died.
+	minGarbage = 256 << 10
+)
+
+// deadShare estimates which part of the lists belongs to dead documents.
+func (ix *Index) deadShare() float64 {
+	d := ix.docs
+	if d.dead == 0 {
+		return 0
+	}
+	return max(float64(d.dead)/float64(d.dead+d.live), d.deadLength/max(d.deadLength+d.length, 1))
+}
+
+// garbage estimates how many bytes cleaning would free.
+func (ix *Index) garbage() int64 { return int64(ix.deadShare() * float64(ix.listMemory())) }
+
+func (ix *Index) listMemory() int64 { return ix.mem.used + ix.terms.kept() }
 
 // Dirty reports whether there is something for [Index.Clean] to do.
 func (ix *Index) Dirty() bool { return len(ix.versions.orphans) > 0 || ix.listsDirty() }
 
 func (ix *Index) listsDirty() bool {
-	return ix.clean.on || ix.docs.dead > ix.docs.live/deadShare+pageDocs
+	return ix.clean.on || ix.deadShare() > routineShare && (ix.docs.dead > pageDocs || ix.garbage() > minGarbage)
+}
+
+// Reclaim starts cleaning early because memory is short; with all, for any number of dead documents. It
+// estimates how many bytes [Index.Clean] is about to free.
+func (ix *Index) Reclaim(all bool) (pending int64) {
+	if share := ix.deadShare(); !ix.clean.on && (share > pressureShare || all && share > 0) {
+		ix.beginCleaning()
+	}
+	if !ix.clean.on {
+		return 0
+	}
+	return max(ix.clean.expected, 0)
+}
+
+func (ix *Index) beginCleaning() {
+	ix.clean = cleaning{on: true, dead: ix.docs.dead, deadLength: ix.docs.deadLength, expected: ix.garbage()}
+}
+
+// trim frees all memory of an index without documents, and reports whether it did.
+func (ix *Index) trim() bool {
+	if ix.docs.live > 0 || len(ix.versions.snapshots) > 0 {
+		return false
+	}
+	failures, collected, before := ix.Failures, ix.Collected, ix.Memory()
+	ix.Reset()
+	ix.Failures, ix.Collected = failures, Collected{collected.Cycles + 1, collected.Bytes + max(before-ix.Memory(), 0)}
+	return true
 }
 
 // Worn reports whether nearly all document numbers are used up: the index has to be built anew.
@@ -59,19 +114,31 @@ func (ix *Index) Lonely(visit func(key []byte)) {
 // Clean takes dead documents out of the lists, until all are clean (false) or more, which is asked
 // now and then, returns false.
 func (ix *Index) Clean(more func() bool) (goesOn bool) {
+	if ix.changes++; ix.trim() {
+		return false
+	}
 	if len(ix.versions.orphans) > 0 {
 		return !ix.releaseOrphans(more) || ix.listsDirty()
 	}
-	c := &ix.clean
+	c, before := &ix.clean, ix.listMemory()
 	if !c.on {
-		*c = cleaning{on: true, dead: ix.docs.dead}
+		ix.beginCleaning()
 	}
-	for n := 1; ix.cleanNext(); n++ {
-		if n%16 == 0 && !more() {
-			return true
+	defer func() {
+		freed := max(before-ix.listMemory(), 0)
+		c.expected -= freed
+		ix.Collected.Bytes += freed
+	}()
+	for ix.cleanNext() {
+		if c.work++; c.work >= cleanAtOnce {
+			if c.work = 0; !more() {
+				return true
+			}
 		}
 	}
 	ix.docs.dead -= c.dead
+	ix.docs.deadLength -= c.deadLength
+	ix.Collected.Cycles++
 	c.on = false
 	return false
 }
@@ -103,21 +170,30 @@ func (ix *Index) cleanTerm(ref uint32) {
 		c.term, c.from = ref, 0
 	}
 	k := kind(e.place & 3)
+	delete(ix.frequencies.byTerm, ref)
 	if !ix.cleanList(&e.list, k <= stem, ix.detailOf(k)) {
 		return
 	}
-	if e.docs > 0 || k == stem { // words may still refer to a stem
+	if e.docs > 0 || k == stem && *ix.terms.words(ref) > 0 {
 		c.at++
 		return
 	}
-	if e.stem != 0 && ix.terms.at(e.stem).stem == ref {
-		ix.terms.at(e.stem).stem = 0
-	}
+	s := e.stem
 	ix.terms.remove(ref) // another one takes its place
+	if s == 0 {
+		return
+	}
+	if ix.terms.at(s).stem == ref {
+		ix.terms.at(s).stem = 0
+	}
+	if *ix.terms.words(s)--; *ix.terms.words(s) == 0 && ix.terms.at(s).docs == 0 {
+		ix.terms.remove(s)
+		c.at = 0 // it may have been in this bucket
+	}
 }
 
 // cleanAtOnce is how many blocks of a list are cleaned in one go.
-const cleanAtOnce = 64
+const cleanAtOnce = 16
 
 // cleanList takes dead documents out of a list, which may be that of a word, block by block, and reports whether it came
 // to the end. The last posting stays as long as there are others: the next one counts from it.
@@ -131,6 +207,7 @@ func (ix *Index) cleanList(l *list, words bool, d detail) (done bool) {
 			ix.clean.from = ix.mem.block(ref).first
 			return false
 		}
+		ix.clean.work++
 		docs := 0
 		first := uint32(0)
 		if words {
@@ -146,6 +223,10 @@ func (ix *Index) cleanList(l *list, words bool, d detail) (done bool) {
 	}
 	ix.clean.from = 0
 	if l.docs == 1 && !ix.docs.alive(l.latest) {
+		if words {
+			r := ix.mem.mentions(l, d)
+			ix.mem.forgetPlaces(&r)
+		}
 		ix.mem.drop(l)
 	}
 	return true
@@ -188,6 +269,7 @@ func (ix *Index) keepMentions(l *list, ref uint32, d detail) (first uint32, docs
 	last := uint32(0)
 	for r.enter(ref); r.doc != none; r.seek(r.doc + 1) {
 		if !ix.keeps(l, r.doc) {
+			ix.mem.forgetPlaces(&r)
 			continue
 		}
 		if docs++; docs == 1 {
@@ -215,6 +297,9 @@ func (m *memory) replace(l *list, before, ref, first uint32, docs int, data []by
 		b.first, b.used = first, uint16(len(data))
 		*m.block(now) = b
 		copy(m.bytes(now, need)[blockHead:], data)
+	}
+	if now == 0 {
+		m.blocks--
 	}
 	if now != ref {
 		m.give(ref, had)

@@ -37,6 +37,8 @@ type documents struct {
 	inUse   int     // pages with somebody alive
 	dead    int     // numbers that lists may still have
 	length  float64 // of all that are alive
+
+	deadLength float64 // of the dead ones
 }
 
 func newDocuments(m *memory, seed maphash.Seed) *documents {
@@ -114,7 +116,9 @@ func (d *documents) add(key []byte, hash uint32) uint32 {
 func (d *documents) unlist(n uint32) {
 	d.byKey.remove(n + 1)
 	d.length -= d.lengths.get(n)
-	d.live--
+	if d.live--; d.live == 0 {
+		d.length = 0 // without rounding errors
+	}
 }
 
 // remove marks an unlisted version as dead. A page is given back with its last live document.
@@ -123,6 +127,7 @@ func (d *documents) remove(n uint32) {
 	*word &^= 1 << (n & 63)
 	d.keys.remove(n, bits.OnesCount32(uint32(*word>>(n&63&^(groupDocs-1)))))
 	d.dead++
+	d.deadLength += d.lengths.get(n)
 	d.counts[n>>docsShift]--
 	if n>>docsShift != d.next>>docsShift {
 		d.dropEmpty(n)
@@ -147,7 +152,7 @@ func (d *documents) dropEmpty(n uint32) {
 	d.living[n>>livingShift] = 0
 }
 
-// memory is what all this takes, in bytes.
+// memory is what all this takes without byKey, in bytes.
 func (d *documents) memory() int64 {
-	return d.keys.bytes + d.keys.heap + d.lengths.bytes + int64(d.byKey.count)*5
+	return d.keys.bytes + d.keys.heap + d.lengths.bytes
 }

@@ -3,122 +3,7 @@ package search
 import (
 	"math"
 	"slices"
-	"strings"
-	"unicode/utf8"
 )
-
-// namesMost is how many words a pattern stands for at most, by default.
-const namesMost = 200
-
-// expand finds the words or tags of a pattern, in their order.
-func (p *plan) expand(n *node) (done bool) {
-	wanted := n.pattern()
-	done = true
-	for fields := p.textFields(n); n.step < len(fields) && done; n.step++ {
-		i, k := fields[n.step], word
-		if p.ix.Fields[i].Type == Tag {
-			k = tag
-		}
-		if n.from == "" && n.op == opPrefix {
-			n.from = n.text
-		}
-		p.ix.terms.from(placeOf(i, k), []byte(n.from), func(ref uint32) bool {
-			name := string(p.ix.terms.name(ref))
-			if !p.goOn() {
-				n.from, done = name, false
-				return false
-			}
-			ok, over := wanted(name)
-			if ok && len(n.names) == p.q.expansions {
-				p.truncated = true
-				return false
-			}
-			if ok {
-				n.names = append(n.names, name)
-			}
-			return !over
-		})
-		if !done {
-			return false
-		}
-		n.from = ""
-	}
-	return true
-}
-
-// pattern returns a function that says whether a name matches, and whether no later name can match.
-func (n *node) pattern() func(name string) (ok, over bool) {
-	only := func(f func(name, text string) bool) func(string) (bool, bool) {
-		return func(name string) (bool, bool) { return f(name, n.text), false }
-	}
-	switch n.op {
-	case opPrefix:
-		return func(name string) (ok, over bool) { ok = strings.HasPrefix(name, n.text); return ok, !ok }
-	case opSuffix:
-		return only(strings.HasSuffix)
-	case opInfix:
-		return only(strings.Contains)
-	case opPattern:
-		return only(func(name, text string) bool { return like(text, name) })
-	}
-	text := []rune(n.text)
-	rows := make([]int, len(text)+1)
-	return only(func(name, _ string) bool { return similar(rows, text, name, n.changes) })
-}
-
-// like reports whether a name fits a pattern with ? and *.
-func like(pattern, name string) bool {
-	star, mark := -1, 0
-	i, j := 0, 0
-	for j < len(name) {
-		switch {
-		case i < len(pattern) && pattern[i] == '*':
-			star, mark = i, j
-			i++
-		case i < len(pattern) && pattern[i] == '?':
-			_, n := utf8.DecodeRuneInString(name[j:])
-			i, j = i+1, j+n
-		case i < len(pattern) && pattern[i] == name[j]:
-			i, j = i+1, j+1
-		case star >= 0:
-			mark++
-			i, j = star+1, mark
-		default:
-			return false
-		}
-	}
-	for i < len(pattern) && pattern[i] == '*' {
-		i++
-	}
-	return i == len(pattern)
-}
-
-// similar reports whether name differs from text by no more than most letters that are changed, added or
-// left out. rows is memory for one more than the letters of text.
-func similar(rows []int, text []rune, name string, most int) bool {
-	if d := utf8.RuneCountInString(name) - len(text); d > most || -d > most {
-		return false
-	}
-	for i := range rows {
-		rows[i] = i
-	}
-	for _, c := range name {
-		diagonal, best := rows[0], math.MaxInt
-		rows[0]++
-		for i, t := range text {
-			cost := diagonal
-			if t != c {
-				cost = 1 + min(diagonal, rows[i], rows[i+1])
-			}
-			diagonal, rows[i+1] = rows[i+1], cost
-			best = min(best, cost)
-		}
-		if min(best, rows[0]) > most {
-			return false
-		}
-	}
-	return rows[len(text)] <= most
-}
 
 // marks are documents that were found before the search walks through its parts.
 type marks struct {
@@ -194,7 +79,7 @@ func (p *plan) markTags(n *node) bool {
 	m := p.marksOf(n)
 	for ; m.part < len(n.kids); m.part++ {
 		k := n.kids[m.part]
-		if l := p.lists(k, k.text); l != nil && !p.mark(m, &p.ix.terms.at(l[0].ref).list) {
+		if ref := p.tagOf(k); ref != 0 && !p.mark(m, &p.ix.terms.at(ref).list) {
 			return false
 		}
 	}

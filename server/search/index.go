@@ -42,11 +42,15 @@ type Index struct {
 	lonely  int // page that was visited last
 	closed  int // how often everything has been dropped
 
-	versions   versions
-	extendedAt uint32 // first version that has all fields: see Extend
+	frequencies  frequencies
+	maxFrequency int    // of a word in a document, ever
+	changes      uint64 // grows with each change of a list or a column
+	versions     versions
+	extendedAt   uint32 // first version that has all fields: see Extend
 
 	// Failures are documents that could not be indexed.
-	Failures Failures
+	Failures  Failures
+	Collected Collected
 
 	// Memory that Put uses again.
 	word     []byte
@@ -112,7 +116,7 @@ func (ix *Index) Reset() {
 // An index that was closed has none.
 func (ix *Index) Tags(field int, from []byte, visit func(tag []byte) bool) {
 	if len(ix.mem.pages) > 0 {
-		ix.terms.from(placeOf(field, tag), from, func(ref uint32) bool { return visit(ix.terms.name(ref)) })
+		ix.terms.from(placeOf(field, tag), from, func(ref uint32) bool { return !ix.inUse(ref) || visit(ix.terms.name(ref)) })
 	}
 }
 
@@ -124,7 +128,7 @@ func (ix *Index) Has(key []byte) bool {
 
 // Memory returns what the index takes, in bytes.
 func (ix *Index) Memory() int64 {
-	n := ix.mem.used + ix.terms.kept() + ix.docs.keys.heap + ix.Synonyms.Memory()
+	n := ix.mem.used + ix.terms.kept() + ix.docs.keys.heap + ix.Synonyms.Memory() + ix.frequencies.memory() + ix.versions.memory()
 	for _, c := range ix.numbers {
 		if c != nil {
 			n += c.kept()
@@ -144,14 +148,21 @@ func (ix *Index) Len() int { return ix.docs.live }
 // Delete takes a document out, if it is there.
 func (ix *Index) Delete(key []byte) {
 	if n, _, there := ix.docs.find(key); there {
-		ix.docs.unlist(n)
+		ix.unlist(n)
 		ix.remove(n)
 		ix.dropLoose()
 	}
 }
 
+// unlist makes a version cease to be current.
+func (ix *Index) unlist(n uint32) {
+	ix.docs.unlist(n)
+	ix.frequencies.noteDeath(n)
+}
+
 // remove frees a version that has been unlisted.
 func (ix *Index) remove(n uint32) {
+	ix.changes++
 	for _, c := range ix.numbers {
 		if c != nil {
 			c.unset(n)
@@ -208,7 +219,7 @@ func (ix *Index) Put(key []byte, doc *Document) error {
 	old, hash, there := ix.docs.find(key)
 	field, err := ix.parse(doc)
 	if there {
-		if ix.docs.unlist(old); err != nil || !ix.versions.retain(old, ix.docs.next) {
+		if ix.unlist(old); err != nil || !ix.versions.retain(old, ix.docs.next) {
 			ix.remove(old)
 		}
 	}
@@ -218,6 +229,7 @@ func (ix *Index) Put(key []byte, doc *Document) error {
 		return err
 	}
 	n := ix.docs.add(key, hash)
+	ix.changes++
 	ix.language = ix.Language
 	if doc.Language != "" {
 		ix.language = doc.Language
@@ -369,120 +381,6 @@ func (ix *Index) addTags(n uint32, i int, v *Value) {
 		ix.markField(n, i, empty)
 	}
 }
-
-// placeGap lies between the texts of a list, so that no phrase reaches from one into the next.
-const placeGap = 100
-
-// maxTexts limits the strings of one field, so that word positions fit in 32 bits.
-const maxTexts = 1 << 24
-
-// addText files the words of a text, and their stems.
-func (ix *Index) addText(n uint32, i int, v *Value) float64 {
-	f := &ix.Fields[i]
-	ix.found, ix.stems = ix.found[:0], ix.stems[:0]
-	at, last := uint64(0), uint64(0)
-	for _, text := range v.Texts {
-		for {
-			var w []byte
-			w, text = nextWord(ix.word[:0], text)
-			if ix.word = w; len(w) == 0 {
-				break
-			}
-			if ix.StopWords[string(w)] {
-				continue
-			}
-			at++
-			last = at
-			ref, isNew := ix.terms.get(placeOf(i, word), clip(w))
-			ix.found = append(ix.found, uint64(ref)<<32|at)
-			if s := ix.stemFor(f, i, ref, isNew, w); s != 0 {
-				ix.stems = append(ix.stems, uint64(s)<<32)
-			}
-		}
-		at += placeGap
-	}
-	if len(ix.found) == 0 {
-		if f.IndexEmpty && v.There && len(v.Texts) > 0 {
-			ix.markField(n, i, empty)
-		}
-		return 0
-	}
-	ix.file(n, ix.found, word, uint32(last))
-	ix.file(n, ix.stems, stem, uint32(last))
-	return float64(len(ix.found)) * f.Weight
-}
-
-// stemFor returns the term of the stem in whose list a word is filed; 0: in none. A word remembers its stem in the
-// index's own language. The first word of a stem is not in that one's list: a query looks into the word's own, too.
-func (ix *Index) stemFor(f *Field, i int, ref uint32, isNew bool, w []byte) (s uint32) {
-	if f.NoStem {
-		return 0
-	}
-	find := func(language string) (s uint32) {
-		if name := stemOf(language, w); name != "" {
-			s, _ = ix.terms.get(placeOf(i, stem), []byte(name))
-		}
-		return s
-	}
-	if isNew {
-		if s = find(ix.Language); s != 0 {
-			ix.terms.at(ref).stem = s
-			if first := &ix.terms.at(s).stem; *first == 0 {
-				*first = ref
-			}
-		}
-	}
-	if s = ix.terms.at(ref).stem; ix.language != ix.Language {
-		s = find(ix.language)
-	}
-	if s != 0 && ix.terms.at(s).stem == ref {
-		return 0
-	}
-	return s
-}
-
-// detailOf returns what the lists of a kind of terms tell of a document.
-func (ix *Index) detailOf(k kind) detail {
-	switch {
-	case k == word && !ix.NoOffsets:
-		return placed
-	case k <= stem && !ix.NoFrequencies:
-		return often
-	}
-	return bare
-}
-
-// file posts a document to the terms it has, and the length of its text; found has the term in the upper half of each
-// number, and the place in the lower.
-func (ix *Index) file(n uint32, found []uint64, k kind, words uint32) {
-	d := ix.detailOf(k)
-	slices.Sort(found)
-	ix.touch(found)
-	for len(found) > 0 {
-		ref, count := uint32(found[0]>>32), 0
-		places := ix.places[:0]
-		for ; count < len(found) && uint32(found[count]>>32) == ref; count++ {
-			if count < placesMost {
-				places = append(places, uint32(found[count]))
-			}
-		}
-		ix.posting = ix.mem.mention(&ix.terms.at(ref).list, d, n, len(places), places, words, ix.posting)
-		ix.places, found = places, found[count:]
-	}
-}
-
-// touch looks at the ends of lists that will be written to. They lie far from each other, and the processor gets many of
-// them at a time if there is nothing else to do in between.
-func (ix *Index) touch(found []uint64) {
-	for _, f := range found {
-		if l := &ix.terms.at(uint32(f >> 32)).list; l.first != 0 {
-			ix.touched += ix.mem.lastByte(l)
-		}
-	}
-}
-
-// placesMost is how often a word counts in one document.
-const placesMost = 4000
 
 // ParsePoint reads longitude and latitude, with a comma or a space between them.
 func ParsePoint(text []byte) (p geohash.Point, ok bool) {

@@ -77,6 +77,7 @@ func (m *memory) full(l *list) bool {
 // begin adds a block for doc and those that follow.
 func (m *memory) begin(l *list, doc uint32, p pace) {
 	ref, _ := m.take(blockHead)
+	m.blocks++
 	*m.block(ref) = block{first: doc, pace: p}
 	if l.first == 0 {
 		l.first = ref
@@ -113,6 +114,7 @@ func (m *memory) drop(l *list) {
 	for ref := l.first; ref != 0; {
 		next := m.following(l, ref)
 		m.give(ref, blockHead+int(m.block(ref).used))
+		m.blocks--
 		ref = next
 	}
 	*l = list{}

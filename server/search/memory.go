@@ -32,7 +32,9 @@ type memory struct {
 	small    frames
 	used     int64 // bytes, with what is free in frames
 
-	postings int // in all lists
+	// Of all lists:
+	postings, blocks  int
+	places, placeBits int // positions of words, and the bits for these and their number
 }
 
 // classOf returns the class of sizes that n units belong to, and how many units it has: 1 to 8, 10, 12, 14,

@@ -111,6 +111,7 @@ func (m *memory) mention(l *list, d detail, doc uint32, freq int, places []uint3
 	place := uint32(0)
 	if d == placed {
 		place = places[0]
+		m.places += len(places)
 	}
 	if l.docs == 0 && freq == 1 {
 		l.last = place
@@ -122,7 +123,7 @@ func (m *memory) mention(l *list, d detail, doc uint32, freq int, places []uint3
 		l.last = 0
 		m.begin(l, l.latest, paceFor(1, doc, words))
 		w := bitWriter{data: buf[:0]}
-		w.details(d, m.block(l.last).pace, 1, before[:])
+		m.addDetails(&w, l, d, 1, before[:])
 		buf = w.end()
 		m.extend(l, 0, buf)
 	}
@@ -138,11 +139,27 @@ func (m *memory) mention(l *list, d detail, doc uint32, freq int, places []uint3
 		w.number(doc-l.latest-1, b.gap)
 		instead = 1
 	}
-	w.details(d, m.block(l.last).pace, freq, places)
+	m.addDetails(&w, l, d, freq, places)
 	buf = w.end()
 	m.extend(l, instead, buf)
 	m.count(l, doc)
 	return buf
+}
+
+// addDetails writes the details of a posting for the last block of a list.
+func (m *memory) addDetails(w *bitWriter, l *list, d detail, freq int, places []uint32) {
+	before := 8*len(w.data) + int(w.n)
+	if w.details(d, m.block(l.last).pace, freq, places); d == placed {
+		m.placeBits += 8*len(w.data) + int(w.n) - before
+	}
+}
+
+// forgetPlaces takes the positions of the posting at which r stands out of the statistics.
+func (m *memory) forgetPlaces(r *mentions) {
+	if r.detail == placed {
+		m.places -= int(r.freq())
+		m.placeBits -= int(r.at - r.said)
+	}
 }
 
 // bitReader reads what a bitWriter has written. Eight more bytes follow.

@@ -135,7 +135,7 @@ func (s *Search) takeNearest(more func() bool) bool {
 			s.take(n, m)
 		}
 		looked++
-		if s.measured = n + 1; (s.reads || looked%64 == 0) && !more() {
+		if s.measured = n + 1; (s.reads || looked%min(64, int(s.plan.window())) == 0) && !more() {
 			return false
 		}
 	}

@@ -12,6 +12,8 @@ type numbers struct {
 	columns
 	alive  func(n uint32) bool
 	ranges []span // by lowest value; the first reaches down to -inf
+
+	maxValues int // that a document has ever had
 }
 
 // span is a list of the documents whose values lie from low up to the next span.
@@ -29,6 +31,7 @@ const valuesMost = 4000
 // set gives a document, younger than all before, its values.
 func (c *numbers) set(n uint32, values []float64) {
 	c.assign(n, values)
+	c.maxValues = max(c.maxValues, len(values))
 	for _, v := range values {
 		c.file(n, v)
 	}

@@ -19,7 +19,8 @@ type parser struct {
 	nodes int
 	q     *Query
 
-	fieldDepth int // as in @a:@b:word
+	substituted int // bytes
+	fieldDepth  int // as in @a:@b:word
 }
 
 // ParseQuery reads a query for ix. Errors about the text itself are of type *QueryError.
@@ -328,7 +329,18 @@ func (p *parser) param() []byte {
 		p.at = from
 		panic(&QueryError{At: from, Reason: fmt.Sprintf("No such parameter `%s`", name)})
 	}
-	return v
+	return p.substitute(v)
+}
+
+// maxSubstituted limits the bytes of all uses of parameters in a query, since each use is copied.
+const maxSubstituted = 8 * queryMost
+
+// substitute counts a use of a parameter, and returns its value.
+func (p *parser) substitute(value []byte) []byte {
+	if p.substituted += len(value); p.substituted > maxSubstituted {
+		p.failf("The parameters make the query longer than %d bytes", maxSubstituted)
+	}
+	return value
 }
 
 // number reads a number, or a parameter that has one.

@@ -133,7 +133,7 @@ func (p *parser) pattern() string {
 		case p.text[p.at] == '\'':
 			p.at++
 			if string(w) != "" && w[0] == '$' && p.o.Params[string(w[1:])] != nil {
-				w = p.o.Params[string(w[1:])]
+				w = p.substitute(p.o.Params[string(w[1:])])
 			}
 			return string(lower(w))
 		case p.text[p.at] == '\\' && p.at+1 < len(p.text) && strings.IndexByte(`'\`, p.text[p.at+1]) >= 0:
@@ -167,7 +167,7 @@ func (p *parser) phrase(fields []int) *node {
 	at := p.at
 	text := p.quoted()
 	if len(text) > 1 && text[0] == '$' && p.o.Params[string(text[1:])] != nil {
-		text = p.o.Params[string(text[1:])]
+		text = p.substitute(p.o.Params[string(text[1:])])
 	}
 	if len(text) == 0 {
 		return p.emptyText(at, fields)

@@ -17,6 +17,11 @@ type plan struct {
 	more  func() bool
 	asked int
 
+	scored    bool  // the number of live documents of each term is needed
+	allText   []int // see textFields
+	listCount int   // of all parts that are prepared
+	cost      int   // of matching one document; 0: the plan is not ready
+	err       error
 	truncated bool // see Search.Truncated
 	profile   bool // matchers count how often they are asked
 }
@@ -47,21 +52,26 @@ func (p *plan) prepare(n *node) bool {
 		if !p.within(n) {
 			return false
 		}
+		p.listCount += bitmapLists
 	case opShape:
 		if !p.compareShapes(n) {
 			return false
 		}
+		p.listCount += bitmapLists
 	case opAll, opNot, opOptional:
 		n.size = p.ix.docs.live
 	case opTag, opMark:
-		n.size = p.sizeOf(n, []string{n.text})
+		if ref := p.tagOf(n); ref != 0 {
+			n.size = int(p.ix.terms.at(ref).docs)
+		}
 	case opWord:
-		n.size = p.sizeOf(n, n.words())
-	case opPrefix, opSuffix, opInfix, opPattern, opFuzzy:
-		if !p.expand(n) {
+		if !p.resolve(n, n.words()) {
 			return false
 		}
-		n.size = p.sizeOf(n, n.names)
+	case opPrefix, opSuffix, opInfix, opPattern, opFuzzy:
+		if !p.expand(n) || !p.resolve(n, n.names) {
+			return false
+		}
 	case opAnd, opPhrase:
 		if n.op == opAnd { // the order of a phrase counts
 			slices.SortStableFunc(n.kids, func(a, b *node) int { return a.effort() - b.effort() })
@@ -78,9 +88,12 @@ func (p *plan) prepare(n *node) bool {
 		for _, r := range n.ranges() {
 			n.size += p.ix.numbers[n.fields[0]].count(r)
 		}
+		if n.op == opGeo {
+			p.listCount += circleLists
+		}
 	}
 	n.ready = true
-	return true
+	return p.listCount <= maxLists && p.spend(8)
 }
 
 // effort compares the parts of an intersection: that with the least leads.
@@ -117,21 +130,53 @@ func (c *numbers) count(r [2]float64) (n int) {
 // words are the word of a part and its synonyms.
 func (n *node) words() []string { return append([]string{n.text}, n.names...) }
 
-// sizeOf adds up the documents of words or tags.
-func (p *plan) sizeOf(n *node, names []string) (size int) {
-	for _, name := range names {
-		for _, l := range p.lists(n, name) {
-			size += int(p.ix.terms.at(l.ref).docs)
+// resolve finds the terms of the words of a part, and counts their documents.
+func (p *plan) resolve(n *node, names []string) (done bool) {
+	for n.resolved < len(names) {
+		before := len(n.lists)
+		p.addLists(n, names[n.resolved])
+		n.resolved++
+		if p.listCount += len(n.lists) - before; p.listCount > maxLists || !p.spend(len(p.textFields(n))) {
+			return false
 		}
 	}
-	return size
+	for p.scored && int(p.ix.docs.next) > p.ix.docs.live && n.counted < len(n.lists) {
+		f := &n.lists[n.counted]
+		postings := f.docs
+		if ref := p.termOf(f); ref != 0 && kind(f.place&3) != tag {
+			if n.counting == nil {
+				n.counting = p.ix.frequencies.of(ref, p.ix.terms.at(ref).docs)
+			}
+			if !p.ix.count(n.counting, ref, p.more) {
+				return false
+			}
+			f.docs = n.counting.live
+		}
+		if n.counted, n.counting = n.counted+1, nil; !p.spend(1 + postings/16) {
+			return false
+		}
+	}
+	return true
 }
 
-// found is a term that a word of a query leads to.
+// found is a term that a word of a query leads to. It has no reference: the term may be removed between steps.
 type found struct {
-	ref    uint32
-	weight float64
-	part   int // 0: the word, 1: its stem, 2: the stem as a word
+	place uint16
+	name  string
+	word  int // which word of the part leads to it
+	part  int // 0: the word, 1: its stem, 2: the stem as a word
+	docs  int // live ones, if the search is scored
+}
+
+func (p *plan) termOf(f *found) uint32 { return p.ix.terms.find(f.place, []byte(f.name)) }
+
+// tagOf returns the term of a tag or a mark; 0: there is none.
+func (p *plan) tagOf(n *node) uint32 {
+	k := tag
+	if n.op == opMark {
+		k = mark
+	}
+	return p.ix.terms.find(placeOf(n.fields[0], k), []byte(n.text))
 }
 
 // textFields are those that a part of the query is about.
@@ -142,28 +187,32 @@ func (p *plan) textFields(n *node) []int {
 	if p.q.fields != nil {
 		return p.q.fields
 	}
-	var all []int
-	for i := range p.ix.Fields {
-		if p.ix.Fields[i].Type == Text && !p.ix.Fields[i].NoIndex {
-			all = append(all, i)
-		}
-	}
-	return all
-}
-
-// lists returns the terms of a word, with its stem, in all fields; or of a tag.
-func (p *plan) lists(n *node, name string) (all []found) {
-	add := func(field int, k kind, name string, part int) {
-		if ref := p.ix.terms.find(placeOf(field, k), []byte(name)); ref != 0 {
-			all = append(all, found{ref, p.ix.Fields[field].Weight, part})
-			if first := p.ix.terms.at(ref).stem; k == stem && first != 0 {
-				all = append(all, found{first, p.ix.Fields[field].Weight, part})
+	if p.allText == nil {
+		p.allText = []int{}
+		for i := range p.ix.Fields {
+			if p.ix.Fields[i].Type == Text && !p.ix.Fields[i].NoIndex {
+				p.allText = append(p.allText, i)
 			}
 		}
 	}
-	if n.op == opMark {
-		add(n.fields[0], mark, name, 0)
-		return all
+	return p.allText
+}
+
+// addLists adds the terms of a word, with its stem, in all fields; or of a tag that a pattern stands for.
+func (p *plan) addLists(n *node, name string) {
+	t := p.ix.terms
+	one := func(ref uint32, name string, part int) {
+		e := t.at(ref)
+		n.lists = append(n.lists, found{e.place, name, n.resolved, part, int(e.docs)})
+		n.size += int(e.docs)
+	}
+	add := func(field int, k kind, name string, part int) {
+		if ref := t.find(placeOf(field, k), []byte(name)); ref != 0 {
+			one(ref, name, part)
+			if first := t.at(ref).stem; k == stem && first != 0 {
+				one(first, string(t.name(first)), part)
+			}
+		}
 	}
 	s, stems := "", n.op == opWord && !n.plain && name == n.text // synonyms have none
 	if stems {
@@ -185,7 +234,6 @@ func (p *plan) lists(n *node, name string) (all []found) {
 			add(i, word, s, 2)
 		}
 	}
-	return all
 }
 
 // open returns the matcher of a part. It is good until the index changes.
@@ -210,13 +258,11 @@ func (p *plan) matcher(n *node) matcher {
 	switch n.op {
 	case opAll:
 		return &matchAll{docs: p.ix.docs}
-	case opWord:
-		return p.openWord(n, n.words())
-	case opPrefix, opSuffix, opInfix, opPattern, opFuzzy:
-		return p.openWord(n, n.names)
+	case opWord, opPrefix, opSuffix, opInfix, opPattern, opFuzzy:
+		return p.openWord(n)
 	case opTag, opMark:
-		if l := p.lists(n, n.text); l != nil {
-			return p.openList(l[0].ref)
+		if ref := p.tagOf(n); ref != 0 {
+			return p.openList(ref)
 		}
 	case opPhrase:
 		return p.openPhrase(n)
@@ -266,26 +312,31 @@ func (p *plan) openList(ref uint32) *matchList {
 }
 
 // openWord returns the matcher of words that stand for each other.
-func (p *plan) openWord(n *node, names []string) matcher {
+func (p *plan) openWord(n *node) matcher {
 	or := &matchOr{}
-	for _, name := range names {
-		var parts [3]*matchWord
-		for _, f := range p.lists(n, name) {
-			e := p.ix.terms.at(f.ref)
-			if kind(e.place&3) == tag {
-				or.any = append(or.any, p.openList(f.ref))
-				continue
-			}
-			m := parts[f.part]
-			if m == nil {
-				m = &matchWord{ix: p.ix, by: p.by}
-				parts[f.part] = m
-				or.any = append(or.any, m)
-			}
-			m.readers = append(m.readers, p.ix.mem.mentions(&e.list, p.ix.detailOf(kind(e.place&3))))
-			m.weights = append(m.weights, f.weight)
-			m.docs = p.joined(m.docs, float64(e.docs))
+	var parts [3]*matchWord
+	for i := range n.lists {
+		f := &n.lists[i]
+		if i > 0 && f.word != n.lists[i-1].word {
+			clear(parts[:])
 		}
+		ref, k := p.termOf(f), kind(f.place&3)
+		if ref == 0 {
+			continue
+		}
+		if k == tag {
+			or.any = append(or.any, p.openList(ref))
+			continue
+		}
+		m := parts[f.part]
+		if m == nil {
+			m = &matchWord{ix: p.ix, by: p.by}
+			parts[f.part] = m
+			or.any = append(or.any, m)
+		}
+		m.readers = append(m.readers, p.ix.mem.mentions(&p.ix.terms.at(ref).list, p.ix.detailOf(k)))
+		m.weights = append(m.weights, p.ix.Fields[f.place>>2].Weight)
+		m.docs = p.joined(m.docs, float64(f.docs))
 	}
 	if len(or.any) == 1 {
 		return or.any[0]
@@ -312,7 +363,11 @@ func (p *plan) openPhrase(n *node) matcher {
 				break
 			}
 			e := p.ix.terms.at(ref)
-			w := &matchWord{ix: p.ix, by: p.by, weights: []float64{p.ix.Fields[i].Weight}, docs: float64(e.docs),
+			docs := int(e.docs)
+			if at := slices.IndexFunc(k.lists, func(f found) bool { return f.place == e.place && f.part == 0 }); at >= 0 {
+				docs = k.lists[at].docs
+			}
+			w := &matchWord{ix: p.ix, by: p.by, weights: []float64{p.ix.Fields[i].Weight}, docs: float64(docs),
 				readers: []mentions{p.ix.mem.mentions(&e.list, p.ix.detailOf(word))}}
 			m.words = append(m.words, &w.readers[0])
 			m.all.rest = append(m.all.rest, w)

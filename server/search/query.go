@@ -28,13 +28,16 @@ type node struct {
 	relation  shape.Relation // of documents to it
 
 	// What prepare finds out.
-	ready bool
-	size  int      // about how many documents match
-	names []string // of the words or tags that a pattern stands for; the parser finds the synonyms of a word
-	marks *marks   // the documents of a range
-	step  int      // field in which the search for names goes on
-	from  string   // name at which it does
-	asked int      // how often its matcher was, with Order.Profile
+	ready     bool
+	size      int      // about how many documents match
+	names     []string // of the words or tags that a pattern stands for; the parser finds the synonyms of a word
+	marks     *marks   // the documents of a range
+	expansion *expansion
+	lists     []found    // the terms of a word or pattern
+	resolved  int        // words whose terms are in lists
+	counted   int        // lists whose documents have been counted
+	counting  *frequency // of the next one
+	asked     int        // how often its matcher was, with Order.Profile
 }
 
 // op is what a node does.

@@ -167,6 +167,9 @@ func outputs(all []string) (out []Output, err error) {
 	return out, nil
 }
 
+// maxMarkup limits the bytes of a tag or separator, which may be repeated for every word of a text.
+const maxMarkup = 1024
+
 func parseMarking(a *words, option string) (m *Marking, err error) {
 	m = &Marking{Fragments: 3, Words: 20, Separator: "... ", Open: "<b>", Close: "</b>"}
 	for err == nil {
@@ -185,6 +188,9 @@ func parseMarking(a *words, option string) (m *Marking, err error) {
 			}
 		default:
 			return m, nil
+		}
+		if max(len(m.Open), len(m.Close), len(m.Separator)) > maxMarkup {
+			err = fmt.Errorf("Bad arguments for %s: a tag or separator has at most %d bytes", option, maxMarkup)
 		}
 	}
 	return m, err

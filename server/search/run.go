@@ -55,6 +55,9 @@ type Search struct {
 	reads bool // each match is read, which may take long
 	given int  // hits that Next has returned
 	epoch int  // Index.closed when it began
+	// The matcher of walk, which is valid while Index.changes stays the same.
+	walker  matcher
+	changes uint64
 	// Of a search for the nearest:
 	allowed  []uint64 // documents that pass the filter; nil: all
 	passed   int
@@ -68,17 +71,13 @@ type Search struct {
 // called first.
 func (ix *Index) Search(q *Query, o Order) *Search {
 	s := &Search{ix: ix, q: q, o: o}
-	s.plan = plan{ix: ix, q: q, by: o.Scorer.by, profile: o.Profile}
+	s.plan = plan{ix: ix, q: q, by: o.Scorer.by, profile: o.Profile, scored: o.Count > 0}
 	s.hits = hits{keep: o.Offset + o.Count, o: &s.o}
 	s.words, s.epoch = q.root.hasWords(), ix.closed
 	s.reads = o.Each != nil || o.near == nil && o.By >= 0 && ix.numbers[o.By] == nil
 	// All scores are the same, so those that come first stay first.
 	s.hits.alike = !s.words && ix.scores == nil && o.By < 0 && o.near == nil && o.Each == nil
 	return s
-}
-
-func (n *node) hasCircles() bool {
-	return n.op == opGeo || slices.ContainsFunc(n.kids, (*node).hasCircles)
 }
 
 func (n *node) hasWords() bool {
@@ -101,8 +100,8 @@ func (s *Search) Step(more func() bool) (done bool) {
 		s.plan.until = s.o.Snapshot.limit(s.ix)
 	}
 	s.plan.more = more
-	if !s.plan.prepare(s.q.root) || !s.plan.gather(s.q.root, true) {
-		return false
+	if !s.plan.ready() {
+		return s.plan.err != nil
 	}
 	if s.q.nearest == nil {
 		if s.words && (s.o.By < 0 || s.o.near != nil) {
@@ -127,9 +126,13 @@ func (s *Search) Step(more func() bool) (done bool) {
 
 // walk visits the matches from where it stopped the last time, with what gives them their scores.
 func (s *Search) walk(more func() bool, visit func(n uint32, m matcher)) (done bool) {
-	m := s.plan.open(s.q.root)
+	if s.walker == nil || s.changes != s.ix.changes {
+		s.walker, s.changes = s.plan.open(s.q.root), s.ix.changes
+	}
+	m, window := s.walker, s.plan.window()
 	for s.at < s.plan.until {
-		until := min(s.at+windowDocs, s.plan.until)
+		s.at = earliest(m, s.at, s.plan.until)
+		until := min(s.at+window, s.plan.until)
 		for n := m.next(s.at, until); n < until; n = m.next(n+1, until) {
 			if !s.ix.docs.alive(n) || !s.wanted(n) {
 				continue

@@ -10,8 +10,9 @@ import (
 
 // shapes are the values of a GEOSHAPE field. Each is a run of bytes behind its length.
 type shapes struct {
-	of   *numbers // document → its shape
-	next []byte   // of the document that is being put
+	of    *numbers // document → its shape
+	bytes int64    // of all shapes
+	next  []byte   // of the document that is being put
 }
 
 func (ix *Index) newShapes() *shapes { return &shapes{of: ix.newNumbers()} }
@@ -38,7 +39,8 @@ func (s *shapes) set(n uint32) {
 	if len(s.next) == 0 {
 		return
 	}
-	ref, _ := s.of.mem.take(4 + len(s.next))
+	ref, size := s.of.mem.take(4 + len(s.next))
+	s.bytes += int64(size)
 	b := s.of.mem.bytes(ref, 4+len(s.next))
 	binary.LittleEndian.PutUint32(b, uint32(len(s.next)))
 	copy(b[4:], s.next)
@@ -59,6 +61,7 @@ func (s *shapes) get(n uint32) []byte {
 func (s *shapes) drop(n uint32) {
 	if b := s.get(n); b != nil {
 		s.of.mem.give(uint32(s.of.get(n)), 4+len(b))
+		s.bytes -= int64(sizeOf(4 + len(b)))
 		s.of.forget(n)
 	}
 }

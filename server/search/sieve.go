@@ -153,6 +153,15 @@ func earliest(m matcher, n, until uint32) uint32 {
 		return m.next(n, until)
 	case *matchFew:
 		return m.next(n, until)
+	case *matchWord:
+		return m.next(n, until)
+	case *matchPhrase:
+		return earliest(m.all.first, n, until)
+	case *matchOr:
+		for i := 0; i < len(m.any) && until > n; i++ {
+			until = earliest(m.any[i], n, until)
+		}
+		return until
 	case *counted:
 		return earliest(m.matcher, n, until)
 	case *weighted:
@@ -170,11 +179,14 @@ func earliest(m matcher, n, until uint32) uint32 {
 
 // sift visits the matches from where it stopped the last time, without their scores.
 func (s *Search) sift(more func() bool, visit func(n uint32, m matcher)) (done bool) {
+	if s.plan.cost > maxSiftCost {
+		return s.walk(more, visit)
+	}
 	m := s.plan.open(s.q.root)
 	if first, rest := s.leading(m); first != nil {
 		return s.follow(first, rest, more, visit)
 	}
-	light := !s.words && !s.q.root.hasCircles() // a window takes less time than some looks at the clock
+	light := !s.words && s.plan.cost < maxLightCost // a window takes less time than some looks at the clock
 	for asked := 1; s.at < s.plan.until; asked++ {
 		if s.at = earliest(m, s.at, s.plan.until); s.at >= s.plan.until {
 			break

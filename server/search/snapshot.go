@@ -26,6 +26,8 @@ type versions struct {
 	orphans   [][]uint32        // those retained by closed snapshots; Clean hands them on or removes them
 }
 
+func (v *versions) memory() int64 { return int64(len(v.successor)) * 24 }
+
 // Snapshot returns a snapshot for [Order.Snapshot]. It takes effect with the first step of a search, and
 // must be closed.
 func (ix *Index) Snapshot() *Snapshot {

@@ -17,7 +17,8 @@ type Spelling struct {
 }
 
 const (
-	distanceMost = 4
+	distanceMost    = 4
+	maxDictionaries = 64 // to include, and to exclude
 	// checkedLeast is how many letters a word has at least that is looked at.
 	checkedLeast = 3
 	// suggestionsMost is how many words are suggested for one, from the index and from dictionaries.
@@ -59,7 +60,12 @@ func (sp *Spelling) terms(a *words) (err error) {
 		}
 	}
 	name, err := a.value("TERMS")
-	*to = append(*to, name)
+	if !slices.Contains(*to, name) {
+		*to = append(*to, name)
+	}
+	if len(*to) > maxDictionaries {
+		return fmt.Errorf("TERMS may name at most %d dictionaries", maxDictionaries)
+	}
 	return err
 }
 
@@ -179,13 +185,16 @@ func (s *Speller) word(n *node, more func() bool) (done bool) {
 		s.names = s.best()
 		s.stage = countTerms
 	}
-	for ; s.stage == countTerms && len(s.names) > 0; s.names = s.names[1:] {
+	for s.stage == countTerms && len(s.names) > 0 {
 		docs, done := s.count(s.names[0], n.fields, more)
 		if !done {
 			return false
 		}
 		if docs > 0 {
 			s.found = append(s.found, Suggestion{s.names[0], float64(docs) / float64(s.ix.Len())})
+		}
+		if s.names = s.names[1:]; !more() {
+			return false
 		}
 	}
 	s.stage = likeDictionaries
@@ -210,21 +219,24 @@ func (s *Speller) count(word string, fields []int, more func() bool) (docs int, 
 	return docs, true
 }
 
-// lookedAtOnce is how many words are looked at between looks at the clock.
+// lookedAtOnce is the effort between looks at the clock: see effortOf.
 const lookedAtOnce = 256
 
 // terms looks through the words of the index.
 func (s *Speller) terms(n *node, more func() bool) (done bool) {
 	fields := (&plan{ix: s.ix, q: new(Query)}).textFields(n)
+	looked := 0
 	for ; s.at < len(fields); s.at++ {
-		looked, over := 0, true
+		over := true
 		s.ix.terms.from(placeOf(fields[s.at], word), []byte(s.from), func(ref uint32) bool {
 			name := string(s.ix.terms.name(ref))
-			if looked++; looked%lookedAtOnce == 0 && !more() {
-				s.from, over = name, false
-				return false
+			if looked >= lookedAtOnce {
+				if looked = 0; !more() {
+					s.from, over = name, false
+					return false
+				}
 			}
-			if similar(s.rows, s.text, name, s.distance) {
+			if looked += effortOf(name); similar(s.rows, s.text, name, s.distance) && s.ix.inUse(ref) {
 				if s.docs[name] += int(s.ix.terms.at(ref).docs); len(s.docs) > 10*suggestionsMost {
 					s.best()
 				}

@@ -1,6 +1,10 @@
 package search
 
-import "bytes"
+import (
+	"bytes"
+
+	"github.com/vedette-ha/vedette/internal/pages"
+)
 
 // Stats describe an index. Sizes are in bytes.
 type Stats struct {
@@ -13,6 +17,12 @@ type Stats struct {
 	Table     int64 // of documents
 	Columns   int64 // of numbers
 	Vectors   int64
+
+	Blocks, Places int   // of lists; positions of words in them
+	PlaceBits      int   // the part of Lists that has positions, in bits
+	KeyTable       int64 // from keys to documents
+	Words, Tags    int64 // the terms without their lists
+	Shapes         int64
 }
 
 // Stats returns what there is now.
@@ -29,8 +39,20 @@ func (ix *Index) Stats() Stats {
 			st.Vectors += v.memory()
 		}
 	}
-	st.Lists = ix.mem.used - st.Table - st.Columns
+	for _, s := range ix.shapes {
+		if s != nil {
+			st.Shapes += s.bytes + s.of.bytes
+		}
+	}
+	st.Blocks, st.Places, st.PlaceBits, st.KeyTable = ix.mem.blocks, ix.mem.places, ix.mem.placeBits, ix.docs.byKey.bytes
+	st.Words, st.Tags = ix.terms.bytes[word]+ix.terms.bytes[stem], ix.terms.bytes[tag]
+	st.Lists = ix.mem.used + ix.docs.keys.heap - st.Table - st.Columns - st.KeyTable - st.Words - st.Tags - st.Shapes
 	return st
+}
+
+// Footprint returns the bytes that the index has mapped outside the Go heap, used or not, and those on it.
+func (ix *Index) Footprint() (mapped, heap int64) {
+	return int64(len(ix.mem.pages)) * pages.Size, ix.Memory() - ix.mem.used
 }
 
 // First returns the keys of some documents, most at most.

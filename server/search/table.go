@@ -15,6 +15,7 @@ type table struct {
 	segments []uint32 // of references to buckets
 	buckets  uint32
 	count    uint32
+	bytes    int64                     // of buckets and segments
 	hash     func(entry uint32) uint32 // of its name
 }
 
@@ -139,6 +140,7 @@ func (t *table) resize(head *uint32, was bucket, n, width int) (b bucket) {
 	if was.n == 0 || n == 0 || width != was.width || sizeOf(had) != sizeOf(need) {
 		if *head = 0; n > 0 {
 			*head, _ = t.mem.takeDirty(need)
+			t.bytes += int64(sizeOf(need))
 		}
 	}
 	if n > 0 {
@@ -156,6 +158,7 @@ func (t *table) resize(head *uint32, was bucket, n, width int) (b bucket) {
 	}
 	if before != *head && before != 0 {
 		t.mem.give(before, had)
+		t.bytes -= int64(sizeOf(had))
 	}
 	return b
 }
@@ -164,7 +167,7 @@ func (t *table) resize(head *uint32, was bucket, n, width int) (b bucket) {
 func (t *table) split() {
 	if t.buckets&(segmentHeads-1) == 0 {
 		ref, _ := t.mem.take(segmentHeads * 4)
-		t.segments = append(t.segments, ref)
+		t.segments, t.bytes = append(t.segments, ref), t.bytes+segmentHeads*4
 	}
 	t.buckets++
 	if t.buckets == 1 {

@@ -45,8 +45,9 @@ type terms struct {
 	mem    *memory
 	seed   maphash.Seed
 	byName table
-	order  [][]uint32 // leaves, of up to leafMost
-	recent []seen     // by hash: most words of a text are frequent ones
+	order  [][]uint32      // leaves, of up to leafMost
+	recent []seen          // by hash: most words of a text are frequent ones
+	bytes  [mark + 1]int64 // of the terms of each kind, without their lists
 }
 
 // seen is a term that was found a short time ago.
@@ -68,6 +69,20 @@ func (t *terms) at(ref uint32) *term { return (*term)(t.mem.at(ref)) }
 
 func (t *terms) name(ref uint32) []byte {
 	return t.mem.bytes(ref, termHead+int(t.at(ref).size))[termHead:]
+}
+
+// termSize returns the bytes of a term. A stem ends with an aligned count: see words.
+func termSize(place uint16, name int) int {
+	if kind(place&3) == stem {
+		return termHead + (name+3)&^3 + 4
+	}
+	return termHead + name
+}
+
+// words returns the number of words that refer to a stem.
+func (t *terms) words(ref uint32) *uint32 {
+	e := t.at(ref)
+	return (*uint32)(unsafe.Add(t.mem.at(ref), termSize(e.place, int(e.size))-4))
 }
 
 func (t *terms) hash(place uint16, name []byte) uint32 {
@@ -96,7 +111,8 @@ func (t *terms) get(place uint16, name []byte) (ref uint32, isNew bool) {
 	if ref := t.lookup(hash, place, name); ref != 0 {
 		return ref, false
 	}
-	ref, _ = t.mem.take(termHead + len(name))
+	ref, size := t.mem.take(termSize(place, len(name)))
+	t.bytes[place&3] += int64(size)
 	*t.at(ref) = term{place: place, size: uint16(len(name))}
 	copy(t.name(ref), name)
 	t.byName.insert(ref, hash)
@@ -164,7 +180,9 @@ func (t *terms) remove(ref uint32) {
 	*t.last(t.hash(e.place, t.name(ref))) = seen{}
 	t.byName.remove(ref)
 	t.mem.drop(&e.list)
-	t.mem.give(ref, termHead+int(e.size))
+	size := termSize(e.place, int(e.size))
+	t.bytes[e.place&3] -= int64(sizeOf(size))
+	t.mem.give(ref, size)
 }
 
 // from visits the words or tags of a place in order, beginning with the first that is not before

@@ -1,0 +1,60 @@
+package indexes
+
+import "time"
+
+// Memory is what the indexes, dictionaries, queries and cursors take, in bytes.
+func (s *Set) Memory() (n int64) {
+	n = s.dictionaryBytes + s.queryBytes
+	for _, ix := range s.all {
+		n += ix.Memory()
+	}
+	for _, ix := range s.dropped {
+		n += ix.Memory()
+	}
+	return n
+}
+
+// Footprint returns the bytes that are mapped outside the Go heap, used or not, and those on it.
+func (s *Set) Footprint() (mapped, heap int64) {
+	heap = s.dictionaryBytes + s.queryBytes
+	for _, list := range [][]*index{s.all, s.dropped} {
+		for _, ix := range list {
+			m, h := ix.Footprint()
+			mapped, heap = mapped+m, heap+h
+		}
+	}
+	return mapped, heap
+}
+
+// Reclaim is called while memory exceeds maxmemory. The postings of a deleted document remain until its index is
+// cleaned, so Reclaim cleans for a slice, and estimates how many more bytes will be freed without evicting a
+// key. With all, it cleans indexes that have little to gain, too.
+func (s *Set) Reclaim(all bool) (pending int64) {
+	if !s.On() {
+		return 0
+	}
+	s.Follow()
+	more := s.within(indexingSlice)
+	for _, ix := range s.all {
+		if ix.Reclaim(all); ix.Dirty() && more() {
+			s.clean(ix, more)
+		}
+		pending += ix.Reclaim(false)
+	}
+	for _, ix := range s.dropped {
+		pending += ix.Memory()
+	}
+	return pending
+}
+
+// cleaningTime is the time that cleaning an index has taken.
+type cleaningTime struct{ total, lastCycle, thisCycle time.Duration }
+
+func (s *Set) clean(ix *index, more func() bool) {
+	t, began, cycles := &ix.cleaning, s.host.Mono(), ix.Collected.Cycles
+	ix.Clean(more)
+	took := s.host.Mono() - began
+	if t.total, t.thisCycle = t.total+took, t.thisCycle+took; ix.Collected.Cycles != cycles {
+		t.lastCycle, t.thisCycle = t.thisCycle, 0
+	}
+}
