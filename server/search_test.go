@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/vedette-ha/vedette/server/config"
 )
@@ -116,4 +117,48 @@ func TestManySearchesShareTheirTurns(t *testing.T) {
 	if after := turns(); after-before < searches/10 {
 		t.Errorf("%d searches took %d turns", searches, after-before)
 	}
+}
+
+// A replica does not see the queries of its master, so the idle time of an index restarts at its promotion.
+func TestTemporaryIndexSurvivesFailover(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, ours starter) {
+		master, replica := ours(t, nil), ours(t, nil)
+		replica.follow(master)
+		master.ask("FT.CREATE i TEMPORARY 10 SCHEMA t TAG")
+		master.ask("HSET k t a")
+		for range 19 {
+			time.Sleep(time.Second)
+			master.ask("FT.SEARCH i *")
+		}
+		replica.want("REPLICAOF NO ONE", "OK")
+		time.Sleep(9 * time.Second)
+		if got := replica.ask("EXISTS k"); got != "1" {
+			t.Errorf("9 s after the promotion EXISTS replies %s", got)
+		}
+		eventually(t, "the index has expired", func() bool { return replica.ask("EXISTS k") == "0" })
+	})
+}
+
+// The deletion of DD stands still during a pause.
+func TestDropRespectsPause(t *testing.T) {
+	n := ours(t, nil)
+	n.ask("FT.CREATE i SCHEMA t TAG")
+	n.ask(`EVAL "for i=1,20000 do redis.call('HSET', i, 't', 'a') end" 0`)
+	n.ask("FT.SEARCH i * TIMEOUT 0")
+	conn, err := net.Dial("tcp", n.addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	newWire(t, conn).says("FT.DROPINDEX i DD\r\n")
+	eventually(t, "the index is gone", func() bool { return n.ask("FT._LIST") == "[]" })
+	n.want("CLIENT PAUSE 600000 WRITE", "OK")
+	left := n.ask("DBSIZE")
+	for range 20 {
+		if got := n.ask("DBSIZE"); got != left {
+			t.Fatalf("during the pause %s keys have become %s", left, got)
+		}
+	}
+	n.want("CLIENT UNPAUSE", "OK")
+	eventually(t, "the documents are gone", func() bool { return n.ask("DBSIZE") == "0" })
 }

@@ -1,0 +1,88 @@
+package indexes_test
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/redistest"
+)
+
+// number returns a field of INFO.
+func (n *server) number(field string) int {
+	n.t.Helper()
+	v, err := n.c.Do(n.t.Context(), "INFO", "everything")
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	value, err := strconv.Atoi(info.Map(v.Text())[field])
+	if err != nil {
+		n.t.Fatalf("%s: %v", field, err)
+	}
+	return value
+}
+
+// uniqueWords returns a text whose postings take several times its size.
+func uniqueWords(doc int) string {
+	var b strings.Builder
+	for i := range 500 {
+		fmt.Fprintf(&b, "d%dw%d ", doc, i)
+	}
+	return b.String()
+}
+
+// Evicting or deleting a document frees its part of the index.
+func TestIndexMemoryIsReturned(t *testing.T) {
+	const room = 2 << 20
+	n := start(t, "maxmemory-policy allkeys-lru")
+	n.run("FT.CREATE i SCHEMA t TEXT NOSTEM", "HSET 0 t first")
+	limit := n.number("used_memory") + room
+	n.run(fmt.Sprint("CONFIG SET maxmemory ", limit))
+	full := 0
+	for i := range 300 {
+		n.run(fmt.Sprintf("HSET %d t %q", i, uniqueWords(i)))
+		if full == 0 && n.number("evicted_keys") > 0 {
+			full = i
+		}
+	}
+	if keys, _ := strconv.Atoi(n.ask("DBSIZE")); full == 0 || keys < full/2 || n.number("used_memory") > limit+room/4 {
+		t.Errorf("%d keys are left, %d did fit; %d bytes are used of %d", keys, full, n.number("used_memory"), limit)
+	}
+	n.run("CONFIG SET maxmemory 0")
+	for i := range 300 {
+		n.run(fmt.Sprint("DEL ", i))
+	}
+	redistest.Eventually(t, "the index is small", func() bool { return n.number("mem_search_indexes") < room/8 })
+}
+
+// Cursors count for maxmemory. One that has to keep too many rows is refused; others keep few.
+func TestCursorMemory(t *testing.T) {
+	n := start(t, "search-timeout 0")
+	n.run("FT.CREATE i " + schema)
+	n.fill(3000)
+	n.complete("FT.TAGVALS i g")
+	const room = 4 << 20
+	n.run(fmt.Sprint("CONFIG SET maxmemory ", n.number("used_memory")+room))
+	for range 16 {
+		n.run("FT.AGGREGATE i * LOAD * WITHCURSOR COUNT 1")
+	}
+	if got := n.number("search_used_memory_queries"); got == 0 || got > 16<<10 {
+		t.Errorf("16 cursors without SORTBY take %d bytes", got)
+	}
+	got := ""
+	for i := 0; i < 16 && !strings.HasPrefix(got, "-"); i++ {
+		got = n.ask("FT.AGGREGATE i * LOAD * SORTBY 1 @n MAX 3000 WITHCURSOR COUNT 1")
+	}
+	if used := n.number("search_used_memory_queries"); !strings.HasPrefix(got, "-OOM") || used < room/4 || used > room {
+		t.Errorf("cursors with SORTBY take %d bytes, and the last reply is %.100s", used, got)
+	}
+	if got := n.ask("FT.INFO i"); strings.Contains(got, `"global_idle" 0`) || strings.Contains(got, `"global_total" 0`) {
+		t.Errorf("FT.INFO has no cursors: %s", got)
+	}
+	n.run("FT.DROPINDEX i")
+	if got := n.number("search_used_memory_queries") + n.number("search_global_total"); got != 0 {
+		t.Errorf("cursors outlive their index: %d", got)
+	}
+}

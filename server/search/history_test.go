@@ -1,0 +1,125 @@
+package search
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"strings"
+	"testing"
+)
+
+func mustPut(t *testing.T, ix *Index, key string, values ...string) {
+	t.Helper()
+	if err := ix.Put([]byte(key), hashOf(values...)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func mustSearch(t *testing.T, ix *Index, text string, o Order) *Search {
+	t.Helper()
+	q, err := ParseQuery([]byte(text), ix, &QueryOptions{Dialect: 2, Slop: -1, MaxExpansions: 5})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return ix.Search(q, o)
+}
+
+func scoresOf(t *testing.T, ix *Index, text string) map[string]float64 {
+	all := map[string]float64{}
+	s := mustSearch(t, ix, text, Order{Count: 1, By: -1, Each: func(key []byte, h *Hit) { all[string(key)] = h.Score }})
+	for !s.Step(always) {
+	}
+	return all
+}
+
+// After any updates, deletions and partial cleanings, an index finds and scores like a new one.
+func TestScoresIgnoreHistory(t *testing.T) {
+	const schema = "SCHEMA t TEXT NOSTEM u TEXT NOSTEM"
+	rnd := rand.New(rand.NewPCG(1, 1))
+	ix, docs := NewIndex(definition(t, schema)), map[string][]string{}
+	text := func() string {
+		return strings.Repeat("red ", rnd.IntN(3)) + []string{"shoe", "hat", "shoe hat"}[rnd.IntN(3)]
+	}
+	for i := range 10 { // dead words, which come first among those of a prefix
+		mustPut(t, ix, "gone", fmt.Sprint("sha", i), "-")
+	}
+	ix.Delete([]byte("gone"))
+	for round, changes := range []int{900, 30, 300, 1, maxDeaths + 500, 30, 30, 30, 30} {
+		for range changes {
+			if key := fmt.Sprint(rnd.IntN(600)); rnd.IntN(8) == 0 {
+				ix.Delete([]byte(key))
+				delete(docs, key)
+			} else {
+				docs[key] = []string{text(), text()}
+				mustPut(t, ix, key, docs[key]...)
+			}
+		}
+		if round > 5 {
+			ix.Clean(func() bool { return false })
+		}
+		fresh := NewIndex(definition(t, schema))
+		for key, values := range docs {
+			mustPut(t, fresh, key, values...)
+		}
+		for _, query := range []string{"red|hat", `"red shoe"`, "sh*", "@u:hat -red"} {
+			got, want := scoresOf(t, ix, query), scoresOf(t, fresh, query)
+			for key := range docs {
+				if math.Abs(got[key]-want[key]) > 1e-9 || len(got) != len(want) {
+					t.Fatalf("round %d, %s: %s has the score %v, and in a new index %v", round, query, key, got[key], want[key])
+				}
+			}
+		}
+		fresh.Close()
+	}
+}
+
+// Cleaning frees all terms of dead documents, including stems, and the statistics follow.
+func TestCleaningLeavesNothing(t *testing.T) {
+	ix := NewIndex(definition(t, "SCHEMA t TEXT g TAG s GEOSHAPE FLAT"))
+	mustPut(t, ix, "stays", "running runs", "a", "-")
+	before := ix.Stats()
+	for i := range 2000 {
+		mustPut(t, ix, "changes", fmt.Sprintf("w%[1]dalking w%[1]dalks w%[1]dalks shoes", i), fmt.Sprint(i), "POINT (1 1)")
+	}
+	if st := ix.Stats(); st.Places != 2+2000*4 || st.PlaceBits == 0 || st.Blocks == 0 || st.Words <= before.Words || st.Tags <= before.Tags {
+		t.Errorf("with the documents: %+v", st)
+	}
+	ix.Delete([]byte("changes"))
+	for ix.Clean(always) {
+	}
+	after := ix.Stats()
+	counts := func(s Stats) string {
+		return fmt.Sprint(s.Terms, s.Postings, s.Blocks, s.Places, s.PlaceBits, s.Words, s.Tags)
+	}
+	if counts(after) != counts(before) || ix.Collected.Bytes == 0 || ix.Collected.Cycles != 1 {
+		t.Errorf("before: %s, after: %s, collected: %+v", counts(before), counts(after), ix.Collected)
+	}
+}
+
+// Superseded versions stay exactly as long as some snapshot sees them.
+func TestSnapshotsRetainAndRelease(t *testing.T) {
+	ix := NewIndex(definition(t, "SCHEMA t TEXT"))
+	var searches []*Search
+	for version := range 3 {
+		for i := range 10 {
+			mustPut(t, ix, fmt.Sprint(i), fmt.Sprint("v", version))
+		}
+		s := mustSearch(t, ix, fmt.Sprint("v", version), Order{By: -1, Snapshot: ix.Snapshot()})
+		s.o.Snapshot.limit(ix)
+		searches = append(searches, s)
+	}
+	ix.Delete([]byte("0"))
+	for i, s := range searches {
+		for !s.Step(always) {
+		}
+		if s.o.Snapshot.Close(); s.Total != 9 {
+			t.Errorf("search %d finds %d documents, want 9", i, s.Total)
+		}
+		for ix.Dirty() {
+			ix.Clean(always)
+		}
+		if got, want := len(ix.versions.successor), 10*max(1-i, 0); got != want {
+			t.Errorf("after search %d, %d versions are retained, want %d", i, got, want)
+		}
+	}
+}
