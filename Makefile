@@ -68,7 +68,7 @@ SEEDS ?= 10000
 FROM  ?= 1
 nightly: ## the simulator lives through SEEDS=10000 schedules of faults; then make chaos in all modes
 	$(GO) test -c -o bin/sim.test ./integration/sim
-	cd integration/sim && ../../bin/sim.test -test.run '^Test(Seeds|Members|Pods|NoLossSeeds|ShardSeeds|.*SurvivorSeeds|RestoredSentinelSeeds|ComebackSeeds|PowerCutSeeds)$$' -test.timeout 24h -comeback-seeds $(SEEDS) -seeds $(SEEDS) -noloss-seeds $(SEEDS) -member-seeds $(SEEDS) -shard-seeds $(SEEDS) -pod-seeds $(SEEDS) -from $(FROM) -report 1m
+	cd integration/sim && ../../bin/sim.test -test.run '^Test(Seeds|Members|Pods|NoLossSeeds|ShardSeeds|HandoverSeeds|.*SurvivorSeeds|RestoredSentinelSeeds|ComebackSeeds|PowerCutSeeds)$$' -test.timeout 24h -comeback-seeds $(SEEDS) -seeds $(SEEDS) -noloss-seeds $(SEEDS) -member-seeds $(SEEDS) -shard-seeds $(SEEDS) -pod-seeds $(SEEDS) -from $(FROM) -report 1m
 	$(GO) test -tags mistakes -run Mistakes ./integration/sim
 	VEDETTE_TEST_IO_THREADS=3 $(ONE_BUILD) -timeout 30m -skip CostGrows ./integration
 	VEDETTE_TEST_IO_THREADS=random $(ONE_BUILD) -timeout 1h -skip CostGrows ./server ./integration
@@ -78,7 +78,7 @@ nightly: ## the simulator lives through SEEDS=10000 schedules of faults; then ma
 	rm -rf bin/old && mkdir bin/old && git archive e3a198b | tar -x -C bin/old && cd bin/old && $(GO) build -buildvcs=false -o ../vedette-old .
 	rm -rf bin/old
 	$(MAKE) --no-print-directory chaos FAULTS=2000 OLD=bin/vedette-old
-	$(MAKE) --no-print-directory chaos FAULTS=1000 MODE=cluster,supervised
+	$(MAKE) --no-print-directory chaos FAULTS=2000 MODE=cluster,supervised
 
 # What these compile serves the tests, too.
 check: export CGO_ENABLED = 0
