@@ -15,3 +15,14 @@ func TestWholeReplicasAreBetter(t *testing.T) {
 		t.Error("among those that skipped commands, the offset decides")
 	}
 }
+
+// Complete search indexes decide between replicas with the same data, and never outweigh newer data.
+func TestIndexedReplicasAreBetter(t *testing.T) {
+	indexed := &node{runID: "b", info: Info{Priority: 100, Offset: 10}}
+	if better(indexed, &node{runID: "a", info: Info{Priority: 100, Offset: 10, Indexing: true}}) >= 0 {
+		t.Error("a replica that is still indexing is preferred")
+	}
+	if better(indexed, &node{runID: "c", info: Info{Priority: 100, Offset: 11, Indexing: true}}) <= 0 {
+		t.Error("older data is preferred for its indexes")
+	}
+}

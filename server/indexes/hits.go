@@ -126,6 +126,7 @@ func (a *answer) writeHit(h *hit) {
 		name("extra_attributes")
 		o.Map(len(h.fields))
 		for _, f := range h.fields {
+			a.s.host.Extend(&a.out)
 			o.BulkString(f.name)
 			if f.json {
 				writeJSON(o, json.Text(f.value))

@@ -19,6 +19,7 @@ type rowsAnswer struct {
 	began    time.Duration
 	computed bool // all rows have been computed
 	out      Pieces
+	open     [][]search.Cell // what is left of the row that is being written, and of the lists in it
 	written  int
 	size     int // bytes in out
 	profile  *profile
@@ -88,15 +89,18 @@ func (s *Set) rowBudget() int64 {
 func (w *rowsAnswer) write(more func() bool) (done bool) {
 	began := w.s.host.Mono()
 	defer func() { w.deadline += w.s.host.Mono() - began }()
-	for w.rows.Pending() > 0 && w.written != w.count {
-		rows, _ := w.rows.Rows(1)
+	for len(w.open) > 0 || w.rows.Pending() > 0 && w.written != w.count {
 		w.s.host.Extend(&w.out)
 		before := len(w.out.Buf)
-		w.writeRow(rows[0])
+		if len(w.open) == 0 {
+			rows, _ := w.rows.Rows(1)
+			w.beginRow(rows[0])
+		}
+		w.writeCells()
 		if w.size += len(w.out.Buf) - before; w.size > answerMost {
 			w.err = resp.NewError(search.ErrRows.Error())
 		}
-		if w.written++; w.err != nil || !more() {
+		if w.err != nil || !more() {
 			return false
 		}
 	}
@@ -165,28 +169,43 @@ func beginResults(o *resp.Writer, total, n int, warnings []string, format string
 	o.Array(n)
 }
 
-func (w *rowsAnswer) writeRow(row []search.Cell) {
-	o := &w.out.Writer
-	if !o.RESP3 || w.hybrid != nil {
-		o.Map(len(row) / 2)
-		writeCells(o, row)
-		return
+// wrapsRows reports whether each row is inside another map.
+func (w *rowsAnswer) wrapsRows() bool { return w.out.RESP3 && w.hybrid == nil }
+
+func (w *rowsAnswer) beginRow(row []search.Cell) {
+	if w.wrapsRows() {
+		w.out.Map(2)
+		w.out.BulkString("extra_attributes")
 	}
-	o.Map(2)
-	o.BulkString("extra_attributes")
-	o.Map(len(row) / 2)
-	writeCells(o, row)
-	o.BulkString("values")
-	o.Array(0)
+	w.out.Map(len(row) / 2)
+	w.open = append(w.open, row)
 }
 
-func writeCells(o *resp.Writer, row []search.Cell) {
-	for _, c := range row {
-		if list, ok := c.List(); ok {
-			o.Array(len(list))
-			writeCells(o, list)
-		} else {
-			o.BulkString(c.String())
+// cellBatch is how many cells are written between two looks at the clock. TOLIST may put millions in one row.
+const cellBatch = 64
+
+// writeCells continues the row that has been begun.
+func (w *rowsAnswer) writeCells() {
+	for n := 0; n < cellBatch && len(w.open) > 0; n++ {
+		last := len(w.open) - 1
+		if len(w.open[last]) == 0 {
+			w.open = w.open[:last]
+			continue
 		}
+		c := w.open[last][0]
+		w.open[last] = w.open[last][1:]
+		if list, ok := c.List(); ok {
+			w.out.Array(len(list))
+			w.open = append(w.open, list)
+		} else {
+			w.out.BulkString(c.String())
+		}
+	}
+	if len(w.open) > 0 {
+		return
+	}
+	if w.written++; w.wrapsRows() {
+		w.out.BulkString("values")
+		w.out.Array(0)
 	}
 }

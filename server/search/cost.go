@@ -7,12 +7,13 @@ import "fmt"
 // into a posting list.
 const (
 	windowCost = 1 << 16
-	// maxSiftCost is the highest cost at which a whole sieve is affordable; maxLightCost, several.
-	maxSiftCost, maxLightCost = 256, 16
+	// maxSiftCost is the highest cost of a sieve that is affordable; maxLightCost, if several are sifted in a row.
+	// A sieve reads postings sequentially, which is several times quicker.
+	maxSiftCost, maxLightCost = 8 * windowCost, windowCost
 	// maxLists limits the posting lists of a query: all are opened in one step.
 	maxLists = 1 << 15
 	// maxCost limits the cost of one document.
-	maxCost = 1 << 20
+	maxCost = 1 << 21
 	// A circle, and a part that needs a bitmap of all documents, count as this many lists.
 	circleLists, bitmapLists = 16, 64
 )
@@ -32,11 +33,34 @@ func (p *plan) costOf(n *node) int {
 	}
 	cost = max(cost, len(n.lists))
 	for _, k := range n.kids {
-		if n.op == opPhrase { // it decodes all positions, which is quicker than a look each
-			cost += p.costOf(k) * (1 + p.ix.maxFrequency/4)
+		if n.op == opPhrase { // it decodes all positions
+			cost += p.costOf(k) * (1 + p.ix.maxFrequency)
 		} else {
 			cost += p.costOf(k)
 		}
+	}
+	return cost
+}
+
+// siftCostOf returns the cost of sifting windowDocs documents with a prepared part.
+func (p *plan) siftCostOf(n *node) int {
+	const perList = windowDocs / 64 // the words of a bitmap
+	switch {
+	case n.op == opRange && p.ix.numbers[n.fields[0]].maxValues <= 1:
+		return windowDocs / 16 // it compares packed values
+	case n.op == opRange, n.op == opGeo:
+		return windowDocs * p.costOf(n)
+	case n.marks != nil:
+		return perList
+	case n.op == opPhrase:
+		return perList + min(n.size, windowDocs)*p.costOf(n)
+	case len(n.kids) == 0:
+		lists := max(len(n.lists), 1)
+		return perList*lists + min(n.size, windowDocs*lists)
+	}
+	cost := 0
+	for _, k := range n.kids {
+		cost += p.siftCostOf(k)
 	}
 	return cost
 }
@@ -50,7 +74,7 @@ func (p *plan) ready() bool {
 		return true
 	}
 	if p.prepare(p.q.root) && p.gather(p.q.root, true) {
-		p.cost = p.costOf(p.q.root)
+		p.cost, p.siftCost = p.costOf(p.q.root), p.siftCostOf(p.q.root)
 	}
 	if p.listCount > maxLists || p.cost > maxCost {
 		p.err = errTooComplex

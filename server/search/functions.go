@@ -116,10 +116,23 @@ func split(a []Cell) Cell {
 		return Cell{kind: hugeCell}
 	}
 	all := Cell{kind: listCell}
-	for _, part := range strings.FieldsFunc(a[0].String(), func(r rune) bool { return strings.ContainsRune(separators, r) }) {
-		all.list = append(all.list, TextCell(strings.Trim(part, strip)))
+	stripped := oneOf(strip)
+	for part := range strings.FieldsFuncSeq(a[0].String(), oneOf(separators)) {
+		all.list = append(all.list, TextCell(strings.TrimFunc(part, stripped)))
 	}
 	return all
+}
+
+// oneOf returns a test for the characters of a text, whose time does not grow with their number.
+func oneOf(characters string) func(rune) bool {
+	if len(characters) <= 16 {
+		return func(r rune) bool { return strings.ContainsRune(characters, r) }
+	}
+	set := map[rune]bool{}
+	for _, r := range characters {
+		set[r] = true
+	}
+	return func(r rune) bool { return set[r] }
 }
 
 // format puts arguments in the places of %s.

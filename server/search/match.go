@@ -237,18 +237,19 @@ func (m *matchPhrase) together() bool {
 // ordering reports whether one place of each list can be had in growing order, with at most slop
 // others between.
 func ordering(places [][]uint32, slop uint32) bool {
+starts:
 	for _, start := range places[0] {
 		last := start
-		for _, p := range places[1:] {
+		for i, p := range places[1:] {
 			at, _ := slices.BinarySearch(p, last+1)
 			if at == len(p) {
 				return false
 			}
-			last = p[at]
+			if last = p[at]; last-start-uint32(i+1) > slop {
+				continue starts
+			}
 		}
-		if last-start-uint32(len(places)-1) <= slop {
-			return true
-		}
+		return true
 	}
 	return false
 }

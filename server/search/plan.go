@@ -21,6 +21,7 @@ type plan struct {
 	allText   []int // see textFields
 	listCount int   // of all parts that are prepared
 	cost      int   // of matching one document; 0: the plan is not ready
+	siftCost  int   // of a sieve
 	err       error
 	truncated bool // see Search.Truncated
 	profile   bool // matchers count how often they are asked

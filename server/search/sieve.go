@@ -179,14 +179,14 @@ func earliest(m matcher, n, until uint32) uint32 {
 
 // sift visits the matches from where it stopped the last time, without their scores.
 func (s *Search) sift(more func() bool, visit func(n uint32, m matcher)) (done bool) {
-	if s.plan.cost > maxSiftCost {
+	if s.plan.siftCost > maxSiftCost {
 		return s.walk(more, visit)
 	}
 	m := s.plan.open(s.q.root)
-	if first, rest := s.leading(m); first != nil {
+	if first, rest := s.leading(m); first != nil && s.plan.window() >= fewAtOnce/8 {
 		return s.follow(first, rest, more, visit)
 	}
-	light := !s.words && s.plan.cost < maxLightCost // a window takes less time than some looks at the clock
+	light := !s.words && s.plan.siftCost < maxLightCost // a window takes less time than some looks at the clock
 	for asked := 1; s.at < s.plan.until; asked++ {
 		if s.at = earliest(m, s.at, s.plan.until); s.at >= s.plan.until {
 			break
