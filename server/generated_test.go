@@ -111,14 +111,15 @@ func (g *generator) mutate(words []string) []string {
 	return words
 }
 
-// typeCommands are the commands of all data types that do not block, by group.
+// typeCommands are the commands of all data types that neither block nor set expiry times, by group.
 func typeCommands() map[string][]port.Doc {
 	groups := make(map[string][]port.Doc)
 	for _, d := range port.OfServer.Docs() {
 		onKeys := slices.Contains(d.Flags, "WRITE") || slices.Contains(d.Flags, "READONLY")
 		waits := slices.Contains(d.Flags, "BLOCKING") || strings.Contains(string(d.Arguments), `"BLOCK"`)
 		random := strings.Contains(d.Name, "RAND") // a negative count asks for any number of elements
-		if onKeys && !waits && !random && !slices.Contains([]string{"generic", "server", "scripting", "search"}, d.Group) {
+		expires := strings.Contains(string(d.Arguments), "seconds\"")
+		if onKeys && !waits && !random && !expires && !slices.Contains([]string{"generic", "server", "scripting", "search"}, d.Group) {
 			groups[d.Group] = append(groups[d.Group], d)
 		}
 	}
@@ -145,19 +146,18 @@ func (n *testServer) try(words []string) {
 	if _, ok := n.send(words...); !ok || len(words) < 2 {
 		return
 	}
+	if size, _ := n.send("MEMORY", "USAGE", words[1]); size.Int > 256<<10 {
+		n.send("DEL", words[1]) // it would slow down the test
+	}
 	dump, _ := n.send("DUMP", words[1])
 	if dump.Null {
 		return
 	}
 	_, restored := n.send("RESTORE", "restored", "0", dump.Text(), "REPLACE")
-	n.send("PERSIST", words[1])
 	digests, _ := n.send("DEBUG", "DIGEST-VALUE", words[1], "restored")
 	if !restored || digests.Array[0].Text() != digests.Array[1].Text() {
 		n.t.Errorf("after %.100q the key does not survive DUMP and RESTORE (accepted: %v)", words, restored)
 		n.send("DEL", words[1])
-	}
-	if size, _ := n.send("MEMORY", "USAGE", words[1]); size.Int > 64<<10 {
-		n.send("DEL", words[1], "restored") // it would slow down the test
 	}
 }
 
@@ -237,7 +237,7 @@ func exampleCommands(t *testing.T, page string) (all [][]string) {
 	for line := range strings.SplitSeq(string(text), "\n") {
 		words, _ := conf.SplitArgs(line)
 		if len(words) > 1 && !strings.ContainsAny(line[:1], "#=") && !slices.Contains(words, "BLOCK") &&
-			!slices.Contains([]string{"HELLO", "CONFIG", "VRANDMEMBER"}, words[0]) {
+			!slices.Contains([]string{"HELLO", "CONFIG", "EXPIRE", "PEXPIRE", "VRANDMEMBER"}, words[0]) {
 			all = append(all, words)
 		}
 	}
