@@ -6,6 +6,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/indexes"
 )
 
 // newAsides returns a semaphore for work beside the loop: a place for each processor but one, which
@@ -43,9 +44,20 @@ func (s *Server) Aside(ctx *command.Ctx, work func(*resp.Writer)) bool {
 			case err != nil:
 				c.failWait(err)
 			default:
-				c.endWait(func() { c.out.Raw(out.Buf) })
+				c.endWaitWith(out.Buf)
 			}
 		})
 	})
 	return true
+}
+
+// endWaitWith ends a wait with a reply that was written in the background. A long one is not copied.
+func (c *session) endWaitWith(reply []byte) {
+	c.endWait(func() {
+		if len(reply) < fullOutput {
+			c.out.Raw(reply)
+		} else {
+			indexHost{c.srv}.Send(&c.ctx, &indexes.Pieces{Full: [][]byte{reply}})
+		}
+	})
 }

@@ -73,6 +73,7 @@ func (s *Server) cmdConfigRewrite(ctx *command.Ctx) error {
 func (s *Server) cmdConfigResetStat(ctx *command.Ctx) error {
 	data := s.space.Stats()
 	s.stats = stats{peakMemory: s.stats.peakMemory, lazyFreedBefore: data.LazyFreed, expiredPartsBefore: data.ExpiredParts,
+		relocatedBefore:      data.Relocated,
 		evictedScriptsBefore: s.code.Engine.Memory().Evicted}
 	s.lookups = command.Lookups{}
 	s.evicting.over, s.aof.Delayed = false, 0

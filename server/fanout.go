@@ -24,7 +24,7 @@ type fanoutPlan struct {
 	defines bool         // it changes a definition
 	merge   fanout.Merge // of a query; nil: the command itself runs again with the replies
 	counts  bool         // it reports counters, from which keys in a migration cannot be excluded
-	refused bool         // it cannot be merged
+	profile bool         // the reply has a profile next to the results
 }
 
 // fanoutPlanOf returns the plan of a command; false if the command concerns only this node.
@@ -42,7 +42,10 @@ func fanoutPlanOf(name string, args [][]byte) (fanoutPlan, bool) {
 	case "FT.SPELLCHECK":
 		return fanoutPlan{merge: fanout.Spelling}, true
 	case "FT.PROFILE":
-		return fanoutPlan{refused: true}, true
+		if len(args) > 2 && resp.Is(args[2], "SEARCH") {
+			return fanoutPlan{merge: fanout.Hits, profile: true}, true
+		}
+		return fanoutPlan{profile: true}, true
 	case "FT.TAGVALS", "TS.QUERYINDEX", "TS.QUERYLABELS":
 		return fanoutPlan{merge: fanout.Union}, true
 	case "TS.MGET":
@@ -87,8 +90,6 @@ func (s *Server) runClusterWide(ctx *command.Ctx, local func(*command.Ctx) error
 		return err
 	case len(shards) == 1 && (shards[0].ID == me.ID || me.Master != nil && shards[0].ID == me.Master.ID):
 		return local(ctx)
-	case plan.refused:
-		return resp.Errorf("ERR %s cannot be merged across shards: send CLUSTER FANOUT LOCAL first to run it on this shard alone", ctx.Cmd.Name)
 	case !c.MayWait():
 		return resp.Errorf("ERR %s involves all shards, and cannot run in a transaction or a script", ctx.Cmd.Name)
 	}
@@ -223,10 +224,21 @@ func (r *fanoutRun) exchange(ctx context.Context, out *resp.Writer) ([]fanout.Re
 		return nil, err
 	}
 	replies, err := pool.Query(ctx, &r.call)
-	if err != nil || r.plan.merge == nil {
-		return replies, err
+	if err != nil {
+		return nil, err
 	}
-	fanout.Write(out, r.plan.merge(replies))
+	first := replies[0].Value
+	if r.plan.profile {
+		fanout.SplitProfiles(replies)
+	}
+	if r.plan.merge == nil {
+		return replies, nil
+	}
+	merged := r.plan.merge(replies)
+	if r.plan.profile {
+		*fanout.ProfiledResults(first), merged = merged, first
+	}
+	fanout.Write(out, merged)
 	return nil, nil
 }
 
@@ -263,7 +275,7 @@ func (r *fanoutRun) finish(replies []fanout.Reply, reply []byte, err error) {
 		if r.plan.defines {
 			c.Wrote()
 		}
-		c.endWait(func() { c.out.Raw(reply) })
+		c.endWaitWith(reply)
 	}
 }
 

@@ -113,6 +113,9 @@ func (s *shardedTest) same(n *testServer, line string) {
 		if at := slices.IndexFunc(v.Array, func(e resp.Value) bool { return e.Text() == "execution_time" }); at >= 0 {
 			v.Array = v.Array[:at]
 		}
+		if strings.HasPrefix(line, "FT.PROFILE") && strings.Contains(flat(*v), "Total profile time") {
+			v.Array = v.Array[:len(v.Array)-1]
+		}
 	}
 	if exactly(got) != exactly(want) {
 		s.t.Errorf("%s:\n got %.600q\nwant %.600q", line, exactly(got), exactly(want))
@@ -131,6 +134,9 @@ func shardedQueries() []string {
 		"FT.AGGREGATE i * LOAD * SORTBY 2 @n ASC MAX 3", "FT.AGGREGATE i * LIMIT 5 20 GROUPBY 0 REDUCE COUNT 0",
 		"FT.AGGREGATE i " + knn + " LOAD 1 @n FILTER @n>9 SORTBY 2 @d ASC" + params,
 		"FT.HYBRID i SEARCH word3 VSIM @v $q KNN 2 K 4 COMBINE RRF 2 CONSTANT 10 LOAD 2 @n @__key SORTBY 2 @n ASC PARAMS 2 q BLOB",
+		"FT.PROFILE i SEARCH QUERY hello SORTBY n NOCONTENT", "FT.PROFILE i AGGREGATE QUERY * GROUPBY 0 REDUCE COUNT 0",
+		"FT.AGGREGATE i * APPLY @n+1 AS n SORTBY 2 @n ASC", "FT.AGGREGATE i * GROUPBY 1 @g REDUCE FIRST_VALUE 4 @s BY @n DESC SORTBY 2 @g ASC",
+		"FT.SEARCH i @v:[VECTOR_RANGE~9~$q]=>{$yield_distance_as:d} SORTBY d LIMIT 1 3 RETURN 1 d" + params,
 		"FT.TAGVALS i g", "FT.SPELLCHECK i word7", "TS.QUERYINDEX a=1", "TS.QUERYLABELS VALUES b", "TS.MGET WITHLABELS FILTER b=1",
 		"TS.MRANGE - + FILTER a=1", "TS.MREVRANGE - + COUNT 2 WITHLABELS FILTER a=1 GROUPBY b REDUCE avg",
 		"TS.MRANGE - + AGGREGATION sum 2 EMPTY FILTER a=1 GROUPBY a REDUCE std.p", "TS.MRANGE - + FILTER a=2 GROUPBY a REDUCE sum",
@@ -238,7 +244,6 @@ func (s *shardedTest) migration() {
 
 func (s *shardedTest) failures() {
 	n := s.nodes[0]
-	n.wantPrefix("FT.PROFILE i SEARCH QUERY *", "ERR FT.PROFILE cannot be merged")
 	n.wantPrefix("EVAL return(redis.call('TS.QUERYINDEX','a=1')) 0", "ERR TS.QUERYINDEX involves all shards")
 	s.nodes[2].do("CLIENT KILL TYPE normal") // idle connections are replaced
 	s.same(n, "FT.SEARCH i * LIMIT 0 0")

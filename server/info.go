@@ -169,6 +169,7 @@ func (s *Server) infoClients(b []byte) []byte {
 func (s *Server) infoStats(b []byte) []byte {
 	t, r := &s.stats, s.repl.Stats()
 	exceedsNow, exceeded := s.memoryExceeded()
+	relocated := s.space.Stats().Relocated - t.relocatedBefore
 	kbps := func(v *rate) string { return fmt.Sprintf("%.2f", v.perSecond()/1024) }
 	return info.Append(b,
 		"total_connections_received", t.connections,
@@ -207,9 +208,9 @@ func (s *Server) infoStats(b []byte) []byte {
 		"total_forks", t.forks,
 		"migrate_cached_sockets", s.migrate.Kept(),
 		"slave_expires_tracked_keys", len(s.own),
-		"active_defrag_hits", 0,
+		"active_defrag_hits", relocated,
 		"active_defrag_misses", 0,
-		"active_defrag_key_hits", 0,
+		"active_defrag_key_hits", relocated,
 		"active_defrag_key_misses", 0,
 		"total_active_defrag_time", 0,
 		"current_active_defrag_time", 0,

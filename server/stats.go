@@ -33,6 +33,7 @@ type stats struct {
 	errorKinds                    map[string]uint64
 	lazyFreedBefore               int64 // CONFIG RESETSTAT
 	expiredPartsBefore            int64 // the same
+	relocatedBefore               int64 // the same
 	evictedScriptsBefore          int   // the same
 	reads, writes                 uint64
 	threadedReads, threadedWrites uint64 // of those, while threads served the sockets

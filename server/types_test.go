@@ -45,6 +45,9 @@ func TestExtremeSketchesLoad(t *testing.T) {
 		n.do("TDIGEST.MERGE heavy 1 heavy")
 	}
 	n.want("TDIGEST.MERGE heavy 1 heavy", "ERR T-Digest: overflow detected")
+	if got := n.said("TDIGEST.QUANTILE wide 0.2 0.4 0.5 0.6"); strings.Contains(got, "n") { // nan or inf
+		t.Errorf("quantiles of finite numbers: %s", got)
+	}
 	want := n.state()
 	if n.want("DEBUG RELOAD", "OK"); n.state() != want {
 		t.Error("DEBUG RELOAD changes the data")

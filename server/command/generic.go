@@ -203,17 +203,6 @@ func parseScanOptions(args [][]byte, hasType bool) (o scanOptions, err error) {
 	return o, nil
 }
 
-func lower(s []byte) []byte {
-	out := make([]byte, len(s))
-	for i, ch := range s {
-		if 'A' <= ch && ch <= 'Z' {
-			ch += 'a' - 'A'
-		}
-		out[i] = ch
-	}
-	return out
-}
-
 // RANDOMKEY
 func cmdRandomKey(c *Ctx) error {
 	e, ok := c.DB.RandomKey()

@@ -184,7 +184,7 @@ func (c *Ctx) jsonGrows(root json.Value, places *json.Matches, text []byte, leve
 	return nil
 }
 
-// jsonScans charges a command with several paths for one that may read the whole document. The
+// jsonScans charges a command with several paths or keys for one that may read the whole document. The
 // first path is free: its work is limited by package json.
 func (c *Ctx) jsonScans(nth int, p *json.Path, root json.Value) error {
 	const scanCost = 2

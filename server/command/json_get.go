@@ -271,6 +271,7 @@ func cmdJSONMGet(c *Ctx) error {
 	if err != nil {
 		return err
 	}
+	from := len(c.Out.Buf)
 	c.Out.Array(last - 1)
 	for i, key := range c.Args[1:last] {
 		c.warm(i+1, 1)
@@ -278,6 +279,12 @@ func cmdJSONMGet(c *Ctx) error {
 		if err != nil || !there {
 			c.Out.Null()
 			continue
+		}
+		if err := c.jsonScans(i, p, root); err != nil {
+			return err
+		}
+		if len(c.Out.Buf)-from > json.TextLimit {
+			return errJSONReply
 		}
 		text, err := appendJSONMatches(c.Scratch[:0], p, c.Args[last:], root, p.Legacy)
 		if c.Scratch = text; err != nil {

@@ -18,10 +18,10 @@ func (s *Set) Applied(ctx *command.Ctx, err error) bool {
 	if err == errIndexPerm {
 		return false
 	}
-	name, args := string(ctx.Args[1]), ctx.Args[2:]
-	ix := s.byName[name]
+	name, args := ctx.Args[1], ctx.Args[2:]
+	ix := s.byName[string(name)]
 	if ix == nil {
-		ix = s.aliases[name]
+		ix = s.aliases[string(name)]
 	}
 	switch ctx.Cmd.Name {
 	case "FT.CREATE":
@@ -33,9 +33,9 @@ func (s *Set) Applied(ctx *command.Ctx, err error) bool {
 	case "FT.DROPINDEX", "FT.DROP":
 		return err == errNoIndex
 	case "FT.ALIASADD":
-		return ix != nil && s.aliases[name] == s.byName[string(args[0])] && s.byName[name] == nil
+		return ix != nil && s.aliases[string(name)] == s.byName[string(args[0])] && s.byName[string(name)] == nil
 	case "FT.ALIASDEL":
-		return s.aliases[name] == nil
+		return s.aliases[string(name)] == nil
 	}
 	return false
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/internal/fanout"
 	"github.com/vedette-ha/vedette/server/search"
 )
 
@@ -14,7 +15,8 @@ import (
 type profile struct {
 	s             *Set
 	began, parsed time.Duration
-	limited       bool // without the parts of unions
+	ofShard       *resp.Value // the first shard's profile, on a coordinator, which does not search
+	limited       bool        // without the parts of unions
 }
 
 // FT.PROFILE index SEARCH | AGGREGATE | HYBRID [LIMITED] QUERY query [options]
@@ -23,6 +25,9 @@ func (s *Set) cmdFTProfile(ctx *command.Ctx) error {
 	answer := map[string]func(*command.Ctx, [][]byte, *profile) error{
 		"search": s.answerSearch, "aggregate": s.answerAggregate, "hybrid": s.answerHybrid}[strings.ToLower(string(args[0]))]
 	p := &profile{s: s, began: s.host.Mono()}
+	if part := fanout.PartOf(ctx.Session); part.Merging() {
+		p.ofShard = &part.Gathered[0].Profile
+	}
 	args = args[1:]
 	if p.limited = len(args) > 0 && resp.Is(args[0], "LIMITED"); p.limited {
 		args = args[1:]
@@ -55,6 +60,13 @@ func (p *profile) begin(o *resp.Writer) {
 // write ends the reply. With RESP2 it has pairs of names and values, with RESP3 maps.
 func (p *profile) write(o *resp.Writer, searches ...*search.Search) {
 	if p == nil {
+		return
+	}
+	if p.ofShard != nil {
+		if o.RESP3 {
+			o.BulkString("Profile")
+		}
+		fanout.Write(o, *p.ofShard)
 		return
 	}
 	const names = 3

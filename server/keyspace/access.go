@@ -37,6 +37,7 @@ type env struct {
 
 	expired      int64 // keys deleted because their time had come
 	expiredParts int64 // of Perishables, the same
+	relocated    int64 // cells that compaction has moved, since the start
 
 	countSlots bool
 

@@ -99,5 +99,6 @@ func (ds *dataset) moveCell(ref uint32, units int) bool {
 		ds.volatile.repoint(h, ref, to)
 	}
 	a.release(ref, units)
+	ds.env.relocated++
 	return true
 }

@@ -18,6 +18,7 @@ type Stats struct {
 	LazyPending    int64 // keys whose memory waits in the background
 	LazyFreed      int64 // keys freed in the background, since the start
 	ExpiredTotal   int64 // keys deleted because their time had come, since the start
+	Relocated      int64 // keys that compaction has moved, since the start
 	ExpiredParts   int64 // parts of Perishables, the same
 }
 
@@ -29,6 +30,7 @@ func (s *Space) Stats() Stats {
 		LazyPending:  s.lazy.pending.Load(),
 		LazyFreed:    s.lazy.freed.Load(),
 		ExpiredTotal: s.env.expired,
+		Relocated:    s.env.relocated,
 		ExpiredParts: s.env.expiredParts,
 	}
 	for _, db := range s.dbs {

@@ -122,3 +122,14 @@ func (r *Ranking) page(all []hit) []hit {
 	all = all[min(r.Offset, len(all)):]
 	return all[:min(r.Count, len(all))]
 }
+
+// ProfiledResults returns the results within a reply to FT.PROFILE.
+func ProfiledResults(v resp.Value) *resp.Value { return &v.Array[bit.Of(v.Kind == resp.KindMap)] }
+
+// SplitProfiles separates replies to FT.PROFILE into the results, which become the Value, and the Profile.
+func SplitProfiles(replies []Reply) {
+	for i := range replies {
+		r := &replies[i]
+		r.Value, r.Profile = *ProfiledResults(r.Value), r.Value.Array[len(r.Value.Array)-1]
+	}
+}

@@ -29,6 +29,7 @@ type Part struct {
 type Reply struct {
 	Value    resp.Value // the reply to the command
 	Exported resp.Value // the reply to END
+	Profile  resp.Value // see SplitProfiles
 }
 
 // PartOf returns the part that a session's command plays; nil outside a fan-out.

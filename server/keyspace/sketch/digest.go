@@ -192,6 +192,9 @@ func between(left, right digestNode, behind, ahead float64) float64 {
 		ahead -= 0.5
 	}
 	mean := (left.mean*ahead + right.mean*behind) / (ahead + behind)
+	if !isFinite(mean) {
+		mean = joinedMean(digestNode{left.mean, ahead}, digestNode{right.mean, behind})
+	}
 	return min(max(mean, left.mean), right.mean)
 }
 
