@@ -51,7 +51,10 @@ func (p *pages[T]) ownList() {
 	}
 }
 
-// resize makes room for n records. Those that are new are zero. The last page grows as it fills.
+// smallPages is up to how many pages the last one grows as it fills. Later ones are allocated whole.
+const smallPages = 8
+
+// resize makes room for n records. Those that are new are zero.
 func (p *pages[T]) resize(n int) {
 	p.ownList()
 	full := 1 << p.shift
@@ -75,6 +78,9 @@ func (p *pages[T]) resize(n int) {
 	}
 	last := &p.all[need-1]
 	if have, want := len(*last)/p.width, n-(need-1)<<p.shift; have < want {
+		if need > smallPages {
+			want = full
+		}
 		grown := make([]T, min(max(want, 2*have), full)*p.width)
 		copy(grown, *last)
 		*last = grown

@@ -11,6 +11,9 @@ type Request struct {
 	EF      int     // candidates that a graph search keeps, K at least
 	Exact   bool    // compare with every vector
 	Shared  bool    // an owner may have several vectors
+	// AllOwned says that Owner accepts every vector that is there when the search begins. A graph search
+	// then looks up the owners of its results only.
+	AllOwned bool
 
 	// Owner returns the owner of a vector, and false if it must not be returned.
 	Owner func(id uint32) (owner uint32, ok bool)
@@ -34,6 +37,7 @@ type Query struct {
 	most    int // places that the graph search may look at; 0: all
 	inRange int // vectors found within the radius
 	spent   int // bytes compared since more was last called
+	byPlace bool // the beam has places instead of owners: see Request.AllOwned
 	changes int // d.changes when the search last ran
 	swaps   int
 }
@@ -120,6 +124,7 @@ func (q *Query) Step(more func() bool) (done bool) {
 		}
 		if q.spent >= yieldBytes && q.phase != finished {
 			if q.spent = 0; !more() {
+				q.resolveOwners() // places are valid only until the next change
 				return false
 			}
 		}
@@ -143,7 +148,7 @@ func (q *Query) resume() {
 // beginScan abandons the graph, and compares with every vector.
 func (q *Query) beginScan() {
 	q.w.results.allowRepeats()
-	q.phase, q.cursor = scanAll, q.d.n
+	q.phase, q.cursor, q.byPlace = scanAll, q.d.n, false
 }
 
 // scan compares the next batch of places, and reports whether it had already reached floor.
@@ -222,6 +227,7 @@ func (q *Query) beginWalk() {
 	if w.beam.reset(q.r.EF); q.r.Shared {
 		w.beam.allowRepeats()
 	}
+	q.byPlace = q.r.AllOwned && !q.r.Shared && q.r.K > 0 && q.r.EF <= scanRows // resolveOwners is one step
 	if q.d.linked > 0 {
 		start := q.d.descend(w, q.row, 0)
 		w.see(start.place())
@@ -264,7 +270,10 @@ func (q *Query) walk() {
 }
 
 func (q *Query) admit(far float32, p uint32) {
-	owner, ok := q.owner(p)
+	owner, ok := p, true
+	if !q.byPlace {
+		owner, ok = q.owner(p)
+	}
 	if !ok {
 		q.w.next.push(nearAt(far, p))
 		return
@@ -277,8 +286,26 @@ func (q *Query) admit(far float32, p uint32) {
 	if q.r.K > 0 && far == beam.bound && beam.len() == beam.limit && e.before(beam.heap[0]) == 0 {
 		return // otherwise the search would visit all copies of a vector
 	}
-	q.w.next.push(nearAt(far, p))
+	if q.w.next.push(nearAt(far, p)); q.w.next[0].place() == p {
+		prefetchLinks(q.d.base.at(p))
+	}
 	beam.offer(e)
+}
+
+// resolveOwners replaces the places in the beam with their owners.
+func (q *Query) resolveOwners() {
+	if !q.byPlace {
+		return
+	}
+	beam := &q.w.beam
+	entries := beam.heap
+	q.byPlace = false
+	beam.reset(beam.limit)
+	for _, e := range entries { // the heap grows behind the entry that is read
+		if owner, ok := q.owner(e.owner); ok {
+			beam.offer(ranked{e.key, owner})
+		}
+	}
 }
 
 // endWalk falls back to a scan if the search ran out of candidates before it had EF owners: the
@@ -301,8 +328,16 @@ func (q *Query) merge() {
 	beam := &q.w.beam
 	for ; len(beam.heap) > 0 && q.spent < yieldBytes; q.spent += rankBytes {
 		last := len(beam.heap) - 1 // outdated entries lose against the current ones
-		q.w.results.offer(beam.heap[last])
-		beam.heap = beam.heap[:last]
+		e, ok := beam.heap[last], true
+		if beam.heap = beam.heap[:last]; float32(e.distance()) > q.w.results.bound {
+			continue
+		}
+		if q.byPlace {
+			e.owner, ok = q.owner(e.owner)
+		}
+		if ok {
+			q.w.results.offer(e)
+		}
 	}
 	if len(beam.heap) == 0 {
 		q.phase = report

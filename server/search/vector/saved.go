@@ -76,6 +76,7 @@ type savedNode struct {
 	links   []byte // from the highest layer's number on
 	same    uint32 // the next node with this fingerprint, + 1
 	id      uint32 // of its vector
+	place uint32 // that the vector had when it was adopted
 	adopted bool
 }
 
@@ -144,6 +145,9 @@ func (s *savedGraph) decode(chunk []byte, room int) bool {
 	for len(r.rest) > 8 {
 		sum := le.Uint64(r.rest)
 		r.rest = r.rest[8:]
+		if len(s.nodes) == cap(s.nodes) { // append would copy them several times as often
+			s.nodes = slices.Grow(s.nodes, len(s.nodes))
+		}
 		s.nodes = append(s.nodes, savedNode{links: r.rest, same: s.first[sum]})
 		s.first[sum] = uint32(len(s.nodes))
 		top := r.next()
@@ -203,14 +207,23 @@ func (x *Index) adopt() {
 	for layer := range top + 1 {
 		for range r.next() {
 			if other := r.next(); other < uint64(len(s.nodes)) && s.nodes[other].adopted {
-				if q, ok := x.places[s.nodes[other].id]; ok {
+				if q, ok := x.placeOf(&s.nodes[other]); ok {
 					d.connect(p, q, layer)
 				}
 			}
 		}
 	}
-	node.id, node.adopted = *x.numbers.first(p), true
+	node.id, node.place, node.adopted = *x.numbers.first(p), p, true
 	s.adopted++
+}
+
+// placeOf returns where the vector of an adopted node is. Only a deletion moves it.
+func (x *Index) placeOf(node *savedNode) (p uint32, ok bool) {
+	if int(node.place) < x.d.n && *x.numbers.first(node.place) == node.id {
+		return node.place, true
+	}
+	p, ok = x.places[node.id]
+	return p, ok
 }
 
 // connect links the latest vector of the graph with an earlier one, if both can have the link.
@@ -228,7 +241,7 @@ func (d *Dense) connect(p, q uint32, layer int) {
 // repair links a vector again if it has lost too many of its saved neighbours, and returns the cost.
 func (x *Index) repair(node *savedNode) (cost int) {
 	d := x.d
-	p, ok := x.places[node.id]
+	p, ok := x.placeOf(node)
 	if !node.adopted || !ok || int(p) >= d.linked {
 		return compareBytes
 	}
