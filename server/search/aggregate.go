@@ -23,10 +23,11 @@ type Aggregation struct {
 	steps   []step
 	columns []string
 	places  map[string]int
-	paths   map[int]string // what to read of a document, by column; -1: everything
+	inputs  map[string]bool // properties that a step reads before any step makes them
+	hidden  []int           // columns that are not part of the reply
+	paths   map[int]string  // what to read of a document, by column; -1: everything
 	read    func(key []byte, path string) Cell
 	source  func(more func() bool) (done bool) // looks for the documents, and pushes their rows
-	stop    func()                             // what is to be done if that ends early; may be nil
 	found   *Search
 	at      int // the step that gets rows; those before it have ended
 	rows    paged[[]Cell]
@@ -61,6 +62,15 @@ func (a *Aggregation) column(name string) int {
 	return len(a.columns) - 1
 }
 
+// input is column for a property that the step that is being parsed reads.
+func (a *Aggregation) input(name string) int {
+	i := a.column(name)
+	if !a.made(name) {
+		a.inputs[name] = true
+	}
+	return i
+}
+
 // row lets an expression read a row.
 func (a *Aggregation) row(row []Cell) Row {
 	return func(name string) Cell {
@@ -90,6 +100,9 @@ func (s *applyStep) push(row []Cell) ([]Cell, bool) {
 	v := s.e.Eval(s.a.row(row))
 	if s.into < 0 {
 		return row, v.isTrue()
+	}
+	if v.kind == numberCell && math.IsNaN(v.number) && slices.ContainsFunc(s.e.names, func(name string) bool { return !s.a.row(row)(name).There() }) {
+		v = Cell{} // arithmetic on a missing property
 	}
 	const small = 1 << 10
 	if n := v.size(); v.kind == hugeCell || n > small && n+rowSize(row) > rowMost {
@@ -133,19 +146,20 @@ func (a *Aggregation) Begin(ix *Index, o Order, read func(key []byte, path strin
 // findPaths finds out what has to be read of each document.
 func (a *Aggregation) findPaths(ix *Index, read func(key []byte, path string) Cell) {
 	a.read, a.paths = read, map[int]string{}
+	pathOf := func(name string) string {
+		if f := ix.Field(name); f >= 0 {
+			return ix.Fields[f].Path
+		}
+		return name
+	}
+	for name := range a.inputs {
+		if ix.Field(name) >= 0 || name == keyColumn {
+			a.paths[a.column(name)] = pathOf(name)
+		}
+	}
 	for _, l := range a.Load {
 		if l.Path != "*" {
-			a.paths[a.column(l.Name)] = l.Path
-		}
-	}
-	for i, name := range a.columns {
-		if f := ix.Field(name); f >= 0 && a.paths[i] == "" && !a.made(name) {
-			a.paths[i] = ix.Fields[f].Path
-		}
-	}
-	for i, path := range a.paths {
-		if f := ix.Field(path); f >= 0 {
-			a.paths[i] = ix.Fields[f].Path
+			a.paths[a.column(l.Name)] = pathOf(l.Path)
 		}
 	}
 	if slices.Contains(a.Load, Output{"*", "*"}) {
@@ -156,7 +170,7 @@ func (a *Aggregation) findPaths(ix *Index, read func(key []byte, path string) Ce
 // knowAll returns an error for a property that comes from nowhere: own are those of the search.
 func (a *Aggregation) knowAll(ix *Index, own ...string) error {
 	for _, name := range a.columns {
-		known := ix.Field(name) >= 0 || a.made(name) || strings.HasPrefix(name, "__") || slices.Contains(own, name)
+		known := !a.inputs[name] || ix.Field(name) >= 0 || strings.HasPrefix(name, "__") || slices.Contains(own, name)
 		for _, l := range a.Load {
 			known = known || l.Name == name || l.Path == "*"
 		}
@@ -184,13 +198,28 @@ func (a *Aggregation) made(name string) bool {
 // take makes a row of a document that was found.
 func (a *Aggregation) take(key []byte, h *Hit) {
 	row := a.rowOf(key)
-	if i, there := a.places["__score"]; there {
-		row[i] = NumberCell(h.Score)
+	if a.WithScores || a.inputs[scoreColumn] || a.loads(scoreColumn) {
+		row = a.putComputed(row, scoreColumn, h.Score)
 	}
 	for _, d := range a.found.Distances(h) {
-		row = put(row, a.column(d.Name), NumberCell(d.Far))
+		row = a.putComputed(row, d.Name, d.Far)
 	}
 	a.push(0, row)
+}
+
+// loads reports whether LOAD names a property.
+func (a *Aggregation) loads(name string) bool {
+	return slices.ContainsFunc(a.Load, func(l Output) bool { return l.Path == name })
+}
+
+// putComputed puts a score or a distance into a row, also under the names that LOAD gives it.
+func (a *Aggregation) putComputed(row []Cell, name string, v float64) []Cell {
+	for _, l := range a.Load {
+		if l.Path == name {
+			row = put(row, a.column(l.Name), NumberCell(v))
+		}
+	}
+	return put(row, a.column(name), NumberCell(v))
 }
 
 // rowOf reads what the row of a document needs.
@@ -284,9 +313,6 @@ func (a *Aggregation) step(more func() bool) (done bool) {
 // Stop ends the search for documents. Step must still be called until it has done the steps with those that
 // were found.
 func (a *Aggregation) Stop() {
-	if !a.ended && a.stop != nil {
-		a.stop()
-	}
 	a.ended = true
 }
 
@@ -301,7 +327,7 @@ func (a *Aggregation) Rows(count int) (rows [][]Cell, more bool) {
 		row := a.out.take(a.given)
 		a.held -= rowSize(row)
 		for i, c := range row {
-			if c.There() && !(c.kind == numberCell && math.IsNaN(c.number)) {
+			if c.There() && !slices.Contains(a.hidden, i) {
 				all = append(all, TextCell(a.columns[i]), c)
 			}
 		}

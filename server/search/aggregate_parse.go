@@ -30,7 +30,7 @@ func ParseAggregation(args [][]byte, set *Settings) (*Aggregation, error) {
 }
 
 func newAggregation(text []byte, set *Settings) *Aggregation {
-	return &Aggregation{Request: set.request(text), places: map[string]int{}, ReadCount: 1000, MaxIdle: set.MaxIdle, Budget: heldMost}
+	return &Aggregation{Request: set.request(text), places: map[string]int{}, inputs: map[string]bool{}, ReadCount: 1000, MaxIdle: set.MaxIdle, Budget: heldMost}
 }
 
 // general reads options that FT.SEARCH has, too.
@@ -124,7 +124,7 @@ func (a *Aggregation) expression(text string, into int) error {
 		return err
 	}
 	for _, name := range e.names {
-		a.column(name)
+		a.input(name)
 	}
 	a.steps = append(a.steps, &applyStep{a: a, e: e, into: into})
 	return nil
@@ -154,7 +154,7 @@ func (a *Aggregation) groupBy(w *words) error {
 		if !strings.HasPrefix(name, "@") {
 			return fmt.Errorf("Bad arguments for GROUPBY: Unknown property `%s`. Did you mean `@%s`?", name, name)
 		}
-		s.by = append(s.by, a.column(name[1:]))
+		s.by = append(s.by, a.input(name[1:]))
 	}
 	for w.take("REDUCE") {
 		r, alias, err := a.parseReducer(w)
@@ -182,7 +182,7 @@ func (a *Aggregation) sortBy(w *words) error {
 	for _, name := range names {
 		switch {
 		case strings.HasPrefix(name, "@"):
-			s.by, s.desc = append(s.by, a.column(name[1:])), append(s.desc, false)
+			s.by, s.desc = append(s.by, a.input(name[1:])), append(s.desc, false)
 		case len(s.by) > 0 && (strings.EqualFold(name, "ASC") || strings.EqualFold(name, "DESC")):
 			s.desc[len(s.desc)-1] = strings.EqualFold(name, "DESC")
 		default:

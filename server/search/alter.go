@@ -25,6 +25,7 @@ func (ix *Index) addFields() {
 	for i := len(ix.numbers); i < len(ix.Fields); i++ {
 		ix.numbers, ix.vectors, ix.shapes = append(ix.numbers, nil), append(ix.vectors, nil), append(ix.shapes, nil)
 		ix.parsed, ix.loose, ix.Failures.Field = append(ix.parsed, nil), append(ix.loose, nil), append(ix.Failures.Field, Failure{})
+		ix.starts = append(ix.starts, nil)
 		switch f := &ix.Fields[i]; f.Type {
 		case Numeric, Geo:
 			ix.numbers[i] = ix.newNumbers()

@@ -33,7 +33,7 @@ func (p *plan) costOf(n *node) int {
 	}
 	cost = max(cost, len(n.lists))
 	for _, k := range n.kids {
-		if n.op == opPhrase { // it decodes all positions
+		if n.needsPositions() { // it decodes all positions
 			cost += p.costOf(k) * (1 + p.ix.maxFrequency)
 		} else {
 			cost += p.costOf(k)

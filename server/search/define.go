@@ -2,6 +2,7 @@ package search
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -248,7 +249,9 @@ func (f *Field) options(a *words) (err error) {
 		case f.Type == Text && a.take("WEIGHT"):
 			f.Weight, err = a.number("WEIGHT", 0, 1e9)
 		case f.Type == Text && a.take("PHONETIC"):
-			err = fmt.Errorf("PHONETIC is not supported: words are found as they are written")
+			if f.Phonetic = slices.ContainsFunc([]string{"dm:en", "dm:fr", "dm:pt", "dm:es"}, a.take); !f.Phonetic {
+				err = fmt.Errorf("Bad arguments for PHONETIC: the matcher is dm:en, dm:fr, dm:pt or dm:es")
+			}
 		case f.Type == Tag && a.take("SEPARATOR"):
 			var s string
 			if s, err = a.value("SEPARATOR"); err == nil && len(s) != 1 {

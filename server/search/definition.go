@@ -31,6 +31,7 @@ type Field struct {
 
 	Weight        float64 // of a TEXT
 	NoStem        bool
+	Phonetic      bool // words also match by their Double Metaphone code
 	Separator     byte // of a TAG; 0: none
 	CaseSensitive bool
 	Vector        *VectorSpec

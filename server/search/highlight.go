@@ -77,7 +77,7 @@ func (m *Marker) tokens(field int, text []byte) (all []token) {
 		}
 		t := token{from: at, to: len(text) - len(rest), hit: want.words[string(w)]}
 		if !t.hit && len(want.stems) > 0 {
-			t.hit = want.stems[stemOrWord(m.q.language, w)]
+			t.hit = want.stems[stemOrWord(m.q.language, w)] || m.ix.Fields[field].Phonetic && want.stems[soundOf(w)]
 		}
 		all = append(all, t)
 		buf, at = w, t.to
@@ -110,6 +110,9 @@ func (m *Marker) add(w wanted, field int, n *node) {
 		w.words[n.text] = true
 		if !n.plain && !m.ix.Fields[field].NoStem {
 			w.stems[stemOrWord(m.q.language, []byte(n.text))] = true
+		}
+		if sound := soundOf([]byte(n.text)); sound != "" && m.ix.Fields[field].Phonetic && !n.plain && !n.noSound {
+			w.stems[sound] = true
 		}
 		for _, name := range n.names {
 			w.words[name] = true

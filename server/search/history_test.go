@@ -81,7 +81,7 @@ func TestCleaningLeavesNothing(t *testing.T) {
 	for i := range 2000 {
 		mustPut(t, ix, "changes", fmt.Sprintf("w%[1]dalking w%[1]dalks w%[1]dalks shoes", i), fmt.Sprint(i), "POINT (1 1)")
 	}
-	if st := ix.Stats(); st.Places != 2+2000*4 || st.PlaceBits == 0 || st.Blocks == 0 || st.Words <= before.Words || st.Tags <= before.Tags {
+	if st := ix.Stats(); st.Places != 3+2000*6 /* of words, and of all but the first word of a stem */ || st.PlaceBits == 0 || st.Blocks == 0 || st.Words <= before.Words || st.Tags <= before.Tags {
 		t.Errorf("with the documents: %+v", st)
 	}
 	ix.Delete([]byte("changes"))

@@ -28,8 +28,8 @@ type Hybrid struct {
 
 	ix       *Index
 	searches []*Search
-	searched int                  // how many of them have ended
-	export   func([2][]candidate) // replaces fuse on a shard
+	searched int                           // how many of them have ended
+	export   func(search int, c candidate) // replaces the fusion on a shard
 }
 
 // The names of the columns that each row has.
@@ -69,17 +69,31 @@ func ParseHybrid(args [][]byte, set *Settings) (*Hybrid, error) {
 	}
 	h.options.Dialect = h.Dialect
 	h.addLimit()
+	h.hideDefaults()
 	return h, nil
 }
 
-// addLimit limits the rows to ten unless the last step does it.
+// addLimit limits the rows to ten unless there is a LIMIT.
 func (h *Hybrid) addLimit() {
-	if n := len(h.steps); n > 0 {
-		if _, ok := h.steps[n-1].(*limitStep); ok {
-			return
+	if !hasStep[*limitStep](h.steps) {
+		h.steps = append(h.steps, &limitStep{count: 10})
+	}
+}
+
+func hasStep[T step](steps []step) bool {
+	return slices.ContainsFunc(steps, func(s step) bool { _, ok := s.(T); return ok })
+}
+
+// hideDefaults lets LOAD replace the key and the score in the reply. The steps can still read both.
+func (h *Hybrid) hideDefaults() {
+	if h.Load == nil || hasStep[*groupStep](h.steps) {
+		return
+	}
+	for _, name := range []string{keyColumn, scoreColumn} {
+		if !slices.ContainsFunc(h.Load, func(l Output) bool { return l.Name == name }) {
+			h.hidden = append(h.hidden, h.column(name))
 		}
 	}
-	h.steps = append(h.steps, &limitStep{count: 10})
 }
 
 // search reads an option of SEARCH.
@@ -201,7 +215,7 @@ func (h *Hybrid) Begin(ix *Index, o Order, read func(key []byte, path string) Ce
 	h.findPaths(ix, read)
 	h.paths[h.column(keyColumn)] = keyColumn
 	h.searches = []*Search{text, ix.Search(q, o)}
-	h.source, h.stop = h.look, h.join
+	h.source, h.steps = h.look, append([]step{&joinStep{fusion: fusion{h: h}}}, h.steps...)
 	return h.knowAll(ix, h.names[:]...)
 }
 
@@ -233,86 +247,14 @@ func (h *Hybrid) nearest(ix *Index) (*Query, *near, error) {
 	return q, n, nil
 }
 
-// look goes on with the searches, and joins what they have found.
+// look goes on with the searches.
 func (h *Hybrid) look(more func() bool) (done bool) {
 	for ; h.searched < len(h.searches); h.searched++ {
 		if !h.searches[h.searched].Step(more) {
 			return false
 		}
 	}
-	h.join()
 	return true
-}
-
-// joined is a document that one of the searches has found, or both.
-type joined struct {
-	key    string
-	row    []Cell
-	scores [3]float64 // as in Hybrid.names
-	found  [3]bool
-}
-
-// candidate is a hit of one of the searches, with its score or its distance.
-type candidate struct {
-	key   string
-	value float64
-	row   []Cell // nil: not read yet
-}
-
-// join makes rows of what the searches have found.
-func (h *Hybrid) join() {
-	var lists [2][]candidate
-	for i, s := range h.searches {
-		for !s.Sort(func() bool { return true }) {
-		}
-		for key, hit, ok := s.Next(); ok; key, hit, ok = s.Next() {
-			lists[i] = append(lists[i], candidate{key: string(key), value: [2]float64{hit.Score, hit.Sort.Number}[i]})
-		}
-	}
-	if h.export != nil {
-		h.export(lists)
-	} else {
-		h.fuse(lists, 0)
-	}
-}
-
-// fuse ranks the hits of both searches, and sends their rows to a step, the best first.
-func (h *Hybrid) fuse(lists [2][]candidate, step int) {
-	byKey, all := map[string]*joined{}, []*joined(nil)
-	for i, list := range lists {
-		rank := h.constant
-		for _, hit := range list {
-			one := byKey[hit.key]
-			if one == nil {
-				one = &joined{key: hit.key, row: hit.row, found: [3]bool{2: true}}
-				byKey[one.key], all = one, append(all, one)
-			}
-			score, weight := hit.value, h.alpha
-			if i == 1 {
-				score, weight = h.likeness(hit.value), h.beta
-			}
-			one.scores[i], one.found[i] = score, true
-			if rank++; h.linear {
-				one.scores[2] += weight * score
-			} else {
-				one.scores[2] += 1 / rank
-			}
-		}
-	}
-	slices.SortStableFunc(all, func(a, b *joined) int { return cmp.Compare(b.scores[2], a.scores[2]) })
-	h.Found = len(all)
-	for _, one := range all {
-		row := one.row
-		if row == nil {
-			row = h.rowOf([]byte(one.key))
-		}
-		for i, name := range h.names {
-			if name != "" && one.found[i] {
-				row = put(row, h.column(name), NumberCell(one.scores[i]))
-			}
-		}
-		h.push(step, row)
-	}
 }
 
 // likeness makes a score of a distance: the nearer, the higher, at most 1.

@@ -36,6 +36,7 @@ type Index struct {
 	numbers []*numbers // of each field; nil: it is no NUMERIC or GEO
 	vectors []*vectors // of each field; nil: it is no VECTOR
 	shapes  []*shapes  // of each field; nil: it is no GEOSHAPE
+	starts  []*numbers // of each field: see fieldStart; nil: always 0
 	scores  *numbers   // of documents that have one of their own; nil: none has
 	expiry  *numbers   // Unix ms of those that expire; nil: none does
 	clean   cleaning
@@ -62,6 +63,7 @@ type Index struct {
 	parsed   [][]float64
 	loose    [][]uint32 // vectors of the version before
 	language string
+	position uint64 // how many the TEXT fields so far have
 }
 
 // Failures counts documents that could not be indexed, and has the key and the error of the last one.
@@ -196,7 +198,7 @@ func (ix *Index) dropLoose() {
 
 // dropColumns gives back the values of documents that are all dead.
 func (ix *Index) dropColumns(page int) {
-	for _, c := range append([]*numbers{ix.scores, ix.expiry}, ix.numbers...) {
+	for _, c := range slices.Concat([]*numbers{ix.scores, ix.expiry}, ix.numbers, ix.starts) {
 		if c != nil {
 			c.dropPage(page)
 		}
@@ -230,7 +232,7 @@ func (ix *Index) Put(key []byte, doc *Document) error {
 	}
 	n := ix.docs.add(key, hash)
 	ix.changes++
-	ix.language = ix.Language
+	ix.language, ix.position = ix.Language, 0
 	if doc.Language != "" {
 		ix.language = doc.Language
 	}
@@ -364,10 +366,13 @@ func (ix *Index) markField(n uint32, i int, name []byte) {
 
 func (ix *Index) addTags(n uint32, i int, v *Value) {
 	f := &ix.Fields[i]
-	any := false
+	blank := false
 	for _, text := range v.Texts {
 		eachTag(text, f.Separator, func(one []byte) {
-			any = true
+			if len(one) == 0 {
+				blank = true
+				return
+			}
 			if !f.CaseSensitive {
 				one = lower(one)
 			}
@@ -377,7 +382,7 @@ func (ix *Index) addTags(n uint32, i int, v *Value) {
 			}
 		})
 	}
-	if !any && f.IndexEmpty && v.There && len(v.Texts) > 0 {
+	if blank && f.IndexEmpty {
 		ix.markField(n, i, empty)
 	}
 }

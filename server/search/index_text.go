@@ -15,8 +15,9 @@ const maxScratchWords = 1 << 16
 func (ix *Index) addText(n uint32, i int, v *Value) float64 {
 	f := &ix.Fields[i]
 	ix.found, ix.stems = ix.found[:0], ix.stems[:0]
-	at, last := uint64(0), uint64(0)
+	at, last, blank := uint64(0), uint64(0), false
 	for _, text := range v.Texts {
+		before := at
 		for {
 			var w []byte
 			w, text = nextWord(ix.word[:0], text)
@@ -31,17 +32,22 @@ func (ix *Index) addText(n uint32, i int, v *Value) float64 {
 			ref, isNew := ix.terms.get(placeOf(i, word), clip(w))
 			ix.found = append(ix.found, uint64(ref)<<32|at)
 			if s := ix.stemFor(f, i, ref, isNew, w); s != 0 {
-				ix.stems = append(ix.stems, uint64(s)<<32)
+				ix.stems = append(ix.stems, uint64(s)<<32|at)
+			}
+			if f.Phonetic {
+				ix.addSound(i, clip(w), at)
 			}
 		}
+		blank = blank || at == before
 		at += placeGap
 	}
+	if blank && f.IndexEmpty {
+		ix.markField(n, i, empty)
+	}
 	if len(ix.found) == 0 {
-		if f.IndexEmpty && v.There && len(v.Texts) > 0 {
-			ix.markField(n, i, empty)
-		}
 		return 0
 	}
+	ix.noteStart(i, n, last)
 	ix.file(n, ix.found, word, uint32(last))
 	ix.file(n, ix.stems, stem, uint32(last))
 	words := len(ix.found)
@@ -49,6 +55,14 @@ func (ix *Index) addText(n uint32, i int, v *Value) float64 {
 		ix.found, ix.stems = nil, nil
 	}
 	return float64(words) * f.Weight
+}
+
+// addSound notes the phonetic code of the word at a position.
+func (ix *Index) addSound(field int, w []byte, at uint64) {
+	if name := soundOf(w); name != "" {
+		ref, _ := ix.terms.get(placeOf(field, stem), []byte(name))
+		ix.stems = append(ix.stems, uint64(ref)<<32|at)
+	}
 }
 
 // stemFor returns the term of the stem in whose list a word is filed; 0: in none. A word remembers its stem in the
@@ -84,7 +98,7 @@ func (ix *Index) stemFor(f *Field, i int, ref uint32, isNew bool, w []byte) (s u
 // detailOf returns what the lists of a kind of terms tell of a document.
 func (ix *Index) detailOf(k kind) detail {
 	switch {
-	case k == word && !ix.NoOffsets:
+	case k <= stem && !ix.NoOffsets:
 		return placed
 	case k <= stem && !ix.NoFrequencies:
 		return often

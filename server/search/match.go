@@ -134,9 +134,17 @@ func (m *matchOr) next(n, until uint32) uint32 {
 	return until
 }
 
+// matches reports whether part i matches. A part that next has moved beyond n must not be asked again.
+func (m *matchOr) matches(i int, n uint32) bool {
+	if m.came != nil && (m.came[i].to > n || m.came[i] == came{n, true}) {
+		return m.came[i].to == n
+	}
+	return m.any[i].has(n)
+}
+
 func (m *matchOr) has(n uint32) bool {
-	for _, o := range m.any {
-		if o.has(n) {
+	for i := range m.any {
+		if m.matches(i, n) {
 			return true
 		}
 	}
@@ -145,7 +153,7 @@ func (m *matchOr) has(n uint32) bool {
 
 func (m *matchOr) score(n uint32) (sum float64) {
 	for i, o := range m.any {
-		if m.came == nil && o.has(n) || m.came != nil && m.came[i] == (came{n, true}) {
+		if m.matches(i, n) {
 			sum += o.score(n)
 		}
 	}
@@ -224,14 +232,7 @@ func (m *matchPhrase) together() bool {
 			return false // the index has no places: NOOFFSETS
 		}
 	}
-	slop := uint32(math.MaxUint32)
-	if m.slop >= 0 {
-		slop = uint32(m.slop)
-	}
-	if m.inOrder {
-		return ordering(m.places, slop)
-	}
-	return window(m.places, slop)
+	return closeEnough(m.places, m.slop, m.inOrder)
 }
 
 // ordering reports whether one place of each list can be had in growing order, with at most slop

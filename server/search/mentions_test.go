@@ -158,7 +158,7 @@ func TestListsHaveWhatTheIndexAsksFor(t *testing.T) {
 			if strings.Contains(text, "red") {
 				want -= 4000 // a seventh has none
 			}
-			if ix.NoOffsets && text != "red" {
+			if ix.NoOffsets && text[0] == '"' { // SLOP is ignored
 				want = 0
 			}
 			if s.Total != want {

@@ -83,7 +83,7 @@ func (s *Search) nearestRequest() vector.Request {
 		}
 		return n, n < s.plan.until && s.wanted(n)
 	}
-	r.AllOwned = s.allowed == nil && s.o.Keys == nil && s.ix.expiry == nil && len(v.dead) == 0 && s.plan.until == s.ix.docs.next
+	r.AllOwned = s.allowed == nil && !s.restricted() && len(v.dead) == 0 && s.plan.until == s.ix.docs.next
 	if s.allowed != nil {
 		r.Exact = v.Options().Flat || s.passed < max(exactFew, r.EF, s.ix.docs.live/exactShare)
 		if r.Exact && s.passed < s.ix.docs.live/scanShare {

@@ -34,11 +34,7 @@ func ParseQuery(text []byte, ix *Index, o *QueryOptions) (q *Query, err error) {
 	if len(text) > queryMost {
 		p.fail(fmt.Sprintf("The query is longer than %d bytes", queryMost))
 	}
-	if p.skip(); p.at < len(text) {
-		p.q.root = p.expression(nil)
-	} else {
-		p.q.root = &node{op: opNone}
-	}
+	p.q.root = cmp.Or(p.expression(nil), &node{op: opNone})
 	if p.take("=>") {
 		p.nearest()
 	}
@@ -46,7 +42,7 @@ func ParseQuery(text []byte, ix *Index, o *QueryOptions) (q *Query, err error) {
 		p.fail("")
 	}
 	if o.Slop >= 0 || o.InOrder {
-		p.q.root.closeTogether(o.Slop, o.InOrder)
+		p.q.root.setProximity(o.Slop, o.InOrder)
 	}
 	return p.q, nil
 }
@@ -148,24 +144,18 @@ func (p *parser) alternatives(fields []int, one func() *node) *node {
 	return all
 }
 
-// sequence reads parts that must all match.
+// sequence reads parts that must all match; nil if they are stop words.
 func (p *parser) sequence(fields []int, one func() *node) *node {
+	if p.ends() {
+		return p.node(node{op: opNone, at: p.at})
+	}
 	var kids []*node
 	for at := p.at; !p.ends(); at = p.at {
-		if n := one(); n != nil {
-			kids = append(kids, n)
-		}
-		if p.at == at {
+		if kids = append(kids, one()); p.at == at {
 			p.fail("")
 		}
 	}
-	switch len(kids) {
-	case 0:
-		return p.node(node{op: opNone, at: p.at})
-	case 1:
-		return kids[0]
-	}
-	return p.node(node{op: opAnd, at: p.at, kids: kids})
+	return p.all(kids)
 }
 
 // ends reports whether nothing more comes that a sequence could have.
@@ -197,7 +187,7 @@ func (p *parser) part(fields []int) *node {
 		if kid == nil {
 			return nil
 		}
-		if kid.op == opAnd && p.o.Dialect < 2 && p.text[at+1] != '(' {
+		if kid.row {
 			kid.op = opOr // none of the words in the row
 		}
 		n.kids = []*node{kid}
@@ -222,7 +212,9 @@ func (p *parser) operand(fields []int) *node {
 	case c == '(':
 		p.at++
 		n := p.expression(fields)
-		p.expect(")")
+		if p.expect(")"); n != nil {
+			n.row = false
+		}
 		return n
 	case c == '@':
 		if p.fieldDepth++; p.fieldDepth > depthMost {
@@ -246,7 +238,11 @@ func (p *parser) operand(fields []int) *node {
 	for p.wordFollows() {
 		kids = append(kids, p.term(fields))
 	}
-	return p.all(kids)
+	n := p.all(kids)
+	if n != nil && n.op == opAnd {
+		n.row = true
+	}
+	return n
 }
 
 // all joins parts of which some may be nil.

@@ -40,10 +40,7 @@ func (p *parser) field() *node {
 			p.failf("The field %s is a %s and takes no words", p.ix.Fields[i].Name, p.ix.Fields[i].Type)
 		}
 	}
-	if n := p.operand(fields); n != nil {
-		return n
-	}
-	return p.node(node{op: opNone, at: at})
+	return p.operand(fields)
 }
 
 // unknownField passes over a field that there is not, with its value, and reports whether it did.
@@ -271,13 +268,13 @@ func (p *parser) attributesFollow() bool {
 func (p *parser) attributes(n *node) {
 	p.take("=>")
 	p.expect("{")
-	for !p.take("}") {
-		p.expect("$")
+	for !p.takeSign("}") {
+		if !p.takeSign("$") { // which dialect 1 skips elsewhere
+			p.fail("")
+		}
 		from := p.at
 		name := strings.ToLower(p.name())
-		if p.at < len(p.text) && p.text[p.at] == ':' {
-			p.at++
-		}
+		p.takeSign(":")
 		value := p.bare()
 		if err := n.attribute(name, value); err != nil {
 			p.at = from
@@ -302,14 +299,11 @@ func (n *node) attribute(name, value string) error {
 		if err != nil || number < -1 || number > 1e6 {
 			return wrong
 		}
-		n.closeTogether(int(number), n.inOrder)
 		n.slop = int(number)
 	case "inorder":
-		if on {
-			n.closeTogether(n.slop, true)
-		}
 		n.inOrder = on
 	case "phonetic":
+		n.each(func(n *node) { n.noSound = !on })
 	case "yield_distance_as", "epsilon", "ef_runtime", "search_window_size":
 		if n.near == nil {
 			return fmt.Errorf("Invalid attribute `%s`", name)

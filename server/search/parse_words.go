@@ -3,6 +3,7 @@ package search
 import (
 	"bytes"
 	"cmp"
+	"slices"
 	"strings"
 )
 
@@ -35,10 +36,14 @@ func (p *parser) term(fields []int) *node {
 		p.fuzzy(n)
 		return n
 	case p.quotedFollows():
-		n.op, n.text = opPattern, p.pattern()
+		n.op, n.text = opPattern, string(lower(p.pattern()))
 		return n
 	case c == '$':
-		return p.filterStop(n, lower(p.param()))
+		from := p.at
+		if len(p.param()) == 0 {
+			return p.emptyText(at, fields)
+		}
+		p.at = from // a star may follow
 	}
 	front := p.takeStar()
 	var w []byte
@@ -123,7 +128,7 @@ func (p *parser) quotedFollows() bool {
 }
 
 // pattern reads w'…', in which ? is any letter, and * any number of them.
-func (p *parser) pattern() string {
+func (p *parser) pattern() []byte {
 	p.at += 2
 	var w []byte
 	for ; ; p.at++ {
@@ -135,7 +140,7 @@ func (p *parser) pattern() string {
 			if string(w) != "" && w[0] == '$' && p.o.Params[string(w[1:])] != nil {
 				w = p.substitute(p.o.Params[string(w[1:])])
 			}
-			return string(lower(w))
+			return w
 		case p.text[p.at] == '\\' && p.at+1 < len(p.text) && strings.IndexByte(`'\`, p.text[p.at+1]) >= 0:
 			p.at++
 		}
@@ -194,8 +199,11 @@ func (p *parser) phrase(fields []int) *node {
 // emptyText is for texts without a word.
 func (p *parser) emptyText(at int, fields []int) *node {
 	var kids []*node
-	for _, i := range fields {
-		if p.ix.Fields[i].IndexEmpty {
+	if fields == nil {
+		fields = p.q.fields
+	}
+	for i, f := range p.ix.Fields {
+		if f.Type == Text && f.IndexEmpty && (fields == nil || slices.Contains(fields, i)) {
 			kids = append(kids, p.node(node{op: opMark, at: at, text: string(empty), fields: []int{i}}))
 		}
 	}
@@ -235,48 +243,39 @@ func (p *parser) tag(f *Field, field int) *node {
 		}
 		return string(clip(bytes.TrimSpace(w)))
 	}
-	if p.at < len(p.text) {
-		switch c := p.text[p.at]; {
-		case c == '"' || c == '\'':
-			text := unescape(p.quoted())
-			if len(text) == 0 {
-				if !f.IndexEmpty {
-					p.fail("Use `INDEXEMPTY` in field creation in order to index and query for empty strings")
-				}
-				n.op, n.text = opMark, string(empty)
-				return n
-			}
-			n.text = fold(text)
-			return n
-		case p.quotedFollows():
-			n.op, n.text = opPattern, p.pattern()
-			return n
-		}
-	}
-	front := p.takeStar()
-	w := p.tagText()
-	back := false
-	if len(w) > 0 && w[len(w)-1] == 0 { // tagText's sign for a star
-		back, w = true, w[:len(w)-1]
-	}
-	if n.text = fold(w); n.text == "" {
+	var w []byte
+	var front, back bool
+	switch {
+	case p.at == len(p.text) || p.text[p.at] == '|' || p.text[p.at] == '}':
 		p.fail("")
+	case p.text[p.at] == '"' || p.text[p.at] == '\'':
+		w = unescape(p.quoted())
+	case p.quotedFollows():
+		n.op, n.text = opPattern, fold(p.pattern())
+		return n
+	default:
+		front = p.takeStar()
+		w, back = p.tagText(), p.takeStar()
 	}
-	if front || back {
+	switch n.text = fold(w); {
+	case n.text == "" && (front || back):
+		p.fail("")
+	case front || back:
 		p.affix(n, n.text, front, back)
+	case n.text == "" && !f.IndexEmpty:
+		p.fail("Use `INDEXEMPTY` in field creation in order to index and query for empty strings")
+	case n.text == "":
+		n.op, n.text = opMark, string(empty)
 	}
 	return n
 }
 
-// tagText reads up to the next | or }. A star that is not escaped ends it, and becomes a zero.
+// tagText reads up to the next |, } or star that is not escaped.
 func (p *parser) tagText() (w []byte) {
 	for ; p.at < len(p.text); p.at++ {
 		switch c := p.text[p.at]; {
-		case c == '|' || c == '}':
-			return bytes.TrimRight(w, " ")
-		case c == '*':
-			p.at++
-			return append(w, 0)
+		case c == '|' || c == '}' || c == '*':
+			return w
 		case c == '$' && len(w) == 0 && p.o.Dialect >= 2:
 			w = append(w, p.param()...)
 			p.at--
@@ -300,20 +299,4 @@ func unescape(text []byte) []byte {
 		out = append(out, text[i])
 	}
 	return out
-}
-
-// closeTogether has the words of an "and" stand near to each other.
-func (n *node) closeTogether(slop int, inOrder bool) {
-	if n.op != opAnd {
-		return
-	}
-	for _, k := range n.kids {
-		if k.op != opWord {
-			return
-		}
-	}
-	for _, k := range n.kids {
-		k.names = nil
-	}
-	n.op, n.slop, n.inOrder = opPhrase, slop, inOrder
 }

@@ -43,6 +43,9 @@ func (p *plan) prepare(n *node) bool {
 	if n.ready {
 		return true
 	}
+	if n.op == opRange && p.ix.Fields[n.fields[0]].NoIndex { // its values are only kept for SORTBY
+		n.op = opNone
+	}
 	for _, k := range n.kids {
 		if !p.prepare(k) {
 			return false
@@ -75,6 +78,9 @@ func (p *plan) prepare(n *node) bool {
 		}
 	case opAnd, opPhrase:
 		if n.op == opAnd { // the order of a phrase counts
+			for i, k := range n.kids {
+				k.written = i
+			}
 			slices.SortStableFunc(n.kids, func(a, b *node) int { return a.effort() - b.effort() })
 		}
 		n.size = math.MaxInt
@@ -165,7 +171,7 @@ type found struct {
 	place uint16
 	name  string
 	word  int // which word of the part leads to it
-	part  int // 0: the word, 1: its stem, 2: the stem as a word
+	part  int // 0: the word, 1: its stem, 2: the stem as a word, 3: its phonetic code
 	docs  int // live ones, if the search is scored
 }
 
@@ -225,6 +231,9 @@ func (p *plan) addLists(n *node, name string) {
 			continue
 		}
 		add(i, word, name, 0)
+		if stems && p.ix.Fields[i].Phonetic && !n.noSound {
+			add(i, stem, soundOf([]byte(name)), 3)
+		}
 		if !stems || p.ix.Fields[i].NoStem {
 			continue
 		}
@@ -268,11 +277,7 @@ func (p *plan) matcher(n *node) matcher {
 	case opPhrase:
 		return p.openPhrase(n)
 	case opAnd:
-		m := &matchAnd{first: p.open(n.kids[0])}
-		for _, k := range n.kids[1:] {
-			m.rest = append(m.rest, p.open(k))
-		}
-		return m
+		return p.openAnd(n)
 	case opOr:
 		m := &matchOr{}
 		for _, k := range n.kids {
@@ -315,7 +320,7 @@ func (p *plan) openList(ref uint32) *matchList {
 // openWord returns the matcher of words that stand for each other.
 func (p *plan) openWord(n *node) matcher {
 	or := &matchOr{}
-	var parts [3]*matchWord
+	var parts [4]*matchWord
 	for i := range n.lists {
 		f := &n.lists[i]
 		if i > 0 && f.word != n.lists[i-1].word {
@@ -336,7 +341,7 @@ func (p *plan) openWord(n *node) matcher {
 			or.any = append(or.any, m)
 		}
 		m.readers = append(m.readers, p.ix.mem.mentions(&p.ix.terms.at(ref).list, p.ix.detailOf(k)))
-		m.weights = append(m.weights, p.ix.Fields[f.place>>2].Weight)
+		m.fields = append(m.fields, int(f.place>>2))
 		m.docs = p.joined(m.docs, float64(f.docs))
 	}
 	if len(or.any) == 1 {
@@ -368,7 +373,7 @@ func (p *plan) openPhrase(n *node) matcher {
 			if at := slices.IndexFunc(k.lists, func(f found) bool { return f.place == e.place && f.part == 0 }); at >= 0 {
 				docs = k.lists[at].docs
 			}
-			w := &matchWord{ix: p.ix, by: p.by, weights: []float64{p.ix.Fields[i].Weight}, docs: float64(docs),
+			w := &matchWord{ix: p.ix, by: p.by, fields: []int{i}, docs: float64(docs),
 				readers: []mentions{p.ix.mem.mentions(&e.list, p.ix.detailOf(word))}}
 			m.words = append(m.words, &w.readers[0])
 			m.all.rest = append(m.all.rest, w)

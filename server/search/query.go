@@ -10,12 +10,15 @@ import (
 
 // node is a part of a query.
 type node struct {
-	op     op
-	at     int    // offset in the text
-	fields []int  // that it is about; nil: all TEXT fields
-	text   string // a word or tag in lower case, or a pattern
-	kids   []*node
-	plain  bool // a word without stems
+	op      op
+	at      int    // offset in the text
+	fields  []int  // that it is about; nil: all TEXT fields
+	text    string // a word or tag in lower case, or a pattern
+	kids    []*node
+	plain   bool // a word without stems
+	noSound bool // a word without its phonetic code
+	row     bool // an intersection of words in a row, without parentheses
+	written int  // its position among the parts of an intersection, which prepare sorts
 
 	changes   int  // of a fuzzy word
 	slop      int  // between the words of a phrase; -1: any

@@ -39,9 +39,7 @@ func (s *sums) add(row []Cell) {
 			return
 		}
 	}
-	if s.n++; s.n == 1 {
-		s.least, s.greatest = v, v
-	}
+	s.n++
 	s.least, s.greatest = min(s.least, v), max(s.greatest, v)
 	// The mean is kept, and not the sum of squares, which would lose the difference.
 	before := s.mean
@@ -70,10 +68,10 @@ func (a *Aggregation) parseReducer(w *words) (r reducer, alias string, err error
 	}
 	of := -1
 	if len(args) > 0 {
-		of = a.column(strings.TrimPrefix(args[0], "@"))
+		of = a.input(strings.TrimPrefix(args[0], "@"))
 	}
 	if tell := sumsOf(upper); tell != nil {
-		return func() gatherer { return &sums{of: of, tell: tell} }, alias, nil
+		return func() gatherer { return &sums{of: of, tell: tell, least: math.Inf(1), greatest: math.Inf(-1)} }, alias, nil
 	}
 	r, err = a.keeperOf(upper, of, args)
 	return r, alias, err
@@ -83,7 +81,7 @@ func sumsOf(name string) func(*sums) float64 {
 	return map[string]func(*sums) float64{
 		"COUNT": func(s *sums) float64 { return s.n },
 		"SUM":   func(s *sums) float64 { return s.sum },
-		"AVG":   func(s *sums) float64 { return s.mean },
+		"AVG":   func(s *sums) float64 { return s.sum / s.n },
 		"MIN":   func(s *sums) float64 { return s.least },
 		"MAX":   func(s *sums) float64 { return s.greatest },
 		"STDDEV": func(s *sums) float64 {
@@ -116,7 +114,7 @@ func (a *Aggregation) keeperOf(name string, of int, args []string) (reducer, err
 	case "FIRST_VALUE":
 		by, desc := -1, len(args) > 3 && strings.EqualFold(args[3], "DESC")
 		if len(args) > 2 && strings.EqualFold(args[1], "BY") {
-			by = a.column(strings.TrimPrefix(args[2], "@"))
+			by = a.input(strings.TrimPrefix(args[2], "@"))
 		}
 		return func() gatherer { return &firstValue{a: a, of: of, by: by, desc: desc} }, nil
 	}
@@ -183,7 +181,7 @@ func (q *quantile) add(row []Cell) {
 
 func (q *quantile) result() Cell {
 	if q.lower.n == 0 {
-		return Cell{}
+		return NumberCell(math.NaN())
 	}
 	return NumberCell(-*q.lower.at(0))
 }

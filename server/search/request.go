@@ -332,6 +332,7 @@ func (r *Request) Search(ix *Index, o Order) (*Search, error) {
 		}
 	}
 	o.Offset, o.Count, o.Desc, o.Scorer, o.Keys, o.By = r.Offset, r.Count, r.Desc, r.scorer, r.keys, -1
+	o.withScores = r.WithScores
 	for _, n := range q.yields {
 		if n.name != "" && n.name == strings.TrimPrefix(r.SortBy, "@") {
 			o.near = n

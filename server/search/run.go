@@ -23,8 +23,9 @@ type Order struct {
 	Each    func(key []byte, h *Hit)
 	Profile bool // for [Search.Parts]
 	// Snapshot, if it is not nil, keeps documents visible that are updated between the steps.
-	Snapshot *Snapshot
-	near     *near // to sort by its distance; nil: by By
+	Snapshot   *Snapshot
+	withScores bool  // hits have scores although they are sorted by a field
+	near       *near // to sort by its distance; nil: by By
 }
 
 // Hit is a document that was found.
@@ -104,7 +105,7 @@ func (s *Search) Step(more func() bool) (done bool) {
 		return s.plan.err != nil
 	}
 	if s.q.nearest == nil {
-		if s.words && (s.o.By < 0 || s.o.near != nil) {
+		if s.words && s.scores() {
 			return s.walk(more, s.take)
 		}
 		return s.sift(more, s.take)
@@ -162,6 +163,9 @@ func (s *Search) IsKNN() bool { return s.q.nearest != nil }
 // Truncated reports whether a pattern has matched more words than [QueryOptions.MaxExpansions].
 func (s *Search) Truncated() bool { return s.plan.truncated }
 
+// scores reports whether hits need their scores.
+func (s *Search) scores() bool { return s.o.By < 0 || s.o.near != nil || s.o.withScores }
+
 // take counts a match, and keeps it if it is one of the first.
 func (s *Search) take(n uint32, m matcher) {
 	s.Total++
@@ -169,18 +173,17 @@ func (s *Search) take(n uint32, m matcher) {
 		return
 	}
 	h := Hit{number: n}
+	if s.scores() {
+		sum := 0.0
+		if s.words {
+			sum = m.score(n)
+		}
+		h.Score = s.ix.finish(s.o.Scorer.by, n, sum, s.words)
+	}
 	switch {
 	case s.o.near != nil:
 		h.Sort.Number, h.Sort.There = s.o.near.found[n]
-		if s.words {
-			h.Score = s.ix.finish(s.o.Scorer.by, n, m.score(n), s.words)
-		}
 	case s.o.By < 0:
-		if s.words || s.ix.scores != nil {
-			h.Score = s.ix.finish(s.o.Scorer.by, n, m.score(n), s.words)
-		} else {
-			h.Score = s.ix.Score
-		}
 	case s.ix.numbers[s.o.By] != nil:
 		h.Sort.Number = s.ix.numbers[s.o.By].first(n)
 		h.Sort.There = !math.IsNaN(h.Sort.Number)

@@ -35,7 +35,7 @@ type matchWord struct {
 	ix      *Index
 	by      scorer
 	readers []mentions
-	weights []float64
+	fields  []int   // of each reader
 	docs    float64 // that have it
 	idf     float64 // how much it tells that a document has the word; 0: not yet known
 }
@@ -63,7 +63,7 @@ func (m *matchWord) score(n uint32) float64 {
 	freq := 0.0
 	for i := range m.readers {
 		if r := &m.readers[i]; r.seek(n) == n {
-			freq += m.weights[i] * float64(r.freq())
+			freq += m.ix.Fields[m.fields[i]].Weight * float64(r.freq())
 		}
 	}
 	if m.idf == 0 {

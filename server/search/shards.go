@@ -91,26 +91,22 @@ func (a *Aggregation) AsCoordinator(rows [][]byte) {
 // AsShard is [Aggregation.AsShard] for FT.HYBRID. The rows are the hits of both searches.
 func (h *Hybrid) AsShard() (rows func() [][]byte) {
 	export := &exportStep{a: h.Aggregation}
-	h.steps, h.export = nil, func(lists [2][]candidate) {
-		for i, list := range lists {
-			for _, c := range list {
-				export.extra = []Cell{TextCell(candidateColumn), ListCell(NumberCell(float64(i)), TextCell(c.key), NumberCell(c.value))}
-				export.push(h.rowOf([]byte(c.key)))
-			}
-		}
+	h.steps, h.export = h.steps[:1], func(i int, c candidate) {
+		export.extra = []Cell{TextCell(candidateColumn), ListCell(NumberCell(float64(i)), TextCell(c.key), NumberCell(c.value))}
+		export.push(h.rowOf([]byte(c.key)))
 	}
 	return func() [][]byte { return export.batches }
 }
 
 // AsCoordinator is [Aggregation.AsCoordinator] for FT.HYBRID.
 func (h *Hybrid) AsCoordinator(rows [][]byte) {
-	h.steps, h.ended = append([]step{h.importRows(rows), &fuseStep{h: h}}, h.steps...), true
+	h.steps, h.ended = append([]step{h.importRows(rows), &fuseStep{fusion: fusion{h: h}}}, h.steps[1:]...), true
 }
 
 // fuseStep is the second step of a coordinator of FT.HYBRID. It keeps the best hits of each search.
 type fuseStep struct {
-	h     *Hybrid
-	lists [2][]candidate
+	fusion
+	sorted bool
 }
 
 func (s *fuseStep) push(row []Cell) ([]Cell, bool) {
@@ -121,12 +117,14 @@ func (s *fuseStep) push(row []Cell) ([]Cell, bool) {
 	return nil, false
 }
 
-func (s *fuseStep) end(func() bool) (rows paged[[]Cell], done bool) {
-	window, text, near := int(s.h.window), s.lists[0], s.lists[1]
-	slices.SortStableFunc(text, func(a, b candidate) int { return cmp.Compare(b.value, a.value) })
-	slices.SortStableFunc(near, func(a, b candidate) int { return cmp.Compare(a.value, b.value) })
-	s.h.fuse([2][]candidate{text[:min(len(text), window)], near[:min(len(near), cmp.Or(s.h.near.k, window))]}, 2)
-	return rows, true
+func (s *fuseStep) end(more func() bool) (rows paged[[]Cell], done bool) {
+	if !s.sorted {
+		window, text, near := int(s.h.window), s.lists[0], s.lists[1]
+		slices.SortStableFunc(text, func(a, b candidate) int { return cmp.Compare(b.value, a.value) })
+		slices.SortStableFunc(near, func(a, b candidate) int { return cmp.Compare(a.value, b.value) })
+		s.lists, s.sorted = [2][]candidate{text[:min(len(text), window)], near[:min(len(near), cmp.Or(s.h.near.k, window))]}, true
+	}
+	return rows, s.fuse(more, 2)
 }
 
 // dropStep removes a column.

@@ -149,6 +149,8 @@ func earliest(m matcher, n, until uint32) uint32 {
 	switch m := m.(type) {
 	case *matchAnd:
 		return earliest(m.first, n, until)
+	case *matchClose:
+		return earliest(m.all, n, until)
 	case *matchList:
 		return m.next(n, until)
 	case *matchFew:

@@ -2,6 +2,7 @@ package search
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/vedette-ha/vedette/internal/pages"
 )
@@ -29,7 +30,7 @@ type Stats struct {
 func (ix *Index) Stats() Stats {
 	st := Stats{Documents: ix.docs.live, Versions: int(ix.docs.next), Dead: ix.docs.dead, Terms: int(ix.terms.byName.count),
 		Postings: ix.mem.postings, Table: ix.docs.memory()}
-	for _, c := range ix.numbers {
+	for _, c := range slices.Concat(ix.numbers, ix.starts) {
 		if c != nil {
 			st.Columns += c.bytes
 		}

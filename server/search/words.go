@@ -2,6 +2,7 @@ package search
 
 import (
 	"bytes"
+	"math"
 	"strconv"
 	"strings"
 	"unicode"
@@ -160,21 +161,31 @@ func lower(text []byte) []byte {
 func Normalize(text []byte) []byte { return lower(text) }
 
 // FormatNumber writes a number as replies have those that the server has computed.
-func FormatNumber(n float64) string { return strconv.FormatFloat(n, 'g', 12, 64) }
+func FormatNumber(n float64) string {
+	switch {
+	case n != n:
+		return "nan"
+	case math.IsInf(n, 1):
+		return "inf"
+	case math.IsInf(n, -1):
+		return "-inf"
+	case n == math.Trunc(n) && math.Abs(n) <= 1<<53: // such as a time in milliseconds
+		return strconv.FormatInt(int64(n), 10)
+	}
+	return strconv.FormatFloat(n, 'g', 12, 64)
+}
 
 // clip shortens a name to what counts of it.
 func clip(name []byte) []byte { return name[:min(len(name), nameMost)] }
 
 // eachTag visits the tags of a value: what lies between separators, without spaces around it. With
-// separator 0 it is one tag.
+// separator 0 it is one tag. A tag may be empty.
 func eachTag(value []byte, separator byte, visit func(tag []byte)) {
 	for more := true; more; {
 		one := value
 		if more = false; separator != 0 {
 			one, value, more = bytes.Cut(value, []byte{separator})
 		}
-		if one = bytes.TrimSpace(one); len(one) > 0 {
-			visit(one)
-		}
+		visit(bytes.TrimSpace(one))
 	}
 }

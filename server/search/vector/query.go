@@ -33,12 +33,12 @@ type Query struct {
 	w       *work  // taken from d until the search ends
 	row     []byte
 	phase   phase
-	cursor  int // a scan has compared the places from here on
-	most    int // places that the graph search may look at; 0: all
-	inRange int // vectors found within the radius
-	spent   int // bytes compared since more was last called
+	cursor  int  // a scan has compared the places from here on
+	most    int  // places that the graph search may look at; 0: all
+	inRange int  // vectors found within the radius
+	spent   int  // bytes compared since more was last called
 	byPlace bool // the beam has places instead of owners: see Request.AllOwned
-	changes int // d.changes when the search last ran
+	changes int  // d.changes when the search last ran
 	swaps   int
 }
 

@@ -76,7 +76,7 @@ type savedNode struct {
 	links   []byte // from the highest layer's number on
 	same    uint32 // the next node with this fingerprint, + 1
 	id      uint32 // of its vector
-	place uint32 // that the vector had when it was adopted
+	place   uint32 // that the vector had when it was adopted
 	adopted bool
 }
 
