@@ -61,6 +61,15 @@ func (s *Set) idleCursors() (n int) {
 	return n
 }
 
+// dropRetainingCursors deletes the cursors that keep old versions of documents, which eviction cannot free.
+func (s *Set) dropRetainingCursors(ix *index) {
+	for _, cur := range s.cursors {
+		if cur.q.ix == ix && cur.q.snapshot.Retains() {
+			s.dropCursor(cur)
+		}
+	}
+}
+
 func (s *Set) dropCursors(ix *index) {
 	for _, cur := range s.cursors {
 		if cur.q.ix == ix {

@@ -26,17 +26,25 @@ func (s *Set) Footprint() (mapped, heap int64) {
 	return mapped, heap
 }
 
+// Above maxmemory, each unit of time spent indexing is followed by cleaningFactor units of cleaning, so that
+// writers cannot outrun it.
+const cleaningFactor, maxCleaningDebt = 4, 8 * time.Millisecond
+
 // Reclaim is called while memory exceeds maxmemory. The postings of a deleted document remain until its index is
-// cleaned, so Reclaim cleans for a slice, and estimates how many more bytes will be freed without evicting a
+// cleaned, so Reclaim cleans for a while, and estimates how many more bytes will be freed without evicting a
 // key. With all, it cleans indexes that have little to gain, too.
 func (s *Set) Reclaim(all bool) (pending int64) {
 	if !s.On() {
 		return 0
 	}
 	s.Follow()
-	more := s.within(indexingSlice)
+	more := s.within(s.cleaningDebt)
+	s.cleaningDebt = 0
 	for _, ix := range s.all {
-		if ix.Reclaim(all); ix.Dirty() && more() {
+		if ix.cursors > 0 && uint64(ix.RetainedMemory()) > s.cfg.MaxMemory/rowShare {
+			s.dropRetainingCursors(ix)
+		}
+		if ix.Reclaim(all); ix.Dirty() {
 			s.clean(ix, more)
 		}
 		pending += ix.Reclaim(false)

@@ -43,6 +43,12 @@ func TestIndexMemoryIsReturned(t *testing.T) {
 	full := 0
 	for i := range 300 {
 		n.run(fmt.Sprintf("HSET %d t %q", i, uniqueWords(i)))
+		if full > 0 && i == full+10 { // a cursor retains the old version of each document that is updated
+			n.run("FT.AGGREGATE i * WITHCURSOR COUNT 1")
+			for j := range i {
+				n.run(fmt.Sprintf("HSET %d t %q", i-j, uniqueWords(-j)))
+			}
+		}
 		if full == 0 && n.number("evicted_keys") > 0 {
 			full = i
 		}

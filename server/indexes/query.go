@@ -82,7 +82,7 @@ var errAnswer = resp.Errorf("The reply has more than %d MB: ask for fewer docume
 // step searches, and then writes what was found, until more returns false.
 func (a *answer) step(more func() bool) (done bool) {
 	if !a.searched {
-		if !a.found.Step(func() bool { return more() && a.inTime() }) {
+		if !a.found.Step(a.limited(more)) {
 			if a.inTime() {
 				return false
 			}

@@ -34,8 +34,10 @@ func (q *query) answerRows(a *search.Aggregation, p *profile) *rowsAnswer {
 	return w
 }
 
-// rowBatch is how many rows are computed before they are written.
-const rowBatch = 1024
+const (
+	rowBatch        = 1024 // rows that are computed before they are written
+	writtenPerCheck = 1024 // bytes between two looks at the clock
+)
 
 // step computes and writes rows until more returns false.
 func (w *rowsAnswer) step(more func() bool) (done bool) {
@@ -59,10 +61,11 @@ func (w *rowsAnswer) compute(more func() bool) {
 		wanted = min(w.count-w.written, rowBatch) + 1
 	}
 	w.rows.Budget = w.s.rowBudget() + w.memory
+	if w.rows.Searching() {
+		more = w.limited(more)
+	}
 	var err error
-	w.computed, err = w.rows.Step(func() bool {
-		return w.rows.Pending() < wanted && more() && (!w.rows.Searching() || w.inTime())
-	})
+	w.computed, err = w.rows.Step(func() bool { return w.rows.Pending() < wanted && more() })
 	if err != nil {
 		w.err = resp.NewError(err.Error())
 	} else if w.rows.Searching() && !w.inTime() {
@@ -89,7 +92,7 @@ func (s *Set) rowBudget() int64 {
 func (w *rowsAnswer) write(more func() bool) (done bool) {
 	began := w.s.host.Mono()
 	defer func() { w.deadline += w.s.host.Mono() - began }()
-	for len(w.open) > 0 || w.rows.Pending() > 0 && w.written != w.count {
+	for checked := w.size; len(w.open) > 0 || w.rows.Pending() > 0 && w.written != w.count; {
 		w.s.host.Extend(&w.out)
 		before := len(w.out.Buf)
 		if len(w.open) == 0 {
@@ -100,8 +103,10 @@ func (w *rowsAnswer) write(more func() bool) (done bool) {
 		if w.size += len(w.out.Buf) - before; w.size > answerMost {
 			w.err = resp.NewError(search.ErrRows.Error())
 		}
-		if w.err != nil || !more() {
-			return false
+		if w.size-checked >= writtenPerCheck || w.err != nil {
+			if checked = w.size; w.err != nil || !more() {
+				return false
+			}
 		}
 	}
 	return true
@@ -181,7 +186,7 @@ func (w *rowsAnswer) beginRow(row []search.Cell) {
 	w.open = append(w.open, row)
 }
 
-// cellBatch is how many cells are written between two looks at the clock. TOLIST may put millions in one row.
+// cellBatch is how many cells are written in one call. TOLIST may put millions in one row.
 const cellBatch = 64
 
 // writeCells continues the row that has been begun.

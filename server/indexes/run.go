@@ -91,7 +91,6 @@ func (q *query) run(step func(more func() bool) (done bool), reply func() error)
 		case !q.snapshot.Valid():
 			q.err = errDropped
 		case q.started || q.start(more):
-			q.snapshot.Hidden = s.space.DB(DB).HiddenKeys()
 			done := step(more)
 			for _, one := range q.searches {
 				if err := one.Err(); err != nil {
@@ -127,6 +126,7 @@ func (q *query) start(more func() bool) bool {
 	if !s.follow(more) || !q.snapshot.Valid() {
 		return false
 	}
+	q.snapshot.Hidden = s.space.DB(DB).HiddenKeys()
 	q.started, q.deadline = true, s.host.Mono()+q.timeout
 	return true
 }
@@ -139,6 +139,15 @@ func (q *query) needsScan() bool {
 }
 
 func (q *query) inTime() bool { return q.s.host.Mono() < q.deadline }
+
+// limited adds the deadline to more. It reads the clock rarely, since more ends each slice anyway.
+func (q *query) limited(more func() bool) func() bool {
+	calls := 0
+	return func() bool {
+		calls++
+		return more() && (calls%16 != 0 || q.inTime())
+	}
+}
 
 // expire notes that the search is unfinished at its deadline. That is an error unless the reply can say so
 // and the results so far are of use.

@@ -31,10 +31,11 @@ type Set struct {
 	doc     search.Document      // used again for each
 	cursors map[int64]*rowCursor // by id
 
-	queryBytes  int64 // rows of running aggregations and of cursors
-	counts      struct{ queries, timedOut, refused int64 }
-	passive     bool // see noteRole
-	activeSince time.Duration
+	queryBytes   int64 // rows of running aggregations and of cursors
+	counts       struct{ queries, timedOut, refused int64 }
+	cleaningDebt time.Duration // see Reclaim
+	passive      bool          // see noteRole
+	activeSince  time.Duration
 
 	dictionaries    map[string]*search.Dictionary // of FT.SPELLCHECK
 	dictionaryBytes int64
@@ -142,7 +143,13 @@ func (s *Set) Behind() bool { return len(s.changed.ends) > 0 }
 
 // Follow brings the indexes up to date. What one command has changed is indexed before the next
 // runs, unless it has changed very many keys.
-func (s *Set) Follow() { s.follow(s.within(indexingSlice)) }
+func (s *Set) Follow() {
+	if s.Behind() {
+		began := s.host.Mono()
+		s.follow(func() bool { return s.host.Mono() < began+indexingSlice })
+		s.cleaningDebt = min(s.cleaningDebt+cleaningFactor*(s.host.Mono()-began), maxCleaningDebt)
+	}
+}
 
 func (s *Set) follow(more func() bool) (done bool) {
 	k := &s.changed
@@ -153,7 +160,9 @@ func (s *Set) follow(more func() bool) (done bool) {
 		}
 		for _, ix := range s.all {
 			if ix.Wants(key) {
+				began := s.host.Mono()
 				s.reindex(ix, key)
+				ix.took += s.host.Mono() - began
 			}
 		}
 		if left := len(k.ends) - k.next; left > 0 && left < changesMost && !more() {

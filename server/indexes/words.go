@@ -159,7 +159,7 @@ func (s *Set) cmdFTSpellCheck(ctx *command.Ctx) error {
 	q := s.newQuery(ctx, ix, search.DefaultTimeout)
 	defer q.finally()
 	q.run(func(more func() bool) bool {
-		done := check.Step(func() bool { return more() && q.inTime() })
+		done := check.Step(q.limited(more))
 		if !done && !q.inTime() {
 			q.warns = false
 			q.expire()

@@ -112,11 +112,12 @@ func (ds *dataset) whyUnseen(c cell) unseen {
 }
 
 // HiddenKeys returns a function that reports whether a key is in an outdated or staged slot; nil if no slot
-// is. It is valid until the next change of the database.
+// is. The function does not follow later changes.
 func (db *DB) HiddenKeys() func(key []byte) bool {
 	u := db.ds.unseen
 	if u == nil {
 		return nil
 	}
-	return func(key []byte) bool { return u.why[slot.Of(key)] != shown }
+	why := u.why
+	return func(key []byte) bool { return why[slot.Of(key)] != shown }
 }

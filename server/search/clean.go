@@ -10,7 +10,7 @@ type cleaning struct {
 	on          bool
 	dead        int     // documents that had died when it began
 	deadLength  float64 // of those
-	expected    int64   // bytes that it is still expected to free
+	freed       int64   // bytes so far
 	work        int     // lists and blocks since the last look at the clock
 	bucket      uint32  // of terms
 	at          int     // in the bucket
@@ -60,14 +60,17 @@ func (ix *Index) Reclaim(all bool) (pending int64) {
 	if share := ix.deadShare(); !ix.clean.on && (share > pressureShare || all && share > 0) {
 		ix.beginCleaning()
 	}
-	if !ix.clean.on {
-		return 0
+	if len(ix.versions.orphans) > 0 {
+		pending = ix.RetainedMemory()
 	}
-	return max(ix.clean.expected, 0)
+	if !ix.clean.on {
+		return pending
+	}
+	return pending + max(int64(ix.deadShare()*float64(ix.listMemory()+ix.clean.freed))-ix.clean.freed, 0)
 }
 
 func (ix *Index) beginCleaning() {
-	ix.clean = cleaning{on: true, dead: ix.docs.dead, deadLength: ix.docs.deadLength, expected: ix.garbage()}
+	ix.clean = cleaning{on: true, dead: ix.docs.dead, deadLength: ix.docs.deadLength}
 }
 
 // trim frees all memory of an index without documents, and reports whether it did.
@@ -126,7 +129,7 @@ func (ix *Index) Clean(more func() bool) (goesOn bool) {
 	}
 	defer func() {
 		freed := max(before-ix.listMemory(), 0)
-		c.expected -= freed
+		c.freed += freed
 		ix.Collected.Bytes += freed
 	}()
 	for ix.cleanNext() {

@@ -7,9 +7,11 @@ import "fmt"
 // into a posting list.
 const (
 	windowCost = 1 << 16
-	// maxSiftCost is the highest cost of a sieve that is affordable; maxLightCost, if several are sifted in a row.
+	// maxSiftCost is the highest cost of a whole sieve that is affordable; maxLightCost, if several are sifted in a row.
 	// A sieve reads postings sequentially, which is several times quicker.
 	maxSiftCost, maxLightCost = 8 * windowCost, windowCost
+	// minSiftWindow is the narrowest sieve that is quicker than walking.
+	minSiftWindow = 128
 	// maxLists limits the posting lists of a query: all are opened in one step.
 	maxLists = 1 << 15
 	// maxCost limits the cost of one document.
@@ -67,6 +69,11 @@ func (p *plan) siftCostOf(n *node) int {
 
 // window returns how many documents may be matched between two looks at the clock.
 func (p *plan) window() uint32 { return uint32(min(max(windowCost/p.cost, 1), windowDocs)) }
+
+// siftWindow is window for a sieve.
+func (p *plan) siftWindow() uint32 {
+	return uint32(min(windowDocs*maxSiftCost/int64(max(p.siftCost, 1)), windowDocs))
+}
 
 // ready does all that precedes matching. It returns false if it was interrupted, or has failed.
 func (p *plan) ready() bool {

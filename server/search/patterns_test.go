@@ -59,6 +59,7 @@ func TestExpensiveQueriesYield(t *testing.T) {
 	}{
 		{"w'*" + long + "b'", 1, 500},
 		{strings.Join(many, " "), 501, 10},
+		{strings.Repeat("x ", 5000) + "-w7", 899, 3},
 		{`"x y y x"`, 0, 3},
 	} {
 		s, steps := mustSearch(t, ix, test.query, Order{By: -1}), 1

@@ -10,13 +10,15 @@ const (
 
 // sieve is a run of documents with a bit for each: those that are set may still match.
 type sieve struct {
-	from uint32 // a multiple of windowDocs
-	bits [windowDocs / 64]uint64
+	from         uint32 // a multiple of windowDocs
+	start, until uint32 // no bit is set outside these; no list is to be read beyond until
+	bits         [windowDocs / 64]uint64
 }
 
 // openSieve returns the documents alive around number n, from n on and below until.
 func (d *documents) openSieve(n, until uint32) (w sieve) {
 	w.from = n &^ (windowDocs - 1)
+	w.start, w.until = n, min(until, w.from+windowDocs)
 	if l := d.around(n); l != nil {
 		copy(w.bits[:], l[w.from&(livingDocs-1)>>6:])
 	}
@@ -82,8 +84,7 @@ func siftWords(m matcher, w *sieve) {
 		return
 	}
 	var found [windowDocs / 64]uint64
-	until := w.from + windowDocs
-	for n := m.next(w.from, until); n < until; n = m.next(n+1, until) {
+	for n := m.next(w.start, w.until); n < w.until; n = m.next(n+1, w.until) {
 		found[(n-w.from)>>6] |= 1 << (n & 63)
 	}
 	w.and(&found)
@@ -109,7 +110,7 @@ func (m *matchList) sift(w *sieve) {
 		return
 	}
 	var found [windowDocs / 64]uint64
-	m.r.fill(found[:], w.from, w.from+windowDocs)
+	m.r.fill(found[:], w.from, w.until)
 	w.and(&found)
 }
 
@@ -181,7 +182,8 @@ func earliest(m matcher, n, until uint32) uint32 {
 
 // sift visits the matches from where it stopped the last time, without their scores.
 func (s *Search) sift(more func() bool, visit func(n uint32, m matcher)) (done bool) {
-	if s.plan.siftCost > maxSiftCost {
+	span := s.plan.siftWindow()
+	if span < minSiftWindow {
 		return s.walk(more, visit)
 	}
 	m := s.plan.open(s.q.root)
@@ -193,14 +195,14 @@ func (s *Search) sift(more func() bool, visit func(n uint32, m matcher)) (done b
 		if s.at = earliest(m, s.at, s.plan.until); s.at >= s.plan.until {
 			break
 		}
-		w := s.ix.docs.openSieve(s.at, s.plan.until)
+		w := s.ix.docs.openSieve(s.at, min(s.at+span, s.plan.until))
 		m.sift(&w)
 		if s.onlyCounts() {
 			s.Total += w.count()
 		} else if !s.visitSieve(&w, m, more, visit) {
 			return false
 		}
-		if s.at = min(w.from+windowDocs, s.plan.until); (asked%8 == 0 || !light || !s.onlyCounts()) && !more() {
+		if s.at = w.until; (asked%8 == 0 || !light || !s.onlyCounts()) && !more() {
 			break
 		}
 	}

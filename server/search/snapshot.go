@@ -49,6 +49,18 @@ func (s *Snapshot) Close() {
 	}
 }
 
+// Retains reports whether the snapshot keeps superseded versions in memory.
+func (s *Snapshot) Retains() bool { return len(s.retained) > 0 }
+
+// RetainedMemory estimates the bytes of superseded versions.
+func (ix *Index) RetainedMemory() int64 {
+	n := len(ix.versions.successor)
+	if n == 0 {
+		return 0
+	}
+	return ix.Memory() / int64(n+ix.docs.live) * int64(n)
+}
+
 // limit returns the first version that a search must ignore. s may be nil.
 func (s *Snapshot) limit(ix *Index) uint32 {
 	if s == nil {
