@@ -8,7 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/slot"
 	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/loop"
 )
 
 // Indexes are on replicas, from the beginning and in the middle, and there after a start from either
@@ -161,4 +163,33 @@ func TestDropRespectsPause(t *testing.T) {
 	}
 	n.want("CLIENT UNPAUSE", "OK")
 	eventually(t, "the documents are gone", func() bool { return n.ask("DBSIZE") == "0" })
+}
+
+// Keys of a slot that is being imported are indexed, but neither found nor deleted until the slot is shown.
+func TestIndexesAndStagedSlots(t *testing.T) {
+	var s *Server
+	n := oursWith(t, func(server *Server) { s = server })
+	onLoop := func(do func()) {
+		if _, err := loop.Ask(t.Context(), &s.loop, func() bool { do(); return true }); err != nil {
+			t.Fatal(err)
+		}
+	}
+	n.ask("HSET own t a")
+	n.ask("HSET staged t a")
+	onLoop(func() { s.space.DB(0).StageSlot(slot.Of([]byte("staged"))) })
+	n.ask("FT.CREATE i SCHEMA t TAG")
+	n.ask("FT.CREATE j SCHEMA t TAG")
+	if got := n.ask("FT.SEARCH i * NOCONTENT"); got != `[1 "own"]` {
+		t.Errorf("during the import: %s", got)
+	}
+	n.want("FT.DROPINDEX j DD", "OK")
+	onLoop(func() {
+		s.space.DB(0).ShowSlot(slot.Of([]byte("staged")))
+		if s.footprint().ChunkBytes <= s.space.Stats().ChunkBytes {
+			t.Error("the heap limit does not know of the pages of the index")
+		}
+	})
+	if got := n.ask("FT.SEARCH i * NOCONTENT"); got != `[1 "staged"]` {
+		t.Errorf("after the import: %s", got)
+	}
 }

@@ -91,3 +91,9 @@ func FuzzInfo(f *testing.F) {
 		}
 	})
 }
+
+func TestInfoOfIndexes(t *testing.T) {
+	if !Info("role:slave\r\nvedette_indexes_building:2\r\n").Indexing || Info("role:slave\r\n").Indexing {
+		t.Error("Indexing does not follow vedette_indexes_building")
+	}
+}

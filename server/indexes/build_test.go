@@ -20,7 +20,7 @@ func (idleHost) MayDelete() bool     { return true }
 
 // A bug that makes indexing panic costs the documents that trigger it, and the rebuild terminates.
 func TestPanicWhileIndexingIsAFailure(t *testing.T) {
-	space, log := keyspace.New(keyspace.Config{Databases: 1}), zerolog.Nop()
+	space, log := keyspace.New(keyspace.Options{Databases: 1}), zerolog.Nop()
 	defer space.Close()
 	for key, text := range map[string]string{"good": `{"t":"a"}`, "bad": `{"t":`} { // no command stores invalid JSON
 		if err := space.DB(DB).SetBlob([]byte(key), keyspace.JSON, keyspace.Raw, []byte(text), keyspace.SetOpt{}); err != nil {

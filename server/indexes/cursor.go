@@ -36,6 +36,7 @@ func (s *Set) keepCursor(cur *rowCursor) int64 {
 		cur.q.ix.cursors++
 	}
 	cur.q.kept = true
+	cur.q.ix.StopCompaction() // it could not finish while the cursor exists
 	cur.stopTimer = s.host.After(time.Duration(cur.rows.MaxIdle)*time.Millisecond, func() { s.dropCursor(cur) })
 	return cur.id
 }

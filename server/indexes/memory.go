@@ -1,6 +1,10 @@
 package indexes
 
-import "time"
+import (
+	"time"
+
+	"github.com/vedette-ha/vedette/server/search"
+)
 
 // Memory is what the indexes, dictionaries, queries and cursors take, in bytes.
 func (s *Set) Memory() (n int64) {
@@ -44,7 +48,7 @@ func (s *Set) Reclaim(all bool) (pending int64) {
 		if ix.cursors > 0 && uint64(ix.RetainedMemory()) > s.cfg.MaxMemory/rowShare {
 			s.dropRetainingCursors(ix)
 		}
-		if ix.Reclaim(all); ix.Dirty() {
+		if ix.Reclaim(all); ix.Dirty() || s.compacts(ix) {
 			s.clean(ix, more)
 		}
 		pending += ix.Reclaim(false)
@@ -58,9 +62,22 @@ func (s *Set) Reclaim(all bool) (pending int64) {
 // cleaningTime is the time that cleaning an index has taken.
 type cleaningTime struct{ total, lastCycle, thisCycle time.Duration }
 
+// compacts reports whether an index needs compaction, and reflects its keys closely enough for that.
+func (s *Set) compacts(ix *index) bool { return !ix.scans && !s.Behind() && ix.Compacting() }
+
+// clean does a slice of cleaning or compaction.
 func (s *Set) clean(ix *index, more func() bool) {
 	t, began, cycles := &ix.cleaning, s.host.Mono(), ix.Collected.Cycles
-	ix.Clean(more)
+	if s.compacts(ix) {
+		ix.Compact(more, func(key []byte) *search.Document {
+			if e, there := s.space.DB(DB).Stored(key); there && s.readDocument(ix, e) {
+				return &s.doc
+			}
+			return nil
+		})
+	} else {
+		ix.Clean(more)
+	}
 	took := s.host.Mono() - began
 	if t.total, t.thisCycle = t.total+took, t.thisCycle+took; ix.Collected.Cycles != cycles {
 		t.lastCycle, t.thisCycle = t.thisCycle, 0

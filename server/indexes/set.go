@@ -173,7 +173,7 @@ func (s *Set) follow(more func() bool) (done bool) {
 
 // Busy reports whether there is work for the loop, which then does not sleep.
 func (s *Set) Busy() bool {
-	return s.On() && (s.Behind() || slices.ContainsFunc(s.all, func(ix *index) bool { return ix.scans || ix.Unlinked() || ix.Dirty() || ix.Sparse() }))
+	return s.On() && (s.Behind() || slices.ContainsFunc(s.all, func(ix *index) bool { return ix.scans || ix.Unlinked() || ix.Dirty() || s.compacts(ix) || ix.Sparse() }))
 }
 
 // Step goes on with what takes long: scans of new indexes, and cleaning.
@@ -194,7 +194,7 @@ func (s *Set) Step() {
 			ix.took += s.host.Mono() - began
 		} else if ix.scans {
 			s.scanFor(ix, more)
-		} else if ix.Dirty() {
+		} else if ix.Dirty() || s.compacts(ix) {
 			s.clean(ix, more)
 		} else if ix.Sparse() {
 			ix.Lonely(s.changed.add)

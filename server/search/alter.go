@@ -9,6 +9,7 @@ import (
 // fields until they are put again. It returns false, and leaves an empty index, if the definition also changes
 // an existing field.
 func (ix *Index) Extend(d *Definition) (kept bool) {
+	ix.StopCompaction()
 	old := ix.Definition
 	d.Synonyms = old.Synonyms
 	if ix.Definition = d; !reflect.DeepEqual(old.Fields, d.Fields[:len(old.Fields)]) {

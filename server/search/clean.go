@@ -55,8 +55,14 @@ func (ix *Index) listsDirty() bool {
 }
 
 // Reclaim starts cleaning early because memory is short; with all, for any number of dead documents. It
-// estimates how many bytes [Index.Clean] is about to free.
+// estimates how many bytes [Index.Clean] and [Index.Compact] are about to free.
 func (ix *Index) Reclaim(all bool) (pending int64) {
+	if ix.compaction.into == nil && ix.fragmented(true) {
+		ix.beginCompaction()
+	}
+	if into := ix.compaction.into; into != nil { // the copy, and the waste
+		return into.Memory() + ix.mem.used - ix.mem.payload + ix.garbage()
+	}
 	if share := ix.deadShare(); !ix.clean.on && (share > pressureShare || all && share > 0) {
 		ix.beginCleaning()
 	}

@@ -27,6 +27,9 @@
 // references. There are no pointers in it. The last block of a list is moved as it grows, so that no
 // list has more memory than it needs; frames.go makes use of the pieces that it leaves behind.
 //
+// A [Snapshot] keeps updated documents visible to a search that runs in slices. cost.go bounds each step of a
+// search, frequency.go keeps dead documents out of scores, and compact.go returns memory.
+//
 // Read on in this order: memory.go, list.go, mentions.go, table.go, keys.go, documents.go, terms.go, columns.go, numbers.go,
 // index.go; then query.go, parse.go, match.go, run.go.
 package search

@@ -123,3 +123,49 @@ func TestSnapshotsRetainAndRelease(t *testing.T) {
 		}
 	}
 }
+
+// An index that has lost most of its documents is compacted. It stays complete while that runs and writes go on.
+func TestCompaction(t *testing.T) {
+	ix, docs := NewIndex(definition(t, "SCHEMA t TEXT NOSTEM")), map[string]string{}
+	defer ix.Close()
+	put := func(i int, word string) {
+		key := fmt.Sprint(i)
+		docs[key] = word + " " + strings.Repeat("x", 400) + key
+		mustPut(t, ix, key, docs[key])
+	}
+	remove := func(i int) {
+		ix.Delete([]byte(fmt.Sprint(i)))
+		delete(docs, fmt.Sprint(i))
+	}
+	for i := range 10000 {
+		put(i, "old")
+	}
+	for i := range 10000 {
+		if i%20 != 0 {
+			remove(i)
+		}
+	}
+	for ix.Clean(always) {
+	}
+	before, _ := ix.Footprint()
+	steps := 0
+	for ; ix.Compacting(); steps++ {
+		ix.Compact(func() bool { return false }, func(key []byte) *Document { return hashOf(docs[string(key)]) })
+		if steps < 100 {
+			put(steps*140%10000, "new")
+			remove(steps * 60 % 10000)
+		}
+		if steps%50 == 0 && len(scoresOf(t, ix, "old|new")) != len(docs) {
+			t.Fatalf("step %d: documents are missing", steps)
+		}
+	}
+	old, updated := scoresOf(t, ix, "old"), scoresOf(t, ix, "new")
+	for key, text := range docs {
+		if (old[key] > 0) != strings.HasPrefix(text, "old") || (updated[key] > 0) != strings.HasPrefix(text, "new") {
+			t.Fatalf("%s is not found as %.3s", key, text)
+		}
+	}
+	if after, _ := ix.Footprint(); ix.Len() != len(docs) || after > before/2 {
+		t.Errorf("%d of %d documents; %d bytes were mapped, and %d are", ix.Len(), len(docs), before, after)
+	}
+}

@@ -43,6 +43,7 @@ type Index struct {
 	lonely  int // page that was visited last
 	closed  int // how often everything has been dropped
 
+	compaction   compaction
 	frequencies  frequencies
 	maxFrequency int    // of a word in a document, ever
 	changes      uint64 // grows with each change of a list or a column
@@ -94,12 +95,14 @@ func (ix *Index) newNumbers() *numbers {
 
 // Close gives back the memory of an index that nobody uses any more. Searches end.
 func (ix *Index) Close() {
+	ix.StopCompaction()
 	ix.mem.close()
 	ix.closed++
 }
 
 // KeepKeys gives up all but the keys, which are quicker to delete then. Searches end.
 func (ix *Index) KeepKeys() {
+	ix.StopCompaction()
 	clear(ix.numbers)
 	clear(ix.vectors)
 	ix.closed++
@@ -107,6 +110,7 @@ func (ix *Index) KeepKeys() {
 
 // Reset makes the index empty.
 func (ix *Index) Reset() {
+	ix.StopCompaction()
 	closed, vectors := ix.closed+1, ix.vectors
 	ix.mem.close()
 	*ix = *NewIndex(ix.Definition)
@@ -141,6 +145,9 @@ func (ix *Index) Memory() int64 {
 			n += v.memory()
 		}
 	}
+	if into := ix.compaction.into; into != nil {
+		n += into.Memory()
+	}
 	return n
 }
 
@@ -149,6 +156,9 @@ func (ix *Index) Len() int { return ix.docs.live }
 
 // Delete takes a document out, if it is there.
 func (ix *Index) Delete(key []byte) {
+	if into := ix.compaction.into; into != nil {
+		into.Delete(key)
+	}
 	if n, _, there := ix.docs.find(key); there {
 		ix.unlist(n)
 		ix.remove(n)
@@ -218,6 +228,9 @@ func (ix *Index) dropColumns(page int) {
 // Put indexes doc as the document of key, in the place of an earlier version. After an error the index has no
 // document of that key.
 func (ix *Index) Put(key []byte, doc *Document) error {
+	if into := ix.compaction.into; into != nil {
+		_ = into.Put(key, doc) // it fails as this one does
+	}
 	old, hash, there := ix.docs.find(key)
 	field, err := ix.parse(doc)
 	if there {

@@ -31,6 +31,7 @@ type memory struct {
 	free     [classes]uint32 // what was given back: large pieces
 	small    frames
 	used     int64 // bytes, with what is free in frames
+	payload  int64 // bytes, without it
 
 	// Of all lists:
 	postings, blocks  int
@@ -64,6 +65,7 @@ func (m *memory) take(n int) (ref uint32, size int) {
 // takeDirty is take for what will be written over at once.
 func (m *memory) takeDirty(n int) (ref uint32, size int) {
 	class, units := classOf((n + unitBytes - 1) / unitBytes)
+	m.payload += int64(units) * unitBytes
 	if units <= smallMost {
 		return m.takeSmall(class, uint32(units)), units * unitBytes
 	}
@@ -85,6 +87,7 @@ func (m *memory) newPage() {
 	for m.end-m.top >= 2*smallMost {
 		units := min(unitsMost, 1<<(bits.Len32(m.end-m.top)-1))
 		m.used += int64(units) * unitBytes
+		m.payload += int64(units) * unitBytes
 		m.give(m.top, units*unitBytes)
 		m.top += uint32(units)
 	}
@@ -101,6 +104,7 @@ func (m *memory) addPage() (first, end uint32) {
 // give takes back what take returned for n bytes.
 func (m *memory) give(ref uint32, n int) {
 	class, units := classOf((n + unitBytes - 1) / unitBytes)
+	m.payload -= int64(units) * unitBytes
 	if units <= smallMost {
 		m.giveSmall(ref)
 		return

@@ -49,7 +49,7 @@ func TestExpensiveQueriesYield(t *testing.T) {
 		many[i] = fmt.Sprint("-w", i)
 	}
 	for i := range 1000 {
-		mustPut(t, ix, fmt.Sprint(i), fmt.Sprint("w", i, strings.Repeat(" x y", 200*min(i%10, 1))))
+		mustPut(t, ix, fmt.Sprint(i), fmt.Sprint("w", i, strings.Repeat(" x y", 50*min(i%10, 1))))
 	}
 	long := strings.Repeat("a", 2000)
 	mustPut(t, ix, "long", long+long+"b")
@@ -59,7 +59,7 @@ func TestExpensiveQueriesYield(t *testing.T) {
 	}{
 		{"w'*" + long + "b'", 1, 500},
 		{strings.Join(many, " "), 501, 10},
-		{strings.Repeat("x ", 5000) + "-w7", 899, 3},
+		{"(" + strings.Repeat("x|", 5000) + "w0) -w7", 900, 3},
 		{`"x y y x"`, 0, 3},
 	} {
 		s, steps := mustSearch(t, ix, test.query, Order{By: -1}), 1

@@ -53,7 +53,11 @@ func (ix *Index) Stats() Stats {
 
 // Footprint returns the bytes that the index has mapped outside the Go heap, used or not, and those on it.
 func (ix *Index) Footprint() (mapped, heap int64) {
-	return int64(len(ix.mem.pages)) * pages.Size, ix.Memory() - ix.mem.used
+	mapped, heap = int64(len(ix.mem.pages))*pages.Size, ix.Memory()-ix.mem.used
+	if into := ix.compaction.into; into != nil {
+		mapped, heap = mapped+int64(len(into.mem.pages))*pages.Size, heap-into.mem.used
+	}
+	return mapped, heap
 }
 
 // First returns the keys of some documents, most at most.
