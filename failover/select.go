@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 )
 
@@ -226,7 +225,7 @@ func better(a, b *node) int {
 		cmp.Compare(a.diskFails(), b.diskFails()),
 		cmp.Compare(a.info.Priority, b.info.Priority),
 		-cmp.Compare(a.info.Offset, b.info.Offset),
-		cmp.Compare(bit.Of(a.info.Indexing), bit.Of(b.info.Indexing)),
+		cmp.Compare(a.indexing(), b.indexing()),
 		compareRunID(a.runID, b.runID),
 		a.id.Addr.compare(b.id.Addr), // never equal
 	)
@@ -238,6 +237,14 @@ func intactFirst(a, b *node) int { return cmp.Compare(min(a.info.Skipped, 1), mi
 // diskFails is 1 for a server that cannot write to its disk, else 0.
 func (n *node) diskFails() int {
 	if n.info.DiskError || n.lastClass == ReplyMisconf {
+		return 1
+	}
+	return 0
+}
+
+// indexing is 1 for a server with an incomplete search index, else 0.
+func (n *node) indexing() int {
+	if n.info.Indexing {
 		return 1
 	}
 	return 0

@@ -67,8 +67,6 @@ func setInfo(i *failover.Info, f info.Field) {
 		i.Loading = value == "1"
 	case "rdb_last_bgsave_status", "aof_last_bgrewrite_status", "aof_last_write_status":
 		i.DiskError = i.DiskError || value == "err"
-	case "vedette_indexes_building":
-		i.Indexing = value != "0"
 	case "vedette_version":
 		i.Vedette = true
 	case "vedette_started_without":
@@ -106,6 +104,8 @@ func setLineage(i *failover.Info, f info.Field) {
 		}
 	case lineage.InfoField:
 		i.Dataset = lineage.Parse(value)
+	case "vedette_indexes_building":
+		i.Indexing = value != "0"
 	case "vedette_demoted_lineage":
 		i.Demoted = lineage.Parse(value)
 	case "vedette_discarded_lineage":

@@ -93,7 +93,7 @@ func FuzzInfo(f *testing.F) {
 }
 
 func TestInfoOfIndexes(t *testing.T) {
-	if !Info("role:slave\r\nvedette_indexes_building:2\r\n").Indexing || Info("role:slave\r\n").Indexing {
+	if !Info([]info.Field{{Name: "vedette_indexes_building", Value: "2"}}).Indexing || Info(nil).Indexing {
 		t.Error("Indexing does not follow vedette_indexes_building")
 	}
 }
