@@ -58,7 +58,8 @@ func (s *Server) info(asked [][]byte) []byte {
 	var b []byte
 	for _, sec := range infoSections() {
 		usual := len(want) == 0 || want["default"]
-		all := want["everything"] || want["all"]
+		// Without indexes, "all" has the sections of Redis 7.0.
+		all := (want["everything"] || want["all"]) && (sec.name != "search" || s.indexes.On())
 		if !want[sec.name] && !all && (!usual || sec.extra) {
 			continue
 		}

@@ -13,7 +13,7 @@ import (
 // number returns a field of INFO.
 func (n *server) number(field string) int {
 	n.t.Helper()
-	v, err := n.c.Do(n.t.Context(), "INFO", "everything")
+	v, err := n.c.Do(n.t.Context(), "INFO", "default", "search")
 	if err != nil {
 		n.t.Fatal(err)
 	}
