@@ -10,6 +10,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/intset"
 	"github.com/vedette-ha/vedette/internal/listpack"
 	"github.com/vedette-ha/vedette/internal/rdb"
+	"github.com/vedette-ha/vedette/server/internal/array"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/keyspace/own"
 	"github.com/vedette-ha/vedette/server/keyspace/set"
@@ -46,7 +47,7 @@ func (d *Digest) MixUint32(n uint32) {
 var kindNumbers = [...]uint32{
 	keyspace.String: 0, keyspace.List: 1, keyspace.Set: 2, keyspace.ZSet: 3, keyspace.Hash: 4, keyspace.Stream: 6, keyspace.JSON: 5,
 	keyspace.Bloom: 5, keyspace.Cuckoo: 5, keyspace.Counts: 5, keyspace.Top: 5, keyspace.Digest: 5, keyspace.Series: 5, keyspace.Vectors: 5,
-	keyspace.Suggestions: 5, keyspace.Own: 5,
+	keyspace.Suggestions: 5, keyspace.Own: 5, keyspace.Array: 7,
 }
 
 // MixValue takes in a value and whether its key expires.
@@ -68,6 +69,8 @@ func (d *Digest) MixValue(v keyspace.Value, expires bool) {
 		eachOfHash(v, d.xorPair)
 	case keyspace.Stream:
 		d.mixStream(v.Object.(*stream.Stream))
+	case keyspace.Array:
+		d.mixArray(v.Object.(*array.Array))
 	case keyspace.JSON:
 		d.Mix(jsonText(v))
 	case keyspace.Own:
@@ -120,6 +123,38 @@ func (d *Digest) mixStream(s *stream.Stream) {
 			d.Mix(text)
 		}
 	}
+	d.mixStreamState(s)
+}
+
+// mixStreamState adds released entries and idempotency ids. A stream without them has the digest
+// that Redis computes. The counters are statistics, and do not count.
+func (d *Digest) mixStreamState(s *stream.Stream) {
+	for _, g := range s.Groups() {
+		for id := range g.Released() {
+			d.Mix(g.Name())
+			d.Mix(id.Append(nil))
+		}
+	}
+	if i := s.Idempotence(); i.Seconds != stream.DefaultIdempotenceSeconds || i.MaxSize != stream.DefaultIdempotenceSize {
+		d.MixUint32(uint32(i.Seconds))
+		d.MixUint32(uint32(i.MaxSize))
+	}
+	for p := range s.Producers() {
+		d.Mix([]byte(p.Name))
+		for r := range p.Records() {
+			d.Mix([]byte(r.IID))
+			d.Mix(r.Entry.Append(nil))
+		}
+	}
+}
+
+func (d *Digest) mixArray(a *array.Array) {
+	var text []byte
+	for i, value := range a.All() {
+		text = append(binary.BigEndian.AppendUint64(text[:0], i), value...)
+		d.Mix(text)
+	}
+	d.Mix(binary.BigEndian.AppendUint64(text[:0], a.Next))
 }
 
 // eachOfListpack visits the elements of a listpack as text, valid until the next.

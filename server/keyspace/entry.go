@@ -23,6 +23,7 @@ const (
 	Vectors
 	Suggestions // texts that complete what somebody types
 	Own         // of a type that clients brought: see [Entry.TypeName]
+	Array       // strings at sparse indexes
 )
 
 // OwnName is how long the names of types are that clients bring: as RDB files have them.
@@ -43,7 +44,7 @@ var kindNames = [...]string{
 	0: "none", String: "string", List: "list", Set: "set", ZSet: "zset", Hash: "hash", Stream: "stream",
 	JSON: "ReJSON-RL", Bloom: "MBbloom--", Cuckoo: "MBbloomCF", Counts: "CMSk-TYPE", Top: "TopK-TYPE", Digest: "TDIS-TYPE",
 	Series: "TSDB-TYPE", Vectors: "vectorset", Suggestions: "trietype0",
-	Own: "module",
+	Own: "module", Array: "array",
 }
 
 // Encoding is how a value is represented, as OBJECT ENCODING names it. For
@@ -62,6 +63,7 @@ const (
 	Skiplist
 	StreamTree
 	ListpackEx // of a hash with fields that expire
+	SlicedArray
 )
 
 // String returns the name OBJECT ENCODING replies with.
@@ -75,7 +77,7 @@ func (e Encoding) String() string {
 var encodingNames = [...]string{
 	Raw: "raw", Int: "int", Embstr: "embstr", Listpack: "listpack", Quicklist: "quicklist",
 	Intset: "intset", Hashtable: "hashtable", Skiplist: "skiplist", StreamTree: "stream",
-	ListpackEx: "listpackex",
+	ListpackEx: "listpackex", SlicedArray: "sliced-array",
 }
 
 // EmbstrMax is the length in bytes up to which a string is embstr, not raw.

@@ -22,6 +22,7 @@ type Group struct {
 	owner     *token
 	name      []byte
 	pel       tree[Pending]
+	released  releaseQueue
 	consumers []*Consumer // by slot; nil: a free one
 	order     []uint32    // slots by name of the consumer
 }
@@ -108,6 +109,7 @@ func (s *Stream) DestroyGroup(name []byte) bool {
 
 func (g *Group) memory() int64 {
 	n := int64(unsafe.Sizeof(*g)) + int64(cap(g.name)+8*cap(g.consumers)+4*cap(g.order)) + g.pel.memory()
+	n += g.released.order.memory() + g.released.positions.memory()
 	for _, c := range g.consumers {
 		if c != nil {
 			n += int64(unsafe.Sizeof(*c)) + int64(cap(c.name)) + c.pel.memory()
@@ -229,8 +231,14 @@ func (g *Group) Pending(id ID) (Pending, bool) {
 	return *p, true
 }
 
-// Holder returns the consumer who has p, to be read.
-func (g *Group) Holder(p Pending) *Consumer { return g.consumers[p.slot] }
+// Holder returns the consumer who has p, to be read. For a released entry it returns a
+// consumer with an empty name that is not part of the group.
+func (g *Group) Holder(p Pending) *Consumer {
+	if p.Released() {
+		return &Consumer{slot: releasedSlot}
+	}
+	return g.consumers[p.slot]
+}
 
 // All returns what is pending from an id on, in order. The group may not change
 // meanwhile: use NextPending where it does.
@@ -313,7 +321,7 @@ func (g *Group) Deliver(id ID, c *Consumer, at int64, deliveries uint64) {
 		g.pel.put(g.owner, id, p)
 		return
 	} else if there {
-		g.edit(old.slot).pel.remove(g.owner, id)
+		g.disown(id, old.slot)
 	}
 	g.pel.put(g.owner, id, p)
 	c.pel.put(g.owner, id, struct{}{})
@@ -325,6 +333,6 @@ func (g *Group) Ack(id ID) bool {
 	if !there {
 		return false
 	}
-	g.edit(p.slot).pel.remove(g.owner, id)
+	g.disown(id, p.slot)
 	return g.pel.remove(g.owner, id)
 }

@@ -26,6 +26,9 @@ type Stream struct {
 
 	groups      []*Group // by name
 	groupsOwner *token   // who may change the slice
+
+	idempotence Idempotence
+	iids        producerTable
 }
 
 // gone says that the first node begins with entries that were deleted: those up to so
@@ -46,7 +49,7 @@ func (s *Stream) begin(lp []byte, m *master, first ID) int {
 }
 
 // New returns an empty stream.
-func New() *Stream { return &Stream{owner: new(token)} }
+func New() *Stream { return &Stream{owner: new(token), idempotence: defaultIdempotence()} }
 
 // Kind implements keyspace.Object.
 func (s *Stream) Kind() keyspace.Kind { return keyspace.Stream }
@@ -67,7 +70,7 @@ func (s *Stream) Freeze() keyspace.Object {
 // MemoryUsage implements keyspace.Object. It is not sampled: nodes are counted as
 // they change.
 func (s *Stream) MemoryUsage(int) int64 {
-	n := int64(unsafe.Sizeof(*s)) + s.bytes + s.nodes.memory()
+	n := int64(unsafe.Sizeof(*s)) + s.bytes + s.nodes.memory() + s.iids.memory()
 	for _, g := range s.groups {
 		n += g.memory()
 	}

@@ -1,0 +1,222 @@
+package stream
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"iter"
+)
+
+// Defaults and limits of [Idempotence].
+const (
+	DefaultIdempotenceSeconds = 100
+	DefaultIdempotenceSize    = 100
+	MaxIdempotenceSeconds     = 86400
+	MaxIdempotenceSize        = 10000
+)
+
+// Idempotence holds the settings and counters of XADD IDMP.
+type Idempotence struct {
+	Seconds    uint64 // an id expires this long after the time in its entry's id
+	MaxSize    uint64 // maximum number of ids for each producer
+	Added      uint64 // ids ever recorded
+	Duplicates uint64 // duplicates ever detected
+}
+
+func defaultIdempotence() Idempotence {
+	return Idempotence{Seconds: DefaultIdempotenceSeconds, MaxSize: DefaultIdempotenceSize}
+}
+
+// Record maps an idempotency id of a producer to the entry that it added.
+type Record struct {
+	IID   string
+	Entry ID
+}
+
+// Producer holds the idempotency ids of one producer. It has at least one.
+type Producer struct {
+	Name    string
+	records tree[Record] // by serial number, in Seq
+	byIID   tree[uint64] // nameKey of the idempotency id → serial number
+}
+
+// Len returns the number of ids.
+func (p *Producer) Len() int { return p.records.count }
+
+// Records returns the ids, oldest first.
+func (p *Producer) Records() iter.Seq[Record] {
+	return func(yield func(Record) bool) {
+		for _, r := range p.records.from(ID{}) {
+			if !yield(*r) {
+				return
+			}
+		}
+	}
+}
+
+// producerTable holds the idempotency ids of a stream, in trees so that it can be frozen.
+type producerTable struct {
+	producers tree[Producer] // by nameKey
+	byAge     tree[ID]       // {time of the entry, serial number} → key of the producer
+	serial    uint64         // of the last record
+	bytes     int64          // total length of names and ids
+}
+
+// nameKey maps a name to a tree key. 128 bits of SHA-256 are treated as collision-free.
+func nameKey[T string | []byte](name T) ID {
+	sum := sha256.Sum256([]byte(name))
+	return ID{binary.BigEndian.Uint64(sum[:]), binary.BigEndian.Uint64(sum[8:])}
+}
+
+func (t *producerTable) memory() int64 {
+	const perProducer, perRecord = 2 * 96, 80 // a producer's root pages; the items of its trees
+	return t.bytes + t.producers.memory() + t.byAge.memory() +
+		int64(t.producers.count)*perProducer + int64(t.byAge.count)*perRecord
+}
+
+// remove deletes a record, and its producer if it was the last.
+func (t *producerTable) remove(o *token, key ID, serial uint64) {
+	p, _ := t.producers.edit(o, key)
+	r, _ := p.records.get(ID{Seq: serial})
+	t.bytes -= int64(len(r.IID))
+	t.byAge.remove(o, ID{r.Entry.MS, serial})
+	p.byIID.remove(o, nameKey(r.IID))
+	if p.records.remove(o, ID{Seq: serial}); p.Len() == 0 {
+		t.bytes -= int64(len(p.Name))
+		t.producers.remove(o, key)
+	}
+}
+
+// Idempotence returns the settings and counters.
+func (s *Stream) Idempotence() Idempotence { return s.idempotence }
+
+// UsesIdempotence reports whether the stream has any state of XADD IDMP that a new stream lacks.
+func (s *Stream) UsesIdempotence() bool {
+	return s.idempotence != defaultIdempotence() || s.ProducerCount() > 0
+}
+
+// ConfigureIdempotence changes the settings. If they differ, it forgets all ids and returns true.
+func (s *Stream) ConfigureIdempotence(seconds, maxSize uint64) bool {
+	if s.idempotence.Seconds == seconds && s.idempotence.MaxSize == maxSize {
+		return false
+	}
+	s.idempotence.Seconds, s.idempotence.MaxSize, s.iids = seconds, maxSize, producerTable{}
+	return true
+}
+
+// CountDuplicate counts an XADD that added nothing.
+func (s *Stream) CountDuplicate() { s.idempotence.Duplicates++ }
+
+// ProducerCount returns the number of producers, including those whose ids have expired.
+func (s *Stream) ProducerCount() int { return s.iids.producers.count }
+
+// Producers returns the producers, to be read, in an order that depends only on their names.
+func (s *Stream) Producers() iter.Seq[*Producer] {
+	return func(yield func(*Producer) bool) {
+		for _, p := range s.iids.producers.from(ID{}) {
+			if !yield(p) {
+				return
+			}
+		}
+	}
+}
+
+// expired reports whether the id of an entry with time ms has expired at now, in Unix ms.
+func (s *Stream) expired(ms, now uint64) bool {
+	return ms <= now && now-ms >= s.idempotence.Seconds*1000
+}
+
+// Tracked returns the number of producers and ids that have not expired at now.
+func (s *Stream) Tracked(now uint64) (producers, ids int) {
+	producers, ids = s.iids.producers.count, s.iids.byAge.count
+	expired := map[ID]int{}
+	for age, key := range s.iids.byAge.from(ID{}) {
+		if !s.expired(age.MS, now) {
+			break
+		}
+		ids--
+		expired[*key]++
+		if p, _ := s.iids.producers.get(*key); p.Len() == expired[*key] {
+			producers--
+		}
+	}
+	return producers, ids
+}
+
+// Recorded returns the entry of an idempotency id that has not expired at now.
+func (s *Stream) Recorded(producer, iid []byte, now uint64) (ID, bool) {
+	p, ok := s.iids.producers.get(nameKey(producer))
+	if !ok {
+		return ID{}, false
+	}
+	serial, ok := p.byIID.get(nameKey(iid))
+	if !ok {
+		return ID{}, false
+	}
+	r, _ := p.records.get(ID{Seq: *serial})
+	return r.Entry, !s.expired(r.Entry.MS, now)
+}
+
+// Record makes iid the newest id of a producer, and drops the oldest if there are too many.
+func (s *Stream) Record(producer, iid []byte, entry ID) {
+	s.idempotence.Added++
+	s.record(producer, iid, entry)
+}
+
+// record reports whether the id is new.
+func (s *Stream) record(producer, iid []byte, entry ID) bool {
+	t, key, iidKey := &s.iids, nameKey(producer), nameKey(iid)
+	isNew := true
+	if p, ok := t.producers.get(key); ok {
+		if serial, ok := p.byIID.get(iidKey); ok {
+			isNew = false
+			t.remove(s.owner, key, *serial)
+		} else if oldest := p.records.first(); uint64(p.Len()) >= s.idempotence.MaxSize {
+			t.remove(s.owner, key, oldest.id().Seq)
+		}
+	}
+	if _, ok := t.producers.get(key); !ok {
+		t.producers.put(s.owner, key, Producer{Name: string(producer)})
+		t.bytes += int64(len(producer))
+	}
+	t.serial++
+	t.bytes += int64(len(iid))
+	p, _ := t.producers.edit(s.owner, key)
+	p.records.put(s.owner, ID{Seq: t.serial}, Record{string(iid), entry})
+	p.byIID.put(s.owner, iidKey, t.serial)
+	t.byAge.put(s.owner, ID{entry.MS, t.serial}, key)
+	return isNew
+}
+
+// expireBatch bounds the work of ExpireRecords. It exceeds the one id that an XADD records.
+const expireBatch = 64
+
+// ExpireRecords frees some of the ids that have expired at now.
+func (s *Stream) ExpireRecords(now uint64) {
+	for n := 0; n < expireBatch && s.iids.byAge.count > 0; n++ {
+		c := s.iids.byAge.first()
+		if !s.expired(c.id().MS, now) {
+			return
+		}
+		s.iids.remove(s.owner, *c.val(), c.id().Seq)
+	}
+}
+
+var errIdempotence = errors.New("the idempotency settings of a stream are out of range")
+
+// LoadIdempotence sets the settings and counters. Call it before LoadRecord.
+func (s *Stream) LoadIdempotence(i Idempotence) error {
+	if i.Seconds < 1 || i.Seconds > MaxIdempotenceSeconds || i.MaxSize < 1 || i.MaxSize > MaxIdempotenceSize {
+		return errIdempotence
+	}
+	s.idempotence = i
+	return nil
+}
+
+// LoadRecord adds the next id of a producer, oldest first. It changes no counter.
+func (s *Stream) LoadRecord(producer, iid []byte, entry ID) error {
+	if !s.record(producer, iid, entry) {
+		return errTwice
+	}
+	return nil
+}
