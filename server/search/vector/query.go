@@ -58,7 +58,7 @@ const (
 	// yieldBytes is how much a search compares between two calls of more: about 50 µs.
 	yieldBytes = 1 << 20
 	// scanRows is how many vectors a scan compares in one batch at most.
-	scanRows = 256
+	scanRows = 1024
 	// looksPerCandidate is about how many vectors a graph search compares for each candidate that it
 	// keeps. With fewer vectors than that, a scan is faster, and exact.
 	looksPerCandidate = 16
@@ -157,8 +157,13 @@ func (q *Query) scan(floor int) (done bool) {
 		return true
 	}
 	from := max(floor, q.cursor-min(scanRows, yieldBytes/q.d.width+1))
-	places := q.w.places[:0]
-	for p := from; p < q.cursor; p++ {
+	// Each of the rows that are compared together reads its own part sequentially, which is a
+	// quarter faster than reading adjacent rows.
+	places, part := q.w.places[:0], (q.cursor-from)/batchRows
+	for p := from; p < from+part; p++ {
+		places = append(places, uint32(p), uint32(p+part), uint32(p+2*part), uint32(p+3*part))
+	}
+	for p := from + batchRows*part; p < q.cursor; p++ {
 		places = append(places, uint32(p))
 	}
 	q.w.places, q.cursor = places, from
