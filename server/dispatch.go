@@ -70,6 +70,8 @@ func (c *session) runOnce(cmd *command.Command, args [][]byte, err error) {
 		s.running, c.ctx.Payload = nil, nil
 		if s.indexes.Behind() {
 			s.followWrite(c)
+		} else if changesGraph(cmd) && !s.hasTimeToIndex() {
+			c.yield()
 		}
 		wrote := s.flushEffects()
 		if wrote {

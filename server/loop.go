@@ -162,7 +162,7 @@ func (s *Server) handle(ev *endpoint.Event) {
 	}
 	switch {
 	case !ev.Readable || c.closed:
-	case c.yielded && c.ahead == nil: // the socket stays readable
+	case c.yielded && c.ahead == nil: // resumeYielded has the event reported again
 	case c.receives():
 		s.readMove(c)
 	default:

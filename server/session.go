@@ -44,7 +44,7 @@ type session struct {
 	lent        int    // bytes of the loop's buffer that are being executed
 	fetched     int    // up to where a thread may be reading into in; no more than a large argument needs
 	resuming    bool
-	yielded     bool // it is in Server.yielded: see followWrite
+	yielded     bool // it is in Server.yielded: see yield
 	ctx         command.Ctx
 	payload     *command.Payload // of the command that runs next: see readsAside
 	lastCmd     *command.Command

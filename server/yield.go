@@ -1,24 +1,36 @@
 package server
 
-import "time"
+import (
+	"time"
 
-// indexedWriteSlice is how long a turn may have lasted before clients that write indexed keys yield to the
-// others. One read can bring hundreds of vectors, and linking each takes up to a millisecond.
-const indexedWriteSlice = 2 * time.Millisecond
+	"github.com/vedette-ha/vedette/server/command"
+)
+
+// indexedWriteSlice is how long a turn may have lasted before clients that write indexed keys or vector
+// sets yield to the others. One read can bring hundreds of vectors, and linking each takes up to a millisecond.
+const indexedWriteSlice = time.Millisecond
 
 func (s *Server) hasTimeToIndex() bool { return s.loop.Mono() < s.loop.TurnMono+indexedWriteSlice }
 
-// followWrite indexes what a session's command has changed. If the turn is too old, a client yields: it is
-// neither read nor executed until resumeYielded. The master's stream never yields; its vectors are
-// linked in the background.
+// followWrite indexes what a session's command has changed. Vectors that find no time in this turn are
+// linked later.
 func (s *Server) followWrite(c *session) {
-	s.indexes.Follow()
-	switch {
-	case s.hasTimeToIndex():
+	if s.indexes.Follow(); s.hasTimeToIndex() {
 		s.indexes.LinkOne()
-	case c.class == classNormal && !c.receives() && !c.yielded:
+	} else {
+		c.yield()
+	}
+}
+
+// changesGraph reports whether a command links the vectors of a vector set.
+func changesGraph(cmd *command.Command) bool { return cmd.Name == "VADD" || cmd.Name == "VREM" }
+
+// yield has a client neither read nor executed until resumeYielded. Streams from other servers never yield.
+func (c *session) yield() {
+	if c.class == classNormal && c.conn != nil && !c.closed && !c.receives() && !c.yielded {
 		c.yielded = true
-		s.yielded = append(s.yielded, c)
+		c.conn.PauseRead(true)
+		c.srv.yielded = append(c.srv.yielded, c)
 	}
 }
 
@@ -29,7 +41,10 @@ func (s *Server) resumeYielded() {
 		s.yielded[0], s.yielded = nil, s.yielded[1:]
 		c.yielded = false
 		s.indexes.LinkOne()
-		if !c.closed && !c.isBlocked() && len(c.in) > 0 {
+		if c.closed {
+			continue
+		}
+		if c.conn.PauseRead(false); !c.isBlocked() && len(c.in) > 0 {
 			c.consume(nil)
 		}
 	}

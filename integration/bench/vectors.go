@@ -29,9 +29,10 @@ func vectorsPart() part {
 	return part{name: "vectors", title: "Vector search", run: runVectors, report: reportVectors,
 		cases: func(*options) (cases []measured) {
 			for _, dim := range vectorDims() {
-				for _, c := range []measured{{"flat", "`FLAT`, KNN, µs"}, {"hnsw", "`HNSW`, KNN, µs"}, {"vsim", "`VSIM`, `NOQUANT`, µs"},
+				for _, c := range []measured{{"flat", "`FLAT`, KNN, µs"}, {"hnsw", "`HNSW`, KNN, µs"},
+					{"multi", "the same in transactions, which spare most writes to the socket"}, {"vsim", "`VSIM`, `NOQUANT`, µs"},
 					{"range", "`HNSW`, `VECTOR_RANGE`, µs; against our KNN"}, {"build", "building the graph, ms"},
-					{"restart", "start to first KNN result, ms; against our build"}} {
+					{"restart", "start to first KNN result, ms; against our build"}, {"restored", "start until the graph is restored, ms; against our build"}} {
 					cases = append(cases, measured{fmt.Sprint(c.name, "-", dim), fmt.Sprintf("%d dimensions: %s", dim, c.title)})
 				}
 			}
@@ -47,6 +48,7 @@ type vectorRun struct {
 	server *process
 	c      *redis.Client
 	truth  searched
+	multi  bool // send uses transactions
 }
 
 func runVectors(ctx context.Context, b *bench) error {
@@ -115,6 +117,9 @@ func (r *vectorRun) send(ctx context.Context, vectors []string, command func(i i
 		return s, err
 	}
 	pipe := r.c.Pipeline()
+	if r.multi {
+		pipe = r.c.TxPipeline()
+	}
 	for i, v := range vectors {
 		if pipe.Do(ctx, command(i, v)...); pipe.Len() < 100 && i < len(vectors)-1 {
 			continue
@@ -258,14 +263,21 @@ func (r *vectorRun) graph(ctx context.Context) error {
 			return []any{"FT.SEARCH", "ix", "@v:[VECTOR_RANGE $r $q]", "NOCONTENT", "LIMIT", 0, 100, "PARAMS", 4, "q", v, "r", radii[i], "DIALECT", 2}
 		})
 	}
-	if err := errors.Join(r.once("build", built, peerBuilt.seconds), r.compare("hnsw", knn, r.peerGraph()), r.compare("range", within, knn)); err != nil {
+	multi := func() (searched, error) {
+		r.multi = true
+		defer func() { r.multi = false }()
+		return knn()
+	}
+	peer := r.peerGraph()
+	if err := errors.Join(r.once("build", built, peerBuilt.seconds), r.compare("hnsw", knn, peer), r.compare("multi", multi, peer),
+		r.compare("range", within, knn)); err != nil {
 		return err
 	}
-	restarted, err := r.restart(ctx)
+	first, restored, err := r.restart(ctx)
 	if err != nil {
 		return err
 	}
-	return r.once("restart", restarted, built)
+	return errors.Join(r.once("restart", first, built), r.once("restored", restored, built))
 }
 
 // radii returns for each query a radius that holds about ten vectors.
@@ -281,23 +293,30 @@ func (r *vectorRun) radii(ctx context.Context) (radii []float64, err error) {
 	return radii, err
 }
 
-// restart returns the CPU time from the start of the process until the graph is complete and has served a query.
-func (r *vectorRun) restart(ctx context.Context) (seconds float64, err error) {
+// restart returns the CPU time from the start of the process until its first result, and until the graph
+// is complete.
+func (r *vectorRun) restart(ctx context.Context) (first, restored float64, err error) {
 	if err := r.c.Save(ctx).Err(); err != nil {
-		return 0, err
+		return 0, 0, err
 	}
 	r.server.Kill()
 	if err := r.server.Start(); err != nil {
-		return 0, err
+		return 0, 0, err
 	}
-	if err := errors.Join(r.server.Ready(ctx, time.Minute), r.awaitIndex(ctx)); err != nil {
-		return 0, err
+	var s searched
+	if err := r.server.Until(ctx, time.Minute, func() (err error) {
+		s, err = r.search(ctx, r.queries[:1], "*=>[KNN 10 @v $q EF_RUNTIME 200]")
+		return err
+	}); err != nil || s.recall(r.truth) < 1 {
+		return 0, 0, errors.Join(err, fmt.Errorf("after the restart the query found %v", s.found))
 	}
-	s, err := r.search(ctx, r.queries[:1], "*=>[KNN 10 @v $q EF_RUNTIME 200]")
-	if err != nil || s.recall(r.truth) < 0.9 {
-		return 0, errors.Join(err, fmt.Errorf("after the restart the query found %v", s.found))
+	if first, err = r.threadTime(); err == nil {
+		err = r.awaitIndex(ctx)
 	}
-	return r.threadTime()
+	if err == nil {
+		restored, err = r.threadTime()
+	}
+	return first, restored, err
 }
 
 func (r *vectorRun) vectorSet(ctx context.Context) error {

@@ -41,9 +41,9 @@ func (s *Set) loadGraph(args [][]byte) {
 	}
 }
 
-// links reports whether there is work on the graphs of an index that can be done now. A saved graph waits
-// until the scan has found all vectors.
-func (ix *index) links() bool { return ix.Unlinked() && !(ix.scans && ix.Restoring()) }
+// links reports whether there is work on the graphs of an index that can be done now. After a load the scan
+// comes first: queries wait for it, and a saved graph needs all vectors.
+func (ix *index) links() bool { return ix.Unlinked() && !(ix.scans && (ix.recovers || ix.Restoring())) }
 
 // LinkOne adds one vector to each graph that is behind. Each write pays this, so that writers cannot outrun
 // the graphs.

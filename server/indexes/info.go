@@ -127,8 +127,11 @@ func (s *Set) AppendInfo(b []byte) []byte {
 
 // shareIndexed is how far the first scan of an index has come.
 func (s *Set) shareIndexed(ix *index) float64 {
-	if !ix.scans && !ix.Unlinked() {
+	switch {
+	case !ix.scans && !ix.Unlinked():
 		return 1
+	case !ix.scans: // only the graph is behind
+		return 0.99
 	}
 	return min(float64(ix.scanned)/float64(max(s.space.DB(DB).Len(), 1)), 0.99)
 }
