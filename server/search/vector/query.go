@@ -59,6 +59,9 @@ const (
 	yieldBytes = 1 << 20
 	// scanRows is how many vectors a scan compares in one batch at most.
 	scanRows = 1024
+	// resumedMost is how many results resume may have to index by owner in one step. Larger searches do
+	// that from the start.
+	resumedMost = 1 << 14
 	// looksPerCandidate is about how many vectors a graph search compares for each candidate that it
 	// keeps. With fewer vectors than that, a scan is faster, and exact.
 	looksPerCandidate = 16
@@ -76,6 +79,7 @@ func (x *Index) Search(vector []byte, r Request) *Query {
 
 func (d *Dense) search(row []byte, r Request) *Query {
 	r.EF = max(r.EF, r.K, SearchEF)
+	r.Shared = r.Shared || r.EF > resumedMost
 	q := &Query{r: r, d: d, w: d.lend(), row: row, cursor: d.n, changes: d.changes, swaps: d.swaps}
 	d.work = nil
 	q.w.results.reset(r.K)
