@@ -103,7 +103,7 @@ func joinByAPI(t *testing.T, c *redis.Client) {
 		Load:              []string{"@name"}, Limit: 1}).Result()
 	must(t, err)
 	equal(t, found.TotalResults, 2)
-	equal(t, fmt.Sprint(found.Results), "[map[__key:p:0 both:0.833333333333 name:red shoe words:1.34864022289]]")
+	equal(t, fmt.Sprint(found.Results), "[map[both:0.833333333333 name:red shoe words:1.34864022289]]")
 }
 
 func vectorsByAPI(t *testing.T, c *redis.Client) {
