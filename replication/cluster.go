@@ -10,7 +10,7 @@ import (
 
 // In cluster mode a master is a node ID, and its address may pass to another node: one of another shard, or a new
 // one on a wiped directory. A replica checks the ID before it synchronizes. It also refuses a master that has
-// restarted with older data, for as long as that master's startup gate is closed.
+// restarted with older data, for as long as that master's startup gate is closed or it has accepted no write.
 
 var errWrongNode = errors.New("another cluster node has the master's address")
 
@@ -22,7 +22,7 @@ const (
 
 // DescribeNode returns the reply to REPLCONF cluster-node for a node with that ID and number of keys.
 func (n *Node) DescribeNode(id string, keys int) string {
-	if n.Gated() {
+	if n.Gated() || n.guard.provisional && n.stream.Dataset().Written == n.guard.writtenAtStart {
 		id += " " + flagGated
 	}
 	if keys == 0 {
@@ -39,6 +39,13 @@ func (n *Node) RecordLineage() {
 
 // ConfirmMaster opens the startup gate permanently.
 func (n *Node) ConfirmMaster() { n.confirmRole() }
+
+// ConfirmProvisionally opens the startup gate although a replica is missing. Until the first write, that replica can
+// still return with newer data and replace this master.
+func (n *Node) ConfirmProvisionally() {
+	n.confirmRole()
+	n.guard.provisional, n.guard.writtenAtStart = true, n.stream.Dataset().Written
+}
 
 // RefusesMaster reports whether this replica keeps its data because its master lacks some of them.
 func (n *Node) RefusesMaster() bool {

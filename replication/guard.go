@@ -23,6 +23,9 @@ type guard struct {
 	confirmed bool      // a sentinel or an operator has given this process its role
 	gateUntil time.Time // when the closed gate opens by itself; zero: it is open
 
+	provisional    bool // see [Node.ConfirmProvisionally]
+	writtenAtStart int64
+
 	// permit is the ReplID of a master whose data may replace ours though it lacks some of our
 	// writes, or anyMaster. It lasts until the link is up. Attempts read it on their goroutines.
 	permit atomic.Value
@@ -87,7 +90,7 @@ func (n *Node) openGate() {
 
 // confirmRole opens the gate permanently.
 func (n *Node) confirmRole() {
-	n.guard.confirmed = true
+	n.guard.confirmed, n.guard.provisional = true, false
 	n.openGate()
 }
 

@@ -68,7 +68,7 @@ func (s *Server) masterNode() string {
 func (s *Server) infoCluster(b []byte) []byte {
 	b = info.Append(b, "cluster_enabled", bit.Of(s.cluster != nil))
 	if s.cluster != nil {
-		b = s.cluster.AppendSupervision(b)
+		b = s.cluster.AppendSupervision(s.cluster.AppendHeldSlots(b))
 	}
 	return b
 }

@@ -169,9 +169,19 @@ func (s *Server) saveCron() {
 			return
 		}
 	}
+	if s.resaveDue(now) {
+		s.log.Info().Msg("Slots have migrated. Saving...")
+		s.save.scheduled = true
+	}
 	if s.save.scheduled {
 		_ = s.startSave()
 	}
+}
+
+// resaveDue reports whether the RDB file must follow a slot migration. Such saves take at most half of the time.
+func (s *Server) resaveDue(now int64) bool {
+	return s.cluster != nil && now-s.save.lastSave >= s.save.lastTook && s.cluster.TakeResave() &&
+		s.dirty > 0 && len(s.cfg.SavePoints) > 0 && !s.cfg.AppendOnly
 }
 
 // dropFileSnapshot gives up a snapshot that becomes the RDB file: what it holds is flushed now, and

@@ -124,3 +124,60 @@ func TestMigrationNeedsAllReplicasOfTheSource(t *testing.T) {
 		s.await(settleTime, "complete dataset", s.missing)
 	})
 }
+
+// Keys that were saved before a migration are saved after it, and only by their new shard.
+func TestMigrationIsSaved(t *testing.T) {
+	for _, mode := range []supervision{unsupervised, supervised} {
+		inSharded(t, 1, mode, 1, func(s *sharded) {
+			s.fill(tagOf(0), 5)
+			for _, n := range s.nodes {
+				s.command(n.addr(), "CONFIG", "SET", "save", "3600 1")
+				s.command(n.addr(), "SAVE")
+			}
+			s.migrateFirstSlot()
+			time.Sleep(3 * time.Second)
+			for _, n := range s.nodes {
+				n.crash()
+			}
+			for _, n := range s.nodes {
+				n.start("")
+			}
+			s.await(settleTime, "complete dataset", s.missing)
+			s.await(settleTime, "three whole shards", s.split)
+		})
+	}
+}
+
+// Without save points, the source may restart with keys that the target has lost.
+func TestToolFixesOpenSlotUnderSupervision(t *testing.T) {
+	inSharded(t, 1, supervised, 0, func(s *sharded) {
+		s.fill(tagOf(0), 5)
+		s.command(s.nodes[0].addr(), "SAVE")
+		s.migrateFirstSlot()
+		time.Sleep(time.Second)
+		for _, n := range s.nodes[:2] {
+			n.crash()
+			n.start("")
+		}
+		time.Sleep(15 * time.Second)
+		if blocked := s.fix(false); blocked != "" {
+			s.t.Error(blocked)
+		}
+		s.await(settleTime, "complete dataset", s.missing)
+	})
+}
+
+func TestStatusReportsHeldSlots(t *testing.T) {
+	inSharded(t, 1, supervised, 0, func(s *sharded) {
+		s.net.Delay(s.nodes[0].host.IP(), s.nodes[1].host.IP(), 20*time.Millisecond, 0)
+		s.migrateSlot(0, 1, 0)
+		s.awaitHandover(s.nodes[0])
+		for _, sentinel := range s.sens {
+			s.net.Isolate(sentinel.host().IP())
+		}
+		time.Sleep(10 * time.Second)
+		if kinds := s.findings(); !slices.Contains(kinds, "slots-held") {
+			s.t.Errorf("findings: %v", kinds)
+		}
+	})
+}

@@ -207,3 +207,22 @@ func TestNewerReplicaTakesTheMastersAddress(t *testing.T) {
 		})
 	}
 }
+
+// The master has stopped waiting for its replica, but has accepted no write when that returns with newer data.
+func TestNewerReplicaReturnsLate(t *testing.T) {
+	for _, mode := range []supervision{unsupervised, supervised} {
+		inSharded(t, *from, mode, 1, func(s *sharded) {
+			master, replica := s.nodes[0], s.nodes[3]
+			s.fill(tagOf(0), 5)
+			s.command(master.addr(), "SAVE")
+			s.fill(tagOf(0), 5)
+			replica.kill()
+			master.crash()
+			master.start("")
+			time.Sleep(20 * time.Second)
+			replica.start("")
+			s.await(settleTime, "complete dataset", s.missing)
+			s.await(settleTime, "three whole shards", s.split)
+		})
+	}
+}

@@ -1,12 +1,14 @@
 package diagnosis
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"slices"
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/bit"
+	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
 // JudgeCluster returns what is wrong with a Redis Cluster, the most important first.
@@ -56,6 +58,11 @@ func (j *clusterJudge) refusing() {
 			return
 		}
 		addr = j.c.Nodes[i].Addr
+	}
+	if i := slices.IndexFunc(j.c.Nodes, func(n ClusterNode) bool { return n.Addr == addr }); i >= 0 && j.c.Nodes[i].Info.Guard == string(lineage.GuardWaiting) {
+		j.say("cluster-down", addr, fmt.Sprintf("%s has restarted, and serves nothing until its data have been compared with its replicas'.", addr)).
+			help("Start its replicas, and remove none of them: they may have newer data.")
+		return
 	}
 	j.say("cluster-down", addr, fmt.Sprintf("%s serves nothing, and names no slot that is missing.", addr)).
 		so("It may not reach most of the masters, or has only just started.").
@@ -158,6 +165,7 @@ func (j *clusterJudge) successors(n *ClusterNode) (alive []*ClusterNode) {
 // dead is about a master with slots that has failed and was not replaced.
 func (j *clusterJudge) dead(n *ClusterNode, replicas []*ClusterNode) {
 	f := j.say("cluster-master-down", n.Addr, fmt.Sprintf("%s has failed, and with it %d slots: %s.", n.Addr, n.Count(), runs(n.Slots))).so(j.refused())
+	slices.SortStableFunc(replicas, func(a, b *ClusterNode) int { return cmp.Compare(b.Info.Offset, a.Info.Offset) })
 	switch all := j.c.Replicas(n.ID); {
 	case len(all) == 0:
 		f.help("It has no replica. Start it again. If its data are permanently lost, give its slots to the others, empty", j.fixWithLoss())
@@ -165,6 +173,9 @@ func (j *clusterJudge) dead(n *ClusterNode, replicas []*ClusterNode) {
 		f.help(fmt.Sprintf("Its replica %s has failed, too. Start one of them again. If their data are permanently lost, give the slots to the others, empty", all[0].Addr), j.fixWithLoss())
 	case j.led():
 		f.so("No replica has taken over yet.").help("Sentinels lead this cluster. They know why", "vedette status --sentinel HOST:PORT")
+	case !slices.ContainsFunc(replicas, func(r *ClusterNode) bool { return !r.Info.Known() || r.Info.Keys > 0 }):
+		f.so("Its replicas have no keys.").help("Restart it. Only if the shard is empty, or its data are permanently lost, promote the empty replica",
+			at(replicas[0].Addr, "CLUSTER FAILOVER TAKEOVER"))
 	case !j.majority():
 		masters, alive := j.masters()
 		f.so(fmt.Sprintf("No replica can be elected: %d of %d masters answer, and it takes more than half.", alive, masters)).
@@ -242,7 +253,7 @@ func (j *clusterJudge) open() {
 		if len(sides[p]) == 1 {
 			whose = "Its"
 		}
-		j.say("slots-open", "", cause).so(whose+" keys are on either side, and commands on several of them may get TRYAGAIN.").
+		j.say("slots-open", "", cause).so(whose+" keys are on either side: commands may miss them, or get TRYAGAIN.").
 			help("If nobody is moving them now, somebody stopped halfway. To finish", j.fix())
 	}
 }
@@ -297,12 +308,21 @@ func (j *clusterJudge) node(n *ClusterNode) {
 	if !n.Info.Known() {
 		return
 	}
+	if held := n.Info.HeldSlots; held > 0 {
+		j.say("slots-held", n.Addr, fmt.Sprintf("%s holds %s until the outcome of a migration is known.", n.Addr, plural(int(held), "slot", "slots"))).
+			so("Commands on them get TRYAGAIN.").
+			help("Restore its connection to the target, and to a majority of the sentinels or masters", at(n.Addr, "CLUSTER GETSLOTMIGRATIONS"))
+	}
 	who := "The master " + n.Addr
 	if n.Master != "" {
 		who = "The replica " + n.Addr
 		if why := n.Info.LinkError; why != "" && !j.gone(n.Master) {
-			j.say("unlinked", n.Addr, fmt.Sprintf("%s has no link to its master. The reason: %s.", who, strings.TrimRight(why, "."))).
-				help("If that is a password", at(n.Addr, "CONFIG SET masterauth PASSWORD"))
+			f := j.say("unlinked", n.Addr, fmt.Sprintf("%s has no link to its master. The reason: %s.", who, strings.TrimRight(why, ".")))
+			if strings.Contains(why, "lacks writes") {
+				f.help("It keeps its newer data, and will replace the master. Do not restart or remove it.")
+			} else {
+				f.help("If that is a password", at(n.Addr, "CONFIG SET masterauth PASSWORD"))
+			}
 		}
 	}
 	info := n.Info

@@ -45,6 +45,7 @@ type Info struct {
 	BadLoginFrom                     string               // the machine of the last one; empty: it does not say
 	Misled                           int64                // writes that a replica refused
 	Cluster                          bool
+	HeldSlots                        int64     // Cluster: slots that a stalled migration keeps from being served
 	Led                              bool      // Cluster: by sentinels
 	Sentinel                         bool      // it is no data server
 	Expires                          time.Time // its TLS certificate
@@ -104,6 +105,8 @@ func (i *Info) setNumber(key, value string) bool {
 		to = &i.GoodReplicas
 	case "min_slaves_to_write":
 		to = &i.NeedReplicas
+	case "cluster_held_slots":
+		to = &i.HeldSlots
 	case "sync_full":
 		to = &i.FullSyncs
 	case "client_output_buffer_limit_disconnections":

@@ -21,6 +21,7 @@ var kinds = [...]Row{
 	{"no-set", "the sentinels watch no such master", Down, true},
 	{"slots-free", "a Redis Cluster has slots that no master owns", Down, true},
 	{"cluster-master-down", "a master of a Redis Cluster is gone, and no replica took over", Down, true},
+	{"slots-held", "a slot migration in a Redis Cluster has stalled during its handover", Down, true},
 	{"cluster-down", "a node of a Redis Cluster reaches too few masters, and serves nothing", Down, true},
 	{"master-down", "the master is gone", Down, false},
 	{"stale", "the master restarted with older data than another server has, or is recorded to have", Degraded, false},

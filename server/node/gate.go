@@ -62,9 +62,12 @@ func (n *Node) updateGate() {
 	if n.LogDecides() {
 		confirmed = n.HearsLog()
 	}
-	if confirmed || n.repl.Config().GateTimeout == 0 {
+	switch {
+	case confirmed && reachable < len(n.Replicas(n.Myself())):
+		n.repl.ConfirmProvisionally()
+	case confirmed || n.repl.Config().GateTimeout == 0:
 		n.repl.ConfirmMaster()
-	} else {
+	default:
 		n.repl.CloseGate(n.gateSince.Add(timeout))
 	}
 	n.host.Replicate()

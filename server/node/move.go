@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/cluster"
 	"github.com/vedette-ha/vedette/server/command"
@@ -197,6 +198,14 @@ func (n *Node) holdSlots(slots []int, to string) *loop.Timer {
 		n.moves.late = true
 		n.host.Released()
 	})
+}
+
+// AppendHeldSlots appends to INFO cluster how many slots are refused because their handover has stalled, if any.
+func (n *Node) AppendHeldSlots(b []byte) []byte {
+	if q := n.moves.queue; n.moves.late && len(q) > 0 && q[0].held != nil {
+		b = info.Append(b, "cluster_held_slots", len(q[0].slots))
+	}
+	return b
 }
 
 // releaseHeld lets them go on: here, or where the slots are now.

@@ -50,6 +50,7 @@ type Node struct {
 	// rolePending is set while replication lags behind the role in State; see deferRole.
 	rolePending bool
 	former      formerSlots
+	resave      resave
 }
 
 // tick is how often the state of the cluster is looked at.
@@ -182,8 +183,12 @@ func (n *Node) do(a cluster.Action) {
 // or watches their keys would not hear of what happens to them elsewhere.
 func (n *Node) releaseSlots() {
 	left := n.held.Without(n.Held())
+	if n.bus.serving && len(n.Held().Without(&n.held)) > 0 {
+		n.resave.gained = true
+	}
 	n.held = *n.Held()
 	if len(left) > 0 {
+		n.resave.lostAt = n.loop.Now()
 		n.host.Left(func(name string) bool {
 			_, found := slices.BinarySearch(left, slot.Of([]byte(name)))
 			return found

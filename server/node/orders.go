@@ -230,7 +230,7 @@ func (n *Node) whileVotesDecide(rows []command.Row) {
 		case "ADDSLOTS", "ADDSLOTSRANGE", "DELSLOTS", "DELSLOTSRANGE", "FLUSHSLOTS", "SETSLOT", "BUMPEPOCH",
 			"SET-CONFIG-EPOCH", "FAILOVER", "REPLICATE", "RESET":
 			rows[i].Run = func(ctx *command.Ctx) error {
-				if err := n.Led(); err != nil && !n.isNewcomers(name, ctx) {
+				if err := n.Led(); err != nil && !n.allowedUnderSupervision(name, ctx) {
 					return resp.Errorf("ERR %s", err)
 				}
 				return run(ctx)
@@ -239,12 +239,15 @@ func (n *Node) whileVotesDecide(rows []command.Row) {
 	}
 }
 
-// isNewcomers tells whether a command is for a node that joins a cluster which sentinels lead, or leaves it.
-func (n *Node) isNewcomers(name string, ctx *command.Ctx) bool {
+// allowedUnderSupervision reports whether a command changes no owner: it is for a node that joins or leaves the
+// cluster, or closes a slot.
+func (n *Node) allowedUnderSupervision(name string, ctx *command.Ctx) bool {
 	log, _ := n.Authority()
 	switch name {
 	case "REPLICATE":
 		return log == ""
+	case "SETSLOT":
+		return len(ctx.Args) == 4 && resp.Is(ctx.Args[3], "STABLE")
 	case "RESET": // HARD: it is another node then
 		return n.Myself().SlotCount() == 0 && len(ctx.Args) == 3 && resp.Is(ctx.Args[2], "HARD")
 	}

@@ -142,7 +142,7 @@ func composeCluster(f *diagnosis.Cluster, nodes map[string]told) *Cluster {
 			}
 		}
 		if f.Up && !n.Is("fail") && !n.Down {
-			c.Served += s.Slots
+			c.Served += s.Slots - int(n.Info.HeldSlots)
 		}
 		for _, r := range f.Replicas(n.ID) {
 			follower := shardNode(r, nodes)

@@ -241,6 +241,9 @@ func (a *Admin) tryCloseSlot(ctx context.Context, r *slotRepair, acceptLoss bool
 	}
 	for _, m := range r.holders {
 		for _, word := range []string{"IMPORTING", "NODE"} { // MIGRATE needs the slot open, and an owner for it
+			if m.sentinelLog() != "" {
+				break // a supervised node refuses both. It has opened the slot itself
+			}
 			if err := setSlot(m, word, r.owner.ID); err != nil {
 				return err
 			}

@@ -85,7 +85,7 @@ func (m *member) hasOpen(slot int) bool {
 // planOpenSlot completes the migration if the owner is migrating the slot. Otherwise the keys go to the owner.
 func (t topology) planOpenSlot(slot int, owner *member, acceptLoss bool) slotRepair {
 	r := slotRepair{slots: []int{slot}, owner: owner, Repair: Repair{Kind: kindOpen,
-		Problem: fmt.Sprintf("Slot %d of %v is open.", slot, owner), Action: fmt.Sprintf("Move its keys to %v, and close it.", owner)}}
+		Problem: fmt.Sprintf("Slot %d of %v is open.", slot, owner), Action: fmt.Sprintf("Move its keys to %v, and close it. Stale copies of keys that were deleted there would reappear.", owner)}}
 	for _, m := range t {
 		for _, o := range m.Open {
 			peer := t.byID(o.Other)

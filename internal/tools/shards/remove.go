@@ -104,6 +104,8 @@ func (t topology) recoveryAdvice(dead *member) string {
 	switch {
 	case len(replicas) > 0 && t.supervised():
 		return "Restart it, or wait until the sentinels promote a replica: SENTINEL WHY says what prevents that"
+	case len(replicas) > 0 && !slices.ContainsFunc(replicas, (*member).hasKeys):
+		return fmt.Sprintf("Restart it. Its replicas have no keys: CLUSTER FAILOVER TAKEOVER at %v would discard the shard's data", replicas[0])
 	case len(replicas) > 0:
 		best := slices.MaxFunc(replicas, func(a, b *member) int { return cmp.Compare(a.offset(), b.offset()) })
 		return fmt.Sprintf("Restart it, or wait for the failover. If no replica is elected, send CLUSTER FAILOVER TAKEOVER to %v", best)

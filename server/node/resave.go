@@ -1,0 +1,29 @@
+package node
+
+import "time"
+
+// Without an append-only file, migrated keys are on disk only in the source's RDB file. A crash would lose them at
+// the target, and bring stale copies back at the source. So both shards save after a migration, the target first.
+
+// resaveDelay is how long a shard that has lost slots waits for further migrations, and for the target's save.
+const resaveDelay = 2 * time.Second
+
+// resave is why the RDB file does not match the slots of this shard.
+type resave struct {
+	gained bool
+	lostAt time.Time // zero: no slot has left
+}
+
+// TakeResave reports whether a snapshot should start now because slots have migrated. The caller must start it.
+func (n *Node) TakeResave() bool {
+	r := &n.resave
+	if r.gained {
+		r.gained = false
+		return true
+	}
+	if r.lostAt.IsZero() || n.loop.Now().Sub(r.lostAt) < resaveDelay || len(n.moves.queue)+len(n.outdated) > 0 {
+		return false
+	}
+	r.lostAt = time.Time{}
+	return true
+}
