@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/bit"
-	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
 // JudgeCluster returns what is wrong with a Redis Cluster, the most important first.
@@ -59,7 +58,7 @@ func (j *clusterJudge) refusing() {
 		}
 		addr = j.c.Nodes[i].Addr
 	}
-	if i := slices.IndexFunc(j.c.Nodes, func(n ClusterNode) bool { return n.Addr == addr }); i >= 0 && j.c.Nodes[i].Info.Guard == string(lineage.GuardWaiting) {
+	if i := slices.IndexFunc(j.c.Nodes, func(n ClusterNode) bool { return n.Addr == addr }); i >= 0 && j.c.Nodes[i].Info.Guard == GuardWaiting {
 		j.say("cluster-down", addr, fmt.Sprintf("%s has restarted, and serves nothing until its data have been compared with its replicas'.", addr)).
 			help("Start its replicas, and remove none of them: they may have newer data.")
 		return
