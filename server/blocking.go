@@ -209,6 +209,7 @@ type keyWait struct {
 	atEnd  [][]byte // the command for when the key is gone; nil: the one that waits
 	keys   []string
 	at     []*list.Element // in their queues
+	retry  *loop.Timer     // see command.Wait.Retry
 }
 
 // add puts a wait at the end of its keys' queues. A key may be named twice.
@@ -249,6 +250,21 @@ func (k *keyWaits) remove(w *keyWait) {
 		}
 	}
 	w.keys, w.at = nil, nil
+}
+
+// retryAfter makes the keys of a wait ready after a delay.
+func (s *Server) retryAfter(w *keyWait, delay time.Duration) {
+	w.retry = s.loop.After(delay, func() {
+		for _, key := range w.keys {
+			s.signal(w.db, []byte(key))
+		}
+		s.serveReady()
+	})
+}
+
+func (s *Server) endKeyWait(w *keyWait) {
+	s.loop.Cancel(w.retry)
+	s.keyWaits.remove(w)
 }
 
 // count is how many keys somebody waits for.
@@ -361,7 +377,7 @@ func (s *Server) serveKey(r readyKey) (held bool) {
 // goes on waiting.
 func (c *session) runAgain() {
 	s, b := c.srv, c.blocked
-	s.keyWaits.remove(b.wait)
+	s.endKeyWait(b.wait)
 	c.blocked = nil
 	s.blockedCount--
 	c.again = b

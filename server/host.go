@@ -78,7 +78,7 @@ func (s *Server) Block(ctx *command.Ctx, w *command.Wait) bool {
 	b := c.again
 	if b == nil {
 		b = &blocked{kind: blockedKeys, timedOut: func() { c.out.NullArray() }}
-		b.onCancel = func() { s.keyWaits.remove(b.wait) }
+		b.onCancel = func() { s.endKeyWait(b.wait) }
 		c.blockFor(b, w.Timeout)
 	} else {
 		c.block(b) // its time goes on
@@ -93,6 +93,9 @@ func (s *Server) Block(ctx *command.Ctx, w *command.Wait) bool {
 		b.timedOut = func() { c.callAtEnd(b, last) }
 	}
 	s.keyWaits.add(b.wait, w.Keys)
+	if w.Retry > 0 {
+		s.retryAfter(b.wait, w.Retry)
+	}
 	return true
 }
 

@@ -298,6 +298,7 @@ func (s *Server) families() [][]command.Row {
 		command.ZSetCommands(),
 		command.ListCommands(),
 		command.GeoCommands(),
+		command.ArrayCommands(),
 		command.JSONCommands(),
 		command.BloomCommands(),
 		command.CuckooCommands(),

@@ -68,6 +68,8 @@ func (s *Server) applyConfig() {
 		LFU:               c.MaxMemoryPolicy.LFU(),
 		SharedIntegers:    c.MaxMemory == 0 || !c.MaxMemoryPolicy.LFU() && !c.MaxMemoryPolicy.LRU(),
 		Cluster:           c.ClusterEnabled,
+		NotifyOverwrites:  c.NotifyKeyspaceEvents&(command.Overwritten|command.TypeChanged) != 0,
+		NotifyFields:      c.NotifyKeyspaceEvents&fieldEventClasses != 0,
 		NotifyNew:         c.NotifyKeyspaceEvents&command.NewKey != 0,
 		RDBCompression:    c.RDBCompression,
 		HLLSparseMaxBytes: int(c.HLLSparseMaxBytes),

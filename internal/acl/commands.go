@@ -32,7 +32,7 @@ func Categories() []string {
 		"keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "bitmap",
 		"hyperloglog", "geo", "stream", "pubsub", "admin", "fast", "slow", "blocking",
 		"dangerous", "connection", "transaction", "scripting",
-		"json", "bloom", "cuckoo", "cms", "topk", "tdigest", "timeseries", "search",
+		"json", "bloom", "cuckoo", "cms", "topk", "tdigest", "timeseries", "search", "array",
 	}
 }
 

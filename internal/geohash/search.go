@@ -46,12 +46,17 @@ type Shape struct {
 	Box           bool
 	Radius        float64 // unless Box
 	Width, Height float64 // if Box
+	Vertices      []Point // of a [Polygon]; otherwise nil
 }
 
 // Contains reports whether a place is within the shape, and how far it is from its
 // center.
 func (s *Shape) Contains(p Point) (distance float64, ok bool) {
-	if s.Box {
+	if s.Vertices != nil {
+		if !s.inPolygon(p) {
+			return 0, false
+		}
+	} else if s.Box {
 		if latDistance(p.Lat, s.Center.Lat) > s.Height/2 {
 			return 0, false
 		}
@@ -66,6 +71,9 @@ func (s *Shape) Contains(p Point) (distance float64, ok bool) {
 
 // bounds returns a box of degrees around the shape.
 func (s *Shape) bounds() area {
+	if s.Vertices != nil {
+		return s.polygonBounds()
+	}
 	height, width := s.Radius, s.Radius
 	if s.Box {
 		height, width = s.Height/2, s.Width/2
@@ -90,6 +98,9 @@ func (s *Shape) Cover(dst []Range) []Range {
 	b := s.bounds()
 	center := encode(s.Center, s.steps(), LatMin, LatMax)
 	if center.step > 1 && center.tooSmall(b) {
+		center = encode(s.Center, center.step-1, LatMin, LatMax)
+	}
+	for s.Vertices != nil && center.step > 1 && !center.reaches(b) {
 		center = encode(s.Center, center.step-1, LatMin, LatMax)
 	}
 	a := center.area()

@@ -81,6 +81,8 @@ func (s *Spec) Keys(args [][]byte) (refs []KeyRef, ok bool) {
 		refs = appendSortStore(refs, args)
 	case "SET":
 		refs[0].Flags = setFlags(args)
+	case "DELEX":
+		refs[0].Flags = delexFlags(args)
 	case "BITFIELD":
 		refs[0].Flags = bitfieldFlags(args)
 	}
@@ -145,14 +147,22 @@ func appendSortStore(refs []KeyRef, args [][]byte) []KeyRef {
 	return append(refs, KeyRef{Pos: at, Flags: []string{"OW", "UPDATE"}})
 }
 
-// setFlags are those of SET's key, which it reads if asked for the old value.
+// setFlags are those of SET's key, which it reads if asked for the old value, or to compare it.
 func setFlags(args [][]byte) []string {
 	for _, a := range args[min(3, len(args)):] {
-		if resp.Is(a, "GET") {
+		if resp.Is(a, "GET") || resp.Is(a, "IFEQ") || resp.Is(a, "IFNE") || resp.Is(a, "IFDEQ") || resp.Is(a, "IFDNE") {
 			return []string{"RW", "ACCESS", "UPDATE"}
 		}
 	}
 	return []string{"OW", "UPDATE"}
+}
+
+// delexFlags are those of DELEX's key, which it reads only for a condition.
+func delexFlags(args [][]byte) []string {
+	if len(args) > 2 {
+		return []string{"RW", "DELETE"}
+	}
+	return []string{"RM", "DELETE"}
 }
 
 // HasKeys reports whether any argument may be a key.

@@ -1,8 +1,6 @@
 package command
 
 import (
-	"slices"
-
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
@@ -24,7 +22,6 @@ var (
 	errBitOffset = resp.NewError("ERR bit offset is not an integer or out of range")
 	errBitValue  = resp.NewError("ERR bit is not an integer or out of range")
 	errBitArg    = resp.NewError("ERR The bit argument must be 1 or 0.")
-	errBitNot    = resp.NewError("ERR BITOP NOT must be called with a single source key.")
 )
 
 // bitOffset reads the position of a bit. With a width, "#n" is the n-th field of
@@ -154,13 +151,13 @@ func (r *bitRange) span(n int) (bitSpan, bool) {
 	return bitSpan{start << 3, end<<3 + 7}, true
 }
 
-// BITCOUNT key [start end [BYTE | BIT]]
+// BITCOUNT key [start [end [BYTE | BIT]]]
 func cmdBitCount(c *Ctx) error {
 	var r bitRange
 	switch len(c.Args) {
 	case 2:
-	case 4, 5:
-		if _, ok := resp.ParseInt(c.Args[3]); !ok { // BITPOS looks at the unit first
+	case 3, 4, 5:
+		if _, ok := resp.ParseInt(c.Args[min(3, len(c.Args)-1)]); !ok { // BITPOS looks at the unit first
 			return resp.ErrNotInteger
 		}
 		if err := r.parse(c.Args[2:]); err != nil {
@@ -217,86 +214,4 @@ func cmdBitPos(c *Ctx) error {
 	}
 	c.Out.Int(at)
 	return nil
-}
-
-// BITOP <AND | OR | XOR | NOT> destkey key [key ...]
-func cmdBitOp(c *Ctx) error {
-	var op bitOp
-	switch word := c.Args[1]; {
-	case resp.Is(word, "AND"):
-		op = bitAnd
-	case resp.Is(word, "OR"):
-		op = bitOr
-	case resp.Is(word, "XOR"):
-		op = bitXor
-	case resp.Is(word, "NOT"):
-		op = bitNot
-	default:
-		return resp.ErrSyntax
-	}
-	dst, sources := c.Args[2], c.Args[3:]
-	if op == bitNot && len(sources) != 1 {
-		return errBitNot
-	}
-	longest, err := c.longest(sources)
-	if err != nil {
-		return err
-	}
-	if longest == 0 {
-		return c.storeNothing(dst)
-	}
-	store := c.storeRaw
-	if longest >= keyspace.OwnMin {
-		store = c.storeLarge
-	}
-	if err := store(dst, c.combined(op, sources, longest), keyspace.SetOpt{}); err != nil {
-		return err
-	}
-	c.Changed(String, "set", dst)
-	c.Out.Int(int64(longest))
-	return nil
-}
-
-func (c *Ctx) storeRaw(key, val []byte, o keyspace.SetOpt) error {
-	return c.StoreAs(key, val, keyspace.Raw, o)
-}
-
-// longest is the length of the longest of several strings.
-func (c *Ctx) longest(keys [][]byte) (n int, err error) {
-	for _, key := range keys {
-		val, _, err := c.ReadString(key)
-		if err != nil {
-			return 0, err
-		}
-		n = max(n, len(val))
-	}
-	return n, nil
-}
-
-// combined returns n bytes of the strings at the keys, combined by op; strings
-// that are shorter, or missing, go on with zeros.
-func (c *Ctx) combined(op bitOp, keys [][]byte, n int) []byte {
-	acc := c.Scratch[:0]
-	if n >= keyspace.OwnMin {
-		acc = c.Space.Large(n)
-	}
-	acc = slices.Grow(acc, n)[:n]
-	clear(acc)
-	c.Scratch = acc
-	for i, key := range keys {
-		var val []byte
-		if e, ok := c.DB.Peek(key); ok {
-			val = e.Bytes()
-		}
-		switch {
-		case i == 0 && op != bitNot:
-			copy(acc, val)
-		default:
-			op.combine(acc, val)
-			if op == bitAnd {
-				clear(acc[min(len(val), n):])
-			}
-		}
-	}
-	return acc
 }

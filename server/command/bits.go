@@ -134,6 +134,10 @@ const (
 	bitOr
 	bitXor
 	bitNot
+	bitDiff // this and the following are composed of the above: see combined
+	bitDiff1
+	bitAndOr
+	bitOne
 )
 
 // combine makes dst dst op src, for as many bytes as both have.

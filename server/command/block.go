@@ -16,6 +16,10 @@ type Wait struct {
 	Keys    [][]byte
 	Timeout time.Duration // zero: for ever
 
+	// Retry, unless it is zero, is the time after which the keys count as ready (XREADGROUP CLAIM,
+	// for which a pending entry is idle enough by then).
+	Retry time.Duration
+
 	// OrGone also ends the wait when a key is deleted, or gets a value of another
 	// kind (XREADGROUP, whose group is gone then).
 	OrGone bool

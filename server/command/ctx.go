@@ -102,9 +102,13 @@ type Options struct {
 	SharedIntegers    bool // small numbers need no access time of their own
 	Cluster           bool // there is one database, and keys of other slots may be elsewhere
 	NotifyNew         bool // notify-keyspace-events has n, and K or E
+	NotifyOverwrites  bool // notify-keyspace-events has o or c
+	NotifyFields      bool // notify-keyspace-events has S, T, I or V
 	LazyExpire        bool // lazyfree-lazy-expire: expired keys propagate as UNLINK
 	RDBCompression    bool
 	HLLSparseMaxBytes int
+	StreamIdmpSeconds int // stream-idmp-duration; 0: the default of this and the next
+	StreamIdmpMaxSize int
 	Defaults          Defaults
 
 	// ValueLimit returns the size in bytes of the largest value that fits below maxmemory once all
@@ -123,20 +127,27 @@ type Class uint32
 
 // The classes, by their letters.
 const (
-	Keyspace    Class = 1 << iota // K
-	Keyevent                      // E
-	Generic                       // g
-	String                        // $
-	List                          // l
-	Set                           // s
-	Hash                          // h
-	ZSet                          // z
-	Expired                       // x
-	Evicted                       // e
-	Stream                        // t
-	KeyMiss                       // m
-	ModuleEvent                   // d
-	NewKey                        // n
+	Keyspace         Class = 1 << iota // K
+	Keyevent                           // E
+	Generic                            // g
+	String                             // $
+	List                               // l
+	Set                                // s
+	Hash                               // h
+	ZSet                               // z
+	Expired                            // x
+	Evicted                            // e
+	Stream                             // t
+	KeyMiss                            // m
+	ModuleEvent                        // d
+	NewKey                             // n
+	Array                              // a
+	Overwritten                        // o
+	TypeChanged                        // c
+	Subkeyspace                        // S
+	Subkeyevent                        // T
+	SubkeyspaceItem                    // I
+	SubkeyspaceEvent                   // V
 )
 
 // Begin prepares for one run of cmd.

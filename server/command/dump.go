@@ -114,6 +114,7 @@ func cmdRestore(c *Ctx) error {
 // restore stores the value. If it has expired already, it only removes the value that it would have
 // replaced.
 func (c *Ctx) restore(key []byte, val keyspace.Value, when int64, o *restoreOptions) error {
+	was := c.kindBefore(c.DB, key)
 	taken := o.replace && c.Replace(key)
 	if when != 0 && when <= c.Now && c.isMaster() {
 		if taken {
@@ -140,6 +141,7 @@ func (c *Ctx) restore(key []byte, val keyspace.Value, when int64, o *restoreOpti
 		c.Effect(append(args, []byte("ABSTTL"))...)
 	}
 	c.Changed(Generic, "restore", key)
+	c.notifyOverwritten(c.DB, key, was)
 	c.Out.Status("OK")
 	return nil
 }

@@ -48,6 +48,7 @@ type stringOptions struct {
 	nx, xx, get, keepTTL, persist bool
 	expireArg                     []byte // nil: none
 	form                          timeForm
+	comparison                    comparison
 }
 
 // parseStringOptions reads the options of SET (isSet) or GETEX.
@@ -57,7 +58,7 @@ func parseStringOptions(args [][]byte, isSet bool) (o stringOptions, err error) 
 		switch {
 		case isSet && resp.Is(a, "NX") && !o.xx:
 			o.nx = true
-		case isSet && resp.Is(a, "XX") && !o.nx:
+		case isSet && resp.Is(a, "XX") && !o.nx && !o.comparison.given:
 			o.xx = true
 		case isSet && resp.Is(a, "GET"):
 			o.get = true
@@ -65,6 +66,9 @@ func parseStringOptions(args [][]byte, isSet bool) (o stringOptions, err error) 
 			o.keepTTL = true
 		case !isSet && resp.Is(a, "PERSIST") && o.expireArg == nil:
 			o.persist = true
+		case isSet && !o.nx && !o.xx && !o.comparison.given && parseComparison(args[i:]).given:
+			o.comparison = parseComparison(args[i:]) // Redis accepts NX after it, so a master may send that
+			i++
 		default:
 			f, ok := expireForm(a)
 			again := o.expireArg != nil && o.form == f // the last one counts

@@ -247,6 +247,7 @@ func (c *Ctx) rename(from, to []byte) error {
 	if string(from) == string(to) {
 		return nil
 	}
+	was := c.kindBefore(c.DB, to)
 	if _, err := c.DB.Rename(from, to); err != nil {
 		return err
 	}
@@ -255,6 +256,7 @@ func (c *Ctx) rename(from, to []byte) error {
 	c.Host.Touch(c.DBIndex, from)
 	c.Host.Notify(Generic, "rename_from", from, c.DBIndex)
 	c.Changed(Generic, "rename_to", to)
+	c.notifyOverwritten(c.DB, to, was)
 	return nil
 }
 
@@ -343,12 +345,14 @@ func cmdCopy(c *Ctx) error {
 		c.Out.Int(0)
 		return nil
 	}
+	was := c.kindBefore(dst, to)
 	if _, err := c.DB.Copy(from, dst, to); err != nil {
 		return err
 	}
 	seriesCopied(dst, to)
 	c.Host.Notify(NewKey, "new", to, toDB) // also where it replaced another
 	c.ChangedIn(toDB, Generic, "copy_to", to)
+	c.notifyOverwritten(dst, to, was)
 	c.Out.Int(1)
 	return nil
 }

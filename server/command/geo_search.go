@@ -43,14 +43,17 @@ type geoQuery struct {
 }
 
 var (
-	errNoMember  = resp.Errorf("ERR could not decode requested zset member")
-	errCount     = resp.Errorf("ERR COUNT must be > 0")
-	errAnyCount  = resp.Errorf("ERR the ANY argument requires COUNT argument")
-	errRadius    = resp.Errorf("ERR need numeric radius")
-	errRadiusNeg = resp.Errorf("ERR radius cannot be negative")
-	errWidth     = resp.Errorf("ERR need numeric width")
-	errHeight    = resp.Errorf("ERR need numeric height")
-	errBoxNeg    = resp.Errorf("ERR height or width cannot be negative")
+	errNoMember    = resp.Errorf("ERR could not decode requested zset member")
+	errCount       = resp.Errorf("ERR COUNT must be > 0")
+	errAnyCount    = resp.Errorf("ERR the ANY argument requires COUNT argument")
+	errRadius      = resp.Errorf("ERR need numeric radius")
+	errRadiusNeg   = resp.Errorf("ERR radius cannot be negative")
+	errWidth       = resp.Errorf("ERR need numeric width")
+	errHeight      = resp.Errorf("ERR need numeric height")
+	errVertexCount = resp.Errorf("ERR invalid number of vertices")
+	errVertices    = resp.Errorf("ERR GEOSEARCH BYPOLYGON must have at least 3 vertices")
+	errPolygonCost = resp.Errorf("ERR BYPOLYGON would take too long: use fewer vertices or a smaller area")
+	errBoxNeg      = resp.Errorf("ERR height or width cannot be negative")
 )
 
 // geoSearch is:
@@ -58,6 +61,7 @@ var (
 //	GEOSEARCH key FROMMEMBER member | FROMLONLAT longitude latitude
 //	  BYRADIUS radius unit | BYBOX width height unit [ASC | DESC] [COUNT count [ANY]]
 //	  [WITHCOORD] [WITHDIST] [WITHHASH]
+//	GEOSEARCH key BYPOLYGON count longitude latitude ..., then the same options
 //	GEOSEARCHSTORE destination source, then the same without WITH…, [STOREDIST]
 //	GEORADIUS key longitude latitude radius unit [WITHCOORD] [WITHDIST] [WITHHASH]
 //	  [COUNT count [ANY]] [ASC | DESC] [STORE key | STOREDIST key]
@@ -80,6 +84,9 @@ func (c *Ctx) geoSearch(f *geoForm) error {
 	}
 	if err := q.check(c, f); err != nil {
 		return err
+	}
+	if !q.affordable(c) {
+		return errPolygonCost
 	}
 	found := q.run()
 	if q.isStore {
@@ -146,6 +153,37 @@ func (q *geoQuery) byBox(args [][]byte) error {
 	q.unit, err = parseUnit(args[2])
 	q.shape.Box, q.shape.Width, q.shape.Height = true, w*q.unit, h*q.unit
 	return err
+}
+
+// byPolygon reads count longitude latitude ..., and returns the number of words with BYPOLYGON.
+func (q *geoQuery) byPolygon(args [][]byte) (int, error) {
+	n, ok := resp.ParseInt(args[0])
+	if !ok {
+		return 0, errVertexCount
+	} else if n < 3 || n > int64(len(args)-1)/2 {
+		return 0, errVertices
+	}
+	vertices := make([]geohash.Point, n)
+	for i := range vertices {
+		var err error
+		if vertices[i], err = parsePlace(args[1+2*i:]); err != nil {
+			return 0, err
+		}
+	}
+	q.shape = geohash.Polygon(vertices)
+	return 2 + 2*len(vertices), nil
+}
+
+// affordable charges the test of each candidate against each edge of a polygon to the budget.
+func (q *geoQuery) affordable(c *Ctx) bool {
+	if q.shape.Vertices == nil || !q.there {
+		return true
+	}
+	candidates := 0
+	for _, r := range q.shape.Cover(nil) {
+		candidates += q.source.SeekScore(float64(r.Max), false) - q.source.SeekScore(float64(r.Min), false)
+	}
+	return c.spend(candidates * len(q.shape.Vertices))
 }
 
 // parseOptions reads the options; which there are depends on the command.
@@ -219,6 +257,10 @@ func (q *geoQuery) option(args [][]byte, f *geoForm) (int, error) {
 // where reads GEOSEARCH's place and shape.
 func (q *geoQuery) where(args [][]byte) (n int, err error) {
 	switch {
+	case q.shape.Vertices != nil:
+	case len(args) > 1 && resp.Is(args[0], "BYPOLYGON") && !q.hasFrom && !q.hasShape:
+		q.hasFrom, q.hasShape = true, true
+		return q.byPolygon(args[1:])
 	case len(args) > 1 && resp.Is(args[0], "FROMMEMBER") && (!q.hasFrom || q.hasMember):
 		q.hasFrom, q.hasMember = true, true
 		if !q.there {
@@ -361,5 +403,8 @@ func (q *geoQuery) storeResult(c *Ctx, found []geoFound, f *geoForm) error {
 		return err
 	}
 	c.AddDirty(max(len(found)-1, 0))
+	if q.shape.Vertices != nil {
+		c.zsetEffect(q.storeKey)
+	}
 	return nil
 }

@@ -45,7 +45,7 @@ func cmdHSet(c *Ctx, reply func(added int)) error {
 	if err != nil {
 		return err
 	}
-	c.Changed(Hash, "hset", key)
+	c.changedFields("hset", key, pairs, 2)
 	c.AddDirty(len(pairs)/2 - 1)
 	reply(added)
 	return nil
@@ -65,7 +65,7 @@ func cmdHSetNX(c *Ctx) error {
 	if _, err := c.hashSet(key, v, c.Args[2:], false); err != nil {
 		return err
 	}
-	c.Changed(Hash, "hset", key)
+	c.changedFields("hset", key, c.Args[2:], 2)
 	c.Out.Int(1)
 	return nil
 }
@@ -186,12 +186,13 @@ func cmdHDel(c *Ctx) error {
 	if err != nil {
 		return err
 	}
+	deleted := c.existingFields(&v, c.Args[2:])
 	n, err := c.hashDelete(key, v, c.Args[2:])
 	if err != nil {
 		return err
 	}
 	if n > 0 {
-		c.hashDeleted(key, n)
+		c.hashDeleted(key, n, deleted)
 	}
 	c.Out.Int(int64(n))
 	return nil

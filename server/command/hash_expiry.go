@@ -2,6 +2,7 @@ package command
 
 import (
 	"math"
+	"slices"
 
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/keyspace"
@@ -41,8 +42,9 @@ const (
 	fieldDeleted = 2 // the time given has passed
 )
 
-// fieldTimeMax is the latest time a field may expire, in Unix milliseconds.
-const fieldTimeMax = 1<<46 - 1
+// fieldTimeMax is the latest time a field may expire, in Unix milliseconds. Redis stops at
+// 2^46-1, but Valkey masters send later times. The margin lets HTTL round up to seconds.
+const fieldTimeMax = math.MaxInt64 - 999
 
 // HEXPIRE key seconds [NX | XX | GT | LT] FIELDS numfields field [field ...], and
 // HPEXPIRE, HEXPIREAT, HPEXPIREAT alike
@@ -56,12 +58,7 @@ func cmdHExpire(c *Ctx, f timeForm) error {
 	if err != nil {
 		return err
 	}
-	rest := c.Args[3:]
-	var cond expireCondition
-	if cond, err = parseExpireCondition(rest[:1]); err == nil {
-		rest = rest[1:]
-	}
-	fields, err := parseFields(rest, "ERR Parameter `numFields` should be greater than 0")
+	cond, fields, err := parseFieldConditions(c.Args[3:])
 	if err != nil {
 		return err
 	}
@@ -71,6 +68,32 @@ func cmdHExpire(c *Ctx, f timeForm) error {
 		c.Out.Int(e.expire(field, when, cond))
 	}
 	return e.finish(when)
+}
+
+// parseFieldConditions reads FIELDS numfields field [field ...], with conditions before or after
+// it. As for keys, and as in Valkey, XX can be combined with GT or LT.
+func parseFieldConditions(args [][]byte) (cond expireCondition, fields [][]byte, err error) {
+	isCondition := func(i int) bool {
+		a := args[i]
+		return resp.Is(a, "NX") || resp.Is(a, "XX") || resp.Is(a, "GT") || resp.Is(a, "LT")
+	}
+	start, end := 0, len(args)
+	for start < end && isCondition(start) {
+		start++
+	}
+	if end-start > 2 {
+		n, _ := resp.ParseInt(args[start+1])
+		for n > 0 && int64(end-start-2) > n && isCondition(end-1) {
+			end--
+		}
+	}
+	if fields, err = parseFields(args[start:end], "ERR Parameter `numFields` should be greater than 0"); err != nil {
+		return cond, nil, err
+	}
+	if cond, err = parseExpireCondition(slices.Concat(args[:start], args[end:])); err != nil {
+		return cond, nil, resp.Errorf("ERR Multiple condition flags specified")
+	}
+	return cond, fields, nil
 }
 
 // fieldTime turns a time argument into Unix milliseconds.
@@ -195,12 +218,13 @@ func cmdHGetDel(c *Ctx) error {
 		val, ok := v.get(field)
 		c.elementOrNull(val, ok && !contains(fields[:i], field)) // one named twice is gone
 	}
+	deleted := c.existingFields(&v, fields)
 	n, err := c.hashDelete(key, v, fields)
 	if err != nil || n == 0 {
 		return err
 	}
 	c.Effect(append([][]byte{wordHDEL, key}, fields...)...)
-	c.hashDeleted(key, n)
+	c.hashDeleted(key, n, deleted)
 	return nil
 }
 
@@ -240,7 +264,7 @@ func cmdHGetEX(c *Ctx) error {
 	return e.finish(o.when)
 }
 
-// HSETEX key [FNX | FXX] [EX s | PX ms | EXAT unix-s | PXAT unix-ms | KEEPTTL] FIELDS
+// HSETEX key [NX | XX] [FNX | FXX] [EX s | PX ms | EXAT unix-s | PXAT unix-ms | KEEPTTL] FIELDS
 // numfields field value [field value ...]
 func cmdHSetEX(c *Ctx) error {
 	o, err := c.parseFieldOptions(true)
@@ -248,9 +272,13 @@ func cmdHSetEX(c *Ctx) error {
 		return err
 	}
 	key := c.Args[1]
-	v, _, err := c.findHashEach(key, o.fields, 2)
+	v, exists, err := c.findHashEach(key, o.fields, 2)
 	if err != nil {
 		return err
+	}
+	if o.nx && exists || o.xx && !exists {
+		c.Out.Int(0)
+		return nil
 	}
 	for i := 0; (o.fnx || o.fxx) && i < len(o.fields); i += 2 {
 		if _, there := v.get(o.fields[i]); there == o.fnx {
@@ -274,7 +302,7 @@ func (c *Ctx) hashSetTimed(key []byte, v hashView, o *fieldOptions) error {
 	if past := o.hasTime && o.when <= c.Now && c.isMaster(); !past { // else HDEL says it all
 		c.Effect(append([][]byte{wordHSET, key}, o.fields...)...)
 	}
-	c.Changed(Hash, "hset", key)
+	c.changedFields("hset", key, o.fields, 2)
 	c.AddDirty(len(o.fields)/2 - 1)
 	v, _, err := c.findHash(key)
 	if err != nil {
@@ -293,8 +321,9 @@ func (c *Ctx) hashSetTimed(key []byte, v hashView, o *fieldOptions) error {
 	return e.finish(o.when)
 }
 
-// fieldOptions are what HGETEX and HSETEX take after the key.
+// fieldOptions are what HGETEX and HSETEX take after the key, before or after the fields.
 type fieldOptions struct {
+	nx, xx                              bool // conditions on the key
 	fnx, fxx, keepTTL, persist, hasTime bool
 	when                                int64    // Unix milliseconds
 	fields                              [][]byte // with their values for HSETEX
@@ -310,14 +339,23 @@ func (c *Ctx) parseFieldOptions(isSet bool) (o fieldOptions, err error) {
 		f, isTime := expireForm(a)
 		isLast := resp.Is(a, last)
 		switch {
-		case resp.Is(a, "FIELDS"):
-			o.fields, err = c.parsePairs(c.Args[i+1:], isSet)
-			return o, err
+		case resp.Is(a, "FIELDS") && o.fields == nil:
+			if o.fields, err = c.parsePairs(c.Args[i+1:], isSet); err != nil {
+				return o, err
+			}
+			i += 1 + len(o.fields)
+		case isSet && (resp.Is(a, "NX") || resp.Is(a, "XX")):
+			if o.nx || o.xx {
+				return o, resp.ErrSyntax
+			}
+			o.nx, o.xx = resp.Is(a, "NX"), resp.Is(a, "XX")
 		case isSet && (resp.Is(a, "FNX") || resp.Is(a, "FXX")):
 			if o.fnx || o.fxx {
 				return o, resp.Errorf("ERR Only one of FXX or FNX arguments can be specified")
 			}
 			o.fnx, o.fxx = resp.Is(a, "FNX"), resp.Is(a, "FXX")
+		case !isTime && !isLast && o.fields != nil:
+			return o, resp.BadArity(c.Cmd.Full)
 		case !isTime && !isLast:
 			return o, resp.Errorf("ERR unknown argument: %s", a)
 		case o.hasTime || o.keepTTL || o.persist:
@@ -334,7 +372,10 @@ func (c *Ctx) parseFieldOptions(isSet bool) (o fieldOptions, err error) {
 			}
 		}
 	}
-	return o, resp.Errorf("ERR missing FIELDS argument")
+	if o.fields == nil {
+		return o, resp.Errorf("ERR missing FIELDS argument")
+	}
+	return o, nil
 }
 
 // parsePairs reads numfields and that many fields, with values or without.
@@ -349,8 +390,8 @@ func (c *Ctx) parsePairs(args [][]byte, pairs bool) ([][]byte, error) {
 	if pairs {
 		n *= 2
 	}
-	if n != int64(len(args)-1) {
+	if n > int64(len(args)-1) {
 		return nil, resp.BadArity(c.Cmd.Full)
 	}
-	return args[1:], nil
+	return args[1 : 1+n], nil
 }

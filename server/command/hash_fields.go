@@ -87,7 +87,7 @@ func (e *fieldEdit) finish(when int64) error {
 	c.tellFields(e.key, "hpersist", e.persisted, wordHPERSIST)
 	if len(e.deleted) > 0 {
 		c.Effect(append([][]byte{wordHDEL, e.key}, e.deleted...)...)
-		c.hashDeleted(e.key, len(e.deleted))
+		c.hashDeleted(e.key, len(e.deleted), e.deleted)
 	}
 	return nil
 }
@@ -111,7 +111,7 @@ func (c *Ctx) tellFields(key []byte, event string, fields [][]byte, word []byte,
 	effect := append([][]byte{word, key}, args...)
 	effect = append(effect, wordFIELDS, strconv.AppendInt(nil, int64(len(fields)), 10))
 	c.Effect(append(effect, fields...)...)
-	c.Changed(Hash, event, key)
+	c.changedFields(event, key, fields, 1)
 	c.AddDirty(len(fields) - 1)
 }
 
@@ -180,6 +180,7 @@ func tellExpired(host Host, db *keyspace.DB, key []byte, h *hash.Hash, fields []
 		host.Effect(db.Index(), append([][]byte{wordHDEL, key}, fields...)...)
 		host.Touch(db.Index(), key)
 		host.Notify(Hash, "hexpired", key, db.Index())
+		notifyFields(host, db.Index(), "hexpired", key, fields)
 	}
 	if h.Len() > 0 {
 		return true

@@ -142,8 +142,8 @@ func (c *Ctx) hashDelete(key []byte, v hashView, fields [][]byte) (n int, err er
 
 // hashDeleted tells that n fields were deleted, and deletes the hash if none are
 // left.
-func (c *Ctx) hashDeleted(key []byte, n int) {
-	c.Changed(Hash, "hdel", key)
+func (c *Ctx) hashDeleted(key []byte, n int, fields [][]byte) {
+	c.changedFields("hdel", key, fields, 1)
 	c.AddDirty(n - 1)
 	c.dropEmptyHash(key)
 }
@@ -188,7 +188,7 @@ func cmdHIncrBy(c *Ctx) error {
 	if _, err := c.hashSet(key, v, pair[:], true); err != nil {
 		return err
 	}
-	c.Changed(Hash, "hincrby", key)
+	c.changedFields("hincrby", key, c.Args[2:3], 1)
 	c.Out.Int(n)
 	return nil
 }
@@ -223,7 +223,7 @@ func cmdHIncrByFloat(c *Ctx) error {
 		return err
 	}
 	c.hashSetEffect(key, field, text, at)
-	c.Changed(Hash, "hincrbyfloat", key)
+	c.changedFields("hincrbyfloat", key, c.Args[2:3], 1)
 	c.Out.Bulk(text)
 	return nil
 }

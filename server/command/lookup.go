@@ -78,10 +78,21 @@ func (c *Ctx) FindString(key []byte) (e keyspace.Entry, ok bool, err error) {
 
 // Store makes val the string at key, in the encoding Redis would give it.
 func (c *Ctx) Store(key, val []byte, o keyspace.SetOpt) error {
+	return c.storeWhole(key, val, keyspace.EncodingOf(val), o)
+}
+
+// storeWhole is StoreAs for a value that replaces the old one, instead of being derived from it.
+func (c *Ctx) storeWhole(key, val []byte, enc keyspace.Encoding, o keyspace.SetOpt) (err error) {
+	was := c.kindBefore(c.DB, key)
 	if len(val) >= keyspace.OwnMin {
-		return c.storeLarge(key, val, o)
+		err = c.storeLarge(key, val, o)
+	} else {
+		err = c.StoreAs(key, val, enc, o)
 	}
-	return c.StoreAs(key, val, keyspace.EncodingOf(val), o)
+	if err == nil && was != 0 {
+		c.notifyOverwritten(c.DB, key, was)
+	}
+	return err
 }
 
 // StoreAs is Store with a given encoding.

@@ -70,7 +70,7 @@ func (c *Ctx) storeResult(key []byte, v *setValue, event string) error {
 	if v.len() == 0 {
 		return c.storeNothing(key)
 	}
-	isNew := c.isNew(c.DB, key)
+	isNew, was := c.isNew(c.DB, key), c.kindBefore(c.DB, key)
 	var err error
 	if v.enc == keyspace.Hashtable {
 		err = c.DB.SetObject(key, v.big, keyspace.SetOpt{})
@@ -84,6 +84,7 @@ func (c *Ctx) storeResult(key []byte, v *setValue, event string) error {
 	if isNew {
 		c.Host.Notify(NewKey, "new", key, c.DBIndex)
 	}
+	c.notifyOverwritten(c.DB, key, was)
 	c.Changed(Set, event, key)
 	c.Out.Int(int64(v.len()))
 	return nil

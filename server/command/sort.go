@@ -347,7 +347,7 @@ func (s *sorting) results(c *Ctx, items []*sortItem) (elems [][]byte) {
 
 // replaceList makes l the value of key, which may have held a value of any type.
 func (c *Ctx) replaceList(key []byte, l *list.List) error {
-	isNew := c.isNew(c.DB, key)
+	isNew, was := c.isNew(c.DB, key), c.kindBefore(c.DB, key)
 	var err error
 	if l.Packed() && l.Bytes() <= listBlobMax {
 		err = c.DB.SetBlob(key, keyspace.List, keyspace.Listpack, l.Listpack(), keyspace.SetOpt{})
@@ -356,6 +356,9 @@ func (c *Ctx) replaceList(key []byte, l *list.List) error {
 	}
 	if err == nil && isNew {
 		c.Host.Notify(NewKey, "new", key, c.DBIndex)
+	}
+	if err == nil {
+		c.notifyOverwritten(c.DB, key, was)
 	}
 	return err
 }

@@ -15,6 +15,11 @@ func StreamCommands() []Row {
 		{Name: "XADD", Run: cmdXAdd},
 		{Name: "XLEN", Run: cmdXLen},
 		{Name: "XDEL", Run: cmdXDel},
+		{Name: "XDELEX", Run: cmdXDelEx},
+		{Name: "XACKDEL", Run: cmdXAckDel},
+		{Name: "XNACK", Run: cmdXNack},
+		{Name: "XCFGSET", Run: cmdXCfgSet},
+		{Name: "XIDMPRECORD", Run: cmdXIdmpRecord},
 		{Name: "XTRIM", Run: cmdXTrim},
 		{Name: "XSETID", Run: cmdXSetID},
 		{Name: "XRANGE", Run: func(c *Ctx) error { return cmdXRange(c, false) }},
@@ -70,7 +75,8 @@ var (
 	errTooBig    = resp.NewError("ERR Elements are too large to be stored")
 )
 
-// XADD key [NOMKSTREAM] [MAXLEN | MINID [= | ~] threshold [LIMIT n]] * | id field value …
+// XADD key [NOMKSTREAM] [KEEPREF | DELREF | ACKED] [IDMP producer iid | IDMPAUTO producer]
+// [MAXLEN | MINID [= | ~] threshold [LIMIT n]] * | id field value …
 func cmdXAdd(c *Ctx) error {
 	o, err := c.parseAddOptions(true)
 	if err != nil {
@@ -95,6 +101,9 @@ func cmdXAdd(c *Ctx) error {
 	if isNew {
 		s = stream.New()
 	}
+	if o.producer != nil && c.replyDuplicate(s, &o) {
+		return nil
+	}
 	id, err := o.newID(s, c.Now)
 	if err != nil {
 		return err
@@ -109,12 +118,33 @@ func cmdXAdd(c *Ctx) error {
 		}
 	}
 	c.Changed(Stream, "xadd", key)
-	if o.trims && s.Trim(c.Streams, o.trim) > 0 {
+	s.ExpireRecords(min(uint64(c.Now), id.MS)) // the entry's time is the same on replicas
+	if c.finishAdd(key, s, id, &o) > 0 {
 		c.Host.Notify(Stream, "xtrim", key, c.DBIndex)
 	}
-	c.addEffect(s, id, &o)
 	c.replyID(id)
 	return nil
+}
+
+// finishAdd applies the options of XADD after entry id was added, and propagates the command. It
+// returns the number of trimmed entries.
+func (c *Ctx) finishAdd(key []byte, s *stream.Stream, id stream.ID, o *addOptions) (trimmed int) {
+	if o.mode == noRefMode && o.producer == nil {
+		if o.trims {
+			trimmed = s.Trim(c.Streams, o.trim)
+		}
+		c.addEffect(s, id, o)
+		return trimmed
+	}
+	c.Effect(append([][]byte{[]byte("XADD"), key, id.Append(nil)}, c.Args[o.idAt+1:]...)...)
+	if o.producer != nil {
+		c.configureIdempotence(key, s, c.idempotence(s))
+		c.recordID(key, s, o.producer, o.iid, id)
+	}
+	if o.trims {
+		trimmed = c.trimWithMode(key, s, o)
+	}
+	return trimmed
 }
 
 // newID is the id of an entry to be added.
@@ -238,7 +268,7 @@ func (c *Ctx) lendIDs(n int) []stream.ID {
 	return c.ids[:n]
 }
 
-// XTRIM key MAXLEN | MINID [= | ~] threshold [LIMIT n]
+// XTRIM key MAXLEN | MINID [= | ~] threshold [LIMIT n] [KEEPREF | DELREF | ACKED]
 func cmdXTrim(c *Ctx) error {
 	o, err := c.parseAddOptions(false)
 	if err != nil {
@@ -250,13 +280,15 @@ func cmdXTrim(c *Ctx) error {
 		return err
 	}
 	n := 0
-	if s != nil {
+	if s != nil && o.mode != noRefMode {
+		n = c.trimWithMode(key, s, &o)
+	} else if s != nil {
 		n = s.Trim(c.Streams, o.trim)
 	}
 	if n > 0 {
 		c.Changed(Stream, "xtrim", key)
 		c.AddDirty(n - 1)
-		if o.trim.Approx {
+		if o.trim.Approx && o.mode == noRefMode {
 			c.Scratch = o.appendThreshold(c.Scratch[:0], s)
 			c.trimEffect(&o, c.Scratch)
 		}
@@ -306,7 +338,8 @@ func cmdXSetID(c *Ctx) error {
 	return nil
 }
 
-// parseSetID reads the options of XSETID; nil is what is not given.
+// parseSetID reads the options of XSETID; nil is what is not given. As in Redis, MAXDELETEDID 0-0
+// is ignored, except after another MAXDELETEDID: that is how a master resets it on its replicas.
 func parseSetID(args [][]byte, id stream.ID) (added *uint64, maxDeleted *stream.ID, err error) {
 	for ; len(args) >= 2; args = args[2:] {
 		switch {
@@ -328,9 +361,8 @@ func parseSetID(args [][]byte, id stream.ID) (added *uint64, maxDeleted *stream.
 			if id.Less(d) {
 				return nil, nil, errSetDeleted
 			}
-			maxDeleted = &d
-			if d.IsZero() {
-				maxDeleted = nil
+			if !d.IsZero() || maxDeleted != nil {
+				maxDeleted = &d
 			}
 		default:
 			return nil, nil, resp.ErrSyntax

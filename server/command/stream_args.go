@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math"
 
+	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
 )
@@ -139,6 +140,9 @@ type addOptions struct {
 	trimAt   int // where in Args the threshold is
 	limited  bool
 	noCreate bool
+	mode     refMode
+	producer []byte // of IDMP or IDMPAUTO; otherwise nil
+	iid      []byte // of IDMP
 	id       stream.ID
 	idGiven  bool
 	autoSeq  bool
@@ -167,10 +171,21 @@ func (c *Ctx) parseAddOptions(xadd bool) (o addOptions, err error) {
 			o.trim.Limit, o.limited = int(n), true
 		case xadd && resp.Is(arg, "NOMKSTREAM"):
 			o.noCreate = true
+		case o.mode == noRefMode && parseRefMode(arg) != noRefMode:
+			o.mode = parseRefMode(arg)
+		case xadd && (more > 1 && resp.Is(arg, "IDMP") || more > 0 && resp.Is(arg, "IDMPAUTO")):
+			end := i + 1 + bit.Of(resp.Is(arg, "IDMP"))
+			if err = o.parseProducer(c.Args[i : end+1]); err != nil {
+				return o, err
+			}
+			i = end
 		case xadd:
 			o.idGiven, o.idAt = true, i
 			if o.id, o.autoSeq, err = parseNewID(arg, 0); err != nil {
 				return o, err
+			}
+			if o.producer != nil && !c.Obey {
+				return o, errIdmpGivenID
 			}
 			return o, o.checkLimit(c)
 		default:

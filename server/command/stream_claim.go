@@ -117,13 +117,17 @@ func (c *Ctx) replyPending(g *stream.Group, o *pendingOptions) {
 		if !more || o.to.Less(id) {
 			break
 		}
-		if o.minIdle != 0 && c.Now-p.DeliveredAt < o.minIdle {
+		if o.minIdle != 0 && !p.Released() && c.Now-p.DeliveredAt < o.minIdle {
 			continue
 		}
 		c.Out.Array(4)
 		c.replyID(id)
 		c.Out.Bulk(g.Holder(*p).Name())
-		c.Out.Int(max(c.Now-p.DeliveredAt, 0))
+		if p.Released() {
+			c.Out.Int(-1)
+		} else {
+			c.Out.Int(max(c.Now-p.DeliveredAt, 0))
+		}
 		c.Out.Int(int64(p.Deliveries))
 		n++
 	}
@@ -240,6 +244,9 @@ func cmdXClaim(c *Ctx) error {
 	if isNew && n == 0 {
 		c.consumerEffect(key, g, c.Args[3])
 	}
+	if n > 0 && g.TracksIdle() {
+		c.Host.Ready(c.DBIndex, key) // IDLE or TIME may have made an entry claimable sooner
+	}
 	c.endArray(mark, n)
 	return nil
 }
@@ -252,20 +259,20 @@ func (c *Ctx) claim(s *stream.Stream, g *stream.Group, to *stream.Consumer, o *c
 		if pending {
 			c.dropDeleted(g, id, arg, p)
 		}
-		return false, pending
+		return false, pending && !p.Released()
 	}
 	switch {
 	case !pending && !o.force:
 		return false, false
 	case !pending:
 		p.Deliveries = 1
-	case o.minIdle > 0 && c.Now-p.DeliveredAt < o.minIdle:
+	case o.minIdle > 0 && !p.Released() && c.Now-p.DeliveredAt < o.minIdle:
 		return false, false
 	}
 	if o.retryCount >= 0 {
 		p.Deliveries = uint64(o.retryCount)
 	} else if !o.justID {
-		p.Deliveries++
+		p.Deliveries = nextDelivery(p.Deliveries)
 	}
 	g.Deliver(id, to, o.delivered, p.Deliveries)
 	to.ActiveAt = c.Now
@@ -287,7 +294,11 @@ func (c *Ctx) replyClaimed(s *stream.Stream, id stream.ID, justID bool) {
 // dropDeleted lets go of a pending entry that is no longer in the stream. The effect
 // is a claim, at which a replica finds the same.
 func (c *Ctx) dropDeleted(g *stream.Group, id stream.ID, arg []byte, p stream.Pending) {
-	c.claimEffect(c.Args[1], g, id, arg, p)
+	if p.Released() { // a claim would create a consumer
+		c.Effect(wordXACK, c.Args[1], g.Name(), id.Append(nil))
+	} else {
+		c.claimEffect(c.Args[1], g, id, arg, p)
+	}
 	c.AddDirty(1)
 	g.Ack(id)
 }
@@ -377,9 +388,9 @@ func (c *Ctx) autoClaim(s *stream.Stream, g *stream.Group, to *stream.Consumer, 
 			c.dropDeleted(g, id, nil, p)
 			deleted = append(deleted, id)
 			left--
-		case o.minIdle == 0 || c.Now-p.DeliveredAt >= o.minIdle:
+		case o.minIdle == 0 || p.Released() || c.Now-p.DeliveredAt >= o.minIdle:
 			if !o.justID {
-				p.Deliveries++
+				p.Deliveries = nextDelivery(p.Deliveries)
 			}
 			g.Deliver(id, to, c.Now, p.Deliveries)
 			to.ActiveAt = c.Now

@@ -259,6 +259,7 @@ func cmdXAck(c *Ctx) error {
 var (
 	wordEqual          = []byte("=")
 	wordXCLAIM         = []byte("XCLAIM")
+	wordXACK           = []byte("XACK")
 	wordXGROUP         = []byte("XGROUP")
 	wordSETID          = []byte("SETID")
 	wordCREATECONSUMER = []byte("CREATECONSUMER")

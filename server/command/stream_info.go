@@ -66,7 +66,7 @@ func (c *Ctx) infoID(name string, id stream.ID) {
 }
 
 // streamInfoFields is how many pairs replyStreamHead writes.
-const streamInfoFields = 7
+const streamInfoFields = 13
 
 func (c *Ctx) replyStreamHead(s *stream.Stream) {
 	c.infoInt("length", int64(s.Len()))
@@ -76,6 +76,7 @@ func (c *Ctx) replyStreamHead(s *stream.Stream) {
 	c.infoID("max-deleted-entry-id", s.MaxDeletedID())
 	c.infoInt("entries-added", int64(s.Added()))
 	c.infoID("recorded-first-entry-id", s.FirstID())
+	c.replyIdempotence(s)
 }
 
 func (c *Ctx) replyStreamInfo(s *stream.Stream) {
@@ -111,11 +112,12 @@ func (c *Ctx) replyStreamFull(s *stream.Stream, count int) {
 }
 
 func (c *Ctx) replyGroupFull(s *stream.Stream, g *stream.Group, count int) {
-	c.Out.Map(7)
+	c.Out.Map(8)
 	c.Out.BulkString("name")
 	c.Out.Bulk(g.Name())
 	c.replyProgress(s, g)
 	c.infoInt("pel-count", int64(g.PendingCount()))
+	c.infoInt("nacked-count", int64(g.ReleasedCount()))
 	c.Out.BulkString("pending")
 	mark, n := c.beginArray(), 0
 	for id, p := range g.All(stream.ID{}) {

@@ -15,7 +15,10 @@ type readOptions struct {
 	blocks          bool
 	timeout         time.Duration
 	noAck           bool
-	group, consumer []byte // nil for XREAD
+	claims          bool
+	minIdle         int64         // of CLAIM, in ms
+	retry           time.Duration // until a pending entry can be claimed; 0: none
+	group, consumer []byte        // nil for XREAD
 	keys, args      [][]byte
 	ids             []stream.ID // read what comes after; see parseReadIDs
 }
@@ -52,6 +55,8 @@ func (c *Ctx) parseRead(group bool) (o readOptions, err error) {
 				return o, errReadGroup
 			}
 			o.group, o.consumer, took = args[1], args[2], 2
+		case more > 0 && resp.Is(args[0], "CLAIM"):
+			took, err = 1, o.parseClaim(args[1], group)
 		case resp.Is(args[0], "NOACK"):
 			if !group {
 				return o, errReadNoAck
@@ -179,7 +184,7 @@ func (c *Ctx) endRead(mark, n int, o *readOptions) error {
 // wait returns what a command with these options waits for. In the arguments of XREAD, $ and +
 // are replaced by the ids that they mean now.
 func (o *readOptions) wait(args [][]byte) Wait {
-	w := Wait{Kind: keyspace.Stream, Keys: o.keys, Timeout: o.timeout, OrGone: o.group != nil}
+	w := Wait{Kind: keyspace.Stream, Keys: o.keys, Timeout: o.timeout, OrGone: o.group != nil, Retry: o.retry}
 	for i, arg := range o.args {
 		if !isWord(arg, '$') && !isWord(arg, '+') {
 			continue
@@ -192,7 +197,7 @@ func (o *readOptions) wait(args [][]byte) Wait {
 	return w
 }
 
-// XREADGROUP GROUP group consumer [COUNT n] [BLOCK ms] [NOACK] STREAMS key [key …] id [id …]
+// XREADGROUP GROUP group consumer [COUNT n] [BLOCK ms] [CLAIM min-idle-ms] [NOACK] STREAMS key [key …] id [id …]
 func cmdXReadGroup(c *Ctx) error {
 	o, err := c.parseRead(true)
 	if err != nil {
@@ -254,24 +259,34 @@ func (c *Ctx) readForGroup(s *stream.Stream, o *readOptions, i int) bool {
 		c.replyHistory(s, g, consumer, after, o.count)
 		return true
 	}
-	if !isBehind {
+	idle := c.claimable(s, g, o)
+	if !isBehind && len(idle) == 0 {
 		return false
 	}
 	c.AddDirty(1)
 	c.beginStream(key)
-	c.deliver(s, g, consumer, o, key)
+	mark, n := c.beginArray(), len(idle)
+	for _, id := range idle {
+		c.redeliver(key, s, g, consumer, id)
+	}
+	if isBehind && (o.count == 0 || n < o.count) {
+		n = c.deliver(s, g, consumer, o, key, n)
+	}
+	c.endArray(mark, n)
 	return true
 }
 
-// deliver replies with the entries that are new for a group, and makes them pending. The last
-// effect says how many entries the group has read, since the effects of claims do not.
-func (c *Ctx) deliver(s *stream.Stream, g *stream.Group, to *stream.Consumer, o *readOptions, key []byte) {
+// deliver replies with the entries that are new for a group, and makes them pending. n is the
+// number of entries in the reply so far; it returns the new number. The last effect says how many
+// entries the group has read, since the effects of claims do not.
+func (c *Ctx) deliver(s *stream.Stream, g *stream.Group, to *stream.Consumer, o *readOptions, key []byte, n int) int {
 	from, _ := g.LastID.Next()
-	mark, n := c.beginArray(), 0
 	for it := s.Range(c.Streams, from, stream.MaxID); it.Next(); {
-		id := it.ID()
+		id, mark := it.ID(), len(c.Out.Buf)
 		s.Advance(g, id)
-		c.replyEntry(&it)
+		if c.replyEntry(&it); o.claims {
+			c.extendEntry(mark, 0, 0)
+		}
 		if !o.noAck {
 			g.Deliver(id, to, c.Now, 1)
 			to.ActiveAt = c.Now
@@ -282,8 +297,8 @@ func (c *Ctx) deliver(s *stream.Stream, g *stream.Group, to *stream.Consumer, o 
 			break
 		}
 	}
-	c.endArray(mark, n)
 	c.groupIDEffect(key, g)
+	return n
 }
 
 // replyHistory replies with a consumer's pending entries after an id, and counts this as another
@@ -297,7 +312,7 @@ func (c *Ctx) replyHistory(s *stream.Stream, g *stream.Group, of *stream.Consume
 		}
 		if c.replyEntryOf(s, id) {
 			p, _ := g.Pending(id)
-			g.Deliver(id, of, c.Now, p.Deliveries+1)
+			g.Deliver(id, of, c.Now, nextDelivery(p.Deliveries))
 		} else {
 			c.Out.Array(2)
 			c.replyID(id)

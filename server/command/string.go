@@ -22,6 +22,11 @@ func StringCommands() []Row {
 		{Name: "MGET", Run: cmdMGet},
 		{Name: "MSET", Run: cmdMSet},
 		{Name: "MSETNX", Run: cmdMSetNX},
+		{Name: "MSETEX", Run: cmdMSetEX},
+		{Name: "DELEX", Run: cmdDelEx},
+		{Name: "DELIFEQ", Run: cmdDelIfEq},
+		{Name: "DIGEST", Run: cmdDigest},
+		{Name: "INCREX", Run: cmdIncrEx},
 		{Name: "STRLEN", Run: cmdStrLen},
 		{Name: "APPEND", Run: cmdAppend},
 		{Name: "GETRANGE", Run: cmdGetRange},
@@ -54,7 +59,8 @@ func (c *Ctx) bulkOrNull(val []byte, ok bool) {
 	}
 }
 
-// SET key value [NX | XX] [GET] [EX s | PX ms | EXAT unix-s | PXAT unix-ms | KEEPTTL]
+// SET key value [NX | XX | IFEQ value | IFNE value | IFDEQ digest | IFDNE digest] [GET]
+// [EX s | PX ms | EXAT unix-s | PXAT unix-ms | KEEPTTL]
 func cmdSet(c *Ctx) error {
 	key, val := c.Args[1], c.Args[2]
 	if len(c.Args) == 3 {
@@ -86,7 +92,13 @@ func (c *Ctx) setWith(key, val []byte, o *stringOptions) error {
 	if err != nil {
 		return err
 	}
-	if o.nx && there || o.xx && !there {
+	met := !(o.nx && there || o.xx && !there)
+	if met && o.comparison.given {
+		if met, err = c.compare(key, &o.comparison); err != nil {
+			return err
+		}
+	}
+	if !met {
 		if !o.get {
 			c.Out.Null()
 		}
@@ -131,13 +143,25 @@ func (c *Ctx) overwrites(key []byte) {
 	}
 }
 
-// setEffect propagates SET with an absolute time and without GET.
+// setEffect propagates SET with an absolute time, without GET and without a comparison.
 func (c *Ctx) setEffect(key, val []byte, when int64, o *stringOptions) {
 	switch {
-	case o.expireArg != nil:
-		c.Effect(wordSET, key, val, wordPXAT, strconv.AppendInt(nil, when, 10))
+	case o.expireArg != nil || o.comparison.given:
+		c.plainSetEffect(key, val, when, o.keepTTL)
 	case o.get:
 		c.Effect(withoutGet(c.Args)...)
+	}
+}
+
+// plainSetEffect propagates an unconditional SET. when is the expiry time, or 0.
+func (c *Ctx) plainSetEffect(key, val []byte, when int64, keepTTL bool) {
+	switch {
+	case when != 0:
+		c.Effect(wordSET, key, val, wordPXAT, strconv.AppendInt(nil, when, 10))
+	case keepTTL:
+		c.Effect(wordSET, key, val, wordKEEPTTL)
+	default:
+		c.Effect(wordSET, key, val)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math"
 	"slices"
+	"strconv"
 
 	"github.com/vedette-ha/vedette/internal/listpack"
 	"github.com/vedette-ha/vedette/internal/resp"
@@ -27,7 +28,16 @@ const (
 	aggregateSum aggregate = iota
 	aggregateMin
 	aggregateMax
+	aggregateCount // the sum, with every score taken as 1
 )
+
+// weighted returns what a score contributes in an input of that weight.
+func (a aggregate) weighted(score, weight float64) float64 {
+	if a == aggregateCount {
+		return weight
+	}
+	return score * weight
+}
 
 // apply combines two scores. Infinities that cancel out make zero.
 func (a aggregate) apply(x, y float64) float64 {
@@ -98,9 +108,9 @@ func (in *zinput) find(member []byte) (float64, bool) {
 
 // zcombine is:
 //
-//	ZUNION, ZINTER numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE SUM | MIN | MAX] [WITHSCORES]
+//	ZUNION, ZINTER numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE SUM | MIN | MAX | COUNT] [WITHSCORES]
 //	ZDIFF numkeys key [key ...] [WITHSCORES]
-//	ZUNIONSTORE, ZINTERSTORE dst numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE SUM | MIN | MAX]
+//	ZUNIONSTORE, ZINTERSTORE dst numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE SUM | MIN | MAX | COUNT]
 //	ZDIFFSTORE dst numkeys key [key ...]
 //	ZINTERCARD numkeys key [key ...] [LIMIT limit]
 func (c *Ctx) zcombine(a algebra) error {
@@ -193,6 +203,8 @@ func (a *algebra) parse(args [][]byte) error {
 				a.aggregate = aggregateMin
 			case resp.Is(args[1], "MAX"):
 				a.aggregate = aggregateMax
+			case resp.Is(args[1], "COUNT"):
+				a.aggregate = aggregateCount
 			default:
 				return resp.ErrSyntax
 			}
@@ -273,7 +285,7 @@ func (a *algebra) union(s *scoredSet) {
 		in := &a.inputs[i]
 		var digits [20]byte
 		in.each(func(e listpack.Element, score float64) bool {
-			if score *= in.weight; math.IsNaN(score) {
+			if score = a.aggregate.weighted(score, in.weight); math.IsNaN(score) {
 				score = 0
 			}
 			m := e.Bytes(digits[:])
@@ -293,7 +305,7 @@ func (a *algebra) inter(visit func(e listpack.Element, score float64) bool) {
 	first := &a.inputs[0]
 	var digits [20]byte
 	first.each(func(e listpack.Element, own float64) bool {
-		score := own * first.weight
+		score := a.aggregate.weighted(own, first.weight)
 		if math.IsNaN(score) {
 			score = 0
 		}
@@ -304,7 +316,7 @@ func (a *algebra) inter(visit func(e listpack.Element, score float64) bool) {
 			if !there {
 				return true
 			}
-			score = a.aggregate.apply(score, other*in.weight)
+			score = a.aggregate.apply(score, a.aggregate.weighted(other, in.weight))
 		}
 		return visit(e, score)
 	})
@@ -340,5 +352,31 @@ func (a *algebra) storeResult(c *Ctx, s *scoredSet) error {
 		z.append(m.text, m.score)
 	}
 	event := [...]string{opUnion: "zunionstore", opInter: "zinterstore", opDiff: "zdiffstore"}[a.op]
-	return c.replaceZSet(c.Args[1], &z, event)
+	err := c.replaceZSet(c.Args[1], &z, event)
+	if err == nil && a.aggregate == aggregateCount {
+		c.zsetEffect(c.Args[1])
+	}
+	return err
+}
+
+// zsetEffect propagates the sorted set that the command has stored at key as DEL and ZADD, for
+// options that Redis 7.0 lacks.
+func (c *Ctx) zsetEffect(key []byte) {
+	if c.Dirty() == 0 {
+		return
+	}
+	c.Effect(wordDEL, key)
+	e, there := c.DB.Peek(key)
+	if !there {
+		return
+	}
+	view := zset.ViewOf(e)
+	args := [][]byte{[]byte("ZADD"), key}
+	for it, more := view.From(0); more; {
+		args = append(args, strconv.AppendFloat(nil, it.Score(), 'g', -1, 64), it.Element().Append(nil))
+		if more = it.Next(); !more || len(args) > effectBatch {
+			c.Effect(args...)
+			args = args[:2]
+		}
+	}
 }

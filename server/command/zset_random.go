@@ -117,7 +117,7 @@ func zrandDraw(v zset.View, n int, r zsetReply) {
 	}
 }
 
-// ZSCAN key cursor [MATCH pattern] [COUNT count]
+// ZSCAN key cursor [MATCH pattern] [COUNT count] [NOSCORES]
 func cmdZScan(c *Ctx) error {
 	cursor, ok := parseCursor(c.Args[2])
 	if !ok {
@@ -128,19 +128,20 @@ func cmdZScan(c *Ctx) error {
 		return err
 	}
 	var o scanOptions
+	words, noScores := cutWord(c.Args[3:], "NOSCORES")
 	if there {
-		if o, err = parseScanOptions(c.Args[3:], false); err != nil {
+		if o, err = parseScanOptions(words, false); err != nil {
 			return err
 		}
 	}
 	if z := v.Set(); z != nil {
-		c.zscanSet(z, cursor, &o)
+		c.zscanSet(z, cursor, &o, noScores)
 		return nil
 	}
 	out := c.Scratch[:0]
 	n := 0
 	if lp := v.Packed(); lp != nil {
-		out, n = c.zscanPacked(out, lp, o.match)
+		out, n = c.zscanPacked(out, lp, o.match, noScores)
 	}
 	c.zscanReply(0, out, n)
 	return nil
@@ -156,7 +157,7 @@ func (c *Ctx) zscanReply(next uint64, encoded []byte, n int) {
 }
 
 // zscanPacked encodes all of a packed set that matches.
-func (c *Ctx) zscanPacked(out, lp, match []byte) ([]byte, int) {
+func (c *Ctx) zscanPacked(out, lp, match []byte, noScores bool) ([]byte, int) {
 	w := resp.Writer{Buf: out}
 	n := 0
 	var digits [20]byte
@@ -165,11 +166,12 @@ func (c *Ctx) zscanPacked(out, lp, match []byte) ([]byte, int) {
 		fits := match == nil || glob.Match(match, member)
 		if fits {
 			w.Bulk(member)
+			n++
 		}
 		at = listpack.Next(lp, at)
-		if fits {
+		if fits && !noScores {
 			w.Bulk(listpack.Get(lp, at).Bytes(digits[:]))
-			n += 2
+			n++
 		}
 		at = listpack.Next(lp, at)
 	}
@@ -177,7 +179,7 @@ func (c *Ctx) zscanPacked(out, lp, match []byte) ([]byte, int) {
 }
 
 // zscanSet is one step through a big set. Cursors are the places of Set.Scan.
-func (c *Ctx) zscanSet(z *zset.Set, cursor uint64, o *scanOptions) {
+func (c *Ctx) zscanSet(z *zset.Set, cursor uint64, o *scanOptions, noScores bool) {
 	w := resp.Writer{Buf: c.Scratch[:0]}
 	n := 0
 	var digits [40]byte
@@ -186,8 +188,10 @@ func (c *Ctx) zscanSet(z *zset.Set, cursor uint64, o *scanOptions) {
 			return
 		}
 		w.Bulk(member)
-		w.Bulk(appendG17(digits[:0], score))
-		n += 2
+		if n++; !noScores {
+			w.Bulk(appendG17(digits[:0], score))
+			n++
+		}
 	})
 	c.zscanReply(uint64(next), w.Buf, n)
 }

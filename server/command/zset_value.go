@@ -175,7 +175,7 @@ func (c *Ctx) replaceZSet(key []byte, z *sortedSet, event string) error {
 	if n == 0 {
 		return c.storeNothing(key)
 	}
-	isNew := c.isNew(c.DB, key)
+	isNew, was := c.isNew(c.DB, key), c.kindBefore(c.DB, key)
 	var err error
 	if z.set != nil {
 		err = c.DB.SetObject(key, z.set, keyspace.SetOpt{})
@@ -188,6 +188,7 @@ func (c *Ctx) replaceZSet(key []byte, z *sortedSet, event string) error {
 	if isNew {
 		c.Host.Notify(NewKey, "new", key, c.DBIndex)
 	}
+	c.notifyOverwritten(c.DB, key, was)
 	c.Changed(ZSet, event, key)
 	c.Out.Int(int64(n))
 	return nil

@@ -138,10 +138,12 @@ func eventLetters() (inA, others []eventLetter) {
 	return []eventLetter{
 			{'g', command.Generic}, {'$', command.String}, {'l', command.List}, {'s', command.Set},
 			{'h', command.Hash}, {'z', command.ZSet}, {'x', command.Expired},
-			{'e', command.Evicted}, {'t', command.Stream}, {'d', command.ModuleEvent},
+			{'e', command.Evicted}, {'t', command.Stream}, {'d', command.ModuleEvent}, {'a', command.Array},
 		}, []eventLetter{
-			{'n', command.NewKey}, {'K', command.Keyspace}, {'E', command.Keyevent},
-			{'m', command.KeyMiss},
+			{'n', command.NewKey}, {'o', command.Overwritten}, {'c', command.TypeChanged},
+			{'K', command.Keyspace}, {'E', command.Keyevent},
+			{'m', command.KeyMiss}, {'S', command.Subkeyspace}, {'T', command.Subkeyevent},
+			{'I', command.SubkeyspaceItem}, {'V', command.SubkeyspaceEvent},
 		}
 }
 
@@ -161,7 +163,7 @@ func (v eventsValue) set(args []string) error {
 			}
 		}
 		if one == 0 {
-			return valueError("Invalid event class character. Use 'Ag$lshzxeKEtmdn'.")
+			return valueError("Invalid event class character. Use 'Ag$lshzxeKEtmdnocaSTIV'.")
 		}
 		classes |= one
 	}
@@ -177,14 +179,22 @@ func classesOf(letters []eventLetter) command.Class {
 	return c
 }
 
-// String follows Redis in leaving n out next to A.
+// String follows Redis in leaving n, o and c out next to A.
 func (v eventsValue) String() string {
+	letters := v.letters()
+	if strings.HasPrefix(letters, "A") {
+		return "A" + strings.TrimLeft(letters[1:], "noc")
+	}
+	return letters
+}
+
+func (v eventsValue) letters() string {
 	inA, others := eventLetters()
 	letters := slices.Concat(inA, others)
 	var b strings.Builder
 	if all := classesOf(inA); *v.p&all == all {
 		b.WriteByte('A')
-		letters = others[1:]
+		letters = others
 	}
 	for _, l := range letters {
 		if *v.p&l.class != 0 {
@@ -195,7 +205,7 @@ func (v eventsValue) String() string {
 }
 
 func (v eventsValue) keep() func()    { return keepPointer(v.p) }
-func (v eventsValue) lines() []string { return []string{conf.Quote(v.String())} }
+func (v eventsValue) lines() []string { return []string{conf.Quote(v.letters())} }
 
 // hostName is a text of letters, digits, hyphens and dots.
 func hostName(p *string) value {

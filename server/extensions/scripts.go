@@ -15,6 +15,7 @@ func (s *Set) scriptCommands() []command.Row {
 		{Name: "EVALSHA", Run: s.cmdEvalSHA},
 		{Name: "EVALSHA_RO", Run: s.cmdEvalSHA},
 		{Name: "SCRIPT LOAD", Run: s.cmdScriptLoad},
+		{Name: "SCRIPT SHOW", Run: s.cmdScriptShow},
 		{Name: "SCRIPT EXISTS", Run: s.cmdScriptExists},
 		{Name: "SCRIPT FLUSH", Run: s.cmdScriptFlush},
 		{Name: "SCRIPT KILL", Run: func(ctx *command.Ctx) error { return s.cmdKill(ctx, false) }},
@@ -93,6 +94,16 @@ func (s *Set) cmdScriptExists(ctx *command.Ctx) error {
 	return nil
 }
 
+// SCRIPT SHOW sha1
+func (s *Set) cmdScriptShow(ctx *command.Ctx) error {
+	sc := s.Engine.FindSHA(ctx.Args[2])
+	if sc == nil {
+		return resp.Errorf("NOSCRIPT No matching script.")
+	}
+	ctx.Out.BulkString(sc.Source())
+	return nil
+}
+
 // SCRIPT FLUSH [ASYNC | SYNC]
 func (s *Set) cmdScriptFlush(ctx *command.Ctx) error {
 	if len(ctx.Args) > 3 || len(ctx.Args) == 3 && !syncOrAsync(ctx.Args[2]) {
@@ -137,6 +148,8 @@ func cmdScriptHelp(ctx *command.Ctx) error {
 		"    Forget all scripts.",
 		"KILL",
 		"    End the script that runs, if it has not written.",
+		"SHOW <sha1>",
+		"    Return the source of a cached script.",
 		"LOAD <script>",
 		"    Keep a script for EVALSHA without running it.",
 	)

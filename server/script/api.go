@@ -53,7 +53,14 @@ func (e *Engine) constants(vm *lua.State, t *lua.Table) {
 	}
 	t.SetStr("REDIS_VERSION", lua.String(e.Version))
 	t.SetStr("REDIS_VERSION_NUM", lua.Int(versionNumber(e.Version)))
+	t.SetStr("SERVER_NAME", lua.String("valkey"))
+	t.SetStr("VALKEY_VERSION", lua.String(valkeyVersion))
+	t.SetStr("VALKEY_VERSION_NUM", lua.Int(versionNumber(valkeyVersion)))
 }
+
+// valkeyVersion is the version of Valkey whose scripting API the table server provides. Scripts
+// written for Valkey check it, and SERVER_NAME, before they use that API.
+const valkeyVersion = "9.1.0"
 
 // versionNumber is 0x00070204 for 7.2.4.
 func versionNumber(version string) (n int) {

@@ -130,6 +130,7 @@ func (l *libraries) open(e *Engine) {
 	redis := e.api(l.vm)
 	redis.SetReadOnly(true)
 	l.vm.SetGlobal("redis", redis.Value())
+	l.vm.SetGlobal("server", redis.Value())
 	l.vm.SetGlobal("vedette", e.ownAPI(l.vm))
 	protect(l.vm, l.vm.Globals())
 	vm := l.vm
@@ -157,6 +158,7 @@ func (e *Engine) register(lib *Library, body string, ended func() error) error {
 	redis.SetStr("register_function", l.vm.Function(e.registerFunction).Value())
 	protect(l.vm, redis)
 	env.SetStr("redis", redis.Value())
+	env.SetStr("server", redis.Value())
 	protect(l.vm, env)
 	fn, err := l.vm.Load(body, "@user_function", env)
 	if err != nil {

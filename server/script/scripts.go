@@ -19,6 +19,9 @@ type Script struct {
 	recent *list.Element // in scripts.recent; nil for one that was loaded
 }
 
+// Source returns the text of the script.
+func (s *Script) Source() string { return s.source }
+
 // scripts are those that EVALSHA knows.
 type scripts struct {
 	vm       *lua.State
@@ -117,6 +120,7 @@ func (c *scripts) open(e *Engine) {
 	evalAPI(c.vm, redis)
 	redis.SetReadOnly(true)
 	c.vm.SetGlobal("redis", redis.Value())
+	c.vm.SetGlobal("server", redis.Value())
 	protect(c.vm, c.vm.Globals())
 	vm := c.vm
 	vm.SetRoots(func(yield func(*lua.Function) bool) {

@@ -38,7 +38,10 @@ type Array struct {
 // token identifies an owner. It is not empty, so that each has its own address.
 type token struct{ _ byte }
 
-const digitBits = 6
+const (
+	digitBits       = 6
+	minLeafCapacity = 4 // saves two reallocations as a leaf fills
+)
 
 // node covers the indexes that equal base above the digit at shift. A leaf has shift 0 and at
 // least one value. A branch has at least two children.
@@ -79,7 +82,7 @@ func (a *Array) FreeEffort() int { return a.count }
 
 // MemoryUsage implements keyspace.Object. It is not sampled.
 func (a *Array) MemoryUsage(int) int64 {
-	const perNode, perValue = int64(unsafe.Sizeof(node{})) + 8, 16 + 8 // with rounding by the allocator
+	const perNode, perValue = int64(unsafe.Sizeof(node{})) + 8 + 16*minLeafCapacity, 16 + 8 // with rounding by the allocator
 	return int64(unsafe.Sizeof(*a)) + int64(a.nodes)*perNode + int64(a.count)*perValue + a.bytes
 }
 
@@ -166,6 +169,7 @@ func (a *Array) leaf(i uint64) *node {
 		link = &n.children[at]
 	}
 	*link = a.newNode(i, 0)
+	(*link).values = make([]string, 0, minLeafCapacity)
 	return *link
 }
 
@@ -242,4 +246,38 @@ func (n *node) walk(low, high uint64, backwards bool, yield func(uint64, string)
 		}
 	}
 	return true
+}
+
+// Ceiling returns the lowest index in use from index from on.
+func (a *Array) Ceiling(from uint64) (uint64, bool) {
+	for i := range a.Range(from, MaxIndex) {
+		return i, true
+	}
+	return 0, false
+}
+
+// DeleteRange removes the elements from index low to index high, both included.
+func (a *Array) DeleteRange(low, high uint64) {
+	for {
+		i, ok := a.Ceiling(low)
+		if !ok || i > high {
+			return
+		}
+		a.Delete(i)
+		low = i
+	}
+}
+
+// Capacity returns how many elements the leaves from index low to index high have room for.
+func (a *Array) Capacity(low, high uint64) int { return a.root.capacity(low, high) }
+
+func (n *node) capacity(low, high uint64) int {
+	if n == nil || high < n.base || low > n.lastCovered() {
+		return 0
+	}
+	sum := cap(n.values)
+	for _, child := range n.children {
+		sum += child.capacity(low, high)
+	}
+	return sum
 }

@@ -22,6 +22,7 @@ type Group struct {
 	owner     *token
 	name      []byte
 	pel       tree[Pending]
+	idle      idleIndex
 	released  releaseQueue
 	consumers []*Consumer // by slot; nil: a free one
 	order     []uint32    // slots by name of the consumer
@@ -32,6 +33,7 @@ type Pending struct {
 	DeliveredAt int64 // Unix ms
 	Deliveries  uint64
 	slot        uint32 // of the consumer that has it
+	serial      uint32 // see idleIndex
 }
 
 // Consumer is a consumer of a group. It is got from its Group, to be read with
@@ -58,6 +60,9 @@ func (s *Stream) Group(name []byte) *Group {
 	}
 	return nil
 }
+
+// GroupIndex returns the position of a group in Groups.
+func (s *Stream) GroupIndex(name []byte) (int, bool) { return s.group(name) }
 
 // EditGroup returns a group to be changed, until the next freeze; nil if there is
 // none of that name.
@@ -109,7 +114,7 @@ func (s *Stream) DestroyGroup(name []byte) bool {
 
 func (g *Group) memory() int64 {
 	n := int64(unsafe.Sizeof(*g)) + int64(cap(g.name)+8*cap(g.consumers)+4*cap(g.order)) + g.pel.memory()
-	n += g.released.order.memory() + g.released.positions.memory()
+	n += g.released.order.memory() + g.released.positions.memory() + g.idle.entries.memory()
 	for _, c := range g.consumers {
 		if c != nil {
 			n += int64(unsafe.Sizeof(*c)) + int64(cap(c.name)) + c.pel.memory()
@@ -209,6 +214,7 @@ func (g *Group) DeleteConsumer(name []byte) int {
 	}
 	c := g.consumers[g.order[i]]
 	for id := range c.pel.from(ID{}) {
+		g.SkipIdle(id)
 		g.pel.remove(g.owner, id)
 	}
 	g.consumers[c.slot] = nil
@@ -317,7 +323,11 @@ func (c *Consumer) NextPending(from ID) (ID, bool) {
 // that may be changed.
 func (g *Group) Deliver(id ID, c *Consumer, at int64, deliveries uint64) {
 	p := Pending{DeliveredAt: at, Deliveries: deliveries, slot: c.slot}
-	if old, there := g.pel.get(id); there && old.slot == c.slot {
+	old, there := g.pel.get(id)
+	if there {
+		g.idle.remove(g.owner, old)
+	}
+	if g.idle.add(g.owner, id, &p); there && old.slot == c.slot {
 		g.pel.put(g.owner, id, p)
 		return
 	} else if there {
@@ -333,6 +343,7 @@ func (g *Group) Ack(id ID) bool {
 	if !there {
 		return false
 	}
+	g.idle.remove(g.owner, p)
 	g.disown(id, p.slot)
 	return g.pel.remove(g.owner, id)
 }

@@ -95,8 +95,12 @@ func (s *Stream) UsesIdempotence() bool {
 	return s.idempotence != defaultIdempotence() || s.ProducerCount() > 0
 }
 
+// IdempotenceConfigured reports whether the stream has its own settings.
+func (s *Stream) IdempotenceConfigured() bool { return s.configured || s.UsesIdempotence() }
+
 // ConfigureIdempotence changes the settings. If they differ, it forgets all ids and returns true.
 func (s *Stream) ConfigureIdempotence(seconds, maxSize uint64) bool {
+	s.configured = true
 	if s.idempotence.Seconds == seconds && s.idempotence.MaxSize == maxSize {
 		return false
 	}

@@ -33,6 +33,7 @@ func (p Pending) Released() bool { return p.slot == releasedSlot }
 // Release makes id pending without a consumer, and puts it last among the released entries.
 func (g *Group) Release(id ID, deliveries uint64) {
 	if old, there := g.pel.get(id); there {
+		g.idle.remove(g.owner, old)
 		g.disown(id, old.slot)
 	}
 	g.pel.put(g.owner, id, Pending{Deliveries: deliveries, slot: releasedSlot})

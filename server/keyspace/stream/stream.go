@@ -28,6 +28,7 @@ type Stream struct {
 	groupsOwner *token   // who may change the slice
 
 	idempotence Idempotence
+	configured  bool // ConfigureIdempotence was called
 	iids        producerTable
 }
 

@@ -1,0 +1,24 @@
+package xxh3
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"testing"
+)
+
+// Both hashes of every length up to two blocks and more equal those of libxxhash 0.8.1.
+func TestAgreesWithLibxxhash(t *testing.T) {
+	const want = "d1c626b48380c9febd7773769d8f000af6eb627ad1bb88f786fe9e7b672f666c"
+	var input, sums []byte
+	for i := range 2201 {
+		low, high := Sum128(input)
+		for _, sum := range []uint64{Sum64(input), low, high} {
+			sums = binary.LittleEndian.AppendUint64(sums, sum)
+		}
+		input = append(input, byte(i*i+7*i+i/251))
+	}
+	if got := sha256.Sum256(sums); hex.EncodeToString(got[:]) != want {
+		t.Errorf("SHA-256 of all hashes = %x, want %s", got, want)
+	}
+}

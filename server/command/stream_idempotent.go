@@ -1,0 +1,189 @@
+package command
+
+import (
+	"encoding/binary"
+	"math/bits"
+	"strconv"
+
+	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/xxh3"
+	"github.com/vedette-ha/vedette/server/keyspace/stream"
+)
+
+// Idempotent XADD. It is propagated as a plain XADD and an XIDMPRECORD, so that a replica without
+// the feature still gets the entry.
+
+var (
+	errIdmpTwice    = resp.NewError("ERR syntax error, IDMP/IDMPAUTO specified multiple times")
+	errIdmpGivenID  = resp.NewError("ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs")
+	errIdmpEmptyIID = resp.NewError("ERR syntax error, IDMP requires a non-empty idempotent ID")
+	errIdmpConflict = resp.NewError("ERR IID already exists for this producer with a different stream ID")
+	errIdmpNoEntry  = resp.NewError("ERR No such message in stream")
+	errIdmpNoOption = resp.NewError("ERR At least one parameter must be specified")
+)
+
+// parseProducer reads IDMPAUTO producer, or IDMP producer iid: all of args.
+func (o *addOptions) parseProducer(args [][]byte) error {
+	if o.producer != nil {
+		return errIdmpTwice
+	}
+	name := "IDMPAUTO"
+	if o.producer = args[1]; len(args) == 3 {
+		name, o.iid = "IDMP", args[2]
+	}
+	switch {
+	case len(o.producer) == 0:
+		return resp.Errorf("ERR syntax error, %s requires a non-empty producer ID", name)
+	case len(args) == 3 && len(o.iid) == 0:
+		return errIdmpEmptyIID
+	}
+	return nil
+}
+
+// contentID is the idempotency id of IDMPAUTO. It does not depend on the order of the pairs.
+func (c *Ctx) contentID(pairs [][]byte) []byte {
+	var sumLow, sumHigh, xorLow, xorHigh uint64
+	for i := 0; i < len(pairs); i += 2 {
+		b := binary.LittleEndian.AppendUint64(append(c.Scratch[:0], pairs[i]...), uint64(len(pairs[i])))
+		c.Scratch = append(b, pairs[i+1]...)
+		low, high := xxh3.Sum128(c.Scratch)
+		sumLow, sumHigh, xorLow, xorHigh = sumLow+low, sumHigh+high, xorLow^low, xorHigh^high
+	}
+	id := binary.LittleEndian.AppendUint64(make([]byte, 0, 16), sumLow^bits.RotateLeft64(xorHigh, 1))
+	return binary.LittleEndian.AppendUint64(id, sumHigh^bits.RotateLeft64(xorLow, 1))
+}
+
+// replyDuplicate replies with the original entry's id if XADD repeats an earlier one.
+//
+// A master's decision stands, whatever the time is now: Redis propagates a duplicate with *, and a
+// new entry with its id.
+func (c *Ctx) replyDuplicate(s *stream.Stream, o *addOptions) bool {
+	if o.iid == nil {
+		o.iid = c.contentID(c.Args[o.idAt+1:])
+	}
+	id, duplicate := s.Recorded(o.producer, o.iid, uint64(c.Now))
+	if c.Obey {
+		duplicate = !o.idGiven
+	}
+	if !duplicate {
+		return false
+	}
+	s.CountDuplicate()
+	if c.Session != nil {
+		c.Session.Wrote() // WAIT must cover the original entry, which another connection may have added
+	}
+	c.replyID(id)
+	return true
+}
+
+// idempotence returns the settings of a stream. The directives apply until it has its own.
+func (c *Ctx) idempotence(s *stream.Stream) stream.Idempotence {
+	i := s.Idempotence()
+	if !s.IdempotenceConfigured() && c.Opt.StreamIdmpSeconds > 0 {
+		i.Seconds, i.MaxSize = uint64(c.Opt.StreamIdmpSeconds), uint64(c.Opt.StreamIdmpMaxSize)
+	}
+	return i
+}
+
+// configureIdempotence changes the settings of a stream, and propagates both.
+func (c *Ctx) configureIdempotence(key []byte, s *stream.Stream, i stream.Idempotence) bool {
+	changed := s.ConfigureIdempotence(i.Seconds, i.MaxSize)
+	if changed {
+		c.Effect([]byte("XCFGSET"), key, []byte("IDMP-DURATION"), strconv.AppendUint(nil, i.Seconds, 10),
+			[]byte("IDMP-MAXSIZE"), strconv.AppendUint(nil, i.MaxSize, 10))
+	}
+	return changed
+}
+
+// recordID records an idempotency id, and propagates it.
+func (c *Ctx) recordID(key []byte, s *stream.Stream, producer, iid []byte, id stream.ID) {
+	s.Record(producer, iid, id)
+	c.Effect([]byte("XIDMPRECORD"), key, producer, iid, id.Append(nil))
+}
+
+// XCFGSET key [IDMP-DURATION seconds] [IDMP-MAXSIZE count]
+func cmdXCfgSet(c *Ctx) error {
+	key := c.Args[1]
+	s, err := c.editStream(key)
+	if err != nil {
+		return err
+	} else if s == nil {
+		return resp.ErrNoSuchKey
+	} else if len(c.Args) == 2 {
+		return errIdmpNoOption
+	}
+	i := c.idempotence(s)
+	for args := c.Args[2:]; len(args) > 0; args = args[2:] {
+		name, limit, unit, setting := "IDMP-DURATION", int64(stream.MaxIdempotenceSeconds), "seconds", &i.Seconds
+		if !resp.Is(args[0], name) {
+			name, limit, unit, setting = "IDMP-MAXSIZE", stream.MaxIdempotenceSize, "entries", &i.MaxSize
+		}
+		if len(args) < 2 || !resp.Is(args[0], name) {
+			return resp.ErrSyntax
+		}
+		n, ok := resp.ParseInt(args[1])
+		if !ok {
+			return resp.ErrNotInteger
+		} else if n < 1 || n > limit {
+			return resp.Errorf("ERR %s must be between 1 and %d %s", name, limit, unit)
+		}
+		*setting = uint64(n)
+	}
+	if c.configureIdempotence(key, s, i) {
+		c.AddDirty(1)
+		c.Host.Touch(c.DBIndex, key)
+	}
+	c.Out.Status("OK")
+	return nil
+}
+
+// XIDMPRECORD key producer iid id
+//
+// From a master it is accepted even if the XADD before it has trimmed the entry, or if the old
+// entry of iid has expired only on the master.
+func cmdXIdmpRecord(c *Ctx) error {
+	key, producer, iid := c.Args[1], c.Args[2], c.Args[3]
+	id, err := parseID(c.Args[4], 0)
+	if err != nil {
+		return err
+	}
+	s, err := c.editStream(key)
+	switch {
+	case err != nil:
+		return err
+	case s == nil:
+		return resp.ErrNoSuchKey
+	case len(producer) == 0:
+		return resp.Errorf("ERR producer ID must be non-empty")
+	case len(iid) == 0:
+		return resp.Errorf("ERR idempotent ID must be non-empty")
+	case !c.Obey && !s.Has(c.Streams, id):
+		return errIdmpNoEntry
+	}
+	old, known := s.Recorded(producer, iid, uint64(c.Now))
+	if known && old != id && !c.Obey {
+		return errIdmpConflict
+	}
+	if !known || old != id {
+		if !c.Obey {
+			c.configureIdempotence(key, s, c.idempotence(s))
+		}
+		c.recordID(key, s, producer, iid, id)
+		c.AddDirty(1)
+		c.Host.Touch(c.DBIndex, key)
+	}
+	c.Out.Status("OK")
+	return nil
+}
+
+// replyIdempotence writes six pairs of XINFO STREAM.
+func (c *Ctx) replyIdempotence(s *stream.Stream) {
+	i := c.idempotence(s)
+	producers, ids := s.Tracked(uint64(c.Now))
+	c.infoInt("idmp-duration", int64(i.Seconds))
+	c.infoInt("idmp-maxsize", int64(i.MaxSize))
+	c.infoInt("pids-tracked", int64(producers))
+	c.infoInt("iids-tracked", int64(ids))
+	c.infoInt("iids-added", int64(i.Added))
+	c.infoInt("iids-duplicates", int64(i.Duplicates))
+}
