@@ -87,7 +87,8 @@ func own() map[string][]string {
 		"server/search/vector":         {},
 		"server/internal/array":        {"server/keyspace"},
 		"server/codec":                 {"server/internal/array", "server/keyspace", "server/keyspace/", "server/search/vector", "internal/"},
-		"server/loader":                {"server/codec", "server/config", "server/keyspace", "server/persist", "server/persist/aof", "server/script", "internal/"},
+		"server/internal/searchaux":    {"internal/rdb", "internal/resp"},
+		"server/loader":                {"server/internal/searchaux", "server/codec", "server/config", "server/keyspace", "server/persist", "server/persist/aof", "server/script", "internal/"},
 		"server/persist":               {"server/codec", "server/keyspace", "internal/rdb"},
 		"replication":                  {"internal/client", "internal/errno", "internal/info", "internal/lineage", "internal/mistake", "internal/resp", "internal/rdb", "internal/reign", "internal/bit"},
 		"failover":                     {"internal/diagnosis", "internal/lineage", "internal/mistake", "internal/reign", "internal/slot"},
@@ -126,7 +127,7 @@ func own() map[string][]string {
 		"internal/port":                {"internal/acl", "internal/commanddocs", "internal/endpoint", "internal/errno", "internal/glob", "internal/ordered", "internal/resp", "internal/secure"},
 		"internal/proctitle":           {},
 		"internal/quoted":              {},
-		"internal/rdb":                 {"internal/intset", "internal/listpack", "internal/lzf"},
+		"internal/rdb":                 {"internal/intset", "internal/listpack", "internal/lzf", "internal/resp"},
 		"internal/reign":               {},
 		"internal/resp":                {"internal/quoted", "internal/bit"},
 		"internal/slot":                {},
@@ -145,7 +146,7 @@ func own() map[string][]string {
 		// Parts of the data server, and of the sentinel. None of them knows a session.
 		"server/loop":       {"internal/endpoint"},
 		"server/node":       {"replication", "server/cluster", "server/cluster/wire", "server/command", "server/config", "server/keyspace", "server/loop", "server/persist", "internal/"},
-		"server/migrate":    {"server/command", "server/keyspace", "server/loop", "internal/client", "internal/resp"},
+		"server/migrate":    {"server/codec", "internal/rdb", "server/command", "server/keyspace", "server/loop", "internal/client", "internal/resp"},
 		"server/extensions": {"server/command", "server/config", "server/keyspace", "server/keyspace/own", "server/loop", "server/persist", "server/script", "server/wasm", "internal/"},
 		"server/appendonly": {"replication", "server/config", "server/loader", "server/loop", "server/pace", "server/persist", "server/persist/aof", "internal/info", "internal/resp", "internal/bit"},
 		"server/missing":    {"server/config", "server/keyspace", "server/loop", "server/persist"},
@@ -183,7 +184,7 @@ func own() map[string][]string {
 		"integration/embedded/pair": {"server"}, // likewise
 		"server/persist/aof":        {"server/codec", "server/keyspace/stream", "internal/"},
 		"server/persist/aof/frail":  {"server/persist/aof"}, // tests only
-		"server/persist/inspect": {"server/persist/aof", "server/codec", "server/keyspace/series", "server/keyspace/sketch", "server/keyspace/stream",
+		"server/persist/inspect": {"server/persist", "server/persist/aof", "server/codec", "server/keyspace/series", "server/keyspace/sketch", "server/keyspace/stream",
 			"server/keyspace", "server/keyspace/own", "server/keyspace/suggest", "internal/"},
 	}
 }

@@ -385,7 +385,7 @@ func (h *handshake) steps() (st [][]string) {
 	if c.AnnounceIP != "" {
 		st = append(st, []string{"REPLCONF", "ip-address", c.AnnounceIP})
 	}
-	st = append(st, []string{"REPLCONF", "capa", "eof", "capa", "psync2", "capa", capaFieldTTL})
+	st = append(st, []string{"REPLCONF", "capa", "eof", "capa", "psync2", "capa", capaFieldTTL, "capa", capaRDB14})
 	if h.opt.Version != "" {
 		st = append(st, []string{"REPLCONF", "version", h.opt.Version})
 	}

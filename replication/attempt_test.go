@@ -123,7 +123,7 @@ func TestReceive(t *testing.T) {
 				t.Errorf("%s: stream begins %q", name, b)
 			}
 			want := "*1 $4 PING *3 $8 REPLCONF $14 listening-port $4 6380 " +
-				"*7 $8 REPLCONF $4 capa $3 eof $4 capa $6 psync2 $4 capa $9 field-ttl *3 $5 PSYNC $1 ? $2 -1"
+				"*9 $8 REPLCONF $4 capa $3 eof $4 capa $6 psync2 $4 capa $9 field-ttl $4 capa $6 rdb-14 *3 $5 PSYNC $1 ? $2 -1"
 			if said := strings.Join(strings.Fields(c.out.String()), " "); said != want {
 				t.Errorf("%s %s: said %q", name, pace, said)
 			}
@@ -221,7 +221,7 @@ func TestHandshake(t *testing.T) {
 		{name: "no bulk", master: hello + "+FULLRESYNC " + id + " 5\r\nhello\r\n",
 			log: "Bad protocol from MASTER, the first byte is not '$' (we received 'hello')"},
 		{name: "negative length", master: hello + "+FULLRESYNC " + id + " 5\r\n$-5\r\n", log: "Full resync from master"},
-		{name: "not a snapshot", master: hello + "+FULLRESYNC " + id + " 5\r\n$12\r\nHTTP/1.1 404", log: "not a snapshot"},
+		{name: "not a snapshot", master: hello + "+FULLRESYNC " + id + " 5\r\n$12\r\nHTTP/1.1 404", log: "Wrong signature"},
 		{name: "endless line", master: "+" + strings.Repeat("x", 2*readSize), log: "line of more than 65536 bytes"},
 		{name: "take-over refused", master: hello + "-ERR no\r\n", said: "$8 FAILOVER",
 			change: func(a *Attempt) { a.failover = true; continued(a) }, log: "Trying a partial"},

@@ -75,6 +75,8 @@ type Options struct {
 	AOFOffset func() (Offset, bool)
 	// Empty reports whether the dataset holds nothing; nil: it counts as empty unless Alone is set.
 	Empty func() bool
+	// FieldTTLs reports whether the data set holds hashes with field TTLs. It may be nil.
+	FieldTTLs func() bool
 	// Rescue saves the dataset before a full synchronization discards writes that the master lacks: that many
 	// bytes of the stream, -1 if unknown. An error cancels the synchronization. An attempt calls it on its
 	// goroutine; may be nil.

@@ -1,6 +1,11 @@
 package replication
 
-import "time"
+import (
+	"fmt"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/info"
+)
 
 // A replica on which a command of the stream has failed holds other data than its master, whatever its
 // offset says. It acknowledges nothing beyond that command, so it does not count for WAIT or FAILOVER,
@@ -32,6 +37,21 @@ func (n *Node) Skipped(now time.Time) {
 	r.delay = min(max(2*r.delay, minResyncDelay), maxResyncDelay)
 	r.due = now.Add(r.delay)
 	n.logf(Warning, "This replica has diverged from its master: full synchronization in %s", r.delay)
+}
+
+// Halt closes the link before a command that cannot be skipped, because the following ones would change the
+// wrong data. The next attempt is the full synchronization that Skipped schedules.
+func (n *Node) Halt(cause string, now time.Time) {
+	l := &n.link
+	if l.state != LinkConnected {
+		return
+	}
+	n.Skipped(now)
+	n.do(CloseMaster{})
+	n.logf(Warning, "Replication stopped: %s", cause)
+	l.fault.note(fmt.Errorf("%s: %s", info.StreamUnusable, cause))
+	l.state, l.downSince, l.readOffset = LinkConnect, now, n.stream.Offset()
+	l.nextTry = n.resync.due
 }
 
 // resyncIfDue drops the link of a diverged replica. The next attempt asks for all data.

@@ -15,7 +15,7 @@ type fault struct {
 }
 
 // faultMost is how many bytes of an error INFO shows: it may come from the master.
-const faultMost = 200
+const faultMost = 500
 
 // note stores the error of an attempt, nil after a success. If it is the same as before, the text of
 // Explain stays.

@@ -30,13 +30,15 @@ type Sync struct {
 	StreamDB   int    // repl-stream-db; -1 when the stream will select before it writes
 	NoData     bool   // without keys
 	NoFunction bool   // without functions
+	Valkey     bool   // in the format of Valkey 9, which is needed for hashes with field TTLs
 
 	// Transfer takes the bytes: at once with ToSockets, after Node.SyncFile with
 	// ToFile.
 	Transfer *Transfer
 
-	mark     string
-	replicas []*Replica
+	fieldTTLs bool // the data set holds some
+	mark      string
+	replicas  []*Replica
 }
 
 // startDueSync starts the next full synchronization when it is time for one.
@@ -86,8 +88,10 @@ func (n *Node) planSync() *Sync {
 		if first {
 			first = false
 			s.NoData, s.NoFunction = r.peer.NoData, r.peer.NoFunction
+			s.fieldTTLs = n.opt.FieldTTLs != nil && n.opt.FieldTTLs()
+			s.Valkey = s.fieldTTLs && r.peer.isValkey9()
 		}
-		if r.peer.NoData == s.NoData && r.peer.NoFunction == s.NoFunction {
+		if s.suits(&r.peer) {
 			s.replicas = append(s.replicas, r)
 			eof = eof && r.peer.EOF
 		}
@@ -99,7 +103,7 @@ func (n *Node) planSync() *Sync {
 	s.StreamDB = n.stream.db
 	s.Offset = n.stream.Offset()
 	s.Target = ToFile
-	if eof && (n.conf.Diskless || s.NoData || s.NoFunction) {
+	if eof && (n.conf.Diskless || s.NoData || s.NoFunction || s.Valkey) { // dump.rdb is for all readers
 		s.Target = ToSockets
 		s.mark = string(n.opt.NewID())
 	}
@@ -187,7 +191,12 @@ func (n *Node) closeJoining(s *Sync) {
 
 // serves reports whether the snapshot has the contents that p wants, in a form that p can read.
 func (s *Sync) serves(p *Peer) bool {
-	return p.NoData == s.NoData && p.NoFunction == s.NoFunction && (p.EOF || s.Target == ToFile)
+	return s.suits(p) && (p.EOF || s.Target == ToFile)
+}
+
+// suits is serves, whatever the target.
+func (s *Sync) suits(p *Peer) bool {
+	return p.NoData == s.NoData && p.NoFunction == s.NoFunction && s.Valkey == (s.fieldTTLs && p.isValkey9())
 }
 
 // live returns the replicas that still wait for s.

@@ -70,6 +70,9 @@ func (n *Node) appendLinkInfo(b []byte, now time.Time) []byte {
 		if l.fault.text != "" {
 			b = fmt.Appendf(b, "master_link_error:%s\r\n", l.fault.text)
 		}
+		if l.useless > 0 {
+			b = fmt.Appendf(b, "master_sync_failures:%d\r\nmaster_sync_retry_in_seconds:%d\r\n", l.useless, max(0, wholeSeconds(l.nextTry.Sub(now))))
+		}
 	}
 	return fmt.Appendf(b, "slave_priority:%d\r\nslave_read_only:%d\r\nreplica_announced:%d\r\n",
 		n.conf.Priority, bit.Of(n.conf.ReadOnly), bit.Of(n.conf.Announced))

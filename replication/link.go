@@ -38,7 +38,7 @@ type link struct {
 	attempt *Attempt  // running; nil otherwise
 	loading *FullSync // being loaded; nil otherwise
 	nextTry time.Time // in LinkConnect
-	useless int       // how many snapshots in a row could not be read
+	useless int       // how many snapshots in a row could not be received or read
 	failed  int       // how many attempts in a row have failed; in no-loss operation
 	fault   fault     // of the last attempt
 	refused bool      // the replica guard ended the last attempt
@@ -267,8 +267,10 @@ func (n *Node) Attempted(a *Attempt, o Outcome, err error, now time.Time) {
 	}
 	n.link.fault.note(err)
 	n.link.refused = errors.Is(err, errMasterLacksData)
+	// In no-loss mode writes may wait for this replica, so a broken transfer is repeated without delay.
+	broken := err != nil && a.State() == LinkTransfer && !n.keep.on
 	switch {
-	case errors.Is(err, errUnusable), errors.Is(err, errNoRescue), n.link.refused && a.accepted: // each costs the master a snapshot
+	case broken, errors.Is(err, errUnusable), errors.Is(err, errNoRescue), n.link.refused && a.accepted: // each costs the master a snapshot
 		n.link.useless++
 		n.retryLater(now)
 	case err != nil:
@@ -344,7 +346,7 @@ func (n *Node) Loaded(f *FullSync, err error, now time.Time) {
 		n.stream.Renew()
 		n.newCopy()
 		n.link.useless++
-		n.link.fault.note(err)
+		n.link.fault.note(unusable(err))
 		n.retryLater(now)
 		return
 	}

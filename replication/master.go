@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/rdb"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -165,14 +166,22 @@ func (n *Node) dropReplicas(now time.Time) {
 // DropWithoutFieldTTL drops the replicas that do not know hashes with fields that expire, since the data set
 // holds some from now on. As long as it does, the caller must refuse new replicas without
 // [Peer.KnowsFieldTTL].
-func (n *Node) DropWithoutFieldTTL(now time.Time) {
+func (n *Node) DropWithoutFieldTTL(now time.Time) { n.DropBelow(rdb.VersionFieldTTL, now) }
+
+// DropBelow drops the replicas that are not known to hold the data of an RDB version: see [Peer.RDBVersion].
+func (n *Node) DropBelow(version int, now time.Time) {
 	n.eachReplica(func(r *Replica) {
-		if !r.peer.KnowsFieldTTL() {
-			n.logf(Warning, "Replica %s is disconnected: it does not know hashes with fields that expire, "+
-				"and the data set holds some from now on", r.Name())
+		if r.peer.RDBVersion() < version {
+			n.logf(Warning, "Replica %s is disconnected until it is known to support the data set, which now holds %s",
+				r.Name(), rdb.Requirement(version))
 			n.drop(r, now)
 		}
 	})
+}
+
+// AnyBelow reports whether DropBelow would drop a replica.
+func (n *Node) AnyBelow(version int) bool {
+	return slices.ContainsFunc(n.replicas, func(r *Replica) bool { return r.peer.RDBVersion() < version })
 }
 
 // eachReplica calls fn for every replica; fn may drop the one it is called for.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/vedette-ha/vedette/internal/rdb"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -18,6 +19,7 @@ type Peer struct {
 	EOF        bool   // capa eof: takes a snapshot without a length
 	PSYNC2     bool   // capa psync2: takes +CONTINUE with a new id
 	FieldTTL   bool   // capa field-ttl: knows times to live of the fields of hashes
+	MaxRDB     int    // the newest Redis RDB version whose types it is known to hold; 0: see RDBVersion
 	Version    string // version of the replica's server; Redis does not say
 	RDBOnly    bool   // wants the snapshot and no stream
 	NoData     bool   // rdb-filter-only without keys
@@ -72,14 +74,43 @@ func (p *Peer) capability(word string) {
 		p.PSYNC2 = true
 	case capaFieldTTL:
 		p.FieldTTL = true
+	case capaRDB14:
+		p.MaxRDB = rdb.VersionArrays
 	}
 }
 
-// capaFieldTTL is a word of ours.
-const capaFieldTTL = "field-ttl"
+// The capabilities that only Vedette announces.
+const (
+	capaFieldTTL = "field-ttl"
+	capaRDB14    = "rdb-14"
+)
+
+// IsVedette reports whether the peer is a Vedette server.
+func (p *Peer) IsVedette() bool { return p.FieldTTL && p.Version != "" }
+
+// IsValkey reports whether the peer is Valkey 8 or later. Redis announces no version.
+func (p *Peer) IsValkey() bool { return !p.FieldTTL && p.Version != "" }
+
+func (p *Peer) isValkey9() bool {
+	major, _, _ := strings.Cut(p.Version, ".")
+	n, _ := strconv.Atoi(major)
+	return p.IsValkey() && n >= 9
+}
+
+// RDBVersion returns the newest Redis RDB version whose data the peer is known to hold. A peer that
+// only wants a file takes all.
+func (p *Peer) RDBVersion() int {
+	switch {
+	case p.RDBOnly || p.NoData:
+		return rdb.VersionArrays
+	case p.FieldTTL || p.isValkey9():
+		return max(p.MaxRDB, rdb.VersionFieldTTL)
+	}
+	return max(p.MaxRDB, rdb.Version)
+}
 
 // KnowsFieldTTL reports whether the peer can hold hashes with fields that expire, or only wants a file.
-func (p *Peer) KnowsFieldTTL() bool { return p.FieldTTL || p.RDBOnly || p.NoData }
+func (p *Peer) KnowsFieldTTL() bool { return p.RDBVersion() >= rdb.VersionFieldTTL }
 
 func (p *Peer) setRDBOnly(value string) error {
 	n, ok := resp.ParseInt([]byte(value))

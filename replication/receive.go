@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/errno"
+	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/rdb"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
@@ -125,7 +126,7 @@ func (h *handshake) store(f syncWriter, payload io.Reader) (int64, error) {
 	}
 	if err := sum.check(); err != nil {
 		h.logf(Warning, "Failed trying to load the MASTER synchronization DB from disk: %s", err)
-		return 0, err
+		return 0, unusable(err)
 	}
 	return h.read.Load(), h.sync(f)
 }
@@ -165,14 +166,22 @@ func (h *handshake) verify(ctx context.Context, path string) error {
 	<-done
 	if err != nil {
 		h.logf(Warning, "Failed trying to load the MASTER synchronization DB from disk: %s", err)
-		return fmt.Errorf("%w: %w", errUnusable, err)
+		return unusable(err)
 	}
 	return nil
 }
 
 // errUnusable is the error of a snapshot that was received whole and cannot be read. The next one will
 // probably be the same.
-var errUnusable = errors.New("snapshot of no use")
+var errUnusable = errors.New(info.SnapshotUnreadable)
+
+// unusable returns errUnusable with its cause, but without the name of the temporary file, which is gone.
+func unusable(err error) error {
+	if e := (*rdb.Error)(nil); errors.As(err, &e) {
+		return fmt.Errorf("%w: %s", errUnusable, e.Reason)
+	}
+	return fmt.Errorf("%w: %w", errUnusable, err)
+}
 
 // sizedReader reads a snapshot of known length; an earlier end is an error.
 type sizedReader struct {
@@ -230,7 +239,6 @@ func (m *markedReader) Read(p []byte) (int, error) {
 }
 
 const (
-	rdbHeadLen    = 9 // REDIS and four digits
 	rdbSumLen     = 8
 	rdbSumVersion = 5 // the first that ends with a checksum
 )
@@ -243,8 +251,8 @@ type checksum struct {
 }
 
 func (c *checksum) add(p []byte) {
-	if len(c.head) < rdbHeadLen {
-		c.head = append(c.head, p[:min(len(p), rdbHeadLen-len(c.head))]...)
+	if len(c.head) < rdb.HeaderLen {
+		c.head = append(c.head, p[:min(len(p), rdb.HeaderLen-len(c.head))]...)
 	}
 	if len(p) >= rdbSumLen {
 		c.crc = rdb.CRC64(c.crc, c.tail)
@@ -261,10 +269,9 @@ func (c *checksum) add(p []byte) {
 
 // check returns an error if the checksum is wrong. It is called after the last byte.
 func (c *checksum) check() error {
-	digits, ok := bytes.CutPrefix(c.head, []byte("REDIS"))
-	version, err := strconv.Atoi(string(digits))
-	if !ok || err != nil || len(c.head) < rdbHeadLen {
-		return fmt.Errorf("Wrong signature trying to load DB from file: not a snapshot, it begins with %q", c.head)
+	version, err := rdb.ParseHeader(c.head)
+	if err != nil {
+		return err
 	}
 	if version < rdbSumVersion {
 		return nil

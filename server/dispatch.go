@@ -33,6 +33,9 @@ func (c *session) run(args [][]byte) {
 		}
 		err = s.refusal(c, cmd, args)
 	}
+	if c == s.master && s.haltsStream(cmd, args, err) {
+		return
+	}
 	c.runOnce(cmd, args, err)
 	if len(s.keyWaits.ready) > 0 && c.class != classMaster { // see streamed
 		s.serveReady()

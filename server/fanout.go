@@ -31,7 +31,7 @@ type fanoutPlan struct {
 func fanoutPlanOf(name string, args [][]byte) (fanoutPlan, bool) {
 	switch name {
 	case "FT.CREATE", "FT.ALTER", "FT.DROPINDEX", "FT.DROP", "FT.ALIASADD", "FT.ALIASUPDATE", "FT.ALIASDEL", "FT.SYNUPDATE",
-		"FT.DICTADD", "FT.DICTDEL", "FT._CREATEIFNX", "FT._ALTERIFNX", "FT._DROPINDEXIFX", "FT._ALIASADDIFNX", "FT._ALIASDELIFX":
+		"FT.DICTADD", "FT.DICTDEL", "FT._CREATEIFNX", "FT._ALTERIFNX", "FT._DROPINDEXIFX", "FT._DROPIFX", "FT._ALIASADDIFNX", "FT._ALIASDELIFX":
 		return fanoutPlan{defines: true}, true
 	case "FT.SEARCH":
 		return fanoutPlan{merge: fanout.Hits}, true

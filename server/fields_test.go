@@ -95,12 +95,13 @@ func TestOldReplicaWaitsWhileFieldsExpire(t *testing.T) {
 			again.hears(want)
 			again.conn.Close()
 		}
-		refused := "-" + errFieldTTL.Error() + "\r\n"
-		asks("listening-port 72", "-"+errFieldAsk.Error()+"\r\n")
-		asks("listening-port 74", "-"+errFieldAsk.Error()+"\r\n")
+		refused := `-NOMASTERLINK This replica does not support the data set: key "h" in database 0 is a hash with field TTLs`
+		const probing = "-NOMASTERLINK Checking"
+		asks("listening-port 72", probing)
+		asks("listening-port 74", probing)
 		asks("listening-port 80 version 8.1.0", refused) // Valkey
 		v.answering("75", "-ERR wrong number of arguments for 'hpexpireat' command\r\n")
-		asks("ip-address 10.9.9.9 listening-port 75", "-"+errFieldAsk.Error()+"\r\n")
+		asks("ip-address 10.9.9.9 listening-port 75", probing)
 		time.Sleep(time.Second)
 		asks("listening-port 72", refused)
 		asks("listening-port 74", "+FULLRESYNC ")

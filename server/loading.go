@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/vedette-ha/vedette/server/command"
@@ -160,6 +162,9 @@ func (s *Server) logLoaded(l loaded) {
 	}
 	if l.UsedMemory > 0 {
 		s.log.Info().Msgf("RDB memory usage when created %.2f Mb", float64(l.UsedMemory)/(1<<20))
+	}
+	for _, what := range slices.Sorted(maps.Keys(l.Dropped)) {
+		s.log.Warn().Int("count", l.Dropped[what]).Msg("Dropped while loading: " + what)
 	}
 	s.log.Info().Msgf("Done loading RDB, keys loaded: %d, keys expired: %d.", l.Keys, l.Expired)
 }

@@ -86,7 +86,7 @@ func (p *player) Run(args [][]byte) error {
 		return nil
 	}
 	var answer *resp.Error
-	if cmd.Name == "SELECT" || !errors.As(err, &answer) {
+	if cmd.Name == "SELECT" || cmd.Name == "SWAPDB" || !errors.As(err, &answer) {
 		return fmt.Errorf("%s: %w", cmd.Name, err)
 	}
 	if p.failed++; p.failed <= 10 {

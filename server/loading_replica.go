@@ -11,7 +11,7 @@ import (
 // verifySnapshot reads a received snapshot before anything is dropped for it. It runs on an
 // attempt's goroutine.
 func (s *Server) verifySnapshot(ctx context.Context, path string) error {
-	return loader.Verify(ctx, path, s.space.Databases()) // fixed for the server's life
+	return loader.Verify(ctx, path, s.usableDatabases()) // fixed for the server's life
 }
 
 // loadReplica loads a master's snapshot, verified, in the place of the data set, or
@@ -28,7 +28,10 @@ func (s *Server) loadReplica(path string, full *replication.FullSync, done func(
 	s.load(o, func(l loaded, err error) {
 		switch {
 		case err == nil:
-			s.masterDB = l.At.DB
+			s.masterDB, s.noMasterDB = l.At.DB, l.StreamDB >= s.usableDatabases()
+			if s.noMasterDB {
+				s.masterDB = 0
+			}
 			s.skipped = skipped{}
 			if l.Trail.Dataset.Known() {
 				full.Dataset = l.Trail.Dataset

@@ -135,7 +135,7 @@ func (s *Server) restoreHistory(l *loaded) {
 	}
 	if !asMaster {
 		stream.SetDB(l.At.DB)
-		s.masterDB = l.At.DB
+		s.masterDB, s.noMasterDB = l.At.DB, l.StreamDB >= s.usableDatabases()
 		s.restoredHistory = true
 		return
 	}

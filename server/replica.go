@@ -11,6 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/endpoint"
 	"github.com/vedette-ha/vedette/internal/ordered"
 	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/rdb"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/keyspace"
@@ -19,7 +20,7 @@ import (
 // replicationState connects the loop with its replication.Node: the Node decides what is to be
 // done, and the functions here do it.
 type replicationState struct {
-	fieldAnswers map[string]fieldAnswer     // of replicas, by address
+	formatProbes map[probeKey]error         // the reply to a probed replica; nil: it is accepted
 	foreign      map[string]*foreignReplica // by address
 	repl         *replication.Node
 	attempts     map[*replication.Attempt]context.CancelFunc
@@ -29,18 +30,25 @@ type replicationState struct {
 	// it belongs to (Stream.Restore), which a master may be asked to continue.
 	restoredHistory bool
 
-	master    *session // the connection our master's stream comes on; nil without
-	masterDB  int      // the database that stream has selected
-	unapplied []byte   // of that stream: executed as part of an open transaction
-	skipped   skipped  // of that stream
-	received  int      // Server.dirty when the last data set of our master was in place
-	ackDue    bool     // our master asked for an acknowledgement in this turn
-	getAcks   bool     // somebody waits for our replicas' acknowledgements
-	waiters   ordered.Map[*session, *waiter]
+	formatChecked replication.Offset // of the stream at the last dropOutdatedReplicas
+
+	master     *session // the connection our master's stream comes on; nil without
+	masterDB   int      // the database that stream has selected
+	noMasterDB bool     // that database does not exist here; masterDB is 0
+	unapplied  []byte   // of that stream: executed as part of an open transaction
+	skipped    skipped  // of that stream
+	received   int      // Server.dirty when the last data set of our master was in place
+	ackDue     bool     // our master asked for an acknowledgement in this turn
+	getAcks    bool     // somebody waits for our replicas' acknowledgements
+	waiters    ordered.Map[*session, *waiter]
 
 	gate   gate
 	marker marker
 }
+
+// replicaVersion is announced with REPLCONF version. Only Valkey acts on it: it sends its own RDB format,
+// without which it cannot send field TTLs, to replicas from 9.0.0 on.
+const replicaVersion = "9.0.0"
 
 func (s *Server) initReplication() {
 	s.attempts = make(map[*replication.Attempt]context.CancelFunc)
@@ -53,7 +61,7 @@ func (s *Server) initReplication() {
 		Log:     s.replicationLog,
 		Wake:    s.wakeFromTransfer,
 		PID:     os.Getpid(),
-		Version: Version,
+		Version: replicaVersion,
 		Dial:    s.dialMaster,
 		Verify:  s.verifySnapshot,
 		Rescue:  s.rescue,
@@ -61,6 +69,7 @@ func (s *Server) initReplication() {
 		AOFOffset: func() (replication.Offset, bool) {
 			return s.aof.Synced()
 		},
+		FieldTTLs:  func() bool { return s.space.RDBVersion() == rdb.VersionFieldTTL },
 		MasterNode: masterNode,
 	})
 }
@@ -149,6 +158,7 @@ func (s *Server) replicationTick() {
 // replicationTurn is replication's part of every turn: it acts on what has come from replicas and
 // our master, and queues what replicas must get.
 func (s *Server) replicationTurn() {
+	s.dropOutdatedReplicas()
 	if s.woken.CompareAndSwap(true, false) {
 		s.wakeReplicas()
 	}

@@ -11,7 +11,7 @@ import (
 
 // replicationCommands are those that concern masters and replicas.
 func (s *Server) replicationCommands() []command.Row {
-	return []command.Row{
+	return append(s.slotCommands(), []command.Row{
 		{Name: "REPLICAOF", Run: s.notInCluster("ERR REPLICAOF not allowed in cluster mode.", s.cmdReplicaof)},
 		{Name: "SLAVEOF", Run: s.notInCluster("ERR REPLICAOF not allowed in cluster mode.", s.cmdReplicaof)},
 		{Name: "FAILOVER", Run: s.notInCluster("ERR FAILOVER not allowed in cluster mode. Use CLUSTER FAILOVER command instead.", s.cmdFailover)},
@@ -22,7 +22,7 @@ func (s *Server) replicationCommands() []command.Row {
 		{Name: "NOLOSS", Run: s.cmdNoLoss},
 		{Name: "WAIT", Run: s.cmdWait},
 		{Name: "WAITAOF", Run: s.cmdWaitAOF},
-	}
+	}...)
 }
 
 // REPLICAOF host port | NO ONE | GUARD replid|HOLD|OFF
@@ -67,7 +67,7 @@ func (s *Server) cmdSync(ctx *command.Ctx) error {
 	if c.class == classReplica {
 		return nil // it is being synchronized: Redis does not answer either
 	}
-	if err := s.refusalOfFields(c); err != nil {
+	if err := s.refusalOfFormat(c); err != nil {
 		return err
 	}
 	r, err := s.repl.Sync(replication.Caller{
@@ -78,7 +78,7 @@ func (s *Server) cmdSync(ctx *command.Ctx) error {
 		return err
 	}
 	c.replica, c.class = r, classReplica
-	if vedette := c.peer.FieldTTL && c.peer.Version != ""; !vedette && c.peer.Port > 0 {
+	if !c.peer.IsVedette() && c.peer.Port > 0 {
 		s.meetForeign(c)
 	}
 	if s.cfg.ReplDisableTCPNoDelay {

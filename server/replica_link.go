@@ -11,6 +11,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/secure"
 	"github.com/vedette-ha/vedette/replication"
+	"github.com/vedette-ha/vedette/server/command"
 )
 
 // runAttempt tries to reach the master on a goroutine of its own.
@@ -97,15 +98,16 @@ func (s *Server) sendAck(p []byte) {
 	}
 }
 
-// streamed takes note of bytes that a replica or our master has sent. command tells that
+// streamed takes note of bytes that a replica or our master has sent. isCommand tells that
 // they were a command, not an empty line.
-func (c *session) streamed(p []byte, command bool) {
+func (c *session) streamed(p []byte, isCommand bool) {
 	s := c.srv
 	switch {
-	case c.replica != nil && !command:
+	case c.replica != nil && !isCommand:
 		s.repl.Heard(c.replica, s.loop.Now())
 	case c == s.master:
-		framing := !command || c.lastCmd != nil && (c.lastCmd.Name == "PING" && len(c.ctx.Args) == 1 || c.lastCmd.Name == "REPLCONF")
+		framing := !isCommand || c.lastCmd != nil && (c.lastCmd.Name == "PING" && len(c.ctx.Args) == 1 || c.lastCmd.Name == "REPLCONF")
+		framing = framing || c.lastCmd != nil && c.lastCmd.Parent != nil && c.lastCmd.Parent.Name == "CLUSTER" && !c.lastCmd.Has(command.Write)
 		unknown := c.lastCmd == nil || c.lastCmd.Run == nil // it would keep the append-only file from loading
 		s.aof.Applied(s.repl.Stream().Offset()+replication.Offset(len(s.unapplied)), p, framing || unknown)
 		s.applied(p, framing || c.lastCmd != nil && (c.lastCmd.Name == "PUBLISH" || c.lastCmd.Name == "SELECT"))

@@ -283,6 +283,8 @@ func psyncOf(conn net.Conn) string {
 			return string(args[1]) + " " + string(args[2])
 		case resp.Is(args[0], "PING"):
 			fmt.Fprint(conn, "+PONG\r\n")
+		case len(args) > 1 && resp.Is(args[1], "cluster-node"):
+			fmt.Fprint(conn, "-ERR Unrecognized REPLCONF option\r\n")
 		default:
 			fmt.Fprint(conn, "+OK\r\n")
 		}

@@ -1,6 +1,10 @@
 package server
 
 import (
+	"cmp"
+	"fmt"
+
+	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 )
 
@@ -46,4 +50,55 @@ func (c *session) noteSkipped(cmd *command.Command, args [][]byte, err error) {
 	s.skipped.told[name] = true
 	s.log.Error().Msgf("== CRITICAL == This replica is sending an error to its master: '%s' after processing the command '%s'. "+
 		"Its data differ from the master's until the next full synchronization", s.forLog(err), name)
+}
+
+// haltsStream stops replication, and reports true, if a command of our master's stream is about to fail and
+// the following ones depend on it. err is why dispatch refuses the command. It is called before a command is
+// queued, so no part of a transaction with such a command is applied.
+func (s *Server) haltsStream(cmd *command.Command, args [][]byte, err error) bool {
+	var cause string
+	switch name := args[0]; {
+	case err != nil && (resp.Is(name, "SELECT") || resp.Is(name, "SWAPDB") || resp.Is(name, "MULTI") || resp.Is(name, "EXEC")):
+		cause = fmt.Sprintf("%s failed (%v)", name, err)
+	case err != nil:
+	case cmd.Name == "SELECT":
+		cause = s.missingDatabase(args[1])
+		s.noMasterDB = s.noMasterDB && cause != ""
+	case cmd.Name == "SWAPDB":
+		cause = cmp.Or(s.missingDatabase(args[1]), s.missingDatabase(args[2]))
+	case s.noMasterDB && (cmd.Has(command.Write) || cmd.Script):
+		cause = "it continues in a database that does not exist here. " + s.databaseAdvice()
+	}
+	if cause == "" {
+		return false
+	}
+	s.stats.unexpectedErrors++
+	s.skipped.count++
+	s.noLoss.spoiled = true
+	s.repl.Halt(cause, s.loop.Now())
+	s.actReplication()
+	return true
+}
+
+// missingDatabase returns why a database cannot be used, or "" if it can.
+func (s *Server) missingDatabase(index []byte) string {
+	if n, ok := resp.ParseInt(index); ok && n >= 0 && n < int64(s.usableDatabases()) {
+		return ""
+	}
+	return fmt.Sprintf("it uses database %.20s. %s", index, s.databaseAdvice())
+}
+
+// usableDatabases returns the number of databases that SELECT accepts.
+func (s *Server) usableDatabases() int {
+	if s.cfg.ClusterEnabled {
+		return 1
+	}
+	return s.space.Databases()
+}
+
+func (s *Server) databaseAdvice() string {
+	if s.cfg.ClusterEnabled {
+		return "A cluster node has only database 0: move the master's keys there, and set its cluster-databases to 1"
+	}
+	return fmt.Sprintf("This server has %d: raise the directive databases", s.space.Databases())
 }

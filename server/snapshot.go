@@ -45,6 +45,7 @@ type snapshotJob struct {
 	rescued   chan<- error        // gets the outcome if it is a rescue file
 	forSync   bool                // began for replicas: nobody has asked for the file
 	walk      *keyspace.Snapshot
+	version   int // the oldest RDB version that can hold the data
 	sizes     []persist.Size
 	functions [][]byte         // sources of the libraries
 	indexes   []persist.Aux    // what makes them
@@ -77,7 +78,7 @@ func (s *snapshots) saving() bool { return s.job != nil }
 // for before the data changes next.
 func (s *Server) beginSnapshot() (*snapshotJob, error) {
 	j := &snapshotJob{srv: s, began: s.loop.Mono(), dirty: s.dirty, offset: s.repl.Stream().Offset(),
-		ended: make(chan struct{})}
+		version: s.space.RDBVersion(), ended: make(chan struct{})}
 	walk, err := s.space.BeginSnapshot(j.record)
 	if err != nil {
 		return nil, fmt.Errorf("begin a snapshot: %w", err)
@@ -106,6 +107,10 @@ func (j *snapshotJob) seal() {
 	}
 	s := j.srv
 	o := s.encoderOptions(s.loop.Poller.Wake)
+	o.RDB.Version = j.version
+	if j.sync != nil && j.sync.Valkey {
+		o.RDB.Version = rdb.VersionValkey
+	}
 	if j.moves != nil {
 		o.RDB = rdb.Options{NoChecksum: true} // it is read again at once
 	}
@@ -127,7 +132,7 @@ func (j *snapshotJob) seal() {
 // keys that change while a consumer is slow go to a file in dir.
 func (s *Server) encoderOptions(room func()) persist.EncoderOptions {
 	return persist.EncoderOptions{
-		RDB:      rdb.Options{Compress: s.cfg.RDBCompression, NoChecksum: !s.cfg.RDBChecksum},
+		RDB:      rdb.Options{Version: s.space.RDBVersion(), Compress: s.cfg.RDBCompression, NoChecksum: !s.cfg.RDBChecksum},
 		Soft:     snapshotQueue,
 		SpillDir: s.cfg.Dir,
 		Room:     room,

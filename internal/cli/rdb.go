@@ -18,14 +18,15 @@ import (
 func rdbCommand(std Streams) *cli.Command {
 	return &cli.Command{
 		Name:      "rdb",
-		Usage:     "what an RDB file holds: the biggest keys, counts, everything as JSON",
-		UsageText: "vedette rdb keys|stats|json FILE",
-		Description: `No server is needed, and nothing is changed. The base of an append-only file
+		Usage:     "what an RDB file holds: the biggest keys, counts, everything as JSON; conversion for another server",
+		UsageText: "vedette rdb keys|stats|json FILE\nvedette rdb convert --to TARGET FILE NEW-FILE",
+		Description: `No server is needed, and FILE is not changed. The base of an append-only file
 (appendonlydir/*.base.rdb) is an RDB file, too. Sizes are those in the file.
 
     vedette rdb keys --top 50 dump.rdb
     vedette rdb stats --separator : dump.rdb
-    vedette rdb json dump.rdb | jq 'select(.type == "hash") | .key'`,
+    vedette rdb json dump.rdb | jq 'select(.type == "hash") | .key'
+    vedette rdb convert --to valkey-9 dump.rdb valkey.rdb`,
 		Subcommands: []*cli.Command{
 			{
 				Name: "keys", Usage: "the biggest keys", UsageText: "vedette rdb keys [--top N] FILE",
@@ -47,11 +48,17 @@ func rdbCommand(std Streams) *cli.Command {
 				OnUsageError: badUsage,
 				Action:       func(c *cli.Context) error { return rdbJSON(c, std) },
 			},
+			{
+				Name: "convert", Usage: "write a copy that another server loads", UsageText: "vedette rdb convert --to TARGET FILE NEW-FILE",
+				Flags:        []cli.Flag{&cli.StringFlag{Name: "to", Usage: "the `server`: " + convertTargets}},
+				OnUsageError: badUsage,
+				Action:       func(c *cli.Context) error { return rdbConvert(c, std) },
+			},
 		},
 		OnUsageError: badUsage,
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return usagef("%q is none of keys, stats and json (see vedette rdb --help)", c.Args().First())
+				return usagef("%q is none of keys, stats, json and convert (see vedette rdb --help)", c.Args().First())
 			}
 			return cli.ShowSubcommandHelp(c)
 		},
@@ -174,4 +181,25 @@ func rdbJSON(c *cli.Context, std Streams) error {
 		return nil // head, for one, has seen enough
 	}
 	return err
+}
+
+const convertTargets = "redis-7.0, redis-7.2, redis-7.4, redis-8.0 to redis-8.8, valkey-8 or valkey-9"
+
+func rdbConvert(c *cli.Context, std Streams) error {
+	version, ok := inspect.TargetVersion(c.String("to"))
+	if !ok {
+		return usagef("--to must be %s", convertTargets)
+	}
+	if c.NArg() != 2 {
+		return usagef("name an RDB file and the file to create (see vedette rdb convert --help)")
+	}
+	warnings, err := inspect.Convert(c.Args().Get(0), c.Args().Get(1), version)
+	if err != nil {
+		return err
+	}
+	for _, w := range warnings {
+		fmt.Fprintln(std.Err, "warning:", w)
+	}
+	fmt.Fprintf(std.Out, "Wrote %s in RDB version %d\n", c.Args().Get(1), version)
+	return nil
 }

@@ -315,7 +315,7 @@ func (j *clusterJudge) node(n *ClusterNode) {
 	who := "The master " + n.Addr
 	if n.Master != "" {
 		who = "The replica " + n.Addr
-		if why := n.Info.LinkError; why != "" && !j.gone(n.Master) {
+		if why := n.Info.LinkError; why != "" && !j.gone(n.Master) && !j.incompatible(n.Addr, why, who) {
 			f := j.say("unlinked", n.Addr, fmt.Sprintf("%s has no link to its master. The reason: %s.", who, strings.TrimRight(why, ".")))
 			if strings.Contains(why, "lacks writes") {
 				f.help("It keeps its newer data, and will replace the master. Do not restart or remove it.")

@@ -378,6 +378,11 @@ func ofReplicas() []staged {
 			r := &f.Replicas[0]
 			r.LinkUp, r.LinkDown, r.Unfit, r.Info.LinkError = false, -1, "never in sync", "WRONGPASS invalid username-password pair"
 		}, kind: "masterauth", cause: "The replica 10.0.0.2:6379 does not get in at its master", help: "vedette cli -h 10.0.0.2 -p 6379 CONFIG SET masterauth PASSWORD"},
+		{name: "an unreadable snapshot, during the next attempt", edit: func(f *Facts) {
+			r := &f.Replicas[0]
+			r.LinkUp, r.LinkDown, r.Syncing, r.Unfit = false, -1, true, "never in sync"
+			r.Info.LinkError = `the master's snapshot cannot be loaded: the value of key "k" in database 0 has the unknown type 33`
+		}, kind: "incompatible", cause: `The replica 10.0.0.2:6379 does not replicate: the master's snapshot cannot be loaded: the value of key "k"`, help: "migrate check"},
 		{name: "a wrong masterauth of a Redis, which does not say so", edit: func(f *Facts) {
 			r := &f.Replicas[0]
 			r.LinkUp, r.LinkDown = false, 3*time.Second

@@ -80,6 +80,7 @@ var kinds = [...]Row{
 	{"failover", "a failover is running", Degraded, false},
 	{"no-replica", "the master has no replica that could take over", Degraded, false},
 	{"masterauth", "a replica does not get in at its master", Degraded, false},
+	{"incompatible", "a replica cannot load its master's snapshot, or cannot apply its stream", Degraded, false},
 	{"unlinked", "a replica has no link to its master", Degraded, false},
 	{"syncing", "a replica receives the master's data", Degraded, false},
 	{"unfit", "a replica could not take over", Degraded, false},

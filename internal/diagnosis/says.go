@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/info"
 )
 
 // What a server that answers says of itself in INFO.
@@ -327,6 +329,7 @@ func (j *judge) follows(s *Server, who string) {
 	case s.Follows != "" && s.Follows != m.Addr && s.Role == "slave" && (!s.LinkUp || s.Unfit == "follows another history") && j.stranger(s.Follows):
 		j.elsewhere(s, who)
 	case s.Info.Guard == GuardRefusing: // guard reports why the link is down
+	case !s.LinkUp && j.incompatible(s.Addr, s.Info.LinkError, who): // also while it tries again
 	case s.Syncing:
 		j.say("syncing", s.Addr, who+" is receiving the master's data.").help("Wait until it has them.")
 	case !s.LinkUp && listed && !heard.Online && s.Info.LinkError == "" && m.Up:
@@ -393,9 +396,20 @@ func (j *judge) distrusts(s *Server, who string) bool {
 	return true
 }
 
+// incompatible reports a replica that cannot use what its master sends, if its link error says so.
+func (j *judge) incompatible(addr, linkError, who string) bool {
+	if !strings.HasPrefix(linkError, info.SnapshotUnreadable) && !strings.HasPrefix(linkError, info.StreamUnusable) {
+		return false
+	}
+	j.say("incompatible", addr, fmt.Sprintf("%s does not replicate: %s.", who, strings.TrimRight(linkError, "."))).
+		so("It retries with exponential backoff, and each attempt costs the master a snapshot.").
+		help("Remove the cause. `vedette migrate check` lists what a master has that does not carry over.")
+	return true
+}
+
 // unlinked is about a replica without a link to a master that is well.
 func (j *judge) unlinked(s *Server, who string) {
-	if j.distrusts(s, who) {
+	if j.distrusts(s, who) || j.incompatible(s.Addr, s.Info.LinkError, who) {
 		return
 	}
 	since := "."

@@ -220,7 +220,16 @@ func (t *Table[Run]) Lookup(name []byte) *Command[Run] {
 	if len(name) > maxName {
 		return nil
 	}
-	return t.byName[string(upper(buf[:0], name))]
+	return t.byName[string(tableKey(buf[:0], name))]
+}
+
+// tableKey appends the key of a command's name to dst. Redis 8 propagates FT.X as _FT.X.
+func tableKey(dst, name []byte) []byte {
+	key := upper(dst, name)
+	if len(key) > 4 && string(key[:4]) == "_FT." {
+		return key[1:]
+	}
+	return key
 }
 
 // Original is Lookup by the name a command had before it was renamed or taken away: what
@@ -233,7 +242,7 @@ func (t *Table[Run]) Original(name []byte) *Command[Run] {
 	if len(name) > maxName {
 		return nil
 	}
-	if c := t.first[string(upper(buf[:0], name))]; c != nil {
+	if c := t.first[string(tableKey(buf[:0], name))]; c != nil {
 		return c
 	}
 	return t.Lookup(name)

@@ -26,8 +26,8 @@
 //		}
 //	}
 //
-// Reading covers every file Redis 2.6 to 7.2 writes, with all encodings of all
-// data types; what later versions or modules add is refused with its name.
+// Reading covers Redis 2.6 to 8.8 and Valkey up to 9.1, with all encodings of all
+// data types. Later versions are read, too; an unknown type is refused with its key.
 // Nothing read is trusted: no length makes the reader allocate much more than
 // has arrived, and every compact encoding is checked before it is used.
 //

@@ -6,7 +6,7 @@ import (
 	"errors"
 )
 
-// ErrDumpTrailer says that a DUMP payload is of a version not known here, or that
+// ErrDumpTrailer says that a DUMP payload is too short, or that
 // its checksum does not match: what RESTORE answers with "DUMP payload version or
 // checksum are wrong".
 var ErrDumpTrailer = errors.New("rdb: dump payload version or checksum are wrong")
@@ -54,12 +54,30 @@ func appendDumpTrailer(dst []byte, start, version int) []byte {
 
 // ParseDump returns the value of a DUMP payload, in memory of its own. The error
 // is ErrDumpTrailer, or an *Error when the trailer is right but the value is not:
-// "Bad data format" to a client. Unlike in a file, a checksum of zero is a
-// checksum; bytes between the value and the trailer are ignored. Redis does both.
+// "Bad data format" to a client. A checksum of zero means none only in the
+// versions of Redis 7.4 and later, which send such payloads when they migrate slots.
+// Bytes between the value and the trailer are ignored, as in Redis.
 func ParseDump(payload []byte) (Value, error) { return parseDump(payload, true) }
 
 // ParseDumpUnsummed is ParseDump for a payload whose checksum does not matter.
 func ParseDumpUnsummed(payload []byte) (Value, error) { return parseDump(payload, false) }
+
+// DumpVersion returns the version in a payload's trailer, 0 if it has none.
+func DumpVersion(payload []byte) int {
+	if len(payload) < dumpTrailer {
+		return 0
+	}
+	return int(binary.LittleEndian.Uint16(payload[len(payload)-dumpTrailer:]))
+}
+
+// Relabel returns a valid payload with [Version] in its trailer, if that version has its type.
+func Relabel(payload []byte) ([]byte, bool) {
+	t := Type(payload[0])
+	if t > TypeStreamListpacks2 {
+		return nil, false
+	}
+	return AppendDumpRaw(make([]byte, 0, len(payload)), t, payload[1:len(payload)-dumpTrailer], Version), true
+}
 
 // openDump checks what stands behind a payload, and returns what stands before that.
 func openDump(payload []byte, summed bool) (*input, error) {
@@ -67,12 +85,15 @@ func openDump(payload []byte, summed bool) (*input, error) {
 	if n < 0 {
 		return nil, ErrDumpTrailer
 	}
-	version := binary.LittleEndian.Uint16(payload[n:])
+	version := DumpVersion(payload)
 	stored := binary.LittleEndian.Uint64(payload[n+2:])
-	if version > VersionNewest || summed && stored != CRC64(0, payload[:n+2]) {
+	if stored == 0 && version > VersionShared && version < VersionValkey {
+		summed = false
+	}
+	if summed && stored != CRC64(0, payload[:n+2]) {
 		return nil, ErrDumpTrailer
 	}
-	return &input{buf: payload, end: n, size: int64(n)}, nil
+	return &input{buf: payload, end: n, size: int64(n), version: version}, nil
 }
 
 func parseDump(payload []byte, summed bool) (v Value, err error) {
@@ -81,7 +102,11 @@ func parseDump(payload []byte, summed bool) (v Value, err error) {
 	if err != nil {
 		return Value{}, err
 	}
-	in.value(0, Type(in.byte()), &v, nil)
+	if t := Type(in.byte()); in.known(t) {
+		in.value(0, t, &v, nil)
+	} else {
+		in.failUnknown(0, "the value", t)
+	}
 	if in.err != nil {
 		return Value{}, in.err
 	}

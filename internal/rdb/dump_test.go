@@ -108,7 +108,9 @@ func TestParseDumpRefuses(t *testing.T) {
 		{"too short for a trailer", good[:9], true},
 		{"a wrong checksum", wrongSum, true},
 		{"a checksum left out", noSum, true},
-		{"a version to come", a.AppendDumpString(nil, []byte("hello"), 12), true},
+		{"a type of a later Redis", rdb.AppendDumpRaw(nil, 33, []byte("\x00"), 16), false},
+		{"a type of Redis from Valkey", rdb.AppendDumpRaw(nil, rdb.TypeArray, []byte("\x01\x00\x00\x00\x01a"), 80), false},
+		{"an array out of order", rdb.AppendDumpRaw(nil, rdb.TypeArray, []byte("\x02\x00\x01\x00\x01a\x01\x00\x01b"), 14), false},
 		{"no value", rdb.AppendDumpRaw(nil, 0, nil, 10), false},
 		{"a value cut short", rdb.AppendDumpRaw(nil, rdb.TypeString, []byte("\x05hell"), 10), false},
 		{"an unknown type", rdb.AppendDumpRaw(nil, 99, []byte("\x00"), 10), false},
@@ -154,5 +156,19 @@ func BenchmarkDumpString(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		out = a.AppendDumpString(out[:0], s, 10)
+	}
+}
+
+// A payload is judged by its type, whoever wrote it.
+func TestParseDumpOfLaterVersions(t *testing.T) {
+	for _, version := range []int{12, 14, 17, 80, 85} {
+		payload := new(rdb.Appender).AppendDumpString(nil, []byte("hello"), version)
+		if v, err := rdb.ParseDump(payload); err != nil || string(v.String) != "hello" {
+			t.Errorf("version %d: %q, %v", version, v.String, err)
+		}
+		clear(payload[len(payload)-8:])
+		if _, err := rdb.ParseDump(payload); (err == nil) != (version < rdb.VersionValkey) {
+			t.Errorf("version %d without a checksum: %v", version, err)
+		}
 	}
 }

@@ -1,9 +1,12 @@
 package rdb
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
-// Event is one thing a Reader found: *Aux, *SelectDB, *ResizeDB, *Function or
-// *Record. The event and the memory it refers to belong to the Reader and are
+// Event is one thing a Reader found: *Aux, *SelectDB, *ResizeDB, *Function,
+// *ModuleAux, *Skipped or *Record. The event and the memory it refers to belong to the Reader and are
 // valid until its next call of Next, except where a field says otherwise.
 type Event interface{ event() }
 
@@ -30,6 +33,21 @@ type ResizeDB struct{ Keys, Volatile uint64 }
 // Function is the source of a function library.
 type Function struct{ Code []byte }
 
+// ModuleAux is what a module stored besides its keys. The receiver may keep it.
+type ModuleAux struct {
+	Name    string // of the module type
+	Version int    // of the layout
+	Parts   []ModulePart
+}
+
+// Empty reports whether the module stored nothing but counts of zero.
+func (m *ModuleAux) Empty() bool {
+	return !slices.ContainsFunc(m.Parts, func(p ModulePart) bool { return p.Code == ModuleString || p.Int != 0 || p.Float != 0 })
+}
+
+// Skipped reports something that the Reader has passed over. What does not depend on the key.
+type Skipped struct{ What string }
+
 // Record is a key with its value.
 type Record struct {
 	DB  int
@@ -50,17 +68,22 @@ type Record struct {
 // rather than lent.
 const OwnedSize = 32 << 10
 
-func (*Aux) event()      {}
-func (*SelectDB) event() {}
-func (*ResizeDB) event() {}
-func (*Function) event() {}
-func (*Record) event()   {}
+func (*Aux) event()       {}
+func (*SelectDB) event()  {}
+func (*ResizeDB) event()  {}
+func (*Function) event()  {}
+func (*ModuleAux) event() {}
+func (*Skipped) event()   {}
+func (*Record) event()    {}
 
 // Error says at which byte of the snapshot what is wrong.
 type Error struct {
 	Offset int64  // bytes from the start at which the offending element begins
 	Reason string // in words, for the operator
 	Err    error  // the reading error behind it, io.ErrUnexpectedEOF if cut short; nil for bad contents
+
+	// Unknown is set if the contents may be valid, but have a type that cannot be read.
+	Unknown *UnknownTypeError
 }
 
 func (e *Error) Error() string {

@@ -1,22 +1,5 @@
 package rdb
 
-// The versions of the format.
-const (
-	// Version is what is written unless asked otherwise: Redis 7.0 refuses
-	// newer, and every older type it lacks has an equivalent in it.
-	Version = 10
-
-	// VersionNewest is what Redis 7.2 writes, and the newest that can be written
-	// here and that a DUMP payload may have.
-	VersionNewest = 11
-
-	// VersionReadable is the newest a file may have: what Redis 8.8 writes. The versions
-	// since 11 only add types: 12 (Redis 7.4) those of hashes with fields that expire,
-	// which are written in older versions, too, for readers who know them. Others are
-	// refused where the first of them is met.
-	VersionReadable = 14
-)
-
 // Type is the byte in front of a key that says how its value is laid out.
 type Type byte
 
@@ -48,12 +31,20 @@ const (
 	TypeHashListpackPre  Type = 23
 	TypeHashMetadata     Type = 24
 	TypeHashListpackEx   Type = 25
-	typeStreamProducers  Type = 26 // Redis 8.6; not read
+	TypeStreamIdempotent Type = 26 // Redis 8.6: a stream with idempotency ids
+	TypeStreamReleased   Type = 27 // Redis 8.8: the same, with released pending entries
+	TypeArray            Type = 28 // Redis 8.8
+
+	// TypeValkeyHash is a hash with field TTLs in Valkey 9. Types from 22 on depend on the
+	// family that the version names.
+	TypeValkeyHash Type = 22
 )
 
 // The opcodes: bytes where a type could stand that announce something else.
 const (
-	opKeyMeta       = 243 // of modules, Redis 8.6; not read
+	opHashTemplate  = 242 // Redis 8.10: field names that hashes share
+	opKeyMeta       = 243 // Redis 8.6: module metadata of the next key
+	opSlotImport    = 243 // Valkey 9: a slot migration in progress
 	opSlotInfo      = 244 // Valkey, Redis from 7.4 on
 	opFunction      = 245
 	opFunctionPreGA = 246
@@ -82,8 +73,6 @@ const (
 	len64Bit = 0x81
 )
 
-const magic = "REDIS"
-
 // Kind is a data type as a client sees it.
 type Kind byte
 
@@ -105,10 +94,11 @@ const (
 	KindVectors
 	KindSuggestions
 	KindOwn // of a type that clients brought: see [Value.TypeName]
+	KindArray
 )
 
 // String returns the word TYPE answers.
 func (k Kind) String() string {
 	return [...]string{"string", "list", "set", "zset", "hash", "stream", "ReJSON-RL",
-		"MBbloom--", "MBbloomCF", "CMSk-TYPE", "TopK-TYPE", "TDIS-TYPE", "TSDB-TYPE", "vectorset", "trietype0", "module"}[k]
+		"MBbloom--", "MBbloomCF", "CMSk-TYPE", "TopK-TYPE", "TDIS-TYPE", "TSDB-TYPE", "vectorset", "trietype0", "module", "array"}[k]
 }

@@ -33,6 +33,8 @@ type input struct {
 	base     int64 // offset in the snapshot of buf[0]
 	size     int64 // of the snapshot, 0: unknown
 
+	version int // of the snapshot or payload; 0: the header has not been read
+
 	own    bool   // see ReaderOptions
 	most   uint64 // the same: Pieces
 	rest   rest

@@ -40,7 +40,9 @@ func (in *input) moduleValue(start int64, t Type, v *Value) {
 	if v.Kind == KindString {
 		v.Kind, v.ModuleName = KindOwn, moduleName(id)
 	}
-	refuse := func() { in.failf(start, "a value of the module type %s, which is not supported", moduleName(id)) }
+	refuse := func() {
+		in.failf(start, "a value of the module type %s, which is not supported. Delete the key at the source, or store it there as another type", moduleName(id))
+	}
 	if t != TypeModule2 {
 		refuse()
 		return
@@ -50,27 +52,14 @@ func (in *input) moduleValue(start int64, t Type, v *Value) {
 		v.Packed = new(PackedParts)
 	}
 	var fields ownParts
+	what := "a value of the module type " + moduleName(id)
 	for in.err == nil {
-		at := in.offset()
-		code := in.count()
-		part := ModulePart{Code: byte(code)}
-		switch code {
-		case moduleEnd:
+		part := in.modulePart(text[:0], what)
+		if part.Code == moduleEnd {
 			if v.Kind == KindOwn && !fields.complete() {
 				refuse()
 			}
 			return
-		case ModuleSigned, ModuleUint:
-			part.Int = in.count()
-		case moduleFloat:
-			part.Code = ModuleDouble
-			part.Float = float64(math.Float32frombits(uint32(in.number(4))))
-		case ModuleDouble:
-			part.Float = math.Float64frombits(in.number(8))
-		case ModuleString:
-			part.String = in.string(text[:0])
-		default:
-			in.failf(at, "unknown part %d in a value of the module type %s", code, moduleName(id))
 		}
 		if v.Kind == KindOwn && !fields.fit(&part) {
 			refuse()
@@ -163,28 +152,45 @@ func (w *Writer) putModule(v *Value) {
 	w.PutLen(moduleEnd)
 }
 
-// moduleAux skips what a module stored besides the keys.
-func (in *input) moduleAux() {
-	in.count() // module id
+// moduleAux reads what a module stored besides the keys.
+func (in *input) moduleAux() *ModuleAux {
+	id := in.count()
 	in.count() // code of the next, always ModuleUint
 	in.count() // whether it was stored before or after the keys
-	for in.err == nil {
-		at := in.offset()
-		switch part := in.count(); part {
-		case moduleEnd:
-			return
-		case ModuleSigned, ModuleUint:
-			in.count()
-		case moduleFloat:
-			in.take(4)
-		case ModuleDouble:
-			in.take(8)
-		case ModuleString:
-			in.string(nil)
-		default:
-			in.failf(at, "unknown part %d in the data of a module", part)
+	return &ModuleAux{Name: moduleName(id), Version: int(id & (1<<10 - 1)), Parts: in.moduleParts()}
+}
+
+// moduleParts reads parts up to their end mark.
+func (in *input) moduleParts() (parts []ModulePart) {
+	for {
+		part := in.modulePart(nil, "the data of a module")
+		if part.Code == moduleEnd || in.err != nil {
+			return parts
 		}
+		parts = append(parts, part)
 	}
+}
+
+// modulePart reads one part of what. A string is appended to buf.
+func (in *input) modulePart(buf []byte, what string) ModulePart {
+	at := in.offset()
+	code := in.count()
+	part := ModulePart{Code: byte(code)}
+	switch code {
+	case moduleEnd:
+	case ModuleSigned, ModuleUint:
+		part.Int = in.count()
+	case moduleFloat:
+		part.Code = ModuleDouble
+		part.Float = float64(math.Float32frombits(uint32(in.number(4))))
+	case ModuleDouble:
+		part.Float = math.Float64frombits(in.number(8))
+	case ModuleString:
+		part.String = in.string(buf)
+	default:
+		in.failf(at, "unknown part %d in %s", code, what)
+	}
+	return part
 }
 
 // moduleName returns the name in a module type's id: nine characters of six bits

@@ -7,13 +7,15 @@ import (
 )
 
 // In returns the type to write a value as that has been read as t, so that readers
-// of the given version of the format know it.
+// of the given version of the format know it, if it has an equivalent there.
 func (t Type) In(version int) Type {
 	switch {
 	case t == TypeStreamListpacks, t == TypeStreamListpacks2, t == TypeStreamListpacks3:
 		return StreamType(version)
 	case t == TypeSetListpack && version < 11:
 		return TypeSet
+	case (t == TypeHashListpackEx || t == TypeHashMetadata) && version >= VersionValkey:
+		return TypeValkeyHash
 	case t == TypeHashListpackEx:
 		return TypeHashMetadata
 	}
@@ -37,6 +39,13 @@ func (w *Writer) PutValue(v Value) {
 		w.putElements(v.Elements, 2)
 	case TypeHashMetadata:
 		w.putTimedHash(&v)
+	case TypeValkeyHash:
+		w.putValkeyHash(&v)
+	case TypeArray:
+		w.PutArrayHead(len(v.Elements), v.Next)
+		for i, e := range v.Elements {
+			w.PutArrayElement(v.Indexes[i], e)
+		}
 	case TypeList:
 		w.putElements(v.Elements, 1)
 	case TypeSet:
@@ -56,8 +65,8 @@ func (w *Writer) PutValue(v Value) {
 		for _, n := range v.Nodes {
 			w.PutListNode(n)
 		}
-	case TypeStreamListpacks2, TypeStreamListpacks3:
-		w.PutStream(v.Stream)
+	case TypeStreamListpacks2, TypeStreamListpacks3, TypeStreamIdempotent, TypeStreamReleased:
+		w.putStream(v.Stream, t)
 	case TypeModule2:
 		w.putModule(&v)
 	default:
@@ -94,8 +103,8 @@ func (w *Writer) PutListNode(n ListNode) {
 	w.PutString(n.Bytes)
 }
 
-// PutStream writes the layout of a stream as StreamType has it.
-func (w *Writer) PutStream(s *Stream) {
+// putStream writes the layout of a stream of type t.
+func (w *Writer) putStream(s *Stream, t Type) {
 	w.PutLen(uint64(len(s.Nodes)))
 	for _, n := range s.Nodes {
 		w.PutStreamNode(n)
@@ -107,8 +116,28 @@ func (w *Writer) PutStream(s *Stream) {
 	w.PutLen(s.EntriesAdded)
 	w.PutLen(uint64(len(s.Groups)))
 	for i := range s.Groups {
-		w.putStreamGroup(&s.Groups[i])
+		w.putStreamGroup(&s.Groups[i], t)
 	}
+	if t >= TypeStreamIdempotent {
+		w.PutIdempotence(s.Idempotence)
+	}
+}
+
+// PutIdempotence ends a stream of TypeStreamIdempotent or TypeStreamReleased.
+func (w *Writer) PutIdempotence(i *StreamIdempotence) {
+	w.PutLen(i.Seconds)
+	w.PutLen(i.MaxSize)
+	w.PutLen(uint64(len(i.Producers)))
+	for _, p := range i.Producers {
+		w.PutString(p.Name)
+		w.PutLen(uint64(len(p.Records)))
+		for _, r := range p.Records {
+			w.PutString(r.IID)
+			w.PutStreamID(r.Entry)
+		}
+	}
+	w.PutLen(i.Added)
+	w.PutLen(i.Duplicates)
 }
 
 // PutStreamNode writes a node of a stream.
@@ -141,7 +170,7 @@ func (w *Writer) PutTime(ms int64) {
 	w.spill()
 }
 
-func (w *Writer) putStreamGroup(g *StreamGroup) {
+func (w *Writer) putStreamGroup(g *StreamGroup, t Type) {
 	w.PutString(g.Name)
 	w.PutStreamID(g.LastID)
 	w.PutLen(uint64(g.EntriesRead))
@@ -155,12 +184,19 @@ func (w *Writer) putStreamGroup(g *StreamGroup) {
 	for _, c := range g.Consumers {
 		w.PutString(c.Name)
 		w.PutTime(c.SeenAt)
-		if w.o.Version >= 11 {
+		if t >= TypeStreamListpacks3 {
 			w.PutTime(c.ActiveAt)
 		}
-		w.PutLen(uint64(len(c.Pending)))
-		for _, id := range c.Pending {
-			w.PutRawStreamID(id)
-		}
+		w.putRawStreamIDs(c.Pending)
+	}
+	if t >= TypeStreamReleased {
+		w.putRawStreamIDs(g.Released)
+	}
+}
+
+func (w *Writer) putRawStreamIDs(ids []StreamID) {
+	w.PutLen(uint64(len(ids)))
+	for _, id := range ids {
+		w.PutRawStreamID(id)
 	}
 }

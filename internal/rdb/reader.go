@@ -3,7 +3,6 @@ package rdb
 import (
 	"fmt"
 	"io"
-	"strconv"
 )
 
 // ReaderOptions say what a Reader accepts. The zero value checks the checksum. There is no
@@ -26,9 +25,8 @@ type ReaderOptions struct {
 
 // Reader reads a snapshot event by event. One goroutine may use it at a time.
 type Reader struct {
-	in      input
-	version int
-	ended   bool
+	in    input
+	ended bool
 
 	key    []byte // backs the key, or the first string, of the last event
 	value  []byte // backs its short string value, or its second string
@@ -64,7 +62,7 @@ func (r *Reader) Offset() int64 { return r.in.offset() }
 // checksum right. Any other error is an *Error and final.
 func (r *Reader) Next() (ev Event, err error) {
 	defer Contain(&err)
-	if r.version == 0 {
+	if r.in.version == 0 {
 		r.header()
 	}
 	for r.in.err == nil && !r.ended {
@@ -86,20 +84,15 @@ func (r *Reader) Keep() { r.in.elems.leave() }
 
 // header reads the magic and the version.
 func (r *Reader) header() {
-	p := r.in.take(len(magic) + 4)
+	p := r.in.take(HeaderLen)
 	if p == nil {
 		return
 	}
-	if string(p[:len(magic)]) != magic {
-		r.in.fail(0, "Wrong signature trying to load DB from file: it does not begin with "+magic)
-		return
+	v, err := ParseHeader(p)
+	if err != nil {
+		r.in.fail(0, err.Error())
 	}
-	v, err := strconv.Atoi(string(p[len(magic):]))
-	if err != nil || v < 1 || v > VersionReadable {
-		r.in.failf(0, "Can't handle RDB format version %d: %q is none of 1 to %d", v, p[len(magic):], VersionReadable)
-		return
-	}
-	r.version = v
+	r.in.version = v
 }
 
 // element reads one opcode or one key. It returns nil where that is no event of
@@ -134,7 +127,7 @@ func (r *Reader) element() Event {
 	case opFunctionPreGA:
 		r.in.fail(at, "a function of a Redis 7.0 release candidate; only those of a release can be read")
 	case opModuleAux:
-		r.in.moduleAux()
+		return r.in.moduleAux()
 	case opSlotInfo:
 		for range 3 { // slot, keys in it, keys in it that expire
 			r.in.count()
@@ -142,10 +135,10 @@ func (r *Reader) element() Event {
 	case opEOF:
 		r.end()
 	default:
-		if t := Type(op); t.known() {
+		if t := Type(op); r.in.known(t) {
 			return r.readRecord(at, t)
 		}
-		r.refuse(at, op)
+		return r.familyOpcode(at, op)
 	}
 	return nil
 }
@@ -155,20 +148,48 @@ const opcodesFrom = 200
 
 // refuse fails because of a type or an opcode that cannot be read, and says what has it.
 func (r *Reader) refuse(at int64, op byte) {
-	if op == opKeyMeta {
-		r.in.fail(at, "a key with metadata of a module (Redis 8.6), which cannot be read")
-		return
-	}
 	if op >= opcodesFrom {
-		r.in.failf(at, "unknown opcode %d", op)
+		r.in.failf(at, "unknown opcode %d in RDB version %d. If the file is intact, it uses a feature that needs a newer "+
+			"Vedette release; MIGRATE can move the keys that do not use it", op, r.in.version)
 		return
 	}
-	what := fmt.Sprintf("the unknown type %d", op)
-	if Type(op) == typeStreamProducers {
-		what = fmt.Sprintf("type %d, a stream that knows its producers (Redis 8.6), which cannot be read", op)
+	r.in.failUnknown(at, fmt.Sprintf("the value of key %.64q in database %d", r.in.string(nil), r.record.DB), Type(op))
+}
+
+// failUnknown records that what has a type that cannot be read.
+func (in *input) failUnknown(at int64, what string, t Type) {
+	if in.err == nil {
+		unknown := &UnknownTypeError{t, in.version}
+		in.err = &Error{Offset: at, Reason: what + " has " + unknown.Error(), Unknown: unknown}
 	}
-	key := r.in.string(nil)
-	r.in.failf(at, "the value of key %.64q has %s", key, what)
+}
+
+// familyOpcode reads an opcode whose meaning depends on the version, or refuses it.
+func (r *Reader) familyOpcode(at int64, op byte) Event {
+	in := &r.in
+	switch {
+	case op == opSlotImport && in.valkey():
+		in.string(nil) // name
+		for n := in.count(); n > 0 && in.err == nil; n-- {
+			in.count() // first slot
+			in.count() // last slot
+		}
+		return &Skipped{"the state of a Valkey slot import in progress (its keys are kept)"}
+	case op == opKeyMeta && in.version >= VersionIdempotence:
+		for n := in.count(); n > 0 && in.err == nil; n-- {
+			in.take(4) // class
+			in.moduleParts()
+		}
+		return &Skipped{"metadata that a module attached to a key (the key is kept)"}
+	case op == opHashTemplate && in.version > VersionArrays && !in.valkey():
+		in.count() // id; a hash that uses it is refused, with its key
+		for n := in.count(); n > 0 && in.err == nil; n-- {
+			in.string(nil)
+		}
+	default:
+		r.refuse(at, op)
+	}
+	return nil
 }
 
 func (r *Reader) expireSeconds() {
@@ -210,11 +231,15 @@ func (r *Reader) readAux() Event {
 func (r *Reader) readRecord(at int64, t Type) Event {
 	r.reuse()
 	r.key = r.in.string(r.key)
+	keyRead := r.in.err == nil
 	r.record.Key, r.record.Meta = r.key, r.meta
 	r.meta = NoMeta()
 	r.record.Value = Value{}
 	v := &r.record.Value
 	r.in.value(at, t, v, r.value)
+	if e, ok := r.in.err.(*Error); ok && e.Err == nil && keyRead {
+		e.Reason += fmt.Sprintf(" (key %.64q in database %d)", r.key, r.record.DB)
+	}
 	r.record.More = r.in.rest.n > 0
 	own := &v.String
 	if v.Blob != nil {
@@ -255,7 +280,7 @@ func (r *Reader) reuse() {
 // end reads what follows the last key: the checksum.
 func (r *Reader) end() {
 	r.ended = true
-	if r.version < 5 {
+	if r.in.version < 5 {
 		return
 	}
 	computed := r.in.checksum()

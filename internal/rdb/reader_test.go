@@ -97,7 +97,7 @@ func TestCollectionsInPieces(t *testing.T) {
 		{Kind: rdb.KindString, Type: rdb.TypeString, String: []byte("a")},
 	}
 	var out bytes.Buffer
-	w := rdb.NewWriter(&out, rdb.Options{Version: rdb.VersionNewest})
+	w := rdb.NewWriter(&out, rdb.Options{Version: rdb.VersionShared})
 	w.Header()
 	for i, v := range values {
 		w.Key(rdb.Meta{ExpireAt: int64(i + 1), IdleSeconds: -1, Freq: -1}, []byte{'0' + byte(i)}, v)
@@ -184,14 +184,15 @@ func TestReaderRefuses(t *testing.T) {
 	tests := []struct {
 		name, in, want string
 	}{
-		{"another file", "*1\r\n$4\r\nPING\r\n", "at offset 0: Wrong signature trying to load DB from file: it does not begin with REDIS"},
-		{"a version to come", "REDIS0015\xff", `at offset 0: Can't handle RDB format version 15: "0015" is none of 1 to 14`},
+		{"another file", "*1\r\n$4\r\nPING\r\n", "at offset 0: Wrong signature trying to load DB from file: it begins with"},
+		{"a version of the other family", "REDIS0080\xff", `at offset 0: Can't handle RDB format version 80`},
 		{"no version", "REDIS00ab\xff", "Can't handle RDB format version"},
 		{"a negative version", "REDIS-001\xff", "Can't handle RDB format version"},
 		{"an unknown opcode", "REDIS0010\xf0", "at offset 9: unknown opcode 240"},
-		{"an unknown type", "REDIS0010\x08\x01k", `at offset 9: the value of key "k" has the unknown type 8`},
-		{"a stream of Redis 8.6", "REDIS0013\x00\x01a\x01b\x1a\x01k", `at offset 14: the value of key "k" has type 26, a stream that knows its producers`},
-		{"metadata of Redis 8.6", "REDIS0013\xf3", "at offset 9: a key with metadata of a module"},
+		{"an unknown type", "REDIS0010\x08\x01k", `at offset 9: the value of key "k" in database 0 has the unknown type 8`},
+		{"a hash of Redis 8.10", "REDIS0015\xf2\x00\x01\x01f\x1e\x01k", `at offset 14: the value of key "k" in database 0 has the unknown type 30`},
+		{"a type of Redis in a file of Valkey", "VALKEY080\xf3\x01n\x01\x01\x02\x18\x01k", `at offset 15: the value of key "k" in database 0 has the unknown type 24`},
+		{"an opcode before its version", "REDIS0012\xf3", "at offset 9: unknown opcode 243"},
 		{"a length of an unknown form", "REDIS0010\xfe\x82", "at offset 10: unknown length form 0x82"},
 		{"a string for a length", "REDIS0010\xfe\xc0", "at offset 10: a special string where a length belongs"},
 		{"a database beyond any", "REDIS0010\xfe" + huge, "at offset 9: a database numbered"},
@@ -202,8 +203,8 @@ func TestReaderRefuses(t *testing.T) {
 		{"a module's value", "REDIS0010\x07\x01k" + string(moduleID("graphdata", 3)) + "\x05\x01a\x00", "at offset 9: a value of the module type graphdata"},
 		{"a module's value that is too short", "REDIS0010\x07\x01k" + string(moduleID("graphdata", 3)) + "\x02\x01\x05\x01a\x00", "at offset 9: a value of the module type graphdata"},
 		{"a hash whose fields expire, before its time", "REDIS0012\x16\x01k", "at offset 9: a hash whose fields expire"},
-		{"a hash whose fields expire too late", "REDIS0012\x18\x01k\x00\x00\x00\x00\x00\x00\x02\x00", "at offset 9: a hash whose fields expire too late"},
-		{"a field that expires too late", "REDIS0012\x18\x01k\x01\x00\x00\x00\x00\x00\x00\x00\x01" + huge, "at offset 21: a field that expires too late"},
+		{"a hash whose fields expire too late", "REDIS0012\x18\x01k\x00\x00\x00\x00\x00\x00\x00\x80", "at offset 9: a hash whose fields expire too late"},
+		{"a field that expires too late", "REDIS0012\x18\x01k\x01\x00\x00\x00\x00\x00\x00\x7f\x01" + huge, "at offset 21: a field that expires too late"},
 		{"a packed field without a time", "REDIS0012\x19\x01k\x01\x00\x00\x00\x00\x00\x00\x00\x0b\x0b\x00\x00\x00\x02\x00\x01\x01\x02\x01\xff", "at offset 9: a hash whose fields expire with a field that is not complete"},
 		{"a function before its time", "REDIS0010\xf6", "at offset 9: a function of a Redis 7.0 release candidate"},
 		{"a wrong checksum", "REDIS0010\xff\x01\x02\x03\x04\x05\x06\x07\x08", "at offset 10: RDB CRC error, wrong checksum: 0807060504030201 is stored"},

@@ -23,7 +23,7 @@ func (a StreamID) less(b StreamID) bool {
 	return a.MS < b.MS || a.MS == b.MS && a.Seq < b.Seq
 }
 
-// stream reads a stream of one of its three types.
+// stream reads a stream of any of its types.
 func (in *input) stream(t Type) *Stream {
 	s := &Stream{}
 	var w nodeWalk
@@ -49,7 +49,23 @@ func (in *input) stream(t Type) *Stream {
 	for n := in.count(); n > 0 && in.err == nil; n-- {
 		s.Groups = append(s.Groups, in.streamGroup(t))
 	}
+	if t >= TypeStreamIdempotent {
+		s.Idempotence = in.idempotence()
+	}
 	return s
+}
+
+func (in *input) idempotence() *StreamIdempotence {
+	i := &StreamIdempotence{Seconds: in.count(), MaxSize: in.count()}
+	for n := in.count(); n > 0 && in.err == nil; n-- {
+		p := StreamProducer{Name: in.string(nil)}
+		for n := in.count(); n > 0 && in.err == nil; n-- {
+			p.Records = append(p.Records, StreamRecord{IID: in.string(nil), Entry: in.streamID()})
+		}
+		i.Producers = append(i.Producers, p)
+	}
+	i.Added, i.Duplicates = in.count(), in.count()
+	return i
 }
 
 // streamID reads an id as two lengths.
@@ -200,6 +216,9 @@ func (in *input) streamGroup(t Type) StreamGroup {
 	for n := in.count(); n > 0 && in.err == nil; n-- {
 		g.Consumers = append(g.Consumers, in.streamConsumer(t, pending))
 	}
+	if t >= TypeStreamReleased {
+		g.Released = in.takePending(pending)
+	}
 	return g
 }
 
@@ -218,8 +237,14 @@ func (in *input) streamConsumer(t Type, pending map[StreamID]bool) StreamConsume
 	if t >= TypeStreamListpacks3 {
 		c.ActiveAt = int64(in.uint64())
 	}
+	c.Pending = in.takePending(pending)
+	return c
+}
+
+// takePending reads the ids of a consumer, or the released ones, and marks them as taken.
+func (in *input) takePending(pending map[StreamID]bool) []StreamID {
 	n := in.count()
-	c.Pending = believed[StreamID](in, n)
+	ids := believed[StreamID](in, n)
 	for ; n > 0 && in.err == nil; n-- {
 		at := in.offset()
 		id := in.rawStreamID()
@@ -227,7 +252,7 @@ func (in *input) streamConsumer(t Type, pending map[StreamID]bool) StreamConsume
 			in.fail(at, "a stream consumer with an entry its group does not have pending, or another has")
 		}
 		pending[id] = true
-		c.Pending = append(c.Pending, id)
+		ids = append(ids, id)
 	}
-	return c
+	return ids
 }

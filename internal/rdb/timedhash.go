@@ -1,6 +1,8 @@
 package rdb
 
 import (
+	"math"
+
 	"github.com/vedette-ha/vedette/internal/listpack"
 )
 
@@ -10,8 +12,10 @@ import (
 // plus one, and zero if there is none. Packed, it is a listpack of field, value and
 // time, as it is, in the order of the times.
 
-// timeMax bounds a time in Unix ms: none that Redis takes needs as many bits.
-const timeMax = 1 << 48
+// Valkey has the number of fields, and for each the field, the value and its time, -1 for none.
+
+// timeMax bounds a time in Unix ms. Redis takes 46 bits, Valkey all.
+const timeMax = math.MaxInt64
 
 // timedHash reads a hash whose fields expire.
 func (in *input) timedHash(at int64, t Type, v *Value) {
@@ -34,13 +38,30 @@ func (in *input) timedPairs(first, n uint64, v *Value) {
 	v.Times = make([]int64, 0, in.atFirst(n))
 	for ; n > 0 && in.err == nil; n-- {
 		at, expire := in.offset(), int64(-1)
-		if ms := in.count(); ms > timeMax {
+		if ms := in.count(); ms > timeMax-first+1 {
 			in.fail(at, "a field that expires too late")
 		} else if ms > 0 {
 			expire = max(int64(first+ms-1), 1)
 		}
 		v.Times = append(v.Times, expire)
 		v.Elements = append(v.Elements, in.element(), in.element())
+	}
+	in.elems.all = v.Elements
+}
+
+// valkeyPairs reads n fields of a hash of TypeValkeyHash.
+func (in *input) valkeyPairs(n uint64, v *Value) {
+	v.Elements = in.room(n)
+	v.Times = make([]int64, 0, in.atFirst(n))
+	for ; n > 0 && in.err == nil; n-- {
+		v.Elements = append(v.Elements, in.element(), in.element())
+		at, expire := in.offset(), int64(in.uint64())
+		if expire < -1 {
+			in.fail(at, "a field with a negative expiry time")
+		} else if expire == 0 {
+			expire = 1
+		}
+		v.Times = append(v.Times, expire)
 	}
 	in.elems.all = v.Elements
 }
@@ -66,7 +87,7 @@ func (in *input) packedTimes(at int64, v *Value) {
 		v.Elements = append(v.Elements, listpack.Get(lp, i).Bytes(nil))
 		i = listpack.Next(lp, i)
 		ms := listpack.Get(lp, i)
-		if !ms.IsInt || ms.Int < 0 || ms.Int > timeMax {
+		if !ms.IsInt || ms.Int < 0 {
 			in.fail(at, "a field whose time is none")
 			return
 		}
@@ -84,11 +105,25 @@ func (w *Writer) PutFieldTime(ms, first int64) {
 		w.PutLen(0)
 		return
 	}
-	w.PutLen(uint64(ms - first + 1))
+	w.PutLen(uint64(ms-first) + 1)
 }
 
 // PutFirstTime begins a hash whose fields expire.
 func (w *Writer) PutFirstTime(ms int64) { w.PutTime(ms) }
+
+// PutValkeyField writes a field of a hash of TypeValkeyHash. ms is -1 if it has no TTL.
+func (w *Writer) PutValkeyField(field, value []byte, ms int64) {
+	w.PutString(field)
+	w.PutString(value)
+	w.PutTime(ms)
+}
+
+func (w *Writer) putValkeyHash(v *Value) {
+	w.PutLen(uint64(len(v.Times)))
+	for i, ms := range v.Times {
+		w.PutValkeyField(v.Elements[2*i], v.Elements[2*i+1], ms)
+	}
+}
 
 // putTimedHash writes the layout of TypeHashMetadata.
 func (w *Writer) putTimedHash(v *Value) {

@@ -20,7 +20,8 @@ func NoMeta() Meta { return Meta{ExpireAt: -1, IdleSeconds: -1, Freq: -1} }
 //	TypeListQuicklist2                     Nodes
 //	TypeList, TypeSet, TypeHash, TypeZSet2 Elements
 //	TypeHashMetadata, TypeHashListpackEx   Elements and Times
-//	TypeStreamListpacks, …2, …3            Stream
+//	the types of streams                   Stream
+//	TypeArray                              Elements, Indexes and Next
 //	TypeModule2                            Parts, or Packed, and ModuleVersion
 //
 // Whatever else is read is turned into one of these: a ziplist or a zipmap into a
@@ -42,6 +43,9 @@ type Value struct {
 	Scores []float64 // of a sorted set: one for each element; never NaN
 	Times  []int64   // of a hash whose fields expire: Unix ms for each field, -1 for never
 	Stream *Stream
+
+	Indexes []uint64 // of an array: one for each element, rising
+	Next    uint64   // of an array: the index that ARINSERT writes next
 
 	Parts         []ModulePart // of a value that is of a module in Redis
 	ModuleVersion int          // of their layout
@@ -75,6 +79,26 @@ type Stream struct {
 	MaxDeletedID StreamID
 	EntriesAdded uint64 // entries ever added
 	Groups       []StreamGroup
+	Idempotence  *StreamIdempotence // nil before TypeStreamIdempotent
+}
+
+// StreamIdempotence is the state of XADD IDMP.
+type StreamIdempotence struct {
+	Seconds, MaxSize  uint64 // how long ids are kept, and how many for each producer
+	Producers         []StreamProducer
+	Added, Duplicates uint64 // ids ever recorded; duplicates ever detected
+}
+
+// StreamProducer holds the idempotency ids of one producer, oldest first.
+type StreamProducer struct {
+	Name    []byte
+	Records []StreamRecord
+}
+
+// StreamRecord maps an idempotency id to the entry that it added.
+type StreamRecord struct {
+	IID   []byte
+	Entry StreamID
 }
 
 // StreamNode is a run of a stream's entries in one listpack, whose layout stream.go
@@ -94,6 +118,7 @@ type StreamGroup struct {
 	EntriesRead int64    // -1: not known
 	Pending     []StreamPending
 	Consumers   []StreamConsumer
+	Released    []StreamID // those of Pending that have no consumer, in the order of their release
 }
 
 // StreamPending is an entry delivered to a consumer of a group and not yet

@@ -12,6 +12,11 @@ import (
 // fits is kept in buf and in the memory of the last value.
 func (in *input) value(at int64, t Type, v *Value, buf []byte) {
 	v.Type = t
+	if in.valkey() && t == TypeValkeyHash {
+		v.Type = TypeHashMetadata
+		in.collection(rest{t: t, n: in.count()}, v)
+		return
+	}
 	switch t {
 	case TypeString:
 		v.String = in.string(buf)
@@ -20,9 +25,11 @@ func (in *input) value(at int64, t Type, v *Value, buf []byte) {
 	case TypeListZiplist:
 		v.Kind, v.Type = KindList, TypeListQuicklist2
 		v.Nodes = []ListNode{{Bytes: in.repacked(appendZiplist)}}
-	case TypeStreamListpacks, TypeStreamListpacks2, TypeStreamListpacks3:
+	case TypeStreamListpacks, TypeStreamListpacks2, TypeStreamListpacks3, TypeStreamIdempotent, TypeStreamReleased:
 		v.Kind = KindStream
 		v.Stream = in.stream(t)
+	case TypeArray:
+		in.array(at, v)
 	case TypeModulePreGA, TypeModule2:
 		in.moduleValue(at, t, v)
 	case TypeHashMetadata, TypeHashListpackEx:
@@ -63,6 +70,9 @@ func (in *input) collection(r rest, v *Value) {
 	case TypeHashMetadata:
 		v.Kind = KindHash
 		in.timedPairs(r.first, n, v)
+	case TypeValkeyHash:
+		v.Kind = KindHash
+		in.valkeyPairs(n, v)
 	case TypeZSet, TypeZSet2:
 		v.Kind, v.Type = KindZSet, TypeZSet2
 		in.sortedSet(r.t, n, v)
@@ -71,9 +81,6 @@ func (in *input) collection(r rest, v *Value) {
 		v.Nodes = in.quicklist(r.t, n)
 	}
 }
-
-// known reports whether t is the type of a value, readable or not.
-func (t Type) known() bool { return t <= TypeHashListpackEx && t != 8 }
 
 // packed reads a value that is one string with all elements.
 func (in *input) packed(at int64, t Type, v *Value, buf []byte) {

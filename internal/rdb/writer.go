@@ -10,7 +10,7 @@ import (
 // Options say how a snapshot is written. The zero value writes Version, without
 // compression, with a checksum.
 type Options struct {
-	Version    int  // of the format, 0: Version; at most VersionNewest
+	Version    int  // of the format, 0: Version; at most VersionArrays, or VersionValkey
 	Compress   bool // strings, as rdbcompression has it
 	NoChecksum bool // write zero in its place, as `rdbchecksum no` has it
 }
@@ -39,7 +39,7 @@ func NewWriter(w io.Writer, o Options) *Writer {
 	if o.Version == 0 {
 		o.Version = Version
 	}
-	if o.Version < 1 || o.Version > VersionNewest {
+	if o.Version < 1 || o.Version > VersionArrays && o.Version != VersionValkey {
 		panic(fmt.Sprintf("rdb: no version %d to write", o.Version))
 	}
 	return &Writer{
@@ -52,6 +52,9 @@ func NewWriter(w io.Writer, o Options) *Writer {
 // Version returns the version being written. A value chooses its layout by it.
 func (w *Writer) Version() int { return w.o.Version }
 
+// SetVersion changes the version for the values that follow. It is for a Writer of payloads.
+func (w *Writer) SetVersion(version int) { w.o.Version = version }
+
 // KeyName returns the key whose value is being written; nil for a value alone.
 func (w *Writer) KeyName() []byte { return w.key }
 
@@ -63,7 +66,7 @@ func (w *Writer) Err() error { return w.err }
 
 // Header writes the magic and the version.
 func (w *Writer) Header() {
-	w.buf = fmt.Appendf(w.buf, "%s%04d", magic, w.o.Version)
+	w.buf = appendHeader(w.buf, w.o.Version)
 }
 
 // Aux writes a fact about the whole snapshot.

@@ -31,19 +31,22 @@ var (
 	errTwice = errors.New("it holds an element twice")
 )
 
-// Type returns the type whose layout Write writes in a version of RDB.
+// Type returns the type whose layout Write writes in a version of RDB. A value that needs a newer
+// version keeps its type: see [keyspace.Value.RDBVersion].
 func Type(v keyspace.Value, version int) rdb.Type {
 	switch v.Kind {
 	case keyspace.List:
 		return rdb.TypeListQuicklist2
 	case keyspace.Hash:
-		return hashType(v)
+		return hashType(v, version)
 	case keyspace.Set:
 		return setType(v, version)
 	case keyspace.ZSet:
 		return zsetType(v)
 	case keyspace.Stream:
-		return rdb.StreamType(version)
+		return streamType(v, version)
+	case keyspace.Array:
+		return rdb.TypeArray
 	case keyspace.String:
 		return rdb.TypeString
 	}
@@ -64,6 +67,8 @@ func Write(w *rdb.Writer, v keyspace.Value) {
 		writeZSet(w, v)
 	case keyspace.Stream:
 		writeStream(w, v.Object)
+	case keyspace.Array:
+		writeArray(w, v.Object)
 	case keyspace.JSON:
 		writeJSON(w, v)
 	case keyspace.Vectors:
@@ -93,6 +98,8 @@ func Read(v *rdb.Value, l *Limits) (out keyspace.Value, err error) {
 		return readZSet(v, l)
 	case rdb.KindStream:
 		return readStream(v)
+	case rdb.KindArray:
+		return readArray(v)
 	case rdb.KindJSON:
 		return readJSON(v)
 	case rdb.KindVectors:

@@ -22,10 +22,11 @@
 //	kind    packed as                   Object  laid out as
 //	string  bytes                       –       0
 //	list    listpack (Redis 7.2)        list    18
-//	hash    listpack                    hash    16, Object: 4
+//	hash    listpack                    hash    16, Object: 4; with field TTLs 24, 25 (Valkey: 22)
 //	set     intset, listpack            set     11, 20 (version 10: 2), Object: 2
 //	zset    listpack                    zset    17, Object: 5
-//	stream  –                           stream  21 (version 10: 19)
+//	stream  –                           stream  21 (version 10: 19); with idempotency ids 26, with released entries 27
+//	array   –                           array   28
 //	JSON    text                        json    7, as the module ReJSON has it
 //
 // A value that is empty is no value: Read refuses it with [ErrEmpty]. A value with

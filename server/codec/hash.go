@@ -12,12 +12,14 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/hash"
 )
 
-func hashType(v keyspace.Value) rdb.Type {
+func hashType(v keyspace.Value, version int) rdb.Type {
 	switch h, _ := v.Object.(*hash.Hash); {
 	case h == nil:
 		return rdb.TypeHashListpack
 	case h.Expiring() == 0:
 		return rdb.TypeHash
+	case version >= rdb.VersionValkey:
+		return rdb.TypeValkeyHash
 	case packsTimes(h):
 		return rdb.TypeHashListpackEx
 	}
@@ -85,6 +87,13 @@ func eachOfHashObject(o keyspace.Object, visit func(field, value []byte)) {
 }
 
 func writeTimedHash(w *rdb.Writer, h *hash.Hash) {
+	if w.Version() >= rdb.VersionValkey {
+		w.PutLen(uint64(h.Len()))
+		for field, val := range h.All() {
+			w.PutValkeyField(field, val, h.ExpireAt(field))
+		}
+		return
+	}
 	first := int64(math.MaxInt64)
 	for field := range h.All() {
 		if ms := h.ExpireAt(field); ms != keyspace.NoExpire {

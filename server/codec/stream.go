@@ -8,9 +8,20 @@ import (
 
 // The structure. A stream is always an Object, and may be empty.
 
-// writeStream writes the layout of a stream in w.Version().
+// streamType returns the oldest type of version, or of a later one, that can hold the stream.
+func streamType(v keyspace.Value, version int) rdb.Type {
+	switch v.RDBVersion() {
+	case rdb.VersionArrays:
+		return rdb.TypeStreamReleased
+	case rdb.VersionIdempotence:
+		return rdb.TypeStreamIdempotent
+	}
+	return rdb.StreamType(version)
+}
+
+// writeStream writes the layout of streamType.
 func writeStream(w *rdb.Writer, o keyspace.Object) {
-	s := o.(*stream.Stream)
+	s, t := o.(*stream.Stream), streamType(keyspace.Value{Object: o}, w.Version())
 	w.PutLen(uint64(s.Nodes()))
 	var p stream.Packer
 	for id, n := range s.EachNode() {
@@ -29,11 +40,27 @@ func writeStream(w *rdb.Writer, o keyspace.Object) {
 	groups := s.Groups()
 	w.PutLen(uint64(len(groups)))
 	for _, g := range groups {
-		writeGroup(w, g)
+		writeGroup(w, g, t)
+	}
+	if t >= rdb.TypeStreamIdempotent {
+		w.PutIdempotence(idempotenceOf(s))
 	}
 }
 
-func writeGroup(w *rdb.Writer, g *stream.Group) {
+func idempotenceOf(s *stream.Stream) *rdb.StreamIdempotence {
+	i := s.Idempotence()
+	out := &rdb.StreamIdempotence{Seconds: i.Seconds, MaxSize: i.MaxSize, Added: i.Added, Duplicates: i.Duplicates}
+	for p := range s.Producers() {
+		records := make([]rdb.StreamRecord, 0, p.Len())
+		for r := range p.Records() {
+			records = append(records, rdb.StreamRecord{IID: []byte(r.IID), Entry: rdb.StreamID(r.Entry)})
+		}
+		out.Producers = append(out.Producers, rdb.StreamProducer{Name: []byte(p.Name), Records: records})
+	}
+	return out
+}
+
+func writeGroup(w *rdb.Writer, g *stream.Group, t rdb.Type) {
 	w.PutString(g.Name())
 	w.PutStreamID(rdb.StreamID(g.LastID))
 	w.PutLen(uint64(g.EntriesRead))
@@ -47,11 +74,17 @@ func writeGroup(w *rdb.Writer, g *stream.Group) {
 	for c := range g.Consumers() {
 		w.PutString(c.Name())
 		w.PutTime(c.SeenAt)
-		if w.Version() >= 11 {
+		if t >= rdb.TypeStreamListpacks3 {
 			w.PutTime(c.ActiveAt)
 		}
 		w.PutLen(uint64(c.PendingCount()))
 		for id := range c.All(stream.ID{}) {
+			w.PutRawStreamID(rdb.StreamID(id))
+		}
+	}
+	if t >= rdb.TypeStreamReleased {
+		w.PutLen(uint64(g.ReleasedCount()))
+		for id := range g.Released() {
 			w.PutRawStreamID(rdb.StreamID(id))
 		}
 	}
@@ -84,7 +117,24 @@ func readStream(v *rdb.Value) (keyspace.Value, error) {
 			return keyspace.Value{}, err
 		}
 	}
-	return big(s, nil)
+	return big(s, readIdempotence(s, in.Idempotence))
+}
+
+func readIdempotence(s *stream.Stream, in *rdb.StreamIdempotence) error {
+	if in == nil {
+		return nil
+	}
+	if err := s.LoadIdempotence(stream.Idempotence{Seconds: in.Seconds, MaxSize: in.MaxSize, Added: in.Added, Duplicates: in.Duplicates}); err != nil {
+		return err
+	}
+	for _, p := range in.Producers {
+		for _, r := range p.Records {
+			if err := s.LoadRecord(p.Name, r.IID, stream.ID(r.Entry)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 func readGroup(s *stream.Stream, in *rdb.StreamGroup, counted bool) error {
@@ -106,6 +156,11 @@ func readGroup(s *stream.Stream, in *rdb.StreamGroup, counted bool) error {
 			if err := g.LoadHeld(consumer, stream.ID(id)); err != nil {
 				return err
 			}
+		}
+	}
+	for _, id := range in.Released {
+		if err := g.LoadReleased(stream.ID(id)); err != nil {
+			return err
 		}
 	}
 	return g.LoadDone()

@@ -60,12 +60,12 @@ func streamOf(payload []byte) (*stream.Stream, error) {
 func TestStreamComesBack(t *testing.T) {
 	for _, entries := range []int{0, 5, 60, 500} {
 		s := sampleStream(t, entries)
-		payload := streamPayload(t, s, rdb.VersionNewest)
+		payload := streamPayload(t, s, rdb.VersionShared)
 		back, err := streamOf(payload)
 		if err != nil {
 			t.Fatalf("%d entries: %v", entries, err)
 		}
-		if again := streamPayload(t, back, rdb.VersionNewest); !bytes.Equal(again, payload) {
+		if again := streamPayload(t, back, rdb.VersionShared); !bytes.Equal(again, payload) {
 			t.Errorf("%d entries: written again it is\n%q, not\n%q", entries, again, payload)
 		}
 	}
@@ -110,7 +110,7 @@ func TestStreamOfRedis6(t *testing.T) {
 // again, and then is the same.
 func FuzzStream(f *testing.F) {
 	for _, n := range []int{0, 3, 40} {
-		for _, version := range []int{10, rdb.VersionNewest} {
+		for _, version := range []int{10, rdb.VersionShared} {
 			p := streamPayload(f, sampleStream(f, n), version)
 			f.Add(p[0], p[1:len(p)-10])
 		}
@@ -123,12 +123,12 @@ func FuzzStream(f *testing.F) {
 		if err != nil {
 			return
 		}
-		first := streamPayload(t, s, rdb.VersionNewest)
+		first := streamPayload(t, s, rdb.VersionShared)
 		back, err := streamOf(first)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if second := streamPayload(t, back, rdb.VersionNewest); !bytes.Equal(first, second) {
+		if second := streamPayload(t, back, rdb.VersionShared); !bytes.Equal(first, second) {
 			t.Fatalf("%q\n%q", first, second)
 		}
 		workWith(t, s)

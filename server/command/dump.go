@@ -4,17 +4,27 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"slices"
 	"strconv"
 
 	"github.com/vedette-ha/vedette/internal/rdb"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/codec"
 	"github.com/vedette-ha/vedette/server/keyspace"
+	"github.com/vedette-ha/vedette/server/keyspace/hash"
 )
 
-// DumpVersion is the RDB version of DUMP payloads: the newest that Redis 7.0 takes
-// too, as for files and full syncs.
-const DumpVersion = 10
+// DumpVersion is the RDB version of DUMP payloads, unless the value needs a newer one.
+const DumpVersion = rdb.Version
+
+// payloadVersion returns the version of the payload of v. Hashes with field TTLs keep DumpVersion:
+// Redis 7.4 accepts that, and Vedette 0.1 refuses payloads above version 11.
+func payloadVersion(v keyspace.Value) int {
+	if version := v.RDBVersion(); version > rdb.VersionFieldTTL {
+		return version
+	}
+	return DumpVersion
+}
 
 // dumpCommands: DUMP and RESTORE
 func dumpCommands() []Row {
@@ -53,13 +63,19 @@ const keptBody = 1 << 20
 
 // Dump is the payload of v.
 func (d *Dumper) Dump(v keyspace.Value, compress bool) []byte {
+	return d.DumpIn(payloadVersion(v), v, compress)
+}
+
+// DumpIn is the payload of v in an RDB version that can hold it.
+func (d *Dumper) DumpIn(version int, v keyspace.Value, compress bool) []byte {
 	if d.w == nil || d.compress != compress {
 		d.w = rdb.NewWriter(&d.body, rdb.Options{Version: DumpVersion, Compress: compress, NoChecksum: true})
 		d.compress = compress
 	}
+	d.w.SetVersion(version)
 	codec.Write(d.w, v)
 	d.w.Flush() // a buffer takes everything
-	payload := rdb.AppendDumpRaw(nil, codec.Type(v, DumpVersion), d.body.Bytes(), DumpVersion)
+	payload := rdb.AppendDumpRaw(nil, codec.Type(v, version), d.body.Bytes(), version)
 	if d.body.Reset(); d.body.Cap() > keptBody || len(v.Bytes) > keptBody || v.Object != nil && v.Object.MemoryUsage(1) > keptBody {
 		*d = Dumper{}
 	}
@@ -98,7 +114,7 @@ func cmdRestore(c *Ctx) error {
 		val, err = readDump(c.Args[3], c.Opt.SkipChecksums, &c.Opt.Limits)
 	}
 	if err != nil {
-		return restoreError(err)
+		return restoreError(key, err)
 	}
 	if val.Kind >= keyspace.Bloom && val.Kind <= keyspace.Top { // their zeros compress to almost nothing
 		if err := c.checkFits(val.Object); err != nil {
@@ -135,24 +151,67 @@ func (c *Ctx) restore(key []byte, val keyspace.Value, when int64, o *restoreOpti
 	if isNew {
 		c.Host.Notify(NewKey, "new", key, c.DBIndex)
 	}
-	if when != 0 && !o.absTTL {
-		args := append([][]byte(nil), c.Args...)
-		args[2] = strconv.AppendInt(nil, when, 10)
-		c.Effect(append(args, []byte("ABSTTL"))...)
-	}
+	c.propagateRestore(val, when, o)
 	c.Changed(Generic, "restore", key)
 	c.notifyOverwritten(c.DB, key, was)
 	c.Out.Status("OK")
 	return nil
 }
 
+// propagateRestore propagates RESTORE in a form that every replica that can hold the value reads:
+// with an absolute time, a payload of the oldest possible version, and field TTLs as commands, since
+// Redis and Valkey encode those differently.
+func (c *Ctx) propagateRestore(val keyspace.Value, when int64, o *restoreOptions) {
+	args := slices.Clone(c.Args)
+	if when != 0 && !o.absTTL {
+		args[2] = strconv.AppendInt(nil, when, 10)
+		args = append(args, []byte("ABSTTL"))
+	}
+	h, _ := val.Object.(*hash.Hash)
+	switch {
+	case c.Obey: // it has been propagated before
+	case h != nil && h.Expiring() > 0:
+		args[3] = dumpWithoutTTLs(h, c.Opt.RDBCompression)
+		c.Effect(args...)
+		c.propagateFieldTTLs(args[1], h)
+		return
+	case rdb.DumpVersion(args[3]) != payloadVersion(val) && rdb.DumpVersion(args[3]) > DumpVersion:
+		var ok bool
+		if args[3], ok = rdb.Relabel(args[3]); !ok {
+			args[3] = c.Dumps.Dump(val, c.Opt.RDBCompression)
+		}
+	}
+	c.Effect(args...)
+}
+
+func dumpWithoutTTLs(h *hash.Hash, compress bool) []byte {
+	plain := rdb.Value{Kind: rdb.KindHash, Type: rdb.TypeHash, Elements: make([][]byte, 0, 2*h.Len())}
+	for field, value := range h.All() {
+		plain.Elements = append(plain.Elements, field, value)
+	}
+	return (&rdb.Appender{Compress: compress}).AppendDump(nil, plain, DumpVersion)
+}
+
+func (c *Ctx) propagateFieldTTLs(key []byte, h *hash.Hash) {
+	var digits []byte
+	for field := range h.All() {
+		if at := h.ExpireAt(field); at != keyspace.NoExpire {
+			digits = strconv.AppendInt(digits[:0], at, 10)
+			c.Effect(wordHPEXPIREAT, key, digits, wordFIELDS, word1, field)
+		}
+	}
+}
+
 // restoreError is what a client reads of a payload that is refused.
-func restoreError(err error) error {
+func restoreError(key []byte, err error) error {
 	if errors.Is(err, rdb.ErrDumpTrailer) {
 		return resp.Errorf("ERR DUMP payload version or checksum are wrong")
 	}
 	if fault := (*rdb.Fault)(nil); errors.As(err, &fault) {
 		return err // for the log
+	}
+	if e := (*rdb.Error)(nil); errors.As(err, &e) && e.Unknown != nil && e.Unknown.Version > rdb.VersionShared {
+		return resp.Errorf("ERR Bad data format: the value for key %.64q has %v", key, e.Unknown)
 	}
 	return resp.Errorf("ERR Bad data format")
 }

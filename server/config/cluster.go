@@ -20,6 +20,7 @@ const (
 func (c *Config) clusterDirectives() []directive {
 	return []directive{
 		{name: "cluster-enabled", v: boolean(&c.ClusterEnabled, false), flags: immutable},
+		{name: "cluster-databases", v: oneDatabase{}, flags: immutable, idle: "a cluster has one database"},
 		{name: "cluster-config-file", v: text(&c.ClusterConfigFile, "nodes.conf"), flags: immutable},
 		{name: "cluster-port", v: number(&c.ClusterPort, 0, 0, maxPort), flags: immutable},
 		{name: "cluster-node-timeout", v: number(&c.ClusterNodeTimeout, 15000, 0, maxLong)},
@@ -60,3 +61,17 @@ func announcedHost(p *string) value {
 		return nil
 	}}
 }
+
+// oneDatabase is the value of Valkey's cluster-databases, which can only be 1.
+type oneDatabase struct{}
+
+func (oneDatabase) set(args []string) error {
+	if len(args) != 1 || args[0] != "1" {
+		return valueError("must be 1: a Vedette cluster has only database 0, so keys in other databases would be lost. Move them there first")
+	}
+	return nil
+}
+
+func (oneDatabase) String() string  { return "1" }
+func (oneDatabase) keep() func()    { return func() {} }
+func (oneDatabase) lines() []string { return []string{"1"} }

@@ -2,6 +2,7 @@ package extensions
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/glob"
@@ -227,6 +228,11 @@ func (s *Set) cmdFunctionRestore(ctx *command.Ctx) error {
 	}
 	s.offerFunctions()
 	ctx.AddDirty(1)
+	if rdb.DumpVersion(ctx.Args[2]) > command.DumpVersion { // a replica may refuse the writer's version
+		args := slices.Clone(ctx.Args)
+		args[2] = new(rdb.Appender).AppendFunctionDump(nil, codes, command.DumpVersion)
+		ctx.Effect(args...)
+	}
 	ctx.Out.Status("OK")
 	return nil
 }

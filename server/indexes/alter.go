@@ -59,7 +59,7 @@ func (s *Set) cmdFTAliasAdd(ctx *command.Ctx) error {
 		return errIndexPerm
 	}
 	if s.aliases[alias] != nil && ctx.Cmd.Name == "FT.ALIASADD" || s.byName[alias] != nil {
-		return resp.Errorf("Alias already exists")
+		return errAliasExists
 	}
 	s.aliases[alias] = ix
 	ctx.AddDirty(1)
@@ -71,7 +71,7 @@ func (s *Set) cmdFTAliasAdd(ctx *command.Ctx) error {
 func (s *Set) cmdFTAliasDel(ctx *command.Ctx) error {
 	ix := s.aliases[string(ctx.Args[1])]
 	if ix == nil {
-		return resp.Errorf("Alias does not exist")
+		return errNoAlias
 	}
 	if err := s.permit(ctx, ix, false); err != nil {
 		return err

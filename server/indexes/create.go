@@ -2,6 +2,7 @@ package indexes
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
@@ -42,16 +43,17 @@ func (s *Set) Commands() []command.Row {
 		{Name: "FT._CREATEIFNX", Run: unlessDone(s.cmdFTCreate)},
 		{Name: "FT._ALTERIFNX", Run: unlessDone(s.cmdFTAlter)},
 		{Name: "FT._DROPINDEXIFX", Run: unlessDone(s.cmdFTDropIndex)},
+		{Name: "FT._DROPIFX", Run: unlessDone(s.cmdFTDrop)},
 		{Name: "FT._ALIASADDIFNX", Run: unlessDone(s.cmdFTAliasAdd)},
 		{Name: "FT._ALIASDELIFX", Run: unlessDone(s.cmdFTAliasDel)},
 	}
 }
 
-// unlessDone makes a command one that may come twice.
+// unlessDone makes a command one that may come twice. Other errors remain, so that a replica reports them.
 func unlessDone(run func(*command.Ctx) error) func(*command.Ctx) error {
 	return func(ctx *command.Ctx) error {
 		err := run(ctx)
-		if err == nil || err == errIndexPerm {
+		if !alreadyDone(err) {
 			return err
 		}
 		ctx.Out.Status("OK")
@@ -59,12 +61,19 @@ func unlessDone(run func(*command.Ctx) error) func(*command.Ctx) error {
 	}
 }
 
+func alreadyDone(err error) bool {
+	return err == errIsThere || err == errNoIndex || err == errAliasExists || err == errNoAlias ||
+		err != nil && strings.HasPrefix(err.Error(), "Duplicate field in schema")
+}
+
 // The errors that clients look for: they are those of RediSearch 2, and have no code in front.
 var (
-	errNoIndex   = resp.NewError("Unknown index name")
-	errIndexDB   = resp.NewError("Cannot create index on db != 0")
-	errIsThere   = resp.NewError("Index already exists")
-	errIndexPerm = resp.NewError("NOPERM User does not have the required permissions to query the index")
+	errNoIndex     = resp.NewError("Unknown index name")
+	errIndexDB     = resp.NewError("Cannot create index on db != 0")
+	errIsThere     = resp.NewError("Index already exists")
+	errAliasExists = resp.Errorf("Alias already exists")
+	errNoAlias     = resp.Errorf("Alias does not exist")
+	errIndexPerm   = resp.NewError("NOPERM User does not have the required permissions to query the index")
 )
 
 // findIndex finds an index by its name or an alias, for a user who may read all of its keys.
@@ -155,7 +164,7 @@ func (s *Set) cmdFTDropIndex(ctx *command.Ctx) error {
 
 // FT.DROP index [KEEPDOCS]
 func (s *Set) cmdFTDrop(ctx *command.Ctx) error {
-	return s.dropIndex(ctx, len(ctx.Args) < 3 || !resp.Is(ctx.Args[2], "KEEPDOCS"))
+	return s.dropIndex(ctx, len(ctx.Args) < 3 || !resp.Is(ctx.Args[2], "KEEPDOCS") && !resp.Is(ctx.Args[2], "_FORCEKEEPDOCS"))
 }
 
 func (s *Set) dropIndex(ctx *command.Ctx, documents bool) error {

@@ -2,11 +2,12 @@ package keyspace
 
 // bigValue is a key or value that lives on the Go heap.
 type bigValue struct {
-	bytes  []byte
-	object Object
-	frozen bool  // someone else may hold bytes[:len]: they are never changed in place
-	stale  bool  // the Object may have changed since it was measured
-	size   int64 // of the Object, in bytes, as last measured
+	bytes   []byte
+	object  Object
+	frozen  bool  // someone else may hold bytes[:len]: they are never changed in place
+	stale   bool  // the Object may have changed since it was measured
+	version uint8 // RDB version of the Object less baseVersion, as last measured
+	size    int64 // of the Object, in bytes, as last measured
 }
 
 const sideSegment = 1024
@@ -23,6 +24,8 @@ type sideTable struct {
 
 	objects int64    // bytes of all Objects, as last measured
 	stale   []uint32 // numbers of those to be measured again, and of some that are gone
+
+	byVersion [newestVersion - baseVersion + 1]int // number of Objects by bigValue.version; [0] is unused
 }
 
 const (
@@ -50,7 +53,7 @@ func (t *sideTable) put(v bigValue) uint32 {
 		}
 		t.top++
 	}
-	v.stale, v.size = false, 0
+	v.stale, v.size, v.version = false, 0, 0
 	*t.at(n) = v
 	t.live++
 	t.bytes += int64(cap(v.bytes))
@@ -69,6 +72,7 @@ func (t *sideTable) take(n uint32) bigValue {
 	t.bytes -= int64(cap(v.bytes))
 	t.letGo(v.bytes)
 	t.objects -= v.size
+	t.setVersion(&v, 0)
 	return v
 }
 
@@ -112,6 +116,7 @@ func (t *sideTable) measure() {
 		size := v.object.MemoryUsage(measureSamples)
 		t.objects += size - v.size
 		v.size, v.stale = size, false
+		t.setVersion(v, uint8(Value{Object: v.object}.RDBVersion()-baseVersion))
 	}
 	t.stale = t.stale[:0]
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"sync/atomic"
 
+	"github.com/vedette-ha/vedette/internal/rdb"
 	"github.com/vedette-ha/vedette/server/persist"
 	"github.com/vedette-ha/vedette/server/persist/aof"
 )
@@ -148,8 +149,8 @@ func (d *decoder) badPart(p *Part, bad *aof.Error) error {
 // decodePreamble reads the snapshot that a file begins with, if it does, and returns its
 // length.
 func (d *decoder) decodePreamble(ctx context.Context, f aof.File, p *Part, size int64) (int64, error) {
-	magic := make([]byte, 5)
-	if n, _ := io.ReadFull(f, magic); string(magic[:n]) != "REDIS" {
+	magic := make([]byte, rdb.MagicLen)
+	if n, _ := io.ReadFull(f, magic); !rdb.HasMagic(magic[:n]) {
 		return 0, nil
 	}
 	if _, err := f.Seek(0, io.SeekStart); err != nil {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/rdb"
 	"github.com/vedette-ha/vedette/server/codec"
 	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/internal/searchaux"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/persist"
 	"github.com/vedette-ha/vedette/server/persist/aof"
@@ -104,6 +106,7 @@ type decoder struct {
 	db      int // selected
 	facts   Facts
 	cut     *aof.Error // see Result
+	dropped map[string]int
 	expired int
 	dels    []ExpiredKey
 	delRoom int
@@ -119,6 +122,7 @@ func newDecoder(from Source, set Settings, databases int, wake func()) *decoder 
 		batches:   make(chan *batch, maxBatches),
 		free:      make(chan *batch, maxBatches+4),
 		facts:     Facts{At: aof.StreamPos{Offset: -1}},
+		dropped:   map[string]int{},
 		delRoom:   from.CollectDels,
 	}
 }
@@ -178,6 +182,10 @@ func (d *decoder) decodeSnapshot(ctx context.Context, l *persist.Loader) error {
 			d.resize(ev)
 		case *rdb.Function:
 			d.cur.libraries = append(d.cur.libraries, bytes.Clone(ev.Code))
+		case *rdb.ModuleAux:
+			d.moduleAux(ev)
+		case *rdb.Skipped:
+			d.dropped[ev.What]++
 		case *rdb.Record:
 			err = d.record(ctx, l, ev)
 			pause.after(ctx, d)
@@ -204,6 +212,8 @@ func (d *decoder) aux(a *rdb.Aux) {
 	switch string(a.Key) {
 	case "redis-ver":
 		f.Version = value
+	case "valkey-ver":
+		f.Version = "Valkey " + value
 	case "ctime":
 		f.Created = number(0)
 	case "used-mem":
@@ -220,9 +230,19 @@ func (d *decoder) aux(a *rdb.Aux) {
 	case "repl-offset":
 		f.At.Offset = number(-1)
 	case "repl-stream-db":
+		f.StreamDB = int(min(number(0), math.MaxInt32))
 		if n := number(0); n >= 0 && n < int64(d.databases) {
 			f.At.DB = int(n)
 		}
+	}
+}
+
+// moduleAux takes the search indexes and dictionaries of Redis, and notes what is dropped.
+func (d *decoder) moduleAux(a *rdb.ModuleAux) {
+	commands, dropped := searchaux.Convert(a)
+	d.cur.indexes = append(d.cur.indexes, commands...)
+	for _, what := range dropped {
+		d.dropped[what]++
 	}
 }
 

@@ -80,8 +80,9 @@ type Load struct {
 type Result struct {
 	Facts
 	Keys, Expired int
-	Dels          []ExpiredKey // of those expired, if they are collected and fit
-	Cut           *aof.Error   // where half a command at the end of an append-only file begins; nil: none
+	Dels          []ExpiredKey   // of those expired, if they are collected and fit
+	Cut           *aof.Error     // where half a command at the end of an append-only file begins; nil: none
+	Dropped       map[string]int // what the files held and was not loaded, with how often
 }
 
 // Facts is what files say about themselves.
@@ -91,6 +92,7 @@ type Facts struct {
 	UsedMemory int64         // used-mem, bytes; 0 not said
 	Trail      aof.Trail     // the lineage that a monitored server has recorded in its files
 	At         aof.StreamPos // repl-id, repl-offset and repl-stream-db, or the end of an append-only file
+	StreamDB   int           // repl-stream-db, even if this server has no such database
 }
 
 // askEvery is how many records are inserted between looks at the clock.
@@ -236,7 +238,7 @@ func (l *Load) End(err error) (Result, error) {
 		err = l.loadLibraries()
 	}
 	d := l.decoder
-	return Result{Facts: d.facts, Keys: l.keys, Expired: d.expired, Dels: d.dels, Cut: d.cut}, err
+	return Result{Facts: d.facts, Keys: l.keys, Expired: d.expired, Dels: d.dels, Cut: d.cut, Dropped: d.dropped}, err
 }
 
 // Progress is how far a load has come.

@@ -35,7 +35,7 @@ func Verify(ctx context.Context, path string, databases int) error {
 func loadable(r *rdb.Record, databases int) error {
 	if r.DB >= databases {
 		return fmt.Errorf("FATAL: Data file was created with a Redis server configured to handle more than %d databases. Exiting: "+
-			"key %.64q is in database %d; there are only %[1]d (see the directive databases)", databases, r.Key, r.DB)
+			"key %.64q is in database %d; there are only %[1]d (see the directive databases; a cluster node has only database 0)", databases, r.Key, r.DB)
 	}
 	return nil
 }

@@ -58,6 +58,9 @@ type connection struct {
 	db   int64 // selected there; -1 not known
 	used time.Duration
 	dump command.Dumper
+
+	identified bool
+	valkey9    bool // the other server is Valkey 9 or later
 }
 
 const (
@@ -233,6 +236,11 @@ func (m *migration) attempt(ctx context.Context, compress bool) (again bool) {
 		return false
 	}
 	if !m.sent {
+		if err := m.identify(ctx); err != nil {
+			m.drop()
+			m.err = errRead
+			return !isTimeout(err)
+		}
 		if err := m.send(compress); err != nil {
 			m.drop()
 			m.err = errWrite
@@ -271,22 +279,27 @@ func (m *migration) drop() {
 	m.conn = nil
 }
 
+// auth returns the command AUTH, or nothing without a password.
+func (m *migration) auth() []byte {
+	if m.password == nil {
+		return nil
+	}
+	words := [][]byte{[]byte("AUTH")}
+	if m.user != nil {
+		words = append(words, m.user)
+	}
+	return resp.AppendCommand(nil, append(words, m.password)...)
+}
+
 // send writes AUTH, SELECT and a RESTORE for each key.
 func (m *migration) send(compress bool) error {
-	var out []byte
-	if m.password != nil {
-		words := [][]byte{[]byte("AUTH")}
-		if m.user != nil {
-			words = append(words, m.user)
-		}
-		out = resp.AppendCommand(out, append(words, m.password)...)
-	}
+	out := m.auth()
 	if m.conn.db != m.dbThere {
 		out = resp.AppendCommand(out, []byte("SELECT"), strconv.AppendInt(nil, m.dbThere, 10))
 	}
 	for i := range m.keys {
 		k := &m.keys[i]
-		dump, words := m.conn.dump.Dump(k.value, compress), [][]byte(nil)
+		dump, words := m.conn.payload(k.value, compress), [][]byte(nil)
 		if m.replace {
 			words = [][]byte{[]byte("REPLACE")}
 		}
@@ -373,7 +386,7 @@ func (m *migration) receive(ctx context.Context) (again bool) {
 		}
 		if failed || prelude != nil {
 			if m.err == nil {
-				m.err = head
+				m.err = explain(head, &m.keys[i])
 			}
 			head = prelude
 			continue

@@ -42,6 +42,7 @@ func (n *Node) Commands() []command.Row {
 			rows[i].Run = func(*command.Ctx) error { return errDisabled }
 		}
 	}
+	n.withReplicated(rows)
 	return rows
 }
 

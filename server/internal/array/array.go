@@ -74,6 +74,9 @@ func (a *Array) Kind() keyspace.Kind { return keyspace.Array }
 // Encoding implements keyspace.Object.
 func (a *Array) Encoding() keyspace.Encoding { return keyspace.SlicedArray }
 
+// RDBVersion returns the oldest RDB version that has arrays.
+func (a *Array) RDBVersion() int { return 14 }
+
 // Len returns the number of elements.
 func (a *Array) Len() int { return a.count }
 

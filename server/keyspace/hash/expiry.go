@@ -139,3 +139,11 @@ func (h *Hash) Reap(now int64, looks int, gone func(field []byte)) (looked int, 
 	}
 	return looked, false
 }
+
+// RDBVersion returns the oldest RDB version that can hold the hash, 0 if all can.
+func (h *Hash) RDBVersion() int {
+	if h.Expiring() > 0 {
+		return 12
+	}
+	return 0
+}

@@ -52,6 +52,20 @@ func (s *Stream) begin(lp []byte, m *master, first ID) int {
 // New returns an empty stream.
 func New() *Stream { return &Stream{owner: new(token), idempotence: defaultIdempotence()} }
 
+// RDBVersion returns the oldest RDB version that can hold the stream, 0 if all can. The counters of
+// XADD IDMP are statistics, and need none.
+func (s *Stream) RDBVersion() int {
+	for _, g := range s.groups {
+		if g.ReleasedCount() > 0 {
+			return 14
+		}
+	}
+	if i := s.idempotence; s.ProducerCount() > 0 || i.Seconds != DefaultIdempotenceSeconds || i.MaxSize != DefaultIdempotenceSize {
+		return 13
+	}
+	return 0
+}
+
 // Kind implements keyspace.Object.
 func (s *Stream) Kind() keyspace.Kind { return keyspace.Stream }
 

@@ -140,6 +140,8 @@ func (w *commandWriter) record(r *rdb.Record) {
 		w.add("ZADD", key, 2, v)
 	case rdb.KindStream:
 		w.stream(key, v)
+	case rdb.KindArray:
+		w.array(key, v)
 	case rdb.KindJSON:
 		w.json(key, v)
 	default:
@@ -147,6 +149,20 @@ func (w *commandWriter) record(r *rdb.Record) {
 	}
 	if r.ExpireAt != -1 && !r.More {
 		w.command("PEXPIREAT", string(key), strconv.FormatInt(r.ExpireAt, 10))
+	}
+}
+
+func (w *commandWriter) array(key []byte, v *rdb.Value) {
+	words := [][]byte{[]byte("ARMSET"), key}
+	for i, e := range v.Elements {
+		words = append(words, strconv.AppendUint(nil, v.Indexes[i], 10), e)
+		if len(words) >= wordsPerCommand || i == len(v.Elements)-1 {
+			w.put(resp.AppendCommand(w.buf[:0], words...))
+			words = words[:2]
+		}
+	}
+	if v.Next > 0 {
+		w.command("ARSEEK", string(key), strconv.FormatUint(v.Next, 10))
 	}
 }
 
@@ -161,7 +177,14 @@ func (w *commandWriter) json(key []byte, v *rdb.Value) {
 
 // restore writes a value for which there is no other command.
 func (w *commandWriter) restore(key []byte, v *rdb.Value) {
-	w.lastly(new(rdb.Appender).AppendDump(nil, *v, rdb.Version), []byte("RESTORE"), key, []byte{'0'})
+	version := rdb.Version
+	switch v.Type {
+	case rdb.TypeStreamIdempotent:
+		version = rdb.VersionIdempotence
+	case rdb.TypeStreamReleased:
+		version = rdb.VersionArrays
+	}
+	w.lastly(new(rdb.Appender).AppendDump(nil, *v, version), []byte("RESTORE"), key, []byte{'0'})
 }
 
 // add writes elements, each of them per words, in short commands.
@@ -191,6 +214,10 @@ func (w *commandWriter) fieldTimes(key []byte, v *rdb.Value) {
 }
 
 func (w *commandWriter) stream(key []byte, v *rdb.Value) {
+	if v.Type >= rdb.TypeStreamIdempotent { // no command sets the counters, or records an id of a deleted entry
+		w.restore(key, v)
+		return
+	}
 	value, err := codec.Read(v, &codec.Limits{})
 	if err != nil {
 		w.err = err

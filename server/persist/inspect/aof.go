@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/errno"
+	"github.com/vedette-ha/vedette/internal/rdb"
 	"github.com/vedette-ha/vedette/server/persist/aof"
 )
 
@@ -152,9 +153,9 @@ func hasPreamble(path string) bool {
 		return false
 	}
 	defer f.Close()
-	magic := make([]byte, 5)
+	magic := make([]byte, rdb.MagicLen)
 	_, _ = io.ReadFull(f, magic)
-	return string(magic) == "REDIS"
+	return rdb.HasMagic(magic)
 }
 
 // file checks one file, called name in what is written, behind its kind.

@@ -52,6 +52,12 @@ type pair struct {
 	Expire int64 `json:"expire_at_ms,omitempty"`
 }
 
+// jsonItem is an element of an array.
+type jsonItem struct {
+	Index uint64 `json:"index"`
+	Value text   `json:"value"`
+}
+
 type jsonEntry struct {
 	ID     string `json:"id"`
 	Fields []pair `json:"fields"`
@@ -74,6 +80,13 @@ func jsonValue(v *rdb.Value) (any, error) {
 	if v.Kind == rdb.KindJSON {
 		text, err := codec.JSONText(v)
 		return json.RawMessage(text), err
+	}
+	if v.Kind == rdb.KindArray {
+		items := make([]jsonItem, len(v.Elements))
+		for i, e := range v.Elements {
+			items[i] = jsonItem{v.Indexes[i], e}
+		}
+		return items, nil
 	}
 	if v.Kind >= rdb.KindBloom {
 		return jsonSketch(v)

@@ -34,7 +34,7 @@ func checkSnapshot(out io.Writer, f *os.File, progress Progress) (length int64, 
 		return 0, err
 	}
 	in := rdb.NewReader(f, rdb.ReaderOptions{Size: info.Size()})
-	var c snapshotCheck
+	c := snapshotCheck{skipped: map[string]bool{}}
 	pace := newPace(progress, info.Size())
 	for {
 		pace.at(in.Offset())
@@ -68,7 +68,8 @@ func unsummed(f *os.File, end int64) bool {
 // snapshotCheck counts what redis-check-rdb counts.
 type snapshotCheck struct {
 	keys, expires, expired int
-	last                   []byte // key that was read last
+	last                   []byte          // key that was read last
+	skipped                map[string]bool // what has been reported
 }
 
 func (c *snapshotCheck) event(out io.Writer, at int64, ev rdb.Event) error {
@@ -79,6 +80,13 @@ func (c *snapshotCheck) event(out io.Writer, at int64, ev rdb.Event) error {
 			break
 		}
 		fmt.Fprintf(out, "[offset %d] AUX FIELD %s = '%s'\n", at, resp.Printable(string(ev.Key)), resp.Printable(string(ev.Value)))
+	case *rdb.ModuleAux:
+		fmt.Fprintf(out, "[offset %d] MODULE AUX for: %s\n", at, ev.Name)
+	case *rdb.Skipped:
+		if !c.skipped[ev.What] {
+			fmt.Fprintf(out, "[offset %d] Will not be loaded: %s\n", at, ev.What)
+			c.skipped[ev.What] = true
+		}
 	case *rdb.SelectDB:
 		fmt.Fprintf(out, "[offset %d] Selecting DB ID %d\n", at, ev.DB)
 	case *rdb.Record:

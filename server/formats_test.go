@@ -1,0 +1,320 @@
+package server
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/rdb"
+	"github.com/vedette-ha/vedette/internal/redistest"
+	"github.com/vedette-ha/vedette/internal/slot"
+	"github.com/vedette-ha/vedette/server/config"
+	"github.com/vedette-ha/vedette/server/persist/inspect"
+)
+
+func debuggable(c *config.Config) {
+	c.EnableDebugCommand, c.AppendFsync = config.ActionYes, config.FsyncNo
+}
+
+// newerValues are commands that make the key k need an RDB version.
+func newerValues() map[string]int {
+	return map[string]int{
+		"XADD k 1-1 f v;XGROUP CREATE k g 0;XREADGROUP GROUP g c STREAMS k >":                                  10,
+		"HSET k a 1 b 2;HEXPIRE k 1000 FIELDS 1 a":                                                             12,
+		"HSET k a 1;HEXPIRE k 1000 FIELDS 1 a;HPERSIST k FIELDS 1 a":                                           10,
+		"XADD k 1-1 f v;XADD k IDMP p i * f v":                                                                 13,
+		"XADD k 1-1 f v;XCFGSET k IDMP-MAXSIZE 5":                                                              13,
+		"XADD k 1-1 f v;XADD k 2-1 f v;XGROUP CREATE k g 0;XNACK k g FAIL IDS 2 2-1 1-1 FORCE;XDEL k 1-1":      14,
+		"XADD k 1-1 f v;XGROUP CREATE k g 0;XNACK k g FAIL IDS 1 1-1 FORCE;XACK k g 1-1":                       10,
+		"ARSET old 5 a 1.0 -7;ARINSERT old x;ARSET old 18446744073709551614 z;RENAME old k;PEXPIRE k 99999999": 14,
+		"ARSEEK k 0;ARSET k 0 a;ARSEEK k 18446744073709551614;EVAL redis.pcall('ARINSERT','k','last') 0":       14,
+	}
+}
+
+// Files have the oldest version that holds their data, and every way to copy a value keeps it.
+func TestOldestVersionIsWritten(t *testing.T) {
+	for lines, version := range newerValues() {
+		n, replica := ours(t, debuggable), ours(t, debuggable)
+		saved := func(want int) {
+			t.Helper()
+			n.want("SAVE", "OK")
+			if got := fileText(t, n.dir+"/dump.rdb")[:rdb.HeaderLen]; got != fmt.Sprintf("REDIS%04d", want) {
+				t.Errorf("%s: saved as %s, want version %d", lines, got, want)
+			}
+		}
+		for line := range strings.SplitSeq(lines, ";") {
+			n.tree(anys(line)...)
+		}
+		saved(version)
+		replica.follow(n)
+		payload := n.tree("DUMP", "k").(string)
+		if got := rdb.DumpVersion([]byte(payload)); got != version && (got != rdb.Version || version != rdb.VersionFieldTTL) {
+			t.Errorf("%s: payload of version %d", lines, got)
+		}
+		n.tree("RESTORE", "copy", 0, payload)
+		if got := n.list("DEBUG", "DIGEST-VALUE", "copy"); n.do("PTTL k") == "-1" && got[0] != n.list("DEBUG", "DIGEST-VALUE", "k")[0] {
+			t.Errorf("%s: RESTORE changed the value", lines)
+		}
+		replica.inStep(n)
+		replica.want("DEBUG DIGEST", n.do("DEBUG DIGEST"))
+		n.reloads(func() { saved(version) })
+		n.want("DEL k copy", "2")
+		saved(rdb.Version)
+	}
+}
+
+func anys(line string) (args []any) {
+	for _, w := range strings.Fields(line) {
+		args = append(args, w)
+	}
+	return args
+}
+
+// replicaOfBytes makes v the replica of a master that always sends these bytes.
+func (v *virtual) replicaOfBytes(snapshot, stream string) (client *wire, syncs func() int32) {
+	ln, err := v.host.Listen("10.0.0.2:7")
+	check(v.t, err)
+	client = v.wire()
+	syncs = playMaster(v.t, ln, snapshot, stream).Load
+	client.ask("REPLICAOF 10.0.0.2 7")
+	return client, syncs
+}
+
+// A snapshot that cannot be loaded is requested ever more rarely, the data stay, and INFO has the cause.
+func TestUnreadableSnapshotBacksOff(t *testing.T) {
+	for snapshot, cause := range map[string]string{
+		"REDIS0016\x21\x03oak\xff" + emptySnapshot[10:]:            `the value of key "oak" in database 0 has the unknown type 33`,
+		"VALKEY081\x17\x03oak\xff" + emptySnapshot[10:]:            `the value of key "oak" in database 0 has the unknown type 23`,
+		"OTHER0001\xff" + emptySnapshot[10:]:                       "Wrong signature",
+		"REDIS0010\xff12345678":                                    "wrong checksum",
+		"REDIS0010\xfe\x20\x00\x01k\x01v\xff" + emptySnapshot[10:]: "is in database 32",
+	} {
+		hostile(t, unchanged, func(t *testing.T, v *virtual) {
+			v.wire().ask("SET mine 1")
+			client, syncs := v.replicaOfBytes(snapshot, "")
+			time.Sleep(2 * time.Minute)
+			if n := syncs(); n < 3 || n > 8 || client.infoInt("master_sync_failures") != int(n) {
+				t.Errorf("%s: %d snapshots in two minutes, master_sync_failures:%s", cause, n, client.info("master_sync_failures"))
+			}
+			if got := client.info("master_link_error"); !strings.HasPrefix(got, "the master's snapshot cannot be loaded") || !strings.Contains(got, cause) {
+				t.Errorf("master_link_error:%s, want %s", got, cause)
+			}
+			if got := client.ask("DBSIZE"); got != ":1" {
+				t.Errorf("DBSIZE %s", got)
+			}
+		})
+	}
+}
+
+// A master that fails while it writes the snapshot forks for each attempt, too.
+func TestBrokenTransferBacksOff(t *testing.T) {
+	hostile(t, unchanged, func(t *testing.T, v *virtual) {
+		ln, err := v.host.Listen("10.0.0.2:7")
+		check(t, err)
+		defer ln.Close()
+		go func() {
+			for conn, err := ln.Accept(); err == nil; conn, err = ln.Accept() {
+				psyncOf(conn)
+				fmt.Fprintf(conn, "+FULLRESYNC %s 0\r\n", strings.Repeat("c", 40))
+				conn.Close()
+			}
+		}()
+		client := v.wire()
+		client.ask("REPLICAOF 10.0.0.2 7")
+		time.Sleep(2 * time.Minute)
+		if n := client.infoInt("master_sync_failures"); n < 3 || n > 8 {
+			t.Errorf("%d attempts in two minutes", n)
+		}
+	})
+}
+
+// Nothing is applied from a command on that would make the following ones change the wrong database.
+func TestStreamHalts(t *testing.T) {
+	inDB40 := "REDIS0010\xfa\x0erepl-stream-db\x0240\x00\x04kept\x011\xff" + emptySnapshot[10:]
+	for _, c := range []struct{ snapshot, lines string }{
+		{emptySnapshot, "SET kept 1;SELECT 16;SET wrong 1;FLUSHDB"},
+		{emptySnapshot, "SET kept 1;SELECT;FLUSHDB"},
+		{emptySnapshot, "SET kept 1;MULTI;SET half 1;SELECT 16;FLUSHDB;EXEC;FLUSHDB"},
+		{emptySnapshot, "SET kept 1;SWAPDB 0 16;FLUSHDB"},
+		{inDB40, "PING;FLUSHDB"},
+		{inDB40, "SELECT 0;DEL kept;SET kept 1;SELECT -1;FLUSHDB"},
+	} {
+		hostile(t, unchanged, func(t *testing.T, v *virtual) {
+			client, syncs := v.replicaOfBytes(c.snapshot, streamOfLines(strings.Split(c.lines, ";")...))
+			time.Sleep(time.Minute)
+			got := fmt.Sprint(client.ask("EXISTS kept"), client.ask("DBSIZE"), client.info("master_link_status"), " ", syncs())
+			if why := client.info("master_link_error"); got != ":1:1down 4" || !strings.HasPrefix(why, "the master's stream cannot be applied") {
+				t.Errorf("%s: kept, keys, link and synchronizations: %s (%s)", c.lines, got, why)
+			}
+		})
+	}
+}
+
+// The commands of slot migrations are applied by replicas and from their append-only files, and refused to clients.
+func TestSlotCommandsOfAMaster(t *testing.T) {
+	x, y := slot.Of([]byte("x")), slot.Of([]byte("y"))
+	n := ours(t, func(c *config.Config) { debuggable(c); c.AppendOnly = true })
+	n.want("TRIMSLOTS RANGES 1 0 16383", errOnlyReplicated.Error())
+	n.replicate(emptySnapshot, streamOfLines("MSET {x}a 1 {x}b 1 {y}a 1 {z}a 1", "CLUSTER SYNCSLOTS ACK",
+		"CLUSTER SETSLOT 1 MIGRATING id TIMEOUT 100", "CLUSTER FAILOVER FORCE REPLICAID id", fmt.Sprint("CLUSTER FLUSHSLOT ", y, " ASYNC"),
+		"MULTI", fmt.Sprint("TRIMSLOTS RANGES 2 0 0 ", x, " ", x), "CLUSTER SYNCSLOTS CONF a b", "EXEC"))
+	for range 2 {
+		if got := n.ask("KEYS *"); !strings.Contains(got, "{z}a") || n.do("DBSIZE") != "1" {
+			t.Errorf("keys %s", got)
+		}
+		n.want("REPLICAOF NO ONE", "OK")
+		eventually(t, "the rewrite has ended", func() bool { return n.info("aof_rewrite_in_progress")+n.info("aof_rewrite_scheduled") == "00" })
+		n.want("DEBUG LOADAOF", "OK")
+	}
+}
+
+// A cluster node deletes a slot's keys by its lists, and has one database.
+func TestSlotCommandsInACluster(t *testing.T) {
+	n := newShardedTest(t, nil).nodes[slot.Of([]byte("x"))/slotsPerShard]
+	n.want("MSET {x}a 1 {x}b 1", "OK")
+	n.want("SET {y}a 1", "OK")
+	n.want(fmt.Sprint("CLUSTER FLUSHSLOT ", slot.Of([]byte("x"))), "OK")
+	n.want("DBSIZE", "1")
+	n.want("CLUSTER FLUSHSLOT 16384", errInvalidSlot.Error())
+}
+
+// A master in a Valkey cluster may have several databases.
+func TestClusterReplicaHaltsAtSelect(t *testing.T) {
+	var first *Server
+	n := newShardedTest(t, func(i int, s *Server) { first = cmp.Or(first, s) }).nodes[0]
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	check(t, err)
+	playMaster(t, ln, emptySnapshot, streamOfLines("SET {b}kept 1", "SELECT 1", "SET {b}wrong 1", "FLUSHDB"))
+	check(t, first.loop.Do(func() error {
+		_, err := first.repl.Replicaof(bytes.Split([]byte(ln.Addr().String()), []byte(":")), false, "", first.loop.Now())
+		first.actReplication()
+		return err
+	}))
+	eventually(t, "it names the cause", func() bool { return strings.Contains(n.info("master_link_error"), "cluster-databases") })
+	n.want("DBSIZE", "1")
+}
+
+// typesIn returns the header of a snapshot, and its keys with their values' times.
+func typesIn(t *testing.T, snapshot string) string {
+	t.Helper()
+	got := snapshot[:rdb.HeaderLen]
+	for r := rdb.NewReader(strings.NewReader(snapshot), rdb.ReaderOptions{}); ; {
+		ev, err := r.Next()
+		if err == io.EOF {
+			return got
+		}
+		check(t, err)
+		if rec, ok := ev.(*rdb.Record); ok {
+			got += fmt.Sprintf(" %s%v", rec.Key, rec.Value.Times)
+		}
+	}
+}
+
+// valkeyHash is the layout of a hash whose field a expires at 4102444800000, as Valkey 9 has it.
+const valkeyHash = "\x01\x01a\x01v\x00\xd8\xc3\x2c\xbb\x03\x00\x00"
+
+// A Valkey 9 replica gets field TTLs in its own format, while another replica gets ours, and it is
+// refused what it cannot hold.
+func TestValkeyReplica(t *testing.T) {
+	hostile(t, func(c *config.Config) { c.ReplDisklessSyncDelay = 1 }, func(t *testing.T, v *virtual) {
+		client, valkey, other := v.wire(), v.wire(), v.wire()
+		client.ask("HSETEX h PXAT 4102444800000 FIELDS 1 a v")
+		for w, about := range map[*wire]string{valkey: "version 9.1.0", other: "capa field-ttl capa rdb-14"} {
+			w.ask("REPLCONF listening-port 1 capa eof capa psync2 " + about)
+			w.says("PSYNC ? -1\r\n")
+		}
+		for w, want := range map[*wire]string{valkey: "VALKEY080", other: "REDIS0012"} {
+			got := w.snapshot()
+			if typesIn(t, got) != want+" h[4102444800000]" || strings.Contains(got, "\x16\x01h"+valkeyHash) != (w == valkey) {
+				t.Errorf("snapshot %q, want %s", got, want)
+			}
+		}
+		client.says(string(request("RESTORE", "r", "0", string(rdb.AppendDumpRaw(nil, rdb.TypeValkeyHash, []byte(valkeyHash), 80)))))
+		client.hears("+OK\r\n")
+		plain := rdb.AppendDumpRaw(nil, rdb.TypeHash, []byte("\x01\x01a\x01v"), rdb.Version)
+		for _, want := range []string{"MULTI", "SELECT 0", "RESTORE r 0 " + string(plain), "HPEXPIREAT r 4102444800000 FIELDS 1 a", "EXEC"} {
+			if got := valkey.next(); got != want {
+				t.Errorf("propagated %q, want %q", got, want)
+			}
+		}
+		client.ask("ARSET list 0 x")
+		valkey.ends()
+		again := v.wire()
+		again.ask("REPLCONF version 9.1.0")
+		if got := again.ask("PSYNC ? -1"); !strings.Contains(got, `key "list" in database 0 is an array`) || client.info("connected_slaves") != "1" {
+			t.Errorf("PSYNC: %s; %s replicas", got, client.info("connected_slaves"))
+		}
+	})
+}
+
+// snapshot reads the reply to PSYNC up to the stream, and returns the snapshot.
+func (w *wire) snapshot() string {
+	mark, found := "", false
+	for !found {
+		mark, found = strings.CutPrefix(w.line(), "$EOF:")
+	}
+	var got []byte
+	for !bytes.HasSuffix(got, []byte(mark)) {
+		b, err := w.br.ReadByte()
+		check(w.t, err)
+		got = append(got, b)
+	}
+	w.says("REPLCONF ACK 0\r\n")
+	return strings.TrimSuffix(string(got), mark)
+}
+
+// MIGRATE writes Valkey's format to Valkey 9, and says why another target refuses a key, which then stays.
+func TestMigrateFieldTTLs(t *testing.T) {
+	n := ours(t, nil)
+	for _, c := range []struct{ info, hello, want string }{
+		{"+valkey_version:9.1.0", "-ERR", "OK"},
+		{"-NOPERM", "*4\r\n+server\r\n+valkey\r\n+version\r\n+9.0.1", "OK"},
+		{"+redis_version:7.0.15", "-ERR", `ERR Target instance replied with error: ERR Bad data format. Key "h" is ` + rdb.Requirement(12)},
+	} {
+		ln, err := net.Listen("tcp", "127.0.0.1:0")
+		check(t, err)
+		defer ln.Close()
+		go redistest.Serve(ln, func(args []string) string {
+			switch {
+			case args[0] == "INFO":
+				return c.info + "\r\n"
+			case args[0] == "HELLO":
+				return c.hello + "\r\n"
+			case args[0] == "RESTORE" && args[3] != string(rdb.AppendDumpRaw(nil, rdb.TypeValkeyHash, []byte(valkeyHash), 80)):
+				return "-ERR Bad data format\r\n"
+			}
+			return "+OK\r\n"
+		})
+		n.want("HSETEX h PXAT 4102444800000 FIELDS 1 a v", "1")
+		n.want("MIGRATE "+strings.Replace(ln.Addr().String(), ":", " ", 1)+" h 0 5000 AUTH secret", c.want)
+		if stays := n.do("EXISTS h") == "1"; stays == (c.want == "OK") {
+			t.Errorf("%s: the key stays: %v", c.info, stays)
+		}
+	}
+}
+
+func TestConvertForAnotherServer(t *testing.T) {
+	n := ours(t, nil)
+	n.want("HSETEX h PXAT 4102444800000 FIELDS 1 a v", "1")
+	n.want("SAVE", "OK")
+	from, to := n.dir+"/dump.rdb", t.TempDir()+"/new.rdb"
+	if _, err := inspect.Convert(from, to, rdb.Version); err == nil || !strings.Contains(err.Error(), `key "h" in database 0 is a hash with field TTLs`) {
+		t.Errorf("for Redis 7.0: %v", err)
+	}
+	_, err := inspect.Convert(from, to, rdb.VersionValkey) // so the failure has left no file
+	check(t, err)
+	if got := fileText(t, to); typesIn(t, got) != "VALKEY080 h[4102444800000]" || !strings.Contains(got, "\x16\x01h"+valkeyHash) {
+		t.Errorf("converted to %q", got)
+	}
+	if _, err := inspect.Convert(from, from, rdb.VersionValkey); err == nil {
+		t.Error("an existing file was overwritten")
+	}
+	check(t, os.Rename(to, from))
+	ours(t, func(c *config.Config) { c.Dir = copyDump(t, n) }).want("HGET h a", "v")
+}

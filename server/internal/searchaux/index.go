@@ -1,0 +1,189 @@
+package searchaux
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+)
+
+// The flags of an index.
+const (
+	hasStopWords = 0x8
+	hasSynonyms  = 0x100
+	// storesAll are the flags of an index without NOOFFSETS, NOFIELDS, NOFREQS and NOHL.
+	storesAll = 0x53
+)
+
+// The types of fields.
+const (
+	fieldText     = 1
+	fieldNumeric  = 2
+	fieldGeo      = 4
+	fieldTag      = 8
+	fieldVector   = 16
+	fieldGeoShape = 32
+)
+
+// versionIndexAll is the first layout with INDEXALL.
+const versionIndexAll = 24
+
+// index converts one definition. Its output is valid unless it is bad.
+type index struct {
+	reader
+	output
+	version int
+	name    string
+	words   []string // of FT.CREATE, up to SCHEMA; empty until the definition has begun plausibly
+	schema  []string
+}
+
+func (x *index) read() {
+	x.name = x.text()
+	flags, fields := x.uint(), x.count()
+	if x.bad = x.bad || fields == 0; x.bad {
+		return
+	}
+	x.words = []string{"FT.CREATE", x.name}
+	for ; fields > 0 && !x.bad; fields-- {
+		x.field()
+	}
+	x.rule()
+	if flags&hasStopWords != 0 {
+		x.counted("STOPWORDS", x.list(x.raw))
+	}
+	x.command(slices.Concat(x.words, []string{"SCHEMA"}, x.schema)...)
+	if flags&hasSynonyms != 0 {
+		x.synonyms()
+	}
+	if x.uint() != 0 { // a temporary index deletes its documents, which must not happen early
+		x.dropf("TEMPORARY of the search index %.64q: it is permanent now", x.name)
+	}
+	if flags&storesAll != storesAll {
+		x.dropf("NOOFFSETS, NOHL, NOFIELDS or NOFREQS of the search index %.64q: it stores everything now", x.name)
+	}
+	for _, alias := range x.list(x.text) {
+		x.command("FT.ALIASADD", alias, x.name)
+	}
+}
+
+func (x *index) counted(option string, items []string) {
+	x.words = append(append(x.words, option, strconv.Itoa(len(items))), items...)
+}
+
+// rule reads which keys are documents.
+func (x *index) rule() {
+	on := x.text()
+	x.bad = x.bad || on != "HASH" && on != "JSON"
+	x.words = append(x.words, "ON", on)
+	if prefixes := x.list(x.text); len(prefixes) > 0 {
+		x.counted("PREFIX", prefixes)
+	}
+	for _, option := range []string{"FILTER", "LANGUAGE_FIELD", "SCORE_FIELD", "PAYLOAD_FIELD"} {
+		if value, ok := x.optional(); ok {
+			x.words = append(x.words, option, value)
+		}
+	}
+	x.words = append(x.words, "SCORE", x.float())
+	if language := x.uint(); language != 0 {
+		x.dropf("LANGUAGE (number %d) of the search index %.64q: it stems English now. Create it again with its language", language, x.name)
+	}
+	if x.version >= versionIndexAll && x.uint() != 0 {
+		x.words = append(x.words, "INDEXALL", "ENABLE")
+	}
+}
+
+// synonyms reads each word with its groups.
+func (x *index) synonyms() {
+	groups := map[string][]string{}
+	for n := x.count(); n > 0 && !x.bad; n-- {
+		word := x.text()
+		for _, group := range x.list(x.text) {
+			groups[group] = append(groups[group], word)
+		}
+	}
+	for _, group := range slices.Sorted(maps.Keys(groups)) {
+		x.command(append([]string{"FT.SYNUPDATE", x.name, group, "SKIPINITIALSCAN"}, groups[group]...)...)
+	}
+}
+
+func (x *index) add(words ...string) { x.schema = append(x.schema, words...) }
+
+func (x *index) field() {
+	name := x.text()
+	path, ok := x.optional()
+	if !ok {
+		path = name
+	}
+	if x.add(path); name != path {
+		x.add("AS", name)
+	}
+	kind, options := x.uint(), x.uint()
+	x.uint() // position among the sortable fields
+	switch kind {
+	case fieldText:
+		x.uint() // position among the text fields
+		x.add("TEXT", "WEIGHT", x.float())
+	case fieldNumeric:
+		x.add("NUMERIC")
+	case fieldGeo:
+		x.add("GEO")
+	case fieldTag:
+		x.tag()
+	case fieldVector:
+		x.vector()
+	case fieldGeoShape:
+		x.add("GEOSHAPE", x.oneOf("FLAT", "SPHERICAL"))
+	default:
+		x.bad = true
+	}
+	for _, o := range fieldOptions {
+		if options&o.bit != 0 && kind&o.kinds != 0 {
+			x.add(o.words...)
+		}
+	}
+}
+
+const anyField = 1<<6 - 1
+
+var fieldOptions = [...]struct {
+	bit, kinds uint64
+	words      []string
+}{
+	{0x2, fieldText, []string{"NOSTEM"}},
+	{0x8, fieldText, []string{"PHONETIC", "dm:en"}}, // all matchers are the same
+	{0x40, fieldText | fieldTag, []string{"WITHSUFFIXTRIE"}},
+	{0x100, fieldText | fieldTag, []string{"INDEXEMPTY"}},
+	{0x200, anyField, []string{"INDEXMISSING"}},
+	{0x1, anyField, []string{"SORTABLE"}},
+	{0x20, anyField, []string{"UNF"}},
+	{0x4, anyField, []string{"NOINDEX"}},
+}
+
+func (x *index) tag() {
+	x.add("TAG")
+	flags, separator := x.uint(), x.raw()
+	if separator != "" && separator[0] != 0 { // JSON has none by default
+		x.add("SEPARATOR", separator[:1])
+	}
+	if flags&1 != 0 {
+		x.add("CASESENSITIVE")
+	}
+}
+
+func (x *index) vector() {
+	x.uint() // bytes of a vector
+	algorithm := x.oneOf("FLAT", "", "HNSW")
+	if algorithm == "HNSW" {
+		x.bad = x.bad || x.uint() != 1 // another graph, such as SVS-VAMANA
+		x.uint()                       // threshold of the background indexing
+	}
+	args := []string{"TYPE", x.oneOf("FLOAT32", "FLOAT64", "BFLOAT16", "FLOAT16", "INT8", "UINT8"),
+		"DIM", x.number(), "DISTANCE_METRIC", x.oneOf("L2", "IP", "COSINE")}
+	x.uint() // several vectors in a document, which follows from the path
+	if algorithm == "HNSW" {
+		args = append(args, "M", x.number(), "EF_CONSTRUCTION", x.number(), "EF_RUNTIME", x.number(), "EPSILON", x.float())
+	}
+	x.bad = x.bad || algorithm == ""
+	x.add("VECTOR", algorithm, strconv.Itoa(len(args)))
+	x.add(args...)
+}

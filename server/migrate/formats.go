@@ -1,0 +1,78 @@
+package migrate
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/vedette-ha/vedette/internal/rdb"
+	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/server/codec"
+	"github.com/vedette-ha/vedette/server/keyspace"
+)
+
+// Redis and Valkey encode hashes with field TTLs differently, so the target is identified before the first one.
+
+func hasFieldTTLs(v keyspace.Value) bool { return v.RDBVersion() == rdb.VersionFieldTTL }
+
+// identify finds out whether the target is Valkey 9, if a key depends on that. It asks with INFO, and with
+// HELLO if the user may not. The error is that of the connection.
+func (m *migration) identify(ctx context.Context) error {
+	if m.conn.identified || !slices.ContainsFunc(m.keys, func(k sentKey) bool { return hasFieldTTLs(k.value) }) {
+		return nil
+	}
+	if auth := m.auth(); auth != nil {
+		if _, err := m.ask(ctx, auth); err != nil { // if it is refused, the next AUTH reports that
+			return err
+		}
+	}
+	v, err := m.ask(ctx, resp.AppendCommandString(nil, "INFO", "server"))
+	_, version, _ := strings.Cut(v.Text(), "valkey_version:")
+	if err == nil && v.Err() != nil {
+		v, err = m.ask(ctx, resp.AppendCommandString(nil, "HELLO", "2"))
+		if pairs := v.Array; len(pairs) >= 4 && pairs[1].Text() == "valkey" {
+			version = pairs[3].Text()
+		}
+	}
+	major, _, _ := strings.Cut(version, ".")
+	n, _ := strconv.Atoi(major)
+	m.conn.identified, m.conn.valkey9 = v.Err() == nil, n >= 9
+	return err
+}
+
+// ask sends a command and returns its reply, which may be an error reply.
+func (m *migration) ask(ctx context.Context, command []byte) (resp.Value, error) {
+	if err := m.write(command); err != nil {
+		return resp.Value{}, err
+	}
+	ctx, stop := context.WithTimeout(ctx, m.timeout)
+	defer stop()
+	v, err := m.conn.Receive(ctx)
+	if v.Err() != nil {
+		err = nil
+	}
+	return v, err
+}
+
+// payload returns the payload of v for the other server.
+func (c *connection) payload(v keyspace.Value, compress bool) []byte {
+	if c.valkey9 && hasFieldTTLs(v) {
+		return c.dump.DumpIn(rdb.VersionValkey, v, compress)
+	}
+	return c.dump.Dump(v, compress)
+}
+
+// explain adds the key and the cause to the error of a target that cannot read a payload.
+func explain(err error, k *sentKey) error {
+	if text := err.Error(); !strings.Contains(text, "Bad data format") && !strings.Contains(text, "payload version") {
+		return err
+	}
+	switch version := k.value.RDBVersion(); {
+	case version > rdb.Version:
+		return resp.Errorf("%v. Key %.64q is %s", err, k.key, rdb.Requirement(version))
+	case codec.Type(k.value, rdb.Version) == rdb.TypeModule2:
+		return resp.Errorf("%v. Key %.64q has the type %s, which needs a module there", err, k.key, k.value.Kind)
+	}
+	return resp.Errorf("%v. Key %.64q needs Redis 7.0 or later", err, k.key)
+}

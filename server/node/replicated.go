@@ -1,0 +1,62 @@
+package node
+
+import (
+	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/replication"
+	"github.com/vedette-ha/vedette/server/cluster"
+	"github.com/vedette-ha/vedette/server/command"
+)
+
+// withReplicated adds to the rows what they do when a Valkey master propagates them. Outside cluster mode
+// that is nothing.
+func (n *Node) withReplicated(rows []command.Row) {
+	for i := range rows {
+		var replicated func(args [][]byte)
+		switch rows[i].Name {
+		case "CLUSTER SETSLOT":
+			replicated = n.replicatedSetSlot
+		case "CLUSTER FAILOVER":
+			replicated = n.replicatedFailover
+		default:
+			continue
+		}
+		run := rows[i].Run
+		rows[i].Run = func(ctx *command.Ctx) error {
+			if !ctx.Obey {
+				return run(ctx)
+			}
+			if n.cfg.ClusterEnabled {
+				replicated(ctx.Args[2:])
+			}
+			ctx.Out.Status("OK")
+			return nil
+		}
+	}
+}
+
+// replicatedSetSlot notes which slots the master migrates, to continue after a failover. A new owner is
+// learned from the bus.
+func (n *Node) replicatedSetSlot(args [][]byte) {
+	slot, err := slotArg(args[0])
+	if err != nil {
+		return
+	}
+	target := ""
+	if len(args) > 2 && resp.Is(args[1], "MIGRATING") {
+		target = string(args[2])
+	}
+	n.setMigrating(slot, target)
+}
+
+// replicatedFailover handles FORCE REPLICAID id, by which a master that shuts down chooses its successor.
+func (n *Node) replicatedFailover(args [][]byte) {
+	chosen := len(args) == 3 && resp.Is(args[1], "REPLICAID") && string(args[2]) == n.Myself().ID
+	live := n.repl.LinkState() == replication.LinkConnected // not an append-only file
+	if !chosen || !live || !n.VotesDecide() {
+		return
+	}
+	if err := n.Failover(cluster.Force); err != nil {
+		n.log.Warn().Err(err).Msg("The failover that the master requested cannot start")
+	}
+	n.step()
+}
