@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/conf"
+	"github.com/vedette-ha/vedette/internal/redistest"
 	"github.com/vedette-ha/vedette/internal/secure/testca"
 )
 
@@ -179,7 +180,7 @@ func (r scriptRun) compare(where, line, mode string, a, b reply) {
 	ok := false
 	switch mode {
 	case "":
-		ok = a.raw == b.raw
+		ok = redistest.AsRedis7(a.raw) == b.raw
 	case "~":
 		ok = a.sorted() == b.sorted()
 	case "?":

@@ -22,7 +22,7 @@ func clientCommands() []row {
 			return c.s.sessions().Kill(&c.w, c, args)
 		}},
 		{Name: "CLIENT LIST", Run: func(_ context.Context, c *session, args [][]byte) error {
-			return c.s.sessions().List(&c.w, args)
+			return c.s.sessions().List(&c.w, c, args)
 		}},
 		{Name: "CLIENT PAUSE", Run: clientPause},
 		{Name: "CLIENT TRACKING", Run: clientTracking},

@@ -155,7 +155,7 @@ func (c *session) answer(reply func() error) {
 		c.srv.replyError(c, err)
 		b.cmd.Stats.Failed++
 	}
-	c.srv.account(c, b.cmd, b.args, b.spent)
+	c.srv.account(c, b.cmd, b.args, b.spent, len(c.out.Buf)-mark)
 	if c.srv.noLoss.leads {
 		c.srv.noLoss.executed(c, b.cmd, false)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/acl"
 	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/replies"
 )
@@ -21,7 +22,7 @@ func (s *Server) clientCommands() []command.Row {
 			return nil
 		}},
 		{Name: "CLIENT LIST", Run: func(ctx *command.Ctx) error {
-			return s.clients().List(ctx.Out, ctx.Args)
+			return s.clients().List(ctx.Out, sessionOf(ctx), ctx.Args)
 		}},
 		{Name: "CLIENT KILL", Run: func(ctx *command.Ctx) error {
 			return s.clients().Kill(ctx.Out, sessionOf(ctx), ctx.Args)
@@ -40,6 +41,7 @@ func (s *Server) clientCommands() []command.Row {
 			ctx.Out.Status("OK")
 			return nil
 		}},
+		{Name: "CLIENT IMPORT-SOURCE", Run: cmdImportSource},
 		{Name: "CLIENT GETREDIR", Run: func(ctx *command.Ctx) error {
 			ctx.Out.Int(sessionOf(ctx).tracks.Redir())
 			return nil
@@ -59,6 +61,20 @@ func (s *Server) clientCommands() []command.Row {
 		}})
 	}
 	return rows
+}
+
+// CLIENT IMPORT-SOURCE ON | OFF
+//
+// ON needs import-mode, which cannot be enabled.
+func cmdImportSource(ctx *command.Ctx) error {
+	switch {
+	case resp.Is(ctx.Args[2], "ON"):
+		return resp.Errorf("ERR Server is not in import mode")
+	case !resp.Is(ctx.Args[2], "OFF"):
+		return resp.ErrSyntax
+	}
+	ctx.Out.Status("OK")
+	return nil
 }
 
 // clients are the sessions for CLIENT LIST and CLIENT KILL.

@@ -5,13 +5,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/internal/rdb"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/node"
-	"github.com/vedette-ha/vedette/server/slow"
 )
 
 // run executes one command of a session, or refuses it, or queues it in a
@@ -391,7 +389,7 @@ func (s *Server) call(c *session, cmd *command.Command, args [][]byte) {
 		s.remember(c, cmd, args)
 	}
 	s.keepScratch(ctx)
-	s.afterCall(c, cmd, args, start)
+	s.afterCall(c, cmd, args, start, len(c.out.Buf)-mark)
 }
 
 // scratchKept is how large the memory lent to commands may be between them, in bytes.
@@ -421,7 +419,7 @@ func (s *Server) callTime() int64 {
 }
 
 // afterCall counts the command, and notes it in the slow log if it took long.
-func (s *Server) afterCall(c *session, cmd *command.Command, args [][]byte, start time.Duration) {
+func (s *Server) afterCall(c *session, cmd *command.Command, args [][]byte, start time.Duration, replyBytes int) {
 	end := s.loop.Mono()
 	took := end - start
 	s.cmdMono = end
@@ -438,21 +436,5 @@ func (s *Server) afterCall(c *session, cmd *command.Command, args [][]byte, star
 		c.blocked.spent = took
 		return // counted when it is answered
 	}
-	s.account(c, cmd, args, took)
-}
-
-// account counts a command that has been answered.
-func (s *Server) account(c *session, cmd *command.Command, args [][]byte, took time.Duration) {
-	s.stats.commands++
-	if c.sentinel || c.class == classReplica || strings.HasPrefix(c.said.Name, port.SentinelName) {
-		s.stats.upkeep++
-	}
-	c.calls++
-	cmd.Stats.Record(took, s.cfg.LatencyTracking)
-	if s.slowlog.Wants(cmd, took) {
-		s.slowlog.Add(slow.Entry{At: s.loop.TurnWall / 1000, Took: took, Args: s.shown(cmd, args), Addr: c.addr(), Name: c.said.Name})
-	}
-	if s.latency.Wants(took) {
-		s.latency.Add(slow.EventOf(cmd), s.loop.TurnWall, took)
-	}
+	s.account(c, cmd, args, took, replyBytes)
 }

@@ -31,6 +31,8 @@ func fixtures() []string {
 		"TS.CREATE timeseries RETENTION 1000 CHUNK_SIZE 48 DUPLICATE_POLICY last LABELS a 1", "TS.CREATE other LABELS a 1",
 		"TS.CREATERULE timeseries other AGGREGATION twa 3", "TS.MADD timeseries 1 1 timeseries 5 2 timeseries 9 3",
 		"VADD vector_set VALUES 2 1 2 a", "VADD vector_set VALUES 2 2 1 b", "FT.SUGADD suggestion a 1",
+		"XADD stream 2 a 2", "XADD stream 3 a 3", "XADD stream 10 a 4", "XREADGROUP GROUP a b COUNT 3 STREAMS stream >",
+		"ARRING array 3 a 1 2 b", "ARSET array 10 1",
 	}
 }
 
@@ -207,7 +209,7 @@ func TestGeneratedCommands(t *testing.T) {
 			}
 			compare(fmt.Sprint("seed ", seed, ", ", group))
 		}
-		for _, page := range examplePages() {
+		for _, page := range append(examplePages(), "conditions", "streams", "arrays") {
 			g := generator{Rand: rand.New(rand.NewPCG(seed, 0))}
 			for i, words := range exampleCommands(t, page) {
 				n := []*testServer{master, resp3}[(i+int(seed))%2]

@@ -87,8 +87,11 @@ func (s *Server) cmdSave(ctx *command.Ctx) error {
 	return nil
 }
 
-// BGSAVE [SCHEDULE]
+// BGSAVE [SCHEDULE | CANCEL]
 func (s *Server) cmdBGSave(ctx *command.Ctx) error {
+	if len(ctx.Args) == 2 && resp.Is(ctx.Args[1], "CANCEL") {
+		return s.cancelSave(ctx)
+	}
 	if len(ctx.Args) > 2 || len(ctx.Args) == 2 && !resp.Is(ctx.Args[1], "SCHEDULE") {
 		return resp.ErrSyntax
 	}
@@ -106,6 +109,21 @@ func (s *Server) cmdBGSave(ctx *command.Ctx) error {
 		return resp.Errorf("ERR")
 	}
 	ctx.Out.Status("Background saving started")
+	return nil
+}
+
+// cancelSave is BGSAVE CANCEL. It leaves alone a snapshot that replicas or the AOF wait for.
+func (s *Server) cancelSave(ctx *command.Ctx) error {
+	switch j := s.snap.job; {
+	case j != nil && j.path == s.rdbPath() && j.sync == nil && j.aof == nil:
+		j.abort()
+		ctx.Out.Status("Background saving cancelled")
+	case s.save.scheduled:
+		s.save.scheduled = false
+		ctx.Out.Status("Scheduled background saving cancelled")
+	default:
+		return resp.Errorf("ERR Background saving is currently not in progress or scheduled")
+	}
 	return nil
 }
 

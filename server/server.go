@@ -26,6 +26,7 @@ import (
 	"github.com/vedette-ha/vedette/server/extensions"
 	"github.com/vedette-ha/vedette/server/indexes"
 	"github.com/vedette-ha/vedette/server/internal/fanout"
+	"github.com/vedette-ha/vedette/server/internal/hotkeys"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
 	"github.com/vedette-ha/vedette/server/loop"
@@ -199,6 +200,7 @@ type Server struct {
 
 	// What INFO and its like show, and the memory of the process.
 	stats     stats
+	hotkeys   hotkeys.Tracker
 	slowlog   *slow.Log
 	latency   *slow.Monitor
 	collector *process.Collector
@@ -316,6 +318,7 @@ func (s *Server) families() [][]command.Row {
 		s.pubsubCommands(),
 		s.adminCommands(),
 		s.aclCommands(),
+		s.hotkeys.Commands(),
 		{{Name: "CLUSTER FANOUT", Run: s.cmdClusterFanout}},
 		s.persistenceCommands(),
 		s.migrate.Commands(),

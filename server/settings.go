@@ -70,6 +70,8 @@ func (s *Server) applyConfig() {
 		Cluster:           c.ClusterEnabled,
 		NotifyOverwrites:  c.NotifyKeyspaceEvents&(command.Overwritten|command.TypeChanged) != 0,
 		NotifyFields:      c.NotifyKeyspaceEvents&fieldEventClasses != 0,
+		StreamIdmpSeconds: c.StreamIdmpDuration,
+		StreamIdmpMaxSize: c.StreamIdmpMaxSize,
 		NotifyNew:         c.NotifyKeyspaceEvents&command.NewKey != 0,
 		RDBCompression:    c.RDBCompression,
 		HLLSparseMaxBytes: int(c.HLLSparseMaxBytes),

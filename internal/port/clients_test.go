@@ -78,6 +78,8 @@ func TestClientKill(t *testing.T) {
 		{"LADDR here:1 MAXAGE 10", ":2", "2 3"},
 		{"ADDR b:2 TYPE normal", ":1", "4"},
 		{"ADDR b:2 TYPE pubsub", ":0", ""},
+		{"ID 2 3 4 NOT-TYPE replica NOT-ID 4", ":1", "2"},
+		{"IP b", ":2", "3 4"},
 		{"TYPE guest", "-ERR Unknown client type 'guest'", ""},
 		{"USER nobody", "-ERR No such user 'nobody'", ""},
 		{"ID 0", "-ERR client-id should be greater than 0", ""},
@@ -96,10 +98,11 @@ func TestClientKill(t *testing.T) {
 // The sessions of ID come in the order of the command, as often as it names them.
 func TestClientList(t *testing.T) {
 	for options, want := range map[string]string{
-		"": "$8 1 2 3 4", "TYPE Normal": "$4 1 4", "ID 3 1 9 3": "$6 3 1 3", "ID": "-ERR syntax error", "ID x": "-ERR Invalid client ID",
+		"": "$8 1 2 3 4", "TYPE Normal": "$4 1 4", "NOT-TYPE pubsub SKIPME yes": "$4 3 4",
+		"ID 3 1 9 3": "$6 3 1 3", "ID": "-ERR syntax error", "ID x": "-ERR Invalid client ID",
 	} {
-		cs, _, _ := party()
-		got := answer(func(o *resp.Writer) error { return cs.List(o, words("CLIENT LIST "+options)) })
+		cs, me, _ := party()
+		got := answer(func(o *resp.Writer) error { return cs.List(o, me, words("CLIENT LIST "+options)) })
 		if got := strings.Join(strings.Fields(got), " "); got != want {
 			t.Errorf("CLIENT LIST %s: %q, want %q", options, got, want)
 		}

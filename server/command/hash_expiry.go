@@ -42,9 +42,14 @@ const (
 	fieldDeleted = 2 // the time given has passed
 )
 
-// fieldTimeMax is the latest time a field may expire, in Unix milliseconds. Redis stops at
-// 2^46-1, but Valkey masters send later times. The margin lets HTTL round up to seconds.
-const fieldTimeMax = math.MaxInt64 - 999
+// The latest time at which a field may expire, in Unix milliseconds. Relative times have Redis's
+// limit. Valkey masters send later absolute times; the margin lets HTTL round up to seconds.
+const (
+	maxRelativeFieldTime = 1<<46 - 1
+	maxAbsoluteFieldTime = math.MaxInt64 - 999
+)
+
+var errFieldArity = resp.NewError("ERR wrong number of arguments")
 
 // HEXPIRE key seconds [NX | XX | GT | LT] FIELDS numfields field [field ...], and
 // HPEXPIRE, HEXPIREAT, HPEXPIREAT alike
@@ -83,6 +88,9 @@ func parseFieldConditions(args [][]byte) (cond expireCondition, fields [][]byte,
 	}
 	if end-start > 2 {
 		n, _ := resp.ParseInt(args[start+1])
+		if resp.Is(args[start], "FIELDS") && n > int64(end-start-2) {
+			return cond, nil, errFieldArity
+		}
 		for n > 0 && int64(end-start-2) > n && isCondition(end-1) {
 			end--
 		}
@@ -105,14 +113,14 @@ func (c *Ctx) fieldTime(arg []byte, f timeForm) (int64, error) {
 	if v < 0 {
 		return 0, resp.Errorf("ERR invalid expire time, must be >= 0")
 	}
-	base, unit := int64(0), int64(1)
+	base, unit, limit := int64(0), int64(1), int64(maxAbsoluteFieldTime)
 	if !f.absolute {
-		base = c.Now
+		base, limit = c.Now, maxRelativeFieldTime
 	}
 	if f.seconds {
 		unit = 1000
 	}
-	if v > fieldTimeMax/unit || v*unit > fieldTimeMax-base {
+	if v > limit/unit || v*unit > limit-base {
 		return 0, invalidExpire(c)
 	}
 	return v*unit + base, nil
@@ -391,7 +399,7 @@ func (c *Ctx) parsePairs(args [][]byte, pairs bool) ([][]byte, error) {
 		n *= 2
 	}
 	if n > int64(len(args)-1) {
-		return nil, resp.BadArity(c.Cmd.Full)
+		return nil, errFieldArity
 	}
 	return args[1 : 1+n], nil
 }

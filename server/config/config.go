@@ -172,13 +172,16 @@ type Config struct {
 	MinReplicasMaxLag            int // seconds
 
 	// Observation.
-	NotifyKeyspaceEvents       command.Class
-	SlowlogLogSlowerThan       int64 // microseconds, negative off
-	SlowlogMaxLen              int64
-	LatencyMonitorThreshold    int64 // milliseconds, 0 off
-	LatencyTracking            bool
-	LatencyTrackingPercentiles []float64
-	BusyReplyThreshold         int64 // milliseconds
+	NotifyKeyspaceEvents                            command.Class
+	SlowlogLogSlowerThan                            int64 // microseconds, negative off
+	CommandlogRequestBytes, CommandlogRequestMaxLen int64 // a negative size disables the log
+	CommandlogReplyBytes, CommandlogReplyMaxLen     int64
+	StreamIdmpDuration, StreamIdmpMaxSize           int
+	SlowlogMaxLen                                   int64
+	LatencyMonitorThreshold                         int64 // milliseconds, 0 off
+	LatencyTracking                                 bool
+	LatencyTrackingPercentiles                      []float64
+	BusyReplyThreshold                              int64 // milliseconds
 
 	// Encodings: up to where a collection stays in its small form.
 	HashMaxListpackEntries int64

@@ -51,7 +51,7 @@ io-threads-do-reads yes
 	}
 	events := command.Keyspace | command.Generic | command.String | command.List | command.Set |
 		command.Hash | command.ZSet | command.Expired | command.Evicted | command.Stream |
-		command.ModuleEvent
+		command.ModuleEvent | command.Array
 	for name, ok := range map[string]bool{
 		"bind":       slices.Equal(c.Bind, []string{"127.0.0.1", "-::1"}),
 		"port":       c.Port == 7000,

@@ -17,7 +17,6 @@ const (
 	ownSearch  reason = "indexes and queries have a way of their own"
 	builtIn    reason = "the commands are built in, with their usual defaults"
 	oneChannel reason = "a snapshot and the writes since come over one connection"
-	slowOnly   reason = "only slow commands are logged, see SLOWLOG"
 	ownLog     reason = "the log has a form of its own"
 	noRDMA     reason = "clients connect by TCP and Unix sockets only"
 )
@@ -55,10 +54,6 @@ func newer(name string) reason {
 		"repl-rdb-channel":                          oneChannel,
 		"replica-full-sync-buffer-limit":            oneChannel,
 		"slot-migration-max-failover-repl-bytes":    likeSeven,
-		"commandlog-large-reply-max-len":            slowOnly,
-		"commandlog-large-request-max-len":          slowOnly,
-		"commandlog-reply-larger-than":              slowOnly,
-		"commandlog-request-larger-than":            slowOnly,
 		"slowlog-entry-max-argc":                    "SLOWLOG keeps 32 arguments of a command",
 		"slowlog-entry-max-string-len":              "SLOWLOG keeps 128 bytes of an argument",
 		"hash-seed":                                 "each process hashes in its own way",
@@ -75,8 +70,6 @@ func newer(name string) reason {
 		"lua-enable-deprecated-api":                 "scripts have what Redis 7.4 gives them",
 		"lua-enable-insecure-api":                   "scripts have what Redis 7.4 gives them",
 		"key-memory-histograms":                     "INFO has no section keysizes",
-		"stream-idmp-duration":                      "XADD has no IDMP",
-		"stream-idmp-maxsize":                       "XADD has no IDMP",
 		"enable-debug-assert":                       forTests,
 		"debug-client-enforce-reply-list":           forTests,
 	}[name]

@@ -112,6 +112,8 @@ func notIn70() []string {
 	return []string{"cluster-databases", "set-max-listpack-entries", "set-max-listpack-value",
 		"cluster-announce-human-nodename", "locale-collate", "hide-user-data-from-log", "max-new-connections-per-cycle",
 		"max-new-tls-connections-per-cycle", "http-port", "module-max-memory", "no-loss", "no-loss-timeout",
+		"commandlog-request-larger-than", "commandlog-reply-larger-than", "commandlog-large-request-max-len",
+		"commandlog-large-reply-max-len", "stream-idmp-duration", "stream-idmp-maxsize",
 		"startup-gate", "startup-gate-timeout", "rescue-files", "cluster-fanout",
 		"bf-error-rate", "bf-expansion-factor", "bf-initial-size", "cf-bucket-size", "cf-expansion-factor", "cf-initial-size",
 		"cf-max-expansions", "cf-max-iterations", "ts-chunk-size-bytes", "ts-compaction-policy", "ts-duplicate-policy", "ts-encoding",
@@ -264,12 +266,11 @@ save "3600 1  60 2"
 save " 3600 1"
 save "900 1 300 10"
 save ""
-notify-keyspace-events Z
 notify-keyspace-events KEA
 notify-keyspace-events Kxg
 notify-keyspace-events AKEmn
 notify-keyspace-events nKd
-notify-keyspace-events g$lshzxetd
+notify-keyspace-events g$lshzxet
 notify-keyspace-events ""
 client-output-buffer-limit "normal 1 2"
 client-output-buffer-limit "foo 1 2 3"

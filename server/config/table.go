@@ -245,6 +245,10 @@ func (c *Config) observationDirectives() []directive {
 	return []directive{
 		{name: "notify-keyspace-events", v: eventClasses(&c.NotifyKeyspaceEvents)},
 		{name: "slowlog-log-slower-than", v: number(&c.SlowlogLogSlowerThan, 10000, -1, maxLong)},
+		{name: "commandlog-request-larger-than", v: number(&c.CommandlogRequestBytes, 1<<20, -1, maxLong)},
+		{name: "commandlog-reply-larger-than", v: number(&c.CommandlogReplyBytes, 1<<20, -1, maxLong)},
+		{name: "commandlog-large-request-max-len", v: number(&c.CommandlogRequestMaxLen, 128, 0, maxLong)},
+		{name: "commandlog-large-reply-max-len", v: number(&c.CommandlogReplyMaxLen, 128, 0, maxLong)},
 		{name: "slowlog-max-len", v: number(&c.SlowlogMaxLen, 128, 0, maxLong)},
 		{name: "latency-monitor-threshold", v: number(&c.LatencyMonitorThreshold, 0, 0, maxLong)},
 		{name: "latency-tracking", v: boolean(&c.LatencyTracking, true)},
@@ -274,6 +278,8 @@ func (c *Config) encodingDirectives() []directive {
 			v: bytes(&c.ZSetMaxListpackValue, 64, 0, maxLong)},
 		{name: "hll-sparse-max-bytes", v: bytes(&c.HLLSparseMaxBytes, 3000, 0, maxLong)},
 		{name: "stream-node-max-bytes", v: bytes(&c.StreamNodeMaxBytes, 4096, 0, maxLong)},
+		{name: "stream-idmp-duration", v: number(&c.StreamIdmpDuration, 100, 1, 86400)},
+		{name: "stream-idmp-maxsize", v: number(&c.StreamIdmpMaxSize, 100, 1, 10000)},
 		{name: "stream-node-max-entries", v: number(&c.StreamNodeMaxEntries, 100, 0, maxLong)},
 	}
 }

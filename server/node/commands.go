@@ -39,7 +39,9 @@ func (n *Node) Commands() []command.Row {
 	rows = slices.Concat(rows, n.clusterViews(), n.clusterOrders(), n.moveCommands())
 	if !n.cfg.ClusterEnabled {
 		for i := range rows {
-			rows[i].Run = func(*command.Ctx) error { return errDisabled }
+			if rows[i].Name != "CLUSTER KEYSLOT" { // as in Valkey
+				rows[i].Run = func(*command.Ctx) error { return errDisabled }
+			}
 		}
 	}
 	n.withReplicated(rows)

@@ -19,6 +19,7 @@ import (
 type moves struct {
 	log        []*moveRecord // the newest last
 	queue      []*sentMove   // the first one is on its way
+	imports    []*importTask // the newest last
 	received   []*Arrival
 	discarding int  // failed arrivals whose keys are about to be deleted
 	late       bool // slots are held for too long: commands on them are refused
@@ -80,13 +81,17 @@ func (n *Node) moveCommands() []command.Row {
 		{Name: "CLUSTER MIGRATESLOTS", Run: n.cmdMigrateSlots},
 		{Name: "CLUSTER GETSLOTMIGRATIONS", Run: n.cmdGetSlotMigrations},
 		{Name: "CLUSTER CANCELSLOTMIGRATIONS", Run: n.cmdCancelSlotMigrations},
+		{Name: "CLUSTER MIGRATION", Run: n.cmdMigration},
 		{Name: "CLUSTER RECEIVESLOTS", Run: n.cmdReceiveSlots},
 	}
 }
 
 // CLUSTER MIGRATESLOTS SLOTSRANGE start-slot end-slot [start-slot end-slot ...] NODE node-id [SLOTSRANGE ...]
+//
+// A target that runs CLUSTER MIGRATION IMPORT adds NAME and its task id after its node id.
 func (n *Node) cmdMigrateSlots(ctx *command.Ctx) error {
 	var all []*sentMove
+	var names []string
 	for args := ctx.Args[2:]; len(args) > 0; {
 		word := slices.IndexFunc(args, func(a []byte) bool { return resp.Is(a, "NODE") })
 		if !resp.Is(args[0], "SLOTSRANGE") || word < 3 || word%2 == 0 || word+1 >= len(args) {
@@ -101,13 +106,17 @@ func (n *Node) cmdMigrateSlots(ctx *command.Ctx) error {
 			return moveRefused(err)
 		}
 		all = append(all, &sentMove{node: n, slots: slots, to: id})
-		args = args[word+2:]
+		name := newID()
+		if args = args[word+2:]; len(args) > 1 && resp.Is(args[0], "NAME") && len(args[1]) == len(name) {
+			name, args = string(args[1]), args[2:]
+		}
+		names = append(names, name)
 	}
 	if slot, twice := n.movesTwice(all); twice {
 		return resp.Errorf("ERR Slot %d is moving already", slot)
 	}
-	for _, m := range all {
-		m.record = n.newMove(moveRecord{name: newID(), sent: true, slots: moveRanges(m.slots), source: n.Myself().ID, target: m.to})
+	for i, m := range all {
+		m.record = n.newMove(moveRecord{name: names[i], sent: true, slots: moveRanges(m.slots), source: n.Myself().ID, target: m.to})
 		n.moves.queue = append(n.moves.queue, m)
 	}
 	n.nextMove()

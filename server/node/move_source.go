@@ -90,12 +90,7 @@ func (n *Node) nextMove() {
 	for _, slot := range m.slots {
 		m.moving[slot] = true
 	}
-	addr := ""
-	if to := n.Node(m.to); to != nil {
-		at := n.masterAddr(to)
-		addr = net.JoinHostPort(at.Host, fmt.Sprint(at.Port))
-	}
-	o := client.Options{Dial: client.DialFunc(n.host.Dialer(n.cfg.TLS.Replication)), Username: n.cfg.MasterUser, Password: n.cfg.MasterAuth, AuthOptional: true}
+	addr, o := n.moveEndpoint(m.to)
 	name, from := m.record.name, n.Myself().ID
 	n.loop.Go(func() {
 		m.backOff(ctx)
@@ -109,6 +104,17 @@ func (n *Node) nextMove() {
 		stop(nil)
 		n.loop.Post(func() { m.ended(err) })
 	})
+}
+
+// moveEndpoint returns how to connect to the other end of a migration.
+func (n *Node) moveEndpoint(id string) (string, client.Options) {
+	addr := ""
+	if to := n.Node(id); to != nil {
+		at := n.masterAddr(to)
+		addr = net.JoinHostPort(at.Host, fmt.Sprint(at.Port))
+	}
+	o := client.Options{Dial: client.DialFunc(n.host.Dialer(n.cfg.TLS.Replication)), Username: n.cfg.MasterUser, Password: n.cfg.MasterAuth, AuthOptional: true}
+	return addr, o
 }
 
 // giveUp ends a move early, unless the target may have the slots by now.

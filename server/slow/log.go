@@ -17,7 +17,13 @@ const (
 
 // Log keeps the commands that took long, for SLOWLOG.
 type Log struct {
-	cfg    *config.Config
+	cfg *config.Config
+	entries
+	requests, replies entries // see AddSizes
+}
+
+// entries is one bounded log.
+type entries struct {
 	all    []Entry // newest last
 	nextID int64
 }
@@ -29,6 +35,7 @@ type Entry struct {
 	Args       [][]byte // copied, and cut to a bounded size
 	Addr, Name string   // of the client
 	id         int64
+	value      int64 // microseconds or bytes
 }
 
 // NewLog returns an empty Log. The configuration may change later.
@@ -41,18 +48,20 @@ func (l *Log) Wants(cmd *command.Command, took time.Duration) bool {
 }
 
 // Add notes a command.
-func (l *Log) Add(e Entry) {
-	e.id = l.nextID
+func (l *Log) Add(e Entry) { l.add(e, e.Took.Microseconds(), l.cfg.SlowlogMaxLen) }
+
+func (l *entries) add(e Entry, value, maxLen int64) {
+	e.id, e.value = l.nextID, value
 	l.nextID++
-	if l.cfg.SlowlogMaxLen > 0 {
+	if maxLen > 0 {
 		e.Args = clipArgs(e.Args)
 		l.all = append(l.all, e)
 	}
-	l.trim(int(l.cfg.SlowlogMaxLen))
+	l.trim(int(maxLen))
 }
 
 // trim keeps the newest n.
-func (l *Log) trim(n int) {
+func (l *entries) trim(n int) {
 	if extra := len(l.all) - n; extra > 0 {
 		l.all = append(l.all[:0], l.all[extra:]...)
 	}
@@ -74,28 +83,34 @@ func clipArgs(args [][]byte) [][]byte {
 
 // Commands: https://redis.io/docs/latest/commands/?group=server&name=slowlog
 func (l *Log) Commands() []command.Row {
-	return []command.Row{
-		{Name: "SLOWLOG GET", Run: l.cmdGet},
-		{Name: "SLOWLOG LEN", Run: func(ctx *command.Ctx) error {
-			ctx.Out.Int(int64(len(l.all)))
-			return nil
+	return append(l.commandLogCommands(), []command.Row{
+		{Name: "SLOWLOG GET", Run: func(ctx *command.Ctx) error {
+			if len(ctx.Args) > 3 {
+				return resp.BadSubcommand("SLOWLOG", ctx.Args[1])
+			}
+			return l.cmdGet(ctx)
 		}},
-		{Name: "SLOWLOG RESET", Run: func(ctx *command.Ctx) error {
-			l.all = nil
-			ctx.Out.Status("OK")
-			return nil
-		}},
+		{Name: "SLOWLOG LEN", Run: l.cmdLen},
+		{Name: "SLOWLOG RESET", Run: l.cmdReset},
 		{Name: "SLOWLOG HELP", Run: cmdLogHelp},
-	}
+	}...)
 }
 
-// SLOWLOG GET [count]
-func (l *Log) cmdGet(ctx *command.Ctx) error {
+func (l *entries) cmdLen(ctx *command.Ctx) error {
+	ctx.Out.Int(int64(len(l.all)))
+	return nil
+}
+
+func (l *entries) cmdReset(ctx *command.Ctx) error {
+	l.all = nil
+	ctx.Out.Status("OK")
+	return nil
+}
+
+// SLOWLOG GET [count], and COMMANDLOG GET count type
+func (l *entries) cmdGet(ctx *command.Ctx) error {
 	n := 10
-	if len(ctx.Args) > 3 {
-		return resp.BadSubcommand("SLOWLOG", ctx.Args[1])
-	}
-	if len(ctx.Args) == 3 {
+	if len(ctx.Args) > 2 {
 		v, ok := resp.ParseInt(ctx.Args[2])
 		if !ok || v < -1 {
 			return resp.Errorf("ERR count should be greater than or equal to -1")
@@ -117,7 +132,7 @@ func (e *Entry) write(o *resp.Writer) {
 	o.Array(6)
 	o.Int(e.id)
 	o.Int(e.At)
-	o.Int(e.Took.Microseconds())
+	o.Int(e.value)
 	o.Array(len(e.Args))
 	for _, a := range e.Args {
 		o.Bulk(a)

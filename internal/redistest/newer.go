@@ -1,0 +1,28 @@
+package redistest
+
+import (
+	"regexp"
+	"strconv"
+)
+
+var (
+	idempotenceFields = regexp.MustCompile(`(?s)([*%])(\d+)(\r\n\$6\r\nlength\r\n.*?)\$13\r\nidmp-duration\r\n.*?iids-duplicates\r\n:\d+\r\n`)
+	nackedField       = regexp.MustCompile(`(?s)([*%])(16|8)(\r\n\$4\r\nname\r\n.*?)\$12\r\nnacked-count\r\n:\d+\r\n`)
+)
+
+// AsRedis7 removes from a raw reply the fields that Redis 8 added to XINFO STREAM.
+func AsRedis7(reply string) string {
+	return withoutPairs(withoutPairs(reply, idempotenceFields, 6), nackedField, 1)
+}
+
+// withoutPairs removes what follows the third group of re from a map, and corrects its length.
+func withoutPairs(reply string, re *regexp.Regexp, pairs int) string {
+	return re.ReplaceAllStringFunc(reply, func(match string) string {
+		m := re.FindStringSubmatch(match)
+		n, _ := strconv.Atoi(m[2])
+		if n -= pairs; m[1] == "*" {
+			n -= pairs
+		}
+		return m[1] + strconv.Itoa(n) + m[3]
+	})
+}

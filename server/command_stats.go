@@ -1,0 +1,46 @@
+package server
+
+import (
+	"strings"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/slow"
+)
+
+// account counts a command that has been answered with replyBytes bytes.
+func (s *Server) account(c *session, cmd *command.Command, args [][]byte, took time.Duration, replyBytes int) {
+	s.stats.commands++
+	if c.sentinel || c.class == classReplica || strings.HasPrefix(c.said.Name, port.SentinelName) {
+		s.stats.upkeep++
+	}
+	c.calls++
+	cmd.Stats.Record(took, s.cfg.LatencyTracking)
+	if s.slowlog.Wants(cmd, took) {
+		s.slowlog.Add(s.logEntry(c, cmd, args, took))
+	}
+	if s.latency.Wants(took) {
+		s.latency.Add(slow.EventOf(cmd), s.loop.TurnWall, took)
+	}
+	request, reply := requestBytes(args), int64(max(replyBytes, 0))
+	if s.slowlog.WantsSizes(cmd, request, reply) {
+		s.slowlog.AddSizes(s.logEntry(c, cmd, args, took), request, reply)
+	}
+	if s.hotkeys.Active() {
+		s.hotkeys.Record(s.loop.TurnWall, cmd, args, took, request+reply)
+	}
+}
+
+func (s *Server) logEntry(c *session, cmd *command.Command, args [][]byte, took time.Duration) slow.Entry {
+	return slow.Entry{At: s.loop.TurnWall / 1000, Took: took, Args: s.shown(cmd, args), Addr: c.addr(), Name: c.said.Name}
+}
+
+// requestBytes is the size of a command in RESP, with each length counted as one digit.
+func requestBytes(args [][]byte) int64 {
+	n := len("*1\r\n") + len(args)*len("$1\r\n\r\n")
+	for _, arg := range args {
+		n += len(arg)
+	}
+	return int64(n)
+}
