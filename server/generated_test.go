@@ -155,7 +155,11 @@ func (n *testServer) try(words []string) {
 	if dump.Null {
 		return
 	}
-	_, restored := n.send("RESTORE", "restored", "0", dump.Text(), "REPLACE")
+	ttl := "0"
+	if left, _ := n.send("PTTL", words[1]); left.Int > 0 {
+		ttl = "100000000" // the digest says whether a key expires
+	}
+	_, restored := n.send("RESTORE", "restored", ttl, dump.Text(), "REPLACE")
 	digests, _ := n.send("DEBUG", "DIGEST-VALUE", words[1], "restored")
 	if !restored || digests.Array[0].Text() != digests.Array[1].Text() {
 		n.t.Errorf("after %.100q the key does not survive DUMP and RESTORE (accepted: %v)", words, restored)

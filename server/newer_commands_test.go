@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/redistest"
 	"github.com/vedette-ha/vedette/server/config"
 )
 
@@ -62,7 +61,7 @@ func TestNewerWritesReachOlderReplicas(t *testing.T) {
 					all += n.ask(query) + "\n"
 				}
 				if name == "vedette" {
-					all += regexp.MustCompile(`max-deleted-entry-id \S+`).FindString(n.ask("XINFO STREAM s"))
+					all += regexp.MustCompile(`max-deleted-entry-id \S+`).FindString(n.said("XINFO STREAM s"))
 				}
 				return all
 			}
@@ -126,7 +125,7 @@ func TestClaimWakesBlockedReader(t *testing.T) {
 		n.do("XADD s 1 f v")
 		n.do("XGROUP CREATE s g 0")
 		n.do("XREADGROUP GROUP g first STREAMS s >")
-		if got := n.ask("XREADGROUP GROUP g second CLAIM 700 BLOCK 900 STREAMS s >"); got != "[[s [[1-0 [f v] 700 1]]]]" {
+		if got := n.said("XREADGROUP GROUP g second CLAIM 700 BLOCK 900 STREAMS s >"); got != "[[s [[1-0 [f v] 700 1]]]]" {
 			t.Errorf("the reader got %s", got)
 		}
 		other := n.another()
@@ -151,7 +150,7 @@ func TestIdempotencyIDsExpire(t *testing.T) {
 		n.do("REPLICAOF NO ONE")
 		n.want("XADD s IDMP p i * f v", first)
 		time.Sleep(30 * time.Second)
-		if info := n.ask("XINFO STREAM s"); !strings.Contains(info, "pids-tracked 0 iids-tracked 0 iids-added 2 iids-duplicates 1") {
+		if info := n.said("XINFO STREAM s"); !strings.Contains(info, "pids-tracked 0 iids-tracked 0 iids-added 2 iids-duplicates 1") {
 			t.Errorf("XINFO STREAM: %s", info)
 		}
 		if n.do("XADD s IDMP p i * f v") == first {
@@ -171,7 +170,7 @@ func TestCommandLogAndHotKeys(t *testing.T) {
 	n.do("GET large")
 	for query, want := range map[string]string{"COMMANDLOG GET -1 large-request": " 536 [SET large", "COMMANDLOG GET -1 large-reply": " 508 [GET large]",
 		"HOTKEYS GET": "by-net-bytes [large 1068]"} {
-		if got := redistest.Ask(t, n.c.Do, query); !strings.Contains(got, want) || strings.Contains(got, "small") {
+		if got := n.said(query); !strings.Contains(got, want) || strings.Contains(got, "small") {
 			t.Errorf("%s: %s", query, got)
 		}
 	}

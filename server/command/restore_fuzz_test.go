@@ -23,7 +23,7 @@ func newValueWorld(t testing.TB) *valueWorld {
 	w := &valueWorld{t: t, table: NewTable(StringCommands(), BitmapCommands(), HashCommands(), StreamCommands(),
 		HyperLogLogCommands(), VectorCommands(), SuggestionCommands(), GenericCommands(), SortCommands(), SetCommands(), ZSetCommands(), ListCommands(),
 		GeoCommands(), JSONCommands(), BloomCommands(), CuckooCommands(), CountsCommands(), TopCommands(),
-		DigestCommands(), SeriesCommands())}
+		DigestCommands(), SeriesCommands(), ArrayCommands())}
 	o := &Options{ProtoMaxBulkLen: 1 << 20, RDBCompression: true, HLLSparseMaxBytes: 3000, Limits: codec.Limits{
 		HashMaxEntries: 8, HashMaxValue: 20, ListMaxSize: -2, SetMaxIntset: 8, SetMaxEntries: 8, SetMaxValue: 20,
 		ZSetMaxEntries: 8, ZSetMaxValue: 20, StreamNodeMaxBytes: 4096, StreamNodeEntries: 10}, Defaults: StandardDefaults()}

@@ -89,7 +89,7 @@ func TestEval(t *testing.T) {
 		{"return type(redis.call('NONE'))", "$7 boolean"},
 		{"redis.setresp(3) local r = redis.call('ATTR') return {r[1], r[2]}", "*2 :1 $3 123"},
 		{"return redis.pcall('FAIL')", "-ERR failed"},
-		{"return redis.REDIS_VERSION_NUM", ":526336"},
+		{"return redis.REDIS_VERSION_NUM", ":459268"},
 		{"\nreturn nosuch", "-ERR user_script:2: Script attempted to access nonexistent global variable 'nosuch' script: " +
 			SHA([]byte("\nreturn nosuch")) + ", on @user_script:2."},
 		{"#!lua flags=nosuch\nreturn 1", "-ERR Unexpected flag in script shebang: nosuch"},
