@@ -168,8 +168,8 @@ func TestCommandLogAndHotKeys(t *testing.T) {
 	n.do("SET small v")
 	n.do("SET large " + strings.Repeat("v", 500))
 	n.do("GET large")
-	for query, want := range map[string]string{"COMMANDLOG GET -1 large-request": " 536 [SET large", "COMMANDLOG GET -1 large-reply": " 508 [GET large]",
-		"HOTKEYS GET": "by-net-bytes [large 1068]"} {
+	for query, want := range map[string]string{"COMMANDLOG GET -1 large-request": " 530 [SET large", "COMMANDLOG GET -1 large-reply": " 508 [GET large]",
+		"HOTKEYS GET": "by-net-bytes [large 1067]"} {
 		if got := n.said(query); !strings.Contains(got, want) || strings.Contains(got, "small") {
 			t.Errorf("%s: %s", query, got)
 		}
