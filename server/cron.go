@@ -151,7 +151,9 @@ func (s *Server) expireFields(more func() bool) {
 	for i := range s.space.Databases() {
 		db := s.space.DB(i)
 		for db.Perishing() > 0 {
+			listed := db.Perishing()
 			due, looked := db.Perished(nil, fieldSample)
+			stale := len(due) + listed - db.Perishing() // those that are forgotten hide due ones, too
 			for _, key := range due {
 				command.ReapHash(s, db, key, s.space.Now(), fieldLooks)
 				s.flushEffects()
@@ -159,7 +161,7 @@ func (s *Server) expireFields(more func() bool) {
 					return
 				}
 			}
-			if len(due)*100 <= looked*fieldStale || !more() {
+			if stale*100 <= looked*fieldStale || !more() {
 				break
 			}
 		}

@@ -174,23 +174,28 @@ type fanoutRun struct {
 }
 
 func (s *Server) startFanout(c *session, plan fanoutPlan, shards []fanout.Shard) {
-	if s.shardPool == nil {
-		s.shardPool = fanout.NewPool()
-		s.loop.Go(func() { s.shardPool.Run(s.loop.Context()) })
-	}
 	r := &fanoutRun{c: c, plan: plan, wait: &blocked{kind: blockedLater}}
 	if !plan.defines { // a definition is completed even if the client leaves
 		r.wait.onCancel = func() { r.cancel(context.Canceled) }
 	}
 	c.blockFor(r.wait, 0)
+	r.call = s.newFanoutCall(c.user.Name(), r.wait.args, c.out.RESP3)
+	r.attempt(shards)
+}
+
+// newFanoutCall returns a call without shards, and starts the connection pool if need be.
+func (s *Server) newFanoutCall(user string, args [][]byte, resp3 bool) fanout.Call {
+	if s.shardPool == nil {
+		s.shardPool = fanout.NewPool()
+		s.loop.Go(func() { s.shardPool.Run(s.loop.Context()) })
+	}
 	o := client.Options{Dial: client.DialFunc(nodeHost{s}.Dialer(s.cfg.TLS.Replication)), AuthOptional: true, Hurry: true,
-		Password: cmp.Or(s.cfg.MasterAuth, s.cfg.RequirePass), RESP3: c.out.RESP3}
+		Password: cmp.Or(s.cfg.MasterAuth, s.cfg.RequirePass), RESP3: resp3}
 	if s.cfg.MasterAuth != "" {
 		o.Username = s.cfg.MasterUser
 	}
-	r.call = fanout.Call{User: c.user.Name(), Args: r.wait.args, Options: o,
+	return fanout.Call{User: user, Args: args, Options: o,
 		Timeout: time.Duration(min(max(s.cfg.ClusterNodeTimeout, 1000), 60_000)) * time.Millisecond}
-	r.attempt(shards)
 }
 
 // attempt sends the command to the shards. Waiting for them and merging happen in the background.

@@ -34,7 +34,7 @@ func (c *session) permits(check func(*acl.User) bool) bool {
 
 var errSlotsChanging = resp.Errorf("TRYAGAIN Slots are being migrated or have changed their master, so the result could be incomplete")
 
-// CLUSTER FANOUT LOCAL | BEGIN user slots | END
+// CLUSTER FANOUT LOCAL | BEGIN user slots | END | IDLE index
 func (s *Server) cmdClusterFanout(ctx *command.Ctx) error {
 	c, args := sessionOf(ctx), ctx.Args[2:]
 	switch {
@@ -48,6 +48,9 @@ func (s *Server) cmdClusterFanout(ctx *command.Ctx) error {
 		}
 	case resp.Is(args[0], "END") && len(args) == 1 && c.fanout.part != nil:
 		return c.endPart()
+	case resp.Is(args[0], "IDLE") && len(args) == 2:
+		ctx.Out.Int(s.indexes.Idle(string(args[1])).Milliseconds())
+		return nil
 	default:
 		return resp.ErrSyntax
 	}

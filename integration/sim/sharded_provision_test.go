@@ -3,6 +3,7 @@ package sim
 import (
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
 	tool "github.com/vedette-ha/vedette/internal/tools/shards"
@@ -43,6 +44,32 @@ func TestProvisionCopiesDefinitions(t *testing.T) {
 			if got, err := s.send(to, query...); err != nil || flatten(got) != flatten(want) {
 				s.t.Errorf("%v: %s, want %s", query, flatten(got), flatten(want))
 			}
+		}
+	})
+}
+
+// Writes to one shard keep a temporary index, and its documents, on all of them.
+func TestTemporaryIndexExpiresOnAllShardsTogether(t *testing.T) {
+	inSharded(t, 1, unsupervised, 0, func(s *sharded) {
+		s.command(s.nodes[0].addr(), "FT.CREATE", "i", "TEMPORARY", 3, "SCHEMA", "n", "NUMERIC")
+		keys := func() (all string) {
+			for _, n := range s.nodes {
+				all += s.command(n.addr(), "DBSIZE")
+			}
+			return all
+		}
+		for i, n := range s.nodes {
+			s.command(n.addr(), "HSET", tagOf(firstSlot(i)), "n", 1)
+		}
+		for i := range 10 {
+			time.Sleep(time.Second)
+			s.command(s.nodes[0].addr(), "HSET", tagOf(0), "n", i+2)
+		}
+		if keys() != "111" {
+			s.t.Errorf("keys while the index is in use: %s", keys())
+		}
+		if time.Sleep(4 * time.Second); keys() != "000" {
+			s.t.Errorf("keys after it was idle: %s", keys())
 		}
 	})
 }

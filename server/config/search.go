@@ -20,8 +20,11 @@ func (c *Config) searchDirectives() []directive {
 		{name: "search-default-dialect", v: number(&s.Dialect, 1, 1, 4)},
 		{name: "search-min-prefix", v: number(&s.MinPrefix, 2, 1, maxInt)},
 		// All words are looked up without a break.
-		{name: "search-max-prefix-expansions", v: number(&s.MaxExpansions, 200, 1, 10000)},
+		{name: "search-max-prefix-expansions", v: number(&s.MaxExpansions, DefaultMaxExpansions, 1, 10000)},
 		{name: "search-max-search-results", v: number(&s.MaxResults, 1000000, 0, 1000000)},
 		{name: "search-cursor-max-idle", v: number(&s.CursorMaxIdle, 300000, 1, maxInt)},
 	}
 }
+
+// DefaultMaxExpansions is the default of search-max-prefix-expansions.
+const DefaultMaxExpansions = 200

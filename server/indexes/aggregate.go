@@ -17,7 +17,7 @@ func (s *Set) answerAggregate(ctx *command.Ctx, args [][]byte, p *profile) error
 	if err != nil {
 		return err
 	}
-	a, err := search.ParseAggregation(args, s.searchSettings())
+	a, err := search.ParseAggregation(args, s.searchSettings(ctx.Out.RESP3))
 	if err != nil {
 		return resp.NewError(err.Error())
 	}
@@ -49,7 +49,7 @@ func (s *Set) answerHybrid(ctx *command.Ctx, args [][]byte, p *profile) error {
 	if err != nil {
 		return err
 	}
-	h, err := search.ParseHybrid(args, s.searchSettings())
+	h, err := search.ParseHybrid(args, s.searchSettings(true))
 	if err != nil {
 		return resp.NewError(err.Error())
 	}

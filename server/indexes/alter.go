@@ -149,7 +149,7 @@ func (s *Set) cmdFTExplain(ctx *command.Ctx) error {
 	if err != nil {
 		return err
 	}
-	r, err := search.ParseRequest(ctx.Args[2:], s.searchSettings())
+	r, err := search.ParseRequest(ctx.Args[2:], s.searchSettings(ctx.Out.RESP3))
 	if err != nil {
 		return resp.NewError(err.Error())
 	}

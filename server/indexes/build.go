@@ -86,6 +86,7 @@ func (s *Set) beginScan(ix *index, scan keyScan) {
 func (s *Set) rebuild(ix *index) {
 	s.dropCursors(ix)
 	ix.Reset()
+	ix.fieldTimers = fieldTimers{}
 	s.beginScan(ix, keyScan{recovers: true})
 }
 
@@ -121,7 +122,11 @@ var errPoisoned = errors.New("Internal error while indexing the document, see th
 func (s *Set) reindex(ix *index, key []byte) {
 	defer s.containPanic(ix, key)
 	e, there := s.space.DB(DB).Stored(key)
-	switch {
+	next := int64(keyspace.NoExpire)
+	if there {
+		next = nextFieldExpiry(e, s.space.Now())
+	}
+	switch ix.fieldTimers.set(key, next); {
 	case !there:
 		delete(ix.poisoned, string(key))
 		ix.Delete(key)

@@ -24,7 +24,7 @@ func (s *Set) readDocument(ix *index, e keyspace.Entry) bool {
 	switch {
 	case ix.JSON && e.Kind() == keyspace.JSON:
 		s.readJSONDocument(ix, e)
-	case !ix.JSON && e.Kind() == keyspace.Hash:
+	case !ix.JSON && e.Kind() == keyspace.Hash && hasLiveFields(e, s.space.Now()):
 		s.readHashDocument(ix, e)
 	default:
 		return false

@@ -29,6 +29,9 @@ type Host interface {
 	// MayUse reports whether the user who sent a command may read, or with writes change, all keys
 	// that begin with prefix.
 	MayUse(ctx *command.Ctx, prefix []byte, writes bool) bool
+	// IdleOnShards calls then later with the shortest [Set.Idle] of all shards. It returns false, and does not call
+	// it, if indexes are local to this server.
+	IdleOnShards(name string, then func(idle time.Duration)) bool
 	// Configure is CONFIG SET with one directive.
 	Configure(ctx *command.Ctx, name, value string) error
 

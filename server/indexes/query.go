@@ -28,7 +28,7 @@ func (s *Set) answerSearch(ctx *command.Ctx, args [][]byte, p *profile) error {
 	if err != nil {
 		return err
 	}
-	r, err := search.ParseRequest(args, s.searchSettings())
+	r, err := search.ParseRequest(args, s.searchSettings(ctx.Out.RESP3))
 	if err != nil {
 		return resp.NewError(err.Error())
 	}

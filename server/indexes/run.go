@@ -33,7 +33,8 @@ type query struct {
 	snapshot *search.Snapshot
 	searches []*search.Search // nil: the command may depend on every field
 	timeout  time.Duration
-	warns    bool // the reply has a place for warnings
+	arrived  int64 // Unix ms
+	warns    bool  // the reply has a place for warnings
 
 	started  bool          // the index was ready
 	deadline time.Duration // of the wait for the index, and then of the search
@@ -47,7 +48,7 @@ type query struct {
 
 // newQuery begins a query. The caller defers [query.finally]. timeout is in milliseconds.
 func (s *Set) newQuery(ctx *command.Ctx, ix *index, timeout int64) *query {
-	return &query{s: s, ctx: ctx, ix: ix, snapshot: ix.Snapshot(), timeout: s.timeLimit(timeout), warns: ctx.Out.RESP3}
+	return &query{s: s, ctx: ctx, ix: ix, snapshot: ix.Snapshot(), timeout: s.timeLimit(timeout), warns: ctx.Out.RESP3, arrived: ctx.Now}
 }
 
 // order returns the options that every search of the query has.
@@ -123,7 +124,7 @@ func (q *query) start(more func() bool) bool {
 		}
 		return false
 	}
-	if !s.follow(more) || !q.snapshot.Valid() {
+	if !s.follow(more) || !s.expireFields(q.ix, q.arrived, more) || !q.snapshot.Valid() {
 		return false
 	}
 	q.snapshot.Hidden = s.space.DB(DB).HiddenKeys()

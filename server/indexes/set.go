@@ -54,15 +54,16 @@ type index struct {
 	words [][]byte // FT.CREATE as it came, for files and replicas
 	keyScan
 	deletion
-	poisoned  map[string]bool // keys whose indexing has panicked
-	took      time.Duration   // in indexing
-	cleaning  cleaningTime
-	uses      int64         // queries
-	lastUse   time.Duration // when there was a query or a write
-	stopTimer func()        // the one that ends a temporary index
-	cursors   int
-	dialects  [5]bool      // that they came in
-	paths     []*json.Path // of the fields, with JSON
+	fieldTimers fieldTimers
+	poisoned    map[string]bool // keys whose indexing has panicked
+	took        time.Duration   // in indexing
+	cleaning    cleaningTime
+	uses        int64         // queries
+	lastUse     time.Duration // when there was a query or a write
+	stopTimer   func()        // the one that ends a temporary index
+	cursors     int
+	dialects    [5]bool      // that they came in
+	paths       []*json.Path // of the fields, with JSON
 }
 
 // changedKeys are keys to look at, behind each other.

@@ -8,14 +8,19 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
+	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/search"
 )
 
 var errSearchLate = resp.NewError("Timeout limit was reached")
 
-// searchSettings are the defaults for queries.
-func (s *Set) searchSettings() *search.Settings {
-	c := &s.cfg.Search
+// searchSettings are the defaults for queries. Patterns are truncated only if the reply warns of that, or the
+// operator has changed the limit.
+func (s *Set) searchSettings(warns bool) *search.Settings {
+	c := s.cfg.Search
+	if !warns && c.MaxExpansions == config.DefaultMaxExpansions {
+		c.MaxExpansions = search.MaxExpansions
+	}
 	return &search.Settings{Dialect: c.Dialect, MinPrefix: c.MinPrefix, MaxExpansions: c.MaxExpansions, MaxResults: c.MaxResults,
 		MaxIdle: int64(c.CursorMaxIdle)}
 }

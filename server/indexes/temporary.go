@@ -1,6 +1,9 @@
 package indexes
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // endLater schedules the expiry of a temporary index.
 func (s *Set) endLater(ix *index) {
@@ -19,17 +22,32 @@ func (s *Set) noteRole() {
 	s.passive = passive
 }
 
-// endUnused drops an index with its documents if it has been idle for most, or checks again later.
+// Idle returns for how long an index has not been used; the longest possible time if there is no such index.
+func (s *Set) Idle(name string) time.Duration {
+	ix := s.byName[name]
+	switch s.noteRole(); {
+	case ix == nil:
+		return math.MaxInt64
+	case ix.scans:
+		return 0
+	}
+	return s.host.Mono() - max(ix.lastUse, s.activeSince)
+}
+
+// endUnused drops an index with its documents if it has been idle for most on all shards, or checks again later.
 func (s *Set) endUnused(ix *index, most time.Duration) {
-	s.noteRole()
-	left := max(ix.lastUse, s.activeSince) + most - s.host.Mono()
-	if ix.scans {
-		left = most
+	decide := func(elsewhere time.Duration) {
+		if s.byName[ix.name] != ix {
+			return
+		}
+		if left := most - min(s.Idle(ix.name), elsewhere); left > 0 {
+			ix.stopTimer = s.host.After(left, func() { s.endUnused(ix, most) })
+			return
+		}
+		s.host.Changed(1, DB, []byte("FT.DROPINDEX"), []byte(ix.name))
+		s.beginDrop(ix)
 	}
-	if left > 0 {
-		ix.stopTimer = s.host.After(left, func() { s.endUnused(ix, most) })
-		return
+	if s.Idle(ix.name) < most || !s.host.IdleOnShards(ix.name, decide) {
+		decide(most)
 	}
-	s.host.Changed(1, DB, []byte("FT.DROPINDEX"), []byte(ix.name))
-	s.beginDrop(ix)
 }

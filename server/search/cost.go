@@ -20,6 +20,9 @@ const (
 	circleLists, bitmapLists = 16, 64
 )
 
+// MaxExpansions is a limit of [QueryOptions] at which a query is too complex before a pattern is truncated.
+const MaxExpansions = maxLists + 1
+
 var errTooComplex = fmt.Errorf("The query is too complex: it may read at most %d posting lists. Use fewer or longer patterns", maxLists)
 
 // costOf returns the cost of a prepared part of a query.
