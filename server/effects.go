@@ -12,14 +12,13 @@ import (
 // transaction) that runs. Several are sent within MULTI and EXEC, so that a replica never shows
 // half of them.
 type effects struct {
-	depth    int     // calls that are running: EXEC holds those of its commands
-	count    int     // effects collected
-	changes  bool    // one of them changes data
-	told     writes  // what replicas get, and the append-only file, too, if apart is nil
-	apart    *writes // what the file gets, since a script told one and not the other
-	dropped  bool    // see drop
-	unframed bool    // see checkForeignEffect
-	without  audience
+	depth   int     // calls that are running: EXEC holds those of its commands
+	count   int     // effects collected
+	changes bool    // one of them changes data
+	told    writes  // what replicas get, and the append-only file, too, if apart is nil
+	apart   *writes // what the file gets, since a script told one and not the other
+	dropped bool    // see drop
+	without audience
 }
 
 // audience is who gets a write; a script can leave either of them out with redis.set_repl.
@@ -124,7 +123,6 @@ func (s *Server) flushEffects() bool {
 	if e.count == 0 || e.depth > 0 {
 		return false
 	}
-	framed := e.count > 1 && !e.unframed
 	stream := s.repl.Stream()
 	from := stream.Offset()
 	if e.apart != nil {
@@ -135,11 +133,11 @@ func (s *Server) flushEffects() bool {
 		add = stream.AppendMessages
 	}
 	if !s.isReplica() || len(e.told.buf) > 0 { // there may be a transaction for the file alone: Redis frames it
-		if framed {
+		if e.count > 1 {
 			add(streamMulti)
 		}
 		add(e.told.buf)
-		if framed {
+		if e.count > 1 {
 			add(streamExec)
 		}
 		stream.SetDB(e.told.db)
@@ -149,7 +147,7 @@ func (s *Server) flushEffects() bool {
 		s.aof.Skip(from, int(stream.Offset()-from))
 	}
 	e.apart = nil
-	e.count, e.changes, e.unframed = 0, false, false
+	e.count, e.changes = 0, false
 	e.told.buf = e.told.buf[:0]
 	if cap(e.told.buf) > 1<<20 {
 		e.told.buf = nil

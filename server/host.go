@@ -13,9 +13,6 @@ var _ command.Host = (*Server)(nil)
 
 // Effect implements command.Host.
 func (s *Server) Effect(db int, args ...[]byte) {
-	if s.foreign != nil {
-		s.checkForeignEffect(args[0])
-	}
 	s.propagate(toAll&^s.effects.without, db, args...)
 }
 

@@ -35,7 +35,6 @@ func newerWrite(r *rand.Rand, step int) string {
 		fmt.Sprintln("XREADGROUP GROUP", group, key(), "NOACK STREAMS s >"),
 		fmt.Sprintln("XDELEX s", mode, "IDS 2", id(), id()),
 		fmt.Sprintln("XACKDEL s", group, mode, "IDS 3", id(), id(), id()),
-		fmt.Sprintln("XADD once IDMP p", id(), "* f v"),
 	)
 }
 
@@ -57,7 +56,7 @@ func TestNewerWritesReachOlderReplicas(t *testing.T) {
 				for _, key := range []string{"a", "b", "c", "d"} {
 					all += n.ask("GET "+key) + n.ask("ZCOUNT "+key+" 1 inf") + n.ask("PEXPIRETIME "+key) + "\n"
 				}
-				for _, query := range []string{"XRANGE s - +", "XRANGE once - +", "XPENDING s g", "XPENDING s h"} {
+				for _, query := range []string{"XRANGE s - +", "XPENDING s g", "XPENDING s h"} {
 					all += n.ask(query) + "\n"
 				}
 				if name == "vedette" {

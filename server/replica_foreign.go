@@ -1,7 +1,6 @@
 package server
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/vedette-ha/vedette/replication"
@@ -26,7 +25,7 @@ const maxForeignReplicas = 1024
 // needsModule reports whether Redis 7 lacks the commands of a group.
 func needsModule(group string) bool {
 	switch group {
-	case "json", "bf", "cf", "cms", "topk", "tdigest", "timeseries", "search", "vector_set", "module", "array":
+	case "json", "bf", "cf", "cms", "topk", "tdigest", "timeseries", "search", "vector_set", "module":
 		return true
 	}
 	return false
@@ -46,27 +45,10 @@ func (s *Server) meetForeign(c *session) {
 
 // checkForeign is called for each command that has changed data, once there has been a foreign replica.
 func (s *Server) checkForeign(cmd *command.Command) {
-	if group := cmd.Group(); needsModule(group) {
-		s.askForeign(group, cmd.Name)
-	} else if cmd.Name == "XNACK" {
-		s.askForeign(cmd.Name, cmd.Name)
+	group := cmd.Group()
+	if !needsModule(group) {
+		return
 	}
-}
-
-// checkForeignEffect is checkForeign for the effects that carry the state of idempotent XADD. Redis
-// discards a whole transaction for one unknown command, so the effects of a lone XADD are sent
-// without MULTI: such a replica then lacks only the idempotency id.
-func (s *Server) checkForeignEffect(name []byte) {
-	if string(name) == "XIDMPRECORD" || string(name) == "XCFGSET" {
-		s.effects.unframed = s.effects.depth == 1 && slices.ContainsFunc(s.repl.Replicas(), func(r *replication.Replica) bool {
-			return r.Owner.(*session).foreign != nil
-		})
-		s.askForeign(string(name), string(name))
-	}
-}
-
-// askForeign asks each foreign replica, once for each group, whether it knows a command.
-func (s *Server) askForeign(group, name string) {
 	for _, r := range s.repl.Replicas() {
 		f := r.Owner.(*session).foreign
 		if f == nil || f.asked[group] {
@@ -74,6 +56,7 @@ func (s *Server) askForeign(group, name string) {
 		}
 		f.asked[group] = true
 		f.pending++
+		name := cmd.Name
 		s.loop.Go(func() {
 			reply, _ := s.askCommand(f.addr, name) // if it cannot be reached, nothing speaks against it
 			s.loop.Post(func() { s.foreignReplied(f, name, reply) })

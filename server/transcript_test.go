@@ -235,6 +235,9 @@ func TestReportedVersionIsComplete(t *testing.T) {
 			t.Errorf("%s of Redis %s is missing", theirs.Name, theirs.Since)
 			continue
 		}
+		if theirs.Name == "cluster|syncslots" { // only Redis nodes send it, and its words are ignored
+			continue
+		}
 		c := described[theirs.Name]
 		for _, token := range theirs.tokens() {
 			if !slices.Contains(c.tokens(), token) {

@@ -60,8 +60,8 @@ func numbers(elements iter.Seq2[uint64, string]) iter.Seq[*big.Float] {
 			text = append(text[:0], value...)
 			if n, ok := resp.ParseInt(text); ok {
 				f.SetInt64(n)
-			} else if x, ok := resp.ParseFloat(text); ok && !math.IsInf(x, 0) && !math.IsNaN(x) {
-				f.SetFloat64(x)
+			} else if x, inf, ok := parseLongDouble(text); ok && inf == 0 {
+				f.Set(x)
 			} else {
 				continue
 			}

@@ -10,8 +10,8 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
 )
 
-// Idempotent XADD. It is propagated as a plain XADD and an XIDMPRECORD, so that a replica without
-// the feature still gets the entry.
+// Idempotent XADD. It is propagated as a plain XADD and an XIDMPRECORD, so that the result does not
+// depend on a replica's clock.
 
 var (
 	errIdmpTwice    = resp.NewError("ERR syntax error, IDMP/IDMPAUTO specified multiple times")

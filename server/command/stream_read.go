@@ -259,7 +259,13 @@ func (c *Ctx) readForGroup(s *stream.Stream, o *readOptions, i int) bool {
 		c.replyHistory(s, g, consumer, after, o.count)
 		return true
 	}
-	idle := c.claimable(s, g, o)
+	var idle []stream.ID
+	if o.claims {
+		var wait time.Duration
+		if idle, wait = c.claimable(s, g, o.minIdle, o.count); wait > 0 && (o.retry == 0 || wait < o.retry) {
+			o.retry = wait
+		}
+	}
 	if !isBehind && len(idle) == 0 {
 		return false
 	}

@@ -132,31 +132,25 @@ func (o *readOptions) parseClaim(arg []byte, group bool) error {
 	return nil
 }
 
-// claimable returns the pending entries that XREADGROUP CLAIM takes, in order. It lowers o.retry
-// to the time until the next one becomes idle enough. Entries that were deleted from the stream
-// stay pending.
-func (c *Ctx) claimable(s *stream.Stream, g *stream.Group, o *readOptions) (ids []stream.ID) {
-	if !o.claims {
-		return nil
-	}
+// claimable returns at most count pending entries that have been idle for minIdle ms, in order, and
+// the time until the next one has, or 0. Entries that were deleted from the stream stay pending.
+func (c *Ctx) claimable(s *stream.Stream, g *stream.Group, minIdle int64, count int) (ids []stream.ID, wait time.Duration) {
 	var deleted []stream.ID
 	for id, p := range g.ByIdle() {
-		if left := o.minIdle - max(c.Now-p.DeliveredAt, 0); left > 0 && !p.Released() {
-			if wait := time.Duration(min(left, timeoutMax.Milliseconds())) * time.Millisecond; o.retry == 0 || wait < o.retry {
-				o.retry = wait
-			}
+		if left := minIdle - max(c.Now-p.DeliveredAt, 0); left > 0 && !p.Released() {
+			wait = time.Duration(min(left, timeoutMax.Milliseconds())) * time.Millisecond
 			break
 		}
 		if !s.Has(c.Streams, id) {
 			deleted = append(deleted, id)
-		} else if ids = append(ids, id); len(ids) == o.count {
+		} else if ids = append(ids, id); len(ids) == count {
 			break
 		}
 	}
 	for _, id := range deleted {
 		g.SkipIdle(id)
 	}
-	return ids
+	return ids, wait
 }
 
 // redeliver gives a pending entry to a consumer, and replies with it.
