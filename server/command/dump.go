@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -192,12 +193,20 @@ func dumpWithoutTTLs(h *hash.Hash, compress bool) []byte {
 	return (&rdb.Appender{Compress: compress}).AppendDump(nil, plain, DumpVersion)
 }
 
+// fieldsPerEffect bounds how many fields one propagated HPEXPIREAT names.
+const fieldsPerEffect = 1000
+
 func (c *Ctx) propagateFieldTTLs(key []byte, h *hash.Hash) {
-	var digits []byte
+	byTime := map[int64][][]byte{}
 	for field := range h.All() {
 		if at := h.ExpireAt(field); at != keyspace.NoExpire {
-			digits = strconv.AppendInt(digits[:0], at, 10)
-			c.Effect(wordHPEXPIREAT, key, digits, wordFIELDS, word1, field)
+			byTime[at] = append(byTime[at], field)
+		}
+	}
+	for _, at := range slices.Sorted(maps.Keys(byTime)) {
+		for fields := range slices.Chunk(byTime[at], fieldsPerEffect) {
+			head := [][]byte{wordHPEXPIREAT, key, strconv.AppendInt(nil, at, 10), wordFIELDS, strconv.AppendInt(nil, int64(len(fields)), 10)}
+			c.Effect(append(head, fields...)...)
 		}
 	}
 }
