@@ -181,3 +181,34 @@ func TestStatusReportsHeldSlots(t *testing.T) {
 		}
 	})
 }
+
+// The target's shard has taken a slot in isolation, and the source has kept it.
+func TestPromotedReplicaDeletesOverriddenImport(t *testing.T) {
+	inSharded(t, 1, unsupervised, 1, func(s *sharded) {
+		source, target, replica := s.nodes[0], s.nodes[1], s.nodes[4]
+		s.fill(tagOf(0), 5)
+		for _, n := range []*node{source, s.nodes[2], s.nodes[3], s.nodes[5]} {
+			s.net.Delay(target.host.IP(), n.host.IP(), 20*time.Millisecond, 0)
+		}
+		s.migrateSlot(0, 1, 0)
+		for i := 0; i < 1000 && s.command(replica.addr(), "DBSIZE") != "5"; i++ {
+			time.Sleep(time.Millisecond)
+		}
+		s.net.Isolate(target.host.IP())
+		s.net.Isolate(replica.host.IP())
+		s.await(settleTime, "end of the migration", func() string {
+			if state, _ := s.lastExport(source); state != "failed" {
+				return state
+			}
+			return ""
+		})
+		target.kill()
+		s.net.HealAll()
+		s.until("promotion", func() bool { return s.role(replica) == "master" })
+		time.Sleep(time.Second)
+		s.await(settleTime, "complete dataset", s.missing)
+		if keys := s.command(replica.addr(), "DBSIZE"); keys != "0" {
+			s.t.Errorf("the replica has kept %s keys", keys)
+		}
+	})
+}

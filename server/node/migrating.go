@@ -52,13 +52,14 @@ func (n *Node) hearMigrating(text string) {
 	if slot, err := slotArg([]byte(number)); err == nil {
 		n.setMigrating(slot, target)
 		n.exported.Remove(slot) // keys that remain here may be the only copies
+		n.imported.Remove(slot)
 	}
 }
 
 // ResetMigrating must be called before a master's snapshot is loaded, which carries the current state.
 func (n *Node) ResetMigrating() {
 	clear(n.migrating)
-	n.exported = buswire.Slots{}
+	n.exported, n.imported = buswire.Slots{}, buswire.Slots{}
 }
 
 // resumeMigrating reopens the slots that the previous master was migrating.

@@ -130,6 +130,9 @@ func (m *sentMove) giveUp(why error) {
 }
 
 func (m *sentMove) run(ctx context.Context, addr string, o client.Options, name, from string) error {
+	if err := m.node.loop.Do(m.stillOurs); err != nil {
+		return err
+	}
 	dialling, cancel := context.WithTimeout(ctx, moveSilence)
 	defer cancel()
 	conn, err := client.Dial(dialling, "tcp", addr, o)
@@ -162,6 +165,14 @@ func (m *sentMove) run(ctx context.Context, addr string, o client.Options, name,
 			return errMoveChased
 		}
 	}
+}
+
+// stillOurs fails a queued migration of a node that has been failed over.
+func (m *sentMove) stillOurs() error {
+	if !m.node.Myself().IsMaster() {
+		return errReplaced
+	}
+	return nil
 }
 
 // sendSnapshot returns when all keys of the slots have been written to the target.

@@ -38,6 +38,9 @@ type Node struct {
 	moves            moves
 	// exported are the slots whose handover our master has begun, until it deletes their keys.
 	exported buswire.Slots
+	// imported are the slots that our master has taken recently; see settleImports.
+	imported   buswire.Slots
+	importedAt time.Time
 	// migrating holds the target's ID for each MIGRATING slot, as the replication stream has it.
 	migrating map[int]string
 	// gateSince is when the timeout of the startup gate began.
@@ -114,6 +117,7 @@ func (n *Node) Start() error {
 		n.recordLineage()
 		n.updateGate()
 		n.replicateAllMigrating()
+		n.settleImports()
 	})
 	return nil
 }

@@ -9,7 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/cluster"
+	buswire "github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
 // The keys of slots that another master took are hidden at once, and deleted little by little.
@@ -83,14 +85,29 @@ func (n *Node) undoUntold() {
 	clear(n.wasStaged)
 }
 
-// leftBehind returns the slots that the previous master has migrated away without deleting their keys.
+// leftBehind returns the slots whose keys the previous master has not deleted, although it has migrated them away,
+// or their source has overridden its claim.
 func (n *Node) leftBehind() (slots []int) {
 	for slot := range cluster.Slots {
-		if owner := n.Owner(slot); n.exported.Has(slot) && owner != nil && owner != n.Myself() && n.slotLen(slot) > 0 {
+		if owner := n.Owner(slot); (n.exported.Has(slot) || n.imported.Has(slot)) && owner != nil && owner != n.Myself() && n.slotLen(slot) > 0 {
 			slots = append(slots, slot)
 		}
 	}
 	return slots
+}
+
+// importSettles is how long after an import a connected replica would have heard that the source has overridden it.
+const importSettles = time.Minute
+
+// settleImports forgets imports that can no longer be overridden.
+func (n *Node) settleImports() {
+	switch {
+	case n.importedAt.IsZero():
+	case !n.Up() || n.repl.LinkState() != replication.LinkConnected:
+		n.importedAt = n.loop.Now()
+	case n.loop.Now().Sub(n.importedAt) > importSettles:
+		n.imported, n.importedAt = buswire.Slots{}, time.Time{}
+	}
 }
 
 // tellPromise lets replicas know that slots may be ours by this epoch the next moment.
@@ -123,8 +140,9 @@ func (n *Node) Hear(message string) {
 		return
 	}
 	db := n.space.DB(0)
-	outdate := func(slot int) { db.OutdateSlot(slot); n.exported.Remove(slot) }
-	for mark, change := range map[string]func(slot int){outdatedMark: outdate, exportMark: n.exported.Add, stagedMark: db.StageSlot, shownMark: db.ShowSlot} {
+	outdate := func(slot int) { db.OutdateSlot(slot); n.exported.Remove(slot); n.imported.Remove(slot) }
+	show := func(slot int) { db.ShowSlot(slot); n.imported.Add(slot); n.importedAt = n.loop.Now() }
+	for mark, change := range map[string]func(slot int){outdatedMark: outdate, exportMark: n.exported.Add, stagedMark: db.StageSlot, shownMark: show} {
 		if text, ok := strings.CutPrefix(message, mark); ok {
 			slots, _ := cluster.ParseSlots(text)
 			for _, slot := range slots {

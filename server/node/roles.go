@@ -42,7 +42,7 @@ func (n *Node) lead() {
 	n.setMaster("no", "one")
 	n.settleStaged(n.space.DB(0).StagedSlots())
 	slots := append(n.space.DB(0).OutdatedSlots(), n.leftBehind()...)
-	n.exported = buswire.Slots{}
+	n.exported, n.imported = buswire.Slots{}, buswire.Slots{}
 	n.Outdate(slots)
 	n.deleteSlots(slots)
 	n.reopen()
