@@ -2,6 +2,7 @@ package sim
 
 import (
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -70,6 +71,31 @@ func TestTemporaryIndexExpiresOnAllShardsTogether(t *testing.T) {
 		}
 		if time.Sleep(4 * time.Second); keys() != "000" {
 			s.t.Errorf("keys after it was idle: %s", keys())
+		}
+	})
+}
+
+// The source of a compaction rule moves first, and gets samples while its destination is still on the other node.
+func TestKeyByKeyMigrationKeepsCompactionRules(t *testing.T) {
+	inSharded(t, 1, unsupervised, 1, func(s *sharded) {
+		source, target, raw, sum := s.nodes[0], s.nodes[1], tagOf(0)+"raw", tagOf(0)+"sum"
+		add := func(at int) { _, err := s.route("TS.ADD", raw, at, 1); s.must(err) }
+		s.command(source.addr(), "TS.CREATE", sum)
+		add(1)
+		s.command(source.addr(), "TS.CREATERULE", raw, sum, "AGGREGATION", "sum", 10)
+		add(2)
+		s.halfMigrate(0)
+		s.command(source.addr(), "MIGRATE", target.host.IP(), 6379, raw, 0, 1000)
+		add(11)
+		s.fix(false)
+		add(21)
+		add(31)
+		for _, n := range []*node{target, s.nodes[4]} {
+			time.Sleep(100 * time.Millisecond)
+			s.command(n.addr(), "READONLY")
+			if v, _ := s.send(n, "TS.RANGE", sum, "-", "+"); strings.Join(strings.Fields(flatten(v)), " ") != "0 2 10 1 20 1" {
+				s.t.Errorf("buckets on %s: %s", n.name, flatten(v))
+			}
 		}
 	})
 }

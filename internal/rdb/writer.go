@@ -55,6 +55,9 @@ func (w *Writer) Version() int { return w.o.Version }
 // SetVersion changes the version for the values that follow. It is for a Writer of payloads.
 func (w *Writer) SetVersion(version int) { w.o.Version = version }
 
+// SetKeyName names the key of a value that is written alone.
+func (w *Writer) SetKeyName(key []byte) { w.key = key }
+
 // KeyName returns the key whose value is being written; nil for a value alone.
 func (w *Writer) KeyName() []byte { return w.key }
 

@@ -57,6 +57,7 @@ type Dumper struct {
 	body     bytes.Buffer
 	w        *rdb.Writer
 	compress bool
+	key      []byte // see DumpKey
 }
 
 // keptBody is how large a value and its payload may be for the buffers to be kept.
@@ -67,6 +68,13 @@ func (d *Dumper) Dump(v keyspace.Value, compress bool) []byte {
 	return d.DumpIn(payloadVersion(v), v, compress)
 }
 
+// DumpKey is Dump for a value that will keep its key and its neighbours: a series includes its compaction rules.
+func (d *Dumper) DumpKey(key []byte, v keyspace.Value, compress bool) []byte {
+	d.key = key
+	defer func() { d.key = nil }()
+	return d.Dump(v, compress)
+}
+
 // DumpIn is the payload of v in an RDB version that can hold it.
 func (d *Dumper) DumpIn(version int, v keyspace.Value, compress bool) []byte {
 	if d.w == nil || d.compress != compress {
@@ -74,6 +82,7 @@ func (d *Dumper) DumpIn(version int, v keyspace.Value, compress bool) []byte {
 		d.compress = compress
 	}
 	d.w.SetVersion(version)
+	d.w.SetKeyName(d.key)
 	codec.Write(d.w, v)
 	d.w.Flush() // a buffer takes everything
 	payload := rdb.AppendDumpRaw(nil, codec.Type(v, version), d.body.Bytes(), version)

@@ -61,21 +61,41 @@ func (c *Ctx) target(key []byte, r *series.Rule) *series.Series {
 func (c *Ctx) compact(key []byte, s *series.Series, times ...int64) {
 	for i := 0; i < len(s.Rules); i++ {
 		r := &s.Rules[i]
+		open := r.Open
 		closed, again := advance(s, r, times)
 		if closed < 0 && len(again) == 0 {
 			continue
 		}
 		to := c.target(key, r)
+		if to == nil && c.Opt.Cluster && c.peekSeries(r.To) == nil {
+			r.Open = open // the destination may be on the other node of a key-by-key migration
+			continue
+		}
 		if to == nil {
 			s.Rules = slices.Delete(s.Rules, i, i+1)
 			i--
 			continue
 		}
 		if closed >= 0 {
-			c.writeBuckets(to, r, []int64{closed}, s.Bucket)
+			c.writeBuckets(to, r, bucketsFrom(s, r, closed), s.Bucket)
 		}
 		c.writeBuckets(to, r, again, s.Rebucket)
 	}
+}
+
+// bucketsFrom returns the closed buckets with samples, beginning with first. There are several only if the rule
+// has waited for its destination.
+func bucketsFrom(s *series.Series, r *series.Rule, first int64) []int64 {
+	starts := []int64{first}
+	for last := first; r.Open-last > r.Bucket; starts = append(starts, last) {
+		_, next, _, has := s.Around(last + r.Bucket)
+		start := series.BucketOf(next.Time, r.Bucket, r.Align)
+		if !has || start >= r.Open || start <= last {
+			break
+		}
+		last = start
+	}
+	return starts
 }
 
 // advance moves the open bucket of a rule. It returns the bucket that this closed, or -1, and the

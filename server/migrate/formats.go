@@ -55,12 +55,15 @@ func (m *migration) ask(ctx context.Context, command []byte) (resp.Value, error)
 	return v, err
 }
 
-// payload returns the payload of v for the other server.
-func (c *connection) payload(v keyspace.Value, compress bool) []byte {
-	if c.valkey9 && hasFieldTTLs(v) {
-		return c.dump.DumpIn(rdb.VersionValkey, v, compress)
+// payload returns the payload of a key for the other server.
+func (m *migration) payload(k *sentKey, compress bool) []byte {
+	switch c := m.conn; {
+	case c.valkey9 && hasFieldTTLs(k.value):
+		return c.dump.DumpIn(rdb.VersionValkey, k.value, compress)
+	case m.inCluster: // all keys of the slot follow
+		return c.dump.DumpKey(k.key, k.value, compress)
 	}
-	return c.dump.Dump(v, compress)
+	return m.conn.dump.Dump(k.value, compress)
 }
 
 // explain adds the key and the cause to the error of a target that cannot read a payload.

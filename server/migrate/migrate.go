@@ -24,15 +24,16 @@ import (
 // transaction, where a command may not wait, the whole server stands still, as Redis always does.
 type migration struct {
 	options
-	db   int
-	word string // RESTORE, or what the owner of an open slot takes
-	keys []sentKey
-	conn *connection // nil until there is one
-	dial client.DialFunc
-	sent bool     // the keys were sent, and the answer has yet to come
-	done bool     // the answer has come, too
-	gone [][]byte // keys that the other server has taken
-	err  error    // what the client is told; nil OK
+	db        int
+	word      string // RESTORE, or what the owner of an open slot takes
+	inCluster bool
+	keys      []sentKey
+	conn      *connection // nil until there is one
+	dial      client.DialFunc
+	sent      bool     // the keys were sent, and the answer has yet to come
+	done      bool     // the answer has come, too
+	gone      [][]byte // keys that the other server has taken
+	err       error    // what the client is told; nil OK
 }
 
 // options are the words of MIGRATE.
@@ -111,7 +112,7 @@ func (s *Sender) cmdMigrate(ctx *command.Ctx) error {
 	}
 	m := &migration{options: o, db: ctx.DBIndex, dial: s.host.Dialer(), keys: takeKeys(ctx, o.names)}
 	if m.word = "RESTORE"; ctx.Opt.Cluster {
-		m.word = "RESTORE-ASKING"
+		m.word, m.inCluster = "RESTORE-ASKING", true
 	}
 	if len(m.keys) == 0 {
 		ctx.Out.Status("NOKEY")
@@ -299,7 +300,7 @@ func (m *migration) send(compress bool) error {
 	}
 	for i := range m.keys {
 		k := &m.keys[i]
-		dump, words := m.conn.payload(k.value, compress), [][]byte(nil)
+		dump, words := m.payload(k, compress), [][]byte(nil)
 		if m.replace {
 			words = [][]byte{[]byte("REPLACE")}
 		}
