@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/conf"
-	"github.com/vedette-ha/vedette/internal/redistest"
 	"github.com/vedette-ha/vedette/internal/secure/testca"
 )
 
@@ -180,7 +179,7 @@ func (r scriptRun) compare(where, line, mode string, a, b reply) {
 	ok := false
 	switch mode {
 	case "":
-		ok = redistest.AsRedis7(a.raw) == b.raw
+		ok = a.raw == b.raw
 	case "~":
 		ok = a.sorted() == b.sorted()
 	case "?":

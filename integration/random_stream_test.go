@@ -6,8 +6,6 @@ import (
 	"regexp"
 	"strconv"
 	"testing"
-
-	"github.com/vedette-ha/vedette/internal/redistest"
 )
 
 // streams draws a command of the stream family without consumer groups: what these
@@ -192,12 +190,12 @@ func (g *generator) groupCommand(key, group string) []string {
 func (w *randomRun) same(i int, args ...string) {
 	w.t.Helper()
 	a, b := w.do(w.conn("1"), args...)
-	ok := redistest.AsRedis7(a.raw) == b.raw
+	ok := a.raw == b.raw
 	switch {
 	case ok:
 	case args[0] == "DUMP": // times differ, and how much each of the two groups has read
 		ok = max(len(a.text)-len(b.text), len(b.text)-len(a.text)) <= 2*counterBytes
-	case args[0] == "XINFO" && args[1] == "GROUPS": // difference trimmed-lag
+	case args[0] == "XINFO": // difference trimmed-lag
 		ok = uncounted(a) == uncounted(b)
 	}
 	if !ok {

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/redistest"
 )
 
 // twins are two servers, ours and Redis's, that get the same commands over the same
@@ -119,6 +121,7 @@ func (w *twins) fill(arg string, i int) string {
 // read reads one reply at both ends; the end of a connection reads as "EOF".
 func (w *twins) read(p *pair) (a, b reply) {
 	a, b = readOrEOF(p.peers[0]), readOrEOF(p.peers[1])
+	a.raw = redistest.AsRedis7(a.raw)
 	if w.hides != nil {
 		a.raw, b.raw = w.hides.Replace(a.raw), w.hides.Replace(b.raw)
 	}

@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"regexp"
 	"strings"
 	"testing"
@@ -182,5 +183,38 @@ func TestComparisonNeedsReadPermission(t *testing.T) {
 	n.want("ACL DRYRUN writer SET k v", "OK")
 	if n.do("ACL DRYRUN writer SET k v IFEQ old") == "OK" {
 		t.Error("SET IFEQ is permitted")
+	}
+}
+
+// Events name the fields that changed, and tell a replaced value from a modified one.
+func TestNewerKeyspaceEvents(t *testing.T) {
+	n := ours(t, nil)
+	n.do("CONFIG SET notify-keyspace-events EhocT")
+	listener := dialRaw(t, n)
+	listener.do("PSUBSCRIBE", "__*")
+	for _, c := range [][2]string{
+		{"HSET h a 1 bb 2", "keyevent:hset h, subkeyevent:hset 1:h|1:a,2:bb"},
+		{"HDEL h a none a", "keyevent:hdel h, subkeyevent:hdel 1:h|1:a"},
+		{"SET h 1", "keyevent:overwritten h, keyevent:type_changed h"},
+		{"INCRBYFLOAT h 1", ""},
+		{"BITOP NOT h h", "keyevent:overwritten h"},
+	} {
+		n.do(c[0])
+		if got := strings.NewReplacer("@0__", "", "__", "").Replace(strings.Join(listener.events(), ", ")); got != c[1] {
+			t.Errorf("%s: %q, want %q", c[0], got, c[1])
+		}
+	}
+}
+
+// BGSAVE CANCEL ends a save without a file, and without stopping writes.
+func TestCancelBackgroundSave(t *testing.T) {
+	n := ours(t, nil)
+	n.do("CONFIG SET rdb-key-save-delay 60000000")
+	n.do("MSET a 1 b 2")
+	n.do("BGSAVE")
+	n.want("BGSAVE CANCEL", "Background saving cancelled")
+	eventually(t, "the save has ended", func() bool { return n.info("rdb_bgsave_in_progress") == "0" })
+	if files, _ := os.ReadDir(n.dir); len(files) > 0 || n.info("rdb_last_bgsave_status") != "ok" {
+		t.Errorf("files %v, status %s", files, n.info("rdb_last_bgsave_status"))
 	}
 }

@@ -3,6 +3,7 @@ package redistest
 import (
 	"regexp"
 	"strconv"
+	"strings"
 )
 
 var (
@@ -12,6 +13,9 @@ var (
 
 // AsRedis7 removes from a raw reply the fields that Redis 8 added to XINFO STREAM.
 func AsRedis7(reply string) string {
+	if !strings.Contains(reply, "idmp-duration") {
+		return reply
+	}
 	return withoutPairs(withoutPairs(reply, idempotenceFields, 6), nackedField, 1)
 }
 

@@ -19,6 +19,9 @@
 // not read again what it deleted. An entry of two short numbers takes 4 bytes as columns,
 // and 19 in Redis.
 //
+// Released entries (released.go), the order of pending entries by idle time (idle.go) and
+// idempotency ids (idempotence.go) are kept in such trees, too.
+//
 // # Freezing
 //
 // [Stream.Freeze] copies the head of the value and shares the rest. Everything
