@@ -226,7 +226,7 @@ func TestValkeyReplica(t *testing.T) {
 		client, valkey, other := v.wire(), v.wire(), v.wire()
 		client.ask("HSETEX h PXAT 4102444800000 FIELDS 1 a v")
 		for w, about := range map[*wire]string{valkey: "version 9.1.0", other: "capa field-ttl capa rdb-14"} {
-			w.ask("REPLCONF listening-port 1 capa eof capa psync2 " + about)
+			w.ask("REPLCONF listening-port 1 capa eof capa psync2 %s", about)
 			w.says("PSYNC ? -1\r\n")
 		}
 		for w, want := range map[*wire]string{valkey: "VALKEY080", other: "REDIS0012"} {
