@@ -135,6 +135,7 @@ type Machine struct {
 	shownCutOff bool      // as last announced: the quorum cannot be reached
 
 	tiltSince     time.Time // zero: no tilt
+	tilts         int
 	distrustUntil time.Time // no node is judged down earlier
 	alertUntil    time.Time // until then ticks are frequent: if this process is held up, it must notice before it judges somebody down
 	sightDue      time.Time // when this sentinel next counts the nodes that it reaches
@@ -327,6 +328,9 @@ func (m *Machine) Tilt() (since time.Time, tilt bool) {
 	return m.tiltSince, !m.tiltSince.IsZero()
 }
 
+// Tilts returns how often tilt mode was entered.
+func (m *Machine) Tilts() int { return m.tilts }
+
 // tick reviews whatever is due.
 func (m *Machine) tick() {
 	m.settled = true
@@ -419,6 +423,7 @@ func (m *Machine) noticeLateness() {
 		return
 	}
 	if m.tiltSince.IsZero() {
+		m.tilts++
 		m.publish(Warning, "+tilt", "#tilt mode entered", nil)
 	}
 	m.tiltSince = m.now

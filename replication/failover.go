@@ -236,7 +236,7 @@ func (n *Node) settleHandOver(a *Attempt, err error, now time.Time) {
 // alreadyMaster is part of the error with which a master answers PSYNC … FAILOVER.
 const alreadyMaster = "PSYNC FAILOVER can't be sent to a master"
 
-// endFailover ends the pause of writes. If another server has taken over they get READONLY here.
+// endFailover ends the pause of writes.
 func (n *Node) endFailover() {
 	n.failover = failover{}
 	n.do(ResumeWrites{})

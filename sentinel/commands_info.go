@@ -215,11 +215,12 @@ func (s *Sentinel) infoSentinel(b *strings.Builder) {
 		slaves, sentinels  int
 	}
 	var lines []line
-	tilt, since, paused := 0, int64(-1), 0
+	tilt, tilts, since, paused := 0, 0, int64(-1), 0
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	_ = s.do(ctx, func(lp *loop) {
 		now := time.Now()
+		tilts = lp.m.Tilts()
 		if at, in := lp.m.Tilt(); in {
 			tilt, since = 1, int64(now.Sub(at).Seconds())
 		}
@@ -232,6 +233,7 @@ func (s *Sentinel) infoSentinel(b *strings.Builder) {
 	field(b, "sentinel_masters", len(lines))
 	field(b, "sentinel_tilt", tilt)
 	field(b, "sentinel_tilt_since_seconds", since)
+	field(b, "sentinel_total_tilt", tilts)
 	running, queued := s.scripts.Counts()
 	field(b, "sentinel_running_scripts", running)
 	field(b, "sentinel_scripts_queue_length", queued)

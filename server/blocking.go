@@ -171,6 +171,10 @@ func (s *Server) failWaits() {
 	s.eachSession(func(c *session) {
 		switch {
 		case !c.waits():
+		case c.said.Redirect && s.cluster == nil && c.blocked.kind == blockedKeys:
+			if !isFailover { // otherwise when the target has taken over
+				c.failWait(s.errRedirect())
+			}
 		case isFailover:
 			c.close(byDemotion)
 		default:

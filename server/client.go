@@ -21,10 +21,17 @@ func (s *Server) clientCommands() []command.Row {
 			ctx.Out.Verbatim("txt", string(sessionOf(ctx).describe(nil))+"\n")
 			return nil
 		}},
+		{Name: "CLIENT CAPA", Run: func(ctx *command.Ctx) error {
+			sessionOf(ctx).said.Capa(ctx.Out, ctx.Args)
+			return nil
+		}},
 		{Name: "CLIENT LIST", Run: func(ctx *command.Ctx) error {
 			return s.clients().List(ctx.Out, sessionOf(ctx), ctx.Args)
 		}},
 		{Name: "CLIENT KILL", Run: func(ctx *command.Ctx) error {
+			if sessionOf(ctx).sentinel { // its last step of a failover
+				s.endGrace()
+			}
 			return s.clients().Kill(ctx.Out, sessionOf(ctx), ctx.Args)
 		}},
 		{Name: "CLIENT NO-TOUCH", Run: func(ctx *command.Ctx) error {
@@ -145,6 +152,7 @@ func (c *session) flagLetters() string {
 	add(c.leaves != goesOn, 'c')
 	add(c.doomed != goesOn, 'A')
 	add(c.conn != nil && c.conn.Unix(), 'U')
+	add(c.cluster.ReadsReplica, 'r')
 	add(c.said.NoEvict, 'e')
 	add(c.ctx.NoTouch, 'T')
 	if len(b) == 0 {
@@ -187,7 +195,7 @@ func (c *session) describe(b []byte) []byte {
 	first := min(c.pendingBytes(), replies.BufferMax)
 	more := c.pendingBytes() - first + behind
 	now := c.srv.loop.TurnWall
-	return fmt.Appendf(b, "id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d"+
+	b = fmt.Appendf(b, "id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d"+
 		" multi=%d watch=%d qbuf=%d qbuf-free=%d argv-mem=%d multi-mem=%d rbs=%d rbp=%d obl=%d oll=%d omem=%d tot-mem=%d"+
 		" events=%s cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s",
 		c.id, c.addr(), c.localAddr(), fd, c.said.Name, c.age(), (now-c.lastActive)/1000, c.flagLetters(),
@@ -195,6 +203,10 @@ func (c *session) describe(b []byte) []byte {
 		multi, len(c.watches), qbuf, qfree, c.argumentMemory(), c.multi.memory(), c.fit.Size, c.fit.Peak,
 		first, (more+replies.BufferMax-1)/replies.BufferMax, more, c.memory()+behind,
 		events, cmd, user, c.tracks.Redir(), proto, c.said.LibName, c.said.LibVer)
+	if c.said.Redirect {
+		b = append(b, " capa=r"...)
+	}
+	return b
 }
 
 func (c *session) localAddr() string {

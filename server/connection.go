@@ -93,7 +93,8 @@ func cmdHello(ctx *command.Ctx) error {
 
 func (c *session) writeHello() {
 	o, s := &c.out, c.srv
-	o.Map(7)
+	zone := s.cfg.AvailabilityZone
+	o.Map(7 + min(len(zone), 1))
 	o.BulkString("server")
 	o.BulkString("redis")
 	o.BulkString("version")
@@ -116,6 +117,10 @@ func (c *session) writeHello() {
 	}
 	o.BulkString("modules")
 	s.code.WriteModules(o)
+	if zone != "" {
+		o.BulkString("availability_zone")
+		o.BulkString(zone)
+	}
 }
 
 // SELECT index

@@ -50,13 +50,18 @@ func (c *session) runOnce(cmd *command.Command, args [][]byte, err error) {
 	case err == node.ErrHeld:
 		c.waitForSlot()
 		return
+	case err == errHoldWrite:
+		c.awaitUnpause()
+		return
+	case err == errStaleWriter:
+		c.dropStaleWriter()
+		return
 	case err != nil:
 		c.payload = nil
 		s.reject(c, cmd, err)
 		c.noteSkipped(cmd, args, err)
 	case s.pausedFor(c, cmd) && !s.passes(c, cmd, args):
-		c.block(&blocked{kind: blockedPaused, onCancel: func() { s.paused.waiting.Delete(c) }})
-		s.paused.waiting.Set(c, struct{}{})
+		c.awaitUnpause()
 		return
 	case cmd.Has(command.NoAuth) && c.mustWait(cmd, args):
 		return
@@ -215,6 +220,11 @@ func (s *Server) refusal(c *session, cmd *command.Command, args [][]byte) error 
 			return err
 		}
 	}
+	if c.said.Redirect || c.staleWriter || s.demotion.holding {
+		if err := s.refusalOfFormerMaster(c, cmd); err != nil {
+			return err
+		}
+	}
 	flags := c.effectiveFlags(cmd)
 	if s.cfg.MaxMemory > 0 && !(c.multi != nil && cmd.Has(command.NoMulti)) {
 		if err := s.refusalForMemory(c, cmd, flags); err != nil {
@@ -329,7 +339,7 @@ func (s *Server) reject(c *session, cmd *command.Command, err error) {
 	}
 	switch {
 	case cmd != nil && cmd.Name == "EXEC":
-		if s.discard(c); node.IsRedirection(err) {
+		if s.discard(c); node.IsRedirection(err) || isRedirect(err) {
 			break
 		}
 		err = resp.Errorf("EXECABORT Transaction discarded because of: %s", strings.TrimPrefix(err.Error(), "ERR "))

@@ -39,6 +39,8 @@ var evictionOrders = [...]keyspace.Eviction{
 	config.VolatileLFU:    {By: keyspace.EvictRarest, Volatile: true},
 	config.VolatileRandom: {By: keyspace.EvictAnything, Volatile: true},
 	config.VolatileTTL:    {By: keyspace.EvictSoonest, Volatile: true},
+	config.VolatileLRM:    {By: keyspace.EvictOldest, Volatile: true},
+	config.AllKeysLRM:     {By: keyspace.EvictOldest},
 	config.AllKeysLRU:     {By: keyspace.EvictOldest},
 	config.AllKeysLFU:     {By: keyspace.EvictRarest},
 	config.AllKeysRandom:  {By: keyspace.EvictAnything},

@@ -1,10 +1,12 @@
 package server
 
 import (
+	"strconv"
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/lineage"
 	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/config"
 )
 
@@ -14,6 +16,7 @@ import (
 type handover struct {
 	giveUpAt time.Duration // since the server started; postponed while the failover makes progress
 	done     bool          // the sentinels have published the new master, and told us to follow it
+	direct   bool          // there are no sentinels: we run FAILOVER ourselves
 }
 
 // handoverPatience is how long the sentinels may take to begin the failover, and then to end it.
@@ -35,12 +38,31 @@ func (s *Server) beginHandover(opt config.ShutdownOn) bool {
 	return true
 }
 
+// beginFailover is beginHandover for SHUTDOWN FAILOVER on a master that neither sentinels nor a
+// cluster supervise: the first replica that has all writes takes over.
+func (s *Server) beginFailover(opt config.ShutdownOn) bool {
+	timeout := time.Duration(s.cfg.ShutdownTimeout) * time.Second
+	if s.cluster != nil || s.repl.Gated() || opt&config.ShutdownNow != 0 || timeout == 0 {
+		return false
+	}
+	limit := strconv.AppendInt(nil, timeout.Milliseconds(), 10)
+	if s.repl.Failover([][]byte{[]byte("TIMEOUT"), limit}, s.loop.Now()) != nil {
+		return false // finishShutdown logs it
+	}
+	s.shutdown = &shutdown{opt: opt, deadline: s.loop.Mono() + timeout, handover: &handover{direct: true}}
+	s.shutdown.timer = s.loop.After(shutdownPeriod, s.awaitSuccessor)
+	s.actReplication()
+	return true
+}
+
 // expectsSuccessor reports whether a shutdown should keep waiting for another server to become master.
 func (s *Server) expectsSuccessor() bool {
 	h, now := s.shutdown.handover, s.loop.Mono()
 	switch {
 	case h == nil:
 		return s.cluster.Retiring()
+	case h.direct:
+		return s.repl.FailoverState() != replication.NoFailover
 	case h.done, s.cluster != nil && !s.cluster.Myself().IsMaster():
 		return false
 	case !s.isReplica() && len(s.repl.Replicas()) == 0 && s.paused.kind(s.loop.TurnWall) == port.PauseNone:

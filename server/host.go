@@ -101,5 +101,5 @@ func (s *Server) Block(ctx *command.Ctx, w *command.Wait) bool {
 
 // ReadsAll implements command.Host.
 func (s *Server) ReadsAll(ctx *command.Ctx) bool {
-	return sessionOf(ctx).permits(func(u *acl.User) bool { return u.ReadsAll(ctx.Cmd.ID) })
+	return sessionOf(ctx).permits(func(u *acl.User) bool { return u.ReadsAll(ctx.Cmd.ID, ctx.DBIndex) })
 }

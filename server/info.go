@@ -101,6 +101,7 @@ func (s *Server) infoServer(b []byte) []byte {
 		"executable", s.exe,
 		"config_file", s.cfg.File(),
 		"io_threads_active", bit.Of(s.threads > 0),
+		"availability_zone", s.cfg.AvailabilityZone,
 	)
 	if s.shutdown != nil {
 		b = info.Append(b, "shutdown_in_milliseconds", (s.shutdown.deadline - s.loop.Mono()).Milliseconds())
@@ -241,6 +242,7 @@ func (s *Server) infoStats(b []byte) []byte {
 		"acl_access_denied_cmd", s.users.Denials(acl.DeniedCommand),
 		"acl_access_denied_key", s.users.Denials(acl.DeniedKey),
 		"acl_access_denied_channel", s.users.Denials(acl.DeniedChannel),
+		"acl_access_denied_db", s.users.Denials(acl.DeniedDatabase),
 	)
 }
 

@@ -16,6 +16,9 @@ type transaction struct {
 	keys  bool          // at least one command uses keys
 	code  bool          // at least one command runs a script, a function or a module
 	dirty bool          // a command was refused: EXEC will answer EXECABORT
+
+	selects bool // a SELECT is queued
+	db      int  // the database of the last one
 }
 
 type queued struct {
@@ -70,6 +73,11 @@ func cmdMulti(ctx *command.Ctx) error {
 // queue copies a command into the transaction. One that holds more than a client may send
 // at once ends the connection.
 func (c *session) queue(cmd *command.Command, args [][]byte) {
+	if cmd.Name == "SELECT" {
+		if db, err := c.ctx.Database(args[1]); err == nil {
+			c.multi.selects, c.multi.db = true, db
+		}
+	}
 	c.multi.cmds = append(c.multi.cmds, queued{cmd, command.CopyArgs(args)})
 	for _, a := range args {
 		c.multi.bytes += len(a)

@@ -77,6 +77,13 @@ func (s *Server) pausedFor(c *session, cmd *command.Command) bool {
 	return false
 }
 
+// awaitUnpause postpones the session's command until a pause ends.
+func (c *session) awaitUnpause() {
+	waiting := &c.srv.paused.waiting
+	c.block(&blocked{kind: blockedPaused, onCancel: func() { waiting.Delete(c) }})
+	waiting.Set(c, struct{}{})
+}
+
 // setPause begins or extends a pause.
 func (s *Server) setPause(p *port.Pause, by port.Pause) {
 	p.Extend(by, s.loop.TurnWall)
@@ -103,6 +110,8 @@ func (s *Server) endPauses() {
 	}
 	if s.paused.kind(s.loop.TurnWall) != port.PauseNone {
 		s.armPauses()
+	} else {
+		s.demotion.holding, s.demotion.grace = false, false
 	}
 	unblockAll(&s.paused.waiting)
 	s.serveReady()

@@ -198,7 +198,7 @@ func (s *Server) actReplication() {
 		case replication.PauseWrites:
 			s.setPause(&s.paused.failover, port.Pause{Kind: port.PauseWrite, Until: s.loop.TurnWall + failoverPauseMs})
 		case replication.ResumeWrites:
-			s.unpause(&s.paused.failover)
+			s.failoverEnded()
 		case replication.RoleChanged:
 			s.roleChanged(a.Master)
 		case replication.TermChanged:
@@ -220,6 +220,7 @@ func (s *Server) roleChanged(master bool) {
 	}
 	_ = s.applyOOMScore() // the log says why it stays as it was
 	s.invalidateAll()     // clients that stay with this server must read again what they cached
+	s.noteRole(master)
 	if !master {
 		s.failWaits()
 	} else {

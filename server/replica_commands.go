@@ -47,6 +47,9 @@ func (s *Server) cmdReplicaof(ctx *command.Ctx) error {
 // FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]
 func (s *Server) cmdFailover(ctx *command.Ctx) error {
 	err := s.repl.Failover(ctx.Args[1:], s.loop.Now())
+	if c := sessionOf(ctx); err == nil && s.repl.FailoverState() != replication.NoFailover {
+		s.demotion.requester, s.demotion.bySentinel = c.id, c.sentinel
+	}
 	s.actReplication()
 	if err != nil {
 		return err

@@ -295,7 +295,7 @@ func (h scriptHost) Allowed(args [][]byte) (allowed, known bool) {
 	if cmd == nil {
 		return false, false
 	}
-	return !c.limited() || c.mayRun(cmd, args).Reason == acl.Allowed, true
+	return !c.limited() || c.mayRun(cmd, args, c.ctx.DBIndex).Reason == acl.Allowed, true
 }
 
 // Fault implements script.Host.

@@ -48,7 +48,7 @@ func (h indexHost) Changed(n, db int, command ...[]byte) {
 }
 
 func (h indexHost) MayUse(ctx *command.Ctx, prefix []byte, writes bool) bool {
-	return sessionOf(ctx).permits(func(u *acl.User) bool { return u.HasPrefix(ctx.Cmd.ID, string(prefix), writes) })
+	return sessionOf(ctx).permits(func(u *acl.User) bool { return u.HasPrefix(ctx.Cmd.ID, ctx.DBIndex, string(prefix), writes) })
 }
 
 func (h indexHost) Configure(ctx *command.Ctx, name, value string) error {

@@ -141,6 +141,7 @@ type Server struct {
 	strangers     port.Strangers[*session]
 	caches        tracked
 	paused        pauses
+	demotion      demotion
 	blockedCount  int
 	sliced        []*slicedWork // of clients that wait
 	keyWaits      keyWaits

@@ -111,6 +111,7 @@ type session struct {
 
 	// Counters and limits.
 	created, lastActive int64 // Unix ms
+	staleWriter         bool  // it wrote to this server before a planned failover: see demotion
 	netIn, netOut       uint64
 	calls               uint64
 	readAt              time.Duration // when the last bytes came, since the server started

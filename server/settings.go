@@ -66,6 +66,7 @@ func (s *Server) applyConfig() {
 		LazyExpire:        c.LazyFreeExpire,
 		SkipChecksums:     s.debug.skipChecksums,
 		LFU:               c.MaxMemoryPolicy.LFU(),
+		LRM:               c.MaxMemoryPolicy.LRM(),
 		SharedIntegers:    c.MaxMemory == 0 || !c.MaxMemoryPolicy.LFU() && !c.MaxMemoryPolicy.LRU(),
 		Cluster:           c.ClusterEnabled,
 		NotifyOverwrites:  c.NotifyKeyspaceEvents&(command.Overwritten|command.TypeChanged) != 0,

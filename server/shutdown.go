@@ -33,7 +33,7 @@ func (s *Server) stopping() bool {
 	return s.loop.Stopped || s.shutdown != nil && s.shutdown.handover == nil
 }
 
-// SHUTDOWN [NOSAVE | SAVE] [NOW] [FORCE] [ABORT]
+// SHUTDOWN [NOSAVE | SAVE] [NOW] [FORCE] [SAFE] [FAILOVER] [ABORT]
 func (s *Server) cmdShutdown(ctx *command.Ctx) error {
 	opt, abort, err := shutdownArgs(ctx.Args[1:])
 	if err != nil {
@@ -74,6 +74,10 @@ func shutdownArgs(args [][]byte) (opt config.ShutdownOn, abort bool, err error) 
 			opt |= config.ShutdownNow
 		case resp.Is(a, "FORCE"):
 			opt |= config.ShutdownForce
+		case resp.Is(a, "SAFE"):
+			opt |= config.ShutdownSafe
+		case resp.Is(a, "FAILOVER"):
+			opt |= config.ShutdownFailover
 		case resp.Is(a, "ABORT"):
 			abort = true
 		default:
@@ -119,7 +123,7 @@ func (s *Server) shutdownFor(sig syscall.Signal) {
 	case syscall.SIGTERM:
 		s.log.Warn().Msg("Received SIGTERM scheduling shutdown...")
 		opt = s.cfg.ShutdownOnSIGTERM
-		if s.shutdown == nil && s.beginHandover(opt) {
+		if s.shutdown == nil && opt&config.ShutdownFailover == 0 && (opt&config.ShutdownSafe == 0 || s.cluster == nil) && s.beginHandover(opt) {
 			return
 		}
 	case syscall.SIGINT:
@@ -144,6 +148,12 @@ func (s *Server) wentOn() {
 // the server cannot end.
 func (s *Server) beginShutdown(opt config.ShutdownOn) bool {
 	s.log.Warn().Msg("User requested shutdown...")
+	if opt&config.ShutdownFailover == 0 && s.unsafeToStop(opt) {
+		return false
+	}
+	if opt&config.ShutdownFailover != 0 && (s.beginHandover(opt) || s.beginFailover(opt)) {
+		return true
+	}
 	timeout := time.Duration(s.cfg.ShutdownTimeout) * time.Second
 	if s.cluster != nil && opt&config.ShutdownNow == 0 && timeout > 0 && s.cluster.Retire() {
 		s.shutdown = &shutdown{opt: opt, deadline: s.loop.Mono() + timeout}
@@ -235,6 +245,12 @@ func (s *Server) cancelShutdown() {
 // finishShutdown saves what must be saved and stops the loop. It returns false if
 // saving failed: then the server goes on.
 func (s *Server) finishShutdown(opt config.ShutdownOn) bool {
+	if s.unsafeToStop(opt) {
+		return false
+	}
+	if opt&config.ShutdownFailover != 0 && !s.isReplica() {
+		s.log.Warn().Msg("Shutting down without a failover: no replica has taken over.")
+	}
 	if s.loading != nil {
 		opt = opt&^config.ShutdownSave | config.ShutdownNoSave // half a data set must not replace the file
 	}
@@ -277,6 +293,16 @@ func (s *Server) finishShutdown(opt config.ShutdownOn) bool {
 	s.wakeReplicas() // with what is left of the stream
 	s.log.Warn().Msg("Redis is now ready to exit, bye bye...")
 	s.loop.Stopped = true
+	return true
+}
+
+// unsafeToStop reports whether SAFE forbids the shutdown, and logs why.
+func (s *Server) unsafeToStop(opt config.ShutdownOn) bool {
+	if opt&config.ShutdownSafe == 0 || opt&config.ShutdownForce != 0 || s.cluster == nil ||
+		!s.cluster.Myself().IsMaster() || s.cluster.Held().Len() == 0 {
+		return false
+	}
+	s.log.Warn().Msg("Refusing a SAFE shutdown: this master has slots. Add FAILOVER or FORCE.")
 	return true
 }
 

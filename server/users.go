@@ -86,10 +86,11 @@ func (c *session) deny(d acl.Denial, user, context string) {
 // do everything.
 func (c *session) limited() bool { return !c.user.Unlimited() && c.class != classMaster }
 
-// mayRun returns which part of a command the user may not do, if any.
-func (c *session) mayRun(cmd *command.Command, args [][]byte) acl.Denial {
+// mayRun returns which part of a command the user may not do, if any, in database db.
+func (c *session) mayRun(cmd *command.Command, args [][]byte, db int) acl.Denial {
 	s := c.srv
 	r := cmd.ACLRequest(args, s.aclKeys[:0])
+	cmd.AddDatabases(&r, db)
 	d := c.user.Check(&r)
 	clear(r.Keys)
 	s.aclKeys = r.Keys[:0]
@@ -98,7 +99,14 @@ func (c *session) mayRun(cmd *command.Command, args [][]byte) acl.Denial {
 
 // denied is mayRun for a command that was sent: what is denied is noted.
 func (c *session) denied(cmd *command.Command, args [][]byte, context string) acl.Denial {
-	d := c.mayRun(cmd, args)
+	db := c.ctx.DBIndex
+	switch {
+	case context == "lua":
+		db = c.srv.scripts.caller.ctx.DBIndex // a script selects its own
+	case context == "toplevel" && c.multi != nil && c.multi.selects:
+		db = c.multi.db
+	}
+	d := c.mayRun(cmd, args, db)
 	if d.Reason != acl.Allowed {
 		c.deny(d, c.user.Name(), context)
 	}
@@ -123,6 +131,8 @@ func (c *session) refusalInScript(cmd *command.Command, args [][]byte) error {
 		return resp.Errorf("ERR The user executing the script can't run this command or subcommand")
 	case acl.DeniedKey:
 		return errScriptKey
+	case acl.DeniedDatabase:
+		return resp.Errorf("NOPERM No permissions to access database")
 	case acl.DeniedChannel:
 		return resp.Errorf("ERR The user executing the script can't publish to the channel mentioned in the command")
 	}
@@ -142,6 +152,8 @@ func (c *session) refusalInExec(cmd *command.Command, args [][]byte) error {
 		why = "no permission to execute the command or subcommand"
 	case acl.DeniedKey:
 		why = "no permission to touch the specified keys"
+	case acl.DeniedDatabase:
+		why = "no permission to access the database"
 	case acl.DeniedChannel:
 		why = "no permission to access one of the channels used as arguments"
 	}
@@ -165,7 +177,13 @@ func (s *Server) aclEnv(ctx *command.Ctx) *acl.Env {
 	c := sessionOf(ctx)
 	return &acl.Env{
 		Users: s.users, User: c.user, File: s.cfg.ACLFile, Log: &s.log, Out: ctx.Out, Now: time.Now(), Random: rand.Reader,
-		Request: s.table.ACLRequestOf,
+		Request: func(args [][]byte) (acl.Request, error) {
+			r, err := s.table.ACLRequestOf(args)
+			if cmd, _ := s.table.Find(args); err == nil && cmd != nil {
+				cmd.AddDatabases(&r, ctx.DBIndex)
+			}
+			return r, err
+		},
 		Ended:   func(users map[*acl.User]bool) { s.endSessions(c, func(o *session) bool { return users[o.user] }) },
 		Changed: func(u *acl.User) { s.endSessions(c, func(o *session) bool { return o.user == u && o.listensTooFar() }) },
 	}

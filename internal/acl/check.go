@@ -14,6 +14,10 @@ type Request struct {
 	Args     [][]byte // all words of it
 	Keys     []Key
 	Channels []Channel
+
+	// Databases has the NumDatabases that the command accesses.
+	Databases    [2]Database
+	NumDatabases int
 }
 
 // Key is a key a command names, and what it does with it.
@@ -39,6 +43,7 @@ const (
 	DeniedKey
 	DeniedAuth
 	DeniedChannel
+	DeniedDatabase
 )
 
 // String returns the word of ACL LOG.
@@ -52,6 +57,8 @@ func (r Reason) String() string {
 		return "auth"
 	case DeniedChannel:
 		return "channel"
+	case DeniedDatabase:
+		return "database"
 	}
 	return "unknown"
 }
@@ -71,6 +78,8 @@ func (d Denial) Error(u *User) string {
 		return "NOPERM No permissions to access a key"
 	case DeniedChannel:
 		return "NOPERM No permissions to access a channel"
+	case DeniedDatabase:
+		return "NOPERM No permissions to access database"
 	}
 	return ""
 }
@@ -82,6 +91,8 @@ func (d Denial) explain(u *User) string {
 		return "User " + u.name + " has no permissions to run the '" + d.Object + "' command"
 	case DeniedKey:
 		return "User " + u.name + " has no permissions to access the '" + d.Object + "' key"
+	case DeniedDatabase:
+		return "User " + u.name + " has no permissions to access database " + d.Object
 	}
 	return "User " + u.name + " has no permissions to access the '" + d.Object + "' channel"
 }
@@ -114,6 +125,11 @@ func (u *User) Check(r *Request) Denial {
 func (s *selector) check(c *Commands, r *Request) (d Denial, place int) {
 	if !s.allCommands && !s.allowsCommand(c, r) {
 		return Denial{DeniedCommand, c.nameOf(r)}, 0
+	}
+	for _, db := range r.Databases[:r.NumDatabases] {
+		if !s.databases.allows(db.Index) {
+			return Denial{DeniedDatabase, string(db.Shown)}, 0
+		}
 	}
 	if !s.allKeys {
 		for i, k := range r.Keys {
@@ -176,15 +192,15 @@ func (s *selector) allowsChannel(ch Channel) bool {
 	return false
 }
 
-// ReadsAll reports whether u may run a command and read every key: whether one of its
-// selectors allows both.
-func (u *User) ReadsAll(id int) bool {
+// ReadsAll reports whether u may run a command and read every key of database db: whether
+// one of its selectors allows both.
+func (u *User) ReadsAll(id, db int) bool {
 	p := u.p.Load()
-	return p.root.readsAll(u.table, id) || slices.ContainsFunc(p.others, func(s *selector) bool { return s.readsAll(u.table, id) })
+	return p.root.readsAll(u.table, id, db) || slices.ContainsFunc(p.others, func(s *selector) bool { return s.readsAll(u.table, id, db) })
 }
 
-func (s *selector) readsAll(c *Commands, id int) bool {
-	if !s.allCommands && !c.list[id].Open && !s.has(id) {
+func (s *selector) readsAll(c *Commands, id, db int) bool {
+	if !s.databases.allows(db) || !s.allCommands && !c.list[id].Open && !s.has(id) {
 		return false
 	}
 	return s.allKeys || s.keys.Get("*").read
@@ -192,9 +208,9 @@ func (s *selector) readsAll(c *Commands, id int) bool {
 
 // HasPrefix reports whether u may run a command and read every key that begins with prefix, or
 // with writes change it.
-func (u *User) HasPrefix(id int, prefix string, writes bool) bool {
+func (u *User) HasPrefix(id, db int, prefix string, writes bool) bool {
 	reads := func(s *selector) bool {
-		if !s.allCommands && !u.table.list[id].Open && !s.has(id) {
+		if !s.databases.allows(db) || !s.allCommands && !u.table.list[id].Open && !s.has(id) {
 			return false
 		}
 		if s.allKeys {

@@ -158,7 +158,11 @@ func (e *Env) getUser(args [][]byte) error {
 		return nil
 	}
 	p, w := u.p.Load(), e.Out
-	w.Map(6)
+	pairs, databases := 3, e.Users.showsDatabases()
+	if databases {
+		pairs++
+	}
+	w.Map(pairs + 3)
 	w.BulkString("flags")
 	flags := p.flags()
 	w.Set(len(flags))
@@ -167,24 +171,28 @@ func (e *Env) getUser(args [][]byte) error {
 	}
 	w.BulkString("passwords")
 	e.strings(p.allPasswords())
-	e.selector(p.root)
+	e.selector(p.root, databases)
 	w.BulkString("selectors")
 	w.Array(len(p.others))
 	for _, s := range p.others {
-		w.Map(3)
-		e.selector(s)
+		w.Map(pairs)
+		e.selector(s, databases)
 	}
 	return nil
 }
 
-// selector writes three pairs.
-func (e *Env) selector(s *selector) {
+// selector writes three pairs, or four with the databases.
+func (e *Env) selector(s *selector, databases bool) {
 	for _, word := range []string{
 		"commands", s.commandText(),
 		"keys", strings.Join(s.keyWords(), " "),
 		"channels", strings.Join(s.channelWords(), " "),
 	} {
 		e.Out.BulkString(word)
+	}
+	if databases {
+		e.Out.BulkString("databases")
+		e.Out.BulkString(strings.TrimPrefix(s.databases.rule(), "resetdbs"))
 	}
 }
 

@@ -18,6 +18,7 @@ type selector struct {
 	firstArgs            map[int]words // allowed with these first arguments only, in lower case
 	keys                 ordered.Map[string, keyPattern]
 	channels             words
+	databases            databases
 	rules                ordered.Map[string, bool] // about commands: "get" and "@write", and whether they are allowed
 }
 
@@ -74,6 +75,9 @@ func (e ruleError) Error() string { return string(e) }
 
 // apply changes s by one rule.
 func (s *selector) apply(c *Commands, rule string) error {
+	if handled, err := s.databases.apply(strings.ToLower(rule)); handled {
+		return err
+	}
 	switch strings.ToLower(rule) {
 	case "allkeys", "~*":
 		s.allKeys, s.keys = true, ordered.Map[string, keyPattern]{}

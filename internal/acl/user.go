@@ -33,7 +33,7 @@ type permissions struct {
 // Name returns the user's name.
 func (u *User) Name() string { return u.name }
 
-// Unlimited reports whether u may use every command, key and channel.
+// Unlimited reports whether u may use every command, key, channel and database.
 func (u *User) Unlimited() bool { return u.p.Load().unlimited }
 
 // Deleted reports whether u was deleted since it was looked up.
@@ -92,7 +92,7 @@ func (p *permissions) clone() *permissions {
 
 // settle notes what follows from the rules.
 func (p *permissions) settle() *permissions {
-	p.unlimited = p.root.allKeys && p.root.allCommands && p.root.allChannels
+	p.unlimited = p.root.allKeys && p.root.allCommands && p.root.allChannels && !p.root.databases.restricted
 	return p
 }
 
@@ -186,21 +186,21 @@ func (p *permissions) flags() []string {
 	return append(words, "sanitize-payload")
 }
 
-// describe is the line of ACL LIST, without "user" and the name.
-func (p *permissions) describe() string {
-	words := p.words()
+// describe is the line of ACL LIST, without "user" and the name. alldbs is included only on request.
+func (p *permissions) describe(alldbs bool) string {
+	words := p.words(alldbs)
 	for _, s := range p.others {
-		words = append(words, "("+strings.Join(s.words(), " ")+")")
+		words = append(words, "("+strings.Join(s.words(alldbs), " ")+")")
 	}
 	return strings.Join(words, " ")
 }
 
 // fileText is describe with quotes where a file needs them.
 func (p *permissions) fileText() string {
-	text := quoteAll(p.words())
+	text := quoteAll(p.words(false))
 	for _, s := range p.others {
-		plain := strings.Join(s.words(), " ")
-		inner := quoteAll(s.words())
+		plain := strings.Join(s.words(false), " ")
+		inner := quoteAll(s.words(false))
 		if inner != plain || strings.ContainsAny(plain, "()") {
 			text += " " + conf.Quote("("+inner+")") // what is in parentheses is split once more
 			continue
@@ -224,7 +224,7 @@ func quoteAll(words []string) string {
 }
 
 // words are the user's rules without its other selectors.
-func (p *permissions) words() []string {
+func (p *permissions) words(alldbs bool) []string {
 	words := p.flags()
 	for hash := range p.passwords.All() {
 		words = append(words, "#"+hash)
@@ -232,16 +232,19 @@ func (p *permissions) words() []string {
 	for _, at := range p.placed {
 		words = append(words, at.rule)
 	}
-	return append(words, p.root.words()...)
+	return append(words, p.root.words(alldbs)...)
 }
 
-func (s *selector) words() []string {
+func (s *selector) words(alldbs bool) []string {
 	words := s.keyWords()
 	if s.allChannels {
 		words = append(words, "&*")
 	} else {
 		words = append(words, "resetchannels")
 		words = append(words, s.channelWords()...)
+	}
+	if alldbs || s.databases.restricted {
+		words = append(words, s.databases.rule())
 	}
 	return append(append(words, s.base()), s.ruleWords()...)
 }

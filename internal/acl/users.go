@@ -27,7 +27,7 @@ type Users struct {
 	byName      map[string]*User
 	allChannels bool // acl-pubsub-default: what a new user may listen to
 	log         accessLog
-	denied      [DeniedChannel + 1]int64 // by reason, for INFO
+	denied      [DeniedDatabase + 1]int64 // by reason, for INFO
 }
 
 // New returns users with only the default user, who may do everything without a
@@ -212,9 +212,10 @@ func (us *Users) Names() []string {
 // List describes all users as ACL LIST does, "user name rules…", sorted.
 func (us *Users) List() []string {
 	var lines []string
+	alldbs := us.showsDatabases()
 	for _, name := range us.Names() {
 		if u := us.Get(name); u != nil {
-			lines = append(lines, "user "+name+" "+u.p.Load().describe())
+			lines = append(lines, "user "+name+" "+u.p.Load().describe(alldbs))
 		}
 	}
 	return lines
@@ -247,7 +248,7 @@ func (us *Users) Load(path, text string) (ended map[*User]bool, err error) {
 			delete(us.byName, name)
 			u.gone.Store(true)
 			ended[u] = true
-		case now.describe() != u.p.Load().describe():
+		case now.describe(false) != u.p.Load().describe(false):
 			u.p.Store(now.settle())
 			if name != DefaultUser {
 				ended[u] = true

@@ -28,6 +28,47 @@ func (s *Spec) ACLRequest(args [][]byte, room []acl.Key) acl.Request {
 	return r
 }
 
+// AddDatabases completes a request of a session that has selected database db. An argument that is
+// not a database index is left out: the command rejects it.
+func (s *Spec) AddDatabases(r *acl.Request, db int) {
+	add := func(index int, shown []byte) {
+		r.Databases[r.NumDatabases] = acl.Database{Index: index, Shown: shown}
+		r.NumDatabases++
+	}
+	named := func(at, shown int) {
+		if at >= len(r.Args) {
+			return
+		}
+		if n, ok := resp.ParseInt(r.Args[at]); ok && n >= 0 {
+			add(int(n), r.Args[shown])
+		}
+	}
+	switch s.Full {
+	case "select":
+		named(1, 1)
+		return
+	case "swapdb":
+		named(1, 1)
+		named(2, 2)
+		return
+	case "flushall":
+		add(acl.AllDatabases, r.Args[0])
+		return
+	case "move":
+		named(2, 2)
+	case "copy":
+		for i := len(r.Args) - 2; i >= 3 && r.NumDatabases == 0; i-- { // the last DB option counts
+			if resp.Is(r.Args[i], "DB") {
+				named(i+1, 0)
+			}
+		}
+	}
+	if len(r.Keys) > 0 && !s.Has(PubSub) || s.Has(Write|ReadOnly) || s.Doc.Group == "search" ||
+		s.Full == "cluster|getkeysinslot" || s.Full == "cluster|countkeysinslot" {
+		add(db, r.Args[0])
+	}
+}
+
 // keyAccess says what a command does with the data of a key, by the flags of its
 // specification.
 func keyAccess(name []byte, flags []string) acl.Key {

@@ -8,6 +8,7 @@ import (
 type Said struct {
 	Name, LibName, LibVer string
 	NoEvict               bool
+	Redirect              bool // CLIENT CAPA redirect
 	Reply                 Reply
 }
 
@@ -100,6 +101,14 @@ func (s *Said) setInfo(o *resp.Writer, args [][]byte) error {
 	*field = string(args[3])
 	o.Status("OK")
 	return nil
+}
+
+// Capa is CLIENT CAPA capability [capability ...]. Unknown capabilities are ignored.
+func (s *Said) Capa(o *resp.Writer, args [][]byte) {
+	for _, word := range args[2:] {
+		s.Redirect = s.Redirect || resp.Is(word, "REDIRECT")
+	}
+	o.Status("OK")
 }
 
 // CLIENT REPLY ON | OFF | SKIP

@@ -99,6 +99,7 @@ type Options struct {
 	LazyServerDel     bool
 	SkipChecksums     bool // of RESTORE's payloads
 	LFU               bool // maxmemory-policy is one of the LFU ones
+	LRM               bool // or an LRM one: reads leave the access marks alone
 	SharedIntegers    bool // small numbers need no access time of their own
 	Cluster           bool // there is one database, and keys of other slots may be elsewhere
 	NotifyNew         bool // notify-keyspace-events has n, and K or E

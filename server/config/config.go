@@ -49,7 +49,8 @@ type Config struct {
 	Dir                 string // the working directory; Load does not enter it
 	Databases           int
 	Hz                  int
-	ShutdownTimeout     int // seconds
+	ShutdownTimeout     int    // seconds
+	AvailabilityZone    string // reported by INFO and HELLO
 	ShutdownOnSIGINT    ShutdownOn
 	ShutdownOnSIGTERM   ShutdownOn
 
@@ -316,6 +317,8 @@ const (
 	AllKeysLRU
 	AllKeysLFU
 	AllKeysRandom
+	VolatileLRM
+	AllKeysLRM
 )
 
 // String is the policy as redis.conf has it.
@@ -327,7 +330,10 @@ func (p MaxMemoryPolicy) String() string {
 func (p MaxMemoryPolicy) LFU() bool { return p == VolatileLFU || p == AllKeysLFU }
 
 // LRU reports that the policy goes by how long ago a key was accessed.
-func (p MaxMemoryPolicy) LRU() bool { return p == VolatileLRU || p == AllKeysLRU }
+func (p MaxMemoryPolicy) LRU() bool { return p == VolatileLRU || p == AllKeysLRU || p.LRM() }
+
+// LRM reports that the policy is LRU in which only writes count as accesses.
+func (p MaxMemoryPolicy) LRM() bool { return p == VolatileLRM || p == AllKeysLRM }
 
 // AppendFsync says when the AOF is made durable.
 type AppendFsync int
@@ -347,6 +353,10 @@ const (
 	DisklessLoadDisabled ReplDisklessLoad = iota
 	DisklessLoadOnEmptyDB
 	DisklessLoadSwapDB
+
+	// Redis's and Valkey's names for dropping the old data first, which DisklessLoadDisabled does, too.
+	disklessLoadFlushDB
+	disklessLoadFlushBeforeLoad
 )
 
 // SanitizeDump says whose payloads are checked in depth.
@@ -413,4 +423,6 @@ const (
 	ShutdownNoSave
 	ShutdownNow
 	ShutdownForce
+	ShutdownSafe     // refuse while this cluster master has slots
+	ShutdownFailover // promote a replica first
 )

@@ -447,10 +447,10 @@ dual-channel-replication-enabled no
 		t.Errorf("CONFIG GET primaryauth: %v", got)
 	}
 	for text, want := range map[string]string{
-		"import-mode yes":                  "redis.conf:1: Vedette can only do what 'import-mode no' asks for",
-		"tls-auth-clients-user CN":         "redis.conf:1: Vedette can only do what 'tls-auth-clients-user off' asks for",
+		"import-mode yes":                  "redis.conf:1: Vedette can only do what 'import-mode no' asks for: expiry and eviction cannot be suspended",
+		"tls-auth-clients-user CN":         "redis.conf:1: Vedette can only do what 'tls-auth-clients-user off' asks for: certificates do not authenticate users, so clients would have the permissions of the default user",
 		"loadmodule /lib/libvalkeyldap.so": "redis.conf:1: only WebAssembly modules can be loaded",
-		"maxmemory-policy allkeys-lrm":     "redis.conf:1: argument(s) must be one of the following: volatile-lru, volatile-lfu, volatile-random, volatile-ttl, allkeys-lru, allkeys-lfu, allkeys-random, noeviction",
+		"maxmemory-policy allkeys-mru":     "redis.conf:1: argument(s) must be one of the following: volatile-lru, volatile-lfu, volatile-random, volatile-ttl, allkeys-lru, allkeys-lfu, allkeys-random, noeviction",
 	} {
 		if _, err := loadText(t, text); err == nil || err.Error() != want {
 			t.Errorf("%s: %v\nwant %s", text, err, want)

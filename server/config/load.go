@@ -78,7 +78,7 @@ func (c *Config) load(d conf.Directive, again bool) error {
 		}
 		return d.Errorf("%w", unknownDirective(d, c.names()))
 	}
-	args, err := row.lineArgs(olderValue(d))
+	args, err := row.lineArgs(d.Args)
 	if err == nil {
 		err = row.v.set(args)
 	}

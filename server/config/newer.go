@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/vedette-ha/vedette/internal/conf"
 )
@@ -21,10 +22,14 @@ const (
 	noRDMA     reason = "clients connect by TCP and Unix sockets only"
 )
 
-// laterNames are names that Valkey gave to directives of Redis. They are understood like these,
+// laterNames are names that Valkey or Redis gave to older directives. They are understood like these,
 // and CONFIG GET shows them if they are asked for.
 func laterNames() map[string]string {
 	return map[string]string{
+		"server-cpulist":                    "server_cpulist",
+		"bio-cpulist":                       "bio_cpulist",
+		"aof-rewrite-cpulist":               "aof_rewrite_cpulist",
+		"bgsave-cpulist":                    "bgsave_cpulist",
 		"primaryauth":                       "masterauth",
 		"primaryuser":                       "masteruser",
 		"commandlog-execution-slower-than":  "slowlog-log-slower-than",
@@ -35,7 +40,7 @@ func laterNames() map[string]string {
 // newer is why a later directive changes nothing here; "" if it is not known.
 func newer(name string) reason {
 	for prefix, why := range map[string]reason{"cluster-": likeSeven, "rdma-": noRDMA, "search-": ownSearch,
-		"json-": builtIn, "vset-": "long searches run beside the loop"} {
+		"json-": builtIn, "array-": "arrays have one memory layout", "vset-": "long searches run beside the loop"} {
 		if strings.HasPrefix(name, prefix) {
 			return why
 		}
@@ -64,8 +69,7 @@ func newer(name string) reason {
 		"unixsocketgroup":                           "the socket has the group of the process",
 		"tls-auto-reload-interval":                  "certificates are read again when they change",
 		"aof-load-corrupt-tail-max-size":            "a damaged end of the append-only file always stops the start",
-		"rdb-version-check":                         "files of all versions up to Redis 8 are read, and no others",
-		"availability-zone":                         "INFO does not say it",
+		"rdb-version-check":                         "a file of any version is read if its types are known",
 		"extended-redis-compatibility":              "the server always answers as Redis",
 		"lua-enable-deprecated-api":                 "scripts have what Redis 7.4 gives them",
 		"lua-enable-insecure-api":                   "scripts have what Redis 7.4 gives them",
@@ -75,21 +79,28 @@ func newer(name string) reason {
 	}[name]
 }
 
-// olderValue has the value of a line in the words of Redis, where Valkey has a later one that means
-// the same here.
-func olderValue(d conf.Directive) []string {
-	if d.Name == "repl-diskless-load" && len(d.Args) == 1 && strings.EqualFold(d.Args[0], "flush-before-load") {
-		return []string{"disabled"} // the old data goes before the new is loaded, either way
-	}
-	return d.Args
+// laterValue reports whether Redis 8 or Valkey added a value of an older directive. Error texts
+// remain those of Redis 7, and do not list them.
+func laterValue(name string) bool {
+	return slices.Contains([]string{"volatile-lrm", "allkeys-lrm", "flushdb", "flush-before-load", "safe", "failover"}, name)
+}
+
+// zoneName is the value of availability-zone, which becomes a line of INFO.
+func zoneName(p *string) value {
+	return textValue{p: p, opt: true, valid: func(s string) error {
+		if strings.ContainsFunc(s, unicode.IsControl) {
+			return valueError("The zone must not contain control characters")
+		}
+		return nil
+	}}
 }
 
 // mustStay are later directives that would change how the server treats data or clients:
 // only this value can be honoured.
-func mustStay() map[string]string {
-	return map[string]string{
-		"import-mode":           "no",  // else nothing expires and nothing is evicted
-		"tls-auth-clients-user": "off", // else certificates log users in
+func mustStay() map[string]struct{ only, why string } {
+	return map[string]struct{ only, why string }{
+		"import-mode":           {"no", "expiry and eviction cannot be suspended"},
+		"tls-auth-clients-user": {"off", "certificates do not authenticate users, so clients would have the permissions of the default user"},
 	}
 }
 
@@ -108,9 +119,9 @@ type laterLine struct{ name, shown string }
 
 // loadLater takes a line that Redis 7.4 does not know; known is false if nobody does.
 func (c *Config) loadLater(d conf.Directive) (known bool, err error) {
-	if only, there := mustStay()[d.Name]; there {
-		if len(d.Args) != 1 || !strings.EqualFold(d.Args[0], only) {
-			return true, d.Errorf("Vedette can only do what '%s %s' asks for", d.Name, only)
+	if m, there := mustStay()[d.Name]; there {
+		if len(d.Args) != 1 || !strings.EqualFold(d.Args[0], m.only) {
+			return true, d.Errorf("Vedette can only do what '%s %s' asks for: %s", d.Name, m.only, m.why)
 		}
 		return true, nil
 	}

@@ -19,6 +19,9 @@ type masterValue struct{ p *Endpoint }
 func masterAddr(p *Endpoint) value { return masterValue{p} }
 
 func (v masterValue) set(args []string) error {
+	if len(args) == 1 && args[0] == "" { // the default, as CONFIG GET shows it
+		args = []string{"no", "one"}
+	}
 	if len(args) != 2 {
 		return errArgCount
 	}
@@ -82,14 +85,15 @@ func (v directoryValue) String() string  { return *v.p }
 func (v directoryValue) keep() func()    { return keepPointer(v.p) }
 func (v directoryValue) lines() []string { return []string{conf.Quote(*v.p)} }
 
-// shutdownValue: default, or several of save, nosave, now, force.
+// shutdownValue: default, or several of save, nosave, now, force, safe, failover.
 type shutdownValue struct{ p *ShutdownOn }
 
 func shutdownOptions(p *ShutdownOn) value { return shutdownValue{p} }
 
 func shutdownNames() []enumName[ShutdownOn] {
 	return []enumName[ShutdownOn]{{"default", 0}, {"save", ShutdownSave},
-		{"nosave", ShutdownNoSave}, {"now", ShutdownNow}, {"force", ShutdownForce}}
+		{"nosave", ShutdownNoSave}, {"now", ShutdownNow}, {"force", ShutdownForce},
+		{"safe", ShutdownSafe}, {"failover", ShutdownFailover}}
 }
 
 func (v shutdownValue) set(args []string) error {

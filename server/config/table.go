@@ -86,6 +86,7 @@ func (c *Config) processDirectives() []directive {
 		{name: "oom-score-adj", v: enum(&c.OOMScoreAdj, OOMNo, oomScoreNames()...)},
 		{name: "oom-score-adj-values", v: oomScores(&c.OOMScoreAdjValues), flags: multiArg},
 		{name: "dir", v: directory(&c.Dir), flags: protected | denyLoading | alwaysWrite},
+		{name: "availability-zone", v: zoneName(&c.AvailabilityZone)},
 		{name: "always-show-logo", v: boolean(&c.AlwaysShowLogo, false), flags: immutable},
 		{name: "databases", v: number(&c.Databases, 16, 1, maxInt), flags: immutable},
 		{name: "hz", v: number(&c.Hz, 10, 0, maxInt).clamped(1, 500)},
@@ -206,7 +207,9 @@ func (c *Config) replicationDirectives() []directive {
 		{name: "repl-diskless-load", v: enum(&c.ReplDisklessLoad, DisklessLoadDisabled,
 			enumName[ReplDisklessLoad]{"disabled", DisklessLoadDisabled},
 			enumName[ReplDisklessLoad]{"on-empty-db", DisklessLoadOnEmptyDB},
-			enumName[ReplDisklessLoad]{"swapdb", DisklessLoadSwapDB}), flags: denyLoading | debugOnly},
+			enumName[ReplDisklessLoad]{"swapdb", DisklessLoadSwapDB},
+			enumName[ReplDisklessLoad]{"flushdb", disklessLoadFlushDB},
+			enumName[ReplDisklessLoad]{"flush-before-load", disklessLoadFlushBeforeLoad}), flags: denyLoading | debugOnly},
 		{name: "replica-read-only", alias: "slave-read-only", v: boolean(&c.ReplicaReadOnly, true),
 			flags: debugOnly},
 		{name: "replica-serve-stale-data", alias: "slave-serve-stale-data",
@@ -366,5 +369,6 @@ func policyNames() []enumName[MaxMemoryPolicy] {
 	return []enumName[MaxMemoryPolicy]{{"volatile-lru", VolatileLRU}, {"volatile-lfu", VolatileLFU},
 		{"volatile-random", VolatileRandom}, {"volatile-ttl", VolatileTTL},
 		{"allkeys-lru", AllKeysLRU}, {"allkeys-lfu", AllKeysLFU},
-		{"allkeys-random", AllKeysRandom}, {"noeviction", NoEviction}}
+		{"allkeys-random", AllKeysRandom}, {"noeviction", NoEviction},
+		{"volatile-lrm", VolatileLRM}, {"allkeys-lrm", AllKeysLRM}}
 }

@@ -291,9 +291,11 @@ func (v enumValue[T]) set(args []string) error {
 }
 
 func notOneOf[T any](names []enumName[T]) error {
-	all := make([]string, len(names))
-	for i, n := range names {
-		all[i] = n.name
+	var all []string
+	for _, n := range names {
+		if !laterValue(n.name) {
+			all = append(all, n.name)
+		}
 	}
 	return fmt.Errorf("argument(s) must be one of the following: %s", strings.Join(all, ", "))
 }

@@ -16,8 +16,6 @@ import (
 func (n *Node) Commands() []command.Row {
 	rows := []command.Row{
 		{Name: "ASKING", Run: cmdAsking},
-		{Name: "READONLY", Run: cmdReadonly},
-		{Name: "READWRITE", Run: cmdReadwrite},
 		{Name: "CLUSTER ADDSLOTS", Run: n.changesCluster(n.cmdAddSlots)},
 		{Name: "CLUSTER ADDSLOTSRANGE", Run: n.changesCluster(n.cmdAddSlotsRange)},
 		{Name: "CLUSTER DELSLOTS", Run: n.changesCluster(n.cmdDelSlots)},
@@ -45,7 +43,8 @@ func (n *Node) Commands() []command.Row {
 		}
 	}
 	n.withReplicated(rows)
-	return rows
+	// Outside a cluster these two apply to clients that have sent CLIENT CAPA redirect.
+	return append(rows, command.Row{Name: "READONLY", Run: cmdReadonly}, command.Row{Name: "READWRITE", Run: cmdReadwrite})
 }
 
 var errDisabled = resp.Errorf("ERR This instance has cluster support disabled")

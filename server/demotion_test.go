@@ -1,0 +1,144 @@
+package server
+
+import (
+	"io"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/vedette-ha/vedette/server/config"
+)
+
+// dialWire opens a raw connection, sends commands, and expects +OK for each.
+func dialWire(t *testing.T, n *testServer, commands ...string) *wire {
+	t.Helper()
+	conn, err := net.Dial("tcp", n.addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	_ = conn.SetDeadline(time.Now().Add(20 * time.Second))
+	w := newWire(t, conn)
+	for _, command := range commands {
+		w.says(command + "\r\n")
+		w.hears("+OK\r\n")
+	}
+	return w
+}
+
+// wantClosed expects the server to close the connection after exactly these bytes.
+func wantClosed(t *testing.T, w *wire, last string) {
+	t.Helper()
+	if got, err := io.ReadAll(w.br); string(got) != last || err != nil {
+		t.Errorf("got %q, %v; want %q and a closed connection", got, err, last)
+	}
+}
+
+func replicatedPair(t *testing.T) (master, replica *testServer) {
+	master, replica = ours(t, func(c *config.Config) { c.ReplDisklessSyncDelay = 0 }), ours(t, nil)
+	replica.follow(master)
+	master.do("SET k v")
+	replica.inStep(master)
+	return master, replica
+}
+
+func TestReplicaRedirectsCapableClients(t *testing.T) {
+	master, replica := replicatedPair(t)
+	redirect := "-REDIRECT " + master.addr + "\r\n"
+	w := dialWire(t, replica, "CLIENT CAPA redirect later")
+	for _, step := range [][2]string{
+		{"SET k w", redirect}, {"GET k", redirect}, {"DBSIZE", redirect},
+		{"PING", "+PONG\r\n"}, {"PUBLISH c m", ":0\r\n"}, {`EVAL "return 1" 0`, ":1\r\n"},
+		{"MULTI", "+OK\r\n"}, {"SET k w", redirect}, {"EXEC", "-EXECABORT Transaction discarded because of previous errors.\r\n"},
+		{"READONLY", "+OK\r\n"}, {"GET k", "$1\r\nv\r\n"}, {"SET k w", redirect},
+		{"READWRITE", "+OK\r\n"}, {"GET k", redirect},
+	} {
+		w.says(step[0] + "\r\n")
+		w.hears(step[1])
+	}
+	if got := replica.do("CLIENT LIST"); strings.Count(got, "capa=r") != 1 {
+		t.Errorf("CLIENT LIST: %s", got)
+	}
+	replica.want("GET k", "v")
+}
+
+// Whichever way a planned failover pauses writers, none of them gets -READONLY.
+func TestPausedWritersLeaveTheFormerMaster(t *testing.T) {
+	for _, how := range []string{"FAILOVER", "FAILOVER by a sentinel", "REPLICAOF"} {
+		t.Run(how, func(t *testing.T) {
+			master, replica := replicatedPair(t)
+			redirect := "-REDIRECT " + replica.addr + "\r\n"
+			plain, script, idle := dialWire(t, master), dialWire(t, master), dialWire(t, master, "SET idle 1")
+			capable, popping := dialWire(t, master, "CLIENT CAPA redirect"), dialWire(t, master, "CLIENT CAPA redirect")
+			queued := dialWire(t, master, "CLIENT CAPA redirect", "MULTI")
+			queued.says("SET k w\r\n")
+			queued.hears("+QUEUED\r\n")
+			popping.says("BLPOP list 0\r\n")
+			eventually(t, "BLPOP blocks", func() bool { return master.info("blocked_clients") == "1" })
+			replica.inStep(master)
+			if how == "FAILOVER by a sentinel" {
+				master.do("PUBLISH __sentinel__:hello x")
+			}
+			master.do("CLIENT PAUSE 60000 WRITE")
+			plain.says("PING\r\nSET k w\r\n")
+			script.says("EVAL \"return redis.call('SET', 'k', 'w')\" 0\r\n")
+			capable.says("SET k w\r\n")
+			queued.says("EXEC\r\n")
+			eventually(t, "writers are paused", func() bool { return master.info("blocked_clients") == "5" })
+			if how == "REPLICAOF" {
+				replica.do("REPLICAOF NO ONE")
+				master.do("REPLICAOF " + strings.Replace(replica.addr, ":", " ", 1))
+			} else {
+				master.want("FAILOVER", "OK")
+			}
+			eventually(t, "the failover ends", func() bool { return master.info("master_link_status") == "up" })
+			if how == "FAILOVER by a sentinel" {
+				master.do("CLIENT UNPAUSE") // the pause continues until the sentinel kills clients
+			}
+			late := dialWire(t, master)
+			late.says("SET k w\r\n")
+			eventually(t, "a new writer is paused", func() bool { return master.info("blocked_clients") == "3" })
+			master.do("CLIENT KILL ID 999999")
+			master.do("CLIENT UNPAUSE")
+			wantClosed(t, plain, "+PONG\r\n")
+			wantClosed(t, script, "")
+			wantClosed(t, late, "")
+			for _, w := range []*wire{capable, popping, queued} {
+				w.hears(redirect)
+				w.says("PING\r\n")
+				w.hears("+PONG\r\n")
+			}
+			if how != "REPLICAOF" {
+				idle.says("SET k w\r\n")
+				wantClosed(t, idle, "")
+			}
+			fresh := dialWire(t, master)
+			fresh.says("SET k w\r\n")
+			fresh.hears("-READONLY")
+			replica.want("GET k", "v")
+		})
+	}
+}
+
+func TestShutdownFailoverPromotesAReplica(t *testing.T) {
+	master, replica := replicatedPair(t)
+	w := dialWire(t, master, "SET last 1")
+	w.says("SHUTDOWN NOSAVE FAILOVER\r\n")
+	wantClosed(t, w, "")
+	if role := replica.info("role"); role != "master" {
+		t.Errorf("the replica has role:%s", role)
+	}
+	replica.want("GET last", "1")
+}
+
+func TestAvailabilityZone(t *testing.T) {
+	n := ours(t, nil)
+	if got := n.do("HELLO"); strings.Contains(got, "availability_zone") {
+		t.Errorf("HELLO without a zone: %s", got)
+	}
+	n.want("CONFIG SET availability-zone eu-1a", "OK")
+	if got := n.do("HELLO"); !strings.Contains(got, "eu-1a") || n.info("availability_zone") != "eu-1a" {
+		t.Errorf("HELLO: %s; INFO: %s", got, n.info("availability_zone"))
+	}
+}
