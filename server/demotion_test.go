@@ -96,9 +96,9 @@ func TestPausedWritersLeaveTheFormerMaster(t *testing.T) {
 			if how == "FAILOVER by a sentinel" {
 				master.do("CLIENT UNPAUSE") // the pause continues until the sentinel kills clients
 			}
-			late := dialWire(t, master)
+			late := dialWire(t, master, "CLIENT SETNAME late")
 			late.says("SET k w\r\n")
-			eventually(t, "a new writer is paused", func() bool { return master.info("blocked_clients") == "3" })
+			eventually(t, "a new writer is paused", func() bool { return strings.Contains(master.do("CLIENT LIST NAME late"), "flags=b") })
 			master.do("CLIENT KILL ID 999999")
 			master.do("CLIENT UNPAUSE")
 			wantClosed(t, plain, "+PONG\r\n")

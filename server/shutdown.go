@@ -299,7 +299,7 @@ func (s *Server) finishShutdown(opt config.ShutdownOn) bool {
 // unsafeToStop reports whether SAFE forbids the shutdown, and logs why.
 func (s *Server) unsafeToStop(opt config.ShutdownOn) bool {
 	if opt&config.ShutdownSafe == 0 || opt&config.ShutdownForce != 0 || s.cluster == nil ||
-		!s.cluster.Myself().IsMaster() || s.cluster.Held().Len() == 0 {
+		!s.cluster.OwnsSlots() {
 		return false
 	}
 	s.log.Warn().Msg("Refusing a SAFE shutdown: this master has slots. Add FAILOVER or FORCE.")

@@ -103,7 +103,7 @@ func newApp(args []string, std Streams) *cli.App {
 			serverCommand(args, std), sentinelCommand(args, std), demoCommand(std),
 			statusCommand(std), clusterCommand(std), topCommand(std), whyCommand(std), historyCommand(std), failoverCommand(std), pauseCommand(std), resumeCommand(std),
 			drillCommand(std), clientCommand(std), pingCommand(std), watchCommand(std), recoverCommand(std),
-			checkCommand(std), checkRDBCommand(std), checkAOFCommand(std), rdbCommand(std), moduleCommand(std), completionCommand(std), manCommand(std), licencesCommand(std), versionCommand(std),
+			checkCommand(std), checkRDBCommand(std), checkAOFCommand(std), rdbCommand(std), migrateCommand(std), moduleCommand(std), completionCommand(std), manCommand(std), licencesCommand(std), versionCommand(std),
 		},
 		ExitErrHandler: func(*cli.Context, error) {}, // Run decides about the exit status
 		OnUsageError:   badUsage,

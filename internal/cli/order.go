@@ -11,7 +11,7 @@ import (
 // in any order: `vedette failover mymaster --yes`. The parser would stop at the first word.
 // Commands that pass their words on, such as cli and server, are left alone.
 func optionsFirst(app *cli.App, args []string) []string {
-	anyOrder := []string{"why", "history", "failover", "pause", "resume", "check", "check-aof", "check-rdb", "rdb", "drill", "cluster"}
+	anyOrder := []string{"why", "history", "failover", "pause", "resume", "check", "check-aof", "check-rdb", "rdb", "drill", "cluster", "migrate"}
 	if len(args) < 3 || !slices.Contains(anyOrder, args[1]) {
 		return args
 	}

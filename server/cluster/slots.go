@@ -132,6 +132,9 @@ func (s *State) Held() *wire.Slots { return &s.self.leader().claims }
 // they are being deleted. If it comes back meanwhile, it is not served before that is done.
 func (s *State) Outdated(slot int) bool { return s.slots.outdated.Has(slot) }
 
+// OwnsSlots reports whether this node is a master with at least one slot.
+func (s *State) OwnsSlots() bool { return s.self.slots > 0 }
+
 // OutdatedSlots lists them, in order. On a replica there are none: it waits for its master.
 func (s *State) OutdatedSlots() []int { return s.slots.outdated.Without(&wire.Slots{}) }
 

@@ -1,0 +1,239 @@
+package migration
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/resp"
+)
+
+// The levels of a finding.
+const (
+	Blocker   = "blocker"   // would fail or be lost
+	Warning   = "warning"   // would behave differently
+	Unchecked = "unchecked" // the server refused to tell
+	Note      = "note"      // a limit of the check itself
+)
+
+// Finding is one result of [Check].
+type Finding struct {
+	Level   string `json:"level"`
+	Area    string `json:"area"` // commands, keys, modules, directives, users, functions, indexes or sentinel
+	Subject string `json:"subject,omitempty"`
+	Detail  string `json:"detail"`
+}
+
+// Report is the result of [Check].
+type Report struct {
+	Address  string    `json:"address"`
+	Server   string    `json:"server"`
+	Mode     string    `json:"mode"`
+	Target   string    `json:"target"`
+	Keys     int64     `json:"keys_scanned"`
+	Findings []Finding `json:"findings"`
+}
+
+// Count returns the number of findings of a level.
+func (r *Report) Count(level string) (n int) {
+	for _, f := range r.Findings {
+		if f.Level == level {
+			n++
+		}
+	}
+	return n
+}
+
+// CheckOptions are the options of [Check].
+type CheckOptions struct {
+	Target   Target
+	Rate     int   // keys per second; 0: unlimited
+	MaxKeys  int64 // 0: all
+	Progress Progress
+}
+
+type checker struct {
+	CheckOptions
+	*server
+	report   Report
+	role     port.Role
+	commands map[string]port.Doc // ours, and those that ACL rules may name
+}
+
+// Check reads a server or sentinel, and lists what would not carry over to the target.
+func Check(ctx context.Context, e Endpoint, o CheckOptions) (*Report, error) {
+	s, err := connect(ctx, e)
+	if err != nil {
+		return nil, err
+	}
+	defer s.conn.Close()
+	product, version := s.product()
+	c := &checker{CheckOptions: o, server: s, commands: map[string]port.Doc{},
+		report: Report{Address: e.Addr, Server: product + " " + version, Mode: s.mode(), Target: o.Target.String(), Findings: []Finding{}}}
+	type step struct {
+		area string
+		run  func(context.Context) error
+	}
+	steps := []step{{"commands", c.checkCommands}, {"modules", c.checkModules}, {"directives", c.checkDirectives},
+		{"users", c.checkUsers}, {"functions", c.checkFunctions}, {"indexes", c.checkIndexes}, {"keys", c.checkKeys}}
+	if s.mode() == "sentinel" {
+		c.role, steps = port.OfSentinel, []step{{"users", c.checkUsers}, {"sentinel", c.checkSentinel}}
+	}
+	for _, d := range c.role.Docs() {
+		c.commands[commandName(d)] = d
+	}
+	c.checkVersion(product, version)
+	for _, step := range steps {
+		if err := step.run(ctx); errors.As(err, new(*resp.Error)) {
+			c.add(Unchecked, step.area, "", "%v", err)
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	order := []string{Blocker, Warning, Unchecked, Note}
+	slices.SortStableFunc(c.report.Findings, func(a, b Finding) int { return slices.Index(order, a.Level) - slices.Index(order, b.Level) })
+	return &c.report, nil
+}
+
+func (c *checker) add(level, area, subject, format string, args ...any) {
+	c.report.Findings = append(c.report.Findings, Finding{level, area, subject, fmt.Sprintf(format, args...)})
+}
+
+// toVedette reports whether the target is Vedette.
+func (c *checker) toVedette() bool { return c.Target.product == vedette }
+
+// need adds a blocker if the target lacks a feature that is in use.
+func (c *checker) need(f feature, area, subject string) {
+	if !c.toVedette() && !c.Target.has(f.since) {
+		c.add(Blocker, area, subject, "%s: %s; %s", f.what, f.since, f.remedy)
+	}
+}
+
+func (c *checker) checkVersion(product, version string) {
+	if newest := map[string]string{redis: "8.8", valkey: "9.1"}[product]; newest != "" && compareVersions(version, newest) > 0 {
+		c.add(Unchecked, "keys", "", "%s %s is newer than %s: it may store known types in encodings that Vedette cannot read. "+
+			"Run vedette check-rdb on one of its snapshots", product, version, newest)
+	}
+	if product != vedette && !c.toVedette() {
+		c.add(Unchecked, "keys", "", "this server is not Vedette: whether %s reads its file format is not checked", c.Target)
+	}
+	if c.mode() == "cluster" {
+		c.add(Note, "keys", "", "only this node of the cluster was read: check each master")
+	}
+}
+
+func (c *checker) checkCommands(ctx context.Context) error {
+	v, err := c.do(ctx, "INFO", "commandstats")
+	if err != nil {
+		return err
+	}
+	for _, f := range info.Parse(v.Text()) {
+		name, ok := strings.CutPrefix(f.Name, "cmdstat_")
+		calls := info.Int(info.Pairs(f.Value)["calls"], 0)
+		if !ok || calls == 0 || name == "ft._list" || name == "client|no-touch" { // we send these two ourselves
+			continue
+		}
+		d, known := c.commands[name]
+		switch s := commandSince(d); {
+		case !known || d.Summary == "":
+			if c.toVedette() {
+				c.add(Blocker, "commands", name, "called %d times; Vedette does not have it", calls)
+			} else {
+				c.add(Warning, "commands", name, "called %d times; it is not built into Vedette, so %s may lack it", calls, c.Target)
+			}
+		case c.toVedette() || c.Target.has(s):
+		case s == since{} || strings.HasPrefix(name, "client|"): // sentinels and client libraries do without
+			c.add(Warning, "commands", name, "called %d times; %s", calls, s)
+		default:
+			c.add(Blocker, "commands", name, "called %d times; %s", calls, s)
+		}
+	}
+	c.add(Note, "commands", "", "statistics cover only the time since the last restart or CONFIG RESETSTAT, and do not show options such as SET IFEQ")
+	return nil
+}
+
+func (c *checker) checkModules(ctx context.Context) error {
+	v, err := c.do(ctx, "MODULE", "LIST")
+	product, _ := c.product()
+	for _, m := range v.Array {
+		switch name := fields(m)["name"].Text(); {
+		case product == valkey && slices.Contains([]string{"json", "bf", "search"}, name):
+			c.add(Unchecked, "modules", name, "Vedette has Redis's variant of this module, and may not read Valkey's encodings. "+
+				"Run vedette check-rdb on a snapshot")
+		case slices.Contains([]string{"ReJSON", "bf", "timeseries", "search", "vectorset", "lua"}, name):
+		case product != vedette:
+			c.add(Blocker, "modules", name, "Vedette cannot load native modules")
+		default:
+			c.need(featureByID("custom"), "modules", name)
+		}
+	}
+	return err
+}
+
+var usesServerTable = regexp.MustCompile(`(^|[^\w.])server\s*[.\[]`)
+
+func (c *checker) checkFunctions(ctx context.Context) error {
+	if compareVersions(c.info["redis_version"], "7.0") < 0 {
+		return nil
+	}
+	v, err := c.do(ctx, "FUNCTION", "LIST", "WITHCODE")
+	for _, library := range v.Array {
+		f := fields(library)
+		name := f["library_name"].Text()
+		if engine := f["engine"].Text(); !strings.EqualFold(engine, "lua") {
+			c.add(Blocker, "functions", name, "the engine %s is not Lua", engine)
+		} else if usesServerTable.MatchString(f["library_code"].Text()) {
+			c.need(featureByID("lua-server"), "functions", name)
+		}
+	}
+	return err
+}
+
+func (c *checker) checkIndexes(ctx context.Context) error {
+	if product, _ := c.product(); product != vedette || c.toVedette() {
+		return nil
+	}
+	v, err := c.do(ctx, "FT._LIST")
+	for _, name := range texts(v) {
+		c.need(featureByID("index"), "indexes", name)
+	}
+	return err
+}
+
+func (c *checker) checkSentinel(ctx context.Context) error {
+	c.add(Note, "directives", "", "a sentinel does not report its directives: run vedette check on its sentinel.conf")
+	v, err := c.do(ctx, "SENTINEL", "MASTERS")
+	if err != nil {
+		return err
+	}
+	groups := map[string][]string{} // masters, by their other sentinels
+	for _, master := range v.Array {
+		f := fields(master)
+		name := f["name"].Text()
+		if !c.toVedette() && f["no-loss"].Text() == "yes" {
+			c.add(Blocker, "sentinel", name, "only Vedette has no-loss mode: disable it first")
+		}
+		peers, err := c.do(ctx, "SENTINEL", "SENTINELS", name)
+		if err != nil {
+			return err
+		}
+		var ids []string
+		for _, peer := range peers.Array {
+			ids = append(ids, fields(peer)["runid"].Text())
+		}
+		slices.Sort(ids)
+		group := strings.Join(ids, " ")
+		groups[group] = append(groups[group], name)
+	}
+	if c.toVedette() && len(groups) > 1 {
+		c.add(Warning, "sentinel", strings.Join(slices.Sorted(slices.Values(slices.Concat(slices.Collect(maps.Values(groups))...))), ", "),
+			"these masters have different sets of sentinels, but all sentinels of a Vedette cluster monitor the same masters")
+	}
+	return nil
+}

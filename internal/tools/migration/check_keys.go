@@ -1,0 +1,146 @@
+package migration
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/vedette-ha/vedette/internal/resp"
+)
+
+// tally counts the keys of one kind.
+type tally struct {
+	keys    int64
+	example string
+}
+
+// census has the kinds of keys seen: by the reply of TYPE, and by the id of a feature.
+type census struct{ types, features map[string]tally }
+
+func count(m map[string]tally, kind string, db int, key string) {
+	t := m[kind]
+	if t.keys++; t.keys == 1 {
+		t.example = fmt.Sprintf("%.100q in database %d", key, db)
+	}
+	m[kind] = t
+}
+
+func (t tally) String() string {
+	if t.keys == 1 {
+		return "the key " + t.example
+	}
+	return fmt.Sprintf("%d keys, such as %s", t.keys, t.example)
+}
+
+var errEnough = errors.New("enough keys")
+
+func (c *checker) checkKeys(ctx context.Context) error {
+	seen, limit := census{map[string]tally{}, map[string]tally{}}, &limiter{perSecond: c.Rate}
+	defer c.judge(seen)
+	var total int64
+	for _, db := range c.databases() {
+		total += db.keys
+		if db.fieldTTLs > 0 {
+			c.need(featureByID("field-ttl"), "keys", fmt.Sprintf("%d in database %d", db.fieldTTLs, db.index))
+		}
+		if db.index > 0 && c.mode() == "cluster" {
+			c.add(Blocker, "keys", fmt.Sprintf("%d in database %d", db.keys, db.index), "a Vedette cluster has only database 0")
+		}
+	}
+	for _, db := range c.databases() {
+		err := c.scan(ctx, db.index, limit, func(keys []string) error {
+			if c.MaxKeys > 0 && c.report.Keys >= c.MaxKeys {
+				return errEnough
+			}
+			c.report.Keys += int64(len(keys))
+			c.Progress(c.report.Keys, total)
+			return c.classify(ctx, seen, db.index, keys)
+		})
+		if err == errEnough {
+			c.add(Unchecked, "keys", "", "only %d of about %d keys were read", c.report.Keys, total)
+			break
+		} else if errors.As(err, new(*resp.Error)) {
+			c.add(Unchecked, "keys", fmt.Sprintf("database %d", db.index), "%v", err)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// unreadable is the entry of census.features for keys with an error reply.
+const unreadable = "unreadable"
+
+func (c *checker) classify(ctx context.Context, seen census, db int, keys []string) error {
+	var commands [][]any
+	if c.mode() == "cluster" {
+		commands = append(commands, []any{"READONLY"}) // for a replica
+	}
+	for _, key := range keys {
+		commands = append(commands, []any{"TYPE", key})
+	}
+	types, err := c.pipeline(ctx, commands)
+	if err != nil {
+		return err
+	}
+	var streams [][]any
+	for i, v := range types[len(types)-len(keys):] {
+		if v.Err() != nil {
+			count(seen.features, unreadable, db, keys[i])
+			continue
+		}
+		count(seen.types, v.Text(), db, keys[i])
+		if v.Text() == "stream" && !c.toVedette() && !c.Target.has(featureByID("released").since) {
+			streams = append(streams, []any{"XINFO", "STREAM", keys[i], "FULL", "COUNT", 1})
+		}
+	}
+	infos, err := c.pipeline(ctx, streams)
+	for i, v := range infos {
+		for _, id := range streamFeatures(v) {
+			count(seen.features, id, db, streams[i][2].(string))
+		}
+	}
+	return err
+}
+
+// streamFeatures returns the features that a reply of XINFO STREAM FULL shows.
+func streamFeatures(v resp.Value) (ids []string) {
+	if v.Err() != nil {
+		return []string{unreadable}
+	}
+	const byDefault = 100 // of both settings
+	f := fields(v)
+	if seconds, ok := f["idmp-duration"]; ok && (seconds.Int != byDefault || f["idmp-maxsize"].Int != byDefault || f["pids-tracked"].Int > 0) {
+		ids = append(ids, "idempotence")
+	}
+	if slices.ContainsFunc(f["groups"].Array, func(group resp.Value) bool { return fields(group)["nacked-count"].Int > 0 }) {
+		ids = append(ids, "released")
+	}
+	return ids
+}
+
+func (c *checker) judge(seen census) {
+	all := features()
+	product, _ := c.product()
+	for _, name := range slices.Sorted(maps.Keys(seen.types)) {
+		subject := name + ", " + seen.types[name].String()
+		switch i := slices.IndexFunc(all, func(f feature) bool { return slices.Contains(f.types, name) }); {
+		case name == "none": // deleted since SCAN
+		case i >= 0:
+			c.need(all[i], "keys", subject)
+		case product == vedette:
+			c.need(featureByID("custom"), "keys", subject)
+		default:
+			c.add(Blocker, "keys", subject, "Vedette cannot load this type; delete these keys, or store them as another type")
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(seen.features)) {
+		if id == unreadable {
+			c.add(Unchecked, "keys", seen.features[id].String(), "the server replied with an error, for example for lack of permissions")
+		} else {
+			c.need(featureByID(id), "keys", seen.features[id].String())
+		}
+	}
+}

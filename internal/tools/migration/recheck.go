@@ -1,0 +1,192 @@
+package migration
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/info"
+)
+
+// suspect is a key that differed when it was scanned.
+type suspect struct {
+	states  [2][]fingerprint // the latest distinct states of each side, newest last
+	changed time.Time        // when a new state was last seen
+}
+
+const (
+	maxStates = 64
+	// patience is the number of Settle periods for which a changing key is read again.
+	patience = 5
+	// pollsPerSettle is how often an unchanged key is read in one period.
+	pollsPerSettle = 4
+	// burst is the number of immediate repetitions for keys that keep changing.
+	burst = 16
+)
+
+func (v *verifier) suspect(db int, key string) {
+	if v.suspects[db] == nil {
+		v.suspects[db] = map[string]*suspect{}
+	}
+	if v.suspects[db][key] == nil {
+		v.suspects[db][key] = &suspect{}
+		v.numSuspects++
+	}
+}
+
+// recheck reads the suspects again until each is decided:
+//
+//   - equal, if one side shows a state that the other side has shown, since one may lag;
+//   - different, if neither side has changed for Settle and replication between them has caught up;
+//   - otherwise unverified.
+func (v *verifier) recheck(ctx context.Context) error {
+	deadline := time.Now().Add(patience * v.Settle)
+	var written map[string]int64 // the replication offsets after a round, by replication id
+	for round := 0; v.numSuspects > 0; round++ {
+		if err := v.refresh(ctx); err != nil {
+			return err
+		}
+		began := time.Now()
+		lagging := v.lags(written)
+		last := round > pollsPerSettle && began.After(deadline)
+		for _, db := range slices.Sorted(maps.Keys(v.suspects)) {
+			for keys := range slices.Chunk(slices.Sorted(maps.Keys(v.suspects[db])), v.limit.batch()) {
+				if err := v.poll(ctx, db, keys); err != nil {
+					return err
+				}
+				for _, key := range keys {
+					v.decide(db, key, began, lagging, last)
+				}
+			}
+		}
+		if v.numSuspects == 0 {
+			break
+		}
+		if !lagging {
+			if err := v.refresh(ctx); err != nil {
+				return err
+			}
+			written = v.offsets()
+		}
+		if err := sleep(ctx, v.Settle/pollsPerSettle); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// offsets returns the highest replication offset of each history.
+func (v *verifier) offsets() map[string]int64 {
+	highest := map[string]int64{}
+	for _, s := range slices.Concat(v.sides[0].servers, v.sides[1].servers) {
+		id := s.info["master_replid"]
+		highest[id] = max(highest[id], info.Int(s.info["master_repl_offset"], 0))
+	}
+	return highest
+}
+
+// lags reports whether a connected replica has not yet applied what was written.
+func (v *verifier) lags(written map[string]int64) bool {
+	return slices.ContainsFunc(slices.Concat(v.sides[0].servers, v.sides[1].servers), func(s *server) bool {
+		return s.info["master_link_status"] == "up" && info.Int(s.info["master_repl_offset"], 0) < written[s.info["master_replid"]]
+	})
+}
+
+// poll reads suspects from both sides, and clears those that are equal.
+func (v *verifier) poll(ctx context.Context, db int, keys []string) error {
+	for i := 0; i < burst && len(keys) > 0; i++ {
+		if err := v.limit.wait(ctx, len(keys)); err != nil {
+			return err
+		}
+		var now [2][]fingerprint
+		for j := range v.sides {
+			side := (i + j) % 2 // either may be the one that lags
+			var err error
+			if now[side], err = v.sides[side].read(ctx, db, keys, true, v.limit); err != nil {
+				return err
+			}
+		}
+		var changing []string
+		for j, key := range keys {
+			s, a, b := v.suspects[db][key], now[0][j], now[1][j]
+			changed := s.observe(a, b)
+			if v.matches(s, a, b) {
+				v.clear(db, key)
+			} else if changed {
+				changing = append(changing, key)
+			}
+		}
+		keys = changing
+	}
+	return nil
+}
+
+// observe records the states of both sides, and reports whether one has changed.
+func (s *suspect) observe(a, b fingerprint) (changed bool) {
+	for side, f := range []fingerprint{a, b} {
+		states := s.states[side]
+		if n := len(states); n == 0 || !sameState(states[n-1], f) {
+			changed = changed || n > 0
+			s.states[side], s.changed = append(states[max(n+1-maxStates, 0):], f), time.Now()
+		}
+	}
+	return changed
+}
+
+// sameState allows for the jitter of an expiry time that was computed from PTTL.
+func sameState(a, b fingerprint) bool {
+	const jitterMs = 50
+	if max(a.expires-b.expires, b.expires-a.expires) <= jitterMs {
+		a.expires = b.expires
+	}
+	return a == b
+}
+
+// matches reports whether the present states are equal, or both sides are passing through the same
+// states. A side that has not changed may be stuck, so its state must equal the other's present one.
+func (v *verifier) matches(s *suspect, a, b fingerprint) bool {
+	if v.difference(a, b) == "" {
+		return true
+	}
+	equals := func(f fingerprint) func(fingerprint) bool {
+		return func(other fingerprint) bool { return v.difference(f, other) == "" }
+	}
+	return len(s.states[1]) > 1 && slices.ContainsFunc(s.states[0], equals(b)) ||
+		len(s.states[0]) > 1 && slices.ContainsFunc(s.states[1], equals(a))
+}
+
+func (v *verifier) clear(db int, key string) {
+	delete(v.suspects[db], key)
+	v.numSuspects--
+}
+
+// decide reports a suspect if it has settled, or if this is the last round.
+func (v *verifier) decide(db int, key string, began time.Time, lagging, last bool) {
+	s := v.suspects[db][key]
+	if s == nil {
+		return
+	}
+	a, b := s.states[0][len(s.states[0])-1], s.states[1][len(s.states[1])-1]
+	reason, settled := v.difference(a, b), began.Sub(s.changed) >= v.Settle
+	// A key that one side has never had, while the other always had it, differs however it changes.
+	absent := func(side int) bool {
+		return len(s.states[side]) == 1 && s.states[side][0].kind == missing
+	}
+	count, list := &v.result.Unverified, &v.result.UnverifiedKeys
+	switch {
+	case !last && (!settled || lagging):
+		return
+	case a.failure != "" || b.failure != "":
+	case lagging:
+		reason += ", but the replica is lagging"
+	case !settled && !absent(0) && !absent(1):
+		reason = "kept changing, and was never seen equal"
+	case reason == differentValue && a.opaque:
+		reason = "type " + a.kind + " is compared by its DUMP payloads, which differ"
+	default:
+		count, list = &v.result.Different, &v.result.Differences
+	}
+	v.note(count, list, db, key, reason)
+	v.clear(db, key)
+}

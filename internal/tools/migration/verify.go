@@ -1,0 +1,237 @@
+package migration
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/resp"
+)
+
+// VerifyOptions are the options of [Verify].
+type VerifyOptions struct {
+	Rate         int           // keys, or pages of big keys, per second; 0: unlimited
+	Settle       time.Duration // how long a difference must persist
+	TTLTolerance time.Duration
+	MaxListed    int // of differences, and of unverified keys
+	Progress     Progress
+}
+
+// Mismatch is a key, or a function library, that was not found equal.
+type Mismatch struct {
+	DB     int    `json:"db"`
+	Key    string `json:"key"` // quoted as in Go, since it may be binary
+	Reason string `json:"reason"`
+}
+
+// Comparison is the result of [Verify].
+type Comparison struct {
+	Scope          string     `json:"scope"`
+	Keys           int64      `json:"keys_compared"`
+	Different      int64      `json:"different"`
+	Unverified     int64      `json:"unverified"`
+	Differences    []Mismatch `json:"differences"`
+	UnverifiedKeys []Mismatch `json:"unverified_keys"`
+	Unchecked      []string   `json:"unchecked"`
+}
+
+type verifier struct {
+	VerifyOptions
+	sides       [2]*dataset
+	limit       *limiter
+	result      Comparison
+	done, total int64
+	suspects    map[int]map[string]*suspect // by database and key
+	numSuspects int
+	slotsMoved  bool
+}
+
+// Verify compares the keys and function libraries of two servers or clusters. Clients may write
+// meanwhile: see recheck.
+func Verify(ctx context.Context, a, b Endpoint, o VerifyOptions) (*Comparison, error) {
+	v := &verifier{VerifyOptions: o, limit: &limiter{perSecond: o.Rate}, suspects: map[int]map[string]*suspect{},
+		result: Comparison{Differences: []Mismatch{}, UnverifiedKeys: []Mismatch{}, Unchecked: []string{}}}
+	for i, e := range []Endpoint{a, b} {
+		d, err := openDataset(ctx, e)
+		if err != nil {
+			return nil, err
+		}
+		defer d.close()
+		v.sides[i] = d
+	}
+	for _, step := range []func(context.Context) error{v.chooseScope, v.scanSides, v.recheck, v.compareLibraries, v.refresh} {
+		if err := step(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if v.slotsMoved {
+		v.result.Unchecked = append(v.result.Unchecked, "slots changed their master during the scan, so keys may have been missed")
+	}
+	return &v.result, nil
+}
+
+// chooseScope extends a cluster node to its cluster, unless both nodes belong to the same one.
+func (v *verifier) chooseScope(ctx context.Context) error {
+	a, b := v.sides[0].seed, v.sides[1].seed
+	if id := a.info["run_id"]; id != "" && id == b.info["run_id"] {
+		return fmt.Errorf("%s and %s are the same server", a.Addr, b.Addr)
+	}
+	var names [2]string
+	for i, d := range v.sides {
+		if names[i] = d.seed.Addr; d.seed.mode() == "cluster" {
+			if _, err := d.readSlots(ctx); err != nil {
+				return err
+			}
+			names[i] = "the cluster of " + names[i]
+		}
+	}
+	if v.sides[0].servers[0].info["run_id"] == v.sides[1].servers[0].info["run_id"] && a.mode() == "cluster" {
+		if a.info["master_replid"] != b.info["master_replid"] {
+			return fmt.Errorf("%s and %s belong to one cluster, but neither has replicated the other", a.Addr, b.Addr)
+		}
+		for i, d := range v.sides {
+			d.servers, d.owners, names[i] = []*server{d.seed}, nil, "the node "+d.seed.Addr
+		}
+	}
+	v.result.Scope = names[0] + " and " + names[1]
+	return nil
+}
+
+// refresh reads the slots and INFO again.
+func (v *verifier) refresh(ctx context.Context) error {
+	for _, d := range v.sides {
+		if d.owners != nil {
+			moved, err := d.readSlots(ctx)
+			if err != nil {
+				return err
+			}
+			v.slotsMoved = v.slotsMoved || moved
+		}
+		for _, s := range d.servers {
+			if err := s.refresh(ctx); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// scanSides compares each key of A with B, and then looks for keys that only B has.
+func (v *verifier) scanSides(ctx context.Context) error {
+	for _, s := range slices.Concat(v.sides[0].servers, v.sides[1].servers) {
+		for _, db := range s.databases() {
+			v.total += db.keys
+		}
+	}
+	for side, d := range v.sides {
+		for _, s := range d.servers {
+			for _, db := range s.databases() {
+				if err := s.scan(ctx, db.index, v.limit, func(keys []string) error { return v.compare(ctx, side, db.index, keys) }); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// maxSuspects bounds the keys that wait for their recheck.
+const maxSuspects = 50_000
+
+// compare handles a batch of keys that the scan of a side has returned.
+func (v *verifier) compare(ctx context.Context, side, db int, keys []string) error {
+	inA, err := v.sides[0].read(ctx, db, keys, side == 0, v.limit)
+	if err != nil {
+		return err
+	}
+	var inB []fingerprint
+	if side == 0 {
+		if inB, err = v.sides[1].read(ctx, db, keys, true, v.limit); err != nil {
+			return err
+		}
+	}
+	for i, key := range keys {
+		if side == 1 && inA[i].kind != missing && inA[i].kind != "" {
+			continue
+		}
+		if v.result.Keys++; side == 1 || v.difference(inA[i], inB[i]) != "" {
+			v.suspect(db, key)
+		}
+	}
+	v.done += int64(len(keys))
+	v.Progress(v.done, v.total)
+	if v.numSuspects >= maxSuspects {
+		return v.recheck(ctx)
+	}
+	return nil
+}
+
+// difference describes how two states differ; "" if they are equal.
+func (v *verifier) difference(a, b fingerprint) string {
+	switch {
+	case a.failure != "":
+		return "A replies " + a.failure
+	case b.failure != "":
+		return "B replies " + b.failure
+	case a.kind == missing && b.kind == missing:
+		return ""
+	case a.kind == missing:
+		return "missing in A"
+	case b.kind == missing:
+		return "missing in B"
+	case a.kind != b.kind:
+		return fmt.Sprintf("type %s in A, %s in B", a.kind, b.kind)
+	case (a.expires == 0) != (b.expires == 0) || max(a.expires-b.expires, b.expires-a.expires) > v.TTLTolerance.Milliseconds():
+		return fmt.Sprintf("expires %s in A, %s in B", expiry(a.expires), expiry(b.expires))
+	case a.value != b.value:
+		return differentValue
+	}
+	return ""
+}
+
+const differentValue = "different value"
+
+func expiry(ms int64) string {
+	if ms == 0 {
+		return "never"
+	}
+	return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z")
+}
+
+func (v *verifier) note(count *int64, list *[]Mismatch, db int, key, reason string) {
+	if *count++; len(*list) < v.MaxListed {
+		*list = append(*list, Mismatch{db, fmt.Sprintf("%q", key), reason})
+	}
+}
+
+func (v *verifier) compareLibraries(ctx context.Context) error {
+	var code [2]map[string]string
+	for i, d := range v.sides {
+		code[i] = map[string]string{}
+		if compareVersions(d.seed.info["redis_version"], "7.0") < 0 {
+			continue
+		}
+		list, err := d.seed.do(ctx, "FUNCTION", "LIST", "WITHCODE")
+		if errors.As(err, new(*resp.Error)) {
+			v.result.Unchecked = append(v.result.Unchecked, "function libraries: "+err.Error())
+			return nil
+		} else if err != nil {
+			return err
+		}
+		for _, library := range list.Array {
+			f := fields(library)
+			code[i][f["library_name"].Text()] = f["library_code"].Text()
+		}
+	}
+	all := maps.Clone(code[0])
+	maps.Copy(all, code[1])
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if code[0][name] != code[1][name] {
+			v.note(&v.result.Different, &v.result.Differences, 0, name, "function library that is missing or different")
+		}
+	}
+	return nil
+}
