@@ -134,11 +134,11 @@ func TestShutdownFailoverPromotesAReplica(t *testing.T) {
 
 func TestAvailabilityZone(t *testing.T) {
 	n := ours(t, nil)
-	if got := n.do("HELLO"); strings.Contains(got, "availability_zone") {
+	if got := dialRaw(t, n).do("HELLO"); strings.Contains(got, "availability_zone") {
 		t.Errorf("HELLO without a zone: %s", got)
 	}
 	n.want("CONFIG SET availability-zone eu-1a", "OK")
-	if got := n.do("HELLO"); !strings.Contains(got, "eu-1a") || n.info("availability_zone") != "eu-1a" {
+	if got := dialRaw(t, n).do("HELLO"); !strings.Contains(got, "eu-1a") || n.info("availability_zone") != "eu-1a" {
 		t.Errorf("HELLO: %s; INFO: %s", got, n.info("availability_zone"))
 	}
 }

@@ -10,7 +10,7 @@ import (
 func (r Role) ClientHelp(o *resp.Writer) {
 	text := clientHelp
 	if r == OfSentinel { // which has no keys
-		text = strings.Replace(text, noTouchHelp, "", 1)
+		text = strings.NewReplacer(noTouchHelp, "", capaHelp, "").Replace(text)
 	}
 	Help(o, "CLIENT", strings.Split(text, "\n")...)
 }
@@ -19,9 +19,13 @@ const noTouchHelp = `NO-TOUCH (ON|OFF)
     Whether what this connection reads leaves the age and the use of keys as they are.
 `
 
+const capaHelp = `CAPA <capability> [<capability> ...]
+    Declare what the client supports. REDIRECT: a replica redirects it to the master.
+`
+
 const clientHelp = `CACHING (YES|NO)
     Say whether the client caches what the next command reads (modes OPTIN and OPTOUT).
-GETREDIR
+` + capaHelp + `GETREDIR
     Show the id of the client that hears of changed keys for this one.
 GETNAME
     Show the name that SETNAME gave this connection.

@@ -136,7 +136,10 @@ func (r *Reader) scalar(kind Kind, text []byte) (v Value, err error) {
 	switch kind {
 	case KindStatus, KindError:
 	case KindInt:
-		v.Int, ok = parseWireInt(text)
+		if v.Int, ok = parseWireInt(text); !ok { // the indexes of arrays are unsigned
+			_, err := strconv.ParseUint(string(text), 10, 64)
+			v.Kind, ok = KindBigNumber, err == nil
+		}
 	case KindNull:
 		v.Null, ok = true, len(text) == 0
 	case KindBool:

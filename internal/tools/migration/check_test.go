@@ -168,6 +168,7 @@ func TestTargetsAgreeWithServers(t *testing.T) {
 				commands, directives = recordedCommands(t, product), strings.Fields(strings.Join(recording(t, product, "config.tsv"), " "))
 			}
 			target, _ := ParseTarget(product)
+			unlisted := []string{"dir", "port", "bind", "dynamic-hz", "io-threads-do-reads"} // not recorded, or deprecated there
 			modules := since{"8.0", ""}
 			for _, d := range port.OfServer.Docs() {
 				if s := commandSince(d); !strings.Contains(d.Name, ".") && target.has(s) != slices.Contains(commands, commandName(d)) {
@@ -176,7 +177,7 @@ func TestTargetsAgreeWithServers(t *testing.T) {
 			}
 			for _, d := range config.Directives() {
 				s := directiveSince(d.Name, "")
-				if !d.Hidden && s != modules && !slices.Contains([]string{"dir", "port", "bind"}, d.Name) && target.has(s) != slices.Contains(directives, d.Name) {
+				if !d.Hidden && s != modules && !slices.Contains(unlisted, d.Name) && target.has(s) != slices.Contains(directives, d.Name) {
 					t.Errorf("%s: %s", d.Name, s)
 				}
 			}

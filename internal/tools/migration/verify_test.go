@@ -50,7 +50,7 @@ func wantDifferences(t *testing.T, a, b, fill string, changes map[string]string)
 func TestVerifyAcrossImplementations(t *testing.T) {
 	loop := strings.ReplaceAll("for i=1,1200 do redis.call('RPUSH','list',i) redis.call('SADD','set','m'..i) redis.call('HSET','hash',i,i) "+
 		"redis.call('ZADD','zset',i/10,i) redis.call('XADD','stream',i..'-0','f',i) redis.call('PFADD','hll',i) end", " ", "·")
-	a, b := redistest.Start(t, "hll-sparse-max-bytes", "0"), vedettetest.Start(t).Addr()
+	a, b := redistest.Start(t, "--hll-sparse-max-bytes", "0"), vedettetest.Start(t).Addr()
 	wantDifferences(t, a, b, "EVAL "+loop+" 0; SETRANGE big 600000 x; MSET gone 1 type 1 ttl 1 same 1; SET later 1 EX 1000; "+
 		"XADD pending 1-1 f v; XGROUP CREATE pending g 0; XREADGROUP GROUP g c STREAMS pending >; SELECT 5; SET other 1",
 		map[string]string{
@@ -74,7 +74,7 @@ func TestVerifyClusterAgainstServer(t *testing.T) {
 
 // Writes in flight are not differences, and do not hide one.
 func TestVerifyWhileClientsWrite(t *testing.T) {
-	master, replica := redistest.Start(t, "repl-diskless-sync-delay", "0"), vedettetest.Start(t, "replica-read-only no").Addr()
+	master, replica := redistest.Start(t, "--repl-diskless-sync-delay", "0"), vedettetest.Start(t, "replica-read-only no").Addr()
 	host, port, _ := net.SplitHostPort(master)
 	run(t, master, "SET stable 1")
 	run(t, replica, "REPLICAOF "+host+" "+port)
