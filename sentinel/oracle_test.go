@@ -43,6 +43,7 @@ func TestRepliesAreThoseOfRedis(t *testing.T) {
 		}
 	}
 	want, got := infoNames(ask(t, theirs, "INFO sentinel")), infoNames(ask(t, ours, "INFO sentinel"))
+	want = slices.Insert(want, slices.Index(want, "sentinel_running_scripts"), "sentinel_total_tilt") // new in Redis 8
 	if !slices.Equal(want, got) {
 		t.Errorf("INFO sentinel\nRedis: %q\nours:  %q", want, got)
 	}
