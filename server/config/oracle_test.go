@@ -110,7 +110,7 @@ func (o *oracle) ours() *Config {
 // notIn70 are the directives 7.0 does not have: those of 7.2 and 7.4, and ours.
 func notIn70() []string {
 	return []string{
-		"availability-zone","cluster-databases", "set-max-listpack-entries", "set-max-listpack-value",
+		"availability-zone", "cluster-databases", "set-max-listpack-entries", "set-max-listpack-value",
 		"cluster-announce-human-nodename", "locale-collate", "hide-user-data-from-log", "max-new-connections-per-cycle",
 		"max-new-tls-connections-per-cycle", "http-port", "module-max-memory", "no-loss", "no-loss-timeout",
 		"commandlog-request-larger-than", "commandlog-reply-larger-than", "commandlog-large-request-max-len",
