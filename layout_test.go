@@ -177,7 +177,7 @@ func own() map[string][]string {
 		"internal/tools/drill/paper": {"internal/tools/admin", "internal/tools/drill", "internal/resp", "internal/tools/screen"},
 		"internal/tools/drill/probe": {"internal/client", "internal/tools/drill", "internal/tools/shards", "internal/resp", "internal/slot"},
 		"internal/tools/drill/shelf": {"internal/tools/drill", "internal/tools/drill/paper"},
-		"internal/tools/migration":   {"server/config", "internal/acl", "internal/client", "internal/conf", "internal/hll", "internal/info", "internal/port", "internal/resp", "internal/slot"},
+		"internal/tools/migration":   {"internal/rdb", "server/config", "internal/acl", "internal/client", "internal/conf", "internal/hll", "internal/info", "internal/port", "internal/resp", "internal/slot"},
 		"internal/tools/screen":      {"internal/resp"},
 		"internal/tools/sh":          {},
 		"internal/tools/shards":      {"internal/client", "internal/diagnosis", "internal/info", "internal/resp", "internal/slot"},

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/vedette-ha/vedette/internal/rdb"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -98,11 +99,31 @@ func (c *checker) classify(ctx context.Context, seen census, db int, keys []stri
 	}
 	infos, err := c.pipeline(ctx, streams)
 	for i, v := range infos {
-		for _, id := range streamFeatures(v) {
-			count(seen.features, id, db, streams[i][2].(string))
+		key, ids := streams[i][2].(string), streamFeatures(v)
+		if len(ids) == 0 && fields(v)["iids-added"].Int > 0 && err == nil {
+			ids, err = c.expiredIDs(ctx, key)
+		}
+		for _, id := range ids {
+			count(seen.features, id, db, key)
 		}
 	}
 	return err
+}
+
+// expiredIDs returns the feature of a stream that still holds expired idempotency ids. XINFO does not count
+// them, so the type of its payload decides.
+func (c *checker) expiredIDs(ctx context.Context, key string) ([]string, error) {
+	replies, err := c.pipeline(ctx, [][]any{{"DUMP", key}})
+	if err != nil {
+		return nil, err
+	}
+	switch v := replies[0]; {
+	case v.Err() != nil:
+		return []string{unreadable}, nil
+	case len(v.Str) > 0 && rdb.Type(v.Str[0]) == rdb.TypeStreamIdempotent:
+		return []string{"idempotence"}, nil
+	}
+	return nil, nil
 }
 
 // streamFeatures returns the features that a reply of XINFO STREAM FULL shows.

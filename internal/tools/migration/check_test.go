@@ -72,6 +72,15 @@ func wantFindings(t *testing.T, e Endpoint, to string, want ...string) {
 	}
 }
 
+// Expired idempotency ids are invisible in XINFO, but block the way back until they are freed.
+func TestCheckFindsExpiredIdempotencyIDs(t *testing.T) {
+	addr := vedettetest.Start(t).Addr()
+	run(t, addr, "XADD e 1-1 f v; XIDMPRECORD e p 1 1-1; CONFIG RESETSTAT")
+	wantFindings(t, endpoint(addr), "valkey-9.1", `blocker keys the key "e"`)
+	run(t, addr, "XCFGSET e IDMP-MAXSIZE 1; XCFGSET e IDMP-MAXSIZE 100 IDMP-DURATION 100; CONFIG RESETSTAT")
+	wantFindings(t, endpoint(addr), "valkey-9.1")
+}
+
 func TestCheckTheWayBack(t *testing.T) {
 	addr := vedettetest.Start(t).Addr()
 	run(t, addr, "SET s v; XADD plain * f v")

@@ -89,7 +89,7 @@ func features() []feature {
 			[]string{"string", "list", "set", "zset", "hash", "stream"}, ""},
 		{"field-ttl", "hashes with field TTLs", since{"7.4", "9.0"}, nil, "remove the TTLs with `HPERSIST`"},
 		{"idempotence", "streams with idempotency ids or settings", since{"8.6", ""}, nil,
-			"stop using `IDMP`, and restore the defaults with `XCFGSET`; the ids expire"},
+			"stop using `IDMP`; `XCFGSET key IDMP-MAXSIZE 1` drops the ids, and `XCFGSET key IDMP-MAXSIZE 100 IDMP-DURATION 100` restores the defaults"},
 		{"released", "streams with entries released by `XNACK`", since{"8.8", ""}, nil, "claim or acknowledge the entries"},
 		{"array", "arrays", since{"8.8", ""}, []string{"array"}, remove},
 		{"vectorset", "vector sets", since{"8.0", ""}, []string{"vectorset"}, remove},
