@@ -42,7 +42,7 @@ func TestClusterOrders(t *testing.T) {
 		t.Error("the epoch was answered before it was on disk")
 	}
 	expect("SET a 2", "OK")
-	for _, line := range []string{"CLUSTER DELSLOTS 5", "CLUSTER SETSLOT 5 STABLE", "CLUSTER BUMPEPOCH", "CLUSTER FAILOVER TAKEOVER", "CLUSTER RESET"} {
+	for _, line := range []string{"CLUSTER DELSLOTS 5", "CLUSTER SETSLOT 5 NODE x", "CLUSTER BUMPEPOCH", "CLUSTER FAILOVER TAKEOVER", "CLUSTER RESET"} {
 		expect(line, "ERR Sentinels lead this cluster")
 	}
 	expect("CLUSTER FOLLOW c0ffee 1 5 "+strings.Repeat("a", 40), "NOTYET ")
