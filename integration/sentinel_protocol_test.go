@@ -58,11 +58,13 @@ func (s *sentinelTwins) awaitLinks() {
 
 var (
 	anyID     = regexp.MustCompile(`\b[0-9a-f]{40}\b`)
+	totalTilt = regexp.MustCompile(`sentinel_total_tilt:\d+\r\n`) // new in Redis 8
 	anyNumber = regexp.MustCompile(`\b[0-9]+\b`)
 )
 
 // plain is a reply of one of the twins with its own ports under common names.
 func (s *sentinelTwins) plain(i int, text string) string {
+	text = totalTilt.ReplaceAllString(text, "")
 	for j, name := range []string{"mport", "rport"} { // as long as a port: lengths stay
 		text = strings.ReplaceAll(text, strconv.Itoa(s.data[i][j].Port), name)
 	}

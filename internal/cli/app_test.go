@@ -57,7 +57,7 @@ func TestVersion(t *testing.T) {
 	}
 	for _, args := range [][]string{{"/usr/bin/redis-server", "-v"}, {"vedette", "server", "--version"}} {
 		status, out, _ := run(t, args...)
-		if status != 0 || !strings.HasPrefix(out, "Redis server v=7.4.") {
+		if status != 0 || !strings.HasPrefix(out, "Redis server v=8.8.") {
 			t.Errorf("%s: %d, %s", args, status, out)
 		}
 	}

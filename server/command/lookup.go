@@ -33,7 +33,7 @@ func (c *Ctx) count(key []byte, found bool) {
 func (c *Ctx) Find(key []byte) (keyspace.Entry, bool) { return c.find(key) }
 
 func (c *Ctx) find(key []byte) (keyspace.Entry, bool) {
-	if c.NoTouch || c.Opt.LRM && !c.Cmd.Has(Write) {
+	if c.NoTouch || c.Opt.LRM && c.Cmd != nil && !c.Cmd.Has(Write) {
 		return c.DB.Peek(key)
 	}
 	return c.DB.Get(key)
