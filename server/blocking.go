@@ -170,7 +170,7 @@ func (s *Server) failWaits() {
 	isFailover := s.repl.FailoverState() != replication.NoFailover
 	s.eachSession(func(c *session) {
 		switch {
-		case !c.waits(), c.blocked.kind == blockedShutdown && s.shutdown != nil && s.shutdown.handover != nil:
+		case !c.waits(), c.blocked.kind == blockedShutdown && s.shutdown.wantsSuccessor():
 		case c.said.Redirect && s.cluster == nil && c.blocked.kind == blockedKeys:
 			if !isFailover { // otherwise when the target has taken over
 				c.failWait(s.errRedirect())

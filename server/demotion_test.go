@@ -132,6 +132,18 @@ func TestShutdownFailoverPromotesAReplica(t *testing.T) {
 	replica.want("GET last", "1")
 }
 
+// Sentinels that cannot be asked for a handover would not know which replica was promoted.
+func TestShutdownFailoverDoesNotBypassSentinels(t *testing.T) {
+	master, replica := replicatedPair(t)
+	master.do("PUBLISH __sentinel__:hello x")
+	w := dialWire(t, master)
+	w.says("SHUTDOWN NOSAVE FAILOVER\r\n")
+	wantClosed(t, w, "")
+	if role := replica.info("role"); role != "slave" {
+		t.Errorf("the replica has role:%s", role)
+	}
+}
+
 func TestAvailabilityZone(t *testing.T) {
 	n := ours(t, nil)
 	if got := dialRaw(t, n).do("HELLO"); strings.Contains(got, "availability_zone") {

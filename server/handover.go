@@ -45,6 +45,12 @@ func (s *Server) beginFailover(opt config.ShutdownOn) bool {
 	if s.cluster != nil || s.repl.Gated() || opt&config.ShutdownNow != 0 || timeout == 0 {
 		return false
 	}
+	watched := false
+	s.eachSession(func(c *session) { watched = watched || c.sentinel })
+	if watched { // they could promote another replica, and discard the writes of the one that we chose
+		s.log.Warn().Msg("The sentinels of this master do not take handover requests: use SENTINEL FAILOVER.")
+		return false
+	}
 	limit := strconv.AppendInt(nil, timeout.Milliseconds(), 10)
 	if s.repl.Failover([][]byte{[]byte("TIMEOUT"), limit}, s.loop.Now()) != nil {
 		return false // finishShutdown logs it
@@ -53,6 +59,11 @@ func (s *Server) beginFailover(opt config.ShutdownOn) bool {
 	s.shutdown.timer = s.loop.After(shutdownPeriod, s.awaitSuccessor)
 	s.actReplication()
 	return true
+}
+
+// wantsSuccessor reports whether becoming a replica is a step of the shutdown. end may be nil.
+func (end *shutdown) wantsSuccessor() bool {
+	return end != nil && (end.handover != nil || end.opt&config.ShutdownFailover != 0)
 }
 
 // expectsSuccessor reports whether a shutdown should keep waiting for another server to become master.
