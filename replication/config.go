@@ -68,6 +68,8 @@ type Options struct {
 	Log     Log    // nil: silent
 	Wake    func() // a Transfer has bytes for its replicas; called from any goroutine
 	PID     int    // for the names of temporary files
+	// Trusts reports whether the acknowledgements of a replica show that it has the data; nil: always.
+	Trusts func(*Replica) bool
 	// Version is sent to a master in REPLCONF version, unless it is "".
 	Version string
 	// AOFOffset returns up to which offset the stream is flushed to our append-only file; false

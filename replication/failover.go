@@ -55,6 +55,7 @@ var (
 	errFailoverAlone      = resp.NewError("ERR FAILOVER requires connected replicas.")
 	errFailoverForce      = resp.NewError("ERR FAILOVER with force option requires both a timeout and target HOST and IP.")
 	errFailoverTarget     = resp.NewError("ERR FAILOVER target HOST and PORT is not a replica.")
+	errFailoverDiverged   = resp.NewError("ERR FAILOVER target replica may have diverged: it must synchronize fully first.")
 	errFailoverNotOnline  = resp.NewError("ERR FAILOVER target replica is not online.")
 	errFailoverTimeout    = resp.NewError("ERR FAILOVER timeout must be greater than 0")
 	errReplicaofFailover  = resp.NewError("ERR REPLICAOF not allowed while failing over.")
@@ -154,8 +155,13 @@ func (n *Node) failoverAllowed(q FailoverRequest) error {
 	if r.state != Online {
 		return errFailoverNotOnline
 	}
+	if !q.Force && !n.trusts(r) {
+		return errFailoverDiverged
+	}
 	return nil
 }
+
+func (n *Node) trusts(r *Replica) bool { return n.opt.Trusts == nil || n.opt.Trusts(r) }
 
 // find returns the replica that is known as host:port, nil if there is none.
 func (n *Node) find(host string, port int) *Replica {
@@ -184,7 +190,7 @@ func (n *Node) advanceFailover(now time.Time) {
 		if f.host != "" && !r.is(f.host, f.port) {
 			continue
 		}
-		if r.state == Online && r.ackOffset >= n.stream.quietFrom() {
+		if r.state == Online && r.ackOffset >= n.stream.quietFrom() && n.trusts(r) {
 			f.host, f.port = r.Addr()
 			n.logf(Notice, "Failover target %s:%d is synced, failing over.", f.host, f.port)
 			n.handOver(now)

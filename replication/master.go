@@ -179,11 +179,6 @@ func (n *Node) DropBelow(version int, now time.Time) {
 	})
 }
 
-// AnyBelow reports whether DropBelow would drop a replica.
-func (n *Node) AnyBelow(version int) bool {
-	return slices.ContainsFunc(n.replicas, func(r *Replica) bool { return r.peer.RDBVersion() < version })
-}
-
 // eachReplica calls fn for every replica; fn may drop the one it is called for.
 func (n *Node) eachReplica(fn func(*Replica)) {
 	for i := 0; i < len(n.replicas); {

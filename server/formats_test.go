@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -304,17 +305,32 @@ func TestConvertForAnotherServer(t *testing.T) {
 	n.want("HSETEX h PXAT 4102444800000 FIELDS 1 a v", "1")
 	n.want("SAVE", "OK")
 	from, to := n.dir+"/dump.rdb", t.TempDir()+"/new.rdb"
-	if _, err := inspect.Convert(from, to, rdb.Version); err == nil || !strings.Contains(err.Error(), `key "h" in database 0 is a hash with field TTLs`) {
+	if _, err := inspect.Convert(from, to, "redis-7.0"); err == nil || !strings.Contains(err.Error(), `key "h" in database 0 is a hash with field TTLs`) {
 		t.Errorf("for Redis 7.0: %v", err)
 	}
-	_, err := inspect.Convert(from, to, rdb.VersionValkey) // so the failure has left no file
+	_, err := inspect.Convert(from, to, "valkey-9") // so the failure has left no file
 	check(t, err)
 	if got := fileText(t, to); typesIn(t, got) != "VALKEY080 h[4102444800000]" || !strings.Contains(got, "\x16\x01h"+valkeyHash) {
 		t.Errorf("converted to %q", got)
 	}
-	if _, err := inspect.Convert(from, from, rdb.VersionValkey); err == nil {
+	if _, err := inspect.Convert(from, from, "valkey-9"); err == nil {
 		t.Error("an existing file was overwritten")
 	}
 	check(t, os.Rename(to, from))
 	ours(t, func(c *config.Config) { c.Dir = copyDump(t, n) }).want("HGET h a", "v")
+}
+
+func TestConvertRefusesWhatTheTargetCannotLoad(t *testing.T) {
+	for want, words := range map[string][]string{
+		"table server": {"FUNCTION", "LOAD", "#!lua name=l\nserver.register_function('f', function() end)"},
+		"vector set":   {"VADD", "v", "VALUES", "1", "1", "a"},
+	} {
+		dir := t.TempDir()
+		n := ours(t, func(c *config.Config) { c.Dir = dir })
+		n.send(words...)
+		n.want("SAVE", "OK")
+		if _, err := inspect.Convert(filepath.Join(dir, "dump.rdb"), filepath.Join(dir, "new.rdb"), "redis-7.0"); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", words[0], err)
+		}
+	}
 }

@@ -30,7 +30,7 @@ type replicationState struct {
 	// it belongs to (Stream.Restore), which a master may be asked to continue.
 	restoredHistory bool
 
-	formatChecked replication.Offset // of the stream at the last dropOutdatedReplicas
+	newer newerWrites
 
 	master     *session // the connection our master's stream comes on; nil without
 	masterDB   int      // the database that stream has selected
@@ -59,6 +59,7 @@ func (s *Server) initReplication() {
 	s.repl = replication.NewNode(s.replicationConfig(), replication.Options{
 		Source:  syncSource{s},
 		Log:     s.replicationLog,
+		Trusts:  countsForWait,
 		Wake:    s.wakeFromTransfer,
 		PID:     os.Getpid(),
 		Version: replicaVersion,

@@ -70,12 +70,13 @@ func (s *Server) cmdSync(ctx *command.Ctx) error {
 	if c.class == classReplica {
 		return nil // it is being synchronized: Redis does not answer either
 	}
-	if err := s.refusalOfFormat(c); err != nil {
+	args, err := s.syncRequest(c, ctx.Args)
+	if err != nil {
 		return err
 	}
 	r, err := s.repl.Sync(replication.Caller{
 		Owner: c, Addr: c.addr(), Info: string(c.describe(nil)), Pending: c.pendingBytes() > 0,
-	}, c.peer, ctx.Args, s.loop.Now())
+	}, c.peer, args, s.loop.Now())
 	if err != nil {
 		s.actReplication()
 		return err

@@ -45,6 +45,7 @@ func (s *Server) meetForeign(c *session) {
 
 // checkForeign is called for each command that has changed data, once there has been a foreign replica.
 func (s *Server) checkForeign(cmd *command.Command) {
+	s.newer.inTurn = max(s.newer.inTurn, s.space.RDBVersion())
 	group := cmd.Group()
 	if !needsModule(group) {
 		return

@@ -44,10 +44,47 @@ func probeCommand(version int) string {
 	return "XNACK"
 }
 
-// refusalOfFormat returns why a session may not become a replica now. NOMASTERLINK makes a replica wait and
-// try again; after another error it would send SYNC immediately.
-func (s *Server) refusalOfFormat(c *session) error {
-	key := probeKey{c.listeningAddr(), s.space.RDBVersion()}
+// newerWrites records where the replication stream has needed more than the base RDB version. The values may be
+// gone by now, but an older replica would still skip the commands that wrote them.
+type newerWrites struct {
+	inTurn  int                                       // the highest version that the dataset has needed during this turn
+	checked replication.Offset                        // the end of the last turn that wrote
+	until   [rdb.VersionArrays + 1]replication.Offset // by version
+}
+
+// neededFrom returns the RDB version that the stream needs from an offset on.
+func (w *newerWrites) neededFrom(offset int64) int {
+	for version := rdb.VersionArrays; version > rdb.Version; version-- {
+		if until := int64(w.until[version]); until > 0 && until >= offset {
+			return version
+		}
+	}
+	return rdb.Version
+}
+
+// syncRequest returns the arguments of a replica's PSYNC, changed to a full synchronization if it cannot execute
+// the backlog, or why it may not become a replica now.
+func (s *Server) syncRequest(c *session, args [][]byte) ([][]byte, error) {
+	if err := s.refusalOfFormat(c, s.space.RDBVersion()); err != nil {
+		return nil, err
+	}
+	q, err := replication.ParseRequest(args)
+	if err != nil || q.Failover || s.repl.Stream().Decide(q) != replication.Continues {
+		return args, nil
+	}
+	switch err := s.refusalOfFormat(c, s.newer.neededFrom(q.Offset)); err {
+	case nil, errProbing:
+		return args, err
+	}
+	return [][]byte{args[0], []byte("?"), []byte("-1")}, nil
+}
+
+var errProbing = resp.Errorf("NOMASTERLINK Checking whether this replica supports the data set")
+
+// refusalOfFormat returns why a session cannot receive data of an RDB version now. NOMASTERLINK makes a replica wait
+// and try again; after another error it would send SYNC immediately.
+func (s *Server) refusalOfFormat(c *session, version int) error {
+	key := probeKey{c.listeningAddr(), version}
 	if c.peer.RDBVersion() >= key.version {
 		return nil
 	}
@@ -64,9 +101,14 @@ func (s *Server) refusalOfFormat(c *session) error {
 // dropOutdatedReplicas disconnects the replicas that may be unable to hold what this turn has written, before
 // they get it. Those that can pass the probe and continue.
 func (s *Server) dropOutdatedReplicas() {
-	if offset := s.repl.Stream().Offset(); offset != s.formatChecked && s.repl.AnyBelow(rdb.VersionArrays) {
-		s.formatChecked = offset
-		s.repl.DropBelow(s.space.RDBVersion(), s.loop.Now())
+	w, offset := &s.newer, s.repl.Stream().Offset()
+	if offset == w.checked {
+		return
+	}
+	version := max(s.space.RDBVersion(), w.inTurn)
+	if w.checked, w.inTurn = offset, 0; version > rdb.Version {
+		w.until[version] = offset
+		s.repl.DropBelow(version, s.loop.Now())
 	}
 }
 
@@ -86,8 +128,7 @@ func (s *Server) probeFormat(key probeKey, peer *replication.Peer) {
 		s.probed(key, false, "it is Valkey "+peer.Version)
 		return
 	}
-	s.formatProbes[key] = resp.Errorf("NOMASTERLINK Checking whether this replica supports the data set: it holds %s",
-		rdb.Requirement(key.version))
+	s.formatProbes[key] = errProbing
 	s.loop.Go(func() {
 		reply, err := s.askCommand(key.addr, probeCommand(key.version))
 		if err != nil {
@@ -101,6 +142,8 @@ func (s *Server) probed(key probeKey, supported bool, why string) {
 	var refusal error
 	if !supported {
 		refusal = resp.Errorf("NOMASTERLINK This replica does not support the data set: %s %s", s.exampleOf(key.version), rdb.Requirement(key.version))
+	}
+	if !supported && s.space.RDBVersion() >= key.version {
 		s.log.Warn().Str("replica", key.addr).Str("answer", why).Err(s.forLog(refusal)).Msg("Replica refused")
 	}
 	s.formatProbes[key] = refusal

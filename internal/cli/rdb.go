@@ -193,7 +193,7 @@ func rdbConvert(c *cli.Context, std Streams) error {
 	if c.NArg() != 2 {
 		return usagef("name an RDB file and the file to create (see vedette rdb convert --help)")
 	}
-	warnings, err := inspect.Convert(c.Args().Get(0), c.Args().Get(1), version)
+	warnings, err := inspect.Convert(c.Args().Get(0), c.Args().Get(1), c.String("to"))
 	if err != nil {
 		return err
 	}

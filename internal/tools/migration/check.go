@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/rdb"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -151,7 +151,7 @@ func (c *checker) checkCommands(ctx context.Context) error {
 		case s == since{} || strings.HasPrefix(name, "client|"): // sentinels and client libraries do without
 			c.add(Warning, "commands", name, "called %d times; %s", calls, s)
 		default:
-			c.add(Blocker, "commands", name, "called %d times; %s", calls, s)
+			c.add(Blocker, "commands", name, "called %d times; %s. Once clients have stopped using it, send CONFIG RESETSTAT", calls, s)
 		}
 	}
 	c.add(Note, "commands", "", "statistics cover only the time since the last restart or CONFIG RESETSTAT, and do not show options such as SET IFEQ")
@@ -176,8 +176,6 @@ func (c *checker) checkModules(ctx context.Context) error {
 	return err
 }
 
-var usesServerTable = regexp.MustCompile(`(^|[^\w.])server\s*[.\[]`)
-
 func (c *checker) checkFunctions(ctx context.Context) error {
 	if compareVersions(c.info["redis_version"], "7.0") < 0 {
 		return nil
@@ -188,7 +186,7 @@ func (c *checker) checkFunctions(ctx context.Context) error {
 		name := f["library_name"].Text()
 		if engine := f["engine"].Text(); !strings.EqualFold(engine, "lua") {
 			c.add(Blocker, "functions", name, "the engine %s is not Lua", engine)
-		} else if usesServerTable.MatchString(f["library_code"].Text()) {
+		} else if rdb.UsesServerTable([]byte(f["library_code"].Text())) {
 			c.need(featureByID("lua-server"), "functions", name)
 		}
 	}

@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -8,6 +9,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/vedette-ha/vedette/internal/rdb"
 	"github.com/vedette-ha/vedette/server/codec"
@@ -31,13 +33,17 @@ func TargetVersion(target string) (int, bool) {
 	return 0, false
 }
 
-// Convert writes the RDB file from to the new file to, in a version of [TargetVersion]. If that cannot hold a
-// key, it writes nothing and names the key. The warnings say what the target needs, or will not get.
-func Convert(from, to string, version int) (warnings []string, err error) {
+// Convert writes the RDB file from to the new file to, for a target of [TargetVersion]. If that cannot load a
+// key or a function library, it writes nothing and names it. The warnings say what the target needs, or will not get.
+func Convert(from, to, target string) (warnings []string, err error) {
+	version, ok := TargetVersion(target)
+	if !ok {
+		return nil, fmt.Errorf("unknown target %q", target)
+	}
 	if _, err := os.Lstat(to); !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s exists, and is not overwritten", to)
 	}
-	c := converter{warnings: map[string]bool{}}
+	c := converter{target: target, warnings: map[string]bool{}}
 	err = persist.SaveFile(to, persist.FileOptions{}, func(out io.Writer) error {
 		c.w = rdb.NewWriter(out, rdb.Options{Version: version, Compress: true})
 		c.w.Header()
@@ -50,6 +56,7 @@ func Convert(from, to string, version int) (warnings []string, err error) {
 }
 
 type converter struct {
+	target   string
 	w        *rdb.Writer
 	warnings map[string]bool
 }
@@ -62,6 +69,9 @@ func (c *converter) event(ev rdb.Event) error {
 		}
 		c.w.Aux(string(ev.Key), string(ev.Value))
 	case *rdb.Function:
+		if first, _, _ := bytes.Cut(ev.Code, []byte("\n")); strings.HasPrefix(c.target, "redis") && rdb.UsesServerTable(ev.Code) {
+			return fmt.Errorf("the function library %.64q uses Lua's table server, which Redis lacks: write redis instead", first)
+		}
 		c.w.Function(ev.Code)
 	case *rdb.SelectDB:
 		c.w.SelectDB(ev.DB)
@@ -80,6 +90,9 @@ func (c *converter) event(ev rdb.Event) error {
 }
 
 func (c *converter) record(r *rdb.Record) error {
+	if r.Value.Kind == rdb.KindVectors && !strings.HasPrefix(c.target, "redis-8") {
+		return fmt.Errorf("key %.64q in database %d is a vector set, which needs Redis 8.0", r.Key, r.DB)
+	}
 	if r.Value.Type == rdb.TypeModule2 {
 		c.warnings["the target needs a module for keys of the type "+r.Value.TypeName()] = true
 	}
