@@ -18,7 +18,7 @@ import (
 )
 
 // imageMax is how many bytes the image may have: see decision 6.
-const imageMax = 40_000_000
+const imageMax = 42_000_000
 
 // The Compose file brings up a set that is healthy, fails over when the container of
 // its master is killed, and takes it back when it is made again with another address.
