@@ -62,6 +62,9 @@ func (s *State) disputes(n *Node, p *wire.Packet) bool {
 	if s.challenged(n) || n.Flags&Failed != 0 && len(s.Replicas(n)) > 0 {
 		return true
 	}
+	if p.Slots == n.claims {
+		return false
+	}
 	for _, slot := range p.Slots.Without(&n.claims) {
 		if owner := s.slots.owner[slot]; owner != nil && owner.ConfigEpoch >= p.ConfigEpoch {
 			return true
