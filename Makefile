@@ -15,7 +15,8 @@ ONE_BUILD = CGO_ENABLED=0 $(GO) test -pgo=off -vet=off -count=1
 # The race detector needs a build of its own. It does without the processes of integration, which it
 # makes ten times slower. Each package has one processor: in a bubble of testing/synctest, two timers
 # that fire at once on two threads crash the detector itself (https://go.dev/issue/78156).
-RACE_TESTS = -race -cpu 1 $(shell $(GO) list ./... | grep -v /integration)
+# It also skips three slow packages that start no goroutine, in their code or their tests.
+RACE_TESTS = -race -cpu 1 $(shell $(GO) list ./... | grep -vE '/integration|/(server/cluster|internal/lua|keyspace/json)$$')
 
 .PHONY: build demo test test-long test-crash test-again test-paused chaos nightly check vulncheck contents bench bench-sentinel profile fuzz image install deb release clean help
 
