@@ -212,3 +212,20 @@ func TestPromotedReplicaDeletesOverriddenImport(t *testing.T) {
 		}
 	})
 }
+
+// A replica has moved, and its master has not noticed the end of the former connection.
+func TestMigrationIgnoresDeadConnectionOfReplica(t *testing.T) {
+	inSharded(t, 1, unsupervised, 1, func(s *sharded) {
+		replica := s.nodes[3]
+		s.fill(tagOf(0), 5)
+		s.command(s.nodes[0].addr(), "CONFIG", "SET", "repl-timeout", 600)
+		s.net.Isolate(replica.host.IP())
+		replica.kill()
+		replica.host = s.net.Host("10.0.4.1")
+		replica.start("")
+		time.Sleep(5 * time.Second)
+		if state, message := s.migrateFirstSlot(); state != "success" {
+			s.t.Errorf("migration: %s, %s", state, message)
+		}
+	})
+}

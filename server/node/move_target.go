@@ -102,8 +102,11 @@ const (
 func (n *Node) replicasToAwait(down string) (int, error) {
 	online := n.repl.AckedBy(0)
 	known := slices.DeleteFunc(n.Replicas(n.Myself()), func(r *cluster.Node) bool { return r.Flags&cluster.NoFailover != 0 })
-	if online >= len(known) || n.repl.Keeping() {
+	switch {
+	case n.repl.Keeping():
 		return online, nil
+	case online >= len(known): // a silent connection beyond these is left over from a replica's former address
+		return max(len(known), min(online, n.repl.GoodReplicas(n.loop.Now()))), nil
 	}
 	for _, r := range known {
 		if r.Flags&cluster.Failed != 0 {
