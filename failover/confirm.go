@@ -203,6 +203,8 @@ func (m *Machine) AcceptData(name string, addr Addr) (Body, error) {
 		return nil, nil
 	case !m.describesMaster(w):
 		return nil, errors.New("the server is not reachable, is still loading, or has the role of a replica")
+	case m.displaced(w) && m.identifyInCluster(w, w.master) != identityOurs:
+		return nil, errors.New("a node of another shard has the master's address")
 	case w.agreed.keeps() && m.quorum.PreLineage:
 		return nil, errors.New("in no-loss mode all sentinels have to be upgraded first")
 	case !m.unconfirmed(w) && !m.lacks(w, w.master) && !w.lastResort:

@@ -61,8 +61,8 @@ func (m *Machine) displaced(w *watch) bool {
 	return w.agreed.Shard != nil && is.Log == m.state.Cluster && is.ID != w.nodeID(w.master)
 }
 
-// adoptFormerReplica makes the node that has displaced the master the new master, if it is of the same shard and
-// no failover can find data as new. A replica obeys an order to lead only in a new epoch, so that comes first.
+// adoptFormerReplica makes the node that has displaced the master the new master, if it belongs to this shard and
+// no replica is eligible for promotion. Promoting a replica requires a new epoch, which is proposed first.
 func (m *Machine) adoptFormerReplica(w *watch) {
 	n, shard := w.master, w.agreed.Shard
 	switch {

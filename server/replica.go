@@ -39,7 +39,7 @@ type replicationState struct {
 	skipped    skipped  // of that stream
 	received   int      // Server.dirty when the last data set of our master was in place
 	ackDue     bool     // our master asked for an acknowledgement in this turn
-	getAcks    bool     // somebody waits for our replicas' acknowledgements
+	getAcks    bool     // a client is waiting for replica acknowledgements
 	waiters    ordered.Map[*session, *waiter]
 
 	gate   gate

@@ -159,7 +159,7 @@ func BenchmarkDumpString(b *testing.B) {
 	}
 }
 
-// A payload is judged by its type, whoever wrote it.
+// A payload is accepted if its value type is supported, regardless of its RDB version.
 func TestParseDumpOfLaterVersions(t *testing.T) {
 	for _, version := range []int{12, 14, 17, 80, 85} {
 		payload := new(rdb.Appender).AppendDumpString(nil, []byte("hello"), version)

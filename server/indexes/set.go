@@ -129,8 +129,8 @@ const (
 	// indexingSlice is how long indexing goes on in one turn. Keys that the turn's commands have changed
 	// are indexed in addition.
 	indexingSlice = 200 * time.Microsecond
-	// changesMost is how many changed keys may wait to be indexed; then clients wait, too.
-	changesMost = 10000
+	// maxChangedKeys is how many changed keys may wait to be indexed; then clients wait, too.
+	maxChangedKeys = 10000
 )
 
 // within answers true until the budget is spent, for work done in slices.
@@ -166,7 +166,7 @@ func (s *Set) follow(more func() bool) (done bool) {
 				ix.took += s.host.Mono() - began
 			}
 		}
-		if left := len(k.ends) - k.next; left > 0 && left < changesMost && !more() {
+		if left := len(k.ends) - k.next; left > 0 && left < maxChangedKeys && !more() {
 			return false
 		}
 	}

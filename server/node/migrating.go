@@ -39,6 +39,8 @@ func (n *Node) replicateAllMigrating() {
 }
 
 func (n *Node) setMigrating(slot int, target string) {
+	n.exported.Remove(slot) // keys that remain here may be the only copies
+	n.imported.Remove(slot)
 	if target == "" {
 		delete(n.migrating, slot)
 	} else {
@@ -51,8 +53,6 @@ func (n *Node) hearMigrating(text string) {
 	number, target, _ := strings.Cut(text, " ")
 	if slot, err := slotArg([]byte(number)); err == nil {
 		n.setMigrating(slot, target)
-		n.exported.Remove(slot) // keys that remain here may be the only copies
-		n.imported.Remove(slot)
 	}
 }
 

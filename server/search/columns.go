@@ -116,7 +116,7 @@ func (c *columns) first(n uint32) (v float64) {
 }
 
 // maxColumnValues is how many values of one document fit in the largest allocation, after their count.
-const maxColumnValues = unitsMost - 1
+const maxColumnValues = maxUnits - 1
 
 // assign gives a document, younger than all before, its values.
 func (c *columns) assign(n uint32, values []float64) {

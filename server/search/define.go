@@ -169,8 +169,8 @@ func (d *Definition) addFields(a *words) error {
 		if d.Field(f.Name) >= 0 {
 			return fmt.Errorf("Duplicate field in schema - %s", f.Name)
 		}
-		if d.Fields = append(d.Fields, f); len(d.Fields) > fieldsMost {
-			return fmt.Errorf("Schema is limited to %d fields", fieldsMost)
+		if d.Fields = append(d.Fields, f); len(d.Fields) > maxFields {
+			return fmt.Errorf("Schema is limited to %d fields", maxFields)
 		}
 	}
 	if d.count(Text) > textFieldsMost {

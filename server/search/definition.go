@@ -107,7 +107,7 @@ func (d *Definition) count(t Type) (n int) {
 
 // The most fields of an index.
 const (
-	fieldsMost     = 1024
+	maxFields      = 1024
 	textFieldsMost = 128
 )
 

@@ -15,7 +15,7 @@ const (
 	unitBytes  = 8
 	unitsShift = 17 // 2^17 units are a page
 	unitMask   = 1<<unitsShift - 1
-	unitsMost  = 8192
+	maxUnits   = 8192
 	// pageUnits leaves one out at the end of each page, so that eight bytes can be read from any byte on.
 	pageUnits = pages.Size/unitBytes - 1
 	// pagesMost is how many pages references reach.
@@ -85,7 +85,7 @@ func (m *memory) takeDirty(n int) (ref uint32, size int) {
 // newPage begins another page. What is left of the last is given to the lists of free memory.
 func (m *memory) newPage() {
 	for m.end-m.top >= 2*smallMost {
-		units := min(unitsMost, 1<<(bits.Len32(m.end-m.top)-1))
+		units := min(maxUnits, 1<<(bits.Len32(m.end-m.top)-1))
 		m.used += int64(units) * unitBytes
 		m.payload += int64(units) * unitBytes
 		m.give(m.top, units*unitBytes)

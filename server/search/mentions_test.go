@@ -100,7 +100,7 @@ func TestMemoryIsUsedAgain(t *testing.T) {
 		for size := 0; size < 2<<20; {
 			n := 1 + rnd.IntN(most)
 			if rnd.IntN(1000) == 0 {
-				n = rnd.IntN(unitsMost * unitBytes)
+				n = rnd.IntN(maxUnits * unitBytes)
 			}
 			n = max(n, 4)
 			ref, had := m.take(n)

@@ -243,8 +243,8 @@ func (r *Request) query(a *words) (known bool, err error) {
 		}
 		var f filter
 		f, err = parseFilter(a, geo)
-		if r.filters = append(r.filters, f); len(r.filters) > fieldsMost { // each one nests the query deeper
-			err = fmt.Errorf("A query has at most %d filters", fieldsMost)
+		if r.filters = append(r.filters, f); len(r.filters) > maxFields { // each one nests the query deeper
+			err = fmt.Errorf("A query has at most %d filters", maxFields)
 		}
 	}
 	return true, err

@@ -1,0 +1,25 @@
+package node
+
+import (
+	"testing"
+	"testing/synctest"
+)
+
+// A promoted replica deletes the keys of an exported slot, unless a key-by-key migration has begun since.
+func TestKeyByKeyMigrationClearsExportMark(t *testing.T) {
+	for name, open := range map[string]func(*Node){
+		"Vedette master": func(n *Node) { n.Hear(migratingMessage(15495, idB)) },
+		"Valkey master":  func(n *Node) { n.replicatedSetSlot([][]byte{[]byte("15495"), []byte("MIGRATING"), []byte(idB)}) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			h := newFakeHost(t, idA1, false)
+			h.set("{a}1")
+			if h.n.Hear(exportMark + "15495"); len(h.n.leftBehind()) != 1 {
+				t.Fatal("the exported slot would be kept")
+			}
+			if open(h.n); len(h.n.leftBehind()) != 0 {
+				t.Errorf("%s: the remaining keys would be deleted", name)
+			}
+		})
+	}
+}
