@@ -35,7 +35,7 @@ test: ## run the tests: minutes. What needs a program that is missing is left ou
 test-long: build ## run what is long by nature: race detector, more seeds, crashes, upgrades, staged troubles
 	@failed=; try() { echo "$$1:"; name=$$1; shift; "$$@" || failed="$$failed, $$name"; }; \
 	try 'race detector' $(GO) test -pgo=off -vet=off -timeout 15m $(RACE_TESTS); \
-	try 'mistakes that must be found' env $(ONE_BUILD) -tags mistakes -run Mistakes ./replication ./failover ./sentinel ./server/cluster; \
+	try 'mistakes that must be found' env $(ONE_BUILD) -tags failpoints -run Failpoints ./replication ./failover ./sentinel ./server/cluster; \
 	try 'processes' env $(ONE_BUILD) -timeout 20m ./integration -run '^Test(Long|Random|KilledAtAnyInstant)' \
 	  -args -long -binary $(CURDIR)/vedette -random.commands 100000 -crashes 50; \
 	try 'simulator' env $(ONE_BUILD) -timeout 15m ./integration/sim -run '^Test(Seeds|NoLossSeeds|Members|Pods|ComebackSeeds|PowerCutSeeds|Resume|NoFalseAlarm)$$' \
@@ -70,7 +70,7 @@ FROM  ?= 1
 nightly: ## the simulator lives through SEEDS=10000 schedules of faults; then make chaos in all modes
 	$(GO) test -c -o bin/sim.test ./integration/sim
 	cd integration/sim && ../../bin/sim.test -test.run '^Test(Seeds|Members|Pods|NoLossSeeds|ShardSeeds|HandoverSeeds|.*SurvivorSeeds|RestoredSentinelSeeds|ComebackSeeds|PowerCutSeeds)$$' -test.timeout 24h -comeback-seeds $(SEEDS) -seeds $(SEEDS) -noloss-seeds $(SEEDS) -member-seeds $(SEEDS) -shard-seeds $(SEEDS) -pod-seeds $(SEEDS) -from $(FROM) -report 1m
-	$(GO) test -tags mistakes -run Mistakes ./integration/sim
+	$(GO) test -tags failpoints -run Failpoints ./integration/sim
 	VEDETTE_TEST_IO_THREADS=3 $(ONE_BUILD) -timeout 30m -skip CostGrows ./integration
 	VEDETTE_TEST_IO_THREADS=random $(ONE_BUILD) -timeout 1h -skip CostGrows ./server ./integration
 	$(ONE_BUILD) -timeout 4h -run TestLongMovesAreKilled ./integration -args -long -kills 200

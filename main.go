@@ -8,7 +8,7 @@ import (
 	"syscall"
 
 	"github.com/vedette-ha/vedette/internal/cli"
-	"github.com/vedette-ha/vedette/internal/proctitle"
+	"github.com/vedette-ha/vedette/internal/platform/proctitle"
 )
 
 func main() {

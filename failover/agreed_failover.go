@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/mistake"
+	"github.com/vedette-ha/vedette/internal/failpoint"
 )
 
 // The commands of a failover, from its claim to its end.
@@ -100,7 +100,7 @@ func (b Select) apply(a *Agreed, e Command) Result {
 	switch {
 	case b.Pick.IsZero() || b.Pick == m.Addr || slices.Contains(c.Lost, b.Pick):
 		return Result{Reason: BadValue, Text: "target"}
-	case m.keeps() && !m.Safety.has(b.Copy) && !c.AcceptLoss && !m.Settings.PreferAvailability && !mistake.Made(mistake.AnyTarget):
+	case m.keeps() && !m.Safety.has(b.Copy) && !c.AcceptLoss && !m.Settings.PreferAvailability && !failpoint.Made(failpoint.AnyTarget):
 		return Result{Reason: BadValue, Text: lacksWrites}
 	}
 	b.chooseLeader(m)
@@ -122,7 +122,7 @@ func (b Select) chooseLeader(m *Master) {
 		return
 	}
 	last := m.Safety.Term
-	if len(m.Claim.Lost) > 0 && mistake.Made(mistake.SameTerm) {
+	if len(m.Claim.Lost) > 0 && failpoint.Made(failpoint.SameTerm) {
 		last--
 	}
 	m.chooseLeader(Copy{Addr: b.Pick, ID: b.Copy}, last)

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/vedette-ha/vedette/internal/mistake"
+	"github.com/vedette-ha/vedette/internal/failpoint"
 )
 
 // A Redis Cluster that sentinels lead: their log decides who leads each shard, and in which epoch,
@@ -265,7 +265,9 @@ func (b ClusterFreed) apply(a *Agreed, _ Command) Result {
 
 // forgetFreed forgets the clusters of which every node is free: they may be taken over again.
 func (a *Agreed) forgetFreed() {
-	a.Clusters = slices.DeleteFunc(a.Clusters, func(c Cluster) bool { return c.Ending() && (len(c.Nodes) == 0 || mistake.Made(mistake.ForgetEarly)) })
+	a.Clusters = slices.DeleteFunc(a.Clusters, func(c Cluster) bool {
+		return c.Ending() && (len(c.Nodes) == 0 || failpoint.Made(failpoint.ForgetEarly))
+	})
 }
 
 // epochForTarget is the one in which the target of a failover will lead its shard; 0: it is none.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/mistake"
-	"github.com/vedette-ha/vedette/internal/reign"
+	"github.com/vedette-ha/vedette/internal/failpoint"
+	"github.com/vedette-ha/vedette/internal/lineage/generation"
 )
 
 // No-loss operation: the log names the copies of the data that hold every answered write. Only one
@@ -83,7 +83,7 @@ const reignsApart = 1000
 
 // newReign returns the last term before a new reign, which is later than that of the term heard.
 func newReign(id string, heard uint64) uint64 {
-	return (reign.Of(heard) + 1 + spread(id)) * reign.Terms
+	return (generation.Of(heard) + 1 + spread(id)) * generation.Terms
 }
 
 // spread maps an ID to a number below reignsApart.
@@ -117,7 +117,7 @@ func (m *Master) followNoLoss(e Edit, from *Beginning) {
 	}
 	switch {
 	case !m.Settings.NoLoss && (m.Safety != nil || heard > 0),
-		m.Settings.NoLoss && (!m.led() || reign.Of(heard) > reign.Of(m.term())):
+		m.Settings.NoLoss && (!m.led() || generation.Of(heard) > generation.Of(m.term())):
 		m.Safety = &Safety{Term: heard}
 	}
 }
@@ -357,7 +357,7 @@ func (b CopySet) apply(a *Agreed, _ Command) Result {
 	switch {
 	case m == nil:
 		return Result{Reason: NoSuchMaster}
-	case !m.led() || (m.Safety.Term != b.Term || m.Safety.Version != b.Version) && !mistake.Made(mistake.OldRequest):
+	case !m.led() || (m.Safety.Term != b.Term || m.Safety.Version != b.Version) && !failpoint.Made(failpoint.OldRequest):
 		return Result{Reason: Outdated}
 	}
 	s, least := m.Safety, m.Settings.minCopies()

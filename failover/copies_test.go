@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/vedette-ha/vedette/internal/reign"
+	"github.com/vedette-ha/vedette/internal/lineage/generation"
 )
 
 var (
@@ -101,10 +101,10 @@ func TestNewReign(t *testing.T) {
 	if s := edit(l, "yes", &Beginning{Heard: 7}); len(s.Set) != 2 {
 		t.Errorf("a set that is there begins anew: %+v", s)
 	}
-	if s := edit(l, "yes", &Beginning{Heard: reign.Terms + 7}); s.Term != reign.Terms+7 || l.m().led() {
+	if s := edit(l, "yes", &Beginning{Heard: generation.Terms + 7}); s.Term != generation.Terms+7 || l.m().led() {
 		t.Errorf("what others took over does not begin anew: %+v", s)
 	}
-	if s := edit(l, "no", &Beginning{Heard: 3 * reign.Terms}); s.Term != 3*reign.Terms {
+	if s := edit(l, "no", &Beginning{Heard: 3 * generation.Terms}); s.Term != 3*generation.Terms {
 		t.Errorf("servers would not obey: %+v", s)
 	}
 	forgetful := newLedger()
@@ -118,7 +118,7 @@ func TestNewReign(t *testing.T) {
 		t.Errorf("%+v where there was nothing", s)
 	}
 	a, b := &Agreed{Cluster: "a"}, &Agreed{Cluster: "b"}
-	if x, y := newReign(a.Cluster, 7), newReign(b.Cluster, 7); reign.Of(x) < 1 || x == y {
+	if x, y := newReign(a.Cluster, 7), newReign(b.Cluster, 7); generation.Of(x) < 1 || x == y {
 		t.Errorf("clusters begin at %d and %d", x, y)
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/mistake"
+	"github.com/vedette-ha/vedette/internal/failpoint"
 	"github.com/vedette-ha/vedette/internal/slot"
 )
 
@@ -38,7 +38,7 @@ func (b ClusterGive) master() string { return b.Name }
 func (b ClusterGive) apply(a *Agreed, _ Command) Result {
 	m := a.Master(b.Name)
 	switch {
-	case m == nil || m.Shard == nil || m.Shard.Epoch != b.Epoch && !mistake.Made(mistake.OldGive):
+	case m == nil || m.Shard == nil || m.Shard.Epoch != b.Epoch && !failpoint.Made(failpoint.OldGive):
 		return Result{Reason: Outdated}
 	case m.undecided():
 		return Result{Reason: Claimed}
@@ -50,7 +50,7 @@ func (b ClusterGive) apply(a *Agreed, _ Command) Result {
 	switch to := a.shardAt(cluster, b.To); {
 	case b.To.IsZero() || to == b.Name || err != nil: // it gets an answer in any case
 	case b.Slots != "":
-		if t := a.Master(to); t != nil && (t.Shard.Epoch == b.Led || mistake.Made(mistake.OldGive)) && !t.undecided() && m.cede(slots) {
+		if t := a.Master(to); t != nil && (t.Shard.Epoch == b.Led || failpoint.Made(failpoint.OldGive)) && !t.undecided() && m.cede(slots) {
 			t.gain(slots)
 			t.leadShard(a.epochForTarget(t))
 			successor = to

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/growth"
+	"github.com/vedette-ha/vedette/internal/testsupport/growth"
 )
 
 // What a sentinel does for a master, and for each of its nodes, does not depend on how many

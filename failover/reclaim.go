@@ -3,7 +3,7 @@ package failover
 import (
 	"slices"
 
-	"github.com/vedette-ha/vedette/internal/reign"
+	"github.com/vedette-ha/vedette/internal/lineage/generation"
 )
 
 // The servers may follow orders that this Raft log does not contain: those of a former log, or of entries
@@ -28,7 +28,7 @@ func (m *Machine) reclaim(w *watch) bool {
 // aheadOfLog reports whether n follows a term or has an in-sync set that this log gave out and has lost.
 func (w *watch) aheadOfLog(n *node) bool {
 	s, is := w.agreed.Safety, &n.info.NoLoss
-	return w.agreed.keeps() && is.On && reign.Of(is.Term) == reign.Of(s.Term) &&
+	return w.agreed.keeps() && is.On && generation.Of(is.Term) == generation.Of(s.Term) &&
 		(is.Term > s.Term && (is.Leads || n.info.Role == RoleSlave) || is.Term == s.Term && is.Leads && is.Version > s.Version) &&
 		!w.ofOtherShard(n)
 }
@@ -60,7 +60,7 @@ func (m *Machine) reclaimNoLoss(w *watch) Body {
 		return nil
 	}
 	witnesses, top := m.witnessesOfTerm(w)
-	if len(witnesses) == 0 || reign.Of(top) > reign.Of(record.term()) {
+	if len(witnesses) == 0 || generation.Of(top) > generation.Of(record.term()) {
 		return nil
 	}
 	b := ReclaimNoLoss{Name: w.name, Seen: w.agreed.Safety, Settings: record.Settings, Safety: *record.Safety}

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/mistake"
-	"github.com/vedette-ha/vedette/internal/reign"
+	"github.com/vedette-ha/vedette/internal/failpoint"
+	"github.com/vedette-ha/vedette/internal/lineage/generation"
 )
 
 // Standing is what a data server says of its part in no-loss operation.
@@ -62,7 +62,7 @@ func (m *Machine) safeguard(w *watch) {
 		m.announceNoLoss(w, "-no-loss-impossible", "#the master does not know no-loss operation")
 	case m.unconfirmed(w), n.info.Loading: // see confirm
 	case !m.quorum.PreInherit && slices.ContainsFunc(w.nodes, w.aheadOfLog): // see reclaim
-	case mistake.Made(mistake.ResumeTerm) && s.Leader.ID == is.Copy && is.Term == s.Term && !is.Leads:
+	case failpoint.Made(failpoint.ResumeTerm) && s.Leader.ID == is.Copy && is.Term == s.Term && !is.Leads:
 		m.instruct(w, n, true)
 	case !w.agreed.led() || s.Leader.ID != is.Copy || is.Term > s.Term || is.Term == s.Term && !is.Leads,
 		is.Recovered && s.Term <= n.spentTerm: // its disk may have forgotten that it led
@@ -73,7 +73,7 @@ func (m *Machine) safeguard(w *watch) {
 		m.instruct(w, n, false)
 		m.bind(w)
 	default:
-		if is.Wish != nil && (is.Version == s.Version && m.now.Sub(n.standingAt) < freshWish || mistake.Made(mistake.OldRequest)) {
+		if is.Wish != nil && (is.Version == s.Version && m.now.Sub(n.standingAt) < freshWish || failpoint.Made(failpoint.OldRequest)) {
 			m.propose(w, CopySet{Name: w.name, Term: s.Term, Version: s.Version, Set: is.Wish, Why: is.Why})
 		}
 		m.bind(w)
@@ -119,7 +119,7 @@ func (m *Machine) appoint(w *watch, n *node) {
 func (w *watch) highestTerm() uint64 {
 	is := w.agreed.term()
 	for _, n := range w.nodes {
-		if term := n.info.NoLoss.Term; !w.agreed.led() || reign.Of(term) == reign.Of(w.agreed.term()) {
+		if term := n.info.NoLoss.Term; !w.agreed.led() || generation.Of(term) == generation.Of(w.agreed.term()) {
 			is = max(is, term)
 		}
 	}
@@ -134,7 +134,7 @@ func (m *Machine) obeysOthers(w *watch, n *node) bool {
 	case !is.On:
 		return false
 	case w.agreed.led():
-		return reign.Of(is.Term) > reign.Of(w.agreed.term())
+		return generation.Of(is.Term) > generation.Of(w.agreed.term())
 	case w.settings().NoLoss:
 		return false // a new reign is about to begin, and n will obey it
 	default:
@@ -176,7 +176,7 @@ func (m *Machine) NoLossBeginning(name string) *Beginning {
 
 // lacks reports whether n is known to lack answered writes.
 func (m *Machine) lacks(w *watch, n *node) bool {
-	return w.agreed.keeps() && !m.obeysOthers(w, n) && !n.infoAt.IsZero() && !m.complete(w, n) && !mistake.Made(mistake.AnyTarget)
+	return w.agreed.keeps() && !m.obeysOthers(w, n) && !n.infoAt.IsZero() && !m.complete(w, n) && !failpoint.Made(failpoint.AnyTarget)
 }
 
 // givesUp reports whether a copy that lacks answered writes may lead: availability is preferred, and

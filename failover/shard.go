@@ -4,7 +4,7 @@ import (
 	"strconv"
 
 	"github.com/vedette-ha/vedette/internal/diagnosis"
-	"github.com/vedette-ha/vedette/internal/mistake"
+	"github.com/vedette-ha/vedette/internal/failpoint"
 )
 
 // What sentinels tell the nodes of a cluster that they lead. Orders name the change that they belong to and
@@ -115,7 +115,7 @@ func (m *Machine) leadShard(w *watch) {
 		now.seq = m.send(n, PurposeShard, true, m.shardOrder(w, n, Addr{}))
 		w.affirmed = now
 	}
-	if n.info.Shard.Epoch != shard.Epoch && !n.sdown.down && !mistake.Made(mistake.TellAll) {
+	if n.info.Shard.Epoch != shard.Epoch && !n.sdown.down && !failpoint.Made(failpoint.TellAll) {
 		return // the leader first, unless it is down: only a replica that obeys can take its place
 	}
 	for _, r := range w.nodes {

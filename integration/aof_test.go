@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/child"
+	"github.com/vedette-ha/vedette/internal/tools/child"
 )
 
 // A folder with an append-only file goes from Redis to us and back, again and again, with

@@ -20,7 +20,7 @@ import (
 	"github.com/redis/rueidis"
 
 	link "github.com/vedette-ha/vedette/internal/client"
-	"github.com/vedette-ha/vedette/internal/loopback"
+	"github.com/vedette-ha/vedette/internal/tools/loopback"
 	"github.com/vedette-ha/vedette/internal/tools/shards"
 )
 

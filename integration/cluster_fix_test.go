@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/loopback"
 	"github.com/vedette-ha/vedette/internal/slot"
+	"github.com/vedette-ha/vedette/internal/tools/loopback"
 )
 
 // brokenMove is a move of a slot from the first master to the second one that broke off.

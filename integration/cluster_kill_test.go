@@ -12,7 +12,7 @@ import (
 	"time"
 
 	link "github.com/vedette-ha/vedette/internal/client"
-	"github.com/vedette-ha/vedette/internal/loopback"
+	"github.com/vedette-ha/vedette/internal/tools/loopback"
 )
 
 var kills = flag.Int("kills", 20, "how often TestLongMovesAreKilled kills somebody")

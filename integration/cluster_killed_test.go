@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/vedette-ha/vedette/internal/loopback"
 	"github.com/vedette-ha/vedette/internal/slot"
+	"github.com/vedette-ha/vedette/internal/tools/loopback"
 )
 
 // killedMaster is what a cluster may have lost with a master: writes that it acknowledged, and had not

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	link "github.com/vedette-ha/vedette/internal/client"
-	"github.com/vedette-ha/vedette/internal/loopback"
+	"github.com/vedette-ha/vedette/internal/tools/loopback"
 	"github.com/vedette-ha/vedette/internal/tools/shards"
 )
 

@@ -13,8 +13,8 @@ import (
 
 	link "github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
-	"github.com/vedette-ha/vedette/internal/loopback"
 	"github.com/vedette-ha/vedette/internal/slot"
+	"github.com/vedette-ha/vedette/internal/tools/loopback"
 	"github.com/vedette-ha/vedette/internal/tools/shards"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/loopback"
+	"github.com/vedette-ha/vedette/internal/tools/loopback"
 )
 
 // hand gives the orders of sentinels to a cluster, whose log is a variable here.

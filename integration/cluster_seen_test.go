@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/loopback"
+	"github.com/vedette-ha/vedette/internal/tools/loopback"
 )
 
 // startCluster starts masters and as many replicas; every second node is redis-server if other says

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/child"
-	"github.com/vedette-ha/vedette/internal/loopback"
+	"github.com/vedette-ha/vedette/internal/tools/child"
+	"github.com/vedette-ha/vedette/internal/tools/loopback"
 )
 
 // setName is the name under which sentinels know the master.

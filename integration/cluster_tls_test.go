@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/secure/testca"
+	"github.com/vedette-ha/vedette/internal/testsupport/testca"
 )
 
 // Nodes of both kinds whose bus speaks TLS make a cluster. Clients are sent to the port of the kind that

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/conf"
-	"github.com/vedette-ha/vedette/internal/secure/testca"
+	"github.com/vedette-ha/vedette/internal/testsupport/testca"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 // TestDifferentialScripts sends the scripts of testdata/differential to us and to

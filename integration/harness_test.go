@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/child"
+	"github.com/vedette-ha/vedette/internal/tools/child"
 )
 
 // vedette is the path of the binary under test: that of -binary, or TestMain builds one.

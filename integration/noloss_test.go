@@ -21,7 +21,7 @@ import (
 
 	wire "github.com/vedette-ha/vedette/internal/client"
 
-	"github.com/vedette-ha/vedette/internal/child"
+	"github.com/vedette-ha/vedette/internal/tools/child"
 )
 
 var partitions = flag.Int("partitions", 5, "how often TestLongNoLossInPartitions cuts the master off")

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/vedette-ha/vedette/internal/listpack"
-	"github.com/vedette-ha/vedette/internal/rdb"
+	"github.com/vedette-ha/vedette/internal/encoding/listpack"
+	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 )
 
 // ziplist packs short strings and small numbers (below 13) as Redis did before 7.0.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/secure/testca"
+	"github.com/vedette-ha/vedette/internal/testsupport/testca"
 )
 
 // docs/security.md has a table of what an attacker can do. Here he does it, to servers of this test, and

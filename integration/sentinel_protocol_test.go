@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/vedette-ha/vedette/internal/conf"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 // sentinelTwins are a sentinel of ours and one of Redis, each over a master and a

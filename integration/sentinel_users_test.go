@@ -12,7 +12,7 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
-	"github.com/vedette-ha/vedette/internal/secure/testca"
+	"github.com/vedette-ha/vedette/internal/testsupport/testca"
 )
 
 // sentinelUserOfManual is the line for a user of a sentinel that docs/operations.md has.

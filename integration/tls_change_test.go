@@ -15,7 +15,7 @@ import (
 
 	goredis "github.com/redis/go-redis/v9"
 
-	"github.com/vedette-ha/vedette/internal/secure/testca"
+	"github.com/vedette-ha/vedette/internal/testsupport/testca"
 )
 
 // steadyWriter is a client that finds the master through the sentinels, and opens a new

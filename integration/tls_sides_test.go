@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/secure/testca"
+	"github.com/vedette-ha/vedette/internal/testsupport/testca"
 )
 
 // Where one side speaks TLS and the other does not, whoever connects names the cause, whether the

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/secure/testca"
+	"github.com/vedette-ha/vedette/internal/testsupport/testca"
 )
 
 // Servers and sentinels that speak TLS on every link, Raft's included, fail over as others do:

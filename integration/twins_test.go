@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/redistest"
+	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
 // twins are two servers, ours and Redis's, that get the same commands over the same

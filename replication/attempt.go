@@ -14,9 +14,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/errno"
+	"github.com/vedette-ha/vedette/internal/failpoint"
 	"github.com/vedette-ha/vedette/internal/lineage"
-	"github.com/vedette-ha/vedette/internal/mistake"
+	"github.com/vedette-ha/vedette/internal/platform/errno"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -365,7 +365,7 @@ func (h *handshake) meet() error {
 	if digits, ok := strings.CutPrefix(s, "+"); ok {
 		h.term, _ = strconv.ParseUint(digits, 10, 63)
 	}
-	if (h.term == 0 || h.term < h.promised) && !mistake.Made(mistake.OldStream) {
+	if (h.term == 0 || h.term < h.promised) && !failpoint.Made(failpoint.OldStream) {
 		h.logf(Notice, "MASTER %s does not lead in term %d of no-loss operation or a later one: %s", h.addr, h.promised, s)
 		return errOldTerm
 	}

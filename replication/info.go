@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/text/bit"
 )
 
 // AppendInfo appends the lines of INFO replication, without the section's heading.

@@ -3,7 +3,7 @@ package replication
 import (
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/mistake"
+	"github.com/vedette-ha/vedette/internal/failpoint"
 )
 
 // Reads with a lease, in no-loss operation. The leader writes a marker into the stream. A replica that
@@ -35,7 +35,7 @@ func (n *Node) Leased(now time.Time) bool {
 	l := &n.keep.lease
 	if l.mark != 0 && n.Confirmed() >= l.mark {
 		l.mark, l.until = 0, l.asked.Add(leaseFor)
-		if mistake.Made(mistake.LateCount) {
+		if failpoint.Made(failpoint.LateCount) {
 			l.until = now.Add(leaseFor)
 		}
 	}
@@ -71,7 +71,7 @@ func (n *Node) withdraw(now time.Time) {
 // after it has read the marker.
 func (n *Node) Promise(now time.Time) {
 	n.keep.bound = now.Add(promisedFor)
-	if mistake.Made(mistake.ShortPromise) {
+	if failpoint.Made(failpoint.ShortPromise) {
 		n.keep.bound = now
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/failpoint"
 	"github.com/vedette-ha/vedette/internal/lineage"
-	"github.com/vedette-ha/vedette/internal/mistake"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -289,7 +289,7 @@ func (n *Node) Attempted(a *Attempt, o Outcome, err error, now time.Time) {
 // follow, and notes the term.
 func (n *Node) mayFollow(a *Attempt) bool {
 	k := &n.keep
-	if !k.on || mistake.Made(mistake.OldStream) {
+	if !k.on || failpoint.Made(failpoint.OldStream) {
 		return true
 	}
 	if a.term == 0 || a.term < k.promised {

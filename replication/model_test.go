@@ -10,7 +10,7 @@ import (
 	"time"
 
 	agreed "github.com/vedette-ha/vedette/failover"
-	"github.com/vedette-ha/vedette/internal/mistake"
+	"github.com/vedette-ha/vedette/internal/failpoint"
 )
 
 var modelSeeds = flag.Uint64("seeds", 300, "how many random histories TestNoLossInvariants lives through")
@@ -261,7 +261,7 @@ func (m *model) connect(n *peerNode) {
 	n.attempt = nil
 	if a.meets != nil {
 		term, err := master.Meet(&p, words(fmt.Sprint(a.meets[2], " ", a.meets[3], " ", a.meets[4])))
-		if a.term = term; err != nil || (term == 0 || term < a.promised) && !mistake.Made(mistake.OldStream) {
+		if a.term = term; err != nil || (term == 0 || term < a.promised) && !failpoint.Made(failpoint.OldStream) {
 			fail(errOldTerm)
 			return
 		}
@@ -328,7 +328,7 @@ func (m *model) crash(n *peerNode) {
 	has, data, old, loads := n.Possession(), n.data, n.Node, n.full != nil
 	m.boot(n)
 	if loads || m.r.IntN(2) == 0 {
-		if mistake.Made(mistake.KeepCopy) {
+		if failpoint.Made(failpoint.KeepCopy) {
 			n.RestoreNoLoss(has, m.now)
 		}
 		return

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/mistake"
+	"github.com/vedette-ha/vedette/internal/failpoint"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -132,7 +132,7 @@ func (n *Node) RestoreNoLoss(p Possession, now time.Time) {
 	}
 	n.keep.copy, n.keep.promised, n.keep.restored = p.Copy, p.Promised, true
 	n.keep.recovery, n.keep.peers = recovery{pending: true, fenced: true}, p.Peers
-	if p.Bound && !mistake.Made(mistake.ForgetPromise) {
+	if p.Bound && !failpoint.Made(failpoint.ForgetPromise) {
 		n.Promise(now)
 	}
 }
@@ -173,7 +173,7 @@ func (n *Node) Meet(p *Peer, args [][]byte) (term uint64, err error) {
 	if len(args[1]) > replIDLen || len(args[2]) > replIDLen {
 		return 0, resp.ErrSyntax
 	}
-	if n.keep.on && promised > n.keep.promised && !mistake.Made(mistake.OldStream) {
+	if n.keep.on && promised > n.keep.promised && !failpoint.Made(failpoint.OldStream) {
 		if promised > n.keep.promised+termLeap {
 			return 0, errTermOver
 		}
@@ -188,7 +188,7 @@ func (n *Node) Keeping() bool { return n.keep.on }
 func (n *Node) Leads() bool   { return n.keep.term != 0 }
 
 // LocalReads reports whether reads are answered without the replicas' confirmation.
-func (n *Node) LocalReads() bool { return n.keep.localReads || mistake.Made(mistake.LocalRead) }
+func (n *Node) LocalReads() bool { return n.keep.localReads || failpoint.Made(failpoint.LocalRead) }
 
 // Obstacle says why a leader cannot answer now, empty if it can: there are too few copies, or one has been
 // late for longer than the sentinels need to remove it from the set.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/mistake"
+	"github.com/vedette-ha/vedette/internal/failpoint"
 )
 
 // Which copies a leader waits for before it answers, and which it wants in the set.
@@ -19,11 +19,11 @@ func (n *Node) Confirmed() Offset {
 	}
 	at := n.stream.Offset()
 	for _, m := range k.members {
-		if m.ID == k.copy || !m.agreed && mistake.Made(mistake.NoUnion) {
+		if m.ID == k.copy || !m.agreed && failpoint.Made(failpoint.NoUnion) {
 			continue
 		}
 		r := n.holder(m.ID)
-		if r == nil && mistake.Made(mistake.SilentDrop) {
+		if r == nil && failpoint.Made(failpoint.SilentDrop) {
 			continue
 		}
 		if r == nil {
@@ -175,7 +175,7 @@ func (n *Node) letIn(now time.Time) {
 		if s := k.backoffs[r.copy]; s != nil && now.Before(s.until) {
 			continue
 		}
-		if mistake.Made(mistake.ShortBase) {
+		if failpoint.Made(failpoint.ShortBase) {
 			end = r.ackOffset
 		}
 		c := Copy{ID: r.copy, Addr: addrOf(r.Addr())}

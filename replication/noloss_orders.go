@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/mistake"
-	"github.com/vedette-ha/vedette/internal/reign"
+	"github.com/vedette-ha/vedette/internal/failpoint"
+	"github.com/vedette-ha/vedette/internal/lineage/generation"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -94,7 +94,7 @@ func (n *Node) lead(term uint64, id string, l leading, now time.Time) error {
 		return errOtherCopy
 	case k.on && k.term == term:
 		return nil // told twice
-	case k.over(term), term == k.promised && !mistake.Made(mistake.ResumeTerm):
+	case k.over(term), term == k.promised && !failpoint.Made(failpoint.ResumeTerm):
 		return errTermOver
 	case n.link.loading != nil:
 		return resp.ErrLoading
@@ -187,7 +187,7 @@ func (n *Node) followIn(term uint64, host string, port int, now time.Time) error
 // is off here, only terms of the same reign count: the server may have moved to another set, whose terms are
 // lower.
 func (k *keeping) over(term uint64) bool {
-	return term < k.promised && (k.on || reign.Of(term) == reign.Of(k.promised))
+	return term < k.promised && (k.on || generation.Of(term) == generation.Of(k.promised))
 }
 
 // stepDown stops leading since a later term has begun elsewhere. Answers that are held back are never sent.

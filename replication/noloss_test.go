@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/reign"
+	"github.com/vedette-ha/vedette/internal/lineage/generation"
 )
 
 // order obeys NOLOSS, which must answer want ("" is OK).
@@ -159,12 +159,12 @@ func TestTermsNeverGoBack(t *testing.T) {
 // lower, but no late word of those it had.
 func TestTermsOfAnotherSet(t *testing.T) {
 	w := led(t, 0)
-	w.order(fmt.Sprintf("FOLLOW %d 10.0.0.9 6379", 5*reign.Terms+3), "")
-	w.order(fmt.Sprintf("FOLLOW %d 10.0.0.9 6379", 2*reign.Terms+1), errTermOver.Error())
-	w.order(fmt.Sprintf("OFF %d", 5*reign.Terms+3), "")
-	w.order(fmt.Sprintf("FOLLOW %d 10.0.0.9 6379", 5*reign.Terms+2), errTermOver.Error())
-	w.order(fmt.Sprintf("FOLLOW %d 10.0.0.9 6379", 2*reign.Terms+1), "")
-	w.order(fmt.Sprintf("FOLLOW %d 10.0.0.9 6379", 2*reign.Terms), errTermOver.Error())
+	w.order(fmt.Sprintf("FOLLOW %d 10.0.0.9 6379", 5*generation.Terms+3), "")
+	w.order(fmt.Sprintf("FOLLOW %d 10.0.0.9 6379", 2*generation.Terms+1), errTermOver.Error())
+	w.order(fmt.Sprintf("OFF %d", 5*generation.Terms+3), "")
+	w.order(fmt.Sprintf("FOLLOW %d 10.0.0.9 6379", 5*generation.Terms+2), errTermOver.Error())
+	w.order(fmt.Sprintf("FOLLOW %d 10.0.0.9 6379", 2*generation.Terms+1), "")
+	w.order(fmt.Sprintf("FOLLOW %d 10.0.0.9 6379", 2*generation.Terms), errTermOver.Error())
 }
 
 // What NOLOSS does not understand changes nothing.

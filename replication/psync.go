@@ -3,7 +3,7 @@ package replication
 import (
 	"strings"
 
-	"github.com/vedette-ha/vedette/internal/mistake"
+	"github.com/vedette-ha/vedette/internal/failpoint"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -56,7 +56,7 @@ func (s *Stream) Decide(q Request) Refusal {
 		if s.id2 == "" || !strings.EqualFold(string(q.ID), string(s.id2)) {
 			return OtherHistory
 		}
-		if q.Offset > s.secondOffset() && !mistake.Made(mistake.KeepTail) {
+		if q.Offset > s.secondOffset() && !failpoint.Made(failpoint.KeepTail) {
 			return PastSecondID
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/vedette-ha/vedette/internal/rdb"
+	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 )
 
 // losing is a file whose first fsync reports a write that was lost; later ones succeed, as

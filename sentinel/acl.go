@@ -5,13 +5,13 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/acl"
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
 // newUsers returns the users of the configuration.
 func newUsers(c *Config) (*acl.Users, error) {
-	return acl.NewFrom(port.OfSentinel.ACL(), acl.Setup{
+	return acl.NewFrom(frontend.OfSentinel.ACL(), acl.Setup{
 		AllChannels: c.ACLAllChannels, LogMost: c.ACLLogMost, Password: c.RequirePass, File: c.ACLFile, Lines: c.Users,
 	})
 }
@@ -23,7 +23,7 @@ func (s *Sentinel) userLines() map[string]string {
 	if c.ACLFile != "" {
 		return nil
 	}
-	plain := acl.New(port.OfSentinel.ACL())
+	plain := acl.New(frontend.OfSentinel.ACL())
 	plain.SetPassword(c.RequirePass)
 	lines := map[string]string{}
 	for _, name := range s.users.Names() {

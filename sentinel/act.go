@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/sentinel/parse"
 )
 
@@ -115,7 +115,7 @@ func (lp *loop) sayHello(a failover.SayHello) {
 		MasterIP: a.Addr.Host, MasterPort: a.Addr.Port, ConfigEpoch: a.ConfigEpoch,
 	}
 	h.Code = lp.s.quorum.SignHello(h.Text())
-	n.command.Send(nil, []any{a.Command, port.HelloChannel, h.String()})
+	n.command.Send(nil, []any{a.Command, frontend.HelloChannel, h.String()})
 }
 
 // tellPeers passes our view of a master to one sentinel, or to all that are not Redis's.

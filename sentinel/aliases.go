@@ -1,7 +1,7 @@
 package sentinel
 
 import (
-	"github.com/vedette-ha/vedette/internal/conf"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 	"github.com/vedette-ha/vedette/sentinel/config"
 )
 

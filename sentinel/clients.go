@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/acl"
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 )
 
 // clients is the register of sessions. Safe for concurrent use.
@@ -20,24 +20,24 @@ type clients struct {
 	mu        sync.Mutex // guards what follows; never held while calling out
 	next      int64
 	byID      map[int64]*session
-	strangers port.Strangers[*session]
+	strangers frontend.Strangers[*session]
 	total     int64 // sessions since the start
 	rejected  int64
 }
 
 func newClients(limit int, users *acl.Users) *clients {
 	mayAct := func(c *session) bool { return c.loggedIn || users.Default().OpenToAll() }
-	return &clients{max: limit, byID: map[int64]*session{}, strangers: port.Strangers[*session]{MayAct: mayAct}}
+	return &clients{max: limit, byID: map[int64]*session{}, strangers: frontend.Strangers[*session]{MayAct: mayAct}}
 }
 
-// add gives the session its id, or returns port.ErrTooMany. at is the time since the start.
+// add gives the session its id, or returns frontend.ErrTooMany. at is the time since the start.
 func (cs *clients) add(c *session, at time.Duration) error {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	open := func() int { return len(cs.byID) }
 	if !cs.strangers.MakeRoom(open, cs.max, at, cs.dismiss) {
 		cs.rejected++
-		return port.ErrTooMany
+		return frontend.ErrTooMany
 	}
 	cs.total++
 	cs.next++

@@ -15,9 +15,9 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/failpoint"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/info"
-	"github.com/vedette-ha/vedette/internal/mistake"
-	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/sentinel/link"
 )
@@ -111,7 +111,7 @@ func (c *cluster) begin(ctx context.Context) error {
 		return err
 	}
 	last := slices.Max(append(changes, 0))
-	if mistake.Made(mistake.SameNumbers) {
+	if failpoint.Made(failpoint.SameNumbers) {
 		last = 0
 	}
 	return c.propose(ctx, failover.ClusterBegin{Name: c.Name, Change: last + 1 + last%2, Masters: addrs})
@@ -228,7 +228,7 @@ func (p *promises) collect(ctx context.Context) error {
 
 // most reports whether most masters have promised, if that is to be enough.
 func (p *promises) most() bool {
-	return mistake.Made(mistake.MostMasters) && len(p.promised) > len(p.named)/2
+	return failpoint.Made(failpoint.MostMasters) && len(p.promised) > len(p.named)/2
 }
 
 func (p *promises) ownerOf(id string) diagnosis.ClusterNode {
@@ -407,7 +407,7 @@ func (c *cluster) ask(ctx context.Context, at failover.Addr, commands ...[]any) 
 	}()
 	who := c.s.loginOf(failover.Node{Master: c.Name, Addr: at}, c.Greeting)
 	conn, err := client.Dial(ctx, "tcp", at.String(), client.Options{Dial: c.s.dialNode, Username: who.user, Password: who.pass,
-		AuthOptional: true, Name: port.SentinelName + c.s.id[:8] + "-" + string(link.Command)})
+		AuthOptional: true, Name: frontend.SentinelName + c.s.id[:8] + "-" + string(link.Command)})
 	if err != nil {
 		return nil, err
 	}

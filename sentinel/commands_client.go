@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 )
 
 // clientCommands: https://redis.io/docs/latest/commands/?group=connection
@@ -13,7 +13,7 @@ func clientCommands() []row {
 		{Name: "CLIENT CACHING", Run: clientCaching},
 		{Name: "CLIENT GETREDIR", Run: clientGetRedir},
 		{Name: "CLIENT HELP", Run: func(_ context.Context, c *session, _ [][]byte) error {
-			port.OfSentinel.ClientHelp(&c.w)
+			frontend.OfSentinel.ClientHelp(&c.w)
 			return nil
 		}},
 		{Name: "CLIENT ID", Run: clientID},
@@ -30,7 +30,7 @@ func clientCommands() []row {
 		{Name: "CLIENT UNBLOCK", Run: clientUnblock},
 		{Name: "CLIENT UNPAUSE", Run: clientUnpause},
 	}
-	for _, said := range port.SaidCommands() {
+	for _, said := range frontend.SaidCommands() {
 		rows = append(rows, row{Name: said.Name, Run: func(_ context.Context, c *session, args [][]byte) error {
 			defer c.noteSaid()
 			return said.Run(&c.said, &c.w, args)
@@ -40,9 +40,9 @@ func clientCommands() []row {
 }
 
 // sessions are the clients for CLIENT LIST and CLIENT KILL.
-func (s *Sentinel) sessions() *port.Clients[*session] {
+func (s *Sentinel) sessions() *frontend.Clients[*session] {
 	now := time.Now()
-	return &port.Clients[*session]{
+	return &frontend.Clients[*session]{
 		Each: func(fn func(*session)) {
 			for _, c := range s.clients.list(func(*session) bool { return true }) {
 				fn(c)
@@ -86,7 +86,7 @@ func clientInfo(_ context.Context, c *session, _ [][]byte) error {
 
 // No command blocks on a sentinel, so there is never anyone to unblock.
 func clientUnblock(_ context.Context, c *session, args [][]byte) error {
-	if _, _, err := port.ParseUnblock(args); err != nil {
+	if _, _, err := frontend.ParseUnblock(args); err != nil {
 		return err
 	}
 	c.w.Int(0)

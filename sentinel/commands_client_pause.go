@@ -5,17 +5,17 @@ import (
 	"sync"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 )
 
 // pause delays the commands of clients after CLIENT PAUSE. Safe for concurrent use.
 type pause struct {
-	mu   sync.Mutex    // guards what follows; never held while waiting
-	set  port.Pause    // WRITE delays nobody: a sentinel has no write commands
-	over chan struct{} // closed by end; nil: nobody waits
+	mu   sync.Mutex     // guards what follows; never held while waiting
+	set  frontend.Pause // WRITE delays nobody: a sentinel has no write commands
+	over chan struct{}  // closed by end; nil: nobody waits
 }
 
-func (p *pause) extend(by port.Pause) {
+func (p *pause) extend(by frontend.Pause) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.set.Extend(by, time.Now().UnixMilli())
@@ -24,7 +24,7 @@ func (p *pause) extend(by port.Pause) {
 func (p *pause) end() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.set = port.Pause{}
+	p.set = frontend.Pause{}
 	if p.over != nil {
 		close(p.over)
 		p.over = nil
@@ -36,7 +36,7 @@ func (p *pause) end() {
 func (p *pause) left() (time.Duration, <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.set.Now(time.Now().UnixMilli()) != port.PauseAll {
+	if p.set.Now(time.Now().UnixMilli()) != frontend.PauseAll {
 		return 0, nil
 	}
 	if p.over == nil {
@@ -68,7 +68,7 @@ func (c *session) waitOut(ctx context.Context) error {
 
 // CLIENT PAUSE milliseconds [ALL|WRITE]. What sentinels say to each other goes on: see runsInPause.
 func clientPause(_ context.Context, c *session, args [][]byte) error {
-	p, err := port.ParsePause(args, time.Now().UnixMilli())
+	p, err := frontend.ParsePause(args, time.Now().UnixMilli())
 	if err != nil {
 		return err
 	}

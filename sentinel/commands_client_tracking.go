@@ -3,7 +3,7 @@ package sentinel
 import (
 	"context"
 
-	"github.com/vedette-ha/vedette/internal/tracking"
+	"github.com/vedette-ha/vedette/internal/frontend/tracking"
 )
 
 // A sentinel has no keys, so nothing is ever invalidated; clients that switch tracking on

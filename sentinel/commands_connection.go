@@ -3,10 +3,10 @@ package sentinel
 import (
 	"context"
 
-	"github.com/vedette-ha/vedette/internal/bit"
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/frontend/tracking"
 	"github.com/vedette-ha/vedette/internal/resp"
-	"github.com/vedette-ha/vedette/internal/tracking"
+	"github.com/vedette-ha/vedette/internal/text/bit"
 )
 
 // connectionCommands: https://redis.io/docs/latest/commands/?group=connection
@@ -61,7 +61,7 @@ func cmdReset(_ context.Context, c *session, _ [][]byte) error {
 
 // AUTH [username] password
 func cmdAuth(ctx context.Context, c *session, args [][]byte) error {
-	user, pass, err := port.ParseAuth(args, c.s.users.Default().NeedsPassword())
+	user, pass, err := frontend.ParseAuth(args, c.s.users.Default().NeedsPassword())
 	if err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (c *session) protocol() int {
 
 // HELLO [protover [AUTH username password] [SETNAME name]]
 func cmdHello(ctx context.Context, c *session, args [][]byte) error {
-	h, err := port.ParseHello(args)
+	h, err := frontend.ParseHello(args)
 	if err != nil {
 		return err
 	}

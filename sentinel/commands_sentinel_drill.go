@@ -9,15 +9,15 @@ import (
 	"strconv"
 
 	"github.com/vedette-ha/vedette/internal/resp"
-	"github.com/vedette-ha/vedette/internal/tools/drill/shelf"
+	"github.com/vedette-ha/vedette/internal/tools/drill/store"
 )
 
 // drillShelf is where this sentinel keeps reports of drills; nil: its store is in memory.
-func (s *Sentinel) drillShelf() *shelf.Shelf {
+func (s *Sentinel) drillShelf() *store.Shelf {
 	if s.opts.Disk != nil {
 		return nil
 	}
-	return &shelf.Shelf{Dir: filepath.Join(s.opts.Config.Dir, fmt.Sprintf("vedette-drills-%d", s.opts.Config.StorePort()))}
+	return &store.Shelf{Dir: filepath.Join(s.opts.Config.Dir, fmt.Sprintf("vedette-drills-%d", s.opts.Config.StorePort()))}
 }
 
 // SENTINEL DRILL-REPORT json: keeps the report of a drill, and answers with the address of its page

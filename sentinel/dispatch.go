@@ -5,29 +5,29 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 )
 
 // handler runs a command: it writes the reply to the session or returns an error, never both.
 type handler = func(ctx context.Context, c *session, args [][]byte) error
 
 type (
-	row     = port.Row[handler]
-	command = port.Command[handler]
-	table   = port.Table[handler]
+	row     = frontend.Row[handler]
+	command = frontend.Command[handler]
+	table   = frontend.Table[handler]
 )
 
 // portCommands are all commands of the sentinel port.
 func portCommands() *table {
 	var t *table
-	answers := port.Answers(func() *table { return t })
-	t = port.NewTable(port.OfSentinel, connectionCommands(), clientCommands(), pubsubCommands(), serverCommands(),
+	answers := frontend.Answers(func() *table { return t })
+	t = frontend.NewTable(frontend.OfSentinel, connectionCommands(), clientCommands(), pubsubCommands(), serverCommands(),
 		sentinelCommands(), aclCommands(), plain(answers))
 	return t
 }
 
 // plain returns rows for commands that need no session.
-func plain(answers []port.Answer) (rows []row) {
+func plain(answers []frontend.Answer) (rows []row) {
 	for _, a := range answers {
 		rows = append(rows, row{Name: a.Name, Run: func(_ context.Context, c *session, args [][]byte) error {
 			return a.Run(&c.w, args)
@@ -39,7 +39,7 @@ func plain(answers []port.Answer) (rows []row) {
 // help answers HELP of a container.
 func help(container, text string) handler {
 	return func(_ context.Context, c *session, _ [][]byte) error {
-		port.Help(&c.w, container, strings.Split(text, "\n")...)
+		frontend.Help(&c.w, container, strings.Split(text, "\n")...)
 		return nil
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 )
 
 // Every command says in one sentence what it does, and what is said of sentinels alone is there.
@@ -15,7 +15,7 @@ func TestCommandsAreDescribed(t *testing.T) {
 			t.Errorf("%s has no summary", cmd.Name)
 		}
 	})
-	for _, d := range port.OfSentinel.Docs() {
+	for _, d := range frontend.OfSentinel.Docs() {
 		if table.Named([]byte(strings.Replace(d.Name, " ", "|", 1))) == nil {
 			t.Errorf("%s is described, and no command", d.Name)
 		}

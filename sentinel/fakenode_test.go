@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
-	"github.com/vedette-ha/vedette/internal/memnet"
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
 )
 
 // fakeSet is a replication set of scripted data nodes: each knows its role and
@@ -255,7 +255,7 @@ func (n *fakeNode) publish(payload string) (count int64) {
 	var w resp.Writer
 	w.Array(3)
 	w.BulkString("message")
-	w.BulkString(port.HelloChannel)
+	w.BulkString(frontend.HelloChannel)
 	w.BulkString(payload)
 	for _, other := range n.set.nodes {
 		if other != n && other.master != n.ip {

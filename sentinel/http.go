@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/internal/acl/passwords"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
-	"github.com/vedette-ha/vedette/internal/passwords"
 	"github.com/vedette-ha/vedette/internal/tools/drill"
-	"github.com/vedette-ha/vedette/internal/tools/drill/shelf"
+	"github.com/vedette-ha/vedette/internal/tools/drill/store"
 	"github.com/vedette-ha/vedette/internal/web"
 	"github.com/vedette-ha/vedette/sentinel/dashboard"
 	"github.com/vedette-ha/vedette/sentinel/overview"
@@ -160,7 +160,7 @@ func (o *observer) Events(name string, after int64, count int) ([]overview.Event
 }
 
 // Drills implements [dashboard.Source].
-func (o *observer) Drills(name string) ([]shelf.Entry, error) {
+func (o *observer) Drills(name string) ([]store.Entry, error) {
 	if o.s.drills == nil {
 		return nil, nil
 	}

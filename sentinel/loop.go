@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
-	"github.com/vedette-ha/vedette/internal/secure"
+	"github.com/vedette-ha/vedette/internal/tlsconfig"
 	"github.com/vedette-ha/vedette/sentinel/link"
 	"github.com/vedette-ha/vedette/sentinel/quorum"
 )
@@ -287,7 +287,7 @@ func (lp *loop) noteExpiry(now time.Time) {
 		return
 	}
 	expires, was := lp.s.opts.CertificateExpires(), lp.expiry
-	if lp.expiry = secure.Urgency(expires.Sub(now)); lp.expiry > was {
+	if lp.expiry = tlsconfig.Urgency(expires.Sub(now)); lp.expiry > was {
 		lp.s.publish(failover.Publish{Level: failover.Warning, Event: "+certificate-expires", Payload: expires.UTC().Format(time.RFC3339)})
 	}
 }

@@ -8,8 +8,8 @@ import (
 
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/info"
-	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/sentinel/link"
 	"github.com/vedette-ha/vedette/sentinel/overview"
 )
@@ -160,7 +160,7 @@ func (s *Sentinel) greeting(l *link.Link, set *linkSettings) []link.Opening {
 	if l.Node.IsSentinel() {
 		g.Auth, g.Client = "AUTH", "CLIENT"
 	}
-	name := port.SentinelName + s.id[:8] + "-" + string(l.Channel)
+	name := frontend.SentinelName + s.id[:8] + "-" + string(l.Channel)
 	return append(set.logins(s.loginOf(l.Node, g), g.Auth), link.Opening{Args: []any{g.Client, "SETNAME", name}})
 }
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
+	"github.com/vedette-ha/vedette/internal/acl/passwords"
 	"github.com/vedette-ha/vedette/internal/client"
-	"github.com/vedette-ha/vedette/internal/passwords"
 	"github.com/vedette-ha/vedette/sentinel/link"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/lineage"
 	"github.com/vedette-ha/vedette/internal/resp"
-	"github.com/vedette-ha/vedette/internal/secure"
+	"github.com/vedette-ha/vedette/internal/tlsconfig"
 	"github.com/vedette-ha/vedette/sentinel/link"
 	"github.com/vedette-ha/vedette/sentinel/parse"
 )
@@ -96,14 +96,14 @@ func (lp *loop) linkDown(ev link.Down, now time.Time) {
 	lp.noteReason(ev)
 	lp.step(failover.LinkDown{
 		At: now, Node: ev.Link.Node, Fault: ev.Fault(), Unresolved: ev.Unresolved(),
-		Certificate: secure.Trouble(ev.Cause),
+		Certificate: tlsconfig.Trouble(ev.Cause),
 	})
 }
 
 // noteReason stores why a connection ended, if that is known. Otherwise the last reason stays.
 func (lp *loop) noteReason(ev link.Down) {
 	told, wasTold := ev.Told()
-	var language secure.LanguageError
+	var language tlsconfig.LanguageError
 	switch n := lp.links[ev.Link.Node]; {
 	case wasTold:
 		n.reason = told
@@ -118,7 +118,7 @@ func (lp *loop) noteReason(ev link.Down) {
 
 // noteCertificate logs that a link failed because of a TLS certificate, once for each reason.
 func (lp *loop) noteCertificate(ev link.Down) {
-	n, why := lp.links[ev.Link.Node], secure.Trouble(ev.Cause)
+	n, why := lp.links[ev.Link.Node], tlsconfig.Trouble(ev.Cause)
 	if why != "" && why != n.certificate {
 		lp.s.log.Warn().Stringer("node", ev.Link.Node).Str("why", why).Msg("a TLS certificate is not accepted")
 		n.certificate = why
@@ -141,7 +141,7 @@ func (lp *loop) reply(ev link.Reply, now time.Time) {
 		fields := info.Parse(last.Text())
 		said := lp.usableInfo(fields)
 		if !said.CertificateExpires.IsZero() {
-			said.Expiring = secure.Urgency(said.CertificateExpires.Sub(now))
+			said.Expiring = tlsconfig.Urgency(said.CertificateExpires.Sub(now))
 		}
 		lp.keepInfo(node, now, last.Text(), fields, said)
 		lp.step(failover.InfoReply{At: now, Node: node, Info: said})

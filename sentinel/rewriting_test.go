@@ -8,7 +8,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/vedette-ha/vedette/internal/memnet"
+	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
 )
 
 // What has changed just before the end is written then. Without a change the file stays as it is: an

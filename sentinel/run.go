@@ -14,7 +14,7 @@ import (
 
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/client"
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/sentinel/link"
 	"github.com/vedette-ha/vedette/sentinel/quorum"
@@ -169,9 +169,9 @@ func (s *Sentinel) filedAddrs() map[string]failover.Addr {
 }
 
 // place returns the addresses and ports for clients.
-func (s *Sentinel) place() port.Place {
+func (s *Sentinel) place() frontend.Place {
 	c := &s.opts.Config
-	return port.Place{Port: c.Port, TLSPort: c.TLSPort, Bind: c.Bind, Backlog: acceptQueue,
+	return frontend.Place{Port: c.Port, TLSPort: c.TLSPort, Bind: c.Bind, Backlog: acceptQueue,
 		UnixSocket: c.UnixSocket, UnixSocketPerm: c.UnixSocketPerm}
 }
 

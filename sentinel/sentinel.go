@@ -17,8 +17,8 @@ import (
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/acl"
 	"github.com/vedette-ha/vedette/internal/client"
-	"github.com/vedette-ha/vedette/internal/port"
-	"github.com/vedette-ha/vedette/internal/tools/drill/shelf"
+	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/tools/drill/store"
 	"github.com/vedette-ha/vedette/internal/web"
 	"github.com/vedette-ha/vedette/sentinel/journal"
 	"github.com/vedette-ha/vedette/sentinel/link"
@@ -99,9 +99,9 @@ type Sentinel struct {
 	echoes      link.Echoes
 	stats       portStats
 	http        *web.Port
-	listeners   *port.Listeners
+	listeners   *frontend.Listeners
 	room        diskRoom
-	drills      *shelf.Shelf // reports of drills; nil: there is no disk
+	drills      *store.Shelf // reports of drills; nil: there is no disk
 
 	reports chan any         // from links to the loop; not closed
 	asks    chan func(*loop) // from others to the loop; not closed
@@ -137,7 +137,7 @@ func New(o Options) (*Sentinel, error) {
 	s := &Sentinel{
 		opts: o, log: o.Log, config: o.Config, started: time.Now(),
 		table:     portCommands(),
-		listeners: port.NewListeners(&o.Log),
+		listeners: frontend.NewListeners(&o.Log),
 		reports:   make(chan any, eventQueue),
 		asks:      make(chan func(*loop), askQueue),
 		rewrite:   make(chan struct{}, 1),
@@ -163,7 +163,7 @@ func New(o Options) (*Sentinel, error) {
 	if s.users, err = newUsers(&o.Config); err != nil {
 		return nil, err
 	}
-	s.clients = newClients(port.LimitClients(o.Config.MaxClients, &o.Log), s.users)
+	s.clients = newClients(frontend.LimitClients(o.Config.MaxClients, &o.Log), s.users)
 	s.names = link.Names{Lookup: o.Lookup, News: func(ctx context.Context, host, ip string) {
 		s.reported(ctx, resolved{host, ip})
 	}}

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/acl"
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/frontend/tracking"
 	"github.com/vedette-ha/vedette/internal/resp"
-	"github.com/vedette-ha/vedette/internal/tracking"
 	"github.com/vedette-ha/vedette/sentinel/quorum"
 )
 
@@ -33,10 +33,10 @@ type session struct {
 	user          *acl.User
 	authenticated bool      // logged in; the default user may do without
 	became        time.Time // when it became this user's
-	said          port.Said
-	leaving       bool               // ends after the current reply
-	expires       bool               // reads have a deadline
-	subs          port.Subscriptions // guarded by Sentinel.subscribers, for others
+	said          frontend.Said
+	leaving       bool                   // ends after the current reply
+	expires       bool                   // reads have a deadline
+	subs          frontend.Subscriptions // guarded by Sentinel.subscribers, for others
 	tracking      tracking.Mode
 
 	// handOver is set by a command that takes the connection away from the session. It may return a
@@ -44,7 +44,7 @@ type session struct {
 	handOver func(conn net.Conn, first []byte) net.Conn
 	unread   []byte // bytes read and not executed, for handOver
 
-	stranger port.Stranger // guarded by clients.mu, as is loggedIn: authenticated, for others
+	stranger frontend.Stranger // guarded by clients.mu, as is loggedIn: authenticated, for others
 	loggedIn bool
 	stats    sessionStats
 }
@@ -53,7 +53,7 @@ type session struct {
 type sessionStats struct {
 	mu       sync.Mutex // guards what follows
 	user     *acl.User
-	said     port.Said
+	said     frontend.Said
 	last     string // full name of the last command
 	active   time.Time
 	queued   int // bytes read and not yet executed
@@ -91,7 +91,7 @@ func (s *Sentinel) serveSession(ctx context.Context, conn net.Conn) (next net.Co
 	c.stats.active, c.stats.resp = c.opened, 2
 	c.startOver()
 	if err := s.admit(c); err != nil {
-		port.Refuse(conn, err)
+		frontend.Refuse(conn, err)
 		return nil
 	}
 	defer s.clients.remove(c)
@@ -136,9 +136,9 @@ func (c countWriter) Write(b []byte) (int, error) {
 // admit registers a new connection. If maxclients is reached or protected mode forbids it, it returns the
 // error for the client.
 func (s *Sentinel) admit(c *session) error {
-	if s.protected() && !port.IsLocal(c.conn) {
+	if s.protected() && !frontend.IsLocal(c.conn) {
 		s.clients.reject()
-		return port.ErrProtected
+		return frontend.ErrProtected
 	}
 	return s.clients.add(c, time.Since(s.started))
 }
@@ -168,7 +168,7 @@ func (c *session) readLoop(ctx context.Context) error {
 			return err
 		}
 		buf = append(buf[:0], buf[used:]...)
-		if c.needsAuth() && max(len(buf), c.out.size()) > port.StrangerMost {
+		if c.needsAuth() && max(len(buf), c.out.size()) > frontend.StrangerMost {
 			return errStranger
 		}
 		c.noteActivity(len(buf))
@@ -293,7 +293,7 @@ func (c *session) allowed(cmd *command, args [][]byte) error {
 	if cmd.Full == "sentinel|raft" && quorum.IsProof(args) {
 		return nil
 	}
-	if !cmd.Has(port.NoAuth) && c.needsAuth() {
+	if !cmd.Has(frontend.NoAuth) && c.needsAuth() {
 		return resp.ErrNoAuth
 	}
 	if err := c.permitted(cmd, args); err != nil {

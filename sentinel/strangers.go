@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Limits of clients that must log in and have not, see port.Strangers. As on a data server they have a
+// Limits of clients that must log in and have not, see frontend.Strangers. As on a data server they have a
 // minute, and guessing passwords is slowed down.
 
 // strangerTime is how long a client may take to log in.

@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"github.com/vedette-ha/vedette/internal/acl"
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -13,7 +13,7 @@ import (
 // outbox of each, and a client that does not read is disconnected.
 type subscribers struct {
 	mu sync.Mutex // guards the rest and session.subs; held while appending to outboxes
-	port.Subscribers[*session]
+	frontend.Subscribers[*session]
 }
 
 // publish sends an event to its subscribers.
@@ -21,7 +21,7 @@ func (s *subscribers) publish(channel, text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var w resp.Writer
-	s.Publish([]byte(channel), []byte(text), func(c *session, m port.Message) {
+	s.Publish([]byte(channel), []byte(text), func(c *session, m frontend.Message) {
 		w = resp.Writer{Buf: w.Buf[:0], RESP3: c.protocol() == 3}
 		m.Write(&w)
 		if err := c.out.push(w.Buf); err != nil {
@@ -34,14 +34,14 @@ func (s *subscribers) publish(channel, text string) {
 func (s *subscribers) counts() (channels, patterns int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.Len(port.Channels), s.Len(port.Patterns)
+	return s.Len(frontend.Channels), s.Len(frontend.Patterns)
 }
 
 // of returns how many channels and patterns a session has subscribed to.
 func (s *subscribers) of(c *session) (channels, patterns int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return c.subs.Of(port.Channels), c.subs.Of(port.Patterns)
+	return c.subs.Of(frontend.Channels), c.subs.Of(frontend.Patterns)
 }
 
 // mostSubscriptions is how many subscriptions one client may have.
@@ -49,7 +49,7 @@ const mostSubscriptions = 1 << 12
 
 // changeSubscriptions runs change, which writes confirmations into c.w, and sends these before any event
 // that follows the change.
-func (c *session) changeSubscriptions(change func(*port.Subscribers[*session])) error {
+func (c *session) changeSubscriptions(change func(*frontend.Subscribers[*session])) error {
 	if !c.said.Reply.Silent() && c.flush() != nil {
 		return errSessionDone
 	}
@@ -69,19 +69,19 @@ func (c *session) changeSubscriptions(change func(*port.Subscribers[*session])) 
 }
 
 // subscribes returns the handler of SUBSCRIBE channel [channel ...], or of PSUBSCRIBE.
-func subscribes(t port.Topic) handler {
+func subscribes(t frontend.Topic) handler {
 	return func(_ context.Context, c *session, args [][]byte) error {
 		if c.subs.Count()+len(args)-1 > mostSubscriptions {
 			return resp.Errorf("ERR too many subscriptions")
 		}
-		return c.changeSubscriptions(func(all *port.Subscribers[*session]) { all.Subscribe(&c.w, c, &c.subs, t, args[1:]) })
+		return c.changeSubscriptions(func(all *frontend.Subscribers[*session]) { all.Subscribe(&c.w, c, &c.subs, t, args[1:]) })
 	}
 }
 
 // unsubscribes returns the handler of UNSUBSCRIBE [channel ...], or of PUNSUBSCRIBE.
-func unsubscribes(t port.Topic) handler {
+func unsubscribes(t frontend.Topic) handler {
 	return func(_ context.Context, c *session, args [][]byte) error {
-		return c.changeSubscriptions(func(all *port.Subscribers[*session]) { all.Unsubscribe(&c.w, c, &c.subs, t, args[1:]) })
+		return c.changeSubscriptions(func(all *frontend.Subscribers[*session]) { all.Unsubscribe(&c.w, c, &c.subs, t, args[1:]) })
 	}
 }
 

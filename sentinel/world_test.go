@@ -16,9 +16,9 @@ import (
 
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/client"
-	"github.com/vedette-ha/vedette/internal/memnet"
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
 )
 
 // world is three sentinels and three data nodes on a network of their own, in
@@ -116,7 +116,7 @@ func (x *worldSentinel) start() {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	listener := &session{s: s, out: newOutbox(), drop: func(error) {}}
-	s.subscribers.Subscribe(&listener.w, listener, &listener.subs, port.Patterns, [][]byte{[]byte("*")})
+	s.subscribers.Subscribe(&listener.w, listener, &listener.subs, frontend.Patterns, [][]byte{[]byte("*")})
 	var wg sync.WaitGroup
 	wg.Go(func() { listener.out.run(writerFunc(x.heard)) })
 	wg.Go(func() {

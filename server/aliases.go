@@ -1,7 +1,7 @@
 package server
 
 import (
-	"github.com/vedette-ha/vedette/internal/conf"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 	"github.com/vedette-ha/vedette/server/config"
 )
 

@@ -7,13 +7,13 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/vedette-ha/vedette/internal/endpoint"
+	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/config"
 )
 
 // nowhere is a connection that takes all output; nothing else of it is used.
-type nowhere struct{ endpoint.Conn }
+type nowhere struct{ netpoll.Conn }
 
 func (nowhere) Write(p []byte) (int, error) { return len(p), nil }
 func (nowhere) Send(p []byte) (int, error)  { return len(p), nil }

@@ -5,7 +5,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/endpoint"
+	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/extensions"
@@ -19,7 +19,7 @@ import (
 // busy is the state of such a time.
 type busy struct {
 	on     bool
-	events []endpoint.Event
+	events []netpoll.Event
 	rbuf   []byte // the loop's shared buffer, which may hold the script's arguments
 	cmd    time.Duration
 	turn   time.Duration
@@ -138,7 +138,7 @@ func (s *Server) serveBusy() {
 	}
 	for _, ev := range s.batch { // no wait reports what has been read ahead
 		if c, ok := ev.Owner.(*session); ok && c.ahead != nil {
-			evs = append(evs, endpoint.Event{Owner: c, Readable: true})
+			evs = append(evs, netpoll.Event{Owner: c, Readable: true})
 		}
 	}
 	for i := range evs {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/vedette-ha/vedette/internal/acl"
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/replies"
@@ -35,7 +35,7 @@ func (s *Server) clientCommands() []command.Row {
 			return s.clients().Kill(ctx.Out, sessionOf(ctx), ctx.Args)
 		}},
 		{Name: "CLIENT NO-TOUCH", Run: func(ctx *command.Ctx) error {
-			return port.OnOff(&sessionOf(ctx).ctx.NoTouch, ctx.Out, ctx.Args[2])
+			return frontend.OnOff(&sessionOf(ctx).ctx.NoTouch, ctx.Out, ctx.Args[2])
 		}},
 		{Name: "CLIENT PAUSE", Run: s.cmdClientPause},
 		{Name: "CLIENT UNPAUSE", Run: s.cmdClientUnpause},
@@ -58,11 +58,11 @@ func (s *Server) clientCommands() []command.Row {
 			return nil
 		}},
 		{Name: "CLIENT HELP", Run: func(ctx *command.Ctx) error {
-			port.OfServer.ClientHelp(ctx.Out)
+			frontend.OfServer.ClientHelp(ctx.Out)
 			return nil
 		}},
 	}
-	for _, said := range port.SaidCommands() {
+	for _, said := range frontend.SaidCommands() {
 		rows = append(rows, command.Row{Name: said.Name, Run: func(ctx *command.Ctx) error {
 			return said.Run(&sessionOf(ctx).said, ctx.Out, ctx.Args)
 		}})
@@ -85,8 +85,8 @@ func cmdImportSource(ctx *command.Ctx) error {
 }
 
 // clients are the sessions for CLIENT LIST and CLIENT KILL.
-func (s *Server) clients() *port.Clients[*session] {
-	return &port.Clients[*session]{
+func (s *Server) clients() *frontend.Clients[*session] {
+	return &frontend.Clients[*session]{
 		Each: s.eachSession,
 		Get: func(id int64) (*session, bool) {
 			c := s.sessions.Get(uint64(id))
@@ -199,7 +199,7 @@ func (c *session) describe(b []byte) []byte {
 		" multi=%d watch=%d qbuf=%d qbuf-free=%d argv-mem=%d multi-mem=%d rbs=%d rbp=%d obl=%d oll=%d omem=%d tot-mem=%d"+
 		" events=%s cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s",
 		c.id, c.addr(), c.localAddr(), fd, c.said.Name, c.age(), (now-c.lastActive)/1000, c.flagLetters(),
-		c.ctx.DBIndex, c.subs.Of(port.Channels), c.subs.Of(port.Patterns), c.subs.Of(port.Shards),
+		c.ctx.DBIndex, c.subs.Of(frontend.Channels), c.subs.Of(frontend.Patterns), c.subs.Of(frontend.Shards),
 		multi, len(c.watches), qbuf, qfree, c.argumentMemory(), c.multi.memory(), c.fit.Size, c.fit.Peak,
 		first, (more+replies.BufferMax-1)/replies.BufferMax, more, c.memory()+behind,
 		events, cmd, user, c.tracks.Redir(), proto, c.said.LibName, c.said.LibVer)
@@ -259,7 +259,7 @@ func argumentBytes(args [][]byte) (n int) {
 
 // CLIENT UNBLOCK client-id [TIMEOUT | ERROR]
 func (s *Server) cmdClientUnblock(ctx *command.Ctx) error {
-	id, withError, err := port.ParseUnblock(ctx.Args)
+	id, withError, err := frontend.ParseUnblock(ctx.Args)
 	if err != nil {
 		return err
 	}

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/port"
-	"github.com/vedette-ha/vedette/internal/secure"
+	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/tlsconfig"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/node"
@@ -23,7 +23,7 @@ func (h nodeHost) Greet(ctx context.Context, nc net.Conn) (net.Conn, error) {
 	return h.s.greet(ctx, nc)
 }
 
-func (h nodeHost) Dialer(tls bool) secure.Dial { return h.s.dialerFor(tls, h.s.dialsMaster) }
+func (h nodeHost) Dialer(tls bool) tlsconfig.Dial { return h.s.dialerFor(tls, h.s.dialsMaster) }
 
 func (h nodeHost) Replicate() { h.s.actReplication() }
 
@@ -69,10 +69,10 @@ func (h nodeHost) Snapshot(slots []int, w io.Writer) (ended <-chan error, giveUp
 	}, nil
 }
 
-func (h nodeHost) Paused() bool { return h.s.paused.kind(h.s.loop.TurnWall) != port.PauseNone }
+func (h nodeHost) Paused() bool { return h.s.paused.kind(h.s.loop.TurnWall) != frontend.PauseNone }
 
 func (h nodeHost) PauseWrites(until time.Time) {
-	h.s.setPause(&h.s.paused.failover, port.Pause{Kind: port.PauseWrite, Until: until.UnixMilli()})
+	h.s.setPause(&h.s.paused.failover, frontend.Pause{Kind: frontend.PauseWrite, Until: until.UnixMilli()})
 }
 
 func (h nodeHost) ResumeWrites() { h.s.unpause(&h.s.paused.failover) }
@@ -90,13 +90,13 @@ func (h nodeHost) Publish(channel, message []byte, sharded bool) {
 func (h nodeHost) Left(elsewhere func(name string) bool) {
 	s := h.s
 	s.redirectWaiting()
-	for _, name := range s.pubsub.Names(port.Shards) {
+	for _, name := range s.pubsub.Names(frontend.Shards) {
 		if !elsewhere(name) {
 			continue
 		}
-		for _, c := range s.pubsub.Audience(port.Shards, name) {
+		for _, c := range s.pubsub.Audience(frontend.Shards, name) {
 			o := s.pushTo(c)
-			s.pubsub.Unsubscribe(o, c, &c.subs, port.Shards, [][]byte{[]byte(name)})
+			s.pubsub.Unsubscribe(o, c, &c.subs, frontend.Shards, [][]byte{[]byte(name)})
 			s.pushed(c, o)
 			c.updateClass()
 		}

@@ -1,13 +1,13 @@
 package server
 
 import (
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/server/command"
 )
 
 // commandCommands is COMMAND, which the table answers itself.
 func (s *Server) commandCommands() (rows []command.Row) {
-	for _, a := range port.Answers(func() *command.Table { return s.table }) {
+	for _, a := range frontend.Answers(func() *command.Table { return s.table }) {
 		rows = append(rows, command.Row{Name: a.Name, Run: func(ctx *command.Ctx) error { return a.Run(ctx.Out, ctx.Args) }})
 	}
 	return rows

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/slow"
 )
@@ -12,7 +12,7 @@ import (
 // account counts a command that has been answered with replyBytes bytes.
 func (s *Server) account(c *session, cmd *command.Command, args [][]byte, took time.Duration, replyBytes int) {
 	s.stats.commands++
-	if c.sentinel || c.class == classReplica || strings.HasPrefix(c.said.Name, port.SentinelName) {
+	if c.sentinel || c.class == classReplica || strings.HasPrefix(c.said.Name, frontend.SentinelName) {
 		s.stats.upkeep++
 	}
 	c.calls++

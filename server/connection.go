@@ -1,9 +1,9 @@
 package server
 
 import (
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/frontend/tracking"
 	"github.com/vedette-ha/vedette/internal/resp"
-	"github.com/vedette-ha/vedette/internal/tracking"
 	"github.com/vedette-ha/vedette/server/command"
 )
 
@@ -55,7 +55,7 @@ func cmdEcho(ctx *command.Ctx) error {
 // AUTH [username] password
 func cmdAuth(ctx *command.Ctx) error {
 	c := sessionOf(ctx)
-	user, pass, err := port.ParseAuth(ctx.Args, c.srv.users.Default().NeedsPassword())
+	user, pass, err := frontend.ParseAuth(ctx.Args, c.srv.users.Default().NeedsPassword())
 	if err != nil {
 		return err
 	}
@@ -69,7 +69,7 @@ func cmdAuth(ctx *command.Ctx) error {
 // HELLO [protover [AUTH username password] [SETNAME clientname]]
 func cmdHello(ctx *command.Ctx) error {
 	c := sessionOf(ctx)
-	h, err := port.ParseHello(ctx.Args)
+	h, err := frontend.ParseHello(ctx.Args)
 	if err != nil {
 		return err
 	}

@@ -3,7 +3,7 @@ package server
 import (
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
@@ -112,7 +112,7 @@ func (s *Server) idleTooLong(c *session) bool {
 
 // expireCycle deletes keys that have expired, where that is ours to do.
 func (s *Server) expireCycle() {
-	if s.activeExpire && len(s.own) > 0 && s.loading == nil && s.paused.kind(s.loop.TurnWall) == port.PauseNone {
+	if s.activeExpire && len(s.own) > 0 && s.loading == nil && s.paused.kind(s.loop.TurnWall) == frontend.PauseNone {
 		s.expireOwn(s.loop.Within(maintenanceBudget))
 	}
 	if !s.activeExpire || s.space.ExpirePolicy() != keyspace.ExpireDelete {

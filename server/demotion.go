@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
@@ -79,7 +79,7 @@ func (c *session) dropStaleWriter() {
 // noteRole updates the demotion when this server becomes a master or a replica.
 func (s *Server) noteRole(master bool) {
 	d := &s.demotion
-	d.holding = !master && s.paused.kind(s.loop.TurnWall) != port.PauseNone && s.paused.gate.Kind == port.PauseNone
+	d.holding = !master && s.paused.kind(s.loop.TurnWall) != frontend.PauseNone && s.paused.gate.Kind == frontend.PauseNone
 	failover := !master && s.repl.FailoverState() != replication.NoFailover
 	s.eachSession(func(c *session) {
 		paused := c.isBlocked() && c.blocked.kind == blockedPaused
@@ -93,11 +93,11 @@ func (s *Server) noteRole(master bool) {
 // failoverEnded releases the clients that FAILOVER has held, whether it succeeded or not.
 func (s *Server) failoverEnded() {
 	d := &s.demotion
-	s.paused.failover = port.Pause{}
+	s.paused.failover = frontend.Pause{}
 	if s.isReplica() {
 		s.failWaits()
 		if d.grace = d.bySentinel; d.grace {
-			s.setPause(&s.paused.failover, port.Pause{Kind: port.PauseWrite, Until: s.loop.TurnWall + sentinelGraceMs})
+			s.setPause(&s.paused.failover, frontend.Pause{Kind: frontend.PauseWrite, Until: s.loop.TurnWall + sentinelGraceMs})
 		}
 	}
 	d.requester, d.bySentinel = 0, false
@@ -108,7 +108,7 @@ func (s *Server) failoverEnded() {
 func (s *Server) endGrace() {
 	if s.demotion.grace {
 		s.demotion.grace = false
-		s.paused.failover = port.Pause{}
+		s.paused.failover = frontend.Pause{}
 		s.loop.After(0, s.endPauses) // not in the middle of the sentinel's transaction
 	}
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/vedette-ha/vedette/internal/tracking"
+	"github.com/vedette-ha/vedette/internal/frontend/tracking"
 )
 
 // ending is why a session ends. The zero value: it goes on.

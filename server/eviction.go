@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/config"
@@ -63,7 +63,7 @@ func (s *Server) refusalForMemory(c *session, _ *command.Command, flags command.
 func (s *Server) mayEvict() bool {
 	return s.cfg.MaxMemory > 0 && s.loading == nil &&
 		!(s.isReplica() && (s.cfg.ReplicaIgnoreMaxMemory || s.repl.Keeping())) &&
-		s.paused.kind(s.nowMS()) == port.PauseNone
+		s.paused.kind(s.nowMS()) == frontend.PauseNone
 }
 
 // makeRoom evicts keys until memory is below the limit, or time is up.

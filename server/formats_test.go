@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/rdb"
-	"github.com/vedette-ha/vedette/internal/redistest"
+	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 	"github.com/vedette-ha/vedette/internal/slot"
+	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/persist/inspect"
 )

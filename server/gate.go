@@ -3,7 +3,7 @@ package server
 import (
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/loop"
 )
@@ -55,7 +55,7 @@ func (s *Server) gateChanged() {
 		s.unpause(&s.paused.gate)
 		return
 	}
-	s.setPause(&s.paused.gate, port.Pause{Kind: port.PauseWrite, Until: s.loop.TurnWall + failoverPauseMs})
+	s.setPause(&s.paused.gate, frontend.Pause{Kind: frontend.PauseWrite, Until: s.loop.TurnWall + failoverPauseMs})
 	s.gate.timer = s.loop.After(gatePatience, func() {
 		s.gate.refuses, s.gate.timer = true, nil
 		s.endPauses() // the commands that wait get the error

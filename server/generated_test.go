@@ -11,9 +11,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/vedette-ha/vedette/internal/conf"
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
@@ -114,9 +114,9 @@ func (g *generator) mutate(words []string) []string {
 }
 
 // typeCommands are the commands of all data types that neither block nor set expiry times, by group.
-func typeCommands() map[string][]port.Doc {
-	groups := make(map[string][]port.Doc)
-	for _, d := range port.OfServer.Docs() {
+func typeCommands() map[string][]frontend.Doc {
+	groups := make(map[string][]frontend.Doc)
+	for _, d := range frontend.OfServer.Docs() {
 		onKeys := slices.Contains(d.Flags, "WRITE") || slices.Contains(d.Flags, "READONLY")
 		waits := slices.Contains(d.Flags, "BLOCKING") || strings.Contains(string(d.Arguments), `"BLOCK"`)
 		random := strings.Contains(d.Name, "RAND") // a negative count asks for any number of elements

@@ -4,8 +4,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/lineage"
-	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/config"
 )
@@ -28,7 +28,7 @@ func (s *Server) beginHandover(opt config.ShutdownOn) bool {
 	supervised := s.repl.Monitored() || s.cluster != nil && s.cluster.LogDecides()
 	if !supervised || s.isReplica() || s.repl.Gated() || s.repl.AckedBy(0) == 0 ||
 		opt&config.ShutdownNow != 0 || timeout == 0 ||
-		s.publish([]byte(port.HelloChannel), []byte(lineage.NoteHandover)) == 0 {
+		s.publish([]byte(frontend.HelloChannel), []byte(lineage.NoteHandover)) == 0 {
 		return false
 	}
 	s.log.Info().Msg("Asking the sentinels to promote a replica before shutting down.")
@@ -76,9 +76,9 @@ func (s *Server) expectsSuccessor() bool {
 		return s.repl.FailoverState() != replication.NoFailover
 	case h.done, s.cluster != nil && !s.cluster.Myself().IsMaster():
 		return false
-	case !s.isReplica() && len(s.repl.Replicas()) == 0 && s.paused.kind(s.loop.TurnWall) == port.PauseNone:
+	case !s.isReplica() && len(s.repl.Replicas()) == 0 && s.paused.kind(s.loop.TurnWall) == frontend.PauseNone:
 		return false
-	case !s.isReplica() && len(s.repl.Replicas()) > 0 && s.paused.kind(s.loop.TurnWall) != port.PauseNone:
+	case !s.isReplica() && len(s.repl.Replicas()) > 0 && s.paused.kind(s.loop.TurnWall) != frontend.PauseNone:
 		h.giveUpAt = now + handoverPatience // the target is catching up
 	}
 	return now < h.giveUpAt

@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/growth"
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/testsupport/growth"
 	"github.com/vedette-ha/vedette/server/config"
 )
 
@@ -120,7 +120,7 @@ func TestProtectedMode(t *testing.T) {
 		admin.says("AUTH x\r\nCONFIG SET requirepass \"\"\r\n")
 		admin.hears("+OK\r\n+OK\r\n")
 		w := v.wire()
-		w.hears("-" + port.ErrProtected.Error() + "\r\n")
+		w.hears("-" + frontend.ErrProtected.Error() + "\r\n")
 		w.ends()
 		admin.says("CONFIG SET protected-mode no\r\n")
 		admin.hears("+OK\r\n")

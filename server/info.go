@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/acl"
-	"github.com/vedette-ha/vedette/internal/bit"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/info"
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/config"
 )
@@ -126,7 +126,7 @@ func (s *Server) infoClients(b []byte) []byte {
 			continue
 		}
 		connected++
-		if strings.HasPrefix(c.said.Name, port.SentinelName) {
+		if strings.HasPrefix(c.said.Name, frontend.SentinelName) {
 			sentinels++
 		}
 		s.recent.note(c, s.loop.TurnWall)
@@ -203,9 +203,9 @@ func (s *Server) infoStats(b []byte) []byte {
 		"current_eviction_exceeded_time", exceedsNow.Milliseconds(),
 		"keyspace_hits", s.lookups.Hits,
 		"keyspace_misses", s.lookups.Misses,
-		"pubsub_channels", s.pubsub.Len(port.Channels),
-		"pubsub_patterns", s.pubsub.Len(port.Patterns),
-		"pubsubshard_channels", s.pubsub.Len(port.Shards),
+		"pubsub_channels", s.pubsub.Len(frontend.Channels),
+		"pubsub_patterns", s.pubsub.Len(frontend.Patterns),
+		"pubsubshard_channels", s.pubsub.Len(frontend.Shards),
 		"latest_fork_usec", 0,
 		"total_forks", t.forks,
 		"migrate_cached_sockets", s.migrate.Kept(),

@@ -5,21 +5,21 @@ import (
 	"net"
 	"os"
 
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 )
 
-// Where clients are accepted. Package port listens; this file tells it what the configuration
+// Where clients are accepted. Package frontend listens; this file tells it what the configuration
 // says, and what changes.
 
-func (s *Server) place() port.Place {
+func (s *Server) place() frontend.Place {
 	c := s.cfg
-	return port.Place{Port: c.Port, TLSPort: c.TLSPort, Bind: c.Bind, Backlog: c.TCPBacklog,
+	return frontend.Place{Port: c.Port, TLSPort: c.TLSPort, Bind: c.Bind, Backlog: c.TCPBacklog,
 		UnixSocket: c.UnixSocket, UnixSocketPerm: os.FileMode(c.UnixSocketPerm)}
 }
 
 // listen opens what the configuration names, unless listeners were given, and begins to accept.
 func (s *Server) listen() error {
-	s.cfg.MaxClients = port.LimitClients(s.cfg.MaxClients, &s.log)
+	s.cfg.MaxClients = frontend.LimitClients(s.cfg.MaxClients, &s.log)
 	if s.given != nil {
 		s.listeners.Use(s.loop.Context(), s.given)
 	} else if err := s.listeners.Open(s.loop.Context(), s.place()); err != nil {

@@ -6,7 +6,7 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/endpoint"
+	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/node"
 )
@@ -17,7 +17,7 @@ const readSize = 64 << 10
 
 // runTurns runs turns until ctx ends and the shutdown that this causes is done.
 func (s *Server) runTurns(ctx context.Context) error {
-	evs := make([]endpoint.Event, 0, 512)
+	evs := make([]netpoll.Event, 0, 512)
 	var end time.Duration // of the last turn
 	for !s.loop.Stopped {
 		s.turn()
@@ -135,7 +135,7 @@ func (s *Server) resumeSessions() {
 }
 
 // handleAll serves the connections that are ready, some at a time.
-func (s *Server) handleAll(evs []endpoint.Event) {
+func (s *Server) handleAll(evs []netpoll.Event) {
 	for i := range evs {
 		if s.loop.Stopped {
 			break // what a client sends after the last save is not acknowledged
@@ -149,7 +149,7 @@ func (s *Server) handleAll(evs []endpoint.Event) {
 	s.batch = nil
 }
 
-func (s *Server) handle(ev *endpoint.Event) {
+func (s *Server) handle(ev *netpoll.Event) {
 	c, ok := ev.Owner.(*session)
 	if !ok && ev.Owner != nil {
 		node.Handle(ev)
@@ -177,7 +177,7 @@ func (s *Server) readFrom(c *session) bool {
 		buf, fresh = c.readBuffer(s.rbuf)
 		var err error
 		if n, err = c.read(buf); err != nil {
-			if !errors.Is(err, endpoint.ErrAgain) {
+			if !errors.Is(err, netpoll.ErrAgain) {
 				c.close(byItself)
 			}
 			return false

@@ -2,7 +2,7 @@ package server
 
 import (
 	"github.com/vedette-ha/vedette/internal/client"
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 )
 
 // migrateHost is the server as MIGRATE sees it: migrate.Host.
@@ -13,7 +13,7 @@ func (h migrateHost) Dialer() client.DialFunc {
 }
 
 func (h migrateHost) PauseWrites() {
-	h.s.setPause(&h.s.paused.migrate, port.Pause{Kind: port.PauseWrite, Until: h.s.loop.TurnWall + pauseForGood})
+	h.s.setPause(&h.s.paused.migrate, frontend.Pause{Kind: frontend.PauseWrite, Until: h.s.loop.TurnWall + pauseForGood})
 }
 
 func (h migrateHost) ResumeWrites() { h.s.unpause(&h.s.paused.migrate) }

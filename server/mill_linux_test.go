@@ -11,7 +11,7 @@ import (
 	"github.com/rs/zerolog"
 	"golang.org/x/sys/unix"
 
-	"github.com/vedette-ha/vedette/internal/endpoint"
+	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/server/config"
 )
 
@@ -49,7 +49,7 @@ func benchmarkMill(b *testing.B, command, value string, keys, pipeline int) {
 	}
 	rng := rand.New(rand.NewPCG(1, 2))
 	for fd := range 500 {
-		g := &endpoint.Grist{Reply: reply * pipeline}
+		g := &netpoll.Grist{Reply: reply * pipeline}
 		for range 256 / pipeline {
 			var packet []byte
 			for range pipeline {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/vedette-ha/vedette/internal/growth"
+	"github.com/vedette-ha/vedette/internal/testsupport/growth"
 	"github.com/vedette-ha/vedette/server/config"
 )
 

@@ -5,10 +5,10 @@ import (
 	"os"
 	"strings"
 
-	"github.com/vedette-ha/vedette/internal/bit"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/lineage"
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/server/config"
 )
 
@@ -108,7 +108,7 @@ func (s *Server) noteGracefulStop() {
 		return
 	}
 	s.writeMarker(fmt.Sprintf(stopFormat, s.runID, s.repl.Dataset(), fileStamp(s.rdbPath()), s.cfg.AppendOnly))
-	s.publish([]byte(port.HelloChannel), []byte(lineage.NoteStopped+s.runID))
+	s.publish([]byte(frontend.HelloChannel), []byte(lineage.NoteStopped+s.runID))
 }
 
 // appendLineageInfo appends the lines of INFO replication from which sentinels judge our dataset.

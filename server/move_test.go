@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/endpoint"
+	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/server/node"
 )
 
@@ -31,7 +31,7 @@ func TestMoveGetsOnWhileTurnsTakeLong(t *testing.T) {
 			before := source.reads
 			c.srv.startTurn()
 			c.srv.lastTurn = last
-			c.srv.handle(&endpoint.Event{Owner: c, Readable: true})
+			c.srv.handle(&netpoll.Event{Owner: c, Readable: true})
 			reads = max(reads, source.reads-before)
 		}
 		return reads

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/mistake"
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/failpoint"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
@@ -138,7 +138,7 @@ func (n *noLoss) step() {
 		return
 	}
 	n.alone = s.repl.Alone()
-	if n.handsOver && s.paused.kind(s.loop.TurnWall) != port.PauseNone {
+	if n.handsOver && s.paused.kind(s.loop.TurnWall) != frontend.PauseNone {
 		return // reads wait: markers would put the other replicas ahead of the next leader
 	}
 	if s.repl.LeasedReads() && n.unmarked(s.repl.Stream().Offset()) {
@@ -150,7 +150,7 @@ func (n *noLoss) step() {
 	}
 	if s.repl.Wishes() && s.loop.TurnMono-n.toldAt >= wishPeriod {
 		n.toldAt = s.loop.TurnMono
-		s.publish([]byte(port.HelloChannel), []byte("noloss"))
+		s.publish([]byte(frontend.HelloChannel), []byte("noloss"))
 	}
 }
 
@@ -173,7 +173,7 @@ func (n *noLoss) executed(c *session, cmd *command.Command, wrote bool) {
 	if !c.touches(cmd) && !(cmd.Name == "EXEC" && c.execTouched) {
 		return
 	}
-	c.touched = wrote || !mistake.Made(mistake.DirtyRead)
+	c.touched = wrote || !failpoint.Made(failpoint.DirtyRead)
 	if !wrote {
 		n.lastRead = n.srv.repl.Stream().Offset()
 	}
@@ -187,12 +187,12 @@ func (c *session) touches(cmd *command.Command) bool {
 // unmarked reports whether keys were read when the stream ended at at. Then an acknowledgement that is
 // sent later must confirm the reads: it shows that no other server was the leader yet.
 func (n *noLoss) unmarked(at replication.Offset) bool {
-	return n.leads && !n.alone && n.lastRead == at && !n.srv.repl.LocalReads() && !mistake.Made(mistake.SeenOnly)
+	return n.leads && !n.alone && n.lastRead == at && !n.srv.repl.LocalReads() && !failpoint.Made(failpoint.SeenOnly)
 }
 
 // holds reports whether the output of c waits for other copies.
 func (n *noLoss) holds(c *session) bool {
-	if !c.touched || c.class == classReplica || mistake.Made(mistake.EarlyReply) || mistake.Made(mistake.BareTarget) && c.receives() {
+	if !c.touched || c.class == classReplica || failpoint.Made(failpoint.EarlyReply) || failpoint.Made(failpoint.BareTarget) && c.receives() {
 		return false
 	}
 	if n.alone || n.srv.repl.Confirmed() >= n.srv.rests() {

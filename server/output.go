@@ -3,7 +3,7 @@ package server
 import (
 	"errors"
 
-	"github.com/vedette-ha/vedette/internal/endpoint"
+	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/server/replies"
 )
 
@@ -53,7 +53,7 @@ func (c *session) write(n int) bool {
 	for most := writeMost; n > 0; {
 		buf := c.firstOutput()
 		took, err := c.conn.Send(buf[c.sent:min(c.sent+n, len(buf))])
-		if err != nil && !errors.Is(err, endpoint.ErrAgain) {
+		if err != nil && !errors.Is(err, netpoll.ErrAgain) {
 			c.close(byItself)
 			return false
 		}

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"github.com/vedette-ha/vedette/internal/endpoint"
+	"github.com/vedette-ha/vedette/internal/netpoll"
 )
 
 // straw is a connection that takes only a few bytes at a time.
@@ -18,7 +18,7 @@ func (s *straw) Send(p []byte) (int, error) {
 	n := min(s.most, len(p))
 	s.got, s.most = append(s.got, p[:n]...), s.most-n
 	if n == 0 {
-		return 0, endpoint.ErrAgain
+		return 0, netpoll.ErrAgain
 	}
 	return n, nil
 }

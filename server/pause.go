@@ -3,9 +3,9 @@ package server
 import (
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/ordered"
-	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/loop"
@@ -14,16 +14,16 @@ import (
 // pauses holds sessions back until a time. CLIENT PAUSE, FAILOVER, SHUTDOWN, MIGRATE and the startup
 // gate use it independently: what holds is the strictest of them.
 type pauses struct {
-	client, failover, shutdown, migrate, gate port.Pause
+	client, failover, shutdown, migrate, gate frontend.Pause
 	waiting                                   ordered.Map[*session, struct{}] // postponed
 	forSlots                                  ordered.Map[*session, struct{}] // the same, until slots have changed hands
 	timer                                     *loop.Timer
 }
 
 // kind is what is held back now.
-func (p *pauses) kind(now int64) port.PauseKind {
-	k := port.PauseNone
-	for _, one := range []port.Pause{p.client, p.failover, p.shutdown, p.migrate, p.gate} {
+func (p *pauses) kind(now int64) frontend.PauseKind {
+	k := frontend.PauseNone
+	for _, one := range []frontend.Pause{p.client, p.failover, p.shutdown, p.migrate, p.gate} {
 		k = max(k, one.Now(now))
 	}
 	return k
@@ -37,10 +37,10 @@ func (p *pauses) until() int64 {
 // appendInfo says for how long CLIENT PAUSE still holds clients back, while it does.
 func (p *pauses) appendInfo(b []byte, now int64) []byte {
 	kind := p.client.Now(now)
-	if kind == port.PauseNone {
+	if kind == frontend.PauseNone {
 		return b
 	}
-	return info.Append(b, "paused_reason", "client_pause", "paused_actions", [...]string{port.PauseWrite: "write", port.PauseAll: "all", port.PauseSilent: "all"}[kind],
+	return info.Append(b, "paused_reason", "client_pause", "paused_actions", [...]string{frontend.PauseWrite: "write", frontend.PauseAll: "all", frontend.PauseSilent: "all"}[kind],
 		"paused_timeout_milliseconds", p.client.Until-now)
 }
 
@@ -51,14 +51,14 @@ func (s *Server) passes(c *session, cmd *command.Command, args [][]byte) bool {
 	if cmd.Name == "AUTH" || cmd.Name == "HELLO" || cmd.Full == "client|unpause" {
 		return true
 	}
-	return s.paused.kind(s.loop.TurnWall) != port.PauseSilent && (c.sentinel && (cmd.Name == "PING" || cmd.Name == "INFO") ||
-		cmd.Name == "PUBLISH" && len(args) == 3 && string(args[1]) == port.HelloChannel)
+	return s.paused.kind(s.loop.TurnWall) != frontend.PauseSilent && (c.sentinel && (cmd.Name == "PING" || cmd.Name == "INFO") ||
+		cmd.Name == "PUBLISH" && len(args) == 3 && string(args[1]) == frontend.HelloChannel)
 }
 
 // pausedFor reports whether this command must wait for the end of a pause.
 func (s *Server) pausedFor(c *session, cmd *command.Command) bool {
-	if p := &s.paused; p.client.Kind == port.PauseNone && p.failover.Kind == port.PauseNone && p.shutdown.Kind == port.PauseNone &&
-		p.migrate.Kind == port.PauseNone && p.gate.Kind == port.PauseNone {
+	if p := &s.paused; p.client.Kind == frontend.PauseNone && p.failover.Kind == frontend.PauseNone && p.shutdown.Kind == frontend.PauseNone &&
+		p.migrate.Kind == frontend.PauseNone && p.gate.Kind == frontend.PauseNone {
 		return false
 	}
 	kind := s.paused.kind(s.loop.TurnWall)
@@ -69,9 +69,9 @@ func (s *Server) pausedFor(c *session, cmd *command.Command) bool {
 		kind = s.paused.client.Now(s.loop.TurnWall)
 	}
 	switch kind {
-	case port.PauseAll, port.PauseSilent:
+	case frontend.PauseAll, frontend.PauseSilent:
 		return true
-	case port.PauseWrite:
+	case frontend.PauseWrite:
 		return c.effectiveFlags(cmd)&(command.Write|command.MayReplicate) != 0
 	}
 	return false
@@ -85,7 +85,7 @@ func (c *session) awaitUnpause() {
 }
 
 // setPause begins or extends a pause.
-func (s *Server) setPause(p *port.Pause, by port.Pause) {
+func (s *Server) setPause(p *frontend.Pause, by frontend.Pause) {
 	p.Extend(by, s.loop.TurnWall)
 	s.armPauses()
 }
@@ -103,12 +103,12 @@ func (s *Server) armPauses() {
 
 // endPauses lets the sessions go on that no pause holds back any more.
 func (s *Server) endPauses() {
-	for _, p := range []*port.Pause{&s.paused.client, &s.paused.failover, &s.paused.shutdown, &s.paused.migrate, &s.paused.gate} {
+	for _, p := range []*frontend.Pause{&s.paused.client, &s.paused.failover, &s.paused.shutdown, &s.paused.migrate, &s.paused.gate} {
 		if p.Until <= s.loop.TurnWall {
-			*p = port.Pause{}
+			*p = frontend.Pause{}
 		}
 	}
-	if s.paused.kind(s.loop.TurnWall) != port.PauseNone {
+	if s.paused.kind(s.loop.TurnWall) != frontend.PauseNone {
 		s.armPauses()
 	} else {
 		s.demotion.holding, s.demotion.grace = false, false
@@ -127,8 +127,8 @@ func unblockAll(postponed *ordered.Map[*session, struct{}]) {
 }
 
 // unpause ends one of the pauses at once.
-func (s *Server) unpause(p *port.Pause) {
-	*p = port.Pause{}
+func (s *Server) unpause(p *frontend.Pause) {
+	*p = frontend.Pause{}
 	s.endPauses()
 }
 
@@ -139,12 +139,12 @@ func (s *Server) cmdClientPause(ctx *command.Ctx) error {
 	if silent {
 		args = args[:3]
 	}
-	p, err := port.ParsePause(args, ctx.Now)
+	p, err := frontend.ParsePause(args, ctx.Now)
 	if err != nil {
 		return err
 	}
 	if silent {
-		p.Kind = port.PauseSilent
+		p.Kind = frontend.PauseSilent
 	}
 	s.setPause(&s.paused.client, p)
 	s.noLoss.handsOver = sessionOf(ctx).sentinel

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/text/bit"
 )
 
 func (s *Server) infoPersistence(b []byte) []byte {

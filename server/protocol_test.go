@@ -11,7 +11,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/server/config"
 )
 
@@ -57,7 +57,7 @@ func commandList(t *testing.T) string {
 	defer s.end()
 	done, missing := make(map[string][]string), make(map[string][]string)
 	var groups []string
-	for _, d := range port.OfServer.Docs() {
+	for _, d := range frontend.OfServer.Docs() {
 		if !slices.Contains(groups, d.Group) {
 			groups = append(groups, d.Group)
 		}

@@ -3,29 +3,29 @@ package server
 import (
 	"slices"
 
-	"github.com/vedette-ha/vedette/internal/glob"
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/text/glob"
 	"github.com/vedette-ha/vedette/server/command"
 )
 
 // pubsubCommands: https://redis.io/docs/latest/commands/?group=pubsub
 func (s *Server) pubsubCommands() []command.Row {
 	return []command.Row{
-		{Name: "SUBSCRIBE", Run: s.subscribes(port.Channels)},
-		{Name: "PSUBSCRIBE", Run: s.subscribes(port.Patterns)},
-		{Name: "SSUBSCRIBE", Run: s.subscribes(port.Shards)},
-		{Name: "UNSUBSCRIBE", Run: s.unsubscribes(port.Channels)},
-		{Name: "PUNSUBSCRIBE", Run: s.unsubscribes(port.Patterns)},
-		{Name: "SUNSUBSCRIBE", Run: s.unsubscribes(port.Shards)},
+		{Name: "SUBSCRIBE", Run: s.subscribes(frontend.Channels)},
+		{Name: "PSUBSCRIBE", Run: s.subscribes(frontend.Patterns)},
+		{Name: "SSUBSCRIBE", Run: s.subscribes(frontend.Shards)},
+		{Name: "UNSUBSCRIBE", Run: s.unsubscribes(frontend.Channels)},
+		{Name: "PUNSUBSCRIBE", Run: s.unsubscribes(frontend.Patterns)},
+		{Name: "SUNSUBSCRIBE", Run: s.unsubscribes(frontend.Shards)},
 		{Name: "PUBLISH", Run: s.cmdPublish},
 		{Name: "SPUBLISH", Run: s.cmdSPublish},
-		{Name: "PUBSUB CHANNELS", Run: func(ctx *command.Ctx) error { return s.listChannels(ctx, port.Channels) }},
-		{Name: "PUBSUB SHARDCHANNELS", Run: func(ctx *command.Ctx) error { return s.listChannels(ctx, port.Shards) }},
-		{Name: "PUBSUB NUMSUB", Run: func(ctx *command.Ctx) error { return s.countSubscribers(ctx, port.Channels) }},
-		{Name: "PUBSUB SHARDNUMSUB", Run: func(ctx *command.Ctx) error { return s.countSubscribers(ctx, port.Shards) }},
+		{Name: "PUBSUB CHANNELS", Run: func(ctx *command.Ctx) error { return s.listChannels(ctx, frontend.Channels) }},
+		{Name: "PUBSUB SHARDCHANNELS", Run: func(ctx *command.Ctx) error { return s.listChannels(ctx, frontend.Shards) }},
+		{Name: "PUBSUB NUMSUB", Run: func(ctx *command.Ctx) error { return s.countSubscribers(ctx, frontend.Channels) }},
+		{Name: "PUBSUB SHARDNUMSUB", Run: func(ctx *command.Ctx) error { return s.countSubscribers(ctx, frontend.Shards) }},
 		{Name: "PUBSUB NUMPAT", Run: func(ctx *command.Ctx) error {
-			ctx.Out.Int(int64(s.pubsub.Len(port.Patterns)))
+			ctx.Out.Int(int64(s.pubsub.Len(frontend.Patterns)))
 			return nil
 		}},
 		{Name: "PUBSUB HELP", Run: cmdPubsubHelp},
@@ -33,10 +33,10 @@ func (s *Server) pubsubCommands() []command.Row {
 }
 
 // subscribes is what SUBSCRIBE channel [channel ...] does, and PSUBSCRIBE and SSUBSCRIBE alike.
-func (s *Server) subscribes(t port.Topic) func(*command.Ctx) error {
+func (s *Server) subscribes(t frontend.Topic) func(*command.Ctx) error {
 	return func(ctx *command.Ctx) error {
 		c := sessionOf(ctx)
-		if c.deniesBlocking() || c.inExec && t == port.Shards {
+		if c.deniesBlocking() || c.inExec && t == frontend.Shards {
 			return resp.Errorf("ERR %s isn't allowed for a DENY BLOCKING client", ctx.Cmd.Name)
 		}
 		s.pubsub.Subscribe(ctx.Out, c, &c.subs, t, ctx.Args[1:])
@@ -50,7 +50,7 @@ func (c *session) deniesBlocking() bool { return c.conn == nil }
 
 // unsubscribes is what UNSUBSCRIBE [channel [channel ...]] does, and PUNSUBSCRIBE and SUNSUBSCRIBE
 // alike.
-func (s *Server) unsubscribes(t port.Topic) func(*command.Ctx) error {
+func (s *Server) unsubscribes(t frontend.Topic) func(*command.Ctx) error {
 	return func(ctx *command.Ctx) error {
 		c := sessionOf(ctx)
 		s.pubsub.Unsubscribe(ctx.Out, c, &c.subs, t, ctx.Args[1:])
@@ -77,7 +77,7 @@ func (c *session) updateClass() {
 
 // PUBLISH channel message
 func (s *Server) cmdPublish(ctx *command.Ctx) error {
-	hello := string(ctx.Args[1]) == port.HelloChannel
+	hello := string(ctx.Args[1]) == frontend.HelloChannel
 	if hello {
 		sessionOf(ctx).sentinel = true
 		if s.cluster != nil {
@@ -85,7 +85,7 @@ func (s *Server) cmdPublish(ctx *command.Ctx) error {
 		}
 	}
 	n := s.publish(ctx.Args[1], ctx.Args[2])
-	if !hello || s.paused.kind(s.loop.TurnWall) == port.PauseNone { // a pause keeps our offset where it is
+	if !hello || s.paused.kind(s.loop.TurnWall) == frontend.PauseNone { // a pause keeps our offset where it is
 		s.publishAbroad(ctx, false)
 	}
 	ctx.Out.Int(int64(n))
@@ -103,7 +103,7 @@ func (s *Server) cmdSPublish(ctx *command.Ctx) error {
 // publishAbroad sends the message of PUBLISH or SPUBLISH to other servers: to our replicas, or over the
 // bus to the nodes of the cluster. Sentinels look at each shard by itself, so what they say stays there.
 func (s *Server) publishAbroad(ctx *command.Ctx, sharded bool) {
-	if s.cluster == nil || !sharded && string(ctx.Args[1]) == port.HelloChannel {
+	if s.cluster == nil || !sharded && string(ctx.Args[1]) == frontend.HelloChannel {
 		ctx.Effect(ctx.Args...)
 		return
 	}
@@ -138,7 +138,7 @@ func (s *Server) pushed(c *session, o *resp.Writer) {
 
 // deliver appends a message to a session's output. So a publisher never waits, and a slow subscriber
 // meets its output limit.
-func (s *Server) deliver(c *session, m port.Message) {
+func (s *Server) deliver(c *session, m frontend.Message) {
 	if c.doomed != goesOn || c.leaves != goesOn {
 		return
 	}
@@ -148,7 +148,7 @@ func (s *Server) deliver(c *session, m port.Message) {
 }
 
 // PUBSUB CHANNELS [pattern], and SHARDCHANNELS alike
-func (s *Server) listChannels(ctx *command.Ctx, t port.Topic) error {
+func (s *Server) listChannels(ctx *command.Ctx, t frontend.Topic) error {
 	if len(ctx.Args) > 3 {
 		return resp.BadSubcommand("PUBSUB", ctx.Args[1])
 	}
@@ -164,7 +164,7 @@ func (s *Server) listChannels(ctx *command.Ctx, t port.Topic) error {
 }
 
 // PUBSUB NUMSUB [channel [channel ...]], and SHARDNUMSUB alike
-func (s *Server) countSubscribers(ctx *command.Ctx, t port.Topic) error {
+func (s *Server) countSubscribers(ctx *command.Ctx, t frontend.Topic) error {
 	ctx.Out.Array(2 * (len(ctx.Args) - 2))
 	for _, name := range ctx.Args[2:] {
 		ctx.Out.Bulk(name)

@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/endpoint"
+	"github.com/vedette-ha/vedette/internal/encoding/rdb"
+	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/internal/ordered"
-	"github.com/vedette-ha/vedette/internal/port"
-	"github.com/vedette-ha/vedette/internal/rdb"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/server/keyspace"
@@ -197,7 +197,7 @@ func (s *Server) actReplication() {
 		case replication.CloseReplica:
 			s.closeReplica(a.Replica)
 		case replication.PauseWrites:
-			s.setPause(&s.paused.failover, port.Pause{Kind: port.PauseWrite, Until: s.loop.TurnWall + failoverPauseMs})
+			s.setPause(&s.paused.failover, frontend.Pause{Kind: frontend.PauseWrite, Until: s.loop.TurnWall + failoverPauseMs})
 		case replication.ResumeWrites:
 			s.failoverEnded()
 		case replication.RoleChanged:
@@ -244,7 +244,7 @@ func (s *Server) expirePolicy() keyspace.ExpirePolicy {
 	switch {
 	case s.running != nil && (s.running.class == classMaster || s.running.receives()), s.loading != nil && !s.loading.o.beside:
 		return keyspace.ExpireKeep
-	case s.isReplica(), s.repl.FailoverState() != replication.NoFailover, s.paused.kind(s.loop.TurnWall) != port.PauseNone:
+	case s.isReplica(), s.repl.FailoverState() != replication.NoFailover, s.paused.kind(s.loop.TurnWall) != frontend.PauseNone:
 		return keyspace.ExpireHide
 	}
 	return keyspace.ExpireDelete
@@ -343,7 +343,7 @@ func (c *session) flushStream() bool {
 		done += n
 		c.netOut += uint64(n)
 		c.srv.stats.netReplOut += uint64(n)
-		if err != nil && !errors.Is(err, endpoint.ErrAgain) {
+		if err != nil && !errors.Is(err, netpoll.ErrAgain) {
 			c.close(byItself)
 			return false
 		}

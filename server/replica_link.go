@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/secure"
+	"github.com/vedette-ha/vedette/internal/tlsconfig"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
 )
@@ -37,8 +37,8 @@ func (s *Server) runAttempt(a *replication.Attempt) {
 
 // explainAttempt logs if our master did not answer because it speaks TLS and we do not.
 func (s *Server) explainAttempt(ctx context.Context, addr string, err error) {
-	var language secure.LanguageError
-	if errors.As(secure.Explain(ctx, s.dialMaster, "tcp", addr, err), &language) {
+	var language tlsconfig.LanguageError
+	if errors.As(tlsconfig.Explain(ctx, s.dialMaster, "tcp", addr, err), &language) {
 		s.log.Warn().Msgf("Cannot speak to MASTER %s: %s. Set tls-replication yes, or follow its plain port", addr, language)
 		s.loop.Post(func() { s.repl.Explain(language.Error()) })
 	}

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/endpoint"
+	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/server/config"
 )
 
@@ -143,7 +143,7 @@ type sends struct {
 
 func (c *sends) Read(p []byte) (int, error) {
 	if len(c.in) == 0 {
-		return 0, endpoint.ErrAgain
+		return 0, netpoll.ErrAgain
 	}
 	n := copy(p, c.in)
 	c.in = c.in[n:]
@@ -160,13 +160,13 @@ func (c *sends) Send(p []byte) (int, error) {
 func TestReadAheadBehindALongScript(t *testing.T) {
 	s := direct(t).srv
 	s.cfg.BusyReplyThreshold = 1
-	var evs []endpoint.Event
+	var evs []netpoll.Event
 	conns := []*sends{{in: request("EVAL", "while true do end", "0")}, {in: request("GET", "key")}, {in: request("SCRIPT", "KILL")}}
 	for _, conn := range conns {
 		c := s.newSession()
 		c.conn = conn
 		s.addSession(c)
-		evs = append(evs, endpoint.Event{Owner: c, Readable: true})
+		evs = append(evs, netpoll.Event{Owner: c, Readable: true})
 	}
 	giveUp := time.AfterFunc(patience, func() { s.scripts.mustEnd.Store(true) })
 	defer giveUp.Stop()

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/acl"
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/config"
@@ -37,7 +37,7 @@ func (h indexHost) Room() int64 {
 }
 
 func (h indexHost) MayDelete() bool {
-	return !h.s.isReplica() && h.s.loading == nil && !h.s.noLoss.closed && h.s.paused.kind(h.s.loop.TurnWall) == port.PauseNone
+	return !h.s.isReplica() && h.s.loading == nil && !h.s.noLoss.closed && h.s.paused.kind(h.s.loop.TurnWall) == frontend.PauseNone
 }
 
 func (h indexHost) Delete(keys [][]byte) { h.s.removeKeys(indexes.DB, keys) }

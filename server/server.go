@@ -11,13 +11,13 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/vedette-ha/vedette/internal/acl"
-	"github.com/vedette-ha/vedette/internal/endpoint"
-	"github.com/vedette-ha/vedette/internal/lzf"
+	"github.com/vedette-ha/vedette/internal/acl/passwords"
+	"github.com/vedette-ha/vedette/internal/encoding/lzf"
+	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/internal/ordered"
-	"github.com/vedette-ha/vedette/internal/passwords"
-	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/internal/resp"
-	"github.com/vedette-ha/vedette/internal/secure"
+	"github.com/vedette-ha/vedette/internal/tlsconfig"
 	"github.com/vedette-ha/vedette/internal/web"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/appendonly"
@@ -92,10 +92,10 @@ type Server struct {
 	dialsMaster func(ctx context.Context, network, addr string) (net.Conn, error)
 
 	// TLS: see tls.go.
-	identity    atomic.Pointer[secure.Identity] // nil while nothing speaks TLS
-	secureLinks atomic.Bool                     // tls-replication
-	secureBus   atomic.Bool                     // tls-cluster
-	tending     atomic.Bool                     // a goroutine looks after the certificates
+	identity    atomic.Pointer[tlsconfig.Identity] // nil while nothing speaks TLS
+	secureLinks atomic.Bool                        // tls-replication
+	secureBus   atomic.Bool                        // tls-cluster
+	tending     atomic.Bool                        // a goroutine looks after the certificates
 	source      *sourceDialer
 
 	// The loop, and how others reach it.
@@ -122,7 +122,7 @@ type Server struct {
 	stopCause error // the end of the context has been acted on
 
 	// Clients.
-	listeners     *port.Listeners
+	listeners     *frontend.Listeners
 	given         []net.Listener // instead of the configuration's
 	givenBus      []net.Listener
 	http          *web.Port
@@ -134,11 +134,11 @@ type Server struct {
 	yielded       []*session
 	doomed        []*session // to be closed at the end of the turn
 	monitors      []*session
-	pubsub        port.Subscribers[*session]
+	pubsub        frontend.Subscribers[*session]
 	users         *acl.Users
 	guesses       acl.Guesses
 	passwords     passwords.Watch
-	strangers     port.Strangers[*session]
+	strangers     frontend.Strangers[*session]
 	caches        tracked
 	paused        pauses
 	demotion      demotion
@@ -169,7 +169,7 @@ type Server struct {
 	// Memory that is lent and used again.
 	rbuf     []byte
 	ahead    []byte                   // see readAhead
-	batch    []endpoint.Event         // whose bytes are there
+	batch    []netpoll.Event          // whose bytes are there
 	warmed   byte                     // see session.warm: means nothing
 	elements [keyspace.WarmMax][]byte // of session.warmElements
 	streams  stream.Packer
@@ -236,7 +236,7 @@ func New(o Options) (*Server, error) {
 	s.gate.grace = o.StartupGrace
 	s.exe, _ = os.Executable()
 	s.loop.Init(o.Wall)
-	s.listeners = port.NewListeners(&s.log)
+	s.listeners = frontend.NewListeners(&s.log)
 	s.listeners.Greet, s.listeners.Arrive = s.greet, s.arrive
 	s.collector = process.NewCollector(o.Virtual, s.loop.Go)
 	s.strangers = newStrangers()
@@ -280,8 +280,8 @@ func New(o Options) (*Server, error) {
 	}
 	var err error
 	if o.Virtual {
-		s.loop.Poller = endpoint.NewChannelPoller()
-	} else if s.loop.Poller, err = endpoint.NewPoller(); err != nil {
+		s.loop.Poller = netpoll.NewChannelPoller()
+	} else if s.loop.Poller, err = netpoll.NewPoller(); err != nil {
 		return nil, err
 	}
 	return s, nil

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/acl"
-	"github.com/vedette-ha/vedette/internal/endpoint"
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/frontend/tracking"
+	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/internal/resp"
-	"github.com/vedette-ha/vedette/internal/tracking"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/appendonly"
 	"github.com/vedette-ha/vedette/server/command"
@@ -33,7 +33,7 @@ const (
 type session struct {
 	srv  *Server
 	id   uint64
-	conn endpoint.Conn
+	conn netpoll.Conn
 
 	// What it sends, and the command that runs.
 	parser      resp.Parser
@@ -72,11 +72,11 @@ type session struct {
 	heldAt    time.Duration    // since when, since the server started
 
 	// Who it is.
-	said          port.Said
+	said          frontend.Said
 	user          *acl.User
-	authenticated bool          // as user
-	hasWaited     bool          // its password may be looked at now: see mustWait
-	stranger      port.Stranger // its place in Server.strangers, until it has logged in
+	authenticated bool              // as user
+	hasWaited     bool              // its password may be looked at now: see mustWait
+	stranger      frontend.Stranger // its place in Server.strangers, until it has logged in
 	class         class
 	monitor       bool
 	sentinel      bool // it has published a greeting, as only sentinels do
@@ -93,7 +93,7 @@ type session struct {
 	execTouched  bool // the reply to the last EXEC depends on keys
 	watches      []*watchedKey
 	watchDirty   bool // a watched key changed: nothing is watched until EXEC has failed
-	subs         port.Subscriptions
+	subs         frontend.Subscriptions
 	watchedBytes int // of the keys in watches
 	tracks       tracking.Mode
 	blocked      *blocked
@@ -129,11 +129,11 @@ func (s *Server) connect(nc net.Conn) {
 		return
 	}
 	if !s.hasRoom() {
-		s.refuse(nc, port.ErrTooMany)
+		s.refuse(nc, frontend.ErrTooMany)
 		return
 	}
-	if s.protected() && !port.IsLocal(nc) {
-		s.refuse(nc, port.ErrProtected)
+	if s.protected() && !frontend.IsLocal(nc) {
+		s.refuse(nc, frontend.ErrProtected)
 		return
 	}
 	c := s.newSession()
@@ -152,7 +152,7 @@ func (s *Server) connect(nc net.Conn) {
 
 func (s *Server) refuse(nc net.Conn, why error) {
 	s.stats.rejectedConns++
-	port.Refuse(nc, why)
+	frontend.Refuse(nc, why)
 }
 
 // newSession is a session with no connection and no place in the table yet.
@@ -216,7 +216,7 @@ func (c *session) readBuffer(shared []byte) (buf []byte, fresh bool) {
 	if cap(c.in)-len(c.in) < least {
 		c.growInput(need)
 	}
-	if end := min(c.parser.Need(), cap(c.in)); end-len(c.in) >= endpoint.ReceiveMin {
+	if end := min(c.parser.Need(), cap(c.in)); end-len(c.in) >= netpoll.ReceiveMin {
 		c.fetched = end
 		return c.in[len(c.in):end], false
 	}

@@ -7,9 +7,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/vedette-ha/vedette/internal/bit"
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/server/codec"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/keyspace"
@@ -99,7 +99,7 @@ func (s *Server) registerHooks() {
 	s.cfg.OnChange(s.relisten("Unable to listen on this port. Check server logs.", false), "port")
 	s.cfg.OnChange(s.relisten("Failed to bind to specified addresses.", true), "bind")
 	s.cfg.OnChange(func() error {
-		if n := port.ClientsPossible(); s.cfg.MaxClients > n {
+		if n := frontend.ClientsPossible(); s.cfg.MaxClients > n {
 			return fmt.Errorf("The operating system is not able to handle the specified number of clients, try with %d", n)
 		}
 		return nil

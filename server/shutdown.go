@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
@@ -185,7 +185,7 @@ func (s *Server) awaitOrEnd(opt config.ShutdownOn, timeout time.Duration) bool {
 		return s.finishShutdown(opt) || s.stay()
 	}
 	s.shutdown = end
-	s.setPause(&s.paused.shutdown, port.Pause{Kind: port.PauseWrite, Until: s.loop.TurnWall + pauseForGood})
+	s.setPause(&s.paused.shutdown, frontend.Pause{Kind: frontend.PauseWrite, Until: s.loop.TurnWall + pauseForGood})
 	s.getAcks = true
 	end.deadline = s.loop.Mono() + timeout
 	end.timer = s.loop.After(shutdownPeriod, s.awaitReplicas)

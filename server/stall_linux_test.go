@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/growth"
+	"github.com/vedette-ha/vedette/internal/testsupport/growth"
 )
 
 var stallKeys = flag.Int("stall.keys", 100_000, "how many keys BenchmarkLongestStall has")

@@ -4,15 +4,15 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 )
 
-// newStrangers are the sessions that have not logged in: see port.Strangers. Where the default user
+// newStrangers are the sessions that have not logged in: see frontend.Strangers. Where the default user
 // needs no password there are none.
-func newStrangers() port.Strangers[*session] {
-	return port.Strangers[*session]{MayAct: (*session).mayAct}
+func newStrangers() frontend.Strangers[*session] {
+	return frontend.Strangers[*session]{MayAct: (*session).mayAct}
 }
 
 // retainPeriod is how often enter checks whether a thread has given a socket back to the loop.
@@ -39,7 +39,9 @@ func (c *session) known() {
 }
 
 // tooMuch reports whether a session has n bytes that wait, and may not since it has not logged in.
-func (c *session) tooMuch(n int) bool { return c.stranger.Is() && n > port.StrangerMost && !c.mayAct() }
+func (c *session) tooMuch(n int) bool {
+	return c.stranger.Is() && n > frontend.StrangerMost && !c.mayAct()
+}
 
 // hasRoom reports whether one more client may come.
 func (s *Server) hasRoom() bool {

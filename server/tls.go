@@ -6,11 +6,11 @@ import (
 	"net"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/secure"
+	"github.com/vedette-ha/vedette/internal/tlsconfig"
 )
 
 // TLS: the port of its own, and the links to our master and, for MIGRATE, to other servers.
-// Package secure has the certificates; handshakes have goroutines of their own.
+// Package tlsconfig has the certificates; handshakes have goroutines of their own.
 
 // tlsWanted reports whether anything uses TLS.
 func (s *Server) tlsWanted() bool {
@@ -60,7 +60,7 @@ func (s *Server) dialMaster(ctx context.Context, network, addr string) (net.Conn
 }
 
 // dialerFor returns dial, or, if on, a function that speaks TLS over it.
-func (s *Server) dialerFor(on bool, dial secure.Dial) secure.Dial {
+func (s *Server) dialerFor(on bool, dial tlsconfig.Dial) tlsconfig.Dial {
 	if !on {
 		return dial
 	}

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
-	"github.com/vedette-ha/vedette/internal/redistest"
-	"github.com/vedette-ha/vedette/internal/secure"
-	"github.com/vedette-ha/vedette/internal/secure/testca"
+	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
+	"github.com/vedette-ha/vedette/internal/testsupport/testca"
+	"github.com/vedette-ha/vedette/internal/tlsconfig"
 	"github.com/vedette-ha/vedette/server/config"
 )
 
@@ -33,7 +33,7 @@ func (n *testServer) secured(ca *testca.CA, name string) (port string) {
 func dialTLS(t *testing.T, ca *testca.CA, port string) *client.Conn {
 	t.Helper()
 	cert, key := ca.Issue("client", time.Hour)
-	id, err := secure.Open(secure.Files{Cert: cert, Key: key, CACert: ca.File})
+	id, err := tlsconfig.Open(tlsconfig.Files{Cert: cert, Key: key, CACert: ca.File})
 	if err != nil {
 		t.Fatal(err)
 	}

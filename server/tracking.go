@@ -3,9 +3,9 @@ package server
 import (
 	"slices"
 
-	"github.com/vedette-ha/vedette/internal/bit"
+	"github.com/vedette-ha/vedette/internal/frontend/tracking"
 	"github.com/vedette-ha/vedette/internal/resp"
-	"github.com/vedette-ha/vedette/internal/tracking"
+	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/server/caches"
 	"github.com/vedette-ha/vedette/server/command"
 )

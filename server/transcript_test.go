@@ -15,7 +15,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -215,7 +215,7 @@ func (c *recordedCommand) tokens() (all []string) {
 func TestReportedVersionIsComplete(t *testing.T) {
 	n := ours(t, nil)
 	described := make(map[string]recordedCommand)
-	for _, d := range port.OfServer.Docs() {
+	for _, d := range frontend.OfServer.Docs() {
 		var c recordedCommand
 		_ = json.Unmarshal(d.Arguments, &c.Arguments) // some have none
 		described[strings.ToLower(strings.Replace(d.Name, " ", "|", 1))] = c

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/acl"
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 )
@@ -17,7 +17,7 @@ import (
 // initUsers makes the users that the configuration names.
 func (s *Server) initUsers() error {
 	c := s.cfg
-	users, err := acl.NewFrom(port.OfServer.ACL(), acl.Setup{
+	users, err := acl.NewFrom(frontend.OfServer.ACL(), acl.Setup{
 		AllChannels: c.ACLPubsubDefault == "allchannels", LogMost: int(c.ACLLogMaxLen),
 		Password: c.RequirePass, PasswordAt: c.PasswordAt("requirepass"), File: c.ACLFile, Lines: c.Users,
 	})

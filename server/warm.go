@@ -1,7 +1,7 @@
 package server
 
 import (
-	"github.com/vedette-ha/vedette/internal/endpoint"
+	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/extensions"
 	"github.com/vedette-ha/vedette/server/keyspace"
@@ -83,7 +83,7 @@ func (c *session) warmElements(large keyspace.Warmer, buf []byte) (n int) {
 
 // readAhead reads what the next clients have sent before any of it is executed, and does for their
 // first commands what warm does for those of one client.
-func (s *Server) readAhead(evs []endpoint.Event) {
+func (s *Server) readAhead(evs []netpoll.Event) {
 	var (
 		keys [keyspace.WarmMax][]byte
 		db   *keyspace.DB

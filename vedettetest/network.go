@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/memnet"
+	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
 )
 
 // nodesMost is how many replicas and sentinels a set may have: each has an address of its own.

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/vedette-ha/vedette/internal/memnet"
+	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
 )
 
 // Node is a [Server], a [Sentinel], or the clients of a [Set].

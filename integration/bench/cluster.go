@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/child"
-	"github.com/vedette-ha/vedette/internal/loopback"
+	"github.com/vedette-ha/vedette/internal/tools/child"
+	"github.com/vedette-ha/vedette/internal/tools/loopback"
 )
 
 // noCluster is the third setting of part cluster: our server with cluster-enabled no.

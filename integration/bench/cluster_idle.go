@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/info"
-	"github.com/vedette-ha/vedette/internal/loopback"
+	"github.com/vedette-ha/vedette/internal/tools/loopback"
 )
 
 const (

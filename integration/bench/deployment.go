@@ -9,7 +9,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/vedette-ha/vedette/internal/loopback"
+	"github.com/vedette-ha/vedette/internal/tools/loopback"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/vedette-ha/vedette/internal/child"
 	"github.com/vedette-ha/vedette/internal/slot"
+	"github.com/vedette-ha/vedette/internal/tools/child"
 )
 
 // atOnce is the third setting of part moves, next to [ours] and [theirs], which move slots key by key.

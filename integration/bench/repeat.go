@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/growth"
+	"github.com/vedette-ha/vedette/internal/testsupport/growth"
 )
 
 // repeated is a command, or a pipeline of one, whose replies always have as many lines, so

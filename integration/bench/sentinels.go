@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/child"
+	"github.com/vedette-ha/vedette/internal/tools/child"
 )
 
 // scale is how many sets three sentinels watch, and how many of their masters die.

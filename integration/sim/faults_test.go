@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/memnet"
+	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
 )
 
 // A script is lines of a time since the deployment was settled and a fault:

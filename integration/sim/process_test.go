@@ -14,8 +14,8 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/vedette-ha/vedette/internal/conf"
-	"github.com/vedette-ha/vedette/internal/memnet"
+	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 	"github.com/vedette-ha/vedette/sentinel"
 	"github.com/vedette-ha/vedette/server"
 )

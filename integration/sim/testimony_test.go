@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
-	"github.com/vedette-ha/vedette/internal/memnet"
+	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
 )
 
 // testimony is all that the sentinels ever said, held against itself.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/vedette-ha/vedette/internal/glob"
+	"github.com/vedette-ha/vedette/internal/text/glob"
 )
 
 // Request is a command somebody wants to run.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/vedette-ha/vedette/internal/passwords"
+	"github.com/vedette-ha/vedette/internal/acl/passwords"
 )
 
 // The rules for a password that stands outside of the configuration. They are ours, and for

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/vedette-ha/vedette/internal/conf"
 	"github.com/vedette-ha/vedette/internal/ordered"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 // selector is a set of permissions: commands, the keys they may be used with, and

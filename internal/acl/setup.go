@@ -4,9 +4,9 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/vedette-ha/vedette/internal/conf"
-	"github.com/vedette-ha/vedette/internal/errno"
-	"github.com/vedette-ha/vedette/internal/passwords"
+	"github.com/vedette-ha/vedette/internal/acl/passwords"
+	"github.com/vedette-ha/vedette/internal/platform/errno"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 // Setup is what a configuration says of users.

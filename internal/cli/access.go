@@ -10,9 +10,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/vedette-ha/vedette/internal/acl/passwords"
 	"github.com/vedette-ha/vedette/internal/client"
-	"github.com/vedette-ha/vedette/internal/passwords"
-	"github.com/vedette-ha/vedette/internal/secure"
+	"github.com/vedette-ha/vedette/internal/tlsconfig"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
 
@@ -126,8 +126,8 @@ func tlsConfig(c *cli.Context) (*tls.Config, error) {
 	if !asked {
 		return nil, nil
 	}
-	return secure.ClientConfig(secure.ClientOptions{
-		Files:      secure.Files{CACert: c.String("cacert"), CADir: c.String("cacertdir"), Cert: c.String("cert"), Key: c.String("key")},
+	return tlsconfig.ClientConfig(tlsconfig.ClientOptions{
+		Files:      tlsconfig.Files{CACert: c.String("cacert"), CADir: c.String("cacertdir"), Cert: c.String("cert"), Key: c.String("key")},
 		ServerName: c.String("sni"), Insecure: c.Bool("insecure"),
 	})
 }

@@ -14,8 +14,8 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 	"github.com/vedette-ha/vedette/internal/tools/drill"
-	"github.com/vedette-ha/vedette/internal/tools/drill/field"
-	"github.com/vedette-ha/vedette/internal/tools/drill/paper"
+	"github.com/vedette-ha/vedette/internal/tools/drill/report"
+	"github.com/vedette-ha/vedette/internal/tools/drill/runner"
 	"github.com/vedette-ha/vedette/internal/tools/screen"
 )
 
@@ -116,13 +116,13 @@ func notBegun(err error, std Streams) error {
 // writersMost keeps a mistyped option from becoming a load test.
 const writersMost = 100
 
-func drillOptions(c *cli.Context) (o field.Options, err error) {
+func drillOptions(c *cli.Context) (o runner.Options, err error) {
 	if c.NArg() != 1 {
 		return o, usagef("drill run takes one scenario: %s (see vedette drill list)", strings.Join(scenarioNames(), ", "))
 	}
-	o = field.Options{Scenario: c.Args().First(), MaxOutage: c.Duration("max-outage"), MaxLost: c.Int("max-lost"),
-		Break: field.Shell("is hit by --exec-fault", "--exec-fault", c.String("exec-fault")),
-		Mend:  field.Shell("is mended by --exec-heal", "--exec-heal", c.String("exec-heal")), Restarts: c.Bool("restarts"), Return: c.Duration("return"),
+	o = runner.Options{Scenario: c.Args().First(), MaxOutage: c.Duration("max-outage"), MaxLost: c.Int("max-lost"),
+		Break: runner.Shell("is hit by --exec-fault", "--exec-fault", c.String("exec-fault")),
+		Mend:  runner.Shell("is mended by --exec-heal", "--exec-heal", c.String("exec-heal")), Restarts: c.Bool("restarts"), Return: c.Duration("return"),
 		Writers: c.Int("writers"), Every: c.Duration("every"), By: whoRuns(), Version: buildVersion()}
 	if _, err := drill.Chosen(o.Scenario, drill.Means{}); err != nil {
 		return o, usagef("%v; there are %s (see vedette drill list)", err, strings.Join(scenarioNames(), ", "))
@@ -131,7 +131,7 @@ func drillOptions(c *cli.Context) (o field.Options, err error) {
 		return o, usagef("--writers takes 1 to %d, --every 1ms or more, --max-outage, --max-lost and --return nothing negative (see vedette drill run --help)", writersMost)
 	}
 	for _, name := range c.StringSlice("output") {
-		if err := paper.KnownFile(name); err != nil {
+		if err := report.KnownFile(name); err != nil {
 			return o, usagef("--output: %v", err)
 		}
 	}
@@ -162,7 +162,7 @@ func whoRuns() string {
 	return name + "@" + host
 }
 
-func runDrill(c *cli.Context, o field.Options, std Streams) error {
+func runDrill(c *cli.Context, o runner.Options, std Streams) error {
 	ctx, cancel := context.WithCancelCause(c.Context)
 	defer cancel(nil)
 	out := std.Out
@@ -170,7 +170,7 @@ func runDrill(c *cli.Context, o field.Options, std Streams) error {
 		out = std.Err
 	}
 	scr := screen.New(out, isTerminal(out), !c.Bool("no-color") && os.Getenv("NO_COLOR") == "", cancel)
-	s, err := field.Prepare(ctx, o, scr)
+	s, err := runner.Prepare(ctx, o, scr)
 	if err != nil {
 		return explain(err)
 	}
@@ -181,11 +181,11 @@ func runDrill(c *cli.Context, o field.Options, std Streams) error {
 		title += ", master " + addr
 	}
 	scr.Print("", scr.Paint.Bold(title), "")
-	scr.Print(paper.Plan(s.Plan(), scr.Paint)...)
+	scr.Print(report.Plan(s.Plan(), scr.Paint)...)
 	scr.Print("")
 	plan := s.Plan()
 	if c.Bool("dry-run") && c.Bool("json") {
-		if err := paper.WritePlan(std.Out, o.Scenario, name, plan); err != nil {
+		if err := report.WritePlan(std.Out, o.Scenario, name, plan); err != nil {
 			return err
 		}
 	}
@@ -205,7 +205,7 @@ func runDrill(c *cli.Context, o field.Options, std Streams) error {
 	}
 	r := s.Run(ctx)
 	scr.Close()
-	scr.Print(paper.Verdict(r, scr.Paint)...)
+	scr.Print(report.Verdict(r, scr.Paint)...)
 	status := drillStatus(r, context.Cause(ctx))
 	page, err := s.Publish(ctx)
 	if err != nil {
@@ -236,12 +236,12 @@ func agreed(ctx context.Context, std Streams, question string) bool {
 // fileDrill writes the report to the places that the options name.
 func fileDrill(c *cli.Context, r *drill.Report, std Streams, scr *screen.Screen) error {
 	if c.Bool("json") {
-		if err := paper.WriteJSON(std.Out, r); err != nil {
+		if err := report.WriteJSON(std.Out, r); err != nil {
 			return err
 		}
 	}
 	for _, name := range c.StringSlice("output") {
-		if err := paper.Save(name, r); err != nil {
+		if err := report.Save(name, r); err != nil {
 			return err
 		}
 		scr.Print("  The report is in " + name + ".")
@@ -314,17 +314,17 @@ func drillReportCommand(std Streams) *cli.Command {
 			if c.NArg() != 1 {
 				return usagef("drill report takes one file (see vedette drill report --help)")
 			}
-			r, err := paper.Load(c.Args().First())
+			r, err := report.Load(c.Args().First())
 			if err != nil {
 				return err
 			}
 			for _, name := range c.StringSlice("output") {
-				if err := paper.Save(name, r); err != nil {
+				if err := report.Save(name, r); err != nil {
 					return err
 				}
 			}
 			if !c.IsSet("output") {
-				fmt.Fprint(std.Out, paper.Text(r))
+				fmt.Fprint(std.Out, report.Text(r))
 			}
 			return nil
 		},
@@ -338,16 +338,16 @@ func drillCompareCommand(std Streams) *cli.Command {
 			if c.NArg() != 2 {
 				return usagef("drill compare takes two files (see vedette drill compare --help)")
 			}
-			a, err := paper.Load(c.Args().Get(0))
+			a, err := report.Load(c.Args().Get(0))
 			if err != nil {
 				return err
 			}
-			b, err := paper.Load(c.Args().Get(1))
+			b, err := report.Load(c.Args().Get(1))
 			if err != nil {
 				return err
 			}
 			scr := screen.New(std.Out, isTerminal(std.Out), os.Getenv("NO_COLOR") == "", nil)
-			scr.Print(paper.Compare(a, b, scr.Paint)...)
+			scr.Print(report.Compare(a, b, scr.Paint)...)
 			return nil
 		},
 	}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/vedette-ha/vedette/internal/conf"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 // role is what a process is.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/vedette-ha/vedette/internal/conf"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 func TestParseInvocation(t *testing.T) {

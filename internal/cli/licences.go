@@ -6,7 +6,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/vedette-ha/vedette/internal/licences"
+	"github.com/vedette-ha/vedette/internal/tools/licences"
 )
 
 func licencesCommand(std Streams) *cli.Command {

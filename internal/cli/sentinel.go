@@ -11,8 +11,8 @@ import (
 	"github.com/rs/zerolog"
 	"github.com/urfave/cli/v2"
 
-	"github.com/vedette-ha/vedette/internal/conf"
-	"github.com/vedette-ha/vedette/internal/secure"
+	"github.com/vedette-ha/vedette/internal/text/conf"
+	"github.com/vedette-ha/vedette/internal/tlsconfig"
 	"github.com/vedette-ha/vedette/sentinel"
 	"github.com/vedette-ha/vedette/server"
 )
@@ -103,7 +103,7 @@ func (p *process) sentinel(ctx context.Context) int {
 // certificatePeriod is how often files of certificates are looked at.
 const certificatePeriod = time.Second
 
-func tendCertificates(ctx context.Context, id *secure.Identity, log *zerolog.Logger) {
+func tendCertificates(ctx context.Context, id *tlsconfig.Identity, log *zerolog.Logger) {
 	for tick := time.Tick(certificatePeriod); ctx.Err() == nil; {
 		select {
 		case <-tick:

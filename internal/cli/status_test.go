@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/internal/diagnosis"
-	"github.com/vedette-ha/vedette/internal/redistest"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
 // status waits for sentinels that choose a leader, and says at once that too few are left for that.

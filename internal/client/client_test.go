@@ -13,9 +13,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/memnet"
-	"github.com/vedette-ha/vedette/internal/redistest"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
+	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
 const serverAddr = "10.0.0.2:6379"

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/resp"
-	"github.com/vedette-ha/vedette/internal/secure"
+	"github.com/vedette-ha/vedette/internal/tlsconfig"
 )
 
 // DialFunc makes a connection; net.Dialer.DialContext is one.
@@ -79,7 +79,7 @@ func Dial(ctx context.Context, network, addr string, o Options) (*Conn, error) {
 	var in io.Reader = nc
 	if _, overTLS := nc.(*tls.Conn); !overTLS && network != "unix" && !o.Hurry {
 		in = &opening{Reader: nc, explain: func(err error) error {
-			return secure.Explain(context.WithoutCancel(ctx), secure.Dial(dial), network, addr, err)
+			return tlsconfig.Explain(context.WithoutCancel(ctx), tlsconfig.Dial(dial), network, addr, err)
 		}}
 	}
 	c := newConn(nc, in, o.Limits, o.BufferBytes)
@@ -100,7 +100,7 @@ func handshake(ctx context.Context, dial DialFunc, network, addr string, conf *t
 		conf = conf.Clone()
 		conf.ServerName = host
 	}
-	nc, err := secure.Connect(ctx, secure.Dial(dial), network, addr, conf)
+	nc, err := tlsconfig.Connect(ctx, tlsconfig.Dial(dial), network, addr, conf)
 	if err != nil {
 		return nil, fmt.Errorf("TLS handshake with %s: %w", addr, err)
 	}
@@ -120,7 +120,7 @@ func (o *opening) Read(p []byte) (int, error) {
 	}
 	if n == 0 && err != nil {
 		err = o.explain(err)
-	} else if away := secure.TurnedAway(p[:n]); away != nil {
+	} else if away := tlsconfig.TurnedAway(p[:n]); away != nil {
 		n, err = 0, away
 	}
 	o.explain = nil

@@ -7,12 +7,12 @@ import (
 	"os"
 	"strings"
 
-	"github.com/vedette-ha/vedette/internal/secure"
+	"github.com/vedette-ha/vedette/internal/tlsconfig"
 )
 
 // OneSidedTLS reports whether a server was not reached because only one side speaks TLS.
 func OneSidedTLS(err error) bool {
-	var language secure.LanguageError
+	var language tlsconfig.LanguageError
 	return errors.As(err, &language)
 }
 
@@ -22,8 +22,8 @@ func Reason(err error) string {
 	var op *net.OpError
 	var call *os.SyscallError
 	var name *net.DNSError
-	var language secure.LanguageError
-	why := secure.Trouble(err)
+	var language tlsconfig.LanguageError
+	why := tlsconfig.Trouble(err)
 	switch {
 	case errors.As(err, &language):
 		return language.Error()

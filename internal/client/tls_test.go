@@ -17,7 +17,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/secure"
+	"github.com/vedette-ha/vedette/internal/tlsconfig"
 )
 
 // A port without TLS never answers a handshake: it waits for the end of a line. One with TLS
@@ -50,7 +50,7 @@ func TestTLSOnOneSide(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			var language secure.LanguageError
+			var language tlsconfig.LanguageError
 			if _, err := c.Do(t.Context(), "PING"); err == nil || errors.As(err, &language) != theyUseTLS || language.TheyUseTLS != theyUseTLS {
 				t.Errorf("%v, and it uses TLS: %v", err, theyUseTLS)
 			}

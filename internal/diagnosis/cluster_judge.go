@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/vedette-ha/vedette/internal/bit"
+	"github.com/vedette-ha/vedette/internal/text/bit"
 )
 
 // JudgeCluster returns what is wrong with a Redis Cluster, the most important first.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
-	"github.com/vedette-ha/vedette/internal/redistest"
+	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
 var (

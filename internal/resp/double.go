@@ -4,7 +4,7 @@ import (
 	"math"
 	"strconv"
 
-	"github.com/vedette-ha/vedette/internal/bit"
+	"github.com/vedette-ha/vedette/internal/text/bit"
 )
 
 // AppendDouble appends f as Redis 7.2 prints a double in replies: integers up to

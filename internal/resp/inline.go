@@ -3,7 +3,7 @@ package resp
 import (
 	"bytes"
 
-	"github.com/vedette-ha/vedette/internal/quoted"
+	"github.com/vedette-ha/vedette/internal/text/quoted"
 )
 
 // nextInline reads a command typed as a line, as in a telnet session. Words are

@@ -4,7 +4,7 @@ import (
 	"math"
 	"strconv"
 
-	"github.com/vedette-ha/vedette/internal/quoted"
+	"github.com/vedette-ha/vedette/internal/text/quoted"
 )
 
 // ParseInt reads a 64-bit decimal integer by Redis's rules: an optional minus and

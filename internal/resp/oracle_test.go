@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/redistest"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
 // oracleDeadline ends the wait for a server that says nothing more.

@@ -8,7 +8,7 @@ import (
 	"math"
 	"strconv"
 
-	"github.com/vedette-ha/vedette/internal/bit"
+	"github.com/vedette-ha/vedette/internal/text/bit"
 )
 
 // ReaderLimits bound one whole reply, whatever it is made of.

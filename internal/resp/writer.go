@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/vedette-ha/vedette/internal/bit"
+	"github.com/vedette-ha/vedette/internal/text/bit"
 )
 
 // Writer appends replies to Buf. The zero value writes RESP2, in which the types

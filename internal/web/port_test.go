@@ -15,8 +15,8 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/vedette-ha/vedette/internal/secure"
-	"github.com/vedette-ha/vedette/internal/secure/testca"
+	"github.com/vedette-ha/vedette/internal/testsupport/testca"
+	"github.com/vedette-ha/vedette/internal/tlsconfig"
 )
 
 // open returns a port that serves h, and the address it is at.
@@ -141,7 +141,7 @@ func TestPortMoves(t *testing.T) {
 func TestPortSpeaksTLS(t *testing.T) {
 	ca := testca.New(t)
 	cert, key := ca.Issue("server", time.Hour)
-	id, err := secure.Open(secure.Files{Cert: cert, Key: key, CACert: ca.File, ClientAuth: tls.VerifyClientCertIfGiven})
+	id, err := tlsconfig.Open(tlsconfig.Files{Cert: cert, Key: key, CACert: ca.File, ClientAuth: tls.VerifyClientCertIfGiven})
 	if err != nil {
 		t.Fatal(err)
 	}

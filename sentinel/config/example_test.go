@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/vedette-ha/vedette/internal/conf"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 // The example file is the manual: it names every directive, knows no other, and is

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/vedette-ha/vedette/internal/conf"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 // alwaysActs are the directives behind the word "sentinel" that have an effect wherever they

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/vedette-ha/vedette/internal/conf"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 // A rewrite changes the main file only: other sentinels may have the included ones, too. What these

@@ -11,8 +11,8 @@ import (
 
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/acl"
-	"github.com/vedette-ha/vedette/internal/conf"
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 	"github.com/vedette-ha/vedette/sentinel/parse"
 )
 
@@ -223,7 +223,7 @@ func (c *Conf) readUsers() error {
 			return d.Errorf("Error in user declaration '%s': Duplicate user found. A user can only be defined once in config files", u.Name)
 		}
 		if us == nil {
-			us = acl.New(port.OfSentinel.ACL())
+			us = acl.New(frontend.OfSentinel.ACL())
 			us.Configure(c.Config.ACLAllChannels, 0)
 		}
 		if err := us.SetLine(u); err != nil {

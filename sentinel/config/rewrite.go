@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/vedette-ha/vedette/failover"
-	"github.com/vedette-ha/vedette/internal/conf"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 // confMode is the mode of a sentinel.conf that did not exist: it may hold

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/tools/drill"
-	"github.com/vedette-ha/vedette/internal/tools/drill/shelf"
+	"github.com/vedette-ha/vedette/internal/tools/drill/store"
 	"github.com/vedette-ha/vedette/internal/web"
 	"github.com/vedette-ha/vedette/sentinel/overview"
 )
@@ -30,7 +30,7 @@ type Source interface {
 	Events(name string, after int64, count int) ([]overview.Event, <-chan struct{})
 	// Drills returns the reports of drills on a master, or of all, the latest first, and Drill one
 	// of them; nil if it is not there.
-	Drills(name string) ([]shelf.Entry, error)
+	Drills(name string) ([]store.Entry, error)
 	Drill(id string) (*drill.Report, error)
 	// Here reports whether a host is the sentinel's own machine.
 	Here(ctx context.Context, host string) bool

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/tools/drill"
-	"github.com/vedette-ha/vedette/internal/tools/drill/shelf"
+	"github.com/vedette-ha/vedette/internal/tools/drill/store"
 	"github.com/vedette-ha/vedette/sentinel/overview"
 )
 
@@ -74,8 +74,8 @@ func (s *set) Finished(context.Context) ([]overview.Finished, error) {
 func (s *set) Events(string, int64, int) ([]overview.Event, <-chan struct{}) {
 	return []overview.Event{{ID: 1, At: s.state.At, Name: "+sdown", Master: evil, Text: evil}}, make(chan struct{})
 }
-func (s *set) Drills(string) ([]shelf.Entry, error) {
-	return []shelf.Entry{{ID: "1", Master: evil, Scenario: evil, Began: s.state.At, By: evil, Problems: []string{evil}}}, nil
+func (s *set) Drills(string) ([]store.Entry, error) {
+	return []store.Entry{{ID: "1", Master: evil, Scenario: evil, Began: s.state.At, By: evil, Problems: []string{evil}}}, nil
 }
 func (s *set) Drill(id string) (*drill.Report, error) {
 	if id != "1" {

@@ -4,23 +4,23 @@ import (
 	"bytes"
 	"net/http"
 
-	"github.com/vedette-ha/vedette/internal/tools/drill/paper"
+	"github.com/vedette-ha/vedette/internal/tools/drill/report"
 )
 
-// reportPolicy is for the page of a report, which has its style in itself and runs no script.
+// reportPolicy is for the page of a r, which has its style in itself and runs no script.
 const reportPolicy = "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'"
 
 // drillPage shows a report as `vedette drill run --output FILE.html` writes it.
 func (d *dashboard) drillPage(w http.ResponseWriter, r *http.Request) {
-	report, err := d.Drill(r.PathValue("id"))
+	result, err := d.Drill(r.PathValue("id"))
 	var text bytes.Buffer
-	if err == nil && report != nil {
-		err = paper.Page(&text, report)
+	if err == nil && result != nil {
+		err = report.Page(&text, result)
 	}
 	switch {
 	case err != nil:
 		d.write(w, http.StatusInternalServerError, "message.html", &page{Title: "No report", Message: "The report cannot be shown: " + err.Error()})
-	case report == nil:
+	case result == nil:
 		d.write(w, http.StatusNotFound, "message.html", &page{Title: "Not found", Message: "This sentinel has no such report. It keeps the latest ones."})
 	default:
 		w.Header().Set("Content-Security-Policy", reportPolicy)

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/tools/drill/shelf"
+	"github.com/vedette-ha/vedette/internal/tools/drill/store"
 	"github.com/vedette-ha/vedette/sentinel/overview"
 )
 
@@ -41,7 +41,7 @@ type page struct {
 	// Failovers and Events are those of the master, or of all.
 	Failovers []overview.Failover
 	Events    []overview.Event
-	Drills    []shelf.Entry // reports on the master
+	Drills    []store.Entry // reports on the master
 	// CanAct: the configuration has credentials.
 	CanAct  bool
 	Action  string // confirm.html: failover, pause or resume

@@ -7,7 +7,7 @@ import (
 	"syscall"
 
 	"github.com/vedette-ha/vedette/failover"
-	"github.com/vedette-ha/vedette/internal/secure"
+	"github.com/vedette-ha/vedette/internal/tlsconfig"
 )
 
 // Why a connection has ended, or never came about.
@@ -34,7 +34,7 @@ func (d Down) Fault() failover.Fault {
 	switch {
 	case errors.Is(err, errLinkReset):
 		return failover.FaultClosed
-	case secure.Trouble(err) != "":
+	case tlsconfig.Trouble(err) != "":
 		return failover.FaultCertificate
 	case IsRefused(err):
 		return failover.FaultRefused

@@ -13,10 +13,10 @@ import (
 
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/info"
-	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/internal/resp"
-	"github.com/vedette-ha/vedette/internal/secure"
+	"github.com/vedette-ha/vedette/internal/tlsconfig"
 )
 
 const (
@@ -122,7 +122,7 @@ type Link struct {
 // connection.
 func (l *Link) noteRefusal(r client.Reply) {
 	err := r.Value.Err()
-	if err != nil && secure.TurnedAway([]byte("-"+err.Error()+"\r\n")) != nil {
+	if err != nil && tlsconfig.TurnedAway([]byte("-"+err.Error()+"\r\n")) != nil {
 		return // the next connections find out, see unansweredMost
 	}
 	if r.Err == nil {
@@ -231,7 +231,7 @@ func (l *Link) connection(ctx context.Context) error {
 		}, first.Args...)
 	}
 	if l.Channel == PubSub {
-		_ = lk.Subscribe(l.env.Listen(), port.HelloChannel)
+		_ = lk.Subscribe(l.env.Listen(), frontend.HelloChannel)
 	}
 	l.attach(ctx, conn, lk)
 	l.env.Report(ctx, Up{l})

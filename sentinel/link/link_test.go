@@ -13,9 +13,9 @@ import (
 
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/client"
-	"github.com/vedette-ha/vedette/internal/memnet"
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
 )
 
 var testNode = failover.Node{Master: "m", Addr: failover.Addr{Host: "10.0.0.1", Port: 6379}}
@@ -212,8 +212,8 @@ func TestPubSubLink(t *testing.T) {
 		b := newLinkBench(t, PubSub, time.Second)
 		b.serve(t, func(words []string) string {
 			if words[0] == "LISTEN" {
-				confirm := "*3\r\n$9\r\nsubscribe\r\n$18\r\n" + port.HelloChannel + "\r\n:1\r\n"
-				return confirm + "*3\r\n$7\r\nmessage\r\n$18\r\n" + port.HelloChannel + "\r\n$5\r\nhello\r\n"
+				confirm := "*3\r\n$9\r\nsubscribe\r\n$18\r\n" + frontend.HelloChannel + "\r\n:1\r\n"
+				return confirm + "*3\r\n$7\r\nmessage\r\n$18\r\n" + frontend.HelloChannel + "\r\n$5\r\nhello\r\n"
 			}
 			return "+OK\r\n"
 		})

@@ -10,7 +10,7 @@ import (
 	"unicode"
 )
 
-// WishNote is what a master in no-loss operation publishes on port.HelloChannel when it wishes another set
+// WishNote is what a master in no-loss operation publishes on frontend.HelloChannel when it wishes another set
 // of copies. Other clients could publish it, too, so it only makes us ask the master.
 const WishNote = "noloss"
 

@@ -3,8 +3,8 @@ package appendonly
 import (
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/text/bit"
 )
 
 // AppendInfo adds the fields of INFO persistence that are there even if it is off.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/mistake"
+	"github.com/vedette-ha/vedette/internal/failpoint"
 	"github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
@@ -47,7 +47,7 @@ func ofLog(epoch uint64) bool { return epoch/changeEpochs%2 == 1 }
 // VotesDecide tells whether this node may take part in elections and give itself epochs. It may not
 // while it obeys a log, nor when it has heard of an epoch that a log gave: then it is yet to be told.
 func (s *State) VotesDecide() bool {
-	return s.authority.log == "" && (!ofLog(s.currentEpoch) || mistake.Made(mistake.CountOn))
+	return s.authority.log == "" && (!ofLog(s.currentEpoch) || failpoint.Made(failpoint.CountOn))
 }
 
 // Led is the error for commands that only make sense while votes decide; nil if they do.

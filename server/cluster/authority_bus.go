@@ -1,7 +1,7 @@
 package cluster
 
 import (
-	"github.com/vedette-ha/vedette/internal/mistake"
+	"github.com/vedette-ha/vedette/internal/failpoint"
 	"github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
@@ -32,7 +32,7 @@ func (s *State) heedUpdate(c *wire.Claim) {
 // contestable returns the slots of a claim that it can win: all but those of this node. If it is newer
 // than ours, another node may have been named.
 func (s *State) contestable(epoch uint64, claims *wire.Slots) *wire.Slots {
-	if s.authority.log == "" || !s.self.IsMaster() || mistake.Made(mistake.BusTakes) {
+	if s.authority.log == "" || !s.self.IsMaster() || failpoint.Made(failpoint.BusTakes) {
 		return claims
 	}
 	rest, ours := *claims, wire.Slots{}

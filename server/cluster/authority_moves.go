@@ -3,7 +3,7 @@ package cluster
 import (
 	"errors"
 
-	"github.com/vedette-ha/vedette/internal/mistake"
+	"github.com/vedette-ha/vedette/internal/failpoint"
 )
 
 // Slots that move at once while a log decides. The target does not take them: the source asks the
@@ -36,7 +36,7 @@ func (s *State) WithdrawQuestion() {
 
 // AwaitsLog tells whether the log has not decided yet since AskLog.
 func (s *State) AwaitsLog() bool {
-	return s.authority.asked != 0 && (s.HearsLog() || !mistake.Made(mistake.GiveUpHold))
+	return s.authority.asked != 0 && (s.HearsLog() || !failpoint.Made(failpoint.GiveUpHold))
 }
 
 // MayAskLog tells whether the disk knows that this node waits for the word of the log.
@@ -47,7 +47,7 @@ func (s *State) MayAskLog() bool {
 // MustRenew tells whether this node needs a newer epoch: it waited for the word of the log when it restarted.
 func (s *State) MustRenew() bool {
 	a := &s.authority
-	return a.restarted && a.asked == s.self.ConfigEpoch && !mistake.Made(mistake.ResumeMove)
+	return a.restarted && a.asked == s.self.ConfigEpoch && !failpoint.Made(failpoint.ResumeMove)
 }
 
 // HearsLog tells whether a sentinel has confirmed lately that this node leads. A move must not hold slots

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/mistake"
+	"github.com/vedette-ha/vedette/internal/failpoint"
 	"github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
@@ -36,7 +36,7 @@ func (s *State) belongs(o Order) error {
 		return errors.New("This node obeys no sentinels")
 	case a.log != o.Log:
 		return errors.New("This node obeys other sentinels")
-	case a.change != o.Change && !mistake.Made(mistake.AnyChange):
+	case a.change != o.Change && !failpoint.Made(failpoint.AnyChange):
 		return errOldOrder
 	}
 	return nil
@@ -51,7 +51,7 @@ func (s *State) Obey(o Order) error {
 		return nil // it was told already
 	case !isLog(o.Log) || !ofLog(o.Change*changeEpochs) || o.Change > maxChange:
 		return errors.New("Invalid id of sentinels, or number of a change")
-	case a.log != "" && a.log != o.Log && !mistake.Made(mistake.AnySet):
+	case a.log != "" && a.log != o.Log && !failpoint.Made(failpoint.AnySet):
 		return errors.New("This node obeys other sentinels")
 	case o.Change <= a.change, o.Change <= s.highestEpoch()/changeEpochs:
 		return errOldOrder
@@ -59,7 +59,7 @@ func (s *State) Obey(o Order) error {
 		return errors.New("Slots are open here. Finish their moves first: redis-cli --cluster fix does it")
 	}
 	s.authority = authority{log: o.Log, change: o.Change}
-	if !mistake.Made(mistake.LateVotes) {
+	if !failpoint.Made(failpoint.LateVotes) {
 		s.election = election{}
 	}
 	s.endHandover()
@@ -85,9 +85,9 @@ func (s *State) LeadBy(o Order, epoch uint64, asked time.Time, slots []int) erro
 	leader := s.self.leader()
 	contested := slices.ContainsFunc(slots, a.contested.Has)
 	switch {
-	case epoch/changeEpochs != o.Change && !mistake.Made(mistake.AnyChange):
+	case epoch/changeEpochs != o.Change && !failpoint.Made(failpoint.AnyChange):
 		return errors.New("Invalid epoch: it is not of this change")
-	case epoch < leader.ConfigEpoch && !mistake.Made(mistake.OldOrder), contested && epoch < a.rival && !asked.After(a.doubted), epoch == leader.ConfigEpoch && leader != s.self:
+	case epoch < leader.ConfigEpoch && !failpoint.Made(failpoint.OldOrder), contested && epoch < a.rival && !asked.After(a.doubted), epoch == leader.ConfigEpoch && leader != s.self:
 		return errOldOrder
 	case asked.After(s.now) || s.since(asked) > s.trust():
 		return notYet("the question that this answers is too old")
@@ -129,7 +129,7 @@ func (s *State) hold(slots []int) {
 		case owner == s.self:
 			s.setOwner(slot, s.successor(slot))
 			lost = append(lost, slot)
-		case promoted && !mistake.Made(mistake.KeepGiven):
+		case promoted && !failpoint.Made(failpoint.KeepGiven):
 			lost = append(lost, slot)
 		}
 	}
@@ -249,11 +249,11 @@ func (s *State) Free(o Order, last Last) error {
 	case o.Change <= a.change:
 		return errOldOrder
 	}
-	if last.Epoch > s.self.leader().ConfigEpoch && !mistake.Made(mistake.FreeForgets) {
+	if last.Epoch > s.self.leader().ConfigEpoch && !failpoint.Made(failpoint.FreeForgets) {
 		s.self.ConfigEpoch = last.Epoch
 		s.hold(last.Slots)
 	}
-	s.free(o.Change, last.Decided && !mistake.Made(mistake.FreeForgets))
+	s.free(o.Change, last.Decided && !failpoint.Made(failpoint.FreeForgets))
 	return nil
 }
 
@@ -263,7 +263,7 @@ func (s *State) FreeByHand() error {
 		return errors.New("No sentinels lead this cluster")
 	}
 	last := max(s.authority.change, s.highestEpoch()/changeEpochs)
-	s.free(last+2-last%2, !mistake.Made(mistake.FreeByHand)) // the next even one
+	s.free(last+2-last%2, !failpoint.Made(failpoint.FreeByHand)) // the next even one
 	return nil
 }
 

@@ -1,7 +1,7 @@
 package cluster
 
 import (
-	"github.com/vedette-ha/vedette/internal/mistake"
+	"github.com/vedette-ha/vedette/internal/failpoint"
 	"github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
@@ -21,7 +21,7 @@ func (s *State) learnSlots(l *Link, n *Node, p *wire.Packet) {
 // insist keeps slots whose keys have moved here. Their former owner may not have heard of that, and
 // still claim them, by now with a newer epoch since it took other slots: then the keys would be lost.
 func (s *State) insist(n *Node, p *wire.Packet) {
-	if mistake.Made(mistake.YieldTaken) {
+	if failpoint.Made(failpoint.YieldTaken) {
 		return
 	}
 	older := false
@@ -124,7 +124,7 @@ func (s *State) claimed(n *Node, epoch uint64, claims *wire.Slots) {
 		if s.slots.importing[slot] != nil && owner != nil { // that is for whoever moves it to decide
 			continue
 		}
-		if owner != nil && !s.slots.disowned.Has(slot) && owner.ConfigEpoch >= epoch && !mistake.Made(mistake.OldClaim) {
+		if owner != nil && !s.slots.disowned.Has(slot) && owner.ConfigEpoch >= epoch && !failpoint.Made(failpoint.OldClaim) {
 			continue
 		}
 		if s.halfMigrated(slot, n) {
@@ -132,7 +132,7 @@ func (s *State) claimed(n *Node, epoch uint64, claims *wire.Slots) {
 			s.slots.importing[slot] = n
 		} else if owner == leader {
 			lost = append(lost, slot)
-			if mistake.Made(mistake.DeleteOwn) {
+			if failpoint.Made(failpoint.DeleteOwn) {
 				continue
 			}
 		}

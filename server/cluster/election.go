@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/mistake"
+	"github.com/vedette-ha/vedette/internal/failpoint"
 	"github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
@@ -150,13 +150,13 @@ func (s *State) vote(r *Node, p *wire.Packet) {
 	switch {
 	case p.CurrentEpoch < s.currentEpoch:
 		refuse("its epoch is old")
-	case s.lastVoteEpoch >= s.currentEpoch && !mistake.Made(mistake.SecondVote):
+	case s.lastVoteEpoch >= s.currentEpoch && !failpoint.Made(failpoint.SecondVote):
 		refuse("already voted in this epoch")
 	case r.IsMaster() || m == nil:
 		refuse("it is a master, or its master is not known")
 	case m.Flags&Failed == 0 && p.Marks&wire.Forced == 0:
 		refuse("its master is up")
-	case (m.votedFor != r || p.Marks&wire.Forced == 0) && s.since(m.votedAt) < 2*s.conf.NodeTimeout && !mistake.Made(mistake.SecondVote):
+	case (m.votedFor != r || p.Marks&wire.Forced == 0) && s.since(m.votedAt) < 2*s.conf.NodeTimeout && !failpoint.Made(failpoint.SecondVote):
 		refuse("another replica of its master had a vote a moment ago")
 	case s.hasNewer(p):
 		refuse("a slot that it claims has a newer owner")
@@ -164,7 +164,7 @@ func (s *State) vote(r *Node, p *wire.Packet) {
 		m.votedAt, m.votedFor, m.votedEpoch = s.now, r, s.currentEpoch
 		s.lastVoteEpoch = s.currentEpoch
 		s.saving.due, s.saving.urgent = true, true
-		if mistake.Made(mistake.EarlyVote) {
+		if failpoint.Made(failpoint.EarlyVote) {
 			s.send(r.to, s.packet(wire.AuthAck))
 		}
 		s.saving.next.votes = append(s.saving.next.votes, r)

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/mistake"
+	"github.com/vedette-ha/vedette/internal/failpoint"
 )
 
 // MaxNodes is how many nodes a cluster may have here. Redis advises against more than 1000.
@@ -26,7 +26,7 @@ func (s *State) File() []byte {
 	if slots := s.OutdatedSlots(); len(slots) > 0 {
 		b = append(append(b, " outdated-slots "...), FormatSlots(slots)...)
 	}
-	if s.authority.change > 0 && !mistake.Made(mistake.PromiseInMemory) {
+	if s.authority.change > 0 && !failpoint.Made(failpoint.PromiseInMemory) {
 		b = append(append(b, " authority "...), s.authority.text()...)
 	}
 	if s.authority.asked > 0 {

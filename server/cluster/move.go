@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/vedette-ha/vedette/internal/mistake"
+	"github.com/vedette-ha/vedette/internal/failpoint"
 	"github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
@@ -162,7 +162,7 @@ func (s *State) MasterYielded(slots []int, to string, epoch uint64) {
 
 // keepPromises takes the slots that our master may have taken at last, unless somebody has a newer claim.
 func (s *State) keepPromises() {
-	if s.VotesDecide() && !mistake.Made(mistake.BreakPromise) {
+	if s.VotesDecide() && !failpoint.Made(failpoint.BreakPromise) {
 		for slot, epoch := range s.slots.promised {
 			if owner := s.slots.owner[slot]; owner == nil || owner.ConfigEpoch < epoch {
 				s.setOwner(slot, s.self)

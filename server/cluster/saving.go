@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/mistake"
+	"github.com/vedette-ha/vedette/internal/failpoint"
 	"github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
@@ -95,7 +95,7 @@ func (s *State) Saved(err error, now time.Time) {
 		return
 	}
 	stepsDown := f.shown.master == "" && f.made.master != "" && f.shown.slots != (wire.Slots{})
-	if stepsDown && !mistake.Made(mistake.QuietSuccessor) {
+	if stepsDown && !failpoint.Made(failpoint.QuietSuccessor) {
 		s.nameHeir()
 	}
 	newRole := f.shown.master != f.made.master

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/vedette-ha/vedette/internal/mistake"
+	"github.com/vedette-ha/vedette/internal/failpoint"
 	"github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
@@ -64,7 +64,7 @@ func (t *slots) release(n *Node) {
 // replace lets moves from and to a node go on with another one, or end if that is nil: a replica that
 // took its place has the keys that had moved.
 func (t *slots) replace(n, by *Node) {
-	if mistake.Made(mistake.EndMoves) {
+	if failpoint.Made(failpoint.EndMoves) {
 		by = nil
 	}
 	for _, open := range []map[int]*Node{t.migrating, t.importing, t.taken} {

@@ -1,7 +1,7 @@
 package codec
 
 import (
-	"github.com/vedette-ha/vedette/internal/rdb"
+	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 	"github.com/vedette-ha/vedette/server/internal/array"
 	"github.com/vedette-ha/vedette/server/keyspace"
 )

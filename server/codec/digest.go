@@ -7,9 +7,9 @@ import (
 	"math"
 	"strconv"
 
-	"github.com/vedette-ha/vedette/internal/intset"
-	"github.com/vedette-ha/vedette/internal/listpack"
-	"github.com/vedette-ha/vedette/internal/rdb"
+	"github.com/vedette-ha/vedette/internal/encoding/intset"
+	"github.com/vedette-ha/vedette/internal/encoding/listpack"
+	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 	"github.com/vedette-ha/vedette/server/internal/array"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/keyspace/own"

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/vedette-ha/vedette/internal/rdb"
+	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 )
 
 // What panics while a value is read is the error of that value.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/vedette-ha/vedette/internal/rdb"
+	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 	"github.com/vedette-ha/vedette/server/internal/array"
 	"github.com/vedette-ha/vedette/server/keyspace"
 )

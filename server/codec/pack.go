@@ -1,7 +1,7 @@
 package codec
 
 import (
-	"github.com/vedette-ha/vedette/internal/listpack"
+	"github.com/vedette-ha/vedette/internal/encoding/listpack"
 )
 
 // longest returns the length of the longest element.

@@ -1,8 +1,8 @@
 package codec
 
 import (
-	"github.com/vedette-ha/vedette/internal/listpack"
-	"github.com/vedette-ha/vedette/internal/rdb"
+	"github.com/vedette-ha/vedette/internal/encoding/listpack"
+	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/keyspace/zset"
 )

@@ -8,8 +8,8 @@ import (
 	"regexp"
 	"regexp/syntax"
 
-	"github.com/vedette-ha/vedette/internal/glob"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/text/glob"
 	"github.com/vedette-ha/vedette/server/internal/array"
 )
 

@@ -1,7 +1,7 @@
 package command
 
 import (
-	"github.com/vedette-ha/vedette/internal/lzf"
+	"github.com/vedette-ha/vedette/internal/encoding/lzf"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/codec"
 	"github.com/vedette-ha/vedette/server/keyspace"

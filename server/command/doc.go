@@ -1,7 +1,7 @@
 // Package command holds the commands that work on keys, one file a family.
 //
 // What a command is (arity, flags, key positions, ACL categories, arguments) is data, which
-// package port has. What it does is a [Row]: a name and a function. Dispatch reads the
+// package frontend has. What it does is a [Row]: a name and a function. Dispatch reads the
 // description; a handler contains only its own work.
 //
 // A handler gets a [Ctx]. It writes its reply to Ctx.Out, or returns an error and

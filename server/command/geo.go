@@ -4,7 +4,7 @@ import (
 	"math"
 	"strconv"
 
-	"github.com/vedette-ha/vedette/internal/geohash"
+	"github.com/vedette-ha/vedette/internal/encoding/geohash"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/keyspace/zset"
 )

@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"github.com/vedette-ha/vedette/internal/listpack"
+	"github.com/vedette-ha/vedette/internal/encoding/listpack"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 

@@ -3,9 +3,9 @@ package command
 import (
 	"strconv"
 
-	"github.com/vedette-ha/vedette/internal/glob"
-	"github.com/vedette-ha/vedette/internal/listpack"
+	"github.com/vedette-ha/vedette/internal/encoding/listpack"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/text/glob"
 )
 
 // HSCAN key cursor [MATCH pattern] [COUNT count] [NOVALUES]

@@ -1,7 +1,7 @@
 package command
 
 import (
-	"github.com/vedette-ha/vedette/internal/hll"
+	"github.com/vedette-ha/vedette/internal/encoding/hll"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/keyspace"
 )

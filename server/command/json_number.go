@@ -5,8 +5,8 @@ import (
 	"math"
 	"math/big"
 
-	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/server/keyspace/json"
 )
 

@@ -3,7 +3,7 @@ package command
 import (
 	"math"
 
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
@@ -105,5 +105,5 @@ func (c *Ctx) Help(lines ...string) {
 	if c.Cmd.Parent != nil {
 		name = c.Cmd.Parent.Name
 	}
-	port.Help(c.Out, name, lines...)
+	frontend.Help(c.Out, name, lines...)
 }

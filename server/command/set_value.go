@@ -1,8 +1,8 @@
 package command
 
 import (
-	"github.com/vedette-ha/vedette/internal/intset"
-	"github.com/vedette-ha/vedette/internal/listpack"
+	"github.com/vedette-ha/vedette/internal/encoding/intset"
+	"github.com/vedette-ha/vedette/internal/encoding/listpack"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/keyspace/set"

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"math"
 
-	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
 )
 

@@ -5,8 +5,8 @@ import (
 	"math/bits"
 	"strconv"
 
+	"github.com/vedette-ha/vedette/internal/encoding/xxh3"
 	"github.com/vedette-ha/vedette/internal/resp"
-	"github.com/vedette-ha/vedette/internal/xxh3"
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
 )
 

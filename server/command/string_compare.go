@@ -5,8 +5,8 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 
+	"github.com/vedette-ha/vedette/internal/encoding/xxh3"
 	"github.com/vedette-ha/vedette/internal/resp"
-	"github.com/vedette-ha/vedette/internal/xxh3"
 )
 
 // comparison is IFEQ, IFNE, IFDEQ or IFDNE with its operand. The zero value is no condition.

@@ -1,39 +1,39 @@
 package command
 
-import "github.com/vedette-ha/vedette/internal/port"
+import "github.com/vedette-ha/vedette/internal/frontend"
 
-// The table of package port, with functions that get a [Ctx].
+// The table of package frontend, with functions that get a [Ctx].
 type (
-	Row     = port.Row[func(*Ctx) error]
-	Command = port.Command[func(*Ctx) error]
-	Table   = port.Table[func(*Ctx) error]
-	Flags   = port.Flags
-	Stats   = port.Stats
-	Added   = port.Added[func(*Ctx) error]
+	Row     = frontend.Row[func(*Ctx) error]
+	Command = frontend.Command[func(*Ctx) error]
+	Table   = frontend.Table[func(*Ctx) error]
+	Flags   = frontend.Flags
+	Stats   = frontend.Stats
+	Added   = frontend.Added[func(*Ctx) error]
 )
 
-// NewTable joins families of rows with their descriptions: see [port.NewTable].
-func NewTable(families ...[]Row) *Table { return port.NewTable(port.OfServer, families...) }
+// NewTable joins families of rows with their descriptions: see [frontend.NewTable].
+func NewTable(families ...[]Row) *Table { return frontend.NewTable(frontend.OfServer, families...) }
 
 // The flags that the server asks for.
 const (
-	Write           = port.Write
-	ReadOnly        = port.ReadOnly
-	DenyOOM         = port.DenyOOM
-	Admin           = port.Admin
-	PubSub          = port.PubSub
-	NoScript        = port.NoScript
-	Loading         = port.Loading
-	Stale           = port.Stale
-	SkipMonitor     = port.SkipMonitor
-	SkipSlowlog     = port.SkipSlowlog
-	Fast            = port.Fast
-	Asking          = port.Asking
-	NoAuth          = port.NoAuth
-	MayReplicate    = port.MayReplicate
-	NoMandatoryKeys = port.NoMandatoryKeys
-	Protected       = port.Protected
-	NoAsyncLoading  = port.NoAsyncLoading
-	NoMulti         = port.NoMulti
-	AllowBusy       = port.AllowBusy
+	Write           = frontend.Write
+	ReadOnly        = frontend.ReadOnly
+	DenyOOM         = frontend.DenyOOM
+	Admin           = frontend.Admin
+	PubSub          = frontend.PubSub
+	NoScript        = frontend.NoScript
+	Loading         = frontend.Loading
+	Stale           = frontend.Stale
+	SkipMonitor     = frontend.SkipMonitor
+	SkipSlowlog     = frontend.SkipSlowlog
+	Fast            = frontend.Fast
+	Asking          = frontend.Asking
+	NoAuth          = frontend.NoAuth
+	MayReplicate    = frontend.MayReplicate
+	NoMandatoryKeys = frontend.NoMandatoryKeys
+	Protected       = frontend.Protected
+	NoAsyncLoading  = frontend.NoAsyncLoading
+	NoMulti         = frontend.NoMulti
+	AllowBusy       = frontend.AllowBusy
 )

@@ -2,8 +2,8 @@ package config
 
 import (
 	"github.com/vedette-ha/vedette/internal/acl"
-	"github.com/vedette-ha/vedette/internal/conf"
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 // included is what stands in files that the configuration file includes, for [Config.Rewrite].
@@ -43,7 +43,7 @@ func (c *Config) included() *included {
 
 // readUsers fills in the lines.
 func (in *included) readUsers() {
-	users := acl.New(port.OfServer.ACL())
+	users := acl.New(frontend.OfServer.ACL())
 	users.Configure(in.said.ACLPubsubDefault == "allchannels", 0)
 	users.SetPasswordAt(in.said.PasswordAt("requirepass"), in.said.RequirePass)
 	for _, line := range in.said.Users {

@@ -8,13 +8,13 @@ import (
 	"testing"
 
 	"github.com/vedette-ha/vedette/internal/acl"
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 )
 
 // usersOf are the users that a server with this configuration has.
 func usersOf(t *testing.T, c *Config) *acl.Users {
 	t.Helper()
-	users, err := acl.NewFrom(port.OfServer.ACL(), acl.Setup{AllChannels: c.ACLPubsubDefault == "allchannels", Password: c.RequirePass, Lines: c.Users})
+	users, err := acl.NewFrom(frontend.OfServer.ACL(), acl.Setup{AllChannels: c.ACLPubsubDefault == "allchannels", Password: c.RequirePass, Lines: c.Users})
 	if err != nil {
 		t.Fatal(err)
 	}

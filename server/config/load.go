@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/vedette-ha/vedette/internal/conf"
-	"github.com/vedette-ha/vedette/internal/passwords"
+	"github.com/vedette-ha/vedette/internal/acl/passwords"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 // New is the configuration of a server started without a file. Its file

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/vedette-ha/vedette/internal/conf"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 // A comment behind the arguments is an error that says so, whatever the directive takes.

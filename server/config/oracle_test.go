@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
-	"github.com/vedette-ha/vedette/internal/conf"
-	"github.com/vedette-ha/vedette/internal/redistest"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 // oracle is a redis-server on a Unix socket, with the file ours reads too.

@@ -3,8 +3,8 @@ package config
 import (
 	"path/filepath"
 
-	"github.com/vedette-ha/vedette/internal/conf"
-	"github.com/vedette-ha/vedette/internal/passwords"
+	"github.com/vedette-ha/vedette/internal/acl/passwords"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 // secret is a password of the configuration: written there, or standing in another place

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/vedette-ha/vedette/internal/conf"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 // A password that stands in a file is used, cannot be changed elsewhere, and is not copied

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/vedette-ha/vedette/internal/conf"
-	"github.com/vedette-ha/vedette/internal/errno"
+	"github.com/vedette-ha/vedette/internal/platform/errno"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 // errNoFile says that the server was started without a file.

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/secure"
+	"github.com/vedette-ha/vedette/internal/tlsconfig"
 )
 
 // SentinelIdentity is the Identity of a sentinel. With tls-cluster sentinels prove by their
 // certificates that they belong together, so clients may show one even if none has to.
-func (c *Config) SentinelIdentity() (*secure.Identity, error) {
+func (c *Config) SentinelIdentity() (*tlsconfig.Identity, error) {
 	own := *c
 	if own.TLS.Cluster && own.TLS.AuthClients == TLSAuthNo {
 		own.TLS.AuthClients = TLSAuthOptional
@@ -19,7 +19,7 @@ func (c *Config) SentinelIdentity() (*secure.Identity, error) {
 }
 
 // Identity reads the certificates that the tls-… directives name.
-func (c *Config) Identity() (*secure.Identity, error) {
+func (c *Config) Identity() (*tlsconfig.Identity, error) {
 	t := &c.TLS
 	auth := map[TLSAuthClients]tls.ClientAuthType{
 		TLSAuthYes: tls.RequireAndVerifyClientCert, TLSAuthOptional: tls.VerifyClientCertIfGiven,
@@ -36,7 +36,7 @@ func (c *Config) Identity() (*secure.Identity, error) {
 	case t.CACertFile == "" && t.CACertDir == "" && (t.Cluster || t.Replication || auth != tls.NoClientCert):
 		return nil, errors.New("Either tls-ca-cert-file or tls-ca-cert-dir must be specified when tls-cluster, tls-replication or tls-auth-clients are enabled!")
 	}
-	return secure.Open(secure.Files{
+	return tlsconfig.Open(tlsconfig.Files{
 		Cert: t.CertFile, Key: t.KeyFile, KeyPass: t.KeyFilePass,
 		ClientCert: t.ClientCertFile, ClientKey: t.ClientKeyFile, ClientKeyPass: t.ClientKeyFilePass,
 		CACert: t.CACertFile, CADir: t.CACertDir, ClientAuth: auth, Sessions: sessions,

@@ -4,13 +4,13 @@ import (
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/acl"
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 )
 
 // checkUser refuses rules that Redis would not start with.
 func (c *Config) checkUser(u User) error {
 	if c.users == nil {
-		c.users = acl.New(port.OfServer.ACL())
+		c.users = acl.New(frontend.OfServer.ACL())
 	}
 	return c.users.SetLine(u)
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/vedette-ha/vedette/internal/conf"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 // CONFIG REWRITE puts the lines of the users there are in the place of those there were.

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/vedette-ha/vedette/internal/bit"
-	"github.com/vedette-ha/vedette/internal/glob"
-	"github.com/vedette-ha/vedette/internal/port"
-	"github.com/vedette-ha/vedette/internal/rdb"
+	"github.com/vedette-ha/vedette/internal/encoding/rdb"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/text/bit"
+	"github.com/vedette-ha/vedette/internal/text/glob"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/script"
 )
@@ -148,7 +148,7 @@ func writeLibrary(o *resp.Writer, lib *script.Library, code bool) {
 			o.Null()
 		}
 		o.BulkString("flags")
-		port.WriteWords(o, f.Flags.Words())
+		frontend.WriteWords(o, f.Flags.Words())
 	}
 	if code {
 		o.BulkString("library_code")

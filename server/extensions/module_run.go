@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/keyspace"
@@ -62,7 +62,7 @@ func (s *Set) successor(m *module, name string) (now *module, number int) {
 		return nil, -1
 	}
 	now = s.modules.all[at]
-	return now, slices.IndexFunc(now.Commands, func(d *port.Doc) bool { return strings.EqualFold(d.Name, name) })
+	return now, slices.IndexFunc(now.Commands, func(d *frontend.Doc) bool { return strings.EqualFold(d.Name, name) })
 }
 
 // moduleFlags are what the description of a command says, as functions say it.

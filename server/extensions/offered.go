@@ -3,7 +3,7 @@ package extensions
 import (
 	"strings"
 
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/script"
@@ -39,7 +39,7 @@ func (s *Set) admitFunction(f *script.Function) error {
 	return s.refusalOfName(describeFunction(f))
 }
 
-func (s *Set) refusalOfName(d *port.Doc) error {
+func (s *Set) refusalOfName(d *frontend.Doc) error {
 	if err := d.Check(); err != nil {
 		return err
 	}
@@ -50,9 +50,9 @@ func (s *Set) refusalOfName(d *port.Doc) error {
 }
 
 // describeFunction describes the command of a function.
-func describeFunction(f *script.Function) *port.Doc {
+func describeFunction(f *script.Function) *frontend.Doc {
 	cmd := f.Command
-	d := &port.Doc{Name: strings.ToUpper(cmd.Name), Group: "module", Module: f.Library(), Arity: cmd.Arity,
+	d := &frontend.Doc{Name: strings.ToUpper(cmd.Name), Group: "module", Module: f.Library(), Arity: cmd.Arity,
 		Flags: []string{"NOSCRIPT", // Lua runs no other Lua
 			"SKIP_MONITOR"}} // it is shown before what it calls
 	for _, category := range cmd.Categories {
@@ -79,7 +79,7 @@ func describeFunction(f *script.Function) *port.Doc {
 		if last >= 0 {
 			last -= cmd.FirstKey
 		}
-		d.KeySpecs = []port.KeySpec{port.KeysAt(cmd.FirstKey, last, cmd.KeyStep, access...)}
+		d.KeySpecs = []frontend.KeySpec{frontend.KeysAt(cmd.FirstKey, last, cmd.KeyStep, access...)}
 	}
 	return d
 }

@@ -3,7 +3,7 @@ package indexes
 import (
 	"strconv"
 
-	"github.com/vedette-ha/vedette/internal/listpack"
+	"github.com/vedette-ha/vedette/internal/encoding/listpack"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/keyspace/hash"
 	"github.com/vedette-ha/vedette/server/keyspace/json"

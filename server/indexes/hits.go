@@ -3,8 +3,8 @@ package indexes
 import (
 	"slices"
 
-	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/server/keyspace"
 	"github.com/vedette-ha/vedette/server/keyspace/json"
 	"github.com/vedette-ha/vedette/server/search"

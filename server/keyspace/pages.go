@@ -3,7 +3,7 @@ package keyspace
 import (
 	"unsafe"
 
-	"github.com/vedette-ha/vedette/internal/pages"
+	"github.com/vedette-ha/vedette/internal/platform/offheap"
 )
 
 // pageBytes is the unit in which memory is asked for and given back, for cells
@@ -14,20 +14,20 @@ import (
 // whole when it is first touched: 5 to 8 ms on a virtual machine whose memory the
 // host has yet to find, against 0.5 ms for the worst insertion without. So they
 // are asked for only while a data set is loaded: see [Space.Fill].
-const pageBytes = pages.Size
+const pageBytes = offheap.Size
 
 // page is a zeroed piece of memory without pointers: see [pages.Page].
 type page [pageBytes]byte
 
-func newPage() *page { return (*page)(pages.New()) }
+func newPage() *page { return (*page)(offheap.New()) }
 
-func freePage(p *page) { pages.Free((*pages.Page)(p)) }
+func freePage(p *page) { offheap.Free((*offheap.Page)(p)) }
 
 // pageStock is where pages come from while a data set is loaded. The kernel's huge pages are larger
 // than ours, and it places mappings made in a row side by side: so some are mapped ahead.
 type pageStock struct {
 	open  bool
-	pages []*pages.Page
+	pages []*offheap.Page
 }
 
 // mappedAhead is how many pages are mapped at once.
@@ -38,7 +38,7 @@ func (l *pageStock) page() *page {
 		return newPage()
 	}
 	if len(l.pages) == 0 {
-		l.pages = pages.Huge(mappedAhead)
+		l.pages = offheap.Huge(mappedAhead)
 	}
 	last := len(l.pages) - 1
 	p := l.pages[last]
@@ -49,7 +49,7 @@ func (l *pageStock) page() *page {
 // close gives back what was not used.
 func (l *pageStock) close() {
 	for _, p := range l.pages {
-		pages.Free(p)
+		offheap.Free(p)
 	}
 	*l = pageStock{}
 }

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/vedette-ha/vedette/internal/errno"
-	"github.com/vedette-ha/vedette/internal/rdb"
+	"github.com/vedette-ha/vedette/internal/encoding/rdb"
+	"github.com/vedette-ha/vedette/internal/platform/errno"
 	"github.com/vedette-ha/vedette/server/persist"
 	"github.com/vedette-ha/vedette/server/persist/aof"
 )

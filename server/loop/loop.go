@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/endpoint"
+	"github.com/vedette-ha/vedette/internal/netpoll"
 )
 
 // InboxSize bounds what other goroutines may have posted and the loop not yet run. A full inbox makes
@@ -18,7 +18,7 @@ const InboxSize = 1024
 
 // Loop is ready for use after [Loop.Init], and once it has a Poller.
 type Loop struct {
-	Poller  *endpoint.Poller
+	Poller  *netpoll.Poller
 	Stopped bool // this is the last turn
 
 	Started  time.Time

@@ -8,11 +8,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/endpoint"
+	"github.com/vedette-ha/vedette/internal/netpoll"
 )
 
 func newLoop() *Loop {
-	l := &Loop{Poller: endpoint.NewChannelPoller()}
+	l := &Loop{Poller: netpoll.NewChannelPoller()}
 	l.Init(func(t time.Time) time.Time { return t })
 	return l
 }

@@ -3,7 +3,7 @@ package metrics
 import (
 	"strconv"
 
-	"github.com/vedette-ha/vedette/internal/bit"
+	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/internal/web"
 )
 

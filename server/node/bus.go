@@ -9,15 +9,15 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/server/cluster"
 	buswire "github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
 // bus is how this node reaches the others, and they reach it.
 type bus struct {
-	listeners *port.Listeners                      // nil: it is alone
-	place     port.Place                           // of these
+	listeners *frontend.Listeners                  // nil: it is alone
+	place     frontend.Place                       // of these
 	given     bool                                 // they are not those of the configuration
 	serving   bool                                 // the data is there
 	dials     map[*cluster.Link]context.CancelFunc // that go on
@@ -40,7 +40,7 @@ type bus struct {
 // listen stays alone.
 func (n *Node) Listen(given []net.Listener) error {
 	n.bus.given = given != nil
-	l := port.NewListeners(n.log)
+	l := frontend.NewListeners(n.log)
 	l.Greet = n.host.Greet
 	l.Arrive = func(nc net.Conn) {
 		if !n.loop.Post(func() { n.accept(nc) }) {
@@ -59,8 +59,8 @@ func (n *Node) Listen(given []net.Listener) error {
 }
 
 // busPlace is where other nodes are accepted.
-func (n *Node) busPlace() port.Place {
-	place := port.Place{Bind: n.cfg.Bind, Backlog: n.cfg.TCPBacklog, Kind: "cluster"}
+func (n *Node) busPlace() frontend.Place {
+	place := frontend.Place{Bind: n.cfg.Bind, Backlog: n.cfg.TCPBacklog, Kind: "cluster"}
 	if n.cfg.TLS.Cluster {
 		place.TLSPort = n.busPort()
 	} else {

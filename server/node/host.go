@@ -13,7 +13,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/secure"
+	"github.com/vedette-ha/vedette/internal/tlsconfig"
 	"github.com/vedette-ha/vedette/server/command"
 	"github.com/vedette-ha/vedette/server/persist"
 )
@@ -22,7 +22,7 @@ import (
 type Host interface {
 	// Greet does the handshake of TLS with another node. Dialer returns what reaches one.
 	Greet(ctx context.Context, nc net.Conn) (net.Conn, error)
-	Dialer(tls bool) secure.Dial
+	Dialer(tls bool) tlsconfig.Dial
 
 	// Replicate does what the replication Node has decided.
 	Replicate()

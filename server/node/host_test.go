@@ -12,8 +12,8 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/vedette-ha/vedette/internal/endpoint"
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/command"
@@ -67,7 +67,7 @@ func newFakeHost(t *testing.T, self string, supervised bool) *fakeHost {
 	if err := os.WriteFile(filepath.Join(cfg.Dir, "nodes.conf"), []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	l, log := &loop.Loop{Poller: endpoint.NewChannelPoller()}, zerolog.Nop()
+	l, log := &loop.Loop{Poller: netpoll.NewChannelPoller()}, zerolog.Nop()
 	l.Init(func(now time.Time) time.Time { return now })
 	l.StartTurn()
 	h := &fakeHost{t: t}
@@ -119,7 +119,7 @@ type fakeClient struct {
 func (h *fakeHost) client() *fakeClient { return &fakeClient{h: h} }
 
 func (c *fakeClient) InCluster() *ClientState { return &c.state }
-func (*fakeClient) Name() string              { return port.SentinelName + "test" }
+func (*fakeClient) Name() string              { return frontend.SentinelName + "test" }
 func (*fakeClient) MayWait() bool             { return true }
 func (*fakeClient) InExec() bool              { return false }
 func (*fakeClient) AwaitCopies()              {}

@@ -3,7 +3,7 @@ package node
 import (
 	"errors"
 
-	"github.com/vedette-ha/vedette/internal/endpoint"
+	"github.com/vedette-ha/vedette/internal/netpoll"
 	"github.com/vedette-ha/vedette/server/cluster"
 	buswire "github.com/vedette-ha/vedette/server/cluster/wire"
 )
@@ -12,7 +12,7 @@ import (
 type busLink struct {
 	node *Node
 	link *cluster.Link
-	conn endpoint.Conn
+	conn netpoll.Conn
 
 	in []byte // the beginning of a packet
 
@@ -31,7 +31,7 @@ type busLink struct {
 const busWrite = 64 << 10
 
 // Handle handles an event of the poller whose owner is a connection of the bus.
-func Handle(ev *endpoint.Event) {
+func Handle(ev *netpoll.Event) {
 	b := ev.Owner.(*busLink)
 	if ev.Writable && !b.closed {
 		b.flush()
@@ -46,7 +46,7 @@ func (b *busLink) read() {
 	n := b.node
 	size, err := b.conn.Read(n.bus.in)
 	if err != nil {
-		if !errors.Is(err, endpoint.ErrAgain) {
+		if !errors.Is(err, netpoll.ErrAgain) {
 			b.lost()
 		}
 		return
@@ -155,7 +155,7 @@ func (b *busLink) flush() {
 			b.refill()
 		}
 		n, err := b.conn.Write(b.writing)
-		if err != nil && !errors.Is(err, endpoint.ErrAgain) {
+		if err != nil && !errors.Is(err, netpoll.ErrAgain) {
 			b.lost()
 			return
 		}

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/info"
-	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/server/cluster"
 )
@@ -67,7 +67,9 @@ func (n *Node) callSentinels() {
 }
 
 // alertSentinels has them read INFO at once.
-func (n *Node) alertSentinels() { n.host.Publish([]byte(port.HelloChannel), []byte("noloss"), false) }
+func (n *Node) alertSentinels() {
+	n.host.Publish([]byte(frontend.HelloChannel), []byte("noloss"), false)
+}
 
 // ask puts a question to the log, as soon as the disk knows that this server waits for the answer.
 func (n *Node) ask(q *question) {

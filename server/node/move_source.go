@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
-	"github.com/vedette-ha/vedette/internal/mistake"
+	"github.com/vedette-ha/vedette/internal/failpoint"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/slot"
 	"github.com/vedette-ha/vedette/server/cluster"
@@ -320,7 +320,7 @@ func (m *sentMove) hold() error {
 		return errMoveLater
 	}
 	slots := m.slots
-	if mistake.Made(mistake.OpenHold) {
+	if failpoint.Made(failpoint.OpenHold) {
 		slots = nil
 	}
 	m.held, m.follows = n.holdSlots(slots, m.to), false
@@ -441,7 +441,7 @@ func (t *moveTarget) copied(ctx context.Context, replicas int, patience time.Dur
 		return err
 	case len(v.Array) > 0 && v.Array[0].Int == 0:
 		return errMoveDisk
-	case replicas == 0 || mistake.Made(mistake.BareTarget):
+	case replicas == 0 || failpoint.Made(failpoint.BareTarget):
 		return nil
 	}
 	v, err = t.Do(ctx, "WAIT", replicas, patience.Milliseconds())

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/info"
-	"github.com/vedette-ha/vedette/internal/port"
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/replication"
 	"github.com/vedette-ha/vedette/server/cluster"
@@ -42,7 +42,7 @@ var errNoSentinel = resp.Errorf("ERR Only sentinels give this order")
 
 // orderArg reads the id of the sentinels and the number of the change, which begin each order.
 func orderArg(ctx *command.Ctx) (o cluster.Order, err error) {
-	if !strings.HasPrefix(clientOf(ctx).Name(), port.SentinelName) {
+	if !strings.HasPrefix(clientOf(ctx).Name(), frontend.SentinelName) {
 		return o, errNoSentinel
 	}
 	o.Log = string(ctx.Args[2])

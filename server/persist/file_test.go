@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/rdb"
+	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 )
 
 // write returns a function for SaveFile that writes parts, then returns err.

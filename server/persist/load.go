@@ -6,7 +6,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/vedette-ha/vedette/internal/rdb"
+	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 )
 
 // CorruptError says that a file is not a whole, sound snapshot of a version known

@@ -5,7 +5,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/vedette-ha/vedette/internal/rdb"
+	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 )
 
 // spill is the file that takes records while the sink is too slow for them. They

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/growth"
 	"github.com/vedette-ha/vedette/internal/lua"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/testsupport/growth"
 )
 
 // server answers what scripts call: GET gives its argument back, FAIL an error.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/vedette-ha/vedette/internal/bit"
+	"github.com/vedette-ha/vedette/internal/text/bit"
 )
 
 // aggregate answers FT.AGGREGATE * of an index with one document.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/growth"
+	"github.com/vedette-ha/vedette/internal/testsupport/growth"
 )
 
 // zipf returns texts of words that are as frequent as those of a language.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/growth"
+	"github.com/vedette-ha/vedette/internal/testsupport/growth"
 )
 
 // Any text is answered or refused with the place that is wrong, in a time that does not matter.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/vedette-ha/vedette/internal/geohash"
+	"github.com/vedette-ha/vedette/internal/encoding/geohash"
 )
 
 // Value is the value of a field in a document.

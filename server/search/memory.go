@@ -5,7 +5,7 @@ import (
 	"math/bits"
 	"unsafe"
 
-	"github.com/vedette-ha/vedette/internal/pages"
+	"github.com/vedette-ha/vedette/internal/platform/offheap"
 )
 
 // ErrFull means that an index has no reference left for more memory: it reaches 32 GiB.
@@ -17,7 +17,7 @@ const (
 	unitMask   = 1<<unitsShift - 1
 	maxUnits   = 8192
 	// pageUnits leaves one out at the end of each page, so that eight bytes can be read from any byte on.
-	pageUnits = pages.Size/unitBytes - 1
+	pageUnits = offheap.Size/unitBytes - 1
 	// pagesMost is how many pages references reach.
 	pagesMost = 1 << (32 - unitsShift)
 	// classes is how many sizes of memory there are.
@@ -26,7 +26,7 @@ const (
 
 // memory is where an index lies. A reference is the number of a unit of eight bytes; zero is none.
 type memory struct {
-	pages    []*pages.Page
+	pages    []*offheap.Page
 	top, end uint32          // units of a page that were never taken
 	free     [classes]uint32 // what was given back: large pieces
 	small    frames
@@ -97,7 +97,7 @@ func (m *memory) newPage() {
 // addPage returns the first unit of another page, and the one behind the last.
 func (m *memory) addPage() (first, end uint32) {
 	first = uint32(len(m.pages)) << unitsShift
-	m.pages = append(m.pages, pages.New())
+	m.pages = append(m.pages, offheap.New())
 	return max(first, 1), first + pageUnits // reference 0 is none
 }
 
@@ -129,7 +129,7 @@ func (m *memory) bytes(ref uint32, n int) []byte {
 // close gives everything back. Nothing that was taken may be looked at afterwards.
 func (m *memory) close() {
 	for _, p := range m.pages {
-		pages.Free(p)
+		offheap.Free(p)
 	}
 	*m = memory{}
 }

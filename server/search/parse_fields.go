@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/vedette-ha/vedette/internal/geohash"
+	"github.com/vedette-ha/vedette/internal/encoding/geohash"
 )
 
 // field reads what stands behind @: names, and what their values must be.

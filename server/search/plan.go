@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/vedette-ha/vedette/internal/geohash"
+	"github.com/vedette-ha/vedette/internal/encoding/geohash"
 )
 
 // plan makes the matchers of a query. Slow work is done before that, in slices: finding the words that

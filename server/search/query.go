@@ -3,7 +3,7 @@ package search
 import (
 	"fmt"
 
-	"github.com/vedette-ha/vedette/internal/geohash"
+	"github.com/vedette-ha/vedette/internal/encoding/geohash"
 	"github.com/vedette-ha/vedette/server/search/shape"
 	"github.com/vedette-ha/vedette/server/search/vector"
 )

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/vedette-ha/vedette/internal/geohash"
+	"github.com/vedette-ha/vedette/internal/encoding/geohash"
 )
 
 // Request is what FT.SEARCH asks for.

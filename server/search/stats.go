@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/vedette-ha/vedette/internal/pages"
+	"github.com/vedette-ha/vedette/internal/platform/offheap"
 )
 
 // Stats describe an index. Sizes are in bytes.
@@ -53,9 +53,9 @@ func (ix *Index) Stats() Stats {
 
 // Footprint returns the bytes that the index has mapped outside the Go heap, used or not, and those on it.
 func (ix *Index) Footprint() (mapped, heap int64) {
-	mapped, heap = int64(len(ix.mem.pages))*pages.Size, ix.Memory()-ix.mem.used
+	mapped, heap = int64(len(ix.mem.pages))*offheap.Size, ix.Memory()-ix.mem.used
 	if into := ix.compaction.into; into != nil {
-		mapped, heap = mapped+int64(len(into.mem.pages))*pages.Size, heap-into.mem.used
+		mapped, heap = mapped+int64(len(into.mem.pages))*offheap.Size, heap-into.mem.used
 	}
 	return mapped, heap
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/server/script"
 )
 
@@ -16,7 +16,7 @@ type Module struct {
 	Name     string
 	Version  int
 	Types    []script.Type
-	Commands []*port.Doc // in the order of the file
+	Commands []*frontend.Doc // in the order of the file
 }
 
 // descriptionSection has the lines of a description: JSON for the module, for each type and for
@@ -104,11 +104,11 @@ func (m *Module) add(line []byte) error {
 	case head.Type != nil:
 		return m.addType(script.Type{Name: *head.Type, Version: head.Version})
 	default:
-		doc, err := port.ReadDoc(line)
+		doc, err := frontend.ReadDoc(line)
 		if err != nil {
 			return err
 		}
-		if slices.ContainsFunc(m.Commands, func(d *port.Doc) bool { return strings.EqualFold(d.Name, doc.Name) }) {
+		if slices.ContainsFunc(m.Commands, func(d *frontend.Doc) bool { return strings.EqualFold(d.Name, doc.Name) }) {
 			return fmt.Errorf("the command %s comes twice", doc.Name)
 		}
 		m.Commands = append(m.Commands, doc)

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/vedette-ha/vedette/internal/growth"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/testsupport/growth"
 	"github.com/vedette-ha/vedette/server/script"
 )
 

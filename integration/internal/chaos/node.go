@@ -17,7 +17,7 @@ import (
 	"github.com/vedette-ha/vedette/integration/internal/chaos/judge"
 	"github.com/vedette-ha/vedette/integration/internal/chaos/sandbox"
 	"github.com/vedette-ha/vedette/integration/internal/chaos/schedule"
-	"github.com/vedette-ha/vedette/internal/child"
+	"github.com/vedette-ha/vedette/internal/tools/child"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/diagnosis"
-	"github.com/vedette-ha/vedette/internal/redistest"
+	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
 // Each master is asked whether it serves its slots: the first one does not know that of the others.

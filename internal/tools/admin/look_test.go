@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 
 	"github.com/vedette-ha/vedette/internal/client"
-	"github.com/vedette-ha/vedette/internal/memnet"
-	"github.com/vedette-ha/vedette/internal/redistest"
+	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
+	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
 // A sentinel names its masters and then falls silent: another one tells the rest. If none does, the

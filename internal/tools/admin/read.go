@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/text/bit"
 )
 
 // fields are a map of texts: an instance of SENTINEL MASTERS, or the lines of INFO.

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/vedette-ha/vedette/internal/bit"
-	"github.com/vedette-ha/vedette/internal/conf"
-	"github.com/vedette-ha/vedette/internal/passwords"
+	"github.com/vedette-ha/vedette/internal/acl/passwords"
+	"github.com/vedette-ha/vedette/internal/text/bit"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 // Grade is how bad a finding is. Its number is the exit status of `vedette check`.

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
-	"github.com/vedette-ha/vedette/internal/conf"
 	"github.com/vedette-ha/vedette/internal/info"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 // Live tries what a file implies: names, connections, credentials and rights. It changes

@@ -3,7 +3,7 @@ package audit
 import (
 	"strings"
 
-	"github.com/vedette-ha/vedette/internal/conf"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 // remedyFor completes what the program says of a line that it refuses.

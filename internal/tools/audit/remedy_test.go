@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/vedette-ha/vedette/internal/conf"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 // A line that the program refuses comes with the line to write.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/acl"
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 )
 
 // replicaRights is about the user as whom replicas log in. All servers of a set have the same users, since
@@ -23,7 +23,7 @@ func replicaRights(f file) []Finding {
 			s.Lines = append(s.Lines, acl.Line{Name: l.Args[0], Rules: l.Args[1:]})
 		}
 	}
-	table := port.OfServer.ACL()
+	table := frontend.OfServer.ACL()
 	users, err := acl.NewFrom(table, s)
 	if err != nil || s.File == "" && len(s.Lines) == 0 { // it is told elsewhere, or another file has them
 		return nil

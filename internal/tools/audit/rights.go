@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/client"
-	"github.com/vedette-ha/vedette/internal/conf"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 // neededRights are what a sentinel sends to the servers of a master; docs/operations.md has the same

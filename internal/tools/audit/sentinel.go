@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/conf"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 // Sentinel judges the lines of a sentinel.conf.

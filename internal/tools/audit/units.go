@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/conf"
+	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
 // Rules about numbers in the wrong unit, and numbers that do not fit each other.

@@ -6,14 +6,14 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/tools/drill/field"
-	"github.com/vedette-ha/vedette/internal/tools/drill/paper"
+	"github.com/vedette-ha/vedette/internal/tools/drill/report"
+	"github.com/vedette-ha/vedette/internal/tools/drill/runner"
 )
 
 // act is one drill, with the means of the demo.
 type act struct {
 	scenario      string
-	breaks, mends *field.Tool
+	breaks, mends *runner.Tool
 	maxLost       int  // how many acknowledged writes may be lost
 	inside        bool // a client is cut off with the master
 	noLoss        bool // no-loss operation is switched on before
@@ -48,8 +48,8 @@ func (d *demo) partitions() []act {
 }
 
 // tool does something to the data server that is aimed at.
-func (d *demo) tool(text string, use func(i int) error) *field.Tool {
-	return &field.Tool{Text: text, Alone: true, Use: func(_ context.Context, t field.Target) error {
+func (d *demo) tool(text string, use func(i int) error) *runner.Tool {
+	return &runner.Tool{Text: text, Alone: true, Use: func(_ context.Context, t runner.Target) error {
 		i, err := d.index(t.Addr)
 		if err != nil {
 			return err
@@ -83,7 +83,7 @@ func (d *demo) perform(ctx context.Context, a act) error {
 	if err != nil {
 		return err
 	}
-	text := fmt.Sprintf("  %s acknowledged writes looked up on %s: ", paper.Thousands(r.Writes.Checked), d.names.Replace(r.New))
+	text := fmt.Sprintf("  %s acknowledged writes looked up on %s: ", report.Thousands(r.Writes.Checked), d.names.Replace(r.New))
 	if r.Writes.Lost == 0 {
 		text += d.screen.Paint.Green("all there")
 	} else {

@@ -9,11 +9,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/child"
 	"github.com/vedette-ha/vedette/internal/client"
-	"github.com/vedette-ha/vedette/internal/loopback"
+	"github.com/vedette-ha/vedette/internal/tools/child"
 	"github.com/vedette-ha/vedette/internal/tools/drill"
-	"github.com/vedette-ha/vedette/internal/tools/drill/paper"
+	"github.com/vedette-ha/vedette/internal/tools/drill/report"
+	"github.com/vedette-ha/vedette/internal/tools/loopback"
 	"github.com/vedette-ha/vedette/internal/tools/screen"
 	"github.com/vedette-ha/vedette/internal/tools/shards"
 )
@@ -72,7 +72,7 @@ func RunCluster(ctx context.Context, o Options, out io.Writer) (ok bool, err err
 	d.screen.Close()
 	d.judge(ctx, err)
 	if o.JSON {
-		err = errors.Join(err, paper.WriteJSON(out, &d.result))
+		err = errors.Join(err, report.WriteJSON(out, &d.result))
 	} else {
 		d.conclude(ctx)
 	}

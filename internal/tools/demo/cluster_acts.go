@@ -11,7 +11,7 @@ import (
 
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 	"github.com/vedette-ha/vedette/internal/tools/drill"
-	"github.com/vedette-ha/vedette/internal/tools/drill/paper"
+	"github.com/vedette-ha/vedette/internal/tools/drill/report"
 	"github.com/vedette-ha/vedette/internal/tools/screen"
 	"github.com/vedette-ha/vedette/internal/tools/shards"
 )
@@ -76,7 +76,7 @@ func rest(ctx context.Context, d time.Duration) error {
 
 // account is what one client saw of one act.
 func (d *clusterDemo) account(c clientSum) string {
-	text := fmt.Sprintf("  %s  %6s writes, ", c.Name, paper.Thousands(c.Writes))
+	text := fmt.Sprintf("  %s  %6s writes, ", c.Name, report.Thousands(c.Writes))
 	if c.Failed > 0 {
 		text += d.screen.Paint.Red(fmt.Sprintf("%d errors, ", c.Failed))
 	} else {
@@ -102,7 +102,7 @@ func (d *clusterDemo) tell(at time.Time, l drill.Line) {
 		l.Role = "node"
 	}
 	d.timeline = append(d.timeline, l)
-	d.screen.Add(screen.Event{At: at, Line: func(time.Duration) string { return paper.Line(l, d.screen.Paint) }})
+	d.screen.Add(screen.Event{At: at, Line: func(time.Duration) string { return report.Line(l, d.screen.Paint) }})
 }
 
 // begin begins a timeline, and returns the one before.
@@ -146,7 +146,7 @@ func (d *clusterDemo) moveSlots(ctx context.Context) error {
 			}
 			a.Slots, a.Keys = a.Slots+len(some), a.Keys+keys
 			if a.Slots%(movedSlots/4) == 0 {
-				d.tell(time.Now(), drill.Line{Who: nodeName(to), What: fmt.Sprintf("%d slots", a.Slots), Text: fmt.Sprintf("with %s keys", paper.Thousands(a.Keys))})
+				d.tell(time.Now(), drill.Line{Who: nodeName(to), What: fmt.Sprintf("%d slots", a.Slots), Text: fmt.Sprintf("with %s keys", report.Thousands(a.Keys))})
 			}
 		}
 		return nil

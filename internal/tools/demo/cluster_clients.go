@@ -8,12 +8,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/client"
 	"github.com/vedette-ha/vedette/internal/slot"
+	"github.com/vedette-ha/vedette/internal/text/bit"
 	"github.com/vedette-ha/vedette/internal/tools/drill"
-	"github.com/vedette-ha/vedette/internal/tools/drill/paper"
 	"github.com/vedette-ha/vedette/internal/tools/drill/probe"
+	"github.com/vedette-ha/vedette/internal/tools/drill/report"
 	"github.com/vedette-ha/vedette/internal/tools/screen"
 	"github.com/vedette-ha/vedette/internal/tools/shards"
 )
@@ -232,12 +232,12 @@ func clientTable(r *clusterResult, p screen.Painter) []string {
 	row := func(cells ...any) string { return fmt.Sprintf("  %-10s%8s%8s%15s%8s%6s%8s%7s", cells...) }
 	lines := []string{p.Bold(row("", "writes", "errors", "longest wait", "MOVED", "ASK", "again", "lost"))}
 	for _, c := range r.Clients {
-		lines = append(lines, row(c.Name, paper.Thousands(c.Writes), strconv.Itoa(c.Failed), c.Longest.String()+" ms", strconv.Itoa(c.Moved),
+		lines = append(lines, row(c.Name, report.Thousands(c.Writes), strconv.Itoa(c.Failed), c.Longest.String()+" ms", strconv.Itoa(c.Moved),
 			strconv.Itoa(c.Asked), strconv.Itoa(c.Tried), strconv.Itoa(c.Lost)))
 	}
 	return append(lines, "",
 		p.Dim("  MOVED: a node said that a slot has another master. ASK: a key had left already, and"),
 		p.Dim("  its slot had not. again: nobody could answer yet. The library of a client deals with"),
 		p.Dim("  all three; the application only waits. lost: answered, and missing afterwards."), "",
-		fmt.Sprintf("  The %s keys that were there before are all there.", paper.Thousands(r.Keys)))
+		fmt.Sprintf("  The %s keys that were there before are all there.", report.Thousands(r.Keys)))
 }

@@ -12,12 +12,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/child"
-	"github.com/vedette-ha/vedette/internal/loopback"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
+	"github.com/vedette-ha/vedette/internal/tools/child"
 	"github.com/vedette-ha/vedette/internal/tools/drill"
-	"github.com/vedette-ha/vedette/internal/tools/drill/field"
-	"github.com/vedette-ha/vedette/internal/tools/drill/paper"
+	"github.com/vedette-ha/vedette/internal/tools/drill/report"
+	"github.com/vedette-ha/vedette/internal/tools/drill/runner"
+	"github.com/vedette-ha/vedette/internal/tools/loopback"
 	"github.com/vedette-ha/vedette/internal/tools/screen"
 )
 
@@ -84,7 +84,7 @@ func Run(ctx context.Context, o Options, out io.Writer) (ok bool, err error) {
 	d.screen.Close()
 	d.judge(ctx, err)
 	if o.JSON {
-		err = errors.Join(err, paper.WriteJSON(out, &d.result))
+		err = errors.Join(err, report.WriteJSON(out, &d.result))
 	} else {
 		d.conclude()
 	}
@@ -156,7 +156,7 @@ func (d *demo) start(ctx context.Context) (err error) {
 
 // practise runs one drill, and keeps its report.
 func (d *demo) practise(ctx context.Context, a act) (*drill.Round, error) {
-	s, err := d.prepare(ctx, field.Options{Access: d.access, Scenario: a.scenario, Break: a.breaks, Mend: a.mends, Return: settleLimit,
+	s, err := d.prepare(ctx, runner.Options{Access: d.access, Scenario: a.scenario, Break: a.breaks, Mend: a.mends, Return: settleLimit,
 		MaxOutage: d.o.DownAfter + settleLimit, MaxLost: a.maxLost, Writers: writerCount, Every: writePause, Version: d.o.Version,
 		Names: d.names.Replace, Disposable: true})
 	if err != nil {
@@ -175,9 +175,9 @@ func (d *demo) practise(ctx context.Context, a act) (*drill.Round, error) {
 }
 
 // prepare waits until nothing keeps the drill from beginning.
-func (d *demo) prepare(ctx context.Context, o field.Options) (*field.Session, error) {
+func (d *demo) prepare(ctx context.Context, o runner.Options) (*runner.Session, error) {
 	for began := time.Now(); ; {
-		s, err := field.Prepare(ctx, o, d.screen)
+		s, err := runner.Prepare(ctx, o, d.screen)
 		if err != nil {
 			return nil, err
 		}
@@ -240,7 +240,7 @@ func (d *demo) conclude() {
 	r := &d.result
 	lines := []string{"", "  Interrupted."}
 	if r.Interrupted == "" {
-		lines = append(partitionLines(r.Partitions, d.screen.Paint), paper.Verdict(&r.Report, d.screen.Paint)...)
+		lines = append(partitionLines(r.Partitions, d.screen.Paint), report.Verdict(&r.Report, d.screen.Paint)...)
 	}
 	if d.names != nil {
 		for i := range lines {

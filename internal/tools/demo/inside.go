@@ -12,8 +12,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 	"github.com/vedette-ha/vedette/internal/tools/drill"
-	"github.com/vedette-ha/vedette/internal/tools/drill/paper"
 	"github.com/vedette-ha/vedette/internal/tools/drill/probe"
+	"github.com/vedette-ha/vedette/internal/tools/drill/report"
 	"github.com/vedette-ha/vedette/internal/tools/screen"
 )
 
@@ -105,7 +105,7 @@ func partitionLines(ps []partition, p screen.Painter) []string {
 		if r.NoLoss {
 			word = "yes"
 		}
-		lines = append(lines, fmt.Sprintf("  %-7s   %22s   %20s   %10s ms", word, paper.Thousands(r.Answered), paper.Thousands(r.Lost), r.Outage))
+		lines = append(lines, fmt.Sprintf("  %-7s   %22s   %20s   %10s ms", word, report.Thousands(r.Answered), report.Thousands(r.Lost), r.Outage))
 	}
 	return append(lines, "",
 		"  As usual, the old master answers the client that is cut off with it. When it is",

@@ -9,6 +9,6 @@
 // results.
 //
 // Equal events give equal orders: there is no clock, no connection and no goroutine here.
-// Package field carries the orders out, package probe has the client that writes during the drill,
+// Package runner carries the orders out, package probe has the client that writes during the drill,
 // paper prints reports, and shelf keeps them for a sentinel.
 package drill

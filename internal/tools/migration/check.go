@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/vedette-ha/vedette/internal/encoding/rdb"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/info"
-	"github.com/vedette-ha/vedette/internal/port"
-	"github.com/vedette-ha/vedette/internal/rdb"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
@@ -62,8 +62,8 @@ type checker struct {
 	CheckOptions
 	*server
 	report   Report
-	role     port.Role
-	commands map[string]port.Doc // ours, and those that ACL rules may name
+	role     frontend.Role
+	commands map[string]frontend.Doc // ours, and those that ACL rules may name
 }
 
 // Check reads a server or sentinel, and lists what would not carry over to the target.
@@ -74,7 +74,7 @@ func Check(ctx context.Context, e Endpoint, o CheckOptions) (*Report, error) {
 	}
 	defer s.conn.Close()
 	product, version := s.product()
-	c := &checker{CheckOptions: o, server: s, commands: map[string]port.Doc{},
+	c := &checker{CheckOptions: o, server: s, commands: map[string]frontend.Doc{},
 		report: Report{Address: e.Addr, Server: product + " " + version, Mode: s.mode(), Target: o.Target.String(), Findings: []Finding{}}}
 	type step struct {
 		area string
@@ -83,7 +83,7 @@ func Check(ctx context.Context, e Endpoint, o CheckOptions) (*Report, error) {
 	steps := []step{{"commands", c.checkCommands}, {"modules", c.checkModules}, {"directives", c.checkDirectives},
 		{"users", c.checkUsers}, {"functions", c.checkFunctions}, {"indexes", c.checkIndexes}, {"keys", c.checkKeys}}
 	if s.mode() == "sentinel" {
-		c.role, steps = port.OfSentinel, []step{{"users", c.checkUsers}, {"sentinel", c.checkSentinel}}
+		c.role, steps = frontend.OfSentinel, []step{{"users", c.checkUsers}, {"sentinel", c.checkSentinel}}
 	}
 	for _, d := range c.role.Docs() {
 		c.commands[commandName(d)] = d

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/port"
-	"github.com/vedette-ha/vedette/internal/redistest"
+	"github.com/vedette-ha/vedette/internal/frontend"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 	"github.com/vedette-ha/vedette/server/config"
 	"github.com/vedette-ha/vedette/vedettetest"
 )
@@ -179,7 +179,7 @@ func TestTargetsAgreeWithServers(t *testing.T) {
 			target, _ := ParseTarget(product)
 			unlisted := []string{"dir", "port", "bind", "dynamic-hz", "io-threads-do-reads"} // not recorded, or deprecated there
 			modules := since{"8.0", ""}
-			for _, d := range port.OfServer.Docs() {
+			for _, d := range frontend.OfServer.Docs() {
 				if s := commandSince(d); !strings.Contains(d.Name, ".") && target.has(s) != slices.Contains(commands, commandName(d)) {
 					t.Errorf("%s: %s", d.Name, s)
 				}

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/hll"
+	"github.com/vedette-ha/vedette/internal/encoding/hll"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/vedette-ha/vedette/internal/port"
+	"github.com/vedette-ha/vedette/internal/frontend"
 )
 
 const (
@@ -118,7 +118,7 @@ func Table() string {
 }
 
 // commandSince returns the servers that have one of our commands.
-func commandSince(d port.Doc) since {
+func commandSince(d frontend.Doc) since {
 	name := commandName(d)
 	container, _, _ := strings.Cut(name, "|")
 	exceptions := map[string]since{
@@ -144,7 +144,7 @@ func commandSince(d port.Doc) since {
 	return since{version, ""}
 }
 
-func commandName(d port.Doc) string { return strings.ToLower(strings.Replace(d.Name, " ", "|", 1)) }
+func commandName(d frontend.Doc) string { return strings.ToLower(strings.Replace(d.Name, " ", "|", 1)) }
 
 // directiveSince returns the servers that accept one of our directives with a value.
 func directiveSince(name, value string) since {

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/client"
-	"github.com/vedette-ha/vedette/internal/memnet"
-	"github.com/vedette-ha/vedette/internal/redistest"
+	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
+	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
 // Nodes whose keys would be lost are refused, and nothing has changed by then.

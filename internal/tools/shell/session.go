@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/client"
-	"github.com/vedette-ha/vedette/internal/errno"
+	"github.com/vedette-ha/vedette/internal/platform/errno"
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 

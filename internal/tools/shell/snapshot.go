@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/vedette-ha/vedette/internal/errno"
+	"github.com/vedette-ha/vedette/internal/platform/errno"
 )
 
 // Snapshot has the server send its data as to a replica, and keeps the RDB file at path; "-" is

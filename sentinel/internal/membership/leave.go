@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/vedette-ha/vedette/internal/bit"
+	"github.com/vedette-ha/vedette/internal/text/bit"
 )
 
 // Reason says why a sentinel leaves its cluster.

@@ -5,8 +5,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/vedette-ha/vedette/internal/bit"
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/text/bit"
 )
 
 // Ranking is what a shard exports of FT.SEARCH, next to its ordinary reply: how to order the hits of

@@ -1,6 +1,6 @@
 package list
 
-import "github.com/vedette-ha/vedette/internal/lzf"
+import "github.com/vedette-ha/vedette/internal/encoding/lzf"
 
 // Nodes far from the ends may be compressed. Whoever reads one decompresses it for
 // itself; a change uncompresses it first, and compresses it again when done.

@@ -1,6 +1,6 @@
 package list
 
-import "github.com/vedette-ha/vedette/internal/listpack"
+import "github.com/vedette-ha/vedette/internal/encoding/listpack"
 
 // Push adds an element at the front, or at the end.
 func (l *List) Push(s []byte, front bool) {

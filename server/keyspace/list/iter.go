@@ -1,6 +1,6 @@
 package list
 
-import "github.com/vedette-ha/vedette/internal/listpack"
+import "github.com/vedette-ha/vedette/internal/encoding/listpack"
 
 // At returns the element of index i, which must be there.
 func (l *List) At(i int) listpack.Element {

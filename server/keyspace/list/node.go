@@ -3,7 +3,7 @@ package list
 import (
 	"math"
 
-	"github.com/vedette-ha/vedette/internal/listpack"
+	"github.com/vedette-ha/vedette/internal/encoding/listpack"
 )
 
 const (

@@ -5,9 +5,9 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/vedette-ha/vedette/internal/bitpack"
-	"github.com/vedette-ha/vedette/internal/listpack"
-	"github.com/vedette-ha/vedette/internal/lzf"
+	"github.com/vedette-ha/vedette/internal/encoding/bitpack"
+	"github.com/vedette-ha/vedette/internal/encoding/listpack"
+	"github.com/vedette-ha/vedette/internal/encoding/lzf"
 )
 
 // A node to which nothing will be appended is kept as columns if it is a table: no

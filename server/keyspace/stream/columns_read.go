@@ -3,9 +3,9 @@ package stream
 import (
 	"encoding/binary"
 
-	"github.com/vedette-ha/vedette/internal/bitpack"
-	"github.com/vedette-ha/vedette/internal/listpack"
-	"github.com/vedette-ha/vedette/internal/lzf"
+	"github.com/vedette-ha/vedette/internal/encoding/bitpack"
+	"github.com/vedette-ha/vedette/internal/encoding/listpack"
+	"github.com/vedette-ha/vedette/internal/encoding/lzf"
 )
 
 // rowsOf returns how many entries a packed node has.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/vedette-ha/vedette/internal/listpack"
+	"github.com/vedette-ha/vedette/internal/encoding/listpack"
 	"pgregory.net/rapid"
 )
 

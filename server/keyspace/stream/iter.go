@@ -1,6 +1,6 @@
 package stream
 
-import "github.com/vedette-ha/vedette/internal/listpack"
+import "github.com/vedette-ha/vedette/internal/encoding/listpack"
 
 // Iter walks over the entries of a range. It is valid until the stream changes, or
 // its Packer reads another node.

@@ -3,7 +3,7 @@ package stream
 import (
 	"errors"
 
-	"github.com/vedette-ha/vedette/internal/listpack"
+	"github.com/vedette-ha/vedette/internal/encoding/listpack"
 )
 
 // A node's listpack begins with the master entry: how many entries are valid, how

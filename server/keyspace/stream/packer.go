@@ -3,8 +3,8 @@ package stream
 import (
 	"bytes"
 
-	"github.com/vedette-ha/vedette/internal/listpack"
-	"github.com/vedette-ha/vedette/internal/lzf"
+	"github.com/vedette-ha/vedette/internal/encoding/listpack"
+	"github.com/vedette-ha/vedette/internal/encoding/lzf"
 )
 
 // node is a node of a stream: a listpack (see node.go), as it is or made smaller.

@@ -1,6 +1,6 @@
 package stream
 
-import "github.com/vedette-ha/vedette/internal/listpack"
+import "github.com/vedette-ha/vedette/internal/encoding/listpack"
 
 // Trim says which entries a stream loses: those before MinID, if ByID, else
 // the oldest beyond MaxLen.

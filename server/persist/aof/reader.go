@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/vedette-ha/vedette/internal/bit"
+	"github.com/vedette-ha/vedette/internal/text/bit"
 )
 
 // Error says at which byte of a file what is wrong.

@@ -1,0 +1,65 @@
+package frontend
+
+import (
+	"math"
+
+	"github.com/vedette-ha/vedette/internal/resp"
+)
+
+// PauseKind is what a pause holds back; a larger one includes the smaller.
+type PauseKind int
+
+const (
+	PauseNone PauseKind = iota
+	PauseWrite
+	PauseAll
+	PauseSilent // a data server does not answer sentinels, either
+)
+
+// Pause holds clients back until a time. The zero value holds nobody.
+type Pause struct {
+	Kind  PauseKind
+	Until int64 // Unix ms
+}
+
+// Extend holds back what either pause does, until both are over. One that is over at now counts
+// for nothing.
+func (p *Pause) Extend(by Pause, now int64) {
+	if p.Now(now) == PauseNone {
+		*p = by
+		return
+	}
+	p.Kind, p.Until = max(p.Kind, by.Kind), max(p.Until, by.Until)
+}
+
+// Now is what the pause holds back at a time.
+func (p Pause) Now(now int64) PauseKind {
+	if p.Until <= now {
+		return PauseNone
+	}
+	return p.Kind
+}
+
+// ParsePause reads CLIENT PAUSE timeout [WRITE | ALL]. now is the time, Unix ms.
+func ParsePause(args [][]byte, now int64) (Pause, error) {
+	if len(args) > 4 {
+		return Pause{}, resp.BadSubcommand("CLIENT", args[1])
+	}
+	p := Pause{Kind: PauseAll}
+	if len(args) == 4 && resp.Is(args[3], "WRITE") {
+		p.Kind = PauseWrite
+	} else if len(args) == 4 && !resp.Is(args[3], "ALL") {
+		return Pause{}, resp.Errorf("ERR CLIENT PAUSE mode must be WRITE or ALL")
+	}
+	timeout, ok := resp.ParseInt(args[2])
+	switch {
+	case !ok:
+		return Pause{}, resp.Errorf("ERR timeout is not an integer or out of range")
+	case timeout < 0:
+		return Pause{}, resp.Errorf("ERR timeout is negative")
+	case timeout > math.MaxInt64-now:
+		return Pause{}, resp.Errorf("ERR timeout is out of range")
+	}
+	p.Until = now + timeout
+	return p, nil
+}

@@ -1,0 +1,68 @@
+package tlsconfig
+
+import (
+	"crypto/tls"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/testca"
+)
+
+// A tool trusts servers that its authority signed, whatever their name, unless it asks for one.
+func TestClientConfig(t *testing.T) {
+	ours, theirs := testca.New(t), testca.New(t)
+	server := open(t, files(ours, "server"))
+	cert, key := ours.Issue("tool", time.Hour)
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ln.Close()
+	tool := Files{CACert: ours.File, Cert: cert, Key: key}
+	for name, test := range map[string]struct {
+		o  ClientOptions
+		ok bool
+	}{
+		"our authority":             {ClientOptions{Files: tool}, true},
+		"its name":                  {ClientOptions{Files: tool, ServerName: "localhost"}, true},
+		"another name":              {ClientOptions{Files: tool, ServerName: "other"}, false},
+		"another authority":         {ClientOptions{Files: Files{CACert: theirs.File, Cert: cert, Key: key}}, false},
+		"the system's authorities":  {ClientOptions{Files: Files{Cert: cert, Key: key}, ServerName: "localhost"}, false},
+		"no certificate of our own": {ClientOptions{Files: Files{CACert: ours.File}}, false},
+		"anybody":                   {ClientOptions{Files: Files{Cert: cert, Key: key}, Insecure: true}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			conf, err := ClientConfig(test.o)
+			if err != nil {
+				t.Fatal(err)
+			}
+			served := make(chan error, 1)
+			go func() {
+				nc, err := ln.Accept()
+				if err == nil {
+					nc, err = server.Greet(t.Context(), nc)
+				}
+				if err == nil {
+					_, err = nc.Write([]byte("x"))
+					nc.Close()
+				}
+				served <- err
+			}()
+			nc, err := net.Dial("tcp", ln.Addr().String())
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer nc.Close()
+			_, err = tls.Client(nc, conf).Read(make([]byte, 1)) // a refusal of ours comes after the handshake
+			if (err == nil) != test.ok {
+				t.Error(err)
+			}
+			nc.Close()
+			<-served
+		})
+	}
+	if _, err := ClientConfig(ClientOptions{Files: Files{Cert: cert}}); err == nil {
+		t.Error("a certificate without its key is taken")
+	}
+}

@@ -1,0 +1,49 @@
+package tlsconfig
+
+import (
+	"crypto/tls"
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/vedette-ha/vedette/internal/testsupport/memnet"
+	"github.com/vedette-ha/vedette/internal/testsupport/testca"
+)
+
+// A port with TLS that is slow with a handshake is asked plainly meanwhile, and refuses that in plain
+// words. The refusal does not make it a port without TLS.
+func TestSlowHandshake(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := files(testca.New(t), "server")
+		f.ClientAuth = tls.NoClientCert
+		id, log, network := open(t, f), zerolog.Nop(), memnet.New(1)
+		ln, err := network.Host("10.0.0.1").Listen(":6379")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer ln.Close()
+		greetings := NewGreetings(&log)
+		go func() {
+			for wait := 3 * silence; ; wait = 0 {
+				nc, err := ln.Accept()
+				if err != nil {
+					return
+				}
+				time.AfterFunc(wait, func() {
+					_, _ = greetings.Greet(nc, func(nc net.Conn) (net.Conn, error) { return id.Greet(t.Context(), nc) })
+				})
+			}
+		}()
+		nc, err := Connect(t.Context(), network.Host("10.0.0.2").Dial, "tcp", "10.0.0.1:6379", &tls.Config{InsecureSkipVerify: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		nc.Close()
+		if n := greetings.Refused(); n != 1 {
+			t.Errorf("the port was asked plainly %d times, want once", n)
+		}
+	})
+}

@@ -1,0 +1,200 @@
+package report
+
+import (
+	"bytes"
+	"encoding/xml"
+	"fmt"
+	"io"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/tools/drill"
+)
+
+func ms(n float64) drill.Millis { return drill.Millis(n * float64(time.Millisecond)) }
+
+// sample is the report of a master that was killed.
+func sample() *drill.Report {
+	const old, now, s1, s2 = "10.0.0.1:6379", "10.0.0.2:6379", "10.0.0.1:26379", "10.0.0.2:26379"
+	round := drill.Round{
+		Scenario: "kill-master", Title: "Death of the master", Old: old, New: now, Objectives: drill.Objectives{MaxOutage: ms(3000)},
+		Figures: drill.Figures{Detected: ms(1005), Agreed: ms(1010), Switched: ms(1030), Named: ms(1034), Whole: ms(4000), Outage: ms(1041), Gap: ms(-2), Reads: ms(1042)},
+		Writes:  drill.Writes{Checked: 1234567, Missing: []drill.Lost{}},
+		Timeline: []drill.Line{
+			{MS: 0, Who: old, Role: "drill", What: "stop", Text: "is shut down"},
+			{MS: ms(1005), Who: s1, Role: "sentinel", What: "+sdown", Text: "master " + old},
+			{MS: ms(1010), Who: s1, Role: "sentinel", What: "+elected-leader", Text: old},
+			{MS: ms(1030), Who: s1, Role: "sentinel", What: "+switch-master", Text: old + " → " + now},
+			{MS: ms(1034), Who: s2, Role: "sentinel", What: "+switch-master", Text: old + " → " + now},
+			{MS: ms(1041), Who: "writer 1", Role: "writer", What: drill.WritesAgain, Text: "to " + now},
+		},
+		States: []drill.State{{Who: old, Role: "node", Is: "master", From: ms(-1500), To: 0}, {Who: old, Role: "node", Is: "away", From: 0, To: ms(3000)},
+			{Who: now, Role: "node", Is: "replica", From: ms(-1500), To: ms(1030)}, {Who: now, Role: "node", Is: "master", From: ms(1030), To: ms(4000)},
+			{Who: s1, Role: "sentinel", Is: "watching", From: ms(-1500), To: ms(4000)}, {Who: s2, Role: "sentinel", Is: "watching", From: ms(-1500), To: ms(4000)}},
+		SampleSpan: ms(100),
+	}
+	for at := -1500.0; at < 4000; at += 100 {
+		s := drill.Sample{MS: ms(at), Acked: 10, Median: ms(0.3), Worst: ms(1.2)}
+		if at >= 0 && at < 1000 {
+			s = drill.Sample{MS: ms(at), Failed: 3, Median: drill.None, Worst: drill.None}
+		}
+		round.Samples = append(round.Samples, s)
+	}
+	r := &drill.Report{Format: drill.Format, Scenario: "kill-master", Master: "mymaster", Began: time.Date(2026, 5, 4, 15, 0, 0, 0, time.UTC),
+		Took: ms(9000), By: "ops@desk", Version: "1.0", Set: []drill.Member{{Addr: old, Role: "master", Version: "Redis 7.0.15"}},
+		Plan:   drill.Plan{Checks: []drill.Check{{Grade: drill.Good, Text: "All is well."}}, Will: []string{"The master is shut down."}, Cost: []string{"Nobody can write."}},
+		Rounds: []drill.Round{round}, Probe: drill.Probe{Writers: 3, Every: ms(10), Acked: 1234567, Failed: 30}, Unrestored: []drill.Unrestored{}}
+	r.Judge()
+	return r
+}
+
+// A report is the same after it was saved and loaded, and what is no report is refused.
+func TestReportSurvivesItsFile(t *testing.T) {
+	r, name := sample(), filepath.Join(t.TempDir(), "r.json")
+	if err := Save(name, r); err != nil {
+		t.Fatal(err)
+	}
+	got, err := Load(name)
+	if err != nil || !reflect.DeepEqual(got, r) {
+		t.Errorf("%v\n got %+v\nwant %+v", err, got, r)
+	}
+	if err := Save(filepath.Join(t.TempDir(), "r.pdf"), r); err == nil {
+		t.Error("a .pdf was written")
+	}
+	page := filepath.Join(t.TempDir(), "r.html")
+	if err := Save(page, r); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Load(page); err == nil {
+		t.Error("a page was taken for JSON")
+	}
+}
+
+func TestText(t *testing.T) {
+	text := Text(sample())
+	for _, want := range []string{"Failover drill: mymaster", "1005 ms  10.0.0.1:26379", "no write for", "1041 ms", "1 234 567", "PASSED", "Redis 7.0.15"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("no %q in\n%s", want, text)
+		}
+	}
+	r := sample()
+	r.Rounds[0].Writes.Lost, r.Rounds[0].Figures.Outage = 3, ms(3500)
+	r.Unrestored = []drill.Unrestored{{What: "10.0.0.1:6379 is ended", Help: "Start it again."}}
+	r.Judge()
+	text = Text(r)
+	for _, want := range []string{"3 acknowledged writes are lost; the objective is 0", "for 3.50 s; the objective is 3.00 s", "Not put back: 10.0.0.1:6379 is ended. Start it again."} {
+		if r.Passed || !strings.Contains(text, want) {
+			t.Errorf("no %q in\n%s", want, text)
+		}
+	}
+}
+
+// page renders a report, and parses it as strictly as the template is written.
+func page(t *testing.T, r *drill.Report) string {
+	t.Helper()
+	var b bytes.Buffer
+	if err := Page(&b, r); err != nil {
+		t.Fatal(err)
+	}
+	d := xml.NewDecoder(strings.NewReader(b.String()))
+	d.Strict, d.AutoClose, d.Entity = false, xml.HTMLAutoClose, xml.HTMLEntity
+	for {
+		if _, err := d.Token(); err == io.EOF {
+			return b.String()
+		} else if err != nil {
+			t.Fatalf("%v in\n%s", err, b.String())
+		}
+	}
+}
+
+// The page needs nothing else, and what others named stays text.
+func TestPage(t *testing.T) {
+	text := page(t, sample())
+	for _, want := range []string{"Passed", "1.04 s", "1 234 567", "is-away", "m-switch", "no write for 1.04 s", "The decision, enlarged"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("no %q", want)
+		}
+	}
+	for _, outside := range []string{"http:", "https:", "<script", "url(", "ZgotmplZ", "NaN", "Inf"} {
+		if strings.Contains(text, outside) {
+			t.Errorf("the page has %q", outside)
+		}
+	}
+	r := sample()
+	const evil = `<script>alert(1)</script>`
+	r.Master, r.By, r.Problems = evil, evil, []string{evil}
+	r.Rounds[0].Timeline[1].Text, r.Rounds[0].Timeline[1].Who, r.Rounds[0].States[0].Who = evil, evil, evil
+	r.Rounds[0].Writes.Missing = []drill.Lost{{Key: evil, Node: evil}}
+	r.Plan.Checks[0].Text = evil
+	if text := page(t, r); strings.Contains(text, "<script") || !strings.Contains(text, "&lt;script&gt;") {
+		t.Error("a name became a script")
+	}
+	for name, r := range map[string]*drill.Report{"nothing": {}, "a round that did not begin": {Rounds: []drill.Round{{Failure: "x"}}}} {
+		if text := page(t, r); strings.Contains(text, "NaN") {
+			t.Errorf("%s: NaN", name)
+		}
+	}
+}
+
+// A file that somebody has changed is refused or shown; it never hangs, and moves no cursor.
+func FuzzReport(f *testing.F) {
+	for _, change := range []func(*drill.Report){
+		func(*drill.Report) {},
+		func(r *drill.Report) { r.Rounds[0].Samples, r.Rounds[0].SampleSpan = nil, 0 },
+		func(r *drill.Report) { r.Rounds[0].Samples[0].MS = drill.None },
+		func(r *drill.Report) { r.Rounds[0].Figures.Outage = 1 << 62 },
+		func(r *drill.Report) { r.Rounds[0].Title, r.Set[0].Addr = "\x1b[2J", "\x1b[2J" },
+	} {
+		r := sample()
+		change(r)
+		var b bytes.Buffer
+		if err := WriteJSON(&b, r); err != nil {
+			f.Fatal(err)
+		}
+		f.Add(b.Bytes())
+	}
+	f.Fuzz(func(t *testing.T, file []byte) {
+		r, err := Read(file)
+		if err != nil {
+			return
+		}
+		text := Text(r) + strings.Join(Compare(r, r, false), "\n")
+		if strings.Contains(text, "\x1b") {
+			t.Errorf("an escape sequence in %q", text)
+		}
+		if err := Page(io.Discard, r); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestCompare(t *testing.T) {
+	a, b := sample(), sample()
+	b.Rounds[0].Figures.Outage, b.Rounds[0].Writes.Lost = ms(2082), 4
+	text := strings.Join(Compare(a, b, false), "\n")
+	for _, want := range []string{"no write for", "+100 %", "about the same", "more"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("no %q in\n%s", want, text)
+		}
+	}
+	b.Rounds[0].Scenario = "switchover"
+	if text := strings.Join(Compare(a, b, false), "\n"); !strings.Contains(text, "no scenario in common") {
+		t.Error(text)
+	}
+}
+
+func TestRoundTimes(t *testing.T) {
+	for _, tt := range []struct {
+		from, to float64
+		want     string
+	}{
+		{-1500, 4000, "[-1000 0.0 1000 2000 3000 4000]"}, {1004, 1035, "[1005 1010 1015 1020 1025 1030 1035]"}, {0, 1, "[0.0 0.2 0.4 0.6 0.8 1.0]"},
+	} {
+		if got := fmt.Sprint(steps(scale{ms(tt.from), ms(tt.to)})); got != tt.want {
+			t.Errorf("%v to %v: %s", tt.from, tt.to, got)
+		}
+	}
+}

@@ -1,0 +1,168 @@
+package report
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/vedette-ha/vedette/internal/tools/admin"
+	"github.com/vedette-ha/vedette/internal/tools/drill"
+	"github.com/vedette-ha/vedette/internal/tools/screen"
+)
+
+// Plan is a preflight as lines.
+func Plan(plan drill.Plan, p screen.Painter) (lines []string) {
+	mark := map[drill.Grade]string{drill.Good: p.Green("  ok    "), drill.Mind: p.Yellow("  mind  "), drill.Halt: p.Red("  STOP  ")}
+	for _, c := range plan.Checks {
+		lines = append(lines, mark[c.Grade]+admin.Printable(c.Text))
+		if c.Advice != "" {
+			lines = append(lines, "        "+p.Dim(admin.Printable(c.Advice)))
+		}
+	}
+	if !plan.Ready() {
+		return append(lines, "", p.Red("  The drill does not begin."))
+	}
+	lines = append(lines, "", p.Bold("  What will happen"), "")
+	for _, l := range plan.Will {
+		lines = append(lines, "  "+admin.Printable(l))
+	}
+	lines = append(lines, "", p.Bold("  What clients will notice"), "")
+	for _, l := range plan.Cost {
+		lines = append(lines, "  "+admin.Printable(l))
+	}
+	return lines
+}
+
+// Verdict is the end of a drill as lines: figures, problems, what is left to do.
+func Verdict(r *drill.Report, p screen.Painter) []string {
+	lines := []string{""}
+	if len(r.Rounds) == 1 {
+		lines = append(lines, roundLines(&r.Rounds[0], p)...)
+	} else if len(r.Rounds) > 1 {
+		lines = append(lines, tableLines(r.Rounds, p)...)
+	}
+	for _, problem := range r.Problems {
+		lines = append(lines, p.Red("  FAILED  ")+admin.Printable(problem))
+	}
+	if r.Passed {
+		lines = append(lines, p.Green("  PASSED  ")+verdictOf(r))
+	}
+	return append(lines, "")
+}
+
+func verdictOf(r *drill.Report) string {
+	checked := 0
+	for _, round := range r.Rounds {
+		checked += round.Writes.Checked
+	}
+	return fmt.Sprintf("%s acknowledged writes looked up. Everything is back in place.", Thousands(checked))
+}
+
+func roundLines(r *drill.Round, p screen.Painter) []string {
+	f := r.Figures
+	head := p.Bold("  " + admin.Printable(r.Title))
+	if r.New != "" && r.New != r.Old {
+		head += admin.Printable(fmt.Sprintf(": %s → %s", r.Old, r.New))
+	}
+	lines := []string{head, ""}
+	row := func(name string, m drill.Millis, text string) {
+		if m != drill.None {
+			lines = append(lines, fmt.Sprintf("  %-26s %8s ms  %s", name, m, p.Dim(text)))
+		}
+	}
+	row("noticed after", f.Detected, "the first sentinel takes the master for down")
+	row("failover begun after", f.Agreed, "a sentinel conducts it")
+	row("clients told after", f.Switched, "the first sentinel")
+	row("and by all after", f.Named, "")
+	row("everything back after", f.Whole, "")
+	row("no write for", f.Outage, "the longest of a writer; the objective is "+r.Objectives.MaxOutage.Words())
+	lost := fmt.Sprintf("of %s acknowledged ones; the objective is %d", Thousands(r.Writes.Checked), r.Objectives.MaxLost)
+	lines = append(lines, fmt.Sprintf("  %-26s %8s     %s", "writes lost", Thousands(r.Writes.Lost), p.Dim(lost)))
+	return append(append(lines, missingLines(r, p)...), "")
+}
+
+// missingLines name the first lost writes.
+func missingLines(r *drill.Round, p screen.Painter) (lines []string) {
+	for _, m := range r.Writes.Missing {
+		lines = append(lines, p.Dim(admin.Printable(fmt.Sprintf("    %s, acknowledged by %s at %s ms", m.Key, m.Node, m.MS))))
+	}
+	return lines
+}
+
+// tableLines show several rounds, a line for each.
+func tableLines(rounds []drill.Round, p screen.Painter) []string {
+	row := func(cells ...any) string { return fmt.Sprintf("  %-24s%8s%8s%8s%8s%10s%9s%6s", cells...) }
+	lines := []string{p.Bold(row("in ms from the fault", "noticed", "begun", "told", "whole", "no write", "writes", "lost"))}
+	for i := range rounds {
+		r := &rounds[i]
+		f := r.Figures
+		lines = append(lines, row(admin.Printable(r.Scenario), f.Detected, f.Agreed, f.Switched, f.Whole, f.Outage,
+			Thousands(r.Writes.Checked), Thousands(r.Writes.Lost)))
+		lines = append(lines, missingLines(r, p)...)
+	}
+	return append(lines, "",
+		p.Dim("  noticed: the first sentinel takes the master for down. begun: a sentinel conducts"),
+		p.Dim("  the failover. told: the first client hears of the new master. whole: everything is"),
+		p.Dim("  back. no write: the longest wait of a writer. writes: all that were acknowledged,"),
+		p.Dim("  each looked up afterwards."), "")
+}
+
+// Text is the whole report as plain text, for a file.
+func Text(r *drill.Report) string {
+	lines := []string{
+		"Failover drill: " + admin.Printable(r.Master),
+		fmt.Sprintf("%s, by %s, Vedette %s", r.Began.Format("2006-01-02 15:04:05 MST"), admin.Printable(r.By), admin.Printable(r.Version)), "",
+		"Before the drill", ""}
+	for _, m := range r.Set {
+		lines = append(lines, admin.Printable(strings.TrimRight(fmt.Sprintf("  %-9s %-21s  %s", m.Role, m.Addr, m.Version), " ")))
+	}
+	lines = append(lines, "")
+	lines = append(lines, Plan(r.Plan, false)...)
+	lines = append(lines, "")
+	for i := range r.Rounds {
+		round := &r.Rounds[i]
+		lines = append(lines, "Timeline: "+admin.Printable(round.Title), "")
+		for _, l := range round.Timeline {
+			lines = append(lines, Line(l, false))
+		}
+		lines = append(lines, "")
+	}
+	lines = append(lines, "Result")
+	return strings.Join(append(lines, Verdict(r, false)...), "\n")
+}
+
+// whoWidth has room for an IPv4 address with its port.
+const whoWidth = 21
+
+// Line is one event of the timeline.
+func Line(l drill.Line, p screen.Painter) string {
+	who, what, text := fmt.Sprintf("%-*s", whoWidth, admin.Printable(l.Who)), fmt.Sprintf("%-18s", admin.Printable(l.What)), admin.Printable(l.Text)
+	switch l.Role {
+	case "sentinel":
+		who = p.Cyan(who)
+	case "writer":
+		who = p.Green(who)
+	default:
+		who = p.Yellow(who)
+	}
+	switch {
+	case l.Role == "drill" && l.Text != "":
+		what, text = p.Red(text), ""
+	case l.What == "+switch-master" || l.What == "+elected-leader" || l.Role == "writer" || l.Role == "drill":
+		what = p.Bold(what)
+	case l.What == "+vote-for-leader":
+		what = p.Dim(what)
+	}
+	return strings.TrimRight(fmt.Sprintf("%8s ms  %s  %s  %s", l.MS, who, what, text), " ")
+}
+
+// Thousands groups the digits of n with spaces.
+func Thousands(n int) string {
+	s := strconv.Itoa(n)
+	var parts []string
+	for len(s) > 3 {
+		parts = append([]string{s[len(s)-3:]}, parts...)
+		s = s[:len(s)-3]
+	}
+	return strings.Join(append([]string{s}, parts...), " ")
+}

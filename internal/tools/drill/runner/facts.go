@@ -1,0 +1,110 @@
+package runner
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/vedette-ha/vedette/internal/tools/admin"
+	"github.com/vedette-ha/vedette/internal/tools/drill"
+)
+
+// ownName is the client name of our connections.
+const ownName = "vedette-drill"
+
+// facts asks the master what the picture does not show.
+func (s *Session) facts(ctx context.Context, m *admin.Master, orders []drill.Order) drill.Facts {
+	f := drill.Facts{KeepsAOF: s.keepsAOF(ctx, m.Addr)}
+	key := s.trialKey()
+	if _, f.WriteErr = s.d.Data(ctx, m.Addr, "SET", key, "1", "EX", 10); f.WriteErr == nil {
+		_, f.WriteErr = s.d.Data(ctx, m.Addr, "DEL", key)
+	}
+	if v, err := s.d.Data(ctx, m.Addr, "CLIENT", "LIST"); err == nil {
+		f.Clients = peers(v.Text())
+	}
+	if v, err := s.d.Data(ctx, m.Addr, "INFO", "memory"); err == nil {
+		evicts := !strings.Contains(v.Text(), "maxmemory_policy:noeviction")
+		f.Evicts = evicts && m.MaxMemory > 0 && m.Memory > m.MaxMemory/10*9
+	}
+	if v, err := s.d.Data(ctx, m.Addr, "CLIENT", "INFO"); err == nil && (s.o.Break == nil || !s.o.Break.Alone) {
+		f.Beside = beside(v.Text())
+	}
+	f.Refused = s.refused(ctx, orders)
+	return f
+}
+
+// beside reads CLIENT INFO: a connection within one machine has the same address at both ends.
+func beside(info string) bool {
+	hosts := map[string]string{}
+	for field := range strings.FieldsSeq(info) {
+		if name, addr, ok := strings.Cut(field, "="); ok {
+			hosts[name], _, _ = net.SplitHostPort(addr)
+		}
+	}
+	return hosts["addr"] != "" && hosts["addr"] == hosts["laddr"]
+}
+
+func (s *Session) keepsAOF(ctx context.Context, addr string) bool {
+	v, err := s.d.Data(ctx, addr, "INFO", "persistence")
+	return err == nil && strings.Contains(v.Text(), "aof_enabled:1")
+}
+
+// refused finds the commands of a drill that a node would refuse its user: Redis 7 can say so
+// without running them. Others will say so when it matters.
+func (s *Session) refused(ctx context.Context, orders []drill.Order) (list []string) {
+	for _, o := range orders {
+		if o.Role == "sentinel" {
+			continue
+		}
+		who, err := s.d.Data(ctx, o.Node, "ACL", "WHOAMI")
+		if err != nil {
+			continue
+		}
+		for _, c := range s.hands.commands(ctx, o) {
+			v, err := s.d.Data(ctx, o.Node, append([]any{"ACL", "DRYRUN", who.Text()}, c...)...)
+			name := strings.TrimSpace(strings.Join([]string{word(c, 0), word(c, 1)}, " "))
+			if err == nil && v.Text() != "OK" && !slices.Contains(list, name) {
+				list = append(list, name)
+			}
+		}
+	}
+	return list
+}
+
+func word(c []any, i int) string {
+	if i < len(c) {
+		if text, ok := c[i].(string); ok {
+			return text
+		}
+	}
+	return ""
+}
+
+// peers counts the lines of CLIENT LIST by name, or by host where there is none. Replicas,
+// sentinels and this drill are left out.
+func peers(list string) []drill.Peer {
+	counts := map[string]int{}
+	for line := range strings.Lines(list) {
+		f := map[string]string{}
+		for part := range strings.FieldsSeq(line) {
+			k, v, _ := strings.Cut(part, "=")
+			f[k] = v
+		}
+		name := f["name"]
+		if strings.ContainsAny(f["flags"], "SM") || strings.HasPrefix(name, "sentinel-") || strings.HasPrefix(name, "vedette-") {
+			continue
+		}
+		if name == "" {
+			name, _, _ = net.SplitHostPort(f["addr"])
+		}
+		counts[cmp.Or(name, "?")]++
+	}
+	var all []drill.Peer
+	for name, n := range counts {
+		all = append(all, drill.Peer{Name: name, Count: n})
+	}
+	slices.SortFunc(all, func(a, b drill.Peer) int { return cmp.Or(b.Count-a.Count, strings.Compare(a.Name, b.Name)) })
+	return all
+}

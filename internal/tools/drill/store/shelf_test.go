@@ -1,0 +1,103 @@
+package store
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/tools/drill"
+	"github.com/vedette-ha/vedette/internal/tools/drill/report"
+)
+
+func newReport(t *testing.T, master string, began time.Time) []byte {
+	t.Helper()
+	var b bytes.Buffer
+	err := report.WriteJSON(&b, &drill.Report{Format: drill.Format, Passed: true, Scenario: "switchover", Master: master, Began: began, Rounds: []drill.Round{
+		{Figures: drill.Figures{Outage: drill.Millis(50 * time.Millisecond)}, Writes: drill.Writes{Lost: 1}},
+		{Figures: drill.Figures{Outage: drill.Millis(20 * time.Millisecond)}, Writes: drill.Writes{Lost: 2}},
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b.Bytes()
+}
+
+// The latest drill comes first, a report is kept once, and the files that came first go.
+func TestOldReportsGo(t *testing.T) {
+	s := Shelf{Dir: filepath.Join(t.TempDir(), "drills")}
+	if entries, err := s.List(""); len(entries) != 0 || err != nil {
+		t.Errorf("before the first report: %v, %v", entries, err)
+	}
+	began := time.Date(2026, 1, 2, 3, 4, 5, 678901000, time.UTC)
+	var first string
+	for i := range Most + 3 {
+		id, err := s.Put(newReport(t, "mymaster", began.Add(time.Duration(i)*time.Hour)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		// Files may come within one tick of the file system's clock.
+		stamp := began.Add(time.Duration(i) * time.Second)
+		if err := os.Chtimes(filepath.Join(s.Dir, id+ending), stamp, stamp); err != nil {
+			t.Fatal(err)
+		}
+		if i == 0 {
+			first = id
+		}
+	}
+	id, err := s.Put(newReport(t, "other", began.Add(-time.Hour)))
+	if again, _ := s.Put(newReport(t, "other", began.Add(-time.Hour))); again != id || err != nil {
+		t.Errorf("one report has two names: %s, %s, %v", id, again, err)
+	}
+	entries, err := s.List("")
+	if err != nil || len(entries) != Most || entries[len(entries)-1].ID != id {
+		t.Fatalf("%d reports, %v, %+v", len(entries), err, entries)
+	}
+	if e := entries[0]; !e.Began.Equal(began.Add((Most+2)*time.Hour)) || e.Outage.Words() != "50 ms" || e.Lost != 3 || !e.Passed {
+		t.Errorf("the latest drill: %+v", e)
+	}
+	if r, err := s.Report(first); r != nil || err != nil {
+		t.Errorf("the first report is still there: %v, %v", r, err)
+	}
+	if r, err := s.Report(id); err != nil || r == nil || r.Master != "other" {
+		t.Errorf("a report is not there: %v, %v", r, err)
+	}
+	if entries, _ := s.List("other"); len(entries) != 1 {
+		t.Errorf("of one master: %+v", entries)
+	}
+}
+
+// What is no report is refused, and one in the folder harms nobody.
+func TestForeignFiles(t *testing.T) {
+	s := Shelf{Dir: t.TempDir()}
+	good := newReport(t, "m", time.Unix(0, 0))
+	many := `{"format":1,"rounds":[{"states":[` + strings.Repeat(`{"from_ms":0,"to_ms":0},`, 6000) + `{"from_ms":0,"to_ms":0}]}]}`
+	for _, text := range []string{"", "{}", "<html>", many, string(good) + strings.Repeat(" ", sizeMost)} {
+		if _, err := s.Put([]byte(text)); err == nil {
+			t.Errorf("kept: %.20q", text)
+		}
+	}
+	secret := filepath.Join(t.TempDir(), "secret.json")
+	for name, text := range map[string]string{secret: string(good), filepath.Join(s.Dir, "bad.json"): "{", filepath.Join(s.Dir, "notes.txt"): "hello",
+		filepath.Join(s.Dir, "mine.json"): string(good)} {
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if entries, err := s.List(""); err != nil || len(entries) != 1 || entries[0].ID != "mine" {
+		t.Errorf("%+v, %v", entries, err)
+	}
+	for _, id := range []string{"", ".", "notes.txt", "../" + filepath.Base(filepath.Dir(secret)) + "/secret", strings.TrimSuffix(secret, ending)} {
+		if r, err := s.Report(id); r != nil || err != nil {
+			t.Errorf("%q: %v, %v", id, r, err)
+		}
+	}
+	if err := os.WriteFile(filepath.Join(s.Dir, "mine.json"), newReport(t, "newer", time.Now()), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if entries, _ := s.List("newer"); len(entries) != 1 {
+		t.Errorf("a file that has changed is not read again: %+v", entries)
+	}
+}

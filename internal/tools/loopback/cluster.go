@@ -1,0 +1,117 @@
+package loopback
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/client"
+	"github.com/vedette-ha/vedette/internal/tools/child"
+	"github.com/vedette-ha/vedette/internal/tools/shards"
+)
+
+// ClusterConfig says which Redis Cluster to start.
+type ClusterConfig struct {
+	Dir     string // each node gets a folder in it
+	Ports   *child.Ports
+	Nodes   []string      // the programs; the first ones start as masters, the rest as their replicas in turn
+	Masters int           // how many
+	Timeout time.Duration // cluster-node-timeout
+	More    []string      // further arguments of each node
+}
+
+// Cluster is a Redis Cluster of processes.
+type Cluster struct {
+	config ClusterConfig
+	Nodes  []*child.Process
+}
+
+// StartCluster returns once all nodes agree that the cluster is up, and replicas have their data.
+// End it at the end.
+func StartCluster(ctx context.Context, c ClusterConfig) (*Cluster, error) {
+	for try := 1; ; try++ {
+		cl := &Cluster{config: c}
+		err := cl.start(ctx)
+		if err == nil {
+			return cl, nil
+		}
+		cl.End()
+		if try == startTries || !strings.Contains(strings.ToLower(err.Error()), "already in use") {
+			return nil, err
+		}
+	}
+}
+
+func (c *Cluster) start(ctx context.Context) error {
+	for i := range c.config.Nodes {
+		if err := c.add(i); err != nil {
+			return err
+		}
+	}
+	for _, p := range c.Nodes {
+		if err := p.Ready(ctx, startLimit); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, formLimit)
+	defer cancel()
+	return shards.Create(ctx, c.plan())
+}
+
+func (c *Cluster) add(i int) error {
+	port, err := c.config.Ports.Free()
+	if err != nil {
+		return err
+	}
+	bus, err := c.config.Ports.Free()
+	if err != nil {
+		return err
+	}
+	dir, err := os.MkdirTemp(c.config.Dir, fmt.Sprintf("node-%d-", i+1))
+	if err != nil {
+		return err
+	}
+	args := append(DataArgs(port, dir, 0), "--cluster-enabled", "yes", "--cluster-port", strconv.Itoa(bus),
+		"--cluster-node-timeout", strconv.FormatInt(c.config.Timeout.Milliseconds(), 10))
+	p := &child.Process{Program: c.config.Nodes[i], Args: append(args, c.config.More...), Port: port, Dir: dir}
+	if err := p.Start(); err != nil {
+		return err
+	}
+	c.Nodes = append(c.Nodes, p)
+	return nil
+}
+
+// plan returns the nodes and their roles, for [shards.Create].
+func (c *Cluster) plan() shards.Plan {
+	p := shards.Plan{Replicas: len(c.config.Nodes)/c.config.Masters - 1, Options: client.Options{Name: "vedette-loopback"}}
+	for _, n := range c.Nodes {
+		p.Nodes = append(p.Nodes, n.Addr())
+	}
+	return p
+}
+
+// Slots are the first and last slot that a master starts with.
+func (c *Cluster) Slots(master int) (first, last int) {
+	p := c.plan()
+	return p.Slots(master)
+}
+
+// ID is the name that a node has in the cluster.
+func (c *Cluster) ID(ctx context.Context, i int) (id string, err error) {
+	err = talk(ctx, c.Nodes[i], func(ctx context.Context, conn *client.Conn) error {
+		v, err := conn.Do(ctx, "CLUSTER", "MYID")
+		id = v.Text()
+		return err
+	})
+	return id, err
+}
+
+// End kills all processes, and waits until they are gone.
+func (c *Cluster) End() {
+	for _, p := range c.Nodes {
+		p.Kill()
+	}
+}

@@ -1,0 +1,18 @@
+//go:build failpoints
+
+package replication
+
+import (
+	"testing"
+
+	"github.com/vedette-ha/vedette/internal/failpoint"
+)
+
+// The tests of no-loss operation are worth something: they find what it must not do.
+func TestFailpointsAreFound(t *testing.T) {
+	for _, m := range []failpoint.Mistake{failpoint.AnyTarget, failpoint.SilentDrop, failpoint.OldStream, failpoint.ShortBase, failpoint.NoUnion,
+		failpoint.OldRequest, failpoint.ResumeTerm, failpoint.KeepCopy, failpoint.KeepTail, failpoint.SameTerm, failpoint.ShortPromise, failpoint.LateCount,
+		failpoint.ForgetPromise} {
+		m.MustBeFound(t, "^Test(NoLossInvariants|LeaseOfReads|PromiseNotToLead)$", "-seeds", "5000")
+	}
+}
