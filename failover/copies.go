@@ -83,7 +83,7 @@ const reignsApart = 1000
 
 // newReign returns the last term before a new reign, which is later than that of the term heard.
 func newReign(id string, heard uint64) uint64 {
-	return (generation.Of(heard) + 1 + spread(id)) * generation.Terms
+	return (generation.Of(heard) + 1 + spread(id)) * generation.Size
 }
 
 // spread maps an ID to a number below reignsApart.

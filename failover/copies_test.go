@@ -101,10 +101,10 @@ func TestNewReign(t *testing.T) {
 	if s := edit(l, "yes", &Beginning{Heard: 7}); len(s.Set) != 2 {
 		t.Errorf("a set that is there begins anew: %+v", s)
 	}
-	if s := edit(l, "yes", &Beginning{Heard: generation.Terms + 7}); s.Term != generation.Terms+7 || l.m().led() {
+	if s := edit(l, "yes", &Beginning{Heard: generation.Size + 7}); s.Term != generation.Size+7 || l.m().led() {
 		t.Errorf("what others took over does not begin anew: %+v", s)
 	}
-	if s := edit(l, "no", &Beginning{Heard: 3 * generation.Terms}); s.Term != 3*generation.Terms {
+	if s := edit(l, "no", &Beginning{Heard: 3 * generation.Size}); s.Term != 3*generation.Size {
 		t.Errorf("servers would not obey: %+v", s)
 	}
 	forgetful := newLedger()

@@ -40,7 +40,7 @@ func TestWhyNamesTheMissingCopy(t *testing.T) {
 			want: "The master does not take part in no-loss operation yet."},
 		"stuck": {set: &all, edit: func(i map[Addr]*Info) { i[addr1].NoLoss.Stuck = true },
 			want: "The lag of each replica shows"},
-		"other sentinels": {set: &all, edit: func(i map[Addr]*Info) { i[addr1].NoLoss.Term = generation.Terms },
+		"other sentinels": {set: &all, edit: func(i map[Addr]*Info) { i[addr1].NoLoss.Term = generation.Size },
 			want: "by the word of other sentinels"},
 		"by configuration": {off: true, edit: func(i map[Addr]*Info) {
 			for _, info := range i {

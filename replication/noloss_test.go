@@ -159,12 +159,12 @@ func TestTermsNeverGoBack(t *testing.T) {
 // lower, but no late word of those it had.
 func TestTermsOfAnotherSet(t *testing.T) {
 	w := led(t, 0)
-	w.order(fmt.Sprintf("FOLLOW %d 10.0.0.9 6379", 5*generation.Terms+3), "")
-	w.order(fmt.Sprintf("FOLLOW %d 10.0.0.9 6379", 2*generation.Terms+1), errTermOver.Error())
-	w.order(fmt.Sprintf("OFF %d", 5*generation.Terms+3), "")
-	w.order(fmt.Sprintf("FOLLOW %d 10.0.0.9 6379", 5*generation.Terms+2), errTermOver.Error())
-	w.order(fmt.Sprintf("FOLLOW %d 10.0.0.9 6379", 2*generation.Terms+1), "")
-	w.order(fmt.Sprintf("FOLLOW %d 10.0.0.9 6379", 2*generation.Terms), errTermOver.Error())
+	w.order(fmt.Sprintf("FOLLOW %d 10.0.0.9 6379", 5*generation.Size+3), "")
+	w.order(fmt.Sprintf("FOLLOW %d 10.0.0.9 6379", 2*generation.Size+1), errTermOver.Error())
+	w.order(fmt.Sprintf("OFF %d", 5*generation.Size+3), "")
+	w.order(fmt.Sprintf("FOLLOW %d 10.0.0.9 6379", 5*generation.Size+2), errTermOver.Error())
+	w.order(fmt.Sprintf("FOLLOW %d 10.0.0.9 6379", 2*generation.Size+1), "")
+	w.order(fmt.Sprintf("FOLLOW %d 10.0.0.9 6379", 2*generation.Size), errTermOver.Error())
 }
 
 // What NOLOSS does not understand changes nothing.
