@@ -1,6 +1,5 @@
-// Package ordered is a map that remembers in which order its entries came. Adding, finding
-// and removing one costs the same however many there are, which neither a slice (removing)
-// nor a map (order) offers: what one event does for each client must not look at all clients.
+// Package ordered implements an insertion-ordered map with amortized O(1) insertion, lookup and
+// deletion. It holds sets of clients, which need a deterministic order and cheap removal.
 package ordered
 
 import (
@@ -9,46 +8,46 @@ import (
 	"slices"
 )
 
-// few is how many entries are searched one by one. An index of so few would only cost memory,
-// and most maps here are that small: the clients of one channel, those that watch one key.
-const few = 8
+// maxLinearScan is the size up to which a Map has no hash index. Most maps, such as the subscribers of
+// a channel, are this small, and an index would only cost memory.
+const maxLinearScan = 8
 
-// Map is the map. The zero value is empty. Not safe for concurrent use.
+// Map is an insertion-ordered map. The zero value is empty. It is not safe for concurrent use.
 type Map[K comparable, V any] struct {
-	entries []entry[K, V] // in the order they came, with gaps where some have left
-	gaps    int
-	at      map[K]int // where the entries are; nil while there are few
+	entries    []entry[K, V] // in insertion order, including tombstones
+	tombstones int
+	index      map[K]int // position of each key in entries; nil for small maps
 }
 
 type entry[K comparable, V any] struct {
 	key   K
 	value V
-	there bool
+	live  bool
 }
 
-// Len is how many entries there are.
-func (m *Map[K, V]) Len() int { return len(m.entries) - m.gaps }
+// Len returns the number of entries.
+func (m *Map[K, V]) Len() int { return len(m.entries) - m.tombstones }
 
-// find is where the entry of a key is, or -1.
+// find returns the position of key in entries, or -1.
 func (m *Map[K, V]) find(key K) int {
-	if m.at != nil {
-		if i, there := m.at[key]; there {
+	if m.index != nil {
+		if i, ok := m.index[key]; ok {
 			return i
 		}
 		return -1
 	}
 	for i := range m.entries {
-		if e := &m.entries[i]; e.there && e.key == key {
+		if e := &m.entries[i]; e.live && e.key == key {
 			return i
 		}
 	}
 	return -1
 }
 
-// Has reports whether there is an entry of a key.
+// Has reports whether key is present.
 func (m *Map[K, V]) Has(key K) bool { return m.find(key) >= 0 }
 
-// Get is the value of a key, the zero value if there is none.
+// Get returns the value of key, or the zero value if key is absent.
 func (m *Map[K, V]) Get(key K) (value V) {
 	if i := m.find(key); i >= 0 {
 		value = m.entries[i].value
@@ -56,63 +55,64 @@ func (m *Map[K, V]) Get(key K) (value V) {
 	return value
 }
 
-// Set gives a key a value. A new one comes last.
+// Set inserts or updates key. A new key is appended.
 func (m *Map[K, V]) Set(key K, value V) {
 	if i := m.find(key); i >= 0 {
 		m.entries[i].value = value
 		return
 	}
 	m.entries = append(m.entries, entry[K, V]{key, value, true})
-	if m.at != nil {
-		m.at[key] = len(m.entries) - 1
-	} else if len(m.entries) > few {
-		m.closeGaps()
+	if m.index != nil {
+		m.index[key] = len(m.entries) - 1
+	} else if len(m.entries) > maxLinearScan {
+		m.compact()
 	}
 }
 
-// Delete removes a key, and reports whether it was there.
+// Delete removes key and reports whether it was present.
 func (m *Map[K, V]) Delete(key K) bool {
 	i := m.find(key)
 	if i < 0 {
 		return false
 	}
-	delete(m.at, key)
+	delete(m.index, key)
 	m.entries[i] = entry[K, V]{}
-	if m.gaps++; m.gaps > len(m.entries)/2 {
-		m.closeGaps()
+	if m.tombstones++; m.tombstones > len(m.entries)/2 {
+		m.compact()
 	}
 	return true
 }
 
-// Clone is a copy that changes on its own.
+// Clone returns an independent shallow copy.
 func (m *Map[K, V]) Clone() Map[K, V] {
-	return Map[K, V]{slices.Clone(m.entries), m.gaps, maps.Clone(m.at)}
+	return Map[K, V]{slices.Clone(m.entries), m.tombstones, maps.Clone(m.index)}
 }
 
-// closeGaps copies the entries, so that a loop over them goes on with those it began with.
-func (m *Map[K, V]) closeGaps() {
+// compact removes tombstones and rebuilds the index. It allocates a new slice, so that running
+// iterations keep their view of the entries.
+func (m *Map[K, V]) compact() {
 	n := m.Len()
 	old := m.entries
-	m.entries, m.gaps, m.at = nil, 0, nil
+	m.entries, m.tombstones, m.index = nil, 0, nil
 	if n == 0 {
 		return
 	}
 	m.entries = make([]entry[K, V], 0, n+n/4)
-	if n > few {
-		m.at = make(map[K]int, n)
+	if n > maxLinearScan {
+		m.index = make(map[K]int, n)
 	}
 	for _, e := range old {
-		if !e.there {
+		if !e.live {
 			continue
 		}
-		if m.at != nil {
-			m.at[e.key] = len(m.entries)
+		if m.index != nil {
+			m.index[e.key] = len(m.entries)
 		}
 		m.entries = append(m.entries, e)
 	}
 }
 
-// Keys are the keys in order.
+// Keys returns the keys in insertion order.
 func (m *Map[K, V]) Keys() []K {
 	keys := make([]K, 0, m.Len())
 	for key := range m.All() {
@@ -121,28 +121,28 @@ func (m *Map[K, V]) Keys() []K {
 	return keys
 }
 
-// All goes through the entries in order. The map may change meanwhile: what comes is left
-// out, what goes may still follow.
+// All iterates in insertion order. The map may be modified during the iteration: new entries are not
+// visited, and deleted entries may still be.
 func (m *Map[K, V]) All() iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		entries := m.entries
 		for i := range entries {
-			if e := &entries[i]; e.there && !yield(e.key, e.value) {
+			if e := &entries[i]; e.live && !yield(e.key, e.value) {
 				return
 			}
 		}
 	}
 }
 
-// After is the entry behind a place, and where that is. It begins again at the end, so that a
-// loop can go around a few entries at a time. The map must not be empty.
-func (m *Map[K, V]) After(place int) (next int, value V) {
+// After returns the first entry after pos and its position, wrapping around at the end, for incremental
+// round-robin scans. The map must not be empty.
+func (m *Map[K, V]) After(pos int) (next int, value V) {
 	for {
-		if place++; place < 0 || place >= len(m.entries) {
-			place = 0
+		if pos++; pos < 0 || pos >= len(m.entries) {
+			pos = 0
 		}
-		if e := &m.entries[place]; e.there {
-			return place, e.value
+		if e := &m.entries[pos]; e.live {
+			return pos, e.value
 		}
 	}
 }

@@ -6,15 +6,15 @@ import (
 	"testing"
 )
 
-// The map does what a slice of its entries does.
-func TestMapIsLikeASlice(t *testing.T) {
+// Random operations give the same results as a slice-based reference model.
+func TestMapMatchesModel(t *testing.T) {
 	type pair struct{ key, value int }
 	rng := rand.New(rand.NewPCG(1, 2))
 	var m Map[int, int]
 	var want []pair
 	for step := range 20000 {
-		most := 5 + step/200 // few entries at first, many later
-		key := rng.IntN(most)
+		keyRange := 5 + step/200 // grows past maxLinearScan
+		key := rng.IntN(keyRange)
 		i := slices.IndexFunc(want, func(p pair) bool { return p.key == key })
 		if m.Has(key) != (i >= 0) {
 			t.Fatalf("step %d: Has(%d) = %v", step, key, i < 0)
@@ -44,14 +44,14 @@ func TestMapIsLikeASlice(t *testing.T) {
 		if !slices.Equal(got, want) || m.Len() != len(want) {
 			t.Fatalf("step %d: %v (%d), not %v", step, got, m.Len(), want)
 		}
-		if len(m.entries) > 2*len(want)+few {
-			t.Fatalf("step %d: room for %d entries of %d", step, len(m.entries), len(want))
+		if len(m.entries) > 2*len(want)+maxLinearScan {
+			t.Fatalf("step %d: %d slots for %d entries", step, len(m.entries), len(want))
 		}
 	}
 }
 
-// A loop may remove what it meets, and everything else.
-func TestMapChangesInALoop(t *testing.T) {
+// Entries may be deleted and inserted during an iteration.
+func TestMapMutationDuringIteration(t *testing.T) {
 	var m Map[int, int]
 	for i := range 100 {
 		m.Set(i, i)
@@ -70,7 +70,7 @@ func TestMapChangesInALoop(t *testing.T) {
 	}
 }
 
-// After goes around all entries.
+// After visits every entry and wraps around.
 func TestMapAfter(t *testing.T) {
 	var m Map[int, int]
 	for i := range 20 {
@@ -80,9 +80,9 @@ func TestMapAfter(t *testing.T) {
 		m.Delete(2 * i)
 	}
 	var got []int
-	place, value := -1, 0
+	pos, value := -1, 0
 	for range m.Len() + 1 {
-		place, value = m.After(place)
+		pos, value = m.After(pos)
 		got = append(got, value)
 	}
 	if want := []int{1, 3, 5, 7, 9, 11, 13, 14, 15, 16, 17, 18, 19, 1}; !slices.Equal(got, want) {
