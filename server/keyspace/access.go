@@ -2,42 +2,41 @@ package keyspace
 
 import "math/rand/v2"
 
-// An access mark is 24 bits, in the ways of Redis: for LRU the time of the last
-// access in seconds, modulo 2^24; for LFU the minute of the last decay, modulo
-// 2^16, above a counter that grows with the logarithm of the accesses.
+// Each key has a 24-bit access mark, encoded as in Redis. For LRU it is the last access time in
+// seconds, modulo 2^24. For LFU the high 16 bits are the last decay time in minutes, modulo 2^16, and
+// the low 8 bits are a logarithmic access counter.
 //
 // Source: https://redis.io/docs/latest/develop/reference/eviction/
 
 const (
-	lruBits     = 24
-	lruMask     = 1<<lruBits - 1
-	minuteMask  = 1<<16 - 1
-	lfuInitial  = 5 // what a new key starts with, so that it is not evicted at once
-	lfuSaturate = 255
+	lruBits    = 24
+	lruMask    = 1<<lruBits - 1
+	minuteMask = 1<<16 - 1
+	lfuInitial = 5 // counter of a new key, so that it is not evicted immediately
+	lfuMax     = 255
 )
 
-// Access is how accesses are remembered, for eviction and OBJECT. The zero value
-// remembers the time of the last one.
+// Access configures access tracking for eviction and the OBJECT command. The zero value selects LRU.
 type Access struct {
-	// Frequency counts accesses (LFU) instead of noting the last one (LRU).
+	// Frequency selects LFU instead of LRU.
 	Frequency bool
 	// LogFactor is lfu-log-factor: how slowly the counter saturates.
 	LogFactor int
-	// DecayMinutes is lfu-decay-time: minutes of rest that cost one count. Zero
-	// means that nothing decays.
+	// DecayMinutes is lfu-decay-time: the idle time after which the counter is decremented. Zero
+	// disables decay.
 	DecayMinutes int
 }
 
-// env is what the datasets of a Space share.
+// env is the state shared by all datasets of a Space.
 type env struct {
 	now    int64 // Unix milliseconds
 	access Access
 	policy func() ExpirePolicy
 	rand   *rand.PCG
 
-	expired      int64 // keys deleted because their time had come
-	expiredParts int64 // of Perishables, the same
-	relocated    int64 // cells that compaction has moved, since the start
+	expired       int64 // total keys deleted by expiration
+	expiredFields int64 // total hash fields deleted by expiration
+	relocated     int64 // total cells moved by compaction
 
 	countSlots bool
 
@@ -47,7 +46,7 @@ type env struct {
 
 func (v *env) minutes() uint32 { return uint32(v.now/60000) & minuteMask }
 
-// newMark is the mark of a key that has just been created.
+// newMark returns the access mark for a new key.
 func (v *env) newMark() uint32 {
 	if v.access.Frequency {
 		return v.minutes()<<8 | lfuInitial
@@ -55,17 +54,17 @@ func (v *env) newMark() uint32 {
 	return uint32(v.now/1000) & lruMask
 }
 
-// touched is the mark of a key that had mark and is being accessed.
-func (v *env) touched(mark uint32) uint32 {
+// markAfterAccess returns mark updated for one access at the current time.
+func (v *env) markAfterAccess(mark uint32) uint32 {
 	if !v.access.Frequency {
 		return uint32(v.now/1000) & lruMask
 	}
-	return v.minutes()<<8 | uint32(v.count(v.frequency(mark)))
+	return v.minutes()<<8 | uint32(v.lfuIncrement(v.frequency(mark)))
 }
 
-// count increments a counter with a probability that falls as it grows.
-func (v *env) count(n uint8) uint8 {
-	if n == lfuSaturate {
+// lfuIncrement increments the LFU counter n with a probability that falls as n grows.
+func (v *env) lfuIncrement(n uint8) uint8 {
+	if n == lfuMax {
 		return n
 	}
 	above := max(int(n)-lfuInitial, 0)
@@ -76,7 +75,7 @@ func (v *env) count(n uint8) uint8 {
 	return n
 }
 
-// frequency returns the counter of mark, less what it has lost by the key's rest since then.
+// frequency returns the LFU counter in mark, decayed for the time the key has been idle.
 func (v *env) frequency(mark uint32) uint8 {
 	n := int(mark & 255)
 	if v.access.DecayMinutes > 0 {
@@ -90,14 +89,14 @@ func (v *env) idleSeconds(mark uint32) int64 {
 	return int64((uint32(v.now/1000) - mark) & lruMask)
 }
 
-// AccessMark is the access state of a key as RDB files and RESTORE carry it.
+// AccessMark is the LRU/LFU state of a key, as given in RDB files and RESTORE.
 type AccessMark struct {
-	IdleSeconds int64 // used unless the Space counts frequency
-	Freq        uint8 // used if it does
+	IdleSeconds int64 // used in LRU mode
+	Freq        uint8 // used in LFU mode
 }
 
-// restored is the mark of a key that comes with one.
-func (v *env) restored(m AccessMark) uint32 {
+// encodeMark converts m to a 24-bit access mark.
+func (v *env) encodeMark(m AccessMark) uint32 {
 	if v.access.Frequency {
 		return v.minutes()<<8 | uint32(m.Freq)
 	}

@@ -5,43 +5,42 @@ import (
 )
 
 const (
-	chunkUnits = pageBytes / unitBytes // of one chunk
-	chunkShift = 16                    // a reference is chunk<<chunkShift | unit
-	unitMask   = chunkUnits - 1
-	cellUnits  = cellMax / unitBytes
-	chunksMax  = 1 << (32 - chunkShift)
+	chunkUnits   = pageBytes / unitBytes // allocation units per chunk
+	chunkShift   = 16                    // a reference is chunk<<chunkShift | unit
+	unitMask     = chunkUnits - 1
+	maxCellUnits = maxCellBytes / unitBytes
+	maxChunks    = 1 << (32 - chunkShift)
 
-	// firstUnit of chunk 0 keeps zero free to mean "no reference".
+	// firstUnit is where allocation starts in chunk 0, so that reference 0 can mean nil.
 	firstUnit = 4
 )
 
-// arena holds the cells of a dataset in chunks. A cell freed goes to the list of
-// its size and is handed out again for the same size only. Free cells of sizes that
-// no entry needs would pile up: emptying whole chunks wins their memory back (see
-// compact.go).
+// arena allocates the cells of a dataset. It is a bump allocator over chunks, with one free list per
+// cell size. A freed cell is reused only for the same size, so unused sizes cause fragmentation;
+// compaction reclaims that memory by evacuating whole chunks (see compact.go).
 type arena struct {
-	hash   hasher
-	chunks []*page // by number; nil where one was given back
-	info   []chunkInfo
-	spare  []uint32 // numbers of the nil ones
-	bump   uint32   // the chunk new cells are carved from, if there are any chunks
-	max    int      // of chunks
-	stock  pageStock
-	lists  [cellUnits + 1]uint32
-	side   sideTable
+	hash       hasher
+	chunks     []*page // indexed by chunk number; nil if freed
+	info       []chunkInfo
+	freeChunks []uint32 // indexes of the nil entries in chunks
+	bump       uint32   // current chunk for bump allocation, if any chunks exist
+	chunkLimit int
+	pool       pagePool
+	freeLists  [maxCellUnits + 1]uint32
+	side       sideTable
 
-	carved  int // units of all chunks below their top
-	used    int // units of live cells
-	mapped  int // chunks that are not nil
-	evacuee evacuee
+	allocated  int // units bump-allocated in all chunks, live or free
+	used       int // units in live cells
+	mapped     int // number of non-nil chunks
+	evacuation evacuation
 }
 
 type chunkInfo struct {
-	top  int // units carved so far
-	used int // units of live cells
+	top  int // bump pointer, in units
+	used int // units in live cells
 }
 
-// cell returns the cell at ref, and what follows it in its chunk.
+// cell returns the cell at ref. The slice extends to the end of the chunk.
 func (a *arena) cell(ref uint32) cell {
 	return a.chunks[ref>>chunkShift][(ref&unitMask)*unitBytes:]
 }
@@ -54,8 +53,8 @@ func (a *arena) key(ref uint32) []byte {
 
 func (a *arena) keyOf(c cell, l layout) []byte {
 	k := c.inCellKey(l)
-	if l.flags&keyAside != 0 {
-		return a.side.at(slotNumber(k)).bytes
+	if l.flags&keyExternal != 0 {
+		return a.side.at(sideIndex(k)).bytes
 	}
 	return k
 }
@@ -63,10 +62,10 @@ func (a *arena) keyOf(c cell, l layout) []byte {
 // valueOf returns the bytes of a value, or its Object.
 func (a *arena) valueOf(c cell, l layout) ([]byte, Object) {
 	v := c.inCellValue(l)
-	if l.flags&valueAside == 0 {
+	if l.flags&valueExternal == 0 {
 		return v, nil
 	}
-	big := a.side.at(slotNumber(v))
+	big := a.side.at(sideIndex(v))
 	return big.bytes, big.object
 }
 
@@ -74,8 +73,7 @@ func (a *arena) hasKey(ref uint32, key []byte) bool { return bytes.Equal(a.key(r
 
 func (a *arena) hashOf(ref uint32) uint64 { return a.hash.sum(a.key(ref)) }
 
-// alloc returns a cell of that size; the contents are not zeroed. The only
-// error is ErrFull.
+// alloc allocates a cell of the given size without zeroing it. The only possible error is ErrFull.
 func (a *arena) alloc(units int) (uint32, error) {
 	if ref := a.pop(units); ref != 0 {
 		return ref, nil
@@ -89,21 +87,21 @@ func (a *arena) alloc(units int) (uint32, error) {
 	ref := a.bump<<chunkShift | uint32(info.top)
 	info.top += units
 	info.used += units
-	a.carved += units
+	a.allocated += units
 	a.used += units
 	return ref, nil
 }
 
-// pop takes a free cell of exactly that size, or returns zero. Cells of the
-// chunk that is being emptied are dropped from the list on the way.
+// pop takes a cell from the free list for the given size, or returns zero. It unlinks and skips cells
+// in the chunk being evacuated.
 func (a *arena) pop(units int) uint32 {
 	for {
-		ref := a.lists[units]
+		ref := a.freeLists[units]
 		if ref == 0 {
 			return 0
 		}
 		a.unlink(ref, units)
-		if a.evacuee.has(ref) {
+		if a.evacuation.has(ref) {
 			continue
 		}
 		a.info[ref>>chunkShift].used += units
@@ -112,9 +110,9 @@ func (a *arena) pop(units int) uint32 {
 	}
 }
 
-// newBump begins a new chunk. What was left of the old one becomes a free cell.
+// newBump starts a new chunk for bump allocation. The remainder of the old one goes on the free lists.
 func (a *arena) newBump() error {
-	if a.mapped >= a.max {
+	if a.mapped >= a.chunkLimit {
 		return ErrFull
 	}
 	a.retireBump()
@@ -124,15 +122,15 @@ func (a *arena) newBump() error {
 
 func (a *arena) newChunk() uint32 {
 	a.mapped++
-	if last := len(a.spare) - 1; last >= 0 {
-		n := a.spare[last]
-		a.spare = a.spare[:last]
-		a.chunks[n] = a.stock.page()
+	if last := len(a.freeChunks) - 1; last >= 0 {
+		n := a.freeChunks[last]
+		a.freeChunks = a.freeChunks[:last]
+		a.chunks[n] = a.pool.page()
 		a.info[n] = chunkInfo{top: firstUnitOf(n)}
 		return n
 	}
 	n := uint32(len(a.chunks))
-	a.chunks = append(a.chunks, a.stock.page())
+	a.chunks = append(a.chunks, a.pool.page())
 	a.info = append(a.info, chunkInfo{top: firstUnitOf(n)})
 	return n
 }
@@ -155,10 +153,10 @@ func (a *arena) retireBump() {
 	}
 	ref := a.bump<<chunkShift | uint32(info.top)
 	info.top = chunkUnits
-	a.carved += rest
-	for ; rest > cellUnits; rest -= cellUnits {
-		a.push(ref, cellUnits)
-		ref += cellUnits
+	a.allocated += rest
+	for ; rest > maxCellUnits; rest -= maxCellUnits {
+		a.push(ref, maxCellUnits)
+		ref += maxCellUnits
 	}
 	a.push(ref, rest)
 }
@@ -171,31 +169,31 @@ func (a *arena) release(ref uint32, units int) {
 	a.used -= units
 	if chunk == a.bump && int(ref&unitMask)+units == info.top {
 		info.top -= units
-		a.carved -= units
+		a.allocated -= units
 		return
 	}
 	a.push(ref, units)
 }
 
-// push puts a cell on the list of its size, unless its chunk is being emptied: then
-// no new entry may come into it.
+// push marks a cell as free and adds it to the free list for its size. Cells in the chunk being
+// evacuated stay off the lists so that they are not reused.
 func (a *arena) push(ref uint32, units int) {
 	c := a.cell(ref)
 	c.setFree(units)
-	if a.evacuee.has(ref) {
-		c.setNext(ref) // a cell that is its own successor is on no list
+	if a.evacuation.has(ref) {
+		c.setNext(ref) // a self-link marks a cell that is on no free list
 		return
 	}
-	head := a.lists[units]
+	head := a.freeLists[units]
 	c.setNext(head)
 	c.setPrev(0)
 	if head != 0 {
 		a.cell(head).setPrev(ref)
 	}
-	a.lists[units] = ref
+	a.freeLists[units] = ref
 }
 
-// unlink takes a free cell off its list.
+// unlink removes a cell from its free list.
 func (a *arena) unlink(ref uint32, units int) {
 	c := a.cell(ref)
 	next, prev := c.next(), c.prev()
@@ -208,7 +206,7 @@ func (a *arena) unlink(ref uint32, units int) {
 	if prev != 0 {
 		a.cell(prev).setNext(next)
 	} else {
-		a.lists[units] = next
+		a.freeLists[units] = next
 	}
 	c.setNext(ref)
 }
@@ -222,26 +220,26 @@ func (a *arena) unitsAt(ref uint32) int {
 	return c.layout().units()
 }
 
-// dropChunk gives chunk n back. No cell of it may be live or on a list.
+// dropChunk frees chunk n. None of its cells may be live or on a free list.
 func (a *arena) dropChunk(n uint32) {
-	a.carved -= a.info[n].top - firstUnitOf(n)
+	a.allocated -= a.info[n].top - firstUnitOf(n)
 	a.used -= a.info[n].used
 	freePage(a.chunks[n])
 	a.chunks[n] = nil
 	a.info[n] = chunkInfo{}
-	a.spare = append(a.spare, n)
+	a.freeChunks = append(a.freeChunks, n)
 	a.mapped--
 }
 
-// reset makes an arena without live cells a new one.
+// reset returns the arena to its initial state. It must have no live cells.
 func (a *arena) reset() {
 	a.free()
-	*a = arena{hash: a.hash, max: a.max, stock: pageStock{open: a.stock.open}}
+	*a = arena{hash: a.hash, chunkLimit: a.chunkLimit, pool: pagePool{open: a.pool.open}}
 }
 
-// free gives all chunks back. The arena is not to be used again.
+// free releases all chunks. The arena must not be used afterwards.
 func (a *arena) free() {
-	a.stock.close()
+	a.pool.close()
 	for n, c := range a.chunks {
 		if c != nil {
 			freePage(c)

@@ -34,7 +34,7 @@ func fill(b testing.TB, db *DB, n int) {
 func BenchmarkGet(b *testing.B) {
 	for _, n := range []int{1000, 1_000_000, 5_000_000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
-			s := newTest(b, Options{})
+			s := newTestSpace(b, Options{})
 			fill(b, s.DB(0), n)
 			r := rand.New(rand.NewPCG(1, 2))
 			var key [16]byte
@@ -51,7 +51,7 @@ func BenchmarkGet(b *testing.B) {
 func BenchmarkSet(b *testing.B) {
 	for _, n := range []int{1000, 1_000_000, 5_000_000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
-			s := newTest(b, Options{})
+			s := newTestSpace(b, Options{})
 			fill(b, s.DB(0), n)
 			r := rand.New(rand.NewPCG(1, 2))
 			var key [16]byte
@@ -66,8 +66,8 @@ func BenchmarkSet(b *testing.B) {
 	}
 }
 
-// BenchmarkFill reports what five million keys of 16 + 32 bytes take, and the
-// longest single insertion on the way. It wants -benchtime 1x.
+// BenchmarkFill reports the memory used by five million 16-byte keys with 32-byte values, and the worst
+// insertion latency. Run it with -benchtime 1x.
 func BenchmarkFill(b *testing.B) {
 	if testing.Short() {
 		b.Skip("five million keys")
@@ -97,7 +97,7 @@ func BenchmarkFill(b *testing.B) {
 	}
 }
 
-// residentBytes reads VmRSS, or skips where there is none.
+// residentBytes returns VmRSS, or skips the benchmark if /proc is unavailable.
 func residentBytes(b *testing.B) int64 {
 	status, err := os.ReadFile("/proc/self/status")
 	if err != nil {
@@ -111,9 +111,9 @@ func residentBytes(b *testing.B) int64 {
 	return kB << 10
 }
 
-// BenchmarkSnapshotRecord is what one entry costs the walker.
+// BenchmarkSnapshotRecord measures the snapshot cost per entry.
 func BenchmarkSnapshotRecord(b *testing.B) {
-	s := newTest(b, Options{})
+	s := newTestSpace(b, Options{})
 	fill(b, s.DB(0), 1_000_000)
 	b.ReportAllocs()
 	var bytes int
@@ -130,7 +130,7 @@ func BenchmarkSnapshotRecord(b *testing.B) {
 }
 
 func BenchmarkUsed(b *testing.B) {
-	s := newTest(b, Options{Databases: 16})
+	s := newTestSpace(b, Options{Databases: 16})
 	fill(b, s.DB(0), 1000)
 	b.ReportAllocs()
 	for b.Loop() {
@@ -139,7 +139,7 @@ func BenchmarkUsed(b *testing.B) {
 }
 
 func BenchmarkAppend(b *testing.B) {
-	s := newTest(b, Options{})
+	s := newTestSpace(b, Options{})
 	suffix := make([]byte, 16)
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
@@ -153,7 +153,7 @@ func BenchmarkAppend(b *testing.B) {
 }
 
 func BenchmarkSetExpire(b *testing.B) {
-	s := newTest(b, Options{})
+	s := newTestSpace(b, Options{})
 	fill(b, s.DB(0), 1000)
 	var key [16]byte
 	b.ReportAllocs()
@@ -168,7 +168,7 @@ func BenchmarkSetExpire(b *testing.B) {
 }
 
 func BenchmarkAddDelete(b *testing.B) {
-	s := newTest(b, Options{})
+	s := newTestSpace(b, Options{})
 	fill(b, s.DB(0), 100_000)
 	var key [16]byte
 	val := make([]byte, 32)

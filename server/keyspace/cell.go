@@ -2,30 +2,30 @@ package keyspace
 
 import "encoding/binary"
 
-// A cell is an entry in bytes:
+// A cell is an encoded entry:
 //
 //	0     kind in the low five bits, encoding in the others; zero in a free cell
 //	1     flags, and the encoding's fourth bit
-//	2     epoch: the snapshot that recorded the entry last, or saw it created
+//	2     snapshot epoch in which the entry was created or last recorded
 //	3-5   access mark, little endian (see Access)
 //	      expiry in Unix ms, 8 bytes little endian, if hasExpire
-//	      length of the key, unless keyAside
-//	      length of the value, unless valueAside
-//	      key, or the number of its slot in the side table, 4 bytes
-//	      value, or the number of its slot in the side table, 4 bytes
+//	      key length, unless keyExternal
+//	      value length, unless valueExternal
+//	      key, or its 4-byte side table index
+//	      value, or its 4-byte side table index
 //
-// A length is one byte below 128, else two, big endian with the top bit set. A
-// cell takes as many 16-byte units as its contents need, never more, so that its
-// size need not be stored and a chunk can be walked from cell to cell.
+// A length below 128 takes one byte; others take two, big endian with the top bit set. A cell occupies
+// exactly as many 16-byte units as its contents need, so its size is not stored and a chunk can be
+// scanned cell by cell.
 type cell []byte
 
 // Flags of a cell.
 const (
-	hasExpire  = 1 << iota
-	keyAside   // the key is in the side table
-	valueAside // the value is in the side table
+	hasExpire     = 1 << iota
+	keyExternal   // the key is in the side table
+	valueExternal // the value is in the side table
 
-	highEncoding = 1 << 7 // no flag, but a bit of the encoding
+	highEncoding = 1 << 7 // not a flag: the fourth bit of the encoding
 )
 
 const (
@@ -35,13 +35,13 @@ const (
 )
 
 const (
-	unitBytes   = 16
-	cellMax     = 32 << 10 // longer ones move their value, then their key, aside
-	keyInline   = 16 << 10 // longer keys live aside
-	growInline  = 2 << 10  // values that grow in place leave the cell at this length
-	slotBytes   = 4
-	offExpire   = 6
-	expireBytes = 8
+	unitBytes       = 16
+	maxCellBytes    = 32 << 10 // a larger entry stores its value in the side table
+	maxInlineKey    = 16 << 10 // longer keys are stored in the side table
+	maxInlineGrowth = 2 << 10  // a value that grows beyond this moves to the side table
+	sideIndexBytes  = 4
+	offExpire       = 6
+	expireBytes     = 8
 )
 
 func (c cell) kind() Kind         { return Kind(c[0] & kindMask) }
@@ -68,12 +68,12 @@ func (c cell) expireAt() int64 {
 
 func (c cell) setExpireAt(ms int64) { binary.LittleEndian.PutUint64(c[offExpire:], uint64(ms)) }
 
-// layout is where the parts of a cell are.
+// layout gives the offsets and lengths of the parts of a cell.
 type layout struct {
 	flags    byte
 	keyAt    int
-	keyLen   int // in the cell: slotBytes if aside
-	valueLen int // in the cell: slotBytes if aside
+	keyLen   int // bytes in the cell; sideIndexBytes if the key is external
+	valueLen int // bytes in the cell; sideIndexBytes if the value is external
 }
 
 func (l layout) valueAt() int { return l.keyAt + l.keyLen }
@@ -84,19 +84,19 @@ func unitsFor(size int) int { return (size + unitBytes - 1) / unitBytes }
 
 // layout reads the layout of a live cell.
 func (c cell) layout() layout {
-	l := layout{flags: c[1] &^ highEncoding, keyLen: slotBytes, valueLen: slotBytes}
+	l := layout{flags: c[1] &^ highEncoding, keyLen: sideIndexBytes, valueLen: sideIndexBytes}
 	at := offExpire + int(l.flags&hasExpire)*expireBytes
-	if l.flags&keyAside == 0 {
+	if l.flags&keyExternal == 0 {
 		l.keyLen, at = c.length(at)
 	}
-	if l.flags&valueAside == 0 {
+	if l.flags&valueExternal == 0 {
 		l.valueLen, at = c.length(at)
 	}
 	l.keyAt = at
 	return l
 }
 
-// length reads a length and returns where it ends.
+// length decodes the length at offset at and also returns the offset after it.
 func (c cell) length(at int) (n, end int) {
 	n = int(c[at])
 	if n < 128 {
@@ -121,9 +121,9 @@ func lengthBytes(n int) int {
 	return 2
 }
 
-// plan returns the layout of an entry with a key and a value of these lengths.
-// aside forces the value out of the cell, as an Object and a growing value want.
-func plan(keyLen, valueLen int, expires, aside bool) layout {
+// planLayout computes the layout of an entry with the given key and value lengths. external forces the
+// value into the side table, which Objects and growing values need.
+func planLayout(keyLen, valueLen int, expires, external bool) layout {
 	l := layout{keyLen: keyLen, valueLen: valueLen}
 	at := offExpire
 	if expires {
@@ -131,28 +131,28 @@ func plan(keyLen, valueLen int, expires, aside bool) layout {
 		at += expireBytes
 	}
 	const lengthsMax = 4
-	if keyLen > keyInline {
-		l.flags |= keyAside
-		l.keyLen = slotBytes
+	if keyLen > maxInlineKey {
+		l.flags |= keyExternal
+		l.keyLen = sideIndexBytes
 	}
-	if aside || at+lengthsMax+l.keyLen+valueLen > cellMax {
-		l.flags |= valueAside
-		l.valueLen = slotBytes
+	if external || at+lengthsMax+l.keyLen+valueLen > maxCellBytes {
+		l.flags |= valueExternal
+		l.valueLen = sideIndexBytes
 	}
-	if l.flags&keyAside == 0 {
+	if l.flags&keyExternal == 0 {
 		at += lengthBytes(l.keyLen)
 	}
-	if l.flags&valueAside == 0 {
+	if l.flags&valueExternal == 0 {
 		at += lengthBytes(l.valueLen)
 	}
 	l.keyAt = at
 	return l
 }
 
-// withValue returns the layout of the same entry with a value of n bytes in the
-// cell; where the key begins tells whether that is possible.
+// withValue returns l with an inline value of n bytes. keyAt is -1 in the result if the value does not
+// fit in a cell.
 func (l layout) withValue(n int) layout {
-	if n > cellMax-2*unitBytes-l.keyLen {
+	if n > maxCellBytes-2*unitBytes-l.keyLen {
 		return layout{keyAt: -1}
 	}
 	l.keyAt += lengthBytes(n) - lengthBytes(l.valueLen)
@@ -164,16 +164,16 @@ func (l layout) withValue(n int) layout {
 func (c cell) putLayout(l layout) {
 	c[1] = c[1]&highEncoding | l.flags
 	at := offExpire + int(l.flags&hasExpire)*expireBytes
-	if l.flags&keyAside == 0 {
+	if l.flags&keyExternal == 0 {
 		at = c.putLength(at, l.keyLen)
 	}
-	if l.flags&valueAside == 0 {
+	if l.flags&valueExternal == 0 {
 		c.putLength(at, l.valueLen)
 	}
 }
 
-// inCellKey and inCellValue return what the cell holds for the key and the
-// value: the bytes, or the slot number when they are aside.
+// inCellKey returns the key bytes, or the encoded side table index if the key is external. inCellValue
+// does the same for the value.
 func (c cell) inCellKey(l layout) []byte { return c[l.keyAt : l.keyAt+l.keyLen] }
 
 func (c cell) inCellValue(l layout) []byte {
@@ -181,15 +181,15 @@ func (c cell) inCellValue(l layout) []byte {
 	return c[at : at+l.valueLen : at+l.valueLen]
 }
 
-func slotNumber(b []byte) uint32       { return binary.LittleEndian.Uint32(b) }
-func putSlotNumber(b []byte, n uint32) { binary.LittleEndian.PutUint32(b, n) }
+func sideIndex(b []byte) uint32       { return binary.LittleEndian.Uint32(b) }
+func putSideIndex(b []byte, n uint32) { binary.LittleEndian.PutUint32(b, n) }
 
-// A free cell of n units: its first unit holds
+// isFree reports whether c is a free cell. A free cell of n units starts with:
 //
 //	0     zero
 //	1-3   n, little endian
-//	4-7   next free cell of the size
-//	8-11  previous one
+//	4-7   next cell on the free list
+//	8-11  previous cell on the free list
 func (c cell) isFree() bool       { return c[0] == 0 }
 func (c cell) freeUnits() int     { return int(c[1]) | int(c[2])<<8 | int(c[3])<<16 }
 func (c cell) next() uint32       { return binary.LittleEndian.Uint32(c[4:]) }

@@ -8,29 +8,29 @@ import (
 	"pgregory.net/rapid"
 )
 
-// What a layout promises when it is planned is read back from the cell.
+// A layout written to a cell decodes to the same layout.
 func TestLayoutRoundTrip(t *testing.T) {
-	lengths := []int{0, 1, 127, 128, 255, 256, 1000, keyInline, keyInline + 1, cellMax - 40, cellMax, 100_000}
+	lengths := []int{0, 1, 127, 128, 255, 256, 1000, maxInlineKey, maxInlineKey + 1, maxCellBytes - 40, maxCellBytes, 100_000}
 	for _, key := range lengths {
 		for _, val := range lengths {
 			for flags := range 4 {
-				l := plan(key, val, flags&1 != 0, flags&2 != 0)
-				if l.size() > cellMax {
-					t.Fatalf("plan(%d, %d) does not fit: %+v", key, val, l)
+				l := planLayout(key, val, flags&1 != 0, flags&2 != 0)
+				if l.size() > maxCellBytes {
+					t.Fatalf("planLayout(%d, %d) does not fit: %+v", key, val, l)
 				}
 				c := make(cell, l.units()*unitBytes)
 				c.putLayout(l)
 				if got := c.layout(); got != l {
-					t.Errorf("plan(%d, %d, %b) = %+v, read back %+v", key, val, flags, l, got)
+					t.Errorf("planLayout(%d, %d, %b) = %+v, read back %+v", key, val, flags, l, got)
 				}
 			}
 		}
 	}
 }
 
-// Keys with the same bytes and keys with one bit changed are told apart, and the
-// bits that choose buckets and tags are even.
-func TestHashSpreads(t *testing.T) {
+// The bucket and tag bits are uniformly distributed, and keys that differ only in length or in one bit
+// do not collide.
+func TestHashDistribution(t *testing.T) {
 	h := newHasher(1)
 	var low, tags [256]int
 	const n = 1 << 16
@@ -66,23 +66,23 @@ func TestHashSpreads(t *testing.T) {
 	}
 }
 
-// The twelve tags of a bucket are compared as if one by one.
-func TestMatchEqualsItsTwin(t *testing.T) {
+// The word-at-a-time tag match agrees with a simple loop.
+func TestTagMatchAgreesWithLoop(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		tag := rapid.Uint8Range(0, 4) // few, so that they are often equal or adjacent
+		tag := rapid.Uint8Range(0, 4) // a small range makes equal and adjacent tags likely
 		var b bucket
 		for i := range b.tags {
 			b.tags[i] = tag.Draw(t, "tag") * rapid.SampledFrom([]uint8{1, 63, 64}).Draw(t, "times")
 		}
 		for want := range 256 {
-			var twin uint32
+			var expected uint32
 			for i, tag := range b.tags {
 				if int(tag) == want {
-					twin |= 1 << i
+					expected |= 1 << i
 				}
 			}
-			if got := b.match(uint8(want)); got != twin {
-				t.Fatalf("match(%d) in %v = %012b, want %012b", want, b.tags, got, twin)
+			if got := b.match(uint8(want)); got != expected {
+				t.Fatalf("match(%d) in %v = %012b, want %012b", want, b.tags, got, expected)
 			}
 		}
 	})

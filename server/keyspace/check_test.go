@@ -6,7 +6,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/slot"
 )
 
-// check verifies what the parts of a Space promise one another.
+// check verifies the internal invariants of the Space.
 func (s *Space) check() error {
 	for _, db := range s.dbs {
 		if err := db.ds.check(); err != nil {
@@ -28,7 +28,7 @@ func (ds *dataset) check() error {
 	if err := ds.checkSlots(keys); err != nil {
 		return err
 	}
-	aside, objects := 0, int64(0)
+	external, objects := 0, int64(0)
 	for ref := range keys {
 		c := ds.arena.cell(ref)
 		if c.isFree() {
@@ -37,11 +37,11 @@ func (ds *dataset) check() error {
 		if c.has(hasExpire) != volatile[ref] {
 			return fmt.Errorf("ref %x: expiry %v, indexed %v", ref, c.has(hasExpire), volatile[ref])
 		}
-		if c.has(keyAside) {
-			aside++
+		if c.has(keyExternal) {
+			external++
 		}
-		if c.has(valueAside) {
-			aside++
+		if c.has(valueExternal) {
+			external++
 			if _, obj := ds.arena.valueOf(c, c.layout()); obj != nil {
 				objects += obj.MemoryUsage(0)
 			}
@@ -52,8 +52,8 @@ func (ds *dataset) check() error {
 			return fmt.Errorf("ref %x expires but is not a key", ref)
 		}
 	}
-	if aside != ds.arena.side.live {
-		return fmt.Errorf("%d values aside, %d known", ds.arena.side.live, aside)
+	if external != ds.arena.side.live {
+		return fmt.Errorf("side table has %d entries, cells reference %d", ds.arena.side.live, external)
 	}
 	ds.arena.side.measure()
 	if objects != ds.arena.side.objects {
@@ -62,7 +62,7 @@ func (ds *dataset) check() error {
 	return ds.arena.check(keys)
 }
 
-// check returns the references of t.
+// check verifies the table's invariants and returns its references.
 func (t *table) check() (map[uint32]bool, error) {
 	refs := make(map[uint32]bool)
 	over := uint32(0)
@@ -93,10 +93,10 @@ func (t *table) check() (map[uint32]bool, error) {
 	return refs, nil
 }
 
-// check walks all chunks and all free lists.
+// check verifies the chunks and free lists against the set of live references.
 func (a *arena) check(live map[uint32]bool) error {
 	free := make(map[uint32]bool)
-	for units, ref := range a.lists {
+	for units, ref := range a.freeLists {
 		for prev := uint32(0); ref != 0; prev, ref = ref, a.cell(ref).next() {
 			c := a.cell(ref)
 			if !c.isFree() || c.freeUnits() != units || c.prev() != prev || free[ref] {
@@ -119,7 +119,7 @@ func (a *arena) check(live map[uint32]bool) error {
 				cells++
 				usedHere += a.unitsAt(ref)
 			case !a.cell(ref).isFree():
-				return fmt.Errorf("cell %x is live, but no key", ref)
+				return fmt.Errorf("cell %x is live but not in the key table", ref)
 			case !free[ref] && a.cell(ref).next() != ref:
 				return fmt.Errorf("free cell %x is on no list", ref)
 			}
@@ -131,14 +131,14 @@ func (a *arena) check(live map[uint32]bool) error {
 		used += usedHere
 		carved += a.info[n].top - firstUnitOf(uint32(n))
 	}
-	if used != a.used || carved != a.carved || cells != len(live) {
-		return fmt.Errorf("%d units used of %d, %d carved of %d, %d cells of %d",
-			used, a.used, carved, a.carved, cells, len(live))
+	if used != a.used || carved != a.allocated || cells != len(live) {
+		return fmt.Errorf("used units %d (recorded %d), allocated units %d (recorded %d), cells %d (keys %d)",
+			used, a.used, carved, a.allocated, cells, len(live))
 	}
 	return nil
 }
 
-// checkSlots counts the keys of each slot.
+// checkSlots verifies the per-slot key counts.
 func (ds *dataset) checkSlots(keys map[uint32]bool) error {
 	if !ds.env.countSlots || ds.slots == nil && len(keys) == 0 {
 		return nil
@@ -148,7 +148,7 @@ func (ds *dataset) checkSlots(keys map[uint32]bool) error {
 		counts[slot.Of(ds.arena.key(ref))]++
 	}
 	if counts != *ds.slots {
-		return fmt.Errorf("the keys of some slots are not as many as counted")
+		return fmt.Errorf("per-slot key counts do not match the keys")
 	}
 	return nil
 }

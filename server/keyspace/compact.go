@@ -1,56 +1,57 @@
 package keyspace
 
-// evacuee is the chunk that is being emptied so that it can be given back.
-type evacuee struct {
+// evacuation tracks the chunk that compaction is emptying in order to free it.
+type evacuation struct {
 	active bool
 	chunk  uint32
-	at     int // the unit the walk has come to
+	at     int // scan position in the chunk, in units
 }
 
-func (e *evacuee) has(ref uint32) bool { return e.active && ref>>chunkShift == e.chunk }
+func (e *evacuation) has(ref uint32) bool { return e.active && ref>>chunkShift == e.chunk }
 
 const (
-	// wasteShift: compaction starts when 1/8 of what is carved is free. Below
-	// that, copying costs more than it wins.
+	// Compaction starts when 1/8 of the allocated units are free. Below that, the copying is not worth
+	// the memory saved.
 	wasteShift = 3
-	// compactChunksMin: fewer chunks are not worth compacting.
-	compactChunksMin = 4
-	// victimShift: only a chunk that is at least 1/8 free is emptied.
+	// Arenas with fewer chunks than this are not compacted.
+	minCompactChunks = 4
+	// A chunk is evacuated only if at least 1/8 of it is free.
 	victimShift = 3
-	// askEvery is the number of small pieces of work between two looks at the time.
-	askEvery = 16
+	// budgetCheckInterval is the number of work items between checks of the time budget.
+	budgetCheckInterval = 16
 )
 
-// compact empties the emptiest chunks, cell by cell, as long as there is waste
-// and time, and returns whether there is more to do.
+// compact evacuates the least used chunks while the arena is fragmented and more returns true. It
+// reports whether work remains.
 func (ds *dataset) compact(more func() bool) bool {
 	a := &ds.arena
-	if ds.keys.count == 0 && a.mapped > 0 && a.mapped < compactChunksMin {
+	if ds.keys.count == 0 && a.mapped > 0 && a.mapped < minCompactChunks {
 		a.reset()
 		return false
 	}
 	for {
-		if !a.evacuee.active && !a.chooseEvacuee() {
+		if !a.evacuation.active && !a.startEvacuation() {
 			return false
 		}
-		for n := 0; a.evacuee.at < a.info[a.evacuee.chunk].top; n++ {
-			if n%askEvery == askEvery-1 && !more() {
+		for n := 0; a.evacuation.at < a.info[a.evacuation.chunk].top; n++ {
+			if n%budgetCheckInterval == budgetCheckInterval-1 && !more() {
 				return true
 			}
 			if !ds.evacuateNext() {
-				a.evacuee = evacuee{} // no room to move to: its free cells stay lost until it is chosen again
+				a.evacuation = evacuation{} // arena full; unlinked free cells are unusable until a retry
 				return false
 			}
 		}
-		chunk := a.evacuee.chunk
-		a.evacuee = evacuee{}
+		chunk := a.evacuation.chunk
+		a.evacuation = evacuation{}
 		a.dropChunk(chunk)
 	}
 }
 
-// chooseEvacuee picks the chunk with the fewest live cells.
-func (a *arena) chooseEvacuee() bool {
-	if a.mapped < compactChunksMin || a.carved-a.used < a.carved>>wasteShift {
+// startEvacuation selects the least used chunk for evacuation. It returns false if compaction is not
+// worthwhile.
+func (a *arena) startEvacuation() bool {
+	if a.mapped < minCompactChunks || a.allocated-a.used < a.allocated>>wasteShift {
 		return false
 	}
 	best, found := uint32(0), false
@@ -65,22 +66,22 @@ func (a *arena) chooseEvacuee() bool {
 	if !found || a.info[best].used > chunkUnits-chunkUnits>>victimShift {
 		return false
 	}
-	a.evacuee = evacuee{active: true, chunk: best, at: firstUnitOf(best)}
+	a.evacuation = evacuation{active: true, chunk: best, at: firstUnitOf(best)}
 	return true
 }
 
-// evacuateNext moves the cell the walk has come to, or takes it off the free
-// list. It returns false if there is no room to move it to.
+// evacuateNext relocates the cell at the scan position, or unlinks it if it is free. It returns false
+// if the arena has no space for the copy.
 func (ds *dataset) evacuateNext() bool {
 	a := &ds.arena
-	ref := a.evacuee.chunk<<chunkShift | uint32(a.evacuee.at)
+	ref := a.evacuation.chunk<<chunkShift | uint32(a.evacuation.at)
 	units := a.unitsAt(ref)
 	if c := a.cell(ref); c.isFree() {
 		a.unlink(ref, units)
 	} else if !ds.moveCell(ref, units) {
 		return false
 	}
-	a.evacuee.at += units
+	a.evacuation.at += units
 	return true
 }
 

@@ -1,28 +1,28 @@
 package keyspace
 
-// dataset is the contents of a database: what SWAPDB exchanges, and what FLUSHDB
-// takes away whole. Nothing outside points into it but the unit of a snapshot.
+// dataset is the contents of a database, which SWAPDB swaps and FLUSHDB drops as a whole. Only a
+// snapshotPart refers to its internals from outside.
 type dataset struct {
-	env      *env
-	arena    arena
-	keys     table
-	volatile table // the keys that expire
-	perishes perishes
-	labels   labels
-	slots    *slotCounts  // nil: none are counted, or no key has come yet
-	lists    *slotLists   // nil while nobody asks
-	unseen   *unseenSlots // nil: there are none
+	env         *env
+	arena       arena
+	keys        table
+	volatile    table // index of the keys that have a TTL
+	fieldTTLs   fieldTTLIndex
+	labels      labelIndex
+	slots       *slotCounts  // nil if slots are not counted, or before the first key
+	slotLists   *slotLists   // built on demand; otherwise nil
+	hiddenSlots *hiddenSlots // nil if no slot is hidden
 
-	epochs  epochs
-	unit    *unit // of the open snapshot, nil if this dataset has no part in it (any more)
-	cursor  uint64
-	ttlMean int64 // milliseconds, estimated by the expire cycle
+	epochs       epochs
+	snapshotPart *snapshotPart // nil unless an open snapshot still has to scan this dataset
+	expireCursor uint64
+	ttlMean      int64 // milliseconds, estimated by the expire cycle
 }
 
 func newDataset(v *env, h hasher, chunks int) *dataset {
 	ds := &dataset{env: v}
 	ds.arena.hash = h
-	ds.arena.max = chunks
+	ds.arena.chunkLimit = chunks
 	ds.keys.arena = &ds.arena
 	ds.volatile.arena = &ds.arena
 	return ds
@@ -31,56 +31,55 @@ func newDataset(v *env, h hasher, chunks int) *dataset {
 func (ds *dataset) entry(ref uint32) Entry { return Entry{ds, ds.arena.cell(ref)} }
 
 func (ds *dataset) len() int {
-	if ds.unseen != nil {
-		return ds.keys.count - ds.unseen.keys
+	if ds.hiddenSlots != nil {
+		return ds.keys.count - ds.hiddenSlots.keys
 	}
 	return ds.keys.count
 }
 
-// expired reports whether the time of c has come. As in Redis a key lives through
-// the millisecond it expires in.
+// expired reports whether c has expired. As in Redis, a key is still valid during the millisecond of
+// its expiry.
 func (ds *dataset) expired(c cell) bool {
 	return c.has(hasExpire) && ds.env.now > c.expireAt()
 }
 
-// hidden reports whether the policy makes c, which is still there, look missing.
+// hidden reports whether c has expired and the policy treats it as missing.
 func (ds *dataset) hidden(c cell) bool {
 	return ds.expired(c) && ds.env.policy() != ExpireKeep
 }
 
-// content is what a cell is made from: a key, a value and their circumstances. A
-// value that is aside already, or an Object, goes next to it as a *bigValue, so
-// that a content holds nothing that outlives the call and stays on the stack.
+// content is the input for building a cell: key, value and metadata. An Object or an already external
+// value is passed separately as a *bigValue, so that nothing in content escapes to the heap.
 type content struct {
 	key      []byte
 	kind     Kind
 	enc      Encoding
 	bytes    []byte
-	expireAt int64 // zero or less: none
+	expireAt int64 // Unix ms; zero or less means no expiry
 	mark     uint32
 
-	pad   int    // zeros that follow bytes
-	tail  []byte // follows them
-	aside bool   // the value must be aside
+	pad      int    // number of zero bytes appended to bytes
+	tail     []byte // appended after the padding
+	external bool   // force the value into the side table
 }
 
 func (ct *content) layout() layout {
-	return plan(len(ct.key), ct.valueLen(), ct.expireAt > 0, ct.aside)
+	return planLayout(len(ct.key), ct.valueLen(), ct.expireAt > 0, ct.external)
 }
 
 func (ct *content) valueLen() int { return len(ct.bytes) + ct.pad + len(ct.tail) }
 
-// writeTo writes the value to dst, which has its length.
+// writeTo writes the value to dst, which must be valueLen bytes long.
 func (ct *content) writeTo(dst []byte) {
 	n := copy(dst, ct.bytes)
 	clear(dst[n : n+ct.pad])
 	copy(dst[n+ct.pad:], ct.tail)
 }
 
-// build allocates a cell and fills it from ct, with big as its value if that is
-// not nil. Nothing points to the cell yet.
-func (ds *dataset) build(ct *content, big *bigValue) (uint32, error) {
-	ct.aside = ct.aside || big != nil
+// buildCell allocates a cell and fills it from ct, using big as the value if it is non-nil. It does not
+// insert the cell into any table.
+func (ds *dataset) buildCell(ct *content, big *bigValue) (uint32, error) {
+	ct.external = ct.external || big != nil
 	l := ct.layout()
 	ref, err := ds.arena.alloc(l.units())
 	if err != nil {
@@ -96,23 +95,23 @@ func (ds *dataset) build(ct *content, big *bigValue) (uint32, error) {
 	}
 	ds.fillKey(c, l, ct.key)
 	ds.fillValue(c, l, ct, big)
-	if ds.lists != nil {
-		ds.listNew(ct.key)
+	if ds.slotLists != nil {
+		ds.addToSlotLists(ct.key)
 	}
 	return ref, nil
 }
 
 func (ds *dataset) fillKey(c cell, l layout, key []byte) {
-	if l.flags&keyAside == 0 {
+	if l.flags&keyExternal == 0 {
 		copy(c.inCellKey(l), key)
 		return
 	}
 	n := ds.arena.side.put(bigValue{bytes: append([]byte(nil), key...)})
-	putSlotNumber(c.inCellKey(l), n)
+	putSideIndex(c.inCellKey(l), n)
 }
 
 func (ds *dataset) fillValue(c cell, l layout, ct *content, big *bigValue) {
-	if l.flags&valueAside == 0 {
+	if l.flags&valueExternal == 0 {
 		ct.writeTo(c.inCellValue(l))
 		return
 	}
@@ -121,29 +120,28 @@ func (ds *dataset) fillValue(c cell, l layout, ct *content, big *bigValue) {
 		ct.writeTo(big.bytes)
 	}
 	if big.object != nil {
-		ds.label(ct.key, big.object, 1)
+		ds.updateLabelIndex(ct.key, big.object, 1)
 	}
-	putSlotNumber(c.inCellValue(l), ds.arena.side.put(*big))
+	putSideIndex(c.inCellValue(l), ds.arena.side.put(*big))
 }
 
-// demolish frees the cell at ref and its slots in the side table, and returns its
-// value if that was there.
-func (ds *dataset) demolish(ref uint32) (v bigValue) {
+// freeCell frees the cell at ref and its side table entries. It returns the value if it was external.
+func (ds *dataset) freeCell(ref uint32) (v bigValue) {
 	c := ds.arena.cell(ref)
 	l := c.layout()
-	if l.flags&valueAside != 0 {
-		if v = ds.arena.side.take(slotNumber(c.inCellValue(l))); v.object != nil {
-			ds.label(ds.arena.keyOf(c, l), v.object, -1)
+	if l.flags&valueExternal != 0 {
+		if v = ds.arena.side.take(sideIndex(c.inCellValue(l))); v.object != nil {
+			ds.updateLabelIndex(ds.arena.keyOf(c, l), v.object, -1)
 		}
 	}
-	if l.flags&keyAside != 0 {
-		ds.arena.side.take(slotNumber(c.inCellKey(l)))
+	if l.flags&keyExternal != 0 {
+		ds.arena.side.take(sideIndex(c.inCellKey(l)))
 	}
 	ds.arena.release(ref, l.units())
 	return v
 }
 
-// insert adds a cell that no table points to.
+// insert adds a new cell to the key table and, if it has a TTL, to the expiry index.
 func (ds *dataset) insert(h uint64, ref uint32) {
 	ds.keys.insert(h, ref)
 	if ds.arena.cell(ref).has(hasExpire) {
@@ -151,8 +149,8 @@ func (ds *dataset) insert(h uint64, ref uint32) {
 	}
 }
 
-// replace puts the cell at to in the place of the one at k of b, which is
-// demolished; its value is returned if that was aside.
+// replace points position k of b at the cell to and frees the old cell. It returns the old value if it
+// was external.
 func (ds *dataset) replace(h uint64, b *bucket, k int, to uint32) bigValue {
 	from := b.refs[k]
 	b.refs[k] = to
@@ -165,7 +163,7 @@ func (ds *dataset) replace(h uint64, b *bucket, k int, to uint32) bigValue {
 	case has:
 		ds.volatile.insert(h, to)
 	}
-	return ds.demolish(from)
+	return ds.freeCell(from)
 }
 
 func (ds *dataset) dropVolatile(h uint64, ref uint32) {
@@ -173,8 +171,7 @@ func (ds *dataset) dropVolatile(h uint64, ref uint32) {
 	ds.volatile.remove(h, b, k)
 }
 
-// remove takes the entry at place k of b out and returns its value if that was
-// aside.
+// remove deletes the entry at position k of b. It returns the value if it was external.
 func (ds *dataset) remove(h uint64, b *bucket, k int) bigValue {
 	ref := b.refs[k]
 	c := ds.arena.cell(ref)
@@ -186,11 +183,11 @@ func (ds *dataset) remove(h uint64, b *bucket, k int) bigValue {
 		ds.dropVolatile(h, ref)
 	}
 	ds.keys.remove(h, b, k)
-	return ds.demolish(ref)
+	return ds.freeCell(ref)
 }
 
-// free gives all memory back. The dataset is not to be used again. Nothing but
-// memory is touched, so that another goroutine may do it.
+// free releases the dataset's memory; ds must not be used afterwards. It touches no shared state, so it
+// may run on another goroutine.
 func (ds *dataset) free() {
 	ds.keys.free()
 	ds.volatile.free()

@@ -10,7 +10,7 @@ type DB struct {
 // Index returns the number of the database.
 func (db *DB) Index() int { return db.index }
 
-// Len returns the number of keys, expired ones that are still there included.
+// Len returns the number of keys, including expired keys that are not yet deleted.
 func (db *DB) Len() int { return db.ds.len() }
 
 // Volatile returns the number of keys that have an expiry.
@@ -20,8 +20,8 @@ func (db *DB) Volatile() int { return db.ds.volatile.count }
 // one, as the expire cycle estimates it; zero if unknown.
 func (db *DB) AvgTTL() int64 { return db.ds.ttlMean }
 
-// Get returns the entry of key and touches it. An expired key is treated by the
-// policy of the Space.
+// Get returns the entry for key and updates its LRU/LFU state. Expired keys are handled according to
+// the [ExpirePolicy].
 func (db *DB) Get(key []byte) (Entry, bool) {
 	e, ok := db.Peek(key)
 	if ok {
@@ -30,16 +30,16 @@ func (db *DB) Get(key []byte) (Entry, bool) {
 	return e, ok
 }
 
-// touch notes an access. In the same second there is nothing to note, and the
-// cache line stays clean.
+// touch records an access. It skips the write if the mark is unchanged, to avoid dirtying the cache
+// line.
 func (e Entry) touch() {
-	was := e.cell.access()
-	if now := e.ds.env.touched(was); now != was {
+	before := e.cell.access()
+	if now := e.ds.env.markAfterAccess(before); now != before {
 		e.cell.setAccess(now)
 	}
 }
 
-// Peek is Get without the touch (OBJECT, TTL, CLIENT NO-TOUCH).
+// Peek is like Get but does not update the LRU/LFU state (for OBJECT, TTL and CLIENT NO-TOUCH).
 func (db *DB) Peek(key []byte) (Entry, bool) {
 	b, k := db.seek(db.space.hash.sum(key), key)
 	if b == nil {
@@ -48,8 +48,7 @@ func (db *DB) Peek(key []byte) (Entry, bool) {
 	return db.ds.entry(b.refs[k]), true
 }
 
-// Stored is Peek for a key that may have expired: it finds what is stored, whatever
-// the policy, and deletes nothing.
+// Stored is like Peek but ignores expiry: it returns expired keys under any policy and deletes nothing.
 func (db *DB) Stored(key []byte) (Entry, bool) {
 	b, k := db.ds.keys.find(db.space.hash.sum(key), key)
 	if b == nil {
@@ -58,8 +57,8 @@ func (db *DB) Stored(key []byte) (Entry, bool) {
 	return db.ds.entry(b.refs[k]), true
 }
 
-// locate returns where key is, or nil. An expired key is deleted if that is the
-// policy, and otherwise found.
+// locate returns the bucket and position of key, or nil. An expired key is deleted under ExpireDelete
+// and returned under the other policies.
 func (db *DB) locate(h uint64, key []byte) (*bucket, int) {
 	b, k := db.ds.keys.find(h, key)
 	if b == nil {
@@ -73,7 +72,7 @@ func (db *DB) locate(h uint64, key []byte) (*bucket, int) {
 	return b, k
 }
 
-// seek is locate, except that an expired key is not found if the policy hides it.
+// seek is like locate but also returns nil for an expired key under ExpireHide.
 func (db *DB) seek(h uint64, key []byte) (*bucket, int) {
 	b, k := db.locate(h, key)
 	if b == nil || db.ds.hidden(db.ds.arena.cell(b.refs[k])) {
@@ -82,9 +81,8 @@ func (db *DB) seek(h uint64, key []byte) (*bucket, int) {
 	return b, k
 }
 
-// MutableObject returns the Object of key for the caller to change, after an
-// open snapshot has its state. It returns false if there is no such key or its
-// value is bytes.
+// MutableObject returns the Object at key for modification, first recording it in any open snapshot. It
+// returns false if the key does not exist or its value is not an Object.
 func (db *DB) MutableObject(key []byte) (Object, bool) {
 	b, k := db.seek(db.space.hash.sum(key), key)
 	if b == nil {
@@ -93,22 +91,22 @@ func (db *DB) MutableObject(key []byte) (Object, bool) {
 	return db.ds.entry(b.refs[k]).MutableObject()
 }
 
-// Delete removes key and returns whether it was there.
+// Delete removes key and reports whether it existed.
 func (db *DB) Delete(key []byte) bool {
 	_, ok := db.take(key)
 	return ok
 }
 
-// Unlink is Delete that counts a big value as lazily freed. Neither waits for
-// the memory: the collector gets it.
+// Unlink is like Delete but counts a large value as lazily freed. Both leave the actual freeing to the
+// garbage collector.
 func (db *DB) Unlink(key []byte) bool {
 	v, ok := db.take(key)
 	db.countLazy(v)
 	return ok
 }
 
-// Discard removes what is stored at key, whether its time has come or not, and returns
-// whether there was something. lazy counts a big value as freed in the background.
+// Discard removes key, expired or not, and reports whether it existed. If lazy is set, a large value is
+// counted as lazily freed.
 func (db *DB) Discard(key []byte, lazy bool) bool {
 	h := db.space.hash.sum(key)
 	b, k := db.ds.keys.find(h, key)
@@ -137,9 +135,8 @@ func (db *DB) take(key []byte) (bigValue, bool) {
 	return db.ds.remove(h, b, k), true
 }
 
-// SetExpire sets when key expires, in Unix milliseconds, and returns whether the
-// key is there. A time in the past is stored like any other, one before 1970 as
-// 1. The only error is ErrFull.
+// SetExpire sets the expiry of key in Unix milliseconds and reports whether the key exists. A past time
+// is stored as given, but clamped to at least 1. The only possible error is ErrFull.
 func (db *DB) SetExpire(key []byte, ms int64) (bool, error) {
 	h := db.space.hash.sum(key)
 	b, k := db.seek(h, key)
@@ -172,8 +169,8 @@ func (db *DB) Persist(key []byte) bool {
 	return true
 }
 
-// Rename makes what from holds, with its expiry, the value of to, overwriting
-// it. It returns false if there is no from. The only error is ErrFull.
+// Rename renames the key from to the key to, keeping its expiry and overwriting the destination. It
+// returns false if the source does not exist. The only possible error is ErrFull.
 func (db *DB) Rename(from, to []byte) (bool, error) {
 	h := db.space.hash.sum(from)
 	b, k := db.seek(h, from)
@@ -186,25 +183,25 @@ func (db *DB) Rename(from, to []byte) (bool, error) {
 	return true, db.transfer(h, b.refs[k], db, to)
 }
 
-// Move moves key, with its expiry, to another database. It returns false if
-// there is no key, or the key exists in to. The only error is ErrFull.
+// Move moves key and its expiry to another database. It returns false if the key is missing or already
+// exists in the destination. The only possible error is ErrFull.
 func (db *DB) Move(key []byte, to *DB) (bool, error) {
 	h := db.space.hash.sum(key)
 	b, k := db.seek(h, key)
 	if b == nil || to == db {
 		return false, nil
 	}
-	if there, _ := to.seek(h, key); there != nil {
+	if exists, _ := to.seek(h, key); exists != nil {
 		return false, nil
 	}
 	return true, db.transfer(h, b.refs[k], to, key)
 }
 
-// transfer moves the entry at ref to a key of another, or the same, database. A
-// value that is aside is not copied.
+// transfer moves the entry at ref to key in the database to, which may be db. An external value is
+// moved without copying.
 func (db *DB) transfer(h uint64, ref uint32, to *DB, key []byte) error {
 	c := db.ds.arena.cell(ref)
-	db.ds.preserve(c) // freezes what a snapshot still holds, before it moves
+	db.ds.preserve(c) // a value shared with a snapshot must be frozen before it moves
 	ct, big := db.ds.contentOf(c)
 	ct.key = key
 	if err := to.store(to.space.hash.sum(key), &ct, big); err != nil {
@@ -215,9 +212,9 @@ func (db *DB) transfer(h uint64, ref uint32, to *DB, key []byte) error {
 	return nil
 }
 
-// Copy copies what from holds, with its expiry, to a key of dst, overwriting it.
-// An Object is shared frozen: see [Object]. It returns false if there is no from.
-// The only error is ErrFull.
+// Copy copies the value and expiry of the key from to the key to in dst, overwriting it. An [Object] is
+// shared copy-on-write. Copy returns false if the source does not exist. The only possible error is
+// ErrFull.
 func (db *DB) Copy(from []byte, dst *DB, to []byte) (bool, error) {
 	b, k := db.seek(db.space.hash.sum(from), from)
 	if b == nil {
@@ -237,9 +234,9 @@ func (db *DB) Copy(from []byte, dst *DB, to []byte) (bool, error) {
 	return true, dst.store(dst.space.hash.sum(to), &ct, big)
 }
 
-// Reserve makes room for keys, volatile of them with an expiry, before a
-// load into an empty database. The counts are a hint; too large a hint is cut
-// down. After the load Reserve(0, 0) lets go of what was too much.
+// Reserve presizes the tables of an empty database before a load. keys and volatile are the expected
+// numbers of all keys and of keys with a TTL; excessive hints are capped. Call Reserve(0, 0) after the
+// load to let the tables shrink again.
 func (db *DB) Reserve(keys, volatile int) {
 	db.ds.keys.reserve(keys)
 	db.ds.volatile.reserve(volatile)

@@ -1,45 +1,38 @@
-// Package keyspace holds the data set: numbered databases of keys with values,
-// times to live and the clocks of eviction, and a snapshot of it all taken
-// without a fork.
+// Package keyspace holds the dataset: numbered databases of keys with their values, TTLs and LRU/LFU
+// state. It supports point-in-time snapshots without forking.
 //
-// It is owned by one goroutine, the server's loop: nothing here locks, and
-// nothing is safe for concurrent use. It starts no goroutine, opens no file,
-// knows no RESP, and reads no clock: the owner says what time it is with
-// [Space.SetNow], once per event. Work that takes time (the snapshot walk, the
-// expire cycle, rehashing, compaction) is done in slices; each takes a function
-// that says whether there is time for more.
+// A Space is owned by one goroutine, the server's event loop, and is not safe for concurrent use. The
+// package starts no goroutines, does no I/O, is independent of RESP and never reads the clock: the
+// owner sets the time with [Space.SetNow], once per event. Long-running work (snapshots, active
+// expiration, rehashing, compaction) is incremental; each such method takes a callback that reports
+// whether time remains.
 //
 //	s := keyspace.New(keyspace.Options{Databases: 16})
 //	s.SetNow(time.Now().UnixMilli())
 //	db := s.DB(0)
 //	err := db.SetString(key, val, keyspace.EncodingOf(val), keyspace.SetOpt{})
 //	if e, ok := db.Get(key); ok {
-//		reply(e.Bytes()) // aliases the data set: use it before the next change
+//		reply(e.Bytes()) // aliases the dataset: use it before the next change
 //	}
 //
-// # What aliases what
+// # Aliasing
 //
-// An [Entry], and every []byte got from one, points into the data set. It is
-// valid until the next call that may change the Space; a Get in a Space that
-// deletes expired keys is such a call. Keys and values passed in are copied.
-// A value passed in may alias the data set (as in COPY), the old value of the
-// same key included.
+// An [Entry], and every []byte obtained from one, points into the dataset. It is valid until the next
+// call that may modify the Space, which includes Get if the policy is to delete expired keys. Keys and
+// values passed in are copied. A value passed in may alias the dataset (as in COPY), even the old value
+// of the same key.
 //
 // # Layout
 //
-// A database is a dataset: a table of 64-byte buckets holding 32-bit
-// references, and an arena of 1 MiB chunks holding the entries themselves
-// (header, key, value in one cell). Neither contains a pointer and both lie
-// outside the collector's heap. Values that would need more than 32 KiB, and
-// typed values too big to be one blob, live on the Go heap behind a side table.
-// A dataset is self-contained, so SWAPDB exchanges two pointers, and FLUSHDB
-// puts an empty dataset in the place of the old.
+// Each database has a dataset: a hash table of 64-byte buckets holding 32-bit references, and an arena
+// of 1 MiB chunks holding the entries (header, key and value in one cell). Both are pointer-free and
+// allocated outside the Go heap. Values that would need more than 32 KiB, and collections too large for
+// a single blob, are external: they live on the Go heap and are reached through a side table. A dataset
+// is self-contained, so SWAPDB swaps two pointers and FLUSHDB swaps in an empty dataset.
 //
-// The table grows by linear hashing: bucket i of n splits into i and n+i, in
-// place, a few buckets with each insertion, so there is never a second table and
-// never a long pause.
+// The table grows by linear hashing: bucket i of n splits into i and n+i, in place, a few buckets per
+// insertion. Resizing therefore needs neither a second table nor a long pause.
 //
-// Read on in this order: cell.go (an entry in bytes), arena.go (where cells
-// live), table.go (how they are found), db.go and write.go (the operations),
-// expire.go, snapshot.go.
+// Suggested reading order: cell.go (entry encoding), arena.go (allocator), table.go (hash table), db.go
+// and write.go (operations), expire.go, snapshot.go.
 package keyspace

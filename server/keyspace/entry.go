@@ -2,10 +2,10 @@ package keyspace
 
 import "slices"
 
-// Kind is the type of a value, as TYPE names it.
+// Kind is the type of a value, as reported by TYPE.
 type Kind uint8
 
-// The kinds of values. Zero is no value. A cell has room for 31.
+// Value kinds. Zero means no value. The cell header can encode 31 kinds.
 const (
 	String Kind = iota + 1
 	List
@@ -17,19 +17,19 @@ const (
 	Bloom
 	Cuckoo
 	Counts // a count-min sketch
-	Top    // the most frequent items
+	Top    // a Top-K sketch
 	Digest // a t-digest
 	Series // a time series
 	Vectors
-	Suggestions // texts that complete what somebody types
-	Own         // of a type that clients brought: see [Entry.TypeName]
-	Array       // strings at sparse indexes
+	Suggestions // an autocomplete dictionary
+	Own         // a client-defined custom type; see [Entry.TypeName]
+	Array       // a sparse array of strings
 )
 
-// OwnName is how long the names of types are that clients bring: as RDB files have them.
+// OwnName is the length of a custom type's name, which the RDB format fixes.
 const OwnName = 9
 
-// IsType reports whether a type of our own has that name.
+// IsType reports whether name is the name of a built-in type.
 func IsType(name string) bool { return slices.Contains(kindNames[:], name) }
 
 // String returns the name TYPE replies with; "none" for zero.
@@ -47,8 +47,8 @@ var kindNames = [...]string{
 	Own: "module", Array: "array",
 }
 
-// Encoding is how a value is represented, as OBJECT ENCODING names it. For
-// strings it is only remembered: all are stored as bytes.
+// Encoding is the representation of a value, as reported by OBJECT ENCODING. For strings it is only a
+// label: all strings are stored as bytes.
 type Encoding uint8
 
 // The encodings of values.
@@ -62,7 +62,7 @@ const (
 	Hashtable
 	Skiplist
 	StreamTree
-	ListpackEx // of a hash with fields that expire
+	ListpackEx // a small hash with field TTLs
 	SlicedArray
 )
 
@@ -99,7 +99,7 @@ func EncodingOf(val []byte) Encoding {
 // isInt64 reports whether b is what strconv.AppendInt would print for an int64:
 // no sign but a minus, no leading zero, no "-0", in range.
 func isInt64(b []byte) bool {
-	const digitsMax = 19 // of 9223372036854775807
+	const digitsMax = 19 // digits in math.MaxInt64
 	neg := len(b) > 0 && b[0] == '-'
 	if neg {
 		b = b[1:]
@@ -123,22 +123,21 @@ func isInt64(b []byte) bool {
 	return n < 1<<63
 }
 
-// Object is a typed value kept on the Go heap: a collection too big to be one
-// blob in a cell. The keyspace never looks inside.
+// Object is a typed value on the Go heap, such as a collection too large to store as a blob in a cell.
+// It is opaque to the keyspace.
 type Object interface {
 	Kind() Kind
 	Encoding() Encoding
 	// Len returns the number of elements.
 	Len() int
-	// MemoryUsage returns the bytes used, estimated from some sampled
-	// elements; zero means all.
+	// MemoryUsage estimates the size in bytes by sampling the given number of elements; zero means all.
 	MemoryUsage(samples int) int64
-	// FreeEffort returns about how many allocations go away with the value. From
-	// [LazyFreeThreshold] up, dropping it asynchronously counts as a lazy free.
+	// FreeEffort returns the approximate number of allocations in the value. Above [LazyFreeThreshold],
+	// an asynchronous delete counts as a lazy free.
 	FreeEffort() int
-	// Freeze returns the value as it is now, in constant time: an Object of its own
-	// that shares all nodes. Changes of either must not show in the other, nor
-	// disturb a goroutine that reads the other: they copy the nodes they touch.
+	// Freeze returns a copy-on-write snapshot of the value in constant time. The two Objects share all
+	// nodes and copy a node before modifying it, so a write to one neither shows in the other nor races
+	// with a goroutine reading it.
 	Freeze() Object
 }
 
@@ -148,21 +147,21 @@ const LazyFreeThreshold = 64
 // NoExpire is the ExpireAt of a key that does not expire.
 const NoExpire int64 = -1
 
-// Entry is a key with its value: a small handle into the data set, valid until
-// the next call that may change the Space. The zero Entry is no entry.
+// Entry is a lightweight handle to a key and its value, valid until the next call that may modify the
+// Space. The zero Entry refers to nothing.
 type Entry struct {
 	ds   *dataset
 	cell cell
 }
 
-// Key returns the key. It aliases the data set: read only.
+// Key returns the key. The result aliases the dataset and must not be modified.
 func (e Entry) Key() []byte { return e.ds.arena.keyOf(e.cell, e.cell.layout()) }
 
 // Kind returns the type of the value.
 func (e Entry) Kind() Kind { return e.cell.kind() }
 
-// TypeName returns what TYPE replies with. Of a value of the kind Own it is the name of its type,
-// which its bytes begin with, or which its Object tells.
+// TypeName returns the name that TYPE reports. For a custom type (kind Own), the name comes from the
+// Object or from the first bytes of the blob.
 func (e Entry) TypeName() string {
 	if e.Kind() != Own {
 		return e.Kind().String()
@@ -180,8 +179,8 @@ func (e Entry) Encoding() Encoding { return e.cell.encoding() }
 // ExpireAt returns when the key expires, in Unix milliseconds, or [NoExpire].
 func (e Entry) ExpireAt() int64 { return e.cell.expireAt() }
 
-// Bytes returns the value of a string, or the blob of a small collection; nil if
-// the value is an Object. It aliases the data set: read only.
+// Bytes returns the value of a string or the blob of a small collection, or nil for an Object. The
+// result aliases the dataset and must not be modified.
 func (e Entry) Bytes() []byte {
 	b, _ := e.ds.arena.valueOf(e.cell, e.cell.layout())
 	return b
@@ -194,7 +193,7 @@ func (e Entry) Object() Object {
 	return o
 }
 
-// MutableObject is [DB.MutableObject] of an entry that was just found.
+// MutableObject is like [DB.MutableObject] but avoids a second lookup.
 func (e Entry) MutableObject() (Object, bool) {
 	a, l := &e.ds.arena, e.cell.layout()
 	_, obj := a.valueOf(e.cell, l)
@@ -202,43 +201,43 @@ func (e Entry) MutableObject() (Object, bool) {
 		return nil, false
 	}
 	e.ds.preserve(e.cell)
-	a.side.changes(slotNumber(e.cell.inCellValue(l)))
+	a.side.markStale(sideIndex(e.cell.inCellValue(l)))
 	return obj, true
 }
 
-// Expired reports whether the key's time has come.
+// Expired reports whether the key has expired.
 func (e Entry) Expired() bool { return e.ds.expired(e.cell) }
 
-// Hidden reports whether the key must look missing to those who list keys: its time has come and
-// the policy says so, or nobody sees its slot.
-func (e Entry) Hidden() bool { return e.ds.hidden(e.cell) || e.ds.whyUnseen(e.cell) != shown }
+// Hidden reports whether commands that list keys must skip the entry, because the expire policy treats
+// it as missing or its hash slot is hidden.
+func (e Entry) Hidden() bool { return e.ds.hidden(e.cell) || e.ds.slotStateOf(e.cell) != visible }
 
-// IdleSeconds returns how long ago the key was last touched, as OBJECT IDLETIME
-// does. It means nothing when the Space counts frequency (see [Access]).
+// IdleSeconds returns the time since the last access, as OBJECT IDLETIME does. It is meaningless in LFU
+// mode (see [Access]).
 func (e Entry) IdleSeconds() int64 { return e.ds.env.idleSeconds(e.cell.access()) }
 
-// Freq returns the logarithmic access counter, decayed to now, as OBJECT FREQ
-// does. It means nothing unless the Space counts frequency.
+// Freq returns the logarithmic access counter after decay, as OBJECT FREQ does. It is meaningful only
+// in LFU mode.
 func (e Entry) Freq() uint8 { return e.ds.env.frequency(e.cell.access()) }
 
-// tableShare is about what the table takes for each entry, in bytes.
-const tableShare = 8
+// tableOverhead is the approximate hash table overhead per entry, in bytes.
+const tableOverhead = 8
 
-// MemoryUsage returns the bytes the key takes, with its share of the tables.
-// Objects are estimated from some sampled elements; zero means all.
+// MemoryUsage returns the size of the entry in bytes, including hash table overhead. For an Object,
+// samples is the number of elements to sample; zero means all.
 func (e Entry) MemoryUsage(samples int) int64 {
 	l := e.cell.layout()
-	n := int64(l.units())*unitBytes + tableShare
+	n := int64(l.units())*unitBytes + tableOverhead
 	if l.flags&hasExpire != 0 {
-		n += tableShare
+		n += tableOverhead
 	}
-	if l.flags&keyAside != 0 {
-		n += int64(cap(e.ds.arena.side.at(slotNumber(e.cell.inCellKey(l))).bytes))
+	if l.flags&keyExternal != 0 {
+		n += int64(cap(e.ds.arena.side.at(sideIndex(e.cell.inCellKey(l))).bytes))
 	}
-	if l.flags&valueAside == 0 {
+	if l.flags&valueExternal == 0 {
 		return n
 	}
-	v := e.ds.arena.side.at(slotNumber(e.cell.inCellValue(l)))
+	v := e.ds.arena.side.at(sideIndex(e.cell.inCellValue(l)))
 	if v.object != nil {
 		return n + v.object.MemoryUsage(samples)
 	}

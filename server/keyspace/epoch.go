@@ -1,50 +1,49 @@
 package keyspace
 
-// epochs number the snapshots of a dataset. A cell carries one byte: the epoch in
-// which it was created or last recorded. While a snapshot is open the cells of
-// an older epoch are those it has not recorded.
+// epochs numbers the snapshots of a dataset. Each cell stores the low byte of the epoch in which it was
+// created or last recorded. While a snapshot is open, cells with an older epoch have yet to be
+// recorded.
 //
-// One byte tells the epochs apart as long as no cell is 256 of them behind. A
-// complete snapshot leaves every cell in its epoch; aborted ones do not. After
-// many of them in a row all cells are re-stamped: a little at a time from
-// Maintain, or at once if the next snapshot cannot wait.
+// One byte suffices as long as no cell falls 256 epochs behind. A completed snapshot brings every cell
+// up to date, but an aborted one does not. After many consecutive aborts all cells are restamped:
+// incrementally by Maintain, or synchronously if the next snapshot would wrap around.
 type epochs struct {
-	now    uint64 // epoch of the open or last snapshot
-	oldest uint64 // no cell is of an earlier one
-	pass   pass   // the re-stamping walk
+	now    uint64      // epoch of the open or last snapshot
+	oldest uint64      // lower bound on the epoch of every cell
+	pass   restampPass // progress of restamping
 }
 
-type pass struct {
+type restampPass struct {
 	active bool
 	cursor uint64
-	floor  uint64 // the epoch when it began: what every cell will have reached
+	floor  uint64 // epoch at the start of the pass; becomes oldest when the pass ends
 }
 
 const (
-	epochsMax   = 255 // spread between now and oldest that a byte can tell apart
-	epochsSpare = 128 // spread from which Maintain begins to re-stamp
+	maxEpochSpread   = 255 // largest value of now-oldest that one byte can represent
+	restampThreshold = 128 // value of now-oldest at which Maintain starts restamping
 )
 
 func (e *epochs) current() uint8 { return uint8(e.now) }
 
-// begin opens the next epoch, which must not be more than epochsMax from oldest.
+// begin opens the next epoch, which must not be more than maxEpochSpread from oldest.
 func (e *epochs) begin() { e.now++ }
 
-// complete notes that every cell is of the current epoch.
+// complete records that every cell has the current epoch.
 func (e *epochs) complete() {
 	e.oldest = e.now
-	e.pass = pass{}
+	e.pass = restampPass{}
 }
 
-// restamp brings cells up to the current epoch if they are many behind, and
-// returns whether there is more to do. It waits while a snapshot is open.
+// restamp sets all cells to the current epoch if some may be far behind, and reports whether work
+// remains. It does nothing while a snapshot is open.
 func (ds *dataset) restamp(more func() bool) bool {
 	e := &ds.epochs
-	if ds.unit != nil || (!e.pass.active && e.now-e.oldest < epochsSpare) {
+	if ds.snapshotPart != nil || (!e.pass.active && e.now-e.oldest < restampThreshold) {
 		return false
 	}
 	if !e.pass.active {
-		e.pass = pass{active: true, floor: e.now}
+		e.pass = restampPass{active: true, floor: e.now}
 	}
 	for ds.keys.count > 0 {
 		var i uint64
@@ -58,7 +57,7 @@ func (ds *dataset) restamp(more func() bool) bool {
 		}
 	}
 	e.oldest = e.pass.floor
-	e.pass = pass{}
+	e.pass = restampPass{}
 	return false
 }
 

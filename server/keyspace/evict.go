@@ -5,43 +5,43 @@ import (
 	"slices"
 )
 
-// EvictBy is what decides which key goes first when memory is short.
+// EvictBy is the order in which keys are evicted.
 type EvictBy uint8
 
-// The orders.
+// Eviction orders.
 const (
-	EvictOldest   EvictBy = iota // the longest without an access: LRU
-	EvictRarest                  // the least frequently used: LFU
-	EvictSoonest                 // the first to expire
-	EvictAnything                // by lot
+	EvictOldest   EvictBy = iota // least recently used (LRU)
+	EvictRarest                  // least frequently used (LFU)
+	EvictSoonest                 // shortest remaining TTL
+	EvictAnything                // random
 )
 
-// Eviction is how keys to be evicted are chosen.
+// Eviction is an eviction policy.
 type Eviction struct {
 	By       EvictBy
-	Volatile bool // only among keys that have an expiry
-	Samples  int  // keys looked at in each database for each one evicted
+	Volatile bool // evict only keys that have a TTL
+	Samples  int  // keys sampled per database for each eviction
 }
 
-// poolSize is how many candidates are remembered between evictions: the sampling
-// comes much closer to the true order that way.
+// poolSize is the number of candidates kept between evictions. The pool makes sampling approximate the
+// exact order much better.
 const poolSize = 16
 
-// Evictor chooses keys of a Space to be evicted, as Redis does: some keys are
-// sampled, the best candidates are remembered, and the best of those goes. It
-// belongs to the goroutine of the Space.
+// Evictor selects keys to evict with Redis's approximate algorithm: it samples keys, keeps the best
+// candidates in a pool, and picks the best of the pool. Only the goroutine that owns the Space may use
+// it.
 type Evictor struct {
 	space   *Space
 	policy  Eviction
-	pool    []candidate // the best last
+	pool    []candidate // sorted by ascending score
 	sampled []Entry
 	chosen  []byte
 	nextDB  int
 }
 
-// candidate is a key that may be evicted, when it was looked at.
+// candidate is an eviction candidate with its score at the time of sampling.
 type candidate struct {
-	merit uint64
+	score uint64
 	db    int
 	key   []byte
 }
@@ -51,21 +51,21 @@ func NewEvictor(s *Space) *Evictor {
 	return &Evictor{space: s, pool: make([]candidate, 0, poolSize)}
 }
 
-// Choose returns a key to evict and the number of its database; false if there is
-// none left. The key is valid until the next call. Its time may have come already.
+// Choose returns a key to evict and its database, or false if no key is evictable. The key is valid
+// until the next call and may already have expired.
 func (e *Evictor) Choose(p Eviction) (db int, key []byte, ok bool) {
 	if p.By == EvictAnything {
-		return e.draw(p.Volatile)
+		return e.chooseRandom(p.Volatile)
 	}
 	if p.By != e.policy.By || p.Volatile != e.policy.Volatile {
-		e.pool = e.pool[:0] // merits of different orders do not compare
+		e.pool = e.pool[:0] // scores from different policies are not comparable
 	}
 	e.policy = p
 	for e.sample() {
 		for len(e.pool) > 0 {
 			best := &e.pool[len(e.pool)-1]
 			e.pool = e.pool[:len(e.pool)-1]
-			if !e.stands(best) {
+			if !e.stillValid(best) {
 				continue
 			}
 			e.chosen, best.key = best.key, e.chosen[:0]
@@ -75,12 +75,12 @@ func (e *Evictor) Choose(p Eviction) (db int, key []byte, ok bool) {
 	return 0, nil, false
 }
 
-// draw picks a key by lot, from one database after the other.
-func (e *Evictor) draw(volatile bool) (int, []byte, bool) {
+// chooseRandom picks a random key, visiting the databases round-robin.
+func (e *Evictor) chooseRandom(volatile bool) (int, []byte, bool) {
 	for range e.space.dbs {
 		e.nextDB = (e.nextDB + 1) % len(e.space.dbs)
 		ds := e.space.dbs[e.nextDB].ds
-		if t := ds.among(volatile); t.count > 0 {
+		if t := ds.evictionTable(volatile); t.count > 0 {
 			e.chosen = append(e.chosen[:0], ds.arena.key(t.random(e.space.env.rand.Uint64))...)
 			return e.nextDB, e.chosen, true
 		}
@@ -88,19 +88,19 @@ func (e *Evictor) draw(volatile bool) (int, []byte, bool) {
 	return 0, nil, false
 }
 
-// among is the table of the keys that may go.
-func (ds *dataset) among(volatile bool) *table {
+// evictionTable returns the table of evictable keys.
+func (ds *dataset) evictionTable(volatile bool) *table {
 	if volatile {
 		return &ds.volatile
 	}
 	return &ds.keys
 }
 
-// sample looks at some keys of each database and remembers the best; false if there
-// are none.
+// sample refills the pool with keys sampled from each database. It returns false if no key is
+// evictable.
 func (e *Evictor) sample() (any bool) {
 	for _, db := range e.space.dbs {
-		if db.ds.among(e.policy.Volatile).count == 0 {
+		if db.ds.evictionTable(e.policy.Volatile).count == 0 {
 			continue
 		}
 		any = true
@@ -113,25 +113,26 @@ func (e *Evictor) sample() (any bool) {
 	return any
 }
 
-// merit is how much an entry deserves to go.
-func (e *Evictor) merit(entry Entry) uint64 {
+// score returns the eviction score of entry. Higher scores are evicted first.
+func (e *Evictor) score(entry Entry) uint64 {
 	switch e.policy.By {
 	case EvictOldest:
 		return uint64(entry.IdleSeconds())
 	case EvictRarest:
-		return uint64(lfuSaturate - entry.Freq())
+		return uint64(lfuMax - entry.Freq())
 	}
 	return math.MaxUint64 - uint64(entry.ExpireAt())
 }
 
-// consider remembers an entry, if it is better than the worst that is remembered.
+// consider adds entry to the pool. If the pool is full, entry must beat the worst candidate, which is
+// dropped.
 func (e *Evictor) consider(db int, entry Entry) {
-	merit := e.merit(entry)
-	at, _ := slices.BinarySearchFunc(e.pool, merit, func(c candidate, merit uint64) int {
-		if c.merit < merit {
+	score := e.score(entry)
+	at, _ := slices.BinarySearchFunc(e.pool, score, func(c candidate, score uint64) int {
+		if c.score < score {
 			return -1
 		}
-		return 1 // before its equals
+		return 1 // insert before equal scores
 	})
 	var spare []byte
 	if len(e.pool) == poolSize {
@@ -146,11 +147,11 @@ func (e *Evictor) consider(db int, entry Entry) {
 		spare = e.pool[len(e.pool)-1].key
 		copy(e.pool[at+1:], e.pool[at:])
 	}
-	e.pool[at] = candidate{merit, db, append(spare[:0], entry.Key()...)}
+	e.pool[at] = candidate{score, db, append(spare[:0], entry.Key()...)}
 }
 
-// stands reports whether a candidate is still there and has not been used since.
-func (e *Evictor) stands(c *candidate) bool {
+// stillValid reports whether c's key is still evictable and its score has not dropped since sampling.
+func (e *Evictor) stillValid(c *candidate) bool {
 	db := e.space.dbs[c.db]
 	b, k := db.ds.keys.find(e.space.hash.sum(c.key), c.key)
 	if b == nil {
@@ -160,12 +161,12 @@ func (e *Evictor) stands(c *candidate) bool {
 	if e.policy.Volatile && !entry.cell.has(hasExpire) {
 		return false
 	}
-	return e.merit(entry) >= c.merit
+	return e.score(entry) >= c.score
 }
 
-// Evict deletes a key that [Evictor.Choose] has chosen, whether its time has come
-// or not, and returns how many bytes of [Space.Used] that saved. lazy counts a big
-// value as freed in the background. It returns false if the key is not there.
+// Evict deletes a key returned by [Evictor.Choose], expired or not, and returns the decrease in
+// [Space.Used]. If lazy is set, a large value is counted as lazily freed. Evict returns false if the
+// key does not exist.
 func (s *Space) Evict(db int, key []byte, lazy bool) (freed int64, ok bool) {
 	before := s.Used()
 	ok = s.DB(db).Discard(key, lazy)

@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// evict evicts n keys and returns those left.
+// evict evicts n keys and returns the remaining keys.
 func evict(t *testing.T, s *Space, p Eviction, n int) map[string]bool {
 	t.Helper()
 	e, db := NewEvictor(s), s.DB(0)
@@ -30,8 +30,7 @@ func evict(t *testing.T, s *Space, p Eviction, n int) map[string]bool {
 	return left
 }
 
-// Of keys half of which are hot, all but a few that LRU and LFU evict are cold, as
-// are nearly all that are evicted by what expires first.
+// When half the keys are hot, LRU, LFU and TTL eviction pick almost only cold keys.
 func TestEvictionFindsTheColdKeys(t *testing.T) {
 	const keys = 10_000
 	hot := func(i int) bool { return i%2 == 0 }
@@ -90,9 +89,9 @@ func touchEach(db *DB, n int, which func(int) bool) {
 	}
 }
 
-// Among keys of ever greater age, what LRU keeps is on average much younger: this is
-// the figure by which Redis judges its approximation.
-func TestLRUComesCloseToTheTrueOrder(t *testing.T) {
+// After evicting half the keys, approximate LRU has kept most of the newer half. Redis evaluates its
+// approximation the same way.
+func TestLRUApproximation(t *testing.T) {
 	const keys = 4000
 	for _, samples := range []int{5, 10} {
 		s := New(Options{Seed: 3})
@@ -115,15 +114,15 @@ func TestLRUComesCloseToTheTrueOrder(t *testing.T) {
 	}
 }
 
-// Whatever happens between two choices, what is chosen is there, and volatile
-// policies never choose a key without an expiry; when nothing is left they say so.
-func TestEvictionChoosesOnlyWhatMayGo(t *testing.T) {
+// Under random writes, Choose returns only existing keys, returns only keys with a TTL under a volatile
+// policy, and returns false exactly when no key is evictable.
+func TestEvictionChoosesOnlyEvictableKeys(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		policy := rapid.SampledFrom([]ExpirePolicy{ExpireDelete, ExpireHide, ExpireKeep}).Draw(t, "policy")
-		s := New(Options{Databases: 3, Seed: 1, Policy: always(policy)})
+		s := New(Options{Databases: 3, Seed: 1, Policy: fixedPolicy(policy)})
 		s.SetNow(1_000_000)
 		e := NewEvictor(s)
-		volatile := make(map[string]bool) // "db key" of all keys
+		volatile := make(map[string]bool) // maps "db key" to whether the key has a TTL
 		for range rapid.IntRange(1, 120).Draw(t, "steps") {
 			db := rapid.IntRange(0, 2).Draw(t, "db")
 			key := strconv.Itoa(rapid.IntRange(0, 20).Draw(t, "key"))
@@ -161,26 +160,25 @@ func evictOne(t *rapid.T, s *Space, e *Evictor, volatile map[string]bool) {
 	}
 	db, key, ok := e.Choose(p)
 	if ok != any {
-		t.Fatalf("%+v: a key was chosen: %v; there are some: %v", p, ok, any)
+		t.Fatalf("%+v: Choose returned %v, want %v", p, ok, any)
 	}
 	if !ok {
 		return
 	}
 	id := fmt.Sprint(db, " ", string(key))
-	if v, there := volatile[id]; !there || p.Volatile && !v {
-		t.Fatalf("%+v: chose %q, there %v, volatile %v", p, id, there, v)
+	if v, exists := volatile[id]; !exists || p.Volatile && !v {
+		t.Fatalf("%+v: chose %q, exists %v, volatile %v", p, id, exists, v)
 	}
 	if _, ok := s.Evict(db, key, rapid.Bool().Draw(t, "lazy")); !ok {
-		t.Fatalf("%q was chosen but is not there", id)
+		t.Fatalf("chosen key %q does not exist", id)
 	}
 	delete(volatile, id)
 }
 
-// Keys whose time has come may be evicted like others, on a replica, too, which must
-// not expire them by itself.
+// Expired keys can be evicted under every policy, even on a replica, which must not expire them itself.
 func TestExpiredKeysAreEvicted(t *testing.T) {
 	for _, policy := range []ExpirePolicy{ExpireDelete, ExpireHide, ExpireKeep} {
-		s := New(Options{Seed: 1, Policy: always(policy)})
+		s := New(Options{Seed: 1, Policy: fixedPolicy(policy)})
 		s.SetNow(1000)
 		s.DB(0).SetString([]byte("k"), nil, Raw, SetOpt{ExpireAt: 2000})
 		s.SetNow(5000)

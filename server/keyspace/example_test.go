@@ -12,7 +12,7 @@ func Example() {
 	db := s.DB(0)
 	val := []byte("10")
 	if err := db.SetString([]byte("n"), val, keyspace.EncodingOf(val), keyspace.SetOpt{ExpireAt: 1_000_500}); err != nil {
-		fmt.Println(err) // ErrFull: clients read -OOM
+		fmt.Println(err) // ErrFull, reported to clients as -OOM
 	}
 	e, ok := db.Get([]byte("n"))
 	fmt.Println(ok, string(e.Bytes()), e.Encoding(), e.ExpireAt()-s.Now())
@@ -25,7 +25,7 @@ func Example() {
 	// false
 }
 
-// A snapshot shows the state it began with, whatever is written meanwhile.
+// A snapshot records the state at its start, regardless of later writes.
 func ExampleSpace_BeginSnapshot() {
 	s := keyspace.New(keyspace.Options{})
 	db := s.DB(0)
@@ -35,13 +35,13 @@ func ExampleSpace_BeginSnapshot() {
 		fmt.Printf("%d %s=%s\n", r.DB, r.Key, r.Value)
 	})
 	if err != nil {
-		fmt.Println(err) // one is open already
+		fmt.Println(err) // another snapshot is open
 		return
 	}
 	_ = db.SetString([]byte("k"), []byte("new"), keyspace.Embstr, keyspace.SetOpt{})
 	_ = db.SetString([]byte("k2"), []byte("also new"), keyspace.Embstr, keyspace.SetOpt{})
 	for !sn.Step(func() bool { return false }) {
-		// between two slices, serve clients
+		// Serve clients between steps.
 	}
 	// Output:
 	// 0 k=old

@@ -1,23 +1,22 @@
 package keyspace
 
-// ExpirePolicy is how a Space treats keys whose time has come. It depends on who looks
-// at them, so the Space asks for it: see [Options].
+// ExpirePolicy determines how a Space treats expired keys. It depends on the current client, so the
+// Space gets it from a callback; see [Options].
 type ExpirePolicy uint8
 
-// The policies.
+// Expire policies.
 const (
-	// ExpireDelete deletes them when they are met: a master.
+	// ExpireDelete deletes expired keys on access. Masters use it.
 	ExpireDelete ExpirePolicy = iota
-	// ExpireHide reports them missing and leaves them: a replica serving clients.
-	// Writing to such a key finds nothing there; Delete does remove it.
+	// ExpireHide reports expired keys as missing but keeps them. Replicas use it when serving clients.
+	// Writes treat such a key as absent, but Delete removes it.
 	ExpireHide
-	// ExpireKeep treats them as still there: a replica applying its master's
-	// stream, and loading.
+	// ExpireKeep treats expired keys as live. It is used while loading and while applying the
+	// replication stream.
 	ExpireKeep
 )
 
-// Expire deletes key if its time has come, whatever the policy, and returns whether it
-// did.
+// Expire deletes key if it has expired, regardless of the policy, and reports whether it did.
 func (db *DB) Expire(key []byte) bool {
 	h := db.space.hash.sum(key)
 	b, k := db.ds.keys.find(h, key)
@@ -28,7 +27,7 @@ func (db *DB) Expire(key []byte) bool {
 	return true
 }
 
-// expire deletes the expired entry at place k of b.
+// expire deletes the expired entry at position k of b.
 func (db *DB) expire(h uint64, b *bucket, k int) {
 	if db.space.onExpire != nil {
 		db.space.onExpire(db.index, db.ds.arena.key(b.refs[k]))
@@ -37,12 +36,12 @@ func (db *DB) expire(h uint64, b *bucket, k int) {
 	db.space.env.expired++
 }
 
-// addExpire gives the entry at place k of b an expiry it did not have. An open
-// snapshot must have the entry.
+// addExpire rebuilds the entry at position k of b with an expiry field. The caller must call preserve
+// first.
 func (ds *dataset) addExpire(h uint64, b *bucket, k int, ms int64) error {
 	ct, big := ds.contentOf(ds.arena.cell(b.refs[k]))
 	ct.expireAt = ms
-	ref, err := ds.build(&ct, big)
+	ref, err := ds.buildCell(&ct, big)
 	if err != nil {
 		return err
 	}
@@ -50,69 +49,68 @@ func (ds *dataset) addExpire(h uint64, b *bucket, k int, ms int64) error {
 	return nil
 }
 
-// dropExpire takes the expiry of the cell at ref away, in place, and frees what
-// is left over.
+// dropExpire removes the expiry field from the cell at ref in place, and frees any unit that is no
+// longer needed.
 func (ds *dataset) dropExpire(h uint64, ref uint32) {
 	ds.dropVolatile(h, ref)
 	c := ds.arena.cell(ref)
-	was := c.layout()
-	copy(c[offExpire:], c[offExpire+expireBytes:was.size()])
+	before := c.layout()
+	copy(c[offExpire:], c[offExpire+expireBytes:before.size()])
 	c[1] &^= hasExpire
-	if units := c.layout().units(); units < was.units() {
-		ds.arena.release(ref+uint32(units), was.units()-units)
+	if units := c.layout().units(); units < before.units() {
+		ds.arena.release(ref+uint32(units), before.units()-units)
 	}
 }
 
-// ExpireResult says what a cycle did.
+// ExpireResult summarizes an active expire cycle.
 type ExpireResult struct {
 	Sampled, Expired int
 	TimeUp           bool // stopped because more returned false
 }
 
-// The measures of a cycle are Redis's: with more effort more keys are looked at
-// in one go, and fewer expired ones among them are put up with.
+// Active expiration uses Redis's parameters: a higher effort samples more keys per round and tolerates
+// fewer expired keys among them.
 const (
-	expireSample      = 20 // keys looked at in one go
-	expireSampleMore  = 5  // and for each effort above 1
-	expireStale       = 10 // percent of them expired that are put up with
-	expireSparse      = 20 // buckets looked at for each key
-	expireTTLMemory   = 50 // goes that make up the mean time to live
-	percent           = 100
-	expireEffortMost  = 10
-	expireEffortLeast = 1
+	expireSample          = 20 // keys sampled per round
+	expireSamplePerEffort = 5  // additional keys per effort level above 1
+	expireStalePercent    = 10 // tolerated percentage of expired keys in a sample
+	expireBucketsPerKey   = 20 // maximum buckets scanned per requested key
+	ttlMeanWindow         = 50 // rounds in the moving average of the TTL
+	percent               = 100
+	maxExpireEffort       = 10
+	minExpireEffort       = 1
 )
 
-// ActiveExpire looks for expired keys and deletes them: in each database some
-// keys that have an expiry are sampled, again as long as many of them turn out
-// expired. effort is active-expire-effort, 1 to 10. more is asked now and then
-// whether there is time left (nil means always). It does nothing unless the
-// policy is ExpireDelete. Successive calls go on where the last one stopped.
+// ActiveExpire runs an active expire cycle. In each database it samples keys that have a TTL, deletes
+// the expired ones, and repeats while their share is high. effort is active-expire-effort, 1 to 10.
+// more is polled to check whether time remains; nil means no limit. ActiveExpire does nothing unless
+// the policy is ExpireDelete. Each call resumes where the previous one stopped.
 func (s *Space) ActiveExpire(effort int, more func() bool) ExpireResult {
 	var r ExpireResult
 	if s.env.policy() != ExpireDelete {
 		return r
 	}
 	more = orAlways(more)
-	effort = min(max(effort, expireEffortLeast), expireEffortMost) - 1
+	effort = min(max(effort, minExpireEffort), maxExpireEffort) - 1
 	for range s.dbs {
 		db := s.dbs[s.cycleDB%len(s.dbs)]
-		db.expireSome(&r, effort, more)
+		db.activeExpire(&r, effort, more)
 		if r.TimeUp {
-			return r // the same database goes on next time
+			return r // resume with this database next time
 		}
 		s.cycleDB++
 	}
 	return r
 }
 
-// expireSome samples db as long as too many of the sampled keys are expired.
-func (db *DB) expireSome(r *ExpireResult, effort int, more func() bool) {
+// activeExpire samples db repeatedly while too many of the sampled keys are expired.
+func (db *DB) activeExpire(r *ExpireResult, effort int, more func() bool) {
 	for db.ds.volatile.count > 0 {
-		want := min(expireSample+effort*expireSampleMore, db.ds.volatile.count)
+		want := min(expireSample+effort*expireSamplePerEffort, db.ds.volatile.count)
 		sampled, expired := db.expireSampled(want)
 		r.Sampled += sampled
 		r.Expired += expired
-		if expired*percent <= sampled*(expireStale-effort) {
+		if expired*percent <= sampled*(expireStalePercent-effort) {
 			return
 		}
 		if !more() {
@@ -123,21 +121,21 @@ func (db *DB) expireSome(r *ExpireResult, effort int, more func() bool) {
 	db.ds.ttlMean = 0
 }
 
-// expireSampled looks at about n keys from where the last call stopped.
+// expireSampled checks about n keys, starting at the expire cursor, and deletes the expired ones.
 func (db *DB) expireSampled(n int) (sampled, expired int) {
 	ds := db.ds
 	var ttls, ttlSum int64
 	refs := make([]uint32, 0, 2*bucketSlots)
-	for left := n * expireSparse; left > 0 && sampled < n && ds.volatile.count > 0; left-- {
+	for left := n * expireBucketsPerKey; left > 0 && sampled < n && ds.volatile.count > 0; left-- {
 		var i uint64
-		i, ds.cursor = ds.volatile.next(ds.cursor)
+		i, ds.expireCursor = ds.volatile.next(ds.expireCursor)
 		refs = ds.volatile.refs(refs[:0], i)
 		sampled += len(refs)
 		for _, ref := range refs {
-			if ds.whyUnseen(ds.arena.cell(ref)) == staged {
-				continue // its own node decides
+			if ds.slotStateOf(ds.arena.cell(ref)) == staged {
+				continue // the node that still owns the slot expires its keys
 			}
-			if db.expireAt(ref) {
+			if db.expireIfNeeded(ref) {
 				expired++
 				continue
 			}
@@ -146,16 +144,16 @@ func (db *DB) expireSampled(n int) (sampled, expired int) {
 		}
 	}
 	if ttls > 0 {
-		ds.noteTTL(ttlSum / ttls)
+		ds.updateTTLMean(ttlSum / ttls)
 	}
 	return sampled, expired
 }
 
-// noteTTL makes mean part of the running mean.
-func (ds *dataset) noteTTL(mean int64) {
+// updateTTLMean folds the mean TTL of one sample into the moving average.
+func (ds *dataset) updateTTLMean(mean int64) {
 	if ds.ttlMean == 0 {
 		ds.ttlMean = mean
 		return
 	}
-	ds.ttlMean += (mean - ds.ttlMean) / expireTTLMemory
+	ds.ttlMean += (mean - ds.ttlMean) / ttlMeanWindow
 }

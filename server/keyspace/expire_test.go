@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func always(p ExpirePolicy) func() ExpirePolicy { return func() ExpirePolicy { return p } }
+func fixedPolicy(p ExpirePolicy) func() ExpirePolicy { return func() ExpirePolicy { return p } }
 
 func TestExpirePolicies(t *testing.T) {
 	for _, tc := range []struct {
@@ -16,12 +16,12 @@ func TestExpirePolicies(t *testing.T) {
 		{ExpireHide, false, true},
 		{ExpireKeep, true, true},
 	} {
-		s := newTest(t, Options{Policy: always(tc.policy)})
+		s := newTestSpace(t, Options{Policy: fixedPolicy(tc.policy)})
 		db := s.DB(0)
 		mustSet(t, db, "k", "v", SetOpt{ExpireAt: s.Now() + 10})
 		s.SetNow(s.Now() + 10)
 		if _, ok := db.Get([]byte("k")); !ok {
-			t.Errorf("policy %d: a key dies before the millisecond is over", tc.policy)
+			t.Errorf("policy %d: key expired during its last millisecond", tc.policy)
 		}
 		s.SetNow(s.Now() + 1)
 		if _, ok := db.Get([]byte("k")); ok != tc.found {
@@ -33,10 +33,10 @@ func TestExpirePolicies(t *testing.T) {
 	}
 }
 
-// OnExpire hears of each expired key once, with the database it is in now.
-func TestOnExpireIsToldDatabaseAndKey(t *testing.T) {
+// OnExpire is called once per expired key, with the key's current database number.
+func TestOnExpireReceivesDatabaseAndKey(t *testing.T) {
 	var got []string
-	s := newTest(t, Options{Databases: 2, OnExpire: func(db int, key []byte) {
+	s := newTestSpace(t, Options{Databases: 2, OnExpire: func(db int, key []byte) {
 		got = append(got, fmt.Sprint(db, string(key)))
 	}})
 	mustSet(t, s.DB(0), "lazy", "v", SetOpt{ExpireAt: s.Now() + 1})
@@ -54,10 +54,9 @@ func TestOnExpireIsToldDatabaseAndKey(t *testing.T) {
 	}
 }
 
-// The cycle removes what has expired, a little at a time, and then leaves the rest
-// in peace; it learns how long keys live.
+// Active expiration deletes expired keys incrementally, keeps live keys, and estimates the average TTL.
 func TestActiveExpire(t *testing.T) {
-	s := newTest(t, Options{Databases: 4})
+	s := newTestSpace(t, Options{Databases: 4})
 	const n = 5000
 	for i := range n {
 		mustSet(t, s.DB(1), fmt.Sprint("dies", i), "v", SetOpt{ExpireAt: s.Now() + 1})
@@ -66,7 +65,7 @@ func TestActiveExpire(t *testing.T) {
 	s.SetNow(s.Now() + 2)
 	r := s.ActiveExpire(1, func() bool { return false })
 	if !r.TimeUp || r.Expired == 0 || r.Expired > 100 {
-		t.Errorf("a cycle without time: %+v", r)
+		t.Errorf("cycle with no time budget: %+v", r)
 	}
 	calls := 0
 	for r.TimeUp {
@@ -84,7 +83,7 @@ func TestActiveExpire(t *testing.T) {
 
 func TestActiveExpireOnlyOnAMaster(t *testing.T) {
 	for _, p := range []ExpirePolicy{ExpireHide, ExpireKeep} {
-		s := newTest(t, Options{Policy: always(p)})
+		s := newTestSpace(t, Options{Policy: fixedPolicy(p)})
 		mustSet(t, s.DB(0), "k", "v", SetOpt{ExpireAt: 1})
 		if r := s.ActiveExpire(10, nil); r != (ExpireResult{}) || s.DB(0).Len() != 1 {
 			t.Errorf("policy %d: %+v", p, r)
@@ -92,24 +91,24 @@ func TestActiveExpireOnlyOnAMaster(t *testing.T) {
 	}
 }
 
-// A replica on which every key has expired still answers RANDOMKEY, as Redis does.
+// As in Redis, RANDOMKEY returns a key on a replica whose keys have all expired.
 func TestRandomKeyEndsWhenAllAreExpired(t *testing.T) {
 	policy := ExpireHide
-	s := newTest(t, Options{Policy: func() ExpirePolicy { return policy }})
+	s := newTestSpace(t, Options{Policy: func() ExpirePolicy { return policy }})
 	for i := range 10 {
 		mustSet(t, s.DB(0), fmt.Sprint(i), "v", SetOpt{ExpireAt: 1})
 	}
 	if _, ok := s.DB(0).RandomKey(); !ok {
-		t.Error("hidden keys: none returned")
+		t.Error("ExpireHide: RandomKey returned no key")
 	}
 	policy = ExpireDelete
 	if _, ok := s.DB(0).RandomKey(); ok || s.DB(0).Len() != 0 {
-		t.Error("expired keys: one returned or left")
+		t.Error("ExpireDelete: an expired key was returned or not deleted")
 	}
 }
 
-func TestIdleTimeAndItsWrap(t *testing.T) {
-	s := newTest(t, Options{})
+func TestIdleTimeWraparound(t *testing.T) {
+	s := newTestSpace(t, Options{})
 	db := s.DB(0)
 	s.SetNow((1<<24 - 5) * 1000) // five seconds before the clock wraps
 	mustSet(t, db, "k", "v", SetOpt{})
@@ -127,9 +126,9 @@ func TestIdleTimeAndItsWrap(t *testing.T) {
 	}
 }
 
-// The counter grows with the logarithm of the accesses and decays with time.
+// The LFU counter grows logarithmically with accesses and decays over time.
 func TestFrequency(t *testing.T) {
-	s := newTest(t, Options{})
+	s := newTestSpace(t, Options{})
 	s.SetAccess(Access{Frequency: true, LogFactor: 10, DecayMinutes: 1})
 	db := s.DB(0)
 	mustSet(t, db, "k", "v", SetOpt{})
@@ -138,13 +137,13 @@ func TestFrequency(t *testing.T) {
 		return e.Freq()
 	}
 	if freq() != lfuInitial {
-		t.Errorf("a new key has %d", freq())
+		t.Errorf("LFU counter of a new key = %d", freq())
 	}
 	for range 1000 {
 		db.Get([]byte("k"))
 	}
 	hot := freq()
-	if hot < 10 || hot > 30 { // the table of Redis's documentation says 18
+	if hot < 10 || hot > 30 { // the Redis documentation gives 18
 		t.Errorf("after 1000 accesses: %d", hot)
 	}
 	mustSet(t, db, "k", "other", SetOpt{})

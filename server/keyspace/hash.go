@@ -6,9 +6,8 @@ import (
 	"math/rand/v2"
 )
 
-// hasher is a keyed hash of the multiply-and-fold kind. All four keys are
-// secret: with public ones, keys that make a factor zero would collide whatever
-// the seed is.
+// hasher is a keyed multiply-and-fold hash function. All four hash keys are secret: if any were public,
+// inputs that make a factor zero would collide for every seed.
 type hasher struct{ k [4]uint64 }
 
 // newHasher derives the keys from seed.
@@ -21,7 +20,7 @@ func newHasher(seed uint64) hasher {
 	return h
 }
 
-// fold multiplies to 128 bits and adds up the halves without carry.
+// fold returns the XOR of the two halves of the 128-bit product of a and b.
 func fold(a, b uint64) uint64 {
 	hi, lo := bits.Mul64(a, b)
 	return hi ^ lo
@@ -40,7 +39,7 @@ func (h *hasher) sum(key []byte) uint64 {
 	}
 	var a, b uint64
 	switch {
-	case n >= 16: // the last 16 bytes; some may have been taken above
+	case n >= 16: // the last 16 bytes, which may overlap those hashed above
 		a = binary.LittleEndian.Uint64(key[n-16:])
 		b = binary.LittleEndian.Uint64(key[n-8:])
 	case n >= 8:

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func newTest(t testing.TB, o Options) *Space {
+func newTestSpace(t testing.TB, o Options) *Space {
 	if o.Seed == 0 {
 		o.Seed = 1
 	}
@@ -22,9 +22,9 @@ func mustSet(t testing.TB, db *DB, key, val string, o SetOpt) {
 	}
 }
 
-// Many keys come and go, and each is found as long as it is there.
-func TestManyKeysComeAndGo(t *testing.T) {
-	s := newTest(t, Options{})
+// All inserted keys can be found and deleted, and the table shrinks afterwards.
+func TestInsertAndDeleteManyKeys(t *testing.T) {
+	s := newTestSpace(t, Options{})
 	db := s.DB(0)
 	const n = 60_000
 	key := func(i int) []byte { return fmt.Appendf(nil, "key:%d", i) }

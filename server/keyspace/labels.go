@@ -5,33 +5,34 @@ import (
 	"maps"
 )
 
-// Labelled is an [Object] that is also found by terms, which never change: to give it others,
-// store another object.
+// Labelled is an [Object] that the keyspace indexes by terms. The terms are immutable: to change them,
+// store a new object.
 type Labelled interface {
 	Object
 	Terms(visit func(term string))
 }
 
-// labels are the keys of Labelled objects by their terms. A key may be there twice for a
-// moment, while its cell is replaced.
-type labels map[string]map[string]int
+// labelIndex is an inverted index from terms to the keys of Labelled objects. Keys are reference
+// counted because a key is indexed twice while its cell is being replaced.
+type labelIndex map[string]map[string]int
 
-// What the index takes besides the texts, in bytes: for each term an entry and the smallest map, and
-// for each of its keys an entry in that map.
+// Estimated index overhead in bytes, excluding the strings: a map entry and a minimal map per term, and
+// a map entry per posting.
 const (
 	termBytes    = 320
 	postingBytes = 48
 )
 
-// label adds what is stored, or takes away what is not. The index counts as memory of the objects.
-func (ds *dataset) label(key []byte, o Object, n int) {
+// updateLabelIndex adds (n = 1) or removes (n = -1) the postings of key if o is Labelled. The index is
+// accounted as Object memory.
+func (ds *dataset) updateLabelIndex(key []byte, o Object, n int) {
 	l, ok := o.(Labelled)
 	if !ok {
 		return
 	}
-	name := string(key) // a copy, so that the keys of all callers can stay on the stack
+	name := string(key) // copy, so that key does not escape to the heap
 	if ds.labels == nil {
-		ds.labels = make(labels)
+		ds.labels = make(labelIndex)
 	}
 	size, terms := 0, 0
 	l.Terms(func(term string) {
@@ -58,8 +59,8 @@ func (ds *dataset) label(key []byte, o Object, n int) {
 	}
 }
 
-// LabelledBy returns the number of keys with a term, and the keys, in no order. Those whose
-// time has come are among them.
+// LabelledBy returns the number of keys indexed under term and an unordered iterator over them. Expired
+// keys are included.
 func (db *DB) LabelledBy(term string) (int, iter.Seq[string]) {
 	keys := db.ds.labels[term]
 	return len(keys), func(yield func(string) bool) {
@@ -71,5 +72,5 @@ func (db *DB) LabelledBy(term string) (int, iter.Seq[string]) {
 	}
 }
 
-// Terms returns all terms that keys have, in no order.
+// Terms returns all indexed terms in unspecified order.
 func (db *DB) Terms() iter.Seq[string] { return maps.Keys(db.ds.labels) }

@@ -5,17 +5,17 @@ import (
 	"unsafe"
 )
 
-// OnLarge has fn called before a piece of memory of n bytes is allocated, if n is [OwnMin] or
-// more: fn may see to it that there is room. It must not change the Space.
+// OnLarge registers fn to be called before each allocation of n >= [OwnMin] bytes, so that it can free
+// memory first. fn must not modify the Space.
 func (s *Space) OnLarge(fn func(n int)) { s.env.onLarge = fn }
 
-// Large returns an empty slice with room for n bytes or a little more. The memory is not
-// cleared, so that what is never written takes none.
+// Large returns an empty slice with a capacity of at least n bytes. The memory is not zeroed, so pages
+// that are never written do not become resident.
 func (s *Space) Large(n int) []byte { return s.env.large(n) }
 
 func (v *env) large(n int) []byte {
 	v.expectLarge(n)
-	var b strings.Builder // the one way to such memory
+	var b strings.Builder // the only way to allocate without zeroing
 	b.Grow(n)
 	b.WriteByte(0)
 	return unsafe.Slice(unsafe.StringData(b.String()), b.Cap())[:0]
@@ -27,15 +27,15 @@ func (v *env) expectLarge(n int) {
 	}
 }
 
-// reshapeLarge is reshapeAside for many bytes that cannot stay where they are. Those that grow
-// get an eighth more room than they need.
-func (ds *dataset) reshapeLarge(number uint32, n int, tail []byte) {
+// resizeLarge handles resizeExternal for a large value that must be reallocated. A growing value gets
+// 1/8 extra capacity.
+func (ds *dataset) resizeLarge(number uint32, n int, tail []byte) {
 	old := ds.arena.side.at(number).bytes
-	room := n
+	capacity := n
 	if n > len(old) {
-		room += n / 8
+		capacity += n / 8
 	}
-	b := append(ds.env.large(room), old[:min(n, len(old))]...)
+	b := append(ds.env.large(capacity), old[:min(n, len(old))]...)
 	kept := len(b)
 	b = b[:n]
 	clear(b[kept : n-len(tail)])

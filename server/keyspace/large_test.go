@@ -6,13 +6,12 @@ import (
 	"testing"
 )
 
-// Long strings grow, shrink and are copied as short ones, and whoever makes room hears of each
-// that needs new memory.
+// Append, Update and Copy work on large strings, and large allocations call the OnLarge callback.
 func TestLongStrings(t *testing.T) {
-	s, asked := New(Options{}), 0
+	s, calls := New(Options{}), 0
 	s.OnLarge(func(n int) {
-		if asked++; n < OwnMin {
-			t.Errorf("asked for %d bytes", n)
+		if calls++; n < OwnMin {
+			t.Errorf("OnLarge called for only %d bytes", n)
 		}
 	})
 	db, key, rng := s.DB(0), []byte("key"), rand.New(rand.NewPCG(1, 2))
@@ -20,7 +19,7 @@ func TestLongStrings(t *testing.T) {
 	if err := db.SetString(key, want, Raw, SetOpt{}); err != nil {
 		t.Fatal(err)
 	}
-	var copies [][2][]byte // the key of a copy, and what it has
+	var copies [][2][]byte // key and expected value of each copy
 	for step := range 60 {
 		switch rng.IntN(4) {
 		case 0:
@@ -50,7 +49,7 @@ func TestLongStrings(t *testing.T) {
 			}
 		}
 	}
-	if asked == 0 || asked > 60 {
-		t.Errorf("asked %d times", asked)
+	if calls == 0 || calls > 60 {
+		t.Errorf("OnLarge called %d times", calls)
 	}
 }

@@ -10,28 +10,29 @@ import (
 	"pgregory.net/rapid"
 )
 
-// machine drives a Space and its twin, and a snapshot with the state it must show.
+// machine is a property-test state machine that applies each operation to both a Space and a reference
+// model, and verifies snapshots.
 type machine struct {
-	t  *rapid.T
-	s  *Space
-	tw *twin
+	t     *rapid.T
+	s     *Space
+	model *model
 
-	snapshot *Snapshot
-	begun    []map[string]twinValue // the twin when the snapshot began
-	begunAt  int64
-	records  []map[string]twinValue
-	kept     map[string][]byte // values marked Keep, and what they were
-	keptWas  map[string]string
+	snapshot   *Snapshot
+	startState []map[string]modelValue // model state at the start of the snapshot
+	startTime  int64
+	records    []map[string]modelValue
+	kept       map[string][]byte // retained values of records with Keep set
+	keptWant   map[string]string
 }
 
 func newMachine(t *rapid.T) *machine {
 	policy := rapid.SampledFrom([]ExpirePolicy{ExpireDelete, ExpireHide, ExpireKeep}).Draw(t, "policy")
-	m := &machine{t: t, s: New(Options{Databases: 3, Seed: 1, CountSlots: true, Policy: always(policy)})}
-	m.tw = &twin{now: 1_000_000, policy: policy}
+	m := &machine{t: t, s: New(Options{Databases: 3, Seed: 1, CountSlots: true, Policy: fixedPolicy(policy)})}
+	m.model = &model{now: 1_000_000, policy: policy}
 	for range 3 {
-		m.tw.dbs = append(m.tw.dbs, map[string]twinValue{})
+		m.model.dbs = append(m.model.dbs, map[string]modelValue{})
 	}
-	m.s.SetNow(m.tw.now)
+	m.s.SetNow(m.model.now)
 	return m
 }
 
@@ -52,15 +53,15 @@ func (m *machine) val() string {
 	return strings.Repeat(rapid.SampledFrom([]string{"a", "7", "z"}).Draw(m.t, "fill"), n)
 }
 
-func (m *machine) time() int64 { return m.tw.now + int64(rapid.IntRange(-50, 500).Draw(m.t, "ttl")) }
+func (m *machine) time() int64 { return m.model.now + int64(rapid.IntRange(-50, 500).Draw(m.t, "ttl")) }
 
-func (m *machine) ok(err error) {
+func (m *machine) assertNoError(err error) {
 	if err != nil {
 		m.t.Fatalf("unexpected error: %v", err)
 	}
 }
 
-func (m *machine) same(what string, got, want any) {
+func (m *machine) assertEqual(what string, got, want any) {
 	if got != want {
 		m.t.Fatalf("%s: got %.80v, want %.80v", what, fmt.Sprint(got), fmt.Sprint(want))
 	}
@@ -69,83 +70,83 @@ func (m *machine) same(what string, got, want any) {
 func (m *machine) set() {
 	d, key, val := m.db(), m.key(), m.val()
 	var o SetOpt
-	v := twinValue{val: val, enc: EncodingOf([]byte(val)), expireAt: NoExpire}
+	v := modelValue{val: val, enc: EncodingOf([]byte(val)), expireAt: NoExpire}
 	switch rapid.IntRange(0, 2).Draw(m.t, "expiry") {
 	case 1:
 		o.ExpireAt = m.time()
 		v.expireAt = o.ExpireAt
 	case 2:
 		o.KeepTTL = true
-		if old, ok := m.tw.get(d, key); ok {
+		if old, ok := m.model.get(d, key); ok {
 			v.expireAt = old.expireAt
 		}
 	}
-	m.ok(m.s.DB(d).SetString([]byte(key), []byte(val), v.enc, o))
-	m.tw.dbs[d][key] = v
+	m.assertNoError(m.s.DB(d).SetString([]byte(key), []byte(val), v.enc, o))
+	m.model.dbs[d][key] = v
 }
 
 func (m *machine) add() {
 	d, key, val := m.db(), m.key(), m.val()
 	added, err := m.s.DB(d).Insert([]byte(key), Value{Kind: String, Bytes: []byte(val)}, SetOpt{})
-	m.ok(err)
-	_, there := m.tw.dbs[d][key]
-	if m.tw.policy == ExpireDelete {
-		_, there = m.tw.get(d, key)
+	m.assertNoError(err)
+	_, exists := m.model.dbs[d][key]
+	if m.model.policy == ExpireDelete {
+		_, exists = m.model.get(d, key)
 	}
-	m.same("Add", added, !there)
+	m.assertEqual("Add", added, !exists)
 	if added {
-		m.tw.dbs[d][key] = twinValue{val: val, enc: Raw, expireAt: NoExpire}
+		m.model.dbs[d][key] = modelValue{val: val, enc: Raw, expireAt: NoExpire}
 	}
 }
 
 func (m *machine) setObject() {
 	d, key, val := m.db(), m.key(), m.val()
-	m.ok(m.s.DB(d).SetObject([]byte(key), &text{val}, SetOpt{}))
-	m.tw.dbs[d][key] = twinValue{val: val, enc: Hashtable, expireAt: NoExpire, object: true}
+	m.assertNoError(m.s.DB(d).SetObject([]byte(key), &stringObject{val}, SetOpt{}))
+	m.model.dbs[d][key] = modelValue{val: val, enc: Hashtable, expireAt: NoExpire, object: true}
 }
 
 func (m *machine) changeObject() {
 	d, key := m.db(), m.key()
 	obj, ok := m.s.DB(d).MutableObject([]byte(key))
-	v, there := m.tw.get(d, key)
-	m.same("MutableObject", ok, there && v.object)
+	v, exists := m.model.get(d, key)
+	m.assertEqual("MutableObject", ok, exists && v.object)
 	if ok {
-		obj.(*text).s += "+"
+		obj.(*stringObject).s += "+"
 		v.val += "+"
-		m.tw.dbs[d][key] = v
+		m.model.dbs[d][key] = v
 	}
 }
 
 func (m *machine) get() {
 	d, key := m.db(), m.key()
 	e, ok := m.s.DB(d).Get([]byte(key))
-	v, there := m.tw.get(d, key)
-	m.same("Get", ok, there)
+	v, exists := m.model.get(d, key)
+	m.assertEqual("Get", ok, exists)
 	if ok {
 		m.sameEntry(e, key, v)
 	}
 }
 
-func (m *machine) sameEntry(e Entry, key string, v twinValue) {
+func (m *machine) sameEntry(e Entry, key string, v modelValue) {
 	s, obj := textOf(e.Bytes(), e.Object())
-	m.same("Key", string(e.Key()), key)
-	m.same("value", twinValue{s, e.Encoding(), e.ExpireAt(), obj}, v)
+	m.assertEqual("Key", string(e.Key()), key)
+	m.assertEqual("value", modelValue{s, e.Encoding(), e.ExpireAt(), obj}, v)
 }
 
 func (m *machine) delete() {
 	d, key := m.db(), m.key()
 	got := m.s.DB(d).Unlink([]byte(key))
-	_, want := m.tw.dbs[d][key]
-	if m.tw.policy == ExpireDelete {
-		_, want = m.tw.get(d, key)
+	_, want := m.model.dbs[d][key]
+	if m.model.policy == ExpireDelete {
+		_, want = m.model.get(d, key)
 	}
-	m.same("Delete", got, want)
-	delete(m.tw.dbs[d], key)
+	m.assertEqual("Delete", got, want)
+	delete(m.model.dbs[d], key)
 }
 
 func (m *machine) append() {
 	d, key, val := m.db(), m.key(), m.val()
-	v, there := m.tw.get(d, key)
+	v, exists := m.model.get(d, key)
 	if v.object || len(v.val) > 300_000 {
 		return
 	}
@@ -154,108 +155,108 @@ func (m *machine) append() {
 		arg, val = e.Bytes(), v.val
 	}
 	n, err := m.s.DB(d).Append([]byte(key), arg)
-	m.ok(err)
-	if !there {
-		v = twinValue{enc: EncodingOf([]byte(val)), expireAt: NoExpire}
+	m.assertNoError(err)
+	if !exists {
+		v = modelValue{enc: EncodingOf([]byte(val)), expireAt: NoExpire}
 	} else {
 		v.enc = Raw
 	}
 	v.val += val
-	m.same("Append", n, len(v.val))
-	m.tw.dbs[d][key] = v
+	m.assertEqual("Append", n, len(v.val))
+	m.model.dbs[d][key] = v
 }
 
 func (m *machine) update() {
 	d, key := m.db(), m.key()
-	v, there := m.tw.get(d, key)
+	v, exists := m.model.get(d, key)
 	if v.object {
 		return
 	}
 	n := rapid.SampledFrom(sizes).Draw(m.t, "size")
 	b, ok, err := m.s.DB(d).Update([]byte(key), n, Raw)
-	m.ok(err)
-	m.same("Update", ok, there)
+	m.assertNoError(err)
+	m.assertEqual("Update", ok, exists)
 	if !ok {
 		return
 	}
 	keep := min(n, len(v.val))
 	v.enc, v.val = Raw, v.val[:keep]+strings.Repeat("\x00", n-keep)
-	m.same("Update returns", string(b), v.val)
+	m.assertEqual("Update returns", string(b), v.val)
 	if n > 0 {
 		b[n/2] = 'u'
 		v.val = v.val[:n/2] + "u" + v.val[n/2+1:]
 	}
-	m.tw.dbs[d][key] = v
+	m.model.dbs[d][key] = v
 }
 
 func (m *machine) setExpire() {
 	d, key, at := m.db(), m.key(), m.time()
 	ok, err := m.s.DB(d).SetExpire([]byte(key), at)
-	m.ok(err)
-	v, there := m.tw.get(d, key)
-	m.same("SetExpire", ok, there)
+	m.assertNoError(err)
+	v, exists := m.model.get(d, key)
+	m.assertEqual("SetExpire", ok, exists)
 	if ok {
 		v.expireAt = at
-		m.tw.dbs[d][key] = v
+		m.model.dbs[d][key] = v
 	}
 }
 
 func (m *machine) persist() {
 	d, key := m.db(), m.key()
-	v, there := m.tw.get(d, key)
-	m.same("Persist", m.s.DB(d).Persist([]byte(key)), there && v.expireAt != NoExpire)
-	if there {
+	v, exists := m.model.get(d, key)
+	m.assertEqual("Persist", m.s.DB(d).Persist([]byte(key)), exists && v.expireAt != NoExpire)
+	if exists {
 		v.expireAt = NoExpire
-		m.tw.dbs[d][key] = v
+		m.model.dbs[d][key] = v
 	}
 }
 
 func (m *machine) rename() {
 	d, from, to := m.db(), m.key(), m.key()
 	ok, err := m.s.DB(d).Rename([]byte(from), []byte(to))
-	m.ok(err)
-	v, there := m.tw.get(d, from)
-	m.same("Rename", ok, there)
+	m.assertNoError(err)
+	v, exists := m.model.get(d, from)
+	m.assertEqual("Rename", ok, exists)
 	if ok {
-		delete(m.tw.dbs[d], from)
-		m.tw.dbs[d][to] = v
+		delete(m.model.dbs[d], from)
+		m.model.dbs[d][to] = v
 	}
 }
 
 func (m *machine) move() {
 	from, to, key := m.db(), m.db(), m.key()
 	ok, err := m.s.DB(from).Move([]byte(key), m.s.DB(to))
-	m.ok(err)
-	v, there := m.tw.get(from, key)
-	_, taken := m.tw.get(to, key)
-	m.same("Move", ok, there && !taken && from != to)
+	m.assertNoError(err)
+	v, exists := m.model.get(from, key)
+	_, taken := m.model.get(to, key)
+	m.assertEqual("Move", ok, exists && !taken && from != to)
 	if ok {
-		delete(m.tw.dbs[from], key)
-		m.tw.dbs[to][key] = v
+		delete(m.model.dbs[from], key)
+		m.model.dbs[to][key] = v
 	}
 }
 
 func (m *machine) copy() {
 	from, to, key, as := m.db(), m.db(), m.key(), m.key()
 	ok, err := m.s.DB(from).Copy([]byte(key), m.s.DB(to), []byte(as))
-	m.ok(err)
-	v, there := m.tw.get(from, key)
-	m.same("Copy", ok, there)
+	m.assertNoError(err)
+	v, exists := m.model.get(from, key)
+	m.assertEqual("Copy", ok, exists)
 	if ok {
-		m.tw.dbs[to][as] = v
+		m.model.dbs[to][as] = v
 	}
 }
 
-// bulk makes the tables grow, and chunks.
+// bulk inserts enough keys to grow the tables and the arena.
 func (m *machine) bulk() {
 	d := m.db()
 	size := rapid.SampledFrom([]int{5, 200, 20000}).Draw(m.t, "size")
 	val := bytes.Repeat([]byte("b"), size)
 	for i := range 300 {
 		key := fmt.Sprint("bulk", i)
-		o := SetOpt{ExpireAt: m.tw.now + int64(i)}
-		m.ok(m.s.DB(d).SetString([]byte(key), val, Raw, o))
-		m.tw.dbs[d][key] = twinValue{val: string(val), enc: Raw, expireAt: o.ExpireAt}
+		o := SetOpt{ExpireAt: m.model.now + int64(i)}
+		m.assertNoError(m.s.DB(d).SetString([]byte(key), val, Raw, o))
+		m.model.dbs[d][key] = modelValue{val: string(val), enc: Raw, expireAt: o.ExpireAt}
 	}
 }
 
@@ -265,20 +266,20 @@ func (m *machine) bulkDelete() {
 	for i := 0; i < 300; i += step {
 		key := fmt.Sprint("bulk", i)
 		m.s.DB(d).Delete([]byte(key))
-		delete(m.tw.dbs[d], key)
+		delete(m.model.dbs[d], key)
 	}
 }
 
 func (m *machine) swap() {
 	i, j := m.db(), m.db()
 	m.s.SwapDB(i, j)
-	m.tw.dbs[i], m.tw.dbs[j] = m.tw.dbs[j], m.tw.dbs[i]
+	m.model.dbs[i], m.model.dbs[j] = m.model.dbs[j], m.model.dbs[i]
 }
 
 func (m *machine) flush() {
 	d := m.db()
 	m.s.Flush(d, rapid.Bool().Draw(m.t, "async"))
-	m.tw.dbs[d] = map[string]twinValue{}
+	m.model.dbs[d] = map[string]modelValue{}
 }
 
 func (m *machine) replaceAll() {
@@ -286,35 +287,35 @@ func (m *machine) replaceAll() {
 		return
 	}
 	other := m.s.Beside()
-	for d := range m.tw.dbs {
-		m.tw.dbs[d] = map[string]twinValue{}
+	for d := range m.model.dbs {
+		m.model.dbs[d] = map[string]modelValue{}
 		val := strings.Repeat("r", 40000)
 		other.DB(d).Reserve(1, 0)
 		_, err := other.DB(d).Insert([]byte("key1"), Value{Kind: String, Bytes: []byte(val)}, SetOpt{ExpireAt: 1})
-		m.ok(err)
-		m.tw.dbs[d]["key1"] = twinValue{val: val, enc: Raw, expireAt: 1}
+		m.assertNoError(err)
+		m.model.dbs[d]["key1"] = modelValue{val: val, enc: Raw, expireAt: 1}
 	}
 	m.s.ReplaceAll(other)
 	other.Close()
 }
 
 func (m *machine) advance() {
-	m.tw.now += int64(rapid.IntRange(0, 300).Draw(m.t, "ms"))
-	m.s.SetNow(m.tw.now)
+	m.model.now += int64(rapid.IntRange(0, 300).Draw(m.t, "ms"))
+	m.s.SetNow(m.model.now)
 }
 
-// some returns a more that stops after a drawn number of questions.
-func (m *machine) some() func() bool {
+// randomBudget returns a time budget callback that returns false after a random number of calls.
+func (m *machine) randomBudget() func() bool {
 	n := rapid.IntRange(0, 20).Draw(m.t, "budget")
 	return func() bool { n--; return n >= 0 }
 }
 
-func (m *machine) maintain() { m.s.Maintain(m.some()) }
+func (m *machine) maintain() { m.s.Maintain(m.randomBudget()) }
 
 func (m *machine) activeExpire() {
-	r := m.s.ActiveExpire(rapid.IntRange(1, 10).Draw(m.t, "effort"), m.some())
-	if m.tw.policy != ExpireDelete {
-		m.same("keys expired without the right to", r.Expired, 0)
+	r := m.s.ActiveExpire(rapid.IntRange(1, 10).Draw(m.t, "effort"), m.randomBudget())
+	if m.model.policy != ExpireDelete {
+		m.assertEqual("keys expired although the policy forbids it", r.Expired, 0)
 	}
 }
 
@@ -337,8 +338,8 @@ func (m *machine) scan() {
 
 func (m *machine) sameKeys(what string, d int, got map[string]bool) {
 	want := map[string]bool{}
-	for key := range m.tw.dbs[d] {
-		if _, ok := m.tw.get(d, key); ok {
+	for key := range m.model.dbs[d] {
+		if _, ok := m.model.get(d, key); ok {
 			want[key] = true
 		}
 	}
@@ -354,18 +355,18 @@ func (m *machine) random() {
 		m.sameKeys("RandomKey finds none", d, map[string]bool{})
 		return
 	}
-	m.sameEntry(e, string(e.Key()), m.tw.dbs[d][string(e.Key())])
+	m.sameEntry(e, string(e.Key()), m.model.dbs[d][string(e.Key())])
 }
 
 func (m *machine) begin() {
 	if m.snapshot != nil {
 		return
 	}
-	m.begun, m.begunAt = m.tw.clone(), m.tw.now
-	m.records = []map[string]twinValue{{}, {}, {}}
-	m.kept, m.keptWas = map[string][]byte{}, map[string]string{}
+	m.startState, m.startTime = m.model.clone(), m.model.now
+	m.records = []map[string]modelValue{{}, {}, {}}
+	m.kept, m.keptWant = map[string][]byte{}, map[string]string{}
 	sn, err := m.s.BeginSnapshot(m.sink)
-	m.ok(err)
+	m.assertNoError(err)
 	m.snapshot = sn
 }
 
@@ -375,38 +376,38 @@ func (m *machine) sink(r Record) {
 		m.t.Fatalf("%.20q is recorded twice", key)
 	}
 	s, obj := textOf(r.Value, r.Object)
-	m.records[r.DB][key] = twinValue{s, r.Encoding, r.ExpireAt, obj}
+	m.records[r.DB][key] = modelValue{s, r.Encoding, r.ExpireAt, obj}
 	if r.Keep {
 		id := fmt.Sprint(r.DB, key)
-		m.kept[id], m.keptWas[id] = r.Value, s
+		m.kept[id], m.keptWant[id] = r.Value, s
 	}
 }
 
 func (m *machine) step() {
-	if m.snapshot == nil || !m.snapshot.Step(m.some()) {
+	if m.snapshot == nil || !m.snapshot.Step(m.randomBudget()) {
 		return
 	}
 	m.snapshot = nil
 	m.verify()
 }
 
-// verify holds the records against the state at the start. Keys that had expired
-// then may or may not have been there.
+// verify compares the records with the model state at the start of the snapshot. Keys that had already
+// expired may be missing.
 func (m *machine) verify() {
 	for d := range m.records {
 		for key, v := range m.records[d] {
-			m.same("recorded "+key, v, m.begun[d][key])
+			m.assertEqual("recorded "+key, v, m.startState[d][key])
 		}
-		for key, v := range m.begun[d] {
+		for key, v := range m.startState[d] {
 			_, ok := m.records[d][key]
-			gone := m.tw.policy == ExpireDelete && v.expireAt > 0 && m.begunAt > v.expireAt
+			gone := m.model.policy == ExpireDelete && v.expireAt > 0 && m.startTime > v.expireAt
 			if !ok && !gone {
 				m.t.Fatalf("%.20q of db %d is not recorded", key, d)
 			}
 		}
 	}
 	for id, b := range m.kept {
-		m.same("kept "+id, string(b), m.keptWas[id])
+		m.assertEqual("kept "+id, string(b), m.keptWant[id])
 	}
 }
 
@@ -418,34 +419,33 @@ func (m *machine) abort() {
 }
 
 func (m *machine) invariant(*rapid.T) {
-	m.ok(m.s.check())
-	m.same("Used", m.s.Used(), m.s.Stats().Used)
-	for d, db := range m.tw.dbs {
+	m.assertNoError(m.s.check())
+	m.assertEqual("Used", m.s.Used(), m.s.Stats().Used)
+	for d, db := range m.model.dbs {
 		n := m.s.DB(d).Len()
-		ghosts := 0
+		expired := 0
 		for _, v := range db {
-			if m.tw.policy == ExpireDelete && m.tw.expired(v) {
-				ghosts++
+			if m.model.policy == ExpireDelete && m.model.expired(v) {
+				expired++
 			}
 		}
-		if n > len(db) || n < len(db)-ghosts {
-			m.t.Fatalf("db %d: Len = %d, want %d less up to %d", d, n, len(db), ghosts)
+		if n > len(db) || n < len(db)-expired {
+			m.t.Fatalf("db %d: Len = %d, want %d minus up to %d expired keys", d, n, len(db), expired)
 		}
 	}
 }
 
-// A Space does what a map would do, and a snapshot shows the state it began with,
-// whatever happens meanwhile.
-func TestSpaceEqualsItsTwin(t *testing.T) { rapid.Check(t, spaceEqualsItsTwin) }
+// Under random operations a Space behaves like a map, and a snapshot records the state at its start.
+func TestSpaceMatchesModel(t *testing.T) { rapid.Check(t, checkSpaceMatchesModel) }
 
-// FuzzSpace is the same, led by coverage.
+// FuzzSpace is the coverage-guided version of TestSpaceMatchesModel.
 func FuzzSpace(f *testing.F) {
 	f.Add([]byte("seed"))
 	f.Add(bytes.Repeat([]byte{1, 2, 3, 250}, 200))
-	f.Fuzz(rapid.MakeFuzz(spaceEqualsItsTwin))
+	f.Fuzz(rapid.MakeFuzz(checkSpaceMatchesModel))
 }
 
-func spaceEqualsItsTwin(t *rapid.T) {
+func checkSpaceMatchesModel(t *rapid.T) {
 	m := newMachine(t)
 	defer m.s.Close()
 	actions := map[string]func(*rapid.T){"": m.invariant}

@@ -6,39 +6,37 @@ import (
 	"github.com/vedette-ha/vedette/internal/platform/offheap"
 )
 
-// pageBytes is the unit in which memory is asked for and given back, for cells
-// and for buckets.
+// pageBytes is the allocation granularity for cells and buckets.
 //
-// Huge pages would save a quarter of the time of a random access among five
-// million keys, most of it misses of the TLB. But the kernel zeroes such a page
-// whole when it is first touched: 5 to 8 ms on a virtual machine whose memory the
-// host has yet to find, against 0.5 ms for the worst insertion without. So they
-// are asked for only while a data set is loaded: see [Space.Fill].
+// Huge pages would cut the time of a random access among five million keys by a quarter, mostly by
+// avoiding TLB misses. But the kernel zeroes a whole huge page on first touch, which takes 5 to 8 ms on
+// a VM whose memory the host has not yet backed; without them the slowest insertion takes 0.5 ms. Huge
+// pages are therefore used only while loading a dataset; see [Space.Fill].
 const pageBytes = offheap.Size
 
-// page is a zeroed piece of memory without pointers: see [pages.Page].
+// page is a zeroed, pointer-free block of off-heap memory.
 type page [pageBytes]byte
 
 func newPage() *page { return (*page)(offheap.New()) }
 
 func freePage(p *page) { offheap.Free((*offheap.Page)(p)) }
 
-// pageStock is where pages come from while a data set is loaded. The kernel's huge pages are larger
-// than ours, and it places mappings made in a row side by side: so some are mapped ahead.
-type pageStock struct {
+// pagePool supplies pages while a dataset is loading. A kernel huge page spans several of our pages,
+// and consecutive mappings are adjacent, so the pool maps pages in batches.
+type pagePool struct {
 	open  bool
 	pages []*offheap.Page
 }
 
-// mappedAhead is how many pages are mapped at once.
-const mappedAhead = 32
+// mapBatchPages is the number of pages mapped per batch.
+const mapBatchPages = 32
 
-func (l *pageStock) page() *page {
+func (l *pagePool) page() *page {
 	if !l.open {
 		return newPage()
 	}
 	if len(l.pages) == 0 {
-		l.pages = offheap.Huge(mappedAhead)
+		l.pages = offheap.Huge(mapBatchPages)
 	}
 	last := len(l.pages) - 1
 	p := l.pages[last]
@@ -46,16 +44,16 @@ func (l *pageStock) page() *page {
 	return (*page)(p)
 }
 
-// close gives back what was not used.
-func (l *pageStock) close() {
+// close frees the unused pages.
+func (l *pagePool) close() {
 	for _, p := range l.pages {
 		offheap.Free(p)
 	}
-	*l = pageStock{}
+	*l = pagePool{}
 }
 
-// asSegment views a page as buckets. This and asPage are all that is unsafe here:
-// buckets hold no pointers, and pages are aligned better than they are.
+// asSegment reinterprets a page as an array of buckets. The cast is safe because buckets contain no
+// pointers and pages have stricter alignment than buckets.
 func (p *page) asSegment() *segment { return (*segment)(unsafe.Pointer(p)) }
 
 // asPage is the inverse of asSegment.

@@ -2,10 +2,9 @@ package keyspace
 
 import "math/bits"
 
-// The buckets of a linear hash table are ordered by the reversed bits of their
-// numbers: then a bucket's two halves stay where it was when it is split, and a
-// cursor that is a place in this order, not a bucket, passes every key that was
-// there all the time, however the table grows and shrinks.
+// Scans visit buckets in reverse-binary order of their indexes. In this order the two halves of a split
+// bucket take the position of the original, so a cursor reaches every key that exists for the whole
+// scan, even if the table grows or shrinks.
 
 // next returns the bucket at cursor, and the cursor after it; zero at the end.
 func (t *table) next(cursor uint64) (i, after uint64) {
@@ -32,22 +31,20 @@ func (t *table) refs(dst []uint32, i uint64) []uint32 {
 	}
 }
 
-// scanSparse is how many buckets Scan looks at for each key asked for, when they
-// are empty.
-const scanSparse = 10
+// scanBucketsPerKey limits the buckets that Scan visits per requested key, which bounds the work in a
+// sparse table.
+const scanBucketsPerKey = 10
 
-// Scan visits at least about count keys and returns the cursor to go on with,
-// zero at the end; start with zero. A key that is there from the first call to
-// the last is visited at least once, however the table is resized and whatever
-// is deleted meanwhile. Expired keys are not visited unless the policy keeps
-// them. fn must not change the Space; the entries it gets stay good after Scan,
-// until the next change.
+// Scan calls fn for about count keys and returns the next cursor. A scan starts and ends with cursor
+// zero. A key that exists for the whole scan is visited at least once, despite resizing and deletions.
+// Expired keys are skipped unless the policy is ExpireKeep. fn must not modify the Space. The entries
+// stay valid after Scan returns, until the next modification.
 func (db *DB) Scan(cursor uint64, count int, fn func(Entry)) uint64 {
 	return db.ScanMatch(cursor, count, func(Entry) bool { return true }, fn)
 }
 
-// ScanMatch is Scan for entries that match, which sees expired ones too: those that do
-// not match are left alone.
+// ScanMatch is like Scan but visits only entries accepted by match. match runs before the expiry check,
+// so expired keys that do not match are not deleted.
 func (db *DB) ScanMatch(cursor uint64, count int, match func(Entry) bool, fn func(Entry)) uint64 {
 	t := &db.ds.keys
 	if t.count == 0 {
@@ -56,13 +53,13 @@ func (db *DB) ScanMatch(cursor uint64, count int, match func(Entry) bool, fn fun
 	refs := make([]uint32, 0, 2*bucketSlots)
 	visited := 0
 	count = max(count, 1)
-	for left := min(uint64(count), t.buckets()) * scanSparse; left > 0; left-- {
+	for left := min(uint64(count), t.buckets()) * scanBucketsPerKey; left > 0; left-- {
 		var i uint64
 		i, cursor = t.next(cursor)
 		refs = t.refs(refs[:0], i)
 		visited += len(refs)
 		for _, ref := range refs {
-			if e := db.ds.entry(ref); match(e) && db.ds.whyUnseen(e.cell) == shown && !db.expireAt(ref) {
+			if e := db.ds.entry(ref); match(e) && db.ds.slotStateOf(e.cell) == visible && !db.expireIfNeeded(ref) {
 				fn(db.ds.entry(ref))
 			}
 		}
@@ -73,9 +70,9 @@ func (db *DB) ScanMatch(cursor uint64, count int, match func(Entry) bool, fn fun
 	return cursor
 }
 
-// expireAt reports whether the entry at ref must look missing, and deletes it
-// if that is the policy.
-func (db *DB) expireAt(ref uint32) bool {
+// expireIfNeeded reports whether the entry at ref has expired and must be treated as missing. Under
+// ExpireDelete it also deletes the entry.
+func (db *DB) expireIfNeeded(ref uint32) bool {
 	c := db.ds.arena.cell(ref)
 	if !db.ds.hidden(c) {
 		return false
@@ -107,32 +104,31 @@ func (db *DB) Each(fn func(Entry) bool) {
 }
 
 const (
-	// randomTries is how often RandomKey looks for a key that is not expired.
+	// randomTries is the number of attempts RandomKey makes to find an unexpired key.
 	randomTries = 100
-	// randomTriesMost is how often it does while nobody may see most keys.
-	randomTriesMost = 10_000
+	// maxHiddenTries limits the attempts that land on keys in hidden slots.
+	maxHiddenTries = 10_000
 )
 
-// RandomKey returns an entry, each as likely as any other; false if there is
-// none. Like Redis it may return an expired one where expired keys are hidden
-// and nothing else is found.
+// RandomKey returns a uniformly random entry, or false if it finds none. Like Redis, it may return an
+// expired key under ExpireHide if it finds no other.
 func (db *DB) RandomKey() (Entry, bool) {
-	for try, unseen := 1, 0; db.Len() > 0 && unseen < randomTriesMost; try++ {
+	for try, unseen := 1, 0; db.Len() > 0 && unseen < maxHiddenTries; try++ {
 		ref := db.ds.keys.random(db.space.env.rand.Uint64)
-		if db.ds.whyUnseen(db.ds.arena.cell(ref)) != shown {
+		if db.ds.slotStateOf(db.ds.arena.cell(ref)) != visible {
 			try, unseen = try-1, unseen+1
 			continue
 		}
-		tired := try >= randomTries && db.space.env.policy() != ExpireDelete
-		if tired || !db.expireAt(ref) {
+		giveUp := try >= randomTries && db.space.env.policy() != ExpireDelete
+		if giveUp || !db.expireIfNeeded(ref) {
 			return db.ds.entry(ref), true
 		}
 	}
 	return Entry{}, false
 }
 
-// random returns one of the references, each as likely as any other: a place is
-// drawn among all those there could be, until one is taken.
+// random returns a uniformly random reference. It uses rejection sampling: it picks a random bucket and
+// chain position until it hits an occupied one.
 func (t *table) random(draw func() uint64) uint32 {
 	if t.over.used == 0 {
 		t.depth = 1
@@ -151,10 +147,9 @@ func (t *table) random(draw func() uint64) uint32 {
 	}
 }
 
-// Sample appends up to n entries from a random place of the table, for eviction;
-// volatile restricts it to keys that expire. Expired keys are not left out. Of what
-// lies there the entries are drawn: those that came first are at the front of a
-// bucket, and would be all that is ever looked at.
+// Sample appends up to n eviction candidates to dst, starting at a random bucket. If volatile is set,
+// it samples only keys with a TTL. Expired keys are included. Entries are picked randomly within the
+// buckets; otherwise only the oldest, at the front of a bucket, would ever be sampled.
 func (db *DB) Sample(dst []Entry, n int, volatile bool) []Entry {
 	t := &db.ds.keys
 	if volatile {

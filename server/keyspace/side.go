@@ -4,36 +4,36 @@ package keyspace
 type bigValue struct {
 	bytes   []byte
 	object  Object
-	frozen  bool  // someone else may hold bytes[:len]: they are never changed in place
+	frozen  bool  // bytes[:len] may be shared and must not be modified in place
 	stale   bool  // the Object may have changed since it was measured
-	version uint8 // RDB version of the Object less baseVersion, as last measured
-	size    int64 // of the Object, in bytes, as last measured
+	version uint8 // the Object's RDB version minus baseVersion, as last measured
+	size    int64 // the Object's size in bytes, as last measured
 }
 
 const sideSegment = 1024
 
-// sideTable numbers the big values of a dataset. It grows by segments, so that
-// growing never copies.
+// sideTable maps indexes stored in cells to keys and values on the Go heap. It grows by segments, so
+// growing never copies entries.
 type sideTable struct {
 	segments []*[sideSegment]bigValue
 	free     []uint32
-	top      uint32 // numbers handed out so far
+	top      uint32 // number of indexes allocated so far
 	live     int
-	bytes    int64 // capacity of all bytes held
-	freed    int64 // capacity of large bytes let go of, since the start
+	bytes    int64 // total capacity of all byte slices
+	freed    int64 // cumulative capacity of released slices of at least OwnMin bytes
 
 	objects int64    // bytes of all Objects, as last measured
-	stale   []uint32 // numbers of those to be measured again, and of some that are gone
+	stale   []uint32 // indexes of Objects to remeasure; may include removed ones
 
 	byVersion [newestVersion - baseVersion + 1]int // number of Objects by bigValue.version; [0] is unused
 }
 
 const (
-	// staleMax is how many Objects may be changed before all are measured: if nobody
-	// asks for the size, the list of changed ones must not grow without end.
-	staleMax = 32
-	// measureSamples is how many elements of an Object that does not know its size
-	// are looked at, as in MEMORY USAGE.
+	// maxStale is the number of modified Objects that triggers remeasuring. It bounds the stale list
+	// when memory usage is never queried.
+	maxStale = 32
+	// measureSamples is the number of elements sampled to estimate an Object's size, as in MEMORY
+	// USAGE.
 	measureSamples = 5
 )
 
@@ -41,7 +41,7 @@ func (t *sideTable) at(n uint32) *bigValue {
 	return &t.segments[n/sideSegment][n%sideSegment]
 }
 
-// put stores v and returns its number.
+// put stores v and returns its index.
 func (t *sideTable) put(v bigValue) uint32 {
 	n := t.top
 	if last := len(t.free) - 1; last >= 0 {
@@ -58,7 +58,7 @@ func (t *sideTable) put(v bigValue) uint32 {
 	t.live++
 	t.bytes += int64(cap(v.bytes))
 	if v.object != nil {
-		t.changes(n)
+		t.markStale(n)
 	}
 	return n
 }
@@ -70,7 +70,7 @@ func (t *sideTable) take(n uint32) bigValue {
 	t.free = append(t.free, n)
 	t.live--
 	t.bytes -= int64(cap(v.bytes))
-	t.letGo(v.bytes)
+	t.countFreed(v.bytes)
 	t.objects -= v.size
 	t.setVersion(&v, 0)
 	return v
@@ -81,32 +81,32 @@ func (t *sideTable) setBytes(n uint32, b []byte, frozen bool) {
 	v := t.at(n)
 	t.bytes += int64(cap(b)) - int64(cap(v.bytes))
 	if cap(b) != cap(v.bytes) {
-		t.letGo(v.bytes)
+		t.countFreed(v.bytes)
 	}
 	v.bytes, v.frozen = b, frozen
 }
 
-// letGo counts bytes that are given up, if they are OwnMin or more.
-func (t *sideTable) letGo(b []byte) {
+// countFreed adds the capacity of a released slice to t.freed if it is at least OwnMin.
+func (t *sideTable) countFreed(b []byte) {
 	if cap(b) >= OwnMin {
 		t.freed += int64(cap(b))
 	}
 }
 
-// changes says that Object n is about to change.
-func (t *sideTable) changes(n uint32) {
+// markStale schedules Object n, which is about to be modified, for remeasuring.
+func (t *sideTable) markStale(n uint32) {
 	v := t.at(n)
 	if v.stale {
 		return
 	}
-	if len(t.stale) == staleMax {
+	if len(t.stale) == maxStale {
 		t.measure()
 	}
 	v.stale = true
 	t.stale = append(t.stale, n)
 }
 
-// measure brings objects up to date.
+// measure updates the recorded size and RDB version of all stale Objects.
 func (t *sideTable) measure() {
 	for _, n := range t.stale {
 		v := t.at(n)

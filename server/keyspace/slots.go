@@ -4,46 +4,45 @@ import (
 	"github.com/vedette-ha/vedette/internal/slot"
 )
 
-// The slots of a cluster cost nothing for each key. How many keys a slot has is counted as
-// they come and go. Which ones they are is only of interest while slots move, key by key:
-// then a walk through the chunks lists the hashes of the keys by slot, and a hash leads to
-// its key even if the table was resized meanwhile.
+// Redis Cluster hash slots add no per-key overhead: normally only a key count per slot is maintained.
+// The keys of a slot are needed only for key-by-key slot migration. For that, a scan of the arena
+// builds per-slot lists of key hashes, which remain valid when the table is resized.
 
-// slotCounts is how many keys each slot has.
+// slotCounts holds the number of keys in each hash slot.
 type slotCounts [slot.Count]uint32
 
-// slotLists finds the keys of a slot. Every key is in its list by the low half of its hash,
-// perhaps more than once, and there may be hashes of keys that are gone.
+// slotLists indexes keys by hash slot. Each list holds the low 32 bits of the key hashes, and may
+// contain duplicates and hashes of deleted keys.
 type slotLists struct {
-	lists [slot.Count][]uint32
-	spare int   // hashes that may still be added before it is better to start anew
-	used  int64 // when somebody last asked, in Unix ms
+	lists    [slot.Count][]uint32
+	budget   int   // hashes that may still be added before the lists are dropped
+	lastUsed int64 // Unix ms
 
-	done  bool // the walk is through
-	chunk int  // the one the walk has come to
+	done  bool // the arena scan is complete
+	chunk int  // next chunk to scan
 }
 
 const (
-	// slotListsSpare is how many hashes may be added at least.
-	slotListsSpare = 1 << 16
-	// slotListsKept is how long the lists are kept after they were last used, in ms.
-	slotListsKept = 60_000
+	// minSlotListsBudget is added to the key count to give the initial slotLists.budget.
+	minSlotListsBudget = 1 << 16
+	// slotListsIdleMs is how long unused lists are kept, in milliseconds.
+	slotListsIdleMs = 60_000
 )
 
-// countSlot notes that a key has come, or, with -1, gone.
+// countSlot adjusts the key count of key's hash slot by +1 or -1.
 func (ds *dataset) countSlot(key []byte, by int) {
 	if ds.slots == nil {
 		ds.slots = new(slotCounts)
 	}
 	n := slot.Of(key)
 	ds.slots[n] += uint32(by)
-	if ds.unseen != nil {
-		ds.countUnseen(n, by, ds.slots[n])
+	if ds.hiddenSlots != nil {
+		ds.updateHiddenCount(n, by, ds.slots[n])
 	}
 }
 
-// SlotLen returns how many keys a slot has, expired ones that are still there included. The
-// Space must have been made with CountSlots.
+// SlotLen returns the number of keys in slot n, including expired keys that are not yet deleted. It
+// requires Options.CountSlots.
 func (db *DB) SlotLen(n int) int {
 	if db.ds.slots == nil {
 		return 0
@@ -51,34 +50,35 @@ func (db *DB) SlotLen(n int) int {
 	return int(db.ds.slots[n])
 }
 
-// ListSlots prepares for [DB.SlotKeys], which must follow before the Space changes, and
-// returns whether that is done. It goes on as long as more returns true (nil means always).
+// ListSlots incrementally builds the index for [DB.SlotKeys] and reports whether it is complete.
+// SlotKeys must be called before the Space is next modified. ListSlots runs while more returns true;
+// nil means no limit.
 func (db *DB) ListSlots(more func() bool) (done bool) {
 	ds := db.ds
-	if ds.lists == nil {
-		ds.lists = ds.newSlotLists()
+	if ds.slotLists == nil {
+		ds.slotLists = ds.newSlotLists()
 	}
-	ds.lists.used = ds.env.now
-	return ds.lists.done || ds.walkForSlots(orAlways(more))
+	ds.slotLists.lastUsed = ds.env.now
+	return ds.slotLists.done || ds.buildSlotLists(orAlways(more))
 }
 
-// newSlotLists has room for all keys there are.
+// newSlotLists returns empty lists presized for the current keys.
 func (ds *dataset) newSlotLists() *slotLists {
-	l := &slotLists{spare: ds.keys.count + slotListsSpare}
-	room := make([]uint32, ds.keys.count)
+	l := &slotLists{budget: ds.keys.count + minSlotListsBudget}
+	capacity := make([]uint32, ds.keys.count)
 	for i := range l.lists {
 		if ds.slots != nil {
 			n := ds.slots[i]
-			l.lists[i], room = room[:0:n], room[n:]
+			l.lists[i], capacity = capacity[:0:n], capacity[n:]
 		}
 	}
 	return l
 }
 
-// walkForSlots lists what it finds in the chunks, in the order of memory. What is built
-// meanwhile is listed by listNew, and nothing is moved until the walk is through.
-func (ds *dataset) walkForSlots(more func() bool) (done bool) {
-	a, l := &ds.arena, ds.lists
+// buildSlotLists scans the arena in address order and indexes every key. Cells created during the scan
+// are indexed by addToSlotLists, and compaction is suspended until the scan ends.
+func (ds *dataset) buildSlotLists(more func() bool) (done bool) {
+	a, l := &ds.arena, ds.slotLists
 	for ; l.chunk < len(a.chunks); l.chunk++ {
 		if !more() {
 			return false
@@ -86,7 +86,8 @@ func (ds *dataset) walkForSlots(more func() bool) (done bool) {
 		if a.chunks[l.chunk] == nil {
 			continue
 		}
-		for at := firstUnitOf(uint32(l.chunk)); at < a.info[l.chunk].top; { // all at once: the end of a chunk may change
+		// Scan a whole chunk per step, because its end may move between steps.
+		for at := firstUnitOf(uint32(l.chunk)); at < a.info[l.chunk].top; {
 			ref := uint32(l.chunk)<<chunkShift | uint32(at)
 			if !a.cell(ref).isFree() {
 				key := a.key(ref)
@@ -104,46 +105,46 @@ func (l *slotLists) add(key []byte, h uint64) {
 	*to = append(*to, uint32(h))
 }
 
-// listNew lists a key for which a cell was built. If that happens too often, the lists are
-// dropped: the next question makes new ones.
-func (ds *dataset) listNew(key []byte) {
-	ds.lists.add(key, ds.arena.hash.sum(key))
-	if ds.lists.spare--; ds.lists.spare < 0 {
-		ds.lists = nil
+// addToSlotLists indexes the key of a new cell. When the budget runs out it drops the lists, and the
+// next ListSlots rebuilds them.
+func (ds *dataset) addToSlotLists(key []byte) {
+	ds.slotLists.add(key, ds.arena.hash.sum(key))
+	if ds.slotLists.budget--; ds.slotLists.budget < 0 {
+		ds.slotLists = nil
 	}
 }
 
-// SlotKeys calls fn for up to n keys of a slot, as many as there are, in any order. The keys
-// are valid until the next change. ListSlots must have returned true just before.
+// SlotKeys calls fn for up to n keys of a slot, in unspecified order. The keys are valid until the next
+// modification. ListSlots must have returned true immediately before.
 func (db *DB) SlotKeys(number, n int, fn func(key []byte)) {
 	ds := db.ds
 	n = min(n, db.SlotLen(number))
-	list, seen := ds.lists.lists[number], make(map[uint32]bool, min(n, len(ds.lists.lists[number])))
+	list, seen := ds.slotLists.lists[number], make(map[uint32]bool, min(n, len(ds.slotLists.lists[number])))
 	for i := 0; i < len(list) && len(seen) < n; {
-		there := false
+		exists := false
 		for _, ref := range ds.keys.refs(nil, ds.keys.home(uint64(list[i]))) {
 			key := ds.arena.key(ref)
 			if uint32(ds.arena.hash.sum(key)) != list[i] || slot.Of(key) != number {
 				continue
 			}
-			if there = true; !seen[ref] && len(seen) < n {
+			if exists = true; !seen[ref] && len(seen) < n {
 				seen[ref] = true
 				fn(key)
 			}
 		}
-		if there {
+		if exists {
 			i++
 			continue
 		}
-		list[i] = list[len(list)-1] // the key is gone
+		list[i] = list[len(list)-1] // drop the hash of a deleted key
 		list = list[:len(list)-1]
 	}
-	ds.lists.lists[number] = list
+	ds.slotLists.lists[number] = list
 }
 
-// forgetSlotLists drops lists that nobody has asked for lately.
-func (ds *dataset) forgetSlotLists() {
-	if ds.lists != nil && ds.env.now-ds.lists.used > slotListsKept {
-		ds.lists = nil
+// dropIdleSlotLists frees the slot lists if they have not been used recently.
+func (ds *dataset) dropIdleSlotLists() {
+	if ds.slotLists != nil && ds.env.now-ds.slotLists.lastUsed > slotListsIdleMs {
+		ds.slotLists = nil
 	}
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/vedette-ha/vedette/internal/slot"
 )
 
-// While keys come, go, grow and are moved in memory, the keys of a slot are found, however the
-// walk for them is cut into pieces.
-func TestSlotKeysAreFoundAmidChanges(t *testing.T) {
+// SlotKeys finds every key of a slot when the incremental index build is interleaved with writes and
+// compaction.
+func TestSlotKeysWithInterleavedWrites(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	s := New(Options{Seed: 7, CountSlots: true})
 	s.SetNow(1)
@@ -70,12 +70,12 @@ func checkSlotKeys(t *testing.T, db *DB, number int, keys map[string]bool) {
 		n := 0
 		db.SlotKeys(number, few, func([]byte) { n++ })
 		if n != few {
-			t.Fatalf("%d keys for %d asked for", n, few)
+			t.Fatalf("got %d keys, want %d", n, few)
 		}
 	}
 }
 
-// Lists that nobody asks for any more are dropped, and so are those that would grow without end.
+// Slot lists are dropped when they are idle or have grown too much.
 func TestSlotListsAreDropped(t *testing.T) {
 	s := New(Options{CountSlots: true})
 	db := s.DB(0)
@@ -86,16 +86,16 @@ func TestSlotListsAreDropped(t *testing.T) {
 	}
 	set(1)
 	db.ListSlots(nil)
-	s.SetNow(slotListsKept + 1)
-	if s.Maintain(nil); db.ds.lists != nil {
-		t.Error("still there after a minute")
+	s.SetNow(slotListsIdleMs + 1)
+	if s.Maintain(nil); db.ds.slotLists != nil {
+		t.Error("slot lists not dropped after a minute")
 	}
 	db.ListSlots(nil)
-	for n := range slotListsSpare + 4 {
-		set(n % 2 * 100) // each in a new cell
+	for n := range minSlotListsBudget + 4 {
+		set(n % 2 * 100) // alternate sizes to force a new cell each time
 	}
-	if db.ds.lists != nil {
-		t.Error("still there after many changes")
+	if db.ds.slotLists != nil {
+		t.Error("slot lists not dropped after many writes")
 	}
 }
 
@@ -107,7 +107,7 @@ func BenchmarkListSlots(b *testing.B) {
 		}
 	}
 	for b.Loop() {
-		s.DB(0).ds.lists = nil
+		s.DB(0).ds.slotLists = nil
 		s.DB(0).ListSlots(nil)
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/1e6, "ns/key")

@@ -9,33 +9,33 @@ import (
 // ErrSnapshotOpen means that another snapshot is still open.
 var ErrSnapshotOpen = errors.New("keyspace: a snapshot is open")
 
-// Record is an entry as it was when the snapshot began. Key and Value are good
-// during the call of the sink only; Value longer if Keep is set.
+// Record is an entry as of the start of the snapshot. Key and Value are valid only during the call to
+// the sink, except that Value may be retained if Keep is set.
 type Record struct {
-	DB          int // number at the start
+	DB          int // database number at the start of the snapshot
 	Key         []byte
 	ExpireAt    int64 // Unix milliseconds or NoExpire
 	Kind        Kind
 	Encoding    Encoding
 	Value       []byte // nil if Object is set
-	Object      Object // frozen: may be kept and read by another goroutine
-	Keep        bool   // Value never changes: may be kept and read by another goroutine
+	Object      Object // copy-on-write snapshot; another goroutine may retain and read it
+	Keep        bool   // Value is immutable; another goroutine may retain and read it
 	IdleSeconds int64
 	Freq        uint8
 }
 
-// Snapshot is the exact state of a Space at one moment, handed out record by
-// record while the Space goes on changing. Every key that was there at the start
-// is recorded once, in no particular order.
+// Snapshot is a point-in-time view of a Space, emitted record by record while writes continue. Every
+// key that existed at the start is recorded exactly once, in unspecified order.
 type Snapshot struct {
 	space *Space // nil when closed
 	sink  func(Record)
-	units []*unit // in order; those done are nil
+	parts []*snapshotPart // unfinished parts, in database order
 	sizes []DBSize
-	only  *[slot.Count]bool // nil: all slots
+	only  *[slot.Count]bool // slots to include; nil means all
 }
 
-// KeepSlots leaves out the keys of all other slots. It must be called before anything else happens.
+// KeepSlots restricts the snapshot to the given hash slots. It must be called immediately after
+// BeginSnapshot.
 func (sn *Snapshot) KeepSlots(slots []int) {
 	sn.only = new([slot.Count]bool)
 	for _, n := range slots {
@@ -43,18 +43,18 @@ func (sn *Snapshot) KeepSlots(slots []int) {
 	}
 }
 
-// leavesOut tells whether the snapshot must not have the entry in c.
-func (sn *Snapshot) leavesOut(ds *dataset, c cell) bool {
-	return ds.whyUnseen(c) == outdated || sn.only != nil && !sn.only[slot.Of(ds.arena.keyOf(c, c.layout()))]
+// excludes reports whether the entry in c is omitted from the snapshot.
+func (sn *Snapshot) excludes(ds *dataset, c cell) bool {
+	return ds.slotStateOf(c) == outdated || sn.only != nil && !sn.only[slot.Of(ds.arena.keyOf(c, c.layout()))]
 }
 
 // DBSize is the size of a database when the snapshot began.
 type DBSize struct{ DB, Keys, Volatile int }
 
-// unit is the part of a snapshot that is one dataset. It walks the table, bucket
-// by bucket; once the dataset is detached (nobody else sees it any more) it walks
-// the chunks instead, and gives each back when it is through.
-type unit struct {
+// snapshotPart is the progress of a snapshot through one dataset. It normally scans the hash table
+// bucket by bucket. Once a flush has detached the dataset from its database, it scans the arena instead
+// and frees each chunk as it finishes it.
+type snapshotPart struct {
 	snapshot *Snapshot
 	ds       *dataset
 	db       int
@@ -62,14 +62,14 @@ type unit struct {
 
 	detached bool
 	async    bool // whether the flush that detached it was asynchronous
-	keys     int  // how many it had when it was detached
-	chunk    int  // the one the walk has come to
-	at       int  // the unit in that chunk
+	keys     int  // key count when the dataset was detached
+	chunk    int  // chunk being scanned
+	at       int  // scan position in the chunk, in units
 }
 
-// BeginSnapshot opens a snapshot. sink is called from Step, and from whatever
-// changes or deletes an entry that was not recorded yet, just before it does;
-// it must not touch the Space. The only error is ErrSnapshotOpen.
+// BeginSnapshot opens a snapshot. sink is called from Step, and just before any write that modifies or
+// deletes an entry that is not yet recorded. sink must not access the Space. The only possible error is
+// ErrSnapshotOpen.
 func (s *Space) BeginSnapshot(sink func(Record)) (*Snapshot, error) {
 	if s.snapshot != nil {
 		return nil, ErrSnapshotOpen
@@ -80,31 +80,31 @@ func (s *Space) BeginSnapshot(sink func(Record)) (*Snapshot, error) {
 		if ds.keys.count == 0 {
 			continue
 		}
-		if ds.epochs.now-ds.epochs.oldest >= epochsMax {
+		if ds.epochs.now-ds.epochs.oldest >= maxEpochSpread {
 			ds.restamp(orAlways(nil))
 		}
 		ds.epochs.begin()
-		ds.unit = &unit{snapshot: sn, ds: ds, db: db.index}
-		sn.units = append(sn.units, ds.unit)
+		ds.snapshotPart = &snapshotPart{snapshot: sn, ds: ds, db: db.index}
+		sn.parts = append(sn.parts, ds.snapshotPart)
 		sn.sizes = append(sn.sizes, DBSize{db.index, ds.len(), min(ds.volatile.count, ds.len())})
 	}
 	s.snapshot = sn
 	return sn, nil
 }
 
-// Sizes returns the non-empty databases at the start.
+// Sizes returns the sizes of the non-empty databases at the start of the snapshot.
 func (sn *Snapshot) Sizes() []DBSize { return sn.sizes }
 
-// Step records a slice, and returns whether the snapshot is complete; then it is
-// closed. more is asked every dozen entries or so whether there is time left
-// (nil means always); at least one bucket of entries is walked.
+// Step records entries for one time slice and reports whether the snapshot is complete, in which case
+// it is closed. more is polled about every dozen entries to check whether time remains; nil means no
+// limit. Each call scans at least one bucket.
 func (sn *Snapshot) Step(more func() bool) (done bool) {
 	more = orAlways(more)
-	for len(sn.units) > 0 {
-		if !sn.units[0].step(more) {
+	for len(sn.parts) > 0 {
+		if !sn.parts[0].step(more) {
 			return false
 		}
-		sn.units = sn.units[1:]
+		sn.parts = sn.parts[1:]
 	}
 	if sn.space != nil {
 		sn.space.snapshot = nil
@@ -119,26 +119,26 @@ func (sn *Snapshot) Abort() {
 	if sn.space == nil {
 		return
 	}
-	for _, u := range sn.units {
-		u.ds.unit = nil
+	for _, u := range sn.parts {
+		u.ds.snapshotPart = nil
 		if u.detached {
 			u.discard()
 		}
 	}
-	sn.units = nil
+	sn.parts = nil
 	sn.space.snapshot = nil
 	sn.space = nil
 }
 
-// step walks on, and returns whether the unit is done.
-func (u *unit) step(more func() bool) bool {
+// step continues the scan and reports whether the part is complete.
+func (u *snapshotPart) step(more func() bool) bool {
 	if u.detached {
 		return u.stepChunks(more)
 	}
 	return u.stepBuckets(more)
 }
 
-func (u *unit) stepBuckets(more func() bool) bool {
+func (u *snapshotPart) stepBuckets(more func() bool) bool {
 	t := &u.ds.keys
 	for t.count > 0 {
 		var i uint64
@@ -152,11 +152,11 @@ func (u *unit) stepBuckets(more func() bool) bool {
 		}
 	}
 	u.ds.epochs.complete()
-	u.ds.unit = nil
+	u.ds.snapshotPart = nil
 	return true
 }
 
-func (u *unit) recordBucket(i uint64) {
+func (u *snapshotPart) recordBucket(i uint64) {
 	t := &u.ds.keys
 	for b := t.at(i); ; b = t.over.at(b.next) {
 		for _, ref := range b.refs {
@@ -170,23 +170,22 @@ func (u *unit) recordBucket(i uint64) {
 	}
 }
 
-// preserve lets an open snapshot have the entry in c as it is, if it has not.
-// Every function that changes or deletes an entry must call it first.
+// preserve records the entry in c in the open snapshot, if necessary. Every function that modifies or
+// deletes an entry must call it first.
 func (ds *dataset) preserve(c cell) {
-	if ds.unit != nil {
-		ds.unit.record(c)
+	if ds.snapshotPart != nil {
+		ds.snapshotPart.record(c)
 	}
 }
 
-// record hands c to the sink, unless that has been done or c is newer than the
-// snapshot.
-func (u *unit) record(c cell) {
+// record passes c to the sink, unless c is already recorded or is newer than the snapshot.
+func (u *snapshotPart) record(c cell) {
 	ds := u.ds
 	if c.epoch() == ds.epochs.current() {
 		return
 	}
 	c.setEpoch(ds.epochs.current())
-	if u.snapshot.leavesOut(ds, c) {
+	if u.snapshot.excludes(ds, c) {
 		return
 	}
 	l := c.layout()
@@ -195,39 +194,39 @@ func (u *unit) record(c cell) {
 		ExpireAt: c.expireAt(), IdleSeconds: ds.env.idleSeconds(c.access()), Freq: ds.env.frequency(c.access()),
 	}
 	r.Value, r.Object = ds.arena.valueOf(c, l)
-	if l.flags&valueAside != 0 {
+	if l.flags&valueExternal != 0 {
 		ds.freeze(c, l, &r)
 	}
 	u.snapshot.sink(r)
 }
 
-// freeze makes a value that is aside fit to be kept by the receiver of r.
+// freeze makes an external value copy-on-write, so that the receiver of r can retain it.
 func (ds *dataset) freeze(c cell, l layout, r *Record) {
 	if r.Object != nil {
 		r.Object = r.Object.Freeze()
 		return
 	}
-	ds.arena.side.at(slotNumber(c.inCellValue(l))).frozen = true
+	ds.arena.side.at(sideIndex(c.inCellValue(l))).frozen = true
 	r.Value = r.Value[:len(r.Value):len(r.Value)]
 	r.Keep = true
 }
 
-// share makes bytes that are aside fit to be held by two entries: neither has
-// room to append to what it shares.
+// share freezes an external byte value so that two entries can share it. It clips the capacity, so
+// neither can append in place.
 func (ds *dataset) share(c cell) {
 	l := c.layout()
-	if l.flags&valueAside == 0 {
+	if l.flags&valueExternal == 0 {
 		return
 	}
-	n := slotNumber(c.inCellValue(l))
+	n := sideIndex(c.inCellValue(l))
 	if b := ds.arena.side.at(n).bytes; b != nil {
 		ds.arena.side.setBytes(n, b[:len(b):len(b)], true)
 	}
 }
 
-// detach tells the unit that nothing else uses its dataset from now on. The table
-// is not needed any more.
-func (u *unit) detach(async bool) {
+// detach gives the snapshot sole ownership of a flushed dataset and frees its hash tables, which are no
+// longer needed.
+func (u *snapshotPart) detach(async bool) {
 	u.detached, u.async, u.keys = true, async, u.ds.keys.count
 	keys, volatile := u.ds.keys, u.ds.volatile
 	u.ds.keys, u.ds.volatile = table{}, table{}
@@ -237,8 +236,8 @@ func (u *unit) detach(async bool) {
 	})
 }
 
-// stepChunks walks a detached dataset.
-func (u *unit) stepChunks(more func() bool) bool {
+// stepChunks continues the arena scan of a detached dataset.
+func (u *snapshotPart) stepChunks(more func() bool) bool {
 	a := &u.ds.arena
 	for ; u.chunk < len(a.chunks); u.chunk++ {
 		if a.chunks[u.chunk] == nil {
@@ -249,21 +248,21 @@ func (u *unit) stepChunks(more func() bool) bool {
 		}
 		for n := 1; u.at < a.info[u.chunk].top; n++ {
 			u.recordNext()
-			if n%askEvery == 0 && !more() {
+			if n%budgetCheckInterval == 0 && !more() {
 				return false
 			}
 		}
 		u.at = 0
 		a.dropChunk(uint32(u.chunk))
 	}
-	u.ds.unit = nil
+	u.ds.snapshotPart = nil
 	u.discard()
 	return true
 }
 
-// recordNext records the cell the walk through a chunk has come to, if it is
-// live, and frees its value in the side table.
-func (u *unit) recordNext() {
+// recordNext advances the arena scan by one cell. If the cell is live, it records it and frees its
+// external value.
+func (u *snapshotPart) recordNext() {
 	a := &u.ds.arena
 	ref := uint32(u.chunk)<<chunkShift | uint32(u.at)
 	c := a.cell(ref)
@@ -273,17 +272,17 @@ func (u *unit) recordNext() {
 	}
 	u.record(c)
 	l := c.layout()
-	if l.flags&valueAside != 0 {
-		a.side.take(slotNumber(c.inCellValue(l)))
+	if l.flags&valueExternal != 0 {
+		a.side.take(sideIndex(c.inCellValue(l)))
 	}
 }
 
-// discard gives back what is left of a detached dataset.
-func (u *unit) discard() { u.snapshot.space.discard(u.ds, u.keys, u.async) }
+// discard frees the remainder of a detached dataset.
+func (u *snapshotPart) discard() { u.snapshot.space.discard(u.ds, u.keys, u.async) }
 
-// addDetached counts what detached datasets still hold.
+// addDetached adds the memory of detached datasets to st.
 func (sn *Snapshot) addDetached(st *Stats) {
-	for _, u := range sn.units {
+	for _, u := range sn.parts {
 		if u.detached {
 			st.addArena(&u.ds.arena)
 		}

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// collect begins a snapshot and returns it with the map its records go to.
+// collect begins a snapshot and returns it with the map that collects its records.
 func collect(t *testing.T, s *Space) (*Snapshot, map[string]string) {
 	t.Helper()
 	got := map[string]string{}
@@ -26,25 +26,25 @@ func collect(t *testing.T, s *Space) (*Snapshot, map[string]string) {
 }
 
 func TestOneSnapshotAtATime(t *testing.T) {
-	s := newTest(t, Options{})
+	s := newTestSpace(t, Options{})
 	sn, _ := collect(t, s)
 	if _, err := s.BeginSnapshot(nil); !errors.Is(err, ErrSnapshotOpen) {
-		t.Errorf("a second one: %v", err)
+		t.Errorf("second BeginSnapshot: %v, want ErrSnapshotOpen", err)
 	}
 	sn.Abort()
 	sn.Abort()
 	sn, _ = collect(t, s)
 	for range 2 {
 		if !sn.Step(nil) {
-			t.Error("an empty Space is not recorded at once")
+			t.Error("snapshot of an empty Space did not finish in one step")
 		}
 	}
 	collect(t, s)
 }
 
-// The numbers recorded are those of the start, whatever is swapped and flushed.
+// Records carry the database numbers from the start of the snapshot, despite later swaps and flushes.
 func TestSnapshotKeepsDatabaseNumbers(t *testing.T) {
-	s := newTest(t, Options{Databases: 3})
+	s := newTestSpace(t, Options{Databases: 3})
 	for i := range 1000 {
 		mustSet(t, s.DB(0), fmt.Sprint("a", i), "0", SetOpt{})
 		mustSet(t, s.DB(1), fmt.Sprint("b", i), "1", SetOpt{ExpireAt: s.Now() + 1000})
@@ -76,9 +76,9 @@ func TestSnapshotKeepsDatabaseNumbers(t *testing.T) {
 	}
 }
 
-// A flushed dataset gives its chunks back as the walk goes on, not at the end.
-func TestDetachedDatasetShrinksBehindTheWalk(t *testing.T) {
-	s := newTest(t, Options{})
+// A dataset flushed during a snapshot frees its chunks as the scan advances, not only at the end.
+func TestDetachedDatasetIsFreedIncrementally(t *testing.T) {
+	s := newTestSpace(t, Options{})
 	for i := range 10_000 {
 		mustSet(t, s.DB(0), fmt.Sprint(i), strings.Repeat("v", 2000), SetOpt{})
 	}
@@ -97,11 +97,10 @@ func TestDetachedDatasetShrinksBehindTheWalk(t *testing.T) {
 	}
 }
 
-// Aborted snapshots leave entries of many epochs. However many they are, the next
-// complete one shows all.
+// A snapshot records all keys even after enough aborted snapshots to wrap the one-byte epoch.
 func TestEpochsWrapAround(t *testing.T) {
 	for _, maintained := range []bool{false, true} {
-		s := newTest(t, Options{})
+		s := newTestSpace(t, Options{})
 		for i := range 500 {
 			mustSet(t, s.DB(0), fmt.Sprint("k", i), "v", SetOpt{})
 		}
@@ -113,12 +112,12 @@ func TestEpochsWrapAround(t *testing.T) {
 			mustSet(t, s.DB(0), fmt.Sprint("k", round%500), "v", SetOpt{})
 			sn.Abort()
 			e := &s.DB(0).ds.epochs
-			if e.now-e.oldest > epochsMax {
+			if e.now-e.oldest > maxEpochSpread {
 				t.Fatalf("round %d: epochs %d to %d", round, e.oldest, e.now)
 			}
 			if maintained {
 				s.Maintain(func() bool { return false })
-				if e.now-e.oldest > 2*epochsSpare {
+				if e.now-e.oldest > 2*restampThreshold {
 					t.Fatalf("round %d: Maintain lets epochs run %d apart", round, e.now-e.oldest)
 				}
 			}
@@ -137,14 +136,13 @@ func TestEpochsWrapAround(t *testing.T) {
 	}
 }
 
-// What a snapshot marks Keep stays as it was while the key goes on changing, and
-// appending does not copy it.
+// A value recorded with Keep is unaffected by later writes to the key, and appending does not copy it.
 func TestKeptValuesDoNotChange(t *testing.T) {
-	s := newTest(t, Options{})
+	s := newTestSpace(t, Options{})
 	db := s.DB(0)
 	was := strings.Repeat("v", 100_000)
 	mustSet(t, db, "k", was, SetOpt{})
-	if _, err := db.Append([]byte("k"), []byte("more")); err != nil { // makes room behind
+	if _, err := db.Append([]byte("k"), []byte("more")); err != nil { // leaves spare capacity
 		t.Fatal(err)
 	}
 	was += "more"
@@ -160,12 +158,12 @@ func TestKeptValuesDoNotChange(t *testing.T) {
 	}
 	sn.Step(nil)
 	before, _ := db.Peek([]byte("k"))
-	room := &before.Bytes()[0]
+	capacity := &before.Bytes()[0]
 	if _, err := db.Append([]byte("k"), []byte("tail")); err != nil {
 		t.Fatal(err)
 	}
 	after, _ := db.Peek([]byte("k"))
-	if &after.Bytes()[0] != room {
+	if &after.Bytes()[0] != capacity {
 		t.Error("appending copied the value")
 	}
 	b, _, _ := db.Update([]byte("k"), 10, Raw)

@@ -8,53 +8,51 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/dict"
 )
 
-// ErrFull means that a database has no reference left for another entry (they
-// reach 64 GiB of small entries). Nothing was changed. Clients read -OOM.
+// ErrFull means that a database has exhausted its 32-bit cell references, which address 64 GiB. The
+// failed operation has no effect. Clients get an -OOM error.
 var ErrFull = errors.New("keyspace: out of references")
 
 // Options configure a Space. The zero value is a Space with one database.
 type Options struct {
-	// Databases is their number; at least one.
+	// Databases is the number of databases, at least one.
 	Databases int
-	// Seed keys the hash. Zero draws one: keys that collide by design are then
-	// no use to anyone. Tests set it to be repeatable.
+	// Seed seeds the hash function. Zero picks a random seed, which prevents hash flooding. Tests set
+	// it for reproducibility.
 	Seed uint64
-	// ChunksMax bounds the 1 MiB chunks of one database; zero means what 32-bit
-	// references reach, 65536.
+	// ChunksMax limits the number of 1 MiB chunks per database. Zero means 65536, the most that 32-bit
+	// references can address.
 	ChunksMax int
-	// CountSlots is for a node of a cluster: see [DB.SlotLen].
+	// CountSlots enables per-slot key counts for Redis Cluster; see [DB.SlotLen].
 	CountSlots bool
-	// Policy says how expired keys are treated at the moment. It is asked
-	// each time that one is met. Nil means [ExpireDelete].
+	// Policy returns the current expire policy. It is called whenever an expired key is encountered.
+	// Nil means [ExpireDelete].
 	Policy func() ExpirePolicy
-	// OnExpire is called just before an expired key is deleted, lazily or by the
-	// cycle, with the number of its database. The key is valid during the call,
-	// which must not touch the Space. It may be nil.
+	// OnExpire, if non-nil, is called just before an expired key is deleted, lazily or actively. key is
+	// valid only during the call, which must not access the Space.
 	OnExpire func(db int, key []byte)
-	// OnPerishable is called when a key will hold a Perishable of which parts expire
-	// and no key of its database did. It must not touch the Space. It may be nil.
+	// OnPerishable, if non-nil, is called when a database gets its first key with field TTLs. It must
+	// not access the Space.
 	OnPerishable func()
-	// Background runs work that may take milliseconds and touches nothing the
-	// Space still uses (returning the memory of a flushed database). Nil runs it
-	// at once, in the caller.
+	// Background runs work that may take milliseconds and shares no state with the Space, such as
+	// freeing a flushed database. If it is nil, the work runs synchronously.
 	Background func(work func())
 }
 
-// Space is all databases of a server. It belongs to one goroutine.
+// Space holds all databases of a server. It is not safe for concurrent use.
 type Space struct {
 	env      env
 	hash     hasher
-	chunks   int // bound for each database
+	chunks   int // chunk limit per database
 	dbs      []*DB
 	onExpire func(db int, key []byte)
 	run      func(work func())
-	snapshot *Snapshot // the open one
-	cycleDB  int       // where the expire cycle goes on
+	snapshot *Snapshot // nil unless a snapshot is open
+	cycleDB  int       // database at which active expiration resumes
 	lazy     *lazyCounts
 	draws    dict.Draws
 }
 
-// lazyCounts are written by background work too.
+// lazyCounts holds the lazy-free counters. They are atomic because background work updates them.
 type lazyCounts struct{ pending, freed atomic.Int64 }
 
 // New returns an empty Space.
@@ -67,13 +65,13 @@ func New(o Options) *Space {
 		env: env{rand: rand.NewPCG(seed, seed), policy: o.Policy, onPerishable: o.OnPerishable,
 			countSlots: o.CountSlots},
 		hash:     newHasher(seed),
-		chunks:   chunksMax,
+		chunks:   maxChunks,
 		onExpire: o.OnExpire,
 		run:      o.Background,
 		lazy:     new(lazyCounts),
 	}
 	if o.ChunksMax > 0 {
-		s.chunks = min(o.ChunksMax, chunksMax)
+		s.chunks = min(o.ChunksMax, maxChunks)
 	}
 	if s.env.policy == nil {
 		s.env.policy = func() ExpirePolicy { return ExpireDelete }
@@ -92,38 +90,37 @@ func (s *Space) newDataset() *dataset { return newDataset(&s.env, s.hash, s.chun
 // Databases returns the number of databases.
 func (s *Space) Databases() int { return len(s.dbs) }
 
-// Draws is where the numbers for random elements of collections come from.
+// Draws returns the random source for picking elements of collections.
 func (s *Space) Draws() *dict.Draws { return &s.draws }
 
-// DB returns database i. It panics if there is no such database. The pointer
-// stays good for the life of the Space: SWAPDB exchanges contents.
+// DB returns database i, or panics if it does not exist. The pointer is valid for the lifetime of the
+// Space, because SWAPDB swaps only the contents.
 func (s *Space) DB(i int) *DB { return s.dbs[i] }
 
-// SetNow sets the time for all that follows, in Unix milliseconds: the owner
-// calls it once per event, so that one command sees one time.
+// SetNow sets the current time in Unix milliseconds. The owner calls it once per event, so that time
+// does not advance during a command.
 func (s *Space) SetNow(ms int64) { s.env.now = ms }
 
 // Now returns the time last set, in Unix milliseconds.
 func (s *Space) Now() int64 { return s.env.now }
 
-// ExpirePolicy is how expired keys are treated now: see [Options].
+// ExpirePolicy returns the current expire policy; see [Options].
 func (s *Space) ExpirePolicy() ExpirePolicy { return s.env.policy() }
 
-// SetAccess says how accesses to keys are remembered from now on. Marks made
-// the other way are read as they are, as in Redis after a change of
-// maxmemory-policy.
+// SetAccess configures LRU or LFU tracking. Existing access marks are reinterpreted, not converted, as
+// in Redis after a change of maxmemory-policy.
 func (s *Space) SetAccess(a Access) { s.env.access = a }
 
-// SwapDB exchanges the contents of databases i and j. An open snapshot keeps
-// recording the numbers they had when it began.
+// SwapDB swaps the contents of databases i and j. An open snapshot keeps using the original database
+// numbers.
 func (s *Space) SwapDB(i, j int) {
 	a, b := s.dbs[i], s.dbs[j]
 	a.ds, b.ds = b.ds, a.ds
 }
 
-// Flush empties database i, and returns how many keys went. The memory is given
-// back in the background whether async or not; async says whether the keys count
-// as lazily freed. An open snapshot still gets what it has not yet seen.
+// Flush empties database i and returns the number of keys removed. Memory is always freed in the
+// background; async only determines whether the keys count as lazily freed. An open snapshot still
+// records the flushed keys.
 func (s *Space) Flush(i int, async bool) int {
 	db := s.dbs[i]
 	n := db.ds.keys.count
@@ -135,15 +132,15 @@ func (s *Space) Flush(i int, async bool) int {
 	if async {
 		s.lazy.pending.Add(int64(n))
 	}
-	if old.unit != nil {
-		old.unit.detach(async)
+	if old.snapshotPart != nil {
+		old.snapshotPart.detach(async)
 		return n
 	}
 	s.discard(old, n, async)
 	return n
 }
 
-// discard gives back the memory of a dataset that had n keys.
+// discard frees a dataset of n keys in the background.
 func (s *Space) discard(ds *dataset, n int, async bool) {
 	lazy := s.lazy
 	s.run(func() {
@@ -164,9 +161,9 @@ func (s *Space) FlushAll(async bool) int {
 	return n
 }
 
-// Beside returns an empty Space like s (options, time, access) to load a data
-// set into without disturbing s. It calls no OnExpire and keeps expired keys. If
-// it is not used in the end, it wants [Space.Close].
+// Beside returns an empty staging Space with the options, time and access tracking of s, for loading a
+// dataset without affecting s. It keeps expired keys and never calls OnExpire. Call [Space.Close] if it
+// is abandoned.
 func (s *Space) Beside() *Space {
 	beside := New(Options{Databases: len(s.dbs), Seed: s.env.rand.Uint64(), ChunksMax: s.chunks, Background: s.run,
 		CountSlots: s.env.countSlots, Policy: func() ExpirePolicy { return ExpireKeep }})
@@ -178,13 +175,11 @@ func (s *Space) Beside() *Space {
 	return beside
 }
 
-// ReplaceAll puts the contents of other, made by [Space.Beside], in the place of
-// those of s, which are given back as [Space.FlushAll] does. other is empty
-// afterwards. An open snapshot of s still gets the old contents; other must not
-// have one open.
+// ReplaceAll flushes s and moves the contents of other into it, leaving other empty. other must come
+// from [Space.Beside] and have no open snapshot. An open snapshot of s still records the old contents.
 func (s *Space) ReplaceAll(other *Space) {
 	if other.snapshot != nil || other.hash != s.hash || len(other.dbs) != len(s.dbs) {
-		panic("keyspace: ReplaceAll with a Space that does not belong to this one")
+		panic("keyspace: ReplaceAll with an incompatible Space")
 	}
 	s.FlushAll(true)
 	for i, db := range s.dbs {
@@ -194,8 +189,8 @@ func (s *Space) ReplaceAll(other *Space) {
 	}
 }
 
-// Close gives all memory back at once. A Space that lives as long as its process
-// needs no Close; nothing else may be called after it.
+// Close frees all memory synchronously. The Space must not be used afterwards. A Space that lives until
+// the process exits need not be closed.
 func (s *Space) Close() {
 	if s.snapshot != nil {
 		s.snapshot.Abort()
@@ -206,22 +201,21 @@ func (s *Space) Close() {
 	s.dbs = nil
 }
 
-// Fill says that a data set begins to be loaded, or that this has ended: until then memory is
-// got in huge pages, if the kernel has any, and tables are as large as [DB.Reserve] made them.
+// Fill turns bulk-load mode on or off. In this mode memory is allocated in huge pages if available, and
+// tables keep the size set by [DB.Reserve].
 func (s *Space) Fill(on bool) {
 	for _, db := range s.dbs {
 		if !on {
 			db.Reserve(0, 0)
-			db.ds.arena.stock.close()
+			db.ds.arena.pool.close()
 		}
-		db.ds.arena.stock.open = on
+		db.ds.arena.pool.open = on
 	}
 }
 
-// Maintain does a slice of upkeep: finish growing or shrinking tables, compact
-// the arena, re-stamp epochs. It returns whether there is more to do. The owner
-// calls it from its timer; more is asked now and then whether there is time left
-// (nil means always).
+// Maintain runs one time slice of table resizing, arena compaction and epoch restamping, and reports
+// whether work remains. The owner calls it periodically. more is polled to check whether time remains;
+// nil means no limit.
 func (s *Space) Maintain(more func() bool) (busy bool) {
 	more = orAlways(more)
 	for _, db := range s.dbs {
@@ -241,14 +235,14 @@ func orAlways(more func() bool) func() bool {
 
 func (ds *dataset) maintain(more func() bool) (busy bool) {
 	for _, t := range []*table{&ds.keys, &ds.volatile} {
-		for n := 1; t.tidy(); n++ {
-			if n%askEvery == 0 && !more() {
+		for n := 1; t.resizeStep(); n++ {
+			if n%budgetCheckInterval == 0 && !more() {
 				return true
 			}
 		}
 	}
-	if ds.forgetSlotLists(); ds.lists != nil && !ds.lists.done {
-		return ds.restamp(more) // nothing may be moved
+	if ds.dropIdleSlotLists(); ds.slotLists != nil && !ds.slotLists.done {
+		return ds.restamp(more) // cells must not move while the slot lists are being built
 	}
 	return ds.restamp(more) || ds.compact(more)
 }

@@ -46,10 +46,10 @@ func TestNamesOfKindsAndEncodings(t *testing.T) {
 	}
 }
 
-// When the references are used up a write says so, changes nothing, and deleting
-// makes room again.
+// When the arena is full, writes return ErrFull and have no effect. They succeed again after a
+// deletion.
 func TestFullDatabaseRefusesAndRecovers(t *testing.T) {
-	s := newTest(t, Options{ChunksMax: 2})
+	s := newTestSpace(t, Options{ChunksMax: 2})
 	db := s.DB(0)
 	val := strings.Repeat("v", 1000)
 	n := 0
@@ -67,10 +67,10 @@ func TestFullDatabaseRefusesAndRecovers(t *testing.T) {
 		t.Fatalf("full with %d keys, Len %d", n, db.Len())
 	}
 	refused := map[string]error{}
-	refused["append"] = second(db.Append([]byte("0"), []byte(strings.Repeat("x", 600))))
+	refused["append"] = errOf(db.Append([]byte("0"), []byte(strings.Repeat("x", 600))))
 	refused["set"] = db.SetString([]byte("0"), []byte(val+"longer by more than a unit"), Raw, SetOpt{})
-	refused["copy"] = second(db.Copy([]byte("0"), db, []byte("new")))
-	refused["rename"] = second(db.Rename([]byte("0"), []byte("a longer name for the same key")))
+	refused["copy"] = errOf(db.Copy([]byte("0"), db, []byte("new")))
+	refused["rename"] = errOf(db.Rename([]byte("0"), []byte("a longer name for the same key")))
 	_, _, refused["update"] = db.Update([]byte("0"), 1100, Raw)
 	for what, err := range refused {
 		if !errors.Is(err, ErrFull) {
@@ -89,11 +89,11 @@ func TestFullDatabaseRefusesAndRecovers(t *testing.T) {
 	mustSet(t, db, "again", val, SetOpt{})
 }
 
-func second[T any](_ T, err error) error { return err }
+func errOf[T any](_ T, err error) error { return err }
 
-// Cells of sizes nobody wants any more come back as whole chunks.
-func TestCompactionGivesChunksBack(t *testing.T) {
-	s := newTest(t, Options{})
+// Compaction frees whole chunks after deletions have fragmented the arena.
+func TestCompactionFreesChunks(t *testing.T) {
+	s := newTestSpace(t, Options{})
 	db := s.DB(0)
 	const n = 40_000
 	for i := range n {
@@ -122,16 +122,16 @@ func TestCompactionGivesChunksBack(t *testing.T) {
 	}
 }
 
-// Every key that is there all the time is seen by a scan, while others come and go
-// by the thousand and the table grows and shrinks.
-func TestScanSeesWhatIsThereAllTheTime(t *testing.T) {
+// A scan visits every key that exists throughout, while other insertions and deletions resize the
+// table.
+func TestScanVisitsAllKeysDuringResize(t *testing.T) {
 	for name, wave := range map[string]func(step int) int{
-		"growing":             func(step int) int { return step * 50 },
-		"shrinking":           func(step int) int { return max(20_000-step*100, 0) },
-		"growing and falling": func(step int) int { return int(10_000 * (1 + math.Sin(float64(step)/20))) },
+		"growing":               func(step int) int { return step * 50 },
+		"shrinking":             func(step int) int { return max(20_000-step*100, 0) },
+		"growing and shrinking": func(step int) int { return int(10_000 * (1 + math.Sin(float64(step)/20))) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newTest(t, Options{})
+			s := newTestSpace(t, Options{})
 			db := s.DB(0)
 			const n = 3000
 			for i := range n {
@@ -167,9 +167,9 @@ func TestScanSeesWhatIsThereAllTheTime(t *testing.T) {
 	}
 }
 
-// COUNT may be as large as a client likes.
+// Scan accepts any COUNT, including huge and non-positive values.
 func TestScanTakesAnyCount(t *testing.T) {
-	s := newTest(t, Options{})
+	s := newTestSpace(t, Options{})
 	for i := range 1000 {
 		mustSet(t, s.DB(0), fmt.Sprint(i), "", SetOpt{})
 	}
@@ -182,9 +182,9 @@ func TestScanTakesAnyCount(t *testing.T) {
 	}
 }
 
-// A cursor nobody gave out is no harm.
+// A scan that starts from an arbitrary cursor terminates.
 func TestScanTakesAnyCursor(t *testing.T) {
-	s := newTest(t, Options{})
+	s := newTestSpace(t, Options{})
 	for i := range 1000 {
 		mustSet(t, s.DB(0), fmt.Sprint(i), "", SetOpt{})
 	}
@@ -198,16 +198,16 @@ func TestScanTakesAnyCursor(t *testing.T) {
 	}
 }
 
-// Each key is drawn about as often as any other, also in the middle of a rehash.
-func TestRandomKeyIsFair(t *testing.T) {
-	s := newTest(t, Options{})
+// RandomKey is roughly uniform, even during a rehash.
+func TestRandomKeyIsUniform(t *testing.T) {
+	s := newTestSpace(t, Options{})
 	db := s.DB(0)
 	const n, draws = 83, 83 * 200
 	for i := range n {
 		mustSet(t, db, fmt.Sprint(i), "", SetOpt{})
 	}
 	if db.ds.keys.split == 0 {
-		t.Error("the table is at rest: not the hard case")
+		t.Error("test setup: the table is not being resized")
 	}
 	count := map[string]int{}
 	for range draws {
@@ -225,7 +225,7 @@ func TestRandomKeyIsFair(t *testing.T) {
 }
 
 func TestSample(t *testing.T) {
-	s := newTest(t, Options{})
+	s := newTestSpace(t, Options{})
 	db := s.DB(0)
 	if got := db.Sample(nil, 5, false); len(got) != 0 {
 		t.Errorf("an empty database gave %d", len(got))
@@ -251,11 +251,11 @@ func TestSample(t *testing.T) {
 	}
 }
 
-// Every key is looked at about as often as any other, wherever it lies in its bucket:
-// what never is looked at is never evicted.
-func TestSampleIsFair(t *testing.T) {
+// Sample is roughly uniform regardless of a key's position in its bucket. A key that is never sampled
+// could never be evicted.
+func TestSampleIsUniform(t *testing.T) {
 	const n, draws, each = 1000, 40_000, 5
-	s := newTest(t, Options{})
+	s := newTestSpace(t, Options{})
 	db := s.DB(0)
 	for i := range n {
 		mustSet(t, db, fmt.Sprint(i), "", SetOpt{})
@@ -268,25 +268,25 @@ func TestSampleIsFair(t *testing.T) {
 	}
 	for key, c := range count {
 		if c < 60 {
-			t.Errorf("%q was looked at %d times, the average is %d", key, c, draws*each/n)
+			t.Errorf("%q was sampled %d times, the average is %d", key, c, draws*each/n)
 		}
 	}
 	if len(count) != n {
-		t.Errorf("%d of %d keys were looked at", len(count), n)
+		t.Errorf("%d of %d keys were sampled", len(count), n)
 	}
 }
 
-// A hint makes room at once; a wrong one is corrected in time.
+// Reserve grows the table immediately, and an oversized table shrinks after the load.
 func TestReserve(t *testing.T) {
-	s := newTest(t, Options{})
+	s := newTestSpace(t, Options{})
 	db := s.DB(0)
 	db.Reserve(100_000, 50)
-	if n := db.ds.keys.buckets(); n*loadMax < 100_000 {
+	if n := db.ds.keys.buckets(); n*maxLoad < 100_000 {
 		t.Errorf("%d buckets are reserved", n)
 	}
 	mustSet(t, db, "k", "v", SetOpt{})
 	s.Maintain(nil)
-	if n := db.ds.keys.buckets(); n*loadMax < 100_000 {
+	if n := db.ds.keys.buckets(); n*maxLoad < 100_000 {
 		t.Errorf("during the load it shrank to %d buckets", n)
 	}
 	db.Reserve(0, 0)
@@ -295,14 +295,14 @@ func TestReserve(t *testing.T) {
 	if n := db.ds.keys.buckets(); n > 1 {
 		t.Errorf("%d buckets for one key", n)
 	}
-	db.Reserve(math.MaxInt, -1) // keys are there: ignored
+	db.Reserve(math.MaxInt, -1) // does not resize a non-empty table
 	if _, ok := db.Get([]byte("k")); !ok {
 		t.Error("the key is gone")
 	}
 }
 
 func TestMemoryUsage(t *testing.T) {
-	s := newTest(t, Options{})
+	s := newTestSpace(t, Options{})
 	db := s.DB(0)
 	usage := func(key string) int64 {
 		e, _ := db.Peek([]byte(key))
@@ -311,12 +311,12 @@ func TestMemoryUsage(t *testing.T) {
 	mustSet(t, db, "small", strings.Repeat("v", 32), SetOpt{})
 	mustSet(t, db, "big", strings.Repeat("v", 100_000), SetOpt{})
 	mustSet(t, db, strings.Repeat("k", 20_000), "v", SetOpt{ExpireAt: 1 << 60})
-	if err := db.SetObject([]byte("object"), &text{"12345"}, SetOpt{}); err != nil {
+	if err := db.SetObject([]byte("object"), &stringObject{"12345"}, SetOpt{}); err != nil {
 		t.Fatal(err)
 	}
 	for key, want := range map[string]int64{
-		"small": 48 + tableShare, "big": 100_000 + 16 + tableShare,
-		strings.Repeat("k", 20_000): 20_000 + 32 + 2*tableShare, "object": 5 + 32 + tableShare,
+		"small": 48 + tableOverhead, "big": 100_000 + 16 + tableOverhead,
+		strings.Repeat("k", 20_000): 20_000 + 32 + 2*tableOverhead, "object": 5 + 32 + tableOverhead,
 	} {
 		if got := usage(key); got < want || got > want+want/20+16 {
 			t.Errorf("%.10s takes %d, want about %d", key, got, want)
@@ -328,10 +328,10 @@ func TestMemoryUsage(t *testing.T) {
 	}
 }
 
-// Flushing asynchronously counts the keys as pending until the memory is back.
+// An asynchronous flush counts its keys as pending until their memory is freed.
 func TestFlushInTheBackground(t *testing.T) {
 	var work []func()
-	s := newTest(t, Options{Databases: 2, Background: func(f func()) { work = append(work, f) }})
+	s := newTestSpace(t, Options{Databases: 2, Background: func(f func()) { work = append(work, f) }})
 	for i := range 10 {
 		mustSet(t, s.DB(i%2), fmt.Sprint(i), "v", SetOpt{})
 	}
@@ -349,11 +349,11 @@ func TestFlushInTheBackground(t *testing.T) {
 	}
 }
 
-// UNLINK counts what Redis would have freed in the background.
+// Unlink counts a lazy free only for values that Redis would free in the background.
 func TestUnlinkCountsBigObjects(t *testing.T) {
-	s := newTest(t, Options{})
+	s := newTestSpace(t, Options{})
 	db := s.DB(0)
-	for key, obj := range map[string]*text{"big": {strings.Repeat("x", 100)}, "small": {"x"}} {
+	for key, obj := range map[string]*stringObject{"big": {strings.Repeat("x", 100)}, "small": {"x"}} {
 		if err := db.SetObject([]byte(key), obj, SetOpt{}); err != nil {
 			t.Fatal(err)
 		}
@@ -364,9 +364,9 @@ func TestUnlinkCountsBigObjects(t *testing.T) {
 	}
 }
 
-// A small collection keeps its kind; an access does not change it.
+// Update preserves the kind of a small collection.
 func TestBlobKeepsItsKind(t *testing.T) {
-	s := newTest(t, Options{})
+	s := newTestSpace(t, Options{})
 	db := s.DB(0)
 	if err := db.SetBlob([]byte("h"), Hash, Listpack, []byte("blob"), SetOpt{}); err != nil {
 		t.Fatal(err)

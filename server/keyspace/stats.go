@@ -1,25 +1,25 @@
 package keyspace
 
-// Stats are sizes and counters. Bytes are what is held, not what was asked for.
+// Stats holds sizes and counters. Byte counts are allocated sizes, not requested sizes.
 type Stats struct {
-	Keys, Volatile int   // in all databases
-	Used           int64 // bytes of live cells, tables and big values: what maxmemory looks at
-	ChunkBytes     int64 // mapped for cells
-	CellBytes      int64 // of those in use
-	TableBytes     int64 // buckets, of keys and of the expiry index
-	BigBytes       int64 // values on the Go heap, Objects excepted
-	ObjectBytes    int64 // Objects, as they measure themselves
-	BigFreed       int64 // of values from OwnMin on that went since the start, flushed databases excepted
+	Keys, Volatile int   // all keys and keys with a TTL, in all databases
+	Used           int64 // bytes in live cells, tables and heap values; compared with maxmemory
+	ChunkBytes     int64 // bytes mapped for cells
+	CellBytes      int64 // bytes in live cells
+	TableBytes     int64 // bytes in the key tables and expiry indexes
+	BigBytes       int64 // bytes in values on the Go heap, excluding Objects
+	ObjectBytes    int64 // bytes in Objects, as reported by MemoryUsage
+	BigFreed       int64 // total bytes freed in values of at least OwnMin, excluding flushed databases
 	BigValues      int   // number of values on the Go heap, Objects included
-	Chunks         int   // mapped
-	ChunksMax      int   // of one database
+	Chunks         int   // number of mapped chunks
+	ChunksMax      int   // chunk limit per database
 	Rehashing      bool  // a table is growing or shrinking
-	Compacting     bool  // a chunk is being emptied
-	LazyPending    int64 // keys whose memory waits in the background
-	LazyFreed      int64 // keys freed in the background, since the start
-	ExpiredTotal   int64 // keys deleted because their time had come, since the start
-	Relocated      int64 // keys that compaction has moved, since the start
-	ExpiredParts   int64 // parts of Perishables, the same
+	Compacting     bool  // a chunk is being evacuated
+	LazyPending    int64 // keys waiting to be freed in the background
+	LazyFreed      int64 // total keys freed in the background
+	ExpiredTotal   int64 // total keys deleted by expiration
+	Relocated      int64 // total keys moved by compaction
+	ExpiredParts   int64 // total hash fields deleted by expiration
 }
 
 // Stats returns the counters for INFO. It takes time in proportion to the number
@@ -31,7 +31,7 @@ func (s *Space) Stats() Stats {
 		LazyFreed:    s.lazy.freed.Load(),
 		ExpiredTotal: s.env.expired,
 		Relocated:    s.env.relocated,
-		ExpiredParts: s.env.expiredParts,
+		ExpiredParts: s.env.expiredFields,
 	}
 	for _, db := range s.dbs {
 		st.add(db.ds)
@@ -43,8 +43,7 @@ func (s *Space) Stats() Stats {
 	return st
 }
 
-// Used returns Stats.Used, and little enough of the work that every write may ask
-// when there is a maxmemory.
+// Used returns Stats.Used. It is cheap enough to call on every write when maxmemory is set.
 func (s *Space) Used() int64 {
 	n := int64(0)
 	for _, db := range s.dbs {
@@ -53,7 +52,7 @@ func (s *Space) Used() int64 {
 		n += ds.arena.bytes() + ds.keys.bytes() + ds.volatile.bytes()
 	}
 	if s.snapshot != nil {
-		for _, u := range s.snapshot.units {
+		for _, u := range s.snapshot.parts {
 			if u.detached {
 				n += u.ds.arena.bytes()
 			}
@@ -62,7 +61,7 @@ func (s *Space) Used() int64 {
 	return n
 }
 
-// bytes is what the entries take, in cells and aside.
+// bytes returns the size of all entries, in cells and in the side table.
 func (a *arena) bytes() int64 {
 	return int64(a.used)*unitBytes + a.side.bytes + a.side.objects
 }
@@ -75,7 +74,7 @@ func (st *Stats) add(ds *dataset) {
 	st.addArena(a)
 	st.TableBytes += ds.keys.bytes() + ds.volatile.bytes()
 	st.Rehashing = st.Rehashing || ds.keys.dir != 0 || ds.volatile.dir != 0
-	st.Compacting = st.Compacting || a.evacuee.active
+	st.Compacting = st.Compacting || a.evacuation.active
 }
 
 func (st *Stats) addArena(a *arena) {
@@ -88,13 +87,14 @@ func (st *Stats) addArena(a *arena) {
 	st.BigValues += a.side.live
 }
 
-// TableStats tell how full a hash table is.
+// TableStats describes the occupancy of a hash table. Places is its capacity in entries, excluding
+// overflow buckets.
 type TableStats struct {
 	Buckets, Places, Elements int
-	Depth                     int // buckets in the longest chain there has been
+	Depth                     int // longest chain seen, in buckets
 }
 
-// TableStats returns how full the tables of keys and of expiring keys are.
+// TableStats returns the occupancy of the key table and of the expiry index.
 func (db *DB) TableStats() (keys, volatile TableStats) {
 	return db.ds.keys.stats(), db.ds.volatile.stats()
 }

@@ -7,18 +7,18 @@ import (
 
 const (
 	bucketSlots = 12
-	// loadMax keys in a bucket, on average, make the table grow; below loadMin
-	// it shrinks. A table just grown has five keys in a bucket.
-	loadMax = 10
-	loadMin = 2
-	// splitsPerInsert is how much an insertion helps a growing table along: it is
-	// done before a twentieth more keys have come.
+	// The table grows above an average of maxLoad keys per bucket and shrinks below minLoad. Just after
+	// growing it averages five.
+	maxLoad = 10
+	minLoad = 2
+	// splitsPerInsert is the number of buckets split per insertion while the table grows. Growth
+	// completes before the key count rises by another 5%.
 	splitsPerInsert = 2
 	mergesPerRemove = 2
 )
 
-// bucket is one cache line: twelve references, a byte of each one's hash, and
-// the number of a bucket it overflows into. Tag zero marks an empty place.
+// bucket fills one cache line: twelve references, a one-byte hash tag for each, and a link to an
+// overflow bucket. Tag zero marks an empty position.
 type bucket struct {
 	refs [bucketSlots]uint32
 	tags [bucketSlots]uint8
@@ -34,24 +34,22 @@ const (
 
 type segment [segmentBuckets]bucket
 
-// table finds the cell of a key. It is a linear hash table: with level L and
-// split s it has 2^L+s buckets; those below s have been split, so that for them
-// one more bit of the hash counts. It belongs to the arena its references point
-// into.
+// table is a linear hash table that maps keys to cells of its arena. With level L and split pointer s
+// it has 2^L+s buckets. Buckets below s have been split and are addressed with one more hash bit.
 type table struct {
 	arena    *arena
 	segments []*segment
 	level    uint
 	split    uint64
-	dir      int // +1 growing, -1 shrinking, 0 at rest
+	dir      int // +1 growing, -1 shrinking, 0 not resizing
 	count    int
-	depth    int // buckets in the longest chain there has been
-	over     overflow
-	reserved bool       // for a load: does not shrink
+	depth    int // longest chain seen, in buckets
+	over     overflowPool
+	reserved bool       // presized for a load; shrinking is disabled
 	scratch  []entryRef // entries of buckets being split or merged
 }
 
-// entryRef is a reference and its tag, out of its bucket.
+// entryRef is a cell reference and its hash tag.
 type entryRef struct {
 	ref uint32
 	tag uint8
@@ -87,7 +85,7 @@ func (t *table) home(h uint64) uint64 {
 	return i
 }
 
-// match returns the places of b with a tag, one bit each.
+// match returns a bitmask of the positions in b that have the given tag.
 func (b *bucket) match(tag uint8) uint32 {
 	const ones = 0x0101010101010101
 	pattern := uint64(tag) * ones
@@ -102,10 +100,10 @@ func zeroBytes(x uint64) uint64 {
 	return ^((x&low7 + low7) | x | low7)
 }
 
-// gather makes the top bits of eight bytes one byte.
+// gather packs the top bits of the eight bytes of x into one byte.
 func gather(x uint64) uint32 { return uint32(x >> 7 * 0x0102040810204080 >> 56) }
 
-// find returns where key is, or nil.
+// find returns the bucket and position of key, or nil.
 func (t *table) find(h uint64, key []byte) (*bucket, int) {
 	if t.count == 0 {
 		return nil, 0
@@ -124,7 +122,7 @@ func (t *table) find(h uint64, key []byte) (*bucket, int) {
 	}
 }
 
-// findRef returns where ref is, which must be there.
+// findRef returns the bucket and position of ref, which must be in the table.
 func (t *table) findRef(h uint64, ref uint32) (*bucket, int) {
 	for b := t.at(t.home(h)); ; b = t.over.at(b.next) {
 		for i, r := range b.refs {
@@ -138,20 +136,20 @@ func (t *table) findRef(h uint64, ref uint32) (*bucket, int) {
 	}
 }
 
-// repoint replaces a reference that must be there.
+// repoint replaces a reference, which must be in the table.
 func (t *table) repoint(h uint64, from, to uint32) {
 	b, i := t.findRef(h, from)
 	b.refs[i] = to
 }
 
-// insert adds a reference that is not there.
+// insert adds ref, which must not already be in the table.
 func (t *table) insert(h uint64, ref uint32) {
 	if len(t.segments) == 0 {
 		t.addSegment()
 	}
-	t.place(t.home(h), entryRef{ref, tagOf(h)})
+	t.addToChain(t.home(h), entryRef{ref, tagOf(h)})
 	t.count++
-	if t.dir <= 0 && uint64(t.count) > t.buckets()*loadMax {
+	if t.dir <= 0 && uint64(t.count) > t.buckets()*maxLoad {
 		t.dir = 1
 	}
 	for n := 0; t.dir > 0 && n < splitsPerInsert; n++ {
@@ -159,8 +157,8 @@ func (t *table) insert(h uint64, ref uint32) {
 	}
 }
 
-// place puts p into the chain of bucket i.
-func (t *table) place(i uint64, p entryRef) {
+// addToChain stores p at the first empty position in the chain of bucket i.
+func (t *table) addToChain(i uint64, p entryRef) {
 	b := t.at(i)
 	for depth := 1; ; depth++ {
 		t.depth = max(t.depth, depth)
@@ -176,11 +174,10 @@ func (t *table) place(i uint64, p entryRef) {
 	}
 }
 
-// remove takes out the reference at place k of b, in the chain its hash leads
-// to. The last entry of the chain fills the gap, so that chains do not outlive
-// what made them long.
+// remove deletes the reference with hash h at position k of b. The last entry of the chain fills the
+// gap, so overflow chains shrink as entries are removed.
 func (t *table) remove(h uint64, b *bucket, k int) {
-	t.fill(t.at(t.home(h)), b, k)
+	t.fillGap(t.at(t.home(h)), b, k)
 	t.count--
 	if t.dir >= 0 && t.sparse() {
 		t.dir = -1
@@ -192,11 +189,11 @@ func (t *table) remove(h uint64, b *bucket, k int) {
 
 // sparse reports whether the table should shrink.
 func (t *table) sparse() bool {
-	return t.level > 0 && !t.reserved && uint64(t.count) < t.buckets()*loadMin
+	return t.level > 0 && !t.reserved && uint64(t.count) < t.buckets()*minLoad
 }
 
-// fill closes the gap at place k of b with the last entry of its chain.
-func (t *table) fill(head, b *bucket, k int) {
+// fillGap clears position k of b and, if the chain has overflow buckets, moves its last entry there.
+func (t *table) fillGap(head, b *bucket, k int) {
 	last, before := head, head
 	for last.next != 0 {
 		before, last = last, t.over.at(last.next)
@@ -217,23 +214,23 @@ func (t *table) fill(head, b *bucket, k int) {
 	}
 }
 
-// splitNext splits one bucket. A level that is complete ends the growth, unless
-// the table is too full already.
+// splitNext splits one bucket. Growth stops when the level is complete, unless the load is still above
+// maxLoad.
 func (t *table) splitNext() {
 	from := t.split
 	to := uint64(1)<<t.level + from
 	if to>>segmentShift == uint64(len(t.segments)) {
 		t.addSegment()
 	}
-	t.lift(from)
+	t.drainChain(from)
 	t.split++
 	if t.split == 1<<t.level {
 		t.level++
 		t.split = 0
 		t.dir = 0
 	}
-	t.putDown()
-	if t.dir == 0 && uint64(t.count) > t.buckets()*loadMax {
+	t.reinsertDrained()
+	if t.dir == 0 && uint64(t.count) > t.buckets()*maxLoad {
 		t.dir = 1
 	}
 }
@@ -250,20 +247,20 @@ func (t *table) mergeNext() {
 	}
 	t.split--
 	from := uint64(1)<<t.level + t.split
-	t.lift(from)
-	t.putDown()
+	t.drainChain(from)
+	t.reinsertDrained()
 	if from&segmentMask == 0 {
 		last := len(t.segments) - 1
 		freePage(t.segments[last].asPage())
 		t.segments = t.segments[:last]
 	}
-	if t.split == 0 && (t.level == 0 || uint64(t.count) >= t.buckets()*loadMin) {
+	if t.split == 0 && (t.level == 0 || uint64(t.count) >= t.buckets()*minLoad) {
 		t.dir = 0
 	}
 }
 
-// lift takes all entries out of the chain of bucket i.
-func (t *table) lift(i uint64) {
+// drainChain moves all entries in the chain of bucket i to t.scratch.
+func (t *table) drainChain(i uint64) {
 	t.scratch = t.scratch[:0]
 	head := t.at(i)
 	t.scratch = head.appendTo(t.scratch)
@@ -277,7 +274,7 @@ func (t *table) lift(i uint64) {
 	*head = bucket{}
 }
 
-// appendTo appends the entries of b, but not of what it overflows into.
+// appendTo appends the entries of b, excluding its overflow buckets, to dst.
 func (b *bucket) appendTo(dst []entryRef) []entryRef {
 	for k, ref := range b.refs {
 		if ref != 0 {
@@ -287,17 +284,17 @@ func (b *bucket) appendTo(dst []entryRef) []entryRef {
 	return dst
 }
 
-// putDown puts what was lifted where it belongs now.
-func (t *table) putDown() {
+// reinsertDrained rehashes the entries in t.scratch into the table.
+func (t *table) reinsertDrained() {
 	for _, p := range t.scratch {
-		t.place(t.home(t.arena.hashOf(p.ref)), p)
+		t.addToChain(t.home(t.arena.hashOf(p.ref)), p)
 	}
 }
 
-// tidy does one step of resizing, and returns whether there was one to do.
-func (t *table) tidy() bool {
+// resizeStep splits or merges one bucket if needed, and reports whether resizing is still in progress.
+func (t *table) resizeStep() bool {
 	if t.dir == 0 && t.sparse() {
-		t.dir = -1 // reserved for keys that never came
+		t.dir = -1 // the table was presized for more keys than were loaded
 	}
 	switch {
 	case t.dir > 0:
@@ -308,11 +305,10 @@ func (t *table) tidy() bool {
 	return t.dir != 0
 }
 
-// reserveMax is the most keys a hint makes room for.
-const reserveMax = 1 << 27
+// maxReserve caps the size hint passed to reserve.
+const maxReserve = 1 << 27
 
-// reserve makes an empty table big enough for n keys, and keeps it from shrinking
-// until it gets zero.
+// reserve presizes an empty table for n keys and disables shrinking until reserve(0) is called.
 func (t *table) reserve(n int) {
 	t.reserved = n > 0
 	if t.count > 0 || !t.reserved {
@@ -320,7 +316,7 @@ func (t *table) reserve(n int) {
 	}
 	t.free()
 	t.level = 0
-	for want := min(n, reserveMax); want > loadMax<<t.level; {
+	for want := min(n, maxReserve); want > maxLoad<<t.level; {
 		t.level++
 	}
 	t.split, t.dir = 0, 0
@@ -330,10 +326,10 @@ func (t *table) reserve(n int) {
 }
 
 func (t *table) addSegment() {
-	t.segments = append(t.segments, t.arena.stock.page().asSegment())
+	t.segments = append(t.segments, t.arena.pool.page().asSegment())
 }
 
-// free gives the memory back. The table is not to be used again.
+// free releases the table's memory.
 func (t *table) free() {
 	for _, s := range t.segments {
 		freePage(s.asPage())
@@ -343,25 +339,25 @@ func (t *table) free() {
 	t.over.freeSegments()
 }
 
-// bytes counts the buckets there are; the rest of their pages is not touched.
+// bytes returns the size of the allocated buckets. The rest of their pages is untouched and not
+// counted.
 func (t *table) bytes() int64 {
 	return int64(t.buckets()+uint64(t.over.top)) * bucketBytes
 }
 
-// overflow is a stock of buckets for those that do not fit. They are numbered
-// from one.
-type overflow struct {
+// overflowPool allocates overflow buckets, which are numbered from one.
+type overflowPool struct {
 	segments []*segment
-	free     uint32 // list through next
+	free     uint32 // head of the free list, linked through bucket.next
 	top      uint32
 	used     uint32
 }
 
-func (o *overflow) at(n uint32) *bucket {
+func (o *overflowPool) at(n uint32) *bucket {
 	return &o.segments[(n-1)>>segmentShift][(n-1)&segmentMask]
 }
 
-func (o *overflow) alloc() uint32 {
+func (o *overflowPool) alloc() uint32 {
 	o.used++
 	if n := o.free; n != 0 {
 		b := o.at(n)
@@ -376,9 +372,9 @@ func (o *overflow) alloc() uint32 {
 	return o.top
 }
 
-// release takes bucket n back. With the last one in use a stock of more than a
-// segment is given back.
-func (o *overflow) release(n uint32) {
+// release frees bucket n. If no bucket remains in use and the pool has several segments, it frees them
+// all.
+func (o *overflowPool) release(n uint32) {
 	*o.at(n) = bucket{next: o.free}
 	o.free = n
 	o.used--
@@ -388,9 +384,9 @@ func (o *overflow) release(n uint32) {
 	o.freeSegments()
 }
 
-func (o *overflow) freeSegments() {
+func (o *overflowPool) freeSegments() {
 	for _, s := range o.segments {
 		freePage(s.asPage())
 	}
-	*o = overflow{}
+	*o = overflowPool{}
 }

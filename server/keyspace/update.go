@@ -2,19 +2,18 @@ package keyspace
 
 import "slices"
 
-// Update changes the value of a key that holds bytes, in place where the size
-// allows, and keeps its expiry. It returns n bytes to write to, valid until the
-// next change: as much of the old value as fits, then zeros. The encoding
-// becomes enc. No access is noted, since the caller's look at the value did that.
-// It returns nil and false if there is no key, and panics if the value is an
-// Object. The only error is ErrFull.
+// Update resizes the byte value of key to n bytes, in place if possible, and sets its encoding to enc.
+// The expiry is kept. It returns the truncated or zero-padded value, which the caller may write to
+// until the next modification. It does not record an access, because the caller's lookup already did.
+// Update returns nil and false if the key does not exist, and panics if the value is an Object. The
+// only possible error is ErrFull.
 func (db *DB) Update(key []byte, n int, enc Encoding) ([]byte, bool, error) {
 	h := db.space.hash.sum(key)
 	b, k := db.seek(h, key)
 	if b == nil {
 		return nil, false, nil
 	}
-	c, err := db.ds.reshape(h, b, k, n, nil)
+	c, err := db.ds.resizeValue(h, b, k, n, nil)
 	if err != nil {
 		return nil, true, err
 	}
@@ -23,10 +22,9 @@ func (db *DB) Update(key []byte, n int, enc Encoding) ([]byte, bool, error) {
 	return v, true, nil
 }
 
-// Append adds suffix to the bytes of key and makes them Raw, or creates the key,
-// with the encoding of a string that is set. It returns the new length. Growing
-// a long value again and again costs constant time per byte. It panics if the
-// value is an Object. The only error is ErrFull.
+// Append appends suffix to the value of key, sets the encoding to Raw and returns the new length. A
+// missing key is created as by SET. Repeated appends take amortized constant time per byte. Append
+// panics if the value is an Object. The only possible error is ErrFull.
 func (db *DB) Append(key, suffix []byte) (int, error) {
 	h := db.space.hash.sum(key)
 	b, k := db.seek(h, key)
@@ -35,7 +33,7 @@ func (db *DB) Append(key, suffix []byte) (int, error) {
 	}
 	v, _ := db.ds.valueAt(b.refs[k])
 	n := len(v) + len(suffix)
-	c, err := db.ds.reshape(h, b, k, n, suffix)
+	c, err := db.ds.resizeValue(h, b, k, n, suffix)
 	if err != nil {
 		return 0, err
 	}
@@ -48,21 +46,21 @@ func (ds *dataset) valueAt(ref uint32) ([]byte, Object) {
 	return ds.arena.valueOf(c, c.layout())
 }
 
-// reshape makes the value at place k of b n bytes long: what fits of the old
-// one, then zeros, with tail at the end. It returns the cell, which may be
-// another. An open snapshot gets the old value first.
-func (ds *dataset) reshape(h uint64, b *bucket, k, n int, tail []byte) (cell, error) {
+// resizeValue truncates or zero-pads the value at position k of b to n bytes, the last of which are set
+// to tail. It returns the cell, which may have been reallocated. An open snapshot records the old value
+// first.
+func (ds *dataset) resizeValue(h uint64, b *bucket, k, n int, tail []byte) (cell, error) {
 	c := ds.arena.cell(b.refs[k])
 	ds.preserve(c)
 	l := c.layout()
-	if l.flags&valueAside != 0 {
-		ds.reshapeAside(slotNumber(c.inCellValue(l)), n, tail)
+	if l.flags&valueExternal != 0 {
+		ds.resizeExternal(sideIndex(c.inCellValue(l)), n, tail)
 		return c, nil
 	}
 	keep := min(l.valueLen, n-len(tail))
-	if will := l.withValue(n); will.keyAt == l.keyAt && will.units() == l.units() {
-		c.putLayout(will)
-		v := c.inCellValue(will)
+	if after := l.withValue(n); after.keyAt == l.keyAt && after.units() == l.units() {
+		c.putLayout(after)
+		v := c.inCellValue(after)
 		clear(v[keep:])
 		copy(v[n-len(tail):], tail)
 		return c, nil
@@ -70,8 +68,8 @@ func (ds *dataset) reshape(h uint64, b *bucket, k, n int, tail []byte) (cell, er
 	ds.env.expectLarge(n)
 	ct, _ := ds.contentOf(c)
 	ct.bytes, ct.tail, ct.pad = ct.bytes[:keep], tail, n-keep-len(tail)
-	ct.aside = n > growInline && n > l.valueLen
-	ref, err := ds.build(&ct, nil)
+	ct.external = n > maxInlineGrowth && n > l.valueLen
+	ref, err := ds.buildCell(&ct, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -79,16 +77,16 @@ func (ds *dataset) reshape(h uint64, b *bucket, k, n int, tail []byte) (cell, er
 	return ds.arena.cell(ref), nil
 }
 
-// reshapeAside is reshape for bytes that are aside. Bytes that are frozen are
-// copied, unless all that happens to them is that others follow.
-func (ds *dataset) reshapeAside(number uint32, n int, tail []byte) {
+// resizeExternal implements resizeValue for a value in the side table. A frozen value is copied unless
+// the change is a pure append.
+func (ds *dataset) resizeExternal(number uint32, n int, tail []byte) {
 	v := ds.arena.side.at(number)
 	if v.object != nil {
-		panic("keyspace: an Object is not bytes")
+		panic("keyspace: cannot resize an Object as a byte value")
 	}
 	old := len(v.bytes)
 	if n >= OwnMin && (n > cap(v.bytes) || v.frozen && len(tail) == 0) {
-		ds.reshapeLarge(number, n, tail)
+		ds.resizeLarge(number, n, tail)
 		return
 	}
 	if len(tail) > 0 {

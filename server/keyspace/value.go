@@ -4,30 +4,31 @@ package keyspace
 type Value struct {
 	Kind     Kind
 	Encoding Encoding
-	Bytes    []byte // of a string or a small collection
-	Object   Object // nil: Bytes
-	// Own gives the memory of Bytes to the data set: from [OwnMin] on they are not copied.
+	Bytes    []byte // a string, or the blob of a small collection
+	Object   Object // if nil, the value is in Bytes
+	// Own transfers ownership of Bytes to the dataset, which avoids a copy if it is at least [OwnMin]
+	// bytes long.
 	Own bool
 }
 
-// OwnMin is the size in bytes from which a value may be given to the data set with its memory.
+// OwnMin is the minimum size in bytes at which the dataset takes ownership of a value's buffer instead
+// of copying it.
 const OwnMin = 1 << 20
 
-// Value returns the value of the entry. What it refers to aliases the data set: read
-// only.
+// Value returns the entry's value. The result aliases the dataset and must not be modified.
 func (e Entry) Value() Value {
 	b, o := e.ds.arena.valueOf(e.cell, e.cell.layout())
 	return Value{Kind: e.Kind(), Encoding: e.Encoding(), Bytes: b, Object: o}
 }
 
-// Set makes v the value of key. Bytes are copied, unless they are given (Own); an Object is
-// not. The only error is ErrFull.
+// Set stores v at key. v.Bytes is copied unless v.Own applies; an Object is never copied. The only
+// possible error is ErrFull.
 func (db *DB) Set(key []byte, v Value, o SetOpt) error {
 	ct, big := v.content(key)
 	return db.put(&ct, big, o)
 }
 
-// Insert is Set for loading: it leaves a key that is there alone and returns false.
+// Insert is like Set but returns false instead of overwriting an existing key. It is used for loading.
 func (db *DB) Insert(key []byte, v Value, o SetOpt) (bool, error) {
 	h := db.space.hash.sum(key)
 	if b, _ := db.locate(h, key); b != nil {

@@ -1,6 +1,6 @@
 package keyspace
 
-// SetOpt are the circumstances of a write.
+// SetOpt holds the options of a write.
 type SetOpt struct {
 	// KeepTTL leaves the expiry of an overwritten key as it is; otherwise the
 	// key gets ExpireAt.
@@ -8,22 +8,22 @@ type SetOpt struct {
 	// ExpireAt is in Unix milliseconds; zero or less means none. A time in the
 	// past is stored like any other.
 	ExpireAt int64
-	// Access, if not nil, restores the marks of a key from a file or RESTORE.
+	// Access, if non-nil, sets the key's LRU/LFU state, as read from an RDB file or RESTORE.
 	Access *AccessMark
 }
 
-// SetString makes val the value of key. The only error is ErrFull.
+// SetString stores the string val at key. The only possible error is ErrFull.
 func (db *DB) SetString(key, val []byte, enc Encoding, o SetOpt) error {
 	return db.put(&content{key: key, kind: String, enc: enc, bytes: val}, nil, o)
 }
 
-// SetBlob makes a small collection, one pointer-free blob, the value of key.
-// The only error is ErrFull.
+// SetBlob stores a small collection, encoded as one pointer-free blob, at key. The only possible error
+// is ErrFull.
 func (db *DB) SetBlob(key []byte, k Kind, enc Encoding, blob []byte, o SetOpt) error {
 	return db.put(&content{key: key, kind: k, enc: enc, bytes: blob}, nil, o)
 }
 
-// SetObject makes obj the value of key. The only error is ErrFull.
+// SetObject stores obj at key. The only possible error is ErrFull.
 func (db *DB) SetObject(key []byte, obj Object, o SetOpt) error {
 	ct := content{key: key, kind: obj.Kind(), enc: obj.Encoding()}
 	return db.put(&ct, &bigValue{object: obj}, o)
@@ -31,12 +31,12 @@ func (db *DB) SetObject(key []byte, obj Object, o SetOpt) error {
 
 func (v *env) markFor(m *AccessMark) uint32 {
 	if m != nil {
-		return v.restored(*m)
+		return v.encodeMark(*m)
 	}
 	return v.newMark()
 }
 
-// put stores ct, completed from o and from the entry it overwrites.
+// put stores ct, taking its expiry and access mark from o or from the overwritten entry.
 func (db *DB) put(ct *content, big *bigValue, o SetOpt) error {
 	env := &db.space.env
 	h := db.space.hash.sum(ct.key)
@@ -54,12 +54,12 @@ func (db *DB) put(ct *content, big *bigValue, o SetOpt) error {
 		}
 	}
 	if env.access.Frequency && o.Access == nil {
-		ct.mark = old.access() // as Redis: overwriting does not make a key popular or forgotten
+		ct.mark = old.access() // as in Redis, overwriting keeps the LFU counter
 	}
 	return db.overwrite(h, b, k, ct, big)
 }
 
-// store stores ct as it is.
+// store is like put but keeps the expiry and access mark in ct.
 func (db *DB) store(h uint64, ct *content, big *bigValue) error {
 	b, k := db.locate(h, ct.key)
 	if b == nil {
@@ -69,7 +69,7 @@ func (db *DB) store(h uint64, ct *content, big *bigValue) error {
 }
 
 func (db *DB) add(h uint64, ct *content, big *bigValue) error {
-	ref, err := db.ds.build(ct, big)
+	ref, err := db.ds.buildCell(ct, big)
 	if err != nil {
 		return err
 	}
@@ -77,46 +77,46 @@ func (db *DB) add(h uint64, ct *content, big *bigValue) error {
 	if db.ds.env.countSlots {
 		db.ds.countSlot(ct.key, 1)
 	}
-	db.ds.notePerishable(ct.key, big)
+	db.ds.indexIfFieldsExpire(ct.key, big)
 	return nil
 }
 
-// overwrite makes ct the entry at place k of b, in place where the layout is the
-// same.
+// overwrite replaces the entry at position k of b with ct, in place if the layout is unchanged.
 func (db *DB) overwrite(h uint64, b *bucket, k int, ct *content, big *bigValue) error {
 	ds := db.ds
 	c := ds.arena.cell(b.refs[k])
 	ds.preserve(c)
-	ct.aside = big != nil
-	was, will := c.layout(), ct.layout()
-	fits := was.flags == will.flags && was.keyAt == will.keyAt && was.units() == will.units()
-	if fits && (will.flags&valueAside == 0 || big == nil && ds.reuse(c, was, ct)) {
+	ct.external = big != nil
+	before, after := c.layout(), ct.layout()
+	fits := before.flags == after.flags && before.keyAt == after.keyAt && before.units() == after.units()
+	if fits && (after.flags&valueExternal == 0 || big == nil && ds.reuse(c, before, ct)) {
 		c.setType(ct.kind, ct.enc)
 		c.setAccess(ct.mark)
-		if will.flags&hasExpire != 0 {
+		if after.flags&hasExpire != 0 {
 			c.setExpireAt(ct.expireAt)
 		}
-		if will.flags&valueAside == 0 {
-			c.putLayout(will)
-			copy(c.inCellValue(will), ct.bytes)
+		if after.flags&valueExternal == 0 {
+			c.putLayout(after)
+			copy(c.inCellValue(after), ct.bytes)
 		}
 		return nil
 	}
-	ref, err := ds.build(ct, big)
+	ref, err := ds.buildCell(ct, big)
 	if err != nil {
 		return err
 	}
 	ds.replace(h, b, k, ref)
-	ds.notePerishable(ct.key, big)
+	ds.indexIfFieldsExpire(ct.key, big)
 	return nil
 }
 
-// reuse overwrites bytes that are aside with others of a like length.
+// reuse overwrites an external byte value in place if its buffer is unshared and of similar size. It
+// reports whether it did.
 func (ds *dataset) reuse(c cell, l layout, ct *content) bool {
-	n := slotNumber(c.inCellValue(l))
+	n := sideIndex(c.inCellValue(l))
 	v := ds.arena.side.at(n)
-	room, size := cap(v.bytes), len(ct.bytes)
-	if v.object != nil || v.frozen || size > room || size < room/2 {
+	capacity, size := cap(v.bytes), len(ct.bytes)
+	if v.object != nil || v.frozen || size > capacity || size < capacity/2 {
 		return false
 	}
 	v.bytes = v.bytes[:size]
@@ -124,17 +124,16 @@ func (ds *dataset) reuse(c cell, l layout, ct *content) bool {
 	return true
 }
 
-// contentOf takes an entry apart. Its key and bytes alias the cell; a value that
-// is aside stays there.
+// contentOf decodes c without copying: the results alias the cell and the side table.
 func (ds *dataset) contentOf(c cell) (ct content, big *bigValue) {
 	l := c.layout()
 	ct = content{
 		key: ds.arena.keyOf(c, l), kind: c.kind(), enc: c.encoding(),
 		expireAt: c.expireAt(), mark: c.access(),
 	}
-	if l.flags&valueAside == 0 {
+	if l.flags&valueExternal == 0 {
 		ct.bytes = c.inCellValue(l)
 		return ct, nil
 	}
-	return ct, ds.arena.side.at(slotNumber(c.inCellValue(l)))
+	return ct, ds.arena.side.at(sideIndex(c.inCellValue(l)))
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/slot"
 )
 
-// Keys of an outdated slot are seen by nobody but who deletes them. The slot ceases to be outdated
-// with the last of them.
+// Keys in an outdated slot are hidden from Len, scans and snapshots, but can be deleted. Deleting the
+// last one makes the slot visible again.
 func TestOutdatedSlots(t *testing.T) {
 	s := New(Options{Seed: 7, CountSlots: true})
 	s.SetNow(1)
@@ -65,7 +65,7 @@ func TestOutdatedSlots(t *testing.T) {
 		db.Delete(fmt.Appendf(nil, "{old}%d", i))
 	}
 	if db.IsOutdated(old) {
-		t.Error("the slot is outdated without a key")
+		t.Error("empty slot is still outdated")
 	}
 	set("{old}new")
 	check("with another key", 4)

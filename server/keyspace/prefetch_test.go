@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Warming changes nothing, whatever the keys: there, missing, expired, too many.
+// Warm has no side effects, even with missing keys or more than WarmMax keys.
 func TestWarmChangesNothing(t *testing.T) {
 	sp := New(Options{Databases: 1})
 	db := sp.DB(0)
