@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"strconv"
+
+	"github.com/vedette-ha/vedette/internal/text/plural"
 )
 
 // coreLoads are the cases of part cores.
@@ -22,7 +24,7 @@ var coreThreads = []int{1, 3}
 func coreCase(l load, threads int) measured {
 	m := measured{l.name() + "-t" + strconv.Itoa(threads), l.title() + ", the loop alone"}
 	if threads > 1 {
-		m.title = l.title() + ", " + count(threads-1, "thread") + " for sockets"
+		m.title = l.title() + ", " + plural.Count(threads-1, "thread") + " for sockets"
 	}
 	return m
 }

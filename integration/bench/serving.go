@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strconv"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/text/plural"
 )
 
 // load is one shape of traffic of redis-benchmark.
@@ -27,7 +29,7 @@ func (l load) name() string {
 }
 
 func (l load) title() string {
-	title := fmt.Sprintf("%s %d B, %s, pipeline %d", upper(l.command), l.bytes, count(l.conns, "connection"), l.pipeline)
+	title := fmt.Sprintf("%s %d B, %s, pipeline %d", upper(l.command), l.bytes, plural.Count(l.conns, "connection"), l.pipeline)
 	if l.keys != servingKeys {
 		title += fmt.Sprintf(", %d million keys", l.keys/1_000_000)
 	}
@@ -35,13 +37,6 @@ func (l load) title() string {
 }
 
 func upper(command string) string { return map[string]string{"set": "SET", "get": "GET"}[command] }
-
-func count(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
-}
 
 const (
 	// servingKeys is how many keys redis-benchmark draws from.

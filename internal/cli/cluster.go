@@ -9,6 +9,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/text/plural"
 	"github.com/vedette-ha/vedette/internal/tools/shards"
 )
 
@@ -60,7 +61,7 @@ func createCluster(c *cli.Context, std Streams) error {
 	if err := shards.Create(ctx, p); err != nil {
 		return err
 	}
-	say(std.Out, "The cluster serves all slots. It has %s, with %s each.", count(p.Masters(), "master"), count(p.Replicas, "replica"))
+	say(std.Out, "The cluster serves all slots. It has %s, with %s each.", plural.Count(p.Masters(), "master"), plural.Count(p.Replicas, "replica"))
 	return nil
 }
 
@@ -96,10 +97,3 @@ func isHostPort(addr string) bool {
 
 // isNodeName reports whether name is an address or a node ID.
 func isNodeName(name string) bool { return isHostPort(name) || shards.IsNodeID(name) }
-
-func count(n int, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return fmt.Sprint(n, " ", noun)
-}

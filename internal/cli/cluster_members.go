@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/vedette-ha/vedette/internal/text/plural"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 	"github.com/vedette-ha/vedette/internal/tools/shards"
 )
@@ -88,7 +89,7 @@ func addNodes(c *cli.Context, std Streams) error {
 		return nil
 	}
 	if !c.Bool("json") {
-		say(std.Out, "The cluster has %s more.", count(len(nodes)-1, "node"))
+		say(std.Out, "The cluster has %s more.", plural.Count(len(nodes)-1, "node"))
 	}
 	if role.Replica {
 		return nil

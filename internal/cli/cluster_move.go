@@ -12,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/vedette-ha/vedette/internal/text/plural"
 	"github.com/vedette-ha/vedette/internal/tools/shards"
 )
 
@@ -194,7 +195,7 @@ func transfer(c *cli.Context, std Streams, a *shards.Admin, addr string, plan pl
 			return err
 		}
 		whole, done[i].Expect = whole+expected, expected.Seconds()
-		say(progress.out, "%s gives %s %s with %s: %s", from.Addr, to.Addr, count(len(t.Slots), "slot"), count(done[i].Keys, "key"), done[i].Slots)
+		say(progress.out, "%s gives %s %s with %s: %s", from.Addr, to.Addr, plural.Count(len(t.Slots), "slot"), plural.Count(done[i].Keys, "key"), done[i].Slots)
 	}
 	if !c.Bool("skip-memory-check") {
 		err = shards.CheckCapacity(c.Context, masters, transfers, totals)

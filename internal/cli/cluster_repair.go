@@ -8,6 +8,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/text/plural"
 	"github.com/vedette-ha/vedette/internal/tools/shards"
 )
 
@@ -65,7 +66,7 @@ func showRepairs(c *cli.Context, std Streams, repairs []shards.Repair, complete 
 		say(std.Out, "Nothing to fix.")
 	}
 	if blocked > 0 {
-		return fmt.Errorf("%s cannot be fixed automatically", count(blocked, "problem"))
+		return fmt.Errorf("%s cannot be fixed automatically", plural.Count(blocked, "problem"))
 	}
 	return nil
 }

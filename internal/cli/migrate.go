@@ -9,6 +9,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/internal/text/plural"
 	"github.com/vedette-ha/vedette/internal/tools/migration"
 )
 
@@ -130,7 +131,7 @@ func migrateCheck(c *cli.Context, std Streams) error {
 	}
 	blockers, unchecked := r.Count(migration.Blocker), r.Count(migration.Unchecked)
 	lines = append(lines, fmt.Sprintf("%s, %s, %d unchecked; %s scanned.",
-		count(blockers, "blocker"), count(r.Count(migration.Warning), "warning"), unchecked, count(int(r.Keys), "key")))
+		plural.Count(blockers, "blocker"), plural.Count(r.Count(migration.Warning), "warning"), unchecked, plural.Count(int(r.Keys), "key")))
 	return migrateResult(c, std, r, lines, blockers > 0, unchecked > 0)
 }
 
@@ -208,6 +209,6 @@ func migrateVerify(c *cli.Context, std Streams) error {
 	for _, what := range r.Unchecked {
 		lines = append(lines, "unchecked  "+what)
 	}
-	lines = append(lines, fmt.Sprintf("Compared %s of %s: %d different, %d unverified.", count(int(r.Keys), "key"), r.Scope, r.Different, r.Unverified))
+	lines = append(lines, fmt.Sprintf("Compared %s of %s: %d different, %d unverified.", plural.Count(int(r.Keys), "key"), r.Scope, r.Different, r.Unverified))
 	return migrateResult(c, std, r, lines, r.Different > 0, r.Unverified > 0 || len(r.Unchecked) > 0)
 }

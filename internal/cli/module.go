@@ -6,6 +6,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/vedette-ha/vedette/internal/platform/atomicfile"
 	"github.com/vedette-ha/vedette/internal/text/conf"
 	"github.com/vedette-ha/vedette/server/wasm"
 )
@@ -58,11 +59,7 @@ func packModule(c *cli.Context, std Streams) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	part := path + ".part"
-	if err := os.WriteFile(part, packed, 0o644); err != nil {
-		return err
-	}
-	if err := os.Rename(part, path); err != nil {
+	if err := atomicfile.WriteBytes(path, atomicfile.Options{Perm: 0o644, Temp: path + ".part"}, packed); err != nil {
 		return err
 	}
 	fmt.Fprintf(std.Out, "%s: module %s, version %d, %d commands\n", path, m.Name, m.Version, len(m.Commands))

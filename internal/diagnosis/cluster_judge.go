@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/text/bit"
+	"github.com/vedette-ha/vedette/internal/text/plural"
 )
 
 // JudgeCluster returns what is wrong with a Redis Cluster, the most important first.
@@ -215,7 +216,7 @@ func (j *clusterJudge) elections() {
 	switch {
 	case !replicas || alive < all || j.led():
 	case all < 3:
-		j.say("few-masters", "", fmt.Sprintf("%s slots: none can be replaced when it dies, since more than half of the masters must agree.", plural(all, "master has", "masters have"))).
+		j.say("few-masters", "", fmt.Sprintf("%s slots: none can be replaced when it dies, since more than half of the masters must agree.", plural.CountForm(all, "master has", "masters have"))).
 			help("Add masters until there are three, and share the slots", "vedette cluster add "+j.c.Via+" NEW-HOST:PORT")
 	}
 }
@@ -301,14 +302,14 @@ func (j *clusterJudge) node(n *ClusterNode) {
 			help("It may only be reachable from their network. If it asks for a password, --user and --password-file say who you are.")
 	}
 	if n.Differs > 0 {
-		j.say("views-differ", n.Addr, fmt.Sprintf("%s names another owner of %s than %s does.", n.Addr, plural(n.Differs, "slot", "slots"), j.c.Via)).
+		j.say("views-differ", n.Addr, fmt.Sprintf("%s names another owner of %s than %s does.", n.Addr, plural.Count(n.Differs, "slot"), j.c.Via)).
 			so("Clients are sent to and fro.").help("That ends within seconds after a change. If it stays, check the bus connection between the two.")
 	}
 	if !n.Info.Known() {
 		return
 	}
 	if held := n.Info.HeldSlots; held > 0 {
-		j.say("slots-held", n.Addr, fmt.Sprintf("%s holds %s until the outcome of a migration is known.", n.Addr, plural(int(held), "slot", "slots"))).
+		j.say("slots-held", n.Addr, fmt.Sprintf("%s holds %s until the outcome of a migration is known.", n.Addr, plural.Count(int(held), "slot"))).
 			so("Commands on them get TRYAGAIN.").
 			help("Restore its connection to the target, and to a majority of the sentinels or masters", at(n.Addr, "CLUSTER GETSLOTMIGRATIONS"))
 	}

@@ -207,13 +207,6 @@ func enough(n int64) string {
 	return fmt.Sprintf("%dmb", (n+n/2)/mb+1)
 }
 
-func plural(n int, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, many)
-}
-
 // list joins names as people do.
 func list(names []string) string {
 	switch n := len(names); n {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/vedette-ha/vedette/internal/text/plural"
 )
 
 // Findings about servers whose data is older or newer than the set's, or has diverged from it.
@@ -133,7 +135,7 @@ func (j *judge) refusingAdvice(s *Server) string {
 func (j *judge) diverged(s *Server, who string) {
 	f := j.say("differs", s.Addr, who+" has diverged from its master.")
 	if n := s.Info.failedWrites(); n > 0 {
-		f.Cause = fmt.Sprintf("%s could not execute %s of its master: its data differ.", who, plural(int(n), "command", "commands"))
+		f.Cause = fmt.Sprintf("%s could not execute %s of its master: its data differ.", who, plural.Count(int(n), "command"))
 	}
 	switch {
 	case j.f.Master.Down:

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/text/plural"
 )
 
 // What a server that answers says of itself in INFO.
@@ -193,7 +194,7 @@ func (j *judge) trends(s *Server, who string) {
 				at(s.Addr, "CONFIG SET client-output-buffer-limit 'replica 1gb 512mb 120'"), at(s.Addr, "CONFIG SET repl-backlog-size 256mb"))
 	}
 	if i := &s.Info; t.Rejected > 0 && float64(i.Clients) < nearly*float64(i.ClientsMax) { // else maxclients is why
-		j.say("rejected", s.Addr, fmt.Sprintf("%s has refused %s within minutes.", who, plural(int(t.Rejected), "connection", "connections"))).
+		j.say("rejected", s.Addr, fmt.Sprintf("%s has refused %s within minutes.", who, plural.Count(int(t.Rejected), "connection"))).
 			help("Raise maxclients, or look for clients that connect too often", at(s.Addr, fmt.Sprintf("CONFIG SET maxclients %d", max(10000, 2*s.Info.ClientsMax))))
 	}
 	j.fills(s, who)

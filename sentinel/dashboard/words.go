@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/text/plural"
 	"github.com/vedette-ha/vedette/sentinel/overview"
 )
 
@@ -44,7 +45,7 @@ func helpers() template.FuncMap {
 		},
 		"troubled": troubled,
 		"sentence": sentence,
-		"plural":   plural,
+		"plural":   plural.CountForm,
 	}
 }
 
@@ -67,13 +68,6 @@ func partsOf(sentence string) (parts []part) {
 		}
 	}
 	return append(parts, part{Text: sentence[rest:]})
-}
-
-func plural(n int, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, many)
 }
 
 func bytesText(n int64) string {
@@ -234,7 +228,7 @@ func reasonText(f overview.Failover) string {
 	if what == "" {
 		what = "was down"
 	}
-	return fmt.Sprintf("%s %s; %d of %s said so.", f.Old, what, down, plural(len(f.Witnesses), "sentinel", "sentinels"))
+	return fmt.Sprintf("%s %s; %d of %s said so.", f.Old, what, down, plural.Count(len(f.Witnesses), "sentinel"))
 }
 
 // headline is the most important thing there is to say: it is read out when it changes. Master is

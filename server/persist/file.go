@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/platform/atomicfile"
 )
 
 // FsyncEvery is after how many bytes rdb-save-incremental-fsync and its like flush a file.
@@ -31,15 +33,14 @@ type FileOptions struct {
 func SaveFile(path string, o FileOptions, write func(w io.Writer) error) error {
 	dir, name := filepath.Dir(path), strings.TrimSuffix(filepath.Base(path), ".rdb")
 	temp := filepath.Join(dir, fmt.Sprintf("temp-%d-%s.rdb", os.Getpid(), name))
-	if err := writeFile(temp, o, write); err != nil {
-		os.Remove(temp)
-		return fmt.Errorf("save %s: %w", path, err)
-	}
-	if err := os.Rename(temp, path); err != nil {
-		os.Remove(temp)
-		return fmt.Errorf("save %s: %w", path, err)
-	}
-	if err := syncDir(dir); err != nil {
+	err := atomicfile.Write(path, dataFileOptions(temp), func(f *os.File) error {
+		w := &syncingFile{f: f, every: o.FsyncEvery}
+		if err := write(w); err != nil {
+			return err
+		}
+		return w.err
+	})
+	if err != nil {
 		return fmt.Errorf("save %s: %w", path, err)
 	}
 	dropAbandoned(dir, name)
@@ -69,39 +70,11 @@ func dropAbandoned(dir, name string) {
 // ReplaceFile writes a small file so that path holds either what it held before or text, on
 // disk.
 func ReplaceFile(path string, text []byte) error {
-	temp := path + ".new"
-	err := writeFile(temp, FileOptions{}, func(w io.Writer) error {
-		_, err := w.Write(text)
-		return err
-	})
-	if err == nil {
-		err = os.Rename(temp, path)
-	}
-	if err != nil {
-		os.Remove(temp)
-		return err
-	}
-	return syncDir(filepath.Dir(path))
+	return atomicfile.WriteBytes(path, dataFileOptions(path+".new"), text)
 }
 
-// writeFile creates the file temp, lets write fill it, and brings it to disk.
-func writeFile(temp string, o FileOptions, write func(w io.Writer) error) error {
-	f, err := os.OpenFile(temp, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o644)
-	if err != nil {
-		return err
-	}
-	w := &syncingFile{f: f, every: o.FsyncEvery}
-	err = write(w)
-	if err == nil {
-		err = w.err
-	}
-	if err == nil {
-		err = f.Sync()
-	}
-	if closeErr := f.Close(); err == nil {
-		err = closeErr
-	}
-	return err
+func dataFileOptions(temp string) atomicfile.Options {
+	return atomicfile.Options{Perm: 0o644, Temp: temp, RequireDirSync: true}
 }
 
 // syncingFile flushes a file to disk after every bytes. Its first error
@@ -135,14 +108,4 @@ func (w *syncingFile) wrote(n int64) {
 		w.err = w.f.Sync()
 		w.unsynced = 0
 	}
-}
-
-// syncDir brings a directory's entries to disk.
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	return d.Sync()
 }

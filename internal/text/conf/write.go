@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"github.com/vedette-ha/vedette/internal/platform/atomicfile"
 )
 
 // WriteAtomic replaces the file at path by data so that a crash at any instant
@@ -23,11 +25,14 @@ func WriteAtomic(path string, data []byte, perm os.FileMode) error {
 	if st, err := os.Stat(path); err == nil {
 		perm = st.Mode().Perm()
 	}
-	err := replaceFile(path, data, perm)
-	if err == nil || !onlyInPlace(err) {
-		return err
+	err := atomicfile.WriteBytes(path, atomicfile.Options{Perm: perm}, data)
+	if onlyInPlace(err) {
+		return overwriteFile(path, data)
 	}
-	return overwriteFile(path, data)
+	if err != nil {
+		return fmt.Errorf("write %s: %w", path, err)
+	}
+	return nil
 }
 
 // onlyInPlace reports that a failed replacement is worth a try in place: the
@@ -40,51 +45,6 @@ func onlyInPlace(err error) bool {
 		}
 	}
 	return false
-}
-
-func replaceFile(path string, data []byte, perm os.FileMode) (err error) {
-	dir := filepath.Dir(path)
-	f, err := os.CreateTemp(dir, "."+filepath.Base(path)+".*.tmp")
-	if err != nil {
-		return fmt.Errorf("write %s: %w", path, err)
-	}
-	defer func() {
-		if err != nil {
-			_ = os.Remove(f.Name()) // the error that matters is the first one
-		}
-	}()
-	if err := fill(f, data, perm); err != nil {
-		return fmt.Errorf("write %s: %w", f.Name(), err)
-	}
-	if err := os.Rename(f.Name(), path); err != nil {
-		return fmt.Errorf("write %s: %w", path, err)
-	}
-	return syncDir(dir)
-}
-
-// fill writes data to f, makes it durable and closes f.
-func fill(f *os.File, data []byte, perm os.FileMode) error {
-	_, err := f.Write(data)
-	err = errors.Join(err, f.Chmod(perm))
-	if err == nil {
-		err = f.Sync()
-	}
-	return errors.Join(err, f.Close())
-}
-
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if errors.Is(err, os.ErrPermission) {
-		return nil // a directory one may write to but not read: nothing more can be done
-	}
-	if err != nil {
-		return fmt.Errorf("sync directory %s: %w", dir, err)
-	}
-	defer d.Close()
-	if err := d.Sync(); err != nil && !errors.Is(err, syscall.EINVAL) {
-		return fmt.Errorf("sync directory %s: %w", dir, err)
-	}
-	return nil
 }
 
 func overwriteFile(path string, data []byte) error {

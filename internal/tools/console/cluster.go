@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/text/plural"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
 
@@ -28,7 +29,7 @@ func Cluster(c *admin.Cluster, s Style) []string {
 	for i := range c.Shards {
 		nodes += 1 + len(c.Shards[i].Replicas)
 	}
-	lines = append(lines, s.paint(bold, "cluster")+fmt.Sprintf("  %d of %d slots are served, by %d %s", c.Served, diagnosis.SlotCount, nodes, plural(nodes, "node", "nodes")), "")
+	lines = append(lines, s.paint(bold, "cluster")+fmt.Sprintf("  %d of %d slots are served, by %d %s", c.Served, diagnosis.SlotCount, nodes, plural.Form(nodes, "node", "nodes")), "")
 	var table [][]cell
 	for i := range c.Shards {
 		table = append(table, shardRows(&c.Shards[i], len(c.Shards) > shardsMost)...)
@@ -55,10 +56,10 @@ func shardRows(sh *admin.Shard, brief bool) (rows [][]cell) {
 	}
 	first := []cell{{slots, bold}, {"master", plain}, {sh.Master.Addr, plain}, nodeState(&sh.Master, false), {load(&sh.Master.Node), plain}}
 	if sh.Master.Answered {
-		first[4].text = fmt.Sprintf("%s %s, %s", number(sh.Master.Keys), plural(int(sh.Master.Keys), "key", "keys"), first[4].text)
+		first[4].text = fmt.Sprintf("%s %s, %s", number(sh.Master.Keys), plural.Form(int(sh.Master.Keys), "key", "keys"), first[4].text)
 	}
 	if brief && well {
-		first[4].text = fmt.Sprintf("%d %s", len(sh.Replicas), plural(len(sh.Replicas), "replica", "replicas"))
+		first[4].text = fmt.Sprintf("%d %s", len(sh.Replicas), plural.Form(len(sh.Replicas), "replica", "replicas"))
 		return [][]cell{first}
 	}
 	rows = append(rows, first)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/text/plural"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 	"github.com/vedette-ha/vedette/internal/tools/audit"
 )
@@ -38,6 +39,6 @@ func Findings(findings []audit.Finding, s Style) (lines []string) {
 	if len(findings) == 0 {
 		return []string{s.paint(green, "Nothing to say against it.")}
 	}
-	return append(lines, fmt.Sprintf("%d %s, %d %s, %d %s", counts[audit.Fault], plural(counts[audit.Fault], "fault", "faults"),
-		counts[audit.Warning], plural(counts[audit.Warning], "warning", "warnings"), counts[audit.Hint], plural(counts[audit.Hint], "hint", "hints")))
+	return append(lines, fmt.Sprintf("%d %s, %d %s, %d %s", counts[audit.Fault], plural.Form(counts[audit.Fault], "fault", "faults"),
+		counts[audit.Warning], plural.Form(counts[audit.Warning], "warning", "warnings"), counts[audit.Hint], plural.Form(counts[audit.Hint], "hint", "hints")))
 }

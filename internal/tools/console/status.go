@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/text/plural"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
 
@@ -45,7 +46,7 @@ func (s Style) headline(p *admin.Picture) string {
 	word := strings.ToUpper(p.Health.String())
 	text := ""
 	if n := problems(p); n > 0 {
-		text = fmt.Sprintf(": %d %s", n, plural(n, "problem", "problems"))
+		text = fmt.Sprintf(": %d %s", n, plural.Form(n, "problem", "problems"))
 	}
 	c := healthColor(p.Health)
 	if label := recentLoss(p).Label(); label != "" {
@@ -97,13 +98,6 @@ func verdict(m *admin.Master, h admin.Health) cell {
 	return cell{h.String(), healthColor(h)}
 }
 
-func plural(n int, one, many string) string {
-	if n == 1 {
-		return one
-	}
-	return many
-}
-
 // healthOf returns the worst health that was found for a master.
 func healthOf(p *admin.Picture, m *admin.Master) (h admin.Health) {
 	if p.Health == admin.CutOff {
@@ -128,7 +122,7 @@ func briefly(m *admin.Master, h admin.Health) []cell {
 	}
 	replicas := "no replica"
 	if n := len(m.Replicas); n > 0 {
-		replicas = fmt.Sprintf("%d of %d %s can take over", fit, n, plural(n, "replica", "replicas"))
+		replicas = fmt.Sprintf("%d of %d %s can take over", fit, n, plural.Form(n, "replica", "replicas"))
 	}
 	return []cell{{admin.Printable(m.Name), bold}, verdict(m, h), {m.Addr, plain}, {replicas, plain}}
 }
@@ -174,7 +168,7 @@ func load(n *admin.Node) string {
 	if n.Version == "" {
 		return ""
 	}
-	text := fmt.Sprintf("%s commands/s, %s %s, %s", number(n.Ops), number(n.Clients), plural(int(n.Clients), "client", "clients"), diagnosis.Size(n.Memory))
+	text := fmt.Sprintf("%s commands/s, %s %s, %s", number(n.Ops), number(n.Clients), plural.Form(int(n.Clients), "client", "clients"), diagnosis.Size(n.Memory))
 	if n.MaxMemory > 0 {
 		text += " of " + diagnosis.Size(n.MaxMemory)
 	}
@@ -246,7 +240,7 @@ func (s Style) sentinels(p *admin.Picture) []string {
 	}
 	title := fmt.Sprintf("%d of %d up", up, len(p.Sentinels))
 	if voters > 0 {
-		title += fmt.Sprintf(", %d %s, %d needed to decide", voters, plural(voters, "vote", "votes"), voters/2+1)
+		title += fmt.Sprintf(", %d %s, %d needed to decide", voters, plural.Form(voters, "vote", "votes"), voters/2+1)
 	}
 	lines := []string{s.paint(bold, "sentinels") + "  " + title}
 	var table [][]cell
@@ -299,7 +293,7 @@ func sentinelRow(x *admin.Sentinel) []cell {
 	slices.Sort(down)
 	says := ""
 	if len(down) > 0 {
-		says = "says that " + strings.Join(down, ", ") + " " + plural(len(down), "is", "are") + " down"
+		says = "says that " + strings.Join(down, ", ") + " " + plural.Form(len(down), "is", "are") + " down"
 	}
 	return []cell{{sentinelAddr(x), plain}, sentinelState(x), {role, plain}, {says, yellow}}
 }

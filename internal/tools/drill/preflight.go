@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/text/plural"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
 
@@ -181,7 +182,7 @@ func (p *Plan) replicas(m *admin.Master) {
 		p.add(Halt, "One must be in sync first.", "No replica could take over.")
 		return
 	}
-	p.add(Good, "", "%s could take over, in sync with the master.", count(fit, "replica"))
+	p.add(Good, "", "%s could take over, in sync with the master.", plural.Count(fit, "replica"))
 }
 
 func (p *Plan) data(s Scenario, m *admin.Master, f Facts, means Means) {
@@ -267,7 +268,7 @@ func (p *Plan) foretell(s Scenario, name string, m *admin.Master, pic *admin.Pic
 	if clients == 0 {
 		p.Cost = append(p.Cost, fmt.Sprintf("No client is connected to %s now.", m.Addr))
 	} else {
-		p.Cost = append(p.Cost, fmt.Sprintf("%s cut off from %s and must connect to the new master%s.", plural(clients, "connection is", "connections are"), m.Addr, most(f.Clients)))
+		p.Cost = append(p.Cost, fmt.Sprintf("%s cut off from %s and must connect to the new master%s.", plural.CountForm(clients, "connection is", "connections are"), m.Addr, most(f.Clients)))
 	}
 	if !s.Fails {
 		p.Cost = append(p.Cost, "Writes pause for a moment. No write is lost.")
@@ -317,15 +318,6 @@ func most(peers []Peer) string {
 		return ""
 	}
 	return " (" + strings.Join(parts, ", ") + ")"
-}
-
-func count(n int, noun string) string { return plural(n, noun, noun+"s") }
-
-func plural(n int, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, many)
 }
 
 // Preview lists the orders of the regular course of a scenario, as far as they are known now.

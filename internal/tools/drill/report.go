@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/text/plural"
 	"github.com/vedette-ha/vedette/internal/tools/admin"
 )
 
@@ -229,7 +230,7 @@ func (r *Round) judge(interrupted bool) []string {
 		problems = append(problems, fmt.Sprintf("A client could not write for %v; the objective is %v.", r.Figures.Outage.Words(), o.MaxOutage.Words()))
 	}
 	if r.Writes.Lost > o.MaxLost {
-		problems = append(problems, fmt.Sprintf("%s lost; the objective is %d.", plural(r.Writes.Lost, "acknowledged write is", "acknowledged writes are"), o.MaxLost))
+		problems = append(problems, fmt.Sprintf("%s lost; the objective is %d.", plural.CountForm(r.Writes.Lost, "acknowledged write is", "acknowledged writes are"), o.MaxLost))
 	}
 	if r.Writes.Error != "" {
 		problems = append(problems, "The writes could not be looked up: "+r.Writes.Error+".")

@@ -8,10 +8,10 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 
+	"github.com/vedette-ha/vedette/internal/platform/atomicfile"
 	"github.com/vedette-ha/vedette/internal/platform/errno"
 )
 
@@ -133,17 +133,13 @@ func keep(path string, out io.Writer, write func(io.Writer) error) error {
 		}
 		return errors.Join(write(f), f.Close())
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.tmp")
-	if err != nil {
+	opened := false
+	err := atomicfile.Write(path, atomicfile.Options{Perm: 0o600}, func(f *os.File) error {
+		opened = true
+		return write(f)
+	})
+	if !opened {
 		return complain(err)
 	}
-	defer os.Remove(f.Name()) // which is gone after a success
-	err = write(f)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), path)
+	return err
 }

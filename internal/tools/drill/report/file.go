@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/vedette-ha/vedette/internal/platform/atomicfile"
 	"github.com/vedette-ha/vedette/internal/tools/drill"
 )
 
@@ -45,29 +46,20 @@ func Save(name string, r *drill.Report) (err error) {
 	if err := KnownFile(name); err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(filepath.Dir(name), "."+filepath.Base(name)+"-*")
-	if err != nil {
+	err = atomicfile.Write(name, atomicfile.Options{Perm: reportMode}, func(f *os.File) error {
+		switch strings.ToLower(filepath.Ext(name)) {
+		case ".json":
+			return WriteJSON(f, r)
+		case ".html":
+			return Page(f, r)
+		}
+		_, err := f.WriteString(Text(r))
 		return err
-	}
-	defer os.Remove(f.Name()) // it has another name by then if all went well
-	switch strings.ToLower(filepath.Ext(name)) {
-	case ".json":
-		err = WriteJSON(f, r)
-	case ".html":
-		err = Page(f, r)
-	default:
-		_, err = io.WriteString(f, Text(r))
-	}
-	if err == nil {
-		err = f.Chmod(reportMode)
-	}
-	if closed := f.Close(); err == nil {
-		err = closed
-	}
+	})
 	if err != nil {
 		return fmt.Errorf("write %s: %w", name, err)
 	}
-	return os.Rename(f.Name(), name)
+	return nil
 }
 
 // reportMode lets others read it: there are no secrets in a report.

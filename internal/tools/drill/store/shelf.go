@@ -16,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/vedette-ha/vedette/internal/platform/atomicfile"
 	"github.com/vedette-ha/vedette/internal/tools/drill"
 	"github.com/vedette-ha/vedette/internal/tools/drill/report"
 )
@@ -70,19 +71,7 @@ func (s *Shelf) Put(text []byte) (id string, err error) {
 	if err := os.MkdirAll(s.Dir, 0o755); err != nil {
 		return "", err
 	}
-	f, err := os.CreateTemp(s.Dir, ".new-*")
-	if err != nil {
-		return "", err
-	}
-	defer os.Remove(f.Name()) // it has another name by then if all went well
-	_, err = f.Write(text)
-	if closed := f.Close(); err == nil {
-		err = closed
-	}
-	if err == nil {
-		err = os.Rename(f.Name(), filepath.Join(s.Dir, id+ending))
-	}
-	if err != nil {
+	if err := atomicfile.WriteBytes(filepath.Join(s.Dir, id+ending), atomicfile.Options{Perm: 0o600}, text); err != nil {
 		return "", err
 	}
 	return id, s.tidy()
