@@ -1,7 +1,7 @@
-// Package bitpack keeps similar integers in few bits. It stores the difference of each to
-// the smallest one or, where that takes less, to the one before.
+// Package bitpack compresses runs of similar integers by bit packing. It uses frame-of-reference
+// encoding (offsets from the minimum) or delta encoding, whichever is smaller.
 //
-// It reads only what it wrote itself: other bytes give a panic or wrong numbers.
+// Decoding trusts its input: data not written by [Append] causes a panic or wrong values.
 package bitpack
 
 import (
@@ -9,46 +9,46 @@ import (
 	"math/bits"
 )
 
-// A run begins with a byte: how many bits a number takes, and whether they are
-// differences. Then come, as varints, the first number and the smallest difference, or
-// the smallest number. The numbers follow, low bits first, one behind the other.
-const differences = 0x80
+// An encoded run starts with a byte that holds the bit width and deltaFlag. Varints follow: the first
+// value and the minimum delta if deltaFlag is set, otherwise the minimum value. The packed values come
+// last, least significant bit first.
+const deltaFlag = 0x80
 
-// Append appends the run to dst. How many numbers there are is for the caller to
-// remember.
+// Append appends the encoded run to dst. The length of the run is not stored; the caller must record
+// it.
 func Append(dst []byte, run []int64) []byte {
 	if len(run) == 0 {
 		return dst
 	}
-	least, step := run[0], int64(0)
+	minValue, step := run[0], int64(0)
 	if len(run) > 1 {
-		step = run[1] - run[0] // differences may wrap around: so do the sums that undo them
+		step = run[1] - run[0] // overflow is harmless: decoding wraps around too
 	}
 	last := run[0]
 	for _, n := range run[1:] {
-		least, step = min(least, n), min(step, n-last)
+		minValue, step = min(minValue, n), min(step, n-last)
 		last = n
 	}
-	over, stepOver := uint64(run[0]-least), uint64(0)
+	over, stepOver := uint64(run[0]-minValue), uint64(0)
 	last = run[0]
 	for _, n := range run[1:] {
-		over |= uint64(n - least)
+		over |= uint64(n - minValue)
 		stepOver |= uint64(n - last - step)
 		last = n
 	}
 	width, stepWidth := widthOf(over), widthOf(stepOver)
-	const more = 9 // what a second number in front takes at the most
-	if sizeOf(len(run)-1, stepWidth)+more >= sizeOf(len(run), width) {
-		dst = binary.AppendVarint(append(dst, byte(width)), least)
-		return pack(dst, run, width, least, nil)
+	const deltaOverhead = 9 // bytes allowed for the extra varint in a delta header
+	if sizeOf(len(run)-1, stepWidth)+deltaOverhead >= sizeOf(len(run), width) {
+		dst = binary.AppendVarint(append(dst, byte(width)), minValue)
+		return pack(dst, run, width, minValue, nil)
 	}
-	dst = binary.AppendVarint(append(dst, differences|byte(stepWidth)), run[0])
+	dst = binary.AppendVarint(append(dst, deltaFlag|byte(stepWidth)), run[0])
 	dst = binary.AppendVarint(dst, step)
 	return pack(dst, run[1:], stepWidth, run[0]+step, &step)
 }
 
-// widthOf is how many bits numbers get whose bits are all in n. What begins anywhere in
-// a byte and has up to 57 lies in eight bytes; more are rounded up to those.
+// widthOf returns the bit width for values whose bitwise OR is n. Up to 57 bits fit in one 8-byte load
+// at any bit offset; larger widths are rounded up to 64.
 func widthOf(n uint64) int {
 	if width := bits.Len64(n); width <= 57 {
 		return width
@@ -56,44 +56,43 @@ func widthOf(n uint64) int {
 	return 64
 }
 
-// sizeOf is how many bytes n numbers take.
+// sizeOf returns the packed size of n values, in bytes.
 func sizeOf(n, width int) int { return (n*width + 7) / 8 }
 
-// pack appends what the numbers exceed base by, which is the number before and step
-// after the first, if there is a step.
+// pack appends each value minus base, in width bits. If step is not nil, the base for each later value
+// is the previous value plus *step.
 func pack(dst []byte, run []int64, width int, base int64, step *int64) []byte {
 	if width == 0 {
 		return dst
 	}
-	acc, held := uint64(0), 0 // bits that are not in dst yet
+	acc, accBits := uint64(0), 0 // bits not yet flushed to dst, and their count
 	for _, n := range run {
 		over := uint64(n - base)
-		acc |= over << held
-		if held += width; held >= 64 {
+		acc |= over << accBits
+		if accBits += width; accBits >= 64 {
 			dst = binary.LittleEndian.AppendUint64(dst, acc)
-			held -= 64
-			acc = over >> (width - held)
+			accBits -= 64
+			acc = over >> (width - accBits)
 		}
 		if step != nil {
 			base = n + *step
 		}
 	}
-	for ; held > 0; held -= 8 {
+	for ; accBits > 0; accBits -= 8 {
 		dst = append(dst, byte(acc))
 		acc >>= 8
 	}
 	return dst
 }
 
-// Decode fills run with the numbers of a run of as many, and returns what is behind
-// it in src.
+// Decode decodes a run of exactly len(run) values from src into run, and returns the rest of src.
 func Decode(run []int64, src []byte) (rest []byte) {
 	if len(run) == 0 {
 		return src
 	}
 	form := src[0]
 	base, src := varint(src[1:])
-	if form&differences == 0 {
+	if form&deltaFlag == 0 {
 		src = unpack(run, src, int(form))
 		for i := range run {
 			run[i] += base
@@ -101,7 +100,7 @@ func Decode(run []int64, src []byte) (rest []byte) {
 		return src
 	}
 	step, src := varint(src)
-	src = unpack(run[1:], src, int(form&^differences))
+	src = unpack(run[1:], src, int(form&^deltaFlag))
 	run[0] = base
 	for i := range run[1:] {
 		base += run[i+1] + step

@@ -10,8 +10,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Runs of any numbers come back, and what is behind them is left alone.
-func TestRunsComeBack(t *testing.T) {
+// Arbitrary runs round-trip, and Decode returns the trailing bytes unchanged.
+func TestRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		from := rapid.Int64().Draw(t, "from")
 		spread := rapid.Int64Range(0, math.MaxInt64).Draw(t, "spread")
@@ -21,7 +21,7 @@ func TestRunsComeBack(t *testing.T) {
 		if rapid.Bool().Draw(t, "sorted") {
 			slices.Sort(run)
 		}
-		comesBack(t, run)
+		checkRoundTrip(t, run)
 	})
 }
 
@@ -32,21 +32,21 @@ func FuzzRunsComeBack(f *testing.F) {
 		for ; len(b) >= 8; b = b[8:] {
 			run = append(run, int64(binary.LittleEndian.Uint64(b)))
 		}
-		comesBack(t, run)
+		checkRoundTrip(t, run)
 	})
 }
 
-func comesBack(t interface{ Fatalf(string, ...any) }, run []int64) {
-	before, behind := []byte("before"), []byte("behind")
-	out := append(Append(slices.Clone(before), run), behind...)
+func checkRoundTrip(t interface{ Fatalf(string, ...any) }, run []int64) {
+	prefix, suffix := []byte("before"), []byte("behind")
+	out := append(Append(slices.Clone(prefix), run), suffix...)
 	got := make([]int64, len(run))
-	rest := Decode(got, bytes.TrimPrefix(out, before))
-	if !slices.Equal(got, run) || !bytes.Equal(rest, behind) {
-		t.Fatalf("%v came back as %v, and %q behind it", run, got, rest)
+	rest := Decode(got, bytes.TrimPrefix(out, prefix))
+	if !slices.Equal(got, run) || !bytes.Equal(rest, suffix) {
+		t.Fatalf("%v decoded as %v, with trailing bytes %q", run, got, rest)
 	}
 }
 
-// What runs that are often met take.
+// Typical runs compress to the expected sizes.
 func TestSizes(t *testing.T) {
 	fill := func(f func(i int64) int64) []int64 {
 		run := make([]int64, 100)
