@@ -1,10 +1,9 @@
-// Package geohash is the geometry of geographic indexes: places on earth as 52-bit
-// numbers, how far they are apart, and which ranges of numbers cover a search.
+// Package geohash implements the geometry for the GEO commands: it encodes points as 52-bit geohashes,
+// computes distances, and finds the hash ranges that cover a search area.
 //
-// A hash halves the ranges of latitude and longitude again and again; the bits of
-// both alternate, so that places near to each other mostly have near numbers. As in
-// Redis, latitudes end where the web's Mercator maps do. Everything here is pure, and
-// computes in the order Redis does: results are the same to the last bit.
+// A geohash interleaves the bits of latitude and longitude (a Z-order curve), so nearby points usually
+// have close hashes. As in Redis, latitudes are limited to the Web Mercator range. All functions are
+// pure and order their floating-point operations as Redis does, so results are bit-identical.
 package geohash
 
 // The ranges of coordinates, in degrees.
@@ -13,21 +12,21 @@ const (
 	LatMin, LatMax = -85.05112878, 85.05112878
 )
 
-// StepMax is the number of halvings of a whole hash: 52 bits.
+// StepMax is the number of bits per coordinate in a full 52-bit hash.
 const StepMax = 26
 
-// Point is a place, in degrees.
+// Point is a geographic position, in degrees.
 type Point struct{ Lon, Lat float64 }
 
-// Valid reports whether a place has a hash.
+// Valid reports whether p is within the encodable range.
 func (p Point) Valid() bool {
 	return p.Lon >= LonMin && p.Lon <= LonMax && p.Lat >= LatMin && p.Lat <= LatMax
 }
 
-// Encode returns the hash of a valid place.
+// Encode returns the geohash of p, which must be valid.
 func Encode(p Point) uint64 { return encode(p, StepMax, LatMin, LatMax).bits }
 
-// Decode returns the middle of the cell of a hash.
+// Decode returns the center of the cell that hash identifies.
 func Decode(hash uint64) Point {
 	a := cell{hash, StepMax}.area()
 	return Point{
@@ -39,9 +38,8 @@ func Decode(hash uint64) Point {
 // textLen is the length of a geohash as text.
 const textLen = 11
 
-// AppendText appends the geohash of a place as it is customary elsewhere: eleven
-// letters and digits, latitudes from pole to pole. The last digit is always 0, as
-// 52 bits do not reach it.
+// AppendText appends the standard 11-character base32 geohash of p, which uses the latitude range -90
+// to 90. The last character is always 0, because 52 bits do not fill it.
 func AppendText(dst []byte, p Point) []byte {
 	const alphabet = "0123456789bcdefghjkmnpqrstuvwxyz"
 	bits := encode(p, StepMax, -90, 90).bits
@@ -51,8 +49,8 @@ func AppendText(dst []byte, p Point) []byte {
 	return append(dst, alphabet[0])
 }
 
-// cell is a hash of fewer halvings, which stands for an area. Its bits of longitude
-// are the odd ones.
+// cell is a geohash with step bits per coordinate, which identifies a rectangular area. The odd bits
+// hold the longitude.
 type cell struct {
 	bits uint64
 	step int
@@ -65,7 +63,7 @@ func encode(p Point, step int, latMin, latMax float64) cell {
 	return cell{spread(uint32(lat*size)) | spread(uint32(lon*size))<<1, step}
 }
 
-// spread puts a zero before each bit.
+// spread moves bit i of v to bit 2i.
 func spread(v uint32) uint64 {
 	x := uint64(v)
 	x = (x | x<<16) & 0x0000ffff0000ffff
@@ -75,7 +73,7 @@ func spread(v uint32) uint64 {
 	return (x | x<<1) & evenBits
 }
 
-// gather takes every second bit: it undoes spread.
+// gather extracts the even bits of x. It is the inverse of spread.
 func gather(x uint64) uint32 {
 	x &= evenBits
 	x = (x | x>>1) & 0x3333333333333333
@@ -90,7 +88,7 @@ const (
 	oddBits  = 0xaaaaaaaaaaaaaaaa
 )
 
-// area is what a cell covers, in degrees.
+// area is a bounding box, in degrees.
 type area struct{ lonMin, lonMax, latMin, latMax float64 }
 
 func (c cell) area() area {
@@ -105,8 +103,8 @@ func (c cell) area() area {
 	}
 }
 
-// move returns the cell that is east cells further east and north cells further north. Both
-// are -1, 0 or 1. It goes round the world.
+// move returns the neighboring cell at offset (east, north), each -1, 0 or 1. It wraps around at the
+// ends of the coordinate ranges.
 func (c cell) move(east, north int) cell {
 	unused := 64 - 2*c.step
 	lon := shift(c.bits&oddBits, evenBits>>unused, oddBits>>unused, east)
@@ -114,10 +112,10 @@ func (c cell) move(east, north int) cell {
 	return cell{lon | lat, c.step}
 }
 
-// shift adds by to the number whose bits are those of own; gaps are the bits between
-// them, over which the carry must go. What is not moved stays as it is: on the edge
-// of the world a number may have a bit more than others.
-func shift(v, gaps, own uint64, by int) uint64 {
+// shift adds by to the interleaved coordinate v. mask selects its bits, and gaps the bits in between,
+// through which the carry must propagate. If by is 0, v is not masked, because a coordinate at the
+// upper limit may have one extra bit.
+func shift(v, gaps, mask uint64, by int) uint64 {
 	switch by {
 	case 0:
 		return v
@@ -126,5 +124,5 @@ func shift(v, gaps, own uint64, by int) uint64 {
 	case -1:
 		v = (v | gaps) - (gaps + 1)
 	}
-	return v & own
+	return v & mask
 }

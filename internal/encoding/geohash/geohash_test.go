@@ -14,8 +14,7 @@ func drawPoint(t *rapid.T, name string) Point {
 	}
 }
 
-// A place is less than half a cell from what its hash stands for, and that has the
-// same hash.
+// A decoded hash is within half a cell of the original point, and encodes to the same hash.
 func TestHashIsTheNearestCell(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p := drawPoint(t, "place")
@@ -44,13 +43,13 @@ func TestWellKnownPlaces(t *testing.T) {
 		t.Errorf("they are %v m apart", d)
 	}
 	if Encode(Point{13.361389, 38.115556}) != 3479099956230698 {
-		t.Error("Palermo has another hash")
+		t.Error("wrong hash for Palermo")
 	}
 }
 
-// Away from the poles and the date line, every place within a shape has its hash in
-// one of the ranges, and no two ranges overlap.
-func TestCoverHasAllPlaces(t *testing.T) {
+// Away from the poles and the date line, the ranges contain the hash of every point in the shape and do
+// not overlap.
+func TestCoverContainsAllPoints(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := Shape{
 			Center: Point{rapid.Float64Range(-120, 120).Draw(t, "longitude"), rapid.Float64Range(-50, 50).Draw(t, "latitude")},
@@ -89,7 +88,7 @@ func covered(ranges []Range, hash uint64) bool {
 	return false
 }
 
-// Comparing roughly decides as comparing exactly does.
+// The approximation in within gives the same result as comparing the exact Distance.
 func TestWithinAgreesWithDistance(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := drawPoint(t, "a"), drawPoint(t, "b")

@@ -31,7 +31,7 @@ func (s *Shape) inPolygon(p Point) (inside bool) {
 	return inside
 }
 
-// polygonBounds returns the smallest box of degrees around the vertices and the center.
+// polygonBounds returns the bounding box of the vertices and the center.
 func (s *Shape) polygonBounds() area {
 	b := area{lonMin: s.Center.Lon, lonMax: s.Center.Lon, latMin: s.Center.Lat, latMax: s.Center.Lat}
 	for _, v := range s.Vertices {
@@ -40,8 +40,8 @@ func (s *Shape) polygonBounds() area {
 	return b
 }
 
-// reaches reports whether the cell and its neighbours cover b, without wrapping around.
-func (c cell) reaches(b area) bool {
+// neighborsCover reports whether c and its neighbors cover b without wrapping around.
+func (c cell) neighborsCover(b area) bool {
 	a := c.area()
 	width, height := a.lonMax-a.lonMin, a.latMax-a.latMin
 	return a.lonMin-width <= b.lonMin && b.lonMax <= a.lonMax+width && a.latMin-height <= b.latMin && b.latMax <= a.latMax+height

@@ -10,7 +10,7 @@ const degree = math.Pi / 180 // in radians
 func radians(degrees float64) float64 { return degrees * degree }
 func degrees(radians float64) float64 { return radians / degree }
 
-// Distance returns how far two places are apart, in meters, on a sphere.
+// Distance returns the great-circle (haversine) distance between a and b, in meters.
 func Distance(a, b Point) float64 {
 	v := sin((radians(b.Lon) - radians(a.Lon)) / 2)
 	if v == 0 {
@@ -22,15 +22,14 @@ func Distance(a, b Point) float64 {
 	return 2.0 * earthRadius * asin(math.Sqrt(h))
 }
 
-// within reports whether two places are at most limit meters apart, and only where
-// that is a close thing computes as Distance does. What is no number counts as near,
-// as in Redis.
+// within reports whether a and b are at most limit meters apart. It uses a fast approximation and calls
+// Distance only in borderline cases. As in Redis, a NaN distance counts as within the limit.
 func within(a, b Point, limit float64) bool {
 	v, u := math.Sin(radians(b.Lon-a.Lon)/2), math.Sin(radians(b.Lat-a.Lat)/2)
-	rough := 2 * earthRadius * math.Asin(math.Sqrt(u*u+math.Cos(radians(a.Lat))*math.Cos(radians(b.Lat))*v*v))
-	const doubt = 1e-6 // meters, and as a part of the whole
-	if margin := doubt + doubt*rough; math.Abs(rough-limit) > margin {
-		return rough < limit
+	approx := 2 * earthRadius * math.Asin(math.Sqrt(u*u+math.Cos(radians(a.Lat))*math.Cos(radians(b.Lat))*v*v))
+	const tolerance = 1e-6 // both absolute (meters) and relative
+	if margin := tolerance + tolerance*approx; math.Abs(approx-limit) > margin {
+		return approx < limit
 	}
 	return !(Distance(a, b) > limit)
 }
@@ -39,18 +38,16 @@ func latDistance(a, b float64) float64 {
 	return earthRadius * math.Abs(radians(b)-radians(a))
 }
 
-// Shape is what is searched: the places within a radius of the center, or in a box
-// around it. Lengths are in meters.
+// Shape is a search area: a circle, box or polygon around Center. Lengths are in meters.
 type Shape struct {
 	Center        Point
 	Box           bool
-	Radius        float64 // unless Box
-	Width, Height float64 // if Box
-	Vertices      []Point // of a [Polygon]; otherwise nil
+	Radius        float64 // used if Box is false
+	Width, Height float64 // used if Box is true
+	Vertices      []Point // set only by [Polygon]
 }
 
-// Contains reports whether a place is within the shape, and how far it is from its
-// center.
+// Contains reports whether p is inside the shape and, if so, returns its distance from the center.
 func (s *Shape) Contains(p Point) (distance float64, ok bool) {
 	if s.Vertices != nil {
 		if !s.inPolygon(p) {
@@ -69,7 +66,7 @@ func (s *Shape) Contains(p Point) (distance float64, ok bool) {
 	return Distance(s.Center, p), true
 }
 
-// bounds returns a box of degrees around the shape.
+// bounds returns a bounding box of the shape.
 func (s *Shape) bounds() area {
 	if s.Vertices != nil {
 		return s.polygonBounds()
@@ -80,7 +77,7 @@ func (s *Shape) bounds() area {
 	}
 	c := s.Center
 	lat := degrees(height / earthRadius)
-	wide := c.Lat + lat // the parallel where the width spans most degrees
+	wide := c.Lat + lat // the latitude at which the width spans the most degrees
 	if c.Lat < 0 {
 		wide = c.Lat - lat
 	}
@@ -91,27 +88,26 @@ func (s *Shape) bounds() area {
 // Range is a range of hashes: from Min to Max (exclusive).
 type Range struct{ Min, Max uint64 }
 
-// Cover appends the ranges that hold all hashes of places in the shape, and others:
-// at most the cell of the center and the eight around it, in the order in which
-// Redis searches them.
+// Cover appends hash ranges that cover the shape; they may also include points outside it. The ranges
+// are the center cell and up to eight neighbors, in the order Redis searches them.
 func (s *Shape) Cover(dst []Range) []Range {
 	b := s.bounds()
 	center := encode(s.Center, s.steps(), LatMin, LatMax)
 	if center.step > 1 && center.tooSmall(b) {
 		center = encode(s.Center, center.step-1, LatMin, LatMax)
 	}
-	for s.Vertices != nil && center.step > 1 && !center.reaches(b) {
+	for s.Vertices != nil && center.step > 1 && !center.neighborsCover(b) {
 		center = encode(s.Center, center.step-1, LatMin, LatMax)
 	}
 	a := center.area()
 	last := cell{}
 	for i, m := range moves {
-		if center.step >= 2 && i > 0 && m.useless(a, b) {
+		if center.step >= 2 && i > 0 && m.outside(a, b) {
 			continue
 		}
 		c := center.move(m.east, m.north)
 		if i > 1 && c == last {
-			continue // round the world: a cell may be its own neighbour's neighbour
+			continue // wraparound can yield the same neighbor twice
 		}
 		last = c
 		unused := 2 * (StepMax - c.step)
@@ -124,22 +120,22 @@ type direction struct{ east, north int }
 
 var moves = [...]direction{{0, 0}, {0, 1}, {0, -1}, {1, 0}, {-1, 0}, {1, 1}, {-1, 1}, {1, -1}, {-1, -1}}
 
-// useless reports whether nothing of b lies in that direction of a.
-func (m direction) useless(a, b area) bool {
+// outside reports whether the neighbor of a in direction m lies outside b.
+func (m direction) outside(a, b area) bool {
 	return m.north < 0 && a.latMin < b.latMin || m.north > 0 && a.latMax > b.latMax ||
 		m.east < 0 && a.lonMin < b.lonMin || m.east > 0 && a.lonMax > b.lonMax
 }
 
-// tooSmall reports whether the cell and its neighbours do not reach the ends of b.
+// tooSmall reports whether b extends beyond c and its neighbors.
 func (c cell) tooSmall(b area) bool {
 	return c.move(0, 1).area().latMax < b.latMax || c.move(0, -1).area().latMin > b.latMin ||
 		c.move(1, 0).area().lonMax < b.lonMax || c.move(-1, 0).area().lonMin > b.lonMin
 }
 
-// mercatorMax is half the earth's girth as Mercator's maps have it, in meters.
+// mercatorMax is half the earth's circumference in the Mercator projection, in meters.
 const mercatorMax = 20037726.37
 
-// steps guesses how many halvings make cells as large as the shape.
+// steps estimates the precision, in bits per coordinate, at which a cell is as large as the shape.
 func (s *Shape) steps() int {
 	r := s.Radius
 	if s.Box {
@@ -148,12 +144,12 @@ func (s *Shape) steps() int {
 	if r == 0 {
 		return StepMax
 	}
-	step := -1 // two less, so that the range is included mostly
+	step := -1 // two steps coarser, so that the cells usually cover the radius
 	for ; r < mercatorMax; r *= 2 {
 		step++
 	}
 	lat := math.Abs(s.Center.Lat)
-	if lat > 66 { // meridians come together
+	if lat > 66 { // cells get narrower toward the poles
 		step--
 	}
 	if lat > 80 {

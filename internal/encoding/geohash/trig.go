@@ -2,11 +2,11 @@ package geohash
 
 import "math"
 
-// The functions of package math are off by the last bit now and then. C's, which
-// Redis uses, hardly ever are, and STOREDIST makes distances scores of 17 digits. So
-// these compute with twice the digits where it matters, and round once.
+// Go's math functions are occasionally off by one ULP, while the C functions that Redis uses are almost
+// always correctly rounded. STOREDIST exposes the difference in 17-digit scores. The functions here
+// therefore use double-double arithmetic and round once.
 
-// double is the sum of two floats, of which lo is less than half of hi's last bit.
+// double is the double-double number hi + lo, where |lo| is less than half an ULP of hi.
 type double struct{ hi, lo float64 }
 
 func twoSum(a, b float64) double {
@@ -30,36 +30,36 @@ func (a double) times(b double) double {
 	return quickSum(p.hi, p.lo+(a.hi*b.lo+a.lo*b.hi))
 }
 
-// quickSum is twoSum where a is the larger.
+// quickSum is a faster twoSum that requires |a| >= |b|.
 func quickSum(a, b float64) double {
 	s := a + b
 	return double{s, b - (s - a)}
 }
 
-// A quarter turn, in two floats.
+// π/2 as a double-double.
 const (
-	quarterHi = math.Pi / 2
-	quarterLo = 6.123233995736766e-17
+	halfPiHi = math.Pi / 2
+	halfPiLo = 6.123233995736766e-17
 )
 
-// reduceMax is the angle up to which reduce works.
+// reduceMax is the upper bound on the angles that reduce supports, in radians.
 const reduceMax = 4
 
-// reduce takes quarter turns away from x, and returns how many and what is left, at
-// most half a quarter turn.
-func reduce(x float64) (quarters int, rest double) {
-	n := math.RoundToEven(x / quarterHi)
-	s := twoSum(x, -n*quarterHi) // n is a small power of two: exact, but for 3
+// reduce subtracts the nearest multiple of π/2 from x. It returns the quadrant and the remainder,
+// which is within ±π/4.
+func reduce(x float64) (quadrant int, rest double) {
+	n := math.RoundToEven(x / halfPiHi)
+	s := twoSum(x, -n*halfPiHi) // the product is exact unless n is ±3
 	if n == 3 || n == -3 {
-		p := twoProduct(n, quarterHi)
+		p := twoProduct(n, halfPiHi)
 		s = twoSum(x, -p.hi)
 		s.lo -= p.lo
 	}
-	return int(n) & 3, quickSum(s.hi, s.lo-n*quarterLo)
+	return int(n) & 3, quickSum(s.hi, s.lo-n*halfPiLo)
 }
 
-// The first coefficients of the series of sine and cosine, in two floats; the others
-// are too small to matter beyond one.
+// The leading Taylor coefficients of sine and cosine, as double-doubles. float64 is precise enough for
+// the higher terms.
 var (
 	minusSixth = double{-1.0 / 6, -9.25185853854297066e-18}
 	by120      = double{1.0 / 120, 1.15648231731787138e-19}
@@ -68,7 +68,7 @@ var (
 	minus720   = double{-1.0 / 720, 5.30054395437357706e-20}
 )
 
-// sinSmall and cosSmall take at most an eighth of a turn.
+// sinSmall and cosSmall require |t| <= π/4.
 func sinSmall(t double) double {
 	q := t.times(t)
 	x := q.hi
@@ -88,14 +88,14 @@ func cosSmall(t double) double {
 }
 
 func sinDouble(x float64) double {
-	quarters, t := reduce(x)
+	quadrant, t := reduce(x)
 	var r double
-	if quarters&1 == 0 {
+	if quadrant&1 == 0 {
 		r = sinSmall(t)
 	} else {
 		r = cosSmall(t)
 	}
-	if quarters&2 != 0 {
+	if quadrant&2 != 0 {
 		return double{-r.hi, -r.lo}
 	}
 	return r
@@ -113,18 +113,18 @@ func cos(x float64) float64 {
 	if !(math.Abs(x) < reduceMax) {
 		return math.Cos(x)
 	}
-	quarters, t := reduce(x)
+	quadrant, t := reduce(x)
 	r := cosSmall(t)
-	if quarters&1 != 0 {
+	if quadrant&1 != 0 {
 		r = sinSmall(t)
 	}
-	if quarters == 1 || quarters == 2 {
+	if quadrant == 1 || quadrant == 2 {
 		return -r.hi - r.lo
 	}
 	return r.hi + r.lo
 }
 
-// asin improves what math has by one step of Newton's method.
+// asin refines math.Asin with one step of Newton's method.
 func asin(x float64) float64 {
 	y := math.Asin(x)
 	s := sinDouble(y)

@@ -9,7 +9,7 @@ import (
 
 const testBits = 200
 
-// seriesSin is the sine by its series, in many digits.
+// seriesSin computes sin(x) in high precision from its Taylor series.
 func seriesSin(x *big.Float) *big.Float {
 	term, sum := new(big.Float).Copy(x), new(big.Float).Copy(x)
 	square := new(big.Float).Mul(x, x)
@@ -35,8 +35,8 @@ func seriesCos(x *big.Float) *big.Float {
 	return sum
 }
 
-// Sine, cosine and arc sine are the nearest floats.
-func TestTrigonometryIsRoundedOnce(t *testing.T) {
+// sin, cos and asin are correctly rounded.
+func TestTrigIsCorrectlyRounded(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for range 3000 {
 		x := (r.Float64()*2 - 1) * math.Pow(2, -r.Float64()*20) * math.Pi
