@@ -1,13 +1,13 @@
-// Package intset reads and edits Redis's sorted arrays of integers: the form of a
-// set whose members are all integers, in memory and in RDB files.
+// Package intset implements Redis's intset: the sorted array that encodes a set of integers, in memory
+// and in RDB files.
 //
-// An intset is one block of bytes: the width of a member (4 bytes: 2, 4 or 8), how
-// many there are (4 bytes), and the members, ascending, each once, all of that width;
-// everything little endian. The width grows to fit a new member and never shrinks.
+// An intset is one byte slice, all little endian: the member width (4 bytes: 2, 4 or 8), the member
+// count (4 bytes), and the distinct members in ascending order. The width grows to fit a new member and
+// never shrinks.
 //
-// Functions that edit do so in place where the capacity allows and return the slice,
-// like append. All but [Validate] take what New, an edit or Validate vouches for, and
-// nothing here is safe for concurrent use of one block.
+// Like append, edits work in place if capacity allows and return the slice. Functions assume a
+// well-formed intset, so untrusted input must pass [Validate] first. An intset is not safe for
+// concurrent use.
 package intset
 
 import (
@@ -19,13 +19,13 @@ import (
 
 const header = 8
 
-// MaxLen is how many members an intset may have; Redis keeps to it, too.
+// MaxLen is the maximum number of members, as in Redis.
 const MaxLen = 1 << 30
 
 // New returns an empty intset.
 func New() []byte { return AppendEmpty(nil) }
 
-// AppendEmpty appends an empty intset to dst, for callers that bring the memory.
+// AppendEmpty appends an empty intset to dst.
 func AppendEmpty(dst []byte) []byte { return append(dst, 2, 0, 0, 0, 0, 0, 0, 0) }
 
 // Len returns the number of members.
@@ -34,7 +34,7 @@ func Len(s []byte) int { return int(binary.LittleEndian.Uint32(s[4:])) }
 // Width returns the bytes each member takes: 2, 4 or 8.
 func Width(s []byte) int { return int(s[0]) }
 
-// At returns member i, of 0 to Len-1, in ascending order.
+// At returns the ith smallest member, for 0 <= i < Len(s).
 func At(s []byte, i int) int64 { return at(s, Width(s), i) }
 
 func at(s []byte, width, i int) int64 {
@@ -70,7 +70,7 @@ func widthOf(v int64) int {
 	return 8
 }
 
-// Find returns where v is, or where it would be inserted.
+// Find returns the index of v, or the index at which it would be inserted.
 func Find(s []byte, v int64) (i int, found bool) {
 	width, n := Width(s), Len(s)
 	if n == 0 || v > at(s, width, n-1) { // common: insertion in ascending order
@@ -94,8 +94,7 @@ func Has(s []byte, v int64) bool {
 	return found
 }
 
-// Add makes v a member, and reports whether it was none. The set must have fewer
-// than [MaxLen].
+// Add inserts v and reports whether it was new. The set must have fewer than [MaxLen] members.
 func Add(s []byte, v int64) ([]byte, bool) {
 	if widthOf(v) > Width(s) {
 		return widen(s, v), true
@@ -113,8 +112,7 @@ func Add(s []byte, v int64) ([]byte, bool) {
 	return s, true
 }
 
-// widen adds a member that needs more bytes than the others, hence is smaller or
-// larger than all of them.
+// widen upgrades s to the width of v and adds v, which is necessarily the new minimum or maximum.
 func widen(s []byte, v int64) []byte {
 	n, old, width := Len(s), Width(s), widthOf(v)
 	size := header + (n+1)*width
@@ -123,7 +121,7 @@ func widen(s []byte, v int64) []byte {
 	if v < 0 {
 		shift = 1
 	}
-	for i := n - 1; i >= 0; i-- { // backwards: each moves to the right
+	for i := n - 1; i >= 0; i-- { // iterate backward so that unread members are not overwritten
 		put(s, width, i+shift, at(s, old, i))
 	}
 	if v < 0 {
@@ -136,7 +134,7 @@ func widen(s []byte, v int64) []byte {
 	return s
 }
 
-// Remove makes v no member, and reports whether it was one.
+// Remove deletes v and reports whether it was present.
 func Remove(s []byte, v int64) ([]byte, bool) {
 	i, found := Find(s, v)
 	if !found {
@@ -158,8 +156,7 @@ func setLen(s []byte, n int) { binary.LittleEndian.PutUint32(s[4:], uint32(n)) }
 
 var errCorrupt = errors.New("an intset is corrupt")
 
-// Validate checks bytes from outside: everything above may be called with what
-// passes.
+// Validate checks an untrusted intset. One that passes is safe for all functions in this package.
 func Validate(b []byte) error {
 	if len(b) < header {
 		return errCorrupt

@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// The bytes are Redis's: those of a DUMP of the same set.
+// The encoding matches Redis's DUMP of the same set.
 func TestBytes(t *testing.T) {
 	s := New()
 	for _, v := range []int64{5, -1, 5, 300} {
@@ -39,13 +39,13 @@ func integers() *rapid.Generator[int64] {
 	)
 }
 
-// Random edits give what edits of a sorted slice give.
+// An intset behaves like a sorted slice under random edits.
 func TestModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s, twin := New(), []int64(nil)
+		s, model := New(), []int64(nil)
 		for range rapid.IntRange(0, 200).Draw(t, "edits") {
 			v := integers().Draw(t, "v")
-			i, found := slices.BinarySearch(twin, v)
+			i, found := slices.BinarySearch(model, v)
 			if got, ok := Find(s, v); got != i || ok != found {
 				t.Fatalf("Find(%d) = %d, %v; want %d, %v", v, got, ok, i, found)
 			}
@@ -56,7 +56,7 @@ func TestModel(t *testing.T) {
 					t.Fatalf("Add(%d) = %v", v, done)
 				}
 				if done {
-					twin = slices.Insert(twin, i, v)
+					model = slices.Insert(model, i, v)
 				}
 			} else {
 				s, done = Remove(s, v)
@@ -64,10 +64,10 @@ func TestModel(t *testing.T) {
 					t.Fatalf("Remove(%d) = %v", v, done)
 				}
 				if done {
-					twin = slices.Delete(twin, i, i+1)
+					model = slices.Delete(model, i, i+1)
 				}
 			}
-			compare(t, s, twin)
+			compare(t, s, model)
 		}
 	})
 }
@@ -94,7 +94,7 @@ func TestValidateRefuses(t *testing.T) {
 		"wide width":     "\x02\x01\x00\x00\x00\x00\x00\x00",
 		"cut":            "\x02\x00\x00\x00\x02\x00\x00\x00\x01\x00",
 		"too long":       "\x02\x00\x00\x00\x01\x00\x00\x00\x01\x00\x02\x00",
-		"twice the same": "\x02\x00\x00\x00\x02\x00\x00\x00\x01\x00\x01\x00",
+		"duplicate":      "\x02\x00\x00\x00\x02\x00\x00\x00\x01\x00\x01\x00",
 		"descending":     "\x02\x00\x00\x00\x02\x00\x00\x00\x02\x00\x01\x00",
 		"unsigned order": "\x02\x00\x00\x00\x02\x00\x00\x00\x01\x00\xff\xff",
 		"count wraps":    "\x08\x00\x00\x00\x01\x00\x00\x20\x01\x00\x00\x00\x00\x00\x00\x00",
@@ -105,7 +105,7 @@ func TestValidateRefuses(t *testing.T) {
 	}
 }
 
-// FuzzValidate: whatever is accepted can be read and edited, and reads ascending.
+// Any intset that passes Validate can be searched and edited.
 func FuzzValidate(f *testing.F) {
 	s := New()
 	f.Add(bytes.Clone(s), int64(1))
