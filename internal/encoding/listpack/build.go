@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// Begin appends to dst what a listpack begins with. The elements are then appended by
-// [AddElement] and [AddInt], and [Finish] makes a listpack of them: where there are
-// many that is faster than [Append], which leaves a whole listpack behind each.
+// Begin appends a placeholder listpack header to dst. Add elements with [AddElement] and [AddInt], then
+// call [Finish]. For many elements this is faster than [Append], which updates the header and
+// terminator each time.
 func Begin(dst []byte) []byte { return append(dst, 0, 0, 0, 0, 0, 0) }
 
 // AddElement appends s as an element, as [Append] would store it.
@@ -21,9 +21,9 @@ func AddElement(dst, s []byte) []byte {
 		return append(dst, byte(1+len(s)))
 	}
 	body := bodyOf(s, 0, false)
-	at, size := len(dst), body+backSize(body)
-	dst = slices.Grow(dst, size)[:at+size]
-	putString(dst[at:], s, body)
+	off, size := len(dst), body+backlenSize(body)
+	dst = slices.Grow(dst, size)[:off+size]
+	putString(dst[off:], s, body)
 	return dst
 }
 
@@ -33,20 +33,20 @@ func AddInt(dst []byte, n int64) []byte {
 		return append(dst, byte(n), 1)
 	}
 	body := bodyOfInt(n)
-	at := len(dst)
-	dst = slices.Grow(dst, body+1)[:at+body+1]
-	putInt(dst[at:], n, body)
+	off := len(dst)
+	dst = slices.Grow(dst, body+1)[:off+body+1]
+	putInt(dst[off:], n, body)
 	return dst
 }
 
-// Finish ends the listpack of n elements that begins at at in dst. It may not exceed
+// Finish completes the listpack of n elements that starts at dst[off]. It panics if the size exceeds
 // [SizeMax].
-func Finish(dst []byte, at, n int) []byte {
+func Finish(dst []byte, off, n int) []byte {
 	dst = append(dst, end)
-	if len(dst)-at > SizeMax {
+	if len(dst)-off > SizeMax {
 		panic("listpack: too large")
 	}
-	binary.LittleEndian.PutUint32(dst[at:], uint32(len(dst)-at))
-	binary.LittleEndian.PutUint16(dst[at+4:], uint16(min(n, countMax)))
+	binary.LittleEndian.PutUint32(dst[off:], uint32(len(dst)-off))
+	binary.LittleEndian.PutUint16(dst[off+4:], uint16(min(n, countUnknown)))
 	return dst
 }

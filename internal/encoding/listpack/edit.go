@@ -5,15 +5,15 @@ import (
 	"slices"
 )
 
-// SizeMax is the size in bytes that no edit may exceed: one that would panics.
-// Callers check first, with [SizeOf].
+// SizeMax is the maximum size of a listpack, in bytes. An edit that would exceed it panics, so callers
+// check first with [SizeOf].
 const SizeMax = 1 << 30
 
-// SizeOf returns how many bytes s takes as an element.
+// SizeOf returns the encoded size of s as an element, in bytes.
 func SizeOf(s []byte) int {
 	n, isInt := parseInt(s)
 	body := bodyOf(s, n, isInt)
-	return body + backSize(body)
+	return body + backlenSize(body)
 }
 
 func bodyOf(s []byte, n int64, isInt bool) int {
@@ -51,135 +51,134 @@ func Append(lp, s []byte) []byte { return Insert(lp, len(lp)-1, s) }
 // AppendInt adds n at the end.
 func AppendInt(lp []byte, n int64) []byte { return InsertInt(lp, len(lp)-1, n) }
 
-// Prepend adds s at the begin.
+// Prepend adds s at the front.
 func Prepend(lp, s []byte) []byte { return Insert(lp, header, s) }
 
-// Insert adds s before the element at at, or at the end if at is len(lp)-1. s may
-// not share lp's memory.
-func Insert(lp []byte, at int, s []byte) []byte {
+// Insert adds s before the element at off, or at the end if off is len(lp)-1. s must not alias lp.
+func Insert(lp []byte, off int, s []byte) []byte {
 	n, isInt := parseInt(s)
 	if isInt {
-		return InsertInt(lp, at, n)
+		return InsertInt(lp, off, n)
 	}
 	body := bodyOf(s, 0, false)
-	lp = open(lp, at, 0, body+backSize(body))
-	putString(lp[at:], s, body)
-	count(lp, 1)
+	lp = resizeRange(lp, off, 0, body+backlenSize(body))
+	putString(lp[off:], s, body)
+	addCount(lp, 1)
 	return lp
 }
 
-// InsertInt is Insert of an integer.
-func InsertInt(lp []byte, at int, n int64) []byte {
+// InsertInt is like [Insert] but takes an integer.
+func InsertInt(lp []byte, off int, n int64) []byte {
 	body := bodyOfInt(n)
-	lp = open(lp, at, 0, body+1)
-	putInt(lp[at:], n, body)
-	count(lp, 1)
+	lp = resizeRange(lp, off, 0, body+1)
+	putInt(lp[off:], n, body)
+	addCount(lp, 1)
 	return lp
 }
 
-// Replace puts s in the place of the element at at. s may not share lp's memory.
-func Replace(lp []byte, at int, s []byte) []byte {
+// Replace replaces the element at off with s, which must not alias lp.
+func Replace(lp []byte, off int, s []byte) []byte {
 	n, isInt := parseInt(s)
 	if isInt {
-		return ReplaceInt(lp, at, n)
+		return ReplaceInt(lp, off, n)
 	}
 	body := bodyOf(s, 0, false)
-	lp = open(lp, at, sizeAt(lp, at), body+backSize(body))
-	putString(lp[at:], s, body)
+	lp = resizeRange(lp, off, sizeAt(lp, off), body+backlenSize(body))
+	putString(lp[off:], s, body)
 	return lp
 }
 
-// ReplaceInt is Replace by an integer.
-func ReplaceInt(lp []byte, at int, n int64) []byte {
+// ReplaceInt is like [Replace] but takes an integer.
+func ReplaceInt(lp []byte, off int, n int64) []byte {
 	body := bodyOfInt(n)
-	lp = open(lp, at, sizeAt(lp, at), body+1)
-	putInt(lp[at:], n, body)
+	lp = resizeRange(lp, off, sizeAt(lp, off), body+1)
+	putInt(lp[off:], n, body)
 	return lp
 }
 
-// Delete removes n elements, or as many as there are, from at on. at is then where
-// the element behind them is, or the end.
-func Delete(lp []byte, at, n int) []byte {
-	if at < 0 || n <= 0 {
+// Delete removes up to n elements starting at off. Afterward, off is the offset of the next element or
+// of the terminator.
+func Delete(lp []byte, off, n int) []byte {
+	if off < 0 || n <= 0 {
 		return lp
 	}
-	to, gone := at, 0
-	for ; gone < n && lp[to] != end; gone++ {
+	to, deleted := off, 0
+	for ; deleted < n && lp[to] != end; deleted++ {
 		to += sizeAt(lp, to)
 	}
-	lp = slices.Delete(lp, at, to)
+	lp = slices.Delete(lp, off, to)
 	binary.LittleEndian.PutUint32(lp, uint32(len(lp)))
-	count(lp, -gone)
+	addCount(lp, -deleted)
 	return lp
 }
 
-// DeleteFirst removes the first n elements, or as many as there are, by moving the
-// begin: the slice it returns starts later in the same memory.
+// DeleteFirst removes up to n leading elements. It moves the header instead of the remaining elements,
+// so the result is a suffix of lp's memory.
 func DeleteFirst(lp []byte, n int) []byte {
-	to, gone := header, 0
-	for ; gone < n && lp[to] != end; gone++ {
+	to, deleted := header, 0
+	for ; deleted < n && lp[to] != end; deleted++ {
 		to += sizeAt(lp, to)
 	}
 	copy(lp[to-header:], lp[:header])
 	lp = lp[to-header:]
 	binary.LittleEndian.PutUint32(lp, uint32(len(lp)))
-	count(lp, -gone)
+	addCount(lp, -deleted)
 	return lp
 }
 
-// PrependBefore is Prepend to the listpack that begins at at in mem, for which it
-// takes the [SizeOf] s before it: where the listpack then begins.
-func PrependBefore(mem []byte, at int, s []byte) int {
+// PrependBefore prepends s to the listpack at mem[off:] by growing it into the preceding SizeOf(s)
+// bytes of mem. It returns the listpack's new offset.
+func PrependBefore(mem []byte, off int, s []byte) int {
 	n, isInt := parseInt(s)
 	body := bodyOf(s, n, isInt)
-	size := int(binary.LittleEndian.Uint32(mem[at:])) + body + backSize(body)
+	size := int(binary.LittleEndian.Uint32(mem[off:])) + body + backlenSize(body)
 	if size > SizeMax {
 		panic("listpack: too large")
 	}
-	old := at
-	at -= body + backSize(body)
-	copy(mem[at:], mem[old:old+header])
+	old := off
+	off -= body + backlenSize(body)
+	copy(mem[off:], mem[old:old+header])
 	if isInt {
-		putInt(mem[at+header:], n, body)
+		putInt(mem[off+header:], n, body)
 	} else {
-		putString(mem[at+header:], s, body)
+		putString(mem[off+header:], s, body)
 	}
-	binary.LittleEndian.PutUint32(mem[at:], uint32(size))
-	count(mem[at:], 1)
-	return at
+	binary.LittleEndian.PutUint32(mem[off:], uint32(size))
+	addCount(mem[off:], 1)
+	return off
 }
 
 // Merge appends the elements of b to a.
 func Merge(a, b []byte) []byte {
-	at, n := len(a)-1, Len(a)+Len(b)
-	a = open(a, at, 0, len(b)-header-1)
-	copy(a[at:], b[header:])
-	binary.LittleEndian.PutUint16(a[4:], uint16(min(n, countMax)))
+	off, n := len(a)-1, Len(a)+Len(b)
+	a = resizeRange(a, off, 0, len(b)-header-1)
+	copy(a[off:], b[header:])
+	binary.LittleEndian.PutUint16(a[4:], uint16(min(n, countUnknown)))
 	return a
 }
 
-// open makes the was bytes at at will bytes long; the caller writes what they hold.
-func open(lp []byte, at, was, will int) []byte {
-	size := len(lp) + will - was
+// resizeRange resizes the oldLen bytes at off to newLen bytes, which the caller then fills in.
+func resizeRange(lp []byte, off, oldLen, newLen int) []byte {
+	size := len(lp) + newLen - oldLen
 	if size > SizeMax {
 		panic("listpack: too large")
 	}
 	if size > len(lp) {
 		old := len(lp)
 		lp = slices.Grow(lp, size-old)[:size]
-		copy(lp[at+will:], lp[at+was:old])
+		copy(lp[off+newLen:], lp[off+oldLen:old])
 	} else {
-		copy(lp[at+will:], lp[at+was:])
+		copy(lp[off+newLen:], lp[off+oldLen:])
 		lp = lp[:size]
 	}
 	binary.LittleEndian.PutUint32(lp, uint32(size))
 	return lp
 }
 
-// count changes the number of elements by by.
-func count(lp []byte, by int) {
-	if n := int(binary.LittleEndian.Uint16(lp[4:])); n != countMax {
-		binary.LittleEndian.PutUint16(lp[4:], uint16(min(n+by, countMax)))
+// addCount adds delta to the element count in the header, unless the count is unknown.
+func addCount(lp []byte, delta int) {
+	if n := int(binary.LittleEndian.Uint16(lp[4:])); n != countUnknown {
+		binary.LittleEndian.PutUint16(lp[4:], uint16(min(n+delta, countUnknown)))
 	}
 }
 
@@ -194,7 +193,7 @@ func putString(dst, s []byte, body int) {
 		binary.LittleEndian.PutUint32(dst[1:], uint32(len(s)))
 	}
 	copy(dst[body-len(s):], s)
-	putBack(dst[body:body+backSize(body)], body)
+	putBacklen(dst[body:body+backlenSize(body)], body)
 }
 
 func putInt(dst []byte, n int64, body int) {

@@ -6,16 +6,16 @@ import (
 	"strconv"
 )
 
-// Element is an element: an integer, or a string that shares the listpack's memory.
+// Element is a decoded element: an integer, or a string that aliases the listpack.
 type Element struct {
 	Str   []byte // nil for an integer
 	Int   int64
 	IsInt bool
 }
 
-// Get returns the element at at.
-func Get(lp []byte, at int) Element {
-	p := lp[at:]
+// Get returns the element at off.
+func Get(lp []byte, off int) Element {
+	p := lp[off:]
 	b := p[0]
 	switch {
 	case b < 0x80:
@@ -32,23 +32,23 @@ func Get(lp []byte, at int) Element {
 		n := 5 + int(binary.LittleEndian.Uint32(p[1:]))
 		return Element{Str: p[5:n:n]}
 	}
-	return Element{Int: littleInt(p[1 : 1+intWidth(b)]), IsInt: true}
+	return Element{Int: littleEndianInt(p[1 : 1+intWidth(b)]), IsInt: true}
 }
 
-// Short returns where the text of the element at at begins and its length, if it is a
-// string of less than 64 bytes, as most are.
-func Short(lp []byte, at int) (from, n int, ok bool) {
-	b := lp[at]
-	return at + 1, int(b & 0x3f), b&0xc0 == 0x80
+// Short returns the data offset and length of the element at off if it is a string shorter than 64
+// bytes, the common case.
+func Short(lp []byte, off int) (from, n int, ok bool) {
+	b := lp[off]
+	return off + 1, int(b & 0x3f), b&0xc0 == 0x80
 }
 
-// Step returns the element at at and the place after it, -1 at the end: [Get] and
-// [Next] in one.
-func Step(lp []byte, at int) (e Element, next int) {
-	if from, n, ok := Short(lp, at); ok {
+// Step combines [Get] and [Next]: it returns the element at off and the next element's offset, or -1 at
+// the end.
+func Step(lp []byte, off int) (e Element, next int) {
+	if from, n, ok := Short(lp, off); ok {
 		e.Str, next = lp[from:from+n:from+n], from+n+1
 	} else {
-		e, next = Get(lp, at), at+sizeAt(lp, at)
+		e, next = Get(lp, off), off+sizeAt(lp, off)
 	}
 	if lp[next] == end {
 		next = -1
@@ -56,8 +56,8 @@ func Step(lp []byte, at int) (e Element, next int) {
 	return e, next
 }
 
-// littleInt returns the signed little-endian integer of 2 to 8 bytes p holds.
-func littleInt(p []byte) int64 {
+// littleEndianInt decodes a signed integer of 2 to 8 bytes.
+func littleEndianInt(p []byte) int64 {
 	var n uint64
 	for i, b := range p {
 		n |= uint64(b) << (8 * i)
@@ -66,7 +66,7 @@ func littleInt(p []byte) int64 {
 	return int64(n<<shift) >> shift
 }
 
-// Append appends the element as the string it stands for.
+// Append appends the element's string form to dst.
 func (e Element) Append(dst []byte) []byte {
 	if e.IsInt {
 		return strconv.AppendInt(dst, e.Int, 10)
@@ -74,8 +74,8 @@ func (e Element) Append(dst []byte) []byte {
 	return append(dst, e.Str...)
 }
 
-// Bytes returns the element as a string: its own memory, or that of an integer's
-// digits in buf, which has room for 20 bytes or grows.
+// Bytes returns the element's string form. A string aliases the listpack. An integer is formatted into
+// buf; a capacity of 20 bytes avoids allocation.
 func (e Element) Bytes(buf []byte) []byte {
 	if e.IsInt {
 		return strconv.AppendInt(buf[:0], e.Int, 10)
@@ -83,7 +83,7 @@ func (e Element) Bytes(buf []byte) []byte {
 	return e.Str
 }
 
-// Len returns the length of the string the element stands for.
+// Len returns the length of the element's string form.
 func (e Element) Len() int {
 	if !e.IsInt {
 		return len(e.Str)
@@ -98,7 +98,7 @@ func (e Element) Len() int {
 	return n
 }
 
-// Equal reports whether the element stands for s.
+// Equal reports whether the element's string form equals s.
 func (e Element) Equal(s []byte) bool {
 	if e.IsInt {
 		n, ok := parseInt(s)
@@ -107,39 +107,38 @@ func (e Element) Equal(s []byte) bool {
 	return bytes.Equal(e.Str, s)
 }
 
-// Find returns where the first element equal to s is, looking at the one at at and
-// at each one that follows after skipping skip others; -1 if there is none or at
-// is -1.
-func Find(lp []byte, at int, s []byte, skip int) int {
-	if at < 0 {
+// Find returns the offset of the first element equal to s. It starts at off and skips skip elements
+// between comparisons. It returns -1 if there is no match or off is -1.
+func Find(lp []byte, off int, s []byte, skip int) int {
+	if off < 0 {
 		return -1
 	}
 	n, isInt := parseInt(s)
 	for {
 		// Most elements are short strings.
-		if b := lp[at]; b&0xc0 == 0x80 {
-			body := lp[at+1 : at+1+int(b&0x3f)]
+		if b := lp[off]; b&0xc0 == 0x80 {
+			body := lp[off+1 : off+1+int(b&0x3f)]
 			if string(body) == string(s) {
-				return at
+				return off
 			}
-			at += len(body) + 2
+			off += len(body) + 2
 		} else if b == end {
 			return -1
-		} else if e := Get(lp, at); e.IsInt && isInt && e.Int == n || !e.IsInt && bytes.Equal(e.Str, s) {
-			return at
+		} else if e := Get(lp, off); e.IsInt && isInt && e.Int == n || !e.IsInt && bytes.Equal(e.Str, s) {
+			return off
 		} else {
-			at += sizeAt(lp, at)
+			off += sizeAt(lp, off)
 		}
 		for range skip {
-			switch b := lp[at]; {
+			switch b := lp[off]; {
 			case b < 0x80:
-				at += 2
+				off += 2
 			case b < 0xc0:
-				at += int(b&0x3f) + 2
+				off += int(b&0x3f) + 2
 			case b == end:
 				return -1
 			default:
-				at += sizeAt(lp, at)
+				off += sizeAt(lp, off)
 			}
 		}
 	}
@@ -147,8 +146,7 @@ func Find(lp []byte, at int, s []byte, skip int) int {
 
 const longestInt = 20 // "-9223372036854775808"
 
-// parseInt returns the number s is the canonical decimal form of: such strings are
-// kept as integers.
+// parseInt parses s if it is a canonical decimal integer. Such strings are stored as integers.
 func parseInt(s []byte) (int64, bool) {
 	if len(s) == 0 || len(s) > longestInt {
 		return 0, false

@@ -5,15 +5,15 @@ import (
 )
 
 const (
-	header   = 6
-	end      = 0xff
-	countMax = 0xffff // as a number of elements: not known
+	header       = 6
+	end          = 0xff
+	countUnknown = 0xffff // header count meaning that the elements must be scanned
 )
 
 // New returns an empty listpack.
 func New() []byte { return AppendEmpty(nil) }
 
-// AppendEmpty appends an empty listpack to dst, for callers that bring the memory.
+// AppendEmpty appends an empty listpack to dst.
 func AppendEmpty(dst []byte) []byte {
 	return append(dst, header+1, 0, 0, 0, 0, 0, end)
 }
@@ -21,59 +21,59 @@ func AppendEmpty(dst []byte) []byte {
 // Empty is the size of a listpack without elements, in bytes.
 const Empty = header + 1
 
-// Len returns the number of elements: in constant time up to 65534 of them.
+// Len returns the number of elements. It takes constant time for up to 65534 elements.
 func Len(lp []byte) int {
-	if n := binary.LittleEndian.Uint16(lp[4:]); n != countMax {
+	if n := binary.LittleEndian.Uint16(lp[4:]); n != countUnknown {
 		return int(n)
 	}
 	n := 0
-	for at := First(lp); at >= 0; at = Next(lp, at) {
+	for off := First(lp); off >= 0; off = Next(lp, off) {
 		n++
 	}
 	return n
 }
 
-// First returns where the first element is, -1 if there is none.
+// First returns the offset of the first element, or -1 if lp is empty.
 func First(lp []byte) int { return orNone(lp, header) }
 
-// Next returns the place after the element at at, -1 at the end.
-func Next(lp []byte, at int) int {
-	if _, n, ok := Short(lp, at); ok {
-		return orNone(lp, at+n+2)
+// Next returns the offset of the element after the one at off, or -1 at the end.
+func Next(lp []byte, off int) int {
+	if _, n, ok := Short(lp, off); ok {
+		return orNone(lp, off+n+2)
 	}
-	return orNone(lp, at+sizeAt(lp, at))
+	return orNone(lp, off+sizeAt(lp, off))
 }
 
-func orNone(lp []byte, at int) int {
-	if lp[at] == end {
+func orNone(lp []byte, off int) int {
+	if lp[off] == end {
 		return -1
 	}
-	return at
+	return off
 }
 
-// Last returns where the last element is, -1 if there is none.
+// Last returns the offset of the last element, or -1 if lp is empty.
 func Last(lp []byte) int { return Prev(lp, len(lp)-1) }
 
-// Prev returns the place before the element at at, or before the end if at is
-// len(lp)-1; -1 at the begin.
-func Prev(lp []byte, at int) int {
-	if at <= header {
+// Prev returns the offset of the element before off, or -1 if there is none. off may be len(lp)-1, the
+// terminator.
+func Prev(lp []byte, off int) int {
+	if off <= header {
 		return -1
 	}
-	at--
-	size, shift := int(lp[at]&127), 7
-	for lp[at]&128 != 0 {
-		at--
-		size |= int(lp[at]&127) << shift
+	off--
+	size, shift := int(lp[off]&127), 7
+	for lp[off]&128 != 0 {
+		off--
+		size |= int(lp[off]&127) << shift
 		shift += 7
 	}
-	return at - size
+	return off - size
 }
 
-// Seek returns where the element of that index is; negative ones count from the
-// end. It returns -1 if there is none.
+// Seek returns the offset of the element at index, or -1 if it is out of range. A negative index counts
+// from the end.
 func Seek(lp []byte, index int) int {
-	if n := int(binary.LittleEndian.Uint16(lp[4:])); n != countMax {
+	if n := int(binary.LittleEndian.Uint16(lp[4:])); n != countUnknown {
 		if index < 0 {
 			index += n
 		}
@@ -81,30 +81,30 @@ func Seek(lp []byte, index int) int {
 			return -1
 		}
 		if index > n/2 {
-			index -= n // from the end it is nearer
+			index -= n // scanning backward is shorter
 		}
 	}
 	if index < 0 {
-		at := Last(lp)
-		for ; index < -1 && at >= 0; index++ {
-			at = Prev(lp, at)
+		off := Last(lp)
+		for ; index < -1 && off >= 0; index++ {
+			off = Prev(lp, off)
 		}
-		return at
+		return off
 	}
-	at := First(lp)
-	for ; index > 0 && at >= 0; index-- {
-		at = Next(lp, at)
+	off := First(lp)
+	for ; index > 0 && off >= 0; index-- {
+		off = Next(lp, off)
 	}
-	return at
+	return off
 }
 
-// sizeAt is how many bytes the element at at takes, the size behind it included.
-func sizeAt(lp []byte, at int) int {
-	n := bodySize(lp[at:])
-	return n + backSize(n)
+// sizeAt returns the size of the element at off, including its backlen.
+func sizeAt(lp []byte, off int) int {
+	n := bodySize(lp[off:])
+	return n + backlenSize(n)
 }
 
-// bodySize is the size of the element p begins with, without the one behind it.
+// bodySize returns the size of the first element in p, excluding its backlen.
 func bodySize(p []byte) int {
 	b := p[0]
 	switch {
@@ -122,7 +122,7 @@ func bodySize(p []byte) int {
 	return 1 + intWidth(b)
 }
 
-// intWidth is the width of the integers from 16 bits up, by their first byte.
+// intWidth returns the width in bytes of a 16- to 64-bit integer, given its encoding byte.
 func intWidth(b byte) int {
 	switch b {
 	case 0xf1:
@@ -135,9 +135,9 @@ func intWidth(b byte) int {
 	return 8
 }
 
-// backSize is how many bytes the size of an element takes behind it. The largest
-// sizes of each number of bytes but the first are left to the next, as in Redis.
-func backSize(size int) int {
+// backlenSize returns the length in bytes of the backlen that encodes size. As in Redis, every
+// threshold but the first is one lower than necessary.
+func backlenSize(size int) int {
 	switch {
 	case size < 1<<7:
 		return 1
@@ -151,8 +151,8 @@ func backSize(size int) int {
 	return 5
 }
 
-// putBack writes the size of an element to dst, which has backSize bytes.
-func putBack(dst []byte, size int) {
+// putBacklen encodes size into dst, which must be backlenSize(size) bytes long.
+func putBacklen(dst []byte, size int) {
 	for i := len(dst) - 1; i >= 0; i-- {
 		dst[i] = byte(size)&127 | 128
 		size >>= 7

@@ -13,21 +13,21 @@ import (
 )
 
 func elements(lp []byte) (all []string) {
-	for at := First(lp); at >= 0; at = Next(lp, at) {
-		all = append(all, string(Get(lp, at).Append(nil)))
+	for off := First(lp); off >= 0; off = Next(lp, off) {
+		all = append(all, string(Get(lp, off).Append(nil)))
 	}
 	return all
 }
 
 func backwards(lp []byte) (all []string) {
-	for at := Last(lp); at >= 0; at = Prev(lp, at) {
-		all = append(all, string(Get(lp, at).Append(nil)))
+	for off := Last(lp); off >= 0; off = Prev(lp, off) {
+		all = append(all, string(Get(lp, off).Append(nil)))
 	}
 	slices.Reverse(all)
 	return all
 }
 
-// Bytes as a listpack of Redis 7.0 has them, from `DUMP` of a small hash.
+// The expected bytes come from DUMP of a small hash in Redis 7.0.
 func TestBytesAsInRedis(t *testing.T) {
 	lp := New()
 	for _, s := range []string{"a", "1", "-1", "4096", "hello", "100000", "3000000000", "10000000000"} {
@@ -41,8 +41,8 @@ func TestBytesAsInRedis(t *testing.T) {
 	}
 }
 
-// text draws strings of all the forms a listpack has.
-func text(t *rapid.T) []byte {
+// drawElement generates strings that cover all element encodings.
+func drawElement(t *rapid.T) []byte {
 	switch rapid.IntRange(0, 4).Draw(t, "form") {
 	case 0:
 		return strconv.AppendInt(nil, rapid.Int64().Draw(t, "int"), 10)
@@ -58,78 +58,78 @@ func text(t *rapid.T) []byte {
 	return rapid.SliceOfN(rapid.Byte(), 0, 70).Draw(t, "bytes")
 }
 
-// A listpack and a slice of strings do the same under the same edits.
+// A listpack behaves like a slice of strings under random edits.
 func TestEditsAgainstSlice(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		lp, twin := New(), []string{}
+		lp, model := New(), []string{}
 		for range rapid.IntRange(0, 30).Draw(t, "steps") {
-			lp, twin = edit(t, lp, twin)
+			lp, model = edit(t, lp, model)
 			if err := Validate(lp); err != nil {
 				t.Fatalf("%v: %x", err, lp)
 			}
-			if got := elements(lp); !slices.Equal(got, twin) {
-				t.Fatalf("got %q, want %q", got, twin)
+			if got := elements(lp); !slices.Equal(got, model) {
+				t.Fatalf("got %q, want %q", got, model)
 			}
-			if got := backwards(lp); !slices.Equal(got, twin) {
-				t.Fatalf("backwards %q, want %q", got, twin)
+			if got := backwards(lp); !slices.Equal(got, model) {
+				t.Fatalf("backwards %q, want %q", got, model)
 			}
-			look(t, lp, twin)
+			checkLookups(t, lp, model)
 		}
 	})
 }
 
-func edit(t *rapid.T, lp []byte, twin []string) ([]byte, []string) {
-	s := text(t)
-	i := rapid.IntRange(0, len(twin)).Draw(t, "index")
-	at := Seek(lp, i)
-	if i == len(twin) {
-		at = len(lp) - 1
+func edit(t *rapid.T, lp []byte, model []string) ([]byte, []string) {
+	s := drawElement(t)
+	i := rapid.IntRange(0, len(model)).Draw(t, "index")
+	off := Seek(lp, i)
+	if i == len(model) {
+		off = len(lp) - 1
 	}
 	switch rapid.IntRange(0, 5).Draw(t, "edit") {
 	case 0:
-		return Prepend(lp, s), slices.Insert(twin, 0, string(s))
+		return Prepend(lp, s), slices.Insert(model, 0, string(s))
 	case 1:
-		return Append(lp, s), append(twin, string(s))
+		return Append(lp, s), append(model, string(s))
 	case 2:
-		if i == len(twin) {
-			return lp, twin
+		if i == len(model) {
+			return lp, model
 		}
-		twin[i] = string(s)
-		return Replace(lp, at, s), twin
+		model[i] = string(s)
+		return Replace(lp, off, s), model
 	case 3:
 		n := rapid.IntRange(0, 4).Draw(t, "n")
-		return Delete(lp, at, n), slices.Delete(twin, i, min(i+n, len(twin)))
+		return Delete(lp, off, n), slices.Delete(model, i, min(i+n, len(model)))
 	case 4:
 		other := Append(Append(New(), s), []byte("tail"))
-		return Merge(lp, other), append(twin, string(s), "tail")
+		return Merge(lp, other), append(model, string(s), "tail")
 	}
-	return Insert(lp, at, s), slices.Insert(twin, i, string(s))
+	return Insert(lp, off, s), slices.Insert(model, i, string(s))
 }
 
-func look(t *rapid.T, lp []byte, twin []string) {
-	if n := Len(lp); n != len(twin) {
-		t.Fatalf("Len = %d, want %d", n, len(twin))
+func checkLookups(t *rapid.T, lp []byte, model []string) {
+	if n := Len(lp); n != len(model) {
+		t.Fatalf("Len = %d, want %d", n, len(model))
 	}
-	i := rapid.IntRange(-len(twin)-1, len(twin)).Draw(t, "seek")
-	at, want := Seek(lp, i), i
+	i := rapid.IntRange(-len(model)-1, len(model)).Draw(t, "seek")
+	off, want := Seek(lp, i), i
 	if i < 0 {
-		want += len(twin)
+		want += len(model)
 	}
-	if want < 0 || want >= len(twin) {
-		if at != -1 {
-			t.Fatalf("Seek(%d) = %d of %d", i, at, len(twin))
+	if want < 0 || want >= len(model) {
+		if off != -1 {
+			t.Fatalf("Seek(%d) = %d of %d", i, off, len(model))
 		}
 		return
 	}
-	e := Get(lp, at)
-	if got := string(e.Append(nil)); got != twin[want] || e.Len() != len(got) || !e.Equal([]byte(got)) {
-		t.Fatalf("Seek(%d): %q, Len %d; want %q", i, got, e.Len(), twin[want])
+	e := Get(lp, off)
+	if got := string(e.Append(nil)); got != model[want] || e.Len() != len(got) || !e.Equal([]byte(got)) {
+		t.Fatalf("Seek(%d): %q, Len %d; want %q", i, got, e.Len(), model[want])
 	}
-	if got := Find(lp, First(lp), []byte(twin[want]), 0); got < 0 || !Get(lp, got).Equal([]byte(twin[want])) || got > at {
-		t.Fatalf("Find(%q) = %d, is at %d", twin[want], got, at)
+	if got := Find(lp, First(lp), []byte(model[want]), 0); got < 0 || !Get(lp, got).Equal([]byte(model[want])) || got > off {
+		t.Fatalf("Find(%q) = %d, is at %d", model[want], got, off)
 	}
 	if Find(lp, First(lp), []byte("not there"), 0) != -1 {
-		t.Fatal("found what is not there")
+		t.Fatal("found a missing element")
 	}
 }
 
@@ -138,18 +138,18 @@ func TestFindSkips(t *testing.T) {
 	for _, s := range strings.Fields("a b b c c a") {
 		lp = Append(lp, []byte(s))
 	}
-	if at := Find(lp, First(lp), []byte("b"), 1); at != Seek(lp, 2) {
-		t.Errorf("Find = %d, want %d", at, Seek(lp, 2))
+	if off := Find(lp, First(lp), []byte("b"), 1); off != Seek(lp, 2) {
+		t.Errorf("Find = %d, want %d", off, Seek(lp, 2))
 	}
-	if at := Find(lp, First(lp), []byte("a"), 1); at != Seek(lp, 0) {
-		t.Errorf("Find = %d, want %d", at, Seek(lp, 0))
+	if off := Find(lp, First(lp), []byte("a"), 1); off != Seek(lp, 0) {
+		t.Errorf("Find = %d, want %d", off, Seek(lp, 0))
 	}
-	if at := Find(lp, First(lp), []byte("zz"), 1); at != -1 {
-		t.Errorf("Find = %d", at)
+	if off := Find(lp, First(lp), []byte("zz"), 1); off != -1 {
+		t.Errorf("Find = %d", off)
 	}
 }
 
-// A string that foreign bytes hold as such is found, also if it could be an integer.
+// Find matches a number that another writer encoded as a string instead of an integer.
 func TestFindStringThatIsANumber(t *testing.T) {
 	lp := []byte("\x0a\x00\x00\x00\x01\x00\x8217\x03\xff")
 	lp[0] = byte(len(lp))
@@ -161,7 +161,7 @@ func TestFindStringThatIsANumber(t *testing.T) {
 	}
 }
 
-func TestMoreThanCanBeCounted(t *testing.T) {
+func TestCountOverflow(t *testing.T) {
 	lp := New()
 	for range 70000 {
 		lp = AppendInt(lp, 1)
@@ -172,31 +172,31 @@ func TestMoreThanCanBeCounted(t *testing.T) {
 	if err := Validate(lp); err != nil {
 		t.Error(err)
 	}
-	if at := Seek(lp, 69999); at < 0 || Next(lp, at) != -1 {
-		t.Errorf("Seek = %d", at)
+	if off := Seek(lp, 69999); off < 0 || Next(lp, off) != -1 {
+		t.Errorf("Seek = %d", off)
 	}
 	if Seek(lp, 70000) != -1 || Seek(lp, -70001) != -1 {
-		t.Error("sought beyond the ends")
+		t.Error("Seek accepted an out-of-range index")
 	}
 }
 
-// What Validate passes can be read in both directions, and says the same.
+// A listpack that passes Validate yields the same elements in both directions.
 func FuzzValidate(f *testing.F) {
 	f.Add(New())
 	f.Add(Append(AppendInt(Append(New(), []byte("abc")), math.MinInt64), bytes.Repeat([]byte("x"), 200)))
-	f.Add([]byte("\x07\x00\x00\x00\xff\xff\xff")) // how many: not known
+	f.Add([]byte("\x07\x00\x00\x00\xff\xff\xff")) // unknown element count
 	f.Fuzz(func(t *testing.T, lp []byte) {
 		if Validate(lp) != nil {
 			return
 		}
-		there, back := elements(lp), backwards(lp)
-		if !slices.Equal(there, back) {
-			t.Fatalf("%q, backwards %q", there, back)
+		forward, back := elements(lp), backwards(lp)
+		if !slices.Equal(forward, back) {
+			t.Fatalf("%q, backwards %q", forward, back)
 		}
-		if n := Len(lp); n != len(there) {
-			t.Fatalf("Len = %d, want %d", n, len(there))
+		if n := Len(lp); n != len(forward) {
+			t.Fatalf("Len = %d, want %d", n, len(forward))
 		}
-		if got := Delete(slices.Clone(lp), header, len(there)); Len(got) != 0 || len(got) != Empty || Validate(got) != nil {
+		if got := Delete(slices.Clone(lp), header, len(forward)); Len(got) != 0 || len(got) != Empty || Validate(got) != nil {
 			t.Fatalf("emptied: %x", got)
 		}
 	})
@@ -226,19 +226,19 @@ func BenchmarkFind(b *testing.B) {
 	}
 }
 
-// What moves the begin makes the same listpacks as what moves all the rest.
-func TestEditsThatMoveTheBegin(t *testing.T) {
+// PrependBefore and DeleteFirst produce the same bytes as Prepend and Delete.
+func TestEditsThatMoveTheHeader(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		lp := New()
 		for range rapid.IntRange(0, 20).Draw(t, "elements") {
-			lp = Append(lp, text(t))
+			lp = Append(lp, drawElement(t))
 		}
-		s := text(t)
+		s := drawElement(t)
 		mem := append(make([]byte, SizeOf(s)+rapid.IntRange(0, 3).Draw(t, "more room")), lp...)
-		at := PrependBefore(mem, len(mem)-len(lp), s)
+		off := PrependBefore(mem, len(mem)-len(lp), s)
 		want := Prepend(slices.Clone(lp), s)
-		if !bytes.Equal(mem[at:], want) {
-			t.Fatalf("PrependBefore(%q, %q) makes %q, want %q", lp, s, mem[at:], want)
+		if !bytes.Equal(mem[off:], want) {
+			t.Fatalf("PrependBefore(%q, %q) makes %q, want %q", lp, s, mem[off:], want)
 		}
 		n := rapid.IntRange(0, 25).Draw(t, "n")
 		got := DeleteFirst(slices.Clone(want), n)
@@ -248,12 +248,12 @@ func TestEditsThatMoveTheBegin(t *testing.T) {
 	})
 }
 
-// A listpack that is built from elements is the one that appending them makes.
-func TestBuilt(t *testing.T) {
+// Begin, AddElement and Finish produce the same bytes as repeated Append calls.
+func TestBuilderMatchesAppend(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		before := []byte("before")
 		want, built, n := New(), Begin(slices.Clone(before)), 0
-		for _, s := range rapid.SliceOf(rapid.Custom(text)).Draw(t, "elements") {
+		for _, s := range rapid.SliceOf(rapid.Custom(drawElement)).Draw(t, "elements") {
 			want, built = Append(want, s), AddElement(built, s)
 			n++
 		}

@@ -5,35 +5,34 @@ import (
 	"errors"
 )
 
-// ErrCorrupt means that bytes are not a listpack.
+// ErrCorrupt reports a malformed listpack.
 var ErrCorrupt = errors.New("a listpack is corrupt")
 
-// Validate checks bytes from outside from end to end. What passes is safe for all
-// functions here.
+// Validate fully checks an untrusted listpack. One that passes is safe for all functions in this
+// package.
 func Validate(lp []byte) error {
 	if len(lp) < Empty || len(lp) > SizeMax || uint64(binary.LittleEndian.Uint32(lp)) != uint64(len(lp)) {
 		return ErrCorrupt
 	}
-	announced, n, at := int(binary.LittleEndian.Uint16(lp[4:])), 0, header
-	for ; lp[at] != end; n++ {
-		size, ok := checkedSize(lp[at:])
+	declared, n, off := int(binary.LittleEndian.Uint16(lp[4:])), 0, header
+	for ; lp[off] != end; n++ {
+		size, ok := checkedSize(lp[off:])
 		if !ok {
 			return ErrCorrupt
 		}
-		if at += size; at >= len(lp) {
+		if off += size; off >= len(lp) {
 			return ErrCorrupt
 		}
 	}
-	if at != len(lp)-1 || announced != countMax && announced != n {
+	if off != len(lp)-1 || declared != countUnknown && declared != n {
 		return ErrCorrupt
 	}
 	return nil
 }
 
-// checkedSize is sizeAt of what may be anything: it looks at no byte that is not
-// there, and at the size behind the element.
+// checkedSize is like sizeAt for untrusted input: it checks bounds and verifies the backlen.
 func checkedSize(p []byte) (int, bool) {
-	need := 1 // bytes that say how long it is
+	need := 1 // size of the element's length header
 	switch b := p[0]; {
 	case b >= 0xe0 && b < 0xf0:
 		need = 2
@@ -46,11 +45,11 @@ func checkedSize(p []byte) (int, bool) {
 		return 0, false
 	}
 	body := bodySize(p)
-	back := backSize(body)
+	back := backlenSize(body)
 	if body+back > len(p) {
 		return 0, false
 	}
 	var want [5]byte
-	putBack(want[:back], body)
+	putBacklen(want[:back], body)
 	return body + back, string(p[body:body+back]) == string(want[:back])
 }
