@@ -1,12 +1,10 @@
 package lzf
 
-// Compressor compresses strings one after the other. It keeps a table of 256 KiB
-// between them, allocated with the first. The zero value is ready; one goroutine
-// may use it at a time.
+// Compressor compresses strings, reusing a 256 KiB hash table that is allocated on first use. The zero
+// value is ready for use. Not safe for concurrent use.
 type Compressor struct {
-	// table maps the hash of three bytes to where they were last seen, as
-	// position + base. Entries below base are of earlier inputs: raising base
-	// forgets them without clearing the table.
+	// table maps the hash of three bytes to their most recent position plus base. Entries below base
+	// belong to earlier inputs, so raising base invalidates them without clearing the table.
 	table []uint32
 	base  uint32
 }
@@ -18,8 +16,8 @@ func (c *Compressor) Append(dst, src []byte, limit int) ([]byte, bool) {
 	if len(src) == 0 || limit <= 0 {
 		return dst, false
 	}
-	c.forget(len(src))
-	r := run{src: src, out: dst, start: len(dst), limit: limit}
+	c.prepareTable(len(src))
+	r := encoder{src: src, out: dst, start: len(dst), limit: limit}
 	r.open()
 	if !c.compress(&r) || !r.finish() {
 		return dst, false
@@ -27,9 +25,9 @@ func (c *Compressor) Append(dst, src []byte, limit int) ([]byte, bool) {
 	return r.out, true
 }
 
-// forget makes all entries of the table invalid and room for positions of n
-// bytes. The base stays above zero, the value of a slot never used.
-func (c *Compressor) forget(n int) {
+// prepareTable readies the table for an input of n bytes, clearing it if positions would overflow. base
+// stays above zero, which marks an unused slot.
+func (c *Compressor) prepareTable(n int) {
 	if c.table == nil {
 		c.table = make([]uint32, 1<<hashBits)
 		c.base = 1
@@ -40,24 +38,24 @@ func (c *Compressor) forget(n int) {
 	}
 }
 
-// run is one compression under way: the output and the literal run open in it.
-type run struct {
+// encoder is the state of one compression: the output and its unfinished literal run.
+type encoder struct {
 	src      []byte
 	pos      int // next byte of src to encode
 	out      []byte
-	start    int // where our part of out begins
-	limit    int // bytes our part may have
-	literals int // bytes in the open run
+	start    int // offset in out where the compressed data starts
+	limit    int // maximum compressed size in bytes
+	literals int // length of the current literal run
 }
 
-// open reserves the byte that will say how long the literal run is.
-func (r *run) open() {
+// open starts a literal run by reserving its length byte.
+func (r *encoder) open() {
 	r.out = append(r.out, 0)
 	r.literals = 0
 }
 
-// close writes the length of the open run, or takes its byte back if it is empty.
-func (r *run) close() {
+// close ends the literal run by writing its length byte, or removing that byte if the run is empty.
+func (r *encoder) close() {
 	if r.literals == 0 {
 		r.out = r.out[:len(r.out)-1]
 		return
@@ -65,8 +63,8 @@ func (r *run) close() {
 	r.out[len(r.out)-r.literals-1] = byte(r.literals - 1)
 }
 
-// literal moves one byte of the input into the open run.
-func (r *run) literal() {
+// literal copies one input byte to the current literal run.
+func (r *encoder) literal() {
 	r.out = append(r.out, r.src[r.pos])
 	r.pos++
 	r.literals++
@@ -76,12 +74,12 @@ func (r *run) literal() {
 	}
 }
 
-// used is how many bytes have been written, the open run's length byte included.
-func (r *run) used() int { return len(r.out) - r.start }
+// used returns the output size so far, including the current run's length byte.
+func (r *encoder) used() int { return len(r.out) - r.start }
 
 // finish encodes the last bytes, too few to hash, as literals. It returns false
 // if they might not fit.
-func (r *run) finish() bool {
+func (r *encoder) finish() bool {
 	if r.used()+3 > r.limit {
 		return false
 	}
@@ -94,11 +92,11 @@ func (r *run) finish() bool {
 
 // compress encodes all but the last bytes of the input. It returns false when the
 // limit is reached.
-func (c *Compressor) compress(r *run) bool {
+func (c *Compressor) compress(r *encoder) bool {
 	base := c.base
 	c.base += uint32(len(r.src))
 	src := r.src
-	end := len(src) - 2 // no three bytes begin here or later
+	end := len(src) - 2 // fewer than three bytes remain from here on
 	for r.pos < end {
 		slot := &c.table[hash(src[r.pos:])]
 		seen := *slot
@@ -118,7 +116,7 @@ func (c *Compressor) compress(r *run) bool {
 		if r.pos >= end {
 			break
 		}
-		// Of the bytes just copied only the last two positions are remembered.
+		// Only the last two positions of the match are added to the table.
 		c.table[hash(src[r.pos-2:])] = base + uint32(r.pos-2)
 		c.table[hash(src[r.pos-1:])] = base + uint32(r.pos-1)
 	}
@@ -135,12 +133,12 @@ func same3(p []byte, i, j int) bool {
 	return p[i] == p[j] && p[i+1] == p[j+1] && p[i+2] == p[j+2]
 }
 
-// reference encodes the longest match of the input at pos with that at ref. It
-// returns false if it might not fit.
-func (r *run) reference(ref int) bool {
+// reference emits a back-reference for the match between r.pos and ref. It returns false if the output
+// might exceed the limit.
+func (r *encoder) reference(ref int) bool {
 	spare := 4
 	if r.literals == 0 {
-		spare = 3 // the empty run's length byte is taken back
+		spare = 3 // close removes the empty run's length byte
 	}
 	if r.used()+spare >= r.limit {
 		return false
@@ -159,9 +157,9 @@ func (r *run) reference(ref int) bool {
 	return true
 }
 
-// matchLen returns how many bytes at ref equal those at pos, of which three are
-// known to. It stops where liblzf does: it compares sixteen more at once where at
-// least that many are left, and then up to two short of the longest possible.
+// matchLen returns the length of the match between ref and pos, whose first three bytes are known to be
+// equal. It stops exactly where liblzf does: two bytes before the end of the input, except that 16
+// bytes are compared without that check if enough input remains.
 func matchLen(src []byte, ref, pos int) int {
 	n := 2
 	longest := min(len(src)-pos-2, maxMatch)

@@ -1,8 +1,7 @@
 package lzf
 
-// AppendDecompress appends to dst what src decompresses to, which must be exactly
-// n bytes. On ErrCorrupt it returns dst unchanged. The caller bounds n, by
-// [MaxRatio] times the length of src at the most.
+// AppendDecompress decompresses src, which must yield exactly n bytes, and appends the result to dst.
+// On ErrCorrupt it returns dst unchanged. The caller must limit n to at most [MaxRatio] times len(src).
 func AppendDecompress(dst, src []byte, n int) ([]byte, error) {
 	start := len(dst)
 	out := grow(dst, n)
@@ -44,7 +43,7 @@ func AppendDecompress(dst, src []byte, n int) ([]byte, error) {
 	return out, nil
 }
 
-// grow returns dst with room for n more bytes.
+// grow returns dst with capacity for n more bytes.
 func grow(dst []byte, n int) []byte {
 	if cap(dst)-len(dst) >= n {
 		return dst
@@ -54,8 +53,8 @@ func grow(dst []byte, n int) []byte {
 	return out
 }
 
-// appendCopy appends length bytes of out from ref on; the two may overlap, which
-// repeats the bytes between. out has room for them.
+// appendCopy appends length bytes starting at out[ref]. The source may overlap the appended bytes,
+// which repeats the pattern. out must have enough capacity.
 func appendCopy(out []byte, ref, length int) []byte {
 	if ref+length <= len(out) {
 		return append(out, out[ref:ref+length]...)

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// samples are inputs of different texture: repetitive, random, mixed.
+// samples returns repetitive, random and mixed inputs.
 func samples() [][]byte {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	noise := make([]byte, 5000)
@@ -23,7 +23,7 @@ func samples() [][]byte {
 		[]byte("a"), []byte("aa"), []byte("aaa"), []byte("aaaa"),
 		[]byte(strings.Repeat("a", 21)),
 		[]byte(strings.Repeat("a", 100_000)),
-		[]byte(strings.Repeat("0123456789abcdef", 700)), // beyond the window
+		[]byte(strings.Repeat("0123456789abcdef", 700)), // longer than the window
 		noise, few,
 		append(append(bytes.Clone(noise), noise...), few...),
 	}
@@ -38,15 +38,15 @@ func TestRoundTrip(t *testing.T) {
 		}
 		out, err := AppendDecompress([]byte("kept"), z[len("before"):], len(s))
 		if err != nil || string(out) != "kept"+string(s) {
-			t.Errorf("sample %d: came back different (%v)", i, err)
+			t.Errorf("sample %d: round trip mismatch (%v)", i, err)
 		}
 	}
 }
 
-// What a Compressor makes of an input does not depend on what it saw before.
-func TestCompressorForgets(t *testing.T) {
+// A Compressor's output does not depend on earlier inputs.
+func TestCompressorReuse(t *testing.T) {
 	var used Compressor
-	used.base = 1<<32 - 100_000 // the table is cleared on the way
+	used.base = 1<<32 - 100_000 // close to overflow, where the table is cleared
 	for i, s := range samples() {
 		var fresh Compressor
 		want, _ := fresh.Append(nil, s, 2*len(s)+16)
@@ -57,7 +57,7 @@ func TestCompressorForgets(t *testing.T) {
 	}
 }
 
-func TestCompressKeepsToLimit(t *testing.T) {
+func TestCompressRespectsLimit(t *testing.T) {
 	var c Compressor
 	for i, s := range samples() {
 		whole, _ := c.Append(nil, s, 2*len(s)+16)
@@ -73,20 +73,20 @@ func TestCompressKeepsToLimit(t *testing.T) {
 	}
 }
 
-func TestDecompressRefuses(t *testing.T) {
+func TestDecompressRejectsCorruptData(t *testing.T) {
 	tests := []struct {
 		name string
 		in   string
 		n    int
 	}{
-		{"a literal run cut short", "\x04abc", 5},
-		{"more than announced", "\x02abc", 2},
-		{"less than announced", "\x02abc", 4},
+		{"truncated literal run", "\x04abc", 5},
+		{"longer than declared", "\x02abc", 2},
+		{"shorter than declared", "\x02abc", 4},
 		{"a reference before the start", "\x00a\x20\x01", 4},
 		{"a reference without its distance", "\x00a\x20", 4},
 		{"a long reference without its length", "\x00a\xe0", 20},
 		{"a reference beyond the announced length", "\x00a\xe0\xff\x00", 100},
-		{"nothing where something is announced", "", 1},
+		{"empty input", "", 1},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -98,7 +98,7 @@ func TestDecompressRefuses(t *testing.T) {
 	}
 }
 
-// Three bytes make 264 at the most, which MaxRatio promises.
+// A 3-byte back-reference expands to at most 264 bytes, matching MaxRatio.
 func TestMaxRatio(t *testing.T) {
 	out, err := AppendDecompress(nil, []byte("\x00a\xe0\xff\x00"), 1+264)
 	if err != nil || len(out) != 265 || MaxRatio != 264/3 {
@@ -115,7 +115,7 @@ func FuzzRoundTrip(f *testing.F) {
 		z, ok := c.Append(nil, s, len(s)+len(s)/16+16)
 		if !ok {
 			if len(s) > 0 {
-				t.Fatal("no room, though even literals alone fit")
+				t.Fatal("limit exceeded, although the input fits uncompressed")
 			}
 			return
 		}
