@@ -106,7 +106,7 @@ func Read(v *rdb.Value, l *Limits) (out keyspace.Value, err error) {
 		return readVectors(v)
 	case rdb.KindSuggestions:
 		return readSuggestions(v)
-	case rdb.KindOwn:
+	case rdb.KindCustom:
 		return readOwn(v)
 	case rdb.KindString:
 		s := v.String

@@ -12,7 +12,7 @@ import (
 func writeOwn(w *rdb.Writer, v keyspace.Value) {
 	view := own.ViewOf(v)
 	t := view.Type()
-	w.PutValue(rdb.Value{Kind: rdb.KindOwn, Type: rdb.TypeModule2, ModuleName: t.Name, ModuleVersion: t.Version, EachPart: func(put func(*rdb.ModulePart)) {
+	w.PutValue(rdb.Value{Kind: rdb.KindCustom, Type: rdb.TypeModule2, ModuleName: t.Name, ModuleVersion: t.Version, EachPart: func(put func(*rdb.ModulePart)) {
 		put(&rdb.ModulePart{Code: rdb.ModuleUint, Int: uint64(view.Len())})
 		part := rdb.ModulePart{Code: rdb.ModuleString}
 		for field, data := range view.All() {

@@ -39,7 +39,7 @@ func TestOwnValuesInFiles(t *testing.T) {
 	if !errors.Is(err, ErrEmpty) {
 		t.Errorf("a value without fields: %v", err)
 	}
-	twice := rdb.Value{Kind: rdb.KindOwn, Type: rdb.TypeModule2, ModuleName: "counters1", Parts: []rdb.ModulePart{{Code: rdb.ModuleUint, Int: 2}}}
+	twice := rdb.Value{Kind: rdb.KindCustom, Type: rdb.TypeModule2, ModuleName: "counters1", Parts: []rdb.ModulePart{{Code: rdb.ModuleUint, Int: 2}}}
 	for range 4 {
 		twice.Parts = append(twice.Parts, rdb.ModulePart{Code: rdb.ModuleString, String: []byte("x")})
 	}

@@ -107,7 +107,7 @@ func cmdPFAdd(c *Ctx) error {
 func (c *Ctx) addToDense(key, b []byte) (changes int, err error) {
 	mine := false
 	for _, element := range c.Args[2:] {
-		p := hll.PlaceOf(element)
+		p := hll.UpdateFor(element)
 		if !hll.Raises(b, p) {
 			continue
 		}
@@ -132,7 +132,7 @@ func (c *Ctx) addToCopy(key, b []byte, there bool) (changes int, err error) {
 	b = c.Scratch
 	for _, element := range c.Args[2:] {
 		var changed bool
-		if b, changed, err = hll.Set(b, hll.PlaceOf(element), c.Opt.HLLSparseMaxBytes); err != nil {
+		if b, changed, err = hll.Set(b, hll.UpdateFor(element), c.Opt.HLLSparseMaxBytes); err != nil {
 			return 0, errCorruptSketch
 		}
 		if changed {

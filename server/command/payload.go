@@ -41,7 +41,7 @@ func PayloadReader(name string, o *Options) func(arg []byte) *Payload {
 func readDump(dump []byte, unsummed bool, l *codec.Limits) (keyspace.Value, error) {
 	parse := rdb.ParseDump
 	if unsummed {
-		parse = rdb.ParseDumpUnsummed
+		parse = rdb.ParseDumpNoChecksum
 	}
 	read, err := parse(dump)
 	if err != nil {

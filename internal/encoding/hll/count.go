@@ -5,7 +5,7 @@ import "math"
 // histogram counts the registers of each value.
 type histogram [registerMax + 1]int
 
-// Count estimates how many different elements were added to a sketch.
+// Count returns the estimated cardinality of a sketch.
 func Count(b []byte) (uint64, error) {
 	var h histogram
 	if IsDense(b) {
@@ -18,7 +18,7 @@ func Count(b []byte) (uint64, error) {
 	return h.estimate(), nil
 }
 
-// addDense counts the registers of a dense sketch, four in three bytes.
+// addDense adds the registers of a dense sketch to h. Every three bytes hold four registers.
 func (h *histogram) addDense(b []byte) {
 	for p := b[headerBytes:]; len(p) >= 3; p = p[3:] {
 		four := uint(p[0]) | uint(p[1])<<8 | uint(p[2])<<16
@@ -29,9 +29,8 @@ func (h *histogram) addDense(b []byte) {
 	}
 }
 
-// estimate is the improved raw estimator of Ertl's paper, section 4. The
-// conversions keep compilers from fusing a multiplication with an addition: every
-// machine must get the same number.
+// estimate implements the improved raw estimator from section 4 of Ertl's paper. The float64
+// conversions prevent fused multiply-add, so that every platform computes the same result.
 func (h *histogram) estimate() uint64 {
 	const (
 		m     = float64(Registers)
@@ -43,7 +42,7 @@ func (h *histogram) estimate() uint64 {
 	}
 	z += float64(m * sigma(float64(h[0])/m))
 	if z == 0 {
-		return 1 << 63 // no sketch of ours; Redis's conversion of infinity
+		return 1 << 63 // only for crafted sketches; matches Redis's conversion of infinity
 	}
 	return uint64(math.Round(alpha * m * m / z))
 }
@@ -80,11 +79,10 @@ func tau(x float64) float64 {
 	}
 }
 
-// Union holds the registers of several sketches together. The zero value is that of
-// none.
+// Union holds the register-wise maximum of several sketches. The zero value is empty.
 type Union [Registers]uint8
 
-// Add makes a sketch part of the union.
+// Add merges a sketch into the union.
 func (u *Union) Add(b []byte) error {
 	if IsDense(b) {
 		for i := range u {
@@ -99,7 +97,7 @@ func (u *Union) Add(b []byte) error {
 	})
 }
 
-// Count estimates how many different elements the sketches have seen together.
+// Count returns the estimated cardinality of the union.
 func (u *Union) Count() uint64 {
 	var h histogram
 	for _, v := range u {
@@ -115,7 +113,7 @@ func (u *Union) MergeInto(b []byte, sparseMax int) ([]byte, error) {
 		if v == 0 {
 			continue
 		}
-		p, err := Place{i, v}, error(nil)
+		p, err := Update{i, v}, error(nil)
 		if IsDense(b) {
 			setDense(b, p)
 		} else if b, _, err = c.set(b, p, sparseMax); err != nil {

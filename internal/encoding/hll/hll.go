@@ -6,12 +6,12 @@ import (
 	"math/bits"
 )
 
-// ErrCorrupt says that a sketch's registers make no sense.
+// ErrCorrupt reports that a sketch's registers cannot be decoded.
 var ErrCorrupt = errors.New("hll: corrupt sketch")
 
 const (
-	indexBits = 14             // of a hash choose the register,
-	rankBits  = 64 - indexBits // and the others are looked at for zeros
+	indexBits = 14             // hash bits that select the register
+	rankBits  = 64 - indexBits // hash bits scanned for trailing zeros
 	// Registers is how many registers a sketch has.
 	Registers = 1 << indexBits
 	indexMask = Registers - 1
@@ -22,7 +22,7 @@ const (
 	headerBytes = 16
 	offEncoding = 4
 	offCount    = 8
-	staleBit    = 0x80 // in the last byte of the count: it is not the count any more
+	staleBit    = 0x80 // in the last byte of the cached count; marks the count as invalid
 
 	dense  = 0
 	sparse = 1
@@ -33,7 +33,7 @@ const (
 
 var magic = [4]byte{'H', 'Y', 'L', 'L'}
 
-// New returns an empty sketch, sparse.
+// New returns an empty sparse sketch.
 func New() []byte {
 	b := make([]byte, headerBytes, 64)
 	copy(b, magic[:])
@@ -41,8 +41,7 @@ func New() []byte {
 	return appendZeros(b, Registers)
 }
 
-// Valid reports whether b looks like a sketch. All other functions want one that
-// does.
+// Valid reports whether b has a valid header and length. All other functions require this.
 func Valid(b []byte) bool {
 	if len(b) < headerBytes || [4]byte(b) != magic {
 		return false
@@ -53,38 +52,35 @@ func Valid(b []byte) bool {
 // IsDense reports whether a sketch is dense.
 func IsDense(b []byte) bool { return b[offEncoding] == dense }
 
-// Cached returns the count that was noted with [Cache]; false if the sketch has
-// changed since.
+// Cached returns the count stored by [Cache], and false if it has been invalidated.
 func Cached(b []byte) (uint64, bool) {
 	return binary.LittleEndian.Uint64(b[offCount:]), b[headerBytes-1]&staleBit == 0
 }
 
-// Cache notes a count.
+// Cache stores n as the sketch's cached count.
 func Cache(b []byte, n uint64) { binary.LittleEndian.PutUint64(b[offCount:], n) }
 
-// Invalidate forgets what [Cache] noted.
+// Invalidate marks the cached count as stale.
 func Invalidate(b []byte) { b[headerBytes-1] |= staleBit }
 
-// Place is all that a sketch needs of an element: its register, and the value that the
-// register must have at least.
-type Place struct {
+// Update is the effect of adding an element: Register is raised to at least Rank.
+type Update struct {
 	Register int
 	Rank     uint8
 }
 
-// PlaceOf hashes an element.
-func PlaceOf(element []byte) Place {
+// UpdateFor hashes an element and returns its register update.
+func UpdateFor(element []byte) Update {
 	const seed = 0xadc83b19
 	h := murmur64A(element, seed)
 	rank := bits.TrailingZeros64(h>>indexBits | 1<<rankBits)
-	return Place{Register: int(h & indexMask), Rank: uint8(rank + 1)}
+	return Update{Register: int(h & indexMask), Rank: uint8(rank + 1)}
 }
 
-// Set raises a register, unless it is as high already. A sparse sketch is made
-// dense rather than longer than sparseMax bytes. Set works in place where capacity
-// allows, and returns the sketch, as append does. The caller must invalidate the
-// cached count.
-func Set(b []byte, p Place, sparseMax int) (_ []byte, changed bool, err error) {
+// Set applies p, unless the register is already at least p.Rank. A sparse sketch that would exceed
+// sparseMax bytes is promoted to dense. Like append, Set works in place if capacity allows and returns
+// the sketch. The caller must invalidate the cached count.
+func Set(b []byte, p Update, sparseMax int) (_ []byte, changed bool, err error) {
 	if IsDense(b) {
 		return b, setDense(b, p), nil
 	}
@@ -93,12 +89,12 @@ func Set(b []byte, p Place, sparseMax int) (_ []byte, changed bool, err error) {
 }
 
 // Raises reports whether a dense sketch would be changed by [Set].
-func Raises(b []byte, p Place) bool { return denseRegister(b, p.Register) < p.Rank }
+func Raises(b []byte, p Update) bool { return denseRegister(b, p.Register) < p.Rank }
 
 // Register returns a register of a dense sketch.
 func Register(b []byte, i int) uint8 { return denseRegister(b, i) }
 
-// denseRegister reads six bits, the lowest first, which may lie in two bytes.
+// denseRegister reads the 6-bit register i, which is stored LSB first and may span two bytes.
 func denseRegister(b []byte, i int) uint8 {
 	at := i * registerBits
 	first, shift := headerBytes+at/8, uint(at%8)
@@ -109,7 +105,7 @@ func denseRegister(b []byte, i int) uint8 {
 	return uint8(v & registerMax)
 }
 
-func setDense(b []byte, p Place) bool {
+func setDense(b []byte, p Update) bool {
 	if !Raises(b, p) {
 		return false
 	}
@@ -122,7 +118,7 @@ func setDense(b []byte, p Place) bool {
 	return true
 }
 
-// ToDense returns a sketch as a dense one; one that is dense is returned as it is.
+// ToDense converts a sketch to the dense encoding. A dense sketch is returned unchanged.
 func ToDense(b []byte) ([]byte, error) {
 	if IsDense(b) {
 		return b, nil
@@ -132,7 +128,7 @@ func ToDense(b []byte) ([]byte, error) {
 	d[offEncoding] = dense
 	err := eachRun(b, func(at int, r run) {
 		for i := at; r.value > 0 && i < at+r.length; i++ {
-			setDense(d, Place{i, r.value})
+			setDense(d, Update{i, r.value})
 		}
 	})
 	if err != nil {

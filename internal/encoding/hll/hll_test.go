@@ -12,21 +12,20 @@ import (
 
 func element(n uint64) []byte { return binary.LittleEndian.AppendUint64(nil, n) }
 
-// A sketch holds, in every form it goes through, the registers that a plain array
-// does.
+// In both encodings, a sketch has the same registers as a plain array model.
 func TestSketchAgreesWithAPlainArray(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		sparseMax := rapid.SampledFrom([]int{0, 30, 100, 3000, 15000}).Draw(t, "sparseMax")
 		spread := rapid.SampledFrom([]int{8, 100, Registers}).Draw(t, "spread")
 		highest := rapid.SampledFrom([]int{2, 4, 32, 51}).Draw(t, "highest")
-		var twin Union
+		var model Union
 		s := New()
 		n := rapid.IntRange(1, 300).Draw(t, "n")
 		r := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0))
 		for range n {
-			p := Place{r.IntN(spread), uint8(1 + r.IntN(highest))}
-			was := twin[p.Register]
-			twin[p.Register] = max(was, p.Rank)
+			p := Update{r.IntN(spread), uint8(1 + r.IntN(highest))}
+			was := model[p.Register]
+			model[p.Register] = max(was, p.Rank)
 			var changed bool
 			var err error
 			if s, changed, err = Set(s, p, sparseMax); err != nil || changed != (p.Rank > was) {
@@ -35,11 +34,11 @@ func TestSketchAgreesWithAPlainArray(t *testing.T) {
 			checkLength(t, s, sparseMax)
 		}
 		var got Union
-		if err := got.Add(s); err != nil || got != twin {
+		if err := got.Add(s); err != nil || got != model {
 			t.Fatalf("registers differ: %v", err)
 		}
-		if n, err := Count(s); err != nil || n != twin.Count() {
-			t.Fatalf("count %d, %v, want %d", n, err, twin.Count())
+		if n, err := Count(s); err != nil || n != model.Count() {
+			t.Fatalf("count %d, %v, want %d", n, err, model.Count())
 		}
 	})
 }
@@ -54,9 +53,8 @@ func checkLength(t *rapid.T, s []byte, sparseMax int) {
 	}
 }
 
-// Merging makes of a sparse sketch the very bytes that setting the registers one
-// after the other makes.
-func TestMergingIsSettingEach(t *testing.T) {
+// MergeInto produces the same bytes as setting each register in order.
+func TestMergeMatchesRepeatedSet(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0))
 		sparseMax := rapid.SampledFrom([]int{100, 3000}).Draw(t, "sparseMax")
@@ -64,7 +62,7 @@ func TestMergingIsSettingEach(t *testing.T) {
 		a, b := New(), New()
 		var u Union
 		for range rapid.IntRange(0, 200).Draw(t, "n") {
-			p := Place{r.IntN(spread), uint8(1 + r.IntN(4))}
+			p := Update{r.IntN(spread), uint8(1 + r.IntN(4))}
 			if r.IntN(2) == 0 {
 				a, _, _ = Set(a, p, sparseMax)
 				b, _, _ = Set(b, p, sparseMax)
@@ -74,7 +72,7 @@ func TestMergingIsSettingEach(t *testing.T) {
 		}
 		for i, v := range u {
 			if v > 0 {
-				a, _, _ = Set(a, Place{i, v}, sparseMax)
+				a, _, _ = Set(a, Update{i, v}, sparseMax)
 			}
 		}
 		b, err := u.MergeInto(b, sparseMax)
@@ -84,8 +82,8 @@ func TestMergingIsSettingEach(t *testing.T) {
 	})
 }
 
-// The standard error over many sketches is at most what the documentation of Redis
-// says: 0.81 %. It is looked at where linear counting ends and where it is far away.
+// The standard error over many sketches is at most the 0.81% that Redis documents. It is measured both
+// near and far from the upper end of the linear counting range.
 func TestStandardError(t *testing.T) {
 	const sketches = 60
 	checks := []uint64{1000, 10_000, 40_000, 100_000}
@@ -93,7 +91,7 @@ func TestStandardError(t *testing.T) {
 	for k := range uint64(sketches) {
 		var u Union
 		for n, i := uint64(1), 0; i < len(checks); n++ {
-			p := PlaceOf(element(n<<16 | k))
+			p := UpdateFor(element(n<<16 | k))
 			u[p.Register] = max(u[p.Register], p.Rank)
 			if n == checks[i] {
 				off := float64(u.Count())/float64(n) - 1
@@ -103,7 +101,7 @@ func TestStandardError(t *testing.T) {
 		}
 	}
 	for i, n := range checks {
-		// Of so few sketches the error is itself known to a tenth only.
+		// With so few sketches, the measured error is only accurate to about 10%.
 		if got := math.Sqrt(sum[i] / sketches); got > 0.0081*1.15 {
 			t.Errorf("%d elements: standard error %.4f", n, got)
 		} else {
@@ -120,7 +118,7 @@ func TestSelfTestPasses(t *testing.T) {
 
 func TestDecode(t *testing.T) {
 	s := New()
-	for _, p := range []Place{{100, 3}, {101, 3}, {102, 7}, {5000, 1}, {0, 2}} {
+	for _, p := range []Update{{100, 3}, {101, 3}, {102, 7}, {5000, 1}, {0, 2}} {
 		s, _, _ = Set(s, p, 3000)
 	}
 	want := "v:2,1 Z:99 v:3,2 v:7,1 Z:4897 v:1,1 Z:11383"
@@ -129,12 +127,12 @@ func TestDecode(t *testing.T) {
 	}
 }
 
-// Whatever the bytes are: an estimate or an error, and a sketch that stays one.
+// Arbitrary bytes yield an estimate or an error, and a valid sketch stays valid after Set.
 func FuzzForeignBytes(f *testing.F) {
 	s := New()
 	f.Add(s[headerBytes:], false, []byte("a"))
 	for i := range uint64(50) {
-		s, _, _ = Set(s, PlaceOf(element(i)), 3000)
+		s, _, _ = Set(s, UpdateFor(element(i)), 3000)
 	}
 	f.Add(s[headerBytes:], false, []byte("b"))
 	f.Add([]byte(strings.Repeat("\xff", 500)), true, []byte("c"))
@@ -164,13 +162,13 @@ func FuzzForeignBytes(f *testing.F) {
 			t.Fatalf("count %d, union %d", n, u.Count())
 		}
 		Decode(nil, b)
-		after, _, setErr := Set(b, PlaceOf(el), 3000)
+		after, _, setErr := Set(b, UpdateFor(el), 3000)
 		if err == nil && setErr != nil {
-			t.Fatalf("a sound sketch is not after all: %v", setErr)
+			t.Fatalf("Set failed on a valid sketch: %v", setErr)
 		}
 		if setErr == nil {
 			if _, after := Count(after); err == nil && after != nil {
-				t.Fatalf("unsound after a change: %v", after)
+				t.Fatalf("sketch is corrupt after Set: %v", after)
 			}
 		}
 		if _, err := u.MergeInto(New(), 3000); err != nil {
@@ -194,7 +192,7 @@ func FuzzValid(f *testing.F) {
 func BenchmarkCountDense(b *testing.B) {
 	d, _ := ToDense(New())
 	for i := range uint64(100_000) {
-		Set(d, PlaceOf(element(i)), 0)
+		Set(d, UpdateFor(element(i)), 0)
 	}
 	for b.Loop() {
 		Count(d)
@@ -204,9 +202,9 @@ func BenchmarkCountDense(b *testing.B) {
 func BenchmarkSetSparse(b *testing.B) {
 	s := New()
 	for i := range uint64(700) {
-		s, _, _ = Set(s, PlaceOf(element(i)), 3000)
+		s, _, _ = Set(s, UpdateFor(element(i)), 3000)
 	}
 	for i := uint64(0); b.Loop(); i++ {
-		Set(s, PlaceOf(element(i%700)), 3000)
+		Set(s, UpdateFor(element(i%700)), 3000)
 	}
 }

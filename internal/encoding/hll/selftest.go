@@ -7,17 +7,17 @@ import (
 )
 
 const (
-	// selfTestElements is as many as take some milliseconds: who runs a self test on
-	// a server that serves does not want it to stop for long.
+	// selfTestElements keeps the self-test to a few milliseconds, so that it does not stall a
+	// production server.
 	selfTestElements = 100_000
-	// standardError is what a sketch of 16384 registers has: 1.04/√16384.
+	// standardError is the standard error for 16384 registers: 1.04/√16384.
 	standardError = 0.0081
-	// selfTestErrors is how many standard errors are put up with.
+	// selfTestErrors is the tolerance, in standard errors.
 	selfTestErrors = 4
 )
 
-// SelfTest checks that registers keep what is written to them, and that sketches
-// estimate as well as they should, sparse and dense. It takes some milliseconds.
+// SelfTest checks register reads and writes, and the accuracy of sparse and dense estimates. It takes a
+// few milliseconds.
 func SelfTest() error {
 	if err := testRegisters(); err != nil {
 		return err
@@ -30,15 +30,15 @@ func testRegisters() error {
 	if err != nil {
 		return err
 	}
-	var twin Union
+	var model Union
 	seed := uint64(1)
 	for range 10 * Registers {
 		seed = seed*6364136223846793005 + 1442695040888963407
-		p := Place{int(seed >> 50), uint8(seed >> 20 & registerMax)}
+		p := Update{int(seed >> 50), uint8(seed >> 20 & registerMax)}
 		setDense(d, p)
-		twin[p.Register] = max(twin[p.Register], p.Rank)
+		model[p.Register] = max(model[p.Register], p.Rank)
 	}
-	for i, want := range twin {
+	for i, want := range model {
 		if got := denseRegister(d, i); got != want {
 			return fmt.Errorf("register %d should be %d but is %d", i, want, got)
 		}
@@ -53,7 +53,7 @@ func testEstimates() error {
 	for n := uint64(1); n <= selfTestElements; n++ {
 		var element [8]byte
 		binary.LittleEndian.PutUint64(element[:], n)
-		p := PlaceOf(element[:])
+		p := UpdateFor(element[:])
 		u[p.Register] = max(u[p.Register], p.Rank)
 		var err error
 		if s, _, err = Set(s, p, sparseMax); err != nil {
@@ -65,10 +65,10 @@ func testEstimates() error {
 		check *= 10
 		got, err := Count(s)
 		if err != nil || got != u.Count() {
-			return fmt.Errorf("the same registers give %d and %d", got, u.Count())
+			return fmt.Errorf("identical registers give different estimates: %d and %d", got, u.Count())
 		}
 		if off := math.Abs(float64(got) - float64(n)); off > math.Ceil(selfTestErrors*standardError*float64(n)) {
-			return fmt.Errorf("%d elements are estimated %.0f off", n, off)
+			return fmt.Errorf("estimate for %d elements is off by %.0f", n, off)
 		}
 	}
 	return nil

@@ -3,21 +3,21 @@ package hll
 import "strconv"
 
 const (
-	zeroMax   = 64 // registers of the short run of zeros
-	valueMax  = 32 // the highest value of a run,
-	runMax    = 4  // and the longest
+	zeroMax   = 64 // longest run of zeros in a one-byte opcode
+	valueMax  = 32 // largest register value in the sparse encoding
+	runMax    = 4  // longest run of a nonzero value
 	xzeroFlag = 0x40
 	valueFlag = 0x80
 )
 
-// run is one opcode of a sparse sketch: length registers of one value.
+// run is a decoded sparse opcode: consecutive registers with the same value.
 type run struct {
-	value  uint8 // 0: zeros
-	length int   // in registers
-	bytes  int   // of the opcode
+	value  uint8
+	length int // in registers
+	bytes  int // encoded size of the opcode
 }
 
-// runAt reads the opcode at b[at:], which is not empty; false if it is cut off.
+// runAt decodes the opcode at b[at], which must exist. It returns false if the opcode is truncated.
 func runAt(b []byte, at int) (run, bool) {
 	op := b[at]
 	switch {
@@ -44,8 +44,8 @@ func valueRun(value uint8, n int) byte {
 	return valueFlag | (value-1)<<2 | byte(n-1)
 }
 
-// eachRun calls f with every run and the register it begins with, never beyond the
-// last register. It returns ErrCorrupt unless there are exactly as many as needed.
+// eachRun calls f with each run and the index of its first register, never going past the last
+// register. It returns ErrCorrupt unless the runs cover exactly [Registers] registers.
 func eachRun(b []byte, f func(at int, r run)) error {
 	register := 0
 	for at := headerBytes; at < len(b); {
@@ -63,16 +63,16 @@ func eachRun(b []byte, f func(at int, r run)) error {
 	return nil
 }
 
-// cursor says where a search begins: at an opcode, the register it begins with, and
-// the opcode before it. The zero value is the beginning. Registers that are set in
-// ascending order need about one walk for all.
+// cursor remembers where to resume a search in a sparse sketch: an opcode, its first register, and the
+// preceding opcode. The zero value is the start of the sketch. It lets updates in ascending register
+// order share about one pass.
 type cursor struct {
-	at, before int // offsets; 0: none
+	at, before int // byte offsets, or 0 if unset
 	register   int
 }
 
 // set is Set for a sparse sketch.
-func (c *cursor) set(b []byte, p Place, sparseMax int) (_ []byte, changed bool, err error) {
+func (c *cursor) set(b []byte, p Update, sparseMax int) (_ []byte, changed bool, err error) {
 	if p.Rank > valueMax {
 		return promote(b, p)
 	}
@@ -95,8 +95,8 @@ func (c *cursor) set(b []byte, p Place, sparseMax int) (_ []byte, changed bool, 
 	return c.join(substitute(b, at, r.bytes, ops), at), true, nil
 }
 
-// seek returns the opcode that holds a register and the register that begins with
-// it. The cursor is left at the opcode before, where there is one.
+// seek returns the offset, first register and run of the opcode that covers register. It leaves the
+// cursor at the preceding opcode, if any.
 func (c *cursor) seek(b []byte, register int) (at, first int, r run, err error) {
 	if c.at == 0 || register < c.register {
 		*c = cursor{at: headerBytes}
@@ -120,7 +120,7 @@ func (c *cursor) seek(b []byte, register int) (at, first int, r run, err error) 
 	return 0, 0, run{}, ErrCorrupt
 }
 
-// split appends what the opcode r becomes when its n-th register is raised.
+// split appends the opcodes that replace r when its nth register is set to rank.
 func split(ops []byte, r run, n int, rank uint8) []byte {
 	part := func(n int) {
 		switch {
@@ -141,7 +141,7 @@ func split(ops []byte, r run, n int, rank uint8) []byte {
 func substitute(b []byte, at, n int, with []byte) []byte {
 	old := len(b)
 	if more := len(with) - n; more > 0 {
-		b = append(b, with[:more]...) // to make room: overwritten next
+		b = append(b, with[:more]...) // only extends b; the bytes are overwritten below
 		copy(b[at+len(with):], b[at+n:old])
 	} else {
 		copy(b[at+len(with):], b[at+n:])
@@ -151,17 +151,16 @@ func substitute(b []byte, at, n int, with []byte) []byte {
 	return b
 }
 
-// joinSpan is how many opcodes are looked at after a change: those it made, and
-// their neighbours.
+// joinSpan is the number of opcodes to check for merging after a change: the new ones and their
+// neighbors.
 const joinSpan = 5
 
-// join makes neighbouring runs of one value one, from the opcode before the changed
-// one on.
+// join merges adjacent runs with the same value, starting at the opcode before the changed one.
 func (c *cursor) join(b []byte, changed int) []byte {
 	at := c.at
 	if at == changed && c.before > 0 {
 		at = c.before
-		*c = cursor{} // which opcode is before that one is not known
+		*c = cursor{} // reset, because the opcode before c.before is unknown
 	}
 	for n := 0; n < joinSpan && at < len(b); n++ {
 		r, ok := runAt(b, at)
@@ -182,7 +181,7 @@ func (c *cursor) join(b []byte, changed int) []byte {
 }
 
 // promote makes a sketch dense and sets the register that did not fit.
-func promote(b []byte, p Place) ([]byte, bool, error) {
+func promote(b []byte, p Update) ([]byte, bool, error) {
 	d, err := ToDense(b)
 	if err != nil {
 		return nil, false, err
@@ -190,8 +189,8 @@ func promote(b []byte, p Place) ([]byte, bool, error) {
 	return d, setDense(d, p), nil
 }
 
-// Decode appends a sparse sketch's runs as text: z:n and Z:n for zeros in one byte
-// and in two, v:value,n for others. Corrupt ones end the text.
+// Decode appends a sparse sketch's runs as text: z:n and Z:n for one- and two-byte runs of zeros, and
+// v:value,n otherwise. It stops at a truncated opcode.
 func Decode(dst, b []byte) []byte {
 	for at := headerBytes; at < len(b); {
 		r, ok := runAt(b, at)

@@ -8,7 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/lzf"
 )
 
-// AppendLen appends a length as the format writes it, in 1, 2, 5 or 9 bytes.
+// AppendLen appends n in the RDB length encoding, which takes 1, 2, 5 or 9 bytes.
 func AppendLen(dst []byte, n uint64) []byte {
 	switch {
 	case n < 1<<6:
@@ -22,8 +22,8 @@ func AppendLen(dst []byte, n uint64) []byte {
 	}
 }
 
-// AppendInt appends n as a string: as 8, 16 or 32 bits where they hold it,
-// otherwise as decimal digits.
+// AppendInt appends n as an RDB string: in the 8-, 16- or 32-bit integer encoding if it fits, otherwise
+// as decimal digits.
 func AppendInt(dst []byte, n int64) []byte {
 	switch {
 	case n == int64(int8(n)):
@@ -37,40 +37,38 @@ func AppendInt(dst []byte, n int64) []byte {
 	return AppendPlain(dst, strconv.AppendInt(digits[:0], n, 10))
 }
 
-// AppendPlain appends s as length and bytes, without trying anything shorter.
+// AppendPlain appends s as a length-prefixed string, without integer encoding or compression.
 func AppendPlain(dst, s []byte) []byte {
 	return append(AppendLen(dst, uint64(len(s))), s...)
 }
 
-// AppendExpire appends the opcode that gives the next key an expiry, Unix time in
-// milliseconds.
+// AppendExpire appends the opcode that sets the next key's expiry time, in Unix milliseconds.
 func AppendExpire(dst []byte, at int64) []byte {
 	return binary.LittleEndian.AppendUint64(append(dst, opExpireMS), uint64(at))
 }
 
-// Appender appends strings in the shortest form Redis would choose. The zero
-// value does not compress. It keeps buffers between calls: one goroutine may use
-// it at a time.
+// Appender appends strings in the encoding Redis would choose. The zero value does not compress. It
+// reuses buffers and is not safe for concurrent use.
 type Appender struct {
-	// Compress says whether strings longer than 20 bytes are compressed where that
-	// saves at least 4 bytes, as `rdbcompression yes` has it.
+	// Compress enables LZF for strings longer than 20 bytes if it saves at least 4 bytes, like
+	// `rdbcompression yes`.
 	Compress bool
 
 	lzf     lzf.Compressor
 	scratch []byte // the last compressed string
 }
 
-// Lengths that decide how a string is written; Redis uses the same.
+// Size thresholds for string encoding. The first three match Redis.
 const (
-	longestInt32      = 11 // "-2147483648"
-	longestUnpacked   = 20 // strings up to this length are not worth compressing
-	smallestSaving    = 4  // bytes compression must save
-	keptScratch       = 1 << 20
-	longestCompressed = 1 << 30 // what package lzf takes
+	maxInt32Len        = 11 // "-2147483648"
+	compressThreshold  = 20 // strings up to this length are not worth compressing
+	minSaving          = 4  // bytes compression must save
+	maxRetainedScratch = 1 << 20
+	maxCompressLen     = 1 << 30 // input limit of package lzf
 )
 
-// AppendString appends s: as an integer if it is one in canonical decimal form,
-// compressed if that is allowed and pays, plain otherwise.
+// AppendString appends s: as an integer if it is a canonical 32-bit decimal, compressed if that is
+// enabled and saves space, and plain otherwise.
 func (a *Appender) AppendString(dst, s []byte) []byte {
 	if n, ok := parseInt32(s); ok {
 		return AppendInt(dst, int64(n))
@@ -84,14 +82,14 @@ func (a *Appender) AppendString(dst, s []byte) []byte {
 // compress returns the compressed form of s, valid until the next call, or false
 // if s is not to be compressed.
 func (a *Appender) compress(s []byte) ([]byte, bool) {
-	if !a.Compress || len(s) <= longestUnpacked || len(s) > longestCompressed {
+	if !a.Compress || len(s) <= compressThreshold || len(s) > maxCompressLen {
 		return nil, false
 	}
-	if cap(a.scratch) > keptScratch && len(s) <= keptScratch {
+	if cap(a.scratch) > maxRetainedScratch && len(s) <= maxRetainedScratch {
 		a.scratch = nil
 	}
 	a.scratch = slices.Grow(a.scratch[:0], len(s))
-	return a.lzf.Append(a.scratch, s, len(s)-smallestSaving)
+	return a.lzf.Append(a.scratch, s, len(s)-minSaving)
 }
 
 func appendLZFHeader(dst []byte, compressed, raw int) []byte {
@@ -99,10 +97,9 @@ func appendLZFHeader(dst []byte, compressed, raw int) []byte {
 	return AppendLen(dst, uint64(raw))
 }
 
-// parseInt32 returns the number s is the canonical decimal form of, if it has 32
-// bits at most: no leading zeros, no plus sign, no "-0".
+// parseInt32 parses s if it is a canonical 32-bit decimal: no leading zeros, no plus sign, no "-0".
 func parseInt32(s []byte) (int32, bool) {
-	if len(s) == 0 || len(s) > longestInt32 {
+	if len(s) == 0 || len(s) > maxInt32Len {
 		return 0, false
 	}
 	digits := s

@@ -8,8 +8,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// An array is the number of its elements; 0, or 1 and the index that ARINSERT wrote last; and for
-// each element its index, a tag and its value. Clients see all values as strings.
+// Array element tags. An array is encoded as its element count; then 0, or 1 and the last index written
+// by ARINSERT; then each element's index, tag and value. Clients see all values as strings.
 const (
 	arrayString = iota
 	arrayInt
@@ -17,7 +17,7 @@ const (
 	arrayShortString
 )
 
-// array reads an array, which was announced at offset at.
+// array reads an array into v. at is the offset to report in errors.
 func (in *input) array(at int64, v *Value) {
 	n := in.count()
 	switch in.count() {
@@ -27,7 +27,7 @@ func (in *input) array(at int64, v *Value) {
 	default:
 		in.fail(at, "an array with an invalid cursor")
 	}
-	v.Kind, v.Elements, v.Indexes = KindArray, in.room(n), make([]uint64, 0, in.atFirst(n))
+	v.Kind, v.Elements, v.Indexes = KindArray, in.elementSlice(n), make([]uint64, 0, in.initialCap(n))
 	for ; n > 0 && in.err == nil; n-- {
 		at, index := in.offset(), in.count()
 		if last := len(v.Indexes) - 1; index == math.MaxUint64 || last >= 0 && index <= v.Indexes[last] {
@@ -47,7 +47,7 @@ func (in *input) arrayElement() []byte {
 		return strconv.AppendInt(nil, int64(in.uint64()), 10)
 	case arrayFloat:
 		text := resp.AppendDouble(nil, math.Float64frombits(in.uint64()))
-		if !bytes.ContainsAny(text, ".en") { // without a fraction it would have been stored as an integer
+		if !bytes.ContainsAny(text, ".en") { // the original text had a fraction, or it would be tagged arrayInt
 			text = append(text, ".0"...)
 		}
 		return text
@@ -66,7 +66,7 @@ func (w *Writer) PutArrayHead(n int, next uint64) {
 	}
 }
 
-// PutArrayElement writes an element. Indexes must rise.
+// PutArrayElement writes an array element. Indexes must be ascending.
 func (w *Writer) PutArrayElement(index uint64, value []byte) {
 	w.PutLen(index)
 	w.PutLen(arrayString)

@@ -9,7 +9,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 )
 
-// manyKeys is a snapshot of n keys of 16 bytes with values of 32.
+// manyKeys returns a snapshot of n 16-byte keys with short string values.
 func manyKeys(n int) []byte {
 	var out bytes.Buffer
 	w := rdb.NewWriter(&out, rdb.Options{Compress: true})

@@ -2,13 +2,12 @@ package rdb
 
 import "encoding/binary"
 
-// crcTables holds, for each of the eight bytes of a word, what it does to the
-// checksum. Jones's polynomial, reflected, no initial or final inversion:
-// hash/crc64 inverts, so its tables would do but not its Update.
+// crcTables holds the slicing-by-8 tables for CRC-64/Jones: reflected, with no initial or final
+// inversion. hash/crc64.Update is unsuitable because it inverts.
 var crcTables = makeCRCTables()
 
 func makeCRCTables() (t [8][256]uint64) {
-	const reflectedJones = 0x95ac9329ac4bc9b5 // 0xad93d23594c935a9 read from the other end
+	const reflectedJones = 0x95ac9329ac4bc9b5 // 0xad93d23594c935a9, bit-reversed
 	for i := range t[0] {
 		crc := uint64(i)
 		for range 8 {
@@ -30,8 +29,8 @@ func makeCRCTables() (t [8][256]uint64) {
 	return t
 }
 
-// CRC64 continues the checksum crc (0 to begin) over p: the one at the end of RDB
-// files and DUMP payloads. Of "123456789" it is e9c6d914c4b8d9ca.
+// CRC64 updates crc (initially 0) with p. This is the checksum that ends RDB files and DUMP payloads.
+// The check value for "123456789" is e9c6d914c4b8d9ca.
 func CRC64(crc uint64, p []byte) uint64 {
 	t := &crcTables
 	for len(p) >= 8 {

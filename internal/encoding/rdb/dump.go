@@ -6,13 +6,12 @@ import (
 	"errors"
 )
 
-// ErrDumpTrailer says that a DUMP payload is too short, or that
-// its checksum does not match: what RESTORE answers with "DUMP payload version or
-// checksum are wrong".
+// ErrDumpTrailer reports that a DUMP payload is too short or has a wrong checksum. RESTORE then replies
+// "DUMP payload version or checksum are wrong".
 var ErrDumpTrailer = errors.New("rdb: dump payload version or checksum are wrong")
 
-// dumpTrailer is the length of what stands behind the value: the version in two
-// bytes and the checksum in eight, both little endian.
+// dumpTrailer is the length of a payload's trailer: a 2-byte version and an 8-byte checksum, both
+// little endian.
 const dumpTrailer = 10
 
 // AppendDump appends the DUMP payload of v in the given version of the format.
@@ -24,7 +23,7 @@ func (a *Appender) AppendDump(dst []byte, v Value, version int) []byte {
 	w := NewWriter(&body, Options{Version: version, Compress: a.Compress, NoChecksum: true})
 	w.PutValue(v)
 	if err := w.Flush(); err != nil {
-		panic("rdb: a buffer refused bytes: " + err.Error())
+		panic("rdb: write to memory buffer failed: " + err.Error())
 	}
 	return AppendDumpRaw(dst, v.Type.In(version), body.Bytes(), version)
 }
@@ -38,8 +37,7 @@ func (a *Appender) AppendDumpString(dst, s []byte, version int) []byte {
 	return appendDumpTrailer(dst, start, version)
 }
 
-// AppendDumpRaw appends the DUMP payload of a value whose layout, as t has it, is
-// body.
+// AppendDumpRaw appends a DUMP payload for body, an already encoded value of type t.
 func AppendDumpRaw(dst []byte, t Type, body []byte, version int) []byte {
 	start := len(dst)
 	dst = append(dst, byte(t))
@@ -52,15 +50,14 @@ func appendDumpTrailer(dst []byte, start, version int) []byte {
 	return binary.LittleEndian.AppendUint64(dst, CRC64(0, dst[start:]))
 }
 
-// ParseDump returns the value of a DUMP payload, in memory of its own. The error
-// is ErrDumpTrailer, or an *Error when the trailer is right but the value is not:
-// "Bad data format" to a client. A checksum of zero means none only in the
-// versions of Redis 7.4 and later, which send such payloads when they migrate slots.
-// Bytes between the value and the trailer are ignored, as in Redis.
+// ParseDump decodes a DUMP payload. The result does not alias payload. The error is ErrDumpTrailer, or
+// an *Error if the value is malformed, which clients see as "Bad data format". A zero checksum is
+// skipped only in payloads from Redis 7.4 and later, which omit it during slot migration. Bytes between
+// the value and the trailer are ignored, as in Redis.
 func ParseDump(payload []byte) (Value, error) { return parseDump(payload, true) }
 
-// ParseDumpUnsummed is ParseDump for a payload whose checksum does not matter.
-func ParseDumpUnsummed(payload []byte) (Value, error) { return parseDump(payload, false) }
+// ParseDumpNoChecksum is like [ParseDump] but does not verify the checksum.
+func ParseDumpNoChecksum(payload []byte) (Value, error) { return parseDump(payload, false) }
 
 // DumpVersion returns the version in a payload's trailer, 0 if it has none.
 func DumpVersion(payload []byte) int {
@@ -70,7 +67,8 @@ func DumpVersion(payload []byte) int {
 	return int(binary.LittleEndian.Uint16(payload[len(payload)-dumpTrailer:]))
 }
 
-// Relabel returns a valid payload with [Version] in its trailer, if that version has its type.
+// Relabel returns a copy of a valid payload with its version set to [Version]. It returns false if that
+// version does not support the value's type.
 func Relabel(payload []byte) ([]byte, bool) {
 	t := Type(payload[0])
 	if t > TypeStreamListpacks2 {
@@ -79,8 +77,8 @@ func Relabel(payload []byte) ([]byte, bool) {
 	return AppendDumpRaw(make([]byte, 0, len(payload)), t, payload[1:len(payload)-dumpTrailer], Version), true
 }
 
-// openDump checks what stands behind a payload, and returns what stands before that.
-func openDump(payload []byte, summed bool) (*input, error) {
+// openDump validates a payload's trailer and returns an input for the bytes before it.
+func openDump(payload []byte, verifyChecksum bool) (*input, error) {
 	n := len(payload) - dumpTrailer
 	if n < 0 {
 		return nil, ErrDumpTrailer
@@ -88,17 +86,17 @@ func openDump(payload []byte, summed bool) (*input, error) {
 	version := DumpVersion(payload)
 	stored := binary.LittleEndian.Uint64(payload[n+2:])
 	if stored == 0 && version > VersionShared && version < VersionValkey {
-		summed = false
+		verifyChecksum = false
 	}
-	if summed && stored != CRC64(0, payload[:n+2]) {
+	if verifyChecksum && stored != CRC64(0, payload[:n+2]) {
 		return nil, ErrDumpTrailer
 	}
 	return &input{buf: payload, end: n, size: int64(n), version: version}, nil
 }
 
-func parseDump(payload []byte, summed bool) (v Value, err error) {
+func parseDump(payload []byte, verifyChecksum bool) (v Value, err error) {
 	defer Contain(&err)
-	in, err := openDump(payload, summed)
+	in, err := openDump(payload, verifyChecksum)
 	if err != nil {
 		return Value{}, err
 	}
@@ -122,17 +120,16 @@ func (a *Appender) AppendFunctionDump(dst []byte, libraries [][]byte, version in
 	return appendDumpTrailer(dst, start, version)
 }
 
-// ParseFunctionDump returns the libraries of such a payload, in memory of their own.
-// The checksum matters if summed says so.
-func ParseFunctionDump(payload []byte, summed bool) (libraries [][]byte, err error) {
+// ParseFunctionDump returns the library sources in a FUNCTION DUMP payload. They do not alias payload.
+func ParseFunctionDump(payload []byte, verifyChecksum bool) (libraries [][]byte, err error) {
 	defer Contain(&err)
-	in, err := openDump(payload, summed)
+	in, err := openDump(payload, verifyChecksum)
 	if err != nil {
 		return nil, err
 	}
 	for in.pos < in.end {
 		if op := in.byte(); op != opFunction {
-			in.failf(in.offset(), "opcode %d is no function", op)
+			in.failf(in.offset(), "unexpected opcode %d in a function dump", op)
 		}
 		code := in.string(nil)
 		if in.err != nil {

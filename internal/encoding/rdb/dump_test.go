@@ -13,8 +13,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 )
 
-// stringShapes are strings at every border of the encodings, and of many textures.
-func stringShapes() []string {
+// testStrings returns strings at every encoding boundary and of varying compressibility.
+func testStrings() []string {
 	all := []string{
 		"", "0", "-0", "00", "1", "-1", "+1", " 1", "1 ", "-", "127", "128", "-128", "-129", "32767", "32768",
 		"-32768", "-32769", "2147483647", "2147483648", "-2147483648", "-2147483649", "9223372036854775807",
@@ -47,7 +47,7 @@ func words(rnd *rand.Rand, n int) string {
 	return b.String()[:n]
 }
 
-// repeated is noise that comes again after a while.
+// repeated returns random bytes with a few repeated substrings.
 func repeated(rnd *rand.Rand, n int) string {
 	p := []byte(pattern(rnd, n, 256))
 	for range 3 {
@@ -57,12 +57,12 @@ func repeated(rnd *rand.Rand, n int) string {
 	return string(p)
 }
 
-// DUMP of a string is what redis-server answers, byte for byte, and goes back.
+// String DUMP payloads match redis-server byte for byte, and can be restored.
 func TestDumpEqualsRedis(t *testing.T) {
 	s := startRedis(t, t.TempDir())
 	a := rdb.Appender{Compress: true}
 	var different int
-	for i, want := range stringShapes() {
+	for i, want := range testStrings() {
 		s.do("SET", "k", want)
 		theirs, err := redis.Bytes(s.do("DUMP", "k"), nil)
 		if err != nil {
@@ -89,7 +89,7 @@ func TestDumpEqualsRedis(t *testing.T) {
 
 func head(p []byte) []byte { return p[:min(len(p), 60)] }
 
-func TestParseDumpRefuses(t *testing.T) {
+func TestParseDumpRejectsInvalidPayloads(t *testing.T) {
 	var a rdb.Appender
 	good := a.AppendDumpString(nil, []byte("hello"), 10)
 	if v, err := rdb.ParseDump(good); err != nil || string(v.String) != "hello" {
@@ -108,11 +108,11 @@ func TestParseDumpRefuses(t *testing.T) {
 		{"too short for a trailer", good[:9], true},
 		{"a wrong checksum", wrongSum, true},
 		{"a checksum left out", noSum, true},
-		{"a type of a later Redis", rdb.AppendDumpRaw(nil, 33, []byte("\x00"), 16), false},
-		{"a type of Redis from Valkey", rdb.AppendDumpRaw(nil, rdb.TypeArray, []byte("\x01\x00\x00\x00\x01a"), 80), false},
+		{"type from a newer Redis", rdb.AppendDumpRaw(nil, 33, []byte("\x00"), 16), false},
+		{"Redis-only type in a Valkey payload", rdb.AppendDumpRaw(nil, rdb.TypeArray, []byte("\x01\x00\x00\x00\x01a"), 80), false},
 		{"an array out of order", rdb.AppendDumpRaw(nil, rdb.TypeArray, []byte("\x02\x00\x01\x00\x01a\x01\x00\x01b"), 14), false},
 		{"no value", rdb.AppendDumpRaw(nil, 0, nil, 10), false},
-		{"a value cut short", rdb.AppendDumpRaw(nil, rdb.TypeString, []byte("\x05hell"), 10), false},
+		{"truncated value", rdb.AppendDumpRaw(nil, rdb.TypeString, []byte("\x05hell"), 10), false},
 		{"an unknown type", rdb.AppendDumpRaw(nil, 99, []byte("\x00"), 10), false},
 		{"an opcode for a type", rdb.AppendDumpRaw(nil, 255, []byte("\x00"), 10), false},
 		{"a list of 2^63 elements", rdb.AppendDumpRaw(nil, rdb.TypeList, []byte("\x81\x80\x00\x00\x00\x00\x00\x00\x00"), 10), false},

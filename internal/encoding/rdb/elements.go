@@ -1,48 +1,49 @@
 package rdb
 
-// blockBytes is how much memory elements share.
+// blockBytes is the size of an elementArena block.
 const blockBytes = 64 << 10
 
-// elementsMemory is where the elements of a value that is not packed lie. They
-// share blocks; a Reader uses the memory again for the next value.
-type elementsMemory struct {
+// elementArena stores the elements of a non-packed value in shared blocks. A Reader reuses it for each
+// value.
+type elementArena struct {
 	all   [][]byte
 	block []byte
 }
 
-// keptElements bounds what one huge value leaves behind.
-const keptElements = 16 << 10
+// maxRetainedElements caps the slice capacity kept after a large value.
+const maxRetainedElements = 16 << 10
 
-// reuse makes the memory free for the next value.
-func (m *elementsMemory) reuse() {
-	if cap(m.all) > keptElements {
+// reuse resets the arena for the next value.
+func (m *elementArena) reuse() {
+	if cap(m.all) > maxRetainedElements {
 		m.all = nil
 	}
 	clear(m.all)
 	m.all, m.block = m.all[:0], m.block[:0]
 }
 
-// leave gives what was read last away: the next value gets other memory.
-func (m *elementsMemory) leave() {
+// detach transfers ownership of the current elements to the caller, so that the next value does not
+// overwrite them.
+func (m *elementArena) detach() {
 	m.all, m.block = nil, m.block[len(m.block):]
 }
 
-// atFirst bounds what is allocated for n elements before they have arrived.
-func (in *input) atFirst(n uint64) int { return int(min(n, 1024)) }
+// initialCap returns the capacity to preallocate for an untrusted element count n.
+func (in *input) initialCap(n uint64) int { return int(min(n, 1024)) }
 
-// room returns an empty slice for n elements.
-func (in *input) room(n uint64) [][]byte {
-	if cap(in.elems.all) < in.atFirst(n) {
-		in.elems.all = make([][]byte, 0, in.atFirst(n))
+// elementSlice returns an empty, reused slice to collect n elements in.
+func (in *input) elementSlice(n uint64) [][]byte {
+	if cap(in.elems.all) < in.initialCap(n) {
+		in.elems.all = make([][]byte, 0, in.initialCap(n))
 	}
 	return in.elems.all[:0]
 }
 
-// elements reads n times per strings.
-func (in *input) elements(n uint64, per int) [][]byte {
-	all := in.room(n)
+// elements reads n groups of stride strings each.
+func (in *input) elements(n uint64, stride int) [][]byte {
+	all := in.elementSlice(n)
 	for ; n > 0 && in.err == nil; n-- {
-		for range per {
+		for range stride {
 			all = append(all, in.element())
 		}
 	}
@@ -50,8 +51,7 @@ func (in *input) elements(n uint64, per int) [][]byte {
 	return all
 }
 
-// element reads a string into the block, or into memory of its own if there is not
-// enough room.
+// element reads a string into the arena, or into a separate allocation if it does not fit.
 func (in *input) element() []byte {
 	m := &in.elems
 	if cap(m.block)-len(m.block) < blockBytes/16 {

@@ -5,47 +5,48 @@ import (
 	"slices"
 )
 
-// Event is one thing a Reader found: *Aux, *SelectDB, *ResizeDB, *Function,
-// *ModuleAux, *Skipped or *Record. The event and the memory it refers to belong to the Reader and are
-// valid until its next call of Next, except where a field says otherwise.
+// Event is an item decoded by a Reader: *Aux, *SelectDB, *ResizeDB, *Function, *ModuleAux, *Skipped or
+// *Record. Unless documented otherwise, the Reader owns the event and its memory, which are valid until
+// the next call to Next.
 type Event interface{ event() }
 
-// Aux is a fact about the whole snapshot, such as redis-ver or repl-offset.
-// Ignore unknown ones.
+// Aux is an auxiliary metadata field, such as redis-ver or repl-offset. Callers should ignore unknown
+// keys.
 type Aux struct{ Key, Value []byte }
 
-// AuxIndex is the name of an Aux whose value is a command that makes an index. Redis and older
-// builds pass over it.
+// AuxIndex is the key of an Aux field that holds a command to create a search index. Redis and older
+// Vedette versions ignore it.
 const AuxIndex = "vedette-index"
 
-// AuxGraph is the name of an Aux whose value is a command with a chunk of the graph of a vector field.
-// It only saves time: a reader that skips it, as Redis and older builds do, builds the graph again.
+// AuxGraph is the key of an Aux field that holds a command with a chunk of a vector index's graph. It
+// only speeds up loading: if it is ignored, as by Redis and older Vedette versions, the graph is
+// rebuilt.
 const AuxGraph = "vedette-graph"
 
-// SelectDB says which database the following records are in. Records say it too.
+// SelectDB selects the database for the following records. Record.DB carries the same number.
 type SelectDB struct{ DB int }
 
-// ResizeDB is a hint how many keys the selected database will hold, and how many
-// of them expire. It is a hint: nothing may be allocated on its word alone
-// without a bound.
+// ResizeDB is a size hint for the selected database: the number of keys, and of keys with a TTL. It is
+// untrusted, so allocations based on it must be capped.
 type ResizeDB struct{ Keys, Volatile uint64 }
 
 // Function is the source of a function library.
 type Function struct{ Code []byte }
 
-// ModuleAux is what a module stored besides its keys. The receiver may keep it.
+// ModuleAux is module data that does not belong to a key. The caller may retain it.
 type ModuleAux struct {
-	Name    string // of the module type
-	Version int    // of the layout
+	Name    string // module type name
+	Version int    // encoding version
 	Parts   []ModulePart
 }
 
-// Empty reports whether the module stored nothing but counts of zero.
+// Empty reports whether the module stored only zero numbers.
 func (m *ModuleAux) Empty() bool {
 	return !slices.ContainsFunc(m.Parts, func(p ModulePart) bool { return p.Code == ModuleString || p.Int != 0 || p.Float != 0 })
 }
 
-// Skipped reports something that the Reader has passed over. What does not depend on the key.
+// Skipped reports data that the Reader ignored. The What field is a fixed description that does not
+// name a key.
 type Skipped struct{ What string }
 
 // Record is a key with its value.
@@ -54,18 +55,17 @@ type Record struct {
 	Key []byte
 	Meta
 
-	// Value's String or Blob belongs to the receiver, who may keep it, when it is
-	// at least OwnedSize long; so do the Nodes and the Stream. A shorter String or
-	// Blob, and the Elements, are valid until the next call of Next; Elements for good after
-	// [Reader.Keep].
+	// The caller owns Value's Nodes and Stream, and a String or Blob of at least OwnedSize bytes. A
+	// shorter String or Blob is valid only until the next call to Next. So are the Elements, unless the
+	// caller calls [Reader.Keep].
 	Value Value
 
-	// More says that the next record has further elements of this value: see ReaderOptions.Pieces.
+	// More is true if the value continues in the next record. See ReaderOptions.ChunkSize.
 	More bool
 }
 
-// OwnedSize is the length in bytes from which a string or a blob is handed over
-// rather than lent.
+// OwnedSize is the minimum length in bytes at which the Reader transfers ownership of a string or blob
+// to the caller instead of reusing its buffer.
 const OwnedSize = 32 << 10
 
 func (*Aux) event()       {}
@@ -76,13 +76,13 @@ func (*ModuleAux) event() {}
 func (*Skipped) event()   {}
 func (*Record) event()    {}
 
-// Error says at which byte of the snapshot what is wrong.
+// Error describes a decoding failure and its position in the snapshot.
 type Error struct {
-	Offset int64  // bytes from the start at which the offending element begins
-	Reason string // in words, for the operator
-	Err    error  // the reading error behind it, io.ErrUnexpectedEOF if cut short; nil for bad contents
+	Offset int64  // byte offset of the offending element
+	Reason string // human-readable description
+	Err    error  // underlying I/O error (io.ErrUnexpectedEOF if truncated); nil for invalid data
 
-	// Unknown is set if the contents may be valid, but have a type that cannot be read.
+	// Unknown is set if the data may be valid but has an unsupported type.
 	Unknown *UnknownTypeError
 }
 
@@ -90,5 +90,5 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("rdb: at offset %d: %s", e.Offset, e.Reason)
 }
 
-// Unwrap returns the reading error behind e, or nil.
+// Unwrap returns the underlying I/O error, or nil.
 func (e *Error) Unwrap() error { return e.Err }

@@ -5,16 +5,16 @@ import (
 	"runtime/debug"
 )
 
-// A Fault is a mistake in the code that reads bytes, which some of them brought to light.
+// A Fault is a panic recovered while decoding. It indicates a bug in the decoder.
 type Fault struct {
-	Cause any // what the code panicked with
+	Cause any // the panic value
 	Stack []byte
 }
 
-func (f *Fault) Error() string { return fmt.Sprintf("a fault of the reader: %v\n%s", f.Cause, f.Stack) }
+func (f *Fault) Error() string { return fmt.Sprintf("panic while decoding: %v\n%s", f.Cause, f.Stack) }
 
-// Contain makes a panic the error of what is read. Defer it in functions that make a value of
-// bytes from outside and change nothing else: see docs/decisions/0018-a-fault-costs-one-call.md.
+// Contain recovers from a panic and stores it in *err as a [*Fault]. Defer it in functions that decode
+// untrusted bytes and have no side effects. See docs/decisions/0018-a-fault-costs-one-call.md.
 func Contain(err *error) {
 	if r := recover(); r != nil {
 		*err = &Fault{r, debug.Stack()}

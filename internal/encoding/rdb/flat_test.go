@@ -9,7 +9,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 )
 
-// flat returns a value with all its elements in Elements, however it is packed.
+// flat returns v with any compact encoding expanded into Elements.
 func flat(v rdb.Value) rdb.Value {
 	switch {
 	case v.Type == rdb.TypeSetIntset:
@@ -54,7 +54,7 @@ func elementsOf(lp []byte) (all [][]byte) {
 	return all
 }
 
-// streamEntry is an entry of a stream: fields and values in turn.
+// streamEntry is a stream entry with alternating fields and values.
 type streamEntry struct {
 	ID     rdb.StreamID
 	Fields [][]byte

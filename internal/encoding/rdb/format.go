@@ -1,10 +1,10 @@
 package rdb
 
-// Type is the byte in front of a key that says how its value is laid out.
+// Type is the byte before a key that identifies the value's type and encoding.
 type Type byte
 
-// The types of values. Redis 7.0 and 7.2 write String, Set, Hash, ZSet2 and
-// those from SetIntset on that hold listpacks; the others are of older files.
+// Value types. Redis 7.0 and 7.2 write String, Set, Hash, ZSet2, SetIntset and the listpack-based
+// types. The ziplist, zipmap, List and ZSet types occur in older files.
 const (
 	TypeString           Type = 0
 	TypeList             Type = 1
@@ -27,7 +27,7 @@ const (
 	TypeStreamListpacks2 Type = 19
 	TypeSetListpack      Type = 20 // from version 11 on
 	TypeStreamListpacks3 Type = 21 // from version 11 on
-	TypeHashMetadataPre  Type = 22 // 22 to 25: Redis 7.4, hashes whose fields expire
+	TypeHashMetadataPre  Type = 22 // 22 to 25: Redis 7.4, hashes with field TTLs
 	TypeHashListpackPre  Type = 23
 	TypeHashMetadata     Type = 24
 	TypeHashListpackEx   Type = 25
@@ -35,12 +35,12 @@ const (
 	TypeStreamReleased   Type = 27 // Redis 8.8: the same, with released pending entries
 	TypeArray            Type = 28 // Redis 8.8
 
-	// TypeValkeyHash is a hash with field TTLs in Valkey 9. Types from 22 on depend on the
-	// family that the version names.
+	// TypeValkeyHash is a hash with field TTLs in Valkey 9. Redis and Valkey assign different meanings
+	// to types 22 and above; the RDB version tells which applies.
 	TypeValkeyHash Type = 22
 )
 
-// The opcodes: bytes where a type could stand that announce something else.
+// Opcodes appear in place of a type byte and introduce items other than keys.
 const (
 	opHashTemplate  = 242 // Redis 8.10: field names that hashes share
 	opKeyMeta       = 243 // Redis 8.6: module metadata of the next key
@@ -49,8 +49,8 @@ const (
 	opFunction      = 245
 	opFunctionPreGA = 246
 	opModuleAux     = 247
-	opIdle          = 248 // seconds without access, of the key that follows
-	opFreq          = 249 // LFU counter, of the key that follows
+	opIdle          = 248 // LRU idle time of the next key, in seconds
+	opFreq          = 249 // LFU counter of the next key
 	opAux           = 250
 	opResizeDB      = 251
 	opExpireMS      = 252
@@ -59,7 +59,7 @@ const (
 	opEOF           = 255
 )
 
-// The special strings: low six bits of a length byte whose top bits are 11.
+// Special string encodings: the low six bits of a length byte whose top bits are 11.
 const (
 	encInt8  = 0
 	encInt16 = 1
@@ -67,7 +67,7 @@ const (
 	encLZF   = 3
 )
 
-// The length forms that take more than the low bits of the first byte.
+// Marker bytes for 32- and 64-bit lengths.
 const (
 	len32Bit = 0x80
 	len64Bit = 0x81
@@ -93,11 +93,11 @@ const (
 	KindSeries
 	KindVectors
 	KindSuggestions
-	KindOwn // of a type that clients brought: see [Value.TypeName]
+	KindCustom // a user-defined type; see [Value.TypeName]
 	KindArray
 )
 
-// String returns the word TYPE answers.
+// String returns the type name that the TYPE command reports.
 func (k Kind) String() string {
 	return [...]string{"string", "list", "set", "zset", "hash", "stream", "ReJSON-RL",
 		"MBbloom--", "MBbloomCF", "CMSk-TYPE", "TopK-TYPE", "TDIS-TYPE", "TSDB-TYPE", "vectorset", "trietype0", "module", "array"}[k]

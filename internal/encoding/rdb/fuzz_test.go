@@ -8,8 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 )
 
-// Any bytes are refused, or read as events that mean the same after they have been
-// written and read again.
+// Arbitrary input is either rejected or yields records that survive a write-read round trip.
 func FuzzReader(f *testing.F) {
 	f.Add(snapshot(rdb.Options{Compress: true})[:500])
 	f.Add([]byte("REDIS0003\xfe\x00\xfd\x00\x00\x00\x60\x00\x01k\x01v\xff"))
@@ -37,7 +36,7 @@ func FuzzReader(f *testing.F) {
 			if !ok {
 				continue
 			}
-			checkSound(t, rec.Value)
+			checkConsistent(t, rec.Value)
 			want = append(want, string(rec.Key)+canonical(rec.Value))
 			w.SelectDB(rec.DB)
 			w.Key(rec.Meta, rec.Key, rec.Value)
@@ -64,7 +63,7 @@ func FuzzReader(f *testing.F) {
 	})
 }
 
-// A value of any type, from a payload whose trailer is right: as RESTORE gets it.
+// Fuzzes value decoding as RESTORE does it, using payloads with a valid trailer.
 func FuzzParseDump(f *testing.F) {
 	for _, v := range oldValues() {
 		if len(v.body) < 500 {
@@ -77,7 +76,7 @@ func FuzzParseDump(f *testing.F) {
 		if err != nil {
 			return
 		}
-		checkSound(t, v)
+		checkConsistent(t, v)
 		a := rdb.Appender{Compress: true}
 		again, err := rdb.ParseDump(a.AppendDump(nil, v, 11))
 		if err != nil || canonical(again) != canonical(v) {
@@ -86,7 +85,7 @@ func FuzzParseDump(f *testing.F) {
 	})
 }
 
-// A string dumped and parsed is the same string.
+// Strings round-trip through DUMP payloads.
 func FuzzDumpString(f *testing.F) {
 	f.Add([]byte("-128"), true)
 	f.Add(bytes.Repeat([]byte("abc"), 50), true)

@@ -12,40 +12,38 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/lzf"
 )
 
-// inputBuffer is how many bytes are read at once. Longer strings are read to
-// where they belong.
+// inputBuffer is the size of the read buffer in bytes. Longer strings are read directly into their
+// destination.
 const inputBuffer = 64 << 10
 
-// trusted is how many bytes are allocated before they have arrived, just because the
-// file names such a length.
-const trusted = 1 << 20
+// maxPrealloc caps the bytes allocated for a declared length before the data arrives.
+const maxPrealloc = 1 << 20
 
-// stringMax is beyond what fits any server, in bytes.
+// stringMax is a sanity limit on string lengths, in bytes.
 const stringMax = 1 << 40
 
-// input reads the elements of the format: bytes, lengths, strings. Its first
-// error sticks; from then on it returns zeros, so that loops over counted
-// elements must look at err.
+// input decodes the RDB primitives: bytes, lengths and strings. Its first error is sticky and later
+// reads return zero values, so loops over a declared count must check err.
 type input struct {
-	src      io.Reader // nil: buf is all there is
+	src      io.Reader // nil if buf holds the entire input
 	buf      []byte
 	pos, end int   // buf[pos:end] is still to be consumed
 	base     int64 // offset in the snapshot of buf[0]
-	size     int64 // of the snapshot, 0: unknown
+	size     int64 // snapshot size in bytes, or 0 if unknown
 
-	version int // of the snapshot or payload; 0: the header has not been read
+	version int // RDB version, or 0 until the header is read
 
-	own    bool   // see ReaderOptions
-	most   uint64 // the same: Pieces
-	rest   rest
-	sum    bool   // whether to keep crc
-	crc    uint64 // of everything before buf[summed]
-	summed int
+	trustLengths bool   // ReaderOptions.Trusted
+	chunkSize    uint64 // ReaderOptions.ChunkSize
+	remaining    collectionState
+	computeCRC   bool
+	crc          uint64 // checksum of all input before buf[crcPos]
+	crcPos       int
 
-	lzf      []byte // the compressed form of the string last read
-	elems    elementsMemory
-	prints   []print
-	hashSeed maphash.Seed // zero until it is needed
+	lzf          []byte // the compressed form of the string last read
+	elems        elementArena
+	fingerprints []fingerprint
+	hashSeed     maphash.Seed // zero until it is needed
 
 	err error
 }
@@ -53,7 +51,7 @@ type input struct {
 // offset returns how many bytes were consumed.
 func (in *input) offset() int64 { return in.base + int64(in.pos) }
 
-// fail records that what begins at offset at is wrong, if nothing was before.
+// fail records an error at the given offset, unless an error is already set.
 func (in *input) fail(at int64, reason string) {
 	if in.err == nil {
 		in.err = &Error{Offset: at, Reason: reason}
@@ -64,7 +62,7 @@ func (in *input) failf(at int64, format string, args ...any) {
 	in.fail(at, fmt.Sprintf(format, args...))
 }
 
-// failRead records an error of the stream itself.
+// failRead records an I/O error from the source.
 func (in *input) failRead(err error) {
 	if in.err != nil {
 		return
@@ -78,14 +76,14 @@ func (in *input) failRead(err error) {
 
 // checksum returns the CRC of everything consumed.
 func (in *input) checksum() uint64 {
-	if in.sum {
-		in.crc = CRC64(in.crc, in.buf[in.summed:in.pos])
+	if in.computeCRC {
+		in.crc = CRC64(in.crc, in.buf[in.crcPos:in.pos])
 	}
-	in.summed = in.pos
+	in.crcPos = in.pos
 	return in.crc
 }
 
-// need makes buf hold n bytes to consume, n at most a few dozen.
+// need ensures that n unread bytes are buffered, and reports success. n must be small.
 func (in *input) need(n int) bool {
 	if in.end-in.pos >= n {
 		return true
@@ -105,7 +103,7 @@ func (in *input) fill(n int) bool {
 	copy(in.buf, in.buf[in.pos:in.end])
 	in.base += int64(in.pos)
 	in.end -= in.pos
-	in.pos, in.summed = 0, 0
+	in.pos, in.crcPos = 0, 0
 	got, err := io.ReadAtLeast(in.src, in.buf[in.end:], n-in.end)
 	in.end += got
 	if err != nil {
@@ -142,17 +140,17 @@ func (in *input) uint64() uint64 {
 	return 0
 }
 
-// append appends the next n bytes to dst. No more than arrives is allocated, give
-// or take trusted bytes and a factor of two, unless the size of the snapshot, or
-// that this process writes it, vouches for n.
+// append appends the next n bytes to dst. It allocates n bytes up front only if the input is trusted or
+// n fits in the known snapshot size. Otherwise it allocates at most about twice the bytes received,
+// plus maxPrealloc.
 func (in *input) append(dst []byte, n int) []byte {
-	if in.own || in.size > 0 && int64(n) <= in.size-in.offset() {
+	if in.trustLengths || in.size > 0 && int64(n) <= in.size-in.offset() {
 		dst = grow(dst, n)
 	}
 	for n > 0 && in.err == nil {
 		if in.pos == in.end && n >= inputBuffer {
-			step := min(n, max(trusted, len(dst)))
-			dst = in.direct(dst, step)
+			step := min(n, max(maxPrealloc, len(dst)))
+			dst = in.readDirect(dst, step)
 			n -= step
 			continue
 		}
@@ -167,8 +165,8 @@ func (in *input) append(dst []byte, n int) []byte {
 	return dst
 }
 
-// grow makes room for n more bytes. Many are not to be cleared in one go, as slices.Grow does it: that
-// cannot be interrupted, and holds up all goroutines if the garbage collector begins meanwhile.
+// grow ensures capacity for n more bytes. It avoids slices.Grow, which zeroes memory non-preemptibly
+// and so stalls all goroutines if a GC cycle starts during a large allocation.
 func grow(dst []byte, n int) []byte {
 	if cap(dst)-len(dst) >= n {
 		return dst
@@ -178,20 +176,19 @@ func grow(dst []byte, n int) []byte {
 	return larger
 }
 
-// direct appends the next n bytes to dst without passing them through the buffer,
-// which is empty.
-func (in *input) direct(dst []byte, n int) []byte {
+// readDirect appends the next n bytes to dst, bypassing the read buffer, which must be empty.
+func (in *input) readDirect(dst []byte, n int) []byte {
 	if in.src == nil {
 		in.failRead(io.ErrUnexpectedEOF)
 		return dst
 	}
 	in.checksum()
 	in.base += int64(in.pos)
-	in.pos, in.end, in.summed = 0, 0, 0
+	in.pos, in.end, in.crcPos = 0, 0, 0
 	dst = slices.Grow(dst, n)
 	fresh := dst[len(dst) : len(dst)+n]
 	got, err := io.ReadFull(in.src, fresh)
-	if in.sum {
+	if in.computeCRC {
 		in.crc = CRC64(in.crc, fresh[:got])
 	}
 	in.base += int64(got)
@@ -202,8 +199,7 @@ func (in *input) direct(dst []byte, n int) []byte {
 	return dst[:len(dst)+n]
 }
 
-// length reads a length. special reports that it is the code of a special string
-// instead.
+// length reads a length. If special is true, n identifies a special string encoding instead.
 func (in *input) length() (n uint64, special bool) {
 	at := in.offset()
 	first := in.byte()
@@ -230,12 +226,12 @@ func (in *input) length() (n uint64, special bool) {
 	return 0, false
 }
 
-// count reads a length where no string can be.
+// count reads a length, rejecting the special string encodings.
 func (in *input) count() uint64 {
 	at := in.offset()
 	n, special := in.length()
 	if special {
-		in.fail(at, "a special string where a length belongs")
+		in.fail(at, "expected a length, found a special string encoding")
 		return 0
 	}
 	return n
@@ -277,17 +273,17 @@ func (in *input) appendInt(dst []byte, n int64) []byte {
 	return strconv.AppendInt(dst, n, 10)
 }
 
-// compressed appends a string given as LZF.
+// compressed reads an LZF-compressed string and appends the decompressed bytes to dst.
 func (in *input) compressed(dst []byte, at int64) []byte {
 	packed, raw := in.count(), in.count()
 	if in.tooLong(at, packed) {
 		return dst
 	}
 	if raw > packed*lzf.MaxRatio {
-		in.failf(at, "%d compressed bytes announce a string of %d", packed, raw)
+		in.failf(at, "%d compressed bytes cannot expand to the declared length %d", packed, raw)
 		return dst
 	}
-	if cap(in.lzf) > keptScratch {
+	if cap(in.lzf) > maxRetainedScratch {
 		in.lzf = nil
 	}
 	in.lzf = in.append(in.lzf[:0], int(packed))
@@ -301,13 +297,13 @@ func (in *input) compressed(dst []byte, at int64) []byte {
 	return dst
 }
 
-// tooLong fails if a string of n bytes, announced at offset at, is not accepted.
+// tooLong records an error and returns true if the declared string length n is impossible.
 func (in *input) tooLong(at int64, n uint64) bool {
 	if in.err != nil {
 		return true
 	}
 	if n > stringMax {
-		in.failf(at, "a string of %d bytes is longer than any there is", n)
+		in.failf(at, "a string of %d bytes exceeds the maximum length", n)
 		return true
 	}
 	if in.size > 0 && n > uint64(in.size) {

@@ -4,5 +4,6 @@ import "regexp"
 
 var serverTable = regexp.MustCompile(`(^|[^\w.])server\s*[.\[]`)
 
-// UsesServerTable reports whether the code of a function library seems to use Lua's table server, which Redis lacks.
+// UsesServerTable reports whether a function library appears to use the Lua global `server`, which
+// Redis does not define.
 func UsesServerTable(code []byte) bool { return serverTable.Match(code) }

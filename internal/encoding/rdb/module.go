@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// The parts of what a module stores, each announced by its code.
+// Module opcodes. One precedes each number or string in serialized module data.
 const (
 	moduleEnd    = 0
 	ModuleSigned = 1
@@ -16,16 +16,16 @@ const (
 	ModuleString = 5
 )
 
-// ModulePart is a part of what a module stored: a number, or a string.
+// ModulePart is one number or string in serialized module data.
 type ModulePart struct {
-	Code   byte    // ModuleSigned …
-	Int    uint64  // of a signed or an unsigned integer
-	Float  float64 // of a float or a double
+	Code   byte    // a module opcode such as ModuleSigned
+	Int    uint64  // value for ModuleSigned and ModuleUint
+	Float  float64 // value for ModuleDouble
 	String []byte
-	Pieces [][]byte // of a string that is written: instead of String
+	Pieces [][]byte // writing only: if set, concatenated and written instead of String
 }
 
-// moduleValue reads a value of a module, which was announced at offset at.
+// moduleValue reads a module value into v. start is the offset to report in errors.
 func (in *input) moduleValue(start int64, t Type, v *Value) {
 	id := in.count()
 	if in.err != nil {
@@ -38,7 +38,7 @@ func (in *input) moduleValue(start int64, t Type, v *Value) {
 		}
 	}
 	if v.Kind == KindString {
-		v.Kind, v.ModuleName = KindOwn, moduleName(id)
+		v.Kind, v.ModuleName = KindCustom, moduleName(id)
 	}
 	refuse := func() {
 		in.failf(start, "a value of the module type %s, which is not supported. Delete the key at the source, or store it there as another type", moduleName(id))
@@ -48,20 +48,20 @@ func (in *input) moduleValue(start int64, t Type, v *Value) {
 		return
 	}
 	var text []byte
-	if v.Kind >= KindVectors { // and what comes after them
+	if v.Kind >= KindVectors { // these kinds can have very many parts
 		v.Packed = new(PackedParts)
 	}
-	var fields ownParts
+	var fields customLayout
 	what := "a value of the module type " + moduleName(id)
 	for in.err == nil {
 		part := in.modulePart(text[:0], what)
 		if part.Code == moduleEnd {
-			if v.Kind == KindOwn && !fields.complete() {
+			if v.Kind == KindCustom && !fields.complete() {
 				refuse()
 			}
 			return
 		}
-		if v.Kind == KindOwn && !fields.fit(&part) {
+		if v.Kind == KindCustom && !fields.accept(&part) {
 			refuse()
 			return
 		}
@@ -74,15 +74,15 @@ func (in *input) moduleValue(start int64, t Type, v *Value) {
 	}
 }
 
-// ownParts checks that a value is laid out as a KindOwn: the number of fields, then each field and
-// its data. What modules of Redis store looks otherwise.
-type ownParts struct {
+// customLayout validates the layout of a KindCustom value: a field count, then a name and data for each
+// field. This distinguishes it from the values of Redis modules.
+type customLayout struct {
 	begun bool
-	left  uint64 // fields
-	data  bool   // the data of one come next
+	left  uint64 // fields remaining
+	data  bool   // the next part is a field's data, not its name
 }
 
-func (o *ownParts) fit(p *ModulePart) bool {
+func (o *customLayout) accept(p *ModulePart) bool {
 	if !o.begun {
 		o.begun, o.left = true, p.Int
 		return p.Code == ModuleUint
@@ -97,7 +97,7 @@ func (o *ownParts) fit(p *ModulePart) bool {
 	return true
 }
 
-func (o *ownParts) complete() bool { return o.begun && o.left == 0 }
+func (o *customLayout) complete() bool { return o.begun && o.left == 0 }
 
 // number reads n bytes as a little-endian number.
 func (in *input) number(n int) (value uint64) {
@@ -141,7 +141,7 @@ func (w *Writer) putModule(v *Value) {
 		w.putPart(&v.Parts[i])
 	}
 	if v.Packed != nil {
-		parts := *v.Packed // a copy: Next uses them up
+		parts := *v.Packed // copy, because Next consumes the parts
 		for p, ok := parts.Next(); ok; p, ok = parts.Next() {
 			w.putPart(&p)
 		}
@@ -152,10 +152,10 @@ func (w *Writer) putModule(v *Value) {
 	w.PutLen(moduleEnd)
 }
 
-// moduleAux reads what a module stored besides the keys.
+// moduleAux reads a module's auxiliary data.
 func (in *input) moduleAux() *ModuleAux {
 	id := in.count()
-	in.count() // code of the next, always ModuleUint
+	in.count() // opcode of the next number, always ModuleUint
 	in.count() // whether it was stored before or after the keys
 	return &ModuleAux{Name: moduleName(id), Version: int(id & (1<<10 - 1)), Parts: in.moduleParts()}
 }
@@ -171,7 +171,7 @@ func (in *input) moduleParts() (parts []ModulePart) {
 	}
 }
 
-// modulePart reads one part of what. A string is appended to buf.
+// modulePart reads one part, appending a string part to buf. what names the enclosing item in errors.
 func (in *input) modulePart(buf []byte, what string) ModulePart {
 	at := in.offset()
 	code := in.count()
@@ -205,7 +205,7 @@ func moduleName(id uint64) string {
 
 const moduleLetters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 
-// moduleID is moduleName the other way round, with version zero.
+// moduleID is the inverse of moduleName, with encoding version zero.
 func moduleID(name string) (id uint64) {
 	for i := range name {
 		id |= uint64(strings.IndexByte(moduleLetters, name[i])) << (58 - 6*i)

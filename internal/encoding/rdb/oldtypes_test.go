@@ -15,7 +15,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 )
 
-// ziplist makes one of content encoded by the caller.
+// ziplist builds a ziplist from already encoded entries.
 func ziplist(entries ...string) []byte {
 	p := make([]byte, 10)
 	tail, before := 10, 0
@@ -36,11 +36,11 @@ func ziplist(entries ...string) []byte {
 	return p
 }
 
-// zlText is a short string as a ziplist has it.
+// zlText encodes a short string as a ziplist entry.
 func zlText(s string) string { return string(rune(len(s))) + s }
 
-// listpack makes one of strings.
-func packOf(elements ...string) []byte {
+// listpackOf builds a listpack from strings.
+func listpackOf(elements ...string) []byte {
 	lp := listpack.New()
 	for _, e := range elements {
 		lp = listpack.Append(lp, []byte(e))
@@ -65,13 +65,13 @@ func join(parts ...[]byte) []byte { return bytes.Join(parts, nil) }
 
 func count(n int) []byte { return rdb.AppendLen(nil, uint64(n)) }
 
-// oldValue is a value laid out as some version of Redis did, and what it means.
+// oldValue is a value as some Redis version encoded it, with its expected contents.
 type oldValue struct {
-	name string
-	t    rdb.Type
-	body []byte
-	want string
-	not7 bool // Redis 7.0 cannot read it: written by a later version
+	name         string
+	t            rdb.Type
+	body         []byte
+	want         string
+	needsRedis72 bool // Redis 7.0 cannot read this encoding
 }
 
 func oldValues() []oldValue {
@@ -101,20 +101,20 @@ func oldValues() []oldValue {
 		{name: "quicklist", t: rdb.TypeListQuicklist,
 			body: join(count(2), blob(ziplist(zlText("a"))), blob(ziplist("\xf4", zlText("c")))), want: `list "a" "3" "c"`},
 		{name: "quicklist with a plain node", t: rdb.TypeListQuicklist2,
-			body: join(count(2), count(1), text("plain"), count(2), blob(packOf("b", "-4096", "4095", "4096", "-8388608"))),
+			body: join(count(2), count(1), text("plain"), count(2), blob(listpackOf("b", "-4096", "4095", "4096", "-8388608"))),
 			want: `list "plain" "b" "-4096" "4095" "4096" "-8388608"`},
 		{name: "intset of 16 bits", t: rdb.TypeSetIntset, body: blob(intset(2, -300, 5, 300)), want: `set "-300" "300" "5"`},
 		{name: "intset of 64 bits", t: rdb.TypeSetIntset, body: blob(intset(8, math.MinInt64, 5)), want: `set "-9223372036854775808" "5"`},
 		{name: "hash listpack", t: rdb.TypeHashListpack,
-			body: blob(packOf("a", s64, "127", "128")), want: fmt.Sprintf(`hash "127"="128" "a"=%q`, s64)},
+			body: blob(listpackOf("a", s64, "127", "128")), want: fmt.Sprintf(`hash "127"="128" "a"=%q`, s64)},
 		{name: "zset listpack", t: rdb.TypeZSetListpack,
-			body: blob(packOf("a", "-inf", "b", "2.5", "c", "3")), want: `zset "a"=-Inf "b"=2.5 "c"=3`},
+			body: blob(listpackOf("a", "-inf", "b", "2.5", "c", "3")), want: `zset "a"=-Inf "b"=2.5 "c"=3`},
 		{name: "set listpack", t: rdb.TypeSetListpack,
-			body: blob(packOf("a", "70000", long, "-2147483649")), want: fmt.Sprintf(`set "-2147483649" "70000" %q "a"`, long), not7: true},
+			body: blob(listpackOf("a", "70000", long, "-2147483649")), want: fmt.Sprintf(`set "-2147483649" "70000" %q "a"`, long), needsRedis72: true},
 	}
 }
 
-// Each layout is read as what it means, by us and by redis-server.
+// Each encoding decodes to the expected contents, both here and in redis-server.
 func TestOldLayouts(t *testing.T) {
 	for _, v := range oldValues() {
 		t.Run(v.name, func(t *testing.T) {
@@ -130,7 +130,7 @@ func TestOldLayouts(t *testing.T) {
 	t.Run("redis-server agrees", func(t *testing.T) {
 		s := startRedis(t, t.TempDir(), "--sanitize-dump-payload", "yes")
 		for _, v := range oldValues() {
-			if v.not7 {
+			if v.needsRedis72 {
 				continue
 			}
 			raw := rdb.AppendDumpRaw(nil, v.t, v.body, 10)
@@ -140,17 +140,17 @@ func TestOldLayouts(t *testing.T) {
 			}
 			plain := (&rdb.Appender{}).AppendDump(nil, parsed, 10)
 			s.do("RESTORE", v.name, 0, string(raw), "REPLACE")
-			theirs := ask(s, v.name)
+			theirs := queryValue(s, v.name)
 			s.do("RESTORE", v.name, 0, string(plain), "REPLACE")
-			if ours := ask(s, v.name); ours != theirs {
+			if ours := queryValue(s, v.name); ours != theirs {
 				t.Errorf("%s: %.300s\nwe read: %.300s", v.name, theirs, ours)
 			}
 		}
 	})
 }
 
-// Every packing cut short, lengthened or with a byte changed is refused or still
-// read as something sound; it never panics. Cut anywhere, it is refused.
+// A truncated value is always rejected. A value with a corrupted byte is rejected or decodes
+// consistently, and never panics.
 func TestDamagedLayouts(t *testing.T) {
 	for _, v := range oldValues() {
 		if len(v.body) > 2000 {
@@ -164,15 +164,15 @@ func TestDamagedLayouts(t *testing.T) {
 				body := bytes.Clone(v.body)
 				body[i] ^= flip
 				if got, err := rdb.ParseDump(rdb.AppendDumpRaw(nil, v.t, body, 10)); err == nil {
-					checkSound(t, got)
+					checkConsistent(t, got)
 				}
 			}
 		}
 	}
 }
 
-// checkSound fails if the fields of a value contradict each other.
-func checkSound(t *testing.T, v rdb.Value) {
+// checkConsistent fails if the fields of a value contradict each other.
+func checkConsistent(t *testing.T, v rdb.Value) {
 	t.Helper()
 	v = flat(v)
 	if v.Kind == rdb.KindHash && len(v.Elements)%2 != 0 {
@@ -191,9 +191,8 @@ func checkSound(t *testing.T, v rdb.Value) {
 	}
 }
 
-// The size behind an element grows at the same borders as in Redis, which reads
-// lists we pack.
-func TestListpackBorders(t *testing.T) {
+// The listpack backlen grows at the same size boundaries as in Redis, so Redis can read our lists.
+func TestListpackSizeBoundaries(t *testing.T) {
 	s := startRedis(t, t.TempDir(), "--sanitize-dump-payload", "yes")
 	var want []string
 	for _, n := range []int{0, 1, 62, 63, 64, 125, 126, 127, 128, 4095, 4096, 16377, 16378, 16379, 16380, 16384} {
@@ -202,7 +201,7 @@ func TestListpackBorders(t *testing.T) {
 	for _, n := range []int64{-1, 127, 128, -4096, -4097, 4095, 4096, 1 << 15, -1<<15 - 1, 1<<23 - 1, 1 << 23, 1 << 31, math.MinInt64} {
 		want = append(want, fmt.Sprint(n))
 	}
-	packed := blob(packOf(want...))
+	packed := blob(listpackOf(want...))
 	s.do("RESTORE", "k", 0, string(rdb.AppendDumpRaw(nil, rdb.TypeListQuicklist2, join(count(1), count(2), packed), 10)))
 	got, err := redis.Strings(s.do("LRANGE", "k", 0, -1), nil)
 	if err != nil || !slices.Equal(got, want) {
@@ -210,15 +209,15 @@ func TestListpackBorders(t *testing.T) {
 	}
 }
 
-// Streams of all versions of the layout.
+// All versions of the stream listpack encoding decode correctly.
 func TestStreamLayouts(t *testing.T) {
 	id := func(ms, seq uint64) []byte {
 		return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, ms), seq)
 	}
 	le := func(n uint64) []byte { return binary.LittleEndian.AppendUint64(nil, n) }
-	// Master entry with fields a and b; a valid entry with the same fields, a deleted
-	// one, and one with a field of its own and an id before the node's in seq.
-	node := packOf("2", "1", "2", "a", "b", "0",
+	// A master entry with fields a and b; a live entry with the same fields; a deleted entry; and an
+	// entry with a different field and a negative sequence delta.
+	node := listpackOf("2", "1", "2", "a", "b", "0",
 		"2", "0", "0", "1", "2", "5",
 		"3", "0", "1", "3", "4", "5",
 		"0", "5", "-1", "1", "c", "9", "6")

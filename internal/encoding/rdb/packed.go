@@ -11,21 +11,21 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/listpack"
 )
 
-// checkPacked checks what a listpack means as a value of kind k.
+// checkPacked checks that a well-formed listpack is a valid set, hash or sorted set, according to k.
 func (in *input) checkPacked(at int64, k Kind, lp []byte) {
-	n, per := listpack.Len(lp), 1
+	n, stride := listpack.Len(lp), 1
 	if k != KindSet {
-		per = 2
+		stride = 2
 	}
-	if n%per != 0 {
+	if n%stride != 0 {
 		in.failf(at, "a %v with an odd number of elements", k)
 		return
 	}
 	if k == KindZSet && !validScores(lp) {
-		in.fail(at, "a sorted set with scores that are none, or not in order")
+		in.fail(at, "a sorted set with invalid or unordered scores")
 		return
 	}
-	if !in.distinct(lp, n, per) {
+	if !in.distinct(lp, n, stride) {
 		in.failf(at, "a %v with the same element twice", k)
 	}
 }
@@ -48,8 +48,8 @@ func validScores(lp []byte) bool {
 	return true
 }
 
-// parseScore returns the score that an element of a packed sorted set is, if it is
-// one: decimal, or infinite.
+// parseScore parses a sorted set score from a listpack element. It accepts only decimal numbers and
+// infinities.
 func parseScore(e listpack.Element) (float64, bool) {
 	if e.IsInt {
 		return float64(e.Int), true
@@ -69,29 +69,29 @@ func parseScore(e listpack.Element) (float64, bool) {
 	return score, err == nil
 }
 
-// print is the fingerprint of an element, and where it is.
-type print struct {
+// fingerprint is the hash and offset of a listpack element.
+type fingerprint struct {
 	sum uint64
 	at  int
 }
 
-// distinct reports whether no two of the elements that stand first in their groups
-// of per are equal; there are n elements.
-func (in *input) distinct(lp []byte, n, per int) bool {
-	if n/per < 2 {
+// distinct reports whether the keys in lp are unique. lp has n elements in groups of stride, and the
+// first of each group is the key.
+func (in *input) distinct(lp []byte, n, stride int) bool {
+	if n/stride < 2 {
 		return true
 	}
-	prints := in.prints[:0]
+	prints := in.fingerprints[:0]
 	var text []byte
 	for i := listpack.First(lp); i >= 0; i = listpack.Next(lp, i) {
 		text = listpack.Get(lp, i).Append(text[:0])
-		prints = append(prints, print{maphash.Bytes(in.seed(), text), i})
-		for range per - 1 {
+		prints = append(prints, fingerprint{maphash.Bytes(in.seed(), text), i})
+		for range stride - 1 {
 			i = listpack.Next(lp, i)
 		}
 	}
-	in.prints = prints
-	slices.SortFunc(prints, func(a, b print) int { return cmp.Compare(a.sum, b.sum) })
+	in.fingerprints = prints
+	slices.SortFunc(prints, func(a, b fingerprint) int { return cmp.Compare(a.sum, b.sum) })
 	for i := 1; i < len(prints); i++ {
 		for j := i - 1; j >= 0 && prints[j].sum == prints[i].sum; j-- {
 			text = listpack.Get(lp, prints[j].at).Append(text[:0])
@@ -110,8 +110,8 @@ func (in *input) seed() maphash.Seed {
 	return in.hashSeed
 }
 
-// littleInt returns the signed little-endian integer of 1 to 8 bytes p holds.
-func littleInt(p []byte) int64 {
+// littleEndianInt decodes a signed integer of 1 to 8 bytes.
+func littleEndianInt(p []byte) int64 {
 	var n uint64
 	for i, b := range p {
 		n |= uint64(b) << (8 * i)

@@ -5,24 +5,24 @@ import (
 	"math"
 )
 
-// packedPiece is about how many bytes of parts lie together.
-const packedPiece = 1 << 20
+// packedBlockBytes is the approximate size of a PackedParts block.
+const packedBlockBytes = 1 << 20
 
-// PackedParts are parts in about as many bytes as they had in the file.
+// PackedParts is a compact list of module parts that uses about as much memory as their RDB encoding.
 type PackedParts struct {
-	pieces [][]byte // of whole parts: a code, and a number, or a length and bytes
-	at     int      // of the next part in the first piece
+	blocks [][]byte // whole parts: a code, then a number or a length-prefixed string
+	at     int      // offset of the next part in blocks[0]
 }
 
-// add takes a part over.
+// add appends a copy of p.
 func (l *PackedParts) add(p *ModulePart) {
-	last := len(l.pieces) - 1
-	room := 1 + binary.MaxVarintLen64 + len(p.String)
-	if last < 0 || len(l.pieces[last])+room > cap(l.pieces[last]) && len(l.pieces[last])+room > packedPiece {
-		l.pieces = append(l.pieces, nil)
+	last := len(l.blocks) - 1
+	needed := 1 + binary.MaxVarintLen64 + len(p.String)
+	if last < 0 || len(l.blocks[last])+needed > cap(l.blocks[last]) && len(l.blocks[last])+needed > packedBlockBytes {
+		l.blocks = append(l.blocks, nil)
 		last++
 	}
-	b := l.pieces[last]
+	b := l.blocks[last]
 	switch p.Code {
 	case ModuleString:
 		b = binary.AppendUvarint(append(b, p.Code), uint64(len(p.String)))
@@ -32,15 +32,16 @@ func (l *PackedParts) add(p *ModulePart) {
 	default:
 		b = binary.AppendUvarint(append(b, p.Code), p.Int)
 	}
-	l.pieces[last] = b
+	l.blocks[last] = b
 }
 
-// Next returns one part after the other; of a copy, too. Its string is valid as long as the parts are.
+// Next consumes and returns the next part. A copy of l iterates independently. The part's String
+// aliases l's storage.
 func (l *PackedParts) Next() (p ModulePart, ok bool) {
-	if len(l.pieces) == 0 {
+	if len(l.blocks) == 0 {
 		return p, false
 	}
-	b := l.pieces[0][l.at:]
+	b := l.blocks[0][l.at:]
 	if p.Code = b[0]; p.Code == ModuleDouble {
 		p.Float = math.Float64frombits(binary.LittleEndian.Uint64(b[1:]))
 		l.at += 1 + 8
@@ -54,8 +55,8 @@ func (l *PackedParts) Next() (p ModulePart, ok bool) {
 			p.Int = x
 		}
 	}
-	if l.at == len(l.pieces[0]) {
-		l.pieces, l.at = l.pieces[1:], 0
+	if l.at == len(l.blocks[0]) {
+		l.blocks, l.at = l.blocks[1:], 0
 	}
 	return p, true
 }

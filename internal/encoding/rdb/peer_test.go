@@ -44,7 +44,7 @@ func readAll(t *testing.T, p []byte) (keys map[string]string, types map[rdb.Type
 	}
 }
 
-// canonical is a text that is equal for equal values: what has no order is sorted.
+// canonical renders v so that equal values give equal text. Unordered collections are sorted.
 func canonical(v rdb.Value) string {
 	switch v.Kind {
 	case rdb.KindString:
@@ -79,7 +79,7 @@ func canonicalStream(s *rdb.Stream) string {
 		g := &c.Groups[i]
 		g.Consumers = slices.Clone(g.Consumers)
 		for j := range g.Consumers {
-			g.Consumers[j].ActiveAt = 0 // not in what Redis 7.0 stores
+			g.Consumers[j].ActiveAt = 0 // Redis 7.0 does not store this
 		}
 	}
 	entries := entriesOf(s)
@@ -87,7 +87,7 @@ func canonicalStream(s *rdb.Stream) string {
 	return fmt.Sprint(entries, c)
 }
 
-// fill gives a server keys of every kind, small and big, in two databases.
+// fill creates small and large keys of every type, in two databases.
 func fill(s *redisServer) {
 	long := strings.Repeat("a longer value ", 20)
 	s.do("SELECT", 0)
@@ -128,9 +128,9 @@ func fillStreams(s *redisServer) {
 	s.do("XDEL", "emptied", "7-7")
 }
 
-// Everything redis-server stores is read: here checked by what redis-server has to
-// say about the same keys after it has read what we made of them.
-func TestPeersReadEachOther(t *testing.T) {
+// A snapshot from redis-server is decoded, rewritten and loaded into a second redis-server. Both
+// servers must hold the same data.
+func TestRoundTripThroughRedis(t *testing.T) {
 	for _, compress := range []string{"yes", "no"} {
 		t.Run("rdbcompression "+compress, func(t *testing.T) {
 			s := startRedis(t, t.TempDir(), "--rdbcompression", compress)
@@ -192,7 +192,7 @@ func rewrite(t *testing.T, snapshot []byte, path string, o rdb.Options) {
 		t.Fatal(err)
 	}
 	if w.Written() != int64(out.Len()) {
-		t.Errorf("Written is %d, %d bytes were", w.Written(), out.Len())
+		t.Errorf("Written = %d, want %d", w.Written(), out.Len())
 	}
 	if err := os.WriteFile(path, out.Bytes(), 0o644); err != nil {
 		t.Fatal(err)
@@ -210,7 +210,7 @@ func checkRDB(t *testing.T, path string) {
 	}
 }
 
-// compareServers asks both servers for everything they hold.
+// compareServers checks that both servers hold the same keys and values.
 func compareServers(t *testing.T, a, b *redisServer) {
 	t.Helper()
 	for _, db := range []int{0, 9} {
@@ -221,7 +221,7 @@ func compareServers(t *testing.T, a, b *redisServer) {
 		}
 		names, _ := redis.Strings(a.do("KEYS", "*"), nil)
 		for _, name := range names {
-			x, y := ask(a, name), ask(b, name)
+			x, y := queryValue(a, name), queryValue(b, name)
 			if x != y {
 				t.Errorf("%.40q: %.300s\nbecame: %.300s", name, x, y)
 			}
@@ -229,8 +229,8 @@ func compareServers(t *testing.T, a, b *redisServer) {
 	}
 }
 
-// ask returns the whole value of a key as the server tells it.
-func ask(s *redisServer, key string) string {
+// queryValue reads a key's full value and expiry time from the server, as text.
+func queryValue(s *redisServer, key string) string {
 	kind, _ := redis.String(s.do("TYPE", key), nil)
 	queries := map[string][]any{
 		"string": {"GET", key}, "list": {"LRANGE", key, 0, -1}, "set": {"SMEMBERS", key},
@@ -249,12 +249,12 @@ func ask(s *redisServer, key string) string {
 }
 
 func sortedReply(kind string, reply []any) string {
-	per := 1
+	stride := 1
 	if kind == "hash" {
-		per = 2
+		stride = 2
 	}
 	var parts []string
-	for c := range slices.Chunk(reply, per) {
+	for c := range slices.Chunk(reply, stride) {
 		parts = append(parts, fmt.Sprintf("%q", c))
 	}
 	slices.Sort(parts)
@@ -266,14 +266,14 @@ func pendingOf(s *redisServer, key string) (text string) {
 		if reply, err := s.conn.Do("XPENDING", key, g, "-", "+", 100); err == nil {
 			for _, p := range reply.([]any) {
 				p := p.([]any)
-				text += fmt.Sprintf("%q %q %v", p[0], p[1], p[3]) // p[2] is how long ago
+				text += fmt.Sprintf("%q %q %v", p[0], p[1], p[3]) // p[2], the idle time, varies
 			}
 		}
 	}
 	return text
 }
 
-// stripVolatile takes out of XINFO STREAM how the nodes lie in memory.
+// stripVolatile removes the radix tree statistics from an XINFO STREAM reply.
 func stripVolatile(text string) string {
 	for _, word := range []string{"radix-tree-keys", "radix-tree-nodes"} {
 		if i := strings.Index(text, word); i >= 0 {
@@ -299,7 +299,7 @@ func compareKeys(t *testing.T, got, want map[string]string) {
 	}
 }
 
-// What the policies of maxmemory know of a key comes along.
+// The Reader returns a key's LRU idle time or LFU counter, depending on the maxmemory policy.
 func TestReadIdleAndFreq(t *testing.T) {
 	tests := []struct {
 		policy string
@@ -342,7 +342,7 @@ func TestReadIdleAndFreq(t *testing.T) {
 	}
 }
 
-// Function libraries are events, and come back in what we write.
+// Function libraries survive reading and rewriting a snapshot.
 func TestFunctionsSurvive(t *testing.T) {
 	s := startRedis(t, t.TempDir())
 	const code = "#!lua name=lib\nredis.register_function('f', function() return 'from f' end)"
@@ -355,6 +355,6 @@ func TestFunctionsSurvive(t *testing.T) {
 	rewrite(t, theirs, filepath.Join(dir, "dump.rdb"), rdb.Options{Compress: true})
 	back := startRedis(t, dir)
 	if got, _ := redis.String(back.do("FCALL", "f", 0), nil); got != "from f" {
-		t.Errorf("the function answers %q", got)
+		t.Errorf("FCALL returned %q", got)
 	}
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/listpack"
 )
 
-// In returns the type to write a value as that has been read as t, so that readers
-// of the given version of the format know it, if it has an equivalent there.
+// In returns the type with which to write a value of type t in the given RDB version. It returns t if
+// no conversion is needed or possible.
 func (t Type) In(version int) Type {
 	switch {
 	case t == TypeStreamListpacks, t == TypeStreamListpacks2, t == TypeStreamListpacks3:
@@ -30,7 +30,7 @@ func StreamType(version int) Type {
 	return TypeStreamListpacks3
 }
 
-// PutValue writes the layout of v that Key has announced: that of v.Type.In.
+// PutValue writes v without a type byte or key, in the encoding that [Type.In] selects.
 func (w *Writer) PutValue(v Value) {
 	switch t := v.Type.In(w.o.Version); t {
 	case TypeString:
@@ -38,7 +38,7 @@ func (w *Writer) PutValue(v Value) {
 	case TypeHash:
 		w.putElements(v.Elements, 2)
 	case TypeHashMetadata:
-		w.putTimedHash(&v)
+		w.putHashWithTTLs(&v)
 	case TypeValkeyHash:
 		w.putValkeyHash(&v)
 	case TypeArray:
@@ -74,16 +74,15 @@ func (w *Writer) PutValue(v Value) {
 	}
 }
 
-// putElements writes how many times per strings follow, and the strings.
-func (w *Writer) putElements(all [][]byte, per int) {
-	w.PutLen(uint64(len(all) / per))
+// putElements writes the count len(all)/stride, followed by the strings.
+func (w *Writer) putElements(all [][]byte, stride int) {
+	w.PutLen(uint64(len(all) / stride))
 	for _, e := range all {
 		w.PutString(e)
 	}
 }
 
-// PutListpackElements writes the elements of a listpack one by one, their number
-// first.
+// PutListpackElements writes a listpack's element count, followed by each element as a string.
 func (w *Writer) PutListpackElements(lp []byte) {
 	w.PutLen(uint64(listpack.Len(lp)))
 	var text []byte
@@ -123,7 +122,8 @@ func (w *Writer) putStream(s *Stream, t Type) {
 	}
 }
 
-// PutIdempotence ends a stream of TypeStreamIdempotent or TypeStreamReleased.
+// PutIdempotence writes the idempotency state that ends a stream of TypeStreamIdempotent or
+// TypeStreamReleased.
 func (w *Writer) PutIdempotence(i *StreamIdempotence) {
 	w.PutLen(i.Seconds)
 	w.PutLen(i.MaxSize)
@@ -146,7 +146,7 @@ func (w *Writer) PutStreamNode(n StreamNode) {
 	w.PutString(n.Listpack)
 }
 
-// PutStreamID writes an id as two lengths.
+// PutStreamID writes an ID as two length-encoded integers.
 func (w *Writer) PutStreamID(id StreamID) {
 	w.PutLen(id.MS)
 	w.PutLen(id.Seq)
@@ -156,7 +156,7 @@ func (w *Writer) PutStreamID(id StreamID) {
 func (w *Writer) PutRawStreamID(id StreamID) {
 	w.buf = binary.BigEndian.AppendUint64(w.buf, id.MS)
 	w.buf = binary.BigEndian.AppendUint64(w.buf, id.Seq)
-	w.spill()
+	w.flushIfFull()
 }
 
 func rawStreamID(id StreamID) []byte {
@@ -167,7 +167,7 @@ func rawStreamID(id StreamID) []byte {
 // PutTime writes a Unix time in ms.
 func (w *Writer) PutTime(ms int64) {
 	w.buf = binary.LittleEndian.AppendUint64(w.buf, uint64(ms))
-	w.spill()
+	w.flushIfFull()
 }
 
 func (w *Writer) putStreamGroup(g *StreamGroup, t Type) {

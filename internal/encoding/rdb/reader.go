@@ -5,32 +5,32 @@ import (
 	"io"
 )
 
-// ReaderOptions say what a Reader accepts. The zero value checks the checksum. There is no
-// limit to the length of strings: the server that wrote the snapshot had them.
+// ReaderOptions configure a Reader. The zero value verifies the checksum. There is no option to limit
+// string lengths, because the server that wrote the snapshot already accepted them.
 type ReaderOptions struct {
-	SkipChecksum bool // as `rdbchecksum no` has it
+	SkipChecksum bool // like `rdbchecksum no`
 
-	// Size is the length of the snapshot in bytes where it is known, else 0. A
-	// length beyond it is refused at once, and strings are allocated in one piece.
+	// Size is the snapshot's length in bytes, or 0 if unknown. If set, larger string lengths are
+	// rejected immediately and each string needs only one allocation.
 	Size int64
 
-	// Own says that this process writes the snapshot: its lengths are true, so there is room for a
-	// large string at once. To copy what was read so far holds up all goroutines.
+	// Trusted means that this process wrote the snapshot, so declared lengths can be allocated up
+	// front. This avoids copying a large string as it grows, which stalls all goroutines.
 	Own bool
 
-	// Pieces is how many elements of a collection are read at once; of a list in nodes it is one node. If
-	// there are more, they come as further records. 0: collections come whole.
+	// ChunkSize is the maximum number of collection elements per Record; a quicklist yields one node
+	// per Record. Larger collections span several records. 0 means no limit.
 	Pieces int
 }
 
-// Reader reads a snapshot event by event. One goroutine may use it at a time.
+// Reader decodes a snapshot into events. Not safe for concurrent use.
 type Reader struct {
 	in    input
 	ended bool
 
-	key    []byte // backs the key, or the first string, of the last event
-	value  []byte // backs its short string value, or its second string
-	meta   Meta   // of the key to come
+	key    []byte // reused buffer for an event's key or first string
+	value  []byte // reused buffer for an event's short value or second string
+	meta   Meta   // metadata for the next key
 	record Record
 	aux    Aux
 	db     SelectDB
@@ -38,28 +38,28 @@ type Reader struct {
 	code   Function
 }
 
-// NewReader returns a Reader of r. It reads ahead: r is left somewhere behind the
-// end of the snapshot.
+// NewReader returns a Reader that reads from r. It buffers its input, so it may read past the end of
+// the snapshot.
 func NewReader(r io.Reader, o ReaderOptions) *Reader {
 	return &Reader{
 		in: input{
-			src:  r,
-			buf:  make([]byte, inputBuffer),
-			sum:  !o.SkipChecksum,
-			size: o.Size,
-			own:  o.Own,
-			most: uint64(o.Pieces),
+			src:          r,
+			buf:          make([]byte, inputBuffer),
+			computeCRC:   !o.SkipChecksum,
+			size:         o.Size,
+			trustLengths: o.Own,
+			chunkSize:    uint64(o.Pieces),
 		},
 		meta: NoMeta(),
 	}
 }
 
-// Offset returns how many bytes have been consumed: after io.EOF the length of
-// the snapshot. A byte after it is not part of it (an AOF may follow).
+// Offset returns the number of bytes consumed. After io.EOF this is the snapshot's length, which is
+// where the commands start in an AOF with an RDB preamble.
 func (r *Reader) Offset() int64 { return r.in.offset() }
 
-// Next returns the next event, or io.EOF when the snapshot is complete and its
-// checksum right. Any other error is an *Error and final.
+// Next returns the next event, or io.EOF at the end of a snapshot with a valid checksum. Any other
+// error is final; invalid input yields an *Error.
 func (r *Reader) Next() (ev Event, err error) {
 	defer Contain(&err)
 	if r.in.version == 0 {
@@ -67,7 +67,7 @@ func (r *Reader) Next() (ev Event, err error) {
 	}
 	for r.in.err == nil && !r.ended {
 		if r.record.More {
-			return r.nextPiece()
+			return r.nextChunk()
 		}
 		if ev := r.element(); ev != nil && r.in.err == nil {
 			return ev, nil
@@ -79,8 +79,8 @@ func (r *Reader) Next() (ev Event, err error) {
 	return nil, io.EOF
 }
 
-// Keep leaves the Elements of the last record to the caller for good.
-func (r *Reader) Keep() { r.in.elems.leave() }
+// Keep transfers ownership of the last record's Elements to the caller.
+func (r *Reader) Keep() { r.in.elems.detach() }
 
 // header reads the magic and the version.
 func (r *Reader) header() {
@@ -95,8 +95,8 @@ func (r *Reader) header() {
 	r.in.version = v
 }
 
-// element reads one opcode or one key. It returns nil where that is no event of
-// its own: an expiry, the end, something skipped, or an error.
+// element reads one opcode or key. It returns nil if there is no event to report: for key metadata, the
+// end marker, ignored data or an error.
 func (r *Reader) element() Event {
 	at := r.in.offset()
 	op := r.in.byte()
@@ -125,11 +125,11 @@ func (r *Reader) element() Event {
 		r.code.Code = r.key
 		return &r.code
 	case opFunctionPreGA:
-		r.in.fail(at, "a function of a Redis 7.0 release candidate; only those of a release can be read")
+		r.in.fail(at, "functions from a Redis 7.0 release candidate are not supported")
 	case opModuleAux:
 		return r.in.moduleAux()
 	case opSlotInfo:
-		for range 3 { // slot, keys in it, keys in it that expire
+		for range 3 { // slot, key count, count of keys with a TTL
 			r.in.count()
 		}
 	case opEOF:
@@ -138,17 +138,18 @@ func (r *Reader) element() Event {
 		if t := Type(op); r.in.known(t) {
 			return r.readRecord(at, t)
 		}
-		return r.familyOpcode(at, op)
+		return r.versionedOpcode(at, op)
 	}
 	return nil
 }
 
-// opcodesFrom is below all opcodes and above all types.
-const opcodesFrom = 200
+// minOpcode separates value types (below) from opcodes (above).
+const minOpcode = 200
 
-// refuse fails because of a type or an opcode that cannot be read, and says what has it.
-func (r *Reader) refuse(at int64, op byte) {
-	if op >= opcodesFrom {
+// failUnsupported records an error for an unknown opcode or value type. For a type, the error names the
+// key.
+func (r *Reader) failUnsupported(at int64, op byte) {
+	if op >= minOpcode {
 		r.in.failf(at, "unknown opcode %d in RDB version %d. If the file is intact, it uses a feature that needs a newer "+
 			"Vedette release; MIGRATE can move the keys that do not use it", op, r.in.version)
 		return
@@ -156,7 +157,7 @@ func (r *Reader) refuse(at int64, op byte) {
 	r.in.failUnknown(at, fmt.Sprintf("the value of key %.64q in database %d", r.in.string(nil), r.record.DB), Type(op))
 }
 
-// failUnknown records that what has a type that cannot be read.
+// failUnknown records an unknown-type error. what describes the affected value.
 func (in *input) failUnknown(at int64, what string, t Type) {
 	if in.err == nil {
 		unknown := &UnknownTypeError{t, in.version}
@@ -164,8 +165,9 @@ func (in *input) failUnknown(at int64, what string, t Type) {
 	}
 }
 
-// familyOpcode reads an opcode whose meaning depends on the version, or refuses it.
-func (r *Reader) familyOpcode(at int64, op byte) Event {
+// versionedOpcode reads an opcode whose meaning depends on the RDB version, and fails on an unknown
+// one.
+func (r *Reader) versionedOpcode(at int64, op byte) Event {
 	in := &r.in
 	switch {
 	case op == opSlotImport && in.valkey():
@@ -182,12 +184,12 @@ func (r *Reader) familyOpcode(at int64, op byte) Event {
 		}
 		return &Skipped{"metadata that a module attached to a key (the key is kept)"}
 	case op == opHashTemplate && in.version > VersionArrays && !in.valkey():
-		in.count() // id; a hash that uses it is refused, with its key
+		in.count() // template ID; a hash that uses it fails later, with its key in the error
 		for n := in.count(); n > 0 && in.err == nil; n-- {
 			in.string(nil)
 		}
 	default:
-		r.refuse(at, op)
+		r.failUnsupported(at, op)
 	}
 	return nil
 }
@@ -202,7 +204,7 @@ func (r *Reader) expireSeconds() {
 func (r *Reader) idle(at int64) {
 	n := r.in.count()
 	if n > 1<<40 {
-		r.in.failf(at, "a key idle for %d seconds", n)
+		r.in.failf(at, "idle time out of range: %d seconds", n)
 		return
 	}
 	r.meta.IdleSeconds = int64(n)
@@ -211,7 +213,7 @@ func (r *Reader) idle(at int64) {
 func (r *Reader) selectDB(at int64) Event {
 	n := r.in.count()
 	if n > 1<<31-1 {
-		r.in.failf(at, "a database numbered %d", n)
+		r.in.failf(at, "database number out of range: %d", n)
 		return nil
 	}
 	r.record.DB = int(n)
@@ -240,7 +242,7 @@ func (r *Reader) readRecord(at int64, t Type) Event {
 	if e, ok := r.in.err.(*Error); ok && e.Err == nil && keyRead {
 		e.Reason += fmt.Sprintf(" (key %.64q in database %d)", r.key, r.record.DB)
 	}
-	r.record.More = r.in.rest.n > 0
+	r.record.More = r.in.remaining.n > 0
 	own := &v.String
 	if v.Blob != nil {
 		own = &v.Blob
@@ -253,21 +255,21 @@ func (r *Reader) readRecord(at int64, t Type) Event {
 	return &r.record
 }
 
-// nextPiece reads more of the value of the last record.
-func (r *Reader) nextPiece() (Event, error) {
+// nextChunk reads the next chunk of the current record's collection.
+func (r *Reader) nextChunk() (Event, error) {
 	r.in.elems.reuse()
 	v := &r.record.Value
 	*v = Value{Kind: v.Kind, Type: v.Type}
-	r.in.collection(r.in.rest, v)
-	if r.record.More = r.in.rest.n > 0; r.in.err != nil {
+	r.in.collection(r.in.remaining, v)
+	if r.record.More = r.in.remaining.n > 0; r.in.err != nil {
 		return nil, r.in.err
 	}
 	return &r.record, nil
 }
 
-// reuse empties the memory of the last event for the next.
+// reuse resets the buffers for the next event, dropping oversized ones.
 func (r *Reader) reuse() {
-	if cap(r.key) > keptScratch {
+	if cap(r.key) > maxRetainedScratch {
 		r.key = nil
 	}
 	if cap(r.value) >= OwnedSize {
@@ -277,7 +279,7 @@ func (r *Reader) reuse() {
 	r.in.elems.reuse()
 }
 
-// end reads what follows the last key: the checksum.
+// end reads and verifies the trailing checksum.
 func (r *Reader) end() {
 	r.ended = true
 	if r.in.version < 5 {
@@ -286,7 +288,7 @@ func (r *Reader) end() {
 	computed := r.in.checksum()
 	at := r.in.offset()
 	stored := r.in.uint64()
-	if r.in.err == nil && stored != 0 && r.in.sum && stored != computed {
+	if r.in.err == nil && stored != 0 && r.in.computeCRC && stored != computed {
 		r.in.failf(at, "RDB CRC error, wrong checksum: %016x is stored, %016x computed", stored, computed)
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 )
 
-// snapshot writes one with a bit of everything.
+// snapshot returns a test snapshot with a variety of opcodes and encodings.
 func snapshot(o rdb.Options) []byte {
 	var out bytes.Buffer
 	w := rdb.NewWriter(&out, o)
@@ -36,7 +36,7 @@ func snapshot(o rdb.Options) []byte {
 	return out.Bytes()
 }
 
-// describe reads a snapshot to its end and tells what was in it.
+// describe reads a whole snapshot and returns one line of text per event.
 func describe(r io.Reader, o rdb.ReaderOptions) (events []string, err error) {
 	in := rdb.NewReader(r, o)
 	for {
@@ -63,7 +63,7 @@ func TestReadWhatWasWritten(t *testing.T) {
 	for _, o := range []rdb.Options{{}, {Compress: true}, {Version: 11, Compress: true}, {NoChecksum: true}, {Version: 4}} {
 		t.Run(fmt.Sprintf("%+v", o), func(t *testing.T) {
 			p := snapshot(o)
-			// From a stream that gives single bytes, and from one of unknown size that goes on.
+			// Read once byte by byte, and once from a stream of unknown size with trailing data.
 			got, err := describe(iotest.OneByteReader(bytes.NewReader(p)), rdb.ReaderOptions{Size: int64(len(p))})
 			if err != io.EOF {
 				t.Fatal(err)
@@ -84,12 +84,12 @@ func TestReadWhatWasWritten(t *testing.T) {
 	}
 }
 
-// A collection that comes in pieces has the same elements in the end, and its key and expiry are with each.
-func TestCollectionsInPieces(t *testing.T) {
+// The chunks of a collection add up to all its elements, and each chunk carries the key and expiry.
+func TestChunkedCollections(t *testing.T) {
 	words := func(s string) (all [][]byte) { return bytes.Fields([]byte(s)) }
 	values := []rdb.Value{
 		{Kind: rdb.KindList, Type: rdb.TypeList, Elements: words("a b c d e")},
-		{Kind: rdb.KindList, Type: rdb.TypeListQuicklist2, Nodes: []rdb.ListNode{{Plain: true, Bytes: []byte("a")}, {Bytes: packOf("b", "c")}}},
+		{Kind: rdb.KindList, Type: rdb.TypeListQuicklist2, Nodes: []rdb.ListNode{{Plain: true, Bytes: []byte("a")}, {Bytes: listpackOf("b", "c")}}},
 		{Kind: rdb.KindSet, Type: rdb.TypeSet, Elements: words("a b c d")},
 		{Kind: rdb.KindHash, Type: rdb.TypeHash, Elements: words("a 1 b 2 c 3 d 4 e 5")},
 		{Kind: rdb.KindHash, Type: rdb.TypeHashMetadata, Elements: words("a 1 b 2 c 3"), Times: []int64{-1, 1893456000000, 1893456000001}},
@@ -132,8 +132,7 @@ func TestCollectionsInPieces(t *testing.T) {
 	}
 }
 
-// After the end Offset is the length of the snapshot, so that what follows it in a
-// file can be found.
+// After io.EOF, Offset is the snapshot's length, so callers can locate trailing data.
 func TestOffsetAtEnd(t *testing.T) {
 	p := snapshot(rdb.Options{Compress: true})
 	r := rdb.NewReader(io.MultiReader(bytes.NewReader(p), strings.NewReader("more")), rdb.ReaderOptions{})
@@ -152,8 +151,7 @@ func TestOffsetAtEnd(t *testing.T) {
 	}
 }
 
-// A snapshot cut anywhere is refused as cut short; one with any byte changed is
-// refused for something.
+// Truncation at any offset yields io.ErrUnexpectedEOF, and corruption of any byte yields an error.
 func TestDamagedSnapshots(t *testing.T) {
 	var out bytes.Buffer
 	w := rdb.NewWriter(&out, rdb.Options{Compress: true})
@@ -162,7 +160,7 @@ func TestDamagedSnapshots(t *testing.T) {
 	w.SelectDB(0)
 	w.ResizeDB(2, 0)
 	w.StringKey(rdb.NoMeta(), []byte("k"), []byte(strings.Repeat("value ", 30)))
-	w.RawKey(rdb.NoMeta(), rdb.TypeHashListpack, []byte("h"), blob(packOf("a", "1")))
+	w.RawKey(rdb.NoMeta(), rdb.TypeHashListpack, []byte("h"), blob(listpackOf("a", "1")))
 	w.End()
 	p := out.Bytes()
 	for i := range p {
@@ -179,34 +177,34 @@ func TestDamagedSnapshots(t *testing.T) {
 	}
 }
 
-func TestReaderRefuses(t *testing.T) {
+func TestReaderRejectsInvalidInput(t *testing.T) {
 	const huge = "\x81\x7f\xff\xff\xff\xff\xff\xff\xff"
 	tests := []struct {
 		name, in, want string
 	}{
-		{"another file", "*1\r\n$4\r\nPING\r\n", "at offset 0: Wrong signature trying to load DB from file: it begins with"},
-		{"a version of the other family", "REDIS0080\xff", `at offset 0: Can't handle RDB format version 80`},
+		{"not an RDB file", "*1\r\n$4\r\nPING\r\n", "at offset 0: Wrong signature trying to load DB from file: it begins with"},
+		{"Valkey version with Redis magic", "REDIS0080\xff", `at offset 0: Can't handle RDB format version 80`},
 		{"no version", "REDIS00ab\xff", "Can't handle RDB format version"},
 		{"a negative version", "REDIS-001\xff", "Can't handle RDB format version"},
 		{"an unknown opcode", "REDIS0010\xf0", "at offset 9: unknown opcode 240"},
 		{"an unknown type", "REDIS0010\x08\x01k", `at offset 9: the value of key "k" in database 0 has the unknown type 8`},
 		{"a hash of Redis 8.10", "REDIS0015\xf2\x00\x01\x01f\x1e\x01k", `at offset 14: the value of key "k" in database 0 has the unknown type 30`},
 		{"a type of Redis in a file of Valkey", "VALKEY080\xf3\x01n\x01\x01\x02\x18\x01k", `at offset 15: the value of key "k" in database 0 has the unknown type 24`},
-		{"an opcode before its version", "REDIS0012\xf3", "at offset 9: unknown opcode 243"},
+		{"opcode too new for the version", "REDIS0012\xf3", "at offset 9: unknown opcode 243"},
 		{"a length of an unknown form", "REDIS0010\xfe\x82", "at offset 10: unknown length form 0x82"},
-		{"a string for a length", "REDIS0010\xfe\xc0", "at offset 10: a special string where a length belongs"},
-		{"a database beyond any", "REDIS0010\xfe" + huge, "at offset 9: a database numbered"},
+		{"a string for a length", "REDIS0010\xfe\xc0", "at offset 10: expected a length, found a special string encoding"},
+		{"database number out of range", "REDIS0010\xfe" + huge, "at offset 9: database number out of range"},
 		{"an unknown string encoding", "REDIS0010\x00\xc4", "at offset 10: unknown string encoding 4"},
-		{"a key longer than anything", "REDIS0010\x00" + huge, "at offset 10: a string of 9223372036854775807 bytes is longer than any there is"},
+		{"key too long", "REDIS0010\x00" + huge, "at offset 10: a string of 9223372036854775807 bytes exceeds the maximum length"},
 		{"a corrupt compressed string", "REDIS0010\x00\x01k\xc3\x04\x05\x00a\x20\x09", "at offset 12: a compressed string is corrupt"},
-		{"a compressed string out of proportion", "REDIS0010\x00\x01k\xc3\x02\x81\x00\x00\x00\x00\x10\x00\x00\x00aa", "at offset 12: 2 compressed bytes announce"},
+		{"impossible compression ratio", "REDIS0010\x00\x01k\xc3\x02\x81\x00\x00\x00\x00\x10\x00\x00\x00aa", "at offset 12: 2 compressed bytes cannot expand"},
 		{"a module's value", "REDIS0010\x07\x01k" + string(moduleID("graphdata", 3)) + "\x05\x01a\x00", "at offset 9: a value of the module type graphdata"},
 		{"a module's value that is too short", "REDIS0010\x07\x01k" + string(moduleID("graphdata", 3)) + "\x02\x01\x05\x01a\x00", "at offset 9: a value of the module type graphdata"},
-		{"a hash whose fields expire, before its time", "REDIS0012\x16\x01k", "at offset 9: a hash whose fields expire"},
-		{"a hash whose fields expire too late", "REDIS0012\x18\x01k\x00\x00\x00\x00\x00\x00\x00\x80", "at offset 9: a hash whose fields expire too late"},
-		{"a field that expires too late", "REDIS0012\x18\x01k\x01\x00\x00\x00\x00\x00\x00\x7f\x01" + huge, "at offset 21: a field that expires too late"},
-		{"a packed field without a time", "REDIS0012\x19\x01k\x01\x00\x00\x00\x00\x00\x00\x00\x0b\x0b\x00\x00\x00\x02\x00\x01\x01\x02\x01\xff", "at offset 9: a hash whose fields expire with a field that is not complete"},
-		{"a function before its time", "REDIS0010\xf6", "at offset 9: a function of a Redis 7.0 release candidate"},
+		{"pre-release hash with field TTLs", "REDIS0012\x16\x01k", "at offset 9: hashes with field TTLs"},
+		{"earliest field expiry out of range", "REDIS0012\x18\x01k\x00\x00\x00\x00\x00\x00\x00\x80", "at offset 9: a hash's earliest field expiry time is out of range"},
+		{"field expiry out of range", "REDIS0012\x18\x01k\x01\x00\x00\x00\x00\x00\x00\x7f\x01" + huge, "at offset 21: a hash field's expiry time is out of range"},
+		{"a packed field without a time", "REDIS0012\x19\x01k\x01\x00\x00\x00\x00\x00\x00\x00\x0b\x0b\x00\x00\x00\x02\x00\x01\x01\x02\x01\xff", "at offset 9: a hash with field TTLs has an incomplete field"},
+		{"pre-release function", "REDIS0010\xf6", "at offset 9: functions from a Redis 7.0 release candidate"},
 		{"a wrong checksum", "REDIS0010\xff\x01\x02\x03\x04\x05\x06\x07\x08", "at offset 10: RDB CRC error, wrong checksum: 0807060504030201 is stored"},
 	}
 	for _, tt := range tests {
@@ -219,7 +217,7 @@ func TestReaderRefuses(t *testing.T) {
 	}
 }
 
-// moduleID is a length with the name and encoding version of a module type.
+// moduleID returns the length-encoded ID for a module type name and encoding version.
 func moduleID(name string, version uint64) []byte {
 	const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 	id := uint64(0)
@@ -229,8 +227,7 @@ func moduleID(name string, version uint64) []byte {
 	return rdb.AppendLen(nil, id<<10|version)
 }
 
-// What modules store besides the keys, and what later servers say about slots, is
-// skipped.
+// Module auxiliary data and slot info do not prevent reading the keys that follow.
 func TestReaderSkips(t *testing.T) {
 	for _, in := range []string{
 		"REDIS0010\xf7\x01\x02\x01" + "\x01\x05" + "\x02\x06" + "\x03abcd" + "\x04abcdefgh" + "\x05\x03abc" + "\x00" + "\x00\x01k\x01v\xff" + strings.Repeat("\x00", 8),
@@ -243,7 +240,7 @@ func TestReaderSkips(t *testing.T) {
 	}
 }
 
-// The oldest way to say when a key expires: in seconds.
+// The legacy expiry opcode, in seconds, is converted to milliseconds.
 func TestExpireInSeconds(t *testing.T) {
 	got, err := describe(strings.NewReader("REDIS0003\xfe\x00\xfd\x00\x00\x00\x60\x00\x01k\x01v\xff"), rdb.ReaderOptions{})
 	if err != io.EOF || len(got) != 2 || got[1] != `0/k {1610612736000 -1 -1} string "v"` {
@@ -251,10 +248,9 @@ func TestExpireInSeconds(t *testing.T) {
 	}
 }
 
-// A short snapshot that announces long strings does not make the reader allocate
-// them.
+// Huge declared lengths in a short snapshot do not cause huge allocations.
 func TestLengthsAreNotTrusted(t *testing.T) {
-	half := "\x80\x1f\xff\xff\xff" // 512 MiB less one
+	half := "\x80\x1f\xff\xff\xff" // 512 MiB - 1
 	for _, in := range []string{
 		"REDIS0010\x00" + half + "k",
 		"REDIS0010\x00\x01k" + half + "v",
@@ -277,7 +273,7 @@ func TestLengthsAreNotTrusted(t *testing.T) {
 	}
 }
 
-// A string of OwnedSize belongs to the receiver; shorter ones are lent.
+// The Reader does not reuse the memory of strings of at least OwnedSize bytes.
 func TestLongStringsAreHandedOver(t *testing.T) {
 	var out bytes.Buffer
 	w := rdb.NewWriter(&out, rdb.Options{})
@@ -302,7 +298,7 @@ func TestLongStringsAreHandedOver(t *testing.T) {
 	}
 }
 
-// failingWriter takes n bytes.
+// failingWriter fails after n bytes.
 type failingWriter struct{ n int }
 
 func (w *failingWriter) Write(p []byte) (int, error) {
@@ -313,7 +309,7 @@ func (w *failingWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func TestWriterErrorSticks(t *testing.T) {
+func TestWriterErrorIsSticky(t *testing.T) {
 	w := rdb.NewWriter(&failingWriter{n: 100_000}, rdb.Options{})
 	w.Header()
 	for range 5 {

@@ -9,15 +9,15 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
-// redisServer is a redis-server of the test's own.
+// redisServer is a redis-server process started by the test.
 type redisServer struct {
 	t    *testing.T
 	conn redis.Conn
 	dir  string
 }
 
-// startRedis starts a redis-server whose directory is dir, and stops it with the
-// test. It skips the test where there is none.
+// startRedis starts a redis-server in dir and stops it when the test ends. It skips the test if
+// redis-server is not installed.
 func startRedis(t *testing.T, dir string, args ...string) *redisServer {
 	t.Helper()
 	conn, err := redis.Dial("tcp", redistest.Start(t, append([]string{"--dir", dir}, args...)...))
@@ -38,7 +38,7 @@ func (s *redisServer) do(args ...any) any {
 	return reply
 }
 
-// save makes the server write its snapshot and returns where.
+// save runs SAVE and returns the snapshot's path.
 func (s *redisServer) save() string {
 	s.t.Helper()
 	s.do("SAVE")

@@ -7,12 +7,13 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/listpack"
 )
 
-// A stream's entries lie in nodes. A node has the id of its first entry as its key
-// and a listpack that begins with a master entry: how many entries are valid, how
-// many deleted, how many fields the first had, those fields, and 0. Each entry is:
-// flags, its id as a difference to the node's, the number of fields (not with
-// entrySameFields), fields and values (with entrySameFields: values only), and how
-// many elements of the listpack these were.
+// Stream entry flags.
+//
+// Entries are stored in nodes, each a listpack keyed by the ID of its first entry. The listpack starts
+// with a master entry: the live count, the deleted count, the first entry's field count and field
+// names, and 0. Each entry holds its flags, its ID as a delta from the node's, its field count, its
+// fields and values, and the number of listpack elements it used. With entrySameFields, the field count
+// and names are omitted.
 const (
 	entryDeleted    = 1
 	entrySameFields = 2
@@ -26,7 +27,7 @@ func (a StreamID) less(b StreamID) bool {
 // stream reads a stream of any of its types.
 func (in *input) stream(t Type) *Stream {
 	s := &Stream{}
-	var w nodeWalk
+	var w nodeValidator
 	for n := in.count(); n > 0 && in.err == nil; n-- {
 		in.streamNode(s, &w)
 	}
@@ -35,13 +36,13 @@ func (in *input) stream(t Type) *Stream {
 	s.LastID = in.streamID()
 	s.EntriesAdded = s.Length
 	if t >= TypeStreamListpacks2 {
-		in.streamID() // that of the first entry, which we have seen
+		in.streamID() // first ID; recomputed from the nodes instead
 		s.MaxDeletedID = in.streamID()
 		s.EntriesAdded = in.count()
 	}
 	s.FirstID = w.oldest
 	if in.err == nil && s.Length != w.valid {
-		in.failf(at, "a stream of %d entries says it has %d", w.valid, s.Length)
+		in.failf(at, "a stream has %d entries but declares %d", w.valid, s.Length)
 	}
 	if in.err == nil && s.LastID.less(w.last) {
 		in.fail(at, "a stream whose last id is before its last entry")
@@ -68,7 +69,7 @@ func (in *input) idempotence() *StreamIdempotence {
 	return i
 }
 
-// streamID reads an id as two lengths.
+// streamID reads an ID stored as two length-encoded integers.
 func (in *input) streamID() StreamID {
 	return StreamID{MS: in.count(), Seq: in.count()}
 }
@@ -83,7 +84,7 @@ func (in *input) rawStreamID() StreamID {
 }
 
 // streamNode reads a node of s.
-func (in *input) streamNode(s *Stream, w *nodeWalk) {
+func (in *input) streamNode(s *Stream, w *nodeValidator) {
 	at := in.offset()
 	key := in.string(nil)
 	if in.err == nil && len(key) != 16 {
@@ -103,19 +104,19 @@ func (in *input) streamNode(s *Stream, w *nodeWalk) {
 	s.Nodes = append(s.Nodes, node)
 }
 
-// nodeWalk goes through the nodes of a stream, entry by entry, to check them.
-type nodeWalk struct {
-	valid        uint64 // entries so far
-	seen         bool   // whether there was an entry, valid or not
+// nodeValidator validates the nodes of a stream, entry by entry.
+type nodeValidator struct {
+	valid        uint64 // live entries so far
+	seen         bool   // whether any entry was seen, live or deleted
 	last, oldest StreamID
 
 	lp   []byte
-	at   int // of the next element in lp; -1: none
-	left int // elements from there on
+	at   int // offset of the next element in lp, or -1
+	left int // elements remaining in lp
 	bad  bool
 }
 
-func (w *nodeWalk) next() listpack.Element {
+func (w *nodeValidator) next() listpack.Element {
 	if w.at < 0 {
 		w.bad = true
 		return listpack.Element{}
@@ -126,7 +127,7 @@ func (w *nodeWalk) next() listpack.Element {
 	return e
 }
 
-func (w *nodeWalk) int() int64 {
+func (w *nodeValidator) int() int64 {
 	e := w.next()
 	if e.IsInt {
 		return e.Int
@@ -136,8 +137,8 @@ func (w *nodeWalk) int() int64 {
 	return n
 }
 
-// count is an int that tells how many elements follow.
-func (w *nodeWalk) count() int {
+// count reads an element count and checks it against the remaining elements.
+func (w *nodeValidator) count() int {
 	n := w.int()
 	if n < 0 || n > int64(w.left) {
 		w.bad = true
@@ -146,14 +147,14 @@ func (w *nodeWalk) count() int {
 	return int(n)
 }
 
-func (w *nodeWalk) skip(n int) {
+func (w *nodeValidator) skip(n int) {
 	for ; n > 0 && !w.bad; n-- {
 		w.next()
 	}
 }
 
-// node checks a node whose listpack is sound and counts its entries.
-func (w *nodeWalk) node(n StreamNode) bool {
+// node validates a node and counts its entries. The listpack itself must already be validated.
+func (w *nodeValidator) node(n StreamNode) bool {
 	w.lp, w.at, w.left, w.bad = n.Listpack, listpack.First(n.Listpack), listpack.Len(n.Listpack), false
 	valid, deleted := w.int(), w.int()
 	fields := w.count()
@@ -162,12 +163,12 @@ func (w *nodeWalk) node(n StreamNode) bool {
 		return false
 	}
 	for w.at >= 0 {
-		id, gone := w.entry(n.ID, fields)
+		id, isDeleted := w.entry(n.ID, fields)
 		if w.bad || id.less(n.ID) || w.seen && !w.last.less(id) {
 			return false
 		}
 		w.seen, w.last = true, id
-		if gone {
+		if isDeleted {
 			deleted--
 			continue
 		}
@@ -179,9 +180,9 @@ func (w *nodeWalk) node(n StreamNode) bool {
 	return valid == 0 && deleted == 0
 }
 
-// entry passes over one entry of a node whose master entry has that number of fields; gone
-// says that it was deleted.
-func (w *nodeWalk) entry(first StreamID, fields int) (id StreamID, gone bool) {
+// entry consumes one entry and returns its ID and deleted flag. first is the node's ID, and fields is
+// the master entry's field count.
+func (w *nodeValidator) entry(first StreamID, fields int) (id StreamID, isDeleted bool) {
 	before := w.left
 	flags := w.int()
 	id = StreamID{MS: first.MS + uint64(w.int()), Seq: first.Seq + uint64(w.int())}
@@ -201,13 +202,13 @@ func (in *input) streamGroup(t Type) StreamGroup {
 	if t >= TypeStreamListpacks2 {
 		g.EntriesRead = int64(in.count())
 	}
-	pending := make(map[StreamID]bool) // value: whether a consumer has it
+	pending := make(map[StreamID]bool) // true once the entry is assigned to a consumer or released
 	n := in.count()
-	g.Pending = believed[StreamPending](in, n)
+	g.Pending = preallocIfTrusted[StreamPending](in, n)
 	for ; n > 0 && in.err == nil; n-- {
 		at := in.offset()
 		p := StreamPending{ID: in.rawStreamID(), DeliveredAt: int64(in.uint64()), Deliveries: in.count()}
-		if _, twice := pending[p.ID]; twice {
+		if _, duplicate := pending[p.ID]; duplicate {
 			in.fail(at, "a stream group with the same entry pending twice")
 		}
 		pending[p.ID] = false
@@ -217,39 +218,40 @@ func (in *input) streamGroup(t Type) StreamGroup {
 		g.Consumers = append(g.Consumers, in.streamConsumer(t, pending))
 	}
 	if t >= TypeStreamReleased {
-		g.Released = in.takePending(pending)
+		g.Released = in.claimPending(pending)
 	}
 	return g
 }
 
-// believed returns room for n elements if the count is true for sure: see [ReaderOptions].
-func believed[T any](in *input, n uint64) []T {
-	if !in.own || n == 0 || in.err != nil {
+// preallocIfTrusted returns a slice with capacity n if ReaderOptions.Trusted is set, and nil otherwise.
+func preallocIfTrusted[T any](in *input, n uint64) []T {
+	if !in.trustLengths || n == 0 || in.err != nil {
 		return nil
 	}
 	return make([]T, 0, n)
 }
 
-// streamConsumer reads a consumer, who has each of its entries alone.
+// streamConsumer reads a consumer. Its pending entries must not belong to another consumer.
 func (in *input) streamConsumer(t Type, pending map[StreamID]bool) StreamConsumer {
 	c := StreamConsumer{Name: in.string(nil), SeenAt: int64(in.uint64())}
 	c.ActiveAt = c.SeenAt
 	if t >= TypeStreamListpacks3 {
 		c.ActiveAt = int64(in.uint64())
 	}
-	c.Pending = in.takePending(pending)
+	c.Pending = in.claimPending(pending)
 	return c
 }
 
-// takePending reads the ids of a consumer, or the released ones, and marks them as taken.
-func (in *input) takePending(pending map[StreamID]bool) []StreamID {
+// claimPending reads a list of IDs (a consumer's PEL, or the released entries) and marks them as
+// assigned in the group's pending map.
+func (in *input) claimPending(pending map[StreamID]bool) []StreamID {
 	n := in.count()
-	ids := believed[StreamID](in, n)
+	ids := preallocIfTrusted[StreamID](in, n)
 	for ; n > 0 && in.err == nil; n-- {
 		at := in.offset()
 		id := in.rawStreamID()
 		if taken, known := pending[id]; in.err == nil && (!known || taken) {
-			in.fail(at, "a stream consumer with an entry its group does not have pending, or another has")
+			in.fail(at, "a stream consumer's pending entry is missing from the group's PEL or belongs to another consumer")
 		}
 		pending[id] = true
 		ids = append(ids, id)

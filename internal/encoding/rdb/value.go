@@ -1,17 +1,17 @@
 package rdb
 
-// Meta is what a snapshot says about a key besides its name and value.
+// Meta is a key's expiry and eviction metadata.
 type Meta struct {
 	ExpireAt    int64 // Unix time in ms at which the key expires; -1: never
-	IdleSeconds int64 // since the last access, under an LRU policy; -1: not said
-	Freq        int   // logarithmic access counter 0–255, under an LFU policy; -1: not said
+	IdleSeconds int64 // LRU idle time; -1 if absent
+	Freq        int   // logarithmic LFU counter, 0–255; -1 if absent
 }
 
-// NoMeta is the Meta of a key about which nothing is said.
+// NoMeta returns a Meta with all fields absent.
 func NoMeta() Meta { return Meta{ExpireAt: -1, IdleSeconds: -1, Freq: -1} }
 
-// Value is one value of any kind, as it lies in a snapshot: packed values stay
-// packed. Type says which other fields are set:
+// Value is a decoded value of any kind. Compact encodings are not expanded. Type determines which other
+// fields are set:
 //
 //	TypeString                             String
 //	TypeSetIntset                          Blob, an intset
@@ -20,15 +20,13 @@ func NoMeta() Meta { return Meta{ExpireAt: -1, IdleSeconds: -1, Freq: -1} }
 //	TypeListQuicklist2                     Nodes
 //	TypeList, TypeSet, TypeHash, TypeZSet2 Elements
 //	TypeHashMetadata, TypeHashListpackEx   Elements and Times
-//	the types of streams                   Stream
+//	the stream types                       Stream
 //	TypeArray                              Elements, Indexes and Next
 //	TypeModule2                            Parts, or Packed, and ModuleVersion
 //
-// Whatever else is read is turned into one of these: a ziplist or a zipmap into a
-// listpack, a list of ziplists into nodes, scores as text into doubles. Blobs and
-// nodes have been checked from end to end; those of a hash, a set or a sorted set
-// hold no element twice, and a sorted set is in order. Elements may be there twice.
-// Any of them may be empty.
+// Legacy encodings are converted on reading: ziplists and zipmaps to listpacks, and text scores to
+// doubles. Blobs and nodes are fully validated: a hash, set or sorted set blob has no duplicates, and a
+// sorted set blob is in order. Elements may contain duplicates. Any collection may be empty.
 type Value struct {
 	Kind   Kind
 	Type   Type
@@ -36,35 +34,36 @@ type Value struct {
 	Blob   []byte
 	Nodes  []ListNode
 
-	// Elements holds a list's elements in order, a set's members, a sorted set's
-	// members, or a hash's fields and values in turn.
+	// Elements holds a list's elements in order, the members of a set or sorted set, or a hash's
+	// alternating fields and values.
 	Elements [][]byte
 
-	Scores []float64 // of a sorted set: one for each element; never NaN
-	Times  []int64   // of a hash whose fields expire: Unix ms for each field, -1 for never
+	Scores []float64 // sorted set scores, one per element; never NaN
+	Times  []int64   // hash field expiry times in Unix ms; -1 for no TTL
 	Stream *Stream
 
-	Indexes []uint64 // of an array: one for each element, rising
-	Next    uint64   // of an array: the index that ARINSERT writes next
+	Indexes []uint64 // array indexes, one per element, ascending
+	Next    uint64   // array index that ARINSERT writes next
 
-	Parts         []ModulePart // of a value that is of a module in Redis
-	ModuleVersion int          // of their layout
-	ModuleName    string       // of the type of a KindOwn
-	// Of a vector set and the kinds after it, which may have a hundred million parts: those that were read, and a
-	// function that has those written that it puts.
+	Parts         []ModulePart // contents of a module value
+	ModuleVersion int          // the module type's encoding version
+	ModuleName    string       // type name of a KindCustom value
+	// Packed and EachPart replace Parts for KindVectors and later module kinds, which may have a
+	// hundred million parts. The Reader fills Packed. The Writer calls EachPart, if set, and writes
+	// each part passed to put.
 	Packed   *PackedParts
 	EachPart func(put func(*ModulePart))
 }
 
-// TypeName returns the word TYPE answers for the value.
+// TypeName returns the name that the TYPE command reports for v.
 func (v *Value) TypeName() string {
-	if v.Kind == KindOwn {
+	if v.Kind == KindCustom {
 		return v.ModuleName
 	}
 	return v.Kind.String()
 }
 
-// ListNode is a node of a list: a listpack, or one element that is too big for one.
+// ListNode is a quicklist node: a listpack or, if Plain is set, a single large element.
 type ListNode struct {
 	Plain bool
 	Bytes []byte
@@ -72,7 +71,7 @@ type ListNode struct {
 
 // Stream is a stream with its consumer groups.
 type Stream struct {
-	Nodes        []StreamNode // in the order of their ids; all entries of one may be deleted
+	Nodes        []StreamNode // in ID order; a node may contain only deleted entries
 	Length       uint64       // number of valid entries in the nodes
 	LastID       StreamID
 	FirstID      StreamID // id of the oldest valid entry; zero when there is none
@@ -101,10 +100,10 @@ type StreamRecord struct {
 	Entry StreamID
 }
 
-// StreamNode is a run of a stream's entries in one listpack, whose layout stream.go
-// describes. Entries that were deleted may be among them.
+// StreamNode holds consecutive stream entries, possibly including deleted ones, in a listpack. See
+// stream.go for the layout.
 type StreamNode struct {
-	ID       StreamID // the entries' ids are differences to it
+	ID       StreamID // base ID; entry IDs are stored as deltas from it
 	Listpack []byte
 }
 
@@ -118,7 +117,7 @@ type StreamGroup struct {
 	EntriesRead int64    // -1: not known
 	Pending     []StreamPending
 	Consumers   []StreamConsumer
-	Released    []StreamID // those of Pending that have no consumer, in the order of their release
+	Released    []StreamID // pending entries without a consumer, in release order
 }
 
 // StreamPending is an entry delivered to a consumer of a group and not yet
@@ -129,11 +128,10 @@ type StreamPending struct {
 	Deliveries  uint64
 }
 
-// StreamConsumer is a consumer of a group. Every id of its Pending is one of the
-// group's too.
+// StreamConsumer is a consumer in a group. Its Pending IDs are a subset of the group's.
 type StreamConsumer struct {
 	Name     []byte
 	SeenAt   int64 // Unix time in ms of its last attempt to read
-	ActiveAt int64 // Unix time in ms of its last read that got something; -1: never
+	ActiveAt int64 // Unix time in ms of its last read that returned entries; -1: never
 	Pending  []StreamID
 }

@@ -8,20 +8,20 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/listpack"
 )
 
-// value reads the value of a key of type t, announced at offset at, into v. What
-// fits is kept in buf and in the memory of the last value.
+// value reads a value of type t into v, reusing buf and the element arena where possible. at is the
+// offset to report in errors.
 func (in *input) value(at int64, t Type, v *Value, buf []byte) {
 	v.Type = t
 	if in.valkey() && t == TypeValkeyHash {
 		v.Type = TypeHashMetadata
-		in.collection(rest{t: t, n: in.count()}, v)
+		in.collection(collectionState{t: t, n: in.count()}, v)
 		return
 	}
 	switch t {
 	case TypeString:
 		v.String = in.string(buf)
 	case TypeList, TypeSet, TypeHash, TypeZSet, TypeZSet2, TypeListQuicklist, TypeListQuicklist2:
-		in.collection(rest{t: t, n: in.count()}, v)
+		in.collection(collectionState{t: t, n: in.count()}, v)
 	case TypeListZiplist:
 		v.Kind, v.Type = KindList, TypeListQuicklist2
 		v.Nodes = []ListNode{{Bytes: in.repacked(appendZiplist)}}
@@ -33,33 +33,33 @@ func (in *input) value(at int64, t Type, v *Value, buf []byte) {
 	case TypeModulePreGA, TypeModule2:
 		in.moduleValue(at, t, v)
 	case TypeHashMetadata, TypeHashListpackEx:
-		in.timedHash(at, t, v)
+		in.hashWithTTLs(at, t, v)
 	case TypeHashMetadataPre, TypeHashListpackPre:
-		in.fail(at, "a hash whose fields expire, of a Redis 7.4 release candidate; only those of a release can be read")
+		in.fail(at, "hashes with field TTLs from a Redis 7.4 release candidate are not supported")
 	default:
 		in.packed(at, t, v, buf)
 	}
 }
 
-// rest is what is to be read of a collection that is not packed.
-type rest struct {
+// collectionState describes the unread part of a non-packed collection.
+type collectionState struct {
 	t     Type
-	n     uint64 // elements, pairs of a hash, or nodes of a list
-	first uint64 // of a hash whose fields expire: see there
+	n     uint64 // remaining elements, hash fields or list nodes
+	first uint64 // earliest field expiry time, for TypeHashMetadata
 }
 
-// collection reads as much of it as there may be at once, and leaves the others in in.rest.
-func (in *input) collection(r rest, v *Value) {
+// collection reads the next chunk of a collection into v and records the unread part in in.remaining.
+func (in *input) collection(r collectionState, v *Value) {
 	n := r.n
 	switch {
-	case in.most == 0:
+	case in.chunkSize == 0:
 	case r.t == TypeListQuicklist || r.t == TypeListQuicklist2:
 		n = min(n, 1)
 	default:
-		n = min(n, in.most)
+		n = min(n, in.chunkSize)
 	}
 	r.n -= n
-	in.rest = r
+	in.remaining = r
 	switch r.t {
 	case TypeList:
 		v.Kind, v.Elements = KindList, in.elements(n, 1)
@@ -69,7 +69,7 @@ func (in *input) collection(r rest, v *Value) {
 		v.Kind, v.Elements = KindHash, in.elements(n, 2)
 	case TypeHashMetadata:
 		v.Kind = KindHash
-		in.timedPairs(r.first, n, v)
+		in.fieldsWithTTLs(r.first, n, v)
 	case TypeValkeyHash:
 		v.Kind = KindHash
 		in.valkeyPairs(n, v)
@@ -82,7 +82,7 @@ func (in *input) collection(r rest, v *Value) {
 	}
 }
 
-// packed reads a value that is one string with all elements.
+// packed reads a collection stored as a single blob: an intset, listpack, ziplist or zipmap.
 func (in *input) packed(at int64, t Type, v *Value, buf []byte) {
 	v.Kind = KindHash
 	switch t {
@@ -113,7 +113,7 @@ func (in *input) packed(at int64, t Type, v *Value, buf []byte) {
 	}
 }
 
-// listpack reads one string that is a sound listpack.
+// listpack reads a string and validates it as a listpack.
 func (in *input) listpack(buf []byte) []byte {
 	at := in.offset()
 	lp := in.string(buf)
@@ -123,8 +123,7 @@ func (in *input) listpack(buf []byte) []byte {
 	return lp
 }
 
-// repacked reads one string in an old packing and returns its elements as a
-// listpack.
+// repacked reads a ziplist or zipmap and converts it to a listpack.
 func (in *input) repacked(convert func(lp, old []byte) ([]byte, error)) []byte {
 	at := in.offset()
 	old := in.string(nil)
@@ -171,8 +170,8 @@ const (
 
 // sortedSet reads n members of a sorted set, and their scores.
 func (in *input) sortedSet(t Type, n uint64, v *Value) {
-	v.Elements = in.room(n)
-	v.Scores = make([]float64, 0, in.atFirst(n))
+	v.Elements = in.elementSlice(n)
+	v.Scores = make([]float64, 0, in.initialCap(n))
 	for ; n > 0 && in.err == nil; n-- {
 		v.Elements = append(v.Elements, in.element())
 		at := in.offset()
@@ -190,8 +189,8 @@ func (in *input) sortedSet(t Type, n uint64, v *Value) {
 	in.elems.all = v.Elements
 }
 
-// textScore reads a score as decimal text behind its length in one byte, of which
-// the last three values stand for what is not finite.
+// textScore reads a score stored as decimal text with a one-byte length. The lengths 253, 254 and 255
+// mean NaN, +Inf and -Inf.
 func (in *input) textScore(at int64) float64 {
 	switch n := in.byte(); n {
 	case 253:
@@ -204,7 +203,7 @@ func (in *input) textScore(at int64) float64 {
 		text := in.take(int(n))
 		score, err := strconv.ParseFloat(string(text), 64)
 		if err != nil {
-			in.failf(at, "a sorted set with the score %.40q", text)
+			in.failf(at, "a sorted set with the invalid score %.40q", text)
 		}
 		return score
 	}

@@ -9,21 +9,23 @@ import (
 // The versions of the format. A version identifies the writer, not the contents, so readers accept
 // any version and refuse only the types that they do not know.
 const (
-	// Version is written unless the data need a newer one. Redis 7.0 and all later servers read it.
+	// Version is written unless the data needs a newer version. Redis 7.0 and all later servers read
+	// it.
 	Version = 10
 
-	// VersionShared is that of Redis 7.2, the newest that both Redis and Valkey read.
+	// VersionShared is the Redis 7.2 format, the newest that both Redis and Valkey read.
 	VersionShared = 11
 
 	VersionFieldTTL    = 12 // Redis 7.4
 	VersionIdempotence = 13 // Redis 8.6
 	VersionArrays      = 14 // Redis 8.8; also released stream entries
 
-	// VersionValkey is that of Valkey 9. It and all higher versions belong to Valkey.
+	// VersionValkey is the Valkey 9 format. All higher versions also belong to Valkey.
 	VersionValkey = 80
 )
 
-// Requirement describes what makes a value need a version above [Version], and who reads that.
+// Requirement describes the feature that requires a version above [Version], and the servers that
+// support it.
 func Requirement(version int) string {
 	switch version {
 	case VersionFieldTTL:
@@ -34,7 +36,8 @@ func Requirement(version int) string {
 	return "an array or a stream with released entries (XNACK), which needs Redis 8.8"
 }
 
-// Holds reports whether a reader of version can hold a value that needs the Redis version need.
+// Holds reports whether the given RDB version can represent a value that requires Redis's RDB version
+// need.
 func Holds(version, need int) bool {
 	if version >= VersionValkey {
 		return need <= VersionFieldTTL
@@ -67,7 +70,7 @@ func ParseHeader(p []byte) (version int, err error) {
 	digits = bytes.TrimPrefix(digits, []byte(redisMagic))
 	v, err := strconv.Atoi(string(digits))
 	if err != nil || v < 1 || valkey != (v >= VersionValkey) {
-		return 0, fmt.Errorf("Can't handle RDB format version %d: %q is no header of Redis or Valkey", v, p)
+		return 0, fmt.Errorf("Can't handle RDB format version %d: %q is not a Redis or Valkey header", v, p)
 	}
 	return v, nil
 }
@@ -79,7 +82,7 @@ func appendHeader(dst []byte, version int) []byte {
 	return fmt.Appendf(dst, "%s%04d", redisMagic, version)
 }
 
-// known reports whether t is the type of a value, readable or not, in the input's version.
+// known reports whether t is a value type in the input's RDB version, even if it is unsupported.
 func (in *input) known(t Type) bool {
 	if in.valkey() {
 		return t <= TypeValkeyHash && t != 8
@@ -92,7 +95,7 @@ func (in *input) valkey() bool { return in.version >= VersionValkey }
 // UnknownTypeError is the cause of an [Error] about a type that this package cannot read.
 type UnknownTypeError struct {
 	Type    Type
-	Version int // of the file or payload
+	Version int // RDB version of the file or payload
 }
 
 func (e *UnknownTypeError) Error() string {

@@ -7,29 +7,26 @@ import (
 	"math"
 )
 
-// Options say how a snapshot is written. The zero value writes Version, without
-// compression, with a checksum.
+// Options configure a Writer. The zero value writes Version, uncompressed and with a checksum.
 type Options struct {
-	Version    int  // of the format, 0: Version; at most VersionArrays, or VersionValkey
-	Compress   bool // strings, as rdbcompression has it
-	NoChecksum bool // write zero in its place, as `rdbchecksum no` has it
+	Version    int  // RDB version, up to VersionArrays, or VersionValkey; 0 means Version
+	Compress   bool // compress strings, like `rdbcompression yes`
+	NoChecksum bool // write a zero checksum, like `rdbchecksum no`
 }
 
-// writerBuffer is how many bytes a Writer collects before it writes. A longer
-// string is written from where it lies.
+// writerBuffer is the size of a Writer's buffer in bytes. Longer strings bypass it.
 const writerBuffer = 64 << 10
 
-// Writer writes a snapshot, or parts of one. Errors stick: after the first,
-// calls do nothing, and Err, Flush and End return it. One goroutine may use it at
-// a time.
+// Writer writes a snapshot, or parts of one. The first error is sticky: later calls do nothing, and
+// Err, Flush and End return it. Not safe for concurrent use.
 type Writer struct {
 	w       io.Writer
 	o       Options
 	a       Appender
 	buf     []byte
 	crc     uint64
-	written int64 // bytes given to w
-	db      int   // selected; -1: none yet
+	written int64 // bytes written to w
+	db      int   // selected database, or -1
 	key     []byte
 	err     error
 }
@@ -40,7 +37,7 @@ func NewWriter(w io.Writer, o Options) *Writer {
 		o.Version = Version
 	}
 	if o.Version < 1 || o.Version > VersionArrays && o.Version != VersionValkey {
-		panic(fmt.Sprintf("rdb: no version %d to write", o.Version))
+		panic(fmt.Sprintf("rdb: cannot write version %d", o.Version))
 	}
 	return &Writer{
 		w: w, o: o, db: -1,
@@ -49,16 +46,16 @@ func NewWriter(w io.Writer, o Options) *Writer {
 	}
 }
 
-// Version returns the version being written. A value chooses its layout by it.
+// Version returns the RDB version being written, which determines how values are encoded.
 func (w *Writer) Version() int { return w.o.Version }
 
-// SetVersion changes the version for the values that follow. It is for a Writer of payloads.
+// SetVersion changes the RDB version for subsequent values. Use it only when writing DUMP payloads.
 func (w *Writer) SetVersion(version int) { w.o.Version = version }
 
-// SetKeyName names the key of a value that is written alone.
+// SetKeyName sets the result of KeyName for a value written without BeginKey.
 func (w *Writer) SetKeyName(key []byte) { w.key = key }
 
-// KeyName returns the key whose value is being written; nil for a value alone.
+// KeyName returns the key whose value is being written, or nil if none was set.
 func (w *Writer) KeyName() []byte { return w.key }
 
 // Written returns how many bytes have been written, the buffered ones included.
@@ -72,22 +69,21 @@ func (w *Writer) Header() {
 	w.buf = appendHeader(w.buf, w.o.Version)
 }
 
-// Aux writes a fact about the whole snapshot.
+// Aux writes an auxiliary metadata field.
 func (w *Writer) Aux(key, value string) {
 	w.buf = append(w.buf, opAux)
 	w.PutString([]byte(key))
 	w.PutString([]byte(value))
 }
 
-// SelectDB says which database the following keys are in. It writes nothing if
-// that is so already.
+// SelectDB selects the database for the following keys. It writes nothing if db is already selected.
 func (w *Writer) SelectDB(db int) {
 	if w.db == db {
 		return
 	}
 	w.db = db
 	w.buf = AppendLen(append(w.buf, opSelectDB), uint64(db))
-	w.spill()
+	w.flushIfFull()
 }
 
 // ResizeDB writes how many keys the selected database will hold, and how many of
@@ -109,20 +105,20 @@ func (w *Writer) StringKey(m Meta, key, value []byte) {
 	w.PutString(value)
 }
 
-// Key writes a key with a value as it was read, with the type Type.In says.
+// Key writes a key and its value, in the encoding that [Type.In] selects.
 func (w *Writer) Key(m Meta, key []byte, v Value) {
 	w.BeginKey(m, v.Type.In(w.o.Version), key)
 	w.PutValue(v)
 }
 
-// RawKey writes a key whose value's layout, as t has it, is body.
+// RawKey writes a key with body, an already encoded value of type t.
 func (w *Writer) RawKey(m Meta, t Type, key, body []byte) {
 	w.BeginKey(m, t, key)
 	w.PutBytes(body)
 }
 
-// BeginKey writes everything of a key that comes before its value. The caller
-// goes on with the value's layout, as t has it, through the Put methods.
+// BeginKey writes a key's metadata, type and name. The caller then writes a value of type t with the
+// Put methods.
 func (w *Writer) BeginKey(m Meta, t Type, key []byte) {
 	w.key = key
 	if m.ExpireAt != -1 {
@@ -141,14 +137,14 @@ func (w *Writer) BeginKey(m Meta, t Type, key []byte) {
 // PutLen writes a length.
 func (w *Writer) PutLen(n uint64) {
 	w.buf = AppendLen(w.buf, n)
-	w.spill()
+	w.flushIfFull()
 }
 
 // PutString writes a string in the shortest form the options allow.
 func (w *Writer) PutString(s []byte) {
 	if len(s) < writerBuffer {
 		w.buf = w.a.AppendString(w.buf, s)
-		w.spill()
+		w.flushIfFull()
 		return
 	}
 	if z, ok := w.a.compress(s); ok {
@@ -160,9 +156,8 @@ func (w *Writer) PutString(s []byte) {
 	w.PutBytes(s)
 }
 
-// PutCompressed writes a string of size bytes, more than 20, of which z is the
-// compressed form, at least four bytes shorter. It returns false, and writes
-// nothing, if the options do not have strings compressed.
+// PutCompressed writes z, an already LZF-compressed string of size bytes. size must exceed 20, and z
+// must be at least four bytes shorter. If compression is disabled, it writes nothing and returns false.
 func (w *Writer) PutCompressed(z []byte, size int) bool {
 	if !w.o.Compress {
 		return false
@@ -175,10 +170,10 @@ func (w *Writer) PutCompressed(z []byte, size int) bool {
 // PutScore writes a score of a sorted set as eight bytes.
 func (w *Writer) PutScore(score float64) {
 	w.buf = binary.LittleEndian.AppendUint64(w.buf, math.Float64bits(score))
-	w.spill()
+	w.flushIfFull()
 }
 
-// PutBytes writes p as it is, without a length.
+// PutBytes writes p verbatim, without a length prefix.
 func (w *Writer) PutBytes(p []byte) {
 	if len(w.buf)+len(p) < writerBuffer {
 		w.buf = append(w.buf, p...)
@@ -188,7 +183,7 @@ func (w *Writer) PutBytes(p []byte) {
 	w.emit(p)
 }
 
-// Flush hands everything written so far to the stream.
+// Flush writes buffered data to the underlying writer.
 func (w *Writer) Flush() error {
 	w.flush()
 	return w.err
@@ -208,8 +203,7 @@ func (w *Writer) End() error {
 	return w.Flush()
 }
 
-// spill flushes when the buffer is full.
-func (w *Writer) spill() {
+func (w *Writer) flushIfFull() {
 	if len(w.buf) >= writerBuffer {
 		w.flush()
 	}
@@ -220,7 +214,7 @@ func (w *Writer) flush() {
 	w.buf = w.buf[:0]
 }
 
-// emit gives p to the stream and counts it into the checksum.
+// emit writes p to the underlying writer and updates the checksum.
 func (w *Writer) emit(p []byte) {
 	if w.err != nil || len(p) == 0 {
 		return

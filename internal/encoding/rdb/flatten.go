@@ -7,10 +7,9 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/listpack"
 )
 
-// Words returns what the value holds, one element after the other, whatever its layout: the
-// string; a list's elements; a set's members; a hash's fields and values in turn; a sorted
-// set's members and scores in turn. Of a stream there are none. They are valid as long as the
-// value is.
+// Flatten returns the contents of v as strings, regardless of encoding: the string itself, list
+// elements, set members, alternating hash fields and values, or alternating sorted set members and
+// scores. It returns nil for a stream. The result may alias v.
 func (v *Value) Words() [][]byte {
 	switch {
 	case v.Kind == KindString:
@@ -21,7 +20,7 @@ func (v *Value) Words() [][]byte {
 			if n.Plain {
 				all = append(all, n.Bytes)
 			} else {
-				all = appendWords(all, n.Bytes)
+				all = appendListpackElements(all, n.Bytes)
 			}
 		}
 		return all
@@ -32,7 +31,7 @@ func (v *Value) Words() [][]byte {
 		}
 		return all
 	case v.Blob != nil:
-		return appendWords(nil, v.Blob)
+		return appendListpackElements(nil, v.Blob)
 	case v.Kind == KindZSet:
 		all := make([][]byte, 0, 2*len(v.Elements))
 		for i, m := range v.Elements {
@@ -43,7 +42,7 @@ func (v *Value) Words() [][]byte {
 	return v.Elements
 }
 
-func appendWords(all [][]byte, lp []byte) [][]byte {
+func appendListpackElements(all [][]byte, lp []byte) [][]byte {
 	for i := listpack.First(lp); i >= 0; i = listpack.Next(lp, i) {
 		all = append(all, listpack.Get(lp, i).Bytes(nil))
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/listpack"
 )
 
-// The packings of Redis before 7.0: read, and turned into listpacks.
+// This file converts ziplists and zipmaps, the compact encodings before Redis 7.0, to listpacks.
 
 var (
 	errZiplist = errors.New("a ziplist is corrupt")
@@ -25,17 +25,17 @@ type zlValue struct {
 // entry (4 bytes each) and the number of entries (2 bytes, 65535: not known).
 const zlHeader = 10
 
-// appendZiplist appends the entries of a ziplist to a listpack. Each begins with the
-// size of the one before, in one byte or as 254 and four.
+// appendZiplist appends the entries of ziplist p to a listpack. Each entry starts with the previous
+// entry's size: one byte, or 254 followed by four bytes.
 func appendZiplist(lp, p []byte) ([]byte, error) {
 	if len(p) < zlHeader+1 || uint64(binary.LittleEndian.Uint32(p)) != uint64(len(p)) {
 		return nil, errZiplist
 	}
 	tail := uint64(binary.LittleEndian.Uint32(p[4:]))
-	announced := int(binary.LittleEndian.Uint16(p[8:]))
-	pos, last, before, n := zlHeader, zlHeader, 0, 0
+	declared := int(binary.LittleEndian.Uint16(p[8:]))
+	pos, last, prevSize, n := zlHeader, zlHeader, 0, 0
 	for p[pos] != 0xff {
-		e, size, ok := zlEntry(p[pos:], before)
+		e, size, ok := zlEntry(p[pos:], prevSize)
 		if !ok || pos+size >= len(p) {
 			return nil, errZiplist
 		}
@@ -44,17 +44,17 @@ func appendZiplist(lp, p []byte) ([]byte, error) {
 		} else {
 			lp = listpack.Append(lp, e.s)
 		}
-		last, before = pos, size
+		last, prevSize = pos, size
 		pos += size
 	}
-	if pos != len(p)-1 || tail != uint64(last) || announced != 0xffff && announced != n {
+	if pos != len(p)-1 || tail != uint64(last) || declared != 0xffff && declared != n {
 		return nil, errZiplist
 	}
 	return lp, nil
 }
 
-// zlEntry parses the entry p begins with; the one before it had before bytes.
-func zlEntry(p []byte, before int) (e zlValue, size int, ok bool) {
+// zlEntry parses the first entry in p and checks its previous-entry size against prevSize.
+func zlEntry(p []byte, prevSize int) (e zlValue, size int, ok bool) {
 	head := 1
 	prev := uint64(p[0])
 	if p[0] == 254 {
@@ -64,7 +64,7 @@ func zlEntry(p []byte, before int) (e zlValue, size int, ok bool) {
 		head = 5
 		prev = uint64(binary.LittleEndian.Uint32(p[1:]))
 	}
-	if len(p) <= head || prev != uint64(before) {
+	if len(p) <= head || prev != uint64(prevSize) {
 		return e, 0, false
 	}
 	e, size, ok = zlContent(p[head:])
@@ -109,7 +109,7 @@ func zlContent(p []byte) (e zlValue, size int, ok bool) {
 	if len(p) < 1+width {
 		return e, 0, false
 	}
-	return zlValue{isInt: true, n: littleInt(p[1 : 1+width])}, 1 + width, true
+	return zlValue{isInt: true, n: littleEndianInt(p[1 : 1+width])}, 1 + width, true
 }
 
 func zlString(p []byte, header int, n uint64) (e zlValue, size int, ok bool) {
@@ -120,14 +120,14 @@ func zlString(p []byte, header int, n uint64) (e zlValue, size int, ok bool) {
 	return zlValue{s: p[header:size]}, size, true
 }
 
-// appendZipmap appends the fields and values of a zipmap to a listpack: a count in
-// one byte (254 and more: not known), then each field and value behind its length, a
-// value also behind the number of unused bytes that follow it, and 0xff.
+// appendZipmap appends the fields and values of zipmap p to a listpack. A zipmap is a one-byte count
+// (254 or more means unknown), length-prefixed fields and values, and 0xff. A value's length is
+// followed by the number of padding bytes after the value.
 func appendZipmap(lp, p []byte) ([]byte, error) {
 	if len(p) < 2 {
 		return nil, errZipmap
 	}
-	announced, n := int(p[0]), 0
+	declared, n := int(p[0]), 0
 	rest := p[1:]
 	for rest[0] != 0xff {
 		field, after, ok := zmString(rest, false)
@@ -142,13 +142,13 @@ func appendZipmap(lp, p []byte) ([]byte, error) {
 		n++
 		rest = after
 	}
-	if len(rest) != 1 || announced < 254 && announced != n {
+	if len(rest) != 1 || declared < 254 && declared != n {
 		return nil, errZipmap
 	}
 	return lp, nil
 }
 
-// zmString parses the string p begins with and returns at least one byte after it.
+// zmString parses the first string in p. On success, the remaining input is never empty.
 func zmString(p []byte, isValue bool) (s, after []byte, ok bool) {
 	if len(p) == 0 || p[0] > 254 {
 		return nil, nil, false

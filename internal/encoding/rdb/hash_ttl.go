@@ -6,40 +6,41 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/listpack"
 )
 
-// Hashes whose fields expire are of Redis 7.4 and later, in two forms. Both begin
-// with the earliest time, in Unix ms. Unpacked, the number of fields follows, and
-// for each its time, the field, the value; a time is counted from the earliest one,
-// plus one, and zero if there is none. Packed, it is a listpack of field, value and
-// time, as it is, in the order of the times.
+// Redis 7.4 and later encode a hash with field TTLs in two ways. Both start with the earliest expiry
+// time, in Unix ms. TypeHashMetadata continues with the field count and an (expiry, field, value)
+// triple for each field, where expiry is the offset from the earliest time plus one, or zero for no
+// TTL. TypeHashListpackEx continues with a listpack of (field, value, absolute expiry) triples, ordered
+// by expiry.
 
-// Valkey has the number of fields, and for each the field, the value and its time, -1 for none.
+// Valkey writes the field count and (field, value, expiry) triples, with -1 for no TTL.
 
-// timeMax bounds a time in Unix ms. Redis takes 46 bits, Valkey all.
+// timeMax is the maximum expiry time in Unix ms. Redis allows 46 bits, but Valkey allows the full int64
+// range.
 const timeMax = math.MaxInt64
 
-// timedHash reads a hash whose fields expire.
-func (in *input) timedHash(at int64, t Type, v *Value) {
+// hashWithTTLs reads a Redis hash with field TTLs.
+func (in *input) hashWithTTLs(at int64, t Type, v *Value) {
 	v.Kind = KindHash
 	first := in.uint64()
 	if first > timeMax {
-		in.fail(at, "a hash whose fields expire too late")
+		in.fail(at, "a hash's earliest field expiry time is out of range")
 		return
 	}
 	if t == TypeHashListpackEx {
-		in.packedTimes(at, v)
+		in.listpackWithTTLs(at, v)
 		return
 	}
-	in.collection(rest{t: t, n: in.count(), first: first}, v)
+	in.collection(collectionState{t: t, n: in.count(), first: first}, v)
 }
 
-// timedPairs reads n fields of such a hash, the earliest of which expires at first.
-func (in *input) timedPairs(first, n uint64, v *Value) {
-	v.Elements = in.room(n)
-	v.Times = make([]int64, 0, in.atFirst(n))
+// fieldsWithTTLs reads n fields of a TypeHashMetadata hash. first is the hash's earliest expiry time.
+func (in *input) fieldsWithTTLs(first, n uint64, v *Value) {
+	v.Elements = in.elementSlice(n)
+	v.Times = make([]int64, 0, in.initialCap(n))
 	for ; n > 0 && in.err == nil; n-- {
 		at, expire := in.offset(), int64(-1)
 		if ms := in.count(); ms > timeMax-first+1 {
-			in.fail(at, "a field that expires too late")
+			in.fail(at, "a hash field's expiry time is out of range")
 		} else if ms > 0 {
 			expire = max(int64(first+ms-1), 1)
 		}
@@ -51,8 +52,8 @@ func (in *input) timedPairs(first, n uint64, v *Value) {
 
 // valkeyPairs reads n fields of a hash of TypeValkeyHash.
 func (in *input) valkeyPairs(n uint64, v *Value) {
-	v.Elements = in.room(n)
-	v.Times = make([]int64, 0, in.atFirst(n))
+	v.Elements = in.elementSlice(n)
+	v.Times = make([]int64, 0, in.initialCap(n))
 	for ; n > 0 && in.err == nil; n-- {
 		v.Elements = append(v.Elements, in.element(), in.element())
 		at, expire := in.offset(), int64(in.uint64())
@@ -66,19 +67,19 @@ func (in *input) valkeyPairs(n uint64, v *Value) {
 	in.elems.all = v.Elements
 }
 
-// packedTimes reads the listpack of a hash whose fields expire, and unpacks it.
-func (in *input) packedTimes(at int64, v *Value) {
+// listpackWithTTLs reads a TypeHashListpackEx listpack into v.Elements and v.Times.
+func (in *input) listpackWithTTLs(at int64, v *Value) {
 	lp := in.listpack(nil)
 	if in.err != nil {
 		return
 	}
 	n := listpack.Len(lp)
 	if n%3 != 0 {
-		in.fail(at, "a hash whose fields expire with a field that is not complete")
+		in.fail(at, "a hash with field TTLs has an incomplete field")
 		return
 	}
 	if !in.distinct(lp, n, 3) {
-		in.fail(at, "a hash whose fields expire with the same element twice")
+		in.fail(at, "a hash with field TTLs has a duplicate field")
 		return
 	}
 	for i := listpack.First(lp); i >= 0; i = listpack.Next(lp, i) {
@@ -88,7 +89,7 @@ func (in *input) packedTimes(at int64, v *Value) {
 		i = listpack.Next(lp, i)
 		ms := listpack.Get(lp, i)
 		if !ms.IsInt || ms.Int < 0 {
-			in.fail(at, "a field whose time is none")
+			in.fail(at, "a hash field has an invalid expiry time")
 			return
 		}
 		if ms.Int == 0 {
@@ -98,8 +99,8 @@ func (in *input) packedTimes(at int64, v *Value) {
 	}
 }
 
-// PutFieldTime writes the time a field expires at in a hash of TypeHashMetadata, -1
-// for never; first is the earliest.
+// PutFieldTime writes a field's expiry time ms (-1 for none) in a TypeHashMetadata hash. first is the
+// hash's earliest expiry time.
 func (w *Writer) PutFieldTime(ms, first int64) {
 	if ms < 0 {
 		w.PutLen(0)
@@ -108,7 +109,7 @@ func (w *Writer) PutFieldTime(ms, first int64) {
 	w.PutLen(uint64(ms-first) + 1)
 }
 
-// PutFirstTime begins a hash whose fields expire.
+// PutFirstTime writes the earliest field expiry time, which starts a TypeHashMetadata hash.
 func (w *Writer) PutFirstTime(ms int64) { w.PutTime(ms) }
 
 // PutValkeyField writes a field of a hash of TypeValkeyHash. ms is -1 if it has no TTL.
@@ -125,8 +126,8 @@ func (w *Writer) putValkeyHash(v *Value) {
 	}
 }
 
-// putTimedHash writes the layout of TypeHashMetadata.
-func (w *Writer) putTimedHash(v *Value) {
+// putHashWithTTLs writes the layout of TypeHashMetadata.
+func (w *Writer) putHashWithTTLs(v *Value) {
 	first := int64(timeMax)
 	for _, ms := range v.Times {
 		if ms >= 0 {
