@@ -60,7 +60,7 @@ func combine(p []byte) uint32 {
 	return uint32(p[len(p)-1]) | uint32(len(p))<<8 | uint32(p[0])<<16 | uint32(p[len(p)/2])<<24
 }
 
-// Sum64 returns the hash of 64 bits.
+// Sum64 returns the 64-bit hash of p.
 func Sum64(p []byte) uint64 {
 	n := len(p)
 	h := uint64(n) * prime64a
@@ -96,7 +96,7 @@ func Sum64(p []byte) uint64 {
 	return acc.merge(h, 11)
 }
 
-// Sum128 returns the hash of 128 bits.
+// Sum128 returns the 128-bit hash of p.
 func Sum128(p []byte) (low, high uint64) {
 	switch n := len(p); {
 	case n == 0:

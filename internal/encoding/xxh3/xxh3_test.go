@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Both hashes of every length up to two blocks and more equal those of libxxhash 0.8.1.
+// Both hashes match libxxhash 0.8.1 for every input length up to just over two blocks.
 func TestAgreesWithLibxxhash(t *testing.T) {
 	const want = "d1c626b48380c9febd7773769d8f000af6eb627ad1bb88f786fe9e7b672f666c"
 	var input, sums []byte
