@@ -11,7 +11,7 @@ func AppendCommand(dst []byte, args ...[]byte) []byte {
 	return dst
 }
 
-// AppendCommandString is [AppendCommand] of strings.
+// AppendCommandString is like [AppendCommand] but takes strings.
 func AppendCommandString(dst []byte, args ...string) []byte {
 	dst = AppendArrayHeader(dst, len(args))
 	for _, a := range args {

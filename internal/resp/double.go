@@ -7,9 +7,9 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/bit"
 )
 
-// AppendDouble appends f as Redis 7.2 prints a double in replies: integers up to
-// 2^62 in full, else the shortest digits that read back as f, moderate fractions
-// written out and the rest in scientific notation; "inf", "-inf", "nan", "-0".
+// AppendDouble appends f as Redis 7.2 formats a double in replies. Integers up to 2^62 are printed in
+// full. Other values use the shortest digits that round-trip, in fixed notation for moderate exponents
+// and scientific notation otherwise. The special values are "inf", "-inf", "nan" and "-0".
 func AppendDouble(dst []byte, f float64) []byte {
 	switch {
 	case math.IsNaN(f):
@@ -31,8 +31,8 @@ func AppendDouble(dst []byte, f float64) []byte {
 	return appendDigits(dst, digits, last+len(digits)-1)
 }
 
-// appendDigits writes 0.d1d2d3… × 10^(exp+1). The choice of notation is that of
-// Redis 7.2, which goes by the exponent of the last digit.
+// appendDigits appends 0.d1d2d3… × 10^(exp+1). Like Redis 7.2, it chooses fixed or scientific
+// notation by the exponent of the last digit.
 func appendDigits(dst, digits []byte, exp int) []byte {
 	last := exp - len(digits) + 1
 	size := max(exp, -exp)

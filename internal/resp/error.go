@@ -6,17 +6,17 @@ import (
 	"strings"
 )
 
-// Error is an error whose text goes to the client byte for byte, prefix included:
-// "ERR syntax error", "WRONGTYPE …".
+// Error is an error reply. Its text is sent to the client verbatim and includes the prefix: "ERR syntax
+// error", "WRONGTYPE …".
 type Error struct {
 	text string
 }
 
-// NewError returns an error with a fixed text, which begins with its prefix.
+// NewError returns an error reply. The text must start with a prefix such as ERR.
 func NewError(text string) *Error { return &Error{text} }
 
-// Errorf formats an error for the client; the text begins with its prefix. What is
-// quoted ends before a NUL, where C sees its end.
+// Errorf formats an error reply, which must start with a prefix such as ERR. String arguments are
+// truncated at the first NUL, like C strings in Redis.
 func Errorf(format string, args ...any) *Error {
 	for i, arg := range args {
 		switch arg := arg.(type) {
@@ -31,17 +31,17 @@ func Errorf(format string, args ...any) *Error {
 
 func (e *Error) Error() string { return e.text }
 
-// prefixMost is how long a first word can be that tells a kind of errors, in bytes.
-const prefixMost = 64
+// maxPrefixLen is the maximum length of an error prefix, in bytes.
+const maxPrefixLen = 64
 
-// Prefix returns the error's first word, by which clients tell kinds of errors. Who keeps it
-// does not keep the text, which may quote what a client sent.
+// Prefix returns the error's first word, which identifies the error type. It returns a copy, so
+// retaining it does not pin the full text, which may quote client input.
 func (e *Error) Prefix() string {
 	prefix, _, _ := strings.Cut(e.text, " ")
-	return strings.Clone(prefix[:min(len(prefix), prefixMost)])
+	return strings.Clone(prefix[:min(len(prefix), maxPrefixLen)])
 }
 
-// The errors many commands share. The texts are Redis's.
+// Errors shared by many commands. The texts match Redis.
 var (
 	ErrWrongType       = NewError("WRONGTYPE Operation against a key holding the wrong kind of value")
 	ErrSyntax          = NewError("ERR syntax error")

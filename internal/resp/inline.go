@@ -6,8 +6,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/quoted"
 )
 
-// nextInline reads a command typed as a line, as in a telnet session. Words are
-// separated by white space and may be quoted; the line ends at "\n" or "\r\n".
+// nextInline parses an inline command, as typed in a telnet session. Arguments are separated by white
+// space and may be quoted; the line ends at "\n" or "\r\n".
 func (p *Parser) nextInline(buf []byte, lim *Limits) (args [][]byte, n int, err error) {
 	end, found := lineBreak(buf, p.scanned, '\n')
 	size := end

@@ -11,21 +11,21 @@ type Limits struct {
 	// InlineMax is the longest inline command, and the longest header line of
 	// an array or a bulk, in bytes.
 	InlineMax int
-	// Unauthenticated narrows the limits to what a client needs to log in:
-	// 10 arguments of 16384 bytes.
+	// Unauthenticated lowers the limits to what a client needs to authenticate: 10 arguments of 16384
+	// bytes each.
 	Unauthenticated bool
 }
 
 const (
 	// DefaultBulkMax is Redis's default of proto-max-bulk-len.
 	DefaultBulkMax = 512 << 20
-	// DefaultArrayMax is Redis's limit of arguments; what bounds them in practice is
-	// how much of a command a client may have sent before it is complete.
+	// DefaultArrayMax is Redis's limit on the argument count. In practice the query buffer limit is
+	// reached first.
 	DefaultArrayMax = math.MaxInt32
 	// DefaultInlineMax is Redis's fixed limit for inline commands.
 	DefaultInlineMax = 64 << 10
 
-	// What a client may send before it has authenticated; Redis's figures.
+	// Limits for unauthenticated clients, as in Redis.
 	unauthenticatedArrayMax = 10
 	unauthenticatedBulkMax  = 16384
 )
@@ -36,8 +36,8 @@ func DefaultLimits() Limits {
 	return Limits{BulkMax: DefaultBulkMax, ArrayMax: DefaultArrayMax, InlineMax: DefaultInlineMax}
 }
 
-// ProtocolError is what a client sent that is not RESP. Its text is what the
-// client is told after "-ERR "; the connection is then to be closed.
+// ProtocolError reports a request that is not valid RESP. The server replies with "-ERR " and the text,
+// then closes the connection.
 type ProtocolError struct {
 	Text string
 }

@@ -41,14 +41,14 @@ func ParseInt(b []byte) (int64, bool) {
 // "infinity" in any case, with a sign. NaN, an overflow, and a number that
 // underflows to zero are refused.
 func ParseFloat(b []byte) (float64, bool) {
-	if n, ok := fewDigits(b); ok {
+	if n, ok := parseShortDecimal(b); ok {
 		return n, true
 	}
 	s := string(b)
 	if hex, hasExponent, ok := floatForm(s); !ok {
 		return 0, false
 	} else if hex && !hasExponent {
-		s += "p0" // C lets it be left out
+		s += "p0" // the exponent is optional in C but required in Go
 	}
 	v, err := strconv.ParseFloat(s, 64)
 	if err != nil || math.IsNaN(v) {
@@ -60,28 +60,29 @@ func ParseFloat(b []byte) (float64, bool) {
 	return v, true
 }
 
-// fewDigits reads up to fifteen plain digits, with or without a point among them: the numbers met
-// most. The quotient of two such numbers is the nearest there is.
-func fewDigits(b []byte) (float64, bool) {
+// parseShortDecimal is the fast path of ParseFloat for up to 15 characters: digits and an optional
+// decimal point. The mantissa and the power of ten are both exact, so their quotient is correctly
+// rounded.
+func parseShortDecimal(b []byte) (float64, bool) {
 	if len(b) < 2 && !isDigit(b) || len(b) > 15 {
 		return 0, false
 	}
-	n, broken := int64(0), 0 // digits behind the point, and the point
+	n, fracLen := int64(0), 0 // fracLen includes the decimal point
 	for _, c := range b {
 		switch {
 		case '0' <= c && c <= '9':
 			n = 10*n + int64(c-'0')
-			if broken > 0 {
-				broken++
+			if fracLen > 0 {
+				fracLen++
 			}
-		case c == '.' && broken == 0:
-			broken = 1
+		case c == '.' && fracLen == 0:
+			fracLen = 1
 		default:
 			return 0, false
 		}
 	}
-	if broken > 1 {
-		return float64(n) / powersOfTen[broken-1], true
+	if fracLen > 1 {
+		return float64(n) / powersOfTen[fracLen-1], true
 	}
 	return float64(n), true
 }
@@ -90,8 +91,8 @@ func isDigit(b []byte) bool { return len(b) == 1 && '0' <= b[0] && b[0] <= '9' }
 
 var powersOfTen = [...]float64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14}
 
-// floatForm tells a hexadecimal number from others, and refuses what Go reads as a
-// number but C does not.
+// floatForm reports whether s is hexadecimal and has a binary exponent. ok is false if s is empty or
+// contains underscores, which Go accepts but C does not.
 func floatForm(s string) (hex, hasExponent, ok bool) {
 	i := 0
 	if i < len(s) && (s[i] == '+' || s[i] == '-') {
@@ -107,7 +108,8 @@ func floatForm(s string) (hex, hasExponent, ok bool) {
 	return hex, hasExponent, len(s) > 0
 }
 
-// zeroMantissa reports whether a number that reads as zero is written as zero.
+// zeroMantissa reports whether all mantissa digits of s are zero. It distinguishes a true zero from an
+// underflow.
 func zeroMantissa(s string) bool {
 	hex := len(s) > 2 && (s[1]|0x20 == 'x' || s[2]|0x20 == 'x')
 	for _, c := range []byte(s) {

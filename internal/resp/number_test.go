@@ -7,13 +7,13 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Numbers of few digits are read without strconv, and with its result.
-func TestParseFloatOfFewDigits(t *testing.T) {
+// The fast path for short decimals gives the same result as strconv.
+func TestParseFloatFastPath(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		text := rapid.StringMatching(`[0-9]{0,9}\.?[0-9]{0,9}`).Draw(t, "text")
 		want, err := strconv.ParseFloat(text, 64)
 		if got, ok := ParseFloat([]byte(text)); ok != (err == nil) || got != want {
-			t.Fatalf("%q is %v, %v, not %v", text, got, ok, want)
+			t.Fatalf("ParseFloat(%q) = %v, %v, want %v", text, got, ok, want)
 		}
 	})
 }

@@ -13,11 +13,11 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
-// oracleDeadline ends the wait for a server that says nothing more.
+// oracleDeadline is the timeout for replies from redis-server.
 const oracleDeadline = time.Minute
 
-// exchange sends raw bytes and returns what comes back until the server closes or
-// has answered end.
+// exchange sends raw bytes and returns the server's output, reading until it ends with end or the
+// connection closes.
 func exchange(t *testing.T, addr, in, end string) string {
 	t.Helper()
 	c, err := net.Dial("tcp", addr)
@@ -42,8 +42,8 @@ func exchange(t *testing.T, addr, in, end string) string {
 	return string(got)
 }
 
-// answers is what a server says that knows ECHO and PING and uses our parser.
-func answers(in string, lim resp.Limits) string {
+// simulateReplies returns the output of a minimal ECHO and PING server built on our parser.
+func simulateReplies(in string, lim resp.Limits) string {
 	var p resp.Parser
 	var w resp.Writer
 	buf := []byte(in)
@@ -70,7 +70,7 @@ func answers(in string, lim resp.Limits) string {
 	}
 }
 
-// Requests good and bad get the replies that redis-server gives, byte for byte.
+// Valid and malformed requests get the same replies as from redis-server, byte for byte.
 func TestParserAgreesWithRedis(t *testing.T) {
 	addr := redistest.Start(t)
 	echo := func(s string) string { return string(resp.AppendCommandString(nil, "ECHO", s)) }
@@ -92,9 +92,9 @@ func TestParserAgreesWithRedis(t *testing.T) {
 	} {
 		t.Run(fmt.Sprintf("%.40q", in), func(t *testing.T) {
 			in := in + echo(end)
-			got := answers(in, resp.DefaultLimits())
+			got := simulateReplies(in, resp.DefaultLimits())
 			want := exchange(t, addr, in, end+"\r\n")
-			// Redis names no command in the error for the empty one.
+			// An empty command name is unknown to both servers, but their error texts differ.
 			if strings.Contains(want, "unknown command") && strings.Contains(got, "unexpected command") {
 				return
 			}
@@ -105,8 +105,8 @@ func TestParserAgreesWithRedis(t *testing.T) {
 	}
 }
 
-// Lines without end are refused beyond the same length, with the same texts; a NUL
-// byte hides the end.
+// Unterminated lines are rejected at the same length and with the same errors as in Redis. A line that
+// contains a NUL counts as unterminated.
 func TestLongLinesAgreeWithRedis(t *testing.T) {
 	addr := redistest.Start(t)
 	long := strings.Repeat("1", resp.DefaultInlineMax+1)
@@ -114,17 +114,17 @@ func TestLongLinesAgreeWithRedis(t *testing.T) {
 		"*" + long[1:], "*1\r\n$" + long[1:], long,
 		"*1\x00\r\n" + long[5:], "*1\r\n$4\x00\r\n" + long[5:], "PING\x00\r\n" + long[7:],
 	} {
-		if got := answers(in[:len(in)-1], resp.DefaultLimits()); got != "" {
+		if got := simulateReplies(in[:len(in)-1], resp.DefaultLimits()); got != "" {
 			t.Errorf("%.20q is refused early: %q", in, got)
 		}
-		got, want := answers(in, resp.DefaultLimits()), exchange(t, addr, in, "")
+		got, want := simulateReplies(in, resp.DefaultLimits()), exchange(t, addr, in, "")
 		if got == "" || got != want {
 			t.Errorf("%.20q\nours  %.300q\nRedis %.300q", in, got, want)
 		}
 	}
 }
 
-// The limits before AUTH are Redis's.
+// The limits for unauthenticated clients match Redis.
 func TestParserAgreesWithRedisUnauthenticated(t *testing.T) {
 	addr := redistest.Start(t, "--requirepass", "secret")
 	lim := resp.DefaultLimits()
@@ -132,22 +132,22 @@ func TestParserAgreesWithRedisUnauthenticated(t *testing.T) {
 	for _, in := range []string{
 		"*11\r\n", "*1\r\n$16385\r\n", "*12\r\n*", "*99999999999\r\n", "*1\r\n$99999999999\r\n", "*1\r\n$-1\r\n",
 	} {
-		got, want := answers(in, lim), exchange(t, addr, in, "")
+		got, want := simulateReplies(in, lim), exchange(t, addr, in, "")
 		if got != want {
 			t.Errorf("%q\nours  %.300q\nRedis %.300q", in, got, want)
 		}
 	}
-	// What is within the limits is read: the server misses the password only.
+	// A request within the limits is parsed, and fails only with NOAUTH.
 	in := "*10\r\n$3\r\nDEL\r\n" + strings.Repeat("$16384\r\n"+strings.Repeat("x", 16384)+"\r\n", 9)
 	if got := exchange(t, addr, in, "\r\n"); !strings.HasPrefix(got, "-NOAUTH") {
 		t.Errorf("10 arguments of 16384 bytes: %.100q", got)
 	}
-	if got := answers(in, lim); !strings.HasPrefix(got, "-unexpected command") {
+	if got := simulateReplies(in, lim); !strings.HasPrefix(got, "-unexpected command") {
 		t.Errorf("10 arguments of 16384 bytes: %.100q", got)
 	}
 }
 
-// What is a number for redis-server is one for us, and has the same value.
+// ParseInt and ParseFloat accept the same inputs as redis-server and return the same values.
 func TestNumbersAgreeWithRedis(t *testing.T) {
 	addr := redistest.Start(t)
 	const end = "last"
@@ -156,7 +156,7 @@ func TestNumbersAgreeWithRedis(t *testing.T) {
 		in = resp.AppendCommandString(in, args...)
 		in = resp.AppendCommandString(in, "ECHO", end)
 		out := exchange(t, addr, string(in), end+"\r\n")
-		_, out, _ = strings.Cut(out, "\r\n") // of DEL
+		_, out, _ = strings.Cut(out, "\r\n") // skip the DEL reply
 		return strings.TrimSuffix(out, "$4\r\nlast\r\n")
 	}
 	for _, s := range []string{"0", "-0", "+1", "01", "1", "-1", " 1", "1 ", "", "-", "9223372036854775807",

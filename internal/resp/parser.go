@@ -5,46 +5,44 @@ import (
 	"unsafe"
 )
 
-// Parser cuts commands out of a stream: arrays of bulk strings, and inline
-// commands. It is resumable: it keeps how far it came as offsets, so the caller
-// may move the bytes between calls, and what was scanned is not scanned again (but
-// for a second look at the headers of a small command). The zero value is ready for
-// use. Not safe for concurrent use.
+// Parser incrementally parses commands: arrays of bulk strings, and inline commands. It records its
+// progress as offsets, so the caller may move the buffer between calls. No input is rescanned, except
+// the headers of a small command after the fast path fails. The zero value is ready for use. Not safe
+// for concurrent use.
 //
-// Limits, error texts and oddities are Redis's: the two bytes behind a bulk are not
-// looked at; a NUL byte hides the end of its line, so that the line goes on until
-// it is too long. Only the moment differs at which a line of over
-// [Limits.InlineMax] bytes is refused: Redis accepts one that one read brought.
+// Limits, error texts and quirks match Redis: the two bytes after a bulk string are not checked, and a
+// NUL byte stops the search for the line terminator, so the line grows until it exceeds the limit. The
+// one difference is that Redis accepts a line longer than [Limits.InlineMax] if it arrives in a single
+// read.
 type Parser struct {
-	args   [][]byte // what Next returns, reused
-	spans  []span   // the bulks read so far, as offsets
+	args   [][]byte // result of Next, reused between calls
+	spans  []span   // offsets of the bulk strings parsed so far
 	inline []byte   // decoded inline arguments
 
 	pos     int // offset of the header or bulk being read
-	scanned int // no line end lies between pos and scanned
-	left    int // bulks the current array still lacks; 0 between commands
-	bulkEnd int // offset behind the pending bulk and its CRLF; 0 while reading a header
+	scanned int // buf[pos:scanned] contains no line terminator
+	left    int // arguments remaining in the current array; 0 between commands
+	bulkEnd int // offset after the pending bulk string's CRLF; 0 while reading a header
 }
 
 // span is one argument: buf[from:to].
 type span struct{ from, to int }
 
 const (
-	// KeptArgs and keepInline are what a Parser keeps room for. It gives back what it grew beyond them after a
-	// big command, so an idle connection costs little.
+	// KeptArgs (arguments) and keepInline (bytes) cap the capacity a Parser retains. Larger buffers are
+	// released after a big command, so idle connections use little memory.
 	KeptArgs   = 64
 	keepInline = 4 << 10
 )
 
-// Next looks at buf, which begins with the first byte not yet consumed.
+// Next parses the next command from buf, which starts at the first unconsumed byte.
 //
-// For a complete command it returns the arguments and the number n of bytes
-// consumed. The arguments point into buf or into memory of the Parser; they and
-// the slice that holds them are valid until the next call. n > 0 with no
-// arguments means bytes to skip (an empty line, "*0", "*-1"). n == 0 without an
-// error means the command is incomplete: call again with the same bytes and
-// more. An error is a [*ProtocolError], after which the Parser is reset. A call with
-// an empty buf between commands lets go of the memory the last arguments point to.
+// For a complete command it returns the arguments and the number n of bytes consumed. The arguments
+// alias buf or the Parser's memory; they and the slice that holds them are valid until the next call. n
+// > 0 with no arguments means bytes to skip (an empty line, "*0", "*-1"). n == 0 without an error means
+// the command is incomplete: call again with more data appended. An error is a [*ProtocolError], after
+// which the Parser is reset. Calling Next with an empty buf between commands drops the references to
+// the previous arguments.
 func (p *Parser) Next(buf []byte, lim *Limits) (args [][]byte, n int, err error) {
 	if p.left == 0 {
 		if len(buf) == 0 {
@@ -54,7 +52,7 @@ func (p *Parser) Next(buf []byte, lim *Limits) (args [][]byte, n int, err error)
 		if buf[0] != '*' {
 			return p.nextInline(buf, lim)
 		}
-		if n := p.whole(buf, lim); n > 0 {
+		if n := p.parseFast(buf, lim); n > 0 {
 			return p.args, n, nil
 		}
 		if done, err := p.arrayHeader(buf, lim); done || err != nil {
@@ -74,23 +72,24 @@ func (p *Parser) Next(buf []byte, lim *Limits) (args [][]byte, n int, err error)
 		p.pos, p.bulkEnd = p.bulkEnd, 0
 		p.left--
 	}
-	return p.take(buf)
+	return p.finishCommand(buf)
 }
 
-// Need returns how many bytes buf must hold before the pending bulk is complete,
-// so that a caller can size its buffer once for a big one; 0 when unknown.
+// Need returns the buffer length required to complete the pending bulk string, or 0 if unknown. The
+// caller can use it to grow its buffer in one step.
 func (p *Parser) Need() int { return p.bulkEnd }
 
-// Held returns how many bytes a big command takes that has begun, besides its own.
+// Held returns the bytes of bookkeeping allocated for a partially parsed large command, excluding the
+// input buffer.
 func (p *Parser) Held() int { return max(cap(p.spans)-KeptArgs, 0) * int(unsafe.Sizeof(span{})) }
 
-// Reset forgets a command begun and gives back grown memory.
+// Reset discards any partial command and releases the Parser's buffers.
 func (p *Parser) Reset() { *p = Parser{} }
 
-// whole parses a command that is complete, small and written as clients write it,
-// in half the time. It returns its length and sets args, or returns 0 for the
-// resumable way to look at it: a second look at KeptArgs headers at most.
-func (p *Parser) whole(buf []byte, lim *Limits) (n int) {
+// parseFast is the fast path, about twice as fast, for a complete, small, canonically encoded command.
+// It sets p.args and returns the command's length. It returns 0 to fall back to the incremental parser,
+// which then rescans at most KeptArgs headers.
+func (p *Parser) parseFast(buf []byte, lim *Limits) (n int) {
 	count, pos := shortNumber(buf, 0)
 	if count == 0 || count > min(KeptArgs, lim.ArrayMax) || lim.Unauthenticated || p.scanned > 0 {
 		return 0
@@ -121,8 +120,8 @@ func (p *Parser) release() {
 	p.args = p.args[:0]
 }
 
-// take returns the finished array's arguments and makes p ready for the next.
-func (p *Parser) take(buf []byte) (args [][]byte, n int, err error) {
+// finishCommand returns the arguments of the completed array and prepares p for the next command.
+func (p *Parser) finishCommand(buf []byte) (args [][]byte, n int, err error) {
 	args = p.args[:0]
 	for _, s := range p.spans {
 		args = append(args, buf[s.from:s.to:s.to])
@@ -135,16 +134,15 @@ func (p *Parser) take(buf []byte) (args [][]byte, n int, err error) {
 	return args, n, nil
 }
 
-// skip ends an array without elements: it returns its length in bytes, 0 if its
-// header is not complete.
+// skip consumes an empty array and returns its length in bytes, or 0 if its header is incomplete.
 func (p *Parser) skip() int {
 	n := p.pos
 	p.pos = 0
 	return n
 }
 
-// arrayHeader reads "*<n>\r\n". It returns done if there is nothing to read
-// behind it: the header is incomplete (pos stays 0) or the array empty.
+// arrayHeader parses "*<n>\r\n". done is true if there are no elements to parse, because the header is
+// incomplete (pos stays 0) or the array is empty.
 func (p *Parser) arrayHeader(buf []byte, lim *Limits) (done bool, err error) {
 	v, next := shortNumber(buf, 0)
 	if next == 0 {
@@ -178,7 +176,7 @@ func (p *Parser) bulkHeader(buf []byte, lim *Limits) (done bool, err error) {
 			return false, err
 		}
 		if c := buf[p.pos]; c != '$' {
-			return false, p.failGot(c)
+			return false, p.failUnexpectedByte(c)
 		}
 		n, ok := ParseInt(buf[p.pos+1 : end])
 		if !ok || n < 0 || n > lim.BulkMax {
@@ -196,9 +194,9 @@ func (p *Parser) bulkHeader(buf []byte, lim *Limits) (done bool, err error) {
 	return true, nil
 }
 
-// shortNumber is the fast path for a header line at buf[pos:]: a type byte, up to
-// nine digits, two bytes of line end. It returns the number and the offset behind
-// the line, or next == 0 for whatever is less simple.
+// shortNumber is the fast path for a header line at buf[pos:]: a type byte, up to nine digits and a
+// two-byte terminator. It returns the number and the offset after the line, or next == 0 for any other
+// input.
 func shortNumber(buf []byte, pos int) (v, next int) {
 	if pos+3 < len(buf) && buf[pos+2] == '\r' {
 		if d := buf[pos+1] - '0'; d <= 9 {
@@ -224,9 +222,8 @@ func shortNumber(buf []byte, pos int) (v, next int) {
 	return v, i + 2
 }
 
-// lineEnd returns the offset of the '\r' that ends the header line at pos, or -1
-// while it or the byte behind it is missing. That byte is not looked at, as in
-// Redis.
+// lineEnd returns the offset of the '\r' that ends the header line at pos, or -1 until both it and the
+// following byte have arrived. As in Redis, the following byte is not checked.
 func (p *Parser) lineEnd(buf []byte, lim *Limits, tooBig string) (int, error) {
 	end, found := lineBreak(buf, max(p.pos, p.scanned), '\r')
 	size := end - p.pos
@@ -243,9 +240,8 @@ func (p *Parser) lineEnd(buf []byte, lim *Limits, tooBig string) (int, error) {
 	return end, nil
 }
 
-// lineBreak returns the offset of the first c in buf[from:]. If there is none, or a
-// NUL byte before it, found is false and end is where to look on when there is more:
-// at the end of buf, or at the NUL.
+// lineBreak returns the offset of the first c in buf[from:]. If there is none, or a NUL precedes it,
+// found is false and end is the offset at which to resume the search: the end of buf, or the NUL.
 func lineBreak(buf []byte, from int, c byte) (end int, found bool) {
 	end = len(buf)
 	if i := bytes.IndexByte(buf[from:], c); i >= 0 {
@@ -262,8 +258,9 @@ func (p *Parser) fail(text string) error {
 	return protocolError(text)
 }
 
-// failGot reports byte c in place of a bulk; line ends would break the reply.
-func (p *Parser) failGot(c byte) error {
+// failUnexpectedByte reports that c was found instead of '$'. CR and LF are replaced because they would
+// corrupt the error reply.
+func (p *Parser) failUnexpectedByte(c byte) error {
 	if c == '\r' || c == '\n' {
 		c = ' '
 	}

@@ -8,15 +8,15 @@ import (
 	"testing"
 )
 
-// parseAll feeds the parser everything at once and renders what it makes of it:
-// commands in brackets, "skip" for what it skips, the error.
+// parseAll parses the input as one chunk and renders the results: commands in brackets, "skip" for
+// skipped input, and any error.
 func parseAll(in []byte, lim Limits) string {
-	return parseCut(in, lim, func(have int) int { return len(in) })
+	return parseChunked(in, lim, func(have int) int { return len(in) })
 }
 
-// parseCut feeds it in pieces: more(n) is how many bytes there are once n were not
-// enough. Each time the bytes are elsewhere in memory, and the old ones gone.
-func parseCut(in []byte, lim Limits, more func(have int) int) string {
+// parseChunked is like parseAll but feeds the input in chunks; more(n) returns the next input length
+// when n bytes were not enough. Each call to the parser gets a fresh buffer, and the old one is zeroed.
+func parseChunked(in []byte, lim Limits, more func(have int) int) string {
 	var p Parser
 	var out strings.Builder
 	have := 0
@@ -36,7 +36,7 @@ func parseCut(in []byte, lim Limits, more func(have int) int) string {
 			need := p.Need()
 			have = min(max(more(have), have+1), len(in))
 			if need > 0 && have < need && have < len(in) {
-				// The parser must be content to be asked early, too.
+				// Calling Next before Need bytes have arrived must be harmless.
 				if _, n, err := p.Next(in[:have], &lim); n != 0 || err != nil {
 					return "complete before Need()"
 				}
@@ -54,8 +54,8 @@ func TestParser(t *testing.T) {
 		{"*1\r\n$4\r\nPING\r\n", `["PING"] +0`},
 		{"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$0\r\n\r\n*1\r\n$4\r\nPING\r\n", `["SET" "k" ""] ["PING"] +0`},
 		{"*2\r\n$4\r\nECHO\r\n$4\r\n\r\n\x00$\r\n", `["ECHO" "\r\n\x00$"] +0`},
-		{"*1\r\n$4\r\nPINGxy*0\r\n", `["PING"] skip +0`}, // the bytes behind a bulk are not looked at
-		{"*1\rx$4\rxPINGxx", `["PING"] +0`},              // nor the one behind a '\r'
+		{"*1\r\n$4\r\nPINGxy*0\r\n", `["PING"] skip +0`}, // the two bytes after a bulk string are not checked
+		{"*1\rx$4\rxPINGxx", `["PING"] +0`},              // the byte after '\r' is not checked
 		{"*0\r\n*-1\r\n*-100\r\n\r\n\nPING\r\n", `skip skip skip skip skip ["PING"] +0`},
 		{"*2\r\n$4\r\nECHO\r\n$5\r\nab", `+20`},
 		{"*1\r\n$4", `+6`},
@@ -73,7 +73,7 @@ func TestParser(t *testing.T) {
 		{"*1\r\n$536870913\r\n", "error: Protocol error: invalid bulk length"},
 		{"*1\r\n$536870912\r\n", "+16"},
 		{"*1\r\n:4\r\nPING\r\n", "error: Protocol error: expected '$', got ':'"},
-		{"*1\r\nPING", "+8"}, // the line's end decides
+		{"*1\r\nPING", "+8"}, // no error until the line is complete
 		{"*1\r\n\r\n", "error: Protocol error: expected '$', got ' '"},
 		{"PING\r\n*1\r\n*\r\n", `["PING"] error: Protocol error: expected '$', got '*'`},
 		{"*" + strings.Repeat("1", 65537), "error: Protocol error: too big mbulk count string"},
@@ -85,7 +85,7 @@ func TestParser(t *testing.T) {
 		{"set  key\tvalue\v\r\n", `["set" "key" "value\v"] +0`},
 		{" \t\v\f x\r\n", `["x"] +0`},
 		{"a\rb\n", `["a" "b"] +0`},
-		{"a \x00 b\n", "+6"}, // a NUL hides the line's end
+		{"a \x00 b\n", "+6"}, // a line with a NUL counts as unterminated
 		{"*\x001\r\n", "+5"},
 		{`echo "\x41\x4g\n\r\t\b\a\q\"\\"` + "\n", `["echo" "Ax4g\n\r\t\b\aq\"\\"] +0`},
 		{`echo 'a\'b\n"'` + "\n", `["echo" "a'b\\n\""] +0`},
@@ -105,7 +105,7 @@ func TestParser(t *testing.T) {
 		if len(tc.in) > 1000 {
 			continue
 		}
-		bytewise := parseCut([]byte(tc.in), DefaultLimits(), func(have int) int { return have + 1 })
+		bytewise := parseChunked([]byte(tc.in), DefaultLimits(), func(have int) int { return have + 1 })
 		if bytewise != tc.want {
 			t.Errorf("%.80q byte by byte\n got %.200s\nwant %.200s", tc.in, bytewise, tc.want)
 		}
@@ -127,7 +127,7 @@ func TestParserUnauthenticated(t *testing.T) {
 	}
 }
 
-// Need tells the size of the buffer a big bulk takes, before its bytes are there.
+// Need returns the buffer size for a large bulk string before its data arrives.
 func TestParserNeed(t *testing.T) {
 	var p Parser
 	lim := DefaultLimits()
@@ -146,7 +146,7 @@ func TestParserNeed(t *testing.T) {
 	}
 }
 
-// A command with many arguments does not leave its memory behind.
+// The parser releases its buffers after a large command.
 func TestParserShrinks(t *testing.T) {
 	var p Parser
 	lim := DefaultLimits()
@@ -166,7 +166,7 @@ func TestParserShrinks(t *testing.T) {
 }
 
 // Between commands the parser does not hold on to a caller's big buffer.
-func TestParserLetsGo(t *testing.T) {
+func TestParserReleasesBuffer(t *testing.T) {
 	var p Parser
 	lim := DefaultLimits()
 	p.Next(AppendCommandString(nil, "SET", "k", "v"), &lim)
@@ -179,8 +179,7 @@ func TestParserLetsGo(t *testing.T) {
 	}
 }
 
-// In whatever pieces the bytes come, the commands are the same, and the same as a
-// slow parser written for clarity finds.
+// The result does not depend on how the input is chunked, and matches a simple reference parser.
 func FuzzParser(f *testing.F) {
 	for _, seed := range []string{
 		"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$5\r\nvalue\r\nPING\r\n",
@@ -194,24 +193,24 @@ func FuzzParser(f *testing.F) {
 	f.Fuzz(func(t *testing.T, in []byte, cuts uint64, unauthenticated bool) {
 		lim := Limits{BulkMax: 1 << 20, ArrayMax: 1000, InlineMax: 200, Unauthenticated: unauthenticated}
 		whole := parseAll(in, lim)
-		cut := parseCut(in, lim, func(have int) int {
+		cut := parseChunked(in, lim, func(have int) int {
 			cuts = cuts*6364136223846793005 + 1442695040888963407
 			return have + 1 + int(cuts>>60)
 		})
 		if whole != cut {
-			t.Errorf("%q\nwhole: %s\n  cut: %s", in, whole, cut)
+			t.Errorf("%q\n  whole: %s\nchunked: %s", in, whole, cut)
 		}
-		if twin := twinParse(in, lim); whole != twin {
-			t.Errorf("%q\nparser: %s\n  twin: %s", in, whole, twin)
+		if want := referenceParse(in, lim); whole != want {
+			t.Errorf("%q\n   parser: %s\nreference: %s", in, whole, want)
 		}
 	})
 }
 
-// twinParse does what parseAll does, each step the obvious way.
-func twinParse(in []byte, lim Limits) string {
+// referenceParse is a naive reference implementation of parseAll.
+func referenceParse(in []byte, lim Limits) string {
 	out := ""
 	for {
-		args, n, err := twinCommand(in, lim)
+		args, n, err := referenceCommand(in, lim)
 		switch {
 		case err != nil:
 			return out + "error: " + err.Error()
@@ -226,14 +225,14 @@ func twinParse(in []byte, lim Limits) string {
 	}
 }
 
-var errTwinIncomplete = errors.New("incomplete")
+var errIncomplete = errors.New("incomplete")
 
-func twinCommand(in []byte, lim Limits) (args []string, n int, err error) {
+func referenceCommand(in []byte, lim Limits) (args []string, n int, err error) {
 	if len(in) > 0 && in[0] != '*' {
-		return twinInline(in, lim)
+		return referenceInline(in, lim)
 	}
-	count, rest, err := twinNumber(in, lim, "too big mbulk count string", "")
-	if err == errTwinIncomplete {
+	count, rest, err := referenceNumber(in, lim, "too big mbulk count string", "")
+	if err == errIncomplete {
 		return nil, 0, nil
 	}
 	if err != nil {
@@ -247,8 +246,8 @@ func twinCommand(in []byte, lim Limits) (args []string, n int, err error) {
 	}
 	for i := int64(0); i < *count; i++ {
 		var size *int64
-		size, rest, err = twinNumber(rest, lim, "too big bulk count string", "$")
-		if err == errTwinIncomplete {
+		size, rest, err = referenceNumber(rest, lim, "too big bulk count string", "$")
+		if err == errIncomplete {
 			return nil, 0, nil
 		}
 		if err != nil {
@@ -269,8 +268,8 @@ func twinCommand(in []byte, lim Limits) (args []string, n int, err error) {
 	return args, len(in) - len(rest), nil
 }
 
-// twinNumber reads a header line. The number is nil if it is none.
-func twinNumber(in []byte, lim Limits, tooBig, kind string) (*int64, []byte, error) {
+// referenceNumber parses a header line. It returns a nil number if the number is malformed.
+func referenceNumber(in []byte, lim Limits, tooBig, kind string) (*int64, []byte, error) {
 	line, rest, found := bytes.Cut(in, []byte("\r"))
 	if bytes.IndexByte(line, 0) >= 0 {
 		line, found = in, false
@@ -279,7 +278,7 @@ func twinNumber(in []byte, lim Limits, tooBig, kind string) (*int64, []byte, err
 		return nil, nil, protocolError(tooBig)
 	}
 	if !found || len(rest) == 0 {
-		return nil, nil, errTwinIncomplete
+		return nil, nil, errIncomplete
 	}
 	if kind != "" && in[0] != kind[0] {
 		got := strings.ReplaceAll(string(in[:1]), "\r", " ")
@@ -294,7 +293,7 @@ func twinNumber(in []byte, lim Limits, tooBig, kind string) (*int64, []byte, err
 	return &v, rest[1:], nil
 }
 
-func twinInline(in []byte, lim Limits) (args []string, n int, err error) {
+func referenceInline(in []byte, lim Limits) (args []string, n int, err error) {
 	line, _, found := strings.Cut(string(in), "\n")
 	if strings.Contains(line, "\x00") {
 		line, found = string(in), false

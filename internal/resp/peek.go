@@ -1,9 +1,9 @@
 package resp
 
-// Peek looks at the next command without taking it: it returns the first arguments
-// behind the command's name, nil for those it does not have, and the length of the
-// command. n == 0 means that there is no complete, small command with an argument, written as
-// clients usually write it; the command may be valid all the same. The arguments point into buf.
+// Peek inspects the next command without consuming it. It returns the first three arguments after the
+// command name (nil if absent), which alias buf, and the command's length. n is 0 unless buf starts
+// with a complete, small, canonically encoded command that has an argument; the command may still be
+// valid.
 func Peek(buf []byte) (args [3][]byte, n int) {
 	if len(buf) == 0 || buf[0] != '*' {
 		return args, 0

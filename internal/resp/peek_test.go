@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// What Peek sees is what the Parser reads next.
+// Peek agrees with Parser.Next.
 func FuzzPeek(f *testing.F) {
 	for _, s := range []string{
 		"*2\r\n$3\r\nGET\r\n$1\r\nk\r\n*1\r\n$4\r\nPING\r\n",
@@ -30,7 +30,7 @@ func FuzzPeek(f *testing.F) {
 			t.Fatalf("Peek(%q) = %q, %d; Next = %q, %d, %v", buf, peeked, n, args, used, err)
 		}
 		for i, got := range peeked {
-			if there := i+1 < len(args); there && !bytes.Equal(args[i+1], got) || !there && got != nil {
+			if present := i+1 < len(args); present && !bytes.Equal(args[i+1], got) || !present && got != nil {
 				t.Errorf("Peek(%q) = %q; Next = %q", buf, peeked, args)
 			}
 		}

@@ -11,13 +11,13 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/bit"
 )
 
-// ReaderLimits bound one whole reply, whatever it is made of.
+// ReaderLimits bound the size of one reply, including nested values.
 type ReaderLimits struct {
-	// BytesMax is the number of bytes in all its strings together.
+	// BytesMax limits the total length of all strings in the reply.
 	BytesMax int64
-	// ElemsMax is the number of elements in all its aggregates together.
+	// ElemsMax limits the total number of elements in all aggregates.
 	ElemsMax int
-	// DepthMax is how deep aggregates may lie in each other.
+	// DepthMax limits the nesting depth of aggregates.
 	DepthMax int
 }
 
@@ -26,29 +26,29 @@ func DefaultReaderLimits() ReaderLimits {
 	return ReaderLimits{BytesMax: 1 << 30, ElemsMax: 16 << 20, DepthMax: 32}
 }
 
-// ErrReplyTooBig is returned for a reply that exceeds the Reader's limits. Wrapped.
+// ErrReplyTooBig is wrapped by the error for a reply that exceeds the Reader's limits.
 var ErrReplyTooBig = errors.New("reply exceeds the limit")
 
-// ErrBadReply is returned for bytes that are not RESP. Wrapped.
+// ErrBadReply is wrapped by the error for invalid RESP.
 var ErrBadReply = errors.New("malformed reply")
 
-// Reader decodes replies from a stream, RESP2 and RESP3. It spends memory only on
-// bytes that arrived, never on a length the wire claims. After an error of
-// decoding the stream is out of step and must be closed. Not safe for concurrent
-// use.
+// Reader decodes RESP2 and RESP3 replies from a stream. It allocates as data arrives rather than
+// trusting declared lengths. After a decoding error the stream is out of sync and must be closed. Not
+// safe for concurrent use.
 type Reader struct {
 	br  *bufio.Reader
 	lim ReaderLimits
 
-	// What the reply being read may still use of the limits.
+	// Remaining budget for the current reply.
 	bytesLeft int64
 	elemsLeft int
 }
 
-// readerBufferBytes is room for a typical pipeline of replies.
+// readerBufferBytes is large enough for a typical batch of pipelined replies.
 const readerBufferBytes = 16 << 10
 
-// NewReader returns a Reader of r. If r is a [*bufio.Reader] it is used as it is.
+// NewReader returns a Reader that reads from r. A [*bufio.Reader] is used directly, without further
+// buffering.
 func NewReader(r io.Reader, lim ReaderLimits) *Reader {
 	br, ok := r.(*bufio.Reader)
 	if !ok {
@@ -57,13 +57,13 @@ func NewReader(r io.Reader, lim ReaderLimits) *Reader {
 	return &Reader{br: br, lim: lim}
 }
 
-// Buffered returns the buffer in front of the stream, for a caller who takes the
-// stream over from here on, as a replica does for the bytes of a snapshot.
+// Buffered returns the underlying buffered reader, so that the caller can continue reading raw bytes,
+// as a replica does to receive a snapshot.
 func (r *Reader) Buffered() *bufio.Reader { return r.br }
 
-// Read returns the next reply. The error is io.EOF if the stream ended between
-// replies, io.ErrUnexpectedEOF within one; it wraps [ErrBadReply] or
-// [ErrReplyTooBig], or is the stream's own.
+// Read returns the next reply. The error is io.EOF if the stream ends between replies and
+// io.ErrUnexpectedEOF if it ends within one. Other errors wrap [ErrBadReply] or [ErrReplyTooBig], or
+// come from the underlying reader.
 func (r *Reader) Read() (Value, error) {
 	r.bytesLeft, r.elemsLeft = r.lim.BytesMax, r.lim.ElemsMax
 	if _, err := r.br.Peek(1); err != nil {
@@ -76,7 +76,7 @@ func (r *Reader) Read() (Value, error) {
 	return v, err
 }
 
-// attributeKind precedes a reply; it is no reply itself.
+// attributeKind marks a RESP3 attribute: metadata that precedes a reply.
 const attributeKind Kind = '|'
 
 func (r *Reader) value(depth int) (Value, error) {
@@ -114,7 +114,8 @@ func (r *Reader) line() ([]byte, error) {
 	return line[:len(line)-2], nil
 }
 
-// longLine reads on after a full buffer. Error texts can be long, 64 KB is ample.
+// longLine reads the rest of a line that overflowed the buffer. Error replies can be long, but 64 KB is
+// ample.
 func (r *Reader) longLine(head []byte) ([]byte, error) {
 	line := append([]byte(nil), head...)
 	for len(line) <= DefaultInlineMax {
@@ -136,7 +137,7 @@ func (r *Reader) scalar(kind Kind, text []byte) (v Value, err error) {
 	switch kind {
 	case KindStatus, KindError:
 	case KindInt:
-		if v.Int, ok = parseWireInt(text); !ok { // the indexes of arrays are unsigned
+		if v.Int, ok = parseWireInt(text); !ok { // indexes of the array data type are unsigned 64-bit
 			_, err := strconv.ParseUint(string(text), 10, 64)
 			v.Kind, ok = KindBigNumber, err == nil
 		}
@@ -183,10 +184,10 @@ func (r *Reader) bulk(kind Kind, length []byte) (Value, error) {
 	return v, nil
 }
 
-// bodyChunkBytes is how much memory a bulk gets before its bytes have arrived.
+// bodyChunkBytes caps the memory preallocated for a bulk string before its data arrives.
 const bodyChunkBytes = 64 << 10
 
-// body reads n bytes and the CRLF behind them.
+// body reads n bytes and the trailing CRLF.
 func (r *Reader) body(n int64) ([]byte, error) {
 	body := make([]byte, 0, min(n, bodyChunkBytes))
 	for int64(len(body)) < n {
@@ -219,7 +220,7 @@ func (r *Reader) aggregate(kind Kind, length []byte, depth int) (Value, error) {
 	return Value{Kind: kind, Array: elems}, err
 }
 
-// elements reads n replies, twice as many for a kind that consists of pairs.
+// elements reads n values, or n key-value pairs for a map or attribute.
 func (r *Reader) elements(kind Kind, n int64, ok bool, depth int) ([]Value, error) {
 	if !ok || n < 0 || n > math.MaxInt32 {
 		return nil, badReply("length of aggregate")
@@ -234,8 +235,8 @@ func (r *Reader) elements(kind Kind, n int64, ok bool, depth int) ([]Value, erro
 		return nil, tooBig("elements", int64(r.lim.ElemsMax))
 	}
 	r.elemsLeft -= int(n)
-	const claimed = 64 // elements that get memory before they have arrived
-	elems := make([]Value, 0, min(n, claimed))
+	const maxPrealloc = 64 // elements
+	elems := make([]Value, 0, min(n, maxPrealloc))
 	for range n {
 		v, err := r.value(depth - 1)
 		if err != nil {

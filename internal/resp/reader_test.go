@@ -96,7 +96,7 @@ func TestReader(t *testing.T) {
 		{"|1\r\n$1\r\nk\r\n$1\r\nv\r\n$1\r\nx\r\n", Value{Kind: KindBulk, Str: []byte("x"), Attr: []Value{bulk("k"), bulk("v")}}},
 	} {
 		for name, r := range map[string]io.Reader{
-			"at once":      strings.NewReader(tc.in),
+			"in one read":  strings.NewReader(tc.in),
 			"byte by byte": iotest.OneByteReader(strings.NewReader(tc.in)),
 		} {
 			got, err := NewReader(r, DefaultReaderLimits()).Read()
@@ -112,16 +112,16 @@ func TestReader(t *testing.T) {
 		}
 		for i := 1; i < len(tc.in); i++ {
 			if _, err := read(tc.in[:i], DefaultReaderLimits()); err != io.ErrUnexpectedEOF {
-				t.Errorf("%q cut off: %v", tc.in[:i], err)
+				t.Errorf("truncated input %q: %v", tc.in[:i], err)
 			}
 		}
 	}
 	if _, err := read("", DefaultReaderLimits()); err != io.EOF {
-		t.Errorf("at the end: %v", err)
+		t.Errorf("empty input: %v, want EOF", err)
 	}
 }
 
-func TestReaderRefuses(t *testing.T) {
+func TestReaderRejectsInvalidReplies(t *testing.T) {
 	deep := strings.Repeat("*1\r\n", 40) + ":1\r\n"
 	for _, tc := range []struct {
 		in   string
@@ -147,13 +147,13 @@ func TestReaderRefuses(t *testing.T) {
 	}
 }
 
-// What the wire only claims costs nothing.
-func TestReaderDoesNotBelieveLengths(t *testing.T) {
+// A huge declared length does not cause a huge allocation.
+func TestReaderDoesNotTrustLengths(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	for _, in := range []string{"$900000000\r\nabc", "*16000000\r\n", strings.Repeat("*10000\r\n", 30)} {
 		if _, err := read(in, DefaultReaderLimits()); err == nil {
-			t.Errorf("%.20q is no reply", in)
+			t.Errorf("%.20q: want an error", in)
 		}
 	}
 	runtime.ReadMemStats(&after)
@@ -162,8 +162,8 @@ func TestReaderDoesNotBelieveLengths(t *testing.T) {
 	}
 }
 
-// A caller can take the stream over behind a reply.
-func TestReaderLeavesTheRest(t *testing.T) {
+// The bytes after a reply remain available through Buffered.
+func TestReaderKeepsTrailingBytes(t *testing.T) {
 	r := NewReader(strings.NewReader("+FULLRESYNC\r\nbytes"), DefaultReaderLimits())
 	if _, err := r.Read(); err != nil {
 		t.Fatal(err)
@@ -196,14 +196,14 @@ func TestValueAccessors(t *testing.T) {
 		t.Error(c)
 	}
 	if _, ok := c.Int64(); ok {
-		t.Error("an error is no number")
+		t.Error("Int64 succeeded on an error reply")
 	}
 	if _, ok := v.Lookup("d"); ok {
-		t.Error("no such key")
+		t.Error("Lookup found a missing key")
 	}
 }
 
-// A reply that decodes encodes to bytes that decode to it.
+// Every decoded reply survives an encode-decode round trip.
 func FuzzReader(f *testing.F) {
 	for _, seed := range []string{"+OK\r\n", "-ERR\r\n", ":1\r\n", "$1\r\na\r\n", "*2\r\n_\r\n#t\r\n", ",1.5\r\n", "(12\r\n",
 		"=5\r\ntxt:x\r\n", "%1\r\n+a\r\n~1\r\n:1\r\n", ">1\r\n!1\r\nE\r\n", "|1\r\n+a\r\n+b\r\n$-1\r\n", "*-1\r\n", "*1000000\r\n"} {
@@ -218,15 +218,15 @@ func FuzzReader(f *testing.F) {
 		w := Writer{RESP3: true}
 		encode(&w, first)
 		again, err := NewReader(bytes.NewReader(w.Buf), lim).Read()
-		if err != nil || !reflect.DeepEqual(normal(first), normal(again)) {
+		if err != nil || !reflect.DeepEqual(normalizeValue(first), normalizeValue(again)) {
 			t.Errorf("%q\nfirst %+v\nthen  %+v, %v", in, first, again, err)
 		}
 	})
 }
 
-// normal makes values comparable: line ends in simple strings are not written, and
-// NaN differs from itself.
-func normal(v Value) Value {
+// normalizeValue makes values comparable. The Writer replaces CR and LF in simple strings, and NaN is
+// not equal to itself.
+func normalizeValue(v Value) Value {
 	if v.Kind == KindDouble && math.IsNaN(v.Float) {
 		v.Float = 0
 	}
@@ -235,10 +235,10 @@ func normal(v Value) Value {
 		v.Str = bytes.ReplaceAll(v.Str, []byte("\n"), []byte(" "))
 	}
 	for i := range v.Array {
-		v.Array[i] = normal(v.Array[i])
+		v.Array[i] = normalizeValue(v.Array[i])
 	}
 	for i := range v.Attr {
-		v.Attr[i] = normal(v.Attr[i])
+		v.Attr[i] = normalizeValue(v.Attr[i])
 	}
 	return v
 }

@@ -5,41 +5,39 @@ import (
 	"math/bits"
 )
 
-// Redis finds the digits of a double by the algorithm Grisu2. They read back as the
-// double. In rare cases there are shorter ones, and of two last digits that are equally
-// close it may take another than strconv. Replies must be the same, so Grisu2 is used here,
-// too.
+// Redis formats doubles with the Grisu2 algorithm. Its output always round-trips, but is occasionally
+// not the shortest, and it may break ties in the last digit differently from strconv. Replies must
+// match Redis, so this file implements Grisu2 too.
 //
-// Source: Florian Loitsch, Printing Floating-Point Numbers Quickly and Accurately with
-// Integers, 2010.
+// Source: Florian Loitsch, Printing Floating-Point Numbers Quickly and Accurately with Integers, 2010.
 
-// scaled is f × 2^e.
-type scaled struct {
+// extFloat is the extended-precision float f × 2^e.
+type extFloat struct {
 	f uint64
 	e int
 }
 
-func (a scaled) normal() scaled {
+func (a extFloat) normalize() extFloat {
 	n := bits.LeadingZeros64(a.f)
-	return scaled{a.f << n, a.e - n}
+	return extFloat{a.f << n, a.e - n}
 }
 
-// times is the product, rounded to 64 bits.
-func (a scaled) times(b scaled) scaled {
+// mul returns a × b, rounded to 64 bits.
+func (a extFloat) mul(b extFloat) extFloat {
 	hi, lo := bits.Mul64(a.f, b.f)
-	return scaled{hi + lo>>63, a.e + b.e + 64}
+	return extFloat{hi + lo>>63, a.e + b.e + 64}
 }
 
 const (
 	fractionBits = 52
-	// A product with a power of ten has an exponent between these: the integer part of
-	// what is printed then fits 32 bits.
+	// Target range of the binary exponent after scaling by a power of ten. It makes the integer part
+	// fit in 32 bits.
 	exponentMin, exponentMax = -60, -32
-	integerDigits            = 10 // of 2^32
+	integerDigits            = 10 // decimal digits in 2^32
 )
 
-// shortest appends the digits of v, positive and finite, and returns the exponent of
-// ten that the last of them stands for.
+// shortest appends the digits of v, which must be positive and finite, and returns the decimal exponent
+// of the last digit.
 func shortest(dst []byte, v float64) (digits []byte, exp int) {
 	b := math.Float64bits(v)
 	f, e := b&(1<<fractionBits-1), int(b>>fractionBits)
@@ -48,25 +46,25 @@ func shortest(dst []byte, v float64) (digits []byte, exp int) {
 	} else {
 		f |= 1 << fractionBits
 	}
-	w := scaled{f, e - 1075}
-	// Whatever lies between the middles to the next doubles reads back as v.
-	high := scaled{2*w.f + 1, w.e - 1}.normal()
-	low := scaled{2*w.f - 1, w.e - 1}
+	w := extFloat{f, e - 1075}
+	// Any number between the midpoints to the neighboring doubles parses back to v.
+	high := extFloat{2*w.f + 1, w.e - 1}.normalize()
+	low := extFloat{2*w.f - 1, w.e - 1}
 	if f == 1<<fractionBits {
-		low = scaled{4*w.f - 1, w.e - 2} // the doubles below are twice as dense
+		low = extFloat{4*w.f - 1, w.e - 2} // at a power of two, the lower neighbor is half as far away
 	}
-	low = scaled{low.f << (low.e - high.e), high.e}
+	low = extFloat{low.f << (low.e - high.e), high.e}
 	ten, k := powerFor(high.e)
-	w, high, low = w.normal().times(ten), high.times(ten), low.times(ten)
-	high.f-- // to be safe from rounding
+	w, high, low = w.normalize().mul(ten), high.mul(ten), low.mul(ten)
+	high.f-- // narrow the interval to allow for rounding error
 	low.f++
-	digits, left := generate(dst, high, high.f-low.f, high.f-w.f)
+	digits, left := generateDigits(dst, high, high.f-low.f, high.f-w.f)
 	return digits, left - k
 }
 
-// generate appends the digits of high until what is left is less than delta, and makes
-// the last digit smaller as long as that comes closer to what is off below high.
-func generate(dst []byte, high scaled, delta, off uint64) (digits []byte, exp int) {
+// generateDigits appends digits of high until the remainder is within delta, then rounds the last digit
+// toward the exact value, high - off.
+func generateDigits(dst []byte, high extFloat, delta, off uint64) (digits []byte, exp int) {
 	point := uint(-high.e)
 	whole, part := uint32(high.f>>point), high.f&(1<<point-1)
 	begin := len(dst)
@@ -77,7 +75,7 @@ func generate(dst []byte, high scaled, delta, off uint64) (digits []byte, exp in
 		}
 		whole %= div
 		if rest := uint64(whole)<<point + part; rest <= delta {
-			return closer(dst, delta, rest, uint64(div)<<point, off), exp
+			return roundLastDigit(dst, delta, rest, uint64(div)<<point, off), exp
 		}
 		div /= 10
 	}
@@ -88,14 +86,15 @@ func generate(dst []byte, high scaled, delta, off uint64) (digits []byte, exp in
 		}
 		part &= 1<<point - 1
 		if part < delta {
-			return closer(dst, delta, part, 1<<point, off), exp
+			return roundLastDigit(dst, delta, part, 1<<point, off), exp
 		}
 		exp--
 	}
 }
 
-// closer takes units from the last digit, which leaves rest.
-func closer(digits []byte, delta, rest, unit, off uint64) []byte {
+// roundLastDigit decrements the last digit while that moves the result closer to the exact value. rest
+// is the current remainder and unit is the weight of the last digit.
+func roundLastDigit(digits []byte, delta, rest, unit, off uint64) []byte {
 	for rest < off && delta-rest >= unit && (rest+unit < off || off-rest > rest+unit-off) {
 		digits[len(digits)-1]--
 		rest += unit
@@ -103,9 +102,9 @@ func closer(digits []byte, delta, rest, unit, off uint64) []byte {
 	return digits
 }
 
-// powerFor returns a power of ten, and its exponent, whose product with a normal number
-// of the binary exponent e is between exponentMin and exponentMax.
-func powerFor(e int) (scaled, int) {
+// powerFor returns the cached power of ten, and its decimal exponent, that scales a normalized number
+// with binary exponent e into [exponentMin, exponentMax].
+func powerFor(e int) (extFloat, int) {
 	const logTen2 = 0.30102999566398114
 	i := (int(-float64(e+len(powers))*logTen2) - firstPower) / powerStep
 	for {
@@ -122,8 +121,8 @@ func powerFor(e int) (scaled, int) {
 }
 
 // power is 10^(firstPower + i×powerStep).
-func power(i int) scaled {
-	return scaled{powers[i], (firstPower+i*powerStep)*217706>>16 - 63} // log2(10) × 2^16
+func power(i int) extFloat {
+	return extFloat{powers[i], (firstPower+i*powerStep)*217706>>16 - 63} // log2(10) × 2^16
 }
 
 const firstPower, powerStep = -348, 8

@@ -21,7 +21,7 @@ func TestPowersOfTen(t *testing.T) {
 	}
 }
 
-// Of two decimals that are equally close it is not always strconv's.
+// Grisu2 does not always break ties between equally close decimals as strconv does.
 func TestTies(t *testing.T) {
 	for text, want := range map[string]string{
 		"83943292068484.12":  "83943292068484.13",
@@ -35,8 +35,7 @@ func TestTies(t *testing.T) {
 	}
 }
 
-// What is printed reads back as the same number, and hardly ever has more digits than
-// it needs.
+// The digits round-trip and are almost always the shortest possible.
 func TestShortest(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	longer := 0

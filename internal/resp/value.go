@@ -29,25 +29,25 @@ const (
 // Value is a decoded reply. It owns its memory.
 type Value struct {
 	Kind Kind
-	// Null says that there is no value: "_", "$-1" or "*-1".
+	// Null is true for a null reply: "_", "$-1" or "*-1".
 	Null bool
-	// Str is the text of a status, error, bulk, verbatim string (without its
-	// format) or number of any size, and the digits of an integer or double.
+	// Str is the text of a status, error, bulk string or verbatim string (without its format), or the
+	// digits of an integer, double or big number.
 	Str []byte
-	// Int is an integer, and 0 or 1 for a boolean.
+	// Int is the value of an integer reply, or 0 or 1 for a boolean.
 	Int int64
-	// Float is a double.
+	// Float is the value of a double reply.
 	Float float64
-	// Array holds the elements of an array, set or push message, and the keys and
-	// values of a map in turn.
+	// Array holds the elements of an array, set or push message, or the alternating keys and values of
+	// a map.
 	Array []Value
 	// Attr holds the pairs of an attribute that preceded the reply.
 	Attr []Value
-	// Format is the three letters of a verbatim string.
+	// Format is the three-letter format of a verbatim string, such as "txt".
 	Format string
 }
 
-// IsNull reports whether there is no value.
+// IsNull reports whether v is a null reply.
 func (v Value) IsNull() bool { return v.Null }
 
 // Err returns the error of an error reply as an [*Error], nil for other replies.
@@ -58,7 +58,7 @@ func (v Value) Err() error {
 	return nil
 }
 
-// Text returns the text of a scalar, "" for others and for null.
+// Text returns the text of a scalar reply, or "" for an aggregate or null.
 func (v Value) Text() string {
 	if v.Kind == KindBool {
 		return strconv.FormatInt(v.Int, 10)
@@ -66,10 +66,10 @@ func (v Value) Text() string {
 	return string(v.Str)
 }
 
-// Bytes is [Value.Text] without the copy: the bytes are those of v.
+// Bytes is like [Value.Text] but does not copy: the result aliases v.
 func (v Value) Bytes() []byte { return v.Str }
 
-// Int64 returns an integer, or a text that is one by the rules of [ParseInt].
+// Int64 returns v as an integer. Strings are parsed with [ParseInt].
 func (v Value) Int64() (n int64, ok bool) {
 	switch v.Kind {
 	case KindInt, KindBool:
@@ -80,8 +80,7 @@ func (v Value) Int64() (n int64, ok bool) {
 	return 0, false
 }
 
-// Float64 returns a double, an integer, or a text that is a number by the rules of
-// [ParseFloat].
+// Float64 returns v as a float. Strings are parsed with [ParseFloat].
 func (v Value) Float64() (f float64, ok bool) {
 	switch v.Kind {
 	case KindDouble:
@@ -94,8 +93,7 @@ func (v Value) Float64() (f float64, ok bool) {
 	return 0, false
 }
 
-// Lookup returns the value of a key in a map, or in the flat array that a map is in
-// RESP2.
+// Lookup returns the value for key in a map reply, or in its RESP2 form, a flat array.
 func (v Value) Lookup(key string) (Value, bool) {
 	for i := 0; i+1 < len(v.Array); i += 2 {
 		if string(v.Array[i].Str) == key {

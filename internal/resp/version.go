@@ -1,5 +1,5 @@
 package resp
 
-// RedisVersion is the version of Redis whose commands and replies are the contract. Data
-// servers and sentinels say it wherever Redis says its own; clients switch features on by it.
+// RedisVersion is the Redis version that Vedette is compatible with. Data servers and sentinels report
+// it wherever Redis reports its version, because clients use it for feature detection.
 const RedisVersion = "8.8.0"

@@ -1,6 +1,6 @@
 package resp
 
-// Is compares an argument with a keyword, in any case.
+// Is reports whether arg equals the keyword word, ignoring ASCII case.
 func Is(arg []byte, word string) bool {
 	if len(arg) != len(word) {
 		return false

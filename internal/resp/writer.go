@@ -7,27 +7,25 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/bit"
 )
 
-// Writer appends replies to Buf. The zero value writes RESP2, in which the types
-// that RESP3 added take the form Redis gives them there. Not safe for concurrent
-// use.
+// Writer appends replies to Buf. The zero value writes RESP2, downgrading RESP3 types as Redis does.
+// Not safe for concurrent use.
 type Writer struct {
 	Buf   []byte
 	RESP3 bool
-	Room  Room // for long strings; nil: Buf grows as slices do
+	Room  Allocator // grows Buf for long strings; nil uses slices.Grow
 }
 
-// Room has memory for replies.
-type Room interface {
-	// Grow returns the bytes of buf with room for n more behind them, and may use the memory
-	// of buf again.
+// Allocator provides memory for reply buffers.
+type Allocator interface {
+	// Grow returns a slice with the contents of buf and capacity for n more bytes. It may recycle buf.
 	Grow(buf []byte, n int) []byte
 }
 
-// Status appends a simple string such as OK. Line ends in s become spaces.
+// Status appends a simple string such as OK. CR and LF in s become spaces.
 func (w *Writer) Status(s string) { w.line('+', s) }
 
-// Error appends an error. The text begins with its prefix and has no '-'. Line
-// ends at its edges are dropped, others become spaces, as in Redis.
+// Error appends an error reply. s starts with the error prefix, without the '-'. As in Redis, leading
+// and trailing CR and LF are dropped and the rest become spaces.
 func (w *Writer) Error(s string) {
 	for s != "" && isLineEnd(s[0]) {
 		s = s[1:]
@@ -41,10 +39,10 @@ func (w *Writer) Error(s string) {
 // Int appends an integer.
 func (w *Writer) Int(v int64) { w.header(':', v) }
 
-// Bulk appends a string of any bytes.
+// Bulk appends a binary-safe bulk string.
 func (w *Writer) Bulk(b []byte) {
 	if len(b) >= longString {
-		w.grow(len(b) + longFrame)
+		w.grow(len(b) + maxBulkOverhead)
 	}
 	w.header('$', int64(len(b)))
 	w.Buf = append(w.Buf, b...)
@@ -52,9 +50,10 @@ func (w *Writer) Bulk(b []byte) {
 }
 
 const (
-	// longString is from how many bytes on a string first gets room, so that it is copied once.
-	longString = 16 << 10
-	longFrame  = 32 // at least what is around it
+	// longString is the length in bytes from which Bulk reserves capacity first, so that the string is
+	// copied only once.
+	longString      = 16 << 10
+	maxBulkOverhead = 32 // upper bound on the header and CRLF, in bytes
 )
 
 func (w *Writer) grow(n int) {
@@ -67,15 +66,15 @@ func (w *Writer) grow(n int) {
 	}
 }
 
-// AppendShort appends src[from:from+n], less than 64 bytes, as [Writer.Bulk] does: in less
-// time, for those who have many such strings in one place.
+// AppendShort appends src[from:from+n] as a bulk string; n must be less than 64. It is faster than
+// [Writer.Bulk] for many short strings stored in one buffer.
 func AppendShort(dst, src []byte, from, n int) []byte {
 	const (
-		most  = 64
-		piece = 16
+		maxLen = 64
+		chunk  = 16
 	)
-	dst = slices.Grow(dst, len("$63\r\n")+most+len("\r\n"))
-	all := dst[len(dst) : len(dst)+len("$63\r\n")+most+len("\r\n")]
+	dst = slices.Grow(dst, len("$63\r\n")+maxLen+len("\r\n"))
+	all := dst[len(dst) : len(dst)+len("$63\r\n")+maxLen+len("\r\n")]
 	at := len("$63\r\n")
 	if n < 10 {
 		at--
@@ -86,10 +85,10 @@ func AppendShort(dst, src []byte, from, n int) []byte {
 		all[1] += byte(n / 10)
 		all[2] += byte(n % 10)
 	}
-	if text := all[at:]; from+most <= len(src) {
-		// What is behind the string is copied too, and written over.
-		for i := 0; i < n; i += piece {
-			*(*[piece]byte)(text[i:]) = *(*[piece]byte)(src[from+i:])
+	if text := all[at:]; from+maxLen <= len(src) {
+		// Copy in fixed-size chunks. Excess bytes past the string are overwritten later.
+		for i := 0; i < n; i += chunk {
+			*(*[chunk]byte)(text[i:]) = *(*[chunk]byte)(src[from+i:])
 		}
 	} else {
 		copy(text, src[from:from+n])
@@ -98,7 +97,7 @@ func AppendShort(dst, src []byte, from, n int) []byte {
 	return dst[:len(dst)+at+n+len("\r\n")]
 }
 
-// BulkString is [Writer.Bulk] of a string.
+// BulkString is like [Writer.Bulk] but takes a string.
 func (w *Writer) BulkString(s string) {
 	w.header('$', int64(len(s)))
 	w.Buf = append(w.Buf, s...)
@@ -111,10 +110,10 @@ func (w *Writer) BulkInt(v int64) {
 	w.Bulk(strconv.AppendInt(digits[:0], v, 10))
 }
 
-// Null appends the absence of a value: "$-1" in RESP2.
+// Null appends a null reply: "$-1" in RESP2.
 func (w *Writer) Null() { w.null("$-1\r\n") }
 
-// NullArray appends the absence of an array: "*-1" in RESP2.
+// NullArray appends a null array: "*-1" in RESP2.
 func (w *Writer) NullArray() { w.null("*-1\r\n") }
 
 func (w *Writer) null(resp2 string) {
@@ -140,8 +139,8 @@ func (w *Writer) Map(n int) {
 // Set begins a set; n replies must follow. RESP2: an array.
 func (w *Writer) Set(n int) { w.aggregate('~', n) }
 
-// SetBefore makes the n replies that Buf has from offset at on a set: for those who
-// count while they write.
+// SetBefore inserts a set header before the n replies that start at Buf[at]. Use it when the count is
+// known only after the elements are written.
 func (w *Writer) SetBefore(at, n int) {
 	end := len(w.Buf)
 	w.Set(n)
@@ -161,8 +160,8 @@ func (w *Writer) aggregate(kind byte, n int) {
 	w.header(kind, int64(n))
 }
 
-// Attribute begins n pairs of replies about the reply that follows them. Only
-// RESP3 has it: the caller must leave it and the pairs out for others.
+// Attribute begins an attribute of n key-value pairs, which annotates the next reply. RESP2 has no
+// attributes, so the caller must omit the header and the pairs there.
 func (w *Writer) Attribute(n int) { w.header('|', int64(n)) }
 
 // Double appends a float as [AppendDouble] prints it. RESP2: a bulk string.
@@ -178,7 +177,7 @@ func (w *Writer) Double(f float64) {
 	w.Buf = append(w.Buf, '\r', '\n')
 }
 
-// Bool appends a truth value. RESP2: the integer 1 or 0.
+// Bool appends a boolean. RESP2: the integer 1 or 0.
 func (w *Writer) Bool(b bool) {
 	switch {
 	case !w.RESP3:
@@ -190,8 +189,8 @@ func (w *Writer) Bool(b bool) {
 	}
 }
 
-// Verbatim appends text of a format named by three letters, "txt" or "mkd". RESP2:
-// a bulk string without the format. Panics if ext has not three letters.
+// Verbatim appends a verbatim string with format ext, "txt" or "mkd". RESP2: a bulk string without the
+// format. It panics unless ext is three bytes long.
 func (w *Writer) Verbatim(ext, s string) {
 	if len(ext) != 3 {
 		panic("resp: verbatim format " + strconv.Quote(ext))
@@ -216,10 +215,10 @@ func (w *Writer) BigNumber(digits string) {
 	w.line('(', digits)
 }
 
-// Raw appends bytes that are RESP already.
+// Raw appends already encoded RESP.
 func (w *Writer) Raw(b []byte) { w.Buf = append(w.Buf, b...) }
 
-// header appends "<kind><v>\r\n". Small counts and lengths are nearly all there is.
+// header appends "<kind><v>\r\n", with fast paths for the common one- and two-digit values.
 func (w *Writer) header(kind byte, v int64) {
 	if v >= 0 && v < 10 {
 		w.Buf = append(w.Buf, kind, byte('0'+v), '\r', '\n')

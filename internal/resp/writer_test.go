@@ -16,7 +16,7 @@ func TestWriter(t *testing.T) {
 		{"status", func(w *Writer) { w.Status("OK") }, "+OK\r\n", ""},
 		{"status with line end", func(w *Writer) { w.Status("a\r\nb") }, "+a  b\r\n", ""},
 		{"error", func(w *Writer) { w.Error("ERR a\r\nb\n") }, "-ERR a  b\r\n", ""},
-		{"error of line ends", func(w *Writer) { w.Error("\r\n") }, "-\r\n", ""},
+		{"error with only CRLF", func(w *Writer) { w.Error("\r\n") }, "-\r\n", ""},
 		{"int", func(w *Writer) { w.Int(-12) }, ":-12\r\n", ""},
 		{"smallest int", func(w *Writer) { w.Int(math.MinInt64) }, ":-9223372036854775808\r\n", ""},
 		{"bulk", func(w *Writer) { w.Bulk([]byte("a\r\nb\x00")) }, "$5\r\na\r\nb\x00\r\n", ""},
@@ -48,8 +48,7 @@ func TestWriter(t *testing.T) {
 	}
 }
 
-// The notation is that of Redis 7.2: its shortest digits, its choice between plain
-// and scientific.
+// The digits and the choice of fixed or scientific notation match Redis 7.2.
 func TestAppendDouble(t *testing.T) {
 	for _, tc := range []struct {
 		f    float64
@@ -70,7 +69,7 @@ func TestAppendDouble(t *testing.T) {
 	}
 }
 
-// What is printed reads back as the same number.
+// Formatted doubles parse back to the same value.
 func FuzzDouble(f *testing.F) {
 	for _, v := range []float64{0, 1, -1.5, 1e17, 1e-7, 1e300, 5e-324, 0.1} {
 		f.Add(math.Float64bits(v))
@@ -88,7 +87,7 @@ func FuzzDouble(f *testing.F) {
 	})
 }
 
-// ParseInt takes what strconv prints, and nothing else.
+// ParseInt accepts only the canonical form that strconv.FormatInt produces.
 func FuzzParseInt(f *testing.F) {
 	for _, s := range []string{"0", "-0", "-1", "+1", "007", "9223372036854775807", "-9223372036854775809", ""} {
 		f.Add([]byte(s))
@@ -103,7 +102,7 @@ func FuzzParseInt(f *testing.F) {
 	})
 }
 
-// ParseFloat and the parser's numbers cost no memory.
+// ParseFloat and ParseInt do not allocate.
 func TestNumbersDoNotAllocate(t *testing.T) {
 	text, hex := []byte("-123.456e7"), []byte("0x1.8p3")
 	if n := testing.AllocsPerRun(100, func() { ParseFloat(text); ParseFloat(hex); ParseInt(text) }); n > 0 {
@@ -121,7 +120,7 @@ func TestError(t *testing.T) {
 	}
 }
 
-// A command written is a command read.
+// Encoded commands round-trip through the Parser.
 func TestAppendCommand(t *testing.T) {
 	args := [][]byte{[]byte("SET"), {}, []byte("a\r\nb"), bytes.Repeat([]byte("x"), 1000)}
 	var p Parser
