@@ -6,62 +6,64 @@ import (
 	"github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
-// An Action is something that the loop must do; see [State.Take].
+// An Action is a side effect that the event loop must execute; see [State.Take].
 type Action interface{ action() }
 
 type (
-	// Save asks for Text to replace nodes.conf: on disk before the name changes. The loop then
-	// calls Saved; until then no other Save comes.
+	// Save requests an atomic replacement of nodes.conf with Text (fsync, then rename). The event loop
+	// must then call Saved. At most one Save is in flight.
 	Save struct{ Text []byte }
 
-	// Note asks for Text at the end of nodes.conf, where the crash of this process does not undo it. It
-	// need not be on disk: a Save follows soon. The loop then calls Noted; until then no Save comes.
+	// Note requests that Text be appended to nodes.conf, so that it survives a process crash. No fsync
+	// is needed, because a Save follows soon. The event loop must then call Noted; no Save is issued
+	// before that.
 	Note struct{ Text []byte }
 
-	// Follow asks for the replication of Master. It comes again when its address changes. Our
-	// keys are replaced by its.
+	// Follow makes this server replicate from Master, replacing the local dataset. It is issued again
+	// if the master's address changes.
 	Follow struct{ Master *Node }
 
-	// Lead ends replication: this server is a master from now on.
+	// Lead stops replication and promotes this server to master.
 	Lead struct{}
 
-	// DeleteKeys asks to delete the keys of slots that another master took, little by little. The
-	// loop calls Deleted when those of a slot are gone; if a slot is no longer Outdated, they stay.
+	// DeleteKeys requests incremental deletion of the keys in slots that were lost to another master.
+	// The event loop calls Deleted for each emptied slot, and skips slots that are no longer Outdated.
 	DeleteKeys struct{ Slots []int }
 
-	// PauseWrites asks to hold writes back, and to keep the replication offset where it is,
-	// until ResumeWrites or that time.
+	// PauseWrites pauses client writes and freezes the replication offset until ResumeWrites is issued
+	// or Until has passed.
 	PauseWrites struct{ Until time.Time }
 
-	// ResumeWrites ends that.
+	// ResumeWrites ends the pause started by PauseWrites.
 	ResumeWrites struct{}
 
-	// Dial asks for a connection to the bus port of a node; then the loop calls Connected or Lost.
+	// Dial requests a connection to a node's bus port. The event loop reports the result with Connected
+	// or Lost.
 	Dial struct {
 		Link *Link
-		Host string // an IP or, if it does not answer, a name
+		Host string // IP address, or the hostname if the IP address is unreachable
 		Port int
 	}
 
-	// HangUp closes a connection, or gives up dialling. The loop does not call Lost for it.
+	// HangUp closes a link or cancels its Dial. The event loop does not call Lost for the link.
 	HangUp struct{ Link *Link }
 
-	// Send writes a packet. Several in a row may share one, which nobody changes any more.
+	// Send writes a packet to a link. Consecutive Sends may share a Packet, which is immutable.
 	Send struct {
 		Link   *Link
 		Packet *wire.Packet
 	}
 
-	// Deliver hands a message of another node to our own subscribers.
+	// Deliver publishes a Pub/Sub message from another node to local subscribers.
 	Deliver struct {
 		Channel, Message []byte
 		Sharded          bool
 	}
 
-	// Changed reports that the state of the cluster is another one, for the log.
+	// Changed reports that the cluster state changed between ok and fail, for logging.
 	Changed struct{ Up bool }
 
-	// Log is a line for the log.
+	// Log writes a message to the log file.
 	Log struct {
 		Warning bool
 		Text    string
@@ -82,11 +84,11 @@ func (Deliver) action()      {}
 func (Changed) action()      {}
 func (Log) action()          {}
 
-// Take returns what has been decided since the last call, in order.
+// Take returns and clears the pending actions, oldest first.
 func (s *State) Take() []Action {
 	a := s.actions
 	s.actions = nil
 	return a
 }
 
-func (s *State) do(a Action) { s.actions = append(s.actions, a) }
+func (s *State) emit(a Action) { s.actions = append(s.actions, a) }

@@ -11,133 +11,146 @@ import (
 	"github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
-// authority is who decides which node leads a shard: the votes of the masters, as in Redis, or the
-// log of a set of sentinels. Changes from one to the other have numbers: odd ones to a log, even
-// ones to votes. A node refuses what belongs to another change than the last one it accepted, so
-// orders may come late, or twice.
+// authority records what chooses each shard's master: elections among the masters, as in Redis, or the
+// Raft log of a supervising sentinel cluster. Each switch between the two has a change number, which is
+// odd for supervision and even for elections. The number is a fencing token: a node rejects commands
+// that do not match the last change it accepted, so delayed or duplicated commands are harmless.
 //
-// An epoch says in which change it was given, and by whom: the log gives every 65536th, and leaves
-// those in between to nodes that obey nobody. So all claims of a change win against older ones.
+// The high bits of an epoch hold the change number, so every claim of a later change beats all earlier
+// claims. Sentinels assign only multiples of 65536, which leaves the epochs in between to unsupervised
+// nodes.
 type authority struct {
-	log    string // the id of the sentinels that this node obeys; empty: votes decide
-	change uint64 // the number of the last change that it accepted; 0: there was none
+	supervisor string // ID of the supervising sentinel cluster; empty if unsupervised
+	change     uint64 // last accepted change number; 0 if none
 
-	// Whom the log has named leads only while a sentinel says so: another one may have been named.
-	confirmed time.Time // when the newest question was asked that a sentinel answered; zero: none
-	rival     uint64    // the epoch of the newest claim of another master to our slots; 0: none
-	contested wire.Slots
-	doubted   time.Time // when it was heard
+	// A supervised master holds a lease that sentinels must renew, because they may have promoted
+	// another node in the meantime.
+	confirmedAt time.Time // issue time of the latest challenge that a sentinel echoed; zero if none
+	rivalEpoch  uint64    // highest epoch in which another master claimed our slots; 0 if none
+	contested   wire.Slots
+	rivalSeenAt time.Time // when that claim was received
 
-	// asked is the epoch in which this node asked the log to decide on a move of slots; 0: it waits for
-	// no such word. After a restart it knows nothing of the move, and leads in a newer epoch only: by
-	// then the log has decided.
-	asked     uint64
-	restarted bool // since then
+	// decisionEpoch is the config epoch in which this node began waiting for the sentinels to commit or
+	// abort a slot migration, or 0 if it is not waiting. A restart loses the migration state, so the
+	// node then serves only after it is assigned a newer epoch, which implies that the migration was
+	// decided.
+	decisionEpoch uint64
+	restarted     bool // whether the node restarted after setting decisionEpoch
 }
 
 const (
-	givenEpochs  = 1 << 16 // from one epoch that the log gives to the next
-	changeEpochs = 1 << 40 // from one change to the next
-	maxChange    = maxEpoch/changeEpochs - 2
+	epochsPerAssignment = 1 << 16 // spacing of the epochs that sentinels assign
+	epochsPerChange     = 1 << 40 // size of the epoch range of one change number
+	maxChange           = maxEpoch/epochsPerChange - 2
 )
 
-// ofLog reports whether an epoch belongs to a time in which a log decides.
-func ofLog(epoch uint64) bool { return epoch/changeEpochs%2 == 1 }
+// isSupervisedEpoch reports whether epoch belongs to a period of sentinel supervision.
+func isSupervisedEpoch(epoch uint64) bool { return epoch/epochsPerChange%2 == 1 }
 
-// VotesDecide tells whether this node may take part in elections and give itself epochs. It may not
-// while it obeys a log, nor when it has heard of an epoch that a log gave: then it is yet to be told.
+// VotesDecide reports whether this node may take part in elections and bump its own epoch. It may not
+// while it is supervised, or once it has seen a supervised epoch, which means that a sentinel has yet
+// to contact it.
 func (s *State) VotesDecide() bool {
-	return s.authority.log == "" && (!ofLog(s.currentEpoch) || failpoint.Made(failpoint.CountOn))
+	return s.authority.supervisor == "" && (!isSupervisedEpoch(s.currentEpoch) || failpoint.Made(failpoint.CountOn))
 }
 
-// Led is the error for commands that only make sense while votes decide; nil if they do.
+// Led returns the error for commands that are unavailable under sentinel supervision, or nil if the
+// cluster is unsupervised.
 func (s *State) Led() error {
 	if s.VotesDecide() {
 		return nil
 	}
-	return errors.New("Sentinels lead this cluster. SENTINEL FAILOVER changes a master, and SENTINEL REMOVE gives the cluster back to its nodes")
+	return errors.New("Sentinels supervise this cluster. Use SENTINEL FAILOVER to change a master, or SENTINEL REMOVE to end supervision")
 }
 
-// Authority returns whom this node obeys, empty if nobody, and the last change that it accepted.
-func (s *State) Authority() (log string, change uint64) { return s.authority.log, s.authority.change }
-
-// named reports whether the log has given this node, or its master, its slots: it has decided.
-func (s *State) named() bool {
-	return s.authority.log != "" && s.self.leader().ConfigEpoch/changeEpochs == s.authority.change
+// Authority returns the ID of the supervising sentinel cluster (empty if none) and the last accepted
+// change number.
+func (s *State) Authority() (supervisor string, change uint64) {
+	return s.authority.supervisor, s.authority.change
 }
 
-// mayAnswer reports whether nobody else can lead our shard by the word of the log.
-func (s *State) mayAnswer() bool {
+// hasAssignment reports whether the sentinels have assigned slots and an epoch to this node's shard
+// under the current change number.
+func (s *State) hasAssignment() bool {
+	return s.authority.supervisor != "" && s.self.shardMaster().ConfigEpoch/epochsPerChange == s.authority.change
+}
+
+// mayServe reports whether this node may serve clients. It is false for a supervised master that the
+// sentinels may have replaced.
+func (s *State) mayServe() bool {
 	a := &s.authority
 	switch {
-	case a.log == "" || !s.self.IsMaster():
+	case a.supervisor == "" || !s.self.IsMaster():
 		return true
-	case a.rival > s.self.ConfigEpoch:
+	case a.rivalEpoch > s.self.ConfigEpoch:
 		return false
-	case !s.named():
-		return true // as before: all masters have to promise before anybody is named
-	case a.confirmed.IsZero(), s.MustRenew():
+	case !s.hasAssignment():
+		return true // no master is assigned until all masters have accepted supervision
+	case a.confirmedAt.IsZero(), s.MustRenew():
 		return false
 	}
-	return s.since(a.confirmed) <= s.trust() || s.followed()
+	return s.since(a.confirmedAt) <= s.leaseDuration() || s.confirmedByReplicas()
 }
 
-// leastTrust is longer than it takes until sentinels look at a master again, and again.
-const leastTrust = 3 * time.Second
+// minLease is the shortest master lease. It spans more than two polls by the sentinels.
+const minLease = 3 * time.Second
 
-// trust is how long the word of a sentinel counts, from the question on.
-func (s *State) trust() time.Duration { return max(s.conf.NodeTimeout, leastTrust) }
+// leaseDuration returns how long a sentinel's confirmation is valid, measured from the time the
+// challenge was issued.
+func (s *State) leaseDuration() time.Duration { return max(s.conf.NodeTimeout, minLease) }
 
-// Question returns what [State.LeadBy] wants back as asked. Of a master that was confirmed a moment ago
-// nobody need answer it.
+// Question issues a lease challenge: a timestamp that a sentinel must echo as the asked argument of
+// [State.LeadBy]. wanted is false for a master whose lease was renewed recently.
 func (s *State) Question() (asked time.Time, wanted bool) {
 	a := &s.authority
-	return s.now, !s.self.IsMaster() || !s.named() || a.asked != 0 || a.rival > s.self.ConfigEpoch || s.since(a.confirmed) > s.trust()/3
+	return s.now, !s.self.IsMaster() || !s.hasAssignment() || a.decisionEpoch != 0 || a.rivalEpoch > s.self.ConfigEpoch || s.since(a.confirmedAt) > s.leaseDuration()/3
 }
 
-// followed reports whether all our replicas have said lately that they are: the sentinels promote
-// one of them, or nobody.
-func (s *State) followed() bool {
+// confirmedByReplicas reports whether every replica confirmed within the lease duration that it still
+// replicates from this node. Sentinels promote only replicas, so this rules out a failover.
+func (s *State) confirmedByReplicas() bool {
 	for _, r := range s.Replicas(s.self) {
-		if s.since(r.followedAt) > s.trust() {
+		if s.since(r.replicaConfirmedAt) > s.leaseDuration() {
 			return false
 		}
 	}
 	return true
 }
 
-// doubt stops the service until a sentinel answers a question that was asked since, or the log has us follow the rival, or
-// give it the slots that it claims. The keys stay.
-func (s *State) doubt(rival uint64, claims *wire.Slots) {
-	if rival > s.authority.rival {
-		s.authority.rival, s.authority.contested, s.authority.doubted, s.standing.due = rival, *claims, s.now, true
-		s.logf("Another master has a newer claim to slots of this node, which waits for the word of a sentinel")
+// fenceForRival stops serving clients because another master has a newer claim to our slots. No keys
+// are deleted. The fence lasts until a sentinel echoes a later challenge, demotes this node, or assigns
+// the contested slots to the other master.
+func (s *State) fenceForRival(rival uint64, claims *wire.Slots) {
+	if rival > s.authority.rivalEpoch {
+		s.authority.rivalEpoch, s.authority.contested, s.authority.rivalSeenAt, s.health.dirty = rival, *claims, s.now, true
+		s.logf("Another master has a newer claim to this node's slots. Waiting for confirmation from a sentinel")
 	}
 }
 
-// text is the authority in nodes.conf, in one word: Redis reads pairs there, and skips unknown ones.
+// text formats a for nodes.conf. It must be a single token, because Redis parses the vars line as
+// name-value pairs and skips unknown names.
 func (a *authority) text() string {
-	log := a.log
-	if log == "" {
-		log = "-"
+	supervisor := a.supervisor
+	if supervisor == "" {
+		supervisor = "-"
 	}
-	return log + ":" + strconv.FormatUint(a.change, 10)
+	return supervisor + ":" + strconv.FormatUint(a.change, 10)
 }
 
 func parseAuthority(text string) (a authority, err error) {
-	log, change, _ := strings.Cut(text, ":")
+	supervisor, change, _ := strings.Cut(text, ":")
 	if a.change, err = strconv.ParseUint(change, 10, 64); err != nil || a.change > maxChange {
-		return a, errors.New("ID:NUMBER is expected")
+		return a, errors.New("expected ID:NUMBER")
 	}
-	if a.log = log; log == "-" {
-		a.log = ""
-	} else if !isLog(log) {
-		return a, fmt.Errorf("%q is not the id of a set of sentinels", log)
+	if a.supervisor = supervisor; supervisor == "-" {
+		a.supervisor = ""
+	} else if !isSupervisorID(supervisor) {
+		return a, fmt.Errorf("%q is not a valid sentinel cluster ID", supervisor)
 	}
 	return a, nil
 }
 
-// isLog reports whether a word can be the id of a set of sentinels.
-func isLog(id string) bool {
+// isSupervisorID reports whether id is a well-formed sentinel cluster ID.
+func isSupervisorID(id string) bool {
 	return id != "" && len(id) <= 64 && strings.Trim(id, "0123456789abcdefghijklmnopqrstuvwxyz") == ""
 }

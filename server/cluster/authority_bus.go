@@ -5,48 +5,49 @@ import (
 	"github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
-// What the bus means to a node while a log decides. It still spreads who owns what, but takes nothing
-// from a master that obeys: only an order can.
+// This file handles slot claims on the cluster bus under sentinel supervision. The bus still propagates
+// slot ownership, but only a sentinel command can take slots away from a supervised master.
 
-// heed is learnSlots for that time: no collision and no claim gives anybody a new epoch.
-func (s *State) heed(l *Link, n *Node, p *wire.Packet) {
-	if n.leader().claims == p.Slots && s.slots.abandoned == 0 {
+// learnSlotsSupervised replaces learnSlots under supervision. It never bumps this node's epoch, even on
+// an epoch collision.
+func (s *State) learnSlotsSupervised(l *Link, n *Node, p *wire.Packet) {
+	if n.shardMaster().claims == p.Slots && s.slots.numDisowned == 0 {
 		return
 	}
 	if n.IsMaster() {
-		s.claimed(n, p.ConfigEpoch, s.contestable(p.ConfigEpoch, &p.Slots))
+		s.applyClaim(n, p.ConfigEpoch, s.filterClaim(p.ConfigEpoch, &p.Slots))
 	}
-	s.correct(l, n, p)
+	s.sendUpdateIfStale(l, n, p)
 }
 
-// heedUpdate is update for that time.
-func (s *State) heedUpdate(c *wire.Claim) {
+// handleUpdate applies the claim in an UPDATE packet, after passing it through filterClaim.
+func (s *State) handleUpdate(c *wire.Claim) {
 	if c.Owner == s.self.ID {
 		return
 	}
 	rest := *c
-	rest.Slots = *s.contestable(c.ConfigEpoch, &c.Slots)
-	s.update(&rest)
+	rest.Slots = *s.filterClaim(c.ConfigEpoch, &c.Slots)
+	s.applyUpdate(&rest)
 }
 
-// contestable returns the slots of a claim that it can win: all but those of this node. If it is newer
-// than ours, another node may have been named.
-func (s *State) contestable(epoch uint64, claims *wire.Slots) *wire.Slots {
-	if s.authority.log == "" || !s.self.IsMaster() || failpoint.Made(failpoint.BusTakes) {
+// filterClaim returns the slots that a claim is allowed to win. On a supervised master that excludes
+// its own slots. A newer claim to those fences this node, since the sentinels may have replaced it.
+func (s *State) filterClaim(epoch uint64, claims *wire.Slots) *wire.Slots {
+	if s.authority.supervisor == "" || !s.self.IsMaster() || failpoint.Made(failpoint.BusTakes) {
 		return claims
 	}
 	rest, ours := *claims, wire.Slots{}
 	for slot, owner := range s.slots.owner {
 		if owner == s.self && claims.Has(slot) {
 			rest.Remove(slot)
-			if !s.Holds(slot) || s.authority.asked == 0 { // else the log has given it away, as we asked, and will tell us
+			if !s.Holds(slot) || s.authority.decisionEpoch == 0 { // otherwise this is the expected result of our migration
 				ours.Add(slot)
 			}
 		}
 	}
-	byLog := epoch/changeEpochs == s.authority.change && epoch%givenEpochs == 0
-	if ours != (wire.Slots{}) && epoch > s.self.ConfigEpoch && (byLog || !s.named()) {
-		s.doubt(epoch, &ours)
+	bySentinels := epoch/epochsPerChange == s.authority.change && epoch%epochsPerAssignment == 0
+	if ours != (wire.Slots{}) && epoch > s.self.ConfigEpoch && (bySentinels || !s.hasAssignment()) {
+		s.fenceForRival(epoch, &ours)
 	}
 	return &rest
 }

@@ -2,24 +2,25 @@ package cluster
 
 import "github.com/vedette-ha/vedette/server/cluster/wire"
 
-// Sentinels send orders to addresses, and an address can pass to a node of another shard. Executing such an order
-// would delete that node's keys. The errors here are temporary, since this node's view of the slots may lag.
+// Sentinels send commands by address, and an address can be reused by a node of another shard.
+// Executing such a command would delete that node's keys. The errors here are retryable, since this
+// node's view of the slots may lag.
 
-// inOtherShard reports whether n is known to belong to another shard than this node.
+// inOtherShard reports whether n is known to be in a different shard from this node.
 func (s *State) inOtherShard(n *Node) bool {
-	return n.leader() != s.self.leader() && n.Shard != s.self.Shard
+	return n.shardMaster() != s.self.shardMaster() && n.Shard != s.self.Shard
 }
 
-// CheckLead returns an error if an order to be the master of these slots is meant for another shard. staged reports
-// whether a migration has brought the keys of a slot here.
+// CheckLead returns an error if a command to become the master of slots is meant for another shard.
+// staged reports whether a migration has already copied a slot's keys to this node.
 func (s *State) CheckLead(slots []int, staged func(slot int) bool) error {
-	if !s.named() {
+	if !s.hasAssignment() {
 		return nil // the first slot map may differ from this node's view
 	}
-	held := s.claimedBy(*s.Held())
+	held := s.withoutDisowned(*s.Held())
 	hasSlots := held != wire.Slots{}
-	if len(slots) == 0 && hasSlots && s.authority.asked == 0 {
-		return notYet("this order is for a shard without slots")
+	if len(slots) == 0 && hasSlots && s.authority.decisionEpoch == 0 {
+		return notYet("this command is for a shard without slots")
 	}
 	dropped := held
 	for _, slot := range slots {
@@ -36,21 +37,21 @@ func (s *State) CheckLead(slots []int, staged func(slot int) bool) error {
 	return nil
 }
 
-// CheckFollow returns an error if an order to replicate the node with this ID is meant for another shard.
+// CheckFollow returns an error if a command to replicate node id is meant for another shard.
 func (s *State) CheckFollow(id string) error {
 	n := s.Node(id)
-	if n == nil || !s.named() || !s.inOtherShard(n) || s.self.leader().slots == 0 {
+	if n == nil || !s.hasAssignment() || !s.inOtherShard(n) || s.self.shardMaster().slots == 0 {
 		return nil
 	}
-	if n.ConfigEpoch == s.authority.rival && len(s.Held().Without(&s.authority.contested)) == 0 {
-		return nil // it has replaced this node, whatever its shard ID
+	if n.ConfigEpoch == s.authority.rivalEpoch && len(s.Held().Without(&s.authority.contested)) == 0 {
+		return nil // n has replaced this node, regardless of its shard ID
 	}
 	return notYet("node %s belongs to another shard", id)
 }
 
 // Predecessors returns the reachable former masters of this master's shard that no sentinel has demoted yet.
 func (s *State) Predecessors() (former []*Node) {
-	if !s.named() || !s.self.IsMaster() {
+	if !s.hasAssignment() || !s.self.IsMaster() {
 		return nil
 	}
 	for _, n := range s.nodes {

@@ -10,18 +10,18 @@ import (
 	"github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
-// script carries out steps, one after the other, and compares what each says.
+// script is a sequence of steps to run on a testNode, each with its expected output.
 type script []struct {
-	do   func(*member) string
+	do   func(*testNode) string
 	want string
 }
 
 func (steps script) run(t *testing.T) {
 	t.Helper()
-	m := newMember(t)
-	m.now = m.now.Add(5 * time.Second) // it has seen the others for a while, and serves
+	m := newTestNode(t)
+	m.now = m.now.Add(5 * time.Second) // skip the startup delay
 	m.Tick(m.now)
-	m.decisions()
+	m.drainActions()
 	for i, step := range steps {
 		if got := step.do(m); got != step.want {
 			t.Errorf("step %d: %q, want %q", i+1, got, step.want)
@@ -29,42 +29,43 @@ func (steps script) run(t *testing.T) {
 	}
 }
 
-// told is what a member answers an order, and what it decides.
-func told(order func(*member) error) func(*member) string {
-	return func(m *member) string {
-		err := order(m)
-		if decided := m.decisions(); err == nil {
+// commandStep wraps a command as a script step that returns its error text or the resulting actions.
+func commandStep(command func(*testNode) error) func(*testNode) string {
+	return func(m *testNode) string {
+		err := command(m)
+		if decided := m.drainActions(); err == nil {
 			return decided
 		}
 		return err.Error()
 	}
 }
 
-const testLog = "c0ffee"
+const testSupervisor = "c0ffee"
 
-func obey(change uint64) func(*member) string {
-	return told(func(m *member) error { return m.Obey(Order{testLog, change}) })
+func obey(change uint64) func(*testNode) string {
+	return commandStep(func(m *testNode) error { return m.Obey(Order{testSupervisor, change}) })
 }
 
-func epochOf(change, given uint64) uint64 { return change*changeEpochs + given*givenEpochs }
+func epochOf(change, seq uint64) uint64 { return change*epochsPerChange + seq*epochsPerAssignment }
 
-// ownSlots are those of the member.
+// ownSlots returns the slots that a testNode initially owns.
 func ownSlots() []int { return allSlots()[:100] }
 
-func leadBy(change, given uint64, asked time.Duration) func(*member) string {
-	return told(func(m *member) error {
-		return m.LeadBy(Order{testLog, change}, epochOf(change, given), m.now.Add(asked), ownSlots())
+func leadBy(change, seq uint64, asked time.Duration) func(*testNode) string {
+	return commandStep(func(m *testNode) error {
+		return m.LeadBy(Order{testSupervisor, change}, epochOf(change, seq), m.now.Add(asked), ownSlots())
 	})
 }
 
-func followBy(change, given uint64, n int) func(*member) string {
-	return told(func(m *member) error { return m.FollowBy(Order{testLog, change}, epochOf(change, given), id(n)) })
+func followBy(change, seq uint64, n int) func(*testNode) string {
+	return commandStep(func(m *testNode) error { return m.FollowBy(Order{testSupervisor, change}, epochOf(change, seq), id(n)) })
 }
 
-// claims has node n claim slots of the member with this epoch, and tells who has them then.
-func claims(n int, epoch uint64) func(*member) string {
-	return func(m *member) string {
-		decided := m.hears(n, &wire.Packet{Type: wire.Ping}, func(p *wire.Packet) {
+// claims returns a step in which node n claims slot 5 in the given epoch. Its output is the slot's
+// status and the resulting actions.
+func claims(n int, epoch uint64) func(*testNode) string {
+	return func(m *testNode) string {
+		decided := m.receive(n, &wire.Packet{Type: wire.Ping}, func(p *wire.Packet) {
 			p.ConfigEpoch, p.CurrentEpoch = epoch, max(epoch, p.CurrentEpoch)
 			p.Slots.Add(5)
 		})
@@ -72,8 +73,8 @@ func claims(n int, epoch uint64) func(*member) string {
 	}
 }
 
-// serves tells who owns slot 5, and whether the member answers for it.
-func serves(m *member) string {
+// serves returns the owner of slot 5 and whether m serves the slot.
+func serves(m *testNode) string {
 	word := "closed"
 	if m.Route(5)&Serve != 0 {
 		word = "served"
@@ -81,19 +82,19 @@ func serves(m *member) string {
 	return m.Owner(5).ID[38:] + " " + word
 }
 
-func wait(d time.Duration) func(*member) string {
-	return func(m *member) string {
+func wait(d time.Duration) func(*testNode) string {
+	return func(m *testNode) string {
 		m.now = m.now.Add(d)
-		m.standing.due = true
-		m.decisions()
+		m.health.dirty = true
+		m.drainActions()
 		return serves(m)
 	}
 }
 
-const old = "This order is outdated"
+const staleCommand = "This sentinel command is stale"
 
-// restart loads what is on disk, and tells whom the member obeys then.
-func restart(m *member) string {
+// restart reloads nodes.conf and returns the restored supervisor ID and change number.
+func restart(m *testNode) string {
 	s, err := Load(m.File(), m.conf, m.opt, m.now)
 	if err != nil {
 		return err.Error()
@@ -101,35 +102,36 @@ func restart(m *member) string {
 	return s.authority.text()
 }
 
-// A promise holds against older and other orders, and says the same when it is asked for twice.
+// Obey is idempotent and persistent, and makes the node reject older change numbers and other sentinel
+// clusters.
 func TestObey(t *testing.T) {
 	script{
-		{obey(2), "Invalid id of sentinels, or number of a change"},
+		{obey(2), "Invalid sentinel cluster ID or change number"},
 		{obey(3), ""},
 		{obey(3), ""},
-		{obey(1), old},
+		{obey(1), staleCommand},
 		{obey(5), ""},
-		{leadBy(3, 1, 0), old},
-		{told(func(m *member) error { return m.Obey(Order{"other", 7}) }), "This node obeys other sentinels"},
+		{leadBy(3, 1, 0), staleCommand},
+		{commandStep(func(m *testNode) error { return m.Obey(Order{"other", 7}) }), "This node is supervised by another sentinel cluster"},
 		{restart, "c0ffee:5"},
 	}.run(t)
-	script{ // it has heard of an epoch of that change: another log governs, or has
+	script{ // the node has seen an epoch of change 3, so other sentinels have used that number
 		{claims(2, epochOf(3, 1)), "02 closed delete [5]"},
-		{obey(3), old},
-		{func(m *member) string { return fmt.Sprint(m.VotesDecide()) }, "false"},
+		{obey(3), staleCommand},
+		{func(m *testNode) string { return fmt.Sprint(m.VotesDecide()) }, "false"},
 	}.run(t)
 	script{
-		{told(func(m *member) error { return m.SetMigrating(5, id(2)) }), ""},
-		{obey(3), "Slots are open here. Finish their moves first: redis-cli --cluster fix does it"},
+		{commandStep(func(m *testNode) error { return m.SetMigrating(5, id(2)) }), ""},
+		{obey(3), "Slots are open on this node. Finish migrating them first, for example with redis-cli --cluster fix"},
 	}.run(t)
 }
 
-// Who has promised votes no more, and loses no slots to the bus. A newer claim stops its service until
-// the map is known; then only a claim of the log does.
-func TestObeyingMaster(t *testing.T) {
-	request := func(m *member) string {
-		m.hears(2, &wire.Packet{Type: wire.Fail, Failed: id(3)}, nil)
-		return m.hears(4, &wire.Packet{Type: wire.AuthRequest}, func(p *wire.Packet) { p.CurrentEpoch++ })
+// A supervised master does not vote or lose slots to claims on the bus. Before its first assignment any
+// newer claim fences it; afterward only a claim with a sentinel-assigned epoch does.
+func TestSupervisedMaster(t *testing.T) {
+	request := func(m *testNode) string {
+		m.receive(2, &wire.Packet{Type: wire.Fail, Failed: id(3)}, nil)
+		return m.receive(4, &wire.Packet{Type: wire.AuthRequest}, func(p *wire.Packet) { p.CurrentEpoch++ })
 	}
 	script{{request, "auth-ack to 04"}}.run(t)
 	script{{obey(1), ""}, {request, ""}}.run(t)
@@ -139,149 +141,151 @@ func TestObeyingMaster(t *testing.T) {
 		{claims(2, 9), "01 closed"},
 		{leadBy(1, 1, 0), ""},
 		{wait(0), "01 served"},
-		{claims(2, epochOf(1, 1)+1), "01 served"}, // a stranger
+		{claims(2, epochOf(1, 1)+1), "01 served"}, // epoch not assigned by the sentinels
 		{claims(2, epochOf(1, 2)), "01 closed"},
-		{leadBy(1, 1, 0), old},
-		{followBy(1, 2, 2), "follow 02, update to 03, update to 04"}, // it names its successor
-		{leadBy(1, 1, 0), old},
+		{leadBy(1, 1, 0), staleCommand},
+		{followBy(1, 2, 2), "follow 02, update to 03, update to 04"}, // announces the new master
+		{leadBy(1, 1, 0), staleCommand},
 	}.run(t)
 }
 
-// A replica that has promised does not count the votes that are still on their way.
-func TestPromiseEndsCandidacy(t *testing.T) {
-	for _, promises := range []bool{false, true} {
-		m := newMember(t)
+// A replica that becomes supervised ignores votes that are still in flight.
+func TestObeyCancelsElection(t *testing.T) {
+	for _, supervised := range []bool{false, true} {
+		m := newTestNode(t)
 		m.opt.Silence = func() time.Duration { return 0 }
 		if err := errors.Join(m.DelSlots(ownSlots()), m.Replicate(id(3), 0)); err != nil {
 			t.Fatal(err)
 		}
-		asks := m.hears(2, &wire.Packet{Type: wire.Fail, Failed: id(3)}, nil)
+		asks := m.receive(2, &wire.Packet{Type: wire.Fail, Failed: id(3)}, nil)
 		if !strings.Contains(asks, "auth-req to 02") {
-			t.Fatalf("it stands for no election: %q", asks)
+			t.Fatalf("no election was started: %q", asks)
 		}
-		if promises {
+		if supervised {
 			obey(1)(m)
 		}
 		for _, n := range []int{2, 3} {
-			m.hears(n, &wire.Packet{Type: wire.AuthAck}, nil)
+			m.receive(n, &wire.Packet{Type: wire.AuthAck}, nil)
 		}
-		if m.self.IsMaster() == promises {
-			t.Errorf("promised: %v, leads: %v", promises, m.self.IsMaster())
+		if m.self.IsMaster() == supervised {
+			t.Errorf("supervised: %v, master: %v", supervised, m.self.IsMaster())
 		}
 	}
 }
 
-// Whom the log has named leads while a sentinel says so, or all its replicas follow it. After a
-// restart a sentinel must say so.
-func TestLeaderAsks(t *testing.T) {
-	replica := func(m *member) string {
+// A supervised master serves only while its lease is renewed by a sentinel or by all its replicas.
+// After a restart, only a sentinel can grant the lease.
+func TestMasterLease(t *testing.T) {
+	replica := func(m *testNode) string {
 		m.Node(id(4)).Master = m.self
 		return ""
 	}
-	answers := func(late time.Duration, marks wire.Marks) func(*member) string {
-		return func(m *member) string {
+	pongAfter := func(late time.Duration, marks wire.Marks) func(*testNode) string {
+		return func(m *testNode) string {
 			m.ping(m.Node(id(4)))
 			m.now = m.now.Add(late)
-			m.hears(4, &wire.Packet{Type: wire.Pong}, func(p *wire.Packet) { p.Marks = marks })
+			m.receive(4, &wire.Packet{Type: wire.Pong}, func(p *wire.Packet) { p.Marks = marks })
 			return wait(0)(m)
 		}
 	}
 	script{
 		{obey(1), ""},
-		{leadBy(1, 1, -16*time.Second), "not yet: the question that this answers is too old"},
+		{leadBy(1, 1, -16*time.Second), "not yet: the lease challenge has expired"},
 		{leadBy(1, 1, 0), ""},
-		{wait(time.Hour), "01 served"}, // nobody else can lead
+		{wait(time.Hour), "01 served"}, // there is no replica to promote
 		{replica, ""},
 		{wait(0), "01 closed"},
 		{leadBy(1, 1, 0), ""},
 		{wait(15 * time.Second), "01 served"},
 		{wait(1), "01 closed"},
-		{answers(16*time.Second, 0), "01 closed"}, // it may have been promoted since
-		{answers(0, wire.LeadsAlready), "01 closed"},
-		{answers(0, 0), "01 served"},
+		{pongAfter(16*time.Second, 0), "01 closed"}, // the replica may have been promoted since the PING
+		{pongAfter(0, wire.LeadsAlready), "01 closed"},
+		{pongAfter(0, 0), "01 served"},
 	}.run(t)
 }
 
-// A replica that was made a master serves before its disk has that. Until then its packets name its old
-// master, who must not believe that it is followed.
-func TestNewLeaderIsNoFollower(t *testing.T) {
-	m := newMember(t)
+// A promoted replica serves before its new role is persisted. Until then its packets still name the old
+// master, so they must carry LeadsAlready to avoid renewing that master's lease.
+func TestPromotionIsFlaggedUntilSaved(t *testing.T) {
+	m := newTestNode(t)
 	if err := errors.Join(m.DelSlots(ownSlots()), m.Replicate(id(3), 0)); err != nil {
 		t.Fatal(err)
 	}
 	obey(1)(m)
-	if err := m.LeadBy(Order{testLog, 1}, epochOf(1, 1), m.now, ownSlots()); err != nil {
+	if err := m.LeadBy(Order{testSupervisor, 1}, epochOf(1, 1), m.now, ownSlots()); err != nil {
 		t.Fatal(err)
 	}
 	if p := m.packet(wire.Pong); p.Master != id(3) || p.Marks&wire.LeadsAlready == 0 {
-		t.Errorf("before it is on disk: master %q, marks %b", p.Master, p.Marks)
+		t.Errorf("before the save: master %q, marks %b", p.Master, p.Marks)
 	}
-	m.decisions()
+	m.drainActions()
 	if p := m.packet(wire.Pong); p.Master != "" || p.Marks&wire.LeadsAlready != 0 {
-		t.Errorf("when it is on disk: master %q, marks %b", p.Master, p.Marks)
+		t.Errorf("after the save: master %q, marks %b", p.Master, p.Marks)
 	}
 }
 
-// A master that was away hears of a successor that has given slots away since. It does not tell others that the
-// successor has them: their owner would doubt itself.
-func TestSuccessorHasLessSlots(t *testing.T) {
-	m := newMember(t)
+// A returning master is demoted under a successor that has since migrated slots away. It must not
+// advertise those slots for the successor, because that would fence their real owner.
+func TestSuccessorHasFewerSlots(t *testing.T) {
+	m := newTestNode(t)
 	obey(1)(m)
 	leadBy(1, 1, 0)(m)
-	m.hears(2, &wire.Packet{Type: wire.Ping}, func(p *wire.Packet) { // 5 is its slot, and 6 went to 3
+	m.receive(2, &wire.Packet{Type: wire.Ping}, func(p *wire.Packet) { // node 2 owns slot 5; slot 6 migrated to node 3
 		p.ConfigEpoch, p.CurrentEpoch = epochOf(1, 4), epochOf(1, 4)
 		p.Slots.Add(5)
 	})
-	if err := m.FollowBy(Order{testLog, 1}, epochOf(1, 4), id(2)); err != nil {
+	if err := m.FollowBy(Order{testSupervisor, 1}, epochOf(1, 4), id(2)); err != nil {
 		t.Fatal(err)
 	}
-	if told := m.claim().slots; !told.Has(5) || told.Has(6) {
-		t.Errorf("it says that the successor has slot 5: %v, and 6: %v", told.Has(5), told.Has(6))
+	if advertised := m.claim().slots; !advertised.Has(5) || advertised.Has(6) {
+		t.Errorf("advertised for the successor: slot 5: %v, slot 6: %v", advertised.Has(5), advertised.Has(6))
 	}
-	m.hears(3, &wire.Packet{Type: wire.Ping}, func(p *wire.Packet) {
+	m.receive(3, &wire.Packet{Type: wire.Ping}, func(p *wire.Packet) {
 		p.ConfigEpoch, p.CurrentEpoch = epochOf(1, 3), epochOf(1, 4)
 		p.Slots.Add(6)
 	})
 	if owner := m.Owner(6); owner.ID != id(3) {
-		t.Errorf("slot 6 is %s's", owner.ID)
+		t.Errorf("slot 6 belongs to %s", owner.ID)
 	}
 }
 
-// A master that has given slots away by the word of the log sends a message before it says which slots it has
-// now. Whoever gets them must not believe that they have stayed there: it would delete the keys.
-func TestMessageIsNoClaim(t *testing.T) {
-	m := newMember(t)
+// After a committed migration, the source may send a PUBLISH with its new epoch before its next
+// heartbeat. The target must not conclude that the source kept the slots, or it would delete the
+// imported keys.
+func TestPublishIsNotASlotClaim(t *testing.T) {
+	m := newTestNode(t)
 	slot := 0
 	for m.Owner(slot) == nil || m.Owner(slot).ID != id(2) {
 		slot++
 	}
-	m.authority = authority{log: id(9), change: m.self.ConfigEpoch / changeEpochs}
+	m.authority = authority{supervisor: id(9), change: m.self.ConfigEpoch / epochsPerChange}
 	asked := m.Owner(slot).ConfigEpoch
 	newer := func(p *wire.Packet) { p.ConfigEpoch = asked + 1 }
-	if m.hears(2, &wire.Packet{Type: wire.Publish}, newer); m.Overruled(slot, asked) {
-		t.Error("a message counts as a claim")
+	if m.receive(2, &wire.Packet{Type: wire.Publish}, newer); m.Overruled(slot, asked) {
+		t.Error("PUBLISH was treated as a slot claim")
 	}
-	if m.hears(2, &wire.Packet{Type: wire.Ping}, newer); !m.Overruled(slot, asked) {
-		t.Error("a claim does not count")
+	if m.receive(2, &wire.Packet{Type: wire.Ping}, newer); !m.Overruled(slot, asked) {
+		t.Error("PING was not treated as a slot claim")
 	}
 }
 
-// Hearsay stops a master only until a sentinel has answered a question that was asked since.
-func TestDoubtEnds(t *testing.T) {
+// A conflicting claim fences a master only until a sentinel echoes a challenge issued after the claim
+// arrived.
+func TestFreshConfirmationLiftsFence(t *testing.T) {
 	script{
 		{obey(1), ""}, {leadBy(1, 1, 0), ""}, {claims(2, epochOf(1, 2)), "01 closed"},
-		{leadBy(1, 1, 0), old},
+		{leadBy(1, 1, 0), staleCommand},
 		{wait(time.Second), "01 closed"},
-		{leadBy(1, 1, -2*time.Second), old},
+		{leadBy(1, 1, -2*time.Second), staleCommand},
 		{leadBy(1, 1, 0), ""},
 		{wait(0), "01 served"},
 	}.run(t)
 }
 
-// A replica that leads from now on may have keys of any slot that the log has given away: its master did not
-// come to delete them.
-func TestNewLeaderDropsWhatWasGiven(t *testing.T) {
-	m := newMember(t)
+// A promoted replica deletes the keys of all slots outside its assignment, because its master may have
+// failed before deleting migrated keys.
+func TestPromotionDeletesUnassignedSlots(t *testing.T) {
+	m := newTestNode(t)
 	if err := errors.Join(m.DelSlots(ownSlots()), m.Replicate(id(3), 0)); err != nil {
 		t.Fatal(err)
 	}
@@ -294,76 +298,79 @@ func TestNewLeaderDropsWhatWasGiven(t *testing.T) {
 			others = append(others, slot)
 		}
 	}
-	if err := m.LeadBy(Order{testLog, 1}, epochOf(1, 1), m.now, lead); err != nil {
+	if err := m.LeadBy(Order{testSupervisor, 1}, epochOf(1, 1), m.now, lead); err != nil {
 		t.Fatal(err)
 	}
 	for _, slot := range lead {
 		if m.Outdated(slot) || m.Owner(slot) != m.self {
-			t.Fatalf("slot %d is not its own", slot)
+			t.Fatalf("assigned slot %d is stale or has another owner", slot)
 		}
 	}
 	for _, slot := range others {
 		if !m.Outdated(slot) {
-			t.Fatalf("the keys of slot %d stay", slot)
+			t.Fatalf("slot %d is not marked for deletion", slot)
 		}
 	}
 }
 
-// Free nodes number their epochs above all that the log gave; a master that was not told of its last
-// one hears of it. A change without a map raises nothing.
+// After supervision ends, nodes use epochs above all sentinel-assigned ones, and a master applies a
+// final assignment that it missed. The epoch is not raised if no slot map was committed.
 func TestFree(t *testing.T) {
-	words := func(epoch uint64) string { return fmt.Sprintf("%d:%d", epoch/changeEpochs, epoch%changeEpochs) }
-	free := func(change uint64, last Last) func(*member) string {
-		return told(func(m *member) error { return m.Free(Order{testLog, change}, last) })
+	formatEpoch := func(epoch uint64) string { return fmt.Sprintf("%d:%d", epoch/epochsPerChange, epoch%epochsPerChange) }
+	free := func(change uint64, last Last) func(*testNode) string {
+		return commandStep(func(m *testNode) error { return m.Free(Order{testSupervisor, change}, last) })
 	}
-	bump := func(m *member) string {
+	bump := func(m *testNode) string {
 		if err := m.Led(); err != nil {
 			return "led"
 		}
 		epoch, _ := m.BumpEpoch()
-		return words(epoch)
+		return formatEpoch(epoch)
 	}
 	script{
-		{obey(1), ""}, {bump, "led"}, {free(2, Last{}), ""}, {free(2, Last{}), ""}, {bump, "0:4"}, {obey(1), old}, {obey(3), ""},
+		{obey(1), ""}, {bump, "led"}, {free(2, Last{}), ""}, {free(2, Last{}), ""}, {bump, "0:4"}, {obey(1), staleCommand}, {obey(3), ""},
 	}.run(t)
 	script{
 		{obey(1), ""}, {free(2, Last{Decided: true, Epoch: epochOf(1, 7), Slots: ownSlots()[1:]}), "delete [0]"},
-		{func(m *member) string { return words(m.self.ConfigEpoch) }, words(epochOf(1, 7))}, {bump, "2:2"}, {obey(1), old},
+		{func(m *testNode) string { return formatEpoch(m.self.ConfigEpoch) }, formatEpoch(epochOf(1, 7))}, {bump, "2:2"}, {obey(1), staleCommand},
 	}.run(t)
-	script{{free(2, Last{}), ""}, {obey(1), old}, {obey(3), ""}}.run(t)
-	byHand := told(func(m *member) error { return m.FreeByHand() })
-	script{{byHand, "No sentinels lead this cluster"}, {obey(3), ""}, {leadBy(3, 1, 0), ""}, {byHand, ""}, {bump, "4:2"}, {obey(3), old}}.run(t)
+	script{{free(2, Last{}), ""}, {obey(1), staleCommand}, {obey(3), ""}}.run(t)
+	freeManually := commandStep(func(m *testNode) error { return m.FreeByHand() })
+	script{{freeManually, "No sentinels lead this cluster"}, {obey(3), ""}, {leadBy(3, 1, 0), ""}, {freeManually, ""}, {bump, "4:2"}, {obey(3), staleCommand}}.run(t)
 }
 
-// A node that was away when the masters promised obeys when it is told to follow a leader that the bus
-// has told it of.
-func TestLatecomerObeys(t *testing.T) {
+// A node that missed the start of supervision joins it when told to replicate a master whose assigned
+// epoch it has seen on the bus.
+func TestLateNodeJoinsSupervision(t *testing.T) {
 	script{
-		{followBy(1, 1, 2), "not yet: node " + id(2) + " does not lead in that epoch, as far as is known here"},
-		{told(func(m *member) error { return m.DelSlots(ownSlots()) }), ""},
+		{followBy(1, 1, 2), "not yet: node " + id(2) + " is not known to be a master in that epoch"},
+		{commandStep(func(m *testNode) error { return m.DelSlots(ownSlots()) }), ""},
 		{claims(2, epochOf(1, 1)), "02 closed"},
 		{followBy(1, 1, 2), "follow 02"},
-		{func(m *member) string { log, _ := m.Authority(); return log }, testLog},
+		{func(m *testNode) string { log, _ := m.Authority(); return log }, testSupervisor},
 	}.run(t)
 }
 
-// A replica whose master has died without its epoch obeys, once the bus has told that there is a map.
-func TestReplicaOfADeadMasterObeys(t *testing.T) {
+// If a master fails before receiving its epoch, its replica can still join supervision once it has seen
+// any epoch of that change on the bus.
+func TestReplicaOfDeadMasterJoinsSupervision(t *testing.T) {
 	for _, master := range []string{id(3), ""} {
-		m := newMember(t)
+		m := newTestNode(t)
 		if err := errors.Join(m.DelSlots(ownSlots()), m.Replicate(id(3), 0)); err != nil {
 			t.Fatal(err)
 		}
-		follow := func(change uint64) error { return m.FollowBy(Order{testLog, change}, epochOf(change, 2), master) }
-		if err := follow(3); !errors.Is(err, ErrNotYet) {
-			t.Errorf("%q, before any map is heard of: %v", master, err)
+		follow := func(change uint64) error {
+			return m.FollowBy(Order{testSupervisor, change}, epochOf(change, 2), master)
 		}
-		m.hears(2, &wire.Packet{Type: wire.Ping}, func(p *wire.Packet) { p.ConfigEpoch, p.CurrentEpoch = epochOf(3, 1), epochOf(3, 1) })
+		if err := follow(3); !errors.Is(err, ErrNotYet) {
+			t.Errorf("%q, before any assigned epoch is seen: %v", master, err)
+		}
+		m.receive(2, &wire.Packet{Type: wire.Ping}, func(p *wire.Packet) { p.ConfigEpoch, p.CurrentEpoch = epochOf(3, 1), epochOf(3, 1) })
 		if err := follow(1); !errors.Is(err, ErrNotYet) {
-			t.Errorf("%q, by an earlier change: %v", master, err)
+			t.Errorf("%q, with an earlier change number: %v", master, err)
 		}
 		if err := follow(3); err != nil || m.VotesDecide() || m.self.Master != m.Node(id(3)) {
-			t.Errorf("%q: %v; votes decide: %v", master, err, m.VotesDecide())
+			t.Errorf("%q: %v; VotesDecide = %v", master, err, m.VotesDecide())
 		}
 	}
 }

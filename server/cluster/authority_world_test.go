@@ -6,67 +6,67 @@ import (
 	"time"
 )
 
-// Sentinels take a cluster over and give it back while machines and the network fail. In the end all
-// nodes agree, under either authority, and no key is lost that a failover does not explain.
+// Supervision starts and ends repeatedly under host and network faults. The nodes must converge in both
+// modes, and keys may be lost only through asynchronous replication at a failover.
 func TestWorldChangesAuthority(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(1000)) // packets are short-lived
 	for seed := *from; seed < *from+uint64(*seeds)/2; seed++ {
-		w := newWorld(t, seed, 7)
-		w.form(3)
-		c := newCouncil(w)
+		w := newSimulation(t, seed, 7)
+		w.bootstrap(3)
+		c := newSimSentinels(w)
 		for range 2 {
-			c.takeOver()
-			w.breakFor(3)
-			if c.phase == begun && w.rand.IntN(2) == 0 { // undone
-				c.giveBack()
+			c.startSupervision()
+			w.injectFaults(3)
+			if c.phase == collecting && w.rand.IntN(2) == 0 { // abort before the slot map is committed
+				c.endSupervision()
 			} else {
 				w.heal()
-				w.await(seed, "the log leads", c.settled)
-				w.breakFor(4)
+				w.await(seed, "supervised", c.convergenceProblem)
+				w.injectFaults(4)
 				w.heal()
-				w.await(seed, "the log still leads", c.settled)
-				c.giveBack()
+				w.await(seed, "supervised, after more faults", c.convergenceProblem)
+				c.endSupervision()
 			}
-			w.breakFor(3)
+			w.injectFaults(3)
 			w.heal()
-			w.await(seed, "votes decide", c.settled)
-			w.breakFor(3)
+			w.await(seed, "unsupervised", c.convergenceProblem)
+			w.injectFaults(3)
 			w.heal()
-			w.await(seed, "votes still decide", w.disagreement)
+			w.await(seed, "unsupervised, after more faults", w.disagreement)
 		}
-		if why := w.misplaced(); why != "" {
+		if reason := w.findMisplacedKey(); reason != "" {
 			w.dump()
-			w.failf("seed %d: %s", seed, why)
+			w.failf("seed %d: %s", seed, reason)
 		}
 	}
 }
 
-func (w *world) breakFor(times int) {
+func (w *simulation) injectFaults(times int) {
 	for range times {
-		w.breakSomething()
+		w.injectRandomFault()
 		w.run(w.ms(0, 4000))
 	}
 }
 
-// Two of three masters die. By votes that is the end; the log replaces both.
-func TestLogReplacesMostMasters(t *testing.T) {
-	w := newWorld(t, 1, 6)
-	w.form(3)
-	c := newCouncil(w)
-	c.takeOver()
-	w.await(1, "the log leads", c.settled)
-	w.machines[0].crash()
-	w.machines[1].crash()
+// With two of three masters down, no election can succeed, but the sentinels fail over both shards.
+func TestSentinelsReplaceMajorityOfMasters(t *testing.T) {
+	w := newSimulation(t, 1, 6)
+	w.bootstrap(3)
+	c := newSimSentinels(w)
+	c.startSupervision()
+	w.await(1, "supervised", c.convergenceProblem)
+	w.nodes[0].crash()
+	w.nodes[1].crash()
 	died := w.now
 	for _, n := range []int{3, 4} {
-		for m := w.machines[n]; m.self.slots == 0 || !m.Up(); w.run(10 * time.Millisecond) {
+		for m := w.nodes[n]; m.self.slots == 0 || !m.Up(); w.run(10 * time.Millisecond) {
 			if w.now.Sub(died) > 2*time.Second {
-				w.failf("m%d does not lead", n)
+				w.failf("m%d was not promoted", n)
 			}
 		}
 	}
 	w.run(time.Minute)
-	for _, m := range w.machines[2:] {
+	for _, m := range w.nodes[2:] {
 		if !m.Up() {
 			w.failf("m%d is down", m.n)
 		}

@@ -8,51 +8,52 @@ import (
 )
 
 var (
-	seeds = flag.Int("seeds", 100, "how many worlds break")
+	seeds = flag.Int("seeds", 100, "number of simulations to run")
 	from  = flag.Uint64("from", 0, "the first seed")
 )
 
-// Whatever breaks while slots move, when it is over the nodes agree after one command for each open
-// slot, and each key is where it belongs.
+// After random faults during slot migrations, fixing each open slot once makes the nodes converge, with
+// every key on the right node.
 func TestWorldUnderFaults(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(1000)) // packets are short-lived
 	for seed := *from; seed < *from+uint64(*seeds); seed++ {
-		w := newWorld(t, seed, 7)
-		w.form(3)
+		w := newSimulation(t, seed, 7)
+		w.bootstrap(3)
 		for range 12 {
 			if w.rand.IntN(2) == 0 {
-				w.moveSomething()
+				w.migrateRandomSlot()
 			}
-			w.breakSomething()
+			w.injectRandomFault()
 			w.run(w.ms(0, 6000))
 		}
 		w.heal()
-		w.await(seed, "after the faults", w.unwell)
+		w.await(seed, "after the faults", w.healthProblem)
 		for _, slot := range w.slots {
 			w.fix(slot)
-			w.run(100 * time.Millisecond) // the nodes hear of it
+			w.run(100 * time.Millisecond) // let the change propagate
 		}
 		w.await(seed, "after fixing the slots", w.disagreement)
-		if why := w.misplaced(); why != "" {
+		if reason := w.findMisplacedKey(); reason != "" {
 			w.dump()
-			w.failf("seed %d: %s", seed, why)
+			w.failf("seed %d: %s", seed, reason)
 		}
 	}
 }
 
-// await lets time pass until nothing is wrong.
-func (w *world) await(seed uint64, when string, wrong func() string) {
-	for began := w.now; wrong() != ""; w.run(100 * time.Millisecond) {
+// await advances the simulation until problem returns "", failing the test after 30 simulated seconds.
+func (w *simulation) await(seed uint64, when string, problem func() string) {
+	for began := w.now; problem() != ""; w.run(100 * time.Millisecond) {
 		if w.now.Sub(began) > 30*time.Second {
 			w.dump()
-			w.failf("seed %d, %s: %s", seed, when, wrong())
+			w.failf("seed %d, %s: %s", seed, when, problem())
 		}
 	}
 }
 
-// breakSomething does what happens to machines, and what operators do to them.
-func (w *world) breakSomething() {
-	m, other := w.machines[w.rand.IntN(len(w.machines))], w.machines[w.rand.IntN(len(w.machines))]
+// injectRandomFault applies a random crash, restart, partition, stall, full disk, manual failover or
+// repair.
+func (w *simulation) injectRandomFault() {
+	m, other := w.nodes[w.rand.IntN(len(w.nodes))], w.nodes[w.rand.IntN(len(w.nodes))]
 	if m.State == nil {
 		m.start()
 		return
@@ -61,44 +62,44 @@ func (w *world) breakSomething() {
 	case 0, 1:
 		m.crash()
 	case 2:
-		m.note("is cut off")
-		for _, o := range w.machines {
-			w.cut[[2]int{min(m.n, o.n), max(m.n, o.n)}] = m != o
+		m.log("is partitioned")
+		for _, o := range w.nodes {
+			w.partitioned[[2]int{min(m.n, o.n), max(m.n, o.n)}] = m != o
 		}
 	case 3:
-		w.cut[[2]int{min(m.n, other.n), max(m.n, other.n)}] = m != other
+		w.partitioned[[2]int{min(m.n, other.n), max(m.n, other.n)}] = m != other
 	case 4:
-		m.note("stalls")
+		m.log("stalls")
 		m.stalled = w.now.Add(w.ms(100, 8000))
 	case 5:
-		m.note("has a full disk")
-		m.full = true
+		m.log("has a full disk")
+		m.diskFull = true
 	case 6:
-		how := Failover(w.rand.IntN(2))
-		if m.Failover(how) == nil {
-			m.note("is asked to take over")
+		mode := Failover(w.rand.IntN(2))
+		if m.Failover(mode) == nil {
+			m.log("starts a manual failover")
 		}
-		m.act()
+		m.runActions()
 	case 7:
-		w.mend()
+		w.clearFaults()
 	}
 }
 
-// mend ends cuts and full disks.
-func (w *world) mend() {
-	clear(w.cut)
-	for _, m := range w.machines {
-		m.full = false
+// clearFaults ends all partitions and disk-full conditions.
+func (w *simulation) clearFaults() {
+	clear(w.partitioned)
+	for _, m := range w.nodes {
+		m.diskFull = false
 	}
 }
 
-func (w *world) heal() {
-	w.mend()
-	for _, m := range w.machines {
+func (w *simulation) heal() {
+	w.clearFaults()
+	for _, m := range w.nodes {
 		m.stalled = time.Time{}
 		if m.State == nil {
 			m.start()
 		}
-		m.note("heals")
+		m.log("heals")
 	}
 }

@@ -5,61 +5,62 @@ import (
 	"github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
-// learnSlots compares the slots that a node claims, for itself or its master, with what we
-// know. Of two claims the one with the higher config epoch wins.
+// learnSlots reconciles the local slot map with the slots that n advertises for itself or its master.
+// The higher config epoch wins.
 func (s *State) learnSlots(l *Link, n *Node, p *wire.Packet) {
-	s.insist(n, p)
-	if leader := n.leader(); leader.claims != p.Slots || s.slots.abandoned > 0 {
+	s.defendImportedSlots(n, p)
+	if master := n.shardMaster(); master.claims != p.Slots || s.slots.numDisowned > 0 {
 		if n.IsMaster() {
-			s.claimed(n, p.ConfigEpoch, &p.Slots)
+			s.applyClaim(n, p.ConfigEpoch, &p.Slots)
 		}
-		s.correct(l, n, p)
+		s.sendUpdateIfStale(l, n, p)
 	}
 	s.resolveCollision(n, p)
 }
 
-// insist keeps slots whose keys have moved here. Their former owner may not have heard of that, and
-// still claim them, by now with a newer epoch since it took other slots: then the keys would be lost.
-func (s *State) insist(n *Node, p *wire.Packet) {
+// defendImportedSlots bumps our epoch if n could win back slots that were migrated from it to this
+// node. n may have missed the end of the migration and raised its epoch for other slots. Accepting its
+// claim would lose the keys.
+func (s *State) defendImportedSlots(n *Node, p *wire.Packet) {
 	if failpoint.Made(failpoint.YieldTaken) {
 		return
 	}
 	older := false
-	for slot, from := range s.slots.taken {
+	for slot, from := range s.slots.importedFrom {
 		if from != n || !n.IsMaster() {
 			continue
 		}
 		if !p.Slots.Has(slot) {
-			delete(s.slots.taken, slot)
+			delete(s.slots.importedFrom, slot)
 		} else if p.ConfigEpoch >= s.self.ConfigEpoch {
 			older = true
 		}
 	}
 	if older {
-		s.logf("Node %s still claims slots that have moved here: my claim gets a new epoch", n)
+		s.logf("Node %s still claims slots that were migrated to this node. Bumping my configEpoch", n)
 		s.newEpoch()
 	}
 }
 
-// newEpoch makes our claim to our slots the newest.
+// newEpoch gives this node a config epoch above all known epochs and announces it.
 func (s *State) newEpoch() {
 	s.currentEpoch = s.highestEpoch() + 1
 	s.self.ConfigEpoch = s.currentEpoch
-	s.tell()
+	s.saveAndAnnounce()
 }
 
-// correct tells a node of a newer claim to slots that it believes to be its own.
-func (s *State) correct(l *Link, n *Node, p *wire.Packet) {
+// sendUpdateIfStale sends n an UPDATE if it advertises a slot whose owner has a higher config epoch.
+func (s *State) sendUpdateIfStale(l *Link, n *Node, p *wire.Packet) {
 	for slot, owner := range s.slots.owner {
 		if owner == nil || owner == n || !p.Slots.Has(slot) || owner.ConfigEpoch <= p.ConfigEpoch || s.slots.disowned.Has(slot) {
 			continue
 		}
-		c := &wire.Claim{Owner: owner.ID, ConfigEpoch: owner.ConfigEpoch, Slots: s.claimedBy(owner.claims)}
+		c := &wire.Claim{Owner: owner.ID, ConfigEpoch: owner.ConfigEpoch, Slots: s.withoutDisowned(owner.claims)}
 		if owner == s.self {
-			if s.saving.shown.master != "" {
+			if s.persist.saved.master != "" {
 				return // our promotion is not on disk yet
 			}
-			c.ConfigEpoch, c.Slots = s.saving.shown.epoch, s.saving.shown.slots
+			c.ConfigEpoch, c.Slots = s.persist.saved.epoch, s.persist.saved.slots
 		}
 		update := s.packet(wire.Update)
 		update.Claim = c
@@ -68,9 +69,9 @@ func (s *State) correct(l *Link, n *Node, p *wire.Packet) {
 	}
 }
 
-// claimedBy returns claims without the slots that their owner does not claim itself any more.
-func (s *State) claimedBy(claims wire.Slots) wire.Slots {
-	if s.slots.abandoned > 0 {
+// withoutDisowned returns claims minus the slots that their owner no longer advertises.
+func (s *State) withoutDisowned(claims wire.Slots) wire.Slots {
+	if s.slots.numDisowned > 0 {
 		for slot := range Slots {
 			if s.slots.disowned.Has(slot) {
 				claims.Remove(slot)
@@ -80,16 +81,17 @@ func (s *State) claimedBy(claims wire.Slots) wire.Slots {
 	return claims
 }
 
-// update handles a newer claim that somebody told us of.
-func (s *State) update(c *wire.Claim) {
+// applyUpdate applies a claim relayed by a third node, if it is newer than the owner's known config
+// epoch.
+func (s *State) applyUpdate(c *wire.Claim) {
 	n := s.Node(c.Owner)
 	if n == nil || n == s.self || n.ConfigEpoch >= c.ConfigEpoch || c.ConfigEpoch > maxEpoch || s.takesForOtherShard(n, c) {
 		return
 	}
-	s.promote(n)
+	s.markMaster(n)
 	n.ConfigEpoch = c.ConfigEpoch
-	s.saving.due = true
-	s.claimed(n, c.ConfigEpoch, &c.Slots)
+	s.persist.dirty = true
+	s.applyClaim(n, c.ConfigEpoch, &c.Slots)
 }
 
 // takesForOtherShard reports whether a claim would move slots of this master to another shard. An UPDATE is not
@@ -101,18 +103,18 @@ func (s *State) takesForOtherShard(n *Node, c *wire.Claim) bool {
 	return len(s.self.claims.Without(&c.Slots)) < s.self.slots
 }
 
-// claimed gives a master the slots that it claims, where the claim is newer than what we know.
-func (s *State) claimed(n *Node, epoch uint64, claims *wire.Slots) {
+// applyClaim assigns to master n each claimed slot for which no equal or newer claim is known.
+func (s *State) applyClaim(n *Node, epoch uint64, claims *wire.Slots) {
 	if epoch < n.replacedIn && s.VotesDecide() {
-		return // it is about to follow its successor, and would discard the keys of any slot that it wins
+		return // n is about to be demoted and would discard the keys of any slot it wins
 	}
-	leader := s.self.leader()
-	var lost []int // of ours, or of our master's
+	master := s.self.shardMaster()
+	var lost []int // slots lost by our shard
 	total := 0
 	for slot, owner := range s.slots.owner {
 		if !claims.Has(slot) {
 			if owner == n {
-				s.slots.disown(slot) // it stays with n until somebody else wants it
+				s.slots.disown(slot) // n remains the owner until another node claims the slot
 			}
 			continue
 		}
@@ -121,7 +123,7 @@ func (s *State) claimed(n *Node, epoch uint64, claims *wire.Slots) {
 			s.slots.reown(slot)
 			continue
 		}
-		if s.slots.importing[slot] != nil && owner != nil { // that is for whoever moves it to decide
+		if s.slots.importing[slot] != nil && owner != nil { // the resharding tool decides the owner
 			continue
 		}
 		if owner != nil && !s.slots.disowned.Has(slot) && owner.ConfigEpoch >= epoch && !failpoint.Made(failpoint.OldClaim) {
@@ -130,7 +132,7 @@ func (s *State) claimed(n *Node, epoch uint64, claims *wire.Slots) {
 		if s.halfMigrated(slot, n) {
 			s.warnf("Node %s has claimed slot %d before all its keys were migrated. Keeping them for redis-cli --cluster fix", n, slot)
 			s.slots.importing[slot] = n
-		} else if owner == leader {
+		} else if owner == master {
 			lost = append(lost, slot)
 			if failpoint.Made(failpoint.DeleteOwn) {
 				continue
@@ -143,7 +145,7 @@ func (s *State) claimed(n *Node, epoch uint64, claims *wire.Slots) {
 		s.setOwner(slot, n)
 	}
 	if len(lost) > 0 {
-		s.lost(lost, n, total)
+		s.handleLostSlots(lost, n, total)
 	}
 }
 
@@ -153,24 +155,24 @@ func (s *State) halfMigrated(slot int, n *Node) bool {
 	return s.slots.migrating[slot] == n && s.opt.HasKeys != nil && s.opt.HasKeys(slot)
 }
 
-// lost follows the loss of slots that were ours, or our master's, to n, which claims that many
-// in total.
-func (s *State) lost(slots []int, n *Node, total int) {
-	leader := s.self.leader()
+// handleLostSlots reacts to our shard losing slots to n, by replicating n or by deleting their keys.
+// total is the number of slots that n claims.
+func (s *State) handleLostSlots(slots []int, n *Node, total int) {
+	master := s.self.shardMaster()
 	follows := s.conf.ReplicaMigration || total == len(slots)
-	if s.named() { // a shard without slots is one all the same: only who takes the master's place is followed
+	if s.hasAssignment() { // a supervised shard may be empty, so replicate only a new master of the same shard
 		follows = n.Shard != "" && n.Shard == s.self.Shard
 	}
 	// Slots that our successor does not claim have migrated away since it was elected.
 	replaced := s.VotesDecide() && n.promotedFrom == s.self && n.promotedAt.Equal(s.now)
-	if (leader.slots == 0 && follows || replaced) && !s.holdsKeysOf(n) {
+	if (master.slots == 0 && follows || replaced) && !s.holdsKeysOf(n) {
 		s.logf("Configuration change detected. Reconfiguring myself as a replica of %s", n)
-		s.follow(n)
+		s.becomeReplicaOf(n)
 		return
 	}
-	if leader == s.self {
+	if master == s.self {
 		s.Outdate(slots)
-		s.do(DeleteKeys{slots})
+		s.emit(DeleteKeys{slots})
 	}
 }
 
@@ -184,37 +186,36 @@ func (s *State) holdsKeysOf(n *Node) bool {
 	return false
 }
 
-// followHigher follows the master of our master, if that became a replica.
-func (s *State) followHigher() {
+// avoidChainedReplication switches to our master's master if our master has become a replica.
+func (s *State) avoidChainedReplication() {
 	m := s.self.Master
 	if m != nil && m.Master != nil && m.Master != s.self {
 		s.logf("My master is a replica now. Reconfiguring myself as a replica of %s", m.Master)
-		s.follow(m.Master)
+		s.becomeReplicaOf(m.Master)
 	}
 }
 
-// follow makes this server a replica of n.
-func (s *State) follow(n *Node) {
-	s.endHandover()
+func (s *State) becomeReplicaOf(n *Node) {
+	s.resetManualFailover()
 	s.slots.release(s.self)
 	clear(s.slots.migrating)
 	clear(s.slots.importing)
-	clear(s.slots.taken)
-	s.slots.promised = nil
-	s.slots.outdated = wire.Slots{} // all our keys are replaced
+	clear(s.slots.importedFrom)
+	s.slots.staged = nil
+	s.slots.outdated = wire.Slots{} // the full sync replaces all keys
 	s.self.Flags = s.self.Flags&^(Master|MigrateTo) | Replica
 	s.self.Master = n
 	n.Flags |= MigrateTo
 	s.election = election{}
 	s.adoptShard()
 	s.routeAll()
-	s.standing.due = true
-	s.tell()
-	s.do(Follow{n})
+	s.health.dirty = true
+	s.saveAndAnnounce()
+	s.emit(Follow{n})
 }
 
-// lead makes this server the master of the slots that its master had.
-func (s *State) lead() {
+// becomeMaster promotes this node and takes over the slots of its former master.
+func (s *State) becomeMaster() {
 	old := s.self.Master
 	s.self.Flags = s.self.Flags&^Replica | Master
 	s.self.Master = nil
@@ -225,11 +226,11 @@ func (s *State) lead() {
 			}
 		}
 	}
-	s.keepPromises()
-	s.endHandover()
+	s.claimStagedSlots()
+	s.resetManualFailover()
 	s.election = election{}
 	s.routeAll()
-	s.tell()
-	s.do(Lead{})
-	s.judge()
+	s.saveAndAnnounce()
+	s.emit(Lead{})
+	s.updateHealth()
 }

@@ -8,9 +8,10 @@ import (
 	"github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
-// What CLUSTER subcommands change. The text of an error is Redis's, without "ERR ".
+// This file implements the CLUSTER subcommands that change state. Error texts match Redis's, without
+// the "ERR " prefix.
 
-// AddSlots gives slots without an owner to this server: all or none.
+// AddSlots assigns unassigned slots to this node. On error, nothing changes.
 func (s *State) AddSlots(slots []int) error {
 	if err := s.checkSlots(slots, func(slot int) error {
 		if s.slots.owner[slot] != nil {
@@ -24,11 +25,11 @@ func (s *State) AddSlots(slots []int) error {
 		delete(s.slots.importing, slot)
 		s.setOwner(slot, s.self)
 	}
-	s.tell()
+	s.saveAndAnnounce()
 	return nil
 }
 
-// DelSlots forgets who owns slots: all or none. Only this server forgets it.
+// DelSlots marks slots as unassigned in this node's view only. On error, nothing changes.
 func (s *State) DelSlots(slots []int) error {
 	if err := s.checkSlots(slots, func(slot int) error {
 		if s.slots.owner[slot] == nil {
@@ -41,7 +42,7 @@ func (s *State) DelSlots(slots []int) error {
 	for _, slot := range slots {
 		s.setOwner(slot, nil)
 	}
-	s.tell()
+	s.saveAndAnnounce()
 	return nil
 }
 
@@ -62,7 +63,7 @@ func (s *State) checkSlots(slots []int, each func(slot int) error) error {
 	return nil
 }
 
-// FlushSlots forgets the slots of this server. keys is how many keys it has.
+// FlushSlots unassigns all slots of this node. keys is the node's key count, which must be 0.
 func (s *State) FlushSlots(keys int) error {
 	if keys > 0 {
 		return errors.New("DB must be empty to perform CLUSTER FLUSHSLOTS.")
@@ -72,43 +73,43 @@ func (s *State) FlushSlots(keys int) error {
 			s.setOwner(slot, nil)
 		}
 	}
-	s.tell()
+	s.saveAndAnnounce()
 	return nil
 }
 
-// SetMigrating opens a slot of ours: its keys are moving to the master with this id.
+// SetMigrating marks one of this node's slots as migrating to the master with the given ID.
 func (s *State) SetMigrating(slot int, id string) error {
 	if s.slots.owner[slot] != s.self {
 		return fmt.Errorf("I'm not the owner of hash slot %d", slot)
 	}
-	to, err := s.otherEnd(id)
+	to, err := s.migrationPeer(id)
 	if err != nil {
 		return err
 	}
 	s.slots.migrating[slot] = to
-	s.opened(slot)
+	s.persistOpenSlot(slot)
 	return nil
 }
 
-// SetImporting opens a slot: its keys come from the master with this id.
+// SetImporting marks a slot as importing from the master with the given ID.
 func (s *State) SetImporting(slot int, id string) error {
 	if s.slots.owner[slot] == s.self {
 		return fmt.Errorf("I'm already the owner of hash slot %d", slot)
 	}
 	if s.Outdated(slot) {
-		return fmt.Errorf("The keys that slot %d had here are still being deleted. Try again in a moment", slot)
+		return fmt.Errorf("Stale keys of slot %d are still being deleted. Try again in a moment", slot)
 	}
-	from, err := s.otherEnd(id)
+	from, err := s.migrationPeer(id)
 	if err != nil {
 		return err
 	}
 	s.slots.importing[slot] = from
-	s.opened(slot)
+	s.persistOpenSlot(slot)
 	return nil
 }
 
-// otherEnd finds the master that a slot moves to or comes from.
-func (s *State) otherEnd(id string) (*Node, error) {
+// migrationPeer looks up the source or target of a slot migration, which must be a master.
+func (s *State) migrationPeer(id string) (*Node, error) {
 	n := s.Node(id)
 	switch {
 	case n == nil:
@@ -119,15 +120,15 @@ func (s *State) otherEnd(id string) (*Node, error) {
 	return n, nil
 }
 
-// SetStable closes a slot.
+// SetStable clears the migrating and importing state of a slot.
 func (s *State) SetStable(slot int) {
 	delete(s.slots.migrating, slot)
 	delete(s.slots.importing, slot)
-	s.opened(slot)
+	s.persistOpenSlot(slot)
 }
 
-// SetOwner gives a slot to the master with this id, as this server sees it. keys is how many
-// keys it has here: they must have moved before.
+// SetOwner implements CLUSTER SETSLOT NODE: it assigns a slot to master id in this node's view. keys is
+// the number of local keys in the slot, which must be 0 to give the slot away.
 func (s *State) SetOwner(slot int, id string, keys int) error {
 	n := s.Node(id)
 	switch {
@@ -145,13 +146,13 @@ func (s *State) SetOwner(slot int, id string, keys int) error {
 	s.setOwner(slot, n)
 	if from := s.slots.importing[slot]; n == s.self && from != nil {
 		delete(s.slots.importing, slot)
-		s.slots.taken[slot] = from
+		s.slots.importedFrom[slot] = from
 		s.BumpEpoch() // so that our claim is newer than the former owner's
-		s.take(slot)
+		s.persistImportedSlot(slot)
 	}
 	if wasOurs && n != s.self && s.self.slots == 0 && s.conf.ReplicaMigration {
 		s.logf("Configuration change detected. Reconfiguring myself as a replica of %s", n)
-		s.follow(n)
+		s.becomeReplicaOf(n)
 	}
 	return nil
 }
@@ -174,7 +175,7 @@ func (s *State) highestEpoch() uint64 {
 	return highest
 }
 
-// SetConfigEpoch gives this server its first config epoch, while it is alone.
+// SetConfigEpoch sets the initial config epoch of a node that knows no other nodes.
 func (s *State) SetConfigEpoch(epoch int64) error {
 	switch {
 	case epoch < 0:
@@ -186,12 +187,12 @@ func (s *State) SetConfigEpoch(epoch int64) error {
 	}
 	s.self.ConfigEpoch = uint64(epoch)
 	s.currentEpoch = max(s.currentEpoch, s.self.ConfigEpoch)
-	s.tell()
+	s.saveAndAnnounce()
 	return nil
 }
 
-// Replicate makes this server a replica of the master with this id. keys is how many keys it
-// has: a replica may change its master, but a master must be empty to become one.
+// Replicate makes this node a replica of master id. keys is the node's key count: a replica may always
+// switch masters, but a master must be empty.
 func (s *State) Replicate(id string, keys int) error {
 	n := s.Node(id)
 	switch {
@@ -204,17 +205,17 @@ func (s *State) Replicate(id string, keys int) error {
 	case s.self.IsMaster() && (s.self.slots > 0 || keys > 0):
 		return errors.New("To set a master the node must be empty and without assigned slots.")
 	}
-	s.follow(n)
+	s.becomeReplicaOf(n)
 	return nil
 }
 
-// Forget removes a node from the table of this server.
+// Forget removes a node from this node's node table.
 func (s *State) Forget(id string) error {
 	n := s.Node(id)
 	_, gone := s.forgotten[id]
 	switch {
 	case n == nil && gone:
-		return nil // another node has told us
+		return nil // already forgotten through gossip
 	case n == nil:
 		return fmt.Errorf("Unknown node %s", id)
 	case n == s.self:
@@ -222,33 +223,34 @@ func (s *State) Forget(id string) error {
 	case n == s.self.Master:
 		return errors.New("Can't forget my master!")
 	}
-	s.forgotten[id] = s.now.Add(forgetFor)
+	s.forgotten[id] = s.now.Add(forgetTTL)
 	s.remove(n)
-	for _, other := range s.nodes { // newer versions forget it, too
+	for _, other := range s.nodes { // propagate to nodes that support extensions
 		if other.Flags&Extends != 0 && other.Flags&Handshake == 0 {
 			p := s.gossip(wire.Pong, other)
-			p.Extensions = append(p.Extensions, wire.NewForgotten(id, uint64(forgetFor/time.Second)))
-			s.send(other.to, p)
+			p.Extensions = append(p.Extensions, wire.NewForgotten(id, uint64(forgetTTL/time.Second)))
+			s.send(other.outbound, p)
 		}
 	}
 	return nil
 }
 
-// Reset forgets all other nodes and all slots; hard, also who we are and all epochs. keys is
-// how many keys this server has: of a replica the caller deletes them then, a master must have none.
+// Reset forgets all other nodes and all slot assignments. A hard reset also generates a new node ID and
+// zeroes the epochs. keys is the node's key count: a master must be empty, and on a replica the caller
+// deletes the keys afterward.
 func (s *State) Reset(hard bool, keys int) error {
 	if s.self.IsMaster() && keys > 0 {
 		return errors.New("CLUSTER RESET can't be called with master nodes containing keys")
 	}
-	s.endHandover()
+	s.resetManualFailover()
 	if !s.self.IsMaster() {
 		s.self.Flags = Myself | Master
 		s.self.Master, s.self.Shard = nil, s.opt.NewID()
-		s.do(Lead{})
+		s.emit(Lead{})
 	}
 	for _, n := range s.nodes {
-		s.hangUp(n.to)
-		s.hangUp(n.from)
+		s.closeLink(n.outbound)
+		s.closeLink(n.inbound)
 	}
 	for slot := range Slots {
 		s.slots.set(slot, nil)
@@ -261,21 +263,21 @@ func (s *State) Reset(hard bool, keys int) error {
 		s.self.ID, s.self.Shard = s.opt.NewID(), s.opt.NewID()
 	}
 	s.routeAll()
-	s.standing.due = true
-	s.tell()
+	s.health.dirty = true
+	s.saveAndAnnounce()
 	return nil
 }
 
-// Meet begins to make another node known: there will be one cluster of both.
+// Meet starts a handshake with the node at the given address, joining the two clusters.
 func (s *State) Meet(ip string, port, busPort int) {
-	s.handshake(Address{IP: ip, Port: port, BusPort: busPort}, SendMeet)
+	s.startHandshake(Address{IP: ip, Port: port, BusPort: busPort}, SendMeet)
 }
 
-// FailureReports counts the masters that do not reach the node with this id.
+// FailureReports returns the number of masters that report node id as unreachable.
 func (s *State) FailureReports(id string) (int, error) {
 	n := s.Node(id)
 	if n == nil {
 		return 0, fmt.Errorf("Unknown node %s", id)
 	}
-	return s.reportsOf(n), nil
+	return s.failureReportCount(n), nil
 }

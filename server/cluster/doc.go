@@ -1,29 +1,28 @@
-// Package cluster is one server's part in a Redis Cluster. It decides; it does not act.
+// Package cluster implements the Redis Cluster protocol for one node, as a state machine without I/O.
 //
-// A [State] holds what this server knows: the nodes, who owns each slot, and the epochs that
-// say whose claim is newer. It belongs to the server's loop, takes no lock, reads no clock,
-// opens no socket and no file: what happened goes in through its methods, and what must be
-// done comes out of [State.Take] as [Action]s.
+// A [State] holds this node's view of the cluster: the nodes, the slot map and the epochs. It is owned
+// by the server's event loop and uses no locks, clocks, sockets or files. The caller feeds events to
+// its methods and executes the [Action]s that [State.Take] returns.
 //
-// A server uses it like this:
+// A server uses it as follows:
+//   - At startup, call [New], or [Load] with the contents of nodes.conf.
+//   - For each command, call [State.Route] with its slot. If [Serve] is set, execute the command
+//     locally. Otherwise use [State.Owner], [State.Migrating], [State.Importing] and [State.Up] to
+//     choose a redirect or an error.
+//   - Each CLUSTER subcommand has a method in commands.go. Error texts match Redis's replies without
+//     the "-ERR " prefix.
+//   - Call [State.Tick] about ten times per second and [State.Turn] once per event-loop iteration, then
+//     execute the actions. Report the result of a [Save] with [State.Saved].
+//   - Report events on a cluster bus [Link] with [State.Accept], Connected, Received and Lost.
 //
-//   - at the start: [New], or [Load] with the text of nodes.conf;
-//   - for each command: [State.Route] of its slot. If the bit [Serve] is set, the command runs
-//     here. Everything else is rare: [State.Owner], [State.Migrating], [State.Importing] and
-//     [State.Up] say what to answer;
-//   - CLUSTER subcommands: one method each (commands.go). The text of an error is what Redis
-//     answers after "-ERR ";
-//   - about ten times a second [State.Tick], and once in each turn of the loop [State.Turn];
-//     then do what Take returns. A [Save] is answered with [State.Saved];
-//   - for the bus: [State.Accept], Connected, Received and Lost tell what happens to a [Link].
+// Votes and slot claims are sent only after they are persisted in nodes.conf; see persist.go.
 //
-// What others rely on (a vote, a claim to slots) leaves when nodes.conf is on disk: saving.go.
+// A shard is a master and its replicas. A claim is the set of slots that a master advertises, versioned
+// by its config epoch; the higher epoch wins a conflict. The current epoch is the highest epoch that
+// any node has used. A cluster is supervised if sentinels, rather than elections, choose its masters;
+// see authority.go.
 //
-// Words: a node is a server of the cluster, a shard is a master and its replicas. The config
-// epoch of a master is the version of its claim to its slots, and the higher one wins. The
-// current epoch is the highest number that anybody has used.
-//
-// The package knows slots, not keys: how many keys a slot has is an argument where it matters.
+// The package has no access to keys. Methods that depend on a key count take it as an argument.
 //
 // Source: https://redis.io/docs/latest/operate/oss_and_stack/reference/cluster-spec/
 package cluster

@@ -8,66 +8,70 @@ import (
 	"github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
-// election is how a replica takes the place of its failed master: with the votes of most
-// masters. Redis waits at least half a second first, so that all have heard of the failure. We
-// tell them, and ask in the same breath: on each connection the packets arrive in this order.
+// election is the state of a replica's failover election, which needs votes from a majority of the
+// masters. Redis first waits at least 500 ms for the FAIL message to propagate. This node instead sends
+// FAIL immediately before the vote request, relying on in-order delivery on each link.
 type election struct {
-	since  time.Time // when it could have begun; zero: there is no reason for one
-	epoch  uint64    // that votes are asked for; 0: none yet
-	asked  time.Time
-	retry  time.Time // when to start over if too few have voted
-	voters []*Node
-	warned bool // that our data are too old
+	since       time.Time // start of the election delay; zero if no election is needed
+	epoch       uint64    // epoch of the vote request; 0 until the election starts
+	requestedAt time.Time
+	retryAt     time.Time // when to restart the election if no majority is reached
+	voters      []*Node
+	warned      bool // whether the stale-data warning was logged
 }
 
 const (
-	// rankDelay keeps the replicas of a master apart: the one with the newest data goes first.
+	// rankDelay staggers the replicas of one master, so that the one with the highest offset starts
+	// first.
 	rankDelay = 50 * time.Millisecond
-	// shardDelay is how long to wait for each other failed master that comes first: of two
-	// elections at once each may win too few votes.
+	// shardDelay is the extra delay per failed master with a lower node ID. Concurrent elections could
+	// split the vote.
 	shardDelay = 500 * time.Millisecond
-	// siblingDelay is how long to leave the field to another replica that asks for votes.
+	// siblingDelay is how long to postpone our election when another replica of the same master
+	// requests votes.
 	siblingDelay = time.Second
 )
 
-// voteTime is how long votes count. A master votes for another replica of the same master only
-// after the same time.
-func (s *State) voteTime() time.Duration { return max(2*s.conf.NodeTimeout, 2*time.Second) }
+// voteTimeout returns how long after a vote request votes are accepted. It matches the time a master
+// waits before voting for another replica of the same master.
+func (s *State) voteTimeout() time.Duration { return max(2*s.conf.NodeTimeout, 2*time.Second) }
 
 // backoff returns a random delay, so that replicas that have split the vote do not retry together.
 func (s *State) backoff() time.Duration {
-	return shardDelay + time.Duration(s.roll(int(shardDelay.Milliseconds())))*time.Millisecond
+	return shardDelay + time.Duration(s.randIntN(int(shardDelay.Milliseconds())))*time.Millisecond
 }
 
-// stand is the part of a replica: it begins an election when there is reason to.
-func (s *State) stand() {
+// maybeStartElection starts an election on a replica if a failover is needed and the election delay has
+// passed.
+func (s *State) maybeStartElection() {
 	m, e := s.self.Master, &s.election
-	if m == nil || m.slots == 0 || s.leaving.on || !s.handover.ready && (m.Flags&Failed == 0 && !s.masterStale() || s.conf.NoFailover) {
+	if m == nil || m.slots == 0 || s.shutdown.active || !s.manualFailover.ready && (m.Flags&Failed == 0 && !s.masterStale() || s.conf.NoFailover) {
 		s.election = election{}
 		return
 	}
-	if !s.handover.ready && !s.masterStale() && s.tooOld() {
+	if !s.manualFailover.ready && !s.masterStale() && s.dataTooOld() {
 		return
 	}
-	if e.epoch != 0 && s.now.After(e.retry) {
-		s.election = election{} // too few voted: again
+	if e.epoch != 0 && s.now.After(e.retryAt) {
+		s.election = election{} // no majority, so start over
 	}
 	if e.since.IsZero() {
 		e.since = s.now
 	}
-	if e.epoch != 0 || !s.handover.ready && s.since(e.since) < s.patience(m) {
+	if e.epoch != 0 || !s.manualFailover.ready && s.since(e.since) < s.electionDelay(m) {
 		return
 	}
 	s.currentEpoch++
-	e.epoch, e.asked, e.retry = s.currentEpoch, s.now, s.now.Add(s.voteTime()+s.backoff())
-	s.saving.due, s.saving.urgent, s.saving.next.request = true, true, true
+	e.epoch, e.requestedAt, e.retryAt = s.currentEpoch, s.now, s.now.Add(s.voteTimeout()+s.backoff())
+	s.persist.dirty, s.persist.urgent, s.persist.next.requestVotes = true, true, true
 	s.logf("Starting a failover election for epoch %d.", e.epoch)
 }
 
 func (s *State) masterStale() bool { return s.opt.MasterStale != nil && s.opt.MasterStale() }
 
-// tooOld tells whether we have been without our master for too long to take its place.
-func (s *State) tooOld() bool {
+// dataTooOld reports whether this replica has been disconnected from its master for longer than
+// cluster-replica-validity-factor allows.
+func (s *State) dataTooOld() bool {
 	age := s.opt.Silence() - s.conf.NodeTimeout
 	if f := time.Duration(s.conf.ValidityFactor); f == 0 || age <= s.conf.ReplPingPeriod+f*s.conf.NodeTimeout {
 		return false
@@ -79,18 +83,19 @@ func (s *State) tooOld() bool {
 	return true
 }
 
-// patience is how long those go first who have more right to be elected.
-func (s *State) patience(master *Node) (d time.Duration) {
+// electionDelay returns how long to wait before requesting votes, so that better-ranked replicas and
+// other failed shards go first.
+func (s *State) electionDelay(master *Node) (d time.Duration) {
 	offset := s.opt.Offset()
 	for _, r := range s.Replicas(master) {
 		if r != s.self && r.Flags&(Failed|Suspect|NoFailover) == 0 && (r.Offset > offset || r.Offset == offset && r.ID < s.self.ID) {
-			d += rankDelay + min(2*r.roundTrip, siblingDelay) // its request must reach us and the voters first
+			d += rankDelay + min(2*r.roundTrip, siblingDelay) // r's vote request must reach us and the voters first
 			if r.Offset > offset && s.masterStale() {
-				d += siblingDelay // it notices a stale master only when it next reconnects
+				d += siblingDelay // r notices a stale master only when it next reconnects
 			}
 		}
 	}
-	first := map[*Node]bool{} // failed masters before ours that can be replaced
+	first := map[*Node]bool{} // failed masters with a lower ID and a healthy replica
 	for _, r := range s.nodes {
 		if m := r.Master; m != nil && m.ID < master.ID && m.slots > 0 && m.Flags&Failed != 0 && r.Flags&(Failed|Suspect) == 0 {
 			first[m] = true
@@ -99,30 +104,30 @@ func (s *State) patience(master *Node) (d time.Duration) {
 	return d + time.Duration(len(first))*shardDelay
 }
 
-// requestVotes asks all nodes: the epoch is on disk now.
+// requestVotes broadcasts the vote request. It is called once the election epoch is persisted.
 func (s *State) requestVotes() {
 	m := s.self.Master
 	if m == nil || s.election.epoch == 0 {
 		return
 	}
 	p := s.packet(wire.AuthRequest)
-	for _, epoch := range s.slots.promised { // the voters may know our master by this epoch already
+	for _, epoch := range s.slots.staged { // the voters may know our master by this epoch already
 		p.ConfigEpoch = max(p.ConfigEpoch, epoch)
 	}
 	if m.Flags&Failed != 0 {
 		s.broadcast(s.failPacket(m), nil)
 	}
-	if s.handover.ready || s.masterStale() {
+	if s.manualFailover.ready || s.masterStale() {
 		p.Marks |= wire.Forced
 	}
 	s.broadcast(p, nil)
 }
 
-// voted counts a vote for us.
-func (s *State) voted(by *Node, p *wire.Packet) {
+// handleVote counts a vote for this replica and promotes it once it has a majority.
+func (s *State) handleVote(by *Node, p *wire.Packet) {
 	e := &s.election
 	if e.epoch == 0 || p.CurrentEpoch < e.epoch || !by.IsMaster() || by.slots == 0 ||
-		s.since(e.asked) > s.voteTime() || slices.Contains(e.voters, by) {
+		s.since(e.requestedAt) > s.voteTimeout() || slices.Contains(e.voters, by) {
 		return
 	}
 	if e.voters = append(e.voters, by); len(e.voters) < s.quorum() {
@@ -131,25 +136,25 @@ func (s *State) voted(by *Node, p *wire.Packet) {
 	s.logf("Failover election won: I'm the new master.")
 	s.self.ConfigEpoch = max(s.self.ConfigEpoch, e.epoch)
 	s.logf("configEpoch set to %d after successful failover", s.self.ConfigEpoch)
-	s.lead()
+	s.becomeMaster()
 }
 
-// vote answers a replica that wants to take the place of its master, if we agree.
-func (s *State) vote(r *Node, p *wire.Packet) {
+// handleVoteRequest decides whether to vote for replica r. The vote is sent after it is persisted.
+func (s *State) handleVoteRequest(r *Node, p *wire.Packet) {
 	m := r.Master
 	if m != nil && m == s.self.Master && s.election.epoch == 0 {
 		s.election.since = s.now.Add(siblingDelay)
 	}
 	if e := &s.election; e.epoch != 0 && m != s.self.Master && p.CurrentEpoch >= e.epoch && s.masterStale() {
-		e.retry = s.now.Add(s.backoff()) // masters that restart together cause elections in the same epoch
+		e.retryAt = s.now.Add(s.backoff()) // masters that restart together cause elections in the same epoch
 	}
 	if !s.self.IsMaster() || s.self.slots == 0 {
 		return
 	}
-	refuse := func(why string) { s.warnf("Failover auth denied to %s: %s", r.ID, why) }
+	refuse := func(reason string) { s.warnf("Failover auth denied to %s: %s", r.ID, reason) }
 	switch {
 	case p.CurrentEpoch < s.currentEpoch:
-		refuse("its epoch is old")
+		refuse("its epoch is stale")
 	case s.lastVoteEpoch >= s.currentEpoch && !failpoint.Made(failpoint.SecondVote):
 		refuse("already voted in this epoch")
 	case r.IsMaster() || m == nil:
@@ -157,23 +162,23 @@ func (s *State) vote(r *Node, p *wire.Packet) {
 	case m.Flags&Failed == 0 && p.Marks&wire.Forced == 0:
 		refuse("its master is up")
 	case (m.votedFor != r || p.Marks&wire.Forced == 0) && s.since(m.votedAt) < 2*s.conf.NodeTimeout && !failpoint.Made(failpoint.SecondVote):
-		refuse("another replica of its master had a vote a moment ago")
-	case s.hasNewer(p):
+		refuse("already voted for a replica of its master recently")
+	case s.hasNewerOwner(p):
 		refuse("a slot that it claims has a newer owner")
 	default:
 		m.votedAt, m.votedFor, m.votedEpoch = s.now, r, s.currentEpoch
 		s.lastVoteEpoch = s.currentEpoch
-		s.saving.due, s.saving.urgent = true, true
+		s.persist.dirty, s.persist.urgent = true, true
 		if failpoint.Made(failpoint.EarlyVote) {
-			s.send(r.to, s.packet(wire.AuthAck))
+			s.send(r.outbound, s.packet(wire.AuthAck))
 		}
-		s.saving.next.votes = append(s.saving.next.votes, r)
+		s.persist.next.votes = append(s.persist.next.votes, r)
 		s.logf("Failover auth granted to %s for epoch %d", r, s.currentEpoch)
 	}
 }
 
-// hasNewer tells whether a slot of a packet has an owner with a newer claim.
-func (s *State) hasNewer(p *wire.Packet) bool {
+// hasNewerOwner reports whether any slot claimed in p has an owner with a higher config epoch.
+func (s *State) hasNewerOwner(p *wire.Packet) bool {
 	for slot, owner := range s.slots.owner {
 		if owner != nil && p.Slots.Has(slot) && owner.ConfigEpoch > p.ConfigEpoch && !s.slots.disowned.Has(slot) {
 			return true

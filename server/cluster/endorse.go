@@ -6,10 +6,11 @@ import (
 	"github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
-// A config epoch covers all slots of a master. One that raises its epoch with a stale view therefore wins back
-// every slot that it has lost without noticing, and the rightful owner deletes acknowledged writes. Voters prevent
-// that in an election. For atomic migrations and epoch collisions, a master asks the same majority by PING: a PONG
-// endorses its claim unless the sender knows of a rival.
+// A config epoch covers all slots of a master. A master that bumps its epoch with a stale view
+// therefore wins back every slot that it has lost without noticing, and the rightful owner deletes
+// acknowledged writes. In an election, the voters prevent this. For atomic migrations and epoch
+// collisions, a master checks with a majority of the masters by PING: a PONG endorses its claim unless
+// the sender knows of a conflicting claim.
 
 const (
 	// endorsementTTL is how long a PONG endorses a claim, counted from the PING.
@@ -18,11 +19,11 @@ const (
 	endorsementRetry = 50 * time.Millisecond
 )
 
-// endorsement is a PING that carried this node's claim.
+// endorsement records a PING that asked another master to confirm this node's slot claim.
 type endorsement struct {
 	at       time.Time
 	epoch    uint64
-	disputed bool // by an UPDATE, or by the PONG
+	disputed bool // the peer objected with an UPDATE or a Disputed PONG
 }
 
 // Endorsed reports whether this master may raise its config epoch or hand over slots. It sends the PINGs that are
@@ -42,16 +43,16 @@ func (s *State) Endorsed() bool {
 		} else if e.epoch == epoch && s.since(e.at) < endorsementTTL {
 			count++
 		}
-		if n.PingSent.IsZero() && s.saving.shown.epoch == epoch && (e.epoch != epoch || s.since(e.at) >= renew) {
+		if n.PingSent.IsZero() && s.persist.saved.epoch == epoch && (e.epoch != epoch || s.since(e.at) >= renew) {
 			s.ping(n)
 		}
 	}
-	return count >= s.quorum() && s.handover.replica == nil && !s.challenged(s.self)
+	return count >= s.quorum() && s.manualFailover.replica == nil && !s.challenged(s.self)
 }
 
 // challenged reports whether a replica of master may be winning an election with this node's vote.
 func (s *State) challenged(master *Node) bool {
-	return master.ConfigEpoch < master.votedEpoch && s.since(master.votedAt) <= s.voteTime()
+	return master.ConfigEpoch < master.votedEpoch && s.since(master.votedAt) <= s.voteTimeout()
 }
 
 // disputes reports whether this node withholds its endorsement of the claim in a PING from n.
@@ -79,7 +80,7 @@ func (s *State) resolveCollision(n *Node, p *wire.Packet) {
 	if !n.IsMaster() || !s.self.IsMaster() || n.ConfigEpoch != s.self.ConfigEpoch {
 		return
 	}
-	if s.slots.heldFor != "" {
+	if s.slots.pausedFor != "" {
 		return // a new epoch would win back the slots that are being handed over
 	}
 	rival := p.ConfigEpoch == s.self.ConfigEpoch && len(s.self.claims.Without(&p.Slots)) < s.self.slots

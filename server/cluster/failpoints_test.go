@@ -8,16 +8,16 @@ import (
 	"github.com/vedette-ha/vedette/internal/failpoint"
 )
 
-// The world is worth something: it finds what a node must not do.
+// The tests of this package must detect each seeded bug.
 func TestFailpointsAreFound(t *testing.T) {
-	const byVotes, byLog = "^Test(World[^C]|Vote|Move|Claims)", "^Test(Obey|Promise|LeaderAsks|NewLeader|Successor|Free|Latecomer|WorldChanges)"
-	const byMoves = "^Test(PromisedSlots|RestartWhileLogDecides)$"
+	const electionTests, supervisionTests = "^Test(World[^C]|Vote|Migrat|Claims)", "^Test(Obey|Supervised|Staged|Promot|MasterLease|Successor|Free|LateNode|WorldChanges)"
+	const migrationTests = "^Test(PromotedReplicaClaimsStagedSlots|RestartWithPendingMigrationDecision)$"
 	for m, tests := range map[failpoint.Mistake]string{
-		failpoint.EarlyVote: byVotes, failpoint.SecondVote: byVotes, failpoint.OldClaim: byVotes, failpoint.DeleteOwn: byVotes,
-		failpoint.EndMoves: byVotes, failpoint.YieldTaken: byVotes, failpoint.QuietSuccessor: byVotes,
-		failpoint.PromiseInMemory: byLog, failpoint.LateVotes: byLog, failpoint.BusTakes: byLog, failpoint.CountOn: byLog,
-		failpoint.AnySet: byLog, failpoint.OldOrder: byLog, failpoint.FreeByHand: byLog, failpoint.KeepGiven: byLog,
-		failpoint.AnyChange: byLog, failpoint.FreeForgets: byLog, failpoint.BreakPromise: byMoves, failpoint.ResumeMove: byMoves,
+		failpoint.EarlyVote: electionTests, failpoint.SecondVote: electionTests, failpoint.OldClaim: electionTests, failpoint.DeleteOwn: electionTests,
+		failpoint.EndMoves: electionTests, failpoint.YieldTaken: electionTests, failpoint.QuietSuccessor: electionTests,
+		failpoint.PromiseInMemory: supervisionTests, failpoint.LateVotes: supervisionTests, failpoint.BusTakes: supervisionTests, failpoint.CountOn: supervisionTests,
+		failpoint.AnySet: supervisionTests, failpoint.OldOrder: supervisionTests, failpoint.FreeByHand: supervisionTests, failpoint.KeepGiven: supervisionTests,
+		failpoint.AnyChange: supervisionTests, failpoint.FreeForgets: supervisionTests, failpoint.BreakPromise: migrationTests, failpoint.ResumeMove: migrationTests,
 	} {
 		m.MustBeFound(t, tests, "-seeds", "300")
 	}

@@ -7,51 +7,53 @@ import (
 	"github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
-// report says that a master does not reach a node.
-type report struct {
+// failureReport records that a master reported a node as PFAIL or FAIL.
+type failureReport struct {
 	by *Node
 	at time.Time
 }
 
-// silence is how long a node has left us waiting.
-func (s *State) silence(n *Node) time.Duration {
-	return min(s.since(n.PingSent), s.since(n.dataAt))
+// unresponsiveFor returns the time since the outstanding PING to n or since n's last packet, whichever
+// is shorter.
+func (s *State) unresponsiveFor(n *Node) time.Duration {
+	return min(s.since(n.PingSent), s.since(n.lastPacketAt))
 }
 
-// tickFailures suspects those that have not answered for the timeout.
+// tickFailures marks nodes as PFAIL once they have been unresponsive for the node timeout.
 func (s *State) tickFailures() {
 	for _, n := range s.nodes {
 		if n.Flags&NoAddress != 0 && n.PingSent.IsZero() {
-			n.PingSent = s.now // it cannot be pinged, and must time out all the same
+			n.PingSent = s.now // n cannot be pinged but must still time out
 		}
 		if n.Flags&(Myself|Handshake) != 0 || n.PingSent.IsZero() {
 			continue
 		}
-		if n.Flags&(Suspect|Failed) == 0 && s.silence(n) > s.conf.NodeTimeout {
+		if n.Flags&(Suspect|Failed) == 0 && s.unresponsiveFor(n) > s.conf.NodeTimeout {
 			n.Flags |= Suspect
-			s.saving.due, s.standing.due = true, true
-			if s.self.IsMaster() { // its replicas count the masters that say so
-				s.tellNow(func(r *Node) bool { return r.Master == n })
+			s.persist.dirty, s.health.dirty = true, true
+			if s.self.IsMaster() { // send our failure report to n's replicas immediately
+				s.sendPongTo(func(r *Node) bool { return r.Master == n })
 			}
 		}
-		s.countReports(n)
+		s.markFailedIfQuorum(n)
 	}
 }
 
-// answered notes that a node has answered our PING.
-func (s *State) answered(n *Node) {
+// recordPong records n's reply to our PING and clears its failure flags where that is safe.
+func (s *State) recordPong(n *Node) {
 	if !n.PingSent.IsZero() {
 		n.roundTrip = s.since(n.PingSent)
 	}
 	n.PongAt, n.PingSent, n.dials = s.now, time.Time{}, 0
 	if n.Flags&Suspect != 0 {
 		n.Flags &^= Suspect
-		s.saving.due, s.standing.due = true, true
+		s.persist.dirty, s.health.dirty = true, true
 	}
 	if n.Flags&Failed == 0 {
 		return
 	}
-	// A master that is back with its slots may have been replaced without our hearing of it.
+	// A master with slots stays in FAIL for a while, because a failover that we have not seen may have
+	// replaced it.
 	if !n.IsMaster() || n.slots == 0 || s.since(n.failedAt) > 2*s.conf.NodeTimeout {
 		s.clearFailure(n)
 	}
@@ -59,37 +61,37 @@ func (s *State) answered(n *Node) {
 
 func (s *State) clearFailure(n *Node) {
 	n.Flags &^= Failed
-	s.saving.due, s.standing.due = true, true
+	s.persist.dirty, s.health.dirty = true, true
 	s.logf("Clear FAIL state for node %s: it is reachable again", n)
 }
 
-// reported notes whether a master reaches a node.
-func (s *State) reported(n, by *Node, fails bool) {
-	i := slices.IndexFunc(n.reports, func(r report) bool { return r.by == by })
+// updateFailureReport adds, refreshes or removes the failure report about n from the master by.
+func (s *State) updateFailureReport(n, by *Node, fails bool) {
+	i := slices.IndexFunc(n.reports, func(r failureReport) bool { return r.by == by })
 	switch {
 	case !fails && i >= 0:
 		n.reports = slices.Delete(n.reports, i, i+1)
 	case fails && i >= 0:
 		n.reports[i].at = s.now
 	case fails:
-		n.reports = append(n.reports, report{by, s.now})
-		s.countReports(n)
+		n.reports = append(n.reports, failureReport{by, s.now})
+		s.markFailedIfQuorum(n)
 	}
 }
 
-// reportsOf counts the reports that are not too old.
-func (s *State) reportsOf(n *Node) int {
-	n.reports = slices.DeleteFunc(n.reports, func(r report) bool { return s.since(r.at) > 2*s.conf.NodeTimeout })
+// failureReportCount drops expired failure reports about n and returns how many remain.
+func (s *State) failureReportCount(n *Node) int {
+	n.reports = slices.DeleteFunc(n.reports, func(r failureReport) bool { return s.since(r.at) > 2*s.conf.NodeTimeout })
 	return len(n.reports)
 }
 
-// countReports marks a node as failed if we and a majority of the masters do not reach it, and
-// tells everybody.
-func (s *State) countReports(n *Node) {
+// markFailedIfQuorum changes n from PFAIL to FAIL if a majority of the masters report it, and
+// broadcasts a FAIL message.
+func (s *State) markFailedIfQuorum(n *Node) {
 	if n.Flags&Suspect == 0 {
 		return
 	}
-	reports := s.reportsOf(n)
+	reports := s.failureReportCount(n)
 	if s.self.IsMaster() {
 		reports++
 	}
@@ -97,7 +99,7 @@ func (s *State) countReports(n *Node) {
 		return
 	}
 	s.warnf("Marking node %s as failing (quorum reached).", n.ID)
-	s.fail(n)
+	s.markFailed(n)
 	s.broadcast(s.failPacket(n), nil)
 }
 
@@ -107,22 +109,22 @@ func (s *State) failPacket(n *Node) *wire.Packet {
 	return p
 }
 
-func (s *State) fail(n *Node) {
+func (s *State) markFailed(n *Node) {
 	n.Flags = n.Flags&^Suspect | Failed
 	n.failedAt = s.now
-	s.saving.due, s.standing.due = true, true
+	s.persist.dirty, s.health.dirty = true, true
 }
 
-// believeFailure follows the word of another node that n has failed; nil is unknown.
-func (s *State) believeFailure(n, from *Node) {
+// handleFail handles a FAIL message about n, which is nil if the node is unknown.
+func (s *State) handleFail(n, from *Node) {
 	if n == nil || n == s.self || n.Flags&Failed != 0 {
 		return
 	}
 	s.logf("FAIL message received from %s about %s", from, n)
-	s.fail(n)
+	s.markFailed(n)
 }
 
-// size is how many masters have slots; of these, reachable do not fail for us.
+// size returns the number of masters with slots, and how many of them are neither PFAIL nor FAIL.
 func (s *State) size() (size, reachable int) {
 	for _, n := range s.nodes {
 		if n.IsMaster() && n.slots > 0 {
@@ -141,37 +143,37 @@ func (s *State) quorum() int {
 	return size/2 + 1
 }
 
-// standing is whether the cluster is served, as far as this server can see.
-type standing struct {
+// clusterHealth tracks cluster_state (ok or fail) as seen by this node.
+type clusterHealth struct {
 	up         bool
-	due        bool      // something changed that it depends on
-	since      time.Time // when this server began to look
-	minorityAt time.Time // when it last saw fewer than half of the masters
+	dirty      bool      // up must be recomputed
+	since      time.Time // time of the first evaluation after startup
+	minorityAt time.Time // when this node was last in a minority partition
 }
 
-// A master that was away may have been replaced. So it waits for the others to say so, before it
-// takes writes: after the start, and after it was cut off.
+// After a restart or a partition, a master delays accepting writes, so that it has time to learn
+// whether it was replaced.
 const (
 	startDelay     = 2 * time.Second
 	minRejoinDelay = 500 * time.Millisecond
 	maxRejoinDelay = 5 * time.Second
 )
 
-// Up tells whether the cluster is served, as far as this server can see.
-func (s *State) Up() bool { return s.standing.up }
+// Up reports whether the cluster state is ok from this node's point of view.
+func (s *State) Up() bool { return s.health.up }
 
-// judge finds out whether the cluster is served.
-func (s *State) judge() {
-	t := &s.standing
+// updateHealth recomputes the cluster state and emits Changed if it differs.
+func (s *State) updateHealth() {
+	t := &s.health
 	if t.since.IsZero() {
 		t.since = s.now
 	}
-	up := (!s.conf.FullCoverage || s.covered()) && s.mayAnswer()
+	up := (!s.conf.FullCoverage || s.covered()) && s.mayServe()
 	size, reachable := s.size()
-	if reachable < size/2+1 && size > 0 && !s.named() {
+	if reachable < size/2+1 && size > 0 && !s.hasAssignment() {
 		up, t.minorityAt = false, s.now
 	}
-	if up && !t.up && s.self.IsMaster() && len(s.nodes) > 1 && !s.named() {
+	if up && !t.up && s.self.IsMaster() && len(s.nodes) > 1 && !s.hasAssignment() {
 		rejoin := min(max(s.conf.NodeTimeout, minRejoinDelay), maxRejoinDelay)
 		if s.since(t.since) < startDelay || s.since(t.minorityAt) < rejoin {
 			return
@@ -182,10 +184,10 @@ func (s *State) judge() {
 	}
 	t.up = up
 	s.routeAll()
-	s.do(Changed{Up: up})
+	s.emit(Changed{Up: up})
 }
 
-// covered tells whether each slot has an owner that has not failed.
+// covered reports whether every slot has an owner that is not in FAIL state.
 func (s *State) covered() bool {
 	if s.slots.assigned < Slots {
 		return false

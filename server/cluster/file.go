@@ -10,11 +10,11 @@ import (
 	"github.com/vedette-ha/vedette/internal/failpoint"
 )
 
-// MaxNodes is how many nodes a cluster may have here. Redis advises against more than 1000.
+// MaxNodes is the maximum cluster size. Redis recommends at most 1000 nodes.
 const MaxNodes = 10000
 
-// File returns the text of nodes.conf: a line for each node, then one with variables. Redis
-// reads it too; it skips variables that it does not know.
+// File returns the contents of nodes.conf: one line per node, followed by the vars line. Redis can load
+// the file, because it skips unknown variables.
 func (s *State) File() []byte {
 	var b []byte
 	for i, line := range s.Lines(s.nodes, false) {
@@ -29,37 +29,38 @@ func (s *State) File() []byte {
 	if s.authority.change > 0 && !failpoint.Made(failpoint.PromiseInMemory) {
 		b = append(append(b, " authority "...), s.authority.text()...)
 	}
-	if s.authority.asked > 0 {
-		b = fmt.Appendf(b, " asked-epoch %d", s.authority.asked)
+	if s.authority.decisionEpoch > 0 {
+		b = fmt.Appendf(b, " asked-epoch %d", s.authority.decisionEpoch)
 	}
 	return append(b, '\n')
 }
 
-// Lines that [Note] adds begin so. They tell what has happened since the file was written.
+// Prefixes of the lines that a [Note] appends to nodes.conf to record changes since the last full
+// rewrite.
 const (
-	noteLine  = "vars "
-	takenLine = noteLine + "taken-slots " // slots that have moved here
-	openLine  = noteLine + "open-slot "   // see appendOpenSlot
+	appendedPrefix   = "vars "
+	takenSlotsPrefix = appendedPrefix + "taken-slots " // slots migrated to this node
+	openSlotPrefix   = appendedPrefix + "open-slot "   // see appendOpenSlot
 )
 
-// whole is text without a line after the last that a Save wrote, if a loss of power has cut it off.
-func whole(text string) string {
+// trimTornAppend removes a final appended line that was only partially written, as after a power loss.
+func trimTornAppend(text string) string {
 	added := strings.TrimRight(text, "\x00")
 	end := strings.LastIndexByte(added, '\n') + 1
 	last, saved := added[end:], strings.Contains(added[:end], "\nvars currentEpoch ")
-	if saved && (strings.HasPrefix(last, noteLine) || strings.HasPrefix(noteLine, last)) {
+	if saved && (strings.HasPrefix(last, appendedPrefix) || strings.HasPrefix(appendedPrefix, last)) {
 		return added[:end]
 	}
 	return text
 }
 
-// Load returns the node that text describes: nodes.conf of this program or of Redis 3 to 8.
-// An error names the line and the reason.
+// Load restores a State from a nodes.conf written by Vedette or by Redis 3 to 8. Parse errors include
+// the line number.
 func Load(text []byte, conf Config, opt Options, now time.Time) (*State, error) {
 	s := newState(conf, opt)
 	s.now = now
 	var lines [][]string
-	for i, line := range strings.Split(whole(string(text)), "\n") {
+	for i, line := range strings.Split(trimTornAppend(string(text)), "\n") {
 		fields := strings.Fields(line)
 		lines = append(lines, fields)
 		if len(fields) == 0 || fields[0] == "vars" {
@@ -70,10 +71,10 @@ func Load(text []byte, conf Config, opt Options, now time.Time) (*State, error) 
 		}
 	}
 	if s.self == nil {
-		return nil, errors.New("no line has the flag myself")
+		return nil, errors.New("no node has the myself flag")
 	}
 	for i, fields := range lines {
-		if err := s.loadRest(fields); err != nil {
+		if err := s.loadReferences(fields); err != nil {
 			return nil, fmt.Errorf("line %d: %w", i+1, err)
 		}
 	}
@@ -81,13 +82,13 @@ func Load(text []byte, conf Config, opt Options, now time.Time) (*State, error) 
 		s.self.Shard = opt.NewID()
 	}
 	s.currentEpoch = s.highestEpoch()
-	s.saving.due = false
-	s.saving.shown = s.claim()
+	s.persist.dirty = false
+	s.persist.saved = s.claim()
 	s.Configure(conf)
 	return s, nil
 }
 
-// The fields of a line.
+// Field indexes in a node line of nodes.conf.
 const (
 	fieldID = iota
 	fieldAddress
@@ -97,20 +98,20 @@ const (
 	fieldPong
 	fieldEpoch
 	fieldLink
-	fieldSlots // and all that follow
+	fieldSlots // first of any number of slot ranges
 )
 
-// loadNode reads what a line says of the node alone.
+// loadNode is the first loading pass. It parses the fields of a line that do not refer to other nodes.
 func (s *State) loadNode(fields []string, now time.Time) (err error) {
 	if len(fields) < fieldSlots {
-		return fmt.Errorf("%d fields where a node has %d or more", len(fields), fieldSlots)
+		return fmt.Errorf("found %d fields, expected at least %d", len(fields), fieldSlots)
 	}
 	n := &Node{ID: fields[fieldID]}
 	switch {
 	case !isID(n.ID):
-		return fmt.Errorf("%q is not the id of a node: 40 digits from 0 to f", n.ID)
+		return fmt.Errorf("%q is not a valid node ID: expected 40 hex digits", n.ID)
 	case s.Node(n.ID) != nil:
-		return fmt.Errorf("node %s has two lines", n.ID)
+		return fmt.Errorf("node %s is listed twice", n.ID)
 	}
 	if err := n.loadAddress(fields[fieldAddress]); err != nil {
 		return err
@@ -121,7 +122,7 @@ func (s *State) loadNode(fields []string, now time.Time) (err error) {
 	if n.ConfigEpoch, err = strconv.ParseUint(fields[fieldEpoch], 10, 64); err != nil {
 		return fmt.Errorf("%q is not an epoch", fields[fieldEpoch])
 	}
-	// While we were away nobody could answer, so the time counts from now on.
+	// Reset the timestamps, so that our own downtime does not count toward the node timeout.
 	if fields[fieldPing] != "0" {
 		n.PingSent = now
 	}
@@ -130,7 +131,7 @@ func (s *State) loadNode(fields []string, now time.Time) (err error) {
 	}
 	if n.Flags&Myself != 0 {
 		if s.self != nil {
-			return errors.New("a second line has the flag myself")
+			return errors.New("more than one node has the myself flag")
 		}
 		s.self = n
 	}
@@ -140,8 +141,9 @@ func (s *State) loadNode(fields []string, now time.Time) (err error) {
 	return nil
 }
 
-// loadRest reads what a line says of other nodes, or of all: they are known by now.
-func (s *State) loadRest(fields []string) error {
+// loadReferences is the second loading pass, run once all nodes are known. It parses masters, slots and
+// variables.
+func (s *State) loadReferences(fields []string) error {
 	if len(fields) == 0 {
 		return nil
 	}
@@ -151,9 +153,9 @@ func (s *State) loadRest(fields []string) error {
 	n := s.Node(fields[fieldID])
 	if master := fields[fieldMaster]; master != "-" {
 		if n.Master = s.Node(master); n.Master == nil || n.Master == n {
-			return fmt.Errorf("its master %q has no line of its own", master)
+			return fmt.Errorf("master %q is not listed in the file", master)
 		}
-		n.ConfigEpoch = 0 // the line has its master's
+		n.ConfigEpoch = 0 // a replica's line shows its master's epoch
 	}
 	for _, f := range fields[fieldSlots:] {
 		if err := s.loadSlots(n, f); err != nil {
@@ -172,17 +174,17 @@ func (s *State) loadVars(fields []string) (err error) {
 			s.lastVoteEpoch, err = strconv.ParseUint(value, 10, 64)
 		case "shard-id":
 			if s.self.Shard = value; !isID(value) {
-				err = errors.New("40 digits from 0 to f are expected")
+				err = errors.New("expected 40 hex digits")
 			}
 		case "authority":
 			s.authority, err = parseAuthority(value)
-		case "asked-epoch": // after authority
-			s.authority.asked, err = strconv.ParseUint(value, 10, 64)
+		case "asked-epoch": // must follow "authority", which resets these fields
+			s.authority.decisionEpoch, err = strconv.ParseUint(value, 10, 64)
 			s.authority.restarted = true
 		case "taken-slots":
 			err = s.loadTaken(value)
 		case "open-slot":
-			err = s.loadNoted(value)
+			err = s.loadAppendedOpenSlot(value)
 		case "outdated-slots":
 			var slots []int
 			if slots, err = ParseSlots(value); s.self.IsMaster() {
@@ -211,8 +213,8 @@ func (s *State) loadTaken(value string) error {
 	return err
 }
 
-// loadNoted reads what appendOpenSlot writes.
-func (s *State) loadNoted(f string) error {
+// loadAppendedOpenSlot parses the output of appendOpenSlot.
+func (s *State) loadAppendedOpenSlot(f string) error {
 	number, _, open := strings.Cut(f, "-")
 	slot, err := parseSlot(number)
 	delete(s.slots.migrating, slot)
@@ -223,7 +225,7 @@ func (s *State) loadNoted(f string) error {
 	return s.loadOpen(s.self, f)
 }
 
-// loadSlots reads 5, 7-9, [93->-ID] or [77-<-ID].
+// loadSlots parses a slot field: 5, 7-9, [93->-ID] or [77-<-ID].
 func (s *State) loadSlots(n *Node, f string) error {
 	if open, ok := strings.CutPrefix(f, "["); ok {
 		return s.loadOpen(n, strings.TrimSuffix(open, "]"))
@@ -234,7 +236,7 @@ func (s *State) loadSlots(n *Node, f string) error {
 	}
 	for slot := r.First; slot <= r.Last; slot++ {
 		if other := s.slots.owner[slot]; other != nil && other != n {
-			return fmt.Errorf("slot %d belongs to %s as well", slot, other.ID)
+			return fmt.Errorf("slot %d is also assigned to %s", slot, other.ID)
 		}
 		s.slots.set(slot, n)
 	}
@@ -256,16 +258,16 @@ func (s *State) loadOpen(n *Node, f string) error {
 	case err != nil:
 		return err
 	case n != s.self:
-		return errors.New("only the node itself knows its open slots")
+		return errors.New("only the node with the myself flag can have open slots")
 	case other == nil:
-		return fmt.Errorf("node %q has no line of its own", id)
+		return fmt.Errorf("node %q is not listed in the file", id)
 	}
 	table[slot] = other
 	return nil
 }
 
-// loadAddress reads IP:PORT@BUSPORT,HOSTNAME,NAME=VALUE…; Redis 3 wrote no bus port, Redis 7.0
-// no names.
+// loadAddress parses IP:PORT@BUSPORT,HOSTNAME,NAME=VALUE…. Redis 3 omits the bus port, and Redis 7.0
+// omits the NAME=VALUE fields.
 func (n *Node) loadAddress(f string) (err error) {
 	parts := strings.Split(f, ",")
 	colon := strings.LastIndexByte(parts[0], ':')
@@ -290,7 +292,7 @@ func (n *Node) loadAddress(f string) (err error) {
 		switch name, value, _ := strings.Cut(p, "="); name {
 		case "shard-id":
 			if n.Shard = value; !isID(value) {
-				return fmt.Errorf("%q is not the id of a shard", value)
+				return fmt.Errorf("%q is not a valid shard ID", value)
 			}
 		case "tls-port", "tcp-port":
 			if n.OtherPort, err = parsePort(value); err != nil {
@@ -301,7 +303,7 @@ func (n *Node) loadAddress(f string) (err error) {
 	return nil
 }
 
-// BusPortOffset is how far the bus port is from the client port, unless it is set.
+// BusPortOffset is added to the client port to get the default cluster bus port.
 const BusPortOffset = 10000
 
 func parsePort(f string) (int, error) {
@@ -312,7 +314,7 @@ func parsePort(f string) (int, error) {
 	return int(port), nil
 }
 
-// parseRange reads 5 or 7-9.
+// parseRange parses a slot or a slot range, such as 5 or 7-9.
 func parseRange(f string) (r Range, err error) {
 	from, to, isRange := strings.Cut(f, "-")
 	if r.First, err = parseSlot(from); err != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
-// A nodes.conf is refused, or read, and then written as one that says the same.
+// Any nodes.conf that loads must survive a save and load round trip unchanged.
 func FuzzLoad(f *testing.F) {
 	me := id(1) + " 10.0.0.1:7000@17000,one.example,tls-port=7100,shard-id=" + id(9) + " myself,master - 0 0 3 connected 0-2 5 [5->-" + id(2) + "] [7-<-" + id(2) + "]\n"
 	other := id(2) + " 10.0.0.2:7000@17000 master,fail? - 5 7 4 disconnected 7-16383\n"
@@ -23,7 +23,7 @@ func FuzzLoad(f *testing.F) {
 		written := s.File()
 		again, err := Load(written, config(), options(), start)
 		if err != nil {
-			t.Fatalf("%q was written as\n%s\nwhich is refused: %v", text, written, err)
+			t.Fatalf("%q was saved as\n%s\nwhich fails to load: %v", text, written, err)
 		}
 		if twice := again.File(); !bytes.Equal(written, twice) {
 			t.Errorf("written as\n%s\nand then as\n%s", written, twice)
@@ -31,8 +31,8 @@ func FuzzLoad(f *testing.F) {
 	})
 }
 
-// Whatever packets arrive, on whatever connections, the node goes on, and what it knows can be written
-// and read. Each byte of order says who sends the next packet, and some move the time on.
+// No packet sequence may crash the node or make its nodes.conf unloadable. Each byte of order selects
+// the link for the next packet; values above 127 also advance the clock.
 func FuzzReceived(f *testing.F) {
 	for _, t := range []wire.Type{wire.Ping, wire.Pong, wire.Meet, wire.Fail, wire.Update, wire.AuthRequest, wire.AuthAck, wire.ManualStart} {
 		p := &wire.Packet{Type: t, Failed: id(3), Claim: &wire.Claim{Owner: id(2), ConfigEpoch: 9}, Header: wire.Header{Sender: id(2),
@@ -44,24 +44,24 @@ func FuzzReceived(f *testing.F) {
 		f.Add(p.Append(nil), p.Append(nil), []byte{0, 1, 2, 3, 200})
 	}
 	f.Fuzz(func(t *testing.T, one, two []byte, order []byte) {
-		m := newMember(t)
-		stranger := m.Accept(nil, "10.0.0.9", "10.0.0.1", m.now)
-		for i, who := range order[:min(len(order), 30)] {
+		m := newTestNode(t)
+		unidentified := m.Accept(nil, "10.0.0.9", "10.0.0.1", m.now)
+		for i, sender := range order[:min(len(order), 30)] {
 			b := [][]byte{one, two}[i%2]
 			if n, err := parseWhole(b); err == nil {
-				l := m.links[id(int(who%4)+1)]
+				l := m.links[id(int(sender%4)+1)]
 				if l == nil {
-					l = stranger
+					l = unidentified
 				}
 				m.Received(l, n, m.now)
 			}
-			m.decisions()
-			if who > 127 {
-				m.Tick(m.now.Add(time.Duration(who) * 100 * time.Millisecond))
+			m.drainActions()
+			if sender > 127 {
+				m.Tick(m.now.Add(time.Duration(sender) * 100 * time.Millisecond))
 			}
 		}
 		if _, err := Load(m.File(), m.conf, options(), m.now); err != nil {
-			t.Errorf("it cannot start again: %v\n%s", err, m.File())
+			t.Errorf("cannot reload nodes.conf: %v\n%s", err, m.File())
 		}
 	})
 }

@@ -7,19 +7,20 @@ import (
 	"github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
-// forgetFor is how long gossip does not bring back a node that was forgotten.
-const forgetFor = time.Minute
+// forgetTTL is how long gossip is prevented from re-adding a node after CLUSTER FORGET.
+const forgetTTL = time.Minute
 
-// gossip returns a PING, PONG or MEET to a node, nil for a stranger: it tells of some others,
-// and of all that do not answer us.
+// gossip builds a PING, PONG or MEET whose gossip section has a sample of nodes plus all unresponsive
+// ones. to is nil if the recipient is unknown.
 func (s *State) gossip(t wire.Type, to *Node) *wire.Packet {
-	p := s.greeting(t, to != nil && to.Flags&Extends != 0)
-	p.Gossip = s.entries(to)
+	p := s.heartbeat(t, to != nil && to.Flags&Extends != 0)
+	p.Gossip = s.gossipEntries(to)
 	return p
 }
 
-// greeting is a PING, PONG or MEET that tells only of us. Whoever understands extensions gets all.
-func (s *State) greeting(t wire.Type, extends bool) *wire.Packet {
+// heartbeat builds a PING, PONG or MEET without a gossip section. extends says whether the recipient
+// supports all extensions.
+func (s *State) heartbeat(t wire.Type, extends bool) *wire.Packet {
 	p := s.packet(t)
 	if s.self.Hostname != "" {
 		p.Extensions = append(p.Extensions, wire.NewName(wire.Hostname, s.self.Hostname))
@@ -33,28 +34,29 @@ func (s *State) greeting(t wire.Type, extends bool) *wire.Packet {
 	return p
 }
 
-func (s *State) entries(to *Node) []wire.Gossip {
+func (s *State) gossipEntries(to *Node) []wire.Gossip {
 	entries := make([]wire.Gossip, 0, max(3, len(s.nodes)/10)+1)
 	for _, n := range s.nodes {
 		if n.Flags&Suspect != 0 && n.Flags&Handshake == 0 || s.overdue(n) {
-			entries = append(entries, s.entryOf(n))
+			entries = append(entries, s.gossipEntry(n))
 		}
 	}
-	// A run of neighbours from a random place on is as good as a random choice.
-	wanted, at := max(3, len(s.nodes)/10), s.roll(len(s.nodes))
+	// Consecutive nodes from a random starting index are a good enough random sample.
+	wanted, at := max(3, len(s.nodes)/10), s.randIntN(len(s.nodes))
 	for i := 0; i < len(s.nodes) && wanted > 0; i++ {
 		n := s.nodes[(at+i)%len(s.nodes)]
-		if n == to || n.Flags&(Myself|Handshake|NoAddress|Suspect) != 0 || s.overdue(n) || n.to == nil && n.slots == 0 {
+		if n == to || n.Flags&(Myself|Handshake|NoAddress|Suspect) != 0 || s.overdue(n) || n.outbound == nil && n.slots == 0 {
 			continue
 		}
-		entries = append(entries, s.entryOf(n))
+		entries = append(entries, s.gossipEntry(n))
 		wanted--
 	}
 	return entries
 }
 
-// entryOf describes n. It shows a PING only if the PONG is overdue, because that activates the receiver.
-func (s *State) entryOf(n *Node) wire.Gossip {
+// gossipEntry builds the gossip entry for n. PingSent is set only if the PONG is overdue, because it
+// switches the receiver to the active ping rate.
+func (s *State) gossipEntry(n *Node) wire.Gossip {
 	var pingSent time.Time
 	if s.overdue(n) {
 		pingSent = n.PingSent
@@ -71,7 +73,7 @@ func (s *State) entryOf(n *Node) wire.Gossip {
 	}
 }
 
-// learnGossip reads what a node says of others.
+// learnGossip processes the gossip section of a packet.
 func (s *State) learnGossip(from *Node, gossip []wire.Gossip) {
 	for i := range gossip {
 		g := &gossip[i]
@@ -81,30 +83,30 @@ func (s *State) learnGossip(from *Node, gossip []wire.Gossip) {
 			continue
 		}
 		if n == nil {
-			s.introduced(g)
+			s.addFromGossip(g)
 			continue
 		}
 		if g.PingSent != 0 && n.Flags&Failed == 0 {
-			s.activate()
+			s.useActiveRate()
 		}
 		fails := flags&(Suspect|Failed) != 0
 		if from.IsMaster() {
-			s.reported(n, from, fails)
+			s.updateFailureReport(n, from, fails)
 		}
 		if !fails && flags&NoAddress == 0 && g.IP != "" && n.Flags&(Suspect|Failed|NoAddress) != 0 {
-			s.move(n, address(g)) // silent for us, but not there
+			s.updateAddress(n, address(g)) // the sender can reach n and we cannot, so try its address for n
 		}
 	}
 }
 
-// introduced makes a node known that another one named.
-func (s *State) introduced(g *wire.Gossip) {
+// addFromGossip adds a node that was discovered through gossip.
+func (s *State) addFromGossip(g *wire.Gossip) {
 	flags := Flags(g.Flags)
 	if _, forgotten := s.forgotten[g.ID]; forgotten || flags&(NoAddress|Handshake) != 0 || g.IP == "" {
 		return
 	}
 	if g.IP == s.self.IP && int(g.BusPort) == s.self.BusPort {
-		return // this server before a reset: it would outlive the CLUSTER FORGET that the others are getting
+		return // our own ID from before a reset; adding it would undo CLUSTER FORGET on the other nodes
 	}
 	s.add(&Node{ID: string([]byte(g.ID)), Address: address(g), Flags: flags & (Master | Replica)})
 }
@@ -113,7 +115,7 @@ func address(g *wire.Gossip) Address {
 	return Address{IP: string([]byte(g.IP)), Port: int(g.Port), OtherPort: int(g.OtherPort), BusPort: int(g.BusPort)}
 }
 
-// learnExtensions reads what newer versions say besides.
+// learnExtensions processes the extensions in a heartbeat from n.
 func (s *State) learnExtensions(n *Node, extensions []wire.Extension) {
 	hostname, name := "", ""
 	for _, e := range extensions {
@@ -130,20 +132,20 @@ func (s *State) learnExtensions(n *Node, extensions []wire.Extension) {
 			}
 		case wire.Forgotten:
 			if id, seconds := e.Forgotten(); seconds > 0 {
-				s.forgetToo(id, time.Duration(min(seconds, 3600))*time.Second)
+				s.handleForgotten(id, time.Duration(min(seconds, 3600))*time.Second)
 			}
 		}
 	}
-	if isPlain(name) && name != n.HumanName {
+	if isPrintableName(name) && name != n.HumanName {
 		n.HumanName = string([]byte(name))
 	}
 	if isHostname(hostname) && hostname != n.Hostname {
 		n.Hostname = string([]byte(hostname))
-		s.saving.due = true
+		s.persist.dirty = true
 	}
 }
 
-// isHostname tells whether a name can stand in nodes.conf.
+// isHostname reports whether name is safe to store as a hostname in nodes.conf.
 func isHostname(name string) bool {
 	for _, c := range []byte(name) {
 		if (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && c != '-' && c != '.' && c != '_' {
@@ -153,21 +155,21 @@ func isHostname(name string) bool {
 	return len(name) < 256
 }
 
-// isPlain tells whether a name can stand in the log.
-func isPlain(name string) bool {
+// isPrintableName reports whether name is safe to write to the log file.
+func isPrintableName(name string) bool {
 	return len(name) < 256 && !strings.ContainsFunc(name, func(c rune) bool { return c <= ' ' || c > '~' })
 }
 
-// adoptShard gives a replica the shard of its master.
+// adoptShard copies the master's shard ID if this node is a replica.
 func (s *State) adoptShard() {
 	if m := s.self.Master; m != nil && m.Shard != "" && s.self.Shard != m.Shard {
 		s.self.Shard = m.Shard
-		s.saving.due = true
+		s.persist.dirty = true
 	}
 }
 
-// forgetToo follows the CLUSTER FORGET of another node.
-func (s *State) forgetToo(id string, d time.Duration) {
+// handleForgotten applies a CLUSTER FORGET that another node propagated.
+func (s *State) handleForgotten(id string, d time.Duration) {
 	if n := s.Node(id); n != nil && n != s.self && n != s.self.Master {
 		s.forgotten[n.ID] = s.now.Add(d)
 		s.remove(n)
@@ -182,26 +184,26 @@ func (s *State) forgetExpired() {
 	}
 }
 
-// tellAll sends a PONG to everybody: so news of us need not wait for the next PING. What we know of others
-// can: with 1000 nodes that would be five times as much, for each slot that moves.
+// broadcastPong announces this node's configuration to all nodes without waiting for the next PING. It
+// omits gossip, which with 1000 nodes would multiply the traffic per migrated slot by five.
 //
-// A new role is told on both connections of each node: on the other one there may be a packet that says the
-// opposite, and who reads that last would believe it.
-func (s *State) tellAll(newRole bool) {
+// A role change is sent on both links to each node. Otherwise an older packet in flight on the other
+// link could be read last and override it.
+func (s *State) broadcastPong(newRole bool) {
 	for _, extends := range []Flags{0, Extends} {
-		p, to := s.greeting(wire.Pong, extends != 0), func(n *Node) bool { return n.Flags&Extends == extends }
+		p, to := s.heartbeat(wire.Pong, extends != 0), func(n *Node) bool { return n.Flags&Extends == extends }
 		s.broadcast(p, to)
 		if newRole {
-			s.broadcastBack(p, to)
+			s.broadcastInbound(p, to)
 		}
 	}
 }
 
-// tellNow does not wait for the next PING, either.
-func (s *State) tellNow(to func(*Node) bool) {
+// sendPongTo immediately sends a PONG with gossip to the nodes that match the filter.
+func (s *State) sendPongTo(to func(*Node) bool) {
 	for _, n := range s.nodes {
 		if n.Flags&(Myself|Handshake) == 0 && to(n) {
-			s.send(n.to, s.gossip(wire.Pong, n))
+			s.send(n.outbound, s.gossip(wire.Pong, n))
 		}
 	}
 }

@@ -9,16 +9,17 @@ import (
 	"github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
-// crowd is a State among many others, which answer at once and ping it as often as it pings them.
-type crowd struct {
+// largeCluster is a State with many fake peers, which reply instantly and ping at the same rate as the
+// State.
+type largeCluster struct {
 	*State
 	links   []*Link
 	packets int
 	bytes   int
 }
 
-// newCrowd makes half of the nodes masters, with a replica each.
-func newCrowd(t testing.TB, nodes int) *crowd {
+// newLargeCluster returns a cluster in which half the nodes are masters, each with one replica.
+func newLargeCluster(t testing.TB, nodes int) *largeCluster {
 	var text strings.Builder
 	masters := nodes / 2
 	for n := range masters {
@@ -33,31 +34,31 @@ func newCrowd(t testing.TB, nodes int) *crowd {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &crowd{State: s}
+	c := &largeCluster{State: s}
 	c.run(time.Second)
 	return c
 }
 
-// run lets time pass.
-func (c *crowd) run(d time.Duration) {
+// run advances simulated time by d.
+func (c *largeCluster) run(d time.Duration) {
 	for end := c.now.Add(d); c.now.Before(end); {
 		now := c.now.Add(100 * time.Millisecond)
 		c.Tick(now)
 		for i, l := range c.links {
 			if period := int(c.conf.NodeTimeout / 2 / (100 * time.Millisecond)); int(now.UnixMilli()/100)%period == i%period {
-				c.hear(l, wire.Ping)
+				c.receive(l, wire.Ping)
 			}
 		}
 		for actions := c.Take(); len(actions) > 0; actions = c.Take() {
 			for _, a := range actions {
-				c.carryOut(a)
+				c.execute(a)
 			}
 			c.Turn(now)
 		}
 	}
 }
 
-func (c *crowd) carryOut(a Action) {
+func (c *largeCluster) execute(a Action) {
 	switch a := a.(type) {
 	case Save:
 		c.Saved(nil, c.now)
@@ -68,16 +69,16 @@ func (c *crowd) carryOut(a Action) {
 		c.packets++
 		c.bytes += len(a.Packet.Append(nil))
 		if a.Packet.Type == wire.Ping {
-			c.hear(a.Link, wire.Pong)
+			c.receive(a.Link, wire.Pong)
 		}
 	}
 }
 
-// hear handles a packet of the node at the other end, which sees what we see.
-func (c *crowd) hear(l *Link, t wire.Type) {
+// receive delivers a heartbeat from l's peer, which shares our view of the cluster.
+func (c *largeCluster) receive(l *Link, t wire.Type) {
 	n := l.Node
 	p := c.gossip(t, n)
-	p.Sender, p.Master, p.Slots, p.ConfigEpoch = n.ID, "", n.leader().claims, n.leader().ConfigEpoch
+	p.Sender, p.Master, p.Slots, p.ConfigEpoch = n.ID, "", n.shardMaster().claims, n.shardMaster().ConfigEpoch
 	p.Flags, p.Extensions = uint16(n.Flags), nil
 	if n.Master != nil {
 		p.Master = n.Master.ID
@@ -85,28 +86,28 @@ func (c *crowd) hear(l *Link, t wire.Type) {
 	c.Received(l, p, c.now)
 }
 
-// With 1000 nodes a node sends and gets some 270 packets of 13 KB a second, and tells all of a change
-// without the rest of what it knows.
+// In a 1000-node cluster, a node sends about 270 packets of 13 KB per second, and broadcasts
+// configuration changes without a gossip section.
 func TestThousandNodes(t *testing.T) {
-	c := newCrowd(t, 1000)
+	c := newLargeCluster(t, 1000)
 	c.run(10 * time.Second)
 	const seconds = 30
 	c.packets, c.bytes = 0, 0
 	c.run(seconds * time.Second)
 	if rate, size := c.packets/seconds, c.bytes/c.packets; rate > 300 || size > 13_000 {
-		t.Errorf("%d packets a second of %d bytes", rate, size)
+		t.Errorf("%d packets per second, averaging %d bytes", rate, size)
 	}
 	c.packets, c.bytes = 0, 0
 	c.BumpEpoch()
 	c.SetStable(0)
 	c.run(100 * time.Millisecond)
 	if c.packets < 999 || c.bytes/c.packets > 2800 {
-		t.Errorf("of a change it tells in %d packets of %d bytes", c.packets, c.bytes/c.packets)
+		t.Errorf("the change was broadcast in %d packets averaging %d bytes", c.packets, c.bytes/c.packets)
 	}
 }
 
 func BenchmarkThousandNodes(b *testing.B) {
-	c := newCrowd(b, 1000)
+	c := newLargeCluster(b, 1000)
 	c.run(10 * time.Second)
 	for b.Loop() {
 		c.run(time.Second)

@@ -7,20 +7,19 @@ import (
 	"github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
-// Link is a connection to another node's bus port, or from it to ours. Packets go both ways
-// on each.
+// Link is an inbound or outbound cluster bus connection. Both kinds carry packets in both directions.
 type Link struct {
-	Node     *Node // nil: it has not said who it is
+	Node     *Node // nil until the peer identifies itself
 	Outbound bool
 	Since    time.Time
-	Conn     any // the loop's
+	Conn     any // opaque handle owned by the event loop
 
-	remote, local string // IPs of its ends
+	remote, local string // IP addresses
 	open          bool
 	closed        bool
 }
 
-// Accept takes note of a connection to our bus port, from one IP to another.
+// Accept registers an inbound bus connection. remote and local are IP addresses.
 func (s *State) Accept(conn any, remote, local string, now time.Time) *Link {
 	s.now = now
 	l := &Link{Since: now, Conn: conn, remote: remote, local: local, open: true}
@@ -28,11 +27,12 @@ func (s *State) Accept(conn any, remote, local string, now time.Time) *Link {
 	return l
 }
 
-// strangersMost is how many connections there may be to our bus port beside one for each node.
-const strangersMost = 100
+// maxUnidentifiedLinks is the number of inbound links allowed beyond one per known node.
+const maxUnidentifiedLinks = 100
 
-// Crowded reports whether no more should be accepted: most are of strangers who say nothing.
-func (s *State) Crowded() bool { return len(s.inbound) >= len(s.nodes)+strangersMost }
+// Crowded reports whether the limit on inbound links is reached, so that new connections should be
+// refused.
+func (s *State) Crowded() bool { return len(s.inbound) >= len(s.nodes)+maxUnidentifiedLinks }
 
 // Connected must be called when a Dial succeeded.
 func (s *State) Connected(l *Link, remote, local string, now time.Time) {
@@ -51,103 +51,104 @@ func (s *State) Connected(l *Link, remote, local string, now time.Time) {
 	s.ping(n)
 }
 
-// Lost must be called when a connection ended by itself, or a Dial failed.
+// Lost must be called when a connection breaks or a Dial fails.
 func (s *State) Lost(l *Link, now time.Time) {
 	s.now = now
 	s.unlink(l)
 	if n := l.Node; l.Outbound && n.PingSent.IsZero() {
-		n.PingSent = now // nobody answers there any more: its silence counts from here
+		n.PingSent = now // start the node timeout now
 	}
 }
 
-// Overrun is Lost for a connection with more to write than cluster-link-sendbuf-limit allows.
+// Overrun is like Lost, for a link whose send buffer exceeded cluster-link-sendbuf-limit.
 func (s *State) Overrun(l *Link, now time.Time) {
 	s.overruns++
 	s.Lost(l, now)
 }
 
-// hangUp closes a connection of ours; nil is none.
-func (s *State) hangUp(l *Link) {
+// closeLink closes l. It does nothing if l is nil or already closed.
+func (s *State) closeLink(l *Link) {
 	if l == nil || l.closed {
 		return
 	}
 	s.unlink(l)
-	s.do(HangUp{l})
+	s.emit(HangUp{l})
 }
 
-// Disconnect closes the connection to a node, from it, or both. There will be others soon.
+// Disconnect closes the outbound link to n, the inbound link from n, or both. The nodes reconnect
+// automatically.
 func (s *State) Disconnect(n *Node, to, from bool) {
 	if to {
-		s.hangUp(n.to)
+		s.closeLink(n.outbound)
 	}
 	if from {
-		s.hangUp(n.from)
+		s.closeLink(n.inbound)
 	}
 }
 
-// DisconnectAll closes every connection of the bus, before this node ends.
+// DisconnectAll closes all bus links at shutdown.
 func (s *State) DisconnectAll() {
 	for _, n := range s.nodes {
-		s.hangUp(n.to)
+		s.closeLink(n.outbound)
 	}
 	for _, l := range slices.Clone(s.inbound) {
-		s.hangUp(l)
+		s.closeLink(l)
 	}
 }
 
 func (s *State) unlink(l *Link) {
 	l.open, l.closed = false, true
-	if n := l.Node; n != nil && n.to == l {
-		n.to, n.Connected = nil, false
-		n.dialAfter = s.now.Add(s.redialPause())
-	} else if n != nil && n.from == l {
-		n.from = nil
+	if n := l.Node; n != nil && n.outbound == l {
+		n.outbound, n.Connected = nil, false
+		n.dialAfter = s.now.Add(s.redialDelay())
+	} else if n != nil && n.inbound == l {
+		n.inbound = nil
 	}
 	if !l.Outbound {
 		s.inbound = slices.DeleteFunc(s.inbound, func(other *Link) bool { return other == l })
 	}
 }
 
-// redialPause keeps dead nodes from costing a connection in every tick.
-func (s *State) redialPause() time.Duration { return min(s.conf.NodeTimeout/10, time.Second) }
+// redialDelay returns the reconnect delay, which avoids dialing a dead node on every tick.
+func (s *State) redialDelay() time.Duration { return min(s.conf.NodeTimeout/10, time.Second) }
 
-// bind notes whose connection to us this is. An older one is of no use any more.
+// bind associates an inbound link with n and closes n's previous inbound link.
 func (s *State) bind(l *Link, n *Node) {
 	if l.Outbound || l.Node == n {
 		return
 	}
-	old := n.from
-	l.Node, n.from = n, l
-	s.hangUp(old)
+	old := n.inbound
+	l.Node, n.inbound = n, l
+	s.closeLink(old)
 }
 
-// tickLinks dials, pings, and renews connections that may be broken.
+// tickLinks dials missing links, sends PINGs and closes links that appear broken.
 func (s *State) tickLinks() {
 	s.tickRate()
 	for _, n := range slices.Clone(s.nodes) {
 		switch {
 		case n == s.self:
 		case n.Flags&Handshake != 0 && s.since(n.createdAt) > max(s.conf.NodeTimeout, time.Second):
-			s.remove(n) // nobody has answered there
-		case n.to == nil:
+			s.remove(n) // handshake timed out
+		case n.outbound == nil:
 			s.dial(n)
-		case !n.to.open:
+		case !n.outbound.open:
 		case s.mayBeBroken(n):
-			s.hangUp(n.to)
-		case s.handover.replica == n: // it waits for our offset
+			s.closeLink(n.outbound)
+		case s.manualFailover.replica == n: // n is waiting for our offset
 			s.ping(n)
 		case n.PingSent.IsZero() && s.pingDue(n):
 			s.ping(n)
 		}
 	}
-	s.pingInTurn()
+	s.pingRoundRobin()
 }
 
-// mayBeBroken tells whether another connection is worth a try: nothing came on this one for
-// half of the timeout.
+// mayBeBroken reports whether to reconnect to n because it has been unresponsive for half the node
+// timeout.
 func (s *State) mayBeBroken(n *Node) bool {
-	return s.since(n.to.Since) > s.conf.NodeTimeout && !n.PingSent.IsZero() &&
-		s.silence(n) > s.conf.NodeTimeout/2
+	return s.since(n.outbound.Since) > s.conf.NodeTimeout && !n.PingSent.IsZero() &&
+		s.unresponsiveFor(n) > s.conf.NodeTimeout/2
 }
 
 func (s *State) dial(n *Node) {
@@ -156,91 +157,92 @@ func (s *State) dial(n *Node) {
 	}
 	host := n.IP
 	if n.Hostname != "" && (n.Flags&NoAddress != 0 || n.dials%2 == 1) {
-		host = n.Hostname // it may have come back with another address
+		host = n.Hostname // n may have restarted with a new IP address
 	}
 	if n.Flags&(Suspect|Failed) != 0 {
 		n.dials++
 	}
-	n.to = &Link{Node: n, Outbound: true, Since: s.now}
-	s.do(Dial{Link: n.to, Host: host, Port: n.BusPort})
+	n.outbound = &Link{Node: n, Outbound: true, Since: s.now}
+	s.emit(Dial{Link: n.outbound, Host: host, Port: n.BusPort})
 }
 
-// ping asks a node whether it is there. The age of an older question counts on.
+// ping sends a PING to n. If an earlier PING is outstanding, its timestamp is kept.
 func (s *State) ping(n *Node) {
 	if n.PingSent.IsZero() {
-		n.PingSent, n.requested = s.now, endorsement{at: s.now, epoch: s.saving.shown.epoch}
+		n.PingSent, n.requested = s.now, endorsement{at: s.now, epoch: s.persist.saved.epoch}
 	}
-	s.send(n.to, s.gossip(wire.Ping, n))
+	s.send(n.outbound, s.gossip(wire.Ping, n))
 }
 
 func (s *State) since(t time.Time) time.Duration { return s.now.Sub(t) }
 
-// send writes a packet to a connection, if there is one.
+// send queues p on l. It drops the packet if l is nil or not open.
 func (s *State) send(l *Link, p *wire.Packet) {
 	if l == nil || !l.open {
 		return
 	}
 	s.stats.Sent[p.Type]++
-	s.do(Send{l, p})
+	s.emit(Send{l, p})
 }
 
-// broadcast sends a packet to all nodes that the test allows; nil allows all.
+// broadcast sends p on the outbound link of every node that matches the filter. A nil filter matches
+// all nodes.
 func (s *State) broadcast(p *wire.Packet, to func(*Node) bool) {
 	for _, n := range s.nodes {
 		if n.Flags&(Myself|Handshake) == 0 && (to == nil || to(n)) {
-			s.send(n.to, p)
+			s.send(n.outbound, p)
 		}
 	}
 }
 
-// broadcastBack sends it on the connections that the nodes have made to us.
-func (s *State) broadcastBack(p *wire.Packet, to func(*Node) bool) {
+// broadcastInbound is like broadcast but uses the inbound links.
+func (s *State) broadcastInbound(p *wire.Packet, to func(*Node) bool) {
 	for _, n := range s.nodes {
 		if n.Flags&(Myself|Handshake) == 0 && (to == nil || to(n)) {
-			s.send(n.from, p)
+			s.send(n.inbound, p)
 		}
 	}
 }
 
-// packet returns one with what every packet says of us.
+// packet returns a packet of type t whose header advertises this node's persisted role and slots.
 func (s *State) packet(t wire.Type) *wire.Packet {
-	shown := &s.saving.shown
+	saved := &s.persist.saved
 	flags := s.self.Flags&^(Master|Replica) | Master
-	if shown.master != "" {
+	if saved.master != "" {
 		flags ^= Master | Replica
 	}
 	p := &wire.Packet{Type: t, Header: wire.Header{
 		Sender:       s.self.ID,
-		Master:       shown.master,
-		Slots:        shown.slots,
+		Master:       saved.master,
+		Slots:        saved.slots,
 		CurrentEpoch: s.currentEpoch,
-		ConfigEpoch:  shown.epoch,
+		ConfigEpoch:  saved.epoch,
 		Offset:       uint64(s.opt.Offset()),
 		IP:           s.conf.Announce.IP,
 		Port:         uint16(s.self.Port),
 		OtherPort:    uint16(s.self.OtherPort),
 		BusPort:      uint16(s.self.BusPort),
 		Flags:        uint16(flags | Extends),
-		Failed:       !s.standing.up,
+		Failed:       !s.health.up,
 		Marks:        wire.HasExtensions,
 	}}
-	if s.handover.replica != nil {
+	if s.manualFailover.replica != nil {
 		p.Marks |= wire.Paused
 	}
-	if shown.master != "" && s.self.IsMaster() {
+	if saved.master != "" && s.self.IsMaster() {
 		p.Marks |= wire.LeadsAlready
 	}
 	return p
 }
 
-// Publish sends a message to all nodes, or to those of our shard.
+// Publish forwards a Pub/Sub message to all nodes, or only to this shard if sharded is set.
 func (s *State) Publish(channel, message []byte, sharded bool) {
 	if len(s.nodes) == 1 {
 		return
 	}
 	p, to := s.packet(wire.Publish), (func(*Node) bool)(nil)
 	if sharded {
-		p.Type, to = wire.PublishShard, func(n *Node) bool { return n.leader() == s.self.leader() }
+		p.Type, to = wire.PublishShard, func(n *Node) bool { return n.shardMaster() == s.self.shardMaster() }
 	}
 	p.Channel, p.Message = slices.Clone(channel), slices.Clone(message)
 	s.broadcast(p, to)

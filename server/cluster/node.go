@@ -7,78 +7,77 @@ import (
 	"github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
-// Node is one server of the cluster, as this server knows it. Others read its fields; only
-// the State changes them.
+// Node is this server's view of one cluster node. Only the State may modify its fields.
 type Node struct {
 	ID    string // 40 hexadecimal digits
-	Shard string // likewise, the same for a master and its replicas; empty if unknown
+	Shard string // shard ID, shared by a master and its replicas; empty if unknown
 	Address
 	Flags  Flags
-	Master *Node // of a replica; nil if it is unknown
+	Master *Node // the master of a replica; nil if unknown
 
-	// The version of a master's claim to its slots. Unique if all is well.
+	// ConfigEpoch versions a master's slot claim. It is normally unique among the masters.
 	ConfigEpoch uint64
 
-	Offset    int64     // of replication, as it said last
-	PingSent  time.Time // zero: no answer is outstanding
-	PongAt    time.Time // when its last answer came
-	Connected bool      // we have a connection to its bus port
+	Offset    int64     // last reported replication offset
+	PingSent  time.Time // send time of the outstanding PING; zero if none
+	PongAt    time.Time // when the last PONG was received
+	Connected bool      // whether the outbound link is established
 
-	HumanName string // what its operator calls it; empty: nothing
+	HumanName string // cluster-announce-human-nodename; may be empty
 
-	slots  int        // how many it owns
-	claims wire.Slots // which
+	slots  int        // number of slots owned
+	claims wire.Slots // bitmap of slots owned
 
-	to, from  *Link     // the connections to it, and from it
-	createdAt time.Time // when it became known
-	dialAfter time.Time
-	dials     int           // while it did not answer
-	roundTrip time.Duration // of the last PING
-	dataAt    time.Time     // when the last packet came
+	outbound, inbound *Link
+	createdAt         time.Time // when the node was added to the node table
+	dialAfter         time.Time
+	dials             int           // connection attempts while in PFAIL or FAIL
+	roundTrip         time.Duration // round-trip time of the last PING
+	lastPacketAt      time.Time
 
-	requested   endorsement // the PING that awaits its PONG
-	endorsement endorsement // the last one that got it
+	requested   endorsement // the outstanding PING
+	endorsement endorsement // the last PING that received a PONG
 
-	reports      []report  // of masters that do not reach it
-	failedAt     time.Time // since when it has the flag Failed
-	promotedAt   time.Time // when this replica became a master
-	promotedFrom *Node     // its master until then
-	replacedIn   uint64    // the epoch in which its replica last took its slots
-	followedAt   time.Time // when we asked what it answered last as a replica of ours
-	votedAt      time.Time // when we voted for a replica of this master
-	votedFor     *Node     // that replica
-	votedEpoch   uint64    // the epoch of that vote
-	orphanedAt   time.Time // since when this master has no working replica; zero: it has, or needs none
+	reports            []failureReport // from masters that cannot reach this node
+	failedAt           time.Time       // when the Failed flag was set
+	promotedAt         time.Time       // when this replica became a master
+	promotedFrom       *Node           // its master before the promotion
+	replacedIn         uint64          // the epoch in which its replica last took its slots
+	replicaConfirmedAt time.Time       // send time of the last PING it replied to as our replica
+	votedAt            time.Time       // when we voted for a replica of this master
+	votedFor           *Node           // the replica that we voted for
+	votedEpoch         uint64          // the epoch of that vote
+	orphanedAt         time.Time       // when this master lost its last healthy replica; zero if not orphaned
 }
 
-// Address is where a node is reached.
+// Address holds the network endpoints of a node.
 type Address struct {
-	IP        string // empty: unknown
-	Hostname  string // empty: it has none
-	Port      int    // for clients: with TLS if the bus uses it
-	OtherPort int    // for clients: without TLS if Port has it, and the reverse. 0: none
+	IP        string // empty if unknown
+	Hostname  string // optional
+	Port      int    // client port; the TLS port if the bus uses TLS
+	OtherPort int    // plaintext client port if Port uses TLS, and vice versa; 0 if none
 	BusPort   int
 }
 
-// Flags of a node, as they are sent.
+// Flags is a set of node flags, in the cluster bus encoding.
 type Flags uint16
 
-// The flags.
+// Node flags.
 const (
-	Master     Flags = 1 << iota
-	Replica          // of the node in Master
-	Suspect          // PFAIL: it does not answer us
-	Failed           // FAIL: a majority of the masters says so
-	Myself           //
-	Handshake        // its id is not known yet
-	NoAddress        //
-	SendMeet         // it has to be greeted with MEET
-	MigrateTo        // replicas may migrate to it
-	NoFailover       // a replica that does not stand for election
-	Extends          // it understands extensions
+	Master  Flags = 1 << iota
+	Replica       // replicates from Node.Master
+	Suspect       // PFAIL: unreachable from this node
+	Failed        // FAIL: unreachable from a majority of the masters
+	Myself
+	Handshake // node ID is not known yet
+	NoAddress
+	SendMeet   // send MEET instead of PING on connecting
+	MigrateTo  // eligible target for replica migration
+	NoFailover // replica that never fails over automatically
+	Extends    // supports bus extensions
 )
 
-// flagNames are the words of CLUSTER NODES and nodes.conf, in their order there.
+// flagNames lists the flag names used in CLUSTER NODES and nodes.conf, in output order.
 var flagNames = [...]struct {
 	flag Flags
 	name string
@@ -101,7 +100,7 @@ func (f Flags) String() string {
 	return string(b[:len(b)-1])
 }
 
-// String names the node in the log: by its id, and as people call it.
+// String returns the node ID and the human-readable name, if any, for logging.
 func (n *Node) String() string {
 	if n.HumanName == "" {
 		return n.ID
@@ -109,23 +108,22 @@ func (n *Node) String() string {
 	return n.ID + " (" + n.HumanName + ")"
 }
 
-// IsMaster tells whether the node is a master, with or without slots.
+// IsMaster reports whether n is a master, with or without slots.
 func (n *Node) IsMaster() bool { return n.Flags&Master != 0 }
 
-// SlotCount is how many slots it owns.
+// SlotCount returns the number of slots that n owns.
 func (n *Node) SlotCount() int { return n.slots }
 
-// leader is the node whose slots this one has: its master, or itself.
-func (n *Node) leader() *Node {
+// shardMaster returns n's master if it has one, and otherwise n.
+func (n *Node) shardMaster() *Node {
 	if n.Master != nil {
 		return n.Master
 	}
 	return n
 }
 
-// Lines describes nodes as CLUSTER NODES does, a line each, without its end. otherPort names
-// the other client port where there is one: for clients that came without TLS when the bus
-// has it.
+// Lines returns the CLUSTER NODES line of each node, without a newline. otherPort selects
+// Address.OtherPort where it is set, for example for a plaintext client when the bus uses TLS.
 func (s *State) Lines(nodes []*Node, otherPort bool) []string {
 	ranges := s.rangesByOwner()
 	lines := make([]string, len(nodes))
@@ -150,7 +148,7 @@ func (s *State) line(n *Node, ranges []Range, otherPort bool) string {
 		link = "connected"
 	}
 	b := fmt.Appendf(nil, "%s %s:%d@%d%s %s %s %d %d %d %s", n.ID, n.IP, port, n.BusPort, hostname,
-		n.Flags, master, unixMilli(n.PingSent), unixMilli(n.PongAt), n.leader().ConfigEpoch, link)
+		n.Flags, master, unixMilli(n.PingSent), unixMilli(n.PongAt), n.shardMaster().ConfigEpoch, link)
 	for _, r := range ranges {
 		b = r.append(append(b, ' '))
 	}
@@ -160,7 +158,7 @@ func (s *State) line(n *Node, ranges []Range, otherPort bool) string {
 	return string(b)
 }
 
-// unixMilli is the time in nodes.conf, where 0 means never.
+// unixMilli returns t in Unix milliseconds, or 0 for the zero time.
 func unixMilli(t time.Time) int64 {
 	if t.IsZero() {
 		return 0

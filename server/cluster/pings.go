@@ -2,26 +2,25 @@ package cluster
 
 import "time"
 
-// Failure detection begins with an unanswered PING, so frequent PINGs shorten a failover, but they cost the
-// square of the number of nodes. In a small cluster the bus therefore has two rates:
-//
-//   - Idle: a node pings only its own shard frequently, and the other nodes in turn.
-//   - Active: every node pings every other frequently. A change of the configuration or an overdue PONG
-//     activates a node, and gossip about the overdue node activates the others.
+// Failure detection starts with an unanswered PING, so frequent PINGs speed up failover, but their cost
+// is quadratic in the number of nodes. Small clusters therefore use two ping rates:
+//   - Idle: a node pings its own shard frequently, and the other nodes round-robin.
+//   - Active: a node pings every node frequently. It switches to this rate on a configuration change or
+//     an overdue PONG. Gossip about the overdue node makes the others switch too.
 
 const (
 	// smallCluster is the number of nodes up to which the bus can afford the active rate.
 	smallCluster = 50
-	// activeIntervals is for how many ping intervals a node stays active after the last reason.
+	// activeIntervals is how many ping intervals the active rate lasts after its latest trigger.
 	activeIntervals = 10
 	// overdueSlack is added to twice the round-trip time before a PONG counts as overdue.
 	overdueSlack = 50 * time.Millisecond
 )
 
-// pings is the state behind the two rates.
+// pings tracks whether the idle or the active ping rate applies.
 type pings struct {
 	activeSince, activeUntil time.Time
-	turnAt                   time.Time // when another shard's node was last pinged in turn
+	roundRobinAt             time.Time // time of the last round-robin PING
 	hadOffset                bool
 }
 
@@ -40,8 +39,8 @@ func (s *State) hasTwoRates() bool { return s.conf.PingInterval == 0 && len(s.no
 
 func (s *State) idle() bool { return s.hasTwoRates() && s.now.After(s.pings.activeUntil) }
 
-// activate switches to the active rate, beginning with a PING to every node, or prolongs it.
-func (s *State) activate() {
+// useActiveRate switches to the active rate, beginning with a PING to every node, or prolongs it.
+func (s *State) useActiveRate() {
 	if s.idle() {
 		s.pings.activeSince = s.now
 	}
@@ -54,42 +53,44 @@ func (s *State) overdue(n *Node) bool {
 		s.since(n.PingSent) > 2*n.roundTrip+overdueSlack
 }
 
-// tickRate activates the bus if there is a reason. Whether a replica has an offset decides if clients are told of it.
+// tickRate switches to the active rate if a PONG is overdue or our offset changes to or from zero.
+// Peers need the latter promptly, because they hide replicas with offset 0 from clients.
 func (s *State) tickRate() {
 	if has := s.opt.Offset() != 0; has != s.pings.hadOffset {
 		s.pings.hadOffset = has
-		s.activate()
+		s.useActiveRate()
 	}
 	for _, n := range s.nodes {
 		if s.overdue(n) {
-			s.activate()
+			s.useActiveRate()
 		}
 	}
 }
 
-// pingDue reports whether n, which owes no PONG, is to be pinged. At the idle rate its own PINGs count as well.
+// pingDue reports whether it is time to ping n, which has no PING outstanding. At the idle rate, any
+// packet from n postpones the PING.
 func (s *State) pingDue(n *Node) bool {
-	silent, unasked := s.since(n.dataAt), s.since(n.PongAt)
+	sincePacket, sincePong := s.since(n.lastPacketAt), s.since(n.PongAt)
 	switch timeout := s.conf.NodeTimeout; {
 	case !s.idle():
-		return unasked >= s.pingInterval() || n.PongAt.Before(s.pings.activeSince)
-	case n.leader() == s.self.leader():
-		return silent >= s.pingInterval()/2 || unasked >= timeout/2 // see followed
+		return sincePong >= s.pingInterval() || n.PongAt.Before(s.pings.activeSince)
+	case n.shardMaster() == s.self.shardMaster():
+		return sincePacket >= s.pingInterval()/2 || sincePong >= timeout/2 // see confirmedByReplicas
 	default:
-		return silent >= timeout/2 || unasked >= timeout
+		return sincePacket >= timeout/2 || sincePong >= timeout
 	}
 }
 
-// pingInTurn pings the node that has been silent longest, once per interval. So a fault that a shard does not
-// notice itself is noticed long before half of the timeout.
-func (s *State) pingInTurn() {
-	if !s.idle() || s.since(s.pings.turnAt) < s.pingInterval() {
+// pingRoundRobin pings the least recently heard node, once per interval. This detects a fault that the
+// affected shard misses well before half the node timeout.
+func (s *State) pingRoundRobin() {
+	if !s.idle() || s.since(s.pings.roundRobinAt) < s.pingInterval() {
 		return
 	}
-	s.pings.turnAt = s.now
+	s.pings.roundRobinAt = s.now
 	var next *Node
 	for _, n := range s.nodes {
-		if n.Connected && n.PingSent.IsZero() && (next == nil || n.dataAt.Before(next.dataAt)) {
+		if n.Connected && n.PingSent.IsZero() && (next == nil || n.lastPacketAt.Before(next.lastPacketAt)) {
 			next = n
 		}
 	}

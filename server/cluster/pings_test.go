@@ -9,12 +9,12 @@ import (
 
 const defaultTimeout = 15 * time.Second
 
-// idleWorld returns a cluster with the default timeout in which nothing has happened for a minute. A positive
+// idleSimulation returns a cluster with the default timeout in which nothing has happened for a minute. A positive
 // interval fixes the ping rate.
-func idleWorld(t *testing.T, seed uint64, nodes int, interval time.Duration) *world {
-	w := newWorld(t, seed, nodes)
-	w.form(nodes / 2)
-	for _, m := range w.machines {
+func idleSimulation(t *testing.T, seed uint64, nodes int, interval time.Duration) *simulation {
+	w := newSimulation(t, seed, nodes)
+	w.bootstrap(nodes / 2)
+	for _, m := range w.nodes {
 		conf := m.conf
 		conf.NodeTimeout, conf.PingInterval = defaultTimeout, interval
 		m.Configure(conf)
@@ -24,9 +24,9 @@ func idleWorld(t *testing.T, seed uint64, nodes int, interval time.Duration) *wo
 }
 
 func TestIdleClusterSendsFewPackets(t *testing.T) {
-	w := idleWorld(t, 1, 20, 0)
+	w := idleSimulation(t, 1, 20, 0)
 	sent := func() (packets int64) {
-		for _, m := range w.machines {
+		for _, m := range w.nodes {
 			packets += m.stats.Sent[wire.Ping] + m.stats.Sent[wire.Pong]
 		}
 		return packets
@@ -45,16 +45,16 @@ func TestIdleRateDelaysNoFailover(t *testing.T) {
 	mean := func(nodes int, interval time.Duration) (replaced, fenced time.Duration) {
 		const step = 10 * time.Millisecond
 		for seed := range uint64(seeds) {
-			w := idleWorld(t, seed, nodes, interval)
+			w := idleSimulation(t, seed, nodes, interval)
 			for n := range nodes {
-				w.cut[[2]int{0, n}] = true
+				w.partitioned[[2]int{0, n}] = true
 			}
 			for range (defaultTimeout + 2*time.Second) / step {
 				w.run(step)
-				if w.machines[nodes/2].self.slots == 0 {
+				if w.nodes[nodes/2].self.slots == 0 {
 					replaced += step
 				}
-				if w.machines[0].Up() {
+				if w.nodes[0].Up() {
 					fenced += step
 				}
 			}

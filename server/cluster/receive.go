@@ -10,10 +10,10 @@ import (
 // Stats counts packets for CLUSTER INFO, by type.
 type Stats struct{ Sent, Received [wire.Types]int64 }
 
-// maxEpoch is the highest epoch that is believed: from there on nobody could be elected.
+// maxEpoch is the highest epoch accepted from a peer. It leaves room for further elections.
 const maxEpoch = 1 << 62
 
-// Received handles a packet that came on a connection.
+// Received handles a packet received on l.
 func (s *State) Received(l *Link, p *wire.Packet, now time.Time) {
 	s.now = now
 	if l.closed || p.CurrentEpoch > maxEpoch || p.ConfigEpoch > maxEpoch {
@@ -23,11 +23,11 @@ func (s *State) Received(l *Link, p *wire.Packet, now time.Time) {
 	sender := s.Node(p.Sender)
 	if sender != nil && sender != s.self {
 		s.bind(l, sender)
-		s.heard(sender, p)
+		s.processHeader(sender, p)
 	}
 	switch p.Type {
 	case wire.Ping, wire.Pong, wire.Meet:
-		s.greeted(l, sender, p)
+		s.handleHeartbeat(l, sender, p)
 		return
 	}
 	if sender == nil || sender == s.self {
@@ -35,56 +35,56 @@ func (s *State) Received(l *Link, p *wire.Packet, now time.Time) {
 	}
 	switch p.Type {
 	case wire.Fail:
-		s.believeFailure(s.Node(p.Failed), sender)
+		s.handleFail(s.Node(p.Failed), sender)
 	case wire.Update:
-		sender.requested.disputed = sender.requested.disputed || l.Outbound // it precedes the PONG
-		s.heedUpdate(p.Claim)
+		sender.requested.disputed = sender.requested.disputed || l.Outbound // the UPDATE precedes the PONG
+		s.handleUpdate(p.Claim)
 	case wire.AuthRequest:
 		if s.VotesDecide() {
-			s.vote(sender, p)
+			s.handleVoteRequest(sender, p)
 		}
 	case wire.AuthAck:
-		s.voted(sender, p)
+		s.handleVote(sender, p)
 	case wire.ManualStart:
 		switch {
 		case !s.VotesDecide():
 		case sender == s.self.Master && p.Master == "":
-			s.succeed()
-		case s.self.IsMaster(): // else it took our place already, and had asked before that
-			s.learnRole(sender, p) // it may follow us since a moment
-			s.handOver(sender)
+			s.handleMasterShutdown()
+		case s.self.IsMaster(): // otherwise this is a stale request from before the sender's promotion
+			s.learnRole(sender, p) // the sender may have only just become our replica
+			s.handleManualStart(sender)
 		}
 	case wire.Publish, wire.PublishShard:
-		s.do(Deliver{Channel: p.Channel, Message: p.Message, Sharded: p.Type == wire.PublishShard})
+		s.emit(Deliver{Channel: p.Channel, Message: p.Message, Sharded: p.Type == wire.PublishShard})
 	}
 }
 
-// heard notes what every packet says of a node that we know.
-func (s *State) heard(n *Node, p *wire.Packet) {
-	n.dataAt = s.now
+// processHeader records the offset and epochs from the header of any packet sent by the known node n.
+func (s *State) processHeader(n *Node, p *wire.Packet) {
+	n.lastPacketAt = s.now
 	n.Offset = int64(p.Offset)
 	if p.CurrentEpoch > s.currentEpoch {
 		s.currentEpoch = p.CurrentEpoch
-		s.saving.due = true
+		s.persist.dirty = true
 	}
-	claims := p.Type == wire.Ping || p.Type == wire.Pong || p.Type == wire.Meet || !s.named() // of others nobody reads the slots
+	claims := p.Type == wire.Ping || p.Type == wire.Pong || p.Type == wire.Meet || !s.hasAssignment() // slots are read only from heartbeats
 	if p.Master == "" && p.ConfigEpoch > n.ConfigEpoch && claims {
 		n.ConfigEpoch = p.ConfigEpoch
-		s.saving.due = true
+		s.persist.dirty = true
 	}
 	if n == s.self.Master && p.Marks&wire.Paused != 0 {
-		s.pausedAt(n.Offset)
+		s.handleMasterPaused(n.Offset)
 	}
 }
 
-// greeted handles PING, MEET and PONG. The first two are always answered, last: who asks has
-// heard of newer claims by then.
-func (s *State) greeted(l *Link, sender *Node, p *wire.Packet) {
+// handleHeartbeat handles PING, MEET and PONG. PING and MEET always get a PONG, which is sent last so
+// that any UPDATE arrives before it.
+func (s *State) handleHeartbeat(l *Link, sender *Node, p *wire.Packet) {
 	if p.Type != wire.Pong {
 		s.learnAddress(l, sender, p.Type)
 	}
 	if s.identify(l, sender, p) {
-		s.learn(l, s.Node(p.Sender), p)
+		s.applyHeartbeat(l, s.Node(p.Sender), p)
 	}
 	if p.Type != wire.Pong {
 		pong := s.gossip(wire.Pong, s.Node(p.Sender))
@@ -102,69 +102,68 @@ func (s *State) learnAddress(l *Link, sender *Node, t wire.Type) {
 	s.addressChecked = s.addressChecked || first
 	if s.conf.Announce.IP == "" && l.local != "" && l.local != s.self.IP && (t == wire.Meet || s.self.IP == "" || first) {
 		s.self.IP = l.local
-		s.saving.due = true
+		s.persist.dirty = true
 		s.logf("IP address for this node updated to %s", l.local)
 	}
 }
 
-// identify settles who is at the other end of a connection. False: a stranger, or not the one
-// that we called.
+// identify matches the peer of l to a node and advances any handshake. It returns false if the sender
+// is unknown or is not the node that we dialed.
 func (s *State) identify(l *Link, sender *Node, p *wire.Packet) bool {
 	n := l.Node
 	switch {
 	case !l.Outbound:
 		if sender == nil && p.Type == wire.Meet {
-			s.handshake(s.addressOf(l, p), 0)
+			s.startHandshake(s.addressOf(l, p), 0)
 		}
 		return sender != nil && sender != s.self
-	case n.Flags&Handshake != 0 && sender != nil: // we know it: only its address is news
+	case n.Flags&Handshake != 0 && sender != nil: // already known, so only update its address
 		if sender != s.self {
-			s.move(sender, s.addressOf(l, p))
+			s.updateAddress(sender, s.addressOf(l, p))
 		}
 		s.remove(n)
 		return false
 	case n.Flags&Handshake != 0:
-		s.accept(n, p)
+		s.completeHandshake(n, p)
 	case n != sender: // another node has this address now
-		s.warnf("%s:%d answers with another id than that of node %s", n.IP, n.BusPort, n.ID)
+		s.warnf("%s:%d replied with an unexpected node ID (expected %s)", n.IP, n.BusPort, n.ID)
 		if n.Flags |= NoAddress; n.Hostname == "" {
 			n.IP, n.Port, n.BusPort = "", 0, 0
 		}
-		s.saving.due = true
-		s.hangUp(l)
+		s.persist.dirty = true
+		s.closeLink(l)
 		return false
 	}
 	return true
 }
 
-// handshake begins to make a node known whose address we have. A connection from it will tell
-// its id.
-func (s *State) handshake(a Address, more Flags) {
+// startHandshake adds a node at address a under a temporary ID. Its first reply supplies the real ID.
+func (s *State) startHandshake(a Address, extraFlags Flags) {
 	for _, n := range s.nodes {
 		if n.Flags&Handshake != 0 && n.IP == a.IP && n.BusPort == a.BusPort {
-			n.Flags |= more
+			n.Flags |= extraFlags
 			return
 		}
 	}
-	s.add(&Node{ID: s.opt.NewID(), Address: a, Flags: Handshake | more})
+	s.add(&Node{ID: s.opt.NewID(), Address: a, Flags: Handshake | extraFlags})
 }
 
-// accept ends a handshake: the node has told its id.
-func (s *State) accept(n *Node, p *wire.Packet) {
+// completeHandshake replaces n's temporary ID with the ID of p's sender.
+func (s *State) completeHandshake(n *Node, p *wire.Packet) {
 	i, _ := s.find(n.ID)
 	s.nodes = slices.Delete(s.nodes, i, i+1)
-	n.ID = string([]byte(p.Sender)) // without the rest of the packet
+	n.ID = string([]byte(p.Sender)) // copy, to avoid retaining the packet
 	n.Flags = Flags(p.Flags) & (Master | Replica | NoFailover | Extends)
 	if n.Flags&Replica == 0 {
 		n.Flags |= Master
 	}
 	delete(s.forgotten, n.ID)
 	s.add(n)
-	s.heard(n, p)
-	s.standing.due = true
+	s.processHeader(n, p)
+	s.health.dirty = true
 }
 
-// addressOf is where the sender of a packet is reached.
+// addressOf returns the address of p's sender.
 func (s *State) addressOf(l *Link, p *wire.Packet) Address {
 	a := Address{IP: string([]byte(p.IP)), Port: int(p.Port), OtherPort: int(p.OtherPort), BusPort: int(p.BusPort)}
 	if a.IP == "" {
@@ -173,8 +172,8 @@ func (s *State) addressOf(l *Link, p *wire.Packet) Address {
 	return a
 }
 
-// move notes that a node has another address.
-func (s *State) move(n *Node, a Address) {
+// updateAddress records n's address and reconnects if it changed.
+func (s *State) updateAddress(n *Node, a Address) {
 	a.Hostname = n.Hostname
 	if a == n.Address && n.Flags&NoAddress == 0 {
 		return
@@ -182,63 +181,63 @@ func (s *State) move(n *Node, a Address) {
 	n.Address = a
 	n.Flags &^= NoAddress
 	n.dialAfter = time.Time{}
-	s.hangUp(n.to)
-	s.saving.due = true
+	s.closeLink(n.outbound)
+	s.persist.dirty = true
 	s.warnf("Address updated for node %s, now %s:%d", n.ID, n.IP, n.Port)
 	if n == s.self.Master {
-		s.do(Follow{n})
+		s.emit(Follow{n})
 	}
 }
 
-// learn takes over what a node that we know says of itself and of others.
-func (s *State) learn(l *Link, n *Node, p *wire.Packet) {
+// applyHeartbeat applies the role, slots, gossip and extensions in a heartbeat from the known node n.
+func (s *State) applyHeartbeat(l *Link, n *Node, p *wire.Packet) {
 	switch {
 	case l.Outbound && p.Type == wire.Pong:
 		if p.Master == s.self.ID && p.Marks&wire.LeadsAlready == 0 && !n.PingSent.IsZero() {
-			n.followedAt = n.PingSent // the answer may have waited for us
+			n.replicaConfirmedAt = n.PingSent // use the send time, since the reply may have been delayed
 		}
 		n.requested.disputed = n.requested.disputed || p.Marks&wire.Disputed != 0
 		n.endorsement = n.requested
-		s.answered(n)
+		s.recordPong(n)
 		if host := l.remote; n.Flags&NoAddress != 0 || p.IP == "" && host != "" && host != n.IP {
-			n.IP, n.Flags = host, n.Flags&^NoAddress // it was found by its name
-			s.saving.due = true
+			n.IP, n.Flags = host, n.Flags&^NoAddress // n was reached by hostname
+			s.persist.dirty = true
 		}
 	case !l.Outbound && p.Type == wire.Ping:
-		s.move(n, s.addressOf(l, p))
+		s.updateAddress(n, s.addressOf(l, p))
 	}
-	const told = NoFailover | Extends
-	n.Flags = n.Flags&^told | Flags(p.Flags)&told
+	const advertised = NoFailover | Extends
+	n.Flags = n.Flags&^advertised | Flags(p.Flags)&advertised
 	if n.Flags&Failed != 0 && n.slots == 0 && p.Master == "" && p.Slots != (wire.Slots{}) {
-		s.clearFailure(n) // it has taken over since it failed. With its slots it would count as failed for long
+		s.clearFailure(n) // n was promoted after failing; once it owns slots, FAIL would take long to clear
 	}
 	s.learnRole(n, p)
 	if s.VotesDecide() {
 		s.learnSlots(l, n, p)
 	} else {
-		s.heed(l, n, p)
+		s.learnSlotsSupervised(l, n, p)
 	}
 	s.learnGossip(n, p.Gossip)
 	s.learnExtensions(n, p.Extensions)
 }
 
-// learnRole notes whether a node is a master, or whose replica it is.
+// learnRole records whether n is a master or a replica, and of which master.
 func (s *State) learnRole(n *Node, p *wire.Packet) {
 	if p.Master == "" {
-		s.promote(n)
+		s.markMaster(n)
 		return
 	}
 	m := s.Node(p.Master)
 	if n.IsMaster() {
 		if n.slots > 0 && p.ConfigEpoch < n.ConfigEpoch && s.since(n.promotedAt) < s.conf.NodeTimeout {
-			return // from before it led: the news came on the other connection
+			return // stale packet from before n's promotion, overtaken on the other link
 		}
-		// Its slots are its master's now, who may not have told us yet.
-		s.heedUpdate(&wire.Claim{Owner: p.Master, ConfigEpoch: p.ConfigEpoch, Slots: p.Slots})
+		// n's slots now belong to its new master, whose own claim may not have arrived yet.
+		s.handleUpdate(&wire.Claim{Owner: p.Master, ConfigEpoch: p.ConfigEpoch, Slots: p.Slots})
 		s.slots.release(n)
 		s.routeAll()
 		n.Flags = n.Flags&^(Master|MigrateTo) | Replica
-		s.saving.due, s.standing.due = true, true
+		s.persist.dirty, s.health.dirty = true, true
 	}
 	if m != nil && m != n && n.Master != m {
 		n.Master = m
@@ -246,21 +245,21 @@ func (s *State) learnRole(n *Node, p *wire.Packet) {
 			m.Flags |= MigrateTo
 		}
 		if m != s.self {
-			s.slots.replace(n, m)
+			s.slots.replacePeer(n, m)
 		}
-		s.saving.due = true
+		s.persist.dirty = true
 	}
 }
 
-// promote notes that another node is a master.
-func (s *State) promote(n *Node) {
+// markMaster records that the peer n is a master.
+func (s *State) markMaster(n *Node) {
 	if n.IsMaster() && n.Master == nil {
 		return
 	}
 	if n.Master != nil && n.Master != s.self {
-		s.slots.replace(n.Master, n)
+		s.slots.replacePeer(n.Master, n)
 	}
 	n.Flags = n.Flags&^Replica | Master | MigrateTo
 	n.Master, n.promotedFrom, n.promotedAt = nil, n.Master, s.now
-	s.saving.due, s.standing.due = true, true
+	s.persist.dirty, s.health.dirty = true, true
 }

@@ -7,20 +7,21 @@ import (
 	"github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
-// redisView is what a node of Redis would make of the packets that a machine gets: who has the slots
-// that have keys. It believes the packet that it read last, and has no other rule but the epochs.
+// redisView models the slot map that a Redis node would derive from the packets that a simNode
+// receives. It tracks only slots with keys. The last packet read wins, subject only to the epoch check.
 type redisView struct {
-	slots []int
-	owner map[int]string // by slot
-	epoch map[string]uint64
-	leads map[string]bool
+	slots    []int
+	owner    map[int]string // node ID by slot
+	epoch    map[string]uint64
+	isMaster map[string]bool
 }
 
-// watchAsRedis begins with what the machine knows. Its own shard must stay as it is.
-func (m *machine) watchAsRedis() {
-	v := &redisView{slots: m.w.slots, owner: map[int]string{}, epoch: map[string]uint64{}, leads: map[string]bool{}}
+// watchAsRedis attaches a redisView initialized from m's current state. The roles in m's own shard must
+// not change afterward.
+func (m *simNode) watchAsRedis() {
+	v := &redisView{slots: m.w.slots, owner: map[int]string{}, epoch: map[string]uint64{}, isMaster: map[string]bool{}}
 	for _, n := range m.nodes {
-		v.epoch[n.ID], v.leads[n.ID] = n.ConfigEpoch, n.IsMaster()
+		v.epoch[n.ID], v.isMaster[n.ID] = n.ConfigEpoch, n.IsMaster()
 	}
 	for _, slot := range m.w.slots {
 		v.owner[slot] = m.Owner(slot).ID
@@ -28,16 +29,17 @@ func (m *machine) watchAsRedis() {
 	m.redis = v
 }
 
-// readAsRedis reads all that was sent on a connection so far. Clients are served after that.
+// readAsRedis feeds all queued packets to the redisView, as Redis drains a link before serving clients,
+// and checks that every slot has an owner.
 func (c *conn) readAsRedis() {
 	v := c.m.redis
 	for _, p := range c.queue[c.ahead:] {
 		v.received(p)
 	}
-	if none := v.ownerless(); len(none) > 0 {
-		c.m.w.failf("a node of Redis in the place of m%d knows no owner of slots %v", c.m.n, none)
+	if none := v.unassigned(); len(none) > 0 {
+		c.m.w.failf("a Redis node in place of m%d would see slots %v as unassigned", c.m.n, none)
 	}
-	c.ahead = len(c.queue) - 1 // the first one is about to go
+	c.ahead = len(c.queue) - 1 // the caller dequeues the first packet next
 }
 
 func (v *redisView) received(p *wire.Packet) {
@@ -48,8 +50,8 @@ func (v *redisView) received(p *wire.Packet) {
 			v.claimed(p.Sender, p.ConfigEpoch, &p.Slots)
 			return
 		}
-		if v.leads[p.Sender] {
-			v.leads[p.Sender] = false
+		if v.isMaster[p.Sender] {
+			v.isMaster[p.Sender] = false
 			maps.DeleteFunc(v.owner, func(_ int, id string) bool { return id == p.Sender })
 		}
 	case wire.Update:
@@ -61,7 +63,7 @@ func (v *redisView) received(p *wire.Packet) {
 }
 
 func (v *redisView) claimed(by string, epoch uint64, slots *wire.Slots) {
-	v.leads[by] = true
+	v.isMaster[by] = true
 	for _, slot := range v.slots {
 		if id, owned := v.owner[slot]; slots.Has(slot) && (!owned || v.epoch[id] < epoch) {
 			v.owner[slot] = by
@@ -69,7 +71,7 @@ func (v *redisView) claimed(by string, epoch uint64, slots *wire.Slots) {
 	}
 }
 
-// ownerless are the slots that nobody has.
-func (v *redisView) ownerless() (slots []int) {
+// unassigned returns the tracked slots that have no owner.
+func (v *redisView) unassigned() (slots []int) {
 	return slices.DeleteFunc(slices.Clone(v.slots), func(slot int) bool { return v.owner[slot] != "" })
 }

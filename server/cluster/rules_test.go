@@ -11,16 +11,16 @@ import (
 	"github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
-// member is a State in the middle of a cluster: it is node 1 with the slots 0 to 99, and the others
-// speak to it through connections that only exist here.
-type member struct {
+// testNode is the State of node 1, which owns slots 0 to 99, with fake links to its peers.
+type testNode struct {
 	*State
 	t     testing.TB
 	links map[string]*Link
 }
 
-// Nodes 2 and 3 are masters with the slots 100 to 199 and the rest; node 4 is a replica of 3.
-func newMember(t testing.TB) *member {
+// newTestNode returns node 1 of a four-node cluster. Node 2 owns slots 100 to 199, node 3 owns the
+// rest, and node 4 replicates node 3.
+func newTestNode(t testing.TB) *testNode {
 	text := id(1) + " 10.0.0.1:7000@17000 myself,master - 0 0 1 connected 0-99\n" +
 		id(2) + " 10.0.0.2:7000@17000 master - 0 0 2 connected 100-199\n" +
 		id(3) + " 10.0.0.3:7000@17000 master - 0 0 3 connected 200-16383\n" +
@@ -32,7 +32,7 @@ func newMember(t testing.TB) *member {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := &member{State: s, t: t, links: map[string]*Link{}}
+	m := &testNode{State: s, t: t, links: map[string]*Link{}}
 	s.Tick(start)
 	for _, a := range s.Take() {
 		if dial, ok := a.(Dial); ok {
@@ -43,12 +43,13 @@ func newMember(t testing.TB) *member {
 	return m
 }
 
-// hears handles a packet of node n, and returns what is decided: all is on disk at once.
-func (m *member) hears(n int, p *wire.Packet, change func(*wire.Packet)) string {
+// receive delivers a packet from node n and returns a summary of the resulting actions. Saves complete
+// immediately.
+func (m *testNode) receive(n int, p *wire.Packet, change func(*wire.Packet)) string {
 	m.t.Helper()
 	node := m.Node(id(n))
-	p.Header = wire.Header{Sender: node.ID, Slots: node.leader().claims, CurrentEpoch: m.currentEpoch,
-		ConfigEpoch: node.leader().ConfigEpoch, IP: node.IP, Port: 7000, BusPort: 17000, Flags: uint16(node.Flags)}
+	p.Header = wire.Header{Sender: node.ID, Slots: node.shardMaster().claims, CurrentEpoch: m.currentEpoch,
+		ConfigEpoch: node.shardMaster().ConfigEpoch, IP: node.IP, Port: 7000, BusPort: 17000, Flags: uint16(node.Flags)}
 	if node.Master != nil {
 		p.Master = node.Master.ID
 	}
@@ -56,16 +57,16 @@ func (m *member) hears(n int, p *wire.Packet, change func(*wire.Packet)) string 
 		change(p)
 	}
 	m.Received(m.links[node.ID], p, m.now)
-	return m.decisions()
+	return m.drainActions()
 }
 
-func (m *member) decisions() string {
-	var words []string
+func (m *testNode) drainActions() string {
+	var summary []string
 	for {
 		m.Turn(m.now)
 		actions := m.Take()
 		if len(actions) == 0 {
-			return strings.Join(words, ", ")
+			return strings.Join(summary, ", ")
 		}
 		for _, a := range actions {
 			switch a := a.(type) {
@@ -73,22 +74,23 @@ func (m *member) decisions() string {
 				m.Saved(nil, m.now)
 			case Send:
 				if a.Packet.Type != wire.Ping && a.Packet.Type != wire.Pong {
-					words = append(words, fmt.Sprintf("%v to %s", a.Packet.Type, a.Link.Node.ID[38:]))
+					summary = append(summary, fmt.Sprintf("%v to %s", a.Packet.Type, a.Link.Node.ID[38:]))
 				}
 			case Follow:
-				words = append(words, "follow "+a.Master.ID[38:])
+				summary = append(summary, "follow "+a.Master.ID[38:])
 			case DeleteKeys:
-				words = append(words, fmt.Sprintf("delete %v", a.Slots))
+				summary = append(summary, fmt.Sprintf("delete %v", a.Slots))
 			}
 		}
 	}
 }
 
-// A master votes once in an epoch, for a replica of a failed master with the newest claim.
+// A master votes at most once per epoch, and only for a replica whose master has failed and whose slot
+// claim is current.
 func TestVotes(t *testing.T) {
-	request := func(change func(*wire.Packet)) func(*member) string {
-		return func(m *member) string {
-			return m.hears(4, &wire.Packet{Type: wire.AuthRequest}, func(p *wire.Packet) {
+	request := func(change func(*wire.Packet)) func(*testNode) string {
+		return func(m *testNode) string {
+			return m.receive(4, &wire.Packet{Type: wire.AuthRequest}, func(p *wire.Packet) {
 				p.CurrentEpoch = m.currentEpoch + 1
 				if change != nil {
 					change(p)
@@ -96,25 +98,25 @@ func TestVotes(t *testing.T) {
 			})
 		}
 	}
-	failed := func(m *member) string { return m.hears(2, &wire.Packet{Type: wire.Fail, Failed: id(3)}, nil) }
-	wait := func(m *member) string { m.now = m.now.Add(2*m.conf.NodeTimeout + 1); return "" }
+	failed := func(m *testNode) string { return m.receive(2, &wire.Packet{Type: wire.Fail, Failed: id(3)}, nil) }
+	wait := func(m *testNode) string { m.now = m.now.Add(2*m.conf.NodeTimeout + 1); return "" }
 	for _, c := range []struct {
 		name string
-		want string // of the last step
-		do   []func(*member) string
+		want string // output of the last step
+		do   []func(*testNode) string
 	}{
-		{"its master has failed", "auth-ack to 04", []func(*member) string{failed, request(nil)}},
-		{"its master is up", "", []func(*member) string{request(nil)}},
-		{"its master is up, but an operator wants it", "auth-ack to 04", []func(*member) string{
+		{"its master has failed", "auth-ack to 04", []func(*testNode) string{failed, request(nil)}},
+		{"its master is up", "", []func(*testNode) string{request(nil)}},
+		{"manual failover while the master is up", "auth-ack to 04", []func(*testNode) string{
 			request(func(p *wire.Packet) { p.Marks = wire.Forced })}},
-		{"again in the same epoch", "", []func(*member) string{failed, request(nil), wait,
+		{"again in the same epoch", "", []func(*testNode) string{failed, request(nil), wait,
 			request(func(p *wire.Packet) { p.CurrentEpoch-- })}},
-		{"again too soon", "", []func(*member) string{failed, request(nil), request(nil)}},
-		{"again later", "auth-ack to 04", []func(*member) string{failed, request(nil), wait, request(nil)}},
-		{"an old epoch", "", []func(*member) string{failed, request(func(p *wire.Packet) { p.CurrentEpoch = 2 })}},
-		{"a slot has a newer owner", "", []func(*member) string{failed, request(func(p *wire.Packet) { p.ConfigEpoch = 1; p.Slots.Add(150) })}},
+		{"again too soon", "", []func(*testNode) string{failed, request(nil), request(nil)}},
+		{"again later", "auth-ack to 04", []func(*testNode) string{failed, request(nil), wait, request(nil)}},
+		{"an old epoch", "", []func(*testNode) string{failed, request(func(p *wire.Packet) { p.CurrentEpoch = 2 })}},
+		{"a slot has a newer owner", "", []func(*testNode) string{failed, request(func(p *wire.Packet) { p.ConfigEpoch = 1; p.Slots.Add(150) })}},
 	} {
-		m, got := newMember(t), ""
+		m, got := newTestNode(t), ""
 		for _, step := range c.do {
 			got = step(m)
 		}
@@ -124,11 +126,11 @@ func TestVotes(t *testing.T) {
 	}
 }
 
-// A vote leaves when it is on disk, and not at all if the disk is full.
+// A vote is sent only after it is persisted, and never if the disk is full.
 func TestVoteWaitsForTheDisk(t *testing.T) {
 	for _, failure := range []error{nil, fmt.Errorf("no space left on device")} {
-		m := newMember(t)
-		m.decisions()
+		m := newTestNode(t)
+		m.drainActions()
 		m.now = m.now.Add(time.Second)
 		m.Received(m.links[id(2)], &wire.Packet{Type: wire.Fail, Failed: id(3), Header: wire.Header{Sender: id(2)}}, m.now)
 		m.Received(m.links[id(4)], &wire.Packet{Type: wire.AuthRequest, Header: wire.Header{Sender: id(4), Master: id(3),
@@ -143,16 +145,16 @@ func TestVoteWaitsForTheDisk(t *testing.T) {
 			return n
 		}
 		if n := votes(); n != 0 {
-			t.Errorf("%d votes left before the disk had them", n)
+			t.Errorf("%d votes were sent before the save", n)
 		}
 		m.Saved(failure, m.now)
 		if n, want := votes(), map[bool]int{true: 1, false: 0}[failure == nil]; n != want {
-			t.Errorf("%d votes after the disk said %v, want %d", n, failure, want)
+			t.Errorf("%d votes after the save returned %v, want %d", n, failure, want)
 		}
 	}
 }
 
-// Of two claims to a slot the one with the higher config epoch wins.
+// When two masters claim a slot, the higher config epoch wins.
 func TestClaims(t *testing.T) {
 	claim := func(epoch uint64, from, to int) func(*wire.Packet) {
 		return func(p *wire.Packet) {
@@ -164,29 +166,29 @@ func TestClaims(t *testing.T) {
 	}
 	for _, c := range []struct {
 		name   string
-		before func(*member)
+		before func(*testNode)
 		change func(*wire.Packet)
 		want   string
-		owner  int // of slot 99 afterwards
+		owner  int // expected owner of slot 99
 	}{
-		{"a newer claim to a part of ours", nil, claim(9, 98, 99), "delete [98 99]", 2},
-		{"a newer claim to all of ours", nil, claim(9, 0, 99), "follow 02, update to 03, update to 04", 2},
-		{"an older claim", func(m *member) { m.self.ConfigEpoch = 8 }, claim(2, 98, 99), "update to 02", 1},
-		{"a slot that we are importing", func(m *member) {
+		{"newer claim to some of our slots", nil, claim(9, 98, 99), "delete [98 99]", 2},
+		{"newer claim to all of our slots", nil, claim(9, 0, 99), "follow 02, update to 03, update to 04", 2},
+		{"an older claim", func(m *testNode) { m.self.ConfigEpoch = 8 }, claim(2, 98, 99), "update to 02", 1},
+		{"a slot that we are importing", func(m *testNode) {
 			m.setOwner(99, m.Node(id(3)))
 			if err := m.SetImporting(99, id(3)); err != nil {
 				t.Fatal(err)
 			}
 		}, claim(9, 99, 99), "", 3},
 	} {
-		m := newMember(t)
+		m := newTestNode(t)
 		m.conf.ReplicaMigration = true
-		m.decisions()
+		m.drainActions()
 		if c.before != nil {
 			c.before(m)
-			m.decisions()
+			m.drainActions()
 		}
-		if got := m.hears(2, &wire.Packet{Type: wire.Pong}, c.change); got != c.want {
+		if got := m.receive(2, &wire.Packet{Type: wire.Pong}, c.change); got != c.want {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
 		}
 		if got := m.Owner(99).ID; got != id(c.owner) {
@@ -195,101 +197,102 @@ func TestClaims(t *testing.T) {
 	}
 }
 
-// A slot that comes back while its old keys are being deleted is not served before they are gone.
-func TestSlotComesBack(t *testing.T) {
-	m := newMember(t)
-	m.standing.up = true
+// A slot that is regained while its stale keys are being deleted is not served until the deletion
+// finishes.
+func TestRegainedSlotWaitsForDeletion(t *testing.T) {
+	m := newTestNode(t)
+	m.health.up = true
 	m.routeAll()
 	claim := func(epoch uint64) func(*wire.Packet) {
 		return func(p *wire.Packet) { p.ConfigEpoch, p.CurrentEpoch = epoch, epoch; p.Slots.Add(99) }
 	}
-	if got := m.hears(2, &wire.Packet{Type: wire.Pong}, claim(9)); got != "delete [99]" {
+	if got := m.receive(2, &wire.Packet{Type: wire.Pong}, claim(9)); got != "delete [99]" {
 		t.Fatal(got)
 	}
 	if err := m.SetImporting(99, id(2)); err == nil {
-		t.Error("old keys may mix with those that are moved here")
+		t.Error("SetImporting succeeded on a slot with stale keys")
 	}
 	if err := m.SetOwner(99, id(1), 0); err != nil {
 		t.Fatal(err)
 	}
 	if m.Route(99) != 0 || m.Route(98) != Serve {
-		t.Error("old keys are served, or others are not")
+		t.Error("want slot 99 unavailable and slot 98 served")
 	}
 	if m.Deleted(99); m.Route(99) != Serve {
-		t.Error("it is not served although they are gone")
+		t.Error("slot 99 is not served after its stale keys were deleted")
 	}
 }
 
-// Of two masters with one epoch, the one with the lower ID takes another once a majority endorses its claim.
+// On a config epoch collision, the master with the lower ID bumps its epoch once a majority endorses
+// its claim.
 func TestEpochsCollide(t *testing.T) {
-	m := newMember(t)
+	m := newTestNode(t)
 	m.self.ConfigEpoch = 2
-	m.tell()
-	m.decisions()
-	if m.hears(2, &wire.Packet{Type: wire.Pong}, nil); m.self.ConfigEpoch != 2 {
-		t.Error("a PONG to an earlier claim counts")
+	m.saveAndAnnounce()
+	m.drainActions()
+	if m.receive(2, &wire.Packet{Type: wire.Pong}, nil); m.self.ConfigEpoch != 2 {
+		t.Error("a PONG for an earlier epoch counted as an endorsement")
 	}
-	m.hears(2, &wire.Packet{Type: wire.Pong}, nil)
+	m.receive(2, &wire.Packet{Type: wire.Pong}, nil)
 	if m.self.ConfigEpoch != 4 || m.Node(id(2)).ConfigEpoch != 2 {
 		t.Errorf("epochs %d and %d, want 4 and 2", m.self.ConfigEpoch, m.Node(id(2)).ConfigEpoch)
 	}
 }
 
-// A forgotten node is not brought back by gossip, for a minute.
+// Gossip does not re-add a forgotten node for one minute.
 func TestForget(t *testing.T) {
-	m := newMember(t)
+	m := newTestNode(t)
 	if err := m.Forget(id(4)); err != nil {
 		t.Fatal(err)
 	}
 	gossip := []wire.Gossip{{ID: id(4), IP: "10.0.0.4", Port: 7000, BusPort: 17000, Flags: uint16(Replica)}}
-	m.hears(2, &wire.Packet{Type: wire.Pong, Gossip: gossip}, nil)
+	m.receive(2, &wire.Packet{Type: wire.Pong, Gossip: gossip}, nil)
 	if m.Node(id(4)) != nil {
-		t.Error("it came back at once")
+		t.Error("gossip re-added the forgotten node immediately")
 	}
-	m.now = m.now.Add(forgetFor + 1)
+	m.now = m.now.Add(forgetTTL + 1)
 	m.forgetExpired()
-	m.hears(2, &wire.Packet{Type: wire.Pong, Gossip: gossip}, nil)
+	m.receive(2, &wire.Packet{Type: wire.Pong, Gossip: gossip}, nil)
 	if m.Node(id(4)) == nil {
-		t.Error("it may not come back at all")
+		t.Error("gossip did not re-add the node after the ban expired")
 	}
 }
 
-// A node that calls from another address is found there, and followed there if it is our master.
-func TestNodeMoves(t *testing.T) {
-	m := newMember(t)
+// When a known node connects from a new IP address, its address is updated and the old link is closed.
+func TestNodeAddressChanges(t *testing.T) {
+	m := newTestNode(t)
 	l := m.Accept(nil, "10.0.0.9", "10.0.0.1", m.now)
 	m.links[id(2)] = l
-	m.hears(2, &wire.Packet{Type: wire.Ping}, func(p *wire.Packet) { p.IP = "" })
-	if n := m.Node(id(2)); n.IP != "10.0.0.9" || n.to != nil && n.to.open {
-		t.Errorf("it is looked for at %s", n.IP)
+	m.receive(2, &wire.Packet{Type: wire.Ping}, func(p *wire.Packet) { p.IP = "" })
+	if n := m.Node(id(2)); n.IP != "10.0.0.9" || n.outbound != nil && n.outbound.open {
+		t.Errorf("address not updated or old link still open: IP is %s", n.IP)
 	}
 }
 
-// A replica may ask its master to hand over before it has said that it is one.
+// A master accepts MFSTART from a new replica that has not yet announced its role.
 func TestNewReplicaTakesOver(t *testing.T) {
-	m := newMember(t)
-	m.hears(2, &wire.Packet{Type: wire.ManualStart}, func(p *wire.Packet) { p.Master = m.self.ID })
-	if m.handover.replica != m.Node(id(2)) {
-		t.Errorf("it hands over to %v", m.handover.replica)
+	m := newTestNode(t)
+	m.receive(2, &wire.Packet{Type: wire.ManualStart}, func(p *wire.Packet) { p.Master = m.self.ID })
+	if m.manualFailover.replica != m.Node(id(2)) {
+		t.Errorf("manual failover replica = %v, want node 2", m.manualFailover.replica)
 	}
 }
 
-// Strangers who connect and say nothing cannot take all descriptors.
-func TestStrangersAreBounded(t *testing.T) {
-	m := newMember(t)
+// Idle connections from unidentified peers cannot exhaust file descriptors.
+func TestUnidentifiedLinksAreLimited(t *testing.T) {
+	m := newTestNode(t)
 	n := 0
 	for ; !m.Crowded() && n < 1000; n++ {
 		m.Accept(nil, "10.0.0.9", "10.0.0.1", m.now)
 	}
-	if want := len(m.Nodes()) + strangersMost; n != want {
-		t.Errorf("%d are let in, want %d", n, want)
+	if want := len(m.Nodes()) + maxUnidentifiedLinks; n != want {
+		t.Errorf("accepted %d links, want %d", n, want)
 	}
 }
 
-// Keys that have moved to a master, or come from one, are with the replica that took its place: the
-// move goes on there.
-func TestMoveOutlivesFailover(t *testing.T) {
-	m := newMember(t)
+// When the other end of a slot migration fails over, the migration continues with the promoted replica.
+func TestMigrationSurvivesFailover(t *testing.T) {
+	m := newTestNode(t)
 	if err := errors.Join(m.SetMigrating(5, id(3)), m.SetImporting(300, id(3))); err != nil {
 		t.Fatal(err)
 	}
@@ -297,18 +300,18 @@ func TestMoveOutlivesFailover(t *testing.T) {
 		p.Master, p.ConfigEpoch, p.CurrentEpoch = "", 9, 9
 		p.Slots.Add(300)
 	}
-	m.hears(4, &wire.Packet{Type: wire.Pong}, leads)
-	m.hears(3, &wire.Packet{Type: wire.Pong}, func(p *wire.Packet) { p.Master = id(4) })
-	m.hears(4, &wire.Packet{Type: wire.Pong}, leads)
+	m.receive(4, &wire.Packet{Type: wire.Pong}, leads)
+	m.receive(3, &wire.Packet{Type: wire.Pong}, func(p *wire.Packet) { p.Master = id(4) })
+	m.receive(4, &wire.Packet{Type: wire.Pong}, leads)
 	if to, from := m.Migrating(5), m.Importing(300); to != m.Node(id(4)) || from != to || m.Owner(300) != to {
 		t.Errorf("migrating to %s, importing from %s, which owns it: %v", to.ID, from.ID, m.Owner(300) == from)
 	}
 }
 
-// A slot that has moved here does not go back to a master that has not heard of it, whatever epoch that
-// one has by now. Once it has, it may claim the slot like anybody else.
-func TestMovedSlotStays(t *testing.T) {
-	m := newMember(t)
+// A migrated slot does not revert to a source that missed the end of the migration, however high the
+// source's epoch is. Once the source has dropped the slot, it may claim it again normally.
+func TestMigratedSlotIsDefended(t *testing.T) {
+	m := newTestNode(t)
 	if err := errors.Join(m.SetImporting(150, id(2)), m.SetOwner(150, id(1), 0)); err != nil {
 		t.Fatal(err)
 	}
@@ -319,23 +322,23 @@ func TestMovedSlotStays(t *testing.T) {
 			}
 		}
 	}
-	m.hears(2, &wire.Packet{Type: wire.Pong}, claim(50, true))
+	m.receive(2, &wire.Packet{Type: wire.Pong}, claim(50, true))
 	if m.Owner(150) != m.self || m.self.ConfigEpoch <= 50 {
-		t.Errorf("it belongs to %s, and our epoch is %d", m.Owner(150).ID, m.self.ConfigEpoch)
+		t.Errorf("slot 150 belongs to %s, and our epoch is %d", m.Owner(150).ID, m.self.ConfigEpoch)
 	}
-	m.hears(2, &wire.Packet{Type: wire.Pong}, claim(50, false))
-	m.hears(2, &wire.Packet{Type: wire.Pong}, claim(90, true))
+	m.receive(2, &wire.Packet{Type: wire.Pong}, claim(50, false))
+	m.receive(2, &wire.Packet{Type: wire.Pong}, claim(90, true))
 	if m.Owner(150) != m.Node(id(2)) {
-		t.Error("it cannot be taken")
+		t.Error("a later claim did not win slot 150")
 	}
 }
 
-// A move of many slots does not wait for the disk at each: our epoch is there since the first one, and a
-// line at the end of nodes.conf keeps the others. It also comes back from a file that was cut off.
-func TestMovedSlotIsNoted(t *testing.T) {
-	m := newMember(t)
+// Only the first imported slot needs a full save, which persists the epoch. Later slots are appended to
+// nodes.conf, and the file still loads if the last append is torn.
+func TestMigratedSlotIsAppended(t *testing.T) {
+	m := newTestNode(t)
 	var file []byte
-	take := func(slot int) (saves, notes int) {
+	take := func(slot int) (saves, appends int) {
 		if err := errors.Join(m.SetImporting(slot, id(2)), m.SetOwner(slot, id(1), 0)); err != nil {
 			t.Fatal(err)
 		}
@@ -347,28 +350,28 @@ func TestMovedSlotIsNoted(t *testing.T) {
 					saves, file = saves+1, a.Text
 					m.Saved(nil, m.now)
 				case Note:
-					notes, file = notes+1, append(file, a.Text...)
+					appends, file = appends+1, append(file, a.Text...)
 					if m.Keeps(slot) {
-						t.Errorf("slot %d is promised before it is written", slot)
+						t.Errorf("slot %d is reported as persisted before the append", slot)
 					}
 					m.Noted(nil, m.now)
 				}
 			}
 		}
 		if !m.Keeps(slot) {
-			t.Errorf("slot %d is not kept", slot)
+			t.Errorf("slot %d is not persisted", slot)
 		}
-		return saves, notes
+		return saves, appends
 	}
-	if saves, notes := take(150); saves != 1 || notes != 0 {
-		t.Errorf("the first slot: %d saves, %d notes", saves, notes)
+	if saves, appends := take(150); saves != 1 || appends != 0 {
+		t.Errorf("first slot: %d saves, %d appends", saves, appends)
 	}
 	for slot := 151; slot < 154; slot++ {
-		if saves, notes := take(slot); saves != 0 || notes != 1 {
-			t.Errorf("slot %d: %d saves, %d notes", slot, saves, notes)
+		if saves, appends := take(slot); saves != 0 || appends != 1 {
+			t.Errorf("slot %d: %d saves, %d appends", slot, saves, appends)
 		}
 	}
-	for cut := range len(takenLine) + 4 { // the last line is lost, or whole
+	for cut := range len(takenSlotsPrefix) + 4 { // the last line is applied completely or not at all
 		s, err := Load(file[:len(file)-cut], config(), options(), m.now)
 		if err != nil {
 			t.Fatalf("%d bytes are missing: %v", cut, err)
@@ -381,20 +384,20 @@ func TestMovedSlotIsNoted(t *testing.T) {
 		t.Error("a file without its epochs is accepted")
 	}
 	m.conf.SyncMoves = true
-	if saves, notes := take(154); saves != 1 || notes != 0 {
-		t.Errorf("with each write on disk: %d saves, %d notes", saves, notes)
+	if saves, appends := take(154); saves != 1 || appends != 0 {
+		t.Errorf("with SyncMoves: %d saves, %d appends", saves, appends)
 	}
 }
 
-// Keys move as soon as a slot is open, so it is open after a restart, too, and closed if it was closed: what
-// nodes.conf said before the last command is not enough.
-func TestOpenSlotIsNoted(t *testing.T) {
-	m := newMember(t)
-	m.tell()
+// Keys may migrate as soon as a slot is open, so every change of the migrating or importing state must
+// survive a restart.
+func TestOpenSlotIsAppended(t *testing.T) {
+	m := newTestNode(t)
+	m.saveAndAnnounce()
 	var file []byte
 	for _, step := range []struct {
 		do   func() error
-		want string // of the slots 50, which is ours, and 150
+		want string // migration state of slot 50 (owned by this node) and slot 150
 	}{
 		{func() error { return m.SetMigrating(50, id(2)) }, "to " + id(2)},
 		{func() error { return m.SetImporting(150, id(2)) }, "to " + id(2) + " from " + id(2)},
@@ -434,28 +437,27 @@ func TestOpenSlotIsNoted(t *testing.T) {
 	}
 }
 
-// A slot that is no longer ours by the time that the file can be written is not noted.
-func TestLostSlotIsNotNoted(t *testing.T) {
-	m := newMember(t)
-	m.tell()
+// An imported slot that is lost again before the append is not written to nodes.conf.
+func TestLostSlotIsNotAppended(t *testing.T) {
+	m := newTestNode(t)
+	m.saveAndAnnounce()
 	m.Turn(m.now)
 	if err := errors.Join(m.SetImporting(150, id(2)), m.SetOwner(150, id(1), 0)); err != nil {
 		t.Fatal(err)
 	}
-	m.saving.taken, m.saving.opened = []int{150, 151}, nil
+	m.persist.taken, m.persist.opened = []int{150, 151}, nil
 	m.Saved(nil, m.now)
-	m.saving.due = false
+	m.persist.dirty = false
 	m.Take()
 	m.Turn(m.now)
-	if a := m.Take(); len(a) != 1 || string(a[0].(Note).Text) != takenLine+"150\n" {
+	if a := m.Take(); len(a) != 1 || string(a[0].(Note).Text) != takenSlotsPrefix+"150\n" {
 		t.Errorf("%v", a)
 	}
 }
 
-// Who waits for nodes.conf waits for what is being written, and for another file only if something has
-// changed since.
+// Hurry triggers a second save only if the state changed after the save in flight began.
 func TestHurryWritesNothingTwice(t *testing.T) {
-	m := newMember(t)
+	m := newTestNode(t)
 	saves := func() (n int) {
 		m.Turn(m.now)
 		for _, a := range m.Take() {
@@ -465,19 +467,19 @@ func TestHurryWritesNothingTwice(t *testing.T) {
 		}
 		return n
 	}
-	m.tell()
+	m.saveAndAnnounce()
 	if n := saves(); n != 1 {
-		t.Fatalf("%d files are written", n)
+		t.Fatalf("%d saves, want 1", n)
 	}
 	m.Hurry()
 	if m.Saved(nil, m.now); saves() != 0 {
-		t.Error("the same is written again")
+		t.Error("unchanged state was saved again")
 	}
-	m.tell()
+	m.saveAndAnnounce()
 	saves()
-	m.saving.due = true // a change that nobody waits for
+	m.persist.dirty = true // a non-urgent change
 	m.Hurry()
 	if m.Saved(nil, m.now); saves() != 1 {
-		t.Error("what has changed meanwhile is not written at once")
+		t.Error("a change made during the save was not saved immediately")
 	}
 }

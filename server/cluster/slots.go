@@ -10,50 +10,52 @@ import (
 	"github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
-// Slots is how many there are; a slot is a number below it.
+// Slots is the number of hash slots.
 const Slots = 16384
 
-// Route says in one byte whether a command on a slot runs here; see [State.Route].
+// Route is a bit set that says whether commands on a slot can execute locally; see [State.Route].
 type Route uint8
 
 // The bits of a Route.
 const (
-	// Serve: the slot is ours and closed, and the cluster is up.
+	// Serve means that this node owns the slot, the slot is stable, and the cluster is up.
 	Serve Route = 1 << iota
-	// Copy: the slot is our master's, and the cluster is up: clients with READONLY read here.
+	// Copy means that our master owns the slot and the cluster is up, so READONLY clients may read
+	// locally.
 	Copy
 )
 
-// slots is the table of who owns what. A slot is open while its keys move from one node to
-// another; only these two know of it.
-type slots struct {
+// slotTable holds the owner and migration state of each slot. A slot is open while it is migrating or
+// importing, which only the source and the target know.
+type slotTable struct {
 	routes    [Slots]Route
 	owner     [Slots]*Node
-	assigned  int // how many have an owner
+	assigned  int // number of slots that have an owner
 	migrating map[int]*Node
 	importing map[int]*Node
 
-	// taken are slots whose keys have moved here, and from whom, until that one no longer claims them.
-	taken map[int]*Node
+	// importedFrom maps each slot migrated to this node to its previous owner, until that node stops
+	// claiming it.
+	importedFrom map[int]*Node
 
-	// Slots that their owner no longer claims. They stay with it, so that clients see no error,
-	// until anybody else claims them.
-	disowned  wire.Slots
-	abandoned int // how many these are
+	// disowned holds the slots that their owner no longer advertises. They stay assigned to it until
+	// another node claims them, so that clients see no errors.
+	disowned    wire.Slots
+	numDisowned int
 
-	outdated wire.Slots // see Outdated
-	held     wire.Slots // see HoldSlots
-	heldFor  string
-	promised map[int]uint64 // see Promise
+	outdated  wire.Slots // see Outdated
+	paused    wire.Slots // see HoldSlots
+	pausedFor string
+	staged    map[int]uint64 // see Promise
 }
 
-func (t *slots) init() {
-	t.migrating, t.importing, t.taken = map[int]*Node{}, map[int]*Node{}, map[int]*Node{}
+func (t *slotTable) init() {
+	t.migrating, t.importing, t.importedFrom = map[int]*Node{}, map[int]*Node{}, map[int]*Node{}
 	t.outdated = wire.Slots{}
 }
 
-// release takes all slots of a node from it.
-func (t *slots) release(n *Node) {
+// release unassigns all slots of n.
+func (t *slotTable) release(n *Node) {
 	for slot, owner := range t.owner {
 		if owner == n {
 			t.set(slot, nil)
@@ -61,13 +63,13 @@ func (t *slots) release(n *Node) {
 	}
 }
 
-// replace lets moves from and to a node go on with another one, or end if that is nil: a replica that
-// took its place has the keys that had moved.
-func (t *slots) replace(n, by *Node) {
+// replacePeer redirects migrations to or from n to its promoted replica by, which has the migrated
+// keys. If by is nil, the migrations are canceled.
+func (t *slotTable) replacePeer(n, by *Node) {
 	if failpoint.Made(failpoint.EndMoves) {
 		by = nil
 	}
-	for _, open := range []map[int]*Node{t.migrating, t.importing, t.taken} {
+	for _, open := range []map[int]*Node{t.migrating, t.importing, t.importedFrom} {
 		for slot, other := range open {
 			if other != n {
 				continue
@@ -79,8 +81,8 @@ func (t *slots) replace(n, by *Node) {
 	}
 }
 
-// set gives a slot to a node, or to nobody. The route is the State's.
-func (t *slots) set(slot int, n *Node) {
+// set assigns slot to n, or unassigns it if n is nil. The caller must update the route.
+func (t *slotTable) set(slot int, n *Node) {
 	if old := t.owner[slot]; old != nil {
 		old.slots--
 		old.claims.Remove(slot)
@@ -94,52 +96,53 @@ func (t *slots) set(slot int, n *Node) {
 	t.reown(slot)
 }
 
-// disown notes that the owner of a slot no longer claims it.
-func (t *slots) disown(slot int) {
+// disown records that the owner of slot no longer advertises it.
+func (t *slotTable) disown(slot int) {
 	if !t.disowned.Has(slot) {
 		t.disowned.Add(slot)
-		t.abandoned++
+		t.numDisowned++
 	}
 }
 
-// reown notes that it does.
-func (t *slots) reown(slot int) {
+// reown reverses disown.
+func (t *slotTable) reown(slot int) {
 	if t.disowned.Has(slot) {
 		t.disowned.Remove(slot)
-		t.abandoned--
+		t.numDisowned--
 	}
 }
 
-// Route says whether commands on a slot run here. It is all that the usual command asks.
+// Route returns the precomputed routing bits of slot. It is the only lookup on the command fast path.
 func (s *State) Route(slot int) Route { return s.slots.routes[slot&(Slots-1)] }
 
-// Owner is the master of a slot, nil if it has none.
+// Owner returns the master that owns slot, or nil if it is unassigned.
 func (s *State) Owner(slot int) *Node { return s.slots.owner[slot] }
 
-// Migrating is the node that keys of our slot are moving to, nil if it is closed.
+// Migrating returns the node that slot is migrating to, or nil.
 func (s *State) Migrating(slot int) *Node { return s.slots.migrating[slot] }
 
 // MigratingSlots lists the slots for which Migrating is not nil, in any order.
 func (s *State) MigratingSlots() []int { return slices.Collect(maps.Keys(s.slots.migrating)) }
 
-// Importing is the node that keys of a slot come from, nil if we are not importing it.
+// Importing returns the node that slot is being imported from, or nil.
 func (s *State) Importing(slot int) *Node { return s.slots.importing[slot] }
 
-// Held are the slots of this server's shard: its own, or its master's.
-func (s *State) Held() *wire.Slots { return &s.self.leader().claims }
+// Held returns the slots of this node's shard.
+func (s *State) Held() *wire.Slots { return &s.self.shardMaster().claims }
 
-// Outdated tells whether the keys that we have of a slot are old: another master took it, and
-// they are being deleted. If it comes back meanwhile, it is not served before that is done.
+// Outdated reports whether the local keys of slot are stale and being deleted, because another master
+// took the slot. If this node regains the slot, it does not serve it until the deletion finishes.
 func (s *State) Outdated(slot int) bool { return s.slots.outdated.Has(slot) }
 
 // OwnsSlots reports whether this node is a master with at least one slot.
 func (s *State) OwnsSlots() bool { return s.self.slots > 0 }
 
-// OutdatedSlots lists them, in order. On a replica there are none: it waits for its master.
+// OutdatedSlots returns the Outdated slots in ascending order. A replica has none, since its master
+// drives the deletion.
 func (s *State) OutdatedSlots() []int { return s.slots.outdated.Without(&wire.Slots{}) }
 
-// Outdate tells that the keys of these slots are old, as DeleteKeys does in the other direction:
-// somebody began to delete them whose place this server takes.
+// Outdate marks the local keys of slots as stale without emitting DeleteKeys. A promoted replica uses
+// it to resume a deletion that its master started.
 func (s *State) Outdate(slots []int) {
 	for _, slot := range slots {
 		s.slots.outdated.Add(slot)
@@ -147,31 +150,31 @@ func (s *State) Outdate(slots []int) {
 	}
 }
 
-// Deleted must be called when the outdated keys of a slot are gone.
+// Deleted must be called once all stale keys of slot have been deleted.
 func (s *State) Deleted(slot int) {
 	s.slots.outdated.Remove(slot)
 	s.changedSlot(slot)
 }
 
-// setOwner gives a slot to a node, or to nobody.
+// setOwner assigns slot to n, or unassigns it if n is nil, and updates its route.
 func (s *State) setOwner(slot int, n *Node) {
 	if n != s.self {
-		delete(s.slots.taken, slot)
+		delete(s.slots.importedFrom, slot)
 	}
 	s.slots.set(slot, n)
 	s.changedSlot(slot)
 }
 
-// changedSlot must be called when a slot was given to another node, opened or closed.
+// changedSlot must be called after the owner or migration state of slot changes.
 func (s *State) changedSlot(slot int) {
 	s.slots.routes[slot] = s.route(slot)
-	s.saving.due, s.standing.due = true, true
+	s.persist.dirty, s.health.dirty = true, true
 }
 
 func (s *State) route(slot int) Route {
 	owner := s.slots.owner[slot]
 	switch {
-	case !s.standing.up || owner == nil:
+	case !s.health.up || owner == nil:
 		return 0
 	case owner == s.self && s.slots.migrating[slot] == nil && !s.Outdated(slot) && !s.Holds(slot):
 		return Serve
@@ -187,7 +190,7 @@ func (s *State) routeAll() {
 	}
 }
 
-// Range is a run of slots with one owner, both ends included.
+// Range is an inclusive range of slots with the same owner.
 type Range struct {
 	First, Last int
 	Owner       *Node
@@ -201,7 +204,7 @@ func (r Range) append(b []byte) []byte {
 	return b
 }
 
-// FormatSlots writes slots, which are in order, as 5,7-9.
+// FormatSlots formats a sorted list of slots as ranges, such as 5,7-9.
 func FormatSlots(slots []int) string {
 	var b []byte
 	for i := 0; i < len(slots); i++ {
@@ -214,7 +217,7 @@ func FormatSlots(slots []int) string {
 	return strings.TrimSuffix(string(b), ",")
 }
 
-// ParseSlots reads what FormatSlots writes.
+// ParseSlots parses the output of FormatSlots.
 func ParseSlots(text string) (slots []int, err error) {
 	var seen wire.Slots
 	for run := range strings.SplitSeq(text, ",") {
@@ -229,7 +232,7 @@ func ParseSlots(text string) (slots []int, err error) {
 	return seen.Without(&wire.Slots{}), nil
 }
 
-// Ranges are the runs of slots that have an owner, in order: what CLUSTER SLOTS lists.
+// Ranges returns the assigned slot ranges in ascending order, as listed by CLUSTER SLOTS.
 func (s *State) Ranges() (ranges []Range) {
 	for slot := 0; slot < Slots; {
 		first, owner := slot, s.slots.owner[slot]
@@ -251,7 +254,7 @@ func (s *State) rangesByOwner() map[*Node][]Range {
 	return by
 }
 
-// appendOpen writes our open slots as CLUSTER NODES shows them.
+// appendOpen appends the migrating and importing slots in CLUSTER NODES format.
 func (s *State) appendOpen(b []byte) []byte {
 	open := slices.Concat(slices.Collect(maps.Keys(s.slots.migrating)), slices.Collect(maps.Keys(s.slots.importing)))
 	slices.Sort(open)
@@ -261,7 +264,8 @@ func (s *State) appendOpen(b []byte) []byte {
 	return b
 }
 
-// appendOpenSlot writes 93->-ID, 77-<-ID, or the number alone if the slot is closed.
+// appendOpenSlot appends 93->-ID for a migrating slot, 77-<-ID for an importing slot, or just the
+// number for a stable slot.
 func (s *State) appendOpenSlot(b []byte, slot int) []byte {
 	b = strconv.AppendInt(b, int64(slot), 10)
 	if to := s.slots.migrating[slot]; to != nil {

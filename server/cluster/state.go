@@ -7,30 +7,30 @@ import (
 	"time"
 )
 
-// State is what one server knows of its cluster; see the package comment.
+// State is one node's view of the cluster; see the package comment.
 type State struct {
 	opt  Options
 	conf Config
-	now  time.Time // of the last call that told it
+	now  time.Time // latest time supplied by the caller
 
 	self  *Node
-	nodes []*Node // with self, in the order of their ids
-	slots slots
+	nodes []*Node // sorted by ID; includes self
+	slots slotTable
 
 	currentEpoch  uint64
 	lastVoteEpoch uint64
-	forgotten     map[string]time.Time // until when gossip must not bring a node back
+	forgotten     map[string]time.Time // node IDs that gossip must not re-add, with expiry times
 
-	standing standing
-	election election
-	handover handover
-	leaving  leaving
-	saving   saving
-	pings    pings
-	inbound  []*Link
-	stats    Stats
-	overruns int // links that had too much to write
-	dice     uint64
+	health         clusterHealth
+	election       election
+	manualFailover manualFailover
+	shutdown       shutdownState
+	persist        persistState
+	pings          pings
+	inbound        []*Link
+	stats          Stats
+	overruns       int // links closed for exceeding the send buffer limit
+	rngState       uint64
 
 	authority authority
 
@@ -39,43 +39,44 @@ type State struct {
 	actions []Action
 }
 
-// Options are what a State needs from outside.
+// Options holds the callbacks that a State needs from the server.
 type Options struct {
-	NewID  func() string // 40 random digits, hexadecimal and lower case
-	Offset func() int64  // our replication offset
+	NewID  func() string // returns 40 random lowercase hex digits
+	Offset func() int64  // returns this server's replication offset
 
-	// HasKeys reports whether this server has keys of a slot; nil: it has none.
+	// HasKeys reports whether this server has keys in slot. A nil func means false.
 	HasKeys func(slot int) bool
 
-	// MasterStale reports whether our master has restarted with older data than ours; nil: never.
+	// MasterStale reports whether our master has restarted with older data than ours. A nil func means
+	// false.
 	MasterStale func() bool
 
-	// Silence is how long we have not heard our master: by that a replica judges whether its
-	// data are too old to lead.
+	// Silence returns the time since the last contact with our master. A replica uses it to decide
+	// whether its data is too old for a failover.
 	Silence func() time.Duration
 }
 
-// Config is what the user set. An accepted change is in force with the next tick.
+// Config holds the cluster settings. Changes take effect by the next tick.
 type Config struct {
-	Announce         Address // of this server, as the others should see it
+	Announce         Address // address advertised to other nodes
 	HumanName        string  // cluster-announce-human-nodename
 	NodeTimeout      time.Duration
-	PingInterval     time.Duration // 0: the package decides
+	PingInterval     time.Duration // 0 selects the interval automatically
 	FullCoverage     bool          // cluster-require-full-coverage
 	NoFailover       bool          // cluster-replica-no-failover
-	ValidityFactor   int           // cluster-replica-validity-factor; 0: no data are too old
+	ValidityFactor   int           // cluster-replica-validity-factor; 0 disables the check
 	ReplPingPeriod   time.Duration // repl-ping-replica-period
 	ReplicaMigration bool          // cluster-allow-replica-migration
 	MigrationBarrier int           // cluster-migration-barrier
-	SyncMoves        bool          // a slot that was moved here is on disk before the answer, as each write is
+	SyncMoves        bool          // fsync slot changes before replying, as appendfsync always does for writes
 }
 
-// New returns a node that is alone, with a new id and without slots.
+// New returns the State of a new master with a random ID, no slots and no peers.
 func New(conf Config, opt Options) *State {
 	s := newState(conf, opt)
 	s.self = &Node{ID: opt.NewID(), Shard: opt.NewID(), Flags: Myself | Master}
 	s.nodes = []*Node{s.self}
-	s.saving.due = true
+	s.persist.dirty = true
 	s.Configure(conf)
 	return s
 }
@@ -90,7 +91,7 @@ func newState(conf Config, opt Options) *State {
 func (s *State) Configure(c Config) {
 	announce := c.Announce
 	if announce.IP == "" {
-		announce.IP = s.self.IP // as others see it: see learnAddress
+		announce.IP = s.self.IP // keep the address found by learnAddress
 	}
 	flags := s.self.Flags &^ NoFailover
 	if c.NoFailover {
@@ -98,20 +99,20 @@ func (s *State) Configure(c Config) {
 	}
 	if announce != s.self.Address || flags != s.self.Flags {
 		s.self.Address, s.self.Flags = announce, flags
-		s.saving.due = true
+		s.persist.dirty = true
 	}
 	s.conf, s.self.HumanName = c, c.HumanName
-	s.standing.due = true
+	s.health.dirty = true
 }
 
-// Myself is this server.
+// Myself returns the local node.
 func (s *State) Myself() *Node { return s.self }
 
-// Nodes are all that are known, this server included, in the order of their ids. The slice
-// belongs to the State.
+// Nodes returns all known nodes, including this one, sorted by ID. The caller must not modify the
+// slice.
 func (s *State) Nodes() []*Node { return s.nodes }
 
-// Node returns the one with this id, nil if there is none.
+// Node returns the node with the given ID, or nil.
 func (s *State) Node(id string) *Node {
 	if i, ok := s.find(id); ok {
 		return s.nodes[i]
@@ -123,7 +124,7 @@ func (s *State) find(id string) (int, bool) {
 	return slices.BinarySearchFunc(s.nodes, id, func(n *Node, id string) int { return strings.Compare(n.ID, id) })
 }
 
-// add makes a node known. False: there are too many.
+// add inserts n into the node table. It returns false if the table already has MaxNodes entries.
 func (s *State) add(n *Node) bool {
 	if len(s.nodes) >= MaxNodes {
 		return false
@@ -131,33 +132,33 @@ func (s *State) add(n *Node) bool {
 	i, _ := s.find(n.ID)
 	s.nodes = slices.Insert(s.nodes, i, n)
 	n.createdAt = s.now
-	s.saving.due = true
+	s.persist.dirty = true
 	return true
 }
 
-// remove forgets a node: its slots have no owner then, and its replicas no master.
+// remove deletes n from the node table, unassigns its slots and detaches its replicas.
 func (s *State) remove(n *Node) {
 	s.slots.release(n)
-	s.slots.replace(n, nil)
+	s.slots.replacePeer(n, nil)
 	for _, other := range s.nodes {
 		if other.Master == n {
 			other.Master = nil
 		}
-		other.reports = slices.DeleteFunc(other.reports, func(r report) bool { return r.by == n })
+		other.reports = slices.DeleteFunc(other.reports, func(r failureReport) bool { return r.by == n })
 	}
 	if i, ok := s.find(n.ID); ok {
 		s.nodes = slices.Delete(s.nodes, i, i+1)
 	}
-	if s.handover.replica == n {
-		s.endHandover()
+	if s.manualFailover.replica == n {
+		s.resetManualFailover()
 	}
-	s.hangUp(n.to)
-	s.hangUp(n.from)
+	s.closeLink(n.outbound)
+	s.closeLink(n.inbound)
 	s.routeAll()
-	s.saving.due, s.standing.due = true, true
+	s.persist.dirty, s.health.dirty = true, true
 }
 
-// Replicas are those of the master n, in the order of their ids.
+// Replicas returns the replicas of n, sorted by ID.
 func (s *State) Replicas(n *Node) (replicas []*Node) {
 	for _, r := range s.nodes {
 		if r.Master == n && r.Flags&Replica != 0 {
@@ -167,54 +168,55 @@ func (s *State) Replicas(n *Node) (replicas []*Node) {
 	return replicas
 }
 
-// Tick does what is due with time: to be called about ten times a second.
+// Tick runs periodic tasks. Call it about ten times per second.
 func (s *State) Tick(now time.Time) {
 	s.now = now
 	s.tickLinks()
 	s.tickFailures()
-	s.tickHandover()
-	s.followHigher()
+	s.tickManualFailover()
+	s.avoidChainedReplication()
 	if s.VotesDecide() {
-		s.migrate()
+		s.migrateReplica()
 	}
 	s.forgetExpired()
-	s.standing.due = true
+	s.health.dirty = true
 	s.Turn(now)
 }
 
-// Turn must be called once in each turn of the loop, after packets and commands were
-// executed. It costs nothing when there is nothing to do.
+// Turn runs deferred work. Call it once per event-loop iteration, after processing packets and
+// commands. It is cheap when nothing is pending.
 func (s *State) Turn(now time.Time) {
 	s.now = now
-	if s.standing.due {
-		s.standing.due = false
-		s.judge()
+	if s.health.dirty {
+		s.health.dirty = false
+		s.updateHealth()
 	}
 	if !s.self.IsMaster() && s.VotesDecide() {
-		s.stand()
+		s.maybeStartElection()
 	}
-	if s.saving.due {
-		s.activate()
+	if s.persist.dirty {
+		s.useActiveRate()
 		s.save()
 	}
-	if len(s.saving.taken)+len(s.saving.opened) > 0 && !s.saving.busy {
-		s.note()
+	if len(s.persist.taken)+len(s.persist.opened) > 0 && !s.persist.busy {
+		s.appendChanges()
 	}
 }
 
-// roll returns a number below n: nobody can be hurt who foresees it.
-func (s *State) roll(n int) int {
-	if s.dice == 0 {
-		s.dice = 1
+// randIntN returns a pseudorandom number in [0, n), seeded by the node ID. It is not cryptographically
+// secure.
+func (s *State) randIntN(n int) int {
+	if s.rngState == 0 {
+		s.rngState = 1
 		for _, c := range []byte(s.self.ID) {
-			s.dice = s.dice*31 + uint64(c)
+			s.rngState = s.rngState*31 + uint64(c)
 		}
 	}
-	s.dice = s.dice*6364136223846793005 + 1442695040888963407
-	return int(s.dice >> 33 % uint64(n))
+	s.rngState = s.rngState*6364136223846793005 + 1442695040888963407
+	return int(s.rngState >> 33 % uint64(n))
 }
 
-func (s *State) logf(format string, args ...any) { s.do(Log{Text: fmt.Sprintf(format, args...)}) }
+func (s *State) logf(format string, args ...any) { s.emit(Log{Text: fmt.Sprintf(format, args...)}) }
 func (s *State) warnf(format string, args ...any) {
-	s.do(Log{Warning: true, Text: fmt.Sprintf(format, args...)})
+	s.emit(Log{Warning: true, Text: fmt.Sprintf(format, args...)})
 }

@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// start is when the tests begin.
+// start is the initial simulated time.
 var start = time.UnixMilli(1_700_000_000_000)
 
-// ids gives 1, 2, 3 … as ids.
+// ids returns a generator of sequential node IDs, starting at 1.
 func ids() func() string {
 	next := 0
 	return func() string {
@@ -35,7 +35,7 @@ func allSlots() []int {
 	return all
 }
 
-// A slot is served while it is ours and closed and the cluster is up.
+// A slot is served only while this node owns it, it is stable, and the cluster is up.
 func TestRoute(t *testing.T) {
 	s := New(config(), options())
 	check := func(when string, slot int, want Route) {
@@ -57,17 +57,17 @@ func TestRoute(t *testing.T) {
 		t.Fatal(err)
 	}
 	check("open", 5, 0)
-	check("another is open", 6, Serve)
+	check("another slot is open", 6, Serve)
 	s.SetStable(5)
 	check("closed", 5, Serve)
 	if err := s.DelSlots([]int{7}); err != nil {
 		t.Fatal(err)
 	}
-	check("another has no owner", 5, 0)
+	check("another slot is unassigned", 5, 0)
 	c := config()
 	c.FullCoverage = false
 	s.Configure(c)
-	check("which is allowed", 5, Serve)
+	check("full coverage not required", 5, Serve)
 }
 
 // ADDSLOTS and DELSLOTS change all slots or none.
@@ -94,8 +94,8 @@ func TestAllSlotsOrNone(t *testing.T) {
 	}
 }
 
-// What Redis 7.0.15 wrote is read, and written again as it was but for our own variable.
-func TestFileOfRedis(t *testing.T) {
+// A nodes.conf from Redis 7.0.15 round-trips unchanged, except for the added shard-id variable.
+func TestLoadRedisNodesConf(t *testing.T) {
 	text := id(1) + " 10.0.0.1:7000@17000 myself,master - 0 0 3 connected 0-2 5 [5->-" + id(2) + "] [7-<-" + id(3) + "]\n" +
 		id(2) + " 10.0.0.2:7000@17000,two.example master - 0 0 6 disconnected 7-16383\n" +
 		id(3) + " 10.0.0.3:7000@17000 master,fail - 0 0 2 disconnected\n" +
@@ -120,19 +120,19 @@ func TestFileOfRedis(t *testing.T) {
 	}
 }
 
-// A damaged file is refused with the line and the reason.
-func TestDamagedFile(t *testing.T) {
+// A corrupt nodes.conf is rejected with the line number and the reason.
+func TestCorruptNodesConf(t *testing.T) {
 	me := id(1) + " 10.0.0.1:7000@17000 myself,master - 0 0 3 connected"
 	for _, c := range []struct{ text, want string }{
-		{"", "no line has the flag myself"},
-		{"\n" + id(1) + " 10.0.0.1", "line 2: 2 fields where a node has 8 or more"},
-		{strings.ToUpper("a") + me[1:], `is not the id of a node`},
-		{me + "\n" + me, "line 2: node " + id(1) + " has two lines"},
+		{"", "no node has the myself flag"},
+		{"\n" + id(1) + " 10.0.0.1", "line 2: found 2 fields, expected at least 8"},
+		{strings.ToUpper("a") + me[1:], `is not a valid node ID`},
+		{me + "\n" + me, "line 2: node " + id(1) + " is listed twice"},
 		{strings.Replace(me, "master", "chief", 1), `unknown flag "chief"`},
 		{me + " 5-16384", `slots "5-16384": "16384" is not a slot from 0 to 16383`},
-		{me + " [5->-" + id(9) + "]", `has no line of its own`},
+		{me + " [5->-" + id(9) + "]", `is not listed in the file`},
 		{me + " [5--" + id(1) + "]", `neither ->- nor -<-`},
-		{strings.Replace(me, "- 0", id(7)+" 0", 1), `its master "` + id(7) + `" has no line`},
+		{strings.Replace(me, "- 0", id(7)+" 0", 1), `master "` + id(7) + `" is not listed`},
 		{me + "\nvars currentEpoch", "line 2: currentEpoch has no value"},
 		{me + "\nvars currentEpoch x", "line 2: currentEpoch \"x\""},
 	} {

@@ -7,7 +7,7 @@ import (
 	"github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
-// What CLUSTER INFO, SHARDS and LINKS show.
+// This file provides the data for CLUSTER INFO, CLUSTER SHARDS and CLUSTER LINKS.
 
 // Info returns the text of CLUSTER INFO.
 func (s *State) Info() string {
@@ -25,7 +25,7 @@ func (s *State) Info() string {
 		size++
 	}
 	state := "fail"
-	if s.standing.up {
+	if s.health.up {
 		state = "ok"
 	}
 	var b strings.Builder
@@ -38,18 +38,18 @@ func (s *State) Info() string {
 	line("cluster_known_nodes", len(s.nodes))
 	line("cluster_size", size)
 	line("cluster_current_epoch", s.currentEpoch)
-	line("cluster_my_epoch", s.self.leader().ConfigEpoch)
-	for _, way := range []struct {
+	line("cluster_my_epoch", s.self.shardMaster().ConfigEpoch)
+	for _, direction := range []struct {
 		name  string
 		count *[wire.Types]int64
 	}{{"sent", &s.stats.Sent}, {"received", &s.stats.Received}} {
 		var total int64
-		for t, n := range way.count {
+		for t, n := range direction.count {
 			if total += n; n > 0 {
-				line(fmt.Sprintf("cluster_stats_messages_%s_%s", wire.Type(t), way.name), n)
+				line(fmt.Sprintf("cluster_stats_messages_%s_%s", wire.Type(t), direction.name), n)
 			}
 		}
-		line("cluster_stats_messages_"+way.name, total)
+		line("cluster_stats_messages_"+direction.name, total)
 	}
 	line("total_cluster_links_buffer_limit_exceeded", s.overruns)
 	return b.String()
@@ -61,7 +61,7 @@ type Shard struct {
 	Nodes []*Node // the master first
 }
 
-// Shards are all of them, in the order of their masters' ids.
+// Shards returns all shards, sorted by master ID.
 func (s *State) Shards() (shards []Shard) {
 	ranges := s.rangesByOwner()
 	for _, n := range s.nodes {
@@ -72,7 +72,7 @@ func (s *State) Shards() (shards []Shard) {
 	return shards
 }
 
-// Health is what CLUSTER SHARDS says of a node: online, fail or loading.
+// Health returns n's health field for CLUSTER SHARDS: online, fail or loading.
 func (s *State) Health(n *Node) string {
 	switch {
 	case n.Flags&(Failed|Suspect) != 0:
@@ -83,7 +83,7 @@ func (s *State) Health(n *Node) string {
 	return "online"
 }
 
-// OffsetOf is the replication offset of a node, as far as this server knows.
+// OffsetOf returns the last known replication offset of n.
 func (s *State) OffsetOf(n *Node) int64 {
 	if n == s.self {
 		return s.opt.Offset()
@@ -91,10 +91,10 @@ func (s *State) OffsetOf(n *Node) int64 {
 	return n.Offset
 }
 
-// Links are the connections of the bus that are open.
+// Links returns the open cluster bus links.
 func (s *State) Links() (links []*Link) {
 	for _, n := range s.nodes {
-		for _, l := range []*Link{n.to, n.from} {
+		for _, l := range []*Link{n.outbound, n.inbound} {
 			if l != nil && l.open {
 				links = append(links, l)
 			}

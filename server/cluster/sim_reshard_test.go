@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// movingSlots is how many slots of each master have keys in the world, and move.
+// movingSlots is the number of slots per master that hold keys and are migrated in the simulation.
 const movingSlots = 2
 
-// count is how many keys of a slot a machine has.
-func (m *machine) count(slot int) (n int) {
+// count returns the number of keys that m has in slot.
+func (m *simNode) count(slot int) (n int) {
 	for k := range m.keys {
 		if k.slot == slot {
 			n++
@@ -19,13 +19,14 @@ func (m *machine) count(slot int) (n int) {
 	return n
 }
 
-// usable tells whether commands reach a machine that is a master.
-func (m *machine) usable() bool {
+// usable reports whether m is a running, responsive master.
+func (m *simNode) usable() bool {
 	return m.State != nil && !m.w.now.Before(m.stalled) && m.self.IsMaster() && m.master == nil
 }
 
-// adopt is what a server does with the data that it has when it begins to lead.
-func (m *machine) adopt() {
+// reconcileKeys mimics a new master that finds keys in slots it does not own: it claims unassigned
+// slots and marks the others as importing.
+func (m *simNode) reconcileKeys() {
 	if !m.self.IsMaster() {
 		return
 	}
@@ -40,9 +41,9 @@ func (m *machine) adopt() {
 	}
 }
 
-// migrate sends a key from one machine to another. If the connection breaks at the wrong moment both
-// have it.
-func (w *world) migrate(k worldKey, from, to *machine) bool {
+// migrateKey simulates MIGRATE and reports success. A random connection failure can leave the key on
+// both nodes.
+func (w *simulation) migrateKey(k simKey, from, to *simNode) bool {
 	if !from.usable() || !to.usable() || !w.reaches(from, to) || !to.Up() || w.now.Before(from.paused) || w.now.Before(to.paused) ||
 		to.Importing(k.slot) == nil && (to.Owner(k.slot) != to.self || to.Outdated(k.slot)) {
 		return false
@@ -55,19 +56,19 @@ func (w *world) migrate(k worldKey, from, to *machine) bool {
 	return true
 }
 
-// move takes a slot from one machine to another as redis-cli does. It goes on while each step
-// succeeds, and redis-cli itself may die after any of them.
-func (w *world) move(slot int, from, to *machine) {
+// migrateSlot migrates a slot as redis-cli does. It stops at the first failed step, or at random to
+// simulate a crash of redis-cli.
+func (w *simulation) migrateSlot(slot int, from, to *simNode) {
 	steps := []func() bool{
 		func() bool { return to.usable() && from.usable() && to.SetImporting(slot, from.self.ID) == nil },
 		func() bool { return to.usable() && from.usable() && from.SetMigrating(slot, to.self.ID) == nil },
-		func() bool { return w.migrate(worldKey{slot, 0}, from, to) },
-		func() bool { return w.migrate(worldKey{slot, 1}, from, to) },
+		func() bool { return w.migrateKey(simKey{slot, 0}, from, to) },
+		func() bool { return w.migrateKey(simKey{slot, 1}, from, to) },
 	}
-	for _, m := range append([]*machine{to, from}, w.machines...) {
+	for _, m := range append([]*simNode{to, from}, w.nodes...) {
 		steps = append(steps, func() bool {
 			if !to.usable() || !m.usable() {
-				return m != to && m != from // others hear of it in any case
+				return m != to && m != from // other nodes learn the new owner from the bus
 			}
 			return m.SetOwner(slot, to.self.ID, m.count(slot)) == nil
 		})
@@ -75,33 +76,33 @@ func (w *world) move(slot int, from, to *machine) {
 	w.log = append(w.log, fmt.Sprintf("slot %d moves from m%d to m%d", slot, from.n, to.n))
 	var next func(i int)
 	next = func(i int) {
-		if i > 4 && to.State != nil && to.Owner(slot) == to.self && !to.Keeps(slot) && !to.saving.failed { // it answers when its claim is on disk
+		if i > 4 && to.State != nil && to.Owner(slot) == to.self && !to.Keeps(slot) && !to.persist.failed { // the target replies only once its claim is persisted
 			w.after(5*time.Millisecond, func() { next(i) })
 			return
 		}
-		if i > 4 && to.State != nil && to.saving.failed {
+		if i > 4 && to.State != nil && to.persist.failed {
 			return
 		}
 		if i == len(steps) || !steps[i]() || w.rand.IntN(12) == 0 {
-			w.log = append(w.log, fmt.Sprintf("the move of slot %d ends after %d steps", slot, i))
+			w.log = append(w.log, fmt.Sprintf("migration of slot %d ends after %d steps", slot, i))
 			return
 		}
-		from.actIfUp()
-		to.actIfUp()
+		from.runActionsIfUp()
+		to.runActionsIfUp()
 		w.after(w.ms(0, 200), func() { next(i + 1) })
 	}
 	next(0)
 }
 
-func (m *machine) actIfUp() {
+func (m *simNode) runActionsIfUp() {
 	if m.State != nil {
-		m.act()
+		m.runActions()
 	}
 }
 
-// masters are the machines that lead a shard.
-func (w *world) masters() (masters []*machine) {
-	for _, m := range w.machines {
+// masters returns the responsive masters.
+func (w *simulation) masters() (masters []*simNode) {
+	for _, m := range w.nodes {
 		if m.usable() {
 			masters = append(masters, m)
 		}
@@ -109,8 +110,8 @@ func (w *world) masters() (masters []*machine) {
 	return masters
 }
 
-// moveSomething begins a move of a slot that has keys.
-func (w *world) moveSomething() {
+// migrateRandomSlot starts migrating a random slot that has keys.
+func (w *simulation) migrateRandomSlot() {
 	masters := w.masters()
 	if len(masters) < 2 {
 		return
@@ -123,15 +124,15 @@ func (w *world) moveSomething() {
 		}
 	}
 	if from != to && len(slots) > 0 {
-		w.move(slots[w.rand.IntN(len(slots))], from, to)
+		w.migrateSlot(slots[w.rand.IntN(len(slots))], from, to)
 	}
 }
 
-// fix finishes or undoes what a move has left of a slot, as redis-cli --cluster fix does.
-func (w *world) fix(slot int) {
-	var owners, migrating, importing []*machine
+// fix completes or rolls back an interrupted slot migration, like redis-cli --cluster fix.
+func (w *simulation) fix(slot int) {
+	var owners, migrating, importing []*simNode
 	masters := w.masters()
-	slices.SortStableFunc(masters, func(a, b *machine) int { return b.count(slot) - a.count(slot) })
+	slices.SortStableFunc(masters, func(a, b *simNode) int { return b.count(slot) - a.count(slot) })
 	open := false
 	for _, m := range masters {
 		open = open || m.Migrating(slot) != nil || m.Importing(slot) != nil
@@ -143,7 +144,7 @@ func (w *world) fix(slot int) {
 		return
 	}
 	w.log = append(w.log, fmt.Sprintf("slot %d is fixed", slot))
-	owner := append(owners, masters...)[0] // who has it, or most of its keys
+	owner := append(owners, masters...)[0] // the current owner, or else the master with the most keys
 	if len(owners) != 1 {
 		for _, m := range masters {
 			_ = m.DelSlots([]int{slot})
@@ -161,40 +162,40 @@ func (w *world) fix(slot int) {
 	}
 	to := owner
 	if len(migrating) == 1 && len(importing) == 1 {
-		to = importing[0] // the move goes on
+		to = importing[0] // complete the migration
 		_ = to.SetImporting(slot, migrating[0].self.ID)
 	}
 	for _, from := range masters {
 		for n := range 2 {
-			if k := (worldKey{slot, n}); from != to && from.keys[k] {
+			if k := (simKey{slot, n}); from != to && from.keys[k] {
 				to.keys[k] = true
 				delete(from.keys, k)
 			}
 		}
 	}
-	for _, m := range append([]*machine{to}, masters...) {
+	for _, m := range append([]*simNode{to}, masters...) {
 		if err := m.SetOwner(slot, to.self.ID, m.count(slot)); err != nil {
 			w.failf("slot %d cannot be fixed: m%d: %v", slot, m.n, err)
 		}
 		m.SetStable(slot)
 	}
 	for _, m := range masters {
-		m.act()
+		m.runActions()
 	}
 }
 
-// misplaced says which key is not exactly where it should be; empty: none. Keys that the failover
-// of a master lost, or brought back, do not count.
-func (w *world) misplaced() string {
+// findMisplacedKey describes a key that is not on exactly one master, or returns "". It ignores keys
+// that a failover lost or resurrected.
+func (w *simulation) findMisplacedKey() string {
 	for _, slot := range w.slots {
 		for n := range 2 {
-			k, holders := worldKey{slot, n}, 0
+			k, holders := simKey{slot, n}, 0
 			for _, m := range w.masters() {
 				if m.keys[k] {
 					holders++
 				}
 			}
-			if holders != 1 && !w.excused[k] {
+			if holders != 1 && !w.mayDiverge[k] {
 				return fmt.Sprintf("%d masters have key %d of slot %d", holders, n, slot)
 			}
 		}
@@ -202,9 +203,9 @@ func (w *world) misplaced() string {
 	return ""
 }
 
-// dump notes what each node knows, for a failure.
-func (w *world) dump() {
-	for _, m := range w.machines {
+// dump adds each node's state to the log that is printed on failure.
+func (w *simulation) dump() {
+	for _, m := range w.nodes {
 		if m.State != nil {
 			w.log = append(w.log, fmt.Sprintf("m%d is up: %v, outdated %v, keys %v\n%s", m.n, m.Up(), m.OutdatedSlots(), m.keys, m.File()))
 		}
