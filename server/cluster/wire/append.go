@@ -2,7 +2,7 @@ package wire
 
 import "encoding/binary"
 
-// Append writes the packet behind b.
+// Append appends the encoded packet to b and returns the extended slice.
 func (p *Packet) Append(b []byte) []byte {
 	start := len(b)
 	b = append(b, make([]byte, headerBytes)...)
@@ -66,23 +66,23 @@ func (p *Packet) appendGossip(b []byte) []byte {
 	return b
 }
 
-// appendText writes s and zeros up to n bytes.
+// appendText appends s, truncated or zero-padded to n bytes.
 func appendText(b []byte, s string, n int) []byte {
 	s = s[:min(len(s), n)]
 	b = append(b, s...)
 	return append(b, make([]byte, n-len(s))...)
 }
 
-// NewName returns an extension that is a name: it ends with a zero byte.
+// NewName returns an extension that holds a NUL-terminated name.
 func NewName(t ExtensionType, name string) Extension {
 	return Extension{Type: t, Data: appendText(nil, name, (len(name)+8)/8*8)}
 }
 
-// NewShardID returns the extension that names the shard of the sender.
+// NewShardID returns an extension that holds the sender's shard ID.
 func NewShardID(id string) Extension { return Extension{Type: ShardID, Data: []byte(id)} }
 
-// NewForgotten returns one that says which node was removed, and for how many seconds gossip
-// must not bring it back.
+// NewForgotten returns an extension that tells the receiver to forget node id and to ignore gossip
+// about it for the given number of seconds.
 func NewForgotten(id string, seconds uint64) Extension {
 	return Extension{Type: Forgotten, Data: binary.BigEndian.AppendUint64([]byte(id), seconds)}
 }

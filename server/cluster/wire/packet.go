@@ -1,39 +1,38 @@
-// Package wire reads and writes the packets of Redis's cluster bus. It knows bytes, not what
-// they mean for a cluster.
+// Package wire encodes and decodes Redis Cluster bus packets. It contains no protocol logic.
 //
-// [Length] says from the first bytes how long a packet is, or that it must not be read at all;
-// [Parse] takes a whole one, and [Packet.Append] writes it. All numbers are big endian.
+// [Length] validates a packet's first bytes and returns its length, [Parse] decodes a complete packet,
+// and [Packet.Append] encodes one. All integers are big-endian.
 //
 // Source: https://redis.io/docs/latest/operate/oss_and_stack/reference/cluster-spec/
 package wire
 
 import "math/bits"
 
-// Type says what a packet is for.
+// Type is a packet type.
 type Type uint16
 
-// The types.
+// Packet types.
 const (
 	Ping         Type = iota
-	Pong              // answers a Ping or a Meet, or tells news
-	Meet              // a Ping that asks to be accepted as a node
-	Fail              // a majority of the masters does not reach a node
-	Publish           //
+	Pong              // reply to Ping or Meet, or an unsolicited configuration update
+	Meet              // Ping that asks the receiver to add the sender to its cluster
+	Fail              // a majority of the masters cannot reach a node
+	Publish           // Pub/Sub message
 	AuthRequest       // a replica asks for a vote
-	AuthAck           // the vote
-	Update            // somebody else has a newer claim to slots
-	ManualStart       // a replica asks its master to hand over
-	Module            // of a module of Redis: not read here
-	PublishShard      //
+	AuthAck           // a master grants its vote
+	Update            // another master has a newer claim to the receiver's slots
+	ManualStart       // MFSTART: a replica asks its master to start a manual failover
+	Module            // Redis module message; not decoded
+	PublishShard      // sharded Pub/Sub message
 
-	// Types is how many there are.
+	// Types is the number of packet types.
 	Types = int(iota)
 )
 
-// names are those of CLUSTER INFO.
+// names holds the packet type names used in CLUSTER INFO.
 var names = [Types]string{"ping", "pong", "meet", "fail", "publish", "auth-req", "auth-ack", "update", "mfstart", "module", "publishshard"}
 
-// String is the name in CLUSTER INFO.
+// String returns the name of t as shown in CLUSTER INFO.
 func (t Type) String() string {
 	if int(t) < Types {
 		return names[t]
@@ -41,69 +40,69 @@ func (t Type) String() string {
 	return "unknown"
 }
 
-// hasGossip tells whether packets of this type carry what the sender knows of others.
+// hasGossip reports whether packets of type t have a gossip section.
 func (t Type) hasGossip() bool { return t <= Meet }
 
-// Packet is one message. The strings and slices of one that was parsed share its memory: who
-// keeps a part for long should copy it.
+// Packet is a cluster bus message. The strings and slices of a parsed packet may alias the input
+// buffer, so copy any that are retained.
 type Packet struct {
 	Type Type
 	Header
 
-	// Of Ping, Pong and Meet.
+	// Set for Ping, Pong and Meet.
 	Gossip     []Gossip
 	Extensions []Extension
 
-	Failed           string // Fail: the id of the node
-	Claim            *Claim // Update
-	Channel, Message []byte // Publish, PublishShard
+	Failed           string // for Fail: ID of the failed node
+	Claim            *Claim // for Update
+	Channel, Message []byte // for Publish and PublishShard
 }
 
-// Header is what every packet says of its sender.
+// Header describes the sender. Every packet has one.
 type Header struct {
-	Sender string // its id
-	Master string // the id of its master, empty if it is one
-	Slots  Slots  // its own, or its master's
+	Sender string // node ID
+	Master string // ID of the sender's master; empty if the sender is a master
+	Slots  Slots  // slots of the sender's shard
 
 	CurrentEpoch uint64
-	ConfigEpoch  uint64 // its own, or its master's
-	Offset       uint64 // of replication
+	ConfigEpoch  uint64 // a replica sends its master's config epoch
+	Offset       uint64 // replication offset
 
-	IP        string // empty: where the packet came from
-	Port      uint16 // for clients: with TLS if the bus uses it
-	OtherPort uint16 // for clients: the other kind; 0: none
+	IP        string // if empty, use the connection's remote address
+	Port      uint16 // client port; the TLS port if the bus uses TLS
+	OtherPort uint16 // plaintext client port if Port uses TLS, and vice versa; 0 if none
 	BusPort   uint16
 
-	Flags  uint16 // of the node
+	Flags  uint16 // the sender's node flags
 	Failed bool   // the sender sees the cluster as down
 	Marks  Marks
 }
 
-// Marks are flags of a packet, not of its sender.
+// Marks holds per-message flags (mflags in Redis), as opposed to node flags.
 type Marks uint8
 
-// The marks.
+// Message flags.
 const (
-	Paused        Marks = 1 << iota // the sender is a master that takes no writes, so that its replica catches up
-	Forced                          // vote although the master is up
-	HasExtensions                   // the sender understands extensions
-	LeadsAlready                    // the sender says that it is a replica until its disk has it that it leads
-	Disputed                        // in a PONG: the sender knows of a rival for the slots of the PING's sender
+	Paused        Marks = 1 << iota // the sending master has paused writes for a manual failover
+	Forced                          // requests a vote even though the master is up
+	HasExtensions                   // the sender supports extensions
+	LeadsAlready                    // the sender was promoted, but advertises itself as a replica until that is persisted
+	Disputed                        // in a PONG: the sender knows of a competing claim to the slots in the PING
 )
 
-// Slots is a set of slots, a bit each.
+// Slots is a bitmap of hash slots.
 type Slots [2048]byte
 
-// Has tells whether a slot is in the set.
+// Has reports whether slot is in the set.
 func (s *Slots) Has(slot int) bool { return s[slot>>3]&(1<<(slot&7)) != 0 }
 
-// Add puts a slot into the set.
+// Add adds slot to the set.
 func (s *Slots) Add(slot int) { s[slot>>3] |= 1 << (slot & 7) }
 
-// Remove takes a slot out of the set.
+// Remove removes slot from the set.
 func (s *Slots) Remove(slot int) { s[slot>>3] &^= 1 << (slot & 7) }
 
-// Without lists the slots of the set that are not in another one.
+// Without returns the slots that are in s but not in other, in ascending order.
 func (s *Slots) Without(other *Slots) (slots []int) {
 	for i, eight := range s {
 		for left := eight &^ other[i]; left != 0; left &= left - 1 {
@@ -113,7 +112,7 @@ func (s *Slots) Without(other *Slots) (slots []int) {
 	return slots
 }
 
-// Gossip is what the sender knows of another node.
+// Gossip is a gossip entry: the sender's view of another node.
 type Gossip struct {
 	ID                       string
 	PingSent, PongReceived   uint32 // Unix seconds
@@ -122,26 +121,26 @@ type Gossip struct {
 	Flags                    uint16
 }
 
-// Claim is a master's claim to slots.
+// Claim is the payload of an Update: a master, its config epoch and its slots.
 type Claim struct {
 	Owner       string
 	ConfigEpoch uint64
 	Slots       Slots
 }
 
-// Extension is a field that newer versions added.
+// Extension is an optional typed field of a Ping, Pong or Meet.
 type Extension struct {
 	Type ExtensionType
-	Data []byte // with its padding
+	Data []byte // includes padding
 }
 
-// ExtensionType says what is in an extension.
+// ExtensionType identifies the payload of an Extension.
 type ExtensionType uint16
 
-// The extensions.
+// Extension types.
 const (
-	Hostname  ExtensionType = iota
-	HumanName               //
-	Forgotten               // an id, and for how many seconds
-	ShardID                 //
+	Hostname ExtensionType = iota
+	HumanName
+	Forgotten // ID of a forgotten node, and a TTL in seconds
+	ShardID
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Where the fields of a header are.
+// Byte offsets of the header fields, followed by sizes and fixed values.
 const (
 	atLength       = 4
 	atVersion      = 8
@@ -22,7 +22,7 @@ const (
 	atMaster       = 2128
 	atIP           = 2168
 	atExtensions   = 2214
-	atSeal         = 2216
+	atMAC          = 2216
 	atOtherPort    = 2246
 	atBusPort      = 2248
 	atFlags        = 2250
@@ -31,7 +31,7 @@ const (
 
 	headerBytes    = 2256
 	gossipBytes    = 104
-	extensionBytes = 8 // before its data
+	extensionBytes = 8 // size of an extension header
 
 	idBytes = 40
 	ipBytes = 46
@@ -40,41 +40,42 @@ const (
 	version   = 1
 )
 
-// HeadBytes is how much of a packet Length must see.
+// HeadBytes is the number of leading bytes that Length needs.
 const HeadBytes = atType + 2
 
-// maxExtensions is what all extensions of a packet may take. A host name has 255 bytes; a node
-// that forgets others names each with 56.
-const maxExtensions = 64 << 10
+// maxExtensionBytes limits the total size of a packet's extensions. A hostname takes up to 255 bytes,
+// and each forgotten node takes 56.
+const maxExtensionBytes = 64 << 10
 
-// ErrUnknown is returned for packets of another version, or of a type that is not read here.
-// They are no reason to close a connection.
+// ErrUnknown is returned for a packet with an unsupported version or type. The caller should skip the
+// packet and keep the connection.
 var ErrUnknown = errors.New("unknown version or type")
 
-// Length returns how long the packet is that begins with head. Messages may have up to
-// maxMessage bytes, and each other type what it needs. After an error the connection is useless.
+// Length returns the total length of the packet that starts with head, after checking it against the
+// limit for its type. maxMessage limits Pub/Sub payloads, in bytes. On error the caller must close the
+// connection.
 func Length(head []byte, maxMessage int) (int, error) {
 	if string(head[:atLength]) != signature {
-		return 0, errors.New("not a packet of the cluster bus")
+		return 0, errors.New("not a cluster bus packet")
 	}
 	length := int(binary.BigEndian.Uint32(head[atLength:]))
 	limit := headerBytes
 	switch t := Type(binary.BigEndian.Uint16(head[atType:])); {
 	case t.hasGossip():
-		limit += gossipBytes*(1<<16-1) + maxExtensions
+		limit += gossipBytes*(1<<16-1) + maxExtensionBytes
 	case t == Publish, t == PublishShard, t == Module, int(t) >= Types:
 		limit += 16 + maxMessage
 	default:
 		limit += idBytes + 8 + len(Slots{})
 	}
 	if length < headerBytes || length > limit {
-		return 0, fmt.Errorf("a packet of %d bytes: %d to %d are allowed", length, headerBytes, limit)
+		return 0, fmt.Errorf("invalid packet length %d: must be %d to %d bytes", length, headerBytes, limit)
 	}
 	return length, nil
 }
 
-// Parse reads a whole packet, of the length that Length returned. An error means that the packet
-// must be ignored.
+// Parse decodes a complete packet, whose length must be the one that Length returned. On error the
+// packet must be ignored.
 func Parse(b []byte) (*Packet, error) {
 	if binary.BigEndian.Uint16(b[atVersion:]) != version {
 		return nil, ErrUnknown
@@ -109,7 +110,7 @@ func Parse(b []byte) (*Packet, error) {
 	return p, nil
 }
 
-var errLength = errors.New("the length does not fit the type")
+var errLength = errors.New("invalid length for the packet type")
 
 func (p *Packet) parseHeader(b []byte) error {
 	p.Header = Header{
@@ -119,7 +120,7 @@ func (p *Packet) parseHeader(b []byte) error {
 		CurrentEpoch: binary.BigEndian.Uint64(b[atCurrentEpoch:]),
 		ConfigEpoch:  binary.BigEndian.Uint64(b[atConfigEpoch:]),
 		Offset:       binary.BigEndian.Uint64(b[atOffset:]),
-		IP:           text(b[atIP : atIP+ipBytes]),
+		IP:           cString(b[atIP : atIP+ipBytes]),
 		Port:         binary.BigEndian.Uint16(b[atPort:]),
 		OtherPort:    binary.BigEndian.Uint16(b[atOtherPort:]),
 		BusPort:      binary.BigEndian.Uint16(b[atBusPort:]),
@@ -128,7 +129,7 @@ func (p *Packet) parseHeader(b []byte) error {
 		Marks:        Marks(b[atMarks]),
 	}
 	if p.Sender == "" || !isID(p.Sender) || !isID(p.Master) {
-		return errors.New("the id of the sender or its master is none")
+		return errors.New("invalid sender ID or master ID")
 	}
 	return nil
 }
@@ -145,14 +146,14 @@ func (p *Packet) parseGossip(b []byte, entries, extensions int) error {
 			ID:           parseID(g),
 			PingSent:     binary.BigEndian.Uint32(g[40:]),
 			PongReceived: binary.BigEndian.Uint32(g[44:]),
-			IP:           text(g[48 : 48+ipBytes]),
+			IP:           cString(g[48 : 48+ipBytes]),
 			Port:         binary.BigEndian.Uint16(g[94:]),
 			BusPort:      binary.BigEndian.Uint16(g[96:]),
 			Flags:        binary.BigEndian.Uint16(g[98:]),
 			OtherPort:    binary.BigEndian.Uint16(g[100:]),
 		}
 		if id := p.Gossip[i].ID; id == "" || !isID(id) {
-			return errors.New("gossip about a node without an id")
+			return errors.New("invalid node ID in gossip entry")
 		}
 	}
 	for range extensions {
@@ -161,7 +162,7 @@ func (p *Packet) parseGossip(b []byte, entries, extensions int) error {
 		}
 		length := int(binary.BigEndian.Uint32(b))
 		if length < extensionBytes || length%8 != 0 || length > len(b) {
-			return errors.New("an extension has a wrong length")
+			return errors.New("invalid extension length")
 		}
 		p.Extensions = append(p.Extensions, Extension{Type: ExtensionType(binary.BigEndian.Uint16(b[4:])), Data: b[extensionBytes:length]})
 		b = b[length:]
@@ -184,24 +185,24 @@ func (p *Packet) parseMessage(b []byte) error {
 	return nil
 }
 
-// parseID returns the id at the beginning of b, empty for zeros.
-func parseID(b []byte) string { return text(b[:idBytes]) }
+// parseID returns the node ID at the start of b, or "" if the field is zeroed.
+func parseID(b []byte) string { return cString(b[:idBytes]) }
 
-// text is what stands before the first zero.
-func text(b []byte) string {
+// cString returns the contents of b up to the first NUL byte.
+func cString(b []byte) string {
 	s, _, _ := strings.Cut(string(b), "\x00")
 	return s
 }
 
-// isID tells whether this is the id of a node, or empty.
+// isID reports whether id is empty or a valid node ID.
 func isID(id string) bool {
 	return id == "" || len(id) == idBytes && strings.Trim(id, "0123456789abcdef") == ""
 }
 
-// Text is the content of an extension that is a name or an id.
-func (e Extension) Text() string { return text(e.Data) }
+// Text returns the payload of a name or shard ID extension.
+func (e Extension) Text() string { return cString(e.Data) }
 
-// Forgotten is the content of an extension of that type; an empty id if it has none.
+// Forgotten decodes a Forgotten extension. id is empty if the payload is malformed.
 func (e Extension) Forgotten() (id string, seconds uint64) {
 	if len(e.Data) != idBytes+8 {
 		return "", 0

@@ -5,22 +5,23 @@ import (
 	"crypto/sha256"
 )
 
-// sealBytes is what a header has room for.
-const sealBytes = atOtherPort - atSeal
+// macBytes is the size of the truncated MAC, which fills the reserved bytes of the header.
+const macBytes = atOtherPort - atMAC
 
-// Seal proves that whoever wrote a packet knows the secret. Redis ignores these bytes.
+// Seal authenticates an encoded packet by writing a truncated HMAC-SHA256 into its header. Redis
+// ignores these bytes.
 func Seal(packet, secret []byte) {
-	copy(packet[atSeal:atOtherPort], mac(packet, secret))
+	copy(packet[atMAC:atOtherPort], mac(packet, secret))
 }
 
-// Sealed tells whether a whole packet was written by somebody who knows the secret.
+// Sealed reports whether an encoded packet has a valid HMAC for secret.
 func Sealed(packet, secret []byte) bool {
-	return hmac.Equal(packet[atSeal:atOtherPort], mac(packet, secret))
+	return hmac.Equal(packet[atMAC:atOtherPort], mac(packet, secret))
 }
 
 func mac(packet, secret []byte) []byte {
 	h := hmac.New(sha256.New, secret)
-	h.Write(packet[:atSeal])
+	h.Write(packet[:atMAC])
 	h.Write(packet[atOtherPort:])
-	return h.Sum(nil)[:sealBytes]
+	return h.Sum(nil)[:macBytes]
 }

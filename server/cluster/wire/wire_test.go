@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// recorded returns packets that redis-server 7.0.15 sent, by what is special about them.
+// recorded returns packets captured from redis-server 7.0.15, keyed by file name.
 func recorded(t testing.TB) map[string][]byte {
 	t.Helper()
 	files, err := filepath.Glob("testdata/recorded/*.bin")
@@ -27,7 +27,7 @@ func recorded(t testing.TB) map[string][]byte {
 	return packets
 }
 
-// What Redis sent is read, and written again byte for byte.
+// Packets captured from Redis round-trip byte for byte.
 func TestRecordedPackets(t *testing.T) {
 	for name, b := range recorded(t) {
 		if n, err := Length(b[:HeadBytes], 100); n != len(b) || err != nil {
@@ -39,12 +39,12 @@ func TestRecordedPackets(t *testing.T) {
 			continue
 		}
 		if again := p.Append(nil); !bytes.Equal(again, b) {
-			t.Errorf("%s is written differently", name)
+			t.Errorf("%s does not round-trip", name)
 		}
 	}
 }
 
-// What a packet says arrives in the right fields.
+// Parse decodes the captured packets into the expected fields.
 func TestFields(t *testing.T) {
 	packets := recorded(t)
 	parse := func(name string) *Packet {
@@ -80,7 +80,7 @@ func TestFields(t *testing.T) {
 	}
 }
 
-// A length is checked before anybody takes memory for it.
+// Length rejects invalid packet lengths before a buffer is allocated.
 func TestLength(t *testing.T) {
 	head := func(length uint32, typ Type) []byte {
 		b := append([]byte(signature), make([]byte, HeadBytes-len(signature))...)
@@ -109,19 +109,19 @@ func TestLength(t *testing.T) {
 	}
 }
 
-// Who does not know the secret can neither write a packet nor change one.
+// A packet cannot be forged or modified without the secret.
 func TestSeal(t *testing.T) {
 	secret := []byte("of the cluster")
 	for name, b := range recorded(t) {
 		if Sealed(b, secret) {
-			t.Errorf("%s counts as sealed", name)
+			t.Errorf("%s: unsigned packet passed verification", name)
 		}
 		Seal(b, secret)
 		if !Sealed(b, secret) || Sealed(b, []byte("another")) {
-			t.Errorf("%s: the seal does not hold", name)
+			t.Errorf("%s: the MAC must verify with the right secret only", name)
 		}
 		if _, err := Parse(b); err != nil {
-			t.Errorf("%s: sealed: %v", name, err)
+			t.Errorf("%s: parsing the signed packet: %v", name, err)
 		}
 		for _, at := range []int{atCurrentEpoch, atFlags, len(b) - 1} {
 			b[at] ^= 1
@@ -133,7 +133,7 @@ func TestSeal(t *testing.T) {
 	}
 }
 
-// Whatever arrives, what is understood is written and read again as the same.
+// Any packet that parses must survive an encode and decode round trip.
 func FuzzParse(f *testing.F) {
 	for _, b := range recorded(f) {
 		f.Add(b)
@@ -152,35 +152,34 @@ func FuzzParse(f *testing.F) {
 		written := p.Append(nil)
 		again, err := Parse(written)
 		if err != nil {
-			t.Fatalf("%+v was written as nonsense: %v", p, err)
+			t.Fatalf("cannot parse the encoding of %+v: %v", p, err)
 		}
 		if !bytes.Equal(again.Append(nil), written) {
-			t.Errorf("%+v is written in two ways", p)
+			t.Errorf("%+v does not round-trip", p)
 		}
 	})
 }
 
-// A length that is allowed is one that the type can have, and the beginning of a packet is enough to
-// tell. Whatever follows, reading it takes no more memory than it has bytes, but for a factor.
+// Length never accepts a length outside the limits, which bounds the memory needed to read a packet.
 func FuzzLength(f *testing.F) {
 	for _, b := range recorded(f) {
 		f.Add(b[:HeadBytes], 100)
 	}
-	f.Fuzz(func(t *testing.T, head []byte, most int) {
-		if len(head) < HeadBytes || most < 0 || most > 1<<30 {
+	f.Fuzz(func(t *testing.T, head []byte, maxMessage int) {
+		if len(head) < HeadBytes || maxMessage < 0 || maxMessage > 1<<30 {
 			return
 		}
-		n, err := Length(head, most)
+		n, err := Length(head, maxMessage)
 		if err != nil {
 			return
 		}
-		if limit := headerBytes + max(16+most, gossipBytes<<16+maxExtensions); n < headerBytes || n > limit {
-			t.Errorf("a length of %d, with messages up to %d", n, most)
+		if limit := headerBytes + max(16+maxMessage, gossipBytes<<16+maxExtensionBytes); n < headerBytes || n > limit {
+			t.Errorf("accepted length %d with a message limit of %d", n, maxMessage)
 		}
 	})
 }
 
-// Nobody can change a sealed packet, or make the seal of another one.
+// Changing any byte of a signed packet invalidates its MAC.
 func FuzzSeal(f *testing.F) {
 	for _, b := range recorded(f) {
 		f.Add(b, 17, byte(1))
@@ -192,7 +191,7 @@ func FuzzSeal(f *testing.F) {
 		}
 		Seal(b, secret)
 		if !Sealed(b, secret) {
-			t.Fatal("the seal does not hold")
+			t.Fatal("the MAC does not verify")
 		}
 		if b[at] ^= change; Sealed(b, secret) {
 			t.Errorf("a change of byte %d went unnoticed", at)
