@@ -1,53 +1,53 @@
 package replication
 
-// Action is something a Node has decided and the loop must do, in the order given.
+// Action is a side effect requested by a Node. The event loop must execute actions in order.
 type Action interface{ action() }
 
 type (
-	// Connect asks to run Attempt on a goroutine of its own and to hand its outcome
-	// to Node.Attempted on the loop.
+	// Connect runs Attempt on a new goroutine and passes the outcome to Node.Attempted on the event
+	// loop.
 	Connect struct{ Attempt *Attempt }
 
-	// Cancel asks to cancel the context of a running Attempt. Its outcome still has
-	// to go to Node.Attempted, which disposes of it.
+	// Cancel cancels the context of a running Attempt. The outcome must still be passed to
+	// Node.Attempted, which discards it.
 	Cancel struct{ Attempt *Attempt }
 
-	// OpenMaster asks to make the connection a session that receives our master's stream:
-	// commands are executed without a reply, and SendAck actions are written to it.
+	// OpenMaster turns the connection into the session that receives the master's replication stream.
+	// The session executes commands without replying; SendAck actions write to it.
 	OpenMaster struct{ Link *MasterConn }
 
-	// Load asks to drop the data set and load Full's file, then to call Node.Loaded.
-	// Until then Full.Conn.KeepAlive should run on a goroutine.
+	// Load flushes the dataset, loads Full's RDB file and then calls Node.Loaded. Full.Conn.KeepAlive
+	// should run on another goroutine during the load.
 	Load struct{ Full *FullSync }
 
-	// CloseMaster asks to close the session of the master, without Node.MasterLost.
-	// Half a transaction it has queued is forgotten.
+	// CloseMaster closes the master's session without calling Node.MasterLost. A partially queued
+	// transaction is discarded.
 	CloseMaster struct{}
 
-	// SendAck asks to write Bytes to the master's session.
+	// SendAck writes Bytes to the master's session.
 	SendAck struct{ Bytes []byte }
 
-	// CloseReplica asks to close a replica's session now. The replica has left the
-	// table already; Node.Disconnected is not called for it.
+	// CloseReplica closes a replica's session immediately. The replica is already unregistered, so
+	// Node.Disconnected is not called for it.
 	CloseReplica struct{ Replica *Replica }
 
-	// PauseWrites asks to hold back every command that may write, and expiry and
-	// eviction with them; ResumeWrites ends that.
+	// PauseWrites blocks all commands that may write and suspends expiration and eviction, until
+	// ResumeWrites.
 	PauseWrites  struct{}
 	ResumeWrites struct{}
 
-	// RoleChanged tells that this server became a master or a replica.
+	// RoleChanged signals that this server became a master or a replica.
 	RoleChanged struct{ Master bool }
 
-	// TermChanged tells that this server leads or follows in another term of no-loss operation,
-	// or that this was switched on or off.
+	// TermChanged signals that this server entered a new no-loss term, or that no-loss mode was enabled
+	// or disabled.
 	TermChanged struct{}
 
-	// GateChanged tells that the startup gate has closed or opened: see Node.Gated.
+	// GateChanged signals that the startup gate closed or opened. See Node.Gated.
 	GateChanged struct{}
 
-	// Deposed asks to close the sessions whose answers are held back. They must never be sent:
-	// this server leads no more.
+	// Deposed closes the client sessions whose replies are waiting for replica ACKs. This server is no
+	// longer the active master, so those replies must never be sent.
 	Deposed struct{}
 )
 

@@ -20,52 +20,52 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// readSize is the buffer of a master's connection during the handshake, and so the
-// longest line a master may send.
-const readSize = 64 << 10
+// readBufferSize is the read buffer size during the handshake. It also limits the length of a reply
+// line from the master.
+const readBufferSize = 64 << 10
 
-// Attempt is one try to reach the master: dial, introduce ourselves, ask to
-// continue, receive and verify a snapshot if we cannot. Run blocks and belongs on a
-// goroutine; the other methods may be called from any.
+// Attempt is one connection attempt to the master: dial, handshake, request a partial resync and,
+// failing that, receive and verify a snapshot. Run blocks and needs its own goroutine. The other
+// methods are safe to call from any goroutine.
 type Attempt struct {
-	host, addr string
-	port       int
-	conf       Config
-	opt        Options
-	replID     ReplID // history to continue; "" none
-	offset     Offset
-	failover   bool     // ask the master-to-be to take over
-	meets      []string // the command that introduces us in no-loss operation; nil: it is off
-	promised   uint64   // in no-loss operation: the lowest term we follow
-	fenced     bool     // in no-loss mode: we only introduce ourselves, so that the sentinels find us
-	term       uint64   // in which the master leads; to be read when Run has returned
-	accepted   bool     // PSYNC was granted; to be read when Run has returned
+	host, addr    string
+	port          int
+	conf          Config
+	opt           Options
+	replID        ReplID // replication ID for a partial resync; "" if none
+	offset        Offset
+	failover      bool     // send PSYNC FAILOVER to promote the target
+	noLossCommand []string // REPLCONF noloss command; nil outside no-loss mode
+	minTerm       uint64   // lowest no-loss term accepted from a master
+	fenced        bool     // no-loss mode: handshake only, so that sentinels discover this replica
+	term          uint64   // the master's no-loss term; valid after Run returns
+	accepted      bool     // the master accepted PSYNC; valid after Run returns
 
-	// For the comparison with the master: see compare.go.
-	own             lineage.Dataset
-	master          lineage.Dataset // to be read when Run has returned
-	ancestryUnknown bool            // the master has told nothing but its replication ID
+	// State for comparing the local dataset with the master's. See compare.go.
+	local           lineage.Dataset
+	master          lineage.Dataset // valid after Run returns
+	ancestryUnknown bool            // the master reported only its replication ID
 	monitored       bool
-	guarded         bool // the replica guard applies; in no-loss mode terms take its place
+	guarded         bool // the replica guard applies; no-loss mode relies on terms instead
 	permit          *atomic.Value
-	refused         atomic.Bool // the guard has rejected the master
-	verified        atomic.Bool // verifyNode has accepted it
+	refused         atomic.Bool // the replica guard rejected the master
+	verified        atomic.Bool // verifyNode accepted the master
 
 	state  atomic.Int32
-	total  atomic.Int64 // size of the snapshot; 0 unknown, as it is streamed; -1 not told yet
-	read   atomic.Int64 // bytes of it received
+	total  atomic.Int64 // snapshot size in bytes; 0 if streamed (unknown), -1 until announced
+	read   atomic.Int64 // snapshot bytes received
 	lastIO atomic.Int64 // Unix nanoseconds
 }
 
-// Outcome is the result of an attempt: a partial resynchronization (Conn, and NewID if the history
-// goes on under another id), or a full one.
+// Outcome is the result of a successful attempt. A partial resync sets Conn, and NewID if the master
+// sent its replication ID. A full sync sets Full.
 type Outcome struct {
 	Conn  *MasterConn
 	NewID ReplID
 	Full  *FullSync
 }
 
-// Discard closes the connection of an outcome that is not needed, and deletes its snapshot.
+// Discard closes the connection of an unused outcome and deletes its snapshot.
 func (o Outcome) Discard() {
 	if o.Full != nil {
 		o.Full.Remove()
@@ -76,16 +76,16 @@ func (o Outcome) Discard() {
 	}
 }
 
-// MasterConn is a connection on which the master's stream follows.
+// MasterConn is a connection to the master, positioned at the start of the replication stream.
 type MasterConn struct {
 	Conn     net.Conn
-	Buffered []byte // the first bytes of the stream, read already
+	Buffered []byte // stream bytes already read from Conn
 }
 
 func (c *MasterConn) close() { _ = c.Conn.Close() }
 
-// KeepAlive sends the master a newline each second, until ctx ends: a replica that
-// loads is not dead.
+// KeepAlive sends the master a newline every second until ctx is done, so that the master does not time
+// out a loading replica.
 func (c *MasterConn) KeepAlive(ctx context.Context) {
 	t := time.NewTicker(time.Second)
 	defer t.Stop()
@@ -108,13 +108,14 @@ func (c *MasterConn) KeepAlive(ctx context.Context) {
 type FullSync struct {
 	Conn   *MasterConn
 	ReplID ReplID
-	Offset Offset // where the stream goes on; -1 when the master told none
-	Path   string // temporary file, for the loop to rename or remove
+	Offset Offset // offset at which the stream resumes; -1 if the master sent none
+	Path   string // temporary file; the event loop renames or removes it
 	Size   int64
-	// Dataset is the lineage of the snapshot. The loop replaces it if the file records one.
+	// Dataset is the lineage of the snapshot. The event loop overwrites it if the RDB file records a
+	// lineage.
 	Dataset lineage.Dataset
 
-	discards bool // the master lacks writes that this server has
+	discardsWrites bool // the master lacks writes that this server has
 }
 
 // Remove deletes the temporary file.
@@ -124,16 +125,16 @@ func newAttempt(n *Node, now time.Time) *Attempt {
 	a := &Attempt{
 		host: n.link.host, port: n.link.port, addr: addrOf(n.link.host, n.link.port),
 		conf: n.conf, opt: n.opt, failover: n.failover.state == FailoverInProgress,
-		own: n.Dataset(), monitored: n.guard.monitored, guarded: n.guard.monitored && !n.keep.on, permit: &n.guard.permit,
+		local: n.Dataset(), monitored: n.guard.monitored, guarded: n.guard.monitored && !n.noLoss.enabled, permit: &n.guard.permit,
 	}
 	if n.link.cached && !n.stream.skipped {
 		a.replID, a.offset = n.stream.id, n.stream.Offset()
 	}
-	if n.keep.on {
-		a.meets, a.promised, a.fenced = n.keep.introduction(n.conf.Durable), n.keep.promised, n.keep.recovery.fenced
+	if n.noLoss.enabled {
+		a.noLossCommand, a.minTerm, a.fenced = n.noLoss.handshakeCommand(n.conf.Durable), n.noLoss.highestTerm, n.noLoss.recovery.fenced
 	}
 	if a.fenced {
-		a.seek(n.keep.peers, n.link.failed)
+		a.rotateAnnounceTarget(n.noLoss.peers, n.link.failedAttempts)
 	}
 	a.state.Store(int32(LinkConnecting))
 	a.lastIO.Store(now.UnixNano())
@@ -141,22 +142,22 @@ func newAttempt(n *Node, now time.Time) *Attempt {
 	return a
 }
 
-// State is how far the attempt is; Progress how much of a snapshot of how many
-// bytes (0 unknown, -1 not told yet) has arrived, and when the last of it did.
+// State returns the attempt's current phase. Progress returns the snapshot bytes received, the total
+// size (0 if unknown, -1 until announced) and the time of the last read.
 func (a *Attempt) State() LinkState { return LinkState(a.state.Load()) }
 func (a *Attempt) Progress() (read, total int64, lastIO time.Time) {
 	return a.read.Load(), a.total.Load(), time.Unix(0, a.lastIO.Load())
 }
 
-// How an attempt that asks the master-to-be to take over may fail once asked. Any
-// other error means that it was not asked.
+// Errors of an attempt that has sent PSYNC FAILOVER. Any other error means that the command was not
+// sent.
 var (
 	errTakeOverRefused = errors.New("target refused to take over")
-	errTakeOverUnknown = errors.New("target asked to take over, no answer")
+	errTakeOverUnknown = errors.New("target did not reply to PSYNC FAILOVER")
 )
 
-// Run tries once. Every wait for the master is limited to repl-timeout. It logs its
-// steps and why it failed; the error is for the Node.
+// Run performs the attempt. Each wait for the master is limited to repl-timeout. Run logs its own
+// progress and failures; the caller only passes the error to the Node.
 func (a *Attempt) Run(ctx context.Context) (Outcome, error) {
 	dialCtx, cancel := context.WithTimeout(ctx, a.conf.Timeout)
 	conn, err := a.opt.Dial(dialCtx, "tcp", a.addr)
@@ -166,7 +167,7 @@ func (a *Attempt) Run(ctx context.Context) (Outcome, error) {
 		switch {
 		case ctx.Err() != nil:
 		case timedOut(err) || errors.Is(err, context.DeadlineExceeded):
-			a.timeout("no connection")
+			a.logTimeout("no connection")
 		case ok:
 			a.logf(Warning, "Error condition on socket for SYNC: %s", text)
 		default:
@@ -178,7 +179,7 @@ func (a *Attempt) Run(ctx context.Context) (Outcome, error) {
 	a.state.Store(int32(LinkHandshake))
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	h := &handshake{Attempt: a, conn: conn}
-	h.br = bufio.NewReaderSize(h, readSize)
+	h.br = bufio.NewReaderSize(h, readBufferSize)
 	o, err := h.run(ctx)
 	if !stop() && err == nil {
 		o.Discard()
@@ -192,8 +193,8 @@ func (a *Attempt) Run(ctx context.Context) (Outcome, error) {
 	return o, nil
 }
 
-// timeout logs that the master was silent before any data came; what says which answer is missing.
-func (a *Attempt) timeout(what string) {
+// logTimeout logs a timeout before the snapshot transfer. The argument describes the missing response.
+func (a *Attempt) logTimeout(what string) {
 	a.logf(Warning, "Timeout connecting to the MASTER... (%s within repl-timeout, %s)", what, a.conf.Timeout)
 }
 
@@ -208,9 +209,9 @@ type handshake struct {
 	br   *bufio.Reader
 }
 
-// Read reads from the connection, for at most repl-timeout.
+// Read reads from the connection with a deadline of repl-timeout.
 func (h *handshake) Read(p []byte) (int, error) {
-	if err := h.extend(); err != nil {
+	if err := h.extendDeadline(); err != nil {
 		return 0, err
 	}
 	n, err := h.conn.Read(p)
@@ -220,20 +221,20 @@ func (h *handshake) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// extend gives the peer repl-timeout from now.
-func (h *handshake) extend() error {
+// extendDeadline sets the connection's deadline to repl-timeout from now.
+func (h *handshake) extendDeadline() error {
 	return h.conn.SetDeadline(time.Now().Add(h.conf.Timeout))
 }
 
-// run talks to the master, from PING to the start of the stream.
+// run performs the replication handshake, from PING to the start of the stream.
 func (h *handshake) run(ctx context.Context) (Outcome, error) {
-	if err := h.introduce(); err != nil {
+	if err := h.identify(); err != nil {
 		return Outcome{}, err
 	}
-	if err := h.meet(); err != nil {
+	if err := h.exchangeTerms(); err != nil {
 		return Outcome{}, err
 	}
-	if err := h.askLineage(); err != nil {
+	if err := h.queryLineage(); err != nil {
 		return Outcome{}, err
 	}
 	if err := h.verifyNode(); err != nil {
@@ -245,7 +246,7 @@ func (h *handshake) run(ctx context.Context) (Outcome, error) {
 		return Outcome{}, err
 	}
 	if full == nil {
-		o.Conn = h.handOn()
+		o.Conn = h.masterConn()
 		return o, nil
 	}
 	if err := h.acceptFullSync(ctx, full); err != nil {
@@ -255,23 +256,23 @@ func (h *handshake) run(ctx context.Context) (Outcome, error) {
 	if err := h.receive(ctx, full); err != nil {
 		return Outcome{}, err
 	}
-	full.Conn = h.handOn()
-	if err := h.rescue(ctx, full); err != nil {
+	full.Conn = h.masterConn()
+	if err := h.saveRescueFile(ctx, full); err != nil {
 		full.Remove()
 		return Outcome{}, err
 	}
 	return Outcome{Full: full}, nil
 }
 
-// handOn returns the connection with the bytes that were read after the handshake.
-func (h *handshake) handOn() *MasterConn {
+// masterConn returns the connection along with any bytes buffered past the handshake.
+func (h *handshake) masterConn() *MasterConn {
 	b, _ := h.br.Peek(h.br.Buffered())
 	return &MasterConn{Conn: h.conn, Buffered: bytes.Clone(b)}
 }
 
 // send writes one command.
 func (h *handshake) send(args ...string) error {
-	if err := h.extend(); err != nil {
+	if err := h.extendDeadline(); err != nil {
 		return err
 	}
 	if _, err := h.conn.Write(resp.AppendCommandString(nil, args...)); err != nil {
@@ -281,40 +282,40 @@ func (h *handshake) send(args ...string) error {
 	return nil
 }
 
-// line reads one line without its ending.
-func (h *handshake) line() (string, error) {
+// readLine reads one line and strips the line terminator.
+func (h *handshake) readLine() (string, error) {
 	b, err := h.br.ReadSlice('\n')
 	if err != nil {
 		if errors.Is(err, bufio.ErrBufferFull) {
-			err = fmt.Errorf("line of more than %d bytes", readSize)
+			err = fmt.Errorf("line of more than %d bytes", readBufferSize)
 		}
 		return "", err
 	}
 	return strings.TrimRight(string(b), "\r\n"), nil
 }
 
-// reply reads the reply to a command of the handshake: one line.
-func (h *handshake) reply() (string, error) {
-	s, err := h.line()
+// readReply reads the single-line reply to a handshake command.
+func (h *handshake) readReply() (string, error) {
+	s, err := h.readLine()
 	switch {
 	case timedOut(err):
-		h.timeout("no reply to a command of the handshake")
+		h.logTimeout("no reply to a handshake command")
 	case err != nil:
 		h.logf(Warning, "Master did not respond to command during SYNC handshake: %s", err)
 	}
 	return s, err
 }
 
-// introduce greets the master, authenticates, and says who we are.
-func (h *handshake) introduce() error {
+// identify pings the master, authenticates, and announces this replica's address and capabilities.
+func (h *handshake) identify() error {
 	if err := h.send("PING"); err != nil {
 		return err
 	}
-	s, err := h.reply()
+	s, err := h.readReply()
 	if err != nil {
 		return err
 	}
-	if !pongEnough(s) {
+	if !isAcceptablePingReply(s) {
 		h.logf(Warning, "Error reply to PING from master: '%s'", s)
 		return fmt.Errorf("ping: %s", s)
 	}
@@ -322,14 +323,14 @@ func (h *handshake) introduce() error {
 	if err := h.authenticate(); err != nil {
 		return err
 	}
-	steps := h.steps()
+	steps := h.replconfCommands()
 	for _, st := range steps {
 		if err := h.send(st...); err != nil {
 			return err
 		}
 	}
 	for _, st := range steps {
-		s, err := h.reply()
+		s, err := h.readReply()
 		if err != nil {
 			return err
 		}
@@ -340,21 +341,22 @@ func (h *handshake) introduce() error {
 	return nil
 }
 
-// errOldTerm ends an attempt to follow a master that leads in no term, or in an old one.
-var errOldTerm = errors.New("the master does not lead")
+// errStaleTerm means that the master has no no-loss term, or an outdated one.
+var errStaleTerm = errors.New("the master is not active in the current no-loss term")
 
-var errFenced = errors.New("waiting for a sentinel to tell the current term")
+var errFenced = errors.New("waiting for a sentinel to send the current term")
 
-// meet tells the master, in no-loss operation, which copy of the data we have, and learns the term in
-// which it leads. It returns errOldTerm if we may not follow it.
-func (h *handshake) meet() error {
-	if h.meets == nil {
+// exchangeTerms sends this replica's no-loss term and copy IDs to the master and reads the master's
+// term. It returns errStaleTerm if that term is missing or outdated. It is a no-op outside no-loss
+// mode.
+func (h *handshake) exchangeTerms() error {
+	if h.noLossCommand == nil {
 		return nil
 	}
-	if err := h.send(h.meets...); err != nil {
+	if err := h.send(h.noLossCommand...); err != nil {
 		return err
 	}
-	s, err := h.reply()
+	s, err := h.readReply()
 	if err != nil {
 		return err
 	}
@@ -365,21 +367,22 @@ func (h *handshake) meet() error {
 	if digits, ok := strings.CutPrefix(s, "+"); ok {
 		h.term, _ = strconv.ParseUint(digits, 10, 63)
 	}
-	if (h.term == 0 || h.term < h.promised) && !failpoint.Made(failpoint.OldStream) {
-		h.logf(Notice, "MASTER %s does not lead in term %d of no-loss operation or a later one: %s", h.addr, h.promised, s)
-		return errOldTerm
+	if (h.term == 0 || h.term < h.minTerm) && !failpoint.Made(failpoint.OldStream) {
+		h.logf(Notice, "MASTER %s is not the active master of no-loss term %d or later: %s", h.addr, h.minTerm, s)
+		return errStaleTerm
 	}
 	return nil
 }
 
-// pongEnough accepts +PONG and the errors that an unauthenticated PING gets.
-func pongEnough(s string) bool {
+// isAcceptablePingReply reports whether s is +PONG or an error expected for an unauthenticated PING.
+func isAcceptablePingReply(s string) bool {
 	return strings.HasPrefix(s, "+") || strings.HasPrefix(s, "-NOAUTH") ||
 		strings.HasPrefix(s, "-NOPERM") || strings.HasPrefix(s, "-ERR operation not permitted")
 }
 
-// steps are the commands that say who we are. An error to one of them does not matter.
-func (h *handshake) steps() (st [][]string) {
+// replconfCommands returns the REPLCONF commands that describe this replica. Error replies to them are
+// not fatal.
+func (h *handshake) replconfCommands() (st [][]string) {
 	c := h.conf
 	st = append(st, []string{"REPLCONF", "listening-port", strconv.Itoa(c.AnnouncePort)})
 	if c.AnnounceIP != "" {
@@ -392,8 +395,7 @@ func (h *handshake) steps() (st [][]string) {
 	return st
 }
 
-// psync asks to continue the stream, or for a full synchronization if that is not possible. full is nil
-// if the stream continues.
+// psync sends PSYNC and parses the reply. full is nil if the master grants a partial resync.
 func (h *handshake) psync() (o Outcome, full *FullSync, err error) {
 	if err := h.sendPSYNC(); err != nil {
 		return o, nil, err
@@ -401,7 +403,7 @@ func (h *handshake) psync() (o Outcome, full *FullSync, err error) {
 	s, err := h.psyncReply()
 	if err != nil {
 		if timedOut(err) {
-			h.timeout("no reply to PSYNC")
+			h.logTimeout("no reply to PSYNC")
 		}
 		h.logf(Warning, "Master did not reply to PSYNC, will try later")
 		if h.failover {
@@ -409,13 +411,13 @@ func (h *handshake) psync() (o Outcome, full *FullSync, err error) {
 		}
 		return o, nil, err
 	}
-	word, rest, _ := strings.Cut(s, " ")
+	status, rest, _ := strings.Cut(s, " ")
 	switch {
-	case word == "+FULLRESYNC":
+	case status == "+FULLRESYNC":
 		h.accepted = true
 		full, err = h.fullResync(rest)
 		return o, full, err
-	case word == "+CONTINUE":
+	case status == "+CONTINUE":
 		h.accepted = true
 		h.logf(Notice, "Successful partial resynchronization with master.")
 		if id := strings.TrimSpace(rest); len(id) == replIDLen {
@@ -424,11 +426,11 @@ func (h *handshake) psync() (o Outcome, full *FullSync, err error) {
 		return o, nil, nil
 	case h.failover:
 		return o, nil, fmt.Errorf("%w: %s", errTakeOverRefused, s)
-	case word == "-NOMASTERLINK" || word == "-LOADING" || word == "-MASTERDOWN":
+	case status == "-NOMASTERLINK" || status == "-LOADING" || status == "-MASTERDOWN":
 		h.logf(Notice, "Master is currently unable to PSYNC but should be in the future: %s", s)
 		return o, nil, fmt.Errorf("psync: %s", s)
 	}
-	full, err = h.oldSync(s)
+	full, err = h.legacySync(s)
 	return o, full, err
 }
 
@@ -446,17 +448,18 @@ func (h *handshake) sendPSYNC() error {
 	return h.send(args...)
 }
 
-// psyncReply skips the newlines a master sends while it prepares a snapshot.
+// psyncReply reads the next line, skipping the keepalive newlines that a master sends while it prepares
+// a snapshot.
 func (h *handshake) psyncReply() (string, error) {
 	for {
-		s, err := h.line()
+		s, err := h.readLine()
 		if err != nil || s != "" {
 			return s, err
 		}
 	}
 }
 
-// fullResync reads the rest of +FULLRESYNC <replid> <offset>.
+// fullResync parses the arguments of +FULLRESYNC <replid> <offset>.
 func (h *handshake) fullResync(rest string) (*FullSync, error) {
 	id, off, _ := strings.Cut(rest, " ")
 	offset, ok := resp.ParseInt([]byte(strings.TrimSpace(off)))
@@ -468,12 +471,12 @@ func (h *handshake) fullResync(rest string) (*FullSync, error) {
 	return &FullSync{ReplID: ReplID(id), Offset: Offset(offset)}, nil
 }
 
-// oldSync falls back to SYNC for a master without PSYNC.
-func (h *handshake) oldSync(answer string) (*FullSync, error) {
-	if !strings.HasPrefix(answer, "-ERR") {
-		h.logf(Warning, "Unexpected reply to PSYNC from master: %s", answer)
+// legacySync falls back to SYNC for a master without PSYNC.
+func (h *handshake) legacySync(reply string) (*FullSync, error) {
+	if !strings.HasPrefix(reply, "-ERR") {
+		h.logf(Warning, "Unexpected reply to PSYNC from master: %s", reply)
 	} else {
-		h.logf(Notice, "Master does not support PSYNC or is in error state (reply: %s)", answer)
+		h.logf(Notice, "Master does not support PSYNC or is in error state (reply: %s)", reply)
 	}
 	h.logf(Notice, "Retrying with SYNC...")
 	if err := h.send("SYNC"); err != nil {
@@ -488,7 +491,7 @@ func timedOut(err error) bool {
 	return errors.As(err, &ne) && ne.Timeout()
 }
 
-// readError returns the text of err for the log: the end of the stream is a lost connection.
+// readError formats err for the log, reporting EOF as a lost connection.
 func readError(err error) string {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return "connection lost"

@@ -8,9 +8,10 @@ import (
 	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
-// In cluster mode a master is a node ID, and its address may pass to another node: one of another shard, or a new
-// one on a wiped directory. A replica checks the ID before it synchronizes. It also refuses a master that has
-// restarted with older data, for as long as that master's startup gate is closed or it has accepted no write.
+// In cluster mode a master is identified by its node ID. Its address may be reused by a node of another
+// shard, or by a new node with a wiped directory, so a replica checks the ID before it syncs. The
+// replica also rejects a master that restarted with older data, as long as that master's startup gate
+// is closed or it has accepted no write.
 
 var errWrongNode = errors.New("another cluster node has the master's address")
 
@@ -31,7 +32,8 @@ func (n *Node) DescribeNode(id string, keys int) string {
 	return id
 }
 
-// RecordLineage makes the offset count every write, and the server's files record the lineage.
+// RecordLineage enables lineage tracking: every write advances the replication offset, and the
+// persistence files record the lineage.
 func (n *Node) RecordLineage() {
 	n.guard.inShard = true
 	n.stream.Activate()
@@ -47,7 +49,8 @@ func (n *Node) ConfirmProvisionally() {
 	n.guard.provisional, n.guard.writtenAtStart = true, n.stream.Dataset().Written
 }
 
-// RefusesMaster reports whether this replica keeps its data because its master lacks some of them.
+// RefusesMaster reports whether this replica refuses to sync because its master lacks some of the
+// replica's writes.
 func (n *Node) RefusesMaster() bool {
 	a := n.link.attempt
 	return n.link.refused && (a == nil || !a.verified.Load())
@@ -56,7 +59,7 @@ func (n *Node) RefusesMaster() bool {
 // restartedStale reports whether a master that has accepted no write since its restart has older data than a replica.
 func restartedStale(master, replica lineage.Dataset) bool {
 	relation := lineage.Compare(master, replica)
-	if relation == lineage.Diverged { // the tail of an AOF counts as a branch of its own: see Stream.RestoreAtLeast
+	if relation == lineage.Diverged { // an AOF tail counts as a separate branch; see Stream.RestoreAtLeast
 		return len(master.Chain) > 1 && master.Chain[1].ID == replica.Chain.ID() && master.Written < replica.Written
 	}
 	return relation == lineage.Behind
@@ -67,14 +70,14 @@ func (h *handshake) verifyNode() error {
 	if h.opt.MasterNode == nil {
 		return nil
 	}
-	reply, err := h.askNode()
+	reply, err := h.queryNodeID()
 	if err != nil {
 		return err
 	}
-	words := strings.Split(reply, " ")
-	id, flags := words[0], words[1:]
+	fields := strings.Split(reply, " ")
+	id, flags := fields[0], fields[1:]
 	// In no-loss mode a replica may be pointed to its master's successor before the bus announces that node.
-	successor := h.meets != nil && h.master.Chain.Has(h.own.Chain.ID())
+	successor := h.noLossCommand != nil && h.master.Chain.Has(h.local.Chain.ID())
 	if want := h.opt.MasterNode(); id != "" && id != want && !successor {
 		h.logf(Warning, "MASTER %s is cluster node %.40s instead of %q. Keeping the data", h.addr, id, want)
 		return errWrongNode
@@ -82,21 +85,22 @@ func (h *handshake) verifyNode() error {
 	if !slices.Contains(flags, flagGated) {
 		return nil
 	}
-	if err := h.askLineage(); err != nil { // again: it may have been loading the first time
+	if err := h.queryLineage(); err != nil { // query again: the master may have been loading earlier
 		return err
 	}
 	master := h.master
 	master.Empty = slices.Contains(flags, flagEmpty)
-	if restartedStale(master, h.own) {
+	if restartedStale(master, h.local) {
 		h.logf(Warning, "MASTER %s has restarted without writes that this replica has. Keeping the data for a failover", h.addr)
 		return errMasterLacksData
 	}
 	return nil
 }
 
-// askNode returns the master's node ID and flags, empty if its ACL denies that. REPLCONF comes first because every
-// replication user may send it; Redis and older versions know only CLUSTER MYID.
-func (h *handshake) askNode() (string, error) {
+// queryNodeID returns the master's node ID and flags, or "" if its ACL denies the query. It tries
+// REPLCONF first, which every replication user may send. Redis and older Vedette versions support only
+// CLUSTER MYID.
+func (h *handshake) queryNodeID() (string, error) {
 	s, err := h.request("REPLCONF", "cluster-node", "?")
 	if id, ok := strings.CutPrefix(s, "+"); ok || err != nil {
 		return id, err
@@ -106,7 +110,7 @@ func (h *handshake) askNode() (string, error) {
 	}
 	switch {
 	case strings.HasPrefix(s, "$"):
-		return h.reply()
+		return h.readReply()
 	case strings.HasPrefix(s, "-LOADING"), strings.HasPrefix(s, "-BUSY"):
 		return "", errors.New(s[1:])
 	}
@@ -118,5 +122,5 @@ func (h *handshake) request(args ...string) (string, error) {
 	if err := h.send(args...); err != nil {
 		return "", err
 	}
-	return h.reply()
+	return h.readReply()
 }

@@ -14,20 +14,20 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// Before a full synchronization replaces its data, a replica compares them with the master's. If the
-// master lacks some of its writes, a monitored replica needs a permit, and any replica saves a rescue
-// file.
+// Before a full sync replaces its dataset, a replica compares its lineage with the master's. If the
+// master lacks some of the replica's writes, the replica saves a rescue file. A replica monitored by
+// sentinels also needs permission to proceed (see guard.permit).
 
 var errMasterLacksData = errors.New("the master lacks writes that this replica has")
 
-// refusalLinger is how long a replica stays connected to a Redis master that it refuses: long enough
-// for the sentinels to find it in that master's INFO.
+// refusalLinger is how long a replica stays connected to a Redis master that it has rejected, so that
+// sentinels can discover the replica in that master's INFO.
 const refusalLinger = 2 * time.Second
 
-// askLineage learns the master's history, which the reply to PSYNC does not include. A Vedette master
-// that lacks our writes is refused here, before it makes a snapshot.
-func (h *handshake) askLineage() error {
-	if h.own.Empty && !h.guarded && h.meets == nil || h.failover {
+// queryLineage fetches the master's lineage, which the PSYNC reply does not include. A Vedette master
+// that lacks local writes is rejected here, before it starts a snapshot.
+func (h *handshake) queryLineage() error {
+	if h.local.Empty && !h.guarded && h.noLossCommand == nil || h.failover {
 		return nil
 	}
 	s, err := h.request("REPLCONF", "lineage", "?")
@@ -35,20 +35,21 @@ func (h *handshake) askLineage() error {
 		return err
 	}
 	if h.master = lineage.Parse(strings.TrimPrefix(s, "+")); h.master.Known() {
-		return h.mayReplace()
+		return h.checkReplicaGuard()
 	}
-	return h.askInfo()
+	return h.queryLineageFromInfo()
 }
 
-// askInfo reads the history of a master that does not know REPLCONF lineage.
-func (h *handshake) askInfo() error {
+// queryLineageFromInfo derives the lineage from INFO, for a master that does not support REPLCONF
+// lineage.
+func (h *handshake) queryLineageFromInfo() error {
 	s, err := h.request("INFO", "replication")
 	if err != nil {
 		return err
 	}
 	size, ok := resp.ParseInt([]byte(strings.TrimPrefix(s, "$")))
 	if !ok || s[0] != '$' || size < 0 || size > info.Longest {
-		h.logf(Notice, "(Non critical) Master does not tell its history: %.100s", s)
+		h.logf(Notice, "(Non critical) Master does not report its replication history: %.100s", s)
 		return nil
 	}
 	text := make([]byte, size+int64(len("\r\n")))
@@ -58,7 +59,7 @@ func (h *handshake) askInfo() error {
 	f := info.Map(string(text))
 	d := lineage.FromInfo(f["master_replid"], f["master_replid2"],
 		info.Int(f["master_repl_offset"], -1), info.Int(f["second_repl_offset"], -1))
-	h.master = lineage.Parse(d.String()) // validates the IDs, which go into our files
+	h.master = lineage.Parse(d.String()) // validates the IDs, which will be persisted
 	return nil
 }
 
@@ -69,7 +70,7 @@ func (h *handshake) acceptFullSync(ctx context.Context, full *FullSync) error {
 	}
 	h.master.Offset, h.master.Written = int64(full.Offset), int64(full.Offset)
 	full.Dataset = h.master
-	if h.mayReplace() == nil {
+	if h.checkReplicaGuard() == nil {
 		return nil
 	}
 	select {
@@ -79,39 +80,39 @@ func (h *handshake) acceptFullSync(ctx context.Context, full *FullSync) error {
 	return errMasterLacksData
 }
 
-// mayReplace is the replica guard: it returns an error unless the master holds all our writes, or the
-// sentinels or an operator have ordered us to follow it.
-func (h *handshake) mayReplace() error {
+// checkReplicaGuard returns an error unless the master has all of this replica's writes, or a sentinel
+// or operator has permitted the sync.
+func (h *handshake) checkReplicaGuard() error {
 	permit := h.permit.Load()
-	if !h.guarded || h.master.Contains(h.own) || permit == anyMaster || permit == ReplID(h.master.Chain.ID()) {
+	if !h.guarded || h.master.Contains(h.local) || permit == anyMaster || permit == ReplID(h.master.Chain.ID()) {
 		return nil
 	}
 	h.refused.Store(true)
 	h.logf(Warning, "MASTER %s lacks writes that this replica has (its dataset is %s). Keeping the data until the "+
-		"sentinels decide. To discard them, send REPLICAOF %s %d", h.addr, lineage.Compare(h.master, h.own), h.host, h.port)
+		"sentinels decide. To discard them, send REPLICAOF %s %d", h.addr, lineage.Compare(h.master, h.local), h.host, h.port)
 	return errMasterLacksData
 }
 
-// needsRescue reports whether the full synchronization discards writes that the master lacks. It is
-// false for an unmonitored server that is told to give up an unrelated dataset: that is how a server
-// joins a set.
+// needsRescue reports whether the full sync would discard writes that the master lacks. It returns
+// false for an unmonitored server that was told to replace an unrelated dataset, because that is the
+// normal way to join a replica set.
 func (h *handshake) needsRescue() bool {
 	switch {
-	case h.own.Empty || h.master.Contains(h.own):
+	case h.local.Empty || h.master.Contains(h.local):
 		return false
-	case h.monitored || lineage.Compare(h.own, h.master) != lineage.Unrelated:
+	case h.monitored || lineage.Compare(h.local, h.master) != lineage.Unrelated:
 		return true
 	}
-	return h.own.Written > 0 && (h.ancestryUnknown || h.permit.Load() != anyMaster)
+	return h.local.Written > 0 && (h.ancestryUnknown || h.permit.Load() != anyMaster)
 }
 
-// rescue saves our data, if need be, before the received snapshot replaces them.
-func (h *handshake) rescue(ctx context.Context, full *FullSync) error {
+// saveRescueFile saves the local dataset, if necessary, before the received snapshot replaces it.
+func (h *handshake) saveRescueFile(ctx context.Context, full *FullSync) error {
 	if !h.needsRescue() {
 		return nil
 	}
-	full.discards = true
-	bytes := Offset(h.master.Lacks(h.own))
+	full.discardsWrites = true
+	bytes := Offset(h.master.Lacks(h.local))
 	if h.opt.Alone != nil {
 		h.opt.Alone(bytes)
 	}
@@ -125,9 +126,9 @@ func (h *handshake) rescue(ctx context.Context, full *FullSync) error {
 	done()
 	keepAlive.Wait()
 	if err != nil {
-		return fmt.Errorf("%w: %w", errNoRescue, err)
+		return fmt.Errorf("%w: %w", errRescueFailed, err)
 	}
 	return nil
 }
 
-var errNoRescue = errors.New("cannot write the rescue file")
+var errRescueFailed = errors.New("cannot write the rescue file")

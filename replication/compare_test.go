@@ -12,7 +12,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
-// A replica has history 5 up to offset 42, and a master of history 7 offers a full synchronization.
+// The replica is at offset 42 of replication ID 5, and a master with ID 7 offers a full sync.
 func TestGuardAndRescue(t *testing.T) {
 	vedette := func(parent ReplID, fork int64) string {
 		return "+" + lineage.FromInfo(string(testID(7)), string(parent), 99, fork+1).String() + "\r\n"
@@ -29,21 +29,21 @@ func TestGuardAndRescue(t *testing.T) {
 		for _, tt := range []struct {
 			guarded    bool
 			permit     ReplID
-			disk, want error // want: if the master lacks writes
+			disk, want error // disk is Rescue's result; want applies if the master lacks writes
 		}{
 			{},
 			{guarded: true, want: errMasterLacksData},
 			{guarded: true, permit: testID(8), want: errMasterLacksData},
 			{guarded: true, permit: testID(7)},
 			{guarded: true, permit: anyMaster},
-			{guarded: true, permit: anyMaster, disk: fs.ErrPermission, want: errNoRescue},
+			{guarded: true, permit: anyMaster, disk: fs.ErrPermission, want: errRescueFailed},
 		} {
 			synctest.Test(t, func(t *testing.T) {
 				var rescued Offset
 				rdb := snapshot(t)
-				replies := fmt.Sprintf("%s%s+FULLRESYNC %s 99\r\n$%d\r\n%s", hello, master, testID(7), len(rdb), rdb)
-				_, _, _, err := try(t, strings.NewReader(replies), func(a *Attempt) {
-					a.own, a.guarded, a.monitored = lineage.FromInfo(string(testID(5)), "", 42, 0), tt.guarded, tt.guarded
+				replies := fmt.Sprintf("%s%s+FULLRESYNC %s 99\r\n$%d\r\n%s", handshakeReplies, master, testID(7), len(rdb), rdb)
+				_, _, _, err := runAttempt(t, strings.NewReader(replies), func(a *Attempt) {
+					a.local, a.guarded, a.monitored = lineage.FromInfo(string(testID(5)), "", 42, 0), tt.guarded, tt.guarded
 					a.permit.Store(tt.permit)
 					a.opt.Rescue = func(_ context.Context, n Offset) error { rescued += n; return tt.disk }
 				})

@@ -7,24 +7,25 @@ import (
 	"github.com/vedette-ha/vedette/internal/info"
 )
 
-// A replica on which a command of the stream has failed holds other data than its master, whatever its
-// offset says. It acknowledges nothing beyond that command, so it does not count for WAIT or FAILOVER,
-// and it asks for a full synchronization. Until then it keeps applying the stream: in an emergency its
-// data are better than none.
+// A replica on which a replicated command failed has diverged from its master, regardless of its
+// offset. It acknowledges nothing past that command, so it does not count for WAIT or FAILOVER, and it
+// schedules a full sync. Until then it keeps applying the stream, because in an emergency diverged data
+// is better than none.
 
 // resync schedules the full synchronizations of a diverged replica. They are expensive for the master
 // and the same command may fail again, so the delay doubles each time.
 type resync struct {
-	due   time.Time // of the last one that was scheduled
+	due   time.Time // time of the most recently scheduled full sync
 	delay time.Duration
 }
 
 const (
 	minResyncDelay = 5 * time.Second
-	maxResyncDelay = 10 * time.Minute // after as long without a failure, the delay starts over
+	maxResyncDelay = 10 * time.Minute // the backoff also resets after this long without a failure
 )
 
-// Skipped reports that the next command of our master's stream has failed here.
+// Skipped records that the next command in the master's stream failed on this replica, and schedules a
+// full sync.
 func (n *Node) Skipped(now time.Time) {
 	s, r := n.stream, &n.resync
 	if s.skipped || n.IsMaster() {
@@ -47,22 +48,23 @@ func (n *Node) Halt(cause string, now time.Time) {
 		return
 	}
 	n.Skipped(now)
-	n.do(CloseMaster{})
+	n.emit(CloseMaster{})
 	n.logf(Warning, "Replication stopped: %s", cause)
-	l.fault.note(fmt.Errorf("%s: %s", info.StreamUnusable, cause))
+	l.lastError.record(fmt.Errorf("%s: %s", info.StreamUnusable, cause))
 	l.state, l.downSince, l.readOffset = LinkConnect, now, n.stream.Offset()
 	l.nextTry = n.resync.due
 }
 
-// resyncIfDue drops the link of a diverged replica. The next attempt asks for all data.
+// resyncIfDue disconnects a diverged replica once its backoff expires. The next attempt requests a full
+// sync.
 func (n *Node) resyncIfDue(now time.Time) {
 	if n.stream.skipped && n.link.state == LinkConnected && !now.Before(n.resync.due) {
-		n.do(CloseMaster{})
+		n.emit(CloseMaster{})
 		n.MasterLost(false, now)
 	}
 }
 
-// ackable returns how much of the stream up to at this replica has applied without a failure.
+// ackable caps the offset at to the position of the first replicated command that failed, if any.
 func (s *Stream) ackable(at Offset) Offset {
 	if s.skipped {
 		return min(at, s.skippedAt)

@@ -1,28 +1,26 @@
-// Package replication implements both sides of PSYNC. It knows bytes and offsets, not commands, and it
-// only decides: the caller acts.
+// Package replication implements the master and replica sides of PSYNC. It deals in bytes and offsets
+// rather than commands. It is a state machine: it makes the decisions and the caller performs the I/O.
 //
-// A [Node] is one server's part in replication. It holds
+// A [Node] holds the replication state of one server:
 //
-//   - the [Stream]: the history of writes as bytes, with the ids and offsets that
-//     name it. Every consumer (a replica, the append-only file) is a [Cursor];
-//   - the table of our replicas, each a [Replica]: what its connection
-//     gets next, whatever phase it is in;
-//   - the link to our master, when there is one;
-//   - the coordinated FAILOVER, when one runs.
+//   - the [Stream]: the replication backlog with its IDs and offsets. Each consumer (a replica, the
+//     AOF) reads it through a [Cursor];
+//   - a [Replica] for each connected replica, which supplies the next bytes to send in every sync
+//     phase;
+//   - the link to this server's master, if any;
+//   - the coordinated FAILOVER in progress, if any.
 //
-// A Node belongs to one goroutine (the server's loop). It takes no lock, reads no clock and opens no
-// socket. The loop tells it by its methods what has happened, and when; [Node.Take] returns the
-// [Action]s that the loop must carry out.
+// A Node is owned by the server's event loop. It takes no locks, reads no clock and opens no sockets.
+// The event loop reports events and the current time through its methods, then executes the [Action]s
+// returned by [Node.Take].
 //
-// What may block runs on other goroutines, and has types of its own: an [Attempt]
-// is one try to reach the master, from dialling to a verified snapshot on disk; a
-// [Transfer] carries a snapshot's bytes from the goroutine that encodes them to
-// the replicas that share it. Only these two and [Source] implementations are used
-// from more than one goroutine.
+// Blocking work runs on other goroutines. An [Attempt] is one connection attempt to the master, from
+// dialing to a verified snapshot on disk. A [Transfer] pipes a snapshot from the encoding goroutine to
+// the replicas that share it. Only these two types and [Source] implementations are used from multiple
+// goroutines.
 //
-// An offset counts bytes of the stream. On the wire and in second_repl_offset the
-// offset of a byte is one more than the number of bytes before it; inside this
-// package an [Offset] is always the number of bytes before.
+// Offsets count bytes of the stream. An [Offset] is always zero-based, whereas the offset of a byte in
+// PSYNC and in second_repl_offset is one-based.
 //
 // Source: https://redis.io/docs/latest/operate/oss_and_stack/management/replication/
 package replication

@@ -6,13 +6,14 @@ import (
 	"time"
 )
 
-// In no-loss mode with appendfsync always a copy outlives its process. A replica then acknowledges only what
-// is on its disk, so that after a power cut every member of the in-sync set has every acknowledged write.
+// In no-loss mode with appendfsync always, a server keeps its copy ID across a crash. A replica then
+// acknowledges only fsynced data, so that after a power failure every member of the in-sync set has
+// every acknowledged write.
 
 // durableOffset returns how much of the stream a replica may acknowledge.
 func (n *Node) durableOffset() Offset {
 	end := n.stream.Offset()
-	if !n.keep.on || !n.conf.Durable {
+	if !n.noLoss.enabled || !n.conf.Durable {
 		return end
 	}
 	switch synced, complete := n.opt.AOFOffset(); {
@@ -21,37 +22,40 @@ func (n *Node) durableOffset() Offset {
 	case synced < n.stream.written:
 		return synced
 	}
-	return end // what follows changes no data
+	return end // the rest of the stream contains no writes
 }
 
-// recovery is the state of a copy that was recovered from disk. The directory may have been rolled back, so
-// sentinels do not trust the copy alone until it leads or has caught up with a leader.
+// recovery is the no-loss state of a dataset that was recovered from disk. The data directory may have
+// been rolled back, so sentinels do not rely on this server alone until it has become the active master
+// or caught up with one.
 type recovery struct {
 	pending bool
-	// fenced: the term on disk may be as old as the data, so it follows no leader until a sentinel has
-	// told it the current one.
-	fenced bool
-	linked bool   // it has reached a leader
-	target Offset // which had this offset then
+	// fenced blocks replication until a sentinel sends the current term, because the persisted term may
+	// be as stale as the data.
+	fenced    bool
+	connected bool   // the replica has connected to an active master
+	target    Offset // that master's offset at connection time
 }
 
-// recovered reports whether our copy is still in that state.
-func (n *Node) recovered() bool {
-	r := n.keep.recovery
-	return r.pending && !(r.linked && n.stream.Offset() >= r.target)
+// isRecovering reports whether the dataset was recovered from disk and has not yet caught up with an
+// active master.
+func (n *Node) isRecovering() bool {
+	r := n.noLoss.recovery
+	return r.pending && !(r.connected && n.stream.Offset() >= r.target)
 }
 
-// keepsCopy reports whether the copy outlives the attempt's full synchronization. A durable one does: its
-// old files stay until the new ones are complete, and both hold every write that it has acknowledged. With a
-// new ID it would not count if the power failed before the Raft log had that ID.
-func (a *Attempt) keepsCopy() bool { return a.meets != nil && a.conf.Durable }
+// keepsCopyID reports whether the copy ID survives this attempt's full sync. It does with appendfsync
+// always: the old files remain until the new ones are complete, and both contain every write the
+// replica acknowledged. With a new ID, the replica would not count as in sync if power failed before
+// that ID reached the Raft log.
+func (a *Attempt) keepsCopyID() bool { return a.noLossCommand != nil && a.conf.Durable }
 
-// notePeers remembers the other members of the in-sync set when there is a new one.
-func (k *keeping) notePeers() {
+// recordPeers saves the addresses of the other in-sync set members whenever a new address appears.
+func (k *noLossMode) recordPeers() {
 	var addrs []string
 	known, grown := strings.Split(k.peers, ","), false
 	for _, m := range k.members {
-		if m.agreed && m.ID != k.copy {
+		if m.committed && m.ID != k.copyID {
 			addrs, grown = append(addrs, m.Addr), grown || !slices.Contains(known, m.Addr)
 		}
 	}
@@ -60,16 +64,18 @@ func (k *keeping) notePeers() {
 	}
 }
 
-// seekTimeout limits an introduction, so that a dead address does not delay the next.
-const seekTimeout = 2 * time.Second
+// announceTimeout limits a fenced replica's handshake, so that an unreachable address does not delay
+// the next one.
+const announceTimeout = 2 * time.Second
 
-// seek makes a fenced replica introduce itself to its master and its former replicas in turn. A master that
-// returns at a new address is told to follow its old one, where the sentinels would never find it, and the
-// remaining copy may not be verifiable without it.
-func (a *Attempt) seek(peers string, turn int) {
+// rotateAnnounceTarget makes a fenced replica announce itself to its master and its former replicas,
+// round-robin. A master that restarts at a new address is told to replicate from its old address, where
+// sentinels would never discover it. Without it, they may be unable to verify the remaining in-sync
+// member.
+func (a *Attempt) rotateAnnounceTarget(peers string, attempt int) {
 	if peers == "" {
 		return
 	}
 	addrs := append([]string{a.addr}, strings.Split(peers, ",")...)
-	a.addr, a.conf.Timeout = addrs[turn%len(addrs)], seekTimeout
+	a.addr, a.conf.Timeout = addrs[attempt%len(addrs)], announceTimeout
 }

@@ -19,25 +19,26 @@ func TestAcknowledgesAfterFsync(t *testing.T) {
 		{false, true, 4, "15"},
 	} {
 		n := NewNode(Config{Durable: true}, Options{AOFOffset: func() (Offset, bool) { return tt.synced, tt.complete }})
-		n.keep.on, n.link.state = tt.noLoss, LinkConnected
+		n.noLoss.enabled, n.link.state = tt.noLoss, LinkConnected
 		n.stream.Activate()
 		n.Applied(make([]byte, 10), 0)
 		n.AppliedMessages(make([]byte, 5), 0)
-		if got := strings.Fields(string(n.acknowledgement()))[6]; got != tt.want {
+		if got := strings.Fields(string(n.ackCommand()))[6]; got != tt.want {
 			t.Errorf("%+v: acknowledged %s", tt, got)
 		}
 	}
 }
 
-// A copy that connects again replaces its old connection, which may never fail by itself.
-func TestCopyReplacesItsConnection(t *testing.T) {
+// A replica that reconnects with the same copy ID replaces its old connection, which might otherwise
+// stay half-open.
+func TestReconnectReplacesStaleConnection(t *testing.T) {
 	n := NewNode(Config{}, Options{})
 	n.stream.Activate()
 	for _, id := range []string{"a", "b", "a", "", ""} {
 		psync := [][]byte{[]byte("PSYNC"), []byte(n.stream.ID()), []byte("1")}
-		r, err := n.Sync(Caller{}, Peer{copy: id}, psync, time.Time{})
-		if err != nil || id != "" && n.holder(id) != r {
-			t.Fatalf("copy %q is not on its new connection: %v", id, err)
+		r, err := n.Sync(Caller{}, Peer{copyID: id}, psync, time.Time{})
+		if err != nil || id != "" && n.replicaByCopyID(id) != r {
+			t.Fatalf("copy ID %q does not map to its new connection: %v", id, err)
 		}
 	}
 	if got := len(n.Replicas()); got != 4 {

@@ -8,7 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// FailoverState is master_failover_state.
+// FailoverState is the phase of a coordinated FAILOVER, shown in INFO as master_failover_state.
 type FailoverState int
 
 const (
@@ -17,7 +17,7 @@ const (
 	FailoverInProgress               // the target has been asked to take over
 )
 
-// String is the state as INFO shows it.
+// String returns the state as shown in INFO.
 func (s FailoverState) String() string {
 	switch s {
 	case WaitingForSync:
@@ -28,15 +28,15 @@ func (s FailoverState) String() string {
 	return "no-failover"
 }
 
-// failover is a FAILOVER under way. The zero value is none.
+// failover is the state of a coordinated FAILOVER. The zero value means that none is in progress.
 type failover struct {
-	state FailoverState
-	host  string // the target; "" any replica that catches up
-	port  int
-	force bool
-	until time.Time // zero: no limit
+	state    FailoverState
+	host     string // target host; "" selects the first replica to catch up
+	port     int
+	force    bool
+	deadline time.Time // zero if there is no timeout
 
-	unsure bool // the target was asked to take over and has not answered
+	outcomeUnknown bool // PSYNC FAILOVER was sent but the target did not reply
 }
 
 // FailoverRequest is a parsed FAILOVER command.
@@ -45,14 +45,14 @@ type FailoverRequest struct {
 	Host    string // TO host port
 	Port    int
 	Force   bool
-	Timeout time.Duration // 0 none
+	Timeout time.Duration // 0 means no timeout
 }
 
 var (
 	errFailoverRunning    = resp.NewError("ERR FAILOVER already in progress.")
 	errNoFailover         = resp.NewError("ERR No failover in progress.")
 	errFailoverReplica    = resp.NewError("ERR FAILOVER is not valid when server is a replica.")
-	errFailoverAlone      = resp.NewError("ERR FAILOVER requires connected replicas.")
+	errFailoverNoReplicas = resp.NewError("ERR FAILOVER requires connected replicas.")
 	errFailoverForce      = resp.NewError("ERR FAILOVER with force option requires both a timeout and target HOST and IP.")
 	errFailoverTarget     = resp.NewError("ERR FAILOVER target HOST and PORT is not a replica.")
 	errFailoverDiverged   = resp.NewError("ERR FAILOVER target replica may have diverged: it must synchronize fully first.")
@@ -63,15 +63,15 @@ var (
 	errMasterPort         = resp.NewError("ERR Invalid master port")
 )
 
-// ParseFailover reads FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT ms], args
-// without the command's name.
+// ParseFailover parses FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT ms]. args excludes the command
+// name.
 func ParseFailover(args [][]byte) (q FailoverRequest, err error) {
 	if len(args) == 1 && lower(args[0]) == "abort" {
 		return FailoverRequest{Abort: true}, nil
 	}
 	for len(args) > 0 {
-		switch word := lower(args[0]); {
-		case word == "timeout" && len(args) > 1 && q.Timeout == 0:
+		switch arg := lower(args[0]); {
+		case arg == "timeout" && len(args) > 1 && q.Timeout == 0:
 			ms, ok := resp.ParseInt(args[1])
 			if !ok {
 				return q, resp.ErrNotInteger
@@ -81,14 +81,14 @@ func ParseFailover(args [][]byte) (q FailoverRequest, err error) {
 			}
 			q.Timeout = time.Duration(min(ms, maxFailoverMs)) * time.Millisecond
 			args = args[2:]
-		case word == "to" && len(args) > 2 && q.Host == "":
+		case arg == "to" && len(args) > 2 && q.Host == "":
 			port, ok := resp.ParseInt(args[2])
 			if !ok {
 				return q, resp.ErrNotInteger
 			}
 			q.Host, q.Port = string(args[1]), int(port)
 			args = args[3:]
-		case word == "force" && !q.Force:
+		case arg == "force" && !q.Force:
 			q.Force = true
 			args = args[1:]
 		default:
@@ -98,10 +98,10 @@ func ParseFailover(args [][]byte) (q FailoverRequest, err error) {
 	return q, nil
 }
 
-// maxFailoverMs keeps a timeout within what time.Duration can hold: 30 years.
+// maxFailoverMs caps the timeout at about 30 years to avoid overflowing time.Duration.
 const maxFailoverMs = 1_000_000_000_000
 
-// Failover answers the FAILOVER command; nil is +OK.
+// Failover executes the FAILOVER command. A nil error means +OK.
 func (n *Node) Failover(args [][]byte, now time.Time) error {
 	q, err := ParseFailover(args)
 	if err != nil {
@@ -119,36 +119,36 @@ func (n *Node) Failover(args [][]byte, now time.Time) error {
 	}
 	n.failover = failover{state: WaitingForSync, host: q.Host, port: q.Port, force: q.Force}
 	if q.Timeout > 0 {
-		n.failover.until = now.Add(q.Timeout)
+		n.failover.deadline = now.Add(q.Timeout)
 	}
 	if q.Host != "" {
 		n.logf(Notice, "FAILOVER requested to %s:%d.", q.Host, q.Port)
 	} else {
 		n.logf(Notice, "FAILOVER requested to any replica.")
 	}
-	n.do(PauseWrites{})
-	// Only this request follows in the stream, so a replica that has acknowledged everything
-	// before it has all data; see quietFrom.
+	n.emit(PauseWrites{})
+	// With writes paused, only this GETACK is appended to the stream, so a replica that acknowledges
+	// everything before it has all the data. See payloadEnd.
 	n.RequestAcks()
 	return nil
 }
 
 func (n *Node) failoverAllowed(q FailoverRequest) error {
 	switch {
-	case n.keep.on:
+	case n.noLoss.enabled:
 		return errNoLossRole
 	case n.failover.state != NoFailover:
 		return errFailoverRunning
 	case !n.IsMaster():
 		return errFailoverReplica
 	case len(n.replicas) == 0:
-		return errFailoverAlone
+		return errFailoverNoReplicas
 	case q.Force && (q.Timeout == 0 || q.Host == ""):
 		return errFailoverForce
 	case q.Host == "":
 		return nil
 	}
-	r := n.find(q.Host, q.Port)
+	r := n.findReplica(q.Host, q.Port)
 	if r == nil {
 		return errFailoverTarget
 	}
@@ -163,21 +163,21 @@ func (n *Node) failoverAllowed(q FailoverRequest) error {
 
 func (n *Node) trusts(r *Replica) bool { return n.opt.Trusts == nil || n.opt.Trusts(r) }
 
-// find returns the replica that is known as host:port, nil if there is none.
-func (n *Node) find(host string, port int) *Replica {
+// findReplica returns the replica with the announced address host:port, or nil.
+func (n *Node) findReplica(host string, port int) *Replica {
 	for _, r := range n.replicas {
-		if r.is(host, port) {
+		if r.hasAddr(host, port) {
 			return r
 		}
 	}
 	return nil
 }
 
-// advanceFailover hands over as soon as the target, or any replica when none was
-// named, has all data, or gives up (or goes ahead, if forced) at the time limit.
+// advanceFailover starts the handover once the target (or any replica, if none was named) has caught
+// up. At the deadline it aborts the failover, or proceeds anyway with FORCE.
 func (n *Node) advanceFailover(now time.Time) {
 	f := &n.failover
-	if !f.until.IsZero() && !now.Before(f.until) {
+	if !f.deadline.IsZero() && !now.Before(f.deadline) {
 		if !f.force {
 			n.abortFailover("Replica never caught up before timeout", now)
 			return
@@ -187,10 +187,10 @@ func (n *Node) advanceFailover(now time.Time) {
 		return
 	}
 	for _, r := range n.replicas {
-		if f.host != "" && !r.is(f.host, f.port) {
+		if f.host != "" && !r.hasAddr(f.host, f.port) {
 			continue
 		}
-		if r.state == Online && r.ackOffset >= n.stream.quietFrom() && n.trusts(r) {
+		if r.state == Online && r.ackOffset >= n.stream.payloadEnd() && n.trusts(r) {
 			f.host, f.port = r.Addr()
 			n.logf(Notice, "Failover target %s:%d is synced, failing over.", f.host, f.port)
 			n.handOver(now)
@@ -199,20 +199,21 @@ func (n *Node) advanceFailover(now time.Time) {
 	}
 }
 
-// handOver makes us the target's replica; the PSYNC of that link asks it to take over.
+// handOver makes this server a replica of the target. The new link sends PSYNC FAILOVER, which promotes
+// the target.
 func (n *Node) handOver(now time.Time) {
 	n.failover.state = FailoverInProgress
 	n.setMaster(n.failover.host, n.failover.port, now)
 }
 
-// abortFailover goes back to being the master we were, under a new id if the target
-// may already have taken over.
-func (n *Node) abortFailover(why string, now time.Time) {
+// abortFailover restores the master role, with a new replication ID if the target may already have been
+// promoted.
+func (n *Node) abortFailover(reason string, now time.Time) {
 	f := n.failover
 	if f.host != "" {
-		n.logf(Notice, "FAILOVER to %s:%d aborted: %s", f.host, f.port, why)
+		n.logf(Notice, "FAILOVER to %s:%d aborted: %s", f.host, f.port, reason)
 	} else {
-		n.logf(Notice, "FAILOVER to any replica aborted: %s", why)
+		n.logf(Notice, "FAILOVER to any replica aborted: %s", reason)
 	}
 	if f.state == FailoverInProgress {
 		n.promote(now)
@@ -220,33 +221,33 @@ func (n *Node) abortFailover(why string, now time.Time) {
 	n.endFailover()
 }
 
-// settleHandOver handles the end of an attempt that asked the target to take over. After a refusal we
-// are a master again. If no answer came, the target may have taken over: it is asked again until it
-// answers, or until FAILOVER ABORT. Otherwise there could be two masters.
-func (n *Node) settleHandOver(a *Attempt, err error, now time.Time) {
+// handleHandOverResult processes the result of a PSYNC FAILOVER attempt. If the target refused, this
+// server becomes a master again. If it did not reply, it may have been promoted, so the request is
+// retried until a reply or FAILOVER ABORT. Reverting earlier could leave two masters.
+func (n *Node) handleHandOverResult(a *Attempt, err error, now time.Time) {
 	f := &n.failover
 	switch {
 	case a.accepted:
 		n.endFailover()
 	case errors.Is(err, errTakeOverUnknown):
-		f.unsure = true
-	case errors.Is(err, errTakeOverRefused) && f.unsure && strings.Contains(err.Error(), alreadyMaster):
-		n.endFailover() // it obeyed the first time; the next attempt follows it
+		f.outcomeUnknown = true
+	case errors.Is(err, errTakeOverRefused) && f.outcomeUnknown && strings.Contains(err.Error(), alreadyMaster):
+		n.endFailover() // an earlier request promoted the target; reconnect with a plain PSYNC
 	case errors.Is(err, errTakeOverRefused):
 		n.abortFailover("Failover target rejected psync request", now)
-	case !f.unsure:
+	case !f.outcomeUnknown:
 		n.abortFailover("Write error to failover target", now)
 	}
 }
 
-// alreadyMaster is part of the error with which a master answers PSYNC … FAILOVER.
+// alreadyMaster is a substring of a master's error reply to PSYNC … FAILOVER.
 const alreadyMaster = "PSYNC FAILOVER can't be sent to a master"
 
-// endFailover ends the pause of writes.
+// endFailover clears the failover state and resumes writes.
 func (n *Node) endFailover() {
 	n.failover = failover{}
-	n.do(ResumeWrites{})
+	n.emit(ResumeWrites{})
 }
 
-// FailoverState is master_failover_state.
+// FailoverState returns master_failover_state.
 func (n *Node) FailoverState() FailoverState { return n.failover.state }

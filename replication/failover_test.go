@@ -27,7 +27,7 @@ func TestParseFailover(t *testing.T) {
 		{"FORCE FORCE", FailoverRequest{}, "ERR syntax error"},
 	}
 	for _, tt := range tests {
-		got, err := ParseFailover(words(tt.line))
+		got, err := ParseFailover(splitArgs(tt.line))
 		text := ""
 		if err != nil {
 			text, got = err.Error(), FailoverRequest{}
@@ -38,15 +38,15 @@ func TestParseFailover(t *testing.T) {
 	}
 }
 
-func (w *world) failOver(line string) string {
-	if err := w.Failover(words(line), w.now); err != nil {
+func (w *harness) failOver(line string) string {
+	if err := w.Failover(splitArgs(line), w.now); err != nil {
 		return err.Error()
 	}
 	return "OK"
 }
 
 func TestFailoverRefused(t *testing.T) {
-	w := newWorld(t, nil)
+	w := newHarness(t, nil)
 	want := func(line, text string) {
 		t.Helper()
 		if got := w.failOver(line); got != text {
@@ -55,7 +55,7 @@ func TestFailoverRefused(t *testing.T) {
 	}
 	want("", "ERR FAILOVER requires connected replicas.")
 	want("ABORT", "ERR No failover in progress.")
-	w.replica(1, "PSYNC ? -1", modern)
+	w.replica(1, "PSYNC ? -1", modernPeer)
 	want("TO 10.0.0.2 9", "ERR FAILOVER target HOST and PORT is not a replica.")
 	want("TO 10.0.0.2 1", "ERR FAILOVER target replica is not online.")
 	want("FORCE", "ERR FAILOVER with force option requires both a timeout and target HOST and IP.")
@@ -63,23 +63,24 @@ func TestFailoverRefused(t *testing.T) {
 	w.online(2)
 	want("", "OK")
 	want("", "ERR FAILOVER already in progress.")
-	if _, err := w.Replicaof(words("10.0.0.1 1"), false, "", w.now); err == nil ||
+	if _, err := w.Replicaof(splitArgs("10.0.0.1 1"), false, "", w.now); err == nil ||
 		err.Error() != "ERR REPLICAOF not allowed while failing over." {
 		t.Errorf("REPLICAOF: %v", err)
 	}
-	if _, err := w.Sync(Caller{Addr: "10.0.0.2:1"}, modern, words("PSYNC ? -1"), w.now); err != errSyncFailingOver {
+	if _, err := w.Sync(Caller{Addr: "10.0.0.2:1"}, modernPeer, splitArgs("PSYNC ? -1"), w.now); err != errSyncFailingOver {
 		t.Errorf("PSYNC: %v", err)
 	}
-	r := newWorld(t, nil)
-	r.follows(testID(77), 10)
+	r := newHarness(t, nil)
+	r.becomeReplica(testID(77), 10)
 	if got := r.failOver(""); got != "ERR FAILOVER is not valid when server is a replica." {
 		t.Error(got)
 	}
 }
 
-// Writes stop, the target catches up, is asked to take over, and we follow it.
+// FAILOVER pauses writes, waits for the target to catch up, promotes it and makes the old master its
+// replica.
 func TestFailover(t *testing.T) {
-	w := newWorld(t, nil)
+	w := newHarness(t, nil)
 	a, b := w.online(1), w.online(2)
 	w.stream.AppendEffect(0, []byte("write"))
 	at := w.stream.Offset()
@@ -89,7 +90,7 @@ func TestFailover(t *testing.T) {
 	w.wantActions("PauseWrites")
 	w.ackTo(a, at) // not the target
 	w.ackTo(b, at-1)
-	w.pass(20 * time.Second)
+	w.advance(20 * time.Second)
 	w.wantActions("")
 	if w.FailoverState().String() != "waiting-for-sync" {
 		t.Errorf("state %s", w.FailoverState())
@@ -104,7 +105,7 @@ func TestFailover(t *testing.T) {
 	}
 	x := w.attempt()
 	if !x.failover || x.replID != w.stream.ID() || x.offset != w.stream.Offset() {
-		t.Errorf("asks %v %s:%d", x.failover, x.replID, x.offset)
+		t.Errorf("attempt has failover=%v, PSYNC %s:%d", x.failover, x.replID, x.offset)
 	}
 	x.accepted = true
 	w.Attempted(x, Outcome{Conn: masterConn(), NewID: testID(50)}, nil, w.now)
@@ -116,34 +117,34 @@ func TestFailover(t *testing.T) {
 }
 
 func TestFailoverToAnyReplica(t *testing.T) {
-	w := newWorld(t, nil)
+	w := newHarness(t, nil)
 	a, b := w.online(1), w.online(2)
 	w.stream.AppendEffect(0, []byte("write"))
 	w.failOver("")
-	w.ackTo(a, w.stream.quietFrom()-1)
-	w.ackTo(b, w.stream.quietFrom())
+	w.ackTo(a, w.stream.payloadEnd()-1)
+	w.ackTo(b, w.stream.payloadEnd())
 	w.Turn(w.now)
 	w.wantActions("PauseWrites; RoleChanged false; Connect 10.0.0.2:2")
 	w.wantLog("FAILOVER requested to any replica.")
 }
 
 func TestFailoverTimesOut(t *testing.T) {
-	w := newWorld(t, nil)
+	w := newHarness(t, nil)
 	w.online(1)
 	w.stream.AppendEffect(0, []byte("write"))
 	w.failOver("TIMEOUT 1000")
-	w.pass(2 * time.Second)
+	w.advance(2 * time.Second)
 	w.wantActions("PauseWrites; ResumeWrites")
 	w.wantLog("FAILOVER to any replica aborted: Replica never caught up before timeout")
 
 	w.failOver("TO 10.0.0.2 1 FORCE TIMEOUT 1000")
-	w.pass(2 * time.Second)
+	w.advance(2 * time.Second)
 	w.wantActions("PauseWrites; RoleChanged false; Connect 10.0.0.2:1")
 	w.wantLog("FAILOVER to 10.0.0.2:1 time out exceeded, failing over.")
 }
 
 func TestFailoverAborted(t *testing.T) {
-	w := newWorld(t, nil)
+	w := newHarness(t, nil)
 	w.online(1)
 	w.stream.AppendEffect(0, []byte("write"))
 	w.failOver("")
@@ -154,7 +155,7 @@ func TestFailoverAborted(t *testing.T) {
 	w.wantLog("FAILOVER to any replica aborted: Failover manually aborted")
 }
 
-// The target's answer decides who is master; no answer decides nothing.
+// The target's reply determines which server is master. Without a reply the failover stays in progress.
 func TestHandOverOutcomes(t *testing.T) {
 	refused := fmt.Errorf("%w: -ERR no", errTakeOverRefused)
 	unknown := fmt.Errorf("%w: EOF", errTakeOverUnknown)
@@ -166,41 +167,41 @@ func TestHandOverOutcomes(t *testing.T) {
 		state  FailoverState
 	}{
 		{"refused", []error{refused}, true, NoFailover},
-		{"was a master all the time", []error{already}, true, NoFailover},
-		{"not reached", []error{errors.New("refused")}, true, NoFailover},
-		{"no answer", []error{unknown}, false, FailoverInProgress},
-		{"no answer, then refused", []error{unknown, refused}, true, NoFailover},
-		{"no answer, then not reached", []error{unknown, errors.New("refused")}, false, FailoverInProgress},
-		{"no answer, but it obeyed", []error{unknown, already}, false, NoFailover},
+		{"target was already a master", []error{already}, true, NoFailover},
+		{"unreachable", []error{errors.New("refused")}, true, NoFailover},
+		{"no reply", []error{unknown}, false, FailoverInProgress},
+		{"no reply, then refused", []error{unknown, refused}, true, NoFailover},
+		{"no reply, then unreachable", []error{unknown, errors.New("refused")}, false, FailoverInProgress},
+		{"no reply, but target was promoted", []error{unknown, already}, false, NoFailover},
 	}
 	for _, tt := range tests {
-		w := newWorld(t, nil)
+		w := newHarness(t, nil)
 		w.online(1)
 		w.failOver("")
 		w.Turn(w.now)
 		for _, err := range tt.errs {
 			x := w.attempt()
 			if !x.failover {
-				t.Errorf("%s: a plain attempt during the hand-over", tt.name)
+				t.Errorf("%s: PSYNC without FAILOVER during the handover", tt.name)
 			}
 			w.Attempted(x, Outcome{}, err, w.now)
-			w.pass(2 * time.Second)
+			w.advance(2 * time.Second)
 		}
 		if w.IsMaster() != tt.master || w.FailoverState() != tt.state {
 			t.Errorf("%s: master %v, %s", tt.name, w.IsMaster(), w.FailoverState())
 		}
 		if !tt.master && tt.state == NoFailover && w.attempt().failover {
-			t.Errorf("%s: still asks to take over", tt.name)
+			t.Errorf("%s: still sends PSYNC FAILOVER", tt.name)
 		}
 	}
 }
 
-// The target takes over on PSYNC … FAILOVER and continues the same history.
+// PSYNC … FAILOVER promotes the target, which grants the old master a partial resync.
 func TestTakeOver(t *testing.T) {
-	w := newWorld(t, nil)
-	w.follows(testID(77), 1000)
+	w := newHarness(t, nil)
+	w.becomeReplica(testID(77), 1000)
 	line := fmt.Sprintf("PSYNC %s 1001 FAILOVER", testID(77))
-	r, err := w.Sync(Caller{Addr: "10.0.0.1:1", Info: "id=3"}, Peer{PSYNC2: true, Port: 6379}, words(line), w.now)
+	r, err := w.Sync(Caller{Addr: "10.0.0.1:1", Info: "id=3"}, Peer{PSYNC2: true, Port: 6379}, splitArgs(line), w.now)
 	if err != nil {
 		t.Fatal(err)
 	}

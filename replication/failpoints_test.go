@@ -8,7 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/failpoint"
 )
 
-// The tests of no-loss operation are worth something: they find what it must not do.
+// The no-loss tests must detect each seeded bug.
 func TestFailpointsAreFound(t *testing.T) {
 	for _, m := range []failpoint.Mistake{failpoint.AnyTarget, failpoint.SilentDrop, failpoint.OldStream, failpoint.ShortBase, failpoint.NoUnion,
 		failpoint.OldRequest, failpoint.ResumeTerm, failpoint.KeepCopy, failpoint.KeepTail, failpoint.SameTerm, failpoint.ShortPromise, failpoint.LateCount,

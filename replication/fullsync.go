@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// Target is where the snapshot of a full synchronization is written first.
+// Target is the destination of a full sync's snapshot.
 type Target int
 
 const (
-	ToSockets Target = iota // to the replicas, as it is made
-	ToFile                  // to a file, which is then sent
+	ToSockets Target = iota // diskless: streamed directly to the replicas
+	ToFile                  // written to an RDB file, which is then sent
 )
 
 func (t Target) String() string {
@@ -22,26 +22,25 @@ func (t Target) String() string {
 	return "replicas sockets"
 }
 
-// Sync is one snapshot for one or several replicas.
+// Sync is a full sync: one snapshot shared by one or more replicas.
 type Sync struct {
 	Target     Target
 	ReplID     ReplID
-	Offset     Offset // of the stream at the snapshot's start
-	StreamDB   int    // repl-stream-db; -1 when the stream will select before it writes
-	NoData     bool   // without keys
-	NoFunction bool   // without functions
-	Valkey     bool   // in the format of Valkey 9, which is needed for hashes with field TTLs
+	Offset     Offset // replication offset at which the snapshot was taken
+	StreamDB   int    // repl-stream-db; -1 if a SELECT will precede the next write
+	NoData     bool   // omit keys
+	NoFunction bool   // omit functions
+	Valkey     bool   // use the Valkey 9 RDB format, needed for hashes with field TTLs
 
-	// Transfer takes the bytes: at once with ToSockets, after Node.SyncFile with
-	// ToFile.
+	// Transfer receives the RDB bytes: immediately with ToSockets, after Node.SyncFile with ToFile.
 	Transfer *Transfer
 
-	fieldTTLs bool // the data set holds some
-	mark      string
+	fieldTTLs bool // the dataset contains hashes with field TTLs
+	eofMark   string
 	replicas  []*Replica
 }
 
-// startDueSync starts the next full synchronization when it is time for one.
+// startDueSync starts the next full sync if one is due.
 func (n *Node) startDueSync(now time.Time) {
 	if n.Gated() || !n.syncDue(now) || n.opt.Source.SyncBusy() {
 		return
@@ -50,7 +49,7 @@ func (n *Node) startDueSync(now time.Time) {
 	n.logf(Notice, "Starting BGSAVE for SYNC with target: %s", s.Target)
 	group := s.replicas
 	for _, r := range group {
-		n.join(s, r)
+		n.attachToSync(s, r)
 	}
 	if err := n.opt.Source.StartSync(s); err != nil {
 		n.logf(Warning, "BGSAVE for replication failed")
@@ -60,23 +59,23 @@ func (n *Node) startDueSync(now time.Time) {
 	n.sync = s
 }
 
-// syncDue reports whether a snapshot should start: a replica has waited for others to share it for long
-// enough, or there is nobody to wait for.
+// syncDue reports whether a snapshot should start: either a replica has waited long enough for others
+// to share it, or no other replica is expected.
 func (n *Node) syncDue(now time.Time) bool {
 	waiting := 0
-	due := !n.missing.any(n.conf.DisklessDelay, now)
+	due := !n.expected.shouldWait(n.conf.DisklessDelay, now)
 	for _, r := range n.replicas {
 		if r.state == WaitStart {
 			waiting++
-			due = due || !r.peer.EOF || now.Sub(r.since) >= n.conf.DisklessDelay
+			due = due || !r.peer.EOF || now.Sub(r.waitingSince) >= n.conf.DisklessDelay
 		}
 	}
-	most := n.conf.DisklessMaxReplicas
-	return waiting > 0 && (due || !n.conf.Diskless || (most > 0 && waiting >= most))
+	maxReplicas := n.conf.DisklessMaxReplicas
+	return waiting > 0 && (due || !n.conf.Diskless || (maxReplicas > 0 && waiting >= maxReplicas))
 }
 
-// planSync returns a Sync for the waiting replicas that one snapshot can serve: the first, and all that
-// want the same contents. It begins at the current offset.
+// planSync returns a Sync at the current offset for the first waiting replica and all others that
+// requested the same contents.
 func (n *Node) planSync() *Sync {
 	s := &Sync{ReplID: n.stream.id, StreamDB: -1}
 	first := true
@@ -91,40 +90,41 @@ func (n *Node) planSync() *Sync {
 			s.fieldTTLs = n.opt.FieldTTLs != nil && n.opt.FieldTTLs()
 			s.Valkey = s.fieldTTLs && r.peer.isValkey9()
 		}
-		if s.suits(&r.peer) {
+		if s.matchesContent(&r.peer) {
 			s.replicas = append(s.replicas, r)
 			eof = eof && r.peer.EOF
 		}
 	}
 	n.stream.Activate()
 	if n.IsMaster() {
-		n.stream.SetDB(-1) // the snapshot ends in no database: select before the next effect
+		n.stream.SetDB(-1) // force a SELECT before the first command after the snapshot
 	}
 	s.StreamDB = n.stream.db
 	s.Offset = n.stream.Offset()
 	s.Target = ToFile
-	if eof && (n.conf.Diskless || s.NoData || s.NoFunction || s.Valkey) { // dump.rdb is for all readers
+	// Filtered and Valkey snapshots are diskless because dump.rdb must remain usable by every reader.
+	if eof && (n.conf.Diskless || s.NoData || s.NoFunction || s.Valkey) {
 		s.Target = ToSockets
-		s.mark = string(n.opt.NewID())
+		s.eofMark = string(n.opt.NewID())
 	}
-	s.Transfer = newTransfer(n.opt.Wake, []byte(s.mark))
+	s.Transfer = newTransfer(n.opt.Wake, []byte(s.eofMark))
 	return s
 }
 
-// join makes r part of s, whose snapshot begins now or has begun: r is told where
-// the stream will continue, and its cursor holds that place.
-func (n *Node) join(s *Sync, r *Replica) bool {
+// attachToSync adds r to s, whose snapshot is starting or running. It queues the +FULLRESYNC reply and
+// opens a cursor that pins the backlog at the snapshot's offset.
+func (n *Node) attachToSync(s *Sync, r *Replica) bool {
 	c, ok := n.stream.Open(s.Offset)
 	if !ok {
 		return false
 	}
 	r.cursor, r.sync, r.state = c, s, WaitEnd
 	r.transfer = s.Transfer.attach()
-	if !r.old {
-		r.pre = fmt.Appendf(r.pre, "+FULLRESYNC %s %d\r\n", s.ReplID, s.Offset)
+	if !r.legacySync {
+		r.preamble = fmt.Appendf(r.preamble, "+FULLRESYNC %s %d\r\n", s.ReplID, s.Offset)
 	}
 	if s.Target == ToSockets {
-		r.pre = fmt.Appendf(r.pre, "$EOF:%s\r\n", s.mark)
+		r.preamble = fmt.Appendf(r.preamble, "$EOF:%s\r\n", s.eofMark)
 	}
 	if !slices.Contains(s.replicas, r) {
 		s.replicas = append(s.replicas, r)
@@ -132,10 +132,10 @@ func (n *Node) join(s *Sync, r *Replica) bool {
 	return true
 }
 
-// joinRunning lets a newly arrived replica share the snapshot that is being made:
-// one to a file until it is complete, one to sockets until its first block has gone.
-func (n *Node) joinRunning(r *Replica) {
-	if n.sync != nil && n.sync.Transfer.over() {
+// attachToRunningSync lets a new replica share the snapshot in progress. This is possible until a
+// disk-based snapshot is complete, or until the first block of a diskless one has been sent.
+func (n *Node) attachToRunningSync(r *Replica) {
+	if n.sync != nil && n.sync.Transfer.isFinished() {
 		n.sync = nil
 	}
 	s := n.sync
@@ -143,64 +143,65 @@ func (n *Node) joinRunning(r *Replica) {
 	case s == nil && n.opt.Source.SyncBusy():
 		n.logf(Notice, "No BGSAVE in progress, but another BG operation is active. BGSAVE for replication delayed")
 	case s == nil:
-		if n.conf.Diskless && r.peer.EOF && n.conf.DisklessDelay > 0 && n.missing.any(n.conf.DisklessDelay, r.since) {
+		if n.conf.Diskless && r.peer.EOF && n.conf.DisklessDelay > 0 && n.expected.shouldWait(n.conf.DisklessDelay, r.waitingSince) {
 			n.logf(Notice, "Delay next BGSAVE for diskless SYNC")
 		}
-	case !s.serves(&r.peer) || !s.Transfer.joinable():
+	case !s.canServe(&r.peer) || !s.Transfer.joinable():
 		if s.Target == ToSockets {
 			n.logf(Notice, "Current BGSAVE has socket target. Waiting for next BGSAVE for SYNC")
 		} else {
 			n.logf(Notice, "Can't attach the replica to the current BGSAVE. Waiting for next BGSAVE for SYNC")
 		}
-	case n.join(s, r):
+	case n.attachToSync(s, r):
 		n.logf(Notice, "Waiting for end of BGSAVE for SYNC")
 	}
 }
 
-// SyncFile tells that the file of s is complete, size bytes long. The caller then writes it to s.Transfer
-// (see CopyFrom), unless SyncFile returns false: no replica waits for it any more.
+// SyncFile records that the RDB file of s is complete and size bytes long. It reports whether any
+// replica is still waiting. If so, the caller writes the file to s.Transfer (see CopyFrom).
 func (n *Node) SyncFile(s *Sync, size int64) bool {
-	n.closeJoining(s)
-	for _, r := range s.live() {
-		r.pre = fmt.Appendf(r.pre, "$%d\r\n", size)
+	n.closeToNewReplicas(s)
+	for _, r := range s.attachedReplicas() {
+		r.preamble = fmt.Appendf(r.preamble, "$%d\r\n", size)
 		r.state = SendBulk
 	}
-	return len(s.live()) > 0
+	return len(s.attachedReplicas()) > 0
 }
 
-// SyncFailed tells that the snapshot to the file of s could not be made.
+// SyncFailed records that the RDB file of s could not be written.
 func (n *Node) SyncFailed(s *Sync, err error) {
 	n.logf(Warning, "SYNC failed. BGSAVE child returned an error")
 	n.failSync(s, err)
 }
 
-// failSync drops the replicas of s; they will come back and ask again.
+// failSync disconnects the replicas of s, which will reconnect and retry.
 func (n *Node) failSync(s *Sync, err error) {
-	n.closeJoining(s)
+	n.closeToNewReplicas(s)
 	s.Transfer.Finish(err)
-	for _, r := range s.live() {
+	for _, r := range s.attachedReplicas() {
 		n.drop(r, time.Time{})
 	}
 }
 
-func (n *Node) closeJoining(s *Sync) {
+func (n *Node) closeToNewReplicas(s *Sync) {
 	if n.sync == s {
 		n.sync = nil
 	}
 }
 
-// serves reports whether the snapshot has the contents that p wants, in a form that p can read.
-func (s *Sync) serves(p *Peer) bool {
-	return s.suits(p) && (p.EOF || s.Target == ToFile)
+// canServe reports whether the snapshot has the contents that p requested, in a framing that p
+// supports.
+func (s *Sync) canServe(p *Peer) bool {
+	return s.matchesContent(p) && (p.EOF || s.Target == ToFile)
 }
 
-// suits is serves, whatever the target.
-func (s *Sync) suits(p *Peer) bool {
+// matchesContent reports whether the snapshot has the filters and RDB format that p needs.
+func (s *Sync) matchesContent(p *Peer) bool {
 	return p.NoData == s.NoData && p.NoFunction == s.NoFunction && s.Valkey == (s.fieldTTLs && p.isValkey9())
 }
 
-// live returns the replicas that still wait for s.
-func (s *Sync) live() (rs []*Replica) {
+// attachedReplicas returns the replicas that are still waiting for s.
+func (s *Sync) attachedReplicas() (rs []*Replica) {
 	for _, r := range s.replicas {
 		if r.sync == s {
 			rs = append(rs, r)
@@ -209,24 +210,24 @@ func (s *Sync) live() (rs []*Replica) {
 	return rs
 }
 
-// joinable reports whether a further replica would still get every byte. Without readers the producer
-// may have given up already, and not said so yet.
+// joinable reports whether a new reader would still receive every byte. With no readers left, the
+// producer may already have aborted without calling Finish yet.
 func (t *Transfer) joinable() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.ring.first == 0 && !t.finished && len(t.readers) > 0
 }
 
-// over reports whether the producer has ended.
-func (t *Transfer) over() bool {
+// isFinished reports whether the producer has called Finish.
+func (t *Transfer) isFinished() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.finished
 }
 
-// settleTransfers moves on the replicas that have read their whole snapshot, and
-// drops those whose snapshot broke off.
-func (n *Node) settleTransfers(now time.Time) {
+// finishTransfers puts replicas online once their whole snapshot is sent, and disconnects those whose
+// snapshot failed.
+func (n *Node) finishTransfers(now time.Time) {
 	n.eachReplica(func(r *Replica) {
 		if r.transfer == nil {
 			return
@@ -234,22 +235,22 @@ func (n *Node) settleTransfers(now time.Time) {
 		done, err := r.transfer.outcome()
 		switch {
 		case err != nil:
-			n.closeJoining(r.sync)
+			n.closeToNewReplicas(r.sync)
 			n.logf(Warning, "Diskless rdb transfer, read error sending DB to replicas: %s", err)
 			n.drop(r, now)
-		case done && len(r.pre) == 0:
-			n.closeJoining(r.sync)
+		case done && len(r.preamble) == 0:
+			n.closeToNewReplicas(r.sync)
 			n.putOnline(r, now)
 		}
 	})
 }
 
-// putOnline ends a full synchronization that reached its replica.
+// putOnline completes a full sync after the whole snapshot has been sent to r.
 func (n *Node) putOnline(r *Replica, now time.Time) {
-	unsized := r.sync.Target == ToSockets
+	diskless := r.sync.Target == ToSockets
 	r.transfer.detach()
 	r.transfer, r.sync = nil, nil
-	if unsized {
+	if diskless {
 		n.logf(Notice, "Streamed RDB transfer with replica %s succeeded (socket). "+
 			"Waiting for REPLCONF ACK from slave to enable streaming", r.Name())
 	}
@@ -259,7 +260,7 @@ func (n *Node) putOnline(r *Replica, now time.Time) {
 		return
 	}
 	r.state, r.ackAt = Online, now
-	r.wantAck, r.streaming = unsized, !unsized
+	r.wantAck, r.streaming = diskless, !diskless
 	n.logf(Notice, "Synchronization with replica %s succeeded", r.Name())
 }
 

@@ -12,34 +12,35 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// guard keeps an older dataset from replacing a newer one on a server that sentinels monitor.
+// guard prevents an older dataset from replacing a newer one on a server monitored by sentinels.
 //
-// The startup gate protects against this server: after a start, a master accepts no writes and starts
-// no full synchronization until a sentinel has compared its data with the replicas'. The replica guard
-// protects against a master that lost its disk, and with it the gate: see [handshake.mayReplace].
+// The startup gate covers a restart of this server: a restarted master accepts no writes and starts no
+// full sync until a sentinel has compared its data with the replicas'. The replica guard covers a
+// master that lost its disk and therefore starts without a gate; see [handshake.checkReplicaGuard].
 type guard struct {
 	monitored bool
 	inShard   bool      // a cluster node in a shard with replicas
-	confirmed bool      // a sentinel or an operator has given this process its role
-	gateUntil time.Time // when the closed gate opens by itself; zero: it is open
+	confirmed bool      // a sentinel or operator has confirmed the role since startup
+	gateUntil time.Time // when the startup gate times out; zero if it is open
 
 	provisional    bool // see [Node.ConfirmProvisionally]
 	writtenAtStart int64
 
-	// permit is the ReplID of a master whose data may replace ours though it lacks some of our
-	// writes, or anyMaster. It lasts until the link is up. Attempts read it on their goroutines.
+	// permit holds the ReplID of a master (or anyMaster) that may overwrite the local dataset even
+	// though it lacks some local writes. It is cleared once the link is up. Attempt goroutines read it.
 	permit atomic.Value
 
-	// demoted is what this process had when it last stopped being a master. Sentinels count from it which
-	// writes a failover has lost.
+	// demoted is the lineage at this server's last demotion. Sentinels use it to compute which writes a
+	// failover lost.
 	demoted lineage.Dataset
 
-	// discarded is the last dataset that was replaced although it had writes of its own, until discardedUntil.
+	// discarded is the lineage of the last dataset that was overwritten despite having writes the
+	// master lacked. INFO reports it until discardedUntil.
 	discarded      lineage.Dataset
 	discardedUntil time.Time
 
-	// waiting holds when each replica last introduced itself without synchronizing, by address.
-	// INFO lists them, so that sentinels discover a replica that refuses this master.
+	// waiting maps the address of each replica that sent a handshake but did not sync to the time of
+	// that handshake. INFO lists them, so that sentinels discover a replica that rejects this master.
 	waiting map[string]time.Time
 }
 
@@ -50,7 +51,7 @@ const (
 	waitingReplicaTTL  = 5 * time.Second // a waiting replica tries again every second
 )
 
-var errOtherHistory = resp.NewError("ERR REPLICAOF GUARD names another replication ID than this master has")
+var errGuardReplIDMismatch = resp.NewError("ERR REPLICAOF GUARD replication ID does not match this master")
 
 // Monitored reports whether sentinels monitor this server, now or before its restart.
 func (n *Node) Monitored() bool { return n.guard.monitored }
@@ -64,19 +65,19 @@ func (n *Node) Monitor() {
 
 // RecordsLineage reports whether the server's files must include the lineage of their dataset.
 func (n *Node) RecordsLineage() bool {
-	return n.guard.monitored || n.guard.inShard || n.keep.on || n.stream.skipped
+	return n.guard.monitored || n.guard.inShard || n.noLoss.enabled || n.stream.skipped
 }
 
 // Gated reports whether the startup gate is closed.
 func (n *Node) Gated() bool { return !n.guard.gateUntil.IsZero() }
 
-// CloseGate closes the startup gate of an unconfirmed master until a time.
+// CloseGate closes the startup gate of an unconfirmed master until the given time.
 func (n *Node) CloseGate(until time.Time) {
 	if n.guard.confirmed || !n.IsMaster() || n.conf.GateTimeout == 0 {
 		return
 	}
 	if !n.Gated() {
-		n.do(GateChanged{})
+		n.emit(GateChanged{})
 	}
 	n.guard.gateUntil = until
 }
@@ -84,7 +85,7 @@ func (n *Node) CloseGate(until time.Time) {
 func (n *Node) openGate() {
 	if n.Gated() {
 		n.guard.gateUntil = time.Time{}
-		n.do(GateChanged{})
+		n.emit(GateChanged{})
 	}
 }
 
@@ -96,7 +97,7 @@ func (n *Node) confirmRole() {
 
 // expireGate opens the gate if no sentinel has responded in time. No-loss mode waits without a limit.
 func (n *Node) expireGate(now time.Time) {
-	if !n.Gated() || now.Before(n.guard.gateUntil) || n.keep.on {
+	if !n.Gated() || now.Before(n.guard.gateUntil) || n.noLoss.enabled {
 		return
 	}
 	if n.guard.monitored {
@@ -106,24 +107,24 @@ func (n *Node) expireGate(now time.Time) {
 	n.openGate()
 }
 
-// guardOrder executes REPLICAOF GUARD replid | HOLD | OFF, and returns false if word is none of these.
-// It is a form of REPLICAOF so that ACL users written for Redis Sentinel may send it.
-func (n *Node) guardOrder(word string, now time.Time) (known bool, err error) {
+// execGuardCommand executes REPLICAOF GUARD replid | HOLD | OFF, and returns false if arg is none of
+// these. The command is a form of REPLICAOF so that ACL users set up for Redis Sentinel may send it.
+func (n *Node) execGuardCommand(arg string, now time.Time) (known bool, err error) {
 	switch {
-	case word == "off":
+	case arg == "off":
 		n.guard.monitored = false
 		n.openGate()
-		n.permit(anyMaster, now)
-	case word == "hold":
+		n.permitSync(anyMaster, now)
+	case arg == "hold":
 		n.Monitor()
 		n.CloseGate(now.Add(n.conf.GateTimeout))
-	case !lineage.IsID(word):
+	case !lineage.IsID(arg):
 		return false, nil
 	case !n.IsMaster():
 		n.Monitor()
-		n.permit(ReplID(word), now)
-	case ReplID(word) != n.stream.id:
-		return true, errOtherHistory
+		n.permitSync(ReplID(arg), now)
+	case ReplID(arg) != n.stream.id:
+		return true, errGuardReplIDMismatch
 	default:
 		if n.Gated() {
 			n.logf(Notice, "A sentinel has confirmed this master: accepting writes")
@@ -134,8 +135,8 @@ func (n *Node) guardOrder(word string, now time.Time) (known bool, err error) {
 	return true, nil
 }
 
-// permit allows the next synchronization to discard our data for the master with that replication ID.
-func (n *Node) permit(id ReplID, now time.Time) {
+// permitSync allows the next sync to discard local data if the master has the given replication ID.
+func (n *Node) permitSync(id ReplID, now time.Time) {
 	if n.IsMaster() || n.link.state == LinkConnected {
 		return
 	}
@@ -143,7 +144,7 @@ func (n *Node) permit(id ReplID, now time.Time) {
 	n.guard.permit.Store(id)
 	if refusing {
 		n.cancelAttempt()
-		n.link.refused, n.link.useless = false, 0
+		n.link.refused, n.link.failedSyncs = false, 0
 		n.logConnecting()
 		n.connect(now)
 	}
@@ -157,7 +158,7 @@ func (n *Node) refusing() bool {
 	return n.link.refused
 }
 
-// Dataset returns which writes this server holds.
+// Dataset returns the lineage and offsets that identify the writes this server has.
 func (n *Node) Dataset() lineage.Dataset {
 	d := n.stream.Dataset()
 	d.Empty = n.opt.Alone == nil
@@ -167,8 +168,8 @@ func (n *Node) Dataset() lineage.Dataset {
 	return d
 }
 
-// Introduced notes a replica that is about to decide whether it synchronizes with us. from is the address
-// of its connection.
+// Introduced records a replica that has sent its handshake but not yet decided whether to sync. from is
+// the remote address of its connection.
 func (n *Node) Introduced(p *Peer, from string, now time.Time) {
 	g := &n.guard
 	if g.waiting == nil {
@@ -179,9 +180,9 @@ func (n *Node) Introduced(p *Peer, from string, now time.Time) {
 	}
 }
 
-// noteDiscard reports the current dataset in INFO as discarded. An estimated branch is left out, because the master
+// recordDiscard reports the current dataset in INFO as discarded. An estimated branch is left out, because the master
 // may have those writes: see [Stream.RestoreAtLeast].
-func (n *Node) noteDiscard(now time.Time) {
+func (n *Node) recordDiscard(now time.Time) {
 	d := n.stream.Dataset()
 	if n.stream.id == n.stream.estimated && len(d.Chain) > 1 {
 		d.Chain = d.Chain[1:]
@@ -189,7 +190,7 @@ func (n *Node) noteDiscard(now time.Time) {
 	n.guard.discarded, n.guard.discardedUntil = d, now.Add(lineage.DiscardReportTime)
 }
 
-// expireReports ends what INFO shows for a limited time.
+// expireReports removes the expired discarded lineage and waiting replicas from INFO.
 func (g *guard) expireReports(now time.Time) {
 	if now.After(g.discardedUntil) {
 		g.discarded = lineage.Dataset{}
@@ -197,10 +198,10 @@ func (g *guard) expireReports(now time.Time) {
 	maps.DeleteFunc(g.waiting, func(_ string, at time.Time) bool { return now.Sub(at) > waitingReplicaTTL })
 }
 
-// NotReady returns why this server cannot be counted on to hold the current data, empty if it can.
+// NotReady returns the reason why this server may not have current data, or "" if it is ready.
 func (n *Node) NotReady() string {
 	switch {
-	case n.Gated() && n.guard.monitored, n.IsMaster() && n.keep.on && !n.Leads():
+	case n.Gated() && n.guard.monitored, n.IsMaster() && n.noLoss.enabled && !n.Leads():
 		return "waiting for a sentinel to confirm the master role"
 	case n.Gated() && n.guard.inShard:
 		return "comparing its data with the replicas'"
@@ -232,7 +233,7 @@ func (n *Node) guardState() lineage.Guard {
 	return lineage.GuardOn
 }
 
-// AppendGuardInfo appends the lines of INFO replication about the guard.
+// AppendGuardInfo appends the guard fields of INFO replication.
 func (n *Node) AppendGuardInfo(b []byte) []byte {
 	b = fmt.Appendf(b, "vedette_guard:%s\r\n", n.guardState())
 	if n.guard.demoted.Known() {
@@ -244,7 +245,8 @@ func (n *Node) AppendGuardInfo(b []byte) []byte {
 	return n.AppendWaitingReplicas(b)
 }
 
-// AppendWaitingReplicas appends the line of INFO replication that lists replicas which do not synchronize yet.
+// AppendWaitingReplicas appends the INFO replication field that lists replicas that have not started to
+// sync.
 func (n *Node) AppendWaitingReplicas(b []byte) []byte {
 	if len(n.guard.waiting) > 0 {
 		b = fmt.Appendf(b, "vedette_waiting_replicas:%s\r\n", strings.Join(slices.Sorted(maps.Keys(n.guard.waiting)), ","))

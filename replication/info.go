@@ -22,7 +22,7 @@ func (n *Node) AppendInfo(b []byte, now time.Time) []byte {
 		b = fmt.Appendf(b, "min_slaves_good_slaves:%d\r\nmin_slaves_to_write:%d\r\n", n.GoodReplicas(now), n.conf.MinReplicas)
 	}
 	for i, r := range n.replicas {
-		b = append(n.appendStanding(r.appendInfo(b, i, now), r), "\r\n"...)
+		b = append(n.appendInSyncStatus(r.appendInfo(b, i, now), r), "\r\n"...)
 	}
 	b = fmt.Appendf(b, "master_failover_state:%s\r\n", n.failover.state)
 	b = n.stream.appendInfo(b)
@@ -48,7 +48,7 @@ func (n *Node) appendLinkInfo(b []byte, now time.Time) []byte {
 	}
 	read, applied := l.readOffset, n.stream.Offset()
 	if !l.cached && state != LinkConnected {
-		read, applied = 1, 1 // as Redis shows it: nothing of this master's history
+		read, applied = 1, 1 // Redis reports 1 when there is no cached master
 	}
 	transfer := 0
 	if state == LinkTransfer {
@@ -67,11 +67,11 @@ func (n *Node) appendLinkInfo(b []byte, now time.Time) []byte {
 			down = wholeSeconds(now.Sub(l.downSince))
 		}
 		b = fmt.Appendf(b, "master_link_down_since_seconds:%d\r\n", down)
-		if l.fault.text != "" {
-			b = fmt.Appendf(b, "master_link_error:%s\r\n", l.fault.text)
+		if l.lastError.text != "" {
+			b = fmt.Appendf(b, "master_link_error:%s\r\n", l.lastError.text)
 		}
-		if l.useless > 0 {
-			b = fmt.Appendf(b, "master_sync_failures:%d\r\nmaster_sync_retry_in_seconds:%d\r\n", l.useless, max(0, wholeSeconds(l.nextTry.Sub(now))))
+		if l.failedSyncs > 0 {
+			b = fmt.Appendf(b, "master_sync_failures:%d\r\nmaster_sync_retry_in_seconds:%d\r\n", l.failedSyncs, max(0, wholeSeconds(l.nextTry.Sub(now))))
 		}
 	}
 	return fmt.Appendf(b, "slave_priority:%d\r\nslave_read_only:%d\r\nreplica_announced:%d\r\n",
@@ -87,13 +87,13 @@ func (n *Node) appendTransferInfo(b []byte, now time.Time) []byte {
 	case n.link.loading != nil:
 		read, total = n.link.loading.Size, n.link.loading.Size
 	}
-	part := 0.0
+	percent := 0.0
 	if total != 0 {
-		part = 100 * float64(read) / float64(total)
+		percent = 100 * float64(read) / float64(total)
 	}
 	return fmt.Appendf(b, "master_sync_total_bytes:%d\r\nmaster_sync_read_bytes:%d\r\n"+
 		"master_sync_left_bytes:%d\r\nmaster_sync_perc:%.2f\r\nmaster_sync_last_io_seconds_ago:%d\r\n",
-		total, read, total-read, part, max(0, wholeSeconds(now.Sub(at))))
+		total, read, total-read, percent, max(0, wholeSeconds(now.Sub(at))))
 }
 
 func (s *Stream) appendInfo(b []byte) []byte {
@@ -125,7 +125,7 @@ func (n *Node) WriteRole(w *resp.Writer) {
 	w.Array(3)
 	w.BulkString("master")
 	w.Int(int64(n.stream.Offset()))
-	w.Array(n.count(func(*Replica) bool { return true }))
+	w.Array(n.countOnline(func(*Replica) bool { return true }))
 	for _, r := range n.replicas {
 		if r.state != Online {
 			continue

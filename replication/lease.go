@@ -6,72 +6,74 @@ import (
 	"github.com/vedette-ha/vedette/internal/failpoint"
 )
 
-// Reads with a lease, in no-loss operation. The leader writes a marker into the stream. A replica that
-// acknowledges it promises not to lead for a while. When all copies of the set have acknowledged it,
-// nobody else can lead for that time, and reads need no confirmation.
+// Lease-based reads in no-loss mode. The master appends a lease marker to the replication stream. By
+// acknowledging it, a replica promises not to become master for promiseDuration. Once all in-sync
+// replicas have acknowledged it, no other server can be master during the lease, so reads need no round
+// trip to the replicas.
 //
-// The leader's time begins before it sends the marker. The replica's begins when it gets the marker, and
-// is longer: the clocks may run at rates that differ by a tenth. They must not stop while a virtual
-// machine is stopped. Writes do not depend on this.
+// The master's timer starts before it sends the marker. The replica's timer starts on receipt and runs
+// longer, which tolerates 10% clock drift. Clocks must keep running while a virtual machine is paused.
+// Write safety does not depend on clocks.
 const (
-	leaseFor     = 400 * time.Millisecond
-	promisedFor  = leaseFor * 12 / 10
-	leaseRenewal = leaseFor / 4
+	leaseDuration      = 400 * time.Millisecond
+	promiseDuration    = leaseDuration * 12 / 10
+	leaseRenewInterval = leaseDuration / 4
 )
 
-// lease is the promise of the replicas to a leader.
+// lease is the read lease that the in-sync replicas grant to the master.
 type lease struct {
-	asked time.Time // just before the last marker was sent
-	mark  Offset    // the end of the stream after that marker; 0: all have acknowledged it
-	until time.Time // nobody else leads before
+	requestedAt time.Time // just before the last marker was sent
+	markerEnd   Offset    // stream offset after that marker; 0 once all members have acknowledged it
+	expiresAt   time.Time // no other server can become master before this time
 }
 
 // LeasedReads reports whether reads are confirmed by a lease.
-func (n *Node) LeasedReads() bool { return n.keep.leasedReads }
+func (n *Node) LeasedReads() bool { return n.noLoss.leasedReads }
 
-// Leased reports whether no other server can lead at now. The caller must take now after it has read the
-// data that it is about to answer with.
+// Leased reports whether the read lease is valid at now. The caller must sample now after reading the
+// data for its reply.
 func (n *Node) Leased(now time.Time) bool {
-	l := &n.keep.lease
-	if l.mark != 0 && n.Confirmed() >= l.mark {
-		l.mark, l.until = 0, l.asked.Add(leaseFor)
+	l := &n.noLoss.lease
+	if l.markerEnd != 0 && n.Confirmed() >= l.markerEnd {
+		l.markerEnd, l.expiresAt = 0, l.requestedAt.Add(leaseDuration)
 		if failpoint.Made(failpoint.LateCount) {
-			l.until = now.Add(leaseFor)
+			l.expiresAt = now.Add(leaseDuration)
 		}
 	}
-	return now.Before(l.until)
+	return now.Before(l.expiresAt)
 }
 
-// RenewLease asks for the lease again if it is time, and reports whether a marker was sent.
+// RenewLease sends a lease marker if a renewal is due, and reports whether it did.
 func (n *Node) RenewLease(now time.Time) bool {
-	l := &n.keep.lease
-	if l.mark != 0 && now.Sub(l.asked) < leaseFor || now.Sub(l.asked) < leaseRenewal {
+	l := &n.noLoss.lease
+	if l.markerEnd != 0 && now.Sub(l.requestedAt) < leaseDuration || now.Sub(l.requestedAt) < leaseRenewInterval {
 		return false
 	}
-	n.stream.appendFraming(leaseFrame)
-	l.asked, l.mark = now, n.stream.Offset()
+	n.stream.appendControl(leaseFrame)
+	l.requestedAt, l.markerEnd = now, n.stream.Offset()
 	return true
 }
 
-// withdraw ends the connection with our master, since we are about to take its place: over the connection
-// our promise not to lead would be renewed for ever. If we do not become the leader we follow again.
-func (n *Node) withdraw(now time.Time) {
+// disconnectForPromotion closes the link to the master that this replica is about to replace. Otherwise
+// that master could renew its lease forever and block the promotion. The replica reconnects if it is
+// not promoted.
+func (n *Node) disconnectForPromotion(now time.Time) {
 	if n.IsMaster() {
 		return
 	}
 	if n.link.state == LinkConnected {
-		n.do(CloseMaster{})
+		n.emit(CloseMaster{})
 		n.link.downSince, n.link.readOffset = now, n.stream.Offset()
 	}
 	n.cancelAttempt()
-	n.link.state, n.link.nextTry = LinkConnect, n.keep.bound.Add(reconnectPause)
+	n.link.state, n.link.nextTry = LinkConnect, n.noLoss.promisedUntil.Add(reconnectDelay)
 }
 
-// Promise keeps a replica from leading for a while after it has got a marker. The caller must take now
-// after it has read the marker.
+// Promise grants the master's read lease: this replica refuses promotion for promiseDuration. The
+// caller must sample now after reading the lease marker.
 func (n *Node) Promise(now time.Time) {
-	n.keep.bound = now.Add(promisedFor)
+	n.noLoss.promisedUntil = now.Add(promiseDuration)
 	if failpoint.Made(failpoint.ShortPromise) {
-		n.keep.bound = now
+		n.noLoss.promisedUntil = now
 	}
 }

@@ -5,63 +5,63 @@ import (
 	"time"
 )
 
-// A lease lasts while all copies of the set keep their promise, counted from before it was asked
-// for, and it is renewed at most ten times a second.
+// A read lease requires an ACK from every in-sync replica, is timed from the request, and is renewed at
+// most ten times per second.
 func TestLeaseOfReads(t *testing.T) {
-	w := led(t, 0)
-	r := w.copyOn(2, "aa")
-	w.wishes()
-	w.learn(1, 1)
+	w := newActiveMaster(t, 0)
+	r := w.connectSyncedReplica(2, "aa")
+	w.proposedSet()
+	w.commitProposal(1, 1)
 	if w.Leased(w.now) || !w.RenewLease(w.now) || w.RenewLease(w.now) {
-		t.Fatal("a lease without a promise, or two markers at once")
+		t.Fatal("want no lease before the ACK, and exactly one lease marker")
 	}
-	asked := w.now
-	w.pass(100 * time.Millisecond)
+	requestedAt := w.now
+	w.advance(100 * time.Millisecond)
 	if w.Leased(w.now) {
-		t.Fatal("a lease without a promise")
+		t.Fatal("lease is valid before the replica's ACK")
 	}
 	w.ackTo(r, w.stream.Offset())
-	if !w.Leased(asked.Add(leaseFor-1)) || w.Leased(asked.Add(leaseFor)) {
-		t.Error("does not count from the question")
+	if !w.Leased(requestedAt.Add(leaseDuration-1)) || w.Leased(requestedAt.Add(leaseDuration)) {
+		t.Error("lease is not timed from the request")
 	}
-	b := w.copyOn(3, "bb")
-	w.wishes()
+	b := w.connectSyncedReplica(3, "bb")
+	w.proposedSet()
 	if w.Leased(w.now) {
-		t.Error("the copy that joins has promised nothing")
+		t.Error("lease is valid although the joining replica has not granted it")
 	}
 	w.ackTo(b, w.stream.Offset())
 }
 
-// A replica that has promised not to lead refuses to, for longer than its leader counts on, and
-// also after an orderly restart.
+// A replica that granted a read lease refuses promotion for longer than the lease lasts, even across a
+// graceful restart.
 func TestPromiseNotToLead(t *testing.T) {
-	w := newWorld(t, nil)
-	lead := "LEAD 1 " + w.keep.copy + " 0 0 500 lease me:1=" + w.keep.copy
+	w := newHarness(t, nil)
+	lead := "LEAD 1 " + w.noLoss.copyID + " 0 0 500 lease me:1=" + w.noLoss.copyID
 	w.Promise(w.now)
-	has := w.Possession()
-	w.now = w.now.Add(leaseFor)
-	w.order(lead, errBound.Error())
-	w.now = w.now.Add(promisedFor - leaseFor)
-	w.order(lead, "")
+	saved := w.Possession()
+	w.now = w.now.Add(leaseDuration)
+	w.execNoLoss(lead, errLeaseActive.Error())
+	w.now = w.now.Add(promiseDuration - leaseDuration)
+	w.execNoLoss(lead, "")
 
-	// Its leader, which is alive, cannot have the promise renewed for ever.
-	f := newWorld(t, nil)
-	f.order("FOLLOW 1 10.0.0.1 6379", "")
+	// A live master cannot block the promotion by renewing its lease forever.
+	f := newHarness(t, nil)
+	f.execNoLoss("FOLLOW 1 10.0.0.1 6379", "")
 	s := f.fullSync(testID(77), 1000)
 	f.attempt().term = 1
 	f.Attempted(f.attempt(), Outcome{Full: s}, nil, f.now)
 	f.Loaded(s, nil, f.now)
 	f.Promise(f.now)
 	f.Take()
-	f.order("LEAD 2 "+f.keep.copy+" 0 0 500 lease me:1="+f.keep.copy, errBound.Error())
+	f.execNoLoss("LEAD 2 "+f.noLoss.copyID+" 0 0 500 lease me:1="+f.noLoss.copyID, errLeaseActive.Error())
 	f.wantActions("CloseMaster")
-	f.pass(promisedFor)
+	f.advance(promiseDuration)
 	f.wantActions("")
-	f.order("LEAD 2 "+f.keep.copy+" 0 0 500 lease me:1="+f.keep.copy, "")
+	f.execNoLoss("LEAD 2 "+f.noLoss.copyID+" 0 0 500 lease me:1="+f.noLoss.copyID, "")
 
-	again := newWorld(t, nil)
-	again.RestoreNoLoss(has, again.now)
-	again.order(lead, errBound.Error())
-	again.now = again.now.Add(promisedFor)
-	again.order(lead, "")
+	restarted := newHarness(t, nil)
+	restarted.RestoreNoLoss(saved, restarted.now)
+	restarted.execNoLoss(lead, errLeaseActive.Error())
+	restarted.now = restarted.now.Add(promiseDuration)
+	restarted.execNoLoss(lead, "")
 }

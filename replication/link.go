@@ -12,69 +12,68 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// LinkState is how far the connection to our master has come.
+// LinkState is the state of the connection to the master.
 type LinkState int
 
 const (
-	LinkNone       LinkState = iota // we are a master
-	LinkConnect                     // to be tried again soon
-	LinkConnecting                  // dialling
-	LinkHandshake                   // talking before the synchronization
+	LinkNone       LinkState = iota // this server is a master
+	LinkConnect                     // waiting to reconnect
+	LinkConnecting                  // dialing
+	LinkHandshake                   // replication handshake in progress
 	LinkTransfer                    // receiving or loading a snapshot
-	LinkConnected                   // following the stream
+	LinkConnected                   // receiving the replication stream
 )
 
-// String is the state as ROLE shows it.
+// String returns the state as shown by ROLE.
 func (s LinkState) String() string {
 	return [...]string{"none", "connect", "connecting", "handshake", "sync", "connected"}[s]
 }
 
-// link is the replica side of a Node. The zero value is a master's.
+// link is the replica-side state of a Node. It is the zero value on a master.
 type link struct {
 	host string
 	port int
 
-	state   LinkState
-	attempt *Attempt  // running; nil otherwise
-	loading *FullSync // being loaded; nil otherwise
-	nextTry time.Time // in LinkConnect
-	useless int       // how many snapshots in a row could not be received or read
-	failed  int       // how many attempts in a row have failed; in no-loss operation
-	fault   fault     // of the last attempt
-	refused bool      // the replica guard ended the last attempt
+	state          LinkState
+	attempt        *Attempt  // the running attempt, or nil
+	loading        *FullSync // the snapshot being loaded, or nil
+	nextTry        time.Time // when to reconnect, in state LinkConnect
+	failedSyncs    int       // consecutive snapshots that could not be received or loaded
+	failedAttempts int       // consecutive failed attempts; counted only in no-loss mode
+	lastError      linkError
+	refused        bool // the replica guard rejected the master in the last attempt
 
-	cached     bool      // our stream is the master's so far: ask to continue it
-	old        bool      // the master knows SYNC only: no acknowledgements
-	readOffset Offset    // slave_read_repl_offset: what has arrived, applied or not
-	lastIO     time.Time // something arrived
-	silent     bool      // nothing has arrived since the full synchronization
-	term       uint64    // in no-loss operation: in which the master leads
-	downSince  time.Time // zero: it was never up, or is up
+	cached         bool      // a partial resync can be requested (Redis's "cached master")
+	legacySync     bool      // the master supports only SYNC, so no ACKs are sent
+	readOffset     Offset    // slave_read_repl_offset: received, but not necessarily applied
+	lastIO         time.Time // when data last arrived from the master
+	awaitingStream bool      // no data has arrived since the full sync
+	term           uint64    // the master's no-loss term
+	downSince      time.Time // zero if the link is up or has never been up
 }
 
 const (
-	// reconnectPause is the pause after a failed attempt.
-	reconnectPause = time.Second
-	// soonestRetry is the first such pause in no-loss operation, where the master's answers may
-	// wait for us. It doubles up to reconnectPause.
-	soonestRetry = 100 * time.Millisecond
-	// uselessMost is how often reconnectPause doubles while the master's snapshots cannot be
-	// read: each attempt costs the master a full synchronization.
-	uselessMost = 6
+	// reconnectDelay is the delay after a failed attempt.
+	reconnectDelay = time.Second
+	// minReconnectDelay is the initial delay in no-loss mode, where the master's replies may be blocked
+	// on this replica. It doubles up to reconnectDelay.
+	minReconnectDelay = 100 * time.Millisecond
+	// maxBackoffDoublings limits the exponential backoff after unusable snapshots. Backoff is needed
+	// because each attempt costs the master a full sync.
+	maxBackoffDoublings = 6
 )
 
 // IsMaster reports whether this server has no master.
 func (n *Node) IsMaster() bool { return n.link.state == LinkNone }
 
-// Loads reports whether a snapshot of our master is being loaded, or is about to be: the role
-// must not change before that has ended.
+// Loads reports whether a snapshot from the master is being loaded or is about to be. The role must not
+// change until the load ends.
 func (n *Node) Loads() bool { return n.link.loading != nil }
 
-// Master is the address of our master; empty when we are one.
+// Master returns the master's address, or zero values if this server is a master.
 func (n *Node) Master() (host string, port int) { return n.link.host, n.link.port }
 
-// LinkState is how far the connection to our master has come, a running attempt
-// included.
+// LinkState returns the state of the link to the master, including the progress of a running attempt.
 func (n *Node) LinkState() LinkState {
 	if n.link.attempt != nil {
 		return n.link.attempt.State()
@@ -82,8 +81,8 @@ func (n *Node) LinkState() LinkState {
 	return n.link.state
 }
 
-// MasterSilence returns how long nothing has come from our master, the longest Duration if we never had
-// its data.
+// MasterSilence returns the time since the last contact with the master, or the maximum Duration if the
+// link has never been up.
 func (n *Node) MasterSilence(now time.Time) time.Duration {
 	l := &n.link
 	switch {
@@ -95,19 +94,19 @@ func (n *Node) MasterSilence(now time.Time) time.Duration {
 	return now.Sub(l.downSince)
 }
 
-// Replicaof answers REPLICAOF and SLAVEOF, args without the command's name: NO ONE,
-// a host and a port, or an order for the guard. byReplica tells that the caller is a replica's connection,
-// info how CLIENT LIST shows it. The status line is the reply.
+// Replicaof executes REPLICAOF and SLAVEOF and returns the status reply. args excludes the command name
+// and is NO ONE, a host and port, or a GUARD subcommand. byReplica is true if the client is a replica;
+// info is the client's CLIENT LIST line.
 func (n *Node) Replicaof(args [][]byte, byReplica bool, info string, now time.Time) (string, error) {
-	if lower(args[0]) == "guard" { // unless a port follows: it is a valid host name
-		if known, err := n.guardOrder(lower(args[1]), now); known {
+	if lower(args[0]) == "guard" { // "guard" followed by a port is a host name
+		if known, err := n.execGuardCommand(lower(args[1]), now); known {
 			return "OK", err
 		}
 	}
 	if n.failover.state != NoFailover {
 		return "", errReplicaofFailover
 	}
-	if n.keep.on {
+	if n.noLoss.enabled {
 		return "", errNoLossRole
 	}
 	if lower(args[0]) == "no" && lower(args[1]) == "one" {
@@ -128,7 +127,7 @@ func (n *Node) Replicaof(args [][]byte, byReplica bool, info string, now time.Ti
 	host := string(args[0])
 	if !n.IsMaster() && strings.EqualFold(host, n.link.host) && int(port) == n.link.port {
 		refusing := n.refusing()
-		if n.permit(anyMaster, now); refusing {
+		if n.permitSync(anyMaster, now); refusing {
 			return "OK", nil
 		}
 		n.logf(Notice, "REPLICAOF would result into synchronization with the master "+
@@ -140,36 +139,36 @@ func (n *Node) Replicaof(args [][]byte, byReplica bool, info string, now time.Ti
 	return "OK", nil
 }
 
-// FollowAfterLoad makes a server that has just started, and still loads its data set, a replica that does
-// not connect to its master yet. The caller calls FollowAtStart when the data set is loaded.
+// FollowAfterLoad makes a starting server a replica without connecting to the master yet. Call
+// FollowAtStart once the dataset is loaded.
 func (n *Node) FollowAfterLoad(host string, port int) {
 	n.link = link{host: host, port: port, state: LinkConnect}
 }
 
-// FollowAtStart makes a server that has just started the replica its configuration
-// says it is. When the data set was loaded from a snapshot that told its history
-// (Stream.Restore), continued is true and the master is asked to continue it.
+// FollowAtStart connects a starting server to its configured master. continued is true if the
+// replication ID and offset were restored from disk (Stream.Restore), in which case a partial resync is
+// requested.
 func (n *Node) FollowAtStart(host string, port int, continued bool, now time.Time) {
 	n.link = link{host: host, port: port, cached: continued, readOffset: n.stream.Offset()}
 	n.logConnecting()
 	n.connect(now)
 }
 
-// setMaster makes us a replica of host:port. Our own replicas stay until we know
-// whether their history goes on.
+// setMaster makes this server a replica of host:port. Its own replicas stay connected until the PSYNC
+// reply shows whether their replication history remains valid.
 func (n *Node) setMaster(host string, port int, now time.Time) {
 	wasMaster := n.IsMaster()
 	if wasMaster {
 		n.guard.demoted = n.stream.Dataset()
 	}
 	if n.Gated() {
-		n.stream.unshift()  // so that the new master recognizes our history
-		n.dropReplicas(now) // they wait for a snapshot of data that were not confirmed
+		n.stream.unshift()  // revert to the replication ID that the new master knows
+		n.dropReplicas(now) // they are waiting for a snapshot of unconfirmed data
 	}
 	n.confirmRole()
-	n.guard.permit.Store(anyMaster) // a sentinel narrows this in the same transaction
+	n.guard.permit.Store(anyMaster) // a sentinel restricts this to one ID in the same transaction
 	if n.link.state == LinkConnected {
-		n.do(CloseMaster{})
+		n.emit(CloseMaster{})
 		n.logf(Notice, "Connection with master lost.")
 		n.logf(Notice, "Caching the disconnected master state.")
 	}
@@ -183,7 +182,7 @@ func (n *Node) setMaster(host string, port int, now time.Time) {
 	}
 	n.link = link{host: host, port: port, cached: cached, readOffset: n.stream.Offset()}
 	if wasMaster {
-		n.do(RoleChanged{Master: false})
+		n.emit(RoleChanged{Master: false})
 	}
 	n.logConnecting()
 	n.connect(now)
@@ -193,91 +192,91 @@ func (n *Node) logConnecting() {
 	n.logf(Notice, "Connecting to MASTER %s:%d", n.link.host, n.link.port)
 }
 
-// promote makes us a master that continues the history so far under a new id.
+// promote makes this server a master, continuing the stream under a new replication ID.
 func (n *Node) promote(now time.Time) {
 	if n.IsMaster() {
 		return
 	}
 	if n.link.state == LinkConnected {
-		n.do(CloseMaster{})
+		n.emit(CloseMaster{})
 		n.logf(Notice, "Connection with master lost.")
 		n.logf(Notice, "Caching the disconnected master state.")
 	}
 	n.logf(Notice, "Discarding previously cached master state.")
 	n.cancelAttempt()
 	if n.link.loading != nil {
-		n.stream.Renew() // the data set is being replaced: it no longer belongs to the old history
+		n.stream.Renew() // the dataset is being replaced, so the old ID no longer describes it
 	}
 	n.link = link{}
 	n.confirmRole()
 	n.stream.Shift()
 	n.logf(Notice, "Setting secondary replication ID to %s, valid up to offset: %d. New replication ID is %s",
 		n.stream.id2, n.stream.secondOffset(), n.stream.id)
-	n.dropReplicas(now) // they must learn the new id; a partial resync follows
+	n.dropReplicas(now) // replicas learn the new ID through a partial resync
 	n.noReplicasSince = now
-	n.do(RoleChanged{Master: true})
+	n.emit(RoleChanged{Master: true})
 }
 
 func (n *Node) cancelAttempt() {
 	if n.link.attempt != nil {
-		n.do(Cancel{n.link.attempt})
+		n.emit(Cancel{n.link.attempt})
 		n.link.attempt = nil
 	}
 }
 
-// connect starts an attempt to reach the master; the caller has logged why.
+// connect starts a connection attempt to the master. The caller logs the reason.
 func (n *Node) connect(now time.Time) {
 	n.logf(Notice, "MASTER <-> REPLICA sync started")
 	n.link.state = LinkConnecting
 	n.link.attempt = newAttempt(n, now)
-	n.do(Connect{n.link.attempt})
+	n.emit(Connect{n.link.attempt})
 }
 
-// retryLater sets when the next attempt begins.
+// retryLater schedules the next attempt, with backoff.
 func (n *Node) retryLater(now time.Time) {
 	n.link.state = LinkConnect
-	pause := reconnectPause
-	if n.keep.on && n.link.useless == 0 {
-		pause = min(soonestRetry<<min(n.link.failed, 4), reconnectPause)
-		n.link.failed++
+	delay := reconnectDelay
+	if n.noLoss.enabled && n.link.failedSyncs == 0 {
+		delay = min(minReconnectDelay<<min(n.link.failedAttempts, 4), reconnectDelay)
+		n.link.failedAttempts++
 	}
-	if n.link.useless > 1 {
-		pause <<= min(n.link.useless-1, uselessMost)
-		n.logf(Notice, "Next attempt to synchronize with MASTER in %s", pause)
+	if n.link.failedSyncs > 1 {
+		delay <<= min(n.link.failedSyncs-1, maxBackoffDoublings)
+		n.logf(Notice, "Next attempt to synchronize with MASTER in %s", delay)
 	}
-	n.link.nextTry = now.Add(pause)
+	n.link.nextTry = now.Add(delay)
 }
 
-// Attempted takes the outcome of an attempt, on the loop.
+// Attempted processes the outcome of an attempt. It must be called on the event loop.
 func (n *Node) Attempted(a *Attempt, o Outcome, err error, now time.Time) {
 	if a != n.link.attempt {
-		o.Discard() // cancelled meanwhile
+		o.Discard() // the attempt was canceled
 		return
 	}
 	n.link.attempt = nil
 	if n.failover.state == FailoverInProgress {
-		n.settleHandOver(a, err, now)
+		n.handleHandOverResult(a, err, now)
 		if n.IsMaster() {
 			return
 		}
 	}
-	if err == nil && !n.mayFollow(a) {
+	if err == nil && !n.acceptTerm(a) {
 		o.Discard()
-		err = errOldTerm
+		err = errStaleTerm
 	}
-	n.link.fault.note(err)
+	n.link.lastError.record(err)
 	n.link.refused = errors.Is(err, errMasterLacksData)
 	// In no-loss mode writes may wait for this replica, so a broken transfer is repeated without delay.
-	broken := err != nil && a.State() == LinkTransfer && !n.keep.on
+	broken := err != nil && a.State() == LinkTransfer && !n.noLoss.enabled
 	switch {
-	case broken, errors.Is(err, errUnusable), errors.Is(err, errNoRescue), n.link.refused && a.accepted: // each costs the master a snapshot
-		n.link.useless++
+	case broken, errors.Is(err, errUnusableSnapshot), errors.Is(err, errRescueFailed), n.link.refused && a.accepted: // each costs the master a snapshot
+		n.link.failedSyncs++
 		n.retryLater(now)
 	case err != nil:
 		n.retryLater(now)
 	case o.Full != nil:
-		if !a.keepsCopy() {
-			n.newCopy()
+		if !a.keepsCopyID() {
+			n.rotateCopyID()
 		}
 		n.beginLoad(o.Full, now)
 	default:
@@ -285,55 +284,55 @@ func (n *Node) Attempted(a *Attempt, o Outcome, err error, now time.Time) {
 	}
 }
 
-// mayFollow reports whether the master that an attempt has reached leads in a term we may
-// follow, and notes the term.
-func (n *Node) mayFollow(a *Attempt) bool {
-	k := &n.keep
-	if !k.on || failpoint.Made(failpoint.OldStream) {
+// acceptTerm reports whether the master reached by a has a current no-loss term, and if so records that
+// term.
+func (n *Node) acceptTerm(a *Attempt) bool {
+	k := &n.noLoss
+	if !k.enabled || failpoint.Made(failpoint.OldStream) {
 		return true
 	}
-	if a.term == 0 || a.term < k.promised {
+	if a.term == 0 || a.term < k.highestTerm {
 		return false
 	}
-	k.promised, n.link.term = a.term, a.term
+	k.highestTerm, n.link.term = a.term, a.term
 	return true
 }
 
-// continueStream follows a master that accepted a partial resynchronization.
+// continueStream resumes replication after the master has accepted a partial resync.
 func (n *Node) continueStream(o Outcome, master lineage.Dataset, now time.Time) {
 	n.logf(Notice, "MASTER <-> REPLICA sync: Master accepted a Partial Resynchronization.")
-	if n.recovered() {
-		n.keep.recovery = recovery{pending: true, linked: true, target: Offset(master.Offset)}
+	if n.isRecovering() {
+		n.noLoss.recovery = recovery{pending: true, connected: true, target: Offset(master.Offset)}
 	}
 	if o.NewID != "" && o.NewID != n.stream.id {
 		n.logf(Notice, "Master replication ID changed to %s", o.NewID)
 		before := n.stream.chain
-		n.stream.follow(o.NewID)
-		if master.Chain.ID() == string(o.NewID) { // it knows where its branch began
+		n.stream.switchID(o.NewID)
+		if master.Chain.ID() == string(o.NewID) { // the master's lineage has the exact fork offset
 			n.stream.chain = master.Chain.Graft(before).Newest(lineage.MaxBranches)
 		}
-		n.dropReplicas(now) // they must learn the new id
+		n.dropReplicas(now) // sub-replicas must reconnect to learn the new ID
 	}
-	n.follow(o.Conn, now)
+	n.startStreaming(o.Conn, now)
 }
 
-// beginLoad gives up the old history for a received snapshot; the loop loads it.
+// beginLoad discards the old replication state and asks the event loop to load the received snapshot.
 func (n *Node) beginLoad(f *FullSync, now time.Time) {
-	if f.discards {
-		n.noteDiscard(now)
+	if f.discardsWrites {
+		n.recordDiscard(now)
 	}
 	if n.link.cached {
 		n.logf(Notice, "Discarding previously cached master state.")
 	}
 	n.link.state, n.link.loading, n.link.cached = LinkTransfer, f, false
-	n.dropReplicas(time.Time{}) // their history ends here
+	n.dropReplicas(time.Time{}) // sub-replicas need a full sync too
 	n.logf(Notice, "MASTER <-> REPLICA sync: Flushing old data")
 	n.logf(Notice, "MASTER <-> REPLICA sync: Loading DB in memory")
-	n.do(Load{f})
+	n.emit(Load{f})
 }
 
-// Loaded tells that the snapshot of a Load action is our data set now, or why not;
-// after an error the data set should be empty.
+// Loaded processes the result of a Load action. If err is non-nil, the caller should have emptied the
+// dataset.
 func (n *Node) Loaded(f *FullSync, err error, now time.Time) {
 	if f != n.link.loading {
 		f.Conn.close()
@@ -344,15 +343,15 @@ func (n *Node) Loaded(f *FullSync, err error, now time.Time) {
 		n.logf(Warning, "Failed trying to load the MASTER synchronization DB from disk: %s", err)
 		f.Conn.close()
 		n.stream.Renew()
-		n.newCopy()
-		n.link.useless++
-		n.link.fault.note(unusable(err))
+		n.rotateCopyID()
+		n.link.failedSyncs++
+		n.link.lastError.record(unusableSnapshot(err))
 		n.retryLater(now)
 		return
 	}
-	n.link.old, n.keep.recovery = f.Offset < 0, recovery{}
+	n.link.legacySync, n.noLoss.recovery = f.Offset < 0, recovery{}
 	switch {
-	case n.link.old:
+	case n.link.legacySync:
 		n.stream.Adopt(n.opt.NewID(), n.stream.Offset())
 	case f.Dataset.Chain.ID() == string(f.ReplID) && f.Dataset.Offset == int64(f.Offset):
 		n.stream.RestoreDataset(f.Dataset, false)
@@ -361,43 +360,43 @@ func (n *Node) Loaded(f *FullSync, err error, now time.Time) {
 		n.stream.Adopt(f.ReplID, f.Offset)
 	}
 	n.logf(Notice, "MASTER <-> REPLICA sync: Finished with success")
-	n.follow(f.Conn, now)
-	n.link.silent = true
+	n.startStreaming(f.Conn, now)
+	n.link.awaitingStream = true
 }
 
-// follow begins to receive the stream of our master.
-func (n *Node) follow(c *MasterConn, now time.Time) {
+// startStreaming marks the link as up and starts receiving the master's stream.
+func (n *Node) startStreaming(c *MasterConn, now time.Time) {
 	l := &n.link
-	l.state, l.cached, l.downSince, l.useless, l.failed = LinkConnected, !l.old, time.Time{}, 0, 0
-	l.readOffset, l.lastIO, l.silent = n.stream.Offset(), now, false
+	l.state, l.cached, l.downSince, l.failedSyncs, l.failedAttempts = LinkConnected, !l.legacySync, time.Time{}, 0, 0
+	l.readOffset, l.lastIO, l.awaitingStream = n.stream.Offset(), now, false
 	n.guard.permit.Store(ReplID(""))
-	n.do(OpenMaster{c})
-	n.SendAck() // a master that streamed its snapshot waits for it
+	n.emit(OpenMaster{c})
+	n.SendAck() // after a diskless sync, the master waits for an ACK
 }
 
-// Received tells that size bytes of the master's stream have arrived.
+// Received records that size bytes of the master's stream have arrived.
 func (n *Node) Received(size int, now time.Time) {
 	n.link.readOffset += Offset(size)
 	n.link.lastIO = now
-	n.link.silent = false
+	n.link.awaitingStream = false
 }
 
-// Applied tells that the bytes p of the master's stream have taken effect: whole
-// commands, and a transaction only as a whole. They go on to our own replicas as
-// they are. db is the database the stream has selected after them.
+// Applied records that the bytes p of the master's stream have been executed, and forwards them
+// verbatim to sub-replicas. p must consist of whole commands and whole transactions. db is the database
+// selected after p.
 func (n *Node) Applied(p []byte, db int) {
 	n.stream.Append(p)
 	n.stream.SetDB(db)
 }
 
-// AppliedMessages is the same for bytes that change no data: PING, PUBLISH.
+// AppliedMessages is like Applied for commands that change no data, such as PING and PUBLISH.
 func (n *Node) AppliedMessages(p []byte, db int) {
 	n.stream.AppendMessages(p)
 	n.stream.SetDB(db)
 }
 
-// MasterLost tells that the master's session has ended. desync tells that its bytes
-// made no sense: then the history cannot be continued either.
+// MasterLost records that the master's session has closed, and reconnects. desync indicates a protocol
+// error in the stream, which forces a full sync.
 func (n *Node) MasterLost(desync bool, now time.Time) {
 	if n.link.state != LinkConnected {
 		return
@@ -410,30 +409,30 @@ func (n *Node) MasterLost(desync bool, now time.Time) {
 		n.logf(Notice, "Caching the disconnected master state.")
 	}
 	n.link.downSince = now
-	n.link.readOffset = n.stream.Offset() // what was not applied will be sent again
+	n.link.readOffset = n.stream.Offset() // the master will resend the unapplied bytes
 	n.logf(Notice, "Reconnecting to MASTER %s:%d", n.link.host, n.link.port)
 	n.connect(now)
 }
 
-// ackAgain repeats the first acknowledgement after a full synchronization for a second. A master that has
-// streamed its snapshot sends nothing more until it gets one, and ignores it if it has not noticed the end
-// of the snapshot yet.
-func (n *Node) ackAgain(now time.Time) {
-	if n.link.silent && now.Sub(n.link.lastIO) < cronPeriod {
+// repeatInitialAck resends the ACK during the first second after a full sync. After a diskless sync the
+// master sends nothing until it receives an ACK, but ignores one that arrives before it has noticed the
+// end of the snapshot.
+func (n *Node) repeatInitialAck(now time.Time) {
+	if n.link.awaitingStream && now.Sub(n.link.lastIO) < cronPeriod {
 		n.SendAck()
 	}
 }
 
-// linkCron is the once-a-second part of being a replica.
+// linkCron runs the replica's periodic tasks, once per second.
 func (n *Node) linkCron(now time.Time) {
 	l := &n.link
 	switch l.state {
 	case LinkConnect:
-		n.connectAgain(now)
+		n.reconnectIfDue(now)
 	case LinkConnected:
 		if now.Sub(l.lastIO) > n.conf.Timeout {
 			n.logf(Warning, "MASTER timeout: no data nor PING received...")
-			n.do(CloseMaster{})
+			n.emit(CloseMaster{})
 			n.MasterLost(false, now)
 			return
 		}
@@ -441,25 +440,25 @@ func (n *Node) linkCron(now time.Time) {
 	}
 }
 
-// connectAgain looks for our master again when it is time.
-func (n *Node) connectAgain(now time.Time) {
+// reconnectIfDue reconnects to the master once the retry delay has elapsed.
+func (n *Node) reconnectIfDue(now time.Time) {
 	if !now.Before(n.link.nextTry) {
 		n.logConnecting()
 		n.connect(now)
 	}
 }
 
-// SendAck tells our master how far we are.
+// SendAck sends the replication offset to the master in a REPLCONF ACK.
 func (n *Node) SendAck() {
-	if ack := n.acknowledgement(); ack != nil {
-		n.do(SendAck{ack})
+	if ack := n.ackCommand(); ack != nil {
+		n.emit(SendAck{ack})
 	}
 }
 
-// acknowledgement returns the command REPLCONF ACK for our master; nil if there is none, or it knows no
-// offsets.
-func (n *Node) acknowledgement() []byte {
-	if n.link.state != LinkConnected || n.link.old {
+// ackCommand returns the encoded REPLCONF ACK, or nil if the link is down or the master supports only
+// SYNC.
+func (n *Node) ackCommand() []byte {
+	if n.link.state != LinkConnected || n.link.legacySync {
 		return nil
 	}
 	args := []string{"REPLCONF", "ACK", strconv.FormatInt(int64(n.stream.ackable(n.durableOffset())), 10)}

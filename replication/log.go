@@ -2,7 +2,7 @@ package replication
 
 import "fmt"
 
-// Level is the level of a log line; the names are Redis's.
+// Level is a log level, named as in Redis.
 type Level int
 
 const (
@@ -12,8 +12,8 @@ const (
 	Warning
 )
 
-// Log writes one line. The texts are Redis's, since operators and scripts wait for them. It is called by the
-// loop and by attempts, so it must be safe for concurrent use.
+// Log writes one log line. Messages match Redis's because operators and scripts search for them. Both
+// the event loop and attempts call it, so it must be safe for concurrent use.
 type Log func(level Level, text string)
 
 func (l Log) printf(level Level, format string, args ...any) {

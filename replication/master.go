@@ -18,17 +18,17 @@ var (
 	errSyncFiltered     = resp.NewError("ERR Filtered replica requires EOF capability")
 )
 
-// Caller is the connection that asks for synchronization.
+// Caller describes the client that sent SYNC or PSYNC.
 type Caller struct {
-	Owner   any    // its session
-	Addr    string // host:port it comes from
-	Info    string // how CLIENT LIST shows it, for the log
-	Pending bool   // it has output that is not written yet
+	Owner   any    // the client's session
+	Addr    string // remote host:port
+	Info    string // CLIENT LIST line, for logging
+	Pending bool   // the client has unsent output
 }
 
-// Sync answers SYNC and PSYNC (args with the command's name). On success the
-// caller is a replica from now on: its session writes what the Replica hands out,
-// and nothing else, and Disconnected is called when it ends.
+// Sync executes SYNC and PSYNC; args includes the command name. On success the client becomes a
+// replica: its session must write only what Replica.Next returns, and must call Disconnected when it
+// closes.
 func (n *Node) Sync(c Caller, p Peer, args [][]byte, now time.Time) (*Replica, error) {
 	q, err := ParseRequest(args)
 	if q.Failover {
@@ -46,41 +46,41 @@ func (n *Node) Sync(c Caller, p Peer, args [][]byte, now time.Time) (*Replica, e
 	case p.filtered() && !p.EOF:
 		return nil, errSyncFiltered
 	}
-	r := &Replica{Owner: c.Owner, peer: p, host: hostOf(c.Addr), old: q.Old, movedAt: now}
-	n.missing.comes(r)
+	r := &Replica{Owner: c.Owner, peer: p, host: hostOf(c.Addr), legacySync: q.Old, progressAt: now}
+	n.expected.onConnect(r)
 	delete(n.guard.waiting, p.Addr(c.Addr))
 	n.logf(Notice, "Replica %s asks for synchronization", r.Name())
 	if err != nil {
 		n.logf(Warning, "Replica %s asks for synchronization but with a wrong offset", r.Name())
 		return nil, err
 	}
-	if why := n.stream.Decide(q); why != Continues {
-		n.logRefusal(why, q, r.Name())
+	if reason := n.stream.Decide(q); reason != Continues {
+		n.logRefusal(reason, q, r.Name())
 		n.startFull(r, q, now)
 	} else {
 		n.startPartial(r, q, now)
 	}
 	n.eachReplica(func(old *Replica) {
-		if old != r && p.copy != "" && old.copy == p.copy {
-			n.drop(old, now) // a dead connection of the same copy would hide its acknowledgements
+		if old != r && p.copyID != "" && old.copyID == p.copyID {
+			n.drop(old, now) // a stale connection with the same copy ID would mask the new one's ACKs
 		}
 	})
 	return r, nil
 }
 
-// startPartial registers a replica that continues where it was.
+// startPartial registers a replica for a partial resync.
 func (n *Node) startPartial(r *Replica, q Request, now time.Time) {
 	c, ok := n.stream.Open(Offset(q.Offset - 1))
 	if !ok {
-		panic("replication: accepted an offset that is not in the history")
+		panic("replication: accepted an offset outside the backlog")
 	}
 	n.stats.PartialOK++
 	r.cursor, r.streaming, r.state, r.ackAt = c, true, Online, now
-	r.copy = r.peer.copy
+	r.copyID = r.peer.copyID
 	if r.peer.PSYNC2 {
-		r.pre = fmt.Appendf(nil, "+CONTINUE %s\r\n", n.stream.id)
+		r.preamble = fmt.Appendf(nil, "+CONTINUE %s\r\n", n.stream.id)
 	} else {
-		r.pre = []byte("+CONTINUE\r\n")
+		r.preamble = []byte("+CONTINUE\r\n")
 	}
 	n.replicas = append(n.replicas, r)
 	n.logf(Notice, "Partial resynchronization request from %s accepted. "+
@@ -90,27 +90,27 @@ func (n *Node) startPartial(r *Replica, q Request, now time.Time) {
 
 // startFull registers a replica that waits for a snapshot.
 func (n *Node) startFull(r *Replica, q Request, now time.Time) {
-	if !q.anew() {
+	if !q.wantsFullSync() {
 		n.stats.PartialFailed++
 	}
 	n.stats.FullSyncs++
-	r.state, r.since, r.copy = WaitStart, now, r.peer.next
+	r.state, r.waitingSince, r.copyID = WaitStart, now, r.peer.nextCopyID
 	n.replicas = append(n.replicas, r)
 	if !n.stream.Active() {
-		// Writes were not recorded while there was no replica. So the data set must get a new id:
-		// a replica that knows the old one would continue without these writes.
+		// Writes were not recorded while there was no backlog, so a new replication ID is needed.
+		// Otherwise a replica with the old ID could partially resync and miss those writes.
 		n.stream.Renew()
 		n.stream.Activate()
 		n.logf(Notice, "Replication backlog created, my new replication IDs are '%s' and '%s'",
 			n.stream.id, n.stream.id2.orZeros())
 	}
-	n.joinRunning(r)
+	n.attachToRunningSync(r)
 }
 
-// takeOver obeys PSYNC … FAILOVER: our master hands its role to us.
+// takeOver handles PSYNC … FAILOVER, with which the master promotes this replica.
 func (n *Node) takeOver(c Caller, q Request, now time.Time) error {
 	n.logf(Warning, "Failover request received for replid %s.", q.ID)
-	if n.keep.on {
+	if n.noLoss.enabled {
 		return errNoLossRole
 	}
 	if n.IsMaster() {
@@ -127,7 +127,7 @@ func (n *Node) takeOver(c Caller, q Request, now time.Time) error {
 	return nil
 }
 
-// Disconnected tells that the session of a replica has ended.
+// Disconnected unregisters a replica whose session has closed.
 func (n *Node) Disconnected(r *Replica, now time.Time) {
 	if !n.remove(r, now) {
 		return
@@ -137,10 +137,10 @@ func (n *Node) Disconnected(r *Replica, now time.Time) {
 	}
 }
 
-// drop ends a replica's session from our side.
+// drop unregisters a replica and closes its session.
 func (n *Node) drop(r *Replica, now time.Time) {
 	if n.remove(r, now) {
-		n.do(CloseReplica{r})
+		n.emit(CloseReplica{r})
 	}
 }
 
@@ -150,7 +150,7 @@ func (n *Node) remove(r *Replica, now time.Time) bool {
 		return false
 	}
 	n.replicas = slices.Delete(n.replicas, i, i+1)
-	n.missing.leaves(r, now)
+	n.expected.onDisconnect(r, now)
 	r.release()
 	if len(n.replicas) == 0 {
 		n.noReplicasSince = now
@@ -158,17 +158,17 @@ func (n *Node) remove(r *Replica, now time.Time) bool {
 	return true
 }
 
-// dropReplicas ends all replicas' sessions; they come back and ask again.
+// dropReplicas disconnects all replicas, which will reconnect and resync.
 func (n *Node) dropReplicas(now time.Time) {
 	n.eachReplica(func(r *Replica) { n.drop(r, now) })
 }
 
-// DropWithoutFieldTTL drops the replicas that do not know hashes with fields that expire, since the data set
-// holds some from now on. As long as it does, the caller must refuse new replicas without
-// [Peer.KnowsFieldTTL].
+// DropWithoutFieldTTL disconnects the replicas that do not support hash field TTLs. Call it when the
+// dataset first contains one. While it does, the caller must reject new replicas for which
+// [Peer.KnowsFieldTTL] is false.
 func (n *Node) DropWithoutFieldTTL(now time.Time) { n.DropBelow(rdb.VersionFieldTTL, now) }
 
-// DropBelow drops the replicas that are not known to hold the data of an RDB version: see [Peer.RDBVersion].
+// DropBelow disconnects the replicas not known to support the given RDB version. See [Peer.RDBVersion].
 func (n *Node) DropBelow(version int, now time.Time) {
 	n.eachReplica(func(r *Replica) {
 		if r.peer.RDBVersion() < version {
@@ -190,8 +190,8 @@ func (n *Node) eachReplica(fn func(*Replica)) {
 	}
 }
 
-// ack takes REPLCONF ACK offset [FACK offset].
-func (n *Node) ack(r *Replica, args [][]byte, now time.Time) {
+// handleAck processes REPLCONF ACK offset [FACK offset].
+func (n *Node) handleAck(r *Replica, args [][]byte, now time.Time) {
 	for i := 0; i+1 < len(args); i += 2 {
 		offset, ok := resp.ParseInt(args[i+1])
 		if !ok {
@@ -200,7 +200,7 @@ func (n *Node) ack(r *Replica, args [][]byte, now time.Time) {
 		switch lower(args[i]) {
 		case "ack":
 			r.ackOffset = max(r.ackOffset, Offset(offset))
-			r.acks = true
+			r.hasAcked = true
 		case "fack":
 			r.aofOffset = max(r.aofOffset, Offset(offset))
 		}
@@ -211,22 +211,22 @@ func (n *Node) ack(r *Replica, args [][]byte, now time.Time) {
 	}
 }
 
-// Heard tells that a replica sent an empty line: it is alive, and busy loading.
+// Heard records a keepalive newline from a replica that is busy loading.
 func (n *Node) Heard(r *Replica, now time.Time) { r.ackAt = now }
 
-// AckedBy counts the replicas that have acknowledged everything up to at (WAIT);
-// AOFAckedBy those that also have it in their append-only file (WAITAOF).
+// AckedBy returns the number of replicas that have acknowledged the offset at (for WAIT). AOFAckedBy
+// counts those that have also fsynced it to their AOF (for WAITAOF).
 func (n *Node) AckedBy(at Offset) int {
-	return n.count(func(r *Replica) bool { return r.Acked(at, false) })
+	return n.countOnline(func(r *Replica) bool { return r.Acked(at, false) })
 }
 func (n *Node) AOFAckedBy(at Offset) int {
-	return n.count(func(r *Replica) bool { return r.Acked(at, true) })
+	return n.countOnline(func(r *Replica) bool { return r.Acked(at, true) })
 }
 
 // GoodReplicas counts the replicas whose last acknowledgement is no older than
 // min-replicas-max-lag, in whole seconds.
 func (n *Node) GoodReplicas(now time.Time) int {
-	return n.count(func(r *Replica) bool { return wholeSeconds(r.lag(now)) <= wholeSeconds(n.conf.MaxLag) })
+	return n.countOnline(func(r *Replica) bool { return wholeSeconds(r.lag(now)) <= wholeSeconds(n.conf.MaxLag) })
 }
 
 // EnoughReplicas reports whether min-replicas-to-write allows writes now.
@@ -235,7 +235,7 @@ func (n *Node) EnoughReplicas(now time.Time) bool {
 		n.GoodReplicas(now) >= n.conf.MinReplicas
 }
 
-func (n *Node) count(good func(*Replica) bool) (c int) {
+func (n *Node) countOnline(good func(*Replica) bool) (c int) {
 	for _, r := range n.replicas {
 		if r.state == Online && good(r) {
 			c++
@@ -244,56 +244,55 @@ func (n *Node) count(good func(*Replica) bool) (c int) {
 	return c
 }
 
-// RequestAcks asks every replica to acknowledge what it has by now. To be called at
-// most once per turn of the loop, however many WAITs began in it.
+// RequestAcks sends REPLCONF GETACK to all replicas. Call it at most once per event-loop iteration,
+// regardless of how many clients issued WAIT.
 func (n *Node) RequestAcks() {
 	if n.IsMaster() && len(n.replicas) > 0 {
-		n.stream.appendFraming(getAckFrame)
+		n.stream.appendControl(getAckFrame)
 	}
 }
 
-// replicasCron is the once-a-second part of being a master.
+// replicasCron runs the master's periodic tasks, once per second.
 func (n *Node) replicasCron(now time.Time) {
-	n.missing.cron(now)
+	n.expected.cron(now)
 	n.guard.expireReports(now)
 	n.ping(now)
 	n.eachReplica(func(r *Replica) {
 		if r.state == WaitStart || (r.state == WaitEnd && r.sync.Target == ToFile) {
-			r.pre = append(r.pre, '\n') // we are alive, the snapshot takes its time
+			r.preamble = append(r.preamble, '\n') // keepalive while the replica waits for the snapshot
 		}
 		n.dropTimedOut(r, now)
 	})
 	n.expireBacklog(now)
 }
 
-// Hush keeps pings out of the stream until a time, so that its offset does not move: in a cluster, a replica
-// that takes over waits until it has the offset that its master told.
-func (n *Node) Hush(until time.Time) { n.hushed = until }
+// Hush suppresses PINGs until the given time so that the replication offset stays fixed. In a Redis
+// Cluster manual failover, the replica waits until its offset equals the one that the master announced.
+func (n *Node) Hush(until time.Time) { n.noPingUntil = until }
 
-// ping keeps the links of online replicas from looking dead.
+// ping appends a periodic PING to the stream so that replicas do not time out.
 func (n *Node) ping(now time.Time) {
 	if len(n.replicas) == 0 || n.lastPing.IsZero() {
 		n.lastPing = now
 	}
 	due := now.Sub(n.lastPing) >= n.conf.PingPeriod ||
 		n.conf.PingFirst && n.stream.Offset() == 0 && n.AckedBy(0) > 0
-	if !due || !n.IsMaster() || n.failover.state != NoFailover || now.Before(n.hushed) || n.Gated() {
+	if !due || !n.IsMaster() || n.failover.state != NoFailover || now.Before(n.noPingUntil) || n.Gated() {
 		return
 	}
 	n.lastPing = now
 	n.stream.Ping()
 }
 
-// dropTimedOut ends the session of a replica that has been silent, or has not read
-// its snapshot, for repl-timeout.
+// dropTimedOut disconnects r if it has sent no ACK, or read none of its snapshot, for repl-timeout.
 func (n *Node) dropTimedOut(r *Replica, now time.Time) {
-	if r.moved || len(r.Next()) == 0 {
-		r.moved, r.movedAt = false, now
+	if r.progressed || len(r.Next()) == 0 {
+		r.progressed, r.progressAt = false, now
 	}
 	switch {
-	case r.state == Online && !r.old && r.lag(now) > n.conf.Timeout:
+	case r.state == Online && !r.legacySync && r.lag(now) > n.conf.Timeout:
 		n.logf(Warning, "Disconnecting timedout replica (streaming sync): %s", r.Name())
-	case r.transfer != nil && now.Sub(r.movedAt) > n.conf.Timeout:
+	case r.transfer != nil && now.Sub(r.progressAt) > n.conf.Timeout:
 		n.logf(Warning, "Disconnecting timedout replica (full sync): %s", r.Name())
 	default:
 		return
@@ -301,11 +300,10 @@ func (n *Node) dropTimedOut(r *Replica, now time.Time) {
 	n.drop(r, now)
 }
 
-// dropOverruns ends the sessions of replicas that are further behind than
-// client-output-buffer-limit replica allows.
-func (n *Node) dropOverruns(now time.Time) {
+// enforceOutputLimits disconnects replicas that exceed client-output-buffer-limit.
+func (n *Node) enforceOutputLimits(now time.Time) {
 	n.eachReplica(func(r *Replica) {
-		if n.overrun(r, now) {
+		if n.exceedsOutputLimit(r, now) {
 			n.logf(Warning, "Client %s closed for overcoming of output buffer limits.", r.Name())
 			n.stats.Overruns++
 			n.drop(r, now)
@@ -313,9 +311,9 @@ func (n *Node) dropOverruns(now time.Time) {
 	})
 }
 
-func (n *Node) overrun(r *Replica, now time.Time) bool {
-	lim, waits := n.conf.Output, r.Pending()
-	above := func(limit int64) bool { return limit > 0 && waits > max(limit, n.conf.BacklogSize) }
+func (n *Node) exceedsOutputLimit(r *Replica, now time.Time) bool {
+	lim, pending := n.conf.Output, r.Pending()
+	above := func(limit int64) bool { return limit > 0 && pending > max(limit, n.conf.BacklogSize) }
 	if above(lim.Hard) {
 		return true
 	}
@@ -329,8 +327,8 @@ func (n *Node) overrun(r *Replica, now time.Time) bool {
 	return now.Sub(r.softSince) > lim.SoftFor
 }
 
-// expireBacklog frees the history when no replica has been there for
-// repl-backlog-ttl. A new id goes with it, since writes are not recorded from now on.
+// expireBacklog frees the backlog after repl-backlog-ttl without replicas. It also changes the
+// replication ID, because later writes are not recorded.
 func (n *Node) expireBacklog(now time.Time) {
 	if !n.IsMaster() || len(n.replicas) > 0 || n.conf.BacklogTTL == 0 || n.RecordsLineage() ||
 		!n.stream.Active() || len(n.stream.cursors) > 0 {

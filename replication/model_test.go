@@ -13,13 +13,13 @@ import (
 	"github.com/vedette-ha/vedette/internal/failpoint"
 )
 
-var modelSeeds = flag.Uint64("seeds", 300, "how many random histories TestNoLossInvariants lives through")
+var modelSeeds = flag.Uint64("seeds", 300, "number of random histories that TestNoLossInvariants runs")
 
-// Three real nodes and the real log of the sentinels, in random steps. What sentinels say may come
-// at any time, late and again; connections break, acknowledgements are late, servers die and are
-// back without data, or with them. The invariants of no-loss operation hold after each step.
+// TestNoLossInvariants runs a randomized simulation of three real Nodes and the sentinels' real
+// replicated state, and checks the no-loss invariants after each step. Sentinel commands may be delayed
+// or duplicated, connections break, ACKs are delayed, and servers restart with or without their data.
 func TestNoLossInvariants(t *testing.T) {
-	answers, terms := 0, 0
+	acked, terms := 0, 0
 	for seed := range *modelSeeds {
 		m := newModel(t, seed)
 		for m.steps = 0; m.steps < 400; m.steps++ {
@@ -29,46 +29,46 @@ func TestNoLossInvariants(t *testing.T) {
 				t.Fatalf("seed %d, step %d", seed, m.steps)
 			}
 		}
-		answers, terms = answers+len(m.told), terms+len(m.leaders)
+		acked, terms = acked+len(m.ackedWrites), terms+len(m.leaders)
 	}
-	if answers < 10*int(*modelSeeds) || terms < 2*int(*modelSeeds) {
-		t.Errorf("%d answered writes and %d leaders prove little", answers, terms)
+	if acked < 10*int(*modelSeeds) || terms < 2*int(*modelSeeds) {
+		t.Errorf("insufficient coverage: only %d acknowledged writes and %d terms", acked, terms)
 	}
 }
 
-// model is the servers, the log, and what clients were told.
+// model simulates the servers, the sentinels' replicated state and the replies seen by clients.
 type model struct {
-	t       *testing.T
-	r       *rand.Rand
-	now     time.Time
-	steps   int
-	reads   string // how they are confirmed
-	pace    int    // how many ms pass at most, now and then
-	faults  bool   // servers die and are replaced: not before the promise is in force
-	nodes   []*peerNode
-	log     agreed.Agreed
-	index   uint64
-	terms   map[uint64]agreed.Safety // as the log had each of them last
-	wishes  []agreed.CopySet         // on their way to the log
-	waits   []answer
-	told    []int // the longest history that an answer reflects
-	writes  int
-	leaders map[uint64]string // by term
+	t              *testing.T
+	r              *rand.Rand
+	now            time.Time
+	steps          int
+	reads          string // read mode: "confirm" or "lease"
+	maxClockStepMs int
+	faults         bool // enables crashes and failovers; set once no-loss mode is in effect
+	nodes          []*modelNode
+	state          agreed.Agreed
+	index          uint64
+	terms          map[uint64]agreed.Safety // last committed state of each term
+	proposals      []agreed.CopySet         // proposed in-sync sets, not yet committed
+	pending        []pendingReply
+	ackedWrites    []int // longest sequence of write IDs observed by any reply
+	writes         int
+	leaders        map[uint64]string // the master's copy ID, by term
 }
 
-// peerNode is a data server. Its data are the writes in its history.
-type peerNode struct {
-	*world
-	host    string
-	data    []write
-	heard   uint64 // the highest term
-	copy    string // that has heard it
-	of      *peerNode
-	as      *Replica // how its master knows it
-	attempt *Attempt
-	full    *FullSync
-	snap    []write // what it loads
-	acks    []Offset
+// modelNode is a simulated data server. Its dataset is the list of writes it has applied.
+type modelNode struct {
+	*harness
+	host         string
+	data         []write
+	highestTerm  uint64 // highest term at the last check
+	copyID       string // copy ID at the last check
+	master       *modelNode
+	registration *Replica // this node's entry in its master's replica list
+	attempt      *Attempt
+	full         *FullSync
+	snap         []write // contents of the snapshot being loaded
+	acks         []Offset
 }
 
 type write struct {
@@ -76,31 +76,31 @@ type write struct {
 	end Offset
 }
 
-// answer waits for the copies.
-type answer struct {
-	at    *peerNode
-	off   Offset
-	seen  int // writes it reflects
-	told  int // when it was asked for
-	wrote bool
+// pendingReply is a client reply that is waiting for ACKs from the in-sync replicas.
+type pendingReply struct {
+	node        *modelNode
+	off         Offset
+	seen        int // number of writes that the command observed
+	ackedBefore int // number of writes acknowledged when the command was issued
+	wrote       bool
 }
 
 func newModel(t *testing.T, seed uint64) *model {
 	m := &model{t: t, r: rand.New(rand.NewPCG(seed, 17)), now: time.Unix(1_700_000_000, 0),
-		terms: map[uint64]agreed.Safety{}, leaders: map[uint64]string{}, reads: "confirm", pace: 400}
-	if seed%2 == 1 { // much happens while a lease lasts
-		m.reads, m.pace = "lease", 40
+		terms: map[uint64]agreed.Safety{}, leaders: map[uint64]string{}, reads: "confirm", maxClockStepMs: 400}
+	if seed%2 == 1 { // a slower clock fits more events into one lease
+		m.reads, m.maxClockStepMs = "lease", 40
 	}
 	for i := range 3 {
-		m.nodes = append(m.nodes, &peerNode{host: fmt.Sprintf("10.0.0.%d", i+1)})
+		m.nodes = append(m.nodes, &modelNode{host: fmt.Sprintf("10.0.0.%d", i+1)})
 		m.boot(m.nodes[i])
 	}
-	m.do(agreed.Form{Cluster: "c", Masters: []agreed.Master{{Name: "m", Addr: m.nodes[0].addr(), Settings: agreed.DefaultSettings(2)}}})
-	m.do(agreed.Set{Name: "m", Edits: []agreed.Edit{{Option: "no-loss", Values: []string{"yes"}}}})
-	m.do(agreed.Lead{Name: "m", Copy: m.nodes[0].has()})
-	for i := 0; !m.log.Master("m").Safety.Kept; i++ {
+	m.commit(agreed.Form{Cluster: "c", Masters: []agreed.Master{{Name: "m", Addr: m.nodes[0].addr(), Settings: agreed.DefaultSettings(2)}}})
+	m.commit(agreed.Set{Name: "m", Edits: []agreed.Edit{{Option: "no-loss", Values: []string{"yes"}}}})
+	m.commit(agreed.Lead{Name: "m", Copy: m.nodes[0].currentCopy()})
+	for i := 0; !m.state.Master("m").Safety.Kept; i++ {
 		if i > 20000 {
-			t.Fatalf("no second copy joins: %+v", m.log.Master("m").Safety)
+			t.Fatalf("no replica joined the in-sync set: %+v", m.state.Master("m").Safety)
 		}
 		m.step()
 	}
@@ -109,67 +109,69 @@ func newModel(t *testing.T, seed uint64) *model {
 }
 
 // boot starts a process without data.
-func (m *model) boot(n *peerNode) {
-	n.world = newWorld(m.t, func(c *Config) { c.DisklessDelay = 0 })
-	n.world.Node.opt.NewID = NewReplID
+func (m *model) boot(n *modelNode) {
+	n.harness = newHarness(m.t, func(c *Config) { c.DisklessDelay = 0 })
+	n.harness.Node.opt.NewID = NewReplID
 	n.stream.newID = NewReplID
 	n.stream.Renew()
 	n.RestoreNoLoss(Possession{}, m.now)
-	n.data, n.of, n.as, n.attempt, n.full, n.acks, n.heard = nil, nil, nil, nil, nil, nil, 0
+	n.data, n.master, n.registration, n.attempt, n.full, n.acks, n.highestTerm = nil, nil, nil, nil, nil, nil, 0
 }
 
-func (n *peerNode) addr() agreed.Addr { return agreed.Addr{Host: n.host, Port: 6379} }
-func (n *peerNode) has() agreed.Copy  { return agreed.Copy{Addr: n.addr(), ID: n.keep.copy} }
+func (n *modelNode) addr() agreed.Addr { return agreed.Addr{Host: n.host, Port: 6379} }
+func (n *modelNode) currentCopy() agreed.Copy {
+	return agreed.Copy{Addr: n.addr(), ID: n.noLoss.copyID}
+}
 
-// do puts an entry into the log.
-func (m *model) do(b agreed.Body) agreed.Result {
+// commit applies a Raft entry to the replicated state.
+func (m *model) commit(b agreed.Body) agreed.Result {
 	m.index++
-	r := m.log.Apply(m.index, agreed.Command{Body: b, At: m.now})
-	if s := m.log.Master("m").Safety; s != nil && s.Term > 0 {
+	r := m.state.Apply(m.index, agreed.Command{Body: b, At: m.now})
+	if s := m.state.Master("m").Safety; s != nil && s.Term > 0 {
 		m.terms[s.Term] = *s
 	}
 	return r
 }
 
-// step does one thing that can happen.
+// step simulates one random event.
 func (m *model) step() {
 	n := m.nodes[m.r.IntN(3)]
 	switch m.r.IntN(26) {
 	case 0, 1, 2:
-		m.ask(n, true)
+		m.execCommand(n, true)
 	case 3, 24, 25:
-		m.ask(n, false)
+		m.execCommand(n, false)
 	case 4, 5, 6, 7:
 		m.receive(n)
 	case 8, 9, 10, 11:
-		m.acknowledge(n)
+		m.deliverAck(n)
 	case 12, 13:
 		m.connect(n)
 	case 14:
 		m.load(n)
 	case 15:
 		if m.r.IntN(3) == 0 {
-			m.part(n)
+			m.disconnect(n)
 		}
 	case 16, 17:
-		m.wish(n)
+		m.proposeInSyncSet(n)
 	case 18:
-		m.choose()
+		m.maybeFailOver()
 	case 19, 20, 21:
-		m.order(n)
+		m.sendNoLossCommand(n)
 	case 22:
 		if m.faults && m.r.IntN(8) == 0 {
 			m.crash(n)
 		}
 	case 23:
-		m.now = m.now.Add(time.Duration(m.r.IntN(m.pace)) * time.Millisecond)
+		m.now = m.now.Add(time.Duration(m.r.IntN(m.maxClockStepMs)) * time.Millisecond)
 	}
-	m.settle()
-	m.release()
+	m.runActions()
+	m.releaseReplies()
 }
 
-// ask executes a command of a client on a server that thinks it leads.
-func (m *model) ask(n *peerNode, wrote bool) {
+// execCommand executes a client read or write on n if n considers itself the active master.
+func (m *model) execCommand(n *modelNode, wrote bool) {
 	if !n.Leads() || n.Obstacle(m.now) != "" {
 		return
 	}
@@ -189,41 +191,42 @@ func (m *model) ask(n *peerNode, wrote bool) {
 		n.RequestAcks()
 		off = n.stream.Offset()
 	}
-	m.waits = append(m.waits, answer{n, off, len(n.data), len(m.told), wrote})
+	m.pending = append(m.pending, pendingReply{n, off, len(n.data), len(m.ackedWrites), wrote})
 }
 
-// release gives the answers that all copies allow.
-func (m *model) release() {
-	m.waits = slices.DeleteFunc(m.waits, func(a answer) bool {
-		if !a.at.Leads() {
-			return true // its client is cut off
+// releaseReplies sends the replies that the in-sync set has acknowledged, and checks that they are
+// linearizable.
+func (m *model) releaseReplies() {
+	m.pending = slices.DeleteFunc(m.pending, func(a pendingReply) bool {
+		if !a.node.Leads() {
+			return true // the client is disconnected
 		}
-		if !a.at.Alone() && a.at.Confirmed() < a.off {
+		if !a.node.Alone() && a.node.Confirmed() < a.off {
 			return false
 		}
 		var saw []int
-		for _, w := range a.at.data[:a.seen] {
+		for _, w := range a.node.data[:a.seen] {
 			saw = append(saw, w.id)
 		}
-		if both := min(len(saw), len(m.told)); !slices.Equal(saw[:both], m.told[:both]) {
-			m.t.Errorf("an answer reflects %v, an earlier one %v", saw, m.told)
+		if both := min(len(saw), len(m.ackedWrites)); !slices.Equal(saw[:both], m.ackedWrites[:both]) {
+			m.t.Errorf("a reply observed writes %v, but an earlier one observed %v", saw, m.ackedWrites)
 		}
-		if len(saw) < a.told || a.wrote && len(saw) == a.told {
-			m.t.Errorf("an answer reflects %v, and %d writes had been answered before it was asked for", saw, a.told)
+		if len(saw) < a.ackedBefore || a.wrote && len(saw) == a.ackedBefore {
+			m.t.Errorf("a reply observed writes %v, but %d writes were acknowledged before its request", saw, a.ackedBefore)
 		}
-		if len(saw) > len(m.told) {
-			m.told = saw
+		if len(saw) > len(m.ackedWrites) {
+			m.ackedWrites = saw
 		}
 		return true
 	})
 }
 
-// receive applies something of the stream of the master, and acknowledges it.
-func (m *model) receive(n *peerNode) {
-	if n.of == nil || n.link.state != LinkConnected {
+// receive applies and acknowledges the next chunk of the master's stream.
+func (m *model) receive(n *modelNode) {
+	if n.master == nil || n.link.state != LinkConnected {
 		return
 	}
-	p := n.as.Next()
+	p := n.registration.Next()
 	if len(p) == 0 {
 		return
 	}
@@ -232,8 +235,8 @@ func (m *model) receive(n *peerNode) {
 		n.Promise(m.now)
 	}
 	n.Applied(slices.Clone(p), 0)
-	n.as.Advance(len(p))
-	for _, w := range n.of.data {
+	n.registration.Advance(len(p))
+	for _, w := range n.master.data {
 		if w.end <= n.stream.Offset() && (len(n.data) == 0 || w.end > n.data[len(n.data)-1].end) {
 			n.data = append(n.data, w)
 		}
@@ -241,28 +244,28 @@ func (m *model) receive(n *peerNode) {
 	n.SendAck()
 }
 
-// acknowledge lets the master hear what was acknowledged first.
-func (m *model) acknowledge(n *peerNode) {
-	if n.of != nil && len(n.acks) > 0 {
-		n.of.ackTo(n.as, n.acks[0])
+// deliverAck delivers n's oldest in-flight ACK to its master.
+func (m *model) deliverAck(n *modelNode) {
+	if n.master != nil && len(n.acks) > 0 {
+		n.master.ackTo(n.registration, n.acks[0])
 		n.acks = n.acks[1:]
 	}
 }
 
-// connect is the whole handshake with the master.
-func (m *model) connect(n *peerNode) {
+// connect simulates the whole replication handshake.
+func (m *model) connect(n *modelNode) {
 	a := n.attempt
 	if a == nil {
 		return
 	}
-	master, p := m.at(a.host), modern
+	master, p := m.nodeAt(a.host), modernPeer
 	p.Port, p.IP = 6379, n.host
 	fail := func(err error) { n.Attempted(a, Outcome{}, err, m.now) }
 	n.attempt = nil
-	if a.meets != nil {
-		term, err := master.Meet(&p, words(fmt.Sprint(a.meets[2], " ", a.meets[3], " ", a.meets[4])))
-		if a.term = term; err != nil || (term == 0 || term < a.promised) && !failpoint.Made(failpoint.OldStream) {
-			fail(errOldTerm)
+	if a.noLossCommand != nil {
+		term, err := master.Meet(&p, splitArgs(fmt.Sprint(a.noLossCommand[2], " ", a.noLossCommand[3], " ", a.noLossCommand[4])))
+		if a.term = term; err != nil || (term == 0 || term < a.minTerm) && !failpoint.Made(failpoint.OldStream) {
+			fail(errStaleTerm)
 			return
 		}
 	}
@@ -270,15 +273,15 @@ func (m *model) connect(n *peerNode) {
 	if a.replID != "" {
 		line = fmt.Sprintf("PSYNC %s %d", a.replID, a.offset+1)
 	}
-	m.settle()
-	r, err := master.Sync(Caller{Addr: n.host + ":1"}, p, words(line), m.now)
+	m.runActions()
+	r, err := master.Sync(Caller{Addr: n.host + ":1"}, p, splitArgs(line), m.now)
 	if err != nil {
 		fail(err)
 		return
 	}
-	n.of, n.as, n.acks = master, r, nil
+	n.master, n.registration, n.acks = master, r, nil
 	if r.state == Online {
-		r.Advance(len(r.pre))
+		r.Advance(len(r.preamble))
 		n.Attempted(a, Outcome{Conn: masterConn(), NewID: master.stream.id}, nil, m.now)
 		return
 	}
@@ -293,58 +296,57 @@ func (m *model) connect(n *peerNode) {
 	n.Attempted(a, Outcome{Full: &FullSync{Conn: masterConn(), ReplID: sync.ReplID, Offset: sync.Offset}}, nil, m.now)
 }
 
-// load ends a full synchronization.
-func (m *model) load(n *peerNode) {
+// load completes a pending full sync.
+func (m *model) load(n *modelNode) {
 	if f := n.full; f != nil {
 		n.full, n.data = nil, n.snap
 		n.Loaded(f, nil, m.now)
 	}
 }
 
-// part ends the connection of a replica.
-func (m *model) part(n *peerNode) {
-	if n.of == nil || n.link.state != LinkConnected {
+// disconnect breaks the link between n and its master.
+func (m *model) disconnect(n *modelNode) {
+	if n.master == nil || n.link.state != LinkConnected {
 		return
 	}
-	master, r := n.of, n.as
-	n.of = nil
+	master, r := n.master, n.registration
+	n.master = nil
 	master.Disconnected(r, m.now)
 	n.MasterLost(false, m.now)
 }
 
-// crash ends a process. Another one takes its place: without data, or, after an orderly end,
-// with all of it.
-func (m *model) crash(n *peerNode) {
+// crash restarts n, either without data or, as after a graceful shutdown, with all of it.
+func (m *model) crash(n *modelNode) {
 	for _, o := range m.nodes {
-		if o.of == n {
-			o.of = nil
+		if o.master == n {
+			o.master = nil
 			o.MasterLost(false, m.now)
 		}
 	}
-	if n.of != nil {
-		n.of.Disconnected(n.as, m.now)
+	if n.master != nil {
+		n.master.Disconnected(n.registration, m.now)
 	}
-	m.waits = slices.DeleteFunc(m.waits, func(a answer) bool { return a.at == n })
-	has, data, old, loads := n.Possession(), n.data, n.Node, n.full != nil
+	m.pending = slices.DeleteFunc(m.pending, func(a pendingReply) bool { return a.node == n })
+	saved, data, old, loads := n.Possession(), n.data, n.Node, n.full != nil
 	m.boot(n)
 	if loads || m.r.IntN(2) == 0 {
 		if failpoint.Made(failpoint.KeepCopy) {
-			n.RestoreNoLoss(has, m.now)
+			n.RestoreNoLoss(saved, m.now)
 		}
 		return
 	}
 	n.data = data
 	n.stream.Restore(old.stream.id, old.stream.Offset(), old.IsMaster())
-	n.RestoreNoLoss(has, m.now)
+	n.RestoreNoLoss(saved, m.now)
 	if host, port := old.Master(); !old.IsMaster() {
 		n.FollowAtStart(host, port, true, m.now)
 	}
 }
 
-func (m *model) at(host string) *peerNode { return m.nodes[host[len(host)-1]-'1'] }
+func (m *model) nodeAt(host string) *modelNode { return m.nodes[host[len(host)-1]-'1'] }
 
-// settle does what the nodes have decided.
-func (m *model) settle() {
+// runActions ticks all nodes and executes their actions until none remain.
+func (m *model) runActions() {
 	for _, n := range m.nodes {
 		n.now = m.now
 		n.Tick(m.now)
@@ -354,13 +356,13 @@ func (m *model) settle() {
 		for _, n := range m.nodes {
 			for _, a := range n.Take() {
 				again = true
-				m.act(n, a)
+				m.runAction(n, a)
 			}
 		}
 	}
 }
 
-func (m *model) act(n *peerNode, a Action) {
+func (m *model) runAction(n *modelNode, a Action) {
 	switch a := a.(type) {
 	case Connect:
 		n.attempt = a.Attempt
@@ -371,48 +373,48 @@ func (m *model) act(n *peerNode, a Action) {
 	case SendAck:
 		n.acks = append(n.acks, n.stream.Offset())
 	case CloseMaster:
-		if n.of != nil {
-			n.of.Disconnected(n.as, m.now)
-			n.of = nil
+		if n.master != nil {
+			n.master.Disconnected(n.registration, m.now)
+			n.master = nil
 		}
 	case CloseReplica:
 		for _, o := range m.nodes {
-			if o.of == n && o.as == a.Replica {
-				o.of = nil
+			if o.master == n && o.registration == a.Replica {
+				o.master = nil
 				o.MasterLost(false, m.now)
 			}
 		}
 	}
 }
 
-// check looks at the invariants.
+// check verifies the no-loss invariants.
 func (m *model) check() {
-	s := m.log.Master("m").Safety
+	s := m.state.Master("m").Safety
 	for _, n := range m.nodes {
-		k := &n.keep
-		if k.term != 0 { // ONE
-			if was, ok := m.leaders[k.term]; ok && was != k.copy {
-				m.t.Errorf("ONE: %s and %s lead in term %d", was, k.copy, k.term)
+		k := &n.noLoss
+		if k.term != 0 { // ONE: at most one master per term
+			if was, ok := m.leaders[k.term]; ok && was != k.copyID {
+				m.t.Errorf("ONE: %s and %s are both master in term %d", was, k.copyID, k.term)
 			}
-			m.leaders[k.term] = k.copy
+			m.leaders[k.term] = k.copyID
 		}
-		if n.copy == k.copy && k.promised < n.heard || k.term != 0 && k.term != k.promised { // PROMISED
-			m.t.Errorf("PROMISED: %s has heard of term %d, and is in %d", n.host, max(n.heard, k.promised), k.term)
+		if n.copyID == k.copyID && k.highestTerm < n.highestTerm || k.term != 0 && k.term != k.highestTerm { // PROMISED: terms never decrease
+			m.t.Errorf("PROMISED: %s has seen term %d but is in term %d", n.host, max(n.highestTerm, k.highestTerm), k.term)
 		}
-		n.copy, n.heard = k.copy, k.promised
-		if !slices.ContainsFunc(s.Set, func(c agreed.Copy) bool { return c.ID == k.copy }) || !s.Kept || n.full != nil {
+		n.copyID, n.highestTerm = k.copyID, k.highestTerm
+		if !slices.ContainsFunc(s.Set, func(c agreed.Copy) bool { return c.ID == k.copyID }) || !s.Kept || n.full != nil {
 			continue
 		}
-		for i, id := range m.told { // HOLDS
+		for i, id := range m.ackedWrites { // HOLDS: each in-sync member has every acknowledged write
 			if i >= len(n.data) || n.data[i].id != id {
-				m.t.Errorf("HOLDS: %s is in the set %v, and lacks write %d of %v", n.host, s.Set, id, m.told)
+				m.t.Errorf("HOLDS: %s is in the in-sync set %v but lacks write %d of %v", n.host, s.Set, id, m.ackedWrites)
 				break
 			}
 		}
-		if k.term == s.Term { // WIDER
+		if k.term == s.Term { // WIDER: the master waits for at least the committed in-sync set
 			for _, c := range s.Set {
 				if k.member(c.ID) == nil {
-					m.t.Errorf("WIDER: the leader does not wait for %s of %v", c, s.Set)
+					m.t.Errorf("WIDER: the master does not wait for %s of in-sync set %v", c, s.Set)
 				}
 			}
 		}

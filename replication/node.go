@@ -6,27 +6,27 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// Node is one server's part in replication; see the package comment. It belongs to the loop's goroutine.
-// After calls that may decide something, the loop must carry out the actions that Take returns.
+// Node is the replication state machine of one server; see the package comment. It is owned by the
+// event loop, which must execute the actions returned by Take after any call that may change state.
 type Node struct {
 	conf   Config
 	opt    Options
 	stream *Stream
 	stats  Stats
 
-	replicas        []*Replica // in order of arrival, as INFO numbers them
+	replicas        []*Replica // in connection order, as numbered in INFO
 	noReplicasSince time.Time
-	sync            *Sync // a snapshot that others may still join; nil when none
-	missing         missing
+	sync            *Sync // the full sync that replicas can still attach to, or nil
+	expected        expectedReplicas
 
 	link     link
 	failover failover
-	keep     keeping
+	noLoss   noLossMode
 	guard    guard
 	resync   resync
 
 	lastCron, lastPing time.Time
-	hushed             time.Time // until when the stream gets no pings: see Hush
+	noPingUntil        time.Time // see Hush
 	actions            []Action
 }
 
@@ -47,14 +47,14 @@ func NewNode(conf Config, opt Options) *Node {
 		opt.NewCopy = NewCopy
 	}
 	return &Node{conf: conf, opt: opt, stream: NewStream(conf.BacklogSize, opt.NewID),
-		keep: keeping{copy: opt.NewCopy(), next: opt.NewCopy()}}
+		noLoss: noLossMode{copyID: opt.NewCopy(), nextCopyID: opt.NewCopy()}}
 }
 
-// Stream is the server's history: effects are appended to it, and consumers other
-// than replicas open their cursors on it.
+// Stream returns the replication stream. The server appends propagated commands to it, and consumers
+// other than replicas open cursors on it.
 func (n *Node) Stream() *Stream { return n.stream }
 
-// Config is the configuration in force; Configure replaces it.
+// Config returns the current configuration. Configure replaces it.
 func (n *Node) Config() Config { return n.conf }
 func (n *Node) Configure(c Config) {
 	if c.BacklogSize != n.conf.BacklogSize {
@@ -67,17 +67,17 @@ func (n *Node) Configure(c Config) {
 func (n *Node) Stats() Stats { return n.stats }
 func (n *Node) ResetStats()  { n.stats = Stats{} }
 
-// Replicas are our replicas in order of arrival. The slice is the Node's.
+// Replicas returns the replicas in connection order. The caller must not modify the slice.
 func (n *Node) Replicas() []*Replica { return n.replicas }
 
-// Take returns what has been decided since the last call, in order.
+// Take returns the pending actions in order and clears the queue.
 func (n *Node) Take() []Action {
 	a := n.actions
 	n.actions = nil
 	return a
 }
 
-func (n *Node) do(a Action) { n.actions = append(n.actions, a) }
+func (n *Node) emit(a Action) { n.actions = append(n.actions, a) }
 
 func (n *Node) logf(level Level, format string, args ...any) {
 	n.opt.Log.printf(level, format, args...)
@@ -86,51 +86,51 @@ func (n *Node) logf(level Level, format string, args ...any) {
 // cronPeriod is how often Tick handles pings, acknowledgements, timeouts and reconnection.
 const cronPeriod = time.Second
 
-// Tick does everything that depends on time. The loop calls it about ten times a second.
+// Tick runs all time-based work. The event loop calls it about ten times per second.
 func (n *Node) Tick(now time.Time) {
-	n.missing.start(n.IsMaster() && n.stream.id2 != "", now)
+	n.expected.start(n.IsMaster() && n.stream.id2 != "", now)
 	if now.Sub(n.lastCron) >= cronPeriod {
 		n.lastCron = now
 		n.linkCron(now)
 		n.replicasCron(now)
 	}
-	n.ackAgain(now)
+	n.repeatInitialAck(now)
 	n.expireGate(now)
 	n.resyncIfDue(now)
-	if n.keep.on && n.link.state == LinkConnect {
-		n.connectAgain(now) // without waiting for cronPeriod: the master's answers may wait for us
+	if n.noLoss.enabled && n.link.state == LinkConnect {
+		n.reconnectIfDue(now) // do not wait for cronPeriod: the master's replies may be blocked on this replica
 	}
 	n.Turn(now)
 }
 
-// KeepAlive keeps the links alive while the server is busy with one long command: once a second it writes a
-// PING for the replicas, and returns the acknowledgement to send to our master. It does nothing else.
+// KeepAlive prevents replication timeouts during a long-running command. At most once per second, it
+// appends a PING for the replicas if one is due and returns the ACK to send to the master. It has no
+// other effects.
 func (n *Node) KeepAlive(now time.Time) (ack []byte) {
 	if now.Sub(n.lastCron) < cronPeriod {
 		return nil
 	}
 	n.lastCron = now
 	n.ping(now)
-	return n.acknowledgement()
+	return n.ackCommand()
 }
 
-// Turn must be called once per turn of the loop, after events were handled and
-// before replicas are written to. It costs nothing when there is nothing to do.
+// Turn must be called once per event-loop iteration, after handling events and before writing to
+// replicas. It is cheap when idle.
 func (n *Node) Turn(now time.Time) {
 	if len(n.replicas) > 0 {
-		n.settleTransfers(now)
-		n.dropOverruns(now)
+		n.finishTransfers(now)
+		n.enforceOutputLimits(now)
 		n.startDueSync(now)
 	}
 	if n.failover.state == WaitingForSync {
 		n.advanceFailover(now)
 	}
-	n.keepSet(now)
+	n.maintainInSyncSet(now)
 }
 
-// Replconf answers REPLCONF option value …, args without the command's name. r is
-// the caller's registration, nil before it has asked for synchronization. ok tells
-// whether the command is answered with +OK; ACK and GETACK have no reply.
+// Replconf executes REPLCONF option value …; args excludes the command name. r is nil until the
+// client has sent SYNC or PSYNC. ok reports whether to reply +OK; ACK and GETACK get no reply.
 func (n *Node) Replconf(r *Replica, p *Peer, args [][]byte, now time.Time) (ok bool, err error) {
 	switch {
 	case len(args) == 0:
@@ -141,7 +141,7 @@ func (n *Node) Replconf(r *Replica, p *Peer, args [][]byte, now time.Time) (ok b
 	switch lower(args[0]) {
 	case "ack":
 		if r != nil {
-			n.ack(r, args, now)
+			n.handleAck(r, args, now)
 		}
 		return false, nil
 	case "getack":
@@ -156,14 +156,14 @@ func (n *Node) Replconf(r *Replica, p *Peer, args [][]byte, now time.Time) (ok b
 	return true, nil
 }
 
-// Shutdown ends a running attempt, and closes the sessions of all replicas.
+// Shutdown cancels any running attempt and disconnects all replicas.
 func (n *Node) Shutdown() {
 	if n.link.attempt != nil {
-		n.do(Cancel{n.link.attempt})
+		n.emit(Cancel{n.link.attempt})
 	}
 	for _, r := range n.replicas {
 		r.release()
-		n.do(CloseReplica{r})
+		n.emit(CloseReplica{r})
 	}
 	n.replicas = nil
 }

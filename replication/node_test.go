@@ -8,28 +8,28 @@ import (
 	"time"
 )
 
-// The stream goes on exactly where the snapshot was taken, after the replica has
-// acknowledged the end of an unsized transfer.
+// After a diskless transfer, the stream resumes exactly at the snapshot's offset once the replica sends
+// an ACK.
 func TestDisklessSync(t *testing.T) {
-	w := newWorld(t, nil)
-	w.misses(6381)
-	r := w.replica(6380, "PSYNC ? -1", modern)
+	w := newHarness(t, nil)
+	w.simulateDisconnect(6381)
+	r := w.replica(6380, "PSYNC ? -1", modernPeer)
 	w.wantLog("Replica 10.0.0.2:6380 asks for synchronization")
 	w.wantLog("Full resync requested by replica 10.0.0.2:6380")
 	w.wantLog("Delay next BGSAVE for diskless SYNC")
-	w.pass(4 * time.Second)
+	w.advance(4 * time.Second)
 	if len(w.syncs) != 0 {
 		t.Fatal("the snapshot did not wait for repl-diskless-sync-delay")
 	}
 	w.stream.AppendEffect(0, []byte("before"))
-	w.pass(2 * time.Second)
+	w.advance(2 * time.Second)
 	if len(w.syncs) != 1 {
 		t.Fatal("no snapshot after repl-diskless-sync-delay")
 	}
 	s := w.syncs[0]
 	w.stream.AppendEffect(0, []byte("after"))
 	_, _ = s.Transfer.Write([]byte("SNAPSHOT"))
-	want := fmt.Sprintf("\n\n\n\n\n+FULLRESYNC %s %d\r\n$EOF:%s\r\nSNAPSHOT", testID(2), s.Offset, s.mark)
+	want := fmt.Sprintf("\n\n\n\n\n+FULLRESYNC %s %d\r\n$EOF:%s\r\nSNAPSHOT", testID(2), s.Offset, s.eofMark)
 	if got := strings.TrimLeft(drain(r), "\n"); got != strings.TrimLeft(want, "\n") {
 		t.Fatalf("replica is sent %q, want %q", got, want)
 	}
@@ -37,8 +37,8 @@ func TestDisklessSync(t *testing.T) {
 		t.Errorf("state %s", r.State())
 	}
 	s.Transfer.Finish(nil)
-	if got := drain(r); got != s.mark {
-		t.Fatalf("end of the transfer %q, want %q", got, s.mark)
+	if got := drain(r); got != s.eofMark {
+		t.Fatalf("end of the transfer %q, want %q", got, s.eofMark)
 	}
 	w.Turn(w.now)
 	if got := drain(r); r.State() != Online || got != "" {
@@ -52,37 +52,38 @@ func TestDisklessSync(t *testing.T) {
 
 // Replicas that arrive within the delay share one snapshot.
 func TestReplicasShareASnapshot(t *testing.T) {
-	w := newWorld(t, nil)
-	w.misses(3)
-	a := w.replica(1, "PSYNC ? -1", modern)
-	w.pass(2 * time.Second)
-	b := w.replica(2, "PSYNC ? -1", modern)
-	w.pass(4 * time.Second)
+	w := newHarness(t, nil)
+	w.simulateDisconnect(3)
+	a := w.replica(1, "PSYNC ? -1", modernPeer)
+	w.advance(2 * time.Second)
+	b := w.replica(2, "PSYNC ? -1", modernPeer)
+	w.advance(4 * time.Second)
 	if len(w.syncs) != 1 || a.sync != b.sync {
 		t.Fatalf("%d snapshots", len(w.syncs))
 	}
-	c := w.replica(3, "PSYNC ? -1", modern)
+	c := w.replica(3, "PSYNC ? -1", modernPeer)
 	if c.sync != a.sync {
-		t.Error("a replica did not join a snapshot that nothing of had gone yet")
+		t.Error("replica did not attach to a snapshot that had sent no data yet")
 	}
 	w.wantLog("Waiting for end of BGSAVE for SYNC")
 }
 
-// A snapshot whose replicas have all left is about to be given up: one that comes now gets the next.
+// A snapshot whose replicas have all disconnected is about to abort, so a new replica waits for the
+// next one.
 func TestAbandonedSnapshotIsNotShared(t *testing.T) {
 	for _, diskless := range []bool{true, false} {
-		w := newWorld(t, func(c *Config) { c.Diskless, c.DisklessDelay = diskless, 0 })
-		w.drop(w.replica(1, "PSYNC ? -1", modern), w.now)
+		w := newHarness(t, func(c *Config) { c.Diskless, c.DisklessDelay = diskless, 0 })
+		w.drop(w.replica(1, "PSYNC ? -1", modernPeer), w.now)
 		w.actions()
 		w.busy = true
-		late := w.replica(2, "PSYNC ? -1", modern)
+		late := w.replica(2, "PSYNC ? -1", modernPeer)
 		if diskless {
 			w.syncs[0].Transfer.Finish(ErrNoReaders)
 		} else {
-			w.SyncFailed(w.syncs[0], errors.New("given up"))
+			w.SyncFailed(w.syncs[0], errors.New("aborted"))
 		}
 		w.busy = false
-		w.pass(time.Second)
+		w.advance(time.Second)
 		w.wantActions("")
 		if len(w.syncs) != 2 || late.sync != w.syncs[1] {
 			t.Errorf("diskless %v: %d snapshots, and the replica is in state %v", diskless, len(w.syncs), late.State())
@@ -91,27 +92,27 @@ func TestAbandonedSnapshotIsNotShared(t *testing.T) {
 }
 
 func TestEnoughReplicasNeedNoDelay(t *testing.T) {
-	w := newWorld(t, func(c *Config) { c.DisklessMaxReplicas = 2 })
-	w.replica(1, "PSYNC ? -1", modern)
-	w.replica(2, "PSYNC ? -1", modern)
+	w := newHarness(t, func(c *Config) { c.DisklessMaxReplicas = 2 })
+	w.replica(1, "PSYNC ? -1", modernPeer)
+	w.replica(2, "PSYNC ? -1", modernPeer)
 	if len(w.syncs) != 1 {
 		t.Errorf("%d snapshots", len(w.syncs))
 	}
 }
 
-// A file transfer is announced by its length, and the stream follows at once.
-func TestSyncByFile(t *testing.T) {
-	w := newWorld(t, func(c *Config) { c.Diskless = false })
-	r := w.replica(6380, "PSYNC ? -1", modern)
+// A disk-based transfer has a length prefix, and the stream follows without waiting for an ACK.
+func TestDiskBasedSync(t *testing.T) {
+	w := newHarness(t, func(c *Config) { c.Diskless = false })
+	r := w.replica(6380, "PSYNC ? -1", modernPeer)
 	if len(w.syncs) != 1 || w.syncs[0].Target != ToFile {
 		t.Fatal("no snapshot to a file")
 	}
 	s := w.syncs[0]
-	w.pass(2 * time.Second) // the file takes its time, and we are heard meanwhile
+	w.advance(2 * time.Second) // the master sends keepalives while the file is written
 	late := w.replica(6381, "PSYNC ? -1", Peer{})
 	w.stream.AppendEffect(0, []byte("after"))
 	if !w.SyncFile(s, 4) {
-		t.Fatal("nobody waits for the file")
+		t.Fatal("no replica is waiting for the file")
 	}
 	if r.State().String() != "send_bulk" {
 		t.Errorf("state %s", r.State())
@@ -132,8 +133,8 @@ func TestSyncByFile(t *testing.T) {
 }
 
 // SYNC gets no +FULLRESYNC and needs no delay.
-func TestOldSync(t *testing.T) {
-	w := newWorld(t, nil)
+func TestLegacySync(t *testing.T) {
+	w := newHarness(t, nil)
 	r := w.replica(6380, "SYNC", Peer{})
 	if len(w.syncs) != 1 || w.syncs[0].Target != ToFile {
 		t.Fatal("no snapshot to a file")
@@ -144,44 +145,44 @@ func TestOldSync(t *testing.T) {
 		t.Errorf("replica is sent %q", got)
 	}
 	w.Turn(w.now)
-	w.pass(2 * time.Minute)
+	w.advance(2 * time.Minute)
 	if len(w.Replicas()) != 1 {
-		t.Error("a replica that cannot acknowledge was dropped for not doing so")
+		t.Error("a SYNC replica was dropped for not sending ACKs")
 	}
 }
 
 func TestSnapshotThatCannotStart(t *testing.T) {
-	w := newWorld(t, func(c *Config) { c.Diskless = false })
+	w := newHarness(t, func(c *Config) { c.Diskless = false })
 	w.fail = errors.New("no")
-	w.replica(6380, "PSYNC ? -1", modern)
+	w.replica(6380, "PSYNC ? -1", modernPeer)
 	w.wantActions("CloseReplica 10.0.0.2:6380")
 	w.wantLog("BGSAVE for replication failed")
 }
 
 func TestSnapshotWaitsForAnother(t *testing.T) {
-	w := newWorld(t, func(c *Config) { c.Diskless = false })
+	w := newHarness(t, func(c *Config) { c.Diskless = false })
 	w.busy = true
-	w.replica(6380, "PSYNC ? -1", modern)
-	w.pass(time.Second)
+	w.replica(6380, "PSYNC ? -1", modernPeer)
+	w.advance(time.Second)
 	if len(w.syncs) != 0 {
-		t.Fatal("two snapshots at once")
+		t.Fatal("two snapshots ran concurrently")
 	}
 	w.busy = false
-	w.pass(time.Second)
+	w.advance(time.Second)
 	if len(w.syncs) != 1 {
 		t.Fatal("the snapshot never started")
 	}
 }
 
-// A snapshot that breaks off drops its replicas; when all replicas have gone its
-// producer is told.
+// A failed snapshot disconnects its replicas. Conversely, the producer gets ErrNoReaders once all
+// replicas have disconnected.
 func TestBrokenSnapshot(t *testing.T) {
-	w := newWorld(t, func(c *Config) { c.DisklessDelay = 0 })
-	w.replica(6380, "PSYNC ? -1", modern)
-	w.syncs[0].Transfer.Finish(errors.New("disk on fire"))
+	w := newHarness(t, func(c *Config) { c.DisklessDelay = 0 })
+	w.replica(6380, "PSYNC ? -1", modernPeer)
+	w.syncs[0].Transfer.Finish(errors.New("disk failure"))
 	w.Turn(w.now)
 	w.wantActions("CloseReplica 10.0.0.2:6380")
-	r := w.replica(6381, "PSYNC ? -1", modern)
+	r := w.replica(6381, "PSYNC ? -1", modernPeer)
 	w.Disconnected(r, w.now)
 	if _, err := w.syncs[1].Transfer.Write([]byte("x")); !errors.Is(err, ErrNoReaders) {
 		t.Errorf("write without replicas: %v", err)
@@ -189,7 +190,7 @@ func TestBrokenSnapshot(t *testing.T) {
 }
 
 func TestPartialResync(t *testing.T) {
-	w := newWorld(t, nil)
+	w := newHarness(t, nil)
 	r := w.online(6380)
 	w.stream.AppendEffect(0, []byte("one"))
 	drain(r)
@@ -198,7 +199,7 @@ func TestPartialResync(t *testing.T) {
 	w.wantLog("Connection with replica 10.0.0.2:6380 lost.")
 	w.stream.AppendEffect(0, []byte("two"))
 	line := fmt.Sprintf("PSYNC %s %d", w.stream.ID(), at+1)
-	if got := drain(w.replica(6380, line, modern)); got != fmt.Sprintf("+CONTINUE %s\r\ntwo", w.stream.ID()) {
+	if got := drain(w.replica(6380, line, modernPeer)); got != fmt.Sprintf("+CONTINUE %s\r\ntwo", w.stream.ID()) {
 		t.Errorf("replica is sent %q", got)
 	}
 	if got := drain(w.replica(6380, line, Peer{})); got != "+CONTINUE\r\ntwo" {
@@ -210,9 +211,9 @@ func TestPartialResync(t *testing.T) {
 }
 
 func TestAcknowledgements(t *testing.T) {
-	w := newWorld(t, func(c *Config) { c.MinReplicas, c.MaxLag = 2, 10*time.Second })
+	w := newHarness(t, func(c *Config) { c.MinReplicas, c.MaxLag = 2, 10*time.Second })
 	if w.EnoughReplicas(w.now) {
-		t.Error("enough replicas without any")
+		t.Error("EnoughReplicas is true with no replicas")
 	}
 	a, b := w.online(1), w.online(2)
 	w.stream.AppendEffect(0, []byte("write"))
@@ -224,28 +225,28 @@ func TestAcknowledgements(t *testing.T) {
 	}
 	w.ackTo(a, at-3)
 	if a.AckOffset() != at {
-		t.Error("an acknowledgement was taken back")
+		t.Error("the ACK offset moved backward")
 	}
 	if !w.EnoughReplicas(w.now) {
 		t.Error("two good replicas are not enough")
 	}
-	w.pass(8 * time.Second)
+	w.advance(8 * time.Second)
 	w.ackTo(a, at)
-	w.pass(4 * time.Second)
+	w.advance(4 * time.Second)
 	if w.GoodReplicas(w.now) != 1 || w.EnoughReplicas(w.now) {
 		t.Errorf("%d good replicas", w.GoodReplicas(w.now))
 	}
 }
 
-// Silence for repl-timeout ends a replica, an empty line keeps it.
-func TestSilentReplica(t *testing.T) {
-	w := newWorld(t, nil)
+// A replica that sends nothing for repl-timeout is disconnected. Keepalive newlines prevent that.
+func TestUnresponsiveReplica(t *testing.T) {
+	w := newHarness(t, nil)
 	a, b := w.online(1), w.online(2)
 	for range 70 {
 		drain(a)
 		drain(b)
 		w.Heard(b, w.now)
-		w.pass(time.Second)
+		w.advance(time.Second)
 	}
 	w.wantActions("CloseReplica 10.0.0.2:1")
 	w.wantLog("Disconnecting timedout replica (streaming sync): 10.0.0.2:1")
@@ -254,32 +255,32 @@ func TestSilentReplica(t *testing.T) {
 	}
 }
 
-// A replica that does not read its snapshot is dropped, so that the others and the
-// producer can go on; one that waits for a slow producer is not.
+// A replica that stops reading its snapshot is dropped, to unblock the producer and the other replicas.
+// A replica that is waiting for a slow producer is kept.
 func TestStalledTransfer(t *testing.T) {
-	w := newWorld(t, func(c *Config) { c.DisklessDelay = 0 })
-	r := w.replica(6380, "PSYNC ? -1", modern)
+	w := newHarness(t, func(c *Config) { c.DisklessDelay = 0 })
+	r := w.replica(6380, "PSYNC ? -1", modernPeer)
 	drain(r)
-	w.pass(2 * time.Minute)
+	w.advance(2 * time.Minute)
 	w.wantActions("")
 	_, _ = w.syncs[0].Transfer.Write([]byte("bytes"))
-	w.pass(2 * time.Minute)
+	w.advance(2 * time.Minute)
 	w.wantActions("CloseReplica 10.0.0.2:6380")
 }
 
 func TestOutputLimits(t *testing.T) {
-	w := newWorld(t, func(c *Config) {
+	w := newHarness(t, func(c *Config) {
 		c.BacklogSize = 1000
 		c.Output = OutputLimit{Hard: 1 << 20, Soft: 500, SoftFor: 5 * time.Second}
 	})
 	slow, fast := w.online(1), w.online(2)
-	w.stream.AppendEffect(0, make([]byte, 900)) // above soft, but within the backlog
-	w.pass(10 * time.Second)
+	w.stream.AppendEffect(0, make([]byte, 900)) // above the soft limit, but within the backlog size
+	w.advance(10 * time.Second)
 	w.wantActions("")
 	w.stream.AppendEffect(0, make([]byte, 900))
-	w.pass(3 * time.Second)
+	w.advance(3 * time.Second)
 	drain(fast)
-	w.pass(4 * time.Second)
+	w.advance(4 * time.Second)
 	w.wantActions("CloseReplica 10.0.0.2:1")
 	w.stream.AppendEffect(0, make([]byte, 2<<20))
 	w.Turn(w.now)
@@ -291,39 +292,40 @@ func TestOutputLimits(t *testing.T) {
 }
 
 func TestPings(t *testing.T) {
-	w := newWorld(t, nil)
+	w := newHarness(t, nil)
 	r := w.online(1)
 	drain(r)
-	w.pass(10 * time.Second)
+	w.advance(10 * time.Second)
 	if got := drain(r); got != pingFrame {
-		t.Errorf("in ten seconds %q", got)
+		t.Errorf("sent %q in 10 s, want one PING", got)
 	}
 }
 
-// In a cluster, others take a replica without an offset for one that is loading, and name it to no client.
+// The first PING is sent early because Redis Cluster nodes treat a replica at offset 0 as loading and
+// hide it from clients.
 func TestFirstPing(t *testing.T) {
-	w := newWorld(t, func(c *Config) { c.PingFirst = true })
+	w := newHarness(t, func(c *Config) { c.PingFirst = true })
 	r := w.online(1)
 	drain(r)
-	w.pass(5 * time.Second)
+	w.advance(5 * time.Second)
 	if got := drain(r); got != pingFrame {
-		t.Errorf("in five seconds %q", got)
+		t.Errorf("sent %q in 5 s, want one PING", got)
 	}
 }
 
-// The backlog is freed after its time without replicas, and its id retired.
+// After repl-backlog-ttl without replicas, the backlog is freed and the replication ID changes.
 func TestBacklogExpires(t *testing.T) {
-	w := newWorld(t, func(c *Config) { c.BacklogTTL = 10 * time.Second })
+	w := newHarness(t, func(c *Config) { c.BacklogTTL = 10 * time.Second })
 	r := w.online(1)
 	w.Disconnected(r, w.now)
 	id := w.stream.ID()
-	w.pass(9 * time.Second)
+	w.advance(9 * time.Second)
 	if !w.stream.Active() {
 		t.Fatal("freed too early")
 	}
-	w.pass(4 * time.Second)
+	w.advance(4 * time.Second)
 	if w.stream.Active() || w.stream.ID() == id {
-		t.Fatal("not freed, or under the old id")
+		t.Fatal("backlog not freed, or replication ID unchanged")
 	}
 	w.wantLog("Replication backlog freed after 10 seconds without connected replicas.")
 }
@@ -336,7 +338,7 @@ func TestRefusedSyncs(t *testing.T) {
 		replica          bool
 	}{
 		{name: "takeover of a master", line: "PSYNC x 1 FAILOVER", want: "ERR PSYNC FAILOVER can't be sent to a master."},
-		{name: "takeover of another history", line: "PSYNC x 1 FAILOVER", replica: true,
+		{name: "takeover with a wrong replication ID", line: "PSYNC x 1 FAILOVER", replica: true,
 			want: "ERR PSYNC FAILOVER replid must match my replid."},
 		{name: "link down", line: "PSYNC ? -1", replica: true,
 			want: "NOMASTERLINK Can't SYNC while not connected with my master"},
@@ -347,11 +349,11 @@ func TestRefusedSyncs(t *testing.T) {
 		{name: "wrong offset", line: "PSYNC ? x", want: "ERR value is not an integer or out of range"},
 	}
 	for _, tt := range tests {
-		w := newWorld(t, nil)
+		w := newHarness(t, nil)
 		if tt.replica {
-			_, _ = w.Replicaof(words("10.0.0.1 6379"), false, "", w.now)
+			_, _ = w.Replicaof(splitArgs("10.0.0.1 6379"), false, "", w.now)
 		}
-		r, err := w.Sync(Caller{Addr: "10.0.0.2:1", Pending: tt.pending}, tt.peer, words(tt.line), w.now)
+		r, err := w.Sync(Caller{Addr: "10.0.0.2:1", Pending: tt.pending}, tt.peer, splitArgs(tt.line), w.now)
 		if r != nil || err == nil || err.Error() != tt.want {
 			t.Errorf("%s: %v, want %s", tt.name, err, tt.want)
 		}

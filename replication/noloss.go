@@ -10,219 +10,224 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// No-loss operation: the log of the sentinels names the set of copies that hold every answered write. The
-// leader answers a client only when all of them have the writes that the answer depends on. So each of them
-// can take its place, and a leader that was replaced can answer nothing more.
+// No-loss mode (synchronous replication): the sentinels' Raft log records the in-sync set, the servers
+// that have every acknowledged write. The master replies to a client only after all members have the
+// writes that the reply depends on. Any member can therefore be promoted, and a deposed master can no
+// longer reply.
 //
-// A term is one choice of a leader. A server follows, and leads in, no lower term than the
-// highest it has heard of.
+// Each appointment of a master starts a new no-loss term, and the appointed server is the "active
+// master" of that term. A server never acts as master or replica in a term lower than the highest it
+// has seen.
 
-// Copy is the data as one process holds them, without a gap since it got them. A process that starts, or
-// loads another data set, has another copy.
+// Copy identifies one server's instance of the dataset, which has received every write since it was
+// loaded. A server gets a new copy ID when it starts without its complete data or loads another
+// dataset.
 type Copy struct {
 	ID   string
-	Addr string // of its server, host:port, as the sentinels know it
+	Addr string // the server's host:port, as known to the sentinels
 }
 
 func (c Copy) String() string { return c.Addr + "=" + c.ID }
 
-// keeping is a server's part in no-loss operation.
-type keeping struct {
-	on       bool
-	promised uint64 // the highest term it has heard of; while on it never falls
-	copy     string // id of the copy that it has; a new one as soon as any of the data may be lost
-	next     string // id that the copy will have after the next full synchronization
-	restored bool   // it has kept its copy over a restart, and neither led nor followed since
-	recovery recovery
-	peers    string    // see Possession
-	bound    time.Time // it has promised not to lead earlier
+// noLossMode is a server's state for no-loss mode.
+type noLossMode struct {
+	enabled       bool
+	highestTerm   uint64 // highest term seen; never decreases while enabled
+	copyID        string // changes whenever data may have been lost
+	nextCopyID    string // copy ID after the next full sync
+	restored      bool   // the copy ID survived a restart and no role has been assigned since
+	recovery      recovery
+	peers         string    // see Possession.Peers
+	promisedUntil time.Time // the master's read lease forbids promotion before this time
 
-	leading // while it leads
+	masterState // set only on the active master
 }
 
-// leading is the state of a leader. The zero value: it does not lead.
-type leading struct {
-	term        uint64 // 0, or equal to keeping.promised: a leader that hears of a higher term stops leading
-	version     uint64 // of the set, in this term; an older set is never accepted again
-	least       int    // how many replicas must have a write before it is answered
-	patience    time.Duration
+// masterState is the state of the active master. It is the zero value on any other server.
+type masterState struct {
+	term        uint64 // 0 or highestTerm: a master that sees a higher term steps down
+	version     uint64 // in-sync set version within this term; older versions are ignored
+	minReplicas int    // replicas that must have a write before it is acknowledged
+	ackTimeout  time.Duration
 	localReads  bool
 	leasedReads bool
 
-	// members are the copies that it waits for: all in the set of the log, and all that may be in it by
-	// now. If one of these were missing here, it could be chosen as leader without every answered write.
-	members   []*member
-	confirmed Offset // all members have the stream up to here; in a term it only grows
-	barrier   Offset // confirmed stays until all members have acknowledged this: see renewAcks
-	wish      []Copy // the set it wants; nil: the one it has
-	why       string // why copies leave the set with that, as INFO shows it
-	lease     lease
-	backoffs  map[string]*backoff
-	looked    time.Time // when it last checked who is late
+	// members lists the servers whose ACKs the master waits for: the committed in-sync set plus any
+	// server that may have been added since. A server omitted here could be promoted without having
+	// every acknowledged write.
+	members        []*member
+	confirmed      Offset // offset acknowledged by all members; monotonic within a term
+	barrier        Offset // confirmed is frozen until all members acknowledge this offset; see renewAcks
+	proposal       []Copy // requested in-sync set; nil if no change is needed
+	proposalReason string // why the proposal removes members, shown in INFO
+	lease          lease
+	backoffs       map[string]*backoff
+	lastCheck      time.Time // when members were last checked for ACK timeouts
 }
 
-// member is a copy that the leader waits for, or the leader's own.
+// member is a current or joining member of the in-sync set, including the master itself.
 type member struct {
 	Copy
-	agreed bool      // it is in the set of the log: the leader must wait for it until the log says otherwise
-	wished bool      // the leader has asked for it to be in the set, so it may be: it must be waited for, too
-	joins  Offset    // up to here it has every write answered before we waited for it; it is not wished earlier
-	moved  bool      // the Raft log has another address for it
-	seen   bool      // it was connected in this term
-	owes   Offset    // the offset that it must acknowledge, never beyond the end of the stream
-	since  time.Time // since when; zero: at the last check it had acknowledged everything
+	committed     bool      // in the committed in-sync set; awaited until the Raft log removes it
+	proposed      bool      // proposed and possibly committed already, so it must be awaited too
+	joinOffset    Offset    // end of the writes acknowledged without it; must be reached before it is proposed
+	addrChanged   bool      // its address differs from the one in the Raft log
+	wasConnected  bool      // it has been connected during this term
+	awaitedOffset Offset    // next offset it must acknowledge; never past the end of the stream
+	waitingSince  time.Time // when that wait began; zero if it was caught up at the last check
 }
 
-// backoff keeps a copy out of the set that was too slow, longer each time.
+// backoff keeps a slow replica out of the in-sync set for an exponentially growing delay.
 type backoff struct {
-	pause time.Duration
+	delay time.Duration
 	until time.Time
 }
 
 const (
-	backoffFirst = time.Second
-	backoffMost  = time.Minute
-	// membersMost is how many copies the set may have.
-	membersMost = 16
-	// joinLag is how far behind a replica may be, in bytes, when the leader begins to wait
-	// for it.
-	joinLag = 64 << 10
-	// spoiledPause is how long a replica waits before it synchronizes again after a command of the
-	// stream has failed there: a full synchronization is expensive for the leader, and the same
-	// may happen again.
-	spoiledPause = 10 * time.Second
-	// heldUp is the time between two checks of the members after which the leader assumes that it
-	// was held up itself.
-	heldUp = 250 * time.Millisecond
-	// termLeap is how far ahead of ours a replica's term may be. A higher one is an error: that
-	// many terms cannot have passed without us. It allows for a thousand reigns.
-	termLeap = 1 << 40
-	// overduePast is how much longer than the patience a copy may be late while the leader still
-	// executes commands and holds their answers back. By then the sentinels have removed the copy
-	// from the set, even on a busy machine, or they cannot.
-	overduePast = time.Second
+	minBackoff = time.Second
+	maxBackoff = time.Minute
+	// maxMembers is the maximum size of the in-sync set.
+	maxMembers = 16
+	// maxJoinLag is the maximum lag, in bytes, at which a replica may start joining the in-sync set.
+	maxJoinLag = 64 << 10
+	// divergedResyncDelay is how long a replica waits to resync after a replicated command failed. A
+	// full sync is expensive for the master, and the failure may recur.
+	divergedResyncDelay = 10 * time.Second
+	// stallThreshold is the gap between two member checks above which the master assumes that its own
+	// event loop stalled.
+	stallThreshold = 250 * time.Millisecond
+	// maxTermJump is how far a replica's term may be ahead of the local one. A larger jump is
+	// implausible and is rejected. The limit allows for about 1,000 generations (see package
+	// generation).
+	maxTermJump = 1 << 40
+	// removalGracePeriod is how long past ackTimeout the master keeps executing commands and holding
+	// their replies for an unresponsive member. By then the sentinels have removed the member, even on
+	// a busy host, unless they are unable to.
+	removalGracePeriod = time.Second
 )
 
-// Errors of NOLOSS, and of commands that are not possible in no-loss operation.
+// Errors returned by NOLOSS and by commands that no-loss mode disallows.
 var (
-	errNoLossRole  = resp.NewError("ERR sentinels choose the master in no-loss operation: use SENTINEL FAILOVER, or SENTINEL SET name no-loss no")
-	errOtherCopy   = resp.NewError("ERR NOLOSS LEAD is meant for another copy of the data")
-	errBound       = resp.NewError("NOTYET this server has promised its leader not to lead yet (no-loss-reads lease)")
-	errTermOver    = resp.NewError("ERR NOLOSS a newer term has begun")
-	errLeadsItself = resp.NewError("ERR NOLOSS this server leads in that term")
-	errNoLossOff   = resp.NewError("ERR NOLOSS this server does not lead")
+	errNoLossRole          = resp.NewError("ERR sentinels choose the master in no-loss mode: use SENTINEL FAILOVER, or SENTINEL SET name no-loss no")
+	errCopyIDMismatch      = resp.NewError("ERR NOLOSS LEAD copy ID does not match this server")
+	errLeaseActive         = resp.NewError("NOTYET this server cannot be promoted until its master's read lease expires (no-loss-reads lease)")
+	errTermSuperseded      = resp.NewError("ERR NOLOSS a newer term has begun")
+	errAlreadyActiveMaster = resp.NewError("ERR NOLOSS this server is the active master of that term")
+	errNotActiveMaster     = resp.NewError("ERR NOLOSS this server is not the active master of that term")
 )
 
-// newCopy gives our copy a new id. It must be called whenever some of the data may be lost, or differ from
-// the master's: the old id stands for a copy with every answered write.
-func (n *Node) newCopy() {
-	n.keep.copy, n.keep.next, n.keep.recovery = n.keep.next, n.opt.NewCopy(), recovery{}
+// rotateCopyID assigns a new copy ID. It must be called whenever data may have been lost or may differ
+// from the master's, because the old ID implies that this server has every acknowledged write.
+func (n *Node) rotateCopyID() {
+	n.noLoss.copyID, n.noLoss.nextCopyID, n.noLoss.recovery = n.noLoss.nextCopyID, n.opt.NewCopy(), recovery{}
 }
 
-// NewCopy returns a random id for a copy.
+// NewCopy returns a random copy ID.
 func NewCopy() string { return string(NewReplID())[:16] }
 
-// RestoreNoLoss puts a server that starts into no-loss operation again. It has no term, and serves nobody as
-// a master until a sentinel gives it one. If its disk has all it acknowledged, p has its copy and its promises; otherwise p
-// is the zero value.
+// RestoreNoLoss re-enables no-loss mode at startup. The server does not serve clients as a master until
+// a sentinel assigns it a term. p is the saved state if the disk has everything the server
+// acknowledged, and the zero value otherwise.
 func (n *Node) RestoreNoLoss(p Possession, now time.Time) {
-	n.keep.on = true
+	n.noLoss.enabled = true
 	if p.Copy == "" {
 		return
 	}
-	n.keep.copy, n.keep.promised, n.keep.restored = p.Copy, p.Promised, true
-	n.keep.recovery, n.keep.peers = recovery{pending: true, fenced: true}, p.Peers
+	n.noLoss.copyID, n.noLoss.highestTerm, n.noLoss.restored = p.Copy, p.Promised, true
+	n.noLoss.recovery, n.noLoss.peers = recovery{pending: true, fenced: true}, p.Peers
 	if p.Bound && !failpoint.Made(failpoint.ForgetPromise) {
 		n.Promise(now)
 	}
 }
 
-// Possession is the state of no-loss operation that a server keeps over a restart.
+// Possession is the no-loss state that a server persists across restarts.
 type Possession struct {
 	Copy     string
-	Promised uint64 // the highest term it has heard of
-	Bound    bool   // it may have promised not to lead yet
-	Peers    string // addresses of the replicas it had as a leader, separated by commas
+	Promised uint64 // highest term seen
+	Bound    bool   // a read lease granted by this server may still be active
+	Peers    string // comma-separated addresses of its in-sync replicas when it was master
 }
 
 // Possession returns the value to save for RestoreNoLoss.
 func (n *Node) Possession() Possession {
-	return Possession{n.keep.copy, n.keep.promised, !n.keep.bound.IsZero(), n.keep.peers}
+	return Possession{n.noLoss.copyID, n.noLoss.highestTerm, !n.noLoss.promisedUntil.IsZero(), n.noLoss.peers}
 }
 
-// introduction returns the command REPLCONF noloss of a replica; see [Node.Meet].
-func (k *keeping) introduction(keepsCopy bool) []string {
-	next := k.next
+// handshakeCommand returns the REPLCONF noloss command that a replica sends. See [Node.Meet].
+func (k *noLossMode) handshakeCommand(keepsCopy bool) []string {
+	next := k.nextCopyID
 	if keepsCopy {
-		next = k.copy
+		next = k.copyID
 	}
-	return []string{"REPLCONF", "noloss", strconv.FormatUint(k.promised, 10), k.copy, next}
+	return []string{"REPLCONF", "noloss", strconv.FormatUint(k.highestTerm, 10), k.copyID, next}
 }
 
-// Meet answers REPLCONF noloss term copy next, from a replica that is about to ask for synchronization: the
-// highest term it has heard of, and the ids of its copy now and after a full synchronization. It returns the
-// term in which we lead, 0 if we do not.
+// Meet executes REPLCONF noloss term copy next, which a replica sends before PSYNC. The arguments are
+// the highest term the replica has seen, its copy ID, and its copy ID after a full sync. Meet returns
+// this server's term, or 0 if it is not the active master.
 func (n *Node) Meet(p *Peer, args [][]byte) (term uint64, err error) {
 	if len(args) != 3 {
 		return 0, resp.ErrSyntax
 	}
-	promised, err := strconv.ParseUint(string(args[0]), 10, 63)
+	replicaTerm, err := strconv.ParseUint(string(args[0]), 10, 63)
 	if err != nil {
 		return 0, resp.ErrNotInteger
 	}
 	if len(args[1]) > replIDLen || len(args[2]) > replIDLen {
 		return 0, resp.ErrSyntax
 	}
-	if n.keep.on && promised > n.keep.promised && !failpoint.Made(failpoint.OldStream) {
-		if promised > n.keep.promised+termLeap {
-			return 0, errTermOver
+	if n.noLoss.enabled && replicaTerm > n.noLoss.highestTerm && !failpoint.Made(failpoint.OldStream) {
+		if replicaTerm > n.noLoss.highestTerm+maxTermJump {
+			return 0, errTermSuperseded
 		}
-		n.stepDown(promised)
+		n.stepDown(replicaTerm)
 	}
-	p.copy, p.next = string(args[1]), string(args[2])
-	return n.keep.term, nil
+	p.copyID, p.nextCopyID = string(args[1]), string(args[2])
+	return n.noLoss.term, nil
 }
 
-// Keeping reports whether this server takes part in no-loss operation; Leads whether it leads.
-func (n *Node) Keeping() bool { return n.keep.on }
-func (n *Node) Leads() bool   { return n.keep.term != 0 }
+// Keeping reports whether no-loss mode is enabled. Leads reports whether this server is the active
+// master of a no-loss term.
+func (n *Node) Keeping() bool { return n.noLoss.enabled }
+func (n *Node) Leads() bool   { return n.noLoss.term != 0 }
 
-// LocalReads reports whether reads are answered without the replicas' confirmation.
-func (n *Node) LocalReads() bool { return n.keep.localReads || failpoint.Made(failpoint.LocalRead) }
+// LocalReads reports whether reads are served without confirmation from the replicas.
+func (n *Node) LocalReads() bool { return n.noLoss.localReads || failpoint.Made(failpoint.LocalRead) }
 
-// Obstacle says why a leader cannot answer now, empty if it can: there are too few copies, or one has been
-// late for longer than the sentinels need to remove it from the set.
+// Obstacle returns the reason why the active master cannot serve clients, or "" if it can. Either the
+// in-sync set is too small, or a member has been unresponsive for longer than the sentinels need to
+// remove it.
 func (n *Node) Obstacle(now time.Time) string {
-	k := &n.keep
+	k := &n.noLoss
 	if k.term == 0 {
 		return ""
 	}
-	if k.size() <= k.least {
-		return fmt.Sprintf("%d copies of the data are too few", k.size())
+	if k.committedSize() <= k.minReplicas {
+		return fmt.Sprintf("the in-sync set has too few members (%d)", k.committedSize())
 	}
 	for _, m := range k.members {
-		late := now.Sub(m.since)
+		late := now.Sub(m.waitingSince)
 		switch {
-		case m.ID == k.copy || m.since.IsZero() || late < k.patience+overduePast:
-		case n.holder(m.ID) == nil:
-			return fmt.Sprintf("the copy on %s has not been connected for %d ms", m.Addr, late.Milliseconds())
+		case m.ID == k.copyID || m.waitingSince.IsZero() || late < k.ackTimeout+removalGracePeriod:
+		case n.replicaByCopyID(m.ID) == nil:
+			return fmt.Sprintf("in-sync replica %s has not been connected for %d ms", m.Addr, late.Milliseconds())
 		default:
-			return fmt.Sprintf("the copy on %s has acknowledged nothing for %d ms", m.Addr, late.Milliseconds())
+			return fmt.Sprintf("in-sync replica %s has acknowledged nothing for %d ms", m.Addr, late.Milliseconds())
 		}
 	}
 	return ""
 }
 
-// noLossState returns noloss_state of INFO.
+// noLossState returns the value of the INFO field noloss_state.
 func (n *Node) noLossState(now time.Time) string {
-	switch k := &n.keep; {
-	case !k.on:
+	switch k := &n.noLoss; {
+	case !k.enabled:
 		return "off"
 	case !n.IsMaster():
 		return "following"
 	case k.term == 0:
 		return "no_term"
-	case k.size() <= k.least:
+	case k.committedSize() <= k.minReplicas:
 		return "too_few_copies"
 	case n.Obstacle(now) != "":
 		return "unsure"
@@ -230,26 +235,27 @@ func (n *Node) noLossState(now time.Time) string {
 	return "leading"
 }
 
-// appendStanding appends to a replica's line of INFO whether its copy is in the set, if we lead.
-func (n *Node) appendStanding(b []byte, r *Replica) []byte {
-	if n.keep.term == 0 {
+// appendInSyncStatus appends a replica's in-sync set membership to its INFO line. Only the active
+// master reports it.
+func (n *Node) appendInSyncStatus(b []byte, r *Replica) []byte {
+	if n.noLoss.term == 0 {
 		return b
 	}
-	switch m := n.keep.member(r.copy); {
+	switch m := n.noLoss.member(r.copyID); {
 	case m == nil:
 		return append(b, ",copy=out"...)
-	case m.agreed:
+	case m.committed:
 		return append(b, ",copy=in"...)
 	}
 	return append(b, ",copy=joining"...)
 }
 
 func (n *Node) appendNoLossInfo(b []byte, now time.Time) []byte {
-	k := &n.keep
+	k := &n.noLoss
 	line := func(name, value string) { b = append(append(append(append(b, name...), ':'), value...), "\r\n"...) }
 	line("noloss_state", n.noLossState(now))
-	line("noloss_copy", k.copy)
-	term := k.promised
+	line("noloss_copy", k.copyID)
+	term := k.highestTerm
 	if k.recovery.fenced && !n.IsMaster() && term > 0 {
 		term-- // sentinels of every version send NOLOSS FOLLOW to a replica whose term is behind
 	}
@@ -257,7 +263,7 @@ func (n *Node) appendNoLossInfo(b []byte, now time.Time) []byte {
 	switch {
 	case k.recovery.fenced:
 		line("noloss_recovered", "fenced")
-	case n.recovered():
+	case n.isRecovering():
 		line("noloss_recovered", "following")
 	}
 	if k.term == 0 {
@@ -266,25 +272,25 @@ func (n *Node) appendNoLossInfo(b []byte, now time.Time) []byte {
 	line("noloss_version", strconv.FormatUint(k.version, 10))
 	var set []Copy
 	for _, m := range k.members {
-		if m.agreed {
+		if m.committed {
 			set = append(set, m.Copy)
 		}
 	}
 	line("noloss_set", joinCopies(set))
-	line("noloss_min_copies", strconv.Itoa(k.least+1))
-	if k.wish != nil {
-		line("noloss_wish", joinCopies(k.wish))
-		if k.why != "" {
-			line("noloss_wish_reason", k.why)
+	line("noloss_min_copies", strconv.Itoa(k.minReplicas+1))
+	if k.proposal != nil {
+		line("noloss_wish", joinCopies(k.proposal))
+		if k.proposalReason != "" {
+			line("noloss_wish_reason", k.proposalReason)
 		}
 	}
 	return b
 }
 
 func joinCopies(set []Copy) string {
-	words := make([]string, len(set))
+	parts := make([]string, len(set))
 	for i, c := range set {
-		words[i] = c.String()
+		parts[i] = c.String()
 	}
-	return strings.Join(words, ",")
+	return strings.Join(parts, ",")
 }

@@ -8,21 +8,22 @@ import (
 	"github.com/vedette-ha/vedette/internal/failpoint"
 )
 
-// Which copies a leader waits for before it answers, and which it wants in the set.
+// This file maintains the in-sync set on the master: whose ACKs it waits for, and which membership
+// changes it proposes.
 
-// Confirmed returns the offset up to which all copies of the set have the stream. A leader may send an answer
+// Confirmed returns the offset acknowledged by the whole in-sync set. The master may send any reply
 // that depends on no later write.
 func (n *Node) Confirmed() Offset {
-	k := &n.keep
-	if k.size() <= k.least {
-		return k.confirmed // too few copies
+	k := &n.noLoss
+	if k.committedSize() <= k.minReplicas {
+		return k.confirmed // the in-sync set is too small
 	}
 	at := n.stream.Offset()
 	for _, m := range k.members {
-		if m.ID == k.copy || !m.agreed && failpoint.Made(failpoint.NoUnion) {
+		if m.ID == k.copyID || !m.committed && failpoint.Made(failpoint.NoUnion) {
 			continue
 		}
-		r := n.holder(m.ID)
+		r := n.replicaByCopyID(m.ID)
 		if r == nil && failpoint.Made(failpoint.SilentDrop) {
 			continue
 		}
@@ -37,32 +38,33 @@ func (n *Node) Confirmed() Offset {
 	return k.confirmed
 }
 
-// renewAcks voids the acknowledgements so far when a member reconnects. Meanwhile it may have vouched for
-// another member that restarted, and whose old connection still looks alive.
+// renewAcks requires fresh ACKs from all members when one reconnects. While disconnected, that member
+// may have been used to verify another member that restarted and whose old connection still appears to
+// be up.
 func (n *Node) renewAcks(r *Replica) {
-	if n.keep.member(r.copy) != nil {
+	if n.noLoss.member(r.copyID) != nil {
 		n.RequestAcks()
-		n.keep.barrier = n.stream.Offset()
+		n.noLoss.barrier = n.stream.Offset()
 	}
 }
 
-// Alone reports whether a leader may answer without waiting for any replica.
+// Alone reports whether the master may reply without waiting for any replica.
 func (n *Node) Alone() bool {
-	k := &n.keep
-	return k.least == 0 && !slices.ContainsFunc(k.members, func(m *member) bool { return m.ID != k.copy })
+	k := &n.noLoss
+	return k.minReplicas == 0 && !slices.ContainsFunc(k.members, func(m *member) bool { return m.ID != k.copyID })
 }
 
-// size returns how many copies are in the set of the log.
-func (l *leading) size() (c int) {
+// committedSize returns the size of the committed in-sync set, including the master.
+func (l *masterState) committedSize() (c int) {
 	for _, m := range l.members {
-		if m.agreed {
+		if m.committed {
 			c++
 		}
 	}
 	return c
 }
 
-func (l *leading) member(id string) *member {
+func (l *masterState) member(id string) *member {
 	for _, m := range l.members {
 		if m.ID == id {
 			return m
@@ -71,173 +73,174 @@ func (l *leading) member(id string) *member {
 	return nil
 }
 
-// holder returns the online replica that has a copy; nil if there is none.
-func (n *Node) holder(id string) *Replica {
+// replicaByCopyID returns the online replica with the given copy ID, or nil.
+func (n *Node) replicaByCopyID(id string) *Replica {
 	for _, r := range n.replicas {
-		if r.state == Online && r.copy == id {
+		if r.state == Online && r.copyID == id {
 			return r
 		}
 	}
 	return nil
 }
 
-// keepSet is called once in each turn of the loop. A leader checks which copies are late, and decides which
-// set it wants.
-func (n *Node) keepSet(now time.Time) {
-	if n.keep.term == 0 {
+// maintainInSyncSet runs once per event-loop iteration. On the active master it detects unresponsive
+// members and updates the proposed in-sync set.
+func (n *Node) maintainInSyncSet(now time.Time) {
+	if n.noLoss.term == 0 {
 		return
 	}
-	if now.Sub(n.keep.looked) >= heldUp { // we were held up: acknowledgements may wait in the sockets
-		for _, m := range n.keep.members {
-			m.since = time.Time{}
+	if now.Sub(n.noLoss.lastCheck) >= stallThreshold { // the event loop stalled, so ACKs may be unread in socket buffers
+		for _, m := range n.noLoss.members {
+			m.waitingSince = time.Time{}
 		}
 	}
-	n.keep.looked = now
-	n.watchMembers(now)
-	if n.keep.wish != nil || !n.allSettled(now) {
-		n.letIn(now)
-		n.wishSet(now)
+	n.noLoss.lastCheck = now
+	n.trackMemberAcks(now)
+	if n.noLoss.proposal != nil || !n.inSyncSetStable(now) {
+		n.admitReplicas(now)
+		n.updateProposal(now)
 	}
 }
 
-// allSettled reports whether the set needs no change: the common case.
-func (n *Node) allSettled(now time.Time) bool {
-	for _, m := range n.keep.members {
-		if !m.agreed || m.moved || n.late(m, now) {
+// inSyncSetStable reports whether the in-sync set needs no change, which is the common case.
+func (n *Node) inSyncSetStable(now time.Time) bool {
+	for _, m := range n.noLoss.members {
+		if !m.committed || m.addrChanged || n.isUnresponsive(m, now) {
 			return false
 		}
 	}
 	for _, r := range n.replicas {
-		if r.copy != "" && r.acks && n.keep.member(r.copy) == nil {
+		if r.copyID != "" && r.hasAcked && n.noLoss.member(r.copyID) == nil {
 			return false
 		}
 	}
 	return true
 }
 
-// watchMembers notes since when each member has been late.
-func (n *Node) watchMembers(now time.Time) {
+// trackMemberAcks records how long the master has been waiting for each member's ACK.
+func (n *Node) trackMemberAcks(now time.Time) {
 	end := n.stream.Offset()
-	for _, m := range n.keep.members {
-		if m.ID == n.keep.copy {
+	for _, m := range n.noLoss.members {
+		if m.ID == n.noLoss.copyID {
 			continue
 		}
-		r := n.holder(m.ID)
-		if r != nil && !r.located { // a durable copy keeps its ID at a new address
+		r := n.replicaByCopyID(m.ID)
+		if r != nil && !r.addrChecked { // a durable replica keeps its copy ID when its address changes
 			addr := addrOf(r.Addr())
-			m.Addr, m.moved, r.located = addr, m.moved || m.Addr != addr, true
+			m.Addr, m.addrChanged, r.addrChecked = addr, m.addrChanged || m.Addr != addr, true
 		}
 		switch {
 		case r == nil:
-			if m.since.IsZero() {
-				m.since = now
+			if m.waitingSince.IsZero() {
+				m.waitingSince = now
 			}
 			continue
 		case r.ackOffset >= end:
-			m.since = time.Time{}
-		case m.since.IsZero() || r.ackOffset >= m.owes:
-			m.since = now
+			m.waitingSince = time.Time{}
+		case m.waitingSince.IsZero() || r.ackOffset >= m.awaitedOffset:
+			m.waitingSince = now
 		default:
-			continue // it is still late with the same offset
+			continue // still waiting for the same offset
 		}
-		m.seen, m.owes = true, end
+		m.wasConnected, m.awaitedOffset = true, end
 	}
 }
 
-// late reports whether the leader wants a member out of the set.
-func (n *Node) late(m *member, now time.Time) bool {
+// isUnresponsive reports whether m has disconnected or exceeded ackTimeout, and so should leave the
+// in-sync set.
+func (n *Node) isUnresponsive(m *member, now time.Time) bool {
 	switch {
-	case m.ID == n.keep.copy || m.since.IsZero():
+	case m.ID == n.noLoss.copyID || m.waitingSince.IsZero():
 		return false
-	case m.seen && n.holder(m.ID) == nil:
-		return true // not waited for: its process has ended, or it joins again when it is back
+	case m.wasConnected && n.replicaByCopyID(m.ID) == nil:
+		return true // skip the timeout: the replica has exited, or will rejoin on reconnect
 	}
-	return now.Sub(m.since) >= n.keep.patience
+	return now.Sub(m.waitingSince) >= n.noLoss.ackTimeout
 }
 
-// letIn makes replicas members that keep up, so that the leader waits for them. It removes those that are
-// late, unless they may be in the set of the log already.
-func (n *Node) letIn(now time.Time) {
-	k := &n.keep
+// admitReplicas adds nearly caught-up replicas to members, so that the master starts waiting for their
+// ACKs. It removes unresponsive ones unless they may already be in the committed in-sync set.
+func (n *Node) admitReplicas(now time.Time) {
+	k := &n.noLoss
 	k.members = slices.DeleteFunc(k.members, func(m *member) bool {
-		if m.agreed || m.wished || !n.late(m, now) {
+		if m.committed || m.proposed || !n.isUnresponsive(m, now) {
 			return false
 		}
-		k.tooSlow(m.ID, now)
+		k.backOff(m.ID, now)
 		return true
 	})
 	end := n.stream.Offset()
 	for _, r := range n.replicas {
-		if r.copy == "" || !r.acks || r.state != Online || end-r.ackOffset > joinLag ||
-			k.member(r.copy) != nil || len(k.members) >= membersMost {
+		if r.copyID == "" || !r.hasAcked || r.state != Online || end-r.ackOffset > maxJoinLag ||
+			k.member(r.copyID) != nil || len(k.members) >= maxMembers {
 			continue
 		}
-		if s := k.backoffs[r.copy]; s != nil && now.Before(s.until) {
+		if s := k.backoffs[r.copyID]; s != nil && now.Before(s.until) {
 			continue
 		}
 		if failpoint.Made(failpoint.ShortBase) {
 			end = r.ackOffset
 		}
-		c := Copy{ID: r.copy, Addr: addrOf(r.Addr())}
-		k.lease = lease{} // it has promised nothing
-		k.members = append(k.members, &member{Copy: c, joins: end, seen: true, owes: end, since: now})
+		c := Copy{ID: r.copyID, Addr: addrOf(r.Addr())}
+		k.lease = lease{} // the new member has not granted the lease
+		k.members = append(k.members, &member{Copy: c, joinOffset: end, wasConnected: true, awaitedOffset: end, waitingSince: now})
 	}
 }
 
-// wishSet decides which set the leader wants.
-func (n *Node) wishSet(now time.Time) {
-	k := &n.keep
+// updateProposal computes the in-sync set that the master requests from the sentinels.
+func (n *Node) updateProposal(now time.Time) {
+	k := &n.noLoss
 	var want []Copy
-	out, why := 0, ""
+	removed, reason := 0, ""
 	for _, m := range k.members {
 		switch {
-		case !m.agreed:
+		case !m.committed:
 			continue
-		case n.late(m, now) && k.size()-out > k.least+1:
-			out++
-			why = "disconnected"
-			if n.holder(m.ID) != nil {
-				why = "silent"
-				k.tooSlow(m.ID, now)
+		case n.isUnresponsive(m, now) && k.committedSize()-removed > k.minReplicas+1:
+			removed++
+			reason = "disconnected"
+			if n.replicaByCopyID(m.ID) != nil {
+				reason = "silent"
+				k.backOff(m.ID, now)
 			}
 			continue
 		}
 		want = append(want, m.Copy)
 	}
-	change := out > 0
+	change := removed > 0
 	for _, m := range k.members {
-		if m.agreed {
-			change = change || m.moved
+		if m.committed {
+			change = change || m.addrChanged
 			continue
 		}
-		if r := n.holder(m.ID); r != nil && r.ackOffset >= m.joins && !n.late(m, now) {
-			m.wished = true
-			want = slices.DeleteFunc(want, func(o Copy) bool { return o.Addr == m.Addr && n.holder(o.ID) == nil && o.ID != k.copy })
-			want = append(want, m.Copy) // instead of an older copy of the same server
+		if r := n.replicaByCopyID(m.ID); r != nil && r.ackOffset >= m.joinOffset && !n.isUnresponsive(m, now) {
+			m.proposed = true
+			want = slices.DeleteFunc(want, func(o Copy) bool { return o.Addr == m.Addr && n.replicaByCopyID(o.ID) == nil && o.ID != k.copyID })
+			want = append(want, m.Copy) // replaces any older copy ID of the same server
 		}
-		change = change || m.wished // the log must say whether it is in
+		change = change || m.proposed // only a new committed set resolves an earlier proposal
 	}
 	if !change {
 		want = nil
 	}
-	k.wish, k.why = want, why
+	k.proposal, k.proposalReason = want, reason
 }
 
-// tooSlow keeps a copy out of the set for a while.
-func (l *leading) tooSlow(id string, now time.Time) {
+// backOff temporarily bars a slow replica from rejoining the in-sync set.
+func (l *masterState) backOff(id string, now time.Time) {
 	s := l.backoffs[id]
 	switch {
 	case s == nil:
-		maps.DeleteFunc(l.backoffs, func(_ string, s *backoff) bool { return now.Sub(s.until) > backoffMost })
-		s = &backoff{pause: backoffFirst}
+		maps.DeleteFunc(l.backoffs, func(_ string, s *backoff) bool { return now.Sub(s.until) > maxBackoff })
+		s = &backoff{delay: minBackoff}
 		l.backoffs[id] = s
 	case now.Before(s.until):
 		return
 	default:
-		s.pause = min(2*s.pause, backoffMost)
+		s.delay = min(2*s.delay, maxBackoff)
 	}
-	s.until = now.Add(s.pause)
+	s.until = now.Add(s.delay)
 }
 
-// Wishes reports whether the leader wants another set than the last one that sentinels have told it.
-func (n *Node) Wishes() bool { return n.keep.wish != nil }
+// Wishes reports whether the master is requesting a change to the in-sync set.
+func (n *Node) Wishes() bool { return n.noLoss.proposal != nil }

@@ -9,31 +9,31 @@ import (
 	"github.com/vedette-ha/vedette/internal/lineage/generation"
 )
 
-// order obeys NOLOSS, which must answer want ("" is OK).
-func (w *world) order(line, want string) {
+// execNoLoss executes a NOLOSS command and expects the error want ("" for OK).
+func (w *harness) execNoLoss(line, want string) {
 	w.t.Helper()
 	got := ""
-	if err := w.NoLoss(words(line), w.now); err != nil {
+	if err := w.NoLoss(splitArgs(line), w.now); err != nil {
 		got = err.Error()
 	}
 	if got != want {
-		w.t.Errorf("NOLOSS %s: %q, not %q", line, got, want)
+		w.t.Errorf("NOLOSS %s: got %q, want %q", line, got, want)
 	}
 }
 
-// led is a leader in term 1 that has only its own copy.
-func led(t *testing.T, least int) *world {
-	w := newWorld(t, nil)
-	w.order(fmt.Sprintf("LEAD 1 %s 0 %d 500 confirm me:1=%s", w.keep.copy, least, w.keep.copy), "")
+// newActiveMaster returns a master in no-loss term 1 that is the only member of its in-sync set.
+func newActiveMaster(t *testing.T, minReplicas int) *harness {
+	w := newHarness(t, nil)
+	w.execNoLoss(fmt.Sprintf("LEAD 1 %s 0 %d 500 confirm me:1=%s", w.noLoss.copyID, minReplicas, w.noLoss.copyID), "")
 	w.Take()
 	return w
 }
 
-// copyOn connects a replica that has a copy and has acknowledged all there is.
-func (w *world) copyOn(port int, id string) *Replica {
+// connectSyncedReplica connects a replica with the given copy ID and acknowledges the whole stream.
+func (w *harness) connectSyncedReplica(port int, id string) *Replica {
 	w.t.Helper()
 	var p Peer
-	if _, err := w.Meet(&p, words("0 "+id+" "+id+"f")); err != nil {
+	if _, err := w.Meet(&p, splitArgs("0 "+id+" "+id+"f")); err != nil {
 		w.t.Fatal(err)
 	}
 	r := w.replica(port, fmt.Sprintf("PSYNC %s %d", w.stream.ID(), w.stream.Offset()+1), p)
@@ -41,150 +41,150 @@ func (w *world) copyOn(port int, id string) *Replica {
 	return r
 }
 
-// wishes is the set that the leader wants, by ids.
-func (w *world) wishes() string {
+// proposedSet returns the copy IDs of the in-sync set that the master proposes.
+func (w *harness) proposedSet() string {
 	w.Turn(w.now)
 	var ids []string
-	for _, c := range w.keep.wish {
-		ids = append(ids, strings.Replace(c.ID, w.keep.copy, "me", 1))
+	for _, c := range w.noLoss.proposal {
+		ids = append(ids, strings.Replace(c.ID, w.noLoss.copyID, "me", 1))
 	}
 	return strings.Join(ids, " ")
 }
 
-// learn tells the leader that its wish is the set now.
-func (w *world) learn(version, least int) {
+// commitProposal tells the master that its proposed in-sync set was committed.
+func (w *harness) commitProposal(version, minReplicas int) {
 	w.t.Helper()
-	w.order(fmt.Sprintf("SET %d %d %d 500 confirm %s", w.keep.term, version, least, strings.ReplaceAll(joinCopies(w.keep.wish), ",", " ")), "")
+	w.execNoLoss(fmt.Sprintf("SET %d %d %d 500 confirm %s", w.noLoss.term, version, minReplicas, strings.ReplaceAll(joinCopies(w.noLoss.proposal), ",", " ")), "")
 }
 
-// A replica joins once it has what was answered before the leader waited for it, and from the
-// wish on nothing is confirmed without it.
-func TestReplicaJoinsTheSet(t *testing.T) {
-	w := led(t, 0)
+// A replica is proposed for the in-sync set once it has all writes that were acknowledged without it.
+// From then on, no write is confirmed without its ACK.
+func TestReplicaJoinsInSyncSet(t *testing.T) {
+	w := newActiveMaster(t, 0)
 	if !w.Alone() || w.Confirmed() != w.stream.Offset() {
-		t.Fatal("a leader alone waits for somebody")
+		t.Fatal("a master without in-sync replicas waits for ACKs")
 	}
-	r := w.copyOn(2, "aa")
-	w.stream.AppendEffect(0, []byte("before")) // answered at once: the leader is alone
-	if got := w.wishes(); got != "" {
-		t.Fatalf("wishes %s, which lacks something", got)
+	r := w.connectSyncedReplica(2, "aa")
+	w.stream.AppendEffect(0, []byte("before")) // acknowledged immediately: no in-sync replicas yet
+	if got := w.proposedSet(); got != "" {
+		t.Fatalf("proposed %s before the replica caught up", got)
 	}
 	before := w.stream.Offset()
 	w.stream.AppendEffect(0, []byte("after"))
 	if w.Alone() || w.Confirmed() >= before {
-		t.Error("does not wait for whom it is about to wish in")
+		t.Error("master does not wait for the joining replica")
 	}
 	w.ackTo(r, before)
-	if got := w.wishes(); got != "me aa" {
-		t.Fatalf("wishes %q", got)
+	if got := w.proposedSet(); got != "me aa" {
+		t.Fatalf("proposed set %q", got)
 	}
 	if w.Confirmed() != before {
 		t.Errorf("confirmed %d, acknowledged %d", w.Confirmed(), before)
 	}
-	w.learn(1, 1)
-	if got := w.wishes(); got != "" || w.keep.size() != 2 {
-		t.Errorf("wishes %q beyond a set of %d", got, w.keep.size())
+	w.commitProposal(1, 1)
+	if got := w.proposedSet(); got != "" || w.noLoss.committedSize() != 2 {
+		t.Errorf("proposed set %q with %d committed members, want no proposal and 2", got, w.noLoss.committedSize())
 	}
 }
 
-// A copy leaves the set when its connection ends or it is silent for too long, but not if too
-// few would remain; and until the leader knows that it is out it is waited for.
-func TestCopyLeavesTheSet(t *testing.T) {
-	w := led(t, 0)
-	a, b := w.copyOn(2, "aa"), w.copyOn(3, "bb")
-	w.wishes()
-	w.learn(1, 1)
+// A replica leaves the in-sync set when it disconnects or times out, unless too few members would
+// remain. The master waits for its ACKs until the removal is committed.
+func TestReplicaLeavesInSyncSet(t *testing.T) {
+	w := newActiveMaster(t, 0)
+	a, b := w.connectSyncedReplica(2, "aa"), w.connectSyncedReplica(3, "bb")
+	w.proposedSet()
+	w.commitProposal(1, 1)
 	w.stream.AppendEffect(0, []byte("write"))
 	w.ackTo(b, w.stream.Offset())
 	w.Disconnected(a, w.now)
-	if got := w.wishes(); got != "me bb" {
-		t.Fatalf("wishes %q", got)
+	if got := w.proposedSet(); got != "me bb" {
+		t.Fatalf("proposed set %q", got)
 	}
 	if w.Confirmed() == w.stream.Offset() {
-		t.Error("a copy that the log has in the set is not waited for")
+		t.Error("master does not wait for a committed member")
 	}
-	w.learn(2, 1)
+	w.commitProposal(2, 1)
 	if w.Confirmed() != w.stream.Offset() {
-		t.Error("waits for a copy that is out")
+		t.Error("master waits for a removed member")
 	}
 	w.stream.AppendEffect(0, []byte("write"))
-	w.pass(700 * time.Millisecond)
-	if got := w.wishes(); got != "" || w.Obstacle(w.now) != "" {
-		t.Errorf("wishes %q, obstacle %q: too few would remain, and there is a little time yet", got, w.Obstacle(w.now))
+	w.advance(700 * time.Millisecond)
+	if got := w.proposedSet(); got != "" || w.Obstacle(w.now) != "" {
+		t.Errorf("proposed set %q, obstacle %q; want neither at minimum size within the grace period", got, w.Obstacle(w.now))
 	}
-	w.pass(900 * time.Millisecond)
+	w.advance(900 * time.Millisecond)
 	if w.Obstacle(w.now) == "" {
-		t.Error("does not know that it can answer nothing")
+		t.Error("master does not report that it is blocked")
 	}
 }
 
-// A copy that went through a full synchronization is another one.
-func TestFullSynchronizationIsAnotherCopy(t *testing.T) {
-	w := newWorld(t, nil)
-	first, next := w.keep.copy, w.keep.next
-	w.follows(testID(77), 1000)
-	if w.keep.copy != next || w.keep.copy == first {
-		t.Errorf("copy %s was %s, and %s announced", w.keep.copy, first, next)
+// A full sync switches the replica to the copy ID that it announced in the handshake.
+func TestFullSyncChangesCopyID(t *testing.T) {
+	w := newHarness(t, nil)
+	first, next := w.noLoss.copyID, w.noLoss.nextCopyID
+	w.becomeReplica(testID(77), 1000)
+	if w.noLoss.copyID != next || w.noLoss.copyID == first {
+		t.Errorf("copy ID is %s (was %s), want %s", w.noLoss.copyID, first, next)
 	}
 }
 
-// A server leads and follows in no lower term than it has heard of.
-func TestTermsNeverGoBack(t *testing.T) {
-	w := led(t, 0)
-	me := w.keep.copy
-	w.order("FOLLOW 3 10.0.0.9 6379", "")
+// A server accepts no role in a term lower than the highest it has seen.
+func TestTermsAreMonotonic(t *testing.T) {
+	w := newActiveMaster(t, 0)
+	me := w.noLoss.copyID
+	w.execNoLoss("FOLLOW 3 10.0.0.9 6379", "")
 	if w.Leads() || w.IsMaster() {
-		t.Fatal("leads on")
+		t.Fatal("still a master after NOLOSS FOLLOW")
 	}
-	w.order("LEAD 3 "+me+" 0 0 500 confirm me:1="+me, errTermOver.Error())
-	w.order("FOLLOW 2 10.0.0.8 6379", errTermOver.Error())
-	w.order("LEAD 4 other 0 0 500 confirm me:1=other", errOtherCopy.Error())
-	w.order("LEAD 4 "+me+" 0 0 500 confirm me:1="+me, "")
-	w.order("LEAD 4 "+me+" 0 0 500 confirm me:1="+me, "")
-	w.order("FOLLOW 4 10.0.0.8 6379", errLeadsItself.Error())
-	w.order("OFF 3", errTermOver.Error())
-	if term, err := w.Meet(new(Peer), words("6 aa bb")); term != 0 || err != nil || w.Leads() {
-		t.Errorf("a leader goes on in term %d (%v) though a replica has heard of a later one", term, err)
+	w.execNoLoss("LEAD 3 "+me+" 0 0 500 confirm me:1="+me, errTermSuperseded.Error())
+	w.execNoLoss("FOLLOW 2 10.0.0.8 6379", errTermSuperseded.Error())
+	w.execNoLoss("LEAD 4 other 0 0 500 confirm me:1=other", errCopyIDMismatch.Error())
+	w.execNoLoss("LEAD 4 "+me+" 0 0 500 confirm me:1="+me, "")
+	w.execNoLoss("LEAD 4 "+me+" 0 0 500 confirm me:1="+me, "")
+	w.execNoLoss("FOLLOW 4 10.0.0.8 6379", errAlreadyActiveMaster.Error())
+	w.execNoLoss("OFF 3", errTermSuperseded.Error())
+	if term, err := w.Meet(new(Peer), splitArgs("6 aa bb")); term != 0 || err != nil || w.Leads() {
+		t.Errorf("master stays active in term %d (%v) although a replica has seen a later term", term, err)
 	}
-	if _, err := w.Replicaof(words("no one"), false, "me", w.now); err != errNoLossRole {
+	if _, err := w.Replicaof(splitArgs("no one"), false, "me", w.now); err != errNoLossRole {
 		t.Errorf("REPLICAOF: %v", err)
 	}
-	w.order("OFF", "")
-	if _, err := w.Replicaof(words("no one"), false, "me", w.now); err != nil {
+	w.execNoLoss("OFF", "")
+	if _, err := w.Replicaof(splitArgs("no one"), false, "me", w.now); err != nil {
 		t.Errorf("REPLICAOF after NOLOSS OFF: %v", err)
 	}
 }
 
-// A server that has left no-loss operation obeys the sentinels of another set, whose terms may be
-// lower, but no late word of those it had.
-func TestTermsOfAnotherSet(t *testing.T) {
-	w := led(t, 0)
-	w.order(fmt.Sprintf("FOLLOW %d 10.0.0.9 6379", 5*generation.Size+3), "")
-	w.order(fmt.Sprintf("FOLLOW %d 10.0.0.9 6379", 2*generation.Size+1), errTermOver.Error())
-	w.order(fmt.Sprintf("OFF %d", 5*generation.Size+3), "")
-	w.order(fmt.Sprintf("FOLLOW %d 10.0.0.9 6379", 5*generation.Size+2), errTermOver.Error())
-	w.order(fmt.Sprintf("FOLLOW %d 10.0.0.9 6379", 2*generation.Size+1), "")
-	w.order(fmt.Sprintf("FOLLOW %d 10.0.0.9 6379", 2*generation.Size), errTermOver.Error())
+// After no-loss mode is disabled, a server accepts the possibly lower terms of another replica set, but
+// still rejects stale commands from its former sentinels.
+func TestTermsOfAnotherReplicaSet(t *testing.T) {
+	w := newActiveMaster(t, 0)
+	w.execNoLoss(fmt.Sprintf("FOLLOW %d 10.0.0.9 6379", 5*generation.Size+3), "")
+	w.execNoLoss(fmt.Sprintf("FOLLOW %d 10.0.0.9 6379", 2*generation.Size+1), errTermSuperseded.Error())
+	w.execNoLoss(fmt.Sprintf("OFF %d", 5*generation.Size+3), "")
+	w.execNoLoss(fmt.Sprintf("FOLLOW %d 10.0.0.9 6379", 5*generation.Size+2), errTermSuperseded.Error())
+	w.execNoLoss(fmt.Sprintf("FOLLOW %d 10.0.0.9 6379", 2*generation.Size+1), "")
+	w.execNoLoss(fmt.Sprintf("FOLLOW %d 10.0.0.9 6379", 2*generation.Size), errTermSuperseded.Error())
 }
 
-// What NOLOSS does not understand changes nothing.
+// A malformed NOLOSS command has no effect.
 func TestNoLossSyntax(t *testing.T) {
 	for _, line := range []string{
 		"x", "lead", "lead 1", "lead x copy 0 0 500 confirm", "lead 1 copy 0 0 500 maybe", "lead 1 copy 0 0 500 confirm nobody",
 		"lead 1 copy -1 0 500 confirm", "set 1 2", "follow 1 host", "follow 1 host 0", "follow -1 host 6379", "off x", "off 1 2",
-		"lead 1 copy 0 0 500 confirm" + strings.Repeat(" a=b", membersMost+1),
+		"lead 1 copy 0 0 500 confirm" + strings.Repeat(" a=b", maxMembers+1),
 	} {
-		w := newWorld(t, nil)
-		if err := w.NoLoss(words(line), w.now); err == nil || w.Keeping() {
+		w := newHarness(t, nil)
+		if err := w.NoLoss(splitArgs(line), w.now); err == nil || w.Keeping() {
 			t.Errorf("NOLOSS %s: %v", line, err)
 		}
 	}
 }
 
-// A replica that has left its set is another copy, and has promised nothing.
+// A replica that leaves its replica set gets a new copy ID and resets its term.
 func TestLeaveSet(t *testing.T) {
-	w := newWorld(t, nil)
-	w.order("FOLLOW 7 10.0.0.1 6379", "")
+	w := newHarness(t, nil)
+	w.execNoLoss("FOLLOW 7 10.0.0.1 6379", "")
 	before := w.Possession()
 	w.LeaveSet()
 	if after := w.Possession(); w.Keeping() || before.Promised != 7 || after.Promised != 0 || after.Copy == before.Copy {

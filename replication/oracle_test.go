@@ -19,10 +19,10 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
-// patience is how long a real peer may take for anything.
-const patience = 20 * time.Second
+// peerTimeout limits every wait for a real redis-server.
+const peerTimeout = 20 * time.Second
 
-// peer is a real redis-server with a connection for commands.
+// realPeer is a real redis-server with a client connection.
 type realPeer struct {
 	t    *testing.T
 	addr string
@@ -39,10 +39,10 @@ func startPeer(t *testing.T, directives ...string) *realPeer {
 	return &realPeer{t, addr, c}
 }
 
-// do runs a command given as words and returns the reply's text.
+// do runs a space-separated command and returns the reply as text.
 func (p *realPeer) do(line string) string {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), peerTimeout)
 	defer cancel()
 	var args []any
 	for _, w := range strings.Fields(line) {
@@ -61,7 +61,7 @@ func (p *realPeer) do(line string) string {
 	return v.Text()
 }
 
-// info is one field of INFO replication.
+// info returns one field of INFO replication.
 func (p *realPeer) info(field string) string {
 	for line := range strings.SplitSeq(p.do("INFO replication"), "\r\n") {
 		if v, ok := strings.CutPrefix(line, field+":"); ok {
@@ -74,15 +74,15 @@ func (p *realPeer) info(field string) string {
 // wait polls until ok, or fails the test.
 func wait(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); !ok(); time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(peerTimeout); !ok(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("waited in vain until %s", what)
+			t.Fatalf("timed out waiting until %s", what)
 		}
 	}
 }
 
-// As replica of redis-server: a full synchronization in both framings, the stream
-// behind it, and a partial one after a cut that asks for what was missed.
+// TestReplicaOfRedis replicates from a real redis-server. It covers diskless and disk-based full syncs,
+// the stream that follows, and a partial resync after a disconnect.
 func TestReplicaOfRedis(t *testing.T) {
 	for _, diskless := range []string{"yes", "no"} {
 		p := startPeer(t, "--repl-diskless-sync", diskless, "--repl-diskless-sync-delay", "0")
@@ -90,7 +90,7 @@ func TestReplicaOfRedis(t *testing.T) {
 		dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, network, addr)
 		}
-		a := &Attempt{addr: p.addr, conf: defaultConfig(), own: lineage.Dataset{Empty: true}, permit: new(atomic.Value), opt: Options{Dial: dial, PID: os.Getpid()}}
+		a := &Attempt{addr: p.addr, conf: defaultConfig(), local: lineage.Dataset{Empty: true}, permit: new(atomic.Value), opt: Options{Dial: dial, PID: os.Getpid()}}
 		a.conf.Dir = t.TempDir()
 		o, err := a.Run(t.Context())
 		if err != nil || o.Full == nil {
@@ -122,7 +122,7 @@ func TestReplicaOfRedis(t *testing.T) {
 		}
 		want := "*3\r\n$3\r\nSET\r\n$5\r\nwhile\r\n$4\r\naway\r\n"
 		got = o.Conn.Buffered
-		o.Conn.Conn.SetDeadline(time.Now().Add(patience))
+		o.Conn.Conn.SetDeadline(time.Now().Add(peerTimeout))
 		for buf := make([]byte, 1000); !strings.Contains(string(got), want); {
 			n, err := o.Conn.Conn.Read(buf)
 			if err != nil {
@@ -137,15 +137,14 @@ func TestReplicaOfRedis(t *testing.T) {
 	}
 }
 
-// miniServer is a master's loop around a Node, as small as it can be: one lock
-// instead of the loop, goroutines instead of polling. Its data set is what
-// snapshot() says, and its stream is what the test appends.
+// miniServer is a minimal master built around a Node. It uses a mutex and goroutines instead of an
+// event loop. Its dataset is the fixed snapshot(), and the test appends to its stream.
 type miniServer struct {
-	mu   sync.Mutex // guards node and what hangs on it
+	mu   sync.Mutex // guards node, including its stream and replicas
 	node *Node
 	addr string
 	t    *testing.T
-	log  lines
+	log  logRecorder
 	data []byte
 }
 
@@ -202,14 +201,14 @@ func (m *miniServer) tick(ctx context.Context) {
 	}
 }
 
-// append adds an effect to the stream.
+// append adds a write command to the stream.
 func (m *miniServer) append(line string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.node.Stream().AppendEffect(0, resp.AppendCommand(nil, words(line)...))
+	m.node.Stream().AppendEffect(0, resp.AppendCommand(nil, splitArgs(line)...))
 }
 
-// serve talks to one replica: a reading half here, a writing half next to it.
+// serve reads and executes one replica's commands. The feed goroutine writes its replication output.
 func (m *miniServer) serve(ctx context.Context, conn net.Conn) {
 	defer conn.Close()
 	var r *Replica
@@ -230,7 +229,7 @@ func (m *miniServer) serve(ctx context.Context, conn net.Conn) {
 				break
 			}
 			if len(args) > 0 {
-				r = m.answer(ctx, conn, r, &peer, args)
+				r = m.handleCommand(ctx, conn, r, &peer, args)
 			}
 			buf = buf[used:]
 		}
@@ -242,7 +241,7 @@ func (m *miniServer) serve(ctx context.Context, conn net.Conn) {
 	}
 }
 
-func (m *miniServer) answer(ctx context.Context, conn net.Conn, r *Replica, peer *Peer, args [][]byte) *Replica {
+func (m *miniServer) handleCommand(ctx context.Context, conn net.Conn, r *Replica, peer *Peer, args [][]byte) *Replica {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch lower(args[0]) {
@@ -264,7 +263,7 @@ func (m *miniServer) answer(ctx context.Context, conn net.Conn, r *Replica, peer
 	return r
 }
 
-// feed writes to a replica what there is for it.
+// feed polls for a replica's pending output and writes it to conn.
 func (m *miniServer) feed(ctx context.Context, conn net.Conn, r *Replica) {
 	for ; ctx.Err() == nil; time.Sleep(time.Millisecond) {
 		m.mu.Lock()
@@ -280,8 +279,9 @@ func (m *miniServer) feed(ctx context.Context, conn net.Conn, r *Replica) {
 	}
 }
 
-// As master of redis-server: both framings, the stream, acknowledgements, a partial
-// synchronization after a cut and one by the second id after a promotion.
+// TestMasterOfRedis serves a real redis-server as replica. It covers diskless and disk-based full
+// syncs, streaming, ACKs, a partial resync after a disconnect, and one using the secondary ID after a
+// promotion.
 func TestMasterOfRedis(t *testing.T) {
 	for _, diskless := range []bool{true, false} {
 		m := startMini(t, diskless)
@@ -297,7 +297,7 @@ func TestMasterOfRedis(t *testing.T) {
 
 		m.mu.Lock()
 		m.node.RequestAcks()
-		at := m.node.Stream().quietFrom()
+		at := m.node.Stream().payloadEnd()
 		m.mu.Unlock()
 		wait(t, "the write is acknowledged", func() bool {
 			m.mu.Lock()

@@ -11,27 +11,27 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// Peer is what a connection has told about itself with REPLCONF before it asks for
-// synchronization. The zero value is a connection that has said nothing.
+// Peer holds the options that a client announced with REPLCONF before SYNC or PSYNC. The zero value
+// means that it announced none.
 type Peer struct {
-	Port       int    // listening-port; 0 unknown
-	IP         string // ip-address it wants to be known by; "" the one it comes from
-	EOF        bool   // capa eof: takes a snapshot without a length
-	PSYNC2     bool   // capa psync2: takes +CONTINUE with a new id
-	FieldTTL   bool   // capa field-ttl: knows times to live of the fields of hashes
-	MaxRDB     int    // the newest Redis RDB version whose types it is known to hold; 0: see RDBVersion
-	Version    string // version of the replica's server; Redis does not say
-	RDBOnly    bool   // wants the snapshot and no stream
+	Port       int    // listening-port; 0 if unknown
+	IP         string // ip-address; if "", the connection's source address is used
+	EOF        bool   // capa eof: accepts a snapshot delimited by an EOF mark
+	PSYNC2     bool   // capa psync2: accepts +CONTINUE with a new replication ID
+	FieldTTL   bool   // capa field-ttl: supports hash field TTLs
+	MaxRDB     int    // newest Redis RDB version it is known to support; if 0, see RDBVersion
+	Version    string // the replica's server version; Redis does not send one
+	RDBOnly    bool   // rdb-only: wants the snapshot but not the stream
 	NoData     bool   // rdb-filter-only without keys
 	NoFunction bool   // rdb-filter-only without functions
 
-	copy, next string // in no-loss operation: see Node.Meet
+	copyID, nextCopyID string // no-loss mode only; see Node.Meet
 }
 
-// maxIPLen limits ip-address, as an address or host name has it.
+// maxIPLen limits ip-address to the maximum length of a host name.
 const maxIPLen = 255
 
-// filtered reports whether the snapshot it wants is not the whole data set.
+// filtered reports whether the peer requested only part of the dataset.
 func (p *Peer) filtered() bool { return p.NoData || p.NoFunction }
 
 // set applies one REPLCONF option and its value.
@@ -47,12 +47,12 @@ func (p *Peer) set(option, value string) error {
 		if len(value) > maxIPLen {
 			return resp.Errorf("ERR REPLCONF ip-address provided by replica instance is too long: %d bytes", len(value))
 		}
-		if strings.ContainsFunc(value, func(r rune) bool { return r == ' ' || r == ',' || unicode.IsControl(r) }) { // it would write lines of INFO
-			return resp.Errorf("ERR REPLCONF ip-address is no address")
+		if strings.ContainsFunc(value, func(r rune) bool { return r == ' ' || r == ',' || unicode.IsControl(r) }) { // prevent injection into INFO
+			return resp.Errorf("ERR REPLCONF ip-address is not a valid address")
 		}
 		p.IP = value
 	case "capa":
-		p.capability(value)
+		p.addCapability(value)
 	case "version":
 		p.Version = value
 	case "rdb-only":
@@ -65,9 +65,9 @@ func (p *Peer) set(option, value string) error {
 	return nil
 }
 
-// capability notes what the replica can do; unknown words are for later versions.
-func (p *Peer) capability(word string) {
-	switch strings.ToLower(word) {
+// addCapability records a REPLCONF capa value. Unknown values are ignored for forward compatibility.
+func (p *Peer) addCapability(arg string) {
+	switch strings.ToLower(arg) {
 	case "eof":
 		p.EOF = true
 	case "psync2":
@@ -97,8 +97,8 @@ func (p *Peer) isValkey9() bool {
 	return p.IsValkey() && n >= 9
 }
 
-// RDBVersion returns the newest Redis RDB version whose data the peer is known to hold. A peer that
-// only wants a file takes all.
+// RDBVersion returns the newest Redis RDB version whose data types the peer is known to support. A peer
+// that only downloads an RDB file accepts every version.
 func (p *Peer) RDBVersion() int {
 	switch {
 	case p.RDBOnly || p.NoData:
@@ -109,7 +109,7 @@ func (p *Peer) RDBVersion() int {
 	return max(p.MaxRDB, rdb.Version)
 }
 
-// KnowsFieldTTL reports whether the peer can hold hashes with fields that expire, or only wants a file.
+// KnowsFieldTTL reports whether the peer supports hash field TTLs or only downloads an RDB file.
 func (p *Peer) KnowsFieldTTL() bool { return p.RDBVersion() >= rdb.VersionFieldTTL }
 
 func (p *Peer) setRDBOnly(value string) error {
@@ -124,15 +124,15 @@ func (p *Peer) setRDBOnly(value string) error {
 	return nil
 }
 
-// setFilter reads the words of rdb-filter-only: what the snapshot shall contain.
+// setFilter parses rdb-filter-only, which lists what the snapshot should contain.
 func (p *Peer) setFilter(value string) error {
 	if strings.Count(value, `"`)%2 == 1 || strings.Count(value, `'`)%2 == 1 {
 		return resp.Errorf("ERR Missing rdb-filter-only values")
 	}
 	p.NoData, p.NoFunction = true, true
-	for _, word := range strings.Fields(value) {
-		if !strings.EqualFold(strings.Trim(word, `"'`), "functions") {
-			return resp.Errorf("ERR Unsupported rdb-filter-only option: %s", word)
+	for _, arg := range strings.Fields(value) {
+		if !strings.EqualFold(strings.Trim(arg, `"'`), "functions") {
+			return resp.Errorf("ERR Unsupported rdb-filter-only option: %s", arg)
 		}
 		p.NoFunction = false
 	}
@@ -148,7 +148,7 @@ func (p *Peer) Addr(from string) string {
 	return addrOf(host, p.Port)
 }
 
-// name returns the name of a replica in logs: its address, and its port if it has told that.
+// name returns the replica's name for log messages: its host and, if announced, its port.
 func (p *Peer) name(host string) string {
 	if p.IP != "" {
 		host = p.IP

@@ -23,7 +23,7 @@ func TestReplconf(t *testing.T) {
 		{"", Peer{}, ""},
 		{"capa", Peer{}, "ERR syntax error"},
 		{"foo bar", Peer{}, "ERR Unrecognized REPLCONF option: foo"},
-		{"ip-address 10.0.0.1,port=1", Peer{}, "ERR REPLCONF ip-address is no address"},
+		{"ip-address 10.0.0.1,port=1", Peer{}, "ERR REPLCONF ip-address is not a valid address"},
 		{"listening-port x", Peer{}, "ERR value is not an integer or out of range"},
 		{"rdb-only 2", Peer{}, "ERR value is out of range, value must between 0 and 1"},
 		{"rdb-only x", Peer{}, "ERR value is not an integer or out of range"},
@@ -34,7 +34,7 @@ func TestReplconf(t *testing.T) {
 	for _, tt := range tests {
 		n := NewNode(defaultConfig(), Options{})
 		var p Peer
-		ok, err := n.Replconf(nil, &p, words(tt.line), time.Time{})
+		ok, err := n.Replconf(nil, &p, splitArgs(tt.line), time.Time{})
 		text := ""
 		if err != nil {
 			text = err.Error()
@@ -45,7 +45,7 @@ func TestReplconf(t *testing.T) {
 	}
 }
 
-// An empty filter takes everything out of the snapshot.
+// An empty rdb-filter-only excludes both keys and functions.
 func TestEmptyFilter(t *testing.T) {
 	var p Peer
 	if err := p.set("rdb-filter-only", ""); err != nil || !p.NoData || !p.NoFunction {

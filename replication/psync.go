@@ -9,14 +9,14 @@ import (
 
 // Request is a replica's SYNC or PSYNC.
 type Request struct {
-	Old      bool   // SYNC: no offsets, no acknowledgements
-	ID       ReplID // history it has; "?" none
-	Offset   int64  // first byte it lacks, as on the wire: its own offset plus one
-	Failover bool   // our master asks us to take over from it
+	Old      bool   // legacy SYNC: no offsets and no ACKs
+	ID       ReplID // the replica's replication ID; "?" if none
+	Offset   int64  // first missing byte, one-based: the replica's offset plus one
+	Failover bool   // PSYNC FAILOVER: the sender is this server's master and promotes it
 }
 
-// ParseRequest reads SYNC, or PSYNC replid offset [FAILOVER], from args (the
-// command's name first; the number of arguments has been checked).
+// ParseRequest parses SYNC or PSYNC replid offset [FAILOVER]. args includes the command name; the
+// caller has checked the arity.
 func ParseRequest(args [][]byte) (Request, error) {
 	if strings.EqualFold(string(args[0]), "SYNC") {
 		return Request{Old: true}, nil
@@ -32,24 +32,23 @@ func ParseRequest(args [][]byte) (Request, error) {
 	}, nil
 }
 
-// anew reports whether the replica asks for a full synchronization.
-func (q Request) anew() bool { return q.Old || strings.HasPrefix(string(q.ID), "?") }
+func (q Request) wantsFullSync() bool { return q.Old || strings.HasPrefix(string(q.ID), "?") }
 
-// Refusal is why a replica cannot simply continue.
+// Refusal is the reason why a partial resync is not possible.
 type Refusal int
 
 const (
-	Continues     Refusal = iota // it can
+	Continues     Refusal = iota // a partial resync is possible
 	NotAsked                     // SYNC, or PSYNC ?
-	OtherHistory                 // neither of our ids
-	PastSecondID                 // our second id, but beyond where we parted from it
-	OutsideBuffer                // our history, but not the part we still (or already) have
+	OtherHistory                 // the replication ID matches neither replid nor replid2
+	PastSecondID                 // the ID matches replid2, but the offset is past second_repl_offset
+	OutsideBuffer                // the ID matches, but the offset is outside the backlog
 )
 
-// Decide tells whether a replica that sent q continues from the stream's history;
-// its cursor then opens at q.Offset-1.
+// Decide returns Continues if q can be served from the backlog, starting at q.Offset-1, and otherwise
+// the reason why not.
 func (s *Stream) Decide(q Request) Refusal {
-	if q.anew() {
+	if q.wantsFullSync() {
 		return NotAsked
 	}
 	if !strings.EqualFold(string(q.ID), string(s.id)) {
@@ -66,10 +65,9 @@ func (s *Stream) Decide(q Request) Refusal {
 	return Continues
 }
 
-// logRefusal writes down, in Redis's words, why replica name gets a full
-// synchronization.
-func (n *Node) logRefusal(why Refusal, q Request, name string) {
-	switch why {
+// logRefusal logs why the named replica needs a full sync, using Redis's messages.
+func (n *Node) logRefusal(reason Refusal, q Request, name string) {
+	switch reason {
 	case NotAsked:
 		if !q.Old {
 			n.logf(Notice, "Full resync requested by replica %s", name)

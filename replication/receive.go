@@ -20,18 +20,18 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// syncEvery is how much of a received snapshot may be unwritten in the system's
-// cache, so that the final fsync does not take seconds.
-const syncEvery = 8 << 20
+// fsyncIntervalBytes limits the dirty page cache data of a received snapshot, so that the final fsync
+// does not take seconds.
+const fsyncIntervalBytes = 8 << 20
 
-// receive reads the snapshot that follows into a temporary file and verifies it.
-// Nothing of ours is touched; after an error the file is gone.
+// receive downloads the snapshot to a temporary file and verifies it, leaving local data untouched. On
+// error it removes the file.
 func (h *handshake) receive(ctx context.Context, full *FullSync) (err error) {
 	payload, err := h.payload()
 	if err != nil {
 		return err
 	}
-	name := fmt.Sprintf("temp-%d.%d.%d.rdb", time.Now().Unix(), h.opt.PID, h.conf.AnnouncePort) // a process may have two replicas
+	name := fmt.Sprintf("temp-%d.%d.%d.rdb", time.Now().Unix(), h.opt.PID, h.conf.AnnouncePort) // the port distinguishes replicas within one process
 	full.Path = filepath.Join(h.conf.Dir, name)
 	f, err := os.OpenFile(full.Path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o644)
 	if err != nil {
@@ -50,9 +50,9 @@ func (h *handshake) receive(ctx context.Context, full *FullSync) (err error) {
 	return h.verify(ctx, full.Path)
 }
 
-// payload reads the line before the snapshot and returns a reader of just its bytes.
+// payload parses the snapshot's bulk header and returns a reader limited to the snapshot.
 func (h *handshake) payload() (io.Reader, error) {
-	s, err := h.psyncReply() // newlines: the master still makes it
+	s, err := h.psyncReply() // skips keepalive newlines
 	if err != nil {
 		if timedOut(err) {
 			h.logReadError(err)
@@ -73,31 +73,31 @@ func (h *handshake) payload() (io.Reader, error) {
 	}
 	if mark, ok := strings.CutPrefix(head, "EOF:"); ok {
 		if len(mark) != replIDLen {
-			return nil, fmt.Errorf("sync: mark of %d bytes", len(mark))
+			return nil, fmt.Errorf("sync: invalid EOF mark of %d bytes", len(mark))
 		}
 		h.logf(Notice, "MASTER <-> REPLICA sync: receiving streamed RDB from master with EOF to disk")
 		h.total.Store(0)
-		return &markedReader{br: h.br, mark: []byte(mark)}, nil
+		return &eofMarkReader{br: h.br, mark: []byte(mark)}, nil
 	}
 	size, ok := resp.ParseInt([]byte(head))
 	if !ok || size < 0 {
-		return nil, fmt.Errorf("sync: length %q", head)
+		return nil, fmt.Errorf("sync: invalid length %q", head)
 	}
 	h.total.Store(size)
 	h.logf(Notice, "MASTER <-> REPLICA sync: receiving %s bytes from master to disk", strconv.FormatInt(size, 10))
 	return &sizedReader{r: h.br, left: size}, nil
 }
 
-// syncWriter is an *os.File that is written.
+// syncWriter is the subset of *os.File needed to store a snapshot.
 type syncWriter interface {
 	io.Writer
 	Sync() error
 }
 
-// store copies the payload into f, with its checksum taken on the way.
+// store copies the payload to f and verifies its checksum in the same pass.
 func (h *handshake) store(f syncWriter, payload io.Reader) (int64, error) {
 	var sum checksum
-	buf := make([]byte, readSize)
+	buf := make([]byte, readBufferSize)
 	unsynced := 0
 	for {
 		n, err := payload.Read(buf)
@@ -109,7 +109,7 @@ func (h *handshake) store(f syncWriter, payload io.Reader) (int64, error) {
 			}
 			sum.add(buf[:n])
 			h.read.Add(int64(n))
-			if unsynced += n; unsynced >= syncEvery {
+			if unsynced += n; unsynced >= fsyncIntervalBytes {
 				unsynced = 0
 				if err := h.sync(f); err != nil {
 					return 0, err
@@ -126,13 +126,13 @@ func (h *handshake) store(f syncWriter, payload io.Reader) (int64, error) {
 	}
 	if err := sum.check(); err != nil {
 		h.logf(Warning, "Failed trying to load the MASTER synchronization DB from disk: %s", err)
-		return 0, unusable(err)
+		return 0, unusableSnapshot(err)
 	}
 	return h.read.Load(), h.sync(f)
 }
 
-// sync brings to disk what was written. An error is final: Linux reports a write that it
-// has lost once, and the next call succeeds.
+// sync fsyncs f. A failure must not be retried: Linux reports a lost write only once, and the next
+// fsync succeeds.
 func (h *handshake) sync(f syncWriter) error {
 	err := f.Sync()
 	if err != nil {
@@ -150,7 +150,7 @@ func (h *handshake) logReadError(err error) {
 	h.logf(Warning, "I/O error trying to sync with MASTER: %s", readError(err))
 }
 
-// verify reads the file from start to end, and keeps the connection to the master alive meanwhile.
+// verify runs Options.Verify on the file while sending keepalives to the master.
 func (h *handshake) verify(ctx context.Context, path string) error {
 	if h.opt.Verify == nil {
 		return nil
@@ -166,24 +166,24 @@ func (h *handshake) verify(ctx context.Context, path string) error {
 	<-done
 	if err != nil {
 		h.logf(Warning, "Failed trying to load the MASTER synchronization DB from disk: %s", err)
-		return unusable(err)
+		return unusableSnapshot(err)
 	}
 	return nil
 }
 
-// errUnusable is the error of a snapshot that was received whole and cannot be read. The next one will
-// probably be the same.
-var errUnusable = errors.New(info.SnapshotUnreadable)
+// errUnusableSnapshot means that a snapshot was received completely but cannot be loaded. A retry will
+// probably fail the same way.
+var errUnusableSnapshot = errors.New(info.SnapshotUnreadable)
 
-// unusable returns errUnusable with its cause, but without the name of the temporary file, which is gone.
-func unusable(err error) error {
+// unusableSnapshot wraps err in errUnusableSnapshot, omitting the name of the deleted temporary file.
+func unusableSnapshot(err error) error {
 	if e := (*rdb.Error)(nil); errors.As(err, &e) {
-		return fmt.Errorf("%w: %s", errUnusable, e.Reason)
+		return fmt.Errorf("%w: %s", errUnusableSnapshot, e.Reason)
 	}
-	return fmt.Errorf("%w: %w", errUnusable, err)
+	return fmt.Errorf("%w: %w", errUnusableSnapshot, err)
 }
 
-// sizedReader reads a snapshot of known length; an earlier end is an error.
+// sizedReader reads a snapshot of known length. A premature EOF is an error.
 type sizedReader struct {
 	r    io.Reader
 	left int64
@@ -204,14 +204,14 @@ func (s *sizedReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// markedReader reads a snapshot that ends with a mark; an earlier end is an error.
-type markedReader struct {
+// eofMarkReader reads a snapshot terminated by an EOF mark. EOF before the mark is an error.
+type eofMarkReader struct {
 	br   *bufio.Reader
 	mark []byte
 	done bool
 }
 
-func (m *markedReader) Read(p []byte) (int, error) {
+func (m *eofMarkReader) Read(p []byte) (int, error) {
 	if m.done {
 		return 0, io.EOF
 	}
@@ -240,10 +240,10 @@ func (m *markedReader) Read(p []byte) (int, error) {
 
 const (
 	rdbSumLen     = 8
-	rdbSumVersion = 5 // the first that ends with a checksum
+	rdbSumVersion = 5 // first RDB version with a trailing checksum
 )
 
-// checksum verifies a snapshot while it passes by. The zero value is ready.
+// checksum verifies an RDB checksum incrementally. The zero value is ready to use.
 type checksum struct {
 	head []byte
 	tail []byte // the last bytes, not yet summed: they may be the checksum itself
@@ -277,11 +277,11 @@ func (c *checksum) check() error {
 		return nil
 	}
 	if len(c.tail) < rdbSumLen {
-		return errors.New("snapshot without an end")
+		return errors.New("snapshot is truncated")
 	}
 	want := binary.LittleEndian.Uint64(c.tail)
 	if want != 0 && want != c.crc {
-		return fmt.Errorf("wrong checksum of the snapshot: expected %016x, got %016x", want, c.crc)
+		return fmt.Errorf("snapshot checksum mismatch: expected %016x, got %016x", want, c.crc)
 	}
 	return nil
 }

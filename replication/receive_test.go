@@ -10,13 +10,12 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 )
 
-// losing is a file whose first fsync reports a write that was lost; later ones succeed, as
-// on Linux.
-type losing struct{ failed bool }
+// failOnceFile simulates a lost write on Linux: the first fsync fails and later ones succeed.
+type failOnceFile struct{ failed bool }
 
-func (*losing) Write(p []byte) (int, error) { return len(p), nil }
+func (*failOnceFile) Write(p []byte) (int, error) { return len(p), nil }
 
-func (l *losing) Sync() error {
+func (l *failOnceFile) Sync() error {
 	if l.failed {
 		return nil
 	}
@@ -24,17 +23,17 @@ func (l *losing) Sync() error {
 	return syscall.EIO
 }
 
-func TestSnapshotWithALostWriteIsNotTrusted(t *testing.T) {
-	body := []byte("REDIS0010" + strings.Repeat("x", 2*syncEvery))
+func TestFsyncErrorRejectsSnapshot(t *testing.T) {
+	body := []byte("REDIS0010" + strings.Repeat("x", 2*fsyncIntervalBytes))
 	sum := rdb.CRC64(0, body)
 	for range 8 {
 		body, sum = append(body, byte(sum)), sum>>8
 	}
 	h := &handshake{Attempt: &Attempt{}}
-	if _, err := h.store(new(losing), bytes.NewReader(body)); err != syscall.EIO {
-		t.Errorf("stored with %v", err)
+	if _, err := h.store(new(failOnceFile), bytes.NewReader(body)); err != syscall.EIO {
+		t.Errorf("store returned %v, want EIO", err)
 	}
-	if _, err := h.store(&losing{failed: true}, io.NopCloser(bytes.NewReader(body))); err != nil {
-		t.Errorf("a snapshot that is on disk is refused: %v", err)
+	if _, err := h.store(&failOnceFile{failed: true}, io.NopCloser(bytes.NewReader(body))); err != nil {
+		t.Errorf("store failed although every fsync succeeded: %v", err)
 	}
 }

@@ -6,17 +6,17 @@ import (
 	"time"
 )
 
-// ReplicaState is how far a replica's synchronization has come.
+// ReplicaState is a replica's sync phase, as seen by its master.
 type ReplicaState int
 
 const (
-	WaitStart ReplicaState = iota // waits for a snapshot to begin
-	WaitEnd                       // a snapshot for it is being made (or streamed)
+	WaitStart ReplicaState = iota // waiting for a snapshot to start
+	WaitEnd                       // its snapshot is being written or streamed
 	SendBulk                      // the finished file is being sent
-	Online                        // gets the stream
+	Online                        // receiving the replication stream
 )
 
-// String is the state as INFO shows it.
+// String returns the state as shown in INFO.
 func (s ReplicaState) String() string {
 	switch s {
 	case WaitStart, WaitEnd:
@@ -27,38 +27,38 @@ func (s ReplicaState) String() string {
 	return "online"
 }
 
-// Replica is one replica of ours. Whatever phase it is in, its session writes what
-// Next returns, and tells with Advance how much of it went out.
+// Replica is the master-side state of one connected replica. In every phase, its session writes the
+// bytes returned by Next and reports the number written to Advance.
 type Replica struct {
 	// Owner is the session the replica was registered with.
 	Owner any
 
-	peer  Peer
-	host  string // address the connection comes from, without port
-	old   bool   // came with SYNC: knows no offsets and sends no ACK
-	state ReplicaState
-	since time.Time // entered WaitStart
+	peer         Peer
+	host         string // remote address without the port
+	legacySync   bool   // used SYNC, so it tracks no offset and sends no ACKs
+	state        ReplicaState
+	waitingSince time.Time // when it entered WaitStart
 
-	pre       []byte          // lines that go out before anything else
-	transfer  *transferReader // the snapshot; nil before and after
-	sync      *Sync           // the full synchronization it is part of; nil when done
-	cursor    *Cursor         // its place in the stream; nil until a snapshot starts
-	streaming bool            // bytes of the stream may follow
-	wantAck   bool            // after an unsized transfer: stream only when it has acknowledged
+	preamble  []byte          // protocol lines to send before the snapshot or stream
+	transfer  *transferReader // snapshot reader; nil outside a transfer
+	sync      *Sync           // the full sync it is attached to, or nil
+	cursor    *Cursor         // position in the stream; nil until its snapshot starts
+	streaming bool            // the replication stream may be sent
+	wantAck   bool            // after a diskless transfer, streaming waits for the first ACK
 
-	moved     bool      // wrote something since the last tick
-	movedAt   time.Time // the tick that saw it last
-	ackOffset Offset
-	aofOffset Offset // REPLCONF ACK … FACK: what it has in its append-only file
-	ackAt     time.Time
-	softSince time.Time // continuously above the soft output limit; zero: not
+	progressed bool      // bytes were written since the last tick
+	progressAt time.Time // last tick at which output had progressed or was empty
+	ackOffset  Offset
+	aofOffset  Offset // offset fsynced to its AOF (REPLCONF ACK … FACK)
+	ackAt      time.Time
+	softSince  time.Time // when it exceeded the soft output limit; zero while below it
 
-	copy    string // in no-loss operation: the id of the copy that it has; "": none
-	acks    bool   // it has acknowledged something
-	located bool   // its address was compared with that in the in-sync set
+	copyID      string // "" outside no-loss mode
+	hasAcked    bool   // it has sent at least one ACK
+	addrChecked bool   // its address has been compared with the one in the in-sync set
 }
 
-// Name is how logs call it; Addr the address and port INFO and FAILOVER know it by.
+// Name returns the replica's name for log messages. Addr returns the address used by INFO and FAILOVER.
 func (r *Replica) Name() string { return r.peer.name(r.host) }
 func (r *Replica) Addr() (ip string, port int) {
 	if r.peer.IP != "" {
@@ -67,18 +67,18 @@ func (r *Replica) Addr() (ip string, port int) {
 	return r.host, r.peer.Port
 }
 
-// State is how far its synchronization has come.
+// State returns the replica's sync phase.
 func (r *Replica) State() ReplicaState { return r.state }
 
-// AckOffset is the newest offset it has acknowledged.
+// AckOffset returns the highest offset that the replica has acknowledged.
 func (r *Replica) AckOffset() Offset { return r.ackOffset }
 
-// Next returns the bytes to write to the replica now; none when there are none yet.
-// They are valid until the next call into the Node.
+// Next returns the next bytes to write to the replica, if any. They are valid until the next call into
+// the Node.
 func (r *Replica) Next() []byte {
 	switch {
-	case len(r.pre) > 0:
-		return r.pre
+	case len(r.preamble) > 0:
+		return r.preamble
 	case r.transfer != nil:
 		return r.transfer.next()
 	case r.streaming:
@@ -87,14 +87,14 @@ func (r *Replica) Next() []byte {
 	return nil
 }
 
-// Advance tells that the first n bytes of what Next returned were written.
+// Advance records that the first n bytes returned by Next were written.
 func (r *Replica) Advance(n int) {
 	if n > 0 {
-		r.moved = true
+		r.progressed = true
 	}
 	switch {
-	case len(r.pre) > 0:
-		r.pre = r.pre[n:]
+	case len(r.preamble) > 0:
+		r.preamble = r.preamble[n:]
 	case r.transfer != nil:
 		r.transfer.advance(n)
 	default:
@@ -102,22 +102,22 @@ func (r *Replica) Advance(n int) {
 	}
 }
 
-// Pending is how many bytes of the stream wait for the replica: what counts against
-// client-output-buffer-limit and shows as its output buffer.
+// Pending returns the number of stream bytes not yet sent to the replica. It is reported as the output
+// buffer size and counts against client-output-buffer-limit.
 func (r *Replica) Pending() int64 {
 	if r.cursor == nil {
-		return int64(len(r.pre))
+		return int64(len(r.preamble))
 	}
-	return int64(len(r.pre)) + r.cursor.Lag()
+	return int64(len(r.preamble)) + r.cursor.Lag()
 }
 
-// is reports whether the replica is known as host:port.
-func (r *Replica) is(host string, port int) bool {
+// hasAddr reports whether the replica's announced address is host:port.
+func (r *Replica) hasAddr(host string, port int) bool {
 	ip, p := r.Addr()
 	return ip == host && p == port
 }
 
-// release closes the replica's cursor, and leaves the transfer that it reads.
+// release closes the replica's cursor and detaches it from its snapshot transfer.
 func (r *Replica) release() {
 	if r.transfer != nil {
 		r.transfer.detach()
@@ -130,13 +130,13 @@ func (r *Replica) release() {
 	r.streaming = false
 }
 
-// lag is how long ago it acknowledged anything.
+// lag returns the time since the replica's last ACK.
 func (r *Replica) lag(now time.Time) time.Duration { return now.Sub(r.ackAt) }
 
-// Lag is how long before now the replica last acknowledged anything.
+// Lag returns the time since the replica's last ACK.
 func (r *Replica) Lag(now time.Time) time.Duration { return r.lag(now) }
 
-// hostOf is the address part of host:port, as sessions know their peers.
+// hostOf returns the host part of host:port, or addr itself if it has no port.
 func hostOf(addr string) string {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -147,7 +147,8 @@ func hostOf(addr string) string {
 
 func addrOf(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
 
-// Acked reports whether it is online and has acknowledged at; with aof, as flushed to its append-only file.
+// Acked reports whether the replica is online and has acknowledged the offset at. If aof is true, the
+// replica must have fsynced that offset to its AOF.
 func (r *Replica) Acked(at Offset, aof bool) bool {
 	if aof {
 		return r.state == Online && r.aofOffset >= at

@@ -1,14 +1,13 @@
 package replication
 
-// blockSize is the unit in which history is kept, freed and handed to a socket.
+// blockSize is the unit, in bytes, in which the backlog is allocated, freed and written to sockets.
 const blockSize = 64 << 10
 
-// spareBlocks is how many freed blocks wait for reuse, so that a steady stream
-// does not allocate.
+// spareBlocks is the number of freed blocks kept for reuse, so that the steady state does not allocate.
 const spareBlocks = 4
 
-// ring is a queue of bytes in fixed blocks. Bytes are added at the end and whole
-// blocks leave at the front; a position is an Offset.
+// ring is a FIFO byte queue of fixed-size blocks, addressed by Offset. Bytes are appended at the tail,
+// and whole blocks are dropped from the head.
 type ring struct {
 	blocks [][]byte // all of capacity blockSize; all but the last are full
 	head   int      // blocks[:head] have been dropped
@@ -20,7 +19,7 @@ type ring struct {
 // reset empties the ring; the next byte has position at.
 func (r *ring) reset(at Offset) { *r = ring{first: at, end: at, spare: r.spare} }
 
-// append adds p and reports whether a block was completed.
+// append adds p and reports whether it started a new block.
 func (r *ring) append(p []byte) (filled bool) {
 	for len(p) > 0 {
 		if r.head == len(r.blocks) || len(r.blocks[len(r.blocks)-1]) == blockSize {
@@ -45,8 +44,8 @@ func (r *ring) newBlock() []byte {
 	return make([]byte, 0, blockSize)
 }
 
-// at returns the bytes from position pos to the end of their block; none when pos
-// is the end. pos must be in [first, end].
+// at returns the bytes from pos to the end of its block, or nil if pos is r.end. pos must be in [first,
+// end].
 func (r *ring) at(pos Offset) []byte {
 	if pos < r.first || pos > r.end {
 		panic("replication: position outside the ring")
@@ -76,7 +75,7 @@ func (r *ring) trim(keep Offset) {
 	}
 }
 
-// memory is what the ring holds, in bytes.
+// memory returns the bytes allocated for blocks, including spares.
 func (r *ring) memory() int64 {
 	return int64(len(r.blocks)-r.head+len(r.spare)) * blockSize
 }

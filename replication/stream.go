@@ -7,42 +7,41 @@ import (
 	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
-// Stream is the history of one server's writes: the newest part of it as bytes,
-// and the ids it goes by. It keeps at least the newest BacklogSize bytes, and more
-// while a cursor still needs them. It belongs to the loop's goroutine.
+// Stream is a server's replication stream: the backlog and its replication IDs. It retains at least the
+// last BacklogSize bytes, and more while a cursor needs them. It is owned by the event loop.
 //
-// A stream is inactive until something needs it: a replica, the append-only file, or a master of ours. An
-// inactive stream drops what is appended, and its offset does not change. So callers check Active before
-// they encode an effect.
+// A stream is inactive until a replica, the AOF or a master link needs it. An inactive stream discards
+// appended bytes and does not advance its offset, so callers check Active before encoding a command.
 type Stream struct {
 	ring    ring
 	size    int64 // repl-backlog-size
 	active  bool
 	cursors []*Cursor
 
-	id      ReplID
-	id2     ReplID        // the history before the last promotion; "" when none
-	id2End  Offset        // id2 is ours up to here
-	chain   lineage.Chain // id and its ancestors
-	framing Offset        // the last bytes that carry no write begin here; see quietFrom
-	framed  bool          // the end of the stream is framing
-	written Offset        // the last bytes that change data end here
-	db      int           // database of the last SELECT in the stream; -1 unknown
+	id              ReplID
+	id2             ReplID        // replication ID before the last promotion; "" if none
+	id2End          Offset        // id2 is valid up to this offset
+	chain           lineage.Chain // id and its ancestors
+	controlStart    Offset        // start of the trailing PING and GETACK commands; see payloadEnd
+	endsWithControl bool          // the stream ends with a PING or GETACK
+	written         Offset        // offset after the last command that changed data
+	db              int           // database of the last SELECT in the stream; -1 unknown
 
-	estimated ReplID // the branch that RestoreAtLeast began
+	estimated ReplID // ID of the branch created by RestoreAtLeast
 
-	skipped   bool // a command of our master has failed here, the first one at skippedAt
+	skipped   bool // a replicated command failed locally, first at offset skippedAt
 	skippedAt Offset
 
 	newID     func() ReplID
 	onFraming func(at Offset, n int)
 }
 
-// OnFraming makes the stream call told for each PING and GETACK that we write into it, which change no data.
-func (s *Stream) OnFraming(told func(at Offset, n int)) { s.onFraming = told }
+// OnFraming registers fn to be called with the offset and length of each PING and GETACK that this
+// server appends.
+func (s *Stream) OnFraming(fn func(at Offset, n int)) { s.onFraming = fn }
 
-// NewStream returns an inactive, empty stream with a fresh id. backlogSize is in
-// bytes; newID draws ids (NewReplID outside tests).
+// NewStream returns an inactive, empty stream with a new replication ID. backlogSize is in bytes. newID
+// generates IDs and is NewReplID outside tests.
 func NewStream(backlogSize int64, newID func() ReplID) *Stream {
 	s := &Stream{size: backlogSize, newID: newID, db: -1}
 	s.Renew()
@@ -55,29 +54,28 @@ func (s *Stream) Dataset() lineage.Dataset {
 		Skipped: s.skipped, SkippedAt: int64(s.skippedAt)}
 }
 
-// ID is master_replid; ID2 is master_replid2, empty when there is none.
+// ID returns master_replid. ID2 returns master_replid2, or "" if it is unset.
 func (s *Stream) ID() ReplID  { return s.id }
 func (s *Stream) ID2() ReplID { return s.id2 }
 
-// Offset is master_repl_offset: the number of bytes ever written.
+// Offset returns master_repl_offset, the total number of bytes appended.
 func (s *Stream) Offset() Offset { return s.ring.end }
 
 // Active reports whether appended bytes are kept.
 func (s *Stream) Active() bool { return s.active }
 
-// Start is the oldest position a cursor can still be opened at.
+// Start returns the oldest offset in the backlog.
 func (s *Stream) Start() Offset { return s.ring.first }
 
-// Size is repl-backlog-size; Memory what the history takes now, both in bytes.
+// Size returns repl-backlog-size and Memory the backlog's current memory usage, both in bytes.
 func (s *Stream) Size() int64   { return s.size }
 func (s *Stream) Memory() int64 { return s.ring.memory() }
 
-// DB is the database the stream has selected, -1 when the next effect will be
-// preceded by a SELECT (repl-stream-db in a snapshot).
+// DB returns the stream's selected database (repl-stream-db in a snapshot), or -1 if a SELECT will
+// precede the next command.
 func (s *Stream) DB() int { return s.db }
 
-// Activate starts keeping history, from the current offset on. Nothing happens
-// when it is already active.
+// Activate creates the backlog at the current offset. It is a no-op if the stream is active.
 func (s *Stream) Activate() {
 	if !s.active {
 		s.active = true
@@ -85,23 +83,23 @@ func (s *Stream) Activate() {
 	}
 }
 
-// Deactivate drops the history; the offset stays. It panics while a cursor is open.
+// Deactivate frees the backlog but keeps the offset. It panics if a cursor is open.
 func (s *Stream) Deactivate() {
 	if len(s.cursors) > 0 {
-		panic("replication: history dropped under an open cursor")
+		panic("replication: backlog freed while a cursor is open")
 	}
 	s.active = false
 	s.ring.spare = nil
 	s.ring.reset(s.ring.end)
 }
 
-// Append adds bytes as they are: effects already framed, or our own master's
-// stream. p is copied.
+// Append copies p verbatim into the stream. p holds encoded commands or bytes forwarded from the
+// master.
 func (s *Stream) Append(p []byte) {
 	if !s.active || len(p) == 0 {
 		return
 	}
-	s.framed = false
+	s.endsWithControl = false
 	s.add(p)
 	s.written = s.ring.end
 }
@@ -109,15 +107,15 @@ func (s *Stream) Append(p []byte) {
 // Written returns the offset after the last bytes that change data.
 func (s *Stream) Written() Offset { return s.written }
 
-// AppendMessages adds bytes that change no data, and that replicas need all the same: PUBLISH.
+// AppendMessages appends commands that are replicated but change no data, such as PUBLISH.
 func (s *Stream) AppendMessages(p []byte) {
 	written := s.written
 	s.Append(p)
 	s.written = written
 }
 
-// AppendEffect adds the encoded effect p of a write in database db, with a SELECT
-// before it when the stream is in another one.
+// AppendEffect appends the encoded write command p for database db, preceded by a SELECT if another
+// database is selected.
 func (s *Stream) AppendEffect(db int, p []byte) {
 	if !s.active {
 		return
@@ -130,17 +128,17 @@ func (s *Stream) AppendEffect(db int, p []byte) {
 	s.Append(p)
 }
 
-// SetDB notes the database selected in bytes that were appended as they are; -1
-// makes the next effect select.
+// SetDB records the database selected by bytes passed to Append. -1 forces a SELECT before the next
+// AppendEffect.
 func (s *Stream) SetDB(db int) { s.db = db }
 
-// appendFraming adds bytes that change no data: PING and GETACK.
-func (s *Stream) appendFraming(p string) {
+// appendControl appends a PING or GETACK, neither of which changes data.
+func (s *Stream) appendControl(p string) {
 	if !s.active {
 		return
 	}
-	if !s.framed {
-		s.framed, s.framing = true, s.ring.end
+	if !s.endsWithControl {
+		s.endsWithControl, s.controlStart = true, s.ring.end
 	}
 	if s.onFraming != nil {
 		s.onFraming(s.ring.end, len(p))
@@ -149,13 +147,13 @@ func (s *Stream) appendFraming(p string) {
 }
 
 // Ping adds a PING, which changes no data.
-func (s *Stream) Ping() { s.appendFraming(pingFrame) }
+func (s *Stream) Ping() { s.appendControl(pingFrame) }
 
-// quietFrom is the offset from which on the stream holds no write: a replica that
-// has acknowledged it has all the data.
-func (s *Stream) quietFrom() Offset {
-	if s.framed {
-		return s.framing
+// payloadEnd returns the stream offset excluding trailing PING and GETACK commands. A replica that has
+// acknowledged it has all the data.
+func (s *Stream) payloadEnd() Offset {
+	if s.endsWithControl {
+		return s.controlStart
 	}
 	return s.ring.end
 }
@@ -166,7 +164,7 @@ func (s *Stream) add(p []byte) {
 	}
 }
 
-// trim gives back the blocks that neither the backlog nor a cursor needs.
+// trim frees the blocks that neither the backlog nor a cursor needs.
 func (s *Stream) trim() {
 	keep := s.ring.end - Offset(s.size)
 	for _, c := range s.cursors {
@@ -175,26 +173,27 @@ func (s *Stream) trim() {
 	s.ring.trim(keep)
 }
 
-// Resize sets repl-backlog-size, in bytes. Surplus history is dropped now; a larger
-// size fills up with what comes.
+// Resize sets repl-backlog-size, in bytes. Shrinking trims the backlog immediately; a larger backlog
+// fills as writes arrive.
 func (s *Stream) Resize(size int64) {
 	s.size = size
 	s.trim()
 }
 
-// Adopt makes this the stream of a master after a full synchronization: its id, its
-// offset, no history yet and no second id. It panics while a cursor is open.
+// Adopt takes over the master's replication ID and offset after a full sync, and clears the backlog and
+// the secondary ID. It panics if a cursor is open.
 func (s *Stream) Adopt(id ReplID, at Offset) {
 	if len(s.cursors) > 0 {
-		panic("replication: stream adopted under an open cursor")
+		panic("replication: Adopt called while a cursor is open")
 	}
-	s.begin(id)
-	s.active, s.framed, s.written, s.db = true, false, at, -1
+	s.resetHistory(id)
+	s.active, s.endsWithControl, s.written, s.db = true, false, at, -1
 	s.ring.reset(at)
 }
 
-// Restore continues the history of a snapshot on disk. A replica keeps the id; a master gets a new one, and has
-// the old one as its second id, so that its replicas can continue.
+// Restore resumes from the replication ID and offset saved in a snapshot. A replica keeps the ID. A
+// master gets a new one and keeps the saved ID as its secondary ID, so that its replicas can partially
+// resync.
 func (s *Stream) Restore(id ReplID, at Offset, asMaster bool) {
 	s.RestoreDataset(lineage.FromInfo(string(id), "", int64(at), 0), asMaster)
 }
@@ -209,8 +208,9 @@ func (s *Stream) RestoreDataset(d lineage.Dataset, asMaster bool) {
 	}
 }
 
-// RestoreAtLeast is for files that hold d and possibly more, of which extra bytes are known. The dataset gets a
-// branch of its own, so it can be compared with others, but no partial resynchronization starts from it.
+// RestoreAtLeast is like RestoreDataset for files that contain d and possibly later writes, of which
+// extra bytes are known. The dataset gets its own lineage branch, so it can be compared with others but
+// cannot be the basis of a partial resync.
 func (s *Stream) RestoreAtLeast(d lineage.Dataset, extra int64) {
 	s.RestoreDataset(d, true)
 	s.id2, s.id2End, s.estimated = "", 0, s.id
@@ -220,46 +220,47 @@ func (s *Stream) RestoreAtLeast(d lineage.Dataset, extra int64) {
 	}
 }
 
-// Shift begins a new history at the current offset, as a promotion does: the id so
-// far becomes the second one, and replicas of it may continue up to here.
+// Shift switches to a new replication ID, as on promotion. The previous ID becomes the secondary ID,
+// valid for partial resyncs up to the current offset.
 func (s *Stream) Shift() {
 	s.branch(s.newID())
 	s.db = -1
 }
 
-// branch begins a history of our own. If a command was skipped, it really began there, and no replica may
-// continue the old one.
+// branch forks the lineage under id. If a replicated command was skipped, the fork point is that
+// command, and the old ID is invalid for partial resyncs.
 func (s *Stream) branch(id ReplID) {
 	if !s.skipped {
-		s.follow(id)
+		s.switchID(id)
 		return
 	}
 	chain := s.chain.Fork(string(id), int64(s.skippedAt))
-	s.begin(id)
+	s.resetHistory(id)
 	s.chain = chain
 }
 
-// unshift returns to the second id if nothing was appended under the first.
+// unshift reverts to the secondary ID if nothing was appended under the current ID.
 func (s *Stream) unshift() {
 	if s.id2 != "" && s.id2End == s.ring.end && len(s.chain) > 1 {
 		s.id, s.id2, s.id2End, s.chain = s.id2, "", 0, s.chain[1:]
 	}
 }
 
-// follow continues under id; the id so far becomes the second one.
-func (s *Stream) follow(id ReplID) {
+// switchID makes id the replication ID and the previous one the secondary ID.
+func (s *Stream) switchID(id ReplID) {
 	s.id, s.id2, s.id2End = id, s.id, s.ring.end
 	s.chain = s.chain.Fork(string(id), int64(s.ring.end))
 }
 
-// Renew begins a history that shares nothing with the one before.
-func (s *Stream) Renew() { s.begin(s.newID()) }
+// Renew starts an unrelated replication history, with a new ID and no secondary ID.
+func (s *Stream) Renew() { s.resetHistory(s.newID()) }
 
-func (s *Stream) begin(id ReplID) {
+func (s *Stream) resetHistory(id ReplID) {
 	s.id, s.id2, s.id2End, s.chain, s.skipped = id, "", 0, lineage.Root(string(id)), false
 }
 
-// secondOffset is second_repl_offset: the first byte that is not in ID2's history.
+// secondOffset returns second_repl_offset, the one-based offset of the first byte not covered by ID2,
+// or -1.
 func (s *Stream) secondOffset() int64 {
 	if s.id2 == "" {
 		return -1
@@ -267,14 +268,14 @@ func (s *Stream) secondOffset() int64 {
 	return int64(s.id2End) + 1
 }
 
-// Cursor is one consumer's place in a stream. The stream keeps everything from it on.
+// Cursor is a consumer's read position in a Stream. The stream retains all bytes from that position on.
 type Cursor struct {
 	s   *Stream
 	pos Offset
 }
 
-// Open returns a cursor at position from; false when that is no longer, or not yet,
-// in the history or the stream is inactive. Close it when done.
+// Open returns a cursor at offset from, or false if the offset is outside the backlog or the stream is
+// inactive. The caller must close the cursor.
 func (s *Stream) Open(from Offset) (*Cursor, bool) {
 	if !s.active || from < s.ring.first || from > s.ring.end {
 		return nil, false
@@ -284,8 +285,8 @@ func (s *Stream) Open(from Offset) (*Cursor, bool) {
 	return c, true
 }
 
-// Next returns the bytes that follow, at most a block; empty at the end. They are
-// valid until the next change to the stream.
+// Next returns up to one block of unread bytes, or none at the end of the stream. They are valid until
+// the stream is next modified.
 func (c *Cursor) Next() []byte { return c.s.ring.at(c.pos) }
 
 // Advance moves past n bytes.
@@ -299,11 +300,11 @@ func (c *Cursor) Advance(n int) {
 	}
 }
 
-// Pos is the position of the next byte; Lag the number of bytes still to come.
+// Pos returns the offset of the next byte. Lag returns the number of unread bytes.
 func (c *Cursor) Pos() Offset { return c.pos }
 func (c *Cursor) Lag() int64  { return int64(c.s.ring.end - c.pos) }
 
-// Close gives up the place. A closed cursor must not be used.
+// Close releases the backlog pinned by the cursor. A closed cursor must not be used.
 func (c *Cursor) Close() {
 	i := slices.Index(c.s.cursors, c)
 	if i < 0 {

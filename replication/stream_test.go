@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// seqIDs draws the ids "000…1", "000…2", … so that tests can name them.
+// seqIDs returns a generator of the predictable IDs "000…1", "000…2", and so on.
 func seqIDs() func() ReplID {
 	n := 0
 	return func() ReplID { n++; return testID(n) }
@@ -16,14 +16,14 @@ func seqIDs() func() ReplID {
 
 func testID(n int) ReplID { return ReplID(fmt.Sprintf("%040d", n)) }
 
-// A stream behaves as one endless byte slice of which cursors see every byte in
-// order, and keeps what it promises: the backlog and whatever a cursor still needs.
-func TestStreamAgainstTwin(t *testing.T) {
+// A stream behaves like an unbounded byte slice that cursors read in order. It retains the backlog and
+// all bytes that a cursor has not yet read.
+func TestStreamAgainstModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		size := rapid.Int64Range(1, 3*blockSize).Draw(t, "size")
 		s := NewStream(size, seqIDs())
 		s.Activate()
-		var twin []byte // every byte ever appended
+		var reference []byte // every byte ever appended
 		type reader struct {
 			c   *Cursor
 			pos int
@@ -32,15 +32,15 @@ func TestStreamAgainstTwin(t *testing.T) {
 		t.Repeat(map[string]func(*rapid.T){
 			"append": func(t *rapid.T) {
 				n := rapid.IntRange(0, 2*blockSize+10).Draw(t, "n")
-				p := bytes.Repeat([]byte{byte(len(twin)), byte(n), 7}, n/3+1)[:n]
+				p := bytes.Repeat([]byte{byte(len(reference)), byte(n), 7}, n/3+1)[:n]
 				s.Append(p)
-				twin = append(twin, p...)
+				reference = append(reference, p...)
 			},
 			"open": func(t *rapid.T) {
-				pos := rapid.IntRange(0, len(twin)+1).Draw(t, "pos")
+				pos := rapid.IntRange(0, len(reference)+1).Draw(t, "pos")
 				c, ok := s.Open(Offset(pos))
-				if want := Offset(pos) >= s.Start() && pos <= len(twin); ok != want {
-					t.Fatalf("Open(%d) = %v with history %d to %d", pos, ok, s.Start(), len(twin))
+				if want := Offset(pos) >= s.Start() && pos <= len(reference); ok != want {
+					t.Fatalf("Open(%d) = %v with backlog from %d to %d", pos, ok, s.Start(), len(reference))
 				}
 				if ok {
 					readers = append(readers, &reader{c, pos})
@@ -52,11 +52,11 @@ func TestStreamAgainstTwin(t *testing.T) {
 				}
 				r := rapid.SampledFrom(readers).Draw(t, "reader")
 				p := r.c.Next()
-				if !bytes.Equal(p, twin[r.pos:r.pos+len(p)]) {
+				if !bytes.Equal(p, reference[r.pos:r.pos+len(p)]) {
 					t.Fatalf("cursor at %d reads other bytes than were appended", r.pos)
 				}
-				if len(p) == 0 && r.pos != len(twin) {
-					t.Fatalf("cursor at %d of %d reads nothing", r.pos, len(twin))
+				if len(p) == 0 && r.pos != len(reference) {
+					t.Fatalf("cursor at %d of %d reads nothing", r.pos, len(reference))
 				}
 				n := rapid.IntRange(0, len(p)).Draw(t, "n")
 				r.c.Advance(n)
@@ -75,22 +75,22 @@ func TestStreamAgainstTwin(t *testing.T) {
 				s.Resize(size)
 			},
 			"": func(t *rapid.T) {
-				if s.Offset() != Offset(len(twin)) {
-					t.Fatalf("offset %d, want %d", s.Offset(), len(twin))
+				if s.Offset() != Offset(len(reference)) {
+					t.Fatalf("offset %d, want %d", s.Offset(), len(reference))
 				}
-				oldest := len(twin)
+				oldest := len(reference)
 				for _, r := range readers {
-					if r.c.Pos() != Offset(r.pos) || r.c.Lag() != int64(len(twin)-r.pos) {
+					if r.c.Pos() != Offset(r.pos) || r.c.Lag() != int64(len(reference)-r.pos) {
 						t.Fatalf("cursor at %d with lag %d, want %d", r.c.Pos(), r.c.Lag(), r.pos)
 					}
 					oldest = min(oldest, r.pos)
 				}
 				if s.Start() > Offset(oldest) {
-					t.Fatalf("history from %d, a cursor is at %d", s.Start(), oldest)
+					t.Fatalf("backlog starts at %d, but a cursor is at %d", s.Start(), oldest)
 				}
-				most := max(int64(len(twin)-oldest), size) + (2+spareBlocks)*blockSize
-				if s.Memory() > most {
-					t.Fatalf("%d bytes held, at most %d needed", s.Memory(), most)
+				limit := max(int64(len(reference)-oldest), size) + (2+spareBlocks)*blockSize
+				if s.Memory() > limit {
+					t.Fatalf("%d bytes held, at most %d needed", s.Memory(), limit)
 				}
 			},
 		})
@@ -106,12 +106,12 @@ func TestBacklogKeepsItsSize(t *testing.T) {
 	for s.Offset() < 20*blockSize {
 		s.Append(p)
 		if have := int64(s.Offset() - s.Start()); have < min(size, int64(s.Offset())) {
-			t.Fatalf("at %d only %d bytes of history", s.Offset(), have)
+			t.Fatalf("at offset %d the backlog has only %d bytes", s.Offset(), have)
 		}
 	}
 }
 
-func TestInactiveStreamStandsStill(t *testing.T) {
+func TestInactiveStreamIgnoresAppends(t *testing.T) {
 	s := NewStream(1024, seqIDs())
 	s.Append([]byte("x"))
 	s.AppendEffect(0, []byte("x"))
@@ -123,14 +123,14 @@ func TestInactiveStreamStandsStill(t *testing.T) {
 	}
 }
 
-// An effect is preceded by a SELECT exactly when the stream is in another database.
+// A propagated command is preceded by a SELECT exactly when another database is selected.
 func TestEffectsSelectTheirDatabase(t *testing.T) {
 	s := NewStream(1024, seqIDs())
 	s.Activate()
 	c, _ := s.Open(0)
 	s.AppendEffect(3, []byte("A"))
 	s.AppendEffect(3, []byte("B"))
-	s.appendFraming(pingFrame)
+	s.appendControl(pingFrame)
 	s.AppendEffect(0, []byte("C"))
 	s.SetDB(-1)
 	s.AppendEffect(0, []byte("D"))
@@ -141,24 +141,24 @@ func TestEffectsSelectTheirDatabase(t *testing.T) {
 	}
 }
 
-// quietFrom is behind the last byte that carries a write.
-func TestQuietFrom(t *testing.T) {
+// payloadEnd excludes trailing PING and GETACK commands.
+func TestPayloadEnd(t *testing.T) {
 	s := NewStream(1024, seqIDs())
 	s.Activate()
 	s.Append([]byte("write"))
-	s.appendFraming(getAckFrame)
-	s.appendFraming(pingFrame)
-	if s.quietFrom() != 5 {
-		t.Errorf("quiet from %d, want 5", s.quietFrom())
+	s.appendControl(getAckFrame)
+	s.appendControl(pingFrame)
+	if s.payloadEnd() != 5 {
+		t.Errorf("payloadEnd = %d, want 5", s.payloadEnd())
 	}
 	s.Append([]byte("x"))
-	if s.quietFrom() != s.Offset() {
-		t.Errorf("quiet from %d, want %d", s.quietFrom(), s.Offset())
+	if s.payloadEnd() != s.Offset() {
+		t.Errorf("payloadEnd = %d, want %d", s.payloadEnd(), s.Offset())
 	}
 }
 
-// What was written ends before PING and before messages to subscribers, which sentinels send all
-// the time.
+// The written offset does not advance for PING or for Pub/Sub messages, which sentinels publish
+// constantly.
 func TestWrittenOffset(t *testing.T) {
 	s := NewStream(1024, seqIDs())
 	s.Adopt("x", 100)
@@ -171,15 +171,15 @@ func TestWrittenOffset(t *testing.T) {
 		{"PING", s.Ping, 100},
 		{"a message", func() { s.AppendMessages([]byte("hello")) }, 100},
 		{"a write", func() { s.AppendEffect(0, []byte("write")) }, 100 + 14 + 5 + 23 + 5},
-		{"a message behind it", func() { s.AppendMessages([]byte("hello")) }, 100 + 14 + 5 + 23 + 5},
+		{"a message after the write", func() { s.AppendMessages([]byte("hello")) }, 100 + 14 + 5 + 23 + 5},
 	} {
 		if c.add(); s.written != c.written {
-			t.Errorf("%s: written up to %d, not %d", c.name, s.written, c.written)
+			t.Errorf("%s: written offset %d, want %d", c.name, s.written, c.written)
 		}
 	}
 }
 
-// A promotion keeps the history under a second id, which ends where it began.
+// A promotion keeps the old ID as the secondary ID, valid up to the offset of the promotion.
 func TestShift(t *testing.T) {
 	s := NewStream(1024, seqIDs())
 	s.Activate()

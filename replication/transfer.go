@@ -8,29 +8,29 @@ import (
 	"sync"
 )
 
-// transferLimit is how many bytes of a snapshot may wait in memory for the slowest of the replicas that share
-// it. Then the producer waits.
+// transferLimit is the maximum number of snapshot bytes buffered for the slowest replica before the
+// producer blocks.
 const transferLimit = 4 << 20
 
-// ErrNoReaders ends the production of a snapshot whose replicas have all gone.
+// ErrNoReaders aborts a snapshot whose replicas have all disconnected.
 var ErrNoReaders = errors.New("no replica left to receive the snapshot")
 
-// Transfer carries a snapshot's bytes from the goroutine that produces them to the
-// replicas that share it. It holds at most transferLimit bytes: Write waits for the
-// slowest replica. Write and Finish are for the producer, the rest is the Node's.
+// Transfer is a bounded pipe from the goroutine that produces a snapshot to the replicas that share it.
+// It buffers at most transferLimit bytes, so the slowest replica applies backpressure to Write. The
+// producer calls Write and Finish; the Node reads.
 type Transfer struct {
 	wake func()
 
-	mu       sync.Mutex // guards all below; held for copies, never during I/O
-	room     *sync.Cond
+	mu       sync.Mutex // guards the fields below; held while copying, never during I/O
+	notFull  *sync.Cond
 	ring     ring
 	readers  []*transferReader
-	trailer  []byte // written after the last byte: the mark of an unsized transfer
+	trailer  []byte // EOF mark appended to a diskless transfer
 	finished bool
-	err      error // why the producer gave up
+	err      error // the producer's error, if it failed
 }
 
-// transferReader is one replica's place in a Transfer.
+// transferReader is one replica's read position in a Transfer.
 type transferReader struct {
 	t   *Transfer
 	pos Offset
@@ -38,12 +38,12 @@ type transferReader struct {
 
 func newTransfer(wake func(), trailer []byte) *Transfer {
 	t := &Transfer{wake: wake, trailer: trailer}
-	t.room = sync.NewCond(&t.mu)
+	t.notFull = sync.NewCond(&t.mu)
 	return t
 }
 
-// Write queues p for every replica; it waits while the slowest has too much to
-// read. It fails with ErrNoReaders when none is left.
+// Write queues p for every replica, blocking while the buffer is full. It returns ErrNoReaders if no
+// replica is left.
 func (t *Transfer) Write(p []byte) (int, error) {
 	done := 0
 	for done < len(p) {
@@ -64,17 +64,17 @@ func (t *Transfer) write(p []byte) (int, error) {
 		if len(t.readers) == 0 {
 			return 0, ErrNoReaders
 		}
-		if room := transferLimit - int(t.ring.end-t.slowest()); room > 0 {
-			n := min(room, len(p))
+		if free := transferLimit - int(t.ring.end-t.slowest()); free > 0 {
+			n := min(free, len(p))
 			t.ring.append(p[:n])
 			return n, nil
 		}
-		t.room.Wait()
+		t.notFull.Wait()
 	}
 }
 
-// Finish ends the transfer: with nil all bytes were written, otherwise the replicas
-// are dropped. To be called once by the producer.
+// Finish ends the transfer. A non-nil err causes the replicas to be disconnected. The producer must
+// call Finish once.
 func (t *Transfer) Finish(err error) {
 	t.mu.Lock()
 	if err == nil {
@@ -85,7 +85,7 @@ func (t *Transfer) Finish(err error) {
 	t.wakeLoop()
 }
 
-// CopyFrom produces the transfer from r: a snapshot that was written to a file.
+// CopyFrom copies the RDB file r into the transfer and finishes it.
 func (t *Transfer) CopyFrom(ctx context.Context, r io.Reader) {
 	stop := context.AfterFunc(ctx, func() { t.detachAll() })
 	defer stop()
@@ -113,31 +113,31 @@ func (t *Transfer) attach() *transferReader {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.ring.first != 0 {
-		panic("replication: joined a transfer that has begun")
+		panic("replication: reader attached to a transfer that has already started")
 	}
 	r := &transferReader{t: t}
 	t.readers = append(t.readers, r)
 	return r
 }
 
-// detach removes a reader. A producer that waited for it goes on, or fails if it was the last.
+// detach removes the reader. A producer blocked on it resumes, or fails if no reader is left.
 func (r *transferReader) detach() {
 	t := r.t
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.readers = slices.DeleteFunc(t.readers, func(o *transferReader) bool { return o == r })
 	t.ring.trim(t.slowest())
-	t.room.Signal()
+	t.notFull.Signal()
 }
 
 func (t *Transfer) detachAll() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.readers = nil
-	t.room.Signal()
+	t.notFull.Signal()
 }
 
-// next returns the bytes that have come, at most a block.
+// next returns up to one block of buffered bytes.
 func (r *transferReader) next() []byte {
 	r.t.mu.Lock()
 	defer r.t.mu.Unlock()
@@ -150,10 +150,10 @@ func (r *transferReader) advance(n int) {
 	defer t.mu.Unlock()
 	r.pos += Offset(n)
 	t.ring.trim(t.slowest())
-	t.room.Signal()
+	t.notFull.Signal()
 }
 
-// outcome tells whether all bytes have been read, or why they never will be.
+// outcome reports whether the reader has consumed the whole snapshot, and returns the producer's error.
 func (r *transferReader) outcome() (done bool, err error) {
 	t := r.t
 	t.mu.Lock()

@@ -7,9 +7,8 @@ import (
 	"time"
 )
 
-// world is a Node with everything around it faked: the clock moves when told to, a
-// snapshot is whatever the test writes, actions pile up as text.
-type world struct {
+// harness wraps a Node with a manual clock and a fake snapshot source, and renders its actions as text.
+type harness struct {
 	*Node
 	t     *testing.T
 	now   time.Time
@@ -19,8 +18,8 @@ type world struct {
 	log   []string
 }
 
-func newWorld(t *testing.T, change func(*Config)) *world {
-	w := &world{t: t, now: time.Unix(1_700_000_000, 0)}
+func newHarness(t *testing.T, change func(*Config)) *harness {
+	w := &harness{t: t, now: time.Unix(1_700_000_000, 0)}
 	conf := defaultConfig()
 	if change != nil {
 		change(&conf)
@@ -33,24 +32,24 @@ func newWorld(t *testing.T, change func(*Config)) *world {
 	return w
 }
 
-func (w *world) SyncBusy() bool { return w.busy }
-func (w *world) StartSync(s *Sync) error {
+func (w *harness) SyncBusy() bool { return w.busy }
+func (w *harness) StartSync(s *Sync) error {
 	if w.fail == nil {
 		w.syncs = append(w.syncs, s)
 	}
 	return w.fail
 }
 
-// pass lets d go by, with a tick every 100 ms.
-func (w *world) pass(d time.Duration) {
+// advance moves the clock forward by d, ticking every 100 ms.
+func (w *harness) advance(d time.Duration) {
 	for end := w.now.Add(d); w.now.Before(end); {
 		w.now = w.now.Add(100 * time.Millisecond)
 		w.Tick(w.now)
 	}
 }
 
-// actions are what was decided since the last call.
-func (w *world) actions() string {
+// actions drains the pending actions and returns them as text.
+func (w *harness) actions() string {
 	var out []string
 	for _, a := range w.Take() {
 		s := strings.TrimPrefix(fmt.Sprintf("%T", a), "replication.")
@@ -69,14 +68,14 @@ func (w *world) actions() string {
 	return strings.Join(out, "; ")
 }
 
-func (w *world) wantActions(want string) {
+func (w *harness) wantActions(want string) {
 	w.t.Helper()
 	if got := w.actions(); got != want {
-		w.t.Errorf("decided %q, want %q", got, want)
+		w.t.Errorf("actions %q, want %q", got, want)
 	}
 }
 
-func (w *world) wantLog(want string) {
+func (w *harness) wantLog(want string) {
 	w.t.Helper()
 	for _, s := range w.log {
 		if strings.Contains(s, want) {
@@ -86,11 +85,11 @@ func (w *world) wantLog(want string) {
 	w.t.Errorf("no line %q in\n%s", want, strings.Join(w.log, "\n"))
 }
 
-// replica registers a replica that asks with line.
-func (w *world) replica(port int, line string, p Peer) *Replica {
+// replica connects a replica that sends line, a SYNC or PSYNC command.
+func (w *harness) replica(port int, line string, p Peer) *Replica {
 	w.t.Helper()
 	p.Port = port
-	r, err := w.Sync(Caller{Addr: "10.0.0.2:40000"}, p, words(line), w.now)
+	r, err := w.Sync(Caller{Addr: "10.0.0.2:40000"}, p, splitArgs(line), w.now)
 	if err != nil {
 		w.t.Fatalf("%s: %v", line, err)
 	}
@@ -98,14 +97,14 @@ func (w *world) replica(port int, line string, p Peer) *Replica {
 	return r
 }
 
-// misses has a replica leave.
-func (w *world) misses(port int) {
-	w.missing.leaves(&Replica{host: "10.0.0.2", peer: Peer{Port: port}, state: Online}, w.now)
+// simulateDisconnect records the replica on port as recently disconnected.
+func (w *harness) simulateDisconnect(port int) {
+	w.expected.onDisconnect(&Replica{host: "10.0.0.2", peer: Peer{Port: port}, state: Online}, w.now)
 }
 
-var modern = Peer{EOF: true, PSYNC2: true}
+var modernPeer = Peer{EOF: true, PSYNC2: true}
 
-// drain is everything a replica's session would write now.
+// drain consumes and returns a replica's pending output.
 func drain(r *Replica) string {
 	var b strings.Builder
 	for {
@@ -118,17 +117,17 @@ func drain(r *Replica) string {
 	}
 }
 
-// ackAll acknowledges as r's session hears it.
-func (w *world) ackTo(r *Replica, at Offset) {
-	_, _ = w.Replconf(r, &Peer{}, words(fmt.Sprintf("ACK %d", at)), w.now)
+// ackTo delivers a REPLCONF ACK from r for the given offset.
+func (w *harness) ackTo(r *Replica, at Offset) {
+	_, _ = w.Replconf(r, &Peer{}, splitArgs(fmt.Sprintf("ACK %d", at)), w.now)
 }
 
-// online brings a replica through a diskless synchronization.
-func (w *world) online(port int) *Replica {
+// online connects a replica and completes its diskless full sync.
+func (w *harness) online(port int) *Replica {
 	w.t.Helper()
-	r := w.replica(port, "PSYNC ? -1", modern)
+	r := w.replica(port, "PSYNC ? -1", modernPeer)
 	for r.State() == WaitStart {
-		w.pass(100 * time.Millisecond)
+		w.advance(100 * time.Millisecond)
 	}
 	w.syncs[len(w.syncs)-1].Transfer.Finish(nil)
 	drain(r)
@@ -140,7 +139,7 @@ func (w *world) online(port int) *Replica {
 	return r
 }
 
-// defaultConfig is redis.conf without a line about replication.
+// defaultConfig returns Redis's default replication settings.
 func defaultConfig() Config {
 	return Config{
 		BacklogSize: 1 << 20, BacklogTTL: time.Hour,

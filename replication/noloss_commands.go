@@ -1,0 +1,246 @@
+package replication
+
+import (
+	"cmp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/failpoint"
+	"github.com/vedette-ha/vedette/internal/lineage/generation"
+	"github.com/vedette-ha/vedette/internal/resp"
+)
+
+// NoLoss executes a NOLOSS command from a sentinel. args excludes the command name:
+//
+//	LEAD term copy-id version min-replicas timeout-ms confirm|lease|local host:port=copy-id …
+//	SET term version min-replicas timeout-ms confirm|lease|local host:port=copy-id …
+//	FOLLOW term host port
+//	OFF [term]
+func (n *Node) NoLoss(args [][]byte, now time.Time) error {
+	argv := make([]string, len(args))
+	for i, a := range args {
+		argv[i] = string(a)
+	}
+	term := uint64(0)
+	if len(argv) > 1 {
+		var err error
+		if term, err = strconv.ParseUint(argv[1], 10, 63); err != nil {
+			return resp.ErrNotInteger
+		}
+	}
+	switch subcommand := strings.ToUpper(argv[0]); {
+	case subcommand == "LEAD" && len(argv) >= 8:
+		set, err := parseSet(argv[3:])
+		if err != nil {
+			return err
+		}
+		return n.becomeActiveMaster(term, argv[2], set, now)
+	case subcommand == "SET" && len(argv) >= 7:
+		set, err := parseSet(argv[2:])
+		if err != nil {
+			return err
+		}
+		return n.applyInSyncSet(term, set, now)
+	case subcommand == "FOLLOW" && len(argv) == 4:
+		port, ok := resp.ParseInt(args[3])
+		if !ok || port < 1 || port > 65535 {
+			return errMasterPort
+		}
+		return n.becomeReplicaInTerm(term, argv[2], int(port), now)
+	case subcommand == "OFF" && len(argv) <= 2:
+		return n.disableNoLoss(term, len(argv) == 2)
+	}
+	return resp.ErrSyntax
+}
+
+// parseSet parses an in-sync set: version, minimum replicas, ACK timeout, read mode and members.
+func parseSet(args []string) (l masterState, err error) {
+	version, err1 := strconv.ParseUint(args[0], 10, 63)
+	minReplicas, err2 := strconv.ParseUint(args[1], 10, 8)
+	ackTimeout, err3 := strconv.ParseUint(args[2], 10, 31)
+	if cmp.Or(err1, err2, err3) != nil {
+		return l, resp.ErrNotInteger
+	}
+	l = masterState{version: version, minReplicas: int(minReplicas), ackTimeout: time.Duration(ackTimeout) * time.Millisecond}
+	switch strings.ToLower(args[3]) {
+	case "confirm":
+	case "lease":
+		l.leasedReads = true
+	case "local":
+		l.localReads = true
+	default:
+		return l, resp.ErrSyntax
+	}
+	if len(args)-4 > maxMembers {
+		return l, resp.ErrSyntax
+	}
+	for _, w := range args[4:] {
+		addr, id, ok := strings.Cut(w, "=")
+		if !ok || addr == "" || id == "" {
+			return l, resp.ErrSyntax
+		}
+		l.members = append(l.members, &member{Copy: Copy{ID: id, Addr: addr}, committed: true})
+	}
+	return l, nil
+}
+
+// becomeActiveMaster executes NOLOSS LEAD. It forces all replicas to reconnect, because a replication
+// connection is valid for only one term.
+func (n *Node) becomeActiveMaster(term uint64, id string, l masterState, now time.Time) error {
+	k := &n.noLoss
+	switch {
+	case id != k.copyID:
+		return errCopyIDMismatch
+	case k.enabled && k.term == term:
+		return nil // duplicate command
+	case k.isSuperseded(term), term == k.highestTerm && !failpoint.Made(failpoint.ResumeTerm):
+		return errTermSuperseded
+	case n.link.loading != nil:
+		return resp.ErrLoading
+	case now.Before(k.promisedUntil):
+		n.disconnectForPromotion(now)
+		return errLeaseActive
+	}
+	if n.failover.state != NoFailover {
+		n.endFailover()
+	}
+	if n.IsMaster() {
+		if !n.stream.Active() {
+			n.stream.Renew() // writes were not recorded, so rule out partial resyncs
+			n.stream.Activate()
+		}
+		if !k.restored { // a restored master keeps its IDs so that replicas can partially resync
+			n.stream.Shift()
+		}
+		n.dropReplicas(now)
+		n.noReplicasSince = now
+	} else {
+		n.promote(now)
+	}
+	n.confirmRole()
+	k.recovery = recovery{}
+	l.term, l.backoffs = term, map[string]*backoff{}
+	k.enabled, k.highestTerm, k.masterState, k.restored = true, term, l, false
+	n.trackMemberAcks(now)
+	k.recordPeers()
+	n.logf(Notice, "No-loss mode: active master in term %d", term)
+	n.emit(TermChanged{})
+	return nil
+}
+
+// applyInSyncSet executes NOLOSS SET, which installs a newly committed version of the in-sync set.
+func (n *Node) applyInSyncSet(term uint64, l masterState, now time.Time) error {
+	k := &n.noLoss
+	switch {
+	case k.term == 0 || term != k.term:
+		return errNotActiveMaster
+	case l.version <= k.version:
+		return nil // stale version
+	}
+	l.lease = k.lease
+	for _, m := range l.members {
+		if old := k.member(m.ID); old != nil {
+			m.wasConnected, m.awaitedOffset, m.waitingSince = old.wasConnected, old.awaitedOffset, old.waitingSince
+		} else {
+			l.lease = lease{} // the new member has not granted the lease
+		}
+	}
+	for _, m := range k.members {
+		if !m.committed && !m.proposed && l.member(m.ID) == nil {
+			l.members = append(l.members, m)
+		}
+	}
+	k.version, k.minReplicas, k.ackTimeout, k.members = l.version, l.minReplicas, l.ackTimeout, l.members
+	k.localReads, k.leasedReads, k.lease = l.localReads, l.leasedReads, l.lease
+	n.trackMemberAcks(now)
+	k.recordPeers()
+	return nil
+}
+
+// becomeReplicaInTerm executes NOLOSS FOLLOW, which makes this server a replica of the given term's
+// master.
+func (n *Node) becomeReplicaInTerm(term uint64, host string, port int, now time.Time) error {
+	k := &n.noLoss
+	switch {
+	case k.isSuperseded(term):
+		return errTermSuperseded
+	case k.term != 0 && k.term == term:
+		return errAlreadyActiveMaster
+	case k.recovery.fenced:
+		k.recovery.fenced = false
+	case k.enabled && k.highestTerm == term && !n.IsMaster() && strings.EqualFold(host, n.link.host) && port == n.link.port &&
+		(n.link.state != LinkConnected || n.link.term == term):
+		return nil // already connected or connecting to that master
+	}
+	if n.failover.state != NoFailover {
+		n.endFailover()
+	}
+	n.stepDown(term)
+	k.enabled, k.highestTerm, k.restored = true, term, false
+	n.setMaster(host, port, now)
+	n.logf(Notice, "No-loss mode: replicating from %s:%d in term %d", host, port, term)
+	n.emit(TermChanged{})
+	return nil
+}
+
+// isSuperseded reports whether this server has seen a later term. While no-loss mode is disabled, only
+// terms of the same generation are compared, because the server may have moved to another replica set
+// with lower terms.
+func (k *noLossMode) isSuperseded(term uint64) bool {
+	return term < k.highestTerm && (k.enabled || generation.Of(term) == generation.Of(k.highestTerm))
+}
+
+// stepDown records a later term and gives up the active master role. Replies that are waiting for ACKs
+// are never sent.
+func (n *Node) stepDown(term uint64) {
+	k := &n.noLoss
+	k.highestTerm = max(k.highestTerm, term)
+	if k.term != 0 {
+		n.logf(Notice, "No-loss mode: term %d has ended", k.term)
+		k.masterState = masterState{}
+		n.emit(Deposed{})
+	}
+}
+
+// disableNoLoss executes NOLOSS OFF. A sentinel passes the latest term it knows; an operator passes
+// none.
+func (n *Node) disableNoLoss(term uint64, hasTerm bool) error {
+	k := &n.noLoss
+	if hasTerm && term < k.highestTerm {
+		return errTermSuperseded
+	}
+	if k.enabled {
+		n.logf(Notice, "No-loss mode disabled")
+	}
+	k.enabled, k.highestTerm, k.masterState = false, max(k.highestTerm, term), masterState{}
+	k.recovery = recovery{}
+	n.emit(TermChanged{})
+	return nil
+}
+
+// LeaveSet disables no-loss mode on a server that is leaving its replica set. A replica also gives up
+// its copy ID. The term is reset because it would depose the master of the next replica set that the
+// server joins.
+func (n *Node) LeaveSet() {
+	_ = n.disableNoLoss(0, false) // cannot fail without a term
+	n.noLoss.highestTerm = 0
+	if !n.IsMaster() {
+		n.rotateCopyID()
+	}
+}
+
+// Spoiled records that a replicated command failed, so this replica has diverged. In no-loss mode the
+// replica takes a new copy ID, disconnects and schedules a full sync.
+func (n *Node) Spoiled(now time.Time) {
+	if !n.noLoss.enabled || n.IsMaster() {
+		return
+	}
+	n.rotateCopyID()
+	if n.link.state == LinkConnected {
+		n.emit(CloseMaster{})
+	}
+	n.cancelAttempt()
+	n.link.cached, n.link.downSince = false, now
+	n.link.state, n.link.nextTry = LinkConnect, now.Add(divergedResyncDelay)
+}
