@@ -8,80 +8,81 @@ import (
 	"strings"
 )
 
-// Aggregation is an FT.AGGREGATE: its options, its steps, and the rows so far.
+// Aggregation holds the options, pipeline steps and intermediate rows of an FT.AGGREGATE.
 type Aggregation struct {
 	Request
-	Load       []Output // in the order given; path * is everything
+	Load       []Output // LOAD arguments in order; the path * loads all fields
 	WithScores bool     // ADDSCORES
 	Cursor     bool
-	ReadCount  int   // rows that a cursor gives at a time
-	MaxIdle    int64 // ms
-	// Budget is how many bytes of rows may be kept, if that is less than the general limit. It may change
-	// between steps.
+	ReadCount  int   // rows per cursor read
+	MaxIdle    int64 // cursor idle timeout in ms
+	// Budget limits the bytes of buffered rows if it is below the fixed maximum. The caller may change
+	// it between calls to Step.
 	Budget int64
 
-	steps   []step
-	columns []string
-	places  map[string]int
-	inputs  map[string]bool // properties that a step reads before any step makes them
-	hidden  []int           // columns that are not part of the reply
-	paths   map[int]string  // what to read of a document, by column; -1: everything
-	read    func(key []byte, path string) Cell
-	source  func(more func() bool) (done bool) // looks for the documents, and pushes their rows
-	found   *Search
-	at      int // the step that gets rows; those before it have ended
-	rows    paged[[]Cell]
-	next    int // of rows
-	ended   bool
-	out     paged[[]Cell]
-	given   int // rows of out that were taken
-	held    int // bytes of all rows that are kept
+	steps         []step
+	columns       []string
+	columnIndex   map[string]int
+	inputs        map[string]bool // properties that are read before any step computes them
+	hidden        []int           // columns that are not part of the reply
+	paths         map[int]string  // document path to load for each column; key -1 is LOAD *
+	read          func(key []byte, path string) Cell
+	source        func(more func() bool) (done bool) // runs the search and pushes a row per match
+	docSearch     *Search
+	curStep       int // step that receives rows; earlier steps are flushed
+	rows          paged[[]Cell]
+	next          int // next index in rows
+	searchDone    bool
+	out           paged[[]Cell]
+	returned      int // rows of out already returned by Rows
+	bufferedBytes int // total size of buffered rows
 }
 
-// step is a part of the pipeline. It gets rows one by one. Some steps keep them, and return other rows at
-// the end, such as the groups of GROUPBY.
+// step is a pipeline stage that receives rows one at a time. Blocking stages such as GROUPBY buffer
+// their input and emit rows only when flushed.
 type step interface {
-	// push takes a row, and returns it if the next step gets it at once.
+	// push consumes a row. If it reports true, the returned row goes straight to the next step.
 	push(row []Cell) ([]Cell, bool)
-	// end makes the rows that were held back, until more returns false.
-	end(more func() bool) (rows paged[[]Cell], done bool)
+	// flush produces the buffered output. It reports false if it yielded and must be called again.
+	flush(more func() bool) (rows paged[[]Cell], done bool)
 }
 
-// passing is embedded in steps that keep no rows.
-type passing struct{}
+// streamingStep provides a no-op flush for steps that buffer no rows.
+type streamingStep struct{}
 
-func (passing) end(func() bool) (rows paged[[]Cell], done bool) { return rows, true }
+func (streamingStep) flush(func() bool) (rows paged[[]Cell], done bool) { return rows, true }
 
-// column returns the place of a property in rows.
+// column returns the column index of a property, adding the column if needed.
 func (a *Aggregation) column(name string) int {
-	if i, there := a.places[name]; there {
+	if i, ok := a.columnIndex[name]; ok {
 		return i
 	}
-	a.places[name] = len(a.columns)
+	a.columnIndex[name] = len(a.columns)
 	a.columns = append(a.columns, name)
 	return len(a.columns) - 1
 }
 
-// input is column for a property that the step that is being parsed reads.
+// input is like column, but also records the property as a pipeline input unless an earlier step
+// computes it.
 func (a *Aggregation) input(name string) int {
 	i := a.column(name)
-	if !a.made(name) {
+	if !a.isComputed(name) {
 		a.inputs[name] = true
 	}
 	return i
 }
 
-// row lets an expression read a row.
+// row returns an accessor through which an expression reads the row's properties by name.
 func (a *Aggregation) row(row []Cell) Row {
 	return func(name string) Cell {
-		if i, there := a.places[name]; there && i < len(row) {
+		if i, ok := a.columnIndex[name]; ok && i < len(row) {
 			return row[i]
 		}
 		return Cell{}
 	}
 }
 
-func put(row []Cell, i int, c Cell) []Cell {
+func setCell(row []Cell, i int, c Cell) []Cell {
 	for len(row) <= i {
 		row = append(row, Cell{})
 	}
@@ -90,10 +91,10 @@ func put(row []Cell, i int, c Cell) []Cell {
 }
 
 type applyStep struct {
-	passing
+	streamingStep
 	a    *Aggregation
 	e    *Expression
-	into int // -1: it is a FILTER
+	into int // destination column, or -1 for FILTER
 }
 
 func (s *applyStep) push(row []Cell) ([]Cell, bool) {
@@ -105,14 +106,14 @@ func (s *applyStep) push(row []Cell) ([]Cell, bool) {
 		v = Cell{} // arithmetic on a missing property
 	}
 	const small = 1 << 10
-	if n := v.size(); v.kind == hugeCell || n > small && n+rowSize(row) > rowMost {
-		s.a.held = heldMost + 1 // which ends all
+	if n := v.size(); v.kind == oversizedCell || n > small && n+rowSize(row) > maxRowBytes {
+		s.a.bufferedBytes = maxBufferedBytes + 1 // aborts the aggregation with ErrRows
 	}
-	return put(row, s.into, v), true
+	return setCell(row, s.into, v), true
 }
 
 type limitStep struct {
-	passing
+	streamingStep
 	offset, count int
 }
 
@@ -125,25 +126,25 @@ func (s *limitStep) push(row []Cell) ([]Cell, bool) {
 	return row, s.count >= 0
 }
 
-// Begin begins to look for the documents. read returns the value of a path in a document; for the path
-// * it is a list of names and values.
+// Begin sets up the document search. read must return the value at a path in a document, or, for the
+// path *, a list of alternating names and values.
 func (a *Aggregation) Begin(ix *Index, o Order, read func(key []byte, path string) Cell) error {
 	a.findPaths(ix, read)
-	o.Each = a.take
+	o.Each = a.pushHit
 	a.Request.Count = 1
 	found, err := a.Request.Search(ix, o)
 	if err != nil {
 		return err
 	}
-	a.found, a.source = found, found.Step
+	a.docSearch, a.source = found, found.Step
 	var names []string
 	for _, n := range found.q.yields {
 		names = append(names, n.name)
 	}
-	return a.knowAll(ix, names...)
+	return a.checkProperties(ix, names...)
 }
 
-// findPaths finds out what has to be read of each document.
+// findPaths determines which paths must be loaded from each document.
 func (a *Aggregation) findPaths(ix *Index, read func(key []byte, path string) Cell) {
 	a.read, a.paths = read, map[int]string{}
 	pathOf := func(name string) string {
@@ -167,10 +168,11 @@ func (a *Aggregation) findPaths(ix *Index, read func(key []byte, path string) Ce
 	}
 }
 
-// knowAll returns an error for a property that comes from nowhere: own are those of the search.
-func (a *Aggregation) knowAll(ix *Index, own ...string) error {
+// checkProperties returns an error if a step reads an undefined property. computed lists the properties
+// that the search itself provides.
+func (a *Aggregation) checkProperties(ix *Index, computed ...string) error {
 	for _, name := range a.columns {
-		known := !a.inputs[name] || ix.Field(name) >= 0 || strings.HasPrefix(name, "__") || slices.Contains(own, name)
+		known := !a.inputs[name] || ix.Field(name) >= 0 || strings.HasPrefix(name, "__") || slices.Contains(computed, name)
 		for _, l := range a.Load {
 			known = known || l.Name == name || l.Path == "*"
 		}
@@ -181,9 +183,9 @@ func (a *Aggregation) knowAll(ix *Index, own ...string) error {
 	return nil
 }
 
-// made reports whether a step makes a property.
-func (a *Aggregation) made(name string) bool {
-	i := a.places[name]
+// isComputed reports whether an APPLY or REDUCE step produces the property.
+func (a *Aggregation) isComputed(name string) bool {
+	i := a.columnIndex[name]
 	return slices.ContainsFunc(a.steps, func(s step) bool {
 		switch s := s.(type) {
 		case *applyStep:
@@ -195,13 +197,13 @@ func (a *Aggregation) made(name string) bool {
 	})
 }
 
-// take makes a row of a document that was found.
-func (a *Aggregation) take(key []byte, h *Hit) {
-	row := a.rowOf(key)
+// pushHit builds the row for a matching document and feeds it into the pipeline.
+func (a *Aggregation) pushHit(key []byte, h *Hit) {
+	row := a.loadRow(key)
 	if a.WithScores || a.inputs[scoreColumn] || a.loads(scoreColumn) {
 		row = a.putComputed(row, scoreColumn, h.Score)
 	}
-	for _, d := range a.found.Distances(h) {
+	for _, d := range a.docSearch.Distances(h) {
 		row = a.putComputed(row, d.Name, d.Far)
 	}
 	a.push(0, row)
@@ -212,18 +214,18 @@ func (a *Aggregation) loads(name string) bool {
 	return slices.ContainsFunc(a.Load, func(l Output) bool { return l.Path == name })
 }
 
-// putComputed puts a score or a distance into a row, also under the names that LOAD gives it.
+// putComputed stores a score or distance in a row, under its own name and any LOAD aliases.
 func (a *Aggregation) putComputed(row []Cell, name string, v float64) []Cell {
 	for _, l := range a.Load {
 		if l.Path == name {
-			row = put(row, a.column(l.Name), NumberCell(v))
+			row = setCell(row, a.column(l.Name), NumberCell(v))
 		}
 	}
-	return put(row, a.column(name), NumberCell(v))
+	return setCell(row, a.column(name), NumberCell(v))
 }
 
-// rowOf reads what the row of a document needs.
-func (a *Aggregation) rowOf(key []byte) []Cell {
+// loadRow reads the required fields of a document into a new row.
+func (a *Aggregation) loadRow(key []byte) []Cell {
 	row := make([]Cell, len(a.columns))
 	for i, path := range a.paths {
 		switch path {
@@ -232,7 +234,7 @@ func (a *Aggregation) rowOf(key []byte) []Cell {
 		case "*":
 			all, _ := a.read(key, path).List()
 			for k := 0; k+1 < len(all); k += 2 {
-				row = put(row, a.column(all[k].text), all[k+1])
+				row = setCell(row, a.column(all[k].text), all[k+1])
 			}
 		default:
 			row[i] = a.read(key, path)
@@ -241,49 +243,50 @@ func (a *Aggregation) rowOf(key []byte) []Cell {
 	return row
 }
 
-// push sends a row through the steps from number i on.
+// push sends a row through the pipeline, starting at step i.
 func (a *Aggregation) push(i int, row []Cell) {
 	for ; i < len(a.steps); i++ {
-		goesOn := false
-		if row, goesOn = a.steps[i].push(row); !goesOn {
+		proceed := false
+		if row, proceed = a.steps[i].push(row); !proceed {
 			return
 		}
 	}
 	a.out.add(row)
-	a.held += rowSize(row)
+	a.bufferedBytes += rowSize(row)
 }
 
-// ErrRows says that an aggregation would keep more than it may.
-var ErrRows = fmt.Errorf("the rows take more than %d MB: group them, load less, or set a LIMIT behind SORTBY", heldMost>>20)
+// ErrRows is returned when an aggregation exceeds the fixed memory limit for rows.
+var ErrRows = fmt.Errorf("the rows take more than %d MB: group them, load fewer fields, or add a LIMIT after SORTBY", maxBufferedBytes>>20)
 
-// ErrBudget says that an aggregation would keep more than its Budget.
-var ErrBudget = errors.New("OOM the rows of the query do not fit in 'maxmemory': group them, load less, or set a LIMIT behind SORTBY")
+// ErrBudget is returned when an aggregation's buffered rows exceed its Budget.
+var ErrBudget = errors.New("OOM the rows of the query do not fit in 'maxmemory': group them, load fewer fields, or add a LIMIT after SORTBY")
 
-// Step goes on as [Search.Step] does. The errors are ErrRows and ErrBudget, after which nothing goes on.
+// Step advances the aggregation like [Search.Step]. The only errors are ErrRows and ErrBudget; both
+// abort the aggregation.
 func (a *Aggregation) Step(more func() bool) (done bool, err error) {
-	limit := int(min(a.Budget, heldMost))
-	if done = a.step(func() bool { return a.held <= limit && more() }); a.held <= limit {
+	limit := int(min(a.Budget, maxBufferedBytes))
+	if done = a.step(func() bool { return a.bufferedBytes <= limit && more() }); a.bufferedBytes <= limit {
 		return done, nil
 	}
-	if err = ErrBudget; a.held > heldMost {
+	if err = ErrBudget; a.bufferedBytes > maxBufferedBytes {
 		err = ErrRows
 	}
-	a.steps, a.rows, a.out, a.found, a.source, a.held = nil, paged[[]Cell]{}, paged[[]Cell]{}, nil, nil, 0
+	a.steps, a.rows, a.out, a.docSearch, a.source, a.bufferedBytes = nil, paged[[]Cell]{}, paged[[]Cell]{}, nil, nil, 0
 	return true, err
 }
 
-// Memory returns about how many bytes the rows and groups take.
-func (a *Aggregation) Memory() int64 { return int64(a.held) }
+// Memory returns the approximate size of the buffered rows and groups in bytes.
+func (a *Aggregation) Memory() int64 { return int64(a.bufferedBytes) }
 
 // Pending returns how many rows [Aggregation.Rows] can return now. It may be called between steps.
-func (a *Aggregation) Pending() int { return a.out.n - a.given }
+func (a *Aggregation) Pending() int { return a.out.n - a.returned }
 
-// Searching reports whether documents are still being searched for.
-func (a *Aggregation) Searching() bool { return !a.ended }
+// Searching reports whether the document search is still running.
+func (a *Aggregation) Searching() bool { return !a.searchDone }
 
 func (a *Aggregation) step(more func() bool) (done bool) {
-	if !a.ended {
-		if a.ended = a.source(more); !a.ended {
+	if !a.searchDone {
+		if a.searchDone = a.source(more); !a.searchDone {
 			return false
 		}
 	}
@@ -291,18 +294,18 @@ func (a *Aggregation) step(more func() bool) (done bool) {
 		switch {
 		case a.next < a.rows.n:
 			row := a.rows.take(a.next)
-			a.held -= rowSize(row)
-			a.push(a.at, row)
+			a.bufferedBytes -= rowSize(row)
+			a.push(a.curStep, row)
 			a.next++
-		case a.at == len(a.steps):
+		case a.curStep == len(a.steps):
 			return true
 		default:
-			rows, done := a.steps[a.at].end(more)
+			rows, done := a.steps[a.curStep].flush(more)
 			if !done {
 				return false
 			}
 			a.rows, a.next = rows, 0
-			a.at++
+			a.curStep++
 		}
 		if !more() {
 			return false
@@ -310,22 +313,22 @@ func (a *Aggregation) step(more func() bool) (done bool) {
 	}
 }
 
-// Stop ends the search for documents. Step must still be called until it has done the steps with those that
-// were found.
+// Stop ends the document search early. The caller must keep calling Step until the pipeline has
+// processed the documents found so far.
 func (a *Aggregation) Stop() {
-	a.ended = true
+	a.searchDone = true
 }
 
-// Searches returns that for the documents, for FT.PROFILE.
-func (a *Aggregation) Searches() []*Search { return []*Search{a.found} }
+// Searches returns the underlying document search, for FT.PROFILE.
+func (a *Aggregation) Searches() []*Search { return []*Search{a.docSearch} }
 
-// Rows returns the next rows, all of them with a negative count, and whether there are more. A row has
-// names and values in turn.
+// Rows returns up to count result rows (all if count is negative) and reports whether any remain. Each
+// row alternates names and values.
 func (a *Aggregation) Rows(count int) (rows [][]Cell, more bool) {
-	for ; a.given < a.out.n && len(rows) != count; a.given++ {
+	for ; a.returned < a.out.n && len(rows) != count; a.returned++ {
 		var all []Cell
-		row := a.out.take(a.given)
-		a.held -= rowSize(row)
+		row := a.out.take(a.returned)
+		a.bufferedBytes -= rowSize(row)
 		for i, c := range row {
 			if c.There() && !slices.Contains(a.hidden, i) {
 				all = append(all, TextCell(a.columns[i]), c)
@@ -333,8 +336,8 @@ func (a *Aggregation) Rows(count int) (rows [][]Cell, more bool) {
 		}
 		rows = append(rows, all)
 	}
-	return rows, a.given < a.out.n
+	return rows, a.returned < a.out.n
 }
 
-// Total is how many rows there are.
+// Total returns the number of result rows.
 func (a *Aggregation) Total() int { return a.out.n }

@@ -6,23 +6,24 @@ import (
 	"strings"
 )
 
-// A row goes through all steps, with all its columns, before other clients get their turn.
-const stepsMax, columnsMax = 256, 2048
+// These limits bound latency, because a row passes through the whole pipeline without yielding to other
+// clients.
+const maxSteps, maxColumns = 256, 2048
 
-// ParseAggregation reads what follows the name of the index in FT.AGGREGATE.
+// ParseAggregation parses the FT.AGGREGATE arguments after the index name.
 func ParseAggregation(args [][]byte, set *Settings) (*Aggregation, error) {
 	a := newAggregation(args[0], set)
-	w := &words{args[1:]}
-	for len(w.left) > 0 {
-		known, err := a.clause(w)
+	w := &argReader{args[1:]}
+	for len(w.rest) > 0 {
+		known, err := a.parseClause(w)
 		if err == nil && !known {
-			known, err = a.general(w)
+			known, err = a.parseCommonOption(w)
 		}
 		if err != nil {
 			return nil, err
 		}
 		if !known {
-			return nil, fmt.Errorf("Unknown argument `%.64s` at position %d for <main>", w.left[0], len(args)-len(w.left))
+			return nil, fmt.Errorf("Unknown argument `%.64s` at position %d for <main>", w.rest[0], len(args)-len(w.rest))
 		}
 	}
 	a.options.Dialect = a.Dialect
@@ -30,77 +31,77 @@ func ParseAggregation(args [][]byte, set *Settings) (*Aggregation, error) {
 }
 
 func newAggregation(text []byte, set *Settings) *Aggregation {
-	return &Aggregation{Request: set.request(text), places: map[string]int{}, inputs: map[string]bool{}, ReadCount: 1000, MaxIdle: set.MaxIdle, Budget: heldMost}
+	return &Aggregation{Request: set.request(text), columnIndex: map[string]int{}, inputs: map[string]bool{}, ReadCount: 1000, MaxIdle: set.MaxIdle, Budget: maxBufferedBytes}
 }
 
-// general reads options that FT.SEARCH has, too.
-func (a *Aggregation) general(w *words) (known bool, err error) {
+// parseCommonOption parses an option shared with FT.SEARCH.
+func (a *Aggregation) parseCommonOption(w *argReader) (known bool, err error) {
 	for _, name := range []string{"TIMEOUT", "FORMAT"} {
-		if strings.EqualFold(string(w.left[0]), name) {
-			return a.Request.option(w)
+		if strings.EqualFold(string(w.rest[0]), name) {
+			return a.Request.parseReplyOption(w)
 		}
 	}
-	if w.take("VERBATIM") {
+	if w.accept("VERBATIM") {
 		a.options.Verbatim = true
 		return true, nil
 	}
-	return a.Request.query(w)
+	return a.Request.parseQueryOption(w)
 }
 
-// clause reads a step, or an option about rows.
-func (a *Aggregation) clause(w *words) (known bool, err error) {
+// parseClause parses a pipeline step, LOAD, ADDSCORES or WITHCURSOR.
+func (a *Aggregation) parseClause(w *argReader) (known bool, err error) {
 	switch {
-	case w.take("LOAD"):
-		err = a.load(w)
-	case w.take("ADDSCORES"):
+	case w.accept("LOAD"):
+		err = a.parseLoad(w)
+	case w.accept("ADDSCORES"):
 		a.WithScores = true
 		a.column("__score")
-	case w.take("WITHCURSOR"):
+	case w.accept("WITHCURSOR"):
 		a.Cursor = true
 		for err == nil {
-			if w.take("COUNT") {
-				a.ReadCount, err = w.whole("COUNT", 1, math.MaxInt32)
-			} else if w.take("MAXIDLE") {
+			if w.accept("COUNT") {
+				a.ReadCount, err = w.integer("COUNT", 1, math.MaxInt32)
+			} else if w.accept("MAXIDLE") {
 				var ms int
-				ms, err = w.whole("MAXIDLE", 1, math.MaxInt32)
+				ms, err = w.integer("MAXIDLE", 1, math.MaxInt32)
 				a.MaxIdle = min(a.MaxIdle, int64(ms))
 			} else {
 				break
 			}
 		}
-	case w.take("APPLY"):
-		err = a.apply(w)
-	case w.take("FILTER"):
+	case w.accept("APPLY"):
+		err = a.parseApply(w)
+	case w.accept("FILTER"):
 		var text string
 		if text, err = w.value("FILTER"); err == nil {
-			err = a.expression(text, -1)
+			err = a.addExpressionStep(text, -1)
 		}
-	case w.take("GROUPBY"):
-		err = a.groupBy(w)
-	case w.take("SORTBY"):
-		err = a.sortBy(w)
-	case w.take("LIMIT"):
+	case w.accept("GROUPBY"):
+		err = a.parseGroupBy(w)
+	case w.accept("SORTBY"):
+		err = a.parseSortBy(w)
+	case w.accept("LIMIT"):
 		s := &limitStep{}
-		if s.offset, err = w.whole("LIMIT", 0, math.MaxInt32); err == nil {
-			s.count, err = w.whole("LIMIT", 0, math.MaxInt32)
+		if s.offset, err = w.integer("LIMIT", 0, math.MaxInt32); err == nil {
+			s.count, err = w.integer("LIMIT", 0, math.MaxInt32)
 		}
-		if n := len(a.steps); n > 0 { // a SORTBY just before needs to keep no more rows than these
+		if n := len(a.steps); n > 0 { // push the limit down into a directly preceding SORTBY
 			if before, ok := a.steps[n-1].(*sortStep); ok {
-				before.most = s.offset + s.count
+				before.limit = s.offset + s.count
 			}
 		}
 		a.steps = append(a.steps, s)
 	default:
 		return false, nil
 	}
-	if err == nil && (len(a.steps) > stepsMax || len(a.columns) > columnsMax) {
-		err = fmt.Errorf("An aggregation has at most %d steps and %d properties", stepsMax, columnsMax)
+	if err == nil && (len(a.steps) > maxSteps || len(a.columns) > maxColumns) {
+		err = fmt.Errorf("An aggregation can have at most %d steps and %d properties", maxSteps, maxColumns)
 	}
 	return true, err
 }
 
-func (a *Aggregation) load(w *words) error {
-	if w.take("*") {
+func (a *Aggregation) parseLoad(w *argReader) error {
+	if w.accept("*") {
 		a.Load = append(a.Load, Output{"*", "*"})
 		return nil
 	}
@@ -108,7 +109,7 @@ func (a *Aggregation) load(w *words) error {
 	if err != nil {
 		return err
 	}
-	out, err := outputs(all)
+	out, err := parseOutputs(all)
 	for _, o := range out {
 		o.Path, o.Name = strings.TrimPrefix(o.Path, "@"), strings.TrimPrefix(o.Name, "@")
 		a.Load = append(a.Load, o)
@@ -117,8 +118,8 @@ func (a *Aggregation) load(w *words) error {
 	return err
 }
 
-// expression adds a step that computes a value, or with into -1 filters by it.
-func (a *Aggregation) expression(text string, into int) error {
+// addExpressionStep adds an APPLY step that writes to column into, or a FILTER step if into is -1.
+func (a *Aggregation) addExpressionStep(text string, into int) error {
 	e, err := ParseExpression(text)
 	if err != nil {
 		return err
@@ -130,21 +131,21 @@ func (a *Aggregation) expression(text string, into int) error {
 	return nil
 }
 
-func (a *Aggregation) apply(w *words) error {
+func (a *Aggregation) parseApply(w *argReader) error {
 	text, err := w.value("APPLY")
 	if err != nil {
 		return err
 	}
 	name := text
-	if w.take("AS") {
+	if w.accept("AS") {
 		if name, err = w.value("AS"); err != nil {
 			return err
 		}
 	}
-	return a.expression(text, a.column(name))
+	return a.addExpressionStep(text, a.column(name))
 }
 
-func (a *Aggregation) groupBy(w *words) error {
+func (a *Aggregation) parseGroupBy(w *argReader) error {
 	names, err := w.list("GROUPBY")
 	if err != nil {
 		return err
@@ -156,9 +157,9 @@ func (a *Aggregation) groupBy(w *words) error {
 		}
 		s.by = append(s.by, a.input(name[1:]))
 	}
-	for w.take("REDUCE") {
+	for w.accept("REDUCE") {
 		r, alias, err := a.parseReducer(w)
-		if err == nil && w.take("AS") {
+		if err == nil && w.accept("AS") {
 			alias, err = w.value("AS")
 		}
 		if err != nil {
@@ -170,15 +171,15 @@ func (a *Aggregation) groupBy(w *words) error {
 	return nil
 }
 
-// sortMost is how many rows SORTBY alone keeps.
-const sortMost = 10
+// defaultSortLimit is the number of rows SORTBY keeps without MAX or LIMIT.
+const defaultSortLimit = 10
 
-func (a *Aggregation) sortBy(w *words) error {
+func (a *Aggregation) parseSortBy(w *argReader) error {
 	names, err := w.list("SORTBY")
 	if err != nil {
 		return err
 	}
-	s := &sortStep{a: a, most: sortMost}
+	s := &sortStep{a: a, limit: defaultSortLimit}
 	for _, name := range names {
 		switch {
 		case strings.HasPrefix(name, "@"):
@@ -189,9 +190,9 @@ func (a *Aggregation) sortBy(w *words) error {
 			return fmt.Errorf("MISSING ASC or DESC after sort field (%s)", name)
 		}
 	}
-	if w.take("MAX") {
-		if s.most, err = w.whole("MAX", 0, math.MaxInt32); s.most == 0 {
-			s.most = math.MaxInt32 / 4
+	if w.accept("MAX") {
+		if s.limit, err = w.integer("MAX", 0, math.MaxInt32); s.limit == 0 {
+			s.limit = math.MaxInt32 / 4
 		}
 	}
 	a.steps = append(a.steps, s)

@@ -9,17 +9,18 @@ import (
 )
 
 const (
-	// heldMost is how many bytes the rows of one aggregation take at most, so that no query takes
-	// the memory of the server.
-	heldMost = 1 << 30
-	// rowMost is how many bytes one row may have when a value is computed: format can make a text
-	// twice as long in each step.
-	rowMost = 64 << 20
-	// splitMost is how many bytes of a text are split: a part takes many times its letters.
-	splitMost = 4 << 20
+	// maxBufferedBytes limits the rows buffered by one aggregation, so that a single query cannot
+	// exhaust the server's memory.
+	maxBufferedBytes = 1 << 30
+	// maxRowBytes limits the size of a row with computed values, because format() can double a string's
+	// length in every step.
+	maxRowBytes = 64 << 20
+	// maxSplitBytes limits the input of split(), because each resulting cell can be many times larger
+	// than its text.
+	maxSplitBytes = 4 << 20
 )
 
-// size is about how many bytes the cell takes.
+// size returns the approximate size of the cell in bytes.
 func (c *Cell) size() int {
 	n := int(unsafe.Sizeof(*c)) + len(c.text)
 	for i := range c.list {
@@ -28,7 +29,7 @@ func (c *Cell) size() int {
 	return n
 }
 
-// Bytes that a group, one of its reducers and an entry of a map take besides their cells.
+// Overhead in bytes, excluding cells, of a group, a per-group reducer and a map entry.
 const groupOverhead, reducerOverhead, entryOverhead = 128, 96, 48
 
 func rowSize(row []Cell) int {
@@ -39,16 +40,17 @@ func rowSize(row []Cell) int {
 	return n
 }
 
-// sortStep keeps the first rows: a heap with the last on top, from which they are taken at the end.
+// sortStep implements SORTBY as a stable top-k sort. It keeps a bounded heap whose root is the row that
+// sorts last, and heapsorts it on flush.
 type sortStep struct {
-	a     *Aggregation
-	by    []int
-	desc  []bool
-	most  int
-	rows  paged[[]Cell]
-	order paged[int] // when each of them came
-	came  int
-	left  int // in the heap; those behind are in order
+	a       *Aggregation
+	by      []int
+	desc    []bool
+	limit   int
+	rows    paged[[]Cell]
+	order   paged[int] // arrival sequence number of each row, to break ties
+	seq     int
+	heapLen int // rows still in the heap; rows after them are sorted
 }
 
 func (s *sortStep) compare(a, b []Cell) int {
@@ -65,7 +67,7 @@ func (s *sortStep) compare(a, b []Cell) int {
 	return 0
 }
 
-func (s *sortStep) Len() int { return s.left }
+func (s *sortStep) Len() int { return s.heapLen }
 
 func (s *sortStep) Less(i, j int) bool {
 	if c := s.compare(*s.rows.at(i), *s.rows.at(j)); c != 0 {
@@ -81,40 +83,40 @@ func (s *sortStep) Swap(i, j int) {
 
 func (s *sortStep) Push(row any) {
 	s.rows.add(row.([]Cell))
-	s.order.add(s.came)
-	s.left++
+	s.order.add(s.seq)
+	s.heapLen++
 }
 
-// Pop leaves the last row behind the heap.
+// Pop shrinks the heap and leaves the popped row in place, as heapsort does.
 func (s *sortStep) Pop() any {
-	s.left--
+	s.heapLen--
 	return nil
 }
 
 func (s *sortStep) push(row []Cell) ([]Cell, bool) {
-	s.came++
+	s.seq++
 	switch {
-	case s.left < s.most:
+	case s.heapLen < s.limit:
 		heap.Push(s, row)
-		s.a.held += rowSize(row)
-	case s.most > 0 && s.compare(row, *s.rows.at(0)) < 0:
-		s.a.held += rowSize(row) - rowSize(*s.rows.at(0))
-		*s.rows.at(0), *s.order.at(0) = row, s.came
+		s.a.bufferedBytes += rowSize(row)
+	case s.limit > 0 && s.compare(row, *s.rows.at(0)) < 0:
+		s.a.bufferedBytes += rowSize(row) - rowSize(*s.rows.at(0))
+		*s.rows.at(0), *s.order.at(0) = row, s.seq
 		heap.Fix(s, 0)
 	}
 	return nil, false
 }
 
-func (s *sortStep) end(more func() bool) (rows paged[[]Cell], done bool) {
-	for s.left > 0 {
-		if heap.Pop(s); s.left%16 == 0 && !more() {
+func (s *sortStep) flush(more func() bool) (rows paged[[]Cell], done bool) {
+	for s.heapLen > 0 {
+		if heap.Pop(s); s.heapLen%16 == 0 && !more() {
 			return rows, false
 		}
 	}
 	return s.rows, true
 }
 
-// groupStep gathers rows with equal properties, in the order in which they came first.
+// groupStep implements GROUPBY. It emits groups in order of first appearance.
 type groupStep struct {
 	a        *Aggregation
 	by       []int
@@ -123,61 +125,61 @@ type groupStep struct {
 	groups   map[string]*group
 	order    paged[*group]
 	rows     paged[[]Cell]
-	name     []byte // of the group of the last row
+	keyBuf   []byte // scratch buffer for the current row's group key
 }
 
 type group struct {
-	values []Cell
-	sums   []gatherer
+	values       []Cell
+	accumulators []accumulator
 }
 
-// appendName appends bytes that only equal cells have.
-func (c Cell) appendName(b []byte) []byte {
+// appendGroupKey appends an encoding of c that is identical only for equal cells.
+func (c Cell) appendGroupKey(b []byte) []byte {
 	text := c.String()
 	b = binary.AppendUvarint(append(b, byte(bit.Of(c.There()))), uint64(len(text)))
 	b = binary.AppendUvarint(append(b, text...), uint64(len(c.list)))
 	for _, one := range c.list {
-		b = one.appendName(b)
+		b = one.appendGroupKey(b)
 	}
 	return b
 }
 
 func (s *groupStep) push(row []Cell) ([]Cell, bool) {
-	s.name = s.name[:0]
+	s.keyBuf = s.keyBuf[:0]
 	for _, by := range s.by {
-		s.name = cellAt(row, by).appendName(s.name)
+		s.keyBuf = cellAt(row, by).appendGroupKey(s.keyBuf)
 	}
-	g := s.groups[string(s.name)]
+	g := s.groups[string(s.keyBuf)]
 	if g == nil {
 		g = &group{}
 		for _, by := range s.by {
 			g.values = append(g.values, cellAt(row, by))
 		}
 		for _, r := range s.reducers {
-			g.sums = append(g.sums, r())
+			g.accumulators = append(g.accumulators, r())
 		}
-		s.groups[string(s.name)] = g
+		s.groups[string(s.keyBuf)] = g
 		s.order.add(g)
-		s.a.held += len(s.name) + rowSize(g.values) + groupOverhead + len(g.sums)*reducerOverhead
+		s.a.bufferedBytes += len(s.keyBuf) + rowSize(g.values) + groupOverhead + len(g.accumulators)*reducerOverhead
 	}
-	for _, sum := range g.sums {
-		sum.add(row)
+	for _, acc := range g.accumulators {
+		acc.add(row)
 	}
 	return nil, false
 }
 
-func (s *groupStep) end(more func() bool) (rows paged[[]Cell], done bool) {
+func (s *groupStep) flush(more func() bool) (rows paged[[]Cell], done bool) {
 	for s.rows.n < s.order.n {
 		g := *s.order.at(s.rows.n)
 		var row []Cell
 		for i, by := range s.by {
-			row = put(row, by, g.values[i])
+			row = setCell(row, by, g.values[i])
 		}
-		for i, sum := range g.sums {
-			row = put(row, s.into[i], sum.result())
+		for i, acc := range g.accumulators {
+			row = setCell(row, s.into[i], acc.result())
 		}
 		s.rows.add(row)
-		if s.a.held += rowSize(row); !more() {
+		if s.a.bufferedBytes += rowSize(row); !more() {
 			return rows, false
 		}
 	}

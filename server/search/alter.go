@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// Extend gives the index a definition with more fields. Its documents stay, and have no values in the new
-// fields until they are put again. It returns false, and leaves an empty index, if the definition also changes
-// an existing field.
+// Extend switches the index to a definition with additional fields. Existing documents have no values
+// in those fields until they are reindexed. If the definition also changes an existing field, Extend
+// empties the index and returns false.
 func (ix *Index) Extend(d *Definition) (kept bool) {
 	ix.StopCompaction()
 	old := ix.Definition
@@ -21,11 +21,11 @@ func (ix *Index) Extend(d *Definition) (kept bool) {
 	return true
 }
 
-// addFields allocates the state of the fields that have none yet.
+// addFields allocates per-field state for newly defined fields.
 func (ix *Index) addFields() {
 	for i := len(ix.numbers); i < len(ix.Fields); i++ {
 		ix.numbers, ix.vectors, ix.shapes = append(ix.numbers, nil), append(ix.vectors, nil), append(ix.shapes, nil)
-		ix.parsed, ix.loose, ix.Failures.Field = append(ix.parsed, nil), append(ix.loose, nil), append(ix.Failures.Field, Failure{})
+		ix.parsed, ix.detachedVectors, ix.Failures.Field = append(ix.parsed, nil), append(ix.detachedVectors, nil), append(ix.Failures.Field, Failure{})
 		ix.starts = append(ix.starts, nil)
 		switch f := &ix.Fields[i]; f.Type {
 		case Numeric, Geo:
@@ -38,13 +38,13 @@ func (ix *Index) addFields() {
 	}
 }
 
-// UpToDate reports whether a document has been put since the last [Index.Extend].
+// UpToDate reports whether a document has been indexed since the last [Index.Extend].
 func (ix *Index) UpToDate(key []byte) bool {
-	n, _, there := ix.docs.find(key)
-	return there && n >= ix.extendedAt
+	n, _, ok := ix.docs.find(key)
+	return ok && n >= ix.extendedAt
 }
 
-// Concerns reports whether the fields from number first on would index anything of a document.
+// Concerns reports whether any field in d.Fields[first:] affects how doc is indexed.
 func (d *Definition) Concerns(doc *Document, first int) bool {
 	for i := first; i < len(d.Fields); i++ {
 		if v := &doc.Values[i]; v.There || v.Wrong != "" || d.Fields[i].IndexMissing {
@@ -54,12 +54,12 @@ func (d *Definition) Concerns(doc *Document, first int) bool {
 	return false
 }
 
-// Uses reports whether the result of a search depends on a field from number first on.
+// Uses reports whether the search result depends on a field with index >= first.
 func (s *Search) Uses(first int) bool {
 	uses := s.o.By >= first || s.q.nearest != nil && s.q.nearest.field >= first
 	s.q.root.each(func(n *node) {
 		fields := n.fields
-		if len(n.kids) == 0 && n.hasWords() {
+		if len(n.children) == 0 && n.hasWords() {
 			fields = s.plan.textFields(n)
 		}
 		uses = uses || slices.ContainsFunc(fields, func(i int) bool { return i >= first })
@@ -67,8 +67,8 @@ func (s *Search) Uses(first int) bool {
 	return uses
 }
 
-// FilterReads reports whether FILTER refers to one of these fields by a name that is not its path. Adding it
-// may change which documents belong to the index.
+// FilterReads reports whether the FILTER expression refers to one of the fields by its alias. Adding
+// such a field may change which documents belong to the index.
 func (d *Definition) FilterReads(fields []Field) bool {
 	return d.filter != nil && slices.ContainsFunc(fields, func(f Field) bool {
 		return f.Name != f.Path && slices.Contains(d.filter.names, f.Name)

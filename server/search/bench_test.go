@@ -11,7 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/growth"
 )
 
-// zipf returns texts of words that are as frequent as those of a language.
+// zipf returns a generator of texts with Zipf-distributed word frequencies, as in natural language.
 func zipf(rnd *rand.Rand, words int) func() string {
 	z := rand.NewZipf(rnd, 1.1, 4, 49999)
 	return func() string {
@@ -37,7 +37,7 @@ func BenchmarkPut(b *testing.B) {
 			ix := NewIndex(definition(b, "SCHEMA title TEXT city TAG tags TAG price NUMERIC year NUMERIC"))
 			docs, size := make([]*Document, 1<<14), 0
 			for i := range docs {
-				docs[i] = hashOf(text(), fmt.Sprint("city", rnd.IntN(500)), fmt.Sprint("a", rnd.IntN(50), ",b", rnd.IntN(50)), fmt.Sprint(rnd.IntN(100000)), fmt.Sprint(1950+rnd.IntN(70)))
+				docs[i] = hashDoc(text(), fmt.Sprint("city", rnd.IntN(500)), fmt.Sprint("a", rnd.IntN(50), ",b", rnd.IntN(50)), fmt.Sprint(rnd.IntN(100000)), fmt.Sprint(1950+rnd.IntN(70)))
 				for _, v := range docs[i].Values {
 					size += len(v.Texts[0])
 				}
@@ -56,13 +56,13 @@ func BenchmarkPut(b *testing.B) {
 	}
 }
 
-// BenchmarkSearch looks in a million documents for tags that one document in ten, a hundred or ten thousand has, and
-// for ranges of numbers. best-ns/op is the quickest search: what other programs do does not count.
+// BenchmarkSearch queries a million documents by numeric range and by tags with 10%, 1% and 0.01%
+// selectivity. best-ns/op is the fastest run, which excludes noise from other processes.
 func BenchmarkSearch(b *testing.B) {
 	rnd := rand.New(rand.NewPCG(1, 1))
 	ix := NewIndex(definition(b, "SCHEMA kind TAG city TAG street TAG price NUMERIC weight NUMERIC"))
 	for i := range 1000000 {
-		if err := ix.Put(fmt.Appendf(nil, "doc:%d", i), hashOf(fmt.Sprint("k", rnd.IntN(10)), fmt.Sprint("c", rnd.IntN(100)), fmt.Sprint("s", rnd.IntN(10000)),
+		if err := ix.Put(fmt.Appendf(nil, "doc:%d", i), hashDoc(fmt.Sprint("k", rnd.IntN(10)), fmt.Sprint("c", rnd.IntN(100)), fmt.Sprint("s", rnd.IntN(10000)),
 			fmt.Sprint(rnd.IntN(1000)), fmt.Sprint(rnd.Float64()))); err != nil {
 			b.Fatal(err)
 		}

@@ -5,55 +5,58 @@ import (
 	"math"
 )
 
-// columns have the values of one field, by document.
+// columns is the columnar store of one field. It maps document IDs to values.
 type columns struct {
-	mem   *memory
-	pages []column // of pageDocs documents each
-	bytes int64    // that they take
+	mem   *arena
+	pages []column // each covers pageDocs documents
+	bytes int64    // total size of the pages
 }
 
-// column has the values of pageDocs documents. As long as documents are added, it has numbers as they are. Then
-// it is packed, if they are whole numbers, or have few digits behind the point, and lie near to each other: it has
-// the difference of each to the lowest. That takes less memory, and a range is found faster.
+// column holds the values of pageDocs consecutive documents. It stores raw float64s while it fills. It
+// is then packed with frame-of-reference encoding if the values have few decimal places and a narrow
+// range: each value becomes a code, its offset from the minimum. Packing saves memory and speeds up
+// range scans.
 type column struct {
-	ref    uint32 // 0: no document there has a value
-	width  uint8  // bytes of a value; looseWidth: it is not packed
-	digits uint8  // behind the point
-	gaps   bool   // not all documents have a value
-	lists  bool   // some may have several
-	top    uint32 // the largest difference
-	base   int64  // the lowest value, times the power of ten of digits
+	ref         uint32 // 0 if no document in the page has a value
+	width       uint8  // bytes per value; rawWidth if not packed
+	digits      uint8  // decimal places
+	hasMissing  bool   // some documents have no value
+	multiValued bool   // some documents may have multiple values
+	maxCode     uint32 // largest offset from base
+	base        int64  // minimum value, scaled by 10^digits
 }
 
 const (
-	looseWidth = 8
-	digitsMost = 4
-	// wholeMost is up to where whole numbers are packed: a float64 has them all, and roundedTo is exact.
-	wholeMost = 1 << 51
+	rawWidth    = 8
+	maxDecimals = 4
+	// maxPackedInt bounds the magnitude of packed integers, so that a float64 represents each one and
+	// scaleToInt is exact.
+	maxPackedInt = 1 << 51
 )
 
-// loose has the values of a column that is not packed. NaN is none, or several: see several.
-type loose [pageDocs]float64
+// rawColumn holds the values of an unpacked column. A NaN means no value or multiple values; see
+// multiValueRef.
+type rawColumn [pageDocs]float64
 
 const (
-	// severalBits, with a reference below, stand for several values.
-	severalBits = 0x7ff9_0000_0000_0000
-	noNumber    = 0x7ff8_0000_0000_0001
+	// multiValueBits is a NaN box whose low 32 bits reference an array of values.
+	multiValueBits   = 0x7ff9_0000_0000_0000
+	missingValueBits = 0x7ff8_0000_0000_0001
 )
 
-func several(v float64) (ref uint32, ok bool) {
+func multiValueRef(v float64) (ref uint32, ok bool) {
 	b := math.Float64bits(v)
-	return uint32(b), b&^math.MaxUint32 == severalBits
+	return uint32(b), b&^math.MaxUint32 == multiValueBits
 }
 
 func powerOfTen(digits uint8) float64 {
-	return [digitsMost + 1]float64{1, 10, 100, 1000, 10000}[digits]
+	return [maxDecimals + 1]float64{1, 10, 100, 1000, 10000}[digits]
 }
 
-// size is what a column takes, in bytes.
+// size returns the size of the column in bytes.
 func (p *column) size() int { return int(p.width) * pageDocs }
 
-// column returns the values of the documents around n; nil: none has any.
+// column returns the page containing document n, or nil if that page has no values.
 func (c *columns) column(n uint32) *column {
 	if i := int(n >> docsShift); i < len(c.pages) && c.pages[i].ref != 0 {
 		return &c.pages[i]
@@ -61,28 +64,29 @@ func (c *columns) column(n uint32) *column {
 	return nil
 }
 
-func (c *columns) loose(p *column) *loose             { return (*loose)(c.mem.at(p.ref)) }
+func (c *columns) raw(p *column) *rawColumn           { return (*rawColumn)(c.mem.at(p.ref)) }
 func (c *columns) codes1(p *column) *[pageDocs]uint8  { return (*[pageDocs]uint8)(c.mem.at(p.ref)) }
 func (c *columns) codes2(p *column) *[pageDocs]uint16 { return (*[pageDocs]uint16)(c.mem.at(p.ref)) }
 func (c *columns) codes4(p *column) *[pageDocs]uint32 { return (*[pageDocs]uint32)(c.mem.at(p.ref)) }
 
-// get returns the value of a document: NaN if it has none or several.
+// get returns the value of document n, or NaN if it has no value or multiple values.
 func (c *columns) get(n uint32) float64 {
 	p := c.column(n)
 	if p == nil {
 		return math.NaN()
 	}
-	if p.width == looseWidth {
-		return c.loose(p)[n&(pageDocs-1)]
+	if p.width == rawWidth {
+		return c.raw(p)[n&(pageDocs-1)]
 	}
 	code := c.code(p, n)
-	if code > int64(p.top) {
+	if code > int64(p.maxCode) {
 		return math.NaN()
 	}
 	return float64(p.base+code) / powerOfTen(p.digits)
 }
 
-// code returns how far the value of a document in a packed column is from the lowest; more than p.top if it has none.
+// code returns the offset from p.base of document n's value in a packed column. The result exceeds
+// p.maxCode if there is no value.
 func (c *columns) code(p *column, n uint32) int64 {
 	bits := n & (pageDocs - 1) * uint32(p.width) * 8
 	word := *(*uint64)(c.mem.at(p.ref + bits/64))
@@ -95,7 +99,7 @@ func (c *columns) each(n uint32, visit func(v float64) bool) bool {
 	if v == v {
 		return visit(v)
 	}
-	ref, ok := several(v)
+	ref, ok := multiValueRef(v)
 	if !ok {
 		return true
 	}
@@ -108,7 +112,7 @@ func (c *columns) each(n uint32, visit func(v float64) bool) bool {
 	return true
 }
 
-// first returns one value of a document: what it is sorted by.
+// first returns the first value of document n, which is its sort key.
 func (c *columns) first(n uint32) (v float64) {
 	v = math.NaN()
 	c.each(n, func(first float64) bool { v = first; return false })
@@ -118,28 +122,28 @@ func (c *columns) first(n uint32) (v float64) {
 // maxColumnValues is how many values of one document fit in the largest allocation, after their count.
 const maxColumnValues = maxUnits - 1
 
-// assign gives a document, younger than all before, its values.
+// assign stores the values of document n, which must be the highest ID so far.
 func (c *columns) assign(n uint32, values []float64) {
 	if len(values) == 0 {
 		return
 	}
 	v := values[0]
 	if len(values) > 1 {
-		ref, _ := c.mem.take(8 + 8*len(values))
+		ref, _ := c.mem.alloc(8 + 8*len(values))
 		b := c.mem.bytes(ref, 8+8*len(values))
 		binary.LittleEndian.PutUint32(b, uint32(len(values)))
 		for i, v := range values {
 			binary.LittleEndian.PutUint64(b[8+8*i:], math.Float64bits(v))
 		}
-		v = math.Float64frombits(severalBits | uint64(ref))
+		v = math.Float64frombits(multiValueBits | uint64(ref))
 	}
 	c.store(n, v)
 	if p := c.column(n); len(values) > 1 {
-		p.lists = true
+		p.multiValued = true
 	}
 }
 
-// store is assign for one value.
+// store is like assign for a single value.
 func (c *columns) store(n uint32, v float64) {
 	i := int(n >> docsShift)
 	if i >= len(c.pages) {
@@ -150,23 +154,23 @@ func (c *columns) store(n uint32, v float64) {
 	}
 	p := &c.pages[i]
 	if p.ref == 0 {
-		*p = column{width: looseWidth}
-		p.ref, _ = c.mem.take(p.size())
+		*p = column{width: rawWidth}
+		p.ref, _ = c.mem.alloc(p.size())
 		c.bytes += int64(p.size())
-		for i := range c.loose(p) {
-			c.loose(p)[i] = math.Float64frombits(noNumber)
+		for i := range c.raw(p) {
+			c.raw(p)[i] = math.Float64frombits(missingValueBits)
 		}
 	}
-	c.loose(p)[n&(pageDocs-1)] = v
+	c.raw(p)[n&(pageDocs-1)] = v
 }
 
-// forget takes the value of a document out.
-func (c *columns) forget(n uint32) {
+// clearValue marks document n as having no value.
+func (c *columns) clearValue(n uint32) {
 	p, at := c.column(n), n&(pageDocs-1)
 	if p == nil {
 		return
 	}
-	p.gaps = true
+	p.hasMissing = true
 	switch p.width {
 	case 1:
 		c.codes1(p)[at] = math.MaxUint8
@@ -175,68 +179,69 @@ func (c *columns) forget(n uint32) {
 	case 4:
 		c.codes4(p)[at] = math.MaxUint32
 	default:
-		c.loose(p)[at] = math.Float64frombits(noNumber)
+		c.raw(p)[at] = math.Float64frombits(missingValueBits)
 	}
 }
 
-// unset forgets the values of a document that dies. One alone may stay, since nobody looks at it.
+// unset frees the value array of a removed document. A single inline value is left in place, because
+// queries ignore dead documents.
 func (c *columns) unset(n uint32) {
-	if ref, ok := several(c.get(n)); ok {
+	if ref, ok := multiValueRef(c.get(n)); ok {
 		count := binary.LittleEndian.Uint32(c.mem.bytes(ref, 4))
-		c.mem.give(ref, int(8+8*count))
-		c.forget(n)
+		c.mem.release(ref, int(8+8*count))
+		c.clearValue(n)
 	}
 }
 
-// dropPage gives back the values of documents that are all dead.
+// dropPage frees page i, whose documents are all dead.
 func (c *columns) dropPage(i int) {
 	if i < len(c.pages) && c.pages[i].ref != 0 {
-		c.mem.give(c.pages[i].ref, c.pages[i].size())
+		c.mem.release(c.pages[i].ref, c.pages[i].size())
 		c.bytes -= int64(c.pages[i].size())
 		c.pages[i] = column{}
 	}
 }
 
-// roundedTo returns v times a power of ten as a whole number; false if there is more to it.
-func roundedTo(v, power float64) (whole int64, exact bool) {
+// scaleToInt returns v*power as an integer and reports whether the conversion is lossless.
+func scaleToInt(v, power float64) (scaled int64, exact bool) {
 	x := v * power
-	if !(x > -wholeMost && x < wholeMost) {
+	if !(x > -maxPackedInt && x < maxPackedInt) {
 		return 0, false
 	}
-	whole = int64(math.RoundToEven(x))
-	return whole, math.Float64bits(float64(whole)/power) == math.Float64bits(v)
+	scaled = int64(math.RoundToEven(x))
+	return scaled, math.Float64bits(float64(scaled)/power) == math.Float64bits(v)
 }
 
-// pack makes a column smaller, if that loses nothing.
+// pack compresses a column if that can be done losslessly.
 func (c *columns) pack(p *column) {
-	if p.ref == 0 || p.width != looseWidth {
+	if p.ref == 0 || p.width != rawWidth {
 		return
 	}
-	var wholes [pageDocs]int64
+	var ints [pageDocs]int64
 	const gap = math.MaxInt64
-	digits, least, most, gaps := uint8(0), int64(gap), int64(-gap), false
-	values := c.loose(p)
+	digits, lo, hi, gaps := uint8(0), int64(gap), int64(-gap), false
+	values := c.raw(p)
 	for i := 0; i < pageDocs; i++ {
 		v := values[i]
-		if math.Float64bits(v) == noNumber {
-			wholes[i], gaps = gap, true
+		if math.Float64bits(v) == missingValueBits {
+			ints[i], gaps = gap, true
 			continue
 		}
-		whole, exact := roundedTo(v, powerOfTen(digits))
+		scaled, exact := scaleToInt(v, powerOfTen(digits))
 		if !exact {
-			if digits++; digits > digitsMost || v != v {
+			if digits++; digits > maxDecimals || v != v {
 				return
 			}
-			i, least, most = -1, gap, -gap // from the beginning
+			i, lo, hi = -1, gap, -gap // restart with one more decimal place
 			continue
 		}
-		wholes[i], least, most = whole, min(least, whole), max(most, whole)
+		ints[i], lo, hi = scaled, min(lo, scaled), max(hi, scaled)
 	}
-	if least > most {
-		return // all have been forgotten
+	if lo > hi {
+		return // the page has no values
 	}
-	to := column{digits: digits, gaps: gaps, base: least, top: uint32(most - least)}
-	switch span := most - least; {
+	to := column{digits: digits, hasMissing: gaps, base: lo, maxCode: uint32(hi - lo)}
+	switch span := hi - lo; {
 	case span < math.MaxUint8:
 		to.width = 1
 	case span < math.MaxUint16:
@@ -246,24 +251,24 @@ func (c *columns) pack(p *column) {
 	default:
 		return
 	}
-	c.mem.give(p.ref, p.size())
+	c.mem.release(p.ref, p.size())
 	c.bytes += int64(to.size() - p.size())
-	to.ref, _ = c.mem.take(to.size())
+	to.ref, _ = c.mem.alloc(to.size())
 	*p = to
 	switch p.width {
 	case 1:
-		encode(c.codes1(p), &wholes, least)
+		encode(c.codes1(p), &ints, lo)
 	case 2:
-		encode(c.codes2(p), &wholes, least)
+		encode(c.codes2(p), &ints, lo)
 	default:
-		encode(c.codes4(p), &wholes, least)
+		encode(c.codes4(p), &ints, lo)
 	}
 }
 
-// encode writes the difference of each value to the lowest; a gap becomes the largest code.
-func encode[T uint8 | uint16 | uint32](codes *[pageDocs]T, wholes *[pageDocs]int64, least int64) {
-	for i, w := range wholes {
-		if codes[i] = T(w - least); w == math.MaxInt64 {
+// encode writes each value's offset from lo. A missing value gets the largest code.
+func encode[T uint8 | uint16 | uint32](codes *[pageDocs]T, ints *[pageDocs]int64, lo int64) {
+	for i, w := range ints {
+		if codes[i] = T(w - lo); w == math.MaxInt64 {
 			codes[i] = ^T(0)
 		}
 	}

@@ -2,19 +2,21 @@ package search
 
 import "bytes"
 
-// Cleaning frees pieces of pages, which stay mapped, and of frames, which stay counted. When most of an index
-// is such waste, its documents are indexed again into a second one, which then replaces it. Queries use the
-// first until then, and writes go to both.
+// compaction tracks an online rebuild that undoes fragmentation. GC leaves partly used pages mapped and
+// partly used slabs counted as used memory. When most of an index is such waste, its documents are
+// reindexed into a second index, which then replaces it. Until then, queries read the old index and
+// writes go to both.
 type compaction struct {
-	into        *Index // nil: there is none
-	next, until uint32 // versions that are left to copy
+	target      *Index // nil if no compaction is running
+	next, until uint32 // range of document IDs left to copy
 }
 
-// minWaste is the least number of bytes that a compaction must gain. An index maps up to two pages ahead.
+// Minimum number of used and mapped bytes, respectively, that a compaction must save. An index maps up
+// to two pages ahead.
 const minWaste, minWasteMapped = 512 << 10, 3 << 20
 
-// fragmented reports whether a compaction would pay: it would return two thirds of the memory to the system,
-// or, under pressure, a third of what counts for maxmemory.
+// fragmented reports whether compaction is worthwhile: it would return two thirds of the memory to the
+// OS or, under memory pressure, free a third of the memory counted against maxmemory.
 func (ix *Index) fragmented(pressure bool) bool {
 	if int(ix.docs.next) <= ix.docs.live+ix.docs.live/2 || ix.Dirty() || len(ix.versions.snapshots) > 0 {
 		return false
@@ -26,48 +28,48 @@ func (ix *Index) fragmented(pressure bool) bool {
 
 // Compacting reports whether there is work for [Index.Compact].
 func (ix *Index) Compacting() bool {
-	if c := &ix.compaction; c.into != nil {
+	if c := &ix.compaction; c.target != nil {
 		return c.next < c.until || len(ix.versions.snapshots) == 0
 	}
 	return ix.fragmented(false)
 }
 
 func (ix *Index) beginCompaction() {
-	ix.compaction = compaction{into: NewIndex(ix.Definition), until: ix.docs.next}
+	ix.compaction = compaction{target: NewIndex(ix.Definition), until: ix.docs.next}
 }
 
 // StopCompaction abandons a compaction, if there is one.
 func (ix *Index) StopCompaction() {
-	if c := &ix.compaction; c.into != nil {
-		c.into.Close()
+	if c := &ix.compaction; c.target != nil {
+		c.target.Close()
 		*c = compaction{}
 	}
 }
 
-// Compact works until more returns false. read returns the document that was last put for a key, or nil if it
-// is gone.
+// Compact advances the compaction until more returns false. read must return the document last indexed
+// under a key, or nil if the key no longer exists.
 func (ix *Index) Compact(more func() bool, read func(key []byte) *Document) {
 	c := &ix.compaction
-	if c.into == nil {
+	if c.target == nil {
 		ix.beginCompaction()
 	}
-	for c.next = ix.docs.after(c.next, c.until); c.next < c.until; {
+	for c.next = ix.docs.nextLive(c.next, c.until); c.next < c.until; {
 		if key := bytes.Clone(ix.docs.key(c.next)); ix.current(c.next) {
 			if doc := read(key); doc != nil {
-				_ = c.into.Put(key, doc) // it has succeeded before
+				_ = c.target.Put(key, doc) // the old index already accepted this document
 			}
 		}
-		c.into.Link(more)
-		if c.next = ix.docs.after(c.next+1, c.until); !more() {
+		c.target.Link(more)
+		if c.next = ix.docs.nextLive(c.next+1, c.until); !more() {
 			return
 		}
 	}
 	if len(ix.versions.snapshots) > 0 {
 		return
 	}
-	into := c.into
-	into.Failures, into.closed = ix.Failures, ix.closed+1
-	into.Collected = Collected{ix.Collected.Cycles + 1, ix.Collected.Bytes + max(ix.listMemory()-into.listMemory(), 0)}
+	target := c.target
+	target.Failures, target.epoch = ix.Failures, ix.epoch+1
+	target.Collected = Collected{ix.Collected.Cycles + 1, ix.Collected.Bytes + max(ix.listMemory()-target.listMemory(), 0)}
 	ix.mem.close()
-	*ix = *into
+	*ix = *target
 }

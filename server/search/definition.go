@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// Type is what a field holds.
+// Type is the type of a schema field.
 type Type byte
 
-// The types of fields.
+// Field types.
 const (
 	Text Type = iota
 	Tag
@@ -18,31 +18,31 @@ const (
 	GeoShape
 )
 
-// String returns the word of FT.CREATE.
+// String returns the type's FT.CREATE keyword.
 func (t Type) String() string {
 	return [...]string{"TEXT", "TAG", "NUMERIC", "GEO", "VECTOR", "GEOSHAPE"}[t]
 }
 
-// Field is a part of documents that is indexed.
+// Field is a field of an index schema.
 type Field struct {
-	Path string // in the document: name of a hash's field, or JSON path
-	Name string // in queries
+	Path string // hash field name or JSON path
+	Name string // name used in queries
 	Type Type
 
-	Weight        float64 // of a TEXT
+	Weight        float64 // TEXT only
 	NoStem        bool
 	Phonetic      bool // words also match by their Double Metaphone code
-	Separator     byte // of a TAG; 0: none
+	Separator     byte // TAG separator, or 0 for none
 	CaseSensitive bool
 	Vector        *VectorSpec
-	Flat          bool // of a GEOSHAPE: it lies on a plane, and not on the earth
+	Flat          bool // GEOSHAPE uses Cartesian rather than geographic coordinates
 
 	Sortable, Unnormalized, NoIndex, SuffixTrie, IndexEmpty, IndexMissing bool
 }
 
-// Definition is what FT.CREATE says of an index.
+// Definition holds the options and schema given to FT.CREATE.
 type Definition struct {
-	JSON     bool // documents are JSON, and not hashes
+	JSON     bool // ON JSON rather than ON HASH
 	Prefixes [][]byte
 	Fields   []Field
 
@@ -51,19 +51,19 @@ type Definition struct {
 	Score         float64
 	ScoreField    string
 	PayloadField  string
-	Filter        string // which documents are indexed; empty: all
+	Filter        string // expression that selects the documents to index; empty for all
 	filter        *Expression
 	StopWords     map[string]bool
-	OwnStopWords  []string // those given, in their order; nil: the default
-	Temporary     int64    // seconds; 0: not
+	OwnStopWords  []string // STOPWORDS arguments in order; nil for the default list
+	Temporary     int64    // idle timeout in seconds; 0 for a permanent index
 	SkipScan      bool
-	IndexAll      string // as given
+	IndexAll      string // INDEXALL argument, verbatim
 	Synonyms      *Synonyms
 
 	NoOffsets, NoHighlight, NoFields, NoFrequencies, MaxTextFields bool
 }
 
-// Wants reports whether a key belongs to the index.
+// Wants reports whether key matches one of the index's prefixes.
 func (d *Definition) Wants(key []byte) bool {
 	for _, p := range d.Prefixes {
 		if bytes.HasPrefix(key, p) {
@@ -73,7 +73,8 @@ func (d *Definition) Wants(key []byte) bool {
 	return false
 }
 
-// Passes reports whether the filter lets a document pass. value returns what a path has in it.
+// Passes reports whether a document satisfies the index's FILTER. value returns the document's value at
+// a path.
 func (d *Definition) Passes(key []byte, value func(path string) Cell) bool {
 	return d.filter == nil || d.filter.Eval(func(name string) Cell {
 		if name == "__key" {
@@ -86,7 +87,7 @@ func (d *Definition) Passes(key []byte, value func(path string) Cell) bool {
 	}).isTrue()
 }
 
-// Field returns the number of a field; -1 if there is none of that name.
+// Field returns the index of the named field, or -1 if there is none.
 func (d *Definition) Field(name string) int {
 	for i := range d.Fields {
 		if d.Fields[i].Name == name {
@@ -105,10 +106,10 @@ func (d *Definition) count(t Type) (n int) {
 	return n
 }
 
-// The most fields of an index.
+// Limits on the number of fields per index.
 const (
-	maxFields      = 1024
-	textFieldsMost = 128
+	maxFields     = 1024
+	maxTextFields = 128
 )
 
 func stopWords(words []string) map[string]bool {
@@ -119,7 +120,7 @@ func stopWords(words []string) map[string]bool {
 	return m
 }
 
-// Flags are the options of a field that are single words, as FT.INFO has them.
+// Flags returns the field's enabled flags as FT.INFO lists them.
 func (f *Field) Flags() []string {
 	words := []string{}
 	for _, o := range []struct {

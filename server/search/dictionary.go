@@ -6,21 +6,21 @@ import (
 	"slices"
 )
 
-// Dictionary is a set of words in order. Its zero value is empty.
+// Dictionary is a sorted set of words. The zero value is empty.
 type Dictionary struct {
 	parts []Part
 	count int
 	bytes int64
 }
 
-// Part is a run of words of a dictionary, each behind its length in two bytes. It is never changed,
-// only replaced.
+// Part is an immutable chunk of a dictionary: sorted words, each with a two-byte length prefix. Updates
+// are copy-on-write.
 type Part string
 
-// partBytes is about how large a part is: each change of a word writes one anew.
+// partBytes is the target size of a Part. Adding or deleting a word rewrites one Part.
 const partBytes = 1024
 
-// Words are the words of a part, in order.
+// Words iterates over the words of p in order.
 func (p Part) Words() iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for len(p) > 0 {
@@ -37,16 +37,16 @@ func (p Part) first() string { return string(p[2 : 2+int(p[0])+int(p[1])<<8]) }
 // Len returns the number of words.
 func (d *Dictionary) Len() int { return d.count }
 
-// Memory returns what the words take, in bytes.
+// Memory returns the size of the dictionary in bytes.
 func (d *Dictionary) Memory() int64 { return d.bytes + int64(len(d.parts))*16 }
 
-// Parts returns all words as they are now. It may be read on any goroutine while the dictionary changes.
+// Parts returns a snapshot that any goroutine may read while the dictionary changes.
 func (d *Dictionary) Parts() []Part { return slices.Clone(d.parts) }
 
-// Add adds words, and returns how many of them were new. Of long words only the beginning counts.
+// Add adds words and returns how many were new. Overlong words are truncated.
 func (d *Dictionary) Add(words [][]byte) int { return d.change(words, true) }
 
-// Delete removes words, and returns how many of them were there.
+// Delete removes words and returns how many were present.
 func (d *Dictionary) Delete(words [][]byte) int { return d.change(words, false) }
 
 // Has reports whether a word is in the dictionary.
@@ -61,10 +61,10 @@ func (d *Dictionary) Has(word string) bool {
 	return false
 }
 
-// partOf returns the number of the part that a word belongs to.
+// partOf returns the index of the Part that would contain word.
 func (d *Dictionary) partOf(word string) int {
-	at, there := slices.BinarySearchFunc(d.parts, word, func(p Part, w string) int { return cmp.Compare(p.first(), w) })
-	if !there && at > 0 {
+	at, ok := slices.BinarySearchFunc(d.parts, word, func(p Part, w string) int { return cmp.Compare(p.first(), w) })
+	if !ok && at > 0 {
 		at--
 	}
 	return at
@@ -73,7 +73,7 @@ func (d *Dictionary) partOf(word string) int {
 func (d *Dictionary) change(words [][]byte, add bool) (changed int) {
 	sorted := make([]string, len(words))
 	for i, w := range words {
-		sorted[i] = string(clip(w))
+		sorted[i] = string(truncateTerm(w))
 	}
 	slices.Sort(sorted)
 	for sorted = slices.Compact(sorted); len(sorted) > 0; {
@@ -89,7 +89,7 @@ func (d *Dictionary) change(words [][]byte, add bool) (changed int) {
 		if sorted = sorted[n:]; c > 0 {
 			changed += c
 			d.bytes += int64(len(merged) - len(old))
-			d.parts = slices.Replace(d.parts, at, end, pack(merged)...)
+			d.parts = slices.Replace(d.parts, at, end, splitIntoParts(merged)...)
 		}
 	}
 	if add {
@@ -100,7 +100,7 @@ func (d *Dictionary) change(words [][]byte, add bool) (changed int) {
 	return changed
 }
 
-// merge returns the words of a part with others, which are in order, or without them.
+// merge returns the encoding of p with the given sorted words added or, if add is false, removed.
 func (p Part) merge(words []string, add bool) (merged []byte, changed int) {
 	put := func(w string) { merged = append(append(merged, byte(len(w)), byte(len(w)>>8)), w...) }
 	pass := func() {
@@ -128,8 +128,8 @@ func (p Part) merge(words []string, add bool) (merged []byte, changed int) {
 	return merged, changed
 }
 
-// pack cuts packed words into parts of about the same size.
-func pack(packed []byte) (parts []Part) {
+// splitIntoParts splits encoded words into Parts of roughly equal size.
+func splitIntoParts(packed []byte) (parts []Part) {
 	if len(packed) == 0 {
 		return nil
 	}

@@ -1,35 +1,38 @@
-// Package search holds indexes over documents and answers queries. It is pure: it knows no RESP,
-// no sessions and no clock, and takes documents and queries as values.
+// Package search implements the inverted indexes and the query engine behind the FT.* commands. It has
+// no dependency on RESP, sessions or the clock: documents and queries are passed in as values.
 //
-//	def, err := search.ParseDefinition(words)           // FT.CREATE without its name
+//	def, err := search.ParseDefinition(args)            // FT.CREATE arguments after the index name
 //	ix := search.NewIndex(def)
-//	ix.Put(key, &doc)                                   // each time that the document changes
+//	ix.Put(key, &doc)                                   // whenever the document changes
 //	q, err := search.ParseQuery(text, ix, options)
-//	for s := ix.Search(q, order); !s.Step(more); { … }  // others are served in between
+//	for s := ix.Search(q, order); !s.Step(more); { … }  // serve other clients between steps
+//
+// Long operations are incremental. They poll a callback named more, return early when it reports false
+// (the time slice is used up), and resume on the next call.
 //
 // # Documents
 //
-// Each version of a document has a number of its own, and numbers grow: a change marks the number
-// it had as dead and gives it the next. Nothing else is done at once: lists are cleaned in slices,
-// by [Index.Clean].
+// Each version of a document has its own ID, and IDs increase monotonically. An update marks the old ID
+// as dead and assigns the next one. [Index.Clean] later garbage-collects dead IDs from the posting
+// lists.
 //
-// # Lists
+// # Posting lists
 //
-// A list has documents in the order of their numbers, as differences in a chain of blocks. Every
-// word of a field has one, with frequencies and places, every tag, and every range of numbers. So any
-// two can be walked side by side, and a query can stop anywhere: it keeps the number it has come to,
-// and looks at none that is younger than itself. The list of a stem has the documents of all its words
-// but the first: a query reads that one's own list, too.
+// A posting list stores ascending, delta-encoded document IDs in a linked list of blocks. There is one
+// for each word of a field (with frequencies and positions), each tag and each numeric bucket. Because
+// all lists share one order, they can be merged, and a query can be suspended at any point: it saves
+// its current ID and ignores IDs assigned after it started. A stem's list omits the postings of the
+// first word that had that stem, so a query also reads that word's own list.
 //
 // # Memory
 //
-// All that grows with the documents lies outside the Go heap, in memory.go, and is named by 32-bit
-// references. There are no pointers in it. The last block of a list is moved as it grows, so that no
-// list has more memory than it needs; frames.go makes use of the pieces that it leaves behind.
+// Data that grows with the number of documents is stored off-heap (arena.go), is addressed by 32-bit
+// references and contains no pointers. The last block of a list is reallocated as it grows, which
+// avoids spare capacity; the slab allocator (slab.go) reuses the freed chunks.
 //
-// A [Snapshot] keeps updated documents visible to a search that runs in slices. cost.go bounds each step of a
-// search, frequency.go keeps dead documents out of scores, and compact.go returns memory.
+// A [Snapshot] keeps updated documents visible to an incremental search. cost.go bounds each step of a
+// search, frequency.go keeps dead documents out of scores, and compact.go returns memory to the OS.
 //
-// Read on in this order: memory.go, list.go, mentions.go, table.go, keys.go, documents.go, terms.go, columns.go, numbers.go,
-// index.go; then query.go, parse.go, match.go, run.go.
+// Suggested reading order: arena.go, list.go, postings.go, table.go, keys.go, documents.go, terms.go,
+// columns.go, numbers.go, index.go; then query.go, parse.go, match.go, run.go.
 package search

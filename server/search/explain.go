@@ -5,23 +5,23 @@ import (
 	"strings"
 )
 
-// QueryPart is a part of a query, as FT.EXPLAIN and FT.PROFILE show it.
+// QueryPart is a node of the query tree as FT.EXPLAIN and FT.PROFILE show it. Kids are its children.
 type QueryPart struct {
 	Type string
-	Text string // what it looks for
+	Text string // the node's term, range or spatial relation
 	Kids []QueryPart
 
-	// Of a search that Order.Profile is set for:
-	Size  int // about how many documents have it
-	Asked int // how often the search looked for one of them
+	// Statistics, collected if Order.Profile is set.
+	Size  int // estimated number of matching documents
+	Asked int // number of calls to the node's matcher
 }
 
-// parts returns a part of the query with all that it consists of.
-func (n *node) parts() QueryPart {
+// explain converts the subtree rooted at n to a QueryPart.
+func (n *node) explain() QueryPart {
 	names := [...]string{opAll: "WILDCARD", opNone: "EMPTY", opWord: "WORD", opPrefix: "PREFIX", opSuffix: "SUFFIX", opInfix: "INFIX",
 		opPattern: "WILDCARD PATTERN", opFuzzy: "FUZZY", opPhrase: "EXACT", opAnd: "INTERSECT", opOr: "UNION", opNot: "NOT",
-		opOptional: "OPTIONAL", opTag: "TAG", opRange: "NUMERIC", opGeo: "GEO", opNear: "VECTOR", opShape: "GEOSHAPE", opMark: "MARK"}
-	p := QueryPart{Type: names[n.op], Size: n.size, Asked: n.asked}
+		opOptional: "OPTIONAL", opTag: "TAG", opRange: "NUMERIC", opGeo: "GEO", opVectorRange: "VECTOR", opShape: "GEOSHAPE", opMarker: "MARK"}
+	p := QueryPart{Type: names[n.op], Size: n.size, Asked: n.calls}
 	switch {
 	case n.text != "":
 		p.Text = strings.Join(n.words(), "|")
@@ -30,16 +30,16 @@ func (n *node) parts() QueryPart {
 	case n.op == opShape:
 		p.Text = n.relation.String()
 	}
-	for _, k := range n.kids {
-		p.Kids = append(p.Kids, k.parts())
+	for _, k := range n.children {
+		p.Kids = append(p.Kids, k.explain())
 	}
 	return p
 }
 
-// String is the query as FT.EXPLAIN shows it.
+// String formats the query for FT.EXPLAIN.
 func (q *Query) String() string {
 	var b strings.Builder
-	p := q.root.parts()
+	p := q.root.explain()
 	p.write(&b, 0)
 	return b.String()
 }
@@ -60,27 +60,27 @@ func (p *QueryPart) write(b *strings.Builder, depth int) {
 	fmt.Fprintf(b, "%*s}\n", 2*depth, "")
 }
 
-// Parts returns what became of the parts of the query.
+// Parts returns the query tree with its profiling statistics.
 func (s *Search) Parts() QueryPart {
-	p := s.q.root.parts()
+	p := s.q.root.explain()
 	if near := s.q.nearest; near != nil {
-		p = QueryPart{Type: "VECTOR", Text: fmt.Sprintf("the %d nearest", near.k), Size: len(near.found), Kids: []QueryPart{p}}
+		p = QueryPart{Type: "VECTOR", Text: fmt.Sprintf("the %d nearest", near.k), Size: len(near.distances), Kids: []QueryPart{p}}
 	}
 	return p
 }
 
-// counted counts how often a matcher is asked.
-type counted struct {
+// profilingMatcher counts the calls to a matcher.
+type profilingMatcher struct {
 	matcher
 	n *node
 }
 
-func (m *counted) next(n, until uint32) uint32 {
-	m.n.asked++
+func (m *profilingMatcher) next(n, until uint32) uint32 {
+	m.n.calls++
 	return m.matcher.next(n, until)
 }
 
-func (m *counted) has(n uint32) bool {
-	m.n.asked++
+func (m *profilingMatcher) has(n uint32) bool {
+	m.n.calls++
 	return m.matcher.has(n)
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/bit"
 )
 
-// Cell is a value of a row. The zero Cell is none.
+// Cell is one value in a row. The zero Cell represents a missing value.
 type Cell struct {
 	kind   cellKind
 	number float64
@@ -24,25 +24,25 @@ const (
 	numberCell
 	textCell
 	listCell
-	hugeCell // a text that would be too long, which ends the aggregation
+	oversizedCell // a result over the size limit; aborts the aggregation
 )
 
-// NumberCell is a cell with a number.
+// NumberCell returns a cell holding n.
 func NumberCell(n float64) Cell { return Cell{kind: numberCell, number: n} }
 
-// TextCell is a cell with a text.
+// TextCell returns a cell holding s.
 func TextCell(s string) Cell { return Cell{kind: textCell, text: s} }
 
 // There reports whether the cell has a value.
 func (c Cell) There() bool { return c.kind != noCell }
 
-// ListCell is a cell with a list.
+// ListCell returns a cell holding a list.
 func ListCell(all ...Cell) Cell { return Cell{kind: listCell, list: all} }
 
-// List returns the members of a list, and false for other values.
+// List returns the elements of a list cell and reports whether c is a list.
 func (c Cell) List() ([]Cell, bool) { return c.list, c.kind == listCell }
 
-// String is the value as replies have it.
+// String formats the value for a reply.
 func (c Cell) String() string {
 	if c.kind == numberCell {
 		return FormatNumber(c.number)
@@ -50,7 +50,7 @@ func (c Cell) String() string {
 	return c.text
 }
 
-// float returns the value as a number; NaN if it is none.
+// float converts the value to a number, or to NaN if it is not numeric.
 func (c Cell) float() float64 {
 	if c.kind == numberCell {
 		return c.number
@@ -69,7 +69,7 @@ func (c Cell) isTrue() bool {
 }
 
 func compareCells(a, b Cell) int {
-	if !a.There() || !b.There() { // those without a value come last
+	if !a.There() || !b.There() { // missing values sort last
 		return bit.Of(b.There()) - bit.Of(a.There())
 	}
 	x, y := a.float(), b.float()
@@ -87,124 +87,125 @@ func compareCells(a, b Cell) int {
 // Row returns the value of a property.
 type Row func(name string) Cell
 
-// Expression is an expression of APPLY or FILTER.
+// Expression is a compiled APPLY or FILTER expression.
 type Expression struct {
 	eval  func(Row) Cell
-	names []string // of the properties it reads
+	names []string // properties that the expression reads
 }
 
 // Eval computes the value for a row.
 func (e *Expression) Eval(r Row) Cell { return e.eval(r) }
 
-// expressionParser reads an expression by recursive descent.
+// expressionParser is a recursive descent parser for expressions.
 type expressionParser struct {
 	text  string
-	at    int
+	pos   int
 	depth int
 	names []string
 
 	functions map[string]function // built on first use
 }
 
-// ParseExpression reads an expression.
+// ParseExpression compiles an APPLY or FILTER expression.
 func ParseExpression(text string) (e *Expression, err error) {
 	p := &expressionParser{text: text}
 	defer func() {
-		if wrong := parseFailure(recover()); wrong != nil {
-			e, err = nil, wrong
+		if invalid := parseFailure(recover()); invalid != nil {
+			e, err = nil, invalid
 		}
 	}()
-	if len(text) > queryMost {
+	if len(text) > maxQueryBytes {
 		p.fail("The expression is too long")
 	}
 	eval := p.binary(0)
-	if p.space(); p.at < len(text) {
+	if p.skipSpace(); p.pos < len(text) {
 		p.fail("")
 	}
 	return &Expression{eval, p.names}, nil
 }
 
 func (p *expressionParser) fail(reason string) {
-	rest := p.text[min(p.at, len(p.text)):]
-	panic(&QueryError{At: p.at, Near: rest[:min(len(rest), 32)], Reason: reason})
+	rest := p.text[min(p.pos, len(p.text)):]
+	panic(&QueryError{At: p.pos, Near: rest[:min(len(rest), 32)], Reason: reason})
 }
 
-func (p *expressionParser) space() {
-	for p.at < len(p.text) && p.text[p.at] <= ' ' {
-		p.at++
+func (p *expressionParser) skipSpace() {
+	for p.pos < len(p.text) && p.text[p.pos] <= ' ' {
+		p.pos++
 	}
 }
 
-func (p *expressionParser) take(sign string) bool {
-	p.space()
-	if !strings.HasPrefix(p.text[p.at:], sign) {
+func (p *expressionParser) accept(symbol string) bool {
+	p.skipSpace()
+	if !strings.HasPrefix(p.text[p.pos:], symbol) {
 		return false
 	}
-	p.at += len(sign)
+	p.pos += len(symbol)
 	return true
 }
 
-// operators are the binary ones, weakest first. Of two that begin alike the longer one comes first.
+// operators lists the binary operators by increasing precedence. An operator precedes any that is a
+// prefix of it, so the longest match wins.
 var operators = [...][]string{{"||"}, {"&&"}, {"==", "!=", "<=", ">=", "<", ">"}, {"+", "-"}, {"*", "/", "%"}, {"^"}}
 
 func (p *expressionParser) binary(level int) func(Row) Cell {
 	if level == len(operators) {
 		return p.unary()
 	}
-	if p.depth++; p.depth > depthMost*len(operators) {
-		p.fail("The expression is too deep")
+	if p.depth++; p.depth > maxQueryDepth*len(operators) {
+		p.fail("The expression is nested too deeply")
 	}
 	defer func() { p.depth-- }()
 	left := p.binary(level + 1)
 	for count := 0; ; count++ {
-		sign := ""
+		symbol := ""
 		for _, o := range operators[level] {
-			if p.take(o) {
-				sign = o
+			if p.accept(o) {
+				symbol = o
 				break
 			}
 		}
-		if sign == "" {
+		if symbol == "" {
 			return left
 		}
-		if count > depthMost*10 {
-			p.fail("The expression has too many parts")
+		if count > maxQueryDepth*10 {
+			p.fail("The expression has too many operands")
 		}
 		a, b := left, p.binary(level+1)
-		left = func(r Row) Cell { return operate(sign, a, b, r) }
+		left = func(r Row) Cell { return evalBinary(symbol, a, b, r) }
 	}
 }
 
-func truth(b bool) Cell {
+func boolCell(b bool) Cell {
 	if b {
 		return NumberCell(1)
 	}
 	return NumberCell(0)
 }
 
-func operate(sign string, a, b func(Row) Cell, r Row) Cell {
+func evalBinary(symbol string, a, b func(Row) Cell, r Row) Cell {
 	x := a(r)
-	switch sign {
+	switch symbol {
 	case "||":
-		return truth(x.isTrue() || b(r).isTrue())
+		return boolCell(x.isTrue() || b(r).isTrue())
 	case "&&":
-		return truth(x.isTrue() && b(r).isTrue())
+		return boolCell(x.isTrue() && b(r).isTrue())
 	}
 	y := b(r)
-	switch sign {
+	switch symbol {
 	case "==":
-		return truth(x.There() == y.There() && compareCells(x, y) == 0)
+		return boolCell(x.There() == y.There() && compareCells(x, y) == 0)
 	case "!=":
-		return truth(x.There() != y.There() || compareCells(x, y) != 0)
+		return boolCell(x.There() != y.There() || compareCells(x, y) != 0)
 	case "<", "<=", ">", ">=":
 		c := compareCells(x, y)
-		return truth(x.There() && y.There() && (c < 0 && sign[0] == '<' || c > 0 && sign[0] == '>' || c == 0 && len(sign) == 2))
+		return boolCell(x.There() && y.There() && (c < 0 && symbol[0] == '<' || c > 0 && symbol[0] == '>' || c == 0 && len(symbol) == 2))
 	}
 	if !x.There() || !y.There() {
 		return Cell{}
 	}
 	m, n := x.float(), y.float()
-	switch sign {
+	switch symbol {
 	case "+":
 		m += n
 	case "-":
@@ -222,22 +223,22 @@ func operate(sign string, a, b func(Row) Cell, r Row) Cell {
 }
 
 func (p *expressionParser) unary() func(Row) Cell {
-	if p.depth++; p.depth > depthMost*len(operators) {
-		p.fail("The expression is too deep")
+	if p.depth++; p.depth > maxQueryDepth*len(operators) {
+		p.fail("The expression is nested too deeply")
 	}
 	defer func() { p.depth-- }()
-	switch p.space(); {
-	case p.take("!"):
-		of := p.unary()
-		return func(r Row) Cell { return truth(!of(r).isTrue()) }
-	case p.take("("):
+	switch p.skipSpace(); {
+	case p.accept("!"):
+		operand := p.unary()
+		return func(r Row) Cell { return boolCell(!operand(r).isTrue()) }
+	case p.accept("("):
 		e := p.binary(0)
 		p.expect(")")
 		return e
-	case p.at < len(p.text) && (p.text[p.at] == '\'' || p.text[p.at] == '"'):
+	case p.pos < len(p.text) && (p.text[p.pos] == '\'' || p.text[p.pos] == '"'):
 		c := TextCell(p.quoted())
 		return func(Row) Cell { return c }
-	case p.take("@"):
+	case p.accept("@"):
 		name := p.word()
 		p.names = append(p.names, name)
 		return func(r Row) Cell { return r(name) }
@@ -245,45 +246,45 @@ func (p *expressionParser) unary() func(Row) Cell {
 	return p.numberOrCall()
 }
 
-func (p *expressionParser) expect(sign string) {
-	if !p.take(sign) {
+func (p *expressionParser) expect(symbol string) {
+	if !p.accept(symbol) {
 		p.fail("")
 	}
 }
 
 func (p *expressionParser) word() string {
-	from := p.at
-	for p.at < len(p.text) && (!separates(p.text[p.at]) || p.text[p.at] == '.' && p.at > from) {
-		p.at++
+	from := p.pos
+	for p.pos < len(p.text) && (!isSeparator(p.text[p.pos]) || p.text[p.pos] == '.' && p.pos > from) {
+		p.pos++
 	}
-	if p.at == from {
+	if p.pos == from {
 		p.fail("")
 	}
-	return p.text[from:p.at]
+	return p.text[from:p.pos]
 }
 
 func (p *expressionParser) quoted() string {
-	quote := p.text[p.at]
+	quote := p.text[p.pos]
 	var b strings.Builder
-	for p.at++; p.at < len(p.text); p.at++ {
-		switch c := p.text[p.at]; {
+	for p.pos++; p.pos < len(p.text); p.pos++ {
+		switch c := p.text[p.pos]; {
 		case c == quote:
-			p.at++
+			p.pos++
 			return b.String()
-		case c == '\\' && p.at+1 < len(p.text):
-			p.at++
+		case c == '\\' && p.pos+1 < len(p.text):
+			p.pos++
 		}
-		b.WriteByte(p.text[p.at])
+		b.WriteByte(p.text[p.pos])
 	}
 	p.fail("")
 	return ""
 }
 
 func (p *expressionParser) numberOrCall() func(Row) Cell {
-	from, minus := p.at, p.take("-")
-	if minus && p.at < len(p.text) && p.text[p.at] == '@' {
-		of := p.unary()
-		return func(r Row) Cell { return NumberCell(-of(r).float()) }
+	from, minus := p.pos, p.accept("-")
+	if minus && p.pos < len(p.text) && p.text[p.pos] == '@' {
+		operand := p.unary()
+		return func(r Row) Cell { return NumberCell(-operand(r).float()) }
 	}
 	name := p.word()
 	if n, err := strconv.ParseFloat(name, 64); err == nil {
@@ -296,19 +297,19 @@ func (p *expressionParser) numberOrCall() func(Row) Cell {
 		p.functions = functions()
 	}
 	f, ok := p.functions[strings.ToLower(name)]
-	if !ok || minus || !p.take("(") {
-		p.at = from
+	if !ok || minus || !p.accept("(") {
+		p.pos = from
 		p.fail(fmt.Sprintf("Unknown function name '%.32s'", name))
 	}
 	var args []func(Row) Cell
-	for !p.take(")") {
+	for !p.accept(")") {
 		if len(args) > 0 {
 			p.expect(",")
 		}
 		args = append(args, p.binary(0))
 	}
-	if len(args) < f.least || len(args) > f.most {
-		p.at = from
+	if len(args) < f.minArgs || len(args) > f.maxArgs {
+		p.pos = from
 		p.fail(fmt.Sprintf("Invalid number of arguments for function '%s'", name))
 	}
 	return func(r Row) Cell {

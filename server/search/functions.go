@@ -8,10 +8,10 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/geohash"
 )
 
-// function is a function that expressions can call.
+// function is a built-in function of the expression language.
 type function struct {
-	least, most int // arguments
-	call        func(a []Cell) Cell
+	minArgs, maxArgs int
+	call             func(a []Cell) Cell
 }
 
 func functions() map[string]function {
@@ -26,11 +26,11 @@ func functions() map[string]function {
 	text := func(f func(string) string) function {
 		return function{1, 1, func(a []Cell) Cell { return TextCell(f(a[0].String())) }}
 	}
-	moment := func(f func(time.Time) int64) function {
-		return function{1, 1, func(a []Cell) Cell { return NumberCell(float64(f(momentOf(a[0])))) }}
+	timeFunc := func(f func(time.Time) int64) function {
+		return function{1, 1, func(a []Cell) Cell { return NumberCell(float64(f(cellTime(a[0])))) }}
 	}
-	cut := func(unit string) function {
-		return moment(func(t time.Time) int64 { return truncated(t, unit).Unix() })
+	truncFunc := func(unit string) function {
+		return timeFunc(func(t time.Time) int64 { return truncateTime(t, unit).Unix() })
 	}
 	return map[string]function{
 		"log": number(math.Log), "log2": number(math.Log2), "exp": number(math.Exp), "sqrt": number(math.Sqrt),
@@ -38,8 +38,8 @@ func functions() map[string]function {
 		"upper": text(strings.ToUpper), "lower": text(strings.ToLower), "to_str": text(func(s string) string { return s }),
 		"to_number":  number(func(n float64) float64 { return n }),
 		"strlen":     {1, 1, func(a []Cell) Cell { return NumberCell(float64(len(a[0].String()))) }},
-		"exists":     {1, 1, func(a []Cell) Cell { return truth(a[0].There()) }},
-		"startswith": {2, 2, func(a []Cell) Cell { return truth(strings.HasPrefix(a[0].String(), a[1].String())) }},
+		"exists":     {1, 1, func(a []Cell) Cell { return boolCell(a[0].There()) }},
+		"startswith": {2, 2, func(a []Cell) Cell { return boolCell(strings.HasPrefix(a[0].String(), a[1].String())) }},
 		"contains":   {2, 2, func(a []Cell) Cell { return NumberCell(float64(strings.Count(a[0].String(), a[1].String()))) }},
 		"substr":     {3, 3, substr},
 		"split":      {1, 3, split},
@@ -51,19 +51,19 @@ func functions() map[string]function {
 			return a[2]
 		}},
 		"geodistance": {2, 4, geoDistance},
-		"timefmt":     {1, 2, func(a []Cell) Cell { return TextCell(strftime(momentOf(a[0]), a[1:])) }},
+		"timefmt":     {1, 2, func(a []Cell) Cell { return TextCell(strftime(cellTime(a[0]), a[1:])) }},
 		"parsetime":   {2, 2, parseTime},
-		"minute":      cut("minute"), "hour": cut("hour"), "day": cut("day"), "month": cut("month"),
-		"year":        moment(func(t time.Time) int64 { return int64(t.Year()) }),
-		"dayofweek":   moment(func(t time.Time) int64 { return int64(t.Weekday()) }),
-		"dayofmonth":  moment(func(t time.Time) int64 { return int64(t.Day()) }),
-		"dayofyear":   moment(func(t time.Time) int64 { return int64(t.YearDay() - 1) }),
-		"monthofyear": moment(func(t time.Time) int64 { return int64(t.Month()) - 1 }),
+		"minute":      truncFunc("minute"), "hour": truncFunc("hour"), "day": truncFunc("day"), "month": truncFunc("month"),
+		"year":        timeFunc(func(t time.Time) int64 { return int64(t.Year()) }),
+		"dayofweek":   timeFunc(func(t time.Time) int64 { return int64(t.Weekday()) }),
+		"dayofmonth":  timeFunc(func(t time.Time) int64 { return int64(t.Day()) }),
+		"dayofyear":   timeFunc(func(t time.Time) int64 { return int64(t.YearDay() - 1) }),
+		"monthofyear": timeFunc(func(t time.Time) int64 { return int64(t.Month()) - 1 }),
 	}
 }
 
-// momentOf is a time in Unix seconds.
-func momentOf(c Cell) time.Time {
+// cellTime interprets c as a Unix time in seconds.
+func cellTime(c Cell) time.Time {
 	n := c.float()
 	if n != n || math.Abs(n) > 1e11 {
 		n = 0
@@ -71,7 +71,7 @@ func momentOf(c Cell) time.Time {
 	return time.Unix(int64(n), 0).UTC()
 }
 
-func truncated(t time.Time, unit string) time.Time {
+func truncateTime(t time.Time, unit string) time.Time {
 	day, hour, minute := t.Day(), t.Hour(), t.Minute()
 	switch unit {
 	case "month":
@@ -86,7 +86,7 @@ func truncated(t time.Time, unit string) time.Time {
 
 func substr(a []Cell) Cell {
 	s := a[0].String()
-	from, n := place(a[1].float(), len(s)), place(a[2].float(), len(s))
+	from, n := clampOffset(a[1].float(), len(s)), clampOffset(a[2].float(), len(s))
 	if from < 0 {
 		from += len(s)
 	}
@@ -96,8 +96,8 @@ func substr(a []Cell) Cell {
 	return TextCell(s[from : from+n])
 }
 
-// place returns a number in a text of the given length, from either end; 0 for what is no number.
-func place(f float64, size int) int {
+// clampOffset converts f to an integer in [-size, size]. NaN becomes 0.
+func clampOffset(f float64, size int) int {
 	if f != f {
 		return 0
 	}
@@ -112,19 +112,19 @@ func split(a []Cell) Cell {
 	if len(a) > 2 {
 		strip = a[2].String()
 	}
-	if len(a[0].text) > splitMost {
-		return Cell{kind: hugeCell}
+	if len(a[0].text) > maxSplitBytes {
+		return Cell{kind: oversizedCell}
 	}
 	all := Cell{kind: listCell}
-	stripped := oneOf(strip)
-	for part := range strings.FieldsFuncSeq(a[0].String(), oneOf(separators)) {
+	stripped := runeSet(strip)
+	for part := range strings.FieldsFuncSeq(a[0].String(), runeSet(separators)) {
 		all.list = append(all.list, TextCell(strings.TrimFunc(part, stripped)))
 	}
 	return all
 }
 
-// oneOf returns a test for the characters of a text, whose time does not grow with their number.
-func oneOf(characters string) func(rune) bool {
+// runeSet returns a constant-time membership test for the given characters.
+func runeSet(characters string) func(rune) bool {
 	if len(characters) <= 16 {
 		return func(r rune) bool { return strings.ContainsRune(characters, r) }
 	}
@@ -135,15 +135,15 @@ func oneOf(characters string) func(rune) bool {
 	return func(r rune) bool { return set[r] }
 }
 
-// format puts arguments in the places of %s.
+// format substitutes its arguments for the %s placeholders in a[0].
 func format(a []Cell) Cell {
 	parts := strings.Split(a[0].String(), "%s")
 	size := len(a[0].text)
 	for i := 1; i < min(len(a), len(parts)); i++ {
 		size += len(a[i].text)
 	}
-	if size > rowMost {
-		return Cell{kind: hugeCell}
+	if size > maxRowBytes {
+		return Cell{kind: oversizedCell}
 	}
 	var b strings.Builder
 	for i, part := range parts {
@@ -155,7 +155,8 @@ func format(a []Cell) Cell {
 	return TextCell(b.String())
 }
 
-// geoDistance takes two places, each as one text or as two numbers, and returns meters.
+// geoDistance returns the distance in meters between two points, each given as a "lon,lat" string or as
+// two numbers.
 func geoDistance(a []Cell) Cell {
 	var all []geohash.Point
 	for len(a) > 0 {
@@ -173,7 +174,7 @@ func geoDistance(a []Cell) Cell {
 	return NumberCell(math.Round(geohash.Distance(all[0], all[1])*100) / 100)
 }
 
-// layouts translates the letters of strftime, as far as Go's package time has something for them.
+// layouts translates the strftime directives that have an equivalent in Go time layouts.
 var layouts = strings.NewReplacer("%Y", "2006", "%m", "01", "%d", "02", "%H", "15", "%M", "04", "%S", "05", "%y", "06", "%b", "Jan",
 	"%B", "January", "%a", "Mon", "%A", "Monday", "%I", "03", "%p", "PM", "%Z", "UTC", "%z", "-0700", "%F", "2006-01-02", "%T", "15:04:05",
 	"%j", "002", "%e", "_2", "%%", "%")

@@ -2,22 +2,22 @@ package search
 
 import "container/heap"
 
-// candidate is a hit of one of the searches of FT.HYBRID, with its score or its distance.
+// candidate is a hit from the text or vector search of FT.HYBRID, with its score or distance.
 type candidate struct {
 	key   string
 	value float64
-	row   []Cell // nil: not read yet
+	row   []Cell // nil until loaded
 }
 
-// joinStep is the first step of FT.HYBRID. It makes rows of what the searches have found.
+// joinStep is the first pipeline step of FT.HYBRID. It fuses the results of both searches into rows.
 type joinStep struct {
 	fusion
-	collected int // searches
+	collected int // number of searches whose hits have been collected
 }
 
 func (s *joinStep) push(row []Cell) ([]Cell, bool) { return row, true }
 
-func (s *joinStep) end(more func() bool) (rows paged[[]Cell], done bool) {
+func (s *joinStep) flush(more func() bool) (rows paged[[]Cell], done bool) {
 	for ; s.collected < len(s.lists); s.collected++ {
 		i, found := s.collected, s.h.searches[s.collected]
 		if !found.Sort(more) {
@@ -40,24 +40,25 @@ func (s *joinStep) end(more func() bool) (rows paged[[]Cell], done bool) {
 
 // fusion combines the hits of both searches.
 type fusion struct {
-	h     *Hybrid
-	lists [2][]candidate // the best first
-	rank  [2]int         // how many of each have been scored
-	byKey map[string]*joined
-	all   []*joined // in the order in which they were met
-	best  bestFirst
-	taken int // of all, into best
+	h      *Hybrid
+	lists  [2][]candidate // text and vector hits, best first
+	rank   [2]int         // hits scored so far in each list
+	byKey  map[string]*fusedHit
+	all    []*fusedHit // in order of first appearance
+	best   fusedHeap
+	pushed int // entries of all pushed onto best so far
 }
 
-// joined is a document that one of the searches has found, or both.
-type joined struct {
+// fusedHit is a document found by one or both searches.
+type fusedHit struct {
 	candidate
 	order  int
-	scores [3]float64 // as in Hybrid.names
+	scores [3]float64 // indexed like Hybrid.scoreNames
 	found  [3]bool
 }
 
-// fuse sends the rows to a step, the best first, until more returns false.
+// fuse pushes rows to the given pipeline step in descending order of combined score. It returns false
+// if it yielded.
 func (f *fusion) fuse(more func() bool, step int) (done bool) {
 	for i := range f.lists {
 		for f.rank[i] < len(f.lists[i]) {
@@ -66,14 +67,14 @@ func (f *fusion) fuse(more func() bool, step int) (done bool) {
 			}
 		}
 	}
-	for f.h.Found = len(f.all); f.taken < len(f.all); {
-		heap.Push(&f.best, f.all[f.taken])
-		if f.taken++; f.taken%64 == 0 && !more() {
+	for f.h.Found = len(f.all); f.pushed < len(f.all); {
+		heap.Push(&f.best, f.all[f.pushed])
+		if f.pushed++; f.pushed%64 == 0 && !more() {
 			return false
 		}
 	}
 	for len(f.best) > 0 {
-		if f.h.push(step, f.h.joinedRow(heap.Pop(&f.best).(*joined))); !more() {
+		if f.h.push(step, f.h.fusedRow(heap.Pop(&f.best).(*fusedHit))); !more() {
 			return false
 		}
 	}
@@ -83,52 +84,52 @@ func (f *fusion) fuse(more func() bool, step int) (done bool) {
 // score adds the next hit of search i to the score of its document.
 func (f *fusion) score(i int) {
 	h, hit := f.h, f.lists[i][f.rank[i]]
-	one := f.byKey[hit.key]
-	if one == nil {
+	doc := f.byKey[hit.key]
+	if doc == nil {
 		if f.byKey == nil {
-			f.byKey = map[string]*joined{}
+			f.byKey = map[string]*fusedHit{}
 		}
-		one = &joined{candidate: hit, order: len(f.all), found: [3]bool{2: true}}
-		f.byKey[one.key], f.all = one, append(f.all, one)
+		doc = &fusedHit{candidate: hit, order: len(f.all), found: [3]bool{2: true}}
+		f.byKey[doc.key], f.all = doc, append(f.all, doc)
 	}
 	score, weight := hit.value, h.alpha
 	if i == 1 {
-		score, weight = h.likeness(hit.value), h.beta
+		score, weight = h.similarity(hit.value), h.beta
 	}
-	one.scores[i], one.found[i] = score, true
+	doc.scores[i], doc.found[i] = score, true
 	if f.rank[i]++; h.linear {
-		one.scores[2] += weight * score
+		doc.scores[2] += weight * score
 	} else {
-		one.scores[2] += 1 / (h.constant + float64(f.rank[i]))
+		doc.scores[2] += 1 / (h.constant + float64(f.rank[i]))
 	}
 }
 
-func (h *Hybrid) joinedRow(one *joined) []Cell {
-	row := one.row
+func (h *Hybrid) fusedRow(doc *fusedHit) []Cell {
+	row := doc.row
 	if row == nil {
-		row = h.rowOf([]byte(one.key))
+		row = h.loadRow([]byte(doc.key))
 	}
-	for i, name := range h.names {
-		if name != "" && one.found[i] {
-			row = h.putComputed(row, name, one.scores[i])
+	for i, name := range h.scoreNames {
+		if name != "" && doc.found[i] {
+			row = h.putComputed(row, name, doc.scores[i])
 		}
 	}
 	return row
 }
 
-// bestFirst is a heap of documents by their combined score.
-type bestFirst []*joined
+// fusedHeap is a max-heap ordered by combined score.
+type fusedHeap []*fusedHit
 
-func (b bestFirst) Len() int      { return len(b) }
-func (b bestFirst) Swap(i, j int) { b[i], b[j] = b[j], b[i] }
-func (b *bestFirst) Push(one any) { *b = append(*b, one.(*joined)) }
+func (b fusedHeap) Len() int      { return len(b) }
+func (b fusedHeap) Swap(i, j int) { b[i], b[j] = b[j], b[i] }
+func (b *fusedHeap) Push(doc any) { *b = append(*b, doc.(*fusedHit)) }
 
-func (b bestFirst) Less(i, j int) bool {
+func (b fusedHeap) Less(i, j int) bool {
 	x, y := b[i].scores[2], b[j].scores[2]
 	return x > y || x == y && b[i].order < b[j].order
 }
 
-func (b *bestFirst) Pop() any {
+func (b *fusedHeap) Pop() any {
 	last := (*b)[len(*b)-1]
 	*b = (*b)[:len(*b)-1]
 	return last

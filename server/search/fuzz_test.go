@@ -8,11 +8,11 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/growth"
 )
 
-// Any text is answered or refused with the place that is wrong, in a time that does not matter.
+// Every input either runs to completion in bounded time or is rejected with a QueryError.
 func FuzzQuery(f *testing.F) {
 	ix := NewIndex(definition(f, "SCHEMA title TEXT tags TAG INDEXEMPTY INDEXMISSING price NUMERIC at GEO v VECTOR FLAT 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2"))
 	for i, title := range []string{"red shoe", "blue shoe", "hat"} {
-		doc := hashOf(title, "a,b", "5", "1,2", "-")
+		doc := hashDoc(title, "a,b", "5", "1,2", "-")
 		doc.Values[4] = Value{There: true, Vectors: [][]byte{{byte(i), 1}}}
 		if err := ix.Put([]byte(title), doc); err != nil {
 			f.Fatal(err)
@@ -24,9 +24,9 @@ func FuzzQuery(f *testing.F) {
 		f.Add(text, true)
 		f.Add(text, false)
 	}
-	f.Fuzz(func(t *testing.T, text string, second bool) {
+	f.Fuzz(func(t *testing.T, text string, dialect2 bool) {
 		o := &QueryOptions{Dialect: 1, Slop: -1, Params: map[string][]byte{"v": {1, 2}, "n": []byte("7")}}
-		if second {
+		if dialect2 {
 			o.Dialect = 2
 		}
 		began := growth.ThreadTime()
@@ -38,9 +38,9 @@ func FuzzQuery(f *testing.F) {
 			return
 		}
 		s := ix.Search(q, Order{Count: 10, By: -1})
-		for steps := 0; !s.Step(always); steps++ {
+		for steps := 0; !s.Step(neverYield); steps++ {
 			if steps > 10 {
-				t.Fatalf("%q has no end", text)
+				t.Fatalf("query %q does not terminate", text)
 			}
 		}
 		s.Hits(func([]byte, *Hit) {})

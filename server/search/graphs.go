@@ -2,8 +2,8 @@ package search
 
 import "iter"
 
-// Put only stores vectors. They enter the graph of their field in [Index.Link], which takes far longer.
-// Results are complete meanwhile, since a search compares the unlinked vectors with its query.
+// Put only stores vectors. [Index.Link] later inserts them into the field's HNSW graph, which is much
+// slower. Results stay complete in the meantime, because searches scan unlinked vectors by brute force.
 
 // Unlinked reports whether there is work for [Index.Link].
 func (ix *Index) Unlinked() bool {
@@ -15,7 +15,8 @@ func (ix *Index) Unlinked() bool {
 	return false
 }
 
-// Link brings the graphs up to date until more returns false. It does one step for each field in any case.
+// Link applies pending graph insertions and deletions until more returns false. It performs at least
+// one step per field.
 func (ix *Index) Link(more func() bool) {
 	for _, v := range ix.vectors {
 		if v != nil && v.purge(more) {
@@ -24,8 +25,8 @@ func (ix *Index) Link(more func() bool) {
 	}
 }
 
-// SaveGraph returns the graph of a field as it is now, in chunks for [Index.LoadGraph]; nil if it has none.
-// The sequence may be read on another goroutine.
+// SaveGraph returns a snapshot of a field's graph as chunks for [Index.LoadGraph], or nil if the field
+// has no graph. The sequence may be read on another goroutine.
 func (ix *Index) SaveGraph(field int) iter.Seq[[]byte] {
 	if v := ix.vectors[field]; v != nil && !v.Options().Flat {
 		return v.SaveGraph()
@@ -33,8 +34,8 @@ func (ix *Index) SaveGraph(field int) iter.Seq[[]byte] {
 	return nil
 }
 
-// LoadGraph takes the next chunk of a field's saved graph. [Index.Link] applies it, and is not to be
-// called before all documents have been put.
+// LoadGraph buffers the next chunk of a field's saved graph. [Index.Link] applies the graph and must
+// not be called until all documents are indexed.
 func (ix *Index) LoadGraph(field int, chunk []byte) {
 	if v := ix.vectors[field]; v != nil {
 		v.LoadGraph(chunk)
@@ -51,8 +52,8 @@ func (ix *Index) Restoring() bool {
 	return false
 }
 
-// keepLoadedGraphs takes over the graphs that were loaded into the fields of an index that is reset.
-func (ix *Index) keepLoadedGraphs(old []*vectors) {
+// keepLoadedGraphs carries loaded but unapplied graphs over an index reset.
+func (ix *Index) keepLoadedGraphs(old []*vectorField) {
 	for i, v := range old {
 		if v != nil && v.Restoring() {
 			for chunk := range v.SaveGraph() {

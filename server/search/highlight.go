@@ -5,27 +5,27 @@ import (
 	"slices"
 )
 
-// Marker marks the words of a query in the texts that it found, and shortens these to what is
-// around such words: HIGHLIGHT and SUMMARIZE.
+// Marker implements HIGHLIGHT and SUMMARIZE. It wraps query terms in tags and reduces a text to the
+// fragments around them.
 type Marker struct {
 	ix                 *Index
 	q                  *Query
 	summary, highlight *Marking
-	wanted             map[int]wanted // by field
+	terms              map[int]queryTerms // keyed by field index
 }
 
-// wanted are the words of a query that concern a field.
-type wanted struct{ words, stems map[string]bool }
+// queryTerms holds the query's words and stems that apply to one field.
+type queryTerms struct{ words, stems map[string]bool }
 
-// Marker returns what prepares the texts of the reply; nil if they are shown as they are.
+// Marker returns the highlighter for r, or nil if r has neither HIGHLIGHT nor SUMMARIZE.
 func (s *Search) Marker(r *Request) *Marker {
 	if r.Summary == nil && r.Highlight == nil {
 		return nil
 	}
-	return &Marker{s.ix, s.q, r.Summary, r.Highlight, make(map[int]wanted)}
+	return &Marker{s.ix, s.q, r.Summary, r.Highlight, make(map[int]queryTerms)}
 }
 
-// Text returns the text of a field, which has a name or a path, as it is shown.
+// Text returns text with highlighting and summarization applied. field is a field name or path.
 func (m *Marker) Text(field string, text []byte) []byte {
 	if m == nil {
 		return text
@@ -34,41 +34,41 @@ func (m *Marker) Text(field string, text []byte) []byte {
 	if i < 0 {
 		return text
 	}
-	summary, highlight := m.summary.of(&m.ix.Fields[i]), m.highlight.of(&m.ix.Fields[i])
+	summary, highlight := m.summary.forField(&m.ix.Fields[i]), m.highlight.forField(&m.ix.Fields[i])
 	if summary == nil && highlight == nil {
 		return text
 	}
 	all := m.tokens(i, text)
 	if summary == nil {
-		return appendMarked(nil, text, 0, len(text), all, highlight)
+		return appendHighlighted(nil, text, 0, len(text), all, highlight)
 	}
 	var out []byte
 	for _, f := range fragments(all, summary) {
-		out = appendMarked(out, text, all[f.from].from, all[f.to-1].to, all[f.from:f.to], highlight)
+		out = appendHighlighted(out, text, all[f.from].from, all[f.to-1].to, all[f.from:f.to], highlight)
 		out = append(out, summary.Separator...)
 	}
 	return out
 }
 
-// of returns the marking if it is about a field, else nil.
-func (m *Marking) of(f *Field) *Marking {
+// forField returns m if it applies to f, and nil otherwise.
+func (m *Marking) forField(f *Field) *Marking {
 	if m == nil || m.Fields != nil && !slices.Contains(m.Fields, f.Name) && !slices.Contains(m.Fields, f.Path) {
 		return nil
 	}
 	return m
 }
 
-// token is a word of a text, and whether the query looks for it.
+// token is the byte range of a word in a text. hit is set if the word matches the query.
 type token struct {
 	from, to int
 	hit      bool
 }
 
 func (m *Marker) tokens(field int, text []byte) (all []token) {
-	want := m.wantedOf(field)
+	want := m.termsFor(field)
 	var buf []byte
 	for at := 0; ; {
-		for at < len(text) && separates(text[at]) && !escapes(text[at:]) {
+		for at < len(text) && isSeparator(text[at]) && !startsWithEscape(text[at:]) {
 			at++
 		}
 		w, rest := nextWord(buf[:0], text[at:])
@@ -77,7 +77,7 @@ func (m *Marker) tokens(field int, text []byte) (all []token) {
 		}
 		t := token{from: at, to: len(text) - len(rest), hit: want.words[string(w)]}
 		if !t.hit && len(want.stems) > 0 {
-			t.hit = want.stems[stemOrWord(m.q.language, w)] || m.ix.Fields[field].Phonetic && want.stems[soundOf(w)]
+			t.hit = want.stems[stemOrWord(m.q.language, w)] || m.ix.Fields[field].Phonetic && want.stems[phoneticTerm(w)]
 		}
 		all = append(all, t)
 		buf, at = w, t.to
@@ -91,27 +91,27 @@ func stemOrWord(language string, w []byte) string {
 	return string(w)
 }
 
-func (m *Marker) wantedOf(field int) wanted {
-	w, known := m.wanted[field]
+func (m *Marker) termsFor(field int) queryTerms {
+	w, known := m.terms[field]
 	if !known {
-		w = wanted{make(map[string]bool), make(map[string]bool)}
-		m.add(w, field, m.q.root)
-		m.wanted[field] = w
+		w = queryTerms{make(map[string]bool), make(map[string]bool)}
+		m.collectTerms(w, field, m.q.root)
+		m.terms[field] = w
 	}
 	return w
 }
 
-func (m *Marker) add(w wanted, field int, n *node) {
+func (m *Marker) collectTerms(w queryTerms, field int, n *node) {
 	if n.op == opNot || n.fields != nil && !slices.Contains(n.fields, field) {
 		return
 	}
 	switch n.op {
 	case opWord:
 		w.words[n.text] = true
-		if !n.plain && !m.ix.Fields[field].NoStem {
+		if !n.verbatim && !m.ix.Fields[field].NoStem {
 			w.stems[stemOrWord(m.q.language, []byte(n.text))] = true
 		}
-		if sound := soundOf([]byte(n.text)); sound != "" && m.ix.Fields[field].Phonetic && !n.plain && !n.noSound {
+		if sound := phoneticTerm([]byte(n.text)); sound != "" && m.ix.Fields[field].Phonetic && !n.verbatim && !n.noPhonetic {
 			w.stems[sound] = true
 		}
 		for _, name := range n.names {
@@ -122,16 +122,16 @@ func (m *Marker) add(w wanted, field int, n *node) {
 			w.words[name] = true
 		}
 	}
-	for _, k := range n.kids {
-		m.add(w, field, k)
+	for _, k := range n.children {
+		m.collectTerms(w, field, k)
 	}
 }
 
-// fragment is a part of a text: the numbers of its first word and of the one behind it.
+// fragment is the token range [from, to) and the number of query matches in it.
 type fragment struct{ from, to, hits int }
 
-// fragments returns the parts with the most words of the query, in the order of the text. A text
-// without such words is shown from its beginning.
+// fragments returns the fragments with the most matches, in text order. If nothing matches, it returns
+// the start of the text.
 func fragments(all []token, m *Marking) (best []fragment) {
 	for i := range all {
 		if !all[i].hit {
@@ -156,8 +156,8 @@ func fragments(all []token, m *Marking) (best []fragment) {
 	return best
 }
 
-// appendMarked appends a part of a text, with its words that the query looks for between tags.
-func appendMarked(out, text []byte, from, to int, all []token, m *Marking) []byte {
+// appendHighlighted appends text[from:to], wrapping matching tokens in m's tags.
+func appendHighlighted(out, text []byte, from, to int, all []token, m *Marking) []byte {
 	if m != nil {
 		for _, t := range all {
 			if t.hit {

@@ -10,46 +10,46 @@ import (
 	"github.com/vedette-ha/vedette/server/search/vector"
 )
 
-// Hybrid is an FT.HYBRID: a search for words and one for vectors, whose results are joined. What was found
-// then goes through the steps of an aggregation.
+// Hybrid executes FT.HYBRID. It runs a text search and a vector search, fuses their results, and feeds
+// them through an aggregation pipeline.
 type Hybrid struct {
-	*Aggregation // its text is that of the search for words
+	*Aggregation // its Text is the SEARCH query
 
-	field, vector string // of VSIM; the vector is the name of a parameter
-	near          near
-	filter        string    // which documents are looked at for their vectors
-	names         [3]string // of the scores in the rows: of words, of vectors, and joined; "": none
+	field, vector string // VSIM arguments; vector is a parameter name
+	near          vectorClause
+	filter        string    // pre-filter query for the vector search
+	scoreNames    [3]string // column names of the text, vector and combined scores; "" to omit
 
-	linear           bool // add the scores, weighted; else the ranks count
+	linear           bool // use a weighted sum rather than reciprocal rank fusion
 	alpha, beta      float64
 	constant, window float64
 
-	Found int // documents in both lists
+	Found int // distinct documents found by either search
 
 	ix       *Index
 	searches []*Search
-	searched int                           // how many of them have ended
+	searched int                           // number of completed searches
 	export   func(search int, c candidate) // replaces the fusion on a shard
 }
 
-// The names of the columns that each row has.
+// Names of the default columns.
 const (
 	keyColumn   = "__key"
 	scoreColumn = "__score"
 )
 
-// ParseHybrid reads what follows the name of the index in FT.HYBRID.
+// ParseHybrid parses the FT.HYBRID arguments after the index name.
 func ParseHybrid(args [][]byte, set *Settings) (*Hybrid, error) {
-	w := &words{args}
-	if !w.take("SEARCH") || len(w.left) == 0 {
-		return nil, fmt.Errorf("FT.HYBRID begins with SEARCH and a query")
+	w := &argReader{args}
+	if !w.accept("SEARCH") || len(w.rest) == 0 {
+		return nil, fmt.Errorf("FT.HYBRID must begin with SEARCH and a query")
 	}
-	h := &Hybrid{Aggregation: newAggregation(w.left[0], set), near: near{k: 10}, alpha: 0.3, beta: 0.7, constant: 60, window: 20}
-	h.names[2], h.Dialect = scoreColumn, max(h.Dialect, 2)
+	h := &Hybrid{Aggregation: newAggregation(w.rest[0], set), near: vectorClause{k: 10}, alpha: 0.3, beta: 0.7, constant: 60, window: 20}
+	h.scoreNames[2], h.Dialect = scoreColumn, max(h.Dialect, 2)
 	h.column(keyColumn)
-	w.left = w.left[1:]
-	for _, read := range []func(w *words) (known bool, err error){h.search, h.vsim, h.rest} {
-		for len(w.left) > 0 {
+	w.rest = w.rest[1:]
+	for _, read := range []func(w *argReader) (known bool, err error){h.parseSearchOption, h.parseVSIM, h.parseTail} {
+		for len(w.rest) > 0 {
 			known, err := read(w)
 			if err != nil {
 				return nil, err
@@ -62,10 +62,10 @@ func ParseHybrid(args [][]byte, set *Settings) (*Hybrid, error) {
 	switch {
 	case h.field == "":
 		return nil, fmt.Errorf("FT.HYBRID needs VSIM, a field and a vector")
-	case len(w.left) > 0:
-		return nil, fmt.Errorf("Unknown argument `%.64s` at position %d for <main>", w.left[0], len(args)-len(w.left))
+	case len(w.rest) > 0:
+		return nil, fmt.Errorf("Unknown argument `%.64s` at position %d for <main>", w.rest[0], len(args)-len(w.rest))
 	case h.Cursor:
-		return nil, fmt.Errorf("FT.HYBRID has no cursors: use LIMIT")
+		return nil, fmt.Errorf("FT.HYBRID does not support cursors: use LIMIT")
 	}
 	h.options.Dialect = h.Dialect
 	h.addLimit()
@@ -84,7 +84,8 @@ func hasStep[T step](steps []step) bool {
 	return slices.ContainsFunc(steps, func(s step) bool { _, ok := s.(T); return ok })
 }
 
-// hideDefaults lets LOAD replace the key and the score in the reply. The steps can still read both.
+// hideDefaults omits the key and score from the reply if a LOAD clause does not list them. Pipeline
+// steps can still read both.
 func (h *Hybrid) hideDefaults() {
 	if h.Load == nil || hasStep[*groupStep](h.steps) {
 		return
@@ -96,23 +97,23 @@ func (h *Hybrid) hideDefaults() {
 	}
 }
 
-// search reads an option of SEARCH.
-func (h *Hybrid) search(w *words) (known bool, err error) {
-	if w.take("YIELD_SCORE_AS") {
-		h.names[0], err = w.value("YIELD_SCORE_AS")
+// parseSearchOption parses an option of the SEARCH clause.
+func (h *Hybrid) parseSearchOption(w *argReader) (known bool, err error) {
+	if w.accept("YIELD_SCORE_AS") {
+		h.scoreNames[0], err = w.value("YIELD_SCORE_AS")
 		return true, err
 	}
-	if !strings.EqualFold(string(w.left[0]), "SCORER") {
+	if !strings.EqualFold(string(w.rest[0]), "SCORER") {
 		return false, nil
 	}
-	return h.Request.query(w)
+	return h.Request.parseQueryOption(w)
 }
 
-// vsim reads VSIM @field $vector, or an option of it.
-func (h *Hybrid) vsim(w *words) (known bool, err error) {
+// parseVSIM parses "VSIM @field $vector" or one of its options.
+func (h *Hybrid) parseVSIM(w *argReader) (known bool, err error) {
 	switch {
 	case h.field == "":
-		if !w.take("VSIM") {
+		if !w.accept("VSIM") {
 			return false, nil
 		}
 		field, _ := w.next()
@@ -121,11 +122,11 @@ func (h *Hybrid) vsim(w *words) (known bool, err error) {
 			return true, fmt.Errorf("VSIM takes @field and $vector, whose value is in PARAMS")
 		}
 		h.field, h.vector = field[1:], vector[1:]
-	case w.take("KNN"), w.take("RANGE"):
-		err = h.pairs(w, "VSIM")
-	case w.take("YIELD_SCORE_AS"):
-		h.names[1], err = w.value("YIELD_SCORE_AS")
-	case w.take("FILTER"):
+	case w.accept("KNN"), w.accept("RANGE"):
+		err = h.parsePairs(w, "VSIM")
+	case w.accept("YIELD_SCORE_AS"):
+		h.scoreNames[1], err = w.value("YIELD_SCORE_AS")
+	case w.accept("FILTER"):
 		h.filter, err = w.value("FILTER")
 	default:
 		return false, nil
@@ -133,81 +134,81 @@ func (h *Hybrid) vsim(w *words) (known bool, err error) {
 	return true, err
 }
 
-// pairs reads a count, and as many names and values.
-func (h *Hybrid) pairs(w *words, of string) error {
-	all, err := w.list(of)
+// parsePairs parses an argument count followed by name-value pairs.
+func (h *Hybrid) parsePairs(w *argReader, option string) error {
+	all, err := w.list(option)
 	if err == nil && len(all)%2 != 0 {
-		err = fmt.Errorf("Bad arguments for %s: names and values come in pairs", of)
+		err = fmt.Errorf("Bad arguments for %s: expected name-value pairs", option)
 	}
 	for i := 0; i+1 < len(all) && err == nil; i += 2 {
-		err = h.set(strings.ToUpper(all[i]), &words{[][]byte{[]byte(all[i+1])}}, of)
+		err = h.set(strings.ToUpper(all[i]), &argReader{[][]byte{[]byte(all[i+1])}}, option)
 	}
 	return err
 }
 
-func (h *Hybrid) set(name string, value *words, of string) (err error) {
-	isNear := of == "VSIM"
+func (h *Hybrid) set(name string, value *argReader, option string) (err error) {
+	isVSIM := option == "VSIM"
 	switch {
-	case isNear && name == "K":
-		h.near.k, err = value.whole(name, 1, 1e6)
-	case isNear && name == "EF_RUNTIME":
-		h.near.ef, err = value.whole(name, 1, 1e6)
-	case isNear && name == "RADIUS":
+	case isVSIM && name == "K":
+		h.near.k, err = value.integer(name, 1, 1e6)
+	case isVSIM && name == "EF_RUNTIME":
+		h.near.ef, err = value.integer(name, 1, 1e6)
+	case isVSIM && name == "RADIUS":
 		h.near.k = 0
 		h.near.radius, err = value.number(name, 0, math.MaxFloat64)
-	case isNear && name == "EPSILON":
+	case isVSIM && name == "EPSILON":
 		h.near.epsilon, err = value.number(name, 0, math.MaxFloat64)
-	case isNear && name == "SHARD_K_RATIO": // there are no shards to ask
+	case isVSIM && name == "SHARD_K_RATIO": // validated but ignored
 		_, err = value.number(name, 0, 1)
 	case name == "YIELD_SCORE_AS":
 		i := 2
-		if isNear {
+		if isVSIM {
 			i = 1
 		}
-		h.names[i], err = value.value(name)
-	case !isNear && name == "CONSTANT":
+		h.scoreNames[i], err = value.value(name)
+	case !isVSIM && name == "CONSTANT":
 		h.constant, err = value.number(name, 0, math.MaxFloat64)
-	case !isNear && name == "WINDOW":
+	case !isVSIM && name == "WINDOW":
 		h.window, err = value.number(name, 1, 1e6)
-	case !isNear && name == "ALPHA":
+	case !isVSIM && name == "ALPHA":
 		h.alpha, err = value.number(name, 0, math.MaxFloat64)
-	case !isNear && name == "BETA":
+	case !isVSIM && name == "BETA":
 		h.beta, err = value.number(name, 0, math.MaxFloat64)
 	default:
-		err = fmt.Errorf("Bad arguments for %s: Unknown argument `%.32s`", of, name)
+		err = fmt.Errorf("Bad arguments for %s: Unknown argument `%.32s`", option, name)
 	}
 	return err
 }
 
-// rest reads what follows: how to join the results, the steps, and PARAMS.
-func (h *Hybrid) rest(w *words) (known bool, err error) {
+// parseTail parses one clause after VSIM: COMBINE, a pipeline step or a common option such as PARAMS.
+func (h *Hybrid) parseTail(w *argReader) (known bool, err error) {
 	switch {
-	case w.take("COMBINE"):
-		if h.linear = w.take("LINEAR"); !h.linear && !w.take("RRF") {
+	case w.accept("COMBINE"):
+		if h.linear = w.accept("LINEAR"); !h.linear && !w.accept("RRF") {
 			return true, fmt.Errorf("COMBINE takes RRF or LINEAR")
 		}
-		return true, h.pairs(w, "COMBINE")
-	case w.take("EXPLAINSCORE"), w.take("NOSORT"):
+		return true, h.parsePairs(w, "COMBINE")
+	case w.accept("EXPLAINSCORE"), w.accept("NOSORT"):
 		return true, nil
 	}
-	if known, err = h.clause(w); !known && err == nil {
-		return h.general(w)
+	if known, err = h.parseClause(w); !known && err == nil {
+		return h.parseCommonOption(w)
 	}
 	return known, err
 }
 
-// Begin begins both searches. read is as for [Aggregation.Begin].
+// Begin sets up both searches. See [Aggregation.Begin] for read.
 func (h *Hybrid) Begin(ix *Index, o Order, read func(key []byte, path string) Cell) error {
 	h.ix = ix
 	h.Request.Count = int(h.window)
 	text, err := h.Request.Search(ix, o)
 	if err == nil && text.q.nearest != nil {
-		err = fmt.Errorf("SEARCH of FT.HYBRID takes no KNN: that is for VSIM")
+		err = fmt.Errorf("KNN is not allowed in the SEARCH clause of FT.HYBRID: use VSIM")
 	}
 	if err != nil {
 		return err
 	}
-	q, near, err := h.nearest(ix)
+	q, near, err := h.buildVectorQuery(ix)
 	if err != nil {
 		return err
 	}
@@ -215,12 +216,12 @@ func (h *Hybrid) Begin(ix *Index, o Order, read func(key []byte, path string) Ce
 	h.findPaths(ix, read)
 	h.paths[h.column(keyColumn)] = keyColumn
 	h.searches = []*Search{text, ix.Search(q, o)}
-	h.source, h.steps = h.look, append([]step{&joinStep{fusion: fusion{h: h}}}, h.steps...)
-	return h.knowAll(ix, h.names[:]...)
+	h.source, h.steps = h.stepSearches, append([]step{&joinStep{fusion: fusion{h: h}}}, h.steps...)
+	return h.checkProperties(ix, h.scoreNames[:]...)
 }
 
-// nearest makes the query for vectors.
-func (h *Hybrid) nearest(ix *Index) (*Query, *near, error) {
+// buildVectorQuery builds the query for the VSIM clause.
+func (h *Hybrid) buildVectorQuery(ix *Index) (*Query, *vectorClause, error) {
 	q, err := ParseQuery([]byte(cmp.Or(h.filter, "*")), ix, &h.options)
 	if err != nil {
 		return nil, nil, err
@@ -228,9 +229,9 @@ func (h *Hybrid) nearest(ix *Index) (*Query, *near, error) {
 	i, v := ix.Field(h.field), h.options.Params[h.vector]
 	switch {
 	case q.nearest != nil:
-		return nil, nil, fmt.Errorf("FILTER of VSIM takes no KNN")
+		return nil, nil, fmt.Errorf("KNN is not allowed in the FILTER of VSIM")
 	case i < 0 || ix.Fields[i].Type != Vector:
-		return nil, nil, fmt.Errorf("Unknown field or no VECTOR: %.64s", h.field)
+		return nil, nil, fmt.Errorf("Unknown or non-VECTOR field: %.64s", h.field)
 	case v == nil:
 		return nil, nil, fmt.Errorf("No such parameter `%.64s`", h.vector)
 	case len(v) != ix.Fields[i].Vector.Size():
@@ -242,13 +243,13 @@ func (h *Hybrid) nearest(ix *Index) (*Query, *near, error) {
 		n.k = min(n.k, int(h.window))
 		q.nearest = n
 	} else {
-		q.root = &node{op: opAnd, kids: []*node{{op: opNear, fields: []int{i}, near: n, slop: -1, weight: 1}, q.root}, slop: -1, weight: 1}
+		q.root = &node{op: opAnd, children: []*node{{op: opVectorRange, fields: []int{i}, near: n, slop: -1, weight: 1}, q.root}, slop: -1, weight: 1}
 	}
 	return q, n, nil
 }
 
-// look goes on with the searches.
-func (h *Hybrid) look(more func() bool) (done bool) {
+// stepSearches advances the searches and reports whether both are complete.
+func (h *Hybrid) stepSearches(more func() bool) (done bool) {
 	for ; h.searched < len(h.searches); h.searched++ {
 		if !h.searches[h.searched].Step(more) {
 			return false
@@ -257,13 +258,13 @@ func (h *Hybrid) look(more func() bool) (done bool) {
 	return true
 }
 
-// likeness makes a score of a distance: the nearer, the higher, at most 1.
-func (h *Hybrid) likeness(far float64) float64 {
+// similarity converts a distance to a score that is 1 at distance 0 and decreases with distance.
+func (h *Hybrid) similarity(distance float64) float64 {
 	if h.ix.Fields[h.near.field].Vector.Metric == vector.L2 {
-		return 1 / (1 + far)
+		return 1 / (1 + distance)
 	}
-	return 1 - far/2
+	return 1 - distance/2
 }
 
-// Searches returns both, for FT.PROFILE.
+// Searches returns the text and vector searches, for FT.PROFILE.
 func (h *Hybrid) Searches() []*Search { return h.searches }

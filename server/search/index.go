@@ -12,68 +12,68 @@ import (
 
 // Value is the value of a field in a document.
 type Value struct {
-	There   bool      // also if there is nothing in it, as with JSON's null
+	There   bool      // the field is present, even if empty or JSON null
 	Texts   [][]byte  // a hash's value, or JSON strings
 	Numbers []float64 // JSON numbers
-	Vectors [][]byte  // in the type of the field, little endian
-	Wrong   string    // why it cannot be used: a value of a wrong type
+	Vectors [][]byte  // little-endian, in the field's element type
+	Wrong   string    // error message if the value has the wrong type
 }
 
-// Document is what [Index.Put] takes. Nothing of it is kept.
+// Document is the input to [Index.Put], which retains no reference to it.
 type Document struct {
-	Values   []Value // of the fields of the definition, in their order
+	Values   []Value // one per schema field, in schema order
 	Score    float64
-	Language string // "": that of the index
-	ExpireAt int64  // Unix ms; 0: never
+	Language string // "" for the index's default language
+	ExpireAt int64  // Unix time in ms, or 0 for no expiry
 }
 
-// Index is an index. It is not safe for concurrent use.
+// Index is a search index over a set of documents. It is not safe for concurrent use.
 type Index struct {
 	*Definition
-	mem     *memory
-	docs    *documents
-	terms   *terms
-	numbers []*numbers // of each field; nil: it is no NUMERIC or GEO
-	vectors []*vectors // of each field; nil: it is no VECTOR
-	shapes  []*shapes  // of each field; nil: it is no GEOSHAPE
-	starts  []*numbers // of each field: see fieldStart; nil: always 0
-	scores  *numbers   // of documents that have one of their own; nil: none has
-	expiry  *numbers   // Unix ms of those that expire; nil: none does
-	clean   cleaning
-	lonely  int // page that was visited last
-	closed  int // how often everything has been dropped
+	mem          *arena
+	docs         *documents
+	terms        *termDict
+	numbers      []*numericIndex // per field; nil unless NUMERIC or GEO
+	vectors      []*vectorField  // per field; nil unless VECTOR
+	shapes       []*shapeStore   // per field; nil unless GEOSHAPE
+	starts       []*numericIndex // per field, see fieldStart; nil if always 0
+	scores       *numericIndex   // document scores other than 1; nil if there are none
+	expiry       *numericIndex   // expiry times in Unix ms; nil if there are none
+	gc           gcState
+	sparseCursor int // page last visited by Lonely
+	epoch        int // incremented when the contents are discarded, to invalidate searches
 
 	compaction   compaction
-	frequencies  frequencies
-	maxFrequency int    // of a word in a document, ever
-	changes      uint64 // grows with each change of a list or a column
+	frequencies  docFreqCache
+	maxFrequency int    // highest term frequency ever seen in a document
+	changes      uint64 // incremented whenever a posting list or column changes
 	versions     versions
-	extendedAt   uint32 // first version that has all fields: see Extend
+	extendedAt   uint32 // first ID indexed with the current schema; see Extend
 
-	// Failures are documents that could not be indexed.
+	// Failures records documents that could not be indexed.
 	Failures  Failures
 	Collected Collected
 
-	// Memory that Put uses again.
-	word     []byte
-	found    []uint64 // term and place of each word
-	stems    []uint64
-	posting  []byte
-	places   []uint32
-	touched  byte
-	parsed   [][]float64
-	loose    [][]uint32 // vectors of the version before
-	language string
-	position uint64 // how many the TEXT fields so far have
+	// Scratch state reused across calls to Put.
+	word            []byte
+	wordTokens      []uint64 // term reference << 32 | position, for each word
+	stemTokens      []uint64
+	posting         []byte
+	positions       []uint32
+	prefetchSink    byte
+	parsed          [][]float64
+	detachedVectors [][]uint32 // per field, vector IDs of the previous version
+	language        string
+	position        uint64 // word positions used by the preceding TEXT fields
 }
 
-// Failures counts documents that could not be indexed, and has the key and the error of the last one.
+// Failures holds indexing failure statistics for the whole index and for each field.
 type Failures struct {
 	Failure
-	Field []Failure // of each field
+	Field []Failure // indexed by field
 }
 
-// Failure is how often something failed, and the last time that it did.
+// Failure holds a failure count and the error text and key of the latest failure.
 type Failure struct {
 	Count int
 	Text  string
@@ -82,62 +82,63 @@ type Failure struct {
 
 // NewIndex returns an empty index.
 func NewIndex(d *Definition) *Index {
-	ix := &Index{Definition: d, mem: new(memory)}
+	ix := &Index{Definition: d, mem: new(arena)}
 	seed := maphash.MakeSeed()
 	ix.docs, ix.terms = newDocuments(ix.mem, seed), newTerms(ix.mem, seed)
 	ix.addFields()
 	return ix
 }
 
-func (ix *Index) newNumbers() *numbers {
-	return &numbers{columns: columns{mem: ix.mem}, alive: ix.docs.alive}
+func (ix *Index) newNumbers() *numericIndex {
+	return &numericIndex{columns: columns{mem: ix.mem}, alive: ix.docs.alive}
 }
 
-// Close gives back the memory of an index that nobody uses any more. Searches end.
+// Close frees the index's memory and terminates running searches.
 func (ix *Index) Close() {
 	ix.StopCompaction()
 	ix.mem.close()
-	ix.closed++
+	ix.epoch++
 }
 
-// KeepKeys gives up all but the keys, which are quicker to delete then. Searches end.
+// KeepKeys discards the numeric and vector indexes to speed up deleting the remaining keys. It
+// terminates running searches.
 func (ix *Index) KeepKeys() {
 	ix.StopCompaction()
 	clear(ix.numbers)
 	clear(ix.vectors)
-	ix.closed++
+	ix.epoch++
 }
 
 // Reset makes the index empty.
 func (ix *Index) Reset() {
 	ix.StopCompaction()
-	closed, vectors := ix.closed+1, ix.vectors
+	epoch, vectors := ix.epoch+1, ix.vectors
 	ix.mem.close()
 	*ix = *NewIndex(ix.Definition)
-	ix.closed = closed
+	ix.epoch = epoch
 	ix.keepLoadedGraphs(vectors)
 }
 
-// Tags visits the tags of a field in order, from the first that is not before from, until visit returns false.
-// An index that was closed has none.
+// Tags visits a field's tags >= from in sorted order until visit returns false. A closed index has no
+// tags.
 func (ix *Index) Tags(field int, from []byte, visit func(tag []byte) bool) {
 	if len(ix.mem.pages) > 0 {
-		ix.terms.from(placeOf(field, tag), from, func(ref uint32) bool { return !ix.inUse(ref) || visit(ix.terms.name(ref)) })
+		ix.terms.ascend(fieldKindOf(field, kindTag), from, func(ref uint32) bool { return !ix.inUse(ref) || visit(ix.terms.name(ref)) })
 	}
 }
 
 // Has reports whether a document is in the index.
 func (ix *Index) Has(key []byte) bool {
-	_, _, there := ix.docs.find(key)
-	return there
+	_, _, ok := ix.docs.find(key)
+	return ok
 }
 
-// Memory returns what the index takes, in bytes.
+// Memory returns the size of the index in bytes.
 func (ix *Index) Memory() int64 {
-	n := ix.mem.used + ix.terms.kept() + ix.docs.keys.heap + ix.Synonyms.Memory() + ix.frequencies.memory() + ix.versions.memory()
+	n := ix.mem.used + ix.terms.heapBytes() + ix.docs.keys.heap + ix.Synonyms.Memory() + ix.frequencies.memory() + ix.versions.memory()
 	for _, c := range ix.numbers {
 		if c != nil {
-			n += c.kept()
+			n += c.heapBytes()
 		}
 	}
 	for _, v := range ix.vectors {
@@ -145,8 +146,8 @@ func (ix *Index) Memory() int64 {
 			n += v.memory()
 		}
 	}
-	if into := ix.compaction.into; into != nil {
-		n += into.Memory()
+	if target := ix.compaction.target; target != nil {
+		n += target.Memory()
 	}
 	return n
 }
@@ -154,25 +155,25 @@ func (ix *Index) Memory() int64 {
 // Len returns the number of documents.
 func (ix *Index) Len() int { return ix.docs.live }
 
-// Delete takes a document out, if it is there.
+// Delete removes the document with the given key, if it is indexed.
 func (ix *Index) Delete(key []byte) {
-	if into := ix.compaction.into; into != nil {
-		into.Delete(key)
+	if target := ix.compaction.target; target != nil {
+		target.Delete(key)
 	}
-	if n, _, there := ix.docs.find(key); there {
-		ix.unlist(n)
+	if n, _, ok := ix.docs.find(key); ok {
+		ix.unlink(n)
 		ix.remove(n)
-		ix.dropLoose()
+		ix.dropDetachedVectors()
 	}
 }
 
-// unlist makes a version cease to be current.
-func (ix *Index) unlist(n uint32) {
-	ix.docs.unlist(n)
-	ix.frequencies.noteDeath(n)
+// unlink marks version n as no longer current.
+func (ix *Index) unlink(n uint32) {
+	ix.docs.unlink(n)
+	ix.frequencies.logRemoval(n)
 }
 
-// remove frees a version that has been unlisted.
+// remove frees an unlinked version.
 func (ix *Index) remove(n uint32) {
 	ix.changes++
 	for _, c := range ix.numbers {
@@ -182,7 +183,7 @@ func (ix *Index) remove(n uint32) {
 	}
 	for i, v := range ix.vectors {
 		if v != nil {
-			ix.loose[i] = v.take(n)
+			ix.detachedVectors[i] = v.detach(n)
 		}
 	}
 	for _, s := range ix.shapes {
@@ -196,51 +197,50 @@ func (ix *Index) remove(n uint32) {
 	}
 }
 
-// dropLoose deletes the vectors of a document that has gone.
-func (ix *Index) dropLoose() {
+// dropDetachedVectors deletes the vectors left over from a removed version.
+func (ix *Index) dropDetachedVectors() {
 	for i, v := range ix.vectors {
 		if v != nil {
-			v.drop(ix.loose[i])
-			ix.loose[i] = nil
+			v.drop(ix.detachedVectors[i])
+			ix.detachedVectors[i] = nil
 		}
 	}
 }
 
-// dropColumns gives back the values of documents that are all dead.
+// dropColumns frees a page in every column once all its documents are dead.
 func (ix *Index) dropColumns(page int) {
-	for _, c := range slices.Concat([]*numbers{ix.scores, ix.expiry}, ix.numbers, ix.starts) {
+	for _, c := range slices.Concat([]*numericIndex{ix.scores, ix.expiry}, ix.numbers, ix.starts) {
 		if c != nil {
 			c.dropPage(page)
 		}
 	}
 	for _, v := range ix.vectors {
 		if v != nil {
-			v.of.dropPage(page)
+			v.byDoc.dropPage(page)
 		}
 	}
 	for _, s := range ix.shapes {
 		if s != nil {
-			s.of.dropPage(page)
+			s.byDoc.dropPage(page)
 		}
 	}
 }
 
-// Put indexes doc as the document of key, in the place of an earlier version. After an error the index has no
-// document of that key.
+// Put indexes doc under key, replacing any earlier version. After an error, key is no longer indexed.
 func (ix *Index) Put(key []byte, doc *Document) error {
-	if into := ix.compaction.into; into != nil {
-		_ = into.Put(key, doc) // it fails as this one does
+	if target := ix.compaction.target; target != nil {
+		_ = target.Put(key, doc) // the same error is detected and returned below
 	}
-	old, hash, there := ix.docs.find(key)
+	old, hash, ok := ix.docs.find(key)
 	field, err := ix.parse(doc)
-	if there {
-		if ix.unlist(old); err != nil || !ix.versions.retain(old, ix.docs.next) {
+	if ok {
+		if ix.unlink(old); err != nil || !ix.versions.retain(old, ix.docs.next) {
 			ix.remove(old)
 		}
 	}
-	defer ix.dropLoose()
+	defer ix.dropDetachedVectors()
 	if err != nil {
-		ix.failed(key, field, err)
+		ix.recordFailure(key, field, err)
 		return err
 	}
 	n := ix.docs.add(key, hash)
@@ -277,9 +277,9 @@ func (ix *Index) Accepts(doc *Document) bool {
 }
 
 // Fail counts a document as an indexing failure.
-func (ix *Index) Fail(key []byte, err error) { ix.failed(key, -1, err) }
+func (ix *Index) Fail(key []byte, err error) { ix.recordFailure(key, -1, err) }
 
-func (ix *Index) failed(key []byte, field int, err error) {
+func (ix *Index) recordFailure(key []byte, field int, err error) {
 	f := &ix.Failures
 	f.Failure = Failure{f.Count + 1, err.Error(), string(key)}
 	if field >= 0 {
@@ -287,9 +287,9 @@ func (ix *Index) failed(key []byte, field int, err error) {
 	}
 }
 
-// parse reads the values of NUMERIC and GEO fields, and checks the others, before the index is changed.
+// parse validates doc and parses its NUMERIC and GEO values before the index is modified.
 func (ix *Index) parse(doc *Document) (field int, err error) {
-	if ix.mem.exhausted() || ix.docs.next >= none-pageDocs {
+	if ix.mem.exhausted() || ix.docs.next >= noDoc-pageDocs {
 		return -1, ErrFull
 	}
 	for i := range ix.Fields {
@@ -324,8 +324,8 @@ func (ix *Index) parse(doc *Document) (field int, err error) {
 			}
 			numbers = append(numbers, n)
 		}
-		if len(numbers) > valuesMost {
-			return i, fmt.Errorf("More than %d values in the field %s", valuesMost, f.Name)
+		if len(numbers) > maxNumericValues {
+			return i, fmt.Errorf("More than %d values in the field %s", maxNumericValues, f.Name)
 		}
 		ix.parsed[i] = numbers
 	}
@@ -347,11 +347,11 @@ func parseNumber(t Type, text []byte) (float64, error) {
 	return n, nil
 }
 
-// add puts the value of one field into the index, and returns how much longer it makes the text.
+// add indexes field i of document n and returns its contribution to the document length.
 func (ix *Index) add(n uint32, i int, v *Value) (length float64) {
 	f := &ix.Fields[i]
 	if f.IndexMissing && !v.There {
-		ix.markField(n, i, missing)
+		ix.addMarker(n, i, markerMissing)
 	}
 	if f.NoIndex && f.Type != Numeric {
 		return 0
@@ -364,17 +364,17 @@ func (ix *Index) add(n uint32, i int, v *Value) (length float64) {
 	case Numeric, Geo:
 		ix.numbers[i].set(n, ix.parsed[i])
 	case Vector:
-		ix.vectors[i].set(n, v.Vectors, ix.loose[i])
-		ix.loose[i] = nil
+		ix.vectors[i].set(n, v.Vectors, ix.detachedVectors[i])
+		ix.detachedVectors[i] = nil
 	case GeoShape:
 		ix.shapes[i].set(n)
 	}
 	return length
 }
 
-func (ix *Index) markField(n uint32, i int, name []byte) {
-	ref, _ := ix.terms.get(placeOf(i, mark), name)
-	ix.mem.post(&ix.terms.at(ref).list, n)
+func (ix *Index) addMarker(n uint32, i int, name []byte) {
+	ref, _ := ix.terms.getOrCreate(fieldKindOf(i, kindMarker), name)
+	ix.mem.appendDoc(&ix.terms.at(ref).postingList, n)
 }
 
 func (ix *Index) addTags(n uint32, i int, v *Value) {
@@ -389,18 +389,18 @@ func (ix *Index) addTags(n uint32, i int, v *Value) {
 			if !f.CaseSensitive {
 				one = lower(one)
 			}
-			ref, _ := ix.terms.get(placeOf(i, tag), clip(one))
-			if l := &ix.terms.at(ref).list; l.docs == 0 || l.latest != n {
-				ix.mem.post(l, n)
+			ref, _ := ix.terms.getOrCreate(fieldKindOf(i, kindTag), truncateTerm(one))
+			if l := &ix.terms.at(ref).postingList; l.docs == 0 || l.lastDoc != n {
+				ix.mem.appendDoc(l, n)
 			}
 		})
 	}
 	if blank && f.IndexEmpty {
-		ix.markField(n, i, empty)
+		ix.addMarker(n, i, markerEmpty)
 	}
 }
 
-// ParsePoint reads longitude and latitude, with a comma or a space between them.
+// ParsePoint parses a longitude and latitude separated by a comma or space.
 func ParsePoint(text []byte) (p geohash.Point, ok bool) {
 	at := slices.IndexFunc(text, func(c byte) bool { return c == ',' || c == ' ' })
 	if at < 0 {

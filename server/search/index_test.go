@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func always() bool { return true }
+func neverYield() bool { return true }
 
 func definition(t testing.TB, schema string) *Definition {
 	t.Helper()
@@ -23,8 +23,8 @@ func definition(t testing.TB, schema string) *Definition {
 	return d
 }
 
-// hashOf is a document of a hash: its values in the order of the fields; "-" is none.
-func hashOf(values ...string) *Document {
+// hashDoc builds a hash document from values in schema order. "-" denotes a missing field.
+func hashDoc(values ...string) *Document {
 	d := &Document{Score: 1}
 	for _, v := range values {
 		one := Value{There: v != "-"}
@@ -36,26 +36,26 @@ func hashOf(values ...string) *Document {
 	return d
 }
 
-// eachIn visits the keys of a list that are alive.
-func (ix *Index) eachIn(l *list, isWord bool, visit func(key string)) {
+// eachLiveKey visits the keys of the live documents in a posting list.
+func (ix *Index) eachLiveKey(l *postingList, isWord bool, visit func(key string)) {
 	walk := func(doc uint32, seek func(uint32) uint32) {
-		for ; doc != none; doc = seek(doc + 1) {
+		for ; doc != noDoc; doc = seek(doc + 1) {
 			if ix.docs.alive(doc) {
 				visit(string(ix.docs.key(doc)))
 			}
 		}
 	}
 	if isWord {
-		r := ix.mem.mentions(l, placed)
+		r := ix.mem.readPostings(l, withPositions)
 		walk(r.doc, r.seek)
 	} else {
-		r := ix.mem.read(l)
+		r := ix.mem.readDocs(l)
 		walk(r.doc, r.seek)
 	}
 }
 
-// Lists that are changed, cleaned and walked in any order have what a sorted slice has.
-func TestListsAreSortedSlices(t *testing.T) {
+// After random updates, deletions and GC, posting lists hold the same documents as a reference model.
+func TestPostingListsMatchModel(t *testing.T) {
 	for seed := range uint64(5) {
 		rnd := rand.New(rand.NewPCG(seed, 0))
 		ix := NewIndex(definition(t, "SCHEMA tags TAG price NUMERIC text TEXT"))
@@ -72,7 +72,7 @@ func TestListsAreSortedSlices(t *testing.T) {
 				continue
 			}
 			d := doc{fmt.Sprint("t", rnd.IntN(5)), fmt.Sprint("w", rnd.IntN(4), " x w", rnd.IntN(4)), int(rnd.ExpFloat64() * 20)}
-			if err := ix.Put([]byte(key), hashOf(d.tag, fmt.Sprint(d.price), d.text)); err != nil {
+			if err := ix.Put([]byte(key), hashDoc(d.tag, fmt.Sprint(d.price), d.text)); err != nil {
 				t.Fatal(err)
 			}
 			docs[key] = d
@@ -83,10 +83,10 @@ func TestListsAreSortedSlices(t *testing.T) {
 				}
 			}
 		}
-		check := func(name string, l *list, isWord bool, wanted func(doc) bool) {
+		check := func(name string, l *postingList, isWord bool, wanted func(doc) bool) {
 			t.Helper()
 			var got, want []string
-			ix.eachIn(l, isWord, func(key string) { got = append(got, key) })
+			ix.eachLiveKey(l, isWord, func(key string) { got = append(got, key) })
 			for key, d := range docs {
 				if wanted(d) {
 					want = append(want, key)
@@ -100,54 +100,54 @@ func TestListsAreSortedSlices(t *testing.T) {
 		}
 		for i := range 5 {
 			name := fmt.Sprint("t", i)
-			check(name, &ix.terms.at(ix.terms.find(placeOf(0, tag), []byte(name))).list, false, func(d doc) bool { return d.tag == name })
+			check(name, &ix.terms.at(ix.terms.find(fieldKindOf(0, kindTag), []byte(name))).postingList, false, func(d doc) bool { return d.tag == name })
 		}
 		for i := range 4 {
 			name := fmt.Sprint("w", i)
-			check(name, &ix.terms.at(ix.terms.find(placeOf(2, word), []byte(name))).list, true, func(d doc) bool { return strings.Contains(d.text, name) })
+			check(name, &ix.terms.at(ix.terms.find(fieldKindOf(2, kindWord), []byte(name))).postingList, true, func(d doc) bool { return strings.Contains(d.text, name) })
 		}
-		for i := range ix.numbers[1].ranges {
-			low, high := ix.numbers[1].ranges[i].low, 1e9
-			if i+1 < len(ix.numbers[1].ranges) {
-				high = ix.numbers[1].ranges[i+1].low
+		for i := range ix.numbers[1].buckets {
+			low, high := ix.numbers[1].buckets[i].low, 1e9
+			if i+1 < len(ix.numbers[1].buckets) {
+				high = ix.numbers[1].buckets[i+1].low
 			}
-			check("range", &ix.numbers[1].ranges[i].list, false, func(d doc) bool { return float64(d.price) >= low && float64(d.price) < high })
+			check("range", &ix.numbers[1].buckets[i].list, false, func(d doc) bool { return float64(d.price) >= low && float64(d.price) < high })
 		}
 		if ix.Len() != len(docs) {
 			t.Fatal(ix.Len(), len(docs))
 		}
 		if seed == 0 {
-			t.Log("ranges", len(ix.numbers[1].ranges), "bytes", ix.mem.used)
+			t.Log("ranges", len(ix.numbers[1].buckets), "bytes", ix.mem.used)
 		}
 	}
 }
 
-// Cleaning comes to its end, also with several lists that take more than one go each.
-func TestCleaningEnds(t *testing.T) {
+// Incremental GC terminates even when several lists each need more than one step.
+func TestGCTerminates(t *testing.T) {
 	ix := NewIndex(definition(t, "SCHEMA tags TAG"))
 	key := func(i int) []byte { return fmt.Append(nil, i) }
 	for i := range 200000 {
-		if err := ix.Put(key(i), hashOf("a,b,c")); err != nil {
+		if err := ix.Put(key(i), hashDoc("a,b,c")); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for i := range 100001 {
 		ix.Delete(key(i))
 	}
-	goes := 1
-	for ; ix.Clean(func() bool { return false }); goes++ {
-		if goes > 1000 {
-			t.Fatal("there is no end")
+	steps := 1
+	for ; ix.Clean(func() bool { return false }); steps++ {
+		if steps > 1000 {
+			t.Fatal("GC did not finish in 1000 steps")
 		}
 	}
 	if ix.mem.postings != 3*99999 {
-		t.Errorf("%d postings are left after %d goes", ix.mem.postings, goes)
+		t.Errorf("%d postings remain after %d GC steps", ix.mem.postings, steps)
 	}
 }
 
 func TestTooManySteps(t *testing.T) {
 	args := [][]byte{[]byte("*")}
-	for range stepsMax + 1 {
+	for range maxSteps + 1 {
 		args = append(args, []byte("FILTER"), []byte("1"))
 	}
 	if _, err := ParseAggregation(args[:len(args)-2], &Settings{}); err != nil {

@@ -2,22 +2,23 @@ package search
 
 import "slices"
 
-// placeGap lies between the texts of a list, so that no phrase reaches from one into the next.
-const placeGap = 100
+// positionGap separates the strings of a multi-valued field, so that a phrase cannot match across them.
+const positionGap = 100
 
 // maxTexts limits the strings of one field, so that word positions fit in 32 bits.
 const maxTexts = 1 << 24
 
-// maxScratchWords is the longest text whose working memory is kept for the next one. It is not counted.
+// maxScratchWords is the largest token buffer kept for reuse. Scratch buffers are not included in
+// memory accounting.
 const maxScratchWords = 1 << 16
 
-// addText files the words of a text, and their stems.
+// addText indexes the words of a TEXT field and their stems. It returns the weighted word count.
 func (ix *Index) addText(n uint32, i int, v *Value) float64 {
 	f := &ix.Fields[i]
-	ix.found, ix.stems = ix.found[:0], ix.stems[:0]
-	at, last, blank := uint64(0), uint64(0), false
+	ix.wordTokens, ix.stemTokens = ix.wordTokens[:0], ix.stemTokens[:0]
+	pos, last, blank := uint64(0), uint64(0), false
 	for _, text := range v.Texts {
-		before := at
+		before := pos
 		for {
 			var w []byte
 			w, text = nextWord(ix.word[:0], text)
@@ -27,60 +28,61 @@ func (ix *Index) addText(n uint32, i int, v *Value) float64 {
 			if ix.StopWords[string(w)] {
 				continue
 			}
-			at++
-			last = at
-			ref, isNew := ix.terms.get(placeOf(i, word), clip(w))
-			ix.found = append(ix.found, uint64(ref)<<32|at)
+			pos++
+			last = pos
+			ref, isNew := ix.terms.getOrCreate(fieldKindOf(i, kindWord), truncateTerm(w))
+			ix.wordTokens = append(ix.wordTokens, uint64(ref)<<32|pos)
 			if s := ix.stemFor(f, i, ref, isNew, w); s != 0 {
-				ix.stems = append(ix.stems, uint64(s)<<32|at)
+				ix.stemTokens = append(ix.stemTokens, uint64(s)<<32|pos)
 			}
 			if f.Phonetic {
-				ix.addSound(i, clip(w), at)
+				ix.addPhonetic(i, truncateTerm(w), pos)
 			}
 		}
-		blank = blank || at == before
-		at += placeGap
+		blank = blank || pos == before
+		pos += positionGap
 	}
 	if blank && f.IndexEmpty {
-		ix.markField(n, i, empty)
+		ix.addMarker(n, i, markerEmpty)
 	}
-	if len(ix.found) == 0 {
+	if len(ix.wordTokens) == 0 {
 		return 0
 	}
-	ix.noteStart(i, n, last)
-	ix.file(n, ix.found, word, uint32(last))
-	ix.file(n, ix.stems, stem, uint32(last))
-	words := len(ix.found)
+	ix.recordFieldStart(i, n, last)
+	ix.addPostings(n, ix.wordTokens, kindWord, uint32(last))
+	ix.addPostings(n, ix.stemTokens, kindStem, uint32(last))
+	words := len(ix.wordTokens)
 	if words > maxScratchWords {
-		ix.found, ix.stems = nil, nil
+		ix.wordTokens, ix.stemTokens = nil, nil
 	}
 	return float64(words) * f.Weight
 }
 
-// addSound notes the phonetic code of the word at a position.
-func (ix *Index) addSound(field int, w []byte, at uint64) {
-	if name := soundOf(w); name != "" {
-		ref, _ := ix.terms.get(placeOf(field, stem), []byte(name))
-		ix.stems = append(ix.stems, uint64(ref)<<32|at)
+// addPhonetic adds a token for the phonetic code of w at the given position.
+func (ix *Index) addPhonetic(field int, w []byte, pos uint64) {
+	if name := phoneticTerm(w); name != "" {
+		ref, _ := ix.terms.getOrCreate(fieldKindOf(field, kindStem), []byte(name))
+		ix.stemTokens = append(ix.stemTokens, uint64(ref)<<32|pos)
 	}
 }
 
-// stemFor returns the term of the stem in whose list a word is filed; 0: in none. A word remembers its stem in the
-// index's own language. The first word of a stem is not in that one's list: a query looks into the word's own, too.
+// stemFor returns the stem term that should get a posting for w, or 0 for none. A word's term caches
+// its stem in the index's default language. The first word seen with a stem is not posted to the stem's
+// list; queries read that word's own list as well.
 func (ix *Index) stemFor(f *Field, i int, ref uint32, isNew bool, w []byte) (s uint32) {
 	if f.NoStem {
 		return 0
 	}
 	find := func(language string) (s uint32) {
 		if name := stemOf(language, w); name != "" {
-			s, _ = ix.terms.get(placeOf(i, stem), []byte(name))
+			s, _ = ix.terms.getOrCreate(fieldKindOf(i, kindStem), []byte(name))
 		}
 		return s
 	}
 	if isNew {
 		if s = find(ix.Language); s != 0 {
 			ix.terms.at(ref).stem = s
-			*ix.terms.words(s)++
+			*ix.terms.stemRefCount(s)++
 			if first := &ix.terms.at(s).stem; *first == 0 {
 				*first = ref
 			}
@@ -95,45 +97,45 @@ func (ix *Index) stemFor(f *Field, i int, ref uint32, isNew bool, w []byte) (s u
 	return s
 }
 
-// detailOf returns what the lists of a kind of terms tell of a document.
-func (ix *Index) detailOf(k kind) detail {
+// detailOf returns the level of detail stored in postings for terms of kind k.
+func (ix *Index) detailOf(k termKind) detail {
 	switch {
-	case k <= stem && !ix.NoOffsets:
-		return placed
-	case k <= stem && !ix.NoFrequencies:
-		return often
+	case k <= kindStem && !ix.NoOffsets:
+		return withPositions
+	case k <= kindStem && !ix.NoFrequencies:
+		return withFreqs
 	}
-	return bare
+	return docsOnly
 }
 
-// file posts a document to the terms it has, and the length of its text; found has the term in the upper half of each
-// number, and the place in the lower.
-func (ix *Index) file(n uint32, found []uint64, k kind, words uint32) {
+// addPostings appends document n to the posting list of each term in tokens. A token holds the term
+// reference in its high 32 bits and the position in its low 32 bits. words is the length of the text.
+func (ix *Index) addPostings(n uint32, tokens []uint64, k termKind, words uint32) {
 	d := ix.detailOf(k)
-	slices.Sort(found)
-	ix.touch(found)
-	for len(found) > 0 {
-		ref, count := uint32(found[0]>>32), 0
-		places := ix.places[:0]
-		for ; count < len(found) && uint32(found[count]>>32) == ref; count++ {
-			if count < placesMost {
-				places = append(places, uint32(found[count]))
+	slices.Sort(tokens)
+	ix.prefetch(tokens)
+	for len(tokens) > 0 {
+		ref, count := uint32(tokens[0]>>32), 0
+		positions := ix.positions[:0]
+		for ; count < len(tokens) && uint32(tokens[count]>>32) == ref; count++ {
+			if count < maxPositions {
+				positions = append(positions, uint32(tokens[count]))
 			}
 		}
-		ix.posting = ix.mem.mention(&ix.terms.at(ref).list, d, n, len(places), places, words, ix.posting)
-		ix.places, found, ix.maxFrequency = places, found[count:], max(ix.maxFrequency, len(places))
+		ix.posting = ix.mem.appendPosting(&ix.terms.at(ref).postingList, d, n, len(positions), positions, words, ix.posting)
+		ix.positions, tokens, ix.maxFrequency = positions, tokens[count:], max(ix.maxFrequency, len(positions))
 	}
 }
 
-// touch looks at the ends of lists that will be written to. They lie far from each other, and the processor gets many of
-// them at a time if there is nothing else to do in between.
-func (ix *Index) touch(found []uint64) {
-	for _, f := range found {
-		if l := &ix.terms.at(uint32(f >> 32)).list; l.first != 0 {
-			ix.touched += ix.mem.lastByte(l)
+// prefetch reads the tail of each posting list that is about to be appended to. The lists are scattered
+// in memory, and a tight loop lets the CPU overlap the cache misses.
+func (ix *Index) prefetch(tokens []uint64) {
+	for _, f := range tokens {
+		if l := &ix.terms.at(uint32(f >> 32)).postingList; l.first != 0 {
+			ix.prefetchSink += ix.mem.lastByte(l)
 		}
 	}
 }
 
-// placesMost is how often a word counts in one document.
-const placesMost = 4000
+// maxPositions limits the recorded occurrences of a word in one field of a document.
+const maxPositions = 4000

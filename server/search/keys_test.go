@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// A key is found whatever it looks like, and whatever became of those next to it.
-func TestKeysOfAnyKind(t *testing.T) {
+// Keys of every format survive compression and the deletion of other keys in their group.
+func TestKeyCompressionRoundTrip(t *testing.T) {
 	kinds := []func(rnd *rand.Rand) string{
 		func(rnd *rand.Rand) string { return fmt.Sprint("user:", rnd.IntN(3000)) },
 		func(rnd *rand.Rand) string { return fmt.Sprintf("user:%06d", rnd.IntN(3000)) },
@@ -23,42 +23,42 @@ func TestKeysOfAnyKind(t *testing.T) {
 	}
 	for seed := range uint64(16) {
 		rnd := rand.New(rand.NewPCG(seed, 0))
-		ix, there := NewIndex(definition(t, "SCHEMA tag TAG")), map[string]bool{}
+		ix, present := NewIndex(definition(t, "SCHEMA tag TAG")), map[string]bool{}
 		kind := kinds[seed%uint64(len(kinds))]
 		for range 800 {
 			if rnd.IntN(100) == 0 {
 				kind = kinds[rnd.IntN(len(kinds))]
 			}
 			key := kind(rnd)
-			if rnd.IntN(3) == 0 && len(there) > 0 {
-				for key = range there {
+			if rnd.IntN(3) == 0 && len(present) > 0 {
+				for key = range present {
 					break
 				}
 				ix.Delete([]byte(key))
-				delete(there, key)
+				delete(present, key)
 				continue
 			}
-			if err := ix.Put([]byte(key), hashOf("a")); err != nil {
+			if err := ix.Put([]byte(key), hashDoc("a")); err != nil {
 				t.Fatal(err)
 			}
-			there[key] = true
+			present[key] = true
 		}
 		var got []string
 		for _, key := range ix.First(ix.Len()) {
 			got = append(got, string(key))
 		}
 		slices.Sort(got)
-		if want := slices.Sorted(maps.Keys(there)); !slices.Equal(got, want) {
+		if want := slices.Sorted(maps.Keys(present)); !slices.Equal(got, want) {
 			t.Fatalf("seed %d: %d keys, want %d", seed, len(got), len(want))
 		}
-		for key := range there {
+		for key := range present {
 			if !ix.Has([]byte(key)) {
 				t.Fatalf("seed %d: %.50q is not found", seed, key)
 			}
 			ix.Delete([]byte(key))
 		}
 		if ix.Len() != 0 || ix.docs.keys.heap != 0 || len(ix.docs.keys.long) != 0 || ix.docs.byKey.count != 0 {
-			t.Errorf("seed %d: something is left: %d documents, %d bytes", seed, ix.Len(), ix.docs.keys.heap)
+			t.Errorf("seed %d: index not empty after deleting all keys: %d documents, %d bytes", seed, ix.Len(), ix.docs.keys.heap)
 		}
 	}
 }

@@ -10,14 +10,14 @@ import (
 	"testing"
 )
 
-// Unlike the twin, this evaluator does not use the parser: it generates the text of a query together with
-// its meaning.
+// Unlike the model in model_test.go, this oracle does not use the parser: it generates each query's
+// text together with a function that evaluates it.
 
 const languageSchema = "SCHEMA a TEXT INDEXEMPTY b TEXT PHONETIC dm:en c TEXT NOINDEX t TAG INDEXEMPTY n NUMERIC INDEXMISSING h NUMERIC SORTABLE NOINDEX"
 
 var languageWords = strings.Fields("run running runs cat cats kat phone fone dog night knight")
 
-// outcome is what a clause says of a document. Its score is that of DISMAX.
+// outcome is the expected result of a clause for one document, scored with DISMAX.
 type outcome struct {
 	matches   bool
 	positions []int
@@ -26,17 +26,18 @@ type outcome struct {
 
 type clause struct {
 	text string
-	eval func(doc []string) outcome // nil: only stop words
+	eval func(doc []string) outcome // nil if the clause has only stop words
 }
 
-type clauseMaker struct {
+type clauseGenerator struct {
 	*rand.Rand
 	slop    int
 	inOrder bool
-	forms   map[string][2]string // the stem and the sound of each word
+	forms   map[string][2]string // stem and phonetic code of each word
 }
 
-// wordClause returns a clause that counts the words of some fields for which times is positive.
+// wordClause returns a clause that matches the words in fields for which times is positive. Its score
+// is the sum of those values.
 func wordClause(text string, fields []int, times func(field int, word string) int) clause {
 	return clause{text, func(doc []string) (o outcome) {
 		at := 0
@@ -51,11 +52,11 @@ func wordClause(text string, fields []int, times func(field int, word string) in
 	}}
 }
 
-func count(conditions ...bool) int {
+func countTrue(conditions ...bool) int {
 	return len(slices.DeleteFunc(conditions, func(c bool) bool { return !c }))
 }
 
-func (m *clauseMaker) leaf() clause {
+func (m *clauseGenerator) leaf() clause {
 	w, low := languageWords[m.IntN(len(languageWords))], m.IntN(10)
 	scope := m.IntN(4)
 	prefix, fields := []string{"", "", "@a:", "@b:"}[scope], [][]int{{0, 1}, {0, 1}, {0}, {1}}[scope]
@@ -64,9 +65,9 @@ func (m *clauseMaker) leaf() clause {
 	}
 	switch m.IntN(14) {
 	case 0:
-		return wordClause(prefix+w[:2]+"*", fields, func(_ int, have string) int { return count(strings.HasPrefix(have, w[:2])) })
+		return wordClause(prefix+w[:2]+"*", fields, func(_ int, have string) int { return countTrue(strings.HasPrefix(have, w[:2])) })
 	case 1:
-		return wordClause(prefix+`"`+w+`"`, fields, func(_ int, have string) int { return count(have == w) })
+		return wordClause(prefix+`"`+w+`"`, fields, func(_ int, have string) int { return countTrue(have == w) })
 	case 2:
 		return plain(fmt.Sprintf("@n:[%d (%d]", low, low+5), func(doc []string) bool { n, err := strconv.Atoi(doc[4]); return err == nil && n >= low && n < low+5 })
 	case 3:
@@ -81,18 +82,18 @@ func (m *clauseMaker) leaf() clause {
 	case 7:
 		return clause{text: prefix + "the"}
 	}
-	sounds := m.IntN(4) > 0
+	phonetic := m.IntN(4) > 0
 	text := prefix + w
-	if !sounds {
+	if !phonetic {
 		text = "(" + text + ")=>{$phonetic: false}"
 	}
 	return wordClause(text, fields, func(field int, have string) int {
-		mine, its := m.forms[w], m.forms[have]
-		return count(have == w, have == mine[0], its[0] != "" && (its[0] == mine[0] || its[0] == w), sounds && field == 1 && its[1] == mine[1])
+		queryForms, docForms := m.forms[w], m.forms[have]
+		return countTrue(have == w, have == queryForms[0], docForms[0] != "" && (docForms[0] == queryForms[0] || docForms[0] == w), phonetic && field == 1 && docForms[1] == queryForms[1])
 	})
 }
 
-func (m *clauseMaker) clause(depth int) clause {
+func (m *clauseGenerator) clause(depth int) clause {
 	if depth == 0 || m.IntN(5) == 0 {
 		return m.leaf()
 	}
@@ -136,7 +137,7 @@ func (m *clauseMaker) clause(depth int) clause {
 	}}
 }
 
-// canChoose tries every choice of one position from each list.
+// canChoose checks SLOP and INORDER by brute force, trying every choice of one position per list.
 func canChoose(chosen []int, lists [][]int, slop int, inOrder bool) bool {
 	if len(lists) == 0 {
 		return len(chosen) < 2 || slop < 0 || slices.Max(chosen)-slices.Min(chosen)-(len(chosen)-1) <= slop
@@ -146,9 +147,9 @@ func canChoose(chosen []int, lists [][]int, slop int, inOrder bool) bool {
 	})
 }
 
-// Generated queries find the documents and the scores that their meaning says, also with SORTBY.
+// Random queries return the documents and scores that the oracle predicts, with and without SORTBY.
 func TestQueryLanguage(t *testing.T) {
-	m := &clauseMaker{Rand: rand.New(rand.NewPCG(5, 5)), forms: map[string][2]string{}}
+	m := &clauseGenerator{Rand: rand.New(rand.NewPCG(5, 5)), forms: map[string][2]string{}}
 	for _, w := range languageWords {
 		m.forms[w] = [2]string{stemOf("english", []byte(w)), metaphone(w)}
 	}
@@ -164,7 +165,7 @@ func TestQueryLanguage(t *testing.T) {
 		docs[key] = []string{text(), text(), text(), []string{"x", "y", "x,y", "x,", "", "-"}[m.IntN(6)], []string{"-", "1", "4", "7", "12"}[m.IntN(5)], fmt.Sprint(m.IntN(9))}
 		mustPut(t, ix, key, docs[key]...)
 	}
-	for range 500 * *twinSeeds {
+	for range 500 * *modelSeeds {
 		m.slop, m.inOrder = m.IntN(5)-1, m.IntN(4) == 0
 		c := m.clause(1 + m.IntN(3))
 		args := []string{c.text, "DIALECT", "2", "LIMIT", "0", "1000", "SCORER", "DISMAX", "SLOP", fmt.Sprint(m.slop), "PARAMS", "6", "tagx", "x", "tagy", "y", "tag", ""}
@@ -180,7 +181,7 @@ func TestQueryLanguage(t *testing.T) {
 			}
 			score, found := got[key]
 			if found != want.matches || want.score > 0 && options[0] == "WITHSCORES" && math.Abs(score-want.score) > 1e-9 {
-				t.Fatalf("%s, slop %d, in order %v, %v: %q is found: %v, with %v; want %+v", c.text, m.slop, m.inOrder, options, doc, found, score, want)
+				t.Fatalf("%s, slop %d, in order %v, %v: document %q: found %v, score %v; want %+v", c.text, m.slop, m.inOrder, options, doc, found, score, want)
 			}
 		}
 	}
@@ -188,7 +189,7 @@ func TestQueryLanguage(t *testing.T) {
 
 func requestScores(t *testing.T, ix *Index, args []string) map[string]float64 {
 	t.Helper()
-	r, err := ParseRequest(byteWords(args), &Settings{MaxResults: 1000})
+	r, err := ParseRequest(toByteSlices(args), &Settings{MaxResults: 1000})
 	if err != nil {
 		t.Fatal(args, err)
 	}
@@ -212,7 +213,7 @@ func TestMetaphone(t *testing.T) {
 	} {
 		for _, w := range strings.Fields(words) {
 			if got := metaphone(w); got != code {
-				t.Errorf("%s sounds like %s, not %s", w, got, code)
+				t.Errorf("metaphone(%s) = %s, want %s", w, got, code)
 			}
 		}
 	}

@@ -6,79 +6,79 @@ import (
 	"unsafe"
 )
 
-// list is a run of postings, in the order of the documents' numbers. The zero list is empty. One that has a
-// single document has no blocks, unless there is more to say of it.
-type list struct {
-	first, last uint32 // blocks. Without any, last is the place of a word in the only document
-	docs        uint32 // postings, those of dead documents included
-	latest      uint32 // document of the last one
+// postingList is a sequence of postings sorted by document ID. The zero value is empty. A single
+// posting is stored inline, without blocks, unless the word occurs more than once in the document.
+type postingList struct {
+	first, last uint32 // block references; for an inline posting, last is the word's position
+	docs        uint32 // number of postings, including dead documents
+	lastDoc     uint32 // ID of the last posting
 }
 
-// block is the head of a piece of a list; what follows the first document comes behind it. In the list of a tag or
-// of a range of numbers, this is the difference of each document to the one before, as a varint. Those
-// of words have more: see mentions.go.
+// block is the header of a posting list block; the encoded postings follow it. Tag and numeric lists
+// store each ID after the first as a varint delta. See postings.go for the format of word lists.
 type block struct {
-	next  uint32 // of the last block: the one before
-	first uint32 // document
-	used  uint16 // bytes behind the head
-	pace         // of a word
+	next       uint32 // next block; in the last block, the previous block
+	first      uint32 // first document ID
+	used       uint16 // bytes used after the header
+	codeParams        // word lists only
 }
 
 const (
-	blockHead = int(unsafe.Sizeof(block{}))
-	// blockSmall and blockLarge are about how many bytes a block has when another one begins. Until then it is
-	// moved whenever it outgrows its memory. Lists with more documents than manyDocs have large blocks.
+	blockHeaderSize = int(unsafe.Sizeof(block{}))
+	// blockSmall and blockLarge are the approximate sizes in bytes at which a new block is started.
+	// Until then, a block is reallocated as it grows. Lists with more than largeListDocs postings use
+	// large blocks.
 	blockSmall, blockLarge = 256, 1024
-	manyDocs               = 4096
-	none                   = math.MaxUint32 // no document: past the last
+	largeListDocs          = 4096
+	noDoc                  = math.MaxUint32 // invalid ID that marks the end of a list
 )
 
-func (m *memory) block(ref uint32) *block { return (*block)(m.at(ref)) }
+func (m *arena) block(ref uint32) *block { return (*block)(m.at(ref)) }
 
-// following returns the block behind another one; 0: there is none.
-func (m *memory) following(l *list, ref uint32) uint32 {
+// nextBlock returns the block after ref, or 0 if ref is the last.
+func (m *arena) nextBlock(l *postingList, ref uint32) uint32 {
 	if ref == l.last {
 		return 0
 	}
 	return m.block(ref).next
 }
 
-// post adds a document, younger than all in the list.
-func (m *memory) post(l *list, doc uint32) {
+// appendDoc appends doc, which must be greater than every ID in the list.
+func (m *arena) appendDoc(l *postingList, doc uint32) {
 	if l.docs == 1 && l.first == 0 {
-		m.begin(l, l.latest, pace{})
+		m.addBlock(l, l.lastDoc, codeParams{})
 	}
 	if l.docs > 0 {
-		if m.full(l) {
-			m.begin(l, doc, pace{})
+		if m.lastBlockFull(l) {
+			m.addBlock(l, doc, codeParams{})
 		} else {
 			var buf [binary.MaxVarintLen64]byte
-			m.extend(l, 0, buf[:binary.PutUvarint(buf[:], uint64(doc-l.latest))])
+			m.extendBlock(l, 0, buf[:binary.PutUvarint(buf[:], uint64(doc-l.lastDoc))])
 		}
 	}
-	m.count(l, doc)
+	m.countPosting(l, doc)
 }
 
-func (m *memory) count(l *list, doc uint32) {
-	l.latest = doc
+func (m *arena) countPosting(l *postingList, doc uint32) {
+	l.lastDoc = doc
 	l.docs++
 	m.postings++
 }
 
-// full reports whether the last block is large enough.
-func (m *memory) full(l *list) bool {
+// lastBlockFull reports whether the last block has reached its target size.
+func (m *arena) lastBlockFull(l *postingList) bool {
 	size := blockSmall
-	if l.docs > manyDocs {
+	if l.docs > largeListDocs {
 		size = blockLarge
 	}
-	return int(m.block(l.last).used) > size-blockHead-unitBytes
+	return int(m.block(l.last).used) > size-blockHeaderSize-unitBytes
 }
 
-// begin adds a block for doc and those that follow.
-func (m *memory) begin(l *list, doc uint32, p pace) {
-	ref, _ := m.take(blockHead)
+// addBlock appends a block whose first ID is doc.
+func (m *arena) addBlock(l *postingList, doc uint32, p codeParams) {
+	ref, _ := m.alloc(blockHeaderSize)
 	m.blocks++
-	*m.block(ref) = block{first: doc, pace: p}
+	*m.block(ref) = block{first: doc, codeParams: p}
 	if l.first == 0 {
 		l.first = ref
 	} else {
@@ -87,16 +87,16 @@ func (m *memory) begin(l *list, doc uint32, p pace) {
 	l.last = ref
 }
 
-// extend appends data to the last block, in the place of some bytes at its end.
-func (m *memory) extend(l *list, instead int, data []byte) {
+// extendBlock appends data to the last block, replacing the block's final overwrite bytes.
+func (m *arena) extendBlock(l *postingList, overwrite int, data []byte) {
 	b := m.block(l.last)
-	had := blockHead + int(b.used)
-	from := had - instead
-	need := from + len(data)
-	if size := sizeOf(had); need > size {
-		to, _ := m.takeDirty(need)
-		copy(m.bytes(to, need), m.bytes(l.last, from))
-		m.give(l.last, had)
+	oldSize := blockHeaderSize + int(b.used)
+	from := oldSize - overwrite
+	newSize := from + len(data)
+	if size := allocSize(oldSize); newSize > size {
+		to, _ := m.allocNoZero(newSize)
+		copy(m.bytes(to, newSize), m.bytes(l.last, from))
+		m.release(l.last, oldSize)
 		if b = m.block(to); b.next == 0 {
 			l.first = to
 		} else {
@@ -104,86 +104,86 @@ func (m *memory) extend(l *list, instead int, data []byte) {
 		}
 		l.last = to
 	}
-	copy(m.bytes(l.last, need)[from:], data)
-	b.used = uint16(need - blockHead)
+	copy(m.bytes(l.last, newSize)[from:], data)
+	b.used = uint16(newSize - blockHeaderSize)
 }
 
-// drop gives the memory of a list back, which is empty then.
-func (m *memory) drop(l *list) {
+// freeList frees a list's blocks and leaves it empty.
+func (m *arena) freeList(l *postingList) {
 	m.postings -= int(l.docs)
 	for ref := l.first; ref != 0; {
-		next := m.following(l, ref)
-		m.give(ref, blockHead+int(m.block(ref).used))
+		next := m.nextBlock(l, ref)
+		m.release(ref, blockHeaderSize+int(m.block(ref).used))
 		m.blocks--
 		ref = next
 	}
-	*l = list{}
+	*l = postingList{}
 }
 
-// walk is where a reader stands in the blocks of a list.
-type walk struct {
-	m          *memory
-	next, last uint32 // blocks
-	from       uint32 // first document of next
-	doc        uint32 // none at the end
+// blockCursor is a reader's position in a posting list's chain of blocks.
+type blockCursor struct {
+	m          *arena
+	next, last uint32 // block references
+	from       uint32 // first ID of the next block
+	doc        uint32 // current ID, or noDoc at the end
 }
 
-func (m *memory) walk(l *list) walk {
-	w := walk{m: m, last: l.last, doc: none}
-	if w.lead(l.first); l.docs == 1 && l.first == 0 {
-		w.doc = l.latest
+func (m *arena) newCursor(l *postingList) blockCursor {
+	w := blockCursor{m: m, last: l.last, doc: noDoc}
+	if w.setNext(l.first); l.docs == 1 && l.first == 0 {
+		w.doc = l.lastDoc
 	}
 	return w
 }
 
-func (w *walk) lead(next uint32) {
+func (w *blockCursor) setNext(next uint32) {
 	if w.next = next; next != 0 {
 		w.from = w.m.block(next).first
 	}
 }
 
-// pass goes behind the next block, and returns it.
-func (w *walk) pass() (ref uint32) {
+// advance moves the cursor forward by one block and returns that block.
+func (w *blockCursor) advance() (ref uint32) {
 	if ref = w.next; ref == w.last {
-		w.lead(0)
+		w.setNext(0)
 	} else {
-		w.lead(w.m.block(ref).next)
+		w.setNext(w.m.block(ref).next)
 	}
 	return ref
 }
 
-// skip goes behind the last block that begins before document n or with it, and returns it; 0: n is not in a later
-// block than the present one.
-func (w *walk) skip(n uint32) (ref uint32) {
+// skip advances to the last block whose first ID is <= n and returns it. It returns 0 if no later block
+// qualifies.
+func (w *blockCursor) skip(n uint32) (ref uint32) {
 	for w.next != 0 && w.from <= n {
-		ref = w.pass()
+		ref = w.advance()
 	}
 	return ref
 }
 
-// reader walks the list of a tag or a range. It is good as long as the index does not change.
-type reader struct {
-	walk
-	data []byte // of this block, not yet read
+// docReader iterates over a tag or numeric posting list. Any change to the index invalidates it.
+type docReader struct {
+	blockCursor
+	data []byte // unread bytes of the current block
 }
 
-// read returns a reader that stands at the first document.
-func (m *memory) read(l *list) reader {
-	r := reader{walk: m.walk(l)}
+// readDocs returns a reader positioned at the first document.
+func (m *arena) readDocs(l *postingList) docReader {
+	r := docReader{blockCursor: m.newCursor(l)}
 	if r.next != 0 {
-		r.enter(r.pass())
+		r.enter(r.advance())
 	}
 	return r
 }
 
-// enter goes to the first document of a block.
-func (r *reader) enter(ref uint32) {
+// enter positions the reader at the first document of a block.
+func (r *docReader) enter(ref uint32) {
 	b := r.m.block(ref)
-	r.doc, r.data = b.first, r.m.bytes(ref, blockHead+int(b.used))[blockHead:]
+	r.doc, r.data = b.first, r.m.bytes(ref, blockHeaderSize+int(b.used))[blockHeaderSize:]
 }
 
-// step goes to the next document of the block, which has one.
-func (r *reader) step() {
+// step decodes the next ID in the current block, which must not be exhausted.
+func (r *docReader) step() {
 	if b := r.data[0]; b < 0x80 {
 		r.doc += uint32(b)
 		r.data = r.data[1:]
@@ -194,8 +194,8 @@ func (r *reader) step() {
 	r.data = r.data[n:]
 }
 
-// seek goes to the first document from n on, and returns it.
-func (r *reader) seek(n uint32) uint32 {
+// seek advances to the first ID >= n and returns it.
+func (r *docReader) seek(n uint32) uint32 {
 	if r.doc >= n {
 		return r.doc
 	}
@@ -207,17 +207,17 @@ func (r *reader) seek(n uint32) uint32 {
 		case len(r.data) > 0:
 			r.step()
 		case r.next != 0:
-			r.enter(r.pass())
+			r.enter(r.advance())
 		default:
-			r.doc = none
+			r.doc = noDoc
 		}
 	}
 	return r.doc
 }
 
-// fill sets the bits of the documents from from on and below until. from is a multiple of 64, and that of the
-// first bit.
-func (r *reader) fill(bits []uint64, from, until uint32) {
+// fill sets the bits of the list's IDs in [from, until). Bit 0 represents from, which must be a
+// multiple of 64.
+func (r *docReader) fill(bits []uint64, from, until uint32) {
 	for r.seek(from); r.doc < until; r.seek(r.doc + 1) {
 		doc, data := r.doc, r.data
 		for {
@@ -239,24 +239,24 @@ func (r *reader) fill(bits []uint64, from, until uint32) {
 	}
 }
 
-// take appends the documents from from on to docs, as far as there is room, and goes behind them.
-func (r *reader) take(docs []uint32, from uint32) []uint32 {
-	for r.seek(from); r.doc != none && len(docs) < cap(docs); r.seek(r.doc + 1) {
-		docs, r.data = takeShort(append(docs, r.doc), r.doc, r.data)
+// appendDocs appends IDs >= from to docs, up to its capacity, and advances past them.
+func (r *docReader) appendDocs(docs []uint32, from uint32) []uint32 {
+	for r.seek(from); r.doc != noDoc && len(docs) < cap(docs); r.seek(r.doc + 1) {
+		docs, r.data = decodeShortDeltas(append(docs, r.doc), r.doc, r.data)
 		r.doc = docs[len(docs)-1]
 	}
 	return docs
 }
 
-// takeShort appends the documents behind doc, as long as their differences take one byte or two, which they do
-// nearly always, and returns the data behind them. There are no branches that depend on which of the two it is.
-func takeShort(docs []uint32, doc uint32, data []byte) ([]uint32, []byte) {
+// decodeShortDeltas is a fast path for one- and two-byte deltas, by far the most common, that does not
+// branch on their length. It appends the IDs after doc and returns the unread data.
+func decodeShortDeltas(docs []uint32, doc uint32, data []byte) ([]uint32, []byte) {
 	n := len(docs)
 	docs = docs[:cap(docs)]
 	for len(data) >= 8 && len(docs)-n >= 4 {
 		word := binary.LittleEndian.Uint64(data)
 		if word&(word>>8)&0x80808080808080 != 0 {
-			break // one has three bytes, or more
+			break // a delta has three or more bytes
 		}
 		four, used := docs[n:n+4], uint64(0)
 		for i := range four {

@@ -8,16 +8,16 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/geohash"
 )
 
-// matcher finds the documents that a part of a query matches, dead ones among them. The numbers it
-// is asked for never become smaller.
+// matcher iterates over the documents that match a query node, including dead ones. Callers must pass
+// non-decreasing IDs.
 type matcher interface {
-	// next returns the first match from n on that is below until, or until.
+	// next returns the first match in [n, until), or until if there is none.
 	next(n, until uint32) uint32
 	has(n uint32) bool
-	// score returns how well a document matches that does.
+	// score returns the relevance score of document n, which must match.
 	score(n uint32) float64
-	// sift clears the bits of documents that do not match.
-	sift(w *sieve)
+	// filter clears the bits of documents that do not match.
+	filter(w *bitmapWindow)
 }
 
 // unscored is embedded in matchers that add nothing to the score.
@@ -31,7 +31,7 @@ type matchAll struct {
 	docs *documents
 }
 
-func (m *matchAll) next(n, until uint32) uint32 { return m.docs.after(n, until) }
+func (m *matchAll) next(n, until uint32) uint32 { return m.docs.nextLive(n, until) }
 func (m *matchAll) has(uint32) bool             { return true }
 
 type matchNone struct{ unscored }
@@ -39,35 +39,35 @@ type matchNone struct{ unscored }
 func (matchNone) next(_, until uint32) uint32 { return until }
 func (matchNone) has(uint32) bool             { return false }
 
-// matchList matches the documents of one list: of a tag, or of a mark such as "missing".
+// matchList matches the posting list of a tag or of a marker term such as "missing".
 type matchList struct {
 	unscored
-	r    reader
-	docs uint32 // about how many
+	r    docReader
+	docs uint32 // estimated number of matches
 }
 
 func (m *matchList) next(n, until uint32) uint32 { return min(m.r.seek(n), until) }
 func (m *matchList) has(n uint32) bool           { return m.r.seek(n) == n }
 
-// matchMarks matches marked documents, if fits is nil or returns true for them.
-type matchMarks struct {
+// matchBitmap matches the documents in a materialized bitmap that also satisfy the optional predicate.
+type matchBitmap struct {
 	unscored
-	*marks
-	fits func(n uint32) bool
+	*docSet
+	predicate func(n uint32) bool
 }
 
-func (m *matchMarks) has(n uint32) bool {
-	return int(n>>6) < len(m.bits) && m.bits[n>>6]>>(n&63)&1 != 0 && (m.fits == nil || m.fits(n))
+func (m *matchBitmap) has(n uint32) bool {
+	return int(n>>6) < len(m.bits) && m.bits[n>>6]>>(n&63)&1 != 0 && (m.predicate == nil || m.predicate(n))
 }
 
-func (m *matchMarks) next(n, until uint32) uint32 {
+func (m *matchBitmap) next(n, until uint32) uint32 {
 	for n < until && int(n>>6) < len(m.bits) {
 		rest := m.bits[n>>6] >> (n & 63)
 		if rest == 0 {
 			n = n&^63 + 64
 			continue
 		}
-		if n += uint32(bits.TrailingZeros64(rest)); n < until && (m.fits == nil || m.fits(n)) {
+		if n += uint32(bits.TrailingZeros64(rest)); n < until && (m.predicate == nil || m.predicate(n)) {
 			return n
 		}
 		n++
@@ -75,7 +75,7 @@ func (m *matchMarks) next(n, until uint32) uint32 {
 	return until
 }
 
-// matchAnd walks the smallest of its parts, and looks into the others.
+// matchAnd is an intersection. It iterates over its cheapest child and probes the others.
 type matchAnd struct {
 	first matcher
 	rest  []matcher
@@ -83,13 +83,13 @@ type matchAnd struct {
 
 func (m *matchAnd) next(n, until uint32) uint32 {
 	for ; ; n++ {
-		if n = m.first.next(n, until); n >= until || m.others(n) {
+		if n = m.first.next(n, until); n >= until || m.restMatch(n) {
 			return n
 		}
 	}
 }
 
-func (m *matchAnd) others(n uint32) bool {
+func (m *matchAnd) restMatch(n uint32) bool {
 	for _, o := range m.rest {
 		if !o.has(n) {
 			return false
@@ -98,7 +98,7 @@ func (m *matchAnd) others(n uint32) bool {
 	return true
 }
 
-func (m *matchAnd) has(n uint32) bool { return m.first.has(n) && m.others(n) }
+func (m *matchAnd) has(n uint32) bool { return m.first.has(n) && m.restMatch(n) }
 
 func (m *matchAnd) score(n uint32) float64 {
 	sum := m.first.score(n)
@@ -109,41 +109,42 @@ func (m *matchAnd) score(n uint32) float64 {
 }
 
 type matchOr struct {
-	any  []matcher
-	came []came // how far each has walked; nil: they are only looked into
+	children []matcher
+	cursors  []unionCursor // position of each child; nil until next is called
 }
 
-// came is the last answer of a matcher's next. It cannot be asked again for a smaller number.
-type came struct {
-	to    uint32
-	match bool // to is one; otherwise there is none before
+// unionCursor caches the last result of a child's next method, since matchers cannot move backward.
+type unionCursor struct {
+	doc   uint32
+	match bool // doc is a match, rather than only a lower bound for the next one
 }
 
 func (m *matchOr) next(n, until uint32) uint32 {
-	if m.came == nil {
-		m.came = make([]came, len(m.any))
+	if m.cursors == nil {
+		m.cursors = make([]unionCursor, len(m.children))
 	}
-	for i, o := range m.any {
-		c := &m.came[i]
-		if c.to < n || c.to < until && !c.match {
-			c.to = o.next(max(n, c.to), until)
-			c.match = c.to < until
+	for i, o := range m.children {
+		c := &m.cursors[i]
+		if c.doc < n || c.doc < until && !c.match {
+			c.doc = o.next(max(n, c.doc), until)
+			c.match = c.doc < until
 		}
-		until = min(until, c.to)
+		until = min(until, c.doc)
 	}
 	return until
 }
 
-// matches reports whether part i matches. A part that next has moved beyond n must not be asked again.
+// matches reports whether child i matches n. A child that has already advanced past n must not be
+// probed again.
 func (m *matchOr) matches(i int, n uint32) bool {
-	if m.came != nil && (m.came[i].to > n || m.came[i] == came{n, true}) {
-		return m.came[i].to == n
+	if m.cursors != nil && (m.cursors[i].doc > n || m.cursors[i] == unionCursor{n, true}) {
+		return m.cursors[i].doc == n
 	}
-	return m.any[i].has(n)
+	return m.children[i].has(n)
 }
 
 func (m *matchOr) has(n uint32) bool {
-	for i := range m.any {
+	for i := range m.children {
 		if m.matches(i, n) {
 			return true
 		}
@@ -152,7 +153,7 @@ func (m *matchOr) has(n uint32) bool {
 }
 
 func (m *matchOr) score(n uint32) (sum float64) {
-	for i, o := range m.any {
+	for i, o := range m.children {
 		if m.matches(i, n) {
 			sum += o.score(n)
 		}
@@ -162,42 +163,43 @@ func (m *matchOr) score(n uint32) (sum float64) {
 
 type matchNot struct {
 	unscored
-	docs *documents
-	no   matcher
+	docs    *documents
+	negated matcher
 }
 
-func (m *matchNot) has(n uint32) bool { return !m.no.has(n) }
+func (m *matchNot) has(n uint32) bool { return !m.negated.has(n) }
 
 func (m *matchNot) next(n, until uint32) uint32 {
 	for ; ; n++ {
-		if n = m.docs.after(n, until); n >= until || !m.no.has(n) {
+		if n = m.docs.nextLive(n, until); n >= until || !m.negated.has(n) {
 			return n
 		}
 	}
 }
 
-// matchOptional matches all documents. Those that maybe matches, too, have a higher score.
+// matchOptional implements the ~ operator. It matches all documents and boosts those that match its
+// operand.
 type matchOptional struct {
 	matchAll
-	maybe matcher
+	optional matcher
 }
 
 func (m *matchOptional) score(n uint32) float64 {
-	if m.maybe.has(n) {
-		return m.maybe.score(n)
+	if m.optional.has(n) {
+		return m.optional.score(n)
 	}
 	return 0
 }
 
-// weighted multiplies scores.
-type weighted struct {
+// weightedMatcher multiplies a matcher's scores by a weight.
+type weightedMatcher struct {
 	matcher
-	by float64
+	weight float64
 }
 
-func (m *weighted) score(n uint32) float64 { return m.by * m.matcher.score(n) }
+func (m *weightedMatcher) score(n uint32) float64 { return m.weight * m.matcher.score(n) }
 
-// inCircle tells whether a geohash lies within an area.
+// inCircle returns a predicate that tests whether a geohash lies within area.
 func inCircle(area *geohash.Shape) func(v float64) bool {
 	return func(v float64) bool {
 		_, ok := area.Contains(geohash.Decode(uint64(v)))
@@ -205,43 +207,43 @@ func inCircle(area *geohash.Shape) func(v float64) bool {
 	}
 }
 
-// matchPhrase matches documents in which words stand near to each other in one field.
+// matchPhrase matches documents that contain a phrase within one field.
 type matchPhrase struct {
-	all     matchAnd
-	words   []*mentions // in their order; those of all
-	slop    int         // -1: any
-	inOrder bool
-	places  [][]uint32
+	all       matchAnd
+	words     []*postingReader // the intersection's readers, in phrase order
+	slop      int              // -1 for unlimited
+	inOrder   bool
+	positions [][]uint32
 }
 
 func (m *matchPhrase) score(n uint32) float64 { return m.all.score(n) }
-func (m *matchPhrase) has(n uint32) bool      { return m.all.has(n) && m.together() }
+func (m *matchPhrase) has(n uint32) bool      { return m.all.has(n) && m.withinSlop() }
 
 func (m *matchPhrase) next(n, until uint32) uint32 {
 	for ; ; n++ {
-		if n = m.all.next(n, until); n >= until || m.together() {
+		if n = m.all.next(n, until); n >= until || m.withinSlop() {
 			return n
 		}
 	}
 }
 
-// together reports whether the words of the document at which all stand are near enough.
-func (m *matchPhrase) together() bool {
+// withinSlop reports whether the word positions in the current document satisfy slop and inOrder.
+func (m *matchPhrase) withinSlop() bool {
 	for i, r := range m.words {
-		if m.places[i] = r.appendPlaces(m.places[i][:0]); len(m.places[i]) == 0 {
-			return false // the index has no places: NOOFFSETS
+		if m.positions[i] = r.appendPositions(m.positions[i][:0]); len(m.positions[i]) == 0 {
+			return false // a NOOFFSETS index stores no positions
 		}
 	}
-	return closeEnough(m.places, m.slop, m.inOrder)
+	return withinSlop(m.positions, m.slop, m.inOrder)
 }
 
-// ordering reports whether one place of each list can be had in growing order, with at most slop
-// others between.
-func ordering(places [][]uint32, slop uint32) bool {
+// withinSlopOrdered reports whether one position can be chosen from each list, in increasing order,
+// with at most slop intervening words in total.
+func withinSlopOrdered(positions [][]uint32, slop uint32) bool {
 starts:
-	for _, start := range places[0] {
+	for _, start := range positions[0] {
 		last := start
-		for i, p := range places[1:] {
+		for i, p := range positions[1:] {
 			at, _ := slices.BinarySearch(p, last+1)
 			if at == len(p) {
 				return false
@@ -255,21 +257,21 @@ starts:
 	return false
 }
 
-// window is ordering in any order.
-func window(places [][]uint32, slop uint32) bool {
-	at := make([]int, len(places))
+// withinSlopUnordered is like withinSlopOrdered but accepts any order.
+func withinSlopUnordered(positions [][]uint32, slop uint32) bool {
+	at := make([]int, len(positions))
 	for {
-		least, low, high := 0, uint32(math.MaxUint32), uint32(0)
-		for i, p := range places {
+		minList, low, high := 0, uint32(math.MaxUint32), uint32(0)
+		for i, p := range positions {
 			v := p[at[i]]
 			if high = max(high, v); v < low {
-				least, low = i, v
+				minList, low = i, v
 			}
 		}
-		if gap := high - low; gap < uint32(len(places)) || gap-uint32(len(places)-1) <= slop {
+		if gap := high - low; gap < uint32(len(positions)) || gap-uint32(len(positions)-1) <= slop {
 			return true
 		}
-		if at[least]++; at[least] == len(places[least]) {
+		if at[minList]++; at[minList] == len(positions[minList]) {
 			return false
 		}
 	}

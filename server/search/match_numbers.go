@@ -6,36 +6,35 @@ import (
 	"unsafe"
 )
 
-// matchNumbers looks at values one by one.
+// matchNumbers matches a numeric range or geo radius by testing column values.
 type matchNumbers struct {
 	unscored
-	values    *numbers
-	fits      func(v float64) bool
-	isCircle  bool // and not the range from low to high
+	values    *numericIndex
+	predicate func(v float64) bool
+	isCircle  bool // geo radius rather than the range [low, high]
 	low, high float64
-	// The same range in packed columns, for each number of digits.
-	first, last [digitsMost + 1]int64
-	scan        scans
+	// The range bounds as scaled integers for packed columns, indexed by number of decimal places.
+	first, last [maxDecimals + 1]int64
+	scan        scanKernels
 }
 
 func (p *plan) openNumbers(n *node) *matchNumbers {
-	m := &matchNumbers{values: p.ix.numbers[n.fields[0]], fits: n.fits(), isCircle: n.op == opGeo, low: n.low, high: n.high, scan: fastScans()}
+	m := &matchNumbers{values: p.ix.numbers[n.fields[0]], predicate: n.valuePredicate(), isCircle: n.op == opGeo, low: n.low, high: n.high, scan: fastScans()}
 	for d := range m.first {
 		power := powerOfTen(uint8(d))
-		m.first[d], m.last[d] = firstWhole(m.low, power), -firstWhole(-m.high, power)
+		m.first[d], m.last[d] = scaledLowerBound(m.low, power), -scaledLowerBound(-m.high, power)
 	}
 	return m
 }
 
-// firstWhole returns the lowest whole number that, divided by power, is not below v: wholeMost at most, and
-// -wholeMost at least.
-func firstWhole(v, power float64) int64 {
+// scaledLowerBound returns the smallest integer x with x/power >= v, clamped to ±maxPackedInt.
+func scaledLowerBound(v, power float64) int64 {
 	x := math.Ceil(v * power)
 	switch {
-	case x <= -wholeMost:
-		return -wholeMost
-	case !(x < wholeMost):
-		return wholeMost
+	case x <= -maxPackedInt:
+		return -maxPackedInt
+	case !(x < maxPackedInt):
+		return maxPackedInt
 	case (x-1)/power >= v: // the product was rounded
 		x--
 	case x/power < v:
@@ -44,20 +43,20 @@ func firstWhole(v, power float64) int64 {
 	return int64(x)
 }
 
-// within returns the lowest code of a packed column that is in the range, and how far the highest is from it;
-// false if none is.
-func (m *matchNumbers) within(p *column) (low, span uint32, some bool) {
-	first, last := max(m.first[p.digits]-p.base, 0), min(m.last[p.digits]-p.base, int64(p.top))
+// codeRange translates the query range to the codes [low, low+span] of a packed column. It reports
+// false if no code is in range.
+func (m *matchNumbers) codeRange(p *column) (low, span uint32, ok bool) {
+	first, last := max(m.first[p.digits]-p.base, 0), min(m.last[p.digits]-p.base, int64(p.maxCode))
 	return uint32(first), uint32(last - first), first <= last
 }
 
 func (m *matchNumbers) has(n uint32) bool {
 	if v := m.values.get(n); v == v {
-		return m.fits(v)
-	} else if _, more := several(v); !more {
+		return m.predicate(v)
+	} else if _, multi := multiValueRef(v); !multi {
 		return false
 	}
-	return !m.values.each(n, func(v float64) bool { return !m.fits(v) })
+	return !m.values.each(n, func(v float64) bool { return !m.predicate(v) })
 }
 
 func (m *matchNumbers) next(n, until uint32) uint32 {
@@ -73,39 +72,39 @@ func (m *matchNumbers) next(n, until uint32) uint32 {
 	return until
 }
 
-func (m *matchNumbers) sift(w *sieve) {
+func (m *matchNumbers) filter(w *bitmapWindow) {
 	if m.isCircle {
-		w.each(m.has)
+		w.filterFunc(m.has)
 		return
 	}
 	for i := 0; i < len(w.bits); i += pageDocs / 64 {
 		from := w.from + uint32(i)*64
-		m.siftColumn((*columnBits)(w.bits[i:]), m.values.column(from), from)
+		m.filterColumn((*columnBits)(w.bits[i:]), m.values.column(from), from)
 	}
 }
 
-// siftColumn clears the bits of documents from from on that are not in the range.
-func (m *matchNumbers) siftColumn(w *columnBits, p *column, from uint32) {
+// filterColumn clears the bits of out-of-range documents in the column page that starts at ID from.
+func (m *matchNumbers) filterColumn(w *columnBits, p *column, from uint32) {
 	if p == nil {
 		clear(w[:])
 		return
 	}
 	c := &m.values.columns
-	if p.width == looseWidth {
-		if !p.lists {
-			m.scan.loose(w, c.loose(p), m.low, m.high)
+	if p.width == rawWidth {
+		if !p.multiValued {
+			m.scan.raw(w, c.raw(p), m.low, m.high)
 			return
 		}
 		for i := range w {
-			siftWord(&w[i], from+uint32(i)*64, m.has)
+			filterBits(&w[i], from+uint32(i)*64, m.has)
 		}
 		return
 	}
-	low, span, some := m.within(p)
+	low, span, ok := m.codeRange(p)
 	switch {
-	case !some:
+	case !ok:
 		clear(w[:])
-	case span == p.top && !p.gaps: // all
+	case span == p.maxCode && !p.hasMissing: // every document matches
 	case p.width == 1:
 		m.scan.codes1(w, c.codes1(p), uint8(low), uint8(span))
 	case p.width == 2:
@@ -115,96 +114,96 @@ func (m *matchNumbers) siftColumn(w *columnBits, p *column, from uint32) {
 	}
 }
 
-// pick returns those of docs that are in the range, in the same memory.
-func (m *matchNumbers) pick(docs []uint32) []uint32 {
+// filterIDs filters docs in place, keeping the IDs with a value in range.
+func (m *matchNumbers) filterIDs(docs []uint32) []uint32 {
 	if len(docs) == 0 || int(docs[len(docs)-1]-docs[0])>>docsShift >= len(docs) {
-		return keep(docs, m.has) // they are too far from each other for strips
+		return filterFunc(docs, m.has) // too sparse to amortize the per-page setup
 	}
-	var room [stripsMost]strip
+	var buf [maxPageRanges]pageRange
 	kept := docs[:0]
 	for len(docs) > 0 {
-		strips, width := m.strips(docs, room[:0])
-		end, _ := slices.BinarySearch(docs, (docs[0]>>docsShift+uint32(len(strips)))<<docsShift)
-		some := docs[:end]
+		pages, width := m.pageRanges(docs, buf[:0])
+		end, _ := slices.BinarySearch(docs, (docs[0]>>docsShift+uint32(len(pages)))<<docsShift)
+		batch := docs[:end]
 		docs = docs[end:]
 		switch width {
 		case 1:
-			some = pickCodes[uint8](some, strips)
+			batch = filterPacked[uint8](batch, pages)
 		case 2:
-			some = pickCodes[uint16](some, strips)
+			batch = filterPacked[uint16](batch, pages)
 		case 4:
-			some = pickCodes[uint32](some, strips)
-		case looseWidth:
-			some = m.pickLoose(some, strips)
+			batch = filterPacked[uint32](batch, pages)
+		case rawWidth:
+			batch = m.filterRaw(batch, pages)
 		default:
-			some = keep(some, m.has)
+			batch = filterFunc(batch, m.has)
 		}
-		kept = append(kept, some...)
+		kept = append(kept, batch...)
 	}
 	return kept
 }
 
-// strip is what pickCodes knows of a column.
-type strip struct {
+// pageRange holds a column page's data and the query range in that page's encoding.
+type pageRange struct {
 	values unsafe.Pointer
-	low    uint32 // the lowest code of the range
-	span   int64  // from there to the highest; -1: none is in the range
+	low    uint32 // lowest code in range
+	span   int64  // highest code in range minus low, or -1 if none is in range
 }
 
-// stripsMost is how many columns are looked into together.
-const stripsMost = 128
+// maxPageRanges is the number of column pages filtered in one batch.
+const maxPageRanges = 128
 
-// strips returns the columns from the first of docs on, to the last at most, as long as each value has as many bytes as
-// there; 0: some documents have none, or several.
-func (m *matchNumbers) strips(docs []uint32, strips []strip) ([]strip, uint8) {
+// pageRanges returns the leading run of column pages spanned by docs that share one value width, and
+// that width. The width is 0 for pages that are unallocated or multi-valued.
+func (m *matchNumbers) pageRanges(docs []uint32, pages []pageRange) ([]pageRange, uint8) {
 	c, width := &m.values.columns, uint8(0)
-	for n := docs[0]; n>>docsShift <= docs[len(docs)-1]>>docsShift && len(strips) < stripsMost; n += pageDocs {
-		p, s, w := c.column(n), strip{span: -1}, uint8(0)
-		if p != nil && !p.lists {
+	for n := docs[0]; n>>docsShift <= docs[len(docs)-1]>>docsShift && len(pages) < maxPageRanges; n += pageDocs {
+		p, s, w := c.column(n), pageRange{span: -1}, uint8(0)
+		if p != nil && !p.multiValued {
 			s.values, w = c.mem.at(p.ref), p.width
 		}
-		if len(strips) == 0 {
+		if len(pages) == 0 {
 			width = w
 		} else if w != width {
 			break
 		}
-		if w > 0 && w < looseWidth {
-			if low, span, some := m.within(p); some {
+		if w > 0 && w < rawWidth {
+			if low, span, ok := m.codeRange(p); ok {
 				s.low, s.span = low, int64(span)
 			}
 		}
-		strips = append(strips, s)
+		pages = append(pages, s)
 	}
-	return strips, width
+	return pages, width
 }
 
-// pickCodes has few instructions and no branches for each of docs, so that the processor gets the codes of the next
-// ones while it waits for this one.
-func pickCodes[T uint8 | uint16 | uint32](docs []uint32, strips []strip) []uint32 {
+// filterPacked filters docs in place against packed columns. The loop is short and branch-free so that
+// the CPU can overlap cache misses.
+func filterPacked[T uint8 | uint16 | uint32](docs []uint32, pages []pageRange) []uint32 {
 	kept, first := 0, docs[0]>>docsShift
 	for _, n := range docs {
 		docs[kept] = n
-		s := &strips[n>>docsShift-first]
+		s := &pages[n>>docsShift-first]
 		code := (*[pageDocs]T)(s.values)[n&(pageDocs-1)]
-		beyond := uint64(s.span-int64(code-T(s.low))) >> 63
-		kept += int(1 - beyond)
+		outside := uint64(s.span-int64(code-T(s.low))) >> 63
+		kept += int(1 - outside)
 	}
 	return docs[:kept]
 }
 
-// pickLoose is pickCodes for values that are not packed.
-func (m *matchNumbers) pickLoose(docs []uint32, strips []strip) []uint32 {
+// filterRaw is like filterPacked for unpacked columns.
+func (m *matchNumbers) filterRaw(docs []uint32, pages []pageRange) []uint32 {
 	kept, first := 0, docs[0]>>docsShift
 	for _, n := range docs {
 		docs[kept] = n
-		v, fits := (*loose)(strips[n>>docsShift-first].values)[n&(pageDocs-1)], 0
+		v, inRange := (*rawColumn)(pages[n>>docsShift-first].values)[n&(pageDocs-1)], 0
 		if v >= m.low {
-			fits = 1
+			inRange = 1
 		}
 		if v > m.high {
-			fits = 0
+			inRange = 0
 		}
-		kept += fits
+		kept += inRange
 	}
 	return docs[:kept]
 }

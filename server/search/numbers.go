@@ -6,40 +6,40 @@ import (
 	"unsafe"
 )
 
-// numbers are the values of a NUMERIC or GEO field, kept twice: by document, to look at the value
-// of one, and in ranges of values, each a list of documents, to find few among many.
-type numbers struct {
+// numericIndex indexes a NUMERIC or GEO field in two ways: columns for lookup by document, and value
+// buckets with posting lists for selective range queries.
+type numericIndex struct {
 	columns
-	alive  func(n uint32) bool
-	ranges []span // by lowest value; the first reaches down to -inf
+	alive   func(n uint32) bool
+	buckets []span // sorted by lower bound; the first starts at -inf
 
-	maxValues int // that a document has ever had
+	maxValues int // most values ever seen in one document
 }
 
-// span is a list of the documents whose values lie from low up to the next span.
+// numericBucket lists the documents with a value between low and the next bucket's lower bound.
 type span struct {
-	low  float64
-	list list
-	wait uint32 // documents from which on it is worth trying to split it
+	low     float64
+	list    postingList
+	splitAt uint32 // list length that triggers the next split attempt
 }
 
-const spanMost = 1024
+const bucketSplitSize = 1024
 
-// valuesMost is how many values a document may have in a field.
-const valuesMost = 4000
+// maxNumericValues limits a document's values in one field.
+const maxNumericValues = 4000
 
-// set gives a document, younger than all before, its values.
-func (c *numbers) set(n uint32, values []float64) {
+// set indexes the values of document n, which must be the highest ID so far.
+func (c *numericIndex) set(n uint32, values []float64) {
 	c.assign(n, values)
 	c.maxValues = max(c.maxValues, len(values))
 	for _, v := range values {
-		c.file(n, v)
+		c.addToBucket(n, v)
 	}
 }
 
-// spanOf returns the range that a value belongs to.
-func (c *numbers) spanOf(v float64) int {
-	i, there := slices.BinarySearchFunc(c.ranges, v, func(s span, v float64) int {
+// bucketIndex returns the index of the bucket that covers v.
+func (c *numericIndex) bucketIndex(v float64) int {
+	i, ok := slices.BinarySearchFunc(c.buckets, v, func(s span, v float64) int {
 		if s.low < v {
 			return -1
 		} else if s.low > v {
@@ -47,38 +47,38 @@ func (c *numbers) spanOf(v float64) int {
 		}
 		return 0
 	})
-	if there {
+	if ok {
 		return i
 	}
 	return i - 1
 }
 
-// file puts a document into the list of a value.
-func (c *numbers) file(n uint32, v float64) {
-	if len(c.ranges) == 0 {
-		c.ranges = append(c.ranges, span{low: math.Inf(-1), wait: spanMost})
+// addToBucket appends document n to the bucket that covers v.
+func (c *numericIndex) addToBucket(n uint32, v float64) {
+	if len(c.buckets) == 0 {
+		c.buckets = append(c.buckets, span{low: math.Inf(-1), splitAt: bucketSplitSize})
 	}
-	i := c.spanOf(v)
-	s := &c.ranges[i]
-	if s.list.docs > 0 && s.list.latest == n {
-		return // for another value
+	i := c.bucketIndex(v)
+	s := &c.buckets[i]
+	if s.list.docs > 0 && s.list.lastDoc == n {
+		return // already added for another of the document's values
 	}
-	c.mem.post(&s.list, n)
-	if s.list.docs >= s.wait {
+	c.mem.appendDoc(&s.list, n)
+	if s.list.docs >= s.splitAt {
 		c.split(i)
 	}
 }
 
-// split divides a range at the middle of its values. Dead documents are left out.
-func (c *numbers) split(i int) {
-	s := c.ranges[i]
+// split splits bucket i at its median and drops dead documents.
+func (c *numericIndex) split(i int) {
+	s := c.buckets[i]
 	high := math.Inf(1)
-	if i+1 < len(c.ranges) {
-		high = c.ranges[i+1].low
+	if i+1 < len(c.buckets) {
+		high = c.buckets[i+1].low
 	}
 	within := func(v float64) bool { return v >= s.low && (v < high || high == math.Inf(1)) }
 	values := make([]float64, 0, s.list.docs)
-	for r := c.mem.read(&s.list); r.doc != none; r.seek(r.doc + 1) {
+	for r := c.mem.readDocs(&s.list); r.doc != noDoc; r.seek(r.doc + 1) {
 		if c.alive(r.doc) {
 			c.each(r.doc, func(v float64) bool {
 				if within(v) {
@@ -89,13 +89,13 @@ func (c *numbers) split(i int) {
 		}
 	}
 	slices.Sort(values)
-	mid := middle(values, s.low, high)
+	mid := splitPoint(values, s.low, high)
 	if mid == s.low {
-		c.ranges[i].wait = math.MaxUint32 // one value alone is here, for ever
+		c.buckets[i].splitAt = math.MaxUint32 // a single-value bucket can never be split
 		return
 	}
 	low, up := span{low: s.low}, span{low: mid}
-	for r := c.mem.read(&s.list); r.doc != none; r.seek(r.doc + 1) {
+	for r := c.mem.readDocs(&s.list); r.doc != noDoc; r.seek(r.doc + 1) {
 		if !c.alive(r.doc) {
 			continue
 		}
@@ -105,21 +105,21 @@ func (c *numbers) split(i int) {
 			return true
 		})
 		if below {
-			c.mem.post(&low.list, r.doc)
+			c.mem.appendDoc(&low.list, r.doc)
 		}
 		if above {
-			c.mem.post(&up.list, r.doc)
+			c.mem.appendDoc(&up.list, r.doc)
 		}
 	}
-	low.wait, up.wait = max(spanMost, low.list.docs+1), max(spanMost, up.list.docs+1)
-	c.mem.drop(&s.list)
-	c.ranges[i] = low
-	c.ranges = slices.Insert(c.ranges, i+1, up)
+	low.splitAt, up.splitAt = max(bucketSplitSize, low.list.docs+1), max(bucketSplitSize, up.list.docs+1)
+	c.mem.freeList(&s.list)
+	c.buckets[i] = low
+	c.buckets = slices.Insert(c.buckets, i+1, up)
 }
 
-// middle returns where to divide a range from low up to high with these values, in order. One value
-// that fills it is set apart, in two steps, so that its list never has to be looked through again.
-func middle(values []float64, low, high float64) float64 {
+// splitPoint returns where to split the bucket [low, high), given its sorted values. A value that fills
+// a bucket is isolated over two splits, so that its list is never rescanned.
+func splitPoint(values []float64, low, high float64) float64 {
 	if len(values) == 0 {
 		return low
 	}
@@ -140,7 +140,7 @@ func middle(values []float64, low, high float64) float64 {
 	return low
 }
 
-// kept is what the ranges take on the heap, in bytes.
-func (c *numbers) kept() int64 {
-	return int64(cap(c.ranges))*int64(unsafe.Sizeof(span{})) + int64(cap(c.pages))*int64(unsafe.Sizeof(column{}))
+// heapBytes returns the Go heap usage of the bucket and page headers.
+func (c *numericIndex) heapBytes() int64 {
+	return int64(cap(c.buckets))*int64(unsafe.Sizeof(span{})) + int64(cap(c.pages))*int64(unsafe.Sizeof(column{}))
 }

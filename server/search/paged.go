@@ -5,7 +5,8 @@ const (
 	pagedItems = 1 << pagedShift
 )
 
-// paged is a list that grows without being copied: copying a million items would hold up other clients.
+// paged is a chunked array that grows without copying. Reallocating a million items would stall other
+// clients.
 type paged[T any] struct {
 	pages [][]T
 	n     int
@@ -24,7 +25,7 @@ func (p *paged[T]) add(item T) {
 	p.n++
 }
 
-// take returns item i and forgets it. Items must be taken in order.
+// take returns item i and releases its storage. Items must be taken in order.
 func (p *paged[T]) take(i int) (item T) {
 	item, *p.at(i) = *p.at(i), item
 	if i&(pagedItems-1) == pagedItems-1 {

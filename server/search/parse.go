@@ -9,36 +9,36 @@ import (
 	"strings"
 )
 
-// parser reads a query by recursive descent.
+// parser is a recursive descent parser for queries.
 type parser struct {
 	o     *QueryOptions
 	ix    *Index
 	text  []byte
-	at    int
+	pos   int
 	depth int
 	nodes int
 	q     *Query
 
-	substituted int // bytes
-	fieldDepth  int // as in @a:@b:word
+	substituted int // bytes of parameter values substituted so far
+	fieldDepth  int // nesting depth of field modifiers, as in @a:@b:word
 }
 
-// ParseQuery reads a query for ix. Errors about the text itself are of type *QueryError.
+// ParseQuery parses a query against ix's schema. Errors in the query text have type *QueryError.
 func ParseQuery(text []byte, ix *Index, o *QueryOptions) (q *Query, err error) {
-	p := &parser{o: o, ix: ix, text: text, q: &Query{language: cmp.Or(o.Language, ix.Language), fields: o.Fields, expansions: cmp.Or(o.MaxExpansions, namesMost)}}
+	p := &parser{o: o, ix: ix, text: text, q: &Query{language: cmp.Or(o.Language, ix.Language), fields: o.Fields, expansions: cmp.Or(o.MaxExpansions, defaultMaxExpansions)}}
 	defer func() {
 		if e := parseFailure(recover()); e != nil {
 			q, err = nil, e
 		}
 	}()
-	if len(text) > queryMost {
-		p.fail(fmt.Sprintf("The query is longer than %d bytes", queryMost))
+	if len(text) > maxQueryBytes {
+		p.fail(fmt.Sprintf("The query is longer than %d bytes", maxQueryBytes))
 	}
 	p.q.root = cmp.Or(p.expression(nil), &node{op: opNone})
-	if p.take("=>") {
-		p.nearest()
+	if p.accept("=>") {
+		p.knn()
 	}
-	if p.skip(); p.at < len(p.text) {
+	if p.skip(); p.pos < len(p.text) {
 		p.fail("")
 	}
 	if o.Slop >= 0 || o.InOrder {
@@ -47,7 +47,7 @@ func ParseQuery(text []byte, ix *Index, o *QueryOptions) (q *Query, err error) {
 	return p.q, nil
 }
 
-// parseFailure returns the error that a parser has panicked with. Any other panic continues.
+// parseFailure converts a recovered parser panic to its error. It re-panics on any other value.
 func parseFailure(cause any) *QueryError {
 	e, ok := cause.(*QueryError)
 	if cause != nil && !ok {
@@ -56,23 +56,23 @@ func parseFailure(cause any) *QueryError {
 	return e
 }
 
-// fail ends the parsing: [ParseQuery] returns the error. It is a panic so that the grammar can be
-// read as one.
+// fail aborts parsing with an error that [ParseQuery] returns. It panics to keep error handling out of
+// the grammar methods.
 func (p *parser) fail(reason string) {
-	rest := p.text[min(p.at, len(p.text)):]
+	rest := p.text[min(p.pos, len(p.text)):]
 	end := 0
 	for end < len(rest) && end < 32 && rest[end] != ' ' {
 		end++
 	}
-	panic(&QueryError{At: p.at, Near: string(rest[:end]), Reason: reason})
+	panic(&QueryError{At: p.pos, Near: string(rest[:end]), Reason: reason})
 }
 
 func (p *parser) failf(format string, args ...any) { p.fail(fmt.Sprintf(format, args...)) }
 
-// node counts what the query has.
-func (p *parser) node(n node) *node {
-	if p.nodes++; p.nodes > nodesMost {
-		p.failf("The query has more than %d parts", nodesMost)
+// newNode allocates a node with default attributes and enforces maxQueryNodes.
+func (p *parser) newNode(n node) *node {
+	if p.nodes++; p.nodes > maxQueryNodes {
+		p.failf("The query has more than %d terms and operators", maxQueryNodes)
 	}
 	n.weight = 1
 	if n.op != opPhrase {
@@ -81,116 +81,117 @@ func (p *parser) node(n node) *node {
 	return &n
 }
 
-// skip passes over spaces and punctuation without a meaning.
+// skip skips whitespace and punctuation that is not query syntax.
 func (p *parser) skip() {
-	for p.at < len(p.text) {
-		switch c := p.text[p.at]; {
-		case c == '\'' && p.at > 0 && !separates(p.text[p.at-1]): // as in don't
-		case c == '=' && !bytes.HasPrefix(p.text[p.at:], []byte("=>")):
+	for p.pos < len(p.text) {
+		switch c := p.text[p.pos]; {
+		case c == '\'' && p.pos > 0 && !isSeparator(p.text[p.pos-1]): // apostrophe inside a word, as in "don't"
+		case c == '=' && !bytes.HasPrefix(p.text[p.pos:], []byte("=>")):
 		case c == '$' && p.o.Dialect < 2:
-		case !separates(c), strings.IndexByte(`()|-~"'*@%{}[]$=`, c) >= 0, c == '\\' && escapes(p.text[p.at:]):
+		case !isSeparator(c), strings.IndexByte(`()|-~"'*@%{}[]$=`, c) >= 0, c == '\\' && startsWithEscape(p.text[p.pos:]):
 			return
 		}
-		p.at++
+		p.pos++
 	}
 }
 
 func (p *parser) peek() byte {
-	if p.skip(); p.at < len(p.text) {
-		return p.text[p.at]
+	if p.skip(); p.pos < len(p.text) {
+		return p.text[p.pos]
 	}
 	return 0
 }
 
-// take passes over a sign if it comes next.
-func (p *parser) take(sign string) bool {
-	if p.skip(); bytes.HasPrefix(p.text[p.at:], []byte(sign)) {
-		p.at += len(sign)
+// accept consumes symbol if it is next, and reports whether it did.
+func (p *parser) accept(symbol string) bool {
+	if p.skip(); bytes.HasPrefix(p.text[p.pos:], []byte(symbol)) {
+		p.pos += len(symbol)
 		return true
 	}
 	return false
 }
 
-func (p *parser) expect(sign string) {
-	if !p.take(sign) {
+func (p *parser) expect(symbol string) {
+	if !p.accept(symbol) {
 		p.fail("")
 	}
 }
 
-// expression reads what is joined by "or"; in dialect 1 "or" binds closer than "and".
+// expression parses unions and intersections. Union binds tighter in dialect 1, and intersection in
+// later dialects.
 func (p *parser) expression(fields []int) *node {
-	if p.depth++; p.depth > depthMost {
-		p.failf("More than %d levels of parentheses", depthMost)
+	if p.depth++; p.depth > maxQueryDepth {
+		p.failf("More than %d levels of parentheses", maxQueryDepth)
 	}
 	defer func() { p.depth-- }()
 	if p.o.Dialect < 2 {
-		return p.sequence(fields, func() *node { return p.alternatives(fields, func() *node { return p.part(fields) }) })
+		return p.sequence(fields, func() *node { return p.alternatives(fields, func() *node { return p.clause(fields) }) })
 	}
-	return p.alternatives(fields, func() *node { return p.sequence(fields, func() *node { return p.part(fields) }) })
+	return p.alternatives(fields, func() *node { return p.sequence(fields, func() *node { return p.clause(fields) }) })
 }
 
-func (p *parser) alternatives(fields []int, one func() *node) *node {
-	first := one()
+func (p *parser) alternatives(fields []int, parseOperand func() *node) *node {
+	first := parseOperand()
 	if p.peek() != '|' {
 		return first
 	}
-	all := p.node(node{op: opOr, at: p.at, kids: []*node{first}})
-	for p.take("|") {
-		all.kids = append(all.kids, one())
+	all := p.newNode(node{op: opOr, at: p.pos, children: []*node{first}})
+	for p.accept("|") {
+		all.children = append(all.children, parseOperand())
 	}
-	if all.kids = slices.DeleteFunc(all.kids, func(k *node) bool { return k == nil }); len(all.kids) == 0 {
+	if all.children = slices.DeleteFunc(all.children, func(k *node) bool { return k == nil }); len(all.children) == 0 {
 		return nil // only stop words
 	}
 	return all
 }
 
-// sequence reads parts that must all match; nil if they are stop words.
-func (p *parser) sequence(fields []int, one func() *node) *node {
-	if p.ends() {
-		return p.node(node{op: opNone, at: p.at})
+// sequence parses an intersection. It returns nil if all operands are stop words.
+func (p *parser) sequence(fields []int, parseOperand func() *node) *node {
+	if p.atSequenceEnd() {
+		return p.newNode(node{op: opNone, at: p.pos})
 	}
-	var kids []*node
-	for at := p.at; !p.ends(); at = p.at {
-		if kids = append(kids, one()); p.at == at {
+	var children []*node
+	for at := p.pos; !p.atSequenceEnd(); at = p.pos {
+		if children = append(children, parseOperand()); p.pos == at {
 			p.fail("")
 		}
 	}
-	return p.all(kids)
+	return p.intersect(children)
 }
 
-// ends reports whether nothing more comes that a sequence could have.
-func (p *parser) ends() bool {
+// atSequenceEnd reports whether the next token ends an intersection.
+func (p *parser) atSequenceEnd() bool {
 	switch p.peek() {
 	case 0, ')', '|', ']', '}':
 		return true
 	case '=':
-		return bytes.HasPrefix(p.text[p.at:], []byte("=>"))
+		return bytes.HasPrefix(p.text[p.pos:], []byte("=>"))
 	}
 	return false
 }
 
-// part reads one part with its attributes; nil for a stop word.
-func (p *parser) part(fields []int) *node {
-	at := p.at
+// clause parses one operand with its unary operator or attributes. It returns nil for a stop word.
+func (p *parser) clause(fields []int) *node {
+	at := p.pos
 	var n *node
 	switch c := p.peek(); c {
 	case '-', '~':
-		p.at++
-		n = p.node(node{op: opNot, at: at})
+		p.pos++
+		n = p.newNode(node{op: opNot, at: at})
 		if c == '~' {
 			n.op = opOptional
 		}
-		if p.ends() {
-			return nil // a stray sign
+		if p.atSequenceEnd() {
+			return nil // operator without an operand
 		}
-		kid := p.operand(fields)
-		if kid == nil {
+		child := p.operand(fields)
+		if child == nil {
 			return nil
 		}
-		if kid.row {
-			kid.op = opOr // none of the words in the row
+		if child.bareWords {
+			child.op = opOr // in dialect 1, "-a b" excludes both words
 		}
-		n.kids = []*node{kid}
+		n.children = []*node{child}
 		return n
 	}
 	n = p.operand(fields)
@@ -200,33 +201,34 @@ func (p *parser) part(fields []int) *node {
 	return n
 }
 
-// operand is a part that may stand behind a sign; in dialect 1 a row of words is one.
+// operand parses the operand of a unary operator or field modifier. In dialect 1, consecutive words
+// form one operand.
 func (p *parser) operand(fields []int) *node {
 	switch c := p.peek(); {
 	case c == '-' || c == '~':
-		if p.depth++; p.depth > depthMost {
-			p.failf("More than %d signs in a row", depthMost)
+		if p.depth++; p.depth > maxQueryDepth {
+			p.failf("More than %d consecutive unary operators", maxQueryDepth)
 		}
 		defer func() { p.depth-- }()
-		return p.part(fields)
+		return p.clause(fields)
 	case c == '(':
-		p.at++
+		p.pos++
 		n := p.expression(fields)
 		if p.expect(")"); n != nil {
-			n.row = false
+			n.bareWords = false
 		}
 		return n
 	case c == '@':
-		if p.fieldDepth++; p.fieldDepth > depthMost {
-			p.failf("More than %d nested fields", depthMost)
+		if p.fieldDepth++; p.fieldDepth > maxQueryDepth {
+			p.failf("More than %d nested fields", maxQueryDepth)
 		}
 		defer func() { p.fieldDepth-- }()
 		return p.field()
 	case c == '"' || c == '\'':
 		return p.phrase(fields)
-	case c == '*' && (p.at+1 == len(p.text) || separates(p.text[p.at+1])):
-		p.at++
-		return p.node(node{op: opAll, at: p.at - 1})
+	case c == '*' && (p.pos+1 == len(p.text) || isSeparator(p.text[p.pos+1])):
+		p.pos++
+		return p.newNode(node{op: opAll, at: p.pos - 1})
 	case p.functionFollows("ismissing"):
 		return p.missing()
 	}
@@ -234,49 +236,49 @@ func (p *parser) operand(fields []int) *node {
 	if p.o.Dialect >= 2 {
 		return first
 	}
-	kids := []*node{first}
+	children := []*node{first}
 	for p.wordFollows() {
-		kids = append(kids, p.term(fields))
+		children = append(children, p.term(fields))
 	}
-	n := p.all(kids)
+	n := p.intersect(children)
 	if n != nil && n.op == opAnd {
-		n.row = true
+		n.bareWords = true
 	}
 	return n
 }
 
-// all joins parts of which some may be nil.
-func (p *parser) all(parts []*node) *node {
-	var kids []*node
+// intersect returns the intersection of the non-nil nodes, or nil if there are none.
+func (p *parser) intersect(parts []*node) *node {
+	var children []*node
 	for _, n := range parts {
 		if n != nil {
-			kids = append(kids, n)
+			children = append(children, n)
 		}
 	}
-	switch len(kids) {
+	switch len(children) {
 	case 0:
 		return nil
 	case 1:
-		return kids[0]
+		return children[0]
 	}
-	return p.node(node{op: opAnd, kids: kids})
+	return p.newNode(node{op: opAnd, children: children})
 }
 
 // wordFollows reports whether a plain word comes next.
 func (p *parser) wordFollows() bool {
 	c := p.peek()
-	return c != 0 && (!separates(c) || c == '\\') && !p.functionFollows("ismissing")
+	return c != 0 && (!isSeparator(c) || c == '\\') && !p.functionFollows("ismissing")
 }
 
 func (p *parser) functionFollows(name string) bool {
-	rest := p.text[p.at:]
+	rest := p.text[p.pos:]
 	return len(rest) > len(name) && strings.EqualFold(string(rest[:len(name)]), name) && rest[len(name)] == '('
 }
 
-// missing reads ismissing(@field).
+// missing parses ismissing(@field).
 func (p *parser) missing() *node {
-	at := p.at
-	p.at += len("ismissing")
+	at := p.pos
+	p.pos += len("ismissing")
 	p.expect("(")
 	p.expect("@")
 	i := p.fieldName()
@@ -284,30 +286,30 @@ func (p *parser) missing() *node {
 	if !p.ix.Fields[i].IndexMissing {
 		p.failf("'ismissing' requires field '%s' to be defined with 'INDEXMISSING'", p.ix.Fields[i].Name)
 	}
-	return p.node(node{op: opMark, at: at, text: string(missing), fields: []int{i}})
+	return p.newNode(node{op: opMarker, at: at, text: string(markerMissing), fields: []int{i}})
 }
 
-// fieldName reads the name of a field behind @.
+// fieldName parses the field name after @ and returns the field's index.
 func (p *parser) fieldName() int {
-	from := p.at
+	from := p.pos
 	name := p.name()
 	i := p.ix.Field(name)
 	if i < 0 {
-		p.at = from
+		p.pos = from
 		p.fail("Unknown field")
 	}
 	return i
 }
 
-// name reads a name, in which punctuation is escaped.
+// name parses an identifier, which may contain backslash-escaped punctuation.
 func (p *parser) name() string {
 	var name []byte
-	for ; p.at < len(p.text); p.at++ {
-		c := p.text[p.at]
-		if c == '\\' && p.at+1 < len(p.text) {
-			p.at++
-			c = p.text[p.at]
-		} else if separates(c) && c != '.' {
+	for ; p.pos < len(p.text); p.pos++ {
+		c := p.text[p.pos]
+		if c == '\\' && p.pos+1 < len(p.text) {
+			p.pos++
+			c = p.text[p.pos]
+		} else if isSeparator(c) && c != '.' {
 			break
 		}
 		name = append(name, c)
@@ -315,23 +317,24 @@ func (p *parser) name() string {
 	return string(name)
 }
 
-// param returns the value of $name, which comes next.
+// param parses $name and returns the parameter's value.
 func (p *parser) param() []byte {
-	from := p.at
-	p.at++
+	from := p.pos
+	p.pos++
 	name := p.name()
 	v, ok := p.o.Params[name]
 	if !ok || p.o.Dialect < 2 {
-		p.at = from
+		p.pos = from
 		panic(&QueryError{At: from, Reason: fmt.Sprintf("No such parameter `%s`", name)})
 	}
 	return p.substitute(v)
 }
 
-// maxSubstituted limits the bytes of all uses of parameters in a query, since each use is copied.
-const maxSubstituted = 8 * queryMost
+// maxSubstituted limits the total bytes of parameter substitutions in a query, since each use is
+// copied.
+const maxSubstituted = 8 * maxQueryBytes
 
-// substitute counts a use of a parameter, and returns its value.
+// substitute counts value against maxSubstituted and returns it.
 func (p *parser) substitute(value []byte) []byte {
 	if p.substituted += len(value); p.substituted > maxSubstituted {
 		p.failf("The parameters make the query longer than %d bytes", maxSubstituted)
@@ -339,29 +342,29 @@ func (p *parser) substitute(value []byte) []byte {
 	return value
 }
 
-// number reads a number, or a parameter that has one.
+// number parses a numeric literal or parameter.
 func (p *parser) number() float64 {
-	from := p.at
-	text := p.bare()
+	from := p.pos
+	text := p.bareToken()
 	n, err := strconv.ParseFloat(text, 64)
 	if err != nil || n != n {
-		p.at = from
+		p.pos = from
 		p.fail("Expecting numeric or parameter")
 	}
 	return n
 }
 
-// bare reads what reaches to the next space or bracket, or is a parameter.
-func (p *parser) bare() string {
-	for p.at < len(p.text) && p.text[p.at] <= ' ' {
-		p.at++
+// bareToken parses a parameter, or an unquoted token up to the next space or delimiter.
+func (p *parser) bareToken() string {
+	for p.pos < len(p.text) && p.text[p.pos] <= ' ' {
+		p.pos++
 	}
-	if p.at < len(p.text) && p.text[p.at] == '$' {
+	if p.pos < len(p.text) && p.text[p.pos] == '$' {
 		return string(p.param())
 	}
-	from := p.at
-	for p.at < len(p.text) && p.text[p.at] > ' ' && strings.IndexByte(`[](){},;:|`, p.text[p.at]) < 0 {
-		p.at++
+	from := p.pos
+	for p.pos < len(p.text) && p.text[p.pos] > ' ' && strings.IndexByte(`[](){},;:|`, p.text[p.pos]) < 0 {
+		p.pos++
 	}
-	return string(p.text[from:p.at])
+	return string(p.text[from:p.pos])
 }

@@ -10,21 +10,21 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/geohash"
 )
 
-// field reads what stands behind @: names, and what their values must be.
+// field parses an @ clause: one or more field names and the condition on them.
 func (p *parser) field() *node {
-	at := p.at
-	p.at++
-	if p.o.Dialect < 2 && p.unknownField() {
-		return p.node(node{op: opNone, at: at})
+	at := p.pos
+	p.pos++
+	if p.o.Dialect < 2 && p.skipUnknownField() {
+		return p.newNode(node{op: opNone, at: at})
 	}
 	fields := []int{p.fieldName()}
-	for p.at < len(p.text) && p.text[p.at] == '|' {
-		p.at++
-		p.take("@")
+	for p.pos < len(p.text) && p.text[p.pos] == '|' {
+		p.pos++
+		p.accept("@")
 		fields = append(fields, p.fieldName())
 	}
 	f := &p.ix.Fields[fields[0]]
-	if !p.takeSign(":") {
+	if !p.acceptPunct(":") {
 		return p.comparison(fields[0], at)
 	}
 	switch c := p.peek(); {
@@ -33,24 +33,24 @@ func (p *parser) field() *node {
 	case c == '{' && f.Type == Tag:
 		return p.tags(fields[0])
 	case c == '{':
-		p.failf("The field %s is no TAG", f.Name)
+		p.failf("The field %s is not a TAG field", f.Name)
 	}
 	for _, i := range fields {
 		if p.ix.Fields[i].Type != Text {
-			p.failf("The field %s is a %s and takes no words", p.ix.Fields[i].Name, p.ix.Fields[i].Type)
+			p.failf("The field %s has type %s and does not support text queries", p.ix.Fields[i].Name, p.ix.Fields[i].Type)
 		}
 	}
 	return p.operand(fields)
 }
 
-// unknownField passes over a field that there is not, with its value, and reports whether it did.
-func (p *parser) unknownField() bool {
-	from := p.at
+// skipUnknownField skips a clause on a field that is not in the schema, and reports whether it did.
+func (p *parser) skipUnknownField() bool {
+	from := p.pos
 	if p.ix.Field(p.name()) >= 0 {
-		p.at = from
+		p.pos = from
 		return false
 	}
-	if p.takeSign(":"); p.ends() {
+	if p.acceptPunct(":"); p.atSequenceEnd() {
 		return true
 	}
 	end := map[byte]byte{'[': ']', '{': '}'}[p.peek()]
@@ -58,27 +58,27 @@ func (p *parser) unknownField() bool {
 		p.operand(nil)
 		return true
 	}
-	for ; p.at < len(p.text) && p.text[p.at] != end; p.at++ {
-		if p.text[p.at] == '\\' {
-			p.at++
+	for ; p.pos < len(p.text) && p.text[p.pos] != end; p.pos++ {
+		if p.text[p.pos] == '\\' {
+			p.pos++
 		}
 	}
-	p.at = min(p.at+1, len(p.text))
+	p.pos = min(p.pos+1, len(p.text))
 	return true
 }
 
-// comparison reads ==, !=, >, >=, < or <= and a number.
+// comparison parses ==, !=, >, >=, < or <= followed by a number.
 func (p *parser) comparison(i, at int) *node {
 	if p.ix.Fields[i].Type != Numeric {
 		p.fail("")
 	}
-	n := p.node(node{op: opRange, at: at, fields: []int{i}, low: math.Inf(-1), high: math.Inf(1)})
-	for _, sign := range []string{"==", "!=", ">=", "<=", ">", "<"} {
-		if !p.takeSign(sign) {
+	n := p.newNode(node{op: opRange, at: at, fields: []int{i}, low: math.Inf(-1), high: math.Inf(1)})
+	for _, symbol := range []string{"==", "!=", ">=", "<=", ">", "<"} {
+		if !p.acceptPunct(symbol) {
 			continue
 		}
 		v := p.number()
-		switch sign {
+		switch symbol {
 		case "==", "!=":
 			n.low, n.high = v, v
 		case ">=":
@@ -90,8 +90,8 @@ func (p *parser) comparison(i, at int) *node {
 		case "<":
 			n.high = math.Nextafter(v, math.Inf(-1))
 		}
-		if sign == "!=" {
-			n = p.node(node{op: opNot, at: at, kids: []*node{n}})
+		if symbol == "!=" {
+			n = p.newNode(node{op: opNot, at: at, children: []*node{n}})
 		}
 		return n
 	}
@@ -99,95 +99,96 @@ func (p *parser) comparison(i, at int) *node {
 	return nil
 }
 
-// takeSign is take for a sign that has no meaning elsewhere.
-func (p *parser) takeSign(sign string) bool {
-	for p.at < len(p.text) && p.text[p.at] <= ' ' {
-		p.at++
+// acceptPunct is like accept, but skips only whitespace, so it can match punctuation that is normally
+// ignored.
+func (p *parser) acceptPunct(symbol string) bool {
+	for p.pos < len(p.text) && p.text[p.pos] <= ' ' {
+		p.pos++
 	}
-	if !bytes.HasPrefix(p.text[p.at:], []byte(sign)) {
+	if !bytes.HasPrefix(p.text[p.pos:], []byte(symbol)) {
 		return false
 	}
-	p.at += len(sign)
+	p.pos += len(symbol)
 	return true
 }
 
-// brackets reads a range of numbers, a circle on earth, or the vicinity of a vector.
+// brackets parses a bracketed numeric range, geo radius, vector range or shape predicate.
 func (p *parser) brackets(i, at int) *node {
 	p.expect("[")
 	f := &p.ix.Fields[i]
-	n := p.node(node{at: at, fields: []int{i}})
+	n := p.newNode(node{at: at, fields: []int{i}})
 	switch f.Type {
 	case Numeric:
 		n.op = opRange
-		n.low = p.limit(math.Inf(1))
-		if n.high = n.low; p.peekIn() != ']' {
-			n.high = p.limit(math.Inf(-1))
+		n.low = p.bound(math.Inf(1))
+		if n.high = n.low; p.peekInBrackets() != ']' {
+			n.high = p.bound(math.Inf(-1))
 		}
 	case Geo:
-		n.op, n.area = opGeo, p.circle()
+		n.op, n.area = opGeo, p.geoRadius()
 	case Vector:
-		n.op, n.near = opNear, p.vicinity(i)
+		n.op, n.near = opVectorRange, p.vectorRange(i)
 		p.q.yields = append(p.q.yields, n.near)
 	case GeoShape:
 		n.op = opShape
-		p.area(n)
+		p.shapePredicate(n)
 	default:
-		p.failf("The field %s is a %s and has no ranges", f.Name, f.Type)
+		p.failf("The field %s has type %s and does not support range queries", f.Name, f.Type)
 	}
-	if p.peekIn() != ']' {
+	if p.peekInBrackets() != ']' {
 		p.fail("")
 	}
-	p.at++
+	p.pos++
 	return n
 }
 
-// peekIn is peek within brackets, where only spaces and commas mean nothing.
-func (p *parser) peekIn() byte {
-	for p.at < len(p.text) && (p.text[p.at] <= ' ' || p.text[p.at] == ',') {
-		p.at++
+// peekInBrackets is like peek, but skips only whitespace and commas.
+func (p *parser) peekInBrackets() byte {
+	for p.pos < len(p.text) && (p.text[p.pos] <= ' ' || p.text[p.pos] == ',') {
+		p.pos++
 	}
-	if p.at == len(p.text) {
+	if p.pos == len(p.text) {
 		return 0
 	}
-	return p.text[p.at]
+	return p.text[p.pos]
 }
 
-// limit reads one end of a range; behind ( it lies outside, and the next number towards inward is
-// the end.
-func (p *parser) limit(inward float64) float64 {
-	if p.peekIn() == '(' {
-		p.at++
+// bound parses a range bound. An exclusive bound, prefixed with "(", is converted to the adjacent
+// float64 in the direction of inward.
+func (p *parser) bound(inward float64) float64 {
+	if p.peekInBrackets() == '(' {
+		p.pos++
 		return math.Nextafter(p.number(), inward)
 	}
 	return p.number()
 }
 
-// Meters returns how long a unit of GEO commands is; false if there is no such.
+// Meters returns the length of a GEO distance unit in meters and reports whether the unit is valid.
 func Meters(unit string) (float64, bool) {
 	m, ok := map[string]float64{"m": 1, "km": 1000, "mi": 1609.34, "ft": 0.3048}[strings.ToLower(unit)]
 	return m, ok
 }
 
-func (p *parser) circle() *geohash.Shape {
-	lon, _ := p.number(), p.peekIn()
-	lat, _ := p.number(), p.peekIn()
-	radius, _ := p.number(), p.peekIn()
-	from := p.at
-	unit, ok := Meters(p.bare())
+func (p *parser) geoRadius() *geohash.Shape {
+	lon, _ := p.number(), p.peekInBrackets()
+	lat, _ := p.number(), p.peekInBrackets()
+	radius, _ := p.number(), p.peekInBrackets()
+	from := p.pos
+	unit, ok := Meters(p.bareToken())
 	s := &geohash.Shape{Center: geohash.Point{Lon: lon, Lat: lat}, Radius: radius * unit}
 	if !ok || radius < 0 || !s.Center.Valid() {
-		p.at = from
+		p.pos = from
 		p.fail("Invalid GeoFilter")
 	}
 	return s
 }
 
-// vicinity reads VECTOR_RANGE radius $vector.
-func (p *parser) vicinity(i int) *near {
-	if !strings.EqualFold(p.bare(), "VECTOR_RANGE") {
+// vectorRange parses "VECTOR_RANGE radius $vector".
+func (p *parser) vectorRange(i int) *vectorClause {
+	if !strings.EqualFold(p.bareToken(), "VECTOR_RANGE") {
 		p.fail("")
 	}
-	n := &near{field: i, radius: p.number()}
+	n := &vectorClause{field: i, radius: p.number()}
 	if n.radius < 0 {
 		p.fail("Error parsing vector similarity query: negative radius")
 	}
@@ -195,9 +196,9 @@ func (p *parser) vicinity(i int) *near {
 	return n
 }
 
-// vector reads $name, which must have as many bytes as the vectors of a field.
+// vector parses a vector parameter and checks its size against field i.
 func (p *parser) vector(i int) []byte {
-	if p.peekIn() != '$' {
+	if p.peekInBrackets() != '$' {
 		p.fail("Expecting a vector as parameter")
 	}
 	v := p.param()
@@ -207,13 +208,13 @@ func (p *parser) vector(i int) []byte {
 	return v
 }
 
-// nearest reads [KNN k @field $vector …], which stands behind a filter.
-func (p *parser) nearest() {
+// knn parses the [KNN k @field $vector …] clause that follows a filter.
+func (p *parser) knn() {
 	p.expect("[")
-	if !strings.EqualFold(p.bare(), "KNN") {
+	if !strings.EqualFold(p.bareToken(), "KNN") {
 		p.fail("")
 	}
-	n := &near{}
+	n := &vectorClause{}
 	k := p.number()
 	if k < 1 || k > 1e6 || k != math.Trunc(k) {
 		p.fail("Error parsing vector similarity query: KNN takes a number from 1 to 1000000")
@@ -225,23 +226,23 @@ func (p *parser) nearest() {
 	}
 	n.vector = p.vector(n.field)
 	n.name = "__" + p.ix.Fields[n.field].Name + "_score"
-	for p.peekIn() != ']' {
-		switch option := strings.ToUpper(p.bare()); option {
+	for p.peekInBrackets() != ']' {
+		switch option := strings.ToUpper(p.bareToken()); option {
 		case "AS":
-			n.name = p.bare()
+			n.name = p.bareToken()
 		case "EF_RUNTIME", "SEARCH_WINDOW_SIZE":
 			n.ef = p.positive(option)
 		case "BATCH_SIZE", "SEARCH_BUFFER_CAPACITY":
 			p.positive(option)
 		case "HYBRID_POLICY", "USE_SEARCH_HISTORY":
-			p.bare()
+			p.bareToken()
 		case "EPSILON":
 			n.epsilon = p.number()
 		default:
 			p.fail("Error parsing vector similarity parameters: Invalid option")
 		}
 	}
-	p.at++
+	p.pos++
 	p.q.nearest = n
 	p.q.yields = append(p.q.yields, n)
 	if p.attributesFollow() {
@@ -260,28 +261,28 @@ func (p *parser) positive(name string) int {
 // attributesFollow reports whether => { comes next.
 func (p *parser) attributesFollow() bool {
 	p.skip()
-	rest := strings.TrimPrefix(string(p.text[p.at:min(len(p.text), p.at+64)]), "=>")
-	return len(rest) < min(len(p.text)-p.at, 64) && strings.HasPrefix(strings.TrimLeft(rest, " \t\n"), "{")
+	rest := strings.TrimPrefix(string(p.text[p.pos:min(len(p.text), p.pos+64)]), "=>")
+	return len(rest) < min(len(p.text)-p.pos, 64) && strings.HasPrefix(strings.TrimLeft(rest, " \t\n"), "{")
 }
 
-// attributes reads =>{$name: value; …}, which are about n.
+// attributes parses =>{$name: value; …} and applies the attributes to n.
 func (p *parser) attributes(n *node) {
-	p.take("=>")
+	p.accept("=>")
 	p.expect("{")
-	for !p.takeSign("}") {
-		if !p.takeSign("$") { // which dialect 1 skips elsewhere
+	for !p.acceptPunct("}") {
+		if !p.acceptPunct("$") { // accept would skip the $ in dialect 1
 			p.fail("")
 		}
-		from := p.at
+		from := p.pos
 		name := strings.ToLower(p.name())
-		p.takeSign(":")
-		value := p.bare()
+		p.acceptPunct(":")
+		value := p.bareToken()
 		if err := n.attribute(name, value); err != nil {
-			p.at = from
+			p.pos = from
 			p.fail(err.Error())
 		}
-		for p.at < len(p.text) && (p.text[p.at] <= ' ' || p.text[p.at] == ';') {
-			p.at++
+		for p.pos < len(p.text) && (p.text[p.pos] <= ' ' || p.text[p.pos] == ';') {
+			p.pos++
 		}
 	}
 }
@@ -289,21 +290,21 @@ func (p *parser) attributes(n *node) {
 func (n *node) attribute(name, value string) error {
 	number, err := strconv.ParseFloat(value, 64)
 	on := strings.EqualFold(value, "true") || value == "1"
-	wrong := fmt.Errorf("Invalid value (%.32s) for `%s`", value, name)
+	invalid := fmt.Errorf("Invalid value (%.32s) for `%s`", value, name)
 	switch name {
 	case "weight":
 		if n.weight = number; err != nil || number < 0 {
-			return wrong
+			return invalid
 		}
 	case "slop":
 		if err != nil || number < -1 || number > 1e6 {
-			return wrong
+			return invalid
 		}
 		n.slop = int(number)
 	case "inorder":
 		n.inOrder = on
 	case "phonetic":
-		n.each(func(n *node) { n.noSound = !on })
+		n.each(func(n *node) { n.noPhonetic = !on })
 	case "yield_distance_as", "epsilon", "ef_runtime", "search_window_size":
 		if n.near == nil {
 			return fmt.Errorf("Invalid attribute `%s`", name)

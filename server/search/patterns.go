@@ -5,38 +5,39 @@ import (
 	"unicode/utf8"
 )
 
-// namesMost is how many words a pattern stands for at most, by default.
-const namesMost = 200
+// defaultMaxExpansions is the default limit on the terms a pattern expands to.
+const defaultMaxExpansions = 200
 
-// expansion is the state of the search for the words of a pattern.
+// expansion is the resumable state of expanding a pattern into matching terms.
 type expansion struct {
-	field    int    // among those that the pattern is about
-	from     string // word at which the search continues
+	field    int    // current index into the pattern's fields
+	from     string // term at which to resume
 	seen     map[string]bool
-	wildcard wildcard // how far that word has been compared
-	text     []rune   // of a fuzzy word
+	wildcard wildcard // progress of the wildcard match against that term
+	text     []rune   // the query term, for fuzzy matching
 	rows     []int
 }
 
-// effortOf is the work of comparing a word, in the units of [plan.spend].
-func effortOf(word string) int { return 1 + len(word)/8 }
+// compareCost returns the cost of matching word against a pattern, in the units of [plan.spend].
+func compareCost(word string) int { return 1 + len(word)/8 }
 
-// expand finds the words or tags of a pattern. Those that only dead documents have do not count.
+// expand collects the words or tags that match n's pattern, skipping terms found only in dead
+// documents.
 func (p *plan) expand(n *node) (done bool) {
 	if n.expansion == nil {
 		n.expansion = &expansion{seen: map[string]bool{}}
 	}
 	x := n.expansion
 	for fields := p.textFields(n); x.field < len(fields); x.field, x.from = x.field+1, "" {
-		i, k := fields[x.field], word
+		i, k := fields[x.field], kindWord
 		if p.ix.Fields[i].Type == Tag {
-			k = tag
+			k = kindTag
 		}
 		if x.from == "" && n.op == opPrefix {
 			x.from = n.text
 		}
 		done = true
-		p.ix.terms.from(placeOf(i, k), []byte(x.from), func(ref uint32) bool {
+		p.ix.terms.ascend(fieldKindOf(i, k), []byte(x.from), func(ref uint32) bool {
 			name, ok := string(p.ix.terms.name(ref)), false
 			if ok, done = p.matches(n, name); !done {
 				x.from = name
@@ -49,7 +50,7 @@ func (p *plan) expand(n *node) (done bool) {
 				}
 				n.names, x.seen[name] = append(n.names, name), true
 			}
-			if done = p.spend(effortOf(name)); !done {
+			if done = p.spend(compareCost(name)); !done {
 				x.from = name + "\x00"
 			}
 			return done && (ok || n.op != opPrefix)
@@ -62,7 +63,7 @@ func (p *plan) expand(n *node) (done bool) {
 	return true
 }
 
-// matches compares a word with the pattern of n. It is to be repeated if it is not done.
+// matches tests a term against n's pattern. If done is false, it yielded and must be called again.
 func (p *plan) matches(n *node, name string) (ok, done bool) {
 	x := n.expansion
 	switch n.op {
@@ -76,25 +77,26 @@ func (p *plan) matches(n *node, name string) (ok, done bool) {
 		return x.wildcard.match(n.text, name, p.more)
 	}
 	if x.text == nil {
-		x.text = []rune(n.text[:min(len(n.text), nameMost)])
+		x.text = []rune(n.text[:min(len(n.text), maxTermBytes)])
 		x.rows = make([]int, len(x.text)+1)
 	}
-	return similar(x.rows, x.text, name, n.changes), true
+	return withinEditDistance(x.rows, x.text, name, n.maxEdits), true
 }
 
-// wildcard is an interrupted comparison with a pattern. Backtracking takes up to the product of both lengths.
+// wildcard is the state of a suspended wildcard match. Matching must be able to yield because
+// backtracking is O(len(pattern) * len(name)).
 type wildcard struct {
 	name string
 	i, j int // positions in the pattern and the name
-	star int // position after the last star; 0: there was none
-	mark int // position in the name at which that star ends
+	star int // pattern position after the last *, or 0 if none
+	mark int // name position where the match of that * ends
 }
 
-// wildcardSteps is how many steps a comparison takes between two calls of more.
+// wildcardSteps is the number of matching steps between yield checks.
 const wildcardSteps = 1 << 12
 
-// match reports whether a name fits a pattern with ? and *. If more interrupts it, the next call for the same
-// name continues.
+// match reports whether name matches a pattern with ? and * wildcards. If it yields, the next call with
+// the same name resumes the match.
 func (w *wildcard) match(pattern, name string, more func() bool) (ok, done bool) {
 	if w.name != name {
 		*w = wildcard{}
@@ -124,9 +126,10 @@ func (w *wildcard) match(pattern, name string, more func() bool) (ok, done bool)
 	}
 }
 
-// similar reports whether the edit distance of name and text is at most limit. It computes only the cells within
-// limit of the diagonal, so its time is linear. rows is memory for one more than the letters of text.
-func similar(rows []int, text []rune, name string, limit int) bool {
+// withinEditDistance reports whether the Levenshtein distance between name and text is at most limit.
+// It computes only a band around the diagonal, so it runs in linear time. rows is scratch space of
+// length len(text)+1.
+func withinEditDistance(rows []int, text []rune, name string, limit int) bool {
 	if d := utf8.RuneCountInString(name) - len(text); d > limit || -d > limit {
 		return false
 	}
@@ -138,7 +141,7 @@ func similar(rows []int, text []rune, name string, limit int) bool {
 		row++
 		first, end := max(row-limit-1, 0), min(row+limit, len(text))
 		if row+limit <= len(text) {
-			rows[end] = limit + 1 // enters the band
+			rows[end] = limit + 1 // this cell enters the band
 		}
 		diagonal := rows[first]
 		rows[first] = min(row, limit+1)

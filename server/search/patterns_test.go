@@ -18,7 +18,7 @@ func editDistance(a, b []rune) int {
 	return 1 + min(editDistance(a[1:], b), editDistance(a, b[1:]), editDistance(a[1:], b[1:]))
 }
 
-func TestPatternsAgreeWithSimpleVersions(t *testing.T) {
+func TestPatternsMatchReference(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 1))
 	word := func(letters string) (w []rune) {
 		for range rnd.IntN(8) {
@@ -26,22 +26,22 @@ func TestPatternsAgreeWithSimpleVersions(t *testing.T) {
 		}
 		return w
 	}
-	rows := make([]int, 9) // keeps the values of earlier calls
+	rows := make([]int, 9) // scratch space, deliberately not cleared between calls
 	for range 20000 {
-		a, b, limit := word("abé"), word("abé"), 1+rnd.IntN(distanceMost)
-		if got := similar(rows[:len(a)+1], a, string(b), limit); got != (editDistance(a, b) <= limit) {
-			t.Fatalf("similar(%q, %q, %d) = %v", string(a), string(b), limit, got)
+		a, b, limit := word("abé"), word("abé"), 1+rnd.IntN(maxSpellDistance)
+		if got := withinEditDistance(rows[:len(a)+1], a, string(b), limit); got != (editDistance(a, b) <= limit) {
+			t.Fatalf("withinEditDistance(%q, %q, %d) = %v", string(a), string(b), limit, got)
 		}
 		pattern, name := string(word("ab*?")), string(word("ab"))
 		want, _ := path.Match(pattern, name)
-		if got, _ := new(wildcard).match(pattern, name, always); got != want {
+		if got, _ := new(wildcard).match(pattern, name, neverYield); got != want {
 			t.Fatalf("match(%q, %q) = %v", pattern, name, got)
 		}
 	}
 }
 
-// An expensive query asks for time in proportion to its work, and has the same result if it is always
-// interrupted.
+// An expensive query has yield points in proportion to its work, and its result is correct when it
+// yields at every one.
 func TestExpensiveQueriesYield(t *testing.T) {
 	ix := NewIndex(definition(t, "SCHEMA t TEXT"))
 	many := make([]string, 500)
@@ -70,9 +70,9 @@ func TestExpensiveQueriesYield(t *testing.T) {
 		}
 	}
 	s := mustSearch(t, ix, strings.Repeat("w1* ", maxLists/5+1), Order{By: -1})
-	for !s.Step(always) {
+	for !s.Step(neverYield) {
 	}
 	if s.Err() != errTooComplex {
-		t.Errorf("a query with too many lists: %v", s.Err())
+		t.Errorf("query with too many posting lists: got %v, want errTooComplex", s.Err())
 	}
 }

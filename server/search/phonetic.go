@@ -5,33 +5,35 @@ import (
 	"unicode/utf8"
 )
 
-// A PHONETIC field also files each word under its primary Double Metaphone code (Lawrence Philips, C/C++
-// Users Journal, June 2000). Such terms are stems whose name begins with soundPrefix, which no word has.
+// A PHONETIC field also indexes each word under its primary Double Metaphone code (Lawrence Philips,
+// C/C++ Users Journal, June 2000). The codes are stored as stem terms starting with phoneticPrefix,
+// which no word contains.
 const (
-	soundPrefix     = "\xff"
-	minSoundLetters = 3
-	maxSoundLength  = 4
+	phoneticPrefix     = "\xff"
+	minPhoneticLetters = 3
+	maxPhoneticCodeLen = 4
 )
 
-// soundOf returns the name of the phonetic term of a word in lower case; "" if it has none.
-func soundOf(word []byte) string {
-	if utf8.RuneCount(word) < minSoundLetters {
+// phoneticTerm returns the phonetic term for a lowercase word, or "" if it has none.
+func phoneticTerm(word []byte) string {
+	if utf8.RuneCount(word) < minPhoneticLetters {
 		return ""
 	}
 	if code := metaphone(string(word)); code != "" {
-		return soundPrefix + code
+		return phoneticPrefix + code
 	}
 	return ""
 }
 
-// spelling is a word and a position in it.
-type spelling struct {
+// wordCursor is a position in the word being encoded.
+type wordCursor struct {
 	word string
 	at   int
 }
 
-// is reports whether one of some texts begins at an offset from the position. A space stands for the end.
-func (s spelling) is(offset int, texts ...string) bool {
+// is reports whether any of texts occurs at the given offset from the cursor. A trailing space matches
+// the end of the word.
+func (s wordCursor) is(offset int, texts ...string) bool {
 	i := s.at + offset
 	if i < 0 || i > len(s.word) {
 		return false
@@ -44,46 +46,47 @@ func (s spelling) is(offset int, texts ...string) bool {
 	return false
 }
 
-func (s spelling) vowel(offset int) bool       { return s.is(offset, "a", "e", "i", "o", "u", "y") }
-func (s spelling) begins(texts ...string) bool { return s.is(-s.at, texts...) }
+func (s wordCursor) vowel(offset int) bool          { return s.is(offset, "a", "e", "i", "o", "u", "y") }
+func (s wordCursor) hasPrefix(texts ...string) bool { return s.is(-s.at, texts...) }
 
 // slavic reports whether the word looks Slavic or Germanic.
-func (s spelling) slavic() bool {
+func (s wordCursor) slavic() bool {
 	return strings.ContainsAny(s.word, "wk") || strings.Contains(s.word, "cz")
 }
 
-// once returns a code for the letter at the position, which absorbs one of some letters behind it.
-func (s spelling) once(code string, absorbed ...string) (string, int) {
+// emit returns code and the number of letters consumed: 2 if the next letter is in absorbed, otherwise
+// 1.
+func (s wordCursor) emit(code string, absorbed ...string) (string, int) {
 	if s.is(1, absorbed...) {
 		return code, 2
 	}
 	return code, 1
 }
 
-// metaphone returns the primary code of a word in lower case.
+// metaphone returns the primary Double Metaphone code of a lowercase word.
 func metaphone(word string) string {
-	s, code := spelling{word: word}, ""
-	if s.begins("gn", "kn", "pn", "wr", "ps") {
+	s, code := wordCursor{word: word}, ""
+	if s.hasPrefix("gn", "kn", "pn", "wr", "ps") {
 		s.at = 1
 	}
-	for s.at < len(word) && len(code) < maxSoundLength {
+	for s.at < len(word) && len(code) < maxPhoneticCodeLen {
 		sound, letters := s.next()
 		code, s.at = code+sound, s.at+letters
 	}
-	return code[:min(len(code), maxSoundLength)]
+	return code[:min(len(code), maxPhoneticCodeLen)]
 }
 
-// next returns the code of the letters at the position, and how many bytes they have.
-func (s spelling) next() (code string, letters int) {
+// next returns the code for the letters at the cursor and the number of bytes consumed.
+func (s wordCursor) next() (code string, letters int) {
 	switch c := s.word[s.at]; c {
 	case 'b':
-		return s.once("P", "b")
+		return s.emit("P", "b")
 	case 'f', 'k', 'n':
-		return s.once(string(c-'a'+'A'), string(c))
+		return s.emit(string(c-'a'+'A'), string(c))
 	case 'q':
-		return s.once("K", "q")
+		return s.emit("K", "q")
 	case 'v':
-		return s.once("F", "v")
+		return s.emit("F", "v")
 	case 'c':
 		return s.c()
 	case 'd':
@@ -110,7 +113,7 @@ func (s spelling) next() (code string, letters int) {
 	return "", 1
 }
 
-func (s spelling) c() (string, int) {
+func (s wordCursor) c() (string, int) {
 	switch {
 	case s.at > 1 && !s.vowel(-2) && s.is(-1, "ach") && !s.is(2, "i") && (!s.is(2, "e") || s.is(-2, "bacher", "macher")), s.is(0, "chia"):
 		return "K", 2
@@ -122,11 +125,11 @@ func (s spelling) c() (string, int) {
 		return "S", 2
 	case s.is(1, "cia"):
 		return "X", 3
-	case s.is(0, "cc") && !(s.at == 1 && s.begins("m")):
+	case s.is(0, "cc") && !(s.at == 1 && s.hasPrefix("m")):
 		switch {
 		case !s.is(2, "i", "e", "h") || s.is(2, "hu"):
 			return "K", 2
-		case s.at == 1 && s.begins("a") || s.is(-1, "uccee", "ucces"):
+		case s.at == 1 && s.hasPrefix("a") || s.is(-1, "uccee", "ucces"):
 			return "KS", 3
 		}
 		return "X", 3
@@ -135,30 +138,30 @@ func (s spelling) c() (string, int) {
 	case s.is(1, "ce", "ci"):
 		return "K", 1
 	}
-	return s.once("K", "c", "k", "g", "q")
+	return s.emit("K", "c", "k", "g", "q")
 }
 
-func (s spelling) ch() string {
-	greek := s.at == 0 && s.is(1, "harac", "haris", "hor", "hym", "hia", "hem") && !s.begins("chore")
+func (s wordCursor) ch() string {
+	greek := s.at == 0 && s.is(1, "harac", "haris", "hor", "hym", "hia", "hem") && !s.hasPrefix("chore")
 	hard := (s.at == 0 || s.is(-1, "a", "o", "u", "e")) && s.is(2, "l", "r", "n", "m", "b", "h", "f", "v", "w", " ")
-	if greek || hard || s.at > 0 && (s.is(0, "chae") || s.begins("mc")) || s.begins("sch") ||
+	if greek || hard || s.at > 0 && (s.is(0, "chae") || s.hasPrefix("mc")) || s.hasPrefix("sch") ||
 		s.is(-2, "orches", "archit", "orchid") || s.is(2, "t", "s") {
 		return "K"
 	}
 	return "X"
 }
 
-func (s spelling) d() (string, int) {
+func (s wordCursor) d() (string, int) {
 	switch {
 	case s.is(1, "gi", "ge", "gy"):
 		return "J", 3
 	case s.is(1, "g"):
 		return "TK", 2
 	}
-	return s.once("T", "t", "d")
+	return s.emit("T", "t", "d")
 }
 
-func (s spelling) g() (string, int) {
+func (s wordCursor) g() (string, int) {
 	switch {
 	case s.is(1, "h"):
 		return s.gh(), 2
@@ -170,18 +173,18 @@ func (s spelling) g() (string, int) {
 	case s.is(1, "li") && !s.slavic():
 		return "KL", 2
 	case s.at == 0 && s.is(1, "y", "es", "ep", "eb", "el", "ey", "ib", "il", "in", "ie", "ei", "er"),
-		s.is(1, "er", "y") && !s.begins("danger", "ranger", "manger") && !s.is(-1, "e", "i", "rgy", "ogy"):
+		s.is(1, "er", "y") && !s.hasPrefix("danger", "ranger", "manger") && !s.is(-1, "e", "i", "rgy", "ogy"):
 		return "K", 2
 	case s.is(1, "e", "i", "y") || s.is(-1, "aggi", "oggi"):
-		if s.begins("sch") || s.is(1, "et") {
+		if s.hasPrefix("sch") || s.is(1, "et") {
 			return "K", 2
 		}
 		return "J", 2
 	}
-	return s.once("K", "g")
+	return s.emit("K", "g")
 }
 
-func (s spelling) gh() string {
+func (s wordCursor) gh() string {
 	switch {
 	case s.at == 0 && s.is(2, "i"):
 		return "J"
@@ -195,7 +198,7 @@ func (s spelling) gh() string {
 	return "K"
 }
 
-func (s spelling) s() (string, int) {
+func (s wordCursor) s() (string, int) {
 	switch {
 	case s.is(-1, "isl", "ysl"):
 		return "", 1
@@ -218,22 +221,22 @@ func (s spelling) s() (string, int) {
 	case s.is(-2, "ais ", "ois "):
 		return "", 1
 	}
-	return s.once("S", "s", "z")
+	return s.emit("S", "s", "z")
 }
 
-func (s spelling) t() (string, int) {
+func (s wordCursor) t() (string, int) {
 	switch {
 	case s.is(1, "ion", "ia", "ch"):
 		return "X", 3
 	case !s.is(1, "h", "th"):
-		return s.once("T", "t", "d")
-	case s.is(2, "om", "am") || s.begins("sch"):
+		return s.emit("T", "t", "d")
+	case s.is(2, "om", "am") || s.hasPrefix("sch"):
 		return "T", 2
 	}
 	return "0", 2
 }
 
-func (s spelling) jlmpr(c byte) (string, int) {
+func (s wordCursor) jlmpr(c byte) (string, int) {
 	switch {
 	case c == 'j' && s.word == "jose":
 		return "H", 1
@@ -247,10 +250,10 @@ func (s spelling) jlmpr(c byte) (string, int) {
 	case c == 'r' && s.is(-2, "ier ") && !s.slavic() && !s.is(-4, "me", "ma"):
 		return "", 1
 	}
-	return s.once(string(c-'a'+'A'), string(c))
+	return s.emit(string(c-'a'+'A'), string(c))
 }
 
-func (s spelling) hwxz(c byte) (string, int) {
+func (s wordCursor) hwxz(c byte) (string, int) {
 	switch {
 	case c == 'h' && (s.at == 0 || s.vowel(-1)) && s.vowel(1):
 		return "H", 2
@@ -261,16 +264,16 @@ func (s spelling) hwxz(c byte) (string, int) {
 			return "ATS", 4
 		}
 		return "A", 1
-	case s.is(0, "wicz", "witz") && !s.begins("sch"):
+	case s.is(0, "wicz", "witz") && !s.hasPrefix("sch"):
 		return "TS", 4
 	case c == 'x' && s.at == 0:
 		return "S", 1
 	case c == 'x' && !s.is(-2, "aux ", "oux "):
-		return s.once("KS", "c", "x")
+		return s.emit("KS", "c", "x")
 	case s.is(0, "zh"):
 		return "J", 2
 	case c == 'z':
-		return s.once("S", "z")
+		return s.emit("S", "z")
 	}
 	return "", 1
 }

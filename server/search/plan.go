@@ -7,53 +7,54 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/geohash"
 )
 
-// plan makes the matchers of a query. Slow work is done before that, in slices: finding the words that
-// match a pattern, and marking the documents of ranges.
+// plan builds the matchers for a query. It first performs the slow preparation incrementally: expanding
+// patterns and materializing ranges.
 type plan struct {
-	ix    *Index
-	by    scorer
-	q     *Query
-	until uint32 // documents from this number on came after the search began
-	more  func() bool
-	asked int
+	ix     *Index
+	scorer scorer
+	q      *Query
+	until  uint32 // first ID assigned after the search started
+	more   func() bool
+	work   int
 
-	scored    bool  // the number of live documents of each term is needed
-	allText   []int // see textFields
-	listCount int   // of all parts that are prepared
-	cost      int   // of matching one document; 0: the plan is not ready
-	siftCost  int   // of a sieve
-	err       error
-	truncated bool // see Search.Truncated
-	profile   bool // matchers count how often they are asked
+	scored     bool  // scoring needs each term's live document frequency
+	allText    []int // see textFields
+	listCount  int   // posting lists used by the nodes prepared so far
+	cost       int   // cost of matching one document; 0 until the plan is ready
+	filterCost int   // cost of filtering one bitmap window
+	err        error
+	truncated  bool // see Search.Truncated
+	profile    bool // count calls to the matchers
 }
 
-// goOn asks now and then whether there is time.
-func (p *plan) goOn() bool { return p.spend(1) }
+// mayContinue records one unit of work; see spend.
+func (p *plan) mayContinue() bool { return p.spend(1) }
 
-// spend is goOn for work that takes n times as long.
+// spend records n units of work and reports whether the search may continue. It polls p.more every 256
+// units.
 func (p *plan) spend(n int) bool {
-	before := p.asked / 256
-	p.asked += n
-	return p.asked/256 == before || p.more()
+	before := p.work / 256
+	p.work += n
+	return p.work/256 == before || p.more()
 }
 
-// prepare finds out the size of a part, and the words it stands for. It reports false when there was
-// no time for all; then it is to be called again.
+// prepare resolves a node's terms and estimates its cardinality. It returns false if it yielded, and
+// must then be called again.
 func (p *plan) prepare(n *node) bool {
 	if n.ready {
 		return true
 	}
-	if n.op == opRange && p.ix.Fields[n.fields[0]].NoIndex { // its values are only kept for SORTBY
+	if n.op == opRange && p.ix.Fields[n.fields[0]].NoIndex { // NOINDEX values are stored only for SORTBY
 		n.op = opNone
 	}
-	for _, k := range n.kids {
+	for _, k := range n.children {
 		if !p.prepare(k) {
 			return false
 		}
 	}
 	switch n.op {
-	case opNear:
-		if !p.within(n) {
+	case opVectorRange:
+		if !p.materializeVectorRange(n) {
 			return false
 		}
 		p.listCount += bitmapLists
@@ -64,7 +65,7 @@ func (p *plan) prepare(n *node) bool {
 		p.listCount += bitmapLists
 	case opAll, opNot, opOptional:
 		n.size = p.ix.docs.live
-	case opTag, opMark:
+	case opTag, opMarker:
 		if ref := p.tagOf(n); ref != 0 {
 			n.size = int(p.ix.terms.at(ref).docs)
 		}
@@ -77,41 +78,41 @@ func (p *plan) prepare(n *node) bool {
 			return false
 		}
 	case opAnd, opPhrase:
-		if n.op == opAnd { // the order of a phrase counts
-			for i, k := range n.kids {
-				k.written = i
+		if n.op == opAnd { // a phrase must keep its word order
+			for i, k := range n.children {
+				k.queryOrder = i
 			}
-			slices.SortStableFunc(n.kids, func(a, b *node) int { return a.effort() - b.effort() })
+			slices.SortStableFunc(n.children, func(a, b *node) int { return a.iterationCost() - b.iterationCost() })
 		}
 		n.size = math.MaxInt
-		for _, k := range n.kids {
+		for _, k := range n.children {
 			n.size = min(n.size, k.size)
 		}
 	case opOr:
-		for _, k := range n.kids {
+		for _, k := range n.children {
 			n.size += k.size
 		}
 	case opRange, opGeo:
 		for _, r := range n.ranges() {
-			n.size += p.ix.numbers[n.fields[0]].count(r)
+			n.size += p.ix.numbers[n.fields[0]].estimateCount(r)
 		}
 		if n.op == opGeo {
-			p.listCount += circleLists
+			p.listCount += geoRadiusLists
 		}
 	}
 	n.ready = true
 	return p.listCount <= maxLists && p.spend(8)
 }
 
-// effort compares the parts of an intersection: that with the least leads.
-func (n *node) effort() int {
+// iterationCost ranks the children of an intersection. The cheapest child drives the iteration.
+func (n *node) iterationCost() int {
 	if n.op == opRange || n.op == opGeo {
-		return rangeEffort * n.size
+		return rangeCostFactor * n.size
 	}
 	return n.size
 }
 
-// ranges are the values that a range of numbers or a circle lies in.
+// ranges returns the value intervals that cover a numeric range or geo radius.
 func (n *node) ranges() [][2]float64 {
 	if n.op == opRange {
 		return [][2]float64{{n.low, n.high}}
@@ -123,21 +124,22 @@ func (n *node) ranges() [][2]float64 {
 	return all
 }
 
-// count returns about how many documents have a value in a range.
-func (c *numbers) count(r [2]float64) (n int) {
-	if len(c.ranges) == 0 || r[0] > r[1] {
+// estimateCount estimates the number of documents with a value in r.
+func (c *numericIndex) estimateCount(r [2]float64) (n int) {
+	if len(c.buckets) == 0 || r[0] > r[1] {
 		return 0
 	}
-	for i := c.spanOf(r[0]); i < len(c.ranges) && c.ranges[i].low <= r[1]; i++ {
-		n += int(c.ranges[i].list.docs)
+	for i := c.bucketIndex(r[0]); i < len(c.buckets) && c.buckets[i].low <= r[1]; i++ {
+		n += int(c.buckets[i].list.docs)
 	}
 	return n
 }
 
-// words are the word of a part and its synonyms.
+// words returns the node's word followed by its synonyms.
 func (n *node) words() []string { return append([]string{n.text}, n.names...) }
 
-// resolve finds the terms of the words of a part, and counts their documents.
+// resolve looks up the index terms for names and, in a scored search, computes their document
+// frequencies.
 func (p *plan) resolve(n *node, names []string) (done bool) {
 	for n.resolved < len(names) {
 		before := len(n.lists)
@@ -150,11 +152,11 @@ func (p *plan) resolve(n *node, names []string) (done bool) {
 	for p.scored && int(p.ix.docs.next) > p.ix.docs.live && n.counted < len(n.lists) {
 		f := &n.lists[n.counted]
 		postings := f.docs
-		if ref := p.termOf(f); ref != 0 && kind(f.place&3) != tag {
+		if ref := p.termOf(f); ref != 0 && termKind(f.fieldKind&3) != kindTag {
 			if n.counting == nil {
-				n.counting = p.ix.frequencies.of(ref, p.ix.terms.at(ref).docs)
+				n.counting = p.ix.frequencies.get(ref, p.ix.terms.at(ref).docs)
 			}
-			if !p.ix.count(n.counting, ref, p.more) {
+			if !p.ix.updateDocFreq(n.counting, ref, p.more) {
 				return false
 			}
 			f.docs = n.counting.live
@@ -166,27 +168,28 @@ func (p *plan) resolve(n *node, names []string) (done bool) {
 	return true
 }
 
-// found is a term that a word of a query leads to. It has no reference: the term may be removed between steps.
-type found struct {
-	place uint16
-	name  string
-	word  int // which word of the part leads to it
-	part  int // 0: the word, 1: its stem, 2: the stem as a word, 3: its phonetic code
-	docs  int // live ones, if the search is scored
+// resolvedTerm is an index term that a query word resolved to. It is identified by name rather than by
+// reference, because GC may remove the term between steps.
+type resolvedTerm struct {
+	fieldKind uint16
+	name      string
+	word      int // index of the originating word among the node's words
+	variant   int // 0: the word, 1: its stem, 2: the stem as a word, 3: its phonetic code
+	docs      int // document frequency; excludes dead documents in a scored search
 }
 
-func (p *plan) termOf(f *found) uint32 { return p.ix.terms.find(f.place, []byte(f.name)) }
+func (p *plan) termOf(f *resolvedTerm) uint32 { return p.ix.terms.find(f.fieldKind, []byte(f.name)) }
 
-// tagOf returns the term of a tag or a mark; 0: there is none.
+// tagOf returns the term reference for a tag or marker node, or 0 if the term does not exist.
 func (p *plan) tagOf(n *node) uint32 {
-	k := tag
-	if n.op == opMark {
-		k = mark
+	k := kindTag
+	if n.op == opMarker {
+		k = kindMarker
 	}
-	return p.ix.terms.find(placeOf(n.fields[0], k), []byte(n.text))
+	return p.ix.terms.find(fieldKindOf(n.fields[0], k), []byte(n.text))
 }
 
-// textFields are those that a part of the query is about.
+// textFields returns the fields that n searches.
 func (p *plan) textFields(n *node) []int {
 	if n.fields != nil {
 		return n.fields
@@ -205,72 +208,73 @@ func (p *plan) textFields(n *node) []int {
 	return p.allText
 }
 
-// addLists adds the terms of a word, with its stem, in all fields; or of a tag that a pattern stands for.
+// addLists appends to n.lists the terms for name in each of n's fields: the word with its stem and
+// phonetic code, or the tag.
 func (p *plan) addLists(n *node, name string) {
 	t := p.ix.terms
-	one := func(ref uint32, name string, part int) {
+	addTerm := func(ref uint32, name string, variant int) {
 		e := t.at(ref)
-		n.lists = append(n.lists, found{e.place, name, n.resolved, part, int(e.docs)})
+		n.lists = append(n.lists, resolvedTerm{e.fieldKind, name, n.resolved, variant, int(e.docs)})
 		n.size += int(e.docs)
 	}
-	add := func(field int, k kind, name string, part int) {
-		if ref := t.find(placeOf(field, k), []byte(name)); ref != 0 {
-			one(ref, name, part)
-			if first := t.at(ref).stem; k == stem && first != 0 {
-				one(first, string(t.name(first)), part)
+	add := func(field int, k termKind, name string, variant int) {
+		if ref := t.find(fieldKindOf(field, k), []byte(name)); ref != 0 {
+			addTerm(ref, name, variant)
+			if first := t.at(ref).stem; k == kindStem && first != 0 {
+				addTerm(first, string(t.name(first)), variant)
 			}
 		}
 	}
-	s, stems := "", n.op == opWord && !n.plain && name == n.text // synonyms have none
+	s, stems := "", n.op == opWord && !n.verbatim && name == n.text // synonyms are not stemmed
 	if stems {
 		s = stemOf(p.q.language, []byte(name))
 	}
 	for _, i := range p.textFields(n) {
 		if p.ix.Fields[i].Type == Tag {
-			add(i, tag, name, 0)
+			add(i, kindTag, name, 0)
 			continue
 		}
-		add(i, word, name, 0)
-		if stems && p.ix.Fields[i].Phonetic && !n.noSound {
-			add(i, stem, soundOf([]byte(name)), 3)
+		add(i, kindWord, name, 0)
+		if stems && p.ix.Fields[i].Phonetic && !n.noPhonetic {
+			add(i, kindStem, phoneticTerm([]byte(name)), 3)
 		}
 		if !stems || p.ix.Fields[i].NoStem {
 			continue
 		}
 		if s == "" {
-			add(i, stem, name, 1)
+			add(i, kindStem, name, 1)
 		} else {
-			add(i, stem, s, 1)
-			add(i, word, s, 2)
+			add(i, kindStem, s, 1)
+			add(i, kindWord, s, 2)
 		}
 	}
 }
 
-// open returns the matcher of a part. It is good until the index changes.
+// open returns the matcher for n. It is valid until the index changes.
 func (p *plan) open(n *node) matcher {
 	m := p.matcher(n)
 	if p.profile {
-		m = &counted{m, n}
+		m = &profilingMatcher{m, n}
 	}
 	if n.weight != 1 {
-		return &weighted{m, n.weight}
+		return &weightedMatcher{m, n.weight}
 	}
 	return m
 }
 
 func (p *plan) matcher(n *node) matcher {
-	if n.marks != nil && n.marks.few {
-		return &matchFew{docs: n.marks.docs}
+	if n.docSet != nil && n.docSet.sparse {
+		return &matchIDs{docs: n.docSet.docs}
 	}
-	if n.marks != nil {
-		return &matchMarks{marks: n.marks, fits: p.check(n)}
+	if n.docSet != nil {
+		return &matchBitmap{docSet: n.docSet, predicate: p.residualFilter(n)}
 	}
 	switch n.op {
 	case opAll:
 		return &matchAll{docs: p.ix.docs}
 	case opWord, opPrefix, opSuffix, opInfix, opPattern, opFuzzy:
 		return p.openWord(n)
-	case opTag, opMark:
+	case opTag, opMarker:
 		if ref := p.tagOf(n); ref != 0 {
 			return p.openList(ref)
 		}
@@ -280,22 +284,22 @@ func (p *plan) matcher(n *node) matcher {
 		return p.openAnd(n)
 	case opOr:
 		m := &matchOr{}
-		for _, k := range n.kids {
-			m.any = append(m.any, p.open(k))
+		for _, k := range n.children {
+			m.children = append(m.children, p.open(k))
 		}
 		return m
 	case opNot:
-		return &matchNot{docs: p.ix.docs, no: p.open(n.kids[0])}
+		return &matchNot{docs: p.ix.docs, negated: p.open(n.children[0])}
 	case opOptional:
-		return &matchOptional{matchAll{docs: p.ix.docs}, p.open(n.kids[0])}
+		return &matchOptional{matchAll{docs: p.ix.docs}, p.open(n.children[0])}
 	case opRange, opGeo:
 		return p.openNumbers(n)
 	}
 	return matchNone{}
 }
 
-// fits is what the value of a range or circle must be.
-func (n *node) fits() func(v float64) bool {
+// valuePredicate returns a test for whether a value lies in n's range or geo radius.
+func (n *node) valuePredicate() func(v float64) bool {
 	if n.op == opGeo {
 		return inCircle(n.area)
 	}
@@ -303,21 +307,22 @@ func (n *node) fits() func(v float64) bool {
 	return func(v float64) bool { return v >= low && v <= high }
 }
 
-// check returns the test that marked documents must pass, too; nil if there is none.
-func (p *plan) check(n *node) func(uint32) bool {
+// residualFilter returns the exact test that documents in n's bitmap must also pass, or nil if the
+// bitmap is exact.
+func (p *plan) residualFilter(n *node) func(uint32) bool {
 	if n.op != opRange && n.op != opGeo {
 		return nil
 	}
 	return p.openNumbers(n).has
 }
 
-// openList returns the matcher of a tag or a mark.
+// openList returns the matcher for a tag or marker term.
 func (p *plan) openList(ref uint32) *matchList {
-	l := &p.ix.terms.at(ref).list
-	return &matchList{r: p.ix.mem.read(l), docs: l.docs}
+	l := &p.ix.terms.at(ref).postingList
+	return &matchList{r: p.ix.mem.readDocs(l), docs: l.docs}
 }
 
-// openWord returns the matcher of words that stand for each other.
+// openWord returns a matcher for the union of n's resolved terms.
 func (p *plan) openWord(n *node) matcher {
 	or := &matchOr{}
 	var parts [4]*matchWord
@@ -326,62 +331,62 @@ func (p *plan) openWord(n *node) matcher {
 		if i > 0 && f.word != n.lists[i-1].word {
 			clear(parts[:])
 		}
-		ref, k := p.termOf(f), kind(f.place&3)
+		ref, k := p.termOf(f), termKind(f.fieldKind&3)
 		if ref == 0 {
 			continue
 		}
-		if k == tag {
-			or.any = append(or.any, p.openList(ref))
+		if k == kindTag {
+			or.children = append(or.children, p.openList(ref))
 			continue
 		}
-		m := parts[f.part]
+		m := parts[f.variant]
 		if m == nil {
-			m = &matchWord{ix: p.ix, by: p.by}
-			parts[f.part] = m
-			or.any = append(or.any, m)
+			m = &matchWord{ix: p.ix, scorer: p.scorer}
+			parts[f.variant] = m
+			or.children = append(or.children, m)
 		}
-		m.readers = append(m.readers, p.ix.mem.mentions(&p.ix.terms.at(ref).list, p.ix.detailOf(k)))
-		m.fields = append(m.fields, int(f.place>>2))
-		m.docs = p.joined(m.docs, float64(f.docs))
+		m.readers = append(m.readers, p.ix.mem.readPostings(&p.ix.terms.at(ref).postingList, p.ix.detailOf(k)))
+		m.fields = append(m.fields, int(f.fieldKind>>2))
+		m.docs = p.estimateUnion(m.docs, float64(f.docs))
 	}
-	if len(or.any) == 1 {
-		return or.any[0]
+	if len(or.children) == 1 {
+		return or.children[0]
 	}
 	return or
 }
 
-// joined estimates how many documents have a word in one of several fields, as if it came there by
-// chance.
-func (p *plan) joined(a, b float64) float64 {
+// estimateUnion estimates how many documents contain a word in either of two fields, given its document
+// frequency in each and assuming independence.
+func (p *plan) estimateUnion(a, b float64) float64 {
 	all := math.Max(float64(p.ix.docs.live), 1)
 	return math.Max(math.Max(a, b), math.Min(a+b-a*b/all, all))
 }
 
-// openPhrase looks for a phrase in each field.
+// openPhrase returns the union of one phrase matcher per field.
 func (p *plan) openPhrase(n *node) matcher {
 	or := &matchOr{}
 	for _, i := range p.textFields(n) {
 		m := &matchPhrase{slop: n.slop, inOrder: n.inOrder}
-		for _, k := range n.kids {
-			ref := p.ix.terms.find(placeOf(i, word), []byte(k.text))
+		for _, k := range n.children {
+			ref := p.ix.terms.find(fieldKindOf(i, kindWord), []byte(k.text))
 			if ref == 0 {
 				m = nil
 				break
 			}
 			e := p.ix.terms.at(ref)
 			docs := int(e.docs)
-			if at := slices.IndexFunc(k.lists, func(f found) bool { return f.place == e.place && f.part == 0 }); at >= 0 {
+			if at := slices.IndexFunc(k.lists, func(f resolvedTerm) bool { return f.fieldKind == e.fieldKind && f.variant == 0 }); at >= 0 {
 				docs = k.lists[at].docs
 			}
-			w := &matchWord{ix: p.ix, by: p.by, fields: []int{i}, docs: float64(docs),
-				readers: []mentions{p.ix.mem.mentions(&e.list, p.ix.detailOf(word))}}
+			w := &matchWord{ix: p.ix, scorer: p.scorer, fields: []int{i}, docs: float64(docs),
+				readers: []postingReader{p.ix.mem.readPostings(&e.postingList, p.ix.detailOf(kindWord))}}
 			m.words = append(m.words, &w.readers[0])
 			m.all.rest = append(m.all.rest, w)
 		}
 		if m != nil {
 			m.all.first, m.all.rest = m.all.rest[0], m.all.rest[1:]
-			m.places = make([][]uint32, len(m.words))
-			or.any = append(or.any, m)
+			m.positions = make([][]uint32, len(m.words))
+			or.children = append(or.children, m)
 		}
 	}
 	return or

@@ -2,9 +2,10 @@ package search
 
 import "slices"
 
-// SLOP and INORDER constrain the positions of the parts of an intersection. A part has the positions of all
-// its words that the document contains. Parts without any, such as tags, ranges and negations, only have to
-// match. Positions count through the TEXT fields of a document in the order of the schema.
+// SLOP and INORDER constrain the word positions of an intersection's operands. An operand's positions
+// are those of all its words in the document. Operands without positions, such as tags, ranges and
+// negations, only have to match. Positions are numbered consecutively across a document's TEXT fields
+// in schema order.
 
 // setProximity applies the SLOP and INORDER of a request to each intersection that has none of its own.
 func (n *node) setProximity(slop int, inOrder bool) {
@@ -18,50 +19,50 @@ func (n *node) setProximity(slop int, inOrder bool) {
 	})
 }
 
-// needsPositions reports whether a part compares the positions of its parts.
+// needsPositions reports whether n constrains the word positions of its children.
 func (n *node) needsPositions() bool {
 	return n.op == opPhrase || n.op == opAnd && (n.slop >= 0 || n.inOrder)
 }
 
-// matchClose is an intersection whose parts must be close together.
-type matchClose struct {
+// matchProximity is an intersection with a SLOP or INORDER constraint.
+type matchProximity struct {
 	all       *matchAnd
-	parts     []matcher // those of all, in the order of the query
-	slop      int       // -1: any
+	parts     []matcher // the intersection's children in query order
+	slop      int       // -1 for unlimited
 	inOrder   bool
 	positions [][]uint32
 }
 
-// openAnd returns the matcher of an intersection. Its cheapest part leads.
+// openAnd returns the matcher for an intersection, driven by its cheapest child.
 func (p *plan) openAnd(n *node) matcher {
-	all := make([]matcher, len(n.kids))
-	for i, k := range n.kids {
+	all := make([]matcher, len(n.children))
+	for i, k := range n.children {
 		all[i] = p.open(k)
 	}
 	and := &matchAnd{first: all[0], rest: all[1:]}
 	if !n.needsPositions() {
 		return and
 	}
-	m := &matchClose{all: and, parts: make([]matcher, len(all)), slop: n.slop, inOrder: n.inOrder, positions: make([][]uint32, len(all))}
-	for i, k := range n.kids {
-		m.parts[k.written] = all[i]
+	m := &matchProximity{all: and, parts: make([]matcher, len(all)), slop: n.slop, inOrder: n.inOrder, positions: make([][]uint32, len(all))}
+	for i, k := range n.children {
+		m.parts[k.queryOrder] = all[i]
 	}
 	return m
 }
 
-func (m *matchClose) score(n uint32) float64 { return m.all.score(n) }
-func (m *matchClose) has(n uint32) bool      { return m.all.has(n) && m.together(n) }
-func (m *matchClose) sift(w *sieve)          { siftWords(m, w) }
+func (m *matchProximity) score(n uint32) float64 { return m.all.score(n) }
+func (m *matchProximity) has(n uint32) bool      { return m.all.has(n) && m.withinSlop(n) }
+func (m *matchProximity) filter(w *bitmapWindow) { filterByIteration(m, w) }
 
-func (m *matchClose) next(n, until uint32) uint32 {
+func (m *matchProximity) next(n, until uint32) uint32 {
 	for ; ; n++ {
-		if n = m.all.next(n, until); n >= until || m.together(n) {
+		if n = m.all.next(n, until); n >= until || m.withinSlop(n) {
 			return n
 		}
 	}
 }
 
-func (m *matchClose) together(n uint32) bool {
+func (m *matchProximity) withinSlop(n uint32) bool {
 	count := 0
 	for _, part := range m.parts {
 		if m.positions[count] = appendPositions(m.positions[count][:0], part, n); len(m.positions[count]) > 0 {
@@ -69,54 +70,55 @@ func (m *matchClose) together(n uint32) bool {
 			count++
 		}
 	}
-	return count < 2 || closeEnough(m.positions[:count], m.slop, m.inOrder)
+	return count < 2 || withinSlop(m.positions[:count], m.slop, m.inOrder)
 }
 
-// closeEnough reports whether one position of each list can be chosen with at most slop others between them.
-func closeEnough(positions [][]uint32, slop int, inOrder bool) bool {
-	most := uint32(slop) // -1 becomes the largest
+// withinSlop reports whether one position can be chosen from each list with at most slop intervening
+// words.
+func withinSlop(positions [][]uint32, slop int, inOrder bool) bool {
+	limit := uint32(slop) // -1 wraps to MaxUint32
 	if inOrder {
-		return ordering(positions, most)
+		return withinSlopOrdered(positions, limit)
 	}
-	return window(positions, most)
+	return withinSlopUnordered(positions, limit)
 }
 
-// appendPositions appends those of a matcher in a document that it has just matched, in no order.
+// appendPositions appends, unsorted, the word positions that m has just matched in document n.
 func appendPositions(dst []uint32, m matcher, n uint32) []uint32 {
 	switch m := m.(type) {
 	case *matchWord:
 		for i := range m.readers {
 			if r, from := &m.readers[i], len(dst); r.seek(n) == n {
-				dst = r.appendPlaces(dst)
+				dst = r.appendPositions(dst)
 				for start := m.ix.fieldStart(m.fields[i], n); from < len(dst); from++ {
 					dst[from] += start
 				}
 			}
 		}
 	case *matchOr:
-		for i, one := range m.any {
+		for i, child := range m.children {
 			if m.matches(i, n) {
-				dst = appendPositions(dst, one, n)
+				dst = appendPositions(dst, child, n)
 			}
 		}
 	case *matchAnd:
 		dst = appendPositions(dst, m.first, n)
-		for _, one := range m.rest {
-			dst = appendPositions(dst, one, n)
+		for _, child := range m.rest {
+			dst = appendPositions(dst, child, n)
 		}
 	case *matchPhrase:
 		return appendPositions(dst, &m.all, n)
-	case *matchClose:
+	case *matchProximity:
 		return appendPositions(dst, m.all, n)
-	case *weighted:
+	case *weightedMatcher:
 		return appendPositions(dst, m.matcher, n)
-	case *counted:
+	case *profilingMatcher:
 		return appendPositions(dst, m.matcher, n)
 	}
 	return dst
 }
 
-// fieldStart returns how many positions of a document precede those of a field.
+// fieldStart returns the number of word positions that precede a field in document n.
 func (ix *Index) fieldStart(field int, n uint32) uint32 {
 	if c := ix.starts[field]; c != nil {
 		if start := c.get(n); start > 0 {
@@ -126,13 +128,14 @@ func (ix *Index) fieldStart(field int, n uint32) uint32 {
 	return 0
 }
 
-// noteStart records that a field of the document that is being put has so many positions.
-func (ix *Index) noteStart(field int, n uint32, positions uint64) {
+// recordFieldStart stores a field's starting position in the document being indexed, then advances
+// ix.position by the field's length.
+func (ix *Index) recordFieldStart(field int, n uint32, positions uint64) {
 	if ix.position > 0 && !ix.NoOffsets {
 		if ix.starts[field] == nil {
 			ix.starts[field] = ix.newNumbers()
 		}
 		ix.starts[field].store(n, float64(ix.position))
 	}
-	ix.position = min(ix.position+positions, 1<<30) // a field has fewer than 3<<30
+	ix.position = min(ix.position+positions, 1<<30) // avoids overflow: a field has fewer than 3<<30 positions
 }

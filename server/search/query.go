@@ -8,42 +8,42 @@ import (
 	"github.com/vedette-ha/vedette/server/search/vector"
 )
 
-// node is a part of a query.
+// node is a node of the query syntax tree.
 type node struct {
-	op      op
-	at      int    // offset in the text
-	fields  []int  // that it is about; nil: all TEXT fields
-	text    string // a word or tag in lower case, or a pattern
-	kids    []*node
-	plain   bool // a word without stems
-	noSound bool // a word without its phonetic code
-	row     bool // an intersection of words in a row, without parentheses
-	written int  // its position among the parts of an intersection, which prepare sorts
+	op         op
+	at         int    // byte offset in the query text
+	fields     []int  // fields to search; nil for all TEXT fields
+	text       string // a word or tag in lower case, or a pattern
+	children   []*node
+	verbatim   bool // disables stemming
+	noPhonetic bool // disables phonetic matching
+	bareWords  bool // an unparenthesized intersection of consecutive words
+	queryOrder int  // index in the parent intersection before prepare sorts it
 
-	changes   int  // of a fuzzy word
-	slop      int  // between the words of a phrase; -1: any
-	inOrder   bool // those words stand in the order given
+	maxEdits  int  // edit distance of a fuzzy term
+	slop      int  // intervening words allowed; -1 for unlimited
+	inOrder   bool // words must appear in query order
 	weight    float64
-	low, high float64 // of a range, both included
+	low, high float64 // inclusive range bounds
 	area      *geohash.Shape
-	near      *near
+	near      *vectorClause
 	shape     *shape.Shape
-	relation  shape.Relation // of documents to it
+	relation  shape.Relation // required relation of a document's shape to shape
 
-	// What prepare finds out.
+	// State computed by plan.prepare.
 	ready     bool
-	size      int      // about how many documents match
-	names     []string // of the words or tags that a pattern stands for; the parser finds the synonyms of a word
-	marks     *marks   // the documents of a range
+	size      int      // estimated number of matches
+	names     []string // a pattern's expansions, or a word's synonyms (set by the parser)
+	docSet    *docSet  // materialized result, if any
 	expansion *expansion
-	lists     []found    // the terms of a word or pattern
-	resolved  int        // words whose terms are in lists
-	counted   int        // lists whose documents have been counted
-	counting  *frequency // of the next one
-	asked     int        // how often its matcher was, with Order.Profile
+	lists     []resolvedTerm // the terms of a word or pattern
+	resolved  int            // number of words already resolved into lists
+	counted   int            // number of lists whose document frequency is known
+	counting  *docFreq       // partial count for the next list
+	calls     int            // matcher calls, counted if Order.Profile is set
 }
 
-// op is what a node does.
+// op is the operator of a node.
 type op byte
 
 const (
@@ -63,56 +63,56 @@ const (
 	opTag
 	opRange
 	opGeo
-	opNear
+	opVectorRange
 	opShape
-	opMark // the field is missing or empty: text says which
+	opMarker // matches a missing or empty field; text is the marker name
 )
 
-// near is the search for the neighbours of a vector.
-type near struct {
+// vectorClause is a KNN or VECTOR_RANGE clause and its execution state.
+type vectorClause struct {
 	field   int
 	vector  []byte
-	k       int     // how many; 0: all within radius
-	radius  float64 // with k 0
+	k       int     // number of neighbors, or 0 for a range query
+	radius  float64 // used if k is 0
 	ef      int
 	epsilon float64
-	name    string // of the distance in the reply; "": none
+	name    string // reply field for the distance; "" to omit it
 
-	query *vector.Query      // nil: not begun
-	found map[uint32]float64 // how far the documents are that are near
+	query     *vector.Query      // nil until the search starts
+	distances map[uint32]float64 // results by document ID
 }
 
-// Query is a query that can be answered.
+// Query is a parsed query.
 type Query struct {
 	root    *node
-	nearest *near // the k nearest of what root matches; nil: all
-	yields  []*near
+	nearest *vectorClause // KNN clause, with root as its filter; nil if absent
+	yields  []*vectorClause
 
 	language   string
-	fields     []int // INFIELDS; nil: all
-	expansions int   // words that a pattern stands for at most
+	fields     []int // INFIELDS; nil for all fields
+	expansions int   // maximum terms per pattern
 }
 
-// QueryOptions say how a text is read.
+// QueryOptions control query parsing.
 type QueryOptions struct {
 	Dialect  int
 	Params   map[string][]byte
-	Verbatim bool // no stems
-	KeepStop bool // stop words count
+	Verbatim bool // disables stemming
+	KeepStop bool // disables stop word removal
 	Language string
-	Fields   []int // INFIELDS; nil: all
-	Slop     int   // -1: any
+	Fields   []int // INFIELDS; nil for all fields
+	Slop     int   // -1 for unlimited
 	InOrder  bool
 
-	MinPrefix     int // letters of a prefix, suffix or part of a word; 0: two
-	MaxExpansions int // words that one of these stands for; 0: 200
+	MinPrefix     int // minimum characters in a prefix, suffix or infix; 0 means 2
+	MaxExpansions int // maximum terms per pattern; 0 means 200
 }
 
-// QueryError says what is wrong with a query, and where.
+// QueryError describes an error in a query and its location.
 type QueryError struct {
 	At     int // offset in bytes
 	Near   string
-	Reason string // "": a syntax error
+	Reason string // "" for a generic syntax error
 }
 
 func (e *QueryError) Error() string {
@@ -124,9 +124,9 @@ func (e *QueryError) Error() string {
 	return fmt.Sprintf("Syntax error at offset %d near %s", e.At, e.Near)
 }
 
-// The limits of a query.
+// Query size limits.
 const (
-	queryMost = 1 << 20 // bytes
-	depthMost = 100     // parentheses in each other
-	nodesMost = 20000   // words, tags and operators
+	maxQueryBytes = 1 << 20
+	maxQueryDepth = 100   // nesting levels
+	maxQueryNodes = 20000 // words, tags and operators
 )

@@ -11,48 +11,48 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/bit"
 )
 
-// reducer makes what gathers the rows of one group.
-type reducer func() gatherer
+// reducer creates the accumulator for one group.
+type reducer func() accumulator
 
-type gatherer interface {
+type accumulator interface {
 	add(row []Cell)
 	result() Cell
 }
 
-// sums is the gatherer of reducers that do not need to keep the values.
-type sums struct {
-	of              int
-	n               float64
-	sum             float64
-	mean, squares   float64
-	least, greatest float64
-	tell            func(s *sums) float64
+// runningStats is the accumulator for reducers that need only constant space.
+type runningStats struct {
+	column             int
+	n                  float64
+	sum                float64
+	mean, squares      float64
+	minValue, maxValue float64
+	finalize           func(s *runningStats) float64
 }
 
-func (s *sums) add(row []Cell) {
+func (s *runningStats) add(row []Cell) {
 	v := 0.0
-	if s.of >= 0 {
-		if s.of >= len(row) || !row[s.of].There() {
+	if s.column >= 0 {
+		if s.column >= len(row) || !row[s.column].There() {
 			return
 		}
-		if v = row[s.of].float(); v != v {
+		if v = row[s.column].float(); v != v {
 			return
 		}
 	}
 	s.n++
-	s.least, s.greatest = min(s.least, v), max(s.greatest, v)
-	// The mean is kept, and not the sum of squares, which would lose the difference.
+	s.minValue, s.maxValue = min(s.minValue, v), max(s.maxValue, v)
+	// Welford's algorithm avoids the cancellation error of a plain sum of squares.
 	before := s.mean
 	s.sum += v
 	s.mean += (v - s.mean) / s.n
 	s.squares += (v - before) * (v - s.mean)
 }
 
-func (s *sums) result() Cell { return NumberCell(s.tell(s)) }
+func (s *runningStats) result() Cell { return NumberCell(s.finalize(s)) }
 
-// parseReducer reads the name of a reducer and its arguments, and returns it with the name that its
-// result has without AS.
-func (a *Aggregation) parseReducer(w *words) (r reducer, alias string, err error) {
+// parseReducer parses a REDUCE function and its arguments. It also returns the default alias, used when
+// there is no AS.
+func (a *Aggregation) parseReducer(w *argReader) (r reducer, alias string, err error) {
 	name, err := w.value("REDUCE")
 	if err != nil {
 		return nil, "", err
@@ -63,28 +63,30 @@ func (a *Aggregation) parseReducer(w *words) (r reducer, alias string, err error
 	}
 	alias = "__generated_alias" + strings.ToLower(name+strings.ReplaceAll(strings.Join(args, ","), "@", ""))
 	upper := strings.ToUpper(name)
-	if least := map[string]int{"COUNT": 0, "QUANTILE": 2, "RANDOM_SAMPLE": 2}; len(args) < max(least[upper], bit.Of(upper != "COUNT")) {
-		return nil, "", fmt.Errorf("Bad arguments for %s: too few", name)
+	if minArgs := map[string]int{"COUNT": 0, "QUANTILE": 2, "RANDOM_SAMPLE": 2}; len(args) < max(minArgs[upper], bit.Of(upper != "COUNT")) {
+		return nil, "", fmt.Errorf("Bad arguments for %s: too few arguments", name)
 	}
-	of := -1
+	col := -1
 	if len(args) > 0 {
-		of = a.input(strings.TrimPrefix(args[0], "@"))
+		col = a.input(strings.TrimPrefix(args[0], "@"))
 	}
-	if tell := sumsOf(upper); tell != nil {
-		return func() gatherer { return &sums{of: of, tell: tell, least: math.Inf(1), greatest: math.Inf(-1)} }, alias, nil
+	if finalize := statsFinalizer(upper); finalize != nil {
+		return func() accumulator {
+			return &runningStats{column: col, finalize: finalize, minValue: math.Inf(1), maxValue: math.Inf(-1)}
+		}, alias, nil
 	}
-	r, err = a.keeperOf(upper, of, args)
+	r, err = a.bufferingReducer(upper, col, args)
 	return r, alias, err
 }
 
-func sumsOf(name string) func(*sums) float64 {
-	return map[string]func(*sums) float64{
-		"COUNT": func(s *sums) float64 { return s.n },
-		"SUM":   func(s *sums) float64 { return s.sum },
-		"AVG":   func(s *sums) float64 { return s.sum / s.n },
-		"MIN":   func(s *sums) float64 { return s.least },
-		"MAX":   func(s *sums) float64 { return s.greatest },
-		"STDDEV": func(s *sums) float64 {
+func statsFinalizer(name string) func(*runningStats) float64 {
+	return map[string]func(*runningStats) float64{
+		"COUNT": func(s *runningStats) float64 { return s.n },
+		"SUM":   func(s *runningStats) float64 { return s.sum },
+		"AVG":   func(s *runningStats) float64 { return s.sum / s.n },
+		"MIN":   func(s *runningStats) float64 { return s.minValue },
+		"MAX":   func(s *runningStats) float64 { return s.maxValue },
+		"STDDEV": func(s *runningStats) float64 {
 			if s.n < 2 {
 				return 0
 			}
@@ -93,35 +95,37 @@ func sumsOf(name string) func(*sums) float64 {
 	}[name]
 }
 
-// keeperOf returns a reducer that keeps values. Each does its work as they come, since nobody is served
-// while it tells its result.
-func (a *Aggregation) keeperOf(name string, of int, args []string) (reducer, error) {
+// bufferingReducer returns a reducer that stores values. Its accumulators do their work in add, because
+// result cannot yield to other clients.
+func (a *Aggregation) bufferingReducer(name string, col int, args []string) (reducer, error) {
 	switch name {
 	case "COUNT_DISTINCT", "COUNT_DISTINCTISH", "TOLIST":
-		return func() gatherer { return &distinct{a: a, of: of, lists: name == "TOLIST", seen: map[string]bool{}} }, nil
+		return func() accumulator {
+			return &distinct{a: a, column: col, toList: name == "TOLIST", seen: map[string]bool{}}
+		}, nil
 	case "QUANTILE":
 		q, err := strconv.ParseFloat(args[1], 64)
 		if err != nil || !(0 <= q && q <= 1) {
 			return nil, fmt.Errorf("Percentage must be between 0.0 and 1.0")
 		}
-		return func() gatherer { return &quantile{a: a, of: of, share: q} }, nil
+		return func() accumulator { return &quantile{a: a, column: col, fraction: q} }, nil
 	case "RANDOM_SAMPLE":
 		n, err := strconv.Atoi(args[1])
 		if err != nil || n < 1 || n > 1000 {
 			return nil, fmt.Errorf("Sample size too large")
 		}
-		return func() gatherer { return &sample{a: a, of: of, size: n} }, nil
+		return func() accumulator { return &sample{a: a, column: col, size: n} }, nil
 	case "FIRST_VALUE":
 		by, desc := -1, len(args) > 3 && strings.EqualFold(args[3], "DESC")
 		if len(args) > 2 && strings.EqualFold(args[1], "BY") {
 			by = a.input(strings.TrimPrefix(args[2], "@"))
 		}
-		return func() gatherer { return &firstValue{a: a, of: of, by: by, desc: desc} }, nil
+		return func() accumulator { return &firstValue{a: a, column: col, by: by, desc: desc} }, nil
 	}
 	return nil, fmt.Errorf("No such reducer: %s", name)
 }
 
-// cellAt returns a cell of a row; none if it has no such column.
+// cellAt returns row[i], or the zero Cell if i is out of range.
 func cellAt(row []Cell, i int) Cell {
 	if i >= 0 && i < len(row) {
 		return row[i]
@@ -129,52 +133,52 @@ func cellAt(row []Cell, i int) Cell {
 	return Cell{}
 }
 
-// distinct counts the different values, or lists them.
+// distinct counts or lists distinct values.
 type distinct struct {
-	a     *Aggregation
-	of    int
-	lists bool
-	seen  map[string]bool
-	all   []Cell
+	a      *Aggregation
+	column int
+	toList bool
+	seen   map[string]bool
+	all    []Cell
 }
 
 func (d *distinct) add(row []Cell) {
-	c := cellAt(row, d.of)
+	c := cellAt(row, d.column)
 	if !c.There() || d.seen[c.String()] {
 		return
 	}
 	d.seen[c.String()] = true
-	if d.a.held += c.size() + entryOverhead; d.lists {
+	if d.a.bufferedBytes += c.size() + entryOverhead; d.toList {
 		d.all = append(d.all, c)
 	}
 }
 
 func (d *distinct) result() Cell {
-	if d.lists {
+	if d.toList {
 		return ListCell(d.all...)
 	}
 	return NumberCell(float64(len(d.seen)))
 }
 
-// quantile keeps the numbers in two heaps. The result is the largest of the lower ones.
+// quantile tracks a running quantile with two heaps. The result is the maximum of the lower heap.
 type quantile struct {
-	a     *Aggregation
-	of    int
-	share float64
-	lower leastFirst // negated
-	upper leastFirst
+	a        *Aggregation
+	column   int
+	fraction float64
+	lower    minHeap // values are negated to form a max-heap
+	upper    minHeap
 }
 
 func (q *quantile) add(row []Cell) {
-	c := cellAt(row, q.of)
+	c := cellAt(row, q.column)
 	v := c.float()
 	if !c.There() || v != v {
 		return
 	}
-	q.a.held += 8
+	q.a.bufferedBytes += 8
 	heap.Push(&q.lower, -v)
 	heap.Push(&q.upper, -heap.Pop(&q.lower).(float64))
-	if n := q.lower.n + q.upper.n; q.lower.n <= min(int(q.share*float64(n)), n-1) {
+	if n := q.lower.n + q.upper.n; q.lower.n <= min(int(q.fraction*float64(n)), n-1) {
 		heap.Push(&q.lower, -heap.Pop(&q.upper).(float64))
 	}
 }
@@ -186,51 +190,50 @@ func (q *quantile) result() Cell {
 	return NumberCell(-*q.lower.at(0))
 }
 
-// leastFirst is a heap of numbers.
-type leastFirst struct{ paged[float64] }
+type minHeap struct{ paged[float64] }
 
-func (h *leastFirst) Len() int           { return h.n }
-func (h *leastFirst) Less(i, j int) bool { return *h.at(i) < *h.at(j) }
-func (h *leastFirst) Swap(i, j int)      { h.swap(i, j) }
-func (h *leastFirst) Push(v any)         { h.add(v.(float64)) }
-func (h *leastFirst) Pop() any           { h.n--; return *h.at(h.n) }
+func (h *minHeap) Len() int           { return h.n }
+func (h *minHeap) Less(i, j int) bool { return *h.at(i) < *h.at(j) }
+func (h *minHeap) Swap(i, j int)      { h.swap(i, j) }
+func (h *minHeap) Push(v any)         { h.add(v.(float64)) }
+func (h *minHeap) Pop() any           { h.n--; return *h.at(h.n) }
 
-// sample keeps some of the values, each with the same chance.
+// sample implements RANDOM_SAMPLE with reservoir sampling.
 type sample struct {
-	a              *Aggregation
-	of, size, came int
-	kept           []Cell
+	a                  *Aggregation
+	column, size, seen int
+	kept               []Cell
 }
 
 func (s *sample) add(row []Cell) {
-	c := cellAt(row, s.of)
+	c := cellAt(row, s.column)
 	if !c.There() {
 		return
 	}
-	if s.came++; len(s.kept) < s.size {
+	if s.seen++; len(s.kept) < s.size {
 		s.kept = append(s.kept, c)
-		s.a.held += c.size()
-	} else if i := rand.IntN(s.came); i < s.size {
-		s.a.held += c.size() - s.kept[i].size()
+		s.a.bufferedBytes += c.size()
+	} else if i := rand.IntN(s.seen); i < s.size {
+		s.a.bufferedBytes += c.size() - s.kept[i].size()
 		s.kept[i] = c
 	}
 }
 
 func (s *sample) result() Cell { return ListCell(s.kept...) }
 
-// firstValue keeps the value of the first row, in the order of the column by, or else as they come.
+// firstValue implements FIRST_VALUE. Rows are ordered by the BY column if given, otherwise by arrival.
 type firstValue struct {
 	a          *Aggregation
-	of, by     int
+	column, by int
 	desc       bool
 	value, key Cell
 }
 
 func (f *firstValue) add(row []Cell) {
-	value, key := cellAt(row, f.of), cellAt(row, f.by)
+	value, key := cellAt(row, f.column), cellAt(row, f.by)
 	c := compareCells(key, f.key)
 	if value.There() && (!f.value.There() || c < 0 && !f.desc || c > 0 && f.desc) {
-		f.a.held += value.size() - f.value.size()
+		f.a.bufferedBytes += value.size() - f.value.size()
 		f.value, f.key = value, key
 	}
 }

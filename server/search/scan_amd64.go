@@ -6,12 +6,12 @@ import (
 	"golang.org/x/sys/cpu"
 )
 
-// fastScans returns those in assembler if the processor has what they need.
-func fastScans() scans {
+// fastScans returns the AVX2 kernels if the CPU supports them, and the portable kernels otherwise.
+func fastScans() scanKernels {
 	if !cpu.X86.HasAVX2 {
-		return plainScans()
+		return genericScans()
 	}
-	return scans{
+	return scanKernels{
 		codes1: func(w *columnBits, codes *[pageDocs]uint8, low, span uint8) {
 			scan1AVX2(w, unsafe.Pointer(codes), uint32(low), uint32(span))
 		},
@@ -21,7 +21,7 @@ func fastScans() scans {
 		codes4: func(w *columnBits, codes *[pageDocs]uint32, low, span uint32) {
 			scan4AVX2(w, unsafe.Pointer(codes), low, span)
 		},
-		loose: scan8AVX2,
+		raw: scan8AVX2,
 	}
 }
 
@@ -35,4 +35,4 @@ func scan2AVX2(w *columnBits, codes unsafe.Pointer, low, span uint32)
 func scan4AVX2(w *columnBits, codes unsafe.Pointer, low, span uint32)
 
 //go:noescape
-func scan8AVX2(w *columnBits, values *loose, low, high float64)
+func scan8AVX2(w *columnBits, values *rawColumn, low, high float64)

@@ -2,4 +2,4 @@
 
 package search
 
-func fastScans() scans { return plainScans() }
+func fastScans() scanKernels { return genericScans() }

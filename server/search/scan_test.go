@@ -6,15 +6,15 @@ import (
 	"testing"
 )
 
-// The scans in assembler give what their twins in plain Go give, for any range.
-func TestScansEqualTheirTwins(t *testing.T) {
+// The assembly scan kernels agree with the portable Go kernels on random ranges.
+func TestAssemblyScansMatchGeneric(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
-	fast, plain := fastScans(), plainScans()
+	fast, generic := fastScans(), genericScans()
 	for range 300 {
-		compareScans(t, r, uint8(r.Uint32()), uint8(r.Uint32()), fast.codes1, plain.codes1)
-		compareScans(t, r, uint16(r.Uint32()), uint16(r.Uint32()), fast.codes2, plain.codes2)
-		compareScans(t, r, r.Uint32(), r.Uint32(), fast.codes4, plain.codes4)
-		var values loose
+		compareScans(t, r, uint8(r.Uint32()), uint8(r.Uint32()), fast.codes1, generic.codes1)
+		compareScans(t, r, uint16(r.Uint32()), uint16(r.Uint32()), fast.codes2, generic.codes2)
+		compareScans(t, r, r.Uint32(), r.Uint32(), fast.codes4, generic.codes4)
+		var values rawColumn
 		for i := range values {
 			values[i] = []float64{r.NormFloat64(), math.NaN(), math.Inf(1), math.Inf(-1), 0}[r.IntN(5)]
 		}
@@ -22,13 +22,13 @@ func TestScansEqualTheirTwins(t *testing.T) {
 		for _, b := range [][2]float64{{low, high}, {math.Inf(-1), high}, {low, math.Inf(1)}, {0, 0}} {
 			before := randomBits(r)
 			got, want := before, before
-			fast.loose(&got, &values, b[0], b[1])
-			if plain.loose(&want, &values, b[0], b[1]); got != want {
+			fast.raw(&got, &values, b[0], b[1])
+			if generic.raw(&want, &values, b[0], b[1]); got != want {
 				t.Fatalf("values from %v to %v: %x, want %x", b[0], b[1], got, want)
 			}
 			for i, v := range values {
-				if is := got[i/64]>>(i%64)&1 != 0; is != (before[i/64]>>(i%64)&1 != 0 && v >= b[0] && v <= b[1]) {
-					t.Fatalf("%v, from %v to %v: %v", v, b[0], b[1], is)
+				if matched := got[i/64]>>(i%64)&1 != 0; matched != (before[i/64]>>(i%64)&1 != 0 && v >= b[0] && v <= b[1]) {
+					t.Fatalf("value %v, range [%v, %v]: matched = %v", v, b[0], b[1], matched)
 				}
 			}
 		}
@@ -42,7 +42,7 @@ func randomBits(r *rand.Rand) (w columnBits) {
 	return w
 }
 
-func compareScans[T uint8 | uint16 | uint32](t *testing.T, r *rand.Rand, low, span T, fast, plain func(*columnBits, *[pageDocs]T, T, T)) {
+func compareScans[T uint8 | uint16 | uint32](t *testing.T, r *rand.Rand, low, span T, fast, generic func(*columnBits, *[pageDocs]T, T, T)) {
 	t.Helper()
 	var codes [pageDocs]T
 	for i := range codes {
@@ -51,12 +51,12 @@ func compareScans[T uint8 | uint16 | uint32](t *testing.T, r *rand.Rand, low, sp
 	before := randomBits(r)
 	got, want := before, before
 	fast(&got, &codes, low, span)
-	if plain(&want, &codes, low, span); got != want {
-		t.Fatalf("codes from %d, and %d behind it: %x, want %x", low, span, got, want)
+	if generic(&want, &codes, low, span); got != want {
+		t.Fatalf("low %d, span %d: got %x, want %x", low, span, got, want)
 	}
 	for i, c := range codes {
-		if is := got[i/64]>>(i%64)&1 != 0; is != (before[i/64]>>(i%64)&1 != 0 && c-low <= span) {
-			t.Fatalf("code %d, from %d and %d behind it: %v", c, low, span, is)
+		if matched := got[i/64]>>(i%64)&1 != 0; matched != (before[i/64]>>(i%64)&1 != 0 && c-low <= span) {
+			t.Fatalf("code %d, low %d, span %d: matched = %v", c, low, span, matched)
 		}
 	}
 }

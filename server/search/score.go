@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// scorer is a way to tell how well a word suits a document.
+// scorer identifies a relevance scoring function.
 type scorer byte
 
 const (
@@ -20,24 +20,24 @@ const (
 	hamming
 )
 
-// ParseScorer reads the name of a scorer.
+// ParseScorer returns the scorer with the given name and reports whether it exists.
 func ParseScorer(name string) (Scorer, bool) {
 	s, ok := map[string]scorer{"BM25STD": bm25std, "BM25STD.TANH": bm25tanh, "BM25STD.NORM": bm25norm, "BM25": bm25, "TFIDF": tfidf,
 		"TFIDF.DOCNORM": tfidfDocNorm, "DISMAX": dismax, "DOCSCORE": docScore, "HAMMING": hamming}[strings.ToUpper(name)]
 	return Scorer{s}, ok
 }
 
-// Scorer is how documents are scored. The zero value is BM25STD.
+// Scorer selects the scoring function. The zero value is BM25STD.
 type Scorer struct{ by scorer }
 
-// matchWord is one word, or one stem, in some fields.
+// matchWord matches one word or stem across a set of fields.
 type matchWord struct {
 	ix      *Index
-	by      scorer
-	readers []mentions
-	fields  []int   // of each reader
-	docs    float64 // that have it
-	idf     float64 // how much it tells that a document has the word; 0: not yet known
+	scorer  scorer
+	readers []postingReader
+	fields  []int   // field index of each reader
+	docs    float64 // document frequency
+	idf     float64 // inverse document frequency; 0 until computed
 }
 
 func (m *matchWord) next(n, until uint32) uint32 {
@@ -56,7 +56,7 @@ func (m *matchWord) has(n uint32) bool {
 	return false
 }
 
-// The constants of BM25: how much it matters that a word comes again, and that a text is long.
+// BM25 parameters: k1 (term frequency saturation) and b (length normalization).
 const bm25K, bm25B = 1.2, 0.75
 
 func (m *matchWord) score(n uint32) float64 {
@@ -67,11 +67,11 @@ func (m *matchWord) score(n uint32) float64 {
 		}
 	}
 	if m.idf == 0 {
-		m.idf = m.inverse()
+		m.idf = m.computeIDF()
 	}
 	length := m.ix.docs.lengths.get(n)
 	average := m.ix.docs.length / max(float64(m.ix.docs.live), 1)
-	switch m.by {
+	switch m.scorer {
 	case tfidf, tfidfDocNorm:
 		return freq / max(length, 1) * m.idf
 	case bm25:
@@ -84,29 +84,29 @@ func (m *matchWord) score(n uint32) float64 {
 	return m.idf * freq * (bm25K + 1) / (freq + bm25K*(1-bm25B+bm25B*length/max(average, 1e-9)))
 }
 
-// inverse returns the inverse document frequency of the word.
-func (m *matchWord) inverse() float64 {
+// computeIDF returns the word's inverse document frequency.
+func (m *matchWord) computeIDF() float64 {
 	all := float64(m.ix.docs.live)
-	switch m.by {
+	switch m.scorer {
 	case tfidf, tfidfDocNorm, bm25:
 		return math.Log2(1 + (all+1)/max(m.docs, 1))
 	}
 	return math.Log(1 + (max(all, m.docs)-m.docs+0.5)/(m.docs+0.5))
 }
 
-// finish makes the score of a document from that of its words.
-func (ix *Index) finish(by scorer, n uint32, sum float64, words bool) float64 {
-	own := ix.Score
+// finalScore combines the sum of the term scores with the document's own score.
+func (ix *Index) finalScore(by scorer, n uint32, sum float64, words bool) float64 {
+	base := ix.Score
 	if ix.scores != nil {
 		if v := ix.scores.get(n); v == v {
-			own = v
+			base = v
 		}
 	}
 	switch {
 	case by == docScore || !words:
-		return own
+		return base
 	case by == bm25tanh:
-		return math.Tanh(sum/4) * own
+		return math.Tanh(sum/4) * base
 	}
-	return sum * own
+	return sum * base
 }

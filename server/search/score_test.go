@@ -5,11 +5,11 @@ import (
 	"testing"
 )
 
-// The scores of BM25STD are those that Redis gives.
+// BM25STD scores match Redis's.
 func TestScores(t *testing.T) {
 	ix := NewIndex(definition(t, "SCHEMA title TEXT WEIGHT 10 body TEXT"))
 	for i, doc := range [][2]string{{"red shoe", "one two three"}, {"red shoe now", "one two three four five"}, {"red shoe now here", "one two three four five"}} {
-		if err := ix.Put(fmt.Append(nil, i), hashOf(doc[0], doc[1])); err != nil {
+		if err := ix.Put(fmt.Append(nil, i), hashDoc(doc[0], doc[1])); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -27,15 +27,15 @@ func find(t testing.TB, ix *Index, text string, o Order, visit func(key []byte, 
 		t.Fatal(err)
 	}
 	s := ix.Search(q, o)
-	for !s.Step(always) {
+	for !s.Step(neverYield) {
 	}
 	s.Hits(visit)
 	return s
 }
 
-// Hits visits what was found, in order.
+// Hits sorts the hits and visits them in order.
 func (s *Search) Hits(visit func(key []byte, h *Hit)) {
-	for !s.Sort(always) {
+	for !s.Sort(neverYield) {
 	}
 	for key, h, ok := s.Next(); ok; key, h, ok = s.Next() {
 		visit(key, h)

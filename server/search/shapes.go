@@ -8,68 +8,68 @@ import (
 	"github.com/vedette-ha/vedette/server/search/shape"
 )
 
-// shapes are the values of a GEOSHAPE field. Each is a run of bytes behind its length.
-type shapes struct {
-	of    *numbers // document → its shape
-	bytes int64    // of all shapes
-	next  []byte   // of the document that is being put
+// shapeStore stores the values of a GEOSHAPE field as length-prefixed byte strings.
+type shapeStore struct {
+	byDoc   *numericIndex // document ID → arena reference of its shape
+	bytes   int64         // total size of the shapes
+	pending []byte        // encoded shape of the document being indexed
 }
 
-func (ix *Index) newShapes() *shapes { return &shapes{of: ix.newNumbers()} }
+func (ix *Index) newShapes() *shapeStore { return &shapeStore{byDoc: ix.newNumbers()} }
 
-// parse reads the shape of a document, before the index is changed.
-func (s *shapes) parse(f *Field, v *Value) error {
-	s.next = s.next[:0]
+// parse validates and encodes a document's shape before the index is modified.
+func (s *shapeStore) parse(f *Field, v *Value) error {
+	s.pending = s.pending[:0]
 	if len(v.Texts) == 0 {
 		return nil
 	}
 	if len(v.Texts) > 1 {
 		return fmt.Errorf("More than one shape in the field %s", f.Name)
 	}
-	one, err := shape.Parse(string(v.Texts[0]), f.Flat)
+	parsed, err := shape.Parse(string(v.Texts[0]), f.Flat)
 	if err != nil {
 		return fmt.Errorf("Invalid shape: %w", err)
 	}
-	s.next = one.AppendTo(s.next)
+	s.pending = parsed.AppendTo(s.pending)
 	return nil
 }
 
-// set gives a document the shape that parse has read.
-func (s *shapes) set(n uint32) {
-	if len(s.next) == 0 {
+// set stores the pending shape for document n.
+func (s *shapeStore) set(n uint32) {
+	if len(s.pending) == 0 {
 		return
 	}
-	ref, size := s.of.mem.take(4 + len(s.next))
+	ref, size := s.byDoc.mem.alloc(4 + len(s.pending))
 	s.bytes += int64(size)
-	b := s.of.mem.bytes(ref, 4+len(s.next))
-	binary.LittleEndian.PutUint32(b, uint32(len(s.next)))
-	copy(b[4:], s.next)
-	s.of.store(n, float64(ref))
+	b := s.byDoc.mem.bytes(ref, 4+len(s.pending))
+	binary.LittleEndian.PutUint32(b, uint32(len(s.pending)))
+	copy(b[4:], s.pending)
+	s.byDoc.store(n, float64(ref))
 }
 
-// get returns the shape of a document; nil: it has none.
-func (s *shapes) get(n uint32) []byte {
-	v := s.of.get(n)
+// get returns the encoded shape of document n, or nil if it has none.
+func (s *shapeStore) get(n uint32) []byte {
+	v := s.byDoc.get(n)
 	if v != v {
 		return nil
 	}
-	size := int(binary.LittleEndian.Uint32(s.of.mem.bytes(uint32(v), 4)))
-	return s.of.mem.bytes(uint32(v), 4+size)[4:]
+	size := int(binary.LittleEndian.Uint32(s.byDoc.mem.bytes(uint32(v), 4)))
+	return s.byDoc.mem.bytes(uint32(v), 4+size)[4:]
 }
 
-// drop forgets the shape of a document that dies.
-func (s *shapes) drop(n uint32) {
+// drop frees the shape of a removed document.
+func (s *shapeStore) drop(n uint32) {
 	if b := s.get(n); b != nil {
-		s.of.mem.give(uint32(s.of.get(n)), 4+len(b))
-		s.bytes -= int64(sizeOf(4 + len(b)))
-		s.of.forget(n)
+		s.byDoc.mem.release(uint32(s.byDoc.get(n)), 4+len(b))
+		s.bytes -= int64(allocSize(4 + len(b)))
+		s.byDoc.clearValue(n)
 	}
 }
 
-// compareShapes marks the documents whose shapes lie as a part of the query says. Each one is looked at.
+// compareShapes builds the bitmap of documents that satisfy n's spatial relation, using a full scan.
 func (p *plan) compareShapes(n *node) (done bool) {
-	m, s := p.marksOf(n), p.ix.shapes[n.fields[0]]
-	for m.doc = p.ix.docs.after(m.doc, p.until); m.doc < p.until; m.doc = p.ix.docs.after(m.doc+1, p.until) {
+	m, s := p.docSetOf(n), p.ix.shapes[n.fields[0]]
+	for m.doc = p.ix.docs.nextLive(m.doc, p.until); m.doc < p.until; m.doc = p.ix.docs.nextLive(m.doc+1, p.until) {
 		b := s.get(m.doc)
 		if !p.spend(1 + n.shape.Effort(b)/64) {
 			return false
@@ -84,23 +84,23 @@ func (p *plan) compareShapes(n *node) (done bool) {
 	return true
 }
 
-// area reads WITHIN, CONTAINS, INTERSECTS or DISJOINT, and $shape.
-func (p *parser) area(n *node) {
-	from := p.at
-	name := strings.ToUpper(p.bare())
+// shapePredicate parses WITHIN, CONTAINS, INTERSECTS or DISJOINT followed by $shape.
+func (p *parser) shapePredicate(n *node) {
+	from := p.pos
+	name := strings.ToUpper(p.bareToken())
 	for n.relation = shape.Within; n.relation.String() != name; n.relation++ {
 		if n.relation == shape.Disjoint {
-			p.at = from
+			p.pos = from
 			p.fail("Expecting WITHIN, CONTAINS, INTERSECTS or DISJOINT")
 		}
 	}
-	if p.peekIn() != '$' {
+	if p.peekInBrackets() != '$' {
 		p.fail("Expecting a shape as parameter")
 	}
-	from = p.at
+	from = p.pos
 	var err error
 	if n.shape, err = shape.Parse(string(p.param()), p.ix.Fields[n.fields[0]].Flat); err != nil {
-		p.at = from
+		p.pos = from
 		p.fail(err.Error())
 	}
 }

@@ -7,10 +7,11 @@ import (
 	"slices"
 )
 
-// Queries over several shards. Each shard computes a part, and a coordinator merges the parts.
+// Distributed queries: each shard computes a partial result, and a coordinator merges them.
 
-// AsShard makes a search that has not begun return all hits that can be on the requested page of the
-// merged result. It returns the k of a KNN query, or -1, and the direction in which [Search.Rank] sorts.
+// AsShard configures a search, before its first step, to return every hit that could be on the
+// requested page of the merged result. It returns k for a KNN query (otherwise -1) and the sort
+// direction of the keys from [Search.Rank].
 func (s *Search) AsShard() (nearest int, descending bool) {
 	o := &s.o
 	nearest = -1
@@ -19,35 +20,35 @@ func (s *Search) AsShard() (nearest int, descending bool) {
 	}
 	if n := s.q.nearest; n != nil {
 		if nearest = n.k; o.Count > 0 && (o.near != n || o.Desc) {
-			o.Count = n.k // any of them may be among the k nearest of all shards
+			o.Count = n.k // any local neighbor may be among the global k nearest
 		}
 	}
-	o.Offset, s.hits.keep = 0, o.Count
+	o.Offset, s.hits.limit = 0, o.Count
 	return nearest, o.Desc || o.By < 0 && o.near == nil
 }
 
-// Rank returns what a hit is sorted by, and its distance in a KNN query.
+// Rank returns a hit's sort key and, for a KNN query, its distance.
 func (s *Search) Rank(h *Hit) (by Sort, distance float64) {
 	if by = h.Sort; s.o.By < 0 && s.o.near == nil {
 		by = Sort{There: true, Number: h.Score}
 	}
 	if n := s.q.nearest; n != nil {
-		distance = n.found[h.number]
+		distance = n.distances[h.id]
 	}
 	return by, distance
 }
 
-// Columns that exist only between the shards and the coordinator.
+// Internal columns that shards send to the coordinator.
 const (
 	distanceColumn  = "\x00distance"
-	candidateColumn = "\x00candidate" // of FT.HYBRID: the number of the search, the key, and the value
+	candidateColumn = "\x00candidate" // FT.HYBRID: which search (0 or 1), key, and score or distance
 )
 
-// shardSteps returns how many of the first steps treat each row by itself, and so run on the shards.
-// None does in a KNN query, whose rows are only known after the merge.
+// shardSteps returns the number of leading per-row steps, which can be pushed down to the shards. It is
+// 0 for a KNN query, whose rows are known only after the merge.
 func (a *Aggregation) shardSteps() int {
 	n := 0
-	for ; n < len(a.steps) && a.found.q.nearest == nil; n++ {
+	for ; n < len(a.steps) && a.docSearch.q.nearest == nil; n++ {
 		if _, ok := a.steps[n].(*applyStep); !ok {
 			break
 		}
@@ -55,19 +56,20 @@ func (a *Aggregation) shardSteps() int {
 	return n
 }
 
-// AsShard makes an aggregation that has begun compute one shard's rows. It has no rows of its own then:
-// once it is done, rows returns them encoded for [Aggregation.AsCoordinator].
+// AsShard configures the aggregation, after Begin, to compute one shard's partial result. Rows then
+// returns nothing; on completion, the returned function yields the encoded rows for
+// [Aggregation.AsCoordinator].
 func (a *Aggregation) AsShard() (rows func() [][]byte) {
 	n, export := a.shardSteps(), &exportStep{a: a}
 	steps := slices.Clone(a.steps[:n])
-	if nearest := a.found.q.nearest; nearest != nil {
-		take := a.found.o.Each
-		a.found.o.Each = func(key []byte, h *Hit) {
-			export.extra = []Cell{TextCell(distanceColumn), NumberCell(nearest.found[h.number])}
+	if nearest := a.docSearch.q.nearest; nearest != nil {
+		take := a.docSearch.o.Each
+		a.docSearch.o.Each = func(key []byte, h *Hit) {
+			export.extra = []Cell{TextCell(distanceColumn), NumberCell(nearest.distances[h.id])}
 			take(key, h)
 		}
 	} else if n < len(a.steps) {
-		switch next := a.steps[n].(type) { // the coordinator repeats these
+		switch next := a.steps[n].(type) { // the coordinator applies this step again after merging
 		case *sortStep:
 			steps = append(steps, next)
 		case *limitStep:
@@ -78,14 +80,15 @@ func (a *Aggregation) AsShard() (rows func() [][]byte) {
 	return func() [][]byte { return export.batches }
 }
 
-// AsCoordinator makes an aggregation that has begun take the rows of the shards, instead of searching.
+// AsCoordinator configures the aggregation, after Begin, to consume the shards' rows instead of
+// searching.
 func (a *Aggregation) AsCoordinator(rows [][]byte) {
 	steps := []step{a.importRows(rows)}
-	if n := a.found.q.nearest; n != nil {
+	if n := a.docSearch.q.nearest; n != nil {
 		by := a.column(distanceColumn)
-		steps = append(steps, &sortStep{a: a, by: []int{by}, desc: []bool{false}, most: n.k}, &dropStep{column: by})
+		steps = append(steps, &sortStep{a: a, by: []int{by}, desc: []bool{false}, limit: n.k}, &dropStep{column: by})
 	}
-	a.steps, a.ended = append(steps, a.steps[a.shardSteps():]...), true
+	a.steps, a.searchDone = append(steps, a.steps[a.shardSteps():]...), true
 }
 
 // AsShard is [Aggregation.AsShard] for FT.HYBRID. The rows are the hits of both searches.
@@ -93,17 +96,18 @@ func (h *Hybrid) AsShard() (rows func() [][]byte) {
 	export := &exportStep{a: h.Aggregation}
 	h.steps, h.export = h.steps[:1], func(i int, c candidate) {
 		export.extra = []Cell{TextCell(candidateColumn), ListCell(NumberCell(float64(i)), TextCell(c.key), NumberCell(c.value))}
-		export.push(h.rowOf([]byte(c.key)))
+		export.push(h.loadRow([]byte(c.key)))
 	}
 	return func() [][]byte { return export.batches }
 }
 
 // AsCoordinator is [Aggregation.AsCoordinator] for FT.HYBRID.
 func (h *Hybrid) AsCoordinator(rows [][]byte) {
-	h.steps, h.ended = append([]step{h.importRows(rows), &fuseStep{fusion: fusion{h: h}}}, h.steps[1:]...), true
+	h.steps, h.searchDone = append([]step{h.importRows(rows), &fuseStep{fusion: fusion{h: h}}}, h.steps[1:]...), true
 }
 
-// fuseStep is the second step of a coordinator of FT.HYBRID. It keeps the best hits of each search.
+// fuseStep is the second step on an FT.HYBRID coordinator. It keeps the globally best hits of each
+// search and fuses them.
 type fuseStep struct {
 	fusion
 	sorted bool
@@ -113,11 +117,11 @@ func (s *fuseStep) push(row []Cell) ([]Cell, bool) {
 	at := s.h.column(candidateColumn)
 	c := row[at].list
 	i := int(c[0].number)
-	s.lists[i] = append(s.lists[i], candidate{c[1].text, c[2].number, put(row, at, Cell{})})
+	s.lists[i] = append(s.lists[i], candidate{c[1].text, c[2].number, setCell(row, at, Cell{})})
 	return nil, false
 }
 
-func (s *fuseStep) end(more func() bool) (rows paged[[]Cell], done bool) {
+func (s *fuseStep) flush(more func() bool) (rows paged[[]Cell], done bool) {
 	if !s.sorted {
 		window, text, near := int(s.h.window), s.lists[0], s.lists[1]
 		slices.SortStableFunc(text, func(a, b candidate) int { return cmp.Compare(b.value, a.value) })
@@ -129,21 +133,22 @@ func (s *fuseStep) end(more func() bool) (rows paged[[]Cell], done bool) {
 
 // dropStep removes a column.
 type dropStep struct {
-	passing
+	streamingStep
 	column int
 }
 
-func (s *dropStep) push(row []Cell) ([]Cell, bool) { return put(row, s.column, Cell{}), true }
+func (s *dropStep) push(row []Cell) ([]Cell, bool) { return setCell(row, s.column, Cell{}), true }
 
-// exportStep encodes rows. A row is the number of its cells, and the name and the value of each.
+// exportStep serializes rows for the coordinator. Each row is a list cell of alternating names and
+// values.
 type exportStep struct {
-	passing
+	streamingStep
 	a       *Aggregation
-	extra   []Cell // names and values that the next row has in addition
+	extra   []Cell // additional name-value pairs for the next row
 	batches [][]byte
 }
 
-// batchBytes is the size from which a batch of rows is complete.
+// batchBytes is the size at which a new batch of rows is started.
 const batchBytes = 64 << 10
 
 func (s *exportStep) push(row []Cell) ([]Cell, bool) {
@@ -159,7 +164,7 @@ func (s *exportStep) push(row []Cell) ([]Cell, bool) {
 	batch := &s.batches[len(s.batches)-1]
 	before := len(*batch)
 	*batch = ListCell(cells...).appendTo(*batch)
-	s.a.held += len(*batch) - before
+	s.a.bufferedBytes += len(*batch) - before
 	return nil, false
 }
 
@@ -198,7 +203,8 @@ func readCell(b []byte) (c Cell, rest []byte) {
 	return c, b
 }
 
-// importStep is the first step of a coordinator. It sends the rows of the shards through the others.
+// importStep is the first step on a coordinator. It decodes the shards' rows and feeds them to the
+// remaining steps.
 type importStep struct {
 	a       *Aggregation
 	batches [][]byte
@@ -206,23 +212,23 @@ type importStep struct {
 
 func (a *Aggregation) importRows(batches [][]byte) *importStep {
 	for _, b := range batches {
-		a.held += len(b)
+		a.bufferedBytes += len(b)
 	}
 	return &importStep{a: a, batches: batches}
 }
 
 func (s *importStep) push(row []Cell) ([]Cell, bool) { return row, true }
 
-func (s *importStep) end(more func() bool) (rows paged[[]Cell], done bool) {
+func (s *importStep) flush(more func() bool) (rows paged[[]Cell], done bool) {
 	for len(s.batches) > 0 {
 		cells, rest := readCell(s.batches[0])
-		s.a.held -= len(s.batches[0]) - len(rest)
+		s.a.bufferedBytes -= len(s.batches[0]) - len(rest)
 		if s.batches[0] = rest; len(rest) == 0 {
 			s.batches[0], s.batches = nil, s.batches[1:]
 		}
 		var row []Cell
 		for pair := range slices.Chunk(cells.list, 2) {
-			row = put(row, s.a.column(pair[0].text), pair[1])
+			row = setCell(row, s.a.column(pair[0].text), pair[1])
 		}
 		if s.a.push(1, row); !more() {
 			return rows, false

@@ -5,25 +5,25 @@ import (
 	"slices"
 )
 
-// A Snapshot lets a search that runs in slices see each document exactly once, although documents are updated
-// in between. An update gives a document a new number, which the search ignores. The index therefore retains
-// the superseded version until no snapshot sees it. Deleted documents are not retained.
+// A Snapshot lets an incremental search see each document exactly once despite updates between steps.
+// An update assigns a new ID, which the search ignores, so the index retains the superseded version
+// until no snapshot can see it. Deleted documents are not retained.
 type Snapshot struct {
-	// Hidden, if not nil, reports keys that must not be found although they are indexed.
+	// Hidden, if not nil, reports whether an indexed key must be excluded from the results.
 	Hidden func(key []byte) bool
 
 	ix       *Index
 	epoch    int
 	open     bool
-	until    uint32   // versions from this number on are too new
-	retained []uint32 // superseded versions that this snapshot is responsible for
+	until    uint32   // first ID not visible to the snapshot
+	retained []uint32 // superseded versions that this snapshot owns
 }
 
-// versions is what an index keeps for its snapshots.
+// versions tracks an index's open snapshots and the old versions they retain.
 type versions struct {
 	snapshots []*Snapshot
-	successor map[uint32]uint32 // of each superseded version that is still alive
-	orphans   [][]uint32        // those retained by closed snapshots; Clean hands them on or removes them
+	successor map[uint32]uint32 // maps each retained ID to the ID that replaced it
+	orphans   [][]uint32        // versions owned by closed snapshots; Clean reassigns or removes them
 }
 
 func (v *versions) memory() int64 { return int64(len(v.successor)) * 24 }
@@ -31,15 +31,15 @@ func (v *versions) memory() int64 { return int64(len(v.successor)) * 24 }
 // Snapshot returns a snapshot for [Order.Snapshot]. It takes effect with the first step of a search, and
 // must be closed.
 func (ix *Index) Snapshot() *Snapshot {
-	s := &Snapshot{ix: ix, epoch: ix.closed}
+	s := &Snapshot{ix: ix, epoch: ix.epoch}
 	ix.versions.snapshots = append(ix.versions.snapshots, s)
 	return s
 }
 
 // Valid reports whether the index has been neither closed nor reset since the snapshot was created.
-func (s *Snapshot) Valid() bool { return s.ix.closed == s.epoch }
+func (s *Snapshot) Valid() bool { return s.ix.epoch == s.epoch }
 
-// Close releases the snapshot. It may be repeated.
+// Close releases the snapshot. It is idempotent.
 func (s *Snapshot) Close() {
 	v := &s.ix.versions
 	if i := slices.Index(v.snapshots, s); i >= 0 {
@@ -72,7 +72,8 @@ func (s *Snapshot) limit(ix *Index) uint32 {
 	return s.until
 }
 
-// retain reports whether a snapshot sees version n, and makes that snapshot responsible for it.
+// retain reports whether a snapshot can see version n. If so, that snapshot becomes the version's
+// owner.
 func (v *versions) retain(n, successor uint32) bool {
 	for _, s := range v.snapshots {
 		if n < s.until && s.until <= successor {
@@ -98,7 +99,7 @@ func (ix *Index) releaseOrphans(more func() bool) (done bool) {
 				v.successor = nil
 			}
 			ix.remove(n)
-			ix.dropLoose()
+			ix.dropDetachedVectors()
 		}
 		if !more() {
 			return false
@@ -112,12 +113,12 @@ func (ix *Index) current(n uint32) bool {
 	return ix.docs.alive(n) && (ix.versions.successor == nil || ix.versions.successor[n] == 0)
 }
 
-// restricted reports whether a search may have to reject versions that are alive and match.
+// restricted reports whether live matches need a per-document eligibility check.
 func (s *Search) restricted() bool {
 	return s.ix.expiry != nil || s.o.Keys != nil || s.ix.versions.successor != nil || s.o.Snapshot != nil && s.o.Snapshot.Hidden != nil
 }
 
-// visible reports whether version n, which is alive, belongs to the snapshot of a search.
+// visible reports whether live version n is visible in the search's snapshot.
 func (s *Search) visible(n uint32) bool {
 	if all := s.ix.versions.successor; all != nil {
 		if next := all[n]; next != 0 && (next < s.plan.until || !s.ix.Has(bytes.Clone(s.ix.docs.key(n)))) {

@@ -8,42 +8,43 @@ import (
 	"unicode/utf8"
 )
 
-// Spelling is what FT.SPELLCHECK asks for.
+// Spelling holds the parsed arguments of FT.SPELLCHECK.
 type Spelling struct {
 	Text             []byte
-	Distance         int // letters that may differ
+	Distance         int // maximum edit distance
 	Include, Exclude []string
 	Dialect          int
 }
 
 const (
-	distanceMost    = 4
-	maxDictionaries = 64 // to include, and to exclude
-	// checkedLeast is how many letters a word has at least that is looked at.
-	checkedLeast = 3
-	// suggestionsMost is how many words are suggested for one, from the index and from dictionaries.
-	suggestionsMost = 200
+	maxSpellDistance = 4
+	maxDictionaries  = 64 // for each of INCLUDE and EXCLUDE
+	// Words with fewer than minSpellWordLen characters are not checked.
+	minSpellWordLen = 3
+	// maxSuggestions limits the suggestions per word from the index. Dictionaries may bring the total
+	// to twice that.
+	maxSuggestions = 200
 )
 
-// ParseSpelling reads what follows the name of the index in FT.SPELLCHECK.
+// ParseSpelling parses the FT.SPELLCHECK arguments after the index name.
 func ParseSpelling(args [][]byte, dialect int) (*Spelling, error) {
 	sp := &Spelling{Text: args[0], Distance: 1, Dialect: dialect}
-	a := &words{args[1:]}
-	for len(a.left) > 0 {
+	a := &argReader{args[1:]}
+	for len(a.rest) > 0 {
 		var err error
 		switch {
-		case a.take("DISTANCE"):
-			if sp.Distance, err = a.whole("DISTANCE", 1, distanceMost); err != nil {
-				err = fmt.Errorf("bad distance given, distance must be a natural number between 1 to %d", distanceMost)
+		case a.accept("DISTANCE"):
+			if sp.Distance, err = a.integer("DISTANCE", 1, maxSpellDistance); err != nil {
+				err = fmt.Errorf("bad distance given, distance must be a natural number between 1 to %d", maxSpellDistance)
 			}
-		case a.take("DIALECT"):
-			if sp.Dialect, err = a.whole("DIALECT", 1, 4); err != nil {
+		case a.accept("DIALECT"):
+			if sp.Dialect, err = a.integer("DIALECT", 1, 4); err != nil {
 				err = fmt.Errorf("DIALECT requires a non negative integer >=1 and <= 4")
 			}
-		case a.take("TERMS"):
-			err = sp.terms(a)
+		case a.accept("TERMS"):
+			err = sp.parseTerms(a)
 		default:
-			err = fmt.Errorf("Unknown argument `%.64s`", a.left[0])
+			err = fmt.Errorf("Unknown argument `%.64s`", a.rest[0])
 		}
 		if err != nil {
 			return nil, err
@@ -52,10 +53,10 @@ func ParseSpelling(args [][]byte, dialect int) (*Spelling, error) {
 	return sp, nil
 }
 
-func (sp *Spelling) terms(a *words) (err error) {
+func (sp *Spelling) parseTerms(a *argReader) (err error) {
 	to := &sp.Include
-	if !a.take("INCLUDE") {
-		if to = &sp.Exclude; !a.take("EXCLUDE") {
+	if !a.accept("INCLUDE") {
+		if to = &sp.Exclude; !a.accept("EXCLUDE") {
 			return fmt.Errorf("TERMS must be followed by INCLUDE or EXCLUDE")
 		}
 	}
@@ -69,7 +70,7 @@ func (sp *Spelling) terms(a *words) (err error) {
 	return err
 }
 
-// Speller finds the words of a query that no document has, and those that may have been meant.
+// Speller finds query words that occur in no document and suggests corrections.
 type Speller struct {
 	Unknown []Unknown
 
@@ -77,115 +78,114 @@ type Speller struct {
 	distance int
 	now      int64
 	include  [][]Part
-	epoch    int     // Index.closed when it began
-	left     []*node // words to look at
+	epoch    int     // Index.epoch when the check started
+	pending  []*node // words left to check
 
-	// Of the first of these:
+	// State for pending[0].
 	stage  spellingStage
 	search *Search // counts documents
 	text   []rune
 	rows   []int
-	docs   map[string]int // words like it, and in about how many documents they are
-	names  []string       // those that are counted next
+	docs   map[string]int // candidate corrections and their estimated document frequencies
+	names  []string       // candidates awaiting an exact count
 	found  []Suggestion
-	at     int    // field or dictionary that is looked through
-	from   string // name at which that goes on
-	part   int    // of the dictionary
+	at     int    // index of the field or dictionary being scanned
+	from   string // term at which the field scan resumes
+	part   int    // Part at which the dictionary scan resumes
 }
 
-// Unknown is a word that no document has.
+// Unknown is a query word that occurs in no document.
 type Unknown struct {
 	Word        string
-	Suggestions []Suggestion // the best first
+	Suggestions []Suggestion // best first
 }
 
-// Suggestion is a word that may have been meant. Its score is the share of the documents that have it.
+// Suggestion is a spelling correction. Score is the fraction of documents that contain it.
 type Suggestion struct {
 	Word  string
 	Score float64
 }
 
-// spellingStage is how far a word has come.
+// spellingStage is the phase of checking one word.
 type spellingStage int
 
 const (
-	isKnown spellingStage = iota
-	likeTerms
-	countTerms
-	likeDictionaries
+	stageLookup spellingStage = iota
+	stageScanTerms
+	stageCountDocs
+	stageScanDictionaries
 )
 
-// Check begins to look at the words of a query: [Speller.Step] does it. Words of exclude are right,
-// those of include are suggested, too.
+// Check creates a Speller for the query, which [Speller.Step] runs. Words in exclude count as correctly
+// spelled; words in include are additional candidates for suggestions.
 func (sp *Spelling) Check(ix *Index, now int64, include, exclude []*Dictionary) (*Speller, error) {
 	q, err := ParseQuery(sp.Text, ix, &QueryOptions{Dialect: sp.Dialect, Slop: -1, Verbatim: true})
 	if err != nil {
 		return nil, err
 	}
-	s := &Speller{ix: ix, distance: sp.Distance, now: now, epoch: ix.closed}
+	s := &Speller{ix: ix, distance: sp.Distance, now: now, epoch: ix.epoch}
 	for _, d := range include {
 		s.include = append(s.include, d.Parts())
 	}
 	seen := map[string]bool{}
 	q.root.each(func(n *node) {
-		if n.op != opWord || seen[n.text] || utf8.RuneCountInString(n.text) < checkedLeast {
+		if n.op != opWord || seen[n.text] || utf8.RuneCountInString(n.text) < minSpellWordLen {
 			return
 		}
 		seen[n.text] = true
 		if !slices.ContainsFunc(exclude, func(d *Dictionary) bool { return d.Has(n.text) }) {
-			s.left = append(s.left, n)
+			s.pending = append(s.pending, n)
 		}
 	})
 	return s, nil
 }
 
-// each visits a part of a query and all that is in it, in the order of the text.
+// each visits n and its descendants in preorder.
 func (n *node) each(visit func(*node)) {
 	visit(n)
-	for _, k := range n.kids {
+	for _, k := range n.children {
 		k.each(visit)
 	}
 }
 
-// Step goes on until all words have been looked at (true), or more, which is asked now and then,
-// returns false.
+// Step checks words until all are done or more returns false. It reports whether the check is complete.
 func (s *Speller) Step(more func() bool) (done bool) {
-	for len(s.left) > 0 {
-		if s.ix.closed != s.epoch {
+	for len(s.pending) > 0 {
+		if s.ix.epoch != s.epoch {
 			s.Unknown = nil
 			return true
 		}
-		if !s.word(s.left[0], more) {
+		if !s.checkWord(s.pending[0], more) {
 			return false
 		}
-		s.left = s.left[1:]
-		*s = Speller{Unknown: s.Unknown, ix: s.ix, distance: s.distance, now: s.now, include: s.include, epoch: s.epoch, left: s.left}
+		s.pending = s.pending[1:]
+		*s = Speller{Unknown: s.Unknown, ix: s.ix, distance: s.distance, now: s.now, include: s.include, epoch: s.epoch, pending: s.pending}
 		if !more() {
-			return len(s.left) == 0
+			return len(s.pending) == 0
 		}
 	}
 	return true
 }
 
-// word goes on with the first word.
-func (s *Speller) word(n *node, more func() bool) (done bool) {
-	if s.stage == isKnown {
+// checkWord starts or resumes checking the first pending word.
+func (s *Speller) checkWord(n *node, more func() bool) (done bool) {
+	if s.stage == stageLookup {
 		docs, done := s.count(n.text, nil, more)
 		if !done || docs > 0 {
 			return done
 		}
 		s.text, s.docs = []rune(n.text), make(map[string]int)
 		s.rows = make([]int, len(s.text)+1)
-		s.stage = likeTerms
+		s.stage = stageScanTerms
 	}
-	if s.stage == likeTerms {
-		if !s.terms(n, more) {
+	if s.stage == stageScanTerms {
+		if !s.scanTerms(n, more) {
 			return false
 		}
-		s.names = s.best()
-		s.stage = countTerms
+		s.names = s.pruneCandidates()
+		s.stage = stageCountDocs
 	}
-	for s.stage == countTerms && len(s.names) > 0 {
+	for s.stage == stageCountDocs && len(s.names) > 0 {
 		docs, done := s.count(s.names[0], n.fields, more)
 		if !done {
 			return false
@@ -197,8 +197,8 @@ func (s *Speller) word(n *node, more func() bool) (done bool) {
 			return false
 		}
 	}
-	s.stage = likeDictionaries
-	if !s.dictionaries(more) {
+	s.stage = stageScanDictionaries
+	if !s.scanDictionaries(more) {
 		return false
 	}
 	slices.SortStableFunc(s.found, func(a, b Suggestion) int { return cmp.Or(cmp.Compare(b.Score, a.Score), cmp.Compare(a.Word, b.Word)) })
@@ -206,10 +206,10 @@ func (s *Speller) word(n *node, more func() bool) (done bool) {
 	return true
 }
 
-// count finds out how many documents have a word.
+// count counts the documents that contain word.
 func (s *Speller) count(word string, fields []int, more func() bool) (docs int, done bool) {
 	if s.search == nil {
-		q := &Query{language: s.ix.Language, root: &node{op: opWord, text: word, fields: fields, plain: true, weight: 1, slop: -1}}
+		q := &Query{language: s.ix.Language, root: &node{op: opWord, text: word, fields: fields, verbatim: true, weight: 1, slop: -1}}
 		s.search = s.ix.Search(q, Order{By: -1, Now: s.now})
 	}
 	if !s.search.Step(more) {
@@ -219,31 +219,31 @@ func (s *Speller) count(word string, fields []int, more func() bool) (docs int, 
 	return docs, true
 }
 
-// lookedAtOnce is the effort between looks at the clock: see effortOf.
-const lookedAtOnce = 256
+// spellBatchCost is the work between yield checks, in the units of compareCost.
+const spellBatchCost = 256
 
-// terms looks through the words of the index.
-func (s *Speller) terms(n *node, more func() bool) (done bool) {
+// scanTerms scans the index's words for candidates within the edit distance.
+func (s *Speller) scanTerms(n *node, more func() bool) (done bool) {
 	fields := (&plan{ix: s.ix, q: new(Query)}).textFields(n)
-	looked := 0
+	examined := 0
 	for ; s.at < len(fields); s.at++ {
-		over := true
-		s.ix.terms.from(placeOf(fields[s.at], word), []byte(s.from), func(ref uint32) bool {
+		finished := true
+		s.ix.terms.ascend(fieldKindOf(fields[s.at], kindWord), []byte(s.from), func(ref uint32) bool {
 			name := string(s.ix.terms.name(ref))
-			if looked >= lookedAtOnce {
-				if looked = 0; !more() {
-					s.from, over = name, false
+			if examined >= spellBatchCost {
+				if examined = 0; !more() {
+					s.from, finished = name, false
 					return false
 				}
 			}
-			if looked += effortOf(name); similar(s.rows, s.text, name, s.distance) && s.ix.inUse(ref) {
-				if s.docs[name] += int(s.ix.terms.at(ref).docs); len(s.docs) > 10*suggestionsMost {
-					s.best()
+			if examined += compareCost(name); withinEditDistance(s.rows, s.text, name, s.distance) && s.ix.inUse(ref) {
+				if s.docs[name] += int(s.ix.terms.at(ref).docs); len(s.docs) > 10*maxSuggestions {
+					s.pruneCandidates()
 				}
 			}
 			return true
 		})
-		if !over {
+		if !finished {
 			return false
 		}
 		s.from = ""
@@ -252,26 +252,26 @@ func (s *Speller) terms(n *node, more func() bool) (done bool) {
 	return true
 }
 
-// best returns the most frequent of the words that were found, and forgets the others.
-func (s *Speller) best() []string {
+// pruneCandidates returns the most frequent candidates and discards the rest.
+func (s *Speller) pruneCandidates() []string {
 	names := make([]string, 0, len(s.docs))
 	for name := range s.docs {
 		names = append(names, name)
 	}
 	slices.SortFunc(names, func(a, b string) int { return cmp.Or(cmp.Compare(s.docs[b], s.docs[a]), strings.Compare(a, b)) })
-	for len(names) > suggestionsMost {
+	for len(names) > maxSuggestions {
 		delete(s.docs, names[len(names)-1])
 		names = names[:len(names)-1]
 	}
 	return names
 }
 
-// dictionaries looks through the words of dictionaries, whose score is 0.
-func (s *Speller) dictionaries(more func() bool) (done bool) {
+// scanDictionaries adds suggestions from the included dictionaries, with a score of 0.
+func (s *Speller) scanDictionaries(more func() bool) (done bool) {
 	for ; s.at < len(s.include); s.at, s.part = s.at+1, 0 {
 		for parts := s.include[s.at]; s.part < len(parts); {
 			for w := range parts[s.part].Words() {
-				if len(s.found) < 2*suggestionsMost && similar(s.rows, s.text, w, s.distance) &&
+				if len(s.found) < 2*maxSuggestions && withinEditDistance(s.rows, s.text, w, s.distance) &&
 					!slices.ContainsFunc(s.found, func(f Suggestion) bool { return f.Word == w }) {
 					s.found = append(s.found, Suggestion{Word: w})
 				}

@@ -9,51 +9,50 @@ import (
 	"testing"
 )
 
-// A dictionary that is changed in any way has what a sorted slice has, and what was taken from it
-// before stays as it was.
+// Under random updates a Dictionary matches a sorted slice, and an earlier snapshot stays unchanged.
 func TestDictionaryIsASortedSet(t *testing.T) {
 	for seed := range uint64(5) {
 		rnd := rand.New(rand.NewPCG(seed, 0))
 		var d Dictionary
-		var twin, before []string
-		var taken []Part
+		var model, before []string
+		var snapshot []Part
 		for step := range 300 {
 			var words [][]byte
 			for range 1 + rnd.IntN(100) {
 				words = append(words, fmt.Appendf(nil, "%d%s", rnd.IntN(3000), strings.Repeat("x", rnd.IntN(2)*rnd.IntN(300))))
 			}
 			if step == 150 {
-				taken, before = d.Parts(), slices.Clone(twin)
+				snapshot, before = d.Parts(), slices.Clone(model)
 			}
-			size, change := len(twin), d.Add
+			size, change := len(model), d.Add
 			if rnd.IntN(3) == 0 {
 				change = d.Delete
-				twin = slices.DeleteFunc(twin, func(w string) bool {
+				model = slices.DeleteFunc(model, func(w string) bool {
 					return slices.ContainsFunc(words, func(o []byte) bool { return string(o) == w })
 				})
 			} else {
 				for _, w := range words {
-					twin = append(twin, string(w))
+					model = append(model, string(w))
 				}
-				slices.Sort(twin)
-				twin = slices.Compact(twin)
+				slices.Sort(model)
+				model = slices.Compact(model)
 			}
-			if n, want := change(words), max(len(twin)-size, size-len(twin)); n != want || d.Len() != len(twin) {
-				t.Fatalf("seed %d: %d words are changed and %d there, not %d and %d", seed, n, d.Len(), want, len(twin))
+			if n, want := change(words), max(len(model)-size, size-len(model)); n != want || d.Len() != len(model) {
+				t.Fatalf("seed %d: changed %d words, Len = %d; want %d and %d", seed, n, d.Len(), want, len(model))
 			}
-			if got := wordsOf(d.Parts()); !slices.Equal(got, twin) {
-				t.Fatalf("seed %d: the words are %q, not %q", seed, got, twin)
+			if got := wordsOf(d.Parts()); !slices.Equal(got, model) {
+				t.Fatalf("seed %d: got words %q, want %q", seed, got, model)
 			}
 			for _, w := range words {
-				if _, there := slices.BinarySearch(twin, string(w)); d.Has(string(w)) != there {
-					t.Fatalf("seed %d: Has(%q) is not %v", seed, w, there)
+				if _, ok := slices.BinarySearch(model, string(w)); d.Has(string(w)) != ok {
+					t.Fatalf("seed %d: Has(%q) is not %v", seed, w, ok)
 				}
 			}
 		}
-		if !slices.Equal(wordsOf(taken), before) {
-			t.Errorf("seed %d: what was taken has changed", seed)
+		if !slices.Equal(wordsOf(snapshot), before) {
+			t.Errorf("seed %d: the snapshot changed", seed)
 		}
-		if d.Delete(byteWords(twin)); d.Len() != 0 || d.Memory() != 0 {
+		if d.Delete(toByteSlices(model)); d.Len() != 0 || d.Memory() != 0 {
 			t.Errorf("seed %d: an empty dictionary has %d words and takes %d bytes", seed, d.Len(), d.Memory())
 		}
 	}
@@ -66,18 +65,17 @@ func wordsOf(parts []Part) (all []string) {
 	return all
 }
 
-func byteWords(words []string) (all [][]byte) {
+func toByteSlices(words []string) (all [][]byte) {
 	for _, w := range words {
 		all = append(all, []byte(w))
 	}
 	return all
 }
 
-// The suggestions are the same however often others are served meanwhile, and are those that a look
-// at each word of each document finds.
-func TestSpellingIsThatOfALookAtEverything(t *testing.T) {
+// Suggestions match a brute-force scan of all documents, however often the check yields.
+func TestSpellcheckMatchesBruteForce(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 0))
-	some := func() string {
+	randomWord := func() string {
 		w := make([]byte, 3+rnd.IntN(3))
 		for i := range w {
 			w[i] = "klmno"[rnd.IntN(5)]
@@ -88,15 +86,15 @@ func TestSpellingIsThatOfALookAtEverything(t *testing.T) {
 	docs := map[string][]string{}
 	for range 400 {
 		key := fmt.Sprint(rnd.IntN(200))
-		docs[key] = []string{some(), some(), some()}
-		if err := ix.Put([]byte(key), hashOf(docs[key][0]+" "+docs[key][1], docs[key][2])); err != nil {
+		docs[key] = []string{randomWord(), randomWord(), randomWord()}
+		if err := ix.Put([]byte(key), hashDoc(docs[key][0]+" "+docs[key][1], docs[key][2])); err != nil {
 			t.Fatal(err)
 		}
 	}
 	var d Dictionary
-	d.Add(byteWords([]string{"klm", "nnnnnnn"}))
+	d.Add(toByteSlices([]string{"klm", "nnnnnnn"}))
 	for range 50 {
-		w := some()
+		w := randomWord()
 		sp := &Spelling{Text: []byte(w), Distance: 1 + rnd.IntN(2), Dialect: 2}
 		have := map[string]int{}
 		for _, words := range docs {
@@ -107,14 +105,14 @@ func TestSpellingIsThatOfALookAtEverything(t *testing.T) {
 		}
 		want := map[string]float64{}
 		for o, n := range have {
-			if similar(make([]int, len(w)+1), []rune(w), o, sp.Distance) {
+			if withinEditDistance(make([]int, len(w)+1), []rune(w), o, sp.Distance) {
 				want[o] = float64(n) / float64(len(docs))
 			}
 		}
-		if _, there := want["klm"]; !there && similar(make([]int, len(w)+1), []rune(w), "klm", sp.Distance) {
+		if _, ok := want["klm"]; !ok && withinEditDistance(make([]int, len(w)+1), []rune(w), "klm", sp.Distance) {
 			want["klm"] = 0
 		}
-		for _, more := range []func() bool{always, func() bool { return false }, func() bool { return rnd.IntN(2) == 0 }} {
+		for _, more := range []func() bool{neverYield, func() bool { return false }, func() bool { return rnd.IntN(2) == 0 }} {
 			s, err := sp.Check(ix, 0, []*Dictionary{&d}, nil)
 			if err != nil {
 				t.Fatal(err)
@@ -123,7 +121,7 @@ func TestSpellingIsThatOfALookAtEverything(t *testing.T) {
 			}
 			if have[w] > 0 {
 				if len(s.Unknown) != 0 {
-					t.Errorf("%s is unknown, but %d documents have it", w, have[w])
+					t.Errorf("%s is reported as misspelled, but %d documents contain it", w, have[w])
 				}
 				continue
 			}
@@ -132,7 +130,7 @@ func TestSpellingIsThatOfALookAtEverything(t *testing.T) {
 				got[g.Word] = g.Score
 			}
 			if !reflect.DeepEqual(got, want) {
-				t.Errorf("for %s there are %v, not %v", w, got, want)
+				t.Errorf("suggestions for %s: got %v, want %v", w, got, want)
 			}
 		}
 	}

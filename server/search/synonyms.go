@@ -5,44 +5,44 @@ import (
 	"slices"
 )
 
-// Synonyms are groups of words that stand for each other in queries. Words are only added.
+// Synonyms holds groups of words that queries treat as equivalent. It is append-only.
 type Synonyms struct {
 	groups  map[string]*SynonymGroup
-	order   []*SynonymGroup // the oldest first
-	of      map[string][]*SynonymGroup
-	words   []string // the keys of of, the oldest first
-	members int      // words of all groups: one counts in each of its groups
+	order   []*SynonymGroup // in creation order
+	byWord  map[string][]*SynonymGroup
+	words   []string // keys of byWord in insertion order
+	members int      // sum of all group sizes
 	bytes   int64
 }
 
-// SynonymGroup is a group with its name. A copy of it may be read on any goroutine.
+// SynonymGroup is a named group of synonyms. A copy may be read on any goroutine.
 type SynonymGroup struct {
 	Name  string
 	Words []string
 }
 
-// The most words of a group, and of all groups: a query looks for each, and FT.SYNDUMP shows them in
-// one go.
+// Limits on words per group and per index. A query searches for every synonym, and FT.SYNDUMP returns
+// them all without yielding.
 const (
-	groupWordsMost = 1000
-	synonymsMost   = 100000
+	maxGroupWords = 1000
+	maxSynonyms   = 100000
 )
 
-// Fits tells why this number of words cannot be added to a group.
+// Fits returns an error if adding the given number of words to a group would exceed a limit.
 func (s *Synonyms) Fits(group string, words int) error {
-	if g := s.groups[group]; words > groupWordsMost || g != nil && len(g.Words)+words > groupWordsMost {
-		return fmt.Errorf("A synonym group has at most %d words", groupWordsMost)
+	if g := s.groups[group]; words > maxGroupWords || g != nil && len(g.Words)+words > maxGroupWords {
+		return fmt.Errorf("A synonym group can have at most %d words", maxGroupWords)
 	}
-	if s.members+words > synonymsMost {
-		return fmt.Errorf("The synonym groups of an index have at most %d words", synonymsMost)
+	if s.members+words > maxSynonyms {
+		return fmt.Errorf("The synonym groups of an index can have at most %d words", maxSynonyms)
 	}
 	return nil
 }
 
-// Add adds words to a group, which may not be there yet.
+// Add adds words to a group, creating it if needed.
 func (s *Synonyms) Add(group string, words [][]byte) {
 	if s.groups == nil {
-		s.groups, s.of = make(map[string]*SynonymGroup), make(map[string][]*SynonymGroup)
+		s.groups, s.byWord = make(map[string]*SynonymGroup), make(map[string][]*SynonymGroup)
 	}
 	g := s.groups[group]
 	if g == nil {
@@ -51,24 +51,24 @@ func (s *Synonyms) Add(group string, words [][]byte) {
 		s.bytes += int64(len(group)) + 100
 	}
 	for _, w := range words {
-		name := string(clip(lower(w)))
-		all := s.of[name]
+		name := string(truncateTerm(lower(w)))
+		all := s.byWord[name]
 		if slices.Contains(all, g) {
 			continue
 		}
 		if all == nil {
 			s.words = append(s.words, name)
 		}
-		s.of[name], g.Words = append(all, g), append(g.Words, name)
+		s.byWord[name], g.Words = append(all, g), append(g.Words, name)
 		s.members++
 		s.bytes += int64(len(name)) + 100
 	}
 }
 
-// Memory returns about what the groups take, in bytes.
+// Memory returns the approximate size of the groups in bytes.
 func (s *Synonyms) Memory() int64 { return s.bytes }
 
-// Groups returns the groups as they are now, the oldest first.
+// Groups returns a snapshot of the groups in creation order.
 func (s *Synonyms) Groups() []SynonymGroup {
 	all := make([]SynonymGroup, len(s.order))
 	for i, g := range s.order {
@@ -83,25 +83,25 @@ func (s *Synonyms) Len() int { return len(s.words) }
 // Each visits all words with their groups.
 func (s *Synonyms) Each(visit func(word string, groups []*SynonymGroup)) {
 	for _, w := range s.words {
-		visit(w, s.of[w])
+		visit(w, s.byWord[w])
 	}
 }
 
-// count returns how many words stand for one at most.
+// count returns an upper bound on the number of synonyms of word.
 func (s *Synonyms) count(word string) (n int) {
-	for _, g := range s.of[word] {
+	for _, g := range s.byWord[word] {
 		n += len(g.Words)
 	}
 	return n
 }
 
-// others returns the words that stand for one, itself not among them.
-func (s *Synonyms) others(word string) (all []string) {
-	if s.of[word] == nil {
+// expand returns the synonyms of word, excluding word itself.
+func (s *Synonyms) expand(word string) (all []string) {
+	if s.byWord[word] == nil {
 		return nil
 	}
 	seen := map[string]bool{word: true}
-	for _, g := range s.of[word] {
+	for _, g := range s.byWord[word] {
 		for _, w := range g.Words {
 			if !seen[w] {
 				seen[w] = true

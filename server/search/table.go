@@ -5,69 +5,70 @@ import (
 	"math/bits"
 )
 
-// table finds entries, which are references or numbers but zero, by the hash of their names. It grows by linear
-// hashing: a bucket is split now and then, so there is never a pause.
+// hashTable is an off-heap hash table of nonzero uint32 entries (references or IDs) whose keys are
+// stored elsewhere. It grows by linear hashing, one bucket split at a time, so there is no rehash
+// pause.
 //
-// A bucket has the number of its entries in two bytes, a byte of the hash of each, and then the entries, of three bytes
-// or four. So one that is looked for is, nearly always, the only one whose name has to be compared.
-type table struct {
-	mem      *memory
-	segments []uint32 // of references to buckets
+// A bucket holds a 2-byte entry count, a 1-byte hash fingerprint per entry, and then the entries, 3 or
+// 4 bytes each. With the fingerprints, a lookup almost always compares just one key.
+type hashTable struct {
+	mem      *arena
+	segments []uint32 // references to arrays of bucket references
 	buckets  uint32
 	count    uint32
-	bytes    int64                     // of buckets and segments
-	hash     func(entry uint32) uint32 // of its name
+	bytes    int64                     // total size of buckets and segments
+	hash     func(entry uint32) uint32 // returns the hash of an entry's key
 }
 
 const (
 	segmentShift = 10
 	segmentHeads = 1 << segmentShift
-	// bucketFill is how many entries a bucket has on average.
-	bucketFill = 24
-	bucketHead = 2
+	// bucketFill is the load factor: the average number of entries per bucket.
+	bucketFill       = 24
+	bucketHeaderSize = 2
 )
 
-func (t *table) head(i uint32) *uint32 {
+func (t *hashTable) head(i uint32) *uint32 {
 	seg := (*[segmentHeads]uint32)(t.mem.at(t.segments[i>>segmentShift]))
 	return &seg[i&(segmentHeads-1)]
 }
 
-// halfOf returns the largest power of two below n, at least one.
-func halfOf(n uint32) uint32 { return 1 << max(bits.Len32(n-1)-1, 0) }
+// prevPowerOfTwo returns the largest power of two below n, at least one.
+func prevPowerOfTwo(n uint32) uint32 { return 1 << max(bits.Len32(n-1)-1, 0) }
 
-// bucketOf returns the bucket of a hash among n.
+// bucketOf returns the bucket index for hash in a table of n buckets.
 func bucketOf(hash, n uint32) uint32 {
-	half := halfOf(n)
+	half := prevPowerOfTwo(n)
 	if i := hash & (half<<1 - 1); i < n {
 		return i
 	}
 	return hash & (half - 1)
 }
 
-// checkOf returns the byte of a hash that a bucket has.
-func checkOf(hash uint32) byte { return byte(hash >> 24) }
+// fingerprint returns the hash byte that a bucket stores for each entry.
+func fingerprint(hash uint32) byte { return byte(hash >> 24) }
 
-// bucket is what a table has in one place.
+// bucket is a decoded view of a hash bucket.
 type bucket struct {
-	n       int    // entries
-	width   int    // bytes of each
-	checks  []byte // one for each entry; at least seven more can be read
-	entries []byte
+	n            int    // number of entries
+	width        int    // bytes per entry
+	fingerprints []byte // one per entry, followed by at least 7 readable bytes
+	entries      []byte
 }
 
-// wide is set in the number of entries if they have four bytes.
-const wide = 1 << 15
+// wideEntriesFlag is set in a bucket's entry count if its entries are 4 bytes wide.
+const wideEntriesFlag = 1 << 15
 
-func sizeOfBucket(n, width int) int { return bucketHead + n*(1+width) }
+func sizeOfBucket(n, width int) int { return bucketHeaderSize + n*(1+width) }
 
-func (t *table) bucket(ref uint32) (b bucket) {
+func (t *hashTable) bucket(ref uint32) (b bucket) {
 	if ref == 0 {
 		return bucket{width: 3}
 	}
-	n := int(binary.LittleEndian.Uint16(t.mem.bytes(ref, bucketHead)))
-	b = bucket{n: n &^ wide, width: 3 + n/wide}
-	b.checks = t.mem.bytes(ref, sizeOfBucket(b.n, b.width)+unitBytes)[bucketHead:]
-	b.entries = b.checks[b.n:]
+	n := int(binary.LittleEndian.Uint16(t.mem.bytes(ref, bucketHeaderSize)))
+	b = bucket{n: n &^ wideEntriesFlag, width: 3 + n/wideEntriesFlag}
+	b.fingerprints = t.mem.bytes(ref, sizeOfBucket(b.n, b.width)+unitBytes)[bucketHeaderSize:]
+	b.entries = b.fingerprints[b.n:]
 	return b
 }
 
@@ -75,8 +76,8 @@ func (b *bucket) entry(at int) uint32 {
 	return binary.LittleEndian.Uint32(b.entries[at*b.width:]) & (1<<(8*b.width) - 1)
 }
 
-func (b *bucket) set(at int, entry uint32, check byte) {
-	b.checks[at] = check
+func (b *bucket) set(at int, entry uint32, fp byte) {
+	b.fingerprints[at] = fp
 	e := b.entries[at*b.width:]
 	e[0], e[1], e[2] = byte(entry), byte(entry>>8), byte(entry>>16)
 	if b.width == 4 {
@@ -84,8 +85,8 @@ func (b *bucket) set(at int, entry uint32, check byte) {
 	}
 }
 
-// entry returns the entry at a place of a bucket; false if it has fewer.
-func (t *table) entry(i uint32, at int) (entry uint32, ok bool) {
+// entry returns the entry in the given slot of bucket i and reports whether the slot exists.
+func (t *hashTable) entry(i uint32, at int) (entry uint32, ok bool) {
 	b := t.bucket(*t.head(i))
 	if at >= b.n {
 		return 0, false
@@ -93,22 +94,23 @@ func (t *table) entry(i uint32, at int) (entry uint32, ok bool) {
 	return b.entry(at), true
 }
 
-// find returns the entry with a hash that is wanted; zero: none.
-func (t *table) find(hash uint32, wanted func(entry uint32) bool) uint32 {
+// find returns the entry with the given hash for which match returns true, or 0 if there is none.
+func (t *hashTable) find(hash uint32, match func(entry uint32) bool) uint32 {
 	if t.count == 0 {
 		return 0
 	}
 	const ones, highs = 0x0101010101010101, 0x8080808080808080
 	b := t.bucket(*t.head(bucketOf(hash, t.buckets)))
 	for i := 0; i < b.n; i += 8 {
-		// A byte that becomes zero here is the one that is looked for. A few others may be marked with it.
-		x := binary.LittleEndian.Uint64(b.checks[i:]) ^ uint64(checkOf(hash))*ones
+		// Compare eight fingerprints at a time (SWAR). Matching bytes become zero; the zero-byte test
+		// may have false positives.
+		x := binary.LittleEndian.Uint64(b.fingerprints[i:]) ^ uint64(fingerprint(hash))*ones
 		for hits := (x - ones) &^ x & highs; hits != 0; hits &= hits - 1 {
 			at := i + bits.TrailingZeros64(hits)/8
 			if at >= b.n {
 				break
 			}
-			if entry := b.entry(at); wanted(entry) {
+			if entry := b.entry(at); match(entry) {
 				return entry
 			}
 		}
@@ -117,89 +119,90 @@ func (t *table) find(hash uint32, wanted func(entry uint32) bool) uint32 {
 }
 
 // insert adds an entry.
-func (t *table) insert(entry, hash uint32) {
+func (t *hashTable) insert(entry, hash uint32) {
 	if t.count++; t.count > t.buckets*bucketFill {
 		t.split()
 	}
 	head := t.head(bucketOf(hash, t.buckets))
-	was := t.bucket(*head)
-	b := t.resize(head, was, was.n+1, widthOf(entry, was.width))
-	b.set(was.n, entry, checkOf(hash))
+	old := t.bucket(*head)
+	b := t.resize(head, old, old.n+1, widthOf(entry, old.width))
+	b.set(old.n, entry, fingerprint(hash))
 }
 
-func widthOf(entry uint32, least int) int {
+func widthOf(entry uint32, minWidth int) int {
 	if entry >= 1<<24 {
 		return 4
 	}
-	return least
+	return minWidth
 }
 
-// resize gives a bucket, which was as it says, memory for n entries, and keeps the first of those it had.
-func (t *table) resize(head *uint32, was bucket, n, width int) (b bucket) {
-	before, had, need := *head, sizeOfBucket(was.n, was.width), sizeOfBucket(n, width)
-	if was.n == 0 || n == 0 || width != was.width || sizeOf(had) != sizeOf(need) {
+// resize resizes the bucket at *head, currently decoded as old, to n entries. It preserves the leading
+// entries.
+func (t *hashTable) resize(head *uint32, old bucket, n, width int) (b bucket) {
+	oldRef, oldSize, newSize := *head, sizeOfBucket(old.n, old.width), sizeOfBucket(n, width)
+	if old.n == 0 || n == 0 || width != old.width || allocSize(oldSize) != allocSize(newSize) {
 		if *head = 0; n > 0 {
-			*head, _ = t.mem.takeDirty(need)
-			t.bytes += int64(sizeOf(need))
+			*head, _ = t.mem.allocNoZero(newSize)
+			t.bytes += int64(allocSize(newSize))
 		}
 	}
 	if n > 0 {
-		binary.LittleEndian.PutUint16(t.mem.bytes(*head, need), uint16(n+(width-3)*wide))
+		binary.LittleEndian.PutUint16(t.mem.bytes(*head, newSize), uint16(n+(width-3)*wideEntriesFlag))
 		b = t.bucket(*head)
-		kept := min(was.n, n)
-		if width == was.width {
-			copy(b.entries, was.entries[:width*kept]) // first, since it may be the same memory
-			copy(b.checks, was.checks[:kept])
+		kept := min(old.n, n)
+		if width == old.width {
+			copy(b.entries, old.entries[:width*kept]) // move entries first: old and new may overlap
+			copy(b.fingerprints, old.fingerprints[:kept])
 		} else {
 			for i := range kept {
-				b.set(i, was.entry(i), was.checks[i])
+				b.set(i, old.entry(i), old.fingerprints[i])
 			}
 		}
 	}
-	if before != *head && before != 0 {
-		t.mem.give(before, had)
-		t.bytes -= int64(sizeOf(had))
+	if oldRef != *head && oldRef != 0 {
+		t.mem.release(oldRef, oldSize)
+		t.bytes -= int64(allocSize(oldSize))
 	}
 	return b
 }
 
-// split adds a bucket, and gives it its part of another.
-func (t *table) split() {
+// split adds a bucket and redistributes the entries of one existing bucket between the two.
+func (t *hashTable) split() {
 	if t.buckets&(segmentHeads-1) == 0 {
-		ref, _ := t.mem.take(segmentHeads * 4)
+		ref, _ := t.mem.alloc(segmentHeads * 4)
 		t.segments, t.bytes = append(t.segments, ref), t.bytes+segmentHeads*4
 	}
 	t.buckets++
 	if t.buckets == 1 {
 		return
 	}
-	from, to := t.head(t.buckets-1-halfOf(t.buckets)), t.head(t.buckets-1)
-	was := t.bucket(*from)
-	var few [4 * bucketFill]uint64
-	moved, stay, width := few[:0], 0, 3
-	for i := range was.n {
-		entry, check := was.entry(i), was.checks[i]
+	from, to := t.head(t.buckets-1-prevPowerOfTwo(t.buckets)), t.head(t.buckets-1)
+	old := t.bucket(*from)
+	var buf [4 * bucketFill]uint64
+	moved, stay, width := buf[:0], 0, 3
+	for i := range old.n {
+		entry, fp := old.entry(i), old.fingerprints[i]
 		if t.head(bucketOf(t.hash(entry), t.buckets)) == to {
-			moved, width = append(moved, uint64(entry)<<8|uint64(check)), widthOf(entry, width)
+			moved, width = append(moved, uint64(entry)<<8|uint64(fp)), widthOf(entry, width)
 		} else {
-			was.set(stay, entry, check)
+			old.set(stay, entry, fp)
 			stay++
 		}
 	}
-	t.resize(from, was, stay, was.width)
+	t.resize(from, old, stay, old.width)
 	b := t.resize(to, bucket{}, len(moved), width)
 	for i, m := range moved {
 		b.set(i, uint32(m>>8), byte(m))
 	}
 }
 
-// remove takes an entry out, which is there.
-func (t *table) remove(entry uint32) {
+// remove deletes an entry, which must be present.
+func (t *hashTable) remove(entry uint32) {
 	head := t.head(bucketOf(t.hash(entry), t.buckets))
 	b := t.bucket(*head)
 	for at := range b.n {
 		if b.entry(at) == entry {
-			b.set(at, b.entry(b.n-1), b.checks[b.n-1])
+			b.set(at, b.entry(b.n-1), b.fingerprints[b.n-1])
 			break
 		}
 	}

@@ -8,200 +8,204 @@ import (
 	"unsafe"
 )
 
-// term is a word, a stem or a tag of one field, with the documents that have it. Its name follows.
+// term is the dictionary entry, with posting list, for a word, stem or tag in one field. The term's
+// text follows it in memory.
 type term struct {
-	list
-	stem  uint32 // of a word: the term of its stem, 0: it is its own. Of a stem: its first word
-	place uint16 // the field's number and what the term is: see placeOf
-	size  uint16 // of its name
+	postingList
+	stem      uint32 // for a word, its stem term (0 if none); for a stem, its first word
+	fieldKind uint16 // field index and termKind; see fieldKindOf
+	size      uint16 // length of the text in bytes
 }
 
 const (
-	termHead = int(unsafe.Sizeof(term{}))
-	// nameMost is how many bytes of a word or tag count.
-	nameMost = 4096
+	termHeaderSize = int(unsafe.Sizeof(term{}))
+	// Words and tags are truncated to maxTermBytes.
+	maxTermBytes = 4096
 )
 
-// kind is what a term is.
-type kind uint16
+type termKind uint16
 
 const (
-	word kind = iota
-	stem
-	tag
-	mark // what is said of a field: see missing and empty
+	kindWord termKind = iota
+	kindStem
+	kindTag
+	kindMarker // pseudo-term that lists documents whose field is missing or empty
 )
 
-// The names of marks.
+// Names of the marker terms.
 var (
-	missing = []byte("missing")
-	empty   = []byte("empty")
+	markerMissing = []byte("missing")
+	markerEmpty   = []byte("empty")
 )
 
-func placeOf(field int, k kind) uint16 { return uint16(field)<<2 | uint16(k) }
+func fieldKindOf(field int, k termKind) uint16 { return uint16(field)<<2 | uint16(k) }
 
-// terms are all terms of an index: by name, and words and tags in order, too.
-type terms struct {
-	mem    *memory
+// termDict is the term dictionary: a hash table of all terms, plus a sorted index of words and tags.
+type termDict struct {
+	mem    *arena
 	seed   maphash.Seed
-	byName table
-	order  [][]uint32      // leaves, of up to leafMost
-	recent []seen          // by hash: most words of a text are frequent ones
-	bytes  [mark + 1]int64 // of the terms of each kind, without their lists
+	byName hashTable
+	leaves [][]uint32            // sorted term references, up to maxLeafTerms per leaf
+	cache  []termCacheEntry      // direct-mapped by hash; most lookups are for frequent words
+	bytes  [kindMarker + 1]int64 // size of the terms of each kind, excluding posting lists
 }
 
-// seen is a term that was found a short time ago.
-type seen struct{ hash, ref uint32 }
+// termCacheEntry caches a recent lookup.
+type termCacheEntry struct{ hash, ref uint32 }
 
 const (
-	leafMost = 512
-	// recentLeast is how many terms are remembered. With many terms, it grows to a quarter of them and recentMost.
-	recentLeast, recentMost = 64, 8192
+	maxLeafTerms = 512
+	// The lookup cache grows to a quarter of the number of terms, within these bounds.
+	minTermCache, maxTermCache = 64, 8192
 )
 
-func newTerms(m *memory, seed maphash.Seed) *terms {
-	t := &terms{mem: m, seed: seed, recent: make([]seen, recentLeast)}
-	t.byName = table{mem: m, hash: func(ref uint32) uint32 { return t.hash(t.at(ref).place, t.name(ref)) }}
+func newTerms(m *arena, seed maphash.Seed) *termDict {
+	t := &termDict{mem: m, seed: seed, cache: make([]termCacheEntry, minTermCache)}
+	t.byName = hashTable{mem: m, hash: func(ref uint32) uint32 { return t.hash(t.at(ref).fieldKind, t.name(ref)) }}
 	return t
 }
 
-func (t *terms) at(ref uint32) *term { return (*term)(t.mem.at(ref)) }
+func (t *termDict) at(ref uint32) *term { return (*term)(t.mem.at(ref)) }
 
-func (t *terms) name(ref uint32) []byte {
-	return t.mem.bytes(ref, termHead+int(t.at(ref).size))[termHead:]
+func (t *termDict) name(ref uint32) []byte {
+	return t.mem.bytes(ref, termHeaderSize+int(t.at(ref).size))[termHeaderSize:]
 }
 
-// termSize returns the bytes of a term. A stem ends with an aligned count: see words.
-func termSize(place uint16, name int) int {
-	if kind(place&3) == stem {
-		return termHead + (name+3)&^3 + 4
+// termSize returns the size of a term in bytes. A stem ends with an aligned reference count; see
+// stemRefCount.
+func termSize(fieldKind uint16, name int) int {
+	if termKind(fieldKind&3) == kindStem {
+		return termHeaderSize + (name+3)&^3 + 4
 	}
-	return termHead + name
+	return termHeaderSize + name
 }
 
-// words returns the number of words that refer to a stem.
-func (t *terms) words(ref uint32) *uint32 {
+// stemRefCount returns a pointer to the number of words that refer to a stem.
+func (t *termDict) stemRefCount(ref uint32) *uint32 {
 	e := t.at(ref)
-	return (*uint32)(unsafe.Add(t.mem.at(ref), termSize(e.place, int(e.size))-4))
+	return (*uint32)(unsafe.Add(t.mem.at(ref), termSize(e.fieldKind, int(e.size))-4))
 }
 
-func (t *terms) hash(place uint16, name []byte) uint32 {
-	return uint32(maphash.Bytes(t.seed, name)) ^ uint32(place)*0x9e3779b1
+func (t *termDict) hash(fieldKind uint16, name []byte) uint32 {
+	return uint32(maphash.Bytes(t.seed, name)) ^ uint32(fieldKind)*0x9e3779b1
 }
 
-// find returns a term; 0: there is none.
-func (t *terms) find(place uint16, name []byte) uint32 {
-	return t.lookup(t.hash(place, name), place, name)
+// find returns a term's reference, or 0 if the term does not exist.
+func (t *termDict) find(fieldKind uint16, name []byte) uint32 {
+	return t.lookup(t.hash(fieldKind, name), fieldKind, name)
 }
 
-func (t *terms) last(hash uint32) *seen { return &t.recent[int(hash)&(len(t.recent)-1)] }
+func (t *termDict) cacheSlot(hash uint32) *termCacheEntry {
+	return &t.cache[int(hash)&(len(t.cache)-1)]
+}
 
-func (t *terms) lookup(hash uint32, place uint16, name []byte) uint32 {
-	is := func(ref uint32) bool { return t.at(ref).place == place && bytes.Equal(t.name(ref), name) }
-	last := t.last(hash)
-	if last.hash != hash || last.ref == 0 || !is(last.ref) {
-		*last = seen{hash, t.byName.find(hash, is)}
+func (t *termDict) lookup(hash uint32, fieldKind uint16, name []byte) uint32 {
+	equal := func(ref uint32) bool { return t.at(ref).fieldKind == fieldKind && bytes.Equal(t.name(ref), name) }
+	cached := t.cacheSlot(hash)
+	if cached.hash != hash || cached.ref == 0 || !equal(cached.ref) {
+		*cached = termCacheEntry{hash, t.byName.find(hash, equal)}
 	}
-	return last.ref
+	return cached.ref
 }
 
-// get returns a term, which isNew if nobody had it.
-func (t *terms) get(place uint16, name []byte) (ref uint32, isNew bool) {
-	hash := t.hash(place, name)
-	if ref := t.lookup(hash, place, name); ref != 0 {
+// getOrCreate returns a term's reference and reports whether it created the term.
+func (t *termDict) getOrCreate(fieldKind uint16, name []byte) (ref uint32, isNew bool) {
+	hash := t.hash(fieldKind, name)
+	if ref := t.lookup(hash, fieldKind, name); ref != 0 {
 		return ref, false
 	}
-	ref, size := t.mem.take(termSize(place, len(name)))
-	t.bytes[place&3] += int64(size)
-	*t.at(ref) = term{place: place, size: uint16(len(name))}
+	ref, size := t.mem.alloc(termSize(fieldKind, len(name)))
+	t.bytes[fieldKind&3] += int64(size)
+	*t.at(ref) = term{fieldKind: fieldKind, size: uint16(len(name))}
 	copy(t.name(ref), name)
 	t.byName.insert(ref, hash)
-	if n := len(t.recent); n < recentMost && int(t.byName.count) > 4*n {
-		t.recent = make([]seen, 2*n)
+	if n := len(t.cache); n < maxTermCache && int(t.byName.count) > 4*n {
+		t.cache = make([]termCacheEntry, 2*n)
 	}
-	if ordered(place) {
-		t.enlist(ref)
+	if ordered(fieldKind) {
+		t.insertSorted(ref)
 	}
 	return ref, true
 }
 
-// ordered reports whether terms of a place are looked through.
-func ordered(place uint16) bool { return kind(place&3) == word || kind(place&3) == tag }
+// ordered reports whether terms of this kind are kept in the sorted index.
+func ordered(fieldKind uint16) bool {
+	return termKind(fieldKind&3) == kindWord || termKind(fieldKind&3) == kindTag
+}
 
-func (t *terms) compare(ref uint32, place uint16, name []byte) int {
-	if d := cmp.Compare(t.at(ref).place, place); d != 0 {
+func (t *termDict) compare(ref uint32, fieldKind uint16, name []byte) int {
+	if d := cmp.Compare(t.at(ref).fieldKind, fieldKind); d != 0 {
 		return d
 	}
 	return bytes.Compare(t.name(ref), name)
 }
 
-// search returns where in the order a term is, or would be.
-func (t *terms) search(place uint16, name []byte) (leaf, at int) {
-	leaf, there := slices.BinarySearchFunc(t.order, place, func(l []uint32, _ uint16) int {
-		return t.compare(l[0], place, name)
+// search returns a term's position, or insertion point, in the sorted index.
+func (t *termDict) search(fieldKind uint16, name []byte) (leaf, at int) {
+	leaf, ok := slices.BinarySearchFunc(t.leaves, fieldKind, func(l []uint32, _ uint16) int {
+		return t.compare(l[0], fieldKind, name)
 	})
-	if there {
+	if ok {
 		return leaf, 0
 	}
 	if leaf == 0 {
 		return 0, 0
 	}
-	at, _ = slices.BinarySearchFunc(t.order[leaf-1], place, func(ref uint32, _ uint16) int {
-		return t.compare(ref, place, name)
+	at, _ = slices.BinarySearchFunc(t.leaves[leaf-1], fieldKind, func(ref uint32, _ uint16) int {
+		return t.compare(ref, fieldKind, name)
 	})
 	return leaf - 1, at
 }
 
-func (t *terms) enlist(ref uint32) {
-	if len(t.order) == 0 {
-		t.order = append(t.order, append(make([]uint32, 0, 4), ref))
+func (t *termDict) insertSorted(ref uint32) {
+	if len(t.leaves) == 0 {
+		t.leaves = append(t.leaves, append(make([]uint32, 0, 4), ref))
 		return
 	}
-	i, at := t.search(t.at(ref).place, t.name(ref))
-	if leaf := t.order[i]; len(leaf) == leafMost { // copies have no memory that they do not need
-		t.order[i] = slices.Clone(leaf[:leafMost/2])
-		t.order = slices.Insert(t.order, i+1, slices.Clone(leaf[leafMost/2:]))
-		if at > leafMost/2 {
-			i, at = i+1, at-leafMost/2
+	i, at := t.search(t.at(ref).fieldKind, t.name(ref))
+	if leaf := t.leaves[i]; len(leaf) == maxLeafTerms { // split, cloning both halves to drop spare capacity
+		t.leaves[i] = slices.Clone(leaf[:maxLeafTerms/2])
+		t.leaves = slices.Insert(t.leaves, i+1, slices.Clone(leaf[maxLeafTerms/2:]))
+		if at > maxLeafTerms/2 {
+			i, at = i+1, at-maxLeafTerms/2
 		}
 	}
-	t.order[i] = slices.Insert(t.order[i], at, ref)
+	t.leaves[i] = slices.Insert(t.leaves[i], at, ref)
 }
 
-// remove takes a term out that no document has, and gives back its memory.
-func (t *terms) remove(ref uint32) {
+// remove deletes and frees a term that occurs in no document.
+func (t *termDict) remove(ref uint32) {
 	e := t.at(ref)
-	if ordered(e.place) {
-		i, at := t.search(e.place, t.name(ref))
-		if t.order[i] = slices.Delete(t.order[i], at, at+1); len(t.order[i]) == 0 {
-			t.order = slices.Delete(t.order, i, i+1)
+	if ordered(e.fieldKind) {
+		i, at := t.search(e.fieldKind, t.name(ref))
+		if t.leaves[i] = slices.Delete(t.leaves[i], at, at+1); len(t.leaves[i]) == 0 {
+			t.leaves = slices.Delete(t.leaves, i, i+1)
 		}
 	}
-	*t.last(t.hash(e.place, t.name(ref))) = seen{}
+	*t.cacheSlot(t.hash(e.fieldKind, t.name(ref))) = termCacheEntry{}
 	t.byName.remove(ref)
-	t.mem.drop(&e.list)
-	size := termSize(e.place, int(e.size))
-	t.bytes[e.place&3] -= int64(sizeOf(size))
-	t.mem.give(ref, size)
+	t.mem.freeList(&e.postingList)
+	size := termSize(e.fieldKind, int(e.size))
+	t.bytes[e.fieldKind&3] -= int64(allocSize(size))
+	t.mem.release(ref, size)
 }
 
-// from visits the words or tags of a place in order, beginning with the first that is not before
-// name, until visit returns false.
-func (t *terms) from(place uint16, name []byte, visit func(ref uint32) bool) {
-	if len(t.order) == 0 {
+// ascend visits a field's words or tags >= name in sorted order until visit returns false.
+func (t *termDict) ascend(fieldKind uint16, name []byte, visit func(ref uint32) bool) {
+	if len(t.leaves) == 0 {
 		return
 	}
-	i, at := t.search(place, name)
-	for ; i < len(t.order); i, at = i+1, 0 {
-		for _, ref := range t.order[i][at:] {
-			if t.at(ref).place != place || !visit(ref) {
+	i, at := t.search(fieldKind, name)
+	for ; i < len(t.leaves); i, at = i+1, 0 {
+		for _, ref := range t.leaves[i][at:] {
+			if t.at(ref).fieldKind != fieldKind || !visit(ref) {
 				return
 			}
 		}
 	}
 }
 
-// kept is what the order takes on the heap, in bytes.
-func (t *terms) kept() int64 {
-	return int64(t.byName.count)*6 + int64(len(t.order))*24 + int64(len(t.recent))*int64(unsafe.Sizeof(seen{}))
+// heapBytes estimates the Go heap usage of the sorted index and the cache.
+func (t *termDict) heapBytes() int64 {
+	return int64(t.byName.count)*6 + int64(len(t.leaves))*24 + int64(len(t.cache))*int64(unsafe.Sizeof(termCacheEntry{}))
 }

@@ -10,37 +10,37 @@ import (
 	"github.com/vedette-ha/vedette/server/search/vector"
 )
 
-// VectorSpec is what FT.CREATE says of a VECTOR.
+// VectorSpec holds the FT.CREATE options of a VECTOR field.
 type VectorSpec struct {
 	vector.Options
 	ef        int // EF_RUNTIME
 	epsilon   float64
-	algorithm string // this, TYPE and DISTANCE_METRIC as given
-	typed     string
+	algorithm string // algorithm, TYPE and DISTANCE_METRIC keywords, for FT.INFO
+	typeName  string
 	metric    string
 	reduced   int // REDUCE
 }
 
-// The algorithms. All graphs are alike here: SVS-VAMANA has names of its own for their options, and
-// may store a byte for each number.
+// Vector index algorithms. SVS-VAMANA is implemented with the same graph as HNSW, but has its own
+// option names and supports 8-bit quantization.
 const (
 	flat   = "FLAT"
 	hnsw   = "HNSW"
 	vamana = "SVS-VAMANA"
 )
 
-// Size is how many bytes a vector has.
+// Size returns the size of one vector in bytes.
 func (v *VectorSpec) Size() int { return v.Dim * v.Type.Size() }
 
-// parseVectorSpec reads the algorithm, the number of its arguments, and these.
-func parseVectorSpec(a *words) (*VectorSpec, error) {
+// parseVectorSpec parses the algorithm name, the argument count and the arguments.
+func parseVectorSpec(a *argReader) (*VectorSpec, error) {
 	v := &VectorSpec{ef: 10, epsilon: 0.01}
 	switch {
-	case a.take(flat):
+	case a.accept(flat):
 		v.algorithm, v.Flat = flat, true
-	case a.take(hnsw):
+	case a.accept(hnsw):
 		v.algorithm = hnsw
-	case a.take(vamana):
+	case a.accept(vamana):
 		v.algorithm, v.Links = vamana, 32/2
 	default:
 		return nil, fmt.Errorf("Bad arguments for vector similarity algorithm")
@@ -61,18 +61,18 @@ func parseVectorSpec(a *words) (*VectorSpec, error) {
 			return nil, err
 		}
 	}
-	for name, there := range map[string]bool{"TYPE": v.typed != "", "DIM": v.Dim > 0, "DISTANCE_METRIC": v.metric != ""} {
-		if !there {
+	for name, ok := range map[string]bool{"TYPE": v.typeName != "", "DIM": v.Dim > 0, "DISTANCE_METRIC": v.metric != ""} {
+		if !ok {
 			return nil, fmt.Errorf("Missing mandatory parameter: cannot create vector index without specifying %s argument", name)
 		}
 	}
-	return v, v.fits()
+	return v, v.validate()
 }
 
-// fits says which options do not go together.
-func (v *VectorSpec) fits() error {
+// validate returns an error for incompatible options.
+func (v *VectorSpec) validate() error {
 	switch {
-	case v.algorithm == vamana && v.typed != "FLOAT32" && v.typed != "FLOAT16":
+	case v.algorithm == vamana && v.typeName != "FLOAT32" && v.typeName != "FLOAT16":
 		return fmt.Errorf("Not supported data type is given. Expected: FLOAT16, FLOAT32")
 	case v.reduced >= v.Dim:
 		return fmt.Errorf("Invalid LeanVec dimension: REDUCE must be less than DIM")
@@ -80,28 +80,29 @@ func (v *VectorSpec) fits() error {
 	return nil
 }
 
-// setVamana is set for SVS-VAMANA. TRAINING_THRESHOLD and REDUCE are for ways to compress that learn
-// from the vectors; Redis has those on request, and stores a byte for each number otherwise.
+// setVamana applies an SVS-VAMANA option. TRAINING_THRESHOLD and REDUCE are only validated: they
+// configure trained compression, which is optional in Redis, where the fallback is also 8-bit
+// quantization.
 func (v *VectorSpec) setVamana(name, value string) (err error) {
-	one := &words{[][]byte{[]byte(value)}}
+	arg := &argReader{[][]byte{[]byte(value)}}
 	switch name {
-	case "GRAPH_MAX_DEGREE": // of layer 0, which has twice as many links as the others
+	case "GRAPH_MAX_DEGREE": // applies to layer 0, which has twice as many links as the other layers
 		var degree int
-		degree, err = one.whole(name, 2, 2*vector.LinksMax)
+		degree, err = arg.integer(name, 2, 2*vector.LinksMax)
 		v.Links = max(degree/2, 2)
 	case "CONSTRUCTION_WINDOW_SIZE":
-		v.BuildEF, err = one.whole(name, 1, 1e6)
+		v.BuildEF, err = arg.integer(name, 1, 1e6)
 	case "SEARCH_WINDOW_SIZE":
-		v.ef, err = one.whole(name, 1, 1e6)
+		v.ef, err = arg.integer(name, 1, 1e6)
 	case "COMPRESSION":
 		v.Storage = vector.Q8
 		if !slices.Contains([]string{"LVQ8", "LVQ4", "LVQ4X4", "LVQ4X8", "LEANVEC4X8", "LEANVEC8X8"}, strings.ToUpper(value)) {
 			err = fmt.Errorf("Bad arguments for vector similarity %s: %s", name, value)
 		}
 	case "REDUCE", "LEANVEC_DIM":
-		v.reduced, err = one.whole(name, 1, vector.DimMax)
+		v.reduced, err = arg.integer(name, 1, vector.DimMax)
 	case "TRAINING_THRESHOLD":
-		_, err = one.whole(name, 1, 100*1024-1)
+		_, err = arg.integer(name, 1, 100*1024-1)
 	case "TYPE", "DIM", "DISTANCE_METRIC", "EPSILON":
 		return v.set(name, value)
 	default:
@@ -111,29 +112,29 @@ func (v *VectorSpec) setVamana(name, value string) (err error) {
 }
 
 func (v *VectorSpec) set(name, value string) error {
-	one := &words{[][]byte{[]byte(value)}}
+	arg := &argReader{[][]byte{[]byte(value)}}
 	ok := true
 	var err error
 	switch name {
 	case "TYPE":
-		v.typed = strings.ToUpper(value)
+		v.typeName = strings.ToUpper(value)
 		v.Type, ok = map[string]vector.Type{"FLOAT32": vector.Float32, "FLOAT64": vector.Float64, "BFLOAT16": vector.BFloat16,
-			"FLOAT16": vector.Float16, "INT8": vector.Int8, "UINT8": vector.Uint8}[v.typed]
+			"FLOAT16": vector.Float16, "INT8": vector.Int8, "UINT8": vector.Uint8}[v.typeName]
 	case "DISTANCE_METRIC":
 		v.metric = strings.ToUpper(value)
 		v.Metric, ok = map[string]vector.Metric{"L2": vector.L2, "IP": vector.InnerProduct, "COSINE": vector.Cosine}[v.metric]
 	case "DIM":
-		v.Dim, err = one.whole(name, 1, vector.DimMax)
+		v.Dim, err = arg.integer(name, 1, vector.DimMax)
 	case "M":
-		v.Links, err = one.whole(name, 2, vector.LinksMax)
+		v.Links, err = arg.integer(name, 2, vector.LinksMax)
 	case "EF_CONSTRUCTION":
-		v.BuildEF, err = one.whole(name, 1, 1e6)
+		v.BuildEF, err = arg.integer(name, 1, 1e6)
 	case "EF_RUNTIME":
-		v.ef, err = one.whole(name, 1, 1e6)
+		v.ef, err = arg.integer(name, 1, 1e6)
 	case "EPSILON":
-		v.epsilon, err = one.number(name, 0, math.MaxFloat64)
+		v.epsilon, err = arg.number(name, 0, math.MaxFloat64)
 	case "INITIAL_CAP", "BLOCK_SIZE":
-		_, err = one.number(name, 0, math.MaxInt64)
+		_, err = arg.number(name, 0, math.MaxInt64)
 	default:
 		err = fmt.Errorf("Bad arguments for algorithm: %s", name)
 	}
@@ -143,9 +144,9 @@ func (v *VectorSpec) set(name, value string) error {
 	return err
 }
 
-// Describe is what FT.INFO says of it: names and values.
+// Describe returns the options as alternating names and values for FT.INFO.
 func (v *VectorSpec) Describe() []any {
-	all := []any{"algorithm", v.algorithm, "data_type", v.typed, "dim", v.Dim, "distance_metric", v.metric}
+	all := []any{"algorithm", v.algorithm, "data_type", v.typeName, "dim", v.Dim, "distance_metric", v.metric}
 	links, build := cmp.Or(v.Links, vector.Links), cmp.Or(v.BuildEF, vector.BuildEF)
 	switch v.algorithm {
 	case hnsw:

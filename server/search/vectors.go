@@ -8,52 +8,54 @@ import (
 	"github.com/vedette-ha/vedette/server/search/vector"
 )
 
-// AppendNumber appends a component of a vector, in the type of the field.
+// AppendNumber appends a vector component encoded in the field's element type.
 func (f *Field) AppendNumber(dst []byte, n float64) []byte {
 	return vector.Append(dst, f.Vector.Type, n)
 }
 
-// vectors are those of one field. They have numbers of their own, so that a document keeps its vector
-// when something else in it changes: to link one anew takes as long as a hundred words.
-type vectors struct {
+// vectorField indexes the vectors of one field. Vectors have their own IDs, so an unchanged vector
+// keeps its graph node when its document is updated. Reinserting it would cost as much as indexing 100
+// words.
+type vectorField struct {
 	*vector.Index
-	seed   maphash.Seed
-	of     *numbers // document → its vectors
-	docs   []uint32 // vector → document
-	sums   []uint64 // of its bytes
-	free   []uint32
-	dead   []uint32 // vectors of no document that are still in the graph
-	shared int      // documents with several vectors
+	seed            maphash.Seed
+	byDoc           *numericIndex // document ID → vector IDs
+	docs            []uint32      // vector ID → document ID
+	hashes          []uint64      // vector ID → content hash
+	free            []uint32
+	dead            []uint32 // deleted vectors not yet removed from the graph
+	multiVectorDocs int
 }
 
-func (ix *Index) newVectors(f *Field) *vectors {
+func (ix *Index) newVectors(f *Field) *vectorField {
 	x, err := vector.New(f.Vector.Options)
 	if err != nil {
-		panic("search: " + err.Error()) // parseVectorSpec has looked at them
+		panic("search: " + err.Error()) // parseVectorSpec validated the options
 	}
-	return &vectors{Index: x, seed: maphash.MakeSeed(), of: ix.newNumbers()}
+	return &vectorField{Index: x, seed: maphash.MakeSeed(), byDoc: ix.newNumbers()}
 }
 
-// take returns the vectors of a document that dies. They are still there, and belong to nobody.
-func (v *vectors) take(n uint32) (ids []uint32) {
-	v.of.each(n, func(id float64) bool { ids = append(ids, uint32(id)); return true })
+// detach disassociates the vectors from a removed document and returns their IDs. They stay in the
+// vector index.
+func (v *vectorField) detach(n uint32) (ids []uint32) {
+	v.byDoc.each(n, func(id float64) bool { ids = append(ids, uint32(id)); return true })
 	for _, id := range ids {
-		v.docs[id] = none
+		v.docs[id] = noDoc
 	}
 	if len(ids) > 1 {
-		v.shared--
+		v.multiVectorDocs--
 	}
-	v.of.unset(n)
+	v.byDoc.unset(n)
 	return ids
 }
 
-// droppedAtOnce is how many vectors of a document are removed from a graph immediately.
-const droppedAtOnce = 2
+// maxSyncVectorDeletes is how many vectors of a document are removed from a graph immediately.
+const maxSyncVectorDeletes = 2
 
-// drop deletes vectors that belong to no document, or leaves that to purge.
-func (v *vectors) drop(ids []uint32) {
+// drop deletes detached vectors. In a graph, it defers all but the first few to purge.
+func (v *vectorField) drop(ids []uint32) {
 	for i, id := range ids {
-		if i == droppedAtOnce && !v.Options().Flat {
+		if i == maxSyncVectorDeletes && !v.Options().Flat {
 			v.dead = append(v.dead, ids[i:]...)
 			return
 		}
@@ -62,8 +64,8 @@ func (v *vectors) drop(ids []uint32) {
 	}
 }
 
-// purge deletes dead vectors until none is left (true) or more returns false.
-func (v *vectors) purge(more func() bool) (done bool) {
+// purge performs deferred deletions until more returns false. It reports whether all are done.
+func (v *vectorField) purge(more func() bool) (done bool) {
 	for n := len(v.dead); n > 0; n-- {
 		v.drop(v.dead[n-1:])
 		if v.dead = v.dead[:n-1]; n > 1 && !more() {
@@ -74,40 +76,40 @@ func (v *vectors) purge(more func() bool) (done bool) {
 	return true
 }
 
-// set gives a document its vectors. Those of before that are equal stay.
-func (v *vectors) set(n uint32, all [][]byte, before []uint32) {
-	bySum := func(id uint32, sum uint64) int { return cmp.Compare(v.sums[id], sum) }
-	slices.SortFunc(before, func(a, b uint32) int { return bySum(a, v.sums[b]) })
+// set stores the vectors of document n, reusing those in oldIDs whose content is unchanged.
+func (v *vectorField) set(n uint32, all [][]byte, oldIDs []uint32) {
+	byHash := func(id uint32, hash uint64) int { return cmp.Compare(v.hashes[id], hash) }
+	slices.SortFunc(oldIDs, func(a, b uint32) int { return byHash(a, v.hashes[b]) })
 	var ids []float64
-	for _, one := range all {
-		sum := maphash.Bytes(v.seed, one)
+	for _, vec := range all {
+		hash := maphash.Bytes(v.seed, vec)
 		var id uint32
-		if at, there := slices.BinarySearchFunc(before, sum, bySum); there {
-			id = before[at]
-			before = slices.Delete(before, at, at+1)
+		if at, ok := slices.BinarySearchFunc(oldIDs, hash, byHash); ok {
+			id = oldIDs[at]
+			oldIDs = slices.Delete(oldIDs, at, at+1)
 		} else {
-			id = v.place()
-			v.Add(id, one)
+			id = v.allocID()
+			v.Add(id, vec)
 		}
-		v.docs[id], v.sums[id] = n, sum
+		v.docs[id], v.hashes[id] = n, hash
 		ids = append(ids, float64(id))
 	}
 	if len(ids) > 1 {
-		v.shared++
+		v.multiVectorDocs++
 	}
-	v.drop(before)
-	v.of.assign(n, ids)
+	v.drop(oldIDs)
+	v.byDoc.assign(n, ids)
 }
 
-// place returns a number for a vector.
-func (v *vectors) place() uint32 {
+// allocID returns an unused vector ID.
+func (v *vectorField) allocID() uint32 {
 	if n := len(v.free); n > 0 {
 		id := v.free[n-1]
 		v.free = v.free[:n-1]
 		return id
 	}
-	v.docs, v.sums = append(v.docs, none), append(v.sums, 0)
+	v.docs, v.hashes = append(v.docs, noDoc), append(v.hashes, 0)
 	return uint32(len(v.docs) - 1)
 }
 
-func (v *vectors) memory() int64 { return v.Index.Memory() + int64(len(v.docs))*12 }
+func (v *vectorField) memory() int64 { return v.Index.Memory() + int64(len(v.docs))*12 }

@@ -8,13 +8,13 @@ import (
 	"time"
 )
 
-// BenchmarkWords looks for frequent and rare words in texts of twelve words. best-ns/op is the quickest search: what
-// other programs do does not count.
+// BenchmarkWords searches 12-word texts for frequent and rare words. best-ns/op is the fastest run,
+// which excludes noise from other processes.
 func BenchmarkWords(b *testing.B) {
 	text := zipf(rand.New(rand.NewPCG(1, 1)), 12)
 	ix := NewIndex(definition(b, "SCHEMA title TEXT"))
 	for i := range 300000 {
-		if err := ix.Put(fmt.Appendf(nil, "doc:%d", i), hashOf(text())); err != nil {
+		if err := ix.Put(fmt.Appendf(nil, "doc:%d", i), hashDoc(text())); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -31,8 +31,8 @@ func BenchmarkWords(b *testing.B) {
 	}
 }
 
-// BenchmarkMemory indexes hashes of five fields with titles of 8, 100 and 1000 words, none like another, and compares what
-// the index takes with the text of their values.
+// BenchmarkMemory reports index size relative to raw text size for distinct five-field hashes with
+// titles of 8, 100 and 1000 words.
 func BenchmarkMemory(b *testing.B) {
 	for _, words := range []int{8, 100, 1000} {
 		b.Run(fmt.Sprint(words), func(b *testing.B) {
@@ -42,7 +42,7 @@ func BenchmarkMemory(b *testing.B) {
 			for range b.N {
 				ix, size := NewIndex(definition(b, "SCHEMA title TEXT city TAG tags TAG price NUMERIC year NUMERIC")), 0
 				for i := range documents {
-					doc := hashOf(text(), "city"+number(500), "a"+number(50)+",b"+number(50), number(100000), fmt.Sprint(1950+rnd.IntN(70)))
+					doc := hashDoc(text(), "city"+number(500), "a"+number(50)+",b"+number(50), number(100000), fmt.Sprint(1950+rnd.IntN(70)))
 					for _, v := range doc.Values {
 						size += len(v.Texts[0])
 					}

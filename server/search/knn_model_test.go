@@ -9,37 +9,37 @@ import (
 	"testing"
 )
 
-// pointDoc is a document with a number and any number of vectors.
+// pointDoc is a document with a numeric field and zero or more 2-D vectors.
 type pointDoc struct {
 	number float64
 	points [][2]float64
 }
 
 func (d pointDoc) distance(q [2]float64) float64 {
-	least := math.Inf(1)
+	best := math.Inf(1)
 	for _, p := range d.points {
-		least = min(least, (p[0]-q[0])*(p[0]-q[0])+(p[1]-q[1])*(p[1]-q[1]))
+		best = min(best, (p[0]-q[0])*(p[0]-q[0])+(p[1]-q[1])*(p[1]-q[1]))
 	}
-	return least
+	return best
 }
 
-// KNN and VECTOR_RANGE return the documents and distances that brute force finds, for documents with
-// several vectors, after updates and deletions, behind filters, and with a graph that lags behind.
+// KNN and VECTOR_RANGE agree with brute force for multi-vector documents, after updates and deletions,
+// with filters, and with vectors not yet inserted into the graph.
 func TestVectorQueriesEqualBruteForce(t *testing.T) {
 	for _, kind := range []string{"FLAT 6 TYPE FLOAT32", "HNSW 8 EF_CONSTRUCTION 30 TYPE FLOAT32", "HNSW 8 EF_CONSTRUCTION 30 TYPE FLOAT64"} {
 		ix := NewIndex(definition(t, "SCHEMA v VECTOR "+kind+" DIM 2 DISTANCE_METRIC L2 n NUMERIC"))
 		rnd, docs := rand.New(rand.NewPCG(3, 4)), map[string]pointDoc{}
 		for step := range 3000 {
 			key := fmt.Sprint(rnd.IntN(2500))
-			d, there := docs[key]
-			if there && rnd.IntN(3) == 0 {
+			d, ok := docs[key]
+			if ok && rnd.IntN(3) == 0 {
 				ix.Delete([]byte(key))
 				delete(docs, key)
 				continue
 			}
 			d.number, d.points = float64(rnd.IntN(100)), d.points[:rnd.IntN(len(d.points)+1)]
 			x, y := rnd.IntN(1000), rnd.IntN(1000)
-			for range rnd.IntN(5) { // near to each other, so that they compete for the same K
+			for range rnd.IntN(5) { // clustered, so that one document's vectors compete for the top k
 				d.points = append(d.points, [2]float64{float64(x + rnd.IntN(3)), float64(y + rnd.IntN(3))})
 			}
 			doc := &Document{Score: 1, Values: []Value{{There: true}, {There: true, Numbers: []float64{d.number}}}}
@@ -50,7 +50,7 @@ func TestVectorQueriesEqualBruteForce(t *testing.T) {
 				t.Fatal(err)
 			}
 			if docs[key] = d; step%100 == 70 {
-				ix.Link(always)
+				ix.Link(neverYield)
 			}
 			if step%50 == 0 {
 				compareVectorQuery(t, ix, docs, rnd)
@@ -90,11 +90,11 @@ func compareVectorQuery(t *testing.T, ix *Index, docs map[string]pointDoc, rnd *
 			s.Hits(func(key []byte, h *Hit) {
 				got = append(got, s.Distances(h)[0].Far)
 				if d := docs[string(key)]; d.number >= below || d.distance(at) != got[len(got)-1] {
-					t.Errorf("%s finds %s, %v, at %v", text, key, d, got[len(got)-1])
+					t.Errorf("%s: unexpected hit %s, %v, at distance %v", text, key, d, got[len(got)-1])
 				}
 			})
 			if !slices.Equal(got, want) || s.Total != len(want) {
-				t.Fatalf("%s, %s among %d:\n%v, not\n%v", ix.Fields[0].Vector.algorithm, text, len(docs), got, want)
+				t.Fatalf("%s, %s over %d documents: got\n%v, want\n%v", ix.Fields[0].Vector.algorithm, text, len(docs), got, want)
 			}
 		}
 	}

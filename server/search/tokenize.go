@@ -29,8 +29,8 @@ import (
 	"github.com/blevesearch/snowballstem/turkish"
 )
 
-// stemmer returns what takes words of a language to their stems; false if there is no such
-// language. Those of Redis without a stemmer here have nil.
+// stemmer returns the Snowball stemmer for a language and reports whether the language is known. The
+// stemmer is nil for languages that Redis accepts but this package cannot stem.
 func stemmer(language string) (stem func(*snowballstem.Env) bool, ok bool) {
 	switch strings.ToLower(language) {
 	case "arabic":
@@ -75,21 +75,21 @@ func stemmer(language string) (stem func(*snowballstem.Env) bool, ok bool) {
 	return nil, false
 }
 
-// IsLanguage reports whether texts may be in a language.
+// IsLanguage reports whether name is a supported language.
 func IsLanguage(name string) bool {
 	_, ok := stemmer(name)
 	return ok
 }
 
 const (
-	// stemLeast is how many letters a word with a stem has at least, stemMost how many bytes at most.
-	stemLeast, stemMost = 4, 64
+	// Words outside these length limits are not stemmed.
+	minStemRunes, maxStemBytes = 4, 64
 )
 
-// stemOf returns the stem of a word in lower case; "" if it has none but itself.
+// stemOf returns the stem of a lowercase word, or "" if stemming leaves it unchanged.
 func stemOf(language string, word []byte) string {
 	stem, _ := stemmer(language)
-	if stem == nil || len(word) > stemMost || !utf8.Valid(word) || utf8.RuneCount(word) < stemLeast {
+	if stem == nil || len(word) > maxStemBytes || !utf8.Valid(word) || utf8.RuneCount(word) < minStemRunes {
 		return ""
 	}
 	env := snowballstem.NewEnv(string(word))
@@ -100,11 +100,11 @@ func stemOf(language string, word []byte) string {
 	return ""
 }
 
-// defaultStopWords are left out of texts and queries, in every language.
+// defaultStopWords are omitted from documents and queries, regardless of language.
 const defaultStopWords = "a is the an and are as at be but by for if in into it no not of on or such that their then there these they this to was will with"
 
-// separates reports whether a byte stands between words. Letters beyond ASCII do not.
-func separates(c byte) bool {
+// isSeparator reports whether c separates words. Non-ASCII bytes never do.
+func isSeparator(c byte) bool {
 	switch {
 	case c <= ' ' || c == 0x7f:
 		return true
@@ -114,19 +114,19 @@ func separates(c byte) bool {
 	return !('0' <= c && c <= '9' || 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z')
 }
 
-// nextWord returns the next word of a text in lower case, appended to buf, and what follows it. The
-// word is empty at the end. A backslash before a separator makes it part of the word.
+// nextWord appends the next word of text, lowercased, to buf and also returns the remaining text. The
+// word is empty at the end of input. A backslash-escaped separator is part of the word.
 func nextWord(buf, text []byte) (word, rest []byte) {
 	at := 0
-	for at < len(text) && separates(text[at]) && !escapes(text[at:]) {
+	for at < len(text) && isSeparator(text[at]) && !startsWithEscape(text[at:]) {
 		at++
 	}
 	word = buf
-	wide := false
+	nonASCII := false
 	for ; at < len(text); at++ {
 		c := text[at]
-		if separates(c) {
-			if !escapes(text[at:]) {
+		if isSeparator(c) {
+			if !startsWithEscape(text[at:]) {
 				break
 			}
 			at++
@@ -135,19 +135,21 @@ func nextWord(buf, text []byte) (word, rest []byte) {
 		if 'A' <= c && c <= 'Z' {
 			c += 'a' - 'A'
 		}
-		wide = wide || c >= 0x80
+		nonASCII = nonASCII || c >= 0x80
 		word = append(word, c)
 	}
-	if wide {
+	if nonASCII {
 		word = append(buf, lower(word[len(buf):])...)
 	}
 	return word, text[at:]
 }
 
-// escapes reports whether text begins with a backslash that has something to protect.
-func escapes(text []byte) bool { return text[0] == '\\' && len(text) > 1 && separates(text[1]) }
+// startsWithEscape reports whether text starts with a backslash-escaped separator.
+func startsWithEscape(text []byte) bool {
+	return text[0] == '\\' && len(text) > 1 && isSeparator(text[1])
+}
 
-// lower returns a text in lower case. It may be the same memory.
+// lower lowercases text. The result may alias text.
 func lower(text []byte) []byte {
 	for _, c := range text {
 		if c >= 0x80 || 'A' <= c && c <= 'Z' {
@@ -157,10 +159,10 @@ func lower(text []byte) []byte {
 	return text
 }
 
-// Normalize returns a text as it is compared with others: in lower case.
+// Normalize lowercases text for comparison.
 func Normalize(text []byte) []byte { return lower(text) }
 
-// FormatNumber writes a number as replies have those that the server has computed.
+// FormatNumber formats a computed number for a reply.
 func FormatNumber(n float64) string {
 	switch {
 	case n != n:
@@ -169,17 +171,16 @@ func FormatNumber(n float64) string {
 		return "inf"
 	case math.IsInf(n, -1):
 		return "-inf"
-	case n == math.Trunc(n) && math.Abs(n) <= 1<<53: // such as a time in milliseconds
+	case n == math.Trunc(n) && math.Abs(n) <= 1<<53: // keep all digits of integers such as timestamps
 		return strconv.FormatInt(int64(n), 10)
 	}
 	return strconv.FormatFloat(n, 'g', 12, 64)
 }
 
-// clip shortens a name to what counts of it.
-func clip(name []byte) []byte { return name[:min(len(name), nameMost)] }
+func truncateTerm(name []byte) []byte { return name[:min(len(name), maxTermBytes)] }
 
-// eachTag visits the tags of a value: what lies between separators, without spaces around it. With
-// separator 0 it is one tag. A tag may be empty.
+// eachTag splits value at separator and visits each tag, trimmed of whitespace. A separator of 0 yields
+// a single tag. Tags may be empty.
 func eachTag(value []byte, separator byte, visit func(tag []byte)) {
 	for more := true; more; {
 		one := value

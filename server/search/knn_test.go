@@ -11,9 +11,9 @@ import (
 	"github.com/vedette-ha/vedette/server/search/vector"
 )
 
-// The nearest that a search finds are those that a look at all vectors finds: all of them without a
-// graph or behind a narrow filter, and nearly all with one.
-func TestNearest(t *testing.T) {
+// Compared with brute force, KNN recall is 100% for FLAT or a selective filter, and at least 95% for a
+// graph search.
+func TestKNNRecall(t *testing.T) {
 	const docs, dim = 3000, 16
 	for _, algorithm := range []string{"FLAT 6", "HNSW 6", "SVS-VAMANA 10 GRAPH_MAX_DEGREE 40 SEARCH_WINDOW_SIZE 100"} {
 		ix := NewIndex(definition(t, "SCHEMA v VECTOR "+algorithm+" TYPE FLOAT32 DIM 16 DISTANCE_METRIC L2 n NUMERIC"))
@@ -28,14 +28,14 @@ func TestNearest(t *testing.T) {
 		for i := range docs * 2 {
 			key, v := fmt.Sprint(i%docs), random()
 			if rnd.IntN(2) == 0 && vectors[key] != nil {
-				v = vectors[key] // only the number changes
+				v = vectors[key] // update the document without changing its vector
 			}
 			doc := &Document{Score: 1, Values: []Value{{There: true, Vectors: [][]byte{v}}, {There: true, Numbers: []float64{float64(i % docs)}}}}
 			if err := ix.Put([]byte(key), doc); err != nil {
 				t.Fatal(err)
 			}
 			vectors[key] = v
-			ix.Link(always)
+			ix.Link(neverYield)
 		}
 		exact, err := vector.New(vector.Options{Dim: dim, Metric: vector.L2, Flat: true})
 		if err != nil {
@@ -45,9 +45,9 @@ func TestNearest(t *testing.T) {
 			exact.Set(uint32(i), vectors[fmt.Sprint(i)])
 		}
 		for _, filter := range []struct {
-			text  string
-			below uint32
-			least int // of the ten, in twenty searches
+			text     string
+			below    uint32
+			minFound int // minimum true neighbors found, out of 20 queries × 10
 		}{{"*", docs, 190}, {"@n:[0 (200]", 200, 200}, {"@n:[0 (2500]", 2500, 190}} {
 			found := 0
 			for range 20 {
@@ -67,15 +67,15 @@ func TestNearest(t *testing.T) {
 					}
 				}
 			}
-			if least := filter.least; found < least || algorithm == "FLAT 6" && found < 200 {
-				t.Errorf("%s, %s: %d of 200", algorithm, filter.text, found)
+			if minFound := filter.minFound; found < minFound || algorithm == "FLAT 6" && found < 200 {
+				t.Errorf("%s, %s: found only %d of 200 true neighbors", algorithm, filter.text, found)
 			}
 		}
 	}
 }
 
-// A search for very many neighbours is done in slices, too, and finds exactly these.
-func TestManyNearest(t *testing.T) {
+// A KNN query with a very large k yields regularly and returns exact results.
+func TestKNNLargeK(t *testing.T) {
 	const docs, k = 8000, 5000
 	ix := NewIndex(definition(t, "SCHEMA v VECTOR HNSW 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2"))
 	for i := range docs {
@@ -94,16 +94,16 @@ func TestManyNearest(t *testing.T) {
 		steps++
 	}
 	if s.Total != k || steps < k/64 {
-		t.Errorf("%d of %d in %d steps", s.Total, k, steps)
+		t.Errorf("found %d of %d neighbors in %d steps", s.Total, k, steps)
 	}
 	s.Hits(func(key []byte, h *Hit) {
 		if i, _ := strconv.Atoi(string(key)); i >= k || float32(s.Distances(h)[0].Far) != float32((i+1)*(i+1)) {
-			t.Fatalf("%s is at %v", key, s.Distances(h)[0].Far)
+			t.Fatalf("unexpected hit %s at distance %v", key, s.Distances(h)[0].Far)
 		}
 	})
 }
 
-// What SVS-VAMANA is told is in force, or refused.
+// Valid SVS-VAMANA options take effect, and invalid ones are rejected.
 func TestVamana(t *testing.T) {
 	const given = "TYPE FLOAT16 DIM 8 DISTANCE_METRIC IP"
 	d := definition(t, "SCHEMA v VECTOR SVS-VAMANA 12 "+given+" GRAPH_MAX_DEGREE 64 COMPRESSION LeanVec4x8 REDUCE 4")
@@ -118,7 +118,7 @@ func TestVamana(t *testing.T) {
 			all = append(all, []byte(word))
 		}
 		if _, err := ParseDefinition(all); err == nil {
-			t.Errorf("%s is taken", bad)
+			t.Errorf("invalid options accepted: %s", bad)
 		}
 	}
 }

@@ -11,24 +11,24 @@ import (
 	"testing"
 )
 
-var twinSeeds = flag.Uint64("twin", 4, "how many seeds TestQueriesFindWhatATwinFinds runs")
+var modelSeeds = flag.Uint64("twin", 4, "number of seeds for TestQueriesMatchModel")
 
-// twin looks through all documents, and knows nothing of indexes.
-type twin struct {
+// model is a reference implementation that evaluates queries by scanning every document.
+type model struct {
 	ix    *Index
 	docs  map[string][]string
 	stems map[string]string
 }
 
-func (w *twin) stem(word string) string {
+func (w *model) stem(word string) string {
 	if _, ok := w.stems[word]; !ok {
 		w.stems[word] = stemOf("english", []byte(word))
 	}
 	return w.stems[word]
 }
 
-func (w *twin) has(n *node, doc []string) bool {
-	any := func(f func(field int, words []string) bool) bool {
+func (w *model) has(n *node, doc []string) bool {
+	anyField := func(f func(field int, words []string) bool) bool {
 		for i, d := range w.ix.Fields {
 			if d.Type == Text && (n.fields == nil || slices.Contains(n.fields, i)) && f(i, w.words(doc[i])) {
 				return true
@@ -36,33 +36,33 @@ func (w *twin) has(n *node, doc []string) bool {
 		}
 		return false
 	}
-	one := func(wanted func(word string) bool) bool {
-		return any(func(_ int, words []string) bool { return slices.ContainsFunc(words, wanted) })
+	anyWord := func(wanted func(word string) bool) bool {
+		return anyField(func(_ int, words []string) bool { return slices.ContainsFunc(words, wanted) })
 	}
 	switch n.op {
 	case opAll, opOptional:
 		return true
 	case opWord:
-		own := w.stem(n.text)
-		return one(func(word string) bool {
-			return word == n.text || !n.plain && (word == own || w.stem(word) == own && own != "" || w.stem(word) == n.text)
+		queryStem := w.stem(n.text)
+		return anyWord(func(word string) bool {
+			return word == n.text || !n.verbatim && (word == queryStem || w.stem(word) == queryStem && queryStem != "" || w.stem(word) == n.text)
 		})
 	case opPrefix:
-		return one(func(word string) bool { return strings.HasPrefix(word, n.text) })
+		return anyWord(func(word string) bool { return strings.HasPrefix(word, n.text) })
 	case opInfix:
-		return one(func(word string) bool { return strings.Contains(word, n.text) })
+		return anyWord(func(word string) bool { return strings.Contains(word, n.text) })
 	case opSuffix:
-		return one(func(word string) bool { return strings.HasSuffix(word, n.text) })
+		return anyWord(func(word string) bool { return strings.HasSuffix(word, n.text) })
 	case opPhrase:
-		return any(func(_ int, words []string) bool {
+		return anyField(func(_ int, words []string) bool {
 			return strings.Contains(" "+strings.Join(words, " ")+" ", " "+n.phrase()+" ")
 		})
 	case opAnd:
-		return !slices.ContainsFunc(n.kids, func(k *node) bool { return !w.has(k, doc) })
+		return !slices.ContainsFunc(n.children, func(k *node) bool { return !w.has(k, doc) })
 	case opOr:
-		return slices.ContainsFunc(n.kids, func(k *node) bool { return w.has(k, doc) })
+		return slices.ContainsFunc(n.children, func(k *node) bool { return w.has(k, doc) })
 	case opNot:
-		return !w.has(n.kids[0], doc)
+		return !w.has(n.children[0], doc)
 	case opTag:
 		return slices.Contains(strings.Split(doc[n.fields[0]], ","), n.text)
 	case opRange:
@@ -74,13 +74,13 @@ func (w *twin) has(n *node, doc []string) bool {
 
 func (n *node) phrase() string {
 	var all []string
-	for _, k := range n.kids {
+	for _, k := range n.children {
 		all = append(all, k.text)
 	}
 	return strings.Join(all, " ")
 }
 
-func (w *twin) words(text string) (all []string) {
+func (w *model) words(text string) (all []string) {
 	for _, word := range strings.Fields(text) {
 		if !w.ix.StopWords[word] {
 			all = append(all, word)
@@ -89,7 +89,7 @@ func (w *twin) words(text string) (all []string) {
 	return all
 }
 
-// randomQuery is one over the fields of the twin.
+// randomQuery generates a query over the model's schema.
 func randomQuery(rnd *rand.Rand, depth int) string {
 	word := func() string { return vocabulary[rnd.IntN(len(vocabulary))] }
 	part := func() string { return randomQuery(rnd, depth-1) }
@@ -135,12 +135,11 @@ func randomQuery(rnd *rand.Rand, depth int) string {
 
 var vocabulary = strings.Fields("run running runs house houses the cat cats dog catalog hopping hop hopes night knight nightly connection connected relate")
 
-// Any query finds what a search through all documents finds, however often it is interrupted, and
-// whatever became of the documents before.
-func TestQueriesFindWhatATwinFinds(t *testing.T) {
-	for seed := range *twinSeeds {
+// Random queries match a full scan after updates and deletions, however often the search yields.
+func TestQueriesMatchModel(t *testing.T) {
+	for seed := range *modelSeeds {
 		rnd := rand.New(rand.NewPCG(seed, 1))
-		w := &twin{NewIndex(definition(t, "SCHEMA title TEXT body TEXT tags TAG price NUMERIC")), map[string][]string{}, map[string]string{}}
+		w := &model{NewIndex(definition(t, "SCHEMA title TEXT body TEXT tags TAG price NUMERIC")), map[string][]string{}, map[string]string{}}
 		text := func() string {
 			words := make([]string, rnd.IntN(8))
 			for i := range words {
@@ -151,7 +150,7 @@ func TestQueriesFindWhatATwinFinds(t *testing.T) {
 		for range 6000 {
 			key := fmt.Sprint("d", rnd.IntN(4000))
 			doc := []string{text(), text(), fmt.Sprintf("t%d,t%d", rnd.IntN(60), rnd.IntN(60)), fmt.Sprint(int(math.Abs(rnd.NormFloat64() * 100)))}
-			if err := w.ix.Put([]byte(key), hashOf(doc...)); err != nil {
+			if err := w.ix.Put([]byte(key), hashDoc(doc...)); err != nil {
 				t.Fatal(err)
 			}
 			w.docs[key] = doc
@@ -160,7 +159,7 @@ func TestQueriesFindWhatATwinFinds(t *testing.T) {
 				delete(w.docs, key)
 			}
 		}
-		for w.ix.Clean(always) {
+		for w.ix.Clean(neverYield) {
 		}
 		for range 60 {
 			w.compare(t, seed, rnd, randomQuery(rnd, 3))
@@ -168,7 +167,7 @@ func TestQueriesFindWhatATwinFinds(t *testing.T) {
 	}
 }
 
-func (w *twin) compare(t *testing.T, seed uint64, rnd *rand.Rand, text string) {
+func (w *model) compare(t *testing.T, seed uint64, rnd *rand.Rand, text string) {
 	t.Helper()
 	q, err := ParseQuery([]byte(text), w.ix, &QueryOptions{Dialect: 2, Slop: -1})
 	if err != nil {
@@ -193,11 +192,11 @@ func (w *twin) compare(t *testing.T, seed uint64, rnd *rand.Rand, text string) {
 	})
 	slices.Sort(got)
 	slices.Sort(want)
-	// Without scores, documents are looked at in another way.
+	// Sorting by a field needs no scores, which exercises the bitmap path.
 	sorted := w.ix.Search(q, Order{Count: rnd.IntN(2) * 5000, By: 3})
 	for !sorted.Step(func() bool { return rnd.IntN(3) > 0 }) {
 	}
-	if found := sorted.hits.n; sorted.Total != len(want) || found != min(len(want), sorted.hits.keep) {
+	if found := sorted.hits.n; sorted.Total != len(want) || found != min(len(want), sorted.hits.limit) {
 		t.Errorf("seed %d, %s: sorted %d documents (total %d), want %d", seed, text, found, sorted.Total, len(want))
 	}
 	if !slices.Equal(got, want) || s.Total != len(want) {

@@ -10,7 +10,7 @@ import (
 
 func mustPut(t *testing.T, ix *Index, key string, values ...string) {
 	t.Helper()
-	if err := ix.Put([]byte(key), hashOf(values...)); err != nil {
+	if err := ix.Put([]byte(key), hashDoc(values...)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -27,24 +27,24 @@ func mustSearch(t *testing.T, ix *Index, text string, o Order) *Search {
 func scoresOf(t *testing.T, ix *Index, text string) map[string]float64 {
 	all := map[string]float64{}
 	s := mustSearch(t, ix, text, Order{Count: 1, By: -1, Each: func(key []byte, h *Hit) { all[string(key)] = h.Score }})
-	for !s.Step(always) {
+	for !s.Step(neverYield) {
 	}
 	return all
 }
 
-// After any updates, deletions and partial cleanings, an index finds and scores like a new one.
-func TestScoresIgnoreHistory(t *testing.T) {
+// After updates, deletions and partial GC, matches and scores equal those of a freshly built index.
+func TestScoresIgnoreDeadDocuments(t *testing.T) {
 	const schema = "SCHEMA t TEXT NOSTEM u TEXT NOSTEM"
 	rnd := rand.New(rand.NewPCG(1, 1))
 	ix, docs := NewIndex(definition(t, schema)), map[string][]string{}
 	text := func() string {
 		return strings.Repeat("red ", rnd.IntN(3)) + []string{"shoe", "hat", "shoe hat"}[rnd.IntN(3)]
 	}
-	for i := range 10 { // dead words, which come first among those of a prefix
+	for i := range 10 { // dead terms that sort first in the expansion of sh*
 		mustPut(t, ix, "gone", fmt.Sprint("sha", i), "-")
 	}
 	ix.Delete([]byte("gone"))
-	for round, changes := range []int{900, 30, 300, 1, maxDeaths + 500, 30, 30, 30, 30} {
+	for round, changes := range []int{900, 30, 300, 1, maxRemovalLog + 500, 30, 30, 30, 30} {
 		for range changes {
 			if key := fmt.Sprint(rnd.IntN(600)); rnd.IntN(8) == 0 {
 				ix.Delete([]byte(key))
@@ -65,7 +65,7 @@ func TestScoresIgnoreHistory(t *testing.T) {
 			got, want := scoresOf(t, ix, query), scoresOf(t, fresh, query)
 			for key := range docs {
 				if math.Abs(got[key]-want[key]) > 1e-9 || len(got) != len(want) {
-					t.Fatalf("round %d, %s: %s has the score %v, and in a new index %v", round, query, key, got[key], want[key])
+					t.Fatalf("round %d, %s: %s has score %v, want %v as in a fresh index", round, query, key, got[key], want[key])
 				}
 			}
 		}
@@ -73,8 +73,8 @@ func TestScoresIgnoreHistory(t *testing.T) {
 	}
 }
 
-// Cleaning frees all terms of dead documents, including stems, and the statistics follow.
-func TestCleaningLeavesNothing(t *testing.T) {
+// GC frees all terms of dead documents, including stems, and updates the statistics.
+func TestGCFreesDeadTerms(t *testing.T) {
 	ix := NewIndex(definition(t, "SCHEMA t TEXT g TAG s GEOSHAPE FLAT"))
 	mustPut(t, ix, "stays", "running runs", "a", "-")
 	before := ix.Stats()
@@ -82,10 +82,10 @@ func TestCleaningLeavesNothing(t *testing.T) {
 		mustPut(t, ix, "changes", fmt.Sprintf("w%[1]dalking w%[1]dalks w%[1]dalks shoes", i), fmt.Sprint(i), "POINT (1 1)")
 	}
 	if st := ix.Stats(); st.Places != 3+2000*6 /* of words, and of all but the first word of a stem */ || st.PlaceBits == 0 || st.Blocks == 0 || st.Words <= before.Words || st.Tags <= before.Tags {
-		t.Errorf("with the documents: %+v", st)
+		t.Errorf("unexpected stats before GC: %+v", st)
 	}
 	ix.Delete([]byte("changes"))
-	for ix.Clean(always) {
+	for ix.Clean(neverYield) {
 	}
 	after := ix.Stats()
 	counts := func(s Stats) string {
@@ -96,7 +96,7 @@ func TestCleaningLeavesNothing(t *testing.T) {
 	}
 }
 
-// Superseded versions stay exactly as long as some snapshot sees them.
+// Superseded versions are retained exactly as long as a snapshot can see them.
 func TestSnapshotsRetainAndRelease(t *testing.T) {
 	ix := NewIndex(definition(t, "SCHEMA t TEXT"))
 	var searches []*Search
@@ -110,13 +110,13 @@ func TestSnapshotsRetainAndRelease(t *testing.T) {
 	}
 	ix.Delete([]byte("0"))
 	for i, s := range searches {
-		for !s.Step(always) {
+		for !s.Step(neverYield) {
 		}
 		if s.o.Snapshot.Close(); s.Total != 9 {
 			t.Errorf("search %d finds %d documents, want 9", i, s.Total)
 		}
 		for ix.Dirty() {
-			ix.Clean(always)
+			ix.Clean(neverYield)
 		}
 		if got, want := len(ix.versions.successor), 10*max(1-i, 0); got != want {
 			t.Errorf("after search %d, %d versions are retained, want %d", i, got, want)
@@ -124,7 +124,8 @@ func TestSnapshotsRetainAndRelease(t *testing.T) {
 	}
 }
 
-// An index that has lost most of its documents is compacted. It stays complete while that runs and writes go on.
+// Deleting most documents triggers compaction. Results stay complete while it runs interleaved with
+// writes.
 func TestCompaction(t *testing.T) {
 	ix, docs := NewIndex(definition(t, "SCHEMA t TEXT NOSTEM")), map[string]string{}
 	defer ix.Close()
@@ -145,12 +146,12 @@ func TestCompaction(t *testing.T) {
 			remove(i)
 		}
 	}
-	for ix.Clean(always) {
+	for ix.Clean(neverYield) {
 	}
 	before, _ := ix.Footprint()
 	steps := 0
 	for ; ix.Compacting(); steps++ {
-		ix.Compact(func() bool { return false }, func(key []byte) *Document { return hashOf(docs[string(key)]) })
+		ix.Compact(func() bool { return false }, func(key []byte) *Document { return hashDoc(docs[string(key)]) })
 		if steps < 100 {
 			put(steps*140%10000, "new")
 			remove(steps * 60 % 10000)
@@ -162,10 +163,10 @@ func TestCompaction(t *testing.T) {
 	old, updated := scoresOf(t, ix, "old"), scoresOf(t, ix, "new")
 	for key, text := range docs {
 		if (old[key] > 0) != strings.HasPrefix(text, "old") || (updated[key] > 0) != strings.HasPrefix(text, "new") {
-			t.Fatalf("%s is not found as %.3s", key, text)
+			t.Fatalf("document %s should match only the query %.3s", key, text)
 		}
 	}
 	if after, _ := ix.Footprint(); ix.Len() != len(docs) || after > before/2 {
-		t.Errorf("%d of %d documents; %d bytes were mapped, and %d are", ix.Len(), len(docs), before, after)
+		t.Errorf("got %d documents, want %d; %d bytes mapped before compaction, %d after", ix.Len(), len(docs), before, after)
 	}
 }
