@@ -22,7 +22,7 @@ func alone(t *testing.T) *bench {
 }
 
 func (b *bench) hello(epoch uint64, master Addr) *bench {
-	return b.step(Hello{At: b.now, ID: "s2", Addr: Addr{"10.0.1.1", 26380}, CurrentEpoch: epoch, Name: "m",
+	return b.step(Hello{At: b.now, ID: "s2", Addr: Addr{Host: "10.0.1.1", Port: 26380}, CurrentEpoch: epoch, Name: "m",
 		Master: master, ConfigEpoch: epoch})
 }
 

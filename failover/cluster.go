@@ -236,7 +236,7 @@ func (b ClusterEnd) apply(a *Agreed, e Command) Result {
 			c.Nodes = append(c.Nodes, r.Addr)
 		}
 	}
-	slices.SortFunc(c.Nodes, Addr.compare)
+	slices.SortFunc(c.Nodes, Addr.Compare)
 	c.Nodes = slices.Compact(c.Nodes)
 	a.Masters = slices.DeleteFunc(a.Masters, func(m Master) bool { return m.Shard != nil && m.Shard.Cluster == b.Name })
 	a.forgetFreed()

@@ -111,7 +111,7 @@ func (m *Machine) confirm(w *watch) {
 func (m *Machine) describesMaster(w *watch) bool {
 	n := w.master
 	return n.heard() && m.speaks(w, n) && !n.infoAsked.Before(w.changedAt) && !n.info.Loading &&
-		(n.info.Role == RoleMaster || w.agreed.led() && m.unconfirmed(w) || m.displaced(w)) && n.info.dataset().Known()
+		(n.info.Role == RoleMaster || w.agreed.led() && m.unconfirmed(w) || m.displaced(w)) && datasetOf(&n.info).Known()
 }
 
 // mayConfirm reports whether it is this sentinel's turn. It is the leader's, unless that may be too old.

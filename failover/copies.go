@@ -15,31 +15,6 @@ import (
 // of them may lead, and the leader answers a client only when all of them have the writes that the
 // answer depends on.
 
-// Copy is a master's data as one server holds them, without a gap since it got them. A server that
-// loses its data comes back as another copy.
-type Copy struct {
-	Addr Addr   `json:"addr"` // of its server: for people, and to recognise an older copy there
-	ID   string `json:"id"`
-}
-
-// String is the copy as data servers write it: host:port=id.
-func (c Copy) String() string { return c.Addr.String() + "=" + c.ID }
-
-// ParseCopy reads what String wrote.
-func ParseCopy(s string) (Copy, bool) {
-	addr, id, ok := strings.Cut(s, "=")
-	a, err := ParseAddr(addr)
-	return Copy{Addr: a, ID: id}, ok && err == nil && IsCopyID(id)
-}
-
-// copyIDMax bounds the name of a copy.
-const copyIDMax = 64
-
-// IsCopyID reports whether s can be the name of a copy.
-func IsCopyID(s string) bool {
-	return s != "" && len(s) <= copyIDMax && strings.Trim(s, "0123456789abcdef") == ""
-}
-
 // Safety is what the log says of a master in no-loss operation.
 type Safety struct {
 	Term    uint64 `json:"term"`            // one up with each choice of a leader

@@ -65,7 +65,7 @@ func reopenAfter(h *health, s *Settings) time.Duration {
 // greet publishes hello through a data node. It skips a server while a manual failover may have
 // paused its writes: PUBLISH would block our link to it.
 func (m *Machine) greet(w *watch, n *node) {
-	if n.probe && !n.filed || w.supervision.standby || n.info.inFailover() {
+	if n.probe && !n.filed || w.supervision.standby || inFailover(&n.info) {
 		return
 	}
 	if c := w.undecided(); c != nil && c.Manual && n == w.master {

@@ -59,7 +59,7 @@ func (m *Machine) infoPeriod(w *watch, n *node) time.Duration {
 	switch {
 	case n == w.master && n.info.Loading && m.unconfirmed(w):
 		return confirmPoll
-	case n.probe, n.info.inFailover(), m.unconfirmed(w), m.now.Sub(n.changed) < youngLink:
+	case n.probe, inFailover(&n.info), m.unconfirmed(w), m.now.Sub(n.changed) < youngLink:
 		return fast
 	case n.infoClass.denies(), n.infoClass == ReplyUnknown:
 		return fast // so that it shows when an operator has mended it
@@ -103,7 +103,7 @@ func (m *Machine) rollCall(ev RollCall) {
 	for _, addr := range ev.Replicas {
 		m.meetReplica(w, addr)
 	}
-	if ev.Info.ReplID != "" && ev.Info.ReplID != n.info.ReplID || ev.Info.inFailover() {
+	if ev.Info.ReplID != "" && ev.Info.ReplID != n.info.ReplID || inFailover(&ev.Info) {
 		m.askInfo(w, n) // a new ID has to be confirmed, and FAILOVER may get stuck
 	}
 	m.sample(w, &ev.Info)
@@ -299,7 +299,7 @@ func (m *Machine) proposeReplicas(w *watch) {
 // ever decided or tried: one that was given up may have promoted its target.
 func (m *Machine) redirect(w *watch, n *node) {
 	if w.agreed.Shard != nil || w.agreed.ConfigEpoch > 0 || w.agreed.Decided || w.agreed.Failed > 0 || w.claim() != nil ||
-		m.restartedAsReplica(w) || w.passive() || w.master.info.handingOver() {
+		m.restartedAsReplica(w) || w.passive() || handingOver(&w.master.info) {
 		return
 	}
 	if n == w.master && n.info.Role == RoleSlave && !n.info.MasterAddr.IsZero() {

@@ -2,8 +2,6 @@ package failover
 
 import (
 	"time"
-
-	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
 // Event is something that happened to this sentinel. At is the time when it is passed to
@@ -323,59 +321,6 @@ const (
 	ReplyNoPerm           // -NOPERM
 	ReplyUnknown          // -ERR unknown command: it is renamed or forbidden there
 )
-
-// Info is what the machine reads of an INFO reply. Missing fields are zero but for
-// Priority, Announced and Written (see there).
-type Info struct {
-	RunID    string
-	Role     Role
-	Replicas []Addr // of slave<N> lines, in order
-
-	MasterAddr     Addr
-	MasterLinkUp   bool
-	Syncing        bool          // it receives the master's data set
-	MasterLinkDown time.Duration // master_link_down_since_seconds; 0 if up
-	Priority       int           // slave_priority; 100 if missing
-	Offset         int64         // slave_repl_offset of a replica
-	MasterOffset   int64         // master_repl_offset
-	Announced      bool          // replica_announced; true if missing
-	FailoverState  string        // master_failover_state, empty if missing
-	Vedette        bool          // vedette_version is there
-	ReplID         string        // master_replid: the history it has
-	ReplID2        string        // master_replid2: the one before, empty if none
-	SecondOffset   int64         // second_repl_offset: the first byte that is not of that one
-	Written        int64         // vedette_written_offset: where the last write ends; -1: it does not say
-	Keys           int64         // in all databases
-	Loaded         int64         // keys that were loaded from a snapshot at its start
-	Forgetful      bool          // after a restart it has its data but another ReplID: an append-only file, or Redis before 7
-	Loading        bool          // a data set is being loaded
-	Indexing       bool          // a search index is incomplete: vedette_indexes_building
-	StartedWithout bool          // its folder used to hold data that it did not find: vedette_started_without
-	DiskError      bool          // the last save or append failed
-	Skipped        int64         // commands of its master's stream that failed there: slave_skipped_commands, unexpected_error_replies
-	NoLoss         Standing
-	Shard          ShardStanding
-
-	Waiting   []Addr          // those of Replicas that have only introduced themselves
-	Acks      []Ack           // of the replicas that are online
-	Dataset   lineage.Dataset // vedette_lineage
-	Discarded lineage.Dataset // vedette_discarded_lineage: what a full synchronization has recently replaced
-	Demoted   lineage.Dataset // vedette_demoted_lineage: what it had when it last stopped being a master
-	Guard     lineage.Guard
-	LastStop  lineage.Stop
-	LastRunID string // of the process before, if that stopped gracefully
-	HasData   bool   // even without keys: function libraries, search indexes or modules
-	Handover  bool   // it is stopping, and waits for a successor
-
-	CertificateExpires time.Time // tls_certificate_expires; zero: it speaks no TLS, or does not say
-	Expiring           int       // grows 30, 7 and 1 days before that time, and then every day; 0: not soon
-}
-
-// Ack is the offset that a replica has acknowledged to its master.
-type Ack struct {
-	Addr   Addr
-	Offset int64
-}
 
 func (e Stopped) when() time.Time         { return e.At }
 func (e HandoverAsked) when() time.Time   { return e.At }

@@ -13,15 +13,6 @@ import (
 // it, so after a failover on either side, or a restart, nothing moves. The source hears of the answer, yes or
 // no, by a newer epoch.
 
-// SlotWish is what a master wants of the log.
-type SlotWish struct {
-	Epoch uint64 // in which it leads
-	To    string // id of the node that is to get slots; empty: it wants a newer epoch, no more
-	Addr  Addr   // where that is
-	Led   uint64 // in which that one leads, 0: it may be new
-	Slots string // as 0-99,200; empty: none yet
-}
-
 // ClusterGive gives slots of a shard to another one. The first one gets a newer epoch in any case, as does
 // the second one if it gets the slots.
 type ClusterGive struct {

@@ -71,7 +71,7 @@ func (n *node) doubtedSince() time.Time { return later(n.reportedAt, n.newsAt) }
 
 // sharesHistory reports whether n has, or had, a history that the master of w had.
 func (w *watch) sharesHistory(n *node) bool {
-	return w.recorded(n.info.dataset()) || n.info.ReplID != "" && slices.Contains(w.replIDs, n.info.ReplID) ||
+	return w.recorded(datasetOf(&n.info)) || n.info.ReplID != "" && slices.Contains(w.replIDs, n.info.ReplID) ||
 		n.info.ReplID2 != "" && slices.Contains(w.replIDs, n.info.ReplID2)
 }
 

@@ -23,9 +23,9 @@ func TestIdentify(t *testing.T) {
 			func(n *node) { n.ownKeys = 100 }, identityStranger, false},
 		{"a former master that restarted twice, with a history nobody knows", Info{Keys: 9, ReplID: "x", ReplID2: "y", Loaded: 9},
 			func(n *node) { n.toldHistory = true }, identityUnsure, true},
-		{"the same with replicas of its own", Info{Keys: 9, ReplID: "x", Replicas: []Addr{{"h", 1}}}, nil, identityStranger, true},
+		{"the same with replicas of its own", Info{Keys: 9, ReplID: "x", Replicas: []Addr{{Host: "h", Port: 1}}}, nil, identityStranger, true},
 		{"nothing in it", Info{ReplID: "x"}, nil, identityUnsure, false},
-		{"nothing in it, and replicas of its own", Info{ReplID: "x", Replicas: []Addr{{"h", 1}}}, nil, identityStranger, false},
+		{"nothing in it, and replicas of its own", Info{ReplID: "x", Replicas: []Addr{{Host: "h", Port: 1}}}, nil, identityStranger, false},
 		{"the master of another set, with our history", Info{Keys: 9, ReplID: "ours"},
 			func(n *node) { n.foreign.set = "theirs" }, identityStranger, false},
 	}
@@ -45,7 +45,7 @@ func TestIdentify(t *testing.T) {
 				b.m.state.History = append(b.m.state.History, Record{Name: "m", Attempt: Attempt{Old: addr2}})
 			}
 			if n.foreign.set != "" {
-				b.step(Hello{At: b.now, ID: "x", Addr: Addr{"h", 2}, Name: n.foreign.set, Master: addr2})
+				b.step(Hello{At: b.now, ID: "x", Addr: Addr{Host: "h", Port: 2}, Name: n.foreign.set, Master: addr2})
 			}
 			if got := b.m.identify(w, n); got != tt.want {
 				t.Errorf("got %d, want %d", got, tt.want)

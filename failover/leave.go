@@ -45,7 +45,7 @@ func (m *Machine) hasLeft(w *watch, n *node) bool {
 		return false // it has lost its files, and is replaced like any other master
 	case is.Role == RoleSlave:
 		other := m.state.shardAt(shard.Cluster, is.MasterAddr)
-		return is.MasterLinkUp && other != "" && other != w.name && !w.recorded(is.dataset()) // else its master has moved there
+		return is.MasterLinkUp && other != "" && other != w.name && !w.recorded(datasetOf(is)) // else its master has moved there
 	case n == w.master:
 		return is.Shard.Alone
 	}

@@ -77,7 +77,7 @@ func TestSharedHistory(t *testing.T) {
 		{"raised", Info{Role: RoleMaster, ReplID: "bbbb", ReplID2: "aaaa", SecondOffset: 4001}, 4000, true},
 		{"of another history", Info{Role: RoleMaster, ReplID: "bbbb", ReplID2: "cccc", SecondOffset: 4001}, 4000, false},
 	} {
-		if has, known := c.info.shared(master); known != c.known || known && has != c.has {
+		if has, known := sharedOffset(&c.info, master); known != c.known || known && has != c.has {
 			t.Errorf("%s: %d, %v", c.name, has, known)
 		}
 	}

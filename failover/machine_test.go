@@ -169,7 +169,7 @@ func TestUnformedThenFormed(t *testing.T) {
 	b := newBench(t, local)
 	b.step(Tick{At: b.now})
 	b.published("+monitor master m 10.0.0.1 6379 quorum 2")
-	b.step(Hello{At: b.now, ID: "s2", Addr: Addr{"10.0.1.2", 26379}, CurrentEpoch: 4, Name: "m",
+	b.step(Hello{At: b.now, ID: "s2", Addr: Addr{Host: "10.0.1.2", Port: 26379}, CurrentEpoch: 4, Name: "m",
 		Master: addr2, ConfigEpoch: 4})
 	b.published(
 		"+sentinel sentinel s2 10.0.1.2 26379 @ m 10.0.0.1 6379",
@@ -253,7 +253,7 @@ func TestForeignSentinelsAreAsked(t *testing.T) {
 	b := newBench(t, nil)
 	b.commit(formed("m", addr1, addr2))
 	b.step(Quorum{At: b.now, Formed: true, Leader: "s1", Voters: []string{"s1", "s2", "s3"}})
-	b.step(Peer{At: b.now, ID: "r1", Addr: Addr{"10.0.1.9", 26379}, Foreign: true, Masters: []string{"m"}})
+	b.step(Peer{At: b.now, ID: "r1", Addr: Addr{Host: "10.0.1.9", Port: 26379}, Foreign: true, Masters: []string{"m"}})
 	b.step(LinkUp{At: b.now, Node: Node{Sentinel: "r1"}})
 	b.step(LinkUp{At: b.now, Node: Node{Master: "m", Addr: addr2}})
 	b.step(PingReply{At: b.now, Node: Node{Master: "m", Addr: addr2}, Reply: ReplyPong})
@@ -273,7 +273,7 @@ func TestForeignSentinelsAreAsked(t *testing.T) {
 func TestMasterDownOfPeersExpires(t *testing.T) {
 	b := newBench(t, nil)
 	b.commit(formed("m", addr1, addr2))
-	b.step(Peer{At: b.now, ID: "s2", Addr: Addr{"10.0.1.9", 26379}, Masters: []string{"m"}})
+	b.step(Peer{At: b.now, ID: "s2", Addr: Addr{Host: "10.0.1.9", Port: 26379}, Masters: []string{"m"}})
 	says := func(of Addr, epoch uint64) {
 		b.step(PeerReport{At: b.now, From: "s2", Master: "m", Addr: of, Epoch: epoch, Down: true})
 	}
@@ -404,14 +404,14 @@ func TestFormerVotersAreForgotten(t *testing.T) {
 }
 
 func TestHostNames(t *testing.T) {
-	master := Addr{"db1.example", 6379}
+	master := Addr{Host: "db1.example", Port: 6379}
 	b := newBench(t, nil)
 	b.commit(formed("m", master))
 	b.step(Resolved{At: b.now, Host: "db1.example", IP: "10.0.0.1"})
 	b.step(Resolved{At: b.now, Host: "db2.example", IP: "10.0.0.2"})
 	node := Node{Master: "m", Addr: master}
 	b.step(LinkUp{At: b.now, Node: node})
-	b.step(InfoReply{At: b.now, Node: node, Info: Info{Role: RoleMaster, Replicas: []Addr{{"db2.example", 6379}}}})
+	b.step(InfoReply{At: b.now, Node: node, Info: Info{Role: RoleMaster, Replicas: []Addr{{Host: "db2.example", Port: 6379}}}})
 	b.step(tickLater(b))
 	b.step(InfoReply{At: b.now, Node: node, Info: Info{Role: RoleMaster, Replicas: []Addr{addr2, addr1}}})
 	if got := len(b.m.Replicas(b.now, "m")); got != 1 {

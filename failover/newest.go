@@ -21,8 +21,8 @@ type holding struct {
 	served    bool // a master that has accepted writes without confirmation
 }
 
-// dataset returns the lineage that an INFO reply describes.
-func (i *Info) dataset() lineage.Dataset {
+// datasetOf returns the lineage that an INFO reply describes.
+func datasetOf(i *Info) lineage.Dataset {
 	d := i.Dataset
 	if !d.Known() {
 		d = lineage.FromInfo(i.ReplID, i.ReplID2, max(i.MasterOffset, i.Offset), i.SecondOffset)
@@ -35,7 +35,7 @@ func (i *Info) dataset() lineage.Dataset {
 }
 
 func (w *watch) holding(n *node) holding {
-	h := holding{Dataset: n.info.dataset(), keys: n.info.Keys,
+	h := holding{Dataset: datasetOf(&n.info), keys: n.info.Keys,
 		member: n.inSync || n.info.Guard == lineage.GuardRefusing, served: n.info.Guard == lineage.GuardUnconfirmed}
 	if l := w.agreed.Lineage; l != nil {
 		h.Chain, h.member = h.Chain.Graft(l.Chain), h.member || n.info.Role == RoleSlave && n.served
@@ -219,7 +219,7 @@ func (m *Machine) rivalry(w *watch, n, other *node) (r rival, is bool) {
 // fedByMaster reports whether n has its data from the process that is master now. It can seem ahead only
 // because it reported later.
 func (m *Machine) fedByMaster(w *watch, n *node) bool {
-	has, master := n.info.dataset(), &w.master.info
+	has, master := datasetOf(&n.info), &w.master.info
 	return master.Role == RoleMaster && (has.Chain.Has(master.ReplID) || m.follows(w, n) && n.info.MasterLinkUp && !w.recorded(has))
 }
 

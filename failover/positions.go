@@ -28,7 +28,7 @@ type sampling struct {
 
 // sample notes the positions in an INFO of the master, if they differ from the recorded ones.
 func (m *Machine) sample(w *watch, info *Info) {
-	l, d := w.agreed.Lineage, info.dataset()
+	l, d := w.agreed.Lineage, datasetOf(info)
 	if l == nil || !m.leads() || w.undecided() != nil || info.Role != RoleMaster || d.Chain.ID() != l.Chain.ID() {
 		return
 	}

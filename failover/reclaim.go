@@ -35,7 +35,7 @@ func (w *watch) aheadOfLog(n *node) bool {
 
 // ofOtherShard reports whether n holds the data of another shard. Shards share a reign, so its term says nothing of w.
 func (w *watch) ofOtherShard(n *node) bool {
-	d := n.info.dataset()
+	d := datasetOf(&n.info)
 	return w.agreed.Shard != nil && w.agreed.Lineage != nil && d.Written > 0 && !w.recorded(d)
 }
 

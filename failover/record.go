@@ -58,9 +58,9 @@ type Candidate struct {
 	Why string `json:"why,omitempty"`
 }
 
-// shared returns up to which offset a server has the stream of master: a replica up to its own offset,
+// sharedOffset returns up to which offset a server has the stream of master: a replica up to its own offset,
 // and a replica that was made a master by hand up to that moment.
-func (i *Info) shared(master *Info) (offset int64, known bool) {
+func sharedOffset(i *Info, master *Info) (offset int64, known bool) {
 	if i.Role != RoleMaster {
 		return i.Offset, true
 	}
@@ -140,7 +140,7 @@ func (m *Machine) candidates(w *watch, c *Attempt) []Candidate {
 		}
 		one := Candidate{Addr: n.id.Addr, RunID: n.runID, Priority: n.info.Priority, Offset: n.info.Offset,
 			Lag: unknownBytes, Why: m.excluded(w, n, c)}
-		if has, ok := n.info.shared(&w.master.info); ok && !n.infoAt.IsZero() && known >= 0 {
+		if has, ok := sharedOffset(&n.info, &w.master.info); ok && !n.infoAt.IsZero() && known >= 0 {
 			one.Lag = max(0, known-has)
 		}
 		out = append(out, one)

@@ -77,7 +77,7 @@ func (m *Machine) wrong(w *watch, n *node) string {
 // was the master before or the replica is stuck in FAILOVER,
 // else failover-timeout as in Redis: an operator may be at work.
 func (m *Machine) patience(w *watch, n *node) time.Duration {
-	if m.wasMaster(w, n.info.MasterAddr) || n.info.handingOver() {
+	if m.wasMaster(w, n.info.MasterAddr) || handingOver(&n.info) {
 		return 0
 	}
 	return w.settings().FailoverTimeout

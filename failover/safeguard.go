@@ -11,22 +11,6 @@ import (
 	"github.com/vedette-ha/vedette/internal/lineage/generation"
 )
 
-// Standing is what a data server says of its part in no-loss operation.
-type Standing struct {
-	Copy    string // which copy of the data it has; empty: it does not know no-loss operation
-	On      bool
-	Leads   bool   // in Term
-	Term    uint64 // the highest it has heard of
-	Version uint64 // of the set, as a leader knows it
-	Set     []Copy // of that version
-	Wish    []Copy // the set that a leader asks for; nil: the one it has
-	Why     string // why copies leave the set with that
-	Stuck   bool   // a leader that cannot answer now, since it waits for copies
-	// Recovered: the copy comes from disk, and has not led or caught up with a leader since.
-	Recovered bool
-	Fenced    bool // and it follows no leader until it is told a term
-}
-
 // freshWish is how old a leader's wish may be when it is put into the log. The leader may have died
 // since, and an old wish could remove the only copies that are left.
 const freshWish = time.Second

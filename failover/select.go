@@ -132,7 +132,7 @@ func (m *Machine) excluded(w *watch, n *node, c *Attempt) string {
 
 // excludedForData returns what is wrong with the data of a replica, empty if nothing is.
 func (m *Machine) excludedForData(w *watch, n *node) string {
-	awaited, recorded := m.awaited(w, n), w.recorded(n.info.dataset())
+	awaited, recorded := m.awaited(w, n), w.recorded(datasetOf(&n.info))
 	switch {
 	case m.leads() && !m.quorum.PreInherit && slices.ContainsFunc(w.nodes, w.aheadOfLog):
 		return diagnosis.UnfitUnverified
@@ -227,7 +227,7 @@ func better(a, b *node) int {
 		-cmp.Compare(a.info.Offset, b.info.Offset),
 		cmp.Compare(a.indexing(), b.indexing()),
 		compareRunID(a.runID, b.runID),
-		a.id.Addr.compare(b.id.Addr), // never equal
+		a.id.Addr.Compare(b.id.Addr), // never equal
 	)
 }
 

@@ -10,19 +10,6 @@ import (
 // What sentinels tell the nodes of a cluster that they lead. Orders name the change that they belong to and
 // an epoch, so those that come late or twice change nothing.
 
-// ShardStanding is what a node says of its part in a cluster that sentinels lead.
-type ShardStanding struct {
-	ID       string // of the node, in the cluster
-	Log      string // the id of the sentinels that it obeys; empty: votes decide
-	Change   uint64 // in which it promised that
-	Epoch    uint64 // in which its shard is led, as far as it knows
-	Alone    bool   // it knows no other node, and has no slots
-	Wish     *SlotWish
-	Question uint64 // what an order to lead has to name: it is not obeyed if it was on its way for long; 0: none is wanted
-
-	NamedOrders bool // it accepts the option NODE in orders
-}
-
 // shardOrder makes n a replica of addr, or the master of its shard if that is zero.
 func (m *Machine) shardOrder(w *watch, n *node, addr Addr) []string {
 	shard := w.agreed.Shard
@@ -66,7 +53,7 @@ func (m *Machine) displaced(w *watch) bool {
 func (m *Machine) adoptFormerReplica(w *watch) {
 	n, shard := w.master, w.agreed.Shard
 	switch {
-	case !m.leads() || !n.sdown.down || !w.recorded(n.info.dataset()) || m.identifyInCluster(w, n) != identityOurs:
+	case !m.leads() || !n.sdown.down || !w.recorded(datasetOf(&n.info)) || m.identifyInCluster(w, n) != identityOurs:
 	case m.comparing(w) || len(m.awaited(w, n)) > 0 || m.lacks(w, n) || m.best(w, nil) != nil:
 	case n.info.Shard.Epoch == shard.Epoch:
 		m.propose(w, ClusterGive{Name: w.name, Epoch: shard.Epoch})
@@ -78,7 +65,7 @@ func (m *Machine) adoptFormerReplica(w *watch) {
 // identifyInCluster identifies a node that these sentinels supervise. Its epoch or its lineage may show that it
 // belongs to another shard.
 func (m *Machine) identifyInCluster(w *watch, n *node) identity {
-	data := n.info.dataset()
+	data := datasetOf(&n.info)
 	for _, other := range m.watches {
 		if s := other.agreed.Shard; other != w && s != nil && s.Cluster == w.agreed.Shard.Cluster &&
 			(s.Epoch == n.info.Shard.Epoch || other.recorded(data) && !w.recorded(data)) {

@@ -13,15 +13,15 @@ import (
 const abortDelay = 2 * time.Second
 
 // handingOver reports whether the server waits for the target of FAILOVER to take over.
-func (i *Info) handingOver() bool { return i.FailoverState == "failover-in-progress" }
+func handingOver(i *Info) bool { return i.FailoverState == "failover-in-progress" }
 
 // inFailover reports whether the server is at any stage of FAILOVER.
-func (i *Info) inFailover() bool { return i.handingOver() || i.FailoverState == "waiting-for-sync" }
+func inFailover(i *Info) bool { return handingOver(i) || i.FailoverState == "waiting-for-sync" }
 
 // stuck reports whether the master has been handing over for limit.
 func (m *Machine) stuck(w *watch, limit time.Duration) bool {
 	n := w.master
-	if !n.info.handingOver() {
+	if !handingOver(&n.info) {
 		return false
 	}
 	due := n.followsAt.Add(limit)
@@ -42,7 +42,7 @@ func (w *watch) stuckAfter() time.Duration { return min(w.settings().DownAfter, 
 
 // stuckAndReplaceable reports whether the master is stuck, and a failover would lose nothing.
 func (m *Machine) stuckAndReplaceable(w *watch) bool {
-	if !w.master.info.handingOver() || w.claim() != nil && !w.master.sdown.down {
+	if !handingOver(&w.master.info) || w.claim() != nil && !w.master.sdown.down {
 		return false
 	}
 	limit := w.stuckAfter()
@@ -73,7 +73,7 @@ func (m *Machine) restoreStuck(w *watch) {
 // abortOrder returns FAILOVER ABORT if n needs it. It must share a transaction with a following REPLICAOF,
 // or the server would acknowledge its blocked writes in between.
 func (w *watch) abortOrder(n *node) [][]string {
-	if !n.info.inFailover() {
+	if !inFailover(&n.info) {
 		return nil
 	}
 	return [][]string{{w.settings().Command("FAILOVER"), "ABORT"}}

@@ -164,7 +164,7 @@ func (m *Machine) ambiguous(w *watch) bool {
 		case !n.heard():
 			silent = true
 		case n.isReplica() && !n.neverSynced() && n.info.Keys > 0:
-			old = old || m.otherHistory(w, n) || !w.recorded(n.info.dataset()) && m.outdated(w, n)
+			old = old || m.otherHistory(w, n) || !w.recorded(datasetOf(&n.info)) && m.outdated(w, n)
 		}
 	}
 	return silent && old

@@ -426,7 +426,7 @@ func (c *cluster) ask(ctx context.Context, at failover.Addr, commands ...[]any) 
 func (s *Sentinel) isMaster(ctx context.Context, m *failover.Master, addr failover.Addr) bool {
 	c := cluster{failover.TendCluster{Name: m.Name, Greeting: failover.Greeting{User: m.Settings.AuthUser, Pass: m.Settings.AuthPass}}, s}
 	replies, err := c.ask(ctx, addr, []any{m.Settings.Command("INFO"), "replication"})
-	return err == nil && info.Map(replies[0].Text())["role"] == "master"
+	return err == nil && info.ParseServer(replies[0].Text(), time.Time{}).Role == info.RoleMaster
 }
 
 // propose puts an entry into the log.

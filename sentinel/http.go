@@ -95,11 +95,11 @@ func (lp *loop) view(w ownFacts) overview.View {
 	return overview.View{
 		Now: time.Now(), Wall: lp.s.opts.Wall, Machine: lp.m, Name: w.name,
 		Facts: func(name string) *diagnosis.Facts { return lp.facts(w, name) },
-		Info: func(n failover.Node) (string, time.Time) {
+		Server: func(n failover.Node) (failover.Info, time.Time) {
 			if l := lp.links[n]; l != nil {
-				return l.info, l.infoAt
+				return l.said, l.infoAt
 			}
-			return "", time.Time{}
+			return failover.Info{}, time.Time{}
 		},
 		Beyond: func(n failover.Node, offset int64) (time.Time, bool) {
 			if l := lp.links[n]; l != nil {

@@ -28,7 +28,7 @@ type nodeLinks struct {
 
 	info   string    // the last INFO, for INFO-CACHE
 	infoAt time.Time // when it came
-	said   diagnosis.Info
+	said   info.Server
 	reason string // the error that the node answered last, or ended the connection with; empty: none
 	noInfo string // the error of the last INFO; empty: none
 	// tlsMismatch is the error of a connection on which only one side spoke TLS; empty: none.
@@ -144,10 +144,10 @@ func (lp *loop) current(l *link.Link) bool {
 }
 
 // keepInfo stores the INFO of a node: the text, and what diagnosis and the dashboard need of it.
-func (lp *loop) keepInfo(node failover.Node, at time.Time, text string, fields []info.Field, said failover.Info) {
+func (lp *loop) keepInfo(node failover.Node, at time.Time, text string, said info.Server) {
 	n := lp.links[node]
 	n.info, n.infoAt = text, at
-	n.said = diagnosis.ReadInfo(fields, lp.s.opts.Wall(at))
+	n.said = said
 	n.past.Add(at, &n.said)
 	if said.Role == failover.RoleMaster && lp.s.settings().HTTPPort != 0 {
 		n.stream.Add(at, said.MasterOffset)

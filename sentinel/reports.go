@@ -138,16 +138,15 @@ func (lp *loop) reply(ev link.Reply, now time.Time) {
 			lp.step(failover.InfoFailed{At: now, Node: node, Reply: classify(last)})
 			return
 		}
-		fields := info.Parse(last.Text())
-		said := lp.usableInfo(fields)
+		said := lp.usableInfo(last.Text(), now)
 		if !said.CertificateExpires.IsZero() {
 			said.Expiring = tlsconfig.Urgency(said.CertificateExpires.Sub(now))
 		}
-		lp.keepInfo(node, now, last.Text(), fields, said)
+		lp.keepInfo(node, now, last.Text(), said)
 		lp.step(failover.InfoReply{At: now, Node: node, Info: said})
 	case rollTag:
 		if last.Err() == nil {
-			said := lp.usableInfo(info.Parse(last.Text()))
+			said := lp.usableInfo(last.Text(), now)
 			lp.step(failover.RollCall{At: now, Node: node, Replicas: said.Replicas, NoLoss: said.NoLoss, Shard: said.Shard, Info: said})
 		}
 	case sendTag:
@@ -162,8 +161,8 @@ func (lp *loop) reply(ev link.Reply, now time.Time) {
 }
 
 // usableInfo returns the INFO of a node, without the replicas whose addresses may not be used.
-func (lp *loop) usableInfo(fields []info.Field) failover.Info {
-	said := parse.Info(fields)
+func (lp *loop) usableInfo(text string, now time.Time) info.Server {
+	said := info.ParseServer(text, lp.s.opts.Wall(now))
 	said.Replicas = slices.DeleteFunc(said.Replicas, func(a failover.Addr) bool { return !lp.s.usable(a.Host) })
 	return said
 }

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-
-	"github.com/vedette-ha/vedette/internal/info"
 )
 
 // DefinitionKind is a kind of state that applications expect on every shard, and that the cluster does not spread.
@@ -22,18 +20,6 @@ const (
 // Definitions holds the content of a node's definitions, by kind and name. A kind that could not be read is absent.
 // An empty content is not compared.
 type Definitions map[DefinitionKind]map[string]string
-
-// LoadedModule is a module that is not built in.
-type LoadedModule struct{ Name, Version string }
-
-func (i *Info) readModule(f info.Field) {
-	if f.Name != "module" {
-		return
-	}
-	if pairs := info.Pairs(f.Value); pairs["state"] != "" {
-		i.Modules = append(i.Modules, LoadedModule{pairs["name"], pairs["ver"]})
-	}
-}
 
 // Difference is a definition that is not the same on all nodes.
 type Difference struct {

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/info"
 )
 
 func kindsAndHealth(c *Cluster) (text string) {
@@ -46,12 +48,12 @@ func TestSilentSupervisors(t *testing.T) {
 	} {
 		c := &Cluster{Via: clusterVia, Up: true, Nodes: ReadNodes(sixNodes(), clusterVia)}
 		heard, partitioned := &c.Nodes[0].Info, &c.Nodes[1].Info
-		heard.Led, heard.Supervision = true, Supervision{Known: true, Confirmed: true}
-		partitioned.Led, partitioned.Supervision = true, Supervision{Known: true}
+		heard.Supervised, heard.Supervision = true, info.Supervision{Known: true, Confirmed: true}
+		partitioned.Supervised, partitioned.Supervision = true, info.Supervision{Known: true}
 		for i, age := range tt.ages {
 			addr := fmt.Sprint("10.0.1.", i, ":26379")
-			heard.Supervision.Sentinels = append(heard.Supervision.Sentinels, HeardSentinel{addr, age * time.Second})
-			partitioned.Supervision.Sentinels = append(partitioned.Supervision.Sentinels, HeardSentinel{addr, 2 * time.Hour})
+			heard.Supervision.Sentinels = append(heard.Supervision.Sentinels, info.Supervisor{addr, age * time.Second})
+			partitioned.Supervision.Sentinels = append(partitioned.Supervision.Sentinels, info.Supervisor{addr, 2 * time.Hour})
 		}
 		if got := kindsAndHealth(c); got != tt.want {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)

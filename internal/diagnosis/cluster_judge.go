@@ -165,7 +165,7 @@ func (j *clusterJudge) successors(n *ClusterNode) (alive []*ClusterNode) {
 // dead is about a master with slots that has failed and was not replaced.
 func (j *clusterJudge) dead(n *ClusterNode, replicas []*ClusterNode) {
 	f := j.say("cluster-master-down", n.Addr, fmt.Sprintf("%s has failed, and with it %d slots: %s.", n.Addr, n.Count(), runs(n.Slots))).so(j.refused())
-	slices.SortStableFunc(replicas, func(a, b *ClusterNode) int { return cmp.Compare(b.Info.Offset, a.Info.Offset) })
+	slices.SortStableFunc(replicas, func(a, b *ClusterNode) int { return cmp.Compare(b.Info.MasterOffset, a.Info.MasterOffset) })
 	switch all := j.c.Replicas(n.ID); {
 	case len(all) == 0:
 		f.help("It has no replica. Start it again. If its data are permanently lost, give its slots to the others, empty", j.fixWithLoss())
@@ -187,7 +187,7 @@ func (j *clusterJudge) dead(n *ClusterNode, replicas []*ClusterNode) {
 
 // led reports whether sentinels decide who leads, and not the votes of the masters.
 func (j *clusterJudge) led() bool {
-	return slices.ContainsFunc(j.c.Nodes, func(n ClusterNode) bool { return n.Info.Led })
+	return slices.ContainsFunc(j.c.Nodes, func(n ClusterNode) bool { return n.Info.Supervised })
 }
 
 // majority reports whether enough masters work to elect a replica.

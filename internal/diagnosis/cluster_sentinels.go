@@ -9,48 +9,20 @@ import (
 	"github.com/vedette-ha/vedette/internal/info"
 )
 
-// Supervision is what a cluster node reports of the sentinels that supervise it.
-type Supervision struct {
-	Known     bool // false for an unsupervised node, and for older versions
-	Confirmed bool // it is a master, and a majority of sentinels has confirmed that recently
-	Sentinels []HeardSentinel
-}
-
-// HeardSentinel is a sentinel that has published a hello message on a node.
-type HeardSentinel struct {
-	Addr string
-	Age  time.Duration // of its last hello
-}
-
 const (
-	// helloTimeout is five times the period of hello messages.
-	helloTimeout = 10 * time.Second
 	// Sentinels drop a dead peer after a minute by default, if minSentinels remain.
 	peerCleanup  = time.Minute
 	minSentinels = 3
 )
 
-// Silent reports whether the sentinel has stopped publishing.
-func (s HeardSentinel) Silent() bool { return s.Age >= helloTimeout }
-
-func (s *Supervision) read(f info.Field) {
-	switch {
-	case f.Name == "cluster_confirmed":
-		s.Known, s.Confirmed = true, f.Value == "1"
-	case f.Numbered("cluster_sentinel"):
-		pairs := info.Pairs(f.Value)
-		s.Sentinels = append(s.Sentinels, HeardSentinel{pairs["addr"], time.Duration(number(pairs["last_hello_ms"])) * time.Millisecond})
-	}
-}
-
 // supervisors reports the sentinels that no node hears, and the lack of a majority.
 func (j *clusterJudge) supervisors() {
-	heard := map[string]HeardSentinel{}
+	heard := map[string]info.Supervisor{}
 	masters, confirmed := 0, false
 	for i := range j.c.Nodes {
 		n := &j.c.Nodes[i]
 		s := &n.Info.Supervision
-		if n.Info.Led && len(n.Slots) > 0 {
+		if n.Info.Supervised && len(n.Slots) > 0 {
 			masters++
 			confirmed = confirmed || s.Confirmed || !s.Known
 		}

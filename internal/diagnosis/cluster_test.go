@@ -98,7 +98,7 @@ func TestAnotherMasterServesNothing(t *testing.T) {
 func TestJudgeClusterOfSentinels(t *testing.T) {
 	judge := func(change ...string) string {
 		c := &Cluster{Via: clusterVia, Up: true, Nodes: ReadNodes(strings.NewReplacer(change...).Replace(sixNodes()), clusterVia)}
-		c.Nodes[0].Info.Led = true
+		c.Nodes[0].Info.Supervised = true
 		return fmt.Sprint(JudgeCluster(c))
 	}
 	if got := judge("0-5460", "0-5460 10923-16383", " 10923-16383\n", "\n"); got != "[]" {

@@ -21,7 +21,7 @@ func Judge(f *Facts) []Finding {
 // Alone returns what is wrong with a server of which no set is known.
 func Alone(at time.Time, s Server) []Finding {
 	who := "The master " + s.Addr
-	if s.Role = s.Info.Role; s.Role == "slave" {
+	if s.Role = s.Info.RoleName(); s.Role == "slave" {
 		who = "The replica " + s.Addr
 	}
 	j := &judge{f: &Facts{At: at, Master: Server{Addr: s.Addr}}, because: map[string]*Finding{}}

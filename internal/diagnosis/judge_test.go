@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/info"
 )
 
 const mb = 1 << 20
@@ -12,7 +14,7 @@ const mb = 1 << 20
 // well is a set in which nothing is wrong, as the sentinel at 10.0.0.1 sees it.
 func well() *Facts {
 	server := func(addr, role string) Server {
-		return Server{Addr: addr, Role: role, Up: true, LinkUp: true, Info: Info{Role: role, GoodReplicas: -1, Policy: "noeviction"}}
+		return Server{Addr: addr, Role: role, Up: true, LinkUp: true, Info: Info{Role: info.ParseRole(role), GoodReplicas: -1, Policy: "noeviction"}}
 	}
 	sentinel := func(addr string) Sentinel { return Sentinel{Addr: addr, Up: true} }
 	f := &Facts{
@@ -109,12 +111,12 @@ func TestCluster(t *testing.T) {
 
 // A server of which no set is known is judged by what it says of itself.
 func TestAlone(t *testing.T) {
-	i := Info{Role: "slave", GoodReplicas: -1, Policy: "noeviction", LinkError: "WRONGPASS invalid username-password pair"}
+	i := Info{Role: info.RoleSlave, GoodReplicas: -1, Policy: "noeviction", LinkError: "WRONGPASS invalid username-password pair"}
 	found := Alone(well().At, Server{Addr: "10.0.0.2:6379", Up: true, Info: i})
 	if len(found) != 1 || found[0].Kind != "masterauth" || found[0].Commands[0] != "vedette cli -h 10.0.0.2 -p 6379 CONFIG SET masterauth PASSWORD" {
 		t.Errorf("%+v", found)
 	}
-	i.Role, i.LinkError, i.MemoryMax, i.MemoryCounted = "master", "", 100*mb, 100*mb
+	i.Role, i.LinkError, i.MemoryMax, i.MemoryCounted = info.RoleMaster, "", 100*mb, 100*mb
 	if found = Alone(well().At, Server{Addr: "10.0.0.2:6379", Up: true, Info: i}); len(found) != 1 || found[0].Kind != "memory-full" {
 		t.Errorf("%+v", found)
 	}
@@ -275,7 +277,7 @@ func ofMasters() []staged {
 		}, kind: "forming", cause: "The sentinels have not formed a cluster yet. The master refuses somebody's password",
 			help: "vedette cli -h HOST -p 26379 SENTINEL SET m auth-pass PASSWORD"},
 		{name: "the same, and the others are on its machine", edit: func(f *Facts) {
-			f.Undecided.Code, f.Master.Trend.BadLogins, f.Master.Info.BadLoginFrom, f.Sentinels = Forming, 90, "127.0.0.1", f.Sentinels[:1]
+			f.Undecided.Code, f.Master.Trend.BadLogins, f.Master.Info.AuthFailureHost, f.Sentinels = Forming, 90, "127.0.0.1", f.Sentinels[:1]
 		}, kind: "forming", cause: "The sentinels have not formed a cluster yet. The master refuses somebody's password",
 			help: "vedette cli -h 10.0.0.1 -p PORT SENTINEL SET m auth-pass PASSWORD"},
 		{name: "maxmemory without a policy", edit: func(f *Facts) {
@@ -329,27 +331,27 @@ func ofMasters() []staged {
 		{name: "too few replicas for writes", edit: func(f *Facts) { f.Master.Info.GoodReplicas = 0 },
 			kind: "few-replicas", cause: "The master 10.0.0.1:6379 refuses writes with NOREPLICAS", help: "CONFIG SET min-replicas-to-write 0"},
 		{name: "a replica of a replica does not count for writes", edit: func(f *Facts) {
-			f.Master.Info.GoodReplicas, f.Master.Info.NeedReplicas, f.Replicas[1].Follows = 1, 2, "10.0.0.2:6379"
+			f.Master.Info.GoodReplicas, f.Master.Info.MinReplicas, f.Replicas[1].Follows = 1, 2, "10.0.0.2:6379"
 		}, kind: "elsewhere", cause: "The replica 10.0.0.3:6379 follows 10.0.0.2:6379, which is not the master", help: "vedette cli -h 10.0.0.3 -p 6379 REPLICAOF 10.0.0.1 6379"},
-		{name: "one replica less than writes ask for", edit: func(f *Facts) { f.Master.Info.GoodReplicas, f.Master.Info.NeedReplicas = 2, 3 },
+		{name: "one replica less than writes ask for", edit: func(f *Facts) { f.Master.Info.GoodReplicas, f.Master.Info.MinReplicas = 2, 3 },
 			kind: "few-replicas", cause: "The master 10.0.0.1:6379 refuses writes with NOREPLICAS: min-replicas-to-write asks for more", help: "CONFIG SET min-replicas-to-write 2"},
 		{name: "a Redis refuses writes for want of replicas", edit: func(f *Facts) { f.Master.Info.GoodReplicas, f.Master.Trend.Lonely = 1, 9 },
 			kind: "few-replicas", cause: "The master 10.0.0.1:6379 refuses writes with NOREPLICAS", help: "CONFIG SET min-replicas-to-write 1"},
-		{name: "a new replica on a machine that is known", edit: func(f *Facts) { f.Master.Trend.BadLogins, f.Master.Info.BadLoginFrom = 60, "10.0.0.7" },
+		{name: "a new replica on a machine that is known", edit: func(f *Facts) { f.Master.Trend.BadLogins, f.Master.Info.AuthFailureHost = 60, "10.0.0.7" },
 			kind: "logins", cause: "The master 10.0.0.1:6379 refuses the password that somebody on 10.0.0.7 sends",
 			help: "vedette cli -h 10.0.0.7 -p 6379 CONFIG SET masterauth PASSWORD"},
 		{name: "a sentinel that never got in", edit: func(f *Facts) {
-			f.Master.Trend.BadLogins, f.Master.Info.BadLoginFrom, f.Sentinels = 60, "10.0.0.3", f.Sentinels[:2]
+			f.Master.Trend.BadLogins, f.Master.Info.AuthFailureHost, f.Sentinels = 60, "10.0.0.3", f.Sentinels[:2]
 		}, kind: "logins", cause: "The master 10.0.0.1:6379 refuses the password that somebody on 10.0.0.3 sends",
 			help: "vedette cli -h 10.0.0.3 -p 26379 SENTINEL SET m auth-pass PASSWORD"},
-		{name: "an application on the master's machine with an old password", edit: func(f *Facts) { f.Master.Trend.BadLogins, f.Master.Info.BadLoginFrom = 60, "127.0.0.1" },
+		{name: "an application on the master's machine with an old password", edit: func(f *Facts) { f.Master.Trend.BadLogins, f.Master.Info.AuthFailureHost = 60, "127.0.0.1" },
 			kind: "logins", cause: "The master 10.0.0.1:6379 refuses the password that somebody on 10.0.0.1 sends", help: "ACL LOG 1"},
 		{name: "a limit above the machine's memory", edit: func(f *Facts) { f.Master.Info.MemoryMax, f.Master.Info.MemorySystem = 900*mb, 100*mb },
 			kind: "machine-full", cause: "The master 10.0.0.1:6379 has a maxmemory of 900 MB, and its machine has 100 MB", help: "CONFIG SET maxmemory 50mb", hint: true},
 		{name: "a new replica that never got in", edit: func(f *Facts) { f.Master.Trend.BadLogins = 60 },
 			kind: "logins", cause: "The master 10.0.0.1:6379 refuses somebody's password again and again", help: "vedette cli -h 10.0.0.1 -p 6379 ACL LOG 1"},
 		{name: "the only replica never got in", edit: func(f *Facts) {
-			f.Master.Trend.BadLogins, f.Master.Info.BadLoginFrom, f.Replicas, f.Next = 60, "10.0.0.7", nil, ""
+			f.Master.Trend.BadLogins, f.Master.Info.AuthFailureHost, f.Replicas, f.Next = 60, "10.0.0.7", nil, ""
 		}, kind: "logins", cause: "The master 10.0.0.1:6379 refuses the password that somebody on 10.0.0.7 sends",
 			help: "vedette cli -h 10.0.0.7 -p PORT CONFIG SET masterauth PASSWORD", then: "It has no replica that could take its place."},
 		{name: "a limit far below the data", edit: func(f *Facts) {
@@ -394,14 +396,14 @@ func ofReplicas() []staged {
 		}, kind: "other-set", cause: "The replica 10.0.0.2:6379 follows 10.0.0.9:6379, the master of another set, cache", help: "REPLICAOF 10.0.0.1 6379"},
 		{name: "a shard of a Redis Cluster without a replica", edit: func(f *Facts) {
 			f.Name, f.Cluster, f.Replicas, f.Next = "m/1", "m", nil, ""
-			f.Master.Info.Cluster, f.Master.Info.Led = true, true
+			f.Master.Info.Cluster, f.Master.Info.Supervised = true, true
 		}, kind: "no-replica", cause: "The master 10.0.0.1:6379 has no replica", help: "server one: vedette cluster add --replica 10.0.0.1:6379 HOST:PORT"},
 		{name: "a node of a Redis Cluster that votes", edit: func(f *Facts) { f.Master.Info.Cluster = true },
 			kind: "cluster", cause: "The master 10.0.0.1:6379 is a node of a Redis Cluster", help: "no slot is being moved"},
-		{name: "a node of a Redis Cluster that obeys others", edit: func(f *Facts) { f.Master.Info.Cluster, f.Master.Info.Led = true, true },
+		{name: "a node of a Redis Cluster that obeys others", edit: func(f *Facts) { f.Master.Info.Cluster, f.Master.Info.Supervised = true, true },
 			kind: "cluster", cause: "The master 10.0.0.1:6379 is a node of a Redis Cluster", help: "run vedette cluster free"},
 		{name: "a replica in a Redis Cluster whose data differ", edit: func(f *Facts) {
-			f.Name, f.Cluster, f.Replicas[0].Info.Skipped = "m/1", "m", 3
+			f.Name, f.Cluster, f.Replicas[0].Info.SkippedCommands = "m/1", "m", 3
 			f.Master.Info.Cluster, f.Replicas[0].Info.Cluster = true, true // it has just joined: nobody leads it yet
 		}, kind: "differs", cause: "The replica 10.0.0.2:6379 could not execute 3 commands",
 			help: "full sync: vedette cluster remove 10.0.0.2:6379; vedette cluster add --replica 10.0.0.1:6379 10.0.0.2:6379"},
@@ -412,14 +414,14 @@ func ofReplicas() []staged {
 		{name: "the master's certificate expired, and a replica restarted", edit: func(f *Facts) {
 			r := &f.Replicas[0]
 			r.LinkUp, r.LinkDown, r.Unfit, r.Info.LinkError = false, -1, "never in sync", "its TLS certificate expired on 2026-12-23 00:00:00"
-			f.Master.Info.Expires = f.At.Add(-24 * time.Hour)
+			f.Master.Info.CertificateExpires = f.At.Add(-24 * time.Hour)
 		}, kind: "certificate", cause: "The master 10.0.0.1:6379 has a TLS certificate that expired on", help: "Replace the files"},
 		{name: "clients write to a replica", edit: func(f *Facts) { f.Replicas[0].Trend.Misled = 200 },
 			kind: "misled", cause: "Clients write to the replica 10.0.0.2:6379", help: "GET-MASTER-ADDR-BY-NAME m"},
 		{name: "the master is about to send its data", edit: func(f *Facts) {
 			r := &f.Replicas[0]
 			r.LinkUp, r.LinkDown, r.Unfit = false, 3*time.Second, "never in sync"
-			f.Master.Info.Replicas = map[string]Following{"10.0.0.2:6379": {}}
+			f.Master.Info.ReplicaLinks = map[string]info.ReplicaLink{"10.0.0.2:6379": {}}
 		}, kind: "syncing", cause: "The replica 10.0.0.2:6379 waits for the master's data", help: "Wait"},
 		{name: "a replica may hold less than its master", edit: func(f *Facts) {
 			i := &f.Replicas[0].Info
@@ -439,13 +441,13 @@ func ofReplicas() []staged {
 			f.Master.Trend.FullSyncs, f.Replicas[0].Trouble, f.Replicas[0].Info.SaveFailed = 30, "disk_error", "append-only file"
 		}, kind: "disk", cause: "The replica 10.0.0.2:6379 cannot write its append-only file", help: "Make room"},
 		{name: "a replica far behind", edit: func(f *Facts) {
-			f.Master.Info.Offset = 60 * mb
-			f.Master.Info.Replicas = map[string]Following{"10.0.0.2:6379": {Offset: 7 * mb, Online: true}}
+			f.Master.Info.MasterOffset = 60 * mb
+			f.Master.Info.ReplicaLinks = map[string]info.ReplicaLink{"10.0.0.2:6379": {Offset: 7 * mb, Online: true}}
 		},
 			kind: "lags", cause: "The replica 10.0.0.2:6379 is 53 MB behind", help: "network", then: "If the master dies now, that is lost."},
 		{name: "a replica far behind, and another one in front", edit: func(f *Facts) {
-			f.Master.Info.Offset = 60 * mb
-			f.Master.Info.Replicas = map[string]Following{"10.0.0.3:6379": {Offset: 7 * mb, Online: true}}
+			f.Master.Info.MasterOffset = 60 * mb
+			f.Master.Info.ReplicaLinks = map[string]info.ReplicaLink{"10.0.0.3:6379": {Offset: 7 * mb, Online: true}}
 		},
 			kind: "lags", cause: "The replica 10.0.0.3:6379 is 53 MB behind", help: "network", then: "What clients read there is old."},
 		{name: "the disk of a replica is full", edit: func(f *Facts) { f.Replicas[0].Trouble = "disk_error" },

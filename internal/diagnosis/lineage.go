@@ -29,12 +29,12 @@ const (
 func (s *Server) rolledBack() bool { return s.Trouble == "stale" || s.Trouble == "empty" }
 
 // Diverged reports whether a replica failed or skipped a write of its master.
-func (s *Server) Diverged() bool { return s.Unfit == UnfitDiverged || s.Info.failedWrites() > 0 }
+func (s *Server) Diverged() bool { return s.Unfit == UnfitDiverged || failedWrites(&s.Info) > 0 }
 
 // failedWrites returns how many commands of its master a replica could not execute.
-func (i *Info) failedWrites() int64 {
-	if i.Vedette || i.Skipped > 0 {
-		return i.Skipped
+func failedWrites(i *Info) int64 {
+	if i.Vedette || i.SkippedCommands > 0 {
+		return i.SkippedCommands
 	}
 	return i.UnexpectedErrors
 }
@@ -134,7 +134,7 @@ func (j *judge) refusingAdvice(s *Server) string {
 // diverged reports a replica for which [Server.Diverged] holds.
 func (j *judge) diverged(s *Server, who string) {
 	f := j.say("differs", s.Addr, who+" has diverged from its master.")
-	if n := s.Info.failedWrites(); n > 0 {
+	if n := failedWrites(&s.Info); n > 0 {
 		f.Cause = fmt.Sprintf("%s could not execute %s of its master: its data differ.", who, plural.Count(int(n), "command"))
 	}
 	switch {
@@ -142,7 +142,7 @@ func (j *judge) diverged(s *Server, who string) {
 		f.help("Its log file names the commands. Do not resynchronize it until the set has a working master.")
 	case s.Info.Guard != "":
 		f.help("It resynchronizes automatically, with backoff. If this recurs, stop using the commands named in its log file, or install the master's version.")
-	case s.Info.Vedette || s.Info.Skipped > 0: // a version that does not resynchronize automatically
+	case s.Info.Vedette || s.Info.SkippedCommands > 0: // a version that does not resynchronize automatically
 		f.help("Its log file names the commands. Install the master's version, then force a full sync", j.anew(s.Addr)...)
 	default:
 		f.help("Remove the cause named in its log file, such as JSON keys that it cannot hold. Then force a full sync, and reset unexpected_error_replies",

@@ -49,11 +49,11 @@ func (j *judge) says(s *Server, who string) {
 			f.help("This tool is refused, too, until one goes. On that machine, ss -tn names those who have many: end one of them. Then", raise)
 		}
 	}
-	if i.Handover != "" {
-		j.say("handover", s.Addr, fmt.Sprintf("%s hands over by a FAILOVER that somebody sent it: %s.", who, i.Handover)).so("Writes wait.").
+	if i.FailoverStage() != "" {
+		j.say("handover", s.Addr, fmt.Sprintf("%s hands over by a FAILOVER that somebody sent it: %s.", who, i.FailoverStage())).so("Writes wait.").
 			help("If it does not end", at(s.Addr, "FAILOVER ABORT"))
 	}
-	if i.Paused > silentLeast && i.Handover == "" && j.f.Running == nil {
+	if i.Paused > silentLeast && i.FailoverStage() == "" && j.f.Running == nil {
 		what := "Writes wait."
 		if i.PausedAll {
 			what = "All commands wait."
@@ -62,11 +62,11 @@ func (j *judge) says(s *Server, who string) {
 			help("To end that", at(s.Addr, "CLIENT UNPAUSE"))
 	}
 	if i.Cluster && j.f.Cluster == "" && s.Addr == j.f.Master.Addr {
-		j.notLed(s, who, i.Led)
+		j.notLed(s, who, i.Supervised)
 	}
-	j.expires(s.Addr, who, i.Expires)
-	if off := max(i.Clock, -i.Clock); off >= clockLeast {
-		j.clock(s.Addr, who, i.Clock)
+	j.expires(s.Addr, who, i.CertificateExpires)
+	if off := max(i.ClockSkew, -i.ClockSkew); off >= clockLeast {
+		j.clock(s.Addr, who, i.ClockSkew)
 	}
 	j.trends(s, who)
 	j.flaps(s, who)
@@ -111,9 +111,9 @@ func (j *judge) lockedOut(s *Server, who string) {
 func (j *judge) memory(s *Server, who string) {
 	i := &s.Info
 	// Only these policies let keys go that have no time to live.
-	evicts := len(i.Policy) > 7 && i.Policy[:7] == "allkeys" || i.Policy != "noeviction" && i.Policy != "" && i.Expiring > 0
+	evicts := len(i.Policy) > 7 && i.Policy[:7] == "allkeys" || i.Policy != "noeviction" && i.Policy != "" && i.VolatileKeys > 0
 	switch {
-	case i.Role == "slave" && i.MemoryMax > 0 && i.MemoryCounted >= i.MemoryMax: // the limit counts for masters
+	case i.Role == info.RoleSlave && i.MemoryMax > 0 && i.MemoryCounted >= i.MemoryMax: // the limit counts for masters
 		j.smaller(s, who, evicts)
 	case i.MemoryMax > 0 && !evicts && i.Policy != "" && i.MemoryCounted >= i.MemoryMax*99/100:
 		why := "maxmemory-policy " + i.Policy + " lets no key go"
@@ -248,7 +248,7 @@ func (j *judge) fills(s *Server, who string) {
 // lacksReplicas reports whether a master refuses writes because too few replicas follow it.
 func (s *Server) lacksReplicas() bool {
 	i := &s.Info
-	return i.GoodReplicas == 0 || i.GoodReplicas > 0 && (i.GoodReplicas < i.NeedReplicas || s.Trend.Lonely > 0)
+	return i.GoodReplicas == 0 || i.GoodReplicas > 0 && (i.GoodReplicas < i.MinReplicas || s.Trend.Lonely > 0)
 }
 
 // fewReplicas is about such a master. A replica that is away is the cause.
@@ -304,10 +304,10 @@ func (j *judge) refusesLogins(s *Server, who string) {
 
 // badLoginFrom returns the machine whose password was refused last; empty: the server does not say.
 func (s *Server) badLoginFrom() string {
-	if net.ParseIP(s.Info.BadLoginFrom).IsLoopback() {
+	if net.ParseIP(s.Info.AuthFailureHost).IsLoopback() {
 		return hostOf(s.Addr)
 	}
-	return s.Info.BadLoginFrom
+	return s.Info.AuthFailureHost
 }
 
 // onMachine reports whether a sentinel, and whether a server of the set, is on a machine.
@@ -320,8 +320,8 @@ func (j *judge) onMachine(host string) (sentinel, server bool) {
 // follows is about how a replica keeps up with its master.
 func (j *judge) follows(s *Server, who string) {
 	m := &j.f.Master
-	heard, listed := m.Info.Replicas[s.Addr]
-	lacks := m.Info.Offset - heard.Offset
+	heard, listed := m.Info.ReplicaLinks[s.Addr]
+	lacks := m.Info.MasterOffset - heard.Offset
 	switch {
 	case s.MovedTo != "":
 		j.say("other-set", s.Addr, fmt.Sprintf("%s follows %s, the master of another set, %s.", who, s.Follows, s.MovedTo)).
@@ -337,8 +337,8 @@ func (j *judge) follows(s *Server, who string) {
 		j.say("syncing", s.Addr, who+" waits for the master's data, which the master is about to send.").help("Wait until it has them.")
 	case !s.LinkUp && s.LinkDown != 0 && m.Up && !m.Down:
 		j.unlinked(s, who)
-	case listed && heard.Online && heard.Heard > heardLeast:
-		j.say("unheard", s.Addr, fmt.Sprintf("The master has not heard from the replica %s for %s.", s.Addr, Span(heard.Heard))).
+	case listed && heard.Online && heard.AckAge > heardLeast:
+		j.say("unheard", s.Addr, fmt.Sprintf("The master has not heard from the replica %s for %s.", s.Addr, Span(heard.AckAge))).
 			help("Look at its load and the network between them.")
 	case listed && heard.Online && lacks > lagLeast:
 		f := j.say("lags", s.Addr, fmt.Sprintf("%s is %s behind its master.", who, Size(lacks))).

@@ -61,7 +61,7 @@ type counters struct{ fullSyncs, resumed, cuts, rejected, slow, logins, misled, 
 
 // Add notes an INFO.
 func (p *Past) Add(at time.Time, i *Info) {
-	is := counters{i.FullSyncs, i.Resumed, i.Cuts, i.Rejected, i.SlowFlushes, i.BadLogins, i.Misled, i.Lonely}
+	is := counters{i.FullSyncs, i.PartialSyncs, i.BufferDisconnects, i.Rejected, i.DelayedFsyncs, i.AuthFailures, i.ReadOnlyErrors, i.NoReplicasErrors}
 	if p.runID != i.RunID { // its counters began anew
 		if p.runID != "" {
 			copy(p.restarts[1:], p.restarts[:])
@@ -99,8 +99,8 @@ func (p *Past) Trend(at time.Time, i *Info) (t Trend) {
 		return t
 	}
 	then := &p.long.older.was
-	t.FullSyncs, t.Cuts, t.Rejected = i.FullSyncs-then.fullSyncs, i.Cuts-then.cuts, i.Rejected-then.rejected
-	t.Resumed, t.SlowFlushes = i.Resumed-then.resumed, i.SlowFlushes-then.slow
+	t.FullSyncs, t.Cuts, t.Rejected = i.FullSyncs-then.fullSyncs, i.BufferDisconnects-then.cuts, i.Rejected-then.rejected
+	t.Resumed, t.SlowFlushes = i.PartialSyncs-then.resumed, i.DelayedFsyncs-then.slow
 	for k, n := range [...]*int64{&t.FullSyncs, &t.Cuts, &t.Rejected, &t.Resumed, &t.SlowFlushes} {
 		// It has ended if it did not happen for much longer than it took from one time to the next.
 		if *n > 0 && at.Sub(p.counted[k]) > overAfter+2*at.Sub(p.long.older.at)/time.Duration(*n) {
@@ -108,7 +108,7 @@ func (p *Past) Trend(at time.Time, i *Info) (t Trend) {
 		}
 	}
 	then = &p.lately.older.was
-	t.BadLogins, t.Misled, t.Lonely = i.BadLogins-then.logins, i.Misled-then.misled, i.Lonely-then.lonely
+	t.BadLogins, t.Misled, t.Lonely = i.AuthFailures-then.logins, i.ReadOnlyErrors-then.misled, i.NoReplicasErrors-then.lonely
 	for i, n := range [...]*int64{&t.BadLogins, &t.Misled, &t.Lonely} {
 		if at.Sub(p.grew[i]) > overAfter {
 			*n = 0 // it has ended

@@ -3,6 +3,8 @@ package diagnosis
 import (
 	"testing"
 	"time"
+
+	"github.com/vedette-ha/vedette/internal/info"
 )
 
 // A disk that fills is noticed within a minute, and one that has room for long is not called full
@@ -11,7 +13,7 @@ func TestDiskFills(t *testing.T) {
 	start := time.Date(2026, 12, 24, 3, 0, 0, 0, time.UTC)
 	var p Past
 	left := func(after time.Duration, free int64) time.Duration {
-		i := Info{RunID: "a", Role: "master", DiskFree: free}
+		i := Info{RunID: "a", Role: info.RoleMaster, DiskFree: free}
 		p.Add(start.Add(after), &i)
 		return p.Trend(start.Add(after), &i).DiskFullIn
 	}
@@ -62,7 +64,7 @@ func TestTrendsEnd(t *testing.T) {
 	var p Past
 	look := func(logins int64) int64 {
 		at = at.Add(time.Second)
-		i := Info{RunID: "a", BadLogins: logins}
+		i := Info{RunID: "a", AuthFailures: logins}
 		p.Add(at, &i)
 		return p.Trend(at, &i).BadLogins
 	}

@@ -1,11 +1,14 @@
 package overview
 
 import (
+	"cmp"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/vedette-ha/vedette/failover"
 	"github.com/vedette-ha/vedette/internal/diagnosis"
+	"github.com/vedette-ha/vedette/internal/info"
 )
 
 // View is what the sentinel's loop has in hand.
@@ -13,7 +16,11 @@ type View struct {
 	Now     time.Time
 	Wall    func(time.Time) time.Time // see [failover.Config]
 	Machine *failover.Machine
-	// Info returns the last INFO of a node and when it came; "" for none.
+	// Server returns a node's last INFO reply and when it arrived, or zero values if there is none.
+	Server func(failover.Node) (failover.Info, time.Time)
+	// Info returns the text of that reply. It is used only if Server is nil.
+	//
+	// Deprecated: Set Server.
 	Info func(failover.Node) (text string, at time.Time)
 	// Beyond says when a master's stream was longer than an offset; see [Offsets].
 	Beyond func(master failover.Node, offset int64) (at time.Time, ok bool)
@@ -31,8 +38,7 @@ func (v View) Master(name string) (Master, bool) {
 	}
 	usable, known := v.Machine.Usable(name)
 	facts := v.Facts(name)
-	text, at := v.Info(m.Node)
-	said := parse(text)
+	said, at := v.server(m.Node)
 	out := Master{
 		Name: name, Addr: m.Addr.String(), Flags: m.Flags, ConfigEpoch: m.ConfigEpoch,
 		Node: v.node(m.InstanceView, said, at), DownAfter: m.Settings.DownAfter.Seconds(),
@@ -83,19 +89,31 @@ func statusOf(o *Master, m failover.MasterView) Status {
 	return StatusOK
 }
 
-func (v View) node(i failover.InstanceView, s said, at time.Time) Node {
+func (v View) server(n failover.Node) (*info.Server, time.Time) {
+	if v.Server == nil {
+		text, at := v.Info(n)
+		return new(info.ParseServer(text, time.Time{})), at
+	}
+	s, at := v.Server(n)
+	return &s, at
+}
+
+func (v View) node(i failover.InstanceView, s *info.Server, at time.Time) Node {
 	n := Node{Up: !i.SDown && !strings.Contains(","+i.Flags+",", ",disconnected,"), Trouble: string(i.Trouble),
-		Version: s.version, Clients: s.clients, Ops: s.ops, Memory: s.memory, Offset: s.offset, InfoFrom: -1}
+		Version: s.Version, Clients: -1, Ops: -1, Memory: cmp.Or(s.Memory, -1), Offset: -1, InfoFrom: -1}
+	if s.Known() {
+		n.Clients, n.Ops, n.Offset = s.Load.Clients, s.Load.OpsPerSecond, s.MasterOffset
+	}
 	if !at.IsZero() {
 		n.InfoFrom = v.Now.Sub(at).Milliseconds()
 	}
 	return n
 }
 
-func (v View) replica(m failover.MasterView, r failover.ReplicaView, master said, masterAt time.Time, facts *diagnosis.Server) Replica {
-	text, at := v.Info(r.Node)
+func (v View) replica(m failover.MasterView, r failover.ReplicaView, master *info.Server, masterAt time.Time, facts *diagnosis.Server) Replica {
+	server, at := v.server(r.Node)
 	out := Replica{
-		Addr: r.Addr.String(), Flags: r.Flags, Node: v.node(r.InstanceView, parse(text), at),
+		Addr: r.Addr.String(), Flags: r.Flags, Node: v.node(r.InstanceView, server, at),
 		LinkUp: r.MasterLinkUp, Priority: r.Priority, Unfit: facts.WhyUnfit(), Diverged: facts.Diverged(),
 	}
 	out.LagBytes, out.LagSeconds = v.lag(m.Node, r, master, masterAt)
@@ -104,19 +122,20 @@ func (v View) replica(m failover.MasterView, r failover.ReplicaView, master said
 
 // lag is what a replica lacks of its master's stream. The master itself knows best: its INFO
 // has both offsets of one moment. One that has lost its master is as far behind as that is ago.
-func (v View) lag(node failover.Node, r failover.ReplicaView, master said, masterAt time.Time) (bytes int64, seconds float64) {
-	acked, listed := master.acked[r.Node.Addr.String()]
-	if !listed {
-		acked, listed = master.acked[r.Addr.String()]
+func (v View) lag(node failover.Node, r failover.ReplicaView, master *info.Server, masterAt time.Time) (bytes int64, seconds float64) {
+	if !master.Known() || master.MasterOffset < 0 {
+		return -1, -1
 	}
-	if !listed || master.offset < 0 {
-		if r.MasterLinkUp || r.InfoRefresh == 0 || r.MasterLinkDown < 0 || master.offset < 0 {
+	i := slices.IndexFunc(master.Acks, func(a info.Ack) bool { return a.Addr == r.Node.Addr || a.Addr == r.Addr })
+	if i < 0 {
+		if r.MasterLinkUp || r.InfoRefresh == 0 || r.MasterLinkDown < 0 {
 			return -1, -1
 		}
-		return max(0, master.offset-r.Offset), r.MasterLinkDown.Seconds()
+		return max(0, master.MasterOffset-r.Offset), r.MasterLinkDown.Seconds()
 	}
+	acked := master.Acks[i].Offset
 	if at, ok := v.Beyond(node, acked); ok {
 		seconds = max(0, masterAt.Sub(at).Seconds())
 	}
-	return max(0, master.offset-acked), seconds
+	return max(0, master.MasterOffset-acked), seconds
 }

@@ -7,7 +7,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"unicode"
+
+	"github.com/vedette-ha/vedette/internal/info"
 )
 
 // WishNote is what a master in no-loss operation publishes on frontend.HelloChannel when it wishes another set
@@ -72,13 +73,7 @@ func (h Hello) Text() string {
 }
 
 // Port reads a TCP port, 1 to 65535.
-func Port(s string) (int, error) {
-	p, err := strconv.ParseUint(s, 10, 16)
-	if err == nil && p == 0 {
-		err = errors.New("port 0")
-	}
-	return int(p), err
-}
+func Port(s string) (int, error) { return info.ParsePort(s) }
 
 // IsRunID says whether s looks like the id of a Redis process: 40 lower-case
 // hexadecimal digits.
@@ -100,14 +95,4 @@ func IsHost(s string) bool { return IsWord(s) && !strings.Contains(s, ",") }
 
 // IsWord says whether s can be a field of an event or of a list: printable and
 // without spaces.
-func IsWord(s string) bool {
-	if s == "" {
-		return false
-	}
-	for _, r := range s {
-		if r == ' ' || unicode.IsControl(r) {
-			return false
-		}
-	}
-	return true
-}
+func IsWord(s string) bool { return info.IsToken(s) }

@@ -105,8 +105,8 @@ func (d *Deployment) members(ctx context.Context, f *diagnosis.Cluster) map[stri
 				n.Flags = append(n.Flags, "fail?")
 			}
 		} else {
-			t.info, t.said = infoFields(answers[0].Text()), diagnosis.ReadInfo(info.Parse(answers[0].Text()), time.Now())
-			n.Info, n.Down = t.said, infoFields(answers[2].Text())["cluster_state"] == "fail"
+			t.info = new(info.ParseServer(answers[0].Text(), time.Now()))
+			n.Info, n.Down = *t.info, infoFields(answers[2].Text())["cluster_state"] == "fail"
 			n.Believe(answers[1].Text(), &owners)
 			if replies, err := d.askNode(ctx, addr, shards.DefinitionQueries()...); err == nil { // apart: they may be large
 				n.Definitions = shards.ReadDefinitions(&n.Info, replies)
@@ -165,6 +165,6 @@ func shardNode(n *diagnosis.ClusterNode, nodes map[string]told) ShardNode {
 	host, port, _ := net.SplitHostPort(n.Addr)
 	s := ShardNode{ID: n.ID, Name: n.Name, Node: node(fields{"ip": host, "port": port, "flags": strings.Join(n.Flags, ",")}, nodes, nil)}
 	s.Up = !n.Is("fail") && !n.Is("fail?") && !n.Is("noaddr")
-	s.LinkUp = nodes[n.Addr].info["master_link_status"] == "up"
+	s.LinkUp = n.Info.MasterLinkUp
 	return s
 }

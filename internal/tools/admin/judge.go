@@ -75,11 +75,11 @@ func asked(s *diagnosis.Server, nodes map[string]told) {
 		}
 		return
 	}
-	s.Info = t.said
-	if s.Role = t.info["role"]; s.Role == "slave" {
-		s.LinkUp, s.Syncing = t.info["master_link_status"] == "up", t.info["master_sync_in_progress"] == "1"
+	s.Info = *t.info
+	if s.Role = t.info.RoleName(); s.Role == "slave" {
+		s.LinkUp, s.Syncing = t.info.MasterLinkUp, t.info.Syncing
 		if s.Follows == "" || !s.Up { // sentinels know it by the name that all use
-			s.Follows = net.JoinHostPort(t.info["master_host"], t.info["master_port"])
+			s.Follows = t.info.MasterAddr.String()
 		}
 		if s.LinkUp {
 			s.LinkDown = 0
@@ -135,7 +135,7 @@ func heard(list []diagnosis.Sentinel, a *account, m *Master, witness bool) []dia
 	s.StoreText = a.info["raft_store_error"]
 	s.SlowWrites = time.Duration(a.info.int("raft_store_slow_write_ms")) * time.Millisecond
 	s.FullIn = time.Duration(a.info.int("raft_store_full_in_seconds")) * time.Second
-	s.Expires = a.info.expiry()
+	s.Expires = a.process.CertificateExpires
 	if usec := a.info.int("server_time_usec"); usec > 0 && !a.ours() { // ours compare their clocks themselves
 		s.ClockOff = time.UnixMicro(usec).Sub(a.at)
 	}

@@ -19,7 +19,8 @@ type account struct {
 	at      time.Time // when it was asked
 	err     error     // it did not answer
 	id      string
-	info    fields // INFO
+	info    fields      // INFO, for the fields that only sentinels have
+	process info.Server // INFO, for those that they share with data servers
 	masters []fields
 	raft    resp.Value // SENTINEL RAFT STATUS of ours
 }
@@ -40,8 +41,7 @@ type report struct {
 
 // told has the answers of a data server.
 type told struct {
-	info fields
-	said diagnosis.Info
+	info *info.Server // nil if the server did not reply
 	err  error
 }
 
@@ -80,6 +80,7 @@ func (d *Deployment) account(ctx context.Context, addr string) *account {
 		return a
 	}
 	a.info, a.id = infoFields(answers[0].Text()), answers[1].Text()
+	a.process = info.ParseServer(answers[0].Text(), time.Time{})
 	if answers[1].Err() != nil { // Redis before 6.2
 		a.id = ""
 	}
@@ -260,7 +261,7 @@ func (d *Deployment) node(ctx context.Context, addr string) told {
 	if err != nil {
 		return told{err: err}
 	}
-	return told{info: infoFields(answers[0].Text()), said: diagnosis.ReadInfo(info.Parse(answers[0].Text()), time.Now())}
+	return told{info: new(info.ParseServer(answers[0].Text(), time.Now()))}
 }
 
 // History returns the records of a master's failovers, the newest first, or those of all

@@ -33,14 +33,6 @@ func (f fields) known(name string) int64 {
 
 func (f fields) ms(name string) Span { return Span(time.Duration(f.int(name)) * time.Millisecond) }
 
-// expiry is when the certificate ends of a server that says so in INFO; the zero time: it does not.
-func (f fields) expiry() time.Time {
-	if at := f.int("tls_certificate_expires"); at > 0 {
-		return time.Unix(at, 0)
-	}
-	return time.Time{}
-}
-
 func (f fields) addr() string { return net.JoinHostPort(f["ip"], f["port"]) }
 
 func (f fields) flag(name string) bool {
@@ -151,9 +143,8 @@ func (r *report) compose(nodes map[string]told) Master {
 	for _, line := range r.why.Array {
 		m.Why = append(m.Why, line.Text())
 	}
-	connected := connectedReplicas(nodes[m.Addr].info)
 	for _, f := range r.replicas {
-		m.Replicas = append(m.Replicas, replica(&m, f, node(f, nodes, cache), connected[f.addr()], nodes[f.addr()].info))
+		m.Replicas = append(m.Replicas, replica(&m, f, node(f, nodes, cache), nodes[m.Addr].info, nodes[f.addr()].info))
 	}
 	slices.SortFunc(m.Replicas, func(a, b Replica) int { return byAddr(a.Addr, b.Addr) })
 	return m
@@ -203,148 +194,80 @@ func byAddr(a, b string) int {
 }
 
 // cached is the INFO of data servers that the witness keeps, by run id.
-func (r *report) cached() map[string]fields {
-	cache := map[string]fields{}
+func (r *report) cached() map[string]*info.Server {
+	cache := map[string]*info.Server{}
 	if len(r.cache.Array) < 2 {
 		return cache
 	}
 	for _, e := range r.cache.Array[1].Array {
 		if len(e.Array) == 2 && !e.Array[1].IsNull() {
-			info := infoFields(e.Array[1].Text())
-			cache[info["run_id"]] = info
+			s := info.ParseServer(e.Array[1].Text(), time.Time{})
+			cache[s.RunID] = &s
 		}
 	}
 	return cache
 }
 
 // node reads what masters and replicas have in common.
-func node(f fields, nodes map[string]told, cache map[string]fields) Node {
+func node(f fields, nodes map[string]told, cache map[string]*info.Server) Node {
 	n := Node{Addr: f.addr(), RunID: f["runid"], Flags: f["flags"], Trouble: f["trouble"],
 		Up: !f.flag("s_down") && !f.flag("disconnected"), DownFor: f.ms("s-down-time"), Offset: -1}
 	if n.Trouble == "" {
 		n.Trouble = troubleFlag(f["flags"])
 	}
 	t := nodes[n.Addr]
-	info := t.info
+	s := t.info
 	switch {
 	case t.err != nil:
 		n.Refusal = client.Reason(t.err)
-		info = cache[n.RunID]
+		s = cache[n.RunID]
 	default:
-		n.Answered = info != nil
+		n.Answered = s != nil
 		// A sentinel that has just started has yet to connect, and says nothing against it.
 		n.Up = n.Up || n.Answered && !f.flag("s_down") && n.Trouble == ""
 	}
-	if info == nil {
+	if s == nil {
 		return n
 	}
-	n.Version, n.Role, n.Loading = versionOf(info), info["role"], info["loading"] == "1"
-	n.Guard = info["vedette_guard"]
-	if n.Offset = info.known("master_repl_offset"); n.Role == "slave" {
-		n.Offset = info.known("slave_repl_offset")
+	n.Version, n.Role, n.Loading, n.Guard = s.Version, s.RoleName(), s.Loading, string(s.Guard)
+	switch s.Role {
+	case info.RoleMaster:
+		n.Offset = s.MasterOffset
+	case info.RoleSlave:
+		n.Offset = s.Offset
 	}
-	n.Clients, n.Ops = info.int("connected_clients"), info.int("instantaneous_ops_per_sec")
-	if own := info.known("instantaneous_client_ops_per_sec"); own >= 0 { // without what sentinels ask
-		n.Clients, n.Ops = n.Clients-info.int("sentinel_connections"), own
-	}
-	n.LoopBusy, n.Busiest = busy(info)
-	n.Memory, n.MaxMemory, n.Keys = info.int("used_memory"), info.int("maxmemory"), keysOf(info)
-	n.InKBps, _ = strconv.ParseFloat(info["instantaneous_input_kbps"], 64)
-	n.OutKBps, _ = strconv.ParseFloat(info["instantaneous_output_kbps"], 64)
-	n.SaveError, n.CertificateExpires = saveError(info), info.expiry()
+	n.Clients, n.Ops = max(s.Load.Clients, 0), max(s.Load.OpsPerSecond, 0)
+	n.LoopBusy, n.Busiest, n.InKBps, n.OutKBps = s.Load.LoopBusy, s.Load.ThreadBusy, s.Load.InKBps, s.Load.OutKBps
+	n.Memory, n.MaxMemory, n.Keys = s.Memory, s.MemoryMax, s.Keys
+	n.SaveError, n.CertificateExpires = s.SaveFailed, s.CertificateExpires
 	return n
 }
 
-// busy is how much of a processor the loop takes, and the busiest of its threads, in percent.
-func busy(info fields) (loop, thread float64) {
-	loop, _ = strconv.ParseFloat(info["loop_busy_perc"], 64)
-	for i := 0; info["io_thread_"+strconv.Itoa(i)] != ""; i++ {
-		percent, _ := strconv.ParseFloat(listed(info["io_thread_"+strconv.Itoa(i)])["busy_perc"], 64)
-		thread = max(thread, percent)
-	}
-	return loop, thread
-}
-
-func versionOf(info fields) string {
-	for _, v := range []struct{ field, name string }{
-		{"vedette_version", "Vedette "}, {"valkey_version", "Valkey "}, {"redis_version", "Redis "},
-	} {
-		if info[v.field] != "" {
-			return v.name + info[v.field]
-		}
-	}
-	return ""
-}
-
-// keysOf adds the databases up: db0:keys=1,expires=0,avg_ttl=0.
-func keysOf(info fields) (n int64) {
-	for name, v := range info {
-		if _, err := strconv.Atoi(strings.TrimPrefix(name, "db")); err != nil || !strings.HasPrefix(name, "db") {
-			continue
-		}
-		n += listed(v).int("keys")
-	}
-	return n
-}
-
-// listed reads name=value,name=value.
-func listed(text string) fields {
-	f := fields{}
-	for part := range strings.SplitSeq(text, ",") {
-		k, v, _ := strings.Cut(part, "=")
-		f[k] = v
-	}
-	return f
-}
-
-func saveError(info fields) string {
-	switch {
-	case info["aof_last_write_status"] == "err":
-		return "append-only file"
-	case info["rdb_last_bgsave_status"] == "err":
-		return "RDB file"
-	}
-	return ""
-}
-
-// connectedReplicas are the slaveN lines of a master's INFO, by address.
-func connectedReplicas(info fields) map[string]fields {
-	list := map[string]fields{}
-	for name, v := range info {
-		if _, err := strconv.Atoi(strings.TrimPrefix(name, "slave")); err != nil || !strings.HasPrefix(name, "slave") {
-			continue
-		}
-		f := listed(v)
-		list[f.addr()] = f
-	}
-	return list
-}
-
-// replica puts together what is known of a replica. line is its line in the master's INFO and own its
+// replica puts together what is known of a replica. master is its master's INFO and own its
 // own INFO, nil if there is none. Redis's sentinels ask for that every ten seconds only.
-func replica(m *Master, f fields, n Node, line, own fields) Replica {
+func replica(m *Master, f fields, n Node, master, own *info.Server) Replica {
 	r := Replica{Node: n, Follows: net.JoinHostPort(f["master-host"], f["master-port"]),
 		LinkUp: f["master-link-status"] == "ok", LinkDown: f.ms("master-link-down-time"),
 		Priority: int(f.int("slave-priority")), Lag: -1, Silent: -Span(time.Millisecond)}
-	if own["role"] == "slave" {
-		r.Follows = net.JoinHostPort(own["master_host"], own["master_port"])
-		if r.LinkUp = own["master_link_status"] == "up"; r.LinkUp {
+	if own != nil && own.Role == info.RoleSlave {
+		r.Follows = own.MasterAddr.String()
+		if r.LinkUp = own.MasterLinkUp; r.LinkUp {
 			r.LinkDown = 0
 		}
 	}
-	if line != nil {
-		r.Silent = Span(time.Duration(line.int("lag")) * time.Second)
-		r.Syncing = line["state"] != "online"
-		if r.Syncing {
-			r.Silent = -Span(time.Millisecond)
-		}
+	if master == nil {
+		return r
+	}
+	link, connected := master.ReplicaLinks[n.Addr]
+	if r.Syncing = connected && !link.Online; link.Online {
+		r.Silent = Span(link.AckAge)
 	}
 	switch {
 	case m.Offset < 0 || !m.Answered:
 	case n.Answered && n.Offset >= 0:
 		r.Lag = max(0, m.Offset-n.Offset)
-	case line["offset"] != "":
-		r.Lag = max(0, m.Offset-line.int("offset"))
+	case connected && link.Offset >= 0:
+		r.Lag = max(0, m.Offset-link.Offset)
 	}
 	return r
 }
@@ -362,10 +285,10 @@ func sentinels(accounts []*account, reports []*report) (list []Sentinel) {
 		}
 	}
 	for _, a := range accounts {
-		s := Sentinel{Addr: a.addr, ID: a.id, Ours: a.ours(), Version: versionOf(a.info),
+		s := Sentinel{Addr: a.addr, ID: a.id, Ours: a.ours(), Version: a.process.Version,
 			Answered: a.err == nil, Up: a.err == nil, State: a.info["raft_state"], Waits: a.info["raft_waits"],
 			Store: a.info["raft_store"], Tilt: a.info["sentinel_tilt"] == "1", Masters: map[string]Sight{},
-			CertificateExpires: a.info.expiry()}
+			CertificateExpires: a.process.CertificateExpires}
 		s.Joining = a.joining()
 		if a.err != nil {
 			s.Up = diagnosis.IsRefusal(a.err.Error())

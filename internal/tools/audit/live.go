@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -158,24 +160,20 @@ func (l Live) master(ctx context.Context, f file, d conf.Directive) []Finding {
 	if isBroken(err) {
 		return []Finding{untried(d, "the master", err)}
 	}
-	said := info.Map(v.Text())
-	needed := neededRights(f, name, said["cluster_enabled"] == "1")
+	said := info.ParseServer(v.Text(), time.Now())
+	needed := neededRights(f, name, said.Cluster)
 	findings := rights(within, conn, d, "the master", o.Username, needed)
 	if err != nil {
 		return append(findings, at(d, Fault, "the master does not answer INFO: "+client.Reason(err), ""))
 	}
-	if said["role"] == "slave" {
-		return append(findings, at(d, Hint, fmt.Sprintf("this server is a replica of %s now", net.JoinHostPort(said["master_host"], said["master_port"])),
+	if said.Role == info.RoleSlave {
+		return append(findings, at(d, Hint, fmt.Sprintf("this server is a replica of %s now", said.MasterAddr),
 			"Nothing to do if the sentinels have failed over since; otherwise name the master."))
 	}
-	replicas := 0
-	for _, f := range info.Parse(v.Text()) {
-		if r, ok := f.Replica(); ok {
-			replicas++
-			findings = append(findings, l.replica(ctx, d, r.Addr(), o, credentials, needed)...)
-		}
+	for _, addr := range slices.Sorted(maps.Keys(said.ReplicaLinks)) {
+		findings = append(findings, l.replica(ctx, d, addr, o, credentials, needed)...)
 	}
-	if replicas == 0 && !l.runs {
+	if len(said.ReplicaLinks) == 0 && !l.runs {
 		findings = append(findings, at(d, Warning, "the master has no replica: nobody could take over", fmt.Sprintf("REPLICAOF %s %s, on another server.", d.Args[1], d.Args[2])))
 	}
 	return findings

@@ -49,7 +49,7 @@ func (l Live) server(ctx context.Context, f file) []Finding {
 	if err != nil {
 		s.Text = client.Reason(err)
 	} else {
-		s.Info = diagnosis.ReadInfo(info.Parse(v.Text()), time.Now())
+		s.Info = info.ParseServer(v.Text(), time.Now())
 	}
 	return told(diagnosis.Alone(time.Now(), s))
 }

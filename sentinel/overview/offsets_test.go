@@ -31,15 +31,3 @@ func TestOffsets(t *testing.T) {
 		t.Errorf("offset 510 was passed after 561 s, not %s", at.Sub(start))
 	}
 }
-
-// INFO of Redis, Valkey and ours, and what is no INFO.
-func TestParse(t *testing.T) {
-	s := parse("redis_version:7.0.15\r\nvedette_version:1.2\r\nconnected_clients:3\r\nmaster_repl_offset:90\r\n" +
-		"slave0:ip=10.0.0.2,port=6379,state=online,offset=80,lag=0\r\nslave1:ip=::1,port=1,state=wait_bgsave,offset=0,lag=0\r\nslave_x:a\r\n")
-	if s.version != "Vedette 1.2" || s.clients != 3 || s.offset != 90 || s.ops != -1 || len(s.acked) != 1 || s.acked["10.0.0.2:6379"] != 80 {
-		t.Errorf("%+v", s)
-	}
-	if s := parse("\x00:::\nslave0:,,,==\nconnected_clients:many"); s.clients != -1 || len(s.acked) != 0 {
-		t.Errorf("%+v", s)
-	}
-}

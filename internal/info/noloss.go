@@ -1,0 +1,95 @@
+package info
+
+import "strings"
+
+// Standing is a data server's state in no-loss mode.
+type Standing struct {
+	Copy      string // the server's copy ID; empty if it does not support no-loss mode
+	On        bool   // no-loss mode is enabled
+	NoTerm    bool   // no sentinel has assigned the server a role yet
+	Leads     bool   // the server is the master of Term
+	Term      uint64 // the highest no-loss term that the server has seen
+	Version   uint64 // version of Set
+	Set       []Copy // the in-sync set, as the master knows it
+	MinCopies int    // the smallest in-sync set with which the master accepts writes
+	Wish      []Copy // the in-sync set that the master proposes; nil for no change
+	Why       string // why Wish removes replicas
+	Stuck     bool   // the master cannot acknowledge writes for lack of in-sync replicas
+	// Recovered is set if the dataset was loaded from disk, until the server has been master or has
+	// caught up with one.
+	Recovered bool
+	Fenced    bool // a recovered server that does not replicate until it learns the current term
+}
+
+// Copy identifies a member of the in-sync set. A server that loses its data gets a new ID.
+type Copy struct {
+	Addr Addr   `json:"addr"` // for display, and to recognize an earlier ID of the same server
+	ID   string `json:"id"`
+}
+
+// String returns host:port=id.
+func (c Copy) String() string { return c.Addr.String() + "=" + c.ID }
+
+// ParseCopy is the inverse of [Copy.String].
+func ParseCopy(s string) (Copy, bool) {
+	addr, id, ok := strings.Cut(s, "=")
+	a, err := ParseAddr(addr)
+	return Copy{Addr: a, ID: id}, ok && err == nil && IsCopyID(id)
+}
+
+const maxCopyIDBytes = 64
+
+// IsCopyID reports whether s is a valid copy ID.
+func IsCopyID(s string) bool {
+	return s != "" && len(s) <= maxCopyIDBytes && strings.Trim(s, "0123456789abcdef") == ""
+}
+
+func (n *Standing) parse(f Field) {
+	switch value := f.Value; f.Name {
+	case "noloss_state":
+		n.On, n.NoTerm = value != "off", value == "no_term"
+		n.Stuck = value == "too_few_copies" || value == "unsure"
+		n.Leads = value == "leading" || n.Stuck
+	case "noloss_term":
+		n.Term = uint64(count(value))
+	case "noloss_version":
+		n.Version = uint64(count(value))
+	case "noloss_copy":
+		if IsCopyID(value) {
+			n.Copy = value
+		}
+	case "noloss_recovered":
+		n.Recovered, n.Fenced = true, value == "fenced"
+	case "noloss_set":
+		n.Set = parseCopies(value)
+	case "noloss_min_copies":
+		n.MinCopies = int(count(value))
+	case "noloss_wish":
+		n.Wish = parseCopies(value)
+	case "noloss_wish_reason":
+		n.Why = removalReason(value)
+	}
+}
+
+// removalReason turns a value of noloss_wish_reason into the text of the -copy-out event.
+func removalReason(code string) string {
+	switch code {
+	case "disconnected":
+		return "has lost its connection to the master"
+	case "silent":
+		return "has acknowledged nothing for ack-patience-milliseconds"
+	}
+	return ""
+}
+
+// parseCopies parses "host:port=id,…". It returns nil if any entry is invalid.
+func parseCopies(value string) (set []Copy) {
+	for entry := range strings.SplitSeq(value, ",") {
+		c, ok := ParseCopy(entry)
+		if !ok || !IsToken(c.Addr.Host) {
+			return nil
+		}
+		set = append(set, c)
+	}
+	return set
+}

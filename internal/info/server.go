@@ -1,0 +1,200 @@
+package info
+
+import (
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/lineage"
+)
+
+// Server describes a data server as of one INFO reply. Failover decisions, diagnosis, the dashboard
+// and the tools all use this type. The zero value means that no reply is available.
+//
+// To add an attribute, add a field here and a case in server_parse.go.
+//
+// Sentinels send this type as JSON to tools of other versions, so its JSON names must not change.
+// Fields that diagnosis does not use are left out.
+type Server struct {
+	RunID    string
+	Role     Role
+	Version  string `json:"-"` // product and version, such as "Redis 7.0.15"
+	Vedette  bool   // false for Redis and Valkey
+	Sentinel bool   // the process is a sentinel, not a data server
+	// ClockSkew is the server's clock minus the local clock.
+	ClockSkew time.Duration `json:"Clock"`
+	Modules   []Module      // loaded modules, without the built-in ones
+
+	CertificateExpires time.Time `json:"Expires"` // zero without TLS, or if not reported
+	// Expiring is the urgency of CertificateExpires, set by the sentinel. It rises from 0 at 30, 7 and 1
+	// days before expiry, and daily afterwards.
+	Expiring int `json:"-"`
+
+	// Replication stream.
+	ReplID        string `json:"-"`       // master_replid
+	ReplID2       string `json:"-"`       // master_replid2; empty if there is none
+	MasterOffset  int64  `json:"Offset"`  // master_repl_offset
+	SecondOffset  int64  `json:"-"`       // second_repl_offset: the first byte that is not part of ReplID2
+	Written       int64  `json:"-"`       // offset of the end of the last write; -1 if not reported
+	BacklogBytes  int64  `json:"Backlog"` // repl_backlog_size
+	FailoverState string `json:"-"`       // master_failover_state; empty if not reported
+
+	// A master's view of its replicas.
+	Replicas          []Addr                 `json:"-"`        // connected and waiting replicas, in INFO order
+	Waiting           []Addr                 `json:"-"`        // replicas that have not started to sync
+	Acks              []Ack                  `json:"-"`        // offsets acknowledged by the online replicas
+	ReplicaLinks      map[string]ReplicaLink `json:"Replicas"` // connected replicas by host:port
+	GoodReplicas      int64                  // min_slaves_good_slaves; -1 without min-replicas-to-write
+	MinReplicas       int64                  `json:"NeedReplicas"` // min-replicas-to-write; 0 if not reported
+	FullSyncs         int64                  // sync_full
+	PartialSyncs      int64                  `json:"Resumed"` // sync_partial_ok
+	BufferDisconnects int64                  `json:"Cuts"`    // connections closed at their output buffer limit
+	Handover          bool                   `json:"-"`       // shutting down, and waiting for a failover
+
+	// A replica's view of its master.
+	MasterAddr       Addr          `json:"-"`
+	MasterLinkUp     bool          `json:"-"`
+	MasterLinkDown   time.Duration `json:"-"` // 0 while the link is up; negative if it never was
+	LinkError        string        // why the link is down
+	Syncing          bool          `json:"-"` // a full sync is in progress
+	Offset           int64         `json:"-"` // slave_repl_offset
+	Priority         int           `json:"-"` // replica-priority; 100 if not reported
+	Announced        bool          `json:"-"` // replica-announced; true if not reported
+	Writable         bool          // replica-read-only is off
+	SkippedCommands  int64         `json:"Skipped"` // slave_skipped_commands, which only Vedette reports
+	UnexpectedErrors int64         // unexpected_error_replies; a full sync does not reset it
+	// Skipped counts replicated commands that failed: SkippedCommands on Vedette, otherwise
+	// UnexpectedErrors.
+	Skipped int64 `json:"-"`
+
+	// Dataset.
+	Keys           int64           // total of all databases
+	VolatileKeys   int64           `json:"Expiring"` // keys with a TTL
+	HasData        bool            `json:"-"`        // has function libraries, search indexes or modules
+	Loaded         int64           `json:"-"`        // keys in the last RDB file that was loaded
+	Loading        bool            // a dataset is being loaded
+	LoadingLeft    time.Duration   // loading_eta_seconds
+	Indexing       bool            `json:"-"` // a search index is being built
+	StartedWithout bool            `json:"-"` // data files were missing at startup
+	Forgetful      bool            `json:"-"` // a restart keeps the data but not ReplID: AOF, or Redis before 7
+	Dataset        lineage.Dataset `json:"-"` // lineage of the current dataset
+	Discarded      lineage.Dataset `json:"-"` // lineage of the dataset that a recent full sync replaced
+	Demoted        lineage.Dataset `json:"-"` // lineage at the last demotion
+	Guard          lineage.Guard   // state of the startup gate and replica guard; empty if not reported
+	LastStop       lineage.Stop    `json:"-"` // how the previous process ended
+	LastRunID      string          `json:"-"` // run ID of the previous process, if it stopped gracefully
+
+	// Persistence.
+	DiskError     bool   `json:"-"` // the last RDB save, AOF write or AOF rewrite failed
+	SaveFailed    string // the unwritable file: "RDB file", "append-only file" or "nodes.conf"
+	DiskFree      int64  // free bytes in dir, at least 1; 0 if not reported
+	DelayedFsyncs int64  `json:"SlowFlushes"` // aof_delayed_fsync
+
+	// Memory, in bytes.
+	Memory        int64  // used_memory
+	MemoryMax     int64  // maxmemory
+	MemoryCounted int64  // the part of Memory that counts toward maxmemory
+	MemoryDataset int64  `json:"-"` // used_memory_dataset
+	MemoryProcess int64  // used_memory_rss
+	MemorySystem  int64  // total_system_memory
+	Policy        string // maxmemory-policy
+
+	// Clients.
+	Clients          int64         // connected_clients
+	ClientsMax       int64         // maxclients
+	Rejected         int64         // rejected_connections
+	SentinelClients  int64         `json:"-"` // the connections among Clients that sentinels opened
+	Paused           time.Duration // time left of a CLIENT PAUSE
+	PausedAll        bool          // the pause includes reads
+	AuthFailures     int64         `json:"BadLogins"`    // estimated from WRONGPASS and NOAUTH replies
+	AuthFailureHost  string        `json:"BadLoginFrom"` // source of the last one; empty if not reported
+	NoReplicasErrors int64         `json:"Lonely"`       // NOREPLICAS replies
+	ReadOnlyErrors   int64         `json:"Misled"`       // READONLY replies
+	Load             Load          `json:"-"`
+
+	NoLoss Standing `json:"-"`
+
+	// Cluster mode.
+	Cluster     bool          // cluster_enabled
+	Supervised  bool          `json:"Led"` // sentinels supervise the cluster
+	HeldSlots   int64         // slots that a stalled migration blocks
+	Shard       ShardStanding `json:"-"`
+	Supervision Supervision
+}
+
+// Known reports whether s comes from a data server's INFO reply.
+func (s *Server) Known() bool { return s.Role != RoleUnknown }
+
+// FailoverStage returns the state of a running FAILOVER command, or "" if there is none.
+func (s *Server) FailoverStage() string {
+	if s.FailoverState == "no-failover" {
+		return ""
+	}
+	return s.FailoverState
+}
+
+// Role is the role field of INFO.
+type Role int
+
+// The values of [Role].
+const (
+	RoleUnknown Role = iota
+	RoleMaster
+	RoleSlave
+	RoleSentinel
+)
+
+// String returns the role as INFO spells it, or "unknown".
+func (r Role) String() string {
+	switch r {
+	case RoleMaster:
+		return "master"
+	case RoleSlave:
+		return "slave"
+	case RoleSentinel:
+		return "sentinel"
+	}
+	return "unknown"
+}
+
+// RoleName returns the role as INFO spells it, or "" if it is unknown.
+func (s *Server) RoleName() string {
+	if !s.Known() {
+		return ""
+	}
+	return s.Role.String()
+}
+
+// ParseRole is the inverse of [Role.String].
+func ParseRole(name string) Role {
+	for r := RoleMaster; r <= RoleSentinel; r++ {
+		if r.String() == name {
+			return r
+		}
+	}
+	return RoleUnknown
+}
+
+// Ack is the offset that a replica has acknowledged to its master.
+type Ack struct {
+	Addr   Addr
+	Offset int64
+}
+
+// ReplicaLink is a master's view of one replication link.
+type ReplicaLink struct {
+	Offset int64         // acknowledged offset; -1 if not reported
+	AckAge time.Duration `json:"Heard"` // time since the last acknowledgment
+	Online bool          // the initial sync is complete
+}
+
+// Load is the current workload of a server.
+type Load struct {
+	// Clients and OpsPerSecond exclude sentinels if the server can tell them apart. They are -1 if not
+	// reported.
+	Clients, OpsPerSecond int64
+	InKBps, OutKBps       float64
+	// CPU usage of the event loop and of the busiest I/O thread, in percent of one core.
+	LoopBusy, ThreadBusy float64
+}
+
+// Module is a loaded module.
+type Module struct{ Name, Version string }
