@@ -55,8 +55,8 @@ func BenchmarkOverwrite(b *testing.B) {
 	}
 }
 
-// BenchmarkSet reports what an insertion into a growing table takes, at worst,
-// too, and what memory an entry takes beyond its key and its value.
+// BenchmarkSet reports the mean and worst insertion latency in a growing table, and the memory overhead
+// per entry.
 func BenchmarkSet(b *testing.B) {
 	keys := benchKeys()
 	b.ReportAllocs()
@@ -105,11 +105,11 @@ func BenchmarkRandom(b *testing.B) {
 	}
 }
 
-// BenchmarkDrain draws and removes all entries, one by one, as SPOP does; warm as it
-// does in a pipeline.
+// BenchmarkDrain removes all entries in random order, as SPOP does, with and without the prefetching
+// used for pipelines.
 func BenchmarkDrain(b *testing.B) {
 	keys := benchKeys()
-	for _, ahead := range []int{1, warmMax} {
+	for _, ahead := range []int{1, maxPrefetch} {
 		b.Run(fmt.Sprint("ahead=", ahead), func(b *testing.B) {
 			var r Draws
 			for b.Loop() {
@@ -141,7 +141,7 @@ func BenchmarkAll(b *testing.B) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/benchEntries, "ns/entry")
 }
 
-// BenchmarkSetAfterFreeze is the worst a change may have to wait for.
+// BenchmarkSetAfterFreeze measures the worst-case copy-on-write cost: the first write after a snapshot.
 func BenchmarkSetAfterFreeze(b *testing.B) {
 	keys := benchKeys()
 	d := filled(keys)
@@ -153,7 +153,7 @@ func BenchmarkSetAfterFreeze(b *testing.B) {
 	}
 }
 
-// BenchmarkCollect is what the collector has to do for a million entries.
+// BenchmarkCollect measures the garbage collection time with a million live entries.
 func BenchmarkCollect(b *testing.B) {
 	d := filled(benchKeys())
 	for b.Loop() {

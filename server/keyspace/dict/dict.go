@@ -8,24 +8,24 @@ import (
 )
 
 const (
-	// loadMax entries in a page, on average, make the table grow; below loadMin it
-	// shrinks. Pages that are yet to be split hold up to twice the average.
-	loadMax = 16
-	loadMin = 5
+	// The table grows above an average of maxLoad entries per page and shrinks below minLoad. Pages not
+	// yet split hold up to twice the average.
+	maxLoad = 16
+	minLoad = 5
 )
 
-// Dict is a table. Keys and values passed in are copied and must not alias the
-// table; those handed out alias it and are valid until its next change.
+// Dict is a hash table. Keys and values passed in are copied and must not alias the table. Returned
+// slices alias it and are valid until the next modification.
 type Dict struct {
 	seed  maphash.Seed
-	pages spine
+	pages directory
 	level uint // there are 2^level + split pages
 	split uint64
 	count int
-	bytes int64 // of all pages, with what lies outside of them
+	bytes int64 // total size of all pages, including external entries
 }
 
-// New returns an empty table, with a secret hash function of its own.
+// New returns an empty table with a random hash seed.
 func New() *Dict {
 	d := &Dict{seed: maphash.MakeSeed()}
 	d.pages.push(page{})
@@ -35,18 +35,18 @@ func New() *Dict {
 // Len returns the number of entries.
 func (d *Dict) Len() int { return d.count }
 
-// Shape returns how many pages there are, how many entries they are meant for, and the
-// entries in the fullest page. It looks at the count of each.
-func (d *Dict) Shape() (pages, places, depth int) {
+// Shape returns the number of pages, the nominal capacity in entries, and the entry count of the
+// fullest page. It takes time linear in the number of pages.
+func (d *Dict) Shape() (pages, capacity, depth int) {
 	for i := range d.size() {
 		depth = max(depth, d.pages.group(i/groupPages).count(int(i%groupPages)))
 	}
-	return int(d.size()), int(d.size()) * loadMax, depth
+	return int(d.size()), int(d.size()) * maxLoad, depth
 }
 
 func (d *Dict) hash(key []byte) uint64 { return maphash.Bytes(d.seed, key) }
 
-// tagOf is the part of a hash that is kept with an entry.
+// tagOf returns the hash byte that is stored with an entry.
 func tagOf(h uint64) byte { return byte(h >> 56) }
 
 // size returns the number of pages.
@@ -73,22 +73,22 @@ func (d *Dict) Get(key []byte) (val []byte, ok bool) {
 	return p.val(e), true
 }
 
-// warmMax is how many pages are warmed at once.
-const warmMax = 16
+// maxPrefetch is the maximum number of pages prefetched per batch.
+const maxPrefetch = 16
 
-// Warm brings the pages of keys into the processor's cache: their waits for memory
-// overlap. What it returns only keeps the reads from being left out.
+// Warm prefetches the pages of keys into the CPU cache, overlapping their cache misses. The result only
+// keeps the compiler from eliminating the loads.
 func (d *Dict) Warm(keys [][]byte) (sink byte) {
-	var pages [warmMax]*page
-	keys = keys[:min(len(keys), warmMax)]
+	var pages [maxPrefetch]*page
+	keys = keys[:min(len(keys), maxPrefetch)]
 	for i, key := range keys {
 		pages[i] = d.pages.at(d.home(d.hash(key)))
 	}
-	return warm(pages[:len(keys)])
+	return prefetch(pages[:len(keys)])
 }
 
-// warm touches all of each page: what is looked for may be anywhere.
-func warm(pages []*page) (sink byte) {
+// prefetch loads every cache line of each page, since the entry may be anywhere in it.
+func prefetch(pages []*page) (sink byte) {
 	const cacheLine = 64
 	for _, p := range pages {
 		for at := len(p.data) - 1; at >= 0; at -= cacheLine {
@@ -98,14 +98,14 @@ func warm(pages []*page) (sink byte) {
 	return sink
 }
 
-// Has reports whether there is such a key.
+// Has reports whether key exists.
 func (d *Dict) Has(key []byte) bool {
 	_, ok := d.Get(key)
 	return ok
 }
 
-// Ref returns the value of key to be overwritten in place, until the next change
-// of the table. Its length stays what it is.
+// Ref returns the value of key as a slice that the caller may overwrite but not resize. It is valid
+// until the next modification of the table.
 func (d *Dict) Ref(key []byte) (val []byte, ok bool) {
 	h := d.hash(key)
 	i := d.home(h)
@@ -114,24 +114,24 @@ func (d *Dict) Ref(key []byte) (val []byte, ok bool) {
 		return nil, false
 	}
 	before := d.pages.at(i).bytes()
-	p := d.pages.ownPage(i)
-	if e.outside() {
-		p.big.own(e.big)
+	p := d.pages.mutablePage(i)
+	if e.isExternal() {
+		p.external.own(e.blobIndex)
 	}
 	d.bytes += p.bytes() - before
 	return p.val(e), true
 }
 
-// Set makes val the value of key, and returns whether the key is new.
+// Set stores val at key and reports whether the key is new.
 func (d *Dict) Set(key, val []byte) (isNew bool) {
 	h := d.hash(key)
 	i := d.home(h)
 	e, index, ok := d.pages.at(i).find(tagOf(h), key)
 	if ok && len(val) == 0 && len(d.pages.at(i).val(e)) == 0 {
-		return false // a set's member
+		return false // re-adding a set member changes nothing
 	}
 	before := d.pages.at(i).bytes()
-	p := d.pages.ownPage(i)
+	p := d.pages.mutablePage(i)
 	if ok {
 		p.replace(e, index, tagOf(h), key, val)
 		d.bytes += p.bytes() - before
@@ -139,29 +139,29 @@ func (d *Dict) Set(key, val []byte) (isNew bool) {
 	}
 	p.add(tagOf(h), key, val)
 	d.bytes += p.bytes() - before
-	d.pages.counted(i)
+	d.pages.updateCount(i)
 	d.count++
-	if uint64(d.count) > d.size()*loadMax {
+	if uint64(d.count) > d.size()*maxLoad {
 		d.splitNext()
 	}
 	return true
 }
 
-// Expect gets an empty table ready for n entries: while they are set, no page has to grow or to
-// be split. None is there twice.
+// Expect presizes an empty table for the given n entries, so that inserting them neither reallocates
+// nor splits a page. The keys must be distinct.
 func (d *Dict) Expect(n int, entries iter.Seq2[[]byte, []byte]) {
-	for d.size()*loadMax < uint64(n) {
+	for d.size()*maxLoad < uint64(n) {
 		d.pages.push(page{})
 		if d.split++; d.split == 1<<d.level {
 			d.level++
 			d.split = 0
 		}
 	}
-	room := make([]int32, d.size())
+	sizes := make([]int32, d.size())
 	for key, val := range entries {
-		room[d.home(d.hash(key))] += int32(entrySize(key, val) + tagBytes)
+		sizes[d.home(d.hash(key))] += int32(entrySize(key, val) + tagBytes)
 	}
-	for i, n := range room {
+	for i, n := range sizes {
 		if n > 0 {
 			p := d.pages.at(uint64(i))
 			p.data = makeData(int(n) + countBytes)
@@ -170,7 +170,7 @@ func (d *Dict) Expect(n int, entries iter.Seq2[[]byte, []byte]) {
 	}
 }
 
-// Delete removes key and returns whether it was there.
+// Delete removes key and reports whether it existed.
 func (d *Dict) Delete(key []byte) bool {
 	h := d.hash(key)
 	i := d.home(h)
@@ -179,24 +179,24 @@ func (d *Dict) Delete(key []byte) bool {
 		return false
 	}
 	before := d.pages.at(i).bytes()
-	p := d.pages.ownPage(i)
+	p := d.pages.mutablePage(i)
 	p.remove(e, index)
 	p.trim()
 	d.bytes += p.bytes() - before
-	d.pages.counted(i)
+	d.pages.updateCount(i)
 	d.count--
-	if d.size() > 1 && uint64(d.count) < d.size()*loadMin {
+	if d.size() > 1 && uint64(d.count) < d.size()*minLoad {
 		d.mergeLast()
 	}
-	d.pages.look()
+	d.pages.refineMaxGroupCount()
 	return true
 }
 
-// splitNext makes two pages of one.
+// splitNext splits the page at the split pointer and advances the pointer.
 func (d *Dict) splitNext() {
 	from := d.pages.at(d.split)
 	bit := uint64(1) << d.level
-	stay, move := from.divide(func(key []byte) bool { return d.hash(key)&bit != 0 })
+	stay, move := from.partition(func(key []byte) bool { return d.hash(key)&bit != 0 })
 	d.bytes += stay.bytes() + move.bytes() - from.bytes()
 	d.pages.set(d.split, stay)
 	d.pages.push(move)
@@ -221,10 +221,9 @@ func (d *Dict) mergeLast() {
 	d.pages.pop()
 }
 
-// Scan visits some entries, those of one page, and returns the cursor to go on
-// with, zero at the end; start with zero. An entry that is there from the first
-// call to the last is visited at least once, however the table changes between
-// the calls. visit must not change it.
+// Scan visits the entries of one page and returns the next cursor. A scan starts and ends with cursor
+// zero. An entry that exists for the whole scan is visited at least once, even if the table changes
+// between calls. visit must not modify the table.
 func (d *Dict) Scan(cursor uint64, visit func(key, val []byte)) (next uint64) {
 	mask := uint64(1)<<d.level - 1
 	i := cursor & mask
@@ -238,8 +237,8 @@ func (d *Dict) Scan(cursor uint64, visit func(key, val []byte)) (next uint64) {
 	return bits.Reverse64(bits.Reverse64(cursor|^mask) + 1)
 }
 
-// All visits every entry once, in no order. The loop's body must not change the
-// table.
+// All iterates over the entries in unspecified order. The table must not be modified during the
+// iteration.
 func (d *Dict) All() iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, val []byte) bool) {
 		for i := range d.size() {
@@ -252,9 +251,8 @@ func (d *Dict) All() iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// Freeze returns the table as it is now, in constant time. Both may be changed
-// from then on without the other showing it, and one may be read by another
-// goroutine meanwhile.
+// Freeze returns a copy-on-write snapshot in constant time. The two tables can be modified
+// independently, and one may be read by another goroutine while the other changes.
 func (d *Dict) Freeze() *Dict {
 	f := *d
 	f.pages.share()
@@ -262,12 +260,10 @@ func (d *Dict) Freeze() *Dict {
 	return &f
 }
 
-// MemoryUsage returns the bytes of the whole table. It is exact, and takes
-// constant time whatever the number of samples.
+// MemoryUsage returns the exact size of the table in bytes, in constant time. It ignores samples.
 func (d *Dict) MemoryUsage(samples int) int64 {
 	return int64(unsafe.Sizeof(*d)) + d.pages.bytes() + d.bytes
 }
 
-// FreeEffort returns about how many pieces of memory there are to free, as Redis
-// counts: one for each entry.
+// FreeEffort returns the number of entries, which is Redis's estimate of the cost of freeing a table.
 func (d *Dict) FreeEffort() int { return d.count }

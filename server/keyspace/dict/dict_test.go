@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// check returns an error if the table's own books are wrong.
+// check verifies the table's internal invariants.
 func (d *Dict) check() error {
 	count, size := 0, int64(0)
 	for i := range d.size() {
@@ -23,19 +23,19 @@ func (d *Dict) check() error {
 			if d.home(h) != i || tagOf(h) != p.data[p.tagsAt()+n] {
 				return fmt.Errorf("%.20q is in page %d, want %d", p.key(e), i, d.home(h))
 			}
-			if e.outside() {
+			if e.isExternal() {
 				blobs++
 			}
 			at = e.end
 		}
 		if n != p.count() {
-			return fmt.Errorf("page %d has %d entries, says %d", i, n, p.count())
+			return fmt.Errorf("page %d has %d entries, its stored count is %d", i, n, p.count())
 		}
 		if got := d.pages.group(i / groupPages).count(int(i % groupPages)); got != n {
-			return fmt.Errorf("page %d has %d entries, the spine says %d", i, n, got)
+			return fmt.Errorf("page %d has %d entries, its directory count is %d", i, n, got)
 		}
-		if p.big != nil && len(p.big.blobs) != blobs || p.big == nil && blobs > 0 {
-			return fmt.Errorf("page %d has %d entries outside", i, blobs)
+		if p.external != nil && len(p.external.blobs) != blobs || p.external == nil && blobs > 0 {
+			return fmt.Errorf("page %d: blob count does not match its %d external entries", i, blobs)
 		}
 		count, size = count+n, size+p.bytes()
 	}
@@ -43,8 +43,8 @@ func (d *Dict) check() error {
 		return fmt.Errorf("there are %d groups, want %d", got, want)
 	}
 	for i := range d.pages.groups() {
-		if n := d.pages.group(i).sum(); n > d.pages.top {
-			return fmt.Errorf("group %d has %d entries, top is %d", i, n, d.pages.top)
+		if n := d.pages.group(i).sum(); n > d.pages.maxGroupCount {
+			return fmt.Errorf("group %d has %d entries, maxGroupCount is %d", i, n, d.pages.maxGroupCount)
 		}
 	}
 	switch {
@@ -56,13 +56,13 @@ func (d *Dict) check() error {
 	return nil
 }
 
-// pair is a table with what it must hold.
-type pair struct {
+// modelPair is a table and its expected contents.
+type modelPair struct {
 	d    *Dict
 	want map[string]string
 }
 
-func (p pair) check(t *rapid.T) {
+func (p modelPair) check(t *rapid.T) {
 	if err := p.d.check(); err != nil {
 		t.Fatal(err)
 	}
@@ -72,7 +72,7 @@ func (p pair) check(t *rapid.T) {
 	p.checkAll(t)
 }
 
-func (p pair) checkAll(t interface{ Errorf(string, ...any) }) {
+func (p modelPair) checkAll(t interface{ Errorf(string, ...any) }) {
 	n := 0
 	for key, val := range p.d.All() {
 		if want, ok := p.want[string(key)]; !ok || want != string(val) {
@@ -101,33 +101,33 @@ func drawVal(t *rapid.T, like string) string {
 	return strings.Repeat(rapid.SampledFrom([]string{"a", "b"}).Draw(t, "fill"), n)
 }
 
-// A table does what a map would do, and so does everything frozen off it.
-func TestDictEqualsItsTwin(t *testing.T) {
+// Under random operations a Dict and its snapshots behave like independent maps.
+func TestDictMatchesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		all := []pair{{New(), map[string]string{}}}
-		draw := func() *pair { return &all[rapid.IntRange(0, len(all)-1).Draw(t, "which")] }
+		all := []modelPair{{New(), map[string]string{}}}
+		draw := func() *modelPair { return &all[rapid.IntRange(0, len(all)-1).Draw(t, "which")] }
 		t.Repeat(map[string]func(*rapid.T){
 			"": func(t *rapid.T) { draw().check(t) },
 			"set": func(t *rapid.T) {
 				p, key := draw(), drawKey(t)
-				old, there := p.want[key]
+				old, exists := p.want[key]
 				val := drawVal(t, old)
-				if isNew := p.d.Set([]byte(key), []byte(val)); isNew == there {
+				if isNew := p.d.Set([]byte(key), []byte(val)); isNew == exists {
 					t.Fatalf("Set is new: %v", isNew)
 				}
 				p.want[key] = val
 			},
 			"delete": func(t *rapid.T) {
 				p, key := draw(), drawKey(t)
-				if _, there := p.want[key]; p.d.Delete([]byte(key)) != there {
-					t.Fatalf("Delete = %v", !there)
+				if _, exists := p.want[key]; p.d.Delete([]byte(key)) != exists {
+					t.Fatalf("Delete = %v", !exists)
 				}
 				delete(p.want, key)
 			},
 			"get": func(t *rapid.T) {
 				p, key := draw(), drawKey(t)
 				val, ok := p.d.Get([]byte(key))
-				if want, there := p.want[key]; ok != there || string(val) != want {
+				if want, exists := p.want[key]; ok != exists || string(val) != want {
 					t.Fatalf("Get = %.20q, %v", val, ok)
 				}
 			},
@@ -164,7 +164,7 @@ func TestDictEqualsItsTwin(t *testing.T) {
 			"freeze": func(t *rapid.T) {
 				if len(all) < 4 {
 					p := draw()
-					all = append(all, pair{p.d.Freeze(), maps.Clone(p.want)})
+					all = append(all, modelPair{p.d.Freeze(), maps.Clone(p.want)})
 				}
 			},
 			"forget": func(t *rapid.T) {
@@ -180,8 +180,8 @@ func TestDictEqualsItsTwin(t *testing.T) {
 	})
 }
 
-// What is frozen may be read while the original changes. Run with -race.
-func TestFrozenIsReadWhileTheOriginalChanges(t *testing.T) {
+// A snapshot can be read while the original is modified concurrently. Run with -race.
+func TestSnapshotConcurrentRead(t *testing.T) {
 	d := New()
 	want := map[string]string{}
 	change := func(i int) {
@@ -193,7 +193,7 @@ func TestFrozenIsReadWhileTheOriginalChanges(t *testing.T) {
 		change(i)
 	}
 	for round := range 10 {
-		p := pair{d.Freeze(), maps.Clone(want)}
+		p := modelPair{d.Freeze(), maps.Clone(want)}
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
@@ -217,11 +217,10 @@ func TestFrozenIsReadWhileTheOriginalChanges(t *testing.T) {
 		}
 		<-done
 	}
-	pair{d, want}.checkAll(t)
+	modelPair{d, want}.checkAll(t)
 }
 
-// Every entry that is there all the time is visited, while the table grows and
-// shrinks between the calls.
+// Scan visits every entry that exists throughout, while the table grows and shrinks between calls.
 func TestScanMissesNothing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		d := New()
@@ -257,21 +256,21 @@ func TestScanMissesNothing(t *testing.T) {
 	})
 }
 
-// Every entry is drawn about equally often, foreseen or not.
-func TestRandomIsFair(t *testing.T) {
+// Random is uniform, with and without lookahead.
+func TestRandomIsUniform(t *testing.T) {
 	d := New()
 	const entries, each = 300, 200
 	for i := range entries {
 		d.Set(fmt.Append(nil, i), nil)
 	}
-	var foreseen Draws
+	var predicted Draws
 	for name, draw := range map[string]func(i int) []byte{
 		"plain": func(int) []byte { key, _ := d.Random(new(Draws)); return key },
 		"foreseen": func(i int) []byte {
 			if i%7 == 0 {
-				d.WarmDraws(&foreseen, 10)
+				d.WarmDraws(&predicted, 10)
 			}
-			key, _ := d.Random(&foreseen)
+			key, _ := d.Random(&predicted)
 			return key
 		},
 	} {
@@ -284,50 +283,50 @@ func TestRandomIsFair(t *testing.T) {
 			diff := float64(drawn[fmt.Sprint(i)] - each)
 			chi += diff * diff / each
 		}
-		if chi > 460 { // 299 degrees of freedom: less than one in 10^8
+		if chi > 460 { // 299 degrees of freedom: p < 1e-8
 			t.Errorf("%s: chi² is %.0f", name, chi)
 		}
 	}
 }
 
-// The pages that are foreseen are those of the next entries, in their order.
-func TestPagesAreForeseen(t *testing.T) {
+// predictPages returns the pages that Random then selects, in order.
+func TestPredictPages(t *testing.T) {
 	d := New()
 	for i := range 3000 {
 		d.Set(fmt.Append(nil, i), nil)
 	}
 	var r Draws
-	foreseen := 0
+	predicted := 0
 	for range 100 {
-		for n, p := range d.foresee(&r, make([]*page, 0, warmMax)) {
-			foreseen++
+		for n, p := range d.predictPages(&r, make([]*page, 0, maxPrefetch)) {
+			predicted++
 			if key, _ := d.Random(&r); d.pages.at(d.home(d.hash(key))) != p {
-				t.Fatalf("entry %d is not of the page foreseen", n)
+				t.Fatalf("entry %d is not in the predicted page", n)
 			}
 		}
 	}
-	if foreseen < 1000 {
-		t.Errorf("%d entries were foreseen", foreseen)
+	if predicted < 1000 {
+		t.Errorf("only %d entries were predicted", predicted)
 	}
 }
 
-// What is looked at in advance is what is drawn, in its order.
-func TestDrawsAreForeseen(t *testing.T) {
+// Uint64 returns the peeked values in order.
+func TestDrawsPeek(t *testing.T) {
 	var r Draws
 	for round := range 1000 {
 		var want []uint64
-		for i := range 1 + round*7%drawsAhead {
-			want = append(want, r.ahead(uint(i)))
+		for i := range 1 + round*7%maxLookahead {
+			want = append(want, r.peek(uint(i)))
 		}
 		for i := range round % (len(want) + 3) {
 			if got := r.Uint64(); i < len(want) && got != want[i] {
-				t.Fatalf("round %d: number %d is %x, foreseen %x", round, i, got, want[i])
+				t.Fatalf("round %d: value %d is %x, peeked %x", round, i, got, want[i])
 			}
 		}
 	}
 }
 
-// A table that lost its entries gives their memory back.
+// Deleting all entries releases their memory.
 func TestEmptyDictIsSmall(t *testing.T) {
 	d := New()
 	empty := d.MemoryUsage(0)
@@ -342,8 +341,8 @@ func TestEmptyDictIsSmall(t *testing.T) {
 	}
 }
 
-// Entries that were expected find their pages as they must be: none grows or splits.
-func TestExpectedEntriesFit(t *testing.T) {
+// After Expect, inserting the entries neither reallocates nor splits a page.
+func TestExpectPresizesPages(t *testing.T) {
 	for _, n := range []int{0, 1, 16, 17, 300, 5000} {
 		entries := func(yield func(key, val []byte) bool) {
 			for i := range n {
@@ -365,9 +364,9 @@ func TestExpectedEntriesFit(t *testing.T) {
 		if err := d.check(); err != nil || d.Len() != n || d.size() != grown.size() {
 			t.Fatalf("%d entries: %v, %d in %d pages, want %d", n, err, d.Len(), d.size(), grown.size())
 		}
-		for i, was := range pages {
-			if now := cap(d.pages.at(uint64(i)).data); now != was {
-				t.Fatalf("%d entries: page %d had %d bytes, now %d", n, i, was, now)
+		for i, before := range pages {
+			if now := cap(d.pages.at(uint64(i)).data); now != before {
+				t.Fatalf("%d entries: page %d had %d bytes, now %d", n, i, before, now)
 			}
 		}
 	}

@@ -1,24 +1,20 @@
-// Package dict is a hash table from bytes to bytes for collections that may have
-// tens of millions of entries: the fields of a hash, the members of a set.
+// Package dict implements a hash table with byte-string keys and values, for hashes and sets of up to
+// tens of millions of entries.
 //
-// The entries of a bucket lie one after the other in a page of bytes, so that an
-// entry costs a few bytes more than its key and its value, and the collector sees
-// one object without pointers for a dozen of them. Entries that are long lie
-// outside of their page. The number of entries of each page is kept next to the pages, in a
-// byte each, so that random entries can be drawn, and those of the next draws fetched together.
+// Each bucket is a page: a byte slice with the entries packed back to back. The overhead is a few bytes
+// per entry, and the garbage collector sees one pointer-free object per dozen entries. Long entries are
+// stored in separate, external allocations. A one-byte entry count per page is kept outside the pages,
+// which supports uniform random selection and prefetching of upcoming selections.
 //
-// Each table has a hash function of its own. With one for all, a big set that is copied in
-// the order of SSCAN would put thousands of entries into the same page first.
+// Each table has its own hash seed. With a shared seed, copying a large set in SSCAN order would
+// initially put thousands of entries into one page.
 //
-// The table grows and shrinks by linear hashing: an insertion splits at most one
-// page, a deletion merges at most two, so no operation takes long. Buckets are
-// walked in the order of their reversed bits, which lets [Dict.Scan] pass every
-// entry that is there all the time, whatever happens to the table meanwhile.
+// The table resizes by linear hashing: an insertion splits at most one page and a deletion merges at
+// most one pair, so latency is bounded. [Dict.Scan] visits buckets in reverse-binary order, so it
+// reaches every entry that exists for the whole scan even if the table is resized.
 //
-// [Dict.Freeze] shares everything between two tables in constant time. Each knows
-// which pages are its own, and copies others before it changes them; so a frozen
-// table may be read by another goroutine while the original changes. Otherwise
-// nothing is safe for concurrent use.
+// [Dict.Freeze] takes a copy-on-write snapshot in constant time. Another goroutine may read the
+// snapshot while the original is modified. Otherwise a Dict is not safe for concurrent use.
 //
-// The package knows no types of Redis; it reads no clock and starts no goroutine.
+// The package is independent of Redis types, never reads the clock and starts no goroutines.
 package dict

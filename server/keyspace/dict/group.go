@@ -1,34 +1,34 @@
 package dict
 
-// groupPages is how many pages share a group.
+// groupPages is the number of pages per group.
 const groupPages = 8
 
-// group is how many entries each of some pages in a row has, a byte a page. What is beyond
-// countMax is not known; with a secret hash function there is no such page.
+// group packs the entry counts of consecutive pages, one byte per page. Counts saturate at
+// maxPageCount, which a randomly seeded hash does not reach in practice.
 type group uint64
 
-const countMax = 255
+const maxPageCount = 255
 
-func (g group) count(page int) int { return int(g >> (8 * page) & countMax) }
+func (g group) count(page int) int { return int(g >> (8 * page) & maxPageCount) }
 
 func (g *group) set(page, n int) {
-	*g = *g&^(countMax<<(8*page)) | group(min(n, countMax))<<(8*page)
+	*g = *g&^(maxPageCount<<(8*page)) | group(min(n, maxPageCount))<<(8*page)
 }
 
-// sum returns how many entries all pages have.
+// sum returns the total number of entries in the group.
 func (g group) sum() int {
 	const even = 0x00ff00ff00ff00ff
 	return int((g&even + g>>8&even) * 0x0001000100010001 >> 48)
 }
 
-// at returns which page entry n of the group is in, and which entry of the page it is; ok
-// is false if there are no more than n.
+// at returns the page that holds the group's n-th entry, and the entry's index in that page. ok is
+// false if n is out of range.
 func (g group) at(n int) (page, entry int, ok bool) {
 	if n >= g.sum() {
 		return 0, 0, false
 	}
 	for {
-		here := int(g & countMax)
+		here := int(g & maxPageCount)
 		if n < here {
 			return page, n, true
 		}

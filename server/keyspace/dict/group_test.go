@@ -7,14 +7,14 @@ import (
 	"pgregory.net/rapid"
 )
 
-// A group counts as an array does.
+// A group behaves like an array of counts.
 func TestGroup(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var g group
 		var want [groupPages]int
 		for range rapid.IntRange(0, 20).Draw(t, "changes") {
 			i := rapid.IntRange(0, groupPages-1).Draw(t, "page")
-			want[i] = rapid.IntRange(0, countMax).Draw(t, "n")
+			want[i] = rapid.IntRange(0, maxPageCount).Draw(t, "n")
 			g.set(i, want[i])
 		}
 		n := 0
@@ -30,24 +30,23 @@ func TestGroup(t *testing.T) {
 			}
 		}
 		if _, _, ok := g.at(n); ok || g.sum() != n {
-			t.Fatalf("%x has %d, and says %d", g, n, g.sum())
+			t.Fatalf("group %x has %d entries, sum() = %d", g, n, g.sum())
 		}
 	})
 }
 
-// A table that shrank forgets how full its pages once were: a draw would be in vain too
-// often.
-func TestTopFalls(t *testing.T) {
-	const most, left = 100_000, 6_000
+// maxGroupCount decreases when the table shrinks. Otherwise Random would reject too many samples.
+func TestMaxGroupCountDecreases(t *testing.T) {
+	const total, left = 100_000, 6_000
 	d := New()
-	for i := range most {
+	for i := range total {
 		d.Set(fmt.Append(nil, i), nil)
 	}
-	full := d.pages.top
-	for i := range most - left {
+	full := d.pages.maxGroupCount
+	for i := range total - left {
 		d.Delete(fmt.Append(nil, i))
 	}
-	if mean := left / int(d.pages.groups()); d.pages.top > 3*mean || d.pages.top >= full {
-		t.Errorf("top is %d, was %d; the mean is %d", d.pages.top, full, mean)
+	if mean := left / int(d.pages.groups()); d.pages.maxGroupCount > 3*mean || d.pages.maxGroupCount >= full {
+		t.Errorf("maxGroupCount is %d, was %d; the mean is %d", d.pages.maxGroupCount, full, mean)
 	}
 }

@@ -8,46 +8,46 @@ import (
 )
 
 const (
-	// insideMax is how long an entry may be, key and value, to lie in its page.
-	insideMax = 512
-	// A length byte of an entry says up to shortMax itself; longByte means that two
-	// more follow, outsideByte that the entry is elsewhere.
-	shortMax    = 253
-	longByte    = 254
-	outsideByte = 255
+	// maxInlineEntry is the maximum combined key and value length of an entry stored in its page.
+	maxInlineEntry = 512
+	// A length byte up to maxShortLen is the length itself. longMarker means that a two-byte length
+	// follows, and externalMarker that the entry is stored outside the page.
+	maxShortLen    = 253
+	longMarker     = 254
+	externalMarker = 255
 
-	headBytes    = 2 // two lengths
-	longBytes    = 2
-	numberBytes  = 4
-	outsideBytes = headBytes + numberBytes
-	tagBytes     = 1
-	countBytes   = 2
-	// growShare is what part of a page it has in reserve when it was made bigger.
-	growShare = 8
+	headBytes        = 2 // key length and value length
+	longBytes        = 2
+	numberBytes      = 4
+	externalRefBytes = headBytes + numberBytes
+	tagBytes         = 1
+	countBytes       = 2
+	// A page is allocated with 1/slackDivisor spare capacity.
+	slackDivisor = 8
 )
 
-// page holds the entries of one bucket: each is the lengths of its key and its value,
-// key, value. An entry that is outside has its number in big instead. Behind all of
-// them come their tags, in the same order, and how many there are: a key that is not
-// there is seldom looked for among the entries. A page without entries has no data.
+// page holds the entries of one bucket. Each entry is encoded as key length, value length, key and
+// value, or as an index into external. The entries are followed by their hash tags, in the same order,
+// and by the entry count. The tags let most lookups of missing keys skip the entries. An empty page has
+// no data.
 type page struct {
-	data []byte
-	big  *outside
+	data     []byte
+	external *externalEntries
 }
 
-// outside is the entries of a page that are too long for it. Each is a length, the
-// key, the value.
-type outside struct{ blobs [][]byte }
+// externalEntries holds the entries that are too long to store in their page. Each blob is the key
+// length, the key and the value.
+type externalEntries struct{ blobs [][]byte }
 
-// entry is where an entry is in its page.
+// entry holds the offsets of an entry in its page.
 type entry struct {
 	at, keyAt, valAt, end int
-	big                   int // number of what is outside, or -1
+	blobIndex             int // index of the external blob, or -1
 }
 
-func (e entry) outside() bool { return e.big >= 0 }
+func (e entry) isExternal() bool { return e.blobIndex >= 0 }
 
-// count returns how many entries there are.
+// count returns the number of entries.
 func (p *page) count() int {
 	if len(p.data) == 0 {
 		return 0
@@ -73,21 +73,21 @@ const (
 	highBits  = 0x8080808080808080
 )
 
-// find returns where key is, and which of the entries it is.
+// find returns the offsets and the index of the entry for key.
 func (p *page) find(tag byte, key []byte) (e entry, index int, ok bool) {
 	n, tags := p.count(), p.tagsAt()
 	passed, at := 0, 0 // the number of entries before at
 	for from := 0; from < n; from += wordBytes {
 		diff := p.word(tags+from) ^ uint64(tag)*lowBits
-		// A byte that is zero, hence equal, gets its high bit set. So may others above
-		// it, and what follows the tags: the keys tell.
+		// Compare eight tags at a time: a zero byte in diff, which is a match, gets its high bit set.
+		// Higher bytes and bytes past the tags can give false positives, which the checks below reject.
 		for hits := (diff - lowBits) &^ diff & highBits; hits != 0; hits &= hits - 1 {
 			i := from + bits.TrailingZeros64(hits)/8
 			if i >= n {
 				break
 			}
 			for ; passed < i; passed++ {
-				at = p.after(at)
+				at = p.nextOffset(at)
 			}
 			if e := p.entryAt(at); string(p.key(e)) == string(key) {
 				return e, i, true
@@ -97,7 +97,7 @@ func (p *page) find(tag byte, key []byte) (e entry, index int, ok bool) {
 	return entry{}, 0, false
 }
 
-// word returns eight bytes of the page, with anything for those beyond its end.
+// word loads eight bytes at offset at. Bytes past the end of the page are unspecified.
 func (p *page) word(at int) uint64 {
 	if at+wordBytes <= len(p.data) {
 		return binary.LittleEndian.Uint64(p.data[at:])
@@ -110,20 +110,20 @@ func (p *page) word(at int) uint64 {
 	return binary.LittleEndian.Uint64(last[:])
 }
 
-// entryAt decodes any entry.
+// entryAt decodes the entry at offset at.
 func (p *page) entryAt(at int) entry {
-	e := entry{at: at, keyAt: at + headBytes, big: -1}
+	e := entry{at: at, keyAt: at + headBytes, blobIndex: -1}
 	k, v := int(p.data[at]), int(p.data[at+1])
-	if k == outsideByte {
-		e.big = int(binary.LittleEndian.Uint32(p.data[e.keyAt:]))
-		e.end = at + outsideBytes
+	if k == externalMarker {
+		e.blobIndex = int(binary.LittleEndian.Uint32(p.data[e.keyAt:]))
+		e.end = at + externalRefBytes
 		return e
 	}
-	if k == longByte {
+	if k == longMarker {
 		k = int(binary.LittleEndian.Uint16(p.data[e.keyAt:]))
 		e.keyAt += longBytes
 	}
-	if v == longByte {
+	if v == longMarker {
 		v = int(binary.LittleEndian.Uint16(p.data[e.keyAt:]))
 		e.keyAt += longBytes
 	}
@@ -133,16 +133,16 @@ func (p *page) entryAt(at int) entry {
 }
 
 func (p *page) key(e entry) []byte {
-	if e.outside() {
-		blob, n := p.big.blob(e.big)
+	if e.isExternal() {
+		blob, n := p.external.blob(e.blobIndex)
 		return blob[:n:n]
 	}
 	return p.data[e.keyAt:e.valAt:e.valAt]
 }
 
 func (p *page) val(e entry) []byte {
-	if e.outside() {
-		blob, n := p.big.blob(e.big)
+	if e.isExternal() {
+		blob, n := p.external.blob(e.blobIndex)
 		return blob[n:]
 	}
 	return p.data[e.valAt:e.end:e.end]
@@ -151,7 +151,7 @@ func (p *page) val(e entry) []byte {
 // all visits each entry.
 func (p *page) all(yield func(key, val []byte) bool) {
 	for at, end := 0, p.tagsAt(); at < end; {
-		if k, v := p.data[at], p.data[at+1]; k < longByte && v < longByte {
+		if k, v := p.data[at], p.data[at+1]; k < longMarker && v < longMarker {
 			keyAt := at + headBytes
 			valAt := keyAt + int(k)
 			at = valAt + int(v)
@@ -168,54 +168,54 @@ func (p *page) all(yield func(key, val []byte) bool) {
 	}
 }
 
-// after returns where the entry behind the one at at is.
-func (p *page) after(at int) int {
-	if k, v := p.data[at], p.data[at+1]; k < longByte && v < longByte {
+// nextOffset returns the offset of the entry that follows the one at offset at.
+func (p *page) nextOffset(at int) int {
+	if k, v := p.data[at], p.data[at+1]; k < longMarker && v < longMarker {
 		return at + headBytes + int(k) + int(v)
 	}
 	return p.entryAt(at).end
 }
 
-// seek returns where entry n is.
+// seek returns the offset of entry n.
 func (p *page) seek(n int) int {
 	at := 0
 	for ; n > 0; n-- {
-		at = p.after(at)
+		at = p.nextOffset(at)
 	}
 	return at
 }
 
-// add appends an entry that is not there.
+// add appends an entry. The key must not already exist.
 func (p *page) add(tag byte, key, val []byte) {
-	if len(key)+len(val) > insideMax {
-		p.addOutside(tag, newBlob(key, val))
+	if len(key)+len(val) > maxInlineEntry {
+		p.addExternal(tag, newBlob(key, val))
 		return
 	}
-	dst := append(p.room(tag, entrySize(key, val)), lengthByte(key), lengthByte(val))
+	dst := append(p.allocEntry(tag, entrySize(key, val)), lengthByte(key), lengthByte(val))
 	dst = appendLong(dst, key)
 	dst = appendLong(dst, val)
 	dst = append(dst, key...)
 	copy(dst[len(dst):cap(dst)], val)
 }
 
-// entrySize is what an entry takes of its page, without its tag.
+// entrySize returns the bytes that an entry occupies in its page, excluding the tag.
 func entrySize(key, val []byte) int {
-	if len(key)+len(val) > insideMax {
-		return outsideBytes
+	if len(key)+len(val) > maxInlineEntry {
+		return externalRefBytes
 	}
 	size := headBytes + len(key) + len(val)
-	if len(key) > shortMax {
+	if len(key) > maxShortLen {
 		size += longBytes
 	}
-	if len(val) > shortMax {
+	if len(val) > maxShortLen {
 		size += longBytes
 	}
 	return size
 }
 
-// room makes place for an entry of size bytes, and returns it: empty, with just
-// the capacity.
-func (p *page) room(tag byte, size int) []byte {
+// allocEntry appends space and a tag for an entry of size bytes. It returns the space as an empty slice
+// with exactly that capacity.
+func (p *page) allocEntry(tag byte, size int) []byte {
 	if len(p.data) == 0 {
 		p.reserve(size + tagBytes + countBytes)
 		p.data = append(p.data, 0, 0)
@@ -231,38 +231,38 @@ func (p *page) room(tag byte, size int) []byte {
 }
 
 func lengthByte(s []byte) byte {
-	if len(s) > shortMax {
-		return longByte
+	if len(s) > maxShortLen {
+		return longMarker
 	}
 	return byte(len(s))
 }
 
 func appendLong(dst, s []byte) []byte {
-	if len(s) > shortMax {
+	if len(s) > maxShortLen {
 		return binary.LittleEndian.AppendUint16(dst, uint16(len(s)))
 	}
 	return dst
 }
 
-func (p *page) addOutside(tag byte, blob []byte) {
-	if p.big == nil {
-		p.big = new(outside)
+func (p *page) addExternal(tag byte, blob []byte) {
+	if p.external == nil {
+		p.external = new(externalEntries)
 	}
-	dst := append(p.room(tag, outsideBytes), outsideByte, 0)
-	binary.LittleEndian.PutUint32(dst[headBytes:outsideBytes], uint32(len(p.big.blobs)))
-	p.big.blobs = append(p.big.blobs, blob)
+	dst := append(p.allocEntry(tag, externalRefBytes), externalMarker, 0)
+	binary.LittleEndian.PutUint32(dst[headBytes:externalRefBytes], uint32(len(p.external.blobs)))
+	p.external.blobs = append(p.external.blobs, blob)
 }
 
-// reserve makes room for n bytes more, and a little.
+// reserve ensures capacity for n more bytes.
 func (p *page) reserve(n int) {
 	if n += len(p.data); n > cap(p.data) {
 		p.data = append(makeData(n), p.data...)
 	}
 }
 
-// replace gives an entry another value.
+// replace sets the value of an existing entry.
 func (p *page) replace(e entry, index int, tag byte, key, val []byte) {
-	if !e.outside() && len(val) == e.end-e.valAt {
+	if !e.isExternal() && len(val) == e.end-e.valAt {
 		copy(p.data[e.valAt:], val)
 		return
 	}
@@ -280,50 +280,49 @@ func (p *page) remove(e entry, index int) {
 	if n == 1 {
 		p.data = p.data[:0]
 	}
-	if e.outside() {
-		p.removeOutside(e.big)
+	if e.isExternal() {
+		p.removeExternal(e.blobIndex)
 	}
 }
 
-// removeOutside closes the gap at number n with the last blob.
-func (p *page) removeOutside(n int) {
-	last := len(p.big.blobs) - 1
+// removeExternal removes blob n by moving the last blob into its position.
+func (p *page) removeExternal(n int) {
+	last := len(p.external.blobs) - 1
 	if last == 0 {
-		p.big = nil
+		p.external = nil
 		return
 	}
 	for at, end := 0, p.tagsAt(); n != last && at < end; {
 		e := p.entryAt(at)
-		if e.big == last {
+		if e.blobIndex == last {
 			binary.LittleEndian.PutUint32(p.data[e.keyAt:], uint32(n))
-			p.big.blobs[n] = p.big.blobs[last]
+			p.external.blobs[n] = p.external.blobs[last]
 			break
 		}
 		at = e.end
 	}
-	p.big.blobs[last] = nil
-	p.big.blobs = p.big.blobs[:last]
+	p.external.blobs[last] = nil
+	p.external.blobs = p.external.blobs[:last]
 }
 
-// trim gives back what a page has much more than it needs.
+// trim reallocates the page if it has more than about 50% spare capacity.
 func (p *page) trim() {
 	if n := len(p.data); cap(p.data) > n+n/2+headBytes {
 		p.data = append(makeData(n), p.data...)
 	}
 }
 
-// clone returns a page that shares nothing with p that is ever changed.
+// clone returns a copy of p that shares only the external blobs, which are copied on write.
 func (p *page) clone() page {
 	c := page{data: append(makeData(len(p.data)), p.data...)}
-	if p.big != nil {
-		c.big = &outside{slices.Clone(p.big.blobs)}
+	if p.external != nil {
+		c.external = &externalEntries{slices.Clone(p.external.blobs)}
 	}
 	return c
 }
 
-// divide returns two pages with the entries of p: those that do not move, and
-// those that do.
-func (p *page) divide(moves func(key []byte) bool) (stay, move page) {
+// partition splits the entries of p into two new pages according to moves.
+func (p *page) partition(moves func(key []byte) bool) (stay, move page) {
 	moving := 0
 	for i, at := 0, 0; i < p.count(); i++ {
 		e := p.entryAt(at)
@@ -337,50 +336,50 @@ func (p *page) divide(moves func(key []byte) bool) (stay, move page) {
 	for i, at := 0, 0; i < p.count(); i++ {
 		e := p.entryAt(at)
 		if moves(p.key(e)) {
-			move.take(p, e, i)
+			move.appendFrom(p, e, i)
 		} else {
-			stay.take(p, e, i)
+			stay.appendFrom(p, e, i)
 		}
 		at = e.end
 	}
 	return stay, move
 }
 
-// makeData returns an empty slice for n bytes, and a few more.
-func makeData(n int) []byte { return slices.Grow([]byte(nil), n+n/growShare) }
+// makeData returns an empty slice with capacity for n bytes plus slack.
+func makeData(n int) []byte { return slices.Grow([]byte(nil), n+n/slackDivisor) }
 
-// take appends an entry of another page.
-func (p *page) take(from *page, e entry, index int) {
+// appendFrom appends a copy of entry e of the page from.
+func (p *page) appendFrom(from *page, e entry, index int) {
 	tag := from.data[from.tagsAt()+index]
-	if e.outside() {
-		p.addOutside(tag, from.big.blobs[e.big])
+	if e.isExternal() {
+		p.addExternal(tag, from.external.blobs[e.blobIndex])
 		return
 	}
-	dst := p.room(tag, e.end-e.at)
+	dst := p.allocEntry(tag, e.end-e.at)
 	copy(dst[:cap(dst)], from.data[e.at:e.end])
 }
 
-// join returns a page with the entries of both.
+// join returns a new page with the entries of p and q.
 func join(p, q *page) page {
 	c := p.clone()
 	c.reserve(len(q.data))
 	for i, at := 0, 0; i < q.count(); i++ {
 		e := q.entryAt(at)
-		c.take(q, e, i)
+		c.appendFrom(q, e, i)
 		at = e.end
 	}
 	return c
 }
 
-// blobOverhead is what the list of blobs takes for each.
+// blobOverhead is the size of a blob's slice header.
 const blobOverhead = int64(unsafe.Sizeof([]byte{}))
 
-// bytes returns what the page takes besides its place in the spine.
+// bytes returns the memory used by the page, excluding its directory entry.
 func (p *page) bytes() int64 {
 	n := int64(cap(p.data))
-	if p.big != nil {
+	if p.external != nil {
 		n += blobOverhead
-		for _, b := range p.big.blobs {
+		for _, b := range p.external.blobs {
 			n += int64(cap(b)) + blobOverhead
 		}
 	}
@@ -395,10 +394,10 @@ func newBlob(key, val []byte) []byte {
 }
 
 // blob returns key and value of blob i, and the length of the key.
-func (o *outside) blob(i int) (kv []byte, keyLen int) {
+func (o *externalEntries) blob(i int) (kv []byte, keyLen int) {
 	n, w := binary.Uvarint(o.blobs[i])
 	return o.blobs[i][w:], int(n)
 }
 
-// own makes blob i fit to be changed.
-func (o *outside) own(i int) { o.blobs[i] = slices.Clone(o.blobs[i]) }
+// own replaces blob i with a private copy that may be modified.
+func (o *externalEntries) own(i int) { o.blobs[i] = slices.Clone(o.blobs[i]) }

@@ -11,85 +11,85 @@ const (
 	segmentMask  = segmentPages - 1
 )
 
-// segment is some pages, and how many entries each has: all the counts of a large table
-// fit into the processor's cache, so that they can be asked for without a wait for memory.
+// segment holds up to segmentPages pages and their entry counts. The counts are stored densely so that
+// they fit in the CPU cache even for a large table.
 type segment struct {
 	pages  []page
 	counts []group
 }
 
-// spine is a list of pages in segments, with all that is known of who owns them.
-// A spine that was never shared owns everything.
-type spine struct {
-	segments []segment
-	shared   bool        // some parts may belong to another spine, too
-	ownTop   bool        // the list of segments is ours alone
-	own      []ownership // of each segment in that list
+// directory is a segmented, copy-on-write array of pages. It tracks which parts it owns exclusively; a
+// directory that was never shared owns all of them.
+type directory struct {
+	segments        []segment
+	shared          bool        // parts may be shared with another directory
+	ownsSegmentList bool        // the segments slice is not shared
+	own             []ownership // parallel to segments
 
-	// No group has more than top entries. To know when all of them have less, they are
-	// looked at in turn: those before next, and what was put anywhere since, had at most
-	// seen.
-	top, seen int
-	next      uint64
+	// maxGroupCount is an upper bound on the number of entries in any group. An incremental sweep
+	// tightens it: sweepMax is the largest count among the groups before sweepPos and the groups
+	// modified during the sweep.
+	maxGroupCount, sweepMax int
+	sweepPos                uint64
 }
 
-// ownership says which parts of a segment are ours alone, in a spine that was shared.
+// ownership records which parts of a segment have been copied since the directory was last shared.
 type ownership struct {
 	segment bool
 	pages   [segmentPages / 64]uint64
 }
 
-func (s *spine) at(i uint64) *page {
+func (s *directory) at(i uint64) *page {
 	return &s.segments[i>>segmentShift].pages[i&segmentMask]
 }
 
 // group returns the counts of pages i*groupPages and following.
-func (s *spine) group(i uint64) group {
+func (s *directory) group(i uint64) group {
 	i *= groupPages
 	return s.segments[i>>segmentShift].counts[i&segmentMask/groupPages]
 }
 
-// groups returns how many there are.
-func (s *spine) groups() uint64 {
+// groups returns the number of page groups.
+func (s *directory) groups() uint64 {
 	last := len(s.segments) - 1
 	return uint64(last*(segmentPages/groupPages) + len(s.segments[last].counts))
 }
 
-// counted notes how many entries page i has now. Its segment is ours.
-func (s *spine) counted(i uint64) {
+// updateCount records the current entry count of page i, whose segment must not be shared.
+func (s *directory) updateCount(i uint64) {
 	k := i & segmentMask
 	seg := &s.segments[i>>segmentShift]
 	g := &seg.counts[k/groupPages]
 	g.set(int(k%groupPages), seg.pages[k].count())
 	n := g.sum()
-	s.top, s.seen = max(s.top, n), max(s.seen, n)
+	s.maxGroupCount, s.sweepMax = max(s.maxGroupCount, n), max(s.sweepMax, n)
 }
 
-// look makes top a little more exact.
-func (s *spine) look() {
-	if s.next < s.groups() {
-		s.seen = max(s.seen, s.group(s.next).sum())
-		s.next++
+// refineMaxGroupCount advances the sweep by one group, and updates maxGroupCount when the sweep
+// completes.
+func (s *directory) refineMaxGroupCount() {
+	if s.sweepPos < s.groups() {
+		s.sweepMax = max(s.sweepMax, s.group(s.sweepPos).sum())
+		s.sweepPos++
 		return
 	}
-	s.top, s.seen, s.next = s.seen, 0, 0
+	s.maxGroupCount, s.sweepMax, s.sweepPos = s.sweepMax, 0, 0
 }
 
-// share notes that all parts may belong to another spine from now on.
-func (s *spine) share() {
-	s.shared, s.ownTop, s.own = true, false, nil
+// share marks everything as shared, so that later writes copy first.
+func (s *directory) share() {
+	s.shared, s.ownsSegmentList, s.own = true, false, nil
 }
 
-// ownSegment makes the segment of page i fit to be changed, the bytes of its pages
-// apart.
-func (s *spine) ownSegment(i uint64) {
+// ownSegment copies the segment of page i if it is shared. It does not copy page contents.
+func (s *directory) ownSegment(i uint64) {
 	if !s.shared {
 		return
 	}
-	if !s.ownTop {
+	if !s.ownsSegmentList {
 		s.segments = slices.Clone(s.segments)
 		s.own = make([]ownership, len(s.segments))
-		s.ownTop = true
+		s.ownsSegmentList = true
 	}
 	if n := i >> segmentShift; !s.own[n].segment {
 		s.segments[n] = s.segments[n].clone()
@@ -101,9 +101,9 @@ func (s segment) clone() segment {
 	return segment{slices.Clone(s.pages), slices.Clone(s.counts)}
 }
 
-// ownPage returns page i, fit to be changed; [spine.counted] hears of it if the number
-// of entries is another then.
-func (s *spine) ownPage(i uint64) *page {
+// mutablePage returns page i, copying it first if it is shared. A caller that changes the number of
+// entries must then call updateCount.
+func (s *directory) mutablePage(i uint64) *page {
 	s.ownSegment(i)
 	p := s.at(i)
 	if s.shared && !s.isOwn(i) {
@@ -113,28 +113,28 @@ func (s *spine) ownPage(i uint64) *page {
 	return p
 }
 
-func (s *spine) isOwn(i uint64) bool {
+func (s *directory) isOwn(i uint64) bool {
 	k := i & segmentMask
 	return s.own[i>>segmentShift].pages[k/64]>>(k%64)&1 != 0
 }
 
-func (s *spine) setOwn(i uint64) {
+func (s *directory) setOwn(i uint64) {
 	if s.shared {
 		k := i & segmentMask
 		s.own[i>>segmentShift].pages[k/64] |= 1 << (k % 64)
 	}
 }
 
-// set replaces page i by one that is ours.
-func (s *spine) set(i uint64, p page) {
+// set replaces page i with p, which must not be shared.
+func (s *directory) set(i uint64, p page) {
 	s.ownSegment(i)
 	*s.at(i) = p
-	s.counted(i)
+	s.updateCount(i)
 	s.setOwn(i)
 }
 
-// push appends a page that is ours.
-func (s *spine) push(p page) {
+// push appends p, which must not be shared.
+func (s *directory) push(p page) {
 	last := len(s.segments) - 1
 	if last < 0 || len(s.segments[last].pages) == segmentPages {
 		s.pushSegment()
@@ -147,13 +147,13 @@ func (s *spine) push(p page) {
 		seg.counts = append(seg.counts, 0)
 	}
 	seg.pages = append(seg.pages, p)
-	s.counted(i)
+	s.updateCount(i)
 	s.setOwn(i)
 }
 
-func (s *spine) pushSegment() {
+func (s *directory) pushSegment() {
 	if s.shared {
-		if !s.ownTop {
+		if !s.ownsSegmentList {
 			s.ownSegment(0)
 		}
 		s.own = append(s.own, ownership{segment: true})
@@ -161,8 +161,8 @@ func (s *spine) pushSegment() {
 	s.segments = append(s.segments, segment{})
 }
 
-// pop removes the last page. The first one stays.
-func (s *spine) pop() {
+// pop removes the last page, which must not be the only one.
+func (s *directory) pop() {
 	last := len(s.segments) - 1
 	n := len(s.segments[last].pages) - 1
 	i := uint64(last<<segmentShift + n)
@@ -186,7 +186,7 @@ func (s *spine) pop() {
 	}
 }
 
-func (s *spine) bytes() int64 {
+func (s *directory) bytes() int64 {
 	if len(s.segments) == 0 {
 		return 0
 	}
