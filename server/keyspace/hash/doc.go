@@ -1,6 +1,6 @@
-// Package hash is the value of a big hash, and of any hash with fields that
-// expire. Small ones without are listpacks: field, value, field, value, …
+// Package hash implements large Redis hashes, and hashes of any size with field TTLs. Other hashes are
+// stored as listpacks of alternating fields and values.
 //
-// A Hash knows when its fields expire, but not what time it is: the caller passes the
-// time. It deletes nothing by itself; see [Hash.Reap].
+// A Hash stores expiry times but never reads the clock; the caller passes in the time. Expired fields
+// are not deleted automatically; see [Hash.Reap].
 package hash

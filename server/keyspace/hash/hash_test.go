@@ -14,18 +14,18 @@ import (
 
 var _ keyspace.Perishable = (*Hash)(nil)
 
-// twin is what a hash must hold: values, and the times of those that expire.
-type twin struct {
+// model holds the expected values and expiry times of a hash.
+type model struct {
 	vals  map[string]string
 	times map[string]int64
 }
 
-func newTwin() twin { return twin{map[string]string{}, map[string]int64{}} }
+func newModel() model { return model{map[string]string{}, map[string]int64{}} }
 
-func (tw twin) clone() twin { return twin{maps.Clone(tw.vals), maps.Clone(tw.times)} }
+func (m model) clone() model { return model{maps.Clone(m.vals), maps.Clone(m.times)} }
 
-// check compares a hash with its twin, and its books with themselves.
-func (tw twin) check(t interface{ Errorf(string, ...any) }, h *Hash) {
+// check compares h with the model and verifies its expiry bookkeeping.
+func (m model) check(t interface{ Errorf(string, ...any) }, h *Hash) {
 	vals, times, first := map[string]string{}, map[string]int64{}, int64(math.MaxInt64)
 	for field, val := range h.All() {
 		vals[string(field)] = string(val)
@@ -34,71 +34,71 @@ func (tw twin) check(t interface{ Errorf(string, ...any) }, h *Hash) {
 			first = min(first, at)
 		}
 	}
-	if !maps.Equal(vals, tw.vals) || !maps.Equal(times, tw.times) {
-		t.Errorf("%d fields, %d expire; want %d, %d", len(vals), len(times), len(tw.vals), len(tw.times))
+	if !maps.Equal(vals, m.vals) || !maps.Equal(times, m.times) {
+		t.Errorf("%d fields, %d expire; want %d, %d", len(vals), len(times), len(m.vals), len(m.times))
 	}
 	if h.Expiring() != len(times) || len(times) > 0 && h.NextExpire() > first || len(times) == 0 && h.NextExpire() != keyspace.NoExpire {
 		t.Errorf("%d expire, the next at %d; want %d, not after %d", h.Expiring(), h.NextExpire(), len(times), first)
 	}
 }
 
-// A hash does what two maps would do, and so does what was frozen off it.
-func TestHashEqualsItsTwin(t *testing.T) {
+// Under random operations a Hash and its snapshot match a map-based model.
+func TestHashMatchesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		h, tw, now := New(), newTwin(), int64(1000)
+		h, m, now := New(), newModel(), int64(1000)
 		var frozen *Hash
-		var was twin
+		var frozenModel model
 		field := func() string { return fmt.Sprint(rapid.IntRange(0, 200).Draw(t, "field")) }
 		t.Repeat(map[string]func(*rapid.T){
 			"": func(t *rapid.T) {
-				tw.check(t, h)
+				m.check(t, h)
 				if frozen != nil {
-					was.check(t, frozen)
+					frozenModel.check(t, frozen)
 				}
 			},
 			"set": func(t *rapid.T) {
 				f := field()
-				_, there := tw.vals[f]
-				if h.Set([]byte(f), []byte("v"+f)) == there {
-					t.Fatalf("Set is new: %v", there)
+				_, exists := m.vals[f]
+				if h.Set([]byte(f), []byte("v"+f)) == exists {
+					t.Fatalf("Set is new: %v", exists)
 				}
-				tw.vals[f] = "v" + f
+				m.vals[f] = "v" + f
 			},
 			"fill": func(t *rapid.T) {
 				for i := range 200 {
 					f := fmt.Sprint(i)
 					h.Set([]byte(f), nil)
-					tw.vals[f] = ""
+					m.vals[f] = ""
 					if i%2 == 0 {
 						h.SetExpire([]byte(f), now+int64(i))
-						tw.times[f] = now + int64(i)
+						m.times[f] = now + int64(i)
 					}
 				}
 			},
 			"delete": func(t *rapid.T) {
 				f := field()
 				h.Delete([]byte(f))
-				delete(tw.vals, f)
-				delete(tw.times, f)
+				delete(m.vals, f)
+				delete(m.times, f)
 			},
 			"expire": func(t *rapid.T) {
 				f := field()
-				if _, ok := tw.vals[f]; ok {
-					tw.times[f] = now + rapid.Int64Range(-5, 300).Draw(t, "ms")
-					h.SetExpire([]byte(f), tw.times[f])
+				if _, ok := m.vals[f]; ok {
+					m.times[f] = now + rapid.Int64Range(-5, 300).Draw(t, "ms")
+					h.SetExpire([]byte(f), m.times[f])
 				}
 			},
 			"persist": func(t *rapid.T) {
 				f := field()
-				_, had := tw.times[f]
+				_, had := m.times[f]
 				if h.Persist([]byte(f)) != had {
 					t.Fatalf("Persist = %v", !had)
 				}
-				delete(tw.times, f)
+				delete(m.times, f)
 			},
 			"live": func(t *rapid.T) {
-				n := len(tw.vals)
-				for f, at := range tw.times {
+				n := len(m.vals)
+				for f, at := range m.times {
 					if at < now {
 						n--
 					}
@@ -111,52 +111,52 @@ func TestHashEqualsItsTwin(t *testing.T) {
 				}
 			},
 			"reap": func(t *rapid.T) {
-				looks := rapid.SampledFrom([]int{1, 30, 1000}).Draw(t, "looks")
-				_, done := h.Reap(now, looks, func(field []byte) {
+				limit := rapid.SampledFrom([]int{1, 30, 1000}).Draw(t, "looks")
+				_, done := h.Reap(now, limit, func(field []byte) {
 					f := string(field)
-					if at, ok := tw.times[f]; !ok || at >= now {
-						t.Fatalf("%s went before its time", f)
+					if at, ok := m.times[f]; !ok || at >= now {
+						t.Fatalf("%s was deleted before it expired", f)
 					}
-					delete(tw.vals, f)
-					delete(tw.times, f)
+					delete(m.vals, f)
+					delete(m.times, f)
 				})
-				if looks == 1000 && !done {
-					t.Fatal("Reap did not come to an end")
+				if limit == 1000 && !done {
+					t.Fatal("Reap did not complete its scan")
 				}
 			},
 			"reap all": func(t *rapid.T) {
-				for range 2 { // the walk under way, then one from the begin
+				for range 2 { // finish the current scan, then run a full one
 					for done := false; !done; {
 						_, done = h.Reap(now, 10, func(field []byte) {
-							delete(tw.vals, string(field))
-							delete(tw.times, string(field))
+							delete(m.vals, string(field))
+							delete(m.times, string(field))
 						})
 					}
 				}
 				if h.Due(now) {
-					t.Fatal("something is still due")
+					t.Fatal("Due is still true after a full scan")
 				}
 			},
 			"wait":   func(t *rapid.T) { now += rapid.Int64Range(0, 200).Draw(t, "ms") },
-			"freeze": func(t *rapid.T) { frozen, was = h.Freeze().(*Hash), tw.clone() },
+			"freeze": func(t *rapid.T) { frozen, frozenModel = h.Freeze().(*Hash), m.clone() },
 		})
 	})
 }
 
-// What is frozen may be read while the original changes and expires. Run with -race.
-func TestFrozenHashIsReadWhileTheOriginalChanges(t *testing.T) {
-	h, tw := New(), newTwin()
+// A snapshot can be read while the original's TTLs are modified concurrently. Run with -race.
+func TestSnapshotConcurrentRead(t *testing.T) {
+	h, m := New(), newModel()
 	for i := range 2000 {
 		f := fmt.Sprint(i)
 		h.Set([]byte(f), []byte(f))
 		h.SetExpire([]byte(f), int64(i))
-		tw.vals[f], tw.times[f] = f, int64(i)
+		m.vals[f], m.times[f] = f, int64(i)
 	}
 	f := h.Freeze().(*Hash)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		tw.check(t, f)
+		m.check(t, f)
 	}()
 	for i := range 2000 {
 		h.SetExpire(fmt.Append(nil, i), 5000)
@@ -172,5 +172,5 @@ func TestFromListpack(t *testing.T) {
 	for _, s := range []string{"a", "1", "-5", "", "long", "text"} {
 		lp = listpack.Append(lp, []byte(s))
 	}
-	twin{map[string]string{"a": "1", "-5": "", "long": "text"}, map[string]int64{}}.check(t, FromListpack(lp))
+	model{map[string]string{"a": "1", "-5": "", "long": "text"}, map[string]int64{}}.check(t, FromListpack(lp))
 }
