@@ -2,100 +2,98 @@ package list
 
 import "github.com/vedette-ha/vedette/internal/encoding/lzf"
 
-// Nodes far from the ends may be compressed. Whoever reads one decompresses it for
-// itself; a change uncompresses it first, and compresses it again when done.
+// Interior nodes may be compressed. Readers decompress into their own buffer. Writers decompress the
+// node itself and recompress it afterwards.
 
 const (
-	// compressMin is the size in bytes of the smallest node that is compressed.
-	compressMin = 48
-	// compressGain is how many bytes compression must save.
-	compressGain = 8
+	// minCompressBytes is the size in bytes of the smallest node that is compressed.
+	minCompressBytes = 48
+	// minCompressGain is how many bytes compression must save.
+	minCompressGain = 8
 )
 
-// size is how many bytes the node has uncompressed.
+// size returns the uncompressed size of the node in bytes.
 func (n *node) size() int {
-	if n.raw > 0 {
-		return n.raw
+	if n.rawSize > 0 {
+		return n.rawSize
 	}
 	return len(n.data)
 }
 
-// open returns the listpack, or the plain element, of a node. One that is compressed
-// goes to buf.
-func (n *node) open(buf *[]byte) []byte {
-	if n.raw == 0 {
+// contents returns the node's listpack or plain element, decompressing into buf if necessary.
+func (n *node) contents(buf *[]byte) []byte {
+	if n.rawSize == 0 {
 		return n.data
 	}
-	*buf = n.unpack((*buf)[:0])
+	*buf = n.decompress((*buf)[:0])
 	return *buf
 }
 
-// unpack appends what a compressed node is uncompressed.
-func (n *node) unpack(dst []byte) []byte {
-	dst, err := lzf.AppendDecompress(dst, n.data, n.raw)
+// decompress appends the decompressed contents of n to dst.
+func (n *node) decompress(dst []byte) []byte {
+	dst, err := lzf.AppendDecompress(dst, n.data, n.rawSize)
 	if err != nil {
 		panic("list: a compressed node is corrupt")
 	}
 	return dst
 }
 
-// packs reports whether there are nodes to be compressed.
-func (l *List) packs() bool {
+// compressionActive reports whether compression is enabled and the list has interior nodes.
+func (l *List) compressionActive() bool {
 	return l.Depth > 0 && l.nodes > 2*l.Depth && l.Compressor != nil
 }
 
-// pack compresses the node of element i, if there is one and it is far enough from the
-// ends.
-func (l *List) pack(i int) {
-	if !l.packs() || i < 0 || i >= l.count {
+// compressAt compresses the node of element i, if it exists and is at least Depth nodes from both ends.
+func (l *List) compressAt(i int) {
+	if !l.compressionActive() || i < 0 || i >= l.count {
 		return
 	}
 	var p path
 	offset := l.seek(i, &p)
 	n := p.node()
-	if n.raw > 0 || n.plain || len(n.data) < compressMin || l.nearEnd(i-offset, n.count) {
+	if n.rawSize > 0 || n.plain || len(n.data) < minCompressBytes || l.nearEnd(i-offset, n.count) {
 		return
 	}
-	small, ok := l.Compressor.Append(make([]byte, 0, len(n.data)/2), n.data, len(n.data)-compressGain-1)
+	small, ok := l.Compressor.Append(make([]byte, 0, len(n.data)/2), n.data, len(n.data)-minCompressGain-1)
 	if !ok {
 		return
 	}
-	n = l.ownNode(&p)
-	n.raw, n.data = len(n.data), append([]byte(nil), small...)
-	l.saved += n.raw - len(small)
+	n = l.mutableNode(&p)
+	n.rawSize, n.data = len(n.data), append([]byte(nil), small...)
+	l.saved += n.rawSize - len(small)
 }
 
-// nearEnd reports whether there are fewer than Depth nodes before or behind the one
-// that has count elements from first on.
+// nearEnd reports whether the node holding elements [first, first+count) is among the first or last
+// Depth nodes.
 func (l *List) nearEnd(first, count int) bool {
-	behind := first + count
+	after := first + count
 	for range l.Depth {
 		before, at := l.nodeOf(first - 1)
-		next, _ := l.nodeOf(behind)
+		next, _ := l.nodeOf(after)
 		if before == nil || next == nil {
 			return true
 		}
-		first, behind = at, behind+next.count
+		first, after = at, after+next.count
 	}
 	return false
 }
 
-// packAround is pack for the node of element i and those next to it.
-func (l *List) packAround(i int) {
-	if !l.packs() {
+// compressAround applies compressAt to the node of element i and its neighbors.
+func (l *List) compressAround(i int) {
+	if !l.compressionActive() {
 		return
 	}
 	n, first := l.nodeOf(min(i, l.count-1))
-	behind := first + n.count
-	l.pack(first)
-	l.pack(first - 1)
-	l.pack(behind)
+	after := first + n.count
+	l.compressAt(first)
+	l.compressAt(first - 1)
+	l.compressAt(after)
 }
 
-// packBehindEnd compresses the node that is no longer near an end, to which a node was
-// added.
-func (l *List) packBehindEnd(front bool) {
-	if !l.packs() {
+// compressAfterPush compresses the node that became interior when a node was added at the front or
+// back.
+func (l *List) compressAfterPush(front bool) {
+	if !l.compressionActive() {
 		return
 	}
 	i := 0
@@ -110,5 +108,5 @@ func (l *List) packBehindEnd(front bool) {
 			i = first - 1
 		}
 	}
-	l.pack(i)
+	l.compressAt(i)
 }

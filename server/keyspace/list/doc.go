@@ -1,22 +1,19 @@
-// Package list holds the lists that are too long for a blob in the keyspace: the
-// type of Redis's quicklist, a sequence of nodes each of which is a listpack.
+// Package list implements Redis's quicklist, a sequence of listpack nodes, for lists too long to store
+// as a blob in the keyspace.
 //
-// Which elements share a node is decided exactly as in Redis, so that DUMP gives the
-// same bytes: see node.go for when a node takes an element, edit.go for where an
-// element goes that its node does not take. A node with a single huge element is
-// plain, the element's bytes and nothing else.
+// Elements are assigned to nodes exactly as in Redis, so that DUMP produces identical bytes. node.go
+// has the node size limits, and edit.go the rules for inserting into a full node. A very large element
+// gets a plain node, which holds only its raw bytes.
 //
-// The nodes hang in a tree whose branches count the elements below them, so that an
-// element is found by its index in logarithmic time; the ends are as near (tree.go).
+// The nodes are the leaves of a counted B-tree (tree.go), so access by index, including at the ends,
+// takes logarithmic time.
 //
-// [List.Freeze] shares the whole tree in constant time. Branches and nodes know
-// which list owns them: before a list changes an element, it copies the branches and nodes
-// above it that another list owns.
-// A frozen list may be read by another goroutine while the original changes.
-// Otherwise nothing is safe for concurrent use.
+// [List.Freeze] takes a copy-on-write snapshot in constant time. Each branch and node records its
+// owner, and a write copies those on its path that the list does not own. Another goroutine may read
+// the snapshot while the original is modified. Otherwise a List is not safe for concurrent use.
 //
-// With a Depth, nodes far from the ends are compressed (compress.go).
+// If Depth is set, interior nodes are compressed (compress.go).
 //
-// A list may be Packed: that of the encoding listpack, whose only node takes
-// elements without regard to limits until the commands turn it into a quicklist.
+// A packed list has the listpack encoding: a single node with no size limit, until the caller converts
+// it to a quicklist with [List.Grow].
 package list

@@ -11,7 +11,7 @@ func (l *List) Push(s []byte, front bool) {
 	if l.count > 0 {
 		var p path
 		l.seek(at, &p)
-		if l.takes(p.node(), len(s)) {
+		if l.canInsert(p.node(), len(s)) {
 			l.add(&p, s, front)
 			return
 		}
@@ -20,82 +20,82 @@ func (l *List) Push(s []byte, front bool) {
 		}
 	}
 	l.addNode(at, l.newNode(s, !front))
-	l.packBehindEnd(front)
+	l.compressAfterPush(front)
 }
 
-// books are the counts that the branches have of a node. After a change, settle corrects them.
-type books struct{ count, bytes int }
+// nodeStats is a node's element count and size before an edit. endEdit uses it to update the totals.
+type nodeStats struct{ count, bytes int }
 
-// edit returns the node a path leads to, for the caller to change: the list's own,
-// with room for more bytes. settle follows.
-func (l *List) edit(p *path, more int) (*node, books) {
-	n := l.ownNode(p)
-	was := books{n.count, n.size()}
-	if n.raw > 0 {
-		l.saved -= n.raw - len(n.data)
-		n.data = n.unpack(make([]byte, 0, n.raw+more))
-		n.raw = 0
+// beginEdit returns the node at p, ready for modification: unshared, decompressed and with capacity for
+// more extra bytes. The caller must then call endEdit.
+func (l *List) beginEdit(p *path, more int) (*node, nodeStats) {
+	n := l.mutableNode(p)
+	before := nodeStats{n.count, n.size()}
+	if n.rawSize > 0 {
+		l.saved -= n.rawSize - len(n.data)
+		n.data = n.decompress(make([]byte, 0, n.rawSize+more))
+		n.rawSize = 0
 	}
 	if more > 0 {
-		n.data = l.room(n.data, more)
+		n.data = l.reserve(n.data, more)
 	}
-	return n, was
+	return n, before
 }
 
-// add adds an element at an end of the node a path leads to, which has room for it.
+// add prepends or appends s to the node at p, without checking the node's limits.
 func (l *List) add(p *path, s []byte, front bool) {
 	if front {
-		n, was := l.edit(p, 0)
+		n, before := l.beginEdit(p, 0)
 		l.prepend(n, s)
 		n.count++
-		l.settle(p, was)
+		l.endEdit(p, before)
 		return
 	}
-	n, was := l.edit(p, listpack.SizeOf(s))
+	n, before := l.beginEdit(p, listpack.SizeOf(s))
 	n.data = listpack.Append(n.data, s)
 	n.count++
-	l.settle(p, was)
+	l.endEdit(p, before)
 }
 
-// lead is memory with room before the node that was pushed to at the front, so that
-// the next push moves nothing.
-type lead struct {
+// frontBuffer backs the node that was last prepended to. It has headroom before the node, so the next
+// prepend does not move any data.
+type frontBuffer struct {
 	mem []byte
-	at  int // where the node begins
+	at  int // offset of the node in mem
 }
 
-// of reports whether a node lies in that memory, where it was last.
-func (f *lead) of(n *node) bool {
+// holds reports whether n's data starts at f.at in this buffer.
+func (f *frontBuffer) holds(n *node) bool {
 	return f.at < len(f.mem) && &f.mem[f.at] == &n.data[0]
 }
 
-// prepend adds an element at the front of a node, into the memory before it.
+// prepend adds s at the front of n, using the headroom of the front buffer.
 func (l *List) prepend(n *node, s []byte) {
 	f, size := &l.front, listpack.SizeOf(s)
-	if !f.of(n) || f.at < size {
-		l.makeLead(n, size)
+	if !f.holds(n) || f.at < size {
+		l.reserveFront(n, size)
 	}
 	end := f.at + len(n.data)
 	f.at = listpack.PrependBefore(f.mem, f.at, s)
 	n.data = f.mem[f.at:end]
 }
 
-// makeLead moves a node to where there are size bytes before it, and some more. A
-// node that is all of the list gets room behind it, too.
-func (l *List) makeLead(n *node, size int) {
+// reserveFront moves n to a new front buffer with at least size bytes of headroom. If n is the only
+// node, the spare capacity is split between both ends.
+func (l *List) reserveFront(n *node, size int) {
 	old := n.data
-	mem := l.ample(old[:len(old):len(old)], size)
+	mem := l.reserveForPush(old[:len(old):len(old)], size)
 	mem = mem[:cap(mem)]
-	behind := 0
+	after := 0
 	if l.nodes <= 1 {
-		behind = (len(mem) - len(old) - size) / 2
+		after = (len(mem) - len(old) - size) / 2
 	}
-	at := len(mem) - behind - len(old)
+	at := len(mem) - after - len(old)
 	n.data = mem[at : at+copy(mem[at:], old)]
-	l.front = lead{mem, at}
+	l.front = frontBuffer{mem, at}
 }
 
-// Insert adds an element before or after the one of index i, which must be there.
+// Insert adds s before or after element i, which must exist.
 func (l *List) Insert(i int, s []byte, after bool) {
 	var p path
 	offset := l.seek(i, &p)
@@ -103,15 +103,15 @@ func (l *List) Insert(i int, s []byte, after bool) {
 	atTail, atHead := after && offset == n.count-1, !after && offset == 0
 	first := i - offset
 	switch {
-	case l.takes(n, len(s)):
-		n, was := l.edit(&p, listpack.SizeOf(s))
+	case l.canInsert(n, len(s)):
+		n, before := l.beginEdit(&p, listpack.SizeOf(s))
 		n.data = insert(n.data, offset, s, after)
 		n.count++
-		l.settle(&p, was)
-	case atTail && l.nodeTakes(first+n.count, s):
+		l.endEdit(&p, before)
+	case atTail && l.canInsertAt(first+n.count, s):
 		l.seek(first+n.count, &p)
 		l.add(&p, s, true)
-	case atHead && l.nodeTakes(first-1, s):
+	case atHead && l.canInsertAt(first-1, s):
 		l.seek(first-1, &p)
 		l.add(&p, s, false)
 	case n.plain && after || atTail:
@@ -121,25 +121,25 @@ func (l *List) Insert(i int, s []byte, after bool) {
 	default:
 		l.insertSplitting(&p, first, offset, s, after)
 	}
-	l.packAround(i)
+	l.compressAround(i)
 }
 
-// nodeTakes reports whether there is a node of element i that has room for s.
-func (l *List) nodeTakes(i int, s []byte) bool {
+// canInsertAt reports whether element i exists and s fits in its node.
+func (l *List) canInsertAt(i int, s []byte) bool {
 	n, _ := l.nodeOf(i)
-	return l.takes(n, len(s))
+	return l.canInsert(n, len(s))
 }
 
-// insertSplitting splits a full node where s goes, and adds s to the part that did
-// not hold the element it should be next to.
+// insertSplitting splits a full node at the insertion point and adds s to the half that does not
+// contain the pivot element.
 func (l *List) insertSplitting(p *path, first, offset int, s []byte, after bool) {
 	cut := offset
 	if after {
 		cut++
 	}
-	l.cut(p, first, cut)
+	l.splitNode(p, first, cut)
 	at := first + cut
-	if l.large(len(s)) {
+	if l.isLarge(len(s)) {
 		l.addNode(at, l.newNode(s, false))
 		return
 	}
@@ -152,16 +152,16 @@ func (l *List) insertSplitting(p *path, first, offset int, s []byte, after bool)
 	l.mergeAround(center)
 }
 
-// cut splits the node a path leads to, whose first element has the index first, so
-// that the elements from the one at offset on get a node of their own.
-func (l *List) cut(p *path, first, offset int) {
-	n, was := l.edit(p, 0)
+// splitNode moves the elements from offset onward out of the node at p into a new node. first is the
+// list index of the node's first element.
+func (l *List) splitNode(p *path, first, offset int) {
+	n, before := l.beginEdit(p, 0)
 	at := listpack.Seek(n.data, offset)
-	lp := append(l.room(nil, len(n.data)), n.data...)
-	right := &node{owner: l.own, count: n.count - offset, data: listpack.Delete(lp, listpack.First(lp), offset)}
+	lp := append(l.reserve(nil, len(n.data)), n.data...)
+	right := &node{owner: l.owner, count: n.count - offset, data: listpack.Delete(lp, listpack.First(lp), offset)}
 	n.data = listpack.Delete(n.data, at, right.count)
 	n.count = offset
-	l.settle(p, was)
+	l.endEdit(p, before)
 	l.addNode(first+offset, right)
 }
 
@@ -176,9 +176,8 @@ func insert(lp []byte, i int, s []byte, after bool) []byte {
 	return listpack.Insert(lp, at, s)
 }
 
-// mergeAround merges the node of element i and its neighbours where they fit, in
-// Redis's order: the two before it, the two after it, it with what is before it, then
-// with what is after it.
+// mergeAround merges the nodes around element i where they fit, in Redis's order: the two preceding
+// nodes, the two following nodes, the center with its predecessor, and the center with its successor.
 func (l *List) mergeAround(i int) {
 	center, first := l.nodeOf(i)
 	if prev, at := l.nodeOf(first - 1); prev != nil {
@@ -186,67 +185,67 @@ func (l *List) mergeAround(i int) {
 			l.merge(at)
 		}
 	}
-	behind := first + center.count
-	if next, _ := l.nodeOf(behind); next != nil {
-		if second, _ := l.nodeOf(behind + next.count); l.mayMerge(next, second) {
-			l.merge(behind + next.count)
+	after := first + center.count
+	if next, _ := l.nodeOf(after); next != nil {
+		if second, _ := l.nodeOf(after + next.count); l.mayMerge(next, second) {
+			l.merge(after + next.count)
 		}
 	}
 	if prev, _ := l.nodeOf(first - 1); l.mayMerge(prev, center) {
 		l.merge(first)
 	}
 	center, first = l.nodeOf(i)
-	behind = first + center.count
-	if next, _ := l.nodeOf(behind); l.mayMerge(center, next) {
-		l.merge(behind)
+	after = first + center.count
+	if next, _ := l.nodeOf(after); l.mayMerge(center, next) {
+		l.merge(after)
 	}
 }
 
-// merge appends the node whose first element has the index at to the one before it.
+// merge appends the node that starts at list index at to its predecessor.
 func (l *List) merge(at int) {
 	var p path
 	l.seek(at, &p)
 	n := p.node()
 	l.dropNode(&p)
 	var buf []byte
-	lp := n.open(&buf)
+	lp := n.contents(&buf)
 	l.seek(at-1, &p)
-	into, was := l.edit(&p, len(lp))
+	into, before := l.beginEdit(&p, len(lp))
 	into.data = listpack.Merge(into.data, lp)
 	into.count += n.count
-	l.settle(&p, was)
+	l.endEdit(&p, before)
 }
 
-// Replace puts s in the place of the element of index i, which must be there.
+// Replace sets element i, which must exist, to s.
 func (l *List) Replace(i int, s []byte) {
 	var p path
 	offset := l.seek(i, &p)
 	n := p.node()
-	large := l.large(len(s))
+	large := l.isLarge(len(s))
 	switch {
 	case n.plain && large:
-		n, was := l.edit(&p, 0)
+		n, before := l.beginEdit(&p, 0)
 		n.data = append([]byte(nil), s...)
-		l.settle(&p, was)
+		l.endEdit(&p, before)
 	case !n.plain && !large && n.size()+len(s) < listpack.SizeMax-overhead:
-		n, was := l.edit(&p, listpack.SizeOf(s))
+		n, before := l.beginEdit(&p, listpack.SizeOf(s))
 		n.data = listpack.Replace(n.data, listpack.Seek(n.data, offset), s)
-		l.settle(&p, was)
+		l.endEdit(&p, before)
 	case n.plain:
 		l.Insert(i, s, true)
 		l.Delete(i, 1)
 	default:
-		l.replaceApart(&p, i, offset, s)
+		l.replaceWithNewNode(&p, i, offset, s)
 	}
-	l.packAround(i)
+	l.compressAround(i)
 }
 
-// replaceApart gives the new element a node of its own, or one of its neighbours if
-// it fits there, and then the old one goes.
-func (l *List) replaceApart(p *path, i, offset int, s []byte) {
+// replaceWithNewNode inserts s as a separate node, deletes the old element, and merges neighboring
+// nodes where they fit.
+func (l *List) replaceWithNewNode(p *path, i, offset int, s []byte) {
 	first := i - offset
 	if n := p.node(); offset < n.count-1 {
-		l.cut(p, first, offset+1)
+		l.splitNode(p, first, offset+1)
 	}
 	l.addNode(i+1, l.newNode(s, false))
 	l.Delete(i, 1)
@@ -255,7 +254,7 @@ func (l *List) replaceApart(p *path, i, offset int, s []byte) {
 	}
 }
 
-// Delete removes n elements, which must be there, from index i on.
+// Delete removes elements [i, i+n), which must exist.
 func (l *List) Delete(i, n int) {
 	if n <= 0 {
 		return
@@ -264,60 +263,60 @@ func (l *List) Delete(i, n int) {
 		var p path
 		offset := l.seek(i, &p)
 		has := p.node().count
-		gone := min(n, has-offset)
-		n -= gone
-		if gone == has {
+		deleted := min(n, has-offset)
+		n -= deleted
+		if deleted == has {
 			l.dropNode(&p)
 			continue
 		}
-		node, was := l.edit(&p, 0)
+		node, before := l.beginEdit(&p, 0)
 		if offset == 0 {
-			l.deleteFirst(node, gone)
+			l.deleteFirst(node, deleted)
 		} else {
-			node.data = listpack.Delete(node.data, listpack.Seek(node.data, offset), gone)
+			node.data = listpack.Delete(node.data, listpack.Seek(node.data, offset), deleted)
 		}
-		node.count -= gone
-		l.settle(&p, was)
+		node.count -= deleted
+		l.endEdit(&p, before)
 	}
-	l.pack(i - 1)
-	l.pack(i)
+	l.compressAt(i - 1)
+	l.compressAt(i)
 }
 
-// deleteFirst removes elements from the front of a node, whose memory then has room
-// before it.
-func (l *List) deleteFirst(n *node, gone int) {
-	led := l.front.of(n)
+// deleteFirst removes elements from the front of n. If n is in the front buffer, the freed bytes become
+// headroom.
+func (l *List) deleteFirst(n *node, deleted int) {
+	inFrontBuffer := l.front.holds(n)
 	size := len(n.data)
-	n.data = listpack.DeleteFirst(n.data, gone)
-	if led {
+	n.data = listpack.DeleteFirst(n.data, deleted)
+	if inFrontBuffer {
 		l.front.at += size - len(n.data)
 	}
 }
 
-// Remove removes the first most elements equal to s, or the last if fromEnd, or all
-// with a negative most, and returns how many.
-func (l *List) Remove(s []byte, most int, fromEnd bool) (gone int) {
+// Remove deletes up to limit elements equal to s, or all of them if limit is negative, and returns the
+// number deleted. It starts at the tail if fromEnd is set.
+func (l *List) Remove(s []byte, limit int, fromEnd bool) (deleted int) {
 	next := 0
 	if fromEnd {
 		next = l.count - 1
 	}
-	for gone != most && next >= 0 && next < l.count {
+	for deleted != limit && next >= 0 && next < l.count {
 		n, first := l.nodeOf(next)
 		count := n.count
-		left := most - gone
+		left := limit - deleted
 		removed := l.removeFrom(first, s, left, fromEnd)
-		gone += removed
+		deleted += removed
 		if fromEnd {
 			next = first - 1
 		} else {
 			next = first + count - removed
 		}
 	}
-	return gone
+	return deleted
 }
 
-// removeFrom is Remove within the node whose first element has the index first.
-func (l *List) removeFrom(first int, s []byte, most int, fromEnd bool) (gone int) {
+// removeFrom applies Remove to the node that starts at list index first.
+func (l *List) removeFrom(first int, s []byte, limit int, fromEnd bool) (deleted int) {
 	var p path
 	l.seek(first, &p)
 	n := p.node()
@@ -329,16 +328,16 @@ func (l *List) removeFrom(first int, s []byte, most int, fromEnd bool) (gone int
 		return 1
 	}
 	var buf []byte
-	lp := n.open(&buf)
+	lp := n.contents(&buf)
 	at := findIn(lp, edge(lp, fromEnd), s, fromEnd)
 	if at < 0 {
 		return 0
 	}
-	n, was := l.edit(&p, 0)
-	for at >= 0 && gone != most {
+	n, before := l.beginEdit(&p, 0)
+	for at >= 0 && deleted != limit {
 		n.data = listpack.Delete(n.data, at, 1)
 		n.count--
-		gone++
+		deleted++
 		switch {
 		case fromEnd:
 			at = findIn(n.data, listpack.Prev(n.data, at), s, true)
@@ -348,13 +347,13 @@ func (l *List) removeFrom(first int, s []byte, most int, fromEnd bool) (gone int
 			at = -1
 		}
 	}
-	l.settle(&p, was)
+	l.endEdit(&p, before)
 	if n.count == 0 {
 		l.dropNode(&p)
 	} else {
-		l.pack(first)
+		l.compressAt(first)
 	}
-	return gone
+	return deleted
 }
 
 func edge(lp []byte, last bool) int {
@@ -364,7 +363,8 @@ func edge(lp []byte, last bool) int {
 	return listpack.First(lp)
 }
 
-// findIn finds the next element equal to s from at on, in either direction.
+// findIn returns the offset of the next element equal to s, searching from offset at in the given
+// direction, or -1.
 func findIn(lp []byte, at int, s []byte, backwards bool) int {
 	if !backwards {
 		return listpack.Find(lp, at, s, 0)

@@ -2,7 +2,7 @@ package list
 
 import "github.com/vedette-ha/vedette/internal/encoding/listpack"
 
-// At returns the element of index i, which must be there.
+// At returns element i, which must exist.
 func (l *List) At(i int) listpack.Element {
 	var p path
 	offset := l.seek(i, &p)
@@ -11,19 +11,19 @@ func (l *List) At(i int) listpack.Element {
 		return listpack.Element{Str: n.data}
 	}
 	var buf []byte
-	lp := n.open(&buf)
+	lp := n.contents(&buf)
 	return listpack.Get(lp, listpack.Seek(lp, offset))
 }
 
-// Iter walks through a list that does not change meanwhile. What it returns is good
-// until it goes on.
+// Iter iterates over a list, which must not be modified meanwhile. A returned element is valid until
+// the iterator advances.
 type Iter struct {
 	list      *List
-	data      []byte // of the node it is in
-	buf       []byte // for nodes that are compressed
+	data      []byte // contents of the current node
+	buf       []byte // decompression buffer
 	plain     bool
-	at        int // in the node; -1 when it is through
-	index     int // of the next node's nearest element
+	at        int // offset in data; -1 when the node is exhausted
+	index     int // list index at which to continue after this node
 	backwards bool
 }
 
@@ -35,7 +35,7 @@ func (l *List) Iter(i int, backwards bool) Iter {
 
 // Next returns the next element; false at the end.
 func (it *Iter) Next() (e listpack.Element, ok bool) {
-	if it.at < 0 && !it.enter() {
+	if it.at < 0 && !it.loadNode() {
 		return e, false
 	}
 	switch {
@@ -49,26 +49,25 @@ func (it *Iter) Next() (e listpack.Element, ok bool) {
 	return e, true
 }
 
-// Rest returns what is left of the node the iterator, which goes forwards, has come
-// to, and goes to the next: a listpack and where in it, or a plain element. It
-// returns false at the end.
+// Rest consumes the remainder of the current node of a forward iterator. It returns a listpack and the
+// starting offset, or a plain element. ok is false at the end of the list.
 func (it *Iter) Rest() (data []byte, at int, plain, ok bool) {
-	if it.at < 0 && !it.enter() {
+	if it.at < 0 && !it.loadNode() {
 		return nil, 0, false, false
 	}
 	at, it.at = it.at, -1
 	return it.data, at, it.plain, true
 }
 
-// enter goes to the next node.
-func (it *Iter) enter() bool {
+// loadNode advances to the next node and reports whether there is one.
+func (it *Iter) loadNode() bool {
 	if it.index < 0 || it.index >= it.list.count {
 		return false
 	}
 	var p path
 	offset := it.list.seek(it.index, &p)
 	n := p.node()
-	it.data, it.plain, it.at = n.open(&it.buf), n.plain, 0
+	it.data, it.plain, it.at = n.contents(&it.buf), n.plain, 0
 	if !n.plain {
 		it.at = listpack.Seek(it.data, offset)
 	}

@@ -9,64 +9,63 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// List is a list of elements. Elements that methods return alias the list: they are
-// valid until the next change. Make one with [New] or [Of].
+// List is a Redis list. Returned elements alias the list and are valid until the next modification.
+// Create a List with [New] or [Of].
 type List struct {
-	// Large is the size in bytes from which an element gets a plain node.
+	// Large is the minimum size in bytes of an element stored in a plain node.
 	Large int
-	// Depth is how many nodes at each end are not compressed, as list-compress-depth
-	// has it: zero compresses none. It is set before the list has several nodes.
+	// Depth is list-compress-depth: the number of uncompressed nodes at each end, or zero to disable
+	// compression. Set it before the list has more than one node.
 	Depth int
-	// Compressor compresses nodes; none are without. The caller lends it, for as long
-	// as it changes the list.
+	// Compressor compresses nodes; nil disables compression. The caller owns it, and the list uses it
+	// only during modifications.
 	Compressor *lzf.Compressor
 
-	own    *owner
+	owner  *owner
 	root   *branch // nil when empty
-	height int     // of the root; the kids of height 0 are nodes
-	count  int     // elements
+	height int     // height of the root; a branch at height 0 has nodes as children
+	count  int     // number of elements
 	nodes  int
-	bytes  int // of all nodes, uncompressed
-	saved  int // by compression
-	fill   int // list-max-listpack-size when it became a quicklist
+	bytes  int // total uncompressed size of all nodes
+	saved  int // bytes saved by compression
+	fill   int // list-max-listpack-size at the time of conversion to a quicklist
 	packed bool
-	front  lead
+	front  frontBuffer
 }
 
-// LargeDefault is Redis's size in bytes from which elements get plain nodes.
+// LargeDefault is Redis's size threshold for plain nodes, in bytes.
 const LargeDefault = 1 << 30
 
-// owner tells branches and nodes of different lists apart.
+// owner is a copy-on-write token. A list may modify in place only the branches and nodes that carry its
+// token.
 type owner struct{ _ byte }
 
-// node is some elements in a row. A plain one is a single element.
+// node holds consecutive elements in a listpack, or one raw element if plain is set.
 type node struct {
-	owner *owner
-	data  []byte // a listpack, or the element
-	count int
-	raw   int // the size of the listpack that data is compressed; 0 if it is not
-	plain bool
+	owner   *owner
+	data    []byte // a listpack, or the element
+	count   int
+	rawSize int // uncompressed size if data is compressed, otherwise 0
+	plain   bool
 }
 
-// New returns an empty quicklist whose nodes are limited by fill, as
-// list-max-listpack-size has it.
+// New returns an empty quicklist. fill is the node size limit, as in list-max-listpack-size.
 func New(fill int) *List { return &List{Large: LargeDefault, fill: fill} }
 
-// Of returns the packed list whose elements are those of lp, which it owns from
-// now on.
+// Of returns a listpack-encoded list backed by lp, taking ownership of lp.
 func Of(lp []byte) *List {
 	var whole struct {
 		list  List
 		root  branch
 		node  node
-		first [1]kid
+		first [1]child
 	}
 	w := &whole
 	w.list = List{Large: LargeDefault, packed: true}
 	w.node = node{data: lp, count: listpack.Len(lp)}
 	if w.node.count > 0 {
-		w.first[0] = kid{count: w.node.count, node: &w.node}
-		w.root.kids = w.first[:]
+		w.first[0] = child{count: w.node.count, node: &w.node}
+		w.root.children = w.first[:]
 		w.list.root, w.list.count, w.list.nodes, w.list.bytes = &w.root, w.node.count, 1, len(lp)
 	}
 	return &w.list
@@ -95,10 +94,10 @@ func (l *List) Bytes() int { return l.bytes }
 // FreeEffort implements keyspace.Object.
 func (l *List) FreeEffort() int { return l.nodes }
 
-// What a list and each of its nodes take besides their elements, in bytes.
+// Fixed overhead per list and per node, in bytes.
 const (
 	listSize = int64(unsafe.Sizeof(List{}) + unsafe.Sizeof(branch{}))
-	nodeSize = int64(unsafe.Sizeof(node{}) + unsafe.Sizeof(kid{}))
+	nodeSize = int64(unsafe.Sizeof(node{}) + unsafe.Sizeof(child{}))
 )
 
 // MemoryUsage implements keyspace.Object.
@@ -106,20 +105,20 @@ func (l *List) MemoryUsage(samples int) int64 {
 	n := listSize + int64(l.nodes)*nodeSize
 	if samples == 0 || samples >= l.nodes {
 		if l.root != nil {
-			n += l.root.room(l.height)
+			n += l.root.capacity(l.height)
 		}
 		return n
 	}
 	return n + int64(l.bytes-l.saved)
 }
 
-// room is what the nodes below a branch have reserved.
-func (b *branch) room(height int) (n int64) {
-	for i := range b.kids {
+// capacity returns the total bytes allocated for the data of the nodes below b.
+func (b *branch) capacity(height int) (n int64) {
+	for i := range b.children {
 		if height > 0 {
-			n += b.kids[i].branch.room(height - 1)
+			n += b.children[i].branch.capacity(height - 1)
 		} else {
-			n += int64(cap(b.kids[i].node.data))
+			n += int64(cap(b.children[i].node.data))
 		}
 	}
 	return n
@@ -128,7 +127,7 @@ func (b *branch) room(height int) (n int64) {
 // Freeze implements keyspace.Object.
 func (l *List) Freeze() keyspace.Object {
 	f := *l
-	l.own, f.own = new(owner), new(owner)
+	l.owner, f.owner = new(owner), new(owner)
 	f.Compressor = nil
 	return &f
 }
@@ -136,25 +135,25 @@ func (l *List) Freeze() keyspace.Object {
 // Packed reports whether the list has the encoding listpack.
 func (l *List) Packed() bool { return l.packed }
 
-// Listpack returns the listpack that is all of a packed list.
+// Listpack returns the contents of a listpack-encoded list.
 func (l *List) Listpack() []byte {
 	if l.count == 0 {
 		return listpack.New()
 	}
-	return l.root.kids[0].node.data
+	return l.root.children[0].node.data
 }
 
-// Detach gives a packed list memory of its own, where it was made of memory that
-// was lent.
+// Detach copies the data of a listpack-encoded list, so that it no longer aliases the buffer passed to
+// [Of].
 func (l *List) Detach() {
 	if l.count > 0 {
-		n := l.root.kids[0].node
+		n := l.root.children[0].node
 		n.data = slices.Clip(slices.Clone(n.data))
 	}
 }
 
-// Grow makes a packed list a quicklist if these additional bytes and elements
-// would exceed fill, and reports whether it did.
+// Grow converts a listpack-encoded list to a quicklist if adding the given bytes and elements would
+// exceed fill. It reports whether it did.
 func (l *List) Grow(fill, bytes, elements int) bool {
 	if !l.packed || !exceeds(fill, max(l.bytes, listpack.Empty)+bytes, l.count+elements) {
 		return false
@@ -163,10 +162,10 @@ func (l *List) Grow(fill, bytes, elements int) bool {
 	return true
 }
 
-// Shrink makes a quicklist packed if it has one node, of half of what fill allows at
-// most; all of it if the list is whole, as it was loaded. It reports whether it did.
+// Shrink converts a single-node quicklist to the listpack encoding if it is within half the fill limit,
+// and reports whether it did. If whole is set, as when loading, the full limit applies.
 func (l *List) Shrink(fill int, whole bool) bool {
-	if l.packed || l.nodes != 1 || l.root.kids[0].node.plain {
+	if l.packed || l.nodes != 1 || l.root.children[0].node.plain {
 		return false
 	}
 	bytes, elements := limits(fill)
@@ -178,27 +177,25 @@ func (l *List) Shrink(fill int, whole bool) bool {
 	}
 	var p path
 	l.seek(0, &p)
-	l.edit(&p, 0) // uncompressed
+	l.beginEdit(&p, 0) // decompress the node
 	for l.height > 0 {
-		l.root, l.height = l.root.kids[0].branch, l.height-1
+		l.root, l.height = l.root.children[0].branch, l.height-1
 	}
 	l.packed = true
 	return true
 }
 
-// AppendNode adds a listpack, not empty, or a plain element as a node at the end of
-// a quicklist, which owns it from now on.
+// AppendNode appends a non-empty listpack or a plain element as a new node, taking ownership of data.
 func (l *List) AppendNode(data []byte, plain bool) {
-	n := &node{owner: l.own, data: data, plain: plain, count: 1}
+	n := &node{owner: l.owner, data: data, plain: plain, count: 1}
 	if !plain {
 		n.count = listpack.Len(data)
 	}
 	l.addNode(l.count, n)
-	l.packBehindEnd(false)
+	l.compressAfterPush(false)
 }
 
-// EachNode calls fn for all nodes in order. What it gets is read only, and valid until
-// fn returns.
+// EachNode calls fn for each node in order. data is read-only and valid only during the call.
 func (l *List) EachNode(fn func(data []byte, plain bool)) {
 	if l.root != nil {
 		var buf []byte
@@ -207,12 +204,12 @@ func (l *List) EachNode(fn func(data []byte, plain bool)) {
 }
 
 func (b *branch) each(height int, buf *[]byte, fn func(data []byte, plain bool)) {
-	for i := range b.kids {
+	for i := range b.children {
 		if height > 0 {
-			b.kids[i].branch.each(height-1, buf, fn)
+			b.children[i].branch.each(height-1, buf, fn)
 		} else {
-			n := b.kids[i].node
-			fn(n.open(buf), n.plain)
+			n := b.children[i].node
+			fn(n.contents(buf), n.plain)
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// contents is the list, front to end.
+// contents returns all elements in order.
 func contents(l *List) (all []string) {
 	it := l.Iter(0, false)
 	for {
@@ -25,7 +25,7 @@ func contents(l *List) (all []string) {
 	}
 }
 
-// check compares a list with what it should hold, and its books with its tree.
+// check compares l with want and verifies its cached totals against the tree.
 func check(t interface{ Fatalf(string, ...any) }, l *List, want []string) {
 	if got := contents(l); !slices.Equal(got, want) {
 		t.Fatalf("holds %q, want %q", got, want)
@@ -62,10 +62,10 @@ func check(t interface{ Fatalf(string, ...any) }, l *List, want []string) {
 }
 
 func checkBranch(t interface{ Fatalf(string, ...any) }, b *branch, height int) (saved int) {
-	if len(b.kids) == 0 || len(b.kids) > kidsMax {
-		t.Fatalf("a branch with %d kids", len(b.kids))
+	if len(b.children) == 0 || len(b.children) > maxChildren {
+		t.Fatalf("branch has %d children", len(b.children))
 	}
-	for _, k := range b.kids {
+	for _, k := range b.children {
 		want := 0
 		if height > 0 {
 			want = k.branch.count()
@@ -81,13 +81,12 @@ func checkBranch(t interface{ Fatalf(string, ...any) }, b *branch, height int) (
 	return saved
 }
 
-var words = rapid.OneOf(
+var elementGen = rapid.OneOf(
 	rapid.SampledFrom([]string{"", "a", "b", "1", "-7", "12345", "a word", "01"}),
 	rapid.Map(rapid.IntRange(0, 300), func(n int) string { return strings.Repeat("x", n) }),
 )
 
-// Whatever is done to a list, it holds what a slice would, and its frozen copies what
-// they held then.
+// Under random operations a List matches a slice, and its snapshots never change.
 func TestListAgainstSlice(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		fill := rapid.SampledFrom([]int{1, 2, 5, 100, -1, -2, -5, 0}).Draw(t, "fill")
@@ -98,7 +97,7 @@ func TestListAgainstSlice(t *testing.T) {
 		l.Depth = rapid.SampledFrom([]int{0, 1, 2, 5}).Draw(t, "depth")
 		l.Compressor = new(lzf.Compressor)
 		l.Large = rapid.SampledFrom([]int{LargeDefault, 20, 200}).Draw(t, "large")
-		m := &twin{l: l, fill: fill, frozen: make(map[*List][]string)}
+		m := &model{l: l, fill: fill, frozen: make(map[*List][]string)}
 		t.Repeat(map[string]func(*rapid.T){
 			"":        func(t *rapid.T) { check(t, m.l, m.want) },
 			"push":    m.push,
@@ -117,23 +116,23 @@ func TestListAgainstSlice(t *testing.T) {
 	})
 }
 
-type twin struct {
+type model struct {
 	l      *List
 	fill   int
 	want   []string
 	frozen map[*List][]string
 }
 
-// index draws the index of an element.
-func (m *twin) index(t *rapid.T) int {
+// index returns a random valid index.
+func (m *model) index(t *rapid.T) int {
 	if len(m.want) == 0 {
 		t.Skip("empty")
 	}
 	return rapid.IntRange(0, len(m.want)-1).Draw(t, "i")
 }
 
-func (m *twin) push(t *rapid.T) {
-	s, front := words.Draw(t, "s"), rapid.Bool().Draw(t, "front")
+func (m *model) push(t *rapid.T) {
+	s, front := elementGen.Draw(t, "s"), rapid.Bool().Draw(t, "front")
 	m.l.Grow(m.fill, len(s), 1)
 	m.l.Push([]byte(s), front)
 	if front {
@@ -143,8 +142,8 @@ func (m *twin) push(t *rapid.T) {
 	}
 }
 
-func (m *twin) pushMany(t *rapid.T) {
-	s, front := words.Draw(t, "s"), rapid.Bool().Draw(t, "front")
+func (m *model) pushMany(t *rapid.T) {
+	s, front := elementGen.Draw(t, "s"), rapid.Bool().Draw(t, "front")
 	m.l.Grow(m.fill, 200*len(s), 200)
 	for range 200 {
 		m.l.Push([]byte(s), front)
@@ -156,8 +155,8 @@ func (m *twin) pushMany(t *rapid.T) {
 	}
 }
 
-func (m *twin) insert(t *rapid.T) {
-	i, s, after := m.index(t), words.Draw(t, "s"), rapid.Bool().Draw(t, "after")
+func (m *model) insert(t *rapid.T) {
+	i, s, after := m.index(t), elementGen.Draw(t, "s"), rapid.Bool().Draw(t, "after")
 	m.l.Grow(m.fill, len(s), 1)
 	m.l.Insert(i, []byte(s), after)
 	if after {
@@ -166,27 +165,27 @@ func (m *twin) insert(t *rapid.T) {
 	m.want = slices.Insert(m.want, i, s)
 }
 
-func (m *twin) replace(t *rapid.T) {
-	i, s := m.index(t), words.Draw(t, "s")
+func (m *model) replace(t *rapid.T) {
+	i, s := m.index(t), elementGen.Draw(t, "s")
 	m.l.Grow(m.fill, len(s), 1)
 	m.l.Replace(i, []byte(s))
 	m.want[i] = s
 }
 
-func (m *twin) delete(t *rapid.T) {
+func (m *model) delete(t *rapid.T) {
 	i := m.index(t)
 	n := rapid.IntRange(0, min(len(m.want)-i, 150)).Draw(t, "n")
 	m.l.Delete(i, n)
 	m.want = slices.Delete(m.want, i, i+n)
 }
 
-func (m *twin) remove(t *rapid.T) {
-	s := words.Draw(t, "s")
-	most := rapid.SampledFrom([]int{-1, 1, 2, 50}).Draw(t, "most")
+func (m *model) remove(t *rapid.T) {
+	s := elementGen.Draw(t, "s")
+	limit := rapid.SampledFrom([]int{-1, 1, 2, 50}).Draw(t, "most")
 	fromEnd := rapid.Bool().Draw(t, "fromEnd")
-	gone := m.l.Remove([]byte(s), most, fromEnd)
+	deleted := m.l.Remove([]byte(s), limit, fromEnd)
 	want := 0
-	for want != most {
+	for want != limit {
 		i := slices.Index(m.want, s)
 		if fromEnd {
 			for i = len(m.want) - 1; i >= 0 && m.want[i] != s; i-- {
@@ -198,12 +197,12 @@ func (m *twin) remove(t *rapid.T) {
 		m.want = slices.Delete(m.want, i, i+1)
 		want++
 	}
-	if gone != want {
-		t.Fatalf("Remove(%q, %d, %v) = %d, want %d", s, most, fromEnd, gone, want)
+	if deleted != want {
+		t.Fatalf("Remove(%q, %d, %v) = %d, want %d", s, limit, fromEnd, deleted, want)
 	}
 }
 
-func (m *twin) read(t *rapid.T) {
+func (m *model) read(t *rapid.T) {
 	i := m.index(t)
 	if got := string(m.l.At(i).Append(nil)); got != m.want[i] {
 		t.Fatalf("At(%d) = %q, want %q", i, got, m.want[i])
@@ -216,12 +215,12 @@ func (m *twin) read(t *rapid.T) {
 		}
 	}
 	if _, ok := it.Next(); ok {
-		t.Fatalf("more than all")
+		t.Fatalf("backward iterator continued past the first element")
 	}
 }
 
-// freeze goes on with either side.
-func (m *twin) freeze(t *rapid.T) {
+// freeze takes a snapshot and randomly continues with either the snapshot or the original.
+func (m *model) freeze(t *rapid.T) {
 	if len(m.frozen) > 20 {
 		t.Skip("enough")
 	}
@@ -232,8 +231,8 @@ func (m *twin) freeze(t *rapid.T) {
 	m.frozen[f] = slices.Clone(m.want)
 }
 
-// Another goroutine may read a frozen list while the original changes.
-func TestFrozenListIsRead(t *testing.T) {
+// A snapshot can be read while the original is modified concurrently.
+func TestSnapshotConcurrentRead(t *testing.T) {
 	l := New(-1)
 	var want []string
 	for i := range 5000 {
@@ -253,44 +252,44 @@ func TestFrozenListIsRead(t *testing.T) {
 	}
 }
 
-// A list stays packed within its limit, and returns to that below half of it.
+// A list keeps the listpack encoding up to the fill limit, and converts back at half the limit.
 func TestGrowAndShrink(t *testing.T) {
 	l := Of(listpack.New())
 	for range 4 {
 		if l.Grow(4, 1, 1) {
-			t.Fatal("too early")
+			t.Fatal("converted to a quicklist below the limit")
 		}
 		l.Push([]byte("x"), false)
 	}
 	if l.Encoding() != keyspace.Listpack || !l.Grow(4, 1, 1) || l.Encoding() != keyspace.Quicklist {
-		t.Fatal("a fifth element makes it a quicklist")
+		t.Fatal("a fifth element should convert the list to a quicklist")
 	}
 	l.Push([]byte("x"), false)
 	l.Delete(0, 2)
 	if l.Nodes() != 2 || l.Shrink(4, false) {
-		t.Fatal("with two nodes it is a quicklist")
+		t.Fatal("a list with two nodes should stay a quicklist")
 	}
 	l.Delete(2, 1)
 	if l.Nodes() != 1 || !l.Shrink(4, false) || l.Encoding() != keyspace.Listpack {
-		t.Fatal("two elements in one node are packed")
+		t.Fatal("two elements in one node should convert to a listpack")
 	}
 	check(t, l, []string{"x", "x"})
 }
 
-// A list to which is pushed at the ends has full nodes and full branches.
+// Pushing at either end produces full nodes and full branches.
 func TestPushedListIsDense(t *testing.T) {
 	for _, front := range []bool{true, false} {
 		l := New(2)
 		for range 64 * 64 * 4 {
 			l.Push([]byte("x"), front)
 		}
-		if l.Nodes() != 64*64*2 || l.height != 2 || len(l.root.kids) != 2 {
-			t.Errorf("%d nodes, height %d, %d kids", l.Nodes(), l.height, len(l.root.kids))
+		if l.Nodes() != 64*64*2 || l.height != 2 || len(l.root.children) != 2 {
+			t.Errorf("%d nodes, height %d, %d children", l.Nodes(), l.height, len(l.root.children))
 		}
 	}
 }
 
-// With a depth all nodes but those near the ends are compressed, also after changes.
+// All nodes except Depth at each end are compressed, including after edits.
 func TestInnerNodesAreCompressed(t *testing.T) {
 	l := New(-1)
 	l.Depth, l.Compressor = 2, new(lzf.Compressor)
@@ -302,7 +301,7 @@ func TestInnerNodesAreCompressed(t *testing.T) {
 	compressed := func() (n int) {
 		for i := 0; i < l.Len(); {
 			node, first := l.nodeOf(i)
-			if node.raw > 0 {
+			if node.rawSize > 0 {
 				n++
 			}
 			i = first + node.count

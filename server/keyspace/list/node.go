@@ -7,13 +7,13 @@ import (
 )
 
 const (
-	// sizeSafe is the size in bytes of a node that is limited by a number of elements.
-	sizeSafe = 8192
-	// overhead is what an element is taken to need besides its bytes.
+	// sizeSafetyLimit caps the bytes in a node when fill limits the element count.
+	sizeSafetyLimit = 8192
+	// overhead is the estimated listpack overhead per element, in bytes.
 	overhead = 8
 )
 
-// limits is what a node may have by list-max-listpack-size: bytes, elements.
+// limits returns the maximum bytes and elements per node for a list-max-listpack-size of fill.
 func limits(fill int) (bytes, elements int) {
 	if fill >= 0 {
 		return math.MaxInt, max(fill, 1)
@@ -22,22 +22,22 @@ func limits(fill int) (bytes, elements int) {
 	return 2048 << level, math.MaxInt
 }
 
-// exceeds reports whether these are too many bytes or elements for a node.
+// exceeds reports whether a node of the given size would exceed the fill limit.
 func exceeds(fill, bytes, elements int) bool {
 	maxBytes, maxElements := limits(fill)
 	if fill < 0 {
 		return bytes > maxBytes
 	}
-	return bytes > sizeSafe || elements > maxElements
+	return bytes > sizeSafetyLimit || elements > maxElements
 }
 
-// large reports whether an element of size bytes gets a plain node. The only node of a
-// packed list is a listpack whatever it holds.
-func (l *List) large(size int) bool { return !l.packed && size >= l.Large }
+// isLarge reports whether an element of size bytes needs a plain node. A listpack-encoded list never
+// has plain nodes.
+func (l *List) isLarge(size int) bool { return !l.packed && size >= l.Large }
 
-// takes reports whether a node, nil for none, has room for an element of size bytes.
-func (l *List) takes(n *node, size int) bool {
-	if n == nil || n.plain || l.large(size) {
+// canInsert reports whether n is non-nil and can accept an element of size bytes.
+func (l *List) canInsert(n *node, size int) bool {
+	if n == nil || n.plain || l.isLarge(size) {
 		return false
 	}
 	if l.packed {
@@ -46,7 +46,7 @@ func (l *List) takes(n *node, size int) bool {
 	return !exceeds(l.fill, n.size()+size+overhead, n.count+1)
 }
 
-// mayMerge reports whether two nodes, nil for none, fit into one.
+// mayMerge reports whether a and b are non-nil and fit in one node.
 func (l *List) mayMerge(a, b *node) bool {
 	if a == nil || b == nil || a.plain || b.plain {
 		return false
@@ -54,28 +54,28 @@ func (l *List) mayMerge(a, b *node) bool {
 	return !exceeds(l.fill, a.size()+b.size()-listpack.Empty, a.count+b.count)
 }
 
-// newNode is a node with one element; filled says that more will be appended.
-func (l *List) newNode(s []byte, filled bool) *node {
-	if l.large(len(s)) {
-		return &node{owner: l.own, data: append([]byte(nil), s...), count: 1, plain: true}
+// newNode returns a node that holds s. willAppend preallocates for further appends.
+func (l *List) newNode(s []byte, willAppend bool) *node {
+	if l.isLarge(len(s)) {
+		return &node{owner: l.owner, data: append([]byte(nil), s...), count: 1, plain: true}
 	}
 	size := listpack.Empty + listpack.SizeOf(s)
-	room := l.room
-	if filled {
-		room = l.ample
+	reserve := l.reserve
+	if willAppend {
+		reserve = l.reserveForPush
 	}
-	lp := listpack.AppendEmpty(room(nil, size))
-	return &node{owner: l.own, data: listpack.Append(lp, s), count: 1}
+	lp := listpack.AppendEmpty(reserve(nil, size))
+	return &node{owner: l.owner, data: listpack.Append(lp, s), count: 1}
 }
 
-// room gives b place for more bytes. A node among others will be filled, so it gets
-// that by doubling; one that is alone may stay as it is.
-func (l *List) room(b []byte, more int) []byte {
+// reserve returns b with capacity for more extra bytes. In a multi-node list the capacity doubles,
+// because the node is likely to fill up; a lone node grows by 25%.
+func (l *List) reserve(b []byte, more int) []byte {
 	need := len(b) + more
 	if need <= cap(b) {
 		return b
 	}
-	want, limit := need+need/4, sizeSafe
+	want, limit := need+need/4, sizeSafetyLimit
 	if l.nodes > 1 {
 		want = 2 * need
 	}
@@ -85,27 +85,26 @@ func (l *List) room(b []byte, more int) []byte {
 	if want > limit && !l.packed {
 		want = max(need, limit)
 	}
-	return grown(b, want)
+	return withCapacity(b, want)
 }
 
-// ampleNodes is how many nodes a list must have for a new one at an end to get all of
-// its memory at once: it will probably be filled, and if not, little memory is wasted
-// compared with the rest of the list.
-const ampleNodes = 8
+// preallocMinNodes is the node count at which a new end node is allocated at full size. It will
+// probably fill up, and otherwise the waste is small relative to the list.
+const preallocMinNodes = 8
 
-// ample is room for a node that elements are pushed to.
-func (l *List) ample(b []byte, more int) []byte {
-	if limit, _ := limits(l.fill); l.fill < 0 && l.nodes >= ampleNodes && len(b)+more <= limit {
-		return grown(b, limit)
+// reserveForPush is like reserve but allocates a full-size node if the list is long.
+func (l *List) reserveForPush(b []byte, more int) []byte {
+	if limit, _ := limits(l.fill); l.fill < 0 && l.nodes >= preallocMinNodes && len(b)+more <= limit {
+		return withCapacity(b, limit)
 	}
-	return l.room(b, more)
+	return l.reserve(b, more)
 }
 
-func grown(b []byte, to int) []byte {
+func withCapacity(b []byte, to int) []byte {
 	g := append([]byte(nil), make([]byte, to)...)
 	return g[:copy(g, b)]
 }
 
-// Fits reports whether a listpack of that size is within fill, and a
-// list need not be a quicklist.
+// Fits reports whether a list of the given size is within the fill limit and can keep the listpack
+// encoding.
 func Fits(fill, bytes, elements int) bool { return !exceeds(fill, bytes, elements) }

@@ -3,63 +3,62 @@ package list
 import "slices"
 
 const (
-	kidsMax = 64
-	// heightMax is beyond what memory can hold: a branch splits after at least half
-	// of kidsMax insertions.
-	heightMax = 10
+	maxChildren = 64
+	// maxHeight cannot be reached with any realistic amount of memory, because a branch splits only
+	// after at least maxChildren/2 insertions.
+	maxHeight = 10
 )
 
-// branch is an inner node of the tree. None is empty.
+// branch is an internal node of the tree. It always has at least one child.
 type branch struct {
-	owner *owner
-	kids  []kid
+	owner    *owner
+	children []child
 }
 
-// kid is a branch, or, at height 0, a node.
-type kid struct {
-	count  int // elements in it
+// child points to a branch or, at height 0, to a node.
+type child struct {
+	count  int // number of elements in the subtree
 	node   *node
 	branch *branch
 }
 
-// path is the way from the root to a node: at each height the branch, and which of
-// its kids leads on.
+// path is a root-to-node path: the branch and the child index at each height.
 type path struct {
-	branch [heightMax]*branch
-	kid    [heightMax]int
+	branch [maxHeight]*branch
+	child  [maxHeight]int
 }
 
-func (p *path) node() *node { return p.branch[0].kids[p.kid[0]].node }
+func (p *path) node() *node { return p.branch[0].children[p.child[0]].node }
 
-// seek finds the node of element i, which must be there, and where in it.
+// seek sets p to the node of element i, which must exist, and returns the element's index in that node.
 func (l *List) seek(i int, p *path) (offset int) {
 	b, total := l.root, l.count
 	for h := l.height; ; h-- {
 		k := 0
 		if i < total/2 {
-			for i >= b.kids[k].count {
-				i -= b.kids[k].count
+			for i >= b.children[k].count {
+				i -= b.children[k].count
 				k++
 			}
 		} else {
 			back := total - i // from the end, at least 1
-			k = len(b.kids) - 1
-			for back > b.kids[k].count {
-				back -= b.kids[k].count
+			k = len(b.children) - 1
+			for back > b.children[k].count {
+				back -= b.children[k].count
 				k--
 			}
-			i = b.kids[k].count - back
+			i = b.children[k].count - back
 		}
-		p.branch[h], p.kid[h] = b, k
+		p.branch[h], p.child[h] = b, k
 		if h == 0 {
 			return i
 		}
-		b, total = b.kids[k].branch, b.kids[k].count
+		b, total = b.children[k].branch, b.children[k].count
 	}
 }
 
-// nodeOf returns the node of element i and the index of its first; nil if there is
-// no such element.
+// nodeOf returns the node of element i and the list index at which that node starts, or nil if i is out
+// of range.
 func (l *List) nodeOf(i int) (n *node, first int) {
 	if i < 0 || i >= l.count {
 		return nil, 0
@@ -69,59 +68,58 @@ func (l *List) nodeOf(i int) (n *node, first int) {
 	return p.node(), i - offset
 }
 
-// ownBranches makes the branches on a path the list's own.
-func (l *List) ownBranches(p *path) {
-	l.root = l.ownBranch(l.root)
+// copyPath replaces the shared branches on p with private copies.
+func (l *List) copyPath(p *path) {
+	l.root = l.mutableBranch(l.root)
 	b := l.root
 	for h := l.height; ; h-- {
 		p.branch[h] = b
 		if h == 0 {
 			return
 		}
-		k := &b.kids[p.kid[h]]
-		k.branch = l.ownBranch(k.branch)
+		k := &b.children[p.child[h]]
+		k.branch = l.mutableBranch(k.branch)
 		b = k.branch
 	}
 }
 
-func (l *List) ownBranch(b *branch) *branch {
-	if b.owner == l.own {
+func (l *List) mutableBranch(b *branch) *branch {
+	if b.owner == l.owner {
 		return b
 	}
-	return &branch{owner: l.own, kids: slices.Clone(b.kids)}
+	return &branch{owner: l.owner, children: slices.Clone(b.children)}
 }
 
-// ownNode makes everything on a path the list's own, and returns the node.
-func (l *List) ownNode(p *path) *node {
-	l.ownBranches(p)
-	k := &p.branch[0].kids[p.kid[0]]
-	if n := k.node; n.owner != l.own {
-		k.node = &node{owner: l.own, data: slices.Clone(n.data), count: n.count, raw: n.raw, plain: n.plain}
+// mutableNode returns the node at p, first copying it and its ancestors if they are shared.
+func (l *List) mutableNode(p *path) *node {
+	l.copyPath(p)
+	k := &p.branch[0].children[p.child[0]]
+	if n := k.node; n.owner != l.owner {
+		k.node = &node{owner: l.owner, data: slices.Clone(n.data), count: n.count, rawSize: n.rawSize, plain: n.plain}
 	}
 	return k.node
 }
 
-// settle counts what has changed in the node a path leads to since edit.
-func (l *List) settle(p *path, was books) {
+// endEdit updates the list and branch totals for the changes made to the node at p since beginEdit.
+func (l *List) endEdit(p *path, before nodeStats) {
 	n := p.node()
-	l.bytes += len(n.data) - was.bytes
-	if by := n.count - was.count; by != 0 {
+	l.bytes += len(n.data) - before.bytes
+	if by := n.count - before.count; by != 0 {
 		l.count += by
 		p.add(0, l.height, by)
 	}
 }
 
-// addNode inserts a node so that its first element has the index at, which is that
-// of another node's first, or the length.
+// addNode inserts n at list index at, which must be a node boundary.
 func (l *List) addNode(at int, n *node) {
-	add := kid{count: n.count, node: n}
+	add := child{count: n.count, node: n}
 	defer func() {
 		l.count += n.count
 		l.nodes++
 		l.bytes += n.size()
 	}()
 	if l.root == nil {
-		l.root, l.height = &branch{owner: l.own, kids: []kid{add}}, 0
+		l.root, l.height = &branch{owner: l.owner, children: []child{add}}, 0
 		return
 	}
 	var p path
@@ -130,60 +128,60 @@ func (l *List) addNode(at int, n *node) {
 		after = 1
 	}
 	l.seek(at-after, &p)
-	l.ownBranches(&p)
+	l.copyPath(&p)
 	for h := 0; ; h++ {
 		b := p.branch[h]
-		i := p.kid[h] + after
-		b.kids = slices.Insert(b.kids, i, add)
-		if len(b.kids) <= kidsMax {
+		i := p.child[h] + after
+		b.children = slices.Insert(b.children, i, add)
+		if len(b.children) <= maxChildren {
 			p.add(h+1, l.height, n.count)
 			return
 		}
 		right := l.split(b, i, h)
-		add, after = kid{count: right.count(), branch: right}, 1
+		add, after = child{count: right.count(), branch: right}, 1
 		if h == l.height {
-			left := kid{count: b.count(), branch: b}
-			l.root, l.height = &branch{owner: l.own, kids: []kid{left, add}}, l.height+1
+			left := child{count: b.count(), branch: b}
+			l.root, l.height = &branch{owner: l.owner, children: []child{left, add}}, l.height+1
 			return
 		}
-		p.branch[h+1].kids[p.kid[h+1]].count = b.count()
+		p.branch[h+1].children[p.child[h+1]].count = b.count()
 	}
 }
 
-// add adds to the counts on a path, from one height to another.
+// add adjusts the element counts on p at heights from through to.
 func (p *path) add(from, to, by int) {
 	for h := from; h <= to; h++ {
-		p.branch[h].kids[p.kid[h]].count += by
+		p.branch[h].children[p.child[h]].count += by
 	}
 }
 
-// split moves the last kids of a branch that has too many to a new one. Where kid i
-// was added at an end (a branch at the front: behind what is left of its first), the
-// others stay together: so does a list grow that is pushed to, and its branches are full.
+// split moves the trailing children of an overfull branch to a new branch. i is the index of the child
+// just added. If it is at either end (or at index 1 above height 0, where the first child has just
+// split), the split is uneven, so that repeated pushes leave full branches.
 func (l *List) split(b *branch, i, height int) *branch {
-	cut := len(b.kids) / 2
+	cut := len(b.children) / 2
 	switch {
 	case i == 0, i == 1 && height > 0:
 		cut = 1
-	case i == len(b.kids)-1:
+	case i == len(b.children)-1:
 		cut = i
 	}
-	right := &branch{owner: l.own, kids: slices.Clone(b.kids[cut:])}
-	clear(b.kids[cut:])
-	b.kids = b.kids[:cut]
+	right := &branch{owner: l.owner, children: slices.Clone(b.children[cut:])}
+	clear(b.children[cut:])
+	b.children = b.children[:cut]
 	return right
 }
 
 func (b *branch) count() (n int) {
-	for i := range b.kids {
-		n += b.kids[i].count
+	for i := range b.children {
+		n += b.children[i].count
 	}
 	return n
 }
 
-// dropNode removes the node a path leads to. The path is good no more.
+// dropNode removes the node at p and invalidates p.
 func (l *List) dropNode(p *path) {
-	l.ownBranches(p)
+	l.copyPath(p)
 	n := p.node()
 	l.count -= n.count
 	l.nodes--
@@ -191,8 +189,8 @@ func (l *List) dropNode(p *path) {
 	l.saved -= n.size() - len(n.data)
 	for h := 0; ; h++ {
 		b := p.branch[h]
-		b.kids = slices.Delete(b.kids, p.kid[h], p.kid[h]+1)
-		if len(b.kids) > 0 {
+		b.children = slices.Delete(b.children, p.child[h], p.child[h]+1)
+		if len(b.children) > 0 {
 			p.add(h+1, l.height, -n.count)
 			break
 		}
@@ -201,7 +199,7 @@ func (l *List) dropNode(p *path) {
 			return
 		}
 	}
-	for l.height > 0 && len(l.root.kids) == 1 {
-		l.root, l.height = l.root.kids[0].branch, l.height-1
+	for l.height > 0 && len(l.root.children) == 1 {
+		l.root, l.height = l.root.children[0].branch, l.height-1
 	}
 }
