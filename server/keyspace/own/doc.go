@@ -1,8 +1,7 @@
-// Package own is values of types that clients brought: maps of bytes, with the name of their type
-// and the version of its layout. What a type means, only the code of its clients knows. The package
-// knows no RESP and runs no code.
+// Package own stores values of client-defined custom types. A value is a map of byte strings, tagged
+// with a type name and a layout version. Only the client's code interprets the contents; this package
+// runs no client code and is independent of RESP.
 //
-// A small value is one piece of bytes, which the keyspace keeps next to its key; a large one is a
-// [Map]. [View] reads either, [Edit] changes either, and [Draft] holds changes that may yet come to
-// nothing.
+// A small value is a blob that the keyspace stores inline with its key; a large value is a [Map].
+// [View] reads and [Edit] modifies both forms. [Draft] buffers uncommitted changes.
 package own

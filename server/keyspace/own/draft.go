@@ -1,39 +1,38 @@
 package own
 
-// Draft is changes of a value that may yet come to nothing, in the order of the fields' first
-// change.
+// Draft buffers uncommitted changes to a value, ordered by when each field was first changed.
 type Draft struct {
 	changes []Pending
-	index   map[string]int // of changes, from indexFrom on
+	index   map[string]int // field -> index in changes; nil up to maxUnindexed changes
 	bytes   int
 }
 
-// Pending is the change of a field: its new data, or that it goes.
+// Pending is an uncommitted change to a field: new data, or a deletion if Goes is set.
 type Pending struct {
 	Field, Data []byte
 	Goes        bool
 }
 
-// indexFrom is how many changes are searched one by one. With more there is an index.
-const indexFrom = 8
+// maxUnindexed is the number of changes up to which lookups use linear search.
+const maxUnindexed = 8
 
-// pendingBytes is about what a change takes besides the field and its data.
+// pendingBytes is the approximate overhead per change, in bytes.
 const pendingBytes = 128
 
-// changeKept is how much a change may have held whose memory serves the next draft, in bytes.
-const changeKept = 512
+// maxReusedBytes is the largest buffer capacity per change that Reset keeps for reuse.
+const maxReusedBytes = 512
 
-// Changes are all of them.
+// Changes returns the buffered changes.
 func (d *Draft) Changes() []Pending { return d.changes }
 
-// Bytes is about what the changes take.
+// Bytes returns the approximate memory used by the buffered changes.
 func (d *Draft) Bytes() int { return d.bytes }
 
-// Reset forgets the changes.
+// Reset discards the buffered changes.
 func (d *Draft) Reset() {
-	keep := cap(d.changes) <= indexFrom
+	keep := cap(d.changes) <= maxUnindexed
 	for i := 0; keep && i < len(d.changes); i++ {
-		keep = cap(d.changes[i].Field)+cap(d.changes[i].Data) <= changeKept
+		keep = cap(d.changes[i].Field)+cap(d.changes[i].Data) <= maxReusedBytes
 	}
 	if !keep {
 		d.changes = nil
@@ -44,7 +43,7 @@ func (d *Draft) Reset() {
 
 func (d *Draft) find(field []byte) int {
 	if d.index != nil {
-		if i, there := d.index[string(field)]; there {
+		if i, ok := d.index[string(field)]; ok {
 			return i
 		}
 		return -1
@@ -57,14 +56,14 @@ func (d *Draft) find(field []byte) int {
 	return -1
 }
 
-// Put notes that a field gets data. Both are copied.
+// Put buffers a write of data to field. Both are copied.
 func (d *Draft) Put(field, data []byte) {
 	p := d.pending(field)
 	d.bytes += len(data) - len(p.Data)
 	p.Data, p.Goes = append(p.Data[:0], data...), false
 }
 
-// Delete notes that a field goes.
+// Delete buffers the deletion of field.
 func (d *Draft) Delete(field []byte) {
 	p := d.pending(field)
 	d.bytes -= len(p.Data)
@@ -76,7 +75,7 @@ func (d *Draft) pending(field []byte) *Pending {
 		return &d.changes[i]
 	}
 	last := len(d.changes)
-	if last < cap(d.changes) { // with the memory of a change before
+	if last < cap(d.changes) { // reuse the buffers of an earlier change
 		d.changes = d.changes[:last+1]
 	} else {
 		d.changes = append(d.changes, Pending{})
@@ -84,50 +83,50 @@ func (d *Draft) pending(field []byte) *Pending {
 	p := &d.changes[last]
 	p.Field, p.Data, p.Goes = append(p.Field[:0], field...), p.Data[:0], false
 	d.bytes += len(field) + pendingBytes
-	if last == indexFrom {
+	if last == maxUnindexed {
 		d.index = make(map[string]int)
 		for i := range d.changes {
 			d.index[string(d.changes[i].Field)] = i
 		}
-	} else if last > indexFrom {
+	} else if last > maxUnindexed {
 		d.index[string(field)] = last
 	}
 	return &d.changes[last]
 }
 
-// Get is View.Get for the value as it would be with the changes.
-func (d *Draft) Get(v View, field []byte) (data []byte, there bool) {
+// Get is like View.Get with the buffered changes applied to v.
+func (d *Draft) Get(v View, field []byte) (data []byte, ok bool) {
 	if i := d.find(field); i >= 0 {
 		return d.changes[i].Data, !d.changes[i].Goes
 	}
 	return v.Get(field)
 }
 
-// Len is View.Len for the value as it would be.
+// Len is like View.Len with the buffered changes applied to v.
 func (d *Draft) Len(v View) int {
 	n := v.Len()
 	for i := range d.changes {
-		_, there := v.Get(d.changes[i].Field)
-		if there && d.changes[i].Goes {
+		_, ok := v.Get(d.changes[i].Field)
+		if ok && d.changes[i].Goes {
 			n--
-		} else if !there && !d.changes[i].Goes {
+		} else if !ok && !d.changes[i].Goes {
 			n++
 		}
 	}
 	return n
 }
 
-// scanned is how many changes a step of Scan looks at.
-const scanned = 16
+// scanBatch is the number of changes examined per call to Scan.
+const scanBatch = 16
 
-// Scan is View.Scan for the value as it would be. New fields come first, so that none is missed when
-// the changes are carried out between two steps: an even cursor is a number of changes, an odd one
-// belongs to the value.
+// Scan is like View.Scan with the buffered changes applied to v. It visits new fields first, so none is
+// missed if the draft is committed between calls. An even cursor encodes an index into the changes, and
+// an odd cursor encodes a cursor of v.
 func (d *Draft) Scan(v View, cursor uint64, visit func(field, data []byte)) (next uint64) {
 	if from := cursor / 2; cursor%2 == 0 && from < uint64(len(d.changes)) {
-		end := min(from+scanned, uint64(len(d.changes)))
+		end := min(from+scanBatch, uint64(len(d.changes)))
 		for _, p := range d.changes[from:end] {
-			if _, there := v.Get(p.Field); !there && !p.Goes {
+			if _, ok := v.Get(p.Field); !ok && !p.Goes {
 				visit(p.Field, p.Data)
 			}
 		}

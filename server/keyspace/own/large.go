@@ -7,13 +7,13 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/dict"
 )
 
-// Map is a large value. A [keyspace.Object].
+// Map is a large custom-type value, stored as a hash table. It implements [keyspace.Object].
 type Map struct {
 	typ    Type
 	fields *dict.Dict
 }
 
-// TypeName returns what TYPE answers.
+// TypeName returns the name that TYPE reports.
 func (m *Map) TypeName() string { return m.typ.Name }
 
 // Kind implements [keyspace.Object].
@@ -36,14 +36,14 @@ func (m *Map) FreeEffort() int { return m.fields.FreeEffort() }
 // Freeze implements [keyspace.Object].
 func (m *Map) Freeze() keyspace.Object { return &Map{m.typ, m.fields.Freeze()} }
 
-// Edit changes a value, which may become large.
+// Edit modifies a value, converting a blob to a Map when it grows too large.
 type Edit struct {
 	small []byte
 	large *Map
 }
 
-// Change begins to change a value, whose type becomes t; the zero View: a new one. A large one
-// changes in place: get it with DB.MutableObject. A small one is copied to scratch.
+// Change starts editing v and sets its type to t. The zero View creates a new value. A Map is modified
+// in place, so it must come from DB.MutableObject. A small value is copied into scratch.
 func Change(v View, t Type, scratch []byte) Edit {
 	if v.large != nil {
 		v.large.typ = t
@@ -52,7 +52,7 @@ func Change(v View, t Type, scratch []byte) Edit {
 	return Edit{small: append(appendHead(scratch[:0], t), v.small[min(smallHead, len(v.small)):]...)}
 }
 
-// Put gives a field its data, and reports whether the field is new.
+// Put sets field to data and reports whether the field is new.
 func (e *Edit) Put(field, data []byte) (isNew bool) {
 	if e.large != nil {
 		return e.large.fields.Set(field, data)
@@ -63,8 +63,8 @@ func (e *Edit) Put(field, data []byte) (isNew bool) {
 		return false
 	}
 	e.small = append(e.small[:from], e.small[end:]...)
-	if len(e.small)+len(field)+len(data) > smallMax {
-		e.grow()
+	if len(e.small)+len(field)+len(data) > maxSmallBytes {
+		e.convertToMap()
 		e.large.fields.Set(field, data)
 	} else {
 		e.small = appendField(e.small, field, data)
@@ -72,8 +72,7 @@ func (e *Edit) Put(field, data []byte) (isNew bool) {
 	return from == end
 }
 
-// grow makes a small value large.
-func (e *Edit) grow() {
+func (e *Edit) convertToMap() {
 	m := &Map{typeOf(e.small), dict.New()}
 	for field, data := range (View{small: e.small}).All() {
 		m.fields.Set(field, data)
@@ -81,7 +80,7 @@ func (e *Edit) grow() {
 	e.large = m
 }
 
-// Delete takes a field out, and reports whether it was there.
+// Delete removes field and reports whether it existed.
 func (e *Edit) Delete(field []byte) bool {
 	if e.large != nil {
 		return e.large.fields.Delete(field)
@@ -99,7 +98,7 @@ func (e *Edit) Empty() bool {
 	return len(e.small) == smallHead
 }
 
-// Value returns the value. The bytes of a small one are in the scratch memory, or in what it became.
+// Value returns the edited value. A small value aliases the buffer returned by Scratch.
 func (e *Edit) Value() keyspace.Value {
 	v := keyspace.Value{Kind: keyspace.Own, Encoding: keyspace.Raw, Bytes: e.small}
 	if e.large != nil {

@@ -16,16 +16,16 @@ func contents(all func(func(field, data []byte) bool)) map[string]string {
 	return m
 }
 
-// A value that changes at random, small and large, holds what a map holds, and a draft of it shows
-// what the value will be.
-func TestValueIsLikeAMap(t *testing.T) {
+// Under random edits, small and large values match a map, and reads through a Draft reflect its
+// uncommitted changes.
+func TestValueMatchesModel(t *testing.T) {
 	typ := Type{"counters1", 3}
 	r := rand.New(rand.NewPCG(1, 2))
 	for round := range 60 {
-		view, twin := View{}, map[string]string{}
+		view, model := View{}, map[string]string{}
 		for range 30 {
 			var d Draft
-			next := maps.Clone(twin)
+			next := maps.Clone(model)
 			for range r.IntN(20) {
 				field, data := fmt.Append(nil, "f", r.IntN(1+round*2)), bytes.Repeat([]byte{'d'}, r.IntN(20))
 				if r.IntN(3) == 0 {
@@ -39,20 +39,20 @@ func TestValueIsLikeAMap(t *testing.T) {
 			compareDraft(t, &d, view, next)
 			e := Change(view, typ, nil)
 			for _, p := range d.Changes() {
-				_, was := twin[string(p.Field)]
-				if p.Goes && e.Delete(p.Field) != was {
-					t.Fatalf("Delete does not know whether %s was there", p.Field)
+				_, existed := model[string(p.Field)]
+				if p.Goes && e.Delete(p.Field) != existed {
+					t.Fatalf("Delete(%s) misreported whether the field existed", p.Field)
 				}
-				if !p.Goes && e.Put(p.Field, p.Data) == was {
-					t.Fatalf("Put does not know whether %s is new", p.Field)
+				if !p.Goes && e.Put(p.Field, p.Data) == existed {
+					t.Fatalf("Put(%s) misreported whether the field is new", p.Field)
 				}
 			}
 			if e.Empty() != (len(next) == 0) {
-				t.Fatalf("%d fields are empty: %v", len(next), e.Empty())
+				t.Fatalf("with %d fields, Empty() = %v", len(next), e.Empty())
 			}
-			view, twin = ViewOf(e.Value()), next
-			if got := contents(view.All()); !maps.Equal(got, twin) || view.Type() != typ || view.Len() != len(twin) {
-				t.Fatalf("%v holds %v, want %v", view.Type(), got, twin)
+			view, model = ViewOf(e.Value()), next
+			if got := contents(view.All()); !maps.Equal(got, model) || view.Type() != typ || view.Len() != len(model) {
+				t.Fatalf("%v holds %v, want %v", view.Type(), got, model)
 			}
 		}
 	}
@@ -71,14 +71,14 @@ func compareDraft(t *testing.T, d *Draft, v View, want map[string]string) {
 		t.Fatalf("the draft has %d fields: %v, want %v", d.Len(v), got, want)
 	}
 	for field, data := range want {
-		if now, there := d.Get(v, []byte(field)); !there || string(now) != data {
+		if now, ok := d.Get(v, []byte(field)); !ok || string(now) != data {
 			t.Fatalf("%s is %q, want %q", field, now, data)
 		}
 	}
 }
 
-// A scan misses nothing when what it scans is carried out in its middle.
-func TestScanGoesOnAfterTheChange(t *testing.T) {
+// A scan misses no field when the draft is committed partway through.
+func TestScanResumesAfterCommit(t *testing.T) {
 	for n := range 100 {
 		var d Draft
 		base := Change(View{}, Type{"counters1", 0}, nil)

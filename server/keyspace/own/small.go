@@ -7,16 +7,16 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// Type is a type of values.
+// Type identifies a custom type.
 type Type struct {
-	Name    string // nine letters, digits, '-' and '_'
-	Version int    // of the layout of its fields: 0 to VersionMax
+	Name    string // exactly nine characters: letters, digits, '-' or '_'
+	Version int    // version of the field layout, 0 to VersionMax
 }
 
-// VersionMax is the largest version that an RDB file has room for.
+// VersionMax is the largest version that the RDB format can encode.
 const VersionMax = 1<<10 - 1
 
-// Valid reports whether there can be such a type, which is none of ours.
+// Valid reports whether t has a well-formed name and version and does not name a built-in type.
 func (t Type) Valid() bool {
 	for _, c := range []byte(t.Name) {
 		if (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && c != '-' && c != '_' {
@@ -26,12 +26,12 @@ func (t Type) Valid() bool {
 	return len(t.Name) == keyspace.OwnName && t.Version >= 0 && t.Version <= VersionMax && !keyspace.IsType(t.Name)
 }
 
-// A small value is the name of its type, the version in two bytes, and for each field the lengths
-// of the field and of its data, and both.
+// A small value is encoded as the type name and a two-byte version, followed for each field by the
+// field length, data length, field and data.
 const (
 	smallHead = keyspace.OwnName + 2
-	// smallMax is up to how many bytes a value is small: each change copies it.
-	smallMax = 512
+	// maxSmallBytes limits the size of the blob encoding, because every change copies the blob.
+	maxSmallBytes = 512
 )
 
 func appendHead(dst []byte, t Type) []byte {
@@ -44,8 +44,8 @@ func typeOf(small []byte) Type {
 
 func versionOf(small []byte) int { return int(binary.LittleEndian.Uint16(small[keyspace.OwnName:])) }
 
-// cut takes the first field off the fields of a small value.
-func cut(fields []byte) (field, data, rest []byte) {
+// nextField decodes the first field in fields and returns the remaining bytes.
+func nextField(fields []byte) (field, data, rest []byte) {
 	n, a := binary.Uvarint(fields)
 	m, b := binary.Uvarint(fields[a:])
 	rest = fields[a+b:]
@@ -58,19 +58,20 @@ func appendField(dst, field, data []byte) []byte {
 	return append(append(dst, field...), data...)
 }
 
-// findSmall returns where a field lies, with its lengths.
+// findSmall returns the data of field and the byte range of its whole encoding. The range is empty if
+// the field is missing.
 func findSmall(small, field []byte) (data []byte, from, end int) {
 	for rest := small[smallHead:]; len(rest) > 0; {
 		from = len(small) - len(rest)
 		var f, d []byte
-		if f, d, rest = cut(rest); string(f) == string(field) {
+		if f, d, rest = nextField(rest); string(f) == string(field) {
 			return d, from, len(small) - len(rest)
 		}
 	}
 	return nil, len(small), len(small)
 }
 
-// View reads a value. The zero View is one without fields.
+// View provides read access to a value. The zero View is a missing value with no fields.
 type View struct {
 	small []byte
 	large *Map
@@ -84,10 +85,10 @@ func ViewOf(v keyspace.Value) View {
 	return View{small: v.Bytes}
 }
 
-// There reports whether there is a value.
+// There reports whether the value exists.
 func (v View) There() bool { return v.small != nil || v.large != nil }
 
-// Type returns the type of a value that is there.
+// Type returns the type of the value, which must exist.
 func (v View) Type() Type {
 	if v.large != nil {
 		return v.large.typ
@@ -95,7 +96,7 @@ func (v View) Type() Type {
 	return typeOf(v.small)
 }
 
-// Is reports whether there is a value, of the type of that name.
+// Is reports whether the value exists and has the named type.
 func (v View) Is(name string) bool {
 	if v.large != nil {
 		return v.large.typ.Name == name
@@ -103,7 +104,7 @@ func (v View) Is(name string) bool {
 	return v.small != nil && string(v.small[:keyspace.OwnName]) == name
 }
 
-// Version returns the version of a value that is there.
+// Version returns the layout version of the value, which must exist.
 func (v View) Version() int {
 	if v.large != nil {
 		return v.large.typ.Version
@@ -122,8 +123,8 @@ func (v View) Len() (n int) {
 	return n
 }
 
-// Get returns the data of a field, which alias the value.
-func (v View) Get(field []byte) (data []byte, there bool) {
+// Get returns the data of field. The result aliases the value.
+func (v View) Get(field []byte) (data []byte, ok bool) {
 	switch {
 	case v.large != nil:
 		return v.large.fields.Get(field)
@@ -142,15 +143,15 @@ func (v View) All() iter.Seq2[[]byte, []byte] {
 	return func(yield func(field, data []byte) bool) {
 		for rest := v.small[min(smallHead, len(v.small)):]; len(rest) > 0; {
 			var field, data []byte
-			if field, data, rest = cut(rest); !yield(field, data) {
+			if field, data, rest = nextField(rest); !yield(field, data) {
 				return
 			}
 		}
 	}
 }
 
-// Scan visits some fields, and returns the cursor to go on with; zero at the end, and at the
-// beginning. See dict.Dict.Scan.
+// Scan visits a batch of fields and returns the next cursor. A scan starts and ends with cursor zero;
+// see dict.Dict.Scan.
 func (v View) Scan(cursor uint64, visit func(field, data []byte)) (next uint64) {
 	if v.large != nil {
 		return v.large.fields.Scan(cursor, visit)
