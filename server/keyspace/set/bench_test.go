@@ -13,7 +13,7 @@ func manyMembers(from, to int) *Set {
 	return s
 }
 
-// BenchmarkIntersect looks up 100 000 members in another set, half of them in vain.
+// BenchmarkIntersect looks up 100,000 members in another set, with a 50% hit rate.
 func BenchmarkIntersect(b *testing.B) {
 	s, t := manyMembers(0, 100_000), manyMembers(50_000, 150_000)
 	b.ReportAllocs()

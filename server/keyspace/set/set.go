@@ -1,5 +1,5 @@
-// Package set is the form of a set that is too big, or has members too long, to be
-// one blob in the keyspace: a hash table of members.
+// Package set implements the hashtable encoding of Redis sets. It is used when a set has too many
+// members, or members too long, for a single blob in the keyspace.
 package set
 
 import (
@@ -10,15 +10,15 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/dict"
 )
 
-// Set is a set of byte strings; a [keyspace.Object]. Members passed in are copied and
-// must not alias the set; those handed out alias it and are valid until its next
-// change. Not safe for concurrent use; see [Set.Freeze].
+// Set is a set of byte strings. It implements [keyspace.Object]. Members passed in are copied and must
+// not alias the set. Returned slices alias it and are valid until the next modification. It is not safe
+// for concurrent use; see [Set.Freeze].
 type Set struct{ members *dict.Dict }
 
 // New returns an empty set.
 func New() *Set { return &Set{dict.New()} }
 
-// Of returns a set of members, and false if one is there twice.
+// Of builds a set from members. It returns false if a member is duplicated.
 func Of(members [][]byte) (s *Set, ok bool) {
 	s = New()
 	s.members.Expect(len(members), func(yield func(m, _ []byte) bool) {
@@ -53,14 +53,14 @@ func (s *Set) MemoryUsage(samples int) int64 {
 // FreeEffort implements [keyspace.Object].
 func (s *Set) FreeEffort() int { return s.members.FreeEffort() }
 
-// Freeze implements [keyspace.Object]: the set as it is now, in constant time.
+// Freeze returns a copy-on-write snapshot in constant time.
 func (s *Set) Freeze() keyspace.Object { return &Set{s.members.Freeze()} }
 
 // Has reports whether m is a member.
 func (s *Set) Has(m []byte) bool { return s.members.Has(m) }
 
-// Shape is that of the hash table: see [dict.Dict.Shape].
-func (s *Set) Shape() (pages, places, depth int) { return s.members.Shape() }
+// Shape returns hash table statistics; see [dict.Dict.Shape].
+func (s *Set) Shape() (pages, capacity, depth int) { return s.members.Shape() }
 
 // Warm implements [keyspace.Warmer].
 func (s *Set) Warm(members [][]byte) byte { return s.members.Warm(members) }
@@ -68,14 +68,14 @@ func (s *Set) Warm(members [][]byte) byte { return s.members.Warm(members) }
 // WarmDraws implements [keyspace.DrawWarmer].
 func (s *Set) WarmDraws(r *dict.Draws, n int) byte { return s.members.WarmDraws(r, n) }
 
-// Add makes m a member, and reports whether it was none.
+// Add inserts m and reports whether it is new.
 func (s *Set) Add(m []byte) bool { return s.members.Set(m, nil) }
 
-// Remove makes m no member, and reports whether it was one.
+// Remove deletes m and reports whether it was a member.
 func (s *Set) Remove(m []byte) bool { return s.members.Delete(m) }
 
-// Each visits every member once, in no order, until visit returns false. visit must
-// not change the set.
+// Each calls visit for every member, in unspecified order, until it returns false. visit must not
+// modify the set.
 func (s *Set) Each(visit func(m []byte) bool) {
 	for m := range s.members.All() {
 		if !visit(m) {
@@ -84,23 +84,22 @@ func (s *Set) Each(visit func(m []byte) bool) {
 	}
 }
 
-// Random returns a member, each as likely as any other; nil if there is none.
+// Random returns a uniformly random member, or nil if the set is empty.
 func (s *Set) Random(r rand.Source) []byte {
 	m, _ := s.members.Random(r)
 	return m
 }
 
-// scanSparse is how many pages Scan looks at for each member asked for, when they are
-// empty.
-const scanSparse = 10
+// scanPagesPerMember limits the pages that Scan visits per requested member, which bounds the work in a
+// sparse table.
+const scanPagesPerMember = 10
 
-// Scan visits about count members, a page of them at least, and returns the cursor to
-// go on with, zero at the end; start with zero. A member that is there from the first
-// call to the last is visited at least once, whatever happens between the calls.
-// visit must not change the set.
+// Scan visits about count members, at least one page, and returns the next cursor. A scan starts and
+// ends with cursor zero. A member that exists for the whole scan is visited at least once, even if the
+// set changes between calls. visit must not modify the set.
 func (s *Set) Scan(cursor uint64, count int, visit func(m []byte)) uint64 {
 	visited := 0
-	for pages := scanSparse * min(count, s.Len()); ; pages-- {
+	for pages := scanPagesPerMember * min(count, s.Len()); ; pages-- {
 		cursor = s.members.Scan(cursor, func(m, _ []byte) {
 			visited++
 			visit(m)

@@ -11,38 +11,38 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/dict"
 )
 
-// Random changes, through freezing, give what they give to a map.
+// Under random operations a Set and its snapshot match a map.
 func TestModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s, twin := New(), map[string]bool{}
+		s, model := New(), map[string]bool{}
 		var frozen *Set
-		var was map[string]bool
+		var frozenModel map[string]bool
 		for range rapid.IntRange(0, 300).Draw(t, "edits") {
 			m := rapid.OneOf(rapid.Map(rapid.IntRange(0, 200), strconv.Itoa), rapid.StringN(0, 600, 700)).Draw(t, "m")
 			switch n := rapid.IntRange(0, 20).Draw(t, "edit"); {
 			case n == 0:
-				frozen, was = s.Freeze().(*Set), map[string]bool{}
-				for m := range twin {
-					was[m] = true
+				frozen, frozenModel = s.Freeze().(*Set), map[string]bool{}
+				for m := range model {
+					frozenModel[m] = true
 				}
 			case n < 13:
-				if s.Add([]byte(m)) == twin[m] {
-					t.Fatalf("Add(%.20q) = %v", m, twin[m])
+				if s.Add([]byte(m)) == model[m] {
+					t.Fatalf("Add(%.20q) = %v", m, model[m])
 				}
-				twin[m] = true
+				model[m] = true
 			default:
-				if s.Remove([]byte(m)) != twin[m] {
-					t.Fatalf("Remove(%.20q) = %v", m, !twin[m])
+				if s.Remove([]byte(m)) != model[m] {
+					t.Fatalf("Remove(%.20q) = %v", m, !model[m])
 				}
-				delete(twin, m)
+				delete(model, m)
 			}
-			if s.Has([]byte(m)) != twin[m] {
-				t.Fatalf("Has(%.20q) = %v", m, !twin[m])
+			if s.Has([]byte(m)) != model[m] {
+				t.Fatalf("Has(%.20q) = %v", m, !model[m])
 			}
 		}
-		compare(t, s, twin)
+		compare(t, s, model)
 		if frozen != nil {
-			compare(t, frozen, was)
+			compare(t, frozen, frozenModel)
 		}
 	})
 }
@@ -51,7 +51,7 @@ func compare(t *rapid.T, s *Set, want map[string]bool) {
 	n := 0
 	s.Each(func(m []byte) bool {
 		if !want[string(m)] {
-			t.Fatalf("%.20q is no member", m)
+			t.Fatalf("unexpected member %.20q", m)
 		}
 		n++
 		return true
@@ -64,8 +64,8 @@ func compare(t *rapid.T, s *Set, want map[string]bool) {
 	}
 }
 
-// Scan passes every member that is there all the time while the set grows and
-// shrinks, in steps of about the size asked for.
+// Scan returns batches of about the requested size, and visits every member that exists throughout
+// while others are added and removed.
 func TestScan(t *testing.T) {
 	s := New()
 	for i := range 1000 {
@@ -93,7 +93,7 @@ func TestScan(t *testing.T) {
 	}
 	for i := range 1000 {
 		if !seen[strconv.Itoa(i)] {
-			t.Errorf("%d was passed over", i)
+			t.Errorf("Scan missed %d", i)
 		}
 	}
 }
@@ -115,7 +115,7 @@ func TestMembersAreFoundWithoutAllocation(t *testing.T) {
 	}
 }
 
-// Warming finds its way whatever the members, and only large sets are worth it.
+// Prefetching accepts missing members, has no side effects, and is enabled only for large sets.
 func TestWarm(t *testing.T) {
 	sp := keyspace.New(keyspace.Options{Databases: 1})
 	db, key := sp.DB(0), []byte("key")
@@ -125,7 +125,7 @@ func TestWarm(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, ok := db.Warmer(key); ok {
-		t.Error("an empty set is worth warming")
+		t.Error("Warmer returned true for an empty set")
 	}
 	var members [][]byte
 	for i := range 5000 {
@@ -134,16 +134,16 @@ func TestWarm(t *testing.T) {
 	}
 	w, ok := db.Warmer(key)
 	if !ok {
-		t.Fatal("a large set is not worth warming")
+		t.Fatal("Warmer returned false for a large set")
 	}
 	for i := range members {
 		w.Warm(append(members[i:min(i+20, len(members)):len(members)], []byte("odd"), nil))
 	}
 	w.(keyspace.DrawWarmer).WarmDraws(sp.Draws(), 20)
 	if s.Len() != len(members) || !s.Has(members[17]) || s.Has([]byte("odd")) {
-		t.Error("warming changed the set")
+		t.Error("prefetching modified the set")
 	}
 	if _, ok := db.Warmer([]byte("no key")); ok {
-		t.Error("no key is worth warming")
+		t.Error("Warmer returned true for a missing key")
 	}
 }
