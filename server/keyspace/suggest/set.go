@@ -1,7 +1,8 @@
-// Package suggest holds texts with scores, which complete what somebody types. It knows no RESP.
+// Package suggest implements autocomplete dictionaries of scored suggestions. It is independent of
+// RESP.
 //
-// A [Set] is runs of texts in order, packed into strings. These are never changed, only replaced, so
-// a set is frozen by sharing them, and a [Search] goes on in a frozen one while others are served.
+// A [Set] is a sequence of sorted runs, each packed into an immutable string. A snapshot simply shares
+// the runs, so a [Search] can proceed incrementally while other clients modify the set.
 package suggest
 
 import (
@@ -15,28 +16,28 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// Set is a set of texts with scores, in order without regard to case. A [keyspace.Object].
+// Set holds scored suggestions in case-insensitive order. It implements [keyspace.Object].
 type Set struct {
-	runs  []run
-	count int
-	bytes int64 // of all runs
-	lent  bool  // somebody else reads runs
+	runs   []run
+	count  int
+	bytes  int64 // total size of all runs
+	shared bool  // a snapshot shares the runs slice; copy before writing
 }
 
-// Entry is a text with its score. Its payload is for the client alone; empty: none.
+// Entry is a suggestion with its score and an optional opaque payload.
 type Entry struct {
 	Text    string
 	Score   float64
 	Payload string
 }
 
-// run is some entries: the lengths of text and payload in four bytes each, the score in eight, text
-// and payload.
+// run is a sequence of encoded entries: text length (4 bytes), payload length (4), score (8), text and
+// payload.
 type run string
 
 const (
 	entryHead = 16
-	// runBytes is about how large a run is: each change writes one anew.
+	// runBytes is the target size of a run. Every update rewrites a whole run.
 	runBytes = 1024
 )
 
@@ -79,17 +80,17 @@ func compare(a, b string) int {
 
 // runOf returns the number of the run that a text belongs to.
 func (s *Set) runOf(text string) int {
-	at, there := slices.BinarySearchFunc(s.runs, text, func(r run, t string) int { return compare(r.first().Text, t) })
-	if !there && at > 0 {
+	at, ok := slices.BinarySearchFunc(s.runs, text, func(r run, t string) int { return compare(r.first().Text, t) })
+	if !ok && at > 0 {
 		at--
 	}
 	return at
 }
 
-// Put stores an entry. With add its score is added to the one that is there, and without a payload
-// that one stays.
+// Put inserts or updates an entry. If add is set, e.Score is added to the existing score. An empty
+// payload keeps the existing payload.
 func (s *Set) Put(e Entry, add bool) {
-	s.change(e.Text, func(old *Entry) *Entry {
+	s.update(e.Text, func(old *Entry) *Entry {
 		if old == nil {
 			return &e
 		}
@@ -113,14 +114,14 @@ func (s *Set) Has(text string) bool {
 	return false
 }
 
-// Delete takes a text out, if it is there.
-func (s *Set) Delete(text string) { s.change(text, func(*Entry) *Entry { return nil }) }
+// Delete removes text if it exists.
+func (s *Set) Delete(text string) { s.update(text, func(*Entry) *Entry { return nil }) }
 
-// change writes the run anew in which a text lies. become gets the entry that is there, or nil, and
-// returns the one that is to be.
-func (s *Set) change(text string, become func(old *Entry) *Entry) {
-	if s.lent {
-		s.runs, s.lent = slices.Clone(s.runs), false
+// update rewrites the run that text belongs to. fn receives the existing entry or nil, and returns the
+// new entry or nil to delete it.
+func (s *Set) update(text string, fn func(old *Entry) *Entry) {
+	if s.shared {
+		s.runs, s.shared = slices.Clone(s.runs), false
 	}
 	at := s.runOf(text)
 	old, end := run(""), min(at+1, len(s.runs))
@@ -130,7 +131,7 @@ func (s *Set) change(text string, become func(old *Entry) *Entry) {
 	fresh, done := make([]byte, 0, len(old)+entryHead+len(text)), false
 	put := func(before *Entry) {
 		done = true
-		if now := become(before); now != nil {
+		if now := fn(before); now != nil {
 			fresh = appendEntry(fresh, now)
 			s.count++
 		}
@@ -154,11 +155,11 @@ func (s *Set) change(text string, become func(old *Entry) *Entry) {
 		put(nil)
 	}
 	s.bytes += int64(len(fresh) - len(old))
-	s.runs = slices.Replace(s.runs, at, end, cut(fresh)...)
+	s.runs = slices.Replace(s.runs, at, end, splitRuns(fresh)...)
 }
 
-// cut cuts entries into runs of about the same size.
-func cut(packed []byte) (runs []run) {
+// splitRuns splits encoded entries into runs of about equal size.
+func splitRuns(packed []byte) (runs []run) {
 	all, size := run(packed), len(packed)/(len(packed)/runBytes+1)
 	for from, at := 0, 0; at < len(all); {
 		e := all[at:].first()
@@ -200,12 +201,12 @@ func (s *Set) FreeEffort() int { return len(s.runs) }
 
 // Freeze implements [keyspace.Object].
 func (s *Set) Freeze() keyspace.Object {
-	s.lent = true
+	s.shared = true
 	f := *s
 	return &f
 }
 
-// Loader makes a set of entries that mostly come in order.
+// Loader bulk-loads a Set. It is fastest when entries arrive in sorted order.
 type Loader struct {
 	set  Set
 	last string
@@ -228,5 +229,5 @@ func (l *Loader) Add(e Entry) {
 	s.runs = append(s.runs, run(appendEntry(nil, &e)))
 }
 
-// Set returns what was added.
+// Set returns the loaded set.
 func (l *Loader) Set() *Set { return &l.set }

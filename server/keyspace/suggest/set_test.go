@@ -11,56 +11,56 @@ import (
 
 func always() bool { return true }
 
-// A set that is changed in any way has what a map has, finds what a look at each of its texts finds,
-// and a frozen one stays as it is.
-func TestSetIsAMap(t *testing.T) {
+// Under random updates a Set matches a map, searches match a brute-force scan, and a snapshot does not
+// change.
+func TestSetMatchesModel(t *testing.T) {
 	for seed := range uint64(5) {
 		rnd := rand.New(rand.NewPCG(seed, 0))
-		some := func(most int) string {
-			w := make([]byte, 1+rnd.IntN(most))
+		randomText := func(limit int) string {
+			w := make([]byte, 1+rnd.IntN(limit))
 			for i := range w {
 				w[i] = "abAB"[rnd.IntN(4)]
 			}
 			return string(w)
 		}
 		var s Set
-		twin, frozen, then := map[string]Entry{}, (*Set)(nil), []Entry(nil)
+		model, frozen, frozenWant := map[string]Entry{}, (*Set)(nil), []Entry(nil)
 		for step := range 3000 {
-			e := Entry{some(8), float64(1 + rnd.IntN(100)), strings.Repeat("p", rnd.IntN(2)*rnd.IntN(200))}
+			e := Entry{randomText(8), float64(1 + rnd.IntN(100)), strings.Repeat("p", rnd.IntN(2)*rnd.IntN(200))}
 			if step == 2000 {
-				frozen, then = s.Freeze().(*Set), sorted(twin)
+				frozen, frozenWant = s.Freeze().(*Set), sorted(model)
 			}
-			if old, there := twin[e.Text]; rnd.IntN(4) == 0 {
+			if old, ok := model[e.Text]; rnd.IntN(4) == 0 {
 				s.Delete(e.Text)
-				delete(twin, e.Text)
+				delete(model, e.Text)
 			} else {
 				add := rnd.IntN(2) == 0
 				s.Put(e, add)
-				if add && there {
+				if add && ok {
 					e.Score += old.Score
 				}
 				e.Payload = cmp.Or(e.Payload, old.Payload)
-				twin[e.Text] = e
+				model[e.Text] = e
 			}
-			if _, there := twin[e.Text]; s.Has(e.Text) != there || s.Len() != len(twin) {
-				t.Fatalf("seed %d: Has(%s) is %v, and there are %d, not %d", seed, e.Text, s.Has(e.Text), s.Len(), len(twin))
+			if _, ok := model[e.Text]; s.Has(e.Text) != ok || s.Len() != len(model) {
+				t.Fatalf("seed %d: Has(%s) = %v; Len = %d, want %d", seed, e.Text, s.Has(e.Text), s.Len(), len(model))
 			}
 		}
-		if got := slices.Collect(s.All()); !slices.Equal(got, sorted(twin)) {
-			t.Fatalf("seed %d: there is\n%v, not\n%v", seed, got, sorted(twin))
+		if got := slices.Collect(s.All()); !slices.Equal(got, sorted(model)) {
+			t.Fatalf("seed %d: got\n%v, want\n%v", seed, got, sorted(model))
 		}
-		if got := slices.Collect(frozen.All()); !slices.Equal(got, then) {
+		if got := slices.Collect(frozen.All()); !slices.Equal(got, frozenWant) {
 			t.Errorf("seed %d: the frozen set has changed", seed)
 		}
 		var l Loader
-		for _, e := range twin {
+		for _, e := range model {
 			l.Add(e)
 		}
-		if got := slices.Collect(l.Set().All()); !slices.Equal(got, sorted(twin)) || l.Set().bytes != s.bytes {
-			t.Errorf("seed %d: loaded in any order there is %v", seed, got)
+		if got := slices.Collect(l.Set().All()); !slices.Equal(got, sorted(model)) || l.Set().bytes != s.bytes {
+			t.Errorf("seed %d: loading in random order gave %v", seed, got)
 		}
 		for range 100 {
-			finds(t, &s, some(4), rnd.IntN(2) == 0, 1+rnd.IntN(20), func() bool { return rnd.IntN(2) == 0 })
+			checkSearch(t, &s, randomText(4), rnd.IntN(2) == 0, 1+rnd.IntN(20), func() bool { return rnd.IntN(2) == 0 })
 		}
 	}
 }
@@ -73,38 +73,38 @@ func sorted(m map[string]Entry) (all []Entry) {
 	return all
 }
 
-func finds(t *testing.T, s *Set, prefix string, fuzzy bool, most int, more func() bool) {
+func checkSearch(t *testing.T, s *Set, prefix string, fuzzy bool, limit int, more func() bool) {
 	t.Helper()
-	f := s.Search(prefix, fuzzy, most)
+	f := s.Search(prefix, fuzzy, limit)
 	for !f.Step(more) {
 	}
 	var want []Entry
 	for e := range s.All() {
 		text, p := strings.ToLower(e.Text), strings.ToLower(prefix)
-		changes := 0
+		edits := 0
 		if !strings.HasPrefix(text, p) {
-			if changes = 1; !fuzzy || !slices.ContainsFunc(beginnings(text), func(b string) bool { return oneApart(b, p) }) {
+			if edits = 1; !fuzzy || !slices.ContainsFunc(prefixes(text), func(b string) bool { return withinOneEdit(b, p) }) {
 				continue
 			}
 		}
-		e.Score = f.score(e.Score, text, changes)
+		e.Score = f.score(e.Score, text, edits)
 		want = append(want, e)
 	}
 	slices.SortStableFunc(want, func(a, b Entry) int { return cmp.Compare(b.Score, a.Score) })
-	if got := f.Found(); !slices.Equal(got, want[:min(most, len(want))]) {
-		t.Errorf("%s, fuzzy %v, %d:\n%v, not\n%v", prefix, fuzzy, most, got, want)
+	if got := f.Found(); !slices.Equal(got, want[:min(limit, len(want))]) {
+		t.Errorf("%s, fuzzy %v, limit %d:\n%v, want\n%v", prefix, fuzzy, limit, got, want)
 	}
 }
 
-func beginnings(text string) (all []string) {
+func prefixes(text string) (all []string) {
 	for i := range len(text) + 1 {
 		all = append(all, text[:i])
 	}
 	return all
 }
 
-// oneApart reports whether a becomes b when one letter is changed, added or taken out.
-func oneApart(a, b string) bool {
+// withinOneEdit reports whether one substitution, insertion or deletion turns a into b.
+func withinOneEdit(a, b string) bool {
 	if len(a) > len(b) {
 		a, b = b, a
 	}
@@ -116,7 +116,7 @@ func oneApart(a, b string) bool {
 	return false
 }
 
-// The figures that clients know from Redis.
+// Scores match those that Redis returns.
 func TestScores(t *testing.T) {
 	var s Set
 	for _, text := range []string{"hello", "help", "hero", "other"} {
@@ -133,6 +133,6 @@ func TestScores(t *testing.T) {
 	}
 	f = s.Search("help", false, 5)
 	if f.Step(always); f.Found()[0].Score != 2147483648 {
-		t.Errorf("a text typed to its end has %v", f.Found())
+		t.Errorf("wrong score for an exact match: %v", f.Found())
 	}
 }
