@@ -54,7 +54,7 @@ func BenchmarkMillion(b *testing.B) {
 	})
 }
 
-// Files have the highest score first.
+// BenchmarkLoadMillion inserts in descending score order, as when loading an RDB file.
 func BenchmarkLoadMillion(b *testing.B) {
 	members := benchMembers()
 	for b.Loop() {

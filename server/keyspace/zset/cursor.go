@@ -2,17 +2,17 @@ package zset
 
 import "bytes"
 
-// depthMax is more levels than a tree can have.
-const depthMax = 16
+// maxDepth is an upper bound on the height of the tree.
+const maxDepth = 16
 
-// Cursor is a place in a Set, valid until its next change.
+// Cursor is a position in a Set, valid until the next modification.
 type Cursor struct {
 	z     *Set
 	leaf  leaf
-	pos   int // in leaf
-	n     int // of leaf
-	depth int // of path in use
-	path  [depthMax]step
+	pos   int // entry index in leaf
+	n     int // number of entries in leaf
+	depth int // number of steps used in path
+	path  [maxDepth]step
 }
 
 type step struct {
@@ -20,7 +20,7 @@ type step struct {
 	i  int
 }
 
-// At returns the place of the member of a rank, which there must be.
+// At returns a cursor at the given rank, which must be in range.
 func (z *Set) At(rank int) Cursor {
 	c := Cursor{z: z}
 	for nd := z.root; ; {
@@ -31,18 +31,18 @@ func (z *Set) At(rank int) Cursor {
 		}
 		c.path[c.depth] = step{nd, i}
 		c.depth++
-		if nd.kids == nil {
+		if nd.children == nil {
 			break
 		}
-		nd = nd.kids[i]
+		nd = nd.children[i]
 	}
-	c.enter()
+	c.loadLeaf()
 	c.pos = rank
 	return c
 }
 
-// enter takes the leaf the path leads to.
-func (c *Cursor) enter() {
+// loadLeaf loads the leaf at the end of the path.
+func (c *Cursor) loadLeaf() {
 	s := c.path[c.depth-1]
 	c.leaf = leaf(c.z.leaves.get(int(s.nd.ids[s.i])))
 	c.n = c.leaf.len()
@@ -60,7 +60,7 @@ func (c *Cursor) Next() bool {
 		c.pos++
 		return true
 	}
-	if !c.climb(1) {
+	if !c.stepLeaf(1) {
 		return false
 	}
 	c.pos = 0
@@ -73,15 +73,15 @@ func (c *Cursor) Prev() bool {
 		c.pos--
 		return true
 	}
-	if !c.climb(-1) {
+	if !c.stepLeaf(-1) {
 		return false
 	}
 	c.pos = c.n - 1
 	return true
 }
 
-// climb goes to the neighbouring leaf in direction by.
-func (c *Cursor) climb(by int) bool {
+// stepLeaf moves to the next (by = 1) or previous (by = -1) leaf and reports whether it exists.
+func (c *Cursor) stepLeaf(by int) bool {
 	d := c.depth - 1
 	for ; d >= 0; d-- {
 		if i := c.path[d].i + by; i >= 0 && i < c.path[d].nd.n {
@@ -93,19 +93,19 @@ func (c *Cursor) climb(by int) bool {
 		return false
 	}
 	for ; d < c.depth-1; d++ {
-		nd := c.path[d].nd.kids[c.path[d].i]
+		nd := c.path[d].nd.children[c.path[d].i]
 		i := 0
 		if by < 0 {
 			i = nd.n - 1
 		}
 		c.path[d+1] = step{nd, i}
 	}
-	c.enter()
+	c.loadLeaf()
 	return true
 }
 
-// Members calls visit for n members in order, from the one of a rank on, which there
-// must be. They alias the Set: read only.
+// Members calls visit for up to n members in order, starting at rank, which must be in range. The
+// members alias the Set and must not be modified.
 func (z *Set) Members(rank, n int, visit func(m []byte)) {
 	for c := z.At(rank); ; c.pos = 0 {
 		body, ends := c.leaf[bodyAt(c.n):], c.leaf[leafHead+8*c.n:bodyAt(c.n)]
@@ -118,7 +118,7 @@ func (z *Set) Members(rank, n int, visit func(m []byte)) {
 				return
 			}
 		}
-		if !c.climb(1) {
+		if !c.stepLeaf(1) {
 			return
 		}
 	}
@@ -132,14 +132,14 @@ func (z *Set) Rank(member []byte) (rank int, score float64, ok bool) {
 	}
 	k := newKey(p.Score, member)
 	for nd := z.root; ; {
-		i := z.route(nd, &k)
+		i := z.findChild(nd, &k)
 		for _, c := range nd.counts[:i] {
 			rank += int(c)
 		}
-		if nd.kids == nil {
+		if nd.children == nil {
 			return rank + p.pos, p.Score, true
 		}
-		nd = nd.kids[i]
+		nd = nd.children[i]
 	}
 }
 
@@ -152,8 +152,8 @@ func (z *Set) SeekScore(x float64, after bool) int {
 		func(l leaf, _, i int) bool { return before(l.score(i)) })
 }
 
-// SeekMember returns how many members come before m in the order of members, or,
-// with after, are m or come before it. All scores must be equal.
+// SeekMember returns the number of members lexicographically less than m, or less than or equal to m if
+// after is set. All scores must be equal.
 func (z *Set) SeekMember(m []byte, after bool) int {
 	prefix := prefixOf(m)
 	before := func(s []byte) bool {
@@ -170,9 +170,9 @@ func (z *Set) SeekMember(m []byte, after bool) int {
 		func(l leaf, n, i int) bool { return before(l.member(n, i)) })
 }
 
-// seek counts the entries for which a condition holds that holds for none behind
-// one for which it does not. It is asked of the first entry of a child, and of an
-// entry of a leaf of n.
+// seek binary-searches the tree and returns the number of leading entries that satisfy a monotonic
+// predicate. child evaluates it for the first entry under child i, and entry for entry i of a leaf with
+// n entries.
 func (z *Set) seek(child func(nd *inner, i int) bool, entry func(l leaf, n, i int) bool) int {
 	rank := 0
 	for nd := z.root; ; {
@@ -187,8 +187,8 @@ func (z *Set) seek(child func(nd *inner, i int) bool, entry func(l leaf, n, i in
 		for _, c := range nd.counts[:lo-1] {
 			rank += int(c)
 		}
-		if nd.kids != nil {
-			nd = nd.kids[lo-1]
+		if nd.children != nil {
+			nd = nd.children[lo-1]
 			continue
 		}
 		l := leaf(z.leaves.get(int(nd.ids[lo-1])))

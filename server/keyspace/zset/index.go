@@ -2,23 +2,21 @@ package zset
 
 import "math/bits"
 
-// index finds the leaf of a member by the member's hash. It is an array of pages
-// that grows by linear hashing: page i splits into i and n+i. A page holds all
-// hashes with one beginning, sorted: the beginning's bits, read backwards, are the
-// page's number. So pages, too, have an order, and a hash is a place to go on
-// with a scan from.
+// index maps member hashes to leaf IDs. It is an array of pages that grows by linear hashing: page i
+// splits into i and n+i. Each page holds, sorted, all hashes with a common bit prefix; the reversed
+// prefix is the page number. The whole index can thus be traversed in hash order, and a hash serves as
+// a scan cursor.
 //
-// A page is the generation of its writer and then words of hash<<32 | leaf.
+// The first word of a page is its copy-on-write generation. The others are hash<<32 | leaf ID.
 type index struct {
 	pages paged[uint64]
 	count int
 	bytes int64 // capacity of all pages
 }
 
-// pageTarget is how many entries a page has on average when all have split.
+// pageTarget is the average number of entries per page above which the index grows.
 const pageTarget = 192
 
-// hashBits is how long hashes are.
 const hashBits = 32
 
 // pageOf returns the page where hash belongs, and how many leading bits its
@@ -34,19 +32,19 @@ func (x *index) pageOf(hash uint32) (page, shared int) {
 	return i, level
 }
 
-// guess returns about where hash is among n entries of a page: hashes are spread evenly.
-func guess(hash uint64, n, shared int) int {
+// interpolate estimates the position of hash among the n entries of a page, assuming a uniform
+// distribution.
+func interpolate(hash uint64, n, shared int) int {
 	return int(hash << shared & (1<<hashBits - 1) * uint64(n) >> hashBits)
 }
 
-// lower returns the place of the first entry of hash at least v, counted from the
-// first entry of a page on.
+// lowerBound returns the index of the first entry that is at least v.
 func lower(entries []uint64, v uint64, shared int) int {
 	n := len(entries)
 	if n == 0 {
 		return 0
 	}
-	i := guess(v>>32, n, shared)
+	i := interpolate(v>>32, n, shared)
 	for i < n && entries[i] < v {
 		i++
 	}
@@ -71,8 +69,8 @@ func (x *index) candidates(hash uint32) []uint64 {
 	return entries[i:j]
 }
 
-// warm reads where an entry of hash probably is.
-func (x *index) warm(hash uint32) byte {
+// prefetch loads the estimated position of hash into the CPU cache.
+func (x *index) prefetch(hash uint32) byte {
 	if x.pages.n == 0 {
 		return 0
 	}
@@ -81,21 +79,21 @@ func (x *index) warm(hash uint32) byte {
 	if len(entries) == 0 {
 		return 0
 	}
-	return byte(entries[guess(uint64(hash), len(entries), shared)])
+	return byte(entries[interpolate(uint64(hash), len(entries), shared)])
 }
 
-// mutable returns page p, to be written to.
+// mutable returns page p for writing, copying it first if it is shared.
 func (x *index) mutable(p int, gen uint64) []uint64 {
 	page := x.pages.get(p)
 	if page[0] != gen {
-		page = x.fresh(page[1:], gen)
+		page = x.newPage(page[1:], gen)
 		x.replace(p, page, gen)
 	}
 	return page
 }
 
-// fresh returns a page of its own with entries and a little room.
-func (x *index) fresh(entries []uint64, gen uint64) []uint64 {
+// newPage returns a page with a copy of entries and some spare capacity.
+func (x *index) newPage(entries []uint64, gen uint64) []uint64 {
 	n := len(entries) + 1
 	page := append([]uint64(nil), make([]uint64, n+n/16+2)...)[:n]
 	page[0] = gen
@@ -108,10 +106,10 @@ func (x *index) replace(p int, page []uint64, gen uint64) {
 	x.pages.set(p, page, gen)
 }
 
-// add notes that a member of hash is in a leaf.
+// add records that a member with the given hash is in leaf.
 func (x *index) add(hash, leaf uint32, gen uint64) {
 	if x.pages.n == 0 {
-		x.pages.push(x.fresh(nil, gen), gen)
+		x.pages.push(x.newPage(nil, gen), gen)
 		x.bytes += 8 * int64(cap(x.pages.get(0)))
 	}
 	p, shared := x.pageOf(hash)
@@ -120,7 +118,7 @@ func (x *index) add(hash, leaf uint32, gen uint64) {
 	i := 1 + lower(page[1:], v, shared)
 	n := len(page)
 	if n == cap(page) {
-		page = x.fresh(page[1:], gen)
+		page = x.newPage(page[1:], gen)
 		x.bytes += 8 * int64(cap(page)-n)
 	}
 	page = page[:n+1]
@@ -133,14 +131,14 @@ func (x *index) add(hash, leaf uint32, gen uint64) {
 	}
 }
 
-// remove forgets a member of hash in a leaf.
+// remove deletes one entry with the given hash and leaf.
 func (x *index) remove(hash, leaf uint32, gen uint64) {
 	p, shared := x.pageOf(hash)
 	page := x.mutable(p, gen)
 	i := 1 + lower(page[1:], uint64(hash)<<32|uint64(leaf), shared)
 	page = page[:i+copy(page[i:], page[i+1:])]
 	if len(page) < cap(page)/2 {
-		page = x.fresh(page[1:], gen)
+		page = x.newPage(page[1:], gen)
 	}
 	x.replace(p, page, gen)
 	x.count--
@@ -149,7 +147,7 @@ func (x *index) remove(hash, leaf uint32, gen uint64) {
 	}
 }
 
-// move notes that a member of hash went from one leaf to another.
+// move updates the leaf ID of one entry with the given hash.
 func (x *index) move(hash, from, to uint32, gen uint64) {
 	p, shared := x.pageOf(hash)
 	page := x.mutable(p, gen)
@@ -164,7 +162,7 @@ func (x *index) move(hash, from, to uint32, gen uint64) {
 	page[i] = v
 }
 
-// split splits the next page in turn.
+// split splits the next page in linear hashing order.
 func (x *index) split(gen uint64) {
 	n := x.pages.n
 	level := bits.Len(uint(n)) - 1
@@ -177,8 +175,8 @@ func (x *index) split(gen uint64) {
 	for cut < len(old) && old[cut]>>(63-level)&1 == 0 {
 		cut++
 	}
-	upper := x.fresh(old[cut:], gen)
-	x.replace(p, x.fresh(old[1:cut], gen), gen)
+	upper := x.newPage(old[cut:], gen)
+	x.replace(p, x.newPage(old[1:cut], gen), gen)
 	x.pages.push(upper, gen)
 	x.bytes += 8 * int64(cap(upper))
 }
@@ -189,15 +187,14 @@ func (x *index) merge(gen uint64) {
 	level := bits.Len(uint(last)) - 1
 	p := last - 1<<level
 	low, high := x.pages.get(p), x.pages.get(last)
-	both := x.fresh(append(append(make([]uint64, 0, len(low)+len(high)), low[1:]...), high[1:]...), gen)
+	both := x.newPage(append(append(make([]uint64, 0, len(low)+len(high)), low[1:]...), high[1:]...), gen)
 	x.bytes -= 8 * int64(cap(high))
 	x.pages.pop(gen)
 	x.replace(p, both, gen)
 }
 
-// scan calls visit with the entries of hashes from a given one on, hash by hash,
-// until at least count were visited. It returns the hash to go on from, or zero
-// at the end.
+// scan visits at least count entries in hash order, starting at hash from, and never stops between
+// equal hashes. It returns the hash to resume from, or zero at the end.
 func (x *index) scan(from uint32, count int, visit func(entry uint64)) uint32 {
 	for x.pages.n > 0 {
 		p, shared := x.pageOf(from)

@@ -6,23 +6,23 @@ import (
 	"math"
 )
 
-// leaf is a run of entries in order: the generation of its writer in eight bytes,
-// the number of entries in four, then for all entries in turn their scores (8
-// bytes each), the ends of their members (4), tags (1) and members.
+// leaf is a sorted run of entries in columnar layout. The header is the copy-on-write generation (8
+// bytes) and the entry count (4). It is followed by the scores (8 bytes each), member end offsets (4),
+// hash tags (1) and member bytes.
 type leaf []byte
 
 const (
 	leafHead  = 12
 	entryHead = 8 + 4 + 1
 
-	// leafMax is the size in bytes beyond which a leaf is split, unless it has one
-	// entry only: a write moves half a leaf, a read wants few levels.
-	leafMax = 2048
+	// maxLeafBytes is the size above which a leaf with several entries is split. It trades write cost
+	// (an insertion moves half a leaf) against tree height.
+	maxLeafBytes = 2048
 
-	// leafMin is the size below which a leaf is merged with its neighbour, if both
-	// together have room to grow.
-	leafMin   = leafMax / 4
-	mergedMax = leafMax * 3 / 4
+	// A leaf smaller than minLeafBytes is merged with a neighbor if the result is at most
+	// maxMergedBytes.
+	minLeafBytes   = maxLeafBytes / 4
+	maxMergedBytes = maxLeafBytes * 3 / 4
 )
 
 var le = binary.LittleEndian
@@ -38,10 +38,10 @@ func (l leaf) setScore(i int, score float64) {
 	le.PutUint64(l[leafHead+8*i:], math.Float64bits(score))
 }
 
-// bodyAt is where the members of a leaf of n entries begin.
+// bodyAt returns the offset of the member bytes in a leaf of n entries.
 func bodyAt(n int) int { return leafHead + entryHead*n }
 
-// end is where member i ends, counted from the first member on.
+// end returns the end offset of member i, relative to bodyAt(n).
 func (l leaf) end(n, i int) int {
 	if i < 0 {
 		return 0
@@ -58,7 +58,7 @@ func (l leaf) member(n, i int) []byte {
 	return l[from:to:to]
 }
 
-// find returns the place of member, whose tag is given, or -1.
+// find returns the index of member, whose hash tag is tag, or -1.
 func (l leaf) find(member []byte, tag byte) int {
 	n := l.len()
 	tags := l.tags(n)
@@ -74,7 +74,7 @@ func (l leaf) find(member []byte, tag byte) int {
 	}
 }
 
-// search returns the place of the first entry that does not come before k.
+// search returns the index of the first entry that is at least k.
 func (l leaf) search(k *key) int {
 	n := l.len()
 	lo, hi := 0, n
@@ -90,75 +90,75 @@ func (l leaf) search(k *key) int {
 	return lo
 }
 
-// newLeaf returns a leaf without entries that may grow to size bytes.
+// newLeaf returns an empty leaf with capacity for size bytes.
 func newLeaf(size int, gen uint64) leaf {
 	l := leaf(append([]byte(nil), make([]byte, max(size, leafHead))...))[:leafHead]
 	le.PutUint64(l, gen)
 	return l
 }
 
-// sizeOf is what the entries from to to (exclusive) of a leaf of n take.
+// sizeOf returns the size in bytes of entries [from, to) in a leaf of n entries.
 func (l leaf) sizeOf(n, from, to int) int {
 	return (to-from)*entryHead + l.end(n, to-1) - l.end(n, from-1)
 }
 
-// growth is how much a leaf gets beyond what it needs: little, as there are many;
-// the allocator's size classes add to it.
-const growth = 64
+// leafSlack is the spare capacity of a reallocated leaf, in bytes. It is small because leaves are
+// numerous and the allocator rounds up further.
+const leafSlack = 64
 
-// inserted returns l with an entry at place i. It is l itself if l is of
-// generation gen and has the room.
+// inserted returns l with k inserted at index i. It works in place if l has generation gen and enough
+// capacity.
 func (l leaf) inserted(i int, k *key, tag byte, gen uint64) leaf {
 	n, size := l.len(), len(l)+entryHead+len(k.member)
 	var to leaf
 	if l.gen() == gen && size <= cap(l) {
 		to = l[:size]
 	} else {
-		room := size + growth
+		capacity := size + leafSlack
 		if i == n {
-			room = max(room, k.room)
+			capacity = max(capacity, k.leafCap)
 		}
-		to = newLeaf(room, gen)[:size]
+		to = newLeaf(capacity, gen)[:size]
 	}
 	oldBody, newBody := bodyAt(n), bodyAt(n+1)
 	cut := l.end(n, i-1)
-	src := l // regions are moved from the back to the front, so to may be l
+	src := l // columns are copied last to first, so to may alias l
 	copy(to[newBody+cut+len(k.member):], src[oldBody+cut:])
 	copy(to[newBody:newBody+cut], src[oldBody:oldBody+cut])
 	copy(to[newBody+cut:], k.member)
-	move(to, src, leafHead+12*(n+1), leafHead+12*n, i, n, 1)
+	copyWithGap(to, src, leafHead+12*(n+1), leafHead+12*n, i, n, 1)
 	to[leafHead+12*(n+1)+i] = tag
-	move(to, src, leafHead+8*(n+1), leafHead+8*n, i, n, 4)
+	copyWithGap(to, src, leafHead+8*(n+1), leafHead+8*n, i, n, 4)
 	ends := to[leafHead+8*(n+1):]
 	for j := i + 1; j <= n; j++ {
 		le.PutUint32(ends[4*j:], le.Uint32(ends[4*j:])+uint32(len(k.member)))
 	}
 	le.PutUint32(ends[4*i:], uint32(cut+len(k.member)))
-	move(to, src, leafHead, leafHead, i, n, 8)
+	copyWithGap(to, src, leafHead, leafHead, i, n, 8)
 	to.setScore(i, k.score)
 	le.PutUint32(to[8:], uint32(n+1))
 	return to
 }
 
-// move makes room for one item of width bytes at place i of an array of n, copying
-// it from src[was:] to to[will:].
-func move(to, src []byte, will, was, i, n, width int) {
-	copy(to[will+(i+1)*width:], src[was+i*width:was+n*width])
-	copy(to[will:will+i*width], src[was:was+i*width])
+// copyWithGap copies n items of width bytes from src[old:] to to[dst:], leaving a one-item gap at index
+// i.
+func copyWithGap(to, src []byte, dst, old, i, n, width int) {
+	copy(to[dst+(i+1)*width:], src[old+i*width:old+n*width])
+	copy(to[dst:dst+i*width], src[old:old+i*width])
 }
 
-// slice returns a new leaf with the entries from to to (exclusive) of l.
+// slice returns a new leaf with entries [from, to) of l.
 func (l leaf) slice(from, to int, gen uint64) leaf {
-	return newLeaf(leafHead+l.sizeOf(l.len(), from, to)+growth/4, gen).appended(l, from, to)
+	return newLeaf(leafHead+l.sizeOf(l.len(), from, to)+leafSlack/4, gen).appended(l, from, to)
 }
 
-// appended adds entries of src behind those of l, which has the room.
+// appended appends entries [from, to) of src to l, which must have enough capacity.
 func (l leaf) appended(src leaf, from, to int) leaf {
 	sn, n, more := src.len(), l.len(), to-from
 	size := len(l) + src.sizeOf(sn, from, to)
 	all := n + more
 	out := l[:size]
-	if n > 0 { // the old entries' regions move apart, the last first
+	if n > 0 { // shift the existing columns, last to first
 		copy(out[bodyAt(all):], l[bodyAt(n):])
 		copy(out[leafHead+12*all:], l[leafHead+12*n:leafHead+13*n])
 		copy(out[leafHead+8*all:], l[leafHead+8*n:leafHead+12*n])
@@ -175,22 +175,22 @@ func (l leaf) appended(src leaf, from, to int) leaf {
 	return out
 }
 
-// removed returns l without the entries from to to (exclusive). It is l itself if
-// l is of generation gen.
+// removed returns l without entries [from, to). It works in place if l has generation gen and stays at
+// least half full.
 func (l leaf) removed(from, to int, gen uint64) leaf {
 	n := l.len()
 	if l.gen() != gen || len(l)-l.sizeOf(n, from, to) < cap(l)/2 {
-		out := newLeaf(len(l)-l.sizeOf(n, from, to)+growth/4, gen)
+		out := newLeaf(len(l)-l.sizeOf(n, from, to)+leafSlack/4, gen)
 		return out.appended(l, 0, from).appended(l, to, n)
 	}
 	left := n - (to - from)
 	a, b := l.end(n, from-1), l.end(n, to-1)
 	copy(l[leafHead+8*from:], l[leafHead+8*to:leafHead+8*n])
 	ends := l[leafHead+8*left:]
-	was := l[leafHead+8*n:]
-	copy(ends, was[:4*from]) // forwards: the target is in front
+	old := l[leafHead+8*n:]
+	copy(ends, old[:4*from]) // work forward, since the destination precedes the source
 	for j := from; j < left; j++ {
-		le.PutUint32(ends[4*j:], le.Uint32(was[4*(j+to-from):])-uint32(b-a))
+		le.PutUint32(ends[4*j:], le.Uint32(old[4*(j+to-from):])-uint32(b-a))
 	}
 	t := l[leafHead+12*left:]
 	copy(t, l[leafHead+12*n:leafHead+12*n+from])

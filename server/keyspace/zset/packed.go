@@ -10,11 +10,10 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// The packed form: a listpack of members and scores in turn, in order. Scores are
-// integers where they are integral, else the text that is printed in replies.
+// A packed set is a sorted listpack of alternating members and scores. Integral scores are stored as
+// integers, others as the text used in replies.
 
-// PackedFind returns where a member is in a packed set, and its score; -1 if it is
-// not there.
+// PackedFind returns the listpack offset and score of member. The offset is -1 if it is missing.
 func PackedFind(lp, member []byte) (at int, score float64) {
 	if at = listpack.Find(lp, listpack.First(lp), member, 1); at < 0 {
 		return -1, 0
@@ -22,8 +21,7 @@ func PackedFind(lp, member []byte) (at int, score float64) {
 	return at, packedScore(lp, listpack.Next(lp, at))
 }
 
-// PackedInsert adds a member that is not there. As append does, it may return
-// other memory.
+// PackedInsert inserts member, which must not already exist. Like append, it may reallocate lp.
 func PackedInsert(lp, member []byte, score float64) []byte {
 	at := listpack.First(lp)
 	for at >= 0 {
@@ -41,21 +39,21 @@ func PackedInsert(lp, member []byte, score float64) []byte {
 	return listpack.Insert(lp, at, member)
 }
 
-// PackedAppend adds a member that comes behind all others.
+// PackedAppend appends member, which must sort after all existing members.
 func PackedAppend(lp, member []byte, score float64) []byte {
 	lp = listpack.Append(lp, member)
 	return insertScore(lp, len(lp)-1, score)
 }
 
-// PackedDelete removes the member at at, and n-1 more behind it.
+// PackedDelete removes n members, starting at offset at.
 func PackedDelete(lp []byte, at, n int) []byte { return listpack.Delete(lp, at, 2*n) }
 
-// PackedSize is at most what a member takes with its score, in bytes.
+// PackedSize returns an upper bound on the listpack bytes for member and its score.
 func PackedSize(member []byte) int {
 	return listpack.SizeOf(member) + PackedScoreMax
 }
 
-// PackedScoreMax is how many bytes a score takes in a listpack at most.
+// PackedScoreMax is the maximum size of a score in a listpack, in bytes.
 const PackedScoreMax = 32
 
 func insertScore(lp []byte, at int, score float64) []byte {
@@ -85,18 +83,18 @@ func packedScore(lp []byte, at int) float64 {
 	}
 	score, _ := strconv.ParseFloat(unsafe.String(&e.Str[0], len(e.Str)), 64)
 	if math.IsNaN(score) {
-		return 0 // there is none: the order of a Set rests on that
+		return 0 // NaN would break the ordering of a Set
 	}
 	return score
 }
 
-// compare orders an element and a member.
+// compare compares a listpack element with member lexicographically.
 func compare(e listpack.Element, member []byte) int {
 	var digits [20]byte
 	return bytes.Compare(e.Bytes(digits[:]), member)
 }
 
-// Unpack returns a packed set as a Set.
+// Unpack converts a listpack-encoded sorted set to a Set.
 func Unpack(lp []byte) *Set {
 	z := New()
 	var digits [20]byte

@@ -1,19 +1,18 @@
 package zset
 
-// pageSlots is how many elements a page has at most.
+// pageSlots is the maximum number of elements per page.
 const pageSlots = 128
 
-// paged is an array of slices in pages that two Sets may share. The zero value is
-// empty.
+// paged is an array of slices with page-level copy-on-write. The zero value is empty.
 type paged[T any] struct {
-	gen uint64 // of dir itself
+	gen uint64 // generation that owns the dir slice
 	dir []*page[T]
 	n   int
 }
 
 type page[T any] struct {
 	gen uint64
-	at  [][]T // all but the last page have pageSlots
+	at  [][]T // pageSlots elements, except in the last page
 }
 
 // get returns element i.
@@ -24,7 +23,7 @@ func (p *paged[T]) set(i int, v []T, gen uint64) {
 	p.mutable(i/pageSlots, gen).at[uint(i)%pageSlots] = v
 }
 
-// mutable returns page number n, to be written to.
+// mutable returns page n for writing, copying it first if it is shared.
 func (p *paged[T]) mutable(n int, gen uint64) *page[T] {
 	pg := p.dir[n]
 	if pg.gen == gen {
@@ -69,7 +68,7 @@ func (p *paged[T]) pop(gen uint64) {
 	pg.at = pg.at[:p.n%pageSlots]
 }
 
-// bytes is what the pages take, without what their elements refer to.
+// bytes returns the size of the pages, excluding the elements' backing arrays.
 func (p *paged[T]) bytes() int64 {
 	const header, pointer = 24, 8
 	return int64(p.n)*header + int64(cap(p.dir))*pointer

@@ -8,8 +8,8 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// Set is a big sorted set. One goroutine at a time may use it; a frozen copy is
-// another's to use. It implements [keyspace.Object].
+// Set is a large sorted set. It implements [keyspace.Object]. It is not safe for concurrent use, but
+// another goroutine may use a snapshot returned by Freeze.
 type Set struct {
 	gen    uint64
 	seed   maphash.Seed
@@ -18,8 +18,8 @@ type Set struct {
 	leaves paged[byte]
 	index  index
 
-	free    []uint32 // numbers of leaves that are nil
-	freeGen uint64   // of free: another's must not be appended to
+	free    []uint32 // unused leaf IDs
+	freeGen uint64   // generation that owns free; others must copy it before appending
 
 	leafBytes int64 // capacity of all leaves
 	inners    int
@@ -39,13 +39,13 @@ func New() *Set {
 // Kind returns [keyspace.ZSet].
 func (z *Set) Kind() keyspace.Kind { return keyspace.ZSet }
 
-// Encoding returns [keyspace.Skiplist]: the name clients know.
+// Encoding returns [keyspace.Skiplist] for compatibility with Redis.
 func (z *Set) Encoding() keyspace.Encoding { return keyspace.Skiplist }
 
 // Len returns the number of members.
 func (z *Set) Len() int { return z.n }
 
-// setBytes is about what a Set takes without what it refers to.
+// setBytes is the approximate size of the Set struct.
 const setBytes = 256
 
 // MemoryUsage returns the bytes used. Nothing is sampled.
@@ -54,20 +54,20 @@ func (z *Set) MemoryUsage(int) int64 {
 		int64(z.inners)*innerBytes + 4*int64(cap(z.free))
 }
 
-// FreeEffort returns the number of members, which Redis goes by.
+// FreeEffort returns the number of members, as Redis does.
 func (z *Set) FreeEffort() int { return z.Len() }
 
-// Freeze returns the Set as it is now, in constant time.
+// Freeze returns a copy-on-write snapshot in constant time.
 func (z *Set) Freeze() keyspace.Object {
 	z.gen++
 	frozen := *z
 	return &frozen
 }
 
-// Place is where a member is, or that it is not there: valid until the next change.
+// Place is the result of [Set.Locate], valid until the next modification.
 type Place struct {
 	Found bool
-	Score float64 // if found
+	Score float64 // valid only if Found
 
 	hash uint32
 	tag  byte
@@ -90,8 +90,8 @@ func (z *Set) Locate(member []byte) Place {
 	return p
 }
 
-// Warm implements [keyspace.Warmer]: what lies on the way to members is read for all of
-// them, one station after the other.
+// Warm implements [keyspace.Warmer]. It prefetches in stages across all members: index pages, then leaf
+// headers, then tags.
 func (z *Set) Warm(members [][]byte) (sink byte) {
 	var (
 		hashes [keyspace.WarmMax]uint32
@@ -100,7 +100,7 @@ func (z *Set) Warm(members [][]byte) (sink byte) {
 	members = members[:min(len(members), keyspace.WarmMax)]
 	for i, m := range members {
 		hashes[i] = uint32(maphash.Bytes(z.seed, m) >> 32)
-		sink ^= z.index.warm(hashes[i])
+		sink ^= z.index.prefetch(hashes[i])
 	}
 	for i := range members {
 		if entries := z.index.candidates(hashes[i]); len(entries) > 0 {
@@ -128,30 +128,30 @@ func (z *Set) Score(member []byte) (float64, bool) {
 	return p.Score, p.Found
 }
 
-// Set gives a member a score; it need not be there. The score is not NaN.
+// Set adds member or updates its score. score must not be NaN.
 func (z *Set) Set(member []byte, score float64) { z.SetAt(z.Locate(member), member, score) }
 
-// SetAt is [Set.Set] of a member that was just located.
+// SetAt is like [Set.Set] but reuses the result of Locate.
 func (z *Set) SetAt(p Place, member []byte, score float64) {
 	if p.Found {
 		if z.setInPlace(p, score) {
 			return
 		}
-		z.take(p, member) // the index is told when it is in its new leaf
+		z.removeFromTree(p, member) // reinsertion below updates the index
 	} else {
 		z.n++
 	}
-	z.place(p, newKey(score, member))
+	z.addToTree(p, newKey(score, member))
 }
 
-func (z *Set) place(p Place, k key) {
+func (z *Set) addToTree(p Place, k key) {
 	if right := z.insert(z.mutableRoot(), &k, p, bothEdges); right != nil {
-		z.grow(right)
+		z.growRoot(right)
 	}
 }
 
-// Of returns a Set of members in any order, the highest first for the least work; ok is false if
-// one is there twice.
+// Of builds a Set from members in any order; descending order is fastest. ok is false if a member is
+// duplicated.
 func Of(members [][]byte, scores []float64) (z *Set, ok bool) {
 	z = New()
 	for i, m := range slices.Backward(members) {
@@ -161,26 +161,26 @@ func Of(members [][]byte, scores []float64) (z *Set, ok bool) {
 		}
 		z.n++
 		k := newKey(scores[i], m)
-		k.room = leafMax // the next ones follow
-		z.place(p, k)
+		k.leafCap = maxLeafBytes // preallocate for the appends that follow
+		z.addToTree(p, k)
 	}
 	z.trimLast()
 	return z, true
 }
 
-// trimLast gives back what the last leaf does not need.
+// trimLast releases the spare capacity of the last leaf.
 func (z *Set) trimLast() {
 	nd := z.root
-	for nd.kids != nil {
-		nd = nd.kids[nd.n-1]
+	for nd.children != nil {
+		nd = nd.children[nd.n-1]
 	}
 	id := nd.ids[nd.n-1]
 	l := leaf(z.leaves.get(int(id)))
 	z.setLeaf(id, l.slice(0, l.len(), z.gen))
 }
 
-// setInPlace changes a score where that does not change the order, nor the first
-// entry of a leaf.
+// setInPlace updates a score without moving the entry, and reports whether it could. The order and the
+// leaf's first entry must not change.
 func (z *Set) setInPlace(p Place, score float64) bool {
 	l := leaf(z.leaves.get(int(p.leaf)))
 	if math.Float64bits(p.Score) == math.Float64bits(score) {
@@ -197,7 +197,7 @@ func (z *Set) setInPlace(p Place, score float64) bool {
 	return true
 }
 
-// Delete removes a member and reports whether it was there.
+// Delete removes member and reports whether it existed.
 func (z *Set) Delete(member []byte) bool {
 	p := z.Locate(member)
 	if p.Found {
@@ -206,24 +206,24 @@ func (z *Set) Delete(member []byte) bool {
 	return p.Found
 }
 
-// DeleteAt is [Set.Delete] of a member that was just located and found.
+// DeleteAt is like [Set.Delete] but reuses the result of a successful Locate.
 func (z *Set) DeleteAt(p Place, member []byte) { z.remove(p, member) }
 
 func (z *Set) remove(p Place, member []byte) {
 	z.index.remove(p.hash, p.leaf, z.gen)
-	z.take(p, member)
+	z.removeFromTree(p, member)
 	z.n--
 }
 
-// take takes a member out of its leaf.
-func (z *Set) take(p Place, member []byte) {
+// removeFromTree removes member from its leaf but leaves its index entry.
+func (z *Set) removeFromTree(p Place, member []byte) {
 	k := newKey(p.Score, member)
 	z.delete(z.mutableRoot(), &k, p.pos)
-	z.lower()
+	z.collapseRoot()
 }
 
-// indexed tells the index that the member of p is now in a leaf.
-func (z *Set) indexed(p Place, leaf uint32) {
+// updateIndex adds or updates the index entry of p's member to point to leaf.
+func (z *Set) updateIndex(p Place, leaf uint32) {
 	if p.Found {
 		z.index.move(p.hash, p.leaf, leaf, z.gen)
 		return
@@ -231,36 +231,35 @@ func (z *Set) indexed(p Place, leaf uint32) {
 	z.index.add(p.hash, leaf, z.gen)
 }
 
-// lower takes roots away that have one child.
-func (z *Set) lower() {
-	for z.root.kids != nil && z.root.n == 1 {
-		z.root = z.root.kids[0]
+// collapseRoot reduces the tree height while the root has a single inner child.
+func (z *Set) collapseRoot() {
+	for z.root.children != nil && z.root.n == 1 {
+		z.root = z.root.children[0]
 		z.inners--
 	}
 }
 
-// DeleteRange removes the members of ranks from to to (exclusive).
+// DeleteRange removes the members with ranks in [from, to).
 func (z *Set) DeleteRange(from, to int) {
 	for from < to {
 		n := z.deleteRun(z.mutableRoot(), from, to-from)
 		z.n -= n
 		to -= n
-		z.lower()
+		z.collapseRoot()
 	}
 }
 
 func (z *Set) hash(member []byte) uint32 { return uint32(maphash.Bytes(z.seed, member) >> 32) }
 
-// Scan calls visit with members and scores from a place on that is zero for the
-// begin, at least count of them if the set has them. It returns the place to go
-// on from, or zero at the end. A member that is there all the time is visited at
-// least once, whatever changes between the calls.
+// Scan visits at least count members, if that many remain, and returns the next cursor. A scan starts
+// and ends with cursor zero. A member that exists for the whole scan is visited at least once, even if
+// the set changes between calls.
 func (z *Set) Scan(from uint32, count int, visit func(member []byte, score float64)) uint32 {
 	last := uint64(0)
 	first := true
 	return z.index.scan(from, count, func(entry uint64) {
 		if !first && entry == last {
-			return // two members with one hash in one leaf: both were visited
+			return // hash collision within a leaf; both members were already visited
 		}
 		first, last = false, entry
 		l := leaf(z.leaves.get(int(uint32(entry))))
@@ -299,11 +298,10 @@ func (z *Set) dropLeaf(id uint32) {
 	z.free = append(z.free, id)
 }
 
-// moved tells the index that entries from to to (exclusive) of l, which was leaf
-// was, are in another.
-func (z *Set) moved(l leaf, from, to int, was, now uint32) {
+// reindex updates the index for entries [from, to) of l, which have moved to a different leaf ID.
+func (z *Set) reindex(l leaf, from, to int, old, now uint32) {
 	n := l.len()
 	for i := from; i < to; i++ {
-		z.index.move(z.hash(l.member(n, i)), was, now, z.gen)
+		z.index.move(z.hash(l.member(n, i)), old, now, z.gen)
 	}
 }

@@ -14,15 +14,15 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/listpack"
 )
 
-// twin is a sorted set as plain as it can be.
-type twin map[string]float64
+// model is a map-based reference implementation of a sorted set.
+type model map[string]float64
 
 type pair struct {
 	member string
 	score  float64
 }
 
-func (w twin) sorted() []pair {
+func (w model) sorted() []pair {
 	all := make([]pair, 0, len(w))
 	for m, s := range w {
 		all = append(all, pair{m, s})
@@ -39,16 +39,16 @@ func (w twin) sorted() []pair {
 	return all
 }
 
-func (w twin) copy() twin {
-	c := make(twin, len(w))
+func (w model) copy() model {
+	c := make(model, len(w))
 	for m, s := range w {
 		c[m] = s
 	}
 	return c
 }
 
-// same fails unless a view and a twin hold the same, and all ways to read it agree.
-func same(t rapid.TB, v View, w twin) {
+// assertMatches checks iteration, Rank, SeekScore and Scan of v against the model.
+func assertMatches(t rapid.TB, v View, w model) {
 	t.Helper()
 	all := w.sorted()
 	if v.Len() != len(all) {
@@ -63,17 +63,17 @@ func same(t rapid.TB, v View, w twin) {
 		i++
 	}
 	if i != len(all) {
-		t.Fatalf("%d on the way up, want %d", i, len(all))
+		t.Fatalf("forward iteration visited %d members, want %d", i, len(all))
 	}
 	for it, more := v.From(i - 1); more; more = it.Prev() {
 		i--
 		e := it.Element()
 		if string(e.Append(nil)) != all[i].member {
-			t.Fatalf("down: rank %d: %q, want %v", i, e.Append(nil), all[i])
+			t.Fatalf("backward iteration: rank %d: %q, want %v", i, e.Append(nil), all[i])
 		}
 	}
 	if i != 0 {
-		t.Fatalf("%d left on the way down", i)
+		t.Fatalf("backward iteration missed %d members", i)
 	}
 	for range min(len(all), 20) {
 		i := rand.IntN(len(all))
@@ -92,12 +92,12 @@ func same(t rapid.TB, v View, w twin) {
 	}
 	if z := v.Set(); z != nil {
 		check(t, z)
-		sameScan(t, z, w)
+		assertScanMatches(t, z, w)
 	}
 }
 
-// sameScan walks z by hash.
-func sameScan(t rapid.TB, z *Set, w twin) {
+// assertScanMatches checks that Scan visits each member of the model exactly once.
+func assertScanMatches(t rapid.TB, z *Set, w model) {
 	t.Helper()
 	seen := make(map[string]bool)
 	for from := uint32(0); ; {
@@ -116,7 +116,7 @@ func sameScan(t rapid.TB, z *Set, w twin) {
 	}
 }
 
-// check tests what always holds of the structure.
+// check verifies the invariants of the tree and the index.
 func check(t rapid.TB, z *Set) {
 	t.Helper()
 	var leafBytes, pageBytes int64
@@ -146,11 +146,11 @@ func check(t rapid.TB, z *Set) {
 func checkInner(t rapid.TB, z *Set, nd *inner, inners, leaves *int) {
 	*inners++
 	for i := range nd.n {
-		if nd.kids != nil {
-			kid := nd.kids[i]
-			checkInner(t, z, kid, inners, leaves)
-			if nd.counts[i] != kid.total() || nd.scores[i] != kid.scores[0] || nd.prefix[i] != kid.prefix[0] {
-				t.Fatalf("child %d: %d %v, want %d %v", i, nd.counts[i], nd.scores[i], kid.total(), kid.scores[0])
+		if nd.children != nil {
+			child := nd.children[i]
+			checkInner(t, z, child, inners, leaves)
+			if nd.counts[i] != child.total() || nd.scores[i] != child.scores[0] || nd.prefix[i] != child.prefix[0] {
+				t.Fatalf("child %d: %d %v, want %d %v", i, nd.counts[i], nd.scores[i], child.total(), child.scores[0])
 			}
 			continue
 		}
@@ -163,15 +163,15 @@ func checkInner(t rapid.TB, z *Set, nd *inner, inners, leaves *int) {
 	}
 }
 
-// A Set does what a map with a sort does, and so do its frozen copies, whichever
-// side is written to.
-func TestSetIsLikeItsTwin(t *testing.T) {
+// Under random operations a Set and its snapshots each match their own model, whichever of them is
+// modified.
+func TestSetMatchesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		type side struct {
 			z *Set
-			w twin
+			w model
 		}
-		sides := []side{{New(), twin{}}}
+		sides := []side{{New(), model{}}}
 		spread := rapid.SampledFrom([]int{1, 5, 1000000}).Draw(t, "scores")
 		long := rapid.SampledFrom([]int{0, 10, 300, 3000}).Draw(t, "long members")
 		r := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0))
@@ -183,7 +183,7 @@ func TestSetIsLikeItsTwin(t *testing.T) {
 				frozen := s.z.Freeze().(*Set)
 				sides = append(sides, side{frozen, s.w.copy()})
 			case 1, 2:
-				mass(s.z, s.w, r, spread, long, 400)
+				addRandom(s.z, s.w, r, spread, long, 400)
 			case 3:
 				for m := range s.w {
 					if r.IntN(3) > 0 {
@@ -209,15 +209,15 @@ func TestSetIsLikeItsTwin(t *testing.T) {
 					delete(s.w, p.member)
 				}
 			}
-			same(t, ViewSet(s.z), s.w)
+			assertMatches(t, ViewSet(s.z), s.w)
 		}
 		for _, s := range sides {
-			same(t, ViewSet(s.z), s.w)
+			assertMatches(t, ViewSet(s.z), s.w)
 		}
 	})
 }
 
-func mass(z *Set, w twin, r *rand.Rand, spread, long, n int) {
+func addRandom(z *Set, w model, r *rand.Rand, spread, long, n int) {
 	sequence := r.IntN(3)
 	for i := range n {
 		m := fmt.Sprintf("m%d", r.IntN(3000))
@@ -236,10 +236,10 @@ func mass(z *Set, w twin, r *rand.Rand, spread, long, n int) {
 	}
 }
 
-// The packed form does the same.
-func TestPackedIsLikeItsTwin(t *testing.T) {
+// The listpack encoding matches the model and round-trips through Unpack and Pack.
+func TestPackedMatchesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		lp, w := listpack.New(), twin{}
+		lp, w := listpack.New(), model{}
 		for range rapid.IntRange(1, 60).Draw(t, "rounds") {
 			m := rapid.SampledFrom([]string{"", "a", "b", "17", "-5", "007", "abc", "1e3", "9223372036854775807"}).Draw(t, "member")
 			s := rapid.SampledFrom([]float64{0, 1, -1, 1.5, 0.1, 1e300, 1 << 62, 3}).Draw(t, "score")
@@ -253,17 +253,17 @@ func TestPackedIsLikeItsTwin(t *testing.T) {
 				lp = PackedInsert(lp, []byte(m), s)
 				w[m] = s
 			}
-			same(t, ViewPacked(lp), w)
+			assertMatches(t, ViewPacked(lp), w)
 		}
 		z := Unpack(lp)
-		same(t, ViewSet(z), w)
+		assertMatches(t, ViewSet(z), w)
 		if again := z.Pack(listpack.New()); !bytes.Equal(again, lp) {
 			t.Fatalf("packed again %q, want %q", again, lp)
 		}
 	})
 }
 
-// Where all scores are equal, members are found by their own order.
+// SeekMember finds lexicographic positions in both encodings when all scores are equal.
 func TestSeekMember(t *testing.T) {
 	z, lp := New(), listpack.New()
 	var all []string
@@ -296,18 +296,18 @@ func TestSeekMember(t *testing.T) {
 	}
 }
 
-// A goroutine reads a frozen Set while the original is changed.
-func TestFrozenIsReadWhileTheOriginalChanges(t *testing.T) {
-	z, w := New(), twin{}
+// A snapshot can be read while the original is modified concurrently.
+func TestSnapshotConcurrentRead(t *testing.T) {
+	z, w := New(), model{}
 	r := rand.New(rand.NewPCG(1, 2))
-	mass(z, w, r, 1000, 50, 3000)
-	frozen, was := z.Freeze().(*Set), w.copy()
+	addRandom(z, w, r, 1000, 50, 3000)
+	frozen, old := z.Freeze().(*Set), w.copy()
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		same(t, ViewSet(frozen), was)
+		assertMatches(t, ViewSet(frozen), old)
 	}()
-	mass(z, w, r, 1000, 50, 3000)
+	addRandom(z, w, r, 1000, 50, 3000)
 	for m := range w {
 		if r.IntN(2) == 0 {
 			z.Delete([]byte(m))
@@ -315,14 +315,14 @@ func TestFrozenIsReadWhileTheOriginalChanges(t *testing.T) {
 		}
 	}
 	<-done
-	same(t, ViewSet(z), w)
+	assertMatches(t, ViewSet(z), w)
 }
 
-// Long members fill a leaf each: few of them make a tree of several levels, which
-// grows, is frozen, and shrinks to nothing.
+// Members that each fill a leaf produce a multi-level tree. The test grows it, takes a snapshot, and
+// deletes everything.
 func TestDeepTree(t *testing.T) {
 	const n = 6000
-	z, w := New(), twin{}
+	z, w := New(), model{}
 	r := rand.New(rand.NewPCG(3, 4))
 	pad := strings.Repeat("x", 1100)
 	for i := range n {
@@ -330,24 +330,24 @@ func TestDeepTree(t *testing.T) {
 		w[m] = float64(r.IntN(50))
 		z.Set([]byte(m), w[m])
 		if i == n/2 {
-			same(t, ViewSet(z), w)
+			assertMatches(t, ViewSet(z), w)
 		}
 	}
-	if z.root.kids == nil || z.root.kids[0].kids == nil {
+	if z.root.children == nil || z.root.children[0].children == nil {
 		t.Fatal("the tree is not deep")
 	}
-	frozen, was := z.Freeze().(*Set), w.copy()
+	frozen, old := z.Freeze().(*Set), w.copy()
 	all := w.sorted()
 	r.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	for i, p := range all {
 		z.Delete([]byte(p.member))
 		delete(w, p.member)
 		if i == len(all)/2 || i == len(all)*9/10 || i == len(all)-3 {
-			same(t, ViewSet(z), w)
+			assertMatches(t, ViewSet(z), w)
 		}
 	}
-	same(t, ViewSet(z), w)
-	same(t, ViewSet(frozen), was)
+	assertMatches(t, ViewSet(z), w)
+	assertMatches(t, ViewSet(frozen), old)
 	frozen.DeleteRange(100, frozen.Len()-100)
 	check(t, frozen)
 	if frozen.Len() != 200 {
@@ -355,7 +355,7 @@ func TestDeepTree(t *testing.T) {
 	}
 }
 
-// Warming finds its way whatever the members, and changes nothing.
+// Warm accepts missing members and has no side effects.
 func TestWarm(t *testing.T) {
 	z := New()
 	z.Warm([][]byte{[]byte("nobody")})
@@ -372,7 +372,7 @@ func TestWarm(t *testing.T) {
 	}
 }
 
-// Members visits what a cursor does.
+// Members visits the same members as a Cursor.
 func TestMembers(t *testing.T) {
 	z := New()
 	for i := range 1000 {
@@ -392,16 +392,16 @@ func TestMembers(t *testing.T) {
 	}
 }
 
-// A set that is made at once is like one that grew, whatever the order.
+// Of builds a correct set from any input order and detects duplicates.
 func TestOf(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for _, n := range []int{1, 30, 3000} {
-		w := twin{}
+		w := model{}
 		for i := range n {
 			w[fmt.Sprint(strings.Repeat("m", r.IntN(100)), i)] = float64(r.IntN(n))
 		}
 		all := w.sorted()
-		for range 3 { // upwards, downwards, in disorder
+		for range 3 { // ascending, descending, shuffled
 			var members [][]byte
 			var scores []float64
 			for _, p := range all {
@@ -409,12 +409,12 @@ func TestOf(t *testing.T) {
 			}
 			z, ok := Of(members, scores)
 			if !ok {
-				t.Fatal("a member is said to be there twice")
+				t.Fatal("Of reported a duplicate among distinct members")
 			}
 			check(t, z)
-			same(t, ViewSet(z), w)
+			assertMatches(t, ViewSet(z), w)
 			if _, ok := Of(append(members, members[0]), append(scores, 1)); ok {
-				t.Error("a member that is there twice is not noticed")
+				t.Error("Of did not detect a duplicate member")
 			}
 			if slices.Reverse(all); all[0].score < all[n-1].score {
 				r.Shuffle(n, func(i, j int) { all[i], all[j] = all[j], all[i] })

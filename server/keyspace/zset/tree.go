@@ -6,38 +6,37 @@ import (
 	"unsafe"
 )
 
-// fanout is how many children an inner node has at most.
+// fanout is the maximum number of children of an inner node.
 const fanout = 64
 
-// inner is a node whose children are leaves, named by number, or other inner
-// nodes. For each child it knows how many entries are below it, and of the first
-// of them the score and the beginning of the member.
+// inner is an internal tree node whose children are either leaf IDs or inner nodes. For each child it
+// stores the entry count of the subtree, and the score and member prefix of its first entry.
 type inner struct {
-	gen    uint64
-	n      int
-	kids   *[fanout]*inner // nil: the children are leaves
-	ids    [fanout]uint32
-	counts [fanout]uint32
-	scores [fanout]float64
-	prefix [fanout]uint64
+	gen      uint64
+	n        int
+	children *[fanout]*inner // nil: the children are leaves
+	ids      [fanout]uint32
+	counts   [fanout]uint32
+	scores   [fanout]float64
+	prefix   [fanout]uint64
 }
 
 const innerBytes = int64(unsafe.Sizeof(inner{}))
 
-// key is a place in the order.
+// key is the sort key of an entry.
 type key struct {
-	score  float64
-	prefix uint64 // of member
-	member []byte
-	room   int // that a leaf gets which it is added to at the end; 0: as usual
+	score   float64
+	prefix  uint64 // prefixOf(member)
+	member  []byte
+	leafCap int // capacity hint for a leaf reallocated to append this key; 0 for the default
 }
 
 func newKey(score float64, member []byte) key {
 	return key{score: score, prefix: prefixOf(member), member: member}
 }
 
-// prefixOf is the beginning of a member as a number: unequal ones are ordered as
-// their members are.
+// prefixOf returns the first eight bytes of member as a big-endian integer. Unequal prefixes compare
+// like their members.
 func prefixOf(member []byte) uint64 {
 	if len(member) >= 8 {
 		return binary.BigEndian.Uint64(member)
@@ -47,27 +46,27 @@ func prefixOf(member []byte) uint64 {
 	return binary.BigEndian.Uint64(p[:])
 }
 
-func (z *Set) newInner(withKids bool) *inner {
+func (z *Set) newInner(hasInnerChildren bool) *inner {
 	z.inners++
 	nd := &inner{gen: z.gen}
-	if withKids {
-		nd.kids = new([fanout]*inner)
+	if hasInnerChildren {
+		nd.children = new([fanout]*inner)
 	}
 	return nd
 }
 
-// mutable returns nd, to be written to, or a copy.
+// mutable returns nd for writing, or a copy if nd is shared.
 func (z *Set) mutable(nd *inner) *inner {
 	if nd.gen == z.gen {
 		return nd
 	}
-	mine := *nd
-	mine.gen = z.gen
-	if nd.kids != nil {
-		kids := *nd.kids
-		mine.kids = &kids
+	clone := *nd
+	clone.gen = z.gen
+	if nd.children != nil {
+		children := *nd.children
+		clone.children = &children
 	}
-	return &mine
+	return &clone
 }
 
 func (z *Set) mutableRoot() *inner {
@@ -75,22 +74,22 @@ func (z *Set) mutableRoot() *inner {
 	return z.root
 }
 
-func (z *Set) mutableKid(nd *inner, i int) *inner {
-	nd.kids[i] = z.mutable(nd.kids[i])
-	return nd.kids[i]
+func (z *Set) mutableChild(nd *inner, i int) *inner {
+	nd.children[i] = z.mutable(nd.children[i])
+	return nd.children[i]
 }
 
 // first returns the first member below child i.
 func (z *Set) first(nd *inner, i int) []byte {
-	for nd.kids != nil {
-		nd, i = nd.kids[i], 0
+	for nd.children != nil {
+		nd, i = nd.children[i], 0
 	}
 	l := leaf(z.leaves.get(int(nd.ids[i])))
 	return l.member(l.len(), 0)
 }
 
-// route returns the child where k belongs.
-func (z *Set) route(nd *inner, k *key) int {
+// findChild returns the index of the child whose range contains k.
+func (z *Set) findChild(nd *inner, k *key) int {
 	lo, hi := 1, nd.n // the answer is lo-1
 	for lo < hi {
 		mid := int(uint(lo+hi) / 2)
@@ -114,18 +113,18 @@ func (z *Set) startsAfter(nd *inner, i int, k *key) bool {
 	return bytes.Compare(z.first(nd, i), k.member) > 0
 }
 
-// refresh notes the first entry of child i, which is a leaf.
-func (nd *inner) refresh(i int, l leaf) {
+// updateFirstKey caches the first entry of leaf l, which is child i.
+func (nd *inner) updateFirstKey(i int, l leaf) {
 	if n := l.len(); n > 0 {
 		nd.scores[i], nd.prefix[i] = l.score(0), prefixOf(l.member(n, 0))
 	}
 }
 
-// adopt notes what child i, an inner node, has below it.
-func (nd *inner) adopt(i int, kid *inner) {
-	nd.kids[i] = kid
-	nd.scores[i], nd.prefix[i] = kid.scores[0], kid.prefix[0]
-	nd.counts[i] = kid.total()
+// setChild sets child i to an inner node and caches its count and first key.
+func (nd *inner) setChild(i int, child *inner) {
+	nd.children[i] = child
+	nd.scores[i], nd.prefix[i] = child.scores[0], child.prefix[0]
+	nd.counts[i] = child.total()
 }
 
 func (nd *inner) total() uint32 {
@@ -136,8 +135,8 @@ func (nd *inner) total() uint32 {
 	return sum
 }
 
-// edges tells whether nothing lies left or right of a node: where all inserts
-// come at one end, nodes are left full.
+// edges records whether a node is the leftmost or rightmost of its level. Edge leaves are not split in
+// half, so sequential inserts leave full leaves.
 type edges uint8
 
 const (
@@ -157,59 +156,59 @@ func (e edges) of(nd *inner, i int) edges {
 	return e
 }
 
-// grow puts a root above the old one and what was split off it.
-func (z *Set) grow(right *inner) {
+// growRoot adds a new root above the old root and right, which was split off it.
+func (z *Set) growRoot(right *inner) {
 	root := z.newInner(true)
 	root.n = 2
-	root.adopt(0, z.root)
-	root.adopt(1, right)
+	root.setChild(0, z.root)
+	root.setChild(1, right)
 	z.root = root
 }
 
-// insert adds an entry below nd, which is writable, and to the index. If nd had to
-// be split it returns the new node to the right of it.
+// insert adds k to the subtree of nd and to the index. nd must not be shared. If nd splits, insert
+// returns the new right sibling.
 func (z *Set) insert(nd *inner, k *key, p Place, e edges) *inner {
-	i := z.route(nd, k)
-	if nd.kids == nil {
+	i := z.findChild(nd, k)
+	if nd.children == nil {
 		return z.insertLeaf(nd, i, k, p, e.of(nd, i))
 	}
-	kid := z.mutableKid(nd, i)
-	right := z.insert(kid, k, p, e.of(nd, i))
+	child := z.mutableChild(nd, i)
+	right := z.insert(child, k, p, e.of(nd, i))
 	if right == nil {
-		nd.scores[i], nd.prefix[i] = kid.scores[0], kid.prefix[0]
+		nd.scores[i], nd.prefix[i] = child.scores[0], child.prefix[0]
 		nd.counts[i]++
 		return nil
 	}
-	nd.adopt(i, kid)
-	in, at, split := z.room(nd, i+1)
-	in.adopt(at, right)
+	nd.setChild(i, child)
+	in, at, split := z.makeGap(nd, i+1)
+	in.setChild(at, right)
 	return split
 }
 
-// insertLeaf is insert where child i of nd is a leaf.
+// insertLeaf handles insert when child i of nd is a leaf.
 func (z *Set) insertLeaf(nd *inner, i int, k *key, p Place, e edges) *inner {
 	id := nd.ids[i]
 	l := leaf(z.leaves.get(int(id)))
 	pos, n := l.search(k), l.len()
-	if n == 0 || len(l)+entryHead+len(k.member) <= leafMax {
+	if n == 0 || len(l)+entryHead+len(k.member) <= maxLeafBytes {
 		z.put(nd, i, l, pos, k, p)
 		return nil
 	}
 	if pos == n && (n == 1 || e&rightEdge != 0) {
-		return z.insertAlone(nd, i+1, k, p)
+		return z.insertAsNewLeaf(nd, i+1, k, p)
 	}
 	if pos == 0 && (n == 1 || e&leftEdge != 0) {
-		return z.insertAlone(nd, i, k, p)
+		return z.insertAsNewLeaf(nd, i, k, p)
 	}
 	cut := l.middle()
 	left, right := l.slice(0, cut, z.gen), l.slice(cut, n, z.gen)
 	z.setLeaf(id, left)
 	nd.counts[i] = uint32(cut)
 	newID := z.newLeaf(right)
-	z.moved(right, 0, n-cut, id, newID)
-	in, at, split := z.room(nd, i+1)
+	z.reindex(right, 0, n-cut, id, newID)
+	in, at, split := z.makeGap(nd, i+1)
 	in.ids[at], in.counts[at] = newID, uint32(n-cut)
-	in.refresh(at, right)
+	in.updateFirstKey(at, right)
 	if pos > cut {
 		z.put(in, at, right, pos-cut, k, p)
 		return split
@@ -221,26 +220,26 @@ func (z *Set) insertLeaf(nd *inner, i int, k *key, p Place, e edges) *inner {
 	return split
 }
 
-// put adds an entry at place pos of l, child i of nd.
+// put inserts k at index pos of leaf l, which is child i of nd.
 func (z *Set) put(nd *inner, i int, l leaf, pos int, k *key, p Place) {
 	l = l.inserted(pos, k, p.tag, z.gen)
 	id := nd.ids[i]
 	z.setLeaf(id, l)
-	z.indexed(p, id)
+	z.updateIndex(p, id)
 	nd.counts[i]++
 	if pos == 0 {
-		nd.refresh(i, l)
+		nd.updateFirstKey(i, l)
 	}
 }
 
-// insertAlone adds an entry as a leaf of its own, child at of nd.
-func (z *Set) insertAlone(nd *inner, at int, k *key, p Place) *inner {
+// insertAsNewLeaf creates a leaf that holds only k and inserts it into nd at index at.
+func (z *Set) insertAsNewLeaf(nd *inner, at int, k *key, p Place) *inner {
 	l := newLeaf(leafHead+entryHead+len(k.member), z.gen).inserted(0, k, p.tag, z.gen)
 	id := z.newLeaf(l)
-	z.indexed(p, id)
-	in, at, split := z.room(nd, at)
+	z.updateIndex(p, id)
+	in, at, split := z.makeGap(nd, at)
 	in.ids[at], in.counts[at] = id, 1
-	in.refresh(at, l)
+	in.updateFirstKey(at, l)
 	return split
 }
 
@@ -257,153 +256,152 @@ func (l leaf) middle() int {
 	return n - 1
 }
 
-// room makes room for a child at place at of nd. If nd is full it is split, and
-// split is what lies to the right of it; in and place say where the room is.
-func (z *Set) room(nd *inner, at int) (in *inner, place int, split *inner) {
+// makeGap opens a gap for a child at index at of nd, and returns the node and index of the gap. If nd
+// is full it is split first, and split is the new right sibling.
+func (z *Set) makeGap(nd *inner, at int) (in *inner, pos int, split *inner) {
 	if nd.n < fanout {
-		nd.open(at)
+		nd.shiftRight(at)
 		return nd, at, nil
 	}
-	split = z.newInner(nd.kids != nil)
+	split = z.newInner(nd.children != nil)
 	cut := fanout / 2
 	if at == fanout {
 		cut = fanout
 	}
-	split.take(nd, cut, nd.n)
-	nd.cut(cut)
+	split.appendChildren(nd, cut, nd.n)
+	nd.truncate(cut)
 	if at <= cut && cut < fanout {
-		nd.open(at)
+		nd.shiftRight(at)
 		return nd, at, split
 	}
-	split.open(at - cut)
+	split.shiftRight(at - cut)
 	return split, at - cut, split
 }
 
-// open moves the children from place at on to the right.
-func (nd *inner) open(at int) {
+// shiftRight opens a gap at index at by shifting the later children right.
+func (nd *inner) shiftRight(at int) {
 	n := nd.n
 	copy(nd.ids[at+1:n+1], nd.ids[at:n])
 	copy(nd.counts[at+1:n+1], nd.counts[at:n])
 	copy(nd.scores[at+1:n+1], nd.scores[at:n])
 	copy(nd.prefix[at+1:n+1], nd.prefix[at:n])
-	if nd.kids != nil {
-		copy(nd.kids[at+1:n+1], nd.kids[at:n])
+	if nd.children != nil {
+		copy(nd.children[at+1:n+1], nd.children[at:n])
 	}
 	nd.n++
 }
 
-// take appends children from to to (exclusive) of src.
-func (nd *inner) take(src *inner, from, to int) {
+// appendChildren appends children [from, to) of src.
+func (nd *inner) appendChildren(src *inner, from, to int) {
 	n := nd.n
 	copy(nd.ids[n:], src.ids[from:to])
 	copy(nd.counts[n:], src.counts[from:to])
 	copy(nd.scores[n:], src.scores[from:to])
 	copy(nd.prefix[n:], src.prefix[from:to])
-	if nd.kids != nil {
-		copy(nd.kids[n:], src.kids[from:to])
+	if nd.children != nil {
+		copy(nd.children[n:], src.children[from:to])
 	}
 	nd.n += to - from
 }
 
-// cut drops the children from place n on.
-func (nd *inner) cut(n int) {
-	if nd.kids != nil {
-		clear(nd.kids[n:nd.n])
+// truncate keeps only the first n children.
+func (nd *inner) truncate(n int) {
+	if nd.children != nil {
+		clear(nd.children[n:nd.n])
 	}
 	nd.n = n
 }
 
-// close drops child i.
-func (nd *inner) close(i int) {
+func (nd *inner) removeChild(i int) {
 	n := nd.n
 	copy(nd.ids[i:], nd.ids[i+1:n])
 	copy(nd.counts[i:], nd.counts[i+1:n])
 	copy(nd.scores[i:], nd.scores[i+1:n])
 	copy(nd.prefix[i:], nd.prefix[i+1:n])
-	if nd.kids != nil {
-		copy(nd.kids[i:], nd.kids[i+1:n])
+	if nd.children != nil {
+		copy(nd.children[i:], nd.children[i+1:n])
 	}
-	nd.cut(n - 1)
+	nd.truncate(n - 1)
 }
 
-// delete removes the entry of k, which is at place pos of its leaf, below nd, which is
-// writable.
+// delete removes k, which is at index pos of its leaf, from the subtree of nd. nd must not be shared.
 func (z *Set) delete(nd *inner, k *key, pos int) {
-	i := z.route(nd, k)
+	i := z.findChild(nd, k)
 	nd.counts[i]--
-	if nd.kids == nil {
+	if nd.children == nil {
 		l := leaf(z.leaves.get(int(nd.ids[i])))
-		z.cutLeaf(nd, i, l, pos, pos+1)
+		z.deleteFromLeaf(nd, i, l, pos, pos+1)
 		return
 	}
-	z.delete(z.mutableKid(nd, i), k, pos)
-	z.shrunk(nd, i)
+	z.delete(z.mutableChild(nd, i), k, pos)
+	z.rebalanceChild(nd, i)
 }
 
-// deleteRun removes the entry of a rank below nd, which is writable, and those behind
-// it in the same leaf, at most most of them, from the index, too. It returns their number.
-func (z *Set) deleteRun(nd *inner, rank, most int) int {
+// deleteRun removes up to limit consecutive entries of one leaf, starting at rank, from the subtree of
+// nd and from the index. It returns the number removed. nd must not be shared.
+func (z *Set) deleteRun(nd *inner, rank, limit int) int {
 	i := 0
 	for ; rank >= int(nd.counts[i]); i++ {
 		rank -= int(nd.counts[i])
 	}
-	if nd.kids != nil {
-		n := z.deleteRun(z.mutableKid(nd, i), rank, most)
+	if nd.children != nil {
+		n := z.deleteRun(z.mutableChild(nd, i), rank, limit)
 		nd.counts[i] -= uint32(n)
-		z.shrunk(nd, i)
+		z.rebalanceChild(nd, i)
 		return n
 	}
 	id := nd.ids[i]
 	l := leaf(z.leaves.get(int(id)))
 	size := l.len()
-	n := min(most, size-rank)
+	n := min(limit, size-rank)
 	for j := range n {
 		z.index.remove(z.hash(l.member(size, rank+j)), id, z.gen)
 	}
 	nd.counts[i] -= uint32(n)
-	z.cutLeaf(nd, i, l, rank, rank+n)
+	z.deleteFromLeaf(nd, i, l, rank, rank+n)
 	return n
 }
 
-// shrunk looks after child i of nd, an inner node that has lost entries.
-func (z *Set) shrunk(nd *inner, i int) {
-	kid := nd.kids[i]
-	if kid.n == 0 {
+// rebalanceChild updates nd after a deletion under its inner child i. It removes the child if it is
+// empty and tries to merge it if it is underfull.
+func (z *Set) rebalanceChild(nd *inner, i int) {
+	child := nd.children[i]
+	if child.n == 0 {
 		z.inners--
-		nd.close(i)
+		nd.removeChild(i)
 		return
 	}
-	nd.scores[i], nd.prefix[i] = kid.scores[0], kid.prefix[0]
-	if kid.n < fanout/4 {
-		z.mergeKid(nd, i)
+	nd.scores[i], nd.prefix[i] = child.scores[0], child.prefix[0]
+	if child.n < fanout/4 {
+		z.mergeChild(nd, i)
 	}
 }
 
-// cutLeaf removes the entries from to to (exclusive) of l, child i of nd.
-func (z *Set) cutLeaf(nd *inner, i int, l leaf, from, to int) {
+// deleteFromLeaf removes entries [from, to) of leaf l, which is child i of nd.
+func (z *Set) deleteFromLeaf(nd *inner, i int, l leaf, from, to int) {
 	id := nd.ids[i]
 	l = l.removed(from, to, z.gen)
 	z.setLeaf(id, l)
 	if l.len() == 0 {
 		if nd.n > 1 || nd != z.root {
 			z.dropLeaf(id)
-			nd.close(i)
+			nd.removeChild(i)
 		}
 		return
 	}
 	if from == 0 {
-		nd.refresh(i, l)
+		nd.updateFirstKey(i, l)
 	}
-	if len(l) < leafMin {
+	if len(l) < minLeafBytes {
 		z.mergeLeaf(nd, i)
 	}
 }
 
-// mergeLeaf joins leaf i of nd with a neighbour, if together they are not too big.
+// mergeLeaf merges leaf i of nd with a neighbor if the result is at most maxMergedBytes.
 func (z *Set) mergeLeaf(nd *inner, i int) {
 	size := len(z.leaves.get(int(nd.ids[i])))
 	fits := func(j int) bool {
-		return j >= 0 && j < nd.n && size+len(z.leaves.get(int(nd.ids[j])))-leafHead <= mergedMax
+		return j >= 0 && j < nd.n && size+len(z.leaves.get(int(nd.ids[j])))-leafHead <= maxMergedBytes
 	}
 	switch {
 	case fits(i + 1):
@@ -414,30 +412,29 @@ func (z *Set) mergeLeaf(nd *inner, i int) {
 	}
 	a, b := nd.ids[i], nd.ids[i+1]
 	left, right := leaf(z.leaves.get(int(a))), leaf(z.leaves.get(int(b)))
-	out := newLeaf(len(left)+len(right)-leafHead+growth, z.gen)
+	out := newLeaf(len(left)+len(right)-leafHead+leafSlack, z.gen)
 	out = out.appended(left, 0, left.len()).appended(right, 0, right.len())
-	z.moved(right, 0, right.len(), b, a)
+	z.reindex(right, 0, right.len(), b, a)
 	z.setLeaf(a, out)
 	z.dropLeaf(b)
 	nd.counts[i] += nd.counts[i+1]
-	nd.close(i + 1)
+	nd.removeChild(i + 1)
 }
 
-// mergeKid joins inner node i of nd with a neighbour, if together they are not too
-// big.
-func (z *Set) mergeKid(nd *inner, i int) {
-	const most = fanout * 3 / 4
-	n := nd.kids[i].n
+// mergeChild merges inner child i of nd with a neighbor if the result is at most 3/4 full.
+func (z *Set) mergeChild(nd *inner, i int) {
+	const limit = fanout * 3 / 4
+	n := nd.children[i].n
 	switch {
-	case i+1 < nd.n && n+nd.kids[i+1].n <= most:
-	case i > 0 && n+nd.kids[i-1].n <= most:
+	case i+1 < nd.n && n+nd.children[i+1].n <= limit:
+	case i > 0 && n+nd.children[i-1].n <= limit:
 		i--
 	default:
 		return
 	}
-	left, right := z.mutableKid(nd, i), nd.kids[i+1]
-	left.take(right, 0, right.n)
+	left, right := z.mutableChild(nd, i), nd.children[i+1]
+	left.appendChildren(right, 0, right.n)
 	z.inners--
 	nd.counts[i] += nd.counts[i+1]
-	nd.close(i + 1)
+	nd.removeChild(i + 1)
 }

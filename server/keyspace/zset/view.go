@@ -5,14 +5,14 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// View reads a sorted set in either form. It is valid until the next change. The
-// zero View is an empty one.
+// View provides read access to a sorted set in either encoding. It is valid until the next
+// modification. The zero View is an empty set.
 type View struct {
-	lp  []byte // nil if set
+	lp  []byte // nil if set is non-nil
 	set *Set
 }
 
-// ViewOf returns a view of what an entry of kind ZSet holds.
+// ViewOf returns a view of e, which must have kind ZSet.
 func ViewOf(e keyspace.Entry) View {
 	if o := e.Object(); o != nil {
 		return View{set: o.(*Set)}
@@ -29,7 +29,7 @@ func ViewSet(z *Set) View { return View{set: z} }
 // Packed returns the listpack of a packed set, else nil.
 func (v View) Packed() []byte { return v.lp }
 
-// Set returns the Set of one that is not packed, else nil.
+// Set returns the underlying Set, or nil for the listpack encoding.
 func (v View) Set() *Set { return v.set }
 
 // Len returns the number of members.
@@ -85,8 +85,8 @@ func (v View) SeekScore(x float64, after bool) int {
 	return n
 }
 
-// SeekMember returns how many members come before m in the order of members, or,
-// with after, are m or come before it. All scores must be equal.
+// SeekMember returns the number of members lexicographically less than m, or less than or equal to m if
+// after is set. All scores must be equal.
 func (v View) SeekMember(m []byte, after bool) int {
 	if v.set != nil {
 		return v.set.SeekMember(m, after)
@@ -101,14 +101,14 @@ func (v View) SeekMember(m []byte, after bool) int {
 	return n
 }
 
-// Iter is a place in a View, valid until the next change.
+// Iter is a position in a View, valid until the next modification.
 type Iter struct {
 	lp []byte
 	at int
 	c  Cursor
 }
 
-// From returns the place of the member of a rank, and whether there is one.
+// From returns an iterator at the given rank, or false if the rank is out of range.
 func (v View) From(rank int) (Iter, bool) {
 	if rank < 0 || rank >= v.Len() {
 		return Iter{}, false
@@ -119,7 +119,7 @@ func (v View) From(rank int) (Iter, bool) {
 	return Iter{lp: v.lp, at: listpack.Seek(v.lp, 2*rank)}, true
 }
 
-// Element returns the member. It aliases what the View looks at.
+// Element returns the current member, which aliases the sorted set.
 func (it *Iter) Element() listpack.Element {
 	if it.lp != nil {
 		return listpack.Get(it.lp, it.at)
