@@ -5,10 +5,10 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// Package config holds what these names stand for. A program that runs a server in
-// itself may use either; the code of this project uses those of config.
+// These aliases let programs that embed the server avoid importing package config. Code in this
+// repository uses package config directly.
 
-// Types of the configuration.
+// Configuration types.
 type (
 	AppendFsync      = config.AppendFsync
 	Config           = config.Config
@@ -33,7 +33,7 @@ type (
 	TLSConfig        = config.TLS
 )
 
-// Values of directives.
+// Directive values.
 const (
 	FsyncNo       = config.FsyncNo
 	FsyncEverySec = config.FsyncEverySec

@@ -40,7 +40,7 @@ func direct(tb testing.TB) *session {
 
 // turn is what the loop does with the bytes of one packet.
 func (c *session) turn(packet []byte) {
-	c.srv.startTurn()
+	c.srv.startIteration()
 	c.consume(packet)
 	c.srv.flushOutputs()
 }
@@ -51,7 +51,7 @@ var longWord = strings.Repeat("long", 30)
 // What every turn of the loop does besides its commands allocates nothing.
 func TestTurnAllocatesNothing(t *testing.T) {
 	s := direct(t).srv
-	if n := testing.AllocsPerRun(100, s.finishTurn); n > 0 {
+	if n := testing.AllocsPerRun(100, s.finishIteration); n > 0 {
 		t.Errorf("%v allocations", n)
 	}
 }
@@ -101,11 +101,11 @@ func TestNoAllocations(t *testing.T) {
 }
 
 func request(args ...string) []byte {
-	words := make([][]byte, len(args))
+	argv := make([][]byte, len(args))
 	for i, a := range args {
-		words[i] = []byte(a)
+		argv[i] = []byte(a)
 	}
-	return resp.AppendCommand(nil, words...)
+	return resp.AppendCommand(nil, argv...)
 }
 
 func BenchmarkTurn(b *testing.B) {

@@ -12,7 +12,7 @@ import (
 	"github.com/vedette-ha/vedette/server/persist"
 )
 
-// aofHost is the server as its append-only file sees it: appendonly.Host.
+// aofHost adapts the server to appendonly.Host.
 type aofHost struct{ s *Server }
 
 func (h aofHost) StreamDB() int                      { return h.s.streamDB() }
@@ -20,9 +20,9 @@ func (h aofHost) Loading() bool                      { return h.s.loading != nil
 func (h aofHost) Saving() bool                       { return h.s.snap.saving() }
 func (h aofHost) Waiting() int                       { return len(h.s.held.sessions) + len(h.s.pendingOut) }
 func (h aofHost) Release()                           { h.s.release() }
-func (h aofHost) ErrChanged()                        { h.s.refreshSaves() }
+func (h aofHost) ErrChanged()                        { h.s.updateWriteErr() }
 func (h aofHost) Rewritten()                         { h.s.missing.Accepted() }
-func (h aofHost) Took(event string, d time.Duration) { h.s.noteLatency(event, d) }
+func (h aofHost) Took(event string, d time.Duration) { h.s.recordLatency(event, d) }
 
 func (h aofHost) EncodeNow(run func(*persist.Encoder) error) error { return h.s.encodeNow(true, run) }
 
@@ -36,44 +36,44 @@ func (h aofHost) BeginBase(r *appendonly.Rewrite) error {
 
 func (h aofHost) GiveUpBase(r *appendonly.Rewrite) {
 	if j := h.s.snap.job; j != nil && j.aof == r {
-		j.giveUp()
+		j.cancel()
 	}
 }
 
-func (h aofHost) Flushed(number int) (again int) {
-	for _, some := range [...][]*session{h.s.held.sessions, h.s.pendingOut} {
-		for _, c := range some {
-			again += bit.Of(c.flushed == number-1 && number > 1)
-			c.flushed = number
+func (h aofHost) Flushed(fsyncID int) (repeated int) {
+	for _, sessions := range [...][]*session{h.s.held.sessions, h.s.pendingOut} {
+		for _, c := range sessions {
+			repeated += bit.Of(c.lastFsync == fsyncID-1 && fsyncID > 1)
+			c.lastFsync = fsyncID
 		}
 	}
-	return again
+	return repeated
 }
 
 func (h aofHost) DropWaiting() {
 	s := h.s
-	for _, c := range s.pendingOut { // replies of this turn, which no flush has held back yet
+	for _, c := range s.pendingOut { // replies from this iteration that are not held yet
 		if !c.closed && c.isClient() {
 			s.hold(c)
 		}
 	}
-	if n := s.dropHeld(byLostWrite); n > 0 {
-		s.log.Warn().Int("clients", n).Msg("Clients are disconnected without a reply: their writes are not on disk")
+	if n := s.dropHeld(closeAOFFailure); n > 0 {
+		s.log.Warn().Int("clients", n).Msg("Disconnecting clients without a reply: their writes are not on disk")
 	}
 }
 
-// Synced tells clients in WAITAOF, and our master.
+// Synced wakes clients blocked in WAITAOF and, on a replica, sends an ACK to the master.
 func (h aofHost) Synced() {
 	s := h.s
 	s.checkWaiters()
 	if s.isReplica() {
 		s.repl.SendAck()
-		s.actReplication()
+		s.applyReplActions()
 	}
 }
 
-// streamDB is the database that the next bytes of the stream belong to; -1 if they begin
-// with a SELECT.
+// streamDB returns the database selected at the end of the replication stream, or -1 if the next
+// command needs a SELECT.
 func (s *Server) streamDB() int {
 	if s.isReplica() {
 		return s.masterDB
@@ -81,7 +81,7 @@ func (s *Server) streamDB() int {
 	return s.repl.Stream().DB()
 }
 
-// appendOnlyChanged acts on CONFIG SET appendonly.
+// appendOnlyChanged applies CONFIG SET appendonly.
 func (s *Server) appendOnlyChanged() error {
 	if !s.cfg.AppendOnly {
 		s.failLocalWaits()
@@ -94,7 +94,8 @@ func (s *Server) cmdBGRewriteAOF(ctx *command.Ctx) error {
 	return s.aof.RewriteCommand(ctx.Out, sessionOf(ctx).inExec)
 }
 
-// postponeRewrite makes room for another snapshot: a rewrite under way begins again later.
+// postponeRewrite aborts a running AOF rewrite so that another snapshot can start. The rewrite is
+// retried later.
 func (s *Server) postponeRewrite() {
 	s.aof.Postpone()
 	if j := s.snap.job; j != nil && j.aof != nil {
@@ -103,21 +104,22 @@ func (s *Server) postponeRewrite() {
 	}
 }
 
-// baseProducer is the work of the snapshot's goroutine when it is for the base.
+// baseProducer returns the function that the snapshot goroutine runs to write an AOF base file.
 func (j *snapshotJob) baseProducer() func(ctx context.Context) (*os.File, error) {
 	enc, slow, write := j.encoder, j.srv.saveDelay(j.encoder), j.srv.aof.BaseWriter(j.aof)
 	return func(ctx context.Context) (*os.File, error) {
 		err := write(func(w io.Writer) error { return enc.Run(ctx, slow(ctx, w)) })
 		if err != nil {
-			enc.Abort(err) // where the file could not be opened
+			enc.Abort(err) // in case the file could not be opened and Run never ran
 		}
 		return nil, err
 	}
 }
 
-// rememberAppended keeps the note about the append-only file up to date: see package missing.
-func (s *Server) rememberAppended(atEnd bool) {
-	if s.loading == nil { // what is missing stays known
-		s.missing.Appended(s.aof.Complete(), s.aof.Was(), atEnd)
+// updateAOFMarker updates the marker that lets the next start detect a missing AOF. See package
+// missing.
+func (s *Server) updateAOFMarker(atShutdown bool) {
+	if s.loading == nil { // during a load, keep the previous run's marker
+		s.missing.Appended(s.aof.Complete(), s.aof.Was(), atShutdown)
 	}
 }

@@ -11,40 +11,39 @@ import (
 	"github.com/vedette-ha/vedette/server/loop"
 )
 
-// The reasons for which a session executes nothing for now.
+// Reasons for which a session is blocked.
 const (
-	blockedPaused = "pause"  // its command is held back
-	blockedAcks   = "wait"   // for replicas
-	blockedKeys   = "keys"   // for keys to be ready
-	blockedLater  = "later"  // for its answer: see Later
-	blockedAside  = "aside"  // for its reply, which is made beside the loop
-	blockedSliced = "search" // for work that is done in slices
+	blockedPaused     = "pause"  // the command is postponed and has not run yet
+	blockedAcks       = "wait"   // waiting for replica ACKs
+	blockedKeys       = "keys"   // waiting for keys, as in BLPOP
+	blockedDeferred   = "later"  // waiting for a deferred reply; see Later
+	blockedBackground = "aside"  // a background goroutine is building the reply
+	blockedSliced     = "search" // waiting for time-sliced work
 )
 
-// Errors that end a wait; the texts are Redis's.
+// Errors sent to forcibly unblocked clients. The texts match Redis.
 var (
 	errUnblocked     = resp.Errorf("UNBLOCKED client unblocked via CLIENT UNBLOCK")
 	errUnblockedRole = resp.Errorf("UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)")
 )
 
-// blocked is why a session executes nothing for now. Its bytes pile up in session.in.
+// blocked is the state of a blocked session. Further input accumulates in session.in.
 type blocked struct {
 	kind     string
 	timer    *loop.Timer
-	onCancel func() // undoes what waiting registered; may be nil
-	timedOut func() // writes the reply for a time that is up; nil if no client ends the wait
+	onCancel func() // unregisters the wait; may be nil
+	timedOut func() // writes the timeout reply; nil if CLIENT UNBLOCK does not apply
 
 	cmd   *command.Command
-	args  [][]byte      // copied: see command.CopyArgs
-	spent time.Duration // executing so far
-	wait  *keyWait      // of blockedKeys
+	args  [][]byte      // a copy made by command.CopyArgs
+	spent time.Duration // execution time so far
+	wait  *keyWait      // set if kind is blockedKeys
 }
 
-// isBlocked reports whether the session executes nothing for now.
 func (c *session) isBlocked() bool { return c.blocked != nil }
 
-// waits reports whether a command of the session has not been answered yet.
-func (c *session) waits() bool { return c.blocked != nil && c.blocked.kind != blockedPaused }
+// awaitsReply reports whether the session is blocked in a command that has started but not yet replied.
+func (c *session) awaitsReply() bool { return c.blocked != nil && c.blocked.kind != blockedPaused }
 
 // MayWait implements command.Client.
 func (c *session) MayWait() bool {
@@ -54,14 +53,14 @@ func (c *session) MayWait() bool {
 // Wrote implements command.Client.
 func (c *session) Wrote() { c.written.At = c.srv.repl.Stream().Offset() }
 
-// block stops executing for this session until unblock.
+// block suspends command execution for this session until unblock is called.
 func (c *session) block(b *blocked) {
 	c.blocked = b
 	c.srv.blockedCount++
 }
 
-// blockFor is block for the command that runs, which is answered when time is up,
-// after timeout, at the latest; zero is for ever.
+// blockFor blocks the session in the current command. When timeout expires, b.timedOut writes the
+// reply. Zero means no timeout.
 func (c *session) blockFor(b *blocked, timeout time.Duration) {
 	b.cmd, b.args = c.ctx.Cmd, command.CopyArgs(c.ctx.Args)
 	if timeout > 0 {
@@ -70,15 +69,14 @@ func (c *session) blockFor(b *blocked, timeout time.Duration) {
 	c.block(b)
 }
 
-// unblock lets the session go on; bytes that waited are executed in this turn or
-// the next.
+// unblock resumes the session. Buffered input is executed in this event-loop iteration or the next.
 func (c *session) unblock() {
 	if c.endBlock() != nil {
 		c.resume()
 	}
 }
 
-// endBlock forgets why the session was blocked, and returns that; nil if it was not.
+// endBlock clears and returns the blocked state. It returns nil if the session was not blocked.
 func (c *session) endBlock() *blocked {
 	b := c.blocked
 	if b != nil {
@@ -89,7 +87,7 @@ func (c *session) endBlock() *blocked {
 	return b
 }
 
-// resume goes on with what has come from the session meanwhile.
+// resume queues the session's output and schedules its buffered input for execution.
 func (c *session) resume() {
 	c.queueOutput()
 	if len(c.in) > 0 && !c.resuming {
@@ -98,7 +96,7 @@ func (c *session) resume() {
 	}
 }
 
-// cancelBlock forgets why a session that ends was blocked.
+// cancelBlock clears the blocked state and unregisters the wait, without replying.
 func (c *session) cancelBlock() {
 	if b := c.endBlock(); b != nil && b.onCancel != nil {
 		b.onCancel()
@@ -106,17 +104,17 @@ func (c *session) cancelBlock() {
 }
 
 // Later implements command.Client.
-func (c *session) Later(over func()) command.Answer {
-	b := &blocked{kind: blockedLater, onCancel: over}
+func (c *session) Later(onDone func()) command.Answer {
+	b := &blocked{kind: blockedDeferred, onCancel: onDone}
 	c.blockFor(b, 0)
 	return func(reply func() error) {
 		if c.blocked == b {
-			c.answer(reply)
+			c.completeWait(reply)
 		}
 	}
 }
 
-// runPostponed runs the command of a wait again from its start, unless the wait has ended.
+// runPostponed re-executes the blocked command from the start, unless the wait b has already ended.
 func (c *session) runPostponed(b *blocked) {
 	if c.blocked != b {
 		return
@@ -125,7 +123,7 @@ func (c *session) runPostponed(b *blocked) {
 	c.endBlock()
 	cmd, err := s.find(c, b.args)
 	if err == nil {
-		err = s.refusal(c, cmd, b.args)
+		err = s.checkCommand(c, cmd, b.args)
 	}
 	if c.runOnce(cmd, b.args, err); c.blocked == nil {
 		c.resume()
@@ -133,18 +131,18 @@ func (c *session) runPostponed(b *blocked) {
 	s.serveReady()
 }
 
-// endWait answers a command that waits, and lets the session go on.
+// endWait writes the reply to the blocked command and unblocks the session.
 func (c *session) endWait(reply func()) {
-	c.answer(func() error {
+	c.completeWait(func() error {
 		reply()
 		return nil
 	})
 }
 
-// failWait is endWait with an error.
-func (c *session) failWait(err error) { c.answer(func() error { return err }) }
+// failWait unblocks the session with an error reply.
+func (c *session) failWait(err error) { c.completeWait(func() error { return err }) }
 
-func (c *session) answer(reply func() error) {
+func (c *session) completeWait(reply func() error) {
 	b := c.blocked
 	if b.onCancel != nil {
 		b.onCancel()
@@ -156,40 +154,40 @@ func (c *session) answer(reply func() error) {
 		b.cmd.Stats.Failed++
 	}
 	c.srv.account(c, b.cmd, b.args, b.spent, len(c.out.Buf)-mark)
-	if c.srv.noLoss.leads {
+	if c.srv.noLoss.isMaster {
 		c.srv.noLoss.executed(c, b.cmd, false)
 	}
 	c.afterReply(b.cmd, mark)
 	c.unblock()
 }
 
-// failWaits ends all waits and their connections, since this server is no master any more. In a
-// failover the clients get no error reply: a client whose connection ends connects again and finds
-// the new master, but some, such as Celery's workers, stop at an error.
+// failWaits unblocks and disconnects blocked clients after this server is demoted. During a failover
+// they get no error reply: a disconnected client reconnects and finds the new master, but some clients,
+// such as Celery workers, exit on an error.
 func (s *Server) failWaits() {
 	isFailover := s.repl.FailoverState() != replication.NoFailover
 	s.eachSession(func(c *session) {
 		switch {
-		case !c.waits(), c.blocked.kind == blockedShutdown && s.shutdown.wantsSuccessor():
-		case c.said.Redirect && s.cluster == nil && c.blocked.kind == blockedKeys:
-			if !isFailover { // otherwise when the target has taken over
+		case !c.awaitsReply(), c.blocked.kind == blockedShutdown && s.shutdown.wantsSuccessor():
+		case c.attrs.Redirect && s.cluster == nil && c.blocked.kind == blockedKeys:
+			if !isFailover { // a failover redirects only after the target is promoted
 				c.failWait(s.errRedirect())
 			}
 		case isFailover:
-			c.close(byDemotion)
+			c.close(closeDemoted)
 		default:
-			c.closeAfter(byDemotion)
+			c.closeAfter(closeDemoted)
 			c.failWait(errUnblockedRole)
 		}
 	})
 }
 
-// keyWaits are the sessions that wait for keys, database by database.
+// keyWaits indexes the sessions blocked on keys, by database and key.
 type keyWaits struct {
-	keys     []map[string]*keyQueue
-	goneKeys int        // queues in which somebody waits for the key to go
-	ready    []readyKey // to be served once no command runs
-	serving  bool
+	keys           []map[string]*keyQueue
+	deleteWaitKeys int        // number of queues with deleteWaiters > 0
+	ready          []readyKey // served after the current command finishes
+	serving        bool
 }
 
 type readyKey struct {
@@ -197,26 +195,26 @@ type readyKey struct {
 	key string
 }
 
-// keyQueue has the sessions that wait for one key, longest first.
+// keyQueue is the FIFO queue of sessions blocked on one key.
 type keyQueue struct {
-	waits list.List // of *keyWait
-	gone  int       // how many wait for the key to go, too
-	ready bool      // the key is among keyWaits.ready
+	waits         list.List // elements are *keyWait
+	deleteWaiters int       // number of waits with wakeOnDelete set
+	ready         bool      // the key is in keyWaits.ready
 }
 
-// keyWait is one session's wait for keys.
+// keyWait is the state of one session that is blocked on keys.
 type keyWait struct {
-	c      *session
-	db     int
-	kind   keyspace.Kind
-	orGone bool
-	atEnd  [][]byte // the command for when the key is gone; nil: the one that waits
-	keys   []string
-	at     []*list.Element // in their queues
-	retry  *loop.Timer     // see command.Wait.Retry
+	c            *session
+	db           int
+	kind         keyspace.Kind
+	wakeOnDelete bool
+	finalArgs    [][]byte // arguments to use if the key is deleted; nil keeps the original
+	keys         []string
+	elements     []*list.Element // position in each key's queue
+	retry        *loop.Timer     // see command.Wait.Retry
 }
 
-// add puts a wait at the end of its keys' queues. A key may be named twice.
+// add appends w to the queue of each key, ignoring duplicate keys.
 func (k *keyWaits) add(w *keyWait, keys [][]byte) {
 	if k.keys[w.db] == nil {
 		k.keys[w.db] = make(map[string]*keyQueue)
@@ -230,33 +228,33 @@ func (k *keyWaits) add(w *keyWait, keys [][]byte) {
 			continue
 		}
 		w.keys = append(w.keys, string(key))
-		w.at = append(w.at, q.waits.PushBack(w))
-		if w.orGone {
-			if q.gone++; q.gone == 1 {
-				k.goneKeys++
+		w.elements = append(w.elements, q.waits.PushBack(w))
+		if w.wakeOnDelete {
+			if q.deleteWaiters++; q.deleteWaiters == 1 {
+				k.deleteWaitKeys++
 			}
 		}
 	}
 }
 
-// remove takes a wait out of its queues.
+// remove deletes w from all its queues.
 func (k *keyWaits) remove(w *keyWait) {
 	for i, key := range w.keys {
 		q := k.keys[w.db][key]
-		q.waits.Remove(w.at[i])
-		if w.orGone {
-			if q.gone--; q.gone == 0 {
-				k.goneKeys--
+		q.waits.Remove(w.elements[i])
+		if w.wakeOnDelete {
+			if q.deleteWaiters--; q.deleteWaiters == 0 {
+				k.deleteWaitKeys--
 			}
 		}
 		if q.waits.Len() == 0 {
 			delete(k.keys[w.db], key)
 		}
 	}
-	w.keys, w.at = nil, nil
+	w.keys, w.elements = nil, nil
 }
 
-// retryAfter makes the keys of a wait ready after a delay.
+// retryAfter signals w's keys after delay, so that the command is retried.
 func (s *Server) retryAfter(w *keyWait, delay time.Duration) {
 	w.retry = s.loop.After(delay, func() {
 		for _, key := range w.keys {
@@ -271,7 +269,7 @@ func (s *Server) endKeyWait(w *keyWait) {
 	s.keyWaits.remove(w)
 }
 
-// count is how many keys somebody waits for.
+// count returns the number of keys with blocked clients.
 func (k *keyWaits) count() (n int) {
 	for _, keys := range k.keys {
 		n += len(keys)
@@ -279,30 +277,30 @@ func (k *keyWaits) count() (n int) {
 	return n
 }
 
-// signal notes that a key has changed, if somebody waits for what it is now.
+// signal marks a modified key as ready if its new state could unblock a client.
 func (s *Server) signal(db int, key []byte) {
 	q := s.keyWaits.keys[db][string(key)]
 	if q == nil || q.ready {
 		return
 	}
-	e, there := s.space.DB(db).Stored(key)
+	e, ok := s.space.DB(db).Stored(key)
 	switch {
-	case there && waitable(e.Kind()):
-	case q.gone > 0: // deleted, or something else by now
+	case ok && waitable(e.Kind()):
+	case q.deleteWaiters > 0: // the key was deleted or changed type
 	default:
 		return
 	}
 	s.keyWaits.markReady(q, db, key)
 }
 
-// signalGone is signal for a key that is deleted next.
-func (s *Server) signalGone(db int, key []byte) {
-	if q := s.keyWaits.keys[db][string(key)]; q != nil && q.gone > 0 && !q.ready {
+// signalDeleted is like signal, for a key that is about to be deleted.
+func (s *Server) signalDeleted(db int, key []byte) {
+	if q := s.keyWaits.keys[db][string(key)]; q != nil && q.deleteWaiters > 0 && !q.ready {
 		s.keyWaits.markReady(q, db, key)
 	}
 }
 
-// signalAll is signal for all keys of a database, whose data set was exchanged.
+// signalAll signals every key with blocked clients after a database is flushed or replaced.
 func (s *Server) signalAll(db int) {
 	for key := range s.keyWaits.keys[db] {
 		s.signal(db, []byte(key))
@@ -314,13 +312,13 @@ func (k *keyWaits) markReady(q *keyQueue, db int, key []byte) {
 	k.ready = append(k.ready, readyKey{db, string(key)})
 }
 
-// waitable reports whether commands can wait for values of a kind.
+// waitable reports whether blocking commands exist for values of kind k.
 func waitable(k keyspace.Kind) bool {
 	return k == keyspace.List || k == keyspace.ZSet || k == keyspace.Stream || k == keyspace.Series
 }
 
-// serveReady runs the commands of those who wait for keys that are ready now, and for
-// those that become ready by it. It is called between commands.
+// serveReady retries the commands blocked on ready keys, including keys that those commands make ready.
+// It is called between commands.
 func (s *Server) serveReady() {
 	k := &s.keyWaits
 	if len(k.ready) == 0 || k.serving || s.loading != nil {
@@ -337,12 +335,12 @@ func (s *Server) serveReady() {
 			}
 		}
 	}
-	k.ready = held // until the pause ends
+	k.ready = held // retried when the pause ends
 	k.serving = false
 }
 
-// serveKey runs the commands of those who wait for one key, longest first. It reports
-// whether a pause held one of them back.
+// serveKey retries the commands blocked on one key in FIFO order. It reports whether any was skipped
+// because of a client pause.
 func (s *Server) serveKey(r readyKey) (held bool) {
 	q := s.keyWaits.keys[r.db][r.key]
 	if q == nil {
@@ -354,21 +352,21 @@ func (s *Server) serveKey(r readyKey) (held bool) {
 	for left := q.waits.Len(); left > 0 && el != nil; left-- {
 		w := el.Value.(*keyWait)
 		el = el.Next()
-		e, there := s.space.DB(r.db).Peek(key)
-		if !there && q.gone == 0 {
+		e, ok := s.space.DB(r.db).Peek(key)
+		if !ok && q.deleteWaiters == 0 {
 			return held
 		}
 		switch {
-		case !w.orGone && !(there && e.Kind() == w.kind):
+		case !w.wakeOnDelete && !(ok && e.Kind() == w.kind):
 		case s.pausedFor(w.c, w.c.blocked.cmd):
 			held = true
 		case s.loop.Poller.HungUp(w.c.conn):
-			w.c.doom(byItself) // what it took from the key would be lost
+			w.c.scheduleClose(closePeerHangup) // an element popped for a dead client would be lost
 		default:
-			if !there && w.atEnd != nil {
-				w.c.blocked.args = w.atEnd
+			if !ok && w.finalArgs != nil {
+				w.c.blocked.args = w.finalArgs
 			}
-			w.c.runAgain()
+			w.c.retryBlocked()
 		}
 	}
 	if held {
@@ -377,16 +375,16 @@ func (s *Server) serveKey(r readyKey) (held bool) {
 	return held
 }
 
-// runAgain runs the command of a session that waits for keys: either it is answered, or it
-// goes on waiting.
-func (c *session) runAgain() {
+// retryBlocked re-executes a command that is blocked on keys. The command either replies or blocks
+// again.
+func (c *session) retryBlocked() {
 	s, b := c.srv, c.blocked
 	s.endKeyWait(b.wait)
 	c.blocked = nil
 	s.blockedCount--
-	c.again = b
-	c.runOnce(b.cmd, b.args, s.refusal(c, b.cmd, b.args))
-	c.again = nil
+	c.retrying = b
+	c.runOnce(b.cmd, b.args, s.checkCommand(c, b.cmd, b.args))
+	c.retrying = nil
 	if c.blocked == b {
 		return
 	}
@@ -394,9 +392,10 @@ func (c *session) runAgain() {
 	c.resume()
 }
 
-// callAtEnd has a command that only reads write the reply of one that has waited long enough.
-func (c *session) callAtEnd(b *blocked, args [][]byte) {
-	c.again = b
+// callOnTimeout produces the reply to a timed-out command by running it with args, which must make it
+// read-only.
+func (c *session) callOnTimeout(b *blocked, args [][]byte) {
+	c.retrying = b
 	c.srv.call(c, b.cmd, args)
-	c.again = nil
+	c.retrying = nil
 }

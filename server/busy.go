@@ -11,38 +11,39 @@ import (
 	"github.com/vedette-ha/vedette/server/extensions"
 )
 
-// While a script runs for longer than busy-reply-threshold, the loop reads what other clients send
-// and answers -BUSY, except to commands that may end the script. Writes from before the script still
-// go to the append-only file and to replicas, and are answered. The loop does nothing else that a
-// turn does (timers, snapshots, work posted by other goroutines, except questions), since the script
-// is half done. Our master's stream is read, and waits for the script to end.
-// busy is the state of such a time.
+// busy is the state kept while a script runs longer than busy-reply-threshold.
+//
+// During that time the event loop reads from other clients and replies -BUSY, except to commands that
+// can stop the script. Writes made before the script are still sent to the AOF and replicas, and
+// acknowledged. Timers, snapshots and posted work (other than loop.Ask queries) are suspended, because
+// the script is partially applied. The replication stream from the master is buffered until the script
+// ends.
 type busy struct {
 	on     bool
 	events []netpoll.Event
-	rbuf   []byte // the loop's shared buffer, which may hold the script's arguments
+	rbuf   []byte // saved shared read buffer; may hold the script's arguments
 	cmd    time.Duration
 	turn   time.Duration
 	wall   int64
 }
 
-const blockedBusy = "script" // our master's stream waits for the end of a script
+const blockedBusy = "script" // the master link is blocked until a script ends
 
-// Errors that clients read meanwhile; the texts are Redis's.
+// Error replies related to busy scripts. All but errShuttingDown match Redis.
 var (
 	errBusyScript   = resp.Errorf("BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.")
 	errBusyFunction = resp.Errorf("BUSY Redis is busy running a script. You can only call FUNCTION KILL or SHUTDOWN NOSAVE.")
 	errNotBusy      = resp.Errorf("NOTBUSY No scripts in execution right now.")
 	errUnkillable   = resp.Errorf("UNKILLABLE Sorry the script already executed write commands against the dataset. You can either wait the script termination or kill the server in a hard way using the SHUTDOWN NOSAVE command.")
-	errMastersOwn   = resp.Errorf("UNKILLABLE The busy script was sent by a master instance in the context of replication and cannot be killed.")
-	errEnding       = resp.Errorf("ERR Script ended because the server shuts down")
+	errMasterScript = resp.Errorf("UNKILLABLE The busy script was sent by a master instance in the context of replication and cannot be killed.")
+	errShuttingDown = resp.Errorf("ERR Script killed because the server is shutting down")
 	errKilled       = resp.Errorf("ERR Script killed by user with SCRIPT KILL...")
 )
 
-// errStopped ends the script of a server that ends.
-var errStopped = errors.New("the server ends")
+// errStopped aborts the running script once the event loop has stopped.
+var errStopped = errors.New("the server is shutting down")
 
-// errBusy is what others are told while a script or function runs.
+// errBusy returns the -BUSY error for the running script or function.
 func (s *Server) errBusy() error {
 	if s.scripts.run.isFunction {
 		return errBusyFunction
@@ -53,7 +54,7 @@ func (s *Server) errBusy() error {
 // Poll implements script.Host.
 func (h scriptHost) Poll() error {
 	s, run := h.Server, &h.scripts.run
-	if run.by == nil { // work on libraries between two calls, which nobody could kill
+	if run.client == nil { // loading a library outside a call, which cannot be killed
 		return h.LoadOn()
 	}
 	run.polled = s.loop.Mono()
@@ -69,14 +70,14 @@ func (h scriptHost) Poll() error {
 	s.serveBusy()
 	switch {
 	case s.loop.Stopped:
-		s.effects.drop() // the script is only half done
+		s.effects.drop() // do not propagate a partial script
 		return errStopped
 	case run.killed:
 		s.log.Info().Msg("Lua script killed by user with SCRIPT KILL.")
 		return errKilled
-	case !run.wrote && s.ending() != nil:
-		s.log.Warn().Str("script", run.name).Msg("The script is killed: the server shuts down")
-		return errEnding
+	case !run.wrote && s.checkShutdownSignal() != nil:
+		s.log.Warn().Str("script", run.name).Msg("Killing the script: the server is shutting down")
+		return errShuttingDown
 	}
 	return nil
 }
@@ -84,13 +85,13 @@ func (h scriptHost) Poll() error {
 // LoadOn implements extensions.Host.
 func (h scriptHost) LoadOn() error {
 	h.loop.Answer()
-	return h.ending()
+	return h.checkShutdownSignal()
 }
 
-// ending returns an error once a signal has asked the server to end.
-func (s *Server) ending() error {
-	if s.scripts.mustEnd.Load() {
-		return errEnding
+// checkShutdownSignal returns an error once a signal has requested shutdown.
+func (s *Server) checkShutdownSignal() error {
+	if s.scripts.shutdownSignaled.Load() {
+		return errShuttingDown
 	}
 	return nil
 }
@@ -106,12 +107,12 @@ func (s *Server) beginBusy(took time.Duration) {
 	s.rbuf = make([]byte, readSize)
 	b.cmd, b.turn, b.wall = s.cmdMono, s.loop.TurnMono, s.loop.TurnWall
 	s.keyWaits.serving = true
-	if s.master != nil && s.master != run.by && !s.master.isBlocked() {
+	if s.master != nil && s.master != run.client && !s.master.isBlocked() {
 		s.master.block(&blocked{kind: blockedBusy})
 	}
 }
 
-// endBusy goes back to how it was.
+// endBusy restores the state saved by beginBusy.
 func (s *Server) endBusy() {
 	b := &s.scripts.busy
 	if !b.on {
@@ -125,24 +126,24 @@ func (s *Server) endBusy() {
 	}
 }
 
-// serveBusy reads what others have sent, and answers them.
+// serveBusy polls and serves other clients while a script is busy.
 func (s *Server) serveBusy() {
 	s.turn()
-	b, by := &s.scripts.busy, s.scripts.run.by
+	b, caller := &s.scripts.busy, s.scripts.run.client
 	s.loop.StartTurn()
 	running := s.running
-	s.connectArrived()
+	s.registerAccepted()
 	evs, err := s.loop.Poller.Wait(b.events[:0], 0)
 	if err != nil {
-		return // the loop will see it, too
+		return // the event loop will get the same error
 	}
-	for _, ev := range s.batch { // no wait reports what has been read ahead
+	for _, ev := range s.batch { // the poller does not report input that was already read ahead
 		if c, ok := ev.Owner.(*session); ok && c.ahead != nil {
 			evs = append(evs, netpoll.Event{Owner: c, Readable: true})
 		}
 	}
 	for i := range evs {
-		if evs[i].Owner != any(by) && !s.loop.Stopped {
+		if evs[i].Owner != any(caller) && !s.loop.Stopped {
 			s.handle(&evs[i])
 		}
 	}
@@ -152,19 +153,19 @@ func (s *Server) serveBusy() {
 	}
 	s.running = running
 	s.keepLinksAlive()
-	s.answerOthers()
+	s.flushWhileBusy()
 }
 
-// answerOthers does the part of a turn's end that sends replies. Commands that ran before the script
-// are answered once the disk and the other copies have their writes. They do not wait for the script.
-func (s *Server) answerOthers() {
+// flushWhileBusy runs the output steps of finishIteration. Commands that ran before the script get
+// their replies once their writes are on disk and replicated, without waiting for the script.
+func (s *Server) flushWhileBusy() {
 	s.noLoss.step()
 	s.aof.StepInScript()
 	s.flushOutputs()
 	s.release()
 }
 
-// keepLinksAlive sends our replicas and our master a sign of life.
+// keepLinksAlive sends keepalives to the replicas and the master.
 func (s *Server) keepLinksAlive() {
 	if ack := s.repl.KeepAlive(s.loop.Now()); ack != nil {
 		s.sendAck(ack)
@@ -172,11 +173,11 @@ func (s *Server) keepLinksAlive() {
 	s.wakeReplicas()
 }
 
-// connectArrived makes the connections that have been accepted sessions.
-func (s *Server) connectArrived() {
+// registerAccepted creates a session for each newly accepted connection.
+func (s *Server) registerAccepted() {
 	for {
 		select {
-		case nc := <-s.arrived:
+		case nc := <-s.accepted:
 			s.connect(nc)
 		default:
 			return
@@ -184,10 +185,10 @@ func (s *Server) connectArrived() {
 	}
 }
 
-// arrive hands a connection to the loop, from another goroutine.
-func (s *Server) arrive(nc net.Conn) {
+// enqueueAccepted passes an accepted connection from another goroutine to the event loop.
+func (s *Server) enqueueAccepted(nc net.Conn) {
 	select {
-	case s.arrived <- nc:
+	case s.accepted <- nc:
 		s.loop.Poller.Wake()
 	case <-s.loop.Context().Done():
 		nc.Close()
@@ -197,10 +198,10 @@ func (s *Server) arrive(nc net.Conn) {
 // Kill implements extensions.Host.
 func (h scriptHost) Kill(function bool) error {
 	switch run := &h.scripts.run; {
-	case run.by == nil:
+	case run.client == nil:
 		return errNotBusy
-	case run.by.class == classMaster:
-		return errMastersOwn
+	case run.client.class == classMaster:
+		return errMasterScript
 	case run.wrote && !run.isModule:
 		return errUnkillable
 	case run.isFunction != function:
@@ -214,7 +215,7 @@ func (h scriptHost) Kill(function bool) error {
 // Running implements extensions.Host.
 func (h scriptHost) Running() (*extensions.Running, error) {
 	switch run := &h.scripts.run; {
-	case run.by == nil:
+	case run.client == nil:
 		return nil, nil
 	case !run.isFunction:
 		return nil, h.errBusy()
@@ -226,9 +227,9 @@ func (h scriptHost) Running() (*extensions.Running, error) {
 // AsFunction implements extensions.Host.
 func (h scriptHost) AsFunction(ctx *command.Ctx, work func() error) error {
 	run := &h.scripts.run
-	*run = scriptRun{by: sessionOf(ctx), args: ctx.Args, name: ctx.Cmd.Name, isFunction: true, began: h.cmdMono}
+	*run = scriptRun{client: sessionOf(ctx), args: ctx.Args, name: ctx.Cmd.Name, isFunction: true, began: h.cmdMono}
 	err := work()
 	h.endBusy()
-	run.by, run.args = nil, nil
+	run.client, run.args = nil, nil
 	return err
 }

@@ -22,14 +22,14 @@ func (s *Server) clientCommands() []command.Row {
 			return nil
 		}},
 		{Name: "CLIENT CAPA", Run: func(ctx *command.Ctx) error {
-			sessionOf(ctx).said.Capa(ctx.Out, ctx.Args)
+			sessionOf(ctx).attrs.Capa(ctx.Out, ctx.Args)
 			return nil
 		}},
 		{Name: "CLIENT LIST", Run: func(ctx *command.Ctx) error {
 			return s.clients().List(ctx.Out, sessionOf(ctx), ctx.Args)
 		}},
 		{Name: "CLIENT KILL", Run: func(ctx *command.Ctx) error {
-			if sessionOf(ctx).sentinel { // its last step of a failover
+			if sessionOf(ctx).sentinel { // CLIENT KILL is a sentinel's last failover step
 				s.endGrace()
 			}
 			return s.clients().Kill(ctx.Out, sessionOf(ctx), ctx.Args)
@@ -62,9 +62,9 @@ func (s *Server) clientCommands() []command.Row {
 			return nil
 		}},
 	}
-	for _, said := range frontend.SaidCommands() {
-		rows = append(rows, command.Row{Name: said.Name, Run: func(ctx *command.Ctx) error {
-			return said.Run(&sessionOf(ctx).said, ctx.Out, ctx.Args)
+	for _, sub := range frontend.SaidCommands() {
+		rows = append(rows, command.Row{Name: sub.Name, Run: func(ctx *command.Ctx) error {
+			return sub.Run(&sessionOf(ctx).attrs, ctx.Out, ctx.Args)
 		}})
 	}
 	return rows
@@ -84,7 +84,7 @@ func cmdImportSource(ctx *command.Ctx) error {
 	return nil
 }
 
-// clients are the sessions for CLIENT LIST and CLIENT KILL.
+// clients exposes the sessions to CLIENT LIST and CLIENT KILL.
 func (s *Server) clients() *frontend.Clients[*session] {
 	return &frontend.Clients[*session]{
 		Each: s.eachSession,
@@ -97,17 +97,17 @@ func (s *Server) clients() *frontend.Clients[*session] {
 		Type:  (*session).typeName, Addr: (*session).addr, LocalAddr: (*session).localAddr,
 		User: (*session).owner, Age: (*session).age,
 		Line: func(b []byte, c *session) []byte { return c.describe(b) },
-		End: func(c *session, own bool) {
-			if own {
-				c.closeAfter(byKill)
+		End: func(c *session, self bool) {
+			if self {
+				c.closeAfter(closeKilled)
 			} else {
-				c.close(byKill)
+				c.close(closeKilled)
 			}
 		},
 	}
 }
 
-// owner is the session's user, nil for our master, who may do everything.
+// owner returns the session's ACL user, or nil for the master link, which bypasses ACLs.
 func (c *session) owner() *acl.User {
 	if c.class == classMaster {
 		return nil
@@ -115,10 +115,10 @@ func (c *session) owner() *acl.User {
 	return c.user
 }
 
-// age is how many seconds ago the session began.
+// age returns the age of the session in seconds.
 func (c *session) age() int64 { return (c.srv.loop.TurnWall - c.created) / 1000 }
 
-// typeName is the session's class as CLIENT LIST TYPE and KILL TYPE name it.
+// typeName returns the client type as named by CLIENT LIST TYPE and CLIENT KILL TYPE.
 func (c *session) typeName() string {
 	switch c.class {
 	case classReplica:
@@ -131,7 +131,7 @@ func (c *session) typeName() string {
 	return "normal"
 }
 
-// flagLetters are CLIENT LIST's flags, in Redis's order.
+// flagLetters returns the flags field of CLIENT LIST, in the same order as Redis.
 func (c *session) flagLetters() string {
 	var b []byte
 	add := func(on bool, letter byte) {
@@ -149,11 +149,11 @@ func (c *session) flagLetters() string {
 	add(c.tracks.Broken, 'R')
 	add(c.tracks.BCast, 'B')
 	add(c.watchDirty, 'd')
-	add(c.leaves != goesOn, 'c')
-	add(c.doomed != goesOn, 'A')
+	add(c.closeAfterReply != notClosing, 'c')
+	add(c.closeASAP != notClosing, 'A')
 	add(c.conn != nil && c.conn.Unix(), 'U')
 	add(c.cluster.ReadsReplica, 'r')
-	add(c.said.NoEvict, 'e')
+	add(c.attrs.NoEvict, 'e')
 	add(c.ctx.NoTouch, 'T')
 	if len(b) == 0 {
 		return "N"
@@ -161,7 +161,7 @@ func (c *session) flagLetters() string {
 	return string(b)
 }
 
-// describe appends the session's line of CLIENT LIST, without its newline.
+// describe appends the session's CLIENT LIST line, without a newline.
 func (c *session) describe(b []byte) []byte {
 	events := "r"
 	if c.wantWrite {
@@ -185,25 +185,25 @@ func (c *session) describe(b []byte) []byte {
 		fd = c.conn.FD()
 	}
 	qbuf, qfree := len(c.in), cap(c.in)-len(c.in)
-	if c.lent > 0 {
-		qbuf, qfree = c.lent, readSize-c.lent
+	if c.sharedBytes > 0 {
+		qbuf, qfree = c.sharedBytes, readSize-c.sharedBytes
 	}
-	behind := 0 // in the history that all replicas share
+	replPending := 0 // unsent bytes in the shared replication backlog
 	if c.replica != nil {
-		behind = int(c.replica.Pending())
+		replPending = int(c.replica.Pending())
 	}
 	first := min(c.pendingBytes(), replies.BufferMax)
-	more := c.pendingBytes() - first + behind
+	overflow := c.pendingBytes() - first + replPending
 	now := c.srv.loop.TurnWall
 	b = fmt.Appendf(b, "id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d"+
 		" multi=%d watch=%d qbuf=%d qbuf-free=%d argv-mem=%d multi-mem=%d rbs=%d rbp=%d obl=%d oll=%d omem=%d tot-mem=%d"+
 		" events=%s cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s",
-		c.id, c.addr(), c.localAddr(), fd, c.said.Name, c.age(), (now-c.lastActive)/1000, c.flagLetters(),
+		c.id, c.addr(), c.localAddr(), fd, c.attrs.Name, c.age(), (now-c.lastActive)/1000, c.flagLetters(),
 		c.ctx.DBIndex, c.subs.Of(frontend.Channels), c.subs.Of(frontend.Patterns), c.subs.Of(frontend.Shards),
 		multi, len(c.watches), qbuf, qfree, c.argumentMemory(), c.multi.memory(), c.fit.Size, c.fit.Peak,
-		first, (more+replies.BufferMax-1)/replies.BufferMax, more, c.memory()+behind,
-		events, cmd, user, c.tracks.Redir(), proto, c.said.LibName, c.said.LibVer)
-	if c.said.Redirect {
+		first, (overflow+replies.BufferMax-1)/replies.BufferMax, overflow, c.memory()+replPending,
+		events, cmd, user, c.tracks.Redir(), proto, c.attrs.LibName, c.attrs.LibVer)
+	if c.attrs.Redirect {
 		b = append(b, " capa=r"...)
 	}
 	return b
@@ -219,10 +219,10 @@ func (c *session) localAddr() string {
 	return c.conn.LocalAddr()
 }
 
-// sessionSize is roughly the memory of a session without its buffers, in bytes.
+// sessionSize is the approximate size of a session in bytes, excluding buffers.
 const sessionSize = 1024
 
-// Roughly the memory of each thing that a session can have many of, without the bytes of keys and
+// Approximate overhead in bytes per queued command, watched key and subscription, excluding keys and
 // names.
 const (
 	queuedSize       = 64
@@ -230,16 +230,16 @@ const (
 	subscriptionSize = 128
 )
 
-// memory is about what the session holds, in bytes.
+// memory estimates the session's memory usage in bytes.
 func (c *session) memory() int {
-	n := sessionSize + cap(c.in) + c.full.room + cap(c.out.Buf) + c.parser.Held() + c.multi.memory()
+	n := sessionSize + cap(c.in) + c.full.capacity + cap(c.out.Buf) + c.parser.Held() + c.multi.memory()
 	if c.blocked != nil {
 		n += argumentBytes(c.blocked.args)
 	}
 	return n + len(c.watches)*watchSize + c.watchedBytes + c.subs.Count()*subscriptionSize + c.subs.Bytes()
 }
 
-// argumentMemory is what the arguments of the command take that runs or waits, in bytes.
+// argumentMemory returns the size in bytes of the running or blocked command's arguments.
 func (c *session) argumentMemory() int {
 	switch {
 	case c.blocked != nil:
@@ -264,7 +264,7 @@ func (s *Server) cmdClientUnblock(ctx *command.Ctx) error {
 		return err
 	}
 	target := s.sessions.Get(uint64(id))
-	if target == nil || !target.waits() || target.blocked.timedOut == nil {
+	if target == nil || !target.awaitsReply() || target.blocked.timedOut == nil {
 		ctx.Out.Int(0)
 		return nil
 	}

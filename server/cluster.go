@@ -13,9 +13,9 @@ import (
 	"github.com/vedette-ha/vedette/server/script"
 )
 
-// The server's part in a cluster: what is asked of package node for each command, and what sessions notice.
+// This file connects sessions and command dispatch to package node, which implements Redis Cluster.
 
-// openCluster makes this server a node of a cluster, if cluster-enabled says so.
+// openCluster initializes the cluster node if cluster-enabled is set.
 func (s *Server) openCluster() error {
 	if !s.cfg.ClusterEnabled {
 		return nil
@@ -24,7 +24,7 @@ func (s *Server) openCluster() error {
 	return s.cluster.Open()
 }
 
-// startCluster begins what only makes sense with the data set there.
+// startCluster starts the cluster node once the dataset is loaded.
 func (s *Server) startCluster() error {
 	if s.cluster == nil {
 		return nil
@@ -36,21 +36,22 @@ func (s *Server) startCluster() error {
 	return nil
 }
 
-// clusterTurn is the cluster's part of a turn.
-func (s *Server) clusterTurn() {
+// stepCluster does the cluster node's work for one event-loop iteration.
+func (s *Server) stepCluster() {
 	if s.cluster != nil {
 		s.cluster.EndTurn()
 	}
 }
 
-// hearSlots handles the message of a PING of our master, or of a file.
-func (s *Server) hearSlots(message string) {
+// handleSlotMessage passes the cluster node a slot message, which is carried by a PING in the
+// replication stream or in a data file.
+func (s *Server) handleSlotMessage(message string) {
 	if s.cluster != nil {
 		s.cluster.Hear(message)
 	}
 }
 
-// masterNode returns the node ID of our master, empty if there is none. It must not be called on the loop.
+// masterNode returns the node ID of this node's master, or "". It must not be called on the event loop.
 func (s *Server) masterNode() string {
 	id := ""
 	if err := s.loop.Do(func() error {
@@ -64,7 +65,7 @@ func (s *Server) masterNode() string {
 	return id
 }
 
-// infoCluster is the section of INFO.
+// infoCluster appends the Cluster section of INFO.
 func (s *Server) infoCluster(b []byte) []byte {
 	b = info.Append(b, "cluster_enabled", bit.Of(s.cluster != nil))
 	if s.cluster != nil {
@@ -73,7 +74,7 @@ func (s *Server) infoCluster(b []byte) []byte {
 	return b
 }
 
-// mode is what INFO and HELLO call this server.
+// mode returns the server mode reported by INFO and HELLO.
 func (s *Server) mode() string {
 	if s.cluster != nil {
 		return "cluster"
@@ -81,7 +82,7 @@ func (s *Server) mode() string {
 	return "standalone"
 }
 
-// notInCluster refuses a command that cluster mode does not have.
+// notInCluster returns run or, in cluster mode, a handler that fails with text.
 func (s *Server) notInCluster(text string, run func(*command.Ctx) error) func(*command.Ctx) error {
 	if !s.cfg.ClusterEnabled {
 		return run
@@ -89,16 +90,17 @@ func (s *Server) notInCluster(text string, run func(*command.Ctx) error) func(*c
 	return func(*command.Ctx) error { return resp.NewError(text) }
 }
 
-// oneDatabase refuses a database that is not the only one.
-func (s *Server) oneDatabase(index []byte) error {
+// checkClusterDB rejects any database other than 0 in cluster mode.
+func (s *Server) checkClusterDB(index []byte) error {
 	if n, ok := resp.ParseInt(index); s.cluster != nil && ok && n == int64(int32(n)) && n != 0 {
 		return resp.Errorf("ERR SELECT is not allowed in cluster mode")
 	}
 	return nil
 }
 
-// slotsOf looks at what is about to run.
-func (c *session) slotsOf(cmd *command.Command, args [][]byte) *node.Request {
+// routingRequest collects the keys and flags needed to route a command or, for EXEC, the whole
+// transaction.
+func (c *session) routingRequest(cmd *command.Command, args [][]byte) *node.Request {
 	q := &node.Request{
 		Writes:   c.effectiveFlags(cmd)&command.Write != 0,
 		Asks:     c.cluster.Asking || cmd.Has(command.Asking),
@@ -115,31 +117,32 @@ func (c *session) slotsOf(cmd *command.Command, args [][]byte) *node.Request {
 	return q
 }
 
-// redirect is why a command may not run that Node.Serves is not sure of; nil if it may.
+// redirect is the slow path of cluster routing, used when Node.Serves returns false. It returns a
+// redirection or other error, or nil if the command may run here.
 func (s *Server) redirect(c *session, cmd *command.Command, args [][]byte) error {
-	if c.class == classMaster || c.again != nil {
+	if c.class == classMaster || c.retrying != nil {
 		return nil
 	}
-	return s.cluster.Refusal(c, c.slotsOf(cmd, args))
+	return s.cluster.Refusal(c, c.routingRequest(cmd, args))
 }
 
-// refusalOfSlotInScript is why a script may not call a command, as far as slots go. One that
-// begins with #! must stay in one slot, unless it says otherwise.
-func (s *Server) refusalOfSlotInScript(cmd *command.Command, args [][]byte) error {
+// checkScriptSlots applies cluster routing to a command called by a script. A script with a shebang
+// must stay in one slot unless it declares allow-cross-slot-keys.
+func (s *Server) checkScriptSlots(cmd *command.Command, args [][]byte) error {
 	run := &s.scripts.run
 	if !s.cluster.Serves(cmd, args) {
-		if err := node.InScript(s.redirect(run.by, cmd, args)); err != nil {
+		if err := node.InScript(s.redirect(run.client, cmd, args)); err != nil {
 			return err
 		}
 	}
-	if run.by.class == classMaster || run.flags&(script.Undeclared|script.AllowCrossSlotKeys) != 0 {
+	if run.client.class == classMaster || run.flags&(script.Undeclared|script.AllowCrossSlotKeys) != 0 {
 		return nil
 	}
-	words := cmd.InSlots(nil, args)
-	if len(words) == 0 {
+	keys := cmd.InSlots(nil, args)
+	if len(keys) == 0 {
 		return nil
 	}
-	number := slot.Of(words[0])
+	number := slot.Of(keys[0])
 	if run.slot >= 0 && run.slot != number {
 		return resp.Errorf("ERR Script attempted to access keys that do not hash to the same slot")
 	}
@@ -147,8 +150,8 @@ func (s *Server) refusalOfSlotInScript(cmd *command.Command, args [][]byte) erro
 	return nil
 }
 
-// redirectWaiting ends the waits of clients for keys whose slots have left. It is called when
-// slots leave, and once a second.
+// redirectWaiting redirects clients that are blocked on keys in slots this node no longer serves. It
+// runs when slots are lost, and once a second.
 func (s *Server) redirectWaiting() {
 	if s.blockedCount == 0 {
 		return
@@ -158,41 +161,42 @@ func (s *Server) redirectWaiting() {
 		if b == nil || b.wait == nil || s.cluster.Serves(b.cmd, b.args) {
 			return
 		}
-		if err := s.cluster.RefusalOfWait(c, c.slotsOf(b.cmd, b.args)); err != nil {
+		if err := s.cluster.RefusalOfWait(c, c.routingRequest(b.cmd, b.args)); err != nil {
 			c.failWait(err)
 		}
 	})
 }
 
-// waitForSlot leaves a command for when the slot that it needs has changed hands.
+// waitForSlot postpones the current command until the ownership transfer of its slot completes.
 func (c *session) waitForSlot() {
 	waiting := &c.srv.paused.forSlots
 	c.block(&blocked{kind: blockedPaused, onCancel: func() { waiting.Delete(c) }})
 	waiting.Set(c, struct{}{})
 }
 
-// receives reports whether the session is the source of a move of slots to here.
-func (c *session) receives() bool { return c.cluster.Receives != nil }
+// isMigrationSource reports whether the session carries an incoming slot migration.
+func (c *session) isMigrationSource() bool { return c.cluster.Receives != nil }
 
-// receivesOwn reports whether a command changes a value of an own type that comes with a move: what
-// clients may do with modules does not matter then.
-func (c *session) receivesOwn(cmd *command.Command) bool {
-	return c.receives() && cmd == c.srv.scripts.apply
+// importsCustomValue reports whether cmd is a MODULE APPLY sent by a slot migration. Such commands are
+// exempt from enable-module-command.
+func (c *session) importsCustomValue(cmd *command.Command) bool {
+	return c.isMigrationSource() && cmd == c.srv.scripts.apply
 }
 
-// moveSlice is how many bytes of a move are executed at once, unless a command has more: to add that
-// much to a large collection takes about half a millisecond.
-const moveSlice = 16 << 10
+// migrationChunkSize is the number of migration bytes executed at a time, unless a single command is
+// larger. Adding that much to a large collection takes about 0.5 ms.
+const migrationChunkSize = 16 << 10
 
-// readMove reads and executes one slice of a move, and more of them if turns take long anyway.
-func (s *Server) readMove(c *session) {
-	more := s.loop.Within(pace.Slice(s.lastTurn))
+// readMigration reads and executes one chunk of a slot migration, or several if event-loop iterations
+// are already slow.
+func (s *Server) readMigration(c *session) {
+	more := s.loop.Within(pace.Slice(s.lastIteration))
 	for s.readFrom(c) && !c.closed && !c.isBlocked() && more() {
 	}
 }
 
-// endReceiving tells the node of a session that has ended.
-func (c *session) endReceiving() {
+// endMigrationImport notifies the cluster node if the closed session was a migration source.
+func (c *session) endMigrationImport() {
 	if r := c.cluster.Receives; r != nil {
 		c.cluster.Receives = nil
 		c.srv.cluster.SourceLeft(r)

@@ -16,16 +16,16 @@ import (
 	"github.com/vedette-ha/vedette/server/persist"
 )
 
-// nodeHost is the server as its node of a cluster sees it: node.Host.
+// nodeHost adapts the server to node.Host.
 type nodeHost struct{ s *Server }
 
 func (h nodeHost) Greet(ctx context.Context, nc net.Conn) (net.Conn, error) {
-	return h.s.greet(ctx, nc)
+	return h.s.tlsHandshake(ctx, nc)
 }
 
-func (h nodeHost) Dialer(tls bool) tlsconfig.Dial { return h.s.dialerFor(tls, h.s.dialsMaster) }
+func (h nodeHost) Dialer(tls bool) tlsconfig.Dial { return h.s.dialerFor(tls, h.s.dialFromSource) }
 
-func (h nodeHost) Replicate() { h.s.actReplication() }
+func (h nodeHost) Replicate() { h.s.applyReplActions() }
 
 func (h nodeHost) Tell(command ...[]byte) {
 	h.s.Effect(0, command...)
@@ -38,7 +38,7 @@ func (h nodeHost) Definitions() []persist.Aux {
 	return append(h.s.code.Definitions(), h.s.indexes.Definitions()...)
 }
 
-func (h nodeHost) HearsSentinels() bool { return h.s.noLoss.hearsSentinels() }
+func (h nodeHost) HearsSentinels() bool { return h.s.noLoss.hasSentinelContact() }
 
 func (h nodeHost) Delete(keys [][]byte) {
 	h.s.effects.enter()
@@ -49,7 +49,7 @@ func (h nodeHost) Delete(keys [][]byte) {
 
 func (h nodeHost) DeleteAll() { h.s.deleteAll(true) }
 
-func (h nodeHost) Snapshot(slots []int, w io.Writer) (ended <-chan error, giveUp func(), err error) {
+func (h nodeHost) Snapshot(slots []int, w io.Writer) (ended <-chan error, cancel func(), err error) {
 	s := h.s
 	if s.snap.saving() || s.loading != nil {
 		return nil, nil, keyspace.ErrSnapshotOpen
@@ -58,13 +58,13 @@ func (h nodeHost) Snapshot(slots []int, w io.Writer) (ended <-chan error, giveUp
 	if err != nil {
 		return nil, nil, err
 	}
-	j.walk.KeepSlots(slots)
-	j.functions, j.indexes, j.sizes = nil, nil, nil // they are each node's own
-	j.moves, j.moved = w, make(chan error, 1)
+	j.scan.KeepSlots(slots)
+	j.functions, j.indexes, j.sizes = nil, nil, nil // per-node state is not part of a slot snapshot
+	j.migrationOut, j.migrationDone = w, make(chan error, 1)
 	j.seal()
-	return j.moved, func() {
+	return j.migrationDone, func() {
 		if s.snap.job == j {
-			j.giveUp()
+			j.cancel()
 		}
 	}, nil
 }
@@ -101,26 +101,26 @@ func (h nodeHost) Left(elsewhere func(name string) bool) {
 			c.updateClass()
 		}
 	}
-	var who []*session
+	var watchers []*session
 	for key, watching := range s.watched[0] {
 		if elsewhere(key) {
 			for c := range watching.All() {
-				who = append(who, c)
+				watchers = append(watchers, c)
 			}
 		}
 	}
-	for _, c := range who {
-		c.spoil()
+	for _, c := range watchers {
+		c.markWatchDirty()
 	}
 }
 
-// A session is a node.Client.
+// The following methods implement node.Client.
 
 func (c *session) InCluster() *node.ClientState { return &c.cluster }
-func (c *session) Name() string                 { return c.said.Name }
+func (c *session) Name() string                 { return c.attrs.Name }
 func (c *session) InExec() bool                 { return c.inExec }
-func (c *session) HangUp()                      { c.close(byItself) }
-func (c *session) AwaitCopies()                 { c.touched = c.touched || c.srv.noLoss.leads }
+func (c *session) HangUp()                      { c.close(closePeerHangup) }
+func (c *session) AwaitCopies()                 { c.accessedKeys = c.accessedKeys || c.srv.noLoss.isMaster }
 
 func (c *session) CameByTLS() bool {
 	tls := c.srv.cfg.TLSPort
@@ -130,7 +130,7 @@ func (c *session) CameByTLS() bool {
 func (c *session) AwaitDisk(timeout time.Duration) error {
 	s := c.srv
 	if !s.aof.Complete() || !s.aof.Flushes() {
-		c.out.Status("OK") // the user does without
+		c.out.Status("OK") // no AOF fsync to wait for
 		return nil
 	}
 	w := &waiter{c: c, offset: c.written.At, aof: true, local: 1}

@@ -9,11 +9,11 @@ import (
 	"github.com/vedette-ha/vedette/server/slow"
 )
 
-// account counts a command that has been answered with replyBytes bytes.
+// account records a completed command in the statistics, slow log, latency monitor and hot-key tracker.
 func (s *Server) account(c *session, cmd *command.Command, args [][]byte, took time.Duration, replyBytes int) {
 	s.stats.commands++
-	if c.sentinel || c.class == classReplica || strings.HasPrefix(c.said.Name, frontend.SentinelName) {
-		s.stats.upkeep++
+	if c.sentinel || c.class == classReplica || strings.HasPrefix(c.attrs.Name, frontend.SentinelName) {
+		s.stats.internalCommands++
 	}
 	c.calls++
 	cmd.Stats.Record(took, s.cfg.LatencyTracking)
@@ -33,10 +33,10 @@ func (s *Server) account(c *session, cmd *command.Command, args [][]byte, took t
 }
 
 func (s *Server) logEntry(c *session, cmd *command.Command, args [][]byte, took time.Duration) slow.Entry {
-	return slow.Entry{At: s.loop.TurnWall / 1000, Took: took, Args: s.shown(cmd, args), Addr: c.addr(), Name: c.said.Name}
+	return slow.Entry{At: s.loop.TurnWall / 1000, Took: took, Args: s.redactArgs(cmd, args), Addr: c.addr(), Name: c.attrs.Name}
 }
 
-// requestBytes is the size of a command in RESP, with each length counted as one digit.
+// requestBytes estimates the RESP size of a command, counting each length prefix as one digit.
 func requestBytes(args [][]byte) int64 {
 	n := len("*1\r\n") + len(args)*len("$1\r\n\r\n")
 	for _, arg := range args {

@@ -49,7 +49,7 @@ func (s *Server) cmdConfigSet(ctx *command.Ctx) error {
 	}
 	s.applyConfig()
 	if idle := s.cfg.Idle(names...); len(idle) > 0 {
-		s.log.Warn().Strs("directives", idle).Msg("CONFIG SET: accepted, but without effect in Vedette")
+		s.log.Warn().Strs("directives", idle).Msg("CONFIG SET: accepted, but has no effect in Vedette")
 	}
 	ctx.Out.Status("OK")
 	return nil
@@ -61,7 +61,7 @@ func (s *Server) cmdConfigRewrite(ctx *command.Ctx) error {
 		return resp.Errorf("ERR The server is running without a config file")
 	}
 	if err := s.cfg.Rewrite(); err != nil {
-		s.log.Warn().Msgf("CONFIG REWRITE failed: %s. %s stays as it is, and a restart follows it", err, s.cfg.File())
+		s.log.Warn().Msgf("CONFIG REWRITE failed: %s. %s is unchanged, so a restart will use the old settings", err, s.cfg.File())
 		return resp.Errorf("ERR Rewriting config file: %s (%s)", err, s.cfg.File())
 	}
 	s.log.Info().Msg("CONFIG REWRITE executed with success.")
@@ -89,11 +89,11 @@ func cmdConfigHelp(ctx *command.Ctx) error {
 		"GET <pattern>",
 		"    Show the directives whose names match <pattern>, and their values.",
 		"SET <directive> <value>",
-		"    Change a directive while the server runs.",
+		"    Change a directive at runtime.",
 		"RESETSTAT",
-		"    Start the counters of INFO at zero.",
+		"    Reset the statistics reported by INFO.",
 		"REWRITE",
-		"    Write the directives in force to the file the server started from.",
+		"    Write the current configuration to the configuration file.",
 	)
 	return nil
 }

@@ -37,7 +37,7 @@ func cmdPing(ctx *command.Ctx) error {
 	}
 	if len(ctx.Args) == 2 {
 		if c := sessionOf(ctx); c.class == classMaster || c.srv.replaying {
-			c.srv.hearSlots(string(ctx.Args[1]))
+			c.srv.handleSlotMessage(string(ctx.Args[1]))
 		}
 		ctx.Out.Bulk(ctx.Args[1])
 		return nil
@@ -59,7 +59,7 @@ func cmdAuth(ctx *command.Ctx) error {
 	if err != nil {
 		return err
 	}
-	if err := c.login(ctx.Args[0], user, pass); err != nil {
+	if err := c.authenticate(ctx.Args[0], user, pass); err != nil {
 		return err
 	}
 	ctx.Out.Status("OK")
@@ -74,15 +74,15 @@ func cmdHello(ctx *command.Ctx) error {
 		return err
 	}
 	if h.User != nil {
-		if err := c.login(ctx.Args[0], h.User, h.Pass); err != nil {
+		if err := c.authenticate(ctx.Args[0], h.User, h.Pass); err != nil {
 			return err
 		}
 	}
-	if !c.mayAct() {
+	if !c.authSatisfied() {
 		return resp.ErrHelloNoAuth
 	}
 	if h.Name != nil {
-		c.said.Name = string(h.Name)
+		c.attrs.Name = string(h.Name)
 	}
 	if h.Proto != 0 {
 		ctx.Out.RESP3 = h.Proto == 3
@@ -125,7 +125,7 @@ func (c *session) writeHello() {
 
 // SELECT index
 func cmdSelect(ctx *command.Ctx) error {
-	if err := sessionOf(ctx).srv.oneDatabase(ctx.Args[1]); err != nil {
+	if err := sessionOf(ctx).srv.checkClusterDB(ctx.Args[1]); err != nil {
 		return err
 	}
 	db, err := ctx.Database(ctx.Args[1])
@@ -144,7 +144,7 @@ func (c *session) selectDB(i int) {
 
 // QUIT
 func cmdQuit(ctx *command.Ctx) error {
-	sessionOf(ctx).closeAfter(byQuit)
+	sessionOf(ctx).closeAfter(closeQuit)
 	ctx.Out.Status("OK")
 	return nil
 }
@@ -159,15 +159,15 @@ func cmdReset(ctx *command.Ctx) error {
 	s.discard(c)
 	s.unsubscribeAll(c)
 	s.setTracking(c, tracking.Mode{})
-	s.forgetMonitor(c)
+	s.removeMonitor(c)
 	c.selectDB(0)
-	c.said.Reset()
+	c.attrs.Reset()
 	c.ctx.NoTouch = false
 	c.cluster.Asking, c.cluster.ReadsReplica = false, false
 	c.fanout = fanoutState{}
 	ctx.Out.RESP3 = false
-	c.startOver()
-	s.enter(c)
+	c.resetAuth()
+	s.trackUnauthenticated(c)
 	ctx.Out.Status("RESET")
 	return nil
 }

@@ -7,19 +7,19 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 )
 
-// A panic in a read-only command fails that command only: it cannot have left data half changed.
-// See docs/decisions/0018-a-fault-costs-one-call.md.
+// A panic in a read-only command fails only that command, because it cannot have left data partially
+// modified. See docs/decisions/0018-a-fault-costs-one-call.md.
 
 var errPanicked = resp.Errorf("ERR internal error: the command failed, see the log file")
 
-// containable reports whether the server survives a panic in cmd. Scripts and modules are excluded:
-// they contain their own faults, and each command that they call is judged separately.
+// containable reports whether a panic in cmd can be recovered. Scripts and modules are excluded: they
+// recover their own panics, and each command they call is checked separately.
 func containable(cmd *command.Command) bool {
 	return cmd.Has(command.ReadOnly) && !cmd.Script && cmd.Added == nil
 }
 
-// contain runs a part of cmd on the loop. If cmd is containable, a panic becomes an error, and the
-// partial reply is discarded.
+// contain calls run on the event loop on behalf of cmd. If cmd is containable, a panic becomes an error
+// and the partial reply is discarded.
 func (c *session) contain(cmd *command.Command, run func(*command.Ctx) error) (err error) {
 	if !containable(cmd) {
 		return run(&c.ctx)
@@ -44,8 +44,9 @@ func (s *Server) reportPanic(cmd *command.Command, cause any, stack []byte) erro
 	return errPanicked
 }
 
-// containAside runs background work of cmd, and returns the cause and stack of a contained panic.
-func containAside(cmd *command.Command, work func()) (cause any, stack []byte) {
+// containBackground runs background work for cmd. If it recovers a panic, it returns the panic value
+// and stack.
+func containBackground(cmd *command.Command, work func()) (cause any, stack []byte) {
 	if containable(cmd) {
 		defer func() {
 			if cause = recover(); cause != nil {

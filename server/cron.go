@@ -8,7 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// startCron begins the periodic work.
+// startCron schedules the periodic tasks.
 func (s *Server) startCron() {
 	s.loop.Every(s.cronPeriod, s.cron)
 	s.loop.Every(func() time.Duration { return time.Second }, s.everySecond)
@@ -20,14 +20,15 @@ func (s *Server) cronPeriod() time.Duration {
 }
 
 const (
-	// maintenanceBudget is what one cron may spend on resizing tables, on compaction,
-	// and on looking through a writable replica's own expiries: invisible to a client, and an idle server still finishes.
+	// maintenanceBudget limits the time one cron run spends on table resizing and compaction, and on a
+	// writable replica's local expiries. It is too short for clients to notice, but lets an idle server
+	// finish the work.
 	maintenanceBudget = time.Millisecond
-	// cronSessions is the fraction of sessions one cron looks at, at least some.
-	cronSessions    = 10
-	cronSessionsMin = 5
-	// expireSharePercent is the share of the time that the expire cycle may take, at
-	// effort 1; each step of effort adds two.
+	// Each cron run checks 1/cronSessionsDivisor of the sessions, and at least minCronSessions.
+	cronSessionsDivisor = 10
+	minCronSessions     = 5
+	// expireSharePercent is the percentage of time the expire cycle may use at active-expire-effort 1.
+	// Each further level adds 2.
 	expireSharePercent = 25
 )
 
@@ -39,12 +40,12 @@ func (s *Server) cron() {
 	s.expireCycle()
 	s.space.Maintain(s.loop.Within(maintenanceBudget))
 	s.sessionsCron()
-	s.limitCaches()
+	s.limitTrackingTable()
 	s.sampleRates()
 	s.saveCron()
-	s.rememberAppended(false)
+	s.updateAOFMarker(false)
 	s.aof.Cron()
-	s.tellLoading()
+	s.logLoadProgress()
 	s.collector.Tune(s.footprint(), s.cfg.MaxMemory)
 	s.flushEffects()
 }
@@ -57,22 +58,22 @@ func (s *Server) everySecond() {
 	s.spareOut.Trim()
 	s.collector.TidyWhenQuiet(s.stats.commands)
 	s.refreshSecrets()
-	s.dismissStrangers()
-	s.lookForRoom()
+	s.enforceAuthTimeout()
+	s.pollDiskSpace()
 	s.flushEffects()
 }
 
-// sampleRates feeds the instantaneous figures of INFO.
+// sampleRates samples the counters behind the instantaneous_* fields of INFO.
 func (s *Server) sampleRates() {
 	now, t := s.loop.TurnWall, &s.stats
 	t.ops.sample(now, t.commands)
-	t.clientOps.sample(now, t.commands-t.upkeep)
+	t.clientOps.sample(now, t.commands-t.internalCommands)
 	t.in.sample(now, t.netIn)
 	t.out.sample(now, t.netOut)
 	t.replIn.sample(now, t.netReplIn)
 	t.replOut.sample(now, t.netReplOut)
-	t.turnRate.sample(now, t.turns)
-	t.turnTimeRate.sample(now, uint64(t.turnTime.Microseconds()))
+	t.iterationRate.sample(now, t.iterations)
+	t.loopTimeRate.sample(now, uint64(t.loopTime.Microseconds()))
 	loads := s.loop.Poller.Loads()
 	if len(loads) != len(t.threadRates) {
 		t.threadRates = make([]rate, len(loads))
@@ -82,38 +83,38 @@ func (s *Server) sampleRates() {
 	}
 }
 
-// sessionsCron applies timeout and the soft output limits to a part of the
-// sessions, so that all have had their turn after about a second.
+// sessionsCron enforces the idle timeout and soft output limits on a subset of the sessions, covering
+// all of them in about a second.
 func (s *Server) sessionsCron() {
-	n := min(max(s.sessions.Len()/cronSessions, cronSessionsMin), s.sessions.Len())
+	n := min(max(s.sessions.Len()/cronSessionsDivisor, minCronSessions), s.sessions.Len())
 	for range n {
 		if s.sessions.Len() == 0 {
 			return
 		}
 		var c *session
-		s.cronAt, c = s.sessions.After(s.cronAt)
-		if !s.idleTooLong(c) {
+		s.cronCursor, c = s.sessions.After(s.cronCursor)
+		if !s.closeIfIdle(c) {
 			c.checkOutputLimit()
 			s.fitReplyBuffer(c)
-			s.recent.note(c, s.loop.TurnWall)
+			s.recent.record(c, s.loop.TurnWall)
 		}
 	}
 }
 
-// idleTooLong closes a session that timeout says has been silent too long.
-func (s *Server) idleTooLong(c *session) bool {
+// closeIfIdle closes c if it has exceeded the idle timeout, and reports whether it did.
+func (s *Server) closeIfIdle(c *session) bool {
 	limit := int64(s.cfg.Timeout) * 1000
 	if limit == 0 || c.class != classNormal || c.monitor || c.isBlocked() || s.loop.TurnWall-c.lastActive <= limit {
 		return false
 	}
-	c.close(byTimeout)
+	c.close(closeIdle)
 	return true
 }
 
-// expireCycle deletes keys that have expired, where that is ours to do.
+// expireCycle runs active expiration, if the server's role and state allow it.
 func (s *Server) expireCycle() {
-	if s.activeExpire && len(s.own) > 0 && s.loading == nil && s.paused.kind(s.loop.TurnWall) == frontend.PauseNone {
-		s.expireOwn(s.loop.Within(maintenanceBudget))
+	if s.activeExpire && len(s.localExpires) > 0 && s.loading == nil && s.paused.kind(s.loop.TurnWall) == frontend.PauseNone {
+		s.expireLocal(s.loop.Within(maintenanceBudget))
 	}
 	if !s.activeExpire || s.space.ExpirePolicy() != keyspace.ExpireDelete {
 		return
@@ -125,7 +126,7 @@ func (s *Server) expireCycle() {
 	s.expireFields(more)
 	took := s.loop.Mono() - start
 	s.stats.expireCycleUsec += uint64(took.Microseconds())
-	s.noteLatency("expire-cycle", took)
+	s.recordLatency("expire-cycle", took)
 	if r.TimeUp {
 		s.stats.expireCapReached++
 	}
@@ -137,31 +138,32 @@ func (s *Server) expireCycle() {
 }
 
 const (
-	// fieldSample is how many hashes with fields that expire are looked at in one go,
-	// fieldLooks at how many fields of one of them.
-	fieldSample = 20
-	fieldLooks  = 1000
-	// fieldStale is the percentage of hashes with expired fields that is tolerated.
-	fieldStale = 10
+	// fieldSampleSize is the number of hashes with field TTLs sampled per round. fieldScanLimit is the
+	// number of fields examined per hash.
+	fieldSampleSize = 20
+	fieldScanLimit  = 1000
+	// fieldStalePercent is the tolerated percentage of hashes with expired fields.
+	fieldStalePercent = 10
 )
 
-// expireFields deletes fields of hashes that have expired: in each database some
-// hashes are looked at, again as long as many of them have such fields.
+// expireFields actively expires hash fields. It keeps sampling each database while more than
+// fieldStalePercent of the sampled hashes are stale.
 func (s *Server) expireFields(more func() bool) {
 	for i := range s.space.Databases() {
 		db := s.space.DB(i)
 		for db.Perishing() > 0 {
 			listed := db.Perishing()
-			due, looked := db.Perished(nil, fieldSample)
-			stale := len(due) + listed - db.Perishing() // those that are forgotten hide due ones, too
+			due, sampled := db.Perished(nil, fieldSampleSize)
+			// Obsolete entries that were just dropped also count, because they dilute the sample.
+			stale := len(due) + listed - db.Perishing()
 			for _, key := range due {
-				command.ReapHash(s, db, key, s.space.Now(), fieldLooks)
+				command.ReapHash(s, db, key, s.space.Now(), fieldScanLimit)
 				s.flushEffects()
 				if !more() {
 					return
 				}
 			}
-			if stale*100 <= looked*fieldStale || !more() {
+			if stale*100 <= sampled*fieldStalePercent || !more() {
 				break
 			}
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/vedette-ha/vedette/server/indexes"
 )
 
-// dataCommands are those that work on whole databases.
+// dataCommands returns TIME and the commands that operate on whole databases.
 func (s *Server) dataCommands() []command.Row {
 	return []command.Row{
 		{Name: "FLUSHDB", Run: s.cmdFlushDB},
@@ -19,7 +19,7 @@ func (s *Server) dataCommands() []command.Row {
 	}
 }
 
-// flushMode reads ASYNC or SYNC.
+// flushMode parses the ASYNC or SYNC option.
 func flushMode(ctx *command.Ctx) (async bool, err error) {
 	switch {
 	case len(ctx.Args) == 1:
@@ -43,7 +43,7 @@ func (s *Server) cmdFlushDB(ctx *command.Ctx) error {
 	ctx.AddDirty(s.space.Flush(ctx.DBIndex, async))
 	s.invalidateAll()
 	s.signalAll(ctx.DBIndex)
-	ctx.Effect(ctx.Args...) // even of an empty database: replicas may hold what expired here
+	ctx.Effect(ctx.Args...) // even if empty: replicas may still have keys that expired here
 	ctx.Out.Status("OK")
 	return nil
 }
@@ -62,7 +62,7 @@ func (s *Server) cmdFlushAll(ctx *command.Ctx) error {
 	return nil
 }
 
-// deleteAll deletes all keys here. Replicas are told by the caller.
+// deleteAll empties all databases. The caller is responsible for propagation.
 func (s *Server) deleteAll(async bool) {
 	for i := range s.space.Databases() {
 		s.touchAll(i, nil)
@@ -103,7 +103,6 @@ func parseInt32(arg []byte) (int64, bool) {
 	return v, ok && v == int64(int32(v))
 }
 
-// swapDB exchanges two databases.
 func (s *Server) swapDB(a, b int) {
 	s.touchAll(a, s.space.DB(b))
 	s.touchAll(b, s.space.DB(a))
@@ -118,7 +117,7 @@ func (s *Server) swapDB(a, b int) {
 
 // TIME
 func (s *Server) cmdTime(ctx *command.Ctx) error {
-	if s.execMicros == 0 { // one for a whole script or transaction
+	if s.execMicros == 0 { // time is frozen during a script or transaction
 		s.execMicros = s.loop.Wall(time.Now()).UnixMicro()
 	}
 	now := time.UnixMicro(s.execMicros)
@@ -128,25 +127,25 @@ func (s *Server) cmdTime(ctx *command.Ctx) error {
 	return nil
 }
 
-// deleteKeys deletes keys without a command, and returns those that existed.
+// deleteKeys deletes keys, propagates a DEL, and returns the keys that existed.
 func (s *Server) deleteKeys(index int, keys [][]byte) [][]byte {
-	words := [][]byte{[]byte("DEL")}
+	argv := [][]byte{[]byte("DEL")}
 	db := s.space.DB(index)
 	for _, key := range keys {
 		if !db.Delete(key) {
 			continue
 		}
-		words = append(words, key)
+		argv = append(argv, key)
 		s.dirty++
 		s.Touch(index, key)
 	}
-	if len(words) > 1 {
-		s.Effect(index, words...)
+	if len(argv) > 1 {
+		s.Effect(index, argv...)
 	}
-	return words[1:]
+	return argv[1:]
 }
 
-// removeKeys is deleteKeys that subscribers hear of, too.
+// removeKeys is like deleteKeys, but also sends keyspace notifications.
 func (s *Server) removeKeys(index int, keys [][]byte) {
 	for _, key := range s.deleteKeys(index, keys) {
 		s.Notify(command.Generic, "del", key, index)

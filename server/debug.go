@@ -8,9 +8,9 @@ import (
 	"github.com/vedette-ha/vedette/server/debugging"
 )
 
-// debugRows are subcommands of DEBUG, like those of package debugging: not in the command table, whose DEBUG has
-// none, and not for production.
-func (s *Server) debugRows() []command.Row {
+// debugCommands returns the DEBUG subcommands that need server state; package debugging has others.
+// They are not in the command table and are not for production use.
+func (s *Server) debugCommands() []command.Row {
 	return []command.Row{
 		{Name: "LOADAOF", Run: s.cmdDebugLoadAOF},
 		{Name: "QUICKLIST-PACKED-THRESHOLD", Run: s.cmdDebugPlainThreshold},
@@ -23,7 +23,7 @@ func (s *Server) debugRows() []command.Row {
 
 // DEBUG subcommand [argument ...]
 func (s *Server) cmdDebug(ctx *command.Ctx) error {
-	for _, r := range slices.Concat(s.debugRows(), debugging.Commands(s.cfg, &s.log), s.node.DebugCommands(), s.debugSwitches(), s.crashRows()) {
+	for _, r := range slices.Concat(s.debugCommands(), debugging.Commands(s.cfg, &s.log), s.node.DebugCommands(), s.debugSwitches(), s.crashCommands()) {
 		if resp.Is(ctx.Args[1], r.Name) {
 			return r.Run(ctx)
 		}

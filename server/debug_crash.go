@@ -10,39 +10,38 @@ import (
 	"github.com/vedette-ha/vedette/server/debugging"
 )
 
-// crashRows are the subcommands of DEBUG that end the process, for those who want to see
-// what happens then.
-func (s *Server) crashRows() []command.Row {
-	crash := func(sig syscall.Signal, why string) func(*command.Ctx) error {
+// crashCommands returns the DEBUG subcommands that crash or restart the process, for failure testing.
+func (s *Server) crashCommands() []command.Row {
+	crash := func(sig syscall.Signal, reason string) func(*command.Ctx) error {
 		return func(ctx *command.Ctx) error {
 			if len(ctx.Args) != 2 {
 				return debugging.Unknown(ctx)
 			}
-			s.log.Error().Msg(why)
+			s.log.Error().Msg(reason)
 			return s.crash(sig)
 		}
 	}
 	return []command.Row{
-		{Name: "SEGFAULT", Run: crash(syscall.SIGSEGV, "Redis "+Version+" crashed by signal: 11, as DEBUG SEGFAULT asked for")},
-		{Name: "ASSERT", Run: crash(syscall.SIGABRT, "=== ASSERTION FAILED === as DEBUG ASSERT asked for")},
-		{Name: "PANIC", Run: crash(syscall.SIGABRT, "Guru Meditation: called by Unit Test, as DEBUG PANIC asked for")},
-		{Name: "OOM", Run: crash(syscall.SIGABRT, "Out Of Memory allocating, as DEBUG OOM asked for")},
+		{Name: "SEGFAULT", Run: crash(syscall.SIGSEGV, "Redis "+Version+" crashed by signal: 11, requested by DEBUG SEGFAULT")},
+		{Name: "ASSERT", Run: crash(syscall.SIGABRT, "=== ASSERTION FAILED === requested by DEBUG ASSERT")},
+		{Name: "PANIC", Run: crash(syscall.SIGABRT, "Guru Meditation: called by Unit Test, requested by DEBUG PANIC")},
+		{Name: "OOM", Run: crash(syscall.SIGABRT, "Out Of Memory allocating, requested by DEBUG OOM")},
 		{Name: "RESTART", Run: s.cmdDebugRestart},
 		{Name: "CRASH-AND-RECOVER", Run: s.cmdDebugRestart},
 	}
 }
 
-// crash ends the process as the signal does, which the runtime answers with the stacks
-// of all goroutines.
+// crash sends sig to this process. The Go runtime dumps all goroutine stacks and exits.
 func (s *Server) crash(sig syscall.Signal) error {
 	if err := syscall.Kill(os.Getpid(), sig); err != nil {
 		return err
 	}
-	select {} // the signal is on its way
+	select {} // wait for the signal
 }
 
-// DEBUG RESTART [milliseconds]: an end with a last save, and a new start
-// DEBUG CRASH-AND-RECOVER [milliseconds]: the same at once, with what the file has
+// DEBUG RESTART | CRASH-AND-RECOVER [milliseconds]
+//
+// Both re-execute the binary. RESTART shuts down gracefully first; CRASH-AND-RECOVER saves nothing.
 func (s *Server) cmdDebugRestart(ctx *command.Ctx) error {
 	delay := int64(0)
 	if len(ctx.Args) >= 3 {
@@ -61,8 +60,8 @@ func (s *Server) cmdDebugRestart(ctx *command.Ctx) error {
 			return resp.Errorf("ERR failed to restart the server. Check server logs.")
 		}
 	}
-	time.Sleep(time.Duration(delay) * time.Millisecond) // nobody is served meanwhile
+	time.Sleep(time.Duration(delay) * time.Millisecond) // blocks the event loop
 	err = syscall.Exec(exe, os.Args, os.Environ())
-	s.log.Error().Err(err).Msg("the server cannot be started again")
+	s.log.Error().Err(err).Msg("Failed to restart the server")
 	return s.crash(syscall.SIGABRT)
 }

@@ -10,8 +10,8 @@ import (
 // DEBUG RELOAD [MERGE] [NOFLUSH] [NOSAVE]
 func (s *Server) cmdDebugReload(ctx *command.Ctx) error {
 	save, flush := true, true
-	// With replicas, what has expired is loaded, too: when it goes they are told.
-	o := loader.Source{Path: s.rdbPath(), KeepExpired: s.isReplica() || s.feeding()}
+	// With replication, load expired keys too, so that their deletion is propagated later.
+	o := loader.Source{Path: s.rdbPath(), KeepExpired: s.isReplica() || s.propagating()}
 	for _, a := range ctx.Args[2:] {
 		switch {
 		case resp.Is(a, "MERGE"):
@@ -51,7 +51,7 @@ func (s *Server) cmdDebugLoadAOF(ctx *command.Ctx) error {
 	s.postponeRewrite()
 	parts, err := s.aof.Present()
 	if err != nil {
-		s.log.Warn().Msgf("The append-only file cannot be loaded: %v", err)
+		s.log.Warn().Msgf("Failed to load the AOF: %v", err)
 		return errLoadAOF
 	}
 	if s.snap.saving() {

@@ -12,22 +12,22 @@ import (
 	"github.com/vedette-ha/vedette/server/replies"
 )
 
-// switches are what DEBUG has switched.
-type switches struct {
+// debugFlags holds the settings changed by DEBUG subcommands.
+type debugFlags struct {
 	cronPaused        bool
 	fixedReplyBuffers bool
-	replyPeakPeriod   int64 // ms; negative: for ever
+	replyPeakPeriod   int64 // ms; negative means the peak is never reset
 	skipChecksums     bool
-	anyInScripts      bool // scripts may call commands that are not for them
+	allowNoScript     bool // scripts may call some noscript commands
 }
 
-// debugOn reads an on or off as DEBUG does: what is no number is 0.
+// debugOn parses a DEBUG boolean. Non-numeric input counts as 0.
 func debugOn(arg []byte) bool {
 	n, ok := resp.ParseInt(arg)
 	return ok && n != 0
 }
 
-// debugSwitch is a subcommand that takes 0 or 1.
+// debugSwitch returns the handler for a subcommand that takes 0 or 1.
 func debugSwitch(set func(on bool)) func(*command.Ctx) error {
 	return func(ctx *command.Ctx) error {
 		if len(ctx.Args) != 3 {
@@ -39,8 +39,8 @@ func debugSwitch(set func(on bool)) func(*command.Ctx) error {
 	}
 }
 
-// debugSwitches are the subcommands that take 0 or 1. Tables grow in place: the last one has
-// nothing to switch.
+// debugSwitches returns the subcommands that take 0 or 1. DICT-RESIZING is a no-op because hash tables
+// grow in place.
 func (s *Server) debugSwitches() []command.Row {
 	return []command.Row{
 		{Name: "SET-ACTIVE-EXPIRE", Run: debugSwitch(func(on bool) { s.activeExpire = on })},
@@ -49,13 +49,13 @@ func (s *Server) debugSwitches() []command.Row {
 			s.debug.skipChecksums = on
 			s.applyConfig()
 		})},
-		{Name: "SET-DISABLE-DENY-SCRIPTS", Run: debugSwitch(func(on bool) { s.debug.anyInScripts = on })},
+		{Name: "SET-DISABLE-DENY-SCRIPTS", Run: debugSwitch(func(on bool) { s.debug.allowNoScript = on })},
 		{Name: "DICT-RESIZING", Run: debugSwitch(func(bool) {})},
 	}
 }
 
-// The sizes, as powers of two, of the sessions that share a line of DEBUG
-// CLIENT-EVICTION.
+// Client eviction groups sessions into power-of-two size buckets. The first bucket holds sizes below
+// 1<<evictionBucketMin bytes.
 const (
 	evictionBucketMin = 15
 	evictionBuckets   = 19
@@ -124,7 +124,7 @@ func (s *Server) cmdDebugReplyBuffer(ctx *command.Ctx) error {
 	return nil
 }
 
-// plainThresholdMax keeps elements well below what the length of a listpack can say.
+// plainThresholdMax keeps elements well below the limit of a listpack's 32-bit length field.
 const plainThresholdMax = 1<<32 - 1<<20
 
 // DEBUG QUICKLIST-PACKED-THRESHOLD size

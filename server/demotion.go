@@ -17,25 +17,26 @@ import (
 // of the failover lasts. Then it gets -REDIRECT if it has sent CLIENT CAPA redirect, and is
 // disconnected otherwise, so that it looks up the master again.
 type demotion struct {
-	holding bool // we became a replica during a pause that has not ended yet
+	holding bool // the server was demoted during a pause that is still active
 
 	requester  uint64 // the session that sent FAILOVER
 	bySentinel bool
 	grace      bool // FAILOVER has ended, and its pause continues until the sentinels publish the new master
 }
 
-// sentinelGraceMs bounds that grace period. Without it, disconnected writers would get our address
-// from the sentinels again.
+// sentinelGraceMs limits how long writes stay paused after FAILOVER while the sentinels publish the new
+// master. Without this grace period, the sentinels would send disconnected writers back here.
 const sentinelGraceMs = 2000
 
-// Results of refusalOfFormerMaster that are not replies.
+// Internal results of checkFormerMaster. They are never sent to clients.
 var (
 	errHoldWrite   = errors.New("held until the failover ends")
 	errStaleWriter = errors.New("writer of a former master")
 )
 
-// refusalOfFormerMaster is why a command must wait, or go to our master.
-func (s *Server) refusalOfFormerMaster(c *session, cmd *command.Command) error {
+// checkFormerMaster returns an error if a command sent to this replica must be postponed or sent to the
+// master.
+func (s *Server) checkFormerMaster(c *session, cmd *command.Command) error {
 	if s.cluster != nil || !s.isReplica() || c.class == classMaster || c.class == classReplica {
 		return nil
 	}
@@ -46,10 +47,10 @@ func (s *Server) refusalOfFormerMaster(c *session, cmd *command.Command) error {
 		c.staleWriter = true
 	}
 	stale := mayWrite && c.staleWriter
-	redirects := c.said.Redirect && (writes || stale || flags&command.ReadOnly != 0 && !c.cluster.ReadsReplica)
+	redirects := c.attrs.Redirect && (writes || stale || flags&command.ReadOnly != 0 && !c.cluster.ReadsReplica)
 	switch {
 	case redirects && s.repl.FailoverState() != replication.NoFailover:
-		return errHoldWrite // the target could still redirect to us
+		return errHoldWrite // the target might still redirect back here
 	case redirects:
 		return s.errRedirect()
 	case stale && s.demotion.holding:
@@ -62,7 +63,7 @@ func (s *Server) refusalOfFormerMaster(c *session, cmd *command.Command) error {
 
 const redirectPrefix = "REDIRECT "
 
-// errRedirect names our master. As in Valkey, an IPv6 address has no brackets.
+// errRedirect returns a -REDIRECT to the master. As in Valkey, IPv6 addresses have no brackets.
 func (s *Server) errRedirect() error {
 	host, port := s.repl.Master()
 	return resp.NewError(redirectPrefix + host + ":" + strconv.Itoa(port))
@@ -72,12 +73,12 @@ func isRedirect(err error) bool { return strings.HasPrefix(err.Error(), redirect
 
 // dropStaleWriter disconnects the session after the replies to its earlier commands.
 func (c *session) dropStaleWriter() {
-	c.closeAfter(byDemotion)
+	c.closeAfter(closeDemoted)
 	c.queueOutput()
 }
 
-// noteRole updates the demotion when this server becomes a master or a replica.
-func (s *Server) noteRole(master bool) {
+// updateDemotion updates the demotion state after a role change.
+func (s *Server) updateDemotion(master bool) {
 	d := &s.demotion
 	d.holding = !master && s.paused.kind(s.loop.TurnWall) != frontend.PauseNone && s.paused.gate.Kind == frontend.PauseNone
 	failover := !master && s.repl.FailoverState() != replication.NoFailover
@@ -104,11 +105,11 @@ func (s *Server) failoverEnded() {
 	s.endPauses()
 }
 
-// endGrace ends the wait for the sentinels, if there is one.
+// endGrace ends the post-failover grace period, if it is active.
 func (s *Server) endGrace() {
 	if s.demotion.grace {
 		s.demotion.grace = false
 		s.paused.failover = frontend.Pause{}
-		s.loop.After(0, s.endPauses) // not in the middle of the sentinel's transaction
+		s.loop.After(0, s.endPauses) // deferred until the sentinel's transaction completes
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/vedette-ha/vedette/server/node"
 )
 
-// run executes one command of a session, or refuses it, or queues it in a
-// transaction, or leaves it for when a pause ends.
+// run dispatches one command. The command is executed, rejected, queued in a transaction, or postponed
+// until a pause ends.
 func (c *session) run(args [][]byte) {
 	s := c.srv
 	if s.evictSessions(); c.closed {
@@ -29,19 +29,18 @@ func (c *session) run(args [][]byte) {
 		if cmd.Script {
 			c.scriptFlags = s.code.Flags(cmd, args)
 		}
-		err = s.refusal(c, cmd, args)
+		err = s.checkCommand(c, cmd, args)
 	}
 	if c == s.master && s.haltsStream(cmd, args, err) {
 		return
 	}
 	c.runOnce(cmd, args, err)
-	if len(s.keyWaits.ready) > 0 && c.class != classMaster { // see streamed
+	if len(s.keyWaits.ready) > 0 && c.class != classMaster { // for the master link, streamed does this
 		s.serveReady()
 	}
 }
 
-// runOnce does what run promises with a command that was found, or, with err, why it
-// may not run.
+// runOnce dispatches a command after lookup and checks. err is the result of those checks.
 func (c *session) runOnce(cmd *command.Command, args [][]byte, err error) {
 	s := c.srv
 	c.borrowOutput()
@@ -59,15 +58,15 @@ func (c *session) runOnce(cmd *command.Command, args [][]byte, err error) {
 	case err != nil:
 		c.payload = nil
 		s.reject(c, cmd, err)
-		c.noteSkipped(cmd, args, err)
-	case s.pausedFor(c, cmd) && !s.passes(c, cmd, args):
+		c.recordSkipped(cmd, args, err)
+	case s.pausedFor(c, cmd) && !s.exemptFromPause(c, cmd, args):
 		c.awaitUnpause()
 		return
-	case cmd.Has(command.NoAuth) && c.mustWait(cmd, args):
+	case cmd.Has(command.NoAuth) && c.throttleAuth(cmd, args):
 		return
 	case c.multi != nil && !runsInMulti(cmd):
 		c.queue(cmd, args)
-	case c.readsAside(cmd, args):
+	case c.parsesInBackground(cmd, args):
 		return
 	case c.runsCode(cmd) && s.code.AwaitModules(&c.ctx, cmd, args):
 	default:
@@ -75,7 +74,7 @@ func (c *session) runOnce(cmd *command.Command, args [][]byte, err error) {
 		s.call(c, cmd, args)
 		s.running, c.ctx.Payload = nil, nil
 		if s.indexes.Behind() {
-			s.followWrite(c)
+			s.indexWrite(c)
 		} else if changesGraph(cmd) && !s.hasTimeToIndex() {
 			c.yield()
 		}
@@ -84,12 +83,12 @@ func (c *session) runOnce(cmd *command.Command, args [][]byte, err error) {
 			c.written.At = s.repl.Stream().Offset()
 		}
 		c.written.Inserted = s.aof.Inserted
-		if s.noLoss.leads {
+		if s.noLoss.isMaster {
 			s.noLoss.executed(c, cmd, wrote)
 		}
 	}
-	if c.waits() {
-		c.addAside()
+	if c.awaitsReply() {
+		c.appendPendingPushes()
 		if len(c.out.Buf) == 0 {
 			c.releaseOutput()
 		}
@@ -98,62 +97,62 @@ func (c *session) runOnce(cmd *command.Command, args [][]byte, err error) {
 	c.afterReply(cmd, mark)
 }
 
-// afterReply applies CLIENT REPLY, drops what nobody reads (replies to a master), and
-// lets the pushes follow that the command brought its own session.
+// afterReply applies CLIENT REPLY, drops replies to the master, and appends the push messages that the
+// command generated for its own session.
 func (c *session) afterReply(cmd *command.Command, mark int) {
 	if !c.execReplied {
-		c.dropUnwanted(cmd, mark)
+		c.dropSuppressedReply(cmd, mark)
 	}
 	c.execReplied = false
-	c.addAside()
+	c.appendPendingPushes()
 	c.checkHardLimit()
 	if c.tracks.Caching && c.multi == nil && !(cmd != nil && strings.HasPrefix(cmd.Full, "client|")) {
-		c.tracks.Caching = false // it was about this command, or transaction
+		c.tracks.Caching = false // applies to one command or transaction only
 	}
 	if c.cluster.Asking && c.multi == nil && (cmd == nil || cmd.Name != "ASKING") {
-		c.cluster.Asking = false // it was about this command, or transaction
+		c.cluster.Asking = false // applies to one command or transaction only
 	}
-	c.said.Reply = c.said.Reply.Next()
+	c.attrs.Reply = c.attrs.Reply.Next()
 }
 
-// wantsNoReply reports whether CLIENT REPLY says so.
-func (c *session) wantsNoReply() bool { return c.said.Reply.Silent() }
+// wantsNoReply reports whether CLIENT REPLY suppresses the current reply.
+func (c *session) wantsNoReply() bool { return c.attrs.Reply.Silent() }
 
-// dropUnwanted takes back what was written since mark where no reply is wanted.
-func (c *session) dropUnwanted(cmd *command.Command, mark int) {
+// dropSuppressedReply truncates the output to mark if the session must not get a reply.
+func (c *session) dropSuppressedReply(cmd *command.Command, mark int) {
 	silent := c.wantsNoReply() && !repliesByPush(cmd)
 	if silent || c.class == classMaster {
 		c.out.Buf = c.out.Buf[:min(mark, len(c.out.Buf))]
 	}
 	if c.class == classReplica && len(c.out.Buf) > mark {
-		c.close(byTalking) // the reply would be in the middle of the replication stream
+		c.close(closeReplicaReply) // the reply would corrupt the replication stream
 	}
 }
 
-// addAside lets the pushes follow that had to wait for the reply.
-func (c *session) addAside() {
-	if len(c.aside) > 0 {
-		c.out.Buf = append(c.out.Buf, c.aside...)
-		c.aside = nil
+// appendPendingPushes appends the push messages that were deferred until after the reply.
+func (c *session) appendPendingPushes() {
+	if len(c.pendingPushes) > 0 {
+		c.out.Buf = append(c.out.Buf, c.pendingPushes...)
+		c.pendingPushes = nil
 	}
 }
 
-// repliesByPush names the commands whose replies are pushes, which CLIENT REPLY OFF
-// lets through.
+// repliesByPush reports whether cmd replies with push messages, which CLIENT REPLY OFF does not
+// suppress.
 func repliesByPush(cmd *command.Command) bool {
 	return cmd != nil && cmd.Has(command.PubSub) && strings.HasSuffix(cmd.Name, "SUBSCRIBE")
 }
 
-// dropHTTP ends a session that speaks HTTP: see [resp.IsHTTP].
+// dropHTTP closes a session that sent an HTTP request. See [resp.IsHTTP].
 func (s *Server) dropHTTP(c *session) {
 	if now := s.loop.Mono(); s.httpWarnedAt == 0 || now-s.httpWarnedAt >= resp.HTTPWarningPeriod {
 		s.httpWarnedAt = now
 		s.log.Warn().Msgf(resp.HTTPWarning, c.addr())
 	}
-	c.close(byHTTP)
+	c.close(closeHTTP)
 }
 
-// find is the command args name, or the error Redis gives for them.
+// find returns the command named by args, or the same error as Redis.
 func (s *Server) find(c *session, args [][]byte) (*command.Command, error) {
 	cmd := c.lookup(args[0])
 	if cmd == nil {
@@ -162,19 +161,21 @@ func (s *Server) find(c *session, args [][]byte) (*command.Command, error) {
 	return cmd.For(args)
 }
 
-// lookup finds a command by its first word; most clients repeat what they sent last.
-func (c *session) lookup(word []byte) *command.Command {
-	if c.lastFound != nil && !c.lastFound.Gone && string(word) == string(c.lastWord) {
+// lookup finds a command by name. It caches the last result, because most clients repeat the same
+// command.
+func (c *session) lookup(name []byte) *command.Command {
+	if c.lastFound != nil && !c.lastFound.Gone && string(name) == string(c.lastName) {
 		return c.lastFound
 	}
-	cmd := c.srv.table.Lookup(word)
+	cmd := c.srv.table.Lookup(name)
 	if cmd != nil {
-		c.lastWord, c.lastFound = append(c.lastWord[:0], word...), cmd
+		c.lastName, c.lastFound = append(c.lastName[:0], name...), cmd
 	}
 	return cmd
 }
 
-// effectiveFlags are a command's own, or, for EXEC, those of all it will run too.
+// effectiveFlags returns the flags of cmd. For EXEC they include the flags of the queued commands; for
+// scripts they depend on the script.
 func (c *session) effectiveFlags(cmd *command.Command) command.Flags {
 	if cmd.Name == "EXEC" && c.multi != nil {
 		return cmd.Flags | c.multi.flags
@@ -185,33 +186,32 @@ func (c *session) effectiveFlags(cmd *command.Command) command.Flags {
 	return cmd.Flags
 }
 
-// lackedFlags are the flags that the command does not have; for EXEC, those that at least one of
-// its commands does not have.
-func (c *session) lackedFlags(cmd *command.Command) command.Flags {
+// missingFlags returns the flags that cmd lacks. For EXEC, they include those that any queued command
+// lacks.
+func (c *session) missingFlags(cmd *command.Command) command.Flags {
 	if cmd.Name == "EXEC" && c.multi != nil {
 		return ^cmd.Flags | c.multi.lacks
 	}
 	return ^c.effectiveFlags(cmd)
 }
 
-// denied is the set of flags with which a command may be refused: commands without any of them
-// pass on the first line of refusal.
-const denied = command.Write | command.MayReplicate | command.NoMulti
+// restrictedFlags are the command flags that rule out the fast path in checkCommand.
+const restrictedFlags = command.Write | command.MayReplicate | command.NoMulti
 
-// refusal is why a command may not run now; nil when it may. The order is Redis's:
-// clients depend on which error wins.
-func (s *Server) refusal(c *session, cmd *command.Command, args [][]byte) error {
-	if cmd.Has(command.Protected) && c.class != classMaster && !c.receivesOwn(cmd) {
-		if err := s.refusalOfProtected(c, cmd); err != nil {
+// checkCommand returns an error if the command may not run now. The checks are in the same order as in
+// Redis, because clients depend on which error takes precedence.
+func (s *Server) checkCommand(c *session, cmd *command.Command, args [][]byte) error {
+	if cmd.Has(command.Protected) && c.class != classMaster && !c.importsCustomValue(cmd) {
+		if err := s.checkProtected(c, cmd); err != nil {
 			return err
 		}
 	}
-	if !c.authenticated && !cmd.Has(command.NoAuth) && !c.mayAct() {
+	if !c.authenticated && !cmd.Has(command.NoAuth) && !c.authSatisfied() {
 		s.stats.refusedFrom = c.source()
 		return resp.ErrNoAuth
 	}
 	if c.limited() {
-		if err := c.refusalOfUser(cmd, args); err != nil {
+		if err := c.checkACL(cmd, args); err != nil {
 			return err
 		}
 	}
@@ -220,58 +220,58 @@ func (s *Server) refusal(c *session, cmd *command.Command, args [][]byte) error 
 			return err
 		}
 	}
-	if c.said.Redirect || c.staleWriter || s.demotion.holding {
-		if err := s.refusalOfFormerMaster(c, cmd); err != nil {
+	if c.attrs.Redirect || c.staleWriter || s.demotion.holding {
+		if err := s.checkFormerMaster(c, cmd); err != nil {
 			return err
 		}
 	}
 	flags := c.effectiveFlags(cmd)
 	if s.cfg.MaxMemory > 0 && !(c.multi != nil && cmd.Has(command.NoMulti)) {
-		if err := s.refusalForMemory(c, cmd, flags); err != nil {
+		if err := s.checkMemory(c, cmd, flags); err != nil {
 			return err
 		}
 	}
-	if flags&denied == 0 && s.plain() && !c.subscribedOnly() && !c.onlyListens() {
+	if flags&restrictedFlags == 0 && s.unrestricted() && !c.subscribedOnly() && !c.receiveOnly() {
 		return nil
 	}
 	if c.class == classMaster {
 		return nil
 	}
-	if s.noLoss.closed && c.touches(cmd) {
-		return s.noLoss.refusal(c, flags)
+	if s.noLoss.rejecting && c.accessesKeys(cmd) {
+		return s.noLoss.rejectionError(c, flags)
 	}
 	if c.multi != nil && cmd.Has(command.NoMulti) {
 		return resp.Errorf("ERR Command not allowed inside a transaction")
 	}
-	if s.gate.refuses && flags&(command.Write|command.MayReplicate) != 0 && !s.passes(c, cmd, args) {
+	if s.gate.refuses && flags&(command.Write|command.MayReplicate) != 0 && !s.exemptFromPause(c, cmd, args) {
 		return errGated
 	}
-	if err := s.refusalOfWrite(flags); err != nil {
+	if err := s.checkWrite(flags); err != nil {
 		return err
 	}
-	if s.save.failedAndStops() && cmd.Name == "PING" && !s.isReplica() {
-		return s.save.stops // health checks must notice
+	if s.save.rejectsWrites() && cmd.Name == "PING" && !s.isReplica() {
+		return s.save.writeErr // fail PING so that health checks see the problem
 	}
 	if c.subscribedOnly() && !cmd.RunsSubscribed() {
 		return resp.Errorf("ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context", cmd.Full)
 	}
-	if err := s.refusalByState(c.lackedFlags(cmd)); err != nil {
+	if err := s.checkServerState(c.missingFlags(cmd)); err != nil {
 		return err
 	}
-	if c.onlyListens() && flags&(command.Write|command.ReadOnly|command.MayReplicate) != 0 {
+	if c.receiveOnly() && flags&(command.Write|command.ReadOnly|command.MayReplicate) != 0 {
 		return resp.Errorf("ERR Replica can't interact with the keyspace")
 	}
 	return nil
 }
 
-// refusalOfWrite is why a command that changes data may not run.
-func (s *Server) refusalOfWrite(flags command.Flags) error {
+// checkWrite returns an error if flags describe a write and the server is not accepting writes.
+func (s *Server) checkWrite(flags command.Flags) error {
 	if flags&(command.Write|command.MayReplicate) == 0 {
 		return nil
 	}
 	if !s.isReplica() {
-		if s.save.failedAndStops() && flags&command.Write != 0 {
-			return s.save.stops
+		if s.save.rejectsWrites() && flags&command.Write != 0 {
+			return s.save.writeErr
 		}
 		if flags&command.Write != 0 && !s.enoughReplicas() {
 			return resp.ErrNoReplicas
@@ -284,9 +284,9 @@ func (s *Server) refusalOfWrite(flags command.Flags) error {
 	return nil
 }
 
-// refusalByState is why what lacks these flags does not run while data is loaded or
-// stale.
-func (s *Server) refusalByState(lacks command.Flags) error {
+// checkServerState returns -MASTERDOWN, -LOADING or -BUSY if the server is in that state and the
+// command lacks the flag that exempts it.
+func (s *Server) checkServerState(lacks command.Flags) error {
 	if s.masterDownAndStrict() && lacks&command.Stale != 0 {
 		return resp.ErrMasterDown
 	}
@@ -299,8 +299,8 @@ func (s *Server) refusalByState(lacks command.Flags) error {
 	return nil
 }
 
-// refusalOfProtected applies enable-debug-command and enable-module-command.
-func (s *Server) refusalOfProtected(c *session, cmd *command.Command) error {
+// checkProtected enforces enable-debug-command and enable-module-command.
+func (s *Server) checkProtected(c *session, cmd *command.Command) error {
 	allowed, name := s.cfg.EnableDebugCommand, "DEBUG"
 	if cmd.Parent != nil && cmd.Parent.Name == "MODULE" || cmd.Name == "MODULE" {
 		allowed, name = s.cfg.EnableModuleCommand, "MODULE"
@@ -311,19 +311,19 @@ func (s *Server) refusalOfProtected(c *session, cmd *command.Command) error {
 	return resp.Errorf("ERR %s command not allowed. If the enable-%s-command option is set to \"local\", you can run it from a local connection, otherwise you need to set this option in the configuration file, and then restart the server.", name, strings.ToLower(name))
 }
 
-// plain reports that no state of the server forbids anything: the common case.
-func (s *Server) plain() bool {
-	return s.loading == nil && !s.noLoss.closed && !s.scripts.busy.on && !s.save.failedAndStops() && (s.cfg.ReplicaServeStale || !s.masterDownAndStrict())
+// unrestricted reports whether the server is in its normal state, in which no reads are rejected.
+func (s *Server) unrestricted() bool {
+	return s.loading == nil && !s.noLoss.rejecting && !s.scripts.busy.on && !s.save.rejectsWrites() && (s.cfg.ReplicaServeStale || !s.masterDownAndStrict())
 }
 
-// subscribedOnly reports whether only the commands of a RESP2 subscriber may run.
+// subscribedOnly reports whether the session is in RESP2 subscriber mode, which allows only a few
+// commands.
 func (c *session) subscribedOnly() bool { return !c.out.RESP3 && c.subs.Count() > 0 }
 
-// onlyListens reports whether the session is a replica or in MONITOR: it only receives, and may not
-// use keys.
-func (c *session) onlyListens() bool { return c.monitor || c.class == classReplica }
+// receiveOnly reports whether the session is a replica or a MONITOR client. Neither may access keys.
+func (c *session) receiveOnly() bool { return c.monitor || c.class == classReplica }
 
-// runsInMulti names the commands a transaction does not queue.
+// runsInMulti reports whether cmd runs immediately inside MULTI instead of being queued.
 func runsInMulti(cmd *command.Command) bool {
 	switch cmd.Name {
 	case "EXEC", "DISCARD", "MULTI", "WATCH", "QUIT", "RESET":
@@ -332,7 +332,7 @@ func runsInMulti(cmd *command.Command) bool {
 	return false
 }
 
-// reject answers a command that does not run, and spoils an open transaction.
+// reject replies with err instead of running the command, and marks any open transaction as failed.
 func (s *Server) reject(c *session, cmd *command.Command, err error) {
 	if cmd != nil {
 		cmd.Stats.Rejected++
@@ -343,14 +343,14 @@ func (s *Server) reject(c *session, cmd *command.Command, err error) {
 			break
 		}
 		err = resp.Errorf("EXECABORT Transaction discarded because of: %s", strings.TrimPrefix(err.Error(), "ERR "))
-	case c.multi != nil && c.class != classMaster: // our master has executed its transaction already
+	case c.multi != nil && c.class != classMaster: // the master has already committed its transaction
 		c.multi.dirty = true
 	}
 	s.replyError(c, err)
 }
 
-// replyError writes err. One that is not meant for clients is logged and answered
-// as internal.
+// replyError writes err as an error reply. Unexpected errors are logged, and the client gets a generic
+// internal error.
 func (s *Server) replyError(c *session, err error) {
 	var re *resp.Error
 	if errors.Is(err, keyspace.ErrFull) {
@@ -364,25 +364,25 @@ func (s *Server) replyError(c *session, err error) {
 	}
 	c.out.Error(re.Error())
 	s.stats.errorReply(re.Prefix())
-	if c.receives() {
+	if c.isMigrationSource() {
 		c.cluster.Receives.Fail(re)
 	}
 }
 
-// call runs a command for a client, a script, a transaction or a master. An append-only file that is
-// loaded runs its commands without it, since nobody has to hear of their effects.
+// call executes a command for a client, script, transaction or master. AOF replay bypasses it, because
+// replayed commands are not propagated.
 func (s *Server) call(c *session, cmd *command.Command, args [][]byte) {
 	ctx, start := &c.ctx, s.cmdMono
 	ctx.Begin(cmd, args)
 	ctx.Now = s.callTime()
 	ctx.Scratch = s.scratch[:0]
-	ctx.Obey = c.class == classMaster || c.receives()
+	ctx.Obey = c.class == classMaster || c.isMigrationSource()
 	s.effects.enter()
 	mark := len(c.out.Buf)
 	if err := c.contain(cmd, cmd.Run); err != nil {
 		c.out.Buf = c.out.Buf[:min(mark, len(c.out.Buf))]
 		s.replyError(c, err)
-		c.noteSkipped(cmd, args, err)
+		c.recordSkipped(cmd, args, err)
 		cmd.Stats.Failed++
 	}
 	if n := ctx.Dirty(); n > 0 {
@@ -396,19 +396,19 @@ func (s *Server) call(c *session, cmd *command.Command, args [][]byte) {
 	}
 	s.effects.leave()
 	if s.caches.sessions > 0 && cmd.Has(command.ReadOnly) {
-		s.remember(c, cmd, args)
+		s.trackReadKeys(c, cmd, args)
 	}
-	s.keepScratch(ctx)
+	s.reclaimScratch(ctx)
 	s.afterCall(c, cmd, args, start, len(c.out.Buf)-mark)
 }
 
-// scratchKept is how large the memory lent to commands may be between them, in bytes.
-const scratchKept = 1 << 20
+// maxRetainedScratch is the largest scratch buffer kept between commands, in bytes.
+const maxRetainedScratch = 1 << 20
 
-// keepScratch takes back what was lent to a command. EXEC finds that its commands
-// gave it back.
-func (s *Server) keepScratch(ctx *command.Ctx) {
-	if ctx.Scratch != nil && cap(ctx.Scratch) <= scratchKept {
+// reclaimScratch takes the scratch buffer back from a command. After EXEC, ctx.Scratch is nil because
+// the queued commands already returned it.
+func (s *Server) reclaimScratch(ctx *command.Ctx) {
+	if ctx.Scratch != nil && cap(ctx.Scratch) <= maxRetainedScratch {
 		s.scratch = ctx.Scratch
 	} else {
 		s.collector.Drop(cap(ctx.Scratch))
@@ -416,8 +416,8 @@ func (s *Server) keepScratch(ctx *command.Ctx) {
 	ctx.Scratch = nil
 }
 
-// callTime is the time a command sees: in a transaction or the master's stream,
-// one for all.
+// callTime returns the Unix time in ms that a command sees. Nested calls, as in a transaction or
+// script, share the outer command's time.
 func (s *Server) callTime() int64 {
 	if s.effects.depth > 0 {
 		return s.execNow
@@ -428,23 +428,23 @@ func (s *Server) callTime() int64 {
 	return now
 }
 
-// afterCall counts the command, and notes it in the slow log if it took long.
+// afterCall measures the command's duration, feeds MONITOR clients and updates the statistics.
 func (s *Server) afterCall(c *session, cmd *command.Command, args [][]byte, start time.Duration, replyBytes int) {
 	end := s.loop.Mono()
 	took := end - start
 	s.cmdMono = end
-	if s.effects.depth == 0 { // EXEC is counted with its commands
+	if s.effects.depth == 0 { // EXEC's duration already includes its commands
 		s.stats.commandTime += took
 	}
-	if len(s.monitors) > 0 && c.again == nil {
+	if len(s.monitors) > 0 && c.retrying == nil {
 		s.feedMonitors(c, cmd, args)
 	}
-	if c.again != nil {
-		took += c.again.spent
+	if c.retrying != nil {
+		took += c.retrying.spent
 	}
-	if c.waits() {
+	if c.awaitsReply() {
 		c.blocked.spent = took
-		return // counted when it is answered
+		return // recorded when the command unblocks
 	}
 	s.account(c, cmd, args, took, replyBytes)
 }

@@ -30,8 +30,8 @@ func TestDivergedReplicaResynchronizes(t *testing.T) {
 			diverge(master, replica)
 			time.Sleep(delay - time.Second)
 			master.want("WAIT 1 100", "0")
-			if why := replica.info("vedette_not_ready"); !strings.Contains(why, "diverged") {
-				t.Errorf("not ready: %q", why)
+			if reason := replica.info("vedette_not_ready"); !strings.Contains(reason, "diverged") {
+				t.Errorf("not ready: %q", reason)
 			}
 			master.want("WAIT 1 3000", "1")
 			replica.want("LLEN list", "1")

@@ -1,40 +1,37 @@
-// Package server is the data server: one goroutine, the loop, that owns every
-// session, every key and every counter.
+// Package server implements the Redis-compatible data server. A single goroutine, the event loop, owns
+// all sessions, keys and counters.
 //
-// A turn of the loop (loop.go) waits for ready connections, reads and executes
-// what they sent, runs what other goroutines posted to the inbox, runs due timers
-// and writes each socket once. Command code therefore takes no lock, and a
-// transaction is atomic because nothing else runs. Slow work (files, fsync, DNS,
-// handshakes, big frees) happens on another goroutine, whose results come back
-// through [loop.Loop.Post].
+// Each iteration (loop.go) polls for ready connections, executes their commands, runs work posted by
+// other goroutines, fires timers, and writes to each socket once. Commands therefore need no locks, and
+// transactions are atomic. Slow work (file I/O, fsync, DNS, TLS handshakes, freeing large values) runs
+// on other goroutines, which return results through [loop.Loop.Post].
 //
-// Reading order: server.go (what there is), session.go (a client), loop.go (a
-// turn), dispatch.go (what is checked before a command runs), host.go (what commands
-// ask of the server), effects.go (how a write leaves it), tracking.go (how clients with
-// a cache hear of it). Commands about the server and its clients are here, in the file of their subject;
-// those on keys are in package command, and Server.families lists the packages that have others.
+// Suggested reading order: server.go (state), session.go (client connections), loop.go (event loop),
+// dispatch.go (checks before execution), host.go (services for commands), effects.go (propagation to
+// replicas and the AOF), tracking.go (client-side caching). Server and connection commands are in this
+// package. Key commands are in package command, and Server.families lists the rest.
 //
-// The packages below this one know no sessions. Those that need the server have an interface Host, which
-// a small type here implements: aof.go, cluster_host.go, scripting_host.go, search.go, migrate.go.
+// Subpackages do not depend on sessions. Those that need the server define a Host interface,
+// implemented by the adapters in aof.go, cluster_host.go, scripting_host.go, search.go and migrate.go.
 //
 // # Loading
 //
-// Package loader reads files on two goroutines: one decodes them, one builds the large collections. The
-// loop puts keys in their place, runs the commands of an append-only file (loading_player.go), and
-// answers clients in between. Clients wait for the first 100 ms, so that nobody hears of a short load.
-// A run of commands that only fills one collection is built in advance, too: if the key is there when
-// its turn comes, the commands run instead. Unless clients are served meanwhile, memory comes in the
-// kernel's huge pages: with small ones, page faults take a quarter of the processor time.
+// Package loader uses two goroutines: one decodes files, the other builds large collections. The event
+// loop inserts the keys, replays AOF commands (loading_player.go), and serves clients in between.
+// Clients are blocked for the first 100 ms, so a short load causes no -LOADING errors. Consecutive
+// commands that only fill one collection are also prebuilt; if the key turns out to exist, they are
+// replayed instead. Unless clients are served during the load, memory is allocated in huge pages,
+// because page faults on small pages take a quarter of the CPU time.
 //
-// # Commands that wait
+// # Blocking commands
 //
-// A command that waits for keys, such as BLPOP, stands in the queue of each of them. A change marks
-// the key as ready. After the command or transaction that made the change, the waiting commands run
-// again from the start, the one that has waited longest first.
+// A command that blocks on keys, such as BLPOP, joins a queue for each key. Modifying the key marks it
+// as ready. After the modifying command or transaction completes, the blocked commands are re-executed
+// in FIFO order.
 //
 // # Memory
 //
-// Used memory is counted as it changes: cells, tables, values on the heap, buffers of sessions, and
-// the replication history up to repl-backlog-size. It does not include the output that replicas have
-// yet to read, garbage, and reserves of the allocators; INFO memory shows those.
+// Memory usage is tracked incrementally. It covers keyspace entries, hash tables, heap values, session
+// buffers, and the replication backlog up to repl-backlog-size. It excludes pending replica output,
+// garbage and allocator reserves, which INFO memory reports separately.
 package server

@@ -8,35 +8,34 @@ import (
 	"github.com/vedette-ha/vedette/server/persist/aof"
 )
 
-// effects collects the writes that replicas and the append-only file get for the command (or
-// transaction) that runs. Several are sent within MULTI and EXEC, so that a replica never shows
-// half of them.
+// effects collects the commands that the current command or transaction propagates to replicas and the
+// AOF. Multiple commands are wrapped in MULTI/EXEC so that replicas apply them atomically.
 type effects struct {
-	depth   int     // calls that are running: EXEC holds those of its commands
-	count   int     // effects collected
-	changes bool    // one of them changes data
-	told    writes  // what replicas get, and the append-only file, too, if apart is nil
-	apart   *writes // what the file gets, since a script told one and not the other
-	dropped bool    // see drop
-	without audience
+	depth    int            // call nesting depth; effects are flushed at 0
+	count    int            // number of commands collected
+	changes  bool           // at least one command modifies data
+	stream   commandBuffer  // for replicas, and for the AOF if aofOnly is nil
+	aofOnly  *commandBuffer // set when the AOF gets different commands than replicas
+	dropped  bool           // see drop
+	excluded propagationTarget
 }
 
-// audience is who gets a write; a script can leave either of them out with redis.set_repl.
-type audience uint8
+// propagationTarget is a bit set of the destinations of a write. Scripts choose it with redis.set_repl.
+type propagationTarget uint8
 
 const (
-	toFile     audience = 1 << iota // the append-only file
-	toReplicas                      // and everything else that reads the stream
-	toAll      = toFile | toReplicas
+	toAOF      propagationTarget = 1 << iota
+	toReplicas                   // includes all other readers of the replication stream
+	toAll      = toAOF | toReplicas
 )
 
-// writes are encoded effects.
-type writes struct {
-	buf []byte // SELECTs included
-	db  int    // that the last command runs in; -1 unknown
+// commandBuffer holds RESP-encoded commands.
+type commandBuffer struct {
+	buf []byte // includes SELECT commands
+	db  int    // database of the last command; -1 if unknown
 }
 
-func (w *writes) add(db int, args [][]byte) {
+func (w *commandBuffer) add(db int, args [][]byte) {
 	if w.db != db {
 		w.buf = aof.AppendSelect(w.buf, db)
 		w.db = db
@@ -47,21 +46,21 @@ func (w *writes) add(db int, args [][]byte) {
 func (e *effects) enter() { e.depth++ }
 func (e *effects) leave() { e.depth-- }
 
-// drop forgets what was collected, and ignores what the running command will still add: the
-// server ends before that command is complete.
+// drop discards the collected effects and ignores further ones. It is used when the server shuts down
+// in the middle of a command.
 func (e *effects) drop() {
-	e.count, e.changes, e.told.buf, e.apart, e.dropped = 0, false, e.told.buf[:0], nil, true
+	e.count, e.changes, e.stream.buf, e.aofOnly, e.dropped = 0, false, e.stream.buf[:0], nil, true
 }
 
-// The framing of the stream.
+// Pre-encoded transaction delimiters.
 var (
 	streamMulti = []byte("*1\r\n$5\r\nMULTI\r\n")
 	streamExec  = []byte("*1\r\n$4\r\nEXEC\r\n")
 )
 
-// propagate adds a command to what leaves with the one that runs. Nothing is encoded while
-// nobody would read it; a replica hands on its master's bytes instead of its own.
-func (s *Server) propagate(to audience, db int, args ...[]byte) {
+// propagate adds a command to the current effects. It encodes nothing if there is no consumer. A
+// replica forwards its master's stream verbatim instead of its own effects.
+func (s *Server) propagate(to propagationTarget, db int, args ...[]byte) {
 	e := &s.effects
 	if e.dropped {
 		return
@@ -69,36 +68,36 @@ func (s *Server) propagate(to audience, db int, args ...[]byte) {
 	if s.cluster != nil {
 		s.cluster.Changed(args)
 	}
-	if !s.feeding() {
-		if !s.keepsOwn() {
+	if !s.propagating() {
+		if !s.logsLocalWrite() {
 			return
 		}
-		to &= toFile
+		to &= toAOF
 	}
 	if to&toReplicas != 0 && !s.aof.Follows() {
 		to = toAll
 	}
-	if to == 0 || to == toFile && !s.aof.Follows() {
+	if to == 0 || to == toAOF && !s.aof.Follows() {
 		return
 	}
 	if e.count == 0 {
-		e.told.db = s.streamDB()
+		e.stream.db = s.streamDB()
 	}
-	if to != toAll && e.apart == nil {
-		e.apart = &writes{buf: bytes.Clone(e.told.buf), db: e.told.db}
+	if to != toAll && e.aofOnly == nil {
+		e.aofOnly = &commandBuffer{buf: bytes.Clone(e.stream.buf), db: e.stream.db}
 	}
 	if to&toReplicas != 0 {
-		e.told.add(db, args)
+		e.stream.add(db, args)
 	}
-	if e.apart != nil && to&toFile != 0 {
-		e.apart.add(db, args)
+	if e.aofOnly != nil && to&toAOF != 0 {
+		e.aofOnly.add(db, args)
 	}
 	e.count++
-	e.changes = e.changes || !isMessage(args[0])
+	e.changes = e.changes || !isPublish(args[0])
 }
 
-// isMessage reports whether a command only tells subscribers something.
-func isMessage(name []byte) bool {
+// isPublish reports whether name is PUBLISH or SPUBLISH.
+func isPublish(name []byte) bool {
 	if len(name) == len(publishName)+1 && name[0]|0x20 == 's' {
 		name = name[1:]
 	}
@@ -107,17 +106,19 @@ func isMessage(name []byte) bool {
 
 var publishName = []byte("PUBLISH")
 
-// feeding reports whether this server's own writes go anywhere.
-func (s *Server) feeding() bool { return s.repl.Stream().Active() && !s.isReplica() && !s.replaying }
+// propagating reports whether local writes are appended to the replication stream.
+func (s *Server) propagating() bool {
+	return s.repl.Stream().Active() && !s.isReplica() && !s.replaying
+}
 
-// keepsOwn reports whether this is a replica with an append-only file and a write of its own:
-// of a client, where replicas are writable, or for lack of memory. Nobody else hears of it.
-func (s *Server) keepsOwn() bool {
+// logsLocalWrite reports whether the current write originates on this replica (from a client of a
+// writable replica, or from eviction) and must go to its AOF. Such writes are not replicated.
+func (s *Server) logsLocalWrite() bool {
 	return s.isReplica() && !s.replaying && s.aof.Follows() && (s.running == nil || s.running.class != classMaster)
 }
 
-// flushEffects hands what was collected to the stream, once no command runs, and
-// reports whether the stream has more now.
+// flushEffects appends the collected effects to the replication stream, unless a command is still
+// running. It reports whether the stream grew.
 func (s *Server) flushEffects() bool {
 	e := &s.effects
 	if e.count == 0 || e.depth > 0 {
@@ -125,45 +126,45 @@ func (s *Server) flushEffects() bool {
 	}
 	stream := s.repl.Stream()
 	from := stream.Offset()
-	if e.apart != nil {
-		s.insertApart()
+	if e.aofOnly != nil {
+		s.insertAOFOnly()
 	}
 	add := stream.Append
 	if !e.changes {
 		add = stream.AppendMessages
 	}
-	if !s.isReplica() || len(e.told.buf) > 0 { // there may be a transaction for the file alone: Redis frames it
+	if !s.isReplica() || len(e.stream.buf) > 0 { // as in Redis, an AOF-only transaction still emits MULTI/EXEC
 		if e.count > 1 {
 			add(streamMulti)
 		}
-		add(e.told.buf)
+		add(e.stream.buf)
 		if e.count > 1 {
 			add(streamExec)
 		}
-		stream.SetDB(e.told.db)
+		stream.SetDB(e.stream.db)
 		s.wakeReplicas()
 	}
-	if e.apart != nil && stream.Offset() > from {
+	if e.aofOnly != nil && stream.Offset() > from {
 		s.aof.Skip(from, int(stream.Offset()-from))
 	}
-	e.apart = nil
+	e.aofOnly = nil
 	e.count, e.changes = 0, false
-	e.told.buf = e.told.buf[:0]
-	if cap(e.told.buf) > 1<<20 {
-		e.told.buf = nil
+	e.stream.buf = e.stream.buf[:0]
+	if cap(e.stream.buf) > 1<<20 {
+		e.stream.buf = nil
 	}
 	return stream.Offset() > from
 }
 
-// insertApart gives the append-only file what is meant for it alone, ahead of what the stream
-// gets, which it then leaves out. The same database is selected in both afterwards.
-func (s *Server) insertApart() {
+// insertAOFOnly writes the AOF's version of the effects. The AOF later skips the corresponding range of
+// the replication stream. Both end with the same database selected.
+func (s *Server) insertAOFOnly() {
 	e := &s.effects
-	file := e.apart.buf
+	file := e.aofOnly.buf
 	if e.count > 1 {
 		file = slices.Concat(streamMulti, file, streamExec)
 	}
-	if db := e.told.db; db >= 0 && db != e.apart.db {
+	if db := e.stream.db; db >= 0 && db != e.aofOnly.db {
 		file = aof.AppendSelect(file, db)
 	}
 	s.aof.Insert(file)

@@ -73,16 +73,16 @@ func (w *wire) next() string {
 	if err != nil {
 		w.t.Fatalf("no command: %q", head)
 	}
-	var words []string
+	var argv []string
 	for range n {
 		size, _ := strconv.Atoi(strings.TrimPrefix(w.line(), "$"))
 		b := make([]byte, size+2)
 		if _, err := io.ReadFull(w.br, b); err != nil {
 			w.t.Fatal(err)
 		}
-		words = append(words, string(b[:size]))
+		argv = append(argv, string(b[:size]))
 	}
-	return strings.Join(words, " ")
+	return strings.Join(argv, " ")
 }
 
 // While writes are paused the stream stands still: what expires looks gone, and goes

@@ -7,31 +7,31 @@ import (
 	"github.com/vedette-ha/vedette/internal/ordered"
 )
 
-// buffers counts what sessions hold, in bytes, kept up to date as it changes.
+// buffers tracks the memory used by sessions, in bytes.
 type buffers struct {
-	clients   int64 // ordinary ones, subscribers, and the connection to our master
+	clients   int64 // normal clients, subscribers and the master link
 	replicas  int64
-	evictable int64 // the part of clients that maxmemory-clients limits
+	evictable int64 // the portion of clients subject to maxmemory-clients
 
-	// holders are the sessions of that part. Each of these buckets has those that hold up to
-	// twice as much as those of the one before it, so that the largest sessions are found at once.
-	holders [evictionBuckets]holders
+	// buckets groups the evictable sessions by power-of-two size, so that the largest can be found
+	// without a scan.
+	buckets [evictionBuckets]sessionSet
 }
 
-type holders = ordered.Map[*session, struct{}]
+type sessionSet = ordered.Map[*session, struct{}]
 
-func (b *buffers) bucket(n int) *holders {
-	return &b.holders[min(max(bits.Len(uint(n))-evictionBucketMin, 0), evictionBuckets-1)]
+func (b *buffers) bucket(n int) *sessionSet {
+	return &b.buckets[min(max(bits.Len(uint(n))-evictionBucketMin, 0), evictionBuckets-1)]
 }
 
 func (b *buffers) total() int64 { return b.clients + b.replicas }
 
-// bufferWorthCounting is the size up to which an output buffer is counted only when
-// the session's turn is over.
-const bufferWorthCounting = 64 << 10
+// eagerAccountingSize is the output size in bytes above which queueOutput updates the memory
+// accounting. Smaller buffers are counted after the session's input is processed.
+const eagerAccountingSize = 64 << 10
 
-// account counts the session with what it holds now. It is called wherever a buffer
-// may have grown or gone.
+// account updates Server.buffers with the session's current memory usage. Call it whenever a buffer may
+// have grown or been released.
 func (c *session) account() {
 	b, n := &c.srv.buffers, 0
 	kind := &b.clients
@@ -43,11 +43,11 @@ func (c *session) account() {
 	}
 	evictable := c.evictable()
 	if kind == c.countedAs && evictable == c.countedEvictable && !c.closed && n|c.counted < 1<<evictionBucketMin {
-		more := int64(n - c.counted) // the usual case: a small buffer came or went
+		delta := int64(n - c.counted) // fast path: the session stays in the smallest bucket
 		c.counted = n
-		*kind += more
+		*kind += delta
 		if evictable {
-			b.evictable += more
+			b.evictable += delta
 		}
 		return
 	}
@@ -57,7 +57,7 @@ func (c *session) account() {
 	if c.countedEvictable {
 		b.evictable += int64(n)
 	}
-	var bucket *holders
+	var bucket *sessionSet
 	if c.countedEvictable && !c.closed {
 		bucket = b.bucket(n)
 	}
@@ -83,16 +83,16 @@ func (c *session) uncount() {
 	}
 }
 
-// evictable reports whether maxmemory-clients may cost this session its connection.
+// evictable reports whether the session is subject to client eviction (maxmemory-clients).
 func (c *session) evictable() bool {
-	return !c.said.NoEvict && c.conn != nil && (c.class == classNormal || c.class == classPubSub)
+	return !c.attrs.NoEvict && c.conn != nil && (c.class == classNormal || c.class == classPubSub)
 }
 
-// sessionsLimitMin is the least that maxmemory-clients can be, in bytes: with less
-// nobody could connect.
-const sessionsLimitMin = 128 << 10
+// minSessionsLimit is the minimum effective maxmemory-clients, in bytes. With less, no client could
+// connect.
+const minSessionsLimit = 128 << 10
 
-// sessionsLimit is what all sessions together may hold, in bytes.
+// sessionsLimit returns the effective maxmemory-clients in bytes.
 func (s *Server) sessionsLimit() int64 {
 	limit := s.cfg.MaxMemoryClients
 	if limit < 0 {
@@ -101,11 +101,11 @@ func (s *Server) sessionsLimit() int64 {
 	if limit == 0 {
 		return math.MaxInt64
 	}
-	return max(limit, sessionsLimitMin)
+	return max(limit, minSessionsLimit)
 }
 
-// evictSessions closes those that hold the most, by their bucket, while all together hold
-// more than maxmemory-clients allows.
+// evictSessions closes sessions, largest bucket first, until their total memory is within
+// maxmemory-clients.
 func (s *Server) evictSessions() {
 	if s.cfg.MaxMemoryClients == 0 {
 		return
@@ -115,12 +115,12 @@ func (s *Server) evictSessions() {
 		return
 	}
 	for i := evictionBuckets - 1; i >= 0; i-- {
-		for c := range s.buffers.holders[i].All() {
+		for c := range s.buffers.buckets[i].All() {
 			if s.buffers.evictable <= limit {
 				return
 			}
-			if c != s.scripts.run.by {
-				c.close(byEviction)
+			if c != s.scripts.run.client {
+				c.close(closeEvicted)
 			}
 		}
 	}

@@ -15,25 +15,25 @@ import (
 // Evicting keys at maxmemory:
 // https://redis.io/docs/latest/develop/reference/eviction/
 
-// evicting is the state of eviction.
+// evicting is the state of key eviction.
 type evicting struct {
-	evictor  *keyspace.Evictor
-	failed   bool          // there was no room for the command that runs
-	goesOn   bool          // the time for one go was not enough: the next turn goes on
-	over     bool          // memory is above the limit
-	overFrom time.Duration // since when, counted from the start of the server
+	evictor   *keyspace.Evictor
+	failed    bool          // eviction failed before the current command
+	pending   bool          // time ran out; continue in the next iteration
+	over      bool          // memory is above the limit
+	overSince time.Duration // when the limit was exceeded, as server uptime
 }
 
-// room is what came of an attempt to get below maxmemory.
-type room uint8
+// evictResult is the outcome of an attempt to get below maxmemory.
+type evictResult uint8
 
 const (
-	roomThere  room = iota
-	roomSoon        // more is evicted in the turns to come
-	roomFailed      // there is nothing left that may be evicted
+	evictOK      evictResult = iota
+	evictRunning             // more memory will be freed in later iterations
+	evictFailed              // no evictable key is left
 )
 
-// evictionOrders pairs the policies with what they look at.
+// evictionOrders maps each maxmemory-policy to its victim selection rule.
 var evictionOrders = [...]keyspace.Eviction{
 	config.VolatileLRU:    {By: keyspace.EvictOldest, Volatile: true},
 	config.VolatileLFU:    {By: keyspace.EvictRarest, Volatile: true},
@@ -46,10 +46,10 @@ var evictionOrders = [...]keyspace.Eviction{
 	config.AllKeysRandom:  {By: keyspace.EvictAnything},
 }
 
-// refusalForMemory makes room where maxmemory is exceeded, and is why a command does
-// not run when that fails.
-func (s *Server) refusalForMemory(c *session, _ *command.Command, flags command.Flags) error {
-	s.evicting.failed = s.makeRoom() == roomFailed
+// checkMemory evicts keys if maxmemory is exceeded. If that fails, it returns -OOM for denyoom
+// commands.
+func (s *Server) checkMemory(c *session, _ *command.Command, flags command.Flags) error {
+	s.evicting.failed = s.performEvictions() == evictFailed
 	if !s.evicting.failed || c.class == classMaster {
 		return nil
 	}
@@ -59,46 +59,47 @@ func (s *Server) refusalForMemory(c *session, _ *command.Command, flags command.
 	return nil
 }
 
-// mayEvict reports whether eviction is this server's business now.
+// mayEvict reports whether the server's role and state allow eviction.
 func (s *Server) mayEvict() bool {
 	return s.cfg.MaxMemory > 0 && s.loading == nil &&
 		!(s.isReplica() && (s.cfg.ReplicaIgnoreMaxMemory || s.repl.Keeping())) &&
 		s.paused.kind(s.nowMS()) == frontend.PauseNone
 }
 
-// makeRoom evicts keys until memory is below the limit, or time is up.
-func (s *Server) makeRoom() room {
+// performEvictions evicts keys until memory is below the limit or the time budget is spent.
+func (s *Server) performEvictions() evictResult {
 	if !s.mayEvict() {
-		return roomThere
+		return evictOK
 	}
 	if s.memoryOver() <= 0 {
-		s.noteRoom(roomThere)
-		return roomThere
+		s.trackOverLimit(evictOK)
+		return evictOK
 	}
-	r, excess := roomFailed, s.excess(false)
+	r, excess := evictFailed, s.excess(false)
 	switch {
 	case excess <= 0:
-		r = roomSoon
+		r = evictRunning
 	case s.cfg.MaxMemoryPolicy == config.NoEviction:
 	case s.cluster != nil && s.cluster.FreeMemory():
-		r = roomSoon
+		r = evictRunning
 	default:
 		r = s.evict(excess)
 	}
-	if r == roomFailed && s.indexes.On() && s.excess(true) <= 0 {
-		r = roomSoon
+	if r == evictFailed && s.indexes.On() && s.excess(true) <= 0 {
+		r = evictRunning
 	}
-	s.noteRoom(r)
+	s.trackOverLimit(r)
 	return r
 }
 
-// excess returns how many bytes eviction has to free, after what the search indexes are about to.
+// excess returns the bytes that eviction must free, excluding memory that the search indexes are about
+// to release.
 func (s *Server) excess(cleanAll bool) int64 {
 	pending := s.indexes.Reclaim(cleanAll)
 	return s.memoryOver() - pending
 }
 
-// memoryOver returns how many bytes more than maxmemory are in use.
+// memoryOver returns the number of bytes in use above maxmemory.
 func (s *Server) memoryOver() int64 {
 	over := s.usedMemory() - s.notCounted() - int64(min(s.cfg.MaxMemory, math.MaxInt64))
 	return max(over, 0)
@@ -110,11 +111,10 @@ func (s *Server) valueLimit() int64 {
 	return int64(min(s.cfg.MaxMemory, math.MaxInt64)) - fixed
 }
 
-// evictionsBetweenLooks is how many keys are evicted between two looks at the clock.
-const evictionsBetweenLooks = 16
+const evictionsPerClockCheck = 16
 
 // evict evicts keys until excess bytes are free.
-func (s *Server) evict(excess int64) room {
+func (s *Server) evict(excess int64) evictResult {
 	e := &s.evicting
 	if e.evictor == nil {
 		e.evictor = keyspace.NewEvictor(s.space)
@@ -123,29 +123,29 @@ func (s *Server) evict(excess int64) room {
 	order.Samples = s.cfg.MaxMemorySamples
 	start := s.loop.Mono()
 	more := s.loop.Within(evictionTime(s.cfg.MaxMemoryEvictionTenacity))
-	r := roomThere
+	r := evictOK
 	for n := 1; excess > 0; n++ {
 		db, key, ok := e.evictor.Choose(order)
 		if !ok {
-			r = roomFailed
+			r = evictFailed
 			break
 		}
 		if excess -= s.evictKey(db, key); s.indexes.On() {
 			excess = min(excess, s.excess(false))
 		}
-		if (n%evictionsBetweenLooks == 0 || s.indexes.On()) && !more() {
-			e.goesOn = true
+		if (n%evictionsPerClockCheck == 0 || s.indexes.On()) && !more() {
+			e.pending = true
 			break
 		}
 	}
-	s.noteLatency("eviction-cycle", s.loop.Mono()-start)
-	if r == roomThere && e.goesOn {
-		r = roomSoon
+	s.recordLatency("eviction-cycle", s.loop.Mono()-start)
+	if r == evictOK && e.pending {
+		r = evictRunning
 	}
 	return r
 }
 
-// evictKey evicts one key and returns how many bytes that saved.
+// evictKey evicts one key and returns the bytes freed.
 func (s *Server) evictKey(db int, key []byte) int64 {
 	lazy, start := s.cfg.LazyFreeEviction, time.Duration(0)
 	if s.cfg.LatencyMonitorThreshold > 0 {
@@ -156,27 +156,27 @@ func (s *Server) evictKey(db int, key []byte) int64 {
 		return 0
 	}
 	if s.cfg.LatencyMonitorThreshold > 0 {
-		s.noteLatency("eviction-del", s.loop.Mono()-start)
+		s.recordLatency("eviction-del", s.loop.Mono()-start)
 	}
-	word := wordDel
+	delCmd := argDel
 	if lazy {
-		word = wordUnlink
+		delCmd = argUnlink
 	}
 	s.stats.evicted++
 	s.Touch(db, key)
 	s.Notify(command.Evicted, "evicted", key, db)
-	s.Effect(db, word, key)
+	s.Effect(db, delCmd, key)
 	s.flushEffects()
 	return freed
 }
 
 var (
-	wordDel    = []byte("DEL")
-	wordUnlink = []byte("UNLINK")
+	argDel    = []byte("DEL")
+	argUnlink = []byte("UNLINK")
 )
 
-// evictionTime is how long one go may take, by maxmemory-eviction-tenacity: up to
-// half a millisecond, then 15 % more with each step, and for ever.
+// evictionTime returns the time budget of one eviction cycle for maxmemory-eviction-tenacity. It grows
+// linearly to 0.5 ms at 10, then by 15% per level, and is unlimited at 100.
 func evictionTime(tenacity int) time.Duration {
 	const step, forever = 50 * time.Microsecond, 100
 	switch {
@@ -188,47 +188,47 @@ func evictionTime(tenacity int) time.Duration {
 	return math.MaxInt64 / 2
 }
 
-// stepEviction goes on with what the last turn had no time for.
+// stepEviction continues an eviction cycle that ran out of time.
 func (s *Server) stepEviction() {
-	if s.evicting.goesOn {
-		s.evicting.goesOn = false
-		s.makeRoom()
-		s.serveReady() // commands that wait for keys to go
+	if s.evicting.pending {
+		s.evicting.pending = false
+		s.performEvictions()
+		s.serveReady() // wake commands that unblock when their key is deleted
 	}
 }
 
-// limitChanged begins to evict when maxmemory is set below what is in use.
-func (s *Server) limitChanged() error {
+// maxMemoryChanged starts eviction if maxmemory was set below the current usage.
+func (s *Server) maxMemoryChanged() error {
 	if s.cfg.MaxMemory > 0 && s.memoryOver() > 0 {
 		s.log.Warn().Uint64("maxmemory", s.cfg.MaxMemory).Int64("used", s.usedMemory()).
-			Msg("The new maxmemory is below the memory in use: keys are evicted, or writes refused, as maxmemory-policy says")
-		s.evicting.goesOn = true
+			Msg("The new maxmemory is below current usage: keys will be evicted or writes rejected, depending on maxmemory-policy")
+		s.evicting.pending = true
 	}
 	return nil
 }
 
-// noteRoom keeps the time for which memory has been above the limit.
-func (s *Server) noteRoom(r room) {
+// trackOverLimit accumulates the time spent above maxmemory.
+func (s *Server) trackOverLimit(r evictResult) {
 	e := &s.evicting
 	switch {
-	case r != roomThere && !e.over:
-		e.over, e.overFrom = true, s.loop.Mono()
-	case r == roomThere && e.over:
+	case r != evictOK && !e.over:
+		e.over, e.overSince = true, s.loop.Mono()
+	case r == evictOK && e.over:
 		e.over = false
-		s.stats.evictionExceeded += s.loop.Mono() - e.overFrom
+		s.stats.evictionExceeded += s.loop.Mono() - e.overSince
 	}
 }
 
-// memoryExceeded is how long memory has been above the limit: now, and altogether.
+// memoryExceeded returns the current and the total time spent above maxmemory.
 func (s *Server) memoryExceeded() (now, total time.Duration) {
 	if s.evicting.over {
-		now = s.loop.Mono() - s.evicting.overFrom
+		now = s.loop.Mono() - s.evicting.overSince
 	}
 	return now, s.stats.evictionExceeded + now
 }
 
-// noteLatency tells the latency monitor how long something other than a command took.
-func (s *Server) noteLatency(event string, took time.Duration) {
+// recordLatency reports a non-command event to the latency monitor.
+func (s *Server) recordLatency(event string, took time.Duration) {
 	if s.latency.Wants(took) {
 		s.latency.Add(event, s.loop.TurnWall, took)
 	}

@@ -16,18 +16,18 @@ import (
 	"github.com/vedette-ha/vedette/server/internal/fanout"
 )
 
-// The coordinator's side of commands that concern all shards of a cluster; see package fanout. The
-// shard's side is in fanout_shard.go.
+// This file is the coordinator side of scatter-gather commands, which run on all shards of a cluster;
+// see package fanout. The shard side is in fanout_shard.go.
 
 // fanoutPlan says how a command fans out.
 type fanoutPlan struct {
-	defines bool         // it changes a definition
-	merge   fanout.Merge // of a query; nil: the command itself runs again with the replies
-	counts  bool         // it reports counters, from which keys in a migration cannot be excluded
-	profile bool         // the reply has a profile next to the results
+	defines bool         // the command changes a definition, such as an index schema
+	merge   fanout.Merge // merges shard replies; if nil, the command is rerun to merge them
+	counts  bool         // the reply has counters, which cannot exclude migrating keys
+	profile bool         // the reply includes a profile
 }
 
-// fanoutPlanOf returns the plan of a command; false if the command concerns only this node.
+// fanoutPlanOf returns a command's plan, or false if the command is local to this node.
 func fanoutPlanOf(name string, args [][]byte) (fanoutPlan, bool) {
 	switch name {
 	case "FT.CREATE", "FT.ALTER", "FT.DROPINDEX", "FT.DROP", "FT.ALIASADD", "FT.ALIASUPDATE", "FT.ALIASDEL", "FT.SYNUPDATE",
@@ -60,7 +60,7 @@ func fanoutPlanOf(name string, args [][]byte) (fanoutPlan, bool) {
 	return fanoutPlan{}, false
 }
 
-// enableFanout puts the fan-out in front of the commands that have a plan.
+// enableFanout wraps the handler of each command that has a fan-out plan.
 func (s *Server) enableFanout() {
 	for _, cmd := range s.table.All() {
 		if _, has := fanoutPlanOf(cmd.Name, nil); has && s.cfg.ClusterEnabled {
@@ -73,14 +73,14 @@ func (s *Server) enableFanout() {
 func (s *Server) runClusterWide(ctx *command.Ctx, local func(*command.Ctx) error) error {
 	c := sessionOf(ctx)
 	plan, _ := fanoutPlanOf(ctx.Cmd.Name, ctx.Args)
-	by := c
+	caller := c
 	if ctx.InScript {
-		by = s.scripts.run.by
+		caller = s.scripts.run.client
 	}
 	switch {
 	case c.fanout.part.OnShard():
 		return c.runPart(plan, local)
-	case c.fanout.part.Merging(), by.fanout.local, ctx.Obey, !s.cfg.ClusterFanout, s.cluster == nil:
+	case c.fanout.part.Merging(), caller.fanout.local, ctx.Obey, !s.cfg.ClusterFanout, s.cluster == nil:
 		return local(ctx)
 	}
 	shards, err := s.fanoutShards(plan)
@@ -97,8 +97,8 @@ func (s *Server) runClusterWide(ctx *command.Ctx, local func(*command.Ctx) error
 	return nil
 }
 
-// fanoutShards returns the masters that a command goes to, in the order of their slots. Definitions
-// also go to masters without slots, which may get some.
+// fanoutShards returns the target masters in slot order. Definitions also go to masters without slots,
+// which may be assigned slots later.
 func (s *Server) fanoutShards(plan fanoutPlan) (shards []fanout.Shard, err error) {
 	bitmaps, covered := make(map[*cluster.Node][]byte), 0
 	for _, r := range s.cluster.Ranges() {
@@ -146,7 +146,7 @@ func (s *Server) failedShard(shards []fanout.Shard) error {
 	return nil
 }
 
-// shardAddr is where a master is reached: on the port that replication uses.
+// shardAddr returns a master's address, using the same port (TLS or plaintext) as replication.
 func (s *Server) shardAddr(n *cluster.Node) string {
 	port := n.Port
 	if tls := s.cfg.TLS; tls.Replication != tls.Cluster && n.OtherPort != 0 {
@@ -156,26 +156,27 @@ func (s *Server) shardAddr(n *cluster.Node) string {
 }
 
 const (
-	// A query that meets a change of slots is repeated fanoutRetries times, after fanoutPause each.
-	fanoutRetries = 10
-	fanoutPause   = 50 * time.Millisecond
-	// fanoutWatch is how often a waiting command checks that its shards are alive.
-	fanoutWatch = 250 * time.Millisecond
+	// A query that races with a slot change is retried up to fanoutRetries times, fanoutRetryDelay
+	// apart.
+	fanoutRetries    = 10
+	fanoutRetryDelay = 50 * time.Millisecond
+	// fanoutCheckInterval is how often a pending command checks that its shards are reachable.
+	fanoutCheckInterval = 250 * time.Millisecond
 )
 
-// fanoutRun is a command that waits for the shards.
+// fanoutRun is an in-flight fan-out command.
 type fanoutRun struct {
 	c       *session
 	plan    fanoutPlan
 	call    fanout.Call
 	wait    *blocked
 	retries int
-	cancel  context.CancelCauseFunc // of the current attempt
+	cancel  context.CancelCauseFunc // cancels the current attempt
 }
 
 func (s *Server) startFanout(c *session, plan fanoutPlan, shards []fanout.Shard) {
-	r := &fanoutRun{c: c, plan: plan, wait: &blocked{kind: blockedLater}}
-	if !plan.defines { // a definition is completed even if the client leaves
+	r := &fanoutRun{c: c, plan: plan, wait: &blocked{kind: blockedDeferred}}
+	if !plan.defines { // definition changes complete even if the client disconnects
 		r.wait.onCancel = func() { r.cancel(context.Canceled) }
 	}
 	c.blockFor(r.wait, 0)
@@ -183,7 +184,7 @@ func (s *Server) startFanout(c *session, plan fanoutPlan, shards []fanout.Shard)
 	r.attempt(shards)
 }
 
-// newFanoutCall returns a call without shards, and starts the connection pool if need be.
+// newFanoutCall returns a call with no target shards yet. It starts the connection pool on first use.
 func (s *Server) newFanoutCall(user string, args [][]byte, resp3 bool) fanout.Call {
 	if s.shardPool == nil {
 		s.shardPool = fanout.NewPool()
@@ -207,7 +208,7 @@ func (r *fanoutRun) attempt(shards []fanout.Shard) {
 	s.loop.Go(func() {
 		var replies []fanout.Reply
 		var err error
-		cause, stack := containAside(r.wait.cmd, func() { replies, err = r.exchange(ctx, &out) })
+		cause, stack := containBackground(r.wait.cmd, func() { replies, err = r.exchange(ctx, &out) })
 		cancel(nil)
 		s.loop.Post(func() {
 			if cause != nil {
@@ -218,7 +219,8 @@ func (r *fanoutRun) attempt(shards []fanout.Shard) {
 	})
 }
 
-// exchange writes the reply to out, or returns what the command has to merge itself.
+// exchange queries the shards and writes the merged reply to out. If the plan has no merge function, it
+// returns the shard replies instead.
 func (r *fanoutRun) exchange(ctx context.Context, out *resp.Writer) ([]fanout.Reply, error) {
 	pool := r.c.srv.shardPool
 	if r.plan.defines {
@@ -247,10 +249,10 @@ func (r *fanoutRun) exchange(ctx context.Context, out *resp.Writer) ([]fanout.Re
 	return nil, nil
 }
 
-// watch ends an attempt when one of its shards fails.
+// watch cancels an attempt when one of its shards fails.
 func (r *fanoutRun) watch(attempt context.Context) {
 	s := r.c.srv
-	s.loop.After(fanoutWatch, func() {
+	s.loop.After(fanoutCheckInterval, func() {
 		if attempt.Err() != nil {
 			return
 		}
@@ -266,10 +268,10 @@ func (r *fanoutRun) finish(replies []fanout.Reply, reply []byte, err error) {
 	c, s := r.c, r.c.srv
 	var refused *resp.Error
 	switch {
-	case c.blocked != r.wait: // the client has left
+	case c.blocked != r.wait: // the client disconnected
 	case errors.As(err, &refused) && refused.Prefix() == "TRYAGAIN" && !r.plan.defines && r.retries < fanoutRetries:
 		r.retries++
-		s.loop.After(fanoutPause, r.retry)
+		s.loop.After(fanoutRetryDelay, r.retry)
 	case err != nil:
 		c.failWait(err)
 	case replies != nil:

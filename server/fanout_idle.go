@@ -7,8 +7,8 @@ import (
 	"github.com/vedette-ha/vedette/server/internal/fanout"
 )
 
-// IdleOnShards asks all masters for how long they have not used an index. A shard that cannot be asked counts as
-// using it.
+// IdleOnShards asks all masters how long an index has been idle, and passes the minimum to then. An
+// unreachable shard counts as using the index.
 func (h indexHost) IdleOnShards(name string, then func(idle time.Duration)) bool {
 	s := h.s
 	if s.cluster == nil || !s.cfg.ClusterFanout || len(s.cluster.Nodes()) == 1 {
@@ -28,7 +28,7 @@ func (h indexHost) IdleOnShards(name string, then func(idle time.Duration)) bool
 		}
 		s.loop.Post(func() {
 			if err != nil {
-				s.log.Warn().Err(err).Str("index", name).Msg("A temporary index is kept, because another shard may be using it")
+				s.log.Warn().Err(err).Str("index", name).Msg("Keeping a temporary index because another shard may be using it")
 				then(0)
 				return
 			}

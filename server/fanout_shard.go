@@ -10,23 +10,23 @@ import (
 	"github.com/vedette-ha/vedette/server/internal/fanout"
 )
 
-// The shard's side of commands that concern all shards of a cluster; see package fanout.
+// This file is the shard side of scatter-gather commands; see package fanout.
 
-// fanoutState is a session's part in fan-outs.
+// fanoutState is the per-session fan-out state.
 type fanoutState struct {
-	local bool // its commands concern this node only
+	local bool // commands run on this node only
 	part  *fanout.Part
 
-	// Between BEGIN and END. The permissions of user apply in addition to the session's own, so naming
-	// a user gains nothing.
+	// Set between CLUSTER FANOUT BEGIN and END. The permissions of user are checked in addition to the
+	// session's own, so naming a user cannot escalate privileges.
 	user  *acl.User
-	slots []byte // that the coordinator expects; empty: any
+	slots []byte // bitmap of slots the coordinator expects here; empty means any
 }
 
-// FanoutPart is for fanout.PartOf.
+// FanoutPart is called by fanout.PartOf.
 func (c *session) FanoutPart() *fanout.Part { return c.fanout.part }
 
-// permits reports whether the session's user, and the one on whose behalf it acts, pass a check.
+// permits reports whether check passes for both the session's user and the fan-out user, if any.
 func (c *session) permits(check func(*acl.User) bool) bool {
 	other := c.fanout.user
 	return (!c.limited() || check(c.user)) && (other == nil || other.Unlimited() || check(other))
@@ -112,7 +112,7 @@ func (s *Server) checkSlots(bitmap []byte) error {
 	return nil
 }
 
-// runPart runs the command of a coordinator on this shard.
+// runPart runs a coordinator's command on this shard.
 func (c *session) runPart(plan fanoutPlan, local func(*command.Ctx) error) error {
 	ctx, user := &c.ctx, c.fanout.user
 	request := ctx.Cmd.ACLRequest(ctx.Args, nil)

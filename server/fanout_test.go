@@ -59,11 +59,11 @@ func newShardedTest(t *testing.T, prepare func(i int, s *Server)) *shardedTest {
 }
 
 // write sends a command with a key to its shard and to the single server.
-func (s *shardedTest) write(words ...string) {
+func (s *shardedTest) write(argv ...string) {
 	s.t.Helper()
-	for _, n := range []*testServer{s.single, s.nodes[slot.Of([]byte(words[1]))/slotsPerShard]} {
-		if v, ok := n.send(words...); !ok {
-			s.t.Fatalf("%q: %s", words, v.Text())
+	for _, n := range []*testServer{s.single, s.nodes[slot.Of([]byte(argv[1]))/slotsPerShard]} {
+		if v, ok := n.send(argv...); !ok {
+			s.t.Fatalf("%q: %s", argv, v.Text())
 		}
 	}
 }
@@ -97,11 +97,11 @@ func exactly(v resp.Value) string {
 }
 
 func queryWords(line string) []string {
-	words := strings.Fields(line)
-	for i := range words {
-		words[i] = strings.ReplaceAll(strings.ReplaceAll(words[i], "~", " "), "BLOB", vectorOf(20.3, 1))
+	argv := strings.Fields(line)
+	for i := range argv {
+		argv[i] = strings.ReplaceAll(strings.ReplaceAll(argv[i], "~", " "), "BLOB", vectorOf(20.3, 1))
 	}
-	return words
+	return argv
 }
 
 // same checks that a node replies as the single server does. In line, ~ is a space within a word.

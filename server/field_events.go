@@ -10,7 +10,7 @@ import (
 // fieldEventClasses are the letters S, T, I and V of notify-keyspace-events.
 const fieldEventClasses = command.Subkeyspace | command.Subkeyevent | command.SubkeyspaceItem | command.SubkeyspaceEvent
 
-// NotifyFields publishes which fields of a hash an event concerns.
+// NotifyFields publishes field-level keyspace notifications for a hash.
 func (s *Server) NotifyFields(event string, key []byte, fields [][]byte, db int) {
 	on := s.notify
 	if on&command.Hash == 0 || on&fieldEventClasses == 0 || s.cluster != nil && s.cluster.Arriving(key) {

@@ -170,10 +170,10 @@ func TestRecordedClusterStreams(t *testing.T) {
 		for _, line := range jsonValues(t, dir+"/cluster.jsonl") {
 			for _, side := range []string{"a", "b"} {
 				for _, c := range line["stream_"+side].([]any) {
-					var words []string
-					each(c, func(w any) any { words = append(words, w.(string)); return nil })
-					streams[side] = resp.AppendCommandString(streams[side], words...)
-					trackOwner(owners, side, words)
+					var argv []string
+					each(c, func(w any) any { argv = append(argv, w.(string)); return nil })
+					streams[side] = resp.AppendCommandString(streams[side], argv...)
+					trackOwner(owners, side, argv)
 				}
 			}
 		}
@@ -192,13 +192,13 @@ func TestRecordedClusterStreams(t *testing.T) {
 }
 
 // trackOwner records which side wrote a key last.
-func trackOwner(owners map[string]string, side string, words []string) {
-	switch words[0] {
+func trackOwner(owners map[string]string, side string, argv []string) {
+	switch argv[0] {
 	case "SET", "HSET", "HMSET", "RESTORE", "RESTORE-ASKING":
-		owners[words[1]] = side
+		owners[argv[1]] = side
 	case "CLUSTER":
 		for key := range owners {
-			if words[1] == "FLUSHSLOT" && words[2] == fmt.Sprint(slot.Of([]byte(key))) {
+			if argv[1] == "FLUSHSLOT" && argv[2] == fmt.Sprint(slot.Of([]byte(key))) {
 				delete(owners, key)
 			}
 		}

@@ -150,8 +150,8 @@ func TestStreamHalts(t *testing.T) {
 			client, syncs := v.replicaOfBytes(c.snapshot, streamOfLines(strings.Split(c.lines, ";")...))
 			time.Sleep(time.Minute)
 			got := fmt.Sprint(client.ask("EXISTS kept"), client.ask("DBSIZE"), client.info("master_link_status"), " ", syncs())
-			if why := client.info("master_link_error"); got != ":1:1down 4" || !strings.HasPrefix(why, "the master's stream cannot be applied") {
-				t.Errorf("%s: kept, keys, link and synchronizations: %s (%s)", c.lines, got, why)
+			if reason := client.info("master_link_error"); got != ":1:1down 4" || !strings.HasPrefix(reason, "the master's stream cannot be applied") {
+				t.Errorf("%s: kept, keys, link and synchronizations: %s (%s)", c.lines, got, reason)
 			}
 		})
 	}
@@ -194,7 +194,7 @@ func TestClusterReplicaHaltsAtSelect(t *testing.T) {
 	playMaster(t, ln, emptySnapshot, streamOfLines("SET {b}kept 1", "SELECT 1", "SET {b}wrong 1", "FLUSHDB"))
 	check(t, first.loop.Do(func() error {
 		_, err := first.repl.Replicaof(bytes.Split([]byte(ln.Addr().String()), []byte(":")), false, "", first.loop.Now())
-		first.actReplication()
+		first.applyReplActions()
 		return err
 	}))
 	eventually(t, "it names the cause", func() bool { return strings.Contains(n.info("master_link_error"), "cluster-databases") })
@@ -321,16 +321,16 @@ func TestConvertForAnotherServer(t *testing.T) {
 }
 
 func TestConvertRefusesWhatTheTargetCannotLoad(t *testing.T) {
-	for want, words := range map[string][]string{
+	for want, argv := range map[string][]string{
 		"table server": {"FUNCTION", "LOAD", "#!lua name=l\nserver.register_function('f', function() end)"},
 		"vector set":   {"VADD", "v", "VALUES", "1", "1", "a"},
 	} {
 		dir := t.TempDir()
 		n := ours(t, func(c *config.Config) { c.Dir = dir })
-		n.send(words...)
+		n.send(argv...)
 		n.want("SAVE", "OK")
 		if _, err := inspect.Convert(filepath.Join(dir, "dump.rdb"), filepath.Join(dir, "new.rdb"), "redis-7.0"); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v", words[0], err)
+			t.Errorf("%s: %v", argv[0], err)
 		}
 	}
 }

@@ -8,8 +8,9 @@ import (
 	"github.com/vedette-ha/vedette/server/loop"
 )
 
-// gate is the loop's part of the startup gate, which package replication opens and closes. Writes wait
-// at first, since a confirmation usually takes milliseconds. After that they get an error.
+// gate enforces the startup gate, which blocks writes on a restarted master until its role is
+// confirmed. Package replication opens and closes it. Writes are paused at first, since confirmation
+// usually takes milliseconds, and are rejected after gateWriteTimeout.
 type gate struct {
 	grace   time.Duration // see Options.StartupGrace
 	refuses bool
@@ -20,13 +21,13 @@ type gate struct {
 // sentinels dial a server that is down.
 const DefaultStartupGrace = 200 * time.Millisecond
 
-// gatePatience is how long writes wait for the gate to open before they are refused.
-const gatePatience = time.Second
+// gateWriteTimeout is how long writes wait for the gate to open before they are refused.
+const gateWriteTimeout = time.Second
 
-// errGated has the prefix that clients expect of a server that has just restarted, and retry.
-var errGated = resp.NewError("LOADING This master has restarted and waits for its role to be confirmed")
+// errGated uses the LOADING prefix, which clients expect after a restart and treat as retryable.
+var errGated = resp.NewError("LOADING This master has restarted and is waiting for its role to be confirmed")
 
-// closeGateAtStart is called when the dataset is loaded.
+// closeGateAtStart closes the startup gate, if required, once the dataset is loaded.
 func (s *Server) closeGateAtStart() {
 	if s.cluster != nil {
 		s.cluster.CloseGate()
@@ -44,7 +45,7 @@ func (s *Server) closeGateAtStart() {
 	}
 	s.repl.CloseGate(s.loop.Started.Add(s.loop.Mono() + wait))
 	s.loop.After(wait, s.replicationTick)
-	s.actReplication()
+	s.applyReplActions()
 }
 
 // gateChanged pauses or resumes writes, and expiry and eviction with them.
@@ -56,8 +57,8 @@ func (s *Server) gateChanged() {
 		return
 	}
 	s.setPause(&s.paused.gate, frontend.Pause{Kind: frontend.PauseWrite, Until: s.loop.TurnWall + failoverPauseMs})
-	s.gate.timer = s.loop.After(gatePatience, func() {
+	s.gate.timer = s.loop.After(gateWriteTimeout, func() {
 		s.gate.refuses, s.gate.timer = true, nil
-		s.endPauses() // the commands that wait get the error
+		s.endPauses() // paused commands now fail with errGated
 	})
 }

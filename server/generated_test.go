@@ -64,7 +64,7 @@ type generator struct {
 
 func (g *generator) pick(from []string) string { return from[g.IntN(len(from))] }
 
-func (g *generator) words(all []argument) (words []string) {
+func (g *generator) words(all []argument) (argv []string) {
 	for _, a := range all {
 		n := 1
 		if a.Optional && g.IntN(3) > 0 {
@@ -73,13 +73,13 @@ func (g *generator) words(all []argument) (words []string) {
 			n += g.IntN(2) * g.IntN(4)
 		}
 		if a.Token != "" {
-			words = append(words, a.Token)
+			argv = append(argv, a.Token)
 		}
 		for range n {
-			words = append(words, g.value(a)...)
+			argv = append(argv, g.value(a)...)
 		}
 	}
-	return words
+	return argv
 }
 
 func (g *generator) value(a argument) []string {
@@ -101,16 +101,16 @@ func (g *generator) value(a argument) []string {
 }
 
 // mutate replaces, drops or repeats a word.
-func (g *generator) mutate(words []string) []string {
-	words, at := slices.Clone(words), 1+g.IntN(len(words)-1)
+func (g *generator) mutate(argv []string) []string {
+	argv, at := slices.Clone(argv), 1+g.IntN(len(argv)-1)
 	switch g.IntN(8) {
 	case 0:
-		return words[:at]
+		return argv[:at]
 	case 1:
-		return slices.Insert(words, at, words[at])
+		return slices.Insert(argv, at, argv[at])
 	}
-	words[at] = g.pick(extremeValues)
-	return words
+	argv[at] = g.pick(extremeValues)
+	return argv
 }
 
 // typeCommands are the commands of all data types that neither block nor set expiry times, by group.
@@ -128,42 +128,42 @@ func typeCommands() map[string][]frontend.Doc {
 	return groups
 }
 
-func (n *testServer) send(words ...string) (resp.Value, bool) {
+func (n *testServer) send(argv ...string) (resp.Value, bool) {
 	n.t.Helper()
-	args := make([]any, len(words))
-	for i := range words {
-		args[i] = words[i]
+	args := make([]any, len(argv))
+	for i := range argv {
+		args[i] = argv[i]
 	}
 	v, err := n.c.Do(n.t.Context(), args...)
 	var refused *resp.Error
 	if err != nil && (!errors.As(err, &refused) || strings.Contains(err.Error(), "internal error")) {
-		n.t.Fatalf("%.100q: %v", words, err)
+		n.t.Fatalf("%.100q: %v", argv, err)
 	}
 	return v, err == nil
 }
 
 // try sends a command. If that succeeds, its key must survive DUMP and RESTORE.
-func (n *testServer) try(words []string) {
+func (n *testServer) try(argv []string) {
 	n.t.Helper()
-	if _, ok := n.send(words...); !ok || len(words) < 2 {
+	if _, ok := n.send(argv...); !ok || len(argv) < 2 {
 		return
 	}
-	if size, _ := n.send("MEMORY", "USAGE", words[1]); size.Int > 256<<10 {
-		n.send("DEL", words[1]) // it would slow down the test
+	if size, _ := n.send("MEMORY", "USAGE", argv[1]); size.Int > 256<<10 {
+		n.send("DEL", argv[1]) // it would slow down the test
 	}
-	dump, _ := n.send("DUMP", words[1])
+	dump, _ := n.send("DUMP", argv[1])
 	if dump.Null {
 		return
 	}
 	ttl := "0"
-	if left, _ := n.send("PTTL", words[1]); left.Int > 0 {
+	if left, _ := n.send("PTTL", argv[1]); left.Int > 0 {
 		ttl = "100000000" // the digest says whether a key expires
 	}
 	_, restored := n.send("RESTORE", "restored", ttl, dump.Text(), "REPLACE")
-	digests, _ := n.send("DEBUG", "DIGEST-VALUE", words[1], "restored")
+	digests, _ := n.send("DEBUG", "DIGEST-VALUE", argv[1], "restored")
 	if !restored || digests.Array[0].Text() != digests.Array[1].Text() {
-		n.t.Errorf("after %.100q the key does not survive DUMP and RESTORE (accepted: %v)", words, restored)
-		n.send("DEL", words[1])
+		n.t.Errorf("after %.100q the key does not survive DUMP and RESTORE (accepted: %v)", argv, restored)
+		n.send("DEL", argv[1])
 	}
 }
 
@@ -215,10 +215,10 @@ func TestGeneratedCommands(t *testing.T) {
 		}
 		for _, page := range append(examplePages(), "conditions", "streams", "arrays") {
 			g := generator{Rand: rand.New(rand.NewPCG(seed, 0))}
-			for i, words := range exampleCommands(t, page) {
+			for i, argv := range exampleCommands(t, page) {
 				n := []*testServer{master, resp3}[(i+int(seed))%2]
-				n.try(g.mutate(words))
-				n.send(words...)
+				n.try(g.mutate(argv))
+				n.send(argv...)
 			}
 			compare(fmt.Sprint("seed ", seed, ", examples of ", page))
 		}
@@ -241,10 +241,10 @@ func exampleCommands(t *testing.T, page string) (all [][]string) {
 		t.Fatal(err)
 	}
 	for line := range strings.SplitSeq(string(text), "\n") {
-		words, _ := conf.SplitArgs(line)
-		if len(words) > 1 && !strings.ContainsAny(line[:1], "#=") && !slices.Contains(words, "BLOCK") &&
-			!slices.Contains([]string{"HELLO", "CONFIG", "EXPIRE", "PEXPIRE", "VRANDMEMBER"}, words[0]) {
-			all = append(all, words)
+		argv, _ := conf.SplitArgs(line)
+		if len(argv) > 1 && !strings.ContainsAny(line[:1], "#=") && !slices.Contains(argv, "BLOCK") &&
+			!slices.Contains([]string{"HELLO", "CONFIG", "EXPIRE", "PEXPIRE", "VRANDMEMBER"}, argv[0]) {
+			all = append(all, argv)
 		}
 	}
 	return all

@@ -49,24 +49,24 @@ func TestSnapshotsCarryTheGraph(t *testing.T) {
 
 // In a turn that is too old, a client that links vectors executes one command and then lets others in.
 func TestVectorWritesYield(t *testing.T) {
-	for _, words := range [][]string{{"HSET", "", "v", "abcd"}, {"VADD", "", "FP32", "abcd", "e"}} {
+	for _, argv := range [][]string{{"HSET", "", "v", "abcd"}, {"VADD", "", "FP32", "abcd", "e"}} {
 		h := newHall(t, 1)
 		c := h.enter(1, strings.Fields("FT.CREATE i PREFIX 1 HSET SCHEMA v VECTOR HNSW 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2")...)[0]
 		var pipeline []byte
 		for i := range 10 {
-			words[1] = fmt.Sprint(words[0], i)
-			pipeline = append(pipeline, request(words...)...)
+			argv[1] = fmt.Sprint(argv[0], i)
+			pipeline = append(pipeline, request(argv...)...)
 		}
 		h.loop.TurnMono -= time.Second
 		c.consume(pipeline)
 		for want := 1; want <= 10; want++ {
 			if got := h.space.DB(0).Len(); got != want {
-				t.Fatalf("%s: %d commands were executed in %d turns", words[0], got, want)
+				t.Fatalf("%s: %d commands were executed in %d turns", argv[0], got, want)
 			}
 			h.resumeYielded()
 		}
 		if len(h.yielded) > 0 || h.indexes.Busy() {
-			t.Errorf("%s: work is left", words[0])
+			t.Errorf("%s: work is left", argv[0])
 		}
 	}
 }

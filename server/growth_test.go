@@ -36,28 +36,28 @@ func newHall(t *testing.T, databases int) hall {
 }
 
 // enters is n clients that come and send the same.
-func (h hall) enter(n int, words ...string) []*session {
+func (h hall) enter(n int, argv ...string) []*session {
 	all := make([]*session, n)
 	for i := range all {
 		c := h.newSession()
 		c.conn = nowhere{}
 		h.addSession(c)
 		all[i] = c
-		if len(words) > 0 {
-			h.say(c, words...)
+		if len(argv) > 0 {
+			h.say(c, argv...)
 		}
 	}
 	return all
 }
 
 // say is one turn of the loop with a client's command.
-func (h hall) say(c *session, words ...string) {
-	h.startTurn()
-	c.consume(request(words...))
+func (h hall) say(c *session, argv ...string) {
+	h.startIteration()
+	c.consume(request(argv...))
 	h.resumeSessions()
 	h.loop.RunTimers()
 	h.serveReady()
-	h.tellBroadcasts()
+	h.sendBroadcasts()
 	h.flushOutputs()
 	h.evictSessions()
 }
@@ -65,7 +65,7 @@ func (h hall) say(c *session, words ...string) {
 // leave is the end of many connections, in no order.
 func (h hall) leave(all []*session) {
 	for _, i := range rand.New(rand.NewPCG(1, 2)).Perm(len(all)) {
-		all[i].close(byItself)
+		all[i].close(closePeerHangup)
 	}
 }
 

@@ -10,19 +10,19 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// handover is the first phase of a shutdown by SIGTERM: a monitored master asks the sentinels for a
-// planned failover, and serves until it has a successor. The sentinels may decline, or be stopping
-// themselves, so the wait is short unless a failover begins.
+// handover is the first phase of a SIGTERM shutdown: a monitored master requests a planned failover
+// from the sentinels and keeps serving until a replica is promoted. The sentinels may decline or be
+// shutting down too, so the wait is short unless a failover starts.
 type handover struct {
-	giveUpAt time.Duration // since the server started; postponed while the failover makes progress
-	done     bool          // the sentinels have published the new master, and told us to follow it
-	direct   bool          // there are no sentinels: we run FAILOVER ourselves
+	giveUpAt time.Duration // deadline as server uptime; extended while the failover progresses
+	done     bool          // the sentinels published the new master and sent REPLICAOF
+	direct   bool          // there are no sentinels, so this server runs FAILOVER itself
 }
 
-// handoverPatience is how long the sentinels may take to begin the failover, and then to end it.
-const handoverPatience = time.Second
+// handoverTimeout is the time the sentinels get to start the failover, and again to finish it.
+const handoverTimeout = time.Second
 
-// beginHandover starts that phase, and returns false if no failover can be expected.
+// beginHandover requests a planned failover. It returns false if none can be expected.
 func (s *Server) beginHandover(opt config.ShutdownOn) bool {
 	timeout := time.Duration(s.cfg.ShutdownTimeout) * time.Second
 	supervised := s.repl.Monitored() || s.cluster != nil && s.cluster.LogDecides()
@@ -33,13 +33,13 @@ func (s *Server) beginHandover(opt config.ShutdownOn) bool {
 	}
 	s.log.Info().Msg("Asking the sentinels to promote a replica before shutting down.")
 	now := s.loop.Mono()
-	s.shutdown = &shutdown{opt: opt, deadline: now + timeout, handover: &handover{giveUpAt: now + handoverPatience}}
-	s.shutdown.timer = s.loop.After(shutdownPeriod, s.awaitSuccessor)
+	s.shutdown = &shutdown{opt: opt, deadline: now + timeout, handover: &handover{giveUpAt: now + handoverTimeout}}
+	s.shutdown.timer = s.loop.After(shutdownPollInterval, s.awaitSuccessor)
 	return true
 }
 
-// beginFailover is beginHandover for SHUTDOWN FAILOVER on a master that neither sentinels nor a
-// cluster supervise: the first replica that has all writes takes over.
+// beginFailover implements SHUTDOWN FAILOVER on a standalone master without sentinels. The first
+// replica to catch up is promoted.
 func (s *Server) beginFailover(opt config.ShutdownOn) bool {
 	timeout := time.Duration(s.cfg.ShutdownTimeout) * time.Second
 	if s.cluster != nil || s.repl.Gated() || opt&config.ShutdownNow != 0 || timeout == 0 {
@@ -47,17 +47,17 @@ func (s *Server) beginFailover(opt config.ShutdownOn) bool {
 	}
 	watched := false
 	s.eachSession(func(c *session) { watched = watched || c.sentinel })
-	if watched { // they could promote another replica, and discard the writes of the one that we chose
-		s.log.Warn().Msg("The sentinels of this master do not take handover requests: use SENTINEL FAILOVER.")
+	if watched { // the sentinels could promote a different replica and lose the target's writes
+		s.log.Warn().Msg("The sentinels of this master do not support handover requests: use SENTINEL FAILOVER.")
 		return false
 	}
 	limit := strconv.AppendInt(nil, timeout.Milliseconds(), 10)
 	if s.repl.Failover([][]byte{[]byte("TIMEOUT"), limit}, s.loop.Now()) != nil {
-		return false // finishShutdown logs it
+		return false // finishShutdown logs the failure
 	}
 	s.shutdown = &shutdown{opt: opt, deadline: s.loop.Mono() + timeout, handover: &handover{direct: true}}
-	s.shutdown.timer = s.loop.After(shutdownPeriod, s.awaitSuccessor)
-	s.actReplication()
+	s.shutdown.timer = s.loop.After(shutdownPollInterval, s.awaitSuccessor)
+	s.applyReplActions()
 	return true
 }
 
@@ -79,13 +79,13 @@ func (s *Server) expectsSuccessor() bool {
 	case !s.isReplica() && len(s.repl.Replicas()) == 0 && s.paused.kind(s.loop.TurnWall) == frontend.PauseNone:
 		return false
 	case !s.isReplica() && len(s.repl.Replicas()) > 0 && s.paused.kind(s.loop.TurnWall) != frontend.PauseNone:
-		h.giveUpAt = now + handoverPatience // the target is catching up
+		h.giveUpAt = now + handoverTimeout // the target is catching up
 	}
 	return now < h.giveUpAt
 }
 
-// noteRoleOrder ends the handover when an order about our role reaches us as a replica.
-func (s *Server) noteRoleOrder() {
+// finishHandover marks the handover as done when REPLICAOF arrives and this server is a replica.
+func (s *Server) finishHandover() {
 	if s.shutdown != nil && s.shutdown.handover != nil && s.isReplica() {
 		s.shutdown.handover.done = true
 	}

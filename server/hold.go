@@ -8,113 +8,114 @@ import (
 	"github.com/vedette-ha/vedette/server/appendonly"
 )
 
-// holding is the sessions whose output may not leave yet.
+// heldSessions is the queue of sessions whose replies are withheld until the writes they depend on are
+// durable.
 //
-// Output rests on the stream up to some offset: on the session's own write, or on whatever
-// another client wrote before this one read it. It leaves when all who must have that much of
-// the stream have it: the append-only file with appendfsync always, and the other copies of
-// the data in no-loss operation. Replies written meanwhile wait for the next release: otherwise a
-// client that goes on sending would wait for ever.
-type holding struct {
-	sessions []*session // in the order of what they wait for
+// A reply depends on the replication stream up to some offset: the session's own write, or another
+// client's write that it read. The reply is released once that offset is fsynced (with appendfsync
+// always) and acknowledged by the in-sync replicas (in no-loss mode). Replies produced in the meantime
+// form the next batch; otherwise a client that keeps sending would starve.
+type heldSessions struct {
+	sessions []*session // ordered by awaitOffset
 }
 
-// everything is an offset that no stream reaches.
-const everything replication.Offset = math.MaxInt64
+// maxOffset is larger than any real replication offset.
+const maxOffset replication.Offset = math.MaxInt64
 
-// holds reports whether the output of c has to wait.
-func (s *Server) holds(c *session) bool {
-	if s.noLoss.leads && !c.touched {
-		return false // it would queue behind replies that wait for a dead replica, and sentinels must get through
+// mustHold reports whether c's output must wait for an fsync or for replica ACKs.
+func (s *Server) mustHold(c *session) bool {
+	if s.noLoss.isMaster && !c.accessedKeys {
+		return false // keyless replies, such as those to sentinels, must not wait for a dead replica
 	}
-	return s.aof.Holds(c.written) && c.isClient() || s.noLoss.leads && s.noLoss.holds(c)
+	return s.aof.Holds(c.written) && c.isClient() || s.noLoss.isMaster && s.noLoss.mustHold(c)
 }
 
-// isClient reports whether the session is neither a replica nor our master.
+// isClient reports whether the session is not a replication link.
 func (c *session) isClient() bool { return c.class != classReplica && c.class != classMaster }
 
-// hold keeps the output of c until it is safe.
+// hold withholds c's output until the writes it depends on are durable.
 func (s *Server) hold(c *session) {
-	c.held, c.free = true, c.sent
-	s.held.add(c, s.rests())
+	c.held, c.releasedEnd = true, c.sent
+	s.held.add(c, s.requiredOffset())
 }
 
-// rests is the offset that the output written so far rests on.
-func (s *Server) rests() replication.Offset {
+// requiredOffset returns the replication offset that must be durable before the replies produced so far
+// can be sent.
+func (s *Server) requiredOffset() replication.Offset {
 	at := s.repl.Stream().Offset()
-	if s.noLoss.unmarked(at) {
+	if s.noLoss.needsReadBarrier(at) {
 		at++
 	}
 	return at
 }
 
-func (h *holding) add(c *session, at replication.Offset) {
-	c.due, c.rests, c.heldAt = c.outputEnd(), appendonly.Place{At: at, Inserted: c.srv.aof.Inserted}, c.srv.loop.TurnMono
+func (h *heldSessions) add(c *session, at replication.Offset) {
+	c.heldEnd, c.awaitOffset, c.heldAt = c.outputEnd(), appendonly.Place{At: at, Inserted: c.srv.aof.Inserted}, c.srv.loop.TurnMono
 	h.sessions = append(h.sessions, c)
 }
 
-// release writes the output that has become safe.
+// release sends the held replies whose writes are now durable.
 func (s *Server) release() {
 	if len(s.held.sessions) == 0 {
 		return
 	}
 	safe := s.aof.Safe()
-	safe.At = min(safe.At, s.noLoss.safe())
+	safe.At = min(safe.At, s.noLoss.confirmedOffset())
 	n := 0
-	for n < len(s.held.sessions) && (s.held.sessions[n].closed || !safe.Before(s.held.sessions[n].rests)) {
+	for n < len(s.held.sessions) && (s.held.sessions[n].closed || !safe.Before(s.held.sessions[n].awaitOffset)) {
 		n++
 	}
 	if n == 0 {
 		return
 	}
-	freed := slices.Clone(s.held.sessions[:n])
+	released := slices.Clone(s.held.sessions[:n])
 	s.held.sessions = slices.Delete(s.held.sessions, 0, n)
-	for _, c := range freed {
-		s.free(c)
+	for _, c := range released {
+		s.releaseSession(c)
 	}
 }
 
-// free writes the output of c that waited. What has been added since waits for the next release.
-func (s *Server) free(c *session) {
+// releaseSession sends c's held output. Output added since it was held waits for the next release.
+func (s *Server) releaseSession(c *session) {
 	if c.closed {
 		return
 	}
-	if c == s.scripts.run.by { // it calls a script, and its reply may be incomplete
+	if c == s.scripts.run.client { // c is running a script, so its reply may be incomplete
 		s.held.sessions = append(s.held.sessions, c)
 		return
 	}
-	if s.noLoss.leads {
+	if s.noLoss.isMaster {
 		s.noLoss.waits.Record(s.loop.TurnMono-c.heldAt, true)
 	}
-	if c.due == c.outputEnd() {
-		c.letGo()
+	if c.heldEnd == c.outputEnd() {
+		c.endHold()
 		return
 	}
-	c.free = c.due
+	c.releasedEnd = c.heldEnd
 	if c.flush(); !c.closed {
-		s.held.add(c, s.rests())
+		s.held.add(c, s.requiredOffset())
 	}
 }
 
-// letGo ends the wait of a session.
-func (c *session) letGo() {
-	c.held, c.outQueued, c.touched = false, false, false
+// endHold clears the held state and flushes all output.
+func (c *session) endHold() {
+	c.held, c.outQueued, c.accessedKeys = false, false, false
 	c.flush()
 }
 
-// dropHeld closes the connections of clients whose writes are not safe and will not become so: a
-// reply would promise that they are.
-func (s *Server) dropHeld(why ending) (dropped int) {
+// dropHeld disconnects all held clients. It is used when their writes cannot become durable and so must
+// not be acknowledged.
+func (s *Server) dropHeld(reason closeReason) (dropped int) {
 	held := s.held.sessions
-	s.held = holding{}
+	s.held = heldSessions{}
 	for _, c := range held {
 		switch {
 		case c.closed:
 			continue
-		case c == s.scripts.run.by: // its command still runs
-			c.doom(why)
+		case c == s.scripts.run.client: // c's script is still running
+			c.scheduleClose(reason)
 		default:
-			c.close(why)
+			c.close(reason)
 		}
 		dropped++
 	}

@@ -7,35 +7,34 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 )
 
-// The server is the [command.Host]: what follows is all that commands ask of it beyond
-// keys and replies.
+// This file implements [command.Host], the services that commands need besides key access and replies.
 var _ command.Host = (*Server)(nil)
 
 // Effect implements command.Host.
 func (s *Server) Effect(db int, args ...[]byte) {
-	s.propagate(toAll&^s.effects.without, db, args...)
+	s.propagate(toAll&^s.effects.excluded, db, args...)
 }
 
-// Touch implements command.Host: clients that watch the key will see EXEC fail, and
-// those that wait for it are served after this command.
+// Touch implements command.Host. It invalidates WATCHes on the key and schedules clients blocked on it
+// to be served after this command.
 func (s *Server) Touch(db int, key []byte) {
 	s.Ready(db, key)
 	if s.indexes.On() {
 		s.indexes.Touch(db, key)
 	}
 	if s.caches.sessions > 0 {
-		s.changed(key, s.running)
+		s.trackedKeyChanged(key, s.running)
 	}
 	if !s.cfg.ReplicaReadOnly && s.isReplica() {
-		s.noteOwnExpire(db, key)
+		s.trackLocalExpire(db, key)
 	}
 	if len(s.watched[db]) == 0 {
 		return
 	}
-	if who := s.watched[db][string(key)]; who != nil {
-		_, there := s.space.DB(db).Stored(key)
-		for _, w := range who.All() {
-			w.touch(there)
+	if watchers := s.watched[db][string(key)]; watchers != nil {
+		_, ok := s.space.DB(db).Stored(key)
+		for _, w := range watchers.All() {
+			w.touch(ok)
 		}
 	}
 }
@@ -47,8 +46,8 @@ func (s *Server) Ready(db int, key []byte) {
 	}
 }
 
-// Notify implements command.Host: it publishes a keyspace event to those who
-// subscribed to it, where notify-keyspace-events names its class.
+// Notify implements command.Host. It publishes a keyspace notification if notify-keyspace-events
+// enables its class.
 func (s *Server) Notify(class command.Class, event string, key []byte, db int) {
 	on := s.notify
 	if on&class == 0 || s.cluster != nil && s.cluster.Arriving(key) {
@@ -75,22 +74,22 @@ func (s *Server) Block(ctx *command.Ctx, w *command.Wait) bool {
 	if !c.MayWait() {
 		return false
 	}
-	b := c.again
+	b := c.retrying
 	if b == nil {
 		b = &blocked{kind: blockedKeys, timedOut: func() { c.out.NullArray() }}
 		b.onCancel = func() { s.endKeyWait(b.wait) }
 		c.blockFor(b, w.Timeout)
 	} else {
-		c.block(b) // its time goes on
+		c.block(b) // the original timeout keeps running
 	}
 	if w.Args != nil {
 		b.args = command.CopyArgs(w.Args)
 	}
-	b.wait = &keyWait{c: c, db: ctx.DBIndex, kind: w.Kind, orGone: w.OrGone}
+	b.wait = &keyWait{c: c, db: ctx.DBIndex, kind: w.Kind, wakeOnDelete: w.OrGone}
 	if w.AtEnd != nil {
 		last := command.CopyArgs(w.AtEnd)
-		b.wait.atEnd = last
-		b.timedOut = func() { c.callAtEnd(b, last) }
+		b.wait.finalArgs = last
+		b.timedOut = func() { c.callOnTimeout(b, last) }
 	}
 	s.keyWaits.add(b.wait, w.Keys)
 	if w.Retry > 0 {

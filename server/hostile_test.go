@@ -419,7 +419,7 @@ func TestDisconnects(t *testing.T) {
 func TestRandomDisconnects(t *testing.T) {
 	hostile(t, unchanged, func(t *testing.T, v *virtual) {
 		r := rand.New(rand.NewPCG(1, 2))
-		words := []string{"PING\r\n", "SUBSCRIBE a\r\n", "PUBLISH a x\r\n", "MULTI\r\n", "EXEC\r\n", "GET k\r\n", "CLIENT KILL TYPE pubsub\r\n",
+		argv := []string{"PING\r\n", "SUBSCRIBE a\r\n", "PUBLISH a x\r\n", "MULTI\r\n", "EXEC\r\n", "GET k\r\n", "CLIENT KILL TYPE pubsub\r\n",
 			"CLIENT KILL TYPE normal\r\n", "MONITOR\r\n", "*2\r\n$3\r\nGE", "CLIENT REPLY OFF\r\n", "QUIT\r\n", "WAIT 1 50\r\n", "CLIENT LIST\r\n", "RESET\r\n", "HELLO 3\r\n"}
 		var open []*wire
 		for range 3000 {
@@ -433,7 +433,7 @@ func TestRandomDisconnects(t *testing.T) {
 			default:
 				w := open[r.IntN(len(open))]
 				_ = w.conn.SetWriteDeadline(time.Now().Add(time.Millisecond))
-				_, _ = io.WriteString(w.conn, words[r.IntN(len(words))])
+				_, _ = io.WriteString(w.conn, argv[r.IntN(len(argv))])
 			}
 			if r.IntN(4) == 0 {
 				synctest.Wait()

@@ -16,22 +16,22 @@ import (
 	"github.com/vedette-ha/vedette/server/metrics"
 )
 
-// httpPort is the port of http-port, closed at first.
+// httpPort returns the HTTP endpoint for http-port. It is not listening yet.
 func (s *Server) httpPort() *web.Port {
 	return &web.Port{Handler: s.httpHandler, Admit: s.admit, Log: s.log,
 		Listen: func(ctx context.Context, port int) ([]net.Listener, error) {
-			place := s.place()
-			place.Kind = "http"
-			return s.listeners.On(ctx, place, port)
+			listenCfg := s.listenConfig()
+			listenCfg.Kind = "http"
+			return s.listeners.On(ctx, listenCfg, port)
 		}}
 }
 
-// httpHandler serves what INFO says, and whether the server is well.
+// httpHandler serves metrics, health probes and the cluster dashboard.
 func (s *Server) httpHandler() http.Handler {
 	page := metrics.New()
-	var measured [][]byte // sections of INFO
+	var sections [][]byte // INFO sections exported as metrics
 	for _, name := range strings.Fields("server clients memory persistence stats replication cpu commandstats errorstats keyspace") {
-		measured = append(measured, []byte(name))
+		sections = append(sections, []byte(name))
 	}
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", web.Metrics(func(ctx context.Context, out *web.Samples) error {
@@ -41,7 +41,7 @@ func (s *Server) httpHandler() http.Handler {
 			familyOf map[string]string
 		}
 		a, err := loop.Ask(ctx, &s.loop, func() answer {
-			text := s.info(measured)
+			text := s.info(sections)
 			if s.cluster != nil {
 				text = append(text, s.cluster.Measures()...)
 			}
@@ -52,21 +52,21 @@ func (s *Server) httpHandler() http.Handler {
 		}
 		return err
 	}))
-	mux.HandleFunc("GET /{$}", s.clusterBoard())
+	mux.HandleFunc("GET /{$}", s.clusterDashboard())
 	mux.HandleFunc("GET /healthz", s.probe(func() string { return "" }))
-	mux.HandleFunc("GET /readyz", s.probe(s.unready))
+	mux.HandleFunc("GET /readyz", s.probe(s.notReadyReason))
 	return mux
 }
 
-// clusterBoard serves the page of the cluster. A server that is no node has none.
-func (s *Server) clusterBoard() http.HandlerFunc {
+// clusterDashboard serves the cluster status page, or 404 outside cluster mode.
+func (s *Server) clusterDashboard() http.HandlerFunc {
 	page := board.New()
 	return func(w http.ResponseWriter, r *http.Request) {
 		if s.cluster == nil {
 			http.NotFound(w, r)
 			return
 		}
-		ctx, cancel := context.WithTimeoutCause(r.Context(), probeTimeout, errSilent)
+		ctx, cancel := context.WithTimeoutCause(r.Context(), probeTimeout, errUnresponsive)
 		defer cancel()
 		view, err := loop.Ask(ctx, &s.loop, s.cluster.View)
 		if err != nil {
@@ -76,57 +76,58 @@ func (s *Server) clusterBoard() http.HandlerFunc {
 		host, _, _ := net.SplitHostPort(r.Host)
 		view.Read(host)
 		if err := page.Write(w, &view.Cluster); err != nil {
-			s.log.Debug().Err(err).Msg("The page of the cluster was not sent")
+			s.log.Debug().Err(err).Msg("Failed to send the cluster dashboard")
 		}
 	}
 }
 
-// openHTTP opens the port that the configuration names: at the addresses of the other ports, and
-// with TLS if there is a tls-port.
+// openHTTP listens on http-port at the bind addresses. It uses TLS if tls-port is set.
 func (s *Server) openHTTP() error {
-	var greet web.Greet
+	var handshake web.Greet
 	if s.cfg.TLSPort > 0 {
-		greet = s.listeners.Secure
+		handshake = s.listeners.Secure
 	}
-	return s.http.Open(s.loop.Context(), s.cfg.HTTPPort, greet)
+	return s.http.Open(s.loop.Context(), s.cfg.HTTPPort, handshake)
 }
 
-// admit refuses clients on other machines while protected-mode refuses them on the other ports.
+// admit enforces protected-mode for remote HTTP clients.
 func (s *Server) admit(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, probeTimeout, errSilent)
+	ctx, cancel := context.WithTimeoutCause(ctx, probeTimeout, errUnresponsive)
 	defer cancel()
 	protected, err := loop.Ask(ctx, &s.loop, s.protected)
 	if protected {
-		err = errors.New("protected-mode is on and the default user has no password: only this machine may ask. " +
+		err = errors.New("protected-mode is on and the default user has no password: only local requests are accepted. " +
 			"Set a password, or CONFIG SET protected-mode no")
 	}
 	return err
 }
 
-// probeTimeout is how long the loop may take to answer a probe: longer than a slow command.
+// probeTimeout is how long an HTTP probe waits for the event loop. It is long enough to outlast a slow
+// command.
 const probeTimeout = 8 * time.Second
 
-var errSilent = errors.New("the server does not answer")
+var errUnresponsive = errors.New("the server is not responding")
 
-// probe asks the loop, and answers 200, or 503 with the reason.
-func (s *Server) probe(wrong func() string) http.HandlerFunc {
+// probe returns a handler that runs check on the event loop and responds with 200, or with 503 and the
+// reason.
+func (s *Server) probe(check func() string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeoutCause(r.Context(), probeTimeout, errSilent)
+		ctx, cancel := context.WithTimeoutCause(r.Context(), probeTimeout, errUnresponsive)
 		defer cancel()
-		why, err := loop.Ask(ctx, &s.loop, wrong)
+		reason, err := loop.Ask(ctx, &s.loop, check)
 		if err != nil {
-			why = err.Error()
+			reason = err.Error()
 		}
-		if why != "" {
-			web.Answer(w, http.StatusServiceUnavailable, why)
+		if reason != "" {
+			web.Answer(w, http.StatusServiceUnavailable, reason)
 			return
 		}
 		web.Answer(w, http.StatusOK, "ok")
 	}
 }
 
-// unready says why a client would not get the data it asks for, empty if it would.
-func (s *Server) unready() string {
+// notReadyReason returns the reason the server cannot serve data, or "" if it is ready.
+func (s *Server) notReadyReason() string {
 	switch {
 	case s.loading != nil:
 		return "loading the data set"
@@ -135,18 +136,18 @@ func (s *Server) unready() string {
 	case s.masterDownAndStrict() && s.repl.LinkState() != replication.LinkTransfer:
 		return "no link to the master (replica-serve-stale-data no)"
 	}
-	why := s.repl.NotReady()
-	if why == "" && s.indexes.Recovering() {
+	reason := s.repl.NotReady()
+	if reason == "" && s.indexes.Recovering() {
 		return "rebuilding search indexes"
 	}
-	return why
+	return reason
 }
 
-// latencyBounds are the bounds of the latency histograms by family, in microseconds: powers of two,
-// as in the statistics of a command.
+// latencyBounds are the bucket bounds of the per-family latency histograms, in microseconds. They are
+// powers of two to align with the per-command histograms.
 var latencyBounds = [...]uint64{1, 4, 16, 64, 256, 1 << 10, 1 << 12, 1 << 14, 1 << 16, 1 << 18, 1 << 20, 1 << 23}
 
-// familyLatencies adds up what the commands of each family took.
+// familyLatencies aggregates command latencies by command family.
 func (s *Server) familyLatencies() map[string]metrics.Family {
 	all := map[string]metrics.Family{}
 	s.table.Each(func(cmd *command.Command) {
@@ -176,7 +177,7 @@ func (s *Server) familyLatencies() map[string]metrics.Family {
 	return all
 }
 
-// commandFamilies returns the family of each command, by its name in INFO commandstats.
+// commandFamilies maps each command name in INFO commandstats to its family.
 func (s *Server) commandFamilies() map[string]string {
 	all := map[string]string{}
 	s.table.Each(func(cmd *command.Command) { all[cmd.Full] = cmd.Group() })

@@ -16,8 +16,8 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// infoSection is one section of INFO. The extra ones are shown only when asked
-// for, by name or with "all" or "everything".
+// infoSection is one section of INFO. Sections marked extra appear only when requested by name, or with
+// "all" or "everything".
 type infoSection struct {
 	name, title string
 	extra       bool
@@ -49,18 +49,18 @@ func (s *Server) cmdInfo(ctx *command.Ctx) error {
 	return nil
 }
 
-// info is the text of the sections asked for; all usual ones if none are.
-func (s *Server) info(asked [][]byte) []byte {
+// info renders the requested INFO sections, or the default ones if none are given.
+func (s *Server) info(requested [][]byte) []byte {
 	want := make(map[string]bool)
-	for _, a := range asked {
+	for _, a := range requested {
 		want[strings.ToLower(string(a))] = true
 	}
 	var b []byte
 	for _, sec := range infoSections() {
-		usual := len(want) == 0 || want["default"]
+		defaults := len(want) == 0 || want["default"]
 		// Without indexes, "all" has the sections of Redis 7.0.
 		all := (want["everything"] || want["all"]) && (sec.name != "search" || s.indexes.On())
-		if !want[sec.name] && !all && (!usual || sec.extra) {
+		if !want[sec.name] && !all && (!defaults || sec.extra) {
 			continue
 		}
 		if len(b) > 0 {
@@ -89,7 +89,7 @@ func (s *Server) infoServer(b []byte) []byte {
 		"gcc_version", "0.0.0",
 		"go_version", strings.TrimPrefix(runtime.Version(), "go"),
 		"process_id", os.Getpid(),
-		"process_supervised", supervisedWords[s.cfg.Supervised],
+		"process_supervised", supervisedNames[s.cfg.Supervised],
 		"run_id", s.runID,
 		"tcp_port", s.cfg.Port,
 		"server_time_usec", time.Now().UnixMicro(),
@@ -115,8 +115,8 @@ func (s *Server) infoServer(b []byte) []byte {
 	return b
 }
 
-// supervisedWords are INFO's words for [config.Supervised].
-var supervisedWords = [...]string{config.SupervisedNo: "no", config.SupervisedUpstart: "upstart",
+// supervisedNames maps [config.Supervised] to its INFO value.
+var supervisedNames = [...]string{config.SupervisedNo: "no", config.SupervisedUpstart: "upstart",
 	config.SupervisedSystemd: "systemd", config.SupervisedAuto: "no"}
 
 func (s *Server) infoClients(b []byte) []byte {
@@ -126,11 +126,11 @@ func (s *Server) infoClients(b []byte) []byte {
 			continue
 		}
 		connected++
-		if strings.HasPrefix(c.said.Name, frontend.SentinelName) {
+		if strings.HasPrefix(c.attrs.Name, frontend.SentinelName) {
 			sentinels++
 		}
-		s.recent.note(c, s.loop.TurnWall)
-		if c.waits() && c.blocked.timer != nil {
+		s.recent.record(c, s.loop.TurnWall)
+		if c.awaitsReply() && c.blocked.timer != nil {
 			timed++
 		}
 		if len(c.watches) > 0 {
@@ -148,7 +148,7 @@ func (s *Server) infoClients(b []byte) []byte {
 	if s.cluster != nil {
 		links = len(s.cluster.Links())
 	}
-	maxIn, maxOut := s.recent.most(s.loop.TurnWall)
+	maxIn, maxOut := s.recent.peak(s.loop.TurnWall)
 	b = info.Append(b,
 		"connected_clients", connected,
 		"cluster_connections", links,
@@ -163,7 +163,7 @@ func (s *Server) infoClients(b []byte) []byte {
 		"clients_in_timeout_table", timed,
 		"total_watched_keys", watchedKeys,
 		"total_blocking_keys", s.keyWaits.count(),
-		"total_blocking_keys_on_nokey", s.keyWaits.goneKeys,
+		"total_blocking_keys_on_nokey", s.keyWaits.deleteWaitKeys,
 	)
 	return s.paused.appendInfo(b, s.loop.TurnWall)
 }
@@ -197,7 +197,7 @@ func (s *Server) infoStats(b []byte) []byte {
 		"expired_time_cap_reached_count", t.expireCapReached,
 		"expire_cycle_cpu_milliseconds", t.expireCycleUsec/1000,
 		"evicted_keys", t.evicted,
-		"evicted_clients", t.endings[byEviction],
+		"evicted_clients", t.disconnections[closeEvicted],
 		"evicted_scripts", s.code.Engine.Memory().Evicted-t.evictedScriptsBefore,
 		"total_eviction_exceeded_time", exceeded.Milliseconds(),
 		"current_eviction_exceeded_time", exceedsNow.Milliseconds(),
@@ -209,7 +209,7 @@ func (s *Server) infoStats(b []byte) []byte {
 		"latest_fork_usec", 0,
 		"total_forks", t.forks,
 		"migrate_cached_sockets", s.migrate.Kept(),
-		"slave_expires_tracked_keys", len(s.own),
+		"slave_expires_tracked_keys", len(s.localExpires),
 		"active_defrag_hits", relocated,
 		"active_defrag_misses", 0,
 		"active_defrag_key_hits", relocated,
@@ -227,16 +227,16 @@ func (s *Server) infoStats(b []byte) []byte {
 		"total_writes_processed", t.writes,
 		"io_threaded_reads_processed", t.threadedReads,
 		"io_threaded_writes_processed", t.threadedWrites,
-		"client_query_buffer_limit_disconnections", t.endings[byQueryLimit],
-		"client_output_buffer_limit_disconnections", t.endings[byHardLimit]+t.endings[bySoftLimit]+uint64(r.Overruns),
-		"client_disconnections", t.endingsByName(),
+		"client_query_buffer_limit_disconnections", t.disconnections[closeQueryLimit],
+		"client_output_buffer_limit_disconnections", t.disconnections[closeHardLimit]+t.disconnections[closeSoftLimit]+uint64(r.Overruns),
+		"client_disconnections", t.formatDisconnections(),
 		"reply_buffer_shrinks", t.replyShrinks,
 		"reply_buffer_expands", t.replyExpands,
-		"eventloop_cycles", t.turns,
-		"eventloop_duration_sum", t.turnTime.Microseconds(),
+		"eventloop_cycles", t.iterations,
+		"eventloop_duration_sum", t.loopTime.Microseconds(),
 		"eventloop_duration_cmd_sum", t.commandTime.Microseconds(),
-		"instantaneous_eventloop_cycles_per_sec", int64(t.turnRate.perSecond()),
-		"instantaneous_eventloop_duration_usec", t.turnUsec(),
+		"instantaneous_eventloop_cycles_per_sec", int64(t.iterationRate.perSecond()),
+		"instantaneous_eventloop_duration_usec", t.iterationUsec(),
 		"acl_access_denied_auth", s.users.Denials(acl.DeniedAuth),
 		"acl_access_denied_auth_from", t.refusedAddr(),
 		"acl_access_denied_cmd", s.users.Denials(acl.DeniedCommand),

@@ -2,17 +2,17 @@ package server
 
 import "github.com/vedette-ha/vedette/server/keyspace"
 
-// largeMin is the size in bytes from which a buffer is large: it is made in one piece, and its
-// memory goes back to the system when it is no longer used.
-const largeMin = keyspace.OwnMin
+// minLargeSize is the size in bytes at which a buffer gets a dedicated allocation, which is returned to
+// the OS after use.
+const minLargeSize = keyspace.OwnMin
 
-// largeRoom is how much room a buffer for a large command of n bytes has: some more, so that
-// the value can grow a little where it is.
-func largeRoom(n int) int { return n + n/16 }
+// largeCapacity returns the buffer capacity for a large command of n bytes. The headroom lets the value
+// grow a little in place.
+func largeCapacity(n int) int { return n + n/16 }
 
-// give lets a large command, which takes n bytes of buf, keep their memory.
-func (c *session) give(buf []byte, used, n int) {
-	if n < largeMin || c.lent > 0 || c.class != classNormal {
+// offerInput lets a large command take ownership of buf[used:used+n], which avoids copying its value.
+func (c *session) offerInput(buf []byte, used, n int) {
+	if n < minLargeSize || c.sharedBytes > 0 || c.class != classNormal {
 		return
 	}
 	end := used + n
@@ -21,13 +21,13 @@ func (c *session) give(buf []byte, used, n int) {
 	} else {
 		c.ctx.Given = buf[used:end:end] // more commands follow
 	}
-	c.gives = true
+	c.inputOffered = true
 }
 
-// takeBack ends what give began.
-func (c *session) takeBack() {
-	if c.gives && c.ctx.Given == nil {
-		c.given = true
+// endInputOffer withdraws the offer made by offerInput and records whether the command took the buffer.
+func (c *session) endInputOffer() {
+	if c.inputOffered && c.ctx.Given == nil {
+		c.inputAdopted = true
 	}
-	c.gives, c.ctx.Given = false, nil
+	c.inputOffered, c.ctx.Given = false, nil
 }

@@ -19,14 +19,14 @@ import (
 func TestLargeValuesKeepTheirMemory(t *testing.T) {
 	hostile(t, unchanged, func(t *testing.T, v *virtual) {
 		w := v.wire()
-		value := bytes.Repeat([]byte("0123456789abcdef"), 3*largeMin/16)
+		value := bytes.Repeat([]byte("0123456789abcdef"), 3*minLargeSize/16)
 		var all []byte
 		add := func(args ...string) {
-			words := make([][]byte, len(args))
+			argv := make([][]byte, len(args))
 			for i, a := range args {
-				words[i] = []byte(a)
+				argv[i] = []byte(a)
 			}
-			all = resp.AppendCommand(all, words...)
+			all = resp.AppendCommand(all, argv...)
 		}
 		add("SET", "a", string(value))
 		add("APPEND", "a", "tail")

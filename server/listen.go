@@ -8,43 +8,42 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 )
 
-// Where clients are accepted. Package frontend listens; this file tells it what the configuration
-// says, and what changes.
+// This file configures the client listeners, which package frontend implements.
 
-func (s *Server) place() frontend.Place {
+func (s *Server) listenConfig() frontend.Place {
 	c := s.cfg
 	return frontend.Place{Port: c.Port, TLSPort: c.TLSPort, Bind: c.Bind, Backlog: c.TCPBacklog,
 		UnixSocket: c.UnixSocket, UnixSocketPerm: os.FileMode(c.UnixSocketPerm)}
 }
 
-// listen opens what the configuration names, unless listeners were given, and begins to accept.
+// listen starts accepting connections on Options.Listeners or, by default, on the configured addresses.
 func (s *Server) listen() error {
 	s.cfg.MaxClients = frontend.LimitClients(s.cfg.MaxClients, &s.log)
-	if s.given != nil {
-		s.listeners.Use(s.loop.Context(), s.given)
-	} else if err := s.listeners.Open(s.loop.Context(), s.place()); err != nil {
+	if s.customListeners != nil {
+		s.listeners.Use(s.loop.Context(), s.customListeners)
+	} else if err := s.listeners.Open(s.loop.Context(), s.listenConfig()); err != nil {
 		return err
 	}
-	if s.cluster == nil || s.given != nil && s.givenBus == nil { // it is alone
+	if s.cluster == nil || s.customListeners != nil && s.customBus == nil { // no cluster bus
 		return nil
 	}
-	return s.cluster.Listen(s.givenBus)
+	return s.cluster.Listen(s.customBus)
 }
 
-// relisten follows a change of port, of tls-port or, with rebind, of bind. When it fails, the
-// configuration is put back and this is called again with what worked before.
-func (s *Server) relisten(complaint string, rebind bool) func() error {
+// relisten returns the CONFIG SET hook for port, tls-port or (with rebind) bind. If the hook fails, the
+// configuration is rolled back and the hook runs again.
+func (s *Server) relisten(errText string, rebind bool) func() error {
 	return func() error {
-		if s.given == nil && s.listeners.Move(s.loop.Context(), s.place(), rebind) != nil {
-			return errors.New(complaint)
+		if s.customListeners == nil && s.listeners.Move(s.loop.Context(), s.listenConfig(), rebind) != nil {
+			return errors.New(errText)
 		}
 		return s.openHTTP()
 	}
 }
 
-// relistenTLS follows a change of tls-port.
+// relistenTLS applies a change of tls-port.
 func (s *Server) relistenTLS() error {
-	if s.given != nil {
+	if s.customListeners != nil {
 		return nil
 	}
 	if s.identity.Load() == nil || !s.tlsWanted() {
@@ -55,12 +54,12 @@ func (s *Server) relistenTLS() error {
 	return s.relisten("Unable to listen on this port. Check server logs.", false)()
 }
 
-// protected reports whether protected-mode keeps other machines out.
+// protected reports whether protected-mode currently rejects remote clients.
 func (s *Server) protected() bool {
 	return s.cfg.ProtectedMode && !s.users.Default().NeedsPassword()
 }
 
-// isLocal reports whether the session comes from this machine.
+// isLocal reports whether the client is on this host.
 func (c *session) isLocal() bool {
 	if c.conn == nil || c.conn.Unix() {
 		return true

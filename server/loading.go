@@ -13,49 +13,49 @@ import (
 	"github.com/vedette-ha/vedette/server/loader"
 )
 
-// loading is a data set that is being loaded.
+// loading is the state of a dataset load.
 //
-// Package loader decodes the files on other goroutines; the loop inserts the keys, a slice a turn,
-// and answers clients in between: -LOADING for most commands, unless the data set is
-// loaded next to one that is still good enough to be read.
+// Package loader decodes the files on other goroutines. The event loop inserts keys for one time slice
+// per iteration and serves clients in between. Most commands get -LOADING, unless the old dataset
+// remains readable during the load.
 type loading struct {
 	*loader.Load
-	o       loadOptions
-	into    *keyspace.Space
-	player  *player
-	began   time.Duration
-	started int64 // Unix s
-	stop    context.CancelFunc
-	done    func(loaded, error)
-	told    time.Duration // when the progress was last logged, since the server started
+	o        loadOptions
+	into     *keyspace.Space
+	player   *player
+	began    time.Duration
+	started  int64 // Unix seconds
+	stop     context.CancelFunc
+	done     func(loaded, error)
+	loggedAt time.Duration // time of the last progress log line, as server uptime
 }
 
-// loadOptions say how files become the data set, or part of it.
+// loadOptions specifies what to load and how.
 type loadOptions struct {
 	loader.Source
-	beside bool // load next to the data set, then replace it
-	serve  bool // with beside: clients are served from the old one meanwhile
+	staged bool // load into a separate keyspace, then swap it in
+	serve  bool // with staged: keep serving the old dataset during the load
 }
 
-// loaded says what a load has brought.
+// loaded is the result of a load.
 type loaded struct {
 	loader.Result
-	commands int // of an append-only file
+	commands int // number of AOF commands replayed
 	took     time.Duration
 }
 
 const (
-	// loadSlice is how long loading may keep clients waiting in a turn: they are
-	// told -LOADING, so a little longer than usual does no harm.
+	// loadSlice is the time spent loading per event-loop iteration. It can be longer than other time
+	// slices because clients only get -LOADING anyway.
 	loadSlice = time.Millisecond
-	// loadPatience is how long clients wait for a load to end before they are told of it.
-	loadPatience = 100 * time.Millisecond
+	// loadBlockTimeout is how long a load blocks clients before they start getting -LOADING.
+	loadBlockTimeout = 100 * time.Millisecond
 )
 
-// busy reports whether there is work for the loop, which then does not sleep.
+// busy reports whether decoded data is ready to insert, in which case the event loop must not sleep.
 func (l *loading) busy() bool { return l != nil && l.Ready() }
 
-// refuses reports whether a command that lacks these flags may not run meanwhile.
+// refuses reports whether a command that lacks the given flags is rejected during this load.
 func (l *loading) refuses(lacks command.Flags) bool {
 	if l.o.serve {
 		return lacks&command.NoAsyncLoading == 0
@@ -63,26 +63,26 @@ func (l *loading) refuses(lacks command.Flags) bool {
 	return lacks&command.Loading != 0
 }
 
-// load begins to load a snapshot; done is called on the loop when the data set is
-// there, or with the reason why not. Unless the new data are loaded next to it, the data set is
-// expected to be empty, or to be merged with; after an error it holds a part.
+// load starts loading a dataset and calls done on the event loop with the result. Unless o.staged is
+// set, it loads into the live keyspace, which must be empty unless merging, and an error leaves partial
+// data behind.
 //
-// Clients wait for the first loadPatience, so that they do not hear of a load that is over in
-// milliseconds: done may be called before load returns.
+// load blocks for up to loadBlockTimeout so that short loads cause no -LOADING errors. done may
+// therefore be called before load returns.
 func (s *Server) load(o loadOptions, done func(loaded, error)) {
 	if l := s.beginLoading(o, s.loop.Poller.Wake, done); !o.serve {
-		s.endLoading(l.Wait(loadPatience, s.loop.Within(loadPatience)))
+		s.endLoading(l.Wait(loadBlockTimeout, s.loop.Within(loadBlockTimeout)))
 	}
 }
 
-// beginLoading starts to read the files. wake is called when there is something to insert.
+// beginLoading starts decoding the files. wake is called when data is ready to insert.
 func (s *Server) beginLoading(o loadOptions, wake func(), done func(loaded, error)) *loading {
 	if s.loading != nil {
-		panic("server: two data sets are loaded at once")
+		panic("server: a load is already in progress")
 	}
 	ctx, stop := context.WithCancel(s.loop.Context())
 	l := &loading{o: o, into: s.space, player: s.newPlayer(o), began: s.loop.Mono(), started: s.loop.TurnWall / 1000, stop: stop, done: done}
-	if o.beside {
+	if o.staged {
 		l.into = s.space.Beside()
 	}
 	l.into.Fill(!o.serve) // see loader.Settings.Served
@@ -100,22 +100,22 @@ func (s *Server) beginLoading(o loadOptions, wake func(), done func(loaded, erro
 	return l
 }
 
-// stepLoading inserts a slice of what has been decoded.
+// stepLoading inserts decoded data for one time slice.
 func (s *Server) stepLoading() {
 	if l := s.loading; l != nil {
 		s.endLoading(l.Step(s.loop.Within(loadSlice)))
 	}
 }
 
-// loadNow loads files while the server stands still.
+// loadNow loads synchronously, blocking the event loop.
 func (s *Server) loadNow(o loadOptions) (out loaded, failed error) {
 	l := s.beginLoading(o, func() {}, func(l loaded, err error) { out, failed = l, err })
 	s.endLoading(l.All())
 	return out, failed
 }
 
-// endLoading ends the loading and calls back. err is io.EOF if all is well, and nil while there is more
-// to come.
+// endLoading finishes the load and calls its callback. err is io.EOF on success. If err is nil, the
+// load is still running and endLoading does nothing.
 func (s *Server) endLoading(err error) {
 	if err == nil {
 		return
@@ -124,9 +124,9 @@ func (s *Server) endLoading(err error) {
 	l.stop()
 	s.loading = nil
 	l.into.Fill(false)
-	if whole := errors.Is(err, io.EOF); l.o.beside && whole {
+	if whole := errors.Is(err, io.EOF); l.o.staged && whole {
 		s.replaceData(l.into)
-	} else if l.o.beside {
+	} else if l.o.staged {
 		l.into.Close()
 	}
 	for i := range s.space.Databases() {
@@ -143,7 +143,7 @@ func (s *Server) endLoading(err error) {
 	l.done(out, s.forLog(err))
 }
 
-// replaceData replaces the data set with what was loaded next to it.
+// replaceData swaps in a staged keyspace.
 func (s *Server) replaceData(with *keyspace.Space) {
 	for i := range s.space.Databases() {
 		s.touchAll(i, with.DB(i))
@@ -152,7 +152,7 @@ func (s *Server) replaceData(with *keyspace.Space) {
 	s.invalidateAll()
 }
 
-// logLoaded writes Redis's lines about a snapshot that was loaded.
+// logLoaded logs the same lines as Redis after an RDB load.
 func (s *Server) logLoaded(l loaded) {
 	if l.Version != "" {
 		s.log.Info().Msgf("Loading RDB produced by version %s", l.Version)
@@ -169,16 +169,16 @@ func (s *Server) logLoaded(l loaded) {
 	s.log.Info().Msgf("Done loading RDB, keys loaded: %d, keys expired: %d.", l.Keys, l.Expired)
 }
 
-// loadTold is the time between two lines of the log about the progress of a load.
-const loadTold = 5 * time.Second
+// loadLogInterval is the interval between progress log lines.
+const loadLogInterval = 5 * time.Second
 
-// tellLoading logs the progress of a long load.
-func (s *Server) tellLoading() {
+// logLoadProgress logs the progress of a long load.
+func (s *Server) logLoadProgress() {
 	l, now := s.loading, s.loop.Mono()
-	if l == nil || now-max(l.told, l.began) < loadTold {
+	if l == nil || now-max(l.loggedAt, l.began) < loadLogInterval {
 		return
 	}
-	l.told = now
+	l.loggedAt = now
 	p := l.Progress()
 	if p.Total == 0 || p.Bytes == 0 {
 		return

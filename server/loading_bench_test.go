@@ -26,7 +26,7 @@ func BenchmarkLoading(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	defer s.end()
+	defer s.cleanup()
 	path := func(name string) string { return filepath.Join(cfg.Dir, name) }
 	if err := os.WriteFile(path("commands"), mixedWrites(500_000), 0o644); err != nil {
 		b.Fatal(err)
@@ -36,7 +36,7 @@ func BenchmarkLoading(b *testing.B) {
 			AppendOnly: []loader.Part{{Disk: aof.Disk{}, Path: path(name), Name: name, Last: true}}}}
 	}
 	load := func(b *testing.B, o loadOptions) {
-		s.startTurn()
+		s.startIteration()
 		s.dropData()
 		if _, err := s.loadNow(o); err != nil {
 			b.Fatal(err)

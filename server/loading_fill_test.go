@@ -51,7 +51,7 @@ func TestFillsAreWhatTheirCommandsMake(t *testing.T) {
 		if len(got) != len(want) {
 			t.Errorf("%d keys in place of %d", len(got), len(want))
 		}
-		s.end()
+		s.cleanup()
 	}
 }
 
@@ -59,9 +59,9 @@ func TestFillsAreWhatTheirCommandsMake(t *testing.T) {
 func drawFills(r *rand.Rand) (cmds [][]string) {
 	for i := range 30 {
 		verb := []string{"RPUSH", "SADD", "HSET", "hmset", "ZADD"}[r.IntN(5)]
-		key, most, words := fmt.Sprint(verb, i), r.IntN(60), r.IntN(3)
+		key, most, argv := fmt.Sprint(verb, i), r.IntN(60), r.IntN(3)
 		draw := func(n int) string {
-			if words == 0 || words == 1 && r.IntN(20) > 0 {
+			if argv == 0 || argv == 1 && r.IntN(20) > 0 {
 				return strconv.Itoa(n)
 			}
 			return string(bytes.Repeat([]byte{'a' + byte(n%26)}, 1+r.IntN(most+1))) + strconv.Itoa(n)
@@ -102,7 +102,7 @@ func valuesOf(t *testing.T, s *Server, commands []byte) (values map[string]strin
 	if err := os.WriteFile(path, commands, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	s.startTurn()
+	s.startIteration()
 	s.dropData()
 	before := s.dirty
 	parts := []loader.Part{{Disk: aof.Disk{}, Path: path, Name: "commands", Last: true}}

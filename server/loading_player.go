@@ -12,15 +12,15 @@ import (
 	"github.com/vedette-ha/vedette/server/script"
 )
 
-// player runs what files hold besides keys: function libraries, and the commands of an append-only
-// file, as a session without a client. See loader.Player.
+// player implements loader.Player. It restores function libraries and indexes, and replays AOF commands
+// through an internal session.
 type player struct {
 	s       *Server
-	c       *session // nil without an append-only file
+	c       *session // nil unless loading an AOF
 	policy  script.Policy
 	lookups command.Lookups
-	ran     int // commands
-	failed  int // those that answered with an error
+	ran     int // commands replayed
+	failed  int // commands that returned an error
 }
 
 func (s *Server) newPlayer(o loadOptions) *player {
@@ -30,7 +30,7 @@ func (s *Server) newPlayer(o loadOptions) *player {
 	}
 	if o.AppendOnly != nil {
 		p.c = s.newSession()
-		s.lastSessionID-- // clients' ids go on as if it were not there
+		s.lastSessionID-- // internal sessions do not consume a client ID
 		p.c.class, p.c.authenticated = classMaster, true
 		p.c.ctx.Lookups = &p.lookups
 	}
@@ -65,7 +65,7 @@ func (p *player) Run(args [][]byte) error {
 	case cmd == nil || cmd.Run == nil:
 		return loader.UnknownCommand(args[0][:min(len(args[0]), 128)])
 	case !cmd.ArityOK(len(args)):
-		return fmt.Errorf("the command %s with %d words", cmd.Name, len(args))
+		return fmt.Errorf("the command %s with %d arguments", cmd.Name, len(args))
 	case cmd.Name == "MULTI" || cmd.Name == "EXEC":
 		return nil
 	}
@@ -77,20 +77,20 @@ func (p *player) Run(args [][]byte) error {
 	s.replaying = true
 	err := cmd.Run(ctx)
 	s.replaying = false
-	s.dirty += ctx.Dirty() // no RDB file has it yet
-	s.keepScratch(ctx)
+	s.dirty += ctx.Dirty() // these changes are not in the RDB file yet
+	s.reclaimScratch(ctx)
 	if err == nil && len(p.c.out.Buf) > 0 && p.c.out.Buf[0] == '-' {
 		err = errors.New(strings.TrimSpace(string(p.c.out.Buf)))
 	}
 	if err == nil {
 		return nil
 	}
-	var answer *resp.Error
-	if cmd.Name == "SELECT" || cmd.Name == "SWAPDB" || !errors.As(err, &answer) {
+	var replyErr *resp.Error
+	if cmd.Name == "SELECT" || cmd.Name == "SWAPDB" || !errors.As(err, &replyErr) {
 		return fmt.Errorf("%s: %w", cmd.Name, err)
 	}
 	if p.failed++; p.failed <= 10 {
-		s.log.Warn().Str("command", cmd.Name).Str("error", err.Error()).Msg("A command of the append-only file has failed")
+		s.log.Warn().Str("command", cmd.Name).Str("error", err.Error()).Msg("A command failed during AOF replay")
 	}
 	return nil
 }

@@ -8,20 +8,20 @@ import (
 	"github.com/vedette-ha/vedette/server/loader"
 )
 
-// verifySnapshot reads a received snapshot before anything is dropped for it. It runs on an
-// attempt's goroutine.
+// verifySnapshot validates a received RDB file before the current dataset is discarded. It runs on the
+// goroutine of a replication attempt.
 func (s *Server) verifySnapshot(ctx context.Context, path string) error {
-	return loader.Verify(ctx, path, s.usableDatabases()) // fixed for the server's life
+	return loader.Verify(ctx, path, s.usableDatabases()) // immutable, so safe to read here
 }
 
-// loadReplica loads a master's snapshot, verified, in the place of the data set, or
-// next to it with repl-diskless-load swapdb, and calls done. After an error the data set is
-// empty, or the old one. Clients may read the old data meanwhile if its history is the same.
+// loadReplica loads the master's verified snapshot and calls done. By default it flushes the dataset
+// first, and an error leaves it empty. With repl-diskless-load swapdb the old dataset survives an
+// error, and stays readable during the load if the replication ID is unchanged.
 func (s *Server) loadReplica(path string, full *replication.FullSync, done func(error)) {
 	sameHistory := full.ReplID == s.repl.Stream().ID()
 	beside := s.cfg.ReplDisklessLoad == config.DisklessLoadSwapDB
-	o := loadOptions{Source: loader.Source{Path: path, KeepExpired: true}, beside: beside, serve: beside && sameHistory}
-	if !o.beside {
+	o := loadOptions{Source: loader.Source{Path: path, KeepExpired: true}, staged: beside, serve: beside && sameHistory}
+	if !o.staged {
 		s.dropData()
 	}
 	s.node.ResetMigrating()
@@ -36,22 +36,22 @@ func (s *Server) loadReplica(path string, full *replication.FullSync, done func(
 			if l.Trail.Dataset.Known() {
 				full.Dataset = l.Trail.Dataset
 			}
-		case !o.beside:
+		case !o.staged:
 			s.indexes.Clear()
 			s.space.FlushAll(true)
-			s.own = nil
+			s.localExpires = nil
 		}
 		done(err)
 	})
 }
 
-// dropData empties all databases to make room for another data set.
+// dropData empties all databases before another dataset is loaded.
 func (s *Server) dropData() {
 	s.indexes.Clear()
 	for i := range s.space.Databases() {
 		s.touchAll(i, nil)
 	}
 	s.space.FlushAll(true)
-	s.own = nil
+	s.localExpires = nil
 	s.invalidateAll()
 }

@@ -12,12 +12,12 @@ import (
 	"github.com/vedette-ha/vedette/server/persist/aof"
 )
 
-// maxCollectedDels bounds what is kept of DELs while loading, in bytes.
+// maxCollectedDels limits the bytes of DEL commands buffered for keys found expired during a load.
 const maxCollectedDels = 64 << 20
 
 var errFatalLoad = errors.New("Fatal error loading the DB, check server logs. Exiting.") //nolint:staticcheck // Redis's log line
 
-// failAtStart ends a server that cannot have its data.
+// failAtStart logs a fatal startup error and stops the server.
 func (s *Server) failAtStart(err error) {
 	for _, line := range loader.LogLines(err) {
 		s.log.Error().Msg(line)
@@ -26,24 +26,23 @@ func (s *Server) failAtStart(err error) {
 	s.loop.Stopped = true
 }
 
-// loadAtStart loads the data set from its files, if there are any, and calls ready when
-// it is there. Clients are answered meanwhile, as far as that goes. Files that cannot be
-// loaded end the server, and are left as they are.
+// loadAtStart loads the AOF or RDB file, if any, and then calls ready. Commands allowed during loading
+// are served in the meantime. If loading fails, the server exits and leaves the files untouched.
 func (s *Server) loadAtStart(ready func()) {
 	if !s.cfg.AppendOnly {
 		s.loadSnapshotAtStart(ready)
 		return
 	}
-	switch parts, goOn, err := s.aof.Find(); {
+	switch parts, reopen, err := s.aof.Find(); {
 	case err != nil:
 		s.failAtStart(err)
-	case goOn != nil:
-		s.loadAppended(parts, goOn, ready)
+	case reopen != nil:
+		s.loadAOF(parts, reopen, ready)
 	default:
 		s.missing.InsteadOfAppended()
 		s.loadSnapshotAtStart(func() {
 			if err := s.aof.Found(s.save.loadedFrom); err != nil {
-				s.failAtStart(fmt.Errorf("begin the append-only file: %w", err))
+				s.failAtStart(fmt.Errorf("create the AOF: %w", err))
 				return
 			}
 			ready()
@@ -51,9 +50,9 @@ func (s *Server) loadAtStart(ready func()) {
 	}
 }
 
-// loadAppended loads the append-only file. then opens it for what comes next.
-func (s *Server) loadAppended(parts []loader.Part, then func(cut *aof.Error) error, ready func()) {
-	if !s.cfg.ReplicaOf.IsZero() { // not a master even for the time of loading
+// loadAOF loads the AOF and then calls reopen to open it for appending.
+func (s *Server) loadAOF(parts []loader.Part, reopen func(cut *aof.Error) error, ready func()) {
+	if !s.cfg.ReplicaOf.IsZero() { // never report the master role, even while loading
 		s.repl.FollowAfterLoad(s.cfg.ReplicaOf.Host, s.cfg.ReplicaOf.Port)
 	}
 	from := loader.Source{Path: filepath.Dir(parts[0].Path), AppendOnly: parts, KeepExpired: true}
@@ -62,14 +61,14 @@ func (s *Server) loadAppended(parts []loader.Part, then func(cut *aof.Error) err
 			s.failAtStart(err)
 			return
 		}
-		s.logCut(l.Cut, parts)
+		s.logTruncation(l.Cut, parts)
 		s.noLoss.loadedAOF = l.Trail.Dataset.Known()
 		s.restoreHistory(&l)
 		if l.Keys == 0 && l.commands == 0 {
 			s.missing.EmptyAppended()
 		}
-		if err := then(l.Cut); err != nil {
-			s.failAtStart(fmt.Errorf("go on with the append-only file: %w", err))
+		if err := reopen(l.Cut); err != nil {
+			s.failAtStart(fmt.Errorf("reopen the AOF: %w", err))
 			return
 		}
 		s.log.Info().Msgf("DB loaded from append only file: %.3f seconds", l.took.Seconds())
@@ -77,8 +76,8 @@ func (s *Server) loadAppended(parts []loader.Part, then func(cut *aof.Error) err
 	})
 }
 
-// logCut tells what is lost at the end of the last file, in Redis's words.
-func (s *Server) logCut(cut *aof.Error, parts []loader.Part) {
+// logTruncation logs the same warnings as Redis for a truncated AOF.
+func (s *Server) logTruncation(cut *aof.Error, parts []loader.Part) {
 	if cut == nil {
 		return
 	}
@@ -88,7 +87,7 @@ func (s *Server) logCut(cut *aof.Error, parts []loader.Part) {
 	s.log.Warn().Msgf("AOF %s loaded anyway because aof-load-truncated is enabled", name)
 }
 
-// loadSnapshotAtStart is loadAtStart for the RDB file.
+// loadSnapshotAtStart loads the RDB file, if it exists, and then calls ready.
 func (s *Server) loadSnapshotAtStart(ready func()) {
 	// A gated master may turn out to be a replica, so it expires nothing before it is confirmed.
 	gated := s.marker.found || s.cluster != nil && s.cluster.StartsGated()
@@ -101,7 +100,7 @@ func (s *Server) loadSnapshotAtStart(ready func()) {
 		ready()
 		return
 	}
-	if !s.cfg.ReplicaOf.IsZero() { // not a master even for the time of loading
+	if !s.cfg.ReplicaOf.IsZero() { // never report the master role, even while loading
 		s.repl.FollowAfterLoad(s.cfg.ReplicaOf.Host, s.cfg.ReplicaOf.Port)
 	}
 	s.load(loadOptions{Source: o}, func(l loaded, err error) {
@@ -116,10 +115,10 @@ func (s *Server) loadSnapshotAtStart(ready func()) {
 	})
 }
 
-// restoreHistory lets replication go on where the snapshot says it was: a replica
-// asks its master for what follows, and a master takes back replicas that were there.
+// restoreHistory restores the replication ID and offset from the loaded data, so that both masters and
+// replicas can partially resync after a restart.
 func (s *Server) restoreHistory(l *loaded) {
-	s.noLoss.loaded = snapshotOf{replication.ReplID(l.At.ID), replication.Offset(l.At.Offset)}
+	s.noLoss.loaded = replPosition{replication.ReplID(l.At.ID), replication.Offset(l.At.Offset)}
 	asMaster := s.cfg.ReplicaOf.IsZero()
 	stream, recorded := s.repl.Stream(), l.Trail.Dataset
 	switch {
@@ -139,8 +138,8 @@ func (s *Server) restoreHistory(l *loaded) {
 		s.restoredHistory = true
 		return
 	}
-	for _, e := range l.Dels { // replicas still have the keys that expired while we were away
-		s.Effect(e.DB, s.expireWord(), e.Key)
+	for _, e := range l.Dels { // replicas still have the keys that expired during the downtime
+		s.Effect(e.DB, s.expireCommand(), e.Key)
 		s.flushEffects()
 	}
 }

@@ -11,35 +11,35 @@ import (
 	"github.com/vedette-ha/vedette/server/node"
 )
 
-// readSize is the loop's shared read buffer: what one readable socket may
-// bring in one turn, so that one busy client cannot starve the others.
+// readSize is the size of the shared read buffer. It limits the bytes read from a socket per event-loop
+// iteration, so that a busy client cannot starve the others.
 const readSize = 64 << 10
 
-// runTurns runs turns until ctx ends and the shutdown that this causes is done.
+// runTurns runs the event loop until the server shuts down. Canceling ctx starts a shutdown.
 func (s *Server) runTurns(ctx context.Context) error {
 	evs := make([]netpoll.Event, 0, 512)
-	var end time.Duration // of the last turn
+	var end time.Duration // end of the previous iteration
 	for !s.loop.Stopped {
 		s.turn()
-		idle := s.idleFor()
-		if len(evs) > 0 && idle != 0 && s.rest.Pays() {
-			s.loop.Poller.Rest(s.rest.For())
-			s.rest.Rested(s.loop.Mono() - end)
+		idle := s.pollTimeout()
+		if len(evs) > 0 && idle != 0 && s.sleeper.Pays() {
+			s.loop.Poller.Rest(s.sleeper.For())
+			s.sleeper.Rested(s.loop.Mono() - end)
 		}
 		var err error
 		evs, err = s.loop.Poller.Wait(evs[:0], idle)
 		if err != nil {
 			return err
 		}
-		s.startTurn()
+		s.startIteration()
 		s.handleAll(evs)
-		s.finishTurn()
+		s.finishIteration()
 		now := s.loop.Mono()
-		s.stats.turns++
-		s.lastTurn = now - s.loop.TurnMono
-		s.stats.turnTime += s.lastTurn
-		s.rest.Turned(s.loop.TurnMono-end, now)
-		s.spread(now)
+		s.stats.iterations++
+		s.lastIteration = now - s.loop.TurnMono
+		s.stats.loopTime += s.lastIteration
+		s.sleeper.Turned(s.loop.TurnMono-end, now)
+		s.adjustIOThreads(now)
 		end = now
 		if ctx.Err() != nil {
 			s.shutdownBySignal(context.Cause(ctx))
@@ -48,82 +48,84 @@ func (s *Server) runTurns(ctx context.Context) error {
 	return s.stopErr
 }
 
-// finishTurn is what follows the commands of a turn, in an order on which the data depend.
-func (s *Server) finishTurn() {
-	s.runInbox()        // first: the steps below continue the work that other goroutines have finished
-	s.resumeYielded()   // with the other commands
-	s.loop.RunTimers()  // before output: what they send leaves in this turn
-	s.stepLoading()     // before replication, which waits for its end
-	s.replicationTurn() // before output: it settles what each replica gets
-	s.clusterTurn()     // after replication, whose offset it tells the other nodes
-	s.serveReady()      // after all that may let waiting commands run
-	s.indexes.Step()    // after what changes keys
-	s.stepSliced()      // after it: queries find what has changed
-	s.stepSnapshot()    // after the commands: all that asked for a snapshot in this turn share it
-	s.stepEviction()    // the last to change keys
-	s.tellBroadcasts()  // so this names each key that has changed
-	s.noLoss.step()     // after the last read: it asks the copies to confirm what reads rest on, too
-	s.aof.Step()        // before output: no reply may be ahead of the file
-	s.endDoomed()       // before output: they get none
-	s.flushOutputs()    // holds back what is not safe yet
-	s.release()         // after it: replicas work on what is new while this writes
-	s.evictSessions()   // after output: what has been written counts no more
+// finishIteration runs the steps that follow command execution in each event-loop iteration.
+// Correctness depends on their order.
+func (s *Server) finishIteration() {
+	s.runInbox()        // first: later steps use the results of background work
+	s.resumeYielded()   // executes commands, so it precedes the remaining steps
+	s.loop.RunTimers()  // before output, so that timer output is sent in this iteration
+	s.stepLoading()     // before replication, which waits for the load to finish
+	s.stepReplication() // before output: decides what each replica is sent
+	s.stepCluster()     // after replication: advertises the replication offset
+	s.serveReady()      // after every step that can unblock commands
+	s.indexes.Step()    // after the steps that modify keys
+	s.stepSliced()      // after indexing, so that queries see the changes
+	s.stepSnapshot()    // after commands, so that this iteration's requests share a snapshot
+	s.stepEviction()    // the last step that modifies keys
+	s.sendBroadcasts()  // after eviction, so that invalidations cover every change
+	s.noLoss.step()     // after the last read: requests the ACKs that confirm reads
+	s.aof.Step()        // before output: writes reach the AOF before their replies are sent
+	s.closeScheduled()  // before output: these sessions are sent nothing
+	s.flushOutputs()    // holds replies whose writes are not durable yet
+	s.release()         // after flushOutputs, so that replicas apply new writes in parallel
+	s.evictSessions()   // after output, so that sent bytes are not counted
 }
 
-// spread has threads read and write the sockets if that pays, or io-threads says so.
-func (s *Server) spread(now time.Duration) {
+// adjustIOThreads sets the number of I/O threads from io-threads or, in automatic mode, from the
+// measured load.
+func (s *Server) adjustIOThreads(now time.Duration) {
 	n := s.cfg.IOThreads - 1
 	if n < 0 {
-		if !s.spreading.Turned(now-s.loop.TurnMono, now) {
+		if !s.threadScaler.Turned(now-s.loop.TurnMono, now) {
 			return
 		}
-		n = s.spreading.Decide(now, s.stats.commands, runtime.GOMAXPROCS(0))
+		n = s.threadScaler.Decide(now, s.stats.commands, runtime.GOMAXPROCS(0))
 	}
 	if n == s.threads {
 		return
 	}
 	s.threads = n
-	s.log.Debug().Int("threads", n).Msg("Threads that read and write sockets")
+	s.log.Debug().Int("threads", n).Msg("Changing the number of I/O threads")
 	if err := s.loop.Poller.Spread(n); err != nil {
-		s.log.Warn().Err(err).Msg("Sockets cannot be spread over threads")
+		s.log.Warn().Err(err).Msg("Failed to change the number of I/O threads")
 	}
 }
 
-// idleFor is how long a turn may wait: not at all while there is work left over.
-func (s *Server) idleFor() time.Duration {
-	if s.snap.walking() || s.loading.busy() || len(s.resumed) > 0 || len(s.yielded) > 0 || len(s.arrived) > 0 ||
-		s.evicting.goesOn || s.indexes.Busy() || s.hasSlicedWork() {
+// pollTimeout returns how long the poller may block. It is zero while work is pending.
+func (s *Server) pollTimeout() time.Duration {
+	if s.snap.scanning() || s.loading.busy() || len(s.resumed) > 0 || len(s.yielded) > 0 || len(s.accepted) > 0 ||
+		s.evicting.pending || s.indexes.Busy() || s.hasSlicedWork() {
 		return 0
 	}
 	return s.loop.IdleFor()
 }
 
-// startTurn reads the clocks; within a turn time moves with the commands' own.
-func (s *Server) startTurn() {
+// startIteration refreshes the cached clocks. Within an iteration, time advances after each command.
+func (s *Server) startIteration() {
 	s.loop.StartTurn()
 	s.cmdMono = s.loop.TurnMono
 	s.space.SetNow(s.loop.TurnWall)
 }
 
-// nowMS is the Unix time in ms at the start of the command that runs.
+// nowMS returns the start time of the current command in Unix ms.
 func (s *Server) nowMS() int64 {
 	return s.loop.TurnWall + int64((s.cmdMono-s.loop.TurnMono)/time.Millisecond)
 }
 
-// runInbox takes what other goroutines have brought.
+// runInbox handles new connections, work posted by other goroutines, and unblocked sessions.
 func (s *Server) runInbox() {
-	s.connectArrived()
+	s.registerAccepted()
 	s.loop.RunInbox()
 	s.resumeSessions()
 }
 
-// resumeSessions goes on with sessions that were blocked and have bytes waiting. Each stays in the queue until
-// its turn: if an earlier one runs a long script, serveBusy calls this again for the rest.
+// resumeSessions executes the buffered input of unblocked sessions. It dequeues them one at a time
+// because it is reentrant: if one runs a long script, serveBusy calls it for the rest.
 func (s *Server) resumeSessions() {
 	for n := len(s.resumed); n > 0 && len(s.resumed) > 0; n-- {
 		c := s.resumed[0]
 		s.resumed[0], s.resumed = nil, s.resumed[1:]
-		if c == s.scripts.run.by {
+		if c == s.scripts.run.client {
 			s.resumed = append(s.resumed, c)
 			continue
 		}
@@ -134,11 +136,11 @@ func (s *Server) resumeSessions() {
 	}
 }
 
-// handleAll serves the connections that are ready, some at a time.
+// handleAll serves the ready connections in batches, prefetching the keys of each batch.
 func (s *Server) handleAll(evs []netpoll.Event) {
 	for i := range evs {
 		if s.loop.Stopped {
-			break // what a client sends after the last save is not acknowledged
+			break // do not acknowledge commands after the final save
 		}
 		if i%keyspace.WarmMax == 0 && i+1 < len(evs) {
 			s.batch = evs[i:min(i+keyspace.WarmMax, len(evs))]
@@ -157,20 +159,20 @@ func (s *Server) handle(ev *netpoll.Event) {
 	if !ok || c.closed {
 		return
 	}
-	if ev.Writable && (c.held || !c.outQueued) { // what is queued may have to wait: see holding
+	if ev.Writable && (c.held || !c.outQueued) { // queued output may need holding; see heldSessions
 		c.flush()
 	}
 	switch {
 	case !ev.Readable || c.closed:
-	case c.yielded && c.ahead == nil: // resumeYielded has the event reported again
-	case c.receives():
-		s.readMove(c)
+	case c.yielded && c.ahead == nil: // resumeYielded re-arms the read event
+	case c.isMigrationSource():
+		s.readMigration(c)
 	default:
 		s.readFrom(c)
 	}
 }
 
-// readFrom reads what has arrived, once, and executes it. It reports whether there was something.
+// readFrom performs one read and executes the complete commands. It reports whether it read any data.
 func (s *Server) readFrom(c *session) bool {
 	buf, n, fresh := c.ahead, len(c.ahead), true
 	if c.ahead = nil; buf == nil {
@@ -178,19 +180,19 @@ func (s *Server) readFrom(c *session) bool {
 		var err error
 		if n, err = c.read(buf); err != nil {
 			if !errors.Is(err, netpoll.ErrAgain) {
-				c.close(byItself)
+				c.close(closePeerHangup)
 			}
 			return false
 		}
 	}
 	s.stats.reads++
 	s.stats.threadedReads += uint64(min(s.threads, 1))
-	s.rest.Read(c.readAt, s.loop.TurnMono)
+	s.sleeper.Read(c.readAt, s.loop.TurnMono)
 	c.readAt = s.loop.TurnMono
 	s.stats.netIn += uint64(n)
 	c.netIn += uint64(n)
 	c.lastActive = s.loop.TurnWall
-	if c.upload != nil {
+	if c.masterLink != nil {
 		s.stats.netReplIn += uint64(n)
 		s.repl.Received(n, s.loop.Now())
 	}
@@ -209,32 +211,32 @@ func (s *Server) readFrom(c *session) bool {
 	return true
 }
 
-// endDoomed closes the sessions that doom has marked in this turn.
-func (s *Server) endDoomed() {
-	for i, c := range s.doomed {
-		s.doomed[i] = nil
+// closeScheduled closes the sessions marked by scheduleClose.
+func (s *Server) closeScheduled() {
+	for i, c := range s.closeQueue {
+		s.closeQueue[i] = nil
 		if !c.closed {
-			c.close(c.doomed)
+			c.close(c.closeASAP)
 		}
 	}
-	s.doomed = s.doomed[:0]
+	s.closeQueue = s.closeQueue[:0]
 }
 
-// flushOutputs writes each session that has output, once. The session that called a script which
-// still runs is left out, since its reply may be incomplete.
+// flushOutputs flushes each session with pending output once. It skips the client of a running script,
+// whose reply may be incomplete.
 func (s *Server) flushOutputs() {
-	by := s.scripts.run.by
+	scriptClient := s.scripts.run.client
 	waits := false
-	for i := 0; i < len(s.pendingOut); i++ { // a session that ends may queue others
+	for i := 0; i < len(s.pendingOut); i++ { // closing a session can queue output for others
 		c := s.pendingOut[i]
 		s.pendingOut[i] = nil
 		switch {
 		case c.closed:
 			c.outQueued = false
-		case c == by:
+		case c == scriptClient:
 			waits = true
-		case s.holds(c):
-			s.hold(c) // queued until it is let go
+		case s.mustHold(c):
+			s.hold(c) // outQueued stays set until endHold
 		default:
 			c.outQueued = false
 			c.flush()
@@ -242,6 +244,6 @@ func (s *Server) flushOutputs() {
 	}
 	s.pendingOut = s.pendingOut[:0]
 	if waits {
-		s.pendingOut = append(s.pendingOut, by)
+		s.pendingOut = append(s.pendingOut, scriptClient)
 	}
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/vedette-ha/vedette/server/process"
 )
 
-// measureMemory adds up the known parts. It walks neither sessions nor keys.
+// measureMemory sums the memory counters. It does not iterate over sessions or keys.
 func (s *Server) measureMemory() *memory.Use {
-	aof, links := int64(s.aof.Buffered()), int64(0) // no eviction frees these, so maxmemory leaves them out
+	aof, links := int64(s.aof.Buffered()), int64(0) // not counted toward maxmemory: eviction cannot free them
 	if s.cluster != nil {
 		links = s.cluster.Unsent()
 	}
@@ -25,14 +25,13 @@ func (s *Server) measureMemory() *memory.Use {
 	return m
 }
 
-// usedMemory returns how many bytes are in use: data, sessions' buffers, replication
-// history, and the process itself. All is counted as it changes, so the call is cheap
-// enough for every command.
+// usedMemory returns the bytes used by data, session buffers, the replication backlog and process
+// overhead. The counters are maintained incrementally, so it is cheap enough to call for every command.
 func (s *Server) usedMemory() int64 {
 	return s.space.Used() + s.buffers.total() + s.caches.keys.Memory() + s.repl.Stream().Memory() + s.code.Memory() + s.indexes.Memory() + memory.Startup
 }
 
-// footprint returns the statistics of the keyspace, plus the memory of search indexes, for the garbage collector.
+// footprint returns the keyspace statistics, including search index memory, for GC tuning.
 func (s *Server) footprint() keyspace.Stats {
 	st := s.space.Stats()
 	mapped, heap := s.indexes.Footprint()
@@ -40,14 +39,14 @@ func (s *Server) footprint() keyspace.Stats {
 	return st
 }
 
-// notCounted is the part of usedMemory that maxmemory does not limit: what replicas
-// have yet to read. Evicting keys would add to it, not free any of it.
+// notCounted returns the part of usedMemory that is exempt from maxmemory: pending replica output.
+// Evicting keys would only increase it.
 func (s *Server) notCounted() int64 {
 	return s.buffers.replicas + max(s.repl.Stream().Memory()-s.repl.Stream().Size(), 0)
 }
 
-// replicationMemory is what the sessions of replicas and the replication history take.
-// What is kept beyond repl-backlog-size is there for replicas, if there are any.
+// replicationMemory returns the bytes used by replica sessions and by the backlog. If there are
+// replicas, backlog memory beyond repl-backlog-size is attributed to them.
 func (s *Server) replicationMemory() (replicas, backlog int64) {
 	stream := s.repl.Stream()
 	beyond := stream.Memory() - stream.Size()
@@ -57,7 +56,7 @@ func (s *Server) replicationMemory() (replicas, backlog int64) {
 	return s.buffers.replicas + beyond, stream.Size()
 }
 
-// sampleMemory notes the peak for INFO memory.
+// sampleMemory updates the peak reported by INFO memory.
 func (s *Server) sampleMemory() {
 	s.code.Engine.Settle()
 	s.measureMemory()

@@ -5,7 +5,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 )
 
-// migrateHost is the server as MIGRATE sees it: migrate.Host.
+// migrateHost adapts the server to migrate.Host.
 type migrateHost struct{ s *Server }
 
 func (h migrateHost) Dialer() client.DialFunc {
@@ -13,13 +13,13 @@ func (h migrateHost) Dialer() client.DialFunc {
 }
 
 func (h migrateHost) PauseWrites() {
-	h.s.setPause(&h.s.paused.migrate, frontend.Pause{Kind: frontend.PauseWrite, Until: h.s.loop.TurnWall + pauseForGood})
+	h.s.setPause(&h.s.paused.migrate, frontend.Pause{Kind: frontend.PauseWrite, Until: h.s.loop.TurnWall + indefinitePauseMs})
 }
 
 func (h migrateHost) ResumeWrites() { h.s.unpause(&h.s.paused.migrate) }
 
 func (h migrateHost) Delete(db int, keys [][]byte, late bool) {
-	if late && h.s.isReplica() { // it has become one meanwhile: the keys stay
+	if late && h.s.isReplica() { // demoted during MIGRATE: keep the keys
 		return
 	}
 	h.s.effects.enter()

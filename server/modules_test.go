@@ -52,12 +52,12 @@ func (n *testServer) playExamples(name string) {
 		n.t.Fatal(err)
 	}
 	for _, line := range strings.Split(string(text), "\n") {
-		words, _ := conf.SplitArgs(line)
-		if len(words) > 1 && !strings.ContainsAny(line[:1], "#=") {
-			words[1] = name + words[1]
-			args := make([]any, len(words))
-			for i := range words {
-				args[i] = words[i]
+		argv, _ := conf.SplitArgs(line)
+		if len(argv) > 1 && !strings.ContainsAny(line[:1], "#=") {
+			argv[1] = name + argv[1]
+			args := make([]any, len(argv))
+			for i := range argv {
+				args[i] = argv[i]
 			}
 			_, _ = n.c.Do(n.t.Context(), args...) // errors do not matter
 		}

@@ -16,7 +16,7 @@ func (s *Server) cmdMonitor(ctx *command.Ctx) error {
 		return resp.Errorf("ERR MONITOR isn't allowed for DENY BLOCKING client")
 	}
 	if c.class == classReplica || c.monitor {
-		return nil // and no reply
+		return nil // ignored without a reply
 	}
 	c.monitor = true
 	s.monitors = append(s.monitors, c)
@@ -24,7 +24,7 @@ func (s *Server) cmdMonitor(ctx *command.Ctx) error {
 	return nil
 }
 
-func (s *Server) forgetMonitor(c *session) {
+func (s *Server) removeMonitor(c *session) {
 	if !c.monitor {
 		return
 	}
@@ -34,7 +34,7 @@ func (s *Server) forgetMonitor(c *session) {
 	}
 }
 
-// feedMonitors shows a command that ran to every monitoring session.
+// feedMonitors sends an executed command to all MONITOR clients.
 func (s *Server) feedMonitors(c *session, cmd *command.Command, args [][]byte) {
 	if s.loading == nil && !cmd.Has(command.Admin|command.SkipMonitor) {
 		s.showMonitors(c, cmd, args)
@@ -42,13 +42,13 @@ func (s *Server) feedMonitors(c *session, cmd *command.Command, args [][]byte) {
 }
 
 func (s *Server) showMonitors(c *session, cmd *command.Command, args [][]byte) {
-	line := monitorLine(time.Now(), c, s.shown(cmd, args))
+	line := monitorLine(time.Now(), c, s.redactArgs(cmd, args))
 	for _, m := range s.monitors {
-		if m.leaves != goesOn {
-			continue // it has asked to QUIT
+		if m.closeAfterReply != notClosing {
+			continue // the client is closing, for example after QUIT
 		}
 		if limit := s.cfg.ClientOutputBufferLimits[classPubSub].Hard; limit > 0 && m.limitedBytes() >= limit {
-			m.doom(byHardLimit) // as for a subscriber, other clients decide how much it is sent
+			m.scheduleClose(closeHardLimit) // the Pub/Sub limit applies because other clients drive the output
 			continue
 		}
 		m.borrowOutput()
@@ -58,7 +58,7 @@ func (s *Server) showMonitors(c *session, cmd *command.Command, args [][]byte) {
 	}
 }
 
-// monitorLine is one line of MONITOR: time, database, client, quoted words.
+// monitorLine formats a MONITOR line: time, database, client and quoted arguments.
 func monitorLine(now time.Time, c *session, args [][]byte) string {
 	line := fmt.Appendf(nil, "%d.%06d [%d %s] ", now.Unix(), now.Nanosecond()/1000, c.ctx.DBIndex, c.monitorAddr())
 	for i, a := range args {
@@ -80,8 +80,7 @@ func (c *session) monitorAddr() string {
 	return c.addr()
 }
 
-// appendQuoted quotes bytes as Redis prints them: printable ASCII as it is, the
-// rest escaped.
+// appendQuoted appends b in quotes, escaping non-printable bytes as Redis does.
 func appendQuoted(dst, b []byte) []byte {
 	dst = append(dst, '"')
 	for _, ch := range b {

@@ -12,30 +12,30 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// A marker file next to the RDB file remembers that sentinels monitor this server, so that the guard is
-// on after a restart. A graceful shutdown adds a line from which the next start learns whether it has
-// loaded everything, or an operator has replaced the files.
+// A marker file next to the RDB file records that sentinels monitor this server, so that the replica
+// guard is enabled after a restart. A graceful shutdown adds a stop line, which tells the next start
+// whether it loaded all the data or an operator replaced the files.
 //
-// The file is not flushed to disk. Without the line a stop counts as a crash, and without the file the
-// replicas' guards still protect the data.
+// The file is not fsynced. If the line is lost, the shutdown counts as a crash. If the file is lost,
+// the guards on the replicas still protect the data.
 
 const (
 	markerSuffix = ".monitored"
-	markerText   = "Sentinels monitor this server: after a start it waits for them. REPLICAOF GUARD OFF ends that.\n"
+	markerText   = "Sentinels monitor this server: at startup it waits for them to confirm its role. REPLICAOF GUARD OFF disables this.\n"
 	// stopFormat: run ID, lineage, stamp of the RDB file, and whether the AOF held the dataset.
 	stopFormat = "stopped %s %s %s %t\n"
 )
 
-// marker is the state of that file, and what it said at the start.
+// marker holds the marker file's location and its contents at startup.
 type marker struct {
 	found     bool   // the server was monitored before this start
-	path      string // where this process has written it; "": nowhere
-	lastRunID string // of the process that stopped gracefully; "": none did
+	path      string // file written by this process, or ""
+	lastRunID string // run ID of the previous process if it stopped gracefully, or ""
 	lastStop  lineage.Stop
 	stopLine  string
 }
 
-// readMarker is called before the dataset is loaded.
+// readMarker reads the marker file. It is called before the dataset is loaded.
 func (s *Server) readMarker() {
 	text, err := os.ReadFile(s.rdbPath() + markerSuffix)
 	_, s.marker.stopLine, _ = strings.Cut(string(text), "\n")
@@ -45,7 +45,8 @@ func (s *Server) readMarker() {
 	}
 }
 
-// resumeMonitored turns the guard on again when the dataset is loaded, and consumes the stop line.
+// resumeMonitored re-enables the replica guard after loading, and uses the stop line to classify the
+// previous shutdown.
 func (s *Server) resumeMonitored() {
 	m := &s.marker
 	if !m.found {
@@ -69,7 +70,7 @@ func (s *Server) resumeMonitored() {
 	}
 }
 
-// fileStamp returns a word that changes when the file is replaced.
+// fileStamp returns a fingerprint made of the file's size and modification time.
 func fileStamp(path string) string {
 	st, err := os.Stat(path)
 	if err != nil {
@@ -88,7 +89,7 @@ func (s *Server) updateMarker() {
 		return
 	}
 	if s.marker.path != "" {
-		_ = os.Remove(s.marker.path) // if it stays, the next start waits for startup-gate-timeout
+		_ = os.Remove(s.marker.path) // on failure, the next start just waits for startup-gate-timeout
 	}
 	if s.marker.path = path; path != "" {
 		s.writeMarker("")
@@ -97,13 +98,13 @@ func (s *Server) updateMarker() {
 
 func (s *Server) writeMarker(stopLine string) {
 	if err := os.WriteFile(s.marker.path, []byte(markerText+stopLine), 0o644); err != nil {
-		s.log.Warn().Err(err).Msg("A restart may not remember that sentinels monitor this server: make dir writable, or set startup-gate yes")
+		s.log.Warn().Err(err).Msg("Failed to write the marker file that enables the startup gate after a restart: make dir writable, or set startup-gate yes")
 	}
 }
 
-// noteGracefulStop tells the next start and the sentinels that this process did not crash. The sentinels
-// hear it directly because a restore may replace the marker file, too.
-func (s *Server) noteGracefulStop() {
+// recordGracefulStop records a graceful shutdown in the marker file. It also notifies the sentinels
+// directly, because restoring a backup may overwrite that file.
+func (s *Server) recordGracefulStop() {
 	if s.marker.path == "" || s.loading != nil {
 		return
 	}
@@ -111,15 +112,16 @@ func (s *Server) noteGracefulStop() {
 	s.publish([]byte(frontend.HelloChannel), []byte(lineage.NoteStopped+s.runID))
 }
 
-// appendLineageInfo appends the lines of INFO replication from which sentinels judge our dataset.
+// appendLineageInfo appends the INFO replication fields that sentinels use to assess this server's
+// dataset.
 func (s *Server) appendLineageInfo(b []byte) []byte {
 	b = info.Append(b, lineage.InfoField, s.repl.Stream().Dataset().String())
 	b = info.Append(b, "vedette_has_data", bit.Of(!s.isEmpty()))
 	if n := s.indexes.Building(); n > 0 {
 		b = info.Append(b, "vedette_indexes_building", n)
 	}
-	if why := s.unready(); why != "" {
-		b = info.Append(b, "vedette_not_ready", why)
+	if reason := s.notReadyReason(); reason != "" {
+		b = info.Append(b, "vedette_not_ready", reason)
 	}
 	if s.shutdown != nil && s.shutdown.handover != nil {
 		b = info.Append(b, "vedette_handover", 1)

@@ -29,8 +29,8 @@ func TestMoveGetsOnWhileTurnsTakeLong(t *testing.T) {
 	most := func(last time.Duration) (reads int) { // of some turns: something else may have the processor in one
 		for range 30 {
 			before := source.reads
-			c.srv.startTurn()
-			c.srv.lastTurn = last
+			c.srv.startIteration()
+			c.srv.lastIteration = last
 			c.srv.handle(&netpoll.Event{Owner: c, Readable: true})
 			reads = max(reads, source.reads-before)
 		}

@@ -7,18 +7,18 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// transaction is what a session has queued since MULTI.
+// transaction holds the commands queued since MULTI.
 type transaction struct {
 	cmds  []queued
-	bytes int           // of the arguments, for CLIENT LIST
-	flags command.Flags // of all commands together
+	bytes int           // total argument size, for CLIENT LIST
+	flags command.Flags // union of the commands' flags
 	lacks command.Flags // flags that at least one command does not have
 	keys  bool          // at least one command uses keys
 	code  bool          // at least one command runs a script, a function or a module
-	dirty bool          // a command was refused: EXEC will answer EXECABORT
+	dirty bool          // a command was rejected, so EXEC fails with EXECABORT
 
 	selects bool // a SELECT is queued
-	db      int  // the database of the last one
+	db      int  // database of the last queued SELECT
 }
 
 type queued struct {
@@ -31,10 +31,10 @@ type watchedKey struct {
 	c       *session
 	db      int
 	key     string
-	expired bool // had expired when WATCH ran, and is still stored: its deletion is no change
+	expired bool // already expired at WATCH time, so deleting it is not a change
 }
 
-// watchers has the sessions that watch keys of one database, by key.
+// watchers maps each watched key of a database to the sessions watching it.
 type watchers map[string]*ordered.Map[*session, *watchedKey]
 
 // transactionCommands: https://redis.io/docs/latest/commands/?group=transactions
@@ -48,10 +48,10 @@ func (s *Server) transactionCommands() []command.Row {
 	}
 }
 
-// sessionOf is the session a server command runs for.
+// sessionOf returns the session that is executing the command.
 func sessionOf(ctx *command.Ctx) *session { return ctx.Session.(*session) }
 
-// memory is about what a transaction holds until EXEC, in bytes.
+// memory estimates the size of the queued commands in bytes.
 func (t *transaction) memory() int {
 	if t == nil {
 		return 0
@@ -70,8 +70,8 @@ func cmdMulti(ctx *command.Ctx) error {
 	return nil
 }
 
-// queue copies a command into the transaction. One that holds more than a client may send
-// at once ends the connection.
+// queue copies a command into the transaction. It closes the connection if the transaction exceeds
+// client-query-buffer-limit.
 func (c *session) queue(cmd *command.Command, args [][]byte) {
 	if cmd.Name == "SELECT" {
 		if db, err := c.ctx.Database(args[1]); err == nil {
@@ -85,11 +85,11 @@ func (c *session) queue(cmd *command.Command, args [][]byte) {
 	flags := c.effectiveFlags(cmd)
 	c.multi.flags |= flags
 	c.multi.lacks |= ^flags
-	c.multi.keys = c.multi.keys || c.touches(cmd)
+	c.multi.keys = c.multi.keys || c.accessesKeys(cmd)
 	c.multi.code = c.multi.code || c.runsCode(cmd)
 	c.out.Status("QUEUED")
 	if limit := c.srv.cfg.ClientQueryBufferLimit; limit > 0 && int64(c.multi.memory()) > limit && c.class != classMaster {
-		c.closeAfter(byQueryLimit)
+		c.closeAfter(closeQueryLimit)
 	}
 }
 
@@ -109,7 +109,7 @@ func cmdDiscard(ctx *command.Ctx) error {
 	return nil
 }
 
-// discard forgets a transaction and what was watched for it.
+// discard drops the transaction and unwatches all keys.
 func (s *Server) discard(c *session) {
 	c.multi = nil
 	s.unwatchAll(c)
@@ -124,7 +124,7 @@ func cmdExec(ctx *command.Ctx) error {
 		return resp.Errorf("ERR EXEC without MULTI")
 	}
 	changed := c.watchedChanged()
-	c.execTouched = tx.keys || changed
+	c.execAccessedKeys = tx.keys || changed
 	s.discard(c)
 	if tx.dirty {
 		return resp.ErrExecAbort
@@ -141,21 +141,21 @@ func cmdExec(ctx *command.Ctx) error {
 	return nil
 }
 
-// execAll runs the queued commands. Their effects leave together.
+// execAll runs the queued commands. Their effects are propagated atomically.
 func (s *Server) execAll(c *session, tx *transaction) {
 	exec, args := c.ctx.Cmd, c.ctx.Args
 	mark := len(c.out.Buf)
 	c.out.Array(len(tx.cmds))
-	c.dropUnwanted(exec, mark)
+	c.dropSuppressedReply(exec, mark)
 	c.inExec = true
 	for _, q := range tx.cmds {
 		mark = len(c.out.Buf)
-		if err := c.refusalInExec(q.cmd, q.args); err != nil {
+		if err := c.checkACLInExec(q.cmd, q.args); err != nil {
 			s.replyError(c, err)
 		} else {
 			s.call(c, q.cmd, q.args)
 		}
-		c.dropUnwanted(q.cmd, mark) // the command may have been CLIENT REPLY itself
+		c.dropSuppressedReply(q.cmd, mark) // the command may have been CLIENT REPLY itself
 	}
 	c.inExec, c.execReplied = false, true
 	c.ctx.Begin(exec, args)
@@ -169,7 +169,7 @@ func cmdWatch(ctx *command.Ctx) error {
 		return resp.Errorf("ERR WATCH inside MULTI is not allowed")
 	}
 	if c.watchDirty {
-		ctx.Out.Status("OK") // EXEC fails already
+		ctx.Out.Status("OK") // EXEC is already certain to fail
 		return nil
 	}
 	for _, key := range ctx.Args[1:] {
@@ -183,24 +183,24 @@ func (s *Server) watch(c *session, db int, key []byte) {
 	if s.watched[db] == nil {
 		s.watched[db] = make(watchers)
 	}
-	who := s.watched[db][string(key)]
-	if who == nil {
-		who = new(ordered.Map[*session, *watchedKey])
-		s.watched[db][string(key)] = who
+	watching := s.watched[db][string(key)]
+	if watching == nil {
+		watching = new(ordered.Map[*session, *watchedKey])
+		s.watched[db][string(key)] = watching
 	}
-	if who.Has(c) {
+	if watching.Has(c) {
 		return
 	}
 	w := &watchedKey{c: c, db: db, key: string(key), expired: s.expiredAlready(db, key)}
-	who.Set(c, w)
+	watching.Set(c, w)
 	c.watches = append(c.watches, w)
 	c.watchedBytes += len(key)
 }
 
-// expiredAlready reports whether a key is still stored though its time has come.
+// expiredAlready reports whether a key has expired but has not been deleted yet.
 func (s *Server) expiredAlready(db int, key []byte) bool {
-	e, there := s.space.DB(db).Stored(key)
-	return there && e.Expired()
+	e, ok := s.space.DB(db).Stored(key)
+	return ok && e.Expired()
 }
 
 // UNWATCH
@@ -211,82 +211,81 @@ func cmdUnwatch(ctx *command.Ctx) error {
 	return nil
 }
 
-// unwatchAll forgets what a session watches, and that any of it changed.
+// unwatchAll removes the session's watches and clears watchDirty.
 func (s *Server) unwatchAll(c *session) {
-	c.forgetWatches()
+	c.clearWatches()
 	c.watchDirty = false
 }
 
-func (c *session) forgetWatches() {
+func (c *session) clearWatches() {
 	for _, w := range c.watches {
 		c.watchedBytes -= len(w.key)
 		keys := c.srv.watched[w.db]
-		if who := keys[w.key]; who.Delete(c) && who.Len() == 0 {
+		if watching := keys[w.key]; watching.Delete(c) && watching.Len() == 0 {
 			delete(keys, w.key)
 		}
 	}
 	c.watches = nil
 }
 
-// spoil makes the session's EXEC fail. Nothing it watches matters any more until then.
-func (c *session) spoil() {
+// markWatchDirty makes the session's next EXEC fail and drops its watches, which are no longer needed.
+func (c *session) markWatchDirty() {
 	c.watchDirty = true
-	c.forgetWatches()
+	c.clearWatches()
 }
 
-// touchExpired is Touch for a key that is deleted next because its time has come.
+// touchExpired is like Touch, for an expired key that is about to be deleted.
 func (s *Server) touchExpired(db int, key []byte) {
 	if s.indexes.On() {
 		s.indexes.Touch(db, key)
 	}
 	if s.caches.sessions > 0 {
-		s.changed(key, nil)
+		s.trackedKeyChanged(key, nil)
 	}
 	if len(s.keyWaits.keys[db]) > 0 {
-		s.signalGone(db, key)
+		s.signalDeleted(db, key)
 	}
-	if who := s.watched[db][string(key)]; who != nil {
-		for _, w := range who.All() {
+	if watching := s.watched[db][string(key)]; watching != nil {
+		for _, w := range watching.All() {
 			w.touch(false)
 		}
 	}
 }
 
-// touch notes a change, unless it is the deletion of a key that had expired before it was
-// watched.
-func (w *watchedKey) touch(there bool) {
-	if w.expired && !there {
+// touch invalidates the watch, unless the change deletes a key that had already expired at WATCH time.
+func (w *watchedKey) touch(exists bool) {
+	if w.expired && !exists {
 		w.expired = false
 		return
 	}
-	w.c.spoil()
+	w.c.markWatchDirty()
 }
 
-// touchAll tells the watchers of a database that its data is about to give way to that
-// of next, or to nothing with nil (FLUSHDB, SWAPDB, a replica's new data set).
+// touchAll updates the watches on db before its contents are replaced by next (SWAPDB, full sync), or
+// flushed if next is nil.
 func (s *Server) touchAll(db int, next *keyspace.DB) {
-	for key, who := range s.watched[db] {
-		_, was := s.space.DB(db).Stored([]byte(key))
+	for key, watching := range s.watched[db] {
+		_, inOld := s.space.DB(db).Stored([]byte(key))
 		var e keyspace.Entry
-		is := false
+		inNew := false
 		if next != nil {
-			e, is = next.Stored([]byte(key))
+			e, inNew = next.Stored([]byte(key))
 		}
-		for _, w := range who.All() {
-			w.exchanged(was, is, is && e.Expired())
+		for _, w := range watching.All() {
+			w.datasetSwapped(inOld, inNew, inNew && e.Expired())
 		}
 	}
 }
 
-// exchanged notes that another data set takes the place of the one with the watched key. was and
-// is say whether the key is stored in the old and in the new one; expired, that it has expired in
-// the new one. A key that had already expired counts as missing.
-func (w *watchedKey) exchanged(was, is, expired bool) {
-	if is && !expired || was && !w.expired {
-		w.c.spoil()
+// datasetSwapped invalidates the watch if the key is live in the old or the new dataset. inOld and
+// inNew say where the key is stored; expired refers to the new dataset. An already expired key counts
+// as missing.
+func (w *watchedKey) datasetSwapped(inOld, inNew, expired bool) {
+	if inNew && !expired || inOld && !w.expired {
+		w.c.markWatchDirty()
 		return
 	}
-	w.expired = is
+	w.expired = inNew
 }
 
 // watchedChanged reports whether a watched key changed or expired since WATCH.

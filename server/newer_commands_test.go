@@ -15,7 +15,7 @@ import (
 // newerWrite draws a write of Redis 8 or Valkey 9 whose effect Redis 7.0 can express. step gives
 // rising entry ids.
 func newerWrite(r *rand.Rand, step int) string {
-	pick := func(words ...string) string { return words[r.IntN(len(words))] }
+	pick := func(argv ...string) string { return argv[r.IntN(len(argv))] }
 	key := func() string { return pick("a", "b", "c", "d") }
 	value := func() string { return pick("1", "2", "37", "oak") }
 	id := func() string { return fmt.Sprint(max(step-r.IntN(120), 1)) }

@@ -11,42 +11,44 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 )
 
-// noLoss is the loop's part in no-loss operation. Package replication decides which copies must have
-// a write before it is answered. This holds answers back until they do, refuses commands that nobody
-// could confirm, and remembers on disk that this server may not serve before a sentinel allows it.
+// noLoss is the server side of no-loss mode (synchronous replication). Package replication decides
+// which replicas must acknowledge a write. noLoss holds replies until they do, rejects commands that
+// cannot be confirmed, and persists a marker so that a restarted server waits for a sentinel before
+// serving.
 type noLoss struct {
-	srv    *Server
-	leads  bool
-	alone  bool // no other copy is in the set: answers are sent at once
-	closed bool // commands that use keys are refused: see refusal
-	cutOff bool // closed, and no sentinel has been heard for a while
+	srv         *Server
+	isMaster    bool
+	alone       bool // there are no in-sync replicas, so replies are not held
+	rejecting   bool // commands that access keys fail; see rejectionError
+	partitioned bool // rejecting, and no recent contact with a sentinel
 
-	// handsOver: if clients are paused, it is by a sentinel that is about to make another server
-	// the leader.
-	handsOver bool
+	// plannedFailover is set if the last CLIENT PAUSE came from a sentinel, which is about to promote
+	// another server.
+	plannedFailover bool
 
-	lastRead  replication.Offset     // the end of the stream when something was read; 0: nothing was
-	toldAt    time.Duration          // when sentinels were last asked for another set of copies
-	spoiled   bool                   // a command of our master's stream failed
-	noted     string                 // the file that note has written; "" none
-	loaded    snapshotOf             // what was loaded at the start
-	loadedAOF bool                   // it was an AOF that records its lineage
-	durable   replication.Possession // what the file says that the AOF holds
-	waits     command.Stats          // how long answers were held back
+	lastRead   replication.Offset     // replication offset at the last read; 0 if none
+	proposedAt time.Duration          // when an in-sync set change was last requested
+	diverged   bool                   // a replicated command failed
+	markerPath string                 // file written by writeMarker, or ""
+	loaded     replPosition           // position of the data loaded at startup
+	loadedAOF  bool                   // that data came from an AOF with a lineage
+	durable    replication.Possession // the AOF's state according to the marker file
+	waits      command.Stats          // how long replies were held
 }
 
 const (
-	// wishPeriod is how often sentinels are asked for another set of copies until they have decided.
-	wishPeriod = 100 * time.Millisecond
-	// sentinelSilence is how long a leader that cannot answer must have heard no sentinel to suppose
-	// that it is cut off, and to close its clients' connections.
-	sentinelSilence = 2 * time.Second
+	// proposalInterval is how often a request to change the in-sync set is repeated until the sentinels
+	// decide.
+	proposalInterval = 100 * time.Millisecond
+	// sentinelContactTimeout is how long a master that is rejecting commands goes without sentinel
+	// contact before it assumes a partition and disconnects clients.
+	sentinelContactTimeout = 2 * time.Second
 )
 
 var (
-	errNoTerm      = resp.NewError("MASTERDOWN No sentinel has told this server whether it leads (no-loss operation)")
-	errUnconfirmed = resp.NewError("MASTERDOWN Too few copies of the data to confirm a read (no-loss operation)")
-	errCutOff      = resp.NewError("READONLY Another server may lead: no sentinel has been heard and a copy of the data is missing (no-loss operation)")
+	errNoTerm      = resp.NewError("MASTERDOWN No sentinel has confirmed this server's role (no-loss mode)")
+	errUnconfirmed = resp.NewError("MASTERDOWN Too few in-sync replicas to confirm a read (no-loss mode)")
+	errPartitioned = resp.NewError("READONLY Another server may be the master: the sentinels and an in-sync replica are unreachable (no-loss mode)")
 )
 
 // NOLOSS LEAD | SET | FOLLOW | OFF …: see [replication.Node.NoLoss].
@@ -55,20 +57,20 @@ func (s *Server) cmdNoLoss(ctx *command.Ctx) error {
 		return resp.ErrLoading
 	}
 	if !resp.Is(ctx.Args[1], "OFF") {
-		if s.cluster != nil && s.cluster.Outside() { // the order was on its way when the node left
-			return resp.Errorf("ERR NOLOSS this node is in no cluster")
+		if s.cluster != nil && s.cluster.Outside() { // the command was in flight when the node left
+			return resp.Errorf("ERR NOLOSS this node is not in a cluster")
 		}
 		if s.cluster != nil && s.cluster.Released() {
 			return resp.Errorf("ERR NOLOSS sentinels no longer supervise this node")
 		}
-		if err := s.noLoss.note(); err != nil {
-			s.log.Warn().Err(err).Msg("no-loss operation is refused: a restart would not remember it")
-			return resp.Errorf("ERR NOLOSS cannot remember it on disk: %s", err)
+		if err := s.noLoss.writeMarker(); err != nil {
+			s.log.Warn().Err(err).Msg("Cannot enable no-loss mode: failed to write the marker file")
+			return resp.Errorf("ERR NOLOSS cannot write the marker file: %s", err)
 		}
 	}
 	err := s.repl.NoLoss(ctx.Args[1:], s.loop.Now())
-	s.rememberMaster()
-	s.actReplication()
+	s.updateReplicaOfConfig()
+	s.applyReplActions()
 	if err != nil {
 		return err
 	}
@@ -76,10 +78,11 @@ func (s *Server) cmdNoLoss(ctx *command.Ctx) error {
 	return nil
 }
 
-// cmdMeet is REPLCONF noloss term copy next: a replica introduces itself. The reply is our term.
-func (s *Server) cmdMeet(ctx *command.Ctx, c *session) error {
+// cmdNoLossHandshake handles "REPLCONF noloss term copy next", with which a replica identifies itself.
+// It replies with this server's no-loss term.
+func (s *Server) cmdNoLossHandshake(ctx *command.Ctx, c *session) error {
 	term, err := s.repl.Meet(&c.peer, ctx.Args[2:])
-	s.actReplication()
+	s.applyReplActions()
 	if err != nil {
 		return err
 	}
@@ -87,75 +90,75 @@ func (s *Server) cmdMeet(ctx *command.Ctx, c *session) error {
 	return nil
 }
 
-// review brings n up to date with what replication has decided. It is also called regularly, since some
-// of it depends on the time.
-func (n *noLoss) review() {
+// refresh recomputes n from the replication state. It also runs periodically to apply timeouts.
+func (n *noLoss) refresh() {
 	s, repl := n.srv, n.srv.repl
 	if !repl.Keeping() {
-		if n.noted != "" {
-			n.forget()
+		if n.markerPath != "" {
+			n.removeMarker()
 		}
-		n.leads, n.closed = false, false
+		n.isMaster, n.rejecting = false, false
 		return
 	}
-	if n.noted != "" { // dir or dbfilename may have changed
-		_ = n.note()
+	if n.markerPath != "" { // dir or dbfilename may have changed
+		_ = n.writeMarker()
 	}
-	if n.leads = repl.Leads(); !n.leads {
-		n.closed = !s.isReplica()
+	if n.isMaster = repl.Leads(); !n.isMaster {
+		n.rejecting = !s.isReplica()
 		return
 	}
 	n.alone = repl.Alone()
-	n.closeFor(repl.Obstacle(s.loop.Now()))
-	n.cutOff = n.closed && !n.hearsSentinels()
+	n.setRejecting(repl.Obstacle(s.loop.Now()))
+	n.partitioned = n.rejecting && !n.hasSentinelContact()
 	n.closeOverdue()
 }
 
-// closeFor refuses commands that touch keys while there is an obstacle to answering them.
-func (n *noLoss) closeFor(obstacle string) {
-	if closed := obstacle != ""; closed != n.closed {
-		n.closed = closed
+// setRejecting starts rejecting commands that access keys, or stops if reason is empty.
+func (n *noLoss) setRejecting(reason string) {
+	if closed := reason != ""; closed != n.rejecting {
+		n.rejecting = closed
 		if closed {
-			n.srv.log.Warn().Msg("No-loss operation: reads and writes are refused: " + obstacle)
+			n.srv.log.Warn().Msg("No-loss mode: rejecting reads and writes: " + reason)
 		} else {
-			n.srv.log.Info().Msg("No-loss operation: reads and writes are served again")
+			n.srv.log.Info().Msg("No-loss mode: accepting reads and writes again")
 		}
 	}
 }
 
-// step is a leader's part of a turn, before output is written.
+// step runs once per event-loop iteration, before output is flushed. On a master it requests the ACKs
+// that confirm reads, and any pending in-sync set change.
 func (n *noLoss) step() {
 	s := n.srv
-	if n.spoiled {
-		n.spoiled = false
+	if n.diverged {
+		n.diverged = false
 		s.repl.Spoiled(s.loop.Now())
-		s.actReplication()
+		s.applyReplActions()
 	}
-	if n.noted != "" {
-		n.noteDurable()
+	if n.markerPath != "" {
+		n.updateDurable()
 	}
-	if !n.leads {
+	if !n.isMaster {
 		return
 	}
 	n.alone = s.repl.Alone()
-	if n.handsOver && s.paused.kind(s.loop.TurnWall) != frontend.PauseNone {
-		return // reads wait: markers would put the other replicas ahead of the next leader
+	if n.plannedFailover && s.paused.kind(s.loop.TurnWall) != frontend.PauseNone {
+		return // reads must wait: a GETACK would put other replicas ahead of the failover target
 	}
-	if s.repl.LeasedReads() && n.unmarked(s.repl.Stream().Offset()) {
+	if s.repl.LeasedReads() && n.needsReadBarrier(s.repl.Stream().Offset()) {
 		n.useLease()
 	}
-	if n.unmarked(s.repl.Stream().Offset()) {
-		s.repl.RequestAcks() // whose answer comes after what was read
+	if n.needsReadBarrier(s.repl.Stream().Offset()) {
+		s.repl.RequestAcks() // read barrier: these ACKs are sent after the reads
 		s.wakeReplicas()
 	}
-	if s.repl.Wishes() && s.loop.TurnMono-n.toldAt >= wishPeriod {
-		n.toldAt = s.loop.TurnMono
+	if s.repl.Wishes() && s.loop.TurnMono-n.proposedAt >= proposalInterval {
+		n.proposedAt = s.loop.TurnMono
 		s.publish([]byte(frontend.HelloChannel), []byte("noloss"))
 	}
 }
 
-// useLease lets the reads of this turn go without a marker of their own, if no other server has
-// led until now. The clock is read after they were executed: what they saw was true then.
+// useLease skips the read barrier for this iteration's reads if the read lease is valid. The clock is
+// checked after the reads executed, which proves that no other server was master at the time.
 func (n *noLoss) useLease() {
 	now := n.srv.loop.Started.Add(n.srv.loop.Mono())
 	leased := n.srv.repl.Leased(now)
@@ -167,113 +170,114 @@ func (n *noLoss) useLease() {
 	}
 }
 
-// executed notes that the reply to c depends on keys. wrote tells that the command has added to the
-// stream.
+// executed records whether c's reply depends on key data and so needs confirmation. wrote says whether
+// the command appended to the replication stream.
 func (n *noLoss) executed(c *session, cmd *command.Command, wrote bool) {
-	if !c.touches(cmd) && !(cmd.Name == "EXEC" && c.execTouched) {
+	if !c.accessesKeys(cmd) && !(cmd.Name == "EXEC" && c.execAccessedKeys) {
 		return
 	}
-	c.touched = wrote || !failpoint.Made(failpoint.DirtyRead)
+	c.accessedKeys = wrote || !failpoint.Made(failpoint.DirtyRead)
 	if !wrote {
 		n.lastRead = n.srv.repl.Stream().Offset()
 	}
 }
 
-// touches reports whether a command uses keys.
-func (c *session) touches(cmd *command.Command) bool {
+// accessesKeys reports whether a command may read or write keys.
+func (c *session) accessesKeys(cmd *command.Command) bool {
 	return cmd.Has(command.Write|command.ReadOnly) || cmd.Script || cmd.Name == "EXEC" && c.multi != nil && c.multi.keys
 }
 
-// unmarked reports whether keys were read when the stream ended at at. Then an acknowledgement that is
-// sent later must confirm the reads: it shows that no other server was the leader yet.
-func (n *noLoss) unmarked(at replication.Offset) bool {
-	return n.leads && !n.alone && n.lastRead == at && !n.srv.repl.LocalReads() && !failpoint.Made(failpoint.SeenOnly)
+// needsReadBarrier reports whether reads at the given offset still need confirmation. An ACK for a
+// later offset proves that this server was still the master when they executed.
+func (n *noLoss) needsReadBarrier(at replication.Offset) bool {
+	return n.isMaster && !n.alone && n.lastRead == at && !n.srv.repl.LocalReads() && !failpoint.Made(failpoint.SeenOnly)
 }
 
-// holds reports whether the output of c waits for other copies.
-func (n *noLoss) holds(c *session) bool {
-	if !c.touched || c.class == classReplica || failpoint.Made(failpoint.EarlyReply) || failpoint.Made(failpoint.BareTarget) && c.receives() {
+// mustHold reports whether c's output must wait for ACKs from the in-sync replicas.
+func (n *noLoss) mustHold(c *session) bool {
+	if !c.accessedKeys || c.class == classReplica || failpoint.Made(failpoint.EarlyReply) || failpoint.Made(failpoint.BareTarget) && c.isMigrationSource() {
 		return false
 	}
-	if n.alone || n.srv.repl.Confirmed() >= n.srv.rests() {
-		c.touched = false
+	if n.alone || n.srv.repl.Confirmed() >= n.srv.requiredOffset() {
+		c.accessedKeys = false
 		return false
 	}
 	return true
 }
 
-// safe returns up to where all copies have the stream; everything if answers do not wait for them.
-func (n *noLoss) safe() replication.Offset {
-	if !n.leads || n.alone {
-		return everything
+// confirmedOffset returns the offset acknowledged by all in-sync replicas, or maxOffset if replies do
+// not wait for replicas.
+func (n *noLoss) confirmedOffset() replication.Offset {
+	if !n.isMaster || n.alone {
+		return maxOffset
 	}
 	return n.srv.repl.Confirmed()
 }
 
-// deposed ends the sessions of clients. Only the new leader could confirm their answers, and the clients
-// have to ask a sentinel for its address.
+// deposed disconnects clients after this server loses the master role. Their held replies can no longer
+// be confirmed, and they must ask a sentinel for the new master.
 func (n *noLoss) deposed() {
-	n.leads = false
-	dropped := n.srv.dropHeld(byDeposition)
+	n.isMaster = false
+	dropped := n.srv.dropHeld(closeDeposed)
 	n.srv.eachSession(func(c *session) {
-		if c.touched || c.class == classNormal && !c.sentinel && c != n.srv.running {
-			c.close(byDeposition)
+		if c.accessedKeys || c.class == classNormal && !c.sentinel && c != n.srv.running {
+			c.close(closeDeposed)
 			dropped++
 		}
 	})
 	if dropped > 0 {
-		n.srv.log.Warn().Int("clients", dropped).Msg("Clients are disconnected without a reply: this server is not the master any more")
+		n.srv.log.Warn().Int("clients", dropped).Msg("Disconnecting clients without a reply: this server is no longer the master")
 	}
-	n.review()
+	n.refresh()
 }
 
-// closeOverdue ends sessions whose answers have been held back for too long. Whether their
-// commands take effect is open, as when a server dies.
+// closeOverdue closes sessions whose replies have been held longer than the no-loss timeout. As after a
+// crash, their commands may or may not have taken effect.
 func (n *noLoss) closeOverdue() {
 	s := n.srv
 	limit := time.Duration(s.cfg.NoLossTimeout) * time.Millisecond
-	safe, closed := n.safe(), 0
+	safe, closed := n.confirmedOffset(), 0
 	for _, c := range s.held.sessions {
 		if s.loop.TurnMono-c.heldAt < limit {
 			break
 		}
-		if !c.closed && c.rests.At > safe {
-			c.close(byUnconfirmed)
+		if !c.closed && c.awaitOffset.At > safe {
+			c.close(closeUnconfirmed)
 			closed++
 		}
 	}
 	if closed > 0 {
-		s.log.Warn().Int("clients", closed).Msg("Clients are disconnected without a reply: too few copies of the data have confirmed it")
+		s.log.Warn().Int("clients", closed).Msg("Disconnecting clients without a reply: too few in-sync replicas acknowledged their commands")
 	}
 }
 
-// refusal is why a command that touches keys does not run while closed.
-func (n *noLoss) refusal(c *session, flags command.Flags) error {
+// rejectionError returns the error for a command that accesses keys while n.rejecting is set.
+func (n *noLoss) rejectionError(c *session, flags command.Flags) error {
 	switch {
-	case !n.leads:
+	case !n.isMaster:
 		return errNoTerm
-	case n.cutOff:
-		c.closeAfter(byUnconfirmed)
-		return errCutOff
+	case n.partitioned:
+		c.closeAfter(closeUnconfirmed)
+		return errPartitioned
 	case flags&command.Write != 0:
 		return resp.ErrNoReplicas
 	}
 	return errUnconfirmed
 }
 
-// hearsSentinels reports whether a sentinel has sent something lately.
-func (n *noLoss) hearsSentinels() bool {
+// hasSentinelContact reports whether a sentinel sent data within sentinelContactTimeout.
+func (n *noLoss) hasSentinelContact() bool {
 	for _, c := range n.srv.sessions.All() {
-		if c.sentinel && n.srv.loop.TurnMono-c.readAt < sentinelSilence {
+		if c.sentinel && n.srv.loop.TurnMono-c.readAt < sentinelContactTimeout {
 			return true
 		}
 	}
 	return false
 }
 
-// appendInfo appends what INFO replication says of answers that wait.
+// appendInfo appends the held-reply statistics to INFO replication.
 func (n *noLoss) appendInfo(b []byte) []byte {
-	if !n.leads {
+	if !n.isMaster {
 		return b
 	}
 	held := 0

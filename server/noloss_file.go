@@ -10,88 +10,87 @@ import (
 	"github.com/vedette-ha/vedette/server/persist"
 )
 
-// A server in no-loss operation that comes back must not serve anybody before it knows whether
-// it may. A file next to the snapshot remembers that. After an orderly end it also says which
-// copy the snapshot is. The next start removes that statement before it does anything else, since it
-// is only true once: the data change from then on. With appendfsync always the file names the copy
-// all the time, since the AOF has every write that this server has acknowledged.
+// A server that restarts in no-loss mode must not serve clients until its role is confirmed. A marker
+// file next to the RDB file records this. After a graceful shutdown the file also holds the copy ID,
+// which identifies the saved data as a member of the in-sync set. The next start removes that ID first,
+// because it becomes invalid once the data changes. With appendfsync always the file always holds the
+// copy ID, since the AOF contains every acknowledged write.
 
-// noLossSuffix makes the name of that file from the snapshot's.
+// noLossSuffix is appended to the RDB file name to form the marker file name.
 const noLossSuffix = ".no-loss"
 
 const noLossText = "Sentinels decide whether this server serves clients. NOLOSS OFF ends that.\n"
 
-// snapshotOf is the moment of a history that a snapshot shows.
-type snapshotOf struct {
+// replPosition is the replication ID and offset of a snapshot.
+type replPosition struct {
 	id     replication.ReplID
 	offset replication.Offset
 }
 
 func (n *noLoss) path() string { return n.srv.rdbPath() + noLossSuffix }
 
-// note writes the file, once.
-func (n *noLoss) note() error {
+// writeMarker writes the marker file, unless it was already written at the current path.
+func (n *noLoss) writeMarker() error {
 	path := n.path()
-	if n.noted == path {
+	if n.markerPath == path {
 		return nil
 	}
 	if err := persist.ReplaceFile(path, []byte(noLossText)); err != nil {
 		return err
 	}
-	n.forget()
-	n.noted, n.durable = path, replication.Possession{}
+	n.removeMarker()
+	n.markerPath, n.durable = path, replication.Possession{}
 	return nil
 }
 
-// forget removes the file.
-func (n *noLoss) forget() {
-	if n.noted == "" {
+func (n *noLoss) removeMarker() {
+	if n.markerPath == "" {
 		return
 	}
-	if err := os.Remove(n.noted); err != nil && !os.IsNotExist(err) {
-		n.srv.log.Warn().Err(err).Msg("no-loss operation has ended, but this cannot be written to the disk")
+	if err := os.Remove(n.markerPath); err != nil && !os.IsNotExist(err) {
+		n.srv.log.Warn().Err(err).Msg("No-loss mode is disabled, but its marker file could not be removed")
 	}
-	n.noted = ""
+	n.markerPath = ""
 }
 
-// restore is for the start, when the data set is there.
+// restore recovers the no-loss state from the marker file at startup, after the dataset is loaded.
 func (n *noLoss) restore() {
 	text, err := os.ReadFile(n.path())
 	if err != nil && !n.srv.cfg.NoLoss {
 		return
 	}
-	var has replication.Possession
+	var state replication.Possession
 	durable := n.readDurable(string(text))
 	if _, last, ok := strings.Cut(string(text), "\ncopy "); ok {
-		var is snapshotOf
-		_, err := fmt.Sscanf(last, "%s %d %s %d %t\n", &has.Copy, &has.Promised, &is.id, &is.offset, &has.Bound)
-		if err != nil || is != n.loaded || durable.Copy == "" && n.note() != nil {
-			has.Copy = ""
+		var recorded replPosition
+		_, err := fmt.Sscanf(last, "%s %d %s %d %t\n", &state.Copy, &state.Promised, &recorded.id, &recorded.offset, &state.Bound)
+		if err != nil || recorded != n.loaded || durable.Copy == "" && n.writeMarker() != nil {
+			state.Copy = ""
 		}
 	}
-	_, has.Peers, _ = strings.Cut(string(text), "\n"+peersPrefix)
+	_, state.Peers, _ = strings.Cut(string(text), "\n"+peersPrefix)
 	if durable.Copy != "" {
-		durable.Peers = has.Peers
-		has, n.noted, n.durable = durable, n.path(), durable
+		durable.Peers = state.Peers
+		state, n.markerPath, n.durable = durable, n.path(), durable
 	}
-	if err := n.note(); err != nil {
-		n.srv.log.Warn().Err(err).Msg("no-loss operation continues, but this cannot be written to the disk")
+	if err := n.writeMarker(); err != nil {
+		n.srv.log.Warn().Err(err).Msg("No-loss mode remains enabled, but its marker file could not be written")
 	}
-	n.srv.repl.RestoreNoLoss(has, n.srv.loop.Started.Add(n.srv.loop.Mono()))
-	n.review()
+	n.srv.repl.RestoreNoLoss(state, n.srv.loop.Started.Add(n.srv.loop.Mono()))
+	n.refresh()
 }
 
-// keepCopy notes, after the last save of an orderly end, which copy the files on disk are, and how far
-// their history goes. The next start compares that with the files.
-func (n *noLoss) keepCopy() {
+// recordCleanShutdown writes the copy ID and replication position to the marker file after the final
+// save. The next start checks them against the loaded data.
+func (n *noLoss) recordCleanShutdown() {
 	repl := n.srv.repl
 	if !repl.Keeping() {
 		return
 	}
-	has, stream := repl.Possession(), repl.Stream()
-	line := fmt.Sprintf("copy %s %d %s %d %t\n", has.Copy, has.Promised, stream.ID(), stream.Offset(), has.Bound)
-	if err := persist.ReplaceFile(n.path(), []byte(noLossText+line+durableLine(n.durable)+peersPrefix+has.Peers)); err != nil {
-		n.srv.log.Warn().Err(err).Msg("the next start will not know that the snapshot has every answered write")
+	state, stream := repl.Possession(), repl.Stream()
+	line := fmt.Sprintf("copy %s %d %s %d %t\n", state.Copy, state.Promised, stream.ID(), stream.Offset(), state.Bound)
+	if err := persist.ReplaceFile(n.path(), []byte(noLossText+line+durableLine(n.durable)+peersPrefix+state.Peers)); err != nil {
+		n.srv.log.Warn().Err(err).Msg("Failed to write the no-loss marker file: the next start cannot verify that the snapshot has every acknowledged write")
 	}
 }
 
@@ -108,7 +107,8 @@ func durableLine(p replication.Possession) string {
 	return fmt.Sprintf(durableFormat, p.Copy, p.Promised, p.Bound)
 }
 
-// readDurable returns the copy that the file names, if the dataset was loaded from the AOF.
+// readDurable parses the marker file's "durable" line. The line is ignored unless the dataset was
+// loaded from the AOF.
 func (n *noLoss) readDurable(text string) (p replication.Possession) {
 	i := strings.Index(text, "\ndurable ")
 	if i < 0 || !n.loadedAOF {
@@ -120,24 +120,24 @@ func (n *noLoss) readDurable(text string) (p replication.Possession) {
 	return p
 }
 
-// noteDurable keeps the file's claim true. It is called before replies and acknowledgements leave, and
-// writes only when the copy, the term or the configuration has changed.
-func (n *noLoss) noteDurable() {
+// updateDurable keeps the marker file's "durable" line accurate. It runs before replies and ACKs are
+// sent, and writes only when the copy ID, term or configuration has changed.
+func (n *noLoss) updateDurable() {
 	s := n.srv
-	var has replication.Possession
+	var state replication.Possession
 	switch {
 	case !s.repl.Config().Durable:
 	case s.aof.Complete() && !s.repl.Loads():
-		has = s.repl.Possession()
-	case n.durable.Copy != "": // the old files stay, and nothing is acknowledged, until new ones are complete
-		has = s.repl.Possession()
-		has.Copy = n.durable.Copy
+		state = s.repl.Possession()
+	case n.durable.Copy != "": // until the new AOF is complete, the old one remains and no ACKs are sent
+		state = s.repl.Possession()
+		state.Copy = n.durable.Copy
 	}
-	if has == n.durable || s.loop.Stopped {
+	if state == n.durable || s.loop.Stopped {
 		return
 	}
-	n.durable = has
-	if err := persist.ReplaceFile(n.noted, []byte(noLossText+durableLine(has)+peersPrefix+has.Peers)); err != nil {
-		s.log.Warn().Err(errors.Join(err, os.Truncate(n.noted, 0))).Msg("No-loss mode: this copy will not count after a crash")
+	n.durable = state
+	if err := persist.ReplaceFile(n.markerPath, []byte(noLossText+durableLine(state)+peersPrefix+state.Peers)); err != nil {
+		s.log.Warn().Err(errors.Join(err, os.Truncate(n.markerPath, 0))).Msg("No-loss mode: failed to write the marker file, so this server will not count as in sync after a crash")
 	}
 }

@@ -7,22 +7,22 @@ import (
 	"github.com/vedette-ha/vedette/server/replies"
 )
 
-// queueOutput makes the end of this turn write the session's output.
+// queueOutput schedules the session's output to be flushed at the end of this event-loop iteration.
 func (c *session) queueOutput() {
-	if len(c.out.Buf) > bufferWorthCounting {
+	if len(c.out.Buf) > eagerAccountingSize {
 		c.account()
 	}
-	if c.outQueued || (c.pendingBytes() == 0 && c.leaves == goesOn) {
+	if c.outQueued || (c.pendingBytes() == 0 && c.closeAfterReply == notClosing) {
 		return
 	}
 	c.outQueued = true
 	c.srv.pendingOut = append(c.srv.pendingOut, c)
 }
 
-// flush writes what the socket takes, and asks to be told when it takes more.
+// flush writes as much output as the socket accepts, and registers for writability if some remains.
 func (c *session) flush() {
 	if c.held {
-		if c.write(c.free - c.sent) {
+		if c.write(c.releasedEnd - c.sent) {
 			c.setWantWrite(false)
 		}
 		return
@@ -36,39 +36,39 @@ func (c *session) flush() {
 		return
 	}
 	c.setWantWrite(false)
-	if c.leaves != goesOn {
-		c.close(c.leaves)
+	if c.closeAfterReply != notClosing {
+		c.close(c.closeAfterReply)
 	}
 }
 
-// writeMost is how many bytes a session sends before it is the turn of others: a client that reads as fast as
-// this server writes would otherwise have the loop to itself until it has a large reply.
-const writeMost = 1 << 20
+// maxWritePerFlush is the number of bytes after which a flush yields to other sessions. Without it, a
+// fast reader of a large reply would monopolize the event loop.
+const maxWritePerFlush = 1 << 20
 
-// write writes the next n bytes of output. False tells that not all of them are sent yet, or that the
-// session has ended.
+// write sends the next n bytes of output. It returns false if the write was partial or the session was
+// closed.
 func (c *session) write(n int) bool {
 	c.srv.stats.writes++
 	c.srv.stats.threadedWrites += uint64(min(c.srv.threads, 1))
-	for most := writeMost; n > 0; {
+	for budget := maxWritePerFlush; n > 0; {
 		buf := c.firstOutput()
-		took, err := c.conn.Send(buf[c.sent:min(c.sent+n, len(buf))])
+		written, err := c.conn.Send(buf[c.sent:min(c.sent+n, len(buf))])
 		if err != nil && !errors.Is(err, netpoll.ErrAgain) {
-			c.close(byItself)
+			c.close(closePeerHangup)
 			return false
 		}
-		n -= took
-		most -= took
-		c.sent += took
-		c.netOut += uint64(took)
-		c.srv.stats.netOut += uint64(took)
-		if took > 0 {
+		n -= written
+		budget -= written
+		c.sent += written
+		c.netOut += uint64(written)
+		c.srv.stats.netOut += uint64(written)
+		if written > 0 {
 			c.lastActive = c.srv.loop.TurnWall
 		}
 		if len(c.full.bufs) > 0 && c.sent == len(buf) {
 			c.dropFull()
 		}
-		if err != nil || took == 0 || most <= 0 && n > 0 {
+		if err != nil || written == 0 || budget <= 0 && n > 0 {
 			c.setWantWrite(true)
 			c.checkOutputLimit()
 			c.account()
@@ -85,38 +85,38 @@ func (c *session) setWantWrite(on bool) {
 	}
 }
 
-// fullOutput is how much output makes a buffer full. What follows goes to another one, so that
-// large replies are not copied to make room.
-const fullOutput = 64 << 10
+// outputChunkSize is the size in bytes at which an output buffer is sealed and a new one started.
+// Chunking avoids copying large replies as they grow.
+const outputChunkSize = 64 << 10
 
-// fullBuffers are buffers of output to which nothing is added.
+// fullBuffers is a queue of sealed output buffers.
 type fullBuffers struct {
-	bufs  [][]byte
-	bytes int
-	room  int // that they have
+	bufs     [][]byte
+	bytes    int
+	capacity int // total capacity of bufs
 }
 
-// borrowOutput makes sure there is a buffer to append to.
+// borrowOutput ensures that c.out has a buffer to append to, taking one from the pool if needed.
 func (c *session) borrowOutput() {
 	switch {
 	case c.out.Buf == nil:
-	case len(c.out.Buf) >= fullOutput && c != c.srv.running:
-		c.fill(c.out.Buf)
+	case len(c.out.Buf) >= outputChunkSize && c != c.srv.running:
+		c.sealBuffer(c.out.Buf)
 	default:
 		return
 	}
 	c.out.Buf = c.srv.spareOut.Take(c.fit.Room())
 }
 
-// fill adds a buffer to those to which nothing is added.
-func (c *session) fill(buf []byte) {
+// sealBuffer appends buf to the queue of sealed buffers.
+func (c *session) sealBuffer(buf []byte) {
 	c.full.bufs = append(c.full.bufs, buf)
 	c.full.bytes += len(buf)
-	c.full.room += cap(buf)
+	c.full.capacity += cap(buf)
 	c.fit.Note(len(buf))
 }
 
-// firstOutput is the buffer that is written next.
+// firstOutput returns the next buffer to send.
 func (c *session) firstOutput() []byte {
 	if len(c.full.bufs) > 0 {
 		return c.full.bufs[0]
@@ -124,19 +124,18 @@ func (c *session) firstOutput() []byte {
 	return c.out.Buf
 }
 
-// dropFull gives up the first buffer, which the socket has taken.
+// dropFull recycles the first sealed buffer after it has been sent.
 func (c *session) dropFull() {
 	buf := c.full.bufs[0]
 	c.full.bufs[0] = nil
 	c.full.bufs = c.full.bufs[1:]
 	c.full.bytes -= len(buf)
-	c.full.room -= cap(buf)
-	c.sent, c.free, c.due = 0, c.free-len(buf), c.due-len(buf)
+	c.full.capacity -= cap(buf)
+	c.sent, c.releasedEnd, c.heldEnd = 0, c.releasedEnd-len(buf), c.heldEnd-len(buf)
 	c.srv.recycle(buf)
 }
 
-// releaseOutput hands an emptied buffer to the session that writes next, so that an idle
-// session holds none.
+// releaseOutput returns the drained buffer to the pool, so that idle sessions hold none.
 func (c *session) releaseOutput() {
 	c.fit.Note(len(c.out.Buf))
 	buf := c.out.Buf
@@ -147,42 +146,44 @@ func (c *session) releaseOutput() {
 	c.srv.recycle(buf)
 }
 
-// roomFor returns an empty buffer for n bytes.
-func (s *Server) roomFor(n int) []byte {
+// allocBuffer returns an empty buffer with capacity for n bytes.
+func (s *Server) allocBuffer(n int) []byte {
 	if buf := s.spareOut.Large(n); buf != nil {
 		return buf
 	}
 	return s.space.Large(n)
 }
 
-// recycle keeps a buffer for others, if there are not enough.
+// recycle returns buf to the pool, or leaves it to the GC if the pool is full.
 func (s *Server) recycle(buf []byte) {
 	if !s.spareOut.Put(buf) {
 		s.collector.Drop(cap(buf))
 	}
 }
 
-// Grow is for [resp.Room]: it returns buf with room for a long string of n bytes.
+// Grow returns a copy of buf with capacity for n more bytes. resp.Writer calls it before writing a long
+// string.
 func (c *session) Grow(buf []byte, n int) []byte {
-	if len(buf) >= fullOutput {
-		n = max(n, len(buf)) // otherwise a reply of many such strings would be copied for each of them
+	if len(buf) >= outputChunkSize {
+		n = max(n, len(buf)) // grow geometrically to avoid one copy per string
 	}
-	larger := append(c.srv.roomFor(len(buf)+n), buf...)
-	if !c.wantWrite { // otherwise a thread may still be sending it
+	larger := append(c.srv.allocBuffer(len(buf)+n), buf...)
+	if !c.wantWrite { // otherwise an I/O thread may still be sending buf
 		c.srv.recycle(buf)
 	}
 	return larger
 }
 
-// outputEnd is how much output there is, with what the socket has taken of the first buffer.
+// outputEnd returns the total buffered output in bytes, including the already sent part of the first
+// buffer.
 func (c *session) outputEnd() int { return c.full.bytes + len(c.out.Buf) }
 
-// pendingBytes is how much output the session holds, in bytes.
+// pendingBytes returns the number of unsent output bytes.
 func (c *session) pendingBytes() int { return c.outputEnd() - c.sent }
 
-// limitedBytes is the part of it that counts for client-output-buffer-limit. As in Redis, output
-// that fits into the session's first buffer does not count, and the rest counts as one block at least.
-// So the client that sets a very small limit still gets its OK.
+// limitedBytes returns the output size that counts toward client-output-buffer-limit. As in Redis, the
+// first buffer is exempt and any overflow counts as at least one block, so a client that sets a tiny
+// limit still gets its OK.
 func (c *session) limitedBytes() uint64 {
 	n := c.pendingBytes() - c.fit.Size
 	if n <= 0 {
@@ -191,19 +192,19 @@ func (c *session) limitedBytes() uint64 {
 	return uint64(max(n, replies.BufferMax))
 }
 
-// checkOutputLimit closes a session over client-output-buffer-limit.
+// checkOutputLimit closes the session if it exceeds client-output-buffer-limit.
 func (c *session) checkOutputLimit() {
 	if c.closed || c.class == classMaster || c.class == classReplica {
-		return // a replica is limited by how far it is behind: see replica.go
+		return // replicas are limited by their lag instead; see replica.go
 	}
-	if c.tooMuch(c.pendingBytes()) {
-		c.close(byHardLimit)
+	if c.exceedsUnauthLimit(c.pendingBytes()) {
+		c.close(closeHardLimit)
 		return
 	}
 	limit := c.srv.cfg.ClientOutputBufferLimits[c.class]
 	n := c.limitedBytes()
 	if limit.Hard > 0 && n >= limit.Hard {
-		c.close(byHardLimit)
+		c.close(closeHardLimit)
 		return
 	}
 	if limit.Soft == 0 || n < limit.Soft {
@@ -215,31 +216,32 @@ func (c *session) checkOutputLimit() {
 		c.softSince = now
 	}
 	if now-c.softSince > limit.SoftSeconds*1000 {
-		c.close(bySoftLimit)
+		c.close(closeSoftLimit)
 	}
 }
 
-// checkHardLimit dooms a session over its hard limit. Unlike checkOutputLimit it may
-// run in the middle of a delivery: nothing is closed before the turn ends.
+// checkHardLimit schedules the session for closing if it exceeds its hard output limit. Unlike
+// checkOutputLimit, it is safe to call during message delivery, because the close is deferred.
 func (c *session) checkHardLimit() {
-	if c.doomed != goesOn || c.class == classMaster || c.class == classReplica {
+	if c.closeASAP != notClosing || c.class == classMaster || c.class == classReplica {
 		return
 	}
 	limit := c.srv.cfg.ClientOutputBufferLimits[c.class].Hard
 	if limit > 0 && c.limitedBytes() >= limit {
-		c.doom(byHardLimit)
+		c.scheduleClose(closeHardLimit)
 	}
 }
 
-// doom has the session closed at the end of the turn.
-func (c *session) doom(why ending) {
-	if c.doomed == goesOn {
-		c.doomed = why
-		c.srv.doomed = append(c.srv.doomed, c)
+// scheduleClose closes the session at the end of this event-loop iteration, discarding its output.
+func (c *session) scheduleClose(reason closeReason) {
+	if c.closeASAP == notClosing {
+		c.closeASAP = reason
+		c.srv.closeQueue = append(c.srv.closeQueue, c)
 	}
 }
 
-// fitReplyBuffer is done for each session about once a second.
+// fitReplyBuffer resizes the session's reply buffer to match its recent peak. It runs about once a
+// second.
 func (s *Server) fitReplyBuffer(c *session) {
 	if s.debug.fixedReplyBuffers {
 		return

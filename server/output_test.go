@@ -53,7 +53,7 @@ func TestLargeRepliesAreNotMoved(t *testing.T) {
 	if !bytes.Equal(conn.got, want) {
 		t.Error("the replies differ")
 	}
-	if c.out.Buf != nil || c.full.bufs != nil || c.full.room != 0 || c.full.bytes != 0 || c.sent != 0 {
+	if c.out.Buf != nil || c.full.bufs != nil || c.full.capacity != 0 || c.full.bytes != 0 || c.sent != 0 {
 		t.Errorf("left over: %+v, %d sent", c.full, c.sent)
 	}
 }

@@ -11,16 +11,16 @@ import (
 	"github.com/vedette-ha/vedette/server/loop"
 )
 
-// pauses holds sessions back until a time. CLIENT PAUSE, FAILOVER, SHUTDOWN, MIGRATE and the startup
-// gate use it independently: what holds is the strictest of them.
+// pauses holds the independent client pauses set by CLIENT PAUSE, FAILOVER, SHUTDOWN, MIGRATE and the
+// startup gate. The strictest active pause applies.
 type pauses struct {
 	client, failover, shutdown, migrate, gate frontend.Pause
-	waiting                                   ordered.Map[*session, struct{}] // postponed
-	forSlots                                  ordered.Map[*session, struct{}] // the same, until slots have changed hands
+	waiting                                   ordered.Map[*session, struct{}] // sessions postponed by a pause
+	forSlots                                  ordered.Map[*session, struct{}] // sessions awaiting a slot transfer
 	timer                                     *loop.Timer
 }
 
-// kind is what is held back now.
+// kind returns the strictest pause active at now.
 func (p *pauses) kind(now int64) frontend.PauseKind {
 	k := frontend.PauseNone
 	for _, one := range []frontend.Pause{p.client, p.failover, p.shutdown, p.migrate, p.gate} {
@@ -29,12 +29,12 @@ func (p *pauses) kind(now int64) frontend.PauseKind {
 	return k
 }
 
-// until is when the last of the pauses ends, Unix ms.
+// until returns the end of the last pause, in Unix ms.
 func (p *pauses) until() int64 {
 	return max(p.client.Until, p.failover.Until, p.shutdown.Until, p.migrate.Until, p.gate.Until)
 }
 
-// appendInfo says for how long CLIENT PAUSE still holds clients back, while it does.
+// appendInfo appends the INFO fields that describe an active CLIENT PAUSE.
 func (p *pauses) appendInfo(b []byte, now int64) []byte {
 	kind := p.client.Now(now)
 	if kind == frontend.PauseNone {
@@ -44,10 +44,10 @@ func (p *pauses) appendInfo(b []byte, now int64) []byte {
 		"paused_timeout_milliseconds", p.client.Until-now)
 }
 
-// passes reports whether no pause holds a command back. Sentinels would take us for dead if we did not
-// answer their questions and pass on their greetings; and a client that comes to end the pause must be
-// able to log in.
-func (s *Server) passes(c *session, cmd *command.Command, args [][]byte) bool {
+// exemptFromPause reports whether a command runs despite a pause. Sentinel health checks and hello
+// messages must run, or the server would be reported down. A client must also be able to authenticate
+// and send CLIENT UNPAUSE.
+func (s *Server) exemptFromPause(c *session, cmd *command.Command, args [][]byte) bool {
 	if cmd.Name == "AUTH" || cmd.Name == "HELLO" || cmd.Full == "client|unpause" {
 		return true
 	}
@@ -65,7 +65,7 @@ func (s *Server) pausedFor(c *session, cmd *command.Command) bool {
 	switch c.class {
 	case classReplica:
 		return false
-	case classMaster: // its stream waits, so that a paused replica's data stands still, for a client only
+	case classMaster: // only CLIENT PAUSE stops the replication stream, freezing the replica's data
 		kind = s.paused.client.Now(s.loop.TurnWall)
 	}
 	switch kind {
@@ -90,18 +90,17 @@ func (s *Server) setPause(p *frontend.Pause, by frontend.Pause) {
 	s.armPauses()
 }
 
-// pauseCheck is how often a long pause is looked at: a Duration cannot hold the
-// longest.
-const pauseCheck = time.Hour
+// maxPauseTimer caps the pause timer, because the longest pauses would overflow a time.Duration.
+const maxPauseTimer = time.Hour
 
-// armPauses sets the timer to the end of the last pause, or to a look at it.
+// armPauses sets the timer for the end of the last pause, at most maxPauseTimer from now.
 func (s *Server) armPauses() {
 	s.loop.Cancel(s.paused.timer)
-	left := min(s.paused.until()-s.loop.TurnWall, pauseCheck.Milliseconds())
+	left := min(s.paused.until()-s.loop.TurnWall, maxPauseTimer.Milliseconds())
 	s.paused.timer = s.loop.After(time.Duration(left)*time.Millisecond, s.endPauses)
 }
 
-// endPauses lets the sessions go on that no pause holds back any more.
+// endPauses clears expired pauses and retries the postponed sessions.
 func (s *Server) endPauses() {
 	for _, p := range []*frontend.Pause{&s.paused.client, &s.paused.failover, &s.paused.shutdown, &s.paused.migrate, &s.paused.gate} {
 		if p.Until <= s.loop.TurnWall {
@@ -117,7 +116,7 @@ func (s *Server) endPauses() {
 	s.serveReady()
 }
 
-// unblockAll lets postponed sessions go on. A command that is still held back queues again.
+// unblockAll resumes the postponed sessions. Commands that are still paused are postponed again.
 func unblockAll(postponed *ordered.Map[*session, struct{}]) {
 	all := *postponed
 	*postponed = ordered.Map[*session, struct{}]{}
@@ -126,14 +125,16 @@ func unblockAll(postponed *ordered.Map[*session, struct{}]) {
 	}
 }
 
-// unpause ends one of the pauses at once.
+// unpause ends pause p immediately.
 func (s *Server) unpause(p *frontend.Pause) {
 	*p = frontend.Pause{}
 	s.endPauses()
 }
 
-// CLIENT PAUSE timeout [WRITE | ALL | SILENT]. SILENT is ours: sentinels take the server for dead, as they
-// do one of Redis that holds all clients back.
+// CLIENT PAUSE timeout [WRITE | ALL | SILENT]
+//
+// SILENT is a Vedette extension. It also pauses sentinel health checks, as ALL does in Redis, so
+// sentinels report the server down.
 func (s *Server) cmdClientPause(ctx *command.Ctx) error {
 	args, silent := ctx.Args, len(ctx.Args) == 4 && resp.Is(ctx.Args[3], "SILENT")
 	if silent {
@@ -147,7 +148,7 @@ func (s *Server) cmdClientPause(ctx *command.Ctx) error {
 		p.Kind = frontend.PauseSilent
 	}
 	s.setPause(&s.paused.client, p)
-	s.noLoss.handsOver = sessionOf(ctx).sentinel
+	s.noLoss.plannedFailover = sessionOf(ctx).sentinel
 	ctx.Out.Status("OK")
 	return nil
 }

@@ -98,7 +98,7 @@ func TestLinkError(t *testing.T) {
 	eventually(t, "it says why", func() bool { return strings.HasPrefix(replica.info("master_link_error"), "WRONGPASS") })
 	replica.want("CONFIG SET masterauth secret", "OK")
 	eventually(t, "the link is up", func() bool { return replica.info("master_link_status") == "up" })
-	if why := replica.info("master_link_error"); why != "" {
-		t.Errorf("with a link: %s", why)
+	if reason := replica.info("master_link_error"); reason != "" {
+		t.Errorf("with a link: %s", reason)
 	}
 }

@@ -5,18 +5,19 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 )
 
-// asideMin is from how many bytes on a JSON document, or the value of a RESTORE, is read beside the loop.
-// Up to there that takes about two milliseconds.
-const asideMin = 256 << 10
+// minBackgroundPayload is the size in bytes at which a JSON document or RESTORE payload is parsed in
+// the background. Parsing that much takes about 2 ms.
+const minBackgroundPayload = 256 << 10
 
-// readsAside leaves a command with a large payload for when a goroutine has read that. The command stays
-// where it is, as in a pause, and nothing is read behind it: so its memory stays, too.
-func (c *session) readsAside(cmd *command.Command, args [][]byte) bool {
+// parsesInBackground postpones a command with a large payload until a goroutine has parsed it, and
+// reports whether it did so. The command stays in the input buffer and reads are paused, so the
+// payload's memory remains valid.
+func (c *session) parsesInBackground(cmd *command.Command, args [][]byte) bool {
 	if c.payload != nil {
 		c.ctx.Payload, c.payload = c.payload, nil
 		return false
 	}
-	if len(args) < 4 || len(args[3]) < asideMin || c.lent > 0 || c.conn == nil {
+	if len(args) < 4 || len(args[3]) < minBackgroundPayload || c.sharedBytes > 0 || c.conn == nil {
 		return false
 	}
 	read := command.PayloadReader(cmd.Name, &c.srv.opt)
@@ -25,12 +26,12 @@ func (c *session) readsAside(cmd *command.Command, args [][]byte) bool {
 	}
 	c.conn.PauseRead(true)
 	c.block(&blocked{kind: blockedPaused})
-	c.srv.loop.After(0, func() { c.readPayload(read) }) // later in this turn what was executed before is gone from c.in
+	c.srv.loop.After(0, func() { c.parsePayload(read) }) // deferred until earlier commands are removed from c.in
 	return true
 }
 
-// readPayload begins to read the payload of the command that c.in begins with.
-func (c *session) readPayload(read func([]byte) *command.Payload) {
+// parsePayload starts parsing the payload of the first command in c.in.
+func (c *session) parsePayload(read func([]byte) *command.Payload) {
 	if c.closed {
 		return
 	}
@@ -38,17 +39,17 @@ func (c *session) readPayload(read func([]byte) *command.Payload) {
 	var p resp.Parser
 	args, _, err := p.Next(c.in, &s.limits)
 	if err != nil || len(args) < 4 {
-		panic("server: a command that waits has changed")
+		panic("server: a postponed command changed in the input buffer")
 	}
 	arg := args[3]
 	s.loop.Go(func() {
 		select {
-		case s.asides <- struct{}{}:
+		case s.workerSem <- struct{}{}:
 		case <-s.loop.Context().Done():
 			return
 		}
 		payload := read(arg)
-		<-s.asides
+		<-s.workerSem
 		s.loop.Post(func() {
 			if !c.closed {
 				c.payload = payload

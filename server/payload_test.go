@@ -13,13 +13,13 @@ import (
 // While a large JSON document, or the value of a RESTORE, is read, other clients are served, and the sender's next commands wait for it.
 func TestLargePayloadsMakeNobodyWait(t *testing.T) {
 	hostile(t, unchanged, func(t *testing.T, v *virtual) {
-		for range cap(v.s.asides) { // no goroutine gets to it yet
-			v.s.asides <- struct{}{}
+		for range cap(v.s.workerSem) { // no goroutine gets to it yet
+			v.s.workerSem <- struct{}{}
 		}
-		const elements = asideMin / 4
+		const elements = minBackgroundPayload / 4
 		doc := "[" + strings.Repeat("123,", elements) + "4]"
 		list := rdb.Value{Kind: rdb.KindList, Type: rdb.TypeList}
-		for i := range asideMin / 4 {
+		for i := range minBackgroundPayload / 4 {
 			list.Elements = append(list.Elements, []byte(fmt.Sprint(i)))
 		}
 		dump := string(new(rdb.Appender).AppendDump(nil, list, rdb.Version))
@@ -49,8 +49,8 @@ func TestLargePayloadsMakeNobodyWait(t *testing.T) {
 		synctest.Wait()
 		other.says("EXISTS doc text\r\n")
 		other.hears(":1\r\n")
-		for range cap(v.s.asides) {
-			<-v.s.asides
+		for range cap(v.s.workerSem) {
+			<-v.s.workerSem
 		}
 		w.hears(fmt.Sprintf("+OK\r\n:%d\r\n+OK\r\n:%d\r\n", elements+1, elements+1))
 		if line := w.line(); !strings.HasPrefix(line, "-") {

@@ -19,18 +19,18 @@ import (
 
 // saves is the state of SAVE, BGSAVE and the save points.
 type saves struct {
-	lastSave  int64 // Unix s of the last success, or of the start
-	lastTry   int64 // Unix s of the last background save
-	lastTook  int64 // s the last background snapshot took; -1 none yet
-	failed    bool  // the last save
-	stops     error // what writes are answered, because saving or the append-only file fails; see refreshSaves
-	scheduled bool  // a background save waits for its turn
+	lastSave  int64 // Unix seconds of the last successful save, or of startup
+	lastTry   int64 // Unix seconds of the last background save attempt
+	lastTook  int64 // duration of the last background snapshot in seconds; -1 if none
+	failed    bool  // the last save failed
+	writeErr  error // returned to writes while RDB or AOF persistence is failing
+	scheduled bool  // a background save is scheduled
 
-	loadedKeys, loadExpired int    // by the last load
-	loadedFrom              string // the RDB file of the start; "" none
+	loadedKeys, loadExpired int    // key counts from the last load
+	loadedFrom              string // RDB file loaded at startup, or ""
 }
 
-// saveRetrySeconds is how long after a failure the save points try again.
+// saveRetrySeconds is the delay before an automatic save is retried after a failure.
 const saveRetrySeconds = 5
 
 var (
@@ -53,23 +53,23 @@ func (s *Server) initPersistence() {
 	s.save = saves{lastSave: s.loop.Started.Unix(), lastTook: -1}
 }
 
-// failedAndStops reports whether writes are refused because saving fails.
-func (s *saves) failedAndStops() bool { return s.stops != nil }
+// rejectsWrites reports whether writes are rejected because persistence is failing.
+func (s *saves) rejectsWrites() bool { return s.writeErr != nil }
 
-// refreshSaves follows a save's outcome, the append-only file's, or a change of the
-// configuration.
-func (s *Server) refreshSaves() {
+// updateWriteErr recomputes the MISCONF error after a save, an AOF status change or a configuration
+// change.
+func (s *Server) updateWriteErr() {
 	switch {
 	case s.save.failed && s.cfg.StopWritesOnBGSaveError && len(s.cfg.SavePoints) > 0:
-		s.save.stops = resp.ErrBGSave
+		s.save.writeErr = resp.ErrBGSave
 	case s.aof.Err() != nil:
-		why, known := errno.Text(s.aof.Err())
+		reason, known := errno.Text(s.aof.Err())
 		if !known {
-			why = "see the log"
+			reason = "see the log"
 		}
-		s.save.stops = resp.Errorf("MISCONF Errors writing to the AOF file: %s", why)
+		s.save.writeErr = resp.Errorf("MISCONF Errors writing to the AOF file: %s", reason)
 	default:
-		s.save.stops = nil
+		s.save.writeErr = nil
 	}
 }
 
@@ -112,7 +112,7 @@ func (s *Server) cmdBGSave(ctx *command.Ctx) error {
 	return nil
 }
 
-// cancelSave is BGSAVE CANCEL. It leaves alone a snapshot that replicas or the AOF wait for.
+// cancelSave implements BGSAVE CANCEL. It does not cancel a snapshot needed by replicas or the AOF.
 func (s *Server) cancelSave(ctx *command.Ctx) error {
 	switch j := s.snap.job; {
 	case j != nil && j.path == s.rdbPath() && j.sync == nil && j.aof == nil:
@@ -142,7 +142,7 @@ func (s *Server) startSave() error {
 	if err != nil {
 		s.log.Warn().Msgf("Can't save in background: %v", err)
 		s.save.failed = true
-		s.refreshSaves()
+		s.updateWriteErr()
 		return err
 	}
 	j.path = s.rdbPath()
@@ -150,7 +150,7 @@ func (s *Server) startSave() error {
 	return nil
 }
 
-// saved notes how a background save ended.
+// saved records the result of a background save.
 func (s *Server) saved(j *snapshotJob, err error) {
 	switch {
 	case err == nil:
@@ -164,14 +164,14 @@ func (s *Server) saved(j *snapshotJob, err error) {
 	case errors.Is(err, persist.ErrAborted), errors.Is(err, context.Canceled):
 		s.log.Warn().Msg("Background saving aborted")
 	default:
-		s.logUnsaved(err)
+		s.logOpenError(err)
 		s.log.Warn().Msgf("Background saving error: %v", err)
 		s.save.failed = true
 	}
-	s.refreshSaves()
+	s.updateWriteErr()
 }
 
-// saveCron starts the saves that are due: scheduled ones, and by the save points.
+// saveCron starts a background save if one is scheduled or a save point is reached.
 func (s *Server) saveCron() {
 	if s.snap.saving() || s.loading != nil {
 		return
@@ -183,7 +183,7 @@ func (s *Server) saveCron() {
 	for _, p := range s.cfg.SavePoints {
 		if s.dirty >= p.Changes && now-s.save.lastSave > int64(p.Seconds) {
 			s.log.Info().Msgf("%d changes in %d seconds. Saving...", p.Changes, p.Seconds)
-			_ = s.startSave() // has logged why
+			_ = s.startSave() // startSave logs the error
 			return
 		}
 	}
@@ -196,14 +196,15 @@ func (s *Server) saveCron() {
 	}
 }
 
-// resaveDue reports whether the RDB file must follow a slot migration. Such saves take at most half of the time.
+// resaveDue reports whether the RDB file must be rewritten after a slot migration. Such saves are
+// limited to a 50% duty cycle.
 func (s *Server) resaveDue(now int64) bool {
 	return s.cluster != nil && now-s.save.lastSave >= s.save.lastTook && s.cluster.TakeResave() &&
 		s.dirty > 0 && len(s.cfg.SavePoints) > 0 && !s.cfg.AppendOnly
 }
 
-// dropFileSnapshot gives up a snapshot that becomes the RDB file: what it holds is flushed now, and
-// would be back after a restart. Replicas that wait for the same file ask again.
+// dropFileSnapshot aborts a running RDB save, which would bring flushed keys back after a restart.
+// Replicas waiting for that file retry their sync.
 func (s *Server) dropFileSnapshot() {
 	if j := s.snap.job; j != nil && j.path != "" {
 		j.abort()
@@ -211,31 +212,31 @@ func (s *Server) dropFileSnapshot() {
 	}
 }
 
-// saveFlushed writes the now empty data set, where save points are configured, before the client
-// has its answer: after a crash the flushed keys must not be back.
+// saveFlushed synchronously saves the empty dataset after FLUSHALL if save points are configured, so
+// that the keys do not reappear after a crash.
 func (s *Server) saveFlushed() {
 	if len(s.cfg.SavePoints) == 0 || s.loading != nil {
 		return
 	}
-	enc := s.encodeEmpty(nil) // beside any snapshot that is under way for others
+	enc := s.encodeEmpty(nil) // independent of any running snapshot
 	_ = s.savedNow(saveFile(s.loop.Context(), s.rdbPath(), s.fileOptions(), enc, s.saveDelay(enc)))
 }
 
-// encodeEmpty is a snapshot without a key; sync is what it is for, nil if that is a file.
+// encodeEmpty returns an encoder for a snapshot with no keys. sync is the full sync it is for, or nil
+// for a file.
 func (s *Server) encodeEmpty(sync *replication.Sync) *persist.Encoder {
 	enc := persist.NewEncoder(persist.Header{Aux: append(s.snapshotAux(sync, false), s.indexAux()...), Functions: s.code.Engine.Codes()}, s.encoderOptions(nil))
 	enc.Finish()
 	return enc
 }
 
-// saveNow writes the file and returns when that is done: the server stands still.
-// No other snapshot may be under way.
+// saveNow writes the RDB file synchronously, blocking the event loop. No other snapshot may be running.
 func (s *Server) saveNow() error { return s.savedNow(s.writeNow()) }
 
-// savedNow notes how a save ended that the server has waited for.
+// savedNow records the result of a synchronous save.
 func (s *Server) savedNow(err error) error {
 	if err != nil {
-		s.logUnsaved(err)
+		s.logOpenError(err)
 		s.log.Warn().Msgf("Error saving DB on disk: %v", err)
 		return err
 	}
@@ -244,15 +245,15 @@ func (s *Server) savedNow(err error) error {
 	s.save.lastSave = s.loop.TurnWall / 1000
 	s.save.failed = false
 	s.missing.Saved()
-	s.refreshSaves()
+	s.updateWriteErr()
 	return nil
 }
 
-// logUnsaved says in Redis's words that the file of a snapshot could not be made.
-func (s *Server) logUnsaved(err error) {
+// logOpenError logs the same message as Redis if err is a failure to open the temporary RDB file.
+func (s *Server) logOpenError(err error) {
 	var at *fs.PathError
-	if why, ok := errno.Text(err); ok && errors.As(err, &at) && at.Op == "open" {
-		s.log.Warn().Msgf("Failed opening the temp RDB file %s (in server root dir %s) for saving: %s", filepath.Base(at.Path), s.cfg.Dir, why)
+	if reason, ok := errno.Text(err); ok && errors.As(err, &at) && at.Op == "open" {
+		s.log.Warn().Msgf("Failed opening the temp RDB file %s (in server root dir %s) for saving: %s", filepath.Base(at.Path), s.cfg.Dir, reason)
 	}
 }
 
@@ -263,32 +264,32 @@ func (s *Server) writeNow() error {
 	})
 }
 
-// encodeNow hands the data set to an encoder that run runs; base tells that it is for the
-// append-only file.
+// encodeNow synchronously feeds the dataset to an encoder, which run drives on another goroutine. base
+// marks the snapshot as an AOF base.
 func (s *Server) encodeNow(base bool, run func(*persist.Encoder) error) error {
 	w := syncWriter{policy: s.cfg.MaxMemoryPolicy}
-	walk, err := s.space.BeginSnapshot(w.record)
+	scan, err := s.space.BeginSnapshot(w.record)
 	if err != nil {
 		return fmt.Errorf("begin a snapshot: %w", err)
 	}
-	defer walk.Abort()
-	h := persist.Header{Aux: append(s.snapshotAux(nil, base), s.indexAux()...), Functions: s.code.Engine.Codes(), Sizes: sizesOf(walk)}
+	defer scan.Abort()
+	h := persist.Header{Aux: append(s.snapshotAux(nil, base), s.indexAux()...), Functions: s.code.Engine.Codes(), Sizes: sizesOf(scan)}
 	w.encoder = persist.NewEncoder(h, s.encoderOptions(nil))
 	w.batch = w.encoder.Batch()
 	done := make(chan error, 1)
 	s.loop.Go(func() { done <- run(w.encoder) })
-	walk.Step(nil)
+	scan.Step(nil)
 	w.send()
 	w.encoder.Finish()
 	return <-done
 }
 
-// syncWriter hands records to an encoder and waits for it.
+// syncWriter sends records to an encoder, blocking while its queue is full.
 type syncWriter struct {
 	encoder *persist.Encoder
 	batch   *persist.Batch
 	policy  config.MaxMemoryPolicy
-	err     error // the encoder takes no more
+	err     error // set once the encoder fails
 }
 
 func (w *syncWriter) record(r keyspace.Record) {

@@ -14,7 +14,7 @@ func (s *Server) infoPersistence(b []byte) []byte {
 	b = info.Append(b,
 		"loading", bit.Of(inPlace),
 		"async_loading", bit.Of(s.loading != nil && !inPlace),
-		"current_cow_peak", 0, // nothing is copied on write
+		"current_cow_peak", 0, // there is no fork, so no pages are copied
 		"current_cow_size", 0,
 		"current_cow_size_age", 0,
 		"current_fork_perc", fmt.Sprintf("%.2f", part),
@@ -42,8 +42,8 @@ func (s *Server) infoPersistence(b []byte) []byte {
 	if s.cluster != nil && s.cluster.FileFails() {
 		b = info.Append(b, "nodes_conf_last_write_status", info.Status(false))
 	}
-	if s.keepsFiles() && s.room.free >= 0 {
-		b = info.Append(b, "dir_free_bytes", s.room.free)
+	if s.persistenceEnabled() && s.disk.free >= 0 {
+		b = info.Append(b, "dir_free_bytes", s.disk.free)
 	}
 	if s.cfg.AppendOnly {
 		b = s.aof.AppendSizes(b)
@@ -54,7 +54,7 @@ func (s *Server) infoPersistence(b []byte) []byte {
 	return b
 }
 
-// appendInfo adds how far a load has come.
+// appendInfo appends the load progress fields of INFO.
 func (l *loading) appendInfo(b []byte, now time.Duration) []byte {
 	p := l.Progress()
 	part, eta := 0.0, int64(1)
@@ -74,8 +74,7 @@ func (l *loading) appendInfo(b []byte, now time.Duration) []byte {
 	)
 }
 
-// progress returns how many keys of the current snapshot have been written, how many it has in all,
-// and the first as a percentage of the second.
+// progress returns the current snapshot's written keys, total keys and percent complete.
 func (s *snapshots) progress() (keys, total int64, percent float64) {
 	if s.job == nil || s.job.encoder == nil {
 		return 0, 0, 0
@@ -88,8 +87,8 @@ func (s *snapshots) progress() (keys, total int64, percent float64) {
 	return keys, total, percent
 }
 
-// seconds is how long the current snapshot has taken; -1 if there is none, or if it is the
-// base of an append-only file.
+// seconds returns the elapsed time of the current snapshot, or -1 if there is none or it is an AOF
+// base.
 func (s *snapshots) seconds(now time.Duration) int64 {
 	if s.job == nil || s.job.aof != nil {
 		return -1

@@ -195,7 +195,7 @@ func TestBadFileIsRefused(t *testing.T) {
 	tests := []struct {
 		name     string
 		contents []byte
-		why      string // in the log
+		reason   string // in the log
 	}{
 		{"cut short", sound[:len(sound)/2], "at offset"},
 		{"a bit flipped", flipped, "at offset"},
@@ -245,8 +245,8 @@ func TestBadFileIsRefused(t *testing.T) {
 			if err := s.Run(t.Context()); !errors.Is(err, errFatalLoad) || ready {
 				t.Errorf("Run = %v, ready %v", err, ready)
 			}
-			if !strings.Contains(log.String(), tt.why) {
-				t.Errorf("the log does not say %q:\n%s", tt.why, log.String())
+			if !strings.Contains(log.String(), tt.reason) {
+				t.Errorf("the log does not say %q:\n%s", tt.reason, log.String())
 			}
 			if after, _ := os.ReadFile(path); !stdbytes.Equal(after, tt.contents) {
 				t.Error("the file was changed")
@@ -292,8 +292,8 @@ func TestSnapshotNobodyWaitsFor(t *testing.T) {
 				eventually(t, "the replica is gone", func() bool { return master.info("connected_slaves") == "0" })
 				eventually(t, "the snapshot ends", func() bool { return master.info("rdb_bgsave_in_progress") == "0" })
 				_, err := os.Stat(filepath.Join(master.dir, "dump.rdb"))
-				if there := err == nil; there != (points != nil) {
-					t.Errorf("the file is there: %v", there)
+				if ok := err == nil; ok != (points != nil) {
+					t.Errorf("the file is there: %v", ok)
 				}
 				if got := master.info("rdb_last_bgsave_status"); got != "ok" {
 					t.Errorf("rdb_last_bgsave_status:%s", got)

@@ -54,7 +54,7 @@ func commandList(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer s.end()
+	defer s.cleanup()
 	done, missing := make(map[string][]string), make(map[string][]string)
 	var groups []string
 	for _, d := range frontend.OfServer.Docs() {
@@ -90,9 +90,9 @@ func directiveList() string {
 	var out strings.Builder
 	out.WriteString("With effect: " + strings.Join(effective, ", ") + ".\n\n" +
 		"Kept and reported, without effect:\n\n| | because |\n| --- | --- |\n")
-	for _, why := range slices.Sorted(maps.Keys(idle)) {
-		slices.Sort(idle[why])
-		fmt.Fprintf(&out, "| %s | %s |\n", strings.Join(idle[why], ", "), why)
+	for _, reason := range slices.Sorted(maps.Keys(idle)) {
+		slices.Sort(idle[reason])
+		fmt.Fprintf(&out, "| %s | %s |\n", strings.Join(idle[reason], ", "), reason)
 	}
 	return out.String()
 }

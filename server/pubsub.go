@@ -12,12 +12,12 @@ import (
 // pubsubCommands: https://redis.io/docs/latest/commands/?group=pubsub
 func (s *Server) pubsubCommands() []command.Row {
 	return []command.Row{
-		{Name: "SUBSCRIBE", Run: s.subscribes(frontend.Channels)},
-		{Name: "PSUBSCRIBE", Run: s.subscribes(frontend.Patterns)},
-		{Name: "SSUBSCRIBE", Run: s.subscribes(frontend.Shards)},
-		{Name: "UNSUBSCRIBE", Run: s.unsubscribes(frontend.Channels)},
-		{Name: "PUNSUBSCRIBE", Run: s.unsubscribes(frontend.Patterns)},
-		{Name: "SUNSUBSCRIBE", Run: s.unsubscribes(frontend.Shards)},
+		{Name: "SUBSCRIBE", Run: s.subscribeHandler(frontend.Channels)},
+		{Name: "PSUBSCRIBE", Run: s.subscribeHandler(frontend.Patterns)},
+		{Name: "SSUBSCRIBE", Run: s.subscribeHandler(frontend.Shards)},
+		{Name: "UNSUBSCRIBE", Run: s.unsubscribeHandler(frontend.Channels)},
+		{Name: "PUNSUBSCRIBE", Run: s.unsubscribeHandler(frontend.Patterns)},
+		{Name: "SUNSUBSCRIBE", Run: s.unsubscribeHandler(frontend.Shards)},
 		{Name: "PUBLISH", Run: s.cmdPublish},
 		{Name: "SPUBLISH", Run: s.cmdSPublish},
 		{Name: "PUBSUB CHANNELS", Run: func(ctx *command.Ctx) error { return s.listChannels(ctx, frontend.Channels) }},
@@ -32,8 +32,8 @@ func (s *Server) pubsubCommands() []command.Row {
 	}
 }
 
-// subscribes is what SUBSCRIBE channel [channel ...] does, and PSUBSCRIBE and SSUBSCRIBE alike.
-func (s *Server) subscribes(t frontend.Topic) func(*command.Ctx) error {
+// subscribeHandler returns the handler for SUBSCRIBE, PSUBSCRIBE or SSUBSCRIBE.
+func (s *Server) subscribeHandler(t frontend.Topic) func(*command.Ctx) error {
 	return func(ctx *command.Ctx) error {
 		c := sessionOf(ctx)
 		if c.deniesBlocking() || c.inExec && t == frontend.Shards {
@@ -45,12 +45,12 @@ func (s *Server) subscribes(t frontend.Topic) func(*command.Ctx) error {
 	}
 }
 
-// deniesBlocking is for sessions without a connection, which must be answered at once.
+// deniesBlocking reports whether the session is internal. Such sessions have no connection and cannot
+// block.
 func (c *session) deniesBlocking() bool { return c.conn == nil }
 
-// unsubscribes is what UNSUBSCRIBE [channel [channel ...]] does, and PUNSUBSCRIBE and SUNSUBSCRIBE
-// alike.
-func (s *Server) unsubscribes(t frontend.Topic) func(*command.Ctx) error {
+// unsubscribeHandler returns the handler for UNSUBSCRIBE, PUNSUBSCRIBE or SUNSUBSCRIBE.
+func (s *Server) unsubscribeHandler(t frontend.Topic) func(*command.Ctx) error {
 	return func(ctx *command.Ctx) error {
 		c := sessionOf(ctx)
 		s.pubsub.Unsubscribe(ctx.Out, c, &c.subs, t, ctx.Args[1:])
@@ -85,8 +85,8 @@ func (s *Server) cmdPublish(ctx *command.Ctx) error {
 		}
 	}
 	n := s.publish(ctx.Args[1], ctx.Args[2])
-	if !hello || s.paused.kind(s.loop.TurnWall) == frontend.PauseNone { // a pause keeps our offset where it is
-		s.publishAbroad(ctx, false)
+	if !hello || s.paused.kind(s.loop.TurnWall) == frontend.PauseNone { // the offset must not advance during a pause
+		s.forwardPublish(ctx, false)
 	}
 	ctx.Out.Int(int64(n))
 	return nil
@@ -95,14 +95,14 @@ func (s *Server) cmdPublish(ctx *command.Ctx) error {
 // SPUBLISH shardchannel message
 func (s *Server) cmdSPublish(ctx *command.Ctx) error {
 	n := s.pubsub.PublishShard(ctx.Args[1], ctx.Args[2], s.deliver)
-	s.publishAbroad(ctx, true)
+	s.forwardPublish(ctx, true)
 	ctx.Out.Int(int64(n))
 	return nil
 }
 
-// publishAbroad sends the message of PUBLISH or SPUBLISH to other servers: to our replicas, or over the
-// bus to the nodes of the cluster. Sentinels look at each shard by itself, so what they say stays there.
-func (s *Server) publishAbroad(ctx *command.Ctx, sharded bool) {
+// forwardPublish forwards a PUBLISH or SPUBLISH to the replicas or, in cluster mode, over the cluster
+// bus. Sentinel hello messages stay within the shard, because sentinels monitor each shard separately.
+func (s *Server) forwardPublish(ctx *command.Ctx, sharded bool) {
 	if s.cluster == nil || !sharded && string(ctx.Args[1]) == frontend.HelloChannel {
 		ctx.Effect(ctx.Args...)
 		return
@@ -110,36 +110,36 @@ func (s *Server) publishAbroad(ctx *command.Ctx, sharded bool) {
 	s.cluster.Publish(ctx.Args[1], ctx.Args[2], sharded)
 }
 
-// publish delivers a message to those who listen to a channel, and counts the deliveries.
+// publish delivers a message to local subscribers and returns the number of deliveries.
 func (s *Server) publish(channel, message []byte) int {
 	return s.pubsub.Publish(channel, message, s.deliver)
 }
 
-// pushTo is where a push to a session is written; pushed follows. While a command of
-// that same session runs, the push waits behind its reply, which it must not split.
+// pushTo returns the writer for a push message to c. The caller must then call pushed. If c is
+// executing a command, the push is buffered separately so that it cannot split the reply.
 func (s *Server) pushTo(c *session) *resp.Writer {
 	if c == s.running {
-		s.asideOut = resp.Writer{Buf: c.aside, RESP3: c.out.RESP3}
-		return &s.asideOut
+		s.pushOut = resp.Writer{Buf: c.pendingPushes, RESP3: c.out.RESP3}
+		return &s.pushOut
 	}
 	c.borrowOutput()
 	return &c.out
 }
 
-// pushed keeps what was written to o, and dooms a session that does not read.
+// pushed commits the push message written to o and enforces the hard output limit.
 func (s *Server) pushed(c *session, o *resp.Writer) {
 	if c == s.running {
-		c.aside = o.Buf
+		c.pendingPushes = o.Buf
 		return
 	}
 	c.queueOutput()
 	c.checkHardLimit()
 }
 
-// deliver appends a message to a session's output. So a publisher never waits, and a slow subscriber
-// meets its output limit.
+// deliver appends a message to a subscriber's output. Publishers never block; a slow subscriber
+// eventually hits its output limit.
 func (s *Server) deliver(c *session, m frontend.Message) {
-	if c.doomed != goesOn || c.leaves != goesOn {
+	if c.closeASAP != notClosing || c.closeAfterReply != notClosing {
 		return
 	}
 	o := s.pushTo(c)
@@ -147,7 +147,7 @@ func (s *Server) deliver(c *session, m frontend.Message) {
 	s.pushed(c, o)
 }
 
-// PUBSUB CHANNELS [pattern], and SHARDCHANNELS alike
+// PUBSUB CHANNELS | SHARDCHANNELS [pattern]
 func (s *Server) listChannels(ctx *command.Ctx, t frontend.Topic) error {
 	if len(ctx.Args) > 3 {
 		return resp.BadSubcommand("PUBSUB", ctx.Args[1])
@@ -163,7 +163,7 @@ func (s *Server) listChannels(ctx *command.Ctx, t frontend.Topic) error {
 	return nil
 }
 
-// PUBSUB NUMSUB [channel [channel ...]], and SHARDNUMSUB alike
+// PUBSUB NUMSUB | SHARDNUMSUB [channel ...]
 func (s *Server) countSubscribers(ctx *command.Ctx, t frontend.Topic) error {
 	ctx.Out.Array(2 * (len(ctx.Args) - 2))
 	for _, name := range ctx.Args[2:] {
@@ -177,15 +177,15 @@ func (s *Server) countSubscribers(ctx *command.Ctx, t frontend.Topic) error {
 func cmdPubsubHelp(ctx *command.Ctx) error {
 	ctx.Help(
 		"CHANNELS [<pattern>]",
-		"    Name the channels with a subscriber, or those that match <pattern>.",
+		"    List the active channels, optionally filtered by <pattern>.",
 		"NUMPAT",
-		"    Count the patterns that clients listen to.",
+		"    Count the subscribed patterns.",
 		"NUMSUB [<channel> ...]",
-		"    Count the subscribers of each channel; those with patterns do not count.",
+		"    Count the subscribers of each channel, excluding pattern subscribers.",
 		"SHARDCHANNELS [<pattern>]",
-		"    CHANNELS for the channels of SSUBSCRIBE.",
+		"    Like CHANNELS, for shard channels.",
 		"SHARDNUMSUB [<shardchannel> ...]",
-		"    NUMSUB for the channels of SSUBSCRIBE.",
+		"    Like NUMSUB, for shard channels.",
 	)
 	return nil
 }

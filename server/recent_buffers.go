@@ -1,26 +1,26 @@
 package server
 
-// recentSeconds is for how long INFO clients remembers a large buffer.
+// recentSeconds is the window for the client_recent_max_* fields of INFO.
 const recentSeconds = 8
 
-// recentBuffers are the largest buffers that sessions had lately, second by second.
+// recentBuffers is a ring of per-second peak input and output buffer sizes.
 type recentBuffers [recentSeconds]struct {
-	second  int64 // Unix s
+	second  int64 // Unix seconds
 	in, out int
 }
 
-// note looks at what a session holds now (Unix ms).
-func (r *recentBuffers) note(c *session, now int64) {
+// record samples c's buffer sizes at now (Unix ms).
+func (r *recentBuffers) record(c *session, now int64) {
 	slot := &r[now/1000%recentSeconds]
 	if slot.second != now/1000 {
 		slot.second, slot.in, slot.out = now/1000, 0, 0
 	}
-	slot.in = max(slot.in, cap(c.in)+c.lent+c.argumentMemory())
+	slot.in = max(slot.in, cap(c.in)+c.sharedBytes+c.argumentMemory())
 	slot.out = max(slot.out, c.pendingBytes())
 }
 
-// most is the largest of them.
-func (r *recentBuffers) most(now int64) (in, out int) {
+// peak returns the largest buffer sizes within the window.
+func (r *recentBuffers) peak(now int64) (in, out int) {
 	for _, slot := range r {
 		if now/1000-slot.second < recentSeconds {
 			in, out = max(in, slot.in), max(out, slot.out)

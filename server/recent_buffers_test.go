@@ -25,9 +25,9 @@ func TestRecentBuffers(t *testing.T) {
 		{1_100_000, nil, 0, 0},
 	} {
 		if step.c != nil {
-			r.note(step.c, step.at)
+			r.record(step.c, step.at)
 		}
-		if in, out := r.most(step.at); in != step.in || out != step.out {
+		if in, out := r.peak(step.at); in != step.in || out != step.out {
 			t.Errorf("at %d: %d and %d, want %d and %d", step.at, in, out, step.in, step.out)
 		}
 	}

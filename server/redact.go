@@ -7,11 +7,11 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 )
 
-// redacted stands for a secret in what others get to see.
+// redacted replaces secrets in logs and MONITOR output.
 var redacted = []byte("(redacted)")
 
-// shown is a command as the slow log and MONITOR may show it: without passwords.
-func (s *Server) shown(cmd *command.Command, args [][]byte) [][]byte {
+// redactArgs returns args with passwords redacted, for the slow log and MONITOR.
+func (s *Server) redactArgs(cmd *command.Command, args [][]byte) [][]byte {
 	switch cmd.Name {
 	case "AUTH":
 		return hide(args, func(i int) bool { return i > 0 })
@@ -32,7 +32,7 @@ func (s *Server) shown(cmd *command.Command, args [][]byte) [][]byte {
 	return args
 }
 
-// hide replaces the arguments whose place secret names.
+// hide returns a copy of args in which each argument selected by secret is redacted.
 func hide(args [][]byte, secret func(i int) bool) [][]byte {
 	out := append([][]byte(nil), args...)
 	for i := range out {
@@ -43,18 +43,18 @@ func hide(args [][]byte, secret func(i int) bool) [][]byte {
 	return out
 }
 
-// forLog returns the text of an error for the log. With hide-user-data-from-log everything in quotes
-// is left out, since errors quote keys, values and arguments.
+// forLog prepares err for logging. With hide-user-data-from-log it redacts quoted text, which may
+// contain keys, values or arguments.
 func (s *Server) forLog(err error) error {
 	if err == nil || !s.cfg.HideUserDataFromLog {
 		return err
 	}
-	return discreet{err}
+	return redactedError{err}
 }
 
-type discreet struct{ error }
+type redactedError struct{ error }
 
-func (d discreet) Error() string {
+func (d redactedError) Error() string {
 	text := d.error.Error()
 	first, last := strings.IndexAny(text, `'"`), strings.LastIndexAny(text, `'"`)
 	if first == last {
@@ -63,4 +63,4 @@ func (d discreet) Error() string {
 	return text[:first] + string(redacted) + text[last+1:]
 }
 
-func (d discreet) Unwrap() error { return d.error }
+func (d redactedError) Unwrap() error { return d.error }

@@ -36,7 +36,7 @@ func TestUsersAreNotShown(t *testing.T) {
 	s := direct(t).srv
 	for _, sub := range []string{"SETUSER", "DELUSER", "GETUSER"} {
 		args := [][]byte{[]byte("ACL"), []byte(sub), []byte("alice")}
-		shown := s.shown(s.table.Named([]byte("acl|"+sub)), args)
+		shown := s.redactArgs(s.table.Named([]byte("acl|"+sub)), args)
 		if string(shown[1]) != sub || string(shown[2]) != string(redacted) {
 			t.Errorf("ACL %s alice is shown as %q", sub, shown)
 		}

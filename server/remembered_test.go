@@ -27,7 +27,7 @@ func TestLittleIsRememberedOfHugeWords(t *testing.T) {
 		return int(m.HeapAlloc) - s.spareOut.Bytes // which are limited: see TestSpareBuffers
 	}
 	before := heap()
-	for _, words := range [][]string{
+	for _, argv := range [][]string{
 		{"GET", "*"}, {"MGET", "a", "*"}, {"PUBLISH", "*", "x"}, {"PUBLISH", "a", "*"},
 		{"GET", "a*"}, {"*"}, {"*", "*"}, {"GET", "a", "*"}, {"CONFIG", "*"}, {"CONFIG", "GET", "*"}, {"SELECT", "*"}, {"ACL", "GETUSER", "*"},
 		{"ACL", "DRYRUN", "limited", "GET", "*"}, {"ACL", "SETUSER", "limited", "+*"}, {"ACL", "DELUSER", "*"}, {"LATENCY", "HISTORY", "*"},
@@ -39,24 +39,24 @@ func TestLittleIsRememberedOfHugeWords(t *testing.T) {
 		append([]string{"MGET"}, append(slices.Repeat([]string{"a"}, 100), "a*")...), {"AUTH", "*", "x"}, // last: who guesses has to wait
 	} {
 		for i := range times {
-			sent := make([]string, len(words))
-			for n, w := range words {
+			sent := make([]string, len(argv))
+			for n, w := range argv {
 				sent[n] = strings.Replace(w, "*", fmt.Sprintf("b%d", i)+strings.Repeat("x", size), 1)
 			}
 			c.turn(request(sent...))
 		}
 		if c.ctx.Args != nil {
-			t.Errorf("%q: the last command is kept", words)
+			t.Errorf("%q: the last command is kept", argv)
 		}
 		now := heap()
-		switch grown := now - before; words[0] {
+		switch grown := now - before; argv[0] {
 		case "WATCH", "SUBSCRIBE", "PSUBSCRIBE", "SET": // kept as long as it holds, and counted
 			if n := c.memory(); grown > size && n < times*size {
-				t.Errorf("%q: the session is counted with %d bytes", words, n)
+				t.Errorf("%q: the session is counted with %d bytes", argv, n)
 			}
 		default:
 			if grown > times/3*size { // the last one may still be there
-				t.Errorf("%q: %d KB are kept", words, grown>>10)
+				t.Errorf("%q: %d KB are kept", argv, grown>>10)
 			}
 		}
 		before = now

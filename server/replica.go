@@ -17,30 +17,30 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// replicationState connects the loop with its replication.Node: the Node decides what is to be
-// done, and the functions here do it.
+// replicationState connects the event loop to replication.Node. The Node is a state machine that emits
+// actions, and this file executes them.
 type replicationState struct {
-	formatProbes map[probeKey]error         // the reply to a probed replica; nil: it is accepted
-	foreign      map[string]*foreignReplica // by address
+	formatProbes map[probeKey]error         // cached probe results; nil means the replica is accepted
+	foreign      map[string]*foreignReplica // non-Vedette replicas, by address
 	repl         *replication.Node
 	attempts     map[*replication.Attempt]context.CancelFunc
-	woken        atomic.Bool // a snapshot has bytes for the replicas
+	woken        atomic.Bool // snapshot data is ready to send to replicas
 
-	// restoredHistory tells that the data set was loaded together with the history
-	// it belongs to (Stream.Restore), which a master may be asked to continue.
+	// restoredHistory is set if the replication ID and offset were loaded with the dataset, which
+	// allows a partial resync.
 	restoredHistory bool
 
 	newer newerWrites
 
-	master     *session // the connection our master's stream comes on; nil without
-	masterDB   int      // the database that stream has selected
-	noMasterDB bool     // that database does not exist here; masterDB is 0
-	unapplied  []byte   // of that stream: executed as part of an open transaction
-	skipped    skipped  // of that stream
-	received   int      // Server.dirty when the last data set of our master was in place
-	ackDue     bool     // our master asked for an acknowledgement in this turn
-	getAcks    bool     // a client is waiting for replica acknowledgements
-	waiters    ordered.Map[*session, *waiter]
+	master      *session // the master link; nil if disconnected
+	masterDB    int      // database selected by the master's stream
+	noMasterDB  bool     // the selected database does not exist here; masterDB is 0
+	unapplied   []byte   // stream bytes of the master's open transaction
+	skipped     skipped  // replicated commands that failed
+	dirtyAtSync int      // Server.dirty at the end of the last full sync
+	ackDue      bool     // send the master an ACK in this iteration
+	getAcks     bool     // a client is waiting for replica acknowledgements
+	waiters     ordered.Map[*session, *waiter]
 
 	gate   gate
 	marker marker
@@ -75,7 +75,7 @@ func (s *Server) initReplication() {
 	})
 }
 
-// replicationConfig is the part of the configuration that replication reads.
+// replicationConfig extracts the replication settings from the configuration.
 func (s *Server) replicationConfig() replication.Config {
 	c := s.cfg
 	seconds := func(n int) time.Duration { return time.Duration(n) * time.Second }
@@ -118,7 +118,7 @@ func (s *Server) replicationConfig() replication.Config {
 	}
 }
 
-// replicationLog writes one of Redis's lines. Attempts call it from their goroutines.
+// replicationLog logs a message for package replication. It is also called from connection goroutines.
 func (s *Server) replicationLog(level replication.Level, text string) {
 	switch level {
 	case replication.Warning:
@@ -130,7 +130,7 @@ func (s *Server) replicationLog(level replication.Level, text string) {
 	}
 }
 
-// startReplication begins to follow the master that the configuration names.
+// startReplication restores the replication state and connects to the configured master, if any.
 func (s *Server) startReplication() {
 	s.loop.Every(func() time.Duration { return replicationPeriod }, s.replicationTick)
 	s.noLoss.restore()
@@ -138,27 +138,27 @@ func (s *Server) startReplication() {
 	s.closeGateAtStart()
 	if m := s.cfg.ReplicaOf; !m.IsZero() {
 		s.repl.FollowAtStart(m.Host, m.Port, s.restoredHistory, s.loop.Now())
-		s.actReplication()
+		s.applyReplActions()
 	}
 }
 
-// failoverPauseMs is how long FAILOVER holds writes back at most, if its own end does
-// not come: 30 years, since FAILOVER alone decides.
+// failoverPauseMs is an effectively infinite pause (about 30 years). FAILOVER and the startup gate end
+// their pauses explicitly.
 const failoverPauseMs = 1_000_000_000_000
 
-// replicationPeriod is how often the Node is called with the time, so that it notices timeouts.
+// replicationPeriod is the tick interval at which replication.Node checks its timeouts.
 const replicationPeriod = 100 * time.Millisecond
 
 func (s *Server) replicationTick() {
-	s.noLoss.review()
+	s.noLoss.refresh()
 	s.updateMarker()
 	s.repl.Tick(s.loop.Now())
-	s.actReplication()
+	s.applyReplActions()
 }
 
-// replicationTurn is replication's part of every turn: it acts on what has come from replicas and
-// our master, and queues what replicas must get.
-func (s *Server) replicationTurn() {
+// stepReplication runs once per event-loop iteration. It handles ACK requests, advances the replication
+// state machine and queues replica output.
+func (s *Server) stepReplication() {
 	s.dropOutdatedReplicas()
 	if s.woken.CompareAndSwap(true, false) {
 		s.wakeReplicas()
@@ -173,11 +173,11 @@ func (s *Server) replicationTurn() {
 		s.repl.SendAck()
 	}
 	s.repl.Turn(s.loop.Now())
-	s.actReplication()
+	s.applyReplActions()
 }
 
-// actReplication does what the Node has decided.
-func (s *Server) actReplication() {
+// applyReplActions executes the pending actions of replication.Node.
+func (s *Server) applyReplActions() {
 	for _, a := range s.repl.Take() {
 		switch a := a.(type) {
 		case replication.Connect:
@@ -203,7 +203,7 @@ func (s *Server) actReplication() {
 		case replication.RoleChanged:
 			s.roleChanged(a.Master)
 		case replication.TermChanged:
-			s.noLoss.review()
+			s.noLoss.refresh()
 		case replication.GateChanged:
 			s.gateChanged()
 		case replication.Deposed:
@@ -213,36 +213,36 @@ func (s *Server) actReplication() {
 	s.wakePending()
 }
 
-// roleChanged follows a change from master to replica or back.
+// roleChanged handles a promotion or demotion.
 func (s *Server) roleChanged(master bool) {
-	s.rememberMaster()
-	if s.showRole != nil {
-		s.showRole(!master)
+	s.updateReplicaOfConfig()
+	if s.onRoleChange != nil {
+		s.onRoleChange(!master)
 	}
-	_ = s.applyOOMScore() // the log says why it stays as it was
-	s.invalidateAll()     // clients that stay with this server must read again what they cached
-	s.noteRole(master)
+	_ = s.applyOOMScore() // applyOOMScore logs the error
+	s.invalidateAll()     // connected clients must drop their client-side caches
+	s.updateDemotion(master)
 	if !master {
 		s.failWaits()
 	} else {
-		s.own = nil // the expire cycle of a master finds them
-		s.aof.Resume(s.dirty != s.received)
+		s.localExpires = nil // a master's expire cycle covers these keys
+		s.aof.Resume(s.dirty != s.dirtyAtSync)
 	}
 }
 
-// rememberMaster keeps CONFIG GET replicaof true, and CONFIG REWRITE with it.
-func (s *Server) rememberMaster() {
+// updateReplicaOfConfig stores the current master in the configuration, for CONFIG GET and CONFIG
+// REWRITE.
+func (s *Server) updateReplicaOfConfig() {
 	host, port := s.repl.Master()
 	s.cfg.ReplicaOf = config.Endpoint{Host: host, Port: port}
 }
 
-// expirePolicy is how keys whose time has come are treated for the command that runs.
-// In our master's stream, and while data is loaded, they are there until the master says
-// otherwise. A replica waits for its master, too, before it deletes them; while writes are
-// paused the data and the stream stand still. Then they only look gone.
+// expirePolicy returns how the current command treats expired keys. They stay visible to the master's
+// stream, to slot imports and during loading. They are hidden but not deleted on a replica, which waits
+// for the master's DEL, and during a pause, when the dataset and offset must not change.
 func (s *Server) expirePolicy() keyspace.ExpirePolicy {
 	switch {
-	case s.running != nil && (s.running.class == classMaster || s.running.receives()), s.loading != nil && !s.loading.o.beside:
+	case s.running != nil && (s.running.class == classMaster || s.running.isMigrationSource()), s.loading != nil && !s.loading.o.staged:
 		return keyspace.ExpireKeep
 	case s.isReplica(), s.repl.FailoverState() != replication.NoFailover, s.paused.kind(s.loop.TurnWall) != frontend.PauseNone:
 		return keyspace.ExpireHide
@@ -262,19 +262,18 @@ func (s *Server) isEmpty() bool {
 	return len(s.code.Engine.Codes()) == 0 && len(s.indexAux()) == 0
 }
 
-// enoughReplicas reports whether min-replicas-to-write allows writes now. Every write
-// asks, so it reads the time only if there is something to count.
+// enoughReplicas reports whether min-replicas-to-write is satisfied. It runs for every write, so it
+// reads the clock only if the directive is set.
 func (s *Server) enoughReplicas() bool {
 	return s.cfg.MinReplicasToWrite == 0 || s.repl.EnoughReplicas(s.loop.Now())
 }
 
-// masterDownAndStrict reports whether this replica's data is stale and must not be
-// shown.
+// masterDownAndStrict reports whether the master link is down and replica-serve-stale-data is off.
 func (s *Server) masterDownAndStrict() bool {
 	return s.isReplica() && !s.cfg.ReplicaServeStale && s.repl.LinkState() != replication.LinkConnected
 }
 
-// replicationClosed tells the Node of a session that has ended.
+// replicationClosed notifies replication.Node if the closed session was a replication link.
 func (s *Server) replicationClosed(c *session) {
 	if r := c.replica; r != nil {
 		c.replica = nil
@@ -283,26 +282,26 @@ func (s *Server) replicationClosed(c *session) {
 	}
 	if c == s.master {
 		s.forgetMaster()
-		// Nothing but bytes that make no sense closes this session after output.
-		s.repl.MasterLost(c.leaves != goesOn, s.loop.Now())
+		// On the master link, only a protocol error sets closeAfterReply.
+		s.repl.MasterLost(c.closeAfterReply != notClosing, s.loop.Now())
 	}
 }
 
-// closeReplica ends the session of a replica the Node has given up.
+// closeReplica closes the session of a replica that replication.Node has dropped.
 func (s *Server) closeReplica(r *replication.Replica) {
 	c := r.Owner.(*session)
 	c.replica = nil
-	c.close(byReplication)
+	c.close(closeReplication)
 }
 
-// wakeFromTransfer is called by a goroutine that has produced bytes of a snapshot,
-// or by the loop itself: it must not wait for the inbox.
+// wakeFromTransfer signals that snapshot data is ready. The event loop itself may call it, so it must
+// not block on the loop's inbox.
 func (s *Server) wakeFromTransfer() {
 	s.woken.Store(true)
 	s.loop.Poller.Wake()
 }
 
-// wakeReplicas makes the end of this turn write to the replicas what is new.
+// wakeReplicas schedules a flush of all replicas at the end of this event-loop iteration.
 func (s *Server) wakeReplicas() {
 	for _, r := range s.repl.Replicas() {
 		if c := r.Owner.(*session); !c.outQueued && !c.wantWrite {
@@ -312,7 +311,7 @@ func (s *Server) wakeReplicas() {
 	}
 }
 
-// wakePending queues the replicas that have something to be written.
+// wakePending calls wakeReplicas if any replica has unsent data.
 func (s *Server) wakePending() {
 	for _, r := range s.repl.Replicas() {
 		if len(r.Next()) > 0 {
@@ -322,19 +321,19 @@ func (s *Server) wakePending() {
 	}
 }
 
-// streamSlice bounds what one replica is written in a turn, so that one that
-// catches up does not make clients wait.
-const streamSlice = 1 << 20
+// maxReplicaWrite limits the bytes sent to one replica per event-loop iteration, so that a replica
+// catching up does not delay clients.
+const maxReplicaWrite = 1 << 20
 
-// flushStream writes what the replica must get; false when the socket takes no
-// more, or the slice is used up.
+// flushStream sends pending replication data. It returns false if the socket is full or closed, or
+// maxReplicaWrite is reached.
 func (c *session) flushStream() bool {
 	syncing := c.replica.State() != replication.Online
-	for done := 0; done < streamSlice; {
+	for done := 0; done < maxReplicaWrite; {
 		p := c.replica.Next()
 		if len(p) == 0 {
 			if syncing {
-				c.srv.settleSync()
+				c.srv.completeSync()
 			}
 			return !c.closed
 		}
@@ -344,7 +343,7 @@ func (c *session) flushStream() bool {
 		c.netOut += uint64(n)
 		c.srv.stats.netReplOut += uint64(n)
 		if err != nil && !errors.Is(err, netpoll.ErrAgain) {
-			c.close(byItself)
+			c.close(closePeerHangup)
 			return false
 		}
 		if err != nil {
@@ -355,10 +354,9 @@ func (c *session) flushStream() bool {
 	return false
 }
 
-// settleSync lets a replica that has read its whole snapshot go on at once: its
-// acknowledgement may come before the next turn looks. What that leads to is done in
-// the next turn, since this one is writing.
-func (s *Server) settleSync() {
+// completeSync advances a replica's state as soon as its snapshot is sent, because its ACK may arrive
+// before the next stepReplication. The resulting actions are deferred, since output is being flushed.
+func (s *Server) completeSync() {
 	s.repl.Turn(s.loop.Now())
-	s.loop.After(0, s.actReplication)
+	s.loop.After(0, s.applyReplActions)
 }

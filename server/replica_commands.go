@@ -9,7 +9,6 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 )
 
-// replicationCommands are those that concern masters and replicas.
 func (s *Server) replicationCommands() []command.Row {
 	return append(s.slotCommands(), []command.Row{
 		{Name: "REPLICAOF", Run: s.notInCluster("ERR REPLICAOF not allowed in cluster mode.", s.cmdReplicaof)},
@@ -36,10 +35,10 @@ func (s *Server) cmdReplicaof(ctx *command.Ctx) error {
 	if err != nil {
 		return err
 	}
-	s.rememberMaster()
+	s.updateReplicaOfConfig()
 	s.updateMarker()
-	s.noteRoleOrder()
-	s.actReplication()
+	s.finishHandover()
+	s.applyReplActions()
 	ctx.Out.Status(status)
 	return nil
 }
@@ -50,7 +49,7 @@ func (s *Server) cmdFailover(ctx *command.Ctx) error {
 	if c := sessionOf(ctx); err == nil && s.repl.FailoverState() != replication.NoFailover {
 		s.demotion.requester, s.demotion.bySentinel = c.id, c.sentinel
 	}
-	s.actReplication()
+	s.applyReplActions()
 	if err != nil {
 		return err
 	}
@@ -68,7 +67,7 @@ func (s *Server) cmdRole(ctx *command.Ctx) error {
 func (s *Server) cmdSync(ctx *command.Ctx) error {
 	c := sessionOf(ctx)
 	if c.class == classReplica {
-		return nil // it is being synchronized: Redis does not answer either
+		return nil // already a replica; Redis does not reply either
 	}
 	args, err := s.syncRequest(c, ctx.Args)
 	if err != nil {
@@ -78,17 +77,17 @@ func (s *Server) cmdSync(ctx *command.Ctx) error {
 		Owner: c, Addr: c.addr(), Info: string(c.describe(nil)), Pending: c.pendingBytes() > 0,
 	}, c.peer, args, s.loop.Now())
 	if err != nil {
-		s.actReplication()
+		s.applyReplActions()
 		return err
 	}
 	c.replica, c.class = r, classReplica
 	if !c.peer.IsVedette() && c.peer.Port > 0 {
-		s.meetForeign(c)
+		s.registerForeign(c)
 	}
 	if s.cfg.ReplDisableTCPNoDelay {
 		c.conn.SetNoDelay(false)
 	}
-	s.actReplication()
+	s.applyReplActions()
 	return nil
 }
 
@@ -99,12 +98,12 @@ func (s *Server) cmdReplconf(ctx *command.Ctx) error {
 		if len(ctx.Args) > 2 && resp.Is(ctx.Args[2], "LEASE") {
 			s.repl.Promise(s.loop.Started.Add(s.loop.Mono()))
 		}
-		s.ackDue = true // at the end of the turn, when this command counts too
+		s.ackDue = true // deferred so that the ACK offset includes this command
 		return nil
 	}
 	if len(ctx.Args) > 1 && resp.Is(ctx.Args[1], "noloss") {
 		s.repl.Introduced(&c.peer, c.addr(), s.loop.Now())
-		return s.cmdMeet(ctx, c)
+		return s.cmdNoLossHandshake(ctx, c)
 	}
 	if len(ctx.Args) == 3 && resp.Is(ctx.Args[1], "lineage") && s.loading == nil {
 		s.repl.Introduced(&c.peer, c.addr(), s.loop.Now())
@@ -112,7 +111,7 @@ func (s *Server) cmdReplconf(ctx *command.Ctx) error {
 		return nil
 	}
 	if len(ctx.Args) == 3 && resp.Is(ctx.Args[1], "cluster-node") && s.cluster != nil {
-		if s.loading != nil { // the gate is not closed yet
+		if s.loading != nil { // the startup gate is not closed yet
 			return resp.ErrLoading
 		}
 		ctx.Out.Status(s.repl.DescribeNode(s.cluster.Myself().ID, s.space.DB(0).Len()))
@@ -125,32 +124,32 @@ func (s *Server) cmdReplconf(ctx *command.Ctx) error {
 	if ok {
 		ctx.Out.Status("OK")
 	}
-	s.actReplication()
+	s.applyReplActions()
 	s.checkWaiters()
 	return nil
 }
 
-// waiter is a session that waits for replicas to acknowledge what it has written.
+// waiter is a session blocked in WAIT or WAITAOF.
 type waiter struct {
 	c        *session
 	offset   replication.Offset
 	replicas int
-	aof      bool // WAITAOF: they must have it in their append-only files
-	local    int  // WAITAOF: 1 if our own append-only file must have them, too
+	aof      bool // WAITAOF: replicas must have fsynced the offset
+	local    int  // WAITAOF: 1 if the local AOF must be fsynced too
 }
 
-// locally is 1 if our own append-only file has what the waiter waits for.
-func (s *Server) locally(w *waiter) int {
+// localAcks returns 1 if the local AOF is fsynced up to w.offset, and 0 otherwise.
+func (s *Server) localAcks(w *waiter) int {
 	at, complete := s.aof.Synced()
 	return bit.Of(complete && at >= w.offset)
 }
 
-// served reports whether the waiter has what it waits for.
-func (s *Server) served(w *waiter) bool {
-	return s.acked(w) >= w.replicas && (w.local == 0 || s.locally(w) >= w.local)
+// waitSatisfied reports whether w has enough acknowledgments.
+func (s *Server) waitSatisfied(w *waiter) bool {
+	return s.acked(w) >= w.replicas && (w.local == 0 || s.localAcks(w) >= w.local)
 }
 
-// acked is how many replicas have what the waiter waits for.
+// acked returns the number of replicas that have acknowledged w.offset.
 func (s *Server) acked(w *waiter) int {
 	n := 0
 	for _, r := range s.repl.Replicas() {
@@ -207,42 +206,42 @@ func (s *Server) cmdWaitAOF(ctx *command.Ctx) error {
 	return s.wait(ctx, w, timeout)
 }
 
-// wait answers at once, or blocks the session until enough replicas have
-// acknowledged or the time is up.
+// wait replies immediately if possible. Otherwise it blocks the session until w is satisfied or the
+// timeout expires.
 func (s *Server) wait(ctx *command.Ctx, w *waiter, timeout time.Duration) error {
-	if s.served(w) || !w.c.MayWait() {
-		s.answerWait(w)
+	if s.waitSatisfied(w) || !w.c.MayWait() {
+		s.writeWaitReply(w)
 		return nil
 	}
 	w.c.blockFor(&blocked{
 		kind:     blockedAcks,
 		onCancel: func() { s.waiters.Delete(w.c) },
-		timedOut: func() { s.answerWait(w) },
+		timedOut: func() { s.writeWaitReply(w) },
 	}, timeout)
 	s.waiters.Set(w.c, w)
 	s.getAcks = true
 	return nil
 }
 
-// answerWait replies with the numbers reached so far.
-func (s *Server) answerWait(w *waiter) {
+// writeWaitReply replies with the current acknowledgment counts.
+func (s *Server) writeWaitReply(w *waiter) {
 	if w.aof {
 		w.c.out.Array(2)
-		w.c.out.Int(int64(s.locally(w)))
+		w.c.out.Int(int64(s.localAcks(w)))
 	}
 	w.c.out.Int(int64(s.acked(w)))
 }
 
-// checkWaiters answers those whose writes have been acknowledged often enough.
+// checkWaiters unblocks the WAIT and WAITAOF clients that have enough acknowledgments.
 func (s *Server) checkWaiters() {
 	for _, w := range s.waiters.All() {
-		if s.served(w) {
+		if s.waitSatisfied(w) {
 			w.c.endWait(w.c.blocked.timedOut)
 		}
 	}
 }
 
-// failLocalWaits ends the waits for our own append-only file, which is switched off.
+// failLocalWaits fails the WAITAOF calls that need the local AOF, after it is disabled.
 func (s *Server) failLocalWaits() {
 	for _, w := range s.waiters.All() {
 		if w.local > 0 {

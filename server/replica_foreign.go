@@ -7,19 +7,20 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 )
 
-// A Redis or Valkey replica acknowledges a command that it does not know as if it had executed it. So when we
-// first replicate a command that needs a module there, we ask the replica whether it knows it. Until it
-// has replied, and until its next full synchronization if it does not, it does not count for WAIT.
+// A Redis or Valkey replica acknowledges unknown commands as if it had executed them. The first time a
+// module command is replicated, the master therefore probes whether the replica supports it. The
+// replica does not count for WAIT while the probe is pending or, if it lacks the command, until its
+// next full sync.
 
-// foreignReplica is what we know of such a replica. It outlives a partial resynchronization.
+// foreignReplica is the probe state of a Redis or Valkey replica. It survives a partial resync.
 type foreignReplica struct {
 	addr     string
-	asked    map[string]bool // by command group
-	pending  int             // questions without a reply
+	probed   map[string]bool // by command group
+	pending  int             // probes in flight
 	diverged bool
 }
 
-// maxForeignReplicas bounds how many replicas that have left are remembered.
+// maxForeignReplicas bounds Server.foreign, which also retains disconnected replicas.
 const maxForeignReplicas = 1024
 
 // needsModule reports whether Redis 7 lacks the commands of a group.
@@ -31,35 +32,36 @@ func needsModule(group string) bool {
 	return false
 }
 
-// meetForeign is called when the session of another server than Vedette has become a replica.
-func (s *Server) meetForeign(c *session) {
+// registerForeign attaches probe state to a newly connected non-Vedette replica.
+func (s *Server) registerForeign(c *session) {
 	if s.foreign == nil || len(s.foreign) >= maxForeignReplicas {
 		s.foreign = map[string]*foreignReplica{}
 	}
 	addr := c.listeningAddr()
 	if s.foreign[addr] == nil || c.replica.State() != replication.Online {
-		s.foreign[addr] = &foreignReplica{addr: addr, asked: map[string]bool{}}
+		s.foreign[addr] = &foreignReplica{addr: addr, probed: map[string]bool{}}
 	}
 	c.foreign = s.foreign[addr]
 }
 
-// checkForeign is called for each command that has changed data, once there has been a foreign replica.
+// checkForeign probes non-Vedette replicas for support of cmd, if needed. It runs after every write
+// once such a replica has connected.
 func (s *Server) checkForeign(cmd *command.Command) {
-	s.newer.inTurn = max(s.newer.inTurn, s.space.RDBVersion())
+	s.newer.inIteration = max(s.newer.inIteration, s.space.RDBVersion())
 	group := cmd.Group()
 	if !needsModule(group) {
 		return
 	}
 	for _, r := range s.repl.Replicas() {
 		f := r.Owner.(*session).foreign
-		if f == nil || f.asked[group] {
+		if f == nil || f.probed[group] {
 			continue
 		}
-		f.asked[group] = true
+		f.probed[group] = true
 		f.pending++
 		name := cmd.Name
 		s.loop.Go(func() {
-			reply, _ := s.askCommand(f.addr, name) // if it cannot be reached, nothing speaks against it
+			reply, _ := s.sendProbe(f.addr, name) // an unreachable replica is assumed to support it
 			s.loop.Post(func() { s.foreignReplied(f, name, reply) })
 		})
 	}
@@ -69,13 +71,13 @@ func (s *Server) foreignReplied(f *foreignReplica, name, reply string) {
 	f.pending--
 	if strings.Contains(reply, "unknown command") {
 		f.diverged = true
-		s.log.Warn().Str("replica", f.addr).Str("command", name).Msg("A replica does not know a replicated command: " +
+		s.log.Warn().Str("replica", f.addr).Str("command", name).Msg("A replica does not support a replicated command: " +
 			"it has diverged, and does not count for WAIT until its next full synchronization")
 	}
 	s.checkWaiters()
 }
 
-// countsForWait reports whether the acknowledgements of a replica can be believed.
+// countsForWait reports whether a replica's ACKs can be trusted.
 func countsForWait(r *replication.Replica) bool {
 	f := r.Owner.(*session).foreign
 	return f == nil || f.pending == 0 && !f.diverged

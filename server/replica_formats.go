@@ -13,18 +13,19 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// A replica is refused while the data set holds values that it cannot hold. Vedette and Valkey replicas
-// announce enough to decide that. Redis does not, so it is probed, at the address that it connects from
-// and the port where it listens, for a command that came with those values. The probe needs no password:
-// an unknown command is refused before a login is demanded.
+// A replica is rejected while the dataset contains values that it does not support. Vedette and Valkey
+// replicas announce enough to decide this. Redis does not, so the master connects to the replica's
+// source IP and listening port and probes for a command introduced with those values. The probe needs
+// no password, because Redis reports unknown commands before it checks authentication.
 
 const (
-	// formatProbeTimeout is how long a replica has for its reply.
+	// formatProbeTimeout is how long to wait for a probe reply.
 	formatProbeTimeout = 2 * time.Second
-	// probeLifetime is how long a result is valid: the replica may be upgraded.
+	// probeLifetime is how long a result is cached. It expires because the replica may be upgraded.
 	probeLifetime = 30 * time.Second
-	// exampleSearch is how many keys are inspected to name one in a refusal, about a millisecond.
-	exampleSearch = 20_000
+	// exampleScanLimit is the number of keys scanned (about 1 ms) to find an example for the error
+	// message.
+	exampleScanLimit = 20_000
 )
 
 // probeKey is a replica's address, and the RDB version that it is probed for.
@@ -33,7 +34,7 @@ type probeKey struct {
 	version int
 }
 
-// probeCommand returns a command that came with an RDB version.
+// probeCommand returns a command introduced together with the given RDB version.
 func probeCommand(version int) string {
 	switch version {
 	case rdb.VersionFieldTTL:
@@ -44,15 +45,15 @@ func probeCommand(version int) string {
 	return "XNACK"
 }
 
-// newerWrites records where the replication stream has needed more than the base RDB version. The values may be
-// gone by now, but an older replica would still skip the commands that wrote them.
+// newerWrites records which parts of the replication stream need more than the base RDB version. Even
+// if the values have since been deleted, an older replica would skip the commands that wrote them.
 type newerWrites struct {
-	inTurn  int                                       // the highest version that the dataset has needed during this turn
-	checked replication.Offset                        // the end of the last turn that wrote
-	until   [rdb.VersionArrays + 1]replication.Offset // by version
+	inIteration int                                       // highest version needed in this iteration
+	checked     replication.Offset                        // offset at the last check
+	until       [rdb.VersionArrays + 1]replication.Offset // last offset that needs each version
 }
 
-// neededFrom returns the RDB version that the stream needs from an offset on.
+// neededFrom returns the RDB version required to apply the stream starting at offset.
 func (w *newerWrites) neededFrom(offset int64) int {
 	for version := rdb.VersionArrays; version > rdb.Version; version-- {
 		if until := int64(w.until[version]); until > 0 && until >= offset {
@@ -62,17 +63,17 @@ func (w *newerWrites) neededFrom(offset int64) int {
 	return rdb.Version
 }
 
-// syncRequest returns the arguments of a replica's PSYNC, changed to a full synchronization if it cannot execute
-// the backlog, or why it may not become a replica now.
+// syncRequest returns the PSYNC arguments to use, forcing a full sync if the replica cannot apply the
+// backlog. It returns an error if the replica must be rejected for now.
 func (s *Server) syncRequest(c *session, args [][]byte) ([][]byte, error) {
-	if err := s.refusalOfFormat(c, s.space.RDBVersion()); err != nil {
+	if err := s.checkRDBVersion(c, s.space.RDBVersion()); err != nil {
 		return nil, err
 	}
 	q, err := replication.ParseRequest(args)
 	if err != nil || q.Failover || s.repl.Stream().Decide(q) != replication.Continues {
 		return args, nil
 	}
-	switch err := s.refusalOfFormat(c, s.newer.neededFrom(q.Offset)); err {
+	switch err := s.checkRDBVersion(c, s.newer.neededFrom(q.Offset)); err {
 	case nil, errProbing:
 		return args, err
 	}
@@ -81,14 +82,15 @@ func (s *Server) syncRequest(c *session, args [][]byte) ([][]byte, error) {
 
 var errProbing = resp.Errorf("NOMASTERLINK Checking whether this replica supports the data set")
 
-// refusalOfFormat returns why a session cannot receive data of an RDB version now. NOMASTERLINK makes a replica wait
-// and try again; after another error it would send SYNC immediately.
-func (s *Server) refusalOfFormat(c *session, version int) error {
+// checkRDBVersion returns an error unless the replica is known to support the RDB version. The
+// NOMASTERLINK prefix makes the replica retry later; any other error would make it fall back to SYNC
+// immediately.
+func (s *Server) checkRDBVersion(c *session, version int) error {
 	key := probeKey{c.listeningAddr(), version}
 	if c.peer.RDBVersion() >= key.version {
 		return nil
 	}
-	if _, there := s.formatProbes[key]; !there {
+	if _, ok := s.formatProbes[key]; !ok {
 		s.probeFormat(key, &c.peer)
 	}
 	err := s.formatProbes[key]
@@ -98,24 +100,24 @@ func (s *Server) refusalOfFormat(c *session, version int) error {
 	return err
 }
 
-// dropOutdatedReplicas disconnects the replicas that may be unable to hold what this turn has written, before
-// they get it. Those that can pass the probe and continue.
+// dropOutdatedReplicas disconnects replicas that may not support this iteration's writes, before the
+// writes are sent. Compatible replicas reconnect, pass the probe and resync partially.
 func (s *Server) dropOutdatedReplicas() {
 	w, offset := &s.newer, s.repl.Stream().Offset()
 	if offset == w.checked {
 		return
 	}
-	version := max(s.space.RDBVersion(), w.inTurn)
-	if w.checked, w.inTurn = offset, 0; version > rdb.Version {
+	version := max(s.space.RDBVersion(), w.inIteration)
+	if w.checked, w.inIteration = offset, 0; version > rdb.Version {
 		w.until[version] = offset
 		s.repl.DropBelow(version, s.loop.Now())
 	}
 }
 
-// listeningAddr returns where a replica can be asked.
+// listeningAddr returns the address at which to probe a replica.
 func (c *session) listeningAddr() string {
 	own := c.peer
-	own.IP = "" // or a client could choose with REPLCONF ip-address whom we connect to
+	own.IP = "" // ignore REPLCONF ip-address, which would let a client pick the target
 	return own.Addr(c.addr())
 }
 
@@ -130,7 +132,7 @@ func (s *Server) probeFormat(key probeKey, peer *replication.Peer) {
 	}
 	s.formatProbes[key] = errProbing
 	s.loop.Go(func() {
-		reply, err := s.askCommand(key.addr, probeCommand(key.version))
+		reply, err := s.sendProbe(key.addr, probeCommand(key.version))
 		if err != nil {
 			reply = err.Error()
 		}
@@ -138,21 +140,22 @@ func (s *Server) probeFormat(key probeKey, peer *replication.Peer) {
 	})
 }
 
-func (s *Server) probed(key probeKey, supported bool, why string) {
+func (s *Server) probed(key probeKey, supported bool, reason string) {
 	var refusal error
 	if !supported {
 		refusal = resp.Errorf("NOMASTERLINK This replica does not support the data set: %s %s", s.exampleOf(key.version), rdb.Requirement(key.version))
 	}
 	if !supported && s.space.RDBVersion() >= key.version {
-		s.log.Warn().Str("replica", key.addr).Str("answer", why).Err(s.forLog(refusal)).Msg("Replica refused")
+		s.log.Warn().Str("replica", key.addr).Str("answer", reason).Err(s.forLog(refusal)).Msg("Replica refused")
 	}
 	s.formatProbes[key] = refusal
 	s.loop.After(probeLifetime, func() { delete(s.formatProbes, key) })
 }
 
-// exampleOf begins a sentence about a key that needs an RDB version. It names one if it finds one quickly.
+// exampleOf returns the start of an error message about data that needs an RDB version. It names a key
+// if a short scan finds one.
 func (s *Server) exampleOf(version int) string {
-	text, left := "it holds", exampleSearch
+	text, left := "it holds", exampleScanLimit
 	for i := 0; i < s.space.Databases() && left > 0; i++ {
 		s.space.DB(i).Each(func(e keyspace.Entry) bool {
 			if left--; (keyspace.Value{Object: e.Object()}).RDBVersion() == version {
@@ -164,8 +167,8 @@ func (s *Server) exampleOf(version int) string {
 	return text
 }
 
-// askCommand sends a command without arguments and returns the error it gets.
-func (s *Server) askCommand(addr, name string) (string, error) {
+// sendProbe sends a command without arguments and returns the text of the error reply.
+func (s *Server) sendProbe(addr, name string) (string, error) {
 	ctx, stop := context.WithTimeout(s.loop.Context(), formatProbeTimeout)
 	defer stop()
 	conn, err := client.Dial(ctx, "tcp", addr, client.Options{Dial: s.dialMaster})

@@ -14,7 +14,7 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 )
 
-// runAttempt tries to reach the master on a goroutine of its own.
+// runAttempt connects to the master on a new goroutine.
 func (s *Server) runAttempt(a *replication.Attempt) {
 	if s.stopping() {
 		return
@@ -25,42 +25,42 @@ func (s *Server) runAttempt(a *replication.Attempt) {
 	s.loop.Go(func() {
 		defer cancel()
 		o, err := a.Run(ctx)
-		greeted := a.State() == replication.LinkHandshake
+		inHandshake := a.State() == replication.LinkHandshake
 		if !s.loop.Post(func() { s.attempted(a, o, err) }) {
 			o.Discard()
 		}
-		if err != nil && greeted && !s.secureLinks.Load() { // it may take a second, so the next attempt does not wait
-			s.explainAttempt(ctx, net.JoinHostPort(host, strconv.Itoa(port)), err)
+		if err != nil && inHandshake && !s.secureLinks.Load() { // may take a second, so it runs after the result is posted
+			s.diagnoseTLSMismatch(ctx, net.JoinHostPort(host, strconv.Itoa(port)), err)
 		}
 	})
 }
 
-// explainAttempt logs if our master did not answer because it speaks TLS and we do not.
-func (s *Server) explainAttempt(ctx context.Context, addr string, err error) {
-	var language tlsconfig.LanguageError
-	if errors.As(tlsconfig.Explain(ctx, s.dialMaster, "tcp", addr, err), &language) {
-		s.log.Warn().Msgf("Cannot speak to MASTER %s: %s. Set tls-replication yes, or follow its plain port", addr, language)
-		s.loop.Post(func() { s.repl.Explain(language.Error()) })
+// diagnoseTLSMismatch logs a hint if the handshake failed because the master expects TLS.
+func (s *Server) diagnoseTLSMismatch(ctx context.Context, addr string, err error) {
+	var mismatch tlsconfig.LanguageError
+	if errors.As(tlsconfig.Explain(ctx, s.dialMaster, "tcp", addr, err), &mismatch) {
+		s.log.Warn().Msgf("Cannot connect to MASTER %s: %s. Set tls-replication yes, or replicate from its plaintext port", addr, mismatch)
+		s.loop.Post(func() { s.repl.Explain(mismatch.Error()) })
 	}
 }
 
 func (s *Server) attempted(a *replication.Attempt, o replication.Outcome, err error) {
 	delete(s.attempts, a)
 	s.repl.Attempted(a, o, err, s.loop.Now())
-	s.actReplication()
+	s.applyReplActions()
 }
 
-// openMaster makes a session of the connection on which our master's stream comes.
+// openMaster creates the session for an established master link.
 func (s *Server) openMaster(link *replication.MasterConn) {
 	c := s.newSession()
 	conn, err := s.loop.Poller.Add(link.Conn, c)
 	if err != nil {
-		s.log.Warn().Err(err).Msg("The connection to the master cannot be used")
+		s.log.Warn().Err(err).Msg("Failed to register the master connection with the poller")
 		s.repl.MasterLost(false, s.loop.Now())
 		return
 	}
 	conn.SetKeepAlive(time.Duration(s.cfg.TCPKeepAlive) * time.Second)
-	c.conn, c.class, c.upload, c.authenticated = conn, classMaster, link, true
+	c.conn, c.class, c.masterLink, c.authenticated = conn, classMaster, link, true
 	c.selectDB(s.masterDB)
 	s.addSession(c)
 	s.master = c
@@ -73,23 +73,23 @@ func (s *Server) openMaster(link *replication.MasterConn) {
 	}
 }
 
-// closeMaster ends that session; the Node knows.
+// closeMaster closes the master link at the request of replication.Node.
 func (s *Server) closeMaster() {
 	if c := s.master; c != nil {
 		s.forgetMaster()
-		c.close(byReplication)
+		c.close(closeReplication)
 	}
 }
 
-// forgetMaster forgets the state of our master's session, except which database its stream has selected:
-// a stream that is continued does not select it again.
+// forgetMaster clears the master link state. It keeps masterDB, because a partial resync does not
+// repeat the SELECT.
 func (s *Server) forgetMaster() {
-	s.master.upload = nil
+	s.master.masterLink = nil
 	s.master = nil
-	s.unapplied = nil // half a transaction, which the master will send again
+	s.unapplied = nil // the master will resend the incomplete transaction
 }
 
-// sendAck writes an acknowledgement to our master.
+// sendAck queues an ACK on the master link.
 func (s *Server) sendAck(p []byte) {
 	if c := s.master; c != nil {
 		c.borrowOutput()
@@ -98,8 +98,8 @@ func (s *Server) sendAck(p []byte) {
 	}
 }
 
-// streamed takes note of bytes that a replica or our master has sent. isCommand tells that
-// they were a command, not an empty line.
+// streamed accounts for bytes processed on a replication link. isCommand is false for an empty
+// keepalive line.
 func (c *session) streamed(p []byte, isCommand bool) {
 	s := c.srv
 	switch {
@@ -108,38 +108,38 @@ func (c *session) streamed(p []byte, isCommand bool) {
 	case c == s.master:
 		framing := !isCommand || c.lastCmd != nil && (c.lastCmd.Name == "PING" && len(c.ctx.Args) == 1 || c.lastCmd.Name == "REPLCONF")
 		framing = framing || c.lastCmd != nil && c.lastCmd.Parent != nil && c.lastCmd.Parent.Name == "CLUSTER" && !c.lastCmd.Has(command.Write)
-		unknown := c.lastCmd == nil || c.lastCmd.Run == nil // it would keep the append-only file from loading
+		unknown := c.lastCmd == nil || c.lastCmd.Run == nil // an unknown command would make the AOF unloadable
 		s.aof.Applied(s.repl.Stream().Offset()+replication.Offset(len(s.unapplied)), p, framing || unknown)
 		s.applied(p, framing || c.lastCmd != nil && (c.lastCmd.Name == "PUBLISH" || c.lastCmd.Name == "SELECT"))
-		s.serveReady() // whose writes come after this one in the append-only file
+		s.serveReady() // only now, so that unblocked writes follow this one in the AOF
 	}
 }
 
-// applied passes bytes of our master's stream on to our own history, once they have
-// taken effect: a transaction as a whole. idle tells that they change no data.
-func (s *Server) applied(p []byte, idle bool) {
+// applied appends executed bytes of the master's stream to the local backlog. A transaction is appended
+// only once complete. noChange means that p modifies no data.
+func (s *Server) applied(p []byte, noChange bool) {
 	c := s.master
 	s.masterDB = c.ctx.DBIndex
 	if c.multi != nil || len(s.unapplied) > 0 {
 		s.unapplied = append(s.unapplied, p...)
 		p = s.unapplied
-		idle = false
+		noChange = false
 	}
 	if c.multi != nil {
 		return
 	}
-	if idle {
+	if noChange {
 		s.repl.AppliedMessages(p, s.masterDB)
 	} else {
 		s.repl.Applied(p, s.masterDB)
 	}
 	s.unapplied = s.unapplied[:0]
-	s.ackDue = s.ackDue || s.repl.Keeping() // the leader waits for it
+	s.ackDue = s.ackDue || s.repl.Keeping() // in no-loss mode the master waits for this ACK
 	s.wakeReplicas()
 }
 
-// loadFromMaster puts a received snapshot in the place of our data: it takes the
-// name of our own file, as it is our data now, and is loaded in slices.
+// loadFromMaster renames a received snapshot to dbfilename and loads it incrementally, replacing the
+// dataset.
 func (s *Server) loadFromMaster(full *replication.FullSync) {
 	path := filepath.Join(s.cfg.Dir, s.cfg.DBFilename)
 	s.postponeRewrite()
@@ -152,8 +152,8 @@ func (s *Server) loadFromMaster(full *replication.FullSync) {
 	})
 	done := func(err error) {
 		stop()
-		s.received = s.dirty
-		s.loop.Go(func() { // the loop does not wait for a last newline
+		s.dirtyAtSync = s.dirty
+		s.loop.Go(func() { // wait for the keepalive goroutine without blocking the event loop
 			<-alive
 			if !s.loop.Post(func() { s.loadedFromMaster(full, err) }) {
 				replication.Outcome{Full: full}.Discard()
@@ -181,7 +181,7 @@ func (s *Server) loadFromMaster(full *replication.FullSync) {
 func (s *Server) loadedFromMaster(full *replication.FullSync, err error) {
 	s.repl.Loaded(full, err, s.loop.Now())
 	if err == nil {
-		s.aof.Resume(s.dirty != s.received)
+		s.aof.Resume(s.dirty != s.dirtyAtSync)
 	}
-	s.actReplication()
+	s.applyReplActions()
 }

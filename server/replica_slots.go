@@ -24,7 +24,7 @@ var (
 	errInvalidSlot    = resp.Errorf("ERR Invalid or out of range slot")
 )
 
-// replicated reports whether a command comes from our master or from an append-only file.
+// replicated reports whether a command comes from the master or from AOF replay.
 func replicated(ctx *command.Ctx) bool { return sessionOf(ctx).class == classMaster }
 
 // CLUSTER SYNCSLOTS word ...
@@ -61,7 +61,7 @@ func (s *Server) cmdTrimSlots(ctx *command.Ctx) error {
 	return s.deleteSlots(ctx, ranges)
 }
 
-// deleteChunk is how many keys one propagated DEL names.
+// deleteChunk is the maximum number of keys per propagated DEL.
 const deleteChunk = 1000
 
 // deleteSlots deletes the keys of slot ranges, given as pairs, in all databases. It propagates DEL, which
@@ -89,7 +89,7 @@ func (s *Server) deleteSlots(ctx *command.Ctx, ranges [][]byte) error {
 
 func (s *Server) keysInSlots(db *keyspace.DB, chosen *[slot.Count]bool) (keys [][]byte) {
 	add := func(key []byte) { keys = append(keys, slices.Clone(key)) }
-	if !s.cfg.ClusterEnabled { // keys are not listed by slot
+	if !s.cfg.ClusterEnabled { // there is no per-slot key index
 		db.Each(func(e keyspace.Entry) bool {
 			if chosen[slot.Of(e.Key())] {
 				add(e.Key())

@@ -11,13 +11,14 @@ import (
 	"github.com/vedette-ha/vedette/replication"
 )
 
-// A server that is about to discard writes that its master lacks saves its dataset to a rescue file
-// first. An operator can recover from it what matters.
+// Before a full sync discards writes that the new master lacks, the server saves its dataset to a
+// rescue file, from which an operator can recover them.
 
-// rescueInfix stands between the name of the RDB file and the time in the name of a rescue file.
+// rescueInfix separates the RDB file name from the timestamp in a rescue file name.
 const rescueInfix = ".alone-"
 
-// rescue returns when the rescue file is on disk. It runs on the goroutine of a replication attempt.
+// rescue saves a rescue file and blocks until it is on disk. It runs on the goroutine of a replication
+// attempt.
 func (s *Server) rescue(ctx context.Context, bytes replication.Offset) error {
 	done := make(chan error, 1)
 	s.loop.Post(func() { s.beginRescue(int64(bytes), done) })
@@ -36,7 +37,7 @@ func (s *Server) beginRescue(bytes int64, done chan<- error) {
 		return
 	}
 	s.postponeRewrite()
-	if j := s.snap.job; j != nil { // of the dataset that is about to be replaced
+	if j := s.snap.job; j != nil { // a snapshot of the outgoing dataset is obsolete
 		j.abort()
 		s.snap.job = nil
 	}
@@ -45,12 +46,12 @@ func (s *Server) beginRescue(bytes int64, done chan<- error) {
 		done <- err
 		return
 	}
-	j.path, j.rescued = rescuePath(s.rdbPath(), time.Now()), done
+	j.path, j.rescueDone = rescuePath(s.rdbPath(), time.Now()), done
 	s.log.Warn().Int64("bytes", bytes).Str("file", j.path).Msg("The master lacks writes that this server has: saving a rescue file")
 	j.seal()
 }
 
-// rescuePath returns a name that no rescue file has yet.
+// rescuePath returns an unused rescue file name.
 func rescuePath(rdb string, now time.Time) string {
 	base := rdb + rescueInfix + now.UTC().Format("20060102-150405")
 	for i, path := 2, base; ; i++ {
@@ -63,21 +64,21 @@ func rescuePath(rdb string, now time.Time) string {
 
 // rescueEnded lets the full synchronization continue, or fails it.
 func (s *Server) rescueEnded(j *snapshotJob, err error) {
-	j.rescued <- err
+	j.rescueDone <- err
 	if err != nil {
-		s.log.Error().Err(err).Str("file", j.path).Msg("The rescue file cannot be written, so this server keeps its data and " +
-			"does not synchronize. Free disk space, or give the data up with CONFIG SET rescue-files 0")
+		s.log.Error().Err(err).Str("file", j.path).Msg("Failed to write the rescue file, so this server keeps its data and " +
+			"does not synchronize. Free disk space, or discard the data with CONFIG SET rescue-files 0")
 		return
 	}
 	rdb, keep := s.rdbPath(), s.cfg.RescueFiles
-	s.loop.Go(func() { pruneRescueFiles(rdb, j.path, keep) }) // large files take long to remove
-	s.log.Info().Str("file", j.path).Msg("The rescue file is saved: vedette rdb shows its keys")
+	s.loop.Go(func() { pruneRescueFiles(rdb, j.path, keep) }) // deleting large files is slow
+	s.log.Info().Str("file", j.path).Msg("Rescue file saved: inspect its keys with vedette rdb")
 }
 
 // pruneRescueFiles removes the oldest rescue files until keep remain. It spares the one just written,
 // even if the clock was set back.
 func pruneRescueFiles(rdb, written string, keep int) {
-	entries, _ := os.ReadDir(filepath.Dir(rdb)) // by name, which is by time
+	entries, _ := os.ReadDir(filepath.Dir(rdb)) // sorted by name, and therefore by time
 	var others []string
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), filepath.Base(rdb)+rescueInfix) && e.Name() != filepath.Base(written) {

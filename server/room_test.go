@@ -11,7 +11,7 @@ import (
 func TestRoomIsUnknownAtFirst(t *testing.T) {
 	h := newHall(t, 1)
 	h.cfg.SavePoints = config.New().SavePoints
-	h.lookForRoom()
+	h.pollDiskSpace()
 	if text := string(h.infoPersistence(nil)); strings.Contains(text, "dir_free_bytes") {
 		t.Error(text)
 	}

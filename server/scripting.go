@@ -14,43 +14,42 @@ import (
 	"github.com/vedette-ha/vedette/server/script"
 )
 
-// scripting is the server's part in scripts, functions and modules: who may call what while they run.
-// Package extensions keeps them, and has their commands.
+// scripting is the execution state of scripts, functions and modules. Package extensions stores their
+// code and implements their commands.
 type scripting struct {
-	caller      *session // what the commands of scripts run as; nil before the first script
-	nested      *session // the same, of code that a script calls
-	run         scriptRun
-	own         extensions.Values
-	read, apply *command.Command // as which opening and changing these is judged: TYPE and MODULE APPLY
-	judged      [3][]byte        // the words of that
-	busy        busy
+	caller       *session // internal session for commands called by scripts; created lazily
+	nested       *session // spare internal session for nested module calls
+	run          scriptRun
+	customValues extensions.Values
+	read, apply  *command.Command // TYPE and MODULE APPLY; stand-ins when checking custom value access
+	checkArgs    [3][]byte        // scratch arguments for that check
+	busy         busy
 
-	mustEnd atomic.Bool // a signal asks the server to end, which a long script keeps from seeing it
-	faults  uint64      // of the interpreter
+	shutdownSignaled atomic.Bool // lets a long script notice a shutdown signal
+	faults           uint64      // number of recovered panics
 }
 
-// scriptRun is the script or function that runs, or other code. It is part of the command that
-// called it.
+// scriptRun describes the running script, function or module command.
 type scriptRun struct {
-	by         *session         // who called it; nil when none runs
-	cmd        *command.Command // that called it
-	args       [][]byte         // the same, as it was sent
-	name       string           // of the function, or the script's SHA-1
+	client     *session         // calling client; nil if no script is running
+	cmd        *command.Command // invoking command, such as EVAL
+	args       [][]byte         // arguments of cmd
+	name       string           // function name or script SHA-1
 	isFunction bool
-	isModule   bool // the client called a command of a module
+	isModule   bool // the client called a module command
 	flags      script.Flags
-	readOnly   bool          // it may not write
-	wrote      bool          // it has, so that it cannot be taken back
-	back       func()        // goes on with the script that called it; nil: none did
-	slot       int           // of its keys, in cluster mode; -1: none yet
-	killed     bool          // SCRIPT KILL
-	began      time.Duration // since the server started
-	polled     time.Duration // the same, of the last Poll
+	readOnly   bool          // writes are forbidden
+	wrote      bool          // the script has written, which cannot be rolled back
+	restore    func()        // restores the outer script's state; nil unless nested
+	slot       int           // hash slot of the script's keys; -1 if none yet
+	killed     bool          // set by SCRIPT KILL
+	began      time.Duration // start time, as server uptime
+	polled     time.Duration // time of the last Poll, as server uptime
 }
 
 // Begin implements extensions.Host.
-func (h scriptHost) Begin(ctx *command.Ctx, what extensions.Code) error {
-	s, flags := h.Server, what.Flags
+func (h scriptHost) Begin(ctx *command.Ctx, code extensions.Code) error {
+	s, flags := h.Server, code.Flags
 	calledReadOnly := ctx.Cmd.Has(command.ReadOnly)
 	if calledReadOnly && flags&(script.NoWrites|script.Undeclared) == 0 {
 		return resp.Errorf("ERR Can not execute a script with write flag using *_ro command.")
@@ -58,19 +57,19 @@ func (h scriptHost) Begin(ctx *command.Ctx, what extensions.Code) error {
 	if s.cluster != nil && flags&script.NoCluster != 0 {
 		return resp.Errorf("ERR Can not run script on cluster, 'no-cluster' flag is set.")
 	}
-	by, run := sessionOf(ctx), &s.scripts.run
-	if flags&script.AllowStale == 0 && by.class != classMaster && s.masterDownAndStrict() {
+	client, run := sessionOf(ctx), &s.scripts.run
+	if flags&script.AllowStale == 0 && client.class != classMaster && s.masterDownAndStrict() {
 		return resp.ErrMasterDown
 	}
-	if run.by != nil {
-		run.back = s.nest()
+	if run.client != nil {
+		run.restore = s.nest()
 	} else {
-		*run = scriptRun{by: by, name: what.Name, isFunction: what.IsFunction, isModule: what.IsModule, began: s.cmdMono, polled: s.cmdMono, slot: -1}
+		*run = scriptRun{client: client, name: code.Name, isFunction: code.IsFunction, isModule: code.IsModule, began: s.cmdMono, polled: s.cmdMono, slot: -1}
 	}
 	run.cmd, run.args, run.flags, run.readOnly = ctx.Cmd, ctx.Args, flags, calledReadOnly || flags&script.NoWrites != 0
-	s.borrowCaller(by)
-	if s.cluster != nil && len(what.Keys) > 0 {
-		run.slot = slot.Of(what.Keys[0])
+	s.borrowCaller(client)
+	if s.cluster != nil && len(code.Keys) > 0 {
+		run.slot = slot.Of(code.Keys[0])
 	}
 	return nil
 }
@@ -78,22 +77,22 @@ func (h scriptHost) Begin(ctx *command.Ctx, what extensions.Code) error {
 // End implements extensions.Host.
 func (h scriptHost) End(ctx *command.Ctx, failed *script.Failure) error {
 	s, run := h.Server, &h.scripts.run
-	var undone error
+	var commitErr error
 	if failed == nil {
-		undone = s.scripts.own.CarryOut()
+		commitErr = s.scripts.customValues.CarryOut()
 	}
-	s.scripts.own.Forget()
+	s.scripts.customValues.Forget()
 	s.scripts.caller.trimReply()
-	if run.back != nil {
-		run.back()
+	if run.restore != nil {
+		run.restore()
 	} else {
 		s.endBusy()
-		run.by, run.cmd, run.args = nil, nil, nil
-		s.effects.without = 0
+		run.client, run.cmd, run.args = nil, nil, nil
+		s.effects.excluded = 0
 	}
 	switch {
 	case failed == nil:
-		return undone
+		return commitErr
 	case failed.Counted:
 		ctx.Out.Error(failed.Text)
 		ctx.Cmd.Stats.Failed++
@@ -102,45 +101,46 @@ func (h scriptHost) End(ctx *command.Ctx, failed *script.Failure) error {
 	return resp.NewError(failed.Text)
 }
 
-// nest lets a module run that a script calls, or another module: it has a session and values of its
-// own, and is part of the same run otherwise. back goes on with the caller.
-func (s *Server) nest() (back func()) {
+// nest prepares for a module call made by a script or another module. The callee gets its own session
+// and open custom values, and shares the rest of the run. The returned function restores the caller's
+// state.
+func (s *Server) nest() (restore func()) {
 	x := &s.scripts
-	run, caller, own, without := x.run, x.caller, x.own, s.effects.without
-	x.caller, x.nested, x.own = x.nested, nil, extensions.Values{Host: own.Host}
+	run, caller, own, without := x.run, x.caller, x.customValues, s.effects.excluded
+	x.caller, x.nested, x.customValues = x.nested, nil, extensions.Values{Host: own.Host}
 	return func() {
 		run.wrote, run.killed, run.polled = x.run.wrote, x.run.killed, x.run.polled
-		x.run, x.caller, x.nested, x.own, s.effects.without = run, caller, x.caller, own, without
+		x.run, x.caller, x.nested, x.customValues, s.effects.excluded = run, caller, x.caller, own, without
 	}
 }
 
-// borrowCaller makes the session of scripts act for the one that called the script.
-func (s *Server) borrowCaller(by *session) {
+// borrowCaller gives the internal script session the client's user and selected database.
+func (s *Server) borrowCaller(client *session) {
 	c := s.scripts.caller
 	if c == nil {
 		c = s.newSession()
-		s.lastSessionID-- // nobody sees this one
+		s.lastSessionID-- // internal sessions do not consume a client ID
 		c.ctx.InScript = true
 		s.scripts.caller = c
 	}
-	c.user, c.authenticated, c.class = by.user, by.authenticated, by.class
-	c.ctx.NoTouch = by.ctx.NoTouch
-	c.selectDB(by.ctx.DBIndex)
+	c.user, c.authenticated, c.class = client.user, client.authenticated, client.class
+	c.ctx.NoTouch = client.ctx.NoTouch
+	c.selectDB(client.ctx.DBIndex)
 }
 
-// replyKept is how large the buffer for replies to scripts may be between them, in bytes.
-const replyKept = 64 << 10
+// maxRetainedReply is the largest reply buffer kept between scripts, in bytes.
+const maxRetainedReply = 64 << 10
 
 func (c *session) trimReply() {
-	if cap(c.out.Buf) > replyKept {
+	if cap(c.out.Buf) > maxRetainedReply {
 		c.out.Buf = nil
 	}
 }
 
-// scriptHost is the server as code sees it that clients brought: script.Host and extensions.Host.
+// scriptHost adapts the server to script.Host and extensions.Host.
 type scriptHost struct{ *Server }
 
-// Errors that commands of scripts answer; the texts are Redis's.
+// Errors returned to commands called from scripts. The texts match Redis.
 var (
 	errScriptUnknown  = resp.Errorf("ERR Unknown Redis command called from script")
 	errScriptArity    = resp.Errorf("ERR Wrong number of args calling Redis command from script")
@@ -156,10 +156,10 @@ func (h scriptHost) Call(args [][]byte) (reply []byte, due bool) {
 	c.out.Buf = c.out.Buf[:0]
 	cmd, err := c.findInScript(args)
 	if err == nil {
-		err = s.refusalInScript(cmd, args)
+		err = s.checkScriptCommand(cmd, args)
 	}
 	if err == nil && cmd.Has(command.Write|command.MayReplicate) {
-		if err = s.scripts.own.CarryOut(); err == nil {
+		if err = s.scripts.customValues.CarryOut(); err == nil {
 			s.scripts.run.wrote = s.scripts.run.wrote || cmd.Has(command.Write)
 		}
 		c.out.Buf = c.out.Buf[:0]
@@ -173,12 +173,12 @@ func (h scriptHost) Call(args [][]byte) (reply []byte, due bool) {
 	}
 	s.call(c, cmd, args)
 	if len(c.out.Buf) == 0 {
-		c.out.Null() // none is known that says nothing
+		c.out.Null() // defensive: every known command writes a reply
 	}
 	return c.out.Buf, s.cmdMono-s.scripts.run.polled >= time.Millisecond
 }
 
-// findInScript is Server.find in the words scripts get.
+// findInScript is like Server.find, but returns the script variants of the errors.
 func (c *session) findInScript(args [][]byte) (*command.Command, error) {
 	cmd := c.lookup(args[0])
 	if cmd != nil && cmd.IsContainer() && len(args) > 1 {
@@ -193,42 +193,42 @@ func (c *session) findInScript(args [][]byte) (*command.Command, error) {
 	return cmd, nil
 }
 
-// refusalInScript is why a command may not run within the script that runs.
-func (s *Server) refusalInScript(cmd *command.Command, args [][]byte) error {
+// checkScriptCommand returns an error if the running script may not call cmd.
+func (s *Server) checkScriptCommand(cmd *command.Command, args [][]byte) error {
 	run := &s.scripts.run
-	if cmd.Has(command.NoScript) && !(s.debug.anyInScripts && harmless(cmd, args)) {
+	if cmd.Has(command.NoScript) && !(s.debug.allowNoScript && safeInScript(cmd, args)) {
 		return errScriptRefused
 	}
 	if waitsForStreams(cmd, args) {
 		return resp.Errorf("ERR %s command is not allowed with BLOCK option from scripts", cmd.Name)
 	}
-	if err := run.by.refusalInScript(cmd, args); err != nil {
+	if err := run.client.checkACLInScript(cmd, args); err != nil {
 		return err
 	}
-	return s.refusalByRun(cmd, args)
+	return s.checkScriptState(cmd, args)
 }
 
-// refusalByRun is why the script that runs may not do what a command does, whoever called it.
-func (s *Server) refusalByRun(cmd *command.Command, args [][]byte) error {
+// checkScriptState checks cmd against the script's flags and the server state. It does not check ACLs.
+func (s *Server) checkScriptState(cmd *command.Command, args [][]byte) error {
 	run := &s.scripts.run
-	obeys := run.by.class == classMaster
+	fromMaster := run.client.class == classMaster
 	if run.readOnly && cmd.Has(command.Write|command.MayReplicate) {
 		return errScriptReadOnly
 	}
-	if cmd.Has(command.Write) && !obeys && !run.wrote { // half of what a script writes is worse than none
-		if err := s.refusalOfWrite(cmd.Flags); err != nil {
+	if cmd.Has(command.Write) && !fromMaster && !run.wrote { // after its first write, a script must be allowed to finish
+		if err := s.checkWrite(cmd.Flags); err != nil {
 			return err
 		}
 	}
-	if cmd.Has(command.DenyOOM) && !run.wrote && !obeys && run.flags&script.AllowOOM == 0 &&
+	if cmd.Has(command.DenyOOM) && !run.wrote && !fromMaster && run.flags&script.AllowOOM == 0 &&
 		s.cfg.MaxMemory > 0 && s.evicting.failed {
 		return resp.ErrOOM
 	}
-	if !cmd.Has(command.Stale) && !obeys && s.masterDownAndStrict() {
+	if !cmd.Has(command.Stale) && !fromMaster && s.masterDownAndStrict() {
 		return errScriptStale
 	}
 	if s.cluster != nil {
-		return s.refusalOfSlotInScript(cmd, args)
+		return s.checkScriptSlots(cmd, args)
 	}
 	return nil
 }
@@ -253,9 +253,9 @@ func waitsForStreams(cmd *command.Command, args [][]byte) bool {
 	return false
 }
 
-// harmless tells what scripts may call once DEBUG SET-DISABLE-DENY-SCRIPTS lets them: what needs
-// no client, runs no other script, and does not write half a script's work to a file.
-func harmless(cmd *command.Command, args [][]byte) bool {
+// safeInScript reports whether DEBUG SET-DISABLE-DENY-SCRIPTS allows a noscript command. The command
+// must not need a connection, run another script, or persist a partially applied script.
+func safeInScript(cmd *command.Command, args [][]byte) bool {
 	switch family, sub, _ := strings.Cut(cmd.Full, "|"); family {
 	case "acl", "latency":
 		return true
@@ -279,12 +279,12 @@ func (h scriptHost) SetProtocol(version int) { h.scripts.caller.out.RESP3 = vers
 
 // Propagate implements script.Host.
 func (h scriptHost) Propagate(file, replicas bool) {
-	h.effects.without = toAll
+	h.effects.excluded = toAll
 	if file {
-		h.effects.without &^= toFile
+		h.effects.excluded &^= toAOF
 	}
 	if replicas {
-		h.effects.without &^= toReplicas
+		h.effects.excluded &^= toReplicas
 	}
 }
 
@@ -295,13 +295,13 @@ func (h scriptHost) Allowed(args [][]byte) (allowed, known bool) {
 	if cmd == nil {
 		return false, false
 	}
-	return !c.limited() || c.mayRun(cmd, args, c.ctx.DBIndex).Reason == acl.Allowed, true
+	return !c.limited() || c.aclDenial(cmd, args, c.ctx.DBIndex).Reason == acl.Allowed, true
 }
 
 // Fault implements script.Host.
 func (h scriptHost) Fault(cause any, stack []byte) {
 	h.scripts.faults++
-	h.log.Error().Str("script", h.scripts.run.name).Msgf("A fault of the interpreter ended a script: %v\n%s", cause, stack)
+	h.log.Error().Str("script", h.scripts.run.name).Msgf("Script aborted by an interpreter panic: %v\n%s", cause, stack)
 }
 
 // Log implements script.Host.

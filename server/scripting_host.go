@@ -9,7 +9,7 @@ import (
 	"github.com/vedette-ha/vedette/server/script"
 )
 
-// What package extensions asks of the server, apart from what scripting.go and busy.go have.
+// This file implements the extensions.Host methods that are not in scripting.go or busy.go.
 
 func (h scriptHost) Table() *command.Table { return h.table }
 func (h scriptHost) IsReplica() bool       { return h.isReplica() }
@@ -22,7 +22,8 @@ func (h scriptHost) Monitor(ctx *command.Ctx) {
 	}
 }
 
-// Offer tells the users, too: what ACL rules say of such a command holds whenever it comes.
+// Offer registers module commands in the command table and with the ACL users, so that existing ACL
+// rules apply to them.
 func (h scriptHost) Offer(owner string, all []command.Added) error {
 	if err := h.table.Offer(owner, all); err != nil {
 		return err
@@ -38,24 +39,25 @@ func (h scriptHost) Tell(db int, command [][]byte) {
 }
 
 func (h scriptHost) Postpone(ctx *command.Ctx) (again func()) {
-	c, b := sessionOf(ctx), &blocked{kind: blockedLater}
+	c, b := sessionOf(ctx), &blocked{kind: blockedDeferred}
 	c.blockFor(b, 0)
 	return func() { c.runPostponed(b) }
 }
 
-var errOwnNoCode = resp.Errorf("ERR no command runs that could open a value")
+var errNoScriptRunning = resp.Errorf("ERR a value can only be opened while a command is running")
 
 func (h scriptHost) Open(key []byte, t script.Type) (script.Value, error) {
-	if h.scripts.run.by == nil {
-		return nil, errOwnNoCode
+	if h.scripts.run.client == nil {
+		return nil, errNoScriptRunning
 	}
-	return h.scripts.own.Open(&h.scripts.caller.ctx, key, t)
+	return h.scripts.customValues.Open(&h.scripts.caller.ctx, key, t)
 }
 
-// RefusalOfKey judges as for the command that does the same.
+// RefusalOfKey returns an error if the running code may not access key. It applies the same checks as
+// for an equivalent read or write command.
 func (h scriptHost) RefusalOfKey(key []byte, writes bool) error {
 	x := &h.scripts
-	if c := x.run.by; c.limited() {
+	if c := x.run.client; c.limited() {
 		r := x.run.cmd.ACLRequest(x.run.args, nil)
 		r.Keys = append(r.Keys[:0], acl.Key{Name: key, Read: true, Write: writes})
 		if d := c.user.Check(&r); d.Reason != acl.Allowed {
@@ -67,21 +69,21 @@ func (h scriptHost) RefusalOfKey(key []byte, writes bool) error {
 	if writes {
 		as = x.apply
 	}
-	x.judged = [3][]byte{1: key, 2: key} // the first word is not looked at
-	err := h.refusalByRun(as, x.judged[:max(2, 1+as.Slots.First)])
-	clear(x.judged[:])
+	x.checkArgs = [3][]byte{1: key, 2: key} // the command name is unused
+	err := h.checkScriptState(as, x.checkArgs[:max(2, 1+as.Slots.First)])
+	clear(x.checkArgs[:])
 	return err
 }
 
-func (h scriptHost) Apply(db int, words [][]byte) error {
+func (h scriptHost) Apply(db int, argv [][]byte) error {
 	c := h.scripts.caller
 	defer c.selectDB(c.ctx.DBIndex)
 	h.scripts.run.wrote = true
 	c.selectDB(db)
 	c.out.Buf = c.out.Buf[:0]
-	h.call(c, h.scripts.apply, words)
+	h.call(c, h.scripts.apply, argv)
 	if reply := c.out.Buf; len(reply) > 0 && reply[0] == '-' {
-		return errors.New(string(reply)) // it was checked before
+		return errors.New(string(reply)) // unexpected: the change was validated earlier
 	}
 	return nil
 }

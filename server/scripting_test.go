@@ -168,9 +168,9 @@ func TestReadAheadBehindALongScript(t *testing.T) {
 		s.addSession(c)
 		evs = append(evs, netpoll.Event{Owner: c, Readable: true})
 	}
-	giveUp := time.AfterFunc(patience, func() { s.scripts.mustEnd.Store(true) })
+	giveUp := time.AfterFunc(patience, func() { s.scripts.shutdownSignaled.Store(true) })
 	defer giveUp.Stop()
-	s.startTurn()
+	s.startIteration()
 	s.handleAll(evs)
 	s.flushOutputs()
 	for i, want := range []string{"-ERR Script killed by user", "-BUSY ", "+OK\r\n"} {

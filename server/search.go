@@ -13,7 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/server/persist"
 )
 
-// indexHost is the server as the indexes see it.
+// indexHost adapts the server to indexes.Host.
 type indexHost struct{ s *Server }
 
 var _ indexes.Host = indexHost{}
@@ -37,7 +37,7 @@ func (h indexHost) Room() int64 {
 }
 
 func (h indexHost) MayDelete() bool {
-	return !h.s.isReplica() && h.s.loading == nil && !h.s.noLoss.closed && h.s.paused.kind(h.s.loop.TurnWall) == frontend.PauseNone
+	return !h.s.isReplica() && h.s.loading == nil && !h.s.noLoss.rejecting && h.s.paused.kind(h.s.loop.TurnWall) == frontend.PauseNone
 }
 
 func (h indexHost) Delete(keys [][]byte) { h.s.removeKeys(indexes.DB, keys) }
@@ -82,14 +82,14 @@ func (h indexHost) Finally(ctx *command.Ctx, do func()) {
 }
 
 func (h indexHost) Extend(p *indexes.Pieces) {
-	if len(p.Buf) >= fullOutput {
-		p.Full, p.Buf = append(p.Full, p.Buf), h.s.spareOut.Take(fullOutput)
+	if len(p.Buf) >= outputChunkSize {
+		p.Full, p.Buf = append(p.Full, p.Buf), h.s.spareOut.Take(outputChunkSize)
 	}
 }
 
 func (h indexHost) Send(ctx *command.Ctx, p *indexes.Pieces) {
 	c := sessionOf(ctx)
-	if len(p.Full) == 0 || c == h.s.running || c.wantsNoReply() { // then the buffer of the reply must stay
+	if len(p.Full) == 0 || c == h.s.running || c.wantsNoReply() { // c.out.Buf must not be replaced, so copy
 		for _, buf := range append(p.Full, p.Buf) {
 			c.out.Raw(buf)
 			h.s.recycle(buf)
@@ -98,14 +98,14 @@ func (h indexHost) Send(ctx *command.Ctx, p *indexes.Pieces) {
 	}
 	for _, buf := range append([][]byte{c.out.Buf}, p.Full...) {
 		if len(buf) > 0 {
-			c.fill(buf)
+			c.sealBuffer(buf)
 		}
 	}
 	c.out.Buf = p.Buf
 }
 
-// indexAux returns what a snapshot has of modules, staged slots, indexes and dictionaries: the commands that
-// make them, and the graphs of vector fields.
+// indexAux returns the RDB aux fields that recreate modules, staged slots, search indexes, dictionaries
+// and vector graphs.
 func (s *Server) indexAux() []persist.Aux {
 	all := s.code.Definitions()
 	if s.cluster != nil {
@@ -114,8 +114,9 @@ func (s *Server) indexAux() []persist.Aux {
 	return append(append(all, s.indexes.Definitions()...), s.indexes.Graphs()...)
 }
 
-// defineIndexes makes the indexes and dictionaries of a snapshot. With merge the existing ones stay. An
-// index of a later version, which this one may not understand, is left out: the data are there without it.
+// defineIndexes creates the indexes and dictionaries stored in a snapshot. With merge, existing ones
+// are kept. An unsupported definition, such as one from a newer version, is skipped; the keys still
+// load.
 func (s *Server) defineIndexes(commands [][]byte, merge bool) {
 	if !merge {
 		s.indexes.Clear()
@@ -123,13 +124,13 @@ func (s *Server) defineIndexes(commands [][]byte, merge bool) {
 	for _, d := range commands {
 		args, _, err := new(resp.Parser).Next(d, &s.limits)
 		if err == nil && len(args) == 2 && resp.Is(args[0], "PING") {
-			s.hearSlots(string(args[1]))
+			s.handleSlotMessage(string(args[1]))
 			continue
 		}
 		if err != nil || len(args) < 3 {
-			s.log.Warn().Msg("The definition of an index cannot be read, and is left out")
+			s.log.Warn().Msg("Skipping an index definition that cannot be parsed")
 		} else if err := s.indexes.Define(args); err != nil {
-			s.log.Warn().Str("index", string(args[1])).Err(err).Msg("An index cannot be made, and is left out")
+			s.log.Warn().Str("index", string(args[1])).Err(err).Msg("Skipping an index that cannot be created")
 		}
 	}
 }

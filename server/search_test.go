@@ -32,11 +32,11 @@ func TestIndexesEverywhere(t *testing.T) {
 	late.follow(master)
 	early.inStep(master)
 	const want = `[2 "red shoe" "red hat"]`
-	same := func(n *testServer, who string) {
+	same := func(n *testServer, watchers string) {
 		t.Helper()
-		eventually(t, who, func() bool { return n.ask("FT.SEARCH i scarlet NOCONTENT") == want })
-		if words := n.ask("FT.DICTDUMP d"); !strings.HasPrefix(words, `["a" "c" "x`) || strings.Count(words, " ") != 3 {
-			t.Errorf("%s the dictionary %.100s", who, words)
+		eventually(t, watchers, func() bool { return n.ask("FT.SEARCH i scarlet NOCONTENT") == want })
+		if argv := n.ask("FT.DICTDUMP d"); !strings.HasPrefix(argv, `["a" "c" "x`) || strings.Count(argv, " ") != 3 {
+			t.Errorf("%s the dictionary %.100s", watchers, argv)
 		}
 	}
 	same(master, "the master finds")

@@ -39,126 +39,123 @@ import (
 	"github.com/vedette-ha/vedette/server/slow"
 )
 
-// Version is the Redis version whose behaviour is the contract, as INFO says it.
+// Version is the Redis version that the server is compatible with and reports in INFO.
 const Version = resp.RedisVersion
 
-// Options is what a Server is made from. Config and Log are needed; the rest has
-// defaults that use the real network.
+// Options configures a Server. Config and Log are required. The other fields default to the real
+// network and clock.
 type Options struct {
 	Config *config.Config
 	Log    zerolog.Logger
-	// Build is vedette's own version, for INFO.
+	// Build is the Vedette version reported by INFO.
 	Build string
-	// Ready is called on the loop once clients are accepted; may be nil.
+	// Ready, if set, is called on the event loop once the server is ready for clients.
 	Ready func()
-	// RoleChanged is called on the loop when the server becomes a replica or a
-	// master; may be nil.
+	// RoleChanged, if set, is called on the event loop after a promotion or demotion.
 	RoleChanged func(replica bool)
-	// Listeners replaces the listeners of the configuration (in-memory networks).
+	// Listeners overrides the configured listeners, for example with an in-memory network.
 	Listeners []net.Listener
-	// Bus is for the other nodes of a cluster, if Listeners are given. nil: the server is alone.
+	// Bus holds the cluster bus listeners to use with Listeners. If it is nil, the bus is not opened.
 	Bus []net.Listener
-	// Dial replaces the dialler of the link to a master.
+	// Dial overrides the dialer for outgoing connections, such as the master link.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
-	// Virtual selects a poller on channels, for in-memory networks and tests in
-	// virtual time. It leaves the collector of garbage alone, which serves others, too.
+	// Virtual selects a channel-based poller, for in-memory networks and tests in virtual time. It also
+	// disables GC tuning, because the process is shared.
 	Virtual bool
-	// Turn is called before each turn of the loop, and now and then while a long script lets
-	// others speak: it shows that the server works, and in a simulation it may wait. nil:
-	// nothing.
+	// Turn, if set, is called before each event-loop iteration and periodically during a busy script.
+	// It serves as a liveness heartbeat. Simulations may block in it.
 	Turn func()
-	// Wall is what the wall clock shows at a time of time.Now, for simulations of a clock
-	// that is set; nil: that time.
+	// Wall, if set, maps time.Now to the server's wall-clock time, to simulate clock jumps.
 	Wall func(time.Time) time.Time
-	// StartupGrace is how long a master that remembers no sentinels delays writes after its start. It may
-	// have lost its disk, and its sentinels need a moment to reach it and close the startup gate.
+	// StartupGrace is how long a master without a marker file delays writes after startup. It may have
+	// lost its disk, and its sentinels need time to connect and close the startup gate.
 	StartupGrace time.Duration
 }
 
-// Server is one data server. Everything belongs to the loop, but for arrived and what is atomic.
+// Server is a data server. All fields are owned by the event loop, except channels and atomics.
 type Server struct {
-	// What it was made from.
-	cfg      *config.Config
-	log      zerolog.Logger
-	build    string
-	ready    func()
-	showRole func(replica bool)
-	turn     func()
-	runID    string
-	os       string // uname, for INFO
-	exe      string // the program's file, for INFO
-	dial     func(ctx context.Context, network, addr string) (net.Conn, error)
-	// dialsMaster is dial from bind-source-addr, which source notes.
-	dialsMaster func(ctx context.Context, network, addr string) (net.Conn, error)
+	// Set at construction.
+	cfg          *config.Config
+	log          zerolog.Logger
+	build        string
+	ready        func()
+	onRoleChange func(replica bool)
+	turn         func()
+	runID        string
+	os           string // uname, for INFO
+	exe          string // executable path, for INFO
+	dial         func(ctx context.Context, network, addr string) (net.Conn, error)
+	// dialFromSource is like dial, but binds to bind-source-addr.
+	dialFromSource func(ctx context.Context, network, addr string) (net.Conn, error)
 
 	// TLS: see tls.go.
-	identity    atomic.Pointer[tlsconfig.Identity] // nil while nothing speaks TLS
-	secureLinks atomic.Bool                        // tls-replication
-	secureBus   atomic.Bool                        // tls-cluster
-	tending     atomic.Bool                        // a goroutine looks after the certificates
-	source      *sourceDialer
+	identity          atomic.Pointer[tlsconfig.Identity] // nil if TLS is not in use
+	secureLinks       atomic.Bool                        // tls-replication
+	secureBus         atomic.Bool                        // tls-cluster
+	refreshingSecrets atomic.Bool                        // refreshSecrets is running
+	source            *sourceDialer
 
-	// The loop, and how others reach it.
-	loop      loop.Loop
-	arrived   chan net.Conn // accepted, to become sessions
-	asides    chan struct{} // see newAsides
-	shardPool *fanout.Pool  // nil before the first fan-out
-	rest      pace.Rest
-	spreading pace.Threads
-	threads   int // that read and write sockets for the loop
-	cronAt    int // where sessionsCron goes on
+	// Event loop and background work.
+	loop         loop.Loop
+	accepted     chan net.Conn // connections waiting to become sessions
+	workerSem    chan struct{} // see newWorkerSemaphore
+	shardPool    *fanout.Pool  // nil before the first fan-out
+	sleeper      pace.Rest
+	threadScaler pace.Threads
+	threads      int // number of I/O threads
+	cronCursor   int // where sessionsCron resumes
 
-	room diskRoom // see lookForRoom
+	disk diskSpace // see pollDiskSpace
 
-	// The time.
-	cmdMono    time.Duration // when the next command begins, since the server started
-	lastTurn   time.Duration // how long the last turn took
-	execNow    int64         // of the command that runs, Unix ms
-	execMicros int64         // execNow in µs, once a command has asked; 0 before
+	// Cached clocks.
+	cmdMono       time.Duration // start of the next command, as server uptime
+	lastIteration time.Duration // duration of the last event-loop iteration
+	execNow       int64         // time seen by the current command, Unix ms
+	execMicros    int64         // like execNow, in µs; 0 until TIME needs it
 
-	// The end.
+	// Shutdown.
 	stopErr   error
 	shutdown  *shutdown
-	stopCause error // the end of the context has been acted on
+	stopCause error // set once context cancellation has been handled
 
 	// Clients.
-	listeners     *frontend.Listeners
-	given         []net.Listener // instead of the configuration's
-	givenBus      []net.Listener
-	http          *web.Port
-	sessions      ordered.Map[uint64, *session] // by id
-	lastSessionID uint64
-	pendingOut    []*session
-	held          holding
-	resumed       []*session
-	yielded       []*session
-	doomed        []*session // to be closed at the end of the turn
-	monitors      []*session
-	pubsub        frontend.Subscribers[*session]
-	users         *acl.Users
-	guesses       acl.Guesses
-	passwords     passwords.Watch
-	strangers     frontend.Strangers[*session]
-	caches        tracked
-	paused        pauses
-	demotion      demotion
-	blockedCount  int
-	sliced        []*slicedWork // of clients that wait
-	keyWaits      keyWaits
-	watched       []watchers
-	buffers       buffers
-	httpWarnedAt  time.Duration // since the server started
+	listeners       *frontend.Listeners
+	customListeners []net.Listener // Options.Listeners
+	customBus       []net.Listener
+	http            *web.Port
+	sessions        ordered.Map[uint64, *session] // by id
+	lastSessionID   uint64
+	pendingOut      []*session
+	held            heldSessions
+	resumed         []*session
+	yielded         []*session
+	closeQueue      []*session // closed at the end of the iteration
+	monitors        []*session
+	pubsub          frontend.Subscribers[*session]
+	users           *acl.Users
+	authThrottle    acl.Guesses
+	passwords       passwords.Watch
+	unauthenticated frontend.Strangers[*session]
+	caches          trackingState
+	paused          pauses
+	demotion        demotion
+	blockedCount    int
+	sliced          []*slicedWork // time-sliced work of blocked clients
+	keyWaits        keyWaits
+	watched         []watchers
+	buffers         buffers
+	httpWarnedAt    time.Duration // as server uptime
 
 	// Commands.
 	table        *command.Table
-	running      *session // whose command runs
+	running      *session // session of the current command
 	scripts      scripting
 	code         *extensions.Set
 	effects      effects
 	lookups      command.Lookups
 	activeExpire bool // DEBUG SET-ACTIVE-EXPIRE
 	listLarge    int  // DEBUG QUICKLIST-PACKED-THRESHOLD
-	debug        switches
+	debug        debugFlags
 
 	// Derived from the configuration: see applyConfig.
 	opt          command.Options
@@ -166,40 +163,40 @@ type Server struct {
 	limitsNoAuth resp.Limits
 	notify       command.Class // notify-keyspace-events
 
-	// Memory that is lent and used again.
-	rbuf     []byte
-	ahead    []byte                   // see readAhead
-	batch    []netpoll.Event          // whose bytes are there
-	warmed   byte                     // see session.warm: means nothing
-	elements [keyspace.WarmMax][]byte // of session.warmElements
-	streams  stream.Packer
-	lzf      lzf.Compressor
-	dumps    command.Dumper
-	scratch  []byte // lent to the command that runs: Ctx.Scratch
-	spareOut replies.Spares
-	asideOut resp.Writer
-	recent   recentBuffers
-	aclKeys  []acl.Key // for the check of one command
+	// Reusable buffers.
+	rbuf         []byte
+	ahead        []byte                   // see readAhead
+	batch        []netpoll.Event          // events whose input is in ahead
+	prefetchSink byte                     // keeps prefetch loads from being optimized away
+	elements     [keyspace.WarmMax][]byte // scratch for session.prefetchElements
+	streams      stream.Packer
+	lzf          lzf.Compressor
+	dumps        command.Dumper
+	scratch      []byte // Ctx.Scratch of the current command
+	spareOut     replies.Spares
+	pushOut      resp.Writer
+	recent       recentBuffers
+	aclKeys      []acl.Key // scratch for ACL checks
 
-	// Data, and how it is kept.
-	space     *keyspace.Space
-	own       ownExpires
-	evicting  evicting
-	dirty     int      // changes since the last save
-	loading   *loading // set while a data set is loaded
-	save      saves
-	snap      snapshots
-	aof       *appendonly.File
-	missing   *missing.Notes
-	replaying bool // a command of the append-only file runs
-	migrate   *migrate.Sender
+	// Dataset, persistence and replication.
+	space        *keyspace.Space
+	localExpires localExpires
+	evicting     evicting
+	dirty        int      // changes since the last save
+	loading      *loading // non-nil during a load
+	save         saves
+	snap         snapshots
+	aof          *appendonly.File
+	missing      *missing.Notes
+	replaying    bool // an AOF command is being replayed
+	migrate      *migrate.Sender
 	replicationState
 	noLoss  noLoss
-	node    *node.Node // has the commands of a cluster, also if there is none
-	cluster *node.Node // the same once it is open; nil: cluster-enabled no
+	node    *node.Node // provides the CLUSTER commands, even outside cluster mode
+	cluster *node.Node // same as node in cluster mode, otherwise nil
 	indexes *indexes.Set
 
-	// What INFO and its like show, and the memory of the process.
+	// Statistics and process memory management.
 	stats     stats
 	hotkeys   hotkeys.Tracker
 	slowlog   *slow.Log
@@ -208,7 +205,7 @@ type Server struct {
 	oom       process.OOMScore
 }
 
-// New makes a server; [Server.Run] runs it.
+// New creates a server. Call [Server.Run] to start it.
 func New(o Options) (*Server, error) {
 	source := new(sourceDialer)
 	dialsMaster := o.Dial
@@ -222,37 +219,37 @@ func New(o Options) (*Server, error) {
 		o.Wall = func(t time.Time) time.Time { return t }
 	}
 	s := &Server{
-		source: source, dialsMaster: dialsMaster,
-		cfg: o.Config, log: o.Log, build: o.Build, dial: o.Dial, ready: o.Ready, showRole: o.RoleChanged,
-		turn:  o.Turn,
-		given: o.Listeners, givenBus: o.Bus,
-		room:    diskRoom{free: -1},
-		arrived: make(chan net.Conn, loop.InboxSize),
-		rbuf:    make([]byte, readSize),
-		ahead:   make([]byte, 2*readSize),
-		runID:   string(replication.NewReplID()),
-		os:      systemName(),
+		source: source, dialFromSource: dialsMaster,
+		cfg: o.Config, log: o.Log, build: o.Build, dial: o.Dial, ready: o.Ready, onRoleChange: o.RoleChanged,
+		turn:            o.Turn,
+		customListeners: o.Listeners, customBus: o.Bus,
+		disk:     diskSpace{free: -1},
+		accepted: make(chan net.Conn, loop.InboxSize),
+		rbuf:     make([]byte, readSize),
+		ahead:    make([]byte, 2*readSize),
+		runID:    string(replication.NewReplID()),
+		os:       systemName(),
 	}
 	s.gate.grace = o.StartupGrace
 	s.exe, _ = os.Executable()
 	s.loop.Init(o.Wall)
 	s.listeners = frontend.NewListeners(&s.log)
-	s.listeners.Greet, s.listeners.Arrive = s.greet, s.arrive
+	s.listeners.Greet, s.listeners.Arrive = s.tlsHandshake, s.enqueueAccepted
 	s.collector = process.NewCollector(o.Virtual, s.loop.Go)
-	s.strangers = newStrangers()
+	s.unauthenticated = newUnauthenticated()
 	s.watched = make([]watchers, s.cfg.Databases)
 	s.keyWaits.keys = make([]map[string]*keyQueue, s.cfg.Databases)
 	s.space = keyspace.New(s.keyspaceOptions())
 	s.slowlog, s.latency = slow.NewLog(s.cfg), slow.NewMonitor(s.cfg, func() *command.Table { return s.table })
 	s.indexes = indexes.New(indexHost{s}, s.space, s.cfg, &s.log)
-	s.code, s.scripts.own.Host = extensions.New(scriptHost{s}, s.cfg, &s.log, &s.loop), scriptHost{s}
+	s.code, s.scripts.customValues.Host = extensions.New(scriptHost{s}, s.cfg, &s.log, &s.loop), scriptHost{s}
 	s.initReplication()
 	s.node = node.New(nodeHost{s}, s.cfg, &s.log, &s.loop, s.space, s.repl)
 	s.migrate = migrate.New(migrateHost{s}, &s.loop)
 	s.table = command.NewTable(s.families()...)
 	s.enableFanout()
 	s.scripts.read, s.scripts.apply = s.table.Named([]byte("type")), s.table.Named([]byte("module|apply"))
-	s.asides = newAsides()
+	s.workerSem = newWorkerSemaphore()
 	s.initPersistence()
 	s.noLoss.srv = s
 	s.aof = appendonly.New(aofHost{s}, s.cfg, &s.log, &s.loop, s.repl)
@@ -274,7 +271,7 @@ func New(o Options) (*Server, error) {
 	}
 	s.activeExpire = true
 	s.debug.replyPeakPeriod = replies.PeakPeriod
-	s.startTurn()
+	s.startIteration()
 	if err := s.openCluster(); err != nil {
 		return nil, err
 	}
@@ -287,7 +284,7 @@ func New(o Options) (*Server, error) {
 	return s, nil
 }
 
-// families lists every family of commands.
+// families returns the command table entries, grouped by family.
 func (s *Server) families() [][]command.Row {
 	return [][]command.Row{
 		command.StringCommands(),
@@ -329,21 +326,20 @@ func (s *Server) families() [][]command.Row {
 	}
 }
 
-// Run listens, loads the data and serves until ctx ends or SHUTDOWN; it returns
-// when everything the server started has ended. The error is nil after an orderly
-// end.
+// Run listens, loads the dataset and serves until ctx is canceled or SHUTDOWN is called. It waits for
+// all server goroutines to exit, and returns nil after a graceful shutdown.
 func (s *Server) Run(ctx context.Context) error {
-	defer s.end()
+	defer s.cleanup()
 	if err := s.listen(); err != nil {
 		return err
 	}
 	s.log.Info().Msg("Server initialized")
-	_ = s.applyOOMScore() // the log says why it stays as it was
+	_ = s.applyOOMScore() // applyOOMScore logs the error
 	if err := s.openHTTP(); err != nil {
 		s.log.Warn().Msgf("The HTTP port cannot be opened: %s", err)
 	}
 	stop := context.AfterFunc(ctx, func() {
-		s.scripts.mustEnd.Store(true)
+		s.scripts.shutdownSignaled.Store(true)
 		s.loop.Poller.Wake()
 	})
 	defer stop()
@@ -356,7 +352,7 @@ func (s *Server) Run(ctx context.Context) error {
 	return s.runTurns(ctx)
 }
 
-// serve begins what only makes sense with the data set there.
+// serve starts the cluster node and replication once the dataset is loaded.
 func (s *Server) serve() {
 	if err := s.startCluster(); err != nil {
 		s.failAtStart(err)
@@ -371,12 +367,12 @@ func (s *Server) serve() {
 	}
 }
 
-// end closes what is open and waits for the server's goroutines.
-func (s *Server) end() {
+// cleanup closes all listeners, sessions and files, and waits for the server's goroutines.
+func (s *Server) cleanup() {
 	s.loop.End()
 	s.listeners.Close()
 	s.http.Close()
-	s.eachSession(func(c *session) { c.close(byShutdown) })
+	s.eachSession(func(c *session) { c.close(closeShutdown) })
 	s.loop.Wait()
 	s.aof.Close()
 	if s.cluster != nil {

@@ -21,114 +21,114 @@ import (
 // class is the type of a session in client-output-buffer-limit and CLIENT KILL TYPE.
 type class int
 
-// The classes, in the order of client-output-buffer-limit's table.
+// Client classes, in the order of the client-output-buffer-limit table.
 const (
 	classNormal class = iota
 	classReplica
 	classPubSub
-	classMaster // never limited
+	classMaster // has no output limit
 )
 
-// session is one connection and all the server knows of it. It belongs to the loop.
+// session is the state of one client connection. It is owned by the event loop.
 type session struct {
 	srv  *Server
 	id   uint64
 	conn netpoll.Conn
 
-	// What it sends, and the command that runs.
-	parser      resp.Parser
-	in          []byte // bytes received and not yet executed; nil when there are none
-	ahead       []byte // bytes in Server.ahead, which come first; only within a turn, and while in is empty
-	gives       bool   // the command that runs may keep its memory
-	given       bool   // the command has kept it: in must not be written to
-	lent        int    // bytes of the loop's buffer that are being executed
-	fetched     int    // up to where a thread may be reading into in; no more than a large argument needs
-	resuming    bool
-	yielded     bool // it is in Server.yielded: see yield
-	ctx         command.Ctx
-	payload     *command.Payload // of the command that runs next: see readsAside
-	lastCmd     *command.Command
-	scriptFlags command.Flags    // of the script that lastCmd runs, if it runs one
-	lastWord    []byte           // the first word of the last command that was looked up
-	lastFound   *command.Command // what it names; a container, if it is one
+	// Input and the current command.
+	parser       resp.Parser
+	in           []byte // bytes received and not yet executed; nil when there are none
+	ahead        []byte // input buffered by readAhead in this iteration; only set if in is empty
+	inputOffered bool   // the current command may take ownership of its input
+	inputAdopted bool   // a command took ownership, so in must not be modified
+	sharedBytes  int    // bytes being executed from the shared read buffer
+	fetched      int    // an I/O thread may be reading a large argument into in[:fetched]
+	resuming     bool
+	yielded      bool // the session is in Server.yielded; see yield
+	ctx          command.Ctx
+	payload      *command.Payload // pre-parsed for the next command; see parsesInBackground
+	lastCmd      *command.Command
+	scriptFlags  command.Flags    // flags of the script run by lastCmd, if any
+	lastName     []byte           // command name cached by lookup
+	lastFound    *command.Command // top-level command for lastName
 
-	// What it is sent.
-	full      fullBuffers // written before out.Buf
-	out       resp.Writer
-	aside     []byte // pushes to this session that wait for the reply to its own command
-	sent      int    // how much the socket has taken of the first buffer
-	fit       replies.Fit
-	outQueued bool
-	flushed   int // the last flush that an answer waited for: see pace.Flushes
-	wantWrite bool
-	touched   bool // a command has used keys: see noLoss
+	// Output.
+	full          fullBuffers // written before out.Buf
+	out           resp.Writer
+	pendingPushes []byte // push messages deferred until after the current reply
+	sent          int    // bytes of the first buffer already sent
+	fit           replies.Fit
+	outQueued     bool
+	lastFsync     int // sequence number of the last fsync a reply waited for
+	wantWrite     bool
+	accessedKeys  bool // pending replies depend on key data; see noLoss
 
-	// Output that waits: see holding.
-	// While held, it is in Server.held once, and sent <= free <= due <= outputEnd(): nothing
-	// beyond free is written, whatever the socket takes.
-	held      bool
-	free, due int              // up to where output may be written, and once rests is safe
-	rests     appendonly.Place // the writes that the output up to due depends on
-	heldAt    time.Duration    // since when, since the server started
+	// Held output; see heldSessions. Output up to releasedEnd may be sent. Output up to heldEnd is
+	// released once awaitOffset is durable. While held is set, the session is in Server.held exactly
+	// once, and sent <= releasedEnd <= heldEnd <= outputEnd().
+	held                 bool
+	releasedEnd, heldEnd int
+	awaitOffset          appendonly.Place
+	heldAt               time.Duration // start of the hold, as server uptime
 
-	// Who it is.
-	said          frontend.Said
+	// Identity and authentication.
+	attrs         frontend.Said
 	user          *acl.User
-	authenticated bool              // as user
-	hasWaited     bool              // its password may be looked at now: see mustWait
-	stranger      frontend.Stranger // its place in Server.strangers, until it has logged in
+	authenticated bool
+	authDelayed   bool              // the AUTH delay has elapsed; see throttleAuth
+	unauthEntry   frontend.Stranger // entry in Server.unauthenticated
 	class         class
 	monitor       bool
-	sentinel      bool // it has published a greeting, as only sentinels do
+	sentinel      bool // the client published a sentinel hello message
 
-	// How it ends.
-	leaves ending // not goesOn: the session ends once its output is written
-	doomed ending // not goesOn: it ends with the turn, and its output is not written
-	closed bool
+	// Close state.
+	closeAfterReply closeReason // if set, close once the output is sent
+	closeASAP       closeReason // if set, close at the end of the iteration and discard the output
+	closed          bool
 
-	// What it is in the middle of.
-	multi        *transaction
-	inExec       bool // EXEC is running the queue
-	execReplied  bool // EXEC has run it, and applied CLIENT REPLY to each reply
-	execTouched  bool // the reply to the last EXEC depends on keys
-	watches      []*watchedKey
-	watchDirty   bool // a watched key changed: nothing is watched until EXEC has failed
-	subs         frontend.Subscriptions
-	watchedBytes int // of the keys in watches
-	tracks       tracking.Mode
-	blocked      *blocked
-	again        *blocked // the wait whose command runs again
+	// Transactions, subscriptions and blocking.
+	multi            *transaction
+	inExec           bool // EXEC is running the queued commands
+	execReplied      bool // EXEC already applied CLIENT REPLY to each reply
+	execAccessedKeys bool // the reply to the last EXEC depends on keys
+	watches          []*watchedKey
+	watchDirty       bool // a watched key changed, so the next EXEC fails
+	subs             frontend.Subscriptions
+	watchedBytes     int // total length of the watched keys
+	tracks           tracking.Mode
+	blocked          *blocked
+	retrying         *blocked // set while a blocked command is re-executed
 
 	// Replication.
-	peer    replication.Peer        // what REPLCONF has told
-	written appendonly.Place        // how far the stream and the append-only file were after its last write
-	replica *replication.Replica    // set while this is a replica's connection
-	foreign *foreignReplica         // of a replica that is not Vedette
-	upload  *replication.MasterConn // set while this is the connection to our master
+	peer       replication.Peer        // attributes announced with REPLCONF
+	written    appendonly.Place        // replication and AOF position after the last write
+	replica    *replication.Replica    // set while this is a replica's connection
+	foreign    *foreignReplica         // set for a non-Vedette replica
+	masterLink *replication.MasterConn // set while this is the master link
 
 	cluster node.ClientState
 	fanout  fanoutState
 
 	// Counters and limits.
 	created, lastActive int64 // Unix ms
-	staleWriter         bool  // it wrote to this server before a planned failover: see demotion
+	staleWriter         bool  // wrote here before a planned failover; see demotion
 	netIn, netOut       uint64
 	calls               uint64
-	readAt              time.Duration // when the last bytes came, since the server started
-	softSince           int64         // when the soft output limit was first exceeded, Unix ms; 0 not
-	counted             int           // bytes that this session is counted with in Server.buffers
+	readAt              time.Duration // time of the last read, as server uptime
+	softSince           int64         // when the soft output limit was exceeded, Unix ms; 0 if below
+	counted             int           // bytes charged to Server.buffers
 	countedAs           *int64
 	countedEvictable    bool
-	bucket              *holders // of Server.buffers that it is in
+	bucket              *sessionSet // client eviction bucket in Server.buffers
 }
 
-// connect makes nc a session, or refuses it.
+// connect creates a session for nc, or rejects the connection.
 func (s *Server) connect(nc net.Conn) {
 	if s.loop.Stopped {
 		nc.Close()
 		return
 	}
-	if !s.hasRoom() {
+	if !s.canAcceptClient() {
 		s.refuse(nc, frontend.ErrTooMany)
 		return
 	}
@@ -139,30 +139,30 @@ func (s *Server) connect(nc net.Conn) {
 	c := s.newSession()
 	conn, err := s.loop.Poller.Add(nc, c)
 	if err != nil {
-		s.log.Warn().Err(err).Msg("A connection of a client cannot be used")
+		s.log.Warn().Err(err).Msg("Failed to register a client connection with the poller")
 		return
 	}
 	c.conn = conn
 	conn.SetKeepAlive(time.Duration(s.cfg.TCPKeepAlive) * time.Second)
 	s.stats.connections++
 	s.addSession(c)
-	s.enter(c)
+	s.trackUnauthenticated(c)
 	s.log.Debug().Msgf("Accepted %s", c.addr())
 }
 
-func (s *Server) refuse(nc net.Conn, why error) {
+func (s *Server) refuse(nc net.Conn, reason error) {
 	s.stats.rejectedConns++
-	frontend.Refuse(nc, why)
+	frontend.Refuse(nc, reason)
 }
 
-// newSession is a session with no connection and no place in the table yet.
+// newSession returns an unregistered session with no connection.
 func (s *Server) newSession() *session {
 	s.lastSessionID++
 	c := &session{srv: s, id: s.lastSessionID, created: s.loop.TurnWall, lastActive: s.loop.TurnWall,
 		fit: replies.NewFit()}
 	c.ctx = command.Ctx{Out: &c.out, Lookups: &s.lookups, Space: s.space, DB: s.space.DB(0), Host: s, Opt: &s.opt, Streams: &s.streams, LZF: &s.lzf, Dumps: &s.dumps, Session: c}
 	c.out.Room = c
-	c.startOver()
+	c.resetAuth()
 	return c
 }
 
@@ -171,7 +171,7 @@ func (s *Server) addSession(c *session) {
 	c.account()
 }
 
-// eachSession calls fn for every session in the order they came.
+// eachSession calls fn for every open session, oldest first.
 func (s *Server) eachSession(fn func(*session)) {
 	for _, c := range s.sessions.All() {
 		if !c.closed {
@@ -180,7 +180,7 @@ func (s *Server) eachSession(fn func(*session)) {
 	}
 }
 
-// addr is the peer as CLIENT LIST shows it.
+// addr returns the peer address as shown by CLIENT LIST.
 func (c *session) addr() string {
 	if c == c.srv.scripts.caller {
 		return "?:0"
@@ -194,8 +194,8 @@ func (c *session) addr() string {
 	return c.conn.RemoteAddr()
 }
 
-// readBuffer is where the next bytes go: the loop's shared buffer when nothing is
-// waiting (fresh), else behind what is.
+// readBuffer returns the buffer for the next read. If the session has no pending input, that is the
+// shared buffer and fresh is true. Otherwise it is the spare capacity of c.in.
 func (c *session) readBuffer(shared []byte) (buf []byte, fresh bool) {
 	if len(c.in) == 0 && !c.isBlocked() {
 		return shared, true
@@ -203,17 +203,16 @@ func (c *session) readBuffer(shared []byte) (buf []byte, fresh bool) {
 	if len(c.in) < c.fetched {
 		return c.in[len(c.in):c.fetched], false
 	}
-	least := readSize / 4
-	if c.upload != nil {
-		least = readSize // each read may cost an acknowledgement, for which the master's clients wait
+	minFree := readSize / 4
+	if c.masterLink != nil {
+		minFree = readSize // larger reads mean fewer ACKs for the master's clients to wait on
 	}
-	// Half as much again, or a command of many small words would be copied once for
-	// every packet.
-	need := len(c.in) + max(least, len(c.in)/2)
+	// Grow by 50%, so that a command with many small arguments is not copied once per packet.
+	need := len(c.in) + max(minFree, len(c.in)/2)
 	if n := c.parser.Need(); n > len(c.in) {
-		least, need = min(least, n-len(c.in)), c.believed(n)
+		minFree, need = min(minFree, n-len(c.in)), c.preallocSize(n)
 	}
-	if cap(c.in)-len(c.in) < least {
+	if cap(c.in)-len(c.in) < minFree {
 		c.growInput(need)
 	}
 	if end := min(c.parser.Need(), cap(c.in)); end-len(c.in) >= netpoll.ReceiveMin {
@@ -223,11 +222,11 @@ func (c *session) readBuffer(shared []byte) (buf []byte, fresh bool) {
 	return c.in[len(c.in):cap(c.in)], false
 }
 
-// read reads what has arrived into buf, which is from readBuffer.
+// read reads available input into buf, which must come from readBuffer.
 func (c *session) read(buf []byte) (int, error) {
 	if len(c.in) >= c.fetched {
-		if c.receives() {
-			buf = buf[:min(len(buf), moveSlice)]
+		if c.isMigrationSource() {
+			buf = buf[:min(len(buf), migrationChunkSize)]
 		}
 		return c.conn.Read(buf)
 	}
@@ -238,42 +237,42 @@ func (c *session) read(buf []byte) (int, error) {
 	return n, err
 }
 
-// believes limits the room made in advance for a big argument: it is at most this many times the bytes
-// that have arrived. So a client that only claims a great length costs little memory.
-const believes = 32
+// maxPreallocFactor limits preallocation for a large argument to this multiple of the bytes received,
+// so that a client cannot exhaust memory just by declaring a huge length.
+const maxPreallocFactor = 32
 
-// believed is how much room there should be for a big argument that ends after n bytes. Other servers
-// say the truth, and their data need not be copied.
-func (c *session) believed(n int) int {
-	if n >= largeMin {
-		n = largeRoom(n)
+// preallocSize returns the buffer capacity for a large argument that ends at byte n. Lengths from the
+// master or a migration source are trusted, which avoids copying.
+func (c *session) preallocSize(n int) int {
+	if n >= minLargeSize {
+		n = largeCapacity(n)
 	}
-	if c.receives() || c.upload != nil {
+	if c.isMigrationSource() || c.masterLink != nil {
 		return n
 	}
-	return min(n, max(believes*len(c.in), len(c.in)+readSize))
+	return min(n, max(maxPreallocFactor*len(c.in), len(c.in)+readSize))
 }
 
 func (c *session) growInput(n int) {
-	larger := append(c.srv.roomFor(n), c.in...)
+	larger := append(c.srv.allocBuffer(n), c.in...)
 	c.srv.recycle(c.in)
 	c.in = larger
 }
 
-// consume executes the complete commands in fresh, or in what is waiting, and
-// keeps the rest.
+// consume executes the complete commands in fresh, or in c.in if fresh is nil, and buffers the
+// remainder.
 func (c *session) consume(fresh []byte) {
 	buf := fresh
 	if fresh == nil {
 		buf = c.in
 	}
-	c.lent = len(fresh)
+	c.sharedBytes = len(fresh)
 	used := c.execute(buf)
-	c.lent = 0
+	c.sharedBytes = 0
 	if c.closed {
 		return
 	}
-	c.keep(buf[used:], fresh != nil)
+	c.retainInput(buf[used:], fresh != nil)
 	c.queueOutput()
 	if c.out.Buf != nil && len(c.out.Buf) == 0 {
 		c.releaseOutput() // no command had a reply
@@ -281,10 +280,10 @@ func (c *session) consume(fresh []byte) {
 	c.account()
 }
 
-// keep stores the unexecuted rest of a buffer.
-func (c *session) keep(rest []byte, fresh bool) {
-	if c.given { // a value has the memory now
-		c.in, c.given = slices.Clone(rest), false
+// retainInput stores unexecuted input in c.in.
+func (c *session) retainInput(rest []byte, fresh bool) {
+	if c.inputAdopted { // a stored value now owns the buffer
+		c.in, c.inputAdopted = slices.Clone(rest), false
 		return
 	}
 	switch {
@@ -293,38 +292,38 @@ func (c *session) keep(rest []byte, fresh bool) {
 		c.in = nil
 	case fresh:
 		size := max(len(rest), min(c.parser.Need(), readSize))
-		c.in = append(c.srv.roomFor(size), rest...)
+		c.in = append(c.srv.allocBuffer(size), rest...)
 	case len(rest) < len(c.in):
 		c.in = append(c.in[:0], rest...)
 	}
 }
 
-// execute runs the complete commands in buf and returns how many bytes they took.
+// execute runs the complete commands in buf and returns the number of bytes consumed.
 func (c *session) execute(buf []byte) (used int) {
-	if c.srv.threads == 0 || c.lent == 0 { // threads have read: that took no time since the last command
+	if c.srv.threads == 0 || c.sharedBytes == 0 { // after an I/O thread's read, the cached clock is still current
 		c.srv.cmdMono = c.srv.loop.Mono()
 	}
-	warm := 0 // how many of the next commands find their keys in the cache
-	for !c.closed && c.leaves == goesOn && c.doomed == goesOn && !c.isBlocked() && !c.yielded && !c.srv.loop.Stopped {
+	prefetched := 0 // number of upcoming commands whose keys are prefetched
+	for !c.closed && c.closeAfterReply == notClosing && c.closeASAP == notClosing && !c.isBlocked() && !c.yielded && !c.srv.loop.Stopped {
 		args, n, err := c.parser.Next(buf[used:], c.limits())
 		if err != nil {
 			c.protocolError(err)
 			return len(buf)
 		}
 		if n == 0 {
-			c.ctx.Args = nil // an idle session does not keep the memory of its last command
+			c.ctx.Args = nil // do not pin the last command's memory while idle
 			return used
 		}
-		if warm--; warm <= 0 && used+n < len(buf) {
-			warm = c.warm(buf[used:])
+		if prefetched--; prefetched <= 0 && used+n < len(buf) {
+			prefetched = c.prefetch(buf[used:])
 		}
 		if len(args) > 0 {
-			c.give(buf, used, n)
+			c.offerInput(buf, used, n)
 			c.run(args)
-			c.takeBack()
+			c.endInputOffer()
 		}
 		if c.isBlocked() && c.blocked.kind == blockedPaused {
-			return used // run again, from its bytes, when the pause ends
+			return used // the command is parsed again when the pause ends
 		}
 		if c.class != classNormal {
 			c.streamed(buf[used:used+n], len(args) > 0)
@@ -334,9 +333,9 @@ func (c *session) execute(buf []byte) (used int) {
 	return used
 }
 
-// limits are tighter for those who have not said who they are.
+// limits returns the protocol limits, which are stricter for unauthenticated clients.
 func (c *session) limits() *resp.Limits {
-	if c.mayAct() {
+	if c.authSatisfied() {
 		return &c.srv.limits
 	}
 	return &c.srv.limitsNoAuth
@@ -350,22 +349,21 @@ func (c *session) protocolError(err error) {
 		}
 		c.srv.stats.errorReply("ERR")
 	}
-	c.closeAfter(byProtocol)
+	c.closeAfter(closeProtocolError)
 	c.in, c.fetched = nil, 0
 	c.queueOutput()
 }
 
-// queryLimitOK closes a session that has more unexecuted bytes than allowed, with what it
-// takes to know where the arguments of a big command are: many short ones take more than
-// their bytes.
+// queryLimitOK closes the session and returns false if its pending input exceeds the limit. The
+// parser's argument index counts too, because for many short arguments it is larger than the data.
 func (c *session) queryLimitOK() bool {
-	trusted := c.upload != nil && !c.isBlocked() // our master, unless it waits for the end of a pause
+	trusted := c.masterLink != nil && !c.isBlocked() // the master link is exempt unless it is blocked
 	if limit := c.srv.cfg.ClientQueryBufferLimit; limit > 0 && int64(len(c.in)+c.parser.Held()) > limit && !trusted {
-		c.close(byQueryLimit)
+		c.close(closeQueryLimit)
 		return false
 	}
-	if c.tooMuch(len(c.in)) {
-		c.close(byQueryLimit)
+	if c.exceedsUnauthLimit(len(c.in)) {
+		c.close(closeQueryLimit)
 		return false
 	}
 	return true

@@ -15,14 +15,13 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// keyspaceOptions are how the data set is made at the start.
 func (s *Server) keyspaceOptions() keyspace.Options {
 	return keyspace.Options{
 		Databases: s.cfg.Databases, CountSlots: s.cfg.ClusterEnabled,
 		Policy:   s.expirePolicy,
 		OnExpire: s.onExpire,
 		OnPerishable: func() {
-			s.repl.DropWithoutFieldTTL(s.loop.Now()) // their data would differ from ours
+			s.repl.DropWithoutFieldTTL(s.loop.Now()) // they would diverge from this master
 		},
 		Background: func(work func()) {
 			s.loop.Go(work)
@@ -30,27 +29,27 @@ func (s *Server) keyspaceOptions() keyspace.Options {
 	}
 }
 
-// onExpire is called just before the data set deletes an expired key.
+// onExpire is called just before the keyspace deletes an expired key.
 func (s *Server) onExpire(db int, key []byte) {
 	s.stats.expired++
 	changes := s.effects.changes
-	s.propagate(toAll, db, s.expireWord(), key)
-	s.effects.changes = changes // any server with this key would delete it, so the dataset is no newer for it
+	s.propagate(toAll, db, s.expireCommand(), key)
+	s.effects.changes = changes // expiry does not make the dataset newer: any server would delete this key
 	s.touchExpired(db, key)
 	s.Notify(command.Expired, "expired", key, db)
-	s.flushEffects() // at once, unless a command runs
+	s.flushEffects() // no-op while a command is running
 }
 
-// expireWord is the command that replicas get for a key that has expired.
-func (s *Server) expireWord() []byte {
+// expireCommand returns the name of the command propagated for an expired key.
+func (s *Server) expireCommand() []byte {
 	if s.cfg.LazyFreeExpire {
 		return []byte("UNLINK")
 	}
 	return []byte("DEL")
 }
 
-// applyConfig brings everything that is derived from the configuration up to date.
-// It is cheap: every CONFIG SET calls it.
+// applyConfig recomputes all state derived from the configuration. It must be cheap, because every
+// CONFIG SET calls it.
 func (s *Server) applyConfig() {
 	c := s.cfg
 	s.limits = resp.DefaultLimits()
@@ -87,13 +86,13 @@ func (s *Server) applyConfig() {
 		LogFactor: c.LFULogFactor, DecayMinutes: c.LFUDecayTime})
 	s.source.setSource(c.BindSourceAddr)
 	s.repl.Configure(s.replicationConfig())
-	s.refreshSaves()
+	s.updateWriteErr()
 	if s.cluster != nil {
 		s.cluster.Reconfigure()
 	}
 }
 
-// registerHooks has CONFIG SET act on what is not just read when it is needed.
+// registerHooks registers callbacks for the directives that need action on CONFIG SET.
 func (s *Server) registerHooks() {
 	s.space.OnLarge(func(n int) { s.collector.MakeRoom(n, s.space) })
 	s.cfg.OnChange(s.relisten("Unable to listen on this port. Check server logs.", false), "port")
@@ -110,12 +109,12 @@ func (s *Server) registerHooks() {
 		"tls-session-cache-timeout", "tls-replication", "tls-cluster")
 	s.cfg.OnChange(s.relistenTLS, "tls-port")
 	s.cfg.OnChange(s.openHTTP, "http-port")
-	s.cfg.OnChange(s.limitChanged, "maxmemory")
+	s.cfg.OnChange(s.maxMemoryChanged, "maxmemory")
 	s.cfg.OnChange(s.appendOnlyChanged, "appendonly")
 	s.cfg.OnChange(s.applyOOMScore, "oom-score-adj", "oom-score-adj-values")
 }
 
-// valueLimits are the sizes up to which collections are small.
+// valueLimits returns the size limits for compact encodings such as listpack and intset.
 func (s *Server) valueLimits() codec.Limits {
 	c := s.cfg
 	return codec.Limits{
@@ -133,7 +132,7 @@ func (s *Server) valueLimits() codec.Limits {
 	}
 }
 
-// systemName is "Linux 6.1.0 x86_64", for INFO.
+// systemName returns the os field of INFO, such as "Linux 6.1.0 x86_64".
 func systemName() string {
 	var u unix.Utsname
 	if unix.Uname(&u) != nil {
@@ -145,7 +144,7 @@ func systemName() string {
 
 var errOOMScore = errors.New("Failed to set current oom_score_adj. Check server logs.") //nolint:staticcheck // Redis's text
 
-// applyOOMScore tells the kernel the score for the role this server has.
+// applyOOMScore sets oom_score_adj for the server's current role.
 func (s *Server) applyOOMScore() error {
 	if err := s.oom.Set(s.cfg.OOMScoreAdj, s.cfg.OOMScoreAdjValues[bit.Of(s.isReplica())]); err != nil {
 		s.log.Warn().Msg(err.Error())

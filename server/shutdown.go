@@ -14,21 +14,20 @@ import (
 	"github.com/vedette-ha/vedette/server/loop"
 )
 
-// shutdown is an orderly end under way: it waits for replicas to catch up, with
-// writes held back.
+// shutdown is the state of a graceful shutdown, which pauses writes and waits for replicas to catch up.
 type shutdown struct {
 	opt      config.ShutdownOn
-	deadline time.Duration      // since the server started
-	target   replication.Offset // what replicas must have acknowledged
+	deadline time.Duration      // as server uptime
+	target   replication.Offset // offset that replicas must acknowledge
 	timer    *loop.Timer
-	handover *handover // nil unless the sentinels are being asked for a successor
+	handover *handover // non-nil while waiting for a planned failover
 }
 
 var errShutdown = resp.Errorf("ERR Errors trying to SHUTDOWN. Check logs.")
 
 const blockedShutdown = "shutdown"
 
-// stopping reports whether the server is about to end: it begins nothing new.
+// stopping reports whether the server is about to exit and should start no new work.
 func (s *Server) stopping() bool {
 	return s.loop.Stopped || s.shutdown != nil && s.shutdown.handover == nil
 }
@@ -50,7 +49,7 @@ func (s *Server) cmdShutdown(ctx *command.Ctx) error {
 	}
 	if s.scripts.busy.on {
 		if opt&config.ShutdownNoSave == 0 {
-			return s.errBusy() // half a script's work must not be saved
+			return s.errBusy() // a partially applied script must not be saved
 		}
 		opt |= config.ShutdownNow
 	}
@@ -91,18 +90,18 @@ func shutdownArgs(args [][]byte) (opt config.ShutdownOn, abort bool, err error) 
 	return opt, abort, nil
 }
 
-// shutdownBySignal ends the server because its context has ended. The signal that did
-// it, if one did, decides how. If saving fails, or SHUTDOWN ABORT is called, the server
-// goes on until the next signal.
+// shutdownBySignal starts a shutdown after the server's context is canceled. The signal that caused it,
+// if any, selects the options. If the save fails or SHUTDOWN ABORT is called, the server keeps running
+// until the next signal.
 func (s *Server) shutdownBySignal(cause error) {
-	s.scripts.mustEnd.Store(false)
+	s.scripts.shutdownSignaled.Store(false)
 	if s.stopCause == nil {
 		s.stopCause = cause
 		var sig interface{ Received() syscall.Signal }
 		if errors.As(cause, &sig) {
 			s.shutdownFor(sig.Received())
 		} else if s.shutdown == nil {
-			s.beginShutdown(config.ShutdownForce) // no further signal would come
+			s.beginShutdown(config.ShutdownForce) // forced, because no later signal can retry it
 		}
 		return
 	}
@@ -116,7 +115,7 @@ func (s *Server) shutdownBySignal(cause error) {
 	}
 }
 
-// shutdownFor does what a signal asks for.
+// shutdownFor starts a shutdown with the options configured for sig.
 func (s *Server) shutdownFor(sig syscall.Signal) {
 	var opt config.ShutdownOn
 	switch sig {
@@ -131,21 +130,21 @@ func (s *Server) shutdownFor(sig syscall.Signal) {
 		opt = s.cfg.ShutdownOnSIGINT
 	}
 	if s.shutdown == nil && !s.beginShutdown(opt) {
-		s.wentOn()
+		s.notifyShutdownCanceled()
 	}
 }
 
-// wentOn tells the command line, which hears signals first, that no end is under way any more: SIGINT is
-// a request again, and no order to drop everything.
-func (s *Server) wentOn() {
+// notifyShutdownCanceled tells the signal handler that no shutdown is in progress, so that the next
+// SIGINT requests a graceful shutdown instead of an immediate exit.
+func (s *Server) notifyShutdownCanceled() {
 	var sig interface{ WentOn() }
 	if errors.As(s.stopCause, &sig) {
 		sig.WentOn()
 	}
 }
 
-// beginShutdown ends the server now, or once other servers are ready for that. It returns false if
-// the server cannot end.
+// beginShutdown stops the server, after any failover or replica catch-up. It returns false if the
+// shutdown fails.
 func (s *Server) beginShutdown(opt config.ShutdownOn) bool {
 	s.log.Warn().Msg("User requested shutdown...")
 	if opt&config.ShutdownFailover == 0 && s.unsafeToStop(opt) {
@@ -157,82 +156,83 @@ func (s *Server) beginShutdown(opt config.ShutdownOn) bool {
 	timeout := time.Duration(s.cfg.ShutdownTimeout) * time.Second
 	if s.cluster != nil && opt&config.ShutdownNow == 0 && timeout > 0 && s.cluster.Retire() {
 		s.shutdown = &shutdown{opt: opt, deadline: s.loop.Mono() + timeout}
-		s.shutdown.timer = s.loop.After(shutdownPeriod, s.awaitSuccessor)
+		s.shutdown.timer = s.loop.After(shutdownPollInterval, s.awaitSuccessor)
 		return true
 	}
-	return s.awaitOrEnd(opt, timeout)
+	return s.drainAndStop(opt, timeout)
 }
 
-// awaitSuccessor continues the shutdown when another server has taken our place, or none will.
+// awaitSuccessor polls until another server is promoted or the handover is abandoned, then continues
+// the shutdown.
 func (s *Server) awaitSuccessor() {
-	end := s.shutdown
-	if s.loop.Mono() < end.deadline && s.expectsSuccessor() {
-		end.timer = s.loop.After(shutdownPeriod, s.awaitSuccessor)
+	pending := s.shutdown
+	if s.loop.Mono() < pending.deadline && s.expectsSuccessor() {
+		pending.timer = s.loop.After(shutdownPollInterval, s.awaitSuccessor)
 		return
 	}
 	s.shutdown = nil
-	if !s.awaitOrEnd(end.opt, max(end.deadline-s.loop.Mono(), 0)) {
-		s.shutdown = end
+	if !s.drainAndStop(pending.opt, max(pending.deadline-s.loop.Mono(), 0)) {
+		s.shutdown = pending
 		s.cancelShutdown()
 	}
 }
 
-// awaitOrEnd ends the server now, or once the replicas have all its writes. It returns false if the
-// server cannot end.
-func (s *Server) awaitOrEnd(opt config.ShutdownOn, timeout time.Duration) bool {
-	end := &shutdown{opt: opt, target: s.repl.Stream().Offset()}
-	if opt&config.ShutdownNow != 0 || timeout == 0 || s.repl.Gated() || s.replicasHave(end.target) {
-		return s.finishShutdown(opt) || s.stay()
+// drainAndStop stops the server once the replicas have caught up or timeout expires. It returns false
+// if the shutdown fails.
+func (s *Server) drainAndStop(opt config.ShutdownOn, timeout time.Duration) bool {
+	pending := &shutdown{opt: opt, target: s.repl.Stream().Offset()}
+	if opt&config.ShutdownNow != 0 || timeout == 0 || s.repl.Gated() || s.replicasHave(pending.target) {
+		return s.finishShutdown(opt) || s.cancelRetirement()
 	}
-	s.shutdown = end
-	s.setPause(&s.paused.shutdown, frontend.Pause{Kind: frontend.PauseWrite, Until: s.loop.TurnWall + pauseForGood})
+	s.shutdown = pending
+	s.setPause(&s.paused.shutdown, frontend.Pause{Kind: frontend.PauseWrite, Until: s.loop.TurnWall + indefinitePauseMs})
 	s.getAcks = true
-	end.deadline = s.loop.Mono() + timeout
-	end.timer = s.loop.After(shutdownPeriod, s.awaitReplicas)
+	pending.deadline = s.loop.Mono() + timeout
+	pending.timer = s.loop.After(shutdownPollInterval, s.awaitReplicas)
 	s.log.Info().Msg("Waiting for replicas before shutting down.")
 	return true
 }
 
 const (
-	// shutdownPeriod is how often a shutdown looks at its replicas.
-	shutdownPeriod = 10 * time.Millisecond
-	// pauseForGood is longer than any server waits, in ms.
-	pauseForGood = math.MaxInt32
+	// shutdownPollInterval is how often a pending shutdown checks its progress.
+	shutdownPollInterval = 10 * time.Millisecond
+	// indefinitePauseMs is the duration (about 25 days) of a pause that is ended explicitly.
+	indefinitePauseMs = math.MaxInt32
 )
 
-// replicasHave reports whether every replica has acknowledged at.
+// replicasHave reports whether every replica has acknowledged the given offset.
 func (s *Server) replicasHave(at replication.Offset) bool {
 	n := len(s.repl.Replicas())
 	return n == 0 || s.repl.AckedBy(at) == n
 }
 
-// awaitReplicas ends the server when the replicas have everything, or the time is up.
+// awaitReplicas polls until the replicas catch up or the deadline passes, then finishes the shutdown.
 func (s *Server) awaitReplicas() {
-	end := s.shutdown
-	if s.loop.Mono() < end.deadline && !s.replicasHave(end.target) {
-		end.timer = s.loop.After(shutdownPeriod, s.awaitReplicas)
+	pending := s.shutdown
+	if s.loop.Mono() < pending.deadline && !s.replicasHave(pending.target) {
+		pending.timer = s.loop.After(shutdownPollInterval, s.awaitReplicas)
 		return
 	}
-	if !s.finishShutdown(end.opt) {
+	if !s.finishShutdown(pending.opt) {
 		s.cancelShutdown()
 	}
 }
 
-// stay lets this server stand for election again, and returns false.
-func (s *Server) stay() bool {
+// cancelRetirement makes this cluster node eligible for election again. It always returns false.
+func (s *Server) cancelRetirement() bool {
 	if s.cluster != nil {
 		s.cluster.Stay()
 	}
 	return false
 }
 
-// cancelShutdown lets the server go on, and tells those who asked for its end.
+// cancelShutdown resumes normal operation and sends an error to clients blocked in SHUTDOWN.
 func (s *Server) cancelShutdown() {
 	s.loop.Cancel(s.shutdown.timer)
 	s.shutdown = nil
 	s.unpause(&s.paused.shutdown)
-	s.wentOn()
-	s.stay()
+	s.notifyShutdownCanceled()
+	s.cancelRetirement()
 	s.eachSession(func(c *session) {
 		if c.isBlocked() && c.blocked.kind == blockedShutdown {
 			c.borrowOutput()
@@ -242,8 +242,8 @@ func (s *Server) cancelShutdown() {
 	})
 }
 
-// finishShutdown saves what must be saved and stops the loop. It returns false if
-// saving failed: then the server goes on.
+// finishShutdown persists the data and stops the event loop. If that fails, it returns false and the
+// server keeps running.
 func (s *Server) finishShutdown(opt config.ShutdownOn) bool {
 	if s.unsafeToStop(opt) {
 		return false
@@ -252,7 +252,7 @@ func (s *Server) finishShutdown(opt config.ShutdownOn) bool {
 		s.log.Warn().Msg("Shutting down without a failover: no replica has taken over.")
 	}
 	if s.loading != nil {
-		opt = opt&^config.ShutdownSave | config.ShutdownNoSave // half a data set must not replace the file
+		opt = opt&^config.ShutdownSave | config.ShutdownNoSave // never overwrite the file with a partial dataset
 	}
 	s.logLagging()
 	if s.snap.saving() {
@@ -277,20 +277,20 @@ func (s *Server) finishShutdown(opt config.ShutdownOn) bool {
 			s.log.Warn().Msg("Error trying to save the DB. Exit anyway.")
 		}
 	}
-	s.rememberAppended(true)
+	s.updateAOFMarker(true)
 	if !s.aof.Finish(opt&config.ShutdownForce != 0) {
 		s.log.Warn().Msg("Errors trying to shut down the server. Check the logs for more information.")
 		return false
 	}
 	if saved || s.aof.On() {
-		s.noLoss.keepCopy()
+		s.noLoss.recordCleanShutdown()
 	}
 	if s.cluster != nil && opt&config.ShutdownNow == 0 && s.replicasHave(s.shutdownTarget(s.repl.Stream().Offset())) {
 		s.cluster.Farewell()
-		s.clusterTurn()
+		s.stepCluster()
 	}
-	s.noteGracefulStop()
-	s.wakeReplicas() // with what is left of the stream
+	s.recordGracefulStop()
+	s.wakeReplicas() // flush the rest of the replication stream
 	s.log.Warn().Msg("Redis is now ready to exit, bye bye...")
 	s.loop.Stopped = true
 	return true
@@ -306,7 +306,7 @@ func (s *Server) unsafeToStop(opt config.ShutdownOn) bool {
 	return true
 }
 
-// logLagging names the replicas that have not got everything.
+// logLagging logs the replicas that have not caught up.
 func (s *Server) logLagging() {
 	replicas, synced := s.repl.Replicas(), 0
 	at, now := s.repl.Stream().Offset(), s.loop.Now()
@@ -323,8 +323,8 @@ func (s *Server) logLagging() {
 	}
 }
 
-// shutdownTarget is what a replica must have to be in sync: all of it, or what there
-// was when writes stopped.
+// shutdownTarget returns the offset at which a replica counts as in sync: the offset when writes were
+// paused or, without a pause, all.
 func (s *Server) shutdownTarget(all replication.Offset) replication.Offset {
 	if s.shutdown != nil {
 		return s.shutdown.target

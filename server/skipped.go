@@ -8,16 +8,16 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 )
 
-// skipped are the commands of our master's stream that failed here, unknown ones among
-// them. From the first on our data differ from the master's; a full synchronization mends
-// that.
+// skipped tracks replicated commands that failed on this replica, including unknown commands. After the
+// first one, the replica has diverged until the next full sync.
 type skipped struct {
-	count uint64
-	told  map[string]bool // by name, since the last full synchronization
+	count  uint64
+	logged map[string]bool // command names logged since the last full sync
 }
 
-// skippedNamesMax bounds how many names of commands are told: the master could send any.
-const skippedNamesMax = 128
+// maxSkippedNames bounds the number of distinct names logged, since the master can send arbitrary
+// names.
+const maxSkippedNames = 128
 
 // skippedCommands is slave_skipped_commands. The count does not survive a restart, but the divergence does.
 func (s *Server) skippedCommands() uint64 {
@@ -27,34 +27,34 @@ func (s *Server) skippedCommands() uint64 {
 	return max(1, s.skipped.count)
 }
 
-// noteSkipped takes note of an error that a command of our master's stream ended with.
-func (c *session) noteSkipped(cmd *command.Command, args [][]byte, err error) {
+// recordSkipped records a failed command if it came from the master.
+func (c *session) recordSkipped(cmd *command.Command, args [][]byte, err error) {
 	if c.class != classMaster {
 		return
 	}
 	s := c.srv
 	s.stats.unexpectedErrors++
 	s.skipped.count++
-	s.noLoss.spoiled = true
+	s.noLoss.diverged = true
 	s.repl.Skipped(s.loop.Now())
 	name := string(args[0][:min(len(args[0]), 128)])
 	if cmd != nil {
 		name = cmd.Full
 	}
-	if s.skipped.told[name] || len(s.skipped.told) >= skippedNamesMax {
+	if s.skipped.logged[name] || len(s.skipped.logged) >= maxSkippedNames {
 		return
 	}
-	if s.skipped.told == nil {
-		s.skipped.told = make(map[string]bool)
+	if s.skipped.logged == nil {
+		s.skipped.logged = make(map[string]bool)
 	}
-	s.skipped.told[name] = true
+	s.skipped.logged[name] = true
 	s.log.Error().Msgf("== CRITICAL == This replica is sending an error to its master: '%s' after processing the command '%s'. "+
-		"Its data differ from the master's until the next full synchronization", s.forLog(err), name)
+		"Its data differs from the master's until the next full synchronization", s.forLog(err), name)
 }
 
-// haltsStream stops replication, and reports true, if a command of our master's stream is about to fail and
-// the following ones depend on it. err is why dispatch refuses the command. It is called before a command is
-// queued, so no part of a transaction with such a command is applied.
+// haltsStream stops replication and returns true if a replicated command is about to fail and later
+// commands depend on it. err is the result of the dispatch checks. It runs before the command is
+// queued, so no part of an affected transaction is applied.
 func (s *Server) haltsStream(cmd *command.Command, args [][]byte, err error) bool {
 	var cause string
 	switch name := args[0]; {
@@ -74,9 +74,9 @@ func (s *Server) haltsStream(cmd *command.Command, args [][]byte, err error) boo
 	}
 	s.stats.unexpectedErrors++
 	s.skipped.count++
-	s.noLoss.spoiled = true
+	s.noLoss.diverged = true
 	s.repl.Halt(cause, s.loop.Now())
-	s.actReplication()
+	s.applyReplActions()
 	return true
 }
 
@@ -100,5 +100,5 @@ func (s *Server) databaseAdvice() string {
 	if s.cfg.ClusterEnabled {
 		return "A cluster node has only database 0: move the master's keys there, and set its cluster-databases to 1"
 	}
-	return fmt.Sprintf("This server has %d: raise the directive databases", s.space.Databases())
+	return fmt.Sprintf("This server has %d: increase the databases directive", s.space.Databases())
 }

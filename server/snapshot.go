@@ -23,84 +23,82 @@ import (
 	"github.com/vedette-ha/vedette/server/persist/aof"
 )
 
-// snapshots is the snapshot that is being made, if any: one at a time.
+// snapshots holds the running snapshot, if any. Only one runs at a time.
 type snapshots struct{ job *snapshotJob }
 
-// snapshotJob is one snapshot, from its begin until its consumers have it.
+// snapshotJob is a background snapshot.
 //
-// The loop walks the keyspace in slices and fills batches; a goroutine encodes them
-// and feeds the consumers: a file, the replicas of a full synchronization, or both.
-// Consumers that ask before the first record has been handed over share the job
-// ([snapshotJob.open]); a replica that asks later waits for the next one.
+// The event loop scans the keyspace incrementally and fills batches. A goroutine encodes them for the
+// consumers: a file, replicas in a full sync, or both. Consumers can share the job until its first
+// record is produced ([snapshotJob.joinable]). Later replicas wait for the next snapshot.
 type snapshotJob struct {
-	srv       *Server
-	began     time.Duration // since the server started
-	dirty     int           // Server.dirty at the begin
-	offset    replication.Offset
-	path      string              // of the file; "" none
-	sync      *replication.Sync   // nil: none
-	aof       *appendonly.Rewrite // the base of the append-only file it becomes; nil: none
-	moves     io.Writer           // gets it as commands: slots that move; nil: none do
-	moved     chan error          // gets the end of that
-	rescued   chan<- error        // gets the outcome if it is a rescue file
-	forSync   bool                // began for replicas: nobody has asked for the file
-	walk      *keyspace.Snapshot
-	version   int // the oldest RDB version that can hold the data
-	sizes     []persist.Size
-	functions [][]byte         // sources of the libraries
-	indexes   []persist.Aux    // what makes them
-	encoder   *persist.Encoder // nil until the job is sealed
-	batch     *persist.Batch   // being filled
-	walked    bool             // every record has been handed over
-	held      bool             // the walk waits for the encoder, which wakes the loop when there is room
-	err       error            // why nothing more is handed over
-	stop      context.CancelFunc
-	ended     chan struct{} // closed when the goroutine has let go of its files
+	srv           *Server
+	began         time.Duration // as server uptime
+	dirty         int           // Server.dirty when the snapshot started
+	offset        replication.Offset
+	path          string              // output file, or ""
+	sync          *replication.Sync   // full sync to feed, or nil
+	aof           *appendonly.Rewrite // AOF rewrite that uses this as its base, or nil
+	migrationOut  io.Writer           // receives migrating slots as commands, or nil
+	migrationDone chan error          // receives the result of a slot snapshot
+	rescueDone    chan<- error        // receives the result of a rescue file save
+	forSync       bool                // started for replicas rather than by a save
+	scan          *keyspace.Snapshot
+	version       int // the oldest RDB version that can hold the data
+	sizes         []persist.Size
+	functions     [][]byte         // function library sources
+	indexes       []persist.Aux    // index definitions; see indexAux
+	encoder       *persist.Encoder // nil until the job is sealed
+	batch         *persist.Batch   // the batch being filled
+	scanDone      bool             // all records were sent to the encoder
+	throttled     bool             // backpressure: the scan waits for the encoder to wake the loop
+	err           error            // once set, no more records are sent
+	stop          context.CancelFunc
+	ended         chan struct{} // closed when the goroutine has released its files
 }
 
 const (
-	// snapshotQueue is how many bytes may wait for the encoder before old values of
-	// keys that change go to a file; the walk holds back from half of it on. It is
-	// most of what a snapshot takes in memory, and milliseconds of the encoder's time.
+	// snapshotQueue is the encoder queue size in bytes. The scan pauses when the queue is half full.
+	// When it is full, old values of modified keys spill to disk. The queue accounts for most of a
+	// snapshot's memory and takes milliseconds to encode.
 	snapshotQueue = 2 << 20
 )
 
-// walking reports whether there is work for the loop, which then does not sleep.
-func (s *snapshots) walking() bool {
-	return s.job != nil && !s.job.walked && !s.job.held
+// scanning reports whether the scan can make progress, in which case the event loop must not sleep.
+func (s *snapshots) scanning() bool {
+	return s.job != nil && !s.job.scanDone && !s.job.throttled
 }
 
-// saving reports whether a snapshot is being made, for a file or a replica: INFO's
-// rdb_bgsave_in_progress.
+// saving reports whether a snapshot of any kind is in progress.
 func (s *snapshots) saving() bool { return s.job != nil }
 
-// beginSnapshot begins a snapshot of the data as it is now. The caller must say who it is
-// for before the data changes next.
+// beginSnapshot starts a point-in-time snapshot. The caller must attach a consumer before the next
+// write.
 func (s *Server) beginSnapshot() (*snapshotJob, error) {
 	j := &snapshotJob{srv: s, began: s.loop.Mono(), dirty: s.dirty, offset: s.repl.Stream().Offset(),
 		version: s.space.RDBVersion(), ended: make(chan struct{})}
-	walk, err := s.space.BeginSnapshot(j.record)
+	scan, err := s.space.BeginSnapshot(j.record)
 	if err != nil {
 		return nil, fmt.Errorf("begin a snapshot: %w", err)
 	}
-	j.walk, j.sizes, j.functions, j.indexes = walk, sizesOf(walk), s.code.Engine.Codes(), s.indexAux()
+	j.scan, j.sizes, j.functions, j.indexes = scan, sizesOf(scan), s.code.Engine.Codes(), s.indexAux()
 	s.snap.job = j
 	return j, nil
 }
 
-func sizesOf(walk *keyspace.Snapshot) (sizes []persist.Size) {
-	for _, d := range walk.Sizes() {
+func sizesOf(scan *keyspace.Snapshot) (sizes []persist.Size) {
+	for _, d := range scan.Sizes() {
 		sizes = append(sizes, persist.Size{DB: d.DB, Keys: uint64(d.Keys), Volatile: uint64(d.Volatile)})
 	}
 	return sizes
 }
 
-// open reports whether a further consumer would still get the exact state of now.
-func (j *snapshotJob) open() bool {
+// joinable reports whether a new consumer can share the job and still get the current dataset.
+func (j *snapshotJob) joinable() bool {
 	return j.encoder == nil && j.aof == nil && j.dirty == j.srv.dirty && j.offset == j.srv.repl.Stream().Offset()
 }
 
-// seal starts the goroutine. From then on the snapshot gets no further consumers.
+// seal starts the encoder goroutine. No consumers can be added afterwards.
 func (j *snapshotJob) seal() {
 	if j.encoder != nil {
 		return
@@ -111,8 +109,8 @@ func (j *snapshotJob) seal() {
 	if j.sync != nil && j.sync.Valkey {
 		o.RDB.Version = rdb.VersionValkey
 	}
-	if j.moves != nil {
-		o.RDB = rdb.Options{NoChecksum: true} // it is read again at once
+	if j.migrationOut != nil {
+		o.RDB = rdb.Options{NoChecksum: true} // decoded again immediately, in this process
 	}
 	j.encoder = persist.NewEncoder(j.header(), o)
 	ctx, stop := context.WithCancel(s.loop.Context())
@@ -128,26 +126,25 @@ func (j *snapshotJob) seal() {
 	})
 }
 
-// encoderOptions are how the configuration wants snapshots written. Old values of
-// keys that change while a consumer is slow go to a file in dir.
-func (s *Server) encoderOptions(room func()) persist.EncoderOptions {
+// encoderOptions returns the configured snapshot encoding options. If a consumer is slow, old values of
+// modified keys spill to a file in dir.
+func (s *Server) encoderOptions(onSpace func()) persist.EncoderOptions {
 	return persist.EncoderOptions{
 		RDB:      rdb.Options{Version: s.space.RDBVersion(), Compress: s.cfg.RDBCompression, NoChecksum: !s.cfg.RDBChecksum},
 		Soft:     snapshotQueue,
 		SpillDir: s.cfg.Dir,
-		Room:     room,
+		Room:     onSpace,
 	}
 }
 
-// header is what the snapshot says before its first key.
+// header returns the metadata written before the first key.
 func (j *snapshotJob) header() persist.Header {
 	return persist.Header{Aux: append(j.srv.snapshotAux(j.sync, j.aof != nil), j.indexes...), Functions: j.functions, Sizes: j.sizes}
 }
 
-// snapshotAux lists the facts about a snapshot that begins now; sync is the full
-// synchronization it is for, nil if it is for none; base tells that it is for the
-// append-only file. Those about replication are there when we have a history that can be
-// continued.
+// snapshotAux returns the RDB aux fields for a snapshot that starts now. sync is the full sync it is
+// for, or nil; base marks an AOF base. Replication fields are included only if a partial resync is
+// possible.
 func (s *Server) snapshotAux(sync *replication.Sync, base bool) []persist.Aux {
 	aux := []persist.Aux{
 		{Key: "redis-ver", Value: Version},
@@ -172,7 +169,8 @@ func (s *Server) snapshotAux(sync *replication.Sync, base bool) []persist.Aux {
 	return append(aux, persist.Aux{Key: "aof-base", Value: strconv.Itoa(bit.Of(base))})
 }
 
-// record takes one entry: from the walk, or from a write that is about to change it.
+// record adds an entry to the snapshot. It is called by the scan, and before a write modifies an
+// unscanned entry.
 func (j *snapshotJob) record(r keyspace.Record) {
 	j.seal()
 	if j.err != nil {
@@ -187,7 +185,7 @@ func (j *snapshotJob) record(r keyspace.Record) {
 	}
 }
 
-// addRecord adds an entry to a batch, with the mark of access that the policy keeps.
+// addRecord adds an entry to a batch, with LRU or LFU metadata if the eviction policy uses it.
 func addRecord(b *persist.Batch, r *keyspace.Record, policy config.MaxMemoryPolicy) {
 	m := rdb.NoMeta()
 	m.ExpireAt = r.ExpireAt
@@ -200,9 +198,9 @@ func addRecord(b *persist.Batch, r *keyspace.Record, policy config.MaxMemoryPoli
 	v := keyspace.Value{Kind: r.Kind, Encoding: r.Encoding, Bytes: r.Value, Object: r.Object}
 	switch {
 	case v.Object != nil:
-		b.AddObject(r.DB, m, r.Key, &frozenValue{v}, int(v.Object.MemoryUsage(snapshotSamples)))
+		b.AddObject(r.DB, m, r.Key, &snapshotValue{v}, int(v.Object.MemoryUsage(snapshotSamples)))
 	case v.Kind != keyspace.String && r.Keep:
-		b.AddObject(r.DB, m, r.Key, &frozenValue{v}, len(v.Bytes))
+		b.AddObject(r.DB, m, r.Key, &snapshotValue{v}, len(v.Bytes))
 	case v.Kind != keyspace.String:
 		b.AddBlob(r.DB, m, r.Key, v.Kind, v.Encoding, v.Bytes)
 	case r.Keep:
@@ -212,14 +210,14 @@ func addRecord(b *persist.Batch, r *keyspace.Record, policy config.MaxMemoryPoli
 	}
 }
 
-// snapshotSamples is how many elements are looked at to tell how big a value is.
+// snapshotSamples is the number of elements sampled to estimate a value's size.
 const snapshotSamples = 3
 
-// frozenValue is a big value on its way to a snapshot: persist.Object.
-type frozenValue struct{ v keyspace.Value }
+// snapshotValue adapts a large copy-on-write value to persist.Object.
+type snapshotValue struct{ v keyspace.Value }
 
-func (f *frozenValue) RDBType(version int) rdb.Type { return codec.Type(f.v, version) }
-func (f *frozenValue) WriteRDB(w *rdb.Writer)       { codec.Write(w, f.v) }
+func (f *snapshotValue) RDBType(version int) rdb.Type { return codec.Type(f.v, version) }
+func (f *snapshotValue) WriteRDB(w *rdb.Writer)       { codec.Write(w, f.v) }
 
 func (j *snapshotJob) send() {
 	if j.batch != nil && j.err == nil {
@@ -228,71 +226,71 @@ func (j *snapshotJob) send() {
 	j.batch = nil
 }
 
-// stepSnapshot walks a slice of the snapshot. It is called at the end of each turn,
-// so that all that asked for one in this turn share it.
+// stepSnapshot scans for one time slice. It runs at the end of each event-loop iteration, so that all
+// requests from that iteration share one snapshot.
 func (s *Server) stepSnapshot() {
 	j := s.snap.job
-	if j == nil || j.walked {
+	if j == nil || j.scanDone {
 		return
 	}
 	j.seal()
-	if j.held = j.err == nil && !j.encoder.Ready(); j.held {
+	if j.throttled = j.err == nil && !j.encoder.Ready(); j.throttled {
 		return
 	}
-	more := s.loop.Within(pace.Slice(s.lastTurn))
-	if j.err == nil && !j.walk.Step(func() bool { return more() && j.encoder.Ready() }) {
+	more := s.loop.Within(pace.Slice(s.lastIteration))
+	if j.err == nil && !j.scan.Step(func() bool { return more() && j.encoder.Ready() }) {
 		return
 	}
 	j.send()
-	j.endWalk()
+	j.endScan()
 }
 
-// endWalk ends the walk: every record has been handed over, or the job has failed.
-func (j *snapshotJob) endWalk() {
-	if j.walked {
+// endScan finishes the scan after the last record or a failure.
+func (j *snapshotJob) endScan() {
+	if j.scanDone {
 		return
 	}
-	j.walked = true
-	j.walk.Abort() // nothing, if it is complete
+	j.scanDone = true
+	j.scan.Abort() // no-op if the scan is complete
 	if j.err != nil {
 		j.encoder.Abort(j.err)
 	}
 	j.encoder.Finish()
 }
 
-// giveUp ends the snapshot early. Its goroutine still has to notice.
-func (j *snapshotJob) giveUp() {
+// cancel stops the snapshot without waiting for its goroutine.
+func (j *snapshotJob) cancel() {
 	j.seal()
 	if j.err == nil {
 		j.err = persist.ErrAborted
 	}
 	j.batch = nil
-	j.endWalk()
+	j.endScan()
 	j.encoder.Abort(j.err)
 	j.stop()
 }
 
-// abort gives the snapshot up and, if there is a file, waits until that is gone.
+// abort cancels the snapshot and waits until its partial file, if any, is removed.
 func (j *snapshotJob) abort() {
-	j.giveUp()
+	j.cancel()
 	if j.path == "" && j.aof == nil {
 		return
 	}
 	if j.sync != nil {
-		j.srv.repl.SyncFailed(j.sync, j.err) // or the goroutine could wait for a slow replica
+		j.srv.repl.SyncFailed(j.sync, j.err) // otherwise the goroutine could block on a slow replica
 	}
 	<-j.ended
 }
 
-// producer is the work of the job's goroutine. What it returns is the open file that
-// replicas must get, if that is how they get the snapshot.
+// producer returns the function run by the job's goroutine. For a disk-based full sync, that function
+// returns the open file to send to the replicas.
 func (j *snapshotJob) producer() func(ctx context.Context) (*os.File, error) {
 	if j.aof != nil {
 		return j.baseProducer()
 	}
-	if j.moves != nil {
+	if j.migrationOut != nil {
 		return func(ctx context.Context) (*os.File, error) {
-			return nil, aof.WriteCommands(j.moves, func(w io.Writer) error { return j.encoder.Run(ctx, w) })
+			return nil, aof.WriteCommands(j.migrationOut, func(w io.Writer) error { return j.encoder.Run(ctx, w) })
 		}
 	}
 	toSockets, toFile := j.sync, (*replication.Sync)(nil)
@@ -309,7 +307,7 @@ func (j *snapshotJob) producer() func(ctx context.Context) (*os.File, error) {
 		err := persist.SaveFile(path, o, func(w io.Writer) error { return encode(ctx, w) })
 		if err != nil {
 			enc.Abort(err)
-			_ = encode(ctx, nil) // replicas hear of it, too, where the file could not be opened
+			_ = encode(ctx, nil) // also fail the replicas' transfer if the file could not be opened
 			return nil, err
 		}
 		log.Info().Msg("DB saved on disk")
@@ -324,7 +322,7 @@ func (j *snapshotJob) producer() func(ctx context.Context) (*os.File, error) {
 	}
 }
 
-// saveFile runs enc into a file. If that cannot be opened, enc is over.
+// saveFile writes enc's output to path. It aborts enc on failure.
 func saveFile(ctx context.Context, path string, o persist.FileOptions, enc *persist.Encoder, slow slowdown) error {
 	err := persist.SaveFile(path, o, func(w io.Writer) error { return enc.Run(ctx, slow(ctx, w)) })
 	if err != nil {
@@ -333,9 +331,8 @@ func saveFile(ctx context.Context, path string, o persist.FileOptions, enc *pers
 	return err
 }
 
-// encodeTo returns what encodes the snapshot to a file (nil: none) and to the
-// replicas of a full synchronization without one (nil: none). Only its first call
-// does anything.
+// encodeTo returns a function that encodes the snapshot to a file and to a diskless sync, either of
+// which may be nil. Calls after the first are no-ops.
 func (j *snapshotJob) encodeTo(sync *replication.Sync) func(ctx context.Context, file io.Writer) error {
 	enc, slow := j.encoder, j.srv.saveDelay(j.encoder)
 	called := false
@@ -372,20 +369,20 @@ func (s *Server) fileOptions() persist.FileOptions {
 	return persist.FileOptions{}
 }
 
-// snapshotEnded acts on the result of a job whose goroutine has ended.
+// snapshotEnded handles the result of a job after its goroutine exits.
 func (s *Server) snapshotEnded(j *snapshotJob, file *os.File, err error) {
 	j.err = errors.Join(j.err, err)
-	j.endWalk()
+	j.endScan()
 	if s.snap.job == j {
 		s.snap.job = nil
 	}
-	if s.loop.Stopped { // given up for the final save
+	if s.loop.Stopped { // the job was aborted for the final save
 		if file != nil {
 			file.Close()
 		}
 		return
 	}
-	if err == nil && errors.Is(j.err, persist.ErrAborted) { // too late to stop it: nobody counts on it any more
+	if err == nil && errors.Is(j.err, persist.ErrAborted) { // completed despite being canceled; ignore the result
 		err = persist.ErrAborted
 		if file != nil {
 			file.Close()
@@ -395,12 +392,12 @@ func (s *Server) snapshotEnded(j *snapshotJob, file *os.File, err error) {
 		s.aof.BaseEnded(j.aof, err)
 		return
 	}
-	if j.rescued != nil {
+	if j.rescueDone != nil {
 		s.rescueEnded(j, err)
 		return
 	}
-	if j.moved != nil {
-		j.moved <- j.err
+	if j.migrationDone != nil {
+		j.migrationDone <- j.err
 		return
 	}
 	s.save.lastTook = int64((s.loop.Mono() - j.began) / time.Second)
@@ -416,13 +413,12 @@ func (s *Server) snapshotEnded(j *snapshotJob, file *os.File, err error) {
 	}
 }
 
-// rdbPath is where the data set is saved.
 func (s *Server) rdbPath() string { return filepath.Join(s.cfg.Dir, s.cfg.DBFilename) }
 
-// slowdown puts a delay in front of a writer.
+// slowdown wraps a writer to add a delay.
 type slowdown func(ctx context.Context, w io.Writer) io.Writer
 
-// saveDelay slows a snapshot down as rdb-key-save-delay says, a setting for tests.
+// saveDelay implements rdb-key-save-delay, a setting for tests.
 func (s *Server) saveDelay(enc *persist.Encoder) slowdown {
 	delay := keyDelay(s.cfg.RDBKeySaveDelay)
 	return func(ctx context.Context, w io.Writer) io.Writer {
@@ -433,8 +429,7 @@ func (s *Server) saveDelay(enc *persist.Encoder) slowdown {
 	}
 }
 
-// keyDelay is the time a key takes: usec microseconds, or with a negative figure
-// that part of one.
+// keyDelay returns the delay per key: usec microseconds or, if usec is negative, 1/-usec microseconds.
 func keyDelay(usec int) time.Duration {
 	if usec < 0 {
 		return time.Microsecond / time.Duration(-usec)
@@ -442,8 +437,7 @@ func keyDelay(usec int) time.Duration {
 	return time.Duration(usec) * time.Microsecond
 }
 
-// slowWriter waits before each write for as long as the keys since the last one are
-// to take.
+// slowWriter sleeps before each write, in proportion to the keys encoded since the previous one.
 type slowWriter struct {
 	ctx   context.Context
 	w     io.Writer

@@ -6,18 +6,16 @@ import (
 	"github.com/vedette-ha/vedette/replication"
 )
 
-// syncSource makes the snapshots of full synchronizations: replication.Source.
+// syncSource implements replication.Source, which provides snapshots for full syncs.
 type syncSource struct{ *Server }
 
-// SyncBusy reports whether a snapshot is under way that a synchronization could not
-// share any more.
+// SyncBusy reports whether a snapshot is running that a new full sync cannot share.
 func (s syncSource) SyncBusy() bool {
 	j := s.snap.job
-	return j != nil && (j.sync != nil || !j.open())
+	return j != nil && (j.sync != nil || !j.joinable())
 }
 
-// StartSync begins a snapshot of the data as it is now, or shares the one that began
-// in this turn.
+// StartSync starts a snapshot for a full sync, or joins one started in this event-loop iteration.
 func (s syncSource) StartSync(sy *replication.Sync) error {
 	if sy.NoData {
 		s.syncWithoutData(sy)
@@ -44,8 +42,8 @@ func (s syncSource) StartSync(sy *replication.Sync) error {
 	return nil
 }
 
-// dropUnwantedSnapshot gives up a file that was begun for replicas which are gone, and
-// that save points do not ask for either.
+// dropUnwantedSnapshot cancels the snapshot of a disk-based sync once all its replicas have
+// disconnected, unless save points are configured.
 func (s *Server) dropUnwantedSnapshot() {
 	j := s.snap.job
 	if j == nil || !j.forSync || j.sync == nil || j.sync.Target != replication.ToFile || len(s.cfg.SavePoints) > 0 {
@@ -56,28 +54,28 @@ func (s *Server) dropUnwantedSnapshot() {
 			return
 		}
 	}
-	s.log.Info().Msg("No replica waits for the snapshot any more: it is cancelled")
-	j.giveUp()
+	s.log.Info().Msg("Canceling the snapshot: no replica is waiting for it")
+	j.cancel()
 }
 
-// syncWithoutData sends a snapshot that holds no key.
+// syncWithoutData sends a snapshot with no keys.
 func (s *Server) syncWithoutData(sy *replication.Sync) {
 	enc := s.encodeEmpty(sy)
 	s.loop.Go(func() { sy.Transfer.Finish(enc.Run(s.loop.Context(), sy.Transfer)) })
 }
 
-// syncEnded passes on how the snapshot for replicas ended; file is what they are to
-// be sent, nil when they got the bytes as they were made.
+// syncEnded handles the result of a full sync's snapshot. file is the RDB file to send, or nil for a
+// diskless sync.
 func (s *Server) syncEnded(sy *replication.Sync, file *os.File, err error) {
 	switch {
 	case sy.Target == replication.ToSockets:
-		// the Transfer has told the Node
+		// sy.Transfer has already reported the result.
 	case err != nil:
 		s.repl.SyncFailed(sy, err)
 	default:
 		s.sendFile(sy, file)
 	}
-	s.actReplication()
+	s.applyReplActions()
 }
 
 // sendFile sends a finished file to the replicas that still wait for it.

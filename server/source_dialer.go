@@ -6,16 +6,15 @@ import (
 	"sync/atomic"
 )
 
-// sourceDialer dials from the address that bind-source-addr names, if it can. Safe for
-// concurrent use.
+// sourceDialer dials from bind-source-addr when possible. It is safe for concurrent use.
 type sourceDialer struct {
-	source atomic.Pointer[string] // host or IP; nil, or "": any
+	source atomic.Pointer[string] // host name or IP; nil or "" means any
 }
 
 func (d *sourceDialer) setSource(host string) { d.source.Store(&host) }
 
-// DialContext connects. Where the address cannot be bound, as on a machine that does not
-// have it, any other is better than none.
+// DialContext connects to addr. It falls back to the default source address if the configured one
+// fails, for example because this host does not have it.
 func (d *sourceDialer) DialContext(ctx context.Context, network, addr string) (net.Conn, error) {
 	var plain net.Dialer
 	source := d.source.Load()

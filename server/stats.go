@@ -7,18 +7,18 @@ import (
 	"time"
 )
 
-// maxErrorKinds bounds INFO errorstats: prefixes can come from replicas' streams
-// and, later, from scripts.
+// maxErrorKinds bounds INFO errorstats, since replication streams and scripts can produce arbitrary
+// error prefixes.
 const maxErrorKinds = 128
 
 // stats are the counters of INFO stats that CONFIG RESETSTAT clears.
 type stats struct {
 	connections, rejectedConns    uint64
 	commands                      uint64
-	upkeep                        uint64 // those of them that sentinels and replicas sent
+	internalCommands              uint64 // commands sent by sentinels and replicas
 	netIn, netOut                 uint64
 	netReplIn, netReplOut         uint64
-	endings                       [endings]uint64 // of sessions, by their reason
+	disconnections                [numCloseReasons]uint64 // indexed by closeReason
 	errors                        uint64
 	expired, evicted              uint64
 	evictionExceeded              time.Duration
@@ -29,25 +29,25 @@ type stats struct {
 	rdbSaves                      uint64
 	peakMemory                    uint64
 	unexpectedErrors              uint64
-	refusedFrom                   netip.Addr // who was refused last for want of the right password
+	refusedFrom                   netip.Addr // source of the last authentication failure
 	errorKinds                    map[string]uint64
-	lazyFreedBefore               int64 // CONFIG RESETSTAT
-	expiredPartsBefore            int64 // the same
-	relocatedBefore               int64 // the same
-	evictedScriptsBefore          int   // the same
+	lazyFreedBefore               int64 // baseline at the last CONFIG RESETSTAT
+	expiredPartsBefore            int64 // baseline at the last CONFIG RESETSTAT
+	relocatedBefore               int64 // baseline at the last CONFIG RESETSTAT
+	evictedScriptsBefore          int   // baseline at the last CONFIG RESETSTAT
 	reads, writes                 uint64
-	threadedReads, threadedWrites uint64 // of those, while threads served the sockets
+	threadedReads, threadedWrites uint64 // done while I/O threads were active
 	replyShrinks, replyExpands    uint64
 	ops, in, out, replIn, replOut rate
-	clientOps                     rate // without upkeep
-	turns                         uint64
-	turnTime, commandTime         time.Duration
-	turnRate                      rate
-	turnTimeRate                  rate   // µs per second
-	threadRates                   []rate // the same of each thread that reads and writes sockets
+	clientOps                     rate // excludes internalCommands
+	iterations                    uint64
+	loopTime, commandTime         time.Duration
+	iterationRate                 rate
+	loopTimeRate                  rate   // event loop busy time, µs per second
+	threadRates                   []rate // busy time of each I/O thread, µs per second
 }
 
-// refusedAddr is refusedFrom as INFO has it, "" if nobody was refused.
+// refusedAddr formats refusedFrom for INFO. It returns "" if no authentication has failed.
 func (t *stats) refusedAddr() string {
 	if !t.refusedFrom.IsValid() {
 		return ""
@@ -67,19 +67,19 @@ func (t *stats) errorReply(prefix string) {
 	t.errorKinds[prefix]++
 }
 
-// turnUsec is how long a turn of the loop took lately, in microseconds.
-func (t *stats) turnUsec() int64 {
-	turns := t.turnRate.perSecond()
-	if turns == 0 {
+// iterationUsec returns the recent mean duration of an event-loop iteration, in microseconds.
+func (t *stats) iterationUsec() int64 {
+	iterations := t.iterationRate.perSecond()
+	if iterations == 0 {
 		return 0
 	}
-	return int64(t.turnTimeRate.perSecond() / turns)
+	return int64(t.loopTimeRate.perSecond() / iterations)
 }
 
-// infoThreads says how busy the loop is, and the threads that read and write sockets for it.
+// infoThreads appends the utilization of the event loop and the I/O threads.
 func (s *Server) infoThreads(b []byte) []byte {
-	const percent = 100 / 1e6 // of µs per second
-	b = fmt.Appendf(b, "loop_busy_perc:%.2f\r\n", s.stats.turnTimeRate.perSecond()*percent)
+	const percent = 100 / 1e6 // converts µs per second to percent
+	b = fmt.Appendf(b, "loop_busy_perc:%.2f\r\n", s.stats.loopTimeRate.perSecond()*percent)
 	for i, l := range s.loop.Poller.Loads() {
 		busy := 0.0
 		if i < len(s.stats.threadRates) {
@@ -91,13 +91,13 @@ func (s *Server) infoThreads(b []byte) []byte {
 	return b
 }
 
-// errorCounts is a copy for printing.
+// errorCounts returns a copy of the per-prefix error counts.
 func (t *stats) errorCounts() map[string]uint64 { return maps.Clone(t.errorKinds) }
 
-// rateSamples is how many samples INFO's instantaneous figures average.
+// rateSamples is the number of samples averaged for the instantaneous_* fields of INFO.
 const rateSamples = 16
 
-// rate is a figure per second over the last samples.
+// rate is a moving average of a counter's per-second rate.
 type rate struct {
 	samples  [rateSamples]float64
 	next     int
@@ -105,7 +105,7 @@ type rate struct {
 	lastSeen uint64
 }
 
-// sample notes the counter's value at now (Unix ms).
+// sample records the counter's value at now (Unix ms).
 func (r *rate) sample(now int64, value uint64) {
 	if r.lastAt > 0 && now > r.lastAt {
 		r.samples[r.next] = float64(value-min(r.lastSeen, value)) * 1000 / float64(now-r.lastAt)

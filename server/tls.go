@@ -9,15 +9,16 @@ import (
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
 )
 
-// TLS: the port of its own, and the links to our master and, for MIGRATE, to other servers.
-// Package tlsconfig has the certificates; handshakes have goroutines of their own.
+// This file sets up TLS for tls-port, the master link and MIGRATE. Package tlsconfig manages the
+// certificates. Handshakes run on separate goroutines.
 
 // tlsWanted reports whether anything uses TLS.
 func (s *Server) tlsWanted() bool {
 	return s.cfg.TLSPort > 0 || s.cfg.TLS.Replication || s.cfg.TLS.Cluster
 }
 
-// configureTLS reads the certificates. Until new ones are whole and valid, the old serve.
+// configureTLS loads the certificates. If the new ones are incomplete or invalid, the old ones stay in
+// use.
 func (s *Server) configureTLS() error {
 	if !s.tlsWanted() {
 		s.secureLinks.Store(false)
@@ -36,7 +37,7 @@ func (s *Server) configureTLS() error {
 	return nil
 }
 
-// tlsChanged follows CONFIG SET of a certificate, or of how to speak.
+// tlsChanged applies CONFIG SET of a TLS directive.
 func (s *Server) tlsChanged() error {
 	if s.configureTLS() != nil {
 		return errors.New("Unable to update TLS configuration. Check server logs.")
@@ -44,8 +45,8 @@ func (s *Server) tlsChanged() error {
 	return nil
 }
 
-// greet does a handshake with the current certificate.
-func (s *Server) greet(ctx context.Context, nc net.Conn) (net.Conn, error) {
+// tlsHandshake performs the server side of a TLS handshake with the current certificate.
+func (s *Server) tlsHandshake(ctx context.Context, nc net.Conn) (net.Conn, error) {
 	id := s.identity.Load()
 	if id == nil {
 		nc.Close()
@@ -54,12 +55,12 @@ func (s *Server) greet(ctx context.Context, nc net.Conn) (net.Conn, error) {
 	return id.Greet(ctx, nc)
 }
 
-// dialMaster reaches a server that replicates with us. Any goroutine may call it.
+// dialMaster connects to a replication peer. It is safe for concurrent use.
 func (s *Server) dialMaster(ctx context.Context, network, addr string) (net.Conn, error) {
-	return s.dialerFor(s.secureLinks.Load(), s.dialsMaster)(ctx, network, addr)
+	return s.dialerFor(s.secureLinks.Load(), s.dialFromSource)(ctx, network, addr)
 }
 
-// dialerFor returns dial, or, if on, a function that speaks TLS over it.
+// dialerFor returns dial, wrapped in TLS if on is set.
 func (s *Server) dialerFor(on bool, dial tlsconfig.Dial) tlsconfig.Dial {
 	if !on {
 		return dial
@@ -67,15 +68,14 @@ func (s *Server) dialerFor(on bool, dial tlsconfig.Dial) tlsconfig.Dial {
 	return s.identity.Load().Dialer(dial)
 }
 
-// refreshSecrets reads the files of certificates and passwords again if they have changed, outside
-// the loop.
+// refreshSecrets reloads changed certificate and password files in the background.
 func (s *Server) refreshSecrets() {
 	id := s.identity.Load()
-	if id == nil && !s.passwords.Any() && !s.users.PasswordsElsewhere() || s.tending.Swap(true) {
+	if id == nil && !s.passwords.Any() && !s.users.PasswordsElsewhere() || s.refreshingSecrets.Swap(true) {
 		return
 	}
 	s.loop.Go(func() {
-		defer s.tending.Store(false)
+		defer s.refreshingSecrets.Store(false)
 		if id != nil {
 			id.Renew(&s.log)
 			id.Warn(&s.log, time.Now())
@@ -87,7 +87,7 @@ func (s *Server) refreshSecrets() {
 	})
 }
 
-// renewPasswords takes over those that changed in their files.
+// renewPasswords applies passwords whose files have changed.
 func (s *Server) renewPasswords(changed map[string]string) {
 	if err := s.cfg.RenewPasswords(changed); err != nil {
 		s.log.Warn().Err(err).Msg("the new password cannot be used")

@@ -10,18 +10,17 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 )
 
-// tracked is what clients with CLIENT TRACKING may have cached. A key is remembered when
-// such a client reads it, and forgotten when its holders have been told that it changed:
-// they are told once, until they read it again. As in Redis, keys of the same name in
-// different databases count as one.
-type tracked struct {
-	sessions int           // that track
-	keys     *caches.Table // nil: nobody tracks
+// trackingState records which keys CLIENT TRACKING clients may have cached. A key is added when such a
+// client reads it and removed when it is invalidated, so a client gets one invalidation until it reads
+// the key again. As in Redis, the database number is ignored.
+type trackingState struct {
+	sessions int           // number of sessions with tracking enabled
+	keys     *caches.Table // nil if sessions is 0
 	prefixes caches.Prefixes[*session]
-	behind   int // how often in a row limitCaches did not reach the limit
+	behind   int // consecutive limitTrackingTable calls that ended over the limit
 }
 
-// trackingChannel is where clients of RESP2 hear of invalid keys.
+// trackingChannel is the Pub/Sub channel that carries invalidations to RESP2 clients.
 const trackingChannel = "__redis__:invalidate"
 
 // CLIENT TRACKING on|off [REDIRECT id] [PREFIX prefix ...] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]
@@ -36,15 +35,15 @@ func (s *Server) cmdClientTracking(ctx *command.Ctx) error {
 	return nil
 }
 
-// setTracking has a client track as next says, or not at all. What it holds already stays
-// known: it is forgotten when it changes, or at once if nobody tracks any more.
+// setTracking changes c's tracking mode. Keys already tracked stay in the table until they change or
+// the last client disables tracking.
 func (s *Server) setTracking(c *session, next tracking.Mode) {
 	k, was := &s.caches, c.tracks
 	if !was.On && !next.On {
 		return
 	}
 	c.tracks = next
-	for _, p := range next.Prefixes { // first: what is in both must not lose its changes
+	for _, p := range next.Prefixes { // add before removing, so retained prefixes keep their pending changes
 		k.prefixes.Add(p, c)
 	}
 	for _, p := range was.Prefixes {
@@ -55,16 +54,16 @@ func (s *Server) setTracking(c *session, next tracking.Mode) {
 	k.sessions += bit.Of(next.On) - bit.Of(was.On)
 	switch {
 	case k.sessions == 0:
-		*k = tracked{}
+		*k = trackingState{}
 	case k.keys == nil:
 		k.keys = caches.NewTable()
 	}
 }
 
-// remember notes which keys the command that ran has read, if its client tracks them.
-func (s *Server) remember(c *session, cmd *command.Command, args [][]byte) {
+// trackReadKeys records the keys read by a command if its client has tracking enabled.
+func (s *Server) trackReadKeys(c *session, cmd *command.Command, args [][]byte) {
 	if c == s.scripts.caller {
-		c = s.scripts.run.by
+		c = s.scripts.run.client
 	}
 	if !c.tracks.Remembers() || cmd.Script {
 		return
@@ -82,21 +81,20 @@ func (s *Server) remember(c *session, cmd *command.Command, args [][]byte) {
 			s.caches.keys.Add(args[i], c.id)
 		}
 	}
-	s.limitCaches()
+	s.limitTrackingTable()
 }
 
-// limitEffort is how many keys are forgotten at a time beyond tracking-table-max-keys; it
-// grows as long as that is not enough.
-const limitEffort = 100
+// trackingEvictBatch is the base number of keys that limitTrackingTable evicts per call. The batch
+// grows while the table stays over the limit.
+const trackingEvictBatch = 100
 
-// limitCaches has some clients drop keys at random while there are more than
-// tracking-table-max-keys.
-func (s *Server) limitCaches() {
+// limitTrackingTable invalidates random keys while the table exceeds tracking-table-max-keys.
+func (s *Server) limitTrackingTable() {
 	k, limit := &s.caches, s.cfg.TrackingTableMaxKeys
 	if limit == 0 || k.keys == nil {
 		return
 	}
-	for range limitEffort * (k.behind + 1) {
+	for range trackingEvictBatch * (k.behind + 1) {
 		if int64(k.keys.Len()) <= limit {
 			k.behind = 0
 			return
@@ -106,31 +104,31 @@ func (s *Server) limitCaches() {
 	k.behind++
 }
 
-// changed tells clients that may have cached a key that it has changed. by is the client that
-// changed it; nil if no client did, for example when it expired.
-func (s *Server) changed(key []byte, by *session) {
-	s.caches.prefixes.Changed(key, by)
-	s.invalidate(key, by)
+// trackedKeyChanged invalidates a modified key in client-side caches. writer is the client that
+// modified it, or nil, for example on expiry.
+func (s *Server) trackedKeyChanged(key []byte, writer *session) {
+	s.caches.prefixes.Changed(key, writer)
+	s.invalidate(key, writer)
 }
 
-// invalidate tells the holders of a key to drop it, and forgets them.
-func (s *Server) invalidate(key []byte, by *session) {
+// invalidate sends an invalidation to each client tracking key and removes the key from the table.
+func (s *Server) invalidate(key []byte, writer *session) {
 	s.caches.keys.Take(key, func(id uint64) {
 		c := s.sessions.Get(id)
-		if c == nil || !c.tracks.On || c.tracks.BCast || c.tracks.NoLoop && c == by {
+		if c == nil || !c.tracks.On || c.tracks.BCast || c.tracks.NoLoop && c == writer {
 			return
 		}
-		s.tellInvalid(c, func(o *resp.Writer) {
+		s.sendInvalidation(c, func(o *resp.Writer) {
 			o.Array(1)
 			o.Bulk(key)
 		})
 	})
 }
 
-// tellBroadcasts tells those with BCAST what has changed in this turn.
-func (s *Server) tellBroadcasts() {
+// sendBroadcasts sends this event-loop iteration's invalidations to BCAST clients.
+func (s *Server) sendBroadcasts() {
 	s.caches.prefixes.Tell(func(c *session) bool { return c.tracks.NoLoop }, func(c *session, keys []string) {
-		s.tellInvalid(c, func(o *resp.Writer) {
+		s.sendInvalidation(c, func(o *resp.Writer) {
 			o.Array(len(keys))
 			for _, key := range keys {
 				o.BulkString(key)
@@ -139,7 +137,8 @@ func (s *Server) tellBroadcasts() {
 	})
 }
 
-// invalidateAll tells all who track to drop everything: the data is gone, or another's.
+// invalidateAll tells all tracking clients to drop their entire cache, for example after the dataset is
+// flushed or replaced.
 func (s *Server) invalidateAll() {
 	k := &s.caches
 	if k.sessions == 0 {
@@ -147,15 +146,15 @@ func (s *Server) invalidateAll() {
 	}
 	s.eachSession(func(c *session) {
 		if c.tracks.On {
-			s.tellInvalid(c, (*resp.Writer).Null)
+			s.sendInvalidation(c, (*resp.Writer).Null)
 		}
 	})
 	k.keys = caches.NewTable()
 }
 
-// tellInvalid sends a client that tracks, or the one it redirects to, which keys are
-// invalid; what writes them.
-func (s *Server) tellInvalid(c *session, what func(*resp.Writer)) {
+// sendInvalidation sends an invalidation message to c or its REDIRECT target. writeKeys writes the
+// payload.
+func (s *Server) sendInvalidation(c *session, writeKeys func(*resp.Writer)) {
 	to := c
 	if id := c.tracks.Redirect; id != 0 {
 		if to = s.sessions.Get(uint64(id)); to == nil {
@@ -170,7 +169,7 @@ func (s *Server) tellInvalid(c *session, what func(*resp.Writer)) {
 			return
 		}
 	}
-	if to.doomed != goesOn || to.leaves != goesOn || !to.out.RESP3 && (c.tracks.Redirect == 0 || to.subs.Count() == 0) {
+	if to.closeASAP != notClosing || to.closeAfterReply != notClosing || !to.out.RESP3 && (c.tracks.Redirect == 0 || to.subs.Count() == 0) {
 		return
 	}
 	o := s.pushTo(to)
@@ -182,6 +181,6 @@ func (s *Server) tellInvalid(c *session, what func(*resp.Writer)) {
 		o.BulkString("message")
 		o.BulkString(trackingChannel)
 	}
-	what(o)
+	writeKeys(o)
 	s.pushed(to, o)
 }

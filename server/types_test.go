@@ -120,8 +120,8 @@ func TestLongRangesRunInTheBackground(t *testing.T) {
 	}
 	for _, line := range []string{"TS.RANGE a - + AGGREGATION sum 1 EMPTY", "TS.NRANGE 2 a b - + AGGREGATION sum max 1 EMPTY",
 		"TS.MRANGE - + AGGREGATION sum 1 EMPTY FILTER l=1", "TS.MREVRANGE - + AGGREGATION sum 1 EMPTY FILTER l=1 GROUPBY l REDUCE sum"} {
-		for range cap(server.asides) { // no background work can start
-			server.asides <- struct{}{}
+		for range cap(server.workerSem) { // no background work can start
+			server.workerSem <- struct{}{}
 		}
 		reply := make(chan string, 1)
 		go func() { reply <- n.said(line) }()
@@ -130,8 +130,8 @@ func TestLongRangesRunInTheBackground(t *testing.T) {
 		other.do(line)
 		want := other.said("EXEC")
 		other.do("TS.INCRBY a 1 TIMESTAMP 20000")
-		for range cap(server.asides) {
-			<-server.asides
+		for range cap(server.workerSem) {
+			<-server.workerSem
 		}
 		if got := <-reply; "["+got+"]" != want {
 			t.Errorf("%s: %.100s, want %.100s", line, got, want)

@@ -11,10 +11,10 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 )
 
-// Users' rights. Package acl has the rules; this file applies them before a command runs, and ends
-// the sessions of users that lose a right which the session is using.
+// This file enforces the ACL rules of package acl before each command, and closes sessions whose user
+// loses a permission they are using.
 
-// initUsers makes the users that the configuration names.
+// initUsers creates the configured ACL users.
 func (s *Server) initUsers() error {
 	c := s.cfg
 	users, err := acl.NewFrom(frontend.OfServer.ACL(), acl.Setup{
@@ -32,7 +32,7 @@ func (s *Server) initUsers() error {
 	return nil
 }
 
-// userLines are the lines "user …" of the configuration file: none if there is an aclfile.
+// userLines returns the "user" lines for CONFIG REWRITE, or nil if aclfile is set.
 func (s *Server) userLines() (lines []string) {
 	if s.cfg.ACLFile != "" {
 		return nil
@@ -43,36 +43,38 @@ func (s *Server) userLines() (lines []string) {
 	return lines
 }
 
-// startOver makes the session the default user's, logged in if that needs no password.
-func (c *session) startOver() {
+// resetAuth switches to the default user. The session is authenticated only if that user needs no
+// password.
+func (c *session) resetAuth() {
 	c.user = c.srv.users.Default()
 	c.authenticated = c.user.OpenToAll()
 }
 
-// mayAct reports whether the session has said who it is, or need not.
-func (c *session) mayAct() bool { return c.authenticated || c.srv.users.Default().OpenToAll() }
+// authSatisfied reports whether the session is authenticated or does not need to be.
+func (c *session) authSatisfied() bool { return c.authenticated || c.srv.users.Default().OpenToAll() }
 
-// login makes the session that of a user. by is the command that asks, as it was sent.
-func (c *session) login(by, name, password []byte) error {
+// authenticate verifies the credentials and switches the session to that user. cmdName is recorded in
+// ACL LOG on failure.
+func (c *session) authenticate(cmdName, name, password []byte) error {
 	s := c.srv
-	if c.inExec && s.guesses.Wait(c.source(), s.loop.Now()) > 0 {
-		return errGuessInExec
+	if c.inExec && s.authThrottle.Wait(c.source(), s.loop.Now()) > 0 {
+		return errAuthThrottled
 	}
 	u := s.users.Authenticate(string(name), password)
 	if u == nil {
-		c.deny(acl.Denial{Reason: acl.DeniedAuth, Object: string(by)}, string(name), "toplevel")
+		c.deny(acl.Denial{Reason: acl.DeniedAuth, Object: string(cmdName)}, string(name), "toplevel")
 		if from := c.source(); from.IsValid() {
 			s.stats.refusedFrom = from
-			s.guesses.Wrong(from, string(name), password, s.loop.Now())
+			s.authThrottle.Wrong(from, string(name), password, s.loop.Now())
 		}
 		return resp.ErrWrongPass
 	}
 	c.user, c.authenticated = u, true
-	c.known()
+	c.untrackUnauthenticated()
 	return nil
 }
 
-// deny notes a denial in ACL LOG.
+// deny records a denial in ACL LOG.
 func (c *session) deny(d acl.Denial, user, context string) {
 	now := time.Now()
 	if context == "toplevel" && (c.multi != nil || c.inExec) {
@@ -82,12 +84,12 @@ func (c *session) deny(d acl.Denial, user, context string) {
 		Client: string(c.describe(nil))}, now)
 }
 
-// limited reports whether there is anything the session's user may not do. Our master may
-// do everything.
+// limited reports whether the session needs ACL checks. The master link is exempt.
 func (c *session) limited() bool { return !c.user.Unlimited() && c.class != classMaster }
 
-// mayRun returns which part of a command the user may not do, if any, in database db.
-func (c *session) mayRun(cmd *command.Command, args [][]byte, db int) acl.Denial {
+// aclDenial checks a command in database db against the user's permissions and returns the denial, if
+// any.
+func (c *session) aclDenial(cmd *command.Command, args [][]byte, db int) acl.Denial {
 	s := c.srv
 	r := cmd.ACLRequest(args, s.aclKeys[:0])
 	cmd.AddDatabases(&r, db)
@@ -97,36 +99,37 @@ func (c *session) mayRun(cmd *command.Command, args [][]byte, db int) acl.Denial
 	return d
 }
 
-// denied is mayRun for a command that was sent: what is denied is noted.
-func (c *session) denied(cmd *command.Command, args [][]byte, context string) acl.Denial {
+// checkAndLogACL calls aclDenial for the database the command will run in, and records any denial in
+// ACL LOG.
+func (c *session) checkAndLogACL(cmd *command.Command, args [][]byte, context string) acl.Denial {
 	db := c.ctx.DBIndex
 	switch {
 	case context == "lua":
-		db = c.srv.scripts.caller.ctx.DBIndex // a script selects its own
+		db = c.srv.scripts.caller.ctx.DBIndex // a script has its own selected database
 	case context == "toplevel" && c.multi != nil && c.multi.selects:
 		db = c.multi.db
 	}
-	d := c.mayRun(cmd, args, db)
+	d := c.aclDenial(cmd, args, db)
 	if d.Reason != acl.Allowed {
 		c.deny(d, c.user.Name(), context)
 	}
 	return d
 }
 
-// refusalOfUser is why the session's user may not run a command.
-func (c *session) refusalOfUser(cmd *command.Command, args [][]byte) error {
-	if d := c.denied(cmd, args, "toplevel"); d.Reason != acl.Allowed {
+// checkACL returns an error if the session's user may not run the command.
+func (c *session) checkACL(cmd *command.Command, args [][]byte) error {
+	if d := c.checkAndLogACL(cmd, args, "toplevel"); d.Reason != acl.Allowed {
 		return resp.NewError(d.Error(c.user))
 	}
 	return nil
 }
 
-// refusalInScript is why a script that the session runs may not run a command.
-func (c *session) refusalInScript(cmd *command.Command, args [][]byte) error {
+// checkACLInScript is like checkACL, for a command called by the session's script.
+func (c *session) checkACLInScript(cmd *command.Command, args [][]byte) error {
 	if !c.limited() {
 		return nil
 	}
-	switch c.denied(cmd, args, "lua").Reason {
+	switch c.checkAndLogACL(cmd, args, "lua").Reason {
 	case acl.DeniedCommand:
 		return resp.Errorf("ERR The user executing the script can't run this command or subcommand")
 	case acl.DeniedKey:
@@ -139,26 +142,26 @@ func (c *session) refusalInScript(cmd *command.Command, args [][]byte) error {
 	return nil
 }
 
-// refusalInExec is why a queued command may not run any more.
-func (c *session) refusalInExec(cmd *command.Command, args [][]byte) error {
+// checkACLInExec rechecks a queued command, since the ACL rules may have changed before EXEC.
+func (c *session) checkACLInExec(cmd *command.Command, args [][]byte) error {
 	if !c.limited() {
 		return nil
 	}
-	why := ""
-	switch c.denied(cmd, args, "multi").Reason {
+	reason := ""
+	switch c.checkAndLogACL(cmd, args, "multi").Reason {
 	case acl.Allowed:
 		return nil
 	case acl.DeniedCommand:
-		why = "no permission to execute the command or subcommand"
+		reason = "no permission to execute the command or subcommand"
 	case acl.DeniedKey:
-		why = "no permission to touch the specified keys"
+		reason = "no permission to touch the specified keys"
 	case acl.DeniedDatabase:
-		why = "no permission to access the database"
+		reason = "no permission to access the database"
 	case acl.DeniedChannel:
-		why = "no permission to access one of the channels used as arguments"
+		reason = "no permission to access one of the channels used as arguments"
 	}
 	return resp.NewError("NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC call. " +
-		"This command is no longer allowed for the following reason: " + why)
+		"This command is no longer allowed for the following reason: " + reason)
 }
 
 // aclCommands: https://redis.io/docs/latest/commands/?name=acl
@@ -172,7 +175,7 @@ func (s *Server) aclCommands() []command.Row {
 	return rows
 }
 
-// aclEnv is the session as ACL's subcommands see it.
+// aclEnv returns the environment in which ACL subcommands run.
 func (s *Server) aclEnv(ctx *command.Ctx) *acl.Env {
 	c := sessionOf(ctx)
 	return &acl.Env{
@@ -184,26 +187,28 @@ func (s *Server) aclEnv(ctx *command.Ctx) *acl.Env {
 			}
 			return r, err
 		},
-		Ended:   func(users map[*acl.User]bool) { s.endSessions(c, func(o *session) bool { return users[o.user] }) },
-		Changed: func(u *acl.User) { s.endSessions(c, func(o *session) bool { return o.user == u && o.listensTooFar() }) },
+		Ended: func(users map[*acl.User]bool) { s.endSessions(c, func(o *session) bool { return users[o.user] }) },
+		Changed: func(u *acl.User) {
+			s.endSessions(c, func(o *session) bool { return o.user == u && o.hasDeniedSubscription() })
+		},
 	}
 }
 
-// endSessions ends those that a change of users concerns, the caller's own once its reply
-// is out.
-func (s *Server) endSessions(me *session, concerned func(*session) bool) {
+// endSessions closes the sessions affected by an ACL change. The caller's session is closed after its
+// reply is sent.
+func (s *Server) endSessions(caller *session, affected func(*session) bool) {
 	s.eachSession(func(c *session) {
 		switch {
-		case c.class == classMaster || !concerned(c):
-		case c == me:
-			c.closeAfter(byUser)
+		case c.class == classMaster || !affected(c):
+		case c == caller:
+			c.closeAfter(closeACLChange)
 		default:
-			c.close(byUser)
+			c.close(closeACLChange)
 		}
 	})
 }
 
-// listensTooFar reports whether the session has a subscription that its user may not have.
-func (c *session) listensTooFar() bool {
+// hasDeniedSubscription reports whether the session has a subscription that its user's ACL forbids.
+func (c *session) hasDeniedSubscription() bool {
 	return c.limited() && c.subs.Exceed(c.user)
 }

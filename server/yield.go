@@ -6,15 +6,16 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 )
 
-// indexedWriteSlice is how long a turn may have lasted before clients that write indexed keys or vector
-// sets yield to the others. One read can bring hundreds of vectors, and linking each takes up to a millisecond.
+// indexedWriteSlice is the time into an event-loop iteration after which clients that write indexed
+// keys or vector sets must yield. One read can contain hundreds of vectors, and each graph insertion
+// takes up to 1 ms.
 const indexedWriteSlice = time.Millisecond
 
 func (s *Server) hasTimeToIndex() bool { return s.loop.Mono() < s.loop.TurnMono+indexedWriteSlice }
 
-// followWrite indexes what a session's command has changed. Vectors that find no time in this turn are
-// linked later.
-func (s *Server) followWrite(c *session) {
+// indexWrite updates the search indexes after c's command. If the time slice is used up, vector graph
+// insertions are deferred and c yields.
+func (s *Server) indexWrite(c *session) {
 	if s.indexes.Follow(); s.hasTimeToIndex() {
 		s.indexes.LinkOne()
 	} else {
@@ -22,21 +23,22 @@ func (s *Server) followWrite(c *session) {
 	}
 }
 
-// changesGraph reports whether a command links the vectors of a vector set.
+// changesGraph reports whether cmd modifies the graph of a vector set.
 func changesGraph(cmd *command.Command) bool { return cmd.Name == "VADD" || cmd.Name == "VREM" }
 
-// yield has a client neither read nor executed until resumeYielded. Streams from other servers never yield.
+// yield suspends reading and executing for a client until resumeYielded. Replication and migration
+// links never yield.
 func (c *session) yield() {
-	if c.class == classNormal && c.conn != nil && !c.closed && !c.receives() && !c.yielded {
+	if c.class == classNormal && c.conn != nil && !c.closed && !c.isMigrationSource() && !c.yielded {
 		c.yielded = true
 		c.conn.PauseRead(true)
 		c.srv.yielded = append(c.srv.yielded, c)
 	}
 }
 
-// resumeYielded continues the sessions that have yielded, in order, and at least one.
+// resumeYielded resumes yielded sessions in FIFO order while time remains, and always at least one.
 func (s *Server) resumeYielded() {
-	for goesOn := true; goesOn && len(s.yielded) > 0; goesOn = s.hasTimeToIndex() {
+	for keepGoing := true; keepGoing && len(s.yielded) > 0; keepGoing = s.hasTimeToIndex() {
 		c := s.yielded[0]
 		s.yielded[0], s.yielded = nil, s.yielded[1:]
 		c.yielded = false

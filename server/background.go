@@ -9,38 +9,38 @@ import (
 	"github.com/vedette-ha/vedette/server/indexes"
 )
 
-// newAsides returns a semaphore for work beside the loop: a place for each processor but one, which
-// is the loop's; at least one place.
-func newAsides() chan struct{} { return make(chan struct{}, max(runtime.GOMAXPROCS(0)-1, 1)) }
+// newWorkerSemaphore returns the semaphore that limits background work. It has one slot per CPU, minus
+// one for the event loop, and at least one slot.
+func newWorkerSemaphore() chan struct{} { return make(chan struct{}, max(runtime.GOMAXPROCS(0)-1, 1)) }
 
 // Aside implements command.Host.
 func (s *Server) Aside(ctx *command.Ctx, work func(*resp.Writer)) bool {
 	c := sessionOf(ctx)
-	if !c.MayWait() || c.isBlocked() { // or it is being answered after a wait
+	if !c.MayWait() || c.isBlocked() { // isBlocked: called while completing an earlier wait
 		return false
 	}
-	var gone atomic.Bool
-	c.blockFor(&blocked{kind: blockedAside, onCancel: func() { gone.Store(true) }}, 0)
+	var canceled atomic.Bool
+	c.blockFor(&blocked{kind: blockedBackground, onCancel: func() { canceled.Store(true) }}, 0)
 	cmd, out := ctx.Cmd, resp.Writer{RESP3: c.out.RESP3}
 	s.loop.Go(func() {
 		select {
-		case s.asides <- struct{}{}:
+		case s.workerSem <- struct{}{}:
 		case <-s.loop.Context().Done():
 			return
 		}
-		cause, stack := containAside(cmd, func() {
-			if !gone.Load() {
+		cause, stack := containBackground(cmd, func() {
+			if !canceled.Load() {
 				work(&out)
 			}
 		})
-		<-s.asides
+		<-s.workerSem
 		s.loop.Post(func() {
 			var err error
 			if cause != nil {
 				err = s.reportPanic(cmd, cause, stack)
 			}
 			switch {
-			case gone.Load():
+			case canceled.Load():
 			case err != nil:
 				c.failWait(err)
 			default:
@@ -51,10 +51,10 @@ func (s *Server) Aside(ctx *command.Ctx, work func(*resp.Writer)) bool {
 	return true
 }
 
-// endWaitWith ends a wait with a reply that was written in the background. A long one is not copied.
+// endWaitWith unblocks the session with a reply built in the background. Large replies are not copied.
 func (c *session) endWaitWith(reply []byte) {
 	c.endWait(func() {
-		if len(reply) < fullOutput {
+		if len(reply) < outputChunkSize {
 			c.out.Raw(reply)
 		} else {
 			indexHost{c.srv}.Send(&c.ctx, &indexes.Pieces{Full: [][]byte{reply}})

@@ -7,7 +7,7 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 )
 
-// slicedWork is what a client waits for while others are served.
+// slicedWork is a long-running command that executes in time slices while its client is blocked.
 type slicedWork struct {
 	c     *session
 	cmd   *command.Command
@@ -15,11 +15,13 @@ type slicedWork struct {
 	reply func()
 }
 
-// workSlice is how long such work goes on before others are served. Commands begin it until a turn is that old.
+// workSlice is the length of one time slice. A command starts its work inline only during the first
+// workSlice of an event-loop iteration.
 const workSlice = 500 * time.Microsecond
 
-// inSlices has a command do what may take long: at once, if nobody waits for such work and there is time left in this turn, and
-// then between the turns of others. In a transaction or a script, which nobody may interrupt, it is done at once.
+// inSlices calls step until it is done, then calls reply. It starts inline if no other work is queued
+// and time remains, and continues in later event-loop iterations. Inside a transaction or script, which
+// must be atomic, it runs to completion.
 func (s *Server) inSlices(ctx *command.Ctx, step func(more func() bool) bool, reply func()) {
 	c := sessionOf(ctx)
 	if !c.MayWait() {
@@ -36,23 +38,23 @@ func (s *Server) inSlices(ctx *command.Ctx, step func(more func() bool) bool, re
 	reply()
 }
 
-// suspended reports whether a pause holds back the rest of a write command.
+// suspended reports whether w is a write that is stopped by a client pause.
 func (s *Server) suspended(w *slicedWork) bool {
 	return w.cmd.Has(command.Write) && s.pausedFor(w.c, w.cmd)
 }
 
-// hasSlicedWork reports whether some work can continue.
+// hasSlicedWork reports whether any time-sliced work is runnable.
 func (s *Server) hasSlicedWork() bool {
 	return slices.ContainsFunc(s.sliced, func(w *slicedWork) bool { return !s.suspended(w) })
 }
 
-// stepSliced goes on with the work that is first in the queue. What is not done then goes to the end.
+// stepSliced runs the queued work round-robin for one time slice.
 func (s *Server) stepSliced() {
 	if len(s.sliced) == 0 {
 		return
 	}
 	more := s.loop.Within(workSlice)
-	for goesOn := true; goesOn && s.hasSlicedWork(); goesOn = more() {
+	for keepGoing := true; keepGoing && s.hasSlicedWork(); keepGoing = more() {
 		w := s.sliced[0]
 		s.sliced = append(s.sliced[1:], w)
 		if s.suspended(w) {
