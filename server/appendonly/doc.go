@@ -1,14 +1,15 @@
-// Package appendonly keeps the append-only file of a running server: what goes into the files, and when.
-// Package persist/aof has the files themselves. Everything belongs to the server's loop.
+// Package appendonly manages the append-only file (AOF) of a running server: what is written and when
+// it is fsynced. Package persist/aof implements the on-disk format. All state is owned by the event
+// loop.
 //
-// A tail is a cursor in the replication stream that feeds the increment that grows. It leaves PING and
-// GETACK out, adds the writes that clients of a writable replica make, and begins each file with a
-// SELECT. Remarks in the file tell how far the stream had come (aof.StreamPos).
+// An appender is a cursor in the replication stream that feeds the current incremental file. It omits
+// PING and GETACK, adds the local writes of a writable replica, and starts each file with a SELECT.
+// Annotations in the file record the replication offset (aof.StreamPos).
 //
-// A rewrite begins a snapshot and a new increment, with a tail of its own, in the same turn. Writes go
-// to both increments until the snapshot is the new base; then one new manifest replaces all older
-// files. Work that could hold up the loop is a job: a goroutine has the file, and the loop only
-// collects until it is back.
+// A rewrite starts a snapshot and a new incremental file, with its own appender, in the same event-loop
+// iteration. Writes go to both incremental files until the snapshot is complete; a new manifest then
+// atomically replaces all older files. I/O that could stall the event loop runs as a job on a
+// goroutine, while the event loop buffers further writes.
 package appendonly
 
 import (
@@ -17,31 +18,34 @@ import (
 	"github.com/vedette-ha/vedette/server/persist"
 )
 
-// Host is the server as its append-only file sees it.
+// Host is the interface that the AOF needs from the server.
 type Host interface {
-	// StreamDB is the database that the next bytes of the stream belong to; -1 if they begin with a SELECT.
+	// StreamDB returns the database selected in the replication stream, or -1 if the next command will
+	// be preceded by a SELECT.
 	StreamDB() int
 	Loading() bool
-	// Saving reports whether a snapshot is being made, for whomever.
+	// Saving reports whether any snapshot is in progress.
 	Saving() bool
-	// BeginBase begins a snapshot that goes to [File.BaseWriter], and ends with [File.BaseEnded].
+	// BeginBase starts the snapshot for a rewrite. The host writes it through [File.BaseWriter] and
+	// then calls [File.BaseEnded].
 	BeginBase(r *Rewrite) error
 	GiveUpBase(r *Rewrite)
-	// EncodeNow hands the data set to an encoder that run runs, while the server stands still.
+	// EncodeNow calls run with an encoder for the dataset, blocking the event loop until it returns.
 	EncodeNow(run func(*persist.Encoder) error) error
 
-	// Waiting is how many clients have output that is not written yet. Flushed notes that they wait for
-	// the flush of this number, and returns how many of them waited for the one before, too.
+	// Waiting returns the number of clients with unsent output. Flushed marks them as waiting for the
+	// fsync with the given sequence number, and returns how many also waited for the previous one.
 	Waiting() int
 	Flushed(number int) (again int)
-	// Release writes the output that has become safe. DropWaiting closes the connections of the rest.
+	// Release sends the replies whose writes are now durable. DropWaiting disconnects the clients whose
+	// replies are still held.
 	Release()
 	DropWaiting()
 
-	// These tell of a change: of [File.Synced], of [File.Err], and that new files are complete.
+	// These callbacks signal that [File.Synced] advanced, [File.Err] changed, or a rewrite completed.
 	Synced()
 	ErrChanged()
 	Rewritten()
-	// Took tells the latency monitor of an event.
+	// Took reports an event's duration to the latency monitor.
 	Took(event string, d time.Duration)
 }

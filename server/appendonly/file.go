@@ -16,223 +16,222 @@ import (
 	"github.com/vedette-ha/vedette/server/persist/aof"
 )
 
-// File is the append-only file as the loop sees it: one more reader of the
-// replication stream.
+// File is the event loop's handle on the AOF, which is a consumer of the replication stream.
 //
-// What is new in the stream is taken at the end of each turn. With appendfsync everysec
-// and no the loop writes it at once, which costs little, and replies follow; a goroutine
-// flushes the file. With always what a turn has brought is written and flushed before its
-// replies leave: by the loop while the disk is quick (see judge), else by a goroutine, and
-// then the loop goes on and replies wait: see [File.Holds].
+// New stream data is consumed at the end of each event-loop iteration. With appendfsync everysec or no,
+// the event loop writes it inline, which is cheap, and then sends the replies; fsync runs on a
+// goroutine. With appendfsync always, an iteration's writes are fsynced before its replies are sent.
+// That happens inline while the disk is fast (see recordSyncLatency), and otherwise on a goroutine
+// while the replies are held (see [File.Holds]).
 type File struct {
 	Disk     aof.FS
 	Group    pace.Flushes
-	Inserted int // how many writes the files got that are not in the stream
-	Delayed  int // how many flushes kept writes waiting
+	Inserted int // number of AOF-only writes, which are not in the replication stream
+	Delayed  int // number of fsyncs that delayed writes
 
-	host   Host
-	cfg    *config.Config
-	log    *zerolog.Logger
-	loop   *loop.Loop
-	repl   *replication.Node
-	folder *aof.Folder // nil: off
+	host Host
+	cfg  *config.Config
+	log  *zerolog.Logger
+	loop *loop.Loop
+	repl *replication.Node
+	dir  *aof.Folder // nil if the AOF is disabled
 
-	tail    *tail    // the end of the files that the manifest names; nil: they do not hold the data set
-	rewrite *Rewrite // under way, with a tail of its own
-	result  chan result
-	timer   *loop.Timer // of the next flush
-	doubts  int         // how many flushes must be quick before the loop flushes itself: see judge
-	waits   *loop.Timer // ends the wait of the next flush: see pace.Flushes
+	active          *appender // feeds the manifest's last file; nil if the files do not hold the dataset
+	rewrite         *Rewrite  // rewrite in progress, or nil
+	result          chan result
+	syncTimer       *loop.Timer // triggers the next fsync
+	fastSyncsNeeded int         // fast fsyncs left before fsync runs inline; see recordSyncLatency
+	groupTimer      *loop.Timer // bounds the group commit delay; see pace.Flushes
 
-	synced    replication.Offset // of the stream, what is on disk
-	suspended bool               // another data set is on its way from our master
+	synced    replication.Offset // replication offset that is durable
+	suspended bool               // a full sync from the master is in progress
 
-	err      error         // writing failed, and has not worked since
-	retryAt  time.Duration // when to try again, since the server started
-	rewrites history
-	base     int64 // size of the files that do not grow
-	was      bool  // there has been a tail
-	slow     bool  // everysec: a flush takes so long that those who write wait
+	err         error         // last write or fsync error; cleared on recovery
+	retryAt     time.Duration // time of the next retry, relative to server start
+	rewrites    history
+	sealedSize  int64 // total size of the files that are no longer appended to
+	wasComplete bool  // active has been non-nil since startup
+	throttled   bool  // everysec: the disk is so slow that replies to writes are held
 }
 
-// tail is the end of an increment: a place in the stream, and what has been taken before it
-// and is not in the file yet.
-type tail struct {
+// appender feeds one incremental file. It holds a cursor in the replication stream and buffers the data
+// that has been consumed but not yet written.
+type appender struct {
 	cursor *replication.Cursor
-	frames []frame // ahead of the cursor
+	skips  []skipRange // ranges to omit, ahead of the cursor
 	log    *aof.Log
 	buf    []byte
-	since  time.Duration // when buf was begun, since the server started
-	db     int           // to be selected before the next write; -1: the stream does it
+	since  time.Duration // when buf became non-empty, relative to server start
+	db     int           // database to SELECT before the next write, or -1
 
-	written  Place              // what is in the file
-	synced   Place              // and on disk
-	settled  Place              // replies to the writes before it may leave
-	size     int64              // of the file
-	writing  bool               // a goroutine writes: the loop only collects
-	given    int                // the number of bytes that it writes
-	flushing bool               // a goroutine flushes, and does nothing else
-	lastSync time.Duration      // when a flush began last
-	gone     bool               // given up
-	remarked int64              // time of the last remark of it, Unix s
-	history  replication.ReplID // of its last remark; "" none yet: see noteHistory
-	moved    bool               // whether a new remark is due: see noteHistory
+	written       Place         // position written to the file
+	synced        Place         // position fsynced
+	releasable    Place         // replies to writes up to this position may be sent
+	size          int64         // file size in bytes
+	writing       bool          // a background write is in progress; new data is only buffered
+	inFlight      int           // size of the background write in bytes
+	syncing       bool          // an fsync-only job is in progress
+	lastSync      time.Duration // when the last fsync started
+	closed        bool
+	lastTimestamp int64              // last timestamp annotation, in Unix seconds
+	rewriteStats  replication.ReplID // ID in the last offset annotation, or ""
+	offsetDirty   bool               // an offset annotation is due; see annotateOffset
 
-	lineageOf replication.ReplID // in its last lineage annotation; "" none yet
-	skipped   bool               // that annotation says that a command was skipped
+	lineageID replication.ReplID // replication ID at the last lineage annotation, or ""
+	skipped   bool               // the last lineage annotation recorded a skipped command
 }
 
-// frame is a part of the stream that the file does not get: it changes no data, or a script
-// wants the file to have something else instead.
-type frame struct {
+// skipRange is a range of the replication stream that is omitted from the AOF, either because it
+// modifies no data or because a script propagates something different to the AOF.
+type skipRange struct {
 	at replication.Offset
 	n  int
 }
 
-// Place is how far an append-only file has come: in the stream, and in the writes that only the
-// files get.
+// Place is a logical position in the AOF: a replication offset plus a count of AOF-only writes.
 type Place struct {
 	At       replication.Offset
 	Inserted int // see File.Inserted
 }
 
-// Before reports whether p lacks something of q.
+// Before reports whether p is behind q in either component.
 func (p Place) Before(q Place) bool { return p.At < q.At || p.Inserted < q.Inserted }
 
 const (
-	// directMost is how many bytes the loop writes itself: more may take long.
-	directMost = 256 << 10
-	// slowAfter is how long writes may wait for a busy disk before their clients wait too.
-	slowAfter = 2 * time.Second
-	// retryAfter is how long after a failure the next try comes.
-	retryAfter = time.Second
+	// maxInlineWrite is the largest write, in bytes, done on the event loop. Larger ones could stall
+	// it.
+	maxInlineWrite = 256 << 10
+	// throttleAfter is how long writes may be buffered for a busy disk before clients get backpressure.
+	throttleAfter = 2 * time.Second
+	// retryInterval is the delay before a failed operation is retried.
+	retryInterval = time.Second
 )
 
-// New makes a File that is off.
+// New returns a File with the AOF disabled.
 func New(host Host, cfg *config.Config, log *zerolog.Logger, l *loop.Loop, repl *replication.Node) *File {
 	a := &File{Disk: aof.Disk{}, host: host, cfg: cfg, log: log, loop: l, repl: repl,
-		result: make(chan result, 8), doubts: FirstDoubts, rewrites: history{took: -1}}
+		result: make(chan result, 8), fastSyncsNeeded: FirstDoubts, rewrites: history{took: -1}}
 	repl.Stream().OnFraming(a.Skip)
 	return a
 }
 
-// On reports whether there is a folder of files, complete or not.
-func (a *File) On() bool { return a.folder != nil }
+// On reports whether the AOF directory is open, even if its files are not yet complete.
+func (a *File) On() bool { return a.dir != nil }
 
-// Complete reports whether the files hold the data set.
-func (a *File) Complete() bool { return a.tail != nil }
+// Complete reports whether the AOF holds the entire dataset.
+func (a *File) Complete() bool { return a.active != nil }
 
-// Was reports whether they ever did since the start.
-func (a *File) Was() bool { return a.was }
+// Was reports whether the AOF has been complete at any time since startup.
+func (a *File) Was() bool { return a.wasComplete }
 
-// Synced is up to where the stream is on disk, if the files are complete.
-func (a *File) Synced() (at replication.Offset, complete bool) { return a.synced, a.tail != nil }
+// Synced returns the fsynced replication offset, which is valid only if complete is true.
+func (a *File) Synced() (at replication.Offset, complete bool) { return a.synced, a.active != nil }
 
-// Err is why the files cannot be written; nil if they can.
+// Err returns the error that prevents AOF writes, or nil.
 func (a *File) Err() error { return a.err }
 
-// open takes the folder that the configuration names.
+// open opens the configured AOF directory for writing.
 func (a *File) open() (err error) {
 	c := a.cfg
-	a.folder, err = aof.Take(a.Disk, filepath.Join(c.Dir, c.AppendDirname), c.AppendFilename)
+	a.dir, err = aof.Take(a.Disk, filepath.Join(c.Dir, c.AppendDirname), c.AppendFilename)
 	return err
 }
 
-// follow begins to take the stream from now on into log; nil: it comes.
-func (a *File) follow(log *aof.Log) *tail {
+// newAppender returns an appender that feeds log from the current end of the replication stream. log
+// may be nil if the file is still being created.
+func (a *File) newAppender(log *aof.Log) *appender {
 	stream := a.repl.Stream()
 	stream.Activate()
 	at := stream.Offset()
 	cursor, ok := stream.Open(at)
 	if !ok {
-		panic("server: the end of the stream is not in it")
+		panic("server: cannot open the replication stream at its current offset")
 	}
 	here := Place{at, a.Inserted}
-	return &tail{cursor: cursor, log: log, written: here, synced: here, settled: here, db: a.host.StreamDB()}
+	return &appender{cursor: cursor, log: log, written: here, synced: here, releasable: here, db: a.host.StreamDB()}
 }
 
-// tails are the places in the stream that writes are taken from: one for the files that
-// count, one for those that a rewrite makes.
-func (a *File) tails() [2]*tail {
+// appenders returns the active appender and the rewrite's appender. Either may be nil.
+func (a *File) appenders() [2]*appender {
 	if a.rewrite != nil {
-		return [2]*tail{a.tail, a.rewrite.tail}
+		return [2]*appender{a.active, a.rewrite.appender}
 	}
-	return [2]*tail{a.tail}
+	return [2]*appender{a.active}
 }
 
-// Follows reports whether writes go to a file.
-func (a *File) Follows() bool { return a.tails() != [2]*tail{} }
+// Follows reports whether writes are being appended to any incremental file.
+func (a *File) Follows() bool { return a.appenders() != [2]*appender{} }
 
-// Skip notes n bytes of the stream that stay out.
+// Skip excludes n bytes of the replication stream, starting at offset at, from the AOF.
 func (a *File) Skip(at replication.Offset, n int) {
-	for _, t := range a.tails() {
+	for _, t := range a.appenders() {
 		if t != nil {
-			t.frames = append(t.frames, frame{at: at, n: n})
+			t.skips = append(t.skips, skipRange{at: at, n: n})
 		}
 	}
 }
 
-// Insert appends b to the files, behind all that the stream has now. The stream does not get it.
+// Insert appends b to the AOF only, ordered after everything currently in the replication stream.
 func (a *File) Insert(b []byte) {
 	a.Inserted++
-	for _, t := range a.tails() {
+	for _, t := range a.appenders() {
 		if t == nil {
 			continue
 		}
-		a.take(t)
+		a.drainStream(t)
 		if len(t.buf) == 0 {
 			t.since = a.loop.TurnMono
 		}
-		t.buf = append(a.preface(t, t.buf), b...)
-		t.moved = true
+		t.buf = append(a.appendPrefix(t, t.buf), b...)
+		t.offsetDirty = true
 	}
 }
 
-// Step is the append-only file's part of a turn, before replies are written.
+// Step does the AOF work of one event-loop iteration. It runs before replies are sent.
 func (a *File) Step() {
-	if a.folder == nil {
+	if a.dir == nil {
 		return
 	}
 	a.collect()
-	shared := a.sharesHistory()
-	for _, t := range a.tails() {
-		if t != nil && (t.cursor.Lag() > 0 || len(t.buf) > 0 || t.moved && shared || t == a.tail && a.owes()) {
-			a.take(t)
-			if t.moved && shared {
-				a.noteHistory(t, false)
+	shared := a.needsOffsets()
+	for _, t := range a.appenders() {
+		if t != nil && (t.cursor.Lag() > 0 || len(t.buf) > 0 || t.offsetDirty && shared || t == a.active && a.syncPending()) {
+			a.drainStream(t)
+			if t.offsetDirty && shared {
+				a.annotateOffset(t, false)
 			}
 			a.write(t)
 		}
 	}
 }
 
-// dropWaiting ends the waits of replies for a file that cannot be written: their clients must not be
-// told that their writes are safe.
+// dropWaiting disconnects the clients whose replies are waiting for a failed AOF, so that their writes
+// are never acknowledged as durable.
 func (a *File) dropWaiting() {
-	a.slow = false
-	if a.always() && a.err == nil { // otherwise no reply waits for the file
+	a.throttled = false
+	if a.syncAlways() && a.err == nil { // otherwise no reply is waiting for an fsync
 		a.host.DropWaiting()
 	}
 }
 
-// take gets what is new in the stream.
-func (a *File) take(t *tail) {
+// drainStream copies new replication stream data into t.buf, omitting the skipped ranges.
+func (a *File) drainStream(t *appender) {
 	began, from := len(t.buf), t.cursor.Pos()
 	add := func(p []byte) {
 		if len(p) > 0 && len(t.buf) == began {
-			t.buf = a.preface(t, t.buf)
+			t.buf = a.appendPrefix(t, t.buf)
 		}
 		t.buf = append(t.buf, p...)
 	}
 	for p := t.cursor.Next(); len(p) > 0; p = t.cursor.Next() {
-		if len(t.frames) > 0 {
-			f := &t.frames[0]
+		if len(t.skips) > 0 {
+			f := &t.skips[0]
 			if f.at == t.cursor.Pos() {
 				n := min(len(p), f.n)
 				t.cursor.Advance(n)
 				f.at, f.n = f.at+replication.Offset(n), f.n-n
 				if f.n == 0 {
-					t.frames = t.frames[1:]
+					t.skips = t.skips[1:]
 				}
 				continue
 			}
@@ -244,14 +243,14 @@ func (a *File) take(t *tail) {
 	if began == 0 {
 		t.since = a.loop.TurnMono
 	}
-	t.moved = t.moved || len(t.buf) > began || t.cursor.Pos() > from && a.repl.IsMaster()
+	t.offsetDirty = t.offsetDirty || len(t.buf) > began || t.cursor.Pos() > from && a.repl.IsMaster()
 }
 
-// preface appends what goes before the writes of a turn: the time, where that is wanted,
-// and the database at the start of a file.
-func (a *File) preface(t *tail, b []byte) []byte {
-	if now := a.loop.TurnWall / 1000; a.cfg.AOFTimestampEnabled && now != t.remarked {
-		t.remarked = now
+// appendPrefix appends what must precede an iteration's writes: a timestamp annotation, if enabled, and
+// a SELECT at the start of a file.
+func (a *File) appendPrefix(t *appender, b []byte) []byte {
+	if now := a.loop.TurnWall / 1000; a.cfg.AOFTimestampEnabled && now != t.lastTimestamp {
+		t.lastTimestamp = now
 		b = appendTime(b, now)
 	}
 	if t.db >= 0 {
@@ -261,31 +260,31 @@ func (a *File) preface(t *tail, b []byte) []byte {
 	return b
 }
 
-// appendTime appends the remark that tells when what follows was written, in Unix s.
+// appendTime appends a timestamp annotation. now is in Unix seconds.
 func appendTime(b []byte, now int64) []byte {
 	return append(strconv.AppendInt(append(b, "#TS:"...), now, 10), "\r\n"...)
 }
 
-// write gets what was taken into the file, unless a goroutine does that already.
-func (a *File) write(t *tail) {
+// write writes t.buf to the file, inline or as a job, unless a background write is in progress.
+func (a *File) write(t *appender) {
 	switch {
 	case t.writing:
-		a.noticeDelay(t)
+		a.checkWriteDelay(t)
 		return
-	case t.log == nil || t == a.tail && a.err != nil:
+	case t.log == nil || t == a.active && a.err != nil:
 		return
-	case t == a.tail && a.always():
-		if !a.owes() || a.publishing() {
+	case t == a.active && a.syncAlways():
+		if !a.syncPending() || a.publishing() {
 			return
 		}
-		if len(t.buf) == 0 || !a.waitsForMore(a.loop.Mono()-t.since) { // readers do not wait for more clients
-			a.start(a.jobOf(t, a.Flushes()))
+		if len(t.buf) == 0 || !a.waitForGroup(a.loop.Mono()-t.since) { // no group commit delay if only readers wait
+			a.start(a.newWriteJob(t, a.Flushes()))
 		}
 		return
 	case len(t.buf) == 0:
 		return
-	case len(t.buf) > directMost || t.flushing: // a flush may hold up a write, too
-		a.start(a.jobOf(t, false))
+	case len(t.buf) > maxInlineWrite || t.syncing: // a concurrent fsync can block the write
+		a.start(a.newWriteJob(t, false))
 		return
 	}
 	start := a.loop.Mono()
@@ -295,95 +294,95 @@ func (a *File) write(t *tail) {
 	}
 	a.host.Took("aof-write", a.loop.Mono()-start)
 	t.buf = t.buf[:0]
-	if cap(t.buf) > 4*directMost {
+	if cap(t.buf) > 4*maxInlineWrite {
 		t.buf = nil
 	}
-	a.wrote(t, Place{t.cursor.Pos(), a.Inserted}, t.log.Size())
+	a.recordWritten(t, Place{t.cursor.Pos(), a.Inserted}, t.log.Size())
 }
 
-// always reports whether replies wait until their writes are on disk.
-func (a *File) always() bool {
-	return a.cfg.AppendFsync == config.FsyncAlways && a.tail != nil
+// syncAlways reports whether replies are held until their writes are fsynced.
+func (a *File) syncAlways() bool {
+	return a.cfg.AppendFsync == config.FsyncAlways && a.active != nil
 }
 
-// owes reports whether there are writes that replies wait for.
-func (a *File) owes() bool {
-	return a.always() && (len(a.tail.buf) > 0 || a.tail.synced.Before(a.tail.written) && a.Flushes())
+// syncPending reports whether, with appendfsync always, some writes still need to be written or
+// fsynced.
+func (a *File) syncPending() bool {
+	return a.syncAlways() && (len(a.active.buf) > 0 || a.active.synced.Before(a.active.written) && a.Flushes())
 }
 
-// Flushes reports whether the file is flushed now: no-appendfsync-on-rewrite spares a disk
-// that is busy with a snapshot.
+// Flushes reports whether fsync is currently enabled. no-appendfsync-on-rewrite disables it while a
+// snapshot keeps the disk busy.
 func (a *File) Flushes() bool {
 	return a.cfg.AppendFsync != config.FsyncNo && !(a.cfg.NoAppendFsyncOnRewrite && a.host.Saving())
 }
 
-// wrote notes that the file has everything up to end, and its size.
-func (a *File) wrote(t *tail, end Place, size int64) {
+// recordWritten records the written position and the file size, and schedules the everysec fsync.
+func (a *File) recordWritten(t *appender, end Place, size int64) {
 	t.written, t.size = end, size
-	if a.timer == nil && a.cfg.AppendFsync == config.FsyncEverySec {
+	if a.syncTimer == nil && a.cfg.AppendFsync == config.FsyncEverySec {
 		due := t.lastSync + time.Second - a.loop.Mono()
-		a.timer = a.loop.After(max(due, 0), a.flush)
+		a.syncTimer = a.loop.After(max(due, 0), a.startSync)
 	}
 }
 
-// flush brings the files to disk.
-func (a *File) flush() {
-	a.loop.Cancel(a.timer)
-	a.timer = nil
+// startSync starts a background fsync of each file with unsynced data, or retries shortly if it cannot.
+func (a *File) startSync() {
+	a.loop.Cancel(a.syncTimer)
+	a.syncTimer = nil
 	again := false
-	for _, t := range a.tails() {
+	for _, t := range a.appenders() {
 		switch {
-		case t == nil || t.log == nil || !t.synced.Before(t.written) || t == a.tail && a.err != nil:
-		case t.writing || t.flushing || !a.Flushes():
+		case t == nil || t.log == nil || !t.synced.Before(t.written) || t == a.active && a.err != nil:
+		case t.writing || t.syncing || !a.Flushes():
 			again = true
 		default:
-			a.start(&job{tail: t, end: t.written, sync: true})
+			a.start(&job{appender: t, end: t.written, sync: true})
 		}
 	}
 	if again {
-		a.timer = a.loop.After(10*time.Millisecond, a.flush)
+		a.syncTimer = a.loop.After(10*time.Millisecond, a.startSync)
 	}
 }
 
-// Hasten flushes the files again and again until what is before end is on disk.
+// Hasten fsyncs ahead of schedule, repeatedly, until the replication offset end is durable.
 func (a *File) Hasten(end replication.Offset) {
-	if a.tail == nil || a.err != nil || a.synced >= end || a.always() || !a.Flushes() { // always: it is on its way
+	if a.active == nil || a.err != nil || a.synced >= end || a.syncAlways() || !a.Flushes() { // always: fsync is already due
 		return
 	}
-	a.flush()
+	a.startSync()
 	a.loop.After(time.Millisecond, func() { a.Hasten(end) })
 }
 
-// noticeDelay reports a disk that has kept writes waiting for too long. From then on their
-// clients wait, too.
-func (a *File) noticeDelay(t *tail) {
-	if t != a.tail || a.slow || a.always() || len(t.buf) == 0 || a.loop.TurnMono-t.since < slowAfter {
+// checkWriteDelay logs and starts throttling writers once data has been buffered for throttleAfter.
+func (a *File) checkWriteDelay(t *appender) {
+	if t != a.active || a.throttled || a.syncAlways() || len(t.buf) == 0 || a.loop.TurnMono-t.since < throttleAfter {
 		return
 	}
-	a.slow = true
+	a.throttled = true
 	a.Delayed++
 	a.log.Info().Msg("Asynchronous AOF fsync is taking too long (disk is busy?). " +
-		"Clients that write wait until the disk has taken what was written before.")
+		"Clients that write are blocked until the disk catches up.")
 }
 
-// Buffered is how many bytes wait to be written.
+// Buffered returns the number of bytes waiting to be written.
 func (a *File) Buffered() int {
-	if a.tail == nil {
+	if a.active == nil {
 		return 0
 	}
-	return len(a.tail.buf) + a.tail.given
+	return len(a.active.buf) + a.active.inFlight
 }
 
-// full reports whether an error says that there is no room: nothing was lost, and the same
-// file can go on when there is some.
-func full(err error) bool {
+// isDiskFull reports whether err means that the disk is out of space. No data is lost in that case, and
+// appending can resume once space is available.
+func isDiskFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EFBIG)
 }
 
-// writeFailed refuses writes from now on. What could not be written is kept if the file
-// can still take it.
-func (a *File) writeFailed(t *tail, err error) {
-	if t != a.tail {
+// writeFailed handles a write error by rejecting further write commands. If the disk is merely full,
+// the unwritten data is kept for a retry.
+func (a *File) writeFailed(t *appender, err error) {
+	if t != a.active {
 		a.cancelRewrite(err)
 		return
 	}
@@ -391,31 +390,31 @@ func (a *File) writeFailed(t *tail, err error) {
 		a.log.Warn().Msgf("Error writing to the AOF file: %v", err)
 	}
 	a.fail(err)
-	if !full(err) {
+	if !isDiskFull(err) {
 		a.abandon()
 	}
 }
 
-// syncFailed gives the file up: the system reports only once that it could not write something, so
-// a second flush that succeeds would prove nothing.
-func (a *File) syncFailed(t *tail, err error) {
-	if t != a.tail {
+// syncFailed abandons the file after an fsync error. The kernel reports a writeback error only once, so
+// a successful retry would prove nothing.
+func (a *File) syncFailed(t *appender, err error) {
+	if t != a.active {
 		a.cancelRewrite(err)
 		return
 	}
-	a.log.Warn().Msgf("Fail to fsync the AOF file: %v. It may be incomplete, so a new one is written", err)
+	a.log.Warn().Msgf("Fail to fsync the AOF file: %v. It may be incomplete and will be rewritten", err)
 	a.fail(err)
 	a.abandon()
 }
 
 func (a *File) fail(err error) {
 	a.dropWaiting()
-	a.err, a.retryAt = err, a.loop.Mono()+retryAfter
+	a.err, a.retryAt = err, a.loop.Mono()+retryInterval
 	a.host.ErrChanged()
 }
 
-// worksAgain lets writes in.
-func (a *File) worksAgain() {
+// clearError clears the AOF error, so that write commands are accepted again.
+func (a *File) clearError() {
 	if a.err == nil {
 		return
 	}
@@ -424,34 +423,33 @@ func (a *File) worksAgain() {
 	a.host.ErrChanged()
 }
 
-// abandon leaves the files as they are, until a rewrite makes new ones.
+// abandon stops appending to the current files. A rewrite must replace them.
 func (a *File) abandon() {
-	a.closeTail(a.tail)
-	a.tail = nil
+	a.closeAppender(a.active)
+	a.active = nil
 }
 
-// closeTail gives up a place in the stream. A goroutine that has its file closes that at
-// the end.
-func (a *File) closeTail(t *tail) {
-	if t == nil || t.gone {
+// closeAppender closes t's cursor and file. If a job is using the file, finishJob closes it instead.
+func (a *File) closeAppender(t *appender) {
+	if t == nil || t.closed {
 		return
 	}
 	t.cursor.Close()
-	t.gone = true
-	if t.log != nil && !t.writing && !t.flushing {
+	t.closed = true
+	if t.log != nil && !t.writing && !t.syncing {
 		t.log.Close()
 	}
 }
 
-// Cron tries again what failed, and starts rewrites that are due.
+// Cron retries failed writes and starts rewrites that are due.
 func (a *File) Cron() {
-	if a.folder == nil && !a.rewrites.scheduled { // BGREWRITEAOF works without appendonly, too
+	if a.dir == nil && !a.rewrites.scheduled { // BGREWRITEAOF works without appendonly, too
 		return
 	}
 	now := a.loop.Mono()
-	if t := a.tail; a.err != nil && t != nil && !t.writing && now >= a.retryAt {
-		a.retryAt = now + retryAfter
-		a.start(a.jobOf(t, true))
+	if t := a.active; a.err != nil && t != nil && !t.writing && now >= a.retryAt {
+		a.retryAt = now + retryInterval
+		a.start(a.newWriteJob(t, true))
 	}
 	a.rewriteCron(now)
 }

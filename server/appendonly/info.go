@@ -7,7 +7,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/bit"
 )
 
-// AppendInfo adds the fields of INFO persistence that are there even if it is off.
+// AppendInfo appends the INFO persistence fields that are present even when the AOF is disabled.
 func (a *File) AppendInfo(b []byte) []byte {
 	return info.Append(b,
 		"aof_enabled", bit.Of(a.cfg.AppendOnly),
@@ -22,19 +22,19 @@ func (a *File) AppendInfo(b []byte) []byte {
 	)
 }
 
-// AppendSizes adds the fields of an append-only file that is on.
+// AppendSizes appends the INFO persistence fields that are present only when the AOF is enabled.
 func (a *File) AppendSizes(b []byte) []byte {
 	return info.Append(b,
 		"aof_current_size", a.size(),
 		"aof_base_size", a.rewrites.sizeAfter,
-		"aof_pending_rewrite", bit.Of(a.folder != nil && a.tail == nil && a.rewrite == nil),
+		"aof_pending_rewrite", bit.Of(a.dir != nil && a.active == nil && a.rewrite == nil),
 		"aof_buffer_length", a.Buffered(),
-		"aof_pending_bio_fsync", bit.Of(a.tail != nil && a.tail.flushing),
+		"aof_pending_bio_fsync", bit.Of(a.active != nil && a.active.syncing),
 		"aof_delayed_fsync", a.Delayed,
 	)
 }
 
-// rewriteSeconds is how long the rewrite has taken; -1 if there is none.
+// rewriteSeconds returns the elapsed time of the current rewrite, or -1 if there is none.
 func (a *File) rewriteSeconds() int64 {
 	if a.rewrite == nil {
 		return -1

@@ -7,46 +7,46 @@ import (
 	"github.com/vedette-ha/vedette/server/persist/aof"
 )
 
-// job is work on one file that may take long, for a goroutine.
+// job is a potentially slow write or fsync of one file, normally run on a goroutine.
 type job struct {
-	tail  *tail
-	write []byte // appended to the file
-	end   Place  // how far the file has come afterwards
-	alone bool   // nobody else writes to the file meanwhile
-	sync  bool   // whether the file is then flushed
-	done  func() // called on the loop when the job has succeeded; may be nil
+	appender  *appender
+	write     []byte // data to append
+	end       Place  // position reached when the job succeeds
+	exclusive bool   // no other write to the file may run concurrently
+	sync      bool   // fsync after writing
+	done      func() // called on the event loop on success; may be nil
 }
 
-// result is how a job ended.
+// result is the outcome of a job.
 type result struct {
 	job      *job
-	size     int64 // of the file, if something was written
+	size     int64 // new file size, if data was written
 	took     time.Duration
 	writeErr error
 	syncErr  error
 }
 
-// jobOf returns the job that writes what was taken from the stream.
-func (a *File) jobOf(t *tail, sync bool) *job {
-	j := &job{tail: t, write: t.buf, end: Place{t.cursor.Pos(), a.Inserted}, alone: true, sync: sync}
+// newWriteJob returns a job that takes ownership of t.buf and writes it.
+func (a *File) newWriteJob(t *appender, sync bool) *job {
+	j := &job{appender: t, write: t.buf, end: Place{t.cursor.Pos(), a.Inserted}, exclusive: true, sync: sync}
 	t.buf = nil
 	return j
 }
 
-// start runs a job.
+// start runs j on a goroutine, or inline for a small appendfsync always write to a fast disk.
 func (a *File) start(j *job) {
-	t := j.tail
+	t := j.appender
 	if j.sync {
 		t.lastSync = a.loop.Mono()
 	}
-	if j.alone {
-		t.writing, t.given = true, len(j.write)
+	if j.exclusive {
+		t.writing, t.inFlight = true, len(j.write)
 	} else {
-		t.flushing = true
+		t.syncing = true
 	}
 	log := t.log
-	if a.always() && t == a.tail && j.alone && j.sync && !t.flushing && len(j.write) <= directMost && a.doubts == 0 {
-		a.ended(j.run(log, log.WriteQuick))
+	if a.syncAlways() && t == a.active && j.exclusive && j.sync && !t.syncing && len(j.write) <= maxInlineWrite && a.fastSyncsNeeded == 0 {
+		a.finishJob(j.run(log, log.WriteQuick))
 		return
 	}
 	a.loop.Go(func() {
@@ -56,20 +56,21 @@ func (a *File) start(j *job) {
 }
 
 const (
-	// quickFlush is how long a flush may take for the loop to wait for the next one itself.
-	quickFlush = 10 * time.Millisecond
-	// FirstDoubts is how many quick flushes must come before the loop does its first one itself.
+	// fastSyncThreshold is the longest fsync that still allows the next one to run on the event loop.
+	fastSyncThreshold = 10 * time.Millisecond
+	// FirstDoubts is the number of fast fsyncs required after startup before fsync runs on the event
+	// loop.
 	FirstDoubts = 8
 )
 
-// judge follows how long the disk takes with appendfsync always. To wake a goroutine, and then
-// the loop, takes longer than the flush of a good disk, so the loop writes and flushes itself
-// as long as that is quick. After a slow flush goroutines do it, until there have been four
-// quick ones for each millisecond that it took: a disk that hangs holds up the loop once.
-func (a *File) judge(took time.Duration) {
-	a.doubts = max(a.doubts-1, 0)
-	if took > quickFlush {
-		a.doubts = max(a.doubts, int(4*took/time.Millisecond))
+// recordSyncLatency decides where fsync runs with appendfsync always. Handing off to a goroutine and
+// back costs more than an fsync on a fast disk, so the event loop writes and fsyncs inline while
+// latency is low. After a slow fsync, goroutines take over until there have been four fast ones per
+// millisecond that it took. A hanging disk therefore stalls the event loop only once.
+func (a *File) recordSyncLatency(took time.Duration) {
+	a.fastSyncsNeeded = max(a.fastSyncsNeeded-1, 0)
+	if took > fastSyncThreshold {
+		a.fastSyncsNeeded = max(a.fastSyncsNeeded, int(4*took/time.Millisecond))
 	}
 }
 
@@ -89,41 +90,41 @@ func (j *job) run(log *aof.Log, write func([]byte) error) (r result) {
 	return r
 }
 
-// collect acts on the results of what goroutines have done: jobs, and the new manifest.
+// collect processes the results of finished jobs and of the manifest update.
 func (a *File) collect() {
 	for len(a.result) > 0 {
-		a.ended(<-a.result)
+		a.finishJob(<-a.result)
 	}
 	if a.publishing() && len(a.rewrite.publishing) > 0 {
 		a.published(a.rewrite, <-a.rewrite.publishing)
 	}
 }
 
-// await waits until no goroutine has a file of t. The server answers nobody meanwhile.
-func (a *File) await(t *tail) {
-	for t != nil && (t.writing || t.flushing) {
-		a.ended(<-a.result)
+// await blocks the event loop until t has no job in progress.
+func (a *File) await(t *appender) {
+	for t != nil && (t.writing || t.syncing) {
+		a.finishJob(<-a.result)
 	}
-	a.host.Release() // this may be the last turn
+	a.host.Release() // this may be the last event-loop iteration
 }
 
-// ended acts on the result of a job.
-func (a *File) ended(r result) {
+// finishJob processes the result of a job.
+func (a *File) finishJob(r result) {
 	j := r.job
-	t := j.tail
-	if j.alone {
-		t.writing, t.given = false, 0
-		if j.sync && t == a.tail && a.always() {
-			a.judge(r.took)
+	t := j.appender
+	if j.exclusive {
+		t.writing, t.inFlight = false, 0
+		if j.sync && t == a.active && a.syncAlways() {
+			a.recordSyncLatency(r.took)
 			a.Group.Took(r.took)
 			a.host.Took("aof-fsync-always", r.took)
 		}
 	} else {
-		t.flushing = false
+		t.syncing = false
 	}
 	switch {
-	case t.gone:
-		if !t.writing && !t.flushing {
+	case t.closed:
+		if !t.writing && !t.syncing {
 			t.log.Close()
 		}
 		return
@@ -136,44 +137,44 @@ func (a *File) ended(r result) {
 		return
 	}
 	if len(j.write) > 0 {
-		a.wrote(t, j.end, r.size)
-		if len(t.buf) == 0 && cap(j.write) <= 4*directMost {
+		a.recordWritten(t, j.end, r.size)
+		if len(t.buf) == 0 && cap(j.write) <= 4*maxInlineWrite {
 			t.buf = j.write[:0]
 		}
 	}
 	if j.sync && t.synced.Before(j.end) {
 		t.synced = j.end
 	}
-	if t.settled.Before(j.end) && (t != a.tail || !a.publishing()) { // or it may not count any more
-		t.settled = j.end
+	if t.releasable.Before(j.end) && (t != a.active || !a.publishing()) { // a new manifest may obsolete the active file
+		t.releasable = j.end
 	}
-	if t == a.tail {
-		a.settled(j)
+	if t == a.active {
+		a.activeJobSucceeded(j)
 	}
 	if j.done != nil {
 		j.done()
 	}
 }
 
-// settled acts on the success of a job on the files that hold the data set.
-func (a *File) settled(j *job) {
-	if j.alone {
-		a.worksAgain()
+// activeJobSucceeded updates the AOF state after a successful job on the active file.
+func (a *File) activeJobSucceeded(j *job) {
+	if j.exclusive {
+		a.clearError()
 	}
 	if a.publishing() {
-		return // perhaps they do not count any more
+		return // the new manifest may already have replaced this file
 	}
-	a.tellSynced()
-	if !j.tail.writing {
-		a.slow = false
+	a.notifySynced()
+	if !j.appender.writing {
+		a.throttled = false
 	}
 }
 
-// tellSynced tells clients in WAITAOF and our master how much is on disk now.
-func (a *File) tellSynced() {
-	if a.tail == nil || a.tail.synced.At <= a.synced {
+// notifySynced reports the new durable offset to WAITAOF clients and to the master.
+func (a *File) notifySynced() {
+	if a.active == nil || a.active.synced.At <= a.synced {
 		return
 	}
-	a.synced = a.tail.synced.At
+	a.synced = a.active.synced.At
 	a.host.Synced()
 }

@@ -5,24 +5,24 @@ import (
 	"time"
 )
 
-// The loop flushes while the disk is quick. After one slow flush it does not, for longer the
-// longer that took; further slow ones count anew.
-func TestOneSlowFlushIsNoticed(t *testing.T) {
-	a := File{doubts: FirstDoubts}
-	const quick, slow = 200 * time.Microsecond, 50 * time.Millisecond
+// Fsync runs inline while the disk is fast. A slow fsync disables that for a period proportional to its
+// duration, and another slow one restarts the count.
+func TestSlowFsyncDisablesInlineSync(t *testing.T) {
+	a := File{fastSyncsNeeded: FirstDoubts}
+	const fast, slow = 200 * time.Microsecond, 50 * time.Millisecond
 	for i, step := range []struct {
 		took          time.Duration
 		times, doubts int
 	}{
-		{quick, FirstDoubts - 1, 1}, {quick, 2, 0},
-		{slow, 1, 200}, {quick, 150, 50}, {slow / 50 * 2, 1, 49}, {slow, 1, 200},
-		{quick, 200, 0}, {11 * time.Millisecond, 1, 44},
+		{fast, FirstDoubts - 1, 1}, {fast, 2, 0},
+		{slow, 1, 200}, {fast, 150, 50}, {slow / 50 * 2, 1, 49}, {slow, 1, 200},
+		{fast, 200, 0}, {11 * time.Millisecond, 1, 44},
 	} {
 		for range step.times {
-			a.judge(step.took)
+			a.recordSyncLatency(step.took)
 		}
-		if a.doubts != step.doubts {
-			t.Errorf("step %d: %d doubts, want %d", i, a.doubts, step.doubts)
+		if a.fastSyncsNeeded != step.doubts {
+			t.Errorf("step %d: fastSyncsNeeded = %d, want %d", i, a.fastSyncsNeeded, step.doubts)
 		}
 	}
 }

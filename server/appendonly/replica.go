@@ -7,53 +7,54 @@ import (
 	"github.com/vedette-ha/vedette/server/persist/aof"
 )
 
-// The append-only file of a replica. While another data set comes from the master the old
-// files stay as they are: a server that dies has the old one. The snapshot that was
-// received becomes the new base.
+// This file handles a replica's AOF during a full sync. The old files stay untouched, so a crash
+// recovers the old dataset. The received RDB becomes the new base file.
 
-// Suspend brings the files to disk and takes nothing more until resume. keep, called on
-// any goroutine, keeps the received snapshot at path for that. No rewrite may be under way.
+// Suspend fsyncs the AOF and stops appending until Resume. The returned function, which is safe to call
+// from any goroutine, hard-links the received RDB at path as the next base file. No rewrite may be in
+// progress.
 func (a *File) Suspend() (keep func(path string)) {
-	if a.folder == nil {
+	if a.dir == nil {
 		return func(string) {}
 	}
-	a.rewrites.scheduled = false // resume makes a new base anyhow
-	_ = a.flushNow()             // has logged why
+	a.rewrites.scheduled = false // Resume creates a new base file anyway
+	_ = a.syncNow()              // errors are already logged
 	a.abandon()
 	a.suspended = true
-	disk, folder := a.Disk, a.folder
+	disk, dir := a.Disk, a.dir
 	return func(path string) {
-		temp := folder.Path(folder.TempBase())
+		temp := dir.Path(dir.TempBase())
 		_ = disk.Remove(temp)
-		_ = disk.Link(path, temp) // if this fails, a rewrite makes the base
+		_ = disk.Link(path, temp) // on failure, a rewrite creates the base file
 	}
 }
 
-// Resume begins new files with the data set as it is now. changed says that it is not what was
-// received any more.
+// Resume starts a new AOF from the current dataset. changed is true if the dataset no longer matches
+// the received RDB.
 func (a *File) Resume(changed bool) {
 	if !a.suspended {
 		return
 	}
 	a.suspended, a.retryAt = false, 0
-	if a.folder == nil || a.repl.IsMaster() || changed {
-		return // cron begins a rewrite
+	if a.dir == nil || a.repl.IsMaster() || changed {
+		return // Cron will start a rewrite
 	}
 	r := &Rewrite{form: aof.RDB}
 	a.startRewrite(r, nil)
-	a.BaseEnded(r, nil) // if it is not there, the rewrite fails, and cron begins another one
+	a.BaseEnded(r, nil) // if the link is missing, this rewrite fails and Cron starts another
 }
 
-// Applied notes bytes of our master's stream that will be at an offset in ours.
+// Applied is called with bytes from the master that will be stored at offset at in the local
+// replication stream. If framing is set, they modify no data and are omitted from the AOF.
 func (a *File) Applied(at replication.Offset, p []byte, framing bool) {
-	if a.folder == nil || len(p) == 0 {
+	if a.dir == nil || len(p) == 0 {
 		return
 	}
 	switch {
 	case framing:
 		a.Skip(at, len(p))
 	case p[0] != '*':
-		a.fail(errors.New("the master sends commands that cannot be in an append-only file"))
+		a.fail(errors.New("the master sent commands that cannot be stored in an AOF"))
 		a.abandon()
 	}
 }

@@ -5,56 +5,57 @@ import (
 	"time"
 )
 
-// Which replies wait for the file, and when they may leave.
+// This file decides which replies are held for the AOF and when they are released.
 
-// allOfIt is a place that no file reaches.
-var allOfIt = Place{math.MaxInt64, math.MaxInt}
+// maxPosition is beyond any real position, so it releases all replies.
+var maxPosition = Place{math.MaxInt64, math.MaxInt}
 
-// Holds reports whether the output of a client waits for the file. written is how far that was after the
+// Holds reports whether a client's output must wait for the AOF. written is the AOF position of the
 // client's last write.
 func (a *File) Holds(written Place) bool {
-	if a.tail == nil || a.err != nil {
+	if a.active == nil || a.err != nil {
 		return false
 	}
-	return a.always() && (a.tail.writing || a.owes() || a.publishing()) || a.slow && a.tail.written.Before(written)
+	return a.syncAlways() && (a.active.writing || a.syncPending() || a.publishing()) || a.throttled && a.active.written.Before(written)
 }
 
-// Safe is how much the file has, as far as answers wait for that.
+// Safe returns the position up to which writes may be acknowledged.
 func (a *File) Safe() Place {
-	t := a.tail
+	t := a.active
 	switch {
 	case t == nil || a.err != nil:
-		return allOfIt
-	case !a.always():
-		if a.slow {
+		return maxPosition
+	case !a.syncAlways():
+		if a.throttled {
 			return t.written
 		}
-		return allOfIt
-	case t.writing || a.owes() || a.publishing() || t.cursor.Lag() > 0:
-		return t.settled
+		return maxPosition
+	case t.writing || a.syncPending() || a.publishing() || t.cursor.Lag() > 0:
+		return t.releasable
 	}
-	return allOfIt
+	return maxPosition
 }
 
-// waitsForMore reports whether the next flush still waits for more clients; the first of its writes
-// came that long ago. If it returns false, the caller begins the flush in this turn.
-func (a *File) waitsForMore(since time.Duration) bool {
+// waitForGroup reports whether to delay the next fsync so that more clients can join the group commit.
+// since is the age of the oldest pending write. If it returns false, the caller must start the fsync in
+// this iteration.
+func (a *File) waitForGroup(since time.Duration) bool {
 	g := &a.Group
 	if g.WorthWaiting(a.host.Waiting(), since) {
-		if a.waits == nil {
-			a.waits = a.loop.After(g.WaitMax()-since, func() { a.waits = nil }) // a turn is all it takes
+		if a.groupTimer == nil {
+			a.groupTimer = a.loop.After(g.WaitMax()-since, func() { a.groupTimer = nil }) // only wakes the event loop
 		}
 		return true
 	}
-	a.loop.Cancel(a.waits)
-	a.waits = nil
+	a.loop.Cancel(a.groupTimer)
+	a.groupTimer = nil
 	g.Begin(a.host.Waiting(), a.host.Flushed(g.Next()))
 	return false
 }
 
-// StepInScript is Step for a time in which a script keeps timers from running.
+// StepInScript is like Step, for use while a long-running script prevents timers from firing.
 func (a *File) StepInScript() {
-	if a.Step(); a.timer != nil {
-		a.flush()
+	if a.Step(); a.syncTimer != nil {
+		a.startSync()
 	}
 }

@@ -13,29 +13,28 @@ import (
 	"github.com/vedette-ha/vedette/server/persist/aof"
 )
 
-// Rewrite is a new base on its way: one more consumer of the snapshot. An increment that
-// continues it begins in the turn in which the snapshot does.
+// Rewrite is an AOF rewrite in progress. It writes a snapshot to a new base file, and starts a new
+// incremental file in the same event-loop iteration as the snapshot.
 //
-// Until both are complete every write goes to the old files as before, and to the new
-// increment, too. Then one new manifest replaces the old files by the new ones: whenever the
-// server dies, it finds the one or the other.
+// Until both are complete, every write goes to the old and the new incremental file. A new manifest
+// then switches to the new files atomically, so a crash at any point leaves one complete set.
 type Rewrite struct {
-	tail       *tail // of the new increment
+	appender   *appender // feeds the new incremental file
 	form       aof.Form
-	size       int64      // of the base
-	complete   bool       // the base is complete, and only the end of the increment is missing
-	publishing chan error // gets the result once the manifest is being replaced; nil before
+	size       int64      // size of the base file in bytes
+	complete   bool       // the base file has been written
+	publishing chan error // receives the result of the manifest update; nil until that starts
 }
 
-// history is what INFO says about rewrites.
+// rewriteStats holds the rewrite statistics for INFO.
 type history struct {
 	count     int
-	failures  int // in a row
+	failures  int // consecutive
 	began     time.Duration
-	took      int64 // s; -1: none yet
+	took      int64 // duration of the last rewrite in seconds, or -1
 	failed    bool
 	scheduled bool
-	sizeAfter int64 // of all files after the last one
+	sizeAfter int64 // total AOF size after the last rewrite
 }
 
 var (
@@ -43,7 +42,7 @@ var (
 	errRewriteFailed = resp.Errorf("ERR Can't execute an AOF background rewriting. Please check the server logs for more information.")
 )
 
-// RewriteCommand is BGREWRITEAOF. In a transaction the rewrite begins later.
+// RewriteCommand implements BGREWRITEAOF. Inside a transaction, the rewrite is only scheduled.
 func (a *File) RewriteCommand(o *resp.Writer, inExec bool) error {
 	switch {
 	case a.rewrite != nil:
@@ -64,14 +63,15 @@ func (a *File) RewriteCommand(o *resp.Writer, inExec bool) error {
 	return nil
 }
 
-// rewriteNow begins a rewrite for a client, who is told if the folder takes no new file.
+// rewriteNow starts a rewrite for a client. It creates the incremental file synchronously, so that the
+// client sees any error.
 func (a *File) rewriteNow() error {
-	if a.folder == nil {
+	if a.dir == nil {
 		if err := a.open(); err != nil {
 			return err
 		}
 	}
-	log, err := a.folder.Begin()
+	log, err := a.dir.Begin()
 	if err != nil {
 		return err
 	}
@@ -83,10 +83,10 @@ func (a *File) rewriteNow() error {
 	return nil
 }
 
-// beginRewrite begins a new base of the data as it is now. log is the increment that continues
-// it; nil: a goroutine begins one.
+// beginRewrite starts a snapshot of the current dataset. log is the new incremental file; if it is nil,
+// one is created in the background.
 func (a *File) beginRewrite(log *aof.Log) error {
-	if a.folder == nil { // BGREWRITEAOF without appendonly: files with the present data, and no more
+	if a.dir == nil { // BGREWRITEAOF with appendonly no writes a one-off AOF
 		if err := a.open(); err != nil {
 			return err
 		}
@@ -100,7 +100,7 @@ func (a *File) beginRewrite(log *aof.Log) error {
 	return nil
 }
 
-// form is how bases are written.
+// form returns the configured format for base files.
 func (a *File) form() aof.Form {
 	if a.cfg.AOFUseRDBPreamble {
 		return aof.RDB
@@ -108,9 +108,9 @@ func (a *File) form() aof.Form {
 	return aof.Commands
 }
 
-// inForm returns what writes the snapshot of encode in a form. Commands begin with the time,
-// where that is wanted.
-func (a *File) inForm(form aof.Form) func(w io.Writer, encode func(io.Writer) error) error {
+// baseEncoder returns a function that writes encode's snapshot in the given format. The command format
+// starts with a timestamp annotation, if enabled.
+func (a *File) baseEncoder(form aof.Form) func(w io.Writer, encode func(io.Writer) error) error {
 	var at []byte
 	if a.cfg.AOFTimestampEnabled {
 		at = appendTime(nil, a.loop.TurnWall/1000)
@@ -126,27 +126,27 @@ func (a *File) inForm(form aof.Form) func(w io.Writer, encode func(io.Writer) er
 	}
 }
 
-// startRewrite takes what follows a base of the data as it is now into log: see beginRewrite.
+// startRewrite starts capturing the writes that follow the snapshot into log; see beginRewrite.
 func (a *File) startRewrite(r *Rewrite, log *aof.Log) {
-	r.tail, a.rewrite = a.follow(nil), r
+	r.appender, a.rewrite = a.newAppender(nil), r
 	a.rewrites.scheduled = false
 	a.rewrites.began = a.loop.Mono()
 	a.rewrites.count++
 	if log != nil {
-		a.incrementBegun(r, log, nil)
+		a.incrFileCreated(r, log, nil)
 		return
 	}
-	folder := a.folder
+	dir := a.dir
 	a.loop.Go(func() {
-		log, err := folder.Begin()
-		if !a.loop.Post(func() { a.incrementBegun(r, log, err) }) && err == nil {
+		log, err := dir.Begin()
+		if !a.loop.Post(func() { a.incrFileCreated(r, log, err) }) && err == nil {
 			log.Close()
-			folder.Discard(log)
+			dir.Discard(log)
 		}
 	})
 }
 
-func (a *File) incrementBegun(r *Rewrite, log *aof.Log, err error) {
+func (a *File) incrFileCreated(r *Rewrite, log *aof.Log, err error) {
 	switch {
 	case a.rewrite != r:
 		if err == nil {
@@ -157,12 +157,12 @@ func (a *File) incrementBegun(r *Rewrite, log *aof.Log, err error) {
 		a.cancelRewrite(err)
 	default:
 		a.log.Info().Msgf("Creating AOF incr file %s on background rewrite", log.Entry.Name)
-		r.tail.log = log
+		r.appender.log = log
 		a.completeRewrite(r)
 	}
 }
 
-// cancelRewrite ends the rewrite early.
+// cancelRewrite aborts the rewrite in progress, if any.
 func (a *File) cancelRewrite(err error) {
 	r := a.rewrite
 	if r == nil {
@@ -172,28 +172,29 @@ func (a *File) cancelRewrite(err error) {
 	a.host.GiveUpBase(r)
 }
 
-// BaseWriter returns the work of the snapshot's goroutine: it makes the base of what encode writes.
+// BaseWriter returns the function that the snapshot goroutine calls to write encode's output to the
+// temporary base file.
 func (a *File) BaseWriter(r *Rewrite) func(encode func(io.Writer) error) error {
-	folder, log, write := a.folder, *a.log, a.inForm(r.form)
-	every := int64(0)
+	dir, log, write := a.dir, *a.log, a.baseEncoder(r.form)
+	syncInterval := int64(0)
 	if a.cfg.AOFIncrementalFsync {
-		every = persist.FsyncEvery
+		syncInterval = persist.FsyncEvery
 	}
 	return func(encode func(io.Writer) error) error {
-		size, err := folder.Create(folder.TempBase(), every, func(w io.Writer) error { return write(w, encode) })
+		size, err := dir.Create(dir.TempBase(), syncInterval, func(w io.Writer) error { return write(w, encode) })
 		if err != nil {
 			return err
 		}
 		r.size = size
-		log.Info().Msgf("Successfully created the temporary AOF base file %s", folder.TempBase())
+		log.Info().Msgf("Successfully created the temporary AOF base file %s", dir.TempBase())
 		return nil
 	}
 }
 
-// BaseEnded continues the rewrite when its base is written, or ends it when that failed.
+// BaseEnded continues the rewrite after its base file is written, or fails it if err is not nil.
 func (a *File) BaseEnded(r *Rewrite, err error) {
 	if a.rewrite != r {
-		return // given up
+		return // canceled
 	}
 	if err != nil {
 		a.rewriteFailed(r, err)
@@ -204,10 +205,10 @@ func (a *File) BaseEnded(r *Rewrite, err error) {
 	a.completeRewrite(r)
 }
 
-// completeRewrite brings the new increment to disk when base and increment are there. What
-// comes from then on is little.
+// completeRewrite fsyncs the new incremental file once it and the base file are ready, and then
+// publishes them. This leaves little data to sync after the switch.
 func (a *File) completeRewrite(r *Rewrite) {
-	t := r.tail
+	t := r.appender
 	if !r.complete || t.log == nil {
 		return
 	}
@@ -219,23 +220,24 @@ func (a *File) completeRewrite(r *Rewrite) {
 		})
 		return
 	}
-	if a.take(t); a.repl.RecordsLineage() {
-		a.noteHistory(t, false) // a base of commands has no position of its own
+	if a.drainStream(t); a.repl.RecordsLineage() {
+		a.annotateOffset(t, false) // a base file in command format stores no offset
 	}
-	j := a.jobOf(t, true)
+	j := a.newWriteJob(t, true)
 	j.done = func() { a.publish(r) }
 	a.start(j)
 }
 
-// publishing reports whether the old files may stop counting at any moment.
+// publishing reports whether the manifest is being replaced, so that the old files may become obsolete
+// at any moment.
 func (a *File) publishing() bool { return a.rewrite != nil && a.rewrite.publishing != nil }
 
-// publish replaces the old files by the new ones.
+// publish writes the manifest that switches to the new files, in the background.
 func (a *File) publish(r *Rewrite) {
-	folder, log := a.folder, r.tail.log
+	dir, log := a.dir, r.appender.log
 	r.publishing = make(chan error, 1)
 	a.loop.Go(func() {
-		_, err := folder.Publish(folder.TempBase(), r.form, log)
+		_, err := dir.Publish(dir.TempBase(), r.form, log)
 		r.publishing <- err
 		a.loop.Poller.Wake()
 	})
@@ -244,23 +246,23 @@ func (a *File) publish(r *Rewrite) {
 func (a *File) published(r *Rewrite, err error) {
 	if err != nil {
 		a.rewriteFailed(r, err)
-		if errors.Is(err, aof.ErrUncertain) && a.tail != nil {
-			a.syncFailed(a.tail, err)
+		if errors.Is(err, aof.ErrUncertain) && a.active != nil {
+			a.syncFailed(a.active, err)
 		}
 		return
 	}
 	h := &a.rewrites
 	a.rewrite = nil
-	a.closeTail(a.tail)
-	a.tail, a.was = r.tail, true
+	a.closeAppender(a.active)
+	a.active, a.wasComplete = r.appender, true
 	h.took, h.failed, h.failures = int64((a.loop.Mono()-h.began)/time.Second), false, 0
-	a.base = r.size
+	a.sealedSize = r.size
 	h.sizeAfter = a.size()
-	a.worksAgain()
-	a.synced = min(a.synced, a.tail.synced.At-1) // a full synchronization may have moved the offset back
-	a.tellSynced()
-	if !a.always() { // what came while the manifest was written
-		a.flush()
+	a.clearError()
+	a.synced = min(a.synced, a.active.synced.At-1) // a full sync may have moved the offset back
+	a.notifySynced()
+	if !a.syncAlways() { // fsync the writes that arrived during the manifest update
+		a.startSync()
 	}
 	a.host.Rewritten()
 	a.log.Info().Msg("Background AOF rewrite finished successfully")
@@ -270,29 +272,29 @@ func (a *File) published(r *Rewrite, err error) {
 	}
 }
 
-// rewriteFailed goes on with the old files, if there are any that hold the data set.
+// rewriteFailed cleans up after a failed rewrite and backs off. The old files, if any, stay in use.
 func (a *File) rewriteFailed(r *Rewrite, err error) {
 	h := &a.rewrites
 	a.rewrite = nil
-	a.closeTail(r.tail)
-	a.discard(r.tail.log)
+	a.closeAppender(r.appender)
+	a.discard(r.appender.log)
 	if errors.Is(err, persist.ErrAborted) || errors.Is(err, context.Canceled) {
-		a.log.Warn().Msg("Background AOF rewrite aborted") // on purpose: INFO keeps how the last one ended
+		a.log.Warn().Msg("Background AOF rewrite aborted") // not a failure: INFO keeps the previous status
 	} else {
 		h.took, h.failed = int64((a.loop.Mono()-h.began)/time.Second), true
 		h.failures++
 		a.log.Warn().Msgf("Background AOF rewrite failed: %v", err)
 	}
-	a.retryAt = a.loop.Mono() + min(retryAfter<<min(h.failures, 10), time.Minute)
-	if !a.cfg.AppendOnly && a.tail == nil {
+	a.retryAt = a.loop.Mono() + min(retryInterval<<min(h.failures, 10), time.Minute)
+	if !a.cfg.AppendOnly && a.active == nil {
 		a.stop()
 	}
 }
 
-// discard deletes the increment of a rewrite that has failed: it may be large, and the disk full.
+// discard deletes the incremental file of a failed rewrite, since it may be large and the disk full.
 func (a *File) discard(log *aof.Log) {
-	if folder := a.folder; folder != nil && log != nil {
-		a.loop.Go(func() { folder.Discard(log) })
+	if dir := a.dir; dir != nil && log != nil {
+		a.loop.Go(func() { dir.Discard(log) })
 	}
 }
 
@@ -301,15 +303,15 @@ func (a *File) dropHistory() {
 	if a.cfg.AOFDisableAutoGC {
 		return
 	}
-	folder, log := a.folder, *a.log
+	dir, log := a.dir, *a.log
 	a.loop.Go(func() {
-		if err := folder.DropHistory(); err != nil {
-			log.Warn().Err(err).Msg("Old files of the AOF could not be deleted, the next rewrite tries again")
+		if err := dir.DropHistory(); err != nil {
+			log.Warn().Err(err).Msg("Failed to delete old AOF files; the next rewrite will retry")
 		}
 	})
 }
 
-// Postpone gives up a rewrite that is under way. It begins again later.
+// Postpone aborts the rewrite in progress and schedules it to start again.
 func (a *File) Postpone() {
 	if a.rewrite != nil {
 		a.cancelRewrite(persist.ErrAborted)
@@ -317,16 +319,16 @@ func (a *File) Postpone() {
 	}
 }
 
-// size is how many bytes the files take.
+// size returns the total size of the AOF in bytes.
 func (a *File) size() int64 {
-	if a.tail == nil {
-		return a.base
+	if a.active == nil {
+		return a.sealedSize
 	}
-	return a.base + a.tail.size
+	return a.sealedSize + a.active.size
 }
 
-// rewriteCron begins a rewrite that is due: asked for, needed, or by the growth of the
-// files.
+// rewriteCron starts a rewrite if one is scheduled, the AOF is incomplete, or it has grown past the
+// automatic rewrite threshold.
 func (a *File) rewriteCron(now time.Duration) {
 	h := &a.rewrites
 	if a.rewrite != nil || a.host.Saving() || a.host.Loading() || a.repl.Loads() || a.suspended {
@@ -337,7 +339,7 @@ func (a *File) rewriteCron(now time.Duration) {
 	case h.scheduled:
 	case now < a.retryAt:
 		return
-	case a.tail == nil:
+	case a.active == nil:
 	case a.cfg.AutoAOFRewritePercentage > 0 && a.err == nil && a.size() > a.cfg.AutoAOFRewriteMinSize &&
 		growth >= int64(a.cfg.AutoAOFRewritePercentage):
 		a.log.Info().Msgf("Starting automatic rewriting of AOF on %d%% growth", growth)
@@ -346,12 +348,12 @@ func (a *File) rewriteCron(now time.Duration) {
 	}
 	if err := a.beginRewrite(nil); err != nil {
 		a.log.Warn().Msgf("Can't rewrite append only file in background: %v", err)
-		a.retryAt = now + retryAfter
+		a.retryAt = now + retryInterval
 		h.scheduled, h.failed = false, true
 	}
 }
 
-// growth is by how many percent the files have grown since the last rewrite.
+// growth returns the percentage by which the AOF has grown since the last rewrite.
 func (a *File) growth() int64 {
 	return a.size()*100/max(a.rewrites.sizeAfter, 1) - 100
 }

@@ -12,68 +12,69 @@ import (
 	"github.com/vedette-ha/vedette/server/persist/aof"
 )
 
-// Find takes the folder, and returns the files that hold the data set. When they are loaded, goOn
-// continues them; cut is what was incomplete at their end. If there are none, [File.Found] must follow.
-func (a *File) Find() (parts []loader.Part, goOn func(cut *aof.Error) error, err error) {
+// Find opens the AOF directory and returns the files to load. After loading them, the caller calls
+// resume to continue appending; cut describes a truncated tail, if any. If there are no files, the
+// caller must call [File.Found].
+func (a *File) Find() (parts []loader.Part, resume func(cut *aof.Error) error, err error) {
 	if err := a.open(); err != nil {
 		return nil, nil, err
 	}
 	single := filepath.Join(a.cfg.Dir, a.cfg.AppendFilename)
 	info, err := os.Stat(single)
 	switch {
-	case !a.folder.Empty() && !(err == nil && a.folder.Unmoved()):
-		return a.parts(), a.goOn, nil
+	case !a.dir.Empty() && !(err == nil && a.dir.Unmoved()):
+		return a.parts(), a.resumeAppending, nil
 	case err == nil && info.Mode().IsRegular() && info.Size() > 0:
-		a.log.Info().Msgf("%s is of Redis 6 or older: it becomes the base of %s when it is loaded", single, a.cfg.AppendDirname)
+		a.log.Info().Msgf("%s is an AOF from Redis 6 or older; after loading, it becomes the base file in %s", single, a.cfg.AppendDirname)
 		part := loader.Part{Disk: a.Disk, Path: single, Name: a.cfg.AppendFilename, Last: true}
-		return []loader.Part{part}, func(cut *aof.Error) error { return a.adopt(single, cut) }, nil
+		return []loader.Part{part}, func(cut *aof.Error) error { return a.migrateLegacyFile(single, cut) }, nil
 	}
 	return nil, nil, nil
 }
 
-// Present are the files with the data set as it is now; without appendonly those that it or
-// BGREWRITEAOF has left.
+// Present fsyncs the AOF and returns its files. With appendonly no, it returns the files left by an
+// earlier AOF or by BGREWRITEAOF.
 func (a *File) Present() ([]loader.Part, error) {
 	switch {
-	case a.tail != nil:
-		return a.parts(), a.flushNow()
+	case a.active != nil:
+		return a.parts(), a.syncNow()
 	case a.cfg.AppendOnly:
-		return nil, errors.New("a rewrite has yet to complete it")
+		return nil, errors.New("the AOF is incomplete until a rewrite finishes")
 	}
 	c := a.cfg
-	folder, err := aof.Open(a.Disk, filepath.Join(c.Dir, c.AppendDirname), c.AppendFilename)
-	if err == nil && folder.Empty() {
+	dir, err := aof.Open(a.Disk, filepath.Join(c.Dir, c.AppendDirname), c.AppendFilename)
+	if err == nil && dir.Empty() {
 		err = fs.ErrNotExist
 	}
 	if err != nil {
 		return nil, err
 	}
-	return partsOf(a.Disk, folder), nil
+	return partsOf(a.Disk, dir), nil
 }
 
-// parts are the files that the manifest names.
-func (a *File) parts() []loader.Part { return partsOf(a.Disk, a.folder) }
+// parts returns the files listed in the manifest.
+func (a *File) parts() []loader.Part { return partsOf(a.Disk, a.dir) }
 
-func partsOf(disk aof.FS, folder *aof.Folder) []loader.Part {
-	m := folder.Manifest()
+func partsOf(disk aof.FS, dir *aof.Folder) []loader.Part {
+	m := dir.Manifest()
 	var parts []loader.Part
 	for i, e := range m.Files() {
-		parts = append(parts, loader.Part{Disk: disk, Path: folder.Path(e.Name), Name: e.Name, Last: i == len(m.Files())-1})
+		parts = append(parts, loader.Part{Disk: disk, Path: dir.Path(e.Name), Name: e.Name, Last: i == len(m.Files())-1})
 	}
 	return parts
 }
 
-// goOn opens the last increment behind its last whole command.
-func (a *File) goOn(cut *aof.Error) error {
+// resumeAppending reopens the last incremental file, truncated after its last complete command.
+func (a *File) resumeAppending(cut *aof.Error) error {
 	if cut != nil {
-		if err := a.folder.Cut(filepath.Base(cut.File), cut.Offset); err != nil {
+		if err := a.dir.Cut(filepath.Base(cut.File), cut.Offset); err != nil {
 			return err
 		}
 	}
-	if err := a.folder.DropTemporary(); err != nil {
+	if err := a.dir.DropTemporary(); err != nil {
 		return err
 	}
-	log, err := a.folder.Last()
+	log, err := a.dir.Last()
 	if err != nil {
 		return err
 	}
@@ -82,37 +83,37 @@ func (a *File) goOn(cut *aof.Error) error {
 	return nil
 }
 
-// begin follows the stream with files that hold the data set.
+// begin starts appending to log, the last file of a complete AOF.
 func (a *File) begin(log *aof.Log) {
-	a.tail, a.was = a.follow(log), true
-	a.tail.size = log.Size()
-	a.synced = a.tail.synced.At
-	a.measure(log)
+	a.active, a.wasComplete = a.newAppender(log), true
+	a.active.size = log.Size()
+	a.synced = a.active.synced.At
+	a.measureSealedFiles(log)
 }
 
-// measure finds how large the files are that do not grow.
-func (a *File) measure(log *aof.Log) {
-	a.base, a.rewrites.sizeAfter = 0, 0
-	m := a.folder.Manifest()
+// measureSealedFiles computes the total size of all AOF files except log.
+func (a *File) measureSealedFiles(log *aof.Log) {
+	a.sealedSize, a.rewrites.sizeAfter = 0, 0
+	m := a.dir.Manifest()
 	for _, e := range m.Files() {
 		if e.Name == log.Entry.Name {
 			continue
 		}
-		f, err := a.Disk.OpenFile(a.folder.Path(e.Name), os.O_RDONLY)
+		f, err := a.Disk.OpenFile(a.dir.Path(e.Name), os.O_RDONLY)
 		if err != nil {
 			continue
 		}
 		size, _ := f.Size()
 		f.Close()
-		a.base += size
+		a.sealedSize += size
 		if e.Type == aof.Base {
-			a.rewrites.sizeAfter = size // what the last rewrite left is not known
+			a.rewrites.sizeAfter = size // estimate: the size after the last rewrite is unknown
 		}
 	}
 }
 
-// adopt takes the single file of Redis 6 into the folder.
-func (a *File) adopt(path string, cut *aof.Error) error {
+// migrateLegacyFile moves a single-file AOF from Redis 6 into the AOF directory.
+func (a *File) migrateLegacyFile(path string, cut *aof.Error) error {
 	if cut != nil {
 		f, err := a.Disk.OpenFile(path, os.O_RDWR)
 		if err != nil {
@@ -126,35 +127,35 @@ func (a *File) adopt(path string, cut *aof.Error) error {
 			return err
 		}
 	}
-	if err := a.folder.Adopt(path); err != nil {
+	if err := a.dir.Adopt(path); err != nil {
 		return err
 	}
 	a.log.Info().Msgf("Successfully migrated an old-style AOF file (%s) into the AOF directory (%s).",
 		a.cfg.AppendFilename, a.cfg.AppendDirname)
-	return a.goOn(nil)
+	return a.resumeAppending(nil)
 }
 
-// Found makes new files that hold the data set, while the server stands still. snapshot is
-// an RDB file that has it, which becomes the base; "": none.
+// Found creates a new AOF from the current dataset, blocking the event loop. If snapshot is not empty,
+// it is the path of an RDB file with the same data, which is reused as the base file.
 func (a *File) Found(snapshot string) error {
-	if err := a.folder.DropTemporary(); err != nil {
+	if err := a.dir.DropTemporary(); err != nil {
 		return err
 	}
 	form, err := a.form(), fs.ErrNotExist
 	if snapshot != "" && form == aof.RDB {
-		err = a.Disk.Link(snapshot, a.folder.Path(a.folder.TempBase()))
+		err = a.Disk.Link(snapshot, a.dir.Path(a.dir.TempBase()))
 	}
 	if err != nil {
-		err = a.writeFirst(form)
+		err = a.writeBaseSync(form)
 	}
-	if err != nil {
-		return err
-	}
-	log, err := a.folder.Begin()
 	if err != nil {
 		return err
 	}
-	name, err := a.folder.Publish(a.folder.TempBase(), form, log)
+	log, err := a.dir.Begin()
+	if err != nil {
+		return err
+	}
+	name, err := a.dir.Publish(a.dir.TempBase(), form, log)
 	if err != nil {
 		log.Close()
 		return err
@@ -165,10 +166,10 @@ func (a *File) Found(snapshot string) error {
 	return nil
 }
 
-// writeFirst writes the data set as a base while the server stands still.
-func (a *File) writeFirst(form aof.Form) error {
-	write := a.inForm(form)
-	_, err := a.folder.Create(a.folder.TempBase(), 0, func(w io.Writer) error {
+// writeBaseSync writes the dataset to the temporary base file, blocking the event loop.
+func (a *File) writeBaseSync(form aof.Form) error {
+	write := a.baseEncoder(form)
+	_, err := a.dir.Create(a.dir.TempBase(), 0, func(w io.Writer) error {
 		return a.host.EncodeNow(func(enc *persist.Encoder) error {
 			return write(w, func(w io.Writer) error { return enc.Run(a.loop.Context(), w) })
 		})
@@ -178,14 +179,14 @@ func (a *File) writeFirst(form aof.Form) error {
 
 var errNoAppendOnly = errors.New("Unable to turn on AOF. Check server logs.") //nolint:staticcheck // Redis's text
 
-// Switch follows CONFIG SET appendonly. In a transaction the first rewrite begins later.
+// Switch applies CONFIG SET appendonly. Inside a transaction, the initial rewrite is only scheduled.
 func (a *File) Switch(inExec bool) error {
 	if !a.cfg.AppendOnly {
 		a.stop()
 		a.rewrites.scheduled = false
 		return nil
 	}
-	if a.folder != nil {
+	if a.dir != nil {
 		return nil
 	}
 	if err := a.open(); err != nil {
@@ -206,48 +207,47 @@ func (a *File) Switch(inExec bool) error {
 	return nil
 }
 
-// flushNow brings all that was written to disk while the server stands still.
-func (a *File) flushNow() error {
-	a.flushTail(a.tail)
+// syncNow writes and fsyncs all pending data, blocking the event loop.
+func (a *File) syncNow() error {
+	a.syncAppender(a.active)
 	return a.err
 }
 
-func (a *File) flushTail(t *tail) {
+func (a *File) syncAppender(t *appender) {
 	a.await(t)
-	if t != nil && !t.gone && (t != a.tail || a.err == nil) {
-		if a.take(t); t.moved && a.sharesHistory() {
-			a.noteHistory(t, false)
+	if t != nil && !t.closed && (t != a.active || a.err == nil) {
+		if a.drainStream(t); t.offsetDirty && a.needsOffsets() {
+			a.annotateOffset(t, false)
 		}
-		a.start(a.jobOf(t, true))
+		a.start(a.newWriteJob(t, true))
 		a.await(t)
 	}
 }
 
-// Finish brings all that was written to disk before the server ends; false tells that it
-// could not and the server must go on, unless it is forced. Files that do not hold the data
-// set yet are written while the server stands still.
+// Finish makes the AOF durable before shutdown, writing a new one synchronously if it is incomplete. It
+// returns false if that failed and force is not set; the server must then keep running.
 func (a *File) Finish(force bool) bool {
-	if a.folder == nil || a.suspended || a.host.Loading() {
+	if a.dir == nil || a.suspended || a.host.Loading() {
 		return true
 	}
-	if !a.cfg.AppendOnly { // there is only what BGREWRITEAOF has begun
+	if !a.cfg.AppendOnly { // only a one-off BGREWRITEAOF is in progress
 		a.stop()
 		return true
 	}
 	a.log.Info().Msg("Calling fsync() on the AOF file.")
-	ends := []*tail{a.tail}
-	if a.publishing() { // whichever files the next start finds, all is in them
-		ends = append(ends, a.rewrite.tail)
+	ends := []*appender{a.active}
+	if a.publishing() { // a restart may find either set of files, so sync both
+		ends = append(ends, a.rewrite.appender)
 	}
 	for _, t := range ends {
-		if t != nil && a.sharesHistory() {
-			a.take(t)
-			a.noteHistory(t, true)
+		if t != nil && a.needsOffsets() {
+			a.drainStream(t)
+			a.annotateOffset(t, true)
 		}
-		a.flushTail(t)
+		a.syncAppender(t)
 	}
 	err := a.err
-	if err == nil && a.tail == nil {
+	if err == nil && a.active == nil {
 		a.cancelRewrite(persist.ErrAborted)
 		err = a.Found("")
 	}
@@ -258,32 +258,32 @@ func (a *File) Finish(force bool) bool {
 	return false
 }
 
-// Close lets go of the files, when nothing of the server runs any more.
+// Close closes the files. It must be called after all server goroutines have stopped.
 func (a *File) Close() {
-	if a.folder == nil {
+	if a.dir == nil {
 		return
 	}
-	for _, t := range a.tails() {
-		if t != nil && !t.gone && t.log != nil {
+	for _, t := range a.appenders() {
+		if t != nil && !t.closed && t.log != nil {
 			t.log.Close()
 		}
 	}
-	a.folder.Close()
+	a.dir.Close()
 }
 
-// stop brings the files to disk and takes nothing more.
+// stop fsyncs and disables the AOF.
 func (a *File) stop() {
-	if a.folder == nil {
+	if a.dir == nil {
 		return
 	}
 	a.cancelRewrite(persist.ErrAborted)
-	if a.folder == nil {
-		return // that was all
+	if a.dir == nil {
+		return // cancelRewrite has already called stop
 	}
-	_ = a.flushNow() // has logged why
+	_ = a.syncNow() // errors are already logged
 	a.abandon()
-	a.folder.Stop()
-	a.folder = nil
+	a.dir.Stop()
+	a.dir = nil
 	if a.err != nil {
 		a.err = nil
 		a.host.ErrChanged()

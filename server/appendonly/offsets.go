@@ -1,0 +1,27 @@
+package appendonly
+
+import (
+	"github.com/vedette-ha/vedette/server/persist/aof"
+)
+
+// needsOffsets reports whether the AOF must record replication offsets: the server is a replica, has
+// replicas, or records its lineage.
+func (a *File) needsOffsets() bool {
+	return !a.repl.IsMaster() || len(a.repl.Replicas()) > 0 || a.repl.RecordsLineage()
+}
+
+// annotateOffset appends an annotation with the replication ID and offset to t.buf. A replica that has
+// received only PINGs since the last annotation needs no new one, because a partial resync would just
+// resend them.
+func (a *File) annotateOffset(t *appender, atEnd bool) {
+	t.offsetDirty = false
+	id := a.repl.Stream().ID()
+	at := aof.StreamPos{ID: string(id), Offset: int64(t.cursor.Pos()), DB: max(a.host.StreamDB(), 0)}
+	if d := a.repl.Stream().Dataset(); a.repl.RecordsLineage() && (t.lineageID != id || t.skipped != d.Skipped) {
+		t.buf, t.lineageID, t.skipped = aof.AppendLineage(t.buf, d), id, d.Skipped
+	}
+	t.buf = at.Append(t.buf, string(t.rewriteStats), atEnd)
+	if !atEnd {
+		t.rewriteStats = id
+	}
+}
