@@ -6,33 +6,33 @@ import (
 	"testing"
 )
 
-// A table gives back each holder of a key once, however many there are, and forgets them.
+// Take visits each reader of a key exactly once and removes the key, in both representations.
 func TestTable(t *testing.T) {
 	table := NewTable()
-	for _, holders := range []int{1, crowdMin - 1, crowdMin, 3 * crowdMin} {
-		key, want := fmt.Appendf(nil, "k%d", holders), []uint64(nil)
-		for id := range uint64(holders) {
+	for _, readers := range []int{1, minLargeSet - 1, minLargeSet, 3 * minLargeSet} {
+		key, want := fmt.Appendf(nil, "k%d", readers), []uint64(nil)
+		for id := range uint64(readers) {
 			want = append(want, id)
-			table.Add(key, uint64(holders)-1-id)
-			table.Add(key, uint64(holders)-1-id) // it reads it again
+			table.Add(key, uint64(readers)-1-id)
+			table.Add(key, uint64(readers)-1-id) // duplicate read
 		}
-		if table.Len() != 1 || table.Held() != holders || string(table.Any()) != string(key) {
-			t.Errorf("%d keys with %d holders, want 1 with %d", table.Len(), table.Held(), holders)
+		if table.Len() != 1 || table.Held() != readers || string(table.Any()) != string(key) {
+			t.Errorf("%d keys with %d readers, want 1 with %d", table.Len(), table.Held(), readers)
 		}
 		var got []uint64
 		visit := func(id uint64) { got = append(got, id) }
 		table.Take(key, visit)
 		table.Take(key, visit)
 		if slices.Sort(got); !slices.Equal(got, want) {
-			t.Errorf("of %d holders %v are told", holders, got)
+			t.Errorf("%d readers: visited %v", readers, got)
 		}
 		if table.Len() != 0 || table.Held() != 0 {
-			t.Errorf("%d keys with %d holders are left", table.Len(), table.Held())
+			t.Errorf("%d keys with %d readers are left", table.Len(), table.Held())
 		}
 	}
 }
 
-// Clients hear of the keys with their prefixes, and not of their own changes if they say so.
+// Clients are notified of keys that match their prefixes; with NOLOOP, not of their own writes.
 func TestPrefixes(t *testing.T) {
 	var p Prefixes[string]
 	p.Add("a", "ann")
@@ -43,14 +43,14 @@ func TestPrefixes(t *testing.T) {
 	p.Remove("x", "ann")
 	p.Changed([]byte("abc"), "ann")
 	p.Changed([]byte("a"), "bob")
-	p.Changed([]byte("a"), "") // by the server, too
+	p.Changed([]byte("a"), "") // also modified by the server
 	p.Changed([]byte("x"), "bob")
 	var got []string
-	told := func(c string, keys []string) { got = append(got, fmt.Sprint(c, keys)) }
-	quiet := func(c string) bool { return c == "ann" }
-	p.Tell(quiet, told)
-	p.Tell(quiet, told)
+	record := func(c string, keys []string) { got = append(got, fmt.Sprint(c, keys)) }
+	noLoop := func(c string) bool { return c == "ann" }
+	p.Tell(noLoop, record)
+	p.Tell(noLoop, record)
 	if want := []string{"cid[a abc x]", "ann[a]", "bob[a abc]", "bob[abc]"}; !slices.Equal(got, want) || p.Len() != 3 {
-		t.Errorf("%d prefixes, told %q, want %q", p.Len(), got, want)
+		t.Errorf("%d prefixes, notifications %q, want %q", p.Len(), got, want)
 	}
 }

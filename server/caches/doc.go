@@ -1,3 +1,4 @@
-// Package caches knows what clients with CLIENT TRACKING may have cached: which keys they have read
-// (Table), and of which prefixes they want to hear everything (Prefixes). Who tells them is the server.
+// Package caches holds the state for client-side caching (CLIENT TRACKING): which keys each client has
+// read (Table), and which prefixes it subscribes to in broadcast mode (Prefixes). The server sends the
+// invalidation messages.
 package caches

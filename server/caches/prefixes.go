@@ -8,25 +8,26 @@ import (
 	"github.com/vedette-ha/vedette/internal/ordered"
 )
 
-// Prefixes are those that clients gave with BCAST. C is a client. The zero value has none.
+// Prefixes holds the prefixes registered with CLIENT TRACKING BCAST. C identifies a client. The zero
+// value is empty.
 type Prefixes[C comparable] struct {
 	all     map[string]*broadcast[C]
-	lengths []prefixLength  // the shortest first
-	news    []*broadcast[C] // those with keys to tell of
+	lengths []prefixLength  // sorted by length
+	pending []*broadcast[C] // prefixes with unsent invalidations
 }
 
-// prefixLength is how many prefixes have a length. There are few lengths, however many
-// prefixes: so a key is looked up once for each, and not compared with all prefixes.
+// prefixLength counts the prefixes of one length. There are few distinct lengths, so a key needs one
+// map lookup per length instead of a comparison with every prefix.
 type prefixLength struct{ length, count int }
 
-// broadcast has the clients that hear of every change of the keys with a prefix.
+// broadcast holds the subscribers and pending invalidations of one prefix.
 type broadcast[C comparable] struct {
-	prefix string
-	to     ordered.Map[C, struct{}]
-	keys   map[string]C // changed in this turn, and by whom; the zero value: several, or the server
+	prefix      string
+	subscribers ordered.Map[C, struct{}]
+	keys        map[string]C // modified key → writer; zero for several writers or the server
 }
 
-// Add has a client hear of a prefix. It may do so already.
+// Add subscribes c to prefix. It is idempotent.
 func (p *Prefixes[C]) Add(prefix string, c C) {
 	b := p.all[prefix]
 	if b == nil {
@@ -37,33 +38,33 @@ func (p *Prefixes[C]) Add(prefix string, c C) {
 		p.all[prefix] = b
 		p.count(len(prefix), 1)
 	}
-	b.to.Set(c, struct{}{})
+	b.subscribers.Set(c, struct{}{})
 }
 
-// Len is how many prefixes there are.
+// Len returns the number of prefixes.
 func (p *Prefixes[C]) Len() int { return len(p.all) }
 
-// Remove ends what Add began.
+// Remove unsubscribes c from prefix.
 func (p *Prefixes[C]) Remove(prefix string, c C) {
 	b := p.all[prefix]
-	if b.to.Delete(c); b.to.Len() == 0 {
+	if b.subscribers.Delete(c); b.subscribers.Len() == 0 {
 		delete(p.all, prefix)
 		p.count(len(prefix), -1)
 	}
 }
 
-// count notes that there are more prefixes of a length, or fewer.
-func (p *Prefixes[C]) count(length, more int) {
-	i, there := slices.BinarySearchFunc(p.lengths, length, func(l prefixLength, n int) int { return cmp.Compare(l.length, n) })
-	if !there {
+// count adjusts the number of prefixes of the given length by delta.
+func (p *Prefixes[C]) count(length, delta int) {
+	i, ok := slices.BinarySearchFunc(p.lengths, length, func(l prefixLength, n int) int { return cmp.Compare(l.length, n) })
+	if !ok {
 		p.lengths = slices.Insert(p.lengths, i, prefixLength{length: length})
 	}
-	if p.lengths[i].count += more; p.lengths[i].count == 0 {
+	if p.lengths[i].count += delta; p.lengths[i].count == 0 {
 		p.lengths = slices.Delete(p.lengths, i, i+1)
 	}
 }
 
-// Changed notes a key that has changed, for those who hear of its prefixes.
+// Changed queues an invalidation of key for every matching prefix.
 func (p *Prefixes[C]) Changed(key []byte, by C) {
 	for _, l := range p.lengths {
 		if l.length > len(key) {
@@ -74,34 +75,34 @@ func (p *Prefixes[C]) Changed(key []byte, by C) {
 			continue
 		}
 		if len(b.keys) == 0 {
-			p.news = append(p.news, b)
+			p.pending = append(p.pending, b)
 		}
-		who := by
+		writer := by
 		if first, already := b.keys[string(key)]; already && first != by {
-			who = *new(C)
+			writer = *new(C)
 		}
-		b.keys[string(key)] = who
+		b.keys[string(key)] = writer
 	}
 }
 
-// Tell visits those who hear of what has changed since the last time: once for each prefix, in their
-// order. Those for whom noLoop is true do not hear of their own changes.
-func (p *Prefixes[C]) Tell(noLoop func(C) bool, tell func(c C, keys []string)) {
-	news := p.news
-	if len(news) == 0 {
+// Tell drains the pending invalidations, calling notify once per prefix and subscriber, in prefix
+// order. Clients for which noLoop returns true are not notified of their own writes.
+func (p *Prefixes[C]) Tell(noLoop func(C) bool, notify func(c C, keys []string)) {
+	pending := p.pending
+	if len(pending) == 0 {
 		return
 	}
-	p.news = nil
-	slices.SortFunc(news, func(a, b *broadcast[C]) int { return cmp.Compare(a.prefix, b.prefix) })
-	for _, b := range news {
+	p.pending = nil
+	slices.SortFunc(pending, func(a, b *broadcast[C]) int { return cmp.Compare(a.prefix, b.prefix) })
+	for _, b := range pending {
 		keys := slices.Sorted(maps.Keys(b.keys))
-		for c := range b.to.All() {
-			theirs := keys
+		for c := range b.subscribers.All() {
+			clientKeys := keys
 			if noLoop(c) {
-				theirs = slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return b.keys[key] == c })
+				clientKeys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return b.keys[key] == c })
 			}
-			if len(theirs) > 0 {
-				tell(c, theirs)
+			if len(clientKeys) > 0 {
+				notify(c, clientKeys)
 			}
 		}
 		clear(b.keys)

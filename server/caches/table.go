@@ -8,33 +8,34 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/dict"
 )
 
-// Table remembers who has read which keys, until they change. Those who have read a key are its holders.
+// Table is the invalidation table: it maps each key to the clients that have read it since it last
+// changed.
 type Table struct {
-	keys   *dict.Dict // key → ids of its holders, in order, eight bytes each
-	held   int        // ids in keys
-	crowds map[string]*crowd
-	draws  dict.Draws
+	keys      *dict.Dict // key → sorted client IDs, 8 bytes each
+	numIDs    int        // total number of client IDs across all keys
+	largeSets map[string]*clientSet
+	rng       dict.Draws
 }
 
-// crowd has the holders of a key that has many. In Table.keys the list of such a key is empty: a
-// long list would be copied each time that a holder is added.
-type crowd = ordered.Map[uint64, struct{}]
+// clientSet holds the readers of a key that has many. Such a key has an empty list in Table.keys,
+// because a long list would be copied on every insert.
+type clientSet = ordered.Map[uint64, struct{}]
 
 const (
-	crowdMin    = 64 // how many holders make a crowd
-	crowdedSize = 48 // roughly the memory of one holder in a crowd, in bytes
+	minLargeSet       = 64 // number of readers at which a list becomes a clientSet
+	largeSetEntrySize = 48 // approximate bytes per clientSet entry
 )
 
-// NewTable returns an empty table. A nil one is empty, too, and takes nothing.
-func NewTable() *Table { return &Table{keys: dict.New(), crowds: make(map[string]*crowd)} }
+// NewTable returns an empty table. A nil *Table also reports zero length and memory.
+func NewTable() *Table { return &Table{keys: dict.New(), largeSets: make(map[string]*clientSet)} }
 
-// Add makes a client a holder of a key.
+// Add records that client id has read key.
 func (t *Table) Add(key []byte, id uint64) {
-	ids, there := t.keys.Get(key)
-	if there && len(ids) == 0 {
-		if many := t.crowds[string(key)]; !many.Has(id) {
-			many.Set(id, struct{}{})
-			t.held++
+	ids, ok := t.keys.Get(key)
+	if ok && len(ids) == 0 {
+		if set := t.largeSets[string(key)]; !set.Has(id) {
+			set.Set(id, struct{}{})
+			t.numIDs++
 		}
 		return
 	}
@@ -49,49 +50,49 @@ func (t *Table) Add(key []byte, id uint64) {
 	if 8*at < len(ids) && binary.BigEndian.Uint64(ids[8*at:]) == id {
 		return
 	}
-	var few [64]byte
-	more := append(few[:0], ids[:8*at]...)
+	var scratch [64]byte
+	more := append(scratch[:0], ids[:8*at]...)
 	more = append(binary.BigEndian.AppendUint64(more, id), ids[8*at:]...)
-	t.held++
-	if len(more) < 8*crowdMin {
+	t.numIDs++
+	if len(more) < 8*minLargeSet {
 		t.keys.Set(key, more)
 		return
 	}
-	many := new(crowd)
+	set := new(clientSet)
 	for ; len(more) > 0; more = more[8:] {
-		many.Set(binary.BigEndian.Uint64(more), struct{}{})
+		set.Set(binary.BigEndian.Uint64(more), struct{}{})
 	}
-	t.crowds[string(key)] = many
+	t.largeSets[string(key)] = set
 	t.keys.Set(key, nil)
 }
 
-// Take forgets the holders of a key, and visits each.
+// Take removes key and calls visit for each client that has read it.
 func (t *Table) Take(key []byte, visit func(id uint64)) {
-	ids, there := t.keys.Get(key)
-	if !there {
+	ids, ok := t.keys.Get(key)
+	if !ok {
 		return
 	}
 	for i := 0; i < len(ids); i += 8 {
-		t.held--
+		t.numIDs--
 		visit(binary.BigEndian.Uint64(ids[i:]))
 	}
 	if len(ids) == 0 {
-		for id := range t.crowds[string(key)].All() {
-			t.held--
+		for id := range t.largeSets[string(key)].All() {
+			t.numIDs--
 			visit(id)
 		}
-		delete(t.crowds, string(key))
+		delete(t.largeSets, string(key))
 	}
 	t.keys.Delete(key)
 }
 
-// Any returns one of the keys, at random.
+// Any returns a random tracked key.
 func (t *Table) Any() []byte {
-	key, _ := t.keys.Random(&t.draws)
+	key, _ := t.keys.Random(&t.rng)
 	return slices.Clone(key)
 }
 
-// Len is how many keys have holders.
+// Len returns the number of tracked keys.
 func (t *Table) Len() int {
 	if t == nil {
 		return 0
@@ -99,22 +100,22 @@ func (t *Table) Len() int {
 	return t.keys.Len()
 }
 
-// Held is how many holders they have together.
+// Held returns the number of tracked (key, client) pairs.
 func (t *Table) Held() int {
 	if t == nil {
 		return 0
 	}
-	return t.held
+	return t.numIDs
 }
 
-// Memory is what the table takes, in bytes.
+// Memory returns the table's memory usage in bytes.
 func (t *Table) Memory() int64 {
 	if t == nil {
 		return 0
 	}
 	size := t.keys.MemoryUsage(0)
-	for _, many := range t.crowds {
-		size += int64(many.Len()) * crowdedSize
+	for _, set := range t.largeSets {
+		size += int64(set.Len()) * largeSetEntrySize
 	}
 	return size
 }
