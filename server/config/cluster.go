@@ -7,20 +7,20 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// ClusterEndpointType says how a node tells clients where another one is.
+// ClusterEndpointType selects the kind of node address that is advertised to clients.
 type ClusterEndpointType int
 
 // The values of cluster-preferred-endpoint-type.
 const (
 	EndpointIP       ClusterEndpointType = iota
-	EndpointHostname                     // ? if there is none
-	EndpointUnknown                      // clients take the address that they know already
+	EndpointHostname                     // "?" if the node has no hostname
+	EndpointUnknown                      // clients reuse the address they connected to
 )
 
 func (c *Config) clusterDirectives() []directive {
 	return []directive{
 		{name: "cluster-enabled", v: boolean(&c.ClusterEnabled, false), flags: immutable},
-		{name: "cluster-databases", v: oneDatabase{}, flags: immutable, idle: "a cluster has one database"},
+		{name: "cluster-databases", v: oneDatabase{}, flags: immutable, noop: "a cluster has one database"},
 		{name: "cluster-config-file", v: text(&c.ClusterConfigFile, "nodes.conf"), flags: immutable},
 		{name: "cluster-port", v: number(&c.ClusterPort, 0, 0, maxPort), flags: immutable},
 		{name: "cluster-node-timeout", v: number(&c.ClusterNodeTimeout, 15000, 0, maxLong)},
@@ -41,18 +41,19 @@ func (c *Config) clusterDirectives() []directive {
 	}
 }
 
-// refuseMaster is an error at the line that gives a node of a cluster a master: the cluster
-// decides about that.
-func (c *Config) refuseMaster(lines []conf.Directive) error {
+// rejectReplicaOfInCluster returns an error for a replicaof line in cluster mode, where the cluster
+// assigns masters.
+func (c *Config) rejectReplicaOfInCluster(lines []conf.Directive) error {
 	for _, d := range lines {
-		if row := c.byName[d.Name]; c.ClusterEnabled && !c.ReplicaOf.IsZero() && row != nil && row.name == "replicaof" {
+		if entry := c.byName[d.Name]; c.ClusterEnabled && !c.ReplicaOf.IsZero() && entry != nil && entry.name == "replicaof" {
 			return d.Errorf("replicaof directive not allowed in cluster mode")
 		}
 	}
 	return nil
 }
 
-// announcedHost is an address that other nodes put into line-based replies and files.
+// announcedHost returns a value for an announced address. It rejects control characters because other
+// nodes embed the address in line-based replies and files.
 func announcedHost(p *string) value {
 	return textValue{p: p, opt: true, valid: func(s string) error {
 		if strings.ContainsFunc(s, unicode.IsControl) {
@@ -72,6 +73,6 @@ func (oneDatabase) set(args []string) error {
 	return nil
 }
 
-func (oneDatabase) String() string  { return "1" }
-func (oneDatabase) keep() func()    { return func() {} }
-func (oneDatabase) lines() []string { return []string{"1"} }
+func (oneDatabase) String() string   { return "1" }
+func (oneDatabase) snapshot() func() { return func() {} }
+func (oneDatabase) lines() []string  { return []string{"1"} }

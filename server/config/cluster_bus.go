@@ -1,6 +1,6 @@
 package config
 
-// busDirectives are those of cluster mode that are about other nodes.
+// busDirectives returns the directives for the cluster bus, failover and replica migration.
 func (c *Config) busDirectives() []directive {
 	secret := c.password("cluster-secret", &c.ClusterSecret, nil)
 	secret[0].flags |= hidden

@@ -6,37 +6,36 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 )
 
-// Config is the configuration: one field a directive that means something here,
-// in the unit of redis.conf. It belongs to the loop once the server runs; code
-// elsewhere gets copies of what it needs.
+// Config holds one field per supported directive, in the units of redis.conf. Once the server is
+// running, only the event loop may access it; other goroutines get copies of the fields they need.
 //
-// Fields are read directly and changed only through [Config.Set] (or by what the
-// server itself does to its role). Directives without a field are accepted, kept
-// and reported; see [Config.Inert].
+// Fields are read directly and changed only through [Config.Set], or by the server itself on a role
+// change. Directives without a field are accepted, stored and reported, but have no effect; see
+// [Config.Inert].
 type Config struct {
 	// Network.
-	Bind           []string // as written: "127.0.0.1", "-::1" (may be missing), "*"
-	Port           int      // 0: none
+	Bind           []string // as written: "127.0.0.1", "-::1" (optional address), "*"
+	Port           int      // 0 disables the plaintext listener
 	TLSPort        int
 	UnixSocket     string
-	UnixSocketPerm uint32 // 0: as the umask has it
+	UnixSocketPerm uint32 // 0 leaves the permissions to the umask
 	ProtectedMode  bool
 	TCPBacklog     int
-	TCPKeepAlive   int // seconds, 0 off
-	AuthTimeout    int // seconds to log in where that is needed, 0 no limit
-	Timeout        int // seconds of silence before a client is closed, 0 never
+	TCPKeepAlive   int // seconds; 0 disables keepalives
+	AuthTimeout    int // seconds a client has to authenticate, if required; 0 means no limit
+	Timeout        int // seconds before an idle client is closed; 0 means never
 	MaxClients     int
-	IOThreads      int // that read and write, the loop among them; 0: as many as pay
+	IOThreads      int // includes the event loop; 0 adapts the count to the load
 	BindSourceAddr string
 	SocketMarkID   uint32
-	HTTPPort       int // metrics and probes; 0: none
+	HTTPPort       int // serves metrics and health probes; 0 disables it
 
-	// Identity of the process.
+	// Process settings.
 	Daemonize           bool
 	Supervised          Supervised
 	PIDFile             string
 	LogLevel            LogLevel
-	HideUserDataFromLog bool   // keys, values and arguments
+	HideUserDataFromLog bool   // redact keys, values and arguments
 	LogFile             string // "" is standard output
 	SyslogEnabled       bool
 	SyslogIdent         string
@@ -45,8 +44,8 @@ type Config struct {
 	SetProcTitle        bool
 	ProcTitleTemplate   string
 	OOMScoreAdj         OOMScoreAdj
-	OOMScoreAdjValues   [3]int // of a master, of a replica, and one for children, of which there are none
-	Dir                 string // the working directory; Load does not enter it
+	OOMScoreAdjValues   [3]int // master, replica, and child process (unused: Vedette does not fork)
+	Dir                 string // working directory; Load does not chdir to it
 	Databases           int
 	Hz                  int
 	ShutdownTimeout     int    // seconds
@@ -57,30 +56,30 @@ type Config struct {
 	// Cluster mode.
 	ClusterEnabled          bool
 	ClusterConfigFile       string
-	ClusterPort             int // of the bus; 0: Port + 10000
+	ClusterPort             int // cluster bus port; 0 means Port + 10000
 	ClusterNodeTimeout      int64
-	ClusterFullCoverage     bool // serve nothing while a slot has no owner
+	ClusterFullCoverage     bool // stop serving while any slot is unassigned
 	ClusterReadsWhenDown    bool
-	ClusterFanout           bool // FT.* and queries over series concern all shards
-	ClusterShardPubsubDown  bool // so do messages to shard channels
+	ClusterFanout           bool // FT.* and multi-series queries fan out to all shards
+	ClusterShardPubsubDown  bool // allow sharded Pub/Sub while the cluster is down
 	ClusterAnnounceIP       string
 	ClusterAnnounceHostname string
-	ClusterAnnounceNodeName string // for people
-	ClusterAnnouncePort     int    // 0, here and below: the real one
+	ClusterAnnounceNodeName string // human-readable name
+	ClusterAnnouncePort     int    // for all three announce ports, 0 means the actual port
 	ClusterAnnounceTLSPort  int
 	ClusterAnnounceBusPort  int
 	ClusterEndpointType     ClusterEndpointType
 
-	// The other nodes.
-	ClusterSecret           string // on the bus; "": everybody is believed
+	// Cluster bus and failover.
+	ClusterSecret           string // authenticates bus peers; "" trusts every peer
 	ClusterNoFailover       bool
 	ClusterValidityFactor   int
 	ClusterReplicaMigration bool
 	ClusterMigrationBarrier int
-	ClusterPingInterval     int64 // ms; 0: as the timeout needs it
+	ClusterPingInterval     int64 // ms; 0 derives it from the node timeout
 	ClusterLinkSendbufLimit uint64
 
-	// Who may do what.
+	// Access control.
 	RequirePass            string
 	ACLFile                string
 	Users                  []User // user lines, in order
@@ -93,14 +92,14 @@ type Config struct {
 	EnableProtectedConfigs ProtectedAction
 	RenamedCommands        []conf.Directive // rename-command lines, each with two arguments
 
-	// Limits of what a client may send and leave unread.
+	// Client input and output buffer limits.
 	ProtoMaxBulkLen          int64
 	ClientQueryBufferLimit   int64
 	ClientOutputBufferLimits [3]OutputLimit // normal, replica, pubsub
 	MaxMemoryClients         int64          // bytes; negative is a percentage of maxmemory
 
 	// Memory and expiry.
-	MaxMemory                 uint64 // 0: no limit
+	MaxMemory                 uint64 // bytes; 0 means no limit
 	MaxMemoryPolicy           MaxMemoryPolicy
 	MaxMemorySamples          int
 	MaxMemoryEvictionTenacity int
@@ -122,8 +121,8 @@ type Config struct {
 	RDBChecksum              bool
 	RDBIncrementalFsync      bool
 	RDBDelSyncFiles          bool
-	RDBKeySaveDelay          int // microseconds a key; negative: keys a microsecond
-	KeyLoadDelay             int // the same while loading
+	RDBKeySaveDelay          int // microseconds per key; if negative, keys per microsecond
+	KeyLoadDelay             int // like RDBKeySaveDelay, for loading
 	LoadingEventsInterval    int64
 	StopWritesOnBGSaveError  bool
 	SanitizeDumpPayload      SanitizeDump
@@ -141,14 +140,14 @@ type Config struct {
 	AOFDisableAutoGC         bool
 
 	// Replication.
-	ReplicaOf                    Endpoint // zero: a master
+	ReplicaOf                    Endpoint // zero on a master
 	MasterUser                   string
 	MasterAuth                   string
-	MasterAuthFormer             string // what it was before it changed: the master may still have it
+	MasterAuthFormer             string // previous password, which the master may still require
 	ReplTimeout                  int    // seconds
 	ReplPingPeriod               int    // seconds
 	ReplBacklogSize              int64
-	ReplBacklogTTL               int64 // seconds, 0 forever
+	ReplBacklogTTL               int64 // seconds; 0 keeps the backlog forever
 	ReplDisableTCPNoDelay        bool
 	ReplDisklessSync             bool
 	ReplDisklessSyncDelay        int // seconds
@@ -172,19 +171,19 @@ type Config struct {
 	MinReplicasToWrite           int
 	MinReplicasMaxLag            int // seconds
 
-	// Observation.
+	// Notifications and monitoring.
 	NotifyKeyspaceEvents                            command.Class
-	SlowlogLogSlowerThan                            int64 // microseconds, negative off
+	SlowlogLogSlowerThan                            int64 // microseconds; negative disables the slow log
 	CommandlogRequestBytes, CommandlogRequestMaxLen int64 // a negative size disables the log
 	CommandlogReplyBytes, CommandlogReplyMaxLen     int64
 	StreamIdmpDuration, StreamIdmpMaxSize           int
 	SlowlogMaxLen                                   int64
-	LatencyMonitorThreshold                         int64 // milliseconds, 0 off
+	LatencyMonitorThreshold                         int64 // milliseconds; 0 disables the monitor
 	LatencyTracking                                 bool
 	LatencyTrackingPercentiles                      []float64
 	BusyReplyThreshold                              int64 // milliseconds
 
-	// Encodings: up to where a collection stays in its small form.
+	// Size limits for the compact encodings of collections.
 	HashMaxListpackEntries int64
 	HashMaxListpackValue   int64
 	ListMaxListpackSize    int
@@ -198,31 +197,31 @@ type Config struct {
 	StreamNodeMaxBytes     int64
 	StreamNodeMaxEntries   int64
 
-	// New filters and time series.
+	// Defaults for new Bloom filters, cuckoo filters and time series.
 	Defaults command.Defaults
 
-	// Queries of FT.SEARCH and its like.
+	// Settings for FT.SEARCH and related queries.
 	Search Search
 
 	// TLS.
 	TLS TLS
 
-	rows   []directive           // by name
-	byName map[string]*directive // by name and by alias
-	hooks  map[string]*hook      // by name
-	// UserLines are the `user` lines that [Config.Rewrite] writes in the place of those of the
-	// file; nil: these stay.
+	table  []directive           // sorted by name
+	byName map[string]*directive // keyed by name and by alias
+	hooks  map[string]*hook      // keyed by directive name
+	// UserLines returns the `user` lines with which [Config.Rewrite] replaces those in the file. If it
+	// is nil, the file's lines are kept.
 	UserLines func() []string
 
 	secrets []*secret
-	later   []laterLine // of the file
+	ignored []ignoredLine // Redis 8 and Valkey lines in the file that have no effect
 
-	file      string     // absolute path of the file started from; "" none
-	startedIn string     // the working directory then, which relative includes are in
-	users     *acl.Users // to check the user lines with; nil if there are none
+	file       string     // absolute path of the config file, or "" if there is none
+	startupDir string     // working directory at startup, the base for relative includes
+	users      *acl.Users // used to validate user lines; nil if there are none
 }
 
-// SavePoint asks for a snapshot once Changes keys changed within Seconds.
+// SavePoint triggers a snapshot once Changes keys have changed within Seconds.
 type SavePoint struct {
 	Seconds int64
 	Changes int
@@ -235,8 +234,8 @@ const (
 	LimitPubSub
 )
 
-// OutputLimit is the limit of a class in client-output-buffer-limit, in bytes;
-// zeros are no limit.
+// OutputLimit is the client-output-buffer-limit of one client class. Sizes are in bytes; zero means no
+// limit.
 type OutputLimit struct {
 	Hard        uint64
 	Soft        uint64
@@ -249,13 +248,13 @@ type Endpoint struct {
 	Port int
 }
 
-// IsZero reports that there is none.
+// IsZero reports whether the endpoint is unset.
 func (e Endpoint) IsZero() bool { return e.Host == "" }
 
 // User is a `user` line.
 type User = acl.Line
 
-// TLS is what the tls-… directives say.
+// TLS holds the tls-* directives.
 type TLS struct {
 	CertFile, KeyFile, KeyFilePass                   string
 	ClientCertFile, ClientKeyFile, ClientKeyFilePass string
@@ -265,13 +264,13 @@ type TLS struct {
 	PreferServerCiphers                              bool
 	AuthClients                                      TLSAuthClients
 	Replication                                      bool // links to masters use TLS
-	Cluster                                          bool // and so does MIGRATE
+	Cluster                                          bool // the cluster bus and MIGRATE use TLS
 	SessionCaching                                   bool
 	SessionCacheSize                                 int
 	SessionCacheTimeout                              int // seconds
 }
 
-// Supervised says how to tell a service manager about the start.
+// Supervised selects how a service manager is notified of startup.
 type Supervised int
 
 // The values of supervised.
@@ -282,17 +281,17 @@ const (
 	SupervisedAuto
 )
 
-// OOMScoreAdj says how oom-score-adj-values are applied.
+// OOMScoreAdj selects how oom-score-adj-values is applied.
 type OOMScoreAdj int
 
-// The ways, in the order Redis lists them.
+// The values of oom-score-adj, in the order Redis lists them.
 const (
-	OOMNo       OOMScoreAdj = iota // not at all
-	OOMRelative                    // added to what the process was started with
+	OOMNo       OOMScoreAdj = iota // leave the score unchanged
+	OOMRelative                    // add to the process's initial score
 	OOMAbsolute
 )
 
-// LogLevel is the least important level that is logged.
+// LogLevel is the minimum severity that is logged.
 type LogLevel int
 
 // The values of loglevel.
@@ -304,7 +303,7 @@ const (
 	LogNothing
 )
 
-// MaxMemoryPolicy says what to evict at maxmemory.
+// MaxMemoryPolicy selects which keys are evicted when maxmemory is reached.
 type MaxMemoryPolicy int
 
 // The values of maxmemory-policy.
@@ -321,21 +320,22 @@ const (
 	AllKeysLRM
 )
 
-// String is the policy as redis.conf has it.
+// String returns the policy's name in redis.conf.
 func (p MaxMemoryPolicy) String() string {
 	return enumValue[MaxMemoryPolicy]{&p, policyNames()}.String()
 }
 
-// LFU reports that the policy counts accesses.
+// LFU reports whether the policy evicts by access frequency.
 func (p MaxMemoryPolicy) LFU() bool { return p == VolatileLFU || p == AllKeysLFU }
 
-// LRU reports that the policy goes by how long ago a key was accessed.
+// LRU reports whether the policy evicts by time of last access.
 func (p MaxMemoryPolicy) LRU() bool { return p == VolatileLRU || p == AllKeysLRU || p.LRM() }
 
-// LRM reports that the policy is LRU in which only writes count as accesses.
+// LRM reports whether the policy is "least recently modified": LRU in which only writes count as
+// accesses.
 func (p MaxMemoryPolicy) LRM() bool { return p == VolatileLRM || p == AllKeysLRM }
 
-// AppendFsync says when the AOF is made durable.
+// AppendFsync is the AOF's fsync policy.
 type AppendFsync int
 
 // The values of appendfsync.
@@ -345,7 +345,7 @@ const (
 	FsyncAlways
 )
 
-// ReplDisklessLoad says how a replica loads a full sync.
+// ReplDisklessLoad selects how a replica loads the RDB of a full sync.
 type ReplDisklessLoad int
 
 // The values of repl-diskless-load.
@@ -354,12 +354,13 @@ const (
 	DisklessLoadOnEmptyDB
 	DisklessLoadSwapDB
 
-	// Redis's and Valkey's names for dropping the old data first, which DisklessLoadDisabled does, too.
+	// Redis's and Valkey's names for dropping the old dataset before loading. DisklessLoadDisabled
+	// behaves the same way.
 	disklessLoadFlushDB
 	disklessLoadFlushBeforeLoad
 )
 
-// SanitizeDump says whose payloads are checked in depth.
+// SanitizeDump selects which RDB and RESTORE payloads get deep validation.
 type SanitizeDump int
 
 // The values of sanitize-dump-payload.
@@ -369,22 +370,23 @@ const (
 	SanitizeClients
 )
 
-// ProtectedAction says who may use a dangerous command or directive.
+// ProtectedAction selects which clients may use a dangerous command or directive.
 type ProtectedAction int
 
-// The values of enable-debug-command and its like.
+// The values of enable-debug-command, enable-module-command and enable-protected-configs.
 const (
 	ActionNo ProtectedAction = iota
 	ActionYes
 	ActionLocal
 )
 
-// Allowed reports whether a client may; local is one on loopback or a Unix socket.
+// Allowed reports whether a client may perform the action. local is true for a client on loopback or a
+// Unix socket.
 func (a ProtectedAction) Allowed(local bool) bool {
 	return a == ActionYes || a == ActionLocal && local
 }
 
-// TLSAuthClients says whether clients must show a certificate.
+// TLSAuthClients selects whether clients must present a certificate.
 type TLSAuthClients int
 
 // The values of tls-auth-clients.
@@ -394,7 +396,7 @@ const (
 	TLSAuthOptional
 )
 
-// PropagationError says what to do when the master's stream makes no sense here.
+// PropagationError selects what happens when a command in the replication stream fails.
 type PropagationError int
 
 // The values of propagation-error-behavior.
@@ -404,7 +406,7 @@ const (
 	PropagationPanicOnReplicas
 )
 
-// StartupGate says when a master waits for a sentinel after its start.
+// StartupGate selects when a master that has just started waits for a sentinel before serving.
 type StartupGate int
 
 // The values of startup-gate.
@@ -414,7 +416,7 @@ const (
 	GateNo                      // never
 )
 
-// ShutdownOn is the set of options SHUTDOWN gets for a signal.
+// ShutdownOn is the set of SHUTDOWN options applied when a signal arrives.
 type ShutdownOn int
 
 // The values of shutdown-on-sigterm and shutdown-on-sigint; default is none.

@@ -72,7 +72,7 @@ io-threads-do-reads yes
 		"percent":    c.MaxMemoryClients == -5,
 		"inert":      slices.Contains(c.Inert(), "io-threads-do-reads"),
 		"threads":    c.IOThreads == 4,
-		"idle":       slices.Equal(c.Idle("IO-threads-do-reads", "port"), []string{"io-threads-do-reads (" + string(ownThreads) + ")"}),
+		"idle":       slices.Equal(c.Idle("IO-threads-do-reads", "port"), []string{"io-threads-do-reads (" + string(autoThreads) + ")"}),
 		"untouched":  c.Timeout == 0 && c.TCPKeepAlive == 300 && c.Databases == 16,
 	} {
 		if !ok {
@@ -81,7 +81,7 @@ io-threads-do-reads yes
 	}
 }
 
-func TestLoadConfigNamesTheLine(t *testing.T) {
+func TestLoadErrorsIncludeLineNumber(t *testing.T) {
 	for text, want := range map[string]string{
 		"port 1\nmaxmemry 5":              "redis.conf:2: Bad directive or wrong number of arguments (did you mean 'maxmemory'?)",
 		"completely-unknown 5":            "redis.conf:1: Bad directive or wrong number of arguments",
@@ -137,7 +137,7 @@ func TestSaveLines(t *testing.T) {
 	}
 }
 
-func TestDirIsRelativeToTheOneBefore(t *testing.T) {
+func TestDirIsRelativeToPreviousDir(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.Mkdir(filepath.Join(dir, "sub"), 0o700); err != nil {
 		t.Fatal(err)
@@ -189,7 +189,7 @@ func TestSetIsAllOrNothing(t *testing.T) {
 		t.Errorf("Set = %v, timeout %d, hz %d", err, c.Timeout, c.Hz)
 	}
 	if want := []string{"timeout=5"}; !slices.Equal(ran, want) {
-		t.Errorf("hooks ran %v, want %v: one for two names once, none for hz", ran, want)
+		t.Errorf("hooks ran %v, want %v: a shared hook runs once, and hz has none", ran, want)
 	}
 
 	ran = nil
@@ -218,13 +218,13 @@ func TestSetIsAllOrNothing(t *testing.T) {
 	}
 }
 
-func TestSetRefusals(t *testing.T) {
+func TestSetRejections(t *testing.T) {
 	c := New()
 	loading := SetContext{Loading: true}
 	for _, tt := range []struct {
-		pairs []Pair
-		by    SetContext
-		want  string
+		pairs  []Pair
+		caller SetContext
+		want   string
 	}{
 		{[]Pair{{"appendonly", "yes"}}, loading, "LOADING Redis is loading the dataset in memory"},
 		{[]Pair{{"appendonly", "yes"}, {"daemonize", "no"}}, loading,
@@ -234,19 +234,19 @@ func TestSetRefusals(t *testing.T) {
 		{[]Pair{{"dir", "/"}}, SetContext{Local: true},
 			"ERR CONFIG SET failed (possibly related to argument 'dir') - can't set protected config"},
 	} {
-		if err := c.Set(tt.pairs, tt.by); err == nil || err.Error() != tt.want {
+		if err := c.Set(tt.pairs, tt.caller); err == nil || err.Error() != tt.want {
 			t.Errorf("Set(%v) = %v, want %s", tt.pairs, err, tt.want)
 		}
 	}
 	if c.TLS.Replication {
-		t.Error("what was refused is set")
+		t.Error("a rejected value was stored")
 	}
 	c.EnableProtectedConfigs = ActionLocal
 	if err := c.Set([]Pair{{"dir", "/"}}, SetContext{Local: true}); err != nil || c.Dir != "/" {
 		t.Errorf("dir from loopback: %v, %s", err, c.Dir)
 	}
 	if err := c.Set([]Pair{{"dir", "/tmp"}}, SetContext{}); err == nil {
-		t.Error("dir from elsewhere is accepted")
+		t.Error("CONFIG SET dir from a remote client was accepted")
 	}
 }
 
@@ -256,8 +256,8 @@ func TestRewriteNeedsAFile(t *testing.T) {
 	}
 }
 
-// What a rewritten file says is what was running.
-func TestRewriteReadsBack(t *testing.T) {
+// Loading a rewritten file reproduces the running configuration.
+func TestRewriteRoundTrip(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "redis.conf")
 	text := "# mine\nport 7000\nsave 1 1\nuser bob on\nslave-priority 3\nnosuch 1\n"
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -306,8 +306,7 @@ func TestRewriteReadsBack(t *testing.T) {
 	}
 }
 
-// No value, wherever it comes from, may crash the reader, and what is accepted
-// is read back from a rewritten line as the same value.
+// No value may crash the parser, and every accepted value must round-trip through its rewritten line.
 func FuzzDirective(f *testing.F) {
 	for _, s := range []string{"save", "bind", "maxmemory", "client-output-buffer-limit",
 		"notify-keyspace-events", "shutdown-on-sigint", "latency-tracking-info-percentiles"} {
@@ -355,8 +354,7 @@ func TestNumbersAtTheirBounds(t *testing.T) {
 	}
 }
 
-// Every directive but the hidden ones is what CONFIG GET * lists, and only those
-// with a meaning have a field.
+// CONFIG GET * lists exactly the directives that Directives does not mark as hidden.
 func TestDirectives(t *testing.T) {
 	listed := map[string]bool{}
 	for _, p := range New().Get("*") {
@@ -378,7 +376,7 @@ func TestDirectives(t *testing.T) {
 	}
 }
 
-// loadFile is the configuration that a server starts with from a file.
+// loadFile loads a config file as the server does at startup.
 func loadFile(t *testing.T, path string) *Config {
 	t.Helper()
 	ds, err := conf.Load(path)
@@ -392,8 +390,8 @@ func loadFile(t *testing.T, path string) *Config {
 	return c
 }
 
-// A file with every directive, as DEBUG CONFIG-REWRITE-FORCE-ALL writes it, is read as
-// what it was written from.
+// A file with every directive, as written by DEBUG CONFIG-REWRITE-FORCE-ALL, loads back to the same
+// configuration.
 func TestRewriteAll(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "all.conf")
 	if err := os.WriteFile(path, []byte("maxmemory 100mb\nsave 900 1\n"), 0o600); err != nil {
@@ -405,16 +403,16 @@ func TestRewriteAll(t *testing.T) {
 	}
 	b, err := os.ReadFile(path)
 	if err != nil || !strings.Contains(string(b), "\nhz 10\n") {
-		t.Errorf("%v: no line for what has its default:\n%s", err, b)
+		t.Errorf("%v: no line for a default value:\n%s", err, b)
 	}
 	if got, want := loadFile(t, path).Get("*"), c.Get("*"); !slices.Equal(got, want) {
-		t.Errorf("read again it is\n%v, want\n%v", got, want)
+		t.Errorf("reloaded config is\n%v, want\n%v", got, want)
 	}
 }
 
-// Lines for Redis 8 and Valkey that change nothing here are taken and named; names that only
-// Valkey has mean what they mean there; what cannot be honoured is refused.
-func TestLaterDirectives(t *testing.T) {
+// No-op directives from Redis 8 and Valkey are accepted and reported, Valkey's aliases work, and
+// unsupported values are rejected.
+func TestNewerDirectives(t *testing.T) {
 	c, err := loadText(t, `
 dual-channel-replication-enabled yes
 cluster-slot-stats-enabled cpu net
@@ -431,14 +429,14 @@ dual-channel-replication-enabled no
 		t.Fatal(err)
 	}
 	want := []string{
-		"dual-channel-replication-enabled (" + string(oneChannel) + ")",
-		"cluster-slot-stats-enabled (" + string(likeSeven) + ")",
-		"search-workers (" + string(ownSearch) + ")",
+		"dual-channel-replication-enabled (" + string(singleReplChannel) + ")",
+		"cluster-slot-stats-enabled (" + string(redis7Cluster) + ")",
+		"search-workers (" + string(differentSearchEngine) + ")",
 		"loadmodule redisbloom.so (" + string(builtIn) + ")",
-		"hash-seed (each process hashes in its own way)",
+		"hash-seed (each process picks its own hash seed)",
 	}
 	if got := c.Idle(); !slices.Equal(got, want) {
-		t.Errorf("named are %q\nwant %q", got, want)
+		t.Errorf("Idle() = %q\nwant %q", got, want)
 	}
 	if c.MasterAuth != "secret" || c.SlowlogLogSlowerThan != 5 || !c.Secret("PrimaryAuth") {
 		t.Errorf("masterauth %q, slowlog-log-slower-than %d", c.MasterAuth, c.SlowlogLogSlowerThan)
@@ -447,8 +445,8 @@ dual-channel-replication-enabled no
 		t.Errorf("CONFIG GET primaryauth: %v", got)
 	}
 	for text, want := range map[string]string{
-		"import-mode yes":                  "redis.conf:1: Vedette can only do what 'import-mode no' asks for: expiry and eviction cannot be suspended",
-		"tls-auth-clients-user CN":         "redis.conf:1: Vedette can only do what 'tls-auth-clients-user off' asks for: certificates do not authenticate users, so clients would have the permissions of the default user",
+		"import-mode yes":                  "redis.conf:1: Vedette supports only 'import-mode no': expiry and eviction cannot be suspended",
+		"tls-auth-clients-user CN":         "redis.conf:1: Vedette supports only 'tls-auth-clients-user off': certificates do not authenticate users, so clients would have the permissions of the default user",
 		"loadmodule /lib/libvalkeyldap.so": "redis.conf:1: only WebAssembly modules can be loaded",
 		"maxmemory-policy allkeys-mru":     "redis.conf:1: argument(s) must be one of the following: volatile-lru, volatile-lfu, volatile-random, volatile-ttl, allkeys-lru, allkeys-lfu, allkeys-random, noeviction",
 	} {

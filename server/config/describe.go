@@ -1,27 +1,27 @@
 package config
 
-// Directive describes one row of the table of directives, for the documentation
-// and the tests that hold it against the table.
+// Directive describes one entry of the directive table. Tests use it to check the documentation against
+// the table.
 type Directive struct {
 	Name      string
-	Alias     string // the older name, "" if it has none
+	Alias     string // legacy name, or ""
 	Default   string // as CONFIG GET shows it
 	Immutable bool   // CONFIG SET refuses it
-	Hidden    bool   // CONFIG GET with a pattern leaves it out
-	Inert     bool   // kept and reported, but changing nothing here
-	Why       string // it is inert
+	Hidden    bool   // omitted from CONFIG GET pattern matches
+	Inert     bool   // stored and reported, but has no effect
+	Why       string // reason that the directive has no effect
 }
 
-// Directives describes all directives by name.
+// Directives returns descriptions of all directives, sorted by name.
 func Directives() []Directive {
 	c := New()
-	all := make([]Directive, len(c.rows))
-	for i := range c.rows {
-		d := &c.rows[i]
+	all := make([]Directive, len(c.table))
+	for i := range c.table {
+		d := &c.table[i]
 		all[i] = Directive{
 			Name: d.name, Alias: d.alias, Default: d.v.String(),
 			Immutable: d.flags&immutable != 0, Hidden: d.flags&hidden != 0,
-			Inert: d.idle != "", Why: string(d.idle),
+			Inert: d.noop != "", Why: string(d.noop),
 		}
 	}
 	return all

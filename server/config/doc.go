@@ -1,13 +1,14 @@
-// Package config is the configuration of a data server: the directives of redis.conf,
-// their defaults, their checks, and what CONFIG GET, SET and REWRITE do with them.
+// Package config implements the data server's configuration: the redis.conf directives, their defaults
+// and validation, and CONFIG GET, SET and REWRITE.
 //
-// A directive is a row of a table (table.go; inert.go has those without meaning here),
-// bound to a field of [Config] by a value that reads, prints and restores it (value.go;
-// lists.go and special.go have those of a form of their own). load.go reads files, set.go
-// is CONFIG GET and SET, rewrite.go CONFIG REWRITE, users.go the user lines.
+// Each directive is an entry in a table (table.go; noop.go lists those that have no effect in Vedette).
+// The entry is bound to a [Config] field by a value that can parse, format and restore it (value.go;
+// lists.go and special.go cover directives with their own syntax). load.go loads files, set.go
+// implements CONFIG GET and SET, rewrite.go implements CONFIG REWRITE, and users.go validates ACL user
+// lines.
 //
-// The package changes nothing but the Config: the server says with [Config.OnChange]
-// what else a new value calls for.
+// The package modifies only the Config. The server registers the side effects of a change with
+// [Config.OnChange].
 //
 // Source: https://redis.io/docs/latest/operate/oss_and_stack/management/config/
 package config

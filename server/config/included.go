@@ -6,31 +6,31 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// included is what stands in files that the configuration file includes, for [Config.Rewrite].
+// included describes the contents of the config file's include files, for [Config.Rewrite].
 type included struct {
-	said  *Config                  // what the next start would read, were nothing rewritten
-	names map[string]bool          // of directives that included files have
-	users map[string]*includedUser // that they define
+	onDisk *Config                  // configuration that a restart would load without a rewrite
+	names  map[string]bool          // directives set in include files
+	users  map[string]*includedUser // users defined in include files
 }
 
-// includedUser is the line of a user as we write it.
+// includedUser holds canonical `user` lines for a user defined in an include file.
 type includedUser struct {
-	said    string // by all files together
-	deleted string // a line that makes the user one that nobody can log in as
+	onDisk  string // the definition that results from all files
+	deleted string // a definition that disables the user
 }
 
-// included reads the files as the next start would. What it could not read is left out.
+// included parses the config files as a restart would, skipping anything unreadable.
 func (c *Config) included() *included {
-	in := &included{said: New(), names: map[string]bool{}, users: map[string]*includedUser{}}
-	in.said.Dir = c.startedIn
+	in := &included{onDisk: New(), names: map[string]bool{}, users: map[string]*includedUser{}}
+	in.onDisk.Dir = c.startupDir
 	seen := map[string]bool{}
-	for _, d := range conf.Survey(c.file, c.startedIn) {
-		_ = in.said.load(d, seen[d.Name])
+	for _, d := range conf.Survey(c.file, c.startupDir) {
+		_ = in.onDisk.load(d, seen[d.Name])
 		seen[d.Name] = true
-		switch row := c.byName[d.Name]; {
+		switch entry := c.byName[d.Name]; {
 		case d.Pos.File == c.file:
-		case row != nil:
-			in.names[row.name] = true
+		case entry != nil:
+			in.names[entry.name] = true
 		case d.Name == "user" && len(d.Args) > 0:
 			in.users[d.Args[0]] = &includedUser{}
 		}
@@ -41,16 +41,16 @@ func (c *Config) included() *included {
 	return in
 }
 
-// readUsers fills in the lines.
+// readUsers computes the canonical lines for in.users.
 func (in *included) readUsers() {
 	users := acl.New(frontend.OfServer.ACL())
-	users.Configure(in.said.ACLPubsubDefault == "allchannels", 0)
-	users.SetPasswordAt(in.said.PasswordAt("requirepass"), in.said.RequirePass)
-	for _, line := range in.said.Users {
-		_ = users.SetLine(line) // was checked when it was read
+	users.Configure(in.onDisk.ACLPubsubDefault == "allchannels", 0)
+	users.SetPasswordAt(in.onDisk.PasswordAt("requirepass"), in.onDisk.RequirePass)
+	for _, line := range in.onDisk.Users {
+		_ = users.SetLine(line) // already validated by load
 	}
 	for name, u := range in.users {
-		u.said = users.Line(name)
+		u.onDisk = users.Line(name)
 		_ = users.SetLine(User{Name: name, Rules: []string{"off"}})
 		u.deleted = users.Line(name)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 )
 
-// usersOf are the users that a server with this configuration has.
+// usersOf returns the ACL users that a server would create from c.
 func usersOf(t *testing.T, c *Config) *acl.Users {
 	t.Helper()
 	users, err := acl.NewFrom(frontend.OfServer.ACL(), acl.Setup{AllChannels: c.ACLPubsubDefault == "allchannels", Password: c.RequirePass, Lines: c.Users})
@@ -21,9 +21,9 @@ func usersOf(t *testing.T, c *Config) *acl.Users {
 	return users
 }
 
-// A server that was a replica by an included file, and is promoted, is a master after CONFIG
-// REWRITE and a restart. Whatever else the files said, or was changed, is as it was; included
-// files are not touched, and what they say is not repeated.
+// A replica whose replicaof line is in an include file stays a master after promotion, CONFIG REWRITE
+// and a restart. All other settings survive too. Include files are not modified, and their settings are
+// not duplicated.
 func TestRewriteWithIncludes(t *testing.T) {
 	const replica = "replicaof 127.0.0.1 6379\n"
 	const include = "include a.conf\n"
@@ -32,16 +32,16 @@ func TestRewriteWithIncludes(t *testing.T) {
 		files      []string // name, text, name, text …
 		set        []Pair
 		acl        func(*acl.Users)
-		absent     string // from the main file
+		absent     string // text that must not appear in the main file
 	}{
 		{name: "one file", main: include, files: []string{"a.conf", replica + "maxmemory 100mb\n"}, absent: "maxmemory"},
-		{name: "the former names", main: include, files: []string{"a.conf", "SLAVEOF 127.0.0.1 6379\nslave-priority 5\n"}, absent: "priority"},
-		{name: "an include in an include", main: include, files: []string{"a.conf", "include b.conf\nhz 20\n", "b.conf", replica}, absent: "hz"},
-		{name: "a pattern, and a hidden file", main: "include conf.d/*\n",
+		{name: "legacy names", main: include, files: []string{"a.conf", "SLAVEOF 127.0.0.1 6379\nslave-priority 5\n"}, absent: "priority"},
+		{name: "nested include", main: include, files: []string{"a.conf", "include b.conf\nhz 20\n", "b.conf", replica}, absent: "hz"},
+		{name: "glob with a hidden file", main: "include conf.d/*\n",
 			files: []string{"conf.d/1", "maxmemory 1mb\n" + replica, "conf.d/2", "maxmemory 2mb", "conf.d/.2.swp", "bogus"}, absent: "maxmemory"},
 		{name: "in both files", main: replica + include + replica, files: []string{"a.conf", replica}},
-		{name: "an include behind", main: replica + "maxmemory 1mb\n" + include, files: []string{"a.conf", "maxmemory 2mb\n"}},
-		{name: "windows, no last newline", main: "include a.conf\r\ntimeout 5", files: []string{"a.conf", "maxmemory 3mb\r\n" + strings.TrimSpace(replica)}, absent: "maxmemory"},
+		{name: "include at the end", main: replica + "maxmemory 1mb\n" + include, files: []string{"a.conf", "maxmemory 2mb\n"}},
+		{name: "CRLF without a final newline", main: "include a.conf\r\ntimeout 5", files: []string{"a.conf", "maxmemory 3mb\r\n" + strings.TrimSpace(replica)}, absent: "maxmemory"},
 		{name: "save lines", main: "save 1 1\n" + include, files: []string{"a.conf", replica + "save 2 2\nsave 3 3\n"}, absent: "save 3"},
 		{name: "other save points", main: "save 1 1\n" + include + "save 4 4\n", files: []string{"a.conf", replica + "save 2 2\n"},
 			set: []Pair{{"save", "7 7 8 8"}}},
@@ -85,8 +85,8 @@ func TestRewriteWithIncludes(t *testing.T) {
 			if err := c.Set(tt.set, SetContext{}); err != nil {
 				t.Fatal(err)
 			}
-			for range 2 { // a failover there, and one back
-				t.Chdir("/") // a server works in its dir
+			for range 2 { // fail over and back
+				t.Chdir("/") // a running server has changed directory
 				c.ReplicaOf = Endpoint{}
 				rewriteAndCompare(t, c, dir, main, users)
 				c.ReplicaOf = Endpoint{"127.0.0.1", 6379}
@@ -105,7 +105,8 @@ func TestRewriteWithIncludes(t *testing.T) {
 	}
 }
 
-// rewriteAndCompare checks that a start in dir after a rewrite finds what runs.
+// rewriteAndCompare runs CONFIG REWRITE and checks that a restart in dir would load the running
+// configuration.
 func rewriteAndCompare(t *testing.T, c *Config, dir, main string, users *acl.Users) {
 	t.Helper()
 	if err := c.Rewrite(); err != nil {
@@ -125,7 +126,7 @@ func rewriteAndCompare(t *testing.T, c *Config, dir, main string, users *acl.Use
 	}
 }
 
-// A user who was deleted and is defined in an included file can do nothing after a restart.
+// A deleted user that is defined in an include file is disabled after a rewrite and restart.
 func TestRewriteOfADeletedIncludedUser(t *testing.T) {
 	dir := t.TempDir()
 	main, other := filepath.Join(dir, "redis.conf"), filepath.Join(dir, "users.conf")

@@ -13,7 +13,7 @@ import (
 // maxBindAddrs is Redis's limit of addresses in bind.
 const maxBindAddrs = 16
 
-// bindValue: bind [-]address …; an empty one listens nowhere.
+// bindValue implements "bind [-]address ...". An empty list disables listening.
 type bindValue struct{ p *[]string }
 
 func bindAddrs(p *[]string) value {
@@ -35,8 +35,8 @@ func (v bindValue) set(args []string) error {
 	return nil
 }
 
-func (v bindValue) String() string { return strings.Join(*v.p, " ") }
-func (v bindValue) keep() func()   { return keepPointer(v.p) }
+func (v bindValue) String() string   { return strings.Join(*v.p, " ") }
+func (v bindValue) snapshot() func() { return snapshotPointer(v.p) }
 
 func (v bindValue) lines() []string {
 	if len(*v.p) == 0 {
@@ -49,7 +49,7 @@ func (v bindValue) lines() []string {
 	return []string{strings.Join(out, " ")}
 }
 
-// saveValue: save seconds changes …; `save ""` is none.
+// saveValue implements "save seconds changes ...". `save ""` clears the save points.
 type saveValue struct{ p *[]SavePoint }
 
 func savePoints(p *[]SavePoint) value {
@@ -78,7 +78,7 @@ func (v saveValue) parse(args []string) ([]SavePoint, error) {
 	for pair := range slices.Chunk(args, 2) {
 		sec, err1 := strconv.ParseInt(pair[0], 10, 64)
 		changes, err2 := int64(0), error(nil)
-		if pair[1] != "" { // Redis takes it for 0
+		if pair[1] != "" { // Redis parses an empty string as 0
 			changes, err2 = strconv.ParseInt(pair[1], 10, 32)
 		}
 		if err1 != nil || err2 != nil || sec < 1 || changes < 0 {
@@ -89,7 +89,7 @@ func (v saveValue) parse(args []string) ([]SavePoint, error) {
 	return points, nil
 }
 
-// add appends the points of one more line of a file.
+// add appends the save points of an additional save line in a config file.
 func (v saveValue) add(args []string) error {
 	points, err := v.parse(args)
 	if err != nil {
@@ -102,8 +102,8 @@ func (v saveValue) add(args []string) error {
 	return nil
 }
 
-func (v saveValue) String() string { return strings.Join(v.pairs(), " ") }
-func (v saveValue) keep() func()   { return keepPointer(v.p) }
+func (v saveValue) String() string   { return strings.Join(v.pairs(), " ") }
+func (v saveValue) snapshot() func() { return snapshotPointer(v.p) }
 
 func (v saveValue) lines() []string {
 	if len(*v.p) == 0 {
@@ -120,8 +120,8 @@ func (v saveValue) pairs() []string {
 	return out
 }
 
-// outputLimitValue: client-output-buffer-limit class hard soft seconds …;
-// classes not named keep theirs.
+// outputLimitValue implements "client-output-buffer-limit class hard soft seconds ...". Classes that
+// are not mentioned keep their limits.
 type outputLimitValue struct{ p *[3]OutputLimit }
 
 func outputLimits(p *[3]OutputLimit) value {
@@ -169,7 +169,7 @@ func limitClass(s string) (class int, ok bool) {
 	return 0, false
 }
 
-// String keeps Redis's older word, slave, which clients parse.
+// String uses Redis's legacy class name "slave", because clients parse it.
 func (v outputLimitValue) String() string {
 	out := make([]string, len(v.p))
 	for i, name := range [...]string{"normal", "slave", "pubsub"} {
@@ -179,7 +179,7 @@ func (v outputLimitValue) String() string {
 	return strings.Join(out, " ")
 }
 
-func (v outputLimitValue) keep() func() { return keepPointer(v.p) }
+func (v outputLimitValue) snapshot() func() { return snapshotPointer(v.p) }
 
 func (v outputLimitValue) lines() []string {
 	out := make([]string, len(v.p))
@@ -191,7 +191,7 @@ func (v outputLimitValue) lines() []string {
 	return out
 }
 
-// percentileValue: latency-tracking-info-percentiles p …
+// percentileValue implements "latency-tracking-info-percentiles p ...".
 type percentileValue struct{ p *[]float64 }
 
 func percentiles(p *[]float64) value {
@@ -228,7 +228,7 @@ func (v percentileValue) String() string {
 	return strings.Join(out, " ")
 }
 
-func (v percentileValue) keep() func() { return keepPointer(v.p) }
+func (v percentileValue) snapshot() func() { return snapshotPointer(v.p) }
 
 func (v percentileValue) lines() []string {
 	if len(*v.p) == 0 {
@@ -237,7 +237,7 @@ func (v percentileValue) lines() []string {
 	return []string{v.String()}
 }
 
-// oomScoreValue: oom-score-adj-values master replica child.
+// oomScoreValue implements "oom-score-adj-values master replica child".
 type oomScoreValue struct{ p *[3]int }
 
 func oomScores(p *[3]int) value {
@@ -262,6 +262,6 @@ func (v oomScoreValue) set(args []string) error {
 	return nil
 }
 
-func (v oomScoreValue) String() string  { return fmt.Sprintf("%d %d %d", v.p[0], v.p[1], v.p[2]) }
-func (v oomScoreValue) keep() func()    { return keepPointer(v.p) }
-func (v oomScoreValue) lines() []string { return []string{v.String()} }
+func (v oomScoreValue) String() string   { return fmt.Sprintf("%d %d %d", v.p[0], v.p[1], v.p[2]) }
+func (v oomScoreValue) snapshot() func() { return snapshotPointer(v.p) }
+func (v oomScoreValue) lines() []string  { return []string{v.String()} }

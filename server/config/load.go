@@ -9,38 +9,37 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// New is the configuration of a server started without a file. Its file
-// for [Config.Rewrite] is none, its directory the working directory.
+// New returns the default configuration. It has no file for [Config.Rewrite], and Dir is the working
+// directory.
 func New() *Config {
 	c := &Config{byName: map[string]*directive{}, hooks: map[string]*hook{}}
-	c.rows = c.directives()
-	c.startedIn = c.Dir
-	slices.SortFunc(c.rows, func(a, b directive) int { return strings.Compare(a.name, b.name) })
-	for i := range c.rows {
-		d := &c.rows[i]
+	c.table = c.directives()
+	c.startupDir = c.Dir
+	slices.SortFunc(c.table, func(a, b directive) int { return strings.Compare(a.name, b.name) })
+	for i := range c.table {
+		d := &c.table[i]
 		d.def = d.v.lines()
 		c.index(d.name, d)
 		if d.alias != "" {
 			c.index(d.alias, d)
 		}
 	}
-	for later, name := range laterNames() {
-		c.index(later, c.byName[name])
+	for alias, name := range newerAliases() {
+		c.index(alias, c.byName[name])
 	}
 	return c
 }
 
 func (c *Config) index(name string, d *directive) {
 	if c.byName[name] != nil {
-		panic("config: two directives called " + name)
+		panic("config: duplicate directive " + name)
 	}
 	c.byName[name] = d
 }
 
-// Load makes a configuration from defaults, the directives of a file and
-// those of the command line, in that order. file is the path CONFIG REWRITE
-// writes to, "" for none. A directive that cannot be used is a [*conf.Error];
-// for an unknown name its text suggests the nearest known one.
+// Load builds a configuration by applying directives, first the file's and then the command line's, to
+// the defaults. file is the path that CONFIG REWRITE writes to, or "". An invalid directive yields a
+// [*conf.Error]; for an unknown name, the error suggests the closest known one.
 func Load(file string, directives []conf.Directive) (*Config, error) {
 	c := New()
 	if file != "" {
@@ -57,52 +56,51 @@ func Load(file string, directives []conf.Directive) (*Config, error) {
 		}
 		seen[d.Name] = true
 	}
-	return c, c.refuseMaster(directives)
+	return c, c.rejectReplicaOfInCluster(directives)
 }
 
-// load applies one line of a file; again tells that there was one of that name before.
-func (c *Config) load(d conf.Directive, again bool) error {
-	if again && d.Name == "save" {
+// load applies one config line. repeated is true if an earlier line had the same directive.
+func (c *Config) load(d conf.Directive, repeated bool) error {
+	if repeated && d.Name == "save" {
 		return c.addSavePoints(d)
 	}
 	if load, ok := fileOnly()[d.Name]; ok {
 		return load(c, d)
 	}
-	row := c.byName[d.Name]
-	if row == nil && slices.Contains(goneDirectives(), d.Name) && len(d.Args) == 1 {
+	entry := c.byName[d.Name]
+	if entry == nil && slices.Contains(removedDirectives(), d.Name) && len(d.Args) == 1 {
 		return nil
 	}
-	if row == nil {
-		if known, err := c.loadLater(d); known {
+	if entry == nil {
+		if known, err := c.loadNewer(d); known {
 			return err
 		}
 		return d.Errorf("%w", unknownDirective(d, c.names()))
 	}
-	args, err := row.lineArgs(d.Args)
+	args, err := entry.lineArgs(d.Args)
 	if err == nil {
-		err = row.v.set(args)
+		err = entry.v.set(args)
 	}
 	if err != nil {
-		return d.Errorf("%w%s", err, advice(d))
+		return d.Errorf("%w%s", err, syntaxHint(d))
 	}
 	return nil
 }
 
-// advice returns a hint for a line that other programs would accept.
-func advice(d conf.Directive) string {
+// syntaxHint returns a hint to append to the error if the line has a trailing comment.
+func syntaxHint(d conf.Directive) string {
 	if slices.ContainsFunc(d.Args, func(a string) bool { return strings.HasPrefix(a, "#") }) {
-		return " (a comment needs a line of its own)"
+		return " (comments must be on their own line)"
 	}
 	return ""
 }
 
-// goneDirectives are those that Redis no longer has and still accepts in files.
-func goneDirectives() []string {
+// removedDirectives returns the directives that Redis has removed but still accepts in files.
+func removedDirectives() []string {
 	return []string{"list-max-ziplist-entries", "list-max-ziplist-value", "lua-replicate-commands"}
 }
 
-// errBadDirective is Redis's text for a name it does not know and for a wrong
-// number of arguments of one it does.
+// errBadDirective is Redis's error for an unknown directive or a wrong argument count.
 const errBadDirective = valueError("Bad directive or wrong number of arguments")
 
 type unknownError struct{ nearest string }
@@ -120,8 +118,8 @@ func unknownDirective(d conf.Directive, known []string) error {
 	return unknownError{conf.Nearest(d.Name, known)}
 }
 
-// lineArgs checks how many arguments a line has. A directive that takes several
-// may get them in one.
+// lineArgs validates a line's argument count. For a multi-argument directive, it splits a single quoted
+// argument into its parts.
 func (d *directive) lineArgs(args []string) ([]string, error) {
 	switch {
 	case len(args) != 1 && d.flags&sensitive != 0:
@@ -134,12 +132,12 @@ func (d *directive) lineArgs(args []string) ([]string, error) {
 	return args, nil
 }
 
-// addSavePoints is a second save line of a file, which adds to the first.
+// addSavePoints handles a repeated save line, which appends to the earlier save points.
 func (c *Config) addSavePoints(d conf.Directive) error {
-	row := c.byName["save"]
-	args, err := row.lineArgs(d.Args)
+	entry := c.byName["save"]
+	args, err := entry.lineArgs(d.Args)
 	if err == nil {
-		err = row.v.(saveValue).add(args)
+		err = entry.v.(saveValue).add(args)
 	}
 	if err != nil {
 		return d.Errorf("%w", err)
@@ -147,14 +145,14 @@ func (c *Config) addSavePoints(d conf.Directive) error {
 	return nil
 }
 
-// fileOnly are the directives that only a file or the command line can give.
+// fileOnly returns the handlers for directives allowed only in a file or on the command line.
 func fileOnly() map[string]func(*Config, conf.Directive) error {
 	return map[string]func(*Config, conf.Directive) error{
 		"user":           (*Config).loadUser,
 		"rename-command": (*Config).loadRename,
 		"loadmodule":     (*Config).loadModule,
-		"sentinel":       (*Config).refuseSentinel,
-		"include":        (*Config).refuseInclude,
+		"sentinel":       (*Config).rejectSentinel,
+		"include":        (*Config).rejectInclude,
 	}
 }
 
@@ -164,7 +162,7 @@ func (c *Config) loadUser(d conf.Directive) error {
 	}
 	u := User{Name: d.Args[0], Rules: d.Args[1:]}
 	before := slices.IndexFunc(c.Users, func(v User) bool { return v.Name == u.Name })
-	if before >= 0 && !startsOver(u) {
+	if before >= 0 && !startsWithReset(u) {
 		return d.Errorf("Error in user declaration '%s': Duplicate user found. A user can only be defined once in config files", u.Name)
 	}
 	if err := c.checkUser(u); err != nil {
@@ -185,23 +183,23 @@ func (c *Config) loadRename(d conf.Directive) error {
 	return nil
 }
 
-func (c *Config) refuseSentinel(d conf.Directive) error {
+func (c *Config) rejectSentinel(d conf.Directive) error {
 	return d.Errorf("sentinel directive while not in sentinel mode")
 }
 
-// refuseInclude meets an include with the wrong number of arguments; the others
-// were followed when the file was read.
-func (c *Config) refuseInclude(d conf.Directive) error {
+// rejectInclude reports an include line with the wrong number of arguments. Valid includes were already
+// expanded by the parser.
+func (c *Config) rejectInclude(d conf.Directive) error {
 	return d.Errorf("%w", errBadDirective)
 }
 
-// names are all names a file may use, for suggestions.
+// names returns the directive names to suggest for a misspelled one.
 func (c *Config) names() []string {
 	var all []string
-	for _, d := range c.rows {
+	for _, d := range c.table {
 		all = append(all, d.name)
 	}
-	for _, d := range c.rows {
+	for _, d := range c.table {
 		if d.alias != "" {
 			all = append(all, d.alias)
 		}
@@ -209,15 +207,14 @@ func (c *Config) names() []string {
 	return append(all, "user", "rename-command", "include")
 }
 
-// File is the absolute path of the configuration file, "" when there is none.
+// File returns the absolute path of the config file, or "" if there is none.
 func (c *Config) File() string { return c.file }
 
-// Inert returns the names of the directives that were set away from their default
-// and have no meaning here, for one line of the log.
+// Inert returns the names of no-op directives that are set to a non-default value, for logging.
 func (c *Config) Inert() []string {
 	var names []string
-	for i := range c.rows {
-		if d := &c.rows[i]; d.idle != "" && !slices.Equal(d.def, d.v.lines()) {
+	for i := range c.table {
+		if d := &c.table[i]; d.noop != "" && !slices.Equal(d.def, d.v.lines()) {
 			names = append(names, d.name)
 		}
 	}

@@ -9,15 +9,15 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// A comment behind the arguments is an error that says so, whatever the directive takes.
-func TestCommentsBehindArguments(t *testing.T) {
+// A trailing comment produces an error with a hint, for every kind of directive.
+func TestTrailingComments(t *testing.T) {
 	for text, want := range map[string]string{
 		"port 6379 # the usual":         "wrong number of arguments",
 		"maxmemory 100mb #limit":        "wrong number of arguments",
 		"save 900 1 # a quarter":        "Invalid save parameters",
 		"bind 127.0.0.1 # this machine": "Invalid bind address",
 	} {
-		want = "redis.conf:1: " + want + " (a comment needs a line of its own)"
+		want = "redis.conf:1: " + want + " (comments must be on their own line)"
 		if _, err := loadText(t, text); err == nil || err.Error() != want {
 			t.Errorf("%s: %v\nwant %s", text, err, want)
 		}
@@ -25,7 +25,7 @@ func TestCommentsBehindArguments(t *testing.T) {
 }
 
 // CONFIG REWRITE leaves the lines for Redis 8 and Valkey where they are.
-func TestRewriteKeepsLaterDirectives(t *testing.T) {
+func TestRewriteKeepsNewerDirectives(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "redis.conf")
 	lines := []string{"cluster-slot-stats-enabled yes", "loadmodule /modules/rejson.so", "import-mode no", "log-format logfmt"}
 	if err := os.WriteFile(path, []byte(strings.Join(lines, "\n")+"\n"), 0o600); err != nil {

@@ -7,13 +7,13 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 )
 
-// moduleDirectives are those that Redis 8 has for filters and time series.
+// moduleDirectives returns Redis 8's directives for Bloom filters, cuckoo filters and time series.
 func (c *Config) moduleDirectives() []directive {
 	d := &c.Defaults
 	*d = command.StandardDefaults()
 	b, f, s := &d.Bloom, &d.Cuckoo, &d.Series
 	return []directive{
-		{name: "bf-error-rate", v: fractionValue{&b.Rate, func(f float64) bool { return f > 0 && f < 1 },
+		{name: "bf-error-rate", v: floatValue{&b.Rate, func(f float64) bool { return f > 0 && f < 1 },
 			"argument must be greater than 0 and less than 1"}},
 		{name: "bf-initial-size", v: number(&b.Capacity, b.Capacity, 1, 1<<20)},
 		{name: "bf-expansion-factor", v: number(&b.Expansion, b.Expansion, 0, 1<<15)},
@@ -21,39 +21,39 @@ func (c *Config) moduleDirectives() []directive {
 		{name: "cf-bucket-size", v: number(&f.Bucket, f.Bucket, 1, 255)},
 		{name: "cf-max-iterations", v: number(&f.Iterations, f.Iterations, 1, 65535)},
 		{name: "cf-expansion-factor", v: number(&f.Expansion, f.Expansion, 0, 1<<15)},
-		{name: "cf-max-expansions", v: number(new(int), 32, 1, 65535), idle: "a cuckoo filter has at most 32 parts"},
+		{name: "cf-max-expansions", v: number(new(int), 32, 1, 65535), noop: "a cuckoo filter has at most 32 sub-filters"},
 		{name: "ts-retention-policy", v: number(&s.Retention, s.Retention, 0, maxLong)},
 		{name: "ts-chunk-size-bytes", v: chunkSize{number(&s.ChunkSize, s.ChunkSize, 48, 1<<20)}},
-		{name: "ts-duplicate-policy", v: numbered(&s.Policy, command.SeriesPolicies())},
+		{name: "ts-duplicate-policy", v: indexedEnum(&s.Policy, command.SeriesPolicies())},
 		{name: "ts-encoding", v: enum(&s.Uncompressed, false, enumName[bool]{"compressed", false}, enumName[bool]{"uncompressed", true})},
 		{name: "ts-ignore-max-time-diff", v: number(&s.IgnoreTime, 0, 0, maxLong)},
-		{name: "ts-ignore-max-val-diff", v: fractionValue{&s.IgnoreValue, func(f float64) bool { return f >= 0 }, "argument must not be negative"}},
+		{name: "ts-ignore-max-val-diff", v: floatValue{&s.IgnoreValue, func(f float64) bool { return f >= 0 }, "argument must not be negative"}},
 		{name: "ts-compaction-policy", v: &compactionsValue{p: &d.Compactions}},
-		{name: "ts-num-threads", v: number(new(int), 3, 1, 16), flags: immutable, idle: "queries over many series run in one thread"},
+		{name: "ts-num-threads", v: number(new(int), 3, 1, 16), flags: immutable, noop: "multi-series queries are single-threaded"},
 	}
 }
 
-// fractionValue is a number that need not be whole.
-type fractionValue struct {
-	p     *float64
-	valid func(float64) bool
-	wrong valueError // what is said of others
+// floatValue is a floating-point directive value.
+type floatValue struct {
+	p          *float64
+	valid      func(float64) bool
+	errInvalid valueError // returned for an invalid value
 }
 
-func (v fractionValue) set(args []string) error {
+func (v floatValue) set(args []string) error {
 	f, err := strconv.ParseFloat(args[0], 64)
 	if err != nil || !v.valid(f) {
-		return v.wrong
+		return v.errInvalid
 	}
 	*v.p = f
 	return nil
 }
 
-func (v fractionValue) String() string  { return strconv.FormatFloat(*v.p, 'g', -1, 64) }
-func (v fractionValue) keep() func()    { return keepPointer(v.p) }
-func (v fractionValue) lines() []string { return []string{v.String()} }
+func (v floatValue) String() string   { return strconv.FormatFloat(*v.p, 'g', -1, 64) }
+func (v floatValue) snapshot() func() { return snapshotPointer(v.p) }
+func (v floatValue) lines() []string  { return []string{v.String()} }
 
-// chunkSize is a multiple of eight.
+// chunkSize is a numeric value that must be a multiple of 8.
 type chunkSize struct{ *numberValue[int] }
 
 func (v chunkSize) set(args []string) error {
@@ -63,8 +63,8 @@ func (v chunkSize) set(args []string) error {
 	return v.numberValue.set(args)
 }
 
-// numbered is an enum whose values are the places of their names; an empty name stands for none.
-func numbered[T ~uint8](p *T, names []string) value {
+// indexedEnum returns an enum whose values are indexes into names. Empty names are skipped.
+func indexedEnum[T ~uint8](p *T, names []string) value {
 	var all []enumName[T]
 	for i, name := range names {
 		if name != "" {
@@ -74,7 +74,7 @@ func numbered[T ~uint8](p *T, names []string) value {
 	return enum(p, *p, all...)
 }
 
-// compactionsValue is ts-compaction-policy, shown as it was written.
+// compactionsValue implements ts-compaction-policy. It keeps the original text for CONFIG GET.
 type compactionsValue struct {
 	p    *[]command.Compaction
 	text string
@@ -91,7 +91,7 @@ func (v *compactionsValue) set(args []string) error {
 
 func (v *compactionsValue) String() string { return v.text }
 
-func (v *compactionsValue) keep() func() {
+func (v *compactionsValue) snapshot() func() {
 	all, text := *v.p, v.text
 	return func() { *v.p, v.text = all, text }
 }

@@ -9,22 +9,22 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// Files for Redis 8 and Valkey hold directives that Redis 7.4 does not know. Those that change
-// nothing here may stay in a file, with any arguments, and are named at the start like other
-// idle ones. CONFIG does not know them.
+// Config files for Redis 8 and Valkey contain directives that Redis 7.4 lacks. Those that have no
+// effect in Vedette are accepted in a file with any arguments, and are logged at startup like other
+// no-op directives. CONFIG GET and SET do not recognize them.
 
 const (
-	noModules  reason = "only WebAssembly modules can be loaded"
-	ownSearch  reason = "indexes and queries have a way of their own"
-	builtIn    reason = "the commands are built in, with their usual defaults"
-	oneChannel reason = "a snapshot and the writes since come over one connection"
-	ownLog     reason = "the log has a form of its own"
-	noRDMA     reason = "clients connect by TCP and Unix sockets only"
+	noModules             noopReason = "only WebAssembly modules can be loaded"
+	differentSearchEngine noopReason = "Vedette uses a different search engine"
+	builtIn               noopReason = "the commands are built in, with their usual defaults"
+	singleReplChannel     noopReason = "the snapshot and the replication stream share one connection"
+	fixedLogFormat        noopReason = "the log format is fixed"
+	noRDMA                noopReason = "clients connect by TCP and Unix sockets only"
 )
 
-// laterNames are names that Valkey or Redis gave to older directives. They are understood like these,
-// and CONFIG GET shows them if they are asked for.
-func laterNames() map[string]string {
+// newerAliases maps the new names that Valkey or Redis gave to existing directives to the original
+// names. CONFIG GET returns an alias only when asked for it by name.
+func newerAliases() map[string]string {
 	return map[string]string{
 		"server-cpulist":                    "server_cpulist",
 		"bio-cpulist":                       "bio_cpulist",
@@ -37,55 +37,56 @@ func laterNames() map[string]string {
 	}
 }
 
-// newer is why a later directive changes nothing here; "" if it is not known.
-func newer(name string) reason {
-	for prefix, why := range map[string]reason{"cluster-": likeSeven, "rdma-": noRDMA, "search-": ownSearch,
-		"json-": builtIn, "array-": "arrays have one memory layout", "vset-": "long searches run beside the loop"} {
+// newerNoopReason returns why a Redis 8 or Valkey directive has no effect, or "" if it is unknown.
+func newerNoopReason(name string) noopReason {
+	for prefix, reason := range map[string]noopReason{"cluster-": redis7Cluster, "rdma-": noRDMA, "search-": differentSearchEngine,
+		"json-": builtIn, "array-": "arrays have one memory layout", "vset-": "long searches run in the background"} {
 		if strings.HasPrefix(name, prefix) {
-			return why
+			return reason
 		}
 	}
-	return map[string]reason{
+	return map[string]noopReason{
 		"active-defrag-cycle-us":                    noDefrag,
-		"events-per-io-thread":                      ownThreads,
-		"io-threads-always-active":                  ownThreads,
-		"min-io-threads-avoid-copy-reply":           ownThreads,
-		"min-io-threads-value-prefetch-off":         ownThreads,
-		"min-string-size-avoid-copy-reply":          ownThreads,
-		"min-string-size-avoid-copy-reply-threaded": ownThreads,
-		"prefetch-batch-max-size":                   ownThreads,
+		"events-per-io-thread":                      autoThreads,
+		"io-threads-always-active":                  autoThreads,
+		"min-io-threads-avoid-copy-reply":           autoThreads,
+		"min-io-threads-value-prefetch-off":         autoThreads,
+		"min-string-size-avoid-copy-reply":          autoThreads,
+		"min-string-size-avoid-copy-reply-threaded": autoThreads,
+		"prefetch-batch-max-size":                   autoThreads,
 		"lookahead":                                 "commands are not parsed in advance",
-		"dual-channel-replication-enabled":          oneChannel,
-		"repl-rdb-channel":                          oneChannel,
-		"replica-full-sync-buffer-limit":            oneChannel,
-		"slot-migration-max-failover-repl-bytes":    likeSeven,
+		"dual-channel-replication-enabled":          singleReplChannel,
+		"repl-rdb-channel":                          singleReplChannel,
+		"replica-full-sync-buffer-limit":            singleReplChannel,
+		"slot-migration-max-failover-repl-bytes":    redis7Cluster,
 		"slowlog-entry-max-argc":                    "SLOWLOG keeps 32 arguments of a command",
 		"slowlog-entry-max-string-len":              "SLOWLOG keeps 128 bytes of an argument",
-		"hash-seed":                                 "each process hashes in its own way",
-		"log-format":                                ownLog,
-		"log-timestamp-format":                      ownLog,
+		"hash-seed":                                 "each process picks its own hash seed",
+		"log-format":                                fixedLogFormat,
+		"log-timestamp-format":                      fixedLogFormat,
 		"mptcp":                                     noRDMA,
 		"repl-mptcp":                                noRDMA,
-		"unixsocketgroup":                           "the socket has the group of the process",
-		"tls-auto-reload-interval":                  "certificates are read again when they change",
-		"aof-load-corrupt-tail-max-size":            "a damaged end of the append-only file always stops the start",
-		"rdb-version-check":                         "a file of any version is read if its types are known",
-		"extended-redis-compatibility":              "the server always answers as Redis",
-		"lua-enable-deprecated-api":                 "scripts have what Redis 7.4 gives them",
-		"lua-enable-insecure-api":                   "scripts have what Redis 7.4 gives them",
-		"key-memory-histograms":                     "INFO has no section keysizes",
+		"unixsocketgroup":                           "the socket belongs to the process's group",
+		"tls-auto-reload-interval":                  "certificates are reloaded when they change",
+		"aof-load-corrupt-tail-max-size":            "a corrupt AOF tail always prevents startup",
+		"rdb-version-check":                         "any RDB version is loaded if its value types are supported",
+		"extended-redis-compatibility":              "the server always identifies itself as Redis",
+		"lua-enable-deprecated-api":                 "scripts get the Lua API of Redis 7.4",
+		"lua-enable-insecure-api":                   "scripts get the Lua API of Redis 7.4",
+		"key-memory-histograms":                     "INFO has no keysizes section",
 		"enable-debug-assert":                       forTests,
 		"debug-client-enforce-reply-list":           forTests,
 	}[name]
 }
 
-// laterValue reports whether Redis 8 or Valkey added a value of an older directive. Error texts
-// remain those of Redis 7, and do not list them.
-func laterValue(name string) bool {
+// isNewerValue reports whether name is an enum value added by Redis 8 or Valkey. Error messages omit
+// these values so that they match Redis 7.
+func isNewerValue(name string) bool {
 	return slices.Contains([]string{"volatile-lrm", "allkeys-lrm", "flushdb", "flush-before-load", "safe", "failover"}, name)
 }
 
-// zoneName is the value of availability-zone, which becomes a line of INFO.
+// zoneName returns the value for availability-zone. It rejects control characters because the zone
+// appears in INFO.
 func zoneName(p *string) value {
 	return textValue{p: p, opt: true, valid: func(s string) error {
 		if strings.ContainsFunc(s, unicode.IsControl) {
@@ -95,18 +96,18 @@ func zoneName(p *string) value {
 	}}
 }
 
-// mustStay are later directives that would change how the server treats data or clients:
-// only this value can be honoured.
-func mustStay() map[string]struct{ only, why string } {
-	return map[string]struct{ only, why string }{
+// fixedDirectives returns the Redis 8 and Valkey directives that support only one value. They affect
+// data or client handling, so ignoring any other value would be unsafe.
+func fixedDirectives() map[string]struct{ only, reason string } {
+	return map[string]struct{ only, reason string }{
 		"import-mode":           {"no", "expiry and eviction cannot be suspended"},
 		"tls-auth-clients-user": {"off", "certificates do not authenticate users, so clients would have the permissions of the default user"},
 	}
 }
 
-// bundled is why a module that comes with Redis 8, or in Valkey's bundle, need not be loaded;
-// "" for others: they may guard something.
-func bundled(path string) reason {
+// bundledModuleReason returns why a module shipped with Redis 8 or the Valkey bundle need not be
+// loaded. It returns "" for other modules, which must not be ignored because they may enforce security.
+func bundledModuleReason(path string) noopReason {
 	switch filepath.Base(path) {
 	case "redisbloom.so", "redistimeseries.so", "rejson.so", "libjson.so", "libvalkey_bloom.so", "redisearch.so", "libsearch.so":
 		return builtIn
@@ -114,32 +115,33 @@ func bundled(path string) reason {
 	return ""
 }
 
-// laterLine is a line of a file that changes nothing here.
-type laterLine struct{ name, shown string }
+// ignoredLine is a config line for Redis 8 or Valkey that has no effect.
+type ignoredLine struct{ name, display string }
 
-// loadLater takes a line that Redis 7.4 does not know; known is false if nobody does.
-func (c *Config) loadLater(d conf.Directive) (known bool, err error) {
-	if m, there := mustStay()[d.Name]; there {
+// loadNewer handles a directive that Redis 7.4 lacks. known is false if it is not a Redis 8 or Valkey
+// directive either.
+func (c *Config) loadNewer(d conf.Directive) (known bool, err error) {
+	if m, ok := fixedDirectives()[d.Name]; ok {
 		if len(d.Args) != 1 || !strings.EqualFold(d.Args[0], m.only) {
-			return true, d.Errorf("Vedette can only do what '%s %s' asks for: %s", d.Name, m.only, m.why)
+			return true, d.Errorf("Vedette supports only '%s %s': %s", d.Name, m.only, m.reason)
 		}
 		return true, nil
 	}
-	why := newer(d.Name)
-	if why == "" {
+	reason := newerNoopReason(d.Name)
+	if reason == "" {
 		return false, nil
 	}
-	c.noteLater(d.Name, d.Name+" ("+string(why)+")")
+	c.recordIgnored(d.Name, d.Name+" ("+string(reason)+")")
 	return true, nil
 }
 
-func (c *Config) noteLater(name, shown string) {
-	if l := (laterLine{name, shown}); !slices.Contains(c.later, l) {
-		c.later = append(c.later, l)
+func (c *Config) recordIgnored(name, shown string) {
+	if l := (ignoredLine{name, shown}); !slices.Contains(c.ignored, l) {
+		c.ignored = append(c.ignored, l)
 	}
 }
 
-// Module is a loadmodule line for a module that can be loaded.
+// Module is a loadmodule line that names a WebAssembly module.
 type Module struct {
 	Path string
 	Args []string
@@ -150,9 +152,9 @@ func (c *Config) loadModule(d conf.Directive) error {
 		c.LoadModules = append(c.LoadModules, Module{Path: d.Args[0], Args: d.Args[1:]})
 		return nil
 	}
-	if len(d.Args) == 0 || bundled(d.Args[0]) == "" {
+	if len(d.Args) == 0 || bundledModuleReason(d.Args[0]) == "" {
 		return d.Errorf("%s", noModules)
 	}
-	c.noteLater(d.Name, d.Name+" "+filepath.Base(d.Args[0])+" ("+string(bundled(d.Args[0]))+")")
+	c.recordIgnored(d.Name, d.Name+" "+filepath.Base(d.Args[0])+" ("+string(bundledModuleReason(d.Args[0]))+")")
 	return nil
 }

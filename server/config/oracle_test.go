@@ -17,15 +17,14 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// oracle is a redis-server on a Unix socket, with the file ours reads too.
+// oracle is a reference redis-server on a Unix socket. Tests load its config file and compare results.
 type oracle struct {
 	t    *testing.T
 	dir  string
 	conn *client.Conn
 }
 
-// startOracle starts redis-server with the text as its redis.conf, in whose
-// directory %DIR% is replaced.
+// startOracle starts redis-server in a temporary directory with text as its redis.conf.
 func startOracle(t *testing.T, text string) *oracle {
 	t.Helper()
 	bin := redistest.Program(t)
@@ -61,7 +60,7 @@ func (o *oracle) connect() {
 			return
 		}
 		if ctx.Err() != nil {
-			o.t.Fatalf("redis-server does not answer: %v", err)
+			o.t.Fatalf("redis-server is not responding: %v", err)
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
@@ -88,8 +87,8 @@ func (o *oracle) do(args ...any) []string {
 	return out
 }
 
-// ours is the same configuration read by us.
-func (o *oracle) ours() *Config {
+// loadConfig loads the oracle's configuration with this package.
+func (o *oracle) loadConfig() *Config {
 	o.t.Helper()
 	o.t.Chdir(o.dir)
 	ds, err := conf.Load(o.file())
@@ -107,7 +106,7 @@ func (o *oracle) ours() *Config {
 	return c
 }
 
-// notIn70 are the directives 7.0 does not have: those of 7.2 and 7.4, and ours.
+// notIn70 returns the directives that Redis 7.0 lacks: newer ones and Vedette's own.
 func notIn70() []string {
 	return []string{
 		"availability-zone", "cluster-databases", "set-max-listpack-entries", "set-max-listpack-value",
@@ -123,8 +122,8 @@ func notIn70() []string {
 		"search-on-timeout", "search-timeout"}
 }
 
-// CONFIG GET * of a server started with no directives, and with many, is Redis's.
-func TestGetIsRedis(t *testing.T) {
+// CONFIG GET * matches Redis, both for the defaults and for various config files.
+func TestGetMatchesRedis(t *testing.T) {
 	for name, text := range map[string]string{
 		"defaults": "",
 		"odd": `
@@ -161,32 +160,32 @@ loglevel warning
 `} {
 		t.Run(name, func(t *testing.T) {
 			o := startOracle(t, text)
-			theirs := map[string]string{}
+			redisValues := map[string]string{}
 			for pair := range slices.Chunk(o.do("CONFIG", "GET", "*"), 2) {
-				theirs[pair[0]] = pair[1]
+				redisValues[pair[0]] = pair[1]
 			}
-			for _, p := range o.ours().Get("*") {
-				want, ok := theirs[p.Name]
+			for _, p := range o.loadConfig().Get("*") {
+				want, ok := redisValues[p.Name]
 				if !ok && !slices.Contains(notIn70(), p.Name) {
 					t.Errorf("Redis has no %s", p.Name)
 				}
 				if ok && p.Value != want {
 					t.Errorf("%s is %q, Redis has %q", p.Name, p.Value, want)
 				}
-				delete(theirs, p.Name)
+				delete(redisValues, p.Name)
 			}
-			delete(theirs, "aof-disable-auto-gc") // hidden since 7.2
-			if len(theirs) > 0 {
-				t.Errorf("missing: %v", theirs)
+			delete(redisValues, "aof-disable-auto-gc") // hidden since 7.2
+			if len(redisValues) > 0 {
+				t.Errorf("missing: %v", redisValues)
 			}
 		})
 	}
 }
 
-// The same CONFIG SETs give the same replies and leave the same values.
-func TestSetIsRedis(t *testing.T) {
+// CONFIG SET produces the same replies and values as in Redis.
+func TestSetMatchesRedis(t *testing.T) {
 	o := startOracle(t, "enable-protected-configs yes\n")
-	c := o.ours()
+	c := o.loadConfig()
 	for _, line := range strings.Split(strings.TrimSpace(setProbes), "\n") {
 		args, err := conf.SplitArgs(line)
 		if err != nil {
@@ -380,9 +379,9 @@ sanitize-dump-payload clients
 tls-auth-clients optional
 `
 
-// Both rewrite the same file after the same changes to the same lines, but for
-// the order below the marker and the lines only one of them writes.
-func TestRewriteIsRedis(t *testing.T) {
+// CONFIG REWRITE produces the same file as in Redis, ignoring the order of appended lines and the user
+// lines that only Redis writes.
+func TestRewriteMatchesRedis(t *testing.T) {
 	text := `# my comment
 port 17502
 
@@ -423,7 +422,7 @@ cluster-announce-hostname ""
 			"maxmemory-policy", "noeviction", "notify-keyspace-events", ""},
 	}
 	o := startOracle(t, text)
-	c := o.ours()
+	c := o.loadConfig()
 	mine := filepath.Join(t.TempDir(), "mine.conf")
 	if err := os.WriteFile(mine, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
@@ -460,8 +459,8 @@ cluster-announce-hostname ""
 	}
 }
 
-// rewrittenParts splits a file at the marker; the lines below it are sorted, and
-// without blanks and the user lines, which Redis adds.
+// rewrittenParts splits a file at the CONFIG REWRITE marker. tail is sorted and omits blank lines and
+// the user lines that Redis adds.
 func rewrittenParts(t *testing.T, path string) (head string, tail []string) {
 	t.Helper()
 	b, err := os.ReadFile(path)

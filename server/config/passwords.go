@@ -7,128 +7,132 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// secret is a password of the configuration: written there, or standing in another place
-// that a second directive names. What is said last counts.
+// secret is a configured password, given either inline or through the matching -file or -env directive.
+// The last directive wins.
 type secret struct {
-	name   string // of the directive that holds it
-	pass   *string
-	former *string // gets the old password when it changes; nil: not needed
-	place  passwords.Place
+	name     string // name of the inline directive
+	pass     *string
+	previous *string // if not nil, receives the old password on a change
+	source   passwords.Place
 }
 
-// password is the row of a directive that holds a password, and those that say where else
-// it stands. These are not for CONFIG SET: a client that may use it could read any file.
-func (c *Config) password(name string, pass, former *string) []directive {
-	s := &secret{name: name, pass: pass, former: former}
+// password returns the entries for a password directive and its -file and -env variants. The variants
+// are immutable, since otherwise CONFIG SET would let a client read any file.
+func (c *Config) password(name string, pass, previous *string) []directive {
+	s := &secret{name: name, pass: pass, previous: previous}
 	c.secrets = append(c.secrets, s)
 	return []directive{
 		{name: name, v: passwordValue{s}, flags: sensitive},
-		{name: name + "-file", v: placeValue{s, &s.place.File}, flags: immutable | hidden},
-		{name: name + "-env", v: placeValue{s, &s.place.Env}, flags: immutable | hidden},
+		{name: name + "-file", v: passwordSourceValue{s, &s.source.File}, flags: immutable | hidden},
+		{name: name + "-env", v: passwordSourceValue{s, &s.source.Env}, flags: immutable | hidden},
 	}
 }
 
 func (s *secret) change(pass string) {
-	if s.former != nil && *s.pass != pass {
-		*s.former = *s.pass
+	if s.previous != nil && *s.pass != pass {
+		*s.previous = *s.pass
 	}
 	*s.pass = pass
 }
 
-func (s *secret) keep() func() {
-	restorePass, restorePlace := keepPointer(s.pass), keepPointer(&s.place)
-	restoreFormer := func() {}
-	if s.former != nil {
-		restoreFormer = keepPointer(s.former)
+func (s *secret) snapshot() func() {
+	restorePass, restoreSource := snapshotPointer(s.pass), snapshotPointer(&s.source)
+	restorePrevious := func() {}
+	if s.previous != nil {
+		restorePrevious = snapshotPointer(s.previous)
 	}
-	return func() { restorePass(); restorePlace(); restoreFormer() }
+	return func() { restorePass(); restoreSource(); restorePrevious() }
 }
 
-// passwordValue is the password itself.
+// passwordValue is a password given inline.
 type passwordValue struct{ *secret }
 
 func (v passwordValue) set(args []string) error {
 	v.change(args[0])
-	v.place = passwords.Place{}
+	v.source = passwords.Place{}
 	return nil
 }
 
 func (v passwordValue) String() string { return *v.pass }
 
-// lines returns none for a password that is kept elsewhere: it must not get into the file.
+// lines returns nil for a password from a file or the environment, so that CONFIG REWRITE does not leak
+// it into the config file.
 func (v passwordValue) lines() []string {
-	if *v.pass == "" || !v.place.IsZero() {
+	if *v.pass == "" || !v.source.IsZero() {
 		return nil
 	}
 	return []string{conf.Quote(*v.pass)}
 }
 
-// placeValue is a file, or the name of a variable, that has the password.
-type placeValue struct {
+// passwordSourceValue names the file or environment variable that holds a password.
+type passwordSourceValue struct {
 	*secret
 	p *string
 }
 
-func (v placeValue) set(args []string) error {
+func (v passwordSourceValue) set(args []string) error {
 	if args[0] == "" {
 		return nil
 	}
-	place := passwords.Place{Env: args[0]}
-	if v.p == &v.place.File {
-		path, err := filepath.Abs(args[0]) // the server may enter another folder
+	source := passwords.Place{Env: args[0]}
+	if v.p == &v.source.File {
+		path, err := filepath.Abs(args[0]) // the server may chdir later
 		if err != nil {
 			return err
 		}
-		place = passwords.Place{File: path}
+		source = passwords.Place{File: path}
 	}
-	pass, err := place.Read()
+	pass, err := source.Read()
 	if err != nil {
 		return err
 	}
 	v.change(pass)
-	v.place = place
+	v.source = source
 	return nil
 }
 
-func (v placeValue) String() string { return *v.p }
+func (v passwordSourceValue) String() string { return *v.p }
 
-func (v placeValue) lines() []string {
+func (v passwordSourceValue) lines() []string {
 	if *v.p == "" {
 		return nil
 	}
 	return []string{conf.Quote(*v.p)}
 }
 
-// standsElsewhere says where the password of a directive comes from; "": from here.
-func (c *Config) standsElsewhere(d *directive) string {
+// externalPasswordHint returns the CONFIG SET error text for a password that comes from a file or the
+// environment, and "" for any other directive.
+func (c *Config) externalPasswordHint(d *directive) string {
 	v, ok := d.v.(passwordValue)
 	switch {
-	case !ok || v.place.IsZero():
+	case !ok || v.source.IsZero():
 		return ""
-	case v.place.Env != "":
+	case v.source.Env != "":
 		return "the password comes from the environment: " + v.name + "-env"
 	}
-	return "the password comes from " + v.place.File + ": change it there, the file is read again within a second"
+	return "the password comes from " + v.source.File + ": change it there; the file is reloaded within a second"
 }
 
-// PasswordAt is where the password of a directive stands; zero: it is here.
+// PasswordAt returns the file or environment variable that supplies the named password, or the zero
+// value if the password is inline.
 func (c *Config) PasswordAt(name string) passwords.Place {
 	for _, s := range c.secrets {
 		if s.name == name {
-			return s.place
+			return s.source
 		}
 	}
 	return passwords.Place{}
 }
 
-// WatchPasswords has w look after the files of passwords, by the names of their directives.
+// WatchPasswords registers the password files with w, keyed by directive name.
 func (c *Config) WatchPasswords(w *passwords.Watch) {
 	for _, s := range c.secrets {
-		w.Add(s.name, s.place, *s.pass)
+		w.Add(s.name, s.source, *s.pass)
 	}
 }
 
-// RenewPasswords takes over what [passwords.Watch.Look] found, as [Config.Set] would.
+// RenewPasswords applies the changed passwords detected by a [passwords.Watch] and runs their hooks, as
+// [Config.Set] would.
 func (c *Config) RenewPasswords(changed map[string]string) error {
 	for _, s := range c.secrets {
 		pass, ok := changed[s.name]

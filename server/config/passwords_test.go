@@ -9,9 +9,9 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// A password that stands in a file is used, cannot be changed elsewhere, and is not copied
-// into the configuration.
-func TestPasswordElsewhere(t *testing.T) {
+// A password from a file or the environment is applied, cannot be changed by CONFIG SET, and is not
+// written to the config file.
+func TestExternalPassword(t *testing.T) {
 	dir := t.TempDir()
 	secret, file := filepath.Join(dir, "pass"), filepath.Join(dir, "redis.conf")
 	for path, text := range map[string]string{
@@ -49,7 +49,7 @@ func TestPasswordElsewhere(t *testing.T) {
 	}
 }
 
-// A file that cannot be used ends the start, by name and line.
+// An unusable password file fails startup with an error that gives the path and the config line.
 func TestPasswordFileErrors(t *testing.T) {
 	dir := t.TempDir()
 	empty, open := filepath.Join(dir, "empty"), filepath.Join(dir, "open")

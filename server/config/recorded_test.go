@@ -44,13 +44,13 @@ func TestRecordedFilesLoad(t *testing.T) {
 	}
 }
 
-// Each directive loads with its default, and each switch with its other value. It is then either
-// a row of the table or reported as idle.
+// Every recorded directive loads with its default, and every boolean also with the opposite value. Each
+// must be in the directive table or be reported as a no-op.
 func TestRecordedDirectivesLoad(t *testing.T) {
 	for line := range strings.Lines(strings.Join(recordings(t, "config.tsv"), "")) {
 		name, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "\t")
 		values := []string{value}
-		_, fixed := mustStay()[name]
+		_, fixed := fixedDirectives()[name]
 		if other := map[string]string{"yes": "no", "no": "yes"}[value]; other != "" && !fixed && name != "supervised" {
 			values = append(values, other)
 		}
@@ -65,7 +65,7 @@ func TestRecordedDirectivesLoad(t *testing.T) {
 	}
 }
 
-// A rule may name any command of those servers, including the ones that are missing here.
+// An ACL rule may name any Redis 8 or Valkey command, even one that Vedette does not implement.
 func TestRecordedCommandsInRules(t *testing.T) {
 	c := New()
 	for line := range strings.Lines(strings.Join(recordings(t, "commands.jsonl"), "")) {
@@ -79,7 +79,7 @@ func TestRecordedCommandsInRules(t *testing.T) {
 	}
 }
 
-func TestLaterValues(t *testing.T) {
+func TestNewerValues(t *testing.T) {
 	for _, line := range []string{
 		"maxmemory-policy allkeys-lrm", "maxmemory-policy volatile-lrm", "repl-diskless-load flushdb",
 		"repl-diskless-load flush-before-load", "shutdown-on-sigterm safe failover", "availability-zone a", "server-cpulist 0-3",

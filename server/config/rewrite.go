@@ -9,18 +9,15 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// errNoFile says that the server was started without a file.
 const errNoFile = valueError("The server is running without a config file")
 
-// Rewrite writes the running configuration back into the file the server was
-// started with, as CONFIG REWRITE does: lines of the operator stay where they
-// are with their values replaced; comments, includes, users and renamed commands
-// stay; lines of unknown directives become comments; what differs from its
-// default and has no line is appended. The text of an error is the system's, as
-// CONFIG REWRITE shows it.
+// Rewrite implements CONFIG REWRITE: it writes the running configuration back to the file the server
+// was started with. Existing lines are updated in place. Comments, includes, users and renamed commands
+// are preserved, unknown directives are commented out, and non-default values without a line are
+// appended. I/O errors carry the strerror text, as in Redis.
 //
-// Included files are not changed, since other servers may have them, too. What they say and
-// is in force gets no line; what has changed gets one at the end, where it counts.
+// Include files are never modified, because other servers may share them. A value from an include file
+// is not repeated unless it has changed; in that case an overriding line is appended.
 func (c *Config) Rewrite() error { return c.rewrite(false) }
 
 // RewriteAll is [Config.Rewrite] with a line for every directive.
@@ -42,15 +39,15 @@ func (c *Config) rewrite(all bool) error {
 }
 
 func (c *Config) rewritten(f *conf.File, in *included, all bool) []byte {
-	for i := range c.rows {
-		d := &c.rows[i]
+	for i := range c.table {
+		d := &c.table[i]
 		if c.ClusterEnabled && d.name == "replicaof" {
-			f.Drop(d.name) // nodes.conf has our master
+			f.Drop(d.name) // nodes.conf records the master
 			continue
 		}
 		if in.names[d.name] {
-			if all || !slices.Equal(in.said.byName[d.name].v.lines(), d.v.lines()) {
-				f.Override(d.name, d.overriding()...)
+			if all || !slices.Equal(in.onDisk.byName[d.name].v.lines(), d.v.lines()) {
+				f.Override(d.name, d.overrideLines()...)
 			}
 			continue
 		}
@@ -66,8 +63,8 @@ func (c *Config) rewritten(f *conf.File, in *included, all bool) []byte {
 	return f.Bytes()
 }
 
-// overriding are the lines that put the value into force, whatever was said before.
-func (d *directive) overriding() []string {
+// overrideLines returns config lines that set the current value regardless of any earlier lines.
+func (d *directive) overrideLines() []string {
 	args := d.v.lines()
 	switch v := d.v.(type) {
 	case masterValue:
@@ -75,9 +72,9 @@ func (d *directive) overriding() []string {
 			args = []string{"no one"}
 		}
 	case saveValue:
-		args = []string{`""`} // further lines add to those before
+		args = []string{`""`} // clear first, because save lines accumulate
 		if len(*v.p) > 0 {
-			args = append(args, v.String()) // in one: behind an include Redis keeps the last line alone
+			args = append(args, v.String()) // one line: after an include, Redis keeps only the last
 		}
 	}
 	if len(args) == 0 {
@@ -90,15 +87,15 @@ func (d *directive) overriding() []string {
 	return lines
 }
 
-// rewriteUsers replaces the lines of users. One whom an included file defines gets a line only if
-// that is no longer true.
+// rewriteUsers replaces the file's user lines. A user defined in an include file gets a line only if
+// the running definition differs.
 func (c *Config) rewriteUsers(f *conf.File, in *included) {
 	f.Drop("user")
-	running := map[string]string{} // of users that included files define
+	running := map[string]string{} // current lines of users defined in include files
 	for _, line := range c.UserLines() {
-		words, _ := conf.SplitArgs(line)
-		if _, there := in.users[words[1]]; there {
-			running[words[1]] = line
+		args, _ := conf.SplitArgs(line)
+		if _, ok := in.users[args[1]]; ok {
+			running[args[1]] = line
 			continue
 		}
 		f.Put("user", line, true)
@@ -108,17 +105,17 @@ func (c *Config) rewriteUsers(f *conf.File, in *included) {
 		if line == "" {
 			line = u.deleted
 		}
-		if line != u.said {
+		if line != u.onDisk {
 			start := "user " + conf.QuoteIfNeeded(name) + " "
-			f.Override("user "+name, start+overrides+" "+strings.TrimPrefix(line, start))
+			f.Override("user "+name, start+resetRule+" "+strings.TrimPrefix(line, start))
 		}
 	}
 }
 
 // lineKey tells the rewriter which directive a line of the file belongs to.
 func (c *Config) lineKey(d conf.Directive, in *included) (key string, keep bool) {
-	if row := c.byName[d.Name]; row != nil {
-		return row.name, false
+	if entry := c.byName[d.Name]; entry != nil {
+		return entry.name, false
 	}
 	if d.Name == "user" && c.UserLines != nil {
 		if len(d.Args) > 0 && in.users[d.Args[0]] != nil {
@@ -126,6 +123,6 @@ func (c *Config) lineKey(d conf.Directive, in *included) (key string, keep bool)
 		}
 		return "user", false
 	}
-	_, demands := mustStay()[d.Name]
-	return "", demands || newer(d.Name) != "" || slices.Contains([]string{"include", "user", "rename-command", "loadmodule"}, d.Name)
+	_, fixed := fixedDirectives()[d.Name]
+	return "", fixed || newerNoopReason(d.Name) != "" || slices.Contains([]string{"include", "user", "rename-command", "loadmodule"}, d.Name)
 }

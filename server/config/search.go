@@ -1,17 +1,17 @@
 package config
 
-// Search has the defaults for queries.
+// Search holds the defaults for search queries.
 type Search struct {
-	Timeout       int64 // ms; 0: none
-	FailLate      bool  // a query that takes longer has an error, and not what it has found
+	Timeout       int64 // ms; 0 means no timeout
+	FailLate      bool  // on timeout, return an error instead of partial results
 	Dialect       int
-	MinPrefix     int // letters of a prefix, suffix or part of a word
-	MaxExpansions int // words that one of these stands for at most
+	MinPrefix     int // minimum length of a prefix, suffix or infix pattern
+	MaxExpansions int // maximum number of terms that such a pattern expands to
 	MaxResults    int // largest LIMIT
 	CursorMaxIdle int // ms
 }
 
-// searchDirectives are those of Redis 8 that change what queries do.
+// searchDirectives returns the Redis 8 directives that affect search queries.
 func (c *Config) searchDirectives() []directive {
 	s := &c.Search
 	return []directive{
@@ -19,7 +19,7 @@ func (c *Config) searchDirectives() []directive {
 		{name: "search-on-timeout", v: enum(&s.FailLate, false, enumName[bool]{"return", false}, enumName[bool]{"fail", true})},
 		{name: "search-default-dialect", v: number(&s.Dialect, 1, 1, 4)},
 		{name: "search-min-prefix", v: number(&s.MinPrefix, 2, 1, maxInt)},
-		// All words are looked up without a break.
+		// Capped because term expansion does not yield to the event loop.
 		{name: "search-max-prefix-expansions", v: number(&s.MaxExpansions, DefaultMaxExpansions, 1, 10000)},
 		{name: "search-max-search-results", v: number(&s.MaxResults, 1000000, 0, 1000000)},
 		{name: "search-cursor-max-idle", v: number(&s.CursorMaxIdle, 300000, 1, maxInt)},

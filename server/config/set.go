@@ -12,13 +12,13 @@ import (
 // Pair is the name of a directive and a value.
 type Pair struct{ Name, Value string }
 
-// Get returns the directives that match any of the patterns, aliases included,
-// in the order of their names, each once. A whole name is returned as it was
-// asked for, whatever its case; hidden directives are found that way only.
+// Get implements CONFIG GET. It returns the directives and aliases that match any of the patterns,
+// sorted by name and without duplicates. An exact name is echoed in the caller's letter case. Hidden
+// directives match only by exact name.
 func (c *Config) Get(patterns ...string) []Pair {
 	var out []Pair
-	for i := range c.rows {
-		d := &c.rows[i]
+	for i := range c.table {
+		d := &c.table[i]
 		for _, name := range []string{d.name, d.alias} {
 			if as := d.matches(name, patterns); name != "" && as != "" {
 				out = append(out, Pair{as, d.v.String()})
@@ -26,7 +26,7 @@ func (c *Config) Get(patterns ...string) []Pair {
 		}
 	}
 	for _, p := range patterns {
-		if name, later := laterNames()[strings.ToLower(p)]; later {
+		if name, alias := newerAliases()[strings.ToLower(p)]; alias {
 			out = append(out, Pair{p, c.byName[name].v.String()})
 		}
 	}
@@ -34,8 +34,7 @@ func (c *Config) Get(patterns ...string) []Pair {
 	return out
 }
 
-// matches returns how the first pattern that matches wants name to be called,
-// "" if none does.
+// matches returns the spelling of name to use in the reply, or "" if no pattern matches.
 func (d *directive) matches(name string, patterns []string) string {
 	for _, p := range patterns {
 		if strings.EqualFold(name, p) {
@@ -48,7 +47,7 @@ func (d *directive) matches(name string, patterns []string) string {
 	return ""
 }
 
-// Secret reports whether a directive's value stays out of logs.
+// Secret reports whether a directive's value must be redacted in logs.
 func (c *Config) Secret(name string) bool {
 	d := c.byName[strings.ToLower(name)]
 	return d != nil && d.flags&sensitive != 0
@@ -56,42 +55,41 @@ func (c *Config) Secret(name string) bool {
 
 // SetContext is what CONFIG SET needs to know about its caller.
 type SetContext struct {
-	Loading bool // the data set is being loaded
+	Loading bool // the dataset is being loaded
 	Local   bool // the client is on loopback or a Unix socket
 }
 
-// Set changes directives as CONFIG SET does: all or none. New values are stored
-// first, then the hooks of those that changed run once each; if one fails,
-// everything is put back, and the hooks that ran run again with the old values.
-// The error is Redis's.
-func (c *Config) Set(pairs []Pair, by SetContext) error {
-	rows, err := c.settable(pairs, by)
+// Set implements CONFIG SET atomically. It stores the new values, then runs the hook of each changed
+// directive once. If a hook fails, all values are rolled back and the hooks that already ran are run
+// again. Errors use Redis's wording.
+func (c *Config) Set(pairs []Pair, caller SetContext) error {
+	rows, err := c.resolveSettable(pairs, caller)
 	if err != nil {
 		return err
 	}
 	var undo []func()
-	putBack := func() {
+	rollback := func() {
 		for _, u := range slices.Backward(undo) {
 			u()
 		}
 	}
-	var due []dueHook
+	var pending []pendingHook
 	for i, d := range rows {
-		undo = append(undo, d.v.keep())
+		undo = append(undo, d.v.snapshot())
 		changed, err := d.change(pairs[i].Value)
 		if err != nil {
-			putBack()
+			rollback()
 			return setFailed(pairs[i].Name, err)
 		}
-		if h := c.hooks[d.name]; changed && h != nil && !isDue(due, h) {
-			due = append(due, dueHook{h, pairs[i].Name})
+		if h := c.hooks[d.name]; changed && h != nil && !isPending(pending, h) {
+			pending = append(pending, pendingHook{h, pairs[i].Name})
 		}
 	}
-	for i, h := range due {
+	for i, h := range pending {
 		if err := h.apply(); err != nil {
-			putBack()
-			for _, ran := range due[:i+1] {
-				_ = ran.apply() // back to values that were in force a moment ago
+			rollback()
+			for _, ran := range pending[:i+1] {
+				_ = ran.apply() // reapplies values that worked a moment ago
 			}
 			return setFailed(h.arg, err)
 		}
@@ -99,23 +97,23 @@ func (c *Config) Set(pairs []Pair, by SetContext) error {
 	return nil
 }
 
-// dueHook is a hook to run and the argument that asked for it.
-type dueHook struct {
+// pendingHook is a hook to run, with the argument that triggered it.
+type pendingHook struct {
 	*hook
 	arg string
 }
 
-func isDue(due []dueHook, h *hook) bool {
-	return slices.ContainsFunc(due, func(d dueHook) bool { return d.hook == h })
+func isPending(pending []pendingHook, h *hook) bool {
+	return slices.ContainsFunc(pending, func(d pendingHook) bool { return d.hook == h })
 }
 
 func setFailed(name string, err error) error {
 	return resp.Errorf("ERR CONFIG SET failed (possibly related to argument '%s') - %s", name, err)
 }
 
-// settable looks the directives up and refuses what may not be set, whatever
-// the values are.
-func (c *Config) settable(pairs []Pair, by SetContext) ([]*directive, error) {
+// resolveSettable looks up the directives and rejects those that the caller may not set. It does not
+// validate values.
+func (c *Config) resolveSettable(pairs []Pair, caller SetContext) ([]*directive, error) {
 	rows := make([]*directive, len(pairs))
 	var refused error
 	for i, p := range pairs {
@@ -132,29 +130,29 @@ func (c *Config) settable(pairs []Pair, by SetContext) ([]*directive, error) {
 		if refused != nil {
 			continue
 		}
-		if why := c.refusal(d, by, pairs[:i], name); why != "" {
-			refused = setFailed(p.Name, errors.New(why))
-		} else if d.flags&denyLoading != 0 && by.Loading {
+		if reason := c.rejectReason(d, caller, pairs[:i], name); reason != "" {
+			refused = setFailed(p.Name, errors.New(reason))
+		} else if d.flags&denyLoading != 0 && caller.Loading {
 			refused = resp.ErrLoading
 		}
 	}
 	return rows, refused
 }
 
-// refusal says why the directive called name may not be set, "" if it may.
-func (c *Config) refusal(d *directive, by SetContext, before []Pair, name string) string {
+// rejectReason returns why the named directive may not be set, or "" if it may.
+func (c *Config) rejectReason(d *directive, caller SetContext, before []Pair, name string) string {
 	switch {
 	case d.flags&immutable != 0:
 		return "can't set immutable config"
-	case d.flags&protected != 0 && !c.EnableProtectedConfigs.Allowed(by.Local):
+	case d.flags&protected != 0 && !c.EnableProtectedConfigs.Allowed(caller.Local):
 		return "can't set protected config"
 	case slices.ContainsFunc(before, func(p Pair) bool { return strings.EqualFold(p.Name, name) }):
 		return "duplicate parameter"
 	}
-	return c.standsElsewhere(d)
+	return c.externalPasswordHint(d)
 }
 
-// change stores the value CONFIG SET gives and reports whether it is another.
+// change stores a CONFIG SET value and reports whether it differs from the old one.
 func (d *directive) change(val string) (bool, error) {
 	args := []string{val}
 	if d.flags&multiArg != 0 && val != "" {
@@ -169,11 +167,10 @@ func (d *directive) change(val string) (bool, error) {
 
 type hook struct{ apply func() error }
 
-// OnChange has apply called when [Config.Set] changed one of the directives, or
-// put it back because a later hook failed. The text of its error is what the
-// client reads behind "CONFIG SET failed (possibly related to argument 'x') - ".
-// A hook registered for several names runs once a Set. Unknown names, and a
-// second hook for one name, are bugs and panic.
+// OnChange registers apply to be called when [Config.Set] changes one of the named directives, or rolls
+// it back because a later hook failed. The client sees apply's error after "CONFIG SET failed (possibly
+// related to argument 'x') - ". A hook registered for several names runs once per Set. OnChange panics
+// on an unknown name or a second hook for the same name.
 func (c *Config) OnChange(apply func() error, names ...string) {
 	h := &hook{apply}
 	for _, name := range names {

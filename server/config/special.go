@@ -13,7 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 )
 
-// masterValue: replicaof host port, or replicaof no one.
+// masterValue implements "replicaof host port" and "replicaof no one".
 type masterValue struct{ p *Endpoint }
 
 func masterAddr(p *Endpoint) value { return masterValue{p} }
@@ -44,7 +44,7 @@ func (v masterValue) String() string {
 	return v.p.Host + " " + strconv.Itoa(v.p.Port)
 }
 
-func (v masterValue) keep() func() { return keepPointer(v.p) }
+func (v masterValue) snapshot() func() { return snapshotPointer(v.p) }
 
 func (v masterValue) lines() []string {
 	if v.p.IsZero() {
@@ -53,11 +53,11 @@ func (v masterValue) lines() []string {
 	return []string{conf.QuoteIfNeeded(v.p.Host) + " " + strconv.Itoa(v.p.Port)}
 }
 
-// directoryValue: dir path; kept as an absolute path.
+// directoryValue implements "dir path". The path is stored as an absolute path.
 type directoryValue struct{ p *string }
 
 func directory(p *string) value {
-	*p, _ = os.Getwd() // "" where there is none: the first dir line repairs it
+	*p, _ = os.Getwd() // "" on failure, until a dir line sets it
 	return directoryValue{p}
 }
 
@@ -81,11 +81,11 @@ func (v directoryValue) set(args []string) error {
 	return nil
 }
 
-func (v directoryValue) String() string  { return *v.p }
-func (v directoryValue) keep() func()    { return keepPointer(v.p) }
-func (v directoryValue) lines() []string { return []string{conf.Quote(*v.p)} }
+func (v directoryValue) String() string   { return *v.p }
+func (v directoryValue) snapshot() func() { return snapshotPointer(v.p) }
+func (v directoryValue) lines() []string  { return []string{conf.Quote(*v.p)} }
 
-// shutdownValue: default, or several of save, nosave, now, force, safe, failover.
+// shutdownValue holds "default" or any combination of save, nosave, now, force, safe and failover.
 type shutdownValue struct{ p *ShutdownOn }
 
 func shutdownOptions(p *ShutdownOn) value { return shutdownValue{p} }
@@ -128,16 +128,16 @@ func (v shutdownValue) String() string {
 	return strings.Join(out, " ")
 }
 
-func (v shutdownValue) keep() func()    { return keepPointer(v.p) }
-func (v shutdownValue) lines() []string { return []string{v.String()} }
+func (v shutdownValue) snapshot() func() { return snapshotPointer(v.p) }
+func (v shutdownValue) lines() []string  { return []string{v.String()} }
 
-// eventsValue: notify-keyspace-events letters.
+// eventsValue implements the flag letters of notify-keyspace-events.
 type eventsValue struct{ p *command.Class }
 
 func eventClasses(p *command.Class) value { return eventsValue{p} }
 
-// eventLetters are the classes that A stands for, in the order Redis lists them,
-// and behind them the others.
+// eventLetters returns the event classes covered by the alias A and the remaining ones, in Redis's
+// order.
 func eventLetters() (inA, others []eventLetter) {
 	return []eventLetter{
 			{'g', command.Generic}, {'$', command.String}, {'l', command.List}, {'s', command.Set},
@@ -183,7 +183,7 @@ func classesOf(letters []eventLetter) command.Class {
 	return c
 }
 
-// String follows Redis in leaving n, o and c out next to A.
+// String omits n, o and c when A is present, as Redis does.
 func (v eventsValue) String() string {
 	letters := v.letters()
 	if strings.HasPrefix(letters, "A") {
@@ -208,10 +208,10 @@ func (v eventsValue) letters() string {
 	return b.String()
 }
 
-func (v eventsValue) keep() func()    { return keepPointer(v.p) }
-func (v eventsValue) lines() []string { return []string{conf.Quote(v.letters())} }
+func (v eventsValue) snapshot() func() { return snapshotPointer(v.p) }
+func (v eventsValue) lines() []string  { return []string{conf.Quote(v.letters())} }
 
-// hostName is a text of letters, digits, hyphens and dots.
+// hostName returns a string value restricted to letters, digits, hyphens and dots.
 func hostName(p *string) value {
 	return textValue{p: p, opt: true, valid: func(s string) error {
 		for i := range len(s) {
@@ -226,10 +226,10 @@ func hostName(p *string) value {
 	}}
 }
 
-// nodeNameMax is the length of a node's name in bytes: other nodes take no longer one.
-const nodeNameMax = 255
+// maxNodeNameLen is the longest node name, in bytes, that other nodes accept.
+const maxNodeNameLen = 255
 
-// nodeName is a name that stands in logs, and in lists that commas divide.
+// nodeName returns a string value that is safe to embed in logs and comma-separated lists.
 func nodeName(p *string) value {
 	return textValue{p: p, opt: true, valid: func(s string) error {
 		for _, c := range []byte(s) {
@@ -237,15 +237,15 @@ func nodeName(p *string) value {
 				return valueError("Announced human node name contained invalid character")
 			}
 		}
-		if len(s) > nodeNameMax {
-			return valueError("A node name may have up to 255 bytes")
+		if len(s) > maxNodeNameLen {
+			return valueError("A node name must not exceed 255 bytes")
 		}
 		return nil
 	}}
 }
 
-// ExpandTitle fills the variables of a proc-title-template in; {{ stands for {. ok is
-// false if one is not known.
+// ExpandTitle substitutes the variables in a proc-title-template; "{{" is an escaped "{". ok is false
+// if a variable is unknown.
 func ExpandTitle(template string, values map[string]string) (title string, ok bool) {
 	var b strings.Builder
 	for {
@@ -269,8 +269,8 @@ func ExpandTitle(template string, values map[string]string) (title string, ok bo
 	}
 }
 
-// validTitle checks that a proc-title-template uses known variables only, and leaves
-// something to be shown of a server that is nothing special.
+// validTitle checks that a proc-title-template uses only known variables and expands to a non-empty
+// title for a plain standalone server.
 func (c *Config) validTitle(s string) error {
 	title, ok := ExpandTitle(s, map[string]string{"title": "", "listen-addr": "*:6379", "server-mode": "",
 		"port": "6379", "tls-port": "0", "unixsocket": c.UnixSocket, "config-file": c.file})

@@ -4,44 +4,44 @@ import (
 	"strings"
 )
 
-// directive is one row of the table: a name of redis.conf and what it holds.
+// directive is an entry in the directive table: a redis.conf name and its value.
 type directive struct {
 	name  string
-	alias string // the name it had before, still understood and reported
+	alias string // legacy name, still accepted and reported
 	flags directiveFlags
-	idle  reason // why it changes nothing here; "" if it is in force
+	noop  noopReason // why the directive has no effect, or "" if it has one
 	v     value
-	def   []string // v.lines() before anything was read
+	def   []string // v.lines() for the default value
 }
 
 type directiveFlags uint16
 
 const (
-	immutable   directiveFlags = 1 << iota // not by CONFIG SET
-	multiArg                               // several arguments, or one holding them all
-	hidden                                 // not in CONFIG GET *
-	sensitive                              // its value stays out of logs
-	protected                              // CONFIG SET only as enable-protected-configs allows
-	denyLoading                            // CONFIG SET not while loading
-	debugOnly                              // of interest to those who test Redis itself
+	immutable   directiveFlags = 1 << iota // rejected by CONFIG SET
+	multiArg                               // takes several arguments, possibly quoted as one
+	hidden                                 // omitted from CONFIG GET *
+	sensitive                              // value is redacted in logs
+	protected                              // CONFIG SET is subject to enable-protected-configs
+	denyLoading                            // CONFIG SET is rejected while loading
+	debugOnly                              // mainly relevant for testing Redis itself
 	alwaysWrite                            // CONFIG REWRITE writes it even when it is the default
 )
 
-// directives are all rows, bound to the fields of c, which get their defaults.
+// directives builds the directive table, binds it to the fields of c and sets them to their defaults.
 func (c *Config) directives() []directive {
 	var all []directive
 	for _, group := range [][]directive{
 		c.networkDirectives(), c.processDirectives(), c.accessDirectives(), c.limitDirectives(),
 		c.memoryDirectives(), c.snapshotDirectives(), c.aofDirectives(), c.replicationDirectives(),
 		c.observationDirectives(), c.encodingDirectives(), c.moduleDirectives(), c.searchDirectives(), c.tlsDirectives(),
-		c.clusterDirectives(), c.busDirectives(), c.inertDirectives(),
+		c.clusterDirectives(), c.busDirectives(), c.noopDirectives(),
 	} {
 		all = append(all, group...)
 	}
 	return all
 }
 
-// MinBacklogBytes is the smallest backlog; a smaller wish is raised to it.
+// MinBacklogBytes is the minimum replication backlog size. Smaller values are raised to it.
 const MinBacklogBytes = 16 << 10
 
 func (c *Config) networkDirectives() []directive {
@@ -59,11 +59,11 @@ func (c *Config) networkDirectives() []directive {
 		{name: "authentication-timeout", v: number(&c.AuthTimeout, 60, 0, maxInt), flags: hidden},
 		{name: "io-threads", v: threads(&c.IOThreads), flags: immutable | debugOnly},
 		{name: "maxclients", v: number(&c.MaxClients, 10000, 1, maxUint)},
-		{name: "max-new-connections-per-cycle", v: number(new(int), 10, 1, 1000), idle: besideLoop},
-		{name: "max-new-tls-connections-per-cycle", v: number(new(int), 1, 1, 1000), idle: besideLoop},
+		{name: "max-new-connections-per-cycle", v: number(new(int), 10, 1, 1000), noop: backgroundAccept},
+		{name: "max-new-tls-connections-per-cycle", v: number(new(int), 1, 1, 1000), noop: backgroundAccept},
 		{name: "http-port", v: number(&c.HTTPPort, 0, 0, maxPort)},
 		{name: "socket-mark-id", v: number(&c.SocketMarkID, 0, 0, maxUint), flags: immutable,
-			idle: "sockets are not marked"},
+			noop: "sockets are not marked"},
 	}
 }
 
@@ -90,7 +90,7 @@ func (c *Config) processDirectives() []directive {
 		{name: "always-show-logo", v: boolean(&c.AlwaysShowLogo, false), flags: immutable},
 		{name: "databases", v: number(&c.Databases, 16, 1, maxInt), flags: immutable},
 		{name: "hz", v: number(&c.Hz, 10, 0, maxInt).clamped(1, 500)},
-		{name: "dynamic-hz", v: boolean(new(bool), true), idle: "hz does not depend on the number of clients"},
+		{name: "dynamic-hz", v: boolean(new(bool), true), noop: "hz does not depend on the number of clients"},
 		{name: "shutdown-timeout", v: number(&c.ShutdownTimeout, 10, 0, maxInt)},
 		{name: "shutdown-on-sigint", v: shutdownOptions(&c.ShutdownOnSIGINT), flags: multiArg},
 		{name: "shutdown-on-sigterm", v: shutdownOptions(&c.ShutdownOnSIGTERM), flags: multiArg},
@@ -135,7 +135,7 @@ func (c *Config) memoryDirectives() []directive {
 		{name: "lfu-log-factor", v: number(&c.LFULogFactor, 10, 0, maxInt)},
 		{name: "lfu-decay-time", v: number(&c.LFUDecayTime, 1, 0, maxInt)},
 		{name: "active-expire-effort", v: number(&c.ActiveExpireEffort, 1, 1, 10)},
-		{name: "activerehashing", v: boolean(&c.ActiveRehashing, true), idle: "tables grow in place"},
+		{name: "activerehashing", v: boolean(&c.ActiveRehashing, true), noop: "hash tables grow in place"},
 		{name: "lazyfree-lazy-eviction", v: boolean(&c.LazyFreeEviction, false), flags: debugOnly},
 		{name: "lazyfree-lazy-expire", v: boolean(&c.LazyFreeExpire, false), flags: debugOnly},
 		{name: "lazyfree-lazy-server-del", v: boolean(&c.LazyFreeServerDel, false), flags: debugOnly},
@@ -158,12 +158,12 @@ func (c *Config) snapshotDirectives() []directive {
 		{name: "key-load-delay", v: number(&c.KeyLoadDelay, 0, minInt, maxInt), flags: hidden},
 		{name: "loading-process-events-interval-bytes",
 			v: number(&c.LoadingEventsInterval, 2<<20, 1024, maxInt), flags: hidden,
-			idle: "clients are answered all the time while data is loaded"},
+			noop: "the server always responds to clients while loading"},
 		{name: "stop-writes-on-bgsave-error", v: boolean(&c.StopWritesOnBGSaveError, true)},
 		{name: "sanitize-dump-payload", v: enum(&c.SanitizeDumpPayload, SanitizeNo,
 			enumName[SanitizeDump]{"no", SanitizeNo}, enumName[SanitizeDump]{"yes", SanitizeYes},
 			enumName[SanitizeDump]{"clients", SanitizeClients}), flags: debugOnly,
-			idle: "all payloads are checked in depth"},
+			noop: "all payloads are fully validated"},
 	}
 }
 
@@ -223,14 +223,14 @@ func (c *Config) replicationDirectives() []directive {
 		{name: "replica-ignore-maxmemory", alias: "slave-ignore-maxmemory",
 			v: boolean(&c.ReplicaIgnoreMaxMemory, true)},
 		{name: "replica-lazy-flush", alias: "slave-lazy-flush", v: boolean(&c.ReplicaLazyFlush, false),
-			idle: "replicas always free old data in the background"},
+			noop: "replicas always free old data in the background"},
 		{name: "replica-ignore-disk-write-errors", v: boolean(&c.ReplicaIgnoreDiskWriteErrors, false),
-			idle: "a replica that cannot write to its disk always goes on"},
+			noop: "a replica always continues after a disk write error"},
 		{name: "propagation-error-behavior", v: enum(&c.PropagationErrorBehavior, PropagationIgnore,
 			enumName[PropagationError]{"ignore", PropagationIgnore},
 			enumName[PropagationError]{"panic", PropagationPanic},
 			enumName[PropagationError]{"panic-on-replicas", PropagationPanicOnReplicas}),
-			idle: "commands of the master that fail are skipped, counted and logged"},
+			noop: "replicated commands that fail are skipped, counted and logged"},
 		{name: "startup-gate", v: enum(&c.StartupGate, GateAuto, enumName[StartupGate]{"auto", GateAuto},
 			enumName[StartupGate]{"yes", GateYes}, enumName[StartupGate]{"no", GateNo}), flags: immutable},
 		{name: "startup-gate-timeout", v: number(&c.StartupGateTimeout, 10000, 1000, maxInt)},
@@ -299,12 +299,12 @@ func (c *Config) tlsDirectives() []directive {
 		{name: "tls-ca-cert-file", v: optional(&t.CACertFile)},
 		{name: "tls-ca-cert-dir", v: optional(&t.CACertDir)},
 		{name: "tls-dh-params-file", v: optional(&t.DHParamsFile),
-			idle: "keys are exchanged on elliptic curves, which need no such file"},
+			noop: "key exchange uses elliptic curves, which need no DH parameters"},
 		{name: "tls-protocols", v: optional(&t.Protocols)},
 		{name: "tls-ciphers", v: optional(&t.Ciphers)},
 		{name: "tls-ciphersuites", v: optional(&t.CipherSuites)},
 		{name: "tls-prefer-server-ciphers", v: boolean(&t.PreferServerCiphers, false),
-			idle: "the server always chooses, and prefers what is fast on both sides"},
+			noop: "the server always selects the cipher, preferring one that is fast on both sides"},
 		{name: "tls-auth-clients", v: enum(&t.AuthClients, TLSAuthYes,
 			enumName[TLSAuthClients]{"no", TLSAuthNo}, enumName[TLSAuthClients]{"yes", TLSAuthYes},
 			enumName[TLSAuthClients]{"optional", TLSAuthOptional})},
@@ -312,26 +312,26 @@ func (c *Config) tlsDirectives() []directive {
 		{name: "tls-cluster", v: boolean(&t.Cluster, false)},
 		{name: "tls-session-caching", v: boolean(&t.SessionCaching, true)},
 		{name: "tls-session-cache-size", v: number(&t.SessionCacheSize, 20*1024, 0, maxInt),
-			idle: "clients keep the sessions themselves"},
+			noop: "sessions are resumed from tickets that clients store"},
 		{name: "tls-session-cache-timeout", v: number(&t.SessionCacheTimeout, 300, 0, maxInt)},
 	}
 }
 
-// notEmpty is the condition that there is a name, for which then holds.
-func notEmpty(complaint string, then func(string) error) func(string) error {
+// notEmpty returns a validator that rejects the empty string and passes other values to next.
+func notEmpty(message string, next func(string) error) func(string) error {
 	return func(s string) error {
 		if s == "" {
-			return valueError(complaint)
+			return valueError(message)
 		}
-		return then(s)
+		return next(s)
 	}
 }
 
-// notPath is the condition that a name has no slash of either kind.
-func notPath(complaint string) func(string) error {
+// notPath returns a validator that rejects slashes and backslashes.
+func notPath(message string) func(string) error {
 	return func(s string) error {
 		if strings.ContainsAny(s, `/\`) {
-			return valueError(complaint)
+			return valueError(message)
 		}
 		return nil
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/tlsconfig"
 )
 
-// SentinelIdentity is the Identity of a sentinel. With tls-cluster sentinels prove by their
-// certificates that they belong together, so clients may show one even if none has to.
+// SentinelIdentity is like [Config.Identity], for a sentinel. With tls-cluster, sentinels authenticate
+// each other by certificate, so client certificates are accepted even with tls-auth-clients no.
 func (c *Config) SentinelIdentity() (*tlsconfig.Identity, error) {
 	own := *c
 	if own.TLS.Cluster && own.TLS.AuthClients == TLSAuthNo {
@@ -18,7 +18,7 @@ func (c *Config) SentinelIdentity() (*tlsconfig.Identity, error) {
 	return own.Identity()
 }
 
-// Identity reads the certificates that the tls-… directives name.
+// Identity loads the certificates configured by the tls-* directives.
 func (c *Config) Identity() (*tlsconfig.Identity, error) {
 	t := &c.TLS
 	auth := map[TLSAuthClients]tls.ClientAuthType{

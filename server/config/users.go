@@ -7,7 +7,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/frontend"
 )
 
-// checkUser refuses rules that Redis would not start with.
+// checkUser rejects ACL rules that Redis would reject at startup.
 func (c *Config) checkUser(u User) error {
 	if c.users == nil {
 		c.users = acl.New(frontend.OfServer.ACL())
@@ -15,9 +15,11 @@ func (c *Config) checkUser(u User) error {
 	return c.users.SetLine(u)
 }
 
-// overrides is the first rule of a line that defines a user anew who is defined in an included
-// file: CONFIG REWRITE changes no included file. Without it a second line for a user is the
-// mistake that Redis refuses.
-const overrides = "reset"
+// resetRule, as the first rule of a user line, allows redefining a user. CONFIG REWRITE needs this to
+// override a user from an include file, which it never modifies. Any other duplicate user line is an
+// error, as in Redis.
+const resetRule = "reset"
 
-func startsOver(u User) bool { return len(u.Rules) > 0 && strings.EqualFold(u.Rules[0], overrides) }
+func startsWithReset(u User) bool {
+	return len(u.Rules) > 0 && strings.EqualFold(u.Rules[0], resetRule)
+}

@@ -10,7 +10,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// CONFIG REWRITE puts the lines of the users there are in the place of those there were.
+// CONFIG REWRITE replaces the file's user lines with the current users.
 func TestRewriteOfUsers(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "redis.conf")
 	if err := os.WriteFile(path, []byte("user alice off\n# mine\nuser bob on\n"), 0o600); err != nil {
@@ -30,7 +30,7 @@ func TestRewriteOfUsers(t *testing.T) {
 	}
 }
 
-// A line of a user that Redis would not take ends the start.
+// A user line that Redis would reject fails startup.
 func TestBadUserLines(t *testing.T) {
 	for text, want := range map[string]string{
 		"user a on >x ~app:* &* -@all +get +config|get +eval +get|x (%R~k +@read)": "",

@@ -10,21 +10,20 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// value is what a directive holds: a field of Config and how it reads and writes.
+// value parses and formats the Config field behind a directive.
 type value interface {
-	// set reads the arguments of a line into the field. On an error, whose text
-	// is Redis's, the field is unchanged.
+	// set parses a line's arguments into the field. On failure it returns Redis's error text and leaves
+	// the field unchanged.
 	set(args []string) error
-	// String is the value as CONFIG GET shows it.
+	// String formats the value for CONFIG GET.
 	String() string
-	// keep returns a function that puts the present value back.
-	keep() func()
-	// lines are the arguments of the lines a rewritten file needs.
+	// snapshot returns a function that restores the current value.
+	snapshot() func()
+	// lines returns the arguments of each line that CONFIG REWRITE writes.
 	lines() []string
 }
 
-// valueError is a complaint about a value in the words of Redis, which clients
-// and operators read as they are.
+// valueError is a validation error in Redis's wording, shown verbatim to clients and operators.
 type valueError string
 
 func (e valueError) Error() string { return string(e) }
@@ -47,15 +46,15 @@ func (v boolValue) set(args []string) error {
 	return nil
 }
 
-func (v boolValue) String() string  { return conf.FormatBool(*v.p) }
-func (v boolValue) keep() func()    { return keepPointer(v.p) }
-func (v boolValue) lines() []string { return []string{v.String()} }
+func (v boolValue) String() string   { return conf.FormatBool(*v.p) }
+func (v boolValue) snapshot() func() { return snapshotPointer(v.p) }
+func (v boolValue) lines() []string  { return []string{v.String()} }
 
-// textValue is a string.
+// textValue is a string-valued directive.
 type textValue struct {
 	p     *string
-	valid func(string) error // an extra condition of a new value; nil is none
-	opt   bool               // an empty one is no value at all and needs no line
+	valid func(string) error // optional validator
+	opt   bool               // empty means unset, and CONFIG REWRITE writes no line
 }
 
 func text(p *string, def string) value {
@@ -68,7 +67,7 @@ func checkedText(p *string, def string, valid func(string) error) value {
 	return textValue{p: p, valid: valid}
 }
 
-// optional is a text that is none when empty.
+// optional returns a string value for which empty means unset.
 func optional(p *string) value { return textValue{p: p, opt: true} }
 
 func (v textValue) set(args []string) error {
@@ -81,8 +80,8 @@ func (v textValue) set(args []string) error {
 	return nil
 }
 
-func (v textValue) String() string { return *v.p }
-func (v textValue) keep() func()   { return keepPointer(v.p) }
+func (v textValue) String() string   { return *v.p }
+func (v textValue) snapshot() func() { return snapshotPointer(v.p) }
 
 func (v textValue) lines() []string {
 	if v.opt && *v.p == "" {
@@ -95,18 +94,18 @@ type integer interface {
 	~int | ~int64 | ~uint32 | ~uint64
 }
 
-// unit is how a number is written.
+// unit selects the notation of a number.
 type unit int
 
 const (
 	plain   unit = iota
 	memory       // 64mb
-	percent      // 64mb or 5%, kept as -5
+	percent      // 64mb or 5%; 5% is stored as -5
 	octal        // 0700
 )
 
-// numberValue is a number with bounds, and possibly narrower ones to which a
-// value within the bounds is moved without a word.
+// numberValue is an integer that must be within [min, max]. A valid value may also be silently clamped
+// to [clampMin, clampMax].
 type numberValue[T integer] struct {
 	p        *T
 	min      int64
@@ -133,7 +132,7 @@ func bytesOrPercent(p *int64, def, maxPercent int64) value {
 	return v
 }
 
-// threadsValue shows a number that was not set as Redis shows its default.
+// threadsValue implements io-threads. It reports the unset value 0 as 1, Redis's default.
 type threadsValue struct{ *numberValue[int] }
 
 func threads(p *int) value { return threadsValue{&numberValue[int]{p: p, min: 1, max: 128}} }
@@ -233,8 +232,7 @@ func (v *numberValue[T]) outOfBounds() error {
 	return fmt.Errorf("argument must be between %d and %d inclusive", v.min, v.max)
 }
 
-// parseInteger reads an integer in the one form Redis accepts: no blanks, no
-// plus, no leading zeros.
+// parseInteger parses an integer as strictly as Redis does: no spaces, plus sign or leading zeros.
 func parseInteger(s string) (int64, bool) {
 	n, err := strconv.ParseInt(s, 10, 64)
 	if err != nil || strconv.FormatInt(n, 10) != s {
@@ -255,7 +253,7 @@ func (v *numberValue[T]) String() string {
 	return strconv.FormatUint(uint64(*v.p), 10)
 }
 
-func (v *numberValue[T]) keep() func() { return keepPointer(v.p) }
+func (v *numberValue[T]) snapshot() func() { return snapshotPointer(v.p) }
 
 func (v *numberValue[T]) lines() []string {
 	if v.unit == memory || v.unit == percent && *v.p >= 0 {
@@ -264,7 +262,7 @@ func (v *numberValue[T]) lines() []string {
 	return []string{v.String()}
 }
 
-// enumValue is one of a few names.
+// enumValue is a directive that takes one of a fixed set of names.
 type enumValue[T comparable] struct {
 	p     *T
 	names []enumName[T]
@@ -293,7 +291,7 @@ func (v enumValue[T]) set(args []string) error {
 func notOneOf[T any](names []enumName[T]) error {
 	var all []string
 	for _, n := range names {
-		if !laterValue(n.name) {
+		if !isNewerValue(n.name) {
 			all = append(all, n.name)
 		}
 	}
@@ -305,11 +303,11 @@ func (v enumValue[T]) String() string {
 	return v.names[i].name
 }
 
-func (v enumValue[T]) keep() func()    { return keepPointer(v.p) }
-func (v enumValue[T]) lines() []string { return []string{v.String()} }
+func (v enumValue[T]) snapshot() func() { return snapshotPointer(v.p) }
+func (v enumValue[T]) lines() []string  { return []string{v.String()} }
 
-// keepPointer returns a function that puts the present *p back.
-func keepPointer[T any](p *T) func() {
+// snapshotPointer returns a function that restores the current value of *p.
+func snapshotPointer[T any](p *T) func() {
 	old := *p
 	return func() { *p = old }
 }

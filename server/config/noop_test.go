@@ -11,25 +11,25 @@ import (
 	"testing"
 )
 
-// A directive is in force, or says why it is not: the field that it fills is read by the
-// program, or its row has a reason, which the start of a server names.
-func TestDirectivesAreInForceOrSaySo(t *testing.T) {
+// For every directive, either the server reads its Config field, or its table entry has a no-op reason
+// to log at startup.
+func TestDirectivesAreUsedOrMarkedNoop(t *testing.T) {
 	c := New()
 	fields := make(map[uintptr]string)
 	fieldsOf(reflect.ValueOf(c).Elem(), fields)
 	read := readFields(t, "../..")
-	for _, d := range c.rows {
+	for _, d := range c.table {
 		field := fieldOf(reflect.ValueOf(d.v), fields)
 		switch {
-		case !read[field] && d.idle == "":
-			t.Errorf("%s: nobody reads Config.%s; make it take effect, or give the row a reason (idle)", d.name, field)
-		case read[field] && d.idle != "":
-			t.Errorf("%s: Config.%s is read, but the row says that %s", d.name, field, d.idle)
+		case !read[field] && d.noop == "":
+			t.Errorf("%s: Config.%s is never read; implement the directive or give its entry a noop reason", d.name, field)
+		case read[field] && d.noop != "":
+			t.Errorf("%s: Config.%s is read, but the entry is marked as a no-op: %s", d.name, field, d.noop)
 		}
 	}
 }
 
-// fieldsOf notes the names of a struct's fields by their addresses.
+// fieldsOf records a struct's field names, keyed by address.
 func fieldsOf(v reflect.Value, names map[uintptr]string) {
 	for i := range v.NumField() {
 		names[v.Field(i).Addr().Pointer()] = v.Type().Field(i).Name
@@ -40,7 +40,7 @@ func fieldsOf(v reflect.Value, names map[uintptr]string) {
 	}
 }
 
-// fieldOf is the field that a value fills: the first that it points to.
+// fieldOf returns the name of the first Config field that v points to.
 func fieldOf(v reflect.Value, names map[uintptr]string) string {
 	switch v.Kind() {
 	case reflect.Pointer:
@@ -58,8 +58,8 @@ func fieldOf(v reflect.Value, names map[uintptr]string) string {
 	return ""
 }
 
-// readFields are the names that are selected from anything in the program, the tables of
-// directives left out.
+// readFields returns all names used in selector expressions in the server's source, excluding the
+// directive tables.
 func readFields(t *testing.T, root string) map[string]bool {
 	read := make(map[string]bool)
 	for _, dir := range []string{"server", "internal/cli"} {
