@@ -1,5 +1,5 @@
-// Package debugging has LOLWUT, and the subcommands of DEBUG that need nothing but keys, the log and the
-// configuration. Those that reach into the server are there.
+// Package debugging implements LOLWUT and the DEBUG subcommands that need only the keyspace, the logger
+// and the configuration. Subcommands that need server internals are in package server.
 package debugging
 
 import (
@@ -16,13 +16,13 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// commands is what they use besides their command.Ctx.
+// commands holds the handlers' dependencies beyond command.Ctx.
 type commands struct {
 	cfg *config.Config
 	log *zerolog.Logger
 }
 
-// Commands are the subcommands of DEBUG.
+// Commands returns the command table entries for the DEBUG subcommands.
 func Commands(cfg *config.Config, log *zerolog.Logger) []command.Row {
 	s := &commands{cfg, log}
 	return []command.Row{
@@ -45,7 +45,7 @@ func Commands(cfg *config.Config, log *zerolog.Logger) []command.Row {
 	}
 }
 
-// Unknown is the error for a subcommand that does not exist, or not with that many arguments.
+// Unknown returns the error for an unknown subcommand or a wrong argument count.
 func Unknown(ctx *command.Ctx) error { return resp.BadSubcommand("DEBUG", ctx.Args[1]) }
 
 // DEBUG SLEEP seconds
@@ -57,7 +57,7 @@ func cmdSleep(ctx *command.Ctx) error {
 	if err != nil {
 		secs = 0
 	}
-	time.Sleep(time.Duration(secs * float64(time.Second))) // on the loop: that is its purpose
+	time.Sleep(time.Duration(secs * float64(time.Second))) // deliberately blocks the event loop
 	ctx.Out.Status("OK")
 	return nil
 }

@@ -55,7 +55,7 @@ func (s *commands) cmdQuicklist(ctx *command.Ctx) error {
 	return nil
 }
 
-// logListpack writes what a listpack is, and what it holds, to the log.
+// logListpack logs a listpack's size and, optionally, its elements.
 func (s *commands) logListpack(lp []byte, elements bool) {
 	s.log.Warn().Int("bytes", len(lp)).Int("elements", listpack.Len(lp)).Msg("Listpack")
 	if !elements || s.cfg.HideUserDataFromLog {

@@ -8,7 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 )
 
-// Lolwut is LOLWUT [VERSION version].
+// Lolwut implements LOLWUT [VERSION version].
 func Lolwut(ctx *command.Ctx) error {
 	if len(ctx.Args) >= 3 && resp.Is(ctx.Args[1], "VERSION") {
 		if _, ok := resp.ParseInt(ctx.Args[2]); !ok {
@@ -25,7 +25,7 @@ const (
 	nightHeight = 18
 )
 
-// rider is a vedette: a mounted sentry. Dots are see-through.
+// rider is the ASCII sprite of a vedette, a mounted sentry. Dots are transparent.
 var rider = [...]string{
 	"....o......",
 	".../|\\_|...",
@@ -34,8 +34,7 @@ var rider = [...]string{
 	"..//..\\\\...",
 }
 
-// sentryAtNight draws hills, never twice the same, under the stars, and on the
-// highest of them a sentry.
+// sentryAtNight draws the LOLWUT art: random hills and stars, with a sentry on the highest hill.
 func sentryAtNight(rnd *rand.Rand) string {
 	night := make([][]byte, nightHeight)
 	for y := range night {
@@ -64,7 +63,7 @@ func sentryAtNight(rnd *rand.Rand) string {
 	return string(bytes.Join(night, []byte{'\n'})) + "\n"
 }
 
-// hills are the heights of the ground, from the top, column by column.
+// hills returns, for each column, the row at which the ground starts.
 func hills(rnd *rand.Rand) (ground [nightWidth]int) {
 	height, slope := 11+rnd.IntN(4), 0
 	for x := range ground {

@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// Whatever the hills are, the picture has its size, one line as the other, and the
-// sentry is on it.
+// For any seed, the LOLWUT art has the right dimensions and includes the sentry.
 func TestSentryAtNight(t *testing.T) {
 	for seed := range uint64(500) {
 		art := sentryAtNight(rand.New(rand.NewPCG(seed, 0)))
@@ -17,7 +16,7 @@ func TestSentryAtNight(t *testing.T) {
 		}
 		for _, l := range lines {
 			if len(l) != nightWidth {
-				t.Fatalf("seed %d: a line of %d", seed, len(l))
+				t.Fatalf("seed %d: line has length %d", seed, len(l))
 			}
 		}
 	}

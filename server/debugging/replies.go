@@ -8,7 +8,9 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 )
 
-// DEBUG ERROR string: a reply like any other, which counts as no failure
+// DEBUG ERROR string
+//
+// The error is written as an ordinary reply, so it does not count as a failed call.
 func cmdError(ctx *command.Ctx) error {
 	if len(ctx.Args) != 3 {
 		return Unknown(ctx)
@@ -27,7 +29,8 @@ func (s *commands) cmdLog(ctx *command.Ctx) error {
 	return nil
 }
 
-// protocolReplies are DEBUG PROTOCOL's examples, in the order its error lists them.
+// protocolReplies returns the sample replies of DEBUG PROTOCOL, in the order its error message lists
+// them.
 func protocolReplies() []protocolReply {
 	aggregate := func(header func(o *resp.Writer), element func(o *resp.Writer, i int)) func(*resp.Writer) {
 		return func(o *resp.Writer) {

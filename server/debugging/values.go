@@ -147,7 +147,7 @@ func cmdHTStatsKey(ctx *command.Ctx) error {
 	return nil
 }
 
-// tableText tells how full a table is.
+// tableText formats hash table statistics for DEBUG HTSTATS.
 func tableText(t keyspace.TableStats) string {
 	text := "Hash table 0 stats (main hash table):\n"
 	if t.Elements == 0 {
