@@ -1,7 +1,8 @@
-// Package extensions keeps the code that clients bring, and has its commands: scripts (EVAL, SCRIPT),
-// functions (FCALL, FUNCTION) and modules (MODULE), the commands that they add, and the values of their
-// own types. Packages script and wasm run the code. What it may call, and what other clients are told
-// meanwhile, is up to the server: see [Host]. Everything belongs to the server's loop.
+// Package extensions manages user-supplied code and implements its commands: scripts (EVAL, SCRIPT),
+// functions (FCALL, FUNCTION) and modules (MODULE), the commands they register, and values of their
+// custom types. Packages script and wasm execute the code. The server decides, through [Host], which
+// commands the code may call and how other clients are handled while it runs. All state is owned by the
+// event loop.
 package extensions
 
 import (
@@ -17,57 +18,61 @@ import (
 	"github.com/vedette-ha/vedette/server/script"
 )
 
-// Host is the server as extensions see it.
+// Host is the interface that extensions need from the server.
 type Host interface {
 	script.Host
 	script.OwnHost
 
-	// Begin and End go around each run of code by the command ctx; End only if Begin has not refused.
-	// Changes to values are carried out if failed is nil. Only then may the code have written a reply.
+	// Begin and End bracket each execution of user code by the command in ctx. End is called only if
+	// Begin succeeded. If failed is nil, End commits the changes to custom-type values; otherwise the
+	// code must not have written a reply.
 	Begin(ctx *command.Ctx, what Code) error
 	End(ctx *command.Ctx, failed *script.Failure) error
-	// AsFunction does work that may take long like a function that runs. work calls Poll.
+	// AsFunction runs potentially slow work as if it were a running function. work must call Poll.
 	AsFunction(ctx *command.Ctx, work func() error) error
-	// LoadOn is what a library of our master or our files calls while it loads. An error ends that.
+	// LoadOn is polled while a library from the master or from disk is loading. An error aborts the
+	// load.
 	LoadOn() error
-	// Running returns the function that runs, or nil. If a script does, it returns the error BUSY.
+	// Running returns the running function, or nil. It returns a BUSY error if a script is running.
 	Running() (*Running, error)
-	// Kill ends the script that runs, or the function.
+	// Kill terminates the running script, or the running function if function is true.
 	Kill(function bool) error
-	// Monitor shows a call in MONITOR, before the commands that it makes.
+	// Monitor feeds the call to MONITOR clients, ahead of the commands it executes.
 	Monitor(ctx *command.Ctx)
-	// Postpone makes a command wait. again runs it from its start, unless the client has gone.
-	Postpone(ctx *command.Ctx) (again func())
+	// Postpone blocks the command. The returned function re-executes it, unless the client has
+	// disconnected.
+	Postpone(ctx *command.Ctx) (retry func())
 
-	// Offer makes these the commands of an owner, in the place of those it had.
+	// Offer registers all as the commands of owner, replacing its previous commands.
 	Offer(owner string, all []command.Added) error
 	Table() *command.Table
-	// Tell sends a change of the modules to replicas and the append-only file.
+	// Tell propagates a module change to replicas and the AOF.
 	Tell(db int, command [][]byte)
 	IsReplica() bool
-	// ByClient reports whether the command that runs is not of our master or our files.
+	// ByClient reports whether the current command comes from a client, not from the master or from
+	// disk.
 	ByClient() bool
 }
 
-// Code is something that clients brought, and that a command runs.
+// Code describes the script, function or module command that is about to run.
 type Code struct {
 	Name       string // for FUNCTION STATS and the log
-	IsFunction bool   // FUNCTION KILL ends it, not SCRIPT KILL
-	IsModule   bool   // FUNCTION KILL ends it even after a write, like a crash
+	IsFunction bool   // terminated by FUNCTION KILL rather than SCRIPT KILL
+	IsModule   bool   // can be killed even after a write; treated as a crash
 	Flags      script.Flags
-	Keys       [][]byte // that were announced
+	Keys       [][]byte // declared keys
 }
 
-// Running is a function that runs.
+// Running describes the function that is currently executing.
 type Running struct {
 	Name string
-	Args [][]byte // of the command that called it
+	Args [][]byte // arguments of the calling command
 	Took time.Duration
 }
 
-// Set is the extensions of a server.
+// Set holds a server's scripts, functions and modules.
 type Set struct {
-	Engine script.Engine // has the scripts and functions
+	Engine script.Engine // Lua scripts and functions
 
 	host    Host
 	cfg     *config.Config
@@ -76,17 +81,17 @@ type Set struct {
 	modules modules
 }
 
-// New makes a Set without any.
+// New returns an empty Set.
 func New(host Host, cfg *config.Config, log *zerolog.Logger, l *loop.Loop) *Set {
 	s := &Set{Engine: script.Engine{Host: host, Version: resp.RedisVersion}, host: host, cfg: cfg, log: log, loop: l}
 	s.Engine.Admit = s.admitFunction
 	return s
 }
 
-// Commands are the rows of the command table.
+// Commands returns the package's command table entries.
 func (s *Set) Commands() []command.Row {
 	return slices.Concat(s.scriptCommands(), s.functionCommands(), s.moduleCommands())
 }
 
-// Memory is how many bytes they count with for maxmemory.
+// Memory returns the bytes used by extensions that count toward maxmemory.
 func (s *Set) Memory() int64 { return s.Engine.Kept() + s.modules.used }

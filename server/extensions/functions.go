@@ -30,7 +30,7 @@ func (s *Set) functionCommands() []command.Row {
 	}
 }
 
-// FCALL function numkeys [key [key ...]] [arg [arg ...]], and FCALL_RO alike
+// FCALL | FCALL_RO function numkeys [key [key ...]] [arg [arg ...]]
 func (s *Set) cmdFCall(ctx *command.Ctx) error {
 	s.host.Monitor(ctx)
 	f := s.Engine.Function(ctx.Args[1])
@@ -44,9 +44,9 @@ func (s *Set) cmdFCall(ctx *command.Ctx) error {
 	return s.runScript(ctx, target{function: f}, ctx.Args[3:3+keys], ctx.Args[3+keys:])
 }
 
-// loadTime ends the loading of a library that FUNCTION LOAD brings: a client may keep the server
-// for a moment, and what our master or our files say has been accepted.
-func (s *Set) loadTime(ctx *command.Ctx) (ended func() error) {
+// loadDeadline returns the poll function that limits FUNCTION LOAD. A client's library gets a short
+// timeout. A library from the master or from disk gets none, because it has already been accepted.
+func (s *Set) loadDeadline(ctx *command.Ctx) (poll func() error) {
 	if ctx.Obey {
 		return s.host.LoadOn
 	}
@@ -55,19 +55,19 @@ func (s *Set) loadTime(ctx *command.Ctx) (ended func() error) {
 
 // FUNCTION LOAD [REPLACE] function-code
 func (s *Set) cmdFunctionLoad(ctx *command.Ctx) error {
-	words := ctx.Args[2:]
+	argv := ctx.Args[2:]
 	replace := false
-	for ; len(words) > 1; words = words[1:] {
-		if !resp.Is(words[0], "REPLACE") {
-			return resp.Errorf("ERR Unknown option given: %s", words[0])
+	for ; len(argv) > 1; argv = argv[1:] {
+		if !resp.Is(argv[0], "REPLACE") {
+			return resp.Errorf("ERR Unknown option given: %s", argv[0])
 		}
 		replace = true
 	}
-	lib, err := s.Engine.Load(words[0], replace, s.loadTime(ctx))
+	lib, err := s.Engine.Load(argv[0], replace, s.loadDeadline(ctx))
 	if err != nil {
 		return err
 	}
-	s.offerFunctions()
+	s.registerFunctionCommands()
 	ctx.AddDirty(1)
 	ctx.Out.BulkString(lib.Name)
 	return nil
@@ -78,7 +78,7 @@ func (s *Set) cmdFunctionDelete(ctx *command.Ctx) error {
 	if err := s.Engine.Delete(ctx.Args[2]); err != nil {
 		return err
 	}
-	s.offerFunctions()
+	s.registerFunctionCommands()
 	ctx.AddDirty(1)
 	ctx.Out.Status("OK")
 	return nil
@@ -93,7 +93,7 @@ func (s *Set) cmdFunctionFlush(ctx *command.Ctx) error {
 		return resp.Errorf("ERR FUNCTION FLUSH only supports SYNC|ASYNC option")
 	}
 	s.Engine.DeleteAll()
-	s.offerFunctions()
+	s.registerFunctionCommands()
 	ctx.AddDirty(1)
 	ctx.Out.Status("OK")
 	return nil
@@ -219,16 +219,16 @@ func (s *Set) cmdFunctionRestore(ctx *command.Ctx) error {
 	case errors.Is(err, rdb.ErrDumpTrailer):
 		return resp.Errorf("ERR DUMP payload version or checksum are wrong")
 	case errors.As(err, new(*rdb.Fault)):
-		return err // for the log
+		return err // returned as is so that it gets logged
 	case err != nil:
 		return resp.Errorf("ERR given type is not a function")
 	}
 	if err := s.restoreFunctions(ctx, codes, policy); err != nil {
 		return err
 	}
-	s.offerFunctions()
+	s.registerFunctionCommands()
 	ctx.AddDirty(1)
-	if rdb.DumpVersion(ctx.Args[2]) > command.DumpVersion { // a replica may refuse the writer's version
+	if rdb.DumpVersion(ctx.Args[2]) > command.DumpVersion { // a replica may reject the payload's RDB version
 		args := slices.Clone(ctx.Args)
 		args[2] = new(rdb.Appender).AppendFunctionDump(nil, codes, command.DumpVersion)
 		ctx.Effect(args...)
@@ -237,8 +237,8 @@ func (s *Set) cmdFunctionRestore(ctx *command.Ctx) error {
 	return nil
 }
 
-// restoreFunctions loads libraries that another server had. They may take their time, as a
-// function that runs: others are told BUSY, and FUNCTION KILL ends it.
+// restoreFunctions loads dumped libraries without a timeout. The load is treated like a running
+// function: other clients get BUSY, and FUNCTION KILL aborts it.
 func (s *Set) restoreFunctions(ctx *command.Ctx, codes [][]byte, policy script.Policy) error {
 	if ctx.Obey {
 		return s.Engine.Restore(codes, policy, s.host.LoadOn)
@@ -246,9 +246,9 @@ func (s *Set) restoreFunctions(ctx *command.Ctx, codes [][]byte, policy script.P
 	return s.host.AsFunction(ctx, func() error { return s.Engine.Restore(codes, policy, s.host.Poll) })
 }
 
-// RestoreFunctions loads the libraries of a file.
+// RestoreFunctions loads libraries read from an RDB file.
 func (s *Set) RestoreFunctions(codes [][]byte, policy script.Policy) error {
-	defer s.offerFunctions()
+	defer s.registerFunctionCommands()
 	return s.Engine.Restore(codes, policy, s.host.LoadOn)
 }
 
@@ -256,22 +256,22 @@ func (s *Set) RestoreFunctions(codes [][]byte, policy script.Policy) error {
 func cmdFunctionHelp(ctx *command.Ctx) error {
 	ctx.Help(
 		"LOAD [REPLACE] <FUNCTION CODE>",
-		"    Add a library; its first line has its name: #!lua name=<library>.",
+		"    Load a library. The first line must be: #!lua name=<library>.",
 		"DELETE <LIBRARY NAME>",
-		"    Remove a library with its functions.",
+		"    Delete a library and its functions.",
 		"LIST [LIBRARYNAME PATTERN] [WITHCODE]",
-		"    List libraries and their functions, with their code if asked.",
+		"    List libraries and their functions, optionally with source code.",
 		"STATS",
-		"    Show the function that runs, and how many functions there are.",
+		"    Show the running function and the number of loaded functions.",
 		"KILL",
-		"    End the function that runs, if it has not written.",
+		"    Kill the running function, unless it has performed a write.",
 		"FLUSH [ASYNC|SYNC]",
 		"    Remove all libraries.",
 		"DUMP",
-		"    Return all libraries as one value for RESTORE.",
+		"    Return all libraries as a serialized payload for RESTORE.",
 		"RESTORE <PAYLOAD> [FLUSH|APPEND|REPLACE]",
-		"    Add the libraries of a DUMP. Those that are there go (FLUSH), must have",
-		"    other names (APPEND, the default), or are replaced (REPLACE).",
+		"    Restore libraries from a DUMP. FLUSH deletes existing libraries first. On a",
+		"    name conflict, APPEND (the default) fails and REPLACE overwrites.",
 	)
 	return nil
 }

@@ -10,7 +10,8 @@ import (
 	"github.com/vedette-ha/vedette/server/wasm"
 )
 
-// Definitions is what a snapshot has of modules: the commands that make them, like those of indexes.
+// Definitions returns the RDB aux fields that persist the modules. As with search indexes, each field
+// holds the command that recreates one.
 func (s *Set) Definitions() (all []persist.Aux) {
 	for _, m := range s.modules.all {
 		all = append(all, persist.Aux{Key: rdb.AuxIndex, Later: m.command()})
@@ -18,14 +19,15 @@ func (s *Set) Definitions() (all []persist.Aux) {
 	return all
 }
 
-// command is written when its turn comes: it has the whole file.
+// command returns m's MODULE RESTORE command. It is encoded lazily because it contains the whole
+// binary.
 func (m *module) command() iter.Seq[string] {
-	words := m.words()
-	return func(yield func(string) bool) { yield(string(resp.AppendCommand(nil, words...))) }
+	argv := m.restoreArgs()
+	return func(yield func(string) bool) { yield(string(resp.AppendCommand(nil, argv...))) }
 }
 
-// DefineModules makes the modules that a snapshot has, and returns the commands about other things. With
-// merge those that are there stay.
+// DefineModules restores the modules defined by a snapshot's commands and returns the remaining
+// commands. Modules missing from the snapshot are unloaded unless merge is set.
 func (s *Set) DefineModules(commands [][]byte, merge bool) (others [][]byte) {
 	var found []string
 	limits := resp.DefaultLimits()
@@ -39,7 +41,7 @@ func (s *Set) DefineModules(commands [][]byte, merge bool) (others [][]byte) {
 		if m, err := wasm.Read(args[2]); err == nil {
 			found = append(found, m.Name)
 		}
-		_ = s.restoreModule(args) // the log has it
+		_ = s.restoreModule(args) // errors are already logged
 	}
 	for at := len(s.modules.all) - 1; at >= 0 && !merge; at-- {
 		if !slices.Contains(found, s.modules.all[at].Name) {
@@ -49,34 +51,34 @@ func (s *Set) DefineModules(commands [][]byte, merge bool) (others [][]byte) {
 	return others
 }
 
-// restoreModule takes a module that our master or our files have: the words of MODULE RESTORE, which it
-// keeps. Its commands are there at once, and run when there is machine code. An error is logged: the data
-// are of use without the code.
-func (s *Set) restoreModule(words [][]byte) error {
-	m := &module{file: words[2], path: string(words[3]), args: words[4:]}
+// restoreModule applies a MODULE RESTORE from the master or from disk, and retains argv. The module's
+// commands are registered immediately and block until it is compiled. Errors are logged rather than
+// fatal, because the data is useful without the module.
+func (s *Set) restoreModule(argv [][]byte) error {
+	m := &module{file: argv[2], path: string(argv[3]), args: argv[4:]}
 	var err error
 	if m.Module, err = wasm.Read(m.file); err == nil {
-		if at := s.modules.called(m.Name); at >= 0 && s.modules.all[at].same(m) {
+		if at := s.modules.indexOf(m.Name); at >= 0 && s.modules.all[at].same(m) {
 			return nil
 		}
-		err = s.putModule(m, true)
+		err = s.registerModule(m, true)
 	}
 	if err != nil {
-		s.log.Warn().Str("path", m.path).Err(err).Msg("A module cannot be taken over, and is left out")
+		s.log.Warn().Str("path", m.path).Err(err).Msg("Failed to restore module; skipping it")
 		return resp.Errorf("ERR Error loading the extension: %s", err)
 	}
 	ready := &module{args: m.args}
 	s.compileModule(s.loop.Context(), ready, func() ([]byte, error) { return m.file, nil }, func() {
-		if at := s.modules.called(m.Name); at < 0 || s.modules.all[at] != m { // gone, or replaced
-			s.endModule(ready)
+		if at := s.modules.indexOf(m.Name); at < 0 || s.modules.all[at] != m { // unloaded or replaced in the meantime
+			s.closeModule(ready)
 			return
 		}
-		if m.program, m.failed = ready.program, ready.failed; m.failed != nil {
-			s.log.Error().Str("module", m.Name).Err(m.failed).Msg("A module cannot run here")
+		if m.program, m.compileErr = ready.program, ready.compileErr; m.compileErr != nil {
+			s.log.Error().Str("module", m.Name).Err(m.compileErr).Msg("Module cannot run on this server")
 		} else {
 			s.logModule(m)
 		}
-		s.modules.count(m)
+		s.modules.updateMemory(m)
 		s.wakeForModule(m)
 	})
 	return nil

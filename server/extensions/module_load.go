@@ -13,11 +13,12 @@ import (
 	"github.com/vedette-ha/vedette/server/wasm"
 )
 
-// A module becomes machine code beside the loop. The client that loads it waits; what our master or
-// our files say holds at once, and a command that comes too early waits for the code.
+// Modules are compiled in the background. A client that loads one blocks until compilation finishes. A
+// module from the master or from disk is registered immediately, and calls to it block until it is
+// ready.
 
-// moduleFileMost is how long a module's file may be, in bytes.
-const moduleFileMost = 64 << 20
+// maxModuleFileSize is the size limit for a module binary, in bytes.
+const maxModuleFileSize = 64 << 20
 
 // MODULE LOAD path [arg [arg ...]]
 func (s *Set) cmdModuleLoad(ctx *command.Ctx) error {
@@ -26,22 +27,22 @@ func (s *Set) cmdModuleLoad(ctx *command.Ctx) error {
 
 // MODULE LOADEX path [CONFIG name value [CONFIG name value ...]] [ARGS arg [arg ...]]
 func (s *Set) cmdModuleLoadEx(ctx *command.Ctx) error {
-	words := ctx.Args[3:]
+	argv := ctx.Args[3:]
 	switch {
-	case len(words) == 0:
-	case resp.Is(words[0], "ARGS"):
-		words = words[1:]
-	case resp.Is(words[0], "CONFIG") && len(words) > 2:
-		return resp.Errorf("ERR Error loading the extension: modules have no settings here. Give it arguments: ARGS %s=%s", words[1], words[2])
+	case len(argv) == 0:
+	case resp.Is(argv[0], "ARGS"):
+		argv = argv[1:]
+	case resp.Is(argv[0], "CONFIG") && len(argv) > 2:
+		return resp.Errorf("ERR Error loading the extension: module CONFIG is not supported. Pass arguments instead: ARGS %s=%s", argv[1], argv[2])
 	default:
 		return resp.ErrSyntax
 	}
-	return s.loadModule(ctx, ctx.Args[2], words)
+	return s.loadModule(ctx, ctx.Args[2], argv)
 }
 
 func (s *Set) loadModule(ctx *command.Ctx, path []byte, args [][]byte) error {
-	m, own := &module{path: string(path), args: command.CopyArgs(args)}, s.dottedCommands()
-	return s.loadFrom(ctx, m, func() ([]byte, error) { return readModule(m.path, own) })
+	m, builtins := &module{path: string(path), args: command.CopyArgs(args)}, s.dottedCommands()
+	return s.loadFrom(ctx, m, func() ([]byte, error) { return readModule(m.path, builtins) })
 }
 
 // MODULE RESTORE file path [arg [arg ...]]
@@ -54,11 +55,11 @@ func (s *Set) cmdModuleRestore(ctx *command.Ctx) error {
 		ctx.Out.Status("OK")
 		return nil
 	}
-	words := command.CopyArgs(ctx.Args[2:])
-	return s.loadFrom(ctx, &module{path: string(words[1]), args: words[2:]}, func() ([]byte, error) { return words[0], nil })
+	argv := command.CopyArgs(ctx.Args[2:])
+	return s.loadFrom(ctx, &module{path: string(argv[1]), args: argv[2:]}, func() ([]byte, error) { return argv[0], nil })
 }
 
-// dottedCommands are the names of our own commands that modules of Redis have, too.
+// dottedCommands returns the built-in commands that Redis implements in modules, such as JSON.GET.
 func (s *Set) dottedCommands() (names []string) {
 	for _, c := range s.host.Table().All() {
 		if strings.Contains(c.Name, ".") && c.Added == nil {
@@ -68,60 +69,60 @@ func (s *Set) dottedCommands() (names []string) {
 	return names
 }
 
-// readModule reads a module's file. own is for [wasm.Native].
-func readModule(path string, own []string) ([]byte, error) {
-	about, err := os.Stat(path)
+// readModule reads a module binary. builtins is passed to [wasm.Native].
+func readModule(path string, builtins []string) ([]byte, error) {
+	stat, err := os.Stat(path)
 	if err != nil {
 		return nil, err
 	}
-	if !about.Mode().IsRegular() || about.Size() > moduleFileMost {
-		return nil, fmt.Errorf("%s is no file of at most %d MB", path, moduleFileMost>>20)
+	if !stat.Mode().IsRegular() || stat.Size() > maxModuleFileSize {
+		return nil, fmt.Errorf("%s is not a regular file of at most %d MB", path, maxModuleFileSize>>20)
 	}
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	file, err := io.ReadAll(io.LimitReader(f, moduleFileMost))
+	file, err := io.ReadAll(io.LimitReader(f, maxModuleFileSize))
 	if err != nil {
 		return nil, err
 	}
-	return file, wasm.Native(file, own)
+	return file, wasm.Native(file, builtins)
 }
 
-// loadFrom makes the client wait until the module that read returns can run, or cannot.
+// loadFrom loads the module binary returned by read, blocking the client until that succeeds or fails.
 func (s *Set) loadFrom(ctx *command.Ctx, m *module, read func() ([]byte, error)) error {
 	c := ctx.Session
 	switch {
 	case s.host.IsReplica() && s.cfg.ReplicaReadOnly:
 		return resp.ErrReadOnly
 	case !c.MayWait():
-		return resp.Errorf("ERR Error loading the extension: a transaction or a script cannot wait for it")
+		return resp.Errorf("ERR Error loading the extension: not allowed in a transaction or script")
 	}
-	waits, cancel := context.WithCancel(s.loop.Context())
-	answer := c.Later(cancel)
+	waitCtx, cancel := context.WithCancel(s.loop.Context())
+	reply := c.Later(cancel)
 	db := ctx.DBIndex
-	s.compileModule(waits, m, read, func() {
-		if waits.Err() != nil { // the client has gone
-			s.endModule(m)
+	s.compileModule(waitCtx, m, read, func() {
+		if waitCtx.Err() != nil { // the client has disconnected
+			s.closeModule(m)
 			return
 		}
-		err := m.failed
+		err := m.compileErr
 		if err == nil {
-			err = s.putModule(m, false)
+			err = s.registerModule(m, false)
 		}
 		if err != nil {
-			s.endModule(m)
-			s.log.Warn().Str("path", m.path).Msgf("A module cannot be loaded: %s", strings.TrimPrefix(err.Error(), "ERR "))
-			answer(func() error {
+			s.closeModule(m)
+			s.log.Warn().Str("path", m.path).Msgf("Failed to load module: %s", strings.TrimPrefix(err.Error(), "ERR "))
+			reply(func() error {
 				return resp.Errorf("ERR Error loading the extension: %s", strings.TrimPrefix(err.Error(), "ERR "))
 			})
 			return
 		}
 		s.logModule(m)
-		s.host.Tell(db, m.words())
+		s.host.Tell(db, m.restoreArgs())
 		c.Wrote()
-		answer(func() error {
+		reply(func() error {
 			ctx.Out.Status("OK")
 			return nil
 		})
@@ -129,7 +130,7 @@ func (s *Set) loadFrom(ctx *command.Ctx, m *module, read func() ([]byte, error))
 	return nil
 }
 
-// compileModule reads a module and makes machine code of it, beside the loop, where done is called.
+// compileModule reads and compiles a module in the background, then calls done on the event loop.
 func (s *Set) compileModule(ctx context.Context, m *module, read func() ([]byte, error), done func()) {
 	options := s.moduleOptions(m)
 	s.loop.Go(func() {
@@ -139,7 +140,7 @@ func (s *Set) compileModule(ctx context.Context, m *module, read func() ([]byte,
 			p, err = wasm.Compile(ctx, file, options)
 		}
 		finish := func() {
-			m.file, m.program, m.failed = file, p, err
+			m.file, m.program, m.compileErr = file, p, err
 			if p != nil {
 				m.Module = p.Module
 			}
@@ -157,7 +158,7 @@ func (s *Set) moduleOptions(m *module) wasm.Options {
 		Log: func(_ int, text string) { log.Info().Msg(text) }}
 }
 
-// logModule says that a module runs, and how.
+// logModule logs that a module was loaded, with a warning if it is interpreted.
 func (s *Set) logModule(m *module) {
 	s.log.Info().Msgf("Module '%s' loaded from %s", m.Name, m.path)
 	if !wasm.MachineCode() {
@@ -165,16 +166,16 @@ func (s *Set) logModule(m *module) {
 	}
 }
 
-// words are the command that makes the module, wherever it came from.
-func (m *module) words() [][]byte {
+// restoreArgs returns the MODULE RESTORE command that recreates m.
+func (m *module) restoreArgs() [][]byte {
 	return append([][]byte{[]byte("MODULE"), []byte("RESTORE"), m.file, []byte(m.path)}, m.args...)
 }
 
-// LoadModules loads those of the configuration, before a client is served. One that is missing
-// does not keep the server from starting: its data may have it.
+// LoadModules loads the modules named by loadmodule, before any client is served. A missing file does
+// not prevent startup, because the dataset may contain the module.
 func (s *Set) LoadModules() {
 	if len(s.cfg.LoadModules) > 0 && s.host.IsReplica() {
-		s.log.Info().Msg("The modules of loadmodule are left out: a replica has those of its master")
+		s.log.Info().Msg("Ignoring loadmodule: a replica gets its modules from the master")
 		return
 	}
 	for _, l := range s.cfg.LoadModules {
@@ -183,7 +184,7 @@ func (s *Set) LoadModules() {
 			m.args = append(m.args, []byte(a))
 		}
 		if err := s.loadModuleNow(m); err != nil {
-			s.log.Error().Str("path", m.path).Msgf("A module cannot be loaded: %s", strings.TrimPrefix(err.Error(), "ERR "))
+			s.log.Error().Str("path", m.path).Msgf("Failed to load module: %s", strings.TrimPrefix(err.Error(), "ERR "))
 		}
 	}
 }
@@ -195,12 +196,12 @@ func (s *Set) loadModuleNow(m *module) (err error) {
 	if m.Module, err = wasm.Read(m.file); err != nil {
 		return err
 	}
-	if at := s.modules.called(m.Name); at >= 0 {
+	if at := s.modules.indexOf(m.Name); at >= 0 {
 		switch stored := s.modules.all[at]; {
 		case stored.same(m):
 			return nil
 		case stored.Version > m.Version, stored.Version == m.Version && stored.path != m.path && !bytes.Equal(stored.file, m.file):
-			s.log.Warn().Str("path", m.path).Msgf("loadmodule is ignored: it has version %d of module '%s', and the data have version %d from %s. "+
+			s.log.Warn().Str("path", m.path).Msgf("loadmodule is ignored: it has version %d of module '%s', and the dataset has version %d from %s. "+
 				"Use MODULE LOAD to replace it", m.Version, m.Name, stored.Version, stored.path)
 			return nil
 		}
@@ -208,11 +209,11 @@ func (s *Set) loadModuleNow(m *module) (err error) {
 	if m.program, err = wasm.Compile(s.loop.Context(), m.file, s.moduleOptions(m)); err != nil {
 		return err
 	}
-	if err := s.putModule(m, false); err != nil {
-		s.endModule(m)
+	if err := s.registerModule(m, false); err != nil {
+		s.closeModule(m)
 		return err
 	}
 	s.logModule(m)
-	s.host.Tell(0, m.words())
+	s.host.Tell(0, m.restoreArgs())
 	return nil
 }

@@ -16,14 +16,14 @@ import (
 
 // runModule runs a command of a module.
 func (s *Set) runModule(ctx *command.Ctx, m *module, number int) error {
-	if m.gone { // since the command was queued, or began to wait
-		if m, number = s.successor(m, m.Commands[number].Name); number < 0 {
+	if m.unloaded { // while the command was queued or blocked
+		if m, number = s.findReplacement(m, m.Commands[number].Name); number < 0 {
 			return resp.UnknownCommand(ctx.Args)
 		}
 	}
 	switch {
-	case m.failed != nil:
-		return resp.Errorf("ERR module %s cannot run here: %s", m.Name, m.failed)
+	case m.compileErr != nil:
+		return resp.Errorf("ERR module %s cannot run here: %s", m.Name, m.compileErr)
 	case m.program == nil, m.program.Renewing() && ctx.Session.MayWait():
 		return s.awaitModule(ctx, m)
 	}
@@ -33,19 +33,19 @@ func (s *Set) runModule(ctx *command.Ctx, m *module, number int) error {
 		return err
 	}
 	var failed *script.Failure
-	wait, ended := m.program.Run(number, ctx.Args, s.host, ctx.Out)
+	wait, runErr := m.program.Run(number, ctx.Args, s.host, ctx.Out)
 	switch {
-	case ended != nil:
-		failed = &script.Failure{Text: ended.Error()}
-	case wait != wasm.Replied: // it will begin anew
+	case runErr != nil:
+		failed = &script.Failure{Text: runErr.Error()}
+	case wait != wasm.Replied: // the command blocks and will be re-executed
 		failed = &script.Failure{}
 	}
 	err := s.host.End(ctx, failed)
-	s.modules.count(m)
-	if ended != nil {
-		s.afterCrash(ctx, m, ended)
+	s.modules.updateMemory(m)
+	if runErr != nil {
+		s.afterCrash(ctx, m, runErr)
 	}
-	if wait == wasm.Replied || ended != nil || s.loop.Stopped {
+	if wait == wasm.Replied || runErr != nil || s.loop.Stopped {
 		return err
 	}
 	w := command.Wait{Kind: keyspace.Own, Keys: keys, Timeout: time.Duration(wait) * time.Millisecond, OrGone: true}
@@ -55,9 +55,10 @@ func (s *Set) runModule(ctx *command.Ctx, m *module, number int) error {
 	return nil
 }
 
-// successor finds a command in what has replaced its module. The number is -1 if it is gone.
-func (s *Set) successor(m *module, name string) (now *module, number int) {
-	at := s.modules.called(m.Name)
+// findReplacement looks up a command in the module that replaced m. number is -1 if the command no
+// longer exists.
+func (s *Set) findReplacement(m *module, name string) (now *module, number int) {
+	at := s.modules.indexOf(m.Name)
 	if at < 0 {
 		return nil, -1
 	}
@@ -65,7 +66,7 @@ func (s *Set) successor(m *module, name string) (now *module, number int) {
 	return now, slices.IndexFunc(now.Commands, func(d *frontend.Doc) bool { return strings.EqualFold(d.Name, name) })
 }
 
-// moduleFlags are what the description of a command says, as functions say it.
+// moduleFlags converts a command's flags to the equivalent script flags.
 func moduleFlags(cmd *command.Command) (flags script.Flags) {
 	if !cmd.Has(command.Write) {
 		flags |= script.NoWrites
@@ -79,10 +80,10 @@ func moduleFlags(cmd *command.Command) (flags script.Flags) {
 	return flags
 }
 
-// afterCrash has the next instance made beside the loop, if that is what the end of a call was.
-func (s *Set) afterCrash(ctx *command.Ctx, m *module, ended error) {
-	if crash := (*wasm.Crash)(nil); errors.As(ended, &crash) {
-		s.log.Error().Str("module", m.Name).Str("command", ctx.Cmd.Name).Msgf("A call has failed: %s\n%s", crash.Cause, crash.Trace)
+// afterCrash logs a failed call and, if the instance crashed, creates a new one in the background.
+func (s *Set) afterCrash(ctx *command.Ctx, m *module, runErr error) {
+	if crash := (*wasm.Crash)(nil); errors.As(runErr, &crash) {
+		s.log.Error().Str("module", m.Name).Str("command", ctx.Cmd.Name).Msgf("Module call failed: %s\n%s", crash.Cause, crash.Trace)
 	}
 	if m.program.Crashed() {
 		work := m.program.Renewal(s.loop.Context())
@@ -93,7 +94,7 @@ func (s *Set) afterCrash(ctx *command.Ctx, m *module, ended error) {
 	}
 }
 
-// awaitModule has a command wait for the machine code of its module, or for its next instance.
+// awaitModule blocks a command until its module is compiled or has a new instance.
 func (s *Set) awaitModule(ctx *command.Ctx, m *module) error {
 	if !ctx.Session.MayWait() {
 		return resp.Errorf("LOADING module %s is being compiled", m.Name)
@@ -106,7 +107,7 @@ func (s *Set) awaitModule(ctx *command.Ctx, m *module) error {
 // being compiled, and reports whether it did. Otherwise the command could fail halfway.
 func (s *Set) AwaitModules(ctx *command.Ctx, cmd *command.Command, args [][]byte) bool {
 	for _, m := range s.modules.all {
-		if m.program == nil && m.failed == nil && ctx.Session.MayWait() {
+		if m.program == nil && m.compileErr == nil && ctx.Session.MayWait() {
 			ctx.Begin(cmd, args)
 			m.waiting = append(m.waiting, s.host.Postpone(ctx))
 			return true
@@ -115,14 +116,14 @@ func (s *Set) AwaitModules(ctx *command.Ctx, cmd *command.Command, args [][]byte
 	return false
 }
 
-// wakeForModule runs the commands that wait for a module, once no other runs: it is ready, or will
-// never be.
+// wakeForModule retries the commands blocked on m after the current command finishes. It is called when
+// m becomes ready, fails to compile or is unloaded.
 func (s *Set) wakeForModule(m *module) {
 	if waiting := m.waiting; len(waiting) > 0 {
 		m.waiting = nil
 		s.loop.After(0, func() {
-			for _, again := range waiting {
-				again()
+			for _, retry := range waiting {
+				retry()
 			}
 		})
 	}

@@ -23,90 +23,89 @@ func (s *Set) moduleCommands() []command.Row {
 	}
 }
 
-// modules are those that clients loaded, or our files or our master have. They are part of the data
-// set: replicas and files get them.
+// modules holds the loaded modules. They are part of the dataset, so they are replicated and persisted.
 type modules struct {
-	all  []*module // in the order in which they came
-	used int64     // bytes of their files, and of the memory they have taken
+	all  []*module // in load order
+	used int64     // bytes used by their binaries and linear memories
 }
 
-// module is one of them.
+// module is a loaded WebAssembly module.
 type module struct {
 	*wasm.Module
 	file []byte
-	path string   // where it came from
-	args [][]byte // that it was loaded with
+	path string   // path it was originally loaded from
+	args [][]byte // load arguments
 
-	program *wasm.Program // nil until there is machine code
-	failed  error         // why there is none
-	waiting []func()      // run the commands that wait for it
-	counted int64         // its part of modules.used
-	gone    bool          // it was unloaded, or replaced
+	program        *wasm.Program // nil until compiled
+	compileErr     error
+	waiting        []func() // retry functions of blocked commands
+	accountedBytes int64    // contribution to modules.used
+	unloaded       bool     // unloaded or replaced
 }
 
-// owner is who the commands belong to: see [Host].Offer.
+// owner returns the name under which m's commands are registered; see [Host].Offer.
 func (m *module) owner() string { return "module " + m.Name }
 
-// called returns the place of a module by its name, or -1.
-func (l *modules) called(name string) int {
+// indexOf returns the index of the named module, or -1.
+func (l *modules) indexOf(name string) int {
 	return slices.IndexFunc(l.all, func(m *module) bool { return m.Name == name })
 }
 
-// count follows a change of the memory that a module takes.
-func (l *modules) count(m *module) {
+// updateMemory updates l.used with m's current memory usage.
+func (l *modules) updateMemory(m *module) {
 	now := int64(len(m.file))
 	if m.program != nil {
 		now += int64(m.program.Memory())
 	}
-	l.used += now - m.counted
-	m.counted = now
+	l.used += now - m.accountedBytes
+	m.accountedBytes = now
 }
 
-// same reports whether a module came from the same file, with the same arguments.
+// same reports whether m and o have the same binary and arguments.
 func (m *module) same(o *module) bool {
 	return bytes.Equal(m.file, o.file) && slices.EqualFunc(m.args, o.args, bytes.Equal)
 }
 
-// putModule offers the commands of a module, in the place of those it had before. It is called on the
-// loop, between commands or by one. Our master and our files may have a name that has become one of the
-// server: then its own command wins.
-func (s *Set) putModule(m *module, obey bool) error {
+// registerModule registers m's commands, replacing any earlier version of the module. It runs on the
+// event loop. A trusted module, from the master or from disk, may define a command that the server
+// already has; the existing command then takes precedence.
+func (s *Set) registerModule(m *module, trusted bool) error {
 	var all []command.Added
 	for i, d := range m.Commands {
-		if obey && s.host.Table().Taken(d.Name, m.owner()) {
-			s.log.Warn().Str("module", m.Name).Msgf("The server has a command %s already, which cannot be replaced", d.Name)
+		if trusted && s.host.Table().Taken(d.Name, m.owner()) {
+			s.log.Warn().Str("module", m.Name).Msgf("Command %s already exists and cannot be replaced", d.Name)
 			continue
 		}
 		doc := *d
 		doc.Name, doc.Group, doc.Module = strings.ToUpper(d.Name), "module", m.Name
-		doc.Flags = append(slices.Clip(d.Flags), "SKIP_MONITOR") // it is shown before what it calls
+		doc.Flags = append(slices.Clip(d.Flags), "SKIP_MONITOR") // runModule feeds MONITOR before any nested calls
 		all = append(all, command.Added{Doc: &doc, Run: func(ctx *command.Ctx) error { return s.runModule(ctx, m, i) }})
 	}
 	if err := s.host.Offer(m.owner(), all); err != nil {
 		return err
 	}
-	if at := s.modules.called(m.Name); at >= 0 {
-		s.endModule(s.modules.all[at])
+	if at := s.modules.indexOf(m.Name); at >= 0 {
+		s.closeModule(s.modules.all[at])
 		s.modules.all[at] = m
 	} else {
 		s.modules.all = append(s.modules.all, m)
 	}
-	s.modules.count(m)
+	s.modules.updateMemory(m)
 	return nil
 }
 
-// dropModule takes a module's commands away. Values of its types stay.
+// dropModule unloads a module and unregisters its commands. Values of its types remain.
 func (s *Set) dropModule(at int) {
 	m := s.modules.all[at]
 	s.modules.all = slices.Delete(s.modules.all, at, at+1)
-	_ = s.host.Offer(m.owner(), nil) // to offer nothing cannot fail
-	s.endModule(m)
+	_ = s.host.Offer(m.owner(), nil) // unregistering cannot fail
+	s.closeModule(m)
 }
 
-// endModule gives back what a module has, and lets go on who waits for it.
-func (s *Set) endModule(m *module) {
-	s.modules.used -= m.counted
-	m.counted, m.gone = 0, true
+// closeModule frees m's resources and wakes the commands blocked on it.
+func (s *Set) closeModule(m *module) {
+	s.modules.used -= m.accountedBytes
+	m.accountedBytes, m.unloaded = 0, true
 	if m.program != nil {
 		m.program.Close()
 	}
@@ -116,7 +115,7 @@ func (s *Set) endModule(m *module) {
 // MODULE UNLOAD name
 func (s *Set) cmdModuleUnload(ctx *command.Ctx) error {
 	name := string(ctx.Args[2])
-	at := s.modules.called(name)
+	at := s.modules.indexOf(name)
 	if at < 0 && slices.ContainsFunc(builtInModules(), func(m builtIn) bool { return m.name == name }) {
 		return resp.Errorf("ERR Error unloading module: its commands are part of this server")
 	}
@@ -132,19 +131,19 @@ func (s *Set) cmdModuleUnload(ctx *command.Ctx) error {
 	return nil
 }
 
-// builtIn is a module of Redis whose commands this server has itself. Clients look for the
-// names before they use the commands.
+// builtIn is a Redis module whose commands Vedette implements natively. It is advertised because
+// clients check for the module before using its commands.
 type builtIn struct {
 	name    string
-	version int64 // of the module that answers alike
+	version int64 // version of the compatible Redis module
 }
 
-// builtInModules are named by MODULE LIST, HELLO and INFO.
+// builtInModules returns the built-in modules listed by MODULE LIST, HELLO and INFO.
 func builtInModules() []builtIn {
 	return []builtIn{{"ReJSON", 80001}, {"bf", 80001}, {"timeseries", 80001}, {"search", 80001}}
 }
 
-// WriteModules writes the reply to MODULE LIST, which HELLO has, too.
+// WriteModules writes the module list for MODULE LIST and HELLO.
 func (s *Set) WriteModules(o *resp.Writer) {
 	all := builtInModules()
 	o.Array(len(all) + len(s.modules.all))
@@ -176,7 +175,7 @@ func (s *Set) cmdModuleList(ctx *command.Ctx) error {
 	return nil
 }
 
-// AppendInfo appends the section Modules of INFO.
+// AppendInfo appends the Modules section of INFO.
 func (s *Set) AppendInfo(b []byte) []byte {
 	begin := func(name string, version int64) {
 		b = append(b, "module:name="+name+",ver="...)
@@ -190,7 +189,7 @@ func (s *Set) AppendInfo(b []byte) []byte {
 	for _, m := range s.modules.all {
 		begin(m.Name, int64(m.Version))
 		calls, crashes, state := uint64(0), uint64(0), "compiling"
-		if m.failed != nil {
+		if m.compileErr != nil {
 			state = "failed"
 		} else if p := m.program; p != nil {
 			calls, crashes, state = p.Calls, p.Crashes, "ready"
@@ -200,7 +199,7 @@ func (s *Set) AppendInfo(b []byte) []byte {
 		b = append(b, ",crashes="...)
 		b = strconv.AppendUint(b, crashes, 10)
 		b = append(b, ",memory="...)
-		b = strconv.AppendInt(b, m.counted, 10)
+		b = strconv.AppendInt(b, m.accountedBytes, 10)
 		b = append(b, "\r\n"...)
 	}
 	return b
@@ -210,16 +209,16 @@ func (s *Set) AppendInfo(b []byte) []byte {
 func cmdModuleHelp(ctx *command.Ctx) error {
 	ctx.Help(
 		"LIST",
-		"    List the modules that are loaded, and those of Redis whose commands the server",
-		"    has itself.",
+		"    List the loaded modules, and the Redis modules whose commands are built into",
+		"    the server.",
 		"LOAD <path> [<arg> ...]",
-		"    Load a WebAssembly module, or another version of it.",
+		"    Load a WebAssembly module, or replace it with another version.",
 		"LOADEX <path> [[CONFIG NAME VALUE] [CONFIG NAME VALUE]] [ARGS ...]",
-		"    The same. Modules have no settings here: give them arguments.",
+		"    Like LOAD. CONFIG is not supported; use ARGS instead.",
 		"RESTORE <file> <path> [<arg> ...]",
-		"    Load a module whose file the client sends.",
+		"    Load a module from a binary sent by the client.",
 		"UNLOAD <name>",
-		"    Take the commands of a module away. Values of its types stay.",
+		"    Unload a module and remove its commands. Values of its types remain.",
 	)
 	return nil
 }

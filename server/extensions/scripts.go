@@ -24,7 +24,7 @@ func (s *Set) scriptCommands() []command.Row {
 	}
 }
 
-// keyCount is how many of the words behind numkeys are keys.
+// keyCount parses and validates the numkeys argument.
 func keyCount(ctx *command.Ctx, notInteger error) (int, error) {
 	n, ok := resp.ParseInt(ctx.Args[2])
 	switch {
@@ -38,7 +38,7 @@ func keyCount(ctx *command.Ctx, notInteger error) (int, error) {
 	return int(n), nil
 }
 
-// EVAL script numkeys [key [key ...]] [arg [arg ...]], and EVAL_RO alike
+// EVAL | EVAL_RO script numkeys [key [key ...]] [arg [arg ...]]
 func (s *Set) cmdEval(ctx *command.Ctx) error {
 	s.host.Monitor(ctx)
 	keys, err := keyCount(ctx, resp.ErrNotInteger)
@@ -52,12 +52,12 @@ func (s *Set) cmdEval(ctx *command.Ctx) error {
 	return s.runScript(ctx, target{script: sc}, ctx.Args[3:3+keys], ctx.Args[3+keys:])
 }
 
-// SHALength is how long the name of a script is, a SHA-1 in hexadecimal digits.
+// SHALength is the length of a script's SHA-1 digest in hexadecimal.
 const SHALength = 40
 
 var errNoScript = resp.Errorf("NOSCRIPT No matching script. Please use EVAL.")
 
-// EVALSHA sha1 numkeys [key [key ...]] [arg [arg ...]], and EVALSHA_RO alike
+// EVALSHA | EVALSHA_RO sha1 numkeys [key [key ...]] [arg [arg ...]]
 func (s *Set) cmdEvalSHA(ctx *command.Ctx) error {
 	s.host.Monitor(ctx)
 	if len(ctx.Args[1]) != SHALength {
@@ -132,7 +132,7 @@ func cmdScriptDebug(ctx *command.Ctx) error {
 		ctx.Out.Status("OK")
 		return nil
 	case resp.Is(ctx.Args[2], "YES"), resp.Is(ctx.Args[2], "SYNC"):
-		return resp.Errorf("ERR SCRIPT DEBUG: this server has no debugger for Lua scripts; use redis.log to follow one")
+		return resp.Errorf("ERR SCRIPT DEBUG: this server has no debugger for Lua scripts; use redis.log for tracing")
 	}
 	return resp.Errorf("ERR Use SCRIPT DEBUG YES/SYNC/NO")
 }
@@ -143,20 +143,20 @@ func cmdScriptHelp(ctx *command.Ctx) error {
 		"DEBUG (YES|SYNC|NO)",
 		"    There is no debugger: only NO is accepted.",
 		"EXISTS <sha1> [<sha1> ...]",
-		"    Say of each script whether EVALSHA knows it.",
+		"    Report whether each script is in the script cache.",
 		"FLUSH [ASYNC|SYNC]",
-		"    Forget all scripts.",
+		"    Empty the script cache.",
 		"KILL",
-		"    End the script that runs, if it has not written.",
+		"    Kill the running script, unless it has performed a write.",
 		"SHOW <sha1>",
 		"    Return the source of a cached script.",
 		"LOAD <script>",
-		"    Keep a script for EVALSHA without running it.",
+		"    Cache a script for EVALSHA without running it.",
 	)
 	return nil
 }
 
-// target is what runs: either a script or a function.
+// target is the script or function to run. Exactly one field is set.
 type target struct {
 	script   *script.Script
 	function *script.Function
@@ -187,8 +187,8 @@ func (s *Set) runScript(ctx *command.Ctx, t target, keys, args [][]byte) error {
 	return s.host.End(ctx, s.Engine.Eval(t.script, keys, args, ctx.Out))
 }
 
-// Flags are what dispatch has to know of a call of a script or function: the
-// command's own flags, unless the script says more with "#!lua".
+// Flags returns the effective command flags for a script or function call: the command's own flags,
+// adjusted by any flags the script declares with "#!lua".
 func (s *Set) Flags(cmd *command.Command, args [][]byte) command.Flags {
 	flags := script.Undeclared
 	switch cmd.Name {

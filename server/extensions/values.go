@@ -12,73 +12,76 @@ import (
 	"github.com/vedette-ha/vedette/server/script"
 )
 
-// Code that clients brought reads and changes values of its own types here. What it changes is
-// collected, and carried out by MODULE APPLY once it has ended well: so a call that fails has
-// changed nothing, and replicas and files get the commands that were run.
+// This file gives functions and modules access to custom-type values. Their changes are buffered and
+// committed with MODULE APPLY when the call succeeds. A failed call therefore leaves the values
+// unchanged, and replicas and the AOF receive the same commands that ran locally.
 
-// Values are the values that the code which runs has opened. The zero value with a Host has none.
+// Values tracks the custom-type values opened by the running code. It is ready for use once Host is
+// set.
 type Values struct {
 	Host ValueHost
 
-	opened []*ownValue
-	index  map[ownPlace]*ownValue // of opened, from ownIndexed on
-	spare  []*ownValue            // for the next calls
-	bytes  int                    // of all changes
-	words  [][]byte               // of MODULE APPLY
-	valid  own.Type               // the last that was opened
-	text   [64]byte               // of some of the words: a name of nine letters, and three numbers
+	opened        []*customValue
+	index         map[dbKey]*customValue // indexes opened once it reaches minIndexedValues
+	pool          []*customValue         // reused by later calls
+	bytes         int                    // total size of the buffered changes
+	args          [][]byte               // reusable argument slice for MODULE APPLY
+	lastValidType own.Type               // avoids revalidating the same type
+	scratch       [64]byte               // backs the 9-byte type name and three numbers in args
 }
 
-// ValueHost is the server as [Values] see it, while code runs.
+// ValueHost is the interface that [Values] needs from the server.
 type ValueHost interface {
-	// RefusalOfKey is why the code may not read a key, or change it.
+	// RefusalOfKey returns an error if the running code may not read key, or modify it if writes is
+	// set.
 	RefusalOfKey(key []byte, writes bool) error
 	// Apply runs a MODULE APPLY in a database.
-	Apply(db int, words [][]byte) error
-	// Poll lets others speak if the code has run for long. An error says that the server ends.
+	Apply(db int, argv [][]byte) error
+	// Poll handles other clients if the code has been running for long. An error means that the server
+	// is shutting down.
 	Poll() error
 }
 
 const (
-	ownIndexed = 8  // values are found by looking at each, as long as they are fewer
-	ownSpared  = 16 // values are kept between calls
-	// ownRoom is how much a call may change before it is carried out, in bytes.
-	ownRoom = 256 << 20
-	// ownValueBytes is about what a value takes that is open.
-	ownValueBytes = 256
-	// applied is how many fields one command changes at most: others may speak after that many.
-	applied = 4096
+	minIndexedValues = 8  // below this count, lookups use a linear search
+	maxPooledValues  = 16 // customValues retained between calls
+	// maxPendingBytes limits the uncommitted changes of one call.
+	maxPendingBytes = 256 << 20
+	// valueOverhead is the approximate memory cost of an open value, in bytes.
+	valueOverhead = 256
+	// maxFieldsPerApply limits the size of one MODULE APPLY, and is the number of fields between polls.
+	maxFieldsPerApply = 4096
 )
 
-type ownPlace struct {
+type dbKey struct {
 	db  int
 	key string
 }
 
-// ownValue is a value as code sees it: script.Value.
-type ownValue struct {
-	of       *Values
+// customValue implements script.Value.
+type customValue struct {
+	owner    *Values
 	db       *keyspace.DB
-	index    int // of db
+	dbIndex  int
 	key      []byte
 	typ      own.Type
 	draft    own.Draft
-	mayWrite bool // has been checked
+	mayWrite bool // write permission has already been checked
 }
 
 var (
-	errOwnType = resp.Errorf("ERR invalid type: its name must have nine letters, digits, '-' and '_', and be none of the server's, and its version must be 0 to 1023")
-	errOwnRoom = resp.Errorf("ERR a call must not change more than 256 MB before it writes by another command")
+	errInvalidType    = resp.Errorf("ERR invalid type: its name must be nine letters, digits, '-' or '_' and must not be a built-in type, and its version must be 0 to 1023")
+	errTooManyChanges = resp.Errorf("ERR a call must not buffer more than 256 MB of changes between write commands")
 )
 
-// Open opens a value for code whose commands run with ctx.
+// Open opens the custom-type value at key in ctx's database.
 func (o *Values) Open(ctx *command.Ctx, key []byte, t script.Type) (script.Value, error) {
 	typ := own.Type(t)
-	if typ != o.valid {
+	if typ != o.lastValidType {
 		if !typ.Valid() {
-			return nil, errOwnType
+			return nil, errInvalidType
 		}
-		o.valid = typ
+		o.lastValidType = typ
 	}
 	if v := o.find(ctx.DBIndex, key); v != nil {
 		if v.typ.Name != typ.Name {
@@ -90,160 +93,160 @@ func (o *Values) Open(ctx *command.Ctx, key []byte, t script.Type) (script.Value
 	if err := o.Host.RefusalOfKey(key, false); err != nil {
 		return nil, err
 	}
-	e, there, err := ctx.ReadKind(key, keyspace.Own)
+	e, ok, err := ctx.ReadKind(key, keyspace.Own)
 	if err != nil {
 		return nil, err
 	}
-	if there {
-		is := own.ViewOf(e.Value())
-		if !is.Is(typ.Name) {
+	if ok {
+		stored := own.ViewOf(e.Value())
+		if !stored.Is(typ.Name) {
 			return nil, resp.ErrWrongType
 		}
-		if is.Version() > typ.Version {
-			return nil, resp.Errorf("ERR the value is of version %d of the type %s, and this code knows %d", is.Version(), typ.Name, typ.Version)
+		if stored.Version() > typ.Version {
+			return nil, resp.Errorf("ERR the value has version %d of type %s, but this code supports only up to version %d", stored.Version(), typ.Name, typ.Version)
 		}
 	}
 	return o.open(ctx, key, typ), nil
 }
 
-func (o *Values) find(db int, key []byte) *ownValue {
+func (o *Values) find(db int, key []byte) *customValue {
 	if o.index != nil {
-		return o.index[ownPlace{db, string(key)}]
+		return o.index[dbKey{db, string(key)}]
 	}
 	for _, v := range o.opened {
-		if v.index == db && string(v.key) == string(key) {
+		if v.dbIndex == db && string(v.key) == string(key) {
 			return v
 		}
 	}
 	return nil
 }
 
-func (o *Values) open(ctx *command.Ctx, key []byte, typ own.Type) *ownValue {
-	var v *ownValue
-	if last := len(o.spare) - 1; last >= 0 {
-		v, o.spare = o.spare[last], o.spare[:last]
+func (o *Values) open(ctx *command.Ctx, key []byte, typ own.Type) *customValue {
+	var v *customValue
+	if last := len(o.pool) - 1; last >= 0 {
+		v, o.pool = o.pool[last], o.pool[:last]
 	} else {
-		v = new(ownValue)
+		v = new(customValue)
 	}
-	v.of, v.db, v.index, v.key, v.typ, v.mayWrite = o, ctx.DB, ctx.DBIndex, append(v.key[:0], key...), typ, false
+	v.owner, v.db, v.dbIndex, v.key, v.typ, v.mayWrite = o, ctx.DB, ctx.DBIndex, append(v.key[:0], key...), typ, false
 	o.opened = append(o.opened, v)
-	o.bytes += ownValueBytes + len(key)
-	if len(o.opened) == ownIndexed {
-		o.index = make(map[ownPlace]*ownValue)
+	o.bytes += valueOverhead + len(key)
+	if len(o.opened) == minIndexedValues {
+		o.index = make(map[dbKey]*customValue)
 		for _, v := range o.opened {
-			o.index[ownPlace{v.index, string(v.key)}] = v
+			o.index[dbKey{v.dbIndex, string(v.key)}] = v
 		}
 	} else if o.index != nil {
-		o.index[ownPlace{v.index, string(key)}] = v
+		o.index[dbKey{v.dbIndex, string(key)}] = v
 	}
 	return v
 }
 
-// Forget ends the use of all values; what has not been carried out comes to nothing.
+// Forget closes all open values and discards their uncommitted changes.
 func (o *Values) Forget() {
 	if len(o.opened) == 0 {
 		return
 	}
 	for _, v := range o.opened {
-		if v.draft.Reset(); len(o.spare) < ownSpared && cap(v.key) <= ownValueBytes {
-			o.spare = append(o.spare, v)
+		if v.draft.Reset(); len(o.pool) < maxPooledValues && cap(v.key) <= valueOverhead {
+			o.pool = append(o.pool, v)
 		}
 	}
 	clear(o.opened)
 	o.opened, o.index, o.bytes = o.opened[:0], nil, 0
 }
 
-// view is what is stored now.
-func (v *ownValue) view() own.View {
-	e, there := v.db.Peek(v.key)
-	if there && e.Kind() == keyspace.Own {
-		if now := own.ViewOf(e.Value()); now.Is(v.typ.Name) {
-			return now
+// view returns the value as stored in the keyspace, without the buffered changes.
+func (v *customValue) view() own.View {
+	e, ok := v.db.Peek(v.key)
+	if ok && e.Kind() == keyspace.Own {
+		if stored := own.ViewOf(e.Value()); stored.Is(v.typ.Name) {
+			return stored
 		}
 	}
 	return own.View{}
 }
 
-func (v *ownValue) Version() int {
-	if now := v.view(); now.There() && len(v.draft.Changes()) == 0 {
-		return now.Version()
+func (v *customValue) Version() int {
+	if stored := v.view(); stored.There() && len(v.draft.Changes()) == 0 {
+		return stored.Version()
 	}
 	return v.typ.Version
 }
 
-func (v *ownValue) Len() int { return v.draft.Len(v.view()) }
+func (v *customValue) Len() int { return v.draft.Len(v.view()) }
 
-func (v *ownValue) Get(field []byte) (data []byte, there bool) { return v.draft.Get(v.view(), field) }
+func (v *customValue) Get(field []byte) (data []byte, ok bool) { return v.draft.Get(v.view(), field) }
 
-func (v *ownValue) Scan(cursor uint64, visit func(field, data []byte)) (next uint64) {
+func (v *customValue) Scan(cursor uint64, visit func(field, data []byte)) (next uint64) {
 	return v.draft.Scan(v.view(), cursor, visit)
 }
 
-func (v *ownValue) Put(field, data []byte) error {
+func (v *customValue) Put(field, data []byte) error {
 	return v.change(func() { v.draft.Put(field, data) }, len(field)+len(data))
 }
 
-func (v *ownValue) Del(field []byte) (there bool, err error) {
-	if _, there = v.Get(field); !there {
-		return false, v.refusal()
+func (v *customValue) Del(field []byte) (ok bool, err error) {
+	if _, ok = v.Get(field); !ok {
+		return false, v.checkWritable()
 	}
 	return true, v.change(func() { v.draft.Delete(field) }, len(field))
 }
 
-func (v *ownValue) change(note func(), size int) error {
-	if err := v.refusal(); err != nil {
+func (v *customValue) change(stage func(), size int) error {
+	if err := v.checkWritable(); err != nil {
 		return err
 	}
-	o := v.of
-	if o.bytes+size > ownRoom {
-		return errOwnRoom
+	o := v.owner
+	if o.bytes+size > maxPendingBytes {
+		return errTooManyChanges
 	}
 	before := v.draft.Bytes()
-	note()
+	stage()
 	o.bytes += v.draft.Bytes() - before
 	return nil
 }
 
-// refusal is why the code may not change the value.
-func (v *ownValue) refusal() error {
+// checkWritable returns an error if the running code may not modify v.
+func (v *customValue) checkWritable() error {
 	if v.mayWrite {
 		return nil
 	}
-	err := v.of.Host.RefusalOfKey(v.key, true)
+	err := v.owner.Host.RefusalOfKey(v.key, true)
 	v.mayWrite = err == nil
 	return err
 }
 
-// CarryOut does what has been collected. If another command has put something else under one of the
-// keys, nothing of it is done.
+// CarryOut commits the buffered changes. If another command has stored a different type under one of
+// the modified keys, it fails without applying any.
 func (o *Values) CarryOut() error {
 	if len(o.opened) == 0 {
 		return nil
 	}
 	for _, v := range o.opened {
-		if _, there := v.db.Peek(v.key); there && len(v.draft.Changes()) > 0 && !v.view().There() {
+		if _, ok := v.db.Peek(v.key); ok && len(v.draft.Changes()) > 0 && !v.view().There() {
 			return resp.ErrWrongType
 		}
 	}
-	done := 0 // fields, since others could speak
+	done := 0 // fields applied since the last poll
 	for _, v := range o.opened {
 		all := v.draft.Changes()
 		if len(all) == 0 {
 			continue
 		}
-		if len(all) > applied { // the value must not be gone for a moment, with its time to live
+		if len(all) > maxFieldsPerApply { // deletes go last: a briefly empty value would lose its TTL
 			slices.SortStableFunc(all, func(a, b own.Pending) int { return bit.Of(a.Goes) - bit.Of(b.Goes) })
 		}
 		for len(all) > 0 {
-			n := min(applied, len(all))
+			n := min(maxFieldsPerApply, len(all))
 			if err := o.apply(v, all[:n]); err != nil {
 				return err
 			}
 			all = all[n:]
-			if done += n; done >= applied {
+			if done += n; done >= maxFieldsPerApply {
 				done = 0
 				if err := o.Host.Poll(); err != nil {
-					return err // the server ends, and nobody hears of what was done
+					return err // shutting down; the partial changes are never acknowledged or propagated
 				}
 			}
 		}
@@ -253,33 +256,33 @@ func (o *Values) CarryOut() error {
 	return nil
 }
 
-// apply changes some fields of a value by MODULE APPLY.
-func (o *Values) apply(v *ownValue, all []own.Pending) error {
+// apply commits a batch of field changes with one MODULE APPLY.
+func (o *Values) apply(v *customValue, all []own.Pending) error {
 	puts := 0
 	for i := range all {
 		puts += bit.Of(!all[i].Goes)
 	}
-	name := append(o.text[:0], v.typ.Name...)
+	name := append(o.scratch[:0], v.typ.Name...)
 	version := strconv.AppendInt(name[len(name):], int64(v.typ.Version), 10)
 	count := strconv.AppendInt(version[len(version):], int64(puts), 10)
-	words := append(o.words[:0], wordModule, wordApply, v.key, name, version, count)
+	argv := append(o.args[:0], argModule, argApply, v.key, name, version, count)
 	for i := range all {
 		if !all[i].Goes {
-			words = append(words, all[i].Field, all[i].Data)
+			argv = append(argv, all[i].Field, all[i].Data)
 		}
 	}
-	words = append(words, strconv.AppendInt(count[len(count):], int64(len(all)-puts), 10))
+	argv = append(argv, strconv.AppendInt(count[len(count):], int64(len(all)-puts), 10))
 	for i := range all {
 		if all[i].Goes {
-			words = append(words, all[i].Field)
+			argv = append(argv, all[i].Field)
 		}
 	}
-	err := o.Host.Apply(v.index, words)
-	clear(words)
-	if o.words = nil; cap(words) <= ownValueBytes {
-		o.words = words[:0]
+	err := o.Host.Apply(v.dbIndex, argv)
+	clear(argv)
+	if o.args = nil; cap(argv) <= valueOverhead {
+		o.args = argv[:0]
 	}
 	return err
 }
 
-var wordModule, wordApply = []byte("MODULE"), []byte("APPLY")
+var argModule, argApply = []byte("MODULE"), []byte("APPLY")

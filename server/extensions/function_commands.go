@@ -9,37 +9,37 @@ import (
 	"github.com/vedette-ha/vedette/server/script"
 )
 
-// Commands that code brings which clients loaded: functions in Lua, and modules.
+// This file registers Lua functions as top-level commands.
 
-// functionsOwner is the owner of the commands of all functions.
+// functionsOwner is the owner name under which all function commands are registered.
 const functionsOwner = "functions"
 
-// offerFunctions follows a change of the libraries.
-func (s *Set) offerFunctions() {
+// registerFunctionCommands updates the command table after the libraries have changed.
+func (s *Set) registerFunctionCommands() {
 	var all []command.Added
 	for _, f := range s.Engine.Offered() {
 		d := describeFunction(f)
-		if err := s.refusalOfName(d); err != nil { // of our master, or of a file of an older version
-			s.log.Warn().Str("function", f.Name).Msgf("A function can be called by FCALL only: %s", strings.TrimPrefix(err.Error(), "ERR "))
+		if err := s.validateCommand(d); err != nil { // from the master, or saved by an older version
+			s.log.Warn().Str("function", f.Name).Msgf("Function is callable only through FCALL: %s", strings.TrimPrefix(err.Error(), "ERR "))
 			continue
 		}
-		all = append(all, command.Added{Doc: d, Run: func(ctx *command.Ctx) error { return s.runOffered(ctx, f.Name) }})
+		all = append(all, command.Added{Doc: d, Run: func(ctx *command.Ctx) error { return s.runFunctionCommand(ctx, f.Name) }})
 	}
 	if err := s.host.Offer(functionsOwner, all); err != nil {
-		s.log.Error().Err(err).Msg("The commands of functions cannot be offered")
+		s.log.Error().Err(err).Msg("Failed to register function commands")
 	}
 }
 
-// admitFunction is why a client may not load a function with its command. Our master and our files
-// may: what they have must not fail for a name.
+// admitFunction validates the command that a function registers. It checks only client requests: a name
+// conflict must not fail a library from the master or from disk.
 func (s *Set) admitFunction(f *script.Function) error {
 	if !s.host.ByClient() {
 		return nil
 	}
-	return s.refusalOfName(describeFunction(f))
+	return s.validateCommand(describeFunction(f))
 }
 
-func (s *Set) refusalOfName(d *frontend.Doc) error {
+func (s *Set) validateCommand(d *frontend.Doc) error {
 	if err := d.Check(); err != nil {
 		return err
 	}
@@ -53,8 +53,8 @@ func (s *Set) refusalOfName(d *frontend.Doc) error {
 func describeFunction(f *script.Function) *frontend.Doc {
 	cmd := f.Command
 	d := &frontend.Doc{Name: strings.ToUpper(cmd.Name), Group: "module", Module: f.Library(), Arity: cmd.Arity,
-		Flags: []string{"NOSCRIPT", // Lua runs no other Lua
-			"SKIP_MONITOR"}} // it is shown before what it calls
+		Flags: []string{"NOSCRIPT", // Lua code cannot call other Lua code
+			"SKIP_MONITOR"}} // MONITOR is fed explicitly, before any nested calls
 	for _, category := range cmd.Categories {
 		d.ACL = append(d.ACL, strings.ToUpper(category))
 	}
@@ -84,10 +84,11 @@ func describeFunction(f *script.Function) *frontend.Doc {
 	return d
 }
 
-// runOffered runs a function by its command. It gets the keys and the other words as by FCALL.
-func (s *Set) runOffered(ctx *command.Ctx, function string) error {
+// runFunctionCommand runs a function through its registered command, passing keys and arguments as
+// FCALL does.
+func (s *Set) runFunctionCommand(ctx *command.Ctx, function string) error {
 	f := s.Engine.Function([]byte(function))
-	if f == nil || f.Command == nil || !strings.EqualFold(f.Command.Name, ctx.Cmd.Name) { // queued before a change
+	if f == nil || f.Command == nil || !strings.EqualFold(f.Command.Name, ctx.Cmd.Name) { // changed since it was queued
 		return resp.UnknownCommand(ctx.Args)
 	}
 	s.host.Monitor(ctx)
