@@ -14,42 +14,42 @@ import (
 	"github.com/vedette-ha/vedette/server/persist/aof"
 )
 
-// Part is one file of an append-only file.
+// Part is one file of a multi-part AOF.
 type Part struct {
 	Disk aof.FS
 	Path string
-	Name string // as the log calls it
-	Last bool   // may end in half a command
+	Name string // name used in log messages
+	Last bool   // only the last file may end in a truncated command
 }
 
-// replay has commands that the loop is to run.
+// replay holds a batch's AOF commands, for the event loop to execute.
 type replay struct {
-	part   *Part // the file that they are from; nil: there are no commands
-	began  bool  // they are the first ones of that file
-	cmds   []replayed
-	words  [][]byte // of all commands
-	fills  []fill   // runs of these commands, in their order
-	filled int      // how many fills have had their turn
-	played int      // commands that have run
+	part       *Part // source file; nil if there are no commands
+	startsFile bool  // these are the file's first commands
+	cmds       []replayCommand
+	args       [][]byte    // arguments of all commands, concatenated
+	runs       []insertRun // bulk-insert runs within cmds, in order
+	nextRun    int         // index of the next run to consider
+	played     int         // number of commands already executed
 }
 
-// replayed is one command: words[from:to].
-type replayed struct {
+// replayCommand is one command, whose arguments are args[from:to].
+type replayCommand struct {
 	from, to int
 	offset   int64
 }
 
 func (r *replay) reset() {
-	clear(r.words) // big ones
-	clear(r.fills) // their values
-	*r = replay{cmds: r.cmds[:0], words: r.words[:0], fills: r.fills[:0]}
+	clear(r.args) // release large arguments
+	clear(r.runs) // release prebuilt values
+	*r = replay{cmds: r.cmds[:0], args: r.args[:0], runs: r.runs[:0]}
 }
 
-// decodeAppendOnly reads one file after the other. It returns io.EOF when all are sound.
+// decodeAppendOnly decodes the AOF's files in order. It returns io.EOF on success.
 func (d *decoder) decodeAppendOnly(ctx context.Context) error {
-	sizes, total := make([]int64, len(d.from.AppendOnly)), int64(0)
-	for i := range d.from.AppendOnly {
-		p := &d.from.AppendOnly[i]
+	sizes, total := make([]int64, len(d.source.AppendOnly)), int64(0)
+	for i := range d.source.AppendOnly {
+		p := &d.source.AppendOnly[i]
 		f, err := p.Disk.OpenFile(p.Path, os.O_RDONLY)
 		if errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("Unable to obtain the AOF file %s length. stat: No such file or directory (the manifest names it: %v)", p.Name, err)
@@ -64,12 +64,12 @@ func (d *decoder) decodeAppendOnly(ctx context.Context) error {
 		}
 		total += sizes[i]
 	}
-	defer d.foresee(total)()
+	defer d.prepareHeap(total)()
 	before := int64(0)
-	for i := range d.from.AppendOnly {
+	for i := range d.source.AppendOnly {
 		progress := &fileProgress{before: before, total: total, file: new(atomic.Int64)}
 		d.progress.Store(progress)
-		if err := d.decodePart(ctx, &d.from.AppendOnly[i], sizes[i], progress.file); err != nil {
+		if err := d.decodePart(ctx, &d.source.AppendOnly[i], sizes[i], progress.file); err != nil {
 			return err
 		}
 		before += sizes[i]
@@ -77,7 +77,7 @@ func (d *decoder) decodeAppendOnly(ctx context.Context) error {
 	return io.EOF
 }
 
-// decodePart reads one file: commands, perhaps behind a snapshot.
+// decodePart decodes one file: an optional RDB preamble followed by commands.
 func (d *decoder) decodePart(ctx context.Context, p *Part, size int64, done *atomic.Int64) error {
 	f, err := p.Disk.OpenFile(p.Path, os.O_RDONLY)
 	if err != nil {
@@ -92,10 +92,10 @@ func (d *decoder) decodePart(ctx context.Context, p *Part, size int64, done *ato
 		return err
 	}
 	d.send(ctx) // commands come after records
-	d.cur.replay.part, d.cur.replay.began = p, true
+	d.cur.replay.part, d.cur.replay.startsFile = p, true
 	in := aof.NewReader(f, p.Path, from)
-	pause := pacer{delay: d.set.KeyDelay}
-	mark := 0 // commands before the transaction that is open
+	pause := pacer{delay: d.settings.KeyDelay}
+	mark := 0 // number of commands before the open transaction
 	for {
 		c, err := in.Next()
 		var bad *aof.Error
@@ -103,15 +103,15 @@ func (d *decoder) decodePart(ctx context.Context, p *Part, size int64, done *ato
 		case errors.Is(err, io.EOF):
 			d.send(ctx)
 			return context.Cause(ctx)
-		case errors.As(err, &bad) && bad.CutOff && p.Last && d.set.Truncated:
-			d.cur.replay.cut(mark, in.InTransaction())
+		case errors.As(err, &bad) && bad.CutOff && p.Last && d.settings.Truncated:
+			d.cur.replay.dropOpenTransaction(mark, in.InTransaction())
 			d.cut = bad
 			d.facts.Trail.Extra = 0 // a torn write was never acknowledged as durable
 			d.facts.At.Forget()
 			d.send(ctx)
 			return context.Cause(ctx)
 		case errors.As(err, &bad):
-			return d.badPart(p, bad)
+			return d.partError(p, bad)
 		case err != nil:
 			return err
 		}
@@ -133,21 +133,20 @@ func (d *decoder) decodePart(ctx context.Context, p *Part, size int64, done *ato
 	}
 }
 
-// badPart is the error for a file that cannot be read to its end.
-func (d *decoder) badPart(p *Part, bad *aof.Error) error {
+// partError returns the error for a truncated or corrupt AOF file.
+func (d *decoder) partError(p *Part, bad *aof.Error) error {
 	const backup = "ake a backup of your AOF file, then use ./redis-check-aof --fix <filename.manifest>"
 	switch {
-	case bad.CutOff && !d.set.Truncated:
+	case bad.CutOff && !d.settings.Truncated:
 		return fmt.Errorf("Unexpected end of file reading the append only file %s. You can: 1) M%s. "+
 			"2) Alternatively you can set the 'aof-load-truncated' configuration option to yes and restart the server. (%w)", p.Name, backup, bad)
 	case bad.CutOff:
-		return fmt.Errorf("Fatal error: the truncated file is not the last file: %w. `vedette check-aof` tells what can be saved", bad)
+		return fmt.Errorf("Fatal error: the truncated file is not the last file: %w. Run `vedette check-aof` to see what can be recovered", bad)
 	}
 	return fmt.Errorf("Bad file format reading the append only file %s: m%s (%w)", p.Name, backup, bad)
 }
 
-// decodePreamble reads the snapshot that a file begins with, if it does, and returns its
-// length.
+// decodePreamble decodes the file's RDB preamble, if any, and returns its length.
 func (d *decoder) decodePreamble(ctx context.Context, f aof.File, p *Part, size int64) (int64, error) {
 	magic := make([]byte, rdb.MagicLen)
 	if n, _ := io.ReadFull(f, magic); !rdb.HasMagic(magic[:n]) {
@@ -167,8 +166,8 @@ func (d *decoder) decodePreamble(ctx context.Context, f aof.File, p *Part, size 
 	return l.Offset(), nil
 }
 
-// command puts one command into the batch. A transaction stays in one, so that half of one
-// can be taken back.
+// command adds a command to the batch. A transaction is never split across batches, so that an
+// incomplete one can be dropped.
 func (d *decoder) command(ctx context.Context, c *aof.Command, open bool) error {
 	size := 0
 	for _, a := range c.Args {
@@ -180,40 +179,40 @@ func (d *decoder) command(ctx context.Context, c *aof.Command, open bool) error 
 		b = d.cur
 	}
 	r := &b.replay
-	from := len(r.words)
+	from := len(r.args)
 	for _, a := range c.Args {
-		r.words = append(r.words, b.copy(a))
+		r.args = append(r.args, b.copy(a))
 	}
-	r.cmds = append(r.cmds, replayed{from, len(r.words), c.Offset})
+	r.cmds = append(r.cmds, replayCommand{from, len(r.args), c.Offset})
 	if !open {
-		r.noteFill()
+		r.trackRun()
 	}
 	return context.Cause(ctx)
 }
 
-// cut takes back the commands of a transaction that is not complete.
-func (r *replay) cut(mark int, open bool) {
+// dropOpenTransaction removes the commands of an incomplete transaction.
+func (r *replay) dropOpenTransaction(mark int, open bool) {
 	if open {
 		r.cmds = r.cmds[:mark]
 	}
 }
 
-// play runs the commands of a batch until they are through (done), or more returns false.
+// play executes a batch's commands until all have run or more returns false.
 func (l *Load) play(b *batch, more func() bool) (done bool, err error) {
 	r := &b.replay
 	if r.part == nil {
 		return true, nil
 	}
-	if r.began {
-		r.began = false
+	if r.startsFile {
+		r.startsFile = false
 		l.player.Select(0)
 	}
 	for i, n := r.played, 0; i < len(r.cmds); n++ {
-		if n%askEvery == askEvery-1 && !more() {
+		if n%deadlineCheckInterval == deadlineCheckInterval-1 && !more() {
 			r.played = i
 			return false, nil
 		}
-		next, err := l.takeFill(r, i)
+		next, err := l.storeRun(r, i)
 		if err == nil && next == i {
 			err = l.player.Run(r.command(i))
 			next++

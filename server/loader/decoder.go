@@ -22,29 +22,27 @@ import (
 )
 
 const (
-	// sizeSamples is how many elements are looked at to tell how big a value is.
+	// sizeSamples is the number of elements sampled to estimate a value's size.
 	sizeSamples = 3
-	// batchBytes is how many bytes of keys and values a batch holds, big values
-	// aside.
+	// batchBytes is a batch's capacity for keys and values, excluding large values.
 	batchBytes = 256 << 10
-	// batchRecords is how many keys.
+	// batchRecords is the maximum number of keys or commands in a batch.
 	batchRecords = 4096
-	// maxBatches is how many batches may wait for their owner. The decoder stands still
-	// when there are more.
+	// maxBatches bounds the queue of decoded batches. The decoder blocks when it is full.
 	maxBatches = 4
 )
 
-// batch has decoded records, and commands, for the owner of the keyspace.
+// batch carries decoded records and commands to the goroutine that owns the keyspace.
 type batch struct {
-	records   []record
-	sizes     []dbSize // hints that came with them
-	libraries [][]byte // sources of function libraries
-	indexes   [][]byte // commands that make search indexes
-	replay    replay   // commands, which come after the records
-	unbuilt   []unbuilt
-	buf       []byte // backs keys and values; never grows
-	big       int    // bytes of values that lie elsewhere
-	end       error  // set in the last batch: io.EOF at the end of a sound snapshot
+	records       []record
+	sizes         []dbSize // RESIZEDB hints
+	libraries     [][]byte // sources of function libraries
+	indexes       [][]byte // commands that create search indexes
+	replay        replay   // commands, which come after the records
+	deferred      []deferredValue
+	buf           []byte // backs keys and values; never grows
+	externalBytes int    // size of the values stored outside buf
+	end           error  // set in the last batch; io.EOF on success
 }
 
 // record is a key with its value.
@@ -57,18 +55,18 @@ type record struct {
 	marked   bool
 }
 
-// unbuilt is a large collection as it was read: its structure is still to be made.
-type unbuilt struct {
-	record int // of the batch
+// deferredValue is a large collection that has been parsed but whose data structure is not yet built.
+type deferredValue struct {
+	record int // index into batch.records
 	value  rdb.Value
-	path   string // of the snapshot
+	path   string // RDB path, for errors
 }
 
-// unbuiltFrom is the number of elements from which a collection is built on a goroutine of its own, while
-// the next ones are read.
-const unbuiltFrom = 32
+// minDeferredElements is the size from which a collection is built on a second goroutine, in parallel
+// with parsing.
+const minDeferredElements = 32
 
-// dbSize is how many keys a database is said to get.
+// dbSize is the RDB's size hint for a database.
 type dbSize struct {
 	DB             int
 	Keys, Volatile uint64
@@ -80,7 +78,7 @@ type ExpiredKey struct {
 	Key []byte
 }
 
-// access is the mark the key is stored with; nil a fresh one.
+// access returns the key's saved LRU or LFU metadata, or nil to use the default.
 func (r *record) access() *keyspace.AccessMark {
 	if !r.marked {
 		return nil
@@ -88,34 +86,34 @@ func (r *record) access() *keyspace.AccessMark {
 	return &r.mark
 }
 
-// decoder turns files into batches, on two goroutines: one reads, the other builds large
-// collections. Its results may be read when the last batch has come.
+// decoder turns files into batches in a two-stage pipeline: one goroutine parses, and another builds
+// large collections. Its result fields may be read after the last batch is received.
 type decoder struct {
-	from      Source
-	set       Settings
+	source    Source
+	settings  Settings
 	databases int
 	wake      func()
-	read      chan *batch // on their way to build
+	read      chan *batch // from the parse stage to the build stage
 	batches   chan *batch
 	free      chan *batch
 	progress  atomic.Pointer[fileProgress] // nil until a file is open
 
 	usedMemory atomic.Int64 // used-mem, for INFO
 
-	cur     *batch
-	db      int // selected
-	facts   Facts
-	cut     *aof.Error // see Result
-	dropped map[string]int
-	expired int
-	dels    []ExpiredKey
-	delRoom int
+	cur       *batch
+	db        int // currently selected database
+	facts     Facts
+	cut       *aof.Error // see Result
+	dropped   map[string]int
+	expired   int
+	dels      []ExpiredKey
+	delBudget int
 }
 
 func newDecoder(from Source, set Settings, databases int, wake func()) *decoder {
 	return &decoder{
-		from:      from,
-		set:       set,
+		source:    from,
+		settings:  set,
 		databases: databases,
 		wake:      wake,
 		read:      make(chan *batch, 1),
@@ -123,16 +121,16 @@ func newDecoder(from Source, set Settings, databases int, wake func()) *decoder 
 		free:      make(chan *batch, maxBatches+4),
 		facts:     Facts{At: aof.StreamPos{Offset: -1}},
 		dropped:   map[string]int{},
-		delRoom:   from.CollectDels,
+		delBudget: from.CollectDels,
 	}
 }
 
-// reader says how snapshots are read.
+// reader returns the options for the RDB reader.
 func (d *decoder) reader() rdb.ReaderOptions {
-	return rdb.ReaderOptions{SkipChecksum: d.set.SkipChecksum}
+	return rdb.ReaderOptions{SkipChecksum: d.settings.SkipChecksum}
 }
 
-// run decodes the whole file. The last batch says how that ended, unless ctx did.
+// run decodes all input. The last batch carries the final error, unless ctx was canceled.
 func (d *decoder) run(ctx context.Context) {
 	d.cur = d.batch()
 	err := d.decode(ctx)
@@ -140,34 +138,34 @@ func (d *decoder) run(ctx context.Context) {
 	d.send(ctx)
 }
 
-// decode returns io.EOF at the end of a sound snapshot.
+// decode decodes the AOF or RDB file. It returns io.EOF on success.
 func (d *decoder) decode(ctx context.Context) error {
-	if d.from.AppendOnly != nil {
+	if d.source.AppendOnly != nil {
 		return d.decodeAppendOnly(ctx)
 	}
-	l, err := persist.Open(d.from.Path, d.reader())
+	l, err := persist.Open(d.source.Path, d.reader())
 	if err != nil {
 		return err
 	}
 	defer l.Close()
 	size := l.Progress.BytesTotal.Load()
 	d.progress.Store(&fileProgress{total: size, file: &l.Progress.Bytes})
-	defer d.foresee(size)()
+	defer d.prepareHeap(size)()
 	return d.decodeSnapshot(ctx, l)
 }
 
-// foresee prepares the heap for the data that files of size bytes hold, unless clients are served
-// meanwhile: a large page may take milliseconds.
-func (d *decoder) foresee(size int64) (done func()) {
-	if d.set.Served {
+// prepareHeap requests huge pages for the data in files of the given size. It does nothing while
+// clients are being served, because a huge page fault can take milliseconds.
+func (d *decoder) prepareHeap(size int64) (done func()) {
+	if d.settings.Served {
 		return func() {}
 	}
 	return hugepages.Heap(size + size/2)
 }
 
-// decodeSnapshot returns io.EOF at the end of a sound snapshot.
+// decodeSnapshot decodes an RDB. It returns io.EOF on success.
 func (d *decoder) decodeSnapshot(ctx context.Context, l *persist.Loader) error {
-	pause := pacer{delay: d.set.KeyDelay}
+	pause := pacer{delay: d.settings.KeyDelay}
 	for {
 		ev, err := l.Next()
 		if err != nil {
@@ -199,13 +197,13 @@ func (d *decoder) decodeSnapshot(ctx context.Context, l *persist.Loader) error {
 	}
 }
 
-// aux notes what the snapshot says about itself; unknown facts are for others.
+// aux records an RDB aux field. Unknown fields are ignored.
 func (d *decoder) aux(a *rdb.Aux) {
 	f, value := &d.facts, string(a.Value)
-	number := func(otherwise int64) int64 {
+	number := func(fallback int64) int64 {
 		n, err := strconv.ParseInt(value, 10, 64)
 		if err != nil {
-			return otherwise
+			return fallback
 		}
 		return n
 	}
@@ -237,7 +235,7 @@ func (d *decoder) aux(a *rdb.Aux) {
 	}
 }
 
-// moduleAux takes the search indexes and dictionaries of Redis, and notes what is dropped.
+// moduleAux converts Redis's search indexes and dictionaries, and counts what cannot be converted.
 func (d *decoder) moduleAux(a *rdb.ModuleAux) {
 	commands, dropped := searchaux.Convert(a)
 	d.cur.indexes = append(d.cur.indexes, commands...)
@@ -255,23 +253,23 @@ func (d *decoder) resize(ev *rdb.ResizeDB) {
 
 // record puts one key into the batch, unless it has expired.
 func (d *decoder) record(ctx context.Context, l *persist.Loader, r *rdb.Record) error {
-	if err := loadable(r, d.databases); err != nil {
+	if err := checkDBIndex(r, d.databases); err != nil {
 		return err
 	}
-	if r.ExpireAt != -1 && r.ExpireAt < d.set.Now && !d.from.KeepExpired {
+	if r.ExpireAt != -1 && r.ExpireAt < d.settings.Now && !d.source.KeepExpired {
 		d.skip(r)
 		return nil
 	}
-	later := len(r.Value.Elements) >= unbuiltFrom
+	deferred := len(r.Value.Elements) >= minDeferredElements
 	v := keyspace.Value{}
-	if !later {
+	if !deferred {
 		var err error
-		v, err = codec.Read(&r.Value, &d.set.Limits)
+		v, err = codec.Read(&r.Value, &d.settings.Limits)
 		if errors.Is(err, codec.ErrEmpty) {
 			return nil
 		}
 		if err != nil {
-			return unreadable(r.DB, r.Key, err)
+			return keyError(r.DB, r.Key, err)
 		}
 	}
 	size := len(r.Key)
@@ -279,36 +277,35 @@ func (d *decoder) record(ctx context.Context, l *persist.Loader, r *rdb.Record) 
 		size += len(v.Bytes)
 	}
 	if b := d.cur; len(b.buf)+size > cap(b.buf) && len(b.records) > 0 || len(b.records) == batchRecords ||
-		b.big > batchBytes {
+		b.externalBytes > batchBytes {
 		d.send(ctx)
 	}
 	b := d.cur
 	out := record{db: r.DB, key: b.copy(r.Key), expireAt: keyspace.NoExpire}
 	switch out.value = v; {
-	case later:
+	case deferred:
 		l.Keep()
-		b.unbuilt = append(b.unbuilt, unbuilt{len(b.records), r.Value, l.Path()})
+		b.deferred = append(b.deferred, deferredValue{len(b.records), r.Value, l.Path()})
 		for _, e := range r.Value.Elements {
-			b.big += len(e)
+			b.externalBytes += len(e)
 		}
 	case v.Object != nil:
-		b.big += int(v.Object.MemoryUsage(sizeSamples))
+		b.externalBytes += int(v.Object.MemoryUsage(sizeSamples))
 	case len(v.Bytes) < rdb.OwnedSize:
 		out.value.Bytes = b.copy(v.Bytes)
-	default: // the value has memory of its own, which the keyspace may keep
+	default: // separately allocated, so the keyspace can take ownership
 		out.value.Own = true
-		b.big += len(v.Bytes)
+		b.externalBytes += len(v.Bytes)
 	}
 	if r.ExpireAt != -1 {
 		out.expireAt = max(r.ExpireAt, 1)
 	}
-	out.mark, out.marked = accessOf(&r.Meta, d.set.Policy)
+	out.mark, out.marked = accessOf(&r.Meta, d.settings.Policy)
 	b.records = append(b.records, out)
 	return nil
 }
 
-// accessOf is the mark of access in a snapshot, if it is of the kind that the policy
-// keeps.
+// accessOf returns a key's saved LRU or LFU metadata, if it matches the eviction policy.
 func accessOf(m *rdb.Meta, policy config.MaxMemoryPolicy) (keyspace.AccessMark, bool) {
 	switch {
 	case policy.LFU() && m.Freq >= 0:
@@ -319,20 +316,20 @@ func accessOf(m *rdb.Meta, policy config.MaxMemoryPolicy) (keyspace.AccessMark, 
 	return keyspace.AccessMark{}, false
 }
 
-// skip leaves out a key that has expired.
+// skip counts an expired key and records it so that a DEL can be propagated.
 func (d *decoder) skip(r *rdb.Record) {
 	d.expired++
-	if d.delRoom -= len(r.Key) + delOverhead; d.delRoom < 0 {
+	if d.delBudget -= len(r.Key) + delOverhead; d.delBudget < 0 {
 		d.dels = nil // too many to send all, so none are sent
 		return
 	}
 	d.dels = append(d.dels, ExpiredKey{r.DB, append([]byte(nil), r.Key...)})
 }
 
-// delOverhead is what DEL takes in the stream besides the key, in bytes.
+// delOverhead is the size of a DEL in the replication stream, excluding the key, in bytes.
 const delOverhead = 32
 
-// copy keeps p in the batch's memory, or in its own if that is too small.
+// copy copies p into the batch's buffer, or into a new allocation if it does not fit.
 func (b *batch) copy(p []byte) []byte {
 	if len(b.buf)+len(p) > cap(b.buf) {
 		return append([]byte(nil), p...)
@@ -342,12 +339,13 @@ func (b *batch) copy(p []byte) []byte {
 	return b.buf[at:len(b.buf):len(b.buf)]
 }
 
-// build builds the large collections of the batches, and hands these to the loop.
+// build runs the second pipeline stage: it builds each batch's large collections and passes the batch
+// to the event loop.
 func (d *decoder) build(ctx context.Context) {
 	for last := false; !last; {
 		select {
 		case b := <-d.read:
-			b.build(&d.set.Limits)
+			b.build(&d.settings.Limits)
 			last = b.end != nil
 			select {
 			case d.batches <- b:
@@ -361,26 +359,26 @@ func (d *decoder) build(ctx context.Context) {
 	}
 }
 
-// build builds the collections. If one cannot be read, the load ends before that key.
+// build builds the batch's deferred collections. An invalid one ends the load before that key.
 func (b *batch) build(limits *codec.Limits) {
-	defer func() { // what was read need not wait for the loop, too
-		clear(b.unbuilt)
-		b.unbuilt = b.unbuilt[:0]
+	defer func() { // free the parsed elements before the batch is queued
+		clear(b.deferred)
+		b.deferred = b.deferred[:0]
 	}()
-	b.replay.buildFills(limits)
-	for i := range b.unbuilt {
-		u := &b.unbuilt[i]
+	b.replay.buildRuns(limits)
+	for i := range b.deferred {
+		u := &b.deferred[i]
 		r := &b.records[u.record]
 		v, err := codec.Read(&u.value, limits)
 		if err != nil {
-			b.records, b.end = b.records[:u.record], fmt.Errorf("load %s: %w", u.path, unreadable(r.db, r.key, err))
+			b.records, b.end = b.records[:u.record], fmt.Errorf("load %s: %w", u.path, keyError(r.db, r.key, err))
 			return
 		}
 		r.value = v
 	}
 }
 
-// send hands the batch over, waiting for room, and begins the next.
+// send queues the current batch, blocking while the queue is full, and starts a new one.
 func (d *decoder) send(ctx context.Context) {
 	part := d.cur.replay.part
 	select {
@@ -401,25 +399,25 @@ func (d *decoder) batch() *batch {
 	}
 }
 
-// giveBack lets the decoder use a batch again. The loop calls it.
-func (d *decoder) giveBack(b *batch) {
-	clear(b.records) // big values
+// recycle returns a batch to the free list. It is called on the event loop.
+func (d *decoder) recycle(b *batch) {
+	clear(b.records) // release large values
 	b.replay.reset()
-	b.records, b.sizes, b.buf, b.big = b.records[:0], b.sizes[:0], b.buf[:0], 0
+	b.records, b.sizes, b.buf, b.externalBytes = b.records[:0], b.sizes[:0], b.buf[:0], 0
 	select {
 	case d.free <- b:
 	default:
 	}
 }
 
-// pacer slows loading down as key-load-delay says, a setting for tests.
+// pacer implements key-load-delay, which slows loading down for tests.
 type pacer struct {
 	delay time.Duration
 	owed  time.Duration
 }
 
-// after waits for one more key, in steps that a timer can measure. What has been
-// decoded is handed over first.
+// after adds one key's delay. Once a millisecond has accumulated, it sends the current batch and
+// sleeps.
 func (p *pacer) after(ctx context.Context, d *decoder) {
 	if p.delay == 0 {
 		return

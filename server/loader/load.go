@@ -1,12 +1,12 @@
-// Package loader reads a data set from files: a snapshot, or an append-only file. It decides
-// nothing about what was there before, and answers no client.
+// Package loader loads a dataset from an RDB file or an AOF. Disposing of the previous dataset and
+// replying to clients are up to the caller.
 //
-// A [Load] decodes the files into batches on goroutines of its own ([Load.Decode]). The owner of
-// the keyspace inserts them in slices ([Load.Step]) and does other work in between. The commands of
-// an append-only file are run by the owner's [Player].
+// A [Load] decodes the files into batches on background goroutines ([Load.Decode]). The goroutine that
+// owns the keyspace inserts them incrementally ([Load.Step]), interleaved with other work. AOF commands
+// are executed by the caller's [Player].
 //
-// Reading order: load.go, decoder.go (snapshots into batches), commands.go (append-only files),
-// fill.go (collections that commands would build slowly).
+// Reading order: load.go, decoder.go (RDB decoding), commands.go (AOF replay), insert_run.go (fast path
+// for large collections in an AOF).
 package loader
 
 import (
@@ -24,87 +24,88 @@ import (
 	"github.com/vedette-ha/vedette/server/persist/aof"
 )
 
-// Source says what to read.
+// Source describes the files to load.
 type Source struct {
-	Path       string // of a snapshot; with AppendOnly, what errors call the data
-	AppendOnly []Part // the files of an append-only file, in their order
+	Path       string // RDB path; with AppendOnly, only a name for error messages
+	AppendOnly []Part // AOF files, in replay order
 
-	KeepExpired bool // a replica's: the master deletes them
-	CollectDels int  // how many bytes of DELs to collect at most, for keys that have expired
-	Merge       bool // keys that are there already are overwritten
+	KeepExpired bool // set on replicas, where the master deletes expired keys
+	CollectDels int  // byte budget for the DELs collected for expired keys
+	Merge       bool // overwrite existing keys
 }
 
 // Settings are the settings of the server that loading depends on.
 type Settings struct {
-	Limits       codec.Limits // up to which collections are small
+	Limits       codec.Limits // thresholds for compact encodings
 	Policy       config.MaxMemoryPolicy
-	Now          int64         // Unix ms: what expired before it does not get in
-	SkipChecksum bool          // of snapshots
-	Truncated    bool          // the last file may end in half a command
-	KeyDelay     time.Duration // that each key takes longer, for tests
-	Served       bool          // clients are served meanwhile, and must not wait for memory
+	Now          int64         // Unix ms; keys that expired earlier are skipped
+	SkipChecksum bool          // do not verify RDB checksums
+	Truncated    bool          // tolerate a truncated command at the end of the last file
+	KeyDelay     time.Duration // artificial delay per key, for tests
+	Served       bool          // clients are served during the load, so avoid slow page faults
 }
 
-// Player takes everything that is not a key with its value: libraries, indexes and commands.
+// Player applies everything other than key-value records: function libraries, indexes and AOF commands.
 type Player interface {
-	// Libraries puts these function libraries in the place of those that are there.
+	// Libraries replaces the current function libraries.
 	Libraries(sources [][]byte) error
-	// Indexes makes indexes by these commands, in the place of those that are there.
+	// Indexes replaces the current search indexes with those created by commands.
 	Indexes(commands [][]byte)
-	// Select makes a database that of the following commands.
+	// Select selects the database for subsequent commands.
 	Select(db int)
-	// Selected is the database that the next command would write to.
+	// Selected returns the currently selected database.
 	Selected() *keyspace.DB
-	// Run runs a command. An error means that nothing after it can be trusted.
+	// Run executes a command. An error aborts the load.
 	Run(args [][]byte) error
-	// Spared tells that n commands do not run, since the elements that they add are there already.
+	// Spared reports commands that were skipped because their elements were inserted in bulk.
 	Spared(commands, elements int)
 }
 
-// Load is a data set that is being loaded. All methods except Decode are for the owner of the keyspace.
+// Load is a dataset load in progress. All methods except Decode must be called by the goroutine that
+// owns the keyspace.
 type Load struct {
 	source  Source
 	into    *keyspace.Space
 	player  Player
 	decoder *decoder
 	cur     *batch // being inserted; nil when the decoder is behind
-	next    int    // record of cur
-	keys    int    // inserted
+	next    int    // index of the next record in cur
+	keys    int    // number of keys inserted
 
-	libraries    [][]byte // sources that the snapshot has
-	hasLibraries bool     // the player has got them, and the indexes
-	indexes      [][]byte // commands that make them
+	libraries    [][]byte // function library sources from the RDB
+	hasLibraries bool     // libraries and indexes have been passed to the player
+	indexes      [][]byte // commands that create the indexes
 }
 
-// Result is what the files held.
+// Result summarizes a finished load.
 type Result struct {
 	Facts
 	Keys, Expired int
-	Dels          []ExpiredKey   // of those expired, if they are collected and fit
-	Cut           *aof.Error     // where half a command at the end of an append-only file begins; nil: none
-	Dropped       map[string]int // what the files held and was not loaded, with how often
+	Dels          []ExpiredKey   // expired keys, if they all fit within Source.CollectDels
+	Cut           *aof.Error     // start of the AOF's truncated tail, or nil
+	Dropped       map[string]int // unsupported items that were skipped, with counts
 }
 
-// Facts is what files say about themselves.
+// Facts holds the metadata from RDB aux fields and AOF annotations.
 type Facts struct {
 	Version    string        // redis-ver
-	Created    int64         // ctime, Unix s; 0 not said
-	UsedMemory int64         // used-mem, bytes; 0 not said
+	Created    int64         // ctime in Unix seconds; 0 if absent
+	UsedMemory int64         // used-mem in bytes; 0 if absent
 	Trail      aof.Trail     // the lineage that a monitored server has recorded in its files
 	At         aof.StreamPos // repl-id, repl-offset and repl-stream-db, or the end of an append-only file
 	StreamDB   int           // repl-stream-db, even if this server has no such database
 }
 
-// askEvery is how many records are inserted between looks at the clock.
-const askEvery = 32
+// deadlineCheckInterval is the number of records inserted between checks of the time budget.
+const deadlineCheckInterval = 32
 
-// New returns a load into a keyspace, which is empty unless the source is to be merged. wake is called
-// when there is something to insert.
+// New returns a Load into the given keyspace, which must be empty unless from.Merge is set. wake is
+// called whenever a batch is ready.
 func New(from Source, set Settings, into *keyspace.Space, player Player, wake func()) *Load {
 	return &Load{source: from, into: into, player: player, decoder: newDecoder(from, set, into.Databases(), wake)}
 }
 
-// Decode reads the files, and returns at their end, at the first mistake, or when ctx ends.
+// Decode reads the files. It returns at the end of input, on the first error, or when ctx is canceled.
 func (l *Load) Decode(ctx context.Context) {
 	var reading sync.WaitGroup
 	reading.Go(func() { l.decoder.run(ctx) })
@@ -115,7 +116,8 @@ func (l *Load) Decode(ctx context.Context) {
 // Ready reports whether Step has something to insert.
 func (l *Load) Ready() bool { return l.cur != nil || len(l.decoder.batches) > 0 }
 
-// Step inserts what has been decoded, until more returns false. io.EOF tells that all is there.
+// Step inserts the decoded batches until more returns false. It returns io.EOF when the load is
+// complete.
 func (l *Load) Step(more func() bool) error {
 	for l.cur != nil || l.take() {
 		if err := l.insert(more); err != nil {
@@ -128,8 +130,7 @@ func (l *Load) Step(more func() bool) error {
 	return nil
 }
 
-// Wait inserts until more returns false, and waits for the decoder in between until the time is
-// over. io.EOF tells that all is there.
+// Wait is like Step, but waits up to d in total for the decoder to produce batches.
 func (l *Load) Wait(d time.Duration, more func() bool) error {
 	end := time.NewTimer(d)
 	defer end.Stop()
@@ -147,7 +148,7 @@ func (l *Load) Wait(d time.Duration, more func() bool) error {
 	return nil
 }
 
-// All inserts everything. io.EOF tells that all is there.
+// All blocks until everything is inserted. It returns io.EOF on success.
 func (l *Load) All() error {
 	for {
 		l.cur, l.next = <-l.decoder.batches, 0
@@ -168,8 +169,7 @@ func (l *Load) take() bool {
 	}
 }
 
-// insert inserts records of the current batch until it is through, or more returns
-// false.
+// insert applies the current batch until it is exhausted or more returns false.
 func (l *Load) insert(more func() bool) error {
 	b := l.cur
 	for _, r := range b.sizes {
@@ -180,7 +180,7 @@ func (l *Load) insert(more func() bool) error {
 	l.indexes = append(l.indexes, b.indexes...)
 	b.libraries, b.indexes = nil, nil
 	for l.next < len(b.records) {
-		if l.next%askEvery == askEvery-1 && !more() {
+		if l.next%deadlineCheckInterval == deadlineCheckInterval-1 && !more() {
 			return nil
 		}
 		if err := l.store(&b.records[l.next]); err != nil {
@@ -198,7 +198,7 @@ func (l *Load) insert(more func() bool) error {
 	}
 	l.cur = nil
 	err := b.end
-	l.decoder.giveBack(b)
+	l.decoder.recycle(b)
 	return err
 }
 
@@ -212,13 +212,13 @@ func (l *Load) store(r *record) error {
 	}
 	added, err := db.Insert(r.key, r.value, o)
 	if err == nil && !added {
-		err = fmt.Errorf("key %.64q is there twice in database %d", r.key, r.db)
+		err = fmt.Errorf("duplicate key %.64q in database %d", r.key, r.db)
 	}
 	return err
 }
 
-// loadLibraries hands over the libraries and indexes of the snapshot, once: before the commands that
-// follow it, or at the end.
+// loadLibraries passes the RDB's libraries and indexes to the player, once: before the first AOF
+// command, or at the end of the load.
 func (l *Load) loadLibraries() error {
 	if l.hasLibraries {
 		return nil
@@ -231,8 +231,8 @@ func (l *Load) loadLibraries() error {
 	return nil
 }
 
-// End completes a load that has ended with err, io.EOF if all is well, and says what the files
-// held. The keyspace is in its place by now.
+// End finishes a load that ended with err (io.EOF on success) and returns its summary. The caller must
+// already have installed the keyspace.
 func (l *Load) End(err error) (Result, error) {
 	if errors.Is(err, io.EOF) {
 		err = l.loadLibraries()
@@ -241,10 +241,10 @@ func (l *Load) End(err error) (Result, error) {
 	return Result{Facts: d.facts, Keys: l.keys, Expired: d.expired, Dels: d.dels, Cut: d.cut, Dropped: d.dropped}, err
 }
 
-// Progress is how far a load has come.
+// Progress describes how much of the input has been read.
 type Progress struct {
 	Bytes, Total int64 // 0 until a file is open
-	UsedMemory   int64 // what the snapshot says it took, 0 not said
+	UsedMemory   int64 // the RDB's used-mem field; 0 if absent
 }
 
 // Progress may be called at any time.
@@ -256,8 +256,8 @@ func (l *Load) Progress() Progress {
 	return out
 }
 
-// fileProgress is how far the file has been read that is open.
+// fileProgress tracks the read position in the current file.
 type fileProgress struct {
-	before, total int64 // bytes of the files before it, and of all
+	before, total int64 // size of the preceding files and of all files, in bytes
 	file          *atomic.Int64
 }

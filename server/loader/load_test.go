@@ -15,30 +15,30 @@ import (
 	"github.com/vedette-ha/vedette/server/persist/aof"
 )
 
-// recorder is a player that notes what it is told.
+// recorder is a Player that records its calls.
 type recorder struct {
 	space *keyspace.Space
-	said  []string
+	calls []string
 }
 
-func (r *recorder) Libraries([][]byte) error { r.said = append(r.said, "libraries"); return nil }
+func (r *recorder) Libraries([][]byte) error { r.calls = append(r.calls, "libraries"); return nil }
 func (r *recorder) Indexes([][]byte)         {}
-func (r *recorder) Select(int)               { r.said = append(r.said, "select") }
+func (r *recorder) Select(int)               { r.calls = append(r.calls, "select") }
 func (r *recorder) Selected() *keyspace.DB   { return r.space.DB(0) }
-func (r *recorder) Spared(commands, _ int)   { r.said = append(r.said, "spared") }
+func (r *recorder) Spared(commands, _ int)   { r.calls = append(r.calls, "spared") }
 func (r *recorder) Run(args [][]byte) error {
-	r.said = append(r.said, string(args[len(args)-1]))
+	r.calls = append(r.calls, string(args[len(args)-1]))
 	if string(args[0]) == "NONE" {
 		return UnknownCommand(args[0])
 	}
 	return nil
 }
 
-// The commands of several files run one after the other, however short the slices are. Of the
-// last file, half a transaction at the end is left out.
-func TestCommandsOfFiles(t *testing.T) {
+// Commands from several files are replayed in order, however short the time slices are. An incomplete
+// transaction at the end of the last file is dropped.
+func TestReplayMultiPartAOF(t *testing.T) {
 	const all = "libraries select 1 2 select 3"
-	command := func(words ...string) string { return string(resp.AppendCommandString(nil, words...)) }
+	command := func(args ...string) string { return string(resp.AppendCommandString(nil, args...)) }
 	first := command("SET", "a", "1") + command("SET", "b", "2")
 	half := command("SET", "c", "3") + command("MULTI") + command("SET", "d", "4") + "*3\r\n$3"
 	for _, tt := range []struct {
@@ -47,8 +47,8 @@ func TestCommandsOfFiles(t *testing.T) {
 		want, err    string
 	}{
 		{"whole", command("SET", "c", "3"), false, all, ""},
-		{"cut off", half, true, all, ""},
-		{"cut off, and not allowed to be", half, false, all, "Unexpected end of file"},
+		{"truncated", half, true, all, ""},
+		{"truncated without aof-load-truncated", half, false, all, "Unexpected end of file"},
 		{"unknown", command("NONE", "x"), true, "libraries select 1 2 select x", "Unknown command 'NONE' reading the append only file second"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -77,11 +77,11 @@ func TestCommandsOfFiles(t *testing.T) {
 			if whole != (tt.err == "") || !whole && !strings.Contains(err.Error(), tt.err) {
 				t.Errorf("the load ended with %v", err)
 			}
-			if got := strings.Join(slices.Compact(player.said), " "); !strings.HasPrefix(got, tt.want) {
+			if got := strings.Join(slices.Compact(player.calls), " "); !strings.HasPrefix(got, tt.want) {
 				t.Errorf("%s, want %s", got, tt.want)
 			}
 			if out, _ := l.End(err); (out.Cut != nil) != (tt.second == half && tt.truncated) {
-				t.Errorf("cut off at %v", out.Cut)
+				t.Errorf("truncated at %v", out.Cut)
 			}
 		})
 	}

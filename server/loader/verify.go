@@ -11,18 +11,18 @@ import (
 	"github.com/vedette-ha/vedette/server/script"
 )
 
-// Verify reads a snapshot as loading would, and keeps nothing.
+// Verify checks that an RDB file can be loaded, without retaining its data.
 func Verify(ctx context.Context, path string, databases int) error {
 	limits := codec.Limits{HashMaxEntries: 512, HashMaxValue: 64, ListMaxSize: -2, SetMaxIntset: 512,
-		SetMaxEntries: 512, SetMaxValue: 64, ZSetMaxEntries: 512, ZSetMaxValue: 64} // any: whether it can be read is the same
+		SetMaxEntries: 512, SetMaxValue: 64, ZSetMaxEntries: 512, ZSetMaxValue: 64} // arbitrary: validity does not depend on them
 	return persist.Load(path, rdb.ReaderOptions{}, func(ev rdb.Event) error {
 		switch ev := ev.(type) {
 		case *rdb.Record:
-			if err := loadable(ev, databases); err != nil {
+			if err := checkDBIndex(ev, databases); err != nil {
 				return err
 			}
 			if _, err := codec.Read(&ev.Value, &limits); err != nil && !errors.Is(err, codec.ErrEmpty) {
-				return unreadable(ev.DB, ev.Key, err)
+				return keyError(ev.DB, ev.Key, err)
 			}
 		case *rdb.Function:
 			return script.Check(ev.Code, ctx.Err)
@@ -31,8 +31,8 @@ func Verify(ctx context.Context, path string, databases int) error {
 	})
 }
 
-// loadable reports why a key cannot be in our data set.
-func loadable(r *rdb.Record, databases int) error {
+// checkDBIndex returns an error if the record's database does not exist on this server.
+func checkDBIndex(r *rdb.Record, databases int) error {
 	if r.DB >= databases {
 		return fmt.Errorf("FATAL: Data file was created with a Redis server configured to handle more than %d databases. Exiting: "+
 			"key %.64q is in database %d; there are only %[1]d (see the directive databases; a cluster node has only database 0)", databases, r.Key, r.DB)
@@ -40,7 +40,7 @@ func loadable(r *rdb.Record, databases int) error {
 	return nil
 }
 
-// unreadable says which key has a value that cannot be read.
-func unreadable(db int, key []byte, err error) error {
+// keyError wraps a decoding error with the key and database.
+func keyError(db int, key []byte, err error) error {
 	return fmt.Errorf("key %.64q in database %d: %w", key, db, err)
 }
