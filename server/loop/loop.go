@@ -1,7 +1,7 @@
-// Package loop is what the parts of a data server share of its loop: the time, timers, and the way to
-// other goroutines and back. It knows nothing of what a turn does; package server has the steps.
+// Package loop provides the event-loop primitives shared by the data server's components: clocks,
+// timers, and communication with other goroutines. Package server defines what an iteration does.
 //
-// Only the loop's goroutine may use a [Loop], unless a method says otherwise.
+// Unless documented otherwise, a [Loop] may be used only from the event-loop goroutine.
 package loop
 
 import (
@@ -12,55 +12,56 @@ import (
 	"github.com/vedette-ha/vedette/internal/netpoll"
 )
 
-// InboxSize bounds what other goroutines may have posted and the loop not yet run. A full inbox makes
-// the poster wait: it has nothing better to do.
+// InboxSize is the capacity of the queue of posted functions. When it is full, Post blocks to apply
+// backpressure.
 const InboxSize = 1024
 
-// Loop is ready for use after [Loop.Init], and once it has a Poller.
+// Loop holds the event loop's shared state. Call [Loop.Init] and set Poller before use.
 type Loop struct {
 	Poller  *netpoll.Poller
-	Stopped bool // this is the last turn
+	Stopped bool // the current iteration is the last
 
 	Started  time.Time
-	TurnMono time.Duration             // when this turn began, since Started
-	TurnWall int64                     // the same, Unix ms
-	Wall     func(time.Time) time.Time // what the wall clock shows at a time of time.Now
+	TurnMono time.Duration             // start of the current iteration, relative to Started
+	TurnWall int64                     // start of the current iteration, in Unix ms
+	Wall     func(time.Time) time.Time // maps a time.Now result to wall-clock time
 
-	timers timerHeap
-	inbox  chan func()
-	ctx    context.Context // ends with the loop
-	end    context.CancelFunc
-	others sync.WaitGroup
+	timers     timerHeap
+	inbox      chan func()
+	ctx        context.Context // canceled when the event loop ends
+	cancel     context.CancelFunc
+	goroutines sync.WaitGroup
 
-	mu        sync.Mutex // guards questions; held for an append or a swap
-	questions []func()
+	mu      sync.Mutex // guards queries; held only for an append or a swap
+	queries []func()
 }
 
-// Init begins the time.
+// Init initializes l and records the start time.
 func (l *Loop) Init(wall func(time.Time) time.Time) {
 	l.Started, l.Wall, l.inbox = time.Now(), wall, make(chan func(), InboxSize)
-	l.ctx, l.end = context.WithCancel(context.Background())
+	l.ctx, l.cancel = context.WithCancel(context.Background())
 }
 
-// StartTurn reads the clocks.
+// StartTurn caches the current time at the start of an iteration.
 func (l *Loop) StartTurn() {
 	now := time.Now()
 	l.TurnMono, l.TurnWall = now.Sub(l.Started), l.Wall(now).UnixMilli()
 }
 
-// Mono is the time since the start. Any goroutine may call it.
+// Mono returns the monotonic time since startup. It is safe for concurrent use.
 func (l *Loop) Mono() time.Duration { return time.Since(l.Started) }
 
-// Now is when this turn began, on a clock that nobody sets.
+// Now returns the start of the current iteration on the monotonic clock.
 func (l *Loop) Now() time.Time { return l.Started.Add(l.TurnMono) }
 
-// Within returns what answers true until the budget is spent, for work done in slices.
+// Within returns a function that reports whether any of the time budget remains, for incremental work.
 func (l *Loop) Within(budget time.Duration) func() bool {
 	end := l.Mono() + budget
 	return func() bool { return l.Mono() < end }
 }
 
-// IdleFor is how long the loop may sleep, as far as timers and the inbox go; negative for ever.
+// IdleFor returns how long the event loop may sleep, given its timers and inbox. A negative result
+// means indefinitely.
 func (l *Loop) IdleFor() time.Duration {
 	if len(l.inbox) > 0 {
 		return 0
@@ -68,20 +69,20 @@ func (l *Loop) IdleFor() time.Duration {
 	return l.timers.until(l.Mono())
 }
 
-// Go runs work on a goroutine, for which [Loop.Wait] waits. Any goroutine may call it.
-func (l *Loop) Go(work func()) { l.others.Go(work) }
+// Go runs work on a goroutine tracked by [Loop.Wait]. It is safe for concurrent use.
+func (l *Loop) Go(work func()) { l.goroutines.Go(work) }
 
-// Context ends with the loop. Any goroutine may call it.
+// Context returns a context that is canceled when the event loop ends. It is safe for concurrent use.
 func (l *Loop) Context() context.Context { return l.ctx }
 
-// End tells the other goroutines that there will be no more turns.
-func (l *Loop) End() { l.end() }
+// End cancels the context, signaling that the event loop has stopped.
+func (l *Loop) End() { l.cancel() }
 
-// Wait returns when all that Go has started have ended.
-func (l *Loop) Wait() { l.others.Wait() }
+// Wait blocks until all goroutines started by Go have returned.
+func (l *Loop) Wait() { l.goroutines.Wait() }
 
-// Post runs fn on the loop. It may wait while the inbox is full, and reports false when the loop has
-// ended instead. It is for other goroutines only.
+// Post queues fn to run on the event loop. It blocks while the inbox is full, and returns false if it
+// finds that the event loop has ended. It must not be called from the event loop.
 func (l *Loop) Post(fn func()) bool {
 	select {
 	case l.inbox <- fn:
@@ -92,7 +93,7 @@ func (l *Loop) Post(fn func()) bool {
 	}
 }
 
-// Do is Post that waits for the result, which is context.Canceled when the loop has ended.
+// Do is like Post but waits for fn's result. It returns context.Canceled if the event loop has ended.
 func (l *Loop) Do(fn func() error) error {
 	done := make(chan error, 1)
 	if !l.Post(func() { done <- fn() }) {
@@ -106,37 +107,38 @@ func (l *Loop) Do(fn func() error) error {
 	}
 }
 
-// RunInbox answers the questions, and runs what has been posted.
+// RunInbox runs the pending Ask queries and the posted functions.
 func (l *Loop) RunInbox() {
 	l.Answer()
-	for n := 0; n < InboxSize && len(l.inbox) > 0; n++ { // what posts itself again waits for the next turn
+	for n := 0; n < InboxSize && len(l.inbox) > 0; n++ { // bounded, so that new posts cannot starve the event loop
 		(<-l.inbox)()
 	}
 }
 
-// Ask returns what fn answers on the loop. fn must change nothing: it also runs in the middle of a script,
-// which keeps the loop from its inbox. If ctx ends first, fn may still run. Ask is for other goroutines only.
-func Ask[T any](ctx context.Context, l *Loop, fn func() T) (answer T, err error) {
+// Ask runs fn on the event loop and returns its result. fn must be read-only, because unlike posted
+// functions it may run in the middle of a long script. If ctx is canceled first, fn may still run. Ask
+// must not be called from the event loop.
+func Ask[T any](ctx context.Context, l *Loop, fn func() T) (result T, err error) {
 	out := make(chan T, 1)
 	l.mu.Lock()
-	l.questions = append(l.questions, func() { out <- fn() })
+	l.queries = append(l.queries, func() { out <- fn() })
 	l.mu.Unlock()
 	l.Poller.Wake()
 	select {
-	case answer = <-out:
-		return answer, nil
+	case result = <-out:
+		return result, nil
 	case <-ctx.Done():
-		return answer, context.Cause(ctx)
+		return result, context.Cause(ctx)
 	}
 }
 
-// Answer answers all that [Ask] has brought.
+// Answer runs the queries submitted by [Ask].
 func (l *Loop) Answer() {
 	l.mu.Lock()
-	all := l.questions
-	l.questions = nil
+	all := l.queries
+	l.queries = nil
 	l.mu.Unlock()
-	for _, question := range all {
-		question()
+	for _, query := range all {
+		query()
 	}
 }

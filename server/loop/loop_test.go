@@ -17,20 +17,20 @@ func newLoop() *Loop {
 	return l
 }
 
-// Timers run in the order of their times, none too early, and those that were cancelled not at all.
+// Timers fire in deadline order and never early. Canceled timers do not fire.
 func TestTimers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLoop()
 		var ran []time.Duration
-		note := func() { ran = append(ran, l.Mono()) }
-		l.After(3*time.Second, note)
-		l.Cancel(l.After(2*time.Second, note))
-		first := l.After(time.Second, note)
+		record := func() { ran = append(ran, l.Mono()) }
+		l.After(3*time.Second, record)
+		l.Cancel(l.After(2*time.Second, record))
+		first := l.After(time.Second, record)
 		for idle := l.IdleFor(); idle >= 0; idle = l.IdleFor() {
 			l.RunTimers()
 			time.Sleep(idle)
 			l.RunTimers()
-			l.Cancel(first) // it has run
+			l.Cancel(first) // already fired
 		}
 		if want := []time.Duration{time.Second, 3 * time.Second}; !slices.Equal(ran, want) {
 			t.Errorf("timers ran at %v, want %v", ran, want)
@@ -38,16 +38,16 @@ func TestTimers(t *testing.T) {
 	})
 }
 
-// A full inbox makes the poster wait, until there is room or the loop has ended. Questions pass it.
+// Post blocks on a full inbox until there is space or the event loop ends. Ask bypasses the inbox.
 func TestFullInbox(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLoop()
 		for range InboxSize {
-			l.Post(func() { t.Error("the inbox has run") })
+			l.Post(func() { t.Error("a posted function ran") })
 		}
 		l.Go(func() {
 			if err := l.Do(func() error { return nil }); !errors.Is(err, context.Canceled) {
-				t.Errorf("Do = %v after the end", err)
+				t.Errorf("Do = %v after End", err)
 			}
 		})
 		l.Go(func() {
@@ -57,7 +57,7 @@ func TestFullInbox(t *testing.T) {
 		})
 		synctest.Wait()
 		if l.IdleFor() != 0 {
-			t.Error("the loop may sleep")
+			t.Error("IdleFor is nonzero with a full inbox")
 		}
 		l.Answer()
 		synctest.Wait()

@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// Timer is a function the loop calls once, not before at.
+// Timer is a one-shot callback that runs on the event loop.
 type Timer struct {
-	at    time.Duration // since the server started
+	at    time.Duration // deadline, relative to server start
 	fn    func()
-	index int // in the heap; -1 once run or stopped
+	index int // heap index; -1 once fired or canceled
 }
 
-// timerHeap is the loop's timers, soonest first.
+// timerHeap is a min-heap of timers, ordered by deadline.
 type timerHeap []*Timer
 
 func (h timerHeap) Len() int           { return len(h) }
@@ -35,7 +35,7 @@ func (h *timerHeap) Pop() any {
 	return t
 }
 
-// until is how long to wait for the first timer; negative for ever.
+// until returns the time until the earliest deadline, or -1 if there are no timers.
 func (h timerHeap) until(now time.Duration) time.Duration {
 	if len(h) == 0 {
 		return -1
@@ -50,7 +50,7 @@ func (l *Loop) After(d time.Duration, fn func()) *Timer {
 	return t
 }
 
-// Cancel stops a timer; nil and timers that ran are fine.
+// Cancel stops t. It does nothing if t is nil or has already fired.
 func (l *Loop) Cancel(t *Timer) {
 	if t != nil && t.index >= 0 {
 		heap.Remove(&l.timers, t.index)
@@ -58,8 +58,7 @@ func (l *Loop) Cancel(t *Timer) {
 	}
 }
 
-// Every calls fn on the loop now and then, each period() after the last, until the
-// server ends.
+// Every calls fn on the event loop repeatedly until shutdown, waiting period() before each call.
 func (l *Loop) Every(period func() time.Duration, fn func()) {
 	l.After(period(), func() {
 		fn()
@@ -67,7 +66,7 @@ func (l *Loop) Every(period func() time.Duration, fn func()) {
 	})
 }
 
-// RunTimers runs what is due; a timer set meanwhile waits for the next turn.
+// RunTimers fires the expired timers. Timers created by the callbacks wait for the next iteration.
 func (l *Loop) RunTimers() {
 	if len(l.timers) == 0 {
 		return
