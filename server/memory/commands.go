@@ -11,13 +11,13 @@ import (
 	"github.com/vedette-ha/vedette/server/loop"
 )
 
-// commands is what they use besides their command.Ctx.
+// commands holds the handlers' dependencies beyond command.Ctx.
 type commands struct {
 	loop    *loop.Loop
 	measure func() *Use
 }
 
-// Commands: https://redis.io/docs/latest/commands/memory/
+// Commands returns the MEMORY subcommands. See https://redis.io/docs/latest/commands/memory/
 func Commands(cfg *config.Config, l *loop.Loop, measure func() *Use) []command.Row {
 	s := &commands{l, measure}
 	return []command.Row{
@@ -114,7 +114,7 @@ func (s *commands) cmdMemoryStats(ctx *command.Ctx) error {
 	ints("allocator.allocated", allocated)
 	ints("allocator.active", active)
 	ints("allocator.resident", resident)
-	ints("allocator.muzzy", 0) // what is freed goes back at once
+	ints("allocator.muzzy", 0) // freed memory is returned to the OS immediately
 	ratio("allocator-fragmentation.ratio", active, allocated)
 	ints("allocator-fragmentation.bytes", active-allocated)
 	ratio("allocator-rss.ratio", resident, active)
@@ -126,14 +126,14 @@ func (s *commands) cmdMemoryStats(ctx *command.Ctx) error {
 	return nil
 }
 
-// doctorMin is how many bytes must be in use for MEMORY DOCTOR to give advice.
-const doctorMin = 5 << 20
+// minDoctorBytes is the memory usage below which MEMORY DOCTOR gives no advice.
+const minDoctorBytes = 5 << 20
 
 // MEMORY DOCTOR
 func (s *commands) cmdMemoryDoctor(ctx *command.Ctx) error {
 	m := s.measure()
-	if m.Used < doctorMin {
-		ctx.Out.Verbatim("txt", "The data set is too small to say anything useful about its memory.\n")
+	if m.Used < minDoctorBytes {
+		ctx.Out.Verbatim("txt", "The dataset is too small for a useful memory analysis.\n")
 		return nil
 	}
 	found := m.diagnose()
@@ -145,22 +145,22 @@ func (s *commands) cmdMemoryDoctor(ctx *command.Ctx) error {
 	return nil
 }
 
-// diagnose lists what is out of proportion; the thresholds are Redis's.
+// diagnose returns the MEMORY DOCTOR findings, using Redis's thresholds.
 func (m *Use) diagnose() (found []string) {
-	const worthIt = 10 << 20
-	exceeds := func(a, b int64, times float64) bool {
-		return float64(a) > times*float64(b) && a-b > worthIt
+	const minExcess = 10 << 20
+	exceeds := func(a, b int64, factor float64) bool {
+		return float64(a) > factor*float64(b) && a-b > minExcess
 	}
 	for _, d := range []struct {
 		is   bool
 		says string
 	}{
-		{exceeds(m.Peak, m.Used, 1.5), "Peak memory: the peak was more than 1.5 times what is used now; the process may still hold some of it. MEMORY PURGE gives back what it can."},
-		{exceeds(m.rss, m.Used, 1.4), "Fragmentation: the process holds more than 1.4 times what is used. Compaction works on it a little at a time; look at mem_chunk_bytes and mem_heap_held in INFO memory."},
-		{exceeds(m.active(), m.allocated(), 1.1), "Allocator fragmentation: more than a tenth of the memory for data is lost between values. Compaction works on it a little at a time."},
-		{exceeds(m.resident(), m.active(), 1.1), "Reserve: the heap holds more than a tenth beyond what it uses. MEMORY PURGE gives it back."},
-		{exceeds(m.rss, m.resident(), 1.1), "Process overhead: more than a tenth of the process is neither data nor heap."},
-		{m.ReplicaBuffers > worthIt, "Big replica buffers: replicas have more than 10 MB each waiting on average. INFO replication shows how far they are behind."},
+		{exceeds(m.Peak, m.Used, 1.5), "Peak memory: peak usage was more than 1.5 times the current usage, and the process may still hold some of that memory. MEMORY PURGE releases what it can."},
+		{exceeds(m.rss, m.Used, 1.4), "Fragmentation: RSS is more than 1.4 times the used memory. Compaction reduces this incrementally; see mem_chunk_bytes and mem_heap_held in INFO memory."},
+		{exceeds(m.active(), m.allocated(), 1.1), "Allocator fragmentation: more than 10% of data memory is wasted between allocations. Compaction reduces this incrementally."},
+		{exceeds(m.resident(), m.active(), 1.1), "Unused heap: the heap retains over 10% more memory than it uses. MEMORY PURGE returns it to the OS."},
+		{exceeds(m.rss, m.resident(), 1.1), "Process overhead: more than 10% of RSS is neither data nor heap."},
+		{m.ReplicaBuffers > minExcess, "Big replica buffers: replica output buffers exceed 10 MB on average. INFO replication shows each replica's lag."},
 		{m.Clients/int64(max(m.Sessions, 1)) > 200<<10, "Big client buffers: clients use more than 200 KB each on average. CLIENT LIST shows qbuf and omem."},
 	} {
 		if d.is {
@@ -172,7 +172,7 @@ func (m *Use) diagnose() (found []string) {
 
 // MEMORY PURGE
 func (s *commands) cmdMemoryPurge(ctx *command.Ctx) error {
-	s.loop.Go(debug.FreeOSMemory) // a full collection: not on the loop
+	s.loop.Go(debug.FreeOSMemory) // a full GC would stall the event loop
 	ctx.Out.Status("OK")
 	return nil
 }
@@ -181,16 +181,16 @@ func (s *commands) cmdMemoryPurge(ctx *command.Ctx) error {
 func cmdMemoryHelp(ctx *command.Ctx) error {
 	ctx.Help(
 		"DOCTOR",
-		"    Say in words what is wrong with the use of memory.",
+		"    Report memory problems.",
 		"MALLOC-STATS",
-		"    Show what the allocator says of itself.",
+		"    Show allocator statistics.",
 		"PURGE",
-		"    Give memory that is not in use back to the system.",
+		"    Return unused memory to the operating system.",
 		"STATS",
-		"    Show what the memory of the server is used for.",
+		"    Show a breakdown of the server's memory usage.",
 		"USAGE <key> [SAMPLES <count>]",
-		"    Show how many bytes <key> takes. Of a large value <count> elements are",
-		"    measured: 5 unless told, 0 for all.",
+		"    Show the memory used by <key>, in bytes. Large values are estimated from",
+		"    <count> sampled elements (default 5; 0 samples all).",
 	)
 	return nil
 }

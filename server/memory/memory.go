@@ -1,5 +1,5 @@
-// Package memory tells where the memory of a server is: INFO memory, and the subcommands of MEMORY. The
-// server counts; this package only reports.
+// Package memory implements INFO memory and the MEMORY subcommands. The server does the accounting;
+// this package only reports it.
 package memory
 
 import (
@@ -13,38 +13,40 @@ import (
 	"github.com/vedette-ha/vedette/server/script"
 )
 
-// Startup stands for the process itself in used_memory: code tables, the command table, the loop's buffers.
+// Startup is the fixed baseline in used_memory, in bytes. It covers static tables, the command table
+// and the event loop's buffers.
 const Startup = 900 << 10
 
-// Use is where the process's memory is, in bytes. [Measure] fills what is not exported, and Used.
+// Use is a breakdown of the process's memory usage, in bytes. [Measure] sets Used and the unexported
+// fields; the caller sets the rest.
 type Use struct {
-	Used       int64 // data, sessions' buffers, replication history
-	Peak       int64 // of Used
+	Used       int64 // dataset, client buffers and replication stream
+	Peak       int64 // high-water mark of Used
 	NotCounted int64 // the part of Used that maxmemory does not limit
 
-	Clients        int64 // buffers of sessions, but for replicas
-	Sessions       int   // how many there are
-	Replicas       int64 // their buffers, and the history that is kept for them alone
-	ReplicaBuffers int64 // the buffers of one of them, on average
-	Backlog        int64 // the rest of the history
-	Stream         int64 // all of it
+	Clients        int64 // client buffers, excluding replicas
+	Sessions       int   // number of clients
+	Replicas       int64 // replica buffers, plus stream data retained only for replicas
+	ReplicaBuffers int64 // average buffer size per replica
+	Backlog        int64 // replication backlog: the stream data not counted in Replicas
+	Stream         int64 // all retained replication stream data
 
-	AOF          int64 // waits to be written to the append-only file
-	ClusterLinks int64 // waits to be sent to other nodes of a cluster
+	AOF          int64 // AOF write buffer
+	ClusterLinks int64 // cluster bus send buffers
 
 	Lua             script.Memory
 	Indexes         int64
-	LazyFreedBefore int64 // objects, at CONFIG RESETSTAT
+	LazyFreedBefore int64 // lazily freed objects as of the last CONFIG RESETSTAT
 
 	dataset  int64
-	overhead int64 // used that is not keys and values
+	overhead int64 // Used minus dataset
 	heap     process.Heap
-	chunks   int64 // mapped for the data set outside the heap
+	chunks   int64 // off-heap memory mapped for the dataset
 	rss      int64
 	keyspace keyspace.Stats
 }
 
-// Measure looks at the data set and the process, of which used bytes are counted as in use.
+// Measure samples the keyspace and process memory statistics. used is the server's used_memory.
 func Measure(space *keyspace.Space, used int64) *Use {
 	ks := space.Stats()
 	dataset := ks.CellBytes + ks.BigBytes + ks.ObjectBytes
@@ -52,15 +54,15 @@ func Measure(space *keyspace.Space, used int64) *Use {
 		chunks: ks.ChunkBytes + ks.TableBytes, rss: process.Resident(), keyspace: ks}
 }
 
-// allocated, active and resident are the figures that Redis has from its allocator:
-// what is in use, with what is lost between, with what is held in reserve.
+// allocated, active and resident emulate Redis's allocator statistics: allocated is the memory in use,
+// active adds fragmentation, and resident adds free memory not yet returned to the OS.
 func (m *Use) allocated() int64 {
 	return m.keyspace.CellBytes + m.keyspace.TableBytes + m.heap.Objects
 }
 func (m *Use) active() int64   { return max(m.chunks+m.heap.Spans, m.allocated()) }
 func (m *Use) resident() int64 { return max(min(m.chunks+m.heap.Held, m.rss), m.active()) }
 
-// AppendInfo appends the section of INFO.
+// AppendInfo appends the Memory section of INFO.
 func (m *Use) AppendInfo(b []byte, cfg *config.Config) []byte {
 	ks, total := m.keyspace, process.Installed()
 	ratio := func(a, b int64) string { return fmt.Sprintf("%.2f", float64(a)/float64(max(b, 1))) }
