@@ -1,8 +1,8 @@
-// Package metrics turns what INFO says of a data server into metrics for Prometheus.
+// Package metrics converts a data server's INFO output into Prometheus metrics.
 //
-// A metric is a row of a table (table.go) that names a field of INFO, so what both show is the
-// same. Commands are counted by their own names and by family; their latencies come with the
-// text of INFO as [Family] values, since INFO has percentiles only.
+// A table (table.go) maps INFO fields to metrics, so the two always agree. Commands are counted by name
+// and by family. Latency histograms are passed separately as [Family] values, because INFO has only
+// percentiles.
 package metrics
 
 import (
@@ -13,16 +13,16 @@ import (
 	"github.com/vedette-ha/vedette/internal/web"
 )
 
-// Family is what the commands of one family took: "string", "hash" and so on.
+// Family is the latency histogram of a command family, such as "string" or "hash".
 type Family struct {
 	Calls   uint64
 	Seconds float64
-	Buckets map[float64]uint64 // how many took at most as many seconds
+	Buckets map[float64]uint64 // cumulative call counts by upper bound in seconds
 }
 
-// Page knows the metrics of a data server.
+// Page holds the descriptors of a data server's metrics.
 type Page struct {
-	fields            map[string][]row
+	fields            map[string][]fieldMetric
 	build, keys       web.Metric
 	expiring, role    web.Metric
 	calls, seconds    web.Metric
@@ -33,39 +33,39 @@ type Page struct {
 	threadBusy        web.Metric
 }
 
-// New describes the metrics.
+// New returns a Page with all metric descriptors.
 func New() *Page {
 	return &Page{
 		fields: table(),
-		build:  web.Gauge("vedette_build_info", "1, with the version.", "role", "version"),
-		role:   web.Gauge(prefix+"role", "1 for the role the server has.", "role"),
+		build:  web.Gauge("vedette_build_info", "Always 1; the version is a label.", "role", "version"),
+		role:   web.Gauge(prefix+"role", "1 for the server's current role.", "role"),
 		keys:   web.Gauge(prefix+"db_keys", "Keys in a database.", "db"),
-		expiring: web.Gauge(prefix+"db_expiring_keys", "Keys in a database that expire.",
+		expiring: web.Gauge(prefix+"db_expiring_keys", "Keys with a TTL in a database.",
 			"db"),
-		calls:    web.Counter(prefix+"commands_total", "Commands that ran.", "family", "command"),
-		seconds:  web.Counter(prefix+"commands_duration_seconds_total", "Time that commands took.", "family", "command"),
-		rejected: web.Counter(prefix+"commands_rejected_total", "Commands that were refused before they ran.", "family", "command"),
+		calls:    web.Counter(prefix+"commands_total", "Commands executed.", "family", "command"),
+		seconds:  web.Counter(prefix+"commands_duration_seconds_total", "Time spent executing commands.", "family", "command"),
+		rejected: web.Counter(prefix+"commands_rejected_total", "Commands rejected before execution.", "family", "command"),
 		failed:   web.Counter(prefix+"commands_failed_total", "Commands that ran and replied with an error.", "family", "command"),
-		latency:  web.Histogram(prefix+"command_duration_seconds", "How long the commands of a family took.", "family"),
-		errors:   web.Counter(prefix+"error_replies_total", "Errors that were replied, by their first word.", "error"),
+		latency:  web.Histogram(prefix+"command_duration_seconds", "Command latency by family.", "family"),
+		errors:   web.Counter(prefix+"error_replies_total", "Error replies by error prefix.", "error"),
 
 		threadBusy: web.Counter(prefix+"io_thread_busy_seconds_total",
-			"Time that a thread worked which reads and writes sockets for the loop.", "thread"),
+			"Time an I/O thread was busy.", "thread"),
 
-		ackOffset: web.Gauge(prefix+"replica_acknowledged_offset_bytes", "Up to where a replica has the stream.", "replica"),
-		ackAge:    web.Gauge(prefix+"replica_last_acknowledged_seconds", "Time since a replica acknowledged something.", "replica"),
-		lagBytes:  web.Gauge(prefix+"replica_lag_bytes", "Bytes of the stream that a replica has not acknowledged.", "replica"),
+		ackOffset: web.Gauge(prefix+"replica_acknowledged_offset_bytes", "Replication offset acknowledged by a replica.", "replica"),
+		ackAge:    web.Gauge(prefix+"replica_last_acknowledged_seconds", "Time since a replica's last acknowledgment.", "replica"),
+		lagBytes:  web.Gauge(prefix+"replica_lag_bytes", "Bytes of the replication stream that a replica has not acknowledged.", "replica"),
 	}
 }
 
-// Put adds what a text of INFO with all sections says. familyOf is the family of a command.
+// Put adds samples for text, an INFO reply with all sections. familyOf maps a command to its family.
 func (p *Page) Put(s *web.Samples, text string, familyOf func(command string) string, families map[string]Family) {
 	offset := -1.0
 	replicas := map[string]map[string]string{}
 	for _, field := range info.Parse(text) {
 		name, value := field.Name, field.Value
 		for _, r := range p.fields[name] {
-			if v, ok := r.read(value); ok {
+			if v, ok := r.parse(value); ok {
 				s.Put(r.metric, v)
 			}
 		}
@@ -89,7 +89,7 @@ func (p *Page) Put(s *web.Samples, text string, familyOf func(command string) st
 			s.Put(p.threadBusy, number(info.Pairs(value)["busy_usec"])/1e6, name[len("io_thread_"):])
 		case field.Numbered("slave"):
 			f := info.Pairs(value)
-			replicas[f["ip"]+":"+f["port"]] = f // one may be there twice while it connects again
+			replicas[f["ip"]+":"+f["port"]] = f // deduplicate: a reconnecting replica may be listed twice
 		}
 	}
 	for addr, f := range replicas {
