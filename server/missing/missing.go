@@ -1,8 +1,8 @@
-// Package missing notices a start without the data that were there before.
+// Package missing detects that a server has started without its previous data.
 //
-// A master that starts without the data it used to have is the worst accident there is: its replicas
-// copy the empty data set. So a file next to the others says that there was data, and in which file. A
-// server that starts without it reports that in the log and in INFO.
+// A master that restarts empty is especially dangerous, because its replicas then sync the empty
+// dataset. A marker file in the data directory therefore records that data existed, and in which file.
+// If that file is absent at startup, the server reports it in the log and in INFO.
 package missing
 
 import (
@@ -25,138 +25,138 @@ import (
 	"github.com/vedette-ha/vedette/server/persist"
 )
 
-// The files that remember: of the RDB file, and of the append-only file. They have one line:
-// how many keys, when (Unix s), and the name of the RDB file, or of the manifest.
+// The marker files for the RDB file and the AOF. Each has one line: the key count, the time in Unix
+// seconds, and the name of the RDB file or AOF manifest.
 const (
-	rememberedName       = "vedette-data"
-	rememberedAppendOnly = "vedette-data.aof"
+	rdbMarkerName = "vedette-data"
+	aofMarkerName = "vedette-data.aof"
 )
 
-// Notes writes and reads these files. It belongs to the server's loop.
+// Notes reads and writes the marker files. It is owned by the event loop.
 type Notes struct {
-	File string // with data, that the start lacked; "" none
+	File string // data file that was missing at startup, or ""
 
-	cfg      *config.Config
-	log      *zerolog.Logger
-	loop     *loop.Loop
-	space    *keyspace.Space
-	appended appendedData
+	cfg   *config.Config
+	log   *zerolog.Logger
+	loop  *loop.Loop
+	space *keyspace.Space
+	aof   aofMarkerState
 }
 
-// appendedData remembers what the append-only file holds.
-type appendedData struct {
-	last   rememberedData // noted; name "": nothing yet
-	at     time.Duration  // when, since the server started
-	soon   bool           // it has changed on purpose
-	newest atomic.Pointer[rememberedData]
-	disk   sync.Mutex // locked while the file is written
+// aofMarkerState tracks updates to the AOF's marker file.
+type aofMarkerState struct {
+	last     marker        // last marker recorded; name is "" if there is none
+	at       time.Duration // when it was recorded, relative to server start
+	expedite bool          // the dataset was changed deliberately, so update sooner
+	newest   atomic.Pointer[marker]
+	writeMu  sync.Mutex // serializes writes to the marker file
 }
 
-// New makes the Notes about a data set.
+// New returns the Notes for the given keyspace.
 func New(cfg *config.Config, log *zerolog.Logger, l *loop.Loop, space *keyspace.Space) *Notes {
 	return &Notes{cfg: cfg, log: log, loop: l, space: space}
 }
 
-// rememberedData is what such a file says.
-type rememberedData struct {
+// marker is the content of a marker file.
+type marker struct {
 	keys, at int64
 	name     string
 }
 
-func (m *rememberedData) when() string { return time.Unix(m.at, 0).UTC().Format(time.DateTime) }
+func (m *marker) timestamp() string { return time.Unix(m.at, 0).UTC().Format(time.DateTime) }
 
-// remember writes m to file. It is called on a goroutine that may wait for the disk.
-func remember(file string, m rememberedData) error {
-	if old, ok := remembered(file); ok && old.name == m.name && alike(old.keys, m.keys) {
-		return nil // once is enough
+// writeMarker writes m to file. It blocks on disk I/O, so it runs on a background goroutine.
+func writeMarker(file string, m marker) error {
+	if old, ok := readMarker(file); ok && old.name == m.name && similarCounts(old.keys, m.keys) {
+		return nil // the existing marker is close enough
 	}
 	return persist.ReplaceFile(file, fmt.Appendf(nil, "%d %d %s\n", m.keys, m.at, m.name))
 }
 
-// alike reports whether two numbers of keys need not be told apart.
-func alike(a, b int64) bool { return (a > 0) == (b > 0) && a <= 2*b && b <= 2*a }
+// similarCounts reports whether two key counts are within a factor of two.
+func similarCounts(a, b int64) bool { return (a > 0) == (b > 0) && a <= 2*b && b <= 2*a }
 
-func remembered(file string) (m rememberedData, ok bool) {
+func readMarker(file string) (m marker, ok bool) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return m, false
 	}
-	words := strings.SplitN(strings.TrimSuffix(string(text), "\n"), " ", 3)
-	if len(words) != 3 {
+	fields := strings.SplitN(strings.TrimSuffix(string(text), "\n"), " ", 3)
+	if len(fields) != 3 {
 		return m, false
 	}
-	keys, err1 := strconv.ParseInt(words[0], 10, 64)
-	at, err2 := strconv.ParseInt(words[1], 10, 64)
-	return rememberedData{keys, at, words[2]}, err1 == nil && err2 == nil
+	keys, err1 := strconv.ParseInt(fields[0], 10, 64)
+	at, err2 := strconv.ParseInt(fields[1], 10, 64)
+	return marker{keys, at, fields[2]}, err1 == nil && err2 == nil
 }
 
-// manifestName is where the append-only file's manifest lies, seen from dir.
+// manifestName returns the path of the AOF manifest, relative to the data directory.
 func (s *Notes) manifestName() string {
 	return filepath.Join(s.cfg.AppendDirname, s.cfg.AppendFilename+".manifest")
 }
 
-// there reports whether dir has a file of that name.
-func (s *Notes) there(name string) bool {
+// fileExists reports whether the data directory contains the named file.
+func (s *Notes) fileExists(name string) bool {
 	_, err := os.Stat(filepath.Join(s.cfg.Dir, name))
 	return err == nil
 }
 
-// NoFile warns if the server, which finds no file to load, had data. With appendonly yes only
-// the append-only file counts, if it is known what that held.
+// NoFile is called when startup finds no file to load, and warns if the server previously had data.
+// With appendonly yes, the AOF marker takes precedence if it exists.
 func (s *Notes) NoFile() {
 	c := s.cfg
 	if !c.ReplicaOf.IsZero() {
 		return // a replica gets everything from its master
 	}
 	manifest := s.manifestName()
-	ofFile, known := remembered(filepath.Join(c.Dir, rememberedAppendOnly))
-	ofSnapshot, _ := remembered(filepath.Join(c.Dir, rememberedName))
+	aofMarker, known := readMarker(filepath.Join(c.Dir, aofMarkerName))
+	rdbMarker, _ := readMarker(filepath.Join(c.Dir, rdbMarkerName))
 	switch {
-	case !c.AppendOnly && s.there(manifest) && !(known && ofFile.keys == 0):
-		s.startsWithout(manifest, fmt.Sprintf("There is no %s, and appendonly is no, but %s is there: "+
+	case !c.AppendOnly && s.fileExists(manifest) && !(known && aofMarker.keys == 0):
+		s.warnEmptyStart(manifest, fmt.Sprintf("There is no %s, and appendonly is no, but %s exists: "+
 			"with appendonly yes the server would load it", c.DBFilename, manifest))
-	case ofSnapshot.keys > 0 && !(c.AppendOnly && known):
-		s.misses(ofSnapshot, "dbfilename is "+c.DBFilename)
-	case ofFile.keys > 0:
-		s.misses(ofFile, "appenddirname and appendfilename stand for "+manifest)
+	case rdbMarker.keys > 0 && !(c.AppendOnly && known):
+		s.reportMissing(rdbMarker, "dbfilename is "+c.DBFilename)
+	case aofMarker.keys > 0:
+		s.reportMissing(aofMarker, "appenddirname and appendfilename point to "+manifest)
 	}
 }
 
-// EmptyAppended looks at an append-only file that was loaded and has never held anything: it
-// was begun by a start without the data.
+// EmptyAppended is called after loading an AOF that has never held data. It warns if the marker shows
+// that an earlier AOF did, meaning that a previous startup was already missing its data.
 func (s *Notes) EmptyAppended() {
-	m, _ := remembered(filepath.Join(s.cfg.Dir, rememberedAppendOnly))
+	m, _ := readMarker(filepath.Join(s.cfg.Dir, aofMarkerName))
 	if m.keys > 0 && s.cfg.ReplicaOf.IsZero() {
-		s.startsWithout(m.name, fmt.Sprintf("%s is new and empty: the one before held %d keys on %s", m.name, m.keys, m.when()))
+		s.warnEmptyStart(m.name, fmt.Sprintf("%s is new and empty: the previous AOF held %d keys on %s", m.name, m.keys, m.timestamp()))
 	}
 }
 
-// InsteadOfAppended warns of an RDB file that is loaded where there was an append-only file: it
-// was restored, or is old.
+// InsteadOfAppended warns that an RDB file is being loaded although the server used to have an AOF. The
+// RDB file is either a restored backup or stale.
 func (s *Notes) InsteadOfAppended() {
-	m, _ := remembered(filepath.Join(s.cfg.Dir, rememberedAppendOnly))
-	if m.keys > 0 && s.there(s.cfg.DBFilename) {
-		s.log.Warn().Msgf("%s, which held %d keys on %s, is not there: %s is loaded in its place", m.name, m.keys, m.when(), s.cfg.DBFilename)
+	m, _ := readMarker(filepath.Join(s.cfg.Dir, aofMarkerName))
+	if m.keys > 0 && s.fileExists(s.cfg.DBFilename) {
+		s.log.Warn().Msgf("%s, which held %d keys on %s, is missing: loading %s instead", m.name, m.keys, m.timestamp(), s.cfg.DBFilename)
 	}
 }
 
-// misses reports, in the log and in INFO, that the file which m remembers is not loaded. configured
-// is the file that the server looks for instead.
-func (s *Notes) misses(m rememberedData, configured string) {
-	text := fmt.Sprintf("%s is missing: it held %d keys on %s", m.name, m.keys, m.when())
-	if s.there(m.name) {
-		text = fmt.Sprintf("%s, which is not there, but %s is: it held %d keys", configured, m.name, m.keys)
+// reportMissing reports, in the log and in INFO, that the file named by m was not loaded. configured
+// describes the file that the server looked for.
+func (s *Notes) reportMissing(m marker, configured string) {
+	text := fmt.Sprintf("%s is missing: it held %d keys on %s", m.name, m.keys, m.timestamp())
+	if s.fileExists(m.name) {
+		text = fmt.Sprintf("%s, which does not exist, but %s does: it held %d keys", configured, m.name, m.keys)
 	}
-	s.startsWithout(m.name, text)
+	s.warnEmptyStart(m.name, text)
 }
 
-func (s *Notes) startsWithout(file, why string) {
+func (s *Notes) warnEmptyStart(file, reason string) {
 	s.File = file
-	s.log.Error().Msg("STARTING WITHOUT DATA that was here before. " + why + ". If that is not what you want, " +
-		"stop this server before its replicas copy it, and restore the file. FLUSHALL or a save ends this warning")
+	s.log.Error().Msg("STARTING WITHOUT DATA that was here before. " + reason + ". If that is not what you want, " +
+		"stop this server before its replicas sync from it, and restore the file. FLUSHALL or a save clears this warning")
 }
 
-// countKeys is how many keys there are in all databases.
+// countKeys returns the number of keys in all databases.
 func (s *Notes) countKeys() (keys int64) {
 	for i := range s.space.Databases() {
 		keys += int64(s.space.DB(i).Len())
@@ -164,58 +164,59 @@ func (s *Notes) countKeys() (keys int64) {
 	return keys
 }
 
-// Saved notes a save that has succeeded.
+// Saved updates the RDB marker after a successful save.
 func (s *Notes) Saved() {
 	s.Accepted()
-	file, log := filepath.Join(s.cfg.Dir, rememberedName), *s.log
-	m := rememberedData{s.countKeys(), s.loop.TurnWall / 1000, s.cfg.DBFilename}
+	file, log := filepath.Join(s.cfg.Dir, rdbMarkerName), *s.log
+	m := marker{s.countKeys(), s.loop.TurnWall / 1000, s.cfg.DBFilename}
 	s.loop.Go(func() {
-		if err := remember(file, m); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			log.Debug().Err(err).Msg("The number of saved keys cannot be written to " + rememberedName)
+		if err := writeMarker(file, m); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			log.Debug().Err(err).Msg("Failed to write the marker file " + rdbMarkerName)
 		}
 	})
 }
 
-// Appended notes how many keys the append-only file holds when that has changed by much: once a minute
-// at most, since some data sets are empty now and then. Switched off, it holds nothing that could be
-// missed. complete says that it holds the data set now, was that it did at some time since the start.
-func (s *Notes) Appended(complete, was, atEnd bool) {
-	m := &s.appended
-	every := time.Minute
-	if m.soon {
-		every = time.Second
+// Appended updates the AOF marker when the key count has changed significantly. Updates are limited to
+// one per minute, because some datasets are frequently empty. A disabled AOF is recorded as having no
+// keys. complete is true if the AOF holds the dataset now, and wasComplete if it has at any time since
+// startup.
+func (s *Notes) Appended(complete, wasComplete, shuttingDown bool) {
+	m := &s.aof
+	interval := time.Minute
+	if m.expedite {
+		interval = time.Second
 	}
 	switch {
-	case m.last.name != "" && !atEnd && s.loop.TurnMono-m.at < every:
+	case m.last.name != "" && !shuttingDown && s.loop.TurnMono-m.at < interval:
 		return
-	case s.File != "": // what is missing stays known
+	case s.File != "": // preserve the record of the missing data
 		return
 	}
-	now := rememberedData{0, s.loop.TurnWall / 1000, s.manifestName()}
+	now := marker{0, s.loop.TurnWall / 1000, s.manifestName()}
 	switch {
 	case complete && s.cfg.AppendOnly:
 		now.keys = s.countKeys()
-	case !was || s.cfg.AppendOnly:
-		return // it has not been on, or is not complete yet
+	case !wasComplete || s.cfg.AppendOnly:
+		return // the AOF was never enabled, or is not complete yet
 	}
-	m.soon = false
-	if m.last.name == now.name && alike(m.last.keys, now.keys) {
+	m.expedite = false
+	if m.last.name == now.name && similarCounts(m.last.keys, now.keys) {
 		return
 	}
 	m.last, m.at = now, s.loop.TurnMono
 	m.newest.Store(&now)
-	file := filepath.Join(s.cfg.Dir, rememberedAppendOnly)
+	file := filepath.Join(s.cfg.Dir, aofMarkerName)
 	s.loop.Go(func() {
-		m.disk.Lock()
-		defer m.disk.Unlock()
-		if err := remember(file, *m.newest.Load()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			s.log.Debug().Err(err).Msg("The number of keys cannot be written to " + rememberedAppendOnly)
+		m.writeMu.Lock()
+		defer m.writeMu.Unlock()
+		if err := writeMarker(file, *m.newest.Load()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			s.log.Debug().Err(err).Msg("Failed to write the marker file " + aofMarkerName)
 		}
 	})
 }
 
-// Accepted ends the warning: the data set that is there now is the one that the server should have.
+// Accepted clears the warning, accepting the current dataset as the intended one.
 func (s *Notes) Accepted() {
 	s.File = ""
-	s.appended.soon = true
+	s.aof.expedite = true
 }
