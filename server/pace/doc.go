@@ -1,4 +1,4 @@
-// Package pace decides how the server's loop works: whether it rests for a moment before it looks for
-// requests, how many threads read and write its sockets, and how much of a turn a walk through all data
-// gets. All follow what they see. They read no clock and start nothing.
+// Package pace holds the event loop's adaptive policies: the group commit delay, whether to sleep
+// briefly before polling, how many I/O threads to use, and the time slice for keyspace scans. The
+// policies work only on measurements passed in; they read no clock and start no goroutines.
 package pace

@@ -3,19 +3,19 @@ package pace
 import "time"
 
 const (
-	// sliceLeast is too short for a client to notice.
-	sliceLeast = 100 * time.Microsecond
-	// sliceShare bounds what a slice adds to a turn that takes long anyway: one part in sliceShare.
-	sliceShare = 10
-	// sliceMost bounds it after a turn that took very long.
-	sliceMost = 5 * time.Millisecond
+	// minSlice is short enough that clients do not notice it.
+	minSlice = 100 * time.Microsecond
+	// sliceDivisor limits a time slice to 1/sliceDivisor of the previous iteration's duration.
+	sliceDivisor = 10
+	// maxSlice caps the time slice after a very long iteration.
+	maxSlice = 5 * time.Millisecond
 )
 
-// Slice is how long a walk through all data may keep clients waiting in a turn of the loop, if the one before
-// took last.
+// Slice returns the time budget for a keyspace scan in one event-loop iteration, given the duration of
+// the previous iteration.
 //
-// Turns take long where commands do, the disk holds up writes, or others have the processors. With short slices
-// the walk would hardly move then, and everybody who needs its end would wait for minutes.
+// Iterations get long with slow commands, a slow disk or CPU contention. A fixed short slice would then
+// starve the scan, and anything waiting for it would wait for minutes.
 func Slice(last time.Duration) time.Duration {
-	return min(max(last/sliceShare, sliceLeast), sliceMost)
+	return min(max(last/sliceDivisor, minSlice), maxSlice)
 }

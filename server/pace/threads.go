@@ -3,105 +3,104 @@ package pace
 import "time"
 
 const (
-	// spreadWindow is what the loop's load is measured over. After spreadWindows busy ones
-	// in a row threads are tried, for as long as spreadTrial.
-	spreadWindow, spreadWindows = 100 * time.Millisecond, 3
-	spreadTrial                 = 4 * spreadWindow
-	// spreadBusy and spreadQuiet are shares of the time, in percent, that the loop works.
-	spreadBusy, spreadQuiet = 60, 5
-	// spreadGain is what threads must add to what is served, in percent.
-	spreadGain = 10
-	// spreadCores is how many processors it takes: with fewer, threads only take time from each other.
-	spreadCores = 4
-	// The first trial that fails is followed by another one after spreadAgain, each later one
-	// after twice as long, up to spreadSeldom.
-	spreadAgain, spreadSeldom = time.Second, time.Minute
-	// spreadRest is how long the loop must be quiet before the threads stop helping.
-	spreadRest = 10 * time.Second
+	// loadWindow is the period over which event-loop utilization is measured. After busyWindowsForTrial
+	// consecutive busy windows, I/O threads are enabled for trialDuration.
+	loadWindow, busyWindowsForTrial = 100 * time.Millisecond, 3
+	trialDuration                   = 4 * loadWindow
+	// busyPercent and idlePercent are thresholds for event-loop utilization.
+	busyPercent, idlePercent = 60, 5
+	// minGainPercent is the throughput gain required to keep the I/O threads.
+	minGainPercent = 10
+	// minCores is the number of CPUs needed for I/O threads. With fewer, the threads only compete.
+	minCores = 4
+	// Failed trials are retried with exponential backoff between these bounds.
+	minTrialBackoff, maxTrialBackoff = time.Second, time.Minute
+	// threadIdleTimeout is how long the event loop must be nearly idle before I/O threads are disabled.
+	threadIdleTimeout = 10 * time.Second
 )
 
-// Threads decides how many threads read and write the sockets of the loop.
+// Threads decides how many I/O threads to use.
 //
-// They pay when there are processors for them and the loop has too much to do: a request
-// costs the loop ten times less then. A loop with time to spare answers sooner alone, since
-// nobody else has to wake up. Whether the processors are really there nobody can say in
-// advance, neighbours and limits of containers being what they are. So threads are tried, and
-// stay if more is served.
+// I/O threads help when the event loop is overloaded and spare CPUs exist: they cut its cost per
+// request about tenfold. At low load, latency is better without them, because no other thread has to
+// wake up. Noisy neighbors and container limits make the available CPU unpredictable, so threads are
+// enabled on trial and kept only if throughput improves.
 type Threads struct {
-	threads int           // that help now
-	since   time.Duration // when the window began; times are the server's clock
-	worked  time.Duration // for how long the loop worked in it
-	served  uint64        // commands before the window
+	threads int           // I/O threads currently in use
+	since   time.Duration // start of the window, on the server's clock
+	worked  time.Duration // event-loop busy time in this window
+	served  uint64        // command count at the start of the window
 
-	busy     int           // windows in a row
-	alone    float64       // what was served in them, in commands per window
-	trial    time.Duration // when it ends; 0: there is none
-	before   uint64        // commands before the part of it that counts
-	counts   time.Duration // when that began
-	next     time.Duration // no trial before
-	patience time.Duration // how long no trial follows the next one that fails
-	quiet    time.Duration // since when the loop has had little to do; 0: it has more
+	busyWindows   int           // consecutive busy windows
+	baseline      float64       // throughput without threads, in commands per window
+	trialEnd      time.Duration // 0 if no trial is running
+	measureServed uint64        // command count at measureStart
+	measureStart  time.Duration // start of the trial's measurement, after warm-up
+	nextTrial     time.Duration // earliest time for the next trial
+	backoff       time.Duration // delay applied after the last failed trial
+	idleSince     time.Duration // when utilization fell below idlePercent; 0 if it is above
 }
 
-// Turned counts a turn that took worked and ended at now. It reports whether it is time to
-// decide.
+// Turned records an event-loop iteration that was busy for worked and ended at now. It reports whether
+// the caller should call Decide.
 func (g *Threads) Turned(worked, now time.Duration) bool {
 	g.worked += worked
-	return now-g.since >= spreadWindow
+	return now-g.since >= loadWindow
 }
 
-// Decide returns how many threads help from now on. served is the number of commands since the
-// start, cores that of processors.
+// Decide returns the number of I/O threads to use. served is the number of commands since startup, and
+// cores the number of CPUs.
 func (g *Threads) Decide(now time.Duration, served uint64, cores int) int {
 	elapsed, commands := now-g.since, served-min(g.served, served)
-	share := int(100 * g.worked / elapsed)
+	utilization := int(100 * g.worked / elapsed)
 	g.since, g.worked, g.served = now, 0, served
-	rate := float64(commands) * float64(spreadWindow) / float64(elapsed)
+	rate := float64(commands) * float64(loadWindow) / float64(elapsed)
 	switch {
-	case g.trial > 0:
-		g.judge(now, served)
+	case g.trialEnd > 0:
+		g.evaluateTrial(now, served)
 	case g.threads > 0:
-		g.mayRest(share, now)
-	case share < spreadBusy || cores < spreadCores || now < g.next:
-		g.busy, g.alone = 0, 0
+		g.stopIfIdle(utilization, now)
+	case utilization < busyPercent || cores < minCores || now < g.nextTrial:
+		g.busyWindows, g.baseline = 0, 0
 	default:
-		g.busy++
-		g.alone += rate / spreadWindows
-		if g.busy == spreadWindows {
-			g.threads, g.trial, g.counts = min(max(cores/2, 2), 8), now+spreadTrial, 0
+		g.busyWindows++
+		g.baseline += rate / busyWindowsForTrial
+		if g.busyWindows == busyWindowsForTrial {
+			g.threads, g.trialEnd, g.measureStart = min(max(cores/2, 2), 8), now+trialDuration, 0
 		}
 	}
 	return g.threads
 }
 
-// judge ends a trial. Its first window does not count: the sockets move.
-func (g *Threads) judge(now time.Duration, served uint64) {
-	if g.counts == 0 {
-		g.counts, g.before = now, served
+// evaluateTrial ends a trial once it is over. The first window is ignored as warm-up, while sockets
+// move to the threads.
+func (g *Threads) evaluateTrial(now time.Duration, served uint64) {
+	if g.measureStart == 0 {
+		g.measureStart, g.measureServed = now, served
 		return
 	}
-	if now < g.trial {
+	if now < g.trialEnd {
 		return
 	}
-	rate := float64(served-min(g.before, served)) * float64(spreadWindow) / float64(now-g.counts)
-	pays := rate*100 >= g.alone*(100+spreadGain)
-	g.trial, g.busy, g.alone, g.quiet = 0, 0, 0, 0
-	if pays {
-		g.patience = 0
+	rate := float64(served-min(g.measureServed, served)) * float64(loadWindow) / float64(now-g.measureStart)
+	improved := rate*100 >= g.baseline*(100+minGainPercent)
+	g.trialEnd, g.busyWindows, g.baseline, g.idleSince = 0, 0, 0, 0
+	if improved {
+		g.backoff = 0
 		return
 	}
-	g.patience = min(max(2*g.patience, spreadAgain), spreadSeldom)
-	g.threads, g.next = 0, now+g.patience
+	g.backoff = min(max(2*g.backoff, minTrialBackoff), maxTrialBackoff)
+	g.threads, g.nextTrial = 0, now+g.backoff
 }
 
-// mayRest ends the help for a loop that has long had little to do.
-func (g *Threads) mayRest(share int, now time.Duration) {
+// stopIfIdle disables the I/O threads after threadIdleTimeout of low utilization.
+func (g *Threads) stopIfIdle(utilization int, now time.Duration) {
 	switch {
-	case share >= spreadQuiet:
-		g.quiet = 0
-	case g.quiet == 0:
-		g.quiet = now
-	case now-g.quiet >= spreadRest:
-		g.threads, g.quiet = 0, 0
+	case utilization >= idlePercent:
+		g.idleSince = 0
+	case g.idleSince == 0:
+		g.idleSince = now
+	case now-g.idleSince >= threadIdleTimeout:
+		g.threads, g.idleSince = 0, 0
 	}
 }
