@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// cgroupLimit is the memory in bytes that the control groups of this process allow it, in
-// the file system that root is; 0: there is no limit, or none is known.
+// cgroupLimit returns the process's cgroup memory limit in bytes, read from the file system root. It
+// returns 0 if there is no limit or it is unknown.
 //
 // Source: https://docs.kernel.org/admin-guide/cgroup-v2.html
 func cgroupLimit(root fs.FS) int64 {
@@ -18,14 +18,14 @@ func cgroupLimit(root fs.FS) int64 {
 	if err != nil {
 		return 0
 	}
-	least := int64(math.MaxInt64)
+	limit := int64(math.MaxInt64)
 	for line := range bytes.Lines(groups) {
 		f := strings.SplitN(strings.TrimSpace(string(line)), ":", 3)
 		if len(f) < 3 {
 			continue
 		}
 		base, file := "sys/fs/cgroup", "memory.max"
-		if f[1] == "memory" { // version 1
+		if f[1] == "memory" { // cgroup v1
 			base, file = "sys/fs/cgroup/memory", "memory.limit_in_bytes"
 		} else if f[1] != "" {
 			continue
@@ -33,17 +33,17 @@ func cgroupLimit(root fs.FS) int64 {
 		// A container may see its own group as the root.
 		for dir := path.Join("/", f[2]); ; dir = path.Dir(dir) {
 			if n, ok := readLimit(root, path.Join(base, dir, file)); ok {
-				least = min(least, n)
+				limit = min(limit, n)
 			}
 			if dir == "/" {
 				break
 			}
 		}
 	}
-	if least > 1<<50 { // version 1 says so for none
+	if limit > 1<<50 { // cgroup v1 reports "unlimited" as a huge number
 		return 0
 	}
-	return least
+	return limit
 }
 
 func readLimit(root fs.FS, name string) (int64, bool) {
@@ -55,8 +55,8 @@ func readLimit(root fs.FS, name string) (int64, bool) {
 	return n, err == nil && n > 0
 }
 
-// heapLimit returns how large the Go heap may become in a process that may take limit bytes, of
-// which outside bytes are not on the heap. A tenth is left for memory that nobody counts.
+// heapLimit returns the Go heap limit for a process that may use limit bytes, of which outside bytes
+// are off-heap. It reserves 10% for untracked memory.
 func heapLimit(limit, outside, live int64) int64 {
-	return max(limit-limit/10-outside, live+live/8, headroomMin)
+	return max(limit-limit/10-outside, live+live/8, minHeadroom)
 }

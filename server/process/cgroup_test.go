@@ -12,12 +12,12 @@ func TestCgroupLimit(t *testing.T) {
 		want  int64
 	}{
 		"none": {fstest.MapFS{}, 0},
-		"the group's own": {fstest.MapFS{
+		"limit on the process's cgroup": {fstest.MapFS{
 			"proc/self/cgroup":                                      file("0::/system.slice/vedette.service\n"),
 			"sys/fs/cgroup/system.slice/memory.max":                 file("max\n"),
 			"sys/fs/cgroup/system.slice/vedette.service/memory.max": file("1073741824\n"),
 		}, 1 << 30},
-		"that of a group above": {fstest.MapFS{
+		"limit on a parent cgroup": {fstest.MapFS{
 			"proc/self/cgroup":             file("0::/a/b\n"),
 			"sys/fs/cgroup/a/memory.max":   file("1000000\n"),
 			"sys/fs/cgroup/a/b/memory.max": file("2000000\n"),
@@ -42,7 +42,7 @@ func TestCgroupLimit(t *testing.T) {
 	}
 }
 
-// The heap may fill what the data set outside of it leaves, and always what is in use.
+// The heap limit is the memory left after the off-heap dataset, but never less than the live heap.
 func TestHeapLimit(t *testing.T) {
 	if got := heapLimit(1000<<20, 400<<20, 10<<20); got != 500<<20 {
 		t.Errorf("%d MiB, want 500", got>>20)

@@ -12,40 +12,40 @@ import (
 )
 
 const (
-	// headroomMost is how much garbage may pile up before the collector runs, once the heap is larger
-	// than it: the data set lies outside the heap, so the heap is small and the usual doubling would
-	// collect far too often.
-	headroomMost = 64 << 20
-	// headroomMin is the least of it, for a small maxmemory: an eighth of that is enough to be off.
-	headroomMin = 8 << 20
-	// collectShare limits the time for collections after a loss of data: to one part in collectShare.
-	collectShare = 3
-	// collectFrom is the size in bytes from which a value is worth a garbage collection of its own.
-	collectFrom = 32 << 20
+	// maxHeadroom is the amount of garbage allowed between GC cycles. Most of the dataset is off-heap,
+	// so the heap is small and the default GOGC=100 would collect far too often.
+	maxHeadroom = 64 << 20
+	// minHeadroom is the lower bound when a small maxmemory reduces the headroom to maxmemory/8.
+	minHeadroom = 8 << 20
+	// gcTimeDivisor limits forced GC cycles to 1/gcTimeDivisor of the elapsed time.
+	gcTimeDivisor = 3
+	// minValueForGC is the allocation size, in bytes, from which MakeRoom may force a GC.
+	minValueForGC = 32 << 20
 )
 
-// Collector says how the Go heap is collected. Its methods are called on one goroutine.
+// Collector tunes the Go garbage collector. It is not safe for concurrent use.
 type Collector struct {
-	off     bool
-	run     func(func()) // on a goroutine
-	began   time.Time
-	cgroup  int64        // the memory the process may take, bytes; 0: no limit
-	limit   int64        // of [debug.SetMemoryLimit]
-	percent int          // of [debug.SetGCPercent]
-	most    int64        // the most data there has been on the heap since it was last collected for a loss, bytes
-	busy    atomic.Bool  // something is being done on a goroutine
-	freed   int64        // BigFreed as last seen by Tune
-	cleared int64        // the same, by MakeRoom
-	dropped int64        // bytes of large buffers and values that are done with, since it was last collected
-	nextAt  atomic.Int64 // when it may be collected for a loss again, ns since began
-	quiet   quiet
+	disabled bool
+	run      func(func()) // runs its argument on a new goroutine
+	began    time.Time
+	cgroup   int64        // cgroup memory limit in bytes, or 0
+	limit    int64        // current [debug.SetMemoryLimit] value
+	percent  int          // current [debug.SetGCPercent] value
+	peakData int64        // peak on-heap dataset bytes since the last forced GC
+	busy     atomic.Bool  // a background adjustment is in progress
+	freed    int64        // BigFreed as last seen by Tune
+	cleared  int64        // BigFreed at MakeRoom's last GC
+	dropped  int64        // bytes of large buffers and values freed since the last forced GC
+	nextAt   atomic.Int64 // earliest time of the next forced GC, in ns since began
+	idle     idleDetector
 }
 
-// NewCollector finds out how much memory the process may take. A limit that an operator has set with
-// GOMEMLIMIT stays. run starts a goroutine. With off everything stays as it is: others share the heap.
-func NewCollector(off bool, run func(func())) *Collector {
-	g := &Collector{off: off, run: run, began: time.Now()}
-	if off {
+// NewCollector returns a Collector that respects the cgroup memory limit, unless GOMEMLIMIT is set. run
+// starts a goroutine. If disabled is true, the Collector does nothing; use that when other code shares
+// the heap.
+func NewCollector(disabled bool, run func(func())) *Collector {
+	g := &Collector{disabled: disabled, run: run, began: time.Now()}
+	if disabled {
 		return g
 	}
 	if g.limit = debug.SetMemoryLimit(-1); g.limit == math.MaxInt64 {
@@ -54,19 +54,19 @@ func NewCollector(off bool, run func(func())) *Collector {
 	return g
 }
 
-// Drop notes that a buffer of n bytes is done with.
+// Drop records that a buffer of n bytes has become garbage.
 func (g *Collector) Drop(n int) {
 	if n >= keyspace.OwnMin {
 		g.dropped += int64(n)
 	}
 }
 
-// MakeRoom is called before n bytes are taken for one value. If there is much garbage of that kind, it
-// is collected first: the loop makes such values faster than the collector comes for them, and the
-// process would take several times its data. Next to filling n bytes that costs little, unless there are
-// many pointers to follow.
+// MakeRoom is called before allocating n bytes for one value, and forces a GC if enough large values
+// have been freed. Otherwise the event loop could outpace the GC, and the process would grow to several
+// times the dataset size. The GC is cheap compared with filling n bytes, unless there are many pointers
+// to scan.
 func (g *Collector) MakeRoom(n int, space *keyspace.Space) {
-	if g.off || n < collectFrom {
+	if g.disabled || n < minValueForGC {
 		return
 	}
 	ks := space.Stats()
@@ -77,24 +77,24 @@ func (g *Collector) MakeRoom(n int, space *keyspace.Space) {
 	debug.FreeOSMemory()
 }
 
-// collection is what is wanted of the garbage collector before it would come by itself.
-type collection int
+// gcAction is the kind of GC cycle to force.
+type gcAction int
 
 const (
-	later   collection = iota
-	reuse              // large values and buffers come and go: the next ones find their memory mapped
-	release            // there is less data: the system gets the memory back
+	gcNone    gcAction = iota
+	gcCollect          // large allocations are churning: collect, but keep the memory mapped
+	gcRelease          // the dataset shrank: collect and return memory to the OS
 )
 
-// Tune is called several times a second. maxMemory is the limit for the data; 0: there is none. What is
-// decided is done on a goroutine: it waits for a collection that is under way.
+// Tune adjusts the GC settings and is called several times per second. maxMemory is the maxmemory
+// setting, or 0. Changes are applied on a goroutine, because they block on a running GC cycle.
 func (g *Collector) Tune(ks keyspace.Stats, maxMemory uint64) {
-	if g.off || g.busy.Load() {
+	if g.disabled || g.busy.Load() {
 		return
 	}
-	headroom := int64(headroomMost)
+	headroom := int64(maxHeadroom)
 	if maxMemory > 0 {
-		headroom = int64(min(headroomMost, max(headroomMin, maxMemory/8)))
+		headroom = int64(min(maxHeadroom, max(minHeadroom, maxMemory/8)))
 	}
 	data := ks.BigBytes + ks.ObjectBytes
 	g.dropped += max(ks.BigFreed-g.freed, 0)
@@ -103,7 +103,7 @@ func (g *Collector) Tune(ks keyspace.Stats, maxMemory uint64) {
 		return
 	}
 	live := min(MeasureHeap().Objects, data+data/4+headroom/4) // more than that is garbage
-	percent, due := g.decide(data, live, headroom)
+	percent, action := g.decide(data, live, headroom)
 	limit := g.limit
 	if g.cgroup > 0 {
 		limit = heapLimit(g.cgroup, ks.ChunkBytes+ks.TableBytes, live)
@@ -111,7 +111,7 @@ func (g *Collector) Tune(ks keyspace.Stats, maxMemory uint64) {
 	if d := limit - g.limit; max(d, -d) <= g.limit/16 {
 		limit = g.limit
 	}
-	if percent == g.percent && limit == g.limit && due == later {
+	if percent == g.percent && limit == g.limit && action == gcNone {
 		return
 	}
 	limited := limit != g.limit
@@ -123,81 +123,82 @@ func (g *Collector) Tune(ks keyspace.Stats, maxMemory uint64) {
 		if limited {
 			debug.SetMemoryLimit(limit)
 		}
-		g.collect(due)
+		g.collect(action)
 	})
 }
 
-// decide takes data, the bytes of the data set that lie on the heap, and live, how much of
-// the heap is in use. It returns the percentage of garbage to allow, generous while the
-// heap is small, a fixed headroom once it is large; and whether so much data is gone, or was
-// replaced, that the heap must be collected now. Otherwise the next collection would find that almost
-// nothing is left, and the one after that be due at once: an allocation meanwhile has
-// to sweep it all, and that is the loop.
-func (g *Collector) decide(data, live, headroom int64) (percent int, due collection) {
-	g.most = max(g.most, data)
+// decide returns the GC percentage and whether to force a cycle. data is the on-heap dataset size and
+// live the live heap size, in bytes. The percentage is generous for a small heap and approximates a
+// fixed headroom for a large one.
+//
+// A cycle is forced after much data was deleted or replaced. Otherwise the next regular cycle would
+// find an almost empty heap and make another one due immediately, and an allocation on the event loop
+// would have to do all the sweeping.
+func (g *Collector) decide(data, live, headroom int64) (percent int, action gcAction) {
+	g.peakData = max(g.peakData, data)
 	switch {
-	case g.most-data > max(headroom/4, g.most/4):
-		due = release
-	case g.dropped > max(headroom/2, g.most/4):
-		due = reuse
+	case g.peakData-data > max(headroom/4, g.peakData/4):
+		action = gcRelease
+	case g.dropped > max(headroom/2, g.peakData/4):
+		action = gcCollect
 	}
-	if due != later {
-		g.most, g.dropped = data, 0
+	if action != gcNone {
+		g.peakData, g.dropped = data, 0
 	}
 	percent = 400
 	if live > headroom/4 {
 		percent = max(int(100*headroom/live), 25)
 	}
 	if d := percent - g.percent; max(d, -d) <= g.percent/8 {
-		percent = g.percent // close enough, and changing it stops all goroutines for a moment
+		percent = g.percent // close enough; SetGCPercent stops the world
 	}
-	return percent, due
+	return percent, action
 }
 
-func (g *Collector) collect(due collection) {
-	if due == later {
+func (g *Collector) collect(action gcAction) {
+	if action == gcNone {
 		return
 	}
 	begin := time.Since(g.began)
-	if due == release {
-		debug.FreeOSMemory() // or the next one would find little, and the process stay as large
+	if action == gcRelease {
+		debug.FreeOSMemory() // a plain GC would not reduce the RSS
 	} else {
 		runtime.GC()
 	}
 	end := time.Since(g.began)
-	g.nextAt.Store(int64(end + (collectShare-1)*(end-begin)))
+	g.nextAt.Store(int64(end + (gcTimeDivisor-1)*(end-begin)))
 }
 
-// An idle server gives back what a load left behind: the collector, which runs when
-// there is much new garbage, would not come for minutes.
+// An idle server forces a GC to release the memory left over from earlier load. Without new
+// allocations, the runtime would not collect for minutes.
 const (
-	quietCommands = 10      // in a second: fewer is quiet
-	quietSeconds  = 5       // of quiet before
-	quietGarbage  = 4 << 20 // held by the heap and not in use: less is not worth it
+	idleCommandRate = 10      // below this many commands per second, the server is idle
+	idleSeconds     = 5       // idle time before the GC
+	minIdleGarbage  = 4 << 20 // bytes; less is not worth a GC
 )
 
-// quiet finds out when the server has become idle.
-type quiet struct {
-	commands uint64 // until the last second
-	seconds  int    // of quiet so far
-	tidied   bool   // once in each quiet time
+// idleDetector detects that the server has become idle.
+type idleDetector struct {
+	commands  uint64 // command count at the previous check
+	seconds   int    // consecutive idle seconds
+	collected bool   // this idle period has already been handled
 }
 
-// TidyWhenQuiet is called every second with the number of commands since the start. It has the heap
-// collected when there are few.
+// TidyWhenQuiet forces a GC once the server has become idle. It is called every second with the number
+// of commands since startup.
 func (g *Collector) TidyWhenQuiet(commands uint64) {
-	q := &g.quiet
-	busy := commands-q.commands >= quietCommands
+	q := &g.idle
+	busy := commands-q.commands >= idleCommandRate
 	q.commands = commands
 	if busy {
-		q.seconds, q.tidied = 0, false
+		q.seconds, q.collected = 0, false
 		return
 	}
-	if q.seconds++; q.seconds < quietSeconds || q.tidied || g.off {
+	if q.seconds++; q.seconds < idleSeconds || q.collected || g.disabled {
 		return
 	}
-	q.tidied = true
-	if h := MeasureHeap(); h.Held-h.Objects > quietGarbage || h.Objects > quietGarbage {
+	q.collected = true
+	if h := MeasureHeap(); h.Held-h.Objects > minIdleGarbage || h.Objects > minIdleGarbage {
 		g.run(debug.FreeOSMemory)
 	}
 }

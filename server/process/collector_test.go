@@ -2,8 +2,8 @@ package process
 
 import "testing"
 
-// The collector is told when the data on the heap is gone, not when it has found out; and
-// left alone when little has changed.
+// A GC is forced as soon as the on-heap dataset shrinks substantially. Small changes leave the GC
+// settings alone.
 func TestCollectorDecides(t *testing.T) {
 	const mb = 1 << 20
 	const headroom = 64 * mb
@@ -11,29 +11,29 @@ func TestCollectorDecides(t *testing.T) {
 	for _, step := range []struct {
 		data, live int64
 		percent    int
-		due        collection
+		action     gcAction
 	}{
-		{0, 3 * mb, 400, later},
-		{10 * mb, 14 * mb, 400, later},
-		{60 * mb, 64 * mb, 100, later},
-		{62 * mb, 66 * mb, 100, later}, // as good
-		{99 * mb, 100 * mb, 64, later},
-		{990 * mb, 1000 * mb, 25, later},
-		{750 * mb, 800 * mb, 25, later}, // a quarter may go
-		{700 * mb, 750 * mb, 25, release},
-		{690 * mb, 750 * mb, 25, later}, // once
-		{1 * mb, 17 * mb, 376, release},
-		{1 * mb, 3 * mb, 376, later}, // as good
-		{0, 1 * mb, 376, later},
+		{0, 3 * mb, 400, gcNone},
+		{10 * mb, 14 * mb, 400, gcNone},
+		{60 * mb, 64 * mb, 100, gcNone},
+		{62 * mb, 66 * mb, 100, gcNone}, // within tolerance
+		{99 * mb, 100 * mb, 64, gcNone},
+		{990 * mb, 1000 * mb, 25, gcNone},
+		{750 * mb, 800 * mb, 25, gcNone}, // shrank by less than 25%
+		{700 * mb, 750 * mb, 25, gcRelease},
+		{690 * mb, 750 * mb, 25, gcNone}, // not forced twice
+		{1 * mb, 17 * mb, 376, gcRelease},
+		{1 * mb, 3 * mb, 376, gcNone}, // within tolerance
+		{0, 1 * mb, 376, gcNone},
 	} {
-		percent, due := g.decide(step.data, step.live, headroom)
-		if percent != step.percent || due != step.due {
-			t.Errorf("%+v: %d, %v", step, percent, due)
+		percent, action := g.decide(step.data, step.live, headroom)
+		if percent != step.percent || action != step.action {
+			t.Errorf("%+v: %d, %v", step, percent, action)
 		}
 		g.percent = percent
 	}
 	g.Drop(40 * mb)
-	if _, due := g.decide(0, mb, headroom); due != reuse {
-		t.Errorf("after 40 MB were replaced: %v", due)
+	if _, action := g.decide(0, mb, headroom); action != gcCollect {
+		t.Errorf("after 40 MB were replaced: %v", action)
 	}
 }

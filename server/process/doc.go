@@ -1,3 +1,3 @@
-// Package process is the server's process as the system sees it: its memory and processor time, how ready
-// the kernel is to end it, and how Go collects its garbage.
+// Package process handles the operating system's view of the server: memory and CPU usage, the OOM
+// killer score, and tuning of the Go garbage collector.
 package process

@@ -10,19 +10,19 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// oomScoreFile is where the kernel keeps how ready it is to end this process.
+// oomScoreFile holds the process's OOM killer score adjustment.
 const oomScoreFile = "/proc/self/oom_score_adj"
 
-// oomScoreMax bounds a score in both directions.
-const oomScoreMax = 1000
+// maxOOMScore is the largest absolute value of a score.
+const maxOOMScore = 1000
 
-// OOMScore is how ready the kernel is to end this process.
+// OOMScore manages the process's oom_score_adj.
 type OOMScore struct {
-	started int  // what the process was started with
-	changed bool // by us
+	initial int  // score before the first change
+	changed bool // Set has overridden the initial score
 }
 
-// Set tells the kernel the score for one of the modes of oom-score-adj.
+// Set applies score according to the oom-score-adj mode.
 func (o *OOMScore) Set(mode config.OOMScoreAdj, score int) error {
 	if mode == config.OOMNo && !o.changed {
 		return nil
@@ -30,7 +30,7 @@ func (o *OOMScore) Set(mode config.OOMScoreAdj, score int) error {
 	if !o.changed {
 		b, err := os.ReadFile(oomScoreFile)
 		if err == nil {
-			o.started, err = strconv.Atoi(strings.TrimSpace(string(b)))
+			o.initial, err = strconv.Atoi(strings.TrimSpace(string(b)))
 		}
 		if err != nil {
 			return fmt.Errorf("Unable to read oom_score_adj: %w", errno.Error(err)) //nolint:staticcheck // Redis's text
@@ -38,11 +38,11 @@ func (o *OOMScore) Set(mode config.OOMScoreAdj, score int) error {
 	}
 	switch mode {
 	case config.OOMNo:
-		score = o.started
+		score = o.initial
 	case config.OOMRelative:
-		score += o.started
+		score += o.initial
 	}
-	score = min(max(score, -oomScoreMax), oomScoreMax)
+	score = min(max(score, -maxOOMScore), maxOOMScore)
 	if err := os.WriteFile(oomScoreFile, strconv.AppendInt(nil, int64(score), 10), 0); err != nil {
 		return fmt.Errorf("Unable to write oom_score_adj: %w", errno.Error(err)) //nolint:staticcheck // Redis's text
 	}

@@ -10,7 +10,7 @@ import (
 // rusageThread asks getrusage for the calling thread.
 const rusageThread = syscall.RUSAGE_THREAD
 
-// Resident is the process's resident set, 0 where the system does not say.
+// Resident returns the process's RSS in bytes, or 0 if it is unavailable.
 func Resident() int64 {
 	b, err := os.ReadFile("/proc/self/statm")
 	if err != nil {
@@ -23,7 +23,7 @@ func Resident() int64 {
 	return 0
 }
 
-// Installed is the machine's memory, 0 where the system does not say.
+// Installed returns the host's total RAM in bytes, or 0 if it is unavailable.
 func Installed() int64 {
 	var info syscall.Sysinfo_t
 	if syscall.Sysinfo(&info) != nil {

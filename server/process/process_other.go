@@ -4,11 +4,11 @@ package process
 
 import "syscall"
 
-// rusageThread stands for the thread's usage where the system tells only the process's.
+// rusageThread falls back to the whole process on platforms without per-thread usage.
 const rusageThread = syscall.RUSAGE_SELF
 
-// Resident is the process's resident set; 0: the system does not say.
+// Resident returns 0: the RSS is not available on this platform.
 func Resident() int64 { return 0 }
 
-// Installed is the machine's memory; 0: the system does not say.
+// Installed returns 0: the host's total RAM is not available on this platform.
 func Installed() int64 { return 0 }

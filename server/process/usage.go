@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// Heap is what the Go runtime has, in bytes.
+// Heap holds Go runtime memory statistics, in bytes.
 type Heap struct {
-	Objects int64 // live, or garbage that has not been found
-	Spans   int64 // those, and what is left over between them
-	Held    int64 // all that it holds from the system, stacks and its own tables included
+	Objects int64 // live objects and uncollected garbage
+	Spans   int64 // Objects plus the unused space in their spans
+	Held    int64 // all memory not released to the OS, including stacks and metadata
 }
 
-// MeasureHeap asks the Go runtime what its heap holds.
+// MeasureHeap returns the current Go runtime memory statistics.
 func MeasureHeap() Heap {
 	samples := []metrics.Sample{
 		{Name: "/memory/classes/heap/objects:bytes"},
@@ -26,16 +26,16 @@ func MeasureHeap() Heap {
 	return Heap{Objects: at(0), Spans: at(0) + at(1), Held: at(2) - at(3)}
 }
 
-// Usage is processor time.
+// Usage is consumed CPU time.
 type Usage struct{ System, User time.Duration }
 
-// Own is what this process has used.
+// Own returns the CPU time used by this process.
 func Own() Usage { return usageOf(syscall.RUSAGE_SELF) }
 
-// Children is what the processes have used that this one has started, and that have ended.
+// Children returns the CPU time used by terminated child processes.
 func Children() Usage { return usageOf(syscall.RUSAGE_CHILDREN) }
 
-// Thread is what the thread that asks has used, or the process where the system does not tell.
+// Thread returns the CPU time used by the calling thread, or by the process if that is unavailable.
 func Thread() Usage { return usageOf(rusageThread) }
 
 func usageOf(who int) Usage {
