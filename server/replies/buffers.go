@@ -1,5 +1,5 @@
-// Package replies has the memory for replies: how large a buffer a session gets, and buffers that are
-// kept for the next one. It knows no sessions, and reads no clock.
+// Package replies manages reply buffers: it adapts their size to each client and pools them for reuse.
+// It has no dependency on sessions and reads no clock.
 package replies
 
 import (
@@ -7,37 +7,36 @@ import (
 	"slices"
 )
 
-// The sizes between which the buffers for replies are fitted to what sessions need,
-// in bytes.
+// Bounds for a client's adaptive reply buffer size, in bytes.
 const (
-	bufferMin = 1 << 10
-	BufferMax = 16 << 10
+	minBufferSize = 1 << 10
+	BufferMax     = 16 << 10
 )
 
 const (
-	// spareMax is the most a session gets before it has something to reply.
-	spareMax = 1 << 20
-	// sparesMost is how many bytes the kept buffers may have together; each may have a fourth.
-	sparesMost = 64 << 20
+	// maxClassSize is the largest size class, and the most that is preallocated for a client.
+	maxClassSize = 1 << 20
+	// maxPoolBytes limits the pool's total size. A single buffer may use a quarter of it.
+	maxPoolBytes = 64 << 20
 )
 
-// PeakPeriod is how long a session's largest reply is remembered, in ms.
+// PeakPeriod is the interval, in ms, after which a client's peak buffer usage is reset.
 const PeakPeriod = 5000
 
-// Fit is the size of the buffer that a session gets for its replies. Most sessions
-// need little, and not for long: they start with the largest size and come down to what
-// they use. A new buffer is only as large as the session has needed so far.
+// Fit tracks a client's adaptive reply buffer size. The size starts at the maximum and shrinks to what
+// the client uses. Most clients need little, so a new buffer is allocated only as large as the client
+// has needed so far.
 type Fit struct {
 	Size   int
-	Peak   int   // the most that was needed since peakAt, up to size; at first size
-	need   int   // the same, but at first 0, and up to spareMax
-	peakAt int64 // Unix ms; 0: the session is new
+	Peak   int   // peak usage since peakAt, capped at Size; initially Size
+	need   int   // like Peak, but capped at maxClassSize; initially 0
+	peakAt int64 // last peak reset in Unix ms; 0 for a new client
 }
 
-// NewFit is that of a new session.
+// NewFit returns the Fit for a new client.
 func NewFit() Fit { return Fit{Size: BufferMax, Peak: BufferMax} }
 
-// Forget begins another period for the peak at now, if the last one is over. used is how much output there is.
+// Forget resets the peak to used, the current output size, if period has elapsed since the last reset.
 func (f *Fit) Forget(now, period int64, used int) {
 	if period >= 0 && now-f.peakAt > period {
 		f.Peak, f.peakAt = min(used, f.Size), now
@@ -45,20 +44,20 @@ func (f *Fit) Forget(now, period int64, used int) {
 	}
 }
 
-// Note keeps how much of its buffer a session has used.
+// Note records that the client used n bytes of its buffer.
 func (f *Fit) Note(n int) {
-	f.Peak, f.need = max(f.Peak, min(n, f.Size)), max(f.need, min(n, spareMax))
+	f.Peak, f.need = max(f.Peak, min(n, f.Size)), max(f.need, min(n, maxClassSize))
 }
 
-// Room is how large a new buffer is made, in bytes.
-func (f *Fit) Room() int { return max(bufferMin, f.need) }
+// Room returns the capacity for a new buffer, in bytes.
+func (f *Fit) Room() int { return max(minBufferSize, f.need) }
 
-// Adjust halves or doubles the size. The result is below zero if the buffer shrinks, above
-// it if it grows.
+// Adjust shrinks the size to the peak usage, or doubles it if the buffer was full. It returns -1 if the
+// size shrank, 1 if it grew, and 0 otherwise.
 func (f *Fit) Adjust() int {
 	switch {
-	case f.Size/2 >= bufferMin && f.Peak < f.Size/2:
-		f.Size = max(bufferMin, f.Peak+1)
+	case f.Size/2 >= minBufferSize && f.Peak < f.Size/2:
+		f.Size = max(minBufferSize, f.Peak+1)
 		return -1
 	case f.Size < BufferMax && f.Peak == f.Size:
 		f.Size = min(f.Size*2, BufferMax)
@@ -67,72 +66,73 @@ func (f *Fit) Adjust() int {
 	return 0
 }
 
-// Spares are emptied buffers for the next replies, by size: a session that needs little
-// does not get, and is not counted with, what somebody else needed.
+// Spares is a pool of empty reply buffers. It uses size classes, so that a client with small replies is
+// not given, and charged for, a large buffer.
 type Spares struct {
-	kept  [spareSizes + 1][][]byte // the last ones are larger than spareMax
-	idle  [spareSizes + 1]int      // how many of the first ones were not used since they were last trimmed
-	Bytes int                      // of them all
+	free  [numSizeClasses + 1][][]byte // per size class; the last list holds oversized buffers
+	idle  [numSizeClasses + 1]int      // number of leading buffers in each list unused since the last Trim
+	Bytes int                          // total capacity of the pooled buffers
 }
 
-// spareSizes is how many sizes there are: powers of two from bufferMin to spareMax.
-const spareSizes = 11
+// numSizeClasses is the number of powers of two from minBufferSize to maxClassSize.
+const numSizeClasses = 11
 
-// Take returns an empty buffer with room for n bytes, up to spareMax.
+// Take returns an empty buffer with a capacity of at least n, which must not exceed maxClassSize.
 func (p *Spares) Take(n int) []byte {
-	i := bits.Len(uint(max(n, bufferMin)-1)) - bits.Len(bufferMin-1)
-	last := len(p.kept[i]) - 1
+	i := bits.Len(uint(max(n, minBufferSize)-1)) - bits.Len(minBufferSize-1)
+	last := len(p.free[i]) - 1
 	if last < 0 {
-		return make([]byte, 0, bufferMin<<i)
+		return make([]byte, 0, minBufferSize<<i)
 	}
 	return p.remove(i, last)
 }
 
-// Large returns an empty buffer with room for n bytes and not much more, or nil if there is none.
+// Large is like Take for any n. Above maxClassSize, it returns nil unless a pooled buffer is a close
+// fit.
 func (p *Spares) Large(n int) []byte {
-	if n <= spareMax {
+	if n <= maxClassSize {
 		return p.Take(n)
 	}
-	for at, buf := range slices.Backward(p.kept[spareSizes]) {
+	for at, buf := range slices.Backward(p.free[numSizeClasses]) {
 		if cap(buf) >= n && cap(buf)-n <= n/8 {
-			return p.remove(spareSizes, at)
+			return p.remove(numSizeClasses, at)
 		}
 	}
 	return nil
 }
 
 func (p *Spares) remove(i, at int) []byte {
-	buf, last := p.kept[i][at], len(p.kept[i])-1
-	copy(p.kept[i][at:], p.kept[i][at+1:])
-	p.kept[i][last] = nil // so that this list does not keep its memory
-	p.kept[i] = p.kept[i][:last]
+	buf, last := p.free[i][at], len(p.free[i])-1
+	copy(p.free[i][at:], p.free[i][at+1:])
+	p.free[i][last] = nil // drop the reference for the GC
+	p.free[i] = p.free[i][:last]
 	p.idle[i] = min(p.idle[i], at)
 	p.Bytes -= cap(buf)
 	return buf
 }
 
-// Put keeps the memory of buf, unless there is enough.
+// Put adds buf to the pool, unless the pool is full or buf's capacity is out of range.
 func (p *Spares) Put(buf []byte) (kept bool) {
 	n := cap(buf)
-	if n < bufferMin || n > sparesMost/4 || p.Bytes+n > sparesMost {
+	if n < minBufferSize || n > maxPoolBytes/4 || p.Bytes+n > maxPoolBytes {
 		return false
 	}
-	i := bits.Len(uint(n)) - bits.Len(bufferMin)
-	if n > spareMax {
-		i = spareSizes
+	i := bits.Len(uint(n)) - bits.Len(minBufferSize)
+	if n > maxClassSize {
+		i = numSizeClasses
 	}
-	p.kept[i] = append(p.kept[i], buf[:0])
+	p.free[i] = append(p.free[i], buf[:0])
 	p.Bytes += n
 	return true
 }
 
-// Trim gives up the buffers that were not used since it was last called.
+// Trim frees the buffers that have not been used since the previous call.
 func (p *Spares) Trim() {
 	for i, idle := range p.idle {
-		for _, buf := range p.kept[i][:idle] {
+		for _, buf := range p.free[i][:idle] {
 			p.Bytes -= cap(buf)
 		}
-		p.kept[i] = slices.Delete(p.kept[i], 0, idle)
-		p.idle[i] = len(p.kept[i])
+		p.free[i] = slices.Delete(p.free[i], 0, idle)
+		p.idle[i] = len(p.free[i])
 	}
 }
