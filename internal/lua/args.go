@@ -5,8 +5,7 @@ import (
 	"slices"
 )
 
-// What Go functions of the libraries ask of their arguments, with the messages that Lua
-// gives for wrong ones.
+// Argument checks for library functions. They raise Lua's standard error messages.
 
 func (c Call) typeError(i int, want string) int {
 	got := "no value"
@@ -16,7 +15,7 @@ func (c Call) typeError(i int, want string) int {
 	return c.ArgError(i, fmt.Sprintf("%s expected, got %s", want, got))
 }
 
-// any demands that there is an argument i.
+// any returns argument i, and raises an error if it is missing.
 func (c Call) any(i int) Value {
 	if i > c.Len() {
 		c.ArgError(i, "value expected")
@@ -52,18 +51,18 @@ func (c Call) number(i int) float64 {
 	return f
 }
 
-// int is a number cut to a whole one.
+// int returns argument i, truncated to an integer.
 func (c Call) int(i int) int { return int(toInt(c.number(i))) }
 
-// int32 is int cut to 32 bits, where C's functions take those.
+// int32 returns argument i truncated to 32 bits, for parameters that are a C int in Lua.
 func (c Call) int32(i int) int { return int(int32(c.int(i))) }
 
-func (c Call) optInt32(i, other int) int { return int(int32(c.optInt(i, other))) }
+func (c Call) optInt32(i, def int) int { return int(int32(c.optInt(i, def))) }
 
-// optInt is int, and other if there is no argument i or a nil.
-func (c Call) optInt(i, other int) int {
+// optInt is like int but returns def if argument i is missing or nil.
+func (c Call) optInt(i, def int) int {
 	if c.Arg(i).IsNil() {
-		return other
+		return def
 	}
 	return c.int(i)
 }
@@ -80,20 +79,20 @@ func (c Call) string(i int) string {
 	return s
 }
 
-func (c Call) optString(i int, other string) string {
+func (c Call) optString(i int, def string) string {
 	if c.Arg(i).IsNil() {
-		return other
+		return def
 	}
 	return c.string(i)
 }
 
-// returnAll is Return for the results of a call that this one made, after first.
+// returnAll sets the function's results to first followed by results, which may alias the stack.
 func (c Call) returnAll(first Value, results []Value) int {
 	t := c.s.thread
 	if int(c.base)+len(results)+spare > len(t.stack) {
-		results = slices.Clone(results) // to grow is to allocate
+		results = slices.Clone(results) // growing may trigger a heap walk, which clears unused slots
 	}
-	t.need(int(c.base) + len(results))
+	t.ensure(int(c.base) + len(results))
 	t.stack[c.base-1] = first
 	return 1 + copy(t.stack[c.base:], results)
 }

@@ -2,7 +2,7 @@ package lua
 
 import "math"
 
-// arith computes what two numbers give.
+// arith applies an arithmetic operator to two numbers.
 func arith(kind exprKind, x, y float64) float64 {
 	switch kind {
 	case eAdd:
@@ -21,12 +21,12 @@ func arith(kind exprKind, x, y float64) float64 {
 
 func modulo(x, y float64) float64 { return x - math.Floor(x/y)*y }
 
-// concat joins values from the right, as many at once as are strings or numbers.
+// concat implements the .. operator, from right to left, using __concat where needed.
 func (s *State) concat(f *frame, vs []Value) Value {
 	if v, ok := s.join(vs); ok {
 		return v
 	}
-	vs = append([]Value(nil), vs...) // metamethods can move the stack
+	vs = append([]Value(nil), vs...) // metamethods may reallocate the stack
 	result := vs[len(vs)-1]
 	for i := len(vs) - 2; i >= 0; i-- {
 		if v, ok := s.join([]Value{vs[i], result}); ok {
@@ -50,11 +50,11 @@ func (s *State) concat(f *frame, vs []Value) Value {
 	return result
 }
 
-// join concatenates strings and numbers; false if there is something else.
+// join concatenates strings and numbers. It returns false if any value has another type.
 func (s *State) join(vs []Value) (Value, bool) {
 	total := 0
-	var room [64]byte
-	digits := room[:0]
+	var scratch [64]byte
+	digits := scratch[:0]
 	for i := range vs {
 		if vs[i].isString() {
 			total += vs[i].strLen()

@@ -1,7 +1,7 @@
 package lua
 
-// The tree that the parser makes of a script. Names are resolved in it: a variable knows
-// whether closures use it and whether it changes, which tells where it can live.
+// This file defines the AST. The parser resolves names and records whether each variable is captured or
+// reassigned, which determines how the compiler stores it.
 
 type exprKind uint8
 
@@ -13,14 +13,14 @@ const (
 	eString   // str
 	eDots     // ...
 	eFunction // function
-	eLocal    // variable, of this function or one around it
+	eLocal    // a local variable or upvalue
 	eGlobal   // str
 	eIndex    // left[right]
 	eCall     // left(list)
 	eMethod   // left:str(list)
-	eTable    // keys and list; a nil key is the next number
-	eParen    // (left), which is one value
-	eNegate   // from here on in the order of the opcodes
+	eTable    // constructor with keys and list; a nil key marks a positional item
+	eParen    // (left), truncated to one value
+	eNegate   // unary and arithmetic operators follow the opcode order
 	eNot
 	eLength
 	eAnd
@@ -42,8 +42,8 @@ const (
 
 type expr struct {
 	kind        exprKind
-	line        int // that errors name; 0 until the parser has passed what 5.1 waits for
-	depth       int // of the operators, calls and indices to the left
+	line        int // line reported in errors; may be 0 until parser.setLine
+	depth       int // length of the left-nested chain of operators, calls and indexing
 	left, right *expr
 	list, keys  []*expr
 	str         string
@@ -52,34 +52,34 @@ type expr struct {
 	function    *function
 }
 
-// constant tells whether e is a value that needs no code.
+// constant reports whether e is a nil, boolean, number or string literal.
 func (e *expr) constant() bool { return e.kind <= eString }
 
-// open tells whether e can give any number of values.
-func (e *expr) open() bool { return e.kind == eCall || e.kind == eMethod || e.kind == eDots }
+// multiValued reports whether e can yield any number of values.
+func (e *expr) multiValued() bool { return e.kind == eCall || e.kind == eMethod || e.kind == eDots }
 
 type variable struct {
 	name     string
 	owner    *function
-	captured bool // a closure uses it
-	assigned bool // it changes after its declaration
+	captured bool // referenced by a closure
+	assigned bool // reassigned after its declaration
 	register int  // set by the compiler
 }
 
-// shared tells whether v lives in a cell of its own, which its function and closures share.
-// Closures have copies of what never changes.
+// shared reports whether v is boxed in a heap cell shared with closures. Variables that are never
+// reassigned are captured by value instead.
 func (v *variable) shared() bool { return v.captured && v.assigned }
 
 type function struct {
-	name     string // for nothing but reading dumps
-	line     int    // of its definition, 0 for a script
+	name     string // for debugging only
+	line     int    // line of the definition; 0 for the main chunk
 	endLine  int
-	params   int // of locals, the first ones
+	params   int // number of parameters, which are the first locals
 	vararg   bool
 	dots     bool      // the body uses ...
-	arg      *variable // functions with ... have a table of that name if they do not use ...
+	arg      *variable // the legacy "arg" table, filled if a vararg function does not use ...
 	locals   []*variable
-	upvalues []*variable // variables of functions around this one
+	upvalues []*variable // captured variables of enclosing functions
 	body     []*stmt
 }
 
@@ -102,8 +102,8 @@ const (
 
 type stmt struct {
 	kind        stmtKind
-	line        int // of the first word
-	endLine     int // of what errors of a loop's start or of an assignment name
+	line        int // line of the first token
+	endLine     int // line reported for errors in a loop header or assignment
 	variables   []*variable
 	left, right []*expr
 	body        []*stmt

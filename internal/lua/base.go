@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// A named Go function of a library.
+// An entry is a named library function.
 type entry struct {
 	name string
 	f    GoFunc
@@ -21,7 +21,7 @@ func (s *State) library(entries []entry) *Table {
 	return t
 }
 
-// open makes a library global, where scripts can use but not change it.
+// open registers a library as a read-only global table.
 func (s *State) open(name string, t *Table) {
 	t.SetReadOnly(true)
 	s.SetGlobal(name, t.Value())
@@ -89,7 +89,8 @@ func baseAssert(c Call) int {
 	return c.Return(c.Args()...)
 }
 
-// baseCollect answers as Lua does; Go's collector needs no advice.
+// baseCollect implements collectgarbage. It returns the values Lua would, but leaves collection to the
+// Go runtime.
 func baseCollect(c Call) int {
 	switch what := c.optString(1, "collect"); what {
 	case "count":
@@ -146,7 +147,7 @@ func baseRawSet(c Call) int {
 	return c.Return(t.Value())
 }
 
-// nextEntry is next for a table and one of its keys.
+// nextEntry implements Lua's next(t, key).
 func (s *State) nextEntry(t *Table, key Value) (k, v Value) {
 	i, found := t.indexOf(key)
 	if !found {
@@ -206,7 +207,7 @@ func baseToNumber(c Call) int {
 	return c.Return(Nil)
 }
 
-// parseInBase is C's strtoul with nothing but spaces behind the number.
+// parseInBase parses s like C's strtoul, allowing only white space after the number.
 func parseInBase(s string, base int) (float64, bool) {
 	s = strings.Trim(s, " \t\n\v\f\r")
 	negative := strings.HasPrefix(s, "-")
@@ -236,7 +237,7 @@ func parseInBase(s string, base int) (float64, bool) {
 	return float64(n), s != ""
 }
 
-// digit returns what c counts as in a number, 99 if it is no digit.
+// digit returns the value of c as a base-36 digit, or 99 if it is not one.
 func digit(c byte) int {
 	switch {
 	case isDigit(int(c)):
@@ -247,7 +248,7 @@ func digit(c byte) int {
 	return 99
 }
 
-// toString is tostring.
+// toString implements Lua's tostring.
 func (s *State) toString(v Value) Value {
 	if m := s.metamethod(v, eventToString); !m.IsNil() {
 		if r := s.callFromGo(m, v); len(r) > 0 {
@@ -274,7 +275,7 @@ func (s *State) toString(v Value) Value {
 	}
 }
 
-// maxResults bounds what a Go function may return, as Lua bounds its C stack.
+// maxResults limits the number of results of a Go function, like Lua's C stack limit.
 const maxResults = 8000
 
 func baseUnpack(c Call) int {
@@ -289,15 +290,15 @@ func baseUnpack(c Call) int {
 		return c.Errorf("too many results to unpack")
 	}
 	th := c.s.thread
-	th.need(int(c.base) + n)
+	th.ensure(int(c.base) + n)
 	for i := range n {
 		th.stack[int(c.base)-1+i] = t.GetInt(first + i)
 	}
 	return n
 }
 
-// basePcall is the pcall of Redis: of an error that is a table it returns the field err, if
-// that is a string, and otherwise the table and the field.
+// basePcall implements Redis's pcall. If the error is a table, it returns the table's err field if that
+// is a string, and otherwise both the table and the field.
 func basePcall(c Call) int {
 	f, args := Bool(true), c.Args()
 	if len(args) > 0 {
@@ -324,7 +325,7 @@ func baseXpcall(c Call) int {
 	if err == nil {
 		return c.returnAll(Bool(true), results)
 	}
-	// The handler handles its own errors, too, as often as the stack of Lua 5.1 lets it.
+	// An error in the handler calls the handler again, as many times as Lua 5.1's stack limit allows.
 	const tries = 221
 	for range tries {
 		thrown := c.s.caught(err)
@@ -338,7 +339,7 @@ func baseXpcall(c Call) int {
 	return c.Return(Bool(false), String("error in error handling"))
 }
 
-// caught returns what err throws, unless the script has to end.
+// caught returns the Lua value of err. It re-panics if scripts may not catch the error.
 func (s *State) caught(err *Error) Value {
 	if err.cause != nil {
 		panic(err)

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The scripts that have a budget: see docs/figures.md for ratios to Redis.
+// These scripts have performance targets. See docs/figures.md for the comparison with Redis.
 func BenchmarkScripts(b *testing.B) {
 	for _, script := range []struct{ name, text string }{
 		{"empty", `for i = 1, 10000 do end`},
@@ -66,6 +66,6 @@ if count > limit then
 end
 return {limit - count, -1}`
 
-// document is 2 KB of JSON as applications keep it.
+// document is 2 KB of typical application JSON.
 var document = "[" + strings.Repeat(`{"id":1234,"name":"some user","email":"user@example.com","active":true,`+
 	`"score":12.5,"tags":["a","bc","def"],"address":{"city":"Berlin","zip":"10115"},"note":null},`, 12) + `{}]`

@@ -5,7 +5,7 @@ import (
 	"math/bits"
 )
 
-// bitLibrary has the operations of LuaBitOp on 32-bit integers, which it returns signed.
+// bitLibrary returns the LuaBitOp functions, which yield signed 32-bit integers.
 func bitLibrary() []entry {
 	shift := func(f func(x uint32, by uint) uint32) GoFunc {
 		return func(c Call) int { return c.returnBits(f(c.bits(1), uint(c.bits(2)&31))) }
@@ -35,8 +35,8 @@ func bitLibrary() []entry {
 	}
 }
 
-// bits returns the low 32 bits of an argument, rounded to a whole number: adding this
-// constant leaves them at the end of the float's fraction.
+// bits rounds argument i to an integer and returns its low 32 bits. Adding 2^52 + 2^51 moves them to
+// the low end of the mantissa.
 func (c Call) bits(i int) uint32 { return uint32(math.Float64bits(c.number(i) + (1<<52 + 1<<51))) }
 
 func (c Call) returnBits(x uint32) int { return c.Return(number(float64(int32(x)))) }

@@ -1,6 +1,6 @@
 package lua
 
-// A buffer builds a string within the limits.
+// A buffer builds a string, enforcing the string length and memory limits.
 type buffer struct {
 	s       *State
 	b       []byte
@@ -9,8 +9,8 @@ type buffer struct {
 
 func (s *State) newBuffer() buffer { return buffer{s: s} }
 
-// room is called before n bytes are added.
-func (b *buffer) room(n int) {
+// reserve accounts for n more bytes. Call it before appending them.
+func (b *buffer) reserve(n int) {
 	if size := len(b.b) + n; size > b.charged {
 		if size > b.s.limits.String {
 			panic(b.s.runError("string length overflow"))
@@ -23,12 +23,12 @@ func (b *buffer) room(n int) {
 }
 
 func (b *buffer) byte(c byte) {
-	b.room(1)
+	b.reserve(1)
 	b.b = append(b.b, c)
 }
 
 func (b *buffer) string(s string) {
-	b.room(len(s))
+	b.reserve(len(s))
 	b.b = append(b.b, s...)
 }
 

@@ -5,8 +5,8 @@ import (
 	"math"
 )
 
-// A jsonModule is what cjson.new returns: the library with settings of its own. The defaults,
-// bounds and messages are those of lua-cjson 2.1, which Redis has.
+// A jsonModule is an instance of the cjson library with its own settings, as returned by cjson.new.
+// Defaults, limits and messages match lua-cjson 2.1, which Redis bundles.
 type jsonModule struct {
 	jsonSettings
 	buffer []byte
@@ -61,24 +61,24 @@ func (c Call) atMost(n int) {
 	}
 }
 
-func (c Call) integerSetting(i int, setting *int, least, most int) int {
+func (c Call) integerSetting(i int, setting *int, lo, hi int) int {
 	c.atMost(i)
-	c.setInteger(i, setting, least, most)
+	c.setInteger(i, setting, lo, hi)
 	return c.Return(Int(*setting))
 }
 
-func (c Call) setInteger(i int, setting *int, least, most int) {
+func (c Call) setInteger(i int, setting *int, lo, hi int) {
 	if c.Arg(i).IsNil() {
 		return
 	}
 	n := c.int32(i)
-	if n < least || n > most {
-		c.ArgError(1, fmt.Sprintf("expected integer between %d and %d", least, most))
+	if n < lo || n > hi {
+		c.ArgError(1, fmt.Sprintf("expected integer between %d and %d", lo, hi))
 	}
 	*setting = n
 }
 
-// setSwitch takes true, false, "on" and "off".
+// setSwitch sets a boolean option from argument i: true, false, "on" or "off".
 func (c Call) setSwitch(i int, setting *bool) {
 	state := invalidOff
 	if *setting {

@@ -6,19 +6,19 @@ import (
 	"unicode/utf8"
 )
 
-// A decoder is one run of cjson.decode.
+// A decoder holds the state of one cjson.decode call.
 type decoder struct {
 	*jsonModule
-	c     Call
-	text  string
-	at    int     // behind the token
-	start int     // of the token
-	value Value   // of a string, number, boolean or null
-	hash  uint32  // of the string
-	wrong string  // what is wrong with a token of the kind jsonError
-	items []Value // of the arrays that are open
-	depth int
-	slots int // that open arrays and objects would take on Lua's stack
+	c      Call
+	text   string
+	at     int     // offset after the current token
+	start  int     // offset of the current token
+	value  Value   // value of a string, number, boolean or null token
+	hash   uint32  // hash of a string token, or 0 if not computed
+	errMsg string  // description of a jsonError token
+	items  []Value // stack of elements of unfinished arrays
+	depth  int
+	slots  int // Lua stack slots that lua-cjson would use at this depth
 }
 
 type jsonToken uint8
@@ -61,7 +61,7 @@ func (m *jsonModule) decode(c Call) int {
 }
 
 func (d *decoder) expected(what string, found jsonToken) {
-	name := d.wrong
+	name := d.errMsg
 	if found != jsonError {
 		name = jsonTokenNames[found]
 	}
@@ -82,7 +82,7 @@ func (d *decoder) parse(token jsonToken) Value {
 	return Nil
 }
 
-// enter opens an array or object that takes slots of Lua's stack.
+// enter begins an array or object and checks the nesting limits. slots is its stack usage in lua-cjson.
 func (d *decoder) enter(slots int) {
 	if d.depth++; d.depth > d.decodeDepth || d.slots+3 > maxResults {
 		d.c.Errorf("Found too many nested data structures (%d) at character %d", d.depth, d.at)
@@ -153,7 +153,7 @@ func (d *decoder) array() Value {
 	}
 	items := d.items[from:]
 	size := 0
-	if len(items) > 0 { // as if they had come one by one
+	if len(items) > 0 { // match the size that repeated insertion would give
 		for size = 1; size < len(items); size *= 2 {
 		}
 	}
@@ -197,7 +197,7 @@ func (d *decoder) next() jsonToken {
 	rest := d.text[d.at:]
 	switch {
 	case c == '-' || isDigit(int(c)):
-		if d.decodeInvalid == invalidOff && unusualNumber(rest) {
+		if d.decodeInvalid == invalidOff && isNonJSONNumber(rest) {
 			return d.invalid("invalid number")
 		}
 		return d.number()
@@ -207,14 +207,14 @@ func (d *decoder) next() jsonToken {
 		return d.word(5, jsonBoolean, Bool(false))
 	case strings.HasPrefix(rest, "null"):
 		return d.word(4, jsonNull, Null)
-	case d.decodeInvalid != invalidOff && unusualNumber(rest):
+	case d.decodeInvalid != invalidOff && isNonJSONNumber(rest):
 		return d.number()
 	}
 	return d.invalid("invalid token")
 }
 
 func (d *decoder) invalid(what string) jsonToken {
-	d.wrong = what
+	d.errMsg = what
 	return jsonError
 }
 
@@ -224,8 +224,8 @@ func (d *decoder) word(length int, token jsonToken, v Value) jsonToken {
 	return token
 }
 
-// unusualNumber tells whether s begins with a number that C knows and JSON does not.
-func unusualNumber(s string) bool {
+// isNonJSONNumber reports whether s starts with a number that C accepts but JSON does not.
+func isNonJSONNumber(s string) bool {
 	if s[0] == '+' {
 		return true
 	}
@@ -246,7 +246,7 @@ func (d *decoder) number() jsonToken {
 	return d.word(n, jsonNumber, number(f))
 }
 
-// numberLength returns how much of s C's strtod would take.
+// numberLength returns the number of bytes of s that C's strtod would consume.
 func numberLength(s string) int {
 	i := 0
 	if i < len(s) && (s[i] == '-' || s[i] == '+') {
@@ -316,7 +316,7 @@ func (d *decoder) string() jsonToken {
 	return d.invalid("unexpected end of string")
 }
 
-// escaped is string from the first backslash on.
+// escaped continues reading a string at its first backslash.
 func (d *decoder) escaped(from int) jsonToken {
 	b := append([]byte(nil), d.text[from:d.at]...)
 	for d.at < len(d.text) && d.text[d.at] != 0 {
@@ -354,7 +354,7 @@ func (d *decoder) escaped(from int) jsonToken {
 	return d.invalid("unexpected end of string")
 }
 
-// unicode adds the character of \uXXXX, or of two of them, whose first u is next.
+// unicode decodes a \uXXXX escape or surrogate pair, starting at the 'u', and appends it to b as UTF-8.
 func (d *decoder) unicode(b []byte) ([]byte, bool) {
 	r, ok := hex4(d.text[d.at:])
 	if !ok {

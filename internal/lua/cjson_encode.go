@@ -2,14 +2,14 @@ package lua
 
 import "math"
 
-// An encoder is one run of cjson.encode.
+// An encoder holds the state of one cjson.encode call.
 type encoder struct {
 	*jsonModule
 	c       Call
 	b       []byte
-	charged int // what of b has been counted
-	depth   int // tables that are open
-	slots   int // that they would take on Lua's stack
+	charged int // bytes of b already counted against the memory limit
+	depth   int // current table nesting depth
+	slots   int // Lua stack slots that lua-cjson would use at this depth
 }
 
 func (m *jsonModule) encode(c Call) int {
@@ -17,10 +17,10 @@ func (m *jsonModule) encode(c Call) int {
 		return c.ArgError(1, "expected 1 argument")
 	}
 	e := encoder{jsonModule: m, c: c, b: m.buffer[:0], charged: cap(m.buffer)}
-	m.buffer = nil // in use
-	before := c.s.hidden
+	m.buffer = nil // the encoder owns the buffer for now
+	before := c.s.unrooted
 	e.value(c.Arg(1))
-	c.s.hidden = before
+	c.s.unrooted = before
 	if cap(e.b) <= 1<<16 {
 		m.buffer = e.b
 	}
@@ -80,7 +80,7 @@ func (e *encoder) digits(f float64) {
 	}
 }
 
-// plain tells for each byte whether it stands for itself in a JSON string.
+// plain marks the bytes that need no escaping in a JSON string.
 var plain = func() (plain [256]bool) {
 	for i := range plain {
 		plain[i] = i >= ' ' && i != '"' && i != '\\' && i != '/' && i != 127
@@ -113,7 +113,7 @@ func (e *encoder) string(s string) {
 	e.b = append(b, '"')
 }
 
-// charge counts the buffer, which is about to grow by n bytes.
+// charge accounts for the buffer growing by n bytes.
 func (e *encoder) charge(n int) {
 	size := 2 * (len(e.b) + n)
 	if size/2 > e.c.s.limits.String {
@@ -125,7 +125,7 @@ func (e *encoder) charge(n int) {
 	e.charged = size
 }
 
-// enter opens a table that takes slots of Lua's stack, which is the last limit.
+// enter begins a table and checks the nesting limits. slots is its stack usage in lua-cjson.
 func (e *encoder) enter(slots int) {
 	if e.depth++; e.depth > e.encodeDepth || e.slots+4 > maxResults {
 		e.c.Errorf("Cannot serialise, excessive nesting (%d)", e.depth)
@@ -189,16 +189,16 @@ func (e *encoder) entry(key, val Value, first *bool) {
 	e.value(val)
 }
 
-// arrayLength returns the length of the array that v becomes, or -1 for an object: if there
-// are other keys than whole numbers above 0, or too few of these.
+// arrayLength returns the length of table v as a JSON array. It returns -1 if v must be encoded as an
+// object, because it is too sparse or has keys other than positive integers.
 func (e *encoder) arrayLength(v Value) int {
 	t := v.table()
 	e.c.s.steps -= (len(t.array) + len(t.nodes)) >> 4
-	items, most := 0, 0
+	items, maxIndex := 0, 0
 	for i := range t.array {
 		if !t.array[i].IsNil() {
 			items++
-			most = i + 1
+			maxIndex = i + 1
 		}
 	}
 	for i := range t.nodes {
@@ -211,13 +211,13 @@ func (e *encoder) arrayLength(v Value) int {
 			return -1
 		}
 		items++
-		most = max(most, int(toInt(f)))
+		maxIndex = max(maxIndex, int(toInt(f)))
 	}
-	if e.sparseRatio > 0 && most > items*e.sparseRatio && most > e.sparseSafe {
+	if e.sparseRatio > 0 && maxIndex > items*e.sparseRatio && maxIndex > e.sparseSafe {
 		if !e.convertSparse {
 			e.fail(v, "excessively sparse array")
 		}
 		return -1
 	}
-	return most
+	return maxIndex
 }

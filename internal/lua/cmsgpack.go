@@ -5,7 +5,7 @@ import (
 	"math"
 )
 
-// Tables within more tables than this are packed as nil.
+// Tables nested deeper than msgpackDepth are packed as nil.
 const msgpackDepth = 16
 
 func (s *State) newMsgpack() *Table {
@@ -33,10 +33,10 @@ func msgpackPack(c Call) int {
 	return c.Return(out.value())
 }
 
-// msgpack adds v, which is inside depth tables.
+// msgpack appends the encoding of v, which is nested inside depth tables.
 func (b *buffer) msgpack(v Value, depth int) {
 	b.s.step()
-	b.room(16)
+	b.reserve(16)
 	switch {
 	case v.isString():
 		s := v.str()
@@ -62,7 +62,7 @@ func (b *buffer) msgpack(v Value, depth int) {
 	}
 }
 
-// size adds a length of 16 bits behind the byte code, or of 32 bits behind the next one.
+// size appends code and a 16-bit length, or code+1 and a 32-bit length.
 func (b *buffer) size(code byte, n int) {
 	if n < 1<<16 {
 		b.b = binary.BigEndian.AppendUint16(append(b.b, code), uint16(n))
@@ -105,15 +105,15 @@ func (b *buffer) msgpackNumber(f float64) {
 
 func (b *buffer) msgpackTable(t *Table, depth int) {
 	b.s.step()
-	count, most, whole := 0, 0.0, true
+	count, maxIndex, intKeys := 0, 0.0, true
 	for k, _, ok := t.after(0); ok; count++ {
 		f, isNumber := k.Float()
-		whole = whole && isNumber && f > 0 && f == math.Floor(f)
-		most = max(most, f)
+		intKeys = intKeys && isNumber && f > 0 && f == math.Floor(f)
+		maxIndex = max(maxIndex, f)
 		i, _ := t.indexOf(k)
 		k, _, ok = t.after(i)
 	}
-	if whole && most == float64(count) {
+	if intKeys && maxIndex == float64(count) {
 		if count < 16 {
 			b.b = append(b.b, 0x90|byte(count))
 		} else {
@@ -139,17 +139,17 @@ func (b *buffer) msgpackTable(t *Table, depth int) {
 
 const tooManyValues = "too many return values at once; use unpack_one or unpack_limit instead."
 
-// An unpacker reads MessagePack. wrong says why it stopped.
+// An unpacker decodes MessagePack. errMsg holds the first error.
 type unpacker struct {
-	c     Call
-	text  string
-	at    int
-	depth int
-	wrong string
+	c      Call
+	text   string
+	at     int
+	depth  int
+	errMsg string
 }
 
-// msgpackUnpack returns limit values from an offset on, and before them the offset behind
-// them, or -1 at the end. If limit and offset are 0 it returns all values and nothing else.
+// msgpackUnpack decodes up to limit values starting at offset. Its Lua results are the next offset (-1
+// at the end) and the values. If limit and offset are both 0, it returns all values and no offset.
 func msgpackUnpack(c Call, limit, offset int) int {
 	text := c.string(1)
 	if offset < 0 || limit < 0 {
@@ -169,8 +169,8 @@ func msgpackUnpack(c Call, limit, offset int) int {
 			return c.Errorf("stack overflow (%s)", tooManyValues)
 		}
 		v := c.s.build(u.value)
-		if u.wrong != "" {
-			return c.Errorf("%s", u.wrong)
+		if u.errMsg != "" {
+			return c.Errorf("%s", u.errMsg)
 		}
 		results = append(results, v)
 	}
@@ -194,7 +194,7 @@ func (u *unpacker) number(n int) uint64 {
 }
 
 func (u *unpacker) bytes(n int) string {
-	if u.wrong != "" || n > len(u.text)-u.at {
+	if u.errMsg != "" || n > len(u.text)-u.at {
 		u.fail("Missing bytes in input.")
 		return ""
 	}
@@ -203,9 +203,9 @@ func (u *unpacker) bytes(n int) string {
 	return s
 }
 
-func (u *unpacker) fail(why string) {
-	if u.wrong == "" {
-		u.wrong = why
+func (u *unpacker) fail(reason string) {
+	if u.errMsg == "" {
+		u.errMsg = reason
 	}
 }
 
@@ -217,7 +217,7 @@ func (u *unpacker) string(n int) Value {
 func (u *unpacker) value() Value {
 	u.c.s.step()
 	code := u.number(1)
-	if u.wrong != "" {
+	if u.errMsg != "" {
 		return Nil
 	}
 	switch {
@@ -270,7 +270,7 @@ func (u *unpacker) value() Value {
 	return Nil
 }
 
-// enter opens an array or a map, which takes two slots of Lua's stack.
+// enter begins an array or map and emulates Lua's stack limit, at two slots per level.
 func (u *unpacker) enter(message string) {
 	if u.depth++; 2*u.depth+1 > maxResults {
 		u.c.Errorf("stack overflow (%s)", message)
@@ -281,7 +281,7 @@ func (u *unpacker) enter(message string) {
 func (u *unpacker) array(n int) Value {
 	u.enter("in function mp_decode_to_lua_array")
 	t := u.c.s.NewTable(0, 0)
-	for i := 1; i <= n && u.wrong == ""; i++ {
+	for i := 1; i <= n && u.errMsg == ""; i++ {
 		t.SetInt(i, u.value())
 	}
 	u.depth--
@@ -294,7 +294,7 @@ func (u *unpacker) mapping(n int) Value {
 	for range n {
 		key := u.value()
 		v := u.value()
-		if u.wrong != "" {
+		if u.errMsg != "" {
 			break
 		}
 		u.c.set(t, key, v)

@@ -1,10 +1,9 @@
 package lua
 
-// An instr is one step of the machine: the operation in the low byte, a small number d
-// next to it, then three operands of 16 bits. Registers and constants are given as
-// offsets in bytes, ready to be added to a pointer. Some operations read b and c as one
-// number of 32 bits. Those that choose a way are followed by a word with the distance of
-// the jump.
+// An instr is a VM instruction: the opcode in the low byte, an 8-bit operand d, and the 16-bit operands
+// a, b and c. Registers and constants are encoded as byte offsets, so they can be added directly to a
+// pointer. Some opcodes read b and c as one 32-bit operand, "wide". A conditional instruction is
+// followed by a word with the jump distance.
 type instr uint64
 
 func (i instr) op() opcode { return opcode(i) }
@@ -16,11 +15,11 @@ func (i instr) wide() int  { return int(int32(i >> 32)) }
 
 type opcode uint8
 
-// R is a register, K a constant, U an upvalue. "many" stands for all values up to top.
+// R is a register, K a constant, U an upvalue. "multRet" means all values up to thread.top.
 const (
 	opMove          opcode = iota // R[a] = R[b]
 	opConstant                    // R[a] = K[wide]
-	opSimple                      // the same for a constant without a pointer
+	opSimple                      // R[a] = K[wide], for a nil, boolean or number
 	opNils                        // d+1 registers from a = nil
 	opGetGlobal                   // R[a] = globals[K[wide]]
 	opSetGlobal                   // globals[K[wide]] = R[a]
@@ -45,8 +44,8 @@ const (
 	opNot                         // R[a] = not R[b]
 	opLength                      // R[a] = #R[b]
 	opConcat                      // R[a] = R[b] .. up to R[c]
-	opJump                        // go wide on
-	opLoop                        // the same, backwards
+	opJump                        // pc += wide
+	opLoop                        // pc += wide, backward; counts a step for the hook
 	opTest                        // if truth of R[a] is d, jump
 	opEqual                       // if (R[a] == R[b]) is d, jump
 	opEqualK                      // if (R[a] == K[b]) is d, jump
@@ -56,17 +55,17 @@ const (
 	opLessEqualK                  //
 	opGreaterK                    //
 	opGreaterEqualK               //
-	opCall                        // R[a]... = R[a](b values); d-1 results, many if d is 0
+	opCall                        // R[a]... = R[a](b values); d-1 results, multRet if d is 0
 	opTailCall                    // return R[a](b values)
 	opReturn                      // return b values from R[a]
 	opForPrepare                  // loop over R[a], R[a+1], R[a+2]: jump to its opForLoop
 	opForLoop                     // step; unless done, R[a+3] = R[a] and jump back
-	opEach                        // R[a+3]... = R[a](R[a+1], R[a+2]), d values; unless nil, jump back
-	opTable                       // R[a] = {}, with room for b and c
-	opAppend                      // R[a][wide]... = d values from R[a+1], many if d is 0
+	opTForLoop                    // R[a+3]... = R[a](R[a+1], R[a+2]), d values; unless nil, jump back
+	opTable                       // R[a] = {}, with array size b and hash size c
+	opAppend                      // R[a][wide]... = d values from R[a+1], multRet if d is 0
 	opClosure                     // R[a] = function wide
-	opDots                        // R[a]... = d-1 values of ..., many if d is 0
-	opArg                         // R[a] = {..., n = their number}
+	opVararg                      // R[a]... = d-1 varargs, multRet if d is 0
+	opArg                         // R[a] = {..., n = vararg count}
 	opGetUpvalue                  // R[a] = U[b]
 	opGetShared                   // R[a] = cell U[b]
 	opSetShared                   // cell U[b] = R[a]
@@ -77,38 +76,39 @@ const (
 
 const instrBytes = 8
 
-// many as b of opCall, opTailCall and opReturn means all values up to top.
-const many = 0xffff
+// multRet, as operand b of opCall, opTailCall or opReturn, means all values up to thread.top, like
+// LUA_MULTRET.
+const multRet = 0xffff
 
-// A proto is a function without its surroundings.
+// A proto is a function prototype: the compiled code that its closures share.
 type proto struct {
-	name      string // of the script, as given to Load
-	line      int    // of the definition, 0 for a script
+	name      string // chunk name passed to Load
+	line      int    // line of the definition; 0 for the main chunk
 	code      []instr
-	lines     []int32 // of each instruction
+	lines     []int32 // source line of each instruction
 	constants []Value
-	hashes    []uint32 // of the constants that are strings
+	hashes    []uint32 // precomputed hashes of string constants
 	protos    []*proto
 	upvalues  []upvalue
 	operands  []operand
 	params    int
 	registers int
 	vararg    bool
-	bytes     int // about what the function takes, those in it included
+	bytes     int // approximate memory size, including nested protos
 	mark      uint32
 }
 
-// An upvalue tells where a new closure finds a variable of the functions around it.
+// An upvalue describes where a new closure finds a captured variable.
 type upvalue struct {
-	register bool // of the function that makes the closure; otherwise an upvalue of it
-	self     bool // the closure itself, a local function
+	register bool // index is a register of the enclosing function, not one of its upvalues
+	self     bool // a local function's reference to itself
 	index    int
 }
 
-// An operand is what messages call a value: "global 'x'".
+// An operand is debug information that names a value in error messages, such as "global 'x'".
 type operand struct {
 	at   int32 // index of the instruction
-	nth  int8  // 0 is what is indexed or called, or the left operand; 1 the right one
+	nth  int8  // 0 for the indexed, called or left operand; 1 for the right
 	kind string
 	name string
 }

@@ -2,21 +2,21 @@ package lua
 
 const maxRegisters = 250
 
-// A compiler makes the code of one function. Locals have registers of their own; values on
-// the way are in those above. free is the first that holds nothing.
+// A compiler generates the bytecode of one function. Locals have fixed registers, and temporaries are
+// allocated above them. free is the first unused register.
 type compiler struct {
 	*proto
-	f     *function
-	outer *compiler
-	names map[string]string // one copy of each string of the script: equal ones are the same
-	free  int
-	live  int // registers below this one hold locals
-	line  int // of the instructions that come
-	loops [][]int
-	known map[any]int // constants by value
+	f          *function
+	outer      *compiler
+	names      map[string]string // interned strings, shared by the whole chunk
+	free       int
+	live       int // registers below this one hold locals
+	line       int // source line for the next instructions
+	loops      [][]int
+	constIndex map[any]int // constant indexes by value
 }
 
-// compile turns a script into the code of the function that it is.
+// compile compiles a script and returns the prototype of its main chunk.
 func compile(text, name string, levels int) (p *proto, err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -34,7 +34,7 @@ func compile(text, name string, levels int) (p *proto, err error) {
 func compileFunction(f *function, name string, outer *compiler) *proto {
 	c := &compiler{
 		proto: &proto{name: name, line: f.line, params: f.params, vararg: f.vararg},
-		f:     f, outer: outer, known: map[any]int{}, line: f.line,
+		f:     f, outer: outer, constIndex: map[any]int{}, line: f.line,
 	}
 	if outer != nil {
 		c.names = outer.names
@@ -42,7 +42,7 @@ func compileFunction(f *function, name string, outer *compiler) *proto {
 		c.names = map[string]string{}
 	}
 	for _, v := range f.upvalues {
-		c.upvalues = append(c.upvalues, c.find(v))
+		c.upvalues = append(c.upvalues, c.locateUpvalue(v))
 	}
 	c.reserve(f.params)
 	for i, v := range f.locals[:f.params] {
@@ -62,7 +62,7 @@ func compileFunction(f *function, name string, outer *compiler) *proto {
 	c.block(f.body)
 	c.line = f.endLine
 	c.emit(opReturn, 0, 0, 0, 0)
-	c.code = append(c.code, 0) // the machine's pointer stays inside
+	c.code = append(c.code, 0) // padding keeps pc inside the slice after the last instruction
 	c.bytes = 256 + 12*len(c.code) + 20*len(c.constants) + 40*len(c.operands)
 	for _, p := range c.protos {
 		c.bytes += p.bytes
@@ -70,8 +70,8 @@ func compileFunction(f *function, name string, outer *compiler) *proto {
 	return c.proto
 }
 
-// find tells where a closure that is made in the outer function takes v from.
-func (c *compiler) find(v *variable) upvalue {
+// locateUpvalue returns the location of v in the enclosing function.
+func (c *compiler) locateUpvalue(v *variable) upvalue {
 	if v.owner == c.outer.f {
 		return upvalue{register: true, index: v.register}
 	}
@@ -84,23 +84,23 @@ func (c *compiler) upvalueIndex(v *variable) int {
 			return i
 		}
 	}
-	panic("lua: a variable that the parser did not resolve")
+	panic("lua: unresolved variable")
 }
 
 // Emitting.
 
-// emit takes a register and two numbers.
+// emit emits an instruction with a register and two immediate operands, and returns its index.
 func (c *compiler) emit(op opcode, d, register, b, c2 int) int {
 	return c.word(instr(op) | instr(uint8(d))<<8 | instr(uint16(register*valueBytes))<<16 |
 		instr(uint16(b))<<32 | instr(uint16(c2))<<48)
 }
 
-// emit3 takes three registers, or indices of constants or upvalues.
+// emit3 emits an instruction with three register, constant or upvalue indexes.
 func (c *compiler) emit3(op opcode, d, r1, r2, r3 int) int {
 	return c.emit(op, d, r1, r2*valueBytes, r3*valueBytes)
 }
 
-// emitWide takes a register and a large number.
+// emitWide emits an instruction with a register and a 32-bit operand.
 func (c *compiler) emitWide(op opcode, d, a, wide int) int {
 	return c.word(instr(op) | instr(uint8(d))<<8 | instr(uint16(a*valueBytes))<<16 |
 		instr(uint32(wide))<<32)
@@ -112,13 +112,13 @@ func (c *compiler) word(i instr) int {
 	return len(c.code) - 1
 }
 
-// jump emits a jump whose target land gives.
+// jump emits a jump whose target is set later by patchHere or patchTo.
 func (c *compiler) jump() int { return c.emitWide(opJump, 0, 0, 0) }
 
-// land makes the jumps go to where the code is at.
-func (c *compiler) land(jumps ...int) { c.landAt(len(c.code), jumps...) }
+// patchHere makes the given jumps target the next instruction to be emitted.
+func (c *compiler) patchHere(jumps ...int) { c.patchTo(len(c.code), jumps...) }
 
-func (c *compiler) landAt(target int, jumps ...int) {
+func (c *compiler) patchTo(target int, jumps ...int) {
 	for _, at := range jumps {
 		i := c.code[at]
 		c.code[at] = i&0xffffffff | instr(uint32(int32(target-at-1)*instrBytes))<<32
@@ -136,9 +136,10 @@ func (c *compiler) reserve(n int) int {
 	return first
 }
 
-// constant returns the index of a constant. As in Lua 5.1, 0 and -0 are one.
+// constant returns the index of a constant, adding it if needed. As in Lua 5.1, 0 and -0 share an
+// entry.
 func (c *compiler) constant(v Value, key any) int {
-	if i, ok := c.known[key]; ok {
+	if i, ok := c.constIndex[key]; ok {
 		return i
 	}
 	hash := uint32(0)
@@ -147,7 +148,7 @@ func (c *compiler) constant(v Value, key any) int {
 	}
 	c.constants = append(c.constants, v)
 	c.hashes = append(c.hashes, hash)
-	c.known[key] = len(c.constants) - 1
+	c.constIndex[key] = len(c.constants) - 1
 	return len(c.constants) - 1
 }
 
@@ -162,7 +163,7 @@ func (c *compiler) string(s string) int {
 	return c.constant(String(one), one)
 }
 
-// describe notes what messages call the operand e of the next instruction.
+// describe records the name of e, the next instruction's nth operand, for error messages.
 func (c *compiler) describe(nth int, e *expr) {
 	kind := ""
 	name := e.str
@@ -192,8 +193,8 @@ func (c *compiler) describe(nth int, e *expr) {
 
 // Expressions.
 
-// own returns the register of the plain local that e is, or -1.
-func (c *compiler) own(e *expr) int {
+// localRegister returns e's register if e is an unboxed local variable, and -1 otherwise.
+func (c *compiler) localRegister(e *expr) int {
 	for e.kind == eParen {
 		e = e.left
 	}
@@ -203,43 +204,43 @@ func (c *compiler) own(e *expr) int {
 	return -1
 }
 
-// operand returns a register with the value of e, a new one unless e is a local.
+// operand compiles e and returns the register that holds its value: a new temporary, unless e is a
+// local.
 func (c *compiler) operand(e *expr) int {
-	if r := c.own(e); r >= 0 {
+	if r := c.localRegister(e); r >= 0 {
 		return r
 	}
 	return c.push(e)
 }
 
-// operandIn is operand for an expression whose outcome goes to the register to. That one
-// serves if nothing is in it.
+// operandIn is like operand but reuses the destination register to, if that is the topmost temporary.
 func (c *compiler) operandIn(e *expr, to int) int {
-	if r := c.own(e); r >= 0 {
+	if r := c.localRegister(e); r >= 0 {
 		return r
 	}
-	if !c.fresh(to) {
+	if !c.isTopTemp(to) {
 		return c.push(e)
 	}
-	c.into(e, to)
+	c.compileInto(e, to)
 	return to
 }
 
-// fresh tells whether a register is the newest one and has no local in it.
-func (c *compiler) fresh(register int) bool { return register == c.free-1 && register >= c.live }
+// isTopTemp reports whether register is the topmost one and does not hold a local.
+func (c *compiler) isTopTemp(register int) bool { return register == c.free-1 && register >= c.live }
 
-// push puts the value of e into the next free register.
+// push compiles e into the next free register and returns that register.
 func (c *compiler) push(e *expr) int {
 	r := c.reserve(1)
-	c.into(e, r)
+	c.compileInto(e, r)
 	return r
 }
 
-// smallConstant tells whether the constant with this index fits an operand of 16 bits.
+// smallConstant reports whether constant index i fits in a 16-bit operand.
 func smallConstant(i int) bool { return i < 1<<16/valueBytes }
 
-// into puts the value of e into the register to. That is written last, unless it is the
-// newest one: e may use the local that lives there.
-func (c *compiler) into(e *expr, to int) {
+// compileInto compiles e into register to. Unless that register is the topmost temporary, it is written
+// last, because e may read the local it holds.
+func (c *compiler) compileInto(e *expr, to int) {
 	free := c.free
 	defer func() { c.free = free }()
 	switch e.kind {
@@ -251,7 +252,7 @@ func (c *compiler) into(e *expr, to int) {
 		c.emitWide(opConstant, 0, to, c.string(e.str)*valueBytes)
 	case eDots:
 		c.line = e.line
-		c.emit(opDots, 2, to, 0, 0)
+		c.emit(opVararg, 2, to, 0, 0)
 	case eFunction:
 		c.closure(e.function, to, nil)
 	case eLocal:
@@ -262,7 +263,7 @@ func (c *compiler) into(e *expr, to int) {
 	case eIndex:
 		c.index(e, to)
 	case eParen:
-		c.into(e.left, to)
+		c.compileInto(e.left, to)
 	case eNegate, eLength, eNot:
 		r := c.operandIn(e.left, to)
 		c.line = e.line
@@ -274,24 +275,24 @@ func (c *compiler) into(e *expr, to int) {
 		c.arithmetic(e, to)
 	case eEqual, eNotEqual, eLess, eLessEqual, eGreater, eGreaterEqual:
 		isFalse := c.branch(e, false)
-		c.into(&expr{kind: eTrue}, to)
+		c.compileInto(&expr{kind: eTrue}, to)
 		done := c.jump()
-		c.land(isFalse...)
-		c.into(&expr{kind: eFalse}, to)
-		c.land(done)
-	default: // what writes its register before it is done
+		c.patchHere(isFalse...)
+		c.compileInto(&expr{kind: eFalse}, to)
+		c.patchHere(done)
+	default: // these write their register early, so they may need a temporary
 		at := to
-		if !c.fresh(to) {
+		if !c.isTopTemp(to) {
 			at = c.reserve(1)
 		}
 		switch e.kind {
 		case eTable:
 			c.table(e, at)
 		case eAnd, eOr:
-			c.into(e.left, at)
+			c.compileInto(e.left, at)
 			done := c.test(at, e.kind == eOr)
-			c.into(e.right, at)
-			c.land(done)
+			c.compileInto(e.right, at)
+			c.patchHere(done)
 		case eCall, eMethod:
 			c.free = at
 			c.call(e, 1)
@@ -327,7 +328,8 @@ func (c *compiler) variable(v *variable, to int) {
 	}
 }
 
-// key returns the index of the string constant that e is, or -1 if it is none or too far.
+// key returns the constant index of e if it is a string literal whose index fits in an operand, and -1
+// otherwise.
 func (c *compiler) key(e *expr) int {
 	if e.kind == eString {
 		if k := c.string(e.str); smallConstant(k) {
@@ -369,7 +371,7 @@ func (c *compiler) arithmetic(e *expr, to int) {
 	c.emit3(op, 0, to, l, r)
 }
 
-// concat puts all operands of a..b..c into registers and joins them at once.
+// concat compiles a..b..c as one opConcat over consecutive registers.
 func (c *compiler) concat(e *expr, to int) {
 	parts := []*expr{e.left}
 	for ; e.right.kind == eConcat; e = e.right {
@@ -387,8 +389,8 @@ func (c *compiler) concat(e *expr, to int) {
 	c.emit3(opConcat, 0, to, first, first+len(parts)-1)
 }
 
-// call calls e with the function in the register free, where the results then are. want is
-// their number, -1 for all. It leaves free alone.
+// call compiles the call e, with the function and then its results at register c.free, which it leaves
+// unchanged. want is the number of results, or -1 for all.
 func (c *compiler) call(e *expr, want int) {
 	base := c.free
 	args := c.prepareCall(e)
@@ -411,7 +413,7 @@ func (c *compiler) describeCall(e *expr) {
 func (c *compiler) prepareCall(e *expr) int {
 	base := c.reserve(1)
 	if e.kind == eCall {
-		c.into(e.left, base)
+		c.compileInto(e.left, base)
 		return c.list(e.list)
 	}
 	object := c.operandIn(e.left, base)
@@ -427,42 +429,44 @@ func (c *compiler) prepareCall(e *expr) int {
 		c.emit3(opMove, 0, base+1, object, 0)
 	}
 	c.free = base + 2
-	if n := c.list(e.list); n != many {
+	if n := c.list(e.list); n != multRet {
 		return n + 1
 	}
-	return many
+	return multRet
 }
 
-// list pushes the values of es and returns their number, many if the last one is open.
+// list pushes the values of es and returns their count, or multRet if the last expression is
+// multi-valued.
 func (c *compiler) list(es []*expr) int {
 	for i, e := range es {
-		if i == len(es)-1 && e.open() {
-			c.openValues(e)
-			return many
+		if i == len(es)-1 && e.multiValued() {
+			c.allValues(e)
+			return multRet
 		}
 		c.push(e)
 	}
 	return len(es)
 }
 
-// openValues puts all values of a call or ... into the registers from free on.
-func (c *compiler) openValues(e *expr) {
+// allValues compiles a call or vararg expression, placing all its values in the registers starting at
+// c.free.
+func (c *compiler) allValues(e *expr) {
 	if e.kind == eDots {
-		c.emit(opDots, 0, c.reserve(1), 0, 0)
+		c.emit(opVararg, 0, c.reserve(1), 0, 0)
 		c.free--
 		return
 	}
 	c.call(e, -1)
 }
 
-// exactly pushes want values of es, nils for those that are missing.
-func (c *compiler) exactly(es []*expr, want int) {
+// pushExactly pushes exactly want values from es, padding with nils.
+func (c *compiler) pushExactly(es []*expr, want int) {
 	first := c.free
 	for i, e := range es {
 		missing := want - i
-		if i == len(es)-1 && e.open() && missing > 1 {
+		if i == len(es)-1 && e.multiValued() && missing > 1 {
 			if e.kind == eDots {
-				c.emit(opDots, missing+1, c.free, 0, 0)
+				c.emit(opVararg, missing+1, c.free, 0, 0)
 			} else {
 				c.call(e, missing)
 			}
@@ -477,7 +481,8 @@ func (c *compiler) exactly(es []*expr, want int) {
 	c.free = first + want
 }
 
-// closure makes a function. self is the local variable that it defines, if any.
+// closure compiles f and emits code to create its closure. self is the variable of a local function, or
+// nil.
 func (c *compiler) closure(f *function, to int, self *variable) {
 	p := compileFunction(f, c.name, c)
 	for i, v := range f.upvalues {

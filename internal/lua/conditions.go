@@ -1,9 +1,9 @@
 package lua
 
-// test emits a jump that is taken if the truth of R[r] is sense.
-func (c *compiler) test(r int, sense bool) int { return c.choose(opTest, r, 0, sense) }
+// test emits a jump that is taken if the truthiness of R[r] equals sense.
+func (c *compiler) test(r int, sense bool) int { return c.condJump(opTest, r, 0, sense) }
 
-func (c *compiler) choose(op opcode, a, b int, sense bool) int {
+func (c *compiler) condJump(op opcode, a, b int, sense bool) int {
 	d := 0
 	if sense {
 		d = 1
@@ -12,7 +12,8 @@ func (c *compiler) choose(op opcode, a, b int, sense bool) int {
 	return c.emitWide(opJump, 0, 0, 0)
 }
 
-// branch emits jumps that are taken if the truth of e is sense. The caller lands them.
+// branch emits jumps that are taken if the truthiness of e equals sense. The caller patches their
+// target.
 func (c *compiler) branch(e *expr, sense bool) []int {
 	free := c.free
 	defer func() { c.free = free }()
@@ -28,7 +29,7 @@ func (c *compiler) branch(e *expr, sense bool) []int {
 		}
 		past := c.branch(e.left, !sense)
 		jumps := c.branch(e.right, sense)
-		c.land(past...)
+		c.patchHere(past...)
 		return jumps
 	case eEqual:
 		return c.compare(e, opEqual, opEqualK, sense)
@@ -55,14 +56,14 @@ func (c *compiler) compare(e *expr, op, withConstant opcode, sense bool) []int {
 	l := c.operand(e.left)
 	if k := c.comparable(e, op); k >= 0 {
 		c.line = e.line
-		return []int{c.choose(withConstant, l, k, sense)}
+		return []int{c.condJump(withConstant, l, k, sense)}
 	}
 	r := c.operand(e.right)
 	c.line = e.line
 	if e.kind == eGreater || e.kind == eGreaterEqual {
 		l, r = r, l
 	}
-	return []int{c.choose(op, l, r, sense)}
+	return []int{c.condJump(op, l, r, sense)}
 }
 
 // comparable returns the index of the constant on the right of e, or -1.

@@ -9,16 +9,16 @@ func (c *compiler) table(e *expr, to int) {
 			named++
 		}
 	}
-	if n := len(e.list); n > 0 && e.keys[n-1] == nil && e.list[n-1].open() {
+	if n := len(e.list); n > 0 && e.keys[n-1] == nil && e.list[n-1].multiValued() {
 		items--
 	}
 	c.line = e.line
 	c.emit(opTable, 0, to, floatingByte(items), floatingByte(named))
-	// Values wait in registers and are appended fifty at a time.
+	// Positional items accumulate in registers and are flushed 50 at a time.
 	const batch = 50
 	done, waiting := 0, 0
 	if to != c.free-1 {
-		panic("lua: a table below other values")
+		panic("lua: table constructor is not in the top register")
 	}
 	flush := func(n int) {
 		c.emitWide(opAppend, n, to, done+1)
@@ -33,8 +33,8 @@ func (c *compiler) table(e *expr, to int) {
 			c.free = free
 			continue
 		}
-		if i == len(e.list)-1 && value.open() {
-			c.openValues(value)
+		if i == len(e.list)-1 && value.multiValued() {
+			c.allValues(value)
 			flush(0)
 			return
 		}
@@ -48,7 +48,7 @@ func (c *compiler) table(e *expr, to int) {
 	}
 }
 
-// store does R[t][key] = value.
+// store compiles R[t][key] = value.
 func (c *compiler) store(t int, key, value *expr) {
 	k := c.key(key)
 	r := -1
@@ -67,8 +67,8 @@ func (c *compiler) storeValue(t, constant, register, value int) {
 	}
 }
 
-// floatingByte rounds a size as Lua 5.1 writes it into its code: three bits that count and
-// an exponent. How large a new table is shows when it has holes.
+// floatingByte rounds a size up as Lua 5.1's "floating point byte" encoding does (a 3-bit mantissa and
+// an exponent). Scripts can observe a table's initial size if it has holes.
 func floatingByte(n int) int {
 	shift := 0
 	for n >= 16 {

@@ -51,14 +51,14 @@ func coroutineWrap(c Call) int {
 		results, err := c.resume(t, c.Args())
 		if err != nil {
 			v := c.s.caught(err)
-			if v.isString() { // add where it surfaces
+			if v.isString() { // prepend the caller's position
 				v = c.s.Text(c.s.position(1) + v.str())
 			}
 			return c.Throw(v)
 		}
 		return c.Return(results...)
 	})
-	f.upvals = []Value{t.value()} // for measure
+	f.upvals = []Value{t.value()} // makes t reachable for memory accounting
 	return c.Return(f.Value())
 }
 
@@ -71,7 +71,7 @@ func coroutineYield(c Call) int {
 	return -1
 }
 
-// resume runs t until it yields or ends, and returns what it gives: values on its stack.
+// resume runs t until it yields or returns. The results alias t's stack.
 func (c Call) resume(t *thread, args []Value) (results []Value, err *Error) {
 	s := c.s
 	if t.status != suspended {
@@ -81,7 +81,7 @@ func (c Call) resume(t *thread, args []Value) (results []Value, err *Error) {
 		return nil, &Error{Value: String("C stack overflow")}
 	}
 	from := s.thread
-	nested, before := s.nested, s.hidden
+	nested, before := s.nested, s.unrooted
 	from.status, t.status, s.thread = normal, running, t
 	s.nested++
 	defer func() {
@@ -91,20 +91,20 @@ func (c Call) resume(t *thread, args []Value) (results []Value, err *Error) {
 			if !ok {
 				panic(r)
 			}
-			s.hidden = before
+			s.unrooted = before
 			t.finish()
 			results, err = nil, e
 		}
 	}()
 	if len(t.frames) == 0 {
-		t.need(1 + len(args))
+		t.ensure(1 + len(args))
 		t.stack[0] = t.body.Value()
 		copy(t.stack[1:], args)
 		s.enter(t, t.body, 0, len(args), -1).entry = true
 	} else {
-		t.need(t.yield.at + len(args))
+		t.ensure(t.yield.at + len(args))
 		copy(t.stack[t.yield.at:], args)
-		t.results(t.yield.at, len(args), t.yield.want)
+		t.adjustResults(t.yield.at, len(args), t.yield.want)
 	}
 	if s.execute(t) {
 		results = t.stack[:t.top]

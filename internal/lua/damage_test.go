@@ -13,19 +13,19 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
-// What the libraries that read bytes are given in tests, before it is damaged.
-var readable = map[string][]string{
+// validInputs holds sample inputs for each decoder. The tests corrupt them.
+var validInputs = map[string][]string{
 	"cjson.decode": {`{"a":[1,2.5,-3e2,true,false,null],"b":{"":"\u00e9\ud83d\ude00\n\"\\\/"}}`, ` [ [ ] , { } , 0 , "x" ] `, `[0.1e-3,1E5,-0]`},
 	"cmsgpack.unpack": {"\x83\xa1a\x93\x01\xcd\x01\x00\xcb\x3f\xf8\x00\x00\x00\x00\x00\x00\x01\xc0\xa2bc\xc3", "\xdc\x00\x02\xd1\xff\x00\xda\x00\x01x",
 		"\xdf\x00\x00\x00\x01\xd9\x01k\xcf\x00\x00\x00\x01\x00\x00\x00\x00", "\xca\x3f\xc0\x00\x00\xe0\xd0\x80\xc4\x01x\x91\x90"},
 	"struct.unpack": {"\x01\x02\x03\x04\x05\x06\x07\x08abc\x00\xff\xfe\xfd\xfc\xfb\xfa\x00\x00\x80\x3f"},
 }
 
-// damaged is a call of one of those libraries with bytes that may be wrong.
-func damaged(r *rand.Rand) string {
+// corruptDecodeScript returns a script that calls a decoder on randomly corrupted input.
+func corruptDecodeScript(r *rand.Rand) string {
 	readers := []string{"cjson.decode", "cmsgpack.unpack", "struct.unpack"}
 	reader := readers[r.IntN(len(readers))]
-	samples := readable[reader]
+	samples := validInputs[reader]
 	b := []byte(samples[r.IntN(len(samples))])
 	for range r.IntN(4) {
 		at := r.IntN(len(b) + 1)
@@ -49,7 +49,7 @@ func damaged(r *rand.Rand) string {
 	return "return " + reader + "(" + format + literal(b) + ")"
 }
 
-// randomFormat is one of package struct.
+// randomFormat returns a random format string for the struct library.
 func randomFormat(r *rand.Rand) string {
 	var b strings.Builder
 	for range r.IntN(6) {
@@ -58,7 +58,7 @@ func randomFormat(r *rand.Rand) string {
 	return b.String()
 }
 
-// literal is b as a string of Lua.
+// literal returns b as a Lua string literal.
 func literal(b []byte) string {
 	var s strings.Builder
 	for _, c := range b {
@@ -67,38 +67,38 @@ func literal(b []byte) string {
 	return `"` + s.String() + `"`
 }
 
-// Bytes that are not quite JSON, MessagePack or a struct read, or are refused, as in redis-server.
-func TestDamagedBytesReadAsInRedis(t *testing.T) {
+// Corrupt JSON, MessagePack and struct input yields the same result or error as in redis-server.
+func TestCorruptInputMatchesRedis(t *testing.T) {
 	c, err := redis.Dial("tcp", redistest.Start(t))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	s := guarded(Limits{})
+	s := newSandbox(Limits{})
 	for seed := range uint64(10 * *scripts) {
-		script := damaged(rand.New(rand.NewPCG(seed, 2)))
-		want, err := redis.String(c.Do("EVAL", ask, 0, script))
+		script := corruptDecodeScript(rand.New(rand.NewPCG(seed, 2)))
+		want, err := redis.String(c.Do("EVAL", harness, 0, script))
 		if err != nil {
 			t.Fatalf("seed %d: %v\n%s", seed, err, script)
 		}
 		if strings.Contains(want, "[{") {
-			continue // the addresses of keys that are tables tell their order
+			continue // the order of table-valued keys depends on their addresses
 		}
-		if got := answerOf(t, s, script); got != want {
+		if got := evalIn(t, s, script); got != want {
 			t.Errorf("seed %d\n%s\n got %.1000s\nwant %.1000s", seed, script, got, want)
 		}
 	}
 }
 
-// Any bytes can be read or are refused; what was read from JSON or MessagePack and is written
-// reads as the same again.
+// Arbitrary input is decoded or rejected. Decoded JSON and MessagePack keep their encoded length across
+// a further round trip.
 func FuzzReaders(f *testing.F) {
-	for _, samples := range readable {
+	for _, samples := range validInputs {
 		for _, b := range samples {
 			f.Add([]byte(b), "<i3Bc0s")
 		}
 	}
-	s := guarded(Limits{Memory: 32 << 20, String: 1 << 20})
+	s := newSandbox(Limits{Memory: 32 << 20, String: 1 << 20})
 	read, err := s.Load(`
 local bytes, format = ARGV[1], ARGV[2]
 pcall(struct.unpack, format, bytes)

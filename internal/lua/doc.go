@@ -1,7 +1,6 @@
-// Package lua runs Lua 5.1 as the scripts of a Redis server see it: the same language,
-// libraries (cjson, cmsgpack, struct and bit among them), error texts and order of
-// traversal, and no way out of the sandbox. It knows nothing of servers: the program
-// gives the functions that reach it.
+// Package lua is a sandboxed Lua 5.1 interpreter compatible with Redis scripting. It has the same
+// language, libraries (including cjson, cmsgpack, struct and bit), error messages and table iteration
+// order. It does not depend on the server: the host registers functions such as redis.call.
 //
 //	s := lua.New(lua.Limits{})
 //	redis := s.NewTable(0, 1)
@@ -15,11 +14,11 @@
 //	f, err := s.Load("return redis.call('PING')", "@user_script", nil) // compile once
 //	results, err := s.Call(f)                                          // run often
 //
-// A [Value] is two words, unboxed; strings in it are not copied. A [State] serves one
-// goroutine at a time.
+// A [Value] is two machine words and references strings without copying them. A [State] is not safe for
+// concurrent use.
 //
-// How it works: the parser makes a tree (ast.go, parse.go), the compiler turns functions
-// into code for a machine with registers (compile.go, code.go), and execute runs it.
-// Calls from Lua to Lua do not use Go's stack. Errors travel as panics of [*Error] and
-// end at the nearest [State.Call].
+// The parser builds an AST (ast.go, parse.go), the compiler translates it to bytecode for a
+// register-based VM (compile.go, code.go), and State.execute interprets the bytecode. Lua-to-Lua calls
+// do not use the Go stack. Errors propagate as panics with an [*Error], which pcall or [State.Call]
+// recovers.
 package lua

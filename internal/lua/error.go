@@ -2,16 +2,16 @@ package lua
 
 import "fmt"
 
-// An Error is what ended a call: what the script threw, and where.
+// An Error is a Lua error and its source position.
 type Error struct {
-	Value  Value  // mostly a string, "user_script:1: message"; otherwise what error() was given
+	Value  Value  // the raised value, usually a string like "user_script:1: message"
 	Source string // name of the script as given to Load, "" if no script was running
-	Line   int    // line in it, -1 if unknown
+	Line   int    // line in Source, or -1 if unknown
 
-	cause error // what a hook returned, or a limit: pcall lets it pass
+	cause error // a hook's error or ErrMemory; if set, pcall cannot catch the error
 }
 
-// Error returns the message, or the type of a value that is none.
+// Error returns the message, or describes the value's type if it is not a string or number.
 func (e *Error) Error() string {
 	if s, ok := e.Value.ToString(); ok {
 		return s
@@ -19,10 +19,10 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("(error object is a %s value)", e.Value.Type())
 }
 
-// Unwrap returns the error of the hook that ended the script, or [ErrMemory].
+// Unwrap returns the hook error or [ErrMemory] that aborted the script, if any.
 func (e *Error) Unwrap() error { return e.cause }
 
-// newError makes the error that throws v. It comes from the newest script function.
+// newError returns an error with value v, positioned at the innermost Lua function.
 func (s *State) newError(v Value) *Error {
 	e := &Error{Value: v.clean(), Line: -1}
 	for i := len(s.thread.frames) - 1; i >= 0; i-- {
@@ -34,8 +34,7 @@ func (s *State) newError(v Value) *Error {
 	return e
 }
 
-// where returns name and current line of the script function at a level. Level 1 is the
-// newest on the stack.
+// where returns the chunk name and current line at a call stack level. Level 1 is the innermost frame.
 func (s *State) where(level int) (source string, line int) {
 	frames := s.thread.frames
 	for i := len(frames) - 1; i >= 0; i-- {
@@ -46,14 +45,15 @@ func (s *State) where(level int) (source string, line int) {
 			}
 			return f.fn.proto.name, f.line()
 		}
-		if level -= f.tails; level <= 0 {
-			return "", -1 // a call whose frame is gone
+		if level -= f.tailCalls; level <= 0 {
+			return "", -1 // this frame was replaced by a tail call
 		}
 	}
 	return "", -1
 }
 
-// position is what messages begin with: "user_script:1: ", or nothing outside of scripts.
+// position returns the error message prefix for a stack level, such as "user_script:1: ", or "" if
+// unknown.
 func (s *State) position(level int) string {
 	source, line := s.where(level)
 	if line < 0 {
@@ -66,21 +66,21 @@ func (s *State) errorAt(level int, format string, args ...any) *Error {
 	return s.newError(s.Text(s.position(level) + fmt.Sprintf(format, args...)))
 }
 
-// runError is an error of the machine itself, at the instruction that runs.
+// runError returns a runtime error positioned at the current instruction.
 func (s *State) runError(format string, args ...any) *Error {
 	return s.errorAt(1, format, args...)
 }
 
-// ended is the error that ends the script, whatever it does about errors. It counts for no
-// limit: it may be about one.
-func (s *State) ended(cause error) *Error {
+// abortError returns an error that scripts cannot catch. Its message is not charged against the memory
+// limit, which may be the cause.
+func (s *State) abortError(cause error) *Error {
 	e := s.newError(String(s.position(1) + cause.Error()))
 	e.cause = cause
 	return e
 }
 
-// typeError says what cannot be done to v, the nth operand of what frame f is at. f is nil
-// if v comes from Go.
+// typeError returns the error for applying action to v, the nth operand of f's current instruction. f
+// is nil if v comes from Go code.
 func (s *State) typeError(f *frame, nth int, v Value, action string) *Error {
 	if f != nil {
 		if kind, name := f.operand(nth); kind != "" {
@@ -90,7 +90,7 @@ func (s *State) typeError(f *frame, nth int, v Value, action string) *Error {
 	return s.runError("attempt to %s a %s value", action, v.Type())
 }
 
-// operand returns what the script calls the nth operand of the instruction f is at.
+// operand returns the kind and source name of the nth operand of f's current instruction.
 func (f *frame) operand(nth int) (kind, name string) {
 	at := f.index()
 	for _, o := range f.fn.proto.operands {
@@ -101,7 +101,7 @@ func (f *frame) operand(nth int) (kind, name string) {
 	return "", ""
 }
 
-// argError is luaL_argerror: it names the running Go function as the script called it.
+// argError is like luaL_argerror. It takes the Go function's name from the call site.
 func (s *State) argError(i int, message string) *Error {
 	kind, name := "", ""
 	if frames := s.thread.frames; len(frames) > 0 && frames[len(frames)-1].fn != nil {

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// stringFormat is C's sprintf with types that are checked.
+// stringFormat implements string.format, a type-checked C sprintf.
 func stringFormat(c Call) int {
 	format := c.string(1)
 	out := c.s.newBuffer()
@@ -33,13 +33,13 @@ func stringFormat(c Call) int {
 		if i < len(format) {
 			d.verb = format[i]
 		}
-		out.room(128)
+		out.reserve(128)
 		out.b = d.append(c, arg, out.b, &out)
 	}
 	return c.Return(out.value())
 }
 
-// A directive is what stands between "%" and the letter of a format, and the letter.
+// A directive is a parsed format specifier: flags, width, precision and verb.
 type directive struct {
 	minus, plus, space, sharp, zero bool
 	width, precision                int // precision is -1 if there is none
@@ -89,7 +89,7 @@ func (d directive) append(c Call, arg int, b []byte, out *buffer) []byte {
 		if ch := byte(toInt(c.number(arg))); ch != 0 {
 			return d.pad(b, string([]byte{ch}))
 		}
-		d.width = max(d.width-1, 0) // C ends the string there
+		d.width = max(d.width-1, 0) // in C, the NUL terminates the formatted item
 		if d.minus {
 			return b
 		}
@@ -125,7 +125,7 @@ func (d directive) append(c Call, arg int, b []byte, out *buffer) []byte {
 	return nil
 }
 
-// pad adds s with blanks up to the width.
+// pad appends s, padded with spaces to the field width.
 func (d directive) pad(b []byte, s string) []byte {
 	blanks := max(d.width-len(s), 0)
 	if !d.minus {
@@ -138,7 +138,7 @@ func (d directive) pad(b []byte, s string) []byte {
 	return b
 }
 
-// number adds a number given as its sign or prefix and its digits.
+// number appends a sign or prefix and digits, padded to the field width.
 func (d directive) number(b []byte, sign, digits string, zeros bool) []byte {
 	if zeros && d.zero && !d.minus {
 		if missing := d.width - len(sign) - len(digits); missing > 0 {
@@ -160,8 +160,8 @@ func (d directive) sign(negative bool) string {
 	return ""
 }
 
-// atLeast gives an integer the digits that its precision asks for.
-func (d directive) atLeast(digits string) string {
+// padToPrecision zero-pads an integer's digits to the precision.
+func (d directive) padToPrecision(digits string) string {
 	if d.precision == 0 && digits == "0" {
 		return ""
 	}
@@ -174,7 +174,7 @@ func (d directive) integer(b []byte, n int64) []byte {
 	}
 	digits := fmt.Sprint(n)
 	digits = strings.TrimPrefix(digits, "-")
-	return d.number(b, d.sign(n < 0), d.atLeast(digits), d.precision < 0)
+	return d.number(b, d.sign(n < 0), d.padToPrecision(digits), d.precision < 0)
 }
 
 func (d directive) unsigned(b []byte, n uint64) []byte {
@@ -182,7 +182,7 @@ func (d directive) unsigned(b []byte, n uint64) []byte {
 	if verb == 'u' {
 		verb = 'd'
 	}
-	digits := d.atLeast(fmt.Sprintf("%"+string(rune(verb)), n))
+	digits := d.padToPrecision(fmt.Sprintf("%"+string(rune(verb)), n))
 	prefix := ""
 	if d.sharp && n != 0 {
 		switch d.verb {
@@ -222,7 +222,7 @@ func (d directive) float(b []byte, f float64) []byte {
 	return d.number(b, d.sign(digits != s), digits, true)
 }
 
-// quoted adds s as a string that Lua reads back.
+// quoted appends s as a Lua string literal.
 func (b *buffer) quoted(s string) {
 	b.byte('"')
 	for i := range len(s) {

@@ -1,22 +1,22 @@
 package lua
 
-// A Function is a closure of a script or a [GoFunc].
+// A Function is a Lua closure or a [GoFunc].
 type Function struct {
 	proto  *proto
-	upvals []Value // cells of variables that change, the values of others
+	upvals []Value // cells for reassigned variables, plain values for the rest
 	env    *Table  // globals
 	native GoFunc
-	mark   uint32 // see memory.go
+	mark   uint32 // last heap walk that visited this function
 }
 
-// A GoFunc is a function that scripts call. It returns the number of its results, which is
-// what [Call.Return] returns, or 0. It may use the State that calls it.
+// A GoFunc is a Go function callable from Lua. It returns its result count: the value of [Call.Return],
+// or 0. It may use the calling State.
 type GoFunc func(c Call) int
 
 // A Call is one call of a [GoFunc]. It is valid until the function returns.
 type Call struct {
 	s    *State
-	base int32 // of the arguments, on the stack of the running thread
+	base int32 // index of the first argument on the running thread's stack
 	n    int32
 }
 
@@ -26,7 +26,7 @@ func (c Call) State() *State { return c.s }
 // Len returns the number of arguments.
 func (c Call) Len() int { return int(c.n) }
 
-// Arg returns argument i, counted from 1; nil if there are fewer.
+// Arg returns argument i (1-based), or Nil if it is missing.
 func (c Call) Arg(i int) Value {
 	if uint(i-1) >= uint(c.n) {
 		return Nil
@@ -47,13 +47,13 @@ func (c Call) Return(results ...Value) int {
 		return 1
 	}
 	if int(c.base)+len(results) > len(t.stack) {
-		t.need(int(c.base) + len(results))
+		t.ensure(int(c.base) + len(results))
 	}
 	return copy(t.stack[c.base-1:], results)
 }
 
-// Where returns the name and the current line of the script function that made the call
-// (level 1), that called it (level 2), and so on; "" and -1 where that is no script's.
+// Where returns the chunk name and current line of the caller (level 1), its caller (level 2), and so
+// on. It returns "" and -1 if that level is not a Lua function.
 func (c Call) Where(level int) (source string, line int) { return c.s.where(level) }
 
 // Throw raises v as an error, as Lua's error(v, 0) does. It does not return.

@@ -11,24 +11,24 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
-// A writer makes random scripts that end and give the same each time.
-type writer struct {
+// A scriptGenerator generates random scripts that are deterministic and terminate.
+type scriptGenerator struct {
 	*rand.Rand
 	b      strings.Builder
 	locals int
 	depth  int
 }
 
-func (w *writer) pick(choices ...string) string { return choices[w.IntN(len(choices))] }
+func (w *scriptGenerator) pick(choices ...string) string { return choices[w.IntN(len(choices))] }
 
-func (w *writer) variable() string {
+func (w *scriptGenerator) variable() string {
 	if w.locals == 0 {
 		return "nil"
 	}
 	return fmt.Sprint("v", w.IntN(w.locals))
 }
 
-func (w *writer) expr() string {
+func (w *scriptGenerator) expr() string {
 	w.depth++
 	defer func() { w.depth-- }()
 	if w.depth > 4 {
@@ -59,12 +59,12 @@ func (w *writer) expr() string {
 	return w.leaf()
 }
 
-func (w *writer) leaf() string {
+func (w *scriptGenerator) leaf() string {
 	return w.pick(w.variable(), w.variable(), w.variable(), "nil", "true", "false", "0", "1", "2", "-1", "3.5", "10",
 		"'a'", "'abc'", "'10'", "'%a'", "'%d'", "'%s'", "''", "{}", "{1, 2, 3}", "'0x10'", "1e15", "'a.b'", "(0/0)")
 }
 
-func (w *writer) block(n int) {
+func (w *scriptGenerator) block(n int) {
 	locals := w.locals
 	for range n {
 		w.statement()
@@ -72,7 +72,7 @@ func (w *writer) block(n int) {
 	w.locals = locals
 }
 
-func (w *writer) statement() {
+func (w *scriptGenerator) statement() {
 	w.depth++
 	defer func() { w.depth-- }()
 	kind := w.IntN(13)
@@ -123,7 +123,7 @@ func (w *writer) statement() {
 		w.b.WriteString("do\n")
 		w.block(3)
 		w.b.WriteString("end\n")
-	case 10, 11: // keeps the coroutine, whatever becomes of it
+	case 10, 11: // retain the coroutine, even if it finishes or fails
 		fmt.Fprintf(&w.b, "kept[#kept + 1] = coroutine.create(function(v%d, ...)\n", w.locals)
 		w.locals++
 		w.statement()
@@ -140,7 +140,7 @@ func (w *writer) statement() {
 }
 
 func randomScript(seed uint64) string {
-	w := &writer{Rand: rand.New(rand.NewPCG(seed, 1))}
+	w := &scriptGenerator{Rand: rand.New(rand.NewPCG(seed, 1))}
 	w.b.WriteString(`local log, kept = {}, {}
 local function text(v) return type(v) == "number" and tostring(v) or type(v) end
 local function try(f)
@@ -166,21 +166,21 @@ end
 	return w.b.String()
 }
 
-// Scripts that nobody thought of answer as in redis-server.
-func TestRandomScriptsAnswerAsInRedis(t *testing.T) {
+// Randomly generated scripts give the same results as in redis-server.
+func TestRandomScriptsMatchRedis(t *testing.T) {
 	c, err := redis.Dial("tcp", redistest.Start(t))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	s := guarded(Limits{}) // one for all: no script may leave anything to the next
+	s := newSandbox(Limits{}) // shared, to detect state leaking between scripts
 	for seed := range uint64(*scripts) {
 		script := randomScript(seed)
-		want, err := redis.String(c.Do("EVAL", ask, 0, script))
+		want, err := redis.String(c.Do("EVAL", harness, 0, script))
 		if err != nil {
 			t.Fatalf("seed %d: %v\n%s", seed, err, script)
 		}
-		if got := answerOf(t, s, script); got != want {
+		if got := evalIn(t, s, script); got != want {
 			t.Errorf("seed %d\n%s\n got %.5000s\nwant %.5000s", seed, script, got, want)
 		}
 	}

@@ -1,6 +1,6 @@
 package lua
 
-// hashString is the hash of Redis's Lua, which tells the order of traversal.
+// hashString is the string hash of Redis's Lua. It determines table iteration order.
 func hashString(s string) uint32 {
 	h := uint32(len(s))
 	for i := len(s) - 1; i >= 0; i-- {
@@ -20,18 +20,18 @@ func (s *State) hashOf(key Value) uint32 {
 	return hashString(key.str())
 }
 
-// longString is the length in bytes from which work on a string takes a time that depends on its
-// length.
+// longString is the length in bytes from which string hashes are cached and hashing counts toward the
+// hook's steps.
 const longString = 512
 
-// A longHash is the hash of a long string: Lua finds it once, when the string is made.
+// A longHash caches the hash of a long string. C Lua hashes each string only once, on creation.
 type longHash struct {
 	text Value
 	hash uint32
 }
 
 func (s *State) hashLong(key Value) uint32 {
-	s.steps -= key.strLen() >> 10 // to compare it with an equal one
+	s.steps -= key.strLen() >> 10 // cost of comparing the key with an equal string
 	known := &s.hashes[uintptr(key.p)>>9%uintptr(len(s.hashes))]
 	if !known.text.sameBits(key) {
 		s.steps -= key.strLen() >> 6

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// A token is a byte for what is one character, or one of these.
+// A token is either a single character or one of the constants below.
 type token int
 
 const (
@@ -44,7 +44,7 @@ const (
 
 const endOfText = -1
 
-// tokenNames has the words and signs in the order of the constants above.
+// tokenNames holds the text of the tokens above, in order.
 var tokenNames = [...]string{
 	"and", "break", "do", "else", "elseif", "end", "false", "for", "function", "if", "in",
 	"local", "nil", "not", "or", "repeat", "return", "then", "true", "until", "while",
@@ -61,32 +61,32 @@ func (t token) String() string {
 	return string([]byte{byte(t)})
 }
 
-// lexed is a token with what it stands for.
+// lexed is a token and its value.
 type lexed struct {
 	token token
-	str   string  // of a name or a string
-	num   float64 // of a number
+	str   string  // value of a name or string token
+	num   float64 // value of a number token
 }
 
-// A lexer cuts a script into tokens. Its errors are panics of [*Error].
+// A lexer splits a script into tokens. It reports errors by panicking with an [*Error].
 type lexer struct {
 	text     string
-	at       int    // of the next character
-	name     string // of the script in messages
-	line     int    // where the lexer is
-	lastLine int    // of the token before the current one
-	now      lexed
-	ahead    lexed  // the token after now, if peeked
+	at       int    // offset of the next character
+	name     string // chunk name for error messages
+	line     int    // current line
+	lastLine int    // line of the previous token
+	current  lexed
+	ahead    lexed  // lookahead token, set by peek
 	raw      []byte // the text of the last name, number or string, for messages
 }
 
 func (l *lexer) next() {
 	l.lastLine = l.line
 	if l.ahead.token != 0 {
-		l.now, l.ahead = l.ahead, lexed{}
+		l.current, l.ahead = l.ahead, lexed{}
 		return
 	}
-	l.now = l.lex()
+	l.current = l.lex()
 }
 
 func (l *lexer) peek() token {
@@ -94,7 +94,7 @@ func (l *lexer) peek() token {
 	return l.ahead.token
 }
 
-// fail ends the compilation. near is the token to name, 0 for none.
+// fail aborts compilation with a syntax error. near is the token to quote, or 0 for none.
 func (l *lexer) fail(near token, format string, args ...any) {
 	msg := fmt.Sprintf("%s:%d: ", shortName(l.name), l.line) + fmt.Sprintf(format, args...)
 	switch near {
@@ -120,7 +120,7 @@ func (l *lexer) keep() {
 	l.at++
 }
 
-// newline passes \n, \r, \r\n or \n\r.
+// newline consumes \n, \r, \r\n or \n\r.
 func (l *lexer) newline() {
 	first := l.text[l.at]
 	l.at++
@@ -222,8 +222,8 @@ func (l *lexer) comment() {
 	}
 }
 
-// longOpening passes "[==" and returns the number of "=" if another "[" follows. If not, it
-// returns -1 for a lone "[" and less for more.
+// longOpening consumes "[" and any "=" signs. If another "[" follows, it returns the number of "="
+// signs, n. Otherwise it returns -n-1.
 func (l *lexer) longOpening() int { return l.longMark('[') }
 
 func (l *lexer) longMark(bracket int) int {
@@ -239,7 +239,7 @@ func (l *lexer) longMark(bracket int) int {
 	return -n - 1
 }
 
-// longString reads on behind the "=" of its opening.
+// longString reads a long string or comment, starting at the second opening bracket.
 func (l *lexer) longString(level int, isString bool) string {
 	l.keep()
 	if c := l.char(); c == '\n' || c == '\r' {
@@ -350,18 +350,18 @@ func (l *lexer) word() lexed {
 func isDigit(c int) bool { return '0' <= c && c <= '9' }
 func isAlpha(c int) bool { return 'a' <= c|0x20 && c|0x20 <= 'z' || c == '_' }
 
-// shortName is how messages call a script: "@user_script" is user_script, and a script
-// without a name is [string "its first line"].
+// shortName formats a chunk name for error messages: "@user_script" becomes user_script, and source
+// text becomes [string "first line"].
 func shortName(name string) string {
-	const room = 80 // with the byte that ends a string in C
+	const bufSize = 80 // includes the C string's NUL
 	switch {
 	case name == "":
 		return `[string ""]`
 	case name[0] == '=':
-		return name[1:min(len(name), room)]
+		return name[1:min(len(name), bufSize)]
 	case name[0] == '@':
-		if name = name[1:]; len(name) > room-8 {
-			return "..." + name[len(name)-(room-8):]
+		if name = name[1:]; len(name) > bufSize-8 {
+			return "..." + name[len(name)-(bufSize-8):]
 		}
 		return name
 	}
@@ -369,7 +369,7 @@ func shortName(name string) string {
 	if i := strings.IndexAny(name, "\r\n"); i >= 0 {
 		first = name[:i]
 	}
-	first = first[:min(len(first), room-17)]
+	first = first[:min(len(first), bufSize-17)]
 	if len(first) < len(name) {
 		first += "..."
 	}

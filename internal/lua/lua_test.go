@@ -19,8 +19,8 @@ func run(t testing.TB, s *State, script string) ([]Value, error) {
 
 const long = `local s = ("x"):rep(3e6) `
 
-// What a script does can be watched, and ended past every pcall.
-func TestHookEndsScripts(t *testing.T) {
+// The hook runs during any long-running script and can abort it, even inside pcall.
+func TestHookAbortsScripts(t *testing.T) {
 	stop := errors.New("enough")
 	for _, script := range []string{
 		`while true do end`,
@@ -38,7 +38,7 @@ func TestHookEndsScripts(t *testing.T) {
 		`return xpcall(function() while true do end end, function() while true do end end)`,
 		`return ("x"):gsub("x", function() while true do end end)`,
 		`return load(function() return " " end)`,
-		// Each of these turns takes milliseconds.
+		// In the following scripts, each loop iteration takes milliseconds.
 		long + `local t = {} while true do t[s .. "y"] = 1 end`,
 		long + `local r = s .. "" while true do local x = s == r or s < r end`,
 		long + `local r = s .. "" while true do rawequal(s, r) end`,
@@ -71,7 +71,7 @@ func TestHookEndsScripts(t *testing.T) {
 	}
 }
 
-// No script holds more than the limit, however it does so, and garbage does not count.
+// The memory limit applies to every kind of allocation, and garbage does not count toward it.
 func TestMemoryHasALimit(t *testing.T) {
 	for _, script := range []string{
 		`local t = {} while true do t[#t + 1] = {} end`,
@@ -97,11 +97,11 @@ func TestMemoryHasALimit(t *testing.T) {
 	}
 	s := New(Limits{Memory: 16 << 20})
 	if _, err := run(t, s, `for i = 1, 100 do local s = ("x"):rep(1000000) end return 1`); err != nil {
-		t.Errorf("garbage counts: %v", err)
+		t.Errorf("garbage was counted against the limit: %v", err)
 	}
 }
 
-func TestErrorsSayWhere(t *testing.T) {
+func TestErrorPosition(t *testing.T) {
 	s := New(Limits{})
 	_, err := run(t, s, "local x = 1\n\nerror({code = 5})")
 	var e *Error
@@ -117,7 +117,7 @@ func TestErrorsSayWhere(t *testing.T) {
 	}
 }
 
-// A function keeps its variables between calls, and tables can be used again.
+// A closure keeps its upvalues between calls, and a table can be reused after Reset.
 func TestFunctionsKeepTheirVariables(t *testing.T) {
 	s := New(Limits{})
 	got, err := run(t, s, `local n = 0 return function(t) n = n + #t return n, t.x end`)
@@ -138,12 +138,12 @@ func TestFunctionsKeepTheirVariables(t *testing.T) {
 	}
 }
 
-// Any text compiles or is refused, and what compiles ends within its limits.
+// Arbitrary source either fails to compile or terminates within the limits.
 func FuzzScripts(f *testing.F) {
 	for seed := range uint64(20) {
 		f.Add(randomScript(seed))
 	}
-	for _, file := range answerFiles(f) {
+	for _, file := range goldenFiles(f) {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			f.Fatal(err)
@@ -155,7 +155,7 @@ func FuzzScripts(f *testing.F) {
 		}
 	}
 	f.Fuzz(func(t *testing.T, script string) {
-		s := guarded(Limits{Memory: 32 << 20, String: 1 << 20})
+		s := newSandbox(Limits{Memory: 32 << 20, String: 1 << 20})
 		steps := 0
 		s.SetHook(1000, func() error {
 			if steps++; steps > 100 {

@@ -1,22 +1,22 @@
 package lua
 
-// What execute leaves to methods, since it is rare or long.
+// This file holds instruction handlers that are too rare or too long to inline in execute.
 
-// tailCall is `return f(...)`: the callee takes over the place of the function that calls. It
-// returns false if the coroutine yields.
+// tailCall executes `return f(...)`; a Lua callee replaces the caller's frame. It returns false if the
+// coroutine yields.
 func (s *State) tailCall(t *thread, f *frame, i instr) bool {
 	where := f.base + int(i.a()/valueBytes)
 	n := int(i.b())
-	if n == many {
+	if n == multRet {
 		n = t.top - where - 1
 	}
 	fn := s.callee(t, where, &n, f)
 	if fn.native == nil {
 		old := *f
-		copy(t.stack[old.at:], t.stack[where:where+1+n])
+		copy(t.stack[old.funcSlot:], t.stack[where:where+1+n])
 		t.frames = t.frames[:len(t.frames)-1]
-		f = s.enter(t, fn, old.at, n, old.want)
-		f.entry, f.tails = old.entry, old.tails+1
+		f = s.enter(t, fn, old.funcSlot, n, old.want)
+		f.entry, f.tailCalls = old.entry, old.tailCalls+1
 		return true
 	}
 	t.top = where + 1 + n
@@ -25,22 +25,23 @@ func (s *State) tailCall(t *thread, f *frame, i instr) bool {
 		t.yield.at, t.yield.want = where, -1
 		return false
 	}
-	t.top = where + n // an opReturn of many follows
+	t.top = where + n // for the opReturn with multRet that follows
 	return true
 }
 
-// spreadDots puts n of the values that ... stands for at a place, or all if n is negative.
-func (t *thread) spreadDots(f *frame, first, n int) {
+// copyVarargs copies n varargs, or all if n is negative, to stack[first:].
+func (t *thread) copyVarargs(f *frame, first, n int) {
 	if n < 0 {
-		n = f.dots
-		t.need(first + n)
+		n = f.numVarargs
+		t.ensure(first + n)
 		t.top = first + n
 	}
-	have := copy(t.stack[first:first+n], t.stack[f.base-f.dots:f.base])
+	have := copy(t.stack[first:first+n], t.stack[f.base-f.numVarargs:f.base])
 	clear(t.stack[first+have : first+n])
 }
 
-// prepareLoop makes numbers of start, limit and step, and takes one step back.
+// prepareLoop converts a numeric for loop's start, limit and step to numbers, and subtracts one step
+// from the start.
 func (s *State) prepareLoop(loop []Value) {
 	for i, what := range [...]string{"initial value", "limit", "step"} {
 		x, ok := s.toNumber(loop[i])
@@ -71,9 +72,9 @@ func (s *State) closure(to *Value, outer *Function, p *proto, registers []Value)
 	*to = fn.Value()
 }
 
-// each calls the iterator of a generic loop, which is at stack[at] with its state, and
-// returns whether there is another turn.
-func (s *State) each(t *thread, at, want int) bool {
+// callIterator calls a generic for loop's iterator, stored with its state at stack[at], and reports
+// whether the loop continues.
+func (s *State) callIterator(t *thread, at, want int) bool {
 	copy(t.stack[at+3:], t.stack[at:at+3])
 	t.top = at + 6
 	n := 0
@@ -87,7 +88,7 @@ func (s *State) each(t *thread, at, want int) bool {
 	} else {
 		panic(s.typeError(nil, 0, v, "call"))
 	}
-	t.results(at+3, n, want)
+	t.adjustResults(at+3, n, want)
 	first := t.stack[at+3]
 	t.stack[at+2] = first
 	return !first.IsNil()

@@ -8,7 +8,7 @@ func mathLibrary() []entry {
 	}
 	two := func(f func(x, y float64) float64) GoFunc {
 		return func(c Call) int {
-			y := c.number(2) // if both are wrong, the message is about the second
+			y := c.number(2) // if both arguments are invalid, report the second
 			return c.Return(number(f(c.number(1), y)))
 		}
 	}
@@ -24,14 +24,14 @@ func mathLibrary() []entry {
 		{"deg", one(func(x float64) float64 { return x / (math.Pi / 180) })},
 		{"exp", one(math.Exp)},
 		{"floor", one(math.Floor)},
-		{"fmod", two(func(x, y float64) float64 { return undefined(math.Mod(x, y), x+y) })},
+		{"fmod", two(func(x, y float64) float64 { return domainNaN(math.Mod(x, y), x+y) })},
 		{"frexp", mathFrexp},
 		{"ldexp", two(func(x, y float64) float64 { return math.Ldexp(x, int(int32(toInt(y)))) })},
-		{"log", one(func(x float64) float64 { return undefined(math.Log(x), x) })},
-		{"log10", one(func(x float64) float64 { return undefined(math.Log10(x), x) })},
+		{"log", one(func(x float64) float64 { return domainNaN(math.Log(x), x) })},
+		{"log10", one(func(x float64) float64 { return domainNaN(math.Log10(x), x) })},
 		{"max", func(c Call) int { return extreme(c, func(x, best float64) bool { return x > best }) }},
 		{"min", func(c Call) int { return extreme(c, func(x, best float64) bool { return x < best }) }},
-		{"mod", two(func(x, y float64) float64 { return undefined(math.Mod(x, y), x+y) })},
+		{"mod", two(func(x, y float64) float64 { return domainNaN(math.Mod(x, y), x+y) })},
 		{"modf", mathModf},
 		{"pow", two(power)},
 		{"rad", one(func(x float64) float64 { return x * (math.Pi / 180) })},
@@ -45,15 +45,15 @@ func mathLibrary() []entry {
 	}
 }
 
-// undefined gives the NaN of a function that has no value there the sign C gives it.
-func undefined(f, argument float64) float64 {
+// domainNaN gives a NaN caused by a domain error the sign it has in C. Other values of f are unchanged.
+func domainNaN(f, argument float64) float64 {
 	if f != f && argument == argument {
 		return math.Copysign(f, -1)
 	}
 	return f
 }
 
-func power(x, y float64) float64 { return undefined(math.Pow(x, y), x+y) }
+func power(x, y float64) float64 { return domainNaN(math.Pow(x, y), x+y) }
 
 func extreme(c Call, better func(x, best float64) bool) int {
 	best := c.number(1)
@@ -79,12 +79,12 @@ func mathModf(c Call) int {
 	return c.Return(number(whole), number(math.Copysign(fraction, x)))
 }
 
-// mathRandom draws from the generator of POSIX's lrand48: a seed gives the numbers that it
-// gives in Redis.
+// mathRandom implements math.random with the POSIX lrand48 generator, so each seed yields the same
+// sequence as in Redis.
 func mathRandom(c Call) int {
 	c.s.random = (c.s.random*0x5deece66d + 0xb) & (1<<48 - 1)
-	const most = 1<<31 - 1
-	r := float64(c.s.random>>17%most) / most
+	const randMax = 1<<31 - 1
+	r := float64(c.s.random>>17%randMax) / randMax
 	switch c.Len() {
 	case 0:
 		return c.Return(number(r))

@@ -8,7 +8,7 @@ import (
 	"unsafe"
 )
 
-// ErrMemory ends a script that holds more than [Limits.Memory].
+// ErrMemory aborts a script whose live data exceeds [Limits.Memory].
 var ErrMemory = errors.New("not enough memory")
 
 const (
@@ -16,74 +16,76 @@ const (
 	nodeBytes     = 40
 	tableBytes    = 96
 	functionBytes = 80
-	stringBytes   = 16 // on top of its length
+	stringBytes   = 16 // overhead per string
 	frameBytes    = 64
 )
 
-// memory counts what is allocated, in bytes. Nothing tells it what Go's collector frees: when
-// the count passes due, measure walks all that scripts can reach and counts again.
+// memory enforces the memory limit; all sizes are in bytes. Allocations add to used, but frees by the
+// Go GC are not visible. So when used exceeds threshold, measure recomputes it with a heap walk over
+// all reachable values.
 type memory struct {
-	used, due, limit int
-	found            int    // by the last walk; used has what was allocated since, too
-	round            uint32 // of the walk; what was seen in it has its number as mark
-	hidden                  // from the walk
-	roots            iter.Seq[*Function]
-	always           bool // for tests: to measure whenever something is allocated
+	used, threshold, limit int
+	live                   int    // reachable bytes found by the last heap walk
+	epoch                  uint32 // number of the current walk, stored as the mark of visited objects
+	unrooted
+	roots  iter.Seq[*Function]
+	always bool // for tests: walk on every allocation
 
-	stale bool          // functions have run since the last walk
-	at    time.Time     // of the last walk
-	took  time.Duration // by it
-	full  bool          // it ended a script, which may have held what it found
+	stale        bool          // functions have run since the last walk
+	lastWalk     time.Time     // start of the last walk
+	walkDuration time.Duration // duration of the last walk
+	overLimit    bool          // the last walk aborted a script, so live may include garbage
 }
 
-// dueAgain tells whether it is time to look what functions have let go of: that may take a hundredth
-// of the time.
-func (m *memory) dueAgain() bool {
-	return m.stale && m.found > settled && time.Since(m.at) > 100*m.took
+// recountDue reports whether to walk the heap again to detect freed memory. It limits such walks to 1%
+// of elapsed time.
+func (m *memory) recountDue() bool {
+	return m.stale && m.live > minRecountBytes && time.Since(m.lastWalk) > 100*m.walkDuration
 }
 
-// hidden is the memory that running Go functions hold: no walk can reach it.
-type hidden struct {
+// unrooted tracks memory held by running Go functions, which a heap walk cannot reach.
+type unrooted struct {
 	buffers  int // bytes of strings that are being built
 	building bool
-	from     int // used when the building began, or at the last walk since
+	from     int // memory.used at the start of build, or at the latest walk during it
 }
 
-// build calls f, which makes tables that no walk can reach before it returns. It must not call
+// build calls f, which creates tables that a heap walk cannot reach until f returns. f must not call
 // into Lua.
 func (s *State) build(f func() Value) Value {
-	before := s.hidden
-	s.hidden.building, s.hidden.from = true, s.memory.used
+	before := s.unrooted
+	s.unrooted.building, s.unrooted.from = true, s.memory.used
 	v := f()
-	s.hidden = before
+	s.unrooted = before
 	return v
 }
 
-// Build is for functions of the program that make large tables: while f runs, all that it
-// allocates counts for [Limits.Memory]. f must not call functions of scripts.
+// Build calls f and counts all its allocations against [Limits.Memory]. Host functions use it to
+// construct large tables. f must not call into Lua.
 func (s *State) Build(f func() Value) Value { return s.build(f) }
 
-// SetRoots names the functions that the program holds: what they reach is in use.
+// SetRoots registers the functions that the host retains, as roots for memory accounting.
 func (s *State) SetRoots(roots iter.Seq[*Function]) { s.memory.roots = roots }
 
-// charge counts n bytes that are about to be allocated, and the time it takes to fill them.
+// charge accounts for an upcoming allocation of n bytes, against both the memory limit and the hook's
+// step count.
 func (s *State) charge(n int) {
 	s.memory.used += n
-	if s.memory.used > s.memory.due || s.memory.always {
+	if s.memory.used > s.memory.threshold || s.memory.always {
 		s.measure(n)
 	}
 	if s.steps -= n >> 10; s.steps < 0 {
-		s.pause()
+		s.runHook()
 	}
 }
 
-// Text returns a string that was just made as a Value and counts it for [Limits.Memory].
+// Text returns a newly allocated string as a Value and counts it against [Limits.Memory].
 func (s *State) Text(text string) Value {
 	s.charge(len(text) + stringBytes)
 	return String(text)
 }
 
-// newBytes returns room for a string of n bytes.
+// newBytes allocates and accounts for a string of n bytes.
 func (s *State) newBytes(n int) []byte {
 	if n > s.limits.String {
 		panic(s.runError("string length overflow"))
@@ -92,7 +94,7 @@ func (s *State) newBytes(n int) []byte {
 	return make([]byte, n)
 }
 
-// NewString returns a copy of b as a Value and counts it for [Limits.Memory].
+// NewString returns a copy of b as a Value and counts it against [Limits.Memory].
 func (s *State) NewString(b []byte) Value {
 	if len(b) == 1 {
 		return singleByte(b[0])
@@ -102,14 +104,14 @@ func (s *State) NewString(b []byte) Value {
 	return Bytes(made)
 }
 
-// A recentString is one that was asked for lately, with its hash.
+// A recentString is an entry in the short string cache.
 type recentString struct {
 	text string
 	hash uint32
 }
 
-// shortString returns text as a Value, and its hash if it is short. It is copied unless an
-// equal short string was asked for lately: the keys of objects come again and again.
+// shortString returns a copy of text as a Value, with its hash if it is short. Short strings are
+// interned in a small cache, because object keys repeat often.
 func (s *State) shortString(text string) (Value, uint32) {
 	if len(text) == 0 || len(text) > 32 {
 		return s.NewString([]byte(text)), 0
@@ -121,7 +123,7 @@ func (s *State) shortString(text string) (Value, uint32) {
 	return String(r.text), r.hash
 }
 
-// A pool keeps what tables leave when they grow, for the next ones: at most one of each size.
+// A pool recycles the slices that tables discard when they grow. It holds at most one of each size.
 type pool[T any] [pooled][]T
 
 const pooled = 15 // sizes are powers of two, up to 1<<14
@@ -135,7 +137,7 @@ func (p *pool[T]) get(size int) []T {
 	return make([]T, size)
 }
 
-// put takes memory that nothing refers to any more.
+// put offers a slice for reuse. The caller must not keep references to it.
 func (p *pool[T]) put(left []T) {
 	if size := len(left); size > 0 && size == cap(left) && size < 1<<pooled && size&(size-1) == 0 {
 		clear(left)
@@ -143,7 +145,7 @@ func (p *pool[T]) put(left []T) {
 	}
 }
 
-// singles has all strings of one byte.
+// singles backs all one-byte strings.
 var singles = func() (b [256]byte) {
 	for i := range b {
 		b[i] = byte(i)
@@ -155,34 +157,34 @@ func singleByte(b byte) Value {
 	return Value{p: unsafe.Pointer(&singles[b]), n: nString | 1}
 }
 
-// measure finds what is in use and ends the script if that and the n bytes it asks for are
-// over the limit. The next walk comes when a quarter of the limit has been allocated, or
-// what is left if that is more.
+// measure walks the heap and aborts the script if the live bytes plus the n requested exceed the limit.
+// The next walk happens when usage reaches the limit, but not before another quarter of the limit has
+// been allocated.
 func (s *State) measure(n int) {
 	m := &s.memory
 	if m.building {
 		m.buffers += m.used - m.from
 		n = 0
 	}
-	if m.found > m.limit && !m.dueAgain() { // functions keep too much, and it is known
+	if m.live > m.limit && !m.recountDue() { // a recent walk already found the limit exceeded
 		m.used -= n
-		panic(s.ended(ErrMemory))
+		panic(s.abortError(ErrMemory))
 	}
 	s.Count()
 	m.used += m.buffers + n
-	m.due, m.from = max(m.limit, m.used+m.limit/4), m.used
+	m.threshold, m.from = max(m.limit, m.used+m.limit/4), m.used
 	if m.used > m.limit {
-		m.full, m.due = true, m.used+m.limit/1024 // enough for a function that lets go of something
-		panic(s.ended(ErrMemory))
+		m.overLimit, m.threshold = true, m.used+m.limit/1024 // headroom to run a function that frees memory
+		panic(s.abortError(ErrMemory))
 	}
 }
 
-// inUse counts what scripts can reach.
+// inUse walks the heap and returns the number of reachable bytes.
 func (s *State) inUse() int {
 	m := &s.memory
-	m.round++
+	m.epoch++
 	clear(s.hashes[:])
-	w := walk{round: m.round, strings: map[unsafe.Pointer]int{}}
+	w := heapWalk{epoch: m.epoch, strings: map[unsafe.Pointer]int{}}
 	w.value(s.globals.Value())
 	w.value(s.strings.Value())
 	w.value(s.main.value())
@@ -192,55 +194,54 @@ func (s *State) inUse() int {
 			w.value(f.Value())
 		}
 	}
-	for len(w.rest) > 0 {
-		last := len(w.rest) - 1
-		v := w.rest[last]
-		w.rest = w.rest[:last]
+	for len(w.worklist) > 0 {
+		last := len(w.worklist) - 1
+		v := w.worklist[last]
+		w.worklist = w.worklist[:last]
 		before := w.bytes
 		w.contents(v)
 		if s.steps -= 1 + (w.bytes-before)>>8; s.steps < 0 && s.nested > 0 {
-			s.pause()
+			s.runHook()
 		}
 	}
-	m.found = w.bytes
+	m.live = w.bytes
 	return w.bytes
 }
 
-// settled is how much may be allocated after a walk before calls that have ended are worth
-// another one, in bytes; or a quarter of what that one found.
-const settled = 1 << 20
+// minRecountBytes is the allocation volume since the last walk above which Settle walks again, provided
+// it also exceeds a quarter of the live size.
+const minRecountBytes = 1 << 20
 
-// Settle lets go of what the last call left, and counts again if much has been allocated, or may
-// have been let go of: MemoryUsed then has what functions keep between calls.
+// Settle drops the last call's results, and recounts memory if usage may have changed significantly.
+// MemoryUsed then reflects what functions retain between calls.
 func (s *State) Settle() {
-	s.letGo()
-	if m := &s.memory; m.used-m.found > max(settled, m.found/4) || m.full || m.dueAgain() {
+	s.clearStack()
+	if m := &s.memory; m.used-m.live > max(minRecountBytes, m.live/4) || m.overLimit || m.recountDue() {
 		s.Count()
 	}
 }
 
-// Count looks at all that scripts can reach.
+// Count recomputes memory usage by walking all reachable values.
 func (s *State) Count() {
 	m := &s.memory
-	m.at = time.Now()
+	m.lastWalk = time.Now()
 	m.used = s.inUse()
-	m.took, m.stale, m.full = time.Since(m.at), false, false
+	m.walkDuration, m.stale, m.overLimit = time.Since(m.lastWalk), false, false
 }
 
-// MemoryUsed returns about how many bytes the values take that scripts can reach, as they were
-// counted last.
-func (s *State) MemoryUsed() int { return s.memory.found }
+// MemoryUsed returns the approximate size in bytes of all reachable values, as of the last count.
+func (s *State) MemoryUsed() int { return s.memory.live }
 
-// A walk visits every value that scripts can reach once.
-type walk struct {
-	round   uint32
-	bytes   int
-	rest    []Value // seen, but not what is in them
-	strings map[unsafe.Pointer]int
+// A heapWalk marks every reachable value and sums their sizes.
+type heapWalk struct {
+	epoch    uint32
+	bytes    int
+	worklist []Value // marked objects whose contents are not yet scanned
+	strings  map[unsafe.Pointer]int
 }
 
-// value counts v and puts off what is in it.
-func (w *walk) value(v Value) {
+// value counts v, or marks it and queues its contents for scanning.
+func (w *heapWalk) value(v Value) {
 	if v.isNumber() || v.n < nString {
 		return
 	}
@@ -260,14 +261,14 @@ func (w *walk) value(v Value) {
 		w.string(v)
 		return
 	}
-	if v.p != nil && *mark != w.round {
-		*mark = w.round
-		w.rest = append(w.rest, v)
+	if v.p != nil && *mark != w.epoch {
+		*mark = w.epoch
+		w.worklist = append(w.worklist, v)
 	}
 }
 
-// string counts a string, a long one once.
-func (w *walk) string(v Value) {
+// string counts a string. Multiple references to a long string count once.
+func (w *heapWalk) string(v Value) {
 	n := v.strLen()
 	if n > 64 {
 		if counted := w.strings[v.p]; counted >= n {
@@ -278,7 +279,7 @@ func (w *walk) string(v Value) {
 	w.bytes += n + stringBytes
 }
 
-func (w *walk) contents(v Value) {
+func (w *heapWalk) contents(v Value) {
 	switch v.n {
 	case nTable:
 		t := v.table()
@@ -295,8 +296,8 @@ func (w *walk) contents(v Value) {
 		f := v.fn()
 		w.bytes += functionBytes + len(f.upvals)*valueBytes
 		w.value(f.env.Value())
-		if f.proto != nil && f.proto.mark != w.round {
-			f.proto.mark = w.round
+		if f.proto != nil && f.proto.mark != w.epoch {
+			f.proto.mark = w.epoch
 			w.bytes += f.proto.bytes
 		}
 		for _, v := range f.upvals {
@@ -307,9 +308,9 @@ func (w *walk) contents(v Value) {
 	}
 }
 
-// thread visits the part of a stack that is in use. The rest, and numbers that were
-// strings before, let go of what they point to.
-func (w *walk) thread(t *thread) {
+// thread scans the live part of t's stack. It also clears the unused slots and stale pointers, so that
+// the Go GC can free their targets.
+func (w *heapWalk) thread(t *thread) {
 	used := t.end()
 	w.bytes += len(t.stack)*valueBytes + cap(t.frames)*frameBytes
 	clear(t.stack[used:])

@@ -8,10 +8,10 @@ import (
 	"testing"
 )
 
-// To count what is in use changes nothing that a script can see, at whatever moment it is done.
-func TestCountingLeavesScriptsAlone(t *testing.T) {
+// Walking the heap on every allocation does not change any script's result.
+func TestHeapWalkDoesNotAffectResults(t *testing.T) {
 	var all []string
-	for _, file := range answerFiles(t) {
+	for _, file := range goldenFiles(t) {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
@@ -30,18 +30,17 @@ func TestCountingLeavesScriptsAlone(t *testing.T) {
 		all = append(all, randomScript(seed))
 	}
 	for _, script := range all {
-		want := answer(t, script)
-		s := guarded(Limits{})
+		want := eval(t, script)
+		s := newSandbox(Limits{})
 		s.memory.always = true
-		if got := answerOf(t, s, script); got != want && !strings.Contains(script, "count") && !strings.Contains(want, "0x") {
+		if got := evalIn(t, s, script); got != want && !strings.Contains(script, "count") && !strings.Contains(want, "0x") {
 			t.Errorf("%s\n got %.2000s\nwant %.2000s", script, got, want)
 		}
 	}
 }
 
-// What functions keep that only the program holds counts for the limit; when they let go of it,
-// there is room again.
-func TestKeptMemoryIsLimited(t *testing.T) {
+// Memory retained by functions registered with SetRoots counts toward the limit, until they release it.
+func TestRetainedMemoryIsLimited(t *testing.T) {
 	s := New(Limits{Memory: 16 << 20})
 	got, err := run(t, s, `local kept = {}
 return function() for i = 1, 3 do kept[#kept + 1] = ("x"):rep(1e6) end end, function() kept = {} end`)
@@ -66,8 +65,8 @@ return function() for i = 1, 3 do kept[#kept + 1] = ("x"):rep(1e6) end end, func
 	}
 }
 
-// With little memory a script is ended, or answers as with much of it: never anything else.
-func TestLittleMemory(t *testing.T) {
+// Under a low memory limit, a script either runs out of memory or returns its normal result.
+func TestLowMemoryLimit(t *testing.T) {
 	var s *State
 	for seed := range uint64(*scripts) {
 		script := `local all = {} for i = 1, 50 do
@@ -75,11 +74,11 @@ func TestLittleMemory(t *testing.T) {
 	coroutine.resume(all[i], i, "x", {})
 	if i % 2 == 0 then coroutine.resume(all[i]) end
 end ` + randomScript(seed)
-		want := answer(t, script)
+		want := eval(t, script)
 		if s == nil || seed%50 == 0 {
-			s = guarded(Limits{Memory: 100<<10 + int(seed%50)<<12})
+			s = newSandbox(Limits{Memory: 100<<10 + int(seed%50)<<12})
 		}
-		if got := answerOf(t, s, script); got != want && !strings.Contains(got, "not enough memory") && !strings.Contains(want, "0x") {
+		if got := evalIn(t, s, script); got != want && !strings.Contains(got, "not enough memory") && !strings.Contains(want, "0x") {
 			t.Errorf("%s\n got %.2000s\nwant %.2000s", script, got, want)
 		}
 	}

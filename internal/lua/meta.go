@@ -1,6 +1,6 @@
 package lua
 
-// An event is what a metatable can have a method for.
+// An event identifies a metamethod.
 type event uint8
 
 const (
@@ -25,7 +25,7 @@ const (
 	events
 )
 
-// eventNames has the keys of metatables, their values ready for lookups.
+// eventNames holds the metatable key for each event.
 var eventNames = [events]string{
 	"__index", "__newindex", "__eq", "__len", "__call", "__lt", "__le", "__concat",
 	"__add", "__sub", "__mul", "__div", "__mod", "__pow", "__unm", "__tostring", "__metatable", "__mode",
@@ -38,7 +38,7 @@ var eventHashes = func() (hashes [events]uint32) {
 	return hashes
 }()
 
-// method returns the method of metatable t for e, nil if it has none.
+// method returns metatable t's metamethod for e, or Nil.
 func (t *Table) method(e event) Value {
 	if t == nil || e < 8 && t.absent&(1<<e) != 0 {
 		return Nil
@@ -64,11 +64,10 @@ func (s *State) metatable(v Value) *Table {
 
 func (s *State) metamethod(v Value, e event) Value { return s.metatable(v).method(e) }
 
-// maxChain ends a chain of __index or __newindex that runs in a circle.
+// maxChain limits the length of an __index or __newindex chain, to detect cycles.
 const maxChain = 100
 
-// index returns v[key], by metamethods where it must. f is the frame whose instruction asks,
-// nil for Go functions.
+// index returns v[key], honoring __index. f is the current frame, or nil if called from a Go function.
 func (s *State) index(f *frame, v, key Value) Value {
 	for range maxChain {
 		var method Value
@@ -91,7 +90,7 @@ func (s *State) index(f *frame, v, key Value) Value {
 	panic(s.runError("loop in gettable"))
 }
 
-// setIndex does v[key] = val, by metamethods where it must.
+// setIndex performs v[key] = val, honoring __newindex.
 func (s *State) setIndex(f *frame, v, key, val Value) {
 	for range maxChain {
 		var method Value
@@ -117,8 +116,8 @@ func (s *State) setIndex(f *frame, v, key, val Value) {
 	panic(s.runError("loop in settable"))
 }
 
-// rawSet does t[key] = val for a script. As in Lua, a new key gets its place even if val is
-// nil, which may make the table grow.
+// rawSet performs t[key] = val for a script, without metamethods. As in Lua, a new key is inserted even
+// if val is nil, which may grow the table.
 func (s *State) rawSet(t *Table, key, val Value) {
 	if t.readOnly {
 		panic(s.runError("Attempt to modify a readonly table"))
@@ -145,7 +144,7 @@ func (s *State) call1(f Value, args ...Value) Value {
 	return Nil
 }
 
-// arithmetic does what two numbers do not: strings that read as numbers, and metamethods.
+// arithmetic is the slow path of the arithmetic operators. It handles string coercion and metamethods.
 func (s *State) arithmetic(f *frame, e event, l, r Value) Value {
 	x, ok := s.toNumber(l)
 	if y, ok2 := s.toNumber(r); ok && ok2 {
@@ -167,7 +166,7 @@ func (s *State) arithmetic(f *frame, e event, l, r Value) Value {
 	panic(s.typeError(f, 0, l, "perform arithmetic on"))
 }
 
-// equal is ==.
+// equal implements the == operator.
 func (s *State) equal(l, r Value) bool {
 	if s.same(l, r) {
 		return true
@@ -179,7 +178,7 @@ func (s *State) equal(l, r Value) bool {
 	return !method.IsNil() && s.call1(method, l, r).Truthy()
 }
 
-// sameMethod returns the method for e that l and r share, which comparisons ask for.
+// sameMethod returns the comparison metamethod for e if l and r have the same one, and Nil otherwise.
 func (s *State) sameMethod(l, r Value, e event) Value {
 	m := s.metamethod(l, e)
 	if m.IsNil() || !Equal(m, s.metamethod(r, e)) {
@@ -193,7 +192,7 @@ func (s *State) less(l, r Value) bool {
 	case l.isNumber() && r.isNumber():
 		return l.float() < r.float()
 	case l.isString() && r.isString():
-		s.compared(min(l.strLen(), r.strLen()))
+		s.chargeCompare(min(l.strLen(), r.strLen()))
 		return l.str() < r.str()
 	}
 	if l.Type() == r.Type() {
@@ -209,7 +208,7 @@ func (s *State) lessEqual(l, r Value) bool {
 	case l.isNumber() && r.isNumber():
 		return l.float() <= r.float()
 	case l.isString() && r.isString():
-		s.compared(min(l.strLen(), r.strLen()))
+		s.chargeCompare(min(l.strLen(), r.strLen()))
 		return l.str() <= r.str()
 	}
 	if l.Type() == r.Type() {
@@ -230,10 +229,10 @@ func (s *State) compareError(l, r Value) *Error {
 	return s.runError("attempt to compare %s with %s", l.Type(), r.Type())
 }
 
-// length is #.
+// length implements the # operator.
 func (s *State) length(f *frame, v Value) Value {
 	switch {
-	case v.isTable(): // Lua 5.1 does not ask __len of a table
+	case v.isTable(): // Lua 5.1 ignores __len on tables
 		return Int(v.table().Len())
 	case v.isString():
 		return Int(v.strLen())

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// parseNumber reads s as Lua 5.1 does through C's strtod: spaces around it are fine, and so
-// are hexadecimal numbers, "inf" and "nan".
+// parseNumber parses s as Lua 5.1 does with C's strtod. It accepts surrounding white space,
+// hexadecimal, "inf" and "nan".
 func parseNumber(s string) (float64, bool) {
 	if len(s) > 0 && len(s) < 16 { // the common case, exact in a float64
 		n := 0
@@ -21,7 +21,7 @@ func parseNumber(s string) (float64, bool) {
 			n = n*10 + int(s[i]-'0')
 		}
 	}
-	s, _, _ = strings.Cut(s, "\x00") // where a string ends in C
+	s, _, _ = strings.Cut(s, "\x00") // C strings end at the first NUL
 	s = strings.Trim(s, " \t\n\v\f\r")
 	digits := strings.TrimLeft(s, "+-")
 	if len(s)-len(digits) > 1 || digits == "" {
@@ -75,7 +75,7 @@ func parseHex(negative bool, digits string) (float64, bool) {
 	return f, true
 }
 
-// appendNumber writes f as scripts see it, which is C's %.14g.
+// appendNumber appends f in Lua's number format, C's %.14g.
 func appendNumber(b []byte, f float64) []byte {
 	if i := int64(f); float64(i) == f && i > -1e14 && i < 1e14 && (i != 0 || !math.Signbit(f)) {
 		return strconv.AppendInt(b, i, 10)
@@ -84,8 +84,8 @@ func appendNumber(b []byte, f float64) []byte {
 }
 
 func formatNumber(f float64) string {
-	var room [32]byte
-	return string(appendNumber(room[:0], f))
+	var scratch [32]byte
+	return string(appendNumber(scratch[:0], f))
 }
 
 // appendG writes f as C's %.*g does.
@@ -106,7 +106,7 @@ func appendSpecial(b []byte, f float64) []byte {
 	return append(b, "inf"...)
 }
 
-// toInt is C's cast to a 64-bit integer as x86 does it: what does not fit is the smallest.
+// toInt converts f like a C cast on x86: out-of-range values become math.MinInt64.
 func toInt(f float64) int64 {
 	if f >= -1<<63 && f < 1<<63 {
 		return int64(f)
@@ -114,7 +114,7 @@ func toInt(f float64) int64 {
 	return math.MinInt64
 }
 
-// toUint is the same for unsigned integers.
+// toUint converts f like a C cast to uint64 on x86.
 func toUint(f float64) uint64 {
 	if f >= 1<<63 {
 		return uint64(toInt(f-1<<63)) ^ 1<<63

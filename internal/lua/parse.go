@@ -1,22 +1,22 @@
 package lua
 
-// The limits of Lua 5.1, which its messages name.
+// Lua 5.1's limits, which appear in its error messages.
 const (
 	maxLocals   = 200
 	maxUpvalues = 60
 	maxLevels   = 200
-	maxDepth    = 50000 // of a chain like a+b+c...; Lua 5.1 has no such limit
+	maxDepth    = 50000 // longest chain like a+b+c...; Lua 5.1 has no such limit
 )
 
-// A parser makes the tree of a script. It reads as Lua 5.1 does, token by token, so that
-// messages name the same token and line.
+// A parser builds a script's AST. It consumes tokens exactly as Lua 5.1 does, so that errors report the
+// same token and line.
 type parser struct {
 	lexer
 	f      *scope
 	levels int
 }
 
-// scope is what the parser knows of a function while it reads it.
+// scope is the parser's state for one function.
 type scope struct {
 	*function
 	outer  *scope
@@ -24,9 +24,10 @@ type scope struct {
 	loops  int
 }
 
-// parse returns the function that the whole script is.
+// parse parses a script and returns its main chunk.
 //
-// levels is how deep the calls are that led here: Lua has one limit for both.
+// levels is the current nesting of Go-to-Lua calls, which Lua counts against the same limit as syntax
+// nesting.
 func parse(text, name string, levels int) *function {
 	p := &parser{lexer: lexer{text: text, name: name, line: 1, lastLine: 1}, levels: levels}
 	p.f = &scope{function: &function{vararg: true}}
@@ -38,11 +39,11 @@ func parse(text, name string, levels int) *function {
 }
 
 func (p *parser) syntaxError(format string, args ...any) {
-	p.fail(p.now.token, format, args...)
+	p.fail(p.current.token, format, args...)
 }
 
 func (p *parser) check(t token) {
-	if p.now.token != t {
+	if p.current.token != t {
 		p.syntaxError("'%s' expected", t)
 	}
 }
@@ -53,16 +54,16 @@ func (p *parser) expect(t token) {
 }
 
 func (p *parser) accept(t token) bool {
-	if p.now.token != t {
+	if p.current.token != t {
 		return false
 	}
 	p.next()
 	return true
 }
 
-// closeWith expects what ends the construct that opened with the token open.
+// closeWith consumes t, the token that closes the construct opened by open at line.
 func (p *parser) closeWith(t, open token, line int) {
-	if p.now.token != t && line != p.line {
+	if p.current.token != t && line != p.line {
 		p.syntaxError("'%s' expected (to close '%s' at line %d)", t, open, line)
 	}
 	p.expect(t)
@@ -70,7 +71,7 @@ func (p *parser) closeWith(t, open token, line int) {
 
 func (p *parser) ident() string {
 	p.check(tName)
-	name := p.now.str
+	name := p.current.str
 	p.next()
 	return name
 }
@@ -83,20 +84,20 @@ func (p *parser) enter() {
 
 func (p *parser) leave() { p.levels-- }
 
-func (p *parser) limit(n, most int, what string) {
-	if n <= most {
+func (p *parser) limit(n, maxCount int, what string) {
+	if n <= maxCount {
 		return
 	}
 	if p.f.line == 0 {
-		p.fail(0, "main function has more than %d %s", most, what)
+		p.fail(0, "main function has more than %d %s", maxCount, what)
 	}
-	p.fail(0, "function at line %d has more than %d %s", p.f.line, most, what)
+	p.fail(0, "function at line %d has more than %d %s", p.f.line, maxCount, what)
 }
 
 // Variables.
 
-// newLocal makes a variable that declare will bring into force. pending counts those made
-// since the last declare.
+// newLocal creates a variable, which declare later brings into scope. pending is the number of
+// variables created but not yet declared.
 func (p *parser) newLocal(name string, pending int) *variable {
 	p.limit(len(p.f.active)+pending+1, maxLocals, "local variables")
 	return &variable{name: name, owner: p.f.function}
@@ -115,7 +116,8 @@ func (p *parser) name() *expr {
 	return &expr{kind: eGlobal, str: name}
 }
 
-// resolve finds the variable that name means in f, nil if it is a global.
+// resolve returns the variable that name refers to in f, adding upvalues as needed, or nil for a
+// global.
 func (p *parser) resolve(f *scope, name string) *variable {
 	if f == nil {
 		return nil
@@ -146,7 +148,7 @@ func (p *parser) resolve(f *scope, name string) *variable {
 // Statements.
 
 func (p *parser) blockEnds() bool {
-	switch p.now.token {
+	switch p.current.token {
 	case tElse, tElseif, tEnd, tUntil, tEOF:
 		return true
 	}
@@ -179,7 +181,7 @@ func (p *parser) statements() []*stmt {
 func (p *parser) statement() *stmt {
 	line := p.line
 	s := &stmt{line: line}
-	switch p.now.token {
+	switch p.current.token {
 	case tIf:
 		p.ifStatement(s)
 	case tWhile:
@@ -211,7 +213,7 @@ func (p *parser) statement() *stmt {
 	case tReturn:
 		p.next()
 		s.kind = sReturn
-		if !p.blockEnds() && p.now.token != ';' {
+		if !p.blockEnds() && p.current.token != ';' {
 			s.left = p.exprs()
 		}
 	case tBreak:
@@ -227,7 +229,7 @@ func (p *parser) statement() *stmt {
 
 func (p *parser) condition() *expr {
 	e := p.expr()
-	p.settle(e)
+	p.setLine(e)
 	return e
 }
 
@@ -240,7 +242,7 @@ func (p *parser) loopBody() []*stmt {
 
 func (p *parser) ifStatement(s *stmt) {
 	s.kind = sIf
-	for first := true; first || p.now.token == tElseif; first = false {
+	for first := true; first || p.current.token == tElseif; first = false {
 		p.next()
 		s.left = append(s.left, p.condition())
 		p.expect(tThen)
@@ -268,7 +270,7 @@ func (p *parser) forStatement(s *stmt) {
 	first := s.line
 	p.next()
 	names := []string{p.ident()}
-	switch p.now.token {
+	switch p.current.token {
 	case '=':
 		p.next()
 		s.kind = sNumeric
@@ -289,7 +291,7 @@ func (p *parser) forStatement(s *stmt) {
 		p.syntaxError("'=' or 'in' expected")
 	}
 	outside := len(p.f.active)
-	// Lua 5.1 keeps the state of the loop in three variables more.
+	// Lua 5.1 uses three hidden locals for the loop state.
 	for range 3 {
 		p.f.active = append(p.f.active, &variable{name: "(for state)"})
 	}
@@ -308,11 +310,11 @@ func (p *parser) functionStatement(s *stmt) {
 	p.next()
 	target := p.name()
 	method := false
-	for p.now.token == '.' || p.now.token == ':' {
-		method = p.now.token == ':'
-		p.settle(target)
+	for p.current.token == '.' || p.current.token == ':' {
+		method = p.current.token == ':'
+		p.setLine(target)
 		p.next()
-		target = p.onto(target, &expr{kind: eIndex, left: target, right: &expr{kind: eString, str: p.ident()}})
+		target = p.chain(target, &expr{kind: eIndex, left: target, right: &expr{kind: eString, str: p.ident()}})
 		if method {
 			break
 		}

@@ -1,16 +1,17 @@
 package lua
 
-// onto counts the chain that e continues: the compiler walks down along it.
-func (p *parser) onto(left, e *expr) *expr {
+// chain records that e extends the left-nested chain left. It limits the chain's length, because the
+// compiler recurses along it.
+func (p *parser) chain(left, e *expr) *expr {
 	if e.depth = left.depth + 1; e.depth > maxDepth {
 		p.fail(0, "function or expression too complex")
 	}
 	return e
 }
 
-// settle gives e the line of an error in it. Lua 5.1 makes the code that reads a global or
-// an element only when it sees what follows, and takes the line from there.
-func (p *parser) settle(e *expr) {
+// setLine sets the line that errors in e report. Lua 5.1 emits a global or table read only after seeing
+// the next token, and uses the line current at that point.
+func (p *parser) setLine(e *expr) {
 	if e.line == 0 {
 		e.line = p.lastLine
 	}
@@ -29,38 +30,38 @@ func (p *parser) exprs() []*expr {
 
 func (p *parser) primary() *expr {
 	var e *expr
-	switch line := p.line; p.now.token {
+	switch line := p.line; p.current.token {
 	case tName:
 		e = p.name()
 	case '(':
 		p.next()
 		inner := p.expr()
 		p.closeWith(')', '(', line)
-		p.settle(inner)
+		p.setLine(inner)
 		e = single(inner)
 	default:
 		p.syntaxError("unexpected symbol")
 	}
 	for {
-		switch p.now.token {
+		switch p.current.token {
 		case '.':
-			p.settle(e)
+			p.setLine(e)
 			p.next()
-			e = p.onto(e, &expr{kind: eIndex, left: e, right: &expr{kind: eString, str: p.ident()}})
+			e = p.chain(e, &expr{kind: eIndex, left: e, right: &expr{kind: eString, str: p.ident()}})
 		case '[':
-			p.settle(e)
+			p.setLine(e)
 			p.next()
 			key := p.condition()
 			p.expect(']')
-			e = p.onto(e, &expr{kind: eIndex, left: e, right: key})
+			e = p.chain(e, &expr{kind: eIndex, left: e, right: key})
 		case ':':
 			p.next()
 			name := p.ident()
-			p.settle(e)
-			e = p.arguments(p.onto(e, &expr{kind: eMethod, left: e, str: name}))
+			p.setLine(e)
+			e = p.arguments(p.chain(e, &expr{kind: eMethod, left: e, str: name}))
 		case '(', tString, '{':
-			p.settle(e)
-			e = p.arguments(p.onto(e, &expr{kind: eCall, left: e}))
+			p.setLine(e)
+			e = p.arguments(p.chain(e, &expr{kind: eCall, left: e}))
 		default:
 			return e
 		}
@@ -69,20 +70,20 @@ func (p *parser) primary() *expr {
 
 func (p *parser) arguments(call *expr) *expr {
 	call.line = p.line
-	switch p.now.token {
+	switch p.current.token {
 	case '(':
 		if p.line != p.lastLine {
 			p.syntaxError("ambiguous syntax (function call x new statement)")
 		}
 		p.next()
-		if p.now.token != ')' {
+		if p.current.token != ')' {
 			call.list = p.exprs()
 		}
 		p.closeWith(')', '(', call.line)
 	case '{':
 		call.list = []*expr{p.table()}
 	case tString:
-		call.list = []*expr{{kind: eString, str: p.now.str}}
+		call.list = []*expr{{kind: eString, str: p.current.str}}
 		p.next()
 	default:
 		p.syntaxError("function arguments expected")
@@ -94,13 +95,13 @@ func (p *parser) table() *expr {
 	line := p.line
 	e := &expr{kind: eTable, line: line}
 	p.expect('{')
-	for p.now.token != '}' {
+	for p.current.token != '}' {
 		var key *expr
 		switch {
-		case p.now.token == tName && p.peek() == '=':
+		case p.current.token == tName && p.peek() == '=':
 			key = &expr{kind: eString, str: p.ident()}
 			p.expect('=')
-		case p.now.token == '[':
+		case p.current.token == '[':
 			p.next()
 			key = p.condition()
 			p.expect(']')
@@ -135,8 +136,8 @@ func (p *parser) functionBody(name string, method bool, line int) *expr {
 func (p *parser) parameters() {
 	f := p.f
 	var params []*variable
-	for p.now.token != ')' {
-		switch p.now.token {
+	for p.current.token != ')' {
+		switch p.current.token {
 		case tName:
 			params = append(params, p.newLocal(p.ident(), len(params)))
 		case tDots:
@@ -149,7 +150,7 @@ func (p *parser) parameters() {
 		if f.vararg || !p.accept(',') {
 			break
 		}
-		if p.now.token == ')' {
+		if p.current.token == ')' {
 			p.syntaxError("<name> or '...' expected")
 		}
 	}
@@ -162,11 +163,11 @@ func (p *parser) parameters() {
 
 func (p *parser) simple() *expr {
 	var e *expr
-	switch p.now.token {
+	switch p.current.token {
 	case tNumber:
-		e = &expr{kind: eNumber, num: p.now.num}
+		e = &expr{kind: eNumber, num: p.current.num}
 	case tString:
-		e = &expr{kind: eString, str: p.now.str}
+		e = &expr{kind: eString, str: p.current.str}
 	case tNil:
 		e = &expr{kind: eNil}
 	case tTrue:
@@ -191,8 +192,8 @@ func (p *parser) simple() *expr {
 	return e
 }
 
-// binds tells what an operator does and how strongly it binds to each side.
-func binds(t token) (kind exprKind, left, right int) {
+// precedence returns a binary operator's kind and its left and right precedence.
+func precedence(t token) (kind exprKind, left, right int) {
 	switch t {
 	case '+':
 		return eAdd, 6, 6
@@ -228,31 +229,31 @@ func binds(t token) (kind exprKind, left, right int) {
 	return 0, 0, 0
 }
 
-const unaryBinds = 8
+const unaryPrecedence = 8
 
 func (p *parser) expr() *expr { return p.operators(0) }
 
-// operators reads an expression up to the first operator that binds no stronger than limit.
+// operators parses an expression up to the first operator whose precedence is at most limit.
 func (p *parser) operators(limit int) *expr {
 	p.enter()
 	defer p.leave()
 	e := p.unary()
 	for {
-		kind, left, right := binds(p.now.token)
+		kind, left, right := precedence(p.current.token)
 		if left <= limit {
 			return e
 		}
 		p.next()
-		p.settle(e)
+		p.setLine(e)
 		operand := p.operators(right)
-		p.settle(operand)
-		e = fold(p.onto(e, &expr{kind: kind, left: e, right: operand, line: p.lastLine}))
+		p.setLine(operand)
+		e = fold(p.chain(e, &expr{kind: kind, left: e, right: operand, line: p.lastLine}))
 	}
 }
 
 func (p *parser) unary() *expr {
 	var kind exprKind
-	switch p.now.token {
+	switch p.current.token {
 	case tNot:
 		kind = eNot
 	case '-':
@@ -263,12 +264,12 @@ func (p *parser) unary() *expr {
 		return p.simple()
 	}
 	p.next()
-	operand := p.operators(unaryBinds)
-	p.settle(operand)
+	operand := p.operators(unaryPrecedence)
+	p.setLine(operand)
 	return fold(&expr{kind: kind, left: operand, line: p.lastLine})
 }
 
-// single returns e as one value, whatever it is.
+// single returns e truncated to one value, as parentheses do.
 func single(e *expr) *expr {
 	if e.constant() {
 		return e
@@ -276,8 +277,8 @@ func single(e *expr) *expr {
 	return &expr{kind: eParen, left: e, line: e.line}
 }
 
-// fold computes what is known: arithmetic on two number literals, and "and" and "or" whose
-// left side does not decide.
+// fold performs constant folding: arithmetic on number literals, and "and" or "or" with a constant left
+// operand that does not short-circuit.
 func fold(e *expr) *expr {
 	if e.kind == eAnd && (e.left.kind == eTrue || e.left.kind == eNumber || e.left.kind == eString) ||
 		e.kind == eOr && (e.left.kind == eNil || e.left.kind == eFalse) {
@@ -293,7 +294,7 @@ func fold(e *expr) *expr {
 		return e
 	}
 	if e.right.num == 0 && (e.kind == eDivide || e.kind == eModulo) {
-		return e // where 0 and -0 are one constant it shows
+		return e // folding would change results, because 0 and -0 share a constant
 	}
 	f := arith(e.kind, e.left.num, e.right.num)
 	if f != f {

@@ -7,40 +7,40 @@ import (
 
 const (
 	maxCaptures     = 32
-	maxMatchDepth   = 10000 // nested items of a pattern; Lua 5.1 lets the C stack decide
+	maxMatchDepth   = 10000 // recursion limit; Lua 5.1 is limited only by the C stack
 	captureOpen     = -1
 	capturePosition = -2
 )
 
-// A matcher tries one pattern on one string.
+// A matcher matches a Lua pattern against a string, by backtracking.
 type matcher struct {
 	c        Call
 	text     string
 	pattern  string
-	level    int // captures begun
+	level    int // number of captures started
 	depth    int
 	captures [maxCaptures]struct{ start, length int }
 }
 
-// newMatcher prepares the search for a pattern, which ends at its first zero byte.
+// newMatcher returns a matcher for pattern, which is truncated at its first NUL.
 func newMatcher(c Call, text, pattern string) matcher {
 	c.s.Work(len(pattern))
 	pattern, _, _ = strings.Cut(pattern, "\x00")
 	return matcher{c: c, text: text, pattern: pattern}
 }
 
-// match returns where a match of pattern[p:] at text[i:] ends, -1 if there is none.
+// match matches pattern[p:] at text[i:] and returns the end offset, or -1.
 func (m *matcher) match(i, p int) int {
 	if m.depth++; m.depth > maxMatchDepth {
 		m.c.Errorf("pattern too complex")
 	}
 	m.c.s.step()
-	end := m.follow(i, p)
+	end := m.matchItems(i, p)
 	m.depth--
 	return end
 }
 
-func (m *matcher) follow(i, p int) int {
+func (m *matcher) matchItems(i, p int) int {
 	for p < len(m.pattern) {
 		m.c.s.step()
 		switch m.pattern[p] {
@@ -60,7 +60,7 @@ func (m *matcher) follow(i, p int) int {
 			}
 		case '%':
 			if p+1 == len(m.pattern) {
-				break // classEnd complains
+				break // classEnd raises the error
 			}
 			switch next := m.pattern[p+1]; {
 			case next == 'b':
@@ -109,11 +109,11 @@ func (m *matcher) follow(i, p int) int {
 			}
 			p = end + 1
 		case '*':
-			return m.longest(i, p, end, 0)
+			return m.matchGreedy(i, p, end, 0)
 		case '+':
-			return m.longest(i, p, end, 1)
+			return m.matchGreedy(i, p, end, 1)
 		case '-':
-			return m.shortest(i, p, end)
+			return m.matchLazy(i, p, end)
 		default:
 			if i >= len(m.text) || !m.single(m.text[i], p, end) {
 				return -1
@@ -125,16 +125,16 @@ func (m *matcher) follow(i, p int) int {
 	return i
 }
 
-// longest takes as many characters as match the item p to end, then fewer, but no less than
-// least.
-func (m *matcher) longest(i, p, end, least int) int {
+// matchGreedy repeats the item pattern[p:end] as often as possible, then backtracks to no fewer than
+// minCount repetitions.
+func (m *matcher) matchGreedy(i, p, end, minCount int) int {
 	n := 0
 	for i+n < len(m.text) && m.single(m.text[i+n], p, end) {
 		if n++; n&15 == 0 {
 			m.c.s.step()
 		}
 	}
-	for ; n >= least; n-- {
+	for ; n >= minCount; n-- {
 		if e := m.match(i+n, end+1); e >= 0 {
 			return e
 		}
@@ -142,7 +142,7 @@ func (m *matcher) longest(i, p, end, least int) int {
 	return -1
 }
 
-func (m *matcher) shortest(i, p, end int) int {
+func (m *matcher) matchLazy(i, p, end int) int {
 	for {
 		if e := m.match(i, end+1); e >= 0 {
 			return e
@@ -215,17 +215,17 @@ func (m *matcher) backReference(i int, digit byte) int {
 		m.c.Errorf("invalid capture index")
 	}
 	capture := m.captures[n]
-	if capture.length < 0 { // of a position: nothing is that long
+	if capture.length < 0 { // a position capture never matches
 		return -1
 	}
-	m.c.s.compared(capture.length)
+	m.c.s.chargeCompare(capture.length)
 	if strings.HasPrefix(m.text[i:], m.text[capture.start:capture.start+capture.length]) {
 		return i + capture.length
 	}
 	return -1
 }
 
-// classEnd returns where the single item that begins at p ends.
+// classEnd returns the end offset of the single-character item at pattern[p].
 func (m *matcher) classEnd(p int) int {
 	switch m.pattern[p] {
 	case '%':
@@ -257,7 +257,7 @@ func (m *matcher) classEnd(p int) int {
 	return p + 1
 }
 
-// single tells whether c matches the item p to end.
+// single reports whether c matches the item pattern[p:end].
 func (m *matcher) single(c byte, p, end int) bool {
 	switch m.pattern[p] {
 	case '.':
@@ -270,7 +270,7 @@ func (m *matcher) single(c byte, p, end int) bool {
 	return m.pattern[p] == c
 }
 
-// inSet tells whether c is in the set whose brackets are at p and last.
+// inSet reports whether c is in the set whose brackets are at p and last.
 func (m *matcher) inSet(c byte, p, last int) bool {
 	yes := true
 	p++
@@ -300,7 +300,7 @@ func (m *matcher) inSet(c byte, p, last int) bool {
 	return !yes
 }
 
-// inClass tells whether c belongs to the class %class; a capital turns it round.
+// inClass reports whether c is in the class %class. An uppercase letter negates the class.
 func inClass(c, class byte) bool {
 	var yes bool
 	lower := class | 0x20
@@ -338,8 +338,8 @@ func inClass(c, class byte) bool {
 
 func letterClass(class byte) bool { return 'a' <= class|0x20 && class|0x20 <= 'z' }
 
-// capture returns capture n of a match from start to end; without captures the whole is
-// number 0.
+// capture returns capture n of the match text[start:end]. If the pattern has no captures, capture 0 is
+// the whole match.
 func (m *matcher) capture(n, start, end int) Value {
 	if n >= m.level {
 		if n != 0 {
@@ -357,15 +357,15 @@ func (m *matcher) capture(n, start, end int) Value {
 	return m.c.s.substring(m.text, c.start, c.start+c.length)
 }
 
-// returnCaptures returns first and the captures of a match, the whole match if there are
-// none and whole says so.
+// returnCaptures sets the Lua results to first followed by the captures. If there are none and whole is
+// true, it uses the whole match.
 func (m *matcher) returnCaptures(first []Value, start, end int, whole bool) int {
 	n := m.level
 	if n == 0 && whole {
 		n = 1
 	}
 	t := m.c.s.thread
-	t.need(int(m.c.base) + len(first) + n)
+	t.ensure(int(m.c.base) + len(first) + n)
 	for i := range n {
 		v := m.capture(i, start, end)
 		t.stack[int(m.c.base)-1+len(first)+i] = v
@@ -373,8 +373,8 @@ func (m *matcher) returnCaptures(first []Value, start, end int, whole bool) int 
 	return copy(t.stack[m.c.base-1:], first) + n
 }
 
-// substring returns text[start:end]. Short strings share memory; a small part does not
-// keep a large string alive.
+// substring returns text[start:end]. It copies substrings of long strings, so that a small result does
+// not pin a large string.
 func (s *State) substring(text string, start, end int) Value {
 	part := text[start:end]
 	switch {

@@ -2,8 +2,8 @@ package lua
 
 import "unsafe"
 
-// getSlowly does R[a] = o[key].
-func (s *State) getSlowly(t *thread, i instr, o, key Value) {
+// getSlow is the slow path for R[a] = o[key].
+func (s *State) getSlow(t *thread, i instr, o, key Value) {
 	f := &t.frames[len(t.frames)-1]
 	t.top = f.base + f.fn.proto.registers
 	to := f.base + int(i.a()/valueBytes)
@@ -11,7 +11,7 @@ func (s *State) getSlowly(t *thread, i instr, o, key Value) {
 	t.stack[to] = v
 }
 
-func (s *State) arithmeticSlowly(t *thread, i instr, base, constants unsafe.Pointer) {
+func (s *State) arithmeticSlow(t *thread, i instr, base, constants unsafe.Pointer) {
 	f := &t.frames[len(t.frames)-1]
 	to := f.base + int(i.a()/valueBytes)
 	l, op := *at(base, i.b()), i.op()
@@ -28,7 +28,7 @@ func (s *State) arithmeticSlowly(t *thread, i instr, base, constants unsafe.Poin
 	t.stack[to] = v
 }
 
-func (s *State) compareSlowly(op opcode, v, constant Value) bool {
+func (s *State) compareSlow(op opcode, v, constant Value) bool {
 	switch op {
 	case opLessK:
 		return s.less(v, constant)

@@ -1,32 +1,32 @@
 package lua
 
-// Limits keep scripts from growing without bound. Zero fields mean the defaults.
+// Limits bound the resources that scripts may use. Zero fields select the defaults.
 type Limits struct {
-	Memory int // bytes that everything a script can reach may take; 1 GB by default
-	String int // bytes of the longest string; 512 MB by default
+	Memory int // total bytes of reachable values; 1 GB by default
+	String int // maximum string length in bytes; 512 MB by default
 	Depth  int // nested calls; 16000 by default, about what Lua allows
 }
 
-// treeBytes is about what the parser makes of a byte of a script.
+// treeBytes is the approximate AST size per byte of source.
 const treeBytes = 64
 
-// A State holds globals, libraries and the stack that functions run on. Use one for many
-// scripts. It serves one goroutine at a time.
+// A State is a Lua interpreter: globals, libraries and a stack. It can be reused for many scripts, but
+// is not safe for concurrent use.
 type State struct {
 	limits    Limits
 	globals   *Table
 	strings   *Table    // metatable of all strings
-	next      *Function // what pairs and ipairs return: loops do their work in place
+	next      *Function // iterators of pairs and ipairs, which the VM inlines
 	nextIndex *Function
-	thread    *thread // the coroutine that runs
+	thread    *thread // the running coroutine
 	main      *thread
-	nested    int // calls of Go functions into Lua that have not returned
+	nested    int // depth of nested Go-to-Lua calls
 	random    uint64
 	json      jsonModule
 
-	steps int // turns and calls until the hook is due
-	every int
-	hook  func() error
+	steps        int // steps (calls and loop iterations) left until the hook runs
+	hookInterval int
+	hook         func() error
 
 	memory
 	arrays pool[Value]
@@ -35,8 +35,7 @@ type State struct {
 	hashes [64]longHash
 }
 
-// New returns a State with the libraries that scripts of a Redis server have, but for the
-// table redis.
+// New returns a State with the libraries available to Redis scripts, except the redis table.
 func New(limits Limits) *State {
 	s := &State{limits: limits}
 	if limits.Memory == 0 {
@@ -48,7 +47,7 @@ func New(limits Limits) *State {
 	if limits.Depth == 0 {
 		s.limits.Depth = 16000
 	}
-	s.memory = memory{limit: s.limits.Memory, due: s.limits.Memory}
+	s.memory = memory{limit: s.limits.Memory, threshold: s.limits.Memory}
 	s.main = &thread{s: s, stack: make([]Value, 256), status: running}
 	s.thread = s.main
 	s.globals = s.NewTable(0, 0)
@@ -57,25 +56,24 @@ func New(limits Limits) *State {
 	return s
 }
 
-// Globals returns the table of globals. A metatable on it can guard names that are not
-// there; [Table.SetReadOnly] guards those that are.
+// Globals returns the global table. Use a metatable to trap access to undefined names, and
+// [Table.SetReadOnly] to prevent writes.
 func (s *State) Globals() *Table { return s.globals }
 
 // SetGlobal stores v as the global name.
 func (s *State) SetGlobal(name string, v Value) { s.globals.SetStr(name, v) }
 
-// Function returns f as a function for scripts. Put it into a table under the name that
-// scripts call it by.
+// Function wraps f as a Lua function. Store it in a table to expose it to scripts.
 func (s *State) Function(f GoFunc) *Function { return &Function{native: f, env: s.globals} }
 
-// Load compiles a script. Messages call it name, without the first character if that is
-// '@' or '=', as luaL_loadbuffer does. The globals of the script are env, or those of s if
-// env is nil. An error is an [*Error] whose value is Lua's message.
+// Load compiles a script. name is the chunk name for error messages; as in luaL_loadbuffer, a leading
+// '@' or '=' is dropped. env is the script's global table, or nil for s.Globals(). An error is an
+// [*Error] with Lua's message.
 func (s *State) Load(script, name string, env *Table) (*Function, error) {
 	if env == nil {
 		env = s.globals
 	}
-	// The tree of a script takes many times its length for a moment.
+	// The AST temporarily uses many times the size of the source.
 	tree := treeBytes * len(script)
 	s.steps -= tree >> 6
 	if s.memory.used+tree > s.memory.limit {
@@ -87,33 +85,33 @@ func (s *State) Load(script, name string, env *Table) (*Function, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.memory.used += p.bytes + len(script) // whoever allocates next is told if that is too much
+	s.memory.used += p.bytes + len(script) // the next allocation checks the limit
 	return &Function{proto: p, env: env}, nil
 }
 
-// SetHook makes hook run after about every steps (calls and turns of loops), 10000
-// if every is 0. It runs inside the script, may take its time, and must not use s. If it
-// returns an error, the script ends: pcall does not catch it, and [State.Call] returns an
-// [*Error] that wraps it.
+// SetHook installs a hook that runs periodically during execution. every is the approximate interval in
+// steps (calls and loop iterations); 0 means 10000. The hook runs synchronously and may block, but must
+// not use s. If it returns an error, the script is aborted: pcall cannot catch it, and [State.Call]
+// returns an [*Error] that wraps it.
 func (s *State) SetHook(every int, hook func() error) {
 	if every <= 0 {
 		every = 10000
 	}
-	s.every, s.hook, s.steps = every, hook, every
+	s.hookInterval, s.hook, s.steps = every, hook, every
 }
 
-// Seed makes math.random begin again, as math.randomseed does for scripts.
+// Seed reseeds math.random, like math.randomseed.
 func (s *State) Seed(seed int64) { s.random = uint64(uint32(seed))<<16 | 0x330e }
 
-// ResetSettings gives cjson its defaults again: all else that scripts could set for others is
-// read-only.
+// ResetSettings restores the cjson defaults, so that one script's settings do not affect the next. All
+// other library settings are read-only.
 func (s *State) ResetSettings() { s.json.jsonSettings = defaultJSON() }
 
-// Call runs f. The results are valid until the next use of s; a call inside a [GoFunc] is
-// such a use. An error is an [*Error].
+// Call runs f. The results are valid until the next use of s, including a nested call from a [GoFunc].
+// An error is an [*Error].
 func (s *State) Call(f *Function, args ...Value) ([]Value, error) {
 	if s.nested == 0 {
-		s.letGo()
+		s.clearStack()
 		s.memory.stale = true
 	}
 	results, err := s.protect(f.Value(), args)
@@ -123,29 +121,30 @@ func (s *State) Call(f *Function, args ...Value) ([]Value, error) {
 	return results, nil
 }
 
-// letGo forgets the results of the last call.
-func (s *State) letGo() {
+// clearStack drops the values that the last call left on the main stack.
+func (s *State) clearStack() {
 	clear(s.main.stack[:min(s.main.high, len(s.main.stack))])
 	s.main.high = 0
 }
 
-// step counts one step of a Go function that can take long.
+// step counts one step of a long-running Go function, and runs the hook if it is due.
 func (s *State) step() {
 	if s.steps--; s.steps < 0 {
-		s.pause()
+		s.runHook()
 	}
 }
 
-// Work counts n bytes that a function of the program has looked at, as time: see SetHook.
+// Work converts n bytes processed by a Go function into steps toward the next hook call. See
+// [State.SetHook].
 func (s *State) Work(n int) { s.steps -= n >> 6 }
 
 // PauseSoon makes the hook run at the next step.
 func (s *State) PauseSoon() { s.steps = 0 }
 
-// compared counts the time it takes to compare strings that have up to n equal bytes.
-func (s *State) compared(n int) { s.steps -= n >> 10 }
+// chargeCompare counts the steps for comparing up to n bytes of two strings.
+func (s *State) chargeCompare(n int) { s.steps -= n >> 10 }
 
-// toNumber is ToNumber, and counts the time that it takes to read a long string.
+// toNumber is like [Value.ToNumber] but counts steps for parsing a long string.
 func (s *State) toNumber(v Value) (float64, bool) {
 	if v.isString() {
 		s.steps -= v.strLen() >> 6
@@ -153,21 +152,21 @@ func (s *State) toNumber(v Value) (float64, bool) {
 	return v.ToNumber()
 }
 
-// same is Equal, and counts the time that it takes to compare long strings.
+// same is like [Equal] but counts steps for comparing long strings.
 func (s *State) same(v, w Value) bool {
 	if v.n == w.n && v.isString() {
-		s.compared(v.strLen())
+		s.chargeCompare(v.strLen())
 	}
 	return Equal(v, w)
 }
 
-// pause runs the hook if it is due.
-func (s *State) pause() {
-	s.steps = s.every
+// runHook resets the step counter and calls the hook, if any.
+func (s *State) runHook() {
+	s.steps = s.hookInterval
 	if s.hook == nil {
 		return
 	}
 	if err := s.hook(); err != nil {
-		panic(s.ended(err))
+		panic(s.abortError(err))
 	}
 }

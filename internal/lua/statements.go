@@ -34,8 +34,8 @@ func (c *compiler) statement(s *stmt) {
 		done := c.branch(s.left[0], false)
 		c.startLoop()
 		c.block(s.body)
-		c.landAt(start, c.emitWide(opLoop, 0, 0, 0))
-		c.land(done...)
+		c.patchTo(start, c.emitWide(opLoop, 0, 0, 0))
+		c.patchHere(done...)
 		c.endLoop()
 	case sRepeat:
 		start := len(c.code)
@@ -44,11 +44,11 @@ func (c *compiler) statement(s *stmt) {
 		c.statements(s.body)
 		done := c.branch(s.left[0], true)
 		c.live = live
-		c.landAt(start, c.emitWide(opLoop, 0, 0, 0))
-		c.land(done...)
+		c.patchTo(start, c.emitWide(opLoop, 0, 0, 0))
+		c.patchHere(done...)
 		c.endLoop()
 	case sIf:
-		c.choice(s)
+		c.ifStatement(s)
 	case sNumeric:
 		c.numericFor(s)
 	case sGeneric:
@@ -63,14 +63,14 @@ func (c *compiler) statement(s *stmt) {
 
 func (c *compiler) startLoop() { c.loops = append(c.loops, nil) }
 
-// endLoop lands the breaks of the innermost loop.
+// endLoop patches the break jumps of the innermost loop.
 func (c *compiler) endLoop() {
 	inner := len(c.loops) - 1
-	c.land(c.loops[inner]...)
+	c.patchHere(c.loops[inner]...)
 	c.loops = c.loops[:inner]
 }
 
-// share moves a variable that closures and its function change from its register to a cell.
+// share emits code to box v in a cell if it is both captured and reassigned.
 func (c *compiler) share(v *variable) {
 	if v.shared() {
 		c.emit(opNewCell, 0, v.register, 0, 0)
@@ -83,7 +83,7 @@ func (c *compiler) local(s *stmt) {
 		v.register = first + i
 	}
 	if s.kind == sLocal {
-		c.exactly(s.right, len(s.variables))
+		c.pushExactly(s.right, len(s.variables))
 	} else if v := s.variables[0]; v.shared() {
 		c.emit(opNils, 0, c.reserve(1), 0, 0)
 		c.share(v)
@@ -99,7 +99,7 @@ func (c *compiler) local(s *stmt) {
 	}
 }
 
-func (c *compiler) choice(s *stmt) {
+func (c *compiler) ifStatement(s *stmt) {
 	var ends []int
 	for i, condition := range s.left {
 		next := c.branch(condition, false)
@@ -107,10 +107,10 @@ func (c *compiler) choice(s *stmt) {
 		if i < len(s.left)-1 || s.body != nil {
 			ends = append(ends, c.jump())
 		}
-		c.land(next...)
+		c.patchHere(next...)
 	}
 	c.block(s.body)
-	c.land(ends...)
+	c.patchHere(ends...)
 }
 
 func (c *compiler) numericFor(s *stmt) {
@@ -129,13 +129,13 @@ func (c *compiler) numericFor(s *stmt) {
 	c.share(v)
 	c.startLoop()
 	c.loopBody(s)
-	c.land(prepare)
+	c.patchHere(prepare)
 	c.line = s.line
-	c.landAt(start, c.emitWide(opForLoop, 0, base, 0))
+	c.patchTo(start, c.emitWide(opForLoop, 0, base, 0))
 	c.endLoop()
 }
 
-// loopBody compiles what is inside a for loop, whose variables are the newest registers.
+// loopBody compiles the body of a for loop whose variables occupy the topmost registers.
 func (c *compiler) loopBody(s *stmt) {
 	live := c.live
 	c.live = c.free
@@ -145,23 +145,23 @@ func (c *compiler) loopBody(s *stmt) {
 
 func (c *compiler) genericFor(s *stmt) {
 	base := c.free
-	c.exactly(s.left, 3)
+	c.pushExactly(s.left, 3)
 	c.line = s.endLine
 	enter := c.jump()
 	start := len(c.code)
 	first := c.reserve(len(s.variables))
-	c.registers = max(c.registers, first+3) // the call needs three
+	c.registers = max(c.registers, first+3) // the iterator call needs three registers
 	for i, v := range s.variables {
 		v.register = first + i
 		c.share(v)
 	}
 	c.startLoop()
 	c.loopBody(s)
-	c.land(enter)
+	c.patchHere(enter)
 	c.line = s.line
 	c.operands = append(c.operands, operand{int32(len(c.code)), 0, "local", "(for generator)"})
-	c.emit(opEach, len(s.variables), base, 0, 0)
-	c.landAt(start, c.jump())
+	c.emit(opTForLoop, len(s.variables), base, 0, 0)
+	c.patchTo(start, c.jump())
 	c.endLoop()
 }
 
@@ -174,10 +174,10 @@ func (c *compiler) returnValues(s *stmt) {
 			c.line = e.line
 			c.describeCall(e)
 			c.emit(opTailCall, 0, base, args, 0)
-			c.emit(opReturn, 0, base, many, 0) // for a Go function
+			c.emit(opReturn, 0, base, multRet, 0) // reached only if the callee is a Go function
 			return
 		}
-		if !e.open() {
+		if !e.multiValued() {
 			c.emit(opReturn, 0, c.operand(e), 1, 0)
 			return
 		}
@@ -187,7 +187,7 @@ func (c *compiler) returnValues(s *stmt) {
 	c.emit(opReturn, 0, first, n, 0)
 }
 
-// A target is what an assignment writes to, with table and key in registers.
+// A target is the left side of an assignment, with its table and key already evaluated.
 type target struct {
 	*expr
 	table, constant, key int
@@ -195,8 +195,8 @@ type target struct {
 
 func (c *compiler) assign(s *stmt) {
 	if len(s.left) == 1 && len(s.right) == 1 {
-		if r := c.own(s.left[0]); r >= 0 {
-			c.into(s.right[0], r)
+		if r := c.localRegister(s.left[0]); r >= 0 {
+			c.compileInto(s.right[0], r)
 			return
 		}
 		t := c.target(s.left[0], false)
@@ -208,14 +208,14 @@ func (c *compiler) assign(s *stmt) {
 		targets[i] = c.target(e, true)
 	}
 	first := c.free
-	c.exactly(s.right, len(targets))
+	c.pushExactly(s.right, len(targets))
 	for i := len(targets) - 1; i >= 0; i-- {
 		c.write(targets[i], first+i)
 	}
 }
 
-// target computes table and key of e. They are copied if the same statement could change
-// the locals they come from.
+// target evaluates the table and key of e. In a multiple assignment they are copied to temporaries,
+// because the statement may also assign the locals they come from.
 func (c *compiler) target(e *expr, several bool) target {
 	t := target{expr: e, constant: -1}
 	if e.kind != eIndex {

@@ -24,8 +24,8 @@ func stringLibrary() []entry {
 	}
 }
 
-// position makes a place that may be counted from the end one from the start, 0 if it is
-// before that.
+// position resolves a string index, where negative values count from the end. It returns 0 for an index
+// before the start.
 func position(i, length int) int {
 	if i < 0 {
 		i += length + 1
@@ -46,7 +46,7 @@ func stringByte(c Call) int {
 		return c.Errorf("stack overflow (string slice too long)")
 	}
 	t := c.s.thread
-	t.need(int(c.base) + n)
+	t.ensure(int(c.base) + n)
 	for i := range n {
 		t.stack[int(c.base)-1+i] = Int(int(s[from-1+i]))
 	}
@@ -111,7 +111,7 @@ func stringSub(c Call) int {
 	return c.Return(c.s.substring(s, from-1, to))
 }
 
-// search is string.find, and string.match if find is false.
+// search implements string.find, or string.match if find is false.
 func search(c Call, find bool) int {
 	s, pattern := c.string(1), c.string(2)
 	start := min(max(position(c.optInt(3, 1), len(s))-1, 0), len(s))
@@ -161,17 +161,17 @@ func stringGmatch(c Call) int {
 		at = len(text) + 1
 		return 0
 	})
-	next.upvals = []Value{String(text), String(pattern)} // for measure
+	next.upvals = []Value{String(text), String(pattern)} // for memory accounting
 	c.s.charge(functionBytes + 2*valueBytes)
 	return c.Return(next.Value())
 }
 
 func stringGsub(c Call) int {
-	text, pattern, with := c.string(1), c.string(2), c.Arg(3)
-	if !with.isString() && !with.isNumber() && !with.isTable() && !with.isFunction() {
+	text, pattern, repl := c.string(1), c.string(2), c.Arg(3)
+	if !repl.isString() && !repl.isNumber() && !repl.isTable() && !repl.isFunction() {
 		return c.ArgError(3, "string/function/table expected")
 	}
-	most := c.optInt32(4, len(text)+1)
+	maxReplacements := c.optInt32(4, len(text)+1)
 	m := newMatcher(c, text, pattern)
 	p := 0
 	if strings.HasPrefix(m.pattern, "^") {
@@ -179,12 +179,12 @@ func stringGsub(c Call) int {
 	}
 	out := c.s.newBuffer()
 	i, n := 0, 0
-	for n < most {
+	for n < maxReplacements {
 		m.level = 0
 		e := m.match(i, p)
 		if e >= 0 {
 			n++
-			m.replace(&out, with, i, e)
+			m.replace(&out, repl, i, e)
 		}
 		if e > i {
 			i = e
@@ -204,18 +204,18 @@ func stringGsub(c Call) int {
 	return c.Return(out.value(), Int(n))
 }
 
-// replace adds what a match from start to end becomes.
-func (m *matcher) replace(out *buffer, with Value, start, end int) {
+// replace appends the replacement for the match text[start:end].
+func (m *matcher) replace(out *buffer, repl Value, start, end int) {
 	v := Nil
 	switch {
-	case with.isTable():
-		v = m.c.s.index(nil, with, m.capture(0, start, end))
-	case with.isFunction():
+	case repl.isTable():
+		v = m.c.s.index(nil, repl, m.capture(0, start, end))
+	case repl.isFunction():
 		args := make([]Value, 0, 4)
 		for i := range max(m.level, 1) {
 			args = append(args, m.capture(i, start, end))
 		}
-		if r := m.c.s.callFromGo(with, args...); len(r) > 0 {
+		if r := m.c.s.callFromGo(repl, args...); len(r) > 0 {
 			v = r[0]
 		}
 	default:
@@ -233,21 +233,21 @@ func (m *matcher) replace(out *buffer, with Value, start, end int) {
 	out.string(s)
 }
 
-// expand adds a replacement, in which %1 to %9 are captures and %0 is the match.
-func (m *matcher) expand(out *buffer, with string, start, end int) {
-	for i := 0; i < len(with); i++ {
+// expand appends a replacement string, substituting captures for %1 to %9 and the whole match for %0.
+func (m *matcher) expand(out *buffer, repl string, start, end int) {
+	for i := 0; i < len(repl); i++ {
 		if i&15 == 15 {
 			m.c.s.step()
 		}
-		if with[i] != '%' {
-			out.byte(with[i])
+		if repl[i] != '%' {
+			out.byte(repl[i])
 			continue
 		}
-		if i++; i == len(with) {
-			out.byte(0) // the end of a string in C
+		if i++; i == len(repl) {
+			out.byte(0) // C Lua copies the terminating NUL here
 			return
 		}
-		switch d := with[i]; {
+		switch d := repl[i]; {
 		case !isDigit(int(d)):
 			out.byte(d)
 		case d == '0':

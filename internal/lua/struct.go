@@ -16,7 +16,7 @@ func structLibrary() []entry {
 	}
 }
 
-// A layout reads a format of the library struct, option by option.
+// A layout parses a format string of the struct library, one option at a time.
 type layout struct {
 	c      Call
 	format string
@@ -67,7 +67,7 @@ func (l *layout) size(letter byte) int {
 		}
 		return size
 	}
-	return 0 // of s, the controls and what is no option
+	return 0 // 's', control options and unknown letters
 }
 
 func (l *layout) number(missing int) int {
@@ -92,7 +92,7 @@ func (l *layout) number64(arg int) float64 {
 	return l.c.number(arg)
 }
 
-// control obeys an option that is not data.
+// control applies a non-data option: endianness or alignment.
 func (l *layout) control(letter byte) {
 	switch letter {
 	case ' ':
@@ -115,7 +115,7 @@ func structPack(c Call) int {
 	out := c.s.newBuffer()
 	arg := 2
 	for o, ok := l.next(); ok; o, ok = l.next() {
-		out.room(o.padding + o.size)
+		out.reserve(o.padding + o.size)
 		out.b = append(out.b, make([]byte, o.padding)...)
 		switch o.letter {
 		case 'b', 'B', 'h', 'H', 'l', 'L', 'T', 'i', 'I':
@@ -154,7 +154,7 @@ func structPack(c Call) int {
 	return c.Return(out.value())
 }
 
-// integer adds f as C casts it to an integer of this size.
+// integer appends f, converted as by a C cast to an integer of size bytes.
 func (b *buffer) integer(f float64, size int, big bool) {
 	n := toUint(f)
 	if f < 0 {
@@ -163,7 +163,7 @@ func (b *buffer) integer(f float64, size int, big bool) {
 	b.bits(n, size, big)
 }
 
-// bits adds the low bytes of n; those beyond its eight are 0.
+// bits appends the low size bytes of n, zero-extended if size exceeds eight.
 func (b *buffer) bits(n uint64, size int, big bool) {
 	from := len(b.b)
 	for i := range size {

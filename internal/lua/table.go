@@ -6,30 +6,30 @@ import (
 	"math/bits"
 )
 
-// A Table is Lua's only container. It is built as Lua 5.1 builds it, an array and a hash
-// with chains inside, and grows by the same rules: scripts (and cjson's output) depend on
-// the order of traversal and on what # answers for a table with holes.
+// A Table is a Lua table. Its structure (an array part and a chained scatter table) and growth rules
+// match Lua 5.1, because scripts and cjson's output depend on the iteration order and on the result of
+// # for tables with holes.
 //
-// The methods here are raw: they ask no metamethods.
+// Its methods are raw: they ignore metamethods.
 type Table struct {
 	array    []Value // keys 1 to len(array); some may be nil
-	nodes    []node  // the others; a power of two, or none
-	free     int32   // nodes from here on are taken
-	at       int32   // the node that next gave last
+	nodes    []node  // hash part; its length is zero or a power of two
+	free     int32   // all nodes at or above this index are in use
+	iterNode int32   // index of the node most recently returned by iteration
 	meta     *Table
-	s        *State // charged for growth
-	mark     uint32 // see memory.go
-	absent   uint8  // bit e: as a metatable, this table has no event e (see meta.go)
+	s        *State // for memory accounting
+	mark     uint32 // last heap walk that visited this table
+	absent   uint8  // cache: bit e is set if this metatable has no metamethod for event e
 	readOnly bool
 }
 
 type node struct {
 	key, val Value
 	next     int32  // index of the next node of the chain, plus one
-	hash     uint32 // of a key that is a string
+	hash     uint32 // cached hash of a string key
 }
 
-// NewTable returns a table with room for keys 1 to array and for hash others.
+// NewTable returns a table with the given capacities for its array and hash parts.
 func (s *State) NewTable(array, hash int) *Table {
 	t := &Table{s: s}
 	s.charge(tableBytes + array*valueBytes + hash*nodeBytes)
@@ -42,7 +42,7 @@ func (s *State) NewTable(array, hash int) *Table {
 	return t
 }
 
-// Get returns what t holds under key, nil if nothing.
+// Get returns t[key], or Nil if absent.
 func (t *Table) Get(key Value) Value {
 	if p := t.slot(key); p != nil {
 		return *p
@@ -90,7 +90,7 @@ func (t *Table) GetInt(i int) Value {
 	return t.Get(Int(i))
 }
 
-// SetInt does t[i] = val.
+// SetInt sets t[i] to val.
 func (t *Table) SetInt(i int, val Value) {
 	if uint(i-1) < uint(len(t.array)) {
 		t.array[i-1] = val.clean()
@@ -99,7 +99,7 @@ func (t *Table) SetInt(i int, val Value) {
 	t.Set(Int(i), val)
 }
 
-// GetStr returns what t holds under the string key.
+// GetStr returns t[key] for a string key.
 func (t *Table) GetStr(key string) Value {
 	if p := t.strSlot(String(key), hashString(key)); p != nil {
 		return *p
@@ -113,16 +113,17 @@ func (t *Table) SetStr(key string, val Value) { t.Set(String(key), val) }
 // Metatable returns the metatable of t, or nil.
 func (t *Table) Metatable() *Table { return t.meta }
 
-// SetMetatable gives t a metatable; nil takes it away.
+// SetMetatable sets t's metatable; nil removes it.
 func (t *Table) SetMetatable(meta *Table) { t.meta = meta }
 
-// SetReadOnly makes scripts fail that write to t. Go code still can.
+// SetReadOnly controls whether writes to t from Lua raise an error. Go code can always write.
 func (t *Table) SetReadOnly(on bool) { t.readOnly = on }
 
-// IsList reports that t has no keys but 1 to a number, and has never had others.
+// IsList reports whether t has no hash part, so that all its keys are array indexes.
 func (t *Table) IsList() bool { return len(t.nodes) == 0 }
 
-// Len returns what # answers: a border, n with t[n] there and t[n+1] not, or 0.
+// Len implements the # operator. It returns a border: an n where t[n] is non-nil and t[n+1] is nil, or
+// 0.
 func (t *Table) Len() int {
 	n := len(t.array)
 	if n > 0 && t.array[n-1].IsNil() {
@@ -149,7 +150,7 @@ func (t *Table) searchBorder(i int) int {
 	for !t.GetInt(j).IsNil() {
 		i = j
 		j *= 2
-		if j > math.MaxInt32 { // built on purpose: count
+		if j > math.MaxInt32 { // pathological table: fall back to a linear search
 			for i = 1; !t.GetInt(i).IsNil(); i++ {
 			}
 			return i - 1
@@ -168,9 +169,9 @@ func (t *Table) searchBorder(i int) int {
 
 var errBadNext = errors.New("invalid key to 'next'")
 
-// Next returns the entry that follows key in the order of traversal, the first one for a
-// nil key. ok is false after the last. Entries may be changed and removed on the way, not
-// added. A key that t never had gives an error.
+// Next returns the entry after key in iteration order, or the first entry for a nil key. ok is false at
+// the end. Entries may be modified or removed during iteration, but not added. An unknown key is an
+// error.
 func (t *Table) Next(key Value) (k, v Value, ok bool, err error) {
 	i, found := t.indexOf(key)
 	if !found {
@@ -180,7 +181,7 @@ func (t *Table) Next(key Value) (k, v Value, ok bool, err error) {
 	return k, v, ok, nil
 }
 
-// after returns the first entry at traversal index i or behind it.
+// after returns the first entry at or after iteration index i.
 func (t *Table) after(i int) (k, v Value, ok bool) {
 	from := i
 	for ; i < len(t.array); i++ {
@@ -192,7 +193,7 @@ func (t *Table) after(i int) (k, v Value, ok bool) {
 	for ; i-len(t.array) < len(t.nodes); i++ {
 		at := i - len(t.array)
 		if n := &t.nodes[at]; !n.val.IsNil() {
-			t.at = int32(at)
+			t.iterNode = int32(at)
 			t.s.steps -= (i - from) >> 4
 			return n.key, n.val, true
 		}
@@ -201,7 +202,7 @@ func (t *Table) after(i int) (k, v Value, ok bool) {
 	return Nil, Nil, false
 }
 
-// indexOf returns the traversal index behind key.
+// indexOf returns the iteration index that follows key.
 func (t *Table) indexOf(key Value) (int, bool) {
 	if key.IsNil() {
 		return 0, true
@@ -211,13 +212,13 @@ func (t *Table) indexOf(key Value) (int, bool) {
 			return i, true
 		}
 	}
-	if int(t.at) < len(t.nodes) && t.nodes[t.at].key.sameBits(key) {
-		return len(t.array) + int(t.at) + 1, true
+	if int(t.iterNode) < len(t.nodes) && t.nodes[t.iterNode].key.sameBits(key) {
+		return len(t.array) + int(t.iterNode) + 1, true
 	}
 	if len(t.nodes) == 0 {
 		return 0, false
 	}
-	for i := t.home(key, t.s.hashOf(key)); ; {
+	for i := t.mainPosition(key, t.s.hashOf(key)); ; {
 		n := &t.nodes[i]
 		if Equal(n.key, key) {
 			return len(t.array) + i + 1, true
@@ -229,7 +230,7 @@ func (t *Table) indexOf(key Value) (int, bool) {
 	}
 }
 
-// slot returns where the value of key is, nil if t has no such key.
+// slot returns a pointer to key's value, or nil if t has no slot for key.
 func (t *Table) slot(key Value) *Value {
 	if key.isNumber() {
 		if i := int(key.float()); uint(i-1) < uint(len(t.array)) && float64(i) == key.float() {
@@ -242,7 +243,7 @@ func (t *Table) slot(key Value) *Value {
 	if key.isString() {
 		return t.strSlot(key, t.s.hashOf(key))
 	}
-	for i := t.home(key, 0); ; {
+	for i := t.mainPosition(key, 0); ; {
 		n := &t.nodes[i]
 		if Equal(n.key, key) {
 			return &n.val
@@ -271,8 +272,9 @@ func (t *Table) strSlot(key Value, hash uint32) *Value {
 	}
 }
 
-// constantSlot is strSlot for a constant of a function. If t is a library, the constant takes
-// over the bytes of its key: next time the pointers are equal.
+// constantSlot is like strSlot for a function's string constant. If t is read-only, such as a library,
+// it repoints the constant at the table's copy of the key, so that later lookups need only a pointer
+// comparison.
 func (t *Table) constantSlot(key *Value, hash uint32) *Value {
 	if len(t.nodes) == 0 {
 		return nil
@@ -295,8 +297,8 @@ func (t *Table) constantSlot(key *Value, hash uint32) *Value {
 	}
 }
 
-// home returns the node where key belongs if nothing else is there. hash is that of hashOf.
-func (t *Table) home(key Value, hash uint32) int {
+// mainPosition returns the index of the node that key hashes to. hash must be hashOf(key).
+func (t *Table) mainPosition(key Value, hash uint32) int {
 	size := uint32(len(t.nodes))
 	odd := (size - 1) | 1
 	switch {
@@ -317,13 +319,13 @@ func (t *Table) home(key Value, hash uint32) int {
 	return int(uint32(uintptr(key.p)) % odd)
 }
 
-// Reset makes t as good as new, with room for keys 1 to array, and keeps its memory unless that
-// is large. Do this only if no script holds t any more.
+// Reset empties t and sets the size of its array part, reusing the memory unless it is large. No script
+// may still reference t.
 func (t *Table) Reset(array int) {
-	const most = 1024
+	const maxRetained = 1024
 	t.s.nodes.put(t.nodes)
 	kept := t.array[:cap(t.array)]
-	if array > len(kept) || len(kept) > most {
+	if array > len(kept) || len(kept) > maxRetained {
 		t.s.charge(array * valueBytes)
 		kept = make([]Value, array)
 	}
@@ -331,9 +333,9 @@ func (t *Table) Reset(array int) {
 	*t = Table{s: t.s, array: kept[:array]}
 }
 
-// insert makes room for key, which t does not have, and returns where its value goes. If
-// another key sits in key's home, the one that is not at home moves to a free node.
-// hash is that of hashOf.
+// insert adds the new key and returns a pointer to its value. On a collision, an occupant that is not
+// in its main position moves to a free node; otherwise the new key takes the free node. hash must be
+// hashOf(key).
 func (t *Table) insert(key Value, hash uint32) *Value {
 	if key.IsNil() {
 		panic(&Error{Value: String("table index is nil")})
@@ -342,17 +344,17 @@ func (t *Table) insert(key Value, hash uint32) *Value {
 		panic(&Error{Value: String("table index is NaN")})
 	}
 	if len(t.nodes) == 0 {
-		return t.grow(key, hash)
+		return t.rehash(key, hash)
 	}
-	at := t.home(key, hash)
+	at := t.mainPosition(key, hash)
 	n := &t.nodes[at]
 	if !n.val.IsNil() {
-		spare := t.spare()
+		spare := t.extraSlots()
 		if spare < 0 {
-			return t.grow(key, hash)
+			return t.rehash(key, hash)
 		}
 		s := &t.nodes[spare]
-		if other := t.home(n.key, n.hash); other != at {
+		if other := t.mainPosition(n.key, n.hash); other != at {
 			for int(t.nodes[other].next)-1 != at {
 				other = int(t.nodes[other].next) - 1
 			}
@@ -370,8 +372,8 @@ func (t *Table) insert(key Value, hash uint32) *Value {
 	return &n.val
 }
 
-// spare returns a node that never had a key, -1 if there is none.
-func (t *Table) spare() int {
+// freeNode returns the index of a never-used node, or -1.
+func (t *Table) extraSlots() int {
 	for t.free > 0 {
 		t.free--
 		if t.nodes[t.free].key.IsNil() {
@@ -381,10 +383,10 @@ func (t *Table) spare() int {
 	return -1
 }
 
-// grow sizes both parts again for what t holds and key, and returns the place of key. The
-// array part is the largest power of two more than half of which is in use.
-func (t *Table) grow(key Value, hash uint32) *Value {
-	var in [32]int // in[i] counts keys above 1<<(i-1) up to 1<<i
+// rehash resizes both parts to fit t's entries plus key, and returns a pointer to key's value. The
+// array size is the largest power of two that would be more than half full.
+func (t *Table) rehash(key Value, hash uint32) *Value {
+	var in [32]int // in[i] counts the integer keys in (2^(i-1), 2^i]
 	inArray := 0
 	for i, limit, at := 0, 1, 0; at < len(t.array); i, limit = i+1, limit*2 {
 		for ; at < min(limit, len(t.array)); at++ {
@@ -394,26 +396,26 @@ func (t *Table) grow(key Value, hash uint32) *Value {
 			}
 		}
 	}
-	total, whole := inArray+1, inArray+countInt(key, &in)
+	total, intKeys := inArray+1, inArray+countInt(key, &in)
 	for i := range t.nodes {
 		if n := &t.nodes[i]; !n.val.IsNil() {
 			total++
-			whole += countInt(n.key, &in)
+			intKeys += countInt(n.key, &in)
 		}
 	}
 	size, within := 0, 0
-	for i, below := 0, 0; i < len(in) && 1<<i/2 < whole; i++ {
+	for i, below := 0, 0; i < len(in) && 1<<i/2 < intKeys; i++ {
 		below += in[i]
 		if in[i] > 0 && below > 1<<i/2 {
 			size, within = 1<<i, below
 		}
 	}
 	t.resize(size, total-within)
-	return t.place(key, hash)
+	return t.newSlot(key, hash)
 }
 
-// place returns where the value of key goes, which t does not have.
-func (t *Table) place(key Value, hash uint32) *Value {
+// newSlot returns a pointer to the value for a new key, in the array or hash part.
+func (t *Table) newSlot(key Value, hash uint32) *Value {
 	if key.isNumber() {
 		if i := int(key.float()); uint(i-1) < uint(len(t.array)) && float64(i) == key.float() {
 			return &t.array[i-1]
@@ -422,7 +424,8 @@ func (t *Table) place(key Value, hash uint32) *Value {
 	return t.insert(key, hash)
 }
 
-// countInt counts key in its slice if it could be in the array part.
+// countInt adds key to the histogram and returns 1 if it is a candidate for the array part. Otherwise
+// it returns 0.
 func countInt(key Value, in *[32]int) int {
 	if !key.isNumber() {
 		return 0
@@ -435,10 +438,10 @@ func countInt(key Value, in *[32]int) int {
 	return 1
 }
 
-// resize gives the parts their sizes and every entry its place.
+// resize reallocates the array and hash parts and reinserts the entries.
 func (t *Table) resize(array, hash int) {
 	oldArray, oldNodes := t.array, t.nodes
-	t.s.charge(array*valueBytes + 2*hash*nodeBytes) // may fail: before anything changes
+	t.s.charge(array*valueBytes + 2*hash*nodeBytes) // may panic, so charge before modifying t
 	if array > len(oldArray) {
 		t.resizeArray(array)
 	} else if array < len(oldArray) {
@@ -447,12 +450,12 @@ func (t *Table) resize(array, hash int) {
 	t.setNodes(hash)
 	for i := array; i < len(oldArray); i++ {
 		if !oldArray[i].IsNil() {
-			*t.place(Int(i+1), 0) = oldArray[i]
+			*t.newSlot(Int(i+1), 0) = oldArray[i]
 		}
 	}
 	for i := len(oldNodes) - 1; i >= 0; i-- {
 		if n := &oldNodes[i]; !n.val.IsNil() {
-			*t.place(n.key, n.hash) = n.val
+			*t.newSlot(n.key, n.hash) = n.val
 		}
 	}
 	t.s.nodes.put(oldNodes)

@@ -15,7 +15,7 @@ func tableLibrary() []entry {
 }
 
 func tableConcat(c Call) int {
-	t, between := c.Arg(1), c.optString(2, "")
+	t, sep := c.Arg(1), c.optString(2, "")
 	from := c.optInt32(3, 1)
 	list := c.table(1)
 	to := 0
@@ -31,13 +31,13 @@ func tableConcat(c Call) int {
 		case v.isString():
 			out.string(v.str())
 		case v.isNumber():
-			out.room(32)
+			out.reserve(32)
 			out.b = appendNumber(out.b, v.float())
 		default:
 			return c.Errorf("invalid value (%s) at index %d in table for 'concat'", v.Type(), i)
 		}
 		if i < to {
-			out.string(between)
+			out.string(sep)
 		}
 	}
 	return c.Return(out.value())
@@ -68,7 +68,7 @@ func tableForeachi(c Call) int {
 	return 0
 }
 
-// set is rawSet by a Go function, whose errors name no position.
+// set is like rawSet for library functions: its errors have no position prefix.
 func (c Call) set(t *Table, key, v Value) {
 	switch {
 	case t.readOnly:
@@ -117,16 +117,16 @@ func tableRemove(c Call) int {
 }
 
 func tableMaxn(c Call) int {
-	t, most := c.table(1), 0.0
+	t, maxKey := c.table(1), 0.0
 	for k, _, ok := t.after(0); ok; {
 		c.s.step()
-		if f, isNumber := k.Float(); isNumber && f > most {
-			most = f
+		if f, isNumber := k.Float(); isNumber && f > maxKey {
+			maxKey = f
 		}
 		i, _ := t.indexOf(k)
 		k, _, ok = t.after(i)
 	}
-	return c.Return(number(most))
+	return c.Return(number(maxKey))
 }
 
 func tableSort(c Call) int {
@@ -138,7 +138,7 @@ func tableSort(c Call) int {
 	if s.t.readOnly && n > 1 {
 		c.Throw(String("Attempt to modify a readonly table"))
 	}
-	// Errors of comparisons are those of a Go function.
+	// Push a Go frame so that comparison errors are attributed to sort, not to its caller.
 	th := c.s.thread
 	th.frames = append(th.frames, frame{})
 	s.sort(1, n)
@@ -146,8 +146,8 @@ func tableSort(c Call) int {
 	return 0
 }
 
-// A sorter sorts as Lua 5.1 does, a quicksort around the median of three: where elements
-// that compare equal end up, and which pairs are compared, is the same.
+// A sorter implements Lua 5.1's median-of-three quicksort. It makes the same comparisons and orders
+// equal elements identically.
 type sorter struct {
 	c    Call
 	t    *Table
@@ -192,7 +192,7 @@ func (s *sorter) sort(low, high int) {
 		s.swap(middle, high-1, pivot, s.t.GetInt(high-1))
 		i := s.partition(low, high, pivot)
 		s.swap(high-1, i, s.t.GetInt(high-1), s.t.GetInt(i))
-		// Recurse into the smaller half, go on with the other.
+		// Recurse into the smaller half and loop on the larger.
 		if i-low < high-i {
 			s.sort(low, i-1)
 			low = i + 1
@@ -203,8 +203,8 @@ func (s *sorter) sort(low, high int) {
 	}
 }
 
-// partition moves what is before the pivot, which is at high-1, to the left, and returns
-// where the pivot belongs.
+// partition partitions the range around the pivot, stored at high-1, and returns the pivot's final
+// index.
 func (s *sorter) partition(low, high int, pivot Value) int {
 	i, j := low, high-1
 	for {
@@ -236,6 +236,6 @@ func (s *sorter) partition(low, high int, pivot Value) int {
 
 func (s *sorter) invalidOrder() {
 	t := s.c.s.thread
-	t.frames = t.frames[:len(t.frames)-1] // the error is sort's own
+	t.frames = t.frames[:len(t.frames)-1] // pop the Go frame to report the caller's line
 	s.c.Errorf("invalid order function for sorting")
 }

@@ -2,29 +2,28 @@ package lua
 
 import "unsafe"
 
-// maxNested is how deep Go functions and Lua functions may call each other: as in Lua,
-// where the C stack is the limit.
+// maxNested limits the depth of nested Go-to-Lua calls, matching Lua's C stack limit.
 const maxNested = 199
 
-// spare slots are always there above the registers of a frame, for Go functions.
+// extraSlots is the number of stack slots kept free above a frame's registers, for Go functions.
 const spare = 24
 
-// A thread is a coroutine, or the main one: a stack and the calls on it.
+// A thread is the value stack and call stack of a coroutine or the main thread.
 type thread struct {
-	s      *State // charged for growth
+	s      *State // for memory accounting
 	stack  []Value
-	high   int // the stack was in use up to here
+	high   int // high-water mark of stack
 	frames []frame
-	// top is the end of what is in use besides the registers of frames: of the arguments and
-	// results of a Go function, or of what "many" values are. See end.
+	// top is the end of the live values outside frame registers: a Go function's arguments and results,
+	// or a multRet value list. See thread.end.
 	top    int
 	status threadStatus
-	nested int // runs of the machine on this thread; above one it cannot yield
+	nested int // depth of nested Go-to-Lua calls; the thread can yield only at 0
 	yield  struct {
-		at, want int // where yield was called and its results go when the coroutine goes on
-		n        int // arguments of yield
+		at, want int // stack slot and count for the results of yield, on resume
+		n        int // number of arguments passed to yield
 	}
-	body *Function // what a new coroutine starts with
+	body *Function // the coroutine's main function
 	mark uint32
 }
 
@@ -33,7 +32,7 @@ type threadStatus uint8
 const (
 	suspended threadStatus = iota
 	running
-	normal // resumed another one
+	normal // waiting for a coroutine that it resumed
 	dead
 )
 
@@ -41,28 +40,28 @@ func (st threadStatus) String() string {
 	return [...]string{"suspended", "running", "normal", "dead"}[st]
 }
 
-// A frame is a call that has not returned.
+// A frame is an active function call.
 type frame struct {
-	fn    *Function      // nil for a Go function that calls into Lua
-	pc    unsafe.Pointer // the next instruction; set whenever something may look at it
-	base  int            // of the registers
-	at    int            // where the function was and the results go
-	want  int            // number of results, -1 for all
-	dots  int            // number of extra arguments, below base
-	tails int            // calls that gave their frame to a tail call
-	entry bool           // the machine ends when it returns
+	fn         *Function      // nil for a Go function that calls into Lua
+	pc         unsafe.Pointer // next instruction; saved before the frame is inspected
+	base       int            // stack index of register 0
+	funcSlot   int            // stack index of the function, and later of its results
+	want       int            // number of results, -1 for all
+	numVarargs int            // number of extra arguments, below base
+	tailCalls  int            // number of frames replaced by tail calls
+	entry      bool           // execute returns when this frame does
 }
 
-// need makes room for size values, which are in use from here on.
-func (t *thread) need(size int) {
+// ensure grows the stack to hold size values and sets top to size.
+func (t *thread) ensure(size int) {
 	t.high, t.top = max(t.high, size), size
 	if size+spare > len(t.stack) {
 		t.grow(size)
 	}
 }
 
-// end is where that part of the stack ends that is in use. What lies above it may be cleared
-// whenever something is allocated.
+// end returns the end of the live part of the stack. Any allocation may trigger a heap walk, which
+// clears the slots above it.
 func (t *thread) end() int {
 	end := t.top
 	for i := range t.frames {
@@ -70,7 +69,7 @@ func (t *thread) end() int {
 			end = max(end, f.base+f.fn.proto.registers)
 		}
 	}
-	return min(end, len(t.stack)) // need says first what grow makes room for
+	return min(end, len(t.stack)) // ensure raises top before it grows the stack
 }
 
 // finish ends a coroutine.
@@ -84,17 +83,17 @@ func (t *thread) grow(size int) {
 	t.stack = stack
 }
 
-// line returns the line that f is at. A loop may have led back to before the first
-// instruction.
+// line returns f's current source line. The index is clamped because a loop may have jumped back to the
+// first instruction.
 func (f *frame) line() int { return int(f.fn.proto.lines[max(f.index(), 0)]) }
 
-// index returns the index of the instruction that f is at.
+// index returns the index of f's current instruction.
 func (f *frame) index() int {
 	code := unsafe.Pointer(unsafe.SliceData(f.fn.proto.code))
 	return int(uintptr(f.pc)-uintptr(code))/instrBytes - 1
 }
 
-// enter makes the frame of a call: the function is at stack[at], n arguments follow.
+// enter pushes the frame for a call to fn, which is at stack[at] and followed by n arguments.
 func (s *State) enter(t *thread, fn *Function, at, n, want int) *frame {
 	if len(t.frames) >= s.limits.Depth {
 		panic(s.runError("stack overflow"))
@@ -102,9 +101,9 @@ func (s *State) enter(t *thread, fn *Function, at, n, want int) *frame {
 	p := fn.proto
 	base, dots := at+1, 0
 	if p.vararg {
-		// The parameters move above the other arguments.
+		// Copy the fixed parameters above the varargs.
 		base, dots = at+1+n, max(n-p.params, 0)
-		t.need(base + p.registers)
+		t.ensure(base + p.registers)
 		for i := range p.params {
 			t.stack[base+i] = Nil
 			if i < n {
@@ -112,7 +111,7 @@ func (s *State) enter(t *thread, fn *Function, at, n, want int) *frame {
 			}
 		}
 	} else {
-		t.need(base + p.registers)
+		t.ensure(base + p.registers)
 		for ; n < p.params; n++ {
 			t.stack[base+n] = Nil
 		}
@@ -121,17 +120,17 @@ func (s *State) enter(t *thread, fn *Function, at, n, want int) *frame {
 		s.charge(2 * cap(t.frames) * frameBytes)
 	}
 	t.frames = append(t.frames, frame{
-		fn: fn, pc: unsafe.Pointer(unsafe.SliceData(p.code)), base: base, at: at, want: want, dots: dots,
+		fn: fn, pc: unsafe.Pointer(unsafe.SliceData(p.code)), base: base, funcSlot: at, want: want, numVarargs: dots,
 	})
 	return &t.frames[len(t.frames)-1]
 }
 
-// call calls f for the instruction that runs, as metamethods are called, and returns the
-// results. They are on the stack, above what is in use: they last until something is allocated.
+// call calls f on behalf of the current instruction, as for a metamethod. The results are above the
+// live stack, so they are valid only until the next allocation.
 func (s *State) call(f Value, args ...Value) []Value {
 	t := s.thread
 	at := t.top
-	t.need(at + 1 + len(args))
+	t.ensure(at + 1 + len(args))
 	t.stack[at] = f
 	copy(t.stack[at+1:], args)
 	n := s.callAt(t, at, len(args))
@@ -139,8 +138,8 @@ func (s *State) call(f Value, args ...Value) []Value {
 	return t.stack[at : at+n : at+n]
 }
 
-// callAt calls stack[at] with the n arguments behind it. The results replace them; callAt
-// returns their number.
+// callAt calls stack[at] with the n arguments that follow it. The results overwrite the function and
+// arguments; callAt returns their count.
 func (s *State) callAt(t *thread, at, n int) int {
 	if s.nested >= maxNested {
 		panic(s.runError("C stack overflow"))
@@ -167,8 +166,8 @@ func (s *State) callAt(t *thread, at, n int) int {
 	return n
 }
 
-// callee returns the function to run for a call of stack[at]: that value, or its __call,
-// which gets it as the first of the n arguments.
+// callee returns the function to run for a call to stack[at]. For a non-function it returns the __call
+// metamethod, inserts the value as the first argument, and increments *n.
 func (s *State) callee(t *thread, at int, n *int, f *frame) *Function {
 	v := t.stack[at]
 	if v.isFunction() {
@@ -178,14 +177,15 @@ func (s *State) callee(t *thread, at int, n *int, f *frame) *Function {
 	if !m.isFunction() {
 		panic(s.typeError(f, 0, v, "call"))
 	}
-	t.need(at + 2 + *n)
+	t.ensure(at + 2 + *n)
 	copy(t.stack[at+1:], t.stack[at:at+1+*n])
 	t.stack[at] = m
 	*n++
 	return m.fn()
 }
 
-// callFromGo is call for a Go function, which has its own place among the levels of errors.
+// callFromGo is like call but pushes a frame for the calling Go function, so that error levels count
+// it.
 func (s *State) callFromGo(f Value, args ...Value) []Value {
 	t := s.thread
 	t.frames = append(t.frames, frame{})
@@ -194,10 +194,10 @@ func (s *State) callFromGo(f Value, args ...Value) []Value {
 	return results
 }
 
-// protect is callFromGo with errors caught.
+// protect is like callFromGo but catches Lua errors.
 func (s *State) protect(f Value, args []Value) (results []Value, err *Error) {
 	t := s.thread
-	frames, top, nested, ownNested, before := len(t.frames), t.top, s.nested, t.nested, s.hidden
+	frames, top, nested, ownNested, before := len(t.frames), t.top, s.nested, t.nested, s.unrooted
 	defer func() {
 		if r := recover(); r != nil {
 			e, ok := r.(*Error)
@@ -206,7 +206,7 @@ func (s *State) protect(f Value, args []Value) (results []Value, err *Error) {
 			}
 			s.thread = t
 			t.frames, t.top = t.frames[:frames], top
-			s.nested, t.nested, s.hidden = nested, ownNested, before
+			s.nested, t.nested, s.unrooted = nested, ownNested, before
 			results, err = nil, e
 		}
 	}()

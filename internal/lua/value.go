@@ -7,19 +7,19 @@ import (
 
 // A Value is any Lua value. The zero Value is nil. Compare with [Equal], not with ==.
 //
-// n tells the type. A number is in n with its bits inverted, which leaves the values
-// below 1<<50 to the others: NaNs that arithmetic never makes. A string is its bytes (p)
-// and its length (low 40 bits of n), so that a Go string becomes a Value without
-// garbage. Writing a number to a register leaves p alone: p counts only where n says so.
+// n is NaN-boxed. A number is stored with its bits inverted, so values below 1<<50 correspond to NaNs
+// that arithmetic never produces and serve as type tags. A string is a data pointer (p) and a length
+// (the low 40 bits of n), so converting a Go string does not allocate. Storing a number in a register
+// leaves a stale p, so p is meaningful only for types that use it.
 type Value struct {
 	p unsafe.Pointer
 	n uint64
 }
 
-// A Type is the type of a value as Lua names it.
+// A Type is a Lua type.
 type Type uint8
 
-// The types of Lua. LightUserdata is cjson.null and nothing else.
+// The Lua types. The only light userdata is cjson.null.
 const (
 	TypeNil Type = iota
 	TypeBool
@@ -66,7 +66,7 @@ func Bool(b bool) Value {
 
 // Number returns f as a Value.
 func Number(f float64) Value {
-	if f != f { // bytes from outside can hold NaNs that would pass for other types
+	if f != f { // canonicalize: an untrusted NaN could be mistaken for a type tag
 		f = math.Copysign(math.NaN(), f)
 	}
 	return number(f)
@@ -120,7 +120,7 @@ func (v Value) IsNil() bool     { return v.n == 0 }
 func (v Value) Truthy() bool    { return v.n > nFalse }
 func (v Value) IsNull() bool    { return v.n == nUserdata }
 
-// clean returns v without a pointer that does not count, for places that live long.
+// clean returns v with any stale pointer cleared. Use it before storing v long-term.
 func (v Value) clean() Value {
 	if v.n-nString >= 1<<numberShift-nString {
 		v.p = nil
@@ -143,7 +143,7 @@ func (v Value) Type() Type {
 	return Type(v.n >> typeShift)
 }
 
-// Float returns the number v is; false if it is none. Strings are not converted: see ToNumber.
+// Float returns v's value and true if v is a number. Unlike ToNumber, it does not convert strings.
 func (v Value) Float() (float64, bool) {
 	if !v.isNumber() {
 		return 0, false
@@ -151,7 +151,7 @@ func (v Value) Float() (float64, bool) {
 	return v.float(), true
 }
 
-// Str returns the string v is; false if it is none. Numbers are not converted: see ToString.
+// Str returns v's value and true if v is a string. Unlike ToString, it does not convert numbers.
 func (v Value) Str() (string, bool) {
 	if !v.isString() {
 		return "", false
@@ -159,7 +159,7 @@ func (v Value) Str() (string, bool) {
 	return v.str(), true
 }
 
-// Table returns the table v is, or nil.
+// Table returns v as a table, or nil if it has another type.
 func (v Value) Table() *Table {
 	if !v.isTable() {
 		return nil
@@ -167,7 +167,7 @@ func (v Value) Table() *Table {
 	return v.table()
 }
 
-// Function returns the function v is, or nil.
+// Function returns v as a function, or nil if it has another type.
 func (v Value) Function() *Function {
 	if !v.isFunction() {
 		return nil
@@ -175,7 +175,7 @@ func (v Value) Function() *Function {
 	return v.fn()
 }
 
-// ToNumber converts as arithmetic does: a number, or a string that reads as one.
+// ToNumber returns v as a number, coercing numeric strings as Lua arithmetic does.
 func (v Value) ToNumber() (float64, bool) {
 	if v.isNumber() {
 		return v.float(), true
@@ -186,7 +186,7 @@ func (v Value) ToNumber() (float64, bool) {
 	return 0, false
 }
 
-// ToString converts as concatenation does: a string, or a number as %.14g writes it.
+// ToString returns v as a string, formatting numbers with %.14g as Lua concatenation does.
 func (v Value) ToString() (string, bool) {
 	if v.isString() {
 		return v.str(), true
@@ -197,7 +197,7 @@ func (v Value) ToString() (string, bool) {
 	return "", false
 }
 
-// Equal tells whether v and w are equal without asking metamethods.
+// Equal reports whether v and w are equal, ignoring metamethods.
 func Equal(v, w Value) bool {
 	if v.isNumber() && w.isNumber() {
 		return v.float() == w.float()

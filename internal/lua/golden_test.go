@@ -13,12 +13,13 @@ import (
 )
 
 var (
-	record  = flag.Bool("record", false, "ask redis-server for the answers in testdata")
+	record  = flag.Bool("record", false, "record the expected results in testdata from redis-server")
 	scripts = flag.Int("scripts", 500, "how many random scripts to compare")
 )
 
-// ask runs ARGV[1] and writes out what it gives: types, bytes and the order of tables show.
-const ask = `
+// harness runs the script in ARGV[1] and serializes its results, including types, exact bytes and table
+// order.
+const harness = `
 local function show(v, depth)
   local t = type(v)
   if t == "string" then
@@ -44,9 +45,9 @@ local f, message = loadstring(ARGV[1], "@s")
 if not f then return "refused " .. message end
 return all(pcall(f))`
 
-// The files in testdata hold scripts ("> " before each line) and what redis-server 7.0.15
-// answered to each. A line "# differs: why" before a script keeps an answer of ours.
-func TestAnswersAreThoseOfRedis(t *testing.T) {
+// The testdata files hold scripts (lines prefixed with "> ") and the result of each on redis-server
+// 7.0.15. A "# differs: reason" line marks an intentional difference, which -record preserves.
+func TestResultsMatchRedis(t *testing.T) {
 	var c redis.Conn
 	if *record {
 		var err error
@@ -55,7 +56,7 @@ func TestAnswersAreThoseOfRedis(t *testing.T) {
 		}
 		defer c.Close()
 	}
-	for _, file := range answerFiles(t) {
+	for _, file := range goldenFiles(t) {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
 			text, err := os.ReadFile(file)
 			if err != nil {
@@ -80,14 +81,14 @@ func TestAnswersAreThoseOfRedis(t *testing.T) {
 				script = nil
 				want := line
 				if *record && !ours {
-					want, err = redis.String(c.Do("EVAL", ask, 0, whole))
+					want, err = redis.String(c.Do("EVAL", harness, 0, whole))
 					if err != nil {
 						t.Fatalf("%s: %v", whole, err)
 					}
 				}
 				out.WriteString(want + "\n")
 				ours = false
-				if got := answer(t, whole); got != want {
+				if got := eval(t, whole); got != want {
 					t.Errorf("%s\n got %s\nwant %s", whole, got, want)
 				}
 			}
@@ -100,7 +101,7 @@ func TestAnswersAreThoseOfRedis(t *testing.T) {
 	}
 }
 
-func answerFiles(t testing.TB) []string {
+func goldenFiles(t testing.TB) []string {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatal("no testdata", err)
@@ -108,14 +109,14 @@ func answerFiles(t testing.TB) []string {
 	return files
 }
 
-// answer is what our machine makes of a script.
-func answer(t testing.TB, script string) string { return answerOf(t, guarded(Limits{}), script) }
+// eval runs a script through the harness in a new State and returns the result.
+func eval(t testing.TB, script string) string { return evalIn(t, newSandbox(Limits{}), script) }
 
-func answerOf(t testing.TB, s *State, script string) string {
+func evalIn(t testing.TB, s *State, script string) string {
 	argv := s.NewTable(1, 0)
 	argv.SetInt(1, String(script))
 	s.SetGlobal("ARGV", argv.Value())
-	results, err := run(t, s, ask)
+	results, err := run(t, s, harness)
 	if err != nil {
 		return "error " + err.Error()
 	}
@@ -123,8 +124,8 @@ func answerOf(t testing.TB, s *State, script string) string {
 	return text
 }
 
-// guarded returns a State whose globals are as a server's.
-func guarded(limits Limits) *State {
+// newSandbox returns a State with read-only, strict globals, as the server configures them.
+func newSandbox(limits Limits) *State {
 	s := New(limits)
 	meta := s.NewTable(0, 1)
 	meta.SetStr("__index", s.Function(func(c Call) int {
