@@ -10,7 +10,7 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// ArrayCommands: https://redis.io/docs/latest/commands/?group=array
+// ArrayCommands returns the array commands. See https://redis.io/docs/latest/commands/?group=array
 func ArrayCommands() []Row {
 	return []Row{
 		{Name: "ARSET", Run: cmdArSet},
@@ -20,25 +20,25 @@ func ArrayCommands() []Row {
 		{Name: "ARINSERT", Run: cmdArInsert},
 		{Name: "ARRING", Run: cmdArRing},
 		{Name: "ARSEEK", Run: cmdArSeek},
-		{Name: "ARGET", Run: readsArray(cmdArGet)},
-		{Name: "ARMGET", Run: readsArray(cmdArGet)},
-		{Name: "ARGETRANGE", Run: readsArray(cmdArGetRange)},
-		{Name: "ARLEN", Run: readsArray(cmdArLen)},
-		{Name: "ARCOUNT", Run: readsArray(cmdArCount)},
-		{Name: "ARNEXT", Run: readsArray(cmdArNext)},
-		{Name: "ARLASTITEMS", Run: readsArray(cmdArLastItems)},
-		{Name: "ARSCAN", Run: readsArray(cmdArScan)},
-		{Name: "AROP", Run: readsArray(cmdArOp)},
-		{Name: "ARGREP", Run: readsArray(cmdArGrep)},
-		{Name: "ARINFO", Run: readsArray(cmdArInfo)},
+		{Name: "ARGET", Run: withArray(cmdArGet)},
+		{Name: "ARMGET", Run: withArray(cmdArGet)},
+		{Name: "ARGETRANGE", Run: withArray(cmdArGetRange)},
+		{Name: "ARLEN", Run: withArray(cmdArLen)},
+		{Name: "ARCOUNT", Run: withArray(cmdArCount)},
+		{Name: "ARNEXT", Run: withArray(cmdArNext)},
+		{Name: "ARLASTITEMS", Run: withArray(cmdArLastItems)},
+		{Name: "ARSCAN", Run: withArray(cmdArScan)},
+		{Name: "AROP", Run: withArray(cmdArOp)},
+		{Name: "ARGREP", Run: withArray(cmdArGrep)},
+		{Name: "ARINFO", Run: withArray(cmdArInfo)},
 	}
 }
 
 var (
-	errArrayIndex    = resp.NewError("ERR invalid array index")
-	errArrayOverflow = resp.NewError("ERR array index overflow")
-	errCursorEnd     = resp.NewError("ERR insert index overflow")
-	errRingSize      = resp.NewError("ERR size must be positive")
+	errArrayIndex          = resp.NewError("ERR invalid array index")
+	errArrayOverflow       = resp.NewError("ERR array index overflow")
+	errInsertIndexOverflow = resp.NewError("ERR insert index overflow")
+	errRingSize            = resp.NewError("ERR size must be positive")
 )
 
 // parseIndexes reads every step-th element of args as an array index.
@@ -60,18 +60,18 @@ func (c *Ctx) replyIndex(i uint64) {
 	c.replyNumber(strconv.AppendUint(text[:0], i, 10), false)
 }
 
-// editArray returns the array at key to be changed, or a new one, which is empty.
+// editArray returns the array at key for modification, or a new empty array if the key is missing.
 func (c *Ctx) editArray(key []byte) (*array.Array, error) {
-	e, there, err := c.FindKind(key, keyspace.Array)
-	if !there {
+	e, exists, err := c.FindKind(key, keyspace.Array)
+	if !exists {
 		return array.New(), err
 	}
 	o, _ := e.MutableObject()
 	return o.(*array.Array), nil
 }
 
-// writeArray lets write change the array of the command, which it creates if necessary, and
-// replies with the number that write returns. write must change nothing if it fails.
+// writeArray calls write on the array at Args[1], creating the array if necessary, and replies with the
+// number that write returns. write must leave the array unchanged if it fails.
 func (c *Ctx) writeArray(event string, write func(*array.Array) (uint64, error)) error {
 	key := c.Args[1]
 	a, err := c.editArray(key)
@@ -91,7 +91,8 @@ func (c *Ctx) writeArray(event string, write func(*array.Array) (uint64, error))
 	return nil
 }
 
-// setRun stores values from index start on, and returns the number of holes that it filled.
+// setRun stores values at consecutive indexes from start. It returns how many of those indexes were
+// empty.
 func setRun(a *array.Array, start uint64, values [][]byte) (filled uint64) {
 	for i, value := range values {
 		if a.Set(start+uint64(i), string(value)) {
@@ -166,7 +167,7 @@ func cmdArInsert(c *Ctx) error {
 	values := c.Args[2:]
 	return c.writeArray("arinsert", func(a *array.Array) (uint64, error) {
 		if uint64(len(values)) > math.MaxUint64-a.Next {
-			return 0, errCursorEnd
+			return 0, errInsertIndexOverflow
 		}
 		setRun(a, a.Next, values)
 		a.Next += uint64(len(values))
@@ -184,7 +185,8 @@ func cmdArRing(c *Ctx) error {
 	}
 	size := uint64(n)
 	return c.writeArray("arring", func(a *array.Array) (uint64, error) {
-		// The ring has shrunk if it is too long, and grown if it has wrapped around below size.
+		// Resize if size is smaller than the array, or if the ring previously wrapped around at a
+		// smaller size.
 		if end := a.End(); end > size || end < size && a.Next > 0 && a.Next < end {
 			resizeRing(a, size)
 		}
@@ -197,8 +199,8 @@ func cmdArRing(c *Ctx) error {
 	})
 }
 
-// newest returns the index of the k-th position before the cursor, from 0 on, in an array that
-// wraps around at end. k must be less than end.
+// newest returns the index of the k-th most recently inserted position (0 is just before the insert
+// cursor) in a ring that wraps around at end. k must be less than end.
 func newest(a *array.Array, end, k uint64) uint64 {
 	cursor := a.Next
 	if cursor == 0 {
@@ -219,8 +221,8 @@ func resizeRing(a *array.Array, size uint64) {
 	}
 	var kept []string
 	for k := range min(size, end) {
-		value, there := a.Get(newest(a, end, k))
-		if !there {
+		value, exists := a.Get(newest(a, end, k))
+		if !exists {
 			break
 		}
 		kept = append(kept, value)
@@ -234,7 +236,8 @@ func resizeRing(a *array.Array, size uint64) {
 
 // ARSEEK key index
 //
-// The index may be one above the highest, which is the cursor of an array that has no index left.
+// The index may be array.MaxIndex+1, which is the insert cursor of an array that has run out of
+// indexes.
 func cmdArSeek(c *Ctx) error {
 	next, err := strconv.ParseUint(string(c.Args[2]), 10, 64)
 	if err != nil {

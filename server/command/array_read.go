@@ -8,20 +8,21 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// readsArray passes the array of a command to its handler. A missing key is an empty array.
-func readsArray(run func(*Ctx, *array.Array) error) func(*Ctx) error {
+// withArray wraps a read-only handler, passing it the array at Args[1]. A missing key is treated as an
+// empty array.
+func withArray(run func(*Ctx, *array.Array) error) func(*Ctx) error {
 	return func(c *Ctx) error {
-		e, there, err := c.ReadKind(c.Args[1], keyspace.Array)
+		e, exists, err := c.ReadKind(c.Args[1], keyspace.Array)
 		if err != nil {
 			return err
-		} else if !there {
+		} else if !exists {
 			return run(c, array.New())
 		}
 		return run(c, e.Object().(*array.Array))
 	}
 }
 
-// maxArrayRange bounds the replies that have an item for each hole.
+// maxArrayRange limits the length of replies that include a null for every empty index.
 const maxArrayRange = 1000000
 
 var (
@@ -30,7 +31,7 @@ var (
 )
 
 func (c *Ctx) replyArrayElement(a *array.Array, i uint64) {
-	if value, there := a.Get(i); there {
+	if value, exists := a.Get(i); exists {
 		c.Out.BulkString(value)
 	} else {
 		c.Out.Null()
@@ -211,11 +212,12 @@ const (
 // sliceStats describes the slices that hold an element.
 type sliceStats struct {
 	count, directory, blocks      int64
-	dense, denseElements          int64 // this and the rest only for FULL
+	dense, denseElements          int64 // this and the following fields are set only for FULL
 	denseCapacity, sparseCapacity int64
 }
 
-// arraySlices visits one element of each slice, or all elements if full is set.
+// arraySlices computes the ARINFO statistics. It visits one element per slice, or all elements if full
+// is set.
 func arraySlices(a *array.Array, full bool) (s sliceStats) {
 	var lastBlock uint64
 	for first, more := a.Ceiling(0); more; {
@@ -231,7 +233,7 @@ func arraySlices(a *array.Array, full bool) (s sliceStats) {
 		}
 	}
 	needed, capacity := s.blocks, int64(4)
-	if lastBlock == 0 { // a single level suffices
+	if lastBlock == 0 { // a single-level directory suffices
 		needed, capacity, s.blocks = int64((a.End()-1)/sliceSize+1), 1, 0
 	}
 	for s.directory = capacity; s.directory < needed; {

@@ -20,21 +20,21 @@ func cmdArOp(c *Ctx, a *array.Array) error {
 		return err
 	}
 	op := string(bytes.ToUpper(c.Args[4]))
-	run, words := c.replyMatches, 5
+	run, arity := c.replyMatches, 5
 	switch op {
 	case "SUM", "MIN", "MAX":
 		run = c.replyArithmetic
 	case "AND", "OR", "XOR":
 		run = c.replyBitwise
 	case "MATCH":
-		if words++; len(c.Args) < words {
+		if arity++; len(c.Args) < arity {
 			return resp.Errorf("ERR MATCH requires a value argument")
 		}
 	case "USED":
 	default:
 		return resp.Errorf("ERR unknown operation")
 	}
-	if len(c.Args) != words {
+	if len(c.Args) != arity {
 		return resp.BadArity("arop")
 	}
 	run(op, a.Range(ends[0], ends[1]))
@@ -51,7 +51,8 @@ func (c *Ctx) replyMatches(op string, elements iter.Seq2[uint64, string]) {
 	c.Out.Int(n)
 }
 
-// numbers returns the elements that are finite numbers. Each is valid until the next.
+// numbers iterates over the elements that parse as finite numbers. The yielded value is reused between
+// iterations.
 func numbers(elements iter.Seq2[uint64, string]) iter.Seq[*big.Float] {
 	return func(yield func(*big.Float) bool) {
 		f := newLongDouble()
@@ -130,7 +131,7 @@ type predicate struct {
 	kind    string // EXACT, MATCH, GLOB or RE
 	operand []byte // in lower case with NOCASE, unless it is a regular expression
 	re      *regexp.Regexp
-	cost    int // for each byte of an element, at worst
+	cost    int // worst-case work per element byte
 }
 
 type grepOptions struct {

@@ -14,19 +14,19 @@ var (
 
 const (
 	fieldMaxSigned   = 64
-	fieldMaxUnsigned = 63 // a reply is a signed integer
+	fieldMaxUnsigned = 63 // RESP integers are signed
 )
 
-// fieldVerb is what an operation of BITFIELD does.
-type fieldVerb uint8
+// fieldOpKind identifies a BITFIELD subcommand.
+type fieldOpKind uint8
 
 const (
-	fieldGet fieldVerb = iota
+	fieldGet fieldOpKind = iota
 	fieldSet
 	fieldIncr
 )
 
-// overflow says what to do with a number that does not fit into its field.
+// overflow is the BITFIELD OVERFLOW mode: how to handle a value that does not fit its field.
 type overflow uint8
 
 const (
@@ -37,14 +37,14 @@ const (
 
 // fieldOp is one operation of BITFIELD.
 type fieldOp struct {
-	verb   fieldVerb
-	over   overflow
-	field  field
-	at     int64
-	number int64 // to set, or to add
+	kind     fieldOpKind
+	overflow overflow
+	field    field
+	offset   int64
+	operand  int64 // SET value or INCRBY increment
 }
 
-// field is the type of a number: its width in bits, and whether it has a sign.
+// field is a BITFIELD integer type: a width in bits and a signedness.
 type field struct {
 	width  uint
 	signed bool
@@ -53,8 +53,8 @@ type field struct {
 // BITFIELD key [GET type offset | [OVERFLOW <WRAP | SAT | FAIL>] <SET type offset
 // value | INCRBY type offset increment> ...], and BITFIELD_RO, which only has GET
 func cmdBitField(c *Ctx, readOnly bool) error {
-	var few [8]fieldOp
-	ops, last, err := c.parseFieldOps(few[:0])
+	var buf [8]fieldOp
+	ops, last, err := c.parseFieldOps(buf[:0])
 	if err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func cmdBitField(c *Ctx, readOnly bool) error {
 		}
 		c.Out.Array(len(ops))
 		for i := range ops {
-			c.Out.Int(ops[i].field.get(val, ops[i].at))
+			c.Out.Int(ops[i].field.get(val, ops[i].offset))
 		}
 		return nil
 	}
@@ -81,31 +81,31 @@ func cmdBitField(c *Ctx, readOnly bool) error {
 	return nil
 }
 
-// runFieldOps runs operations some of which write. A string that has grown counts
-// as changed by each write; if all of them overflow it has changed unnoticed, as in
-// Redis, but replicas are told.
+// runFieldOps runs ops, at least one of which is a write. If the string was extended (grown), every
+// successful write counts as a change. If all writes fail with an overflow, the extension triggers no
+// notification, as in Redis, but is still propagated.
 func (c *Ctx) runFieldOps(ops []fieldOp, val []byte, grown bool) {
 	changes := 0
 	c.Out.Array(len(ops))
 	for i := range ops {
 		op := &ops[i]
-		was := op.field.get(val, op.at)
-		if op.verb == fieldGet {
-			c.Out.Int(was)
+		oldVal := op.field.get(val, op.offset)
+		if op.kind == fieldGet {
+			c.Out.Int(oldVal)
 			continue
 		}
-		now, fits := op.result(was)
-		if !fits && op.over == overflowFail {
+		newVal, fits := op.result(oldVal)
+		if !fits && op.overflow == overflowFail {
 			c.Out.Null()
 			continue
 		}
-		setField(val, op.at, op.field.width, uint64(now))
-		if op.verb == fieldSet {
-			c.Out.Int(was)
+		setField(val, op.offset, op.field.width, uint64(newVal))
+		if op.kind == fieldSet {
+			c.Out.Int(oldVal)
 		} else {
-			c.Out.Int(now)
+			c.Out.Int(newVal)
 		}
-		if grown || was != now {
+		if grown || oldVal != newVal {
 			changes++
 		}
 	}
@@ -118,20 +118,20 @@ func (c *Ctx) runFieldOps(ops []fieldOp, val []byte, grown bool) {
 	}
 }
 
-// parseFieldOps appends the operations to ops. last is the last bit that any of
-// them writes to; -1 if none does.
+// parseFieldOps appends the parsed operations to ops. last is the highest bit offset written, or -1 if
+// all operations are reads.
 func (c *Ctx) parseFieldOps(ops []fieldOp) (_ []fieldOp, last int64, err error) {
 	last = -1
 	over := overflowWrap
 	for args := c.Args[2:]; len(args) > 0; {
-		op, n := fieldOp{over: over}, 4
+		op, n := fieldOp{overflow: over}, 4
 		switch word := args[0]; {
 		case resp.Is(word, "GET") && len(args) >= 3:
-			op.verb, n = fieldGet, 3
+			op.kind, n = fieldGet, 3
 		case resp.Is(word, "SET") && len(args) >= 4:
-			op.verb = fieldSet
+			op.kind = fieldSet
 		case resp.Is(word, "INCRBY") && len(args) >= 4:
-			op.verb = fieldIncr
+			op.kind = fieldIncr
 		case resp.Is(word, "OVERFLOW") && len(args) >= 2:
 			if over, err = parseOverflow(args[1]); err != nil {
 				return nil, 0, err
@@ -144,8 +144,8 @@ func (c *Ctx) parseFieldOps(ops []fieldOp) (_ []fieldOp, last int64, err error) 
 		if err := c.parseFieldOp(&op, args[1:n]); err != nil {
 			return nil, 0, err
 		}
-		if op.verb != fieldGet {
-			last = max(last, op.at+int64(op.field.width)-1)
+		if op.kind != fieldGet {
+			last = max(last, op.offset+int64(op.field.width)-1)
 		}
 		ops = append(ops, op)
 		args = args[n:]
@@ -153,19 +153,19 @@ func (c *Ctx) parseFieldOps(ops []fieldOp) (_ []fieldOp, last int64, err error) 
 	return ops, last, nil
 }
 
-// parseFieldOp reads type, offset and, for what writes, a number.
+// parseFieldOp parses the type, the offset and, for SET and INCRBY, the operand.
 func (c *Ctx) parseFieldOp(op *fieldOp, args [][]byte) (err error) {
 	if op.field, err = parseField(args[0]); err != nil {
 		return err
 	}
-	if op.at, err = c.bitOffset(args[1], op.field.width); err != nil {
+	if op.offset, err = c.bitOffset(args[1], op.field.width); err != nil {
 		return err
 	}
-	if op.verb == fieldGet {
+	if op.kind == fieldGet {
 		return nil
 	}
 	var ok bool
-	if op.number, ok = resp.ParseInt(args[2]); !ok {
+	if op.operand, ok = resp.ParseInt(args[2]); !ok {
 		return resp.ErrNotInteger
 	}
 	return nil
@@ -183,29 +183,29 @@ func parseOverflow(word []byte) (overflow, error) {
 	return 0, errOverflow
 }
 
-// parseField reads i1 to i64 or u1 to u63.
+// parseField parses a BITFIELD type: i1 to i64 or u1 to u63.
 func parseField(arg []byte) (field, error) {
 	if len(arg) < 2 || arg[0] != 'i' && arg[0] != 'u' {
 		return field{}, errFieldType
 	}
 	signed := arg[0] == 'i'
-	widest := int64(fieldMaxUnsigned)
+	maxWidth := int64(fieldMaxUnsigned)
 	if signed {
-		widest = fieldMaxSigned
+		maxWidth = fieldMaxSigned
 	}
 	width, ok := resp.ParseInt(arg[1:])
-	if !ok || width < 1 || width > widest {
+	if !ok || width < 1 || width > maxWidth {
 		return field{}, errFieldType
 	}
 	return field{uint(width), signed}, nil
 }
 
-// get reads the number at a bit of p.
+// get returns the integer stored in p at the given bit offset.
 func (f field) get(p []byte, at int64) int64 {
 	return f.wrap(getField(p, at, f.width))
 }
 
-// wrap returns the number that the low bits of v stand for.
+// wrap truncates v to the field's width, and sign-extends it if the field is signed.
 func (f field) wrap(v uint64) int64 {
 	v <<= 64 - f.width
 	if f.signed {
@@ -214,41 +214,40 @@ func (f field) wrap(v uint64) int64 {
 	return int64(v >> (64 - f.width))
 }
 
-// least and most are the limits of the type.
-func (f field) least() int64 {
+// minValue returns the smallest value of the type.
+func (f field) minValue() int64 {
 	if f.signed {
 		return math.MinInt64 >> (64 - f.width)
 	}
 	return 0
 }
 
-func (f field) most() int64 {
+func (f field) maxValue() int64 {
 	if f.signed {
 		return math.MaxInt64 >> (64 - f.width)
 	}
 	return int64(1)<<f.width - 1
 }
 
-// result is what the operation makes of the number that was there. fits is false if
-// it had to be wrapped or limited.
-func (op *fieldOp) result(was int64) (now int64, fits bool) {
-	low, high := op.field.least(), op.field.most()
+// result applies the operation to oldVal. fits is false if the result wrapped around or saturated.
+func (op *fieldOp) result(oldVal int64) (newVal int64, fits bool) {
+	low, high := op.field.minValue(), op.field.maxValue()
 	var above, below bool
-	v := op.number
-	if op.verb == fieldIncr {
-		above = v > 0 && was > math.MaxInt64-v || v > 0 && was+v > high
-		below = v < 0 && was < math.MinInt64-v || v < 0 && was+v < low
-		v += was
+	v := op.operand
+	if op.kind == fieldIncr {
+		above = v > 0 && oldVal > math.MaxInt64-v || v > 0 && oldVal+v > high
+		below = v < 0 && oldVal < math.MinInt64-v || v < 0 && oldVal+v < low
+		v += oldVal
 	} else {
 		above, below = v > high, v < low
 		if below && (!op.field.signed || op.field.width < 64 && high-v < 0) {
-			above, below = true, false // Redis takes it for a large number
+			above, below = true, false // Redis treats it as a large unsigned value
 		}
 	}
 	switch {
 	case !above && !below:
 		return v, true
-	case op.over != overflowSat:
+	case op.overflow != overflowSat:
 		return op.field.wrap(uint64(v)), false
 	case above:
 		return high, false

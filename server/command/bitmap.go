@@ -5,7 +5,7 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// BitmapCommands: https://redis.io/docs/latest/commands/?group=bitmap
+// BitmapCommands returns the bitmap commands. See https://redis.io/docs/latest/commands/?group=bitmap
 func BitmapCommands() []Row {
 	return []Row{
 		{Name: "SETBIT", Run: cmdSetBit},
@@ -24,9 +24,8 @@ var (
 	errBitArg    = resp.NewError("ERR The bit argument must be 1 or 0.")
 )
 
-// bitOffset reads the position of a bit. With a width, "#n" is the n-th field of
-// width bits; a product too large for 64 bits wraps, as Redis's does. What a
-// master sends is not held to our own limit.
+// bitOffset parses a bit offset. If width is nonzero, "#n" means n*width; the product wraps around at
+// 64 bits, as in Redis. Commands from the master are exempt from proto-max-bulk-len.
 func (c *Ctx) bitOffset(arg []byte, width uint) (int64, error) {
 	byFields := width > 0 && len(arg) > 0 && arg[0] == '#'
 	if byFields {
@@ -42,15 +41,15 @@ func (c *Ctx) bitOffset(arg []byte, width uint) (int64, error) {
 	return at, nil
 }
 
-// bitString makes the string at key, created if missing, long enough for the bit
-// at last, for the caller to write to. grown tells that it was not.
+// bitString returns the string at key for writing, after creating or extending it to include bit offset
+// last. grown reports whether its length increased.
 func (c *Ctx) bitString(key []byte, last int64) (val []byte, grown bool, err error) {
-	e, there, err := c.FindString(key)
+	e, exists, err := c.FindString(key)
 	if err != nil {
 		return nil, false, err
 	}
 	size, need := 0, int(last>>3)+1
-	if there {
+	if exists {
 		size = len(e.Bytes())
 	} else if err := c.StoreAs(key, nil, keyspace.Raw, keyspace.SetOpt{}); err != nil {
 		return nil, false, err
@@ -98,7 +97,7 @@ func cmdGetBit(c *Ctx) error {
 	return nil
 }
 
-// bitRange is the range that BITCOUNT and BITPOS take, as it was given.
+// bitRange holds the range arguments of BITCOUNT and BITPOS, before normalization.
 type bitRange struct {
 	start, end int64
 	hasEnd     bool
@@ -125,7 +124,8 @@ func (r *bitRange) parse(args [][]byte) error {
 	return nil
 }
 
-// span is the range in bits of a string of n bytes; false if it is empty.
+// span converts the range to bit offsets in a string of n bytes. It returns false if the range is
+// empty.
 func (r *bitRange) span(n int) (bitSpan, bool) {
 	total := int64(n)
 	if r.inBits {
@@ -157,7 +157,7 @@ func cmdBitCount(c *Ctx) error {
 	switch len(c.Args) {
 	case 2:
 	case 3, 4, 5:
-		if _, ok := resp.ParseInt(c.Args[min(3, len(c.Args)-1)]); !ok { // BITPOS looks at the unit first
+		if _, ok := resp.ParseInt(c.Args[min(3, len(c.Args)-1)]); !ok { // unlike BITPOS, check end before the unit
 			return resp.ErrNotInteger
 		}
 		if err := r.parse(c.Args[2:]); err != nil {
@@ -171,7 +171,7 @@ func cmdBitCount(c *Ctx) error {
 		return err
 	}
 	n := int64(0)
-	backwards := r.start < 0 && r.end < 0 && r.start > r.end // both may lie before the first byte
+	backwards := r.start < 0 && r.end < 0 && r.start > r.end // clamping could turn both into 0
 	if s, ok := r.span(len(val)); ok && !backwards {
 		n = s.count(val)
 	}
@@ -197,11 +197,11 @@ func cmdBitPos(c *Ctx) error {
 			return err
 		}
 	}
-	val, there, err := c.ReadString(c.Args[1])
+	val, exists, err := c.ReadString(c.Args[1])
 	if err != nil {
 		return err
 	}
-	if !there { // even if the range is empty
+	if !exists { // even if the range is empty
 		c.Out.Int(-bit)
 		return nil
 	}
@@ -209,7 +209,7 @@ func cmdBitPos(c *Ctx) error {
 	if s, ok := r.span(len(val)); ok {
 		at = s.find(val, byte(bit))
 		if at < 0 && bit == 0 && !r.hasEnd {
-			at = int64(len(val)) << 3 // behind the end all is zero
+			at = int64(len(val)) << 3 // the string is implicitly zero-padded
 		}
 	}
 	c.Out.Int(at)

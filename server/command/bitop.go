@@ -30,14 +30,14 @@ func cmdBitOp(c *Ctx) error {
 		return err
 	}
 	if longest == 0 {
-		err := c.storeNothing(dst)
+		err := c.storeEmptyResult(dst)
 		if op > bitNot && c.Dirty() > 0 {
 			c.Effect(wordDEL, dst)
 		}
 		return err
 	}
 	result := c.combined(op, sources, longest)
-	if err := c.storeWhole(dst, result, keyspace.Raw, keyspace.SetOpt{}); err != nil {
+	if err := c.overwriteString(dst, result, keyspace.Raw, keyspace.SetOpt{}); err != nil {
 		return err
 	}
 	if op > bitNot {
@@ -48,8 +48,8 @@ func cmdBitOp(c *Ctx) error {
 	return nil
 }
 
-// bitOpEffect propagates an operation of Redis 8.2 in commands of Redis 7.0: as AND, OR and XOR
-// where the destination can hold the intermediate results, otherwise as SET.
+// bitOpEffect propagates a BITOP operation added in Redis 8.2 using only Redis 7.0 commands: AND, OR
+// and XOR if the destination can hold the intermediate results, otherwise SET.
 func (c *Ctx) bitOpEffect(op bitOp, dst []byte, sources [][]byte, result []byte) {
 	step := func(op bitOp, keys ...[]byte) {
 		c.Effect(append([][]byte{[]byte("BITOP"), []byte(bitOpNames[op]), dst}, keys...)...)
@@ -71,7 +71,7 @@ func (c *Ctx) bitOpEffect(op bitOp, dst []byte, sources [][]byte, result []byte)
 	}
 }
 
-// longest is the length of the longest of several strings.
+// longest returns the maximum length of the strings at keys.
 func (c *Ctx) longest(keys [][]byte) (n int, err error) {
 	for _, key := range keys {
 		val, _, err := c.ReadString(key)

@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// The operations of Redis 8.2 agree with their definitions, for sources of different lengths.
-func TestNewerBitOps(t *testing.T) {
-	w, r := newValueWorld(t), rand.New(rand.NewPCG(1, 1))
+// The BITOP operations added in Redis 8.2 match their definitions when the sources differ in length.
+func TestRedis82BitOps(t *testing.T) {
+	w, r := newCommandHarness(t), rand.New(rand.NewPCG(1, 1))
 	const longest = 9000
 	var padded [3][longest]byte
 	for i, n := range []int{4100, longest, 300} {

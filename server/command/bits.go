@@ -6,8 +6,8 @@ import (
 	"math/bits"
 )
 
-// The arithmetic of bitmaps. Bit 0 is the highest bit of the first byte, as in
-// Redis; whole words are worked on wherever there are eight bytes.
+// Bitmap primitives. As in Redis, bit 0 is the most significant bit of the first byte. Data is
+// processed in 64-bit words where possible.
 
 const wordBytes = 8
 
@@ -29,9 +29,9 @@ func countBits(p []byte) int64 {
 	return int64(n)
 }
 
-// findBit returns the position of the first bit of p that is bit, or -1.
+// findBit returns the offset of the first bit in p that equals bit, or -1.
 func findBit(p []byte, bit byte) int64 {
-	skip := byte(0) // a byte that has no such bit
+	skip := byte(0) // the byte value that contains no match
 	if bit == 0 {
 		skip = 0xff
 	}
@@ -61,16 +61,16 @@ func findBit(p []byte, bit byte) int64 {
 // bitSpan is a range of bits, both ends included.
 type bitSpan struct{ from, to int64 }
 
-// count returns how many bits of the span are set in p, which holds all of it.
+// count returns the number of set bits of p within the span. The span must lie inside p.
 func (s bitSpan) count(p []byte) int64 {
 	first, last := s.from>>3, s.to>>3
 	n := countBits(p[first : last+1])
-	n -= int64(bits.OnesCount8(p[first] >> (8 - s.from&7))) // those before the span
+	n -= int64(bits.OnesCount8(p[first] >> (8 - s.from&7))) // exclude bits before the span
 	n -= int64(bits.OnesCount8(p[last] << (1 + s.to&7)))
 	return n
 }
 
-// find returns the position of the first bit of the span that is bit, or -1.
+// find returns the offset of the first bit in the span that equals bit, or -1.
 func (s bitSpan) find(p []byte, bit byte) int64 {
 	first, last := s.from>>3, s.to>>3
 	if s.from&7 != 0 {
@@ -91,7 +91,7 @@ func (s bitSpan) find(p []byte, bit byte) int64 {
 	return first<<3 + at
 }
 
-// bitAt returns the bit at a position, which may lie behind the end of p: 0.
+// bitAt returns the bit at the given offset, or 0 if the offset is past the end of p.
 func bitAt(p []byte, at int64) byte {
 	if at>>3 >= int64(len(p)) {
 		return 0
@@ -99,10 +99,10 @@ func bitAt(p []byte, at int64) byte {
 	return p[at>>3] >> (7 - at&7) & 1
 }
 
-// getField returns the width bits of p from at on, at most 64, as an unsigned
-// number; bits behind the end of p are zero.
+// getField returns width bits (at most 64) of p, starting at the given bit offset, as an unsigned
+// integer. Bits past the end of p read as zero.
 func getField(p []byte, at int64, width uint) uint64 {
-	var span [9]byte // as many bytes as 64 bits may touch
+	var span [9]byte // 64 unaligned bits span up to 9 bytes
 	if first := at >> 3; first < int64(len(p)) {
 		copy(span[:], p[first:])
 	}
@@ -112,7 +112,7 @@ func getField(p []byte, at int64, width uint) uint64 {
 	return v >> (64 - width)
 }
 
-// setField puts the width low bits of v into p from at on. p must hold them.
+// setField writes the low width bits of v to p at the given bit offset. p must be long enough.
 func setField(p []byte, at int64, width uint, v uint64) {
 	var span [9]byte
 	first, last := at>>3, (at+int64(width)-1)>>3
@@ -126,7 +126,7 @@ func setField(p []byte, at int64, width uint, v uint64) {
 	copy(p[first:], span[:n])
 }
 
-// bitOp is what BITOP does with its sources.
+// bitOp is a BITOP operation.
 type bitOp uint8
 
 const (
@@ -140,7 +140,7 @@ const (
 	bitOne
 )
 
-// combine makes dst dst op src, for as many bytes as both have.
+// combine computes dst = dst op src over the length of the shorter slice.
 func (op bitOp) combine(dst, src []byte) {
 	n := min(len(dst), len(src))
 	dst, src = dst[:n], src[:n]
@@ -155,7 +155,7 @@ func (op bitOp) combine(dst, src []byte) {
 	copy(dst, d[:])
 }
 
-// bitBlock is how many bytes are combined at once.
+// bitBlock is the number of bytes that combineBlock processes per call.
 const bitBlock = 32 * wordBytes
 
 func (op bitOp) combineBlock(d, s *[bitBlock]byte) {

@@ -7,11 +7,11 @@ import (
 	"pgregory.net/rapid"
 )
 
-// slowBits is a string of bits, one a byte: the twin of what bits.go does.
-type slowBits []byte
+// referenceBits stores one bit per byte. It is the reference model for bits.go.
+type referenceBits []byte
 
-func slowly(p []byte) slowBits {
-	var s slowBits
+func unpackBits(p []byte) referenceBits {
+	var s referenceBits
 	for _, c := range p {
 		for i := 7; i >= 0; i-- {
 			s = append(s, c>>i&1)
@@ -20,22 +20,22 @@ func slowly(p []byte) slowBits {
 	return s
 }
 
-func TestBitsAgreeWithATwinThatCountsOneByOne(t *testing.T) {
+func TestBitSpanMatchesReference(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var p []byte
 		for range rapid.IntRange(1, 4).Draw(t, "runs") {
 			c := rapid.SampledFrom([]byte{0, 0, 0xff, 0xff, 1, 0x80, 0x5a}).Draw(t, "byte")
 			p = append(p, bytes.Repeat([]byte{c}, rapid.IntRange(1, 70).Draw(t, "times"))...)
 		}
-		slow := slowly(p)
-		from := rapid.IntRange(0, len(slow)-1).Draw(t, "from")
-		to := rapid.IntRange(from, len(slow)-1).Draw(t, "to")
+		ref := unpackBits(p)
+		from := rapid.IntRange(0, len(ref)-1).Draw(t, "from")
+		to := rapid.IntRange(from, len(ref)-1).Draw(t, "to")
 		s := bitSpan{int64(from), int64(to)}
 		want := [2]int64{}
 		first := [2]int64{-1, -1}
 		for i := to; i >= from; i-- {
-			want[slow[i]]++
-			first[slow[i]] = int64(i)
+			want[ref[i]]++
+			first[ref[i]] = int64(i)
 		}
 		if got := s.count(p); got != want[1] {
 			t.Fatalf("count %v of %x: %d, want %d", s, p, got, want[1])
@@ -48,41 +48,41 @@ func TestBitsAgreeWithATwinThatCountsOneByOne(t *testing.T) {
 	})
 }
 
-func TestFieldsAgreeWithATwinThatWritesBitByBit(t *testing.T) {
+func TestBitFieldsMatchReference(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p := rapid.SliceOfN(rapid.Byte(), 1, 24).Draw(t, "bytes")
-		slow := slowly(p)
+		ref := unpackBits(p)
 		width := rapid.IntRange(1, 64).Draw(t, "width")
-		at := rapid.IntRange(0, len(slow)).Draw(t, "at")
+		at := rapid.IntRange(0, len(ref)).Draw(t, "at")
 		var want uint64
 		for i := at; i < at+width; i++ {
 			want <<= 1
-			if i < len(slow) {
-				want |= uint64(slow[i])
+			if i < len(ref) {
+				want |= uint64(ref[i])
 			}
 		}
 		if got := getField(p, int64(at), uint(width)); got != want {
 			t.Fatalf("get %d bits at %d of %x: %x, want %x", width, at, p, got, want)
 		}
-		if at+width > len(slow) {
+		if at+width > len(ref) {
 			return
 		}
 		v := rapid.Uint64().Draw(t, "value")
 		for i := range width {
-			slow[at+i] = byte(v >> (width - 1 - i) & 1)
+			ref[at+i] = byte(v >> (width - 1 - i) & 1)
 		}
 		setField(p, int64(at), uint(width), v)
-		if string(slowly(p)) != string(slow) {
+		if string(unpackBits(p)) != string(ref) {
 			t.Fatalf("set %d bits at %d to %x: %x", width, at, v, p)
 		}
 	})
 }
 
-func TestBitOpsAgreeWithATwin(t *testing.T) {
+func TestBitOpsMatchReference(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a := rapid.SliceOfN(rapid.Byte(), 0, 40).Draw(t, "a")
 		b := rapid.SliceOfN(rapid.Byte(), 0, 40).Draw(t, "b")
-		for op, slow := range map[bitOp]func(a, b byte) byte{
+		for op, ref := range map[bitOp]func(a, b byte) byte{
 			bitAnd: func(a, b byte) byte { return a & b }, bitOr: func(a, b byte) byte { return a | b },
 			bitXor: func(a, b byte) byte { return a ^ b }, bitNot: func(_, b byte) byte { return ^b },
 		} {
@@ -91,7 +91,7 @@ func TestBitOpsAgreeWithATwin(t *testing.T) {
 			for i := range got {
 				want := a[i]
 				if i < len(b) {
-					want = slow(a[i], b[i])
+					want = ref(a[i], b[i])
 				}
 				if got[i] != want {
 					t.Fatalf("op %d of %x and %x: %x", op, a, b, got)
@@ -101,11 +101,12 @@ func TestBitOpsAgreeWithATwin(t *testing.T) {
 	})
 }
 
-// A number that does not fit is wrapped, limited or refused, for every width.
+// BITFIELD detects overflow, and wraps or saturates correctly, for signed and unsigned fields of
+// various widths.
 func TestFieldOverflow(t *testing.T) {
 	for _, tc := range []struct {
 		field       string
-		verb        fieldVerb
+		verb        fieldOpKind
 		was, n      int64
 		wrap, limit int64
 		fits        bool
@@ -131,7 +132,7 @@ func TestFieldOverflow(t *testing.T) {
 			t.Fatal(err)
 		}
 		for over, want := range map[overflow]int64{overflowWrap: tc.wrap, overflowSat: tc.limit} {
-			op := fieldOp{verb: tc.verb, over: over, field: f, number: tc.n}
+			op := fieldOp{kind: tc.verb, overflow: over, field: f, operand: tc.n}
 			if got, fits := op.result(tc.was); got != want || fits != tc.fits {
 				t.Errorf("%+v, overflow %d: %d %v", tc, over, got, fits)
 			}

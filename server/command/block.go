@@ -9,46 +9,44 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// Wait is what a blocking command waits for: that one of Keys, in the selected
-// database, holds a value of Kind that was created or added to.
+// Wait describes the condition that a blocked command waits for: a value of type Kind is created or
+// extended at one of Keys in the selected database.
 type Wait struct {
 	Kind    keyspace.Kind
 	Keys    [][]byte
-	Timeout time.Duration // zero: for ever
+	Timeout time.Duration // 0 means no timeout
 
-	// Retry, unless it is zero, is the time after which the keys count as ready (XREADGROUP CLAIM,
-	// for which a pending entry is idle enough by then).
+	// Retry, if nonzero, reruns the command after this delay even if no key changes. XREADGROUP CLAIM
+	// uses it to wake up when a pending entry reaches the minimum idle time.
 	Retry time.Duration
 
-	// OrGone also ends the wait when a key is deleted, or gets a value of another
-	// kind (XREADGROUP, whose group is gone then).
+	// OrGone also unblocks the client when a key is deleted or changes type. XREADGROUP needs this
+	// because its consumer group disappears with the key.
 	OrGone bool
 
-	// Args is the command to run when a key is ready, where it is not the one
-	// received (XREAD, for which $ is the last entry at the time it blocks).
+	// Args, if set, replaces the original command when it is rerun. XREAD uses it to pin $ to the last
+	// entry ID at the time of blocking.
 	Args [][]byte
 
-	// AtEnd is a command that only reads. It gives the reply when the time is up, instead of a
-	// null array, and, with OrGone, when the key is deleted (TS.READ, which then answers with
-	// the samples that there are).
+	// AtEnd, if set, is a read-only command that produces the reply on timeout, instead of a null
+	// array. With OrGone it also runs when the key is deleted. TS.READ uses it to return the samples
+	// available so far.
 	AtEnd [][]byte
 }
 
-// Block makes the session wait, and reports true: the handler returns without a
-// reply, and the command runs again, from its start, when one of the keys is ready.
-// It then serves itself, or blocks again, which keeps its place in time: the timeout
-// counts from the first call. When the time is up the server replies with a null
-// array, or as [Wait] says. What w holds is copied.
+// Block blocks the client and returns true; the handler must then return without replying. When one of
+// the keys becomes ready, the handler runs again from the start and either replies or blocks again. The
+// timeout counts from the first call. On timeout the server replies with a null array, unless [Wait]
+// specifies otherwise. The contents of w are copied.
 //
-// It returns false where a command cannot wait, such as in a transaction: the
-// handler then replies as if the time were up.
+// Block returns false if blocking is not allowed, for example in a transaction. The handler must then
+// send its timeout reply.
 //
-// Of several sessions that wait for a key, the one that has waited longest runs
-// first. They run after the command or transaction that made the key ready, each as
-// a command of its own: its effects follow those of the push.
+// Clients blocked on the same key are served in FIFO order. Each runs as a separate command after the
+// command or transaction that made the key ready, so its writes are propagated after the push.
 func (c *Ctx) Block(w Wait) bool { return c.Host.Block(c, &w) }
 
-// The errors of timeouts.
+// Errors for invalid timeout arguments.
 var (
 	errTimeoutNotFloat = resp.Errorf("ERR timeout is not a float or out of range")
 	errTimeoutNotInt   = resp.Errorf("ERR timeout is not an integer or out of range")
@@ -56,12 +54,11 @@ var (
 	errTimeoutRange    = resp.Errorf("ERR timeout is out of range")
 )
 
-// timeoutMax is a hundred years, and longer timeouts are taken as that: it keeps
-// them within what a Duration can hold.
-const timeoutMax = 100 * 365 * 24 * time.Hour
+// maxTimeout caps timeouts at 100 years so that they fit in a time.Duration.
+const maxTimeout = 100 * 365 * 24 * time.Hour
 
-// TimeoutSeconds reads a timeout in seconds, fractions of a millisecond rounded up;
-// zero means for ever.
+// TimeoutSeconds parses a timeout in seconds and rounds it up to whole milliseconds. Zero means no
+// timeout.
 func (c *Ctx) TimeoutSeconds(arg []byte) (time.Duration, error) {
 	if n, ok := resp.ParseInt(arg); ok && -1<<32 < n && n < 1<<32 {
 		return c.timeout(n * 1000)
@@ -86,7 +83,7 @@ func (c *Ctx) TimeoutSeconds(arg []byte) (time.Duration, error) {
 	return c.timeout(ms)
 }
 
-// TimeoutMillis reads a timeout in whole milliseconds; zero means for ever.
+// TimeoutMillis parses a timeout in whole milliseconds. Zero means no timeout.
 func (c *Ctx) TimeoutMillis(arg []byte) (time.Duration, error) {
 	ms, ok := resp.ParseInt(arg)
 	if !ok {
@@ -101,8 +98,8 @@ func (c *Ctx) timeout(ms int64) (time.Duration, error) {
 		return 0, errTimeoutNegative
 	case ms > math.MaxInt64-c.Now:
 		return 0, errTimeoutRange
-	case ms > timeoutMax.Milliseconds():
-		return timeoutMax, nil
+	case ms > maxTimeout.Milliseconds():
+		return maxTimeout, nil
 	}
 	return time.Duration(ms) * time.Millisecond, nil
 }

@@ -5,18 +5,18 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// What the families of collections share. A small collection is a blob in the
-// keyspace, edited in [Ctx.Scratch] and stored back; a big one is an Object,
-// changed in place through DB.MutableObject.
+// Helpers shared by the collection types. A small collection is stored as a blob (a byte slice), which
+// is copied to [Ctx.Scratch], edited and stored back. A large collection is a keyspace.Object, modified
+// in place through DB.MutableObject.
 
-// ReadKind finds a key for a command that reads a value of kind k: false without
-// one, WRONGTYPE if the key holds something else. Hits and misses are counted.
+// ReadKind looks up a key of type k for reading, and counts a keyspace hit or miss. It returns false if
+// the key is missing, and a WRONGTYPE error if it has another type.
 func (c *Ctx) ReadKind(key []byte, k keyspace.Kind) (keyspace.Entry, bool, error) {
 	e, ok := c.Read(key)
 	return ofKind(e, ok, k)
 }
 
-// FindKind is ReadKind for a command that may change the key: nothing is counted.
+// FindKind is like ReadKind, but for write commands. It does not count a hit or miss.
 func (c *Ctx) FindKind(key []byte, k keyspace.Kind) (keyspace.Entry, bool, error) {
 	e, ok := c.Find(key)
 	return ofKind(e, ok, k)
@@ -29,8 +29,8 @@ func ofKind(e keyspace.Entry, ok bool, k keyspace.Kind) (keyspace.Entry, bool, e
 	return e, ok, nil
 }
 
-// StoreBlob makes a blob the value of key, which keeps its time to live. A new key
-// is announced.
+// StoreBlob sets the value of key to blob and preserves the TTL. If it creates the key, it publishes a
+// "new" keyspace event.
 func (c *Ctx) StoreBlob(key []byte, k keyspace.Kind, enc keyspace.Encoding, blob []byte) error {
 	isNew := c.isNew(c.DB, key)
 	if err := c.DB.SetBlob(key, k, enc, blob, keyspace.SetOpt{KeepTTL: true}); err != nil {
@@ -42,7 +42,7 @@ func (c *Ctx) StoreBlob(key []byte, k keyspace.Kind, enc keyspace.Encoding, blob
 	return nil
 }
 
-// StoreObject is StoreBlob of an Object.
+// StoreObject is like StoreBlob, but stores an Object.
 func (c *Ctx) StoreObject(key []byte, o keyspace.Object) error {
 	isNew := c.isNew(c.DB, key)
 	if err := c.DB.SetObject(key, o, keyspace.SetOpt{KeepTTL: true}); err != nil {
@@ -54,19 +54,20 @@ func (c *Ctx) StoreObject(key []byte, o keyspace.Object) error {
 	return nil
 }
 
-// DropEmpty deletes a collection that has become empty, after its change has been
-// told, and tells that too.
+// DropEmpty deletes a collection that has become empty and publishes a "del" event. Call it after
+// reporting the change that emptied the collection.
 func (c *Ctx) DropEmpty(key []byte) {
 	c.DB.Delete(key)
 	c.Host.Notify(Generic, "del", key, c.DBIndex)
 }
 
-// Replace deletes key, of any type and even if its time has come, to make room for the
-// result of a STORE. It returns whether the key was there.
+// Replace deletes the destination key of a STORE command, whatever its type and even if it has expired.
+// It reports whether the key existed.
 func (c *Ctx) Replace(key []byte) bool { return c.DB.Discard(key, c.Opt.LazyServerDel) }
 
-// storeNothing ends a STORE without a result: the key is deleted, and the reply is 0.
-func (c *Ctx) storeNothing(key []byte) error {
+// storeEmptyResult completes a STORE command whose result is empty: it deletes the destination and
+// replies with 0.
+func (c *Ctx) storeEmptyResult(key []byte) error {
 	if c.Replace(key) {
 		c.Changed(Generic, "del", key)
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
 )
 
-// Ctx is one execution of one command. A session uses the same Ctx for all its
-// commands. Args and the bytes they point at are valid until the handler returns.
+// Ctx is the execution context of a command. A session reuses one Ctx for all its commands. Args and
+// the bytes it references are valid only until the handler returns.
 type Ctx struct {
 	Args     [][]byte // Args[0] is the command's name
 	Cmd      *Command
@@ -21,112 +21,114 @@ type Ctx struct {
 	Now      int64 // Unix time in ms; one value for a whole transaction
 	Host     Host
 	Opt      *Options
-	Session  Client // who sent the command
-	NoTouch  bool   // CLIENT NO-TOUCH: reads leave the access marks alone
-	InScript bool   // a script calls the command
+	Session  Client // the client that sent the command
+	NoTouch  bool   // CLIENT NO-TOUCH: reads do not update LRU/LFU data
+	InScript bool   // the command was called from a script
 	Lookups  *Lookups
 
-	Obey    bool           // the command comes from our master: our own limits do not apply
-	Streams *stream.Packer // unpacks the nodes of streams
+	Obey    bool           // the command is from the master, so local limits do not apply
+	Streams *stream.Packer // decompresses stream nodes
 	LZF     *lzf.Compressor
 	Dumps   *Dumper
-	// Given is the memory that the command arrived in, if it is large and not needed afterwards.
-	// A handler that keeps the memory sets it to nil.
+	// Given is the input buffer that holds the command, if the buffer is large and the session no
+	// longer needs it. A handler takes ownership by setting Given to nil.
 	Given []byte
 
-	// Payload is the third argument, if it is large and was read before. Whoever uses it sets it to nil.
+	// Payload is the pre-parsed form of a large Args[3], or nil. The handler that consumes it sets it
+	// to nil.
 	Payload *Payload
 
-	// Scratch is empty memory, lent for one run, to edit a blob in. Store a grown
-	// slice back, so that the next command has the room.
+	// Scratch is a temporary buffer for editing blobs, valid until the handler returns. A handler that
+	// grows it should assign it back so that later commands reuse the capacity.
 	Scratch []byte
 
-	warmed  byte // see warm: means nothing
-	dirty   int
-	effects int
-	spent   int       // of the command's budget: see spend
-	words   [4][]byte // of an effect, which would be allocated otherwise
-	digits  [20]byte  // of a number in it
+	prefetchSink byte // keeps the loads in prefetch from being optimized away
+	dirty        int
+	effects      int
+	workSpent    int       // work charged to the command's budget; see spend
+	effectArgs   [4][]byte // reusable arguments for Effect, to avoid an allocation
+	digits       [20]byte  // backs a numeric argument in effectArgs
 
-	ids        []stream.ID // lent by lendIDs
-	claimWords [14][]byte  // of the effect of a claim, which comes often
-	ownType    own.Type    // the last that MODULE APPLY named, which comes again
+	ids            []stream.ID // buffer returned by scratchIDs
+	claimArgs      [14][]byte  // reusable arguments for propagating XCLAIM, a hot path
+	lastCustomType own.Type    // caches the last type looked up by MODULE APPLY
 }
 
-// Host is what a command asks of its server beyond keys and replies. It is called
-// on the loop.
+// Host is the interface through which handlers call back into the server. Its methods are called on the
+// event loop.
 type Host interface {
 	// Effect queues one command for the replication stream and the AOF.
 	Effect(db int, args ...[]byte)
-	// Touch tells sessions that watch the key, or wait for it, that it has changed.
+	// Touch signals that key was modified to clients that WATCH it or are blocked on it.
 	Touch(db int, key []byte)
 	// Notify publishes a keyspace event if notify-keyspace-events asks for it.
 	Notify(class Class, event string, key []byte, db int)
-	// Ready tells only the sessions that wait for the key: the change does not make the
-	// transactions of those that watch it fail.
+	// Ready signals only the clients blocked on key. Unlike Touch, it does not abort transactions that
+	// WATCH the key.
 	Ready(db int, key []byte)
-	// ReadsAll reports whether the session's user may read every key by this command.
+	// ReadsAll reports whether the client's ACL user may read all keys with this command.
 	ReadsAll(c *Ctx) bool
-	// Block makes the session wait: see [Ctx.Block].
+	// Block blocks the client; see [Ctx.Block].
 	Block(c *Ctx, w *Wait) bool
-	// Aside has work write the reply on another goroutine while the session waits, and reports
-	// true: the handler returns. Where a command cannot wait it does nothing and reports false.
-	// work must not read the arguments, nor anything that may change.
+	// Aside blocks the client, runs work on a background goroutine to write the reply, and returns
+	// true; the handler must then return. If blocking is not allowed, Aside does nothing and returns
+	// false. work must not read the arguments or any mutable state.
 	Aside(c *Ctx, work func(*resp.Writer)) bool
 }
 
-// Client is the session that a command runs for.
+// Client is the session that issued a command.
 type Client interface {
-	// MayWait reports whether the command may leave its reply for later: not in a transaction or a
-	// script, and not for a master.
+	// MayWait reports whether the command may defer its reply. It returns false in a transaction, in a
+	// script, and on the connection from the master.
 	MayWait() bool
-	// Later makes the session wait until it is answered. over, which may be nil, is called when the
-	// wait ends, by the answer or without one.
+	// Later blocks the client until the returned Answer is called. The callback over, if not nil, runs
+	// when the client is unblocked, with or without a reply.
 	Later(over func()) Answer
-	// Wrote counts all that replicas have been sent so far as the session's own writes, for WAIT.
+	// Wrote records the current replication offset as the client's last write, for WAIT.
 	Wrote()
 }
 
-// Answer ends a wait, unless that is over: reply writes to the command's Ctx.Out, or returns an error.
+// Answer sends a deferred reply and unblocks the client. It does nothing if the client is no longer
+// blocked. reply either writes to the command's Ctx.Out or returns an error.
 type Answer func(reply func() error)
 
 // Options are the configuration values that commands read. The server keeps them
 // up to date; they change between commands only.
 type Options struct {
-	ProtoMaxBulkLen   int64 // the longest string APPEND, SETRANGE, … may make, in bytes
-	LazyUserDel       bool  // lazyfree-lazy-user-del: DEL is UNLINK
+	ProtoMaxBulkLen   int64 // maximum string length for APPEND, SETRANGE, etc., in bytes
+	LazyUserDel       bool  // lazyfree-lazy-user-del: DEL behaves like UNLINK
 	LazyUserFlush     bool
 	LazyServerDel     bool
-	SkipChecksums     bool // of RESTORE's payloads
-	LFU               bool // maxmemory-policy is one of the LFU ones
-	LRM               bool // or an LRM one: reads leave the access marks alone
-	SharedIntegers    bool // small numbers need no access time of their own
-	Cluster           bool // there is one database, and keys of other slots may be elsewhere
+	SkipChecksums     bool // do not verify RESTORE payload checksums
+	LFU               bool // maxmemory-policy is an LFU policy
+	LRM               bool // least recently modified policy: reads do not update access times
+	SharedIntegers    bool // small integer values need no per-key access time
+	Cluster           bool // cluster mode: one database, and other slots may be on other nodes
 	NotifyNew         bool // notify-keyspace-events has n, and K or E
 	NotifyOverwrites  bool // notify-keyspace-events has o or c
 	NotifyFields      bool // notify-keyspace-events has S, T, I or V
 	LazyExpire        bool // lazyfree-lazy-expire: expired keys propagate as UNLINK
 	RDBCompression    bool
 	HLLSparseMaxBytes int
-	StreamIdmpSeconds int // stream-idmp-duration; 0: the default of this and the next
+	StreamIdmpSeconds int // stream-idmp-duration; 0 selects the default duration and max size
 	StreamIdmpMaxSize int
 	Defaults          Defaults
 
-	// ValueLimit returns the size in bytes of the largest value that fits below maxmemory once all
-	// other keys are gone. It is nil without maxmemory.
+	// ValueLimit returns the size in bytes of the largest value that would fit within maxmemory if all
+	// other keys were evicted. It is nil if maxmemory is not set.
 	ValueLimit func() int64
 
-	codec.Limits     // up to which sizes collections are small
-	ListLarge    int // bytes from which list elements get plain nodes; 0: the default
+	codec.Limits     // size thresholds for the compact encodings
+	ListLarge    int // element size in bytes that needs a plain quicklist node; 0 for the default
 }
 
-// Lookups counts what reads found, for INFO stats.
+// Lookups counts keyspace hits and misses for INFO stats.
 type Lookups struct{ Hits, Misses uint64 }
 
 // Class is the kind of a keyspace event: a letter of notify-keyspace-events.
 type Class uint32
 
-// The classes, by their letters.
+// Event classes, with their notify-keyspace-events letters.
 const (
 	Keyspace         Class = 1 << iota // K
 	Keyevent                           // E
@@ -151,34 +153,33 @@ const (
 	SubkeyspaceEvent                   // V
 )
 
-// Begin prepares for one run of cmd.
+// Begin resets the per-command state before cmd runs.
 func (c *Ctx) Begin(cmd *Command, args [][]byte) {
 	c.Cmd, c.Args = cmd, args
-	c.dirty, c.effects, c.spent = 0, 0, 0
+	c.dirty, c.effects, c.workSpent = 0, 0, 0
 }
 
-// Changed says that the command changed key: watchers are told, the change counts
-// towards the save points, and event (of class) is published. Call it once for
-// each changed key, after the change.
+// Changed reports that the command modified key. It signals watching and blocked clients, increments
+// the dirty counter used for save points, and publishes the keyspace event. Call it once per key, after
+// the modification.
 func (c *Ctx) Changed(class Class, event string, key []byte) {
 	c.dirty++
 	c.Host.Touch(c.DBIndex, key)
 	c.Host.Notify(class, event, key, c.DBIndex)
 }
 
-// ChangedIn is Changed for a key of another database.
+// ChangedIn is like Changed, for a key in database db.
 func (c *Ctx) ChangedIn(db int, class Class, event string, key []byte) {
 	c.dirty++
 	c.Host.Touch(db, key)
 	c.Host.Notify(class, event, key, db)
 }
 
-// AddDirty counts n more changes, of keys nobody needs to be told about.
+// AddDirty adds n to the dirty counter without sending notifications.
 func (c *Ctx) AddDirty(n int) { c.dirty += n }
 
-// Effect says what replicas and the AOF must do instead of the command as it
-// was received. Without a call, a command that changed something is propagated
-// verbatim. The bytes are copied before it returns.
+// Effect propagates args to replicas and the AOF in place of the original command. A command that
+// modifies data and never calls Effect is propagated verbatim. args is copied before Effect returns.
 func (c *Ctx) Effect(args ...[]byte) {
 	c.effects++
 	c.Host.Effect(c.DBIndex, args...)
@@ -187,13 +188,13 @@ func (c *Ctx) Effect(args ...[]byte) {
 // NoEffect suppresses propagation of a command that changed something.
 func (c *Ctx) NoEffect() { c.effects++ }
 
-// Dirty is the number of changes so far.
+// Dirty returns the number of changes that the command has made so far.
 func (c *Ctx) Dirty() int { return c.dirty }
 
-// Effects is the number of effects declared so far.
+// Effects returns how many times the command has called Effect or NoEffect.
 func (c *Ctx) Effects() int { return c.effects }
 
-// CopyArgs copies a command that outlives the buffer it came in.
+// CopyArgs returns a deep copy of args, for a command that outlives its input buffer.
 func CopyArgs(args [][]byte) [][]byte {
 	size := 0
 	for _, a := range args {

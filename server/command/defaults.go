@@ -7,27 +7,27 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/sketch"
 )
 
-// Defaults are the options of new filters and time series that a command does not name: the
-// directives bf-…, cf-… and ts-…. Replicas may have other defaults, so they always get all options
-// of a new filter or series.
+// Defaults holds the default options for new filters and time series, from the bf-*, cf-* and ts-*
+// directives. Replicas may have different defaults, so creation is always propagated with explicit
+// options.
 type Defaults struct {
 	Bloom       BloomOptions
 	Cuckoo      CuckooOptions
 	Series      series.Options
-	Compactions []Compaction // that a series gets which the first sample makes
+	Compactions []Compaction // rules for a series created implicitly by its first sample
 }
 
-// BloomOptions are those of a new Bloom filter.
+// BloomOptions holds the parameters of a new Bloom filter.
 type BloomOptions struct {
 	Rate      float64
 	Capacity  int64
-	Expansion int64 // 0: it does not grow
+	Expansion int64 // 0 means non-scaling
 }
 
-// CuckooOptions are those of a new cuckoo filter.
+// CuckooOptions holds the parameters of a new cuckoo filter.
 type CuckooOptions struct{ Capacity, Bucket, Iterations, Expansion int64 }
 
-// StandardDefaults are those without directives.
+// StandardDefaults returns the built-in defaults, used when no directive overrides them.
 func StandardDefaults() Defaults {
 	return Defaults{
 		Bloom:  BloomOptions{Rate: 0.01, Capacity: 100, Expansion: 2},
@@ -36,10 +36,11 @@ func StandardDefaults() Defaults {
 	}
 }
 
-// SeriesPolicies are the words of DUPLICATE_POLICY, for a second sample with the same time.
+// SeriesPolicies returns the valid DUPLICATE_POLICY values, which control how duplicate timestamps are
+// handled.
 func SeriesPolicies() []string { return series.PolicyNames[:] }
 
-// createBloom makes a filter at key.
+// createBloom creates a Bloom filter at key and propagates it as BF.RESERVE.
 func (c *Ctx) createBloom(key []byte, o BloomOptions) (*sketch.Bloom, error) {
 	b := sketch.NewBloom(o.Rate, uint64(o.Capacity), uint32(o.Expansion))
 	if b == nil {
@@ -58,9 +59,9 @@ func (c *Ctx) createBloom(key []byte, o BloomOptions) (*sketch.Bloom, error) {
 	return b, nil
 }
 
-// createCuckoo makes a filter at key.
+// createCuckoo creates a cuckoo filter at key and propagates it as CF.RESERVE.
 func (c *Ctx) createCuckoo(key []byte, o CuckooOptions) (*sketch.Cuckoo, error) {
-	o.Capacity = max(o.Capacity, 2*o.Bucket) // directives can ask for less
+	o.Capacity = max(o.Capacity, 2*o.Bucket) // the configured default may be below this minimum
 	f := sketch.NewCuckoo(uint64(o.Capacity), int(o.Bucket), int(o.Iterations), uint64(o.Expansion))
 	if f == nil {
 		return nil, errFilterSize

@@ -1,28 +1,28 @@
-// Package command holds the commands that work on keys, one file a family.
+// Package command implements the commands that operate on keys, grouped into files by data type.
 //
-// What a command is (arity, flags, key positions, ACL categories, arguments) is data, which
-// package frontend has. What it does is a [Row]: a name and a function. Dispatch reads the
-// description; a handler contains only its own work.
+// Command metadata (arity, flags, key positions, ACL categories, arguments) lives in package frontend
+// and is checked by the dispatcher. This package supplies only the handlers, each as a [Row]: a command
+// name and a function.
 //
-// A handler gets a [Ctx]. It writes its reply to Ctx.Out, or returns an error and
-// writes nothing; it reports what it changed with [Ctx.Changed]. If replicas must do
-// something else than the command as received, it says so with [Ctx.Effect].
+// A handler receives a [Ctx]. It either writes its reply to Ctx.Out, or returns an error and writes
+// nothing. It reports each modified key with [Ctx.Changed]. If the command must not be propagated
+// verbatim, the handler supplies the commands to propagate with [Ctx.Effect].
 //
-// Handlers run on the server's loop: no locks, no waiting. A command that finds
-// nothing to do and may wait for it calls [Ctx.Block] and returns:
+// Handlers run on the event loop, so they need no locks and must never sleep. A blocking command that
+// finds no data calls [Ctx.Block] and returns:
 //
 //	timeout, err := c.TimeoutSeconds(c.Args[len(c.Args)-1])
 //	if err != nil {
 //		return err
 //	}
-//	… // serve the first key that has something, and return
+//	… // pop from the first non-empty key, and return
 //	if !c.Block(Wait{Kind: keyspace.List, Keys: keys, Timeout: timeout}) {
 //		c.Out.NullArray()
 //	}
 //	return nil
 //
-// The server keeps the command. When [Ctx.Changed] (or the end of a load, SWAPDB, …)
-// leaves a value of that kind under one of the keys, the handler runs again from its
-// start; there is no second code path that serves a wait. What it declares with
-// [Ctx.Effect] must therefore be the plain pop, as if a client had sent that.
+// The server saves the command. When one of the keys receives a value of that type (signaled by
+// [Ctx.Changed], the end of a load, SWAPDB, …), the handler runs again from the start; blocked
+// clients have no separate code path. The handler must therefore propagate the non-blocking form of the
+// pop.
 package command

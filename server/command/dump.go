@@ -27,7 +27,7 @@ func payloadVersion(v keyspace.Value) int {
 	return DumpVersion
 }
 
-// dumpCommands: DUMP and RESTORE
+// dumpCommands returns DUMP, RESTORE and RESTORE-ASKING.
 func dumpCommands() []Row {
 	return []Row{
 		{Name: "DUMP", Run: cmdDump},
@@ -47,12 +47,12 @@ func cmdDump(c *Ctx) error {
 	return nil
 }
 
-// DumpOf is the DUMP payload of a value.
+// DumpOf returns the DUMP payload of v.
 func DumpOf(v keyspace.Value, compress bool) []byte { return new(Dumper).Dump(v, compress) }
 
-// A Dumper makes DUMP payloads one after the other. It keeps its buffers and the table of the
-// compressor between them, which cost more than a small value. The zero value is ready; one
-// goroutine may use it at a time.
+// A Dumper serializes values as DUMP payloads. It reuses its buffers and the compressor's hash table,
+// since allocating them costs more than dumping a small value. The zero value is ready to use. A Dumper
+// is not safe for concurrent use.
 type Dumper struct {
 	body     bytes.Buffer
 	w        *rdb.Writer
@@ -60,22 +60,24 @@ type Dumper struct {
 	key      []byte // see DumpKey
 }
 
-// keptBody is how large a value and its payload may be for the buffers to be kept.
-const keptBody = 1 << 20
+// maxRetainedDumpBuffer is the largest value or payload, in bytes, after which a Dumper keeps its
+// buffers.
+const maxRetainedDumpBuffer = 1 << 20
 
-// Dump is the payload of v.
+// Dump returns the DUMP payload of v.
 func (d *Dumper) Dump(v keyspace.Value, compress bool) []byte {
 	return d.DumpIn(payloadVersion(v), v, compress)
 }
 
-// DumpKey is Dump for a value that will keep its key and its neighbours: a series includes its compaction rules.
+// DumpKey is like Dump, for a value that will be restored under the same name together with its related
+// keys. The payload of a time series then includes its compaction rules.
 func (d *Dumper) DumpKey(key []byte, v keyspace.Value, compress bool) []byte {
 	d.key = key
 	defer func() { d.key = nil }()
 	return d.Dump(v, compress)
 }
 
-// DumpIn is the payload of v in an RDB version that can hold it.
+// DumpIn returns the payload of v in the given RDB version, which must be able to represent v.
 func (d *Dumper) DumpIn(version int, v keyspace.Value, compress bool) []byte {
 	if d.w == nil || d.compress != compress {
 		d.w = rdb.NewWriter(&d.body, rdb.Options{Version: DumpVersion, Compress: compress, NoChecksum: true})
@@ -84,15 +86,15 @@ func (d *Dumper) DumpIn(version int, v keyspace.Value, compress bool) []byte {
 	d.w.SetVersion(version)
 	d.w.SetKeyName(d.key)
 	codec.Write(d.w, v)
-	d.w.Flush() // a buffer takes everything
+	d.w.Flush() // writing to a bytes.Buffer cannot fail
 	payload := rdb.AppendDumpRaw(nil, codec.Type(v, version), d.body.Bytes(), version)
-	if d.body.Reset(); d.body.Cap() > keptBody || len(v.Bytes) > keptBody || v.Object != nil && v.Object.MemoryUsage(1) > keptBody {
+	if d.body.Reset(); d.body.Cap() > maxRetainedDumpBuffer || len(v.Bytes) > maxRetainedDumpBuffer || v.Object != nil && v.Object.MemoryUsage(1) > maxRetainedDumpBuffer {
 		*d = Dumper{}
 	}
 	return payload
 }
 
-// restoreOptions are RESTORE's words after the payload.
+// restoreOptions holds the optional arguments of RESTORE.
 type restoreOptions struct {
 	replace, absTTL bool
 	idle, freq      *int64 // nil: not given
@@ -106,7 +108,7 @@ func cmdRestore(c *Ctx) error {
 		return err
 	}
 	if !o.replace {
-		if _, taken := c.Find(key); taken {
+		if _, exists := c.Find(key); exists {
 			return resp.ErrBusyKey
 		}
 	}
@@ -126,7 +128,7 @@ func cmdRestore(c *Ctx) error {
 	if err != nil {
 		return restoreError(key, err)
 	}
-	if val.Kind >= keyspace.Bloom && val.Kind <= keyspace.Top { // their zeros compress to almost nothing
+	if val.Kind >= keyspace.Bloom && val.Kind <= keyspace.Top { // a tiny payload can decompress to a huge sketch
 		if err := c.checkFits(val.Object); err != nil {
 			return err
 		}
@@ -140,11 +142,11 @@ func cmdRestore(c *Ctx) error {
 // restore stores the value. If it has expired already, it only removes the value that it would have
 // replaced.
 func (c *Ctx) restore(key []byte, val keyspace.Value, when int64, o *restoreOptions) error {
-	was := c.kindBefore(c.DB, key)
-	taken := o.replace && c.Replace(key)
+	oldKind := c.kindBefore(c.DB, key)
+	exists := o.replace && c.Replace(key)
 	if when != 0 && when <= c.Now && c.isMaster() {
-		if taken {
-			c.Effect(c.delWord(), key)
+		if exists {
+			c.Effect(c.expiryDelCommand(), key)
 			c.Changed(Generic, "del", key)
 		}
 		c.Out.Status("OK")
@@ -152,7 +154,7 @@ func (c *Ctx) restore(key []byte, val keyspace.Value, when int64, o *restoreOpti
 	}
 	at := when
 	if when < 0 {
-		at = 1 // a replica may be told a time before 1970
+		at = 1 // a replica may receive a negative timestamp
 	}
 	isNew := c.isNew(c.DB, key)
 	if err := c.DB.Set(key, val, keyspace.SetOpt{ExpireAt: at, Access: o.access(c.Opt.LFU)}); err != nil {
@@ -163,14 +165,14 @@ func (c *Ctx) restore(key []byte, val keyspace.Value, when int64, o *restoreOpti
 	}
 	c.propagateRestore(val, when, o)
 	c.Changed(Generic, "restore", key)
-	c.notifyOverwritten(c.DB, key, was)
+	c.notifyOverwritten(c.DB, key, oldKind)
 	c.Out.Status("OK")
 	return nil
 }
 
-// propagateRestore propagates RESTORE in a form that every replica that can hold the value reads:
-// with an absolute time, a payload of the oldest possible version, and field TTLs as commands, since
-// Redis and Valkey encode those differently.
+// propagateRestore propagates RESTORE in the most widely compatible form: with an absolute expiry time
+// and the oldest possible payload version. Hash field TTLs are sent as separate commands, since Redis
+// and Valkey serialize them differently.
 func (c *Ctx) propagateRestore(val keyspace.Value, when int64, o *restoreOptions) {
 	args := slices.Clone(c.Args)
 	if when != 0 && !o.absTTL {
@@ -179,7 +181,7 @@ func (c *Ctx) propagateRestore(val keyspace.Value, when int64, o *restoreOptions
 	}
 	h, _ := val.Object.(*hash.Hash)
 	switch {
-	case c.Obey: // it has been propagated before
+	case c.Obey: // already in its propagated form
 	case h != nil && h.Expiring() > 0:
 		args[3] = dumpWithoutTTLs(h, c.Opt.RDBCompression)
 		c.Effect(args...)
@@ -202,7 +204,7 @@ func dumpWithoutTTLs(h *hash.Hash, compress bool) []byte {
 	return (&rdb.Appender{Compress: compress}).AppendDump(nil, plain, DumpVersion)
 }
 
-// fieldsPerEffect bounds how many fields one propagated HPEXPIREAT names.
+// fieldsPerEffect is the maximum number of fields in one propagated HPEXPIREAT.
 const fieldsPerEffect = 1000
 
 func (c *Ctx) propagateFieldTTLs(key []byte, h *hash.Hash) {
@@ -220,13 +222,13 @@ func (c *Ctx) propagateFieldTTLs(key []byte, h *hash.Hash) {
 	}
 }
 
-// restoreError is what a client reads of a payload that is refused.
+// restoreError converts a payload decoding error to the error reply.
 func restoreError(key []byte, err error) error {
 	if errors.Is(err, rdb.ErrDumpTrailer) {
 		return resp.Errorf("ERR DUMP payload version or checksum are wrong")
 	}
 	if fault := (*rdb.Fault)(nil); errors.As(err, &fault) {
-		return err // for the log
+		return err // passed through so that the server logs it
 	}
 	if e := (*rdb.Error)(nil); errors.As(err, &e) && e.Unknown != nil && e.Unknown.Version > rdb.VersionShared {
 		return resp.Errorf("ERR Bad data format: the value for key %.64q has %v", key, e.Unknown)
@@ -234,8 +236,8 @@ func restoreError(key []byte, err error) error {
 	return resp.Errorf("ERR Bad data format")
 }
 
-// access is the mark of the kind that the policy in force keeps; nil if none was
-// given.
+// access returns the LFU or LRU data from FREQ or IDLETIME, whichever the eviction policy uses. It
+// returns nil if that option was not given.
 func (o *restoreOptions) access(lfu bool) *keyspace.AccessMark {
 	switch {
 	case lfu && o.freq != nil:

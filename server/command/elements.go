@@ -5,7 +5,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// writeElement replies with an element, as a string.
+// writeElement writes a listpack element as a bulk string.
 func (c *Ctx) writeElement(e listpack.Element) {
 	if e.IsInt {
 		c.Out.BulkInt(e.Int)
@@ -14,21 +14,20 @@ func (c *Ctx) writeElement(e listpack.Element) {
 	c.Out.Bulk(e.Str)
 }
 
-// writeElements replies with n elements of a listpack from the one at at on, or as many
-// as there are, and returns how many are missing. With other, it is every other element:
-// members without their scores, fields without their values.
-func (c *Ctx) writeElements(lp []byte, at, n int, other bool) (missing int) {
-	buf := c.Out.Buf // a copy may stay in registers
-	for ; n > 0 && at >= 0; n-- {
-		if from, size, ok := listpack.Short(lp, at); ok {
+// writeElements writes up to n listpack elements, starting at offset, and returns how many of the n
+// remain unwritten. With everyOther it skips alternate elements, such as scores or hash values.
+func (c *Ctx) writeElements(lp []byte, offset, n int, everyOther bool) (remaining int) {
+	buf := c.Out.Buf // a local copy can stay in registers
+	for ; n > 0 && offset >= 0; n-- {
+		if from, size, ok := listpack.Short(lp, offset); ok {
 			buf = resp.AppendShort(buf, lp, from, size)
 		} else {
 			c.Out.Buf = buf
-			c.writeElement(listpack.Get(lp, at))
+			c.writeElement(listpack.Get(lp, offset))
 			buf = c.Out.Buf
 		}
-		if at = listpack.Next(lp, at); other && at >= 0 {
-			at = listpack.Next(lp, at)
+		if offset = listpack.Next(lp, offset); everyOther && offset >= 0 {
+			offset = listpack.Next(lp, offset)
 		}
 	}
 	c.Out.Buf = buf

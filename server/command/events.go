@@ -8,24 +8,25 @@ func (c *Ctx) kindBefore(db *keyspace.DB, key []byte) keyspace.Kind {
 	if !c.Opt.NotifyOverwrites {
 		return 0
 	}
-	if e, there := db.Peek(key); there {
+	if e, exists := db.Peek(key); exists {
 		return e.Kind()
 	}
 	return 0
 }
 
-// notifyOverwritten publishes that the whole value of key, of type was, has been replaced.
-func (c *Ctx) notifyOverwritten(db *keyspace.DB, key []byte, was keyspace.Kind) {
-	if was == 0 {
+// notifyOverwritten publishes the "overwritten" event for key, and "type_changed" if its type is no
+// longer oldKind.
+func (c *Ctx) notifyOverwritten(db *keyspace.DB, key []byte, oldKind keyspace.Kind) {
+	if oldKind == 0 {
 		return
 	}
 	c.Host.Notify(Overwritten, "overwritten", key, db.Index())
-	if e, there := db.Stored(key); there && e.Kind() != was {
+	if e, exists := db.Stored(key); exists && e.Kind() != oldKind {
 		c.Host.Notify(TypeChanged, "type_changed", key, db.Index())
 	}
 }
 
-// fieldNotifier is a Host that publishes which fields of a hash an event concerns.
+// fieldNotifier is implemented by a Host that supports field-level hash notifications.
 type fieldNotifier interface {
 	NotifyFields(event string, key []byte, fields [][]byte, db int)
 }
@@ -49,14 +50,15 @@ func (c *Ctx) changedFields(event string, key []byte, args [][]byte, step int) {
 	notifyFields(c.Host, c.DBIndex, event, key, fields)
 }
 
-// existingFields returns those of fields that the hash has, once each, if events name fields.
+// existingFields returns the given fields that exist in the hash, without duplicates. It returns nil if
+// field-level notifications are disabled.
 func (c *Ctx) existingFields(v *hashView, fields [][]byte) (found [][]byte) {
 	if !c.Opt.NotifyFields {
 		return nil
 	}
 	seen := make(map[string]bool)
 	for _, field := range fields {
-		if _, there := v.get(field); there && !seen[string(field)] {
+		if _, exists := v.get(field); exists && !seen[string(field)] {
 			seen[string(field)] = true
 			found = append(found, field)
 		}

@@ -11,9 +11,9 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// TestExamples runs the scripts of testdata/examples: a line is a command, and the line
-// behind it, which begins with "=", what it answers. "RESP3" and "RESP2" change the protocol.
-// An empty line deletes all keys.
+// TestExamples runs the scripts in testdata/examples. Each line is a command, optionally followed by a
+// line with "=" and the expected reply. "RESP3" and "RESP2" switch the protocol. An empty line deletes
+// all keys.
 func TestExamples(t *testing.T) {
 	files, err := filepath.Glob("testdata/examples/*.txt")
 	if err != nil || len(files) == 0 {
@@ -31,7 +31,7 @@ func TestExamples(t *testing.T) {
 }
 
 func runExamples(t *testing.T, text string) {
-	w := newValueWorld(t)
+	w := newCommandHarness(t)
 	got, command := "", ""
 	for i, line := range strings.Split(text, "\n") {
 		switch {
@@ -42,7 +42,7 @@ func runExamples(t *testing.T, text string) {
 			w.ctx.Out.RESP3 = line == "RESP3"
 		case line[0] == '=':
 			if want := strings.TrimSpace(line[1:]); got != want {
-				t.Errorf("line %d: %s\n answers %s\n not     %s", i+1, command, got, want)
+				t.Errorf("line %d: %s\n got  %s\n want %s", i+1, command, got, want)
 			}
 		default:
 			words, err := conf.SplitArgs(line)
@@ -54,13 +54,13 @@ func runExamples(t *testing.T, text string) {
 				args[k] = []byte(words[k])
 			}
 			command = line
-			got = readable(t, w.do(args...))
+			got = formatReply(t, w.do(args...))
 		}
 	}
 }
 
-// readable is a reply as redistest.InOneLine shows it; errors stand behind a minus.
-func readable(t *testing.T, reply string) string {
+// formatReply formats a reply with redistest.InOneLine. Errors keep their leading "-".
+func formatReply(t *testing.T, reply string) string {
 	if reply == "" || reply[0] == '-' {
 		return reply
 	}

@@ -8,19 +8,19 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// timeForm is how an argument gives a time.
-type timeForm struct {
-	seconds  bool // or milliseconds
-	absolute bool // Unix time, or from now
+// timeFormat describes the unit and origin of a time argument.
+type timeFormat struct {
+	seconds  bool // false: milliseconds
+	absolute bool // Unix time; false: relative to now
 }
 
 func invalidExpire(c *Ctx) error {
 	return resp.Errorf("ERR invalid expire time in '%s' command", c.Cmd.Full)
 }
 
-// unixMS turns a time argument into Unix milliseconds. mustBePositive refuses what
-// is not after zero (SET, GETEX); EXPIRE takes the past.
-func (c *Ctx) unixMS(arg []byte, f timeForm, mustBePositive bool) (int64, error) {
+// unixMS converts a time argument to Unix milliseconds. With mustBePositive (SET, GETEX) it rejects
+// values <= 0, which EXPIRE accepts.
+func (c *Ctx) unixMS(arg []byte, f timeFormat, mustBePositive bool) (int64, error) {
 	v, ok := resp.ParseInt(arg)
 	if !ok {
 		return 0, resp.ErrNotInteger
@@ -43,11 +43,11 @@ func (c *Ctx) unixMS(arg []byte, f timeForm, mustBePositive bool) (int64, error)
 	return v + c.Now, nil
 }
 
-// stringOptions are what SET and GETEX take after their keys.
+// stringOptions holds the options of SET and GETEX.
 type stringOptions struct {
 	nx, xx, get, keepTTL, persist bool
 	expireArg                     []byte // nil: none
-	form                          timeForm
+	form                          timeFormat
 	comparison                    comparison
 }
 
@@ -67,12 +67,12 @@ func parseStringOptions(args [][]byte, isSet bool) (o stringOptions, err error) 
 		case !isSet && resp.Is(a, "PERSIST") && o.expireArg == nil:
 			o.persist = true
 		case isSet && !o.nx && !o.xx && !o.comparison.given && parseComparison(args[i:]).given:
-			o.comparison = parseComparison(args[i:]) // Redis accepts NX after it, so a master may send that
+			o.comparison = parseComparison(args[i:]) // Redis accepts a later NX, so a master may send one
 			i++
 		default:
-			f, ok := expireForm(a)
-			again := o.expireArg != nil && o.form == f // the last one counts
-			if !ok || i+1 == len(args) || o.expireArg != nil && !again || o.keepTTL || o.persist {
+			f, ok := parseExpireOption(a)
+			repeated := o.expireArg != nil && o.form == f // the last occurrence wins
+			if !ok || i+1 == len(args) || o.expireArg != nil && !repeated || o.keepTTL || o.persist {
 				return o, resp.ErrSyntax
 			}
 			i++
@@ -82,38 +82,38 @@ func parseStringOptions(args [][]byte, isSet bool) (o stringOptions, err error) 
 	return o, nil
 }
 
-func expireForm(word []byte) (f timeForm, ok bool) {
+func parseExpireOption(word []byte) (f timeFormat, ok bool) {
 	switch {
 	case resp.Is(word, "EX"):
-		return timeForm{seconds: true}, true
+		return timeFormat{seconds: true}, true
 	case resp.Is(word, "PX"):
-		return timeForm{}, true
+		return timeFormat{}, true
 	case resp.Is(word, "EXAT"):
-		return timeForm{seconds: true, absolute: true}, true
+		return timeFormat{seconds: true, absolute: true}, true
 	case resp.Is(word, "PXAT"):
-		return timeForm{absolute: true}, true
+		return timeFormat{absolute: true}, true
 	}
 	return f, false
 }
 
-// expireCommands are EXPIRE and its family: the TTL part of
+// expireCommands returns the commands that manage key TTLs. See
 // https://redis.io/docs/latest/commands/?group=generic
 func expireCommands() []Row {
-	expire := func(f timeForm) func(*Ctx) error {
+	expire := func(f timeFormat) func(*Ctx) error {
 		return func(c *Ctx) error { return cmdExpire(c, f) }
 	}
-	ttl := func(f timeForm) func(*Ctx) error {
+	ttl := func(f timeFormat) func(*Ctx) error {
 		return func(c *Ctx) error { return cmdTTL(c, f) }
 	}
 	return []Row{
-		{Name: "EXPIRE", Run: expire(timeForm{seconds: true})},
-		{Name: "PEXPIRE", Run: expire(timeForm{})},
-		{Name: "EXPIREAT", Run: expire(timeForm{seconds: true, absolute: true})},
-		{Name: "PEXPIREAT", Run: expire(timeForm{absolute: true})},
-		{Name: "TTL", Run: ttl(timeForm{seconds: true})},
-		{Name: "PTTL", Run: ttl(timeForm{})},
-		{Name: "EXPIRETIME", Run: ttl(timeForm{seconds: true, absolute: true})},
-		{Name: "PEXPIRETIME", Run: ttl(timeForm{absolute: true})},
+		{Name: "EXPIRE", Run: expire(timeFormat{seconds: true})},
+		{Name: "PEXPIRE", Run: expire(timeFormat{})},
+		{Name: "EXPIREAT", Run: expire(timeFormat{seconds: true, absolute: true})},
+		{Name: "PEXPIREAT", Run: expire(timeFormat{absolute: true})},
+		{Name: "TTL", Run: ttl(timeFormat{seconds: true})},
+		{Name: "PTTL", Run: ttl(timeFormat{})},
+		{Name: "EXPIRETIME", Run: ttl(timeFormat{seconds: true, absolute: true})},
+		{Name: "PEXPIRETIME", Run: ttl(timeFormat{absolute: true})},
 		{Name: "PERSIST", Run: cmdPersist},
 	}
 }
@@ -145,22 +145,22 @@ func parseExpireCondition(args [][]byte) (o expireCondition, err error) {
 	return o, nil
 }
 
-// allows reports whether a key that expires at was may be made to expire at when.
-// A key without expiry lives for ever.
-func (o expireCondition) allows(was, when int64) bool {
-	none := was == keyspace.NoExpire
+// allows reports whether the condition permits changing the expiry time from current to when. A key
+// without a TTL is treated as having an infinite one.
+func (o expireCondition) allows(current, when int64) bool {
+	noTTL := current == keyspace.NoExpire
 	switch {
-	case o.nx && !none,
-		o.xx && none,
-		o.gt && (none || when <= was),
-		o.lt && !none && when >= was:
+	case o.nx && !noTTL,
+		o.xx && noTTL,
+		o.gt && (noTTL || when <= current),
+		o.lt && !noTTL && when >= current:
 		return false
 	}
 	return true
 }
 
 // EXPIRE key seconds [NX | XX | GT | LT], and PEXPIRE, EXPIREAT, PEXPIREAT alike
-func cmdExpire(c *Ctx, f timeForm) error {
+func cmdExpire(c *Ctx, f timeFormat) error {
 	cond, err := parseExpireCondition(c.Args[3:])
 	if err != nil {
 		return err
@@ -182,16 +182,17 @@ func cmdExpire(c *Ctx, f timeForm) error {
 	return nil
 }
 
-// expireAt sets a key's expiry; a master deletes a key whose time has come. The conditions
-// of EXPIRE, which hold, go to the replicas, too.
+// expireAt sets the expiry time of key. If that time has passed, a master deletes the key instead.
+// conditions are the EXPIRE options, already checked, and are included in the propagated command.
 func (c *Ctx) expireAt(key []byte, when int64, conditions ...[]byte) error {
 	if when <= c.Now && c.isMaster() {
 		c.remove(key, c.Opt.LazyExpire)
-		c.Effect(c.delWord(), key)
+		c.Effect(c.expiryDelCommand(), key)
 		c.Changed(Generic, "del", key)
 		return nil
 	}
-	// Zero means no expiry to the keyspace; a replica may be told a time before 1970.
+	// The keyspace treats 0 as no expiry, and a replica may receive a negative timestamp, so clamp to
+	// 1.
 	if _, err := c.DB.SetExpire(key, max(when, 1)); err != nil {
 		return err
 	}
@@ -200,8 +201,8 @@ func (c *Ctx) expireAt(key []byte, when int64, conditions ...[]byte) error {
 	return nil
 }
 
-// delWord is how the deletion of an expired key is propagated.
-func (c *Ctx) delWord() []byte {
+// expiryDelCommand returns the command that propagates the deletion of an expired key: DEL or UNLINK.
+func (c *Ctx) expiryDelCommand() []byte {
 	if c.Opt.LazyExpire {
 		return wordUNLINK
 	}
@@ -209,7 +210,7 @@ func (c *Ctx) delWord() []byte {
 }
 
 // TTL key, and PTTL, EXPIRETIME, PEXPIRETIME alike
-func cmdTTL(c *Ctx, f timeForm) error {
+func cmdTTL(c *Ctx, f timeFormat) error {
 	e, ok := c.Look(c.Args[1])
 	if !ok {
 		c.Out.Int(-2)
@@ -224,7 +225,7 @@ func cmdTTL(c *Ctx, f timeForm) error {
 		at = max(at-c.Now, 0)
 	}
 	if f.seconds {
-		at = int64((uint64(at) + 500) / 1000) // unsigned, as the largest would overflow
+		at = int64((uint64(at) + 500) / 1000) // unsigned to avoid overflow near MaxInt64
 	}
 	c.Out.Int(at)
 	return nil

@@ -17,8 +17,8 @@ const (
 	maxFloatText     = 5 * 1024
 )
 
-// parseLongDouble reads a decimal as strtold would, in its precision. Infinities
-// are recognised by inf; what over- or underflows is no float.
+// parseLongDouble parses a number with the syntax and precision of strtold. For an infinity, f is nil
+// and inf is +1 or -1. ok is false on a syntax error, overflow or underflow.
 func parseLongDouble(b []byte) (f *big.Float, inf int, ok bool) {
 	if len(b) == 0 || len(b) > maxFloatText || isSpaceByte(b[0]) {
 		return nil, 0, false
@@ -47,8 +47,8 @@ func parseLongDouble(b []byte) (f *big.Float, inf int, ok bool) {
 	return f, 0, true
 }
 
-// plausibleFloat keeps what big.ParseFloat would accept and strtold would not
-// (underscores, 0b and 0o), and exponents whose parsing would take for ever, out.
+// plausibleFloat rejects syntax that big.ParseFloat accepts but strtold does not (underscores, 0b and
+// 0o), and exponents so large that parsing would be too slow.
 func plausibleFloat(s string) bool {
 	s = strings.TrimLeft(s, "+-")
 	hex := strings.HasPrefix(s, "0x")
@@ -76,8 +76,8 @@ func plausibleFloat(s string) bool {
 
 func isSpaceByte(ch byte) bool { return ch == ' ' || ch >= '\t' && ch <= '\r' }
 
-// appendLongDouble prints as Redis's human form does: 17 places, trailing zeros
-// cut off.
+// appendLongDouble appends f in Redis's human-readable format: 17 decimal places, without trailing
+// zeros.
 func appendLongDouble(dst []byte, f *big.Float) []byte {
 	b := f.Append(dst, 'f', 17)
 	if bytes.IndexByte(b[len(dst):], '.') >= 0 {
@@ -93,12 +93,12 @@ func appendLongDouble(dst []byte, f *big.Float) []byte {
 // INCRBYFLOAT key increment
 func cmdIncrByFloat(c *Ctx) error {
 	key := c.Args[1]
-	e, there, err := c.FindString(key)
+	e, exists, err := c.FindString(key)
 	if err != nil {
 		return err
 	}
 	sum, inf := new(big.Float).SetPrec(longDoubleBits), 0
-	if there {
+	if exists {
 		var ok bool
 		if sum, inf, ok = parseLongDouble(e.Bytes()); !ok {
 			return resp.ErrNotFloat

@@ -12,7 +12,8 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// GenericCommands: https://redis.io/docs/latest/commands/?group=generic
+// GenericCommands returns the commands that apply to keys of any type. See
+// https://redis.io/docs/latest/commands/?group=generic
 func GenericCommands() []Row {
 	return slices.Concat(expireCommands(), dumpCommands(), objectCommands(), []Row{
 		{Name: "DEL", Run: func(c *Ctx) error { return cmdDel(c, c.Opt.LazyUserDel) }},
@@ -35,7 +36,7 @@ func GenericCommands() []Row {
 func cmdDel(c *Ctx, lazy bool) error {
 	n := 0
 	for _, key := range c.Args[1:] {
-		if _, there := c.DB.Peek(key); !there {
+		if _, exists := c.DB.Peek(key); !exists {
 			continue
 		}
 		c.remove(key, lazy)
@@ -50,7 +51,7 @@ func cmdDel(c *Ctx, lazy bool) error {
 func cmdExists(c *Ctx) error {
 	n := 0
 	for _, key := range c.Args[1:] {
-		if _, there := c.Look(key); there {
+		if _, exists := c.Look(key); exists {
 			n++
 		}
 	}
@@ -62,9 +63,9 @@ func cmdExists(c *Ctx) error {
 func cmdTouch(c *Ctx) error {
 	n := 0
 	for _, key := range c.Args[1:] {
-		_, there := c.DB.Get(key) // even if CLIENT NO-TOUCH is on
-		c.count(key, there)
-		if there {
+		_, exists := c.DB.Get(key) // even if CLIENT NO-TOUCH is on
+		c.countLookup(key, exists)
+		if exists {
 			n++
 		}
 	}
@@ -101,12 +102,12 @@ func cmdKeys(c *Ctx) error {
 	return nil
 }
 
-// scanOptions are the words after a cursor.
+// scanOptions holds the options of SCAN and its variants.
 type scanOptions struct {
-	match  []byte // nil: everything
+	match  []byte // nil matches everything
 	count  int
 	byType bool
-	typ    string // if byType; there are no values of type "", which may be asked for
+	typ    string // valid if byType; TYPE "" is allowed and matches nothing
 }
 
 // SCAN cursor [MATCH pattern] [COUNT count] [TYPE type]
@@ -129,15 +130,16 @@ func cmdScan(c *Ctx) error {
 	return nil
 }
 
-// scan collects the keys of one step. A type is looked up, and that counts as reading.
+// scan returns the keys of one SCAN iteration. With TYPE, each type check counts as a keyspace hit or
+// miss.
 func (c *Ctx) scan(cursor uint64, o *scanOptions) (keys [][]byte, next uint64) {
 	var missed [][]byte
 	match := func(e keyspace.Entry) bool {
-		fits := o.match == nil || glob.Match(o.match, e.Key())
-		if fits && o.byType && e.ExpireAt() != keyspace.NoExpire && e.ExpireAt() <= c.Now {
+		matches := o.match == nil || glob.Match(o.match, e.Key())
+		if matches && o.byType && e.ExpireAt() != keyspace.NoExpire && e.ExpireAt() <= c.Now {
 			missed = append(missed, bytes.Clone(e.Key()))
 		}
-		return fits
+		return matches
 	}
 	next = c.DB.ScanMatch(cursor, o.count, match, func(e keyspace.Entry) {
 		if o.byType {
@@ -148,7 +150,7 @@ func (c *Ctx) scan(cursor uint64, o *scanOptions) (keys [][]byte, next uint64) {
 		}
 	})
 	for _, key := range missed {
-		c.count(key, false)
+		c.countLookup(key, false)
 	}
 	return keys, next
 }
@@ -156,8 +158,7 @@ func (c *Ctx) scan(cursor uint64, o *scanOptions) (keys [][]byte, next uint64) {
 // isType reports whether e has the named type. Case is ignored, as in Redis.
 func isType(e keyspace.Entry, name string) bool { return strings.EqualFold(name, e.TypeName()) }
 
-// parseCursor takes what strtoul takes of a cursor: digits with a sign; a negative
-// number wraps.
+// parseCursor parses a cursor as strtoul does: a sign is allowed, and a negative number wraps around.
 func parseCursor(arg []byte) (uint64, bool) {
 	if len(arg) == 0 {
 		return 0, true
@@ -216,7 +217,7 @@ func cmdRandomKey(c *Ctx) error {
 
 // RENAME key newkey
 func cmdRename(c *Ctx) error {
-	if _, there := c.Find(c.Args[1]); !there {
+	if _, exists := c.Find(c.Args[1]); !exists {
 		return resp.ErrNoSuchKey
 	}
 	if err := c.rename(c.Args[1], c.Args[2]); err != nil {
@@ -228,7 +229,7 @@ func cmdRename(c *Ctx) error {
 
 // RENAMENX key newkey
 func cmdRenameNX(c *Ctx) error {
-	if _, there := c.Find(c.Args[1]); !there {
+	if _, exists := c.Find(c.Args[1]); !exists {
 		return resp.ErrNoSuchKey
 	}
 	if _, taken := c.Find(c.Args[2]); taken {
@@ -242,25 +243,25 @@ func cmdRenameNX(c *Ctx) error {
 	return nil
 }
 
-// rename gives an existing key another name; its own is no change.
+// rename renames an existing key. Renaming a key to itself is a no-op.
 func (c *Ctx) rename(from, to []byte) error {
 	if string(from) == string(to) {
 		return nil
 	}
-	was := c.kindBefore(c.DB, to)
+	oldKind := c.kindBefore(c.DB, to)
 	if _, err := c.DB.Rename(from, to); err != nil {
 		return err
 	}
 	c.seriesRenamed(from, to)
-	c.Host.Notify(NewKey, "new", to, c.DBIndex) // also where it replaced another
+	c.Host.Notify(NewKey, "new", to, c.DBIndex) // even if an existing key was overwritten
 	c.Host.Touch(c.DBIndex, from)
 	c.Host.Notify(Generic, "rename_from", from, c.DBIndex)
 	c.Changed(Generic, "rename_to", to)
-	c.notifyOverwritten(c.DB, to, was)
+	c.notifyOverwritten(c.DB, to, oldKind)
 	return nil
 }
 
-// Database reads the number of a database.
+// Database parses and validates a database index.
 func (c *Ctx) Database(arg []byte) (int, error) {
 	v, ok := resp.ParseInt(arg)
 	if !ok {
@@ -289,7 +290,7 @@ func cmdMove(c *Ctx) error {
 		return resp.ErrSameObject
 	}
 	dst := c.Space.DB(to)
-	if _, there := c.Find(key); !there {
+	if _, exists := c.Find(key); !exists {
 		c.Out.Int(0)
 		return nil
 	}
@@ -337,22 +338,22 @@ func cmdCopy(c *Ctx) error {
 		return resp.ErrSameObject
 	}
 	dst := c.Space.DB(toDB)
-	if _, there := c.Read(from); !there {
-		c.Out.Int(0) // without a look at the destination, which may have expired
+	if _, exists := c.Read(from); !exists {
+		c.Out.Int(0) // skip the destination lookup, which could expire that key
 		return nil
 	}
 	if _, taken := dst.Peek(to); taken && !replace {
 		c.Out.Int(0)
 		return nil
 	}
-	was := c.kindBefore(dst, to)
+	oldKind := c.kindBefore(dst, to)
 	if _, err := c.DB.Copy(from, dst, to); err != nil {
 		return err
 	}
 	seriesCopied(dst, to)
-	c.Host.Notify(NewKey, "new", to, toDB) // also where it replaced another
+	c.Host.Notify(NewKey, "new", to, toDB) // even if an existing key was overwritten
 	c.ChangedIn(toDB, Generic, "copy_to", to)
-	c.notifyOverwritten(dst, to, was)
+	c.notifyOverwritten(dst, to, oldKind)
 	c.Out.Int(1)
 	return nil
 }

@@ -9,46 +9,46 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/zset"
 )
 
-// GeoCommands: https://redis.io/docs/latest/commands/?group=geo
+// GeoCommands returns the geospatial commands. See https://redis.io/docs/latest/commands/?group=geo
 //
-// A geographic index is a sorted set whose scores are hashes of places.
+// A geospatial index is a sorted set whose scores are geohashes.
 func GeoCommands() []Row {
 	return []Row{
 		{Name: "GEOADD", Run: cmdGeoAdd},
 		{Name: "GEODIST", Run: cmdGeoDist},
 		{Name: "GEOHASH", Run: cmdGeoHash},
 		{Name: "GEOPOS", Run: cmdGeoPos},
-		{Name: "GEORADIUS", Run: func(c *Ctx) error { return c.geoSearch(&geoForm{words: 6, storeWord: true}) }},
-		{Name: "GEORADIUS_RO", Run: func(c *Ctx) error { return c.geoSearch(&geoForm{words: 6}) }},
-		{Name: "GEORADIUSBYMEMBER", Run: func(c *Ctx) error { return c.geoSearch(&geoForm{byMember: true, words: 5, storeWord: true}) }},
-		{Name: "GEORADIUSBYMEMBER_RO", Run: func(c *Ctx) error { return c.geoSearch(&geoForm{byMember: true, words: 5}) }},
-		{Name: "GEOSEARCH", Run: func(c *Ctx) error { return c.geoSearch(&geoForm{search: true, words: 2}) }},
-		{Name: "GEOSEARCHSTORE", Run: func(c *Ctx) error { return c.geoSearch(&geoForm{search: true, store: true, words: 3}) }},
+		{Name: "GEORADIUS", Run: func(c *Ctx) error { return c.geoSearch(&geoVariant{fixedArgs: 6, allowsStore: true}) }},
+		{Name: "GEORADIUS_RO", Run: func(c *Ctx) error { return c.geoSearch(&geoVariant{fixedArgs: 6}) }},
+		{Name: "GEORADIUSBYMEMBER", Run: func(c *Ctx) error { return c.geoSearch(&geoVariant{byMember: true, fixedArgs: 5, allowsStore: true}) }},
+		{Name: "GEORADIUSBYMEMBER_RO", Run: func(c *Ctx) error { return c.geoSearch(&geoVariant{byMember: true, fixedArgs: 5}) }},
+		{Name: "GEOSEARCH", Run: func(c *Ctx) error { return c.geoSearch(&geoVariant{search: true, fixedArgs: 2}) }},
+		{Name: "GEOSEARCHSTORE", Run: func(c *Ctx) error { return c.geoSearch(&geoVariant{search: true, store: true, fixedArgs: 3}) }},
 	}
 }
 
-var wordZADD = []byte("zadd") // as Redis writes it to replicas
+var wordZADD = []byte("zadd") // lower case, as Redis propagates it
 
 // GEOADD key [NX | XX] [CH] longitude latitude member [longitude latitude member ...]
 func cmdGeoAdd(c *Ctx) error {
 	var o zaddOptions
-	places := c.Args[2:]
-	for len(places) > 0 && (resp.Is(places[0], "NX") || resp.Is(places[0], "XX") || resp.Is(places[0], "CH")) {
-		o.word(places[0])
-		places = places[1:]
+	triples := c.Args[2:]
+	for len(triples) > 0 && (resp.Is(triples[0], "NX") || resp.Is(triples[0], "XX") || resp.Is(triples[0], "CH")) {
+		o.parseFlag(triples[0])
+		triples = triples[1:]
 	}
-	if len(places) == 0 || len(places)%3 != 0 || o.nx && o.xx {
+	if len(triples) == 0 || len(triples)%3 != 0 || o.nx && o.xx {
 		return resp.ErrSyntax
 	}
-	words := len(c.Args) - len(places)
-	args := append(make([][]byte, 0, words+len(places)/3*2), wordZADD)
-	args = append(args, c.Args[1:words]...)
-	for ; len(places) > 0; places = places[3:] {
-		p, err := parsePlace(places)
+	prefixLen := len(c.Args) - len(triples)
+	args := append(make([][]byte, 0, prefixLen+len(triples)/3*2), wordZADD)
+	args = append(args, c.Args[1:prefixLen]...)
+	for ; len(triples) > 0; triples = triples[3:] {
+		p, err := parsePoint(triples)
 		if err != nil {
 			return err
 		}
-		args = append(args, strconv.AppendUint(nil, geohash.Encode(p), 10), places[2])
+		args = append(args, strconv.AppendUint(nil, geohash.Encode(p), 10), triples[2])
 	}
 	c.Args = args
 	if err := c.zadd(false); err != nil {
@@ -60,8 +60,8 @@ func cmdGeoAdd(c *Ctx) error {
 	return nil
 }
 
-// parsePlace reads a longitude and a latitude.
-func parsePlace(args [][]byte) (p geohash.Point, err error) {
+// parsePoint parses a longitude and a latitude.
+func parsePoint(args [][]byte) (p geohash.Point, err error) {
 	var ok1, ok2 bool
 	p.Lon, ok1 = resp.ParseFloat(args[0])
 	p.Lat, ok2 = resp.ParseFloat(args[1])
@@ -69,12 +69,12 @@ func parsePlace(args [][]byte) (p geohash.Point, err error) {
 	case !ok1 || !ok2:
 		return p, resp.ErrNotFloat
 	case !p.Valid():
-		return p, resp.Errorf("ERR invalid longitude,latitude pair %s,%s", sixPlaces(p.Lon), sixPlaces(p.Lat))
+		return p, resp.Errorf("ERR invalid longitude,latitude pair %s,%s", formatSixDecimals(p.Lon), formatSixDecimals(p.Lat))
 	}
 	return p, nil
 }
 
-func sixPlaces(f float64) string {
+func formatSixDecimals(f float64) string {
 	if math.IsInf(f, 0) {
 		return string(resp.AppendDouble(nil, f))
 	}
@@ -98,15 +98,15 @@ func parseUnit(arg []byte) (float64, error) {
 	return 0, errUnit
 }
 
-// placeOf is where the member of a sorted set is.
-func placeOf(v zset.View, member []byte) (geohash.Point, bool) {
+// memberPoint returns the coordinates of member, and whether it exists.
+func memberPoint(v zset.View, member []byte) (geohash.Point, bool) {
 	score, ok := v.Score(member)
-	return geohash.Decode(hashOf(score)), ok
+	return geohash.Decode(scoreToGeohash(score)), ok
 }
 
-// hashOf returns a score as a geohash. A score may be any number: one that is no geohash is
-// converted as C does it on x86.
-func hashOf(score float64) uint64 {
+// scoreToGeohash converts a score to a geohash. Scores can be arbitrary floats; out-of-range values
+// convert as a C cast does on x86.
+func scoreToGeohash(score float64) uint64 {
 	switch {
 	case score >= 1<<64:
 		return 0
@@ -134,8 +134,8 @@ func cmdGeoDist(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	a, ok1 := placeOf(v, c.Args[2])
-	b, ok2 := placeOf(v, c.Args[3])
+	a, ok1 := memberPoint(v, c.Args[2])
+	b, ok2 := memberPoint(v, c.Args[3])
 	if !ok1 || !ok2 {
 		c.Out.Null()
 		return nil
@@ -151,39 +151,40 @@ func (c *Ctx) writeDistance(d float64) {
 
 // GEOHASH key [member ...]
 func cmdGeoHash(c *Ctx) error {
-	return c.eachPlace(c.Out.Null, func(p geohash.Point) {
+	return c.replyMemberPoints(c.Out.Null, func(p geohash.Point) {
 		var text [16]byte
 		c.Out.Bulk(geohash.AppendText(text[:0], p))
 	})
 }
 
 // GEOPOS key [member ...]
-func cmdGeoPos(c *Ctx) error { return c.eachPlace(c.Out.NullArray, c.writePlace) }
+func cmdGeoPos(c *Ctx) error { return c.replyMemberPoints(c.Out.NullArray, c.writePoint) }
 
-// eachPlace replies with an array: what reply writes for each member that there is, and none for others.
-func (c *Ctx) eachPlace(none func(), reply func(geohash.Point)) error {
+// replyMemberPoints replies with one array element per requested member, written by reply if the member
+// exists and by replyMissing otherwise.
+func (c *Ctx) replyMemberPoints(replyMissing func(), reply func(geohash.Point)) error {
 	v, _, err := c.readZSet(c.Args[1])
 	if err != nil {
 		return err
 	}
 	c.Out.Array(len(c.Args) - 2)
 	for _, member := range c.Args[2:] {
-		if p, ok := placeOf(v, member); ok {
+		if p, ok := memberPoint(v, member); ok {
 			reply(p)
 		} else {
-			none()
+			replyMissing()
 		}
 	}
 	return nil
 }
 
-func (c *Ctx) writePlace(p geohash.Point) {
+func (c *Ctx) writePoint(p geohash.Point) {
 	c.Out.Array(2)
 	c.writeCoordinate(p.Lon)
 	c.writeCoordinate(p.Lat)
 }
 
-// writeCoordinate replies with a double of up to 17 places.
+// writeCoordinate writes a double with up to 17 decimal places.
 func (c *Ctx) writeCoordinate(f float64) {
 	var scratch [40]byte
 	text := strconv.AppendFloat(scratch[:0], f, 'f', 17, 64)

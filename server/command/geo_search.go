@@ -11,20 +11,20 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/zset"
 )
 
-// geoForm is how a command that searches asks.
-type geoForm struct {
-	search    bool // GEOSEARCH: the options say where
-	store     bool // GEOSEARCHSTORE
-	storeWord bool // there are STORE and STOREDIST
-	byMember  bool // the place is a member's
+// geoVariant describes the syntax of one of the geo search commands.
+type geoVariant struct {
+	search      bool // GEOSEARCH: options give the center and shape
+	store       bool // GEOSEARCHSTORE
+	allowsStore bool // accepts STORE key and STOREDIST key
+	byMember    bool // the center is an existing member
 
-	words int // before the options
+	fixedArgs int // number of arguments before the options
 }
 
-// geoQuery says what to search for, where, and what to do with the results.
+// geoQuery is a parsed geo search: the source set, the search area and the output options.
 type geoQuery struct {
 	source    zset.View
-	there     bool
+	exists    bool
 	shape     geohash.Shape
 	unit      float64 // in meters
 	hasFrom   bool
@@ -33,9 +33,9 @@ type geoQuery struct {
 
 	withDist, withHash, withCoord bool
 
-	sort  int   // 1: nearest first, -1: farthest first, 0: as found
+	sort  int   // 1: nearest first, -1: farthest first, 0: unsorted
 	count int64 // 0: all
-	any   bool  // stop at count, wherever they are
+	any   bool  // ANY: stop after count matches, even if nearer ones exist
 
 	isStore   bool
 	storeKey  []byte
@@ -66,26 +66,26 @@ var (
 //	GEORADIUS key longitude latitude radius unit [WITHCOORD] [WITHDIST] [WITHHASH]
 //	  [COUNT count [ANY]] [ASC | DESC] [STORE key | STOREDIST key]
 //	GEORADIUSBYMEMBER key member radius unit, then the same
-func (c *Ctx) geoSearch(f *geoForm) error {
+func (c *Ctx) geoSearch(f *geoVariant) error {
 	q := geoQuery{unit: 1}
 	source := c.Args[1]
 	if f.store {
 		source, q.storeKey, q.isStore = c.Args[2], c.Args[1], true
 	}
 	var err error
-	if q.source, q.there, err = c.readZSet(source); err != nil {
+	if q.source, q.exists, err = c.readZSet(source); err != nil {
 		return err
 	}
 	if err := q.parseFixed(c.Args, f); err != nil {
 		return err
 	}
-	if err := q.parseOptions(c.Args[f.words:], f); err != nil {
+	if err := q.parseOptions(c.Args[f.fixedArgs:], f); err != nil {
 		return err
 	}
 	if err := q.check(c, f); err != nil {
 		return err
 	}
-	if !q.affordable(c) {
+	if !q.withinBudget(c) {
 		return errPolygonCost
 	}
 	found := q.run()
@@ -96,11 +96,11 @@ func (c *Ctx) geoSearch(f *geoForm) error {
 	return nil
 }
 
-// parseFixed reads what GEORADIUS and GEORADIUSBYMEMBER have before their options.
-func (q *geoQuery) parseFixed(args [][]byte, f *geoForm) error {
+// parseFixed parses the positional arguments of GEORADIUS and GEORADIUSBYMEMBER.
+func (q *geoQuery) parseFixed(args [][]byte, f *geoVariant) error {
 	var err error
 	switch {
-	case f.search, f.byMember && !q.there:
+	case f.search, f.byMember && !q.exists:
 		return nil
 	case f.byMember:
 		if err := q.fromMember(args[2]); err != nil {
@@ -108,14 +108,14 @@ func (q *geoQuery) parseFixed(args [][]byte, f *geoForm) error {
 		}
 		return q.byRadius(args[3:])
 	}
-	if q.shape.Center, err = parsePlace(args[2:]); err != nil {
+	if q.shape.Center, err = parsePoint(args[2:]); err != nil {
 		return err
 	}
 	return q.byRadius(args[4:])
 }
 
 func (q *geoQuery) fromMember(member []byte) error {
-	p, ok := placeOf(q.source, member)
+	p, ok := memberPoint(q.source, member)
 	if !ok {
 		return errNoMember
 	}
@@ -155,7 +155,8 @@ func (q *geoQuery) byBox(args [][]byte) error {
 	return err
 }
 
-// byPolygon reads count longitude latitude ..., and returns the number of words with BYPOLYGON.
+// byPolygon parses "count longitude latitude ...". It returns the number of arguments consumed,
+// including BYPOLYGON itself.
 func (q *geoQuery) byPolygon(args [][]byte) (int, error) {
 	n, ok := resp.ParseInt(args[0])
 	if !ok {
@@ -166,7 +167,7 @@ func (q *geoQuery) byPolygon(args [][]byte) (int, error) {
 	vertices := make([]geohash.Point, n)
 	for i := range vertices {
 		var err error
-		if vertices[i], err = parsePlace(args[1+2*i:]); err != nil {
+		if vertices[i], err = parsePoint(args[1+2*i:]); err != nil {
 			return 0, err
 		}
 	}
@@ -174,9 +175,10 @@ func (q *geoQuery) byPolygon(args [][]byte) (int, error) {
 	return 2 + 2*len(vertices), nil
 }
 
-// affordable charges the test of each candidate against each edge of a polygon to the budget.
-func (q *geoQuery) affordable(c *Ctx) bool {
-	if q.shape.Vertices == nil || !q.there {
+// withinBudget charges a polygon search (candidates times edges) to the command's work budget, and
+// reports whether the search may run.
+func (q *geoQuery) withinBudget(c *Ctx) bool {
+	if q.shape.Vertices == nil || !q.exists {
 		return true
 	}
 	candidates := 0
@@ -186,15 +188,15 @@ func (q *geoQuery) affordable(c *Ctx) bool {
 	return c.spend(candidates * len(q.shape.Vertices))
 }
 
-// parseOptions reads the options; which there are depends on the command.
-func (q *geoQuery) parseOptions(args [][]byte, f *geoForm) error {
+// parseOptions parses the options that command variant f supports.
+func (q *geoQuery) parseOptions(args [][]byte, f *geoVariant) error {
 	for len(args) > 0 {
-		n, err := q.flag(args[0], f), error(nil)
+		n, err := q.parseFlag(args[0], f), error(nil)
 		if n == 0 {
-			n, err = q.option(args, f)
+			n, err = q.parseOption(args, f)
 		}
 		if n == 0 && f.search && err == nil {
-			n, err = q.where(args)
+			n, err = q.parseArea(args)
 		}
 		switch {
 		case err != nil:
@@ -207,8 +209,8 @@ func (q *geoQuery) parseOptions(args [][]byte, f *geoForm) error {
 	return nil
 }
 
-// flag reads an option of one word, and returns how many words it read.
-func (q *geoQuery) flag(arg []byte, f *geoForm) int {
+// parseFlag parses an option without a value. It returns the number of arguments consumed, 0 or 1.
+func (q *geoQuery) parseFlag(arg []byte, f *geoVariant) int {
 	switch {
 	case resp.Is(arg, "WITHDIST"):
 		q.withDist = true
@@ -230,8 +232,8 @@ func (q *geoQuery) flag(arg []byte, f *geoForm) int {
 	return 1
 }
 
-// option reads an option of two words.
-func (q *geoQuery) option(args [][]byte, f *geoForm) (int, error) {
+// parseOption parses an option with one value. It returns the number of arguments consumed, 0 or 2.
+func (q *geoQuery) parseOption(args [][]byte, f *geoVariant) (int, error) {
 	switch {
 	case len(args) < 2:
 		return 0, nil
@@ -244,9 +246,9 @@ func (q *geoQuery) option(args [][]byte, f *geoForm) (int, error) {
 			return 0, errCount
 		}
 		q.count = n
-	case f.storeWord && resp.Is(args[0], "STORE"):
+	case f.allowsStore && resp.Is(args[0], "STORE"):
 		q.storeKey, q.isStore, q.storeDist = args[1], true, false
-	case f.storeWord && resp.Is(args[0], "STOREDIST"):
+	case f.allowsStore && resp.Is(args[0], "STOREDIST"):
 		q.storeKey, q.isStore, q.storeDist = args[1], true, true
 	default:
 		return 0, nil
@@ -254,8 +256,8 @@ func (q *geoQuery) option(args [][]byte, f *geoForm) (int, error) {
 	return 2, nil
 }
 
-// where reads GEOSEARCH's place and shape.
-func (q *geoQuery) where(args [][]byte) (n int, err error) {
+// parseArea parses a GEOSEARCH center or shape option, and returns the number of arguments consumed.
+func (q *geoQuery) parseArea(args [][]byte) (n int, err error) {
 	switch {
 	case q.shape.Vertices != nil:
 	case len(args) > 1 && resp.Is(args[0], "BYPOLYGON") && !q.hasFrom && !q.hasShape:
@@ -263,13 +265,13 @@ func (q *geoQuery) where(args [][]byte) (n int, err error) {
 		return q.byPolygon(args[1:])
 	case len(args) > 1 && resp.Is(args[0], "FROMMEMBER") && (!q.hasFrom || q.hasMember):
 		q.hasFrom, q.hasMember = true, true
-		if !q.there {
+		if !q.exists {
 			return 2, nil
 		}
 		return 2, q.fromMember(args[1])
 	case len(args) > 2 && resp.Is(args[0], "FROMLONLAT") && !q.hasMember:
 		q.hasFrom = true
-		q.shape.Center, err = parsePlace(args[1:])
+		q.shape.Center, err = parsePoint(args[1:])
 		return 3, err
 	case len(args) > 2 && resp.Is(args[0], "BYRADIUS") && (!q.hasShape || !q.shape.Box):
 		q.hasShape = true
@@ -281,8 +283,8 @@ func (q *geoQuery) where(args [][]byte) (n int, err error) {
 	return 0, nil
 }
 
-// check refuses options that do not go together.
-func (q *geoQuery) check(c *Ctx, f *geoForm) error {
+// check rejects invalid combinations of options.
+func (q *geoQuery) check(c *Ctx, f *geoVariant) error {
 	name := "STORE option in GEORADIUS"
 	if f.store {
 		name = "GEOSEARCHSTORE"
@@ -300,24 +302,24 @@ func (q *geoQuery) check(c *Ctx, f *geoForm) error {
 	return nil
 }
 
-// geoFound is a place that was found.
-type geoFound struct {
+// geoResult is a member that matched a geo search.
+type geoResult struct {
 	member   listpack.Element
 	score    float64
-	place    geohash.Point
+	point    geohash.Point
 	distance float64 // in meters
 }
 
-// run searches.
-func (q *geoQuery) run() []geoFound {
-	if !q.there {
+// run executes the search and returns the matches, sorted and limited as requested.
+func (q *geoQuery) run() []geoResult {
+	if !q.exists {
 		return nil
 	}
 	var limit int64
 	if q.any {
 		limit = q.count
 	}
-	var found []geoFound
+	var found []geoResult
 	var ranges [9]geohash.Range
 	for _, r := range q.shape.Cover(ranges[:0]) {
 		found = q.searchRange(found, r, limit)
@@ -327,10 +329,10 @@ func (q *geoQuery) run() []geoFound {
 	}
 	order := q.sort
 	if order == 0 && q.count > 0 && !q.any {
-		order = 1 // the nearest are meant
+		order = 1 // COUNT without ANY implies ASC
 	}
 	if order != 0 {
-		slices.SortStableFunc(found, func(a, b geoFound) int { return order * cmp.Compare(a.distance, b.distance) })
+		slices.SortStableFunc(found, func(a, b geoResult) int { return order * cmp.Compare(a.distance, b.distance) })
 	}
 	if q.count > 0 && int64(len(found)) > q.count {
 		found = found[:q.count]
@@ -338,20 +340,21 @@ func (q *geoQuery) run() []geoFound {
 	return found
 }
 
-// searchRange adds what lies in the shape of a range of hashes, until there are limit.
-func (q *geoQuery) searchRange(found []geoFound, r geohash.Range, limit int64) []geoFound {
+// searchRange appends the members in geohash range r that lie inside the shape. If limit is positive,
+// it stops at limit results.
+func (q *geoQuery) searchRange(found []geoResult, r geohash.Range, limit int64) []geoResult {
 	from := q.source.SeekScore(float64(r.Min), false)
 	for it, more := q.source.From(from); more; more = it.Next() {
 		score := it.Score()
 		if score >= float64(r.Max) {
 			break
 		}
-		place := geohash.Decode(hashOf(score))
-		distance, ok := q.shape.Contains(place)
+		point := geohash.Decode(scoreToGeohash(score))
+		distance, ok := q.shape.Contains(point)
 		if !ok {
 			continue
 		}
-		found = append(found, geoFound{it.Element(), score, place, distance})
+		found = append(found, geoResult{it.Element(), score, point, distance})
 		if limit > 0 && int64(len(found)) >= limit {
 			break
 		}
@@ -359,7 +362,7 @@ func (q *geoQuery) searchRange(found []geoFound, r geohash.Range, limit int64) [
 	return found
 }
 
-func (q *geoQuery) reply(c *Ctx, found []geoFound) {
+func (q *geoQuery) reply(c *Ctx, found []geoResult) {
 	options := bit.Of(q.withDist) + bit.Of(q.withHash) + bit.Of(q.withCoord)
 	c.Out.Array(len(found))
 	for i := range found {
@@ -375,13 +378,13 @@ func (q *geoQuery) reply(c *Ctx, found []geoFound) {
 			c.Out.Int(int64(p.score))
 		}
 		if q.withCoord {
-			c.writePlace(p.place)
+			c.writePoint(p.point)
 		}
 	}
 }
 
-// storeResult stores the places found as a sorted set at the destination.
-func (q *geoQuery) storeResult(c *Ctx, found []geoFound, f *geoForm) error {
+// storeResult stores the matches as a sorted set at the destination key.
+func (q *geoQuery) storeResult(c *Ctx, found []geoResult, f *geoVariant) error {
 	var s scoredSet
 	for i := range found {
 		score := found[i].score

@@ -8,7 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/hash"
 )
 
-// HashCommands: https://redis.io/docs/latest/commands/?group=hash
+// HashCommands returns the hash commands. See https://redis.io/docs/latest/commands/?group=hash
 func HashCommands() []Row {
 	rows := []Row{
 		{Name: "HSET", Run: func(c *Ctx) error { return cmdHSet(c, func(added int) { c.Out.Int(int64(added)) }) }},
@@ -17,8 +17,8 @@ func HashCommands() []Row {
 		{Name: "HGET", Run: cmdHGet},
 		{Name: "HMGET", Run: cmdHMGet},
 		{Name: "HGETALL", Run: cmdHGetAll},
-		{Name: "HKEYS", Run: func(c *Ctx) error { return cmdHalves(c, true) }},
-		{Name: "HVALS", Run: func(c *Ctx) error { return cmdHalves(c, false) }},
+		{Name: "HKEYS", Run: func(c *Ctx) error { return cmdHKeysOrVals(c, true) }},
+		{Name: "HVALS", Run: func(c *Ctx) error { return cmdHKeysOrVals(c, false) }},
 		{Name: "HLEN", Run: cmdHLen},
 		{Name: "HSTRLEN", Run: cmdHStrLen},
 		{Name: "HEXISTS", Run: cmdHExists},
@@ -58,7 +58,7 @@ func cmdHSetNX(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	if _, there := v.get(c.Args[2]); there {
+	if _, exists := v.get(c.Args[2]); exists {
 		c.Out.Int(0)
 		return nil
 	}
@@ -120,7 +120,7 @@ func cmdHGetAll(c *Ctx) error {
 }
 
 // HKEYS key, and HVALS alike
-func cmdHalves(c *Ctx, fields bool) error {
+func cmdHKeysOrVals(c *Ctx, fields bool) error {
 	v, _, err := c.readHash(c.Args[1])
 	if err != nil {
 		return err
@@ -150,7 +150,7 @@ func cmdHLen(c *Ctx) error {
 		return err
 	}
 	if v.big != nil {
-		c.Out.Int(int64(v.big.Len())) // as in Redis, with expired fields that are not deleted yet
+		c.Out.Int(int64(v.big.Len())) // as in Redis, includes expired fields not yet deleted
 		return nil
 	}
 	c.Out.Int(int64(v.len()))
@@ -198,81 +198,82 @@ func cmdHDel(c *Ctx) error {
 	return nil
 }
 
-// hashView is a hash to read: a listpack, or an Object. The zero hashView has no
-// fields.
+// hashView is a read-only view of a hash in either representation, listpack or Object. The zero value
+// is an empty hash.
 type hashView struct {
 	lp  []byte
 	big *hash.Hash
-	now int64 // fields that expired before are not shown
+	now int64 // fields that expired before this time are hidden
 
-	entry keyspace.Entry // it was found as
+	entry keyspace.Entry // the keyspace entry that holds the hash
 }
 
-// mutable returns a big hash for the caller to change, as [keyspace.DB.MutableObject]
-// does; nothing else may have changed since it was found.
+// mutable returns the hash Object for modification, like [keyspace.DB.MutableObject]. The keyspace must
+// not have changed since the lookup.
 func (v *hashView) mutable() *hash.Hash {
 	v.entry.MutableObject()
 	return v.big
 }
 
-// readHash finds the hash at key for a command that reads it.
-func (c *Ctx) readHash(key []byte) (v hashView, there bool, err error) {
-	e, there, err := c.ReadKind(key, keyspace.Hash)
-	if err != nil || !there {
+// readHash looks up the hash at key for reading.
+func (c *Ctx) readHash(key []byte) (v hashView, exists bool, err error) {
+	e, exists, err := c.ReadKind(key, keyspace.Hash)
+	if err != nil || !exists {
 		return hashView{}, false, err
 	}
 	return c.viewHash(key, e)
 }
 
-// findHash finds the hash at key for a command that may change it. Those of the
-// fields, if any are given, that have expired are deleted.
-func (c *Ctx) findHash(key []byte, fields ...[]byte) (v hashView, there bool, err error) {
+// findHash looks up the hash at key for writing. On a master, it first deletes any of the given fields
+// that have expired.
+func (c *Ctx) findHash(key []byte, fields ...[]byte) (v hashView, exists bool, err error) {
 	return c.findHashEach(key, fields, 1)
 }
 
-// findHashEach is findHash with the fields at each step-th place.
-func (c *Ctx) findHashEach(key []byte, fields [][]byte, step int) (v hashView, there bool, err error) {
-	e, there, err := c.FindKind(key, keyspace.Hash)
-	if err != nil || !there {
+// findHashEach is like findHash, but only every step-th element of fields is a field name.
+func (c *Ctx) findHashEach(key []byte, fields [][]byte, step int) (v hashView, exists bool, err error) {
+	e, exists, err := c.FindKind(key, keyspace.Hash)
+	if err != nil || !exists {
 		return hashView{}, false, err
 	}
-	v, there, err = c.viewHash(key, e)
+	v, exists, err = c.viewHash(key, e)
 	if v.big == nil || !v.big.Due(v.now) || !c.isMaster() {
-		return v, there, err
+		return v, exists, err
 	}
-	var gone [][]byte
+	var expired [][]byte
 	for i := 0; i < len(fields); i += step {
 		if v.big.Expired(fields[i], v.now) {
-			gone = append(gone, fields[i])
+			expired = append(expired, fields[i])
 		}
 	}
-	if len(gone) > 0 && !c.expireFields(key, gone) {
+	if len(expired) > 0 && !c.expireFields(key, expired) {
 		return hashView{}, false, nil
 	}
-	return v, there, err
+	return v, exists, err
 }
 
-func (c *Ctx) viewHash(key []byte, e keyspace.Entry) (v hashView, there bool, err error) {
+func (c *Ctx) viewHash(key []byte, e keyspace.Entry) (v hashView, exists bool, err error) {
 	obj := e.Object()
 	if obj == nil {
 		return hashView{lp: e.Bytes()}, true, nil
 	}
-	v = hashView{big: obj.(*hash.Hash), now: c.hiddenBefore(), entry: e}
-	if v.big.Due(v.now) && c.isMaster() && v.big.Expiring() <= reapAtOnce && !c.reapHash(key, reapAtOnce) {
+	v = hashView{big: obj.(*hash.Hash), now: c.expiryCutoff(), entry: e}
+	if v.big.Due(v.now) && c.isMaster() && v.big.Expiring() <= maxInlineReapFields && !c.reapHash(key, maxInlineReapFields) {
 		return hashView{}, false, nil
 	}
 	return v, true, nil
 }
 
-// hiddenBefore returns the time before which a field must have expired to be hidden.
-func (c *Ctx) hiddenBefore() int64 {
+// expiryCutoff returns the time against which field TTLs are checked, or 0 if expired fields must stay
+// visible.
+func (c *Ctx) expiryCutoff() int64 {
 	if c.Space.ExpirePolicy() == keyspace.ExpireKeep {
 		return 0
 	}
 	return c.Now
 }
 
-// len returns the number of fields that are shown.
+// len returns the number of unexpired fields.
 func (v *hashView) len() int {
 	if v.big != nil {
 		return v.big.Live(v.now)
@@ -283,7 +284,7 @@ func (v *hashView) len() int {
 	return listpack.Len(v.lp) / 2
 }
 
-// first returns the place of the first field in the listpack, if that is what v is.
+// first returns the listpack offset of the first field, or -1 if v has no listpack.
 func (v *hashView) first() int {
 	if v.lp == nil {
 		return -1
@@ -304,12 +305,12 @@ func (v *hashView) get(field []byte) (val listpack.Element, ok bool) {
 	return listpack.Get(v.lp, listpack.Next(v.lp, at)), true
 }
 
-// find returns where a field is in the listpack.
+// find returns the listpack offset of field, or -1.
 func (v *hashView) find(field []byte) int {
 	return listpack.Find(v.lp, v.first(), field, 1)
 }
 
-// live visits the fields of a big hash that are shown.
+// live iterates over the unexpired fields of a hash Object.
 func (v *hashView) live(yield func(field, val []byte) bool) {
 	due := v.big.Due(v.now)
 	for field, val := range v.big.All() {

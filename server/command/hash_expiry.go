@@ -8,24 +8,23 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// fieldExpiryCommands give the fields of hashes a time to live of their own, as
-// Redis does from 7.4 on.
+// fieldExpiryCommands returns the commands for hash field TTLs, introduced in Redis 7.4.
 func fieldExpiryCommands() []Row {
-	expire := func(f timeForm) func(*Ctx) error {
+	expire := func(f timeFormat) func(*Ctx) error {
 		return func(c *Ctx) error { return cmdHExpire(c, f) }
 	}
-	ttl := func(f timeForm) func(*Ctx) error {
+	ttl := func(f timeFormat) func(*Ctx) error {
 		return func(c *Ctx) error { return cmdHTTL(c, f) }
 	}
 	return []Row{
-		{Name: "HEXPIRE", Run: expire(timeForm{seconds: true})},
-		{Name: "HPEXPIRE", Run: expire(timeForm{})},
-		{Name: "HEXPIREAT", Run: expire(timeForm{seconds: true, absolute: true})},
-		{Name: "HPEXPIREAT", Run: expire(timeForm{absolute: true})},
-		{Name: "HTTL", Run: ttl(timeForm{seconds: true})},
-		{Name: "HPTTL", Run: ttl(timeForm{})},
-		{Name: "HEXPIRETIME", Run: ttl(timeForm{seconds: true, absolute: true})},
-		{Name: "HPEXPIRETIME", Run: ttl(timeForm{absolute: true})},
+		{Name: "HEXPIRE", Run: expire(timeFormat{seconds: true})},
+		{Name: "HPEXPIRE", Run: expire(timeFormat{})},
+		{Name: "HEXPIREAT", Run: expire(timeFormat{seconds: true, absolute: true})},
+		{Name: "HPEXPIREAT", Run: expire(timeFormat{absolute: true})},
+		{Name: "HTTL", Run: ttl(timeFormat{seconds: true})},
+		{Name: "HPTTL", Run: ttl(timeFormat{})},
+		{Name: "HEXPIRETIME", Run: ttl(timeFormat{seconds: true, absolute: true})},
+		{Name: "HPEXPIRETIME", Run: ttl(timeFormat{absolute: true})},
 		{Name: "HPERSIST", Run: cmdHPersist},
 		{Name: "HGETDEL", Run: cmdHGetDel},
 		{Name: "HGETEX", Run: cmdHGetEX},
@@ -33,13 +32,13 @@ func fieldExpiryCommands() []Row {
 	}
 }
 
-// The replies of these commands for a field.
+// Per-field reply codes of HEXPIRE, HTTL and HPERSIST.
 const (
-	fieldMissing = -2
-	fieldNoTTL   = -1
-	fieldUnmet   = 0 // NX, XX, GT or LT
-	fieldDone    = 1
-	fieldDeleted = 2 // the time given has passed
+	fieldMissing         = -2
+	fieldNoTTL           = -1
+	fieldConditionNotMet = 0 // NX, XX, GT or LT
+	fieldUpdated         = 1
+	fieldDeleted         = 2 // the expiry time is in the past
 )
 
 // The latest time at which a field may expire, in Unix milliseconds. Relative times have Redis's
@@ -53,7 +52,7 @@ var errFieldArity = resp.NewError("ERR wrong number of arguments")
 
 // HEXPIRE key seconds [NX | XX | GT | LT] FIELDS numfields field [field ...], and
 // HPEXPIRE, HEXPIREAT, HPEXPIREAT alike
-func cmdHExpire(c *Ctx, f timeForm) error {
+func cmdHExpire(c *Ctx, f timeFormat) error {
 	key := c.Args[1]
 	v, _, err := c.findHash(key)
 	if err != nil {
@@ -105,7 +104,7 @@ func parseFieldConditions(args [][]byte) (cond expireCondition, fields [][]byte,
 }
 
 // fieldTime turns a time argument into Unix milliseconds.
-func (c *Ctx) fieldTime(arg []byte, f timeForm) (int64, error) {
+func (c *Ctx) fieldTime(arg []byte, f timeFormat) (int64, error) {
 	v, ok := resp.ParseInt(arg)
 	if !ok {
 		return 0, resp.ErrNotInteger
@@ -126,8 +125,8 @@ func (c *Ctx) fieldTime(arg []byte, f timeForm) (int64, error) {
 	return v*unit + base, nil
 }
 
-// parseFields reads FIELDS numfields field [field ...] to the end of the words;
-// badNumber is the error for a number that is none, or below one.
+// parseFields parses "FIELDS numfields field [field ...]", which must use all of args. badNumber is the
+// error message if numfields is not a positive integer.
 func parseFields(args [][]byte, badNumber string) ([][]byte, error) {
 	if len(args) == 0 || !resp.Is(args[0], "FIELDS") {
 		return nil, resp.Errorf("ERR Mandatory argument FIELDS is missing or not at the right position")
@@ -149,7 +148,7 @@ const badFieldNumber = "ERR Number of fields must be a positive integer"
 
 // HTTL key FIELDS numfields field [field ...], and HPTTL, HEXPIRETIME, HPEXPIRETIME
 // alike
-func cmdHTTL(c *Ctx, f timeForm) error {
+func cmdHTTL(c *Ctx, f timeFormat) error {
 	v, _, err := c.readHash(c.Args[1])
 	if err != nil {
 		return err
@@ -224,7 +223,7 @@ func cmdHGetDel(c *Ctx) error {
 	c.Out.Array(len(fields))
 	for i, field := range fields {
 		val, ok := v.get(field)
-		c.elementOrNull(val, ok && !contains(fields[:i], field)) // one named twice is gone
+		c.elementOrNull(val, ok && !contains(fields[:i], field)) // a repeated field counts as already deleted
 	}
 	deleted := c.existingFields(&v, fields)
 	n, err := c.hashDelete(key, v, fields)
@@ -289,25 +288,25 @@ func cmdHSetEX(c *Ctx) error {
 		return nil
 	}
 	for i := 0; (o.fnx || o.fxx) && i < len(o.fields); i += 2 {
-		if _, there := v.get(o.fields[i]); there == o.fnx {
+		if _, exists := v.get(o.fields[i]); exists == o.fnx {
 			c.Out.Int(0)
 			return nil
 		}
 	}
-	if err := c.hashSetTimed(key, v, &o); err != nil {
+	if err := c.hashSetWithTTL(key, v, &o); err != nil {
 		return err
 	}
 	c.Out.Int(1)
 	return nil
 }
 
-// hashSetTimed sets fields, gives them their time, and reports everything. If that time
-// has passed, they go at once.
-func (c *Ctx) hashSetTimed(key []byte, v hashView, o *fieldOptions) error {
+// hashSetWithTTL sets the fields and their TTL, then publishes and propagates the changes. If the
+// expiry time has passed, the fields are deleted immediately.
+func (c *Ctx) hashSetWithTTL(key []byte, v hashView, o *fieldOptions) error {
 	if _, err := c.hashSet(key, v, o.fields, o.keepTTL); err != nil {
 		return err
 	}
-	if past := o.hasTime && o.when <= c.Now && c.isMaster(); !past { // else HDEL says it all
+	if past := o.hasTime && o.when <= c.Now && c.isMaster(); !past { // otherwise only HDEL is propagated
 		c.Effect(append([][]byte{wordHSET, key}, o.fields...)...)
 	}
 	c.changedFields("hset", key, o.fields, 2)
@@ -329,12 +328,13 @@ func (c *Ctx) hashSetTimed(key []byte, v hashView, o *fieldOptions) error {
 	return e.finish(o.when)
 }
 
-// fieldOptions are what HGETEX and HSETEX take after the key, before or after the fields.
+// fieldOptions holds the arguments of HGETEX and HSETEX. Options may precede or follow the FIELDS
+// block.
 type fieldOptions struct {
 	nx, xx                              bool // conditions on the key
 	fnx, fxx, keepTTL, persist, hasTime bool
 	when                                int64    // Unix milliseconds
-	fields                              [][]byte // with their values for HSETEX
+	fields                              [][]byte // field-value pairs for HSETEX
 }
 
 func (c *Ctx) parseFieldOptions(isSet bool) (o fieldOptions, err error) {
@@ -344,7 +344,7 @@ func (c *Ctx) parseFieldOptions(isSet bool) (o fieldOptions, err error) {
 	}
 	for i := 2; i < len(c.Args); i++ {
 		a := c.Args[i]
-		f, isTime := expireForm(a)
+		f, isTime := parseExpireOption(a)
 		isLast := resp.Is(a, last)
 		switch {
 		case resp.Is(a, "FIELDS") && o.fields == nil:
@@ -386,7 +386,7 @@ func (c *Ctx) parseFieldOptions(isSet bool) (o fieldOptions, err error) {
 	return o, nil
 }
 
-// parsePairs reads numfields and that many fields, with values or without.
+// parsePairs parses numfields followed by that many fields, or field-value pairs if pairs is true.
 func (c *Ctx) parsePairs(args [][]byte, pairs bool) ([][]byte, error) {
 	if len(args) == 0 {
 		return nil, resp.BadArity(c.Cmd.Full)

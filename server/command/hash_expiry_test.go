@@ -10,8 +10,9 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// The replies of the commands Redis has from 7.4 and 8.0 on, for one hash with the
-// fields a (expires in 10 s) and b. No server of that age is at hand to compare with.
+// Checks the replies of the hash field TTL commands of Redis 7.4 and 8.0, on a hash with fields a (TTL
+// 10 s) and b (no TTL). The expected replies are hard-coded because those Redis versions are not
+// available to the tests.
 func TestFieldExpiryReplies(t *testing.T) {
 	const missing = "-ERR Mandatory argument FIELDS is missing or not at the right position"
 	const mismatch = "-ERR The `numfields` parameter must match the number of arguments"
@@ -73,20 +74,19 @@ func TestFieldExpiryReplies(t *testing.T) {
 		{"HSETEX h EX 1 FNX a 1", "-ERR unknown argument: a"},
 	}
 	for _, tc := range tests {
-		w := newHashWorld(t, hashOptions())
+		w := newHashHarness(t, hashOptions())
 		w.run("HSET h a 1 b 2")
 		w.run("HEXPIRE h 10 FIELDS 1 a")
 		w.ctx.DB.SetString([]byte("s"), nil, keyspace.Raw, keyspace.SetOpt{})
-		if got := short(w.run(tc.do)); got != tc.want {
+		if got := flattenReply(w.run(tc.do)); got != tc.want {
 			t.Errorf("%s: %q, want %q", tc.do, got, tc.want)
 		}
 	}
 }
 
-// What a client can see of a field that expires: OBJECT ENCODING, the events, and
-// the key gone with its last field.
+// Field expiry publishes the expected keyspace events, and deletes the key along with its last field.
 func TestFieldExpiryEvents(t *testing.T) {
-	w := newHashWorld(t, hashOptions())
+	w := newHashHarness(t, hashOptions())
 	steps := []struct{ do, want, events string }{
 		{"HSET h a 1 b 2 c 3", "3", "hset h"},
 		{"HPEXPIRE h 10 FIELDS 2 a none", "1 -2", "hexpire h"},
@@ -116,7 +116,7 @@ func TestFieldExpiryEvents(t *testing.T) {
 			w.setNow(w.ctx.Now + n)
 			continue
 		}
-		got := short(w.run(s.do))
+		got := flattenReply(w.run(s.do))
 		w.events = slices.DeleteFunc(w.events, func(e string) bool { return strings.HasPrefix(e, "keymiss") })
 		if events := strings.Join(w.events, ","); got != s.want || events != s.events {
 			t.Errorf("%s: %q, %q; want %q, %q", s.do, got, events, s.want, s.events)

@@ -7,46 +7,45 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/hash"
 )
 
-// fieldEdit gives fields of one hash times to live, or takes them away, one after
-// the other. Nothing of it is told before finish.
-type fieldEdit struct {
+// fieldTTLEdit batches TTL changes to the fields of one hash. Notifications and propagation are
+// deferred until finish.
+type fieldTTLEdit struct {
 	c   *Ctx
 	key []byte
 	v   hashView
-	h   *hash.Hash // v to be changed; nil: not yet
+	h   *hash.Hash // mutable form of v; nil until the first change
 
-	reply                     int // where it begins
-	timed, persisted, deleted [][]byte
+	replyStart                   int // offset of the reply in c.Out.Buf
+	expiring, persisted, deleted [][]byte
 }
 
-// editFields begins to edit the fields of the hash v at key, before the reply.
-func (c *Ctx) editFields(key []byte, v hashView) *fieldEdit {
-	return &fieldEdit{c: c, key: key, v: v, reply: len(c.Out.Buf)}
+// editFields starts a batch of TTL changes to the hash v at key. Call it before writing the reply.
+func (c *Ctx) editFields(key []byte, v hashView) *fieldTTLEdit {
+	return &fieldTTLEdit{c: c, key: key, v: v, replyStart: len(c.Out.Buf)}
 }
 
-// mutable returns the hash to be changed. A listpack becomes an Object, which
-// finish stores.
-func (e *fieldEdit) mutable() *hash.Hash {
+// mutable returns the hash for modification. A listpack is converted to an Object, which finish stores.
+func (e *fieldTTLEdit) mutable() *hash.Hash {
 	if e.h != nil {
 		return e.h
 	}
 	if e.v.big == nil {
 		e.h = hash.FromListpack(e.v.lp)
 		e.h.SetPacked(true)
-		e.v.lp, e.v.big, e.v.now = nil, e.h, e.c.hiddenBefore()
+		e.v.lp, e.v.big, e.v.now = nil, e.h, e.c.expiryCutoff()
 		return e.h
 	}
 	e.h = e.v.mutable()
 	return e.h
 }
 
-// expire makes a field expire, and returns what HEXPIRE replies for it.
-func (e *fieldEdit) expire(field []byte, when int64, cond expireCondition) int64 {
+// expire sets the expiry time of a field and returns its HEXPIRE reply code.
+func (e *fieldTTLEdit) expire(field []byte, when int64, cond expireCondition) int64 {
 	if _, ok := e.v.get(field); !ok {
 		return fieldMissing
 	}
 	if !cond.allows(e.v.expireAt(field), when) {
-		return fieldUnmet
+		return fieldConditionNotMet
 	}
 	if when <= e.c.Now && e.c.isMaster() {
 		e.mutable().Delete(field)
@@ -54,13 +53,12 @@ func (e *fieldEdit) expire(field []byte, when int64, cond expireCondition) int64
 		return fieldDeleted
 	}
 	e.mutable().SetExpire(field, when)
-	e.timed = append(e.timed, field)
-	return fieldDone
+	e.expiring = append(e.expiring, field)
+	return fieldUpdated
 }
 
-// persist takes the time to live of a field away, and returns what HPERSIST
-// replies for it.
-func (e *fieldEdit) persist(field []byte) int64 {
+// persist removes the TTL of a field and returns its HPERSIST reply code.
+func (e *fieldTTLEdit) persist(field []byte) int64 {
 	if _, ok := e.v.get(field); !ok {
 		return fieldMissing
 	}
@@ -69,22 +67,22 @@ func (e *fieldEdit) persist(field []byte) int64 {
 	}
 	e.mutable().Persist(field)
 	e.persisted = append(e.persisted, field)
-	return fieldDone
+	return fieldUpdated
 }
 
-// finish stores the changes that are not stored yet, and publishes their events and effects;
-// when is the time that fields were given. If storing fails, the reply written so far is removed.
-func (e *fieldEdit) finish(when int64) error {
+// finish stores the hash, then publishes and propagates the changes. when is the expiry time that was
+// passed to expire. If storing fails, the partial reply is discarded.
+func (e *fieldTTLEdit) finish(when int64) error {
 	c := e.c
 	if e.h == nil {
 		return nil
 	}
 	if err := e.store(); err != nil {
-		c.Out.Buf = c.Out.Buf[:e.reply]
+		c.Out.Buf = c.Out.Buf[:e.replyStart]
 		return err
 	}
-	c.tellFields(e.key, "hexpire", e.timed, wordHPEXPIREAT, strconv.AppendInt(nil, when, 10))
-	c.tellFields(e.key, "hpersist", e.persisted, wordHPERSIST)
+	c.reportFieldChanges(e.key, "hexpire", e.expiring, wordHPEXPIREAT, strconv.AppendInt(nil, when, 10))
+	c.reportFieldChanges(e.key, "hpersist", e.persisted, wordHPERSIST)
 	if len(e.deleted) > 0 {
 		c.Effect(append([][]byte{wordHDEL, e.key}, e.deleted...)...)
 		c.hashDeleted(e.key, len(e.deleted), e.deleted)
@@ -92,31 +90,32 @@ func (e *fieldEdit) finish(when int64) error {
 	return nil
 }
 
-func (e *fieldEdit) store() error {
+func (e *fieldTTLEdit) store() error {
 	entry, _ := e.c.DB.Peek(e.key)
 	if entry.Object() == nil {
 		return e.c.StoreObject(e.key, e.h)
 	}
-	if len(e.timed) > 0 {
+	if len(e.expiring) > 0 {
 		e.c.DB.NotePerishable(e.key)
 	}
 	return nil
 }
 
-// tellFields tells that something was done to fields, if there are any.
-func (c *Ctx) tellFields(key []byte, event string, fields [][]byte, word []byte, args ...[]byte) {
+// reportFieldChanges publishes event for fields and propagates the change as cmdName. It does nothing
+// if fields is empty.
+func (c *Ctx) reportFieldChanges(key []byte, event string, fields [][]byte, cmdName []byte, args ...[]byte) {
 	if len(fields) == 0 {
 		return
 	}
-	effect := append([][]byte{word, key}, args...)
+	effect := append([][]byte{cmdName, key}, args...)
 	effect = append(effect, wordFIELDS, strconv.AppendInt(nil, int64(len(fields)), 10))
 	c.Effect(append(effect, fields...)...)
 	c.changedFields(event, key, fields, 1)
 	c.AddDirty(len(fields) - 1)
 }
 
-// hashSetEffect propagates a value that was computed. A replica's HSET would take
-// the field's time to live away, so that is said again.
+// hashSetEffect propagates a computed field value as HSET. HSET clears the field's TTL, so an existing
+// TTL is propagated again.
 func (c *Ctx) hashSetEffect(key, field, val []byte, expireAt int64) {
 	c.Effect(wordHSET, key, field, val)
 	c.expireEffect(key, field, expireAt)
@@ -128,30 +127,28 @@ func (c *Ctx) expireEffect(key, field []byte, expireAt int64) {
 	}
 }
 
-// reapAtOnce is how many fields with a time to live a command looks through, to
-// delete those that have expired, before it goes on. Bigger hashes are left to the
-// expire cycle; their expired fields are not shown.
-const reapAtOnce = 128
+// maxInlineReapFields is the maximum number of fields with TTLs for which a lookup deletes expired
+// fields synchronously. In larger hashes, expired fields are hidden until the active expire cycle
+// deletes them.
+const maxInlineReapFields = 128
 
-// reapHash deletes expired fields of the hash at key, and the hash with its last
-// one. It returns whether there is a hash left.
-func (c *Ctx) reapHash(key []byte, looks int) (left bool) {
-	_, left = ReapHash(c.Host, c.DB, key, c.Now, looks)
-	return left
+// reapHash calls ReapHash on the selected database and reports whether the key still exists.
+func (c *Ctx) reapHash(key []byte, maxScan int) (keyRemains bool) {
+	_, keyRemains = ReapHash(c.Host, c.DB, key, c.Now, maxScan)
+	return keyRemains
 }
 
-// ReapHash deletes fields of the hash at key that have expired by now, and the hash
-// if it lost its last one, and reports it. It looks at about looks of those that
-// have a time to live. It returns how many it looked at, and whether there is a hash
-// left.
-func ReapHash(host Host, db *keyspace.DB, key []byte, now int64, looks int) (looked int, left bool) {
+// ReapHash deletes expired fields of the hash at key, and the key if it becomes empty, then publishes
+// and propagates the deletions. It examines about maxScan fields with TTLs. It returns the number
+// examined and whether the key still exists.
+func ReapHash(host Host, db *keyspace.DB, key []byte, now int64, maxScan int) (scanned int, keyRemains bool) {
 	h, ok := mutableHash(db, key)
 	if !ok {
 		return 0, false
 	}
-	var gone [][]byte
-	looked, _ = h.Reap(now, looks, func(field []byte) { gone = append(gone, field) })
-	return looked, tellExpired(host, db, key, h, gone)
+	var expired [][]byte
+	scanned, _ = h.Reap(now, maxScan, func(field []byte) { expired = append(expired, field) })
+	return scanned, reportExpiredFields(host, db, key, h, expired)
 }
 
 func mutableHash(db *keyspace.DB, key []byte) (*hash.Hash, bool) {
@@ -161,7 +158,7 @@ func mutableHash(db *keyspace.DB, key []byte) (*hash.Hash, bool) {
 }
 
 // expireFields deletes fields that have expired, as ReapHash does.
-func (c *Ctx) expireFields(key []byte, fields [][]byte) (left bool) {
+func (c *Ctx) expireFields(key []byte, fields [][]byte) (keyRemains bool) {
 	h, ok := mutableHash(c.DB, key)
 	if !ok {
 		return false
@@ -169,12 +166,12 @@ func (c *Ctx) expireFields(key []byte, fields [][]byte) (left bool) {
 	for _, field := range fields {
 		h.Delete(field)
 	}
-	return tellExpired(c.Host, c.DB, key, h, fields)
+	return reportExpiredFields(c.Host, c.DB, key, h, fields)
 }
 
-// tellExpired tells that fields were deleted because their time had come, and
-// deletes the hash if none are left.
-func tellExpired(host Host, db *keyspace.DB, key []byte, h *hash.Hash, fields [][]byte) (left bool) {
+// reportExpiredFields publishes and propagates the deletion of expired fields, and deletes the key if
+// the hash is empty.
+func reportExpiredFields(host Host, db *keyspace.DB, key []byte, h *hash.Hash, fields [][]byte) (keyRemains bool) {
 	if len(fields) > 0 {
 		db.NoteExpiredParts(len(fields))
 		host.Effect(db.Index(), append([][]byte{wordHDEL, key}, fields...)...)

@@ -25,18 +25,18 @@ func cmdHRandField(c *Ctx) error {
 	if withValues && (count < -math.MaxInt64/2 || count > math.MaxInt64/2) {
 		return resp.ErrOutOfRange
 	}
-	v, there, err := c.readHash(c.Args[1])
+	v, exists, err := c.readHash(c.Args[1])
 	if err != nil {
 		return err
 	}
-	if !there || count == 0 || v.len() == 0 {
+	if !exists || count == 0 || v.len() == 0 {
 		c.Out.Array(0)
 		return nil
 	}
 	return c.hashRandom(&v, count, withValues)
 }
 
-// randomCount reads a count of which the negative is a number, too.
+// randomCount parses a count argument. It rejects MinInt64, which cannot be negated.
 func randomCount(arg []byte) (int64, error) {
 	n, ok := resp.ParseInt(arg)
 	if !ok {
@@ -62,8 +62,7 @@ func hashRandomOne(c *Ctx) error {
 	return nil
 }
 
-// random returns a field that is shown, each as likely as any other, and its value.
-// There must be one.
+// random returns a uniformly chosen unexpired field and its value. At least one such field must exist.
 func (v *hashView) random(r rand.Source) (field, val listpack.Element) {
 	if v.big == nil {
 		return v.pairAt(listpack.Seek(v.lp, 2*rand.IntN(v.len())))
@@ -76,47 +75,47 @@ func (v *hashView) random(r rand.Source) (field, val listpack.Element) {
 	}
 }
 
-// pairAt returns the field at a place of a listpack and its value.
+// pairAt returns the field at the given listpack offset, and its value.
 func (v *hashView) pairAt(at int) (field, val listpack.Element) {
 	return listpack.Get(v.lp, at), listpack.Get(v.lp, listpack.Next(v.lp, at))
 }
 
-// hashRandom replies with count fields, all different, or -count, drawn one by one.
+// hashRandom replies with up to count distinct random fields or, if count is negative, with -count
+// fields that may repeat.
 func (c *Ctx) hashRandom(v *hashView, count int64, withValues bool) error {
 	if count < 0 {
-		return c.hashRepeats(v, -count, withValues)
+		return c.hashRandomWithRepeats(v, -count, withValues)
 	}
 	n := int64(v.len())
 	count = min(count, n)
 	c.pairsHeader(count, withValues)
-	show := func(field, val listpack.Element) { c.pair(field, val, withValues) }
+	emit := func(field, val listpack.Element) { c.writeFieldValue(field, val, withValues) }
 	if v.big != nil {
-		v.distinct(c.Space.Draws(), count, n, show)
+		v.distinct(c.Space.Draws(), count, n, emit)
 		return nil
 	}
-	fields := v.fields()
+	fields := v.fieldOffsets()
 	for _, i := range distinct(int(count), int(n)) {
-		show(v.pairAt(fields[i]))
+		emit(v.pairAt(fields[i]))
 	}
 	return nil
 }
 
-// hashRepeats replies with n fields, which may be the same.
-func (c *Ctx) hashRepeats(v *hashView, n int64, withValues bool) error {
-	fields := v.fields()
-	return c.bounded(n, func() { c.pairsHeader(n, withValues) }, func() {
+// hashRandomWithRepeats replies with n fields sampled with replacement.
+func (c *Ctx) hashRandomWithRepeats(v *hashView, n int64, withValues bool) error {
+	fields := v.fieldOffsets()
+	return c.writeBounded(n, func() { c.pairsHeader(n, withValues) }, func() {
 		field, val := listpack.Element{}, listpack.Element{}
 		if fields != nil {
 			field, val = v.pairAt(fields[rand.IntN(len(fields))])
 		} else {
 			field, val = v.random(c.Space.Draws())
 		}
-		c.pair(field, val, withValues)
+		c.writeFieldValue(field, val, withValues)
 	})
 }
 
-// pairsHeader begins an array of n fields, or of n pairs: in RESP2 they are not kept
-// apart.
+// pairsHeader writes the array header for n fields or field-value pairs. RESP2 flattens the pairs.
 func (c *Ctx) pairsHeader(n int64, withValues bool) {
 	if withValues && !c.Out.RESP3 {
 		n *= 2
@@ -124,7 +123,7 @@ func (c *Ctx) pairsHeader(n int64, withValues bool) {
 	c.Out.Array(int(n))
 }
 
-func (c *Ctx) pair(field, val listpack.Element, withValues bool) {
+func (c *Ctx) writeFieldValue(field, val listpack.Element, withValues bool) {
 	if withValues && c.Out.RESP3 {
 		c.Out.Array(2)
 	}
@@ -134,20 +133,20 @@ func (c *Ctx) pair(field, val listpack.Element, withValues bool) {
 	}
 }
 
-// fields returns where the fields of a listpack are; nil for a big hash.
-func (v *hashView) fields() (places []int) {
+// fieldOffsets returns the listpack offsets of all fields, or nil if the hash is an Object.
+func (v *hashView) fieldOffsets() (offsets []int) {
 	if v.big != nil {
 		return nil
 	}
-	places = make([]int, 0, v.len())
+	offsets = make([]int, 0, v.len())
 	for at := v.first(); at >= 0; at = listpack.Next(v.lp, at) {
-		places = append(places, at)
+		offsets = append(offsets, at)
 		at = listpack.Next(v.lp, at)
 	}
-	return places
+	return offsets
 }
 
-// distinct returns count different numbers below n, in ascending order.
+// distinct returns count distinct random integers in [0, n), in ascending order.
 func distinct(count, n int) []int {
 	if count == n {
 		all := make([]int, n)
@@ -157,7 +156,7 @@ func distinct(count, n int) []int {
 		return all
 	}
 	taken := make(map[int]bool, count)
-	for i := n - count; i < n; i++ { // Floyd's way
+	for i := n - count; i < n; i++ { // Floyd's sampling algorithm
 		k := rand.IntN(i + 1)
 		if taken[k] {
 			k = i
@@ -172,29 +171,29 @@ func distinct(count, n int) []int {
 	return picked
 }
 
-// distinctShare is the share of the fields up to which they are drawn one by one,
-// until there are enough different ones.
-const distinctShare = 3
+// Requests for fewer than 1/rejectionSamplingRatio of the fields use rejection sampling. Larger
+// requests scan the whole hash.
+const rejectionSamplingRatio = 3
 
-// distinct shows count different fields of the n a big hash has.
-func (v *hashView) distinct(r rand.Source, count, n int64, show func(field, val listpack.Element)) {
-	if count*distinctShare < n {
+// distinct calls emit for count distinct random fields of a hash Object that has n fields.
+func (v *hashView) distinct(r rand.Source, count, n int64, emit func(field, val listpack.Element)) {
+	if count*rejectionSamplingRatio < n {
 		taken := make(map[string]bool, count)
 		for int64(len(taken)) < count {
 			field, val := v.random(r)
 			if !taken[string(field.Str)] {
 				taken[string(field.Str)] = true
-				show(field, val)
+				emit(field, val)
 			}
 		}
 		return
 	}
-	left := n // fields still to come, of which count are wanted
+	remaining := n // selection sampling: pick count of the remaining fields
 	for field, val := range v.live {
-		if rand.Int64N(left) < count {
-			show(listpack.Element{Str: field}, listpack.Element{Str: val})
+		if rand.Int64N(remaining) < count {
+			emit(listpack.Element{Str: field}, listpack.Element{Str: val})
 			count--
 		}
-		left--
+		remaining--
 	}
 }

@@ -14,21 +14,21 @@ func cmdHScan(c *Ctx) error {
 	if !ok {
 		return resp.Errorf("ERR invalid cursor")
 	}
-	v, there, err := c.readHash(c.Args[1])
+	v, exists, err := c.readHash(c.Args[1])
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		c.scanReply(0)
 		c.Out.Array(0)
 		return nil
 	}
-	words, noValues := cutWord(c.Args[3:], "NOVALUES")
-	o, err := parseScanOptions(words, false)
+	args, noValues := cutFlag(c.Args[3:], "NOVALUES")
+	o, err := parseScanOptions(args, false)
 	if err != nil {
 		return err
 	}
-	found := scanned{match: o.match, noValues: noValues}
+	found := hashScanResult{match: o.match, noValues: noValues}
 	next := v.scan(cursor, o.count, found.add)
 	c.scanReply(next)
 	c.Out.Array(len(found.elements))
@@ -38,8 +38,9 @@ func cmdHScan(c *Ctx) error {
 	return nil
 }
 
-// cutWord removes an option without an argument, where it stands for itself.
-func cutWord(args [][]byte, word string) (rest [][]byte, found bool) {
+// cutFlag removes a valueless option from a list of option-value pairs. It matches only option names,
+// never values.
+func cutFlag(args [][]byte, word string) (rest [][]byte, found bool) {
 	for i := 0; i < len(args); i += 2 {
 		if resp.Is(args[i], word) {
 			rest = append(append(rest, args[:i]...), args[i+1:]...)
@@ -49,22 +50,23 @@ func cutWord(args [][]byte, word string) (rest [][]byte, found bool) {
 	return args, false
 }
 
-// scanReply begins the reply of a scan: the elements' array must follow.
+// scanReply writes the header and cursor of a scan reply. The caller must then write the array of
+// elements.
 func (c *Ctx) scanReply(next uint64) {
 	c.Out.Array(2)
 	c.Out.BulkString(strconv.FormatUint(next, 10))
 }
 
-// scanned collects what a scan of a hash visits.
-type scanned struct {
-	match    []byte // nil: everything
+// hashScanResult collects the elements of an HSCAN reply.
+type hashScanResult struct {
+	match    []byte // nil matches everything
 	noValues bool
 	elements []listpack.Element
-	room     [20]byte
+	intBuf   [20]byte
 }
 
-func (s *scanned) add(field, val listpack.Element) {
-	if s.match != nil && !glob.Match(s.match, field.Bytes(s.room[:])) {
+func (s *hashScanResult) add(field, val listpack.Element) {
+	if s.match != nil && !glob.Match(s.match, field.Bytes(s.intBuf[:])) {
 		return
 	}
 	s.elements = append(s.elements, field)
@@ -73,8 +75,8 @@ func (s *scanned) add(field, val listpack.Element) {
 	}
 }
 
-// scan visits all of a listpack, or about count fields of a big hash, and returns
-// the cursor to go on with.
+// scan visits all fields of a listpack, or about count fields of a hash Object, and returns the next
+// cursor.
 func (v *hashView) scan(cursor uint64, count int, visit func(field, val listpack.Element)) uint64 {
 	if v.big == nil {
 		for at := v.first(); at >= 0; at = listpack.Next(v.lp, at) {

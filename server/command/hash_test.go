@@ -16,35 +16,35 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// hashWorld runs commands of the hash family against a data set. What they propagate
-// is applied to a second one, the replica, and what they publish is noted.
-type hashWorld struct {
-	Host    // the rest is not called
+// hashHarness runs hash commands against a keyspace. It applies propagated commands to an optional
+// replica and records keyspace events.
+type hashHarness struct {
+	Host    // nil; only the overridden methods are called
 	t       rapid.TB
 	table   *Table
 	ctx     Ctx
 	scratch []byte
-	replica *hashWorld
+	replica *hashHarness
 	policy  keyspace.ExpirePolicy
 	events  []string
 }
 
-func newHashWorld(t rapid.TB, o *Options) *hashWorld {
-	w := &hashWorld{t: t, table: NewTable(HashCommands(), GenericCommands())}
+func newHashHarness(t rapid.TB, o *Options) *hashHarness {
+	w := &hashHarness{t: t, table: NewTable(HashCommands(), GenericCommands())}
 	space := keyspace.New(keyspace.Options{Databases: 1, Policy: func() keyspace.ExpirePolicy { return w.policy }})
 	w.ctx = Ctx{Out: &resp.Writer{}, DB: space.DB(0), Space: space, Host: w, Opt: o, Lookups: &Lookups{}, Dumps: new(Dumper)}
 	w.setNow(1_000_000)
 	return w
 }
 
-// withReplica gives w a replica, which shows what is expired as a master would.
-func (w *hashWorld) withReplica(o *Options) *hashWorld {
-	w.replica = newHashWorld(w.t, o)
+// withReplica attaches a replica that hides expired data but does not delete it.
+func (w *hashHarness) withReplica(o *Options) *hashHarness {
+	w.replica = newHashHarness(w.t, o)
 	w.replica.policy = keyspace.ExpireHide
 	return w
 }
 
-func (w *hashWorld) setNow(ms int64) {
+func (w *hashHarness) setNow(ms int64) {
 	w.ctx.Now = ms
 	w.ctx.Space.SetNow(ms)
 	if w.replica != nil {
@@ -52,30 +52,30 @@ func (w *hashWorld) setNow(ms int64) {
 	}
 }
 
-func (w *hashWorld) Touch(int, []byte) {}
+func (w *hashHarness) Touch(int, []byte) {}
 
-func (w *hashWorld) Notify(_ Class, event string, key []byte, _ int) {
+func (w *hashHarness) Notify(_ Class, event string, key []byte, _ int) {
 	w.events = append(w.events, event+" "+string(key))
 }
 
-func (w *hashWorld) Effect(_ int, args ...[]byte) {
+func (w *hashHarness) Effect(_ int, args ...[]byte) {
 	if w.replica == nil {
 		return
 	}
-	own := make([][]byte, len(args))
+	cloned := make([][]byte, len(args))
 	for i, a := range args {
-		own[i] = bytes.Clone(a)
+		cloned[i] = bytes.Clone(a)
 	}
 	w.replica.policy = keyspace.ExpireKeep
-	w.replica.do(own...)
+	w.replica.do(cloned...)
 	w.replica.policy = keyspace.ExpireHide
 }
 
-func (w *hashWorld) do(args ...[]byte) string {
+func (w *hashHarness) do(args ...[]byte) string {
 	w.t.Helper()
 	cmd := w.table.Lookup(args[0])
 	if cmd == nil || !cmd.ArityOK(len(args)) {
-		w.t.Fatalf("%q cannot be run", args)
+		w.t.Fatalf("%q: unknown command or wrong arity", args)
 	}
 	w.ctx.Out.Buf = w.ctx.Out.Buf[:0]
 	w.ctx.Begin(cmd, args)
@@ -84,7 +84,7 @@ func (w *hashWorld) do(args ...[]byte) string {
 	w.scratch = w.ctx.Scratch
 	if err != nil {
 		if len(w.ctx.Out.Buf) > 0 {
-			w.t.Fatalf("%q: a reply and an error", args)
+			w.t.Fatalf("%q: handler wrote a reply and also returned an error", args)
 		}
 		return "-" + err.Error()
 	}
@@ -94,7 +94,7 @@ func (w *hashWorld) do(args ...[]byte) string {
 	return string(w.ctx.Out.Buf)
 }
 
-func (w *hashWorld) run(line string) string {
+func (w *hashHarness) run(line string) string {
 	w.t.Helper()
 	var args [][]byte
 	for word := range strings.FieldsSeq(line) {
@@ -103,8 +103,8 @@ func (w *hashWorld) run(line string) string {
 	return w.do(args...)
 }
 
-// short is a reply without what is the same in all: "[1 x nil]".
-func short(reply string) string {
+// flattenReply strips the RESP framing and joins the values with spaces, as in "1 x nil".
+func flattenReply(reply string) string {
 	var out []string
 	lines := strings.Split(strings.TrimSuffix(reply, "\r\n"), "\r\n")
 	for i := 0; i < len(lines); i++ {
@@ -127,19 +127,20 @@ func hashOptions() *Options {
 	return &Options{Limits: codec.Limits{HashMaxEntries: 8, HashMaxValue: 10}, ProtoMaxBulkLen: math.MaxInt32}
 }
 
-// twinHash is a hash as simple as can be.
-type twinHash map[string]twinField
+// modelHash is the reference model of a hash.
+type modelHash map[string]modelField
 
-type twinField struct {
-	val string
-	at  int64 // 0: never
+type modelField struct {
+	val      string
+	expireAt int64 // 0 means no TTL
 }
 
-// hashMachine draws commands and says what they must reply and leave behind.
+// hashMachine is a rapid state machine that generates hash commands and checks their results against
+// the model.
 type hashMachine struct {
-	w    *hashWorld
-	t    *rapid.T
-	twin map[string]twinHash
+	w     *hashHarness
+	t     *rapid.T
+	model map[string]modelHash
 }
 
 func (m *hashMachine) key() string { return rapid.SampledFrom([]string{"h", "i"}).Draw(m.t, "key") }
@@ -151,48 +152,48 @@ func (m *hashMachine) val() string {
 	return rapid.SampledFrom([]string{"1", "-5", "abc", "", "a long value beyond the limit"}).Draw(m.t, "val")
 }
 
-// at returns the live fields of a hash; expired ones are gone.
-func (m *hashMachine) at(key string) twinHash {
-	for f, v := range m.twin[key] {
-		if v.at != 0 && v.at < m.w.ctx.Now {
-			delete(m.twin[key], f)
+// liveFields returns the model of the hash at key, after removing its expired fields.
+func (m *hashMachine) liveFields(key string) modelHash {
+	for f, v := range m.model[key] {
+		if v.expireAt != 0 && v.expireAt < m.w.ctx.Now {
+			delete(m.model[key], f)
 		}
 	}
-	if m.twin[key] == nil {
-		m.twin[key] = twinHash{}
+	if m.model[key] == nil {
+		m.model[key] = modelHash{}
 	}
-	return m.twin[key]
+	return m.model[key]
 }
 
 func (m *hashMachine) expect(line, want string) {
 	m.t.Helper()
-	if got := short(m.w.run(line)); got != want {
+	if got := flattenReply(m.w.run(line)); got != want {
 		m.t.Fatalf("%s: %q, want %q", line, got, want)
 	}
 }
 
 func (m *hashMachine) hset() {
 	key, f, val := m.key(), m.field(), "v"+m.val()
-	h := m.at(key)
+	h := m.liveFields(key)
 	want := "1"
 	if _, ok := h[f]; ok {
 		want = "0"
 	}
-	h[f] = twinField{val: strings.ReplaceAll(val, " ", "_")}
+	h[f] = modelField{val: strings.ReplaceAll(val, " ", "_")}
 	m.expect(fmt.Sprintf("HSET %s %s %s", key, f, h[f].val), want)
 }
 
 func (m *hashMachine) hincrby() {
 	key, f := m.key(), "n"
-	h := m.at(key)
+	h := m.liveFields(key)
 	old, _ := strconv.Atoi(h[f].val)
-	h[f] = twinField{val: strconv.Itoa(old + 7), at: h[f].at}
+	h[f] = modelField{val: strconv.Itoa(old + 7), expireAt: h[f].expireAt}
 	m.expect(fmt.Sprintf("HINCRBY %s %s 7", key, f), h[f].val)
 }
 
 func (m *hashMachine) hdel() {
 	key, f, g := m.key(), m.field(), m.field()
-	h := m.at(key)
+	h := m.liveFields(key)
 	n := 0
 	for _, f := range []string{f, g} {
 		if _, ok := h[f]; ok {
@@ -206,7 +207,7 @@ func (m *hashMachine) hdel() {
 func (m *hashMachine) hexpire() {
 	key, f := m.key(), rapid.SampledFrom([]string{m.field(), "n"}).Draw(m.t, "which")
 	ms := rapid.Int64Range(0, 100).Draw(m.t, "ms")
-	h := m.at(key)
+	h := m.liveFields(key)
 	v, ok := h[f]
 	want := "1"
 	switch {
@@ -216,53 +217,53 @@ func (m *hashMachine) hexpire() {
 		want = "2"
 		delete(h, f)
 	default:
-		h[f] = twinField{v.val, m.w.ctx.Now + ms}
+		h[f] = modelField{v.val, m.w.ctx.Now + ms}
 	}
 	m.expect(fmt.Sprintf("HPEXPIRE %s %d FIELDS 1 %s", key, ms, f), want)
 }
 
 func (m *hashMachine) hpersist() {
 	key, f := m.key(), m.field()
-	h := m.at(key)
+	h := m.liveFields(key)
 	v, ok := h[f]
 	want := "1"
 	switch {
 	case !ok:
 		want = "-2"
-	case v.at == 0:
+	case v.expireAt == 0:
 		want = "-1"
 	default:
-		h[f] = twinField{val: v.val}
+		h[f] = modelField{val: v.val}
 	}
 	m.expect(fmt.Sprintf("HPERSIST %s FIELDS 1 %s", key, f), want)
 }
 
 func (m *hashMachine) hsetex() {
 	key, f := m.key(), m.field()
-	h := m.at(key)
+	h := m.liveFields(key)
 	option := rapid.SampledFrom([]string{"", "KEEPTTL", "PX 50", "PX 0", "FNX", "FXX EX 1"}).Draw(m.t, "option")
 	want := "1"
-	old, there := h[f]
+	old, exists := h[f]
 	switch {
-	case option == "FNX" && there, option == "FXX EX 1" && !there:
+	case option == "FNX" && exists, option == "FXX EX 1" && !exists:
 		want = "0"
 	case option == "KEEPTTL":
-		h[f] = twinField{"x", old.at}
+		h[f] = modelField{"x", old.expireAt}
 	case option == "PX 50":
-		h[f] = twinField{"x", m.w.ctx.Now + 50}
+		h[f] = modelField{"x", m.w.ctx.Now + 50}
 	case option == "FXX EX 1":
-		h[f] = twinField{"x", m.w.ctx.Now + 1000}
+		h[f] = modelField{"x", m.w.ctx.Now + 1000}
 	case option == "PX 0":
 		delete(h, f)
 	default:
-		h[f] = twinField{val: "x"}
+		h[f] = modelField{val: "x"}
 	}
 	m.expect(fmt.Sprintf("HSETEX %s %s FIELDS 1 %s x", key, option, f), want)
 }
 
 func (m *hashMachine) hgetdel() {
 	key, f := m.key(), m.field()
-	h := m.at(key)
+	h := m.liveFields(key)
 	want := "nil"
 	if v, ok := h[f]; ok {
 		want = v.val
@@ -273,7 +274,7 @@ func (m *hashMachine) hgetdel() {
 
 func (m *hashMachine) hgetex() {
 	key, f := m.key(), m.field()
-	h := m.at(key)
+	h := m.liveFields(key)
 	option := rapid.SampledFrom([]string{"", "PERSIST", "PX 50", "PX 0"}).Draw(m.t, "option")
 	v, ok := h[f]
 	if !ok {
@@ -282,9 +283,9 @@ func (m *hashMachine) hgetex() {
 	}
 	switch option {
 	case "PERSIST":
-		h[f] = twinField{val: v.val}
+		h[f] = modelField{val: v.val}
 	case "PX 50":
-		h[f] = twinField{v.val, m.w.ctx.Now + 50}
+		h[f] = modelField{v.val, m.w.ctx.Now + 50}
 	case "PX 0":
 		delete(h, f)
 	}
@@ -293,13 +294,13 @@ func (m *hashMachine) hgetex() {
 
 func (m *hashMachine) read() {
 	key, f := m.key(), m.field()
-	h := m.at(key)
+	h := m.liveFields(key)
 	v, ok := h[f]
 	val, exists, ttl := "nil", "0", "-2"
 	if ok {
 		val, exists, ttl = v.val, "1", "-1"
-		if v.at != 0 {
-			ttl = strconv.FormatInt(v.at-m.w.ctx.Now, 10)
+		if v.expireAt != 0 {
+			ttl = strconv.FormatInt(v.expireAt-m.w.ctx.Now, 10)
 		}
 	}
 	m.expect("HGET "+key+" "+f, val)
@@ -312,37 +313,37 @@ func (m *hashMachine) read() {
 
 func (m *hashMachine) random() {
 	key := m.key()
-	h := m.at(key)
+	h := m.liveFields(key)
 	n := rapid.IntRange(-20, 20).Draw(m.t, "count")
-	words := strings.Fields(short(m.w.run(fmt.Sprintf("HRANDFIELD %s %d WITHVALUES", key, n))))
+	args := strings.Fields(flattenReply(m.w.run(fmt.Sprintf("HRANDFIELD %s %d WITHVALUES", key, n))))
 	want := min(n, len(h))
 	if n < 0 && len(h) > 0 {
 		want = -n
 	}
 	seen := map[string]bool{}
-	for i := 0; i+1 < len(words); i += 2 {
-		if v, ok := h[words[i]]; !ok || v.val != words[i+1] || n > 0 && seen[words[i]] {
-			m.t.Fatalf("HRANDFIELD %d: %q", n, words)
+	for i := 0; i+1 < len(args); i += 2 {
+		if v, ok := h[args[i]]; !ok || v.val != args[i+1] || n > 0 && seen[args[i]] {
+			m.t.Fatalf("HRANDFIELD %d: %q", n, args)
 		}
-		seen[words[i]] = true
+		seen[args[i]] = true
 	}
-	if len(words) != 2*max(want, 0) {
-		m.t.Fatalf("HRANDFIELD %d of %d: %d fields", n, len(h), len(words)/2)
+	if len(args) != 2*max(want, 0) {
+		m.t.Fatalf("HRANDFIELD %d of %d: %d fields", n, len(h), len(args)/2)
 	}
 }
 
 func (m *hashMachine) copyKey() {
-	m.twin["i"] = maps.Clone(m.at("h"))
+	m.model["i"] = maps.Clone(m.liveFields("h"))
 	m.w.run("DEL i")
 	m.w.run("COPY h i")
 }
 
 func (m *hashMachine) dumpAndRestore() {
-	if m.twin["i"] = maps.Clone(m.at("h")); len(m.twin["i"]) == 0 {
+	if m.model["i"] = maps.Clone(m.liveFields("h")); len(m.model["i"]) == 0 {
 		m.w.run("DEL i")
 		return
 	}
-	m.w.run("HLEN h") // deletes what has expired
+	m.w.run("HLEN h") // deletes expired fields
 	m.w.run("DUMP h")
 	payload := bytes.SplitN(bytes.Clone(m.w.ctx.Out.Buf), []byte("\r\n"), 2)[1]
 	payload = payload[:len(payload)-2]
@@ -351,7 +352,7 @@ func (m *hashMachine) dumpAndRestore() {
 	}
 }
 
-// reap is what the expire cycle does.
+// reap simulates the active expire cycle.
 func (m *hashMachine) reap() {
 	due, _ := m.w.ctx.DB.Perished(nil, 100)
 	for _, key := range due {
@@ -359,30 +360,30 @@ func (m *hashMachine) reap() {
 	}
 }
 
-// check compares everything, on the replica, too.
+// check compares the master and the replica with the model.
 func (m *hashMachine) check(*rapid.T) {
 	for _, key := range []string{"h", "i"} {
-		h := m.at(key)
-		for _, w := range []*hashWorld{m.w, m.w.replica} {
-			all := strings.Fields(strings.ReplaceAll(short(w.run("HGETALL "+key)), "  ", " _ "))
-			got := twinHash{}
+		h := m.liveFields(key)
+		for _, w := range []*hashHarness{m.w, m.w.replica} {
+			all := strings.Fields(strings.ReplaceAll(flattenReply(w.run("HGETALL "+key)), "  ", " _ "))
+			got := modelHash{}
 			for i := 0; i+1 < len(all); i += 2 {
-				at, _ := strconv.ParseInt(short(w.run("HPEXPIRETIME "+key+" FIELDS 1 "+all[i])), 10, 64)
-				got[all[i]] = twinField{all[i+1], max(at, 0)}
+				at, _ := strconv.ParseInt(flattenReply(w.run("HPEXPIRETIME "+key+" FIELDS 1 "+all[i])), 10, 64)
+				got[all[i]] = modelField{all[i+1], max(at, 0)}
 			}
 			if !maps.Equal(got, h) {
 				m.t.Fatalf("%s has %v, want %v", key, got, h)
 			}
 		}
-		if exists := short(m.w.run("EXISTS " + key)); exists != strconv.Itoa(min(len(h), 1)) {
+		if exists := flattenReply(m.w.run("EXISTS " + key)); exists != strconv.Itoa(min(len(h), 1)) {
 			m.t.Fatalf("EXISTS %s: %s with %d fields", key, exists, len(h))
 		}
-		m.checkForm(key, len(h))
+		m.checkEncoding(key, len(h))
 	}
 }
 
-// checkForm holds a hash against the limits of its encoding.
-func (m *hashMachine) checkForm(key string, n int) {
+// checkEncoding checks that a hash is within the limits of its encoding.
+func (m *hashMachine) checkEncoding(key string, n int) {
 	e, ok := m.w.ctx.DB.Peek([]byte(key))
 	if !ok {
 		return
@@ -395,12 +396,12 @@ func (m *hashMachine) checkForm(key string, n int) {
 	}
 }
 
-// The commands do what a map of maps would do, fields expire to the millisecond, and
-// a replica that is told the effects has the same.
-func TestHashesEqualTheirTwin(t *testing.T) {
+// Hash commands match a map-based model, fields expire at the exact millisecond, and the propagated
+// commands keep a replica identical.
+func TestHashesMatchModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		o := hashOptions()
-		m := &hashMachine{w: newHashWorld(t, o).withReplica(o), t: t, twin: map[string]twinHash{}}
+		m := &hashMachine{w: newHashHarness(t, o).withReplica(o), t: t, model: map[string]modelHash{}}
 		actions := map[string]func(*rapid.T){"": func(rt *rapid.T) { m.t = rt; m.check(rt) }}
 		for name, f := range map[string]func(){
 			"hset": m.hset, "hset again": m.hset, "hset more": m.hset, "hincrby": m.hincrby, "hdel": m.hdel,
@@ -415,18 +416,18 @@ func TestHashesEqualTheirTwin(t *testing.T) {
 	})
 }
 
-// HSCAN of a big hash passes every field that is there all the time.
-func TestHScanMissesNothing(t *testing.T) {
-	w := newHashWorld(t, hashOptions())
+// A full HSCAN of a large hash returns every field that exists throughout the scan.
+func TestHScanReturnsAllStableFields(t *testing.T) {
+	w := newHashHarness(t, hashOptions())
 	for i := range 2000 {
 		w.run(fmt.Sprintf("HSET h stay%d %d", i, i))
 	}
 	seen := map[string]bool{}
 	cursor := "0"
 	for round := 0; ; round++ {
-		words := strings.Fields(short(w.run("HSCAN h " + cursor + " COUNT 7 NOVALUES MATCH stay*")))
-		cursor = words[0]
-		for _, f := range words[1:] {
+		args := strings.Fields(flattenReply(w.run("HSCAN h " + cursor + " COUNT 7 NOVALUES MATCH stay*")))
+		cursor = args[0]
+		for _, f := range args[1:] {
 			seen[f] = true
 		}
 		if cursor == "0" {

@@ -11,9 +11,8 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/hash"
 )
 
-// hashSet sets fields of the hash v at key, which may have none yet, and returns
-// how many are new. Fields that are there lose their time to live unless it is to
-// be kept.
+// hashSet sets fields of the hash v at key, creating it if necessary, and returns the number of new
+// fields. Overwritten fields lose their TTL unless keepTTL is set.
 func (c *Ctx) hashSet(key []byte, v hashView, pairs [][]byte, keepTTL bool) (added int, err error) {
 	if v.big != nil {
 		return c.hashSetBig(key, v.mutable(), pairs, keepTTL)
@@ -48,8 +47,8 @@ func orEmpty(lp []byte) []byte {
 	return lp
 }
 
-// hashFitsPacked reports whether fields and values are few and short enough for the
-// listpack of a hash. As in Redis, a field that comes twice counts twice.
+// hashFitsPacked reports whether pairs is within the limits of the listpack encoding. As in Redis, a
+// repeated field counts twice.
 func (c *Ctx) hashFitsPacked(lp []byte, pairs [][]byte) bool {
 	if len(pairs)/2 > c.Opt.HashMaxEntries {
 		return false
@@ -61,7 +60,7 @@ func (c *Ctx) hashFitsPacked(lp []byte, pairs [][]byte) bool {
 		}
 		sum += len(s)
 	}
-	const overhead = 11 // of an element, at most
+	const overhead = 11 // maximum listpack overhead per element, in bytes
 	return sum+len(pairs)*overhead <= listpack.SizeMax
 }
 
@@ -74,7 +73,7 @@ func packedSet(lp, field, val []byte) (out []byte, isNew bool) {
 	return listpack.Append(listpack.Append(lp, field), val), true
 }
 
-// hashSetNewBig sets fields of a hash that is not the value of key yet.
+// hashSetNewBig sets fields in the new hash Object h and stores h at key.
 func (c *Ctx) hashSetNewBig(key []byte, h *hash.Hash, pairs [][]byte) (added int, err error) {
 	for i := 0; i < len(pairs); i += 2 {
 		if h.Set(pairs[i], pairs[i+1]) {
@@ -96,8 +95,8 @@ func (c *Ctx) hashSetBig(key []byte, h *hash.Hash, pairs [][]byte, keepTTL bool)
 	return added, c.unpackHash(key, h, pairs)
 }
 
-// unpackHash makes a hash that Redis would have had in a listpack a hash table, if
-// these pairs were too much for that.
+// unpackHash changes the reported encoding from listpackex to hashtable if the hash or pairs exceeds
+// the listpack limits.
 func (c *Ctx) unpackHash(key []byte, h *hash.Hash, pairs [][]byte) error {
 	if h.Encoding() != keyspace.ListpackEx || h.Len() <= c.Opt.HashMaxEntries && c.hashFitsPacked(nil, pairs) {
 		return nil
@@ -106,8 +105,8 @@ func (c *Ctx) unpackHash(key []byte, h *hash.Hash, pairs [][]byte) error {
 	return c.StoreObject(key, h)
 }
 
-// hashDelete deletes fields and returns how many were there. The hash may be empty
-// afterwards: see hashDeleted.
+// hashDelete deletes fields and returns how many existed. It may leave an empty hash, which hashDeleted
+// removes.
 func (c *Ctx) hashDelete(key []byte, v hashView, fields [][]byte) (n int, err error) {
 	if v.big != nil {
 		h := v.mutable()
@@ -140,8 +139,7 @@ func (c *Ctx) hashDelete(key []byte, v hashView, fields [][]byte) (n int, err er
 	return n, c.StoreBlob(key, keyspace.Hash, keyspace.Listpack, lp)
 }
 
-// hashDeleted tells that n fields were deleted, and deletes the hash if none are
-// left.
+// hashDeleted reports the deletion of n fields, and deletes the key if the hash is empty.
 func (c *Ctx) hashDeleted(key []byte, n int, fields [][]byte) {
 	c.changedFields("hdel", key, fields, 1)
 	c.AddDirty(n - 1)
@@ -171,7 +169,7 @@ func cmdHIncrBy(c *Ctx) error {
 		return err
 	}
 	n := int64(0)
-	if e, there := v.get(field); there {
+	if e, exists := v.get(field); exists {
 		if n, ok = e.Int, e.IsInt; !ok {
 			n, ok = resp.ParseInt(e.Str)
 		}
@@ -208,9 +206,9 @@ func cmdHIncrByFloat(c *Ctx) error {
 		return err
 	}
 	sum := new(big.Float).SetPrec(longDoubleBits)
-	if e, there := v.get(field); there {
-		var room [20]byte
-		if sum, inf, ok = parseLongDouble(e.Bytes(room[:])); !ok {
+	if e, exists := v.get(field); exists {
+		var buf [20]byte
+		if sum, inf, ok = parseLongDouble(e.Bytes(buf[:])); !ok {
 			return resp.Errorf("ERR hash value is not a float")
 		}
 	}
@@ -228,8 +226,8 @@ func cmdHIncrByFloat(c *Ctx) error {
 	return nil
 }
 
-// addLongDouble returns the text of sum+by; false if that is not finite. If inf is not zero, it
-// stands for an infinity in the place of sum.
+// addLongDouble returns sum+by as text, or false if the result is not finite. A nonzero inf means that
+// sum is infinite.
 func addLongDouble(sum *big.Float, inf int, by *big.Float) (text []byte, ok bool) {
 	if inf != 0 {
 		return nil, false

@@ -6,7 +6,8 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// HyperLogLogCommands: https://redis.io/docs/latest/commands/?group=hyperloglog
+// HyperLogLogCommands returns the HyperLogLog commands. See
+// https://redis.io/docs/latest/commands/?group=hyperloglog
 func HyperLogLogCommands() []Row {
 	return []Row{
 		{Name: "PFADD", Run: cmdPFAdd},
@@ -18,46 +19,46 @@ func HyperLogLogCommands() []Row {
 }
 
 var (
-	errNoSketch      = resp.NewError("WRONGTYPE Key is not a valid HyperLogLog string value.")
-	errCorruptSketch = resp.NewError("INVALIDOBJ Corrupted HLL object detected")
-	errPFNoKey       = resp.NewError("ERR The specified key does not exist")
-	errPFNotSparse   = resp.NewError("ERR HLL encoding is not sparse")
+	errNotHLL      = resp.NewError("WRONGTYPE Key is not a valid HyperLogLog string value.")
+	errCorruptHLL  = resp.NewError("INVALIDOBJ Corrupted HLL object detected")
+	errPFNoKey     = resp.NewError("ERR The specified key does not exist")
+	errPFNotSparse = resp.NewError("ERR HLL encoding is not sparse")
 )
 
-// counterOf is the HyperLogLog that an entry, if there is one, holds.
-func counterOf(e keyspace.Entry, there bool) ([]byte, bool, error) {
-	if !there {
+// hllOf validates a lookup result and returns its HyperLogLog, or false if the key is missing.
+func hllOf(e keyspace.Entry, exists bool) ([]byte, bool, error) {
+	if !exists {
 		return nil, false, nil
 	}
 	if e.Kind() != keyspace.String {
 		return nil, false, resp.ErrWrongType
 	}
 	if e.Encoding() == keyspace.Int || !hll.Valid(e.Bytes()) {
-		return nil, false, errNoSketch
+		return nil, false, errNotHLL
 	}
 	return e.Bytes(), true, nil
 }
 
-func (c *Ctx) readSketch(key []byte) ([]byte, bool, error) { return counterOf(c.Read(key)) }
+func (c *Ctx) readHLL(key []byte) ([]byte, bool, error) { return hllOf(c.Read(key)) }
 
-// findSketch finds a sketch that may be changed; a short string becomes Raw, as
-// Redis makes it, even if nothing changes then.
-func (c *Ctx) findSketch(key []byte) ([]byte, bool, error) {
-	e, there := c.Find(key)
-	return c.unshared(key, e, there)
+// findHLL looks up a HyperLogLog for writing. As in Redis, this converts the string to the raw encoding
+// even if the command changes nothing.
+func (c *Ctx) findHLL(key []byte) ([]byte, bool, error) {
+	e, exists := c.Find(key)
+	return c.unsharedHLL(key, e, exists)
 }
 
-func (c *Ctx) unshared(key []byte, e keyspace.Entry, there bool) ([]byte, bool, error) {
-	b, there, err := counterOf(e, there)
-	if there && e.Encoding() != keyspace.Raw {
+func (c *Ctx) unsharedHLL(key []byte, e keyspace.Entry, exists bool) ([]byte, bool, error) {
+	b, exists, err := hllOf(e, exists)
+	if exists && e.Encoding() != keyspace.Raw {
 		b, err = c.unshare(key, len(b))
 	}
-	return b, there, err
+	return b, exists, err
 }
 
-// storeSketch makes b, which does not alias the data set, the sketch at key.
-func (c *Ctx) storeSketch(key, b []byte, there bool) error {
-	if !there {
+// storeHLL stores b as the HyperLogLog at key. b must not alias keyspace memory.
+func (c *Ctx) storeHLL(key, b []byte, exists bool) error {
+	if !exists {
 		return c.StoreAs(key, b, keyspace.Raw, keyspace.SetOpt{})
 	}
 	val, _, err := c.DB.Update(key, len(b), keyspace.Raw)
@@ -68,7 +69,8 @@ func (c *Ctx) storeSketch(key, b []byte, there bool) error {
 	return nil
 }
 
-// unshare makes the string at key Raw, as Redis does with one it means to change.
+// unshare returns the string at key for writing and converts it to the raw encoding, as Redis does
+// before modifying a string.
 func (c *Ctx) unshare(key []byte, size int) ([]byte, error) {
 	val, _, err := c.DB.Update(key, size, keyspace.Raw)
 	return val, err
@@ -77,15 +79,15 @@ func (c *Ctx) unshare(key []byte, size int) ([]byte, error) {
 // PFADD key [element [element ...]]
 func cmdPFAdd(c *Ctx) error {
 	key := c.Args[1]
-	b, there, err := c.findSketch(key)
+	b, exists, err := c.findHLL(key)
 	if err != nil {
 		return err
 	}
 	var changes int
 	switch {
-	case there && hll.IsDense(b):
+	case exists && hll.IsDense(b):
 		changes, err = c.addToDense(key, b)
-	case there:
+	case exists:
 		changes, err = c.addToCopy(key, b, true)
 	default:
 		changes, err = c.addToCopy(key, hll.New(), false)
@@ -102,54 +104,54 @@ func cmdPFAdd(c *Ctx) error {
 	return nil
 }
 
-// addToDense adds the elements in place. The sketch is first only read: mostly
-// nothing changes.
+// addToDense adds the elements to a dense HyperLogLog in place. Most additions change no register, so
+// the value is made writable only on the first change.
 func (c *Ctx) addToDense(key, b []byte) (changes int, err error) {
-	mine := false
+	writable := false
 	for _, element := range c.Args[2:] {
 		p := hll.UpdateFor(element)
 		if !hll.Raises(b, p) {
 			continue
 		}
-		if !mine {
+		if !writable {
 			if b, err = c.unshare(key, len(b)); err != nil {
 				return 0, err
 			}
-			mine = true
+			writable = true
 		}
 		hll.Set(b, p, 0)
 		changes++
 	}
-	if mine {
+	if writable {
 		hll.Invalidate(b)
 	}
 	return changes, nil
 }
 
 // addToCopy adds the elements to a copy of b, and stores it if anything changed.
-func (c *Ctx) addToCopy(key, b []byte, there bool) (changes int, err error) {
+func (c *Ctx) addToCopy(key, b []byte, exists bool) (changes int, err error) {
 	c.Scratch = append(c.Scratch[:0], b...)
 	b = c.Scratch
 	for _, element := range c.Args[2:] {
 		var changed bool
 		if b, changed, err = hll.Set(b, hll.UpdateFor(element), c.Opt.HLLSparseMaxBytes); err != nil {
-			return 0, errCorruptSketch
+			return 0, errCorruptHLL
 		}
 		if changed {
 			changes++
 		}
 	}
 	c.Scratch = b
-	if changes > 0 || !there {
+	if changes > 0 || !exists {
 		hll.Invalidate(b)
 	}
-	return changes, c.storeSketch(key, b, there)
+	return changes, c.storeHLL(key, b, exists)
 }
 
 // PFCOUNT key [key ...]
 func cmdPFCount(c *Ctx) error {
 	if len(c.Args) == 2 {
-		return c.countSketch(c.Args[1])
+		return c.countHLL(c.Args[1])
 	}
 	var u hll.Union
 	for _, key := range c.Args[1:] {
@@ -161,27 +163,27 @@ func cmdPFCount(c *Ctx) error {
 	return nil
 }
 
-// addToUnion makes the sketch at key, if there is one, part of a union.
+// addToUnion merges the HyperLogLog at key, if it exists, into u.
 func (c *Ctx) addToUnion(u *hll.Union, key []byte) error {
-	b, there, err := c.readSketch(key)
-	if err != nil || !there {
+	b, exists, err := c.readHLL(key)
+	if err != nil || !exists {
 		return err
 	}
 	if u.Add(b) != nil {
-		return errCorruptSketch
+		return errCorruptHLL
 	}
 	return nil
 }
 
-// countSketch replies with the count that is kept in the sketch. If there is none it counts, and
-// keeps the result: replicas get that change, though the command only reads.
-func (c *Ctx) countSketch(key []byte) error {
-	e, there := c.Read(key)
-	b, there, err := c.unshared(key, e, there)
+// countHLL replies with the cached cardinality. If the cache is invalid, it recomputes and stores the
+// cardinality; that update is propagated although PFCOUNT is a read command.
+func (c *Ctx) countHLL(key []byte) error {
+	e, exists := c.Read(key)
+	b, exists, err := c.unsharedHLL(key, e, exists)
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		c.Out.Int(0)
 		return nil
 	}
@@ -191,7 +193,7 @@ func (c *Ctx) countSketch(key []byte) error {
 		return nil
 	}
 	if n, err = hll.Count(b); err != nil {
-		return errCorruptSketch
+		return errCorruptHLL
 	}
 	if b, err = c.unshare(key, len(b)); err != nil {
 		return err
@@ -216,25 +218,25 @@ func cmdPFMerge(c *Ctx) error {
 		}
 	}
 	dst := c.Args[1]
-	b, there, err := c.findSketch(dst)
+	b, exists, err := c.findHLL(dst)
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		b = hll.New()
 	}
 	c.Scratch = append(c.Scratch[:0], b...)
 	b = c.Scratch
 	if toDense {
 		if b, err = hll.ToDense(b); err != nil {
-			return errCorruptSketch
+			return errCorruptHLL
 		}
 	}
 	if b, err = u.MergeInto(b, c.Opt.HLLSparseMaxBytes); err != nil {
-		return errCorruptSketch
+		return errCorruptHLL
 	}
 	hll.Invalidate(b)
-	if err := c.storeSketch(dst, b, there); err != nil {
+	if err := c.storeHLL(dst, b, exists); err != nil {
 		return err
 	}
 	c.Changed(String, "pfadd", dst)
@@ -245,16 +247,16 @@ func cmdPFMerge(c *Ctx) error {
 // PFDEBUG <GETREG | DECODE | ENCODING | TODENSE> key
 func cmdPFDebug(c *Ctx) error {
 	key := c.Args[2]
-	b, there, err := c.findSketch(key)
+	b, exists, err := c.findHLL(key)
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		return errPFNoKey
 	}
 	switch word := c.Args[1]; {
 	case resp.Is(word, "GETREG"):
-		return c.showRegisters(key, b)
+		return c.replyRegisters(key, b)
 	case resp.Is(word, "DECODE"):
 		if hll.IsDense(b) {
 			return errPFNotSparse
@@ -279,22 +281,23 @@ func cmdPFDebug(c *Ctx) error {
 	return nil
 }
 
-// makeDense makes the sketch b at key dense, and returns it and how many that were.
+// makeDense converts the HyperLogLog b at key to the dense encoding and returns it. converted is 1 if
+// it was sparse, otherwise 0.
 func (c *Ctx) makeDense(key, b []byte) (_ []byte, converted int, err error) {
 	if hll.IsDense(b) {
 		return b, 0, nil
 	}
 	if b, err = hll.ToDense(b); err != nil {
-		return nil, 0, errCorruptSketch
+		return nil, 0, errCorruptHLL
 	}
-	if err := c.storeSketch(key, b, true); err != nil {
+	if err := c.storeHLL(key, b, true); err != nil {
 		return nil, 0, err
 	}
 	c.AddDirty(1)
 	return b, 1, nil
 }
 
-func (c *Ctx) showRegisters(key, b []byte) error {
+func (c *Ctx) replyRegisters(key, b []byte) error {
 	b, _, err := c.makeDense(key, b)
 	if err != nil {
 		return err

@@ -9,7 +9,7 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/json"
 )
 
-// JSONCommands: https://redis.io/docs/latest/commands/?group=json
+// JSONCommands returns the JSON commands. See https://redis.io/docs/latest/commands/?group=json
 func JSONCommands() []Row {
 	return []Row{
 		{Name: "JSON.GET", Run: cmdJSONGet},
@@ -40,7 +40,7 @@ func JSONCommands() []Row {
 	}
 }
 
-// The errors that clients of RedisJSON know.
+// Errors with the same text as in RedisJSON.
 var (
 	errJSONType  = resp.NewError("Existing key has wrong Redis type")
 	errJSONNoKey = resp.NewError("ERR could not perform this operation on a key that doesn't exist")
@@ -48,7 +48,7 @@ var (
 	errJSONIndex = resp.NewError("ERR index out of bounds")
 )
 
-// documentOf is the document that e holds. It is valid until the key changes.
+// documentOf returns the root of the JSON document in e. It is valid until the key is modified.
 func documentOf(e keyspace.Entry) json.Value {
 	if o := e.Object(); o != nil {
 		return o.(*json.Doc).Root()
@@ -56,10 +56,10 @@ func documentOf(e keyspace.Entry) json.Value {
 	return json.Text(e.Bytes())
 }
 
-// readJSON finds the document at key for a command that reads it.
-func (c *Ctx) readJSON(key []byte) (root json.Value, there bool, err error) {
-	e, there := c.Read(key)
-	if !there {
+// readJSON looks up the document at key for reading.
+func (c *Ctx) readJSON(key []byte) (root json.Value, exists bool, err error) {
+	e, exists := c.Read(key)
+	if !exists {
 		return root, false, nil
 	}
 	if e.Kind() != keyspace.JSON {
@@ -68,17 +68,17 @@ func (c *Ctx) readJSON(key []byte) (root json.Value, there bool, err error) {
 	return documentOf(e), true, nil
 }
 
-// findJSON finds the document at key for a command that may change it.
-func (c *Ctx) findJSON(key []byte) (e keyspace.Entry, there bool, err error) {
-	e, there = c.Find(key)
-	if there && e.Kind() != keyspace.JSON {
+// findJSON looks up the document at key for writing.
+func (c *Ctx) findJSON(key []byte) (e keyspace.Entry, exists bool, err error) {
+	e, exists = c.Find(key)
+	if exists && e.Kind() != keyspace.JSON {
 		return e, false, errJSONType
 	}
-	return e, there, nil
+	return e, exists, nil
 }
 
-// mutableJSON is the document that e was just found to hold, for changes. storeJSON or a
-// deletion of the key must follow.
+// mutableJSON returns the document in e for modification. e must come from a fresh lookup. The caller
+// must then call storeJSON or delete the key.
 func (c *Ctx) mutableJSON(e keyspace.Entry) *json.Doc {
 	if o, large := e.MutableObject(); large {
 		return o.(*json.Doc)
@@ -87,21 +87,22 @@ func (c *Ctx) mutableJSON(e keyspace.Entry) *json.Doc {
 	return json.Editable(e.Bytes(), c.Scratch)
 }
 
-// storeJSON makes d the value of key, and keeps the expiry.
+// storeJSON stores d at key and preserves the TTL.
 func (c *Ctx) storeJSON(key []byte, d *json.Doc) error {
 	if text := d.Text(); text != nil {
 		return c.StoreBlob(key, keyspace.JSON, keyspace.Raw, text)
 	}
-	if e, there := c.DB.Peek(key); there && e.Object() == keyspace.Object(d) {
+	if e, exists := c.DB.Peek(key); exists && e.Object() == keyspace.Object(d) {
 		return nil
 	}
 	return c.StoreObject(key, d)
 }
 
-// jsonPath reads a path; the root, legacy, where args has none at i.
+// jsonPath parses args[i] as a path. A missing argument defaults to the legacy root path ".".
 func jsonPath(args [][]byte, i int) (*json.Path, error) { return jsonPathBy(json.ParsePath, args, i) }
 
-// jsonQuery is jsonPath for commands that reply with values, which may be calculated.
+// jsonQuery is like jsonPath, but also accepts expressions that compute a value. It is used by commands
+// that return values.
 func jsonQuery(args [][]byte, i int) (*json.Path, error) { return jsonPathBy(json.ParseQuery, args, i) }
 
 func jsonPathBy(parse func([]byte) (*json.Path, error), args [][]byte, i int) (*json.Path, error) {
@@ -116,8 +117,8 @@ func jsonPathBy(parse func([]byte) (*json.Path, error), args [][]byte, i int) (*
 	return p, nil
 }
 
-// parseJSON reads a JSON text. Its errors have no code word, as in Redis for the commands that
-// store or look for whole values; see [parseJSONOperand].
+// parseJSON parses a JSON argument. Its errors have no ERR prefix, matching the Redis commands that
+// store or search for whole values; see [parseJSONOperand].
 func parseJSON(text []byte) ([]byte, error) {
 	value, err := json.Append(make([]byte, 0, len(text)), text)
 	if err != nil {
@@ -126,7 +127,8 @@ func parseJSON(text []byte) ([]byte, error) {
 	return value, nil
 }
 
-// parseJSONOperand is parseJSON for those commands that calculate.
+// parseJSONOperand is like parseJSON, but adds the ERR prefix. It is used by the arithmetic commands
+// and JSON.STRAPPEND.
 func parseJSONOperand(text []byte) ([]byte, error) {
 	value, err := parseJSON(text)
 	if err != nil {
@@ -135,7 +137,7 @@ func parseJSONOperand(text []byte) ([]byte, error) {
 	return value, nil
 }
 
-// parseJSONMembers reads several JSON texts, and returns them as the members of an array.
+// parseJSONMembers parses several JSON values and joins them with commas, for insertion into an array.
 func parseJSONMembers(texts [][]byte) ([]byte, error) {
 	var members []byte
 	for i, text := range texts {
@@ -150,63 +152,66 @@ func parseJSONMembers(texts [][]byte) ([]byte, error) {
 	return members, nil
 }
 
-// errJSONPath says that a legacy path has no match, or none of the kind that or names.
-func errJSONPath(path []byte, or string) error {
+// errJSONPath returns the error for a legacy path with no usable match. errSuffix names the expected
+// type, as in " or not an array".
+func errJSONPath(path []byte, errSuffix string) error {
 	switch {
 	case bytes.HasPrefix(path, []byte{'.'}), bytes.HasPrefix(path, []byte{'['}):
-		return resp.Errorf("ERR Path '$%s' does not exist%s", path, or)
+		return resp.Errorf("ERR Path '$%s' does not exist%s", path, errSuffix)
 	case len(path) == 0:
-		return resp.Errorf("ERR Path '$' does not exist%s", or)
+		return resp.Errorf("ERR Path '$' does not exist%s", errSuffix)
 	}
-	return resp.Errorf("ERR Path '$.%s' does not exist%s", path, or)
+	return resp.Errorf("ERR Path '$.%s' does not exist%s", path, errSuffix)
 }
 
-// jsonCopyCost is the cost of a byte that is copied to a further place, relative to one that is
-// scanned: a command may copy 64 MB.
+// jsonCopyCost is the work charged per byte copied to each additional match, where scanning a byte
+// costs 1. It limits a command to copying 64 MB.
 const jsonCopyCost = 8
 
-// jsonGrows returns an error if a text some levels below each of several places would make a
-// document too large or too deep. A single place takes no more bytes than what was sent.
-func (c *Ctx) jsonGrows(root json.Value, places *json.Matches, text []byte, levels int) error {
-	if n := places.Len(); n > 1 && len(text) > 0 {
+// checkJSONGrowth returns an error if inserting text the given number of levels below every match would
+// make the document too large or too deep. The size check is skipped for a single match, where growth
+// is bounded by the request size.
+func (c *Ctx) checkJSONGrowth(root json.Value, matches *json.Matches, text []byte, levels int) error {
+	if n := matches.Len(); n > 1 && len(text) > 0 {
 		switch {
 		case root.Size()+n*len(text) > json.TextLimit:
-			return resp.Errorf("ERR the value in %d places would make the document larger than %d MB", n, json.TextLimit>>20)
+			return resp.Errorf("ERR writing the value to %d matches would make the document larger than %d MB", n, json.TextLimit>>20)
 		case !c.spend(jsonCopyCost * (n - 1) * len(text)):
-			return resp.Errorf("ERR the value in %d places would write more than %d MB in one command", n, budget/jsonCopyCost>>20)
+			return resp.Errorf("ERR copying the value to %d matches would write more than %d MB in one command", n, workBudget/jsonCopyCost>>20)
 		case int64(n*len(text)) > c.valueLimit():
-			return errNeverFits
+			return errValueExceedsMaxmemory
 		}
 	}
-	if own := json.Depth(text); own > 0 && places.Depth()+levels+own > json.DepthMax {
+	if depth := json.Depth(text); depth > 0 && matches.Depth()+levels+depth > json.DepthMax {
 		return resp.Errorf("ERR recursion limit exceeded: the document would have more than %d levels", json.DepthMax)
 	}
 	return nil
 }
 
-// jsonScans charges a command with several paths or keys for one that may read the whole document. The
-// first path is free: its work is limited by package json.
-func (c *Ctx) jsonScans(nth int, p *json.Path, root json.Value) error {
+// chargeJSONScan charges the work budget for the nth path or key of a command, if p may scan the whole
+// document. The first path is free because package json limits its work.
+func (c *Ctx) chargeJSONScan(nth int, p *json.Path, root json.Value) error {
 	const scanCost = 2
 	if nth > 0 && !p.Static && !c.spend(scanCost*root.Size()) {
-		return resp.Errorf("ERR the paths would read more than %d MB in one command", budget/scanCost>>20)
+		return resp.Errorf("ERR the paths would read more than %d MB in one command", workBudget/scanCost>>20)
 	}
 	return nil
 }
 
-// jsonChange is a command that changes those matches of a path that are of its type.
+// jsonChange describes a command that modifies every path match of a given JSON type.
 type jsonChange struct {
-	path   *json.Path
-	text   []byte // of the path
-	or     string // how errJSONPath names the type
-	event  string
-	more   []byte // what each match gets, one level below
-	wanted func(json.Type) bool
-	// check looks at a match before anything is changed; nil: nothing can go wrong.
+	path        *json.Path
+	pathText    []byte // the path as the client sent it
+	errSuffix   string // passed to errJSONPath
+	event       string
+	added       []byte // JSON text added inside each match
+	acceptsType func(json.Type) bool
+	// check, if not nil, validates each match before anything is modified.
 	check func(v json.Value) error
-	// change returns what becomes of a match. For match i it keeps what the reply needs.
+	// change returns the new value of match i, and records any result that reply needs.
 	change func(d *json.Doc, i int, v json.Value) json.Value
-	// changed reports whether the change of match i was one; nil: always.
+	// changed reports whether match i was actually modified. If it is nil, all matches count as
+	// modified.
 	changed func(i int) bool
 	reply   func(i int)
 	null    func()
@@ -214,11 +219,11 @@ type jsonChange struct {
 
 // run changes the document at key. All matches are checked before the first is changed.
 func (ch *jsonChange) run(c *Ctx, key []byte) error {
-	e, there, err := c.findJSON(key)
+	e, exists, err := c.findJSON(key)
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		return errJSONNoKey
 	}
 	root := documentOf(e)
@@ -226,11 +231,11 @@ func (ch *jsonChange) run(c *Ctx, key []byte) error {
 	if err != nil {
 		return err
 	}
-	if err := c.jsonGrows(root, wanted, ch.more, 1); err != nil {
+	if err := c.checkJSONGrowth(root, wanted, ch.added, 1); err != nil {
 		return err
 	}
 	if ch.path.Legacy && wanted.Len() == 0 {
-		return errJSONPath(ch.text, ch.or)
+		return errJSONPath(ch.pathText, ch.errSuffix)
 	}
 	if wanted.Len() > 0 {
 		d := c.mutableJSON(e)
@@ -242,7 +247,7 @@ func (ch *jsonChange) run(c *Ctx, key []byte) error {
 			c.Changed(ModuleEvent, ch.event, key)
 		}
 	}
-	ch.answer(c, all)
+	ch.writeReply(c, all)
 	return nil
 }
 
@@ -255,10 +260,11 @@ func (ch *jsonChange) anyChanged(n int) bool {
 	return false
 }
 
-// find returns for all matches whether they are of the type, and those that are.
+// find evaluates the path. all[i] reports whether match i has an accepted type, and wanted holds the
+// accepted matches.
 func (ch *jsonChange) find(root json.Value) (all []bool, wanted *json.Matches, err error) {
 	wanted, findErr := ch.path.FindIf(root, func(v json.Value) bool {
-		ok := ch.wanted(v.Type())
+		ok := ch.acceptsType(v.Type())
 		if all = append(all, ok); ok && err == nil && ch.check != nil {
 			err = ch.check(v)
 		}
@@ -270,8 +276,9 @@ func (ch *jsonChange) find(root json.Value) (all []bool, wanted *json.Matches, e
 	return all, wanted, err
 }
 
-// answer replies for a legacy path with the last result, otherwise with all.
-func (ch *jsonChange) answer(c *Ctx, all []bool) {
+// writeReply replies with the last result for a legacy path, and with an array of all results
+// otherwise.
+func (ch *jsonChange) writeReply(c *Ctx, all []bool) {
 	n := 0
 	if !ch.path.Legacy {
 		c.Out.Array(len(all))
@@ -295,14 +302,14 @@ func (ch *jsonChange) answer(c *Ctx, all []bool) {
 	}
 }
 
-// jsonRead replies with something about each match of a path: about the first one for a
-// legacy path.
+// jsonRead describes a read-only command that returns one result per path match. A legacy path uses
+// only the first match.
 type jsonRead struct {
 	path *json.Path
-	// each replies about a match, or says that it is of the wrong type: an error for a legacy
-	// path, otherwise nil.
+	// each writes the result for a match, or returns a type error. The error is sent to the client for
+	// a legacy path and becomes a null otherwise.
 	each func(v json.Value) error
-	// missing is what a legacy path without a match gets.
+	// missing produces the reply for a legacy path with no match.
 	missing func() error
 }
 
@@ -324,7 +331,7 @@ func (r *jsonRead) run(c *Ctx, root json.Value) error {
 	})
 }
 
-// jsonArray replies with an array of what reply writes for each match.
+// jsonArray replies with an array, calling reply to write the element for each match.
 func (c *Ctx) jsonArray(p *json.Path, root json.Value, reply func(json.Value)) error {
 	var all []json.Value
 	err := p.Each(root, func(_ json.Place, v json.Value) bool {
@@ -342,13 +349,13 @@ func (c *Ctx) jsonArray(p *json.Path, root json.Value, reply func(json.Value)) e
 	for _, v := range all {
 		if reply(v); len(c.Out.Buf)-from > json.TextLimit {
 			c.Out.Buf = c.Out.Buf[:from]
-			return errJSONReply
+			return errJSONReplyTooLarge
 		}
 	}
 	return nil
 }
 
-// errJSONWrong says that a value is not of the type that a command is for.
-func errJSONWrong(want string, v json.Value) error {
+// errJSONValueType returns the WRONGTYPE error for a value whose JSON type is not want.
+func errJSONValueType(want string, v json.Value) error {
 	return resp.Errorf("WRONGTYPE wrong type of path value - expected %s but found %s", want, v.Type())
 }

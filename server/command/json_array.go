@@ -5,8 +5,8 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/json"
 )
 
-// jsonArrayChange is a change of the arrays that a path names; the reply is their new lengths
-// unless it is set.
+// jsonArrayChange returns a jsonChange that applies change to each array matched by the path in
+// Args[2]. By default it replies with the new lengths.
 func (c *Ctx) jsonArrayChange(event string, change func(d *json.Doc, v json.Value) json.Value) (*jsonChange, error) {
 	p, err := jsonPath(c.Args, 2)
 	if err != nil {
@@ -14,8 +14,8 @@ func (c *Ctx) jsonArrayChange(event string, change func(d *json.Doc, v json.Valu
 	}
 	lengths := make(map[int]int)
 	return &jsonChange{
-		path: p, text: c.Args[2], or: " or not an array", event: event,
-		wanted: isJSONArray,
+		path: p, pathText: c.Args[2], errSuffix: " or not an array", event: event,
+		acceptsType: isJSONArray,
 		change: func(d *json.Doc, i int, v json.Value) json.Value {
 			v = change(d, v)
 			lengths[i] = v.Len()
@@ -40,7 +40,7 @@ func cmdJSONArrAppend(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	ch.more = members
+	ch.added = members
 	return ch.run(c, c.Args[1])
 }
 
@@ -64,7 +64,7 @@ func cmdJSONArrInsert(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	ch.more = members
+	ch.added = members
 	ch.check = func(v json.Value) error {
 		if n := v.Len(); at > n || at < -n {
 			return errJSONIndex
@@ -133,8 +133,8 @@ func cmdJSONArrPop(c *Ctx) error {
 	}
 	popped := make(map[int][]byte)
 	ch := jsonChange{
-		path: p, text: path, or: " or not an array", event: "json.arrpop",
-		wanted: isJSONArray,
+		path: p, pathText: path, errSuffix: " or not an array", event: "json.arrpop",
+		acceptsType: isJSONArray,
 		change: func(d *json.Doc, i int, v json.Value) json.Value {
 			n := v.Len()
 			if n == 0 {
@@ -179,17 +179,17 @@ func cmdJSONArrIndex(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	root, there, err := c.readJSON(c.Args[1])
+	root, exists, err := c.readJSON(c.Args[1])
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		return errJSONNoKey
 	}
 	r := jsonRead{path: p,
 		each: func(v json.Value) error {
 			if v.Type() != json.Array {
-				return errJSONWrong("array", v)
+				return errJSONValueType("array", v)
 			}
 			c.Out.Int(int64(elementIndex(v, json.Text(text), limits[0], limits[1])))
 			return nil
@@ -199,7 +199,7 @@ func cmdJSONArrIndex(c *Ctx) error {
 	return r.run(c, root)
 }
 
-// elementIndex looks for a value from an element up to, but not including, another; 0 stands for
+// elementIndex returns the first index of wanted in array[from:to], or -1. If to is 0, it searches to
 // the end.
 func elementIndex(array, wanted json.Value, from, to int) int {
 	n := array.Len()

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// kilobyte is a document of 1 KB as applications have them.
-func kilobyte() string {
+// sampleJSONDocument returns a typical application document of about 1 KB.
+func sampleJSONDocument() string {
 	var b strings.Builder
 	b.WriteString(`{"id":"0190c3f2-5a61-7bd4-9a0e-1f2d3c4b5a69","name":"Ada Lovelace","email":"ada@example.org","active":true,"age":36,"score":98.25,"address":{"street":"12 St James's Square","city":"London","zip":"SW1Y 4JH"},"orders":[`)
 	for i := range 8 {
@@ -23,13 +23,13 @@ func kilobyte() string {
 
 // BenchmarkJSON runs commands on a document of 1 KB without a socket.
 func BenchmarkJSON(b *testing.B) {
-	doc := kilobyte()
+	doc := sampleJSONDocument()
 	b.Logf("%d bytes", len(doc))
 	for _, line := range []string{"JSON.GET d", "JSON.GET d $.address.city", "JSON.GET d .updated", "JSON.SET d $.age 37",
 		"JSON.SET d $.updated 1766541601", "JSON.NUMINCRBY d $.score 1", "JSON.SET d $ " + strings.ReplaceAll(doc, " ", "_"), "GET s",
 		"BF.EXISTS b x", "GET x"} {
 		b.Run(line[:min(len(line), 32)], func(b *testing.B) {
-			w := newValueWorld(b)
+			w := newCommandHarness(b)
 			w.do([]byte("JSON.SET"), []byte("d"), []byte("$"), []byte(doc))
 			w.do([]byte("SET"), []byte("s"), []byte(doc))
 			w.do([]byte("SET"), []byte("x"), []byte("0123456789"))
@@ -49,11 +49,11 @@ func BenchmarkJSON(b *testing.B) {
 	}
 }
 
-// BenchmarkSeries adds samples without a socket: in order, and several for one time.
+// BenchmarkSeries measures TS.ADD without networking, with increasing and with duplicate timestamps.
 func BenchmarkSeries(b *testing.B) {
-	for name, every := range map[string]int64{"TS.ADD": 1, "TS.ADD, 8 for one time": 8, "SET": 1} {
+	for name, every := range map[string]int64{"TS.ADD": 1, "TS.ADD, 8 per timestamp": 8, "SET": 1} {
 		b.Run(name, func(b *testing.B) {
-			w := newValueWorld(b)
+			w := newCommandHarness(b)
 			line := "TS.ADD s * 21.5 ON_DUPLICATE LAST"
 			if name == "SET" {
 				line = "SET s xxxxxxxxxx"

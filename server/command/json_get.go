@@ -8,17 +8,17 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/json"
 )
 
-// jsonGet is the options of JSON.GET.
-type jsonGet struct {
+// jsonGetOptions holds the options of JSON.GET.
+type jsonGetOptions struct {
 	layout json.Layout
-	format byte // 's': text, 'e': values as RESP3 has them, '1': only for scalars
+	format byte // 's': JSON text, 'e': RESP3 types, '1': RESP3 types for scalars only
 	paths  [][]byte
 }
 
-// layoutMax is how long INDENT, NEWLINE and SPACE may be.
-const layoutMax = 64
+// maxLayoutLen is the maximum length of the INDENT, NEWLINE and SPACE values, in bytes.
+const maxLayoutLen = 64
 
-func parseJSONGet(c *Ctx) (o jsonGet, err error) {
+func parseJSONGet(c *Ctx) (o jsonGetOptions, err error) {
 	o.format = 's'
 	args := c.Args[2:]
 	for len(args) > 0 {
@@ -42,8 +42,8 @@ func parseJSONGet(c *Ctx) (o jsonGet, err error) {
 		if len(args) < 2 {
 			return o, resp.ErrSyntax
 		}
-		if len(args[1]) > layoutMax && target != nil {
-			return o, resp.Errorf("ERR %s takes up to %d bytes", bytes.ToUpper(args[0]), layoutMax)
+		if len(args[1]) > maxLayoutLen && target != nil {
+			return o, resp.Errorf("ERR %s takes up to %d bytes", bytes.ToUpper(args[0]), maxLayoutLen)
 		}
 		if target != nil {
 			*target = args[1]
@@ -72,11 +72,11 @@ func jsonFormat(c *Ctx, word []byte) (byte, error) {
 
 // JSON.GET key [INDENT indent] [NEWLINE newline] [SPACE space] [FORMAT format] [path ...]
 func cmdJSONGet(c *Ctx) error {
-	root, there, err := c.readJSON(c.Args[1])
+	root, exists, err := c.readJSON(c.Args[1])
 	if err != nil {
 		return err
 	}
-	if len(c.Args) == 2 && there {
+	if len(c.Args) == 2 && exists {
 		c.jsonBulk(root)
 		return nil
 	}
@@ -84,7 +84,7 @@ func cmdJSONGet(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		c.Out.Null()
 		return nil
 	}
@@ -98,14 +98,14 @@ func cmdJSONGet(c *Ctx) error {
 	c.Scratch = text
 	if !o.layout.Plain() {
 		if text = o.layout.Append(nil, json.Text(text)); len(text) > json.TextLimit {
-			return errJSONReply
+			return errJSONReplyTooLarge
 		}
 	}
 	c.Out.Bulk(text)
 	return nil
 }
 
-// jsonBulk replies with the text of a value.
+// jsonBulk writes v as JSON text in a bulk string.
 func (c *Ctx) jsonBulk(v json.Value) {
 	b := append(c.Out.Buf, '$')
 	b = strconv.AppendInt(b, int64(v.Size()), 10)
@@ -113,8 +113,9 @@ func (c *Ctx) jsonBulk(v json.Value) {
 	c.Out.Buf = append(b, '\r', '\n')
 }
 
-// text appends what the paths name: one value, or an object with a member for each path.
-func (o *jsonGet) text(c *Ctx, dst []byte, root json.Value) ([]byte, error) {
+// text appends the JSON.GET result to dst: the result of a single path, or an object keyed by path if
+// there are several.
+func (o *jsonGetOptions) text(c *Ctx, dst []byte, root json.Value) ([]byte, error) {
 	if len(o.paths) <= 1 {
 		p, err := jsonQuery(o.paths, 0)
 		if err != nil {
@@ -123,11 +124,11 @@ func (o *jsonGet) text(c *Ctx, dst []byte, root json.Value) ([]byte, error) {
 		return appendJSONMatches(dst, p, o.paths, root, p.Legacy)
 	}
 	paths := make([]*json.Path, len(o.paths))
-	first := true // of several matches counts: all paths are legacy
+	firstOnly := true // if all paths are legacy, each returns only its first match
 	for i, text := range o.paths {
-		if p, err := json.ParseQuery(text); err == nil { // a bad one is left out
+		if p, err := json.ParseQuery(text); err == nil { // invalid paths are skipped
 			paths[i] = p
-			first = first && p.Legacy
+			firstOnly = firstOnly && p.Legacy
 		}
 	}
 	dst = append(dst, '{')
@@ -137,7 +138,7 @@ func (o *jsonGet) text(c *Ctx, dst []byte, root json.Value) ([]byte, error) {
 			continue
 		}
 		seen[string(o.paths[i])] = true
-		if err := c.jsonScans(i, p, root); err != nil {
+		if err := c.chargeJSONScan(i, p, root); err != nil {
 			return dst, err
 		}
 		if dst[len(dst)-1] != '{' {
@@ -145,22 +146,23 @@ func (o *jsonGet) text(c *Ctx, dst []byte, root json.Value) ([]byte, error) {
 		}
 		dst = append(json.Quote(dst, o.paths[i]), ':')
 		var err error
-		if dst, err = appendJSONMatches(dst, p, o.paths[i:], root, first); err != nil {
+		if dst, err = appendJSONMatches(dst, p, o.paths[i:], root, firstOnly); err != nil {
 			return dst, err
 		}
 		if len(dst) > json.TextLimit {
-			return dst, errJSONReply
+			return dst, errJSONReplyTooLarge
 		}
 	}
 	return append(dst, '}'), nil
 }
 
-// errJSONReply says that the reply would be too large: a value is in it once for each path that names it.
-var errJSONReply = resp.Errorf("ERR the reply would be larger than %d MB", json.TextLimit>>20)
+// errJSONReplyTooLarge is returned when a reply exceeds the size limit, which can happen because a
+// value is repeated for every path that matches it.
+var errJSONReplyTooLarge = resp.Errorf("ERR the reply would be larger than %d MB", json.TextLimit>>20)
 
 // appendJSONMatches appends the first match, or all of them as an array.
-func appendJSONMatches(dst []byte, p *json.Path, text [][]byte, root json.Value, first bool) ([]byte, error) {
-	if first {
+func appendJSONMatches(dst []byte, p *json.Path, text [][]byte, root json.Value, firstOnly bool) ([]byte, error) {
+	if firstOnly {
 		v, ok, err := p.First(root)
 		if err != nil {
 			return dst, resp.Errorf("ERR %v", err)
@@ -183,13 +185,13 @@ func appendJSONMatches(dst []byte, p *json.Path, text [][]byte, root json.Value,
 		return dst, resp.Errorf("ERR %v", err)
 	}
 	if len(dst) >= json.TextLimit {
-		return dst, errJSONReply
+		return dst, errJSONReplyTooLarge
 	}
 	return append(dst, ']'), nil
 }
 
-// jsonExpanded replies with an array for each path, of values as RESP3 has them.
-func (c *Ctx) jsonExpanded(root json.Value, o *jsonGet) error {
+// jsonExpanded replies with one array per path, containing the matches as RESP3 types.
+func (c *Ctx) jsonExpanded(root json.Value, o *jsonGetOptions) error {
 	if len(o.paths) == 0 {
 		o.paths = [][]byte{{'$'}}
 	}
@@ -199,7 +201,7 @@ func (c *Ctx) jsonExpanded(root json.Value, o *jsonGet) error {
 		if paths[i], err = jsonQuery(o.paths, i); err != nil {
 			return err
 		}
-		if err := c.jsonScans(i, paths[i], root); err != nil {
+		if err := c.chargeJSONScan(i, paths[i], root); err != nil {
 			return err
 		}
 	}
@@ -214,13 +216,13 @@ func (c *Ctx) jsonExpanded(root json.Value, o *jsonGet) error {
 		}
 		if len(c.Out.Buf)-from > json.TextLimit {
 			c.Out.Buf = c.Out.Buf[:from]
-			return errJSONReply
+			return errJSONReplyTooLarge
 		}
 	}
 	return nil
 }
 
-// jsonFormatted replies with a value as the option FORMAT says.
+// jsonFormatted writes v according to the FORMAT option.
 func (c *Ctx) jsonFormatted(v json.Value, format byte) {
 	if format == 's' || format == '1' && v.IsContainer() {
 		c.jsonBulk(v)
@@ -229,7 +231,7 @@ func (c *Ctx) jsonFormatted(v json.Value, format byte) {
 	}
 }
 
-// jsonNative replies with a value as RESP3 has it.
+// jsonNative writes v using the corresponding RESP3 types.
 func (c *Ctx) jsonNative(v json.Value) {
 	switch v.Type() {
 	case json.Null:
@@ -274,17 +276,17 @@ func cmdJSONMGet(c *Ctx) error {
 	from := len(c.Out.Buf)
 	c.Out.Array(last - 1)
 	for i, key := range c.Args[1:last] {
-		c.warm(i+1, 1)
-		root, there, err := c.readJSON(key)
-		if err != nil || !there {
+		c.prefetch(i+1, 1)
+		root, exists, err := c.readJSON(key)
+		if err != nil || !exists {
 			c.Out.Null()
 			continue
 		}
-		if err := c.jsonScans(i, p, root); err != nil {
+		if err := c.chargeJSONScan(i, p, root); err != nil {
 			return err
 		}
 		if len(c.Out.Buf)-from > json.TextLimit {
-			return errJSONReply
+			return errJSONReplyTooLarge
 		}
 		text, err := appendJSONMatches(c.Scratch[:0], p, c.Args[last:], root, p.Legacy)
 		if c.Scratch = text; err != nil {
@@ -302,8 +304,8 @@ func cmdJSONType(c *Ctx) error {
 		c.Out.Array(1)
 	}
 	from := len(c.Out.Buf)
-	root, there, err := c.readJSON(c.Args[1])
-	if err == nil && !there {
+	root, exists, err := c.readJSON(c.Args[1])
+	if err == nil && !exists {
 		c.Out.Null()
 		return nil
 	}
@@ -326,11 +328,11 @@ func cmdJSONType(c *Ctx) error {
 
 // JSON.RESP key [path]
 func cmdJSONResp(c *Ctx) error {
-	root, there, err := c.readJSON(c.Args[1])
+	root, exists, err := c.readJSON(c.Args[1])
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		c.Out.Null()
 		return nil
 	}
@@ -346,7 +348,8 @@ func cmdJSONResp(c *Ctx) error {
 	return r.run(c, root)
 }
 
-// jsonNested replies with arrays. The first element of each says whether it is an array or an object.
+// jsonNested writes v in the JSON.RESP format: containers become arrays whose first element is "[" or
+// "{".
 func (c *Ctx) jsonNested(v json.Value) {
 	switch v.Type() {
 	case json.Boolean:
@@ -394,12 +397,12 @@ func cmdJSONDebug(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	e, there := c.Look(c.Args[2])
+	e, exists := c.Look(c.Args[2])
 	switch {
-	case !there && p.Legacy:
+	case !exists && p.Legacy:
 		c.Out.Int(0)
 		return nil
-	case !there:
+	case !exists:
 		c.Out.Array(0)
 		return nil
 	}

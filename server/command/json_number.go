@@ -28,8 +28,8 @@ func cmdJSONNumPowBy(c *Ctx) error {
 	return c.jsonArithmetic("json.numpowby", power, math.Pow)
 }
 
-// power returns a to the power of b. If that needs more than 64 bits, the result is some other number that
-// does, too.
+// power sets z to a**b and returns it. The exponent is capped, so a result that overflows 64 bits is
+// inexact but still overflows.
 func power(z, a, b *big.Int) *big.Int {
 	if b.Cmp(big.NewInt(64)) > 0 && a.CmpAbs(big.NewInt(1)) > 0 {
 		b = big.NewInt(65)
@@ -37,7 +37,7 @@ func power(z, a, b *big.Int) *big.Int {
 	return z.Exp(a, b, nil)
 }
 
-func (c *Ctx) jsonArithmetic(event string, whole func(z, a, b *big.Int) *big.Int, broken func(a, b float64) float64) error {
+func (c *Ctx) jsonArithmetic(event string, intOp func(z, a, b *big.Int) *big.Int, floatOp func(a, b float64) float64) error {
 	p, err := jsonPath(c.Args, 2)
 	if err != nil {
 		return err
@@ -52,10 +52,10 @@ func (c *Ctx) jsonArithmetic(event string, whole func(z, a, b *big.Int) *big.Int
 	}
 	var results []json.Value
 	ch := jsonChange{
-		path: p, text: c.Args[2], or: " or does not contains a number", event: event,
-		wanted: func(t json.Type) bool { return t == json.Integer || t == json.Number },
+		path: p, pathText: c.Args[2], errSuffix: " or does not contains a number", event: event,
+		acceptsType: func(t json.Type) bool { return t == json.Integer || t == json.Number },
 		check: func(v json.Value) error {
-			result, err := calculated(v, by, whole, broken)
+			result, err := applyArithmetic(v, by, intOp, floatOp)
 			results = append(results, result)
 			return err
 		},
@@ -63,23 +63,23 @@ func (c *Ctx) jsonArithmetic(event string, whole func(z, a, b *big.Int) *big.Int
 	}
 	ch.reply = func(i int) { c.jsonNumber(results[i]) }
 	if c.Out.RESP3 {
-		return c.jsonNumbers3(&ch)
+		return c.jsonArithmeticRESP3(&ch)
 	}
-	return c.jsonNumbers2(&ch, &results)
+	return c.jsonArithmeticRESP2(&ch, &results)
 }
 
-// calculated is the result of an operation on two numbers: an integer for two integers, unless
-// whole is nil, and never one that wrapped around.
-func calculated(a, b json.Value, whole func(z, a, b *big.Int) *big.Int, broken func(a, b float64) float64) (json.Value, error) {
-	if whole != nil && a.Type() == json.Integer && b.Type() == json.Integer {
+// applyArithmetic applies intOp if it is not nil and both operands are integers, and floatOp otherwise.
+// Overflow is an error.
+func applyArithmetic(a, b json.Value, intOp func(z, a, b *big.Int) *big.Int, floatOp func(a, b float64) float64) (json.Value, error) {
+	if intOp != nil && a.Type() == json.Integer && b.Type() == json.Integer {
 		x, y := integerOf(a), integerOf(b)
-		z := whole(new(big.Int), x, y)
+		z := intOp(new(big.Int), x, y)
 		if !z.IsInt64() && (!z.IsUint64() || x.IsInt64() && y.IsInt64()) {
 			return json.Value{}, resp.Errorf("ERR numeric overflow")
 		}
 		return json.Text(z.Append(nil, 10)), nil
 	}
-	f := broken(a.Float(), b.Float())
+	f := floatOp(a.Float(), b.Float())
 	if math.IsInf(f, 0) || math.IsNaN(f) {
 		return json.Value{}, resp.Errorf("ERR result is not a number")
 	}
@@ -91,8 +91,8 @@ func integerOf(v json.Value) *big.Int {
 	return n
 }
 
-// jsonNumbers3 replies with an array of numbers in both dialects.
-func (c *Ctx) jsonNumbers3(ch *jsonChange) error {
+// jsonArithmeticRESP3 runs ch and replies with an array of numbers, for both legacy and JSONPath paths.
+func (c *Ctx) jsonArithmeticRESP3(ch *jsonChange) error {
 	from := len(c.Out.Buf)
 	if ch.path.Legacy {
 		c.Out.Array(1)
@@ -104,8 +104,9 @@ func (c *Ctx) jsonNumbers3(ch *jsonChange) error {
 	return err
 }
 
-// jsonNumbers2 replies with the text of the last result, or of an array of all.
-func (c *Ctx) jsonNumbers2(ch *jsonChange, results *[]json.Value) error {
+// jsonArithmeticRESP2 runs ch and replies with JSON text: the last result for a legacy path, otherwise
+// an array of all results.
+func (c *Ctx) jsonArithmeticRESP2(ch *jsonChange, results *[]json.Value) error {
 	text := []byte{'['}
 	next := func(v []byte) {
 		if len(text) > 1 {
@@ -119,7 +120,7 @@ func (c *Ctx) jsonNumbers2(ch *jsonChange, results *[]json.Value) error {
 	if err := ch.run(c, c.Args[1]); err != nil {
 		return err
 	}
-	c.Out.Buf = c.Out.Buf[:from] // the header of an array
+	c.Out.Buf = c.Out.Buf[:from] // discard the array header written by run
 	if ch.path.Legacy {
 		c.Out.Bulk(text[1:])
 	} else {
@@ -134,24 +135,24 @@ func cmdJSONToggle(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	var now []bool
+	var toggled []bool
 	ch := jsonChange{
-		path: p, text: c.Args[2], or: " or not a bool", event: "json.toggle",
-		wanted: func(t json.Type) bool { return t == json.Boolean },
-		check:  func(v json.Value) error { now = append(now, !v.IsTrue()); return nil },
-		change: func(_ *json.Doc, i int, _ json.Value) json.Value { return json.Text(truthText(now[i])) },
+		path: p, pathText: c.Args[2], errSuffix: " or not a bool", event: "json.toggle",
+		acceptsType: func(t json.Type) bool { return t == json.Boolean },
+		check:       func(v json.Value) error { toggled = append(toggled, !v.IsTrue()); return nil },
+		change:      func(_ *json.Doc, i int, _ json.Value) json.Value { return json.Text(boolText(toggled[i])) },
 		reply: func(i int) {
 			if p.Legacy {
-				c.Out.Bulk(truthText(now[i]))
+				c.Out.Bulk(boolText(toggled[i]))
 			} else {
-				c.Out.Int(int64(bit.Of(now[i])))
+				c.Out.Int(int64(bit.Of(toggled[i])))
 			}
 		},
 	}
 	return ch.run(c, c.Args[1])
 }
 
-func truthText(b bool) []byte {
+func boolText(b bool) []byte {
 	if b {
 		return []byte("true")
 	}

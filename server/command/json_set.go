@@ -8,18 +8,18 @@ import (
 
 // JSON.SET key path value [NX | XX] [FORMAT STRING | JSON] [FPHA FP16 | BF16 | FP32 | FP64]
 func cmdJSONSet(c *Ctx) error {
-	var only byte // 'n': if it is not there, 'x': if it is
+	var condition byte // 'n' for NX, 'x' for XX
 	var floats *json.Floats
-	for words := c.Args[4:]; len(words) > 0; words = words[1:] {
-		switch word := words[0]; {
-		case resp.Is(word, "FORMAT") && len(words) > 1 && (resp.Is(words[1], "STRING") || resp.Is(words[1], "JSON")):
-			words = words[1:]
-		case resp.Is(word, "NX") && only == 0:
-			only = 'n'
-		case resp.Is(word, "XX") && only == 0:
-			only = 'x'
-		case resp.Is(word, "FPHA") && len(words) > 1 && floats == nil && json.FloatsOf(words[1]) != nil:
-			floats, words = json.FloatsOf(words[1]), words[1:]
+	for args := c.Args[4:]; len(args) > 0; args = args[1:] {
+		switch word := args[0]; {
+		case resp.Is(word, "FORMAT") && len(args) > 1 && (resp.Is(args[1], "STRING") || resp.Is(args[1], "JSON")):
+			args = args[1:]
+		case resp.Is(word, "NX") && condition == 0:
+			condition = 'n'
+		case resp.Is(word, "XX") && condition == 0:
+			condition = 'x'
+		case resp.Is(word, "FPHA") && len(args) > 1 && floats == nil && json.FloatsOf(args[1]) != nil:
+			floats, args = json.FloatsOf(args[1]), args[1:]
 		default:
 			return resp.ErrSyntax
 		}
@@ -35,35 +35,35 @@ func cmdJSONSet(c *Ctx) error {
 		w.doc = nil
 	}
 	if w.path.Root() {
-		if only != 0 && w.there != (only == 'x') {
+		if condition != 0 && w.exists != (condition == 'x') {
 			c.Out.Null()
 			return nil
 		}
 		if w.doc == nil {
 			w.doc = json.New(w.value)
 		}
-		return c.jsonWritten(w.doc, "json.set")
+		return c.finishJSONWrite(w.doc, "json.set")
 	}
 	t, err := c.findJSONTarget(w.path, documentOf(w.entry), w.value)
 	if err != nil {
 		return err
 	}
-	if t.matches.Len() == 0 || only != 0 && t.there != (only == 'x') {
+	if t.matches.Len() == 0 || condition != 0 && t.exists != (condition == 'x') {
 		c.Out.Null()
 		return nil
 	}
 	d := c.mutableJSON(w.entry)
 	t.put(d, json.Of(w.value))
-	return c.jsonWritten(d, "json.set")
+	return c.finishJSONWrite(d, "json.set")
 }
 
-// jsonWrite has the arguments of JSON.SET or JSON.MERGE, and the present value of the key.
+// jsonWrite holds the arguments of JSON.SET or JSON.MERGE, and the current value of the key.
 type jsonWrite struct {
-	path  *json.Path
-	value []byte
-	doc   *json.Doc // the value, if it was read before
-	entry keyspace.Entry
-	there bool
+	path   *json.Path
+	value  []byte
+	doc    *json.Doc // set if the value was pre-parsed; see Payload
+	entry  keyspace.Entry
+	exists bool
 }
 
 func (c *Ctx) jsonWrite() (w jsonWrite, err error) {
@@ -78,14 +78,14 @@ func (c *Ctx) jsonWrite() (w jsonWrite, err error) {
 	if err != nil {
 		return w, err
 	}
-	if w.entry, w.there, err = c.findJSON(c.Args[1]); err == nil && !w.there && !w.path.Root() {
+	if w.entry, w.exists, err = c.findJSON(c.Args[1]); err == nil && !w.exists && !w.path.Root() {
 		err = errJSONRoot
 	}
 	return w, err
 }
 
-// jsonWritten stores what JSON.SET or JSON.MERGE has made, and answers.
-func (c *Ctx) jsonWritten(d *json.Doc, event string) error {
+// finishJSONWrite stores the result of JSON.SET or JSON.MERGE, publishes event and replies OK.
+func (c *Ctx) finishJSONWrite(d *json.Doc, event string) error {
 	if err := c.storeJSON(c.Args[1], d); err != nil {
 		return err
 	}
@@ -94,22 +94,22 @@ func (c *Ctx) jsonWritten(d *json.Doc, event string) error {
 	return nil
 }
 
-// jsonTarget is what a path names in a document: values that are there, or objects that get
-// a new member.
+// jsonTarget is the destination of a write: either existing values to replace, or objects to add a
+// member to.
 type jsonTarget struct {
 	matches *json.Matches
-	there   bool
-	name    []byte // of the new member, with quotes
+	exists  bool
+	name    []byte // quoted name of the new member
 }
 
-// findJSONTarget finds the places for a value.
+// findJSONTarget resolves path p to the destination for value.
 func (c *Ctx) findJSONTarget(p *json.Path, root json.Value, value []byte) (jsonTarget, error) {
 	matches, err := p.Find(root)
 	if err != nil {
 		return jsonTarget{}, resp.Errorf("ERR %v", err)
 	}
 	if matches.Len() > 0 {
-		return jsonTarget{matches: matches, there: true}, c.jsonGrows(root, matches, value, 0)
+		return jsonTarget{matches: matches, exists: true}, c.checkJSONGrowth(root, matches, value, 0)
 	}
 	if !p.Static {
 		return jsonTarget{}, resp.Errorf("Err wrong static path")
@@ -127,28 +127,28 @@ func (c *Ctx) findJSONTarget(p *json.Path, root json.Value, value []byte) (jsonT
 	if matches, err = parent.Find(root); err != nil {
 		return jsonTarget{}, resp.Errorf("ERR %v", err)
 	}
-	return jsonTarget{matches: matches, name: name}, c.jsonGrows(root, matches, value, 1)
+	return jsonTarget{matches: matches, name: name}, c.checkJSONGrowth(root, matches, value, 1)
 }
 
-// put gives what the path names the value v.
+// put writes v to every match of the target.
 func (t *jsonTarget) put(d *json.Doc, v json.Value) {
-	if t.there && d.Replace(t.matches, v) {
+	if t.exists && d.Replace(t.matches, v) {
 		return
 	}
 	d.Change(t.matches, func(_ int, old json.Value) (json.Value, bool) {
-		if t.there {
+		if t.exists {
 			return v, true
 		}
 		return d.Put(old, t.name, v), true
 	})
 }
 
-// jsonTriple is a part of JSON.MSET, checked.
+// jsonTriple is a validated key, path and value of JSON.MSET.
 type jsonTriple struct {
-	key   []byte
-	path  *json.Path
-	value []byte
-	there bool // the key was there before the command
+	key    []byte
+	path   *json.Path
+	value  []byte
+	exists bool // the key existed before the command
 }
 
 // JSON.MSET key path value [key path value ...]
@@ -166,10 +166,10 @@ func cmdJSONMSet(c *Ctx) error {
 		if t.value, err = parseJSON(c.Args[i+2]); err != nil {
 			return err
 		}
-		if _, t.there, err = c.findJSON(t.key); err != nil {
+		if _, t.exists, err = c.findJSON(t.key); err != nil {
 			return err
 		}
-		if !t.there && !t.path.Root() {
+		if !t.exists && !t.path.Root() {
 			return errJSONRoot
 		}
 		triples = append(triples, t)
@@ -193,7 +193,8 @@ func cmdJSONMSet(c *Ctx) error {
 	return nil
 }
 
-// jsonMSet makes the new documents, and changes no key: if a part cannot be done, none is.
+// jsonMSet builds the updated documents without modifying the keyspace, so that JSON.MSET is
+// all-or-nothing.
 func (c *Ctx) jsonMSet(triples []jsonTriple) (map[string]*json.Doc, error) {
 	docs := make(map[string]*json.Doc)
 	for i, t := range triples {
@@ -210,7 +211,7 @@ func (c *Ctx) jsonMSet(triples []jsonTriple) (map[string]*json.Doc, error) {
 				d = json.New(e.Bytes())
 			}
 		}
-		if err := c.jsonScans(i, t.path, d.Root()); err != nil {
+		if err := c.chargeJSONScan(i, t.path, d.Root()); err != nil {
 			return nil, err
 		}
 		target, err := c.findJSONTarget(t.path, d.Root(), t.value)
@@ -231,8 +232,8 @@ func cmdJSONMerge(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	if !w.there {
-		return c.jsonWritten(json.New(w.value), "json.merge")
+	if !w.exists {
+		return c.finishJSONWrite(json.New(w.value), "json.merge")
 	}
 	t, err := c.findJSONTarget(w.path, documentOf(w.entry), w.value)
 	if err != nil {
@@ -244,18 +245,18 @@ func cmdJSONMerge(c *Ctx) error {
 	}
 	d := c.mutableJSON(w.entry)
 	patch := json.Of(w.value)
-	if t.there {
+	if t.exists {
 		d.Change(t.matches, func(_ int, old json.Value) (json.Value, bool) { return d.Merge(old, patch), true })
 	} else {
 		t.put(d, patch)
 	}
-	return c.jsonWritten(d, "json.merge")
+	return c.finishJSONWrite(d, "json.merge")
 }
 
 // JSON.DEL key [path]
 func cmdJSONDel(c *Ctx) error {
 	key := c.Args[1]
-	e, there, err := c.findJSON(key)
+	e, exists, err := c.findJSON(key)
 	if err != nil {
 		return err
 	}
@@ -263,7 +264,7 @@ func cmdJSONDel(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		c.Out.Int(0)
 		return nil
 	}
@@ -277,14 +278,14 @@ func cmdJSONDel(c *Ctx) error {
 	}
 	matches = matches.Outermost()
 	d := c.mutableJSON(e)
-	left := d.Change(matches, func(int, json.Value) (json.Value, bool) { return json.Value{}, false })
-	if left = left && d.Len() > 0; left {
+	keyRemains := d.Change(matches, func(int, json.Value) (json.Value, bool) { return json.Value{}, false })
+	if keyRemains = keyRemains && d.Len() > 0; keyRemains {
 		if err := c.storeJSON(key, d); err != nil {
 			return err
 		}
 	}
 	c.Changed(ModuleEvent, "json.del", key)
-	if !left {
+	if !keyRemains {
 		c.DropEmpty(key)
 	}
 	c.Out.Int(int64(matches.Len()))
@@ -298,11 +299,11 @@ func cmdJSONClear(c *Ctx) error {
 		return err
 	}
 	key := c.Args[1]
-	e, there, err := c.findJSON(key)
+	e, exists, err := c.findJSON(key)
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		return errJSONNoKey
 	}
 	matches, err := p.FindIf(documentOf(e), func(v json.Value) bool { return cleared(v) != nil })
@@ -322,7 +323,7 @@ func cmdJSONClear(c *Ctx) error {
 	return nil
 }
 
-// cleared is what a value becomes by JSON.CLEAR; nil if it stays.
+// cleared returns the value that JSON.CLEAR replaces v with, or nil if v is left unchanged.
 func cleared(v json.Value) []byte {
 	switch t := v.Type(); {
 	case t == json.Array && v.Len() > 0:

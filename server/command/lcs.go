@@ -2,7 +2,7 @@ package command
 
 import "github.com/vedette-ha/vedette/internal/resp"
 
-// lcsOptions are LCS's words after the keys.
+// lcsOptions holds the options of LCS.
 type lcsOptions struct {
 	length, idx, withLen bool
 	minLen               int
@@ -11,7 +11,7 @@ type lcsOptions struct {
 // LCS key1 key2 [LEN] [IDX] [MINMATCHLEN len] [WITHMATCHLEN]
 func cmdLCS(c *Ctx) error {
 	a, _, err := c.ReadString(c.Args[1])
-	b, _, err2 := c.ReadString(c.Args[2]) // both count as read, whether the first is a string or not
+	b, _, err2 := c.ReadString(c.Args[2]) // count both lookups, even if the first key has the wrong type
 	if err != nil || err2 != nil {
 		return resp.Errorf("ERR The specified keys must contain string values")
 	}
@@ -60,8 +60,8 @@ func parseLCSOptions(args [][]byte) (o lcsOptions, err error) {
 	return o, nil
 }
 
-// lcsCellBytes is what a cell of the table takes, which is bounded by
-// proto-max-bulk-len: the command holds the loop for as long as it is filled.
+// lcsCellBytes is the size of a table cell. The table is limited to proto-max-bulk-len bytes because
+// filling it blocks the event loop.
 const lcsCellBytes = 4
 
 // lcsTable is the classic dynamic programming table of the longest common
@@ -89,7 +89,7 @@ func newLCSTable(a, b []byte) *lcsTable {
 
 func (t *lcsTable) at(i, j int) uint32 { return t.cells[i*(len(t.b)+1)+j] }
 
-// walk goes from the end to the start and calls fn for each byte in common.
+// walk backtracks through the table and calls fn for each byte of the subsequence, last first.
 func (t *lcsTable) walk(fn func(i, j int)) {
 	i, j := len(t.a), len(t.b)
 	for i > 0 && j > 0 {
@@ -115,10 +115,10 @@ func (t *lcsTable) text() []byte {
 	return out
 }
 
-// lcsRange is a run of bytes in common: [aFrom, aTo] of one, [bFrom, bTo] of the other.
+// lcsRange is a contiguous match: bytes [aFrom, aTo] of a equal bytes [bFrom, bTo] of b.
 type lcsRange struct{ aFrom, aTo, bFrom, bTo int }
 
-// ranges are the runs, last first, as Redis lists them.
+// ranges returns the contiguous matches, last first, as in Redis.
 func (t *lcsTable) ranges() []lcsRange {
 	var rs []lcsRange
 	t.walk(func(i, j int) {

@@ -10,7 +10,7 @@ import (
 // Limits for commands whose cost is not proportional to their arguments. They do not apply to
 // commands from the master or the append-only file, which have already been accepted.
 
-var errNeverFits = resp.NewError("OOM command not allowed: the value would be larger than 'maxmemory' permits")
+var errValueExceedsMaxmemory = resp.NewError("OOM command not allowed: the value would be larger than 'maxmemory' permits")
 
 // valueLimit is the size in bytes that a single value may reach. A larger one would cause all other
 // keys to be evicted, and then itself.
@@ -23,18 +23,18 @@ func (c *Ctx) valueLimit() int64 {
 
 // checkFits refuses a new object that exceeds valueLimit. o may be nil.
 func (c *Ctx) checkFits(o keyspace.Object) error {
-	const samples = 5 // as when the keyspace measures it
+	const samples = 5 // same sample count as the keyspace's memory accounting
 	if limit := c.valueLimit(); o != nil && limit < math.MaxInt64 && o.MemoryUsage(samples) > limit {
-		return errNeverFits
+		return errValueExceedsMaxmemory
 	}
 	return nil
 }
 
-// budget is the work that one command may do, in units of one byte scanned: a few tenths of a second.
-const budget = 512 << 20
+// workBudget is the work that one command may do, in units of one byte scanned: a few tenths of a second.
+const workBudget = 512 << 20
 
 // spend charges work to the command before it is done, and reports whether the budget covers it.
 func (c *Ctx) spend(work int) bool {
-	c.spent += work
-	return c.spent <= budget || c.Obey
+	c.workSpent += work
+	return c.workSpent <= workBudget || c.Obey
 }

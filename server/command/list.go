@@ -10,7 +10,7 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/list"
 )
 
-// ListCommands: https://redis.io/docs/latest/commands/?group=list
+// ListCommands returns the list commands. See https://redis.io/docs/latest/commands/?group=list
 func ListCommands() []Row {
 	return slices.Concat(listPopCommands(), []Row{
 		{Name: "LPUSH", Run: func(c *Ctx) error { return cmdPush(c, true, false) }},
@@ -28,20 +28,20 @@ func ListCommands() []Row {
 	})
 }
 
-// listBlobMax is the most bytes that a list has as a blob in the keyspace. A longer one
-// is an Object, which grows without being copied.
-const listBlobMax = 2048
+// maxListBlobBytes is the maximum size of a list stored as a blob. A larger list is stored as an
+// Object, which grows without being copied.
+const maxListBlobBytes = 2048
 
-// openList is a list that a command may change: of an Object, which it then is, or of
-// a copy of a blob.
+// openList is a list opened for modification: either the stored Object itself, or a copy of the stored
+// blob.
 type openList struct {
 	*list.List
-	key  []byte
-	lent bool // its memory is Ctx.Scratch
-	was  keyspace.Encoding
+	key         []byte
+	inScratch   bool // the list is backed by Ctx.Scratch
+	oldEncoding keyspace.Encoding
 }
 
-// viewList is the list at an entry, to be read.
+// viewList returns the list in e for reading.
 func viewList(e keyspace.Entry) *list.List {
 	if o := e.Object(); o != nil {
 		return o.(*list.List)
@@ -49,70 +49,70 @@ func viewList(e keyspace.Entry) *list.List {
 	return list.Of(e.Bytes())
 }
 
-// openList is the list at an entry, to be changed.
+// openList returns the list in e for modification.
 func (c *Ctx) openList(key []byte, e keyspace.Entry) openList {
-	l := openList{key: key, was: e.Encoding()}
+	l := openList{key: key, oldEncoding: e.Encoding()}
 	if o, isObject := e.MutableObject(); isObject {
 		l.List = o.(*list.List)
 	} else {
-		l.lent = true
+		l.inScratch = true
 		c.Scratch = append(c.Scratch[:0], e.Bytes()...)
 		l.List = list.Of(c.Scratch)
 	}
-	c.limitList(l.List)
+	c.configureList(l.List)
 	return l
 }
 
-// newList is an empty list for a key that has none.
+// newList returns an empty list for a key that does not exist yet.
 func (c *Ctx) newList(key []byte) openList {
-	l := openList{List: list.Of(listpack.New()), key: key, was: keyspace.Raw}
-	c.limitList(l.List)
+	l := openList{List: list.Of(listpack.New()), key: key, oldEncoding: keyspace.Raw}
+	c.configureList(l.List)
 	return l
 }
 
-func (c *Ctx) limitList(l *list.List) {
+func (c *Ctx) configureList(l *list.List) {
 	l.Compressor = c.LZF
 	if c.Opt.ListLarge > 0 {
 		l.Large = c.Opt.ListLarge
 	}
 }
 
-// growList makes the list a quicklist if the elements it gets are too much for a
-// listpack.
+// growList converts the list to a quicklist if adding the given bytes and elements would exceed the
+// listpack limit.
 func (c *Ctx) growList(l *openList, bytes, elements int) {
 	if l.Packed() {
 		l.Depth = c.Opt.ListCompressDepth
 	}
-	if l.Grow(c.Opt.ListMaxSize, bytes, elements) && l.lent {
+	if l.Grow(c.Opt.ListMaxSize, bytes, elements) && l.inScratch {
 		l.Detach()
-		l.lent = false
+		l.inScratch = false
 	}
 }
 
 // storeList stores a list that was edited and is not empty.
 func (c *Ctx) storeList(l *openList) error {
-	limit := listBlobMax
-	if !l.lent && l.was != keyspace.Raw {
+	limit := maxListBlobBytes
+	if !l.inScratch && l.oldEncoding != keyspace.Raw {
 		limit /= 2 // so that a list near the limit is not converted back and forth
 	}
 	switch {
 	case l.Packed() && l.Bytes() <= limit:
 		lp := l.Listpack()
-		if l.lent {
+		if l.inScratch {
 			c.Scratch = lp
 		}
 		return c.StoreBlob(l.key, keyspace.List, keyspace.Listpack, lp)
-	case l.lent:
+	case l.inScratch:
 		l.Detach()
 		return c.StoreObject(l.key, l.List)
-	case l.was != l.Encoding():
+	case l.oldEncoding != l.Encoding():
 		return c.StoreObject(l.key, l.List)
 	}
 	return nil
 }
 
-// shortenList is storeList after elements were taken away: a list that is empty goes.
-func (c *Ctx) shortenList(l *openList) error {
+// storeOrDeleteList stores a list after elements were removed, or deletes the key if the list is empty.
+func (c *Ctx) storeOrDeleteList(l *openList) error {
 	if l.Len() == 0 {
 		c.DropEmpty(l.key)
 		return nil
@@ -121,8 +121,8 @@ func (c *Ctx) shortenList(l *openList) error {
 	return c.storeList(l)
 }
 
-// listElementMax is one more than the longest element, in bytes.
-const listElementMax = 1<<32 - 1024
+// maxListElementLen is the maximum length of a list element, in bytes.
+const maxListElementLen = 1<<32 - 1024
 
 var errElementTooLarge = resp.Errorf("ERR Element too large")
 
@@ -131,20 +131,20 @@ func cmdPush(c *Ctx, front, onlyExisting bool) error {
 	key, elems := c.Args[1], c.Args[2:]
 	bytes := 0
 	for _, s := range elems {
-		if len(s) > listElementMax {
+		if len(s) > maxListElementLen {
 			return errElementTooLarge
 		}
 		bytes += len(s)
 	}
-	e, there, err := c.FindKind(key, keyspace.List)
+	e, exists, err := c.FindKind(key, keyspace.List)
 	if err != nil {
 		return err
 	}
-	if !there && onlyExisting {
+	if !exists && onlyExisting {
 		c.Out.Int(0)
 		return nil
 	}
-	n, err := c.push(key, e, there, front, elems, bytes)
+	n, err := c.push(key, e, exists, front, elems, bytes)
 	if err != nil {
 		return err
 	}
@@ -161,16 +161,15 @@ func pushEvent(front bool) string {
 	return "rpush"
 }
 
-// push adds elements, whose bytes count so much together, and returns how many there
-// are then.
-func (c *Ctx) push(key []byte, e keyspace.Entry, there, front bool, elems [][]byte, bytes int) (int, error) {
-	if !there || e.Object() == nil {
-		if n, done, err := c.pushSmall(key, e, there, front, elems, bytes); done {
+// push adds elems, whose total size is bytes, and returns the new list length.
+func (c *Ctx) push(key []byte, e keyspace.Entry, exists, front bool, elems [][]byte, bytes int) (int, error) {
+	if !exists || e.Object() == nil {
+		if n, done, err := c.pushSmall(key, e, exists, front, elems, bytes); done {
 			return n, err
 		}
 	}
 	var l openList
-	if there {
+	if exists {
 		l = c.openList(key, e)
 	} else {
 		l = c.newList(key)
@@ -182,18 +181,19 @@ func (c *Ctx) push(key []byte, e keyspace.Entry, there, front bool, elems [][]by
 	return l.Len(), c.storeList(&l)
 }
 
-// pushSmall is push to a list that is a blob and stays one; otherwise it does nothing.
-func (c *Ctx) pushSmall(key []byte, e keyspace.Entry, there, front bool, elems [][]byte, bytes int) (n int, done bool, err error) {
-	const most = 8 // besides the bytes of an element
-	size, has := listpack.Empty, 0
-	if there {
-		size, has = len(e.Bytes()), listpack.Len(e.Bytes())
+// pushSmall is the fast path of push, for a list that still fits in a blob afterwards. Otherwise it
+// does nothing and done is false.
+func (c *Ctx) pushSmall(key []byte, e keyspace.Entry, exists, front bool, elems [][]byte, bytes int) (n int, done bool, err error) {
+	const maxOverhead = 8 // listpack bytes per element, excluding its data
+	size, count := listpack.Empty, 0
+	if exists {
+		size, count = len(e.Bytes()), listpack.Len(e.Bytes())
 	}
-	if size+bytes+most*len(elems) > listBlobMax || !list.Fits(c.Opt.ListMaxSize, size+bytes, has+len(elems)) {
+	if size+bytes+maxOverhead*len(elems) > maxListBlobBytes || !list.Fits(c.Opt.ListMaxSize, size+bytes, count+len(elems)) {
 		return 0, false, nil
 	}
 	lp := c.Scratch[:0]
-	if there {
+	if exists {
 		lp = append(lp, e.Bytes()...)
 	} else {
 		lp = listpack.AppendEmpty(lp)
@@ -206,16 +206,16 @@ func (c *Ctx) pushSmall(key []byte, e keyspace.Entry, there, front bool, elems [
 		}
 	}
 	c.Scratch = lp
-	return has + len(elems), true, c.StoreBlob(key, keyspace.List, keyspace.Listpack, lp)
+	return count + len(elems), true, c.StoreBlob(key, keyspace.List, keyspace.Listpack, lp)
 }
 
 // LLEN key
 func cmdLLen(c *Ctx) error {
-	e, there, err := c.ReadKind(c.Args[1], keyspace.List)
+	e, exists, err := c.ReadKind(c.Args[1], keyspace.List)
 	switch {
 	case err != nil:
 		return err
-	case !there:
+	case !exists:
 		c.Out.Int(0)
 	default:
 		c.Out.Int(int64(listLen(e)))
@@ -232,11 +232,11 @@ func listLen(e keyspace.Entry) int {
 
 // LINDEX key index
 func cmdLIndex(c *Ctx) error {
-	e, there, err := c.ReadKind(c.Args[1], keyspace.List)
+	e, exists, err := c.ReadKind(c.Args[1], keyspace.List)
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		c.Out.Null()
 		return nil
 	}
@@ -259,8 +259,8 @@ func cmdLIndex(c *Ctx) error {
 	return nil
 }
 
-// span reads the two indices of a range.
-func (c *Ctx) span(from, to []byte) (start, end int64, err error) {
+// parseIndexRange parses the start and stop indexes of a range.
+func (c *Ctx) parseIndexRange(from, to []byte) (start, end int64, err error) {
 	start, ok1 := resp.ParseInt(from)
 	end, ok2 := resp.ParseInt(to)
 	if !ok1 || !ok2 {
@@ -271,24 +271,24 @@ func (c *Ctx) span(from, to []byte) (start, end int64, err error) {
 
 // LRANGE key start stop
 func cmdLRange(c *Ctx) error {
-	start, end, err := c.span(c.Args[2], c.Args[3])
+	start, end, err := c.parseIndexRange(c.Args[2], c.Args[3])
 	if err != nil {
 		return err
 	}
-	e, there, err := c.ReadKind(c.Args[1], keyspace.List)
+	e, exists, err := c.ReadKind(c.Args[1], keyspace.List)
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		c.Out.Array(0)
 		return nil
 	}
-	first, behind := within(start, end, listLen(e))
-	c.writeRange(e, first, behind-first, false)
+	first, stop := clampRange(start, end, listLen(e))
+	c.writeRange(e, first, stop-first, false)
 	return nil
 }
 
-// writeRange replies with n elements from first on, or, backwards, the other way round.
+// writeRange replies with the n elements starting at index first, in reverse order if backwards is set.
 func (c *Ctx) writeRange(e keyspace.Entry, first, n int, backwards bool) {
 	c.Out.Array(n)
 	if n == 0 {
@@ -326,18 +326,18 @@ func (c *Ctx) writeListRange(l *list.List, first, n int) {
 // LSET key index element
 func cmdLSet(c *Ctx) error {
 	key, s := c.Args[1], c.Args[3]
-	e, there, err := c.FindKind(key, keyspace.List)
+	e, exists, err := c.FindKind(key, keyspace.List)
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		return resp.ErrNoSuchKey
 	}
 	i, ok := resp.ParseInt(c.Args[2])
 	if !ok {
 		return resp.ErrNotInteger
 	}
-	if len(s) > listElementMax {
+	if len(s) > maxListElementLen {
 		return errElementTooLarge
 	}
 	l := c.openList(key, e)
@@ -368,14 +368,14 @@ func cmdLInsert(c *Ctx) error {
 	if !after && !resp.Is(c.Args[2], "BEFORE") {
 		return resp.ErrSyntax
 	}
-	if len(s) > listElementMax {
+	if len(s) > maxListElementLen {
 		return errElementTooLarge
 	}
-	e, there, err := c.FindKind(key, keyspace.List)
+	e, exists, err := c.FindKind(key, keyspace.List)
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		c.Out.Int(0)
 		return nil
 	}
@@ -397,7 +397,7 @@ func cmdLInsert(c *Ctx) error {
 	return nil
 }
 
-// indexOf is where the first element equal to s is; -1 if there is none.
+// indexOf returns the index of the first element equal to s, or -1.
 func indexOf(l *list.List, s []byte) int {
 	it := l.Iter(0, false)
 	for i := 0; ; i++ {
@@ -414,70 +414,70 @@ func indexOf(l *list.List, s []byte) int {
 // LREM key count element
 func cmdLRem(c *Ctx) error {
 	key, s := c.Args[1], c.Args[3]
-	most, ok := resp.ParseInt(c.Args[2])
+	count, ok := resp.ParseInt(c.Args[2])
 	if !ok {
 		return resp.ErrNotInteger
 	}
-	e, there, err := c.FindKind(key, keyspace.List)
+	e, exists, err := c.FindKind(key, keyspace.List)
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		c.Out.Int(0)
 		return nil
 	}
 	l := c.openList(key, e)
-	gone := removeFrom(&l, s, most)
-	if gone > 0 {
-		c.AddDirty(gone - 1)
+	removed := removeFrom(&l, s, count)
+	if removed > 0 {
+		c.AddDirty(removed - 1)
 		c.Changed(List, "lrem", key)
-		if err := c.shortenList(&l); err != nil {
+		if err := c.storeOrDeleteList(&l); err != nil {
 			return err
 		}
 	}
-	c.Out.Int(int64(gone))
+	c.Out.Int(int64(removed))
 	return nil
 }
 
-// removeFrom removes elements equal to s: the first most of them, the last with a negative
-// number, all with zero.
-func removeFrom(l *openList, s []byte, most int64) int {
+// removeFrom removes elements equal to s: the first count if count > 0, the last -count if count < 0,
+// and all if count is 0.
+func removeFrom(l *openList, s []byte, count int64) int {
 	switch {
-	case most == 0:
+	case count == 0:
 		return l.Remove(s, -1, false)
-	case most < 0:
-		if most = -most; most < 0 {
-			return l.Remove(s, -1, true) // the smallest number has no opposite
+	case count < 0:
+		if count = -count; count < 0 {
+			return l.Remove(s, -1, true) // MinInt64 cannot be negated
 		}
-		return l.Remove(s, int(most), true)
+		return l.Remove(s, int(count), true)
 	}
-	return l.Remove(s, int(most), false)
+	return l.Remove(s, int(count), false)
 }
 
 // LTRIM key start stop
 func cmdLTrim(c *Ctx) error {
-	start, end, err := c.span(c.Args[2], c.Args[3])
+	start, end, err := c.parseIndexRange(c.Args[2], c.Args[3])
 	if err != nil {
 		return err
 	}
 	key := c.Args[1]
-	e, there, err := c.FindKind(key, keyspace.List)
+	e, exists, err := c.FindKind(key, keyspace.List)
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		c.Out.Status("OK")
 		return nil
 	}
 	l := c.openList(key, e)
-	had := l.Len()
-	first, behind := within(start, end, had)
-	l.Delete(behind, had-behind)
+	oldLen := l.Len()
+	first, stop := clampRange(start, end, oldLen)
+	l.Delete(stop, oldLen-stop)
 	l.Delete(0, first)
-	c.AddDirty(had - l.Len()) // zero if nothing was removed; the event is published anyway
+	c.AddDirty(oldLen - l.Len()) // zero if nothing was removed; the event is published anyway
 	c.Host.Touch(c.DBIndex, key)
 	c.Host.Notify(List, "ltrim", key, c.DBIndex)
-	if err := c.shortenList(&l); err != nil {
+	if err := c.storeOrDeleteList(&l); err != nil {
 		return err
 	}
 	c.Out.Status("OK")

@@ -36,14 +36,14 @@ func cmdPop(c *Ctx, front bool) error {
 			return resp.Errorf("ERR value is out of range, must be positive")
 		}
 	}
-	e, there, err := c.FindKind(c.Args[1], keyspace.List)
+	e, exists, err := c.FindKind(c.Args[1], keyspace.List)
 	switch {
 	case err != nil:
 		return err
-	case !there && hasCount:
+	case !exists && hasCount:
 		c.Out.NullArray()
 		return nil
-	case !there:
+	case !exists:
 		c.Out.Null()
 		return nil
 	case count == 0:
@@ -56,7 +56,7 @@ func cmdPop(c *Ctx, front bool) error {
 	return c.pop(c.Args[1], e, front, count, hasCount)
 }
 
-// endOf is the first element of a list, or the last.
+// endOf returns the first element of a list if front is set, otherwise the last.
 func endOf(e keyspace.Entry, front bool) listpack.Element {
 	lp := e.Bytes()
 	switch {
@@ -70,20 +70,20 @@ func endOf(e keyspace.Entry, front bool) listpack.Element {
 	return listpack.Get(lp, listpack.Last(lp))
 }
 
-// pop takes elements away from one end, at most count of them; reply says whether to
-// write them, as an array.
+// pop removes up to count elements from one end of a list. If reply is set, it also writes them as an
+// array.
 func (c *Ctx) pop(key []byte, e keyspace.Entry, front bool, count int64, reply bool) error {
-	had := listLen(e)
-	n := int(min(count, int64(had)))
+	oldLen := listLen(e)
+	n := int(min(count, int64(oldLen)))
 	first := 0
 	if !front {
-		first = had - n
+		first = oldLen - n
 	}
 	if reply {
 		c.writeRange(e, first, n, !front)
 	}
 	c.AddDirty(n - 1)
-	if n == had {
+	if n == oldLen {
 		c.Changed(List, popEvent(front), key)
 		c.DropEmpty(key)
 		return nil
@@ -102,7 +102,7 @@ func popEvent(front bool) string {
 	return "rpop"
 }
 
-// deleteRange removes n elements, not all, from first on.
+// deleteRange removes n elements starting at index first. At least one element must remain.
 func (c *Ctx) deleteRange(key []byte, e keyspace.Entry, first, n int) error {
 	if lp := e.Bytes(); lp != nil {
 		c.Scratch = append(c.Scratch[:0], lp...)
@@ -115,7 +115,7 @@ func (c *Ctx) deleteRange(key []byte, e keyspace.Entry, first, n int) error {
 	return c.storeList(&l)
 }
 
-// mpopOptions are what LMPOP and BLMPOP take.
+// mpopOptions holds the arguments of LMPOP and BLMPOP.
 type mpopOptions struct {
 	keys  [][]byte
 	front bool
@@ -164,37 +164,37 @@ func cmdLMPop(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	key, e, there, err := c.firstList(o.keys)
+	key, e, exists, err := c.firstList(o.keys)
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		c.Out.NullArray()
 		return nil
 	}
 	return c.popWithKey(key, e, o.front, o.count)
 }
 
-// firstList is the first of the keys that has a list.
-func (c *Ctx) firstList(keys [][]byte) (key []byte, e keyspace.Entry, there bool, err error) {
+// firstList returns the first of keys that exists. It is an error if that key is not a list.
+func (c *Ctx) firstList(keys [][]byte) (key []byte, e keyspace.Entry, exists bool, err error) {
 	for _, key = range keys {
-		if e, there, err = c.FindKind(key, keyspace.List); there || err != nil {
-			return key, e, there, err
+		if e, exists, err = c.FindKind(key, keyspace.List); exists || err != nil {
+			return key, e, exists, err
 		}
 	}
 	return nil, e, false, nil
 }
 
-// popWithKey is pop that replies with the key, too, and propagates as LPOP or RPOP.
+// popWithKey is like pop, but includes the key in the reply and propagates the command as LPOP or RPOP.
 func (c *Ctx) popWithKey(key []byte, e keyspace.Entry, front bool, count int64) error {
 	n := min(count, int64(listLen(e)))
-	c.Effect(popWord(front), key, decimal(int(n)))
+	c.Effect(popCommand(front), key, decimal(int(n)))
 	c.Out.Array(2)
 	c.Out.Bulk(key)
 	return c.pop(key, e, front, n, true)
 }
 
-func popWord(front bool) []byte {
+func popCommand(front bool) []byte {
 	if front {
 		return wordLPOP
 	}
@@ -209,21 +209,21 @@ func cmdBlockingPop(c *Ctx, front bool) error {
 		return err
 	}
 	keys := c.Args[1:last]
-	key, e, there, err := c.firstList(keys)
+	key, e, exists, err := c.firstList(keys)
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		return c.awaitList(keys, timeout)
 	}
-	c.Effect(popWord(front), key)
+	c.Effect(popCommand(front), key)
 	c.Out.Array(2)
 	c.Out.Bulk(key)
 	c.writeElement(endOf(e, front))
 	return c.pop(key, e, front, 1, false)
 }
 
-// awaitList waits for one of the keys to get a list.
+// awaitList blocks the client until one of keys holds a list.
 func (c *Ctx) awaitList(keys [][]byte, timeout time.Duration) error {
 	if !c.Block(Wait{Kind: keyspace.List, Keys: keys, Timeout: timeout}) {
 		c.Out.NullArray()
@@ -241,11 +241,11 @@ func cmdBLMPop(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	key, e, there, err := c.firstList(o.keys)
+	key, e, exists, err := c.firstList(o.keys)
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		return c.awaitList(o.keys, timeout)
 	}
 	return c.popWithKey(key, e, o.front, o.count)
@@ -268,14 +268,13 @@ func parseEnds(a, b []byte) (from, to bool, err error) {
 	return from, to, err
 }
 
-// move takes an element from one end of a list and adds it to one of another; null if
-// there is none.
+// move implements LMOVE; from and to are true for LEFT. It replies with null if the source is missing.
 func (c *Ctx) move(from, to bool) error {
-	e, there, err := c.FindKind(c.Args[1], keyspace.List)
+	e, exists, err := c.FindKind(c.Args[1], keyspace.List)
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		c.Out.Null()
 		return nil
 	}
@@ -295,18 +294,18 @@ func cmdBLMove(c *Ctx) error {
 
 func (c *Ctx) effectOfRPopLPush() { c.Effect(wordRPOPLPUSH, c.Args[1], c.Args[2]) }
 
-// blockingMove is move that waits for the source, until the timeout that is argument
-// number at.
-func (c *Ctx) blockingMove(at int, from, to bool, effect func()) error {
-	timeout, err := c.TimeoutSeconds(c.Args[at])
+// blockingMove is like move, but blocks while the source is missing. timeoutArg is the index of the
+// timeout in Args.
+func (c *Ctx) blockingMove(timeoutArg int, from, to bool, effect func()) error {
+	timeout, err := c.TimeoutSeconds(c.Args[timeoutArg])
 	if err != nil {
 		return err
 	}
-	e, there, err := c.FindKind(c.Args[1], keyspace.List)
+	e, exists, err := c.FindKind(c.Args[1], keyspace.List)
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		if !c.Block(Wait{Kind: keyspace.List, Keys: c.Args[1:2], Timeout: timeout}) {
 			c.Out.Null()
 		}
@@ -319,11 +318,10 @@ func (c *Ctx) blockingMove(at int, from, to bool, effect func()) error {
 	return nil
 }
 
-// moveElement moves an element of the list at e, which is the first argument's, to the
-// second's.
+// moveElement moves one element from the source list e (Args[1]) to the list at Args[2].
 func (c *Ctx) moveElement(e keyspace.Entry, from, to bool) error {
 	src, dst := c.Args[1], c.Args[2]
-	target, there, err := c.FindKind(dst, keyspace.List)
+	target, exists, err := c.FindKind(dst, keyspace.List)
 	if err != nil {
 		return err
 	}
@@ -331,18 +329,18 @@ func (c *Ctx) moveElement(e keyspace.Entry, from, to bool) error {
 	var buf [128]byte
 	s, bytes := elem.Append(buf[:0]), elem.Len()
 	if elem.IsInt {
-		bytes = 0 // as Redis counts what it took out as a number
+		bytes = 0 // as in Redis, an integer element does not count toward the size limit
 	}
 	if string(src) == string(dst) {
 		return c.rotate(e, s, from, to, bytes)
 	}
-	if _, err := c.push(dst, target, there, to, [][]byte{s}, bytes); err != nil {
+	if _, err := c.push(dst, target, exists, to, [][]byte{s}, bytes); err != nil {
 		return err
 	}
 	c.Host.Touch(c.DBIndex, dst)
 	c.Host.Notify(List, pushEvent(to), dst, c.DBIndex)
 	c.Out.Bulk(s)
-	e, _ = c.DB.Peek(src) // the push may have moved it
+	e, _ = c.DB.Peek(src) // the push may have invalidated e
 	return c.pop(src, e, from, 1, false)
 }
 
@@ -365,7 +363,7 @@ func (c *Ctx) rotate(e keyspace.Entry, s []byte, from, to bool, bytes int) error
 	return nil
 }
 
-// rotateSmall is rotate of a blob that stays one: it gets no longer.
+// rotateSmall is the fast path of rotate for a list stored as a blob, whose size does not change.
 func (c *Ctx) rotateSmall(blob, s []byte, from, to bool) error {
 	lp := append(c.Scratch[:0], blob...)
 	if from {

@@ -6,7 +6,7 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/list"
 )
 
-// lposOptions are LPOS's words after the element.
+// lposOptions holds the options of LPOS.
 type lposOptions struct {
 	rank, count, maxLen int64
 	all                 bool // COUNT was given: the reply is an array
@@ -18,12 +18,12 @@ func cmdLPos(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	e, there, err := c.ReadKind(c.Args[1], keyspace.List)
+	e, exists, err := c.ReadKind(c.Args[1], keyspace.List)
 	if err != nil {
 		return err
 	}
 	var found []int
-	if there {
+	if exists {
 		found = o.find(viewList(e), c.Args[2])
 	}
 	switch {
@@ -76,7 +76,7 @@ func parseLPos(args [][]byte) (o lposOptions, err error) {
 	return o, nil
 }
 
-// find is where elements equal to s are, as the options ask for.
+// find returns the indexes of the elements equal to s, subject to RANK, COUNT and MAXLEN.
 func (o *lposOptions) find(l *list.List, s []byte) (found []int) {
 	rank, at, step := o.rank, 0, 1
 	if rank < 0 {

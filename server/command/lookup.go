@@ -5,22 +5,22 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// Read finds a key for a command that reads it: the key is touched, hits and
-// misses are counted and published.
+// Read looks up a key for reading. It updates the LRU/LFU data, counts a keyspace hit or miss, and
+// publishes "keymiss" on a miss.
 func (c *Ctx) Read(key []byte) (keyspace.Entry, bool) {
 	e, ok := c.find(key)
-	c.count(key, ok)
+	c.countLookup(key, ok)
 	return e, ok
 }
 
-// Look is Read for commands that need a key but not its value: it does not touch the key.
+// Look is like Read, but does not update the LRU/LFU data. It is for commands that read only metadata.
 func (c *Ctx) Look(key []byte) (keyspace.Entry, bool) {
 	e, ok := c.DB.Peek(key)
-	c.count(key, ok)
+	c.countLookup(key, ok)
 	return e, ok
 }
 
-func (c *Ctx) count(key []byte, found bool) {
+func (c *Ctx) countLookup(key []byte, found bool) {
 	if found {
 		c.Lookups.Hits++
 		return
@@ -29,7 +29,7 @@ func (c *Ctx) count(key []byte, found bool) {
 	c.Host.Notify(KeyMiss, "keymiss", key, c.DBIndex)
 }
 
-// Find finds a key for a command that may change it: nothing is counted.
+// Find looks up a key for writing. It does not count a hit or miss.
 func (c *Ctx) Find(key []byte) (keyspace.Entry, bool) { return c.find(key) }
 
 func (c *Ctx) find(key []byte) (keyspace.Entry, bool) {
@@ -39,24 +39,23 @@ func (c *Ctx) find(key []byte) (keyspace.Entry, bool) {
 	return c.DB.Get(key)
 }
 
-// warm brings the next WarmMax keys, from argument at on and every step-th, into the processor's
-// cache all at once. A command with many keys calls it for each of them: it only does something for
-// every WarmMax-th.
-func (c *Ctx) warm(at, step int) {
-	if (at-1)/step%keyspace.WarmMax != 0 || len(c.Args)-at <= step {
+// prefetch loads up to keyspace.WarmMax keys into the CPU cache, taking every step-th argument from
+// argIndex. Multi-key commands call it for each key; only the first call of each batch does any work.
+func (c *Ctx) prefetch(argIndex, step int) {
+	if (argIndex-1)/step%keyspace.WarmMax != 0 || len(c.Args)-argIndex <= step {
 		return
 	}
 	var keys [keyspace.WarmMax][]byte
 	n := 0
-	for ; n < len(keys) && at < len(c.Args); at += step {
-		keys[n] = c.Args[at]
+	for ; n < len(keys) && argIndex < len(c.Args); argIndex += step {
+		keys[n] = c.Args[argIndex]
 		n++
 	}
-	c.warmed ^= c.DB.Warm(keys[:n])
+	c.prefetchSink ^= c.DB.Warm(keys[:n])
 }
 
-// ReadString is the string at key: nil and false without one, WRONGTYPE if the
-// key holds something else. The bytes alias the data set.
+// ReadString returns the string at key. It returns false if the key is missing, and a WRONGTYPE error
+// if it has another type. The result aliases keyspace memory.
 func (c *Ctx) ReadString(key []byte) (val []byte, ok bool, err error) {
 	e, ok := c.Read(key)
 	if !ok {
@@ -68,7 +67,7 @@ func (c *Ctx) ReadString(key []byte) (val []byte, ok bool, err error) {
 	return e.Bytes(), true, nil
 }
 
-// FindString is ReadString for a command that may change the key.
+// FindString is like ReadString, but for write commands, and returns the entry.
 func (c *Ctx) FindString(key []byte) (e keyspace.Entry, ok bool, err error) {
 	if e, ok = c.Find(key); ok && e.Kind() != keyspace.String {
 		return keyspace.Entry{}, false, resp.ErrWrongType
@@ -76,26 +75,27 @@ func (c *Ctx) FindString(key []byte) (e keyspace.Entry, ok bool, err error) {
 	return e, ok, nil
 }
 
-// Store makes val the string at key, in the encoding Redis would give it.
+// Store sets key to the string val, with the encoding that Redis would choose.
 func (c *Ctx) Store(key, val []byte, o keyspace.SetOpt) error {
-	return c.storeWhole(key, val, keyspace.EncodingOf(val), o)
+	return c.overwriteString(key, val, keyspace.EncodingOf(val), o)
 }
 
-// storeWhole is StoreAs for a value that replaces the old one, instead of being derived from it.
-func (c *Ctx) storeWhole(key, val []byte, enc keyspace.Encoding, o keyspace.SetOpt) (err error) {
-	was := c.kindBefore(c.DB, key)
+// overwriteString is like StoreAs, for a value that replaces the old one (SET) rather than modifying it
+// (INCR). It also publishes the "overwritten" event.
+func (c *Ctx) overwriteString(key, val []byte, enc keyspace.Encoding, o keyspace.SetOpt) (err error) {
+	oldKind := c.kindBefore(c.DB, key)
 	if len(val) >= keyspace.OwnMin {
 		err = c.storeLarge(key, val, o)
 	} else {
 		err = c.StoreAs(key, val, enc, o)
 	}
-	if err == nil && was != 0 {
-		c.notifyOverwritten(c.DB, key, was)
+	if err == nil && oldKind != 0 {
+		c.notifyOverwritten(c.DB, key, oldKind)
 	}
 	return err
 }
 
-// StoreAs is Store with a given encoding.
+// StoreAs sets key to the string val, with the given encoding.
 func (c *Ctx) StoreAs(key, val []byte, enc keyspace.Encoding, o keyspace.SetOpt) error {
 	isNew := c.isNew(c.DB, key)
 	if err := c.DB.SetString(key, val, enc, o); err != nil {
@@ -107,13 +107,14 @@ func (c *Ctx) StoreAs(key, val []byte, enc keyspace.Encoding, o keyspace.SetOpt)
 	return nil
 }
 
-// isNew reports whether a write to key must be announced as a new key.
+// isNew reports whether writing key must publish a "new" event: the event is enabled and the key does
+// not exist.
 func (c *Ctx) isNew(db *keyspace.DB, key []byte) bool {
 	if !c.Opt.NotifyNew {
 		return false
 	}
-	_, there := db.Peek(key)
-	return !there
+	_, exists := db.Peek(key)
+	return !exists
 }
 
 // isMaster reports whether this server decides when keys expire.
@@ -127,7 +128,7 @@ func (c *Ctx) remove(key []byte, lazy bool) bool {
 	return c.DB.Delete(key)
 }
 
-// The words of effects.
+// Preallocated arguments for propagated commands.
 var (
 	wordSET       = []byte("SET")
 	wordDEL       = []byte("DEL")

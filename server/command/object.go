@@ -15,7 +15,7 @@ var (
 	errLFU   = resp.Errorf("ERR An LFU maxmemory policy is selected, idle time not tracked." + policySwitchNote)
 )
 
-// objectCommands: https://redis.io/docs/latest/commands/object/
+// objectCommands returns the OBJECT subcommands. See https://redis.io/docs/latest/commands/object/
 func objectCommands() []Row {
 	return []Row{
 		{Name: "OBJECT ENCODING", Run: func(c *Ctx) error {
@@ -52,7 +52,8 @@ func objectCommands() []Row {
 	}
 }
 
-// object looks at a key without touching it; a missing one is null.
+// object calls show for the key in Args[2] without updating its LRU/LFU data. It replies with null if
+// the key is missing.
 func (c *Ctx) object(show func(keyspace.Entry) error) error {
 	e, ok := c.DB.Peek(c.Args[2])
 	if !ok {
@@ -64,15 +65,14 @@ func (c *Ctx) object(show func(keyspace.Entry) error) error {
 	return show(e)
 }
 
-// The numbers below sharedIntegers exist once in Redis, and count as referenced by
-// sharedRefCount.
+// Redis uses shared objects for integers below sharedIntegers, and reports sharedRefCount as their
+// reference count.
 const (
 	sharedIntegers = 10000
 	sharedRefCount = math.MaxInt32
 )
 
-// RefCount is what OBJECT REFCOUNT says: no value is shared here, but clients see
-// what Redis shares.
+// RefCount returns the OBJECT REFCOUNT of e. Vedette never shares values, but reports what Redis would.
 func (c *Ctx) RefCount(e keyspace.Entry) int64 {
 	if e.Encoding() != keyspace.Int || !c.Opt.SharedIntegers {
 		return 1
@@ -87,19 +87,19 @@ func (c *Ctx) RefCount(e keyspace.Entry) int64 {
 func cmdObjectHelp(c *Ctx) error {
 	c.Help(
 		"ENCODING <key>",
-		"    Show the form in which the value of <key> is stored.",
+		"    Return the internal encoding of the value stored at <key>.",
 		"FREQ <key>",
-		"    Show how often <key> was used lately, on a logarithmic scale. Needs an LFU",
-		"    policy of maxmemory.",
+		"    Return the logarithmic access frequency counter of <key>. Requires an LFU",
+		"    maxmemory policy.",
 		"IDLETIME <key>",
-		"    Show for about how many seconds nobody has used <key>.",
+		"    Return the approximate number of seconds since <key> was last accessed.",
 		"REFCOUNT <key>",
-		"    Show how many share the value of <key>.",
+		"    Return the reference count of the value stored at <key>.",
 	)
 	return nil
 }
 
-// Help answers a container's HELP as Redis frames it.
+// Help writes the reply to a HELP subcommand, adding Redis's standard header and footer to lines.
 func (c *Ctx) Help(lines ...string) {
 	name := c.Cmd.Name
 	if c.Cmd.Parent != nil {

@@ -7,16 +7,16 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/json"
 )
 
-// Payload is the value that the third argument of a command says: of JSON.SET or RESTORE.
+// Payload is the parsed value argument (Args[3]) of JSON.SET or RESTORE.
 type Payload struct {
-	text  []byte    // JSON
-	doc   *json.Doc // the same
+	text  []byte    // JSON.SET: the validated JSON text
+	doc   *json.Doc // JSON.SET: the document built from text
 	value keyspace.Value
 	err   error
 }
 
-// PayloadReader returns what reads the third argument of a command, nil if it has no payload. Any goroutine
-// may call it.
+// PayloadReader returns a function that parses Args[3] of the named command, or nil if the command has
+// no payload. The function may be called from any goroutine.
 func PayloadReader(name string, o *Options) func(arg []byte) *Payload {
 	switch name {
 	case "JSON.SET":
@@ -28,19 +28,19 @@ func PayloadReader(name string, o *Options) func(arg []byte) *Payload {
 			return p
 		}
 	case "RESTORE", "RESTORE-ASKING":
-		limits, unsummed := o.Limits, o.SkipChecksums
+		limits, skipChecksum := o.Limits, o.SkipChecksums
 		return func(arg []byte) *Payload {
 			p := &Payload{}
-			p.value, p.err = readDump(arg, unsummed, &limits)
+			p.value, p.err = readDump(arg, skipChecksum, &limits)
 			return p
 		}
 	}
 	return nil
 }
 
-func readDump(dump []byte, unsummed bool, l *codec.Limits) (keyspace.Value, error) {
+func readDump(dump []byte, skipChecksum bool, l *codec.Limits) (keyspace.Value, error) {
 	parse := rdb.ParseDump
-	if unsummed {
+	if skipChecksum {
 		parse = rdb.ParseDumpNoChecksum
 	}
 	read, err := parse(dump)

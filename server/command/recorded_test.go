@@ -10,25 +10,26 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// TestRecordedReplies has the commands answer as redis-server did, without a server. Package
-// server sends the same scripts through connections, with the parts that need a server: those
-// that change the configuration, open transactions, and so on.
+// TestRecordedReplies calls the handlers directly and compares their replies with those recorded from
+// redis-server. Package server runs the same scripts over connections, including the sections that need
+// a server, such as CONFIG and transactions.
 func TestRecordedReplies(t *testing.T) {
 	for _, name := range []string{"bitmap", "generic", "geo", "hash", "hyperloglog", "list", "set", "sort", "stream", "string", "zset"} {
 		t.Run(name, func(t *testing.T) {
 			script := redistest.ReadScript(t, "../../integration/testdata/differential", name)
 			replies := replay(t, script)
 			if len(replies) == 0 {
-				t.Error("no part of it can be run")
+				t.Error("no section of the script can run without a server")
 			}
 			script.Compare(t, replies)
 		})
 	}
 }
 
-// replay returns the replies to the parts of a script that have only commands on keys.
+// replay runs the script sections that use only this package's commands, and returns the replies by
+// line number.
 func replay(t *testing.T, script *redistest.Script) map[int]string {
-	w := newValueWorld(t)
+	w := newCommandHarness(t)
 	w.ctx.Space = keyspace.New(keyspace.Options{Databases: 16})
 	w.ctx.DB = w.ctx.Space.DB(0)
 	w.ctx.Opt = &Options{ProtoMaxBulkLen: 512 << 20, HLLSparseMaxBytes: 3000, RDBCompression: true, SharedIntegers: true,
@@ -39,12 +40,12 @@ func replay(t *testing.T, script *redistest.Script) map[int]string {
 	for begin := 0; begin < len(lines); {
 		end, runs := begin, true
 		for ; lines[end].Args != nil; end++ {
-			runs = runs && w.knows(lines[end].Args[0])
+			runs = runs && w.hasCommand(lines[end].Args[0])
 		}
 		if runs {
 			w.ctx.Space.FlushAll(false)
 			for _, l := range lines[begin:end] {
-				replies[l.Number] = w.answer(l.Args)
+				replies[l.Number] = w.dispatch(l.Args)
 			}
 		}
 		begin = end + 1
@@ -52,14 +53,15 @@ func replay(t *testing.T, script *redistest.Script) map[int]string {
 	return replies
 }
 
-// knows reports whether a command is one on keys.
-func (w *valueWorld) knows(name string) bool {
+// hasCommand reports whether the harness implements the named command.
+func (w *commandHarness) hasCommand(name string) bool {
 	cmd := w.table.Lookup([]byte(name))
 	return cmd != nil && (cmd.Run != nil || cmd.IsContainer())
 }
 
-// answer is the reply in bytes, with the errors of the server, which looks at the number of words.
-func (w *valueWorld) answer(words []string) string {
+// dispatch runs a command and returns its RESP reply, emulating the server's arity and unknown
+// subcommand errors.
+func (w *commandHarness) dispatch(words []string) string {
 	args := make([][]byte, len(words))
 	for i, word := range words {
 		args[i] = []byte(word)

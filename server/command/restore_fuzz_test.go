@@ -11,16 +11,16 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// valueWorld runs commands of all families on a keyspace of its own.
-type valueWorld struct {
+// commandHarness runs commands of all data types against a private keyspace.
+type commandHarness struct {
 	t     testing.TB
 	table *Table
 	ctx   Ctx
 }
 
-func newValueWorld(t testing.TB) *valueWorld {
+func newCommandHarness(t testing.TB) *commandHarness {
 	space := keyspace.New(keyspace.Options{Databases: 1})
-	w := &valueWorld{t: t, table: NewTable(StringCommands(), BitmapCommands(), HashCommands(), StreamCommands(),
+	w := &commandHarness{t: t, table: NewTable(StringCommands(), BitmapCommands(), HashCommands(), StreamCommands(),
 		HyperLogLogCommands(), VectorCommands(), SuggestionCommands(), GenericCommands(), SortCommands(), SetCommands(), ZSetCommands(), ListCommands(),
 		GeoCommands(), JSONCommands(), BloomCommands(), CuckooCommands(), CountsCommands(), TopCommands(),
 		DigestCommands(), SeriesCommands(), ArrayCommands())}
@@ -31,15 +31,15 @@ func newValueWorld(t testing.TB) *valueWorld {
 	return w
 }
 
-func (*valueWorld) Touch(int, []byte)                   {}
-func (*valueWorld) Notify(Class, string, []byte, int)   {}
-func (*valueWorld) Effect(int, ...[]byte)               {}
-func (*valueWorld) Ready(int, []byte)                   {}
-func (*valueWorld) Block(*Ctx, *Wait) bool              { return false }
-func (*valueWorld) Aside(*Ctx, func(*resp.Writer)) bool { return false }
+func (*commandHarness) Touch(int, []byte)                   {}
+func (*commandHarness) Notify(Class, string, []byte, int)   {}
+func (*commandHarness) Effect(int, ...[]byte)               {}
+func (*commandHarness) Ready(int, []byte)                   {}
+func (*commandHarness) Block(*Ctx, *Wait) bool              { return false }
+func (*commandHarness) Aside(*Ctx, func(*resp.Writer)) bool { return false }
 
-// do runs a command and returns the reply; "" for a command that is not there.
-func (w *valueWorld) do(args ...[]byte) string {
+// do runs a command and returns the reply, or "" for an unknown command or wrong arity.
+func (w *commandHarness) do(args ...[]byte) string {
 	cmd := w.table.Lookup(args[0])
 	if cmd != nil && len(args) > 1 && cmd.Sub(args[1]) != nil {
 		cmd = cmd.Sub(args[1])
@@ -55,21 +55,22 @@ func (w *valueWorld) do(args ...[]byte) string {
 	return string(w.ctx.Out.Buf)
 }
 
-func (w *valueWorld) ReadsAll(*Ctx) bool { return true }
+func (w *commandHarness) ReadsAll(*Ctx) bool { return true }
 
-func (w *valueWorld) run(line string) string {
+func (w *commandHarness) run(line string) string {
 	return w.do(bytes.Fields([]byte(line))...)
 }
 
-func (w *valueWorld) digest(key string) (d codec.Digest) {
+func (w *commandHarness) digest(key string) (d codec.Digest) {
 	if e, ok := w.ctx.DB.Peek([]byte(key)); ok {
 		d.MixValue(e.Value(), false)
 	}
 	return d
 }
 
-// looks are commands that read a value every way there is, and some that change it.
-const looks = `TYPE k
+// readScript exercises the read commands of each type on key k. writeScript does the same for write
+// commands.
+const readScript = `TYPE k
 OBJECT ENCODING k
 OBJECT IDLETIME k
 STRLEN k
@@ -136,7 +137,7 @@ GEOHASH k a
 GEOPOS k a
 DUMP k`
 
-const changes = `PFCOUNT k
+const writeScript = `PFCOUNT k
 VADD k VALUES 2 3 2 new
 VSETATTR k a 1
 VREM k a
@@ -171,7 +172,7 @@ COPY k k2
 RENAME k2 k3`
 
 // seedPayloads are dumps of values of every kind and encoding.
-func seedPayloads(w *valueWorld) (payloads [][]byte) {
+func seedPayloads(w *commandHarness) (payloads [][]byte) {
 	for _, lines := range []string{
 		"SET k 12", "SET k hello", "RPUSH k a 1 b", "RPUSH k a b c d e f g h i j", "RPUSH k " + strings.Repeat("element ", 1500),
 		"HSET k a 1 b 2", "HSET k a a-long-value-that-does-not-fit", "HSET k a 1 b 2 c 3\nHPEXPIRE k 100000 FIELDS 1 a",
@@ -193,10 +194,10 @@ func seedPayloads(w *valueWorld) (payloads [][]byte) {
 	return payloads
 }
 
-// Any bytes RESTORE takes are refused, or become a value that every command survives
-// and that is the same when it has been dumped and restored again.
+// RESTORE either rejects a payload or creates a value that no command panics on and that survives a
+// DUMP/RESTORE round trip.
 func FuzzRestore(f *testing.F) {
-	w := newValueWorld(f)
+	w := newCommandHarness(f)
 	for _, p := range seedPayloads(w) {
 		f.Add(p[0], p[1:len(p)-10])
 	}
@@ -218,10 +219,10 @@ func FuzzRestore(f *testing.F) {
 			return
 		}
 		if reply != "+OK\r\n" {
-			t.Fatalf("RESTORE answers %q", reply)
+			t.Fatalf("RESTORE returned %q", reply)
 		}
 		want := w.digest("k")
-		for line := range strings.Lines(looks) {
+		for line := range strings.Lines(readScript) {
 			w.run(line)
 		}
 		e, ok := w.ctx.DB.Peek([]byte("k"))
@@ -229,15 +230,15 @@ func FuzzRestore(f *testing.F) {
 			return // its fields may have expired
 		}
 		if got := w.digest("k"); got != want {
-			t.Fatal("reading has changed the value")
+			t.Fatal("read commands changed the value")
 		}
 		if reply := w.do([]byte("RESTORE"), []byte("k2"), []byte("0"), DumpOf(e.Value(), true)); reply != "+OK\r\n" {
-			t.Fatalf("restoring what was dumped answers %q", reply)
+			t.Fatalf("RESTORE of the dumped value returned %q", reply)
 		}
 		if got := w.digest("k2"); got != want {
-			t.Fatal("another value came back")
+			t.Fatal("the DUMP/RESTORE round trip changed the value")
 		}
-		for line := range strings.Lines(changes) {
+		for line := range strings.Lines(writeScript) {
 			w.run(line)
 		}
 	})

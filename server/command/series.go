@@ -11,7 +11,8 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/series"
 )
 
-// SeriesCommands: https://redis.io/docs/latest/commands/?group=timeseries
+// SeriesCommands returns the time series commands. See
+// https://redis.io/docs/latest/commands/?group=timeseries
 func SeriesCommands() []Row {
 	return []Row{
 		{Name: "TS.CREATE", Run: cmdTSCreate},
@@ -39,45 +40,48 @@ func SeriesCommands() []Row {
 }
 
 var (
-	errTSNoKey   = resp.NewError("ERR TSDB: the key does not exist")
-	errTSNotOurs = resp.NewError("ERR TSDB: the key is not a TSDB key")
-	errTSExists  = resp.NewError("ERR TSDB: key already exists")
-	errTSType    = resp.NewError("ERR WRONGTYPE Operation against a key holding the wrong kind of value")
+	errTSNoKey     = resp.NewError("ERR TSDB: the key does not exist")
+	errTSNotSeries = resp.NewError("ERR TSDB: the key is not a TSDB key")
+	errTSExists    = resp.NewError("ERR TSDB: key already exists")
+	errTSType      = resp.NewError("ERR WRONGTYPE Operation against a key holding the wrong kind of value")
 )
 
-// seriesToRead finds the series at key.
+// seriesToRead looks up the series at key for reading. A missing key is an error.
 func (c *Ctx) seriesToRead(key []byte) (*series.Series, error) {
-	s, there, err := readObject[*series.Series](c, key, keyspace.Series)
+	s, exists, err := readObject[*series.Series](c, key, keyspace.Series)
 	switch {
 	case err != nil:
 		return nil, errTSType
-	case !there:
+	case !exists:
 		return nil, errTSNoKey
 	}
 	return s, nil
 }
 
-// seriesToChange finds the series at key, to change it; nil if there is none.
-func (c *Ctx) seriesToChange(key []byte) (*series.Series, error) {
-	s, _, err := changeObject[*series.Series](c, key, keyspace.Series)
+// mutableSeries returns the series at key for modification, or nil if the key is missing.
+func (c *Ctx) mutableSeries(key []byte) (*series.Series, error) {
+	s, _, err := mutableObject[*series.Series](c, key, keyspace.Series)
 	if err != nil {
-		return nil, errTSNotOurs
+		return nil, errTSNotSeries
 	}
 	return s, nil
 }
 
-// seriesOptions are the words that make a series, or change one.
+// seriesOptions holds the options of the commands that create or alter a series.
 type seriesOptions struct {
 	series.Options
-	labels    []series.Label
-	hasLabels bool
-	onTwice   series.Policy // ON_DUPLICATE; NoPolicy: not given
+	labels      []series.Label
+	hasLabels   bool
+	onDuplicate series.Policy // ON_DUPLICATE; NoPolicy: not given
 }
 
-func (c *Ctx) newSeries() seriesOptions { return seriesOptions{Options: c.Opt.Defaults.Series} }
+func (c *Ctx) defaultSeriesOptions() seriesOptions {
+	return seriesOptions{Options: c.Opt.Defaults.Series}
+}
 
-// word returns what follows a word among args, and whether the word is there.
-func word(args [][]byte, name string) (value []byte, there bool) {
+// findOption searches args for the keyword name. It returns the following argument, if any, and whether
+// the keyword was found.
+func findOption(args [][]byte, name string) (value []byte, exists bool) {
 	for i, arg := range args {
 		if resp.Is(arg, name) {
 			if i+1 < len(args) {
@@ -89,13 +93,13 @@ func word(args [][]byte, name string) (value []byte, there bool) {
 	return nil, false
 }
 
-// parse reads options. They may stand anywhere, also among labels, and unknown words are
-// ignored, as in Redis.
+// parse parses the options. As in Redis, they may appear anywhere, even among the labels, and unknown
+// arguments are ignored.
 func (o *seriesOptions) parse(args [][]byte) error {
 	if len(args) == 0 {
 		return nil
 	}
-	if v, there := word(args, "RETENTION"); there {
+	if v, exists := findOption(args, "RETENTION"); exists {
 		n, ok := resp.ParseInt(v)
 		if !ok {
 			return resp.Errorf("ERR TSDB: Couldn't parse RETENTION")
@@ -105,7 +109,7 @@ func (o *seriesOptions) parse(args [][]byte) error {
 		}
 		o.Retention = n
 	}
-	if v, there := word(args, "CHUNK_SIZE"); there {
+	if v, exists := findOption(args, "CHUNK_SIZE"); exists {
 		n, ok := resp.ParseInt(v)
 		if !ok || n%8 != 0 || n < series.ChunkSizeMin || n > series.ChunkSizeMax {
 			return resp.Errorf("ERR TSDB: CHUNK_SIZE value must be a multiple of 8 in the range [%d .. %d]",
@@ -113,22 +117,22 @@ func (o *seriesOptions) parse(args [][]byte) error {
 		}
 		o.ChunkSize = int(n)
 	}
-	if _, there := word(args, "UNCOMPRESSED"); there {
+	if _, exists := findOption(args, "UNCOMPRESSED"); exists {
 		o.Uncompressed = true
 	}
-	if v, there := word(args, "ENCODING"); there {
+	if v, exists := findOption(args, "ENCODING"); exists {
 		if o.Uncompressed = resp.Is(v, "UNCOMPRESSED"); !o.Uncompressed && !resp.Is(v, "COMPRESSED") {
 			return resp.Errorf("ERR TSDB: unknown ENCODING parameter")
 		}
 	}
 	var err error
-	if v, there := word(args, "DUPLICATE_POLICY"); there {
+	if v, exists := findOption(args, "DUPLICATE_POLICY"); exists {
 		if o.Policy, err = policyOf(v, "DUPLICATE_POLICY"); err != nil {
 			return err
 		}
 	}
-	if v, there := word(args, "ON_DUPLICATE"); there {
-		if o.onTwice, err = policyOf(v, "ON_DUPLICATE"); err != nil {
+	if v, exists := findOption(args, "ON_DUPLICATE"); exists {
+		if o.onDuplicate, err = policyOf(v, "ON_DUPLICATE"); err != nil {
 			return err
 		}
 	}
@@ -186,7 +190,7 @@ func (o *seriesOptions) parseLabels(args [][]byte) error {
 	return nil
 }
 
-// sampleTime reads a time; "*" is now.
+// sampleTime parses a timestamp in milliseconds; "*" means the current time.
 func (c *Ctx) sampleTime(arg []byte) (int64, error) {
 	if string(arg) == "*" {
 		return c.Now, nil
@@ -201,7 +205,7 @@ func (c *Ctx) sampleTime(arg []byte) (int64, error) {
 	return t, nil
 }
 
-// sampleValue reads a number as JSON has it, or NaN.
+// sampleValue parses a sample value, which must be a JSON number or NaN.
 func sampleValue(arg []byte) (float64, error) {
 	if resp.Is(arg, "NAN") {
 		return math.NaN(), nil
@@ -213,7 +217,8 @@ func sampleValue(arg []byte) (float64, error) {
 	return f, nil
 }
 
-// isJSONNumber reports whether a text that is a number is one in JSON, too.
+// isJSONNumber reports whether text, already known to be a valid float, also follows JSON number
+// syntax.
 func isJSONNumber(text []byte) bool {
 	if len(text) > 0 && text[0] == '-' {
 		text = text[1:]
@@ -221,19 +226,19 @@ func isJSONNumber(text []byte) bool {
 	if len(text) > 1 && text[0] == '0' && '0' <= text[1] && text[1] <= '9' {
 		return false
 	}
-	before := byte('.') // a digit must follow
+	prev := byte('.') // forces the first character to be a digit
 	for _, c := range text {
 		digit := '0' <= c && c <= '9'
-		if !digit && (before == '.' || bytes.IndexByte([]byte(".eE+-"), c) < 0) {
+		if !digit && (prev == '.' || bytes.IndexByte([]byte(".eE+-"), c) < 0) {
 			return false
 		}
-		before = c
+		prev = c
 	}
-	return before != '.'
+	return prev != '.'
 }
 
-// seriesValue replies with a value: in RESP2 a simple string.
-func (c *Ctx) seriesValue(f float64) {
+// writeSampleValue writes f as a double in RESP3, or as a simple string in RESP2.
+func (c *Ctx) writeSampleValue(f float64) {
 	if c.Out.RESP3 {
 		c.Out.Double(f)
 		return
@@ -241,12 +246,12 @@ func (c *Ctx) seriesValue(f float64) {
 	c.Out.Status(sampleText(f))
 }
 
-// scientificFrom is from where on a value has an exponent in RESP2, as all below 1 have.
-const scientificFrom = 1e17
+// In RESP2, nonzero magnitudes below 1 or at least scientificThreshold use scientific notation.
+const scientificThreshold = 1e17
 
 // sampleText writes a value as Redis does in RESP2: 1000000, but 1E-1 and 1E23.
 func sampleText(f float64) string {
-	if a := math.Abs(f); a == 0 || a >= 1 && a < scientificFrom {
+	if a := math.Abs(f); a == 0 || a >= 1 && a < scientificThreshold {
 		return strconv.FormatFloat(f, 'f', -1, 64)
 	}
 	text := strconv.FormatFloat(f, 'E', -1, 64) // 1E-01, or NaN
@@ -258,15 +263,15 @@ func sampleText(f float64) string {
 	return digits + "E" + sign + strings.TrimLeft(exponent[1:], "0")
 }
 
-func (c *Ctx) sample(s series.Sample) {
+func (c *Ctx) writeSample(s series.Sample) {
 	c.Out.Array(2)
 	c.Out.Int(s.Time)
-	c.seriesValue(s.Value)
+	c.writeSampleValue(s.Value)
 }
 
 // TS.CREATE key [options]
 func cmdTSCreate(c *Ctx) error {
-	o := c.newSeries()
+	o := c.defaultSeriesOptions()
 	if err := o.parse(c.Args[2:]); err != nil {
 		return err
 	}
@@ -291,7 +296,7 @@ func cmdTSAlter(c *Ctx) error {
 		return err
 	}
 	o.Uncompressed = s.Uncompressed
-	// The keyspace knows a series by its labels, so one with others is another object.
+	// The keyspace indexes a series by its labels, so store a new object to update the index.
 	altered := s.Freeze().(*series.Series)
 	altered.Options, altered.Labels = o.Options, o.labels
 	if err := c.StoreObject(c.Args[1], altered); err != nil {
@@ -312,15 +317,15 @@ func cmdTSAdd(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	o := c.newSeries()
+	o := c.defaultSeriesOptions()
 	if err := o.parse(c.Args[4:]); err != nil {
 		return err
 	}
-	s, err := c.seriesToFill(c.Args[1], &o)
+	s, err := c.getOrCreateSeries(c.Args[1], &o)
 	if err != nil {
 		return err
 	}
-	stored, err := c.addSample(c.Args[1], s, series.Sample{Time: t, Value: v}, o.onTwice)
+	stored, err := c.addSample(c.Args[1], s, series.Sample{Time: t, Value: v}, o.onDuplicate)
 	if err != nil {
 		return err
 	}
@@ -328,7 +333,7 @@ func cmdTSAdd(c *Ctx) error {
 		c.Out.Int(stored)
 		return nil
 	}
-	// Replicas run the command with the time, which is the reply, too.
+	// Propagate the command with the resolved timestamp, and reuse its digits for the reply.
 	given, digits := c.Args[2], strconv.AppendInt(c.digits[:0], t, 10)
 	c.Args[2] = digits
 	c.Effect(c.Args...)
@@ -337,16 +342,16 @@ func cmdTSAdd(c *Ctx) error {
 	return nil
 }
 
-// addSample adds a sample, and what follows from the rules. It returns the time to answer: an
-// ignored sample changes nothing.
-func (c *Ctx) addSample(key []byte, s *series.Series, x series.Sample, onTwice series.Policy) (int64, error) {
+// addSample adds a sample, applies the compaction rules, and returns the timestamp to reply with. If
+// the IGNORE option drops the sample, it returns the series' latest timestamp.
+func (c *Ctx) addSample(key []byte, s *series.Series, x series.Sample, onDuplicate series.Policy) (int64, error) {
 	if s.Ignores(x) {
 		last, _ := s.Newest()
 		return last.Time, nil
 	}
 	policy := s.Policy
-	if onTwice != series.NoPolicy {
-		policy = onTwice
+	if onDuplicate != series.NoPolicy {
+		policy = onDuplicate
 	}
 	if policy == series.NoPolicy {
 		policy = series.Block
@@ -371,26 +376,26 @@ func (c *Ctx) seriesIncrement(sign float64, event string) error {
 		return err
 	}
 	t, given := c.Now, false
-	if at, there := word(c.Args[3:], "TIMESTAMP"); there {
+	if at, exists := findOption(c.Args[3:], "TIMESTAMP"); exists {
 		if t, err = c.sampleTime(at); err != nil {
 			return err
 		}
 		given = string(at) != "*"
 	}
-	o := c.newSeries()
+	o := c.defaultSeriesOptions()
 	if err := o.parse(c.Args[3:]); err != nil {
 		return err
 	}
-	s, err := c.seriesToFill(c.Args[1], &o)
+	s, err := c.getOrCreateSeries(c.Args[1], &o)
 	if err != nil {
 		return err
 	}
-	last, some := s.Newest()
-	if some && t < last.Time {
+	last, hasSamples := s.Newest()
+	if hasSamples && t < last.Time {
 		return resp.Errorf("TSDB: timestamp must be equal to or higher than the maximum existing timestamp")
 	}
 	x := series.Sample{Time: t, Value: last.Value + sign*by}
-	if s.Ignores(x) && !c.Obey { // a master does not propagate what it ignored
+	if s.Ignores(x) && !c.Obey { // the master propagates only samples that it accepted
 		c.Out.Int(last.Time)
 		return nil
 	}
@@ -400,7 +405,7 @@ func (c *Ctx) seriesIncrement(sign float64, event string) error {
 	c.compact(c.Args[1], s, t)
 	c.Changed(Generic, event, c.Args[1])
 	if !given || c.Effects() > 0 {
-		// In front of the labels, which have no end.
+		// Insert TIMESTAMP first, because LABELS consumes all remaining arguments.
 		effect := [][]byte{c.Args[0], c.Args[1], c.Args[2], []byte("TIMESTAMP"), strconv.AppendInt(nil, t, 10)}
 		c.Effect(append(effect, c.Args[3:]...)...)
 	}
@@ -410,11 +415,11 @@ func (c *Ctx) seriesIncrement(sign float64, event string) error {
 
 // TS.DEL key from_timestamp to_timestamp
 func cmdTSDel(c *Ctx) error {
-	from, err := rangeEnd(c.Args[2], "start")
+	from, err := parseRangeBound(c.Args[2], "start")
 	if err != nil {
 		return err
 	}
-	to, err := rangeEnd(c.Args[3], "end")
+	to, err := parseRangeBound(c.Args[3], "end")
 	if err != nil {
 		return err
 	}
@@ -422,16 +427,16 @@ func cmdTSDel(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	if last, some := s.Newest(); some && s.Retention > 0 && from < last.Time-s.Retention && !c.Obey && len(c.rulesOf(c.Args[1], s)) > 0 {
+	if last, hasSamples := s.Newest(); hasSamples && s.Retention > 0 && from < last.Time-s.Retention && !c.Obey && len(c.rulesOf(c.Args[1], s)) > 0 {
 		return resp.Errorf("ERR TSDB: When a series has compactions, deleting samples or compaction buckets beyond the series retention period is not possible")
 	}
-	s, err = c.seriesToChange(c.Args[1])
+	s, err = c.mutableSeries(c.Args[1])
 	if err != nil {
 		return err
 	}
 	n := s.Delete(from, to)
 	if n > 0 {
-		c.compactAgain(c.Args[1], s, from, to)
+		c.recompact(c.Args[1], s, from, to)
 	}
 	c.Changed(ModuleEvent, "ts.del", c.Args[1])
 	c.Out.Int(int64(n))

@@ -12,17 +12,17 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/series"
 )
 
-// Compaction is a rule for all series that their first sample makes: buckets of a series are
-// kept in another one, for some time.
+// Compaction is one rule of ts-compaction-policy. Each implicitly created series is downsampled into a
+// destination series with this bucket duration and retention.
 type Compaction struct {
 	Aggregator               series.Aggregator
 	Bucket, Retention, Align int64 // ms
 }
 
-var errCompactions = resp.NewError("expected AGGREGATOR:BUCKET:RETENTION[:ALIGN], with ';' between several, such as avg:1M:30d " +
+var errCompactions = resp.NewError("expected AGGREGATOR:BUCKET:RETENTION[:ALIGN] rules separated by ';', such as avg:1M:30d " +
 	"(units: m for milliseconds, s, M for minutes, h, d)")
 
-// ParseCompactions reads what ts-compaction-policy says.
+// ParseCompactions parses the value of ts-compaction-policy.
 func ParseCompactions(text string) ([]Compaction, error) {
 	var all []Compaction
 	for _, rule := range strings.Split(text, ";") {
@@ -52,7 +52,7 @@ func ParseCompactions(text string) ([]Compaction, error) {
 	return all, nil
 }
 
-// duration reads a number with a unit, in milliseconds; 0 needs none.
+// duration parses a number with a unit suffix and returns milliseconds. The unit is optional for 0.
 func duration(text string) (ms int64, ok bool) {
 	digits := strings.TrimRight(text, "msMhd")
 	n, ok := resp.ParseInt([]byte(digits))
@@ -66,7 +66,7 @@ func duration(text string) (ms int64, ok bool) {
 	return n * unit, true
 }
 
-// createSeries makes s the value of key. Replicas are told all its options.
+// createSeries stores s at key and propagates it as TS.CREATE with all options explicit.
 func (c *Ctx) createSeries(key []byte, s *series.Series) error {
 	if err := c.StoreObject(key, s); err != nil {
 		return err
@@ -80,7 +80,7 @@ func (c *Ctx) createSeries(key []byte, s *series.Series) error {
 	if s.Policy != series.NoPolicy {
 		args = append(args, []byte("DUPLICATE_POLICY"), []byte(series.PolicyNames[s.Policy]))
 	}
-	if len(s.Labels) > 0 { // they have no end
+	if len(s.Labels) > 0 { // LABELS must come last
 		args = append(args, []byte("LABELS"))
 	}
 	for _, l := range s.Labels {
@@ -90,10 +90,10 @@ func (c *Ctx) createSeries(key []byte, s *series.Series) error {
 	return nil
 }
 
-// seriesToFill finds the series at key, or makes it, together with those that
-// ts-compaction-policy asks for.
-func (c *Ctx) seriesToFill(key []byte, o *seriesOptions) (*series.Series, error) {
-	s, err := c.seriesToChange(key)
+// getOrCreateSeries returns the series at key for modification. If the key is missing, it creates the
+// series and the compactions from ts-compaction-policy.
+func (c *Ctx) getOrCreateSeries(key []byte, o *seriesOptions) (*series.Series, error) {
+	s, err := c.mutableSeries(key)
 	if err != nil || s != nil {
 		return s, err
 	}
@@ -109,7 +109,8 @@ func (c *Ctx) seriesToFill(key []byte, o *seriesOptions) (*series.Series, error)
 	return s, nil
 }
 
-// createCompaction makes the series that a rule writes to, unless its key is taken.
+// createCompaction creates the destination series of rule and adds the rule to s. It does nothing if
+// the destination key exists.
 func (c *Ctx) createCompaction(key []byte, s *series.Series, rule Compaction) error {
 	aggregator := strings.ToUpper(series.AggregatorNames[rule.Aggregator])
 	suffix := fmt.Sprintf("_%s_%d", aggregator, rule.Bucket)
@@ -117,7 +118,7 @@ func (c *Ctx) createCompaction(key []byte, s *series.Series, rule Compaction) er
 		suffix = fmt.Sprintf("%s_%d", suffix, rule.Align)
 	}
 	to := []byte(string(key) + suffix)
-	if c.Opt.Cluster && slot.Of(to) != slot.Of(key) { // another node may have that slot
+	if c.Opt.Cluster && slot.Of(to) != slot.Of(key) { // use a hash tag to stay in the source's slot
 		if to = []byte("{" + string(key) + "}" + suffix); slot.Of(to) != slot.Of(key) {
 			return nil
 		}

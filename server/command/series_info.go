@@ -21,7 +21,7 @@ func cmdTSInfo(c *Ctx) error {
 		n += 2
 	}
 	c.Out.Map(n)
-	for _, p := range []pair{{"totalSamples", int64(s.Len())}, {"memoryUsage", s.MemoryUsage(0)}, {"firstTimestamp", s.First()},
+	for _, p := range []infoField{{"totalSamples", int64(s.Len())}, {"memoryUsage", s.MemoryUsage(0)}, {"firstTimestamp", s.First()},
 		{"lastTimestamp", last.Time}, {"retentionTime", s.Retention}, {"chunkCount", int64(max(len(chunks), 1))}, {"chunkSize", int64(s.ChunkSize)}} {
 		c.Out.Status(p.name)
 		c.Out.Int(p.value)
@@ -39,7 +39,7 @@ func cmdTSInfo(c *Ctx) error {
 		c.Out.Status(series.PolicyNames[s.Policy])
 	}
 	c.Out.Status("labels")
-	c.allLabels(s)
+	c.writeAllLabels(s)
 	c.Out.Status("sourceKey")
 	if source, _ := c.sourceOf(string(c.Args[1]), s); source == nil {
 		c.Out.Null()
@@ -47,18 +47,18 @@ func cmdTSInfo(c *Ctx) error {
 		c.Out.BulkString(s.Source)
 	}
 	c.Out.Status("rules")
-	c.rules(c.rulesOf(c.Args[1], s))
+	c.writeRules(c.rulesOf(c.Args[1], s))
 	c.Out.Status("ignoreMaxTimeDiff")
 	c.Out.Int(s.IgnoreTime)
 	c.Out.Status("ignoreMaxValDiff")
-	c.seriesValue(s.IgnoreValue)
+	c.writeSampleValue(s.IgnoreValue)
 	if debug {
 		c.debugSeries(chunks)
 	}
 	return nil
 }
 
-func (c *Ctx) rules(all []series.Rule) {
+func (c *Ctx) writeRules(all []series.Rule) {
 	if c.Out.RESP3 {
 		c.Out.Map(len(all))
 	} else {
@@ -85,11 +85,11 @@ func (c *Ctx) debugSeries(chunks []series.ChunkInfo) {
 	c.Out.Array(len(chunks))
 	for _, k := range chunks {
 		c.Out.Map(5)
-		for _, p := range []pair{{"startTimestamp", k.First}, {"endTimestamp", k.Last}, {"samples", int64(k.Samples)}, {"size", int64(k.Bytes)}} {
+		for _, p := range []infoField{{"startTimestamp", k.First}, {"endTimestamp", k.Last}, {"samples", int64(k.Samples)}, {"size", int64(k.Bytes)}} {
 			c.Out.Status(p.name)
 			c.Out.Int(p.value)
 		}
 		c.Out.Status("bytesPerSample")
-		c.seriesValue(float64(k.Bytes) / float64(k.Samples))
+		c.writeSampleValue(float64(k.Bytes) / float64(k.Samples))
 	}
 }

@@ -14,15 +14,15 @@ func cmdTSNRange(c *Ctx) error { return c.seriesJoined(false) }
 // TS.NREVRANGE numkeys key [key ...] fromTimestamp toTimestamp [options]
 func cmdTSNRevRange(c *Ctx) error { return c.seriesJoined(true) }
 
-// seriesJoined replies with the answers of several series side by side: a row for each time that
-// one of them has, and NaN for those that have none.
-func (c *Ctx) seriesJoined(back bool) error {
-	n, err := number(c.Args[1], 1, int64(len(c.Args)-4), "ERR TSDB: numkeys must be the number of keys, and at least 1")
+// seriesJoined replies with an outer join of several series on timestamp: one row per timestamp, with
+// NaN where a series has no sample.
+func (c *Ctx) seriesJoined(reverse bool) error {
+	n, err := parseIntInRange(c.Args[1], 1, int64(len(c.Args)-4), "ERR TSDB: numkeys must be the number of keys, and at least 1")
 	if err != nil {
 		return err
 	}
 	keys, args := c.Args[2:2+n], c.Args[2+n:]
-	queries, err := parseJoin(args, len(keys), back)
+	queries, err := parseJoin(args, len(keys), reverse)
 	if err != nil {
 		return err
 	}
@@ -38,23 +38,23 @@ func (c *Ctx) seriesJoined(back bool) error {
 		found[i] = namedSeries{key: string(key), Series: s}
 	}
 	return c.replySeries(found, func(i int) *seriesRange { return &queries[i] }, func(c *Ctx) (err error) {
-		answers, left := make([][]series.Point, len(found)), answerMax
+		results, remaining := make([][]series.Point, len(found)), maxResultValues
 		for i := range found {
-			if answers[i], err = queries[i].points(&found[i], &left); err != nil {
+			if results[i], err = queries[i].points(&found[i], &remaining); err != nil {
 				return err
 			}
 		}
-		return c.replyJoined(queries, answers)
+		return c.replyJoined(queries, results)
 	})
 }
 
-// parseJoin reads the ends and the words that follow, once for each key: AGGREGATION names an
-// aggregator, or several with commas, for each of them.
-func parseJoin(args [][]byte, keys int, back bool) ([]seriesRange, error) {
+// parseJoin parses the time range and options into one query per key. AGGREGATION takes one argument
+// per key, each a comma-separated list of aggregators.
+func parseJoin(args [][]byte, keys int, reverse bool) ([]seriesRange, error) {
 	queries := make([]seriesRange, keys)
 	at := slices.IndexFunc(args, func(w []byte) bool { return resp.Is(w, "AGGREGATION") }) + 1
 	if at == 0 {
-		q, err := parseRange(args, back)
+		q, err := parseRange(args, reverse)
 		for i := range queries {
 			queries[i] = q
 		}
@@ -63,25 +63,25 @@ func parseJoin(args [][]byte, keys int, back bool) ([]seriesRange, error) {
 	if len(args) < at+keys+1 {
 		return nil, resp.Errorf("ERR TSDB: AGGREGATION takes an aggregator for each key, and bucketDuration")
 	}
-	own := append(slices.Clone(args[:at+1]), args[at+keys:]...)
+	keyArgs := append(slices.Clone(args[:at+1]), args[at+keys:]...)
 	for i := range queries {
-		own[at] = args[at+i]
+		keyArgs[at] = args[at+i]
 		var err error
-		if queries[i], err = parseRange(own, back); err != nil {
+		if queries[i], err = parseRange(keyArgs, reverse); err != nil {
 			return nil, err
 		}
 	}
 	return queries, nil
 }
 
-// width is how many values a point has.
+// width returns the number of values in each result point.
 func (q *seriesRange) width() int { return max(len(q.Aggregators), 1) }
 
-// replyJoined replies with a row for each time, as many as COUNT says.
-func (c *Ctx) replyJoined(queries []seriesRange, answers [][]series.Point) error {
+// replyJoined writes one row per timestamp, limited by COUNT.
+func (c *Ctx) replyJoined(queries []seriesRange, results [][]series.Point) error {
 	var times []int64
 	width := 0
-	for i, points := range answers {
+	for i, points := range results {
 		width += queries[i].width()
 		for _, p := range points {
 			times = append(times, p.Time)
@@ -89,32 +89,32 @@ func (c *Ctx) replyJoined(queries []seriesRange, answers [][]series.Point) error
 	}
 	slices.Sort(times)
 	times = slices.Compact(times)
-	if queries[0].back {
+	if queries[0].reverse {
 		slices.Reverse(times)
 	}
 	if count := queries[0].count; count >= 0 && int64(len(times)) > count {
 		times = times[:count]
 	}
-	if len(times) > answerMax/width {
-		return errTSAnswer
+	if len(times) > maxResultValues/width {
+		return errTSResultTooLarge
 	}
 	c.Out.Array(len(times))
 	for _, t := range times {
 		c.Out.Array(2)
 		c.Out.Int(t)
 		c.Out.Array(width)
-		for i := range answers {
-			if len(answers[i]) == 0 || answers[i][0].Time != t {
+		for i := range results {
+			if len(results[i]) == 0 || results[i][0].Time != t {
 				for range queries[i].width() {
-					c.seriesValue(math.NaN())
+					c.writeSampleValue(math.NaN())
 				}
 				continue
 			}
-			for _, v := range answers[i][0].Values {
-				c.seriesValue(v)
+			for _, v := range results[i][0].Values {
+				c.writeSampleValue(v)
 			}
-			for len(answers[i]) > 0 && answers[i][0].Time == t {
-				answers[i] = answers[i][1:]
+			for len(results[i]) > 0 && results[i][0].Time == t {
+				results[i] = results[i][1:]
 			}
 		}
 	}

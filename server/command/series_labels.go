@@ -37,8 +37,8 @@ func cmdTSQueryLabels(c *Ctx) error {
 	return nil
 }
 
-// eachLabel visits the labels of those series that the filters behind the word FILTER let
-// through; without the word, of all.
+// eachLabel visits the labels of the series that match filter, which starts with the FILTER keyword. An
+// empty filter matches all series.
 func (c *Ctx) eachLabel(filter [][]byte, visit func(series.Label)) error {
 	if len(filter) > 0 {
 		filters, err := parseLabelFilters(filter[1:])
@@ -53,7 +53,7 @@ func (c *Ctx) eachLabel(filter [][]byte, visit func(series.Label)) error {
 		}
 		return err
 	}
-	if err := c.mayLookAtAll(); err != nil {
+	if err := c.checkReadAllKeys(); err != nil {
 		return err
 	}
 	for term := range c.DB.Terms() {
@@ -64,12 +64,12 @@ func (c *Ctx) eachLabel(filter [][]byte, visit func(series.Label)) error {
 	return nil
 }
 
-// labelOf returns the label that a term stands for, if a series has it.
+// labelOf returns the label for a "name=value" index term, if a series on this node has that label.
 func (c *Ctx) labelOf(term string) (series.Label, bool) {
 	_, keys := c.DB.LabelledBy(term)
 	for key := range keys {
-		e, there := c.DB.Peek([]byte(key))
-		if !there || e.Kind() != keyspace.Series || !c.owned([]byte(key)) {
+		e, exists := c.DB.Peek([]byte(key))
+		if !exists || e.Kind() != keyspace.Series || !c.ownsKey([]byte(key)) {
 			continue
 		}
 		for _, l := range e.Object().(*series.Series).Labels {

@@ -7,20 +7,21 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/series"
 )
 
-// backfillMax is how many unpacked samples a command holds before it stores them: 16 MB.
-const backfillMax = 1 << 20
+// maxBackfillSamples is the number of decompressed samples (16 MB) that a command may buffer before
+// flushing them.
+const maxBackfillSamples = 1 << 20
 
-// multiAdd is one TS.MADD. It collects late samples, so that chunks and the buckets of rules are
-// rewritten once per batch. Refused and ignored samples are not propagated, so they must not affect
-// where a batch ends: replicas have the same chunks.
+// multiAdd is the state of one TS.MADD. It batches out-of-order samples, so that chunks and compaction
+// buckets are rewritten once per batch. Rejected and ignored samples are not propagated, so they must
+// not affect batch boundaries; otherwise replicas would build different chunks.
 type multiAdd struct {
 	*Ctx
-	late  map[string]*lateSamples
-	order []*lateSamples // those with samples, by their first
-	held  int
+	late     map[string]*lateSamples
+	order    []*lateSamples // batches in order of their first sample
+	buffered int
 }
 
-// lateSamples are those of one series.
+// lateSamples is a batch of out-of-order samples for one series.
 type lateSamples struct {
 	*series.Backfill
 	key   []byte
@@ -55,9 +56,9 @@ func cmdTSMAdd(c *Ctx) error {
 }
 
 func (m *multiAdd) add(key, at, value []byte) (int64, error) {
-	s, err := m.seriesToChange(key)
+	s, err := m.mutableSeries(key)
 	if err != nil || s == nil {
-		return 0, errTSNotOurs
+		return 0, errTSNotSeries
 	}
 	var x series.Sample
 	if x.Time, err = m.sampleTime(at); err != nil {
@@ -66,7 +67,7 @@ func (m *multiAdd) add(key, at, value []byte) (int64, error) {
 	if x.Value, err = sampleValue(value); err != nil {
 		return 0, err
 	}
-	// Rules write to a destination, which therefore cannot have a batch open.
+	// Never batch for a compaction destination, because rules write to it directly.
 	if s.Late(x.Time) && s.Source == "" {
 		return x.Time, m.addLate(key, s, x)
 	}
@@ -97,14 +98,14 @@ func (m *multiAdd) addLate(key []byte, s *series.Series, x series.Sample) error 
 	}
 	l.times = append(l.times, x.Time)
 	m.Changed(ModuleEvent, "ts.add", key)
-	if m.held += l.Held() - held; m.held > backfillMax {
+	if m.buffered += l.Held() - held; m.buffered > maxBackfillSamples {
 		m.flush()
 	}
 	return nil
 }
 
 func (m *multiAdd) flushOne(l *lateSamples) {
-	m.held -= l.Held()
+	m.buffered -= l.Held()
 	l.Flush()
 	m.compact(l.key, l.s, l.times...)
 	l.times = nil

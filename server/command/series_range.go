@@ -9,24 +9,24 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/series"
 )
 
-// seriesRange is what the RANGE commands ask for.
+// seriesRange is a parsed query of TS.RANGE or one of its variants.
 type seriesRange struct {
 	series.Query
-	count  int64 // -1: all
-	latest bool
-	back   bool // the last first
+	count   int64 // -1: all
+	latest  bool
+	reverse bool // newest first
 
-	excludeEmpty bool // of several series, leave out those without an answer
+	excludeEmpty bool // EXCLUDEEMPTY: omit series with no results
 }
 
-// The most that one query may name.
+// Per-query limits for FILTER_BY_TS and SELECTED_LABELS.
 const (
-	filteredTimesMax  = 128
-	selectedLabelsMax = 50
+	maxFilterTimestamps = 128
+	maxSelectedLabels   = 50
 )
 
-// rangeEnd reads a time; "-" and "+" are the ends.
-func rangeEnd(arg []byte, which string) (int64, error) {
+// parseRangeBound parses a timestamp; "-" and "+" mean the minimum and maximum.
+func parseRangeBound(arg []byte, which string) (int64, error) {
 	switch string(arg) {
 	case "-":
 		return 0, nil
@@ -40,38 +40,38 @@ func rangeEnd(arg []byte, which string) (int64, error) {
 	return t, nil
 }
 
-// parseRange reads the ends and the words that follow.
-func parseRange(args [][]byte, back bool) (q seriesRange, err error) {
-	q.count, q.back = -1, back
-	if q.From, err = rangeEnd(args[0], "start"); err != nil {
+// parseRange parses fromTimestamp, toTimestamp and the options that follow.
+func parseRange(args [][]byte, reverse bool) (q seriesRange, err error) {
+	q.count, q.reverse = -1, reverse
+	if q.From, err = parseRangeBound(args[0], "start"); err != nil {
 		return q, err
 	}
-	if q.To, err = rangeEnd(args[1], "end"); err != nil {
+	if q.To, err = parseRangeBound(args[1], "end"); err != nil {
 		return q, err
 	}
-	words := args[2:]
-	_, q.latest = word(words, "LATEST")
-	_, q.excludeEmpty = word(words, "EXCLUDEEMPTY")
-	if v, there := word(words, "COUNT"); there {
-		// AGGREGATION count is no COUNT.
-		if i := slices.IndexFunc(words, func(w []byte) bool { return resp.Is(w, "COUNT") }); i > 0 && resp.Is(words[i-1], "AGGREGATION") {
-			v, there = word(words[i+1:], "COUNT")
+	options := args[2:]
+	_, q.latest = findOption(options, "LATEST")
+	_, q.excludeEmpty = findOption(options, "EXCLUDEEMPTY")
+	if v, exists := findOption(options, "COUNT"); exists {
+		// Do not mistake the aggregator in "AGGREGATION count" for the COUNT option.
+		if i := slices.IndexFunc(options, func(w []byte) bool { return resp.Is(w, "COUNT") }); i > 0 && resp.Is(options[i-1], "AGGREGATION") {
+			v, exists = findOption(options[i+1:], "COUNT")
 		}
-		if there {
-			if q.count, err = number(v, 1, math.MaxInt64, "ERR TSDB: Invalid COUNT value"); err != nil {
+		if exists {
+			if q.count, err = parseIntInRange(v, 1, math.MaxInt64, "ERR TSDB: Invalid COUNT value"); err != nil {
 				return q, err
 			}
 		}
 	}
-	if err := q.parseFilters(words); err != nil {
+	if err := q.parseFilters(options); err != nil {
 		return q, err
 	}
-	return q, q.parseAggregation(words, args)
+	return q, q.parseAggregation(options, args)
 }
 
-func (q *seriesRange) parseFilters(words [][]byte) error {
-	for i, w := range words {
-		rest := words[i+1:]
+func (q *seriesRange) parseFilters(options [][]byte) error {
+	for i, w := range options {
+		rest := options[i+1:]
 		switch {
 		case resp.Is(w, "FILTER_BY_TS"):
 			for _, arg := range rest {
@@ -81,8 +81,8 @@ func (q *seriesRange) parseFilters(words [][]byte) error {
 				}
 				q.Times = append(q.Times, t)
 			}
-			if len(q.Times) == 0 || len(q.Times) > filteredTimesMax {
-				return resp.Errorf("ERR TSDB: FILTER_BY_TS takes 1 to %d times", filteredTimesMax)
+			if len(q.Times) == 0 || len(q.Times) > maxFilterTimestamps {
+				return resp.Errorf("ERR TSDB: FILTER_BY_TS takes 1 to %d timestamps", maxFilterTimestamps)
 			}
 			slices.Sort(q.Times)
 		case resp.Is(w, "FILTER_BY_VALUE"):
@@ -101,20 +101,20 @@ func (q *seriesRange) parseFilters(words [][]byte) error {
 	return nil
 }
 
-func (q *seriesRange) parseAggregation(words, args [][]byte) error {
-	i := slices.IndexFunc(words, func(w []byte) bool { return resp.Is(w, "AGGREGATION") })
+func (q *seriesRange) parseAggregation(options, args [][]byte) error {
+	i := slices.IndexFunc(options, func(w []byte) bool { return resp.Is(w, "AGGREGATION") })
 	if i < 0 {
-		if _, there := word(words, "ALIGN"); there {
+		if _, exists := findOption(options, "ALIGN"); exists {
 			return resp.Errorf("ERR TSDB: ALIGN parameter can only be used with AGGREGATION")
 		}
 		return nil
 	}
-	if len(words) < i+3 {
+	if len(options) < i+3 {
 		return resp.Errorf("ERR TSDB: Couldn't parse AGGREGATION")
 	}
-	names := strings.Split(string(words[i+1]), ",")
+	names := strings.Split(string(options[i+1]), ",")
 	if len(names) >= len(series.AggregatorNames) {
-		return resp.Errorf("ERR TSDB: Couldn't parse AGGREGATION: more aggregators than there are")
+		return resp.Errorf("ERR TSDB: Couldn't parse AGGREGATION: too many aggregators")
 	}
 	for _, name := range names {
 		a, err := aggregatorOf([]byte(name))
@@ -124,11 +124,11 @@ func (q *seriesRange) parseAggregation(words, args [][]byte) error {
 		q.Aggregators = append(q.Aggregators, a)
 	}
 	var err error
-	if q.Bucket, err = bucketSize(words[i+2]); err != nil {
+	if q.Bucket, err = bucketSize(options[i+2]); err != nil {
 		return err
 	}
-	_, q.Empty = word(words[i+3:], "EMPTY")
-	if v, there := word(words[i+3:], "BUCKETTIMESTAMP"); there {
+	_, q.Empty = findOption(options[i+3:], "EMPTY")
+	if v, exists := findOption(options[i+3:], "BUCKETTIMESTAMP"); exists {
 		switch strings.ToLower(string(v)) {
 		case "-", "start", "low":
 		case "+", "end", "high":
@@ -139,7 +139,7 @@ func (q *seriesRange) parseAggregation(words, args [][]byte) error {
 			return resp.Errorf("ERR TSDB: unknown BUCKETTIMESTAMP parameter")
 		}
 	}
-	if v, there := word(words, "ALIGN"); there {
+	if v, exists := findOption(options, "ALIGN"); exists {
 		return q.parseAlign(string(v), args)
 	}
 	return nil
@@ -167,26 +167,26 @@ func (q *seriesRange) parseAlign(at string, args [][]byte) error {
 	return nil
 }
 
-// answerMax is how many values one command may look at, those of all series together.
-const answerMax = 1 << 24
+// maxResultValues limits the number of values that one command may produce, across all series.
+const maxResultValues = 1 << 24
 
-var errTSAnswer = resp.Errorf("ERR TSDB: the answer has more than %d values: ask for fewer with COUNT, AGGREGATION or a shorter time", answerMax)
+var errTSResultTooLarge = resp.Errorf("ERR TSDB: the result has more than %d values: reduce it with COUNT, AGGREGATION or a shorter time range", maxResultValues)
 
-// points returns the samples that a query finds in a series. left is how many more the reply may
-// have, and is reduced by their number.
-func (q *seriesRange) points(s *namedSeries, left *int) ([]series.Point, error) {
-	all := q.pointsOf(s.Series, int64(*left/q.width()))
+// points runs the query on one series. It subtracts the number of result values from *remaining, and
+// fails if that limit is exceeded.
+func (q *seriesRange) points(s *namedSeries, remaining *int) ([]series.Point, error) {
+	all := q.pointsOf(s.Series, int64(*remaining/q.width()))
 	if p, open := q.latestPoint(s); open {
 		all = append(all, p)
 	}
-	if q.back {
+	if q.reverse {
 		slices.Reverse(all)
 	}
 	if q.count >= 0 && int64(len(all)) > q.count {
 		all = all[:q.count]
 	}
-	if *left -= len(all) * q.width(); *left < 0 {
-		return nil, errTSAnswer
+	if *remaining -= len(all) * q.width(); *remaining < 0 {
+		return nil, errTSResultTooLarge
 	}
 	return all, nil
 }
@@ -200,8 +200,9 @@ func (q *seriesRange) latestPoint(s *namedSeries) (series.Point, bool) {
 	return series.Point{Time: x.Time, Values: []float64{x.Value}}, open && x.Time >= q.From && x.Time <= q.To
 }
 
-// inlineMax is how many samples a query may visit on the loop: about two milliseconds.
-const inlineMax = 1 << 14
+// maxInlineSamples is the number of samples that a query may scan on the event loop, about 2 ms of
+// work.
+const maxInlineSamples = 1 << 14
 
 // cost estimates how many samples the query visits in s.
 func (q *seriesRange) cost(s *namedSeries) int64 {
@@ -216,9 +217,9 @@ func (q *seriesRange) cost(s *namedSeries) int64 {
 	return cost*int64(q.width()) + perSeries
 }
 
-// replySeries has reply answer a query about some series: in the background and from frozen copies if
-// that takes long, so that other clients are served. reply may use only the Out of its Ctx, and must
-// not refer to the arguments.
+// replySeries calls reply to produce the result of a query. An expensive query runs in the background
+// on copy-on-write snapshots, so that it does not stall other clients. reply may use only Ctx.Out and
+// must not reference the command's arguments.
 func (c *Ctx) replySeries(found []namedSeries, query func(i int) *seriesRange, reply func(*Ctx) error) error {
 	cost := int64(0)
 	for i := range found {
@@ -230,7 +231,7 @@ func (c *Ctx) replySeries(found []namedSeries, query func(i int) *seriesRange, r
 		}
 		cost += q.cost(s)
 	}
-	if cost <= inlineMax || c.Session == nil || !c.Session.MayWait() {
+	if cost <= maxInlineSamples || c.Session == nil || !c.Session.MayWait() {
 		return reply(c)
 	}
 	for i := range found {
@@ -239,15 +240,15 @@ func (c *Ctx) replySeries(found []namedSeries, query func(i int) *seriesRange, r
 			s.source = s.source.Freeze().(*series.Series)
 		}
 	}
-	return c.replyAside(reply)
+	return c.replyInBackground(reply)
 }
 
-// replyRange answers a query about the series at key.
+// replyRange replies with the result of query q on the series at key.
 func (c *Ctx) replyRange(key []byte, s *series.Series, q *seriesRange) error {
 	found := []namedSeries{{key: string(key), Series: s}}
 	return c.replySeries(found, func(int) *seriesRange { return q }, func(c *Ctx) error {
-		left := answerMax
-		all, err := q.points(&found[0], &left)
+		remaining := maxResultValues
+		all, err := q.points(&found[0], &remaining)
 		if err == nil {
 			c.replyPoints(all)
 		}
@@ -255,32 +256,32 @@ func (c *Ctx) replyRange(key []byte, s *series.Series, q *seriesRange) error {
 	})
 }
 
-// pointsOf returns the points of the answer in the order of time, up to one more than most. Of
-// REVRANGE with COUNT it is the end, for which as few chunks are read as have it.
-func (q *seriesRange) pointsOf(s *series.Series, most int64) []series.Point {
-	if q.count < 0 || !q.back {
+// pointsOf returns up to limit+1 result points, oldest first. For a reverse query with COUNT it returns
+// the newest points, widening the scan from the last chunk until it has enough.
+func (q *seriesRange) pointsOf(s *series.Series, limit int64) []series.Point {
+	if q.count < 0 || !q.reverse {
 		if q.count >= 0 {
-			most = min(most, q.count-1)
+			limit = min(limit, q.count-1)
 		}
 		var all []series.Point
 		s.Range(&q.Query, func(p series.Point) bool {
 			all = append(all, series.Point{Time: p.Time, Values: slices.Clone(p.Values)})
-			return int64(len(all)) <= most
+			return int64(len(all)) <= limit
 		})
 		return all
 	}
-	near := q.Query
-	near.Newest = min(most, q.count) + 1
+	window := q.Query
+	window.Newest = min(limit, q.count) + 1
 	for chunks := 1; ; chunks *= 4 {
-		near.From = s.Near(&q.Query, chunks)
-		all := lastPoints(s, &near)
-		if int64(len(all)) == near.Newest || near.From == q.From {
+		window.From = s.Near(&q.Query, chunks)
+		all := lastPoints(s, &window)
+		if int64(len(all)) == window.Newest || window.From == q.From {
 			return all
 		}
 	}
 }
 
-// lastPoints returns the last points of an answer, as many as q wants at most.
+// lastPoints returns at most the last q.Newest points of the query result.
 func lastPoints(s *series.Series, q *series.Query) []series.Point {
 	var all []series.Point
 	s.Range(q, func(p series.Point) bool {
@@ -293,7 +294,7 @@ func lastPoints(s *series.Series, q *series.Query) []series.Point {
 	return all[max(int64(len(all))-q.Newest, 0):]
 }
 
-// openBucket is what the source of a series has for it that is not complete yet.
+// openBucket returns the current, incomplete compaction bucket of destination series s, for LATEST.
 func (c *Ctx) openBucket(key string, s *series.Series) (series.Sample, bool) {
 	if source, r := c.sourceOf(key, s); source != nil && r.Open >= 0 {
 		return source.Bucket(r, r.Open)
@@ -307,7 +308,7 @@ func (c *Ctx) replyPoints(all []series.Point) {
 		c.Out.Array(1 + len(p.Values))
 		c.Out.Int(p.Time)
 		for _, v := range p.Values {
-			c.seriesValue(v)
+			c.writeSampleValue(v)
 		}
 	}
 }
@@ -318,8 +319,8 @@ func cmdTSRange(c *Ctx) error { return c.seriesRange(false) }
 // TS.REVRANGE key fromTimestamp toTimestamp [options]
 func cmdTSRevRange(c *Ctx) error { return c.seriesRange(true) }
 
-func (c *Ctx) seriesRange(back bool) error {
-	q, err := parseRange(c.Args[2:], back)
+func (c *Ctx) seriesRange(reverse bool) error {
+	q, err := parseRange(c.Args[2:], reverse)
 	if err != nil {
 		return err
 	}
@@ -342,21 +343,21 @@ func cmdTSGet(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	c.newest(string(c.Args[1]), s, len(c.Args) == 3)
+	c.replyLastSample(string(c.Args[1]), s, len(c.Args) == 3)
 	return nil
 }
 
-// newest replies with the last sample, or an empty array.
-func (c *Ctx) newest(key string, s *series.Series, latest bool) {
-	x, some := s.Newest()
+// replyLastSample replies with the newest sample, or with an empty array if there is none.
+func (c *Ctx) replyLastSample(key string, s *series.Series, latest bool) {
+	x, found := s.Newest()
 	if latest {
-		if open, there := c.openBucket(key, s); there {
-			x, some = open, true
+		if open, exists := c.openBucket(key, s); exists {
+			x, found = open, true
 		}
 	}
-	if !some {
+	if !found {
 		c.Out.Array(0)
 		return
 	}
-	c.sample(x)
+	c.writeSample(x)
 }

@@ -10,19 +10,19 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/series"
 )
 
-// A rule is in effect only while its source and its destination name each other. Either key can be
-// deleted, expire, be evicted or be overwritten without the other one being told, so every use of a
-// rule checks both ends.
+// A compaction rule is in effect only while its source and destination refer to each other. Either key
+// can be deleted, expired, evicted or overwritten without the other being updated, so every use of a
+// rule checks both.
 
-// peekSeries returns the series at key, to read it; nil if there is none.
+// peekSeries returns the series at key for reading, or nil.
 func (c *Ctx) peekSeries(key string) *series.Series {
-	if e, there := c.DB.Peek([]byte(key)); there && e.Kind() == keyspace.Series {
+	if e, exists := c.DB.Peek([]byte(key)); exists && e.Kind() == keyspace.Series {
 		return e.Object().(*series.Series)
 	}
 	return nil
 }
 
-// inEffect reports whether the destination of a rule of the series at key still belongs to it.
+// inEffect reports whether the destination of rule r exists and still has key as its source.
 func (c *Ctx) inEffect(key []byte, r *series.Rule) bool {
 	to := c.peekSeries(r.To)
 	return to != nil && to.Source == string(key) && r.To != string(key)
@@ -46,27 +46,28 @@ func (c *Ctx) sourceOf(key string, s *series.Series) (*series.Series, *series.Ru
 	return nil, nil
 }
 
-// target returns the destination of a rule of the series at key, to change it; nil if the rule is not
-// in effect.
-func (c *Ctx) target(key []byte, r *series.Rule) *series.Series {
+// ruleDestination returns the destination series of rule r for modification, or nil if the rule is not
+// in effect. key is the source.
+func (c *Ctx) ruleDestination(key []byte, r *series.Rule) *series.Series {
 	if !c.inEffect(key, r) {
 		return nil
 	}
-	s, _ := c.seriesToChange([]byte(r.To))
+	s, _ := c.mutableSeries([]byte(r.To))
 	return s
 }
 
-// compact applies the rules after samples were stored at some times, which are all late, or one. A
-// bucket is written when the first sample of a later one arrives, and again when it changes.
+// compact applies the compaction rules after samples were stored at times, which is a single timestamp
+// or a batch of out-of-order ones. A bucket is written to the destination when a later bucket gets its
+// first sample, and is rewritten if it changes.
 func (c *Ctx) compact(key []byte, s *series.Series, times ...int64) {
 	for i := 0; i < len(s.Rules); i++ {
 		r := &s.Rules[i]
 		open := r.Open
-		closed, again := advance(s, r, times)
-		if closed < 0 && len(again) == 0 {
+		closed, modified := advanceOpenBucket(s, r, times)
+		if closed < 0 && len(modified) == 0 {
 			continue
 		}
-		to := c.target(key, r)
+		to := c.ruleDestination(key, r)
 		if to == nil && c.Opt.Cluster && c.peekSeries(r.To) == nil {
 			r.Open = open // the destination may be on the other node of a key-by-key migration
 			continue
@@ -79,12 +80,12 @@ func (c *Ctx) compact(key []byte, s *series.Series, times ...int64) {
 		if closed >= 0 {
 			c.writeBuckets(to, r, bucketsFrom(s, r, closed), s.Bucket)
 		}
-		c.writeBuckets(to, r, again, s.Rebucket)
+		c.writeBuckets(to, r, modified, s.Rebucket)
 	}
 }
 
-// bucketsFrom returns the closed buckets with samples, beginning with first. There are several only if the rule
-// has waited for its destination.
+// bucketsFrom returns the start times of the closed, non-empty buckets from first on. There is more
+// than one only if the destination was temporarily missing.
 func bucketsFrom(s *series.Series, r *series.Rule, first int64) []int64 {
 	starts := []int64{first}
 	for last := first; r.Open-last > r.Bucket; starts = append(starts, last) {
@@ -98,32 +99,33 @@ func bucketsFrom(s *series.Series, r *series.Rule, first int64) []int64 {
 	return starts
 }
 
-// advance moves the open bucket of a rule. It returns the bucket that this closed, or -1, and the
-// buckets that were already closed and have changed.
-func advance(s *series.Series, r *series.Rule, times []int64) (closed int64, again []int64) {
+// advanceOpenBucket advances the open bucket of rule r for samples stored at times. It returns the
+// start of the bucket it closed, or -1, and the starts of earlier closed buckets that must be
+// recomputed.
+func advanceOpenBucket(s *series.Series, r *series.Rule, times []int64) (closed int64, modified []int64) {
 	closed = -1
 	for _, t := range times {
 		start := series.BucketOf(t, r.Bucket, r.Align)
 		switch {
 		case start > r.Open:
 			if closed >= 0 {
-				again = append(again, closed)
+				modified = append(modified, closed)
 			}
 			closed, r.Open = r.Open, start
 			continue
 		case start < r.Open:
-			again = append(again, start)
+			modified = append(modified, start)
 		}
 		if r.Aggregator == series.AggTWA && s.Late(t) {
-			again = append(again, neighbours(s, r, t, t)...)
+			modified = append(modified, neighborBuckets(s, r, t, t)...)
 		}
 	}
-	return closed, again
+	return closed, modified
 }
 
-// neighbours returns the closed buckets of the samples before from and after to: their time-weighted
-// means depend on what lies between.
-func neighbours(s *series.Series, r *series.Rule, from, to int64) (starts []int64) {
+// neighborBuckets returns the closed buckets that hold the samples just before and just after [from,
+// to]. Their time-weighted averages depend on the samples in that range.
+func neighborBuckets(s *series.Series, r *series.Rule, from, to int64) (starts []int64) {
 	if before, _, has, _ := s.Around(from); has {
 		starts = append(starts, series.BucketOf(before.Time, r.Bucket, r.Align))
 	}
@@ -140,13 +142,13 @@ func (c *Ctx) writeBuckets(to *series.Series, r *series.Rule, starts []int64, va
 		return
 	}
 	slices.Sort(starts)
-	late, gone := to.Backfill(), []int64(nil)
+	late, removed := to.Backfill(), []int64(nil)
 	for _, start := range slices.Compact(starts) {
 		var err error
-		switch x, some := value(r, start); {
-		case !some:
-			gone = append(gone, start)
-		case to.Late(start) && late.Held() < backfillMax:
+		switch x, hasSamples := value(r, start); {
+		case !hasSamples:
+			removed = append(removed, start)
+		case to.Late(start) && late.Held() < maxBackfillSamples:
 			err = late.Add(x, series.Last)
 		default:
 			late.Flush()
@@ -157,17 +159,17 @@ func (c *Ctx) writeBuckets(to *series.Series, r *series.Rule, starts []int64, va
 		}
 	}
 	late.Flush()
-	for _, start := range gone {
+	for _, start := range removed {
 		to.Delete(start, start)
 	}
 }
 
-// compactAgain updates the closed buckets from which samples were deleted. Only the first and the
-// last can have samples left.
-func (c *Ctx) compactAgain(key []byte, s *series.Series, from, to int64) {
+// recompact updates the closed buckets after the samples in [from, to] were deleted. Only the first and
+// last bucket of the range can still have samples.
+func (c *Ctx) recompact(key []byte, s *series.Series, from, to int64) {
 	for i := range s.Rules {
 		r := &s.Rules[i]
-		target := c.target(key, r)
+		target := c.ruleDestination(key, r)
 		if target == nil || r.Open <= 0 {
 			continue
 		}
@@ -177,7 +179,7 @@ func (c *Ctx) compactAgain(key []byte, s *series.Series, from, to int64) {
 		}
 		starts := []int64{first, last}
 		if r.Aggregator == series.AggTWA {
-			starts = append(starts, neighbours(s, r, from, to)...)
+			starts = append(starts, neighborBuckets(s, r, from, to)...)
 		}
 		c.writeBuckets(target, r, slices.DeleteFunc(starts, func(start int64) bool {
 			_, x, _, has := target.Around(start)
@@ -186,16 +188,16 @@ func (c *Ctx) compactAgain(key []byte, s *series.Series, from, to int64) {
 	}
 }
 
-// seriesRenamed tells the partners of a series its new name. Rules that were no longer in effect are
-// dropped, so that the new name cannot revive them.
+// seriesRenamed updates the compaction source and destinations of a renamed series to refer to its new
+// key. Stale rules are dropped so that the new name cannot reactivate them.
 func (c *Ctx) seriesRenamed(from, to []byte) {
 	if c.peekSeries(string(to)) == nil {
 		return
 	}
-	s, _ := c.seriesToChange(to)
+	s, _ := c.mutableSeries(to)
 	s.Rules = c.rulesOf(from, s)
 	for i := range s.Rules {
-		if t := c.target(from, &s.Rules[i]); t != nil {
+		if t := c.ruleDestination(from, &s.Rules[i]); t != nil {
 			t.Source = string(to)
 		}
 	}
@@ -203,7 +205,7 @@ func (c *Ctx) seriesRenamed(from, to []byte) {
 		s.Source = ""
 		return
 	}
-	source, _ := c.seriesToChange([]byte(s.Source))
+	source, _ := c.mutableSeries([]byte(s.Source))
 	source.Rules = slices.DeleteFunc(source.Rules, func(r series.Rule) bool { return r.To == string(to) })
 	for i := range source.Rules {
 		if source.Rules[i].To == string(from) {
@@ -212,7 +214,7 @@ func (c *Ctx) seriesRenamed(from, to []byte) {
 	}
 }
 
-// seriesCopied leaves the rules to the series that was copied.
+// seriesCopied clears the compaction links of a series created by COPY; only the original keeps them.
 func seriesCopied(db *keyspace.DB, to []byte) {
 	if o, _ := db.MutableObject(to); o != nil && o.Kind() == keyspace.Series {
 		s := o.(*series.Series)
@@ -254,7 +256,7 @@ func cmdTSCreateRule(c *Ctx) error {
 		return err
 	}
 	if len(c.Args) == 7 {
-		if r.Align, err = number(c.Args[6], 0, math.MaxInt64, "ERR TSDB: Couldn't parse alignTimestamp"); err != nil {
+		if r.Align, err = parseIntInRange(c.Args[6], 0, math.MaxInt64, "ERR TSDB: Couldn't parse alignTimestamp"); err != nil {
 			return err
 		}
 	}
@@ -265,21 +267,21 @@ func cmdTSCreateRule(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	if feeds, _ := c.sourceOf(string(c.Args[1]), source); feeds != nil {
+	if upstream, _ := c.sourceOf(string(c.Args[1]), source); upstream != nil {
 		return resp.Errorf("ERR TSDB: the source key already has a source rule")
 	}
 	to, err := c.seriesToRead(c.Args[2])
 	if err != nil {
 		return err
 	}
-	if feeds, _ := c.sourceOf(r.To, to); feeds != nil {
+	if upstream, _ := c.sourceOf(r.To, to); upstream != nil {
 		return resp.Errorf("ERR TSDB: the destination key already has a src rule")
 	}
 	if len(c.rulesOf(c.Args[2], to)) > 0 {
 		return resp.Errorf("ERR TSDB: the destination key already has a dst rule")
 	}
-	source, _ = c.seriesToChange(c.Args[1])
-	to, _ = c.seriesToChange(c.Args[2])
+	source, _ = c.mutableSeries(c.Args[1])
+	to, _ = c.mutableSeries(c.Args[2])
 	source.Rules = append(slices.DeleteFunc(c.rulesOf(c.Args[1], source), func(o series.Rule) bool { return o.To == r.To }), r)
 	source.Source, to.Source, to.Rules = "", string(c.Args[1]), nil
 	c.Changed(ModuleEvent, "ts.createrule:src", c.Args[1])
@@ -302,11 +304,11 @@ func cmdTSDeleteRule(c *Ctx) error {
 		}
 		return resp.Errorf("ERR TSDB: compaction rule does not exist")
 	}
-	if source, err = c.seriesToChange(c.Args[1]); err != nil {
+	if source, err = c.mutableSeries(c.Args[1]); err != nil {
 		return err
 	}
 	source.Rules = slices.Delete(slices.Clone(source.Rules), i, i+1)
-	if to, err := c.seriesToChange(c.Args[2]); err == nil && to != nil {
+	if to, err := c.mutableSeries(c.Args[2]); err == nil && to != nil {
 		to.Source = ""
 	}
 	c.Changed(ModuleEvent, "ts.deleterule:src", c.Args[1])

@@ -14,17 +14,17 @@ import (
 // TS.MRANGE with GROUPBY in a cluster. Each shard replies with the points of its series, and the
 // coordinator reduces them in the order of their keys, as a single node does. See package fanout.
 
-// pointBytes is an exported point: its time and its value.
+// pointBytes is the encoded size of an exported point: an 8-byte timestamp and an 8-byte value.
 const pointBytes = 16
 
 // exportMembers replies with the key, the group and the points of each series that is in a group.
-func (c *Ctx) exportMembers(found []namedSeries, g *seriesGroup, q *seriesRange, left *int) error {
+func (c *Ctx) exportMembers(found []namedSeries, g *seriesGroup, q *seriesRange, remaining *int) error {
 	found = slices.DeleteFunc(found, func(s namedSeries) bool { _, has := s.Value(g.label); return !has })
 	c.Out.Array(3 * len(found))
 	var points []byte
 	for _, s := range found {
 		points = points[:0]
-		if err := q.eachOfMember(&s, left, func(t int64, v float64) {
+		if err := q.eachMemberPoint(&s, remaining, func(t int64, v float64) {
 			points = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(points, uint64(t)), math.Float64bits(v))
 		}); err != nil {
 			return err
@@ -38,8 +38,8 @@ func (c *Ctx) exportMembers(found []namedSeries, g *seriesGroup, q *seriesRange,
 }
 
 // mergeGroups replies with the groups of the series that the shards have exported.
-func (c *Ctx) mergeGroups(replies []fanout.Reply, g *seriesGroup, q *seriesRange, shown *shownLabels) error {
-	return c.replyAside(func(c *Ctx) error {
+func (c *Ctx) mergeGroups(replies []fanout.Reply, g *seriesGroup, q *seriesRange, selected *labelSelection) error {
+	return c.replyInBackground(func(c *Ctx) error {
 		var found []namedSeries
 		for _, r := range replies {
 			for member := range slices.Chunk(r.Value.Array, 3) {
@@ -48,41 +48,43 @@ func (c *Ctx) mergeGroups(replies []fanout.Reply, g *seriesGroup, q *seriesRange
 			}
 		}
 		slices.SortFunc(found, func(a, b namedSeries) int { return strings.Compare(a.key, b.key) })
-		left := answerMax
-		return c.seriesGroups(found, g, q, shown, &left)
+		remaining := maxResultValues
+		return c.seriesGroups(found, g, q, selected, &remaining)
 	})
 }
 
-// eachOfMember visits the points that a series contributes to its group, and reduces left by their number.
-func (q *seriesRange) eachOfMember(s *namedSeries, left *int, visit func(t int64, v float64)) error {
+// eachMemberPoint visits the points that a series contributes to its group, and subtracts their number
+// from *remaining.
+func (q *seriesRange) eachMemberPoint(s *namedSeries, remaining *int, visit func(t int64, v float64)) error {
 	for p := range slices.Chunk(s.exported, pointBytes) {
 		visit(int64(binary.LittleEndian.Uint64(p)), math.Float64frombits(binary.LittleEndian.Uint64(p[8:])))
-		*left--
+		*remaining--
 	}
 	add := func(p series.Point) bool {
 		visit(p.Time, p.Values[0])
-		*left--
-		return *left >= 0
+		*remaining--
+		return *remaining >= 0
 	}
 	s.Range(&q.Query, add)
 	if p, open := q.latestPoint(s); open {
 		add(p)
 	}
-	if *left < 0 {
-		return errTSAnswer
+	if *remaining < 0 {
+		return errTSResultTooLarge
 	}
 	return nil
 }
 
-// owned reports whether a key counts for this node: it is not in a slot that a migration is still
-// importing, or has already handed over.
-func (c *Ctx) owned(key []byte) bool {
+// ownsKey reports whether this node owns key. It returns false for slots that are still being imported
+// or have already been migrated away.
+func (c *Ctx) ownsKey(key []byte) bool {
 	hidden := c.DB.HiddenKeys()
 	return hidden == nil || !hidden(key)
 }
 
-// replyAside has reply write in the background, if the session can wait. reply may use only the Out of its Ctx.
-func (c *Ctx) replyAside(reply func(*Ctx) error) error {
+// replyInBackground runs reply on a background goroutine if the client can block, and inline otherwise.
+// reply may use only Ctx.Out.
+func (c *Ctx) replyInBackground(reply func(*Ctx) error) error {
 	if c.Host.Aside(c, func(out *resp.Writer) {
 		if err := reply(&Ctx{Out: out}); err != nil {
 			out.Buf = nil

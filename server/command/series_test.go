@@ -8,13 +8,14 @@ import (
 	"pgregory.net/rapid"
 )
 
-// All series of a query share what it may look at, and REVRANGE finds the last samples among many.
-func TestSeriesAnswers(t *testing.T) {
-	w := newValueWorld(t)
+// TS.REVRANGE with COUNT returns the newest of many buckets, and all series in a query share one result
+// limit.
+func TestSeriesResultLimitAndRevRange(t *testing.T) {
+	w := newCommandHarness(t)
 	w.run("TS.ADD a 1 1")
 	w.run("TS.ADD a 900000 2")
 	if got := w.run("TS.REVRANGE a - + COUNT 2 AGGREGATION sum 1 EMPTY"); got != "*2\r\n*2\r\n:900000\r\n+2\r\n*2\r\n:899999\r\n+0\r\n" {
-		t.Errorf("the last two are %.100q", got)
+		t.Errorf("TS.REVRANGE COUNT 2 returned %.100q", got)
 	}
 	s, err := w.ctx.seriesToRead([]byte("a"))
 	if err != nil {
@@ -28,15 +29,15 @@ func TestSeriesAnswers(t *testing.T) {
 	if all, err := q.points(&namedSeries{Series: s}, &left); len(all) != 2 || err != nil {
 		t.Errorf("%v, %v", all, err)
 	}
-	if all, err := q.points(&namedSeries{Series: s}, &left); err != errTSAnswer {
+	if all, err := q.points(&namedSeries{Series: s}, &left); err != errTSResultTooLarge {
 		t.Errorf("one sample more than allowed: %v, %v", all, err)
 	}
 }
 
-// A bucket may end after the end of time, and a query cannot name an aggregator again and again
-// to get an answer of gigabytes.
+// Buckets that end past MaxInt64 are handled, and a query cannot inflate its reply by repeating an
+// aggregator.
 func TestSeriesLimits(t *testing.T) {
-	w := newValueWorld(t)
+	w := newCommandHarness(t)
 	w.run("TS.ADD a 1 1")
 	w.run("TS.ADD a 9223372036854775807 3")
 	for _, option := range []string{"", " EMPTY"} {
@@ -45,8 +46,8 @@ func TestSeriesLimits(t *testing.T) {
 			"TS.REVRANGE a 1 + COUNT 1 AGGREGATION last,twa 5000000000000000000": "[[5000000000000000000 3",
 			"TS.REVRANGE a 1 + COUNT 1 AGGREGATION last 5000000000000000000":     "[[5000000000000000000 3]]",
 		} {
-			if got := readable(t, w.run(line+option)); !strings.HasPrefix(got, want) || strings.Count(got, "[") > 3 {
-				t.Errorf("%s answers %.200s", line+option, got)
+			if got := formatReply(t, w.run(line+option)); !strings.HasPrefix(got, want) || strings.Count(got, "[") > 3 {
+				t.Errorf("%s returned %.200s", line+option, got)
 			}
 		}
 	}
@@ -55,9 +56,9 @@ func TestSeriesLimits(t *testing.T) {
 	}
 }
 
-// In a cluster, a series and what is made of it are in one slot.
+// In cluster mode, automatic compaction destinations hash to the same slot as their source.
 func TestCompactionsStayInTheirSlot(t *testing.T) {
-	w := newValueWorld(t)
+	w := newCommandHarness(t)
 	w.ctx.Opt.Cluster = true
 	var err error
 	if w.ctx.Opt.Defaults.Compactions, err = ParseCompactions("avg:1s:0"); err != nil {
@@ -65,16 +66,16 @@ func TestCompactionsStayInTheirSlot(t *testing.T) {
 	}
 	for key, want := range map[string]string{"a": "{a}_AVG_1000", "a{b}c": "a{b}c_AVG_1000", "a}": ""} {
 		w.run("TS.ADD " + key + " 1000 1")
-		if got := readable(t, w.run("TS.INFO "+key)); want != "" && !strings.Contains(got, want+`" 1000`) || want == "" && strings.Contains(got, "AVG") {
+		if got := formatReply(t, w.run("TS.INFO "+key)); want != "" && !strings.Contains(got, want+`" 1000`) || want == "" && strings.Contains(got, "AVG") {
 			t.Errorf("%s has %s", key, got)
 		}
 	}
 }
 
-// REVRANGE with COUNT answers the beginning of what it answers without.
-func TestSeriesCountFromTheEnd(t *testing.T) {
+// TS.REVRANGE with COUNT returns a prefix of the result without COUNT.
+func TestSeriesRevRangeCount(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
-		w := newValueWorld(t)
+		w := newCommandHarness(t)
 		w.run("TS.CREATE a CHUNK_SIZE 48")
 		at := 0
 		for range rapid.IntRange(0, 200).Draw(r, "samples") {
@@ -89,13 +90,13 @@ func TestSeriesCountFromTheEnd(t *testing.T) {
 			}
 		}
 		count := rapid.IntRange(1, 20).Draw(r, "count")
-		all, some := readable(t, w.run(query)), readable(t, w.run(fmt.Sprint(query, " COUNT ", count)))
+		all, some := formatReply(t, w.run(query)), formatReply(t, w.run(fmt.Sprint(query, " COUNT ", count)))
 		points := strings.SplitAfter(strings.Trim(all, "[]"), "] ")
 		if len(points) > count {
 			points = points[:count]
 		}
 		if want := strings.TrimRight(strings.Join(points, ""), "] "); strings.Trim(some, "[]") != want {
-			r.Fatalf("%s COUNT %d answers\n%s, not\n%s", query, count, some, want)
+			r.Fatalf("%s COUNT %d returned\n%s, want\n%s", query, count, some, want)
 		}
 	})
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// SetCommands: https://redis.io/docs/latest/commands/?group=set
+// SetCommands returns the set commands. See https://redis.io/docs/latest/commands/?group=set
 func SetCommands() []Row {
 	return []Row{
 		{Name: "SADD", Run: cmdSAdd},
@@ -35,21 +35,21 @@ func SetCommands() []Row {
 // SADD key member [member ...]
 func cmdSAdd(c *Ctx) error {
 	key, members := c.Args[1], c.Args[2:]
-	e, there, err := c.FindKind(key, keyspace.Set)
+	e, exists, err := c.FindKind(key, keyspace.Set)
 	if err != nil {
 		return err
 	}
 	var v setValue
-	if there {
-		v = setOf(e, there)
-		outgrown := v.outgrown(c.Opt, len(members))
+	if exists {
+		v = setOf(e, exists)
+		outgrown := v.needsHashtable(c.Opt, len(members))
 		if members = v.skipMembers(members); len(members) == 0 && !outgrown {
 			c.Out.Int(0)
 			return nil
 		}
 		c.makeMutable(e, &v)
 		if outgrown {
-			v.convertToBig()
+			v.convertToHashtable()
 		}
 	} else {
 		v = c.newSet(members[0], len(members))
@@ -74,15 +74,15 @@ func cmdSAdd(c *Ctx) error {
 // SREM key member [member ...]
 func cmdSRem(c *Ctx) error {
 	key, members := c.Args[1], c.Args[2:]
-	e, there, err := c.FindKind(key, keyspace.Set)
+	e, exists, err := c.FindKind(key, keyspace.Set)
 	if err != nil {
 		return err
 	}
-	v := setOf(e, there)
+	v := setOf(e, exists)
 	if v.big == nil {
-		members = v.skipStrangers(members)
+		members = v.skipNonMembers(members)
 	}
-	if !there || len(members) == 0 {
+	if !exists || len(members) == 0 {
 		c.Out.Int(0)
 		return nil
 	}
@@ -93,16 +93,16 @@ func cmdSRem(c *Ctx) error {
 			removed++
 		}
 	}
-	if err := c.shrunk(key, &v, "srem", removed); err != nil {
+	if err := c.finishSetRemoval(key, &v, "srem", removed); err != nil {
 		return err
 	}
 	c.Out.Int(int64(removed))
 	return nil
 }
 
-// shrunk stores a set that lost removed members, and deletes it with the last; event
-// says how it lost them.
-func (c *Ctx) shrunk(key []byte, v *setValue, event string, removed int) error {
+// finishSetRemoval stores a set after members were removed, publishes event, and deletes the key if the
+// set is empty.
+func (c *Ctx) finishSetRemoval(key []byte, v *setValue, event string, removed int) error {
 	if removed == 0 {
 		return nil
 	}
@@ -166,44 +166,44 @@ func cmdSMembers(c *Ctx) error {
 // SMOVE source destination member
 func cmdSMove(c *Ctx) error {
 	from, to, m := c.Args[1], c.Args[2], member{Str: c.Args[3]}
-	_, there, err := c.FindKind(from, keyspace.Set)
+	_, exists, err := c.FindKind(from, keyspace.Set)
 	dst, taken := c.Find(to)
 	switch {
 	case err != nil:
 		return err
-	case !there:
+	case !exists:
 		c.Out.Int(0)
 		return nil
 	case taken && dst.Kind() != keyspace.Set:
 		return resp.ErrWrongType
 	}
-	src, _ := c.DB.Peek(from) // the look at the other may have moved it
-	v := setOf(src, there)
+	src, _ := c.DB.Peek(from) // the destination lookup may have invalidated the entry
+	v := setOf(src, exists)
 	if string(from) == string(to) || !v.has(m) {
 		c.Out.Int(int64(bit.Of(v.has(m))))
 		return nil
 	}
 	c.makeMutable(src, &v)
 	v.remove(m)
-	if err := c.shrunk(from, &v, "srem", 1); err != nil {
+	if err := c.finishSetRemoval(from, &v, "srem", 1); err != nil {
 		return err
 	}
-	if err := c.moveIn(to, m); err != nil {
+	if err := c.addMovedMember(to, m); err != nil {
 		return err
 	}
 	c.Out.Int(1)
 	return nil
 }
 
-// moveIn is the second half of SMOVE.
-func (c *Ctx) moveIn(key []byte, m member) error {
-	e, there, err := c.FindKind(key, keyspace.Set)
+// addMovedMember adds m to the destination set of SMOVE.
+func (c *Ctx) addMovedMember(key []byte, m member) error {
+	e, exists, err := c.FindKind(key, keyspace.Set)
 	if err != nil {
 		return err
 	}
-	v := setOf(e, there)
+	v := setOf(e, exists)
 	switch {
-	case !there:
+	case !exists:
 		v = c.newSet(m.Str, 1)
 	case v.has(m):
 		return nil
@@ -224,12 +224,12 @@ func cmdSScan(c *Ctx) error {
 	if !ok {
 		return resp.Errorf("ERR invalid cursor")
 	}
-	v, there, err := c.readSet(c.Args[1])
+	v, exists, err := c.readSet(c.Args[1])
 	if err != nil {
 		return err
 	}
 	var o scanOptions
-	if there { // without a set Redis does not look at the options
+	if exists { // Redis does not validate the options if the key is missing
 		if o, err = parseScanOptions(c.Args[3:], false); err != nil {
 			return err
 		}
@@ -243,7 +243,7 @@ func cmdSScan(c *Ctx) error {
 	if v.big != nil {
 		cursor = v.big.Scan(cursor, o.count, add)
 	} else {
-		cursor = 0 // all of a small set at once
+		cursor = 0 // a small set is returned in a single call
 		v.each(func(m member) bool {
 			add(m.Bytes(nil))
 			return true

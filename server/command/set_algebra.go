@@ -10,27 +10,27 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/set"
 )
 
-// readSets finds several sets; a missing one is a set without members. missing counts
-// them. What it returns is valid until the data set changes.
+// readSets looks up the sets at keys, treating missing keys as empty sets and counting them in missing.
+// The result is valid until the keyspace changes.
 func (c *Ctx) readSets(keys [][]byte) (sets []setValue, missing int, err error) {
 	for _, key := range keys {
 		if _, _, err := c.ReadKind(key, keyspace.Set); err != nil {
 			return nil, 0, err
 		}
 	}
-	sets = make([]setValue, len(keys)) // found again: looking for one may have moved others
+	sets = make([]setValue, len(keys)) // second pass: a lookup can invalidate earlier entries
 	for i, key := range keys {
-		e, there := c.DB.Peek(key)
-		if !there {
+		e, exists := c.DB.Peek(key)
+		if !exists {
 			missing++
 			continue
 		}
-		sets[i] = setOf(e, there)
+		sets[i] = setOf(e, exists)
 	}
 	return sets, missing, nil
 }
 
-// same reports whether both are the one set at one key.
+// same reports whether v and w refer to the same stored set.
 func (v *setValue) same(w *setValue) bool {
 	if v.big != nil || w.big != nil {
 		return v.big == w.big
@@ -55,7 +55,7 @@ func (c *Ctx) writeMembers(v *setValue) {
 	})
 }
 
-// writeFound replies with the members that find passes to its argument.
+// writeFound writes a set reply with the members that find passes to its callback.
 func (c *Ctx) writeFound(find func(found func(member))) {
 	n, at := 0, len(c.Out.Buf)
 	find(func(m member) {
@@ -65,12 +65,12 @@ func (c *Ctx) writeFound(find func(found func(member))) {
 	c.Out.SetBefore(at, n)
 }
 
-// storeResult makes the outcome of a command the value at its destination.
+// storeResult stores v at the destination key and replies with its cardinality.
 func (c *Ctx) storeResult(key []byte, v *setValue, event string) error {
 	if v.len() == 0 {
-		return c.storeNothing(key)
+		return c.storeEmptyResult(key)
 	}
-	isNew, was := c.isNew(c.DB, key), c.kindBefore(c.DB, key)
+	isNew, oldKind := c.isNew(c.DB, key), c.kindBefore(c.DB, key)
 	var err error
 	if v.enc == keyspace.Hashtable {
 		err = c.DB.SetObject(key, v.big, keyspace.SetOpt{})
@@ -84,7 +84,7 @@ func (c *Ctx) storeResult(key []byte, v *setValue, event string) error {
 	if isNew {
 		c.Host.Notify(NewKey, "new", key, c.DBIndex)
 	}
-	c.notifyOverwritten(c.DB, key, was)
+	c.notifyOverwritten(c.DB, key, oldKind)
 	c.Changed(Set, event, key)
 	c.Out.Int(int64(v.len()))
 	return nil
@@ -111,8 +111,8 @@ func cmdSInter(c *Ctx) error {
 	return nil
 }
 
-// intersect visits the members common to all sets, until visit returns false: those of
-// the smallest, each looked for in the others from small to large. It sorts sets.
+// intersect visits the members common to all sets until visit returns false. It sorts sets by size in
+// place, then looks up each member of the smallest set in the others.
 func intersect(sets []setValue, visit func(member) bool) {
 	slices.SortStableFunc(sets, func(a, b setValue) int { return cmp.Compare(a.len(), b.len()) })
 	first := &sets[0]
@@ -148,7 +148,7 @@ func cmdSInterCard(c *Ctx) error {
 	return nil
 }
 
-// parseInterCard reads the arguments of SINTERCARD and its like; a limit of zero is none.
+// parseInterCard parses the arguments of SINTERCARD. A limit of 0 means unlimited.
 func parseInterCard(args [][]byte) (keys [][]byte, limit int, err error) {
 	n, ok := resp.ParseInt(args[1])
 	if !ok || n < 1 {
@@ -184,9 +184,9 @@ func cmdSInterStore(c *Ctx) error {
 	return c.storeResult(c.Args[1], &result, "sinterstore")
 }
 
-// intersection is a new set in the form that Redis gives it: of an intset an intset,
-// and else a listpack, as long as it may be one, that turns into an intset in the end
-// if it has nothing but integers.
+// intersection returns the intersection of sets, with the encoding that Redis would use. The result
+// starts as an intset if the smallest input is one, and as a listpack otherwise. It is converted to an
+// intset at the end if all members are integers.
 func (c *Ctx) intersection(sets []setValue) setValue {
 	var result setValue
 	onlyInts := true
@@ -206,7 +206,7 @@ func (c *Ctx) intersection(sets []setValue) setValue {
 	return result
 }
 
-// emptyLike is an empty set in the form for an intersection whose smallest set is v.
+// emptyLike returns an empty intset if v is an intset, otherwise an empty listpack.
 func (c *Ctx) emptyLike(v *setValue) setValue {
 	if v.enc == keyspace.Intset {
 		return c.emptyIntset()
@@ -227,17 +227,18 @@ func cmdSUnion(c *Ctx) error {
 		union := c.union(sets)
 		c.writeSet(&union)
 	default:
-		c.writeFound(func(found func(member)) { unite(sets, found) })
+		c.writeFound(func(found func(member)) { visitUnion(sets, found) })
 	}
 	return nil
 }
 
-// onlyIntsets reports whether a reply must be in ascending order, as from Redis.
+// onlyIntsets reports whether all non-empty sets are intsets, in which case Redis replies in ascending
+// order.
 func onlyIntsets(sets []setValue) bool {
 	return !slices.ContainsFunc(sets, func(v setValue) bool { return v.len() > 0 && v.enc != keyspace.Intset })
 }
 
-// union is a new set with the members of all.
+// union returns the union of sets as a new set.
 func (c *Ctx) union(sets []setValue) setValue {
 	all := c.emptyIntset()
 	for i := range sets {
@@ -249,9 +250,9 @@ func (c *Ctx) union(sets []setValue) setValue {
 	return all
 }
 
-// unite visits every member of any of the sets once.
-func unite(sets []setValue, visit func(member)) {
-	if fewAndQuick(sets) {
+// visitUnion visits each member of the union of sets exactly once.
+func visitUnion(sets []setValue, visit func(member)) {
+	if dedupByLookup(sets) {
 		for i := range sets {
 			sets[i].each(func(m member) bool {
 				if !inAny(sets[:i], m) {
@@ -274,11 +275,11 @@ func unite(sets []setValue, visit func(member)) {
 	}
 }
 
-// fewAndQuick reports whether it costs less to look into each of the sets than to keep a set of the
-// members seen.
-func fewAndQuick(sets []setValue) bool {
-	const few = 4
-	return len(sets) <= few && !slices.ContainsFunc(sets, func(v setValue) bool { return v.enc == keyspace.Listpack })
+// dedupByLookup reports whether it is cheaper to detect duplicates by probing the input sets than by
+// building a set of seen members.
+func dedupByLookup(sets []setValue) bool {
+	const maxSets = 4
+	return len(sets) <= maxSets && !slices.ContainsFunc(sets, func(v setValue) bool { return v.enc == keyspace.Listpack })
 }
 
 func inAny(sets []setValue, m member) bool {
@@ -306,7 +307,7 @@ func cmdSDiff(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	if lookingUpPays(sets) {
+	if diffByLookup(sets) {
 		c.writeFound(func(found func(member)) { subtract(sets, found) })
 		return nil
 	}
@@ -314,7 +315,7 @@ func cmdSDiff(c *Ctx) error {
 	if !onlyIntsets(sets) {
 		rest = setValue{enc: keyspace.Hashtable, big: set.New()}
 	}
-	rest.takeAway(c.Opt, sets)
+	rest.diffByRemoval(c.Opt, sets)
 	c.writeSet(&rest)
 	return nil
 }
@@ -326,18 +327,18 @@ func cmdSDiffStore(c *Ctx) error {
 		return err
 	}
 	rest := c.emptyIntset()
-	if lookingUpPays(sets) {
+	if diffByLookup(sets) {
 		subtract(sets, func(m member) { rest.insertNew(c.Opt, m) })
 	} else {
-		rest.takeAway(c.Opt, sets)
+		rest.diffByRemoval(c.Opt, sets)
 	}
 	return c.storeResult(c.Args[1], &rest, "sdiffstore")
 }
 
-// lookingUpPays chooses the algorithm of a difference, as Redis does: to look up every
-// member of the first set in all others, or to remove the members of all others from a
-// copy of the first. The former gets an advantage: it often finds a member early.
-func lookingUpPays(sets []setValue) bool {
+// diffByLookup chooses the set difference algorithm as Redis does. It returns true to look up each
+// member of the first set in the others, and false to remove the other sets' members from a copy of the
+// first. The lookup cost is halved because lookups often stop early.
+func diffByLookup(sets []setValue) bool {
 	lookUp, remove := 0, 0
 	for i := range sets {
 		if i > 0 && sets[i].same(&sets[0]) {
@@ -351,8 +352,8 @@ func lookingUpPays(sets []setValue) bool {
 	return lookUp/2 <= remove
 }
 
-// subtract visits the members of the first set that none of the others has. It sorts
-// the others: the larger, the more likely to have one.
+// subtract visits the members of the first set that are in none of the others. It sorts the others
+// largest first, to find matches sooner.
 func subtract(sets []setValue, visit func(member)) {
 	first, others := &sets[0], sets[1:]
 	if slices.ContainsFunc(others, func(v setValue) bool { return v.same(first) }) {
@@ -367,8 +368,8 @@ func subtract(sets []setValue, visit func(member)) {
 	})
 }
 
-// takeAway fills an empty set with what the first set has and none of the others.
-func (v *setValue) takeAway(o *Options, sets []setValue) {
+// diffByRemoval copies the first set into the empty set v, then removes the members of the other sets.
+func (v *setValue) diffByRemoval(o *Options, sets []setValue) {
 	for i := range sets {
 		sets[i].each(func(m member) bool {
 			if i == 0 {

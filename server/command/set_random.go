@@ -11,7 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/set"
 )
 
-// random returns a member of a set that has some, each as likely as any other.
+// random returns a uniformly chosen member. The set must not be empty.
 func (v *setValue) random(r rand.Source) member {
 	switch v.enc {
 	case keyspace.Hashtable:
@@ -22,18 +22,18 @@ func (v *setValue) random(r rand.Source) member {
 	return listpack.Get(v.blob, listpack.Seek(v.blob, rand.IntN(listpack.Len(v.blob))))
 }
 
-// draw divides the members of a set into n that are drawn, all sets of n equally
-// likely, and the others, in one walk.
-func (v *setValue) draw(n int, drawn, other func(member)) {
-	left := v.len()
+// sample picks n members uniformly in one pass (selection sampling). It calls selected for those, and
+// other, if not nil, for the rest.
+func (v *setValue) sample(n int, selected, other func(member)) {
+	remaining := v.len()
 	v.each(func(m member) bool {
-		if rand.IntN(left) < n {
+		if rand.IntN(remaining) < n {
 			n--
-			drawn(m)
+			selected(m)
 		} else if other != nil {
 			other(m)
 		}
-		left--
+		remaining--
 		return n > 0 || other != nil
 	})
 }
@@ -52,40 +52,40 @@ func cmdSPop(c *Ctx) error {
 // popMember is SPOP without a count.
 func (c *Ctx) popMember() error {
 	key := c.Args[1]
-	e, there, err := c.FindKind(key, keyspace.Set)
+	e, exists, err := c.FindKind(key, keyspace.Set)
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		c.Out.Null()
 		return nil
 	}
-	v := setOf(e, there)
+	v := setOf(e, exists)
 	c.makeMutable(e, &v)
 	m := v.random(c.Space.Draws())
 	c.writeElement(m)
-	c.words = [...][]byte{wordSREM, key, m.Bytes(c.digits[:]), nil}
-	c.Effect(c.words[:3]...)
-	v.removeOwn(m)
-	return c.shrunk(key, &v, "spop", 1)
+	c.effectArgs = [...][]byte{wordSREM, key, m.Bytes(c.digits[:]), nil}
+	c.Effect(c.effectArgs[:3]...)
+	v.removeAliased(m)
+	return c.finishSetRemoval(key, &v, "spop", 1)
 }
 
 // popMembers is SPOP with a count. If nearly all members are popped, the few others are moved to
 // a new set, which is encoded for its own size.
 func (c *Ctx) popMembers() error {
-	n, err := c.positive(c.Args[2])
+	n, err := c.parseNonNegative(c.Args[2])
 	if err != nil {
 		return err
 	}
 	key := c.Args[1]
-	e, there, err := c.FindKind(key, keyspace.Set)
+	e, exists, err := c.FindKind(key, keyspace.Set)
 	if err != nil {
 		return err
 	}
-	v := setOf(e, there)
+	v := setOf(e, exists)
 	size := v.len()
 	switch {
-	case !there || n == 0:
+	case !exists || n == 0:
 		c.Out.Set(0)
 		return nil
 	case n >= size:
@@ -98,14 +98,14 @@ func (c *Ctx) popMembers() error {
 		effect.add(m)
 	}
 	c.makeMutable(e, &v)
-	const nearlyAll = 5 // times as many as stay
-	if (size-n)*nearlyAll > n {
+	const rebuildRatio = 5 // rebuild when popped/remaining reaches this ratio
+	if (size-n)*rebuildRatio > n {
 		v.popSome(c.Space.Draws(), n, pop)
 	} else {
 		v = v.popMost(c.Opt, n, pop)
 	}
 	effect.flush()
-	return c.shrunk(key, &v, "spop", n)
+	return c.finishSetRemoval(key, &v, "spop", n)
 }
 
 // popAll is SPOP of all members: it counts as a read, and deletes the key.
@@ -128,41 +128,41 @@ func (c *Ctx) popAll(key []byte) error {
 	return nil
 }
 
-// popSome removes n members, few against those that stay.
+// popSome removes n random members from v and passes each to pop.
 func (v *setValue) popSome(r rand.Source, n int, pop func(member)) {
 	if v.enc == keyspace.Listpack {
 		kept := listpack.New()
-		v.draw(n, pop, func(m member) { kept = appendMember(kept, m) })
+		v.sample(n, pop, func(m member) { kept = appendMember(kept, m) })
 		v.blob = kept
 		return
 	}
 	for range n {
 		m := v.random(r)
 		pop(m)
-		v.removeOwn(m)
+		v.removeAliased(m)
 	}
 }
 
-// removeOwn removes a member that v handed out.
-func (v *setValue) removeOwn(m member) {
+// removeAliased removes a member whose bytes may alias the set's own memory.
+func (v *setValue) removeAliased(m member) {
 	var buf [64]byte
 	v.remove(member{Str: append(buf[:0], m.Str...), Int: m.Int, IsInt: m.IsInt})
 }
 
-// popMost takes n members of a set out and returns a new set with the others, which
-// are few. The old one is of no use any more.
+// popMost passes n random members to pop and returns a new set with the few that remain. The caller
+// must discard v.
 func (v *setValue) popMost(o *Options, n int, pop func(member)) setValue {
 	var kept setValue
 	switch v.enc {
 	case keyspace.Intset:
 		kept = setValue{enc: keyspace.Intset, blob: intset.New()}
-		v.draw(n, pop, func(m member) { kept.blob, _ = intset.Add(kept.blob, m.Int) })
+		v.sample(n, pop, func(m member) { kept.blob, _ = intset.Add(kept.blob, m.Int) })
 	case keyspace.Listpack:
 		kept = setValue{enc: keyspace.Listpack, blob: listpack.New()}
-		v.draw(n, pop, func(m member) { kept.blob = appendMember(kept.blob, m) })
+		v.sample(n, pop, func(m member) { kept.blob = appendMember(kept.blob, m) })
 	default:
 		kept = setValue{enc: keyspace.Listpack, blob: listpack.New()}
-		v.draw(n, pop, func(m member) { kept.add(o, m) })
+		v.sample(n, pop, func(m member) { kept.add(o, m) })
 	}
 	return kept
 }
@@ -176,11 +176,11 @@ func appendMember(lp []byte, m member) []byte {
 
 // batchedSRem propagates removals as SREM commands of bounded length.
 type batchedSRem struct {
-	c     *Ctx
-	key   []byte
-	text  []byte // of the members since the last command
-	ends  []int  // where each of them ends
-	words [][]byte
+	c    *Ctx
+	key  []byte
+	text []byte // concatenated members of the current batch
+	ends []int  // end offset of each member in text
+	args [][]byte
 }
 
 const membersPerSRem = 1024
@@ -198,18 +198,18 @@ func (b *batchedSRem) flush() {
 	if len(b.ends) == 0 {
 		return
 	}
-	b.words = append(b.words[:0], wordSREM, b.key)
+	b.args = append(b.args[:0], wordSREM, b.key)
 	from := 0
 	for _, end := range b.ends {
-		b.words = append(b.words, b.text[from:end])
+		b.args = append(b.args, b.text[from:end])
 		from = end
 	}
-	b.c.Effect(b.words...)
+	b.c.Effect(b.args...)
 	b.text, b.ends = b.text[:0], b.ends[:0]
 }
 
-// positive reads a count that must not be negative.
-func (c *Ctx) positive(arg []byte) (int, error) {
+// parseNonNegative parses a count that must not be negative.
+func (c *Ctx) parseNonNegative(arg []byte) (int, error) {
 	n, ok := resp.ParseInt(arg)
 	if !ok || n < 0 {
 		return 0, resp.Errorf("ERR value is out of range, must be positive")
@@ -221,11 +221,11 @@ func (c *Ctx) positive(arg []byte) (int, error) {
 func cmdSRandMember(c *Ctx) error {
 	switch len(c.Args) {
 	case 2:
-		v, there, err := c.readSet(c.Args[1])
+		v, exists, err := c.readSet(c.Args[1])
 		if err != nil {
 			return err
 		}
-		if !there {
+		if !exists {
 			c.Out.Null()
 			return nil
 		}
@@ -237,7 +237,7 @@ func cmdSRandMember(c *Ctx) error {
 	return resp.ErrSyntax
 }
 
-// randomMembers is SRANDMEMBER with a count; a negative one may name members twice.
+// randomMembers implements SRANDMEMBER with a count. A negative count allows duplicates.
 func (c *Ctx) randomMembers() error {
 	n, ok := resp.ParseInt(c.Args[2])
 	if !ok {
@@ -246,13 +246,13 @@ func (c *Ctx) randomMembers() error {
 	if n == math.MinInt64 {
 		return resp.Errorf("ERR value is out of range, value must between %d and %d", -math.MaxInt64, math.MaxInt64)
 	}
-	v, there, err := c.readSet(c.Args[1])
+	v, exists, err := c.readSet(c.Args[1])
 	if err != nil {
 		return err
 	}
 	size := v.len()
 	switch {
-	case !there || n == 0:
+	case !exists || n == 0:
 		c.Out.Array(0)
 	case n < 0:
 		return c.withRepeats(&v, -n)
@@ -265,22 +265,22 @@ func (c *Ctx) randomMembers() error {
 	return nil
 }
 
-// repliesMax is how many bytes a reply of repeated members may have: the count alone
-// does not bound it.
-const repliesMax = 1 << 30
+// maxRandomReplyBytes limits replies that sample with replacement, whose size is not bounded by the
+// collection.
+const maxRandomReplyBytes = 1 << 30
 
-// bounded replies with n elements, which may be the same ones again and again, as long
-// as the reply does not get too long; then with an error.
-func (c *Ctx) bounded(n int64, begin, one func()) error {
+// writeBounded calls begin, then writeOne n times. If the reply exceeds maxRandomReplyBytes, it is
+// discarded and an error is returned.
+func (c *Ctx) writeBounded(n int64, begin, writeOne func()) error {
 	const smallest = int64(len("$0\r\n\r\n"))
-	if n > repliesMax/smallest {
+	if n > maxRandomReplyBytes/smallest {
 		return resp.ErrOutOfRange
 	}
 	start := len(c.Out.Buf)
 	begin()
 	for range n {
-		one()
-		if len(c.Out.Buf)-start > repliesMax {
+		writeOne()
+		if len(c.Out.Buf)-start > maxRandomReplyBytes {
 			c.Out.Buf = c.Out.Buf[:start]
 			return resp.ErrOutOfRange
 		}
@@ -288,10 +288,10 @@ func (c *Ctx) bounded(n int64, begin, one func()) error {
 	return nil
 }
 
-// withRepeats replies with n members, which may be the same.
+// withRepeats replies with n members sampled with replacement.
 func (c *Ctx) withRepeats(v *setValue, n int64) error {
 	offsets := v.offsets(n)
-	return c.bounded(n, func() { c.Out.Array(int(n)) }, func() {
+	return c.writeBounded(n, func() { c.Out.Array(int(n)) }, func() {
 		if offsets != nil {
 			c.writeElement(listpack.Get(v.blob, offsets[rand.IntN(len(offsets))]))
 		} else {
@@ -300,8 +300,8 @@ func (c *Ctx) withRepeats(v *setValue, n int64) error {
 	})
 }
 
-// offsets are where the members of a listpack are, where it pays to know them to look
-// up n; otherwise nil.
+// offsets returns the listpack offsets of all members, to speed up n random accesses. It returns nil
+// for other encodings or if n is 1.
 func (v *setValue) offsets(n int64) []int {
 	if v.enc != keyspace.Listpack || n == 1 {
 		return nil
@@ -313,12 +313,12 @@ func (v *setValue) offsets(n int64) []int {
 	return all
 }
 
-// distinct replies with n different members of a set that has more.
+// distinct replies with n distinct random members. The set must have more than n.
 func (c *Ctx) distinct(v *setValue, n int) {
 	c.Out.Array(n)
-	const few = 3 // a third of the members: drawing them one by one hits new ones
-	if v.enc != keyspace.Hashtable || n*few > v.len() {
-		v.draw(n, c.writeElement, nil)
+	const ratio = 3 // rejection sampling is efficient for up to 1/3 of the members
+	if v.enc != keyspace.Hashtable || n*ratio > v.len() {
+		v.sample(n, c.writeElement, nil)
 		return
 	}
 	for seen := set.New(); seen.Len() < n; {

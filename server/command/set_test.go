@@ -18,50 +18,50 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// setTwin is what sets of a data set must hold.
-type setTwin map[string]map[string]bool
+// setModel is the reference model: the expected members of each key.
+type setModel map[string]map[string]bool
 
-// setWorld runs commands of the set family against a data set, and applies what they
-// propagate to a second one.
-type setWorld struct {
-	Host    // the rest is not called
+// setHarness runs set commands against a keyspace and applies propagated commands to an optional
+// replica.
+type setHarness struct {
+	Host    // nil; only the overridden methods are called
 	t       rapid.TB
 	table   *Table
 	ctx     Ctx
-	replica *setWorld
+	replica *setHarness
 	scratch []byte
 }
 
-func newSetWorld(t rapid.TB, o *Options) *setWorld {
+func newSetHarness(t rapid.TB, o *Options) *setHarness {
 	space := keyspace.New(keyspace.Options{Databases: 1})
-	w := &setWorld{t: t, table: NewTable(SetCommands(), GenericCommands())}
+	w := &setHarness{t: t, table: NewTable(SetCommands(), GenericCommands())}
 	w.ctx = Ctx{Out: &resp.Writer{}, DB: space.DB(0), Space: space, Host: w, Opt: o, Lookups: &Lookups{}, Dumps: new(Dumper)}
 	return w
 }
 
-func (w *setWorld) Touch(int, []byte)                 {}
-func (w *setWorld) Notify(Class, string, []byte, int) {}
+func (w *setHarness) Touch(int, []byte)                 {}
+func (w *setHarness) Notify(Class, string, []byte, int) {}
 
-func (w *setWorld) Effect(_ int, args ...[]byte) {
+func (w *setHarness) Effect(_ int, args ...[]byte) {
 	if w.replica == nil {
 		return
 	}
 	if len(args) > membersPerSRem+2 {
-		w.t.Fatalf("an effect of %d words", len(args))
+		w.t.Fatalf("propagated command has too many arguments: %d", len(args))
 	}
-	own := make([][]byte, len(args))
+	cloned := make([][]byte, len(args))
 	for i, a := range args {
-		own[i] = bytes.Clone(a)
+		cloned[i] = bytes.Clone(a)
 	}
-	w.replica.do(own...)
+	w.replica.do(cloned...)
 }
 
 // do runs a command and returns the reply.
-func (w *setWorld) do(args ...[]byte) string {
+func (w *setHarness) do(args ...[]byte) string {
 	w.t.Helper()
 	cmd := w.table.Lookup(args[0])
 	if cmd == nil || !cmd.ArityOK(len(args)) {
-		w.t.Fatalf("%q cannot be run", args)
+		w.t.Fatalf("%q: unknown command or wrong arity", args)
 	}
 	w.ctx.Out.Buf = w.ctx.Out.Buf[:0]
 	w.ctx.Begin(cmd, args)
@@ -76,7 +76,7 @@ func (w *setWorld) do(args ...[]byte) string {
 	return string(w.ctx.Out.Buf)
 }
 
-func (w *setWorld) run(line string) string {
+func (w *setHarness) run(line string) string {
 	w.t.Helper()
 	var args [][]byte
 	for _, word := range strings.Fields(line) {
@@ -96,17 +96,17 @@ func members(reply string) []string {
 	return out
 }
 
-func (w *setWorld) compare(twin setTwin) {
+func (w *setHarness) compare(model setModel) {
 	w.t.Helper()
-	if w.ctx.DB.Len() != len(twin) {
-		w.t.Fatalf("%d keys, want %d", w.ctx.DB.Len(), len(twin))
+	if w.ctx.DB.Len() != len(model) {
+		w.t.Fatalf("%d keys, want %d", w.ctx.DB.Len(), len(model))
 	}
-	for key, want := range twin {
+	for key, want := range model {
 		got := members(w.run("SMEMBERS " + key))
 		if !slices.Equal(got, sortedMembers(want)) {
 			w.t.Fatalf("%s has %q, want %q", key, got, sortedMembers(want))
 		}
-		w.checkForm(key)
+		w.checkEncoding(key)
 	}
 }
 
@@ -119,29 +119,29 @@ func sortedMembers(set map[string]bool) []string {
 	return out
 }
 
-// checkForm: no small form beyond its limits.
-func (w *setWorld) checkForm(key string) {
+// checkEncoding checks that an intset or listpack is within its configured limits.
+func (w *setHarness) checkEncoding(key string) {
 	e, _ := w.ctx.DB.Peek([]byte(key))
 	v, o := setOf(e, true), w.ctx.Opt
 	switch v.enc {
 	case keyspace.Intset:
 		if v.len() > o.SetMaxIntset {
-			w.t.Fatalf("%s: an intset of %d", key, v.len())
+			w.t.Fatalf("%s: intset has too many members: %d", key, v.len())
 		}
 	case keyspace.Listpack:
 		if v.len() > o.SetMaxEntries {
-			w.t.Fatalf("%s: a listpack of %d", key, v.len())
+			w.t.Fatalf("%s: listpack has too many members: %d", key, v.len())
 		}
 		v.each(func(m member) bool {
 			if m.Len() > o.SetMaxValue {
-				w.t.Fatalf("%s: a listpack with %q", key, m.Append(nil))
+				w.t.Fatalf("%s: listpack member %q is too long", key, m.Append(nil))
 			}
 			return true
 		})
 	}
 }
 
-func (w *setWorld) encoding(key string) string {
+func (w *setHarness) encoding(key string) string {
 	e, _ := w.ctx.DB.Peek([]byte(key))
 	return e.Encoding().String()
 }
@@ -158,48 +158,47 @@ func setMember() *rapid.Generator[string] {
 	)
 }
 
-// Random commands give what they give to a map of maps, and the effects make the same
-// of a replica.
-func TestSetsAgreeWithATwin(t *testing.T) {
+// Random set commands match a map-based model, and the propagated commands keep a replica identical.
+func TestSetsMatchModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := newSetWorld(t, smallSets())
-		w.replica = newSetWorld(t, smallSets())
-		twin := setTwin{}
+		w := newSetHarness(t, smallSets())
+		w.replica = newSetHarness(t, smallSets())
+		model := setModel{}
 		key := rapid.SampledFrom([]string{"p", "q", "r"})
 		for range rapid.IntRange(1, 40).Draw(t, "commands") {
 			k1, k2, k3 := key.Draw(t, "key"), key.Draw(t, "key"), key.Draw(t, "key")
 			ms := rapid.SliceOfN(setMember(), 1, 8).Draw(t, "members")
 			switch rapid.IntRange(0, 9).Draw(t, "command") {
 			case 0, 1, 2, 3:
-				twin.expect(w, twin.add(k1, ms), "SADD "+k1+" "+strings.Join(ms, " "))
+				model.expect(w, model.add(k1, ms), "SADD "+k1+" "+strings.Join(ms, " "))
 			case 4:
-				twin.expect(w, twin.remove(k1, ms), "SREM "+k1+" "+strings.Join(ms, " "))
+				model.expect(w, model.remove(k1, ms), "SREM "+k1+" "+strings.Join(ms, " "))
 			case 5:
-				twin.expect(w, twin.move(k1, k2, ms[0]), "SMOVE "+k1+" "+k2+" "+ms[0])
+				model.expect(w, model.move(k1, k2, ms[0]), "SMOVE "+k1+" "+k2+" "+ms[0])
 			case 6:
-				twin.pop(w, k1, rapid.IntRange(0, 12).Draw(t, "count"))
+				model.pop(w, k1, rapid.IntRange(0, 12).Draw(t, "count"))
 			case 7:
-				twin.combine(w, "SINTERSTORE", k1, k2, k3, func(a, b bool) bool { return a && b })
+				model.combine(w, "SINTERSTORE", k1, k2, k3, func(a, b bool) bool { return a && b })
 			case 8:
-				twin.combine(w, "SUNIONSTORE", k1, k2, k3, func(a, b bool) bool { return a || b })
+				model.combine(w, "SUNIONSTORE", k1, k2, k3, func(a, b bool) bool { return a || b })
 			default:
-				twin.combine(w, "SDIFFSTORE", k1, k2, k3, func(a, b bool) bool { return a && !b })
+				model.combine(w, "SDIFFSTORE", k1, k2, k3, func(a, b bool) bool { return a && !b })
 			}
-			w.compare(twin)
-			twin.look(w, k1, k2, ms)
+			w.compare(model)
+			model.checkReads(w, k1, k2, ms)
 		}
-		w.replica.compare(twin)
+		w.replica.compare(model)
 	})
 }
 
-func (s setTwin) expect(w *setWorld, want int, line string) {
+func (s setModel) expect(w *setHarness, want int, line string) {
 	w.t.Helper()
 	if got := w.run(line); got != fmt.Sprintf(":%d\r\n", want) {
 		w.t.Fatalf("%s: %q, want %d", line, got, want)
 	}
 }
 
-func (s setTwin) add(key string, ms []string) (n int) {
+func (s setModel) add(key string, ms []string) (n int) {
 	if s[key] == nil {
 		s[key] = map[string]bool{}
 	}
@@ -212,7 +211,7 @@ func (s setTwin) add(key string, ms []string) (n int) {
 	return n
 }
 
-func (s setTwin) remove(key string, ms []string) (n int) {
+func (s setModel) remove(key string, ms []string) (n int) {
 	for _, m := range ms {
 		if s[key][m] {
 			delete(s[key], m)
@@ -225,7 +224,7 @@ func (s setTwin) remove(key string, ms []string) (n int) {
 	return n
 }
 
-func (s setTwin) move(from, to, m string) int {
+func (s setModel) move(from, to, m string) int {
 	if !s[from][m] {
 		return 0
 	}
@@ -236,8 +235,8 @@ func (s setTwin) move(from, to, m string) int {
 	return 1
 }
 
-// pop takes over what SPOP has chosen, if it was there.
-func (s setTwin) pop(w *setWorld, key string, n int) {
+// pop runs SPOP, checks that the popped members were in the model, and removes them from it.
+func (s setModel) pop(w *setHarness, key string, n int) {
 	w.t.Helper()
 	size := len(s[key])
 	popped := members(w.run(fmt.Sprintf("SPOP %s %d", key, n)))
@@ -246,7 +245,7 @@ func (s setTwin) pop(w *setWorld, key string, n int) {
 	}
 }
 
-func (s setTwin) combine(w *setWorld, cmd, dst, a, b string, in func(a, b bool) bool) {
+func (s setModel) combine(w *setHarness, cmd, dst, a, b string, in func(a, b bool) bool) {
 	w.t.Helper()
 	result := map[string]bool{}
 	for _, key := range []string{a, b} {
@@ -271,8 +270,8 @@ func (s setTwin) combine(w *setWorld, cmd, dst, a, b string, in func(a, b bool) 
 	s.expect(w, len(result), cmd+" "+dst+" "+a+" "+b)
 }
 
-// look tries the commands that only read.
-func (s setTwin) look(w *setWorld, key, other string, ms []string) {
+// checkReads compares the replies of the read-only commands with the model.
+func (s setModel) checkReads(w *setHarness, key, other string, ms []string) {
 	w.t.Helper()
 	s.expect(w, len(s[key]), "SCARD "+key)
 	for _, m := range ms {
@@ -296,7 +295,7 @@ func (s setTwin) look(w *setWorld, key, other string, ms []string) {
 		}
 		for _, m := range got {
 			if !s[key][m] {
-				w.t.Fatalf("SRANDMEMBER: %q is no member", m)
+				w.t.Fatalf("SRANDMEMBER: %q is not a member", m)
 			}
 		}
 	}
@@ -318,46 +317,46 @@ func (s setTwin) look(w *setWorld, key, other string, ms []string) {
 	}
 }
 
-// Both algorithms of a difference give the same.
+// Both set difference algorithms produce the same result.
 func TestSubtractionAlgorithmsAgree(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := newSetWorld(t, smallSets())
-		twin := setTwin{}
+		w := newSetHarness(t, smallSets())
+		model := setModel{}
 		line := "SDIFF"
 		for i := range rapid.IntRange(1, 6).Draw(t, "sets") {
 			key := "k" + strconv.Itoa(i)
 			line += " " + key
 			if ms := rapid.SliceOfN(setMember(), 0, 20).Draw(t, "members"); len(ms) > 0 {
-				twin.expect(w, twin.add(key, ms), "SADD "+key+" "+strings.Join(ms, " "))
+				model.expect(w, model.add(key, ms), "SADD "+key+" "+strings.Join(ms, " "))
 			}
 		}
 		sets, _, _ := w.ctx.readSets(bytes.Fields([]byte(line))[1:])
-		var byLooking []string
-		taken := w.ctx.emptyIntset()
-		taken.takeAway(w.ctx.Opt, sets)
-		subtract(sets, func(m member) { byLooking = append(byLooking, string(m.Append(nil))) })
-		var byTaking []string
-		taken.each(func(m member) bool {
-			byTaking = append(byTaking, string(m.Append(nil)))
+		var byLookup []string
+		diff := w.ctx.emptyIntset()
+		diff.diffByRemoval(w.ctx.Opt, sets)
+		subtract(sets, func(m member) { byLookup = append(byLookup, string(m.Append(nil))) })
+		var byRemoval []string
+		diff.each(func(m member) bool {
+			byRemoval = append(byRemoval, string(m.Append(nil)))
 			return true
 		})
-		sort.Strings(byLooking)
-		sort.Strings(byTaking)
-		if !slices.Equal(byLooking, byTaking) || !slices.Equal(byLooking, members(w.run(line))) {
-			t.Fatalf("%s: %q, %q", line, byLooking, byTaking)
+		sort.Strings(byLookup)
+		sort.Strings(byRemoval)
+		if !slices.Equal(byLookup, byRemoval) || !slices.Equal(byLookup, members(w.run(line))) {
+			t.Fatalf("%s: %q, %q", line, byLookup, byRemoval)
 		}
 	})
 }
 
-// Every member is drawn about as often as any other, whatever the form of the set.
-func TestRandomMembersAreFair(t *testing.T) {
+// SRANDMEMBER and SPOP choose members uniformly in every encoding.
+func TestRandomMembersAreUniform(t *testing.T) {
 	const size, rounds = 40, 4000
 	for name, o := range map[string]*Options{
 		"intset":    {Limits: codec.Limits{SetMaxIntset: 100}},
 		"listpack":  {Limits: codec.Limits{SetMaxEntries: 100, SetMaxValue: 100}},
 		"hashtable": {},
 	} {
-		w := newSetWorld(t, o)
+		w := newSetHarness(t, o)
 		add := "SADD s"
 		for i := range size {
 			add += " " + strconv.Itoa(i)
@@ -379,21 +378,21 @@ func TestRandomMembersAreFair(t *testing.T) {
 			}
 			p := each / size
 			if draw == "SRANDMEMBER s -5" {
-				p = 5.0 / size // binomial with 5 rounds as many; close enough
+				p = 5.0 / size // approximates a binomial with 5 times as many trials
 			}
 			mean, sigma := rounds*p, math.Sqrt(rounds*max(p*(1-p), p/4))
 			for i := range size {
 				if n := float64(seen[strconv.Itoa(i)]); math.Abs(n-mean) > 6*sigma {
-					t.Errorf("%s, %s: %d came %v times of %v", name, draw, i, n, mean)
+					t.Errorf("%s, %s: member %d was chosen %v times, want about %v", name, draw, i, n, mean)
 				}
 			}
 		}
 	}
 }
 
-// A snapshot shows big sets as they were when it began, whatever happens to them.
-func TestSnapshotsOfSetsStayAsTheyWere(t *testing.T) {
-	w := newSetWorld(t, &Options{})
+// A snapshot of a hashtable-encoded set is unaffected by later writes.
+func TestSetSnapshotIsolation(t *testing.T) {
+	w := newSetHarness(t, &Options{})
 	for i := range 300 {
 		w.run(fmt.Sprintf("SADD s m%d", i))
 	}
@@ -406,14 +405,14 @@ func TestSnapshotsOfSetsStayAsTheyWere(t *testing.T) {
 	w.run("SADD s x y")
 	sn.Step(nil)
 	if len(frozen) != 1 || frozen[0].Len() != 300 || w.run("SCARD s") != ":12\r\n" {
-		t.Errorf("%d records, the first of %d members", len(frozen), frozen[0].Len())
+		t.Errorf("snapshot has %d records, the first with %d members", len(frozen), frozen[0].Len())
 	}
 }
 
-// SADD converts before it adds when there is too much to add, as 7.2 does: even if
-// all of it is one member.
-func TestManyArgumentsConvertEarly(t *testing.T) {
-	w := newSetWorld(t, smallSets())
+// As in Redis 7.2, SADD chooses the encoding from its argument count, even if all arguments are the
+// same member.
+func TestSAddConvertsEncodingByArgCount(t *testing.T) {
+	w := newSetHarness(t, smallSets())
 	for line, want := range map[string]string{
 		"a 1 1 1 1 1":             "intset",
 		"b 1 1 1 1 1 1":           "listpack",
@@ -433,13 +432,13 @@ func TestManyArgumentsConvertEarly(t *testing.T) {
 	}
 	w.run("SADD d x x x x x x x x")
 	if got := w.encoding("d"); got != "hashtable" {
-		t.Errorf("nothing new in many arguments: %s", got)
+		t.Errorf("encoding after SADD with many duplicate members is %s, want hashtable", got)
 	}
 }
 
-// A count that asks for more than a reply may hold is refused.
+// A negative count that would exceed the reply size limit is rejected.
 func TestRepeatedMembersAreBounded(t *testing.T) {
-	w := newSetWorld(t, smallSets())
+	w := newSetHarness(t, smallSets())
 	w.table = NewTable(SetCommands(), GenericCommands(), HashCommands())
 	w.run("SADD s a")
 	w.run("HSET h f v")

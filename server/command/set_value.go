@@ -8,13 +8,13 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/set"
 )
 
-// member is a member of a set as it is kept: an integer, or a string, which may be
-// the text of an integer as well.
+// member is a set member in its stored form: an integer or a string. The string may itself be a decimal
+// integer.
 type member = listpack.Element
 
 func intMember(n int64) member { return member{Int: n, IsInt: true} }
 
-// integer returns the integer that m is or spells.
+// integer returns the integer value of m, parsing it if it is a string.
 func integer(m member) (int64, bool) {
 	if m.IsInt {
 		return m.Int, true
@@ -22,18 +22,18 @@ func integer(m member) (int64, bool) {
 	return resp.ParseInt(m.Str)
 }
 
-// setValue is a set in one of its three forms. The zero value is a set without
-// members to read. What setOf returns aliases the data set; see [Ctx.makeMutable].
+// setValue is a set in any of its three encodings. The zero value is an empty, read-only set. A value
+// from setOf aliases keyspace memory; call [Ctx.makeMutable] before modifying it.
 type setValue struct {
 	enc    keyspace.Encoding // Intset, Listpack or Hashtable
 	blob   []byte            // unless Hashtable
 	big    *set.Set          // if Hashtable
-	stored bool              // big is what the key holds: it is changed in place
+	stored bool              // big is the object in the keyspace, modified in place
 }
 
-// setOf is the set that e holds, if it is there.
-func setOf(e keyspace.Entry, there bool) setValue {
-	if !there {
+// setOf returns the set in e, or an empty set if the key does not exist.
+func setOf(e keyspace.Entry, exists bool) setValue {
+	if !exists {
 		return setValue{}
 	}
 	v := setValue{enc: e.Encoding()}
@@ -45,14 +45,13 @@ func setOf(e keyspace.Entry, there bool) setValue {
 	return v
 }
 
-// readSet finds the set at key for a command that reads it.
-func (c *Ctx) readSet(key []byte) (v setValue, there bool, err error) {
-	e, there, err := c.ReadKind(key, keyspace.Set)
-	return setOf(e, there), there, err
+// readSet looks up the set at key for reading.
+func (c *Ctx) readSet(key []byte) (v setValue, exists bool, err error) {
+	e, exists, err := c.ReadKind(key, keyspace.Set)
+	return setOf(e, exists), exists, err
 }
 
-// newSet is an empty set in the form that suits that number of members, the first of which
-// is given.
+// newSet returns an empty set whose encoding suits the first member and the expected number of members.
 func (c *Ctx) newSet(first []byte, members int) setValue {
 	if _, isInt := resp.ParseInt(first); isInt && members <= c.Opt.SetMaxIntset {
 		return c.emptyIntset()
@@ -71,8 +70,8 @@ func (c *Ctx) emptyListpack() setValue {
 	return setValue{enc: keyspace.Listpack, blob: listpack.AppendEmpty(c.Scratch[:0])}
 }
 
-// makeMutable prepares v, the set that e was just found to hold, for changes.
-// [Ctx.storeSet] or a deletion of the key must follow.
+// makeMutable prepares v, the set in the freshly looked-up entry e, for modification. The caller must
+// then call [Ctx.storeSet] or delete the key.
 func (c *Ctx) makeMutable(e keyspace.Entry, v *setValue) {
 	if v.enc != keyspace.Hashtable {
 		v.blob = append(c.Scratch[:0], v.blob...)
@@ -82,7 +81,7 @@ func (c *Ctx) makeMutable(e keyspace.Entry, v *setValue) {
 	v.big, v.stored = o.(*set.Set), true
 }
 
-// storeSet makes v, which has members, the value at key, and keeps the expiry.
+// storeSet stores the non-empty set v at key and preserves the TTL.
 func (c *Ctx) storeSet(key []byte, v *setValue) error {
 	switch {
 	case v.stored:
@@ -122,7 +121,7 @@ func (v *setValue) has(m member) bool {
 	return listpack.Find(v.blob, listpack.First(v.blob), m.Bytes(buf[:]), 0) >= 0
 }
 
-// each visits the members until visit returns false. They are good during the call.
+// each visits the members until visit returns false. A member is valid only during the callback.
 func (v *setValue) each(visit func(member) bool) {
 	switch {
 	case v.big != nil:
@@ -143,7 +142,7 @@ func (v *setValue) each(visit func(member) bool) {
 	}
 }
 
-// skipMembers leaves out what a small set has already, up to the first it has not.
+// skipMembers drops the leading names that are already members. It does nothing for a hashtable.
 func (v *setValue) skipMembers(names [][]byte) [][]byte {
 	for v.big == nil && len(names) > 0 && v.has(member{Str: names[0]}) {
 		names = names[1:]
@@ -151,16 +150,15 @@ func (v *setValue) skipMembers(names [][]byte) [][]byte {
 	return names
 }
 
-// skipStrangers returns names from the first one on that is a member.
-func (v *setValue) skipStrangers(names [][]byte) [][]byte {
+// skipNonMembers drops the leading names that are not members.
+func (v *setValue) skipNonMembers(names [][]byte) [][]byte {
 	for len(names) > 0 && !v.has(member{Str: names[0]}) {
 		names = names[1:]
 	}
 	return names
 }
 
-// add makes m a member, converting the set where it must be, and reports whether it
-// was none.
+// add adds m, converting the encoding if necessary, and reports whether m is new.
 func (v *setValue) add(o *Options, m member) bool {
 	if v.big != nil {
 		var buf [20]byte
@@ -190,40 +188,41 @@ func (v *setValue) addToIntset(o *Options, m member) {
 	if n, isInt := integer(m); isInt {
 		v.blob, _ = intset.Add(v.blob, n)
 		if intset.Len(v.blob) > maxIntset(o) {
-			v.convertToBig()
+			v.convertToHashtable()
 		}
 		return
 	}
 	if n := intset.Len(v.blob); n < o.SetMaxEntries && len(m.Str) <= o.SetMaxValue &&
-		widest(v.blob) <= o.SetMaxValue && n*intElementMax+len(m.Str) < listpackMax {
+		maxDecimalLen(v.blob) <= o.SetMaxValue && n*maxIntElementBytes+len(m.Str) < maxSetListpackBytes {
 		v.convertToListpack()
 		v.blob = listpack.Append(v.blob, m.Str)
 		return
 	}
-	v.convertToBig()
+	v.convertToHashtable()
 	v.big.Add(m.Str)
 }
 
 func (v *setValue) addToListpack(o *Options, m member) {
 	var buf [20]byte
 	text := m.Bytes(buf[:])
-	if listpack.Len(v.blob) < o.SetMaxEntries && len(text) <= o.SetMaxValue && len(v.blob)+len(text) < listpackMax {
+	if listpack.Len(v.blob) < o.SetMaxEntries && len(text) <= o.SetMaxValue && len(v.blob)+len(text) < maxSetListpackBytes {
 		v.blob = listpack.Append(v.blob, text)
 		return
 	}
-	v.convertToBig()
+	v.convertToHashtable()
 	v.big.Add(text)
 }
 
 const (
-	listpackMax   = listpack.SizeMax - 2*intElementMax // with room for what surrounds an element
-	intElementMax = 10                                 // bytes an integer takes in a listpack
+	maxSetListpackBytes = listpack.SizeMax - 2*maxIntElementBytes // leaves space for element headers
+	maxIntElementBytes  = 10                                      // maximum size of an integer in a listpack
 )
 
 func maxIntset(o *Options) int { return min(o.SetMaxIntset, intset.MaxLen) }
 
-// widest is the length of the longest text of a member: the first or the last.
-func widest(s []byte) int {
+// maxDecimalLen returns the longest decimal length of a member of intset s. The intset is sorted, so
+// only its ends are checked.
+func maxDecimalLen(s []byte) int {
 	n := intset.Len(s)
 	if n == 0 {
 		return 0
@@ -231,7 +230,7 @@ func widest(s []byte) int {
 	return max(intMember(intset.At(s, 0)).Len(), intMember(intset.At(s, n-1)).Len())
 }
 
-// remove makes m no member, and reports whether it was one.
+// remove removes m and reports whether it was a member.
 func (v *setValue) remove(m member) bool {
 	var buf [20]byte
 	switch v.enc {
@@ -242,9 +241,9 @@ func (v *setValue) remove(m member) bool {
 		if !isInt {
 			return false
 		}
-		var was bool
-		v.blob, was = intset.Remove(v.blob, n)
-		return was
+		var removed bool
+		v.blob, removed = intset.Remove(v.blob, n)
+		return removed
 	}
 	at := listpack.Find(v.blob, listpack.First(v.blob), m.Bytes(buf[:]), 0)
 	if at < 0 {
@@ -254,8 +253,8 @@ func (v *setValue) remove(m member) bool {
 	return true
 }
 
-// outgrown reports whether a small set must be converted before more members are added.
-func (v *setValue) outgrown(o *Options, n int) bool {
+// needsHashtable reports whether n new members alone exceed the limit of the set's compact encoding.
+func (v *setValue) needsHashtable(o *Options, n int) bool {
 	return v.enc == keyspace.Listpack && n > o.SetMaxEntries || v.enc == keyspace.Intset && n > o.SetMaxIntset
 }
 
@@ -268,7 +267,7 @@ func (v *setValue) convertToListpack() {
 	*v = setValue{enc: keyspace.Listpack, blob: lp}
 }
 
-func (v *setValue) convertToBig() {
+func (v *setValue) convertToHashtable() {
 	big := set.New()
 	v.each(func(m member) bool {
 		var buf [20]byte

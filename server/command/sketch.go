@@ -8,23 +8,23 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/sketch"
 )
 
-// readObject finds the value of one type at key for a command that reads it.
-func readObject[T keyspace.Object](c *Ctx, key []byte, k keyspace.Kind) (v T, there bool, err error) {
-	e, there, err := c.ReadKind(key, k)
-	if there {
+// readObject looks up the Object of type k at key for reading.
+func readObject[T keyspace.Object](c *Ctx, key []byte, k keyspace.Kind) (v T, exists bool, err error) {
+	e, exists, err := c.ReadKind(key, k)
+	if exists {
 		v = e.Object().(T)
 	}
-	return v, there, err
+	return v, exists, err
 }
 
-// changeObject finds the value of one type at key for a command that changes it.
-func changeObject[T keyspace.Object](c *Ctx, key []byte, k keyspace.Kind) (v T, there bool, err error) {
-	e, there, err := c.FindKind(key, k)
-	if there {
+// mutableObject looks up the Object of type k at key for modification.
+func mutableObject[T keyspace.Object](c *Ctx, key []byte, k keyspace.Kind) (v T, exists bool, err error) {
+	e, exists, err := c.FindKind(key, k)
+	if exists {
 		o, _ := e.MutableObject()
 		v = o.(T)
 	}
-	return v, there, err
+	return v, exists, err
 }
 
 // createObject stores a new value, and publishes the command's name as the event.
@@ -36,7 +36,7 @@ func (c *Ctx) createObject(key []byte, v keyspace.Object) error {
 	return nil
 }
 
-// reserve stores a new sketch, unless it can never fit below maxmemory.
+// reserve stores a new sketch, unless the sketch alone would exceed maxmemory.
 func (c *Ctx) reserve(key []byte, v keyspace.Object) error {
 	if err := c.checkFits(v); err != nil {
 		return err
@@ -44,45 +44,45 @@ func (c *Ctx) reserve(key []byte, v keyspace.Object) error {
 	return c.StoreObject(key, v)
 }
 
-// filterError is the reply for an item that a filter refused.
+// filterError returns the error reply for an item that a Bloom or cuckoo filter rejected.
 func filterError(prefix string, err error) error {
 	if errors.Is(err, sketch.ErrTooLarge) {
-		return errNeverFits
+		return errValueExceedsMaxmemory
 	}
 	return resp.Errorf("%s%v", prefix, err)
 }
 
 func (c *Ctx) changedObject(key []byte) { c.Changed(ModuleEvent, c.Cmd.Full, key) }
 
-// pair is a line of an INFO reply; nothing stands for nil.
-type pair struct {
+// infoField is one field of a reply such as BF.INFO. The value nullInfoValue is written as null.
+type infoField struct {
 	name  string
 	value int64
 }
 
-const nothing = -1 << 63
+const nullInfoValue = -1 << 63
 
-func (c *Ctx) pairs(all []pair) {
+func (c *Ctx) writeInfoFields(all []infoField) {
 	c.Out.Map(len(all))
 	for _, p := range all {
 		c.Out.Status(p.name)
-		c.pairValue(p)
+		c.writeInfoValue(p)
 	}
 }
 
-func (c *Ctx) pairValue(p pair) {
-	if p.value == nothing {
+func (c *Ctx) writeInfoValue(p infoField) {
+	if p.value == nullInfoValue {
 		c.Out.Null()
 	} else {
 		c.Out.Int(p.value)
 	}
 }
 
-// number reads an integer from low to high, or returns an error with the text.
-func number(arg []byte, low, high int64, text string) (int64, error) {
+// parseIntInRange parses an integer in [low, high], or returns errText as the error.
+func parseIntInRange(arg []byte, low, high int64, errText string) (int64, error) {
 	n, ok := resp.ParseInt(arg)
 	if !ok || n < low || n > high {
-		return 0, resp.Errorf("%s", text)
+		return 0, resp.Errorf("%s", errText)
 	}
 	return n, nil
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/sketch"
 )
 
-// BloomCommands: https://redis.io/docs/latest/commands/?group=bf
+// BloomCommands returns the Bloom filter commands. See https://redis.io/docs/latest/commands/?group=bf
 func BloomCommands() []Row {
 	return []Row{
 		{Name: "BF.RESERVE", Run: cmdBFReserve},
@@ -22,7 +22,7 @@ func BloomCommands() []Row {
 	}
 }
 
-// errFilterSize begins as Redis's error for a filter that does not fit the machine.
+// errFilterSize starts with the same text as Redis's error for a filter that cannot be allocated.
 var errFilterSize = resp.Errorf("ERR Insufficient memory to create filter: it would take more than %d MB", sketch.MemoryMax>>20)
 
 // BF.RESERVE key error_rate capacity [EXPANSION expansion] [NONSCALING]
@@ -42,13 +42,13 @@ func cmdBFReserve(c *Ctx) error {
 	if o.Capacity < 1 || o.Capacity > sketch.BloomCapacityMax {
 		return resp.Errorf("ERR capacity must be in the range [1, %d]", sketch.BloomCapacityMax)
 	}
-	fixed, expands := false, false
+	nonScaling, expands := false, false
 	for args := c.Args[4:]; len(args) > 0; args = args[1:] {
 		switch {
 		case resp.Is(args[0], "NONSCALING"):
-			fixed = true
+			nonScaling = true
 		case resp.Is(args[0], "EXPANSION") && len(args) > 1:
-			if o.Expansion, err = number(args[1], 0, sketch.BloomExpansionMax, "ERR bad expansion"); err != nil {
+			if o.Expansion, err = parseIntInRange(args[1], 0, sketch.BloomExpansionMax, "ERR bad expansion"); err != nil {
 				return err
 			}
 			expands, args = o.Expansion > 0, args[1:]
@@ -56,10 +56,10 @@ func cmdBFReserve(c *Ctx) error {
 			return resp.ErrSyntax
 		}
 	}
-	if fixed && expands {
+	if nonScaling && expands {
 		return resp.Errorf("Nonscaling filters cannot expand")
 	}
-	if fixed {
+	if nonScaling {
 		o.Expansion = 0
 	}
 	if _, taken, err := c.FindKind(c.Args[1], keyspace.Bloom); err != nil {
@@ -76,7 +76,7 @@ func cmdBFReserve(c *Ctx) error {
 
 // BF.ADD key item
 func cmdBFAdd(c *Ctx) error {
-	b, err := c.bloomToFill(c.Opt.Defaults.Bloom, false)
+	b, err := c.getOrCreateBloom(c.Opt.Defaults.Bloom, false)
 	if err != nil {
 		return err
 	}
@@ -96,24 +96,24 @@ func cmdBFMAdd(c *Ctx) error { return c.bloomAdd(c.Opt.Defaults.Bloom, false, c.
 
 // BF.INSERT key [CAPACITY capacity] [ERROR error] [EXPANSION expansion] [NOCREATE] [NONSCALING] ITEMS item [item ...]
 func cmdBFInsert(c *Ctx) error {
-	o, keep := c.Opt.Defaults.Bloom, false
-	fixed := false
+	o, noCreate := c.Opt.Defaults.Bloom, false
+	nonScaling := false
 	args := c.Args[2:]
 	for ; len(args) > 0 && !resp.Is(args[0], "ITEMS"); args = args[1:] {
 		var err error
 		switch {
 		case resp.Is(args[0], "NOCREATE"):
-			keep = true
+			noCreate = true
 			continue
 		case resp.Is(args[0], "NONSCALING"):
-			fixed = true
+			nonScaling = true
 			continue
 		case len(args) < 2:
 			return resp.Errorf("Unknown argument received")
 		case resp.Is(args[0], "CAPACITY"):
-			o.Capacity, err = number(args[1], 1, sketch.BloomCapacityMax, "Bad capacity")
+			o.Capacity, err = parseIntInRange(args[1], 1, sketch.BloomCapacityMax, "Bad capacity")
 		case resp.Is(args[0], "EXPANSION"):
-			o.Expansion, err = number(args[1], 0, sketch.BloomExpansionMax, "Bad expansion")
+			o.Expansion, err = parseIntInRange(args[1], 0, sketch.BloomExpansionMax, "Bad expansion")
 		case resp.Is(args[0], "ERROR"):
 			var ok bool
 			if o.Rate, ok = resp.ParseFloat(args[1]); !ok || !(o.Rate > 0 && o.Rate < 1) {
@@ -130,43 +130,45 @@ func cmdBFInsert(c *Ctx) error {
 	if len(args) < 2 {
 		return resp.Errorf("ERR wrong number of arguments for 'bf.insert' command")
 	}
-	if fixed {
+	if nonScaling {
 		o.Expansion = 0
 	}
-	return c.bloomAdd(o, keep, args[1:])
+	return c.bloomAdd(o, noCreate, args[1:])
 }
 
-// bloomToFill returns the filter at key, which it makes unless keep is set.
-func (c *Ctx) bloomToFill(o BloomOptions, keep bool) (*sketch.Bloom, error) {
-	b, there, err := changeObject[*sketch.Bloom](c, c.Args[1], keyspace.Bloom)
-	if err != nil || there {
+// getOrCreateBloom returns the filter at Args[1] for modification. It creates a missing filter unless
+// noCreate is set.
+func (c *Ctx) getOrCreateBloom(o BloomOptions, noCreate bool) (*sketch.Bloom, error) {
+	b, exists, err := mutableObject[*sketch.Bloom](c, c.Args[1], keyspace.Bloom)
+	if err != nil || exists {
 		return b, err
 	}
-	if keep {
+	if noCreate {
 		return nil, resp.Errorf("ERR not found")
 	}
 	return c.createBloom(c.Args[1], o)
 }
 
-// addedItems announces that a filter has changed. The last refused arguments are items that were not
-// added; they are not propagated, since a replica has no memory limit and would accept them.
-func (c *Ctx) addedItems(refused int) {
+// addedItems reports and propagates an addition to a filter. The last numRejected arguments are items
+// that were not added. They are not propagated, because a replica ignores the memory limit and would
+// accept them.
+func (c *Ctx) addedItems(numRejected int) {
 	c.changedObject(c.Args[1])
-	c.Effect(c.Args[:len(c.Args)-refused]...)
+	c.Effect(c.Args[:len(c.Args)-numRejected]...)
 }
 
-// bloomAdd adds items, and ends with the first that has no room.
-func (c *Ctx) bloomAdd(o BloomOptions, keep bool, items [][]byte) error {
-	b, err := c.bloomToFill(o, keep)
+// bloomAdd adds items to the filter, stopping at the first one that does not fit.
+func (c *Ctx) bloomAdd(o BloomOptions, noCreate bool, items [][]byte) error {
+	b, err := c.getOrCreateBloom(o, noCreate)
 	if err != nil {
 		return err
 	}
 	results := make([]bool, 0, len(items))
 	changed, limit := false, c.valueLimit()
-	var full error
+	var addErr error
 	for _, item := range items {
 		var added bool
-		if added, full = b.AddWithin(item, limit); full != nil {
+		if added, addErr = b.AddWithin(item, limit); addErr != nil {
 			break
 		}
 		results = append(results, added)
@@ -176,21 +178,20 @@ func (c *Ctx) bloomAdd(o BloomOptions, keep bool, items [][]byte) error {
 		c.addedItems(len(items) - len(results))
 	}
 	n := len(results)
-	if full != nil {
+	if addErr != nil {
 		n++
 	}
 	c.Out.Array(n)
 	for _, added := range results {
 		c.Out.Bool(added)
 	}
-	if full != nil {
-		c.Out.Error(filterError("ERR ", full).Error())
+	if addErr != nil {
+		c.Out.Error(filterError("ERR ", addErr).Error())
 	}
 	return nil
 }
 
-// bloomAt returns the filter at key; nil, which has no items, if the key is not there or of another
-// type.
+// bloomAt returns the filter at key, or nil if the key is missing or has another type.
 func (c *Ctx) bloomAt(key []byte) *sketch.Bloom {
 	b, _, err := readObject[*sketch.Bloom](c, key, keyspace.Bloom)
 	if err != nil {
@@ -218,12 +219,12 @@ func cmdBFMExists(c *Ctx) error {
 
 // BF.CARD key
 func cmdBFCard(c *Ctx) error {
-	b, there, err := readObject[*sketch.Bloom](c, c.Args[1], keyspace.Bloom)
+	b, exists, err := readObject[*sketch.Bloom](c, c.Args[1], keyspace.Bloom)
 	if err != nil {
 		return err
 	}
 	n := 0
-	if there {
+	if exists {
 		n = b.Len()
 	}
 	c.Out.Int(int64(n))
@@ -232,30 +233,30 @@ func cmdBFCard(c *Ctx) error {
 
 // BF.INFO key [CAPACITY | SIZE | FILTERS | ITEMS | EXPANSION]
 func cmdBFInfo(c *Ctx) error {
-	b, there, err := readObject[*sketch.Bloom](c, c.Args[1], keyspace.Bloom)
+	b, exists, err := readObject[*sketch.Bloom](c, c.Args[1], keyspace.Bloom)
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		return resp.Errorf("ERR not found")
 	}
 	i := b.Info()
 	if i.Expansion == 0 {
-		i.Expansion = nothing
+		i.Expansion = nullInfoValue
 	}
-	all := []pair{{"Capacity", i.Capacity}, {"Size", i.Size}, {"Number of filters", i.Filters},
+	all := []infoField{{"Capacity", i.Capacity}, {"Size", i.Size}, {"Number of filters", i.Filters},
 		{"Number of items inserted", i.Items}, {"Expansion rate", i.Expansion}}
 	if len(c.Args) == 2 {
-		c.pairs(all)
+		c.writeInfoFields(all)
 		return nil
 	}
 	for n, word := range []string{"CAPACITY", "SIZE", "FILTERS", "ITEMS", "EXPANSION"} {
 		if len(c.Args) == 3 && resp.Is(c.Args[2], word) {
 			if c.Out.RESP3 {
-				c.pairs(all[n : n+1])
+				c.writeInfoFields(all[n : n+1])
 			} else {
 				c.Out.Array(1)
-				c.pairValue(all[n])
+				c.writeInfoValue(all[n])
 			}
 			return nil
 		}
@@ -263,16 +264,16 @@ func cmdBFInfo(c *Ctx) error {
 	return resp.Errorf("ERR Invalid information value")
 }
 
-// chunked is what SCANDUMP needs of a filter.
-type chunked interface {
+// chunkDumper is a filter that supports SCANDUMP.
+type chunkDumper interface {
 	Chunk(cursor int64) (int64, []byte)
 }
 
-func (c *Ctx) scanDump(v chunked, there bool, err error) error {
+func (c *Ctx) scanDump(v chunkDumper, exists bool, err error) error {
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		return resp.Errorf("ERR not found")
 	}
 	cursor, ok := resp.ParseInt(c.Args[2])
@@ -288,8 +289,8 @@ func (c *Ctx) scanDump(v chunked, there bool, err error) error {
 
 // BF.SCANDUMP key cursor
 func cmdBFScanDump(c *Ctx) error {
-	b, there, err := readObject[*sketch.Bloom](c, c.Args[1], keyspace.Bloom)
-	return c.scanDump(b, there, err)
+	b, exists, err := readObject[*sketch.Bloom](c, c.Args[1], keyspace.Bloom)
+	return c.scanDump(b, exists, err)
 }
 
 // BF.LOADCHUNK key cursor data
@@ -297,27 +298,28 @@ func cmdBFLoadChunk(c *Ctx) error {
 	return loadChunk(c, keyspace.Bloom, sketch.BloomOf)
 }
 
-// loaded is what LOADCHUNK needs of a filter.
-type loaded interface {
+// chunkLoader is a filter that supports LOADCHUNK.
+type chunkLoader interface {
 	keyspace.Object
 	Load(cursor int64, data []byte) error
 }
 
-// loadChunk makes a filter from the piece with cursor 1, and fills it with the others.
-func loadChunk[T loaded](c *Ctx, k keyspace.Kind, of func(header []byte) (T, error)) error {
+// loadChunk implements LOADCHUNK. The chunk with cursor 1 is the header and creates the filter; later
+// chunks fill in its data.
+func loadChunk[T chunkLoader](c *Ctx, k keyspace.Kind, fromHeader func(header []byte) (T, error)) error {
 	cursor, ok := resp.ParseInt(c.Args[2])
 	if !ok || cursor < 1 {
 		return resp.Errorf("ERR Second argument must be numeric")
 	}
-	v, there, err := changeObject[T](c, c.Args[1], k)
+	v, exists, err := mutableObject[T](c, c.Args[1], k)
 	if err != nil {
 		return err
 	}
 	if cursor == 1 {
-		if there {
+		if exists {
 			return resp.Errorf("ERR received bad data")
 		}
-		v, err := of(c.Args[3])
+		v, err := fromHeader(c.Args[3])
 		if err != nil {
 			return resp.Errorf("ERR %v", err)
 		}
@@ -327,7 +329,7 @@ func loadChunk[T loaded](c *Ctx, k keyspace.Kind, of func(header []byte) (T, err
 		c.Out.Status("OK")
 		return nil
 	}
-	if !there {
+	if !exists {
 		return resp.Errorf("ERR not found")
 	}
 	if err := v.Load(cursor, c.Args[3]); err != nil {

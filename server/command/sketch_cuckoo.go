@@ -8,7 +8,8 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/sketch"
 )
 
-// CuckooCommands: https://redis.io/docs/latest/commands/?group=cf
+// CuckooCommands returns the cuckoo filter commands. See
+// https://redis.io/docs/latest/commands/?group=cf
 func CuckooCommands() []Row {
 	return []Row{
 		{Name: "CF.RESERVE", Run: cmdCFReserve},
@@ -46,11 +47,11 @@ func cmdCFReserve(c *Ctx) error {
 		var err error
 		switch {
 		case resp.Is(args[0], "BUCKETSIZE"):
-			o.Bucket, err = number(args[1], 1, sketch.CuckooBucketMax, "BUCKETSIZE: value must be in the range [1, 255]")
+			o.Bucket, err = parseIntInRange(args[1], 1, sketch.CuckooBucketMax, "BUCKETSIZE: value must be in the range [1, 255]")
 		case resp.Is(args[0], "MAXITERATIONS"):
-			o.Iterations, err = number(args[1], 1, 65535, "MAXITERATIONS: value must be in the range [1, 65535]")
+			o.Iterations, err = parseIntInRange(args[1], 1, 65535, "MAXITERATIONS: value must be in the range [1, 65535]")
 		case resp.Is(args[0], "EXPANSION"):
-			o.Expansion, err = number(args[1], 0, 32768, "EXPANSION: value must be in the range [0, 32768]")
+			o.Expansion, err = parseIntInRange(args[1], 0, 32768, "EXPANSION: value must be in the range [0, 32768]")
 		default:
 			err = resp.ErrSyntax
 		}
@@ -73,13 +74,14 @@ func cmdCFReserve(c *Ctx) error {
 	return nil
 }
 
-// cuckooToFill returns the filter at key, which it makes unless keep is set.
-func (c *Ctx) cuckooToFill(o CuckooOptions, keep bool) (*sketch.Cuckoo, error) {
-	f, there, err := changeObject[*sketch.Cuckoo](c, c.Args[1], keyspace.Cuckoo)
-	if err != nil || there {
+// getOrCreateCuckoo returns the filter at Args[1] for modification. It creates a missing filter unless
+// noCreate is set.
+func (c *Ctx) getOrCreateCuckoo(o CuckooOptions, noCreate bool) (*sketch.Cuckoo, error) {
+	f, exists, err := mutableObject[*sketch.Cuckoo](c, c.Args[1], keyspace.Cuckoo)
+	if err != nil || exists {
 		return f, err
 	}
-	if keep {
+	if noCreate {
 		return nil, resp.Errorf("ERR not found")
 	}
 	return c.createCuckoo(c.Args[1], o)
@@ -91,12 +93,12 @@ func cmdCFAdd(c *Ctx) error { return c.cuckooAdd(false) }
 // CF.ADDNX key item
 func cmdCFAddNX(c *Ctx) error { return c.cuckooAdd(true) }
 
-func (c *Ctx) cuckooAdd(once bool) error {
-	f, err := c.cuckooToFill(c.Opt.Defaults.Cuckoo, false)
+func (c *Ctx) cuckooAdd(nx bool) error {
+	f, err := c.getOrCreateCuckoo(c.Opt.Defaults.Cuckoo, false)
 	if err != nil {
 		return err
 	}
-	if once && f.Has(c.Args[2]) {
+	if nx && f.Has(c.Args[2]) {
 		c.Out.Bool(false)
 		return nil
 	}
@@ -114,13 +116,13 @@ func cmdCFInsert(c *Ctx) error { return c.cuckooInsert(false) }
 // CF.INSERTNX key [CAPACITY capacity] [NOCREATE] ITEMS item [item ...]
 func cmdCFInsertNX(c *Ctx) error { return c.cuckooInsert(true) }
 
-func (c *Ctx) cuckooInsert(once bool) error {
-	o, keep := c.Opt.Defaults.Cuckoo, false
+func (c *Ctx) cuckooInsert(nx bool) error {
+	o, noCreate := c.Opt.Defaults.Cuckoo, false
 	args := c.Args[2:]
 	for ; len(args) > 0 && !resp.Is(args[0], "ITEMS"); args = args[1:] {
 		switch {
 		case resp.Is(args[0], "NOCREATE"):
-			keep = true
+			noCreate = true
 		case resp.Is(args[0], "CAPACITY") && len(args) > 1:
 			var ok bool
 			if o.Capacity, ok = resp.ParseInt(args[1]); !ok {
@@ -137,16 +139,16 @@ func (c *Ctx) cuckooInsert(once bool) error {
 	if len(args) < 2 {
 		return resp.Errorf("ERR wrong number of arguments for '%s' command", c.Cmd.Full)
 	}
-	f, err := c.cuckooToFill(o, keep)
+	f, err := c.getOrCreateCuckoo(o, noCreate)
 	if err != nil {
 		return err
 	}
 	c.Out.Array(len(args) - 1)
 	head, limit := len(c.Args)-len(args)+1, c.valueLimit()
-	effect := slices.Clone(c.Args[:head]) // with the items that were added: see addedItems
+	effect := slices.Clone(c.Args[:head]) // propagate only the added items; see addedItems
 	for _, item := range args[1:] {
 		result := int64(0)
-		if !once || !f.Has(item) {
+		if !nx || !f.Has(item) {
 			result = 1
 			if f.AddWithin(item, limit) != nil {
 				result = -1
@@ -155,7 +157,7 @@ func (c *Ctx) cuckooInsert(once bool) error {
 		if result == 1 {
 			effect = append(effect, item)
 		}
-		if c.Out.RESP3 && !once {
+		if c.Out.RESP3 && !nx {
 			c.Out.Bool(result == 1)
 		} else {
 			c.Out.Int(result)
@@ -168,8 +170,7 @@ func (c *Ctx) cuckooInsert(once bool) error {
 	return nil
 }
 
-// cuckooAt returns the filter at key; nil, which has no items, if the key is not there or of another
-// type.
+// cuckooAt returns the filter at key, or nil if the key is missing or has another type.
 func (c *Ctx) cuckooAt(key []byte) *sketch.Cuckoo {
 	f, _, err := readObject[*sketch.Cuckoo](c, key, keyspace.Cuckoo)
 	if err != nil {
@@ -207,11 +208,11 @@ func cmdCFCount(c *Ctx) error {
 
 // CF.DEL key item
 func cmdCFDel(c *Ctx) error {
-	f, there, err := changeObject[*sketch.Cuckoo](c, c.Args[1], keyspace.Cuckoo)
+	f, exists, err := mutableObject[*sketch.Cuckoo](c, c.Args[1], keyspace.Cuckoo)
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		return resp.Errorf("Not found")
 	}
 	deleted := f.Delete(c.Args[2])
@@ -224,15 +225,15 @@ func cmdCFDel(c *Ctx) error {
 
 // CF.INFO key
 func cmdCFInfo(c *Ctx) error {
-	f, there, err := readObject[*sketch.Cuckoo](c, c.Args[1], keyspace.Cuckoo)
+	f, exists, err := readObject[*sketch.Cuckoo](c, c.Args[1], keyspace.Cuckoo)
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		return resp.Errorf("ERR not found")
 	}
 	i := f.Info()
-	c.pairs([]pair{{"Size", i.Size}, {"Number of buckets", i.Buckets}, {"Number of filters", i.Filters},
+	c.writeInfoFields([]infoField{{"Size", i.Size}, {"Number of buckets", i.Buckets}, {"Number of filters", i.Filters},
 		{"Number of items inserted", i.Items}, {"Number of items deleted", i.Deleted}, {"Bucket size", i.BucketSize},
 		{"Expansion rate", i.Expansion}, {"Max iterations", i.Iterations}})
 	return nil
@@ -240,8 +241,8 @@ func cmdCFInfo(c *Ctx) error {
 
 // CF.SCANDUMP key cursor
 func cmdCFScanDump(c *Ctx) error {
-	f, there, err := readObject[*sketch.Cuckoo](c, c.Args[1], keyspace.Cuckoo)
-	return c.scanDump(f, there, err)
+	f, exists, err := readObject[*sketch.Cuckoo](c, c.Args[1], keyspace.Cuckoo)
+	return c.scanDump(f, exists, err)
 }
 
 // CF.LOADCHUNK key cursor data

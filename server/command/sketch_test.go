@@ -6,10 +6,10 @@ import (
 	"testing"
 )
 
-// A few bytes cannot keep the server busy for long. Without the limits each of these commands
-// takes hours.
-func TestSketchesEndSoon(t *testing.T) {
-	w := newValueWorld(t)
+// Small sketch commands cannot stall the server. Without the work limits, each of these would take
+// hours.
+func TestSketchWorkIsBounded(t *testing.T) {
+	w := newCommandHarness(t)
 	do := func(line string, more ...string) string {
 		args := append(strings.Fields(line), more...)
 		words := make([][]byte, len(args))
@@ -24,7 +24,7 @@ func TestSketchesEndSoon(t *testing.T) {
 		counts = append(counts, fmt.Sprint("item", i%2), "100000")
 	}
 	if got := do("TOPK.INCRBY top", counts...); got[0] != '*' {
-		t.Errorf("TOPK.INCRBY answers %.100q", got)
+		t.Errorf("TOPK.INCRBY returned %.100q", got)
 	}
 	items := make([]string, 10_000)
 	for i := range items {
@@ -38,10 +38,10 @@ func TestSketchesEndSoon(t *testing.T) {
 	long := strings.Repeat("x", 1<<20)
 	for _, line := range []string{"CMS.QUERY counts", "TOPK.ADD top", "TOPK.QUERY top", "TOPK.COUNT top"} {
 		if got := do(line, long); got != "-"+errSketchWork.Error() {
-			t.Errorf("%s of a long item answers %.100q", line, got)
+			t.Errorf("%s with a long item returned %.100q", line, got)
 		}
 	}
 	if got := do("CMS.INCRBY counts", long, "1"); got != "-"+errSketchWork.Error() {
-		t.Errorf("CMS.INCRBY of a long item answers %.100q", got)
+		t.Errorf("CMS.INCRBY with a long item returned %.100q", got)
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/zset"
 )
 
-// SortCommands: https://redis.io/docs/latest/commands/sort/
+// SortCommands returns SORT and SORT_RO. See https://redis.io/docs/latest/commands/sort/
 func SortCommands() []Row {
 	return []Row{
 		{Name: "SORT", Run: func(c *Ctx) error { return cmdSort(c, true) }},
@@ -21,21 +21,21 @@ func SortCommands() []Row {
 
 var errSortNumber = resp.NewError("ERR One or more scores can't be converted into double")
 
-// sorting is what SORT must do.
-type sorting struct {
-	by           []byte // pattern of the keys that hold the weights; nil: the elements themselves
-	gets         [][]byte
-	dst          []byte
-	offset       int64
-	count        int64 // negative: all
-	desc, alpha  bool
-	asTheyAre    bool // BY a pattern without a star
-	breakTies    bool // equal elements have no order of their own
-	badWeight    bool
-	first, after int // the range of items to return
+// sortQuery holds the options and state of one SORT command.
+type sortQuery struct {
+	by          []byte // BY pattern; nil sorts by the elements themselves
+	gets        [][]byte
+	dst         []byte
+	offset      int64
+	count       int64 // negative: all
+	desc, alpha bool
+	noSort      bool // the BY pattern has no "*", so sorting is skipped
+	breakTies   bool // order items of equal weight by element
+	badWeight   bool
+	start, end  int // the range of items to return
 }
 
-// sortItem is an element and what it is sorted by.
+// sortItem is an element and its sort key.
 type sortItem struct {
 	elem   []byte
 	number float64
@@ -45,23 +45,23 @@ type sortItem struct {
 // SORT key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]]
 // [ASC | DESC] [ALPHA] [STORE destination], and SORT_RO alike, without STORE
 func cmdSort(c *Ctx, mayStore bool) error {
-	s := sorting{count: -1}
+	s := sortQuery{count: -1}
 	if err := s.parse(c, c.Args[2:], mayStore); err != nil {
 		return err
 	}
-	e, there := c.Read(c.Args[1])
-	items, err := s.load(c, e, there)
+	e, exists := c.Read(c.Args[1])
+	items, err := s.load(c, e, exists)
 	if err != nil {
 		return err
 	}
-	if !s.asTheyAre {
-		s.weigh(c, items)
-		s.arrange(items)
+	if !s.noSort {
+		s.loadWeights(c, items)
+		s.sortItems(items)
 	}
 	if s.badWeight {
 		return errSortNumber
 	}
-	items = items[s.first:s.after]
+	items = items[s.start:s.end]
 	if s.dst != nil {
 		return s.store(c, items)
 	}
@@ -70,7 +70,7 @@ func cmdSort(c *Ctx, mayStore bool) error {
 }
 
 // parse reads the options.
-func (s *sorting) parse(c *Ctx, args [][]byte, mayStore bool) error {
+func (s *sortQuery) parse(c *Ctx, args [][]byte, mayStore bool) error {
 	for len(args) > 0 {
 		used := 2
 		switch word, more := args[0], len(args)-1; {
@@ -92,7 +92,7 @@ func (s *sorting) parse(c *Ctx, args [][]byte, mayStore bool) error {
 			s.dst = args[1]
 		case resp.Is(word, "BY") && more >= 1:
 			s.by = args[1]
-			s.asTheyAre = s.asTheyAre || !hasStar(s.by)
+			s.noSort = s.noSort || !hasStar(s.by)
 			if hasStar(s.by) && c.Opt.Cluster {
 				return resp.Errorf("ERR BY option of SORT denied in Cluster mode.")
 			}
@@ -115,18 +115,18 @@ func (s *sorting) parse(c *Ctx, args [][]byte, mayStore bool) error {
 	return nil
 }
 
-// load copies the elements that may be returned: what SORT looks up may change the
-// data set, as keys expire.
-func (s *sorting) load(c *Ctx, e keyspace.Entry, there bool) ([]*sortItem, error) {
-	if !there {
+// load copies the elements to be sorted. Copies are needed because BY and GET lookups can expire keys
+// and so modify the keyspace.
+func (s *sortQuery) load(c *Ctx, e keyspace.Entry, exists bool) ([]*sortItem, error) {
+	if !exists {
 		return nil, nil
 	}
-	var all elements
+	var all elementBuffer
 	switch e.Kind() {
 	case keyspace.List:
 		n := listLen(e)
-		from, count := s.choose(n, true)
-		if s.desc && s.asTheyAre {
+		from, count := s.applyLimit(n, true)
+		if s.desc && s.noSort {
 			all.addList(e, n-1-from, count, true)
 		} else {
 			all.addList(e, from, count, false)
@@ -134,12 +134,12 @@ func (s *sorting) load(c *Ctx, e keyspace.Entry, there bool) ([]*sortItem, error
 	case keyspace.Set:
 		v := setOf(e, true)
 		s.breakTies = true
-		if s.asTheyAre && (s.dst != nil || c.InScript) {
-			// A set has no defined order. But replicas must get the same list as we store, and
-			// scripts the same one each time: so it is sorted as text.
-			s.asTheyAre, s.alpha, s.by = false, true, nil
+		if s.noSort && (s.dst != nil || c.InScript) {
+			// Sets are unordered, but STORE and scripts need a deterministic result, so sort
+			// lexicographically.
+			s.noSort, s.alpha, s.by = false, true, nil
 		}
-		s.choose(v.len(), false)
+		s.applyLimit(v.len(), false)
 		v.each(func(m member) bool {
 			all.add(m)
 			return true
@@ -150,35 +150,34 @@ func (s *sorting) load(c *Ctx, e keyspace.Entry, there bool) ([]*sortItem, error
 			return nil, err
 		}
 		s.breakTies = true
-		from, count := s.choose(v.Len(), true)
-		all.addZSet(v, from, count, s.desc && s.asTheyAre)
+		from, count := s.applyLimit(v.Len(), true)
+		all.addZSet(v, from, count, s.desc && s.noSort)
 	default:
 		return nil, resp.ErrWrongType
 	}
 	return all.items(), nil
 }
 
-// choose turns LIMIT into the range of items to return of n elements. It returns the
-// range of elements to load for that: not more than needed, if they have an order and
-// it is asked for.
-func (s *sorting) choose(n int, ordered bool) (from, count int) {
+// applyLimit converts LIMIT to the range of the n elements to return, and returns the range to load.
+// That is all elements, unless the collection is ordered and sorting is skipped.
+func (s *sortQuery) applyLimit(n int, ordered bool) (from, count int) {
 	total := int64(n)
 	start := min(max(s.offset, 0), total)
 	end := total
 	if s.count >= 0 {
 		end = min(start+min(s.count, total), total)
 	}
-	s.first, s.after = int(start), int(end)
-	if !ordered || !s.asTheyAre {
+	s.start, s.end = int(start), int(end)
+	if !ordered || !s.noSort {
 		return 0, n
 	}
-	from, count = s.first, s.after-s.first
-	s.first, s.after = 0, count
+	from, count = s.start, s.end-s.start
+	s.start, s.end = 0, count
 	return from, count
 }
 
-// unpackForSort is the sorted set at the key, made a big one: that is what SORT does
-// to sorted sets in Redis, and OBJECT ENCODING shows it.
+// unpackForSort converts the sorted set in e to the skiplist encoding and returns it. Redis's SORT does
+// the same, which is visible in OBJECT ENCODING.
 func (c *Ctx) unpackForSort(e keyspace.Entry) (zset.View, error) {
 	v := zset.ViewOf(e)
 	if v.Packed() == nil {
@@ -191,14 +190,14 @@ func (c *Ctx) unpackForSort(e keyspace.Entry) (zset.View, error) {
 	return zset.ViewSet(set), nil
 }
 
-// weigh finds what each item is sorted by.
-func (s *sorting) weigh(c *Ctx, items []*sortItem) {
+// loadWeights computes the sort key of each item.
+func (s *sortQuery) loadWeights(c *Ctx, items []*sortItem) {
 	by := parseKeyPattern(s.by)
 	for _, it := range items {
 		weight := it.elem
 		if s.by != nil {
 			var ok bool
-			if weight, ok = c.follow(&by, it.elem); !ok {
+			if weight, ok = c.lookupPattern(&by, it.elem); !ok {
 				continue
 			}
 		}
@@ -213,40 +212,40 @@ func (s *sorting) weigh(c *Ctx, items []*sortItem) {
 	}
 }
 
-// arrange sorts the items. Those that compare equal are the same, but for elements of
-// a list with equal weights of text: they keep their order.
-func (s *sorting) arrange(items []*sortItem) {
+// sortItems sorts the items. Only a list sorted with ALPHA and BY needs a stable sort; in all other
+// cases, items that compare equal are identical.
+func (s *sortQuery) sortItems(items []*sortItem) {
 	if s.alpha && s.by != nil && !s.breakTies {
 		slices.SortStableFunc(items, s.compare)
 		return
 	}
-	if s.after <= selectMax && len(items) > 4*s.after {
-		s.selectFirst(items)
+	if s.end <= maxPartialSort && len(items) > 4*s.end {
+		s.partialSort(items)
 		return
 	}
 	slices.SortFunc(items, s.compare)
 }
 
-// selectMax is up to how many items are picked out of many without sorting all.
-const selectMax = 64
+// maxPartialSort is the largest LIMIT offset+count for which partialSort is used.
+const maxPartialSort = 64
 
-// selectFirst puts the items that LIMIT asks for, and those before them, in order at
-// the front. What follows is not to be looked at.
-func (s *sorting) selectFirst(items []*sortItem) {
-	best := make([]*sortItem, 0, selectMax+1)
+// partialSort puts the first s.end items in sorted order at the front of items. The rest of the slice
+// is unspecified.
+func (s *sortQuery) partialSort(items []*sortItem) {
+	best := make([]*sortItem, 0, maxPartialSort+1)
 	for _, it := range items {
-		if n := len(best); n == s.after && (n == 0 || s.compare(it, best[n-1]) >= 0) {
+		if n := len(best); n == s.end && (n == 0 || s.compare(it, best[n-1]) >= 0) {
 			continue
 		}
 		at, _ := slices.BinarySearchFunc(best, it, s.compare)
 		best = slices.Insert(best, at, it)
-		best = best[:min(len(best), s.after)]
+		best = best[:min(len(best), s.end)]
 	}
 	copy(items, best)
 }
 
 // compare orders by number or text; elements without a weight come first.
-func (s *sorting) compare(a, b *sortItem) int {
+func (s *sortQuery) compare(a, b *sortItem) int {
 	var order int
 	switch {
 	case !s.alpha && a.number < b.number:
@@ -279,8 +278,8 @@ func compareTexts(a, b []byte) int {
 	return bytes.Compare(a, b)
 }
 
-// reply sends the items, or what GET asks for instead.
-func (s *sorting) reply(c *Ctx, items []*sortItem) {
+// reply writes the items, or the values of their GET patterns.
+func (s *sortQuery) reply(c *Ctx, items []*sortItem) {
 	c.Out.Array(len(items) * max(len(s.gets), 1))
 	gets := s.parseGets()
 	for _, it := range items {
@@ -288,13 +287,13 @@ func (s *sorting) reply(c *Ctx, items []*sortItem) {
 			c.Out.Bulk(it.elem)
 		}
 		for i := range gets {
-			val, ok := c.follow(&gets[i], it.elem)
+			val, ok := c.lookupPattern(&gets[i], it.elem)
 			c.bulkOrNull(val, ok)
 		}
 	}
 }
 
-func (s *sorting) parseGets() []keyPattern {
+func (s *sortQuery) parseGets() []keyPattern {
 	gets := make([]keyPattern, len(s.gets))
 	for i, p := range s.gets {
 		gets[i] = parseKeyPattern(p)
@@ -302,14 +301,14 @@ func (s *sorting) parseGets() []keyPattern {
 	return gets
 }
 
-// store makes the items, or what GET asks for instead, the list at the destination.
-func (s *sorting) store(c *Ctx, items []*sortItem) error {
+// store stores the items, or the values of their GET patterns, as a list at the destination key.
+func (s *sortQuery) store(c *Ctx, items []*sortItem) error {
 	n := len(items) * max(len(s.gets), 1)
 	if n == 0 {
-		return c.storeNothing(s.dst)
+		return c.storeEmptyResult(s.dst)
 	}
-	l := list.New(sortedFill)
-	c.limitList(l)
+	l := list.New(sortStoreFill)
+	c.configureList(l)
 	for _, el := range s.results(c, items) {
 		l.Push(el, false)
 	}
@@ -323,19 +322,19 @@ func (s *sorting) store(c *Ctx, items []*sortItem) error {
 	return nil
 }
 
-// sortedFill is how Redis limits the nodes of a list that SORT makes, whatever
-// list-max-listpack-size is: to 8 KiB.
-const sortedFill = -2
+// sortStoreFill is the quicklist fill factor (8 KiB nodes) that Redis uses for SORT STORE, regardless
+// of list-max-listpack-size.
+const sortStoreFill = -2
 
-// results lists what will be stored.
-func (s *sorting) results(c *Ctx, items []*sortItem) (elems [][]byte) {
+// results returns the elements of the list to store.
+func (s *sortQuery) results(c *Ctx, items []*sortItem) (elems [][]byte) {
 	gets := s.parseGets()
 	for _, it := range items {
 		if len(gets) == 0 {
 			elems = append(elems, it.elem)
 		}
 		for i := range gets {
-			val, ok := c.follow(&gets[i], it.elem)
+			val, ok := c.lookupPattern(&gets[i], it.elem)
 			if !ok {
 				val = nil // stored as an empty element
 			}
@@ -345,11 +344,11 @@ func (s *sorting) results(c *Ctx, items []*sortItem) (elems [][]byte) {
 	return elems
 }
 
-// replaceList makes l the value of key, which may have held a value of any type.
+// replaceList stores l at key, overwriting a value of any type.
 func (c *Ctx) replaceList(key []byte, l *list.List) error {
-	isNew, was := c.isNew(c.DB, key), c.kindBefore(c.DB, key)
+	isNew, oldKind := c.isNew(c.DB, key), c.kindBefore(c.DB, key)
 	var err error
-	if l.Packed() && l.Bytes() <= listBlobMax {
+	if l.Packed() && l.Bytes() <= maxListBlobBytes {
 		err = c.DB.SetBlob(key, keyspace.List, keyspace.Listpack, l.Listpack(), keyspace.SetOpt{})
 	} else {
 		err = c.DB.SetObject(key, l, keyspace.SetOpt{})
@@ -358,24 +357,24 @@ func (c *Ctx) replaceList(key []byte, l *list.List) error {
 		c.Host.Notify(NewKey, "new", key, c.DBIndex)
 	}
 	if err == nil {
-		c.notifyOverwritten(c.DB, key, was)
+		c.notifyOverwritten(c.DB, key, oldKind)
 	}
 	return err
 }
 
-// elements are copies of elements, one behind the other.
-type elements struct {
+// elementBuffer holds copies of elements, concatenated in one buffer.
+type elementBuffer struct {
 	text []byte
 	ends []int
 }
 
-func (l *elements) add(e listpack.Element) {
+func (l *elementBuffer) add(e listpack.Element) {
 	l.text = e.Append(l.text)
 	l.ends = append(l.ends, len(l.text))
 }
 
-// addList adds n elements of a list from the i-th on.
-func (l *elements) addList(e keyspace.Entry, i, n int, backwards bool) {
+// addList adds n elements of a list, starting at index i.
+func (l *elementBuffer) addList(e keyspace.Entry, i, n int, backwards bool) {
 	if n <= 0 {
 		return
 	}
@@ -386,8 +385,9 @@ func (l *elements) addList(e keyspace.Entry, i, n int, backwards bool) {
 	}
 }
 
-// addZSet adds n members of a sorted set from one end.
-func (l *elements) addZSet(v zset.View, from, n int, backwards bool) {
+// addZSet adds n members of a sorted set, starting at rank from. With backwards, ranks count from the
+// highest score.
+func (l *elementBuffer) addZSet(v zset.View, from, n int, backwards bool) {
 	if backwards {
 		from = v.Len() - 1 - from
 	}
@@ -402,7 +402,7 @@ func (l *elements) addZSet(v zset.View, from, n int, backwards bool) {
 	}
 }
 
-func (l *elements) items() []*sortItem {
+func (l *elementBuffer) items() []*sortItem {
 	all := make([]sortItem, len(l.ends))
 	items := make([]*sortItem, len(l.ends))
 	from := 0

@@ -9,8 +9,8 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// keyPattern says where SORT's BY and GET look: at a key, or a field of a hash, whose
-// name has the element in the place of the star.
+// keyPattern is a parsed BY or GET pattern of SORT. Substituting an element for "*" gives a key name,
+// optionally followed by "->" and a hash field.
 type keyPattern struct {
 	self          bool // "#": the element itself
 	star          bool
@@ -20,8 +20,8 @@ type keyPattern struct {
 
 var arrow = []byte("->")
 
-// parseKeyPattern reads a pattern. As in Redis it is looked at as a C string: what is
-// behind a NUL is no star and no arrow.
+// parseKeyPattern parses a pattern. Redis treats it as a C string, so "*" and "->" have no special
+// meaning after a NUL byte.
 func parseKeyPattern(p []byte) keyPattern {
 	if len(p) == 1 && p[0] == '#' {
 		return keyPattern{self: true}
@@ -41,9 +41,9 @@ func parseKeyPattern(p []byte) keyPattern {
 // hasStar reports whether a pattern depends on the element.
 func hasStar(p []byte) bool { return bytes.IndexByte(cString(p), '*') >= 0 }
 
-// follow looks up what the pattern names for an element; false if it is not there or
-// of another type. What it returns may alias the data set.
-func (c *Ctx) follow(k *keyPattern, elem []byte) ([]byte, bool) {
+// lookupPattern returns the value that pattern k refers to for elem, or false if it is missing or has
+// the wrong type. The result may alias keyspace memory.
+func (c *Ctx) lookupPattern(k *keyPattern, elem []byte) ([]byte, bool) {
 	if k.self || !k.star {
 		return elem, k.self
 	}
@@ -68,8 +68,8 @@ func (c *Ctx) follow(k *keyPattern, elem []byte) ([]byte, bool) {
 	return val.Str, ok
 }
 
-// sortNumber reads a weight by the rules of C's strtod for a C string: white space may
-// come first, nothing at all is zero. What overflows or underflows is refused.
+// sortNumber parses a weight as strtod does: leading white space is allowed, and an empty string is 0.
+// Overflow and underflow are errors.
 func sortNumber(b []byte) (float64, bool) {
 	s := cString(b)
 	if len(s) == 0 {
@@ -87,9 +87,9 @@ func sortNumber(b []byte) (float64, bool) {
 	return v, true
 }
 
-// isExactly reports whether the number that s spells is v, and not only near it.
+// isExactly reports whether the number in s equals v without rounding.
 func isExactly(s []byte, v float64) bool {
-	const enough = 1200 // bits: more than a number so small can need
-	f, _, err := big.ParseFloat(string(s), 0, enough, big.ToNearestEven)
+	const precision = 1200 // bits; enough for any subnormal float64
+	f, _, err := big.ParseFloat(string(s), 0, precision, big.ToNearestEven)
 	return err == nil && f.Cmp(big.NewFloat(v)) == 0
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// What SORT takes for a number, by the rules of C.
+// SORT parses weights as strtod does.
 func TestSortNumbers(t *testing.T) {
 	for _, tc := range []struct {
 		s    string
@@ -41,11 +41,11 @@ func TestKeyPatterns(t *testing.T) {
 		}
 	}
 	if !parseKeyPattern([]byte("#")).self {
-		t.Error("# is not the element itself")
+		t.Error("pattern # does not select the element itself")
 	}
 }
 
-// A pattern is taken apart without losing a byte.
+// The parts of a parsed pattern reassemble to the original.
 func FuzzKeyPattern(f *testing.F) {
 	for _, p := range []string{"w_*", "*->f", "#", "a*\x00->", "*->->"} {
 		f.Add([]byte(p))
@@ -74,7 +74,7 @@ func FuzzSortNumber(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, s []byte) {
 		if v, ok := sortNumber(s); ok && math.IsNaN(v) {
-			t.Fatalf("%q is not a number", s)
+			t.Fatalf("%q parsed as NaN", s)
 		}
 	})
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
 )
 
-// StreamCommands: https://redis.io/docs/latest/commands/?group=stream
+// StreamCommands returns the stream commands. See https://redis.io/docs/latest/commands/?group=stream
 func StreamCommands() []Row {
 	return slices.Concat(streamGroupCommands(), streamInfoCommands(), []Row{
 		{Name: "XADD", Run: cmdXAdd},
@@ -27,7 +27,7 @@ func StreamCommands() []Row {
 	})
 }
 
-// readStream is the stream at key for a command that reads it; nil without one.
+// readStream returns the stream at key for reading, or nil if the key is missing.
 func (c *Ctx) readStream(key []byte) (*stream.Stream, error) {
 	e, ok, err := c.ReadKind(key, keyspace.Stream)
 	if !ok {
@@ -36,22 +36,23 @@ func (c *Ctx) readStream(key []byte) (*stream.Stream, error) {
 	return e.Object().(*stream.Stream), nil
 }
 
-// editStream is the stream at key to be changed; nil without one.
+// editStream returns the stream at key for modification, or nil if the key is missing.
 func (c *Ctx) editStream(key []byte) (*stream.Stream, error) {
-	e, there := c.Find(key)
-	return c.editStreamOf(e, there)
+	e, exists := c.Find(key)
+	return c.editStreamOf(e, exists)
 }
 
-// editReadStream is editStream for commands that statistics count as reads, though they
-// change the state of consumers.
+// editReadStream is like editStream, but counts a keyspace hit or miss. It is for commands that modify
+// only consumer group state.
 func (c *Ctx) editReadStream(key []byte) (*stream.Stream, error) {
-	e, there := c.Read(key)
-	return c.editStreamOf(e, there)
+	e, exists := c.Read(key)
+	return c.editStreamOf(e, exists)
 }
 
-// editStreamOf is the stream in e, which was just found if there, to be changed.
-func (c *Ctx) editStreamOf(e keyspace.Entry, there bool) (*stream.Stream, error) {
-	if !there {
+// editStreamOf returns the stream in a fresh lookup result for modification, or nil if the key is
+// missing.
+func (c *Ctx) editStreamOf(e keyspace.Entry, exists bool) (*stream.Stream, error) {
+	if !exists {
 		return nil, nil
 	}
 	if e.Kind() != keyspace.Stream {
@@ -61,8 +62,7 @@ func (c *Ctx) editStreamOf(e keyspace.Entry, there bool) (*stream.Stream, error)
 	return o.(*stream.Stream), nil
 }
 
-// streamChanged reports a change that does not make the transactions of sessions that
-// watch the key fail.
+// streamChanged is like Changed, but does not abort transactions that WATCH the key.
 func (c *Ctx) streamChanged(event string, key []byte) {
 	c.AddDirty(1)
 	c.Host.Notify(Stream, event, key, c.DBIndex)
@@ -147,7 +147,7 @@ func (c *Ctx) finishAdd(key []byte, s *stream.Stream, id stream.ID, o *addOption
 	return trimmed
 }
 
-// newID is the id of an entry to be added.
+// newID returns the ID for the entry that XADD is adding.
 func (o *addOptions) newID(s *stream.Stream, now int64) (stream.ID, error) {
 	last := s.LastID()
 	next, ok := last.Next()
@@ -172,7 +172,7 @@ func (o *addOptions) newID(s *stream.Stream, now int64) (stream.ID, error) {
 	return id, nil
 }
 
-// addEffect propagates XADD with the id it found and with the trim that it did.
+// addEffect propagates XADD deterministically, with the generated ID and an exact trim threshold.
 func (c *Ctx) addEffect(s *stream.Stream, id stream.ID, o *addOptions) {
 	if o.idGiven && !o.autoSeq && !o.trim.Approx {
 		return
@@ -186,7 +186,7 @@ func (c *Ctx) addEffect(s *stream.Stream, id stream.ID, o *addOptions) {
 	c.Args[o.idAt] = given
 }
 
-// appendThreshold appends that of an exact trim that would have had the same outcome.
+// appendThreshold appends the exact MAXLEN or MINID threshold that reproduces the completed trim.
 func (o *addOptions) appendThreshold(dst []byte, s *stream.Stream) []byte {
 	if o.trim.ByID {
 		return s.FirstStored().Append(dst)
@@ -194,7 +194,7 @@ func (o *addOptions) appendThreshold(dst []byte, s *stream.Stream) []byte {
 	return strconv.AppendInt(dst, int64(s.Len()), 10)
 }
 
-// trimEffect propagates the command with an exact trim for an approximate one.
+// trimEffect propagates the command, rewriting an approximate trim (~) as an exact one (=).
 func (c *Ctx) trimEffect(o *addOptions, threshold []byte) {
 	if !o.trim.Approx {
 		c.Effect(c.Args...)
@@ -244,9 +244,9 @@ func cmdXDel(c *Ctx) error {
 	return nil
 }
 
-// parseIDs reads ids into memory that is lent like c.Scratch.
+// parseIDs parses stream IDs into the buffer from scratchIDs.
 func (c *Ctx) parseIDs(args [][]byte) ([]stream.ID, error) {
-	ids := c.lendIDs(len(args))
+	ids := c.scratchIDs(len(args))
 	for i, arg := range args {
 		var err error
 		if ids[i], err = parseID(arg, 0); err != nil {
@@ -256,10 +256,10 @@ func (c *Ctx) parseIDs(args [][]byte) ([]stream.ID, error) {
 	return ids, nil
 }
 
-// lendIDs returns memory for n ids, valid until the command ends.
-func (c *Ctx) lendIDs(n int) []stream.ID {
-	const kept = 64
-	if n > kept {
+// scratchIDs returns a reusable slice of n IDs, valid until the command ends.
+func (c *Ctx) scratchIDs(n int) []stream.ID {
+	const maxRetained = 64
+	if n > maxRetained {
 		return make([]stream.ID, n)
 	}
 	if cap(c.ids) < n {
@@ -338,8 +338,9 @@ func cmdXSetID(c *Ctx) error {
 	return nil
 }
 
-// parseSetID reads the options of XSETID; nil is what is not given. As in Redis, MAXDELETEDID 0-0
-// is ignored, except after another MAXDELETEDID: that is how a master resets it on its replicas.
+// parseSetID parses the options of XSETID, returning nil for omitted ones. As in Redis, MAXDELETEDID
+// 0-0 is ignored, except after another MAXDELETEDID; a master uses that form to reset the value on its
+// replicas.
 func parseSetID(args [][]byte, id stream.ID) (added *uint64, maxDeleted *stream.ID, err error) {
 	for ; len(args) >= 2; args = args[2:] {
 		switch {

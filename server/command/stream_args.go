@@ -10,33 +10,33 @@ import (
 )
 
 var (
-	errStreamID  = resp.NewError("ERR Invalid stream ID specified as stream command argument")
-	errTwoTrims  = resp.NewError("ERR syntax error, MAXLEN and MINID options at the same time are not compatible")
-	errNoTrim    = resp.NewError("ERR syntax error, XTRIM must be called with a trimming strategy")
-	errLimitOnly = resp.NewError("ERR syntax error, LIMIT cannot be used without specifying a trimming strategy")
-	errLimitless = resp.NewError("ERR syntax error, LIMIT cannot be used without the special ~ option")
-	errMaxLen    = resp.NewError("ERR The MAXLEN argument must be >= 0.")
-	errLimit     = resp.NewError("ERR The LIMIT argument must be >= 0.")
-	errFromID    = resp.NewError("ERR invalid start ID for the interval")
-	errToID      = resp.NewError("ERR invalid end ID for the interval")
+	errStreamID         = resp.NewError("ERR Invalid stream ID specified as stream command argument")
+	errTwoTrims         = resp.NewError("ERR syntax error, MAXLEN and MINID options at the same time are not compatible")
+	errNoTrim           = resp.NewError("ERR syntax error, XTRIM must be called with a trimming strategy")
+	errLimitWithoutTrim = resp.NewError("ERR syntax error, LIMIT cannot be used without specifying a trimming strategy")
+	errLimitNeedsApprox = resp.NewError("ERR syntax error, LIMIT cannot be used without the special ~ option")
+	errMaxLen           = resp.NewError("ERR The MAXLEN argument must be >= 0.")
+	errLimit            = resp.NewError("ERR The LIMIT argument must be >= 0.")
+	errFromID           = resp.NewError("ERR invalid start ID for the interval")
+	errToID             = resp.NewError("ERR invalid end ID for the interval")
 )
 
-// longestID is the length of an argument from which on it is no id.
-const longestID = 128
+// A stream ID argument must be shorter than idLenLimit bytes.
+const idLenLimit = 128
 
-// parseID reads the id of an entry: ms-seq, or ms alone, whose sequence number is
-// then missing.
-func parseID(arg []byte, missing uint64) (stream.ID, error) {
-	id, auto, err := parseNewID(arg, missing)
+// parseID parses a stream ID of the form "ms-seq" or "ms". In the second form, the sequence number is
+// defaultSeq.
+func parseID(arg []byte, defaultSeq uint64) (stream.ID, error) {
+	id, auto, err := parseNewID(arg, defaultSeq)
 	if auto {
 		return id, errStreamID
 	}
 	return id, err
 }
 
-// parseNewID is parseID of XADD's argument, in which seq may be a star: auto.
-func parseNewID(arg []byte, missing uint64) (id stream.ID, auto bool, err error) {
-	if len(arg) >= longestID {
+// parseNewID is like parseID, but also accepts XADD's "ms-*" form, for which auto is true.
+func parseNewID(arg []byte, defaultSeq uint64) (id stream.ID, auto bool, err error) {
+	if len(arg) >= idLenLimit {
 		return id, false, errStreamID
 	}
 	ms, seq, hasSeq := bytes.Cut(cString(arg), []byte("-"))
@@ -46,7 +46,7 @@ func parseNewID(arg []byte, missing uint64) (id stream.ID, auto bool, err error)
 	}
 	switch {
 	case !hasSeq:
-		id.Seq = missing
+		id.Seq = defaultSeq
 		return id, false, nil
 	case len(seq) == 1 && seq[0] == '*':
 		return id, true, nil
@@ -57,19 +57,18 @@ func parseNewID(arg []byte, missing uint64) (id stream.ID, auto bool, err error)
 	return id, false, nil
 }
 
-// parseAnyID is parseID that also takes - and +, the first and the last id.
-func parseAnyID(arg []byte, missing uint64) (stream.ID, error) {
+// parseAnyID is like parseID, but also accepts "-" and "+", the minimum and maximum IDs.
+func parseAnyID(arg []byte, defaultSeq uint64) (stream.ID, error) {
 	switch s := cString(arg); {
-	case len(arg) < longestID && len(s) == 1 && s[0] == '-':
+	case len(arg) < idLenLimit && len(s) == 1 && s[0] == '-':
 		return stream.ID{}, nil
-	case len(arg) < longestID && len(s) == 1 && s[0] == '+':
+	case len(arg) < idLenLimit && len(s) == 1 && s[0] == '+':
 		return stream.MaxID, nil
 	}
-	return parseID(arg, missing)
+	return parseID(arg, defaultSeq)
 }
 
-// parseFrom and parseTo read the ends of a range, which an open parenthesis
-// excludes.
+// parseFrom and parseTo parse the bounds of an ID range. A leading "(" makes a bound exclusive.
 func parseFrom(arg []byte) (stream.ID, error) {
 	if len(arg) < 2 || arg[0] != '(' {
 		return parseAnyID(arg, 0)
@@ -100,7 +99,7 @@ func parseTo(arg []byte) (stream.ID, error) {
 	return id, nil
 }
 
-// cString is b up to a NUL, where C sees its end.
+// cString truncates b at the first NUL byte.
 func cString(b []byte) []byte {
 	if i := bytes.IndexByte(b, 0); i >= 0 {
 		return b[:i]
@@ -108,8 +107,8 @@ func cString(b []byte) []byte {
 	return b
 }
 
-// parseUnsigned reads a number as Redis reads the parts of an id: a plain integer
-// that is not negative, or else whatever strtoull takes.
+// parseUnsigned parses one part of a stream ID as Redis does: as a non-negative canonical integer,
+// falling back to strtoull syntax.
 func parseUnsigned(s []byte) (uint64, bool) {
 	if n, ok := resp.ParseInt(s); ok {
 		return uint64(n), n >= 0
@@ -133,26 +132,26 @@ func parseUnsigned(s []byte) (uint64, bool) {
 	return n, len(s) > 0
 }
 
-// addOptions are the words of XADD before the fields, and of XTRIM.
+// addOptions holds the options of XADD and XTRIM.
 type addOptions struct {
 	trims    bool
 	trim     stream.Trim
-	trimAt   int // where in Args the threshold is
+	trimAt   int // index of the trim threshold in Args
 	limited  bool
 	noCreate bool
 	mode     refMode
-	producer []byte // of IDMP or IDMPAUTO; otherwise nil
-	iid      []byte // of IDMP
+	producer []byte // producer ID from IDMP or IDMPAUTO, or nil
+	iid      []byte // idempotent ID from IDMP
 	id       stream.ID
 	idGiven  bool
 	autoSeq  bool
-	idAt     int // where in Args the id is; len(Args) if there is none
+	idAt     int // index of the entry ID in Args, or len(Args) if absent
 }
 
 // parseAddOptions reads the options of XADD, or of XTRIM.
 func (c *Ctx) parseAddOptions(xadd bool) (o addOptions, err error) {
 	i := 2
-	for ; i < len(c.Args) && !(xadd && isWord(c.Args[i], '*')); i++ {
+	for ; i < len(c.Args) && !(xadd && isChar(c.Args[i], '*')); i++ {
 		more := len(c.Args) - 1 - i
 		switch arg := c.Args[i]; {
 		case more > 0 && (resp.Is(arg, "MAXLEN") || resp.Is(arg, "MINID")):
@@ -199,16 +198,17 @@ func (c *Ctx) parseAddOptions(xadd bool) (o addOptions, err error) {
 	return o, o.checkLimit(c)
 }
 
-func isWord(arg []byte, ch byte) bool { return len(cString(arg)) == 1 && arg[0] == ch }
+func isChar(arg []byte, ch byte) bool { return len(cString(arg)) == 1 && arg[0] == ch }
 
-// parseThreshold reads what follows MAXLEN or MINID at i and returns where it ends.
+// parseThreshold parses the MAXLEN or MINID option at Args[i] and returns the index of its last
+// argument.
 func (c *Ctx) parseThreshold(o *addOptions, i int, byID bool) (end int, err error) {
 	if o.trims {
 		return i, errTwoTrims
 	}
 	more := len(c.Args) - 1 - i
 	i++
-	if more >= 2 && (isWord(c.Args[i], '~') || isWord(c.Args[i], '=')) {
+	if more >= 2 && (isChar(c.Args[i], '~') || isChar(c.Args[i], '=')) {
 		o.trim.Approx = c.Args[i][0] == '~'
 		i++
 	}
@@ -228,27 +228,27 @@ func (c *Ctx) parseThreshold(o *addOptions, i int, byID bool) (end int, err erro
 	return i, nil
 }
 
-// The limits of an approximate trim that does not say its own.
+// Constants for the default LIMIT of an approximate trim.
 const (
-	trimNodes        = 100 // times the entries of a node
-	trimLimitDefault = 10000
-	trimLimitMax     = 1000000
+	trimNodes        = 100 // multiplied by stream-node-max-entries
+	defaultTrimLimit = 10000
+	maxTrimLimit     = 1000000
 )
 
-// checkLimit says how much may be trimmed at once. What a master trims is its
-// business.
+// checkLimit validates the LIMIT option and applies its default. Commands from the master trim without
+// a limit.
 func (o *addOptions) checkLimit(c *Ctx) error {
 	switch {
 	case o.trim.Limit != 0 && !o.trims:
-		return errLimitOnly
+		return errLimitWithoutTrim
 	case c.Obey:
 		o.trim.Limit = 0
 	case o.limited && !o.trim.Approx:
-		return errLimitless
+		return errLimitNeedsApprox
 	case !o.limited && o.trim.Approx:
-		o.trim.Limit = min(trimNodes*c.Opt.StreamNodeEntries, trimLimitMax)
+		o.trim.Limit = min(trimNodes*c.Opt.StreamNodeEntries, maxTrimLimit)
 		if o.trim.Limit <= 0 {
-			o.trim.Limit = trimLimitDefault
+			o.trim.Limit = defaultTrimLimit
 		}
 	}
 	return nil

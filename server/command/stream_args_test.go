@@ -6,7 +6,7 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
 )
 
-// Ids are read as Redis reads them: plain integers, or else what strtoull takes.
+// Stream IDs are parsed as in Redis: as canonical integers, falling back to strtoull syntax.
 func TestParseID(t *testing.T) {
 	const most = 1<<64 - 1
 	tests := []struct {
@@ -45,7 +45,7 @@ func TestParseID(t *testing.T) {
 	}
 }
 
-// Whatever is taken for an id is one that its text gives again.
+// Every accepted stream ID survives a format and parse round trip.
 func FuzzParseID(f *testing.F) {
 	for _, s := range []string{"1-2", "5", " 7--0", "18446744073709551615-3", "-", "1-*"} {
 		f.Add([]byte(s))
@@ -57,7 +57,7 @@ func FuzzParseID(f *testing.F) {
 		}
 		again, err := parseID(id.Append(nil), 7)
 		if err != nil || again != id {
-			t.Fatalf("%q is %v, which is %v, %v", arg, id, again, err)
+			t.Fatalf("%q parsed as %v, then reparsed as %v, %v", arg, id, again, err)
 		}
 	})
 }

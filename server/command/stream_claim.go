@@ -7,7 +7,7 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
 )
 
-// pendingOptions are the words of XPENDING behind the group.
+// pendingOptions holds the arguments of the extended form of XPENDING.
 type pendingOptions struct {
 	from, to stream.ID
 	count    int64
@@ -102,16 +102,16 @@ func (c *Ctx) replyPendingSummary(g *stream.Group) {
 }
 
 func (c *Ctx) replyPending(g *stream.Group, o *pendingOptions) {
-	var holder *stream.Consumer
+	var owner *stream.Consumer
 	if o.consumer != nil {
-		holder = g.Consumer(o.consumer)
+		owner = g.Consumer(o.consumer)
 	}
-	if o.count == 0 || o.consumer != nil && holder == nil {
+	if o.count == 0 || o.consumer != nil && owner == nil {
 		c.Out.Array(0)
 		return
 	}
 	mark, n := c.beginArray(), 0
-	held := g.Held(holder, o.from)
+	held := g.Held(owner, o.from)
 	for int64(n) < o.count {
 		id, p, more := held.Next()
 		if !more || o.to.Less(id) {
@@ -134,7 +134,7 @@ func (c *Ctx) replyPending(g *stream.Group, o *pendingOptions) {
 	c.endArray(mark, n)
 }
 
-// claimOptions are the words of XCLAIM behind the consumer.
+// claimOptions holds the XCLAIM arguments that follow the consumer name.
 type claimOptions struct {
 	minIdle    int64
 	ids        []stream.ID
@@ -161,11 +161,11 @@ func (c *Ctx) parseClaim() (o claimOptions, err error) {
 	}
 	o.delivered, o.retryCount = -1, -1
 	for ; len(args) > 0; args = args[1:] {
-		took, err := o.parse(args, c.Now)
+		consumed, err := o.parse(args, c.Now)
 		if err != nil {
 			return o, err
 		}
-		args = args[took:]
+		args = args[consumed:]
 	}
 	if o.delivered < 0 || o.delivered > c.Now {
 		o.delivered = c.Now
@@ -173,8 +173,8 @@ func (c *Ctx) parseClaim() (o claimOptions, err error) {
 	return o, nil
 }
 
-// parse reads the option args begins with, and says how many values it had.
-func (o *claimOptions) parse(args [][]byte, now int64) (took int, err error) {
+// parse parses the option at args[0] and returns the number of values it consumed.
+func (o *claimOptions) parse(args [][]byte, now int64) (consumed int, err error) {
 	number := func(into *int64, name string) (int, error) {
 		n, ok := resp.ParseInt(args[1])
 		if !ok {
@@ -189,9 +189,9 @@ func (o *claimOptions) parse(args [][]byte, now int64) (took int, err error) {
 	case resp.Is(args[0], "JUSTID"):
 		o.justID = true
 	case more && resp.Is(args[0], "IDLE"):
-		took, err = number(&o.delivered, "IDLE")
+		consumed, err = number(&o.delivered, "IDLE")
 		o.delivered = now - o.delivered
-		return took, err
+		return consumed, err
 	case more && resp.Is(args[0], "TIME"):
 		return number(&o.delivered, "TIME")
 	case more && resp.Is(args[0], "RETRYCOUNT"):
@@ -224,20 +224,20 @@ func cmdXClaim(c *Ctx) error {
 		return err
 	}
 	c.NoEffect()
-	tellLast := g.LastID.Less(o.lastID)
-	if tellLast {
+	propagateLastID := g.LastID.Less(o.lastID)
+	if propagateLastID {
 		g.LastID = o.lastID
 	}
-	consumer, isNew := c.seenConsumer(key, g, c.Args[3])
+	consumer, isNew := c.touchConsumer(key, g, c.Args[3])
 	mark, n := c.beginArray(), 0
 	for i, id := range o.ids {
-		claimed, told := c.claim(s, g, consumer, &o, id, c.Args[5+i])
+		claimed, propagated := c.claim(s, g, consumer, &o, id, c.Args[5+i])
 		if claimed {
 			n++
 		}
-		tellLast = tellLast && !told
+		propagateLastID = propagateLastID && !propagated
 	}
-	if tellLast {
+	if propagateLastID {
 		c.groupIDEffect(key, g)
 		c.AddDirty(1)
 	}
@@ -251,9 +251,9 @@ func cmdXClaim(c *Ctx) error {
 	return nil
 }
 
-// claim gives an entry to a consumer, and replies with it, if the options allow; told
-// says that an effect contains it.
-func (c *Ctx) claim(s *stream.Stream, g *stream.Group, to *stream.Consumer, o *claimOptions, id stream.ID, arg []byte) (claimed, told bool) {
+// claim transfers an entry to a consumer and writes it to the reply, if the options allow. propagated
+// reports whether an XCLAIM, which carries the group's last ID, was propagated.
+func (c *Ctx) claim(s *stream.Stream, g *stream.Group, to *stream.Consumer, o *claimOptions, id stream.ID, arg []byte) (claimed, propagated bool) {
 	p, pending := g.Pending(id)
 	if !s.Has(c.Streams, id) {
 		if pending {
@@ -291,10 +291,10 @@ func (c *Ctx) replyClaimed(s *stream.Stream, id stream.ID, justID bool) {
 	c.replyEntryOf(s, id)
 }
 
-// dropDeleted lets go of a pending entry that is no longer in the stream. The effect
-// is a claim, at which a replica finds the same.
+// dropDeleted removes a deleted stream entry from the pending entries list. This is propagated as
+// XCLAIM, which makes a replica drop the entry too.
 func (c *Ctx) dropDeleted(g *stream.Group, id stream.ID, arg []byte, p stream.Pending) {
-	if p.Released() { // a claim would create a consumer
+	if p.Released() { // the entry has no owner, and XCLAIM would create a consumer
 		c.Effect(wordXACK, c.Args[1], g.Name(), id.Append(nil))
 	} else {
 		c.claimEffect(c.Args[1], g, id, arg, p)
@@ -303,7 +303,7 @@ func (c *Ctx) dropDeleted(g *stream.Group, id stream.ID, arg []byte, p stream.Pe
 	g.Ack(id)
 }
 
-// autoClaimOptions are the words of XAUTOCLAIM behind the consumer.
+// autoClaimOptions holds the XAUTOCLAIM arguments that follow the consumer name.
 type autoClaimOptions struct {
 	minIdle int64
 	from    stream.ID
@@ -311,11 +311,11 @@ type autoClaimOptions struct {
 	justID  bool
 }
 
-// How many pending entries XAUTOCLAIM looks at for each it may claim, and what COUNT
-// may be for that.
+// XAUTOCLAIM scans at most attemptsFactor*COUNT pending entries. maxAutoClaimCount keeps that product
+// from overflowing.
 const (
-	attemptsFactor = 10
-	autoClaimMax   = math.MaxInt64 / stream.IDLen
+	attemptsFactor    = 10
+	maxAutoClaimCount = math.MaxInt64 / stream.IDLen
 )
 
 func (c *Ctx) parseAutoClaim() (o autoClaimOptions, err error) {
@@ -333,7 +333,7 @@ func (c *Ctx) parseAutoClaim() (o autoClaimOptions, err error) {
 		switch {
 		case len(args) > 1 && resp.Is(args[0], "COUNT"):
 			o.count, ok = resp.ParseInt(args[1])
-			if !ok || o.count < 1 || o.count > autoClaimMax {
+			if !ok || o.count < 1 || o.count > maxAutoClaimCount {
 				return o, resp.Errorf("ERR COUNT must be > 0")
 			}
 			args = args[1:]
@@ -349,13 +349,13 @@ func (c *Ctx) parseAutoClaim() (o autoClaimOptions, err error) {
 // XAUTOCLAIM key group consumer min-idle-ms start [COUNT n] [JUSTID]
 func cmdXAutoClaim(c *Ctx) error {
 	key := c.Args[1]
-	e, there := c.Read(key)
+	e, exists := c.Read(key)
 	o, err := c.parseAutoClaim()
 	if err != nil {
 		return err
 	}
 	var g *stream.Group
-	s, err := c.editStreamOf(e, there)
+	s, err := c.editStreamOf(e, exists)
 	if err != nil {
 		return err
 	}
@@ -366,7 +366,7 @@ func cmdXAutoClaim(c *Ctx) error {
 		return errNoKeyOrGroup(key, c.Args[2])
 	}
 	c.NoEffect()
-	consumer, isNew := c.seenConsumer(key, g, c.Args[3])
+	consumer, isNew := c.touchConsumer(key, g, c.Args[3])
 	if n := c.autoClaim(s, g, consumer, &o); isNew && n == 0 {
 		c.consumerEffect(key, g, c.Args[3])
 	}
@@ -381,13 +381,13 @@ func (c *Ctx) autoClaim(s *stream.Stream, g *stream.Group, to *stream.Consumer, 
 	cursorAt := len(c.Out.Buf)
 	mark := c.beginArray()
 	id, p, more := g.NextPending(o.from)
-	left := o.count
-	for attempts := o.count * attemptsFactor; more && attempts > 0 && left > 0; attempts-- {
+	remaining := o.count
+	for attempts := o.count * attemptsFactor; more && attempts > 0 && remaining > 0; attempts-- {
 		switch {
 		case !s.Has(c.Streams, id):
 			c.dropDeleted(g, id, nil, p)
 			deleted = append(deleted, id)
-			left--
+			remaining--
 		case o.minIdle == 0 || p.Released() || c.Now-p.DeliveredAt >= o.minIdle:
 			if !o.justID {
 				p.Deliveries = nextDelivery(p.Deliveries)
@@ -399,7 +399,7 @@ func (c *Ctx) autoClaim(s *stream.Stream, g *stream.Group, to *stream.Consumer, 
 			c.claimEffect(c.Args[1], g, id, nil, p)
 			c.AddDirty(1)
 			n++
-			left--
+			remaining--
 		}
 		if id, more = id.Next(); more {
 			id, p, more = g.NextPending(id)

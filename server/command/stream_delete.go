@@ -11,14 +11,14 @@ import (
 // Deletion that takes consumer groups into account: XDELEX, XACKDEL, and the modes of XADD and
 // XTRIM. It is propagated as XACK, XDEL and XTRIM, which Redis 7.0 understands.
 
-// refMode is what a deletion does about the references of consumer groups to an entry.
+// refMode specifies how deleting an entry treats consumer group references to it.
 type refMode uint8
 
 const (
-	noRefMode  refMode = iota // as keepRefs
-	keepRefs                  // pending lists keep the id
-	deleteRefs                // the id leaves all pending lists
-	onlyAcked                 // the entry stays while a group wants it
+	noRefMode  refMode = iota // not specified; behaves like keepRefs
+	keepRefs                  // KEEPREF: leave the ID in pending entries lists
+	deleteRefs                // DELREF: remove the ID from all pending entries lists
+	onlyAcked                 // ACKED: delete only if every group has read and acknowledged it
 )
 
 func parseRefMode(arg []byte) refMode {
@@ -33,11 +33,11 @@ func parseRefMode(arg []byte) refMode {
 	return noRefMode
 }
 
-// The replies of XDELEX and XACKDEL for one id.
+// Per-ID reply codes of XDELEX and XACKDEL.
 const (
-	entryMissing = -1
-	entryDeleted = 1
-	entryWanted  = 2
+	entryMissing    = -1
+	entryDeleted    = 1
+	entryReferenced = 2
 )
 
 var (
@@ -48,13 +48,13 @@ var (
 
 // parseDeletion reads [mode] IDS numids id [id ...], in either order.
 func (c *Ctx) parseDeletion(args [][]byte) (mode refMode, ids []stream.ID, err error) {
-	var words [][]byte
+	var idArgs [][]byte
 	for len(args) > 0 {
 		if m := parseRefMode(args[0]); m != noRefMode && mode == noRefMode {
 			mode, args = m, args[1:]
 			continue
 		}
-		if len(args) < 2 || !resp.Is(args[0], "IDS") || words != nil {
+		if len(args) < 2 || !resp.Is(args[0], "IDS") || idArgs != nil {
 			return 0, nil, resp.ErrSyntax
 		}
 		n, ok := resp.ParseInt(args[1])
@@ -64,17 +64,17 @@ func (c *Ctx) parseDeletion(args [][]byte) (mode refMode, ids []stream.ID, err e
 		if n > int64(len(args)-2) {
 			return 0, nil, errTooFewIDs
 		}
-		words, args = args[2:2+n], args[2+n:]
+		idArgs, args = args[2:2+n], args[2+n:]
 	}
-	if words == nil {
+	if idArgs == nil {
 		return 0, nil, errMissingIDs
 	}
-	ids, err = c.parseIDs(words)
+	ids, err = c.parseIDs(idArgs)
 	return mode, ids, err
 }
 
-// wanted reports whether some group has id pending, or has yet to read it.
-func wanted(s *stream.Stream, id stream.ID) bool {
+// neededByGroup reports whether some group has id pending, or has yet to read it.
+func neededByGroup(s *stream.Stream, id stream.ID) bool {
 	return slices.ContainsFunc(s.Groups(), func(g *stream.Group) bool {
 		_, pending := g.Pending(id)
 		return pending || g.LastID.Less(id)
@@ -84,7 +84,7 @@ func wanted(s *stream.Stream, id stream.ID) bool {
 // deletion collects the changes of one command to a stream, for their propagation.
 type deletion struct {
 	s       *stream.Stream
-	acked   map[int][]stream.ID // by index of the group
+	acked   map[int][]stream.ID // keyed by group index
 	deleted []stream.ID
 }
 
@@ -110,8 +110,8 @@ func (d *deletion) ackAll(id stream.ID) {
 
 // delete deletes one entry as mode permits, and returns the reply of XDELEX for it.
 func (d *deletion) delete(p *stream.Packer, id stream.ID, mode refMode) int64 {
-	if mode == onlyAcked && wanted(d.s, id) {
-		return entryWanted
+	if mode == onlyAcked && neededByGroup(d.s, id) {
+		return entryReferenced
 	}
 	if mode == deleteRefs {
 		d.ackAll(id)
@@ -123,7 +123,7 @@ func (d *deletion) delete(p *stream.Packer, id stream.ID, mode refMode) int64 {
 	return entryDeleted
 }
 
-// effectBatch is the maximum number of elements in one command of a result that is propagated.
+// effectBatch is the maximum number of elements per command when a large result is propagated.
 const effectBatch = 1024
 
 // idsEffect propagates head followed by ids, in as many commands as necessary.
@@ -162,8 +162,8 @@ func cmdXAckDel(c *Ctx) error {
 	})
 }
 
-// deleteEntries replies with the result of each for every id among args.
-func (c *Ctx) deleteEntries(args [][]byte, each func(*deletion, stream.ID, refMode) int64) error {
+// deleteEntries calls deleteOne for every ID in args and replies with the resulting codes.
+func (c *Ctx) deleteEntries(args [][]byte, deleteOne func(*deletion, stream.ID, refMode) int64) error {
 	key := c.Args[1]
 	s, err := c.editStream(key)
 	if err != nil {
@@ -179,7 +179,7 @@ func (c *Ctx) deleteEntries(args [][]byte, each func(*deletion, stream.ID, refMo
 		if s == nil {
 			c.Out.Int(entryMissing)
 		} else {
-			c.Out.Int(each(&d, id, mode))
+			c.Out.Int(deleteOne(&d, id, mode))
 		}
 	}
 	d.propagate(c, key)
@@ -190,7 +190,8 @@ func (c *Ctx) deleteEntries(args [][]byte, each func(*deletion, stream.ID, refMo
 	return nil
 }
 
-// trimWithMode trims as o says, propagates the result, and returns the number of deleted entries.
+// trimWithMode trims the stream according to o.mode, propagates the result, and returns the number of
+// deleted entries.
 func (c *Ctx) trimWithMode(key []byte, s *stream.Stream, o *addOptions) int {
 	d, before := deletion{s: s}, s.Len()
 	t := o.trim
@@ -213,8 +214,9 @@ func (c *Ctx) trimWithMode(key []byte, s *stream.Stream, o *addOptions) int {
 	return before - s.Len()
 }
 
-// selectTrimmed returns how many entries DELREF or ACKED trims from the start of the stream. It
-// puts those that follow a wanted entry in d.deleted, and acknowledges for DELREF.
+// selectTrimmed returns how many leading entries a DELREF or ACKED trim removes. Removable entries
+// after one that a group still needs go to d.deleted. With DELREF it also acknowledges the entries in
+// all groups.
 func (d *deletion) selectTrimmed(p *stream.Packer, o *addOptions) (leading int) {
 	end, t := stream.MaxID, &o.trim
 	for _, g := range d.s.Groups() {
@@ -231,7 +233,7 @@ func (d *deletion) selectTrimmed(p *stream.Packer, o *addOptions) (leading int) 
 		case o.mode == deleteRefs:
 			d.ackAll(id)
 			leading++
-		case wanted(d.s, id):
+		case neededByGroup(d.s, id):
 			skipped = true
 		case skipped:
 			d.deleted = append(d.deleted, id)

@@ -7,7 +7,7 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
 )
 
-// streamGroupCommands are those of consumer groups.
+// streamGroupCommands returns XREAD and the consumer group commands.
 func streamGroupCommands() []Row {
 	return []Row{
 		{Name: "XGROUP CREATE", Run: cmdXGroupCreate},
@@ -39,12 +39,12 @@ func errNoKeyOrGroup(key, name []byte) error {
 	return resp.Errorf("NOGROUP No such key '%s' or consumer group '%s'", key, name)
 }
 
-// errSubcommand is what Redis answers a container's subcommand that it cannot read.
+// errSubcommand returns Redis's error for an unknown or malformed subcommand.
 func (c *Ctx) errSubcommand() error {
 	return resp.BadSubcommand(c.Cmd.Parent.Name, c.Args[1])
 }
 
-// groupOptions are those of XGROUP CREATE and SETID.
+// groupOptions holds the options of XGROUP CREATE and XGROUP SETID.
 type groupOptions struct {
 	mkstream bool
 	read     int64
@@ -92,7 +92,7 @@ func cmdXGroupCreate(c *Ctx) error {
 		return c.errSubcommand()
 	}
 	var id stream.ID
-	if !isWord(c.Args[4], '$') {
+	if !isChar(c.Args[4], '$') {
 		if id, err = parseID(c.Args[4], 0); err != nil {
 			return err
 		}
@@ -114,8 +114,8 @@ func cmdXGroupCreate(c *Ctx) error {
 	return nil
 }
 
-// editGroup is the stream and the group that XGROUP names, to be changed. Only the
-// group may be nil.
+// editGroup returns the stream and group named by an XGROUP command, for modification. A missing stream
+// is an error; a missing group is nil.
 func (c *Ctx) editGroup() (*stream.Stream, *stream.Group, error) {
 	s, err := c.editStream(c.Args[2])
 	if err != nil {
@@ -144,7 +144,7 @@ func cmdXGroupSetID(c *Ctx) error {
 		return c.errSubcommand()
 	}
 	id := s.LastID()
-	if !isWord(c.Args[4], '$') {
+	if !isChar(c.Args[4], '$') {
 		if id, err = parseAnyID(c.Args[4], 0); err != nil {
 			return err
 		}
@@ -167,7 +167,7 @@ func cmdXGroupDestroy(c *Ctx) error {
 	}
 	s.DestroyGroup(c.Args[3])
 	c.streamChanged("xgroup-destroy", c.Args[2])
-	c.Host.Ready(c.DBIndex, c.Args[2]) // those who wait for new entries of the group must know
+	c.Host.Ready(c.DBIndex, c.Args[2]) // wake clients blocked in XREADGROUP on this group
 	c.Out.Int(1)
 	return nil
 }
@@ -190,9 +190,9 @@ func cmdXGroupCreateConsumer(c *Ctx) error {
 	return nil
 }
 
-// seenConsumer returns the consumer that a command acts for, for the caller to change. It is
-// created if the group does not have it.
-func (c *Ctx) seenConsumer(key []byte, g *stream.Group, name []byte) (consumer *stream.Consumer, isNew bool) {
+// touchConsumer returns the named consumer for modification, creating it if necessary, and updates its
+// seen time.
+func (c *Ctx) touchConsumer(key []byte, g *stream.Group, name []byte) (consumer *stream.Consumer, isNew bool) {
 	consumer = g.EditConsumer(name)
 	if consumer == nil {
 		isNew = true
@@ -203,7 +203,8 @@ func (c *Ctx) seenConsumer(key []byte, g *stream.Group, name []byte) (consumer *
 	return consumer, isNew
 }
 
-// consumerEffect propagates a consumer that no other effect names.
+// consumerEffect propagates XGROUP CREATECONSUMER, for a new consumer that no other propagated command
+// would create.
 func (c *Ctx) consumerEffect(key []byte, g *stream.Group, name []byte) {
 	c.Effect(wordXGROUP, wordCREATECONSUMER, key, g.Name(), name)
 }
@@ -255,7 +256,7 @@ func cmdXAck(c *Ctx) error {
 	return nil
 }
 
-// The words of effects.
+// Preallocated arguments for propagated commands.
 var (
 	wordEqual          = []byte("=")
 	wordXCLAIM         = []byte("XCLAIM")
@@ -272,18 +273,18 @@ var (
 	wordLASTID         = []byte("LASTID")
 )
 
-// groupIDEffect propagates how far a group has read.
+// groupIDEffect propagates the group's last delivered ID and entries-read counter as XGROUP SETID.
 func (c *Ctx) groupIDEffect(key []byte, g *stream.Group) {
 	b := g.LastID.Append(c.Scratch[:0])
 	n := len(b)
 	b = strconv.AppendInt(b, g.EntriesRead, 10)
 	c.Scratch = b
-	words := append(c.claimWords[:0], wordXGROUP, wordSETID, key, g.Name(), b[:n], wordENTRIESREAD, b[n:])
-	c.Effect(words...)
+	args := append(c.claimArgs[:0], wordXGROUP, wordSETID, key, g.Name(), b[:n], wordENTRIESREAD, b[n:])
+	c.Effect(args...)
 }
 
-// claimEffect propagates which consumer an entry is pending for, in a form that may be applied
-// more than once. arg is the id as the client wrote it; nil if it did not.
+// claimEffect propagates the owner and delivery state of a pending entry as an idempotent XCLAIM. arg
+// is the ID as the client sent it, or nil to format id.
 func (c *Ctx) claimEffect(key []byte, g *stream.Group, id stream.ID, arg []byte, p stream.Pending) {
 	b := id.Append(c.Scratch[:0])
 	idEnd := len(b)
@@ -296,29 +297,29 @@ func (c *Ctx) claimEffect(key []byte, g *stream.Group, id stream.ID, arg []byte,
 	if arg == nil {
 		arg = b[:idEnd]
 	}
-	c.claimWords = [14][]byte{wordXCLAIM, key, g.Name(), g.Holder(p).Name(), wordZero, arg,
+	c.claimArgs = [14][]byte{wordXCLAIM, key, g.Name(), g.Holder(p).Name(), wordZero, arg,
 		wordTIME, b[idEnd:timeEnd], wordRETRYCOUNT, b[timeEnd:countEnd],
 		wordFORCE, wordJUSTID, wordLASTID, b[countEnd:]}
-	c.Effect(c.claimWords[:]...)
+	c.Effect(c.claimArgs[:]...)
 }
 
 // XGROUP HELP
 func cmdXGroupHelp(c *Ctx) error {
 	c.Help(
 		"CREATE <key> <groupname> <id|$> [option]",
-		"    Make a group that reads from behind <id>, or with $ from the end. Options:",
+		"    Create a consumer group that reads entries after <id> ($: the last ID). Options:",
 		"    * MKSTREAM",
-		"      make the stream, too, if there is none",
+		"      Create an empty stream if the key does not exist.",
 		"    * ENTRIESREAD entries_read",
-		"      how many entries the group is to have read, for its lag",
+		"      Set the group's entries-read counter, used to compute its lag.",
 		"CREATECONSUMER <key> <groupname> <consumer>",
-		"    Make a consumer that has read nothing yet.",
+		"    Create a consumer in the group.",
 		"DELCONSUMER <key> <groupname> <consumer>",
-		"    Forget a consumer, and what it did not acknowledge.",
+		"    Delete a consumer and its pending entries.",
 		"DESTROY <key> <groupname>",
-		"    Forget a group with its consumers.",
+		"    Delete a consumer group and its consumers.",
 		"SETID <key> <groupname> <id|$> [ENTRIESREAD entries_read]",
-		"    Have a group go on from another place.",
+		"    Set the group's last delivered ID.",
 	)
 	return nil
 }

@@ -22,7 +22,7 @@ var (
 	errIdmpNoOption = resp.NewError("ERR At least one parameter must be specified")
 )
 
-// parseProducer reads IDMPAUTO producer, or IDMP producer iid: all of args.
+// parseProducer parses args, which is exactly "IDMPAUTO producer" or "IDMP producer iid".
 func (o *addOptions) parseProducer(args [][]byte) error {
 	if o.producer != nil {
 		return errIdmpTwice
@@ -40,7 +40,8 @@ func (o *addOptions) parseProducer(args [][]byte) error {
 	return nil
 }
 
-// contentID is the idempotency id of IDMPAUTO. It does not depend on the order of the pairs.
+// contentID hashes the field-value pairs into the idempotent ID for IDMPAUTO. The order of the pairs
+// does not matter.
 func (c *Ctx) contentID(pairs [][]byte) []byte {
 	var sumLow, sumHigh, xorLow, xorHigh uint64
 	for i := 0; i < len(pairs); i += 2 {
@@ -53,10 +54,11 @@ func (c *Ctx) contentID(pairs [][]byte) []byte {
 	return binary.LittleEndian.AppendUint64(id, sumHigh^bits.RotateLeft64(xorLow, 1))
 }
 
-// replyDuplicate replies with the original entry's id if XADD repeats an earlier one.
+// replyDuplicate reports whether this XADD duplicates an earlier one, and if so replies with the
+// original entry ID.
 //
-// A master's decision stands, whatever the time is now: Redis propagates a duplicate with *, and a
-// new entry with its id.
+// A replica follows the master's decision instead of its own clock: Redis propagates a duplicate with
+// "*", and a new entry with its ID.
 func (c *Ctx) replyDuplicate(s *stream.Stream, o *addOptions) bool {
 	if o.iid == nil {
 		o.iid = c.contentID(c.Args[o.idAt+1:])
@@ -76,7 +78,7 @@ func (c *Ctx) replyDuplicate(s *stream.Stream, o *addOptions) bool {
 	return true
 }
 
-// idempotence returns the settings of a stream. The directives apply until it has its own.
+// idempotence returns the stream's idempotence settings, falling back to the stream-idmp-* directives.
 func (c *Ctx) idempotence(s *stream.Stream) stream.Idempotence {
 	i := s.Idempotence()
 	if !s.IdempotenceConfigured() && c.Opt.StreamIdmpSeconds > 0 {
@@ -85,7 +87,8 @@ func (c *Ctx) idempotence(s *stream.Stream) stream.Idempotence {
 	return i
 }
 
-// configureIdempotence changes the settings of a stream, and propagates both.
+// configureIdempotence sets the stream's IDMP duration and maximum size. If either changed, it
+// propagates XCFGSET and returns true.
 func (c *Ctx) configureIdempotence(key []byte, s *stream.Stream, i stream.Idempotence) bool {
 	changed := s.ConfigureIdempotence(i.Seconds, i.MaxSize)
 	if changed {
@@ -139,8 +142,8 @@ func cmdXCfgSet(c *Ctx) error {
 
 // XIDMPRECORD key producer iid id
 //
-// From a master it is accepted even if the XADD before it has trimmed the entry, or if the old
-// entry of iid has expired only on the master.
+// A replica accepts this command from its master even if the preceding XADD trimmed the entry, or if an
+// older record for iid has not yet expired locally.
 func cmdXIdmpRecord(c *Ctx) error {
 	key, producer, iid := c.Args[1], c.Args[2], c.Args[3]
 	id, err := parseID(c.Args[4], 0)
@@ -176,7 +179,7 @@ func cmdXIdmpRecord(c *Ctx) error {
 	return nil
 }
 
-// replyIdempotence writes six pairs of XINFO STREAM.
+// replyIdempotence writes the six idempotence fields of XINFO STREAM.
 func (c *Ctx) replyIdempotence(s *stream.Stream) {
 	i := c.idempotence(s)
 	producers, ids := s.Tracked(uint64(c.Now))

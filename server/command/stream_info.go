@@ -5,7 +5,7 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
 )
 
-// streamInfoCommands: https://redis.io/docs/latest/commands/xinfo/
+// streamInfoCommands returns the XINFO subcommands. See https://redis.io/docs/latest/commands/xinfo/
 func streamInfoCommands() []Row {
 	return []Row{
 		{Name: "XINFO STREAM", Run: cmdXInfoStream},
@@ -15,7 +15,7 @@ func streamInfoCommands() []Row {
 	}
 }
 
-// infoStream is the stream that XINFO names.
+// infoStream returns the stream at Args[2]. A missing key is an error.
 func (c *Ctx) infoStream() (*stream.Stream, error) {
 	s, err := c.readStream(c.Args[2])
 	if err == nil && s == nil {
@@ -24,8 +24,8 @@ func (c *Ctx) infoStream() (*stream.Stream, error) {
 	return s, err
 }
 
-// infoCount is how much of each list XINFO STREAM FULL shows unless told.
-const infoCount = 10
+// defaultXInfoCount is the default COUNT of XINFO STREAM FULL.
+const defaultXInfoCount = 10
 
 // XINFO STREAM key [FULL [COUNT n]]
 func cmdXInfoStream(c *Ctx) error {
@@ -41,14 +41,14 @@ func cmdXInfoStream(c *Ctx) error {
 	case len(o) != 1 && len(o) != 3, !resp.Is(o[0], "FULL"), len(o) == 3 && !resp.Is(o[1], "COUNT"):
 		return c.errSubcommand()
 	}
-	count := int64(infoCount)
+	count := int64(defaultXInfoCount)
 	if len(o) == 3 {
 		var ok bool
 		if count, ok = resp.ParseInt(o[2]); !ok {
 			return resp.ErrNotInteger
 		}
 		if count < 0 {
-			count = infoCount
+			count = defaultXInfoCount
 		}
 	}
 	c.replyStreamFull(s, int(count))
@@ -138,7 +138,7 @@ func (c *Ctx) replyGroupFull(s *stream.Stream, g *stream.Group, count int) {
 	}
 }
 
-// replyProgress writes how far a group has read: three pairs.
+// replyProgress writes the last-delivered-id, entries-read and lag fields of a group.
 func (c *Ctx) replyProgress(s *stream.Stream, g *stream.Group) {
 	c.infoID("last-delivered-id", g.LastID)
 	c.Out.BulkString("entries-read")
@@ -229,7 +229,7 @@ func cmdXInfoHelp(c *Ctx) error {
 		"GROUPS <key>",
 		"    List the groups of a stream.",
 		"STREAM <key> [FULL [COUNT <count>]",
-		"    Show what a stream holds; with FULL, its entries and groups.",
+		"    Show information about a stream. FULL includes its entries and groups.",
 	)
 	return nil
 }

@@ -67,7 +67,7 @@ func parseRangeCount(args [][]byte) (int, error) {
 	return count, nil
 }
 
-// replyEntry writes an id with its fields and values.
+// replyEntry writes the current stream entry: its ID, fields and values.
 func (c *Ctx) replyEntry(it *stream.Iter) {
 	c.Out.Array(2)
 	c.replyID(it.ID())
@@ -93,7 +93,7 @@ func (c *Ctx) replyID(id stream.ID) {
 	c.Out.Bulk(id.Append(text[:0]))
 }
 
-// replyEntryOf writes the entry of that id and reports whether there is one.
+// replyEntryOf writes the entry with the given ID, and reports whether it exists.
 func (c *Ctx) replyEntryOf(s *stream.Stream, id stream.ID) bool {
 	it := s.Range(c.Streams, id, id)
 	if !it.Next() {
@@ -103,7 +103,8 @@ func (c *Ctx) replyEntryOf(s *stream.Stream, id stream.ID) bool {
 	return true
 }
 
-// beginArray begins an array whose length endArray will know.
+// beginArray starts an array reply of unknown length. Pass the returned offset to endArray to fill in
+// the length.
 func (c *Ctx) beginArray() (mark int) {
 	mark = len(c.Out.Buf)
 	c.Out.Array(0)
@@ -121,7 +122,7 @@ func (c *Ctx) endArray(mark, n int) {
 	c.Out.Buf = slices.Replace(c.Out.Buf, mark+1, mark+2, text...)
 }
 
-// insertID puts the reply of an id before what was written from at on.
+// insertID inserts id as a bulk string at the given offset of the reply buffer.
 func (c *Ctx) insertID(at int, id stream.ID) {
 	end := len(c.Out.Buf)
 	c.replyID(id)

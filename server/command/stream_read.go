@@ -9,54 +9,54 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
 )
 
-// readOptions are the words of XREAD and XREADGROUP.
+// readOptions holds the arguments of XREAD and XREADGROUP.
 type readOptions struct {
-	count           int // of each stream; 0: no limit
+	count           int // maximum entries per stream; 0 means no limit
 	blocks          bool
 	timeout         time.Duration
 	noAck           bool
 	claims          bool
-	minIdle         int64         // of CLAIM, in ms
-	retry           time.Duration // until a pending entry can be claimed; 0: none
+	minIdle         int64         // CLAIM minimum idle time, in ms
+	retry           time.Duration // time until a pending entry becomes claimable, or 0
 	group, consumer []byte        // nil for XREAD
-	keys, args      [][]byte
-	ids             []stream.ID // read what comes after; see parseReadIDs
+	keys, idArgs    [][]byte
+	ids             []stream.ID // exclusive start ID for each key
 }
 
 var (
-	errReadGroup   = resp.NewError("ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead.")
-	errReadNoAck   = resp.NewError("ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead.")
-	errGroupless   = resp.NewError("ERR Missing GROUP option for XREADGROUP")
-	errReadNew     = resp.NewError("ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.")
-	errGroupDollar = resp.NewError("ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.")
+	errReadGroup    = resp.NewError("ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead.")
+	errReadNoAck    = resp.NewError("ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead.")
+	errMissingGroup = resp.NewError("ERR Missing GROUP option for XREADGROUP")
+	errReadNew      = resp.NewError("ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.")
+	errGroupDollar  = resp.NewError("ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.")
 )
 
 // parseRead reads the options of XREAD, or of XREADGROUP.
 func (c *Ctx) parseRead(group bool) (o readOptions, err error) {
 	args := c.Args[1:]
 	for ; len(args) > 0 && o.keys == nil; args = args[1:] {
-		took := 0
+		consumed := 0
 		switch more := len(args) - 1; {
 		case more > 0 && resp.Is(args[0], "STREAMS"):
-			if o.keys, o.args, err = c.splitStreams(args[1:], group); err != nil {
+			if o.keys, o.idArgs, err = c.splitStreams(args[1:], group); err != nil {
 				return o, err
 			}
 		case more > 0 && resp.Is(args[0], "BLOCK"):
 			o.timeout, err = c.TimeoutMillis(args[1])
-			o.blocks, took = true, 1
+			o.blocks, consumed = true, 1
 		case more > 0 && resp.Is(args[0], "COUNT"):
 			n, ok := resp.ParseInt(args[1])
 			if !ok {
 				return o, resp.ErrNotInteger
 			}
-			o.count, took = int(max(n, 0)), 1
+			o.count, consumed = int(max(n, 0)), 1
 		case more > 1 && resp.Is(args[0], "GROUP"):
 			if !group {
 				return o, errReadGroup
 			}
-			o.group, o.consumer, took = args[1], args[2], 2
+			o.group, o.consumer, consumed = args[1], args[2], 2
 		case more > 0 && resp.Is(args[0], "CLAIM"):
-			took, err = 1, o.parseClaim(args[1], group)
+			consumed, err = 1, o.parseClaim(args[1], group)
 		case resp.Is(args[0], "NOACK"):
 			if !group {
 				return o, errReadNoAck
@@ -68,13 +68,13 @@ func (c *Ctx) parseRead(group bool) (o readOptions, err error) {
 		if err != nil {
 			return o, err
 		}
-		args = args[took:]
+		args = args[consumed:]
 	}
 	switch {
 	case o.keys == nil:
 		return o, resp.ErrSyntax
 	case group && o.group == nil:
-		return o, errGroupless
+		return o, errMissingGroup
 	}
 	return o, nil
 }
@@ -97,13 +97,13 @@ func cmdXRead(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	o.ids = c.lendIDs(len(o.keys))
+	o.ids = c.scratchIDs(len(o.keys))
 	for i, key := range o.keys {
 		s, err := c.readStream(key)
 		if err != nil {
 			return err
 		}
-		if o.ids[i], err = c.readAfter(s, o.args[i]); err != nil {
+		if o.ids[i], err = c.readAfter(s, o.idArgs[i]); err != nil {
 			return err
 		}
 	}
@@ -116,8 +116,8 @@ func cmdXRead(c *Ctx) error {
 		if s == nil {
 			continue
 		}
-		last, any := s.LastValid(c.Streams)
-		if !any || !o.ids[i].Less(last) {
+		last, nonEmpty := s.LastValid(c.Streams)
+		if !nonEmpty || !o.ids[i].Less(last) {
 			continue
 		}
 		from, _ := o.ids[i].Next()
@@ -128,24 +128,24 @@ func cmdXRead(c *Ctx) error {
 	return c.endRead(mark, n, &o)
 }
 
-// readAfter is the id after which XREAD reads. s is nil if there is no stream.
+// readAfter resolves an ID argument of XREAD to the exclusive start ID. s is nil if the key is missing.
 func (c *Ctx) readAfter(s *stream.Stream, arg []byte) (id stream.ID, err error) {
 	switch {
-	case isWord(arg, '>'):
+	case isChar(arg, '>'):
 		return id, errReadNew
-	case !isWord(arg, '$') && !isWord(arg, '+'):
+	case !isChar(arg, '$') && !isChar(arg, '+'):
 		return parseID(arg, 0)
 	case s == nil:
 		return id, nil
 	}
-	if last, any := s.LastValid(c.Streams); any && isWord(arg, '+') {
+	if last, nonEmpty := s.LastValid(c.Streams); nonEmpty && isChar(arg, '+') {
 		id, _ = last.Prev()
 		return id, nil
 	}
 	return s.LastID(), nil
 }
 
-// beginStream begins the part of the reply that is about one stream.
+// beginStream writes the header and key of one stream's section of the reply.
 func (c *Ctx) beginStream(key []byte) {
 	if !c.Out.RESP3 {
 		c.Out.Array(2)
@@ -164,8 +164,8 @@ func (c *Ctx) replyNew(s *stream.Stream, from stream.ID, count int) {
 	c.endArray(mark, n)
 }
 
-// endRead ends the reply that began at mark, with n streams; without any the client
-// waits, or gets null.
+// endRead completes the reply of n streams that starts at mark. If n is 0, it blocks the client or
+// replies with null.
 func (c *Ctx) endRead(mark, n int, o *readOptions) error {
 	if n > 0 {
 		c.endArray(mark, n)
@@ -181,18 +181,18 @@ func (c *Ctx) endRead(mark, n int, o *readOptions) error {
 	return nil
 }
 
-// wait returns what a command with these options waits for. In the arguments of XREAD, $ and +
-// are replaced by the ids that they mean now.
+// wait returns the Wait for a blocked read. The XREAD arguments $ and + are pinned to the IDs they
+// resolved to.
 func (o *readOptions) wait(args [][]byte) Wait {
 	w := Wait{Kind: keyspace.Stream, Keys: o.keys, Timeout: o.timeout, OrGone: o.group != nil, Retry: o.retry}
-	for i, arg := range o.args {
-		if !isWord(arg, '$') && !isWord(arg, '+') {
+	for i, arg := range o.idArgs {
+		if !isChar(arg, '$') && !isChar(arg, '+') {
 			continue
 		}
 		if w.Args == nil {
 			w.Args = slices.Clone(args)
 		}
-		w.Args[len(args)-len(o.args)+i] = o.ids[i].Append(nil)
+		w.Args[len(args)-len(o.idArgs)+i] = o.ids[i].Append(nil)
 	}
 	return w
 }
@@ -203,9 +203,9 @@ func cmdXReadGroup(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	o.ids = c.lendIDs(len(o.keys))
+	o.ids = c.scratchIDs(len(o.keys))
 	for i, key := range o.keys {
-		if o.ids[i], err = c.groupReadAfter(&o, key, o.args[i]); err != nil {
+		if o.ids[i], err = c.groupReadAfter(&o, key, o.idArgs[i]); err != nil {
 			return err
 		}
 	}
@@ -234,22 +234,22 @@ func (c *Ctx) groupReadAfter(o *readOptions, key, arg []byte) (id stream.ID, err
 		return id, resp.Errorf("NOGROUP No such key '%s' or consumer group '%s' in XREADGROUP with GROUP option", key, o.group)
 	}
 	switch {
-	case isWord(arg, '$'):
+	case isChar(arg, '$'):
 		return id, errGroupDollar
-	case isWord(arg, '>'):
+	case isChar(arg, '>'):
 		return stream.MaxID, nil
 	}
 	return parseID(arg, 0)
 }
 
-// readForGroup replies with the entries to read in stream i, and returns whether it has
-// replied. If pending entries are asked for it always replies, even if there are none.
+// readForGroup writes the XREADGROUP result for stream i, and reports whether it wrote anything. A read
+// of pending entries always writes a result, even an empty one.
 func (c *Ctx) readForGroup(s *stream.Stream, o *readOptions, i int) bool {
 	key, after := o.keys[i], o.ids[i]
 	g := s.EditGroup(o.group)
-	consumer, isNew := c.seenConsumer(key, g, o.consumer)
-	last, any := s.LastValid(c.Streams)
-	isBehind := any && g.LastID.Less(last)
+	consumer, isNew := c.touchConsumer(key, g, o.consumer)
+	last, nonEmpty := s.LastValid(c.Streams)
+	isBehind := nonEmpty && g.LastID.Less(last)
 	if isNew && (o.noAck || !isBehind || after != stream.MaxID) {
 		c.consumerEffect(key, g, o.consumer)
 	}
@@ -282,9 +282,9 @@ func (c *Ctx) readForGroup(s *stream.Stream, o *readOptions, i int) bool {
 	return true
 }
 
-// deliver replies with the entries that are new for a group, and makes them pending. n is the
-// number of entries in the reply so far; it returns the new number. The last effect says how many
-// entries the group has read, since the effects of claims do not.
+// deliver writes the entries not yet delivered to the group and, unless NOACK is set, makes them
+// pending. n is the number of entries already in the reply; the new total is returned. It ends by
+// propagating XGROUP SETID, because XCLAIM does not carry the entries-read counter.
 func (c *Ctx) deliver(s *stream.Stream, g *stream.Group, to *stream.Consumer, o *readOptions, key []byte, n int) int {
 	from, _ := g.LastID.Next()
 	for it := s.Range(c.Streams, from, stream.MaxID); it.Next(); {
@@ -309,16 +309,16 @@ func (c *Ctx) deliver(s *stream.Stream, g *stream.Group, to *stream.Consumer, o 
 
 // replyHistory replies with a consumer's pending entries after an id, and counts this as another
 // delivery. Entries deleted since have no fields.
-func (c *Ctx) replyHistory(s *stream.Stream, g *stream.Group, of *stream.Consumer, after stream.ID, count int) {
+func (c *Ctx) replyHistory(s *stream.Stream, g *stream.Group, consumer *stream.Consumer, after stream.ID, count int) {
 	mark, n := c.beginArray(), 0
 	id, ok := after.Next()
 	for ok && (count == 0 || n < count) {
-		if id, ok = of.NextPending(id); !ok {
+		if id, ok = consumer.NextPending(id); !ok {
 			break
 		}
 		if c.replyEntryOf(s, id) {
 			p, _ := g.Pending(id)
-			g.Deliver(id, of, c.Now, nextDelivery(p.Deliveries))
+			g.Deliver(id, consumer, c.Now, nextDelivery(p.Deliveries))
 		} else {
 			c.Out.Array(2)
 			c.replyID(id)

@@ -8,7 +8,8 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
 )
 
-// Redelivery: XNACK releases pending entries, and XREADGROUP CLAIM takes released and idle ones.
+// Redelivery: XNACK releases pending entries from their consumer, and XREADGROUP CLAIM claims released
+// and idle entries.
 
 // maxDeliveries is the delivery count of XNACK FATAL. Further deliveries do not raise it.
 const maxDeliveries = math.MaxInt64
@@ -18,7 +19,7 @@ func nextDelivery(n uint64) uint64 { return min(n, maxDeliveries-1) + 1 }
 // nackOptions are the arguments of XNACK after the group.
 type nackOptions struct {
 	silent bool
-	count  int64 // the new delivery count; -1 if it follows from the old one
+	count  int64 // new delivery count, or -1 to derive it from the current one
 	force  bool
 	ids    []stream.ID
 }
@@ -132,13 +133,14 @@ func (o *readOptions) parseClaim(arg []byte, group bool) error {
 	return nil
 }
 
-// claimable returns at most count pending entries that have been idle for minIdle ms, in order, and
-// the time until the next one has, or 0. Entries that were deleted from the stream stay pending.
+// claimable returns up to count pending entries that are released or have been idle for minIdle ms,
+// longest idle first. wait is the time until the next entry qualifies, or 0. Entries deleted from the
+// stream are skipped but stay pending.
 func (c *Ctx) claimable(s *stream.Stream, g *stream.Group, minIdle int64, count int) (ids []stream.ID, wait time.Duration) {
 	var deleted []stream.ID
 	for id, p := range g.ByIdle() {
 		if left := minIdle - max(c.Now-p.DeliveredAt, 0); left > 0 && !p.Released() {
-			wait = time.Duration(min(left, timeoutMax.Milliseconds())) * time.Millisecond
+			wait = time.Duration(min(left, maxTimeout.Milliseconds())) * time.Millisecond
 			break
 		}
 		if !s.Has(c.Streams, id) {
@@ -153,7 +155,7 @@ func (c *Ctx) claimable(s *stream.Stream, g *stream.Group, minIdle int64, count 
 	return ids, wait
 }
 
-// redeliver gives a pending entry to a consumer, and replies with it.
+// redeliver assigns a pending entry to a consumer and writes it to the reply.
 func (c *Ctx) redeliver(key []byte, s *stream.Stream, g *stream.Group, to *stream.Consumer, id stream.ID) {
 	p, _ := g.Pending(id)
 	mark := len(c.Out.Buf)
@@ -165,7 +167,8 @@ func (c *Ctx) redeliver(key []byte, s *stream.Stream, g *stream.Group, to *strea
 	c.claimEffect(key, g, id, nil, p)
 }
 
-// extendEntry adds the two items of XREADGROUP CLAIM to the entry that was written at mark.
+// extendEntry appends the idle time and delivery count of XREADGROUP CLAIM to the entry written at
+// mark.
 func (c *Ctx) extendEntry(mark int, idleMS int64, deliveries uint64) {
 	c.endArray(mark, 4)
 	c.Out.Int(idleMS)

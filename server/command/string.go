@@ -8,14 +8,14 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// StringCommands: https://redis.io/docs/latest/commands/?group=string
+// StringCommands returns the string commands. See https://redis.io/docs/latest/commands/?group=string
 func StringCommands() []Row {
 	return []Row{
 		{Name: "GET", Run: cmdGet},
 		{Name: "SET", Run: cmdSet},
 		{Name: "SETNX", Run: cmdSetNX},
-		{Name: "SETEX", Run: func(c *Ctx) error { return cmdSetEX(c, timeForm{seconds: true}) }},
-		{Name: "PSETEX", Run: func(c *Ctx) error { return cmdSetEX(c, timeForm{}) }},
+		{Name: "SETEX", Run: func(c *Ctx) error { return cmdSetEX(c, timeFormat{seconds: true}) }},
+		{Name: "PSETEX", Run: func(c *Ctx) error { return cmdSetEX(c, timeFormat{}) }},
 		{Name: "GETSET", Run: cmdGetSet},
 		{Name: "GETDEL", Run: cmdGetDel},
 		{Name: "GETEX", Run: cmdGetEX},
@@ -64,7 +64,7 @@ func (c *Ctx) bulkOrNull(val []byte, ok bool) {
 func cmdSet(c *Ctx) error {
 	key, val := c.Args[1], c.Args[2]
 	if len(c.Args) == 3 {
-		c.overwrites(key)
+		c.touchForOverwrite(key)
 		if err := c.Store(key, val, keyspace.SetOpt{}); err != nil {
 			return err
 		}
@@ -88,11 +88,11 @@ func (c *Ctx) setWith(key, val []byte, o *stringOptions) error {
 			return err
 		}
 	}
-	there, err := c.replyOld(key, o)
+	exists, err := c.replyOld(key, o)
 	if err != nil {
 		return err
 	}
-	met := !(o.nx && there || o.xx && !there)
+	met := !(o.nx && exists || o.xx && !exists)
 	if met && o.comparison.given {
 		if met, err = c.compare(key, &o.comparison); err != nil {
 			return err
@@ -118,8 +118,9 @@ func (c *Ctx) setWith(key, val []byte, o *stringOptions) error {
 	return nil
 }
 
-// replyOld answers SET's GET and tells whether the key exists, where it matters.
-func (c *Ctx) replyOld(key []byte, o *stringOptions) (there bool, err error) {
+// replyOld writes the old value if SET has the GET option. It reports whether the key exists, but
+// checks this only for GET, NX and XX.
+func (c *Ctx) replyOld(key []byte, o *stringOptions) (exists bool, err error) {
 	if o.get {
 		val, ok, err := c.ReadString(key)
 		if err != nil {
@@ -129,15 +130,16 @@ func (c *Ctx) replyOld(key []byte, o *stringOptions) (there bool, err error) {
 		return ok, nil
 	}
 	if o.nx || o.xx {
-		_, there = c.Find(key)
+		_, exists = c.Find(key)
 	} else {
-		c.overwrites(key)
+		c.touchForOverwrite(key)
 	}
-	return there, nil
+	return exists, nil
 }
 
-// overwrites notes that a key is used by a command that does not look at it.
-func (c *Ctx) overwrites(key []byte) {
+// touchForOverwrite updates the LFU counter of a key that is about to be overwritten without being
+// read.
+func (c *Ctx) touchForOverwrite(key []byte) {
 	if c.Opt.LFU {
 		c.Find(key)
 	}
@@ -165,7 +167,7 @@ func (c *Ctx) plainSetEffect(key, val []byte, when int64, keepTTL bool) {
 	}
 }
 
-// withoutGet is SET's arguments without GET, which only concerns the reply.
+// withoutGet returns the SET arguments without the GET option, which affects only the reply.
 func withoutGet(args [][]byte) [][]byte {
 	kept := append(make([][]byte, 0, len(args)), args[:3]...)
 	for _, a := range args[3:] {
@@ -179,7 +181,7 @@ func withoutGet(args [][]byte) [][]byte {
 // SETNX key value
 func cmdSetNX(c *Ctx) error {
 	key := c.Args[1]
-	if _, there := c.Find(key); there {
+	if _, exists := c.Find(key); exists {
 		c.Out.Int(0)
 		return nil
 	}
@@ -192,7 +194,7 @@ func cmdSetNX(c *Ctx) error {
 }
 
 // SETEX key seconds value, and PSETEX alike
-func cmdSetEX(c *Ctx, f timeForm) error {
+func cmdSetEX(c *Ctx, f timeFormat) error {
 	return c.setWith(c.Args[1], c.Args[3], &stringOptions{expireArg: c.Args[2], form: f})
 }
 
@@ -204,7 +206,7 @@ func cmdGetSet(c *Ctx) error {
 		return err
 	}
 	c.bulkOrNull(val, ok)
-	c.overwrites(key)
+	c.touchForOverwrite(key)
 	if err := c.Store(key, c.Args[2], keyspace.SetOpt{}); err != nil {
 		return err
 	}
@@ -266,7 +268,7 @@ func cmdGetEX(c *Ctx) error {
 func cmdMGet(c *Ctx) error {
 	c.Out.Array(len(c.Args) - 1)
 	for i, key := range c.Args[1:] {
-		c.warm(1+i, 1)
+		c.prefetch(1+i, 1)
 		val, ok, err := c.ReadString(key)
 		c.bulkOrNull(val, ok && err == nil)
 	}
@@ -291,7 +293,7 @@ func cmdMSetNX(c *Ctx) error {
 		return resp.BadArity("msetnx")
 	}
 	for i := 1; i < len(c.Args); i += 2 {
-		if _, there := c.Find(c.Args[i]); there {
+		if _, exists := c.Find(c.Args[i]); exists {
 			c.Out.Int(0)
 			return nil
 		}
@@ -305,8 +307,8 @@ func cmdMSetNX(c *Ctx) error {
 
 func (c *Ctx) storePairs() error {
 	for i := 1; i < len(c.Args); i += 2 {
-		c.warm(i, 2)
-		c.overwrites(c.Args[i])
+		c.prefetch(i, 2)
+		c.touchForOverwrite(c.Args[i])
 		if err := c.Store(c.Args[i], c.Args[i+1], keyspace.SetOpt{}); err != nil {
 			return err
 		}
@@ -330,11 +332,11 @@ var errTooLong = resp.Errorf("ERR string exceeds maximum allowed size (proto-max
 // APPEND key value
 func cmdAppend(c *Ctx) error {
 	key, suffix := c.Args[1], c.Args[2]
-	e, there, err := c.FindString(key)
+	e, exists, err := c.FindString(key)
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		if err := c.Store(key, suffix, keyspace.SetOpt{}); err != nil {
 			return err
 		}
@@ -398,12 +400,12 @@ func cmdSetRange(c *Ctx) error {
 	if offset < 0 {
 		return resp.Errorf("ERR offset is out of range")
 	}
-	e, there, err := c.FindString(key)
+	e, exists, err := c.FindString(key)
 	if err != nil {
 		return err
 	}
 	size := 0
-	if there {
+	if exists {
 		size = len(e.Bytes())
 	}
 	if len(patch) == 0 {
@@ -413,7 +415,7 @@ func cmdSetRange(c *Ctx) error {
 	if offset > c.Opt.ProtoMaxBulkLen || offset+int64(len(patch)) > c.Opt.ProtoMaxBulkLen {
 		return errTooLong
 	}
-	size, err = c.overwrite(key, there, size, int(offset), patch)
+	size, err = c.setRange(key, exists, size, int(offset), patch)
 	if err != nil {
 		return err
 	}
@@ -422,11 +424,11 @@ func cmdSetRange(c *Ctx) error {
 	return nil
 }
 
-// overwrite puts patch at offset of the string at key, which has size bytes, and
-// returns its new size.
-func (c *Ctx) overwrite(key []byte, there bool, size, offset int, patch []byte) (int, error) {
+// setRange writes patch at offset in the string at key, whose current length is size. It returns the
+// new length.
+func (c *Ctx) setRange(key []byte, exists bool, size, offset int, patch []byte) (int, error) {
 	size = max(size, offset+len(patch))
-	if !there {
+	if !exists {
 		if err := c.StoreAs(key, nil, keyspace.Raw, keyspace.SetOpt{}); err != nil {
 			return 0, err
 		}
@@ -460,15 +462,15 @@ func cmdDecrBy(c *Ctx) error {
 	return c.increment(-by)
 }
 
-// increment adds by to the integer at key, which counts from zero.
+// increment adds by to the integer at Args[1]. A missing key is treated as 0.
 func (c *Ctx) increment(by int64) error {
 	key := c.Args[1]
-	e, there, err := c.FindString(key)
+	e, exists, err := c.FindString(key)
 	if err != nil {
 		return err
 	}
 	var v int64
-	if there {
+	if exists {
 		var ok bool
 		if v, ok = resp.ParseInt(e.Bytes()); !ok {
 			return resp.ErrNotInteger
@@ -480,7 +482,7 @@ func (c *Ctx) increment(by int64) error {
 	v += by
 	var buf [20]byte
 	text := strconv.AppendInt(buf[:0], v, 10)
-	if there {
+	if exists {
 		val, _, err := c.DB.Update(key, len(text), keyspace.Int)
 		if err != nil {
 			return err

@@ -57,8 +57,8 @@ func (cmp *comparison) holds(val []byte) (bool, error) {
 
 // compare reports whether SET may write key. A missing key differs from every value.
 func (c *Ctx) compare(key []byte, cmp *comparison) (bool, error) {
-	e, there, err := c.FindString(key)
-	if !there {
+	e, exists, err := c.FindString(key)
+	if !exists {
 		return cmp.negated, err
 	}
 	return cmp.holds(e.Bytes())
@@ -73,12 +73,12 @@ func valueDigest(val []byte) (text [digestLen]byte) {
 
 // DIGEST key
 func cmdDigest(c *Ctx) error {
-	val, there, err := c.ReadString(c.Args[1])
+	val, exists, err := c.ReadString(c.Args[1])
 	if err != nil {
 		return err
 	}
 	digest := valueDigest(val)
-	c.bulkOrNull(digest[:], there)
+	c.bulkOrNull(digest[:], exists)
 	return nil
 }
 
@@ -91,16 +91,16 @@ func cmdDelEx(c *Ctx) error {
 		c.deleteIf(true)
 		return nil
 	}
-	e, there, err := c.FindString(c.Args[1])
+	e, exists, err := c.FindString(c.Args[1])
 	if err != nil {
 		return errDelExType
 	}
 	cmp := parseComparison(c.Args[2:])
-	if there && !cmp.given {
+	if exists && !cmp.given {
 		return errDelExCondition
 	}
 	met := false
-	if there {
+	if exists {
 		if met, err = cmp.holds(e.Bytes()); err != nil {
 			return err
 		}

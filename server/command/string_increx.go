@@ -9,12 +9,12 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// increxOptions are the arguments of INCREX after the key. A nil argument is absent.
+// increxOptions holds the options of INCREX. Omitted options are nil.
 type increxOptions struct {
 	byInt, byFloat, lower, upper []byte
 	saturate, persist, enx       bool
 	expireArg                    []byte
-	form                         timeForm
+	form                         timeFormat
 }
 
 var (
@@ -29,7 +29,7 @@ func parseIncrex(args [][]byte) (o increxOptions, err error) {
 	for ; len(args) > 0; args = args[1:] {
 		var value *[]byte
 		word, hasStep := args[0], o.byInt != nil || o.byFloat != nil
-		form, isTime := expireForm(word)
+		form, isTime := parseExpireOption(word)
 		switch {
 		case resp.Is(word, "BYINT") && !hasStep:
 			value = &o.byInt
@@ -94,12 +94,12 @@ func cmdIncrEx(c *Ctx) error {
 			return err
 		}
 	}
-	e, there, err := c.FindString(c.Args[1])
+	e, exists, err := c.FindString(c.Args[1])
 	if err != nil {
 		return err
 	}
 	current, hasTTL := wordZero, false
-	if there {
+	if exists {
 		current, hasTTL = e.Bytes(), e.ExpireAt() != keyspace.NoExpire
 	}
 	sum, err := add(current)
@@ -136,7 +136,7 @@ func (c *Ctx) replyNumber(text []byte, isFloat bool) {
 func (c *Ctx) storeSum(text []byte, o *increxOptions, when int64, hadTTL bool) error {
 	key := c.Args[1]
 	if when != 0 && when <= c.Now && c.isMaster() {
-		if _, there := c.DB.Peek(key); !there {
+		if _, exists := c.DB.Peek(key); !exists {
 			return nil
 		}
 		return c.expireAt(key, when)

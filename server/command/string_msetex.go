@@ -33,14 +33,14 @@ func cmdMSetEX(c *Ctx) error {
 		}
 	}
 	for i := 0; (o.nx || o.xx) && i < len(pairs); i += 2 {
-		if _, there := c.Find(pairs[i]); there == o.nx {
+		if _, exists := c.Find(pairs[i]); exists == o.nx {
 			c.Out.Int(0)
 			return nil
 		}
 	}
 	for i := 0; i < len(pairs); i += 2 {
 		key, val := pairs[i], pairs[i+1]
-		c.overwrites(key)
+		c.touchForOverwrite(key)
 		if err := c.Store(key, val, keyspace.SetOpt{KeepTTL: o.keepTTL, ExpireAt: when}); err != nil {
 			return err
 		}

@@ -8,8 +8,8 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/suggest"
 )
 
-// SuggestionCommands are those of https://redis.io/docs/latest/commands/?group=suggestion that need
-// no time: FT.SUGGET is the server's.
+// SuggestionCommands returns the autocomplete commands, except FT.SUGGET, which can be slow and is
+// implemented by the server. See https://redis.io/docs/latest/commands/?group=suggestion
 func SuggestionCommands() []Row {
 	return []Row{
 		{Name: "FT.SUGADD", Run: cmdSugAdd},
@@ -39,15 +39,15 @@ func cmdSugAdd(c *Ctx) error {
 			return resp.ErrSyntax
 		}
 	}
-	s, there, err := changeObject[*suggest.Set](c, key, keyspace.Suggestions)
+	s, exists, err := mutableObject[*suggest.Set](c, key, keyspace.Suggestions)
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		s = new(suggest.Set)
 	}
 	s.Put(e, add)
-	if !there {
+	if !exists {
 		if err := c.StoreObject(key, s); err != nil {
 			return err
 		}
@@ -60,11 +60,11 @@ func cmdSugAdd(c *Ctx) error {
 // FT.SUGDEL key text
 func cmdSugDel(c *Ctx) error {
 	key, text := c.Args[1], string(c.Args[2])
-	e, there, err := c.FindKind(key, keyspace.Suggestions)
+	e, exists, err := c.FindKind(key, keyspace.Suggestions)
 	if err != nil {
 		return err
 	}
-	if there = there && e.Object().(*suggest.Set).Has(text); there {
+	if exists = exists && e.Object().(*suggest.Set).Has(text); exists {
 		o, _ := e.MutableObject()
 		s := o.(*suggest.Set)
 		s.Delete(text)
@@ -73,18 +73,18 @@ func cmdSugDel(c *Ctx) error {
 			c.DropEmpty(key)
 		}
 	}
-	c.Out.Bool(there)
+	c.Out.Bool(exists)
 	return nil
 }
 
 // FT.SUGLEN key
 func cmdSugLen(c *Ctx) error {
-	s, there, err := readObject[*suggest.Set](c, c.Args[1], keyspace.Suggestions)
+	s, exists, err := readObject[*suggest.Set](c, c.Args[1], keyspace.Suggestions)
 	if err != nil {
 		return err
 	}
 	n := 0
-	if there {
+	if exists {
 		n = s.Len()
 	}
 	c.Out.Int(int64(n))

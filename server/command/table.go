@@ -2,7 +2,7 @@ package command
 
 import "github.com/vedette-ha/vedette/internal/frontend"
 
-// The table of package frontend, with functions that get a [Ctx].
+// Command table types from package frontend, instantiated for handlers that take a [Ctx].
 type (
 	Row     = frontend.Row[func(*Ctx) error]
 	Command = frontend.Command[func(*Ctx) error]
@@ -12,10 +12,10 @@ type (
 	Added   = frontend.Added[func(*Ctx) error]
 )
 
-// NewTable joins families of rows with their descriptions: see [frontend.NewTable].
+// NewTable builds the command table by pairing each handler with its metadata; see [frontend.NewTable].
 func NewTable(families ...[]Row) *Table { return frontend.NewTable(frontend.OfServer, families...) }
 
-// The flags that the server asks for.
+// Command flags that the server checks, re-exported from package frontend.
 const (
 	Write           = frontend.Write
 	ReadOnly        = frontend.ReadOnly

@@ -10,7 +10,8 @@ import (
 	"github.com/vedette-ha/vedette/server/search/vector"
 )
 
-// VectorCommands: https://redis.io/docs/latest/commands/?group=vector_set
+// VectorCommands returns the vector set commands. See
+// https://redis.io/docs/latest/commands/?group=vector_set
 func VectorCommands() []Row {
 	return []Row{
 		{Name: "VADD", Run: cmdVAdd},
@@ -30,20 +31,20 @@ func VectorCommands() []Row {
 }
 
 var (
-	errVector        = resp.NewError("ERR invalid vector specification")
-	errVectorOption  = resp.NewError("ERR invalid option after element")
-	errVectorEF      = resp.NewError("ERR invalid EF")
-	errVectorLinks   = resp.NewError("ERR invalid M")
-	errVectorStorage = resp.NewError("ERR asked quantization mismatch with existing vector set")
-	errVectorOtherM  = resp.NewError("ERR asked M value mismatch with existing vector set")
-	errVectorReduced = resp.NewError("ERR cannot add projection to existing set without projection")
-	errVectorElement = resp.NewError("ERR element not found in set")
-	errVectorNoKey   = resp.NewError("ERR key does not exist")
+	errVector          = resp.NewError("ERR invalid vector specification")
+	errVectorOption    = resp.NewError("ERR invalid option after element")
+	errVectorEF        = resp.NewError("ERR invalid EF")
+	errVectorLinks     = resp.NewError("ERR invalid M")
+	errVectorStorage   = resp.NewError("ERR asked quantization mismatch with existing vector set")
+	errVectorMMismatch = resp.NewError("ERR asked M value mismatch with existing vector set")
+	errVectorReduced   = resp.NewError("ERR cannot add projection to existing set without projection")
+	errVectorElement   = resp.NewError("ERR element not found in set")
+	errVectorNoKey     = resp.NewError("ERR key does not exist")
 )
 
 const (
-	vectorEFMax    = 1_000_000
-	vectorLinksMin = 4
+	maxVectorEF    = 1_000_000
+	minVectorLinks = 4
 	floatBytes     = 4
 )
 
@@ -51,14 +52,15 @@ func (c *Ctx) vectorsToRead(key []byte) (*vectors.Set, bool, error) {
 	return readObject[*vectors.Set](c, key, keyspace.Vectors)
 }
 
-// changedVectors says that the set at key changed. There is no event for that.
+// changedVectors reports that the vector set at key was modified. Vector sets publish no keyspace
+// events.
 func (c *Ctx) changedVectors(key []byte) {
 	c.AddDirty(1)
 	c.Host.Touch(c.DBIndex, key)
 }
 
-// parseVector reads FP32 blob or VALUES n v …, and returns the numbers in four bytes each and
-// how many arguments they took.
+// parseVector parses "FP32 blob" or "VALUES n v ...". It returns the vector as little-endian float32s,
+// and the number of arguments consumed.
 func parseVector(args [][]byte) (vec []byte, n int, err error) {
 	switch {
 	case len(args) >= 2 && resp.Is(args[0], "FP32"):
@@ -83,7 +85,7 @@ func parseVector(args [][]byte) (vec []byte, n int, err error) {
 	return vec, n, nil
 }
 
-// isFinite reports whether a vector has a length that is a number.
+// isFinite reports whether the Euclidean norm of vec is a finite float32.
 func isFinite(vec []byte) bool {
 	sum := 0.0
 	for i := 0; i < len(vec); i += floatBytes {
@@ -93,7 +95,7 @@ func isFinite(vec []byte) bool {
 	return math.Sqrt(sum) <= math.MaxFloat32
 }
 
-// vectorAdd is VADD as it was read.
+// vectorAdd holds the parsed arguments of VADD.
 type vectorAdd struct {
 	vectors.Options
 	vec, element  []byte
@@ -135,7 +137,7 @@ func (a *vectorAdd) parseOptions(args [][]byte) error {
 	for i := 0; i < len(args); i++ {
 		hasMore := i+1 < len(args)
 		switch arg := args[i]; {
-		case resp.Is(arg, "CAS"): // chooses a thread in Redis
+		case resp.Is(arg, "CAS"): // ignored; it only affects threading in Redis
 		case resp.Is(arg, "NOQUANT"):
 			a.Storage = vector.Exact
 		case resp.Is(arg, "Q8"):
@@ -145,14 +147,14 @@ func (a *vectorAdd) parseOptions(args [][]byte) error {
 		case resp.Is(arg, "EF") && hasMore:
 			i++
 			n, ok := resp.ParseInt(args[i])
-			if !ok || n < 1 || n > vectorEFMax {
+			if !ok || n < 1 || n > maxVectorEF {
 				return errVectorEF
 			}
 			a.ef = int(n)
 		case resp.Is(arg, "M") && hasMore:
 			i++
 			n, ok := resp.ParseInt(args[i])
-			if !ok || n < vectorLinksMin || n > vector.LinksMax {
+			if !ok || n < minVectorLinks || n > vector.LinksMax {
 				return errVectorLinks
 			}
 			a.Links = int(n)
@@ -166,13 +168,14 @@ func (a *vectorAdd) parseOptions(args [][]byte) error {
 	return nil
 }
 
-// fits reports why the vector cannot be of a set that is there.
-func (a *vectorAdd) fits(s *vectors.Set) error {
+// checkCompatible returns an error if the VADD arguments conflict with the parameters of the existing
+// set s.
+func (a *vectorAdd) checkCompatible(s *vectors.Set) error {
 	switch {
 	case a.Storage != s.Storage:
 		return errVectorStorage
 	case a.Links != s.Options.Links:
-		return errVectorOtherM
+		return errVectorMMismatch
 	case a.Input != 0 && s.Input == 0:
 		return errVectorReduced
 	case a.Input != 0 && a.Input != s.Input:
@@ -195,12 +198,12 @@ func cmdVAdd(c *Ctx) error {
 		return err
 	}
 	key := c.Args[1]
-	s, there, err := changeObject[*vectors.Set](c, key, keyspace.Vectors)
+	s, exists, err := mutableObject[*vectors.Set](c, key, keyspace.Vectors)
 	if err != nil {
 		return err
 	}
-	if there {
-		err = a.fits(s)
+	if exists {
+		err = a.checkCompatible(s)
 	} else {
 		s, err = vectors.New(a.Options)
 	}
@@ -212,7 +215,7 @@ func cmdVAdd(c *Ctx) error {
 		p, _ := s.Place(a.element)
 		s.SetAttributes(p, a.attributes)
 	}
-	if !there {
+	if !exists {
 		if err := c.StoreObject(key, s); err != nil {
 			return err
 		}
@@ -225,14 +228,14 @@ func cmdVAdd(c *Ctx) error {
 // VREM key element
 func cmdVRem(c *Ctx) error {
 	key := c.Args[1]
-	e, there, err := c.FindKind(key, keyspace.Vectors)
+	e, exists, err := c.FindKind(key, keyspace.Vectors)
 	if err != nil {
 		return err
 	}
-	if there {
-		_, there = e.Object().(*vectors.Set).Place(c.Args[2])
+	if exists {
+		_, exists = e.Object().(*vectors.Set).Place(c.Args[2])
 	}
-	if there {
+	if exists {
 		o, _ := e.MutableObject()
 		s := o.(*vectors.Set)
 		if s.Remove(c.Args[2]); s.Len() == 0 {
@@ -240,26 +243,26 @@ func cmdVRem(c *Ctx) error {
 		}
 		c.changedVectors(key)
 	}
-	c.Out.Bool(there)
+	c.Out.Bool(exists)
 	return nil
 }
 
 // VSETATTR key element attributes
 func cmdVSetAttr(c *Ctx) error {
 	key := c.Args[1]
-	e, there, err := c.FindKind(key, keyspace.Vectors)
+	e, exists, err := c.FindKind(key, keyspace.Vectors)
 	if err != nil {
 		return err
 	}
 	p := uint32(0)
-	if there {
-		p, there = e.Object().(*vectors.Set).Place(c.Args[2])
+	if exists {
+		p, exists = e.Object().(*vectors.Set).Place(c.Args[2])
 	}
-	if there {
+	if exists {
 		o, _ := e.MutableObject()
 		o.(*vectors.Set).SetAttributes(p, c.Args[3])
 		c.changedVectors(key)
 	}
-	c.Out.Bool(there)
+	c.Out.Bool(exists)
 	return nil
 }

@@ -10,17 +10,17 @@ import (
 	"github.com/vedette-ha/vedette/server/search/vector"
 )
 
-// vectorStorageNames are the words of VINFO and VEMB.
+// vectorStorageNames holds the quantization names used in VINFO and VEMB replies.
 var vectorStorageNames = [...]string{vector.Exact: "f32", vector.Q8: "int8", vector.Binary: "bin"}
 
 // VCARD key
 func cmdVCard(c *Ctx) error {
-	s, there, err := c.vectorsToRead(c.Args[1])
+	s, exists, err := c.vectorsToRead(c.Args[1])
 	if err != nil {
 		return err
 	}
 	n := 0
-	if there {
+	if exists {
 		n = s.Len()
 	}
 	c.Out.Int(int64(n))
@@ -29,43 +29,43 @@ func cmdVCard(c *Ctx) error {
 
 // VDIM key
 func cmdVDim(c *Ctx) error {
-	s, there, err := c.vectorsToRead(c.Args[1])
+	s, exists, err := c.vectorsToRead(c.Args[1])
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		return errVectorNoKey
 	}
 	c.Out.Int(int64(s.Dim))
 	return nil
 }
 
-// vectorElement finds the element that argument 2 names in the set at argument 1.
-func (c *Ctx) vectorElement() (s *vectors.Set, p uint32, there bool, err error) {
-	s, there, err = c.vectorsToRead(c.Args[1])
-	if there {
-		p, there = s.Place(c.Args[2])
+// vectorElement looks up the element Args[2] in the vector set at Args[1].
+func (c *Ctx) vectorElement() (s *vectors.Set, p uint32, exists bool, err error) {
+	s, exists, err = c.vectorsToRead(c.Args[1])
+	if exists {
+		p, exists = s.Place(c.Args[2])
 	}
-	return s, p, there, err
+	return s, p, exists, err
 }
 
 // VISMEMBER key element
 func cmdVIsMember(c *Ctx) error {
-	_, _, there, err := c.vectorElement()
+	_, _, exists, err := c.vectorElement()
 	if err != nil {
 		return err
 	}
-	c.Out.Bool(there)
+	c.Out.Bool(exists)
 	return nil
 }
 
 // VGETATTR key element
 func cmdVGetAttr(c *Ctx) error {
-	s, p, there, err := c.vectorElement()
+	s, p, exists, err := c.vectorElement()
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		c.Out.Null()
 		return nil
 	}
@@ -87,11 +87,11 @@ func cmdVEmb(c *Ctx) error {
 	if len(c.Args) > 3 && !isRaw {
 		return resp.Errorf("ERR invalid option")
 	}
-	s, p, there, err := c.vectorElement()
+	s, p, exists, err := c.vectorElement()
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		c.Out.Null()
 		return nil
 	}
@@ -120,15 +120,15 @@ func cmdVEmb(c *Ctx) error {
 
 // VINFO key
 func cmdVInfo(c *Ctx) error {
-	s, there, err := c.vectorsToRead(c.Args[1])
+	s, exists, err := c.vectorsToRead(c.Args[1])
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		c.Out.NullArray()
 		return nil
 	}
-	numbers := []pair{
+	numbers := []infoField{
 		{"hnsw-m", int64(s.Options.Links)}, {"vector-dim", int64(s.Dim)}, {"projection-input-dim", int64(s.Input)}, {"size", int64(s.Len())},
 		{"max-level", int64(s.Layers())}, {"attributes-count", int64(s.AttributesCount())}, {"vset-uid", int64(s.ID)},
 		{"hnsw-max-node-uid", int64(s.Added)},
@@ -138,7 +138,7 @@ func cmdVInfo(c *Ctx) error {
 	c.Out.Status(vectorStorageNames[s.Storage])
 	for _, p := range numbers {
 		c.Out.Status(p.name)
-		c.pairValue(p)
+		c.writeInfoValue(p)
 	}
 	return nil
 }
@@ -149,11 +149,11 @@ func cmdVLinks(c *Ctx) error {
 	if len(c.Args) > 3 && !withScores {
 		return resp.ErrSyntax
 	}
-	s, p, there, err := c.vectorElement()
+	s, p, exists, err := c.vectorElement()
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		c.Out.NullArray()
 		return nil
 	}
@@ -186,36 +186,36 @@ func cmdVRandMember(c *Ctx) error {
 	if !ok || n == math.MinInt64 {
 		return resp.Errorf("ERR COUNT value is not an integer")
 	}
-	s, there, err := c.vectorsToRead(c.Args[1])
+	s, exists, err := c.vectorsToRead(c.Args[1])
 	switch {
 	case err != nil:
 		return err
-	case len(c.Args) == 2 && !there:
+	case len(c.Args) == 2 && !exists:
 		c.Out.Null()
-	case !there || n == 0:
+	case !exists || n == 0:
 		c.Out.Array(0)
 	case len(c.Args) == 2:
 		c.Out.Bulk(s.Name(rand.Uint32N(uint32(s.Len()))))
-	case -n > repliesMax/int64(len("$0\r\n\r\n")):
+	case -n > maxRandomReplyBytes/int64(len("$0\r\n\r\n")):
 		return resp.ErrOutOfRange
 	case n < 0:
-		c.aside(s, int(-n)*workOfName, func(o *resp.Writer, s *vectors.Set) { repeatedVectors(o, s, int(-n)) })
+		c.runVectorQuery(s, int(-n)*nameLookupCost, func(o *resp.Writer, s *vectors.Set) { repeatedVectors(o, s, int(-n)) })
 	default:
 		count := int(min(n, int64(s.Len())))
-		c.aside(s, count*workOfName, func(o *resp.Writer, s *vectors.Set) { randomVectors(o, s, count) })
+		c.runVectorQuery(s, count*nameLookupCost, func(o *resp.Writer, s *vectors.Set) { randomVectors(o, s, count) })
 	}
 	return nil
 }
 
-// workOfName is how many bytes stand for the work of finding a name anywhere in a set.
-const workOfName = 4096
+// nameLookupCost is the cost of one random access to an element name, in equivalent bytes scanned.
+const nameLookupCost = 4096
 
-// repeatedVectors replies with n elements, which may be the same.
+// repeatedVectors replies with n element names sampled with replacement.
 func repeatedVectors(o *resp.Writer, s *vectors.Set, n int) {
 	start := len(o.Buf)
 	o.Array(n)
 	for range n {
-		if o.Bulk(s.Name(rand.Uint32N(uint32(s.Len())))); len(o.Buf)-start > repliesMax {
+		if o.Bulk(s.Name(rand.Uint32N(uint32(s.Len())))); len(o.Buf)-start > maxRandomReplyBytes {
 			o.Buf = o.Buf[:start]
 			o.Error(resp.ErrOutOfRange.Error())
 			return
@@ -223,7 +223,7 @@ func repeatedVectors(o *resp.Writer, s *vectors.Set, n int) {
 	}
 }
 
-// randomVectors replies with n different elements. It draws them by Floyd's algorithm.
+// randomVectors replies with n distinct element names, sampled with Floyd's algorithm.
 func randomVectors(o *resp.Writer, s *vectors.Set, n int) {
 	o.Array(n)
 	drawn := make(map[uint32]bool, n)
@@ -259,11 +259,11 @@ func cmdVRange(c *Ctx) error {
 			return resp.Errorf("ERR invalid COUNT value")
 		}
 	}
-	s, there, err := c.vectorsToRead(c.Args[1])
+	s, exists, err := c.vectorsToRead(c.Args[1])
 	if err != nil {
 		return err
 	}
-	if !there || count == 0 {
+	if !exists || count == 0 {
 		c.Out.Array(0)
 		return nil
 	}
@@ -272,8 +272,8 @@ func cmdVRange(c *Ctx) error {
 		low, high := bytes.Compare(name, lower), bytes.Compare(name, upper)
 		return (from.infinite != 0 || low > 0 || low == 0 && !from.exclusive) && (to.infinite != 0 || high < 0 || high == 0 && !to.exclusive)
 	}
-	const perName = 100 // bytes that stand for the work
-	c.aside(s, s.Len()*perName, func(o *resp.Writer, s *vectors.Set) {
+	const perName = 100 // cost in equivalent bytes scanned
+	c.runVectorQuery(s, s.Len()*perName, func(o *resp.Writer, s *vectors.Set) {
 		names := s.Names(int(count), within)
 		o.Array(len(names))
 		for _, name := range names {

@@ -8,19 +8,19 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/vectors"
 )
 
-// The defaults of VSIM.
+// Defaults and limits of VSIM.
 const (
-	vectorCount     = 10
-	vectorSearchEF  = 100
-	vectorLook      = 100 // FILTER-EF for each element that is asked for
-	vectorLookMax   = 1 << 30
-	vectorEpsilon   = 2        // all scores
-	vectorAsideMin  = 16 << 20 // bytes that a search reads on the loop at most: about a millisecond
-	vectorCountMax  = 1 << 30
-	vectorScoreText = "WITHSCORES"
+	defaultVSimCount     = 10
+	defaultVSimEF        = 100
+	filterEFPerResult    = 100 // the default FILTER-EF is COUNT times this
+	maxFilterEF          = 1 << 30
+	defaultVSimEpsilon   = 2        // accepts any distance
+	maxInlineVectorBytes = 16 << 20 // bytes a query may scan on the event loop, about 1 ms
+	maxVSimCount         = 1 << 30
+	vectorScoreText      = "WITHSCORES"
 )
 
-// vectorSearch is VSIM as it was read.
+// vectorSearch holds the parsed arguments of VSIM.
 type vectorSearch struct {
 	vectors.Query
 	scores, attributes bool
@@ -29,16 +29,16 @@ type vectorSearch struct {
 // VSIM key ELE element | FP32 blob | VALUES n value [value ...] [WITHSCORES] [WITHATTRIBS]
 // [COUNT n] [EPSILON d] [EF ef] [FILTER expression] [FILTER-EF n] [TRUTH] [NOTHREAD]
 func cmdVSim(c *Ctx) error {
-	s, there, err := c.vectorsToRead(c.Args[1])
+	s, exists, err := c.vectorsToRead(c.Args[1])
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		c.Out.Array(0)
 		return nil
 	}
-	v := vectorSearch{Query: vectors.Query{Count: vectorCount, Epsilon: vectorEpsilon}}
-	rest, err := v.target(s, c.Args[2:])
+	v := vectorSearch{Query: vectors.Query{Count: defaultVSimCount, Epsilon: defaultVSimEpsilon}}
+	rest, err := v.parseTarget(s, c.Args[2:])
 	if err != nil {
 		return err
 	}
@@ -46,18 +46,18 @@ func cmdVSim(c *Ctx) error {
 		return err
 	}
 	effort := s.Effort(&v.Query)
-	if effort > vectorAsideMin {
+	if effort > maxInlineVectorBytes {
 		v.Vector = slices.Clone(v.Vector)
 	}
-	c.aside(s, effort, func(o *resp.Writer, s *vectors.Set) { v.reply(o, s, s.Search(&v.Query)) })
+	c.runVectorQuery(s, effort, func(o *resp.Writer, s *vectors.Set) { v.reply(o, s, s.Search(&v.Query)) })
 	return nil
 }
 
-// target reads the element or vector to search for, and returns the arguments after it.
-func (v *vectorSearch) target(s *vectors.Set, args [][]byte) (rest [][]byte, err error) {
+// parseTarget parses the element or vector to search for, and returns the remaining arguments.
+func (v *vectorSearch) parseTarget(s *vectors.Set, args [][]byte) (rest [][]byte, err error) {
 	if resp.Is(args[0], "ELE") {
-		p, there := s.Place(args[1])
-		if !there {
+		p, exists := s.Place(args[1])
+		if !exists {
 			return nil, errVectorElement
 		}
 		v.Place = p
@@ -79,7 +79,7 @@ func (v *vectorSearch) parseOptions(args [][]byte) error {
 		hasMore := i+1 < len(args)
 		var err error
 		switch arg := args[i]; {
-		case resp.Is(arg, "NOTHREAD"): // the server chooses
+		case resp.Is(arg, "NOTHREAD"): // ignored; see runVectorQuery
 		case resp.Is(arg, "TRUTH"):
 			v.Exact = true
 		case resp.Is(arg, vectorScoreText):
@@ -97,29 +97,29 @@ func (v *vectorSearch) parseOptions(args [][]byte) error {
 		}
 	}
 	if v.EF == 0 {
-		v.EF = vectorSearchEF
+		v.EF = defaultVSimEF
 	}
 	v.EF = max(v.EF, v.Count)
 	if v.Look == 0 {
-		v.Look = min(v.Count, vectorLookMax/vectorLook) * vectorLook
+		v.Look = min(v.Count, maxFilterEF/filterEFPerResult) * filterEFPerResult
 	}
 	return nil
 }
 
 // parseValue reads an option that has a value.
 func (v *vectorSearch) parseValue(name, value []byte) (err error) {
-	read := func(most int64, text string) int {
+	read := func(limit int64, text string) int {
 		var n int64
-		n, err = number(value, 1, most, text)
+		n, err = parseIntInRange(value, 1, limit, text)
 		return int(n)
 	}
 	switch {
 	case resp.Is(name, "COUNT"):
-		v.Count = read(vectorCountMax, "ERR invalid COUNT")
+		v.Count = read(maxVSimCount, "ERR invalid COUNT")
 	case resp.Is(name, "EF"):
-		v.EF = read(vectorEFMax, "ERR invalid EF")
+		v.EF = read(maxVectorEF, "ERR invalid EF")
 	case resp.Is(name, "FILTER-EF"):
-		v.Look = read(vectorLookMax, "ERR invalid FILTER-EF")
+		v.Look = read(maxFilterEF, "ERR invalid FILTER-EF")
 	case resp.Is(name, "EPSILON"):
 		d, ok := resp.ParseFloat(value)
 		if !ok || d <= 0 {
@@ -127,9 +127,9 @@ func (v *vectorSearch) parseValue(name, value []byte) (err error) {
 		}
 		v.Epsilon = d
 	case resp.Is(name, "FILTER"):
-		var wrong *vectors.FilterError
-		if v.Filter, err = vectors.ParseFilter(value); errors.As(err, &wrong) {
-			return resp.Errorf("ERR %s", wrong)
+		var filterErr *vectors.FilterError
+		if v.Filter, err = vectors.ParseFilter(value); errors.As(err, &filterErr) {
+			return resp.Errorf("ERR %s", filterErr)
 		}
 	default:
 		return resp.Errorf("ERR syntax error in VSIM command")
@@ -138,22 +138,22 @@ func (v *vectorSearch) parseValue(name, value []byte) (err error) {
 }
 
 func (v *vectorSearch) reply(o *resp.Writer, s *vectors.Set, found []vectors.Found) {
-	each := 1
+	itemsPerResult := 1
 	if v.scores {
-		each++
+		itemsPerResult++
 	}
 	if v.attributes {
-		each++
+		itemsPerResult++
 	}
 	switch {
-	case each == 1 || !o.RESP3:
-		o.Array(len(found) * each)
+	case itemsPerResult == 1 || !o.RESP3:
+		o.Array(len(found) * itemsPerResult)
 	default:
 		o.Map(len(found))
 	}
 	for _, f := range found {
 		o.Bulk(s.Name(f.Place))
-		if o.RESP3 && each == 3 {
+		if o.RESP3 && itemsPerResult == 3 {
 			o.Array(2)
 		}
 		if v.scores {
@@ -165,11 +165,10 @@ func (v *vectorSearch) reply(o *resp.Writer, s *vectors.Set, found []vectors.Fou
 	}
 }
 
-// aside has work write a reply, for which it reads about effort bytes of a set. If that takes
-// long, it happens on another goroutine, with the set as it is now, unless the client may not
-// wait.
-func (c *Ctx) aside(s *vectors.Set, effort int, work func(o *resp.Writer, s *vectors.Set)) {
-	if effort > vectorAsideMin {
+// runVectorQuery calls work to write the reply; effort estimates how many bytes it scans. An expensive
+// query runs in the background on a copy-on-write snapshot of s, if the client can block.
+func (c *Ctx) runVectorQuery(s *vectors.Set, effort int, work func(o *resp.Writer, s *vectors.Set)) {
+	if effort > maxInlineVectorBytes {
 		frozen := s.Freeze().(*vectors.Set)
 		if c.Host.Aside(c, func(o *resp.Writer) { work(o, frozen) }) {
 			return

@@ -7,7 +7,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// ZSetCommands: https://redis.io/docs/latest/commands/?group=sorted-set
+// ZSetCommands returns the sorted set commands. See
+// https://redis.io/docs/latest/commands/?group=sorted-set
 func ZSetCommands() []Row {
 	return []Row{
 		{Name: "ZADD", Run: func(c *Ctx) error { return c.zadd(false) }},
@@ -20,13 +21,13 @@ func ZSetCommands() []Row {
 		{Name: "ZREVRANK", Run: func(c *Ctx) error { return c.zrank(true) }},
 		{Name: "ZCOUNT", Run: func(c *Ctx) error { return c.zcount(byScore) }},
 		{Name: "ZLEXCOUNT", Run: func(c *Ctx) error { return c.zcount(byLex) }},
-		{Name: "ZRANGE", Run: func(c *Ctx) error { return c.zrange(rangeForm{by: byAny}) }},
-		{Name: "ZRANGESTORE", Run: func(c *Ctx) error { return c.zrange(rangeForm{by: byAny, store: true}) }},
-		{Name: "ZREVRANGE", Run: func(c *Ctx) error { return c.zrange(rangeForm{reverse: true}) }},
-		{Name: "ZRANGEBYSCORE", Run: func(c *Ctx) error { return c.zrange(rangeForm{by: byScore}) }},
-		{Name: "ZREVRANGEBYSCORE", Run: func(c *Ctx) error { return c.zrange(rangeForm{by: byScore, reverse: true}) }},
-		{Name: "ZRANGEBYLEX", Run: func(c *Ctx) error { return c.zrange(rangeForm{by: byLex}) }},
-		{Name: "ZREVRANGEBYLEX", Run: func(c *Ctx) error { return c.zrange(rangeForm{by: byLex, reverse: true}) }},
+		{Name: "ZRANGE", Run: func(c *Ctx) error { return c.zrange(zrangeOptions{by: byAny}) }},
+		{Name: "ZRANGESTORE", Run: func(c *Ctx) error { return c.zrange(zrangeOptions{by: byAny, store: true}) }},
+		{Name: "ZREVRANGE", Run: func(c *Ctx) error { return c.zrange(zrangeOptions{reverse: true}) }},
+		{Name: "ZRANGEBYSCORE", Run: func(c *Ctx) error { return c.zrange(zrangeOptions{by: byScore}) }},
+		{Name: "ZREVRANGEBYSCORE", Run: func(c *Ctx) error { return c.zrange(zrangeOptions{by: byScore, reverse: true}) }},
+		{Name: "ZRANGEBYLEX", Run: func(c *Ctx) error { return c.zrange(zrangeOptions{by: byLex}) }},
+		{Name: "ZREVRANGEBYLEX", Run: func(c *Ctx) error { return c.zrange(zrangeOptions{by: byLex, reverse: true}) }},
 		{Name: "ZREMRANGEBYRANK", Run: func(c *Ctx) error { return c.zremRange(byRank, "zremrangebyrank") }},
 		{Name: "ZREMRANGEBYSCORE", Run: func(c *Ctx) error { return c.zremRange(byScore, "zremrangebyscore") }},
 		{Name: "ZREMRANGEBYLEX", Run: func(c *Ctx) error { return c.zremRange(byLex, "zremrangebylex") }},
@@ -38,13 +39,13 @@ func ZSetCommands() []Row {
 		{Name: "BZMPOP", Run: cmdBZMPop},
 		{Name: "ZRANDMEMBER", Run: cmdZRandMember},
 		{Name: "ZSCAN", Run: cmdZScan},
-		{Name: "ZUNION", Run: func(c *Ctx) error { return c.zcombine(algebra{op: opUnion}) }},
-		{Name: "ZINTER", Run: func(c *Ctx) error { return c.zcombine(algebra{op: opInter}) }},
-		{Name: "ZDIFF", Run: func(c *Ctx) error { return c.zcombine(algebra{op: opDiff}) }},
-		{Name: "ZUNIONSTORE", Run: func(c *Ctx) error { return c.zcombine(algebra{op: opUnion, store: true}) }},
-		{Name: "ZINTERSTORE", Run: func(c *Ctx) error { return c.zcombine(algebra{op: opInter, store: true}) }},
-		{Name: "ZDIFFSTORE", Run: func(c *Ctx) error { return c.zcombine(algebra{op: opDiff, store: true}) }},
-		{Name: "ZINTERCARD", Run: func(c *Ctx) error { return c.zcombine(algebra{op: opInter, cardinality: true}) }},
+		{Name: "ZUNION", Run: func(c *Ctx) error { return c.zcombine(zsetOperation{op: opUnion}) }},
+		{Name: "ZINTER", Run: func(c *Ctx) error { return c.zcombine(zsetOperation{op: opInter}) }},
+		{Name: "ZDIFF", Run: func(c *Ctx) error { return c.zcombine(zsetOperation{op: opDiff}) }},
+		{Name: "ZUNIONSTORE", Run: func(c *Ctx) error { return c.zcombine(zsetOperation{op: opUnion, store: true}) }},
+		{Name: "ZINTERSTORE", Run: func(c *Ctx) error { return c.zcombine(zsetOperation{op: opInter, store: true}) }},
+		{Name: "ZDIFFSTORE", Run: func(c *Ctx) error { return c.zcombine(zsetOperation{op: opDiff, store: true}) }},
+		{Name: "ZINTERCARD", Run: func(c *Ctx) error { return c.zcombine(zsetOperation{op: opInter, cardinality: true}) }},
 	}
 }
 
@@ -55,12 +56,12 @@ var (
 	errIncrOne  = resp.Errorf("ERR INCR option supports a single increment-element pair")
 )
 
-// zaddOptions are the words of ZADD before its pairs.
+// zaddOptions holds the flags of ZADD.
 type zaddOptions struct{ nx, xx, gt, lt, ch, incr bool }
 
 // parseZAdd reads the options of ZADD and returns its pairs of score and member.
 func parseZAdd(args [][]byte, o *zaddOptions) (pairs [][]byte, err error) {
-	for len(args) > 0 && o.word(args[0]) {
+	for len(args) > 0 && o.parseFlag(args[0]) {
 		args = args[1:]
 	}
 	switch {
@@ -76,7 +77,7 @@ func parseZAdd(args [][]byte, o *zaddOptions) (pairs [][]byte, err error) {
 	return args, nil
 }
 
-func (o *zaddOptions) word(arg []byte) bool {
+func (o *zaddOptions) parseFlag(arg []byte) bool {
 	switch {
 	case resp.Is(arg, "NX"):
 		o.nx = true
@@ -106,8 +107,8 @@ func (c *Ctx) zadd(incr bool) error {
 	if err != nil {
 		return err
 	}
-	var few [8]float64
-	scores := few[:0]
+	var buf [8]float64
+	scores := buf[:0]
 	for i := 0; i < len(pairs); i += 2 {
 		score, ok := resp.ParseFloat(pairs[i])
 		if !ok {
@@ -116,27 +117,27 @@ func (c *Ctx) zadd(incr bool) error {
 		scores = append(scores, score)
 	}
 	key := c.Args[1]
-	z, there, err := c.editZSet(key)
+	z, exists, err := c.editZSet(key)
 	if err != nil {
 		return err
 	}
-	if !there && o.xx {
+	if !exists && o.xx {
 		o.reply(c, &zaddResult{})
 		return nil
 	}
-	if !there {
+	if !exists {
 		z = c.newZSet(c.Scratch[:0], len(scores), len(pairs[1]), len(pairs[1]))
 	} else {
-		z.widen(c, len(scores))
+		z.reserve(c, len(scores))
 	}
 	return c.zaddTo(key, &z, &o, scores, pairs)
 }
 
-// zaddResult is what became of the pairs of a ZADD.
+// zaddResult accumulates the outcome of a ZADD.
 type zaddResult struct {
 	added, updated int
-	processed      bool    // of the last pair
-	score          float64 // of its member
+	processed      bool    // the last pair was not skipped by NX, XX, GT or LT
+	score          float64 // resulting score of the last member
 }
 
 // zaddTo adds pairs to the set at key and replies.
@@ -148,7 +149,7 @@ func (c *Ctx) zaddTo(key []byte, z *sortedSet, o *zaddOptions, scores []float64,
 		}
 	}
 	if changes := r.added + r.updated; changes > 0 || z.set != nil && !z.stored {
-		if err := z.keep(c, key); err != nil {
+		if err := z.store(c, key); err != nil {
 			return err
 		}
 		if changes > 0 {
@@ -164,8 +165,7 @@ func (c *Ctx) zaddTo(key []byte, z *sortedSet, o *zaddOptions, scores []float64,
 	return nil
 }
 
-// add gives one member a score, or adds to the one it has, as far as the options
-// allow it.
+// add sets or increments the score of one member, subject to the ZADD flags.
 func (z *sortedSet) add(c *Ctx, o *zaddOptions, member []byte, score float64, r *zaddResult) error {
 	p := z.locate(member)
 	r.processed = false
@@ -213,12 +213,12 @@ func (o *zaddOptions) reply(c *Ctx, r *zaddResult) {
 // ZREM key member [member ...]
 func cmdZRem(c *Ctx) error {
 	key := c.Args[1]
-	z, there, err := c.editZSet(key)
+	z, exists, err := c.editZSet(key)
 	if err != nil {
 		return err
 	}
 	removed := 0
-	if there {
+	if exists {
 		for _, member := range c.Args[2:] {
 			if z.remove(member) {
 				removed++
@@ -226,7 +226,7 @@ func cmdZRem(c *Ctx) error {
 		}
 	}
 	if removed > 0 {
-		if err := z.settle(c, key, "zrem"); err != nil {
+		if err := z.finishRemoval(c, key, "zrem"); err != nil {
 			return err
 		}
 		c.AddDirty(removed - 1)

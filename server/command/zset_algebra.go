@@ -12,7 +12,7 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/zset"
 )
 
-// setOp is what becomes of several sets.
+// setOp is a set operation: union, intersection or difference.
 type setOp uint8
 
 const (
@@ -21,7 +21,7 @@ const (
 	opDiff
 )
 
-// aggregate is what becomes of the scores a member has in several sets.
+// aggregate is the AGGREGATE mode, which combines a member's scores from several inputs.
 type aggregate uint8
 
 const (
@@ -31,7 +31,7 @@ const (
 	aggregateCount // the sum, with every score taken as 1
 )
 
-// weighted returns what a score contributes in an input of that weight.
+// weighted returns the contribution of a score from an input with the given weight.
 func (a aggregate) weighted(score, weight float64) float64 {
 	if a == aggregateCount {
 		return weight
@@ -39,7 +39,7 @@ func (a aggregate) weighted(score, weight float64) float64 {
 	return score * weight
 }
 
-// apply combines two scores. Infinities that cancel out make zero.
+// apply combines two scores. The sum of +inf and -inf is 0.
 func (a aggregate) apply(x, y float64) float64 {
 	switch a {
 	case aggregateMin:
@@ -59,21 +59,21 @@ func (a aggregate) apply(x, y float64) float64 {
 	return x
 }
 
-// algebra is a command that combines sets, sorted or not.
-type algebra struct {
+// zsetOperation is a parsed ZUNION, ZINTER or ZDIFF command, or one of their variants.
+type zsetOperation struct {
 	op          setOp
 	store       bool
-	cardinality bool // only the size of the result is asked for
+	cardinality bool // ZINTERCARD: return only the size of the result
 	aggregate   aggregate
 	withScores  bool
-	limit       int64 // of cardinality; 0: none
+	limit       int64 // LIMIT of ZINTERCARD; 0 means unlimited
 	inputs      []zinput
 }
 
-// zinput is one set that goes in. Members of a plain set have the score 1.
+// zinput is one input of a zsetOperation. Members of a plain set have score 1.
 type zinput struct {
 	view   zset.View
-	plain  *setValue // or nil
+	plain  *setValue // nil unless the input is a plain set
 	weight float64
 }
 
@@ -84,8 +84,7 @@ func (in *zinput) len() int {
 	return in.view.Len()
 }
 
-// each visits all members, a sorted set's from the last on, until visit returns
-// false.
+// each visits all members until visit returns false. A sorted set is visited in descending order.
 func (in *zinput) each(visit func(e listpack.Element, score float64) bool) {
 	if in.plain != nil {
 		in.plain.each(func(m listpack.Element) bool { return visit(m, 1) })
@@ -113,7 +112,7 @@ func (in *zinput) find(member []byte) (float64, bool) {
 //	ZUNIONSTORE, ZINTERSTORE dst numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE SUM | MIN | MAX | COUNT]
 //	ZDIFFSTORE dst numkeys key [key ...]
 //	ZINTERCARD numkeys key [key ...] [LIMIT limit]
-func (c *Ctx) zcombine(a algebra) error {
+func (c *Ctx) zcombine(a zsetOperation) error {
 	args := c.Args[1:]
 	if a.store {
 		args = args[1:]
@@ -133,7 +132,7 @@ func (c *Ctx) zcombine(a algebra) error {
 	if err := a.parse(args[1+n:]); err != nil {
 		return err
 	}
-	if a.op != opDiff { // the order of sums is part of the result
+	if a.op != opDiff { // input order affects floating-point sums
 		slices.SortStableFunc(a.inputs, func(x, y zinput) int { return x.len() - y.len() })
 	}
 	if a.cardinality {
@@ -152,21 +151,21 @@ func (c *Ctx) zcombine(a algebra) error {
 	return nil
 }
 
-// open finds the inputs.
-func (a *algebra) open(c *Ctx, keys [][]byte) error {
+// open looks up the input keys.
+func (a *zsetOperation) open(c *Ctx, keys [][]byte) error {
 	for _, key := range keys {
-		e, there := c.Read(key)
-		if there && e.Kind() != keyspace.ZSet && e.Kind() != keyspace.Set {
+		e, exists := c.Read(key)
+		if exists && e.Kind() != keyspace.ZSet && e.Kind() != keyspace.Set {
 			return resp.ErrWrongType
 		}
 	}
-	a.inputs = make([]zinput, len(keys)) // found again: looking for one may have moved others
+	a.inputs = make([]zinput, len(keys)) // second pass: a lookup can invalidate earlier entries
 	for i, key := range keys {
 		in := &a.inputs[i]
 		in.weight = 1
-		e, there := c.DB.Peek(key)
+		e, exists := c.DB.Peek(key)
 		switch {
-		case !there:
+		case !exists:
 		case e.Kind() == keyspace.ZSet:
 			in.view = zset.ViewOf(e)
 		default:
@@ -183,7 +182,7 @@ var (
 )
 
 // parse reads the options.
-func (a *algebra) parse(args [][]byte) error {
+func (a *zsetOperation) parse(args [][]byte) error {
 	scored := a.op != opDiff && !a.cardinality
 	for len(args) > 0 {
 		switch {
@@ -225,18 +224,18 @@ func (a *algebra) parse(args [][]byte) error {
 	return nil
 }
 
-// scored is a member of a result.
-type scored struct {
+// scoredMember is a result member with its score.
+type scoredMember struct {
 	text  []byte
 	score float64
 }
 
-// scoredSet gathers a result; sort puts it in order.
+// scoredSet collects result members, which are unordered until sort is called.
 type scoredSet struct {
-	members        []scored
-	places         map[string]int // in members; nil where no member comes twice
+	members        []scoredMember
+	index          map[string]int // position in members by name; used only for unions
 	longest, total int
-	text           []byte // where texts of integers are
+	text           []byte // backing storage for integer members formatted as text
 }
 
 func (s *scoredSet) add(e listpack.Element, score float64) {
@@ -246,12 +245,12 @@ func (s *scoredSet) add(e listpack.Element, score float64) {
 		s.text = e.Append(s.text)
 		text = s.text[from:len(s.text):len(s.text)]
 	}
-	s.members = append(s.members, scored{text, score})
+	s.members = append(s.members, scoredMember{text, score})
 	s.longest, s.total = max(s.longest, len(text)), s.total+len(text)
 }
 
 func (s *scoredSet) sort() {
-	slices.SortFunc(s.members, func(x, y scored) int {
+	slices.SortFunc(s.members, func(x, y scoredMember) int {
 		switch {
 		case x.score < y.score:
 			return -1
@@ -263,7 +262,7 @@ func (s *scoredSet) sort() {
 }
 
 // result computes the union, intersection or difference, in order.
-func (a *algebra) result() (s scoredSet) {
+func (a *zsetOperation) result() (s scoredSet) {
 	switch a.op {
 	case opUnion:
 		a.union(&s)
@@ -279,8 +278,8 @@ func (a *algebra) result() (s scoredSet) {
 	return s
 }
 
-func (a *algebra) union(s *scoredSet) {
-	s.places = make(map[string]int, a.inputs[len(a.inputs)-1].len())
+func (a *zsetOperation) union(s *scoredSet) {
+	s.index = make(map[string]int, a.inputs[len(a.inputs)-1].len())
 	for i := range a.inputs {
 		in := &a.inputs[i]
 		var digits [20]byte
@@ -289,19 +288,19 @@ func (a *algebra) union(s *scoredSet) {
 				score = 0
 			}
 			m := e.Bytes(digits[:])
-			if at, there := s.places[string(m)]; there {
+			if at, exists := s.index[string(m)]; exists {
 				s.members[at].score = a.aggregate.apply(s.members[at].score, score)
 				return true
 			}
-			s.places[string(m)] = len(s.members)
+			s.index[string(m)] = len(s.members)
 			s.add(e, score)
 			return true
 		})
 	}
 }
 
-// inter visits what is in all inputs, of which the first is the smallest.
-func (a *algebra) inter(visit func(e listpack.Element, score float64) bool) {
+// inter visits the members present in all inputs. The first input should be the smallest.
+func (a *zsetOperation) inter(visit func(e listpack.Element, score float64) bool) {
 	first := &a.inputs[0]
 	var digits [20]byte
 	first.each(func(e listpack.Element, own float64) bool {
@@ -312,8 +311,8 @@ func (a *algebra) inter(visit func(e listpack.Element, score float64) bool) {
 		m := e.Bytes(digits[:])
 		for i := 1; i < len(a.inputs); i++ {
 			in := &a.inputs[i]
-			other, there := in.find(m)
-			if !there {
+			other, exists := in.find(m)
+			if !exists {
 				return true
 			}
 			score = a.aggregate.apply(score, a.aggregate.weighted(other, in.weight))
@@ -322,8 +321,8 @@ func (a *algebra) inter(visit func(e listpack.Element, score float64) bool) {
 	})
 }
 
-// countInter is the size of the intersection, or the limit.
-func (a *algebra) countInter() (n int64) {
+// countInter returns the cardinality of the intersection, capped at the limit.
+func (a *zsetOperation) countInter() (n int64) {
 	a.inter(func(listpack.Element, float64) bool {
 		n++
 		return n != a.limit
@@ -331,12 +330,12 @@ func (a *algebra) countInter() (n int64) {
 	return n
 }
 
-func (a *algebra) diff(s *scoredSet) {
+func (a *zsetOperation) diff(s *scoredSet) {
 	var digits [20]byte
 	a.inputs[0].each(func(e listpack.Element, score float64) bool {
 		m := e.Bytes(digits[:])
 		for i := range a.inputs[1:] {
-			if _, there := a.inputs[1+i].find(m); there {
+			if _, exists := a.inputs[1+i].find(m); exists {
 				return true
 			}
 		}
@@ -345,8 +344,8 @@ func (a *algebra) diff(s *scoredSet) {
 	})
 }
 
-// storeResult makes a result the value of the destination.
-func (a *algebra) storeResult(c *Ctx, s *scoredSet) error {
+// storeResult stores s as a sorted set at the destination key.
+func (a *zsetOperation) storeResult(c *Ctx, s *scoredSet) error {
 	z := c.newZSet(c.Scratch[:0], len(s.members), s.longest, s.total)
 	for _, m := range s.members {
 		z.append(m.text, m.score)
@@ -366,8 +365,8 @@ func (c *Ctx) zsetEffect(key []byte) {
 		return
 	}
 	c.Effect(wordDEL, key)
-	e, there := c.DB.Peek(key)
-	if !there {
+	e, exists := c.DB.Peek(key)
+	if !exists {
 		return
 	}
 	view := zset.ViewOf(e)

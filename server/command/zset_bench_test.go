@@ -6,7 +6,7 @@ import (
 )
 
 func BenchmarkZRange100(b *testing.B) {
-	w := newZSetWorld(b)
+	w := newZSetHarness(b)
 	for i := range 10000 {
 		w.run(fmt.Sprintf("ZADD z %d member:%07d", i, i))
 	}

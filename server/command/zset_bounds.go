@@ -14,14 +14,14 @@ var (
 	errBoundNotLex   = resp.Errorf("ERR min or max not valid string range item")
 )
 
-// rangeBy is what the bounds of a range mean.
+// rangeBy specifies whether a range is by rank, by score or lexicographic.
 type rangeBy uint8
 
 const (
 	byRank rangeBy = iota
 	byScore
 	byLex
-	byAny // ZRANGE: its options say
+	byAny // ZRANGE: determined by its options
 )
 
 // bounds are the ends of a range.
@@ -36,10 +36,10 @@ type bound struct {
 	score     float64
 	member    []byte
 	exclusive bool
-	infinite  int // of members: -1 is before all, 1 behind all
+	infinite  int // lexicographic bounds only: -1 for "-", 1 for "+"
 }
 
-// parseBounds reads the two ends.
+// parseBounds parses the lower and upper bounds of a range.
 func parseBounds(by rangeBy, lo, hi []byte) (b bounds, err error) {
 	b.by = by
 	switch by {
@@ -77,8 +77,8 @@ func parseScoreBound(arg []byte) (b bound, ok bool) {
 	return b, ok
 }
 
-// looseFloat reads what strtod takes up to a zero byte: also nothing at all, space
-// in front, and numbers out of range, which are infinite or zero.
+// looseFloat parses a float as strtod does. It stops at a NUL byte and accepts an empty string, leading
+// white space, and out-of-range numbers, which become infinity or zero.
 func looseFloat(arg []byte) (float64, bool) {
 	if end := bytes.IndexByte(arg, 0); end >= 0 {
 		arg = arg[:end]
@@ -120,8 +120,8 @@ func parseLexBound(arg []byte) (b bound, ok bool) {
 	return b, len(arg) == 1 || arg[1] == 0
 }
 
-// ranks returns the ranks from lo to hi (exclusive) that lie within the bounds. By
-// rank they count from the end if reverse.
+// ranks returns the rank interval [lo, hi) within the bounds. With reverse, byRank bounds count from
+// the highest score.
 func (b *bounds) ranks(v zset.View, reverse bool) (lo, hi int) {
 	switch b.by {
 	case byScore:
@@ -129,7 +129,7 @@ func (b *bounds) ranks(v zset.View, reverse bool) (lo, hi int) {
 	case byLex:
 		return b.min.seek(v, b.min.exclusive), b.max.seek(v, !b.max.exclusive)
 	}
-	lo, hi = within(b.start, b.end, v.Len())
+	lo, hi = clampRange(b.start, b.end, v.Len())
 	if reverse {
 		n := v.Len()
 		lo, hi = n-hi, n-lo
@@ -147,9 +147,9 @@ func (b *bound) seek(v zset.View, after bool) int {
 	return v.SeekMember(b.member, after)
 }
 
-// within returns the places from lo to hi (exclusive) of n that start and end, both
-// inclusive, stand for; negative ones count from the end.
-func within(start, end int64, n int) (lo, hi int) {
+// clampRange converts the inclusive indexes start and end to an interval [lo, hi) within n elements.
+// Negative indexes count from the end.
+func clampRange(start, end int64, n int) (lo, hi int) {
 	size := int64(n)
 	if start < 0 {
 		start = max(start+size, 0)

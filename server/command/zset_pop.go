@@ -14,12 +14,12 @@ var (
 	errCountZero   = resp.Errorf("ERR count should be greater than 0")
 )
 
-// zpopForm is how a command that pops asks and is answered.
-type zpopForm struct {
-	max    bool
-	count  int64
-	name   bool // the key is part of the reply
-	nested bool // members are pairs
+// zpopOptions holds the arguments and reply format of a sorted set pop command.
+type zpopOptions struct {
+	max     bool
+	count   int64
+	withKey bool // the key is part of the reply
+	nested  bool // write each member and score as a nested array
 }
 
 // zpop is ZPOPMIN and ZPOPMAX key [count]
@@ -27,7 +27,7 @@ func (c *Ctx) zpop(isMax bool) error {
 	if len(c.Args) > 3 {
 		return resp.ErrSyntax
 	}
-	f := zpopForm{max: isMax, count: 1}
+	f := zpopOptions{max: isMax, count: 1}
 	if len(c.Args) == 3 {
 		n, ok := resp.ParseInt(c.Args[2])
 		if !ok || n < 0 {
@@ -35,22 +35,22 @@ func (c *Ctx) zpop(isMax bool) error {
 		}
 		f.count, f.nested = n, c.Out.RESP3
 	}
-	there, err := c.zpopFirst(c.Args[1:2], &f)
-	if err == nil && !there {
+	exists, err := c.zpopFirst(c.Args[1:2], &f)
+	if err == nil && !exists {
 		c.Out.Array(0)
 	}
 	return err
 }
 
-// zpopFirst pops from the first key that is there, and replies. Without one it does
-// neither.
-func (c *Ctx) zpopFirst(keys [][]byte, f *zpopForm) (there bool, err error) {
+// zpopFirst pops from the first key that exists, and replies. If none exists, it returns false without
+// replying.
+func (c *Ctx) zpopFirst(keys [][]byte, f *zpopOptions) (exists bool, err error) {
 	for _, key := range keys {
-		z, there, err := c.editZSet(key)
+		z, exists, err := c.editZSet(key)
 		if err != nil {
 			return false, err
 		}
-		if there {
+		if exists {
 			return true, c.zpopFrom(key, &z, f)
 		}
 	}
@@ -58,7 +58,7 @@ func (c *Ctx) zpopFirst(keys [][]byte, f *zpopForm) (there bool, err error) {
 }
 
 // zpopFrom pops from a sorted set and replies.
-func (c *Ctx) zpopFrom(key []byte, z *sortedSet, f *zpopForm) error {
+func (c *Ctx) zpopFrom(key []byte, z *sortedSet, f *zpopOptions) error {
 	size := z.len()
 	n := int(min(f.count, int64(size)))
 	if n == 0 {
@@ -72,7 +72,7 @@ func (c *Ctx) zpopFrom(key []byte, z *sortedSet, f *zpopForm) error {
 		from, event = size-n, "zpopmax"
 	}
 	z.removeRange(from, from+n)
-	if err := z.settle(c, key, event); err != nil {
+	if err := z.finishRemoval(c, key, event); err != nil {
 		c.Out.Buf = c.Out.Buf[:mark]
 		return err
 	}
@@ -81,9 +81,9 @@ func (c *Ctx) zpopFrom(key []byte, z *sortedSet, f *zpopForm) error {
 	return nil
 }
 
-// reply names the n members that are popped.
-func (f *zpopForm) reply(c *Ctx, key []byte, v zset.View, n int) {
-	f.announce(c, key, n)
+// reply writes the n members about to be popped, with their scores.
+func (f *zpopOptions) reply(c *Ctx, key []byte, v zset.View, n int) {
+	f.writeHeader(c, key, n)
 	at := 0
 	if f.max {
 		at = v.Len() - 1
@@ -105,14 +105,14 @@ func (f *zpopForm) reply(c *Ctx, key []byte, v zset.View, n int) {
 	}
 }
 
-// announce begins the reply.
-func (f *zpopForm) announce(c *Ctx, key []byte, n int) {
+// writeHeader writes the array headers and, if requested, the key.
+func (f *zpopOptions) writeHeader(c *Ctx, key []byte, n int) {
 	switch {
-	case f.name && f.nested:
+	case f.withKey && f.nested:
 		c.Out.Array(2)
 		c.Out.Bulk(key)
 		c.Out.Array(n)
-	case f.name:
+	case f.withKey:
 		c.Out.Array(2*n + 1)
 		c.Out.Bulk(key)
 	case f.nested:
@@ -128,8 +128,8 @@ var (
 )
 
 // zpopEffect propagates a pop from one of several keys as a command that names only that key.
-func (c *Ctx) zpopEffect(key []byte, n int, f *zpopForm) {
-	if !f.name {
+func (c *Ctx) zpopEffect(key []byte, n int, f *zpopOptions) {
+	if !f.withKey {
 		return
 	}
 	word := wordZPOPMIN
@@ -144,8 +144,8 @@ func (c *Ctx) zpopEffect(key []byte, n int, f *zpopForm) {
 }
 
 // parseZMPop reads "numkeys key [key ...] MIN | MAX [COUNT count]".
-func parseZMPop(args [][]byte) (keys [][]byte, f zpopForm, err error) {
-	f = zpopForm{count: 1, name: true, nested: true}
+func parseZMPop(args [][]byte) (keys [][]byte, f zpopOptions, err error) {
+	f = zpopOptions{count: 1, withKey: true, nested: true}
 	n, ok := resp.ParseInt(args[0])
 	if !ok || n < 1 {
 		return nil, f, errNumKeys
@@ -182,8 +182,8 @@ func cmdZMPop(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	there, err := c.zpopFirst(keys, &f)
-	if err == nil && !there {
+	exists, err := c.zpopFirst(keys, &f)
+	if err == nil && !exists {
 		c.Out.NullArray()
 	}
 	return err
@@ -192,7 +192,7 @@ func cmdZMPop(c *Ctx) error {
 // bzpop is BZPOPMIN and BZPOPMAX key [key ...] timeout
 func (c *Ctx) bzpop(isMax bool) error {
 	last := len(c.Args) - 1
-	return c.zpopOrWait(c.Args[1:last], c.Args[last], &zpopForm{max: isMax, count: 1, name: true})
+	return c.zpopOrWait(c.Args[1:last], c.Args[last], &zpopOptions{max: isMax, count: 1, withKey: true})
 }
 
 // BZMPOP timeout numkeys key [key ...] MIN | MAX [COUNT count]
@@ -204,13 +204,13 @@ func cmdBZMPop(c *Ctx) error {
 	return c.zpopOrWait(keys, c.Args[1], &f)
 }
 
-func (c *Ctx) zpopOrWait(keys [][]byte, timeout []byte, f *zpopForm) error {
+func (c *Ctx) zpopOrWait(keys [][]byte, timeout []byte, f *zpopOptions) error {
 	wait, err := c.TimeoutSeconds(timeout)
 	if err != nil {
 		return err
 	}
-	there, err := c.zpopFirst(keys, f)
-	if err != nil || there {
+	exists, err := c.zpopFirst(keys, f)
+	if err != nil || exists {
 		return err
 	}
 	if !c.Block(Wait{Kind: keyspace.ZSet, Keys: keys, Timeout: wait}) {

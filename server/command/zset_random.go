@@ -15,11 +15,11 @@ import (
 // ZRANDMEMBER key [count [WITHSCORES]]
 func cmdZRandMember(c *Ctx) error {
 	if len(c.Args) == 2 {
-		v, there, err := c.readZSet(c.Args[1])
+		v, exists, err := c.readZSet(c.Args[1])
 		if err != nil {
 			return err
 		}
-		if !there {
+		if !exists {
 			c.Out.Null()
 			return nil
 		}
@@ -48,8 +48,8 @@ func cmdZRandMember(c *Ctx) error {
 	return c.zrandReply(v, count, zsetReply{c, withScores})
 }
 
-// zrandReply replies with count members, all different; with -count, drawn one by
-// one.
+// zrandReply replies with up to count distinct random members or, if count is negative, with -count
+// members that may repeat.
 func (c *Ctx) zrandReply(v zset.View, count int64, r zsetReply) error {
 	size := v.Len()
 	switch {
@@ -63,17 +63,17 @@ func (c *Ctx) zrandReply(v zset.View, count int64, r zsetReply) error {
 			r.addAt(&it)
 		}
 	case count > int64(size)/3:
-		zrandWalk(v, int(count), r)
+		zrandByScan(v, int(count), r)
 	default:
-		zrandDraw(v, int(count), r)
+		zrandByRejection(v, int(count), r)
 	}
 	return nil
 }
 
-// zrandRepeated draws n members that need not be different.
+// zrandRepeated replies with n members sampled with replacement.
 func (c *Ctx) zrandRepeated(v zset.View, n int64, r zsetReply) error {
 	const smallest = len("$0\r\n\r\n")
-	if n > int64(repliesMax/smallest) {
+	if n > int64(maxRandomReplyBytes/smallest) {
 		return resp.ErrOutOfRange
 	}
 	start := len(c.Out.Buf)
@@ -81,7 +81,7 @@ func (c *Ctx) zrandRepeated(v zset.View, n int64, r zsetReply) error {
 	for ; n > 0; n-- {
 		it, _ := v.From(rand.IntN(v.Len()))
 		r.addAt(&it)
-		if len(c.Out.Buf)-start > repliesMax {
+		if len(c.Out.Buf)-start > maxRandomReplyBytes {
 			c.Out.Buf = c.Out.Buf[:start]
 			return resp.ErrOutOfRange
 		}
@@ -89,8 +89,8 @@ func (c *Ctx) zrandRepeated(v zset.View, n int64, r zsetReply) error {
 	return nil
 }
 
-// zrandWalk goes through all members and takes n of them, each with equal chance.
-func zrandWalk(v zset.View, n int, r zsetReply) {
+// zrandByScan picks n distinct members uniformly in one pass (selection sampling).
+func zrandByScan(v zset.View, n int, r zsetReply) {
 	r.begin(n)
 	left := v.Len()
 	for it, more := v.From(0); more && n > 0; more = it.Next() {
@@ -102,8 +102,9 @@ func zrandWalk(v zset.View, n int, r zsetReply) {
 	}
 }
 
-// zrandDraw draws n different members, few of all.
-func zrandDraw(v zset.View, n int, r zsetReply) {
+// zrandByRejection picks n distinct members by rejection sampling. n should be small relative to the
+// set.
+func zrandByRejection(v zset.View, n int, r zsetReply) {
 	r.begin(n)
 	drawn := make(map[int]struct{}, n)
 	for len(drawn) < n {
@@ -123,14 +124,14 @@ func cmdZScan(c *Ctx) error {
 	if !ok {
 		return resp.Errorf("ERR invalid cursor")
 	}
-	v, there, err := c.readZSet(c.Args[1])
+	v, exists, err := c.readZSet(c.Args[1])
 	if err != nil {
 		return err
 	}
 	var o scanOptions
-	words, noScores := cutWord(c.Args[3:], "NOSCORES")
-	if there {
-		if o, err = parseScanOptions(words, false); err != nil {
+	args, noScores := cutFlag(c.Args[3:], "NOSCORES")
+	if exists {
+		if o, err = parseScanOptions(args, false); err != nil {
 			return err
 		}
 	}
@@ -156,7 +157,8 @@ func (c *Ctx) zscanReply(next uint64, encoded []byte, n int) {
 	c.Scratch = encoded
 }
 
-// zscanPacked encodes all of a packed set that matches.
+// zscanPacked appends the matching members of a listpack to out as bulk strings. It returns the buffer
+// and the number of strings.
 func (c *Ctx) zscanPacked(out, lp, match []byte, noScores bool) ([]byte, int) {
 	w := resp.Writer{Buf: out}
 	n := 0
@@ -178,7 +180,7 @@ func (c *Ctx) zscanPacked(out, lp, match []byte, noScores bool) ([]byte, int) {
 	return w.Buf, n
 }
 
-// zscanSet is one step through a big set. Cursors are the places of Set.Scan.
+// zscanSet runs one ZSCAN iteration on a large sorted set, using the cursors of zset.Set.Scan.
 func (c *Ctx) zscanSet(z *zset.Set, cursor uint64, o *scanOptions, noScores bool) {
 	w := resp.Writer{Buf: c.Scratch[:0]}
 	n := 0
@@ -196,7 +198,7 @@ func (c *Ctx) zscanSet(z *zset.Set, cursor uint64, o *scanOptions, noScores bool
 	c.zscanReply(uint64(next), w.Buf, n)
 }
 
-// appendG17 prints as C's %.17g does: ZSCAN's form for big sets.
+// appendG17 formats f like C's %.17g, which ZSCAN uses for the scores of large sorted sets.
 func appendG17(dst []byte, f float64) []byte {
 	if math.IsInf(f, 0) {
 		return resp.AppendDouble(dst, f)

@@ -34,16 +34,16 @@ func (c *Ctx) zremRange(by rangeBy, event string) error {
 	if err != nil {
 		return err
 	}
-	z, there, err := c.editZSet(key)
+	z, exists, err := c.editZSet(key)
 	if err != nil {
 		return err
 	}
 	removed := 0
-	if there {
+	if exists {
 		lo, hi := b.ranks(z.view(), false)
 		if removed = max(hi-lo, 0); removed > 0 {
 			z.removeRange(lo, hi)
-			if err := z.settle(c, key, event); err != nil {
+			if err := z.finishRemoval(c, key, event); err != nil {
 				return err
 			}
 			c.AddDirty(removed - 1)
@@ -53,11 +53,11 @@ func (c *Ctx) zremRange(by rangeBy, event string) error {
 	return nil
 }
 
-// rangeForm is how a command of the ZRANGE family asks, by its name and options.
-type rangeForm struct {
+// zrangeOptions holds the options of a ZRANGE variant, whether explicit or implied by the command name.
+type zrangeOptions struct {
 	by         rangeBy
 	reverse    bool
-	store      bool // into another key
+	store      bool // ZRANGESTORE
 	withScores bool
 	offset     int64
 	limit      int64 // -1: none
@@ -72,7 +72,7 @@ type rangeForm struct {
 //	ZRANGEBYLEX key min max [LIMIT offset count]
 //
 // and ZREVRANGEBYSCORE and ZREVRANGEBYLEX key max min.
-func (c *Ctx) zrange(f rangeForm) error {
+func (c *Ctx) zrange(f zrangeOptions) error {
 	args := c.Args[1:]
 	if f.store {
 		args = args[1:]
@@ -93,7 +93,7 @@ func (c *Ctx) zrange(f rangeForm) error {
 		return err
 	}
 	from, to := b.ranks(v, f.reverse)
-	from, to = f.cut(from, to)
+	from, to = f.applyLimit(from, to)
 	if f.store {
 		return c.zrangeStore(v, from, to)
 	}
@@ -101,8 +101,8 @@ func (c *Ctx) zrange(f rangeForm) error {
 	return nil
 }
 
-// parse reads the options; which there are depends on the command.
-func (f *rangeForm) parse(args [][]byte) error {
+// parse parses the options that this ZRANGE variant supports.
+func (f *zrangeOptions) parse(args [][]byte) error {
 	fixed, fixedReverse := f.by != byAny, f.by != byAny
 	f.limit = -1
 	for ; len(args) > 0; args = args[1:] {
@@ -139,13 +139,13 @@ func (f *rangeForm) parse(args [][]byte) error {
 	return nil
 }
 
-// cut applies LIMIT.
-func (f *rangeForm) cut(from, to int) (int, int) {
+// applyLimit narrows the rank interval [from, to) according to LIMIT.
+func (f *zrangeOptions) applyLimit(from, to int) (int, int) {
 	n := max(to-from, 0)
 	skip := 0
 	if f.by != byRank {
 		if skip = int(min(f.offset, int64(n))); skip < 0 {
-			skip = n // a negative offset is past all
+			skip = n // a negative offset gives an empty result
 		}
 		n -= skip
 		if f.limit >= 0 {
@@ -158,8 +158,8 @@ func (f *rangeForm) cut(from, to int) (int, int) {
 	return from + skip, from + skip + n
 }
 
-// zrangeReply replies with the members of ranks from to to (exclusive).
-func (c *Ctx) zrangeReply(v zset.View, from, to int, f *rangeForm) {
+// zrangeReply replies with the members whose ranks are in [from, to).
+func (c *Ctx) zrangeReply(v zset.View, from, to int, f *zrangeOptions) {
 	r := zsetReply{c, f.withScores}
 	n := to - from
 	r.begin(n)
@@ -184,8 +184,7 @@ func (c *Ctx) zrangeReply(v zset.View, from, to int, f *rangeForm) {
 	}
 }
 
-// zrangeStore makes the members of ranks from to to (exclusive) the value of the
-// destination.
+// zrangeStore stores the members whose ranks are in [from, to) at the destination key.
 func (c *Ctx) zrangeStore(v zset.View, from, to int) error {
 	n := to - from
 	longest, total := 0, 0

@@ -14,21 +14,21 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/zset"
 )
 
-// smallZSets are options under which sorted sets outgrow their small form soon.
+// smallZSets returns options with low listpack limits, so that sorted sets convert early.
 func smallZSets() *Options {
 	o := smallSets()
 	o.ZSetMaxEntries, o.ZSetMaxValue = 6, 10
 	return o
 }
 
-func newZSetWorld(t rapid.TB) *setWorld {
-	w := newSetWorld(t, smallZSets())
+func newZSetHarness(t rapid.TB) *setHarness {
+	w := newSetHarness(t, smallZSets())
 	w.table = NewTable(ZSetCommands(), GeoCommands(), SetCommands(), GenericCommands())
 	return w
 }
 
-// zsetLine draws a command that changes sorted sets.
-func zsetLine(r *rand.Rand) string {
+// randomZSetCommand returns a random sorted set write command.
+func randomZSetCommand(r *rand.Rand) string {
 	key := func() string { return string("kmn"[r.IntN(3)]) }
 	member := func() string {
 		if r.IntN(40) == 0 {
@@ -58,36 +58,35 @@ func zsetLine(r *rand.Rand) string {
 	return fmt.Sprintf("ZADD %s %d %s %d %s", key(), score(), member(), score(), member())
 }
 
-// What is propagated brings a second data set to where the first is, and small sets
-// are packed until they have been too big.
-func TestEffectsOfZSetsAreEnough(t *testing.T) {
+// The propagated commands give a replica the same sorted sets and encodings as the master.
+func TestZSetPropagation(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := newZSetWorld(t)
-		w.replica = newZSetWorld(t)
+		w := newZSetHarness(t)
+		w.replica = newZSetHarness(t)
 		r := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0))
 		for range 80 {
-			line := zsetLine(r)
+			line := randomZSetCommand(r)
 			w.run(line)
 			for _, key := range []string{"k", "m", "n"} {
 				all := "ZRANGE " + key + " 0 -1 WITHSCORES"
 				a, b := w.run(all), w.replica.run(all)
 				if a != b {
-					t.Fatalf("%s: %s has %q here and %q there", line, key, a, b)
+					t.Fatalf("%s: %s has %q on the master and %q on the replica", line, key, a, b)
 				}
 				if a == "*0\r\n" {
 					continue
 				}
 				if a, b := w.encoding(key), w.replica.encoding(key); a != b {
-					t.Fatalf("%s: %s is a %s here and a %s there", line, key, a, b)
+					t.Fatalf("%s: %s is a %s on the master and a %s on the replica", line, key, a, b)
 				}
 			}
 		}
 	})
 }
 
-// A snapshot has sorted sets as they were when it began, whatever their form.
-func TestSnapshotsOfZSetsStayAsTheyWere(t *testing.T) {
-	w := newZSetWorld(t)
+// A snapshot of a sorted set in either encoding is unaffected by later writes.
+func TestZSetSnapshotIsolation(t *testing.T) {
+	w := newZSetHarness(t)
 	for i := range 300 {
 		w.run(fmt.Sprintf("ZADD big %d member:%d", i%7, i))
 	}
@@ -101,7 +100,7 @@ func TestSnapshotsOfZSetsStayAsTheyWere(t *testing.T) {
 		n := 0
 		for it, more := v.From(0); more; more = it.Next() {
 			if it.Score() >= 100 {
-				t.Errorf("%s: a score from later", r.Key)
+				t.Errorf("%s: snapshot contains a score written after it began", r.Key)
 			}
 			n++
 		}
@@ -123,28 +122,28 @@ func TestSnapshotsOfZSetsStayAsTheyWere(t *testing.T) {
 	}
 }
 
-// A count that asks for more than a reply may hold is refused.
+// A negative count that would exceed the reply size limit is rejected.
 func TestRepeatedZSetMembersAreBounded(t *testing.T) {
-	w := newZSetWorld(t)
+	w := newZSetHarness(t)
 	w.run("ZADD z 1 a")
 	if got := w.run("ZRANDMEMBER z -9223372036854775807"); !strings.HasPrefix(got, "-ERR value is out of range") {
 		t.Errorf("%.100q", got)
 	}
 }
 
-// A ZSCAN to its end names every member that is there all the time.
-func TestZScanMissesNothing(t *testing.T) {
-	w := newZSetWorld(t)
+// A full ZSCAN returns every member that exists throughout the scan.
+func TestZScanReturnsAllStableMembers(t *testing.T) {
+	w := newZSetHarness(t)
 	for i := range 3000 {
 		w.run(fmt.Sprintf("ZADD z %d member:%d", i, i))
 	}
 	seen := map[string]bool{}
 	cursor := "0"
 	for round := 0; round == 0 || cursor != "0"; round++ {
-		words := strings.Split(w.run("ZSCAN z "+cursor+" COUNT 50"), "\r\n")
-		cursor = words[2]
-		for i := 5; i < len(words); i += 4 {
-			seen[words[i]] = true
+		args := strings.Split(w.run("ZSCAN z "+cursor+" COUNT 50"), "\r\n")
+		cursor = args[2]
+		for i := 5; i < len(args); i += 4 {
+			seen[args[i]] = true
 		}
 		w.run(fmt.Sprintf("ZINCRBY z 5000 member:%d", round*13))
 		w.run(fmt.Sprintf("ZADD z 1 other:%d", round))
@@ -157,7 +156,7 @@ func TestZScanMissesNothing(t *testing.T) {
 	}
 }
 
-// Bounds of scores are what strtod takes: all that is a score, and more.
+// parseScoreBound accepts every valid score and never returns NaN.
 func FuzzScoreBound(f *testing.F) {
 	for _, s := range []string{"1", "(1.5", "", "(", " 1", "1e400", "(-inf", "0x1p3", "nan", "1\x00x", "1_0", "0x", "infinity"} {
 		f.Add([]byte(s))
@@ -165,7 +164,7 @@ func FuzzScoreBound(f *testing.F) {
 	f.Fuzz(func(t *testing.T, arg []byte) {
 		b, ok := parseScoreBound(arg)
 		if ok && math.IsNaN(b.score) {
-			t.Fatalf("%q is no number", arg)
+			t.Fatalf("%q parsed as NaN", arg)
 		}
 		if want, valid := resp.ParseFloat(arg); valid && (!ok || b.score != want || b.exclusive) {
 			t.Fatalf("%q: %v %v, want %v", arg, b, ok, want)

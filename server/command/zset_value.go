@@ -6,27 +6,26 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/zset"
 )
 
-// readZSet finds the sorted set at key for a command that reads it.
-func (c *Ctx) readZSet(key []byte) (v zset.View, there bool, err error) {
-	e, there, err := c.ReadKind(key, keyspace.ZSet)
-	if there {
+// readZSet looks up the sorted set at key for reading.
+func (c *Ctx) readZSet(key []byte) (v zset.View, exists bool, err error) {
+	e, exists, err := c.ReadKind(key, keyspace.ZSet)
+	if exists {
 		v = zset.ViewOf(e)
 	}
-	return v, there, err
+	return v, exists, err
 }
 
-// sortedSet is a sorted set that a command changes: a listpack in scratch memory,
-// or a Set.
+// sortedSet is a sorted set opened for modification: a listpack in the scratch buffer, or a zset.Set.
 type sortedSet struct {
-	lp     []byte // nil if set
+	lp     []byte // nil when the set field is used
 	set    *zset.Set
-	stored bool // set is what the key holds: there is nothing to store
+	stored bool // set is the object in the keyspace, modified in place
 }
 
-// editZSet finds the sorted set at key for a command that changes it.
-func (c *Ctx) editZSet(key []byte) (z sortedSet, there bool, err error) {
-	e, there, err := c.FindKind(key, keyspace.ZSet)
-	if !there {
+// editZSet looks up the sorted set at key for modification.
+func (c *Ctx) editZSet(key []byte) (z sortedSet, exists bool, err error) {
+	e, exists, err := c.FindKind(key, keyspace.ZSet)
+	if !exists {
 		return sortedSet{}, false, err
 	}
 	if lp := e.Bytes(); lp != nil {
@@ -36,20 +35,19 @@ func (c *Ctx) editZSet(key []byte) (z sortedSet, there bool, err error) {
 	return sortedSet{set: o.(*zset.Set), stored: true}, true, nil
 }
 
-// packedBytes is how many bytes of members a listpack may have: with their scores
-// they stay below what listpacks can hold.
-const packedBytes = listpack.SizeMax / 2
+// maxZSetListpackBytes limits the total member bytes in a listpack, leaving space for the scores.
+const maxZSetListpackBytes = listpack.SizeMax / 2
 
-// newZSet is an empty sorted set with that number of members and
-// bytes, in the longest and in total. A listpack begins in lp.
+// newZSet returns an empty sorted set whose encoding suits the expected member count, longest member
+// and total bytes. A listpack is built in the buffer lp.
 func (c *Ctx) newZSet(lp []byte, members, longest, total int) sortedSet {
-	if members <= c.Opt.ZSetMaxEntries && longest <= c.Opt.ZSetMaxValue && total <= packedBytes {
+	if members <= c.Opt.ZSetMaxEntries && longest <= c.Opt.ZSetMaxValue && total <= maxZSetListpackBytes {
 		return sortedSet{lp: listpack.AppendEmpty(lp)}
 	}
 	return sortedSet{set: zset.New()}
 }
 
-// append adds a member that comes behind all others.
+// append adds a member that sorts after all existing members.
 func (z *sortedSet) append(member []byte, score float64) {
 	if z.set != nil {
 		z.set.Set(member, score)
@@ -58,9 +56,9 @@ func (z *sortedSet) append(member []byte, score float64) {
 	z.lp = zset.PackedAppend(z.lp, member, score)
 }
 
-// widen makes z a Set if it gets more members at once than a listpack may have.
-func (z *sortedSet) widen(c *Ctx, more int) {
-	if z.set == nil && more > c.Opt.ZSetMaxEntries {
+// reserve converts z to a zset.Set if n new members alone exceed the listpack entry limit.
+func (z *sortedSet) reserve(c *Ctx, n int) {
+	if z.set == nil && n > c.Opt.ZSetMaxEntries {
 		z.unpack()
 	}
 }
@@ -79,33 +77,33 @@ func (z *sortedSet) view() zset.View {
 
 func (z *sortedSet) len() int { return z.view().Len() }
 
-// zsetPlace is where a member is, valid until the next change.
-type zsetPlace struct {
-	found bool
-	score float64
-	at    int        // of a listpack
-	place zset.Place // of a Set
+// zsetPosition is the result of a member lookup. It is valid until the set is modified.
+type zsetPosition struct {
+	found  bool
+	score  float64
+	offset int        // used for a listpack
+	pos    zset.Place // used for a zset.Set
 }
 
-func (z *sortedSet) locate(member []byte) (p zsetPlace) {
+func (z *sortedSet) locate(member []byte) (p zsetPosition) {
 	if z.set != nil {
-		p.place = z.set.Locate(member)
-		p.found, p.score = p.place.Found, p.place.Score
+		p.pos = z.set.Locate(member)
+		p.found, p.score = p.pos.Found, p.pos.Score
 		return p
 	}
-	p.at, p.score = zset.PackedFind(z.lp, member)
-	p.found = p.at >= 0
+	p.offset, p.score = zset.PackedFind(z.lp, member)
+	p.found = p.offset >= 0
 	return p
 }
 
-// put gives a member, which was just located, a score.
-func (z *sortedSet) put(c *Ctx, p *zsetPlace, member []byte, score float64) {
+// put inserts member or updates its score. p must be the result of locate(member).
+func (z *sortedSet) put(c *Ctx, p *zsetPosition, member []byte, score float64) {
 	if z.set != nil {
-		z.set.SetAt(p.place, member, score)
+		z.set.SetAt(p.pos, member, score)
 		return
 	}
 	if p.found {
-		z.lp = zset.PackedDelete(z.lp, p.at, 1)
+		z.lp = zset.PackedDelete(z.lp, p.offset, 1)
 	} else if !c.fitsZSet(z.lp, member) {
 		z.unpack()
 		z.set.Set(member, score)
@@ -114,7 +112,7 @@ func (z *sortedSet) put(c *Ctx, p *zsetPlace, member []byte, score float64) {
 	z.lp = zset.PackedInsert(z.lp, member, score)
 }
 
-// fitsZSet reports whether a listpack may get one more member.
+// fitsZSet reports whether adding member keeps lp within the listpack limits.
 func (c *Ctx) fitsZSet(lp, member []byte) bool {
 	return len(member) <= c.Opt.ZSetMaxValue && listpack.Len(lp)/2 < c.Opt.ZSetMaxEntries &&
 		len(lp)+zset.PackedSize(member) <= listpack.SizeMax
@@ -132,7 +130,7 @@ func (z *sortedSet) remove(member []byte) bool {
 	return at >= 0
 }
 
-// removeRange removes the members of ranks from to to (exclusive).
+// removeRange removes the members whose ranks are in [from, to).
 func (z *sortedSet) removeRange(from, to int) {
 	if z.set != nil {
 		z.set.DeleteRange(from, to)
@@ -141,8 +139,8 @@ func (z *sortedSet) removeRange(from, to int) {
 	z.lp = zset.PackedDelete(z.lp, listpack.Seek(z.lp, 2*from), to-from)
 }
 
-// keep makes z, which has members, what key holds; the time to live stays.
-func (z *sortedSet) keep(c *Ctx, key []byte) error {
+// store stores the non-empty set z at key and preserves the TTL.
+func (z *sortedSet) store(c *Ctx, key []byte) error {
 	switch {
 	case z.stored:
 		return nil
@@ -153,29 +151,29 @@ func (z *sortedSet) keep(c *Ctx, key []byte) error {
 	return c.StoreBlob(key, keyspace.ZSet, keyspace.Listpack, z.lp)
 }
 
-// settle ends a removal: it stores the remaining members, or deletes the key if there are none, and
-// publishes event.
-func (z *sortedSet) settle(c *Ctx, key []byte, event string) error {
+// finishRemoval stores the remaining members, or deletes the key if there are none, and publishes
+// event.
+func (z *sortedSet) finishRemoval(c *Ctx, key []byte, event string) error {
 	if z.len() == 0 {
 		c.Changed(ZSet, event, key)
 		c.DropEmpty(key)
 		return nil
 	}
-	if err := z.keep(c, key); err != nil {
+	if err := z.store(c, key); err != nil {
 		return err
 	}
 	c.Changed(ZSet, event, key)
 	return nil
 }
 
-// replaceZSet makes z the value of key in the place of whatever it holds, and
-// replies with the number of members. Without members the key is deleted.
+// replaceZSet stores z at key, overwriting any value, and replies with its cardinality. If z is empty,
+// the key is deleted.
 func (c *Ctx) replaceZSet(key []byte, z *sortedSet, event string) error {
 	n := z.len()
 	if n == 0 {
-		return c.storeNothing(key)
+		return c.storeEmptyResult(key)
 	}
-	isNew, was := c.isNew(c.DB, key), c.kindBefore(c.DB, key)
+	isNew, oldKind := c.isNew(c.DB, key), c.kindBefore(c.DB, key)
 	var err error
 	if z.set != nil {
 		err = c.DB.SetObject(key, z.set, keyspace.SetOpt{})
@@ -188,20 +186,19 @@ func (c *Ctx) replaceZSet(key []byte, z *sortedSet, event string) error {
 	if isNew {
 		c.Host.Notify(NewKey, "new", key, c.DBIndex)
 	}
-	c.notifyOverwritten(c.DB, key, was)
+	c.notifyOverwritten(c.DB, key, oldKind)
 	c.Changed(ZSet, event, key)
 	c.Out.Int(int64(n))
 	return nil
 }
 
-// zsetReply replies with members, and with their scores if asked to: in RESP3 as
-// pairs.
+// zsetReply writes members, optionally with scores. RESP3 nests each member and score in an array.
 type zsetReply struct {
 	c          *Ctx
 	withScores bool
 }
 
-// begin announces n members.
+// begin writes the array header for n members.
 func (r zsetReply) begin(n int) {
 	if r.withScores && !r.c.Out.RESP3 {
 		n *= 2
@@ -219,7 +216,7 @@ func (r zsetReply) add(e listpack.Element, score float64) {
 	}
 }
 
-// addAt adds the member that it is at.
+// addAt writes the member at the iterator's position.
 func (r zsetReply) addAt(it *zset.Iter) {
 	score := 0.0
 	if r.withScores {

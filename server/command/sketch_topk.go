@@ -6,7 +6,7 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/sketch"
 )
 
-// TopCommands: https://redis.io/docs/latest/commands/?group=topk
+// TopCommands returns the Top-K commands. See https://redis.io/docs/latest/commands/?group=topk
 func TopCommands() []Row {
 	return []Row{
 		{Name: "TOPK.RESERVE", Run: cmdTopKReserve},
@@ -24,16 +24,16 @@ func cmdTopKReserve(c *Ctx) error {
 	if len(c.Args) != 3 && len(c.Args) != 6 {
 		return resp.Errorf("ERR wrong number of arguments for 'topk.reserve' command")
 	}
-	k, err := number(c.Args[2], 1, sketch.TopMax, "TopK: invalid k")
+	k, err := parseIntInRange(c.Args[2], 1, sketch.TopMax, "TopK: invalid k")
 	if err != nil {
 		return err
 	}
 	width, depth, decay := int64(8), int64(7), 0.9
 	if len(c.Args) == 6 {
-		if width, err = number(c.Args[3], 1, sketch.CountsMax, "TopK: invalid width"); err != nil {
+		if width, err = parseIntInRange(c.Args[3], 1, sketch.CountsMax, "TopK: invalid width"); err != nil {
 			return err
 		}
-		if depth, err = number(c.Args[4], 1, sketch.DepthMax, "TopK: invalid depth"); err != nil {
+		if depth, err = parseIntInRange(c.Args[4], 1, sketch.DepthMax, "TopK: invalid depth"); err != nil {
 			return err
 		}
 		var ok bool
@@ -54,13 +54,13 @@ func cmdTopKReserve(c *Ctx) error {
 	return nil
 }
 
-// topAt finds the list at argument 1 for a command about items.
+// topAt looks up the Top-K sketch at Args[1], and checks that hashing items is within the work limit.
 func (c *Ctx) topAt(items [][]byte) (*sketch.Top, error) {
-	t, there, err := readObject[*sketch.Top](c, c.Args[1], keyspace.Top)
+	t, exists, err := readObject[*sketch.Top](c, c.Args[1], keyspace.Top)
 	switch {
 	case err != nil:
 		return nil, err
-	case !there:
+	case !exists:
 		return nil, resp.Errorf("TopK: key does not exist")
 	}
 	if _, _, depth, _ := t.Params(); sketch.TooMuch(items, depth) {
@@ -80,31 +80,32 @@ func cmdTopKIncrBy(c *Ctx) error {
 	return c.topAdd(2)
 }
 
-// topAdd counts items, of which each takes step words.
+// topAdd implements TOPK.ADD (step 1) and TOPK.INCRBY (step 2). step is the number of arguments per
+// item.
 func (c *Ctx) topAdd(step int) error {
-	words := c.Args[2:]
-	by := make([]uint32, 0, len(words)/step)
-	for i := 0; i < len(words); i += step {
+	args := c.Args[2:]
+	by := make([]uint32, 0, len(args)/step)
+	for i := 0; i < len(args); i += step {
 		n := int64(1)
 		if step == 2 {
 			var err error
-			if n, err = number(words[i+1], 1, sketch.IncrementMax,
+			if n, err = parseIntInRange(args[i+1], 1, sketch.IncrementMax,
 				"TopK: increment must be an integer greater or equal to 1 and smaller or equal to 100,000"); err != nil {
 				return err
 			}
 		}
 		by = append(by, uint32(n))
 	}
-	if _, err := c.topAt(words); err != nil {
+	if _, err := c.topAt(args); err != nil {
 		return err
 	}
-	t, _, err := changeObject[*sketch.Top](c, c.Args[1], keyspace.Top)
+	t, _, err := mutableObject[*sketch.Top](c, c.Args[1], keyspace.Top)
 	if err != nil {
 		return err
 	}
 	c.Out.Array(len(by))
 	for i, n := range by {
-		if out := t.Add(words[i*step], n); out != nil {
+		if out := t.Add(args[i*step], n); out != nil {
 			c.Out.Bulk(out)
 		} else {
 			c.Out.Null()
@@ -142,8 +143,8 @@ func cmdTopKCount(c *Ctx) error {
 
 // TOPK.LIST key [WITHCOUNT]
 func cmdTopKList(c *Ctx) error {
-	with := len(c.Args) == 3
-	if len(c.Args) > 3 || with && !resp.Is(c.Args[2], "WITHCOUNT") {
+	withCount := len(c.Args) == 3
+	if len(c.Args) > 3 || withCount && !resp.Is(c.Args[2], "WITHCOUNT") {
 		return resp.Errorf("ERR WITHCOUNT keyword expected")
 	}
 	t, err := c.topAt(nil)
@@ -151,14 +152,14 @@ func cmdTopKList(c *Ctx) error {
 		return err
 	}
 	names, counts := t.List()
-	if with {
+	if withCount {
 		c.Out.Array(2 * len(names))
 	} else {
 		c.Out.Array(len(names))
 	}
 	for i, name := range names {
 		c.Out.Bulk(name)
-		if with {
+		if withCount {
 			c.Out.Int(int64(counts[i]))
 		}
 	}
@@ -173,7 +174,7 @@ func cmdTopKInfo(c *Ctx) error {
 	}
 	k, width, depth, decay := t.Params()
 	c.Out.Map(4)
-	for _, p := range []pair{{"k", int64(k)}, {"width", int64(width)}, {"depth", int64(depth)}} {
+	for _, p := range []infoField{{"k", int64(k)}, {"width", int64(width)}, {"depth", int64(depth)}} {
 		c.Out.Status(p.name)
 		c.Out.Int(p.value)
 	}

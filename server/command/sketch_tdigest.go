@@ -8,7 +8,8 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/sketch"
 )
 
-// DigestCommands: https://redis.io/docs/latest/commands/?group=tdigest
+// DigestCommands returns the t-digest commands. See
+// https://redis.io/docs/latest/commands/?group=tdigest
 func DigestCommands() []Row {
 	return []Row{
 		{Name: "TDIGEST.CREATE", Run: cmdTDigestCreate},
@@ -28,18 +29,18 @@ func DigestCommands() []Row {
 	}
 }
 
-const digestCompression = 100 // unless it is given
+const defaultDigestCompression = 100
 
 var errDigestNoKey = resp.NewError("ERR T-Digest: key does not exist")
 
 func digestCompressionOf(arg []byte) (float64, error) {
-	n, err := number(arg, 1, sketch.CompressionMax, "ERR T-Digest: compression parameter needs to be a positive integer")
+	n, err := parseIntInRange(arg, 1, sketch.CompressionMax, "ERR T-Digest: compression parameter needs to be a positive integer")
 	return float64(n), err
 }
 
 // TDIGEST.CREATE key [COMPRESSION compression]
 func cmdTDigestCreate(c *Ctx) error {
-	compression := float64(digestCompression)
+	compression := float64(defaultDigestCompression)
 	if len(c.Args) > 2 {
 		if len(c.Args) != 4 {
 			return resp.Errorf("ERR wrong number of arguments for 'tdigest.create' command")
@@ -64,10 +65,10 @@ func cmdTDigestCreate(c *Ctx) error {
 	return nil
 }
 
-// digestAt finds the digest at key, to read it.
+// digestAt looks up the t-digest at key for reading.
 func (c *Ctx) digestAt(key []byte) (*sketch.Digest, error) {
-	d, there, err := readObject[*sketch.Digest](c, key, keyspace.Digest)
-	if err == nil && !there {
+	d, exists, err := readObject[*sketch.Digest](c, key, keyspace.Digest)
+	if err == nil && !exists {
 		err = errDigestNoKey
 	}
 	return d, err
@@ -86,8 +87,8 @@ func cmdTDigestReset(c *Ctx) error {
 	return nil
 }
 
-// numbers reads all arguments from from on.
-func (c *Ctx) numbers(from int, text string) ([]float64, error) {
+// parseDigestFloats parses Args[from:] as floats. text names the argument in errors.
+func (c *Ctx) parseDigestFloats(from int, text string) ([]float64, error) {
 	all := make([]float64, 0, len(c.Args)-from)
 	for _, arg := range c.Args[from:] {
 		f, ok := resp.ParseFloat(arg)
@@ -101,14 +102,14 @@ func (c *Ctx) numbers(from int, text string) ([]float64, error) {
 
 // TDIGEST.ADD key value [value ...]
 func cmdTDigestAdd(c *Ctx) error {
-	d, there, err := changeObject[*sketch.Digest](c, c.Args[1], keyspace.Digest)
+	d, exists, err := mutableObject[*sketch.Digest](c, c.Args[1], keyspace.Digest)
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		return errDigestNoKey
 	}
-	values, err := c.numbers(2, "val parameter")
+	values, err := c.parseDigestFloats(2, "val parameter")
 	if err != nil {
 		return err
 	}
@@ -127,7 +128,7 @@ func cmdTDigestAdd(c *Ctx) error {
 
 // TDIGEST.MERGE destination numkeys source [source ...] [COMPRESSION compression] [OVERRIDE]
 func cmdTDigestMerge(c *Ctx) error {
-	n, err := number(c.Args[2], 1, math.MaxInt32, "ERR T-Digest: numkeys needs to be a positive integer")
+	n, err := parseIntInRange(c.Args[2], 1, math.MaxInt32, "ERR T-Digest: numkeys needs to be a positive integer")
 	if err != nil {
 		return err
 	}
@@ -149,7 +150,7 @@ func cmdTDigestMerge(c *Ctx) error {
 			return resp.Errorf("ERR T-Digest: wrong keyword")
 		}
 	}
-	old, there, err := readObject[*sketch.Digest](c, c.Args[1], keyspace.Digest)
+	old, exists, err := readObject[*sketch.Digest](c, c.Args[1], keyspace.Digest)
 	if err != nil {
 		return err
 	}
@@ -161,7 +162,7 @@ func cmdTDigestMerge(c *Ctx) error {
 		}
 		compression = max(compression, from[i].Compression())
 	}
-	if there && !override {
+	if exists && !override {
 		from, compression = append([]*sketch.Digest{old}, from...), old.Compression()
 	}
 	if given > 0 {
@@ -183,7 +184,7 @@ func cmdTDigestMerge(c *Ctx) error {
 
 // checkDigestMerge refuses a merge that overflows or takes too long.
 func (c *Ctx) checkDigestMerge(from []*sketch.Digest) error {
-	const nodeCost = 256 // each node is sorted
+	const nodeCost = 256 // merging sorts the centroids
 	weight := 0.0
 	for _, d := range from {
 		if weight += d.Weight(); weight > sketch.WeightMax && !c.Obey {
@@ -214,24 +215,25 @@ func cmdTDigestMax(c *Ctx) error {
 	return err
 }
 
-// digestAnswers replies with an answer about each argument.
-func (c *Ctx) digestAnswers(what string, low, high float64, outside string, answer func(d *sketch.Digest, x float64)) error {
+// queryDigest parses Args[2:] as floats in [low, high] and replies with an array, calling reply for
+// each value.
+func (c *Ctx) queryDigest(argName string, low, high float64, rangeErr string, reply func(d *sketch.Digest, x float64)) error {
 	d, err := c.digestAt(c.Args[1])
 	if err != nil {
 		return err
 	}
-	all, err := c.numbers(2, what)
+	all, err := c.parseDigestFloats(2, argName)
 	if err != nil {
 		return err
 	}
 	for _, x := range all {
 		if x < low || x > high {
-			return resp.Errorf("ERR T-Digest: %s", outside)
+			return resp.Errorf("ERR T-Digest: %s", rangeErr)
 		}
 	}
 	c.Out.Array(len(all))
 	for _, x := range all {
-		answer(d, x)
+		reply(d, x)
 	}
 	return nil
 }
@@ -240,14 +242,14 @@ var infinite = math.Inf(1)
 
 // TDIGEST.QUANTILE key quantile [quantile ...]
 func cmdTDigestQuantile(c *Ctx) error {
-	return c.digestAnswers("quantile", 0, 1, "quantile should be in [0,1]", func(d *sketch.Digest, q float64) {
+	return c.queryDigest("quantile", 0, 1, "quantile should be in [0,1]", func(d *sketch.Digest, q float64) {
 		c.Out.Double(d.Quantile(q))
 	})
 }
 
 // TDIGEST.CDF key value [value ...]
 func cmdTDigestCDF(c *Ctx) error {
-	return c.digestAnswers("cdf", -infinite, infinite, "", func(d *sketch.Digest, x float64) {
+	return c.queryDigest("cdf", -infinite, infinite, "", func(d *sketch.Digest, x float64) {
 		if d.Empty() {
 			c.Out.Double(math.NaN())
 			return
@@ -256,10 +258,10 @@ func cmdTDigestCDF(c *Ctx) error {
 	})
 }
 
-// digestRank replies with a number of values; -2 for an empty digest, -1 if all are on the
-// other side.
+// digestRank replies with the rank of each argument: -2 if the digest is empty, and -1 if the value
+// ranks before all observations.
 func (c *Ctx) digestRank(rank func(d *sketch.Digest, x float64) float64) error {
-	return c.digestAnswers("value", -infinite, infinite, "", func(d *sketch.Digest, x float64) {
+	return c.queryDigest("value", -infinite, infinite, "", func(d *sketch.Digest, x float64) {
 		if d.Empty() {
 			c.Out.Int(-2)
 			return
@@ -288,21 +290,22 @@ func cmdTDigestRevRank(c *Ctx) error {
 	})
 }
 
-// digestByRank replies with the values at places in the order; past the end with beyond.
-func (c *Ctx) digestByRank(beyond float64, place func(d *sketch.Digest, rank float64) float64) error {
+// digestByRank replies with the estimated value at each requested rank, or with outOfRange for a rank
+// past the last observation.
+func (c *Ctx) digestByRank(outOfRange float64, position func(d *sketch.Digest, rank float64) float64) error {
 	for _, arg := range c.Args[2:] {
-		if _, err := number(arg, 0, math.MaxInt64, "ERR T-Digest: rank needs to be non negative"); err != nil {
+		if _, err := parseIntInRange(arg, 0, math.MaxInt64, "ERR T-Digest: rank needs to be non negative"); err != nil {
 			return err
 		}
 	}
-	return c.digestAnswers("rank", 0, infinite, "", func(d *sketch.Digest, rank float64) {
+	return c.queryDigest("rank", 0, infinite, "", func(d *sketch.Digest, rank float64) {
 		switch {
 		case d.Empty():
 			c.Out.Double(math.NaN())
 		case rank >= d.Weight():
-			c.Out.Double(beyond)
+			c.Out.Double(outOfRange)
 		default:
-			c.Out.Double(d.At(place(d, rank)))
+			c.Out.Double(d.At(position(d, rank)))
 		}
 	})
 }
@@ -323,7 +326,7 @@ func cmdTDigestTrimmedMean(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	cuts, err := c.numbers(2, "cut_percentile")
+	cuts, err := c.parseDigestFloats(2, "cut_percentile")
 	if err != nil {
 		return err
 	}
@@ -344,7 +347,7 @@ func cmdTDigestInfo(c *Ctx) error {
 		return err
 	}
 	i := d.Info()
-	c.pairs([]pair{{"Compression", i.Compression}, {"Capacity", i.Capacity}, {"Merged nodes", i.Merged},
+	c.writeInfoFields([]infoField{{"Compression", i.Compression}, {"Capacity", i.Capacity}, {"Merged nodes", i.Merged},
 		{"Unmerged nodes", i.Unmerged}, {"Merged weight", i.MergedWeight}, {"Unmerged weight", i.UnmergedWeight},
 		{"Observations", i.Observations}, {"Total compressions", i.Compressions}, {"Memory usage", i.Memory}})
 	return nil

@@ -12,29 +12,30 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/series"
 )
 
-// labelFilter is a condition on a label: one of some values, or none of them. "" stands for a
-// series without the label.
+// labelFilter matches series whose label has one of the values or, if negated, none of them. The value
+// "" matches a series without the label.
 type labelFilter struct {
-	name   string
-	values []string // sorted
-	not    bool
+	name    string
+	values  []string // sorted
+	negated bool
 }
 
-// filtersMax is how many filters a command may have: each series is compared with each.
-const filtersMax = 1000
+// maxLabelFilters limits the filters per command, because every candidate series is tested against
+// every filter.
+const maxLabelFilters = 1000
 
 var errTSLabels = resp.NewError("ERR TSDB: failed parsing labels")
 
 func parseLabelFilters(args [][]byte) ([]labelFilter, error) {
-	if len(args) > filtersMax {
-		return nil, resp.Errorf("ERR TSDB: more than %d filters: one of them can list many values, as in host=(a,b,c)", filtersMax)
+	if len(args) > maxLabelFilters {
+		return nil, resp.Errorf("ERR TSDB: more than %d filters: a single filter can list several values, as in host=(a,b,c)", maxLabelFilters)
 	}
 	filters := make([]labelFilter, 0, len(args))
 	positive := false
 	for _, arg := range args {
 		name, value, ok := strings.Cut(string(arg), "=")
 		f := labelFilter{name: name, values: []string{value}}
-		if f.name, f.not = strings.CutSuffix(name, "!"); !ok || f.name == "" {
+		if f.name, f.negated = strings.CutSuffix(name, "!"); !ok || f.name == "" {
 			return nil, errTSLabels
 		}
 		if list, isList := strings.CutPrefix(value, "("); isList {
@@ -52,8 +53,9 @@ func parseLabelFilters(args [][]byte) ([]labelFilter, error) {
 	return filters, nil
 }
 
-// positive reports whether a filter names values that a label must have.
-func (f *labelFilter) positive() bool { return !f.not && !slices.Contains(f.values, "") }
+// positive reports whether the filter requires specific label values, so that the label index can be
+// used.
+func (f *labelFilter) positive() bool { return !f.negated && !slices.Contains(f.values, "") }
 
 // namedSeries is a series with its key.
 type namedSeries struct {
@@ -64,40 +66,40 @@ type namedSeries struct {
 	source *series.Series
 	rule   series.Rule
 
-	exported []byte // the points of a series of another shard: see exportMembers
+	exported []byte // encoded points received from a shard; see exportMembers
 }
 
 // seriesWhere returns the series that match all filters, in the order of their keys.
 func (c *Ctx) seriesWhere(filters []labelFilter) ([]namedSeries, error) {
-	if err := c.mayLookAtAll(); err != nil {
+	if err := c.checkReadAllKeys(); err != nil {
 		return nil, err
 	}
-	candidates := c.rarest(filters)
+	candidates := c.candidateKeys(filters)
 	var found []namedSeries
 	for _, key := range slices.Sorted(maps.Keys(candidates)) {
-		e, there := c.DB.Peek([]byte(key))
-		if !there || e.Kind() != keyspace.Series || !c.owned([]byte(key)) {
+		e, exists := c.DB.Peek([]byte(key))
+		if !exists || e.Kind() != keyspace.Series || !c.ownsKey([]byte(key)) {
 			continue
 		}
 		s := e.Object().(*series.Series)
-		if !slices.ContainsFunc(filters, func(f labelFilter) bool { return s.Matches(f.name, f.values) == f.not }) {
+		if !slices.ContainsFunc(filters, func(f labelFilter) bool { return s.Matches(f.name, f.values) == f.negated }) {
 			found = append(found, namedSeries{key: key, Series: s})
 		}
 	}
 	return found, nil
 }
 
-func (c *Ctx) mayLookAtAll() error {
+func (c *Ctx) checkReadAllKeys() error {
 	if !c.Host.ReadsAll(c) {
-		return resp.Errorf("NOPERM No permissions to read all keys: %s looks at the labels of every series", strings.ToUpper(c.Cmd.Full))
+		return resp.Errorf("NOPERM No permissions to read all keys: %s reads the labels of every series", strings.ToUpper(c.Cmd.Full))
 	}
 	return nil
 }
 
-// rarest returns the keys that match the positive filter with the fewest.
-func (c *Ctx) rarest(filters []labelFilter) map[string]bool {
+// candidateKeys returns the keys that match the most selective positive filter.
+func (c *Ctx) candidateKeys(filters []labelFilter) map[string]bool {
 	var best *labelFilter
-	least := math.MaxInt
+	minCount := math.MaxInt
 	for i := range filters {
 		f, n := &filters[i], 0
 		if !f.positive() {
@@ -107,11 +109,11 @@ func (c *Ctx) rarest(filters []labelFilter) map[string]bool {
 			count, _ := c.DB.LabelledBy(f.name + "=" + v)
 			n += count
 		}
-		if n < least {
-			best, least = f, n
+		if n < minCount {
+			best, minCount = f, n
 		}
 	}
-	keys := make(map[string]bool, least)
+	keys := make(map[string]bool, minCount)
 	for _, v := range best.values {
 		_, all := c.DB.LabelledBy(best.name + "=" + v)
 		for key := range all {
@@ -121,26 +123,27 @@ func (c *Ctx) rarest(filters []labelFilter) map[string]bool {
 	return keys
 }
 
-// shownLabels says which labels an answer has: none, all, or some.
-type shownLabels struct {
-	all  bool
-	some []string
+// labelSelection specifies which labels a reply includes: none, all (WITHLABELS), or the named ones
+// (SELECTED_LABELS).
+type labelSelection struct {
+	all   bool
+	names []string
 }
 
-func parseShownLabels(args [][]byte) (l shownLabels, err error) {
-	_, l.all = word(args, "WITHLABELS")
+func parseLabelSelection(args [][]byte) (l labelSelection, err error) {
+	_, l.all = findOption(args, "WITHLABELS")
 	for i, arg := range args {
 		if !resp.Is(arg, "SELECTED_LABELS") {
 			continue
 		}
 		for _, name := range args[i+1:] {
-			if isSeriesWord(name) {
+			if isRangeKeyword(name) {
 				break
 			}
-			l.some = append(l.some, string(name))
+			l.names = append(l.names, string(name))
 		}
-		if len(l.some) == 0 || len(l.some) > selectedLabelsMax {
-			return l, resp.Errorf("ERR TSDB: SELECTED_LABELS takes 1 to %d labels", selectedLabelsMax)
+		if len(l.names) == 0 || len(l.names) > maxSelectedLabels {
+			return l, resp.Errorf("ERR TSDB: SELECTED_LABELS takes 1 to %d labels", maxSelectedLabels)
 		}
 		if l.all {
 			return l, resp.Errorf("ERR TSDB: cannot accept WITHLABELS and SELECTED_LABELS together")
@@ -149,8 +152,8 @@ func parseShownLabels(args [][]byte) (l shownLabels, err error) {
 	return l, nil
 }
 
-// isSeriesWord reports whether an argument begins another option of MRANGE.
-func isSeriesWord(arg []byte) bool {
+// isRangeKeyword reports whether arg is an option keyword of TS.MRANGE.
+func isRangeKeyword(arg []byte) bool {
 	for _, w := range []string{"FILTER", "WITHLABELS", "SELECTED_LABELS", "LATEST", "COUNT", "ALIGN", "AGGREGATION", "FILTER_BY_TS", "FILTER_BY_VALUE", "EXCLUDEEMPTY", "GROUPBY"} {
 		if resp.Is(arg, w) {
 			return true
@@ -159,27 +162,28 @@ func isSeriesWord(arg []byte) bool {
 	return false
 }
 
-func (c *Ctx) allLabels(s *series.Series) { c.labels(s.Labels, nil) }
+func (c *Ctx) writeAllLabels(s *series.Series) { c.writeLabels(s.Labels, nil) }
 
-// labels replies with labels, or with some of them: nil stands for one that is not there.
-func (c *Ctx) labels(all []series.Label, some []string) {
-	shown := all
-	if some != nil {
-		shown = make([]series.Label, len(some))
-		for i, name := range some {
-			shown[i].Name = name
+// writeLabels writes all labels or, if names is not nil, only the named ones. A missing label has a
+// null value.
+func (c *Ctx) writeLabels(all []series.Label, names []string) {
+	selected := all
+	if names != nil {
+		selected = make([]series.Label, len(names))
+		for i, name := range names {
+			selected[i].Name = name
 			if at := slices.IndexFunc(all, func(l series.Label) bool { return l.Name == name }); at >= 0 {
-				shown[i] = all[at]
+				selected[i] = all[at]
 			}
 		}
 	}
-	c.pairsOf(len(shown))
-	for _, l := range shown {
+	c.beginPairs(len(selected))
+	for _, l := range selected {
 		if !c.Out.RESP3 {
 			c.Out.Array(2)
 		}
 		c.Out.BulkString(l.Name)
-		if l.Value != "" { // no label has an empty one
+		if l.Value != "" { // stored label values are never empty
 			c.Out.BulkString(l.Value)
 		} else {
 			c.Out.Null()
@@ -187,14 +191,14 @@ func (c *Ctx) labels(all []series.Label, some []string) {
 	}
 }
 
-func (c *Ctx) shown(s *series.Series, l *shownLabels) {
+func (c *Ctx) writeSelectedLabels(s *series.Series, l *labelSelection) {
 	switch {
 	case l.all:
-		c.labels(s.Labels, nil)
-	case l.some != nil:
-		c.labels(s.Labels, l.some)
+		c.writeLabels(s.Labels, nil)
+	case l.names != nil:
+		c.writeLabels(s.Labels, l.names)
 	default:
-		c.pairsOf(0)
+		c.beginPairs(0)
 	}
 }
 
@@ -221,7 +225,7 @@ func cmdTSMGet(c *Ctx) error {
 	if i < 0 {
 		return resp.Errorf("ERR TSDB: missing FILTER argument")
 	}
-	shown, err := parseShownLabels(c.Args[1:i])
+	selected, err := parseLabelSelection(c.Args[1:i])
 	if err != nil {
 		return err
 	}
@@ -233,8 +237,8 @@ func cmdTSMGet(c *Ctx) error {
 	if err != nil {
 		return err
 	}
-	_, latest := word(c.Args[1:i], "LATEST")
-	c.pairsOf(len(found))
+	_, latest := findOption(c.Args[1:i], "LATEST")
+	c.beginPairs(len(found))
 	for _, s := range found {
 		if !c.Out.RESP3 {
 			c.Out.Array(3)
@@ -243,8 +247,8 @@ func cmdTSMGet(c *Ctx) error {
 		if c.Out.RESP3 {
 			c.Out.Array(2)
 		}
-		c.shown(s.Series, &shown)
-		c.newest(s.key, s.Series, latest)
+		c.writeSelectedLabels(s.Series, &selected)
+		c.replyLastSample(s.key, s.Series, latest)
 	}
 	return nil
 }
@@ -255,16 +259,16 @@ func cmdTSMRange(c *Ctx) error { return c.seriesRanges(false) }
 // TS.MREVRANGE fromTimestamp toTimestamp [options] FILTER filter [filter ...] [GROUPBY label REDUCE reducer]
 func cmdTSMRevRange(c *Ctx) error { return c.seriesRanges(true) }
 
-func (c *Ctx) seriesRanges(back bool) error {
+func (c *Ctx) seriesRanges(reverse bool) error {
 	i := slices.IndexFunc(c.Args, func(a []byte) bool { return resp.Is(a, "FILTER") })
 	if i < 3 {
 		return resp.Errorf("ERR TSDB: missing FILTER argument")
 	}
-	q, err := parseRange(c.Args[1:i], back)
+	q, err := parseRange(c.Args[1:i], reverse)
 	if err != nil {
 		return err
 	}
-	shown, err := parseShownLabels(c.Args[3:i])
+	selected, err := parseLabelSelection(c.Args[3:i])
 	if err != nil {
 		return err
 	}
@@ -284,7 +288,7 @@ func (c *Ctx) seriesRanges(back bool) error {
 	}
 	part := fanout.PartOf(c.Session)
 	if part.Merging() {
-		return c.mergeGroups(part.Gathered, &group, &q, &shown)
+		return c.mergeGroups(part.Gathered, &group, &q, &selected)
 	}
 	found, err := c.seriesWhere(filters)
 	if err != nil {
@@ -300,19 +304,19 @@ func (c *Ctx) seriesRanges(back bool) error {
 		each.count = -1
 	}
 	return c.replySeries(found, func(int) *seriesRange { return &each }, func(c *Ctx) error {
-		left := answerMax
+		remaining := maxResultValues
 		switch {
 		case group.label != "" && part.OnShard():
-			return c.exportMembers(found, &group, &q, &left)
+			return c.exportMembers(found, &group, &q, &remaining)
 		case group.label != "":
-			return c.seriesGroups(found, &group, &q, &shown, &left)
+			return c.seriesGroups(found, &group, &q, &selected, &remaining)
 		}
-		return c.seriesAnswers(found, &q, &shown, &left)
+		return c.replyPerSeries(found, &q, &selected, &remaining)
 	})
 }
 
-// seriesAnswers replies with one answer for each series.
-func (c *Ctx) seriesAnswers(found []namedSeries, q *seriesRange, shown *shownLabels, left *int) error {
+// replyPerSeries writes the TS.MRANGE reply without GROUPBY: one result per series.
+func (c *Ctx) replyPerSeries(found []namedSeries, q *seriesRange, selected *labelSelection, remaining *int) error {
 	mark, n := c.beginArray(), 0
 	for _, s := range found {
 		from := len(c.Out.Buf)
@@ -323,7 +327,7 @@ func (c *Ctx) seriesAnswers(found []namedSeries, q *seriesRange, shown *shownLab
 		if c.Out.RESP3 {
 			c.Out.Array(3)
 		}
-		c.shown(s.Series, shown)
+		c.writeSelectedLabels(s.Series, selected)
 		if c.Out.RESP3 {
 			c.Out.Map(1)
 			c.Out.Status("aggregators")
@@ -332,7 +336,7 @@ func (c *Ctx) seriesAnswers(found []namedSeries, q *seriesRange, shown *shownLab
 				c.Out.Status(series.AggregatorNames[a])
 			}
 		}
-		all, err := q.points(&s, left)
+		all, err := q.points(&s, remaining)
 		if err != nil {
 			return err
 		}
@@ -347,7 +351,7 @@ func (c *Ctx) seriesAnswers(found []namedSeries, q *seriesRange, shown *shownLab
 	return nil
 }
 
-// seriesGroup joins the series that have one value of a label.
+// seriesGroup is a "GROUPBY label REDUCE reducer" clause.
 type seriesGroup struct {
 	label   string
 	reducer series.Aggregator
@@ -366,8 +370,8 @@ func parseSeriesGroup(args [][]byte) (g seriesGroup, err error) {
 	return g, err
 }
 
-// seriesGroups replies with one answer for each value of the label.
-func (c *Ctx) seriesGroups(found []namedSeries, g *seriesGroup, q *seriesRange, shown *shownLabels, left *int) error {
+// seriesGroups replies with one reduced series per value of the GROUPBY label.
+func (c *Ctx) seriesGroups(found []namedSeries, g *seriesGroup, q *seriesRange, selected *labelSelection, remaining *int) error {
 	groups := make(map[string][]namedSeries)
 	for _, s := range found {
 		if v, has := s.Value(g.label); has {
@@ -392,10 +396,10 @@ func (c *Ctx) seriesGroups(found []namedSeries, g *seriesGroup, q *seriesRange, 
 		} else {
 			labels = append(labels, series.Label{Name: "__reducer__", Value: reducer}, series.Label{Name: "__source__", Value: strings.Join(keys, ",")})
 		}
-		if !shown.all && shown.some == nil {
+		if !selected.all && selected.names == nil {
 			labels = nil
 		}
-		c.labels(labels, nil)
+		c.writeLabels(labels, nil)
 		if c.Out.RESP3 {
 			c.Out.Map(1)
 			c.Out.Status("reducers")
@@ -408,7 +412,7 @@ func (c *Ctx) seriesGroups(found []namedSeries, g *seriesGroup, q *seriesRange, 
 				c.Out.BulkString(key)
 			}
 		}
-		all, err := q.reduced(members, g.reducer, left)
+		all, err := q.reduced(members, g.reducer, remaining)
 		if err != nil {
 			return err
 		}
@@ -423,16 +427,17 @@ func (c *Ctx) seriesGroups(found []namedSeries, g *seriesGroup, q *seriesRange, 
 	return nil
 }
 
-// reduced joins the answers of several series: one point for each time that any of them has.
-func (q *seriesRange) reduced(members []namedSeries, by series.Aggregator, left *int) ([]series.Point, error) {
+// reduced combines the query results of members with the given reducer, producing one point per
+// distinct timestamp.
+func (q *seriesRange) reduced(members []namedSeries, by series.Aggregator, remaining *int) ([]series.Point, error) {
 	var sum series.Reduction
 	for _, s := range members {
-		if err := q.eachOfMember(&s, left, sum.Add); err != nil {
+		if err := q.eachMemberPoint(&s, remaining, sum.Add); err != nil {
 			return nil, err
 		}
 	}
 	all := sum.Points(by)
-	if q.back {
+	if q.reverse {
 		slices.Reverse(all)
 	}
 	if q.count >= 0 && int64(len(all)) > q.count {
@@ -441,8 +446,8 @@ func (q *seriesRange) reduced(members []namedSeries, by series.Aggregator, left 
 	return all, nil
 }
 
-// pairsOf begins a reply of n pairs: a map in RESP3, an array of pairs in RESP2.
-func (c *Ctx) pairsOf(n int) {
+// beginPairs begins a reply of n pairs: a map in RESP3, an array of pairs in RESP2.
+func (c *Ctx) beginPairs(n int) {
 	if c.Out.RESP3 {
 		c.Out.Map(n)
 	} else {
@@ -450,7 +455,7 @@ func (c *Ctx) pairsOf(n int) {
 	}
 }
 
-// endPairs is pairsOf for an array that began at mark, when the number of pairs is known.
+// endPairs is like endArray for a reply of n pairs: in RESP3 it turns the array at mark into a map.
 func (c *Ctx) endPairs(mark, n int) {
 	c.endArray(mark, n)
 	if c.Out.RESP3 {

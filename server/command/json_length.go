@@ -5,19 +5,20 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/json"
 )
 
-// What JSON commands tell of strings, objects and arrays.
+// JSON commands for lengths and object keys, and JSON.STRAPPEND.
 
-// jsonLength is a command that replies with a number, or a list, for each match of one type.
-func (c *Ctx) jsonLength(want json.Type, or string, wrongType bool, reply func(v json.Value)) error {
+// jsonLength implements the JSON length commands and JSON.OBJKEYS. It calls reply for each match of
+// type want.
+func (c *Ctx) jsonLength(want json.Type, errSuffix string, wrongType bool, reply func(v json.Value)) error {
 	p, err := jsonPath(c.Args, 2)
 	if err != nil {
 		return err
 	}
-	root, there, err := c.readJSON(c.Args[1])
+	root, exists, err := c.readJSON(c.Args[1])
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		if !p.Legacy {
 			return errJSONNoKey
 		}
@@ -35,16 +36,16 @@ func (c *Ctx) jsonLength(want json.Type, or string, wrongType bool, reply func(v
 				return nil
 			}
 			if wrongType {
-				return errJSONWrong(want.String(), v)
+				return errJSONValueType(want.String(), v)
 			}
-			return errJSONPath(text, or)
+			return errJSONPath(text, errSuffix)
 		},
 		missing: func() error {
 			if want == json.Object {
 				c.Out.Null()
 				return nil
 			}
-			return errJSONPath(text, or)
+			return errJSONPath(text, errSuffix)
 		},
 	}
 	return r.run(c, root)
@@ -95,15 +96,15 @@ func cmdJSONStrAppend(c *Ctx) error {
 		return err
 	}
 	if t := json.Text(suffix).Type(); t != json.String {
-		return errJSONWrong("string", json.Text(suffix))
+		return errJSONValueType("string", json.Text(suffix))
 	}
-	more := json.Text(suffix).StringLen()
+	suffixLen := json.Text(suffix).StringLen()
 	var lengths []int
 	ch := jsonChange{
-		path: p, text: path, or: " or not a string", event: "json.strappend", more: suffix,
-		wanted: func(t json.Type) bool { return t == json.String },
+		path: p, pathText: path, errSuffix: " or not a string", event: "json.strappend", added: suffix,
+		acceptsType: func(t json.Type) bool { return t == json.String },
 		check: func(v json.Value) error {
-			lengths = append(lengths, v.StringLen()+more)
+			lengths = append(lengths, v.StringLen()+suffixLen)
 			if int64(lengths[len(lengths)-1]) > c.Opt.ProtoMaxBulkLen {
 				return errTooLong
 			}

@@ -8,7 +8,8 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/sketch"
 )
 
-// CountsCommands: https://redis.io/docs/latest/commands/?group=cms
+// CountsCommands returns the count-min sketch commands. See
+// https://redis.io/docs/latest/commands/?group=cms
 func CountsCommands() []Row {
 	return []Row{
 		{Name: "CMS.INITBYDIM", Run: cmdCMSInitByDim},
@@ -22,16 +23,16 @@ func CountsCommands() []Row {
 
 var (
 	errCMSNoKey   = resp.NewError("CMS: key does not exist")
-	errSketchWork = resp.NewError("ERR the items are too many or too long for one command: every row of the sketch hashes each of them")
+	errSketchWork = resp.NewError("ERR the items are too many or too long for one command: each item is hashed once per sketch row")
 )
 
 // CMS.INITBYDIM key width depth
 func cmdCMSInitByDim(c *Ctx) error {
-	width, err := number(c.Args[2], 1, sketch.CountsMax, "CMS: invalid width")
+	width, err := parseIntInRange(c.Args[2], 1, sketch.CountsMax, "CMS: invalid width")
 	if err != nil {
 		return err
 	}
-	depth, err := number(c.Args[3], 1, sketch.DepthMax, "CMS: invalid depth")
+	depth, err := parseIntInRange(c.Args[3], 1, sketch.DepthMax, "CMS: invalid depth")
 	if err != nil {
 		return err
 	}
@@ -86,11 +87,11 @@ func cmdCMSIncrBy(c *Ctx) error {
 		}
 		by = append(by, uint64(n))
 	}
-	s, there, err := changeObject[*sketch.Counts](c, c.Args[1], keyspace.Counts)
+	s, exists, err := mutableObject[*sketch.Counts](c, c.Args[1], keyspace.Counts)
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		return errCMSNoKey
 	}
 	if _, depth := s.Size(); sketch.TooMuch(items, depth) {
@@ -110,11 +111,11 @@ func cmdCMSIncrBy(c *Ctx) error {
 
 // CMS.QUERY key item [item ...]
 func cmdCMSQuery(c *Ctx) error {
-	s, there, err := readObject[*sketch.Counts](c, c.Args[1], keyspace.Counts)
+	s, exists, err := readObject[*sketch.Counts](c, c.Args[1], keyspace.Counts)
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		return errCMSNoKey
 	}
 	if _, depth := s.Size(); sketch.TooMuch(c.Args[2:], depth) {
@@ -129,14 +130,14 @@ func cmdCMSQuery(c *Ctx) error {
 
 // CMS.MERGE destination numKeys source [source ...] [WEIGHTS weight [weight ...]]
 func cmdCMSMerge(c *Ctx) error {
-	into, there, err := readObject[*sketch.Counts](c, c.Args[1], keyspace.Counts)
+	into, exists, err := readObject[*sketch.Counts](c, c.Args[1], keyspace.Counts)
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		return errCMSNoKey
 	}
-	n, err := number(c.Args[2], 1, math.MaxInt32, "CMS: invalid numkeys")
+	n, err := parseIntInRange(c.Args[2], 1, math.MaxInt32, "CMS: invalid numkeys")
 	if err != nil {
 		return err
 	}
@@ -153,7 +154,7 @@ func cmdCMSMerge(c *Ctx) error {
 			return resp.Errorf("CMS: wrong number of keys/weights")
 		}
 		for i := range weights {
-			if weights[i], err = number(given[i+1], math.MinInt64, math.MaxInt64, "CMS: invalid weight value"); err != nil {
+			if weights[i], err = parseIntInRange(given[i+1], math.MinInt64, math.MaxInt64, "CMS: invalid weight value"); err != nil {
 				return err
 			}
 		}
@@ -161,10 +162,10 @@ func cmdCMSMerge(c *Ctx) error {
 	from := make([]*sketch.Counts, n)
 	width, depth := into.Size()
 	for i := range from {
-		if from[i], there, err = readObject[*sketch.Counts](c, rest[i], keyspace.Counts); err != nil {
+		if from[i], exists, err = readObject[*sketch.Counts](c, rest[i], keyspace.Counts); err != nil {
 			return err
 		}
-		if !there {
+		if !exists {
 			return errCMSNoKey
 		}
 		if w, d := from[i].Size(); w != width || d != depth {
@@ -188,14 +189,14 @@ func cmdCMSMerge(c *Ctx) error {
 
 // CMS.INFO key
 func cmdCMSInfo(c *Ctx) error {
-	s, there, err := readObject[*sketch.Counts](c, c.Args[1], keyspace.Counts)
+	s, exists, err := readObject[*sketch.Counts](c, c.Args[1], keyspace.Counts)
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		return errCMSNoKey
 	}
 	width, depth := s.Size()
-	c.pairs([]pair{{"width", int64(width)}, {"depth", int64(depth)}, {"count", int64(s.Total())}})
+	c.writeInfoFields([]infoField{{"width", int64(width)}, {"depth", int64(depth)}, {"count", int64(s.Total())}})
 	return nil
 }
