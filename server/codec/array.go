@@ -25,5 +25,5 @@ func readArray(v *rdb.Value) (keyspace.Value, error) {
 	for i, value := range v.Elements {
 		a.Set(v.Indexes[i], string(value))
 	}
-	return big(a, nil)
+	return objectValue(a, nil)
 }

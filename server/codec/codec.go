@@ -7,12 +7,12 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// Limits are the sizes up to which collections stay packed, from the configuration
-// directives of the same names.
+// Limits holds the size thresholds of the compact encodings, from directives such as
+// hash-max-listpack-entries.
 type Limits struct {
-	HashMaxEntries     int // pairs
+	HashMaxEntries     int // field-value pairs
 	HashMaxValue       int // bytes of a field or a value
-	ListMaxSize        int // list-max-listpack-size: elements, or -1 to -5
+	ListMaxSize        int // list-max-listpack-size: an element count, or -1 to -5 for 4 to 64 KiB
 	ListCompressDepth  int
 	SetMaxIntset       int // members
 	SetMaxEntries      int // members
@@ -24,15 +24,15 @@ type Limits struct {
 }
 
 var (
-	// ErrEmpty means a collection without elements: in a snapshot such a key is
-	// passed over, in a DUMP payload it is bad data.
-	ErrEmpty = errors.New("it is empty")
+	// ErrEmpty is returned for a collection with no elements. Snapshot loading skips such a key, and
+	// RESTORE rejects it.
+	ErrEmpty = errors.New("the value is empty")
 
-	errTwice = errors.New("it holds an element twice")
+	errDuplicate = errors.New("the value contains a duplicate element")
 )
 
-// Type returns the type whose layout Write writes in a version of RDB. A value that needs a newer
-// version keeps its type: see [keyspace.Value.RDBVersion].
+// Type returns the RDB type that Write produces for v in the given RDB version. If v requires a newer
+// version, the newer type is returned; see [keyspace.Value.RDBVersion].
 func Type(v keyspace.Value, version int) rdb.Type {
 	switch v.Kind {
 	case keyspace.List:
@@ -53,8 +53,8 @@ func Type(v keyspace.Value, version int) rdb.Type {
 	return rdb.TypeModule2
 }
 
-// Write writes the layout of v. Errors stick to w. If v has an Object, it must not
-// change meanwhile.
+// Write serializes v to w, which records any error. The Object of v must not be modified during the
+// call.
 func Write(w *rdb.Writer, v keyspace.Value) {
 	switch v.Kind {
 	case keyspace.List:
@@ -76,7 +76,7 @@ func Write(w *rdb.Writer, v keyspace.Value) {
 	case keyspace.Suggestions:
 		writeSuggestions(w, v)
 	case keyspace.Own:
-		writeOwn(w, v)
+		writeCustom(w, v)
 	case keyspace.String:
 		w.PutString(v.Bytes)
 	default:
@@ -84,7 +84,7 @@ func Write(w *rdb.Writer, v keyspace.Value) {
 	}
 }
 
-// Read returns the value that was read as v. Its Bytes are v's, or its own.
+// Read converts a parsed RDB value to a keyspace value. The result's Bytes may alias v.
 func Read(v *rdb.Value, l *Limits) (out keyspace.Value, err error) {
 	defer rdb.Contain(&err)
 	switch v.Kind {
@@ -107,7 +107,7 @@ func Read(v *rdb.Value, l *Limits) (out keyspace.Value, err error) {
 	case rdb.KindSuggestions:
 		return readSuggestions(v)
 	case rdb.KindCustom:
-		return readOwn(v)
+		return readCustom(v)
 	case rdb.KindString:
 		s := v.String
 		return keyspace.Value{Kind: keyspace.String, Encoding: keyspace.EncodingOf(s), Bytes: s}, nil
@@ -115,13 +115,13 @@ func Read(v *rdb.Value, l *Limits) (out keyspace.Value, err error) {
 	return readModule(v)
 }
 
-// packed is a small collection.
-func packed(k keyspace.Kind, blob []byte) keyspace.Value {
+// listpackValue returns a listpack-encoded value of type k.
+func listpackValue(k keyspace.Kind, blob []byte) keyspace.Value {
 	return keyspace.Value{Kind: k, Encoding: keyspace.Listpack, Bytes: blob}
 }
 
-// big is a collection that has a structure of its own, or why there is none.
-func big(o keyspace.Object, err error) (keyspace.Value, error) {
+// objectValue wraps o in a keyspace.Value, or returns err if it is not nil.
+func objectValue(o keyspace.Object, err error) (keyspace.Value, error) {
 	if err != nil {
 		return keyspace.Value{}, err
 	}

@@ -19,38 +19,38 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/zset"
 )
 
-// Digest is what DEBUG DIGEST and DEBUG DIGEST-VALUE answer for values: equal for equal
-// values, whatever their encoding, and equal to Redis's.
+// Digest is the hash returned by DEBUG DIGEST and DEBUG DIGEST-VALUE. It is independent of the encoding
+// and matches the digest that Redis computes.
 type Digest [sha1.Size]byte
 
-// Xor takes p in; the order in which things are taken in does not matter.
+// Xor adds p to the digest in an order-independent way.
 func (d *Digest) Xor(p []byte) {
 	for i, b := range sha1.Sum(p) {
 		d[i] ^= b
 	}
 }
 
-// Mix takes p in; the order matters.
+// Mix adds p to the digest in an order-dependent way.
 func (d *Digest) Mix(p []byte) {
 	d.Xor(p)
 	*d = sha1.Sum(d[:])
 }
 
-// MixUint32 takes in a number.
+// MixUint32 mixes n into the digest as four big-endian bytes.
 func (d *Digest) MixUint32(n uint32) {
 	var p [4]byte
 	binary.BigEndian.PutUint32(p[:], n)
 	d.Mix(p[:])
 }
 
-// kindNumbers are the numbers that stand for the kinds in a digest.
+// kindNumbers maps each value type to the Redis object type number used in digests.
 var kindNumbers = [...]uint32{
 	keyspace.String: 0, keyspace.List: 1, keyspace.Set: 2, keyspace.ZSet: 3, keyspace.Hash: 4, keyspace.Stream: 6, keyspace.JSON: 5,
 	keyspace.Bloom: 5, keyspace.Cuckoo: 5, keyspace.Counts: 5, keyspace.Top: 5, keyspace.Digest: 5, keyspace.Series: 5, keyspace.Vectors: 5,
 	keyspace.Suggestions: 5, keyspace.Own: 5, keyspace.Array: 7,
 }
 
-// MixValue takes in a value and whether its key expires.
+// MixValue adds v to the digest, along with whether its key has a TTL.
 func (d *Digest) MixValue(v keyspace.Value, expires bool) {
 	d.MixUint32(kindNumbers[v.Kind])
 	switch v.Kind {
@@ -74,14 +74,14 @@ func (d *Digest) MixValue(v keyspace.Value, expires bool) {
 	case keyspace.JSON:
 		d.Mix(jsonText(v))
 	case keyspace.Own:
-		d.mixOwn(own.ViewOf(v))
+		d.mixCustom(own.ViewOf(v))
 	case keyspace.Vectors:
 		d.mixVectors(v.Object.(*vectors.Set))
 	default:
 		var body bytes.Buffer
 		w := rdb.NewWriter(&body, rdb.Options{Version: rdb.Version, NoChecksum: true})
 		Write(w, v)
-		w.Flush() // a buffer takes everything
+		w.Flush() // writing to a bytes.Buffer cannot fail
 		d.Mix(body.Bytes())
 	}
 	if expires {
@@ -89,7 +89,7 @@ func (d *Digest) MixValue(v keyspace.Value, expires bool) {
 	}
 }
 
-// xorPair takes in two things that belong together.
+// xorPair adds the pair (a, b) to the digest, independently of the order of pairs.
 func (d *Digest) xorPair(a, b []byte) {
 	var pair Digest
 	pair.Mix(a)
@@ -97,7 +97,7 @@ func (d *Digest) xorPair(a, b []byte) {
 	d.Xor(pair[:])
 }
 
-// appendScore appends a score with 17 digits, as C's %.17g has it.
+// appendScore formats a score like C's %.17g.
 func appendScore(dst []byte, score float64) []byte {
 	switch {
 	case math.IsInf(score, 1):
@@ -126,8 +126,8 @@ func (d *Digest) mixStream(s *stream.Stream) {
 	d.mixStreamState(s)
 }
 
-// mixStreamState adds released entries and idempotency ids. A stream without them has the digest
-// that Redis computes. The counters are statistics, and do not count.
+// mixStreamState adds released entries and idempotence state to the digest. A stream with neither has
+// the same digest as in Redis. Statistics counters are excluded.
 func (d *Digest) mixStreamState(s *stream.Stream) {
 	for _, g := range s.Groups() {
 		for id := range g.Released() {
@@ -157,7 +157,7 @@ func (d *Digest) mixArray(a *array.Array) {
 	d.Mix(binary.BigEndian.AppendUint64(text[:0], a.Next))
 }
 
-// eachOfListpack visits the elements of a listpack as text, valid until the next.
+// eachOfListpack visits the elements of a listpack as text. Each is valid only during the callback.
 func eachOfListpack(lp []byte, visit func([]byte)) {
 	var digits [20]byte
 	for i := listpack.First(lp); i >= 0; i = listpack.Next(lp, i) {
@@ -218,7 +218,7 @@ func eachOfHash(v keyspace.Value, visit func(field, value []byte)) {
 	})
 }
 
-func (d *Digest) mixOwn(v own.View) {
+func (d *Digest) mixCustom(v own.View) {
 	t := v.Type()
 	d.Mix([]byte(t.Name))
 	d.MixUint32(uint32(t.Version))
@@ -227,8 +227,8 @@ func (d *Digest) mixOwn(v own.View) {
 	}
 }
 
-// mixVectors adds the elements of a vector set to the digest. The graph does not count: it can differ
-// between sets with the same elements.
+// mixVectors adds the elements of a vector set to the digest. The HNSW graph is excluded because it can
+// differ between sets with the same elements.
 func (d *Digest) mixVectors(s *vectors.Set) {
 	s.EachNode(func(n *vectors.Node) {
 		var all Digest

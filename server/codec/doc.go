@@ -1,34 +1,32 @@
-// Package codec turns values of every kind into RDB and back: for snapshots, DUMP and
-// full synchronizations.
+// Package codec converts keyspace values to and from the RDB format, for snapshots, DUMP and full
+// syncs.
 //
-// [Type] and [Write] encode a value of the keyspace:
+// [Type] and [Write] encode a value:
 //
 //	w.BeginKey(meta, codec.Type(v, w.Version()), key)
 //	codec.Write(w, v)
 //
-// [Read] turns what [rdb.Reader] or [rdb.ParseDump] found into a value that the
-// keyspace stores with DB.Set or DB.Insert. Values take the encoding Redis gives
-// them when it loads: packed ones stay packed while the thresholds in [Limits] allow.
+// [Read] converts a value parsed by [rdb.Reader] or [rdb.ParseDump] into one that DB.Set or DB.Insert
+// can store. It chooses the encoding that Redis would on load: a compact encoding is kept if the value
+// is within [Limits].
 //
-// Both are called on any goroutine: Write on the snapshot encoder's, with a frozen
-// Object; Read on the decoder's, before the loop gets the value. So they look at
-// nothing but their arguments. What Read returns shares memory with the rdb.Value:
-// Bytes may be its Blob, and an Object may keep its Nodes and its Stream, but never
-// Elements or a Blob: the reader uses their memory again.
+// Write and Read use only their arguments, so they may run on any goroutine. The snapshot encoder calls
+// Write with a copy-on-write snapshot of an Object; the decoder calls Read before handing the value to
+// the event loop. The result of Read may share memory with the rdb.Value: Bytes may alias Blob, and an
+// Object may retain Nodes and Stream. An Object never retains Elements or Blob, because the reader
+// reuses those buffers.
 //
-// One file a kind. In each, the functions below the line "the structure" know the
-// Object of big values; all others work on packed bytes.
+// Small values are stored in a compact encoding and large ones as an Object:
 //
-//	kind    packed as                   Object  laid out as
-//	string  bytes                       –       0
-//	list    listpack (Redis 7.2)        list    18
-//	hash    listpack                    hash    16, Object: 4; with field TTLs 24, 25 (Valkey: 22)
-//	set     intset, listpack            set     11, 20 (version 10: 2), Object: 2
-//	zset    listpack                    zset    17, Object: 5
-//	stream  –                           stream  21 (version 10: 19); with idempotency ids 26, with released entries 27
-//	array   –                           array   28
-//	JSON    text                        json    7, as the module ReJSON has it
+//	type    compact encoding      Object  RDB type
+//	string  bytes                 –       0
+//	list    listpack (Redis 7.2)  list    18
+//	hash    listpack              hash    16, Object: 4; with field TTLs 24, 25 (Valkey: 22)
+//	set     intset, listpack      set     11, 20 (version 10: 2), Object: 2
+//	zset    listpack              zset    17, Object: 5
+//	stream  –                     stream  21 (version 10: 19); with idempotent IDs 26, with released entries 27
+//	array   –                     array   28
+//	JSON    text                  json    7, in the format of the ReJSON module
 //
-// A value that is empty is no value: Read refuses it with [ErrEmpty]. A value with
-// an element twice is refused, too.
+// Read rejects an empty collection with [ErrEmpty]. It also rejects duplicate fields and members.
 package codec

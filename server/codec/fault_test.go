@@ -7,8 +7,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 )
 
-// What panics while a value is read is the error of that value.
-func TestFaultsAreErrors(t *testing.T) {
+// Read converts a panic to an *rdb.Fault with a stack trace.
+func TestReadReturnsPanicAsError(t *testing.T) {
 	v := rdb.Value{Kind: rdb.KindHash, Elements: [][]byte{[]byte("a"), []byte("b")}}
 	_, err := Read(&v, nil)
 	var fault *rdb.Fault

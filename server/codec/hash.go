@@ -20,7 +20,7 @@ func hashType(v keyspace.Value, version int) rdb.Type {
 		return rdb.TypeHash
 	case version >= rdb.VersionValkey:
 		return rdb.TypeValkeyHash
-	case packsTimes(h):
+	case useListpackEx(h):
 		return rdb.TypeHashListpackEx
 	}
 	return rdb.TypeHashMetadata
@@ -34,42 +34,42 @@ func writeHash(w *rdb.Writer, v keyspace.Value) {
 	writeHashObject(w, v.Object)
 }
 
-// readHash keeps a hash packed that has few pairs and, unless it comes packed, only
-// short strings.
+// readHash decodes a hash, as a listpack if it is within the limits. For input that is already a
+// listpack, only the entry count is checked.
 func readHash(v *rdb.Value, l *Limits) (keyspace.Value, error) {
 	switch v.Type {
 	case rdb.TypeHashMetadata, rdb.TypeHashListpackEx:
-		return readTimedHash(v, l)
+		return readHashWithTTLs(v, l)
 	case rdb.TypeHashListpack:
 		pairs := listpack.Len(v.Blob) / 2
 		switch {
 		case pairs == 0:
 			return keyspace.Value{}, ErrEmpty
 		case pairs > l.HashMaxEntries:
-			return big(hash.FromListpack(v.Blob), nil)
+			return objectValue(hash.FromListpack(v.Blob), nil)
 		}
-		return packed(keyspace.Hash, v.Blob), nil
+		return listpackValue(keyspace.Hash, v.Blob), nil
 	}
 	pairs := len(v.Elements) / 2
 	if pairs == 0 {
 		return keyspace.Value{}, ErrEmpty
 	}
-	if pairs > l.HashMaxEntries || longest(v.Elements) > l.HashMaxValue || packedMax(v.Elements) > listpack.SizeMax {
+	if pairs > l.HashMaxEntries || longest(v.Elements) > l.HashMaxValue || maxListpackSize(v.Elements) > listpack.SizeMax {
 		h, err := hashOfElements(v.Elements)
-		return big(h, err)
+		return objectValue(h, err)
 	}
 	lp := listpackOf(v.Elements)
-	if twice(lp, 2) {
-		return keyspace.Value{}, errTwice
+	if hasDuplicate(lp, 2) {
+		return keyspace.Value{}, errDuplicate
 	}
-	return packed(keyspace.Hash, lp), nil
+	return listpackValue(keyspace.Hash, lp), nil
 }
 
-// writeHashObject writes the layout of the type hashType tells.
+// writeHashObject serializes a hash Object as the RDB type that hashType returns.
 func writeHashObject(w *rdb.Writer, o keyspace.Object) {
 	h := o.(*hash.Hash)
 	if h.Expiring() > 0 {
-		writeTimedHash(w, h)
+		writeHashWithTTLs(w, h)
 		return
 	}
 	w.PutLen(uint64(h.Len()))
@@ -86,7 +86,7 @@ func eachOfHashObject(o keyspace.Object, visit func(field, value []byte)) {
 	}
 }
 
-func writeTimedHash(w *rdb.Writer, h *hash.Hash) {
+func writeHashWithTTLs(w *rdb.Writer, h *hash.Hash) {
 	if w.Version() >= rdb.VersionValkey {
 		w.PutLen(uint64(h.Len()))
 		for field, val := range h.All() {
@@ -101,8 +101,8 @@ func writeTimedHash(w *rdb.Writer, h *hash.Hash) {
 		}
 	}
 	w.PutFirstTime(first)
-	if packsTimes(h) {
-		w.PutString(packTimes(h))
+	if useListpackEx(h) {
+		w.PutString(encodeListpackEx(h))
 		return
 	}
 	w.PutLen(uint64(h.Len()))
@@ -113,14 +113,14 @@ func writeTimedHash(w *rdb.Writer, h *hash.Hash) {
 	}
 }
 
-// packsTimes reports whether a hash with times is written as a listpack: one that counts as
-// packed, and does not hold too much for that all the same, with limits raised far.
-func packsTimes(h *hash.Hash) bool {
-	return h.Encoding() == keyspace.ListpackEx && packedTimesMax(h) <= listpack.SizeMax
+// useListpackEx reports whether a hash with field TTLs is serialized as a listpack. It must have the
+// listpackex encoding and fit in a listpack, which very high configured limits do not guarantee.
+func useListpackEx(h *hash.Hash) bool {
+	return h.Encoding() == keyspace.ListpackEx && maxListpackExSize(h) <= listpack.SizeMax
 }
 
-// packedTimesMax is what packTimes makes at most, in bytes.
-func packedTimesMax(h *hash.Hash) int {
+// maxListpackExSize returns an upper bound on the size of encodeListpackEx(h), in bytes.
+func maxListpackExSize(h *hash.Hash) int {
 	n := listpack.Empty
 	for field, val := range h.All() {
 		n += len(field) + len(val) + 3*elementOverhead
@@ -128,20 +128,20 @@ func packedTimesMax(h *hash.Hash) int {
 	return n
 }
 
-// packTimes returns the listpack of field, value and time, the earliest first and
-// those that never expire last, with a time of zero.
-func packTimes(h *hash.Hash) []byte {
-	type timed struct {
+// encodeListpackEx returns a listpack of (field, value, expiry time) triples, sorted by expiry. Fields
+// without a TTL come last, with time 0.
+func encodeListpackEx(h *hash.Hash) []byte {
+	type entry struct {
 		field, val []byte
 		at         int64
 	}
-	all := make([]timed, 0, h.Len())
+	all := make([]entry, 0, h.Len())
 	for field, val := range h.All() {
-		all = append(all, timed{field, val, h.ExpireAt(field)})
+		all = append(all, entry{field, val, h.ExpireAt(field)})
 	}
-	never := func(t timed) uint64 { return uint64(t.at) } // NoExpire is the greatest
-	slices.SortFunc(all, func(a, b timed) int {
-		return cmp.Or(cmp.Compare(never(a), never(b)), bytes.Compare(a.field, b.field))
+	sortKey := func(t entry) uint64 { return uint64(t.at) } // unsigned, so NoExpire sorts last
+	slices.SortFunc(all, func(a, b entry) int {
+		return cmp.Or(cmp.Compare(sortKey(a), sortKey(b)), bytes.Compare(a.field, b.field))
 	})
 	lp := listpack.New()
 	for _, t := range all {
@@ -151,8 +151,8 @@ func packTimes(h *hash.Hash) []byte {
 	return lp
 }
 
-// readTimedHash makes an Object of a hash whose fields expire.
-func readTimedHash(v *rdb.Value, l *Limits) (keyspace.Value, error) {
+// readHashWithTTLs decodes a hash with field TTLs into an Object.
+func readHashWithTTLs(v *rdb.Value, l *Limits) (keyspace.Value, error) {
 	if len(v.Times) == 0 {
 		return keyspace.Value{}, ErrEmpty
 	}
@@ -166,15 +166,15 @@ func readTimedHash(v *rdb.Value, l *Limits) (keyspace.Value, error) {
 		}
 	}
 	h.SetPacked(v.Type == rdb.TypeHashListpackEx && len(v.Times) <= l.HashMaxEntries)
-	return big(h, nil)
+	return objectValue(h, nil)
 }
 
-// hashOfElements makes an Object of fields and values in turn; a field that is there
-// twice is errTwice. It keeps nothing of the elements.
+// hashOfElements builds a hash from alternating fields and values, which it copies. It returns
+// errDuplicate for a repeated field.
 func hashOfElements(elements [][]byte) (*hash.Hash, error) {
 	h, ok := hash.Of(elements)
 	if !ok {
-		return nil, errTwice
+		return nil, errDuplicate
 	}
 	return h, nil
 }

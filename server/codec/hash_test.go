@@ -14,7 +14,7 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/hash"
 )
 
-// hashText is all of a hash, with the times its fields expire at.
+// hashText formats all fields, values and expiry times of a hash, for comparison.
 func hashText(v keyspace.Value) string {
 	h, _ := v.Object.(*hash.Hash)
 	if h == nil {
@@ -28,9 +28,8 @@ func hashText(v keyspace.Value) string {
 	return strings.Join(all, "")
 }
 
-// Hashes of every form come back from their payload as they were, their form
-// included.
-func TestHashesComeBack(t *testing.T) {
+// Hashes keep their contents and encoding through a DUMP round trip.
+func TestHashRoundTrip(t *testing.T) {
 	limits := Limits{HashMaxEntries: 512, HashMaxValue: 64}
 	timed := func(n int, packed bool) keyspace.Value {
 		h := hash.New()
@@ -44,10 +43,10 @@ func TestHashesComeBack(t *testing.T) {
 		h.SetPacked(packed)
 		return keyspace.Value{Kind: keyspace.Hash, Encoding: h.Encoding(), Object: h}
 	}
-	small := packed(keyspace.Hash, listpackOf([][]byte{[]byte("a"), []byte("1"), []byte("b"), []byte("two")}))
+	small := listpackValue(keyspace.Hash, listpackOf([][]byte{[]byte("a"), []byte("1"), []byte("b"), []byte("two")}))
 	for want, v := range map[rdb.Type]keyspace.Value{
 		rdb.TypeHashListpack:   small,
-		rdb.TypeHash:           timed(1, false), // the one field never expires
+		rdb.TypeHash:           timed(1, false), // its only field has no TTL
 		rdb.TypeHashListpackEx: timed(200, true),
 		rdb.TypeHashMetadata:   timed(1000, false),
 	} {
@@ -58,22 +57,21 @@ func TestHashesComeBack(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		back, err := Read(&read, &limits)
+		decoded, err := Read(&read, &limits)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if hashText(back) != hashText(v) {
-			t.Errorf("type %d came back as\n%.300s", want, hashText(back))
+		if hashText(decoded) != hashText(v) {
+			t.Errorf("type %d came back as\n%.300s", want, hashText(decoded))
 		}
-		if want != rdb.TypeHash && back.Encoding != v.Encoding {
-			t.Errorf("type %d came back as %v", want, back.Encoding)
+		if want != rdb.TypeHash && decoded.Encoding != v.Encoding {
+			t.Errorf("type %d came back as %v", want, decoded.Encoding)
 		}
 	}
 }
 
-// The packed form of fields that expire has the earliest first, and those that never
-// do last.
-func TestTimesArePackedInOrder(t *testing.T) {
+// A listpackex payload is sorted by expiry time, and fields without a TTL come last.
+func TestListpackExSortedByExpiry(t *testing.T) {
 	h := hash.New()
 	for i, ms := range []int64{500, -1, 300, 400, -1} {
 		field := fmt.Append(nil, "f", i)
@@ -83,7 +81,7 @@ func TestTimesArePackedInOrder(t *testing.T) {
 		}
 	}
 	var got []string
-	for _, e := range listpackElements(packTimes(h)) {
+	for _, e := range listpackElements(encodeListpackEx(h)) {
 		got = append(got, string(e))
 	}
 	if want := "f2 v 300 f3 v 400 f0 v 500 f1 v 0 f4 v 0"; strings.Join(got, " ") != want {
@@ -91,9 +89,8 @@ func TestTimesArePackedInOrder(t *testing.T) {
 	}
 }
 
-// What a listpack is said to need at most is enough, whatever the elements: one that gets
-// too long ends the process.
-func TestPackedMax(t *testing.T) {
+// The listpack size estimates are true upper bounds. An oversized listpack would crash the process.
+func TestMaxListpackSize(t *testing.T) {
 	for size := range 300 {
 		h := hash.New()
 		elements := [][]byte{[]byte("-9223372036854775808"), bytes.Repeat([]byte("x"), 100*size), bytes.Repeat([]byte("7"), size)}
@@ -101,17 +98,16 @@ func TestPackedMax(t *testing.T) {
 			h.Set(e, e)
 			h.SetExpire(e, math.MaxInt64-1-int64(i))
 		}
-		if got, most := len(listpackOf(elements)), packedMax(elements); got > most {
-			t.Fatalf("size %d: %d bytes, said to be at most %d", size, got, most)
+		if got, limit := len(listpackOf(elements)), maxListpackSize(elements); got > limit {
+			t.Fatalf("size %d: listpack has %d bytes, exceeding the bound %d", size, got, limit)
 		}
-		if got, most := len(packTimes(h)), packedTimesMax(h); got > most {
-			t.Fatalf("size %d: %d bytes with times, said to be at most %d", size, got, most)
+		if got, limit := len(encodeListpackEx(h)), maxListpackExSize(h); got > limit {
+			t.Fatalf("size %d: listpackex has %d bytes, exceeding the bound %d", size, got, limit)
 		}
 	}
 }
 
-// Whatever is taken from outside is written so that it is taken again, and then is the
-// same.
+// Every accepted hash payload survives a round trip unchanged.
 func FuzzHash(f *testing.F) {
 	f.Add(byte(16), []byte("\x11\x11\x00\x00\x00\x04\x00\x81a\x02\x01\x01\x81b\x02\x02\x01\xff"))
 	f.Add(byte(4), []byte("\x02\x01a\x011\x01b\x012"))

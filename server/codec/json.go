@@ -10,12 +10,12 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/json"
 )
 
-// The layouts of JSON documents, by their versions.
+// Module encoding versions of JSON documents.
 const (
-	jsonTree  = 0 // ReJSON 1: a tree of parts
-	jsonOld   = 2 // previews of RedisJSON 2: text, and strings that mean nothing to us
-	jsonPlain = 3 // RedisJSON 2, Redis 8.0 to 8.6, Valkey: text. It is written, since everybody reads it
-	jsonCBOR  = 4 // from Redis 8.8 on
+	jsonTree  = 0 // ReJSON 1: a tree of tagged nodes
+	jsonOld   = 2 // RedisJSON 2 previews: text, then strings that we ignore
+	jsonPlain = 3 // RedisJSON 2, Redis 8.0 to 8.6, Valkey: text; we write this for compatibility
+	jsonCBOR  = 4 // Redis 8.8 and later
 )
 
 var errJSON = errors.New("a JSON document is corrupt")
@@ -41,7 +41,8 @@ func readJSON(v *rdb.Value) (keyspace.Value, error) {
 	return JSONValue(text), nil
 }
 
-// JSONValue is the document that text says, which json.Append has written.
+// JSONValue returns the keyspace value for a JSON document. text must be in the canonical form produced
+// by json.Append.
 func JSONValue(text []byte) keyspace.Value {
 	d := json.New(text)
 	if small := d.Text(); small != nil {
@@ -50,7 +51,7 @@ func JSONValue(text []byte) keyspace.Value {
 	return keyspace.Value{Kind: keyspace.JSON, Encoding: keyspace.Raw, Object: d}
 }
 
-// JSONText returns the text of a document that was read as v.
+// JSONText returns the JSON text of the parsed RDB value v.
 func JSONText(v *rdb.Value) ([]byte, error) {
 	if len(v.Parts) == 0 {
 		return nil, errJSON
@@ -76,13 +77,13 @@ func JSONText(v *rdb.Value) ([]byte, error) {
 		}
 		return text, nil
 	}
-	return nil, fmt.Errorf("a JSON document in version %d of its layout, which is not known", v.ModuleVersion)
+	return nil, fmt.Errorf("a JSON document has unsupported encoding version %d", v.ModuleVersion)
 }
 
-// treeReader turns the parts of version 0 into text.
+// treeReader converts the jsonTree encoding to JSON text.
 type treeReader struct{ partsReader }
 
-// The marks in front of the values of a tree.
+// Node type tags of the jsonTree encoding.
 const (
 	treeNull    = 1
 	treeString  = 2
@@ -95,12 +96,12 @@ const (
 )
 
 func (t *treeReader) value(dst []byte, depth int) []byte {
-	mark := t.int()
+	tag := t.int()
 	if depth > json.DepthMax || t.bad {
 		t.bad = true
 		return dst
 	}
-	switch mark {
+	switch tag {
 	case treeNull:
 		return append(dst, "null"...)
 	case treeString:
@@ -116,7 +117,7 @@ func (t *treeReader) value(dst []byte, depth int) []byte {
 		for n := t.int(); n > 0 && !t.bad; n-- {
 			dst = append(t.value(dst, depth+1), ',')
 		}
-		return closed(dst, ']')
+		return closeContainer(dst, ']')
 	case treeObject:
 		dst = append(dst, '{')
 		for n := t.int(); n > 0 && !t.bad; n-- {
@@ -124,14 +125,14 @@ func (t *treeReader) value(dst []byte, depth int) []byte {
 			dst = append(json.Quote(dst, t.string()), ':')
 			dst = append(t.value(dst, depth+1), ',')
 		}
-		return closed(dst, '}')
+		return closeContainer(dst, '}')
 	}
 	t.bad = true
 	return dst
 }
 
-// closed puts a bracket in the place of the last comma.
-func closed(dst []byte, bracket byte) []byte {
+// closeContainer drops a trailing comma and appends the closing bracket.
+func closeContainer(dst []byte, bracket byte) []byte {
 	if dst[len(dst)-1] == ',' {
 		dst = dst[:len(dst)-1]
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/list"
 )
 
-// writeList writes the layout of TypeListQuicklist2; a packed list is one node.
+// writeList serializes a list as TypeListQuicklist2. A listpack-encoded list becomes a single node.
 func writeList(w *rdb.Writer, v keyspace.Value) {
 	if v.Object == nil {
 		w.PutLen(1)
@@ -20,41 +20,41 @@ func writeList(w *rdb.Writer, v keyspace.Value) {
 	writeListObject(w, v.Object)
 }
 
-// readList keeps a list packed that is one packed node within list-max-listpack-size.
+// readList decodes a list. A single listpack node within list-max-listpack-size keeps the listpack
+// encoding.
 func readList(v *rdb.Value, l *Limits) (keyspace.Value, error) {
 	if v.Type == rdb.TypeList {
 		return readPlainList(v.Elements, l)
 	}
 	nodes := v.Nodes
 	if len(nodes) > 0 && !nodes[0].Plain && listpack.Len(nodes[0].Bytes) == 0 {
-		nodes = nodes[1:] // a ziplist's: the only empty one there can be
+		nodes = nodes[1:] // only a node converted from a ziplist can be empty
 	}
 	if len(nodes) == 0 {
 		return keyspace.Value{}, ErrEmpty
 	}
-	bytes, most := listNodeLimit(l)
-	if lp := nodes[0].Bytes; len(nodes) == 1 && !nodes[0].Plain && len(lp) <= bytes && listpack.Len(lp) <= most {
-		return packed(keyspace.List, lp), nil
+	bytes, limit := listNodeLimit(l)
+	if lp := nodes[0].Bytes; len(nodes) == 1 && !nodes[0].Plain && len(lp) <= bytes && listpack.Len(lp) <= limit {
+		return listpackValue(keyspace.List, lp), nil
 	}
-	return big(listOfNodes(nodes, l))
+	return objectValue(listOfNodes(nodes, l))
 }
 
 func readPlainList(elements [][]byte, l *Limits) (keyspace.Value, error) {
 	if len(elements) == 0 {
 		return keyspace.Value{}, ErrEmpty
 	}
-	bytes, most := listNodeLimit(l)
-	if len(elements) <= most && packedMax(elements)-listpack.Empty <= min(bytes, safeNodeBytes) {
-		return packed(keyspace.List, listpackOf(elements)), nil
+	bytes, limit := listNodeLimit(l)
+	if len(elements) <= limit && maxListpackSize(elements)-listpack.Empty <= min(bytes, safeNodeBytes) {
+		return listpackValue(keyspace.List, listpackOf(elements)), nil
 	}
 	return listOfElements(elements, l)
 }
 
-// safeNodeBytes bounds a node that is limited by its number of elements.
+// safeNodeBytes caps the size of a node when list-max-listpack-size is an element count.
 const safeNodeBytes = 8 << 10
 
-// listNodeLimit is how many bytes and elements a packed list may have by
-// list-max-listpack-size.
+// listNodeLimit returns the byte and element limits that list-max-listpack-size sets for a listpack.
 func listNodeLimit(l *Limits) (bytes, elements int) {
 	if n := l.ListMaxSize; n >= 0 {
 		return math.MaxInt, max(n, 1)
@@ -62,10 +62,7 @@ func listNodeLimit(l *Limits) (bytes, elements int) {
 	return 4 << 10 << min(-l.ListMaxSize-1, 4), math.MaxInt
 }
 
-// The structure.
-
-// writeListObject writes the layout of TypeListQuicklist2: the number of nodes, then
-// those (PutListNode).
+// writeListObject serializes a list Object as TypeListQuicklist2: the node count, then each node.
 func writeListObject(w *rdb.Writer, o keyspace.Object) {
 	l := o.(*list.List)
 	w.PutLen(uint64(l.Nodes()))
@@ -83,8 +80,8 @@ func eachOfListObject(o keyspace.Object, visit func([]byte)) {
 	})
 }
 
-// ListNodes returns how many nodes a big list has, and how many bytes they have
-// uncompressed; false if v is none.
+// ListNodes returns the node count and uncompressed size of a list Object. ok is false for any other
+// value.
 func ListNodes(v keyspace.Value) (nodes int, bytes int64, ok bool) {
 	l, ok := v.Object.(*list.List)
 	if !ok {
@@ -94,8 +91,8 @@ func ListNodes(v keyspace.Value) (nodes int, bytes int64, ok bool) {
 	return l.Nodes(), bytes, true
 }
 
-// listOfNodes makes an Object of nodes as Redis had them, none empty. It may keep
-// their memory.
+// listOfNodes builds a list Object from non-empty quicklist nodes, preserving their boundaries. It may
+// retain their memory.
 func listOfNodes(nodes []rdb.ListNode, l *Limits) (keyspace.Object, error) {
 	o := list.New(l.ListMaxSize)
 	o.Depth = l.ListCompressDepth
@@ -109,8 +106,8 @@ func listOfNodes(nodes []rdb.ListNode, l *Limits) (keyspace.Object, error) {
 	return o, nil
 }
 
-// listOfElements makes what becomes of a list to which the elements are pushed one
-// after the other; few short ones do not come here. It keeps nothing of them.
+// listOfElements builds a list by pushing a copy of each element. readPlainList handles small lists
+// itself.
 func listOfElements(elements [][]byte, l *Limits) (keyspace.Value, error) {
 	o := list.New(l.ListMaxSize)
 	o.Depth = l.ListCompressDepth
@@ -118,7 +115,7 @@ func listOfElements(elements [][]byte, l *Limits) (keyspace.Value, error) {
 		o.Push(e, false)
 	}
 	if o.Shrink(l.ListMaxSize, true) {
-		return packed(keyspace.List, o.Listpack()), nil
+		return listpackValue(keyspace.List, o.Listpack()), nil
 	}
-	return big(o, nil)
+	return objectValue(o, nil)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/list"
 )
 
-// listText is all of a list, and of which nodes it is made.
+// listText formats the elements of a list, one node per line.
 func listText(v keyspace.Value) string {
 	l, _ := v.Object.(*list.List)
 	if l == nil {
@@ -31,14 +31,14 @@ func listText(v keyspace.Value) string {
 	return b.String()
 }
 
-// Lists of every form come back from their payload as they were, node for node.
-func TestListsComeBack(t *testing.T) {
+// Lists keep their contents, encoding and node boundaries through a DUMP round trip.
+func TestListRoundTrip(t *testing.T) {
 	long := list.New(10)
 	long.Large = 50
 	for i := range 1000 {
 		long.Push(fmt.Append(nil, "element ", i*i, strings.Repeat("x", i%60)), false)
 	}
-	small := packed(keyspace.List, listpackOf([][]byte{[]byte("a"), []byte("1"), []byte("-70000"), {}}))
+	small := listpackValue(keyspace.List, listpackOf([][]byte{[]byte("a"), []byte("1"), []byte("-70000"), {}}))
 	for _, v := range []keyspace.Value{small, {Kind: keyspace.List, Encoding: keyspace.Quicklist, Object: long}} {
 		for _, depth := range []int{0, 2} {
 			limits := Limits{ListMaxSize: 10, ListCompressDepth: depth}
@@ -46,19 +46,18 @@ func TestListsComeBack(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			back, err := Read(&read, &limits)
+			decoded, err := Read(&read, &limits)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got, want := listText(back), listText(v); got != want || back.Encoding != v.Encoding {
-				t.Errorf("came back as %v\n%.300s\nwant %v\n%.300s", back.Encoding, got, v.Encoding, want)
+			if got, want := listText(decoded), listText(v); got != want || decoded.Encoding != v.Encoding {
+				t.Errorf("came back as %v\n%.300s\nwant %v\n%.300s", decoded.Encoding, got, v.Encoding, want)
 			}
 		}
 	}
 }
 
-// Whatever is taken from outside is written so that it is taken again, and then is the
-// same.
+// Every accepted list payload survives a round trip unchanged.
 func FuzzList(f *testing.F) {
 	f.Add(byte(18), 2, []byte("\x02\x02\x0d\x0d\x00\x00\x00\x02\x00\x81a\x02\x01\x01\xff\x01\x05plain"))
 	f.Add(byte(18), -1, append([]byte("\x01\x02\x0b"), listpack.Append(listpack.New(), []byte("ab"))...))

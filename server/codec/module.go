@@ -8,13 +8,13 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/sketch"
 )
 
-// The values that are of modules in Redis lie in files as numbers and strings, one after the
-// other.
+// Types that Redis implements as modules are serialized as a sequence of numbers and strings, called
+// parts here.
 
-var errParts = errors.New("it is corrupt")
+var errCorruptModule = errors.New("the value is corrupt")
 
-// partsReader takes the parts of a value one after the other. A part of another kind than
-// the one asked for makes bad true, and is zero.
+// partsReader reads the parts of a module value in order. A missing part, or one of the wrong type,
+// sets bad and reads as zero.
 type partsReader struct {
 	parts []rdb.ModulePart
 	bad   bool
@@ -39,7 +39,7 @@ func (r *partsReader) int() uint64    { return r.next(rdb.ModuleUint, rdb.Module
 func (r *partsReader) float() float64 { return r.next(rdb.ModuleDouble).Float }
 func (r *partsReader) string() []byte { return r.next(rdb.ModuleString).String }
 
-// floats takes n numbers.
+// floats reads n doubles.
 func (r *partsReader) floats(n int64) (all []float64) {
 	if n < 0 || n > int64(len(r.parts)) {
 		r.bad = true
@@ -51,7 +51,7 @@ func (r *partsReader) floats(n int64) (all []float64) {
 	return all
 }
 
-// partsWriter collects the parts of a value.
+// partsWriter collects the parts of a module value.
 type partsWriter []rdb.ModulePart
 
 func (w *partsWriter) ints(all ...uint64) {
@@ -78,58 +78,58 @@ func (w *partsWriter) strings(all ...[]byte) {
 	}
 }
 
-// pieces adds one string.
+// pieces appends one string part that is the concatenation of the given slices.
 func (w *partsWriter) pieces(all [][]byte) {
 	*w = append(*w, rdb.ModulePart{Code: rdb.ModuleString, Pieces: all})
 }
 
-// moduleLayout says how values of one kind are written to files and read from them.
-type moduleLayout struct {
+// moduleFormat describes the RDB serialization of one module type.
+type moduleFormat struct {
 	kind    keyspace.Kind
-	file    rdb.Kind
-	version int // the one that is written
-	oldest  int // the versions from oldest to newest can be read
+	rdbKind rdb.Kind
+	version int // encoding version to write
+	oldest  int // versions oldest through newest can be read
 	newest  int
 	write   func(w *partsWriter, v keyspace.Value, key []byte)
 	read    func(r *partsReader, version int) (keyspace.Object, error)
 }
 
-// moduleLayouts are those of all kinds but JSON, which is text.
-var moduleLayouts = []moduleLayout{
+// moduleFormats lists the formats of the probabilistic types and time series.
+var moduleFormats = []moduleFormat{
 	{keyspace.Bloom, rdb.KindBloom, 4, 4, 4, writeBloom, readBloom},
 	{keyspace.Cuckoo, rdb.KindCuckoo, 4, 4, 4, writeCuckoo, readCuckoo},
 	{keyspace.Counts, rdb.KindCounts, 0, 0, 0, writeCounts, readCounts},
 	{keyspace.Top, rdb.KindTop, 0, 0, 0, writeTop, readTop},
 	{keyspace.Digest, rdb.KindDigest, 0, 0, 0, writeDigest, readDigest},
-	{keyspace.Series, rdb.KindSeries, seriesWritten, seriesOldest, seriesNewest, writeSeries, readSeries},
+	{keyspace.Series, rdb.KindSeries, seriesWriteVersion, minSeriesVersion, maxSeriesVersion, writeSeries, readSeries},
 }
 
 func writeModule(w *rdb.Writer, v keyspace.Value) {
-	for _, l := range moduleLayouts {
+	for _, l := range moduleFormats {
 		if l.kind == v.Kind {
 			var parts partsWriter
 			l.write(&parts, v, w.KeyName())
-			w.PutValue(rdb.Value{Kind: l.file, Type: rdb.TypeModule2, ModuleVersion: l.version, Parts: parts})
+			w.PutValue(rdb.Value{Kind: l.rdbKind, Type: rdb.TypeModule2, ModuleVersion: l.version, Parts: parts})
 		}
 	}
 }
 
 func readModule(v *rdb.Value) (keyspace.Value, error) {
-	for _, l := range moduleLayouts {
-		if l.file != v.Kind {
+	for _, l := range moduleFormats {
+		if l.rdbKind != v.Kind {
 			continue
 		}
 		if v.ModuleVersion < l.oldest || v.ModuleVersion > l.newest {
-			return keyspace.Value{}, errors.New("it is in a version of its layout that is not known")
+			return keyspace.Value{}, errors.New("the value has an unsupported module encoding version")
 		}
 		r := partsReader{parts: v.Parts}
 		o, err := l.read(&r, v.ModuleVersion)
 		if err == nil && (r.bad || len(r.parts) > 0) {
-			err = errParts
+			err = errCorruptModule
 		}
-		return big(o, err)
+		return objectValue(o, err)
 	}
-	return keyspace.Value{}, errParts
+	return keyspace.Value{}, errCorruptModule
 }
 
 func writeBloom(w *partsWriter, v keyspace.Value, _ []byte) {
@@ -154,11 +154,11 @@ func readBloom(r *partsReader, _ int) (keyspace.Object, error) {
 		r.int()
 		l.Data, l.Items = [][]byte{r.string()}, r.int()
 		if err := b.AddLink(l); err != nil {
-			return nil, errParts
+			return nil, errCorruptModule
 		}
 	}
 	if b.Info().Filters == 0 {
-		return nil, errParts
+		return nil, errCorruptModule
 	}
 	return b, nil
 }
@@ -178,11 +178,11 @@ func readCuckoo(r *partsReader, _ int) (keyspace.Object, error) {
 	c, err := sketch.ReadCuckoo(sketch.CuckooParts{Buckets: r.int(), Items: r.int(), Deleted: r.int(), BucketSize: r.int(),
 		Iterations: r.int(), Expansion: r.int()})
 	if err != nil || n == 0 {
-		return nil, errParts
+		return nil, errCorruptModule
 	}
 	for ; n > 0 && !r.bad; n-- {
 		if err := c.AddLink(r.int(), r.string()); err != nil {
-			return nil, errParts
+			return nil, errCorruptModule
 		}
 	}
 	return c, nil
@@ -198,7 +198,7 @@ func writeCounts(w *partsWriter, v keyspace.Value, _ []byte) {
 func readCounts(r *partsReader, _ int) (keyspace.Object, error) {
 	c, err := sketch.ReadCounts(r.int(), r.int(), r.int(), r.string())
 	if err != nil {
-		return nil, errParts
+		return nil, errCorruptModule
 	}
 	return c, nil
 }
@@ -222,7 +222,7 @@ func readTop(r *partsReader, _ int) (keyspace.Object, error) {
 	}
 	t, err := sketch.ReadTop(k, width, depth, decay, cells, heap, names)
 	if err != nil {
-		return nil, errParts
+		return nil, errCorruptModule
 	}
 	return t, nil
 }
@@ -243,7 +243,7 @@ func readDigest(r *partsReader, _ int) (keyspace.Object, error) {
 	p.Means, p.Weights = r.floats(n), r.floats(n)
 	d, err := sketch.ReadDigest(&p)
 	if err != nil {
-		return nil, errParts
+		return nil, errCorruptModule
 	}
 	return d, nil
 }

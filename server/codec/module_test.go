@@ -11,7 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/sketch"
 )
 
-// sketches returns a filled value of each kind.
+// sketches returns one value of each probabilistic type and two time series, each filled with n items.
 func sketches(n int) []keyspace.Object {
 	b, c := sketch.NewBloom(0.01, 50, 2), sketch.NewCuckoo(64, 2, 20, 1)
 	m, top, d := sketch.NewCounts(300, 3), sketch.NewTop(5, 50, 3, 0.9), sketch.NewDigest(20)
@@ -35,9 +35,9 @@ func sketches(n int) []keyspace.Object {
 	return []keyspace.Object{b, c, m, top, d, s, plain}
 }
 
-// Every kind comes back from its payload as it was, and a damaged payload gives an error or a
-// sound value.
-func TestModuleLayouts(t *testing.T) {
+// Each module type survives a DUMP round trip. A payload with a missing part is rejected, except that a
+// t-digest may still decode.
+func TestModuleRoundTrip(t *testing.T) {
 	for _, n := range []int{0, 3, 1000} {
 		for _, o := range sketches(n) {
 			v := keyspace.Value{Kind: o.Kind(), Object: o}
@@ -48,16 +48,16 @@ func TestModuleLayouts(t *testing.T) {
 			}
 			again, err := Read(&read, &Limits{})
 			if err != nil {
-				t.Fatalf("%s with %d: %v", o.Kind(), n, err)
+				t.Fatalf("%s with %d items: %v", o.Kind(), n, err)
 			}
 			if second := payload(t, again); !bytes.Equal(first, second) {
-				t.Errorf("%s with %d differs", o.Kind(), n)
+				t.Errorf("%s with %d items: payload changed after a round trip", o.Kind(), n)
 			}
 			for i := range read.Parts {
 				damaged := read
 				damaged.Parts = append(append([]rdb.ModulePart{}, read.Parts[:i]...), read.Parts[i+1:]...)
 				if v, err := Read(&damaged, &Limits{}); err == nil && o.Kind() != keyspace.Digest {
-					t.Errorf("%s without part %d: %v", o.Kind(), i, v)
+					t.Errorf("%s without part %d was accepted: %v", o.Kind(), i, v)
 				}
 			}
 		}

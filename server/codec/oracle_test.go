@@ -64,7 +64,7 @@ func (s *server) digest(key string) string {
 	return all[0]
 }
 
-// fill gives the server keys of every kind and encoding.
+// fill creates keys of every type and encoding on the server.
 func fill(s *server) {
 	long := strings.Repeat("a longer value ", 20)
 	for i, v := range []string{"", "12", "-70000", "hello", long} {
@@ -113,7 +113,7 @@ func read(t *testing.T, payload string, l *codec.Limits) (keyspace.Value, error)
 	return codec.Read(&parsed, l)
 }
 
-// dump is the DUMP payload of a value.
+// dump returns the DUMP payload of v.
 func dump(v keyspace.Value, version int) []byte {
 	var body bytes.Buffer
 	w := rdb.NewWriter(&body, rdb.Options{Version: version, Compress: true, NoChecksum: true})
@@ -128,8 +128,8 @@ func digestOf(v keyspace.Value) string {
 	return fmt.Sprintf("%x", d[:])
 }
 
-// What Redis dumps is read as what it is: in the same encoding, with the same digest,
-// and our dump of it is Redis's, byte for byte where the order is not that of a table.
+// Payloads dumped by Redis decode with the same encoding and digest. Dumping them again gives identical
+// bytes, except where hash table order matters.
 func TestRedisDumps(t *testing.T) {
 	s := startRedis(t)
 	fill(s)
@@ -149,32 +149,33 @@ func compareDump(t *testing.T, s *server, key string) {
 		t.Errorf("%s is a %v, want a %s", key, v.Kind, want)
 	}
 	encoding := v.Encoding.String()
-	if want := s.str("OBJECT", "ENCODING", key); encoding != want && !newer(key, encoding, want) {
+	if want := s.str("OBJECT", "ENCODING", key); encoding != want && !expectedEncodingDiff(key, encoding, want) {
 		t.Errorf("%s is a %s, want a %s", key, encoding, want)
 	}
 	if want := s.digest(key); digestOf(v) != want {
 		t.Errorf("%s has the digest %s, want %s", key, digestOf(v), want)
 	}
 	ours := string(dump(v, 10))
-	if unordered := encoding == "hashtable" || want(theirs) == rdb.TypeSet; ours != theirs && !unordered {
+	if unordered := encoding == "hashtable" || payloadType(theirs) == rdb.TypeSet; ours != theirs && !unordered {
 		t.Errorf("%s: we dump\n%.300x\nwant\n%.300x", key, ours, theirs)
 	}
 	s.do("RESTORE", key+":back", 0, ours)
 	if want := s.digest(key); s.digest(key+":back") != want {
-		t.Errorf("%s is not the same after it has been with us", key)
+		t.Errorf("%s has a different digest in Redis after restoring our dump", key)
 	}
 }
 
-func want(payload string) rdb.Type { return rdb.Type(payload[0]) }
+func payloadType(payload string) rdb.Type { return rdb.Type(payload[0]) }
 
-// newer reports whether Redis 7.2 has an encoding that 7.0 has not.
-func newer(key, encoding, want string) bool {
+// expectedEncodingDiff reports whether our encoding may differ from that of Redis 7.0: small lists and
+// sets use listpacks, as in 7.2, and DUMP does not preserve the raw string encoding.
+func expectedEncodingDiff(key, encoding, want string) bool {
 	return encoding == "listpack" && (strings.HasPrefix(key, "list") && want == "quicklist" ||
 		strings.HasPrefix(key, "set") && want == "hashtable") || key == "string:raw"
 }
 
-// Whatever the limits of the reader, the value is the same.
-func TestLimitsChangeNoValue(t *testing.T) {
+// Encoding limits do not affect the contents of a decoded value.
+func TestLimitsDoNotAffectContents(t *testing.T) {
 	s := startRedis(t)
 	fill(s)
 	keys, _ := redis.Strings(s.do("KEYS", "*"), nil)

@@ -12,12 +12,12 @@ func longest(elements [][]byte) (n int) {
 	return n
 }
 
-// elementOverhead is more than what a listpack adds to an element.
+// elementOverhead is an upper bound on the listpack overhead per element, in bytes.
 const elementOverhead = 11
 
-// packedMax returns how many bytes a listpack of these elements has at most. With limits
-// raised far enough that is more than a listpack can hold.
-func packedMax(elements [][]byte) int {
+// maxListpackSize returns an upper bound on the size of a listpack of elements, in bytes. With very
+// high configured limits, it can exceed listpack.SizeMax.
+func maxListpackSize(elements [][]byte) int {
 	n := listpack.Empty
 	for _, e := range elements {
 		n += len(e) + elementOverhead
@@ -25,7 +25,7 @@ func packedMax(elements [][]byte) int {
 	return n
 }
 
-// listpackOf packs elements.
+// listpackOf returns a new listpack containing elements.
 func listpackOf(elements [][]byte) []byte {
 	size := listpack.Empty
 	for _, e := range elements {
@@ -38,8 +38,7 @@ func listpackOf(elements [][]byte) []byte {
 	return lp
 }
 
-// listpackElements returns the elements of a listpack as text. Strings share its
-// memory.
+// listpackElements returns the elements of a listpack as text. String elements alias lp.
 func listpackElements(lp []byte) [][]byte {
 	all := make([][]byte, 0, listpack.Len(lp))
 	for i := listpack.First(lp); i >= 0; i = listpack.Next(lp, i) {
@@ -48,37 +47,35 @@ func listpackElements(lp []byte) [][]byte {
 	return all
 }
 
-// twice reports whether two of the elements that stand first in their groups of per
-// are equal.
-func twice(lp []byte, per int) bool {
-	n := listpack.Len(lp) / per
-	if n <= fewElements {
-		return twiceAmongFew(lp, per)
+// hasDuplicate reports whether lp contains a duplicate, comparing only every stride-th element.
+func hasDuplicate(lp []byte, stride int) bool {
+	n := listpack.Len(lp) / stride
+	if n <= maxQuadraticElements {
+		return hasDuplicateQuadratic(lp, stride)
 	}
 	seen := make(map[string]struct{}, n)
 	for i := listpack.First(lp); i >= 0; i = listpack.Next(lp, i) {
 		seen[string(listpack.Get(lp, i).Append(nil))] = struct{}{}
-		for range per - 1 {
+		for range stride - 1 {
 			i = listpack.Next(lp, i)
 		}
 	}
 	return len(seen) < n
 }
 
-// fewElements is up to how many elements comparing each with each is cheaper than a
-// table.
-const fewElements = 32
+// maxQuadraticElements is the largest count for which pairwise comparison is cheaper than a map.
+const maxQuadraticElements = 32
 
-func twiceAmongFew(lp []byte, per int) bool {
+func hasDuplicateQuadratic(lp []byte, stride int) bool {
 	var digits [20]byte
 	for i := listpack.First(lp); i >= 0; {
 		e := listpack.Get(lp, i).Bytes(digits[:])
-		for range per {
+		for range stride {
 			if i = listpack.Next(lp, i); i < 0 {
 				return false
 			}
 		}
-		if listpack.Find(lp, i, e, per-1) >= 0 {
+		if listpack.Find(lp, i, e, stride-1) >= 0 {
 			return true
 		}
 	}

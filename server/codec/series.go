@@ -7,11 +7,11 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/series"
 )
 
-// The versions of the layout of time series.
+// Module encoding versions of time series.
 const (
-	seriesOldest  = 7 // without IGNORE
-	seriesWritten = 8 // Redis up to 8.4 and all later ones read it
-	seriesNewest  = 9 // rules count valid samples
+	minSeriesVersion   = 7 // without IGNORE
+	seriesWriteVersion = 8 // readable by Redis 8.4 and earlier, and by later versions
+	maxSeriesVersion   = 9 // adds a count of valid samples to each rule
 )
 
 const (
@@ -26,10 +26,10 @@ func writeSeries(w *partsWriter, v keyspace.Value, key []byte) {
 	if s.Uncompressed {
 		encoding = seriesUncompressed
 	}
-	if key == nil { // DUMP: the partners of a rule are left behind
-		alone := *s
-		alone.Source, alone.Rules = "", nil
-		s = &alone
+	if key == nil { // DUMP omits compaction links to other keys
+		unlinked := *s
+		unlinked.Source, unlinked.Rules = "", nil
+		s = &unlinked
 	}
 	w.strings(key)
 	w.ints(uint64(s.Retention), uint64(s.ChunkSize), encoding, uint64(last.Time))
@@ -68,8 +68,9 @@ func writeChunks(w *partsWriter, s *series.Series) {
 	})
 }
 
-// writeRule writes a rule with Redis's running state of the open bucket. We do not read that state:
-// a series keeps the samples of the bucket, even past its retention.
+// writeRule writes a compaction rule, including the aggregator state that Redis keeps for the open
+// bucket. readRule ignores that state, because our series keep the open bucket's samples even past
+// their retention.
 func writeRule(w *partsWriter, s *series.Series, r *series.Rule) {
 	w.strings([]byte(r.To))
 	open := max(r.Open, 0)
@@ -78,9 +79,9 @@ func writeRule(w *partsWriter, s *series.Series, r *series.Rule) {
 		if r.Open < 0 {
 			return 0
 		}
-		of := *r
-		of.Aggregator = a
-		x, _ := s.Bucket(&of, r.Open)
+		rule := *r
+		rule.Aggregator = a
+		x, _ := s.Bucket(&rule, r.Open)
 		return x.Value
 	}
 	switch r.Aggregator {
@@ -107,7 +108,7 @@ func writeRule(w *partsWriter, s *series.Series, r *series.Rule) {
 }
 
 func readSeries(r *partsReader, version int) (keyspace.Object, error) {
-	r.string() // the key
+	r.string() // skip the key name
 	o := series.Options{Retention: int64(r.int()), ChunkSize: int(r.int()), Uncompressed: r.int() == seriesUncompressed}
 	r.int()
 	r.float()
@@ -117,12 +118,12 @@ func readSeries(r *partsReader, version int) (keyspace.Object, error) {
 	if r.int() == 1 {
 		source = string(r.string())
 	}
-	if version > seriesOldest {
+	if version > minSeriesVersion {
 		o.IgnoreTime, o.IgnoreValue = int64(r.int()), r.float()
 	}
 	if o.Retention < 0 || o.ChunkSize < series.ChunkSizeMin || o.ChunkSize > series.ChunkSizeMax || o.Policy > series.Sum ||
 		o.IgnoreTime < 0 || !(o.IgnoreValue >= 0) {
-		return nil, errParts
+		return nil, errCorruptModule
 	}
 	var labels []series.Label
 	for n := r.int(); n > 0 && !r.bad; n-- {
@@ -141,7 +142,7 @@ func readSeries(r *partsReader, version int) (keyspace.Object, error) {
 	}
 	for _, rule := range s.Rules {
 		if rule.Bucket <= 0 || rule.Aggregator == 0 || int(rule.Aggregator) >= len(series.AggregatorNames) {
-			return nil, errParts
+			return nil, errCorruptModule
 		}
 	}
 	return s, nil
@@ -164,17 +165,17 @@ func readChunk(r *partsReader, uncompressed bool) series.Packed {
 
 func readRule(r *partsReader, version int) series.Rule {
 	rule := series.Rule{To: string(r.string()), Bucket: int64(r.int()), Align: int64(r.int()), Aggregator: series.Aggregator(r.int()), Open: int64(r.int())}
-	if version == seriesNewest {
+	if version == maxSeriesVersion {
 		r.int()
 	}
-	notes := map[series.Aggregator]string{ // d: a number, u: an integer
+	stateFormat := map[series.Aggregator]string{ // aggregator state to skip; d: double, u: integer
 		series.AggMin: "dd", series.AggMax: "dd", series.AggRange: "dd", series.AggFirst: "du", series.AggAvg: "ddu",
 		series.AggStdP: "ddu", series.AggStdS: "ddu", series.AggVarP: "ddu", series.AggVarS: "ddu", series.AggTWA: "duduuuuuuu",
 	}[rule.Aggregator]
-	if notes == "" {
-		notes = "d"
+	if stateFormat == "" {
+		stateFormat = "d"
 	}
-	for _, kind := range notes {
+	for _, kind := range stateFormat {
 		if kind == 'd' {
 			r.float()
 		} else {

@@ -31,8 +31,8 @@ func writeSet(w *rdb.Writer, v keyspace.Value) {
 	}
 }
 
-// readSet keeps a set packed that has few members and, unless it comes packed, only
-// short ones.
+// readSet decodes a set, as an intset or listpack if it is within the limits. For input that already
+// has one of those encodings, only the member count is checked.
 func readSet(v *rdb.Value, l *Limits) (keyspace.Value, error) {
 	switch v.Type {
 	case rdb.TypeSetIntset:
@@ -40,7 +40,7 @@ func readSet(v *rdb.Value, l *Limits) (keyspace.Value, error) {
 		case n == 0:
 			return keyspace.Value{}, ErrEmpty
 		case n > l.SetMaxIntset:
-			return big(setOfElements(intsetElements(v.Blob)))
+			return objectValue(setOfElements(intsetElements(v.Blob)))
 		}
 		return keyspace.Value{Kind: keyspace.Set, Encoding: keyspace.Intset, Bytes: v.Blob}, nil
 	case rdb.TypeSetListpack:
@@ -48,32 +48,32 @@ func readSet(v *rdb.Value, l *Limits) (keyspace.Value, error) {
 		case n == 0:
 			return keyspace.Value{}, ErrEmpty
 		case n > l.SetMaxEntries:
-			return big(setOfElements(listpackElements(v.Blob)))
+			return objectValue(setOfElements(listpackElements(v.Blob)))
 		}
-		return packed(keyspace.Set, v.Blob), nil
+		return listpackValue(keyspace.Set, v.Blob), nil
 	}
 	return readPlainSet(v.Elements, l)
 }
 
-// readPlainSet packs a set as Redis does when it loads one: the integers it begins
-// with become an intset, which goes over to a listpack when a string comes.
+// readPlainSet encodes a set as Redis does on load: leading integers go into an intset, which is
+// converted to a listpack at the first non-integer.
 func readPlainSet(members [][]byte, l *Limits) (keyspace.Value, error) {
 	n := len(members)
 	if n == 0 {
 		return keyspace.Value{}, ErrEmpty
 	}
 	if n > l.SetMaxIntset {
-		return big(setOfElements(members))
+		return objectValue(setOfElements(members))
 	}
 	ints, rest := leadingInts(members)
 	if intset.Len(ints)+len(rest) < n {
-		return keyspace.Value{}, errTwice
+		return keyspace.Value{}, errDuplicate
 	}
 	if len(rest) == 0 {
 		return keyspace.Value{Kind: keyspace.Set, Encoding: keyspace.Intset, Bytes: ints}, nil
 	}
-	if n > l.SetMaxEntries || longest(members) > l.SetMaxValue || packedMax(members) > listpack.SizeMax {
-		return big(setOfElements(members))
+	if n > l.SetMaxEntries || longest(members) > l.SetMaxValue || maxListpackSize(members) > listpack.SizeMax {
+		return objectValue(setOfElements(members))
 	}
 	lp := listpack.New()
 	for i := range intset.Len(ints) {
@@ -82,14 +82,13 @@ func readPlainSet(members [][]byte, l *Limits) (keyspace.Value, error) {
 	for _, m := range rest {
 		lp = listpack.Append(lp, m)
 	}
-	if twice(lp, 1) {
-		return keyspace.Value{}, errTwice
+	if hasDuplicate(lp, 1) {
+		return keyspace.Value{}, errDuplicate
 	}
-	return packed(keyspace.Set, lp), nil
+	return listpackValue(keyspace.Set, lp), nil
 }
 
-// leadingInts returns the integers that stand before the first member that is none,
-// as an intset, and the other members.
+// leadingInts splits members at the first non-integer, and returns the leading integers as an intset.
 func leadingInts(members [][]byte) (ints []byte, rest [][]byte) {
 	ints = intset.New()
 	for i, m := range members {
@@ -111,9 +110,7 @@ func intsetElements(p []byte) [][]byte {
 	return all
 }
 
-// The structure.
-
-// writeSetObject writes the layout of TypeSet.
+// writeSetObject serializes a set Object as TypeSet.
 func writeSetObject(w *rdb.Writer, o keyspace.Object) {
 	s := o.(*set.Set)
 	w.PutLen(uint64(s.Len()))
@@ -123,11 +120,11 @@ func writeSetObject(w *rdb.Writer, o keyspace.Object) {
 	})
 }
 
-// setOfElements makes an Object of members; one that is there twice is errTwice.
+// setOfElements builds a set Object. It returns errDuplicate for a repeated member.
 func setOfElements(members [][]byte) (keyspace.Object, error) {
 	s, ok := set.Of(members)
 	if !ok {
-		return nil, errTwice
+		return nil, errDuplicate
 	}
 	return s, nil
 }

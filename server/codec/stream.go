@@ -6,9 +6,10 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
 )
 
-// The structure. A stream is always an Object, and may be empty.
+// Unlike other collections, a stream is always an Object and may be empty.
 
-// streamType returns the oldest type of version, or of a later one, that can hold the stream.
+// streamType returns the stream type of the given RDB version, or a newer type if the stream uses
+// features that require one.
 func streamType(v keyspace.Value, version int) rdb.Type {
 	switch v.RDBVersion() {
 	case rdb.VersionArrays:
@@ -19,7 +20,7 @@ func streamType(v keyspace.Value, version int) rdb.Type {
 	return rdb.StreamType(version)
 }
 
-// writeStream writes the layout of streamType.
+// writeStream serializes a stream as the RDB type that streamType returns.
 func writeStream(w *rdb.Writer, o keyspace.Object) {
 	s, t := o.(*stream.Stream), streamType(keyspace.Value{Object: o}, w.Version())
 	w.PutLen(uint64(s.Nodes()))
@@ -90,22 +91,22 @@ func writeGroup(w *rdb.Writer, g *stream.Group, t rdb.Type) {
 	}
 }
 
-// packedNodes is how many nodes a stream must have to be compressed when it is read:
-// with fewer, what that takes to begin with does not pay.
-const packedNodes = 16
+// minNodesToCompress is the minimum node count for compressing a stream on load. Smaller streams are
+// not worth the cost of setting up a compressor.
+const minNodesToCompress = 16
 
-// readStream makes an Object of v.Stream, whose memory it keeps.
+// readStream builds a stream Object from v.Stream and takes ownership of its memory.
 func readStream(v *rdb.Value) (keyspace.Value, error) {
 	in, s := v.Stream, stream.New()
 	var p *stream.Packer
-	if len(in.Nodes) >= packedNodes {
+	if len(in.Nodes) >= minNodesToCompress {
 		p = new(stream.Packer)
 	}
 	for i, n := range in.Nodes {
 		if err := s.LoadNode(p, stream.ID(n.ID), n.Listpack); err != nil {
 			return keyspace.Value{}, err
 		}
-		in.Nodes[i].Listpack = nil // may be compressed now: let go of it
+		in.Nodes[i].Listpack = nil // the stream may hold a compressed copy; free the original
 	}
 	head := stream.Head{Length: in.Length, LastID: stream.ID(in.LastID), FirstID: stream.ID(in.FirstID),
 		MaxDeletedID: stream.ID(in.MaxDeletedID), Added: in.EntriesAdded}
@@ -117,7 +118,7 @@ func readStream(v *rdb.Value) (keyspace.Value, error) {
 			return keyspace.Value{}, err
 		}
 	}
-	return big(s, readIdempotence(s, in.Idempotence))
+	return objectValue(s, readIdempotence(s, in.Idempotence))
 }
 
 func readIdempotence(s *stream.Stream, in *rdb.StreamIdempotence) error {

@@ -10,7 +10,8 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
 )
 
-// sampleStream has several nodes, compressed ones among them, and groups.
+// sampleStream returns a stream with consumer groups and, given enough entries, several nodes, some
+// compressed.
 func sampleStream(t testing.TB, entries int) *stream.Stream {
 	var p stream.Packer
 	s := stream.New()
@@ -56,22 +57,22 @@ func streamOf(payload []byte) (*stream.Stream, error) {
 	return v.Object.(*stream.Stream), nil
 }
 
-// What is written and read is the same, in the newest format with all of it.
-func TestStreamComesBack(t *testing.T) {
+// A stream serializes to the same bytes after a round trip in rdb.VersionShared.
+func TestStreamRoundTrip(t *testing.T) {
 	for _, entries := range []int{0, 5, 60, 500} {
 		s := sampleStream(t, entries)
 		payload := streamPayload(t, s, rdb.VersionShared)
-		back, err := streamOf(payload)
+		decoded, err := streamOf(payload)
 		if err != nil {
 			t.Fatalf("%d entries: %v", entries, err)
 		}
-		if again := streamPayload(t, back, rdb.VersionShared); !bytes.Equal(again, payload) {
-			t.Errorf("%d entries: written again it is\n%q, not\n%q", entries, again, payload)
+		if again := streamPayload(t, decoded, rdb.VersionShared); !bytes.Equal(again, payload) {
+			t.Errorf("%d entries: payload after a round trip is\n%q, want\n%q", entries, again, payload)
 		}
 	}
 }
 
-// Redis 7.0 does not know when a consumer was active: then that is when it was seen.
+// The Redis 7.0 format has no consumer active time, so it defaults to the seen time.
 func TestStreamForRedis70(t *testing.T) {
 	payload := streamPayload(t, sampleStream(t, 20), 10)
 	if payload[0] != byte(rdb.TypeStreamListpacks2) {
@@ -86,7 +87,8 @@ func TestStreamForRedis70(t *testing.T) {
 	}
 }
 
-// The format of Redis 5 and 6 does not count: what can be told from the ends is.
+// The Redis 5 and 6 format has no entries-added or entries-read counters, so they are inferred from the
+// length and the first and last IDs.
 func TestStreamOfRedis6(t *testing.T) {
 	node := "\x10" + "\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x01" +
 		"\x1c\x1c\x00\x00\x00\x0a\x00\x01\x01\x00\x01\x01\x01\x81a\x02\x00\x01\x02\x01\x00\x01\x00\x01\x05\x01\x04\x01\xff"
@@ -106,8 +108,7 @@ func TestStreamOfRedis6(t *testing.T) {
 	}
 }
 
-// Whatever is taken from outside can be worked with, is written so that it is taken
-// again, and then is the same.
+// Every accepted stream payload survives a round trip unchanged and supports all stream operations.
 func FuzzStream(f *testing.F) {
 	for _, n := range []int{0, 3, 40} {
 		for _, version := range []int{10, rdb.VersionShared} {
@@ -124,19 +125,19 @@ func FuzzStream(f *testing.F) {
 			return
 		}
 		first := streamPayload(t, s, rdb.VersionShared)
-		back, err := streamOf(first)
+		decoded, err := streamOf(first)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if second := streamPayload(t, back, rdb.VersionShared); !bytes.Equal(first, second) {
+		if second := streamPayload(t, decoded, rdb.VersionShared); !bytes.Equal(first, second) {
 			t.Fatalf("%q\n%q", first, second)
 		}
-		workWith(t, s)
+		exerciseStream(t, s)
 	})
 }
 
-// workWith does everything to a stream that clients can.
-func workWith(t *testing.T, s *stream.Stream) {
+// exerciseStream reads and modifies s as clients would, and checks its invariants.
+func exerciseStream(t *testing.T, s *stream.Stream) {
 	var p stream.Packer
 	frozen := s.Freeze().(*stream.Stream)
 	var ids []stream.ID
@@ -150,7 +151,7 @@ func workWith(t *testing.T, s *stream.Stream) {
 	for it := s.RevRange(&p, stream.ID{}, stream.MaxID); it.Next(); n++ {
 	}
 	if n != len(ids) || s.Len() != n {
-		t.Fatalf("%d entries forward, %d backward, %d said", len(ids), n, s.Len())
+		t.Fatalf("iterated %d entries forward and %d backward, but Len is %d", len(ids), n, s.Len())
 	}
 	s.RadixNodes()
 	s.MemoryUsage(0)
@@ -162,7 +163,7 @@ func workWith(t *testing.T, s *stream.Stream) {
 		}
 		for c := range g.Consumers() {
 			if c.PendingCount() != 0 {
-				t.Fatalf("%q has %d entries that its group has not", c.Name(), c.PendingCount())
+				t.Fatalf("consumer %q has %d pending entries that are not pending in its group", c.Name(), c.PendingCount())
 			}
 		}
 	}
@@ -175,6 +176,6 @@ func workWith(t *testing.T, s *stream.Stream) {
 	s.Trim(&p, stream.Trim{MaxLen: 1})
 	s.Trim(&p, stream.Trim{ByID: true, MinID: stream.MaxID})
 	if frozen.Len() != n {
-		t.Fatalf("%d entries were frozen, there are %d", n, frozen.Len())
+		t.Fatalf("the snapshot had %d entries, now has %d", n, frozen.Len())
 	}
 }

@@ -8,11 +8,11 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/suggest"
 )
 
-// suggestionsWithPayloads is the version of the layout that is written: before it there were none.
+// suggestionsWithPayloads is the encoding version that we write, and the first with payloads.
 const suggestionsWithPayloads = 1
 
-// writeSuggestions writes a set part by part: it may have millions of them. Texts and payloads end in
-// a zero.
+// writeSuggestions streams a suggestion dictionary to w without buffering, since it can have millions
+// of entries. Texts and payloads are NUL-terminated.
 func writeSuggestions(w *rdb.Writer, v keyspace.Value) {
 	s := v.Object.(*suggest.Set)
 	w.PutValue(rdb.Value{Kind: rdb.KindSuggestions, Type: rdb.TypeModule2, ModuleVersion: suggestionsWithPayloads, EachPart: func(put func(*rdb.ModulePart)) {
@@ -30,7 +30,7 @@ func writeSuggestions(w *rdb.Writer, v keyspace.Value) {
 
 func readSuggestions(v *rdb.Value) (keyspace.Value, error) {
 	if v.ModuleVersion > suggestionsWithPayloads || v.Packed == nil {
-		return keyspace.Value{}, errParts
+		return keyspace.Value{}, errCorruptModule
 	}
 	bad := false
 	next := func(code byte) rdb.ModulePart {
@@ -50,11 +50,11 @@ func readSuggestions(v *rdb.Value) (keyspace.Value, error) {
 		}
 	}
 	if _, more := v.Packed.Next(); more || bad {
-		return keyspace.Value{}, errParts
+		return keyspace.Value{}, errCorruptModule
 	}
 	s := l.Set()
 	if s.Len() == 0 {
 		return keyspace.Value{}, ErrEmpty
 	}
-	return big(s, nil)
+	return objectValue(s, nil)
 }

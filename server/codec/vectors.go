@@ -9,13 +9,13 @@ import (
 	"github.com/vedette-ha/vedette/server/search/vector"
 )
 
-// Flags of a vector set in files.
+// Flags in the RDB header of a vector set.
 const (
 	vectorsReduced    = 1
 	vectorsAttributes = 2
 )
 
-// writeVectors writes a set part by part: it may have a hundred million of them.
+// writeVectors streams a vector set to w without buffering, since it can have a hundred million parts.
 func writeVectors(w *rdb.Writer, v keyspace.Value) {
 	s := v.Object.(*vectors.Set)
 	w.PutValue(rdb.Value{Kind: rdb.KindVectors, Type: rdb.TypeModule2, EachPart: func(put func(*rdb.ModulePart)) {
@@ -62,7 +62,7 @@ func writeVectors(w *rdb.Writer, v keyspace.Value) {
 	}})
 }
 
-// vectorsReader takes the parts of a vector set one after the other.
+// vectorsReader reads the parts of a serialized vector set in order.
 type vectorsReader struct {
 	parts *rdb.PackedParts
 	bad   bool
@@ -82,7 +82,7 @@ func (r *vectorsReader) string() []byte { return r.next(rdb.ModuleString).String
 
 func readVectors(v *rdb.Value) (keyspace.Value, error) {
 	if v.ModuleVersion != 0 || v.Packed == nil {
-		return keyspace.Value{}, errParts
+		return keyspace.Value{}, errCorruptModule
 	}
 	r := vectorsReader{parts: v.Packed}
 	dim, n, kind, flags := r.int(), r.int(), r.int(), r.int()
@@ -96,7 +96,7 @@ func readVectors(v *rdb.Value) (keyspace.Value, error) {
 	}
 	l, err := vectors.NewLoader(o, matrix)
 	if err != nil || r.bad || kind&0xff > uint64(vector.Binary) {
-		return keyspace.Value{}, errParts
+		return keyspace.Value{}, errCorruptModule
 	}
 	for ; n > 0; n-- {
 		node := vectors.Node{Name: r.string()}
@@ -104,42 +104,42 @@ func readVectors(v *rdb.Value) (keyspace.Value, error) {
 			node.Attributes = r.string()
 		}
 		node.Numbers = r.string()
-		r.graph(&node)
+		r.readGraphNode(&node)
 		if r.bad {
-			return keyspace.Value{}, errParts
+			return keyspace.Value{}, errCorruptModule
 		}
 		if err := l.Add(&node); err != nil {
 			return keyspace.Value{}, err
 		}
 	}
 	if _, more := r.parts.Next(); more {
-		return keyspace.Value{}, errParts
+		return keyspace.Value{}, errCorruptModule
 	}
 	s, err := l.Set()
 	if err != nil {
 		return keyspace.Value{}, err
 	}
-	return big(s, nil)
+	return objectValue(s, nil)
 }
 
-// graph reads the numbers of a node.
-func (r *vectorsReader) graph(node *vectors.Node) {
-	const withWorst = 1 // a version of the layout, which names the worst link of each layer
-	r.int()             // how many numbers follow
+// readGraphNode reads the HNSW data of a node: its ID, the links of each layer, and its scale factors.
+func (r *vectorsReader) readGraphNode(node *vectors.Node) {
+	const versionWithWorstLink = 1 // node format that also stores each layer's worst link
+	r.int()                        // skip the count of integers that follow
 	node.ID = r.int()
-	about := r.int()
-	top, version := about&0xff, about>>24
-	if top > vector.LayersMax || version > withWorst {
+	header := r.int()
+	topLayer, version := header&0xff, header>>24
+	if topLayer > vector.LayersMax || version > versionWithWorstLink {
 		r.bad = true
 	}
-	for layer := uint64(0); layer <= top && !r.bad; layer++ {
+	for layer := uint64(0); layer <= topLayer && !r.bad; layer++ {
 		n := r.int()
-		r.int() // the most there may be
+		r.int() // skip the layer's link capacity
 		var links []uint64
 		for ; n > 0 && !r.bad; n-- {
 			links = append(links, r.int())
 		}
-		if node.Links = append(node.Links, links); version == withWorst {
+		if node.Links = append(node.Links, links); version == versionWithWorstLink {
 			r.int()
 		}
 	}

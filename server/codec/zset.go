@@ -22,17 +22,17 @@ func writeZSet(w *rdb.Writer, v keyspace.Value) {
 	writeZSetObject(w, v.Object)
 }
 
-// readZSet keeps a sorted set packed that has few members and, unless it comes
-// packed, only short ones.
+// readZSet decodes a sorted set, as a listpack if it is within the limits. For input that is already a
+// listpack, only the member count is checked.
 func readZSet(v *rdb.Value, l *Limits) (keyspace.Value, error) {
 	if v.Type == rdb.TypeZSetListpack {
 		switch n := listpack.Len(v.Blob) / 2; {
 		case n == 0:
 			return keyspace.Value{}, ErrEmpty
 		case n > l.ZSetMaxEntries:
-			return big(zset.Unpack(v.Blob), nil)
+			return objectValue(zset.Unpack(v.Blob), nil)
 		}
-		return packed(keyspace.ZSet, v.Blob), nil
+		return listpackValue(keyspace.ZSet, v.Blob), nil
 	}
 	n := len(v.Elements)
 	if n == 0 {
@@ -40,17 +40,15 @@ func readZSet(v *rdb.Value, l *Limits) (keyspace.Value, error) {
 	}
 	z, ok := zset.Of(v.Elements, v.Scores)
 	if !ok {
-		return keyspace.Value{}, errTwice
+		return keyspace.Value{}, errDuplicate
 	}
-	if n > l.ZSetMaxEntries || longest(v.Elements) > l.ZSetMaxValue || packedMax(v.Elements) > listpack.SizeMax-n*zset.PackedScoreMax {
-		return big(z, nil)
+	if n > l.ZSetMaxEntries || longest(v.Elements) > l.ZSetMaxValue || maxListpackSize(v.Elements) > listpack.SizeMax-n*zset.PackedScoreMax {
+		return objectValue(z, nil)
 	}
-	return packed(keyspace.ZSet, z.Pack(listpack.New())), nil
+	return listpackValue(keyspace.ZSet, z.Pack(listpack.New())), nil
 }
 
-// The structure.
-
-// writeZSetObject writes the layout of TypeZSet2, which begins with the highest score.
+// writeZSetObject serializes a sorted set Object as TypeZSet2, highest score first.
 func writeZSetObject(w *rdb.Writer, o keyspace.Object) {
 	z := o.(*zset.Set)
 	w.PutLen(uint64(z.Len()))

@@ -14,7 +14,7 @@ import (
 
 var zsetLimits = Limits{ZSetMaxEntries: 128, ZSetMaxValue: 64}
 
-// payload is the DUMP payload of v.
+// payload returns the DUMP payload of v.
 func payload(t testing.TB, v keyspace.Value) []byte {
 	t.Helper()
 	var body bytes.Buffer
@@ -26,8 +26,9 @@ func payload(t testing.TB, v keyspace.Value) []byte {
 	return rdb.AppendDumpRaw(nil, Type(v, rdb.Version), body.Bytes(), rdb.Version)
 }
 
-// fuzzRoundTrip takes a value from outside, writes it and takes it again. Both have to show the same.
-func fuzzRoundTrip(t *testing.T, typ byte, body []byte, kind rdb.Kind, limits Limits, text func(keyspace.Value) string) (again keyspace.Value, taken bool) {
+// fuzzRoundTrip decodes a fuzzed payload, encodes it and decodes it again, then checks that both values
+// have the same text. accepted is false if the input was rejected.
+func fuzzRoundTrip(t *testing.T, typ byte, body []byte, kind rdb.Kind, limits Limits, text func(keyspace.Value) string) (again keyspace.Value, accepted bool) {
 	v, err := rdb.ParseDump(rdb.AppendDumpRaw(nil, rdb.Type(typ), body, rdb.Version))
 	if err != nil || v.Kind != kind {
 		return again, false
@@ -36,11 +37,11 @@ func fuzzRoundTrip(t *testing.T, typ byte, body []byte, kind rdb.Kind, limits Li
 	if err != nil {
 		return again, false
 	}
-	back, err := rdb.ParseDump(payload(t, first))
+	decoded, err := rdb.ParseDump(payload(t, first))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if again, err = Read(&back, &limits); err != nil {
+	if again, err = Read(&decoded, &limits); err != nil {
 		t.Fatal(err)
 	}
 	if text(first) != text(again) {
@@ -56,7 +57,7 @@ func zsetView(v keyspace.Value) zset.View {
 	return zset.ViewPacked(v.Bytes)
 }
 
-// zsetText is all of a sorted set, in order.
+// zsetText formats all members and scores of a sorted set, in order.
 func zsetText(v keyspace.Value) string {
 	var text []byte
 	view := zsetView(v)
@@ -66,7 +67,7 @@ func zsetText(v keyspace.Value) string {
 	return string(text)
 }
 
-// A sorted set comes back as it was, packed or not.
+// Sorted sets in both encodings survive a DUMP round trip.
 func TestZSetRoundTrip(t *testing.T) {
 	for _, n := range []int{1, 2, 128, 129, 5000} {
 		var members [][]byte
@@ -82,11 +83,11 @@ func TestZSetRoundTrip(t *testing.T) {
 		if packed := v.Object == nil; packed != (n <= 128) {
 			t.Errorf("%d members: packed is %v", n, packed)
 		}
-		back, err := rdb.ParseDump(payload(t, v))
+		decoded, err := rdb.ParseDump(payload(t, v))
 		if err != nil {
 			t.Fatal(err)
 		}
-		again, err := Read(&back, &zsetLimits)
+		again, err := Read(&decoded, &zsetLimits)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -96,26 +97,25 @@ func TestZSetRoundTrip(t *testing.T) {
 	}
 }
 
-func TestZSetWithAMemberTwiceIsRefused(t *testing.T) {
+func TestZSetRejectsDuplicateMember(t *testing.T) {
 	for _, n := range []int{2, 200} {
 		v := rdb.Value{Kind: rdb.KindZSet, Type: rdb.TypeZSet2, Scores: make([]float64, n)}
 		for i := range n {
 			v.Elements = append(v.Elements, fmt.Appendf(nil, "m%d", i/2))
 		}
 		if _, err := Read(&v, &zsetLimits); err == nil {
-			t.Errorf("%d members, each twice: taken", n)
+			t.Errorf("%d members with duplicates were accepted", n)
 		}
 	}
 }
 
-// Whatever is taken from outside is in order and is written so that it is taken
-// again, and then is the same.
+// Every accepted sorted set payload is ordered by score and survives a round trip unchanged.
 func FuzzZSet(f *testing.F) {
 	f.Add(byte(17), []byte("\x11\x11\x00\x00\x00\x04\x00\x81a\x02\x01\x01\x81b\x02\x02\x01\xff"))
 	f.Add(byte(5), []byte("\x02\x01b\x00\x00\x00\x00\x00\x00\x00@\x01a\x00\x00\x00\x00\x00\x00\xf0?"))
 	f.Add(byte(3), []byte("\x01\x01b\x031.5"))
 	f.Fuzz(func(t *testing.T, typ byte, body []byte) {
-		if v, taken := fuzzRoundTrip(t, typ, body, rdb.KindZSet, Limits{ZSetMaxEntries: 3, ZSetMaxValue: 4}, zsetText); taken {
+		if v, accepted := fuzzRoundTrip(t, typ, body, rdb.KindZSet, Limits{ZSetMaxEntries: 3, ZSetMaxValue: 4}, zsetText); accepted {
 			checkOrder(t, zsetView(v))
 		}
 	})

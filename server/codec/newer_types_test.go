@@ -41,7 +41,8 @@ func TestArrayElementsAreText(t *testing.T) {
 	}
 }
 
-// A value of a type of Redis 8 or Valkey 9 is refused, or is the same after it was written for either.
+// A payload with a Redis 8 or Valkey 9 RDB type is either rejected or survives a round trip through
+// each format that can represent it.
 func FuzzLaterTypes(f *testing.F) {
 	for t, body := range map[rdb.Type]string{
 		rdb.TypeArray:            numbers,
@@ -49,13 +50,13 @@ func FuzzLaterTypes(f *testing.F) {
 		rdb.TypeStreamIdempotent: emptyStream + "\x00" + "\x09\x02\x01\x01p\x02\x01i\x01\x01\x01j\x02\x01\x02\x00",
 		rdb.TypeStreamReleased:   emptyStream + "\x01\x01g\x00\x00\x00\x01" + rawID + noTime + "\x01\x00\x01" + rawID + "\x09\x02\x00\x00\x00",
 	} {
-		if _, err := parsePayload(laterPayload(t, []byte(body))); err != nil {
+		if _, err := parsePayload(newerTypePayload(t, []byte(body))); err != nil {
 			f.Fatalf("type %d: %v", t, err)
 		}
 		f.Add(byte(t), []byte(body))
 	}
 	f.Fuzz(func(t *testing.T, typ byte, body []byte) {
-		v, err := parsePayload(laterPayload(rdb.Type(typ), body))
+		v, err := parsePayload(newerTypePayload(rdb.Type(typ), body))
 		if fault, ok := err.(*rdb.Fault); ok {
 			t.Fatal(fault)
 		}
@@ -78,13 +79,13 @@ func FuzzLaterTypes(f *testing.F) {
 			before.MixValue(v, false)
 			after.MixValue(again, false)
 			if before != after || again.RDBVersion() != v.RDBVersion() {
-				t.Fatalf("version %d changes the value", version)
+				t.Fatalf("a round trip through RDB version %d changed the value", version)
 			}
 		}
 	})
 }
 
-func laterPayload(t rdb.Type, body []byte) []byte {
+func newerTypePayload(t rdb.Type, body []byte) []byte {
 	if t == rdb.TypeValkeyHash {
 		return rdb.AppendDumpRaw(nil, t, body, rdb.VersionValkey)
 	}

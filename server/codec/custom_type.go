@@ -6,10 +6,10 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/own"
 )
 
-// A value of a type that clients brought lies in files as that of a module: the number of fields,
-// then each field and its data as strings.
+// A custom-type value is serialized as a module value: the field count, then each field and its data as
+// strings.
 
-func writeOwn(w *rdb.Writer, v keyspace.Value) {
+func writeCustom(w *rdb.Writer, v keyspace.Value) {
 	view := own.ViewOf(v)
 	t := view.Type()
 	w.PutValue(rdb.Value{Kind: rdb.KindCustom, Type: rdb.TypeModule2, ModuleName: t.Name, ModuleVersion: t.Version, EachPart: func(put func(*rdb.ModulePart)) {
@@ -24,10 +24,10 @@ func writeOwn(w *rdb.Writer, v keyspace.Value) {
 	}})
 }
 
-func readOwn(v *rdb.Value) (keyspace.Value, error) {
+func readCustom(v *rdb.Value) (keyspace.Value, error) {
 	t := own.Type{Name: v.ModuleName, Version: v.ModuleVersion}
 	if v.Packed == nil || !t.Valid() {
-		return keyspace.Value{}, errParts
+		return keyspace.Value{}, errCorruptModule
 	}
 	count, _ := v.Packed.Next()
 	if count.Int == 0 {
@@ -36,12 +36,12 @@ func readOwn(v *rdb.Value) (keyspace.Value, error) {
 	e := own.Change(own.View{}, t, nil)
 	for range count.Int {
 		field, _ := v.Packed.Next()
-		data, there := v.Packed.Next()
-		if !there {
-			return keyspace.Value{}, errParts
+		data, ok := v.Packed.Next()
+		if !ok {
+			return keyspace.Value{}, errCorruptModule
 		}
 		if !e.Put(field.String, data.String) {
-			return keyspace.Value{}, errTwice
+			return keyspace.Value{}, errDuplicate
 		}
 	}
 	return e.Value(), nil

@@ -9,8 +9,8 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/own"
 )
 
-// Values of own types come back from their payloads with type and version, small and large.
-func TestOwnValuesInFiles(t *testing.T) {
+// Small and large custom-type values keep their type, version and fields through a DUMP round trip.
+func TestCustomTypeRoundTrip(t *testing.T) {
 	for _, n := range []int{1, 5, 3000} {
 		e := own.Change(own.View{}, own.Type{Name: "counters1", Version: 1023}, nil)
 		for i := range n {
@@ -28,7 +28,7 @@ func TestOwnValuesInFiles(t *testing.T) {
 		var a, b Digest
 		a.MixValue(v, false)
 		if b.MixValue(again, false); a != b || own.ViewOf(again).Type().Version != 1023 || own.ViewOf(again).Len() != n {
-			t.Errorf("%d fields: %d come back, as %v", n, own.ViewOf(again).Len(), own.ViewOf(again).Type())
+			t.Errorf("wrote %d fields, decoded %d with type %v", n, own.ViewOf(again).Len(), own.ViewOf(again).Type())
 		}
 	}
 	empty := own.Change(own.View{}, own.Type{Name: "counters1"}, nil)
@@ -37,7 +37,7 @@ func TestOwnValuesInFiles(t *testing.T) {
 		_, err = Read(&read, &Limits{})
 	}
 	if !errors.Is(err, ErrEmpty) {
-		t.Errorf("a value without fields: %v", err)
+		t.Errorf("value without fields: got %v, want ErrEmpty", err)
 	}
 	twice := rdb.Value{Kind: rdb.KindCustom, Type: rdb.TypeModule2, ModuleName: "counters1", Parts: []rdb.ModulePart{{Code: rdb.ModuleUint, Int: 2}}}
 	for range 4 {
@@ -47,7 +47,7 @@ func TestOwnValuesInFiles(t *testing.T) {
 	if err == nil {
 		_, err = Read(&read, &Limits{})
 	}
-	if !errors.Is(err, errTwice) {
-		t.Errorf("a field that comes twice: %v", err)
+	if !errors.Is(err, errDuplicate) {
+		t.Errorf("duplicate field: got %v, want errDuplicate", err)
 	}
 }
