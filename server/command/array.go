@@ -41,7 +41,7 @@ var (
 	errRingSize            = resp.NewError("ERR size must be positive")
 )
 
-// parseIndexes reads every step-th element of args as an array index.
+// parseIndexes parses every step-th element of args as an array index.
 func parseIndexes(args [][]byte, step int) ([]uint64, error) {
 	indexes := make([]uint64, 0, (len(args)+step-1)/step)
 	for i := 0; i < len(args); i += step {

@@ -252,7 +252,7 @@ func (c *Ctx) grepMatches(o *grepOptions, element string) (bool, error) {
 	return o.all, nil
 }
 
-// parseGrepEnd reads an index, or - or + for the first or last.
+// parseGrepEnd parses an index, or - or + for the first or last.
 func parseGrepEnd(arg []byte) (uint64, error) {
 	switch string(arg) {
 	case "-":

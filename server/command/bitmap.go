@@ -104,7 +104,7 @@ type bitRange struct {
 	inBits     bool
 }
 
-// parse reads start [end [BYTE | BIT]].
+// parse parses start [end [BYTE | BIT]].
 func (r *bitRange) parse(args [][]byte) error {
 	var ok bool
 	if r.start, ok = resp.ParseInt(args[0]); !ok {

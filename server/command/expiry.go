@@ -51,7 +51,7 @@ type stringOptions struct {
 	comparison                    comparison
 }
 
-// parseStringOptions reads the options of SET (isSet) or GETEX.
+// parseStringOptions parses the options of SET (isSet) or GETEX.
 func parseStringOptions(args [][]byte, isSet bool) (o stringOptions, err error) {
 	for i := 0; i < len(args); i++ {
 		a := args[i]
@@ -159,7 +159,7 @@ func (o expireCondition) allows(current, when int64) bool {
 	return true
 }
 
-// EXPIRE key seconds [NX | XX | GT | LT], and PEXPIRE, EXPIREAT, PEXPIREAT alike
+// EXPIRE key seconds [NX | XX | GT | LT] (also PEXPIRE, EXPIREAT, PEXPIREAT)
 func cmdExpire(c *Ctx, f timeFormat) error {
 	cond, err := parseExpireCondition(c.Args[3:])
 	if err != nil {
@@ -209,7 +209,7 @@ func (c *Ctx) expiryDelCommand() []byte {
 	return wordDEL
 }
 
-// TTL key, and PTTL, EXPIRETIME, PEXPIRETIME alike
+// TTL key (also PTTL, EXPIRETIME, PEXPIRETIME)
 func cmdTTL(c *Ctx, f timeFormat) error {
 	e, ok := c.Look(c.Args[1])
 	if !ok {

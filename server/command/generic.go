@@ -32,7 +32,7 @@ func GenericCommands() []Row {
 	})
 }
 
-// DEL key [key ...], and UNLINK alike
+// DEL key [key ...] (also UNLINK)
 func cmdDel(c *Ctx, lazy bool) error {
 	n := 0
 	for _, key := range c.Args[1:] {

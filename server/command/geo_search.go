@@ -56,7 +56,7 @@ var (
 	errBoxNeg      = resp.Errorf("ERR height or width cannot be negative")
 )
 
-// geoSearch is:
+// geoSearch implements:
 //
 //	GEOSEARCH key FROMMEMBER member | FROMLONLAT longitude latitude
 //	  BYRADIUS radius unit | BYBOX width height unit [ASC | DESC] [COUNT count [ANY]]

@@ -31,7 +31,7 @@ func HashCommands() []Row {
 	return append(rows, fieldExpiryCommands()...)
 }
 
-// HSET key field value [field value ...], and HMSET alike
+// HSET key field value [field value ...] (also HMSET)
 func cmdHSet(c *Ctx, reply func(added int)) error {
 	key, pairs := c.Args[1], c.Args[2:]
 	if len(pairs)%2 != 0 {
@@ -119,7 +119,7 @@ func cmdHGetAll(c *Ctx) error {
 	return nil
 }
 
-// HKEYS key, and HVALS alike
+// HKEYS key (also HVALS)
 func cmdHKeysOrVals(c *Ctx, fields bool) error {
 	v, _, err := c.readHash(c.Args[1])
 	if err != nil {

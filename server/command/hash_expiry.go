@@ -50,8 +50,8 @@ const (
 
 var errFieldArity = resp.NewError("ERR wrong number of arguments")
 
-// HEXPIRE key seconds [NX | XX | GT | LT] FIELDS numfields field [field ...], and
-// HPEXPIRE, HEXPIREAT, HPEXPIREAT alike
+// HEXPIRE key seconds [NX | XX | GT | LT] FIELDS numfields field [field ...]
+// (also HPEXPIRE, HEXPIREAT, HPEXPIREAT)
 func cmdHExpire(c *Ctx, f timeFormat) error {
 	key := c.Args[1]
 	v, _, err := c.findHash(key)
@@ -74,7 +74,7 @@ func cmdHExpire(c *Ctx, f timeFormat) error {
 	return e.finish(when)
 }
 
-// parseFieldConditions reads FIELDS numfields field [field ...], with conditions before or after
+// parseFieldConditions parses FIELDS numfields field [field ...], with conditions before or after
 // it. As for keys, and as in Valkey, XX can be combined with GT or LT.
 func parseFieldConditions(args [][]byte) (cond expireCondition, fields [][]byte, err error) {
 	isCondition := func(i int) bool {
@@ -146,8 +146,7 @@ func parseFields(args [][]byte, badNumber string) ([][]byte, error) {
 
 const badFieldNumber = "ERR Number of fields must be a positive integer"
 
-// HTTL key FIELDS numfields field [field ...], and HPTTL, HEXPIRETIME, HPEXPIRETIME
-// alike
+// HTTL key FIELDS numfields field [field ...] (also HPTTL, HEXPIRETIME, HPEXPIRETIME)
 func cmdHTTL(c *Ctx, f timeFormat) error {
 	v, _, err := c.readHash(c.Args[1])
 	if err != nil {

@@ -126,7 +126,7 @@ const maxListElementLen = 1<<32 - 1024
 
 var errElementTooLarge = resp.Errorf("ERR Element too large")
 
-// LPUSH key element [element ...], and RPUSH, LPUSHX, RPUSHX alike
+// LPUSH key element [element ...] (also RPUSH, LPUSHX, RPUSHX)
 func cmdPush(c *Ctx, front, onlyExisting bool) error {
 	key, elems := c.Args[1], c.Args[2:]
 	bytes := 0

@@ -24,7 +24,7 @@ func listPopCommands() []Row {
 	}
 }
 
-// LPOP key [count], and RPOP alike
+// LPOP key [count] (also RPOP)
 func cmdPop(c *Ctx, front bool) error {
 	if len(c.Args) > 3 {
 		return resp.BadArity(c.Cmd.Full)
@@ -122,7 +122,7 @@ type mpopOptions struct {
 	count int64
 }
 
-// parseMPop reads numkeys key [key ...] LEFT | RIGHT [COUNT count].
+// parseMPop parses numkeys key [key ...] LEFT | RIGHT [COUNT count].
 func parseMPop(args [][]byte) (o mpopOptions, err error) {
 	n, ok := resp.ParseInt(args[0])
 	if !ok || n < 1 {
@@ -147,7 +147,7 @@ func parseMPop(args [][]byte) (o mpopOptions, err error) {
 	return o, nil
 }
 
-// parseEnd reads LEFT or RIGHT.
+// parseEnd parses LEFT or RIGHT.
 func parseEnd(arg []byte) (front bool, err error) {
 	switch {
 	case resp.Is(arg, "LEFT"):
@@ -201,7 +201,7 @@ func popCommand(front bool) []byte {
 	return wordRPOP
 }
 
-// BLPOP key [key ...] timeout, and BRPOP alike
+// BLPOP key [key ...] timeout (also BRPOP)
 func cmdBlockingPop(c *Ctx, front bool) error {
 	last := len(c.Args) - 1
 	timeout, err := c.TimeoutSeconds(c.Args[last])

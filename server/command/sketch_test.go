@@ -32,7 +32,7 @@ func TestSketchWorkIsBounded(t *testing.T) {
 	}
 	w.run("CF.RESERVE cuckoo 510 BUCKETSIZE 255 MAXITERATIONS 65535 EXPANSION 0")
 	if got := do("CF.INSERT cuckoo ITEMS", items...); !strings.HasSuffix(got, ":-1\r\n") {
-		t.Errorf("CF.INSERT answers ...%.100q", got[len(got)-10:])
+		t.Errorf("CF.INSERT returned ...%.100q", got[len(got)-10:])
 	}
 	w.run("CMS.INITBYDIM counts 1 2048")
 	long := strings.Repeat("x", 1<<20)

@@ -43,7 +43,7 @@ type sortItem struct {
 }
 
 // SORT key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]]
-// [ASC | DESC] [ALPHA] [STORE destination], and SORT_RO alike, without STORE
+// [ASC | DESC] [ALPHA] [STORE destination] (also SORT_RO, without STORE)
 func cmdSort(c *Ctx, mayStore bool) error {
 	s := sortQuery{count: -1}
 	if err := s.parse(c, c.Args[2:], mayStore); err != nil {
@@ -69,7 +69,7 @@ func cmdSort(c *Ctx, mayStore bool) error {
 	return nil
 }
 
-// parse reads the options.
+// parse parses the options.
 func (s *sortQuery) parse(c *Ctx, args [][]byte, mayStore bool) error {
 	for len(args) > 0 {
 		used := 2

@@ -148,7 +148,7 @@ type addOptions struct {
 	idAt     int // index of the entry ID in Args, or len(Args) if absent
 }
 
-// parseAddOptions reads the options of XADD, or of XTRIM.
+// parseAddOptions parses the options of XADD, or of XTRIM.
 func (c *Ctx) parseAddOptions(xadd bool) (o addOptions, err error) {
 	i := 2
 	for ; i < len(c.Args) && !(xadd && isChar(c.Args[i], '*')); i++ {

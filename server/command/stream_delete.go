@@ -46,7 +46,7 @@ var (
 	errMissingIDs = resp.NewError("ERR IDS option is required")
 )
 
-// parseDeletion reads [mode] IDS numids id [id ...], in either order.
+// parseDeletion parses [mode] IDS numids id [id ...], in either order.
 func (c *Ctx) parseDeletion(args [][]byte) (mode refMode, ids []stream.ID, err error) {
 	var idArgs [][]byte
 	for len(args) > 0 {

@@ -51,7 +51,7 @@ func cmdXRange(c *Ctx, backward bool) error {
 	return nil
 }
 
-// parseRangeCount reads COUNT; -1 is no limit.
+// parseRangeCount parses COUNT; -1 is no limit.
 func parseRangeCount(args [][]byte) (int, error) {
 	count := -1
 	for ; len(args) > 0; args = args[2:] {

@@ -31,7 +31,7 @@ var (
 	errGroupDollar  = resp.NewError("ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.")
 )
 
-// parseRead reads the options of XREAD, or of XREADGROUP.
+// parseRead parses the options of XREAD, or of XREADGROUP.
 func (c *Ctx) parseRead(group bool) (o readOptions, err error) {
 	args := c.Args[1:]
 	for ; len(args) > 0 && o.keys == nil; args = args[1:] {

@@ -50,7 +50,7 @@ func (c *Ctx) parseNack() (o nackOptions, err error) {
 	return o, err
 }
 
-// parse reads the option that args begins with, and returns the rest.
+// parse parses the option that args begins with, and returns the rest.
 func (o *nackOptions) parse(c *Ctx, args [][]byte) (rest [][]byte, err error) {
 	switch {
 	case resp.Is(args[0], "FORCE"):
@@ -118,7 +118,7 @@ var (
 	errIdleNegative = resp.NewError("ERR min-idle-time must be a positive integer")
 )
 
-// parseClaim reads the value of XREADGROUP's CLAIM.
+// parseClaim parses the value of XREADGROUP's CLAIM.
 func (o *readOptions) parseClaim(arg []byte, group bool) error {
 	n, ok := resp.ParseInt(arg)
 	switch {

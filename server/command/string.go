@@ -193,7 +193,7 @@ func cmdSetNX(c *Ctx) error {
 	return nil
 }
 
-// SETEX key seconds value, and PSETEX alike
+// SETEX key seconds value (also PSETEX)
 func cmdSetEX(c *Ctx, f timeFormat) error {
 	return c.setWith(c.Args[1], c.Args[3], &stringOptions{expireArg: c.Args[2], form: f})
 }
@@ -356,7 +356,7 @@ func cmdAppend(c *Ctx) error {
 	return nil
 }
 
-// GETRANGE key start end, and SUBSTR alike
+// GETRANGE key start end (also SUBSTR)
 func cmdGetRange(c *Ctx) error {
 	start, ok1 := resp.ParseInt(c.Args[2])
 	end, ok2 := resp.ParseInt(c.Args[3])

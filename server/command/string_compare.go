@@ -23,7 +23,7 @@ var (
 	errDelExType      = resp.NewError("ERR Key should be of string type if conditions are specified")
 )
 
-// parseComparison reads a comparison from the first two of args, if there is one.
+// parseComparison parses a comparison from the first two of args, if there is one.
 func parseComparison(args [][]byte) comparison {
 	if len(args) < 2 {
 		return comparison{}

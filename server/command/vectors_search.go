@@ -106,7 +106,7 @@ func (v *vectorSearch) parseOptions(args [][]byte) error {
 	return nil
 }
 
-// parseValue reads an option that has a value.
+// parseValue parses an option that has a value.
 func (v *vectorSearch) parseValue(name, value []byte) (err error) {
 	read := func(limit int64, text string) int {
 		var n int64

@@ -59,7 +59,7 @@ var (
 // zaddOptions holds the flags of ZADD.
 type zaddOptions struct{ nx, xx, gt, lt, ch, incr bool }
 
-// parseZAdd reads the options of ZADD and returns its pairs of score and member.
+// parseZAdd parses the options of ZADD and returns its pairs of score and member.
 func parseZAdd(args [][]byte, o *zaddOptions) (pairs [][]byte, err error) {
 	for len(args) > 0 && o.parseFlag(args[0]) {
 		args = args[1:]
@@ -97,7 +97,7 @@ func (o *zaddOptions) parseFlag(arg []byte) bool {
 	return true
 }
 
-// zadd is:
+// zadd implements:
 //
 //	ZADD key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]
 //	ZINCRBY key increment member, which takes the same options
@@ -277,7 +277,7 @@ func cmdZMScore(c *Ctx) error {
 	return nil
 }
 
-// zrank is ZRANK and ZREVRANK key member [WITHSCORE]
+// zrank implements ZRANK and ZREVRANK key member [WITHSCORE]
 func (c *Ctx) zrank(reverse bool) error {
 	if len(c.Args) > 4 {
 		return resp.BadArity(strings.ToLower(c.Cmd.Full))

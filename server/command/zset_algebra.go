@@ -105,7 +105,7 @@ func (in *zinput) find(member []byte) (float64, bool) {
 	return in.view.Score(member)
 }
 
-// zcombine is:
+// zcombine implements:
 //
 //	ZUNION, ZINTER numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE SUM | MIN | MAX | COUNT] [WITHSCORES]
 //	ZDIFF numkeys key [key ...] [WITHSCORES]
@@ -181,7 +181,7 @@ var (
 	errLimitNegative = resp.Errorf("ERR LIMIT can't be negative")
 )
 
-// parse reads the options.
+// parse parses the options.
 func (a *zsetOperation) parse(args [][]byte) error {
 	scored := a.op != opDiff && !a.cardinality
 	for len(args) > 0 {

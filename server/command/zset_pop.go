@@ -22,7 +22,7 @@ type zpopOptions struct {
 	nested  bool // write each member and score as a nested array
 }
 
-// zpop is ZPOPMIN and ZPOPMAX key [count]
+// zpop implements ZPOPMIN and ZPOPMAX key [count]
 func (c *Ctx) zpop(isMax bool) error {
 	if len(c.Args) > 3 {
 		return resp.ErrSyntax
@@ -143,7 +143,7 @@ func (c *Ctx) zpopEffect(key []byte, n int, f *zpopOptions) {
 	c.Effect(word, key, strconv.AppendInt(nil, int64(n), 10))
 }
 
-// parseZMPop reads "numkeys key [key ...] MIN | MAX [COUNT count]".
+// parseZMPop parses "numkeys key [key ...] MIN | MAX [COUNT count]".
 func parseZMPop(args [][]byte) (keys [][]byte, f zpopOptions, err error) {
 	f = zpopOptions{count: 1, withKey: true, nested: true}
 	n, ok := resp.ParseInt(args[0])
@@ -189,7 +189,7 @@ func cmdZMPop(c *Ctx) error {
 	return err
 }
 
-// bzpop is BZPOPMIN and BZPOPMAX key [key ...] timeout
+// bzpop implements BZPOPMIN and BZPOPMAX key [key ...] timeout
 func (c *Ctx) bzpop(isMax bool) error {
 	last := len(c.Args) - 1
 	return c.zpopOrWait(c.Args[1:last], c.Args[last], &zpopOptions{max: isMax, count: 1, withKey: true})

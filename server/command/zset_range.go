@@ -12,7 +12,7 @@ var (
 	errScoresByLex = resp.Errorf("ERR syntax error, WITHSCORES not supported in combination with BYLEX")
 )
 
-// zcount is ZCOUNT and ZLEXCOUNT key min max
+// zcount implements ZCOUNT and ZLEXCOUNT key min max
 func (c *Ctx) zcount(by rangeBy) error {
 	b, err := parseBounds(by, c.Args[2], c.Args[3])
 	if err != nil {
@@ -27,7 +27,7 @@ func (c *Ctx) zcount(by rangeBy) error {
 	return nil
 }
 
-// zremRange is ZREMRANGEBYRANK, ZREMRANGEBYSCORE and ZREMRANGEBYLEX key min max
+// zremRange implements ZREMRANGEBYRANK, ZREMRANGEBYSCORE and ZREMRANGEBYLEX key min max
 func (c *Ctx) zremRange(by rangeBy, event string) error {
 	key := c.Args[1]
 	b, err := parseBounds(by, c.Args[2], c.Args[3])
@@ -63,7 +63,7 @@ type zrangeOptions struct {
 	limit      int64 // -1: none
 }
 
-// zrange is:
+// zrange implements:
 //
 //	ZRANGE key start stop [BYSCORE | BYLEX] [REV] [LIMIT offset count] [WITHSCORES]
 //	ZRANGESTORE dst src min max [BYSCORE | BYLEX] [REV] [LIMIT offset count]
