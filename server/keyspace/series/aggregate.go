@@ -6,10 +6,10 @@ import (
 	"slices"
 )
 
-// Aggregator says how the samples in a bucket of time become one number.
+// Aggregator is a function that reduces the samples in a time bucket to one value.
 type Aggregator byte
 
-// The aggregators, by their numbers in files.
+// Aggregators. The numeric values are stored in RDB files.
 const (
 	AggMin Aggregator = iota + 1
 	AggMax
@@ -28,18 +28,18 @@ const (
 	AggCountAll
 )
 
-// AggregatorNames are the words for the aggregators.
+// AggregatorNames maps aggregators to their names in commands.
 var AggregatorNames = [...]string{AggMin: "min", AggMax: "max", AggSum: "sum", AggAvg: "avg", AggCount: "count",
 	AggFirst: "first", AggLast: "last", AggRange: "range", AggStdP: "std.p", AggStdS: "std.s", AggVarP: "var.p",
 	AggVarS: "var.s", AggTWA: "twa", AggCountNaN: "countnan", AggCountAll: "countall"}
 
-// bucket collects what the aggregators need of the samples in a bucket.
+// bucket accumulates the running statistics of a time bucket for all aggregators.
 type bucket struct {
 	n, nan      int
 	min, max    float64
 	sum         float64
 	first, last float64
-	mean, m2    float64 // of Welford's algorithm
+	mean, m2    float64 // state of Welford's variance algorithm
 }
 
 func (b *bucket) add(v float64) {
@@ -58,7 +58,7 @@ func (b *bucket) add(v float64) {
 	b.m2 += d * (v - b.mean)
 }
 
-// join adds the samples of a bucket that follow those of b.
+// join merges o into b. The samples of o must be later than those of b.
 func (b *bucket) join(o *bucket) {
 	nan := b.nan + o.nan
 	switch {
@@ -115,40 +115,41 @@ func (b *bucket) value(a Aggregator) (float64, bool) {
 	return math.NaN(), true
 }
 
-// Query is what TS.RANGE asks for.
+// Query holds the parameters of TS.RANGE.
 type Query struct {
 	From, To  int64
-	Times     []int64 // only these, in order; nil: all
-	Low, High float64 // only values between them, if ByValue is set
+	Times     []int64 // FILTER_BY_TS timestamps, sorted; nil means all
+	Low, High float64 // inclusive FILTER_BY_VALUE bounds, used if ByValue is set
 	ByValue   bool
 
-	Aggregators []Aggregator // none: samples as they are
-	Bucket      int64        // ms
+	Aggregators []Aggregator // empty for raw samples
+	Bucket      int64        // bucket duration in ms
 	Align       int64
-	Stamp       Stamp // which time stands for a bucket
-	Empty       bool  // also buckets without samples
+	Stamp       Stamp // timestamp reported for each bucket
+	Empty       bool  // also report empty buckets
 
-	// Newest is how many of the last points matter; 0: all. The others may be left out.
+	// Newest, if non-zero, is the number of trailing points that the caller needs. Earlier points may
+	// be omitted.
 	Newest int64
 }
 
-// Stamp says which time stands for a bucket.
+// Stamp selects the timestamp reported for a bucket (BUCKETTIMESTAMP).
 type Stamp byte
 
-// The times of a bucket.
+// Bucket timestamp options.
 const (
 	StampStart Stamp = iota
 	StampMiddle
 	StampEnd
 )
 
-// Point is an answer: a time with a value for each aggregator.
+// Point is one row of a query result: a timestamp and one value per aggregator.
 type Point struct {
 	Time   int64
 	Values []float64
 }
 
-// BucketOf returns the beginning of the bucket of a time.
+// BucketOf returns the start of the bucket that contains t, clamped to zero.
 func BucketOf(t, size, align int64) int64 {
 	into := (t - align) % size
 	if into < 0 {
@@ -157,7 +158,7 @@ func BucketOf(t, size, align int64) int64 {
 	return max(t-into, 0)
 }
 
-func (q *Query) wants(s Sample) bool {
+func (q *Query) matches(s Sample) bool {
 	if q.ByValue && !(s.Value >= q.Low && s.Value <= q.High) {
 		return false
 	}
@@ -168,13 +169,13 @@ func (q *Query) wants(s Sample) bool {
 	return found
 }
 
-// Range visits the answer to a query in the order of time, until visit returns false. The
-// values of a point are valid during the call.
+// Range calls visit for each result point in time order, until visit returns false. A point's Values
+// are valid only during the call.
 func (s *Series) Range(q *Query, visit func(Point) bool) {
 	if len(q.Aggregators) == 0 {
 		values := make([]float64, 1)
 		s.Each(q.From, q.To, func(x Sample) bool {
-			if !q.wants(x) {
+			if !q.matches(x) {
 				return true
 			}
 			values[0] = x.Value
@@ -186,13 +187,13 @@ func (s *Series) Range(q *Query, visit func(Point) bool) {
 		s.rangeWeighted(q, visit)
 		return
 	}
-	r := rangeRun{q: q, visit: visit, values: make([]float64, len(q.Aggregators))}
-	s.Each(q.From, q.To, func(x Sample) bool { return !q.wants(x) || r.add(x) })
+	r := rangeAggregator{q: q, visit: visit, values: make([]float64, len(q.Aggregators))}
+	s.Each(q.From, q.To, func(x Sample) bool { return !q.matches(x) || r.add(x) })
 	r.finish()
 }
 
-// rangeRun puts samples into buckets.
-type rangeRun struct {
+// rangeAggregator groups a stream of samples into buckets and emits one point per bucket.
+type rangeAggregator struct {
 	q      *Query
 	visit  func(Point) bool
 	values []float64
@@ -202,11 +203,11 @@ type rangeRun struct {
 	ended  bool
 }
 
-func (r *rangeRun) add(x Sample) bool {
+func (r *rangeAggregator) add(x Sample) bool {
 	start := BucketOf(x.Time, r.q.Bucket, r.q.Align)
 	if r.open && start != r.start {
 		last := r.bucket.last
-		if !r.give() || r.q.Empty && !r.giveEmpty(r.next(r.start), start, last) {
+		if !r.emit() || r.q.Empty && !r.emitEmpty(r.next(r.start), start, last) {
 			r.ended = true
 			return false
 		}
@@ -217,12 +218,12 @@ func (r *rangeRun) add(x Sample) bool {
 	return true
 }
 
-// next returns the beginning of the next bucket; the first may be cut off at zero.
-func (r *rangeRun) next(start int64) int64 {
+// next returns the start of the following bucket. The first bucket may be truncated at time zero.
+func (r *rangeAggregator) next(start int64) int64 {
 	return BucketOf(start, r.q.Bucket, r.q.Align) + r.q.width(start)
 }
 
-// width is how long the bucket that begins at start is.
+// width returns the duration of the bucket that begins at start.
 func (q *Query) width(start int64) int64 {
 	if start > 0 {
 		return q.Bucket
@@ -234,7 +235,7 @@ func (q *Query) width(start int64) int64 {
 	return q.Bucket - into
 }
 
-// last is the last time of the bucket that begins at start.
+// last returns the last timestamp in the bucket that begins at start.
 func (q *Query) last(start int64) int64 {
 	if more := q.width(start) - 1; more <= math.MaxInt64-start {
 		return start + more
@@ -242,23 +243,23 @@ func (q *Query) last(start int64) int64 {
 	return math.MaxInt64
 }
 
-func (r *rangeRun) finish() {
+func (r *rangeAggregator) finish() {
 	if r.open && !r.ended {
-		r.give()
+		r.emit()
 	}
 }
 
-func (r *rangeRun) give() bool {
-	some := false
+func (r *rangeAggregator) emit() bool {
+	hasValue := false
 	for i, a := range r.q.Aggregators {
 		var ok bool
 		r.values[i], ok = r.bucket.value(a)
-		some = some || ok
+		hasValue = hasValue || ok
 	}
-	return !some || r.visit(Point{r.q.stamp(r.start), r.values})
+	return !hasValue || r.visit(Point{r.q.stamp(r.start), r.values})
 }
 
-func (r *rangeRun) giveEmpty(from, to int64, last float64) bool {
+func (r *rangeAggregator) emitEmpty(from, to int64, last float64) bool {
 	if skip := (to-from)/r.q.Bucket - r.q.Newest; r.q.Newest > 0 && skip > 0 {
 		from += skip * r.q.Bucket
 	}
@@ -290,13 +291,13 @@ func (q *Query) stamp(start int64) int64 {
 	return start
 }
 
-// EmptyMax is how many buckets an answer may have if those without samples are asked for.
+// EmptyMax limits the number of buckets in a query with EMPTY.
 const EmptyMax = 1 << 20
 
-// ErrEmpty says that EMPTY would give more than EmptyMax buckets.
-var ErrEmpty = fmt.Errorf("EMPTY would give more than %d buckets: ask for a shorter time, or for longer buckets", EmptyMax)
+// ErrEmpty is returned when a query with EMPTY would exceed EmptyMax buckets.
+var ErrEmpty = fmt.Errorf("EMPTY would give more than %d buckets: use a shorter range or a longer bucket duration", EmptyMax)
 
-// Check returns why a query has no answer; nil if it has one.
+// Check returns ErrEmpty if q would produce too many buckets.
 func (s *Series) Check(q *Query) error {
 	if s.emptyBuckets(q) >= EmptyMax {
 		return ErrEmpty
@@ -304,26 +305,26 @@ func (s *Series) Check(q *Query) error {
 	return nil
 }
 
-// emptyBuckets returns how many buckets EMPTY adds at most, up to EmptyMax.
+// emptyBuckets returns an upper bound on the buckets that EMPTY adds, capped at EmptyMax.
 func (s *Series) emptyBuckets(q *Query) int64 {
 	if len(q.Aggregators) == 0 || !q.Empty || s.n == 0 {
 		return 0
 	}
-	from, to := max(q.From, s.chunks[0].first.Time, s.begin()), min(q.To, s.last.Time)
+	from, to := max(q.From, s.chunks[0].first.Time, s.retentionStart()), min(q.To, s.last.Time)
 	return min(max(to-from, 0)/q.Bucket, EmptyMax)
 }
 
-// rangeWeighted is Range where the time-weighted mean is asked for, which looks at the samples
-// next to a bucket, too.
+// rangeWeighted implements Range for time-weighted averages (TWA), which also depend on the samples
+// adjacent to each bucket.
 func (s *Series) rangeWeighted(q *Query, visit func(Point) bool) {
-	w := weighing{q: q, values: make([]float64, len(q.Aggregators))}
+	w := twaAggregator{q: q, values: make([]float64, len(q.Aggregators))}
 	before, _, hasBefore, _ := s.Around(q.From)
 	if hasBefore {
 		w.all = append(w.all, before)
 	}
 	w.begin = len(w.all)
 	s.Each(q.From, q.To, func(x Sample) bool {
-		if q.wants(x) {
+		if q.matches(x) {
 			w.all = append(w.all, x)
 		}
 		return true
@@ -342,7 +343,7 @@ func (s *Series) rangeWeighted(q *Query, visit func(Point) bool) {
 		return
 	}
 	if len(w.all) == 0 || !hasBefore && w.begin == w.end || !hasAfter && w.begin == w.end {
-		return // the time does not lie between samples
+		return // no samples in the range, and none to interpolate between
 	}
 	from, to := q.From, q.To
 	if !hasBefore {
@@ -358,16 +359,16 @@ func (s *Series) rangeWeighted(q *Query, visit func(Point) bool) {
 	}
 }
 
-// weighing goes through buckets in the order of time.
-type weighing struct {
+// twaAggregator computes the buckets of a time-weighted average query in time order.
+type twaAggregator struct {
 	q          *Query
-	all        []Sample // those of the answer, with one before and one behind them, if there are
-	begin, end int      // those of the answer that are not in a bucket yet
+	all        []Sample // samples in the range, plus the nearest on each side if any
+	begin, end int      // all[begin:end] is not yet aggregated
 	values     []float64
 }
 
 // bucket returns the result for the bucket that begins at start.
-func (w *weighing) bucket(start int64) Point {
+func (w *twaAggregator) bucket(start int64) Point {
 	last := w.q.last(start)
 	from := w.begin
 	var b bucket
@@ -388,15 +389,15 @@ func (w *weighing) bucket(start int64) Point {
 	return Point{w.q.stamp(start), w.values}
 }
 
-// mean is that of a time in which each value counts as long as it held; between samples it
-// changes evenly. Those from number i up to k lie in the time.
-func (w *weighing) mean(i, k int, start, end int64) float64 {
+// mean returns the time-weighted average from start to end, interpolating linearly between samples.
+// w.all[i:k] are the samples in that interval.
+func (w *twaAggregator) mean(i, k int, start, end int64) float64 {
 	points := w.all[i:k:k]
 	if i > 0 && i < len(w.all) && w.all[i].Time > start {
-		points = append([]Sample{at(w.all[i-1], w.all[i], start)}, points...)
+		points = append([]Sample{interpolate(w.all[i-1], w.all[i], start)}, points...)
 	}
 	if n := len(points); n > 0 && k < len(w.all) && points[n-1].Time < end {
-		points = append(points, at(points[n-1], w.all[k], end))
+		points = append(points, interpolate(points[n-1], w.all[k], end))
 	}
 	if len(points) == 0 {
 		return math.NaN()
@@ -411,15 +412,15 @@ func (w *weighing) mean(i, k int, start, end int64) float64 {
 	return points[0].Value
 }
 
-// at returns the value between two samples at a time.
-func at(a, b Sample, t int64) Sample {
+// interpolate returns the sample at time t on the line through a and b.
+func interpolate(a, b Sample, t int64) Sample {
 	if b.Time == a.Time {
 		return Sample{t, a.Value}
 	}
 	return Sample{t, a.Value + (b.Value-a.Value)*float64(t-a.Time)/float64(b.Time-a.Time)}
 }
 
-// Of returns what the aggregator tells of some values, and whether it tells anything.
+// Of applies the aggregator to values. It returns false if there is no result.
 func (a Aggregator) Of(values []float64) (float64, bool) {
 	var b bucket
 	for _, v := range values {

@@ -5,15 +5,15 @@ import (
 	"slices"
 )
 
-// Backfill adds many late samples to a series, and rewrites each chunk once instead of once per
-// sample. The series must not be changed otherwise before Flush, and does not show the samples
-// until then.
+// Backfill batches out-of-order samples so that each chunk is rewritten once instead of once per
+// sample. The samples become visible at Flush; until then the series must not be modified in any other
+// way.
 type Backfill struct {
-	s       *Series
-	changed map[int][]Sample // unpacked chunks, by their number
-	held    int              // samples in changed
+	s        *Series
+	changed  map[int][]Sample // decoded, modified chunks by index
+	buffered int              // samples in changed
 
-	// The chunk that was unpacked last, for a sample that was then refused.
+	// The last decoded chunk, cached when its sample was rejected.
 	unchanged   []Sample
 	unchangedAt int
 }
@@ -24,17 +24,17 @@ func (s *Series) Backfill() *Backfill { return &Backfill{s: s, changed: make(map
 // Late reports whether t is before the newest sample.
 func (s *Series) Late(t int64) bool { return s.n > 0 && t < s.last.Time }
 
-// CheckNewest returns the error of Add for a sample that is not late.
+// CheckNewest returns the error that Add would return for a sample at or after the newest timestamp.
 func (s *Series) CheckNewest(new Sample, p Policy) (err error) {
 	if s.n > 0 && new.Time == s.last.Time {
-		_, err = p.choose(s.last.Value, new.Value)
+		_, err = p.resolve(s.last.Value, new.Value)
 	}
 	return err
 }
 
-// Add is [Series.Add] for a late sample.
+// Add is like [Series.Add] but buffers the sample, which must be older than the newest one.
 func (b *Backfill) Add(new Sample, p Policy) error {
-	if new.Time < b.s.begin() {
+	if new.Time < b.s.retentionStart() {
 		return ErrOld
 	}
 	i := b.s.chunkOf(new.Time)
@@ -48,22 +48,22 @@ func (b *Backfill) Add(new Sample, p Policy) error {
 	}
 	all, _, err := upsert(all, new, p)
 	if err == nil {
-		b.changed[i], b.held, b.unchanged = all, b.held+len(all)-had, nil
+		b.changed[i], b.buffered, b.unchanged = all, b.buffered+len(all)-had, nil
 	}
 	return err
 }
 
-// Held returns the number of unpacked samples that wait for Flush.
-func (b *Backfill) Held() int { return b.held }
+// Held returns the number of decoded samples buffered until Flush.
+func (b *Backfill) Held() int { return b.buffered }
 
 // Flush stores the samples. The backfill can continue afterwards.
 func (b *Backfill) Flush() {
-	if b.unchanged = nil; b.held == 0 {
+	if b.unchanged = nil; b.buffered == 0 {
 		return
 	}
-	b.s.own()
+	b.s.unshare()
 	for _, i := range slices.Backward(slices.Sorted(maps.Keys(b.changed))) {
-		b.s.put(i, b.changed[i])
+		b.s.rewriteChunk(i, b.changed[i])
 	}
-	b.changed, b.held = make(map[int][]Sample), 0
+	b.changed, b.buffered = make(map[int][]Sample), 0
 }

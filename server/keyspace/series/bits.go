@@ -5,7 +5,7 @@ import (
 	"math/bits"
 )
 
-// bitWriter appends bits, the lowest of a byte first.
+// bitWriter writes a bit stream, least significant bit first.
 type bitWriter struct {
 	data []byte
 	n    int // bits written
@@ -26,15 +26,15 @@ func (w *bitWriter) put(v uint64, count int) {
 	}
 }
 
-// cut forgets what was written behind the first n bits.
-func (w *bitWriter) cut(n int) {
+// truncate discards all but the first n bits.
+func (w *bitWriter) truncate(n int) {
 	w.data, w.n = w.data[:(n+7)/8], n
 	if n%8 > 0 {
 		w.data[n/8] &= 1<<(n%8) - 1
 	}
 }
 
-// bitReader reads what a bitWriter has written; behind the end there are zeros.
+// bitReader reads a stream written by bitWriter. Reads past the end return zeros.
 type bitReader struct {
 	data []byte
 	n    int // bits read
@@ -63,11 +63,11 @@ func (r *bitReader) take(count int) uint64 {
 	return v
 }
 
-// deltaBits are the sizes for a change of the time between samples. Each is announced by as
-// many ones as its place says, and a zero, which the last does not need.
+// deltaBits lists the bit widths of a timestamp delta-of-delta. Width i is prefixed by i+1 one bits
+// and, except for the last width, a zero bit.
 var deltaBits = [...]int{5, 8, 11, 15, 32, 64}
 
-// putDelta writes how much the time between samples has changed.
+// putDelta writes a timestamp delta-of-delta.
 func (w *bitWriter) putDelta(change int64) {
 	if change == 0 {
 		w.put(0, 1)
@@ -94,29 +94,31 @@ func (r *bitReader) delta() int64 {
 	return int64(r.take(size)<<(64-size)) >> (64 - size)
 }
 
-// window is the part of a value that changed last, between some leading and trailing zeros.
+// window is the range of meaningful bits in Gorilla XOR encoding, given as counts of leading and
+// trailing zeros.
 type window struct{ leading, trailing uint8 }
 
-// length is how many bits lie between the zeros.
+// length returns the number of meaningful bits.
 func (w window) length() int { return 64 - int(w.leading) - int(w.trailing) }
 
-// noWindow is the window before the first change; nothing fits in.
+// noWindow is the initial, empty window.
 var noWindow = window{32, 32}
 
 const (
-	leadingMax    = 31
-	windowHeading = 5 + 6 // bits that describe a new window
+	maxLeading       = 31
+	windowHeaderBits = 5 + 6 // bits that describe a new window
 )
 
-// putValue writes what has changed between two values, as bits.
+// putValue encodes changed, the XOR of two consecutive values, and returns the window for the next
+// value.
 func (w *bitWriter) putValue(changed uint64, last window) window {
 	if changed == 0 {
 		w.put(0, 1)
 		return last
 	}
-	now := window{uint8(min(bits.LeadingZeros64(changed), leadingMax)), uint8(bits.TrailingZeros64(changed))}
+	now := window{uint8(min(bits.LeadingZeros64(changed), maxLeading)), uint8(bits.TrailingZeros64(changed))}
 	length, old := now.length(), last.length()
-	if now.leading >= last.leading && now.trailing >= last.trailing && old <= length+windowHeading {
+	if now.leading >= last.leading && now.trailing >= last.trailing && old <= length+windowHeaderBits {
 		w.put(0b01, 2)
 		w.put(changed>>last.trailing, old)
 		return last

@@ -13,54 +13,54 @@ type Sample struct {
 	Value float64
 }
 
-// owner tells who may change a chunk in place: only a series that has the same one.
+// owner is a copy-on-write token. A series may modify in place only the chunks that carry its token.
 type owner struct{ _ byte }
 
-// chunk is a run of samples. The first of a packed one is in the head, the others are bits. It
-// has the size of two lines of the processor's cache.
+// chunk is a run of samples. In a compressed chunk the first sample is in first, and the others are in
+// bits. The struct fills two CPU cache lines.
 type chunk struct {
 	owner *owner
-	bits  bitWriter // of a chunk that is not packed: 16 bytes a sample
+	bits  bitWriter // if uncompressed, bits.data holds 16 bytes per sample
 	first Sample
-	state
+	encoderState
 
-	// What was before the last sample, which may get another value. It is not known of a chunk
-	// that has been read from a file: then before.n does not fit.
-	before     state
+	// The encoder state before the last sample, which replaceLast rolls back to. It is unknown for a
+	// chunk loaded from a file, in which case before.n != n-1.
+	before     encoderState
 	bitsBefore int32
-	packed     bool
+	compressed bool
 }
 
-// state is what it takes to append the next sample, which is written as a difference.
-type state struct {
+// encoderState is the state needed to delta-encode the next sample.
+type encoderState struct {
 	last   Sample
 	delta  int64
 	n      int32
 	window window
 }
 
-// sampleBytes is a sample that is not packed.
+// sampleBytes is the size of an uncompressed sample.
 const sampleBytes = 16
 
-// sampleBitsMax is the most that a packed sample can need.
-const sampleBitsMax = 6 + 64 + 2 + windowHeading + 64
+// maxSampleBits is the worst-case size of a compressed sample.
+const maxSampleBits = 6 + 64 + 2 + windowHeaderBits + 64
 
-func newChunk(o *owner, packed bool) *chunk {
-	return &chunk{owner: o, packed: packed, state: state{window: noWindow}}
+func newChunk(o *owner, compressed bool) *chunk {
+	return &chunk{owner: o, compressed: compressed, encoderState: encoderState{window: noWindow}}
 }
 
-// full reports whether a chunk of some bytes has no room for one more sample.
+// full reports whether another sample might make the chunk exceed size bytes.
 func (c *chunk) full(size int) bool {
-	if c.packed {
-		return c.bits.n+sampleBitsMax > size*8
+	if c.compressed {
+		return c.bits.n+maxSampleBits > size*8
 	}
 	return (int(c.n)+1)*sampleBytes > size
 }
 
 // add appends a sample that is later than all others.
 func (c *chunk) add(s Sample) {
-	c.before, c.bitsBefore = c.state, int32(c.bits.n)
-	if !c.packed {
+	c.before, c.bitsBefore = c.encoderState, int32(c.bits.n)
+	if !c.compressed {
 		c.bits.data = binary.LittleEndian.AppendUint64(c.bits.data, uint64(s.Time))
 		c.bits.data = binary.LittleEndian.AppendUint64(c.bits.data, math.Float64bits(s.Value))
 	} else if c.n > 0 {
@@ -76,14 +76,14 @@ func (c *chunk) add(s Sample) {
 	c.n++
 }
 
-// again puts a sample in the place of the last one. It reports false if all must be written anew.
-func (c *chunk) again(s Sample) bool {
+// replaceLast replaces the last sample. It returns false if the chunk must be re-encoded instead.
+func (c *chunk) replaceLast(s Sample) bool {
 	if c.before.n != c.n-1 {
 		return false
 	}
-	c.state = c.before
-	if c.packed {
-		c.bits.cut(int(c.bitsBefore))
+	c.encoderState = c.before
+	if c.compressed {
+		c.bits.truncate(int(c.bitsBefore))
 	} else {
 		c.bits.data = c.bits.data[:int(c.n)*sampleBytes]
 	}
@@ -91,9 +91,9 @@ func (c *chunk) again(s Sample) bool {
 	return true
 }
 
-// each visits the samples until visit returns false, and reports whether it came to the end.
+// each calls visit for each sample until it returns false, and reports whether the iteration completed.
 func (c *chunk) each(visit func(Sample) bool) bool {
-	if !c.packed {
+	if !c.compressed {
 		for p := c.bits.data[:int(c.n)*sampleBytes]; len(p) > 0; p = p[sampleBytes:] {
 			le := binary.LittleEndian
 			if !visit(Sample{int64(le.Uint64(p)), math.Float64frombits(le.Uint64(p[8:]))}) {
@@ -132,7 +132,7 @@ func (c *chunk) samples() []Sample {
 	return all
 }
 
-// mutable returns the chunk, or a copy if another series has it, too.
+// mutable returns c if o owns it, and otherwise a copy owned by o.
 func (c *chunk) mutable(o *owner) *chunk {
 	if c.owner == o {
 		return c
@@ -142,13 +142,13 @@ func (c *chunk) mutable(o *owner) *chunk {
 	return &own
 }
 
-// pack makes chunks of samples, each of a size.
-func pack(all []Sample, o *owner, packed bool, size int) []*chunk {
+// pack encodes samples into chunks of at most size bytes.
+func pack(all []Sample, o *owner, compressed bool, size int) []*chunk {
 	var chunks []*chunk
 	var last *chunk
 	for _, s := range all {
 		if last == nil || last.full(size) {
-			last = newChunk(o, packed)
+			last = newChunk(o, compressed)
 			chunks = append(chunks, last)
 		}
 		last.add(s)
@@ -159,7 +159,7 @@ func pack(all []Sample, o *owner, packed bool, size int) []*chunk {
 	return chunks
 }
 
-// Packed is a chunk as files have it.
+// Packed is the RDB representation of a chunk.
 type Packed struct {
 	Uncompressed      bool
 	N, Bits, Size     uint64
@@ -169,34 +169,35 @@ type Packed struct {
 	Data              []byte
 }
 
-// Packed visits the chunks as files have them.
+// Packed calls visit with the RDB representation of each chunk.
 func (s *Series) Packed(visit func(Packed)) {
 	for _, c := range s.chunks {
 		data := slices.Clip(c.bits.data)
-		if c.packed { // Redis reads whole words
+		if c.compressed { // pad, because Redis reads whole 64-bit words
 			data = append(data, make([]byte, (8-len(data)%8)%8)...)
 		}
-		visit(Packed{!c.packed, uint64(c.n), uint64(c.bits.n), uint64(len(data)), c.first, c.last, c.delta,
+		visit(Packed{!c.compressed, uint64(c.n), uint64(c.bits.n), uint64(len(data)), c.first, c.last, c.delta,
 			uint64(c.window.leading), uint64(c.window.trailing), data})
 	}
 }
 
-// AddPacked adds a chunk that has been read. Its samples must come later than all before.
+// AddPacked validates and appends a deserialized chunk. Its samples must be newer than all existing
+// ones.
 func (s *Series) AddPacked(p *Packed) error {
-	least := uint64(2) // bits a sample
+	minBits := uint64(2) // minimum bits per sample
 	if p.Uncompressed {
-		least = 8 * sampleBytes
+		minBits = 8 * sampleBytes
 	}
 	if p.N == 0 {
 		return nil
 	}
-	if p.N > uint64(len(p.Data))*8/least+1 || p.N > math.MaxInt32 || p.Bits > uint64(len(p.Data))*8 || p.Leading > 64 || p.Trailing > 64 ||
+	if p.N > uint64(len(p.Data))*8/minBits+1 || p.N > math.MaxInt32 || p.Bits > uint64(len(p.Data))*8 || p.Leading > 64 || p.Trailing > 64 ||
 		p.Uncompressed && p.N*sampleBytes > uint64(len(p.Data)) {
 		return errChunk
 	}
-	c := &chunk{owner: s.owner, packed: !p.Uncompressed, first: p.First, bits: bitWriter{slices.Clone(p.Data), int(p.Bits)},
-		state: state{p.Last, p.Delta, int32(p.N), window{uint8(p.Leading), uint8(p.Trailing)}}, before: state{n: -1}}
-	if c.packed {
+	c := &chunk{owner: s.owner, compressed: !p.Uncompressed, first: p.First, bits: bitWriter{slices.Clone(p.Data), int(p.Bits)},
+		encoderState: encoderState{p.Last, p.Delta, int32(p.N), window{uint8(p.Leading), uint8(p.Trailing)}}, before: encoderState{n: -1}}
+	if c.compressed {
 		c.bits.data = c.bits.data[:(c.bits.n+7)/8]
 	} else {
 		c.bits.data = c.bits.data[:int(c.n)*sampleBytes]

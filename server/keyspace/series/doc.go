@@ -1,10 +1,9 @@
-// Package series holds time series: samples in the order of their times, in chunks that are
-// packed as in Redis's module, so that they go into files and come from them as they are. It
-// knows no RESP.
+// Package series implements time series. Samples are stored in time order, in chunks with the Gorilla
+// compression of RedisTimeSeries, so chunks are saved to and loaded from RDB files unchanged. The
+// package is independent of RESP.
 //
-// A chunk begins small and grows, so a series with few samples takes little memory. Its bytes
-// are written anew when a sample comes late. A frozen series shares all chunks with the original,
-// which copies a chunk before it changes it.
+// Chunks grow on demand, so a short series takes little memory. An out-of-order sample re-encodes its
+// chunk. Snapshots share chunks copy-on-write.
 //
-// Read on in this order: bits.go, chunk.go, series.go, aggregate.go, rule.go.
+// Suggested reading order: bits.go, chunk.go, series.go, aggregate.go, rule.go.
 package series

@@ -9,8 +9,8 @@ import (
 type Reduction struct {
 	blocks []*[reductionBlock]timeBucket // never reallocated, unlike one long slice
 	n      int
-	index  map[int64]int // by time
-	next   int           // where the next time probably is: series tend to have the same times
+	index  map[int64]int // timestamp -> bucket index
+	next   int           // predicted next index, since series tend to share timestamps
 }
 
 const reductionBlock = 64
@@ -45,8 +45,8 @@ func (r *Reduction) Add(t int64, v float64) {
 func (r *Reduction) Points(by Aggregator) []Point {
 	all, values := make([]Point, 0, r.n), make([]float64, r.n)
 	for i := range r.n {
-		var some bool
-		if values[i], some = r.at(i).value(by); some {
+		var hasValue bool
+		if values[i], hasValue = r.at(i).value(by); hasValue {
 			all = append(all, Point{r.at(i).time, values[i : i+1]})
 		}
 	}

@@ -2,18 +2,18 @@ package series
 
 import "math"
 
-// Rule says that buckets of a series are kept in another one.
+// Rule is a compaction rule, which downsamples a series into another series.
 type Rule struct {
-	To         string // the key of the other series
+	To         string // destination key
 	Aggregator Aggregator
 	Bucket     int64
 	Align      int64
-	// Open is the beginning of the bucket that is not complete yet; -1 before the first sample.
+	// Open is the start of the current, incomplete bucket, or -1 before the first sample.
 	Open int64
 }
 
-// Bucket returns what a rule makes of the bucket that begins at start, if it has samples. Samples
-// past the retention count: see forget.
+// Bucket returns r's aggregate for the bucket that begins at start, or false if it is empty. It
+// includes samples older than the retention period; see dropExpiredChunks.
 func (s *Series) Bucket(r *Rule, start int64) (Sample, bool) { return s.bucket(r, start, false) }
 
 // Rebucket is Bucket for a bucket that is computed repeatedly, because samples arrive late. It caches
@@ -39,20 +39,20 @@ func (s *Series) bucket(r *Rule, start int64, cached bool) (Sample, bool) {
 	if sum.count() > 0 && r.Aggregator == AggTWA {
 		return Sample{start, s.weightedMean(&sum, start, end)}, true
 	}
-	v, some := sum.values.value(r.Aggregator)
-	return Sample{start, v}, some
+	v, hasValue := sum.values.value(r.Aggregator)
+	return Sample{start, v}, hasValue
 }
 
 // weightedMean is the time-weighted mean of a bucket, interpolated up to its edges.
 func (s *Series) weightedMean(in *summary, start, end int64) float64 {
 	var all summary
 	if before, _, has, _ := s.around(start); has && in.head.Time > start {
-		all.add(at(before, in.head, start))
+		all.add(interpolate(before, in.head, start))
 	}
 	all.join(in)
 	if end < math.MaxInt64 {
 		if _, after, _, has := s.around(end + 1); has {
-			all.add(at(in.tail, after, end+1))
+			all.add(interpolate(in.tail, after, end+1))
 		}
 	}
 	if span := all.tail.Time - all.head.Time; span > 0 {
@@ -61,16 +61,16 @@ func (s *Series) weightedMean(in *summary, start, end int64) float64 {
 	return all.head.Value
 }
 
-// summary is what the aggregators need of a run of samples.
+// summary holds the mergeable aggregation state of a run of samples.
 type summary struct {
 	values     bucket
 	head, tail Sample
-	area       float64 // below the line through the samples
+	area       float64 // trapezoidal integral of the samples over time
 }
 
 func (m *summary) count() int { return m.values.n + m.values.nan }
 
-// extend continues the line to the next sample.
+// extend adds the interval up to x to the integral and makes x the tail.
 func (m *summary) extend(x Sample) {
 	if m.count() == 0 {
 		m.head = x
@@ -85,20 +85,21 @@ func (m *summary) add(x Sample) {
 	m.values.add(x.Value)
 }
 
-// join adds the run that follows, which is not empty.
+// join merges o into m. o must be non-empty and later than m.
 func (m *summary) join(o *summary) {
 	m.extend(o.head)
 	m.tail, m.area = o.tail, m.area+o.area
 	m.values.join(&o.values)
 }
 
-// summaryOf returns the summary of a chunk. A chunk changes in place only at its end.
+// summaryOf returns the cached summary of c. A chunk is modified in place only at its end, so the count
+// and the last value suffice to detect staleness.
 func (s *Series) summaryOf(c *chunk) *summary {
 	m := s.summaries[c]
 	if m != nil && m.count() == int(c.n) && math.Float64bits(m.tail.Value) == math.Float64bits(c.last.Value) {
 		return m
 	}
-	if s.summaries == nil || len(s.summaries) > len(s.chunks) { // some are of chunks that were copied on write
+	if s.summaries == nil || len(s.summaries) > len(s.chunks) { // drop entries orphaned by copy-on-write
 		s.summaries = make(map[*chunk]*summary)
 	}
 	m = new(summary)

@@ -11,10 +11,10 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// Policy says what becomes of a sample whose time has one already.
+// Policy is a DUPLICATE_POLICY: how to handle a sample whose timestamp already exists.
 type Policy byte
 
-// The policies, by their numbers in files.
+// Duplicate policies. The numeric values are stored in RDB files.
 const (
 	NoPolicy Policy = iota
 	Block
@@ -25,30 +25,30 @@ const (
 	Sum
 )
 
-// PolicyNames are the words for the policies.
+// PolicyNames maps policies to their names in commands.
 var PolicyNames = [...]string{Block: "block", Last: "last", First: "first", Min: "min", Max: "max", Sum: "sum"}
 
-// Options are those of a series.
+// Options configures a series.
 type Options struct {
-	Retention    int64 // ms behind the last sample; 0: for ever
+	Retention    int64 // maximum age in ms, relative to the newest sample; 0 means unlimited
 	ChunkSize    int   // bytes
 	Uncompressed bool
 	Policy       Policy
-	IgnoreTime   int64   // a sample that is no later than that after the last one,
-	IgnoreValue  float64 // and no further from it, is ignored if the policy is Last
+	IgnoreTime   int64   // IGNORE time threshold in ms; see Series.Ignores
+	IgnoreValue  float64 // IGNORE value threshold
 }
 
-// The limits of options.
+// Limits and default for Options.ChunkSize.
 const (
 	ChunkSizeMin     = 48
 	ChunkSizeMax     = 1 << 20
 	ChunkSizeDefault = 4096
 )
 
-// Label is a name with a value, by which series are found.
+// Label is a name-value pair by which series are indexed.
 type Label struct{ Name, Value string }
 
-// The errors of adding samples.
+// Errors returned when adding a sample.
 var (
 	ErrOld     = errors.New("Timestamp is older than retention")
 	ErrBlocked = errors.New("Error at upsert, update is not supported when DUPLICATE_POLICY is set to BLOCK mode")
@@ -57,35 +57,35 @@ var (
 
 // Series is a time series; a [keyspace.Object].
 type Series struct {
-	// What every new sample needs lies together.
+	// The fields used by every append are grouped for cache locality.
 	Options
-	chunks []*chunk  // none of them empty; in order
-	room   [1]*chunk // for the first of them
-	last   Sample    // also if it was deleted
-	n      int
-	lent   bool // another series has the same slice of chunks
-	owner  *owner
-	Rules  []Rule
+	chunks       []*chunk  // non-empty, in time order
+	inlineChunks [1]*chunk // initial backing array for chunks
+	last         Sample    // newest sample; stale if n == 0
+	n            int
+	shared       bool // a snapshot shares the chunks slice
+	owner        *owner
+	Rules        []Rule
 
 	Labels []Label
-	Source string // the key that a rule compacts into this one; "": none
+	Source string // source key of the compaction rule that feeds this series, if any
 
 	summaries map[*chunk]*summary // see Rebucket
 
-	_ [8]byte // so that the first lines of the processor's cache have all that comes above
+	_ [8]byte // pads the struct to three CPU cache lines
 }
 
 // New returns an empty series.
 func New(o Options, labels []Label) *Series {
 	s := &Series{Options: o, Labels: labels, owner: new(owner)}
-	s.chunks = s.room[:0]
+	s.chunks = s.inlineChunks[:0]
 	return s
 }
 
 // Len implements [keyspace.Object]: the number of samples.
 func (s *Series) Len() int { return s.n }
 
-// Newest returns the last sample that was added, if there was one.
+// Newest returns the sample with the highest timestamp, or false if the series is empty.
 func (s *Series) Newest() (Sample, bool) {
 	if s.n == 0 {
 		return Sample{}, false
@@ -93,7 +93,7 @@ func (s *Series) Newest() (Sample, bool) {
 	return s.last, true
 }
 
-// First returns the time of the oldest sample that the retention lets stand; 0 without one.
+// First returns the timestamp of the oldest sample within the retention period, or 0 if there is none.
 func (s *Series) First() int64 {
 	first := int64(0)
 	s.Each(0, math.MaxInt64, func(f Sample) bool {
@@ -103,33 +103,34 @@ func (s *Series) First() int64 {
 	return first
 }
 
-// begin is the oldest time that the retention lets stand.
-func (s *Series) begin() int64 {
+// retentionStart returns the oldest timestamp within the retention period.
+func (s *Series) retentionStart() int64 {
 	if s.Retention == 0 || s.n == 0 {
 		return 0
 	}
 	return max(s.last.Time-s.Retention, 0)
 }
 
-// Ignores reports whether a new sample differs too little from the last to be stored.
+// Ignores reports whether the IGNORE option drops new because its time and value are too close to the
+// newest sample's.
 func (s *Series) Ignores(new Sample) bool {
 	return s.n > 0 && s.Policy == Last && new.Time >= s.last.Time && new.Time-s.last.Time <= s.IgnoreTime &&
 		math.Abs(new.Value-s.last.Value) <= s.IgnoreValue && s.Source == ""
 }
 
-// Add adds a sample. p says what to do if its time has one already. It returns what is stored.
+// Add inserts a sample, resolving a duplicate timestamp with p, and returns the stored sample.
 func (s *Series) Add(new Sample, p Policy) (Sample, error) {
-	if s.n > 0 && new.Time < s.begin() {
+	if s.n > 0 && new.Time < s.retentionStart() {
 		return new, ErrOld
 	}
-	s.own()
+	s.unshare()
 	if len(s.chunks) == 0 || new.Time > s.chunks[len(s.chunks)-1].last.Time {
 		s.append(new)
 		return new, nil
 	}
 	i := s.chunkOf(new.Time)
 	if i == len(s.chunks)-1 && new.Time == s.chunks[i].last.Time {
-		if again, err := s.addAgain(new, p); again || err != nil {
+		if replaced, err := s.updateLast(new, p); replaced || err != nil {
 			return s.last, err
 		}
 	}
@@ -137,41 +138,42 @@ func (s *Series) Add(new Sample, p Policy) (Sample, error) {
 	if err != nil {
 		return new, err
 	}
-	s.put(i, all)
+	s.rewriteChunk(i, all)
 	if new.Time == s.last.Time {
 		s.last = new
 	}
 	return new, nil
 }
 
-// upsert puts a sample among others, the last of which is not earlier. It returns what is stored.
+// upsert inserts or updates new in the sorted slice all, and also returns the stored sample. new must
+// not be later than the last element.
 func upsert(all []Sample, new Sample, p Policy) (_ []Sample, _ Sample, err error) {
 	at := sort.Search(len(all), func(k int) bool { return all[k].Time >= new.Time })
 	if all[at].Time != new.Time {
 		return slices.Insert(all, at, new), new, nil
 	}
-	if new.Value, err = p.choose(all[at].Value, new.Value); err == nil {
+	if new.Value, err = p.resolve(all[at].Value, new.Value); err == nil {
 		all[at] = new
 	}
 	return all, new, err
 }
 
-// addAgain is Add for the time of the last sample, as it often comes. It reports false if the
-// chunk must be written anew.
-func (s *Series) addAgain(new Sample, p Policy) (again bool, err error) {
+// updateLast is the fast path of Add for a duplicate of the newest timestamp. It returns false if the
+// chunk must be re-encoded.
+func (s *Series) updateLast(new Sample, p Policy) (replaced bool, err error) {
 	i := len(s.chunks) - 1
-	if new.Value, err = p.choose(s.chunks[i].last.Value, new.Value); err != nil {
+	if new.Value, err = p.resolve(s.chunks[i].last.Value, new.Value); err != nil {
 		return false, err
 	}
 	s.chunks[i] = s.chunks[i].mutable(s.owner)
-	if again = s.chunks[i].again(new); again {
+	if replaced = s.chunks[i].replaceLast(new); replaced {
 		s.last = new
 	}
-	return again, nil
+	return replaced, nil
 }
 
-// choose returns the value to store if there are two for one time.
-func (p Policy) choose(old, new float64) (float64, error) {
+// resolve returns the value to store for a duplicate timestamp.
+func (p Policy) resolve(old, new float64) (float64, error) {
 	if p >= Min && math.IsNaN(old) != math.IsNaN(new) {
 		return 0, ErrNaN
 	}
@@ -190,10 +192,10 @@ func (p Policy) choose(old, new float64) (float64, error) {
 	return 0, ErrBlocked
 }
 
-// own makes the slice of chunks ours.
-func (s *Series) own() {
-	if s.lent {
-		s.chunks, s.lent = slices.Clone(s.chunks), false
+// unshare copies the chunks slice if a snapshot shares it.
+func (s *Series) unshare() {
+	if s.shared {
+		s.chunks, s.shared = slices.Clone(s.chunks), false
 	}
 }
 
@@ -207,7 +209,7 @@ func (s *Series) append(new Sample) {
 		s.chunks = append(s.chunks, newChunk(s.owner, !s.Uncompressed))
 		s.last = new
 		s.n++
-		s.forget()
+		s.dropExpiredChunks()
 		last = len(s.chunks) - 1
 		s.chunks[last].add(new)
 		return
@@ -218,38 +220,38 @@ func (s *Series) append(new Sample) {
 	s.n++
 }
 
-// forget drops whole chunks that are past the retention, unless a rule still needs them: a bucket
-// that can change is computed from all of its samples.
-func (s *Series) forget() {
-	begin, gone, spare := s.begin(), 0, 0
+// dropExpiredChunks drops chunks older than the retention period. It keeps those that a compaction rule
+// still needs, since a bucket that can change is recomputed from all its samples.
+func (s *Series) dropExpiredChunks() {
+	begin, expired, spare := s.retentionStart(), 0, 0
 	for i := range s.Rules {
 		r := &s.Rules[i]
-		if begin = min(begin, BucketOf(s.begin(), r.Bucket, r.Align)); r.Open >= 0 {
+		if begin = min(begin, BucketOf(s.retentionStart(), r.Bucket, r.Align)); r.Open >= 0 {
 			begin = min(begin, r.Open)
 		}
 		if r.Aggregator == AggTWA {
-			spare = 1 // for the sample before the bucket
+			spare = 1 // TWA needs the sample before the bucket
 		}
 	}
-	for gone < len(s.chunks)-1 && s.chunks[gone].last.Time < begin {
-		gone++
+	for expired < len(s.chunks)-1 && s.chunks[expired].last.Time < begin {
+		expired++
 	}
-	if gone > spare {
-		s.replace(0, gone-spare, nil)
+	if expired > spare {
+		s.replace(0, expired-spare, nil)
 	}
 }
 
-// chunkOf returns which chunk has the first sample that is not before t.
+// chunkOf returns the index of the chunk with the first sample at or after t.
 func (s *Series) chunkOf(t int64) int {
 	return sort.Search(len(s.chunks), func(i int) bool { return s.chunks[i].last.Time >= t })
 }
 
-// put writes chunk i anew.
-func (s *Series) put(i int, all []Sample) {
+// rewriteChunk re-encodes chunk i from the given samples, splitting it if necessary.
+func (s *Series) rewriteChunk(i int, all []Sample) {
 	s.replace(i, i+1, pack(all, s.owner, !s.Uncompressed, s.ChunkSize))
 }
 
-// replace puts other chunks in the place of those from i up to k.
+// replace replaces s.chunks[i:k] and updates the sample count.
 func (s *Series) replace(i, k int, with []*chunk) {
 	for _, c := range s.chunks[i:k] {
 		s.n -= int(c.n)
@@ -261,9 +263,9 @@ func (s *Series) replace(i, k int, with []*chunk) {
 	s.chunks = slices.Replace(s.chunks, i, k, with...)
 }
 
-// Delete deletes the samples from one time to another, both included, and returns their number.
+// Delete deletes the samples in [from, to] and returns their number.
 func (s *Series) Delete(from, to int64) int {
-	s.own()
+	s.unshare()
 	before, i := s.n, s.chunkOf(from)
 	k := i
 	var kept []*chunk
@@ -280,10 +282,10 @@ func (s *Series) Delete(from, to int64) int {
 	return before - s.n
 }
 
-// Each visits the samples from one time to another, both included, until visit returns false.
-// Those past the retention are left out.
+// Each calls visit for the samples in [from, to] until it returns false. It skips samples older than
+// the retention period.
 func (s *Series) Each(from, to int64, visit func(Sample) bool) {
-	from = max(from, s.begin())
+	from = max(from, s.retentionStart())
 	for i := s.chunkOf(from); i < len(s.chunks) && s.chunks[i].first.Time <= to; i++ {
 		if !s.chunks[i].each(func(x Sample) bool {
 			return x.Time < from || x.Time <= to && visit(x)
@@ -293,9 +295,9 @@ func (s *Series) Each(from, to int64, visit func(Sample) bool) {
 	}
 }
 
-// CountFrom returns the number of samples from a time on, or at least enough if there are that many.
+// CountFrom counts the samples at or after t. It may stop early once the count reaches enough.
 func (s *Series) CountFrom(t, enough int64) int64 {
-	t = max(t, s.begin())
+	t = max(t, s.retentionStart())
 	n := int64(0)
 	for i := s.chunkOf(t); i < len(s.chunks) && n < enough; i++ {
 		if s.chunks[i].first.Time >= t {
@@ -317,16 +319,16 @@ func (s *Series) Cost(q *Query) int64 {
 	if s.n == 0 {
 		return 0
 	}
-	chunks := max(min(s.chunkOf(q.To)+1, len(s.chunks))-s.chunkOf(max(q.From, s.begin())), 0)
+	chunks := max(min(s.chunkOf(q.To)+1, len(s.chunks))-s.chunkOf(max(q.From, s.retentionStart())), 0)
 	return int64(chunks)*int64(s.n)/int64(len(s.chunks)) + s.emptyBuckets(q)
 }
 
-// Near returns a time from which the answer to a query has the same end as from q.From, but for
-// its first point: the chunks last chunks, and whole buckets.
+// Near returns a start time that narrows q to the given number of trailing chunks, rounded down to a
+// bucket boundary. Except for its first point, the narrowed result is a suffix of the full result.
 func (s *Series) Near(q *Query, chunks int) int64 {
 	first := min(s.chunkOf(q.To), len(s.chunks)-1) + 1 - chunks
 	if first <= 0 || slices.Contains(q.Aggregators, AggTWA) && (q.ByValue || q.Times != nil) {
-		return q.From // a mean weighted by time needs the sample before that is in the answer
+		return q.From // a filtered TWA needs the previous matching sample
 	}
 	t := s.chunks[first].first.Time
 	if len(q.Aggregators) > 0 {
@@ -335,14 +337,13 @@ func (s *Series) Near(q *Query, chunks int) int64 {
 	return max(t, q.From)
 }
 
-// Around returns the samples next to a time: the last one before it, and the first one at it
-// or later.
+// Around returns the last sample before t and the first sample at or after t.
 func (s *Series) Around(t int64) (before, after Sample, hasBefore, hasAfter bool) {
 	before, after, hasBefore, hasAfter = s.around(t)
-	return before, after, hasBefore && before.Time >= s.begin(), hasAfter
+	return before, after, hasBefore && before.Time >= s.retentionStart(), hasAfter
 }
 
-// around is Around without regard to the retention.
+// around is like Around but ignores the retention period.
 func (s *Series) around(t int64) (before, after Sample, hasBefore, hasAfter bool) {
 	i := s.chunkOf(t)
 	if i > 0 {
@@ -361,7 +362,7 @@ func (s *Series) around(t int64) (before, after Sample, hasBefore, hasAfter bool
 	return before, after, hasBefore, hasAfter
 }
 
-// ChunkInfo is what TS.INFO tells of a chunk.
+// ChunkInfo describes a chunk for TS.INFO.
 type ChunkInfo struct {
 	First, Last    int64
 	Samples, Bytes int
@@ -383,7 +384,7 @@ func (s *Series) Terms(visit func(term string)) {
 	}
 }
 
-// Value returns that of a label.
+// Value returns the value of the named label.
 func (s *Series) Value(name string) (string, bool) {
 	for _, l := range s.Labels {
 		if l.Name == name {
@@ -393,10 +394,11 @@ func (s *Series) Value(name string) (string, bool) {
 	return "", false
 }
 
-// WarmEnd implements [keyspace.EndWarmer]: the series, its last chunk, and the end of that.
+// WarmEnd implements [keyspace.EndWarmer]. Its steps prefetch the Series struct, the last chunk, and
+// the end of that chunk's data.
 func (s *Series) WarmEnd(step int) byte {
 	if step == 0 || len(s.chunks) == 0 {
-		return byte(len(s.chunks)) ^ byte(len(s.Rules)) // they lie at both ends of what a sample needs
+		return byte(len(s.chunks)) ^ byte(len(s.Rules)) // load both ends of the hot fields
 	}
 	c := s.chunks[len(s.chunks)-1]
 	if n := len(c.bits.data); step == 2 && n > 0 {
@@ -421,17 +423,17 @@ func (s *Series) MemoryUsage(samples int) int64 {
 		total += int64(unsafe.Sizeof(Rule{})) + int64(len(s.Rules[i].To))
 	}
 	total += int64(len(s.Source)) + int64(len(s.summaries))*int64(unsafe.Sizeof(summary{})+24)
-	look := s.chunks
+	chunks := s.chunks
 	step := 1
 	if samples > 0 {
-		step = max(len(look)/samples, 1)
+		step = max(len(chunks)/samples, 1)
 	}
 	bytes, seen := 0, 0
-	for i := len(look) - 1; i >= 0; i -= step {
-		bytes, seen = bytes+int(unsafe.Sizeof(*look[i]))+cap(look[i].bits.data), seen+1
+	for i := len(chunks) - 1; i >= 0; i -= step {
+		bytes, seen = bytes+int(unsafe.Sizeof(*chunks[i]))+cap(chunks[i].bits.data), seen+1
 	}
 	if seen > 0 {
-		total += int64(bytes) * int64(len(look)) / int64(seen)
+		total += int64(bytes) * int64(len(chunks)) / int64(seen)
 	}
 	return total
 }
@@ -441,20 +443,20 @@ func (s *Series) FreeEffort() int { return len(s.chunks) }
 
 // Freeze implements [keyspace.Object].
 func (s *Series) Freeze() keyspace.Object {
-	s.owner, s.lent = new(owner), true
+	s.owner, s.shared = new(owner), true
 	f := *s
 	f.owner, f.summaries = new(owner), nil
 	f.Rules = slices.Clone(s.Rules)
 	return &f
 }
 
-// Matches reports whether a label has one of some values, which are sorted; "" stands for a series
-// without it.
+// Matches reports whether the named label has one of the given sorted values. "" matches a missing
+// label.
 func (s *Series) Matches(name string, values []string) bool {
 	v, _ := s.Value(name)
 	_, found := slices.BinarySearch(values, v)
 	return found
 }
 
-// Valid reports whether a label can have a value.
+// Valid reports whether value is a legal label value.
 func Valid(value string) bool { return value != "" && !strings.ContainsAny(value, "(),") }

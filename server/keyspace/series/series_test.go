@@ -16,15 +16,15 @@ func all(s *Series) (samples []Sample) {
 	return samples
 }
 
-// Random samples, late ones and deletions too, compared with a sorted slice. A frozen series
-// never changes.
+// Under random appends, out-of-order inserts and deletions, a series matches a sorted slice and its
+// snapshot does not change.
 func TestRandomSamples(t *testing.T) {
 	for seed := range uint64(60) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		s := New(Options{ChunkSize: 48 + 8*r.IntN(60), Uncompressed: seed%3 == 0, Policy: Last}, nil)
-		var twin []Sample
+		var model []Sample
 		var frozen *Series
-		var then []Sample
+		var frozenWant []Sample
 		clock := int64(1_700_000_000_000)
 		for range 2000 {
 			x := Sample{clock, value(r)}
@@ -32,14 +32,14 @@ func TestRandomSamples(t *testing.T) {
 			case n == 0:
 				from := clock - int64(r.IntN(300_000))
 				to := from + int64(r.IntN(20_000))
-				before := len(twin)
-				twin = slices.DeleteFunc(twin, func(x Sample) bool { return from <= x.Time && x.Time <= to })
-				if got := s.Delete(from, to); got != before-len(twin) {
-					t.Fatalf("seed %d: %d deleted, not %d", seed, got, before-len(twin))
+				before := len(model)
+				model = slices.DeleteFunc(model, func(x Sample) bool { return from <= x.Time && x.Time <= to })
+				if got := s.Delete(from, to); got != before-len(model) {
+					t.Fatalf("seed %d: %d deleted, want %d", seed, got, before-len(model))
 				}
 				continue
 			case n == 1:
-				frozen, then = s.Freeze().(*Series), slices.Clone(twin)
+				frozen, frozenWant = s.Freeze().(*Series), slices.Clone(model)
 			case n < 10:
 				x.Time = clock - int64(r.IntN(300_000))
 			default:
@@ -48,17 +48,17 @@ func TestRandomSamples(t *testing.T) {
 			if _, err := s.Add(x, Last); err != nil {
 				t.Fatal(err)
 			}
-			i, there := slices.BinarySearchFunc(twin, x.Time, func(a Sample, t int64) int { return int(min(max(a.Time-t, -1), 1)) })
-			if there {
-				twin[i] = x
+			i, exists := slices.BinarySearchFunc(model, x.Time, func(a Sample, t int64) int { return int(min(max(a.Time-t, -1), 1)) })
+			if exists {
+				model[i] = x
 			} else {
-				twin = slices.Insert(twin, i, x)
+				model = slices.Insert(model, i, x)
 			}
 		}
-		if got := all(s); !slices.Equal(got, twin) || s.Len() != len(twin) {
-			t.Fatalf("seed %d: %d samples, Len %d, not %d", seed, len(got), s.Len(), len(twin))
+		if got := all(s); !slices.Equal(got, model) || s.Len() != len(model) {
+			t.Fatalf("seed %d: %d samples, Len %d, want %d", seed, len(got), s.Len(), len(model))
 		}
-		if frozen != nil && !slices.Equal(all(frozen), then) {
+		if frozen != nil && !slices.Equal(all(frozen), frozenWant) {
 			t.Fatalf("seed %d: the frozen series changed", seed)
 		}
 	}
@@ -74,7 +74,7 @@ func value(r *rand.Rand) float64 {
 	return float64(r.IntN(100)) / 10
 }
 
-// How many bytes a sample takes, for data as they are.
+// Typical data compresses to within the expected bytes per sample.
 func TestBytesPerSample(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	count := 0.0
@@ -141,6 +141,6 @@ func TestAggregators(t *testing.T) {
 		return true
 	})
 	if want := "11:101.5 12:102.5 13:103.5 14:104.5 15:105.5 16:106 "; got != want {
-		t.Errorf("%s, not %s", got, want)
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"unsafe"
 )
 
-// What a new sample reads of a series lies in few lines of the processor's cache.
+// The structs accessed by an append fit in the intended number of CPU cache lines.
 func TestSizes(t *testing.T) {
 	const line = 64
 	if size := unsafe.Sizeof(chunk{}); size != 2*line {
