@@ -8,39 +8,40 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// CountsMax is how many counters a count-min sketch may have. CMS.MERGE goes through all.
+// CountsMax is the maximum number of counters in a count-min sketch. It bounds the cost of CMS.MERGE,
+// which reads them all.
 const CountsMax = 1 << 27
 
-// DepthMax is how many rows a new sketch or list may have: every item is counted in each. The
-// smallest probability that there is asks for 1074.
+// DepthMax is the maximum number of rows in a new count-min or Top-K sketch; each update touches every
+// row. The smallest float64 probability requires 1074 rows.
 const DepthMax = 1 << 11
 
 const (
-	// hashedMax is how many bytes one command may hash, some tenths of a second.
-	hashedMax = 1 << 30
-	// perHash is how many bytes stand for finding one item in one row.
-	perHash = 100
+	// maxHashedBytes limits the hashing done by one command to a few hundred milliseconds.
+	maxHashedBytes = 1 << 30
+	// hashOverheadBytes is the fixed cost of one row lookup, expressed in hashed bytes.
+	hashOverheadBytes = 100
 )
 
-// TooMuch reports whether it would take too long to find items in depth rows: each row has a hash
-// of its own.
+// TooMuch reports whether hashing every item once for each of depth rows would exceed the per-command
+// work limit.
 func TooMuch(items [][]byte, depth int) bool {
 	n := 0
 	for _, item := range items {
-		n += len(item) + perHash
+		n += len(item) + hashOverheadBytes
 	}
-	return n > hashedMax/depth
+	return n > maxHashedBytes/depth
 }
 
-// ErrOverflow says that a counter has reached its end.
+// ErrOverflow is returned when an item's count saturates.
 var ErrOverflow = errors.New("CMS: INCRBY overflow")
 
-// Counts is a count-min sketch: rows of counters, of which each item has one in each row. A
+// Counts is a count-min sketch, in which each item maps to one counter per row. It implements
 // [keyspace.Object].
 type Counts struct {
 	width, depth int
 	total        uint64
-	cells        memory
+	cells        pagedBytes
 }
 
 // NewCounts returns an empty sketch.
@@ -51,40 +52,40 @@ func NewCounts(width, depth int) *Counts {
 // Size returns the number of counters in a row, and of rows.
 func (c *Counts) Size() (width, depth int) { return c.width, c.depth }
 
-// Total returns the sum of all that was added.
+// Total returns the sum of all increments.
 func (c *Counts) Total() uint64 { return c.total }
 
 func (c *Counts) cell(row int, item []byte) int {
 	return 4 * (row*c.width + int(murmur32(item, uint32(row))%uint32(c.width)))
 }
 
-// Count returns how often an item was added, or more.
+// Count returns the estimated count of item, which may be an overestimate.
 func (c *Counts) Count(item []byte) uint32 {
-	least := uint32(math.MaxUint32)
+	smallest := uint32(math.MaxUint32)
 	for row := range c.depth {
-		least = min(least, c.cells.uint32(c.cell(row, item)))
+		smallest = min(smallest, c.cells.uint32(c.cell(row, item)))
 	}
-	return least
+	return smallest
 }
 
-// Add adds an item n times, and returns its count. A counter stops at its end.
+// Add increments item by n and returns its estimated count. Counters saturate at math.MaxUint32.
 func (c *Counts) Add(item []byte, n uint64) (uint32, error) {
-	least := uint32(math.MaxUint32)
+	smallest := uint32(math.MaxUint32)
 	for row := range c.depth {
 		at := c.cell(row, item)
 		count := uint32(min(uint64(c.cells.uint32(at))+min(n, math.MaxUint32), math.MaxUint32))
 		c.cells.setUint32(at, count)
-		least = min(least, count)
+		smallest = min(smallest, count)
 	}
 	c.total += n
-	if least == math.MaxUint32 {
-		return least, ErrOverflow
+	if smallest == math.MaxUint32 {
+		return smallest, ErrOverflow
 	}
-	return least, nil
+	return smallest, nil
 }
 
-// MergeCounts returns the weighted sum of sketches of one size; nil if a counter would leave
-// its range.
+// MergeCounts returns the weighted sum of sketches with equal dimensions, or nil if a counter would
+// overflow or become negative.
 func MergeCounts(from []*Counts, weights []int64) *Counts {
 	sum := NewCounts(from[0].width, from[0].depth)
 	total := 0.0
@@ -99,7 +100,7 @@ func MergeCounts(from []*Counts, weights []int64) *Counts {
 	}
 	for at := 0; at < sum.cells.size; at += 4 {
 		if at%pageBytes == 0 && !slices.ContainsFunc(from, func(c *Counts) bool { return c.cells.read(at) != nil }) {
-			at += pageBytes - 4 // nothing was counted there
+			at += pageBytes - 4 // skip a page that is zero in all sources
 		} else if !sum.add(at, from, weights) {
 			return nil
 		}
@@ -119,7 +120,7 @@ func MergeWork(from []*Counts) int {
 }
 
 func (c *Counts) add(at int, from []*Counts, weights []int64) bool {
-	n := 0.0 // exact, or far out of range
+	n := 0.0 // float64 is exact for sums in the uint32 range
 	for i, other := range from {
 		n += float64(other.cells.uint32(at)) * float64(weights[i])
 	}
@@ -132,7 +133,7 @@ func (c *Counts) add(at int, from []*Counts, weights []int64) bool {
 	return true
 }
 
-// ReadCounts returns the sketch that a file has; data is nil, or all counters.
+// ReadCounts validates and builds a sketch from its RDB representation. data holds all counters.
 func ReadCounts(width, depth, total uint64, data []byte) (*Counts, error) {
 	if width == 0 || depth == 0 || width > CountsMax || depth > CountsMax || width*depth > CountsMax ||
 		uint64(len(data)) != 4*width*depth {
@@ -144,7 +145,7 @@ func ReadCounts(width, depth, total uint64, data []byte) (*Counts, error) {
 	return c, nil
 }
 
-// Data returns all counters as files have them, in pieces.
+// Data returns the counters in RDB format, as a list of pages.
 func (c *Counts) Data() [][]byte { return c.cells.pieces() }
 
 // Kind implements [keyspace.Object].

@@ -9,38 +9,38 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// What a cuckoo filter may be made for.
+// Cuckoo filter parameter limits. A "link" is a sub-filter.
 const (
 	CuckooCapacityMax = 1 << 30
 	CuckooLinksMax    = 32
 	CuckooBucketMax   = 255
 
-	// movedMax is how many fingerprints one item may look at to find a place by moving others.
-	// What is not found by then hardly ever is, and a full filter looks each time.
-	movedMax = 1 << 10
+	// maxRelocateProbes limits the slots examined while evicting fingerprints for one insertion. Longer
+	// searches rarely succeed, and a full filter pays the cost on every insertion.
+	maxRelocateProbes = 1 << 10
 )
 
-// The errors of cuckoo filters.
+// Errors returned when inserting into a cuckoo filter.
 var (
 	ErrCuckooFull  = errors.New("Filter is full")
 	ErrCuckooLinks = errors.New("Maximum expansions reached")
 )
 
-// Cuckoo is a cuckoo filter, from which items can be deleted: buckets of fingerprints of one
-// byte, in a chain of links. A [keyspace.Object].
+// Cuckoo is a cuckoo filter, which supports deletion. It is a chain of sub-filters with buckets of
+// one-byte fingerprints. It implements [keyspace.Object].
 type Cuckoo struct {
-	links      []cuckooLink
-	buckets    uint64 // of the first link; a power of two
+	subFilters []cuckooSubFilter
+	buckets    uint64 // bucket count of the first sub-filter; a power of two
 	bucketSize int
-	iterations int // how many fingerprints may be moved for one item
+	iterations int // maximum evictions per insertion
 	expansion  uint64
 	items      uint64
 	deleted    uint64
-	lent       bool // somebody else reads links
+	shared     bool // a snapshot shares the subFilters slice
 }
 
-type cuckooLink struct {
-	slots   memory
+type cuckooSubFilter struct {
+	slots   pagedBytes
 	buckets uint64
 }
 
@@ -60,7 +60,7 @@ func NewCuckoo(capacity uint64, bucketSize, iterations int, expansion uint64) *C
 	return c
 }
 
-// powerOfTwo rounds up.
+// powerOfTwo rounds n up to a power of two.
 func powerOfTwo(n uint64) uint64 {
 	if n <= 1 {
 		return 1
@@ -69,12 +69,12 @@ func powerOfTwo(n uint64) uint64 {
 }
 
 func (c *Cuckoo) grow(buckets uint64) {
-	c.links = append(c.links, cuckooLink{newMemory(int(buckets) * c.bucketSize), buckets})
+	c.subFilters = append(c.subFilters, cuckooSubFilter{newMemory(int(buckets) * c.bucketSize), buckets})
 }
 
 type cuckooHash struct {
-	h     uint64
-	print byte
+	h           uint64
+	fingerprint byte
 }
 
 func hashCuckoo(item []byte) cuckooHash {
@@ -82,17 +82,17 @@ func hashCuckoo(item []byte) cuckooHash {
 	return cuckooHash{h, byte(h%255 + 1)}
 }
 
-// other is the second place of a fingerprint whose first is h.
-func other(h uint64, print byte) uint64 { return h ^ uint64(print)*0x5bd1e995 }
+// altHash returns the hash of the alternate bucket for a fingerprint whose bucket hash is h.
+func altHash(h uint64, fp byte) uint64 { return h ^ uint64(fp)*0x5bd1e995 }
 
-// bucket returns where the bucket of h begins.
-func (c *Cuckoo) bucket(l *cuckooLink, h uint64) int { return int(h%l.buckets) * c.bucketSize }
+// bucket returns the offset of the bucket for hash h.
+func (c *Cuckoo) bucket(l *cuckooSubFilter, h uint64) int { return int(h%l.buckets) * c.bucketSize }
 
-// find returns the place of a fingerprint in one of the two buckets; -1 if it is in none.
-func (c *Cuckoo) find(l *cuckooLink, h cuckooHash, print byte) int {
-	for _, at := range [2]int{c.bucket(l, h.h), c.bucket(l, other(h.h, h.print))} {
+// find returns the offset of fp in either of h's two buckets, or -1.
+func (c *Cuckoo) find(l *cuckooSubFilter, h cuckooHash, fp byte) int {
+	for _, at := range [2]int{c.bucket(l, h.h), c.bucket(l, altHash(h.h, h.fingerprint))} {
 		for i := range c.bucketSize {
-			if l.slots.at(at+i) == print {
+			if l.slots.at(at+i) == fp {
 				return at + i
 			}
 		}
@@ -103,61 +103,61 @@ func (c *Cuckoo) find(l *cuckooLink, h cuckooHash, print byte) int {
 // Has reports whether an item may have been added.
 func (c *Cuckoo) Has(item []byte) bool {
 	h := hashCuckoo(item)
-	for i := range c.links {
-		if c.find(&c.links[i], h, h.print) >= 0 {
+	for i := range c.subFilters {
+		if c.find(&c.subFilters[i], h, h.fingerprint) >= 0 {
 			return true
 		}
 	}
 	return false
 }
 
-// Count returns how often an item may have been added.
+// Count returns the estimated number of occurrences of item.
 func (c *Cuckoo) Count(item []byte) (n int64) {
 	h := hashCuckoo(item)
-	for i := range c.links {
-		l := &c.links[i]
-		first, second := c.bucket(l, h.h), c.bucket(l, other(h.h, h.print))
-		n += c.countIn(l, first, h.print)
+	for i := range c.subFilters {
+		l := &c.subFilters[i]
+		first, second := c.bucket(l, h.h), c.bucket(l, altHash(h.h, h.fingerprint))
+		n += c.countIn(l, first, h.fingerprint)
 		if second != first {
-			n += c.countIn(l, second, h.print)
+			n += c.countIn(l, second, h.fingerprint)
 		}
 	}
 	return n
 }
 
-func (c *Cuckoo) countIn(l *cuckooLink, at int, print byte) (n int64) {
+func (c *Cuckoo) countIn(l *cuckooSubFilter, at int, fp byte) (n int64) {
 	for i := range c.bucketSize {
-		if l.slots.at(at+i) == print {
+		if l.slots.at(at+i) == fp {
 			n++
 		}
 	}
 	return n
 }
 
-func (c *Cuckoo) own() {
-	if c.lent {
-		c.links, c.lent = append([]cuckooLink(nil), c.links...), false
+func (c *Cuckoo) unshare() {
+	if c.shared {
+		c.subFilters, c.shared = append([]cuckooSubFilter(nil), c.subFilters...), false
 	}
 }
 
-func (l *cuckooLink) set(at int, print byte) { l.slots.page(at)[at%pageBytes] = print }
+func (l *cuckooSubFilter) set(at int, fp byte) { l.slots.mutablePage(at)[at%pageBytes] = fp }
 
-// Add adds an item once more.
+// Add inserts item, even if it is already present.
 func (c *Cuckoo) Add(item []byte) error { return c.AddWithin(item, math.MaxInt64) }
 
-// AddWithin is Add for a filter that may grow to limit bytes.
+// AddWithin is like Add but returns ErrTooLarge instead of growing beyond limit bytes.
 func (c *Cuckoo) AddWithin(item []byte, limit int64) error {
 	h := hashCuckoo(item)
-	c.own()
+	c.unshare()
 	for {
-		for i := len(c.links) - 1; i >= 0; i-- {
-			if at := c.find(&c.links[i], h, 0); at >= 0 {
-				c.links[i].set(at, h.print)
+		for i := len(c.subFilters) - 1; i >= 0; i-- {
+			if at := c.find(&c.subFilters[i], h, 0); at >= 0 {
+				c.subFilters[i].set(at, h.fingerprint)
 				c.items++
 				return nil
 			}
 		}
-		if c.move(&c.links[len(c.links)-1], h) {
+		if c.relocate(&c.subFilters[len(c.subFilters)-1], h) {
 			c.items++
 			return nil
 		}
@@ -165,10 +165,10 @@ func (c *Cuckoo) AddWithin(item []byte, limit int64) error {
 			return ErrCuckooFull
 		}
 		buckets := c.buckets
-		for range c.links {
+		for range c.subFilters {
 			buckets = min(buckets*c.expansion, MemoryMax+1)
 		}
-		if len(c.links) == CuckooLinksMax || buckets*uint64(c.bucketSize) > MemoryMax {
+		if len(c.subFilters) == CuckooLinksMax || buckets*uint64(c.bucketSize) > MemoryMax {
 			return ErrCuckooLinks
 		}
 		if c.MemoryUsage(0)+int64(buckets)*int64(c.bucketSize) > limit {
@@ -178,42 +178,42 @@ func (c *Cuckoo) AddWithin(item []byte, limit int64) error {
 	}
 }
 
-// move makes place for a fingerprint by moving others to their second buckets. If there is no
-// place after all, it puts everything back.
-func (c *Cuckoo) move(l *cuckooLink, h cuckooHash) bool {
+// relocate inserts a fingerprint by evicting others to their alternate buckets. If it finds no free
+// slot, it rolls back and returns false.
+func (c *Cuckoo) relocate(l *cuckooSubFilter, h cuckooHash) bool {
 	type step struct {
 		at  int
-		was byte
+		old byte
 	}
 	var steps []step
-	print, place, slot := h.print, h.h%l.buckets, 0
-	for range min(c.iterations, movedMax/c.bucketSize) {
-		at := int(place)*c.bucketSize + slot
-		was := l.slots.at(at)
-		steps = append(steps, step{at, was})
-		l.set(at, print)
-		print, place = was, other(place, was)%l.buckets
+	fp, bucket, slot := h.fingerprint, h.h%l.buckets, 0
+	for range min(c.iterations, maxRelocateProbes/c.bucketSize) {
+		at := int(bucket)*c.bucketSize + slot
+		old := l.slots.at(at)
+		steps = append(steps, step{at, old})
+		l.set(at, fp)
+		fp, bucket = old, altHash(bucket, old)%l.buckets
 		for i := range c.bucketSize {
-			if at := int(place)*c.bucketSize + i; l.slots.at(at) == 0 {
-				l.set(at, print)
+			if at := int(bucket)*c.bucketSize + i; l.slots.at(at) == 0 {
+				l.set(at, fp)
 				return true
 			}
 		}
 		slot = (slot + 1) % c.bucketSize
 	}
 	for i := len(steps) - 1; i >= 0; i-- {
-		l.set(steps[i].at, steps[i].was)
+		l.set(steps[i].at, steps[i].old)
 	}
 	return false
 }
 
-// Delete takes an item away once, and reports whether it was there.
+// Delete removes one occurrence of item and reports whether it found one.
 func (c *Cuckoo) Delete(item []byte) bool {
 	h := hashCuckoo(item)
-	c.own()
-	for i := len(c.links) - 1; i >= 0; i-- {
-		if at := c.find(&c.links[i], h, h.print); at >= 0 {
-			c.links[i].set(at, 0)
+	c.unshare()
+	for i := len(c.subFilters) - 1; i >= 0; i-- {
+		if at := c.find(&c.subFilters[i], h, h.fingerprint); at >= 0 {
+			c.subFilters[i].set(at, 0)
 			c.items--
 			c.deleted++
 			return true
@@ -222,30 +222,30 @@ func (c *Cuckoo) Delete(item []byte) bool {
 	return false
 }
 
-// CuckooInfo is what CF.INFO tells.
+// CuckooInfo holds the fields of the CF.INFO reply.
 type CuckooInfo struct{ Size, Buckets, Filters, Items, Deleted, BucketSize, Expansion, Iterations int64 }
 
 // Info describes the filter.
 func (c *Cuckoo) Info() CuckooInfo {
-	const head, link = 40, 16 // bytes that Redis counts besides the buckets
-	i := CuckooInfo{Size: head, Buckets: int64(c.buckets), Filters: int64(len(c.links)), Items: int64(c.items),
+	const head, sub = 40, 16 // Redis's overhead in bytes per filter and per sub-filter
+	i := CuckooInfo{Size: head, Buckets: int64(c.buckets), Filters: int64(len(c.subFilters)), Items: int64(c.items),
 		Deleted: int64(c.deleted), BucketSize: int64(c.bucketSize), Expansion: int64(c.expansion), Iterations: int64(c.iterations)}
-	for k := range c.links {
-		i.Size += link + int64(c.links[k].slots.size)
+	for k := range c.subFilters {
+		i.Size += sub + int64(c.subFilters[k].slots.size)
 	}
 	return i
 }
 
-func (c *Cuckoo) arrays() []*memory {
-	all := make([]*memory, len(c.links))
+func (c *Cuckoo) arrays() []*pagedBytes {
+	all := make([]*pagedBytes, len(c.subFilters))
 	for i := range all {
-		all[i] = &c.links[i].slots
+		all[i] = &c.subFilters[i].slots
 	}
 	return all
 }
 
-// Chunk returns a piece of the filter and the cursor for the next. Begin with 0; the end is 0,
-// too.
+// Chunk implements CF.SCANDUMP. It returns the next cursor and a chunk of the filter. A dump starts and
+// ends with cursor 0.
 func (c *Cuckoo) Chunk(cursor int64) (int64, []byte) {
 	if cursor > 0 {
 		return chunk(c.arrays(), cursor)
@@ -254,7 +254,7 @@ func (c *Cuckoo) Chunk(cursor int64) (int64, []byte) {
 	h := le.AppendUint64(nil, c.items)
 	h = le.AppendUint64(h, c.buckets)
 	h = le.AppendUint64(h, c.deleted)
-	h = le.AppendUint64(h, uint64(len(c.links)))
+	h = le.AppendUint64(h, uint64(len(c.subFilters)))
 	h = le.AppendUint16(h, uint16(c.bucketSize))
 	h = le.AppendUint16(h, uint16(c.iterations))
 	return 1, le.AppendUint16(h, uint16(c.expansion))
@@ -262,8 +262,7 @@ func (c *Cuckoo) Chunk(cursor int64) (int64, []byte) {
 
 const cuckooHeaderBytes = 38
 
-// CuckooOf returns the filter without its fingerprints that the first piece of another
-// describes.
+// CuckooOf creates a filter with empty buckets from the header chunk of CF.SCANDUMP.
 func CuckooOf(header []byte) (*Cuckoo, error) {
 	if len(header) != cuckooHeaderBytes {
 		return nil, errData
@@ -285,16 +284,16 @@ func CuckooOf(header []byte) (*Cuckoo, error) {
 	return c, nil
 }
 
-// Load writes a piece that came with a cursor.
+// Load implements CF.LOADCHUNK for a data chunk returned by Chunk.
 func (c *Cuckoo) Load(cursor int64, data []byte) error {
-	c.own()
+	c.unshare()
 	return load(c.arrays(), cursor, data)
 }
 
-// CuckooParts is a filter without its links as files have it.
+// CuckooParts is the RDB header of a cuckoo filter.
 type CuckooParts struct{ Buckets, Items, Deleted, BucketSize, Iterations, Expansion uint64 }
 
-// ReadCuckoo returns a filter without links.
+// ReadCuckoo creates a filter from its RDB header. Add the sub-filters with AddLink.
 func ReadCuckoo(p CuckooParts) (*Cuckoo, error) {
 	if p.Buckets == 0 || p.Buckets > CuckooCapacityMax || p.BucketSize == 0 || p.BucketSize > CuckooBucketMax ||
 		p.Iterations > 1<<16 || p.Expansion > 1<<16 {
@@ -304,26 +303,26 @@ func ReadCuckoo(p CuckooParts) (*Cuckoo, error) {
 		iterations: int(p.Iterations), expansion: p.Expansion}, nil
 }
 
-// AddLink adds a link that has been read; without data it is empty.
+// AddLink validates and appends a deserialized sub-filter, which is empty if data is nil.
 func (c *Cuckoo) AddLink(buckets uint64, data []byte) error {
-	if buckets == 0 || buckets > MemoryMax/uint64(c.bucketSize) || len(c.links) == CuckooLinksMax ||
+	if buckets == 0 || buckets > MemoryMax/uint64(c.bucketSize) || len(c.subFilters) == CuckooLinksMax ||
 		data != nil && uint64(len(data)) != buckets*uint64(c.bucketSize) {
 		return errData
 	}
 	c.grow(buckets)
-	c.links[len(c.links)-1].slots.write(0, data)
+	c.subFilters[len(c.subFilters)-1].slots.write(0, data)
 	return nil
 }
 
-// Parts returns the filter as files have it.
+// Parts returns the filter's RDB header.
 func (c *Cuckoo) Parts() CuckooParts {
 	return CuckooParts{c.buckets, c.items, c.deleted, uint64(c.bucketSize), uint64(c.iterations), c.expansion}
 }
 
-// Links visits the links.
+// Links calls visit with the bucket count and data pages of each sub-filter.
 func (c *Cuckoo) Links(visit func(buckets uint64, pieces [][]byte)) {
-	for i := range c.links {
-		visit(c.links[i].buckets, c.links[i].slots.pieces())
+	for i := range c.subFilters {
+		visit(c.subFilters[i].buckets, c.subFilters[i].slots.pieces())
 	}
 }
 
@@ -339,8 +338,8 @@ func (c *Cuckoo) Len() int { return int(c.items) }
 // MemoryUsage implements [keyspace.Object].
 func (c *Cuckoo) MemoryUsage(int) int64 {
 	total := int64(96)
-	for i := range c.links {
-		total += 96 + int64(c.links[i].slots.bytes())
+	for i := range c.subFilters {
+		total += 96 + int64(c.subFilters[i].slots.bytes())
 	}
 	return total
 }
@@ -350,11 +349,11 @@ func (c *Cuckoo) FreeEffort() int { return int(c.MemoryUsage(0) / pageBytes) }
 
 // Freeze implements [keyspace.Object].
 func (c *Cuckoo) Freeze() keyspace.Object {
-	c.own()
-	for i := range c.links {
-		c.links[i].slots.freeze()
+	c.unshare()
+	for i := range c.subFilters {
+		c.subFilters[i].slots.freeze()
 	}
-	c.lent = true
+	c.shared = true
 	f := *c
 	return &f
 }

@@ -9,69 +9,69 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// CompressionMax is how exact a digest can be made.
+// CompressionMax is the largest t-digest compression parameter.
 const CompressionMax = 1 << 20
 
-// WeightMax is the largest number of observations that a digest counts exactly. Beyond it the
-// quantiles of neighbouring nodes are equal, and compression no longer joins them.
+// WeightMax is the largest number of observations that a digest counts exactly. Beyond it, adjacent
+// centroids have equal quantiles and compression no longer merges them.
 const WeightMax = 1 << 53
 
-// Digest is a t-digest, which knows about the quantiles of the numbers that were added: a
-// merging digest after Dunning and Ertl, "Computing Extremely Accurate Quantiles Using
-// t-Digests". A [keyspace.Object].
+// Digest is a merging t-digest, which estimates quantiles; see Dunning and Ertl, "Computing Extremely
+// Accurate Quantiles Using t-Digests". It implements [keyspace.Object].
 type Digest struct {
-	compression  float64
-	min, max     float64
-	nodes        []digestNode // those that have been merged, in order, then new ones
-	merged       int
-	mergedWeight float64
-	newWeight    float64
-	compressions int64
-	lent         bool // somebody else reads nodes
-	// view is the digest with all nodes merged, for questions: asking changes nothing, so
-	// that a replica, which is not asked, has the same nodes.
+	compression    float64
+	min, max       float64
+	centroids      []centroid // sorted merged centroids, followed by unmerged ones
+	merged         int
+	mergedWeight   float64
+	unmergedWeight float64
+	compressions   int64
+	shared         bool // a snapshot shares the centroids slice
+	// view caches a fully merged copy for queries. Queries must not compress the digest itself, or it
+	// would diverge from replicas, which do not see them.
 	view *Digest
-	// before is how much weight lies before each node of a view, and before its end.
-	before []float64
+	// cumWeight[i] is the total weight of the centroids before i. It is computed only for a fully
+	// merged digest.
+	cumWeight []float64
 }
 
-type digestNode struct{ mean, weight float64 }
+type centroid struct{ mean, weight float64 }
 
 // NewDigest returns an empty digest.
 func NewDigest(compression float64) *Digest {
 	return &Digest{compression: compression, min: math.MaxFloat64, max: -math.MaxFloat64}
 }
 
-// Compression is what the digest was made with.
+// Compression returns the compression parameter.
 func (d *Digest) Compression() float64 { return d.compression }
 
-// capacity is how many nodes there may be before they are merged.
+// capacity returns the number of centroids that triggers compression.
 func (d *Digest) capacity() int { return int(6*d.compression) + 10 }
 
 // Empty reports whether nothing was added.
-func (d *Digest) Empty() bool { return len(d.nodes) == 0 }
+func (d *Digest) Empty() bool { return len(d.centroids) == 0 }
 
-// Weight returns how many numbers were added.
-func (d *Digest) Weight() float64 { return d.mergedWeight + d.newWeight }
+// Weight returns the number of observations.
+func (d *Digest) Weight() float64 { return d.mergedWeight + d.unmergedWeight }
 
-// Add adds a number with a weight.
+// Add adds an observation with the given weight.
 func (d *Digest) Add(value, weight float64) {
 	// If compression has left the digest full, compressing again for each number would be quadratic.
-	if n := len(d.nodes); n >= d.capacity() && (d.merged < d.capacity() || n >= 2*d.merged) {
+	if n := len(d.centroids); n >= d.capacity() && (d.merged < d.capacity() || n >= 2*d.merged) {
 		d.compress()
 	}
-	if d.lent {
-		d.nodes, d.lent = slices.Clone(d.nodes), false
+	if d.shared {
+		d.centroids, d.shared = slices.Clone(d.centroids), false
 	}
-	d.view, d.before = nil, nil
-	d.nodes = append(d.nodes, digestNode{value, weight})
-	d.newWeight += weight
+	d.view, d.cumWeight = nil, nil
+	d.centroids = append(d.centroids, centroid{value, weight})
+	d.unmergedWeight += weight
 	d.min, d.max = min(d.min, value), max(d.max, value)
 }
 
-// Merge adds all that is in another digest.
+// Merge adds the centroids of other to d.
 func (d *Digest) Merge(other *Digest) {
-	for _, n := range slices.Clone(other.nodes) {
+	for _, n := range slices.Clone(other.centroids) {
 		d.Add(n.mean, n.weight)
 	}
 	if !other.Empty() {
@@ -79,10 +79,10 @@ func (d *Digest) Merge(other *Digest) {
 	}
 }
 
-// joined returns the view.
-func (d *Digest) joined() *Digest {
+// mergedView returns a fully merged version of d with cumWeight computed.
+func (d *Digest) mergedView() *Digest {
 	view := d
-	if d.merged < len(d.nodes) {
+	if d.merged < len(d.centroids) {
 		if d.view == nil {
 			joined := *d
 			joined.compress()
@@ -90,19 +90,20 @@ func (d *Digest) joined() *Digest {
 		}
 		view = d.view
 	}
-	if view.before == nil {
-		view.before = make([]float64, 1, len(view.nodes)+1)
-		for i, n := range view.nodes {
-			view.before = append(view.before, view.before[i]+n.weight)
+	if view.cumWeight == nil {
+		view.cumWeight = make([]float64, 1, len(view.centroids)+1)
+		for i, n := range view.centroids {
+			view.cumWeight = append(view.cumWeight, view.cumWeight[i]+n.weight)
 		}
 	}
 	return view
 }
 
-// compress sorts the nodes and joins neighbours: few in the middle get most of the weight.
+// compress sorts the centroids and merges neighbors, allowing larger centroids near the median than in
+// the tails.
 func (d *Digest) compress() {
-	nodes := slices.Clone(d.nodes)
-	slices.SortStableFunc(nodes, func(a, b digestNode) int { return cmp.Compare(a.mean, b.mean) })
+	nodes := slices.Clone(d.centroids)
+	slices.SortStableFunc(nodes, func(a, b centroid) int { return cmp.Compare(a.mean, b.mean) })
 	total := d.Weight()
 	share := d.compression / (2 * math.Pi * total * math.Log(total))
 	before, last := 0.0, 0
@@ -110,20 +111,21 @@ func (d *Digest) compress() {
 		joined := nodes[last].weight + n.weight
 		q0, q1 := before/total, (before+joined)/total
 		if z := joined * share; z <= q0*(1-q0) && z <= q1*(1-q1) {
-			nodes[last] = digestNode{joinedMean(nodes[last], n), joined}
+			nodes[last] = centroid{mergedMean(nodes[last], n), joined}
 			continue
 		}
 		before += nodes[last].weight
 		last++
 		nodes[last] = n
 	}
-	d.nodes, d.lent, d.merged, d.before = nodes[:last+1], false, last+1, nil
-	d.mergedWeight, d.newWeight = total, 0
+	d.centroids, d.shared, d.merged, d.cumWeight = nodes[:last+1], false, last+1, nil
+	d.mergedWeight, d.unmergedWeight = total, 0
 	d.compressions++
 }
 
-// joinedMean returns the mean of two nodes, of which a has the smaller one. It does not overflow.
-func joinedMean(a, b digestNode) float64 {
+// mergedMean returns the weighted mean of two centroids without overflowing. It requires a.mean <=
+// b.mean.
+func mergedMean(a, b centroid) float64 {
 	weight := a.weight + b.weight
 	if mean := a.mean + (b.mean-a.mean)*b.weight/weight; isFinite(mean) {
 		return mean
@@ -133,10 +135,10 @@ func joinedMean(a, b digestNode) float64 {
 
 func isFinite(f float64) bool { return f-f == 0 }
 
-// Min returns the smallest number; not a number if there is none.
+// Min returns the smallest observation, or NaN if the digest is empty.
 func (d *Digest) Min() float64 { return d.orNaN(d.min) }
 
-// Max returns the largest number; not a number if there is none.
+// Max returns the largest observation, or NaN if the digest is empty.
 func (d *Digest) Max() float64 { return d.orNaN(d.max) }
 
 func (d *Digest) orNaN(f float64) float64 {
@@ -146,7 +148,7 @@ func (d *Digest) orNaN(f float64) float64 {
 	return f
 }
 
-// Quantile returns the number below which a share q of all numbers lies.
+// Quantile estimates the q-quantile, or returns NaN if the digest is empty.
 func (d *Digest) Quantile(q float64) float64 {
 	if d.Empty() {
 		return math.NaN()
@@ -154,10 +156,10 @@ func (d *Digest) Quantile(q float64) float64 {
 	return d.At(q * d.Weight())
 }
 
-// At returns the number at a place in the order of all, counted from zero.
+// At estimates the value at a zero-based rank.
 func (d *Digest) At(index float64) float64 {
-	d = d.joined()
-	total, first, last := d.Weight(), d.nodes[0], d.nodes[len(d.nodes)-1]
+	d = d.mergedView()
+	total, first, last := d.Weight(), d.centroids[0], d.centroids[len(d.centroids)-1]
 	switch {
 	case index < 1:
 		return d.min
@@ -168,69 +170,70 @@ func (d *Digest) At(index float64) float64 {
 	case last.weight > 1 && total-index <= last.weight/2:
 		return d.max - (total-index-1)/(last.weight/2-1)*(d.max-last.mean)
 	}
-	middle := func(i int) float64 { return d.before[i] + d.nodes[i].weight/2 }
-	i := sort.Search(len(d.nodes), func(i int) bool { return middle(i) > index })
-	if i == 0 || i == len(d.nodes) {
+	middle := func(i int) float64 { return d.cumWeight[i] + d.centroids[i].weight/2 }
+	i := sort.Search(len(d.centroids), func(i int) bool { return middle(i) > index })
+	if i == 0 || i == len(d.centroids) {
 		return d.max
 	}
-	return between(d.nodes[i-1], d.nodes[i], index-middle(i-1), middle(i)-index)
+	return interpolate(d.centroids[i-1], d.centroids[i], index-middle(i-1), middle(i)-index)
 }
 
-// between returns the number that is some weight behind the middle of a node and some before
-// that of the next. A node of one number is that number for half of its weight on each side.
-func between(left, right digestNode, behind, ahead float64) float64 {
+// interpolate estimates the value between two adjacent centroids, given the distances in weight from
+// their centers. A singleton centroid is exact within 0.5 of its center.
+func interpolate(left, right centroid, leftDist, rightDist float64) float64 {
 	if left.weight == 1 {
-		if behind < 0.5 {
+		if leftDist < 0.5 {
 			return left.mean
 		}
-		behind -= 0.5
+		leftDist -= 0.5
 	}
 	if right.weight == 1 {
-		if ahead <= 0.5 {
+		if rightDist <= 0.5 {
 			return right.mean
 		}
-		ahead -= 0.5
+		rightDist -= 0.5
 	}
-	mean := (left.mean*ahead + right.mean*behind) / (ahead + behind)
+	mean := (left.mean*rightDist + right.mean*leftDist) / (rightDist + leftDist)
 	if !isFinite(mean) {
-		mean = joinedMean(digestNode{left.mean, ahead}, digestNode{right.mean, behind})
+		mean = mergedMean(centroid{left.mean, rightDist}, centroid{right.mean, leftDist})
 	}
 	return min(max(mean, left.mean), right.mean)
 }
 
-// Below returns how many numbers are smaller than x, with half of those that are equal.
+// Below estimates the number of observations less than x, plus half of those equal to x.
 func (d *Digest) Below(x float64) float64 {
-	d = d.joined()
-	total, first, last := d.Weight(), d.nodes[0], d.nodes[len(d.nodes)-1]
+	d = d.mergedView()
+	total, first, last := d.Weight(), d.centroids[0], d.centroids[len(d.centroids)-1]
 	switch {
 	case x < d.min:
 		return 0
 	case x > d.max:
 		return total
 	case x < first.mean:
-		return d.beyond(x-d.min, first.mean-d.min, first.weight)
+		return d.tailWeight(x-d.min, first.mean-d.min, first.weight)
 	case x > last.mean:
-		return total - d.beyond(d.max-x, d.max-last.mean, last.weight)
+		return total - d.tailWeight(d.max-x, d.max-last.mean, last.weight)
 	}
-	from := sort.Search(len(d.nodes), func(i int) bool { return d.nodes[i].mean >= x })
-	to := sort.Search(len(d.nodes), func(i int) bool { return d.nodes[i].mean > x })
-	if from < to { // some are x
-		return (d.before[from] + d.before[to]) / 2
+	from := sort.Search(len(d.centroids), func(i int) bool { return d.centroids[i].mean >= x })
+	to := sort.Search(len(d.centroids), func(i int) bool { return d.centroids[i].mean > x })
+	if from < to { // some centroids have mean x
+		return (d.cumWeight[from] + d.cumWeight[to]) / 2
 	}
-	return d.before[from-1] + weightTo(d.nodes[from-1], d.nodes[from], x)
+	return d.cumWeight[from-1] + weightTo(d.centroids[from-1], d.centroids[from], x)
 }
 
-// beyond returns the weight between an end of all numbers and a place in the outer half of the
-// last node.
-func (d *Digest) beyond(distance, span, weight float64) float64 {
+// tailWeight estimates the weight between the minimum or maximum and a point at the given distance from
+// it. span is the distance to the mean of the outermost centroid.
+func (d *Digest) tailWeight(distance, span, weight float64) float64 {
 	if distance == 0 {
 		return 0.5
 	}
 	return 1 + distance/span*(weight/2-1)
 }
 
-// weightTo returns the weight from the beginning of left up to x, which lies between the means.
-func weightTo(left, right digestNode, x float64) float64 {
+// weightTo estimates the weight from the start of centroid left up to x, which is between the two
+// means.
+func weightTo(left, right centroid, x float64) float64 {
 	from, to := left.weight/2, left.weight+right.weight/2
 	if left.weight == 1 {
 		from = 1
@@ -246,10 +249,10 @@ func (d *Digest) TrimmedMean(low, high float64) float64 {
 	if d.Empty() {
 		return math.NaN()
 	}
-	d = d.joined()
+	d = d.mergedView()
 	from, to := math.Floor(low*d.Weight()), math.Ceil(high*d.Weight())
 	before, sum, weight := 0.0, 0.0, 0.0
-	for _, n := range d.nodes {
+	for _, n := range d.centroids {
 		if part := min(before+n.weight, to) - max(before, from); part > 0 {
 			sum += n.mean * part
 			weight += part
@@ -259,7 +262,7 @@ func (d *Digest) TrimmedMean(low, high float64) float64 {
 	return sum / weight
 }
 
-// DigestInfo is what TDIGEST.INFO tells.
+// DigestInfo holds the fields of the TDIGEST.INFO reply.
 type DigestInfo struct {
 	Compression, Capacity, Merged, Unmerged int64
 	MergedWeight, UnmergedWeight            int64
@@ -270,30 +273,30 @@ type DigestInfo struct {
 func (d *Digest) Info() DigestInfo {
 	return DigestInfo{
 		Compression: int64(d.compression), Capacity: int64(d.capacity()), Merged: int64(d.merged),
-		Unmerged: int64(len(d.nodes) - d.merged), MergedWeight: int64(d.mergedWeight), UnmergedWeight: int64(d.newWeight),
+		Unmerged: int64(len(d.centroids) - d.merged), MergedWeight: int64(d.mergedWeight), UnmergedWeight: int64(d.unmergedWeight),
 		Observations: int64(d.Weight()), Compressions: d.compressions, Memory: d.MemoryUsage(0),
 	}
 }
 
-// DigestParts is a digest as files have it.
+// DigestParts is the RDB representation of a digest.
 type DigestParts struct {
 	Compression, Min, Max             float64
-	Capacity, Merged, Unmerged, Times int64 // Times: how often nodes were merged
+	Capacity, Merged, Unmerged, Times int64 // Times is the number of compressions
 	MergedWeight, UnmergedWeight      float64
 	Means, Weights                    []float64
 }
 
-// Parts returns the digest as files have it.
+// Parts returns the RDB representation of the digest.
 func (d *Digest) Parts() DigestParts {
 	p := DigestParts{Compression: d.compression, Min: d.min, Max: d.max, Capacity: int64(d.capacity()), Merged: int64(d.merged),
-		Unmerged: int64(len(d.nodes) - d.merged), Times: d.compressions, MergedWeight: d.mergedWeight, UnmergedWeight: d.newWeight}
-	for _, n := range d.nodes {
+		Unmerged: int64(len(d.centroids) - d.merged), Times: d.compressions, MergedWeight: d.mergedWeight, UnmergedWeight: d.unmergedWeight}
+	for _, n := range d.centroids {
 		p.Means, p.Weights = append(p.Means, n.mean), append(p.Weights, n.weight)
 	}
 	return p
 }
 
-// ReadDigest returns the digest that a file has.
+// ReadDigest validates and builds a digest from its RDB representation.
 func ReadDigest(p *DigestParts) (*Digest, error) {
 	n := len(p.Means)
 	if !(p.Compression >= 1 && p.Compression <= CompressionMax) || len(p.Weights) != n || p.Merged < 0 || p.Unmerged < 0 ||
@@ -301,15 +304,17 @@ func ReadDigest(p *DigestParts) (*Digest, error) {
 		return nil, errData
 	}
 	d := &Digest{compression: p.Compression, min: p.Min, max: p.Max, merged: int(p.Merged), mergedWeight: p.MergedWeight,
-		newWeight: p.UnmergedWeight, compressions: p.Times, nodes: make([]digestNode, n)}
-	for i := range d.nodes {
+		unmergedWeight: p.UnmergedWeight, compressions: p.Times, centroids: make([]centroid, n)}
+	for i := range d.centroids {
 		if !(p.Weights[i] > 0) {
 			return nil, errData
 		}
-		d.nodes[i] = digestNode{p.Means[i], p.Weights[i]}
-		if !isFinite(p.Means[i]) { // older versions let means overflow: the previous node is the best estimate
-			if d.nodes[i].mean = p.Min; i > 0 {
-				d.nodes[i].mean = d.nodes[i-1].mean
+		d.centroids[i] = centroid{p.Means[i], p.Weights[i]}
+		// Files from older versions may contain overflowed means. The previous centroid is the best
+		// estimate.
+		if !isFinite(p.Means[i]) {
+			if d.centroids[i].mean = p.Min; i > 0 {
+				d.centroids[i].mean = d.centroids[i-1].mean
 			}
 		}
 	}
@@ -323,11 +328,11 @@ func (d *Digest) Kind() keyspace.Kind { return keyspace.Digest }
 func (d *Digest) Encoding() keyspace.Encoding { return keyspace.Raw }
 
 // Len implements [keyspace.Object].
-func (d *Digest) Len() int { return len(d.nodes) }
+func (d *Digest) Len() int { return len(d.centroids) }
 
 // MemoryUsage implements [keyspace.Object].
 func (d *Digest) MemoryUsage(int) int64 {
-	total := 120 + int64(cap(d.nodes))*16 + int64(cap(d.before))*8
+	total := 120 + int64(cap(d.centroids))*16 + int64(cap(d.cumWeight))*8
 	if d.view != nil {
 		total += d.view.MemoryUsage(0)
 	}
@@ -339,7 +344,7 @@ func (d *Digest) FreeEffort() int { return 1 }
 
 // Freeze implements [keyspace.Object].
 func (d *Digest) Freeze() keyspace.Object {
-	d.lent = true
+	d.shared = true
 	f := *d
 	return &f
 }

@@ -1,11 +1,10 @@
-// Package sketch holds summaries of data that answer with a small error and take little
-// memory: Bloom and cuckoo filters, count-min sketches, lists of the most frequent items, and
-// t-digests. It knows no RESP.
+// Package sketch implements probabilistic data structures: Bloom and cuckoo filters, count-min
+// sketches, Top-K and t-digests. It is independent of RESP.
 //
-// Hashes, layouts and the order of all steps are those of Redis's module, so that a value can
-// go from one to the other and on. Equal commands on equal values give equal values: where an
-// algorithm throws dice, the dice are part of the value.
+// Hash functions, layouts and the order of operations match RedisBloom, so a value can be moved between
+// the two and remain usable. All operations are deterministic: a randomized algorithm stores its PRNG
+// state in the value.
 //
-// The large arrays are a [memory]: pages that two values share until one of them writes. So a
-// value is frozen in constant time, and a large filter takes memory as it fills.
+// Large arrays are stored in a [pagedBytes], whose pages are allocated lazily and copied on write.
+// Snapshots therefore take constant time, and a large filter consumes memory only as it fills.
 package sketch

@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-func bitsOf(m *memory) (set []int) {
+func bitsOf(m *pagedBytes) (set []int) {
 	for i := range m.size * 8 {
 		if m.at(i/8)>>(i%8)&1 == 1 {
 			set = append(set, i)
@@ -20,7 +20,7 @@ func bitsOf(m *memory) (set []int) {
 	return set
 }
 
-// The bits, cells and nodes are those of Redis's module.
+// Filter bits, counters and centroids match those of RedisBloom.
 func TestSameBytesAsRedis(t *testing.T) {
 	b := NewBloom(0.01, 10, 2)
 	b.Add([]byte("hello"))
@@ -29,15 +29,15 @@ func TestSameBytesAsRedis(t *testing.T) {
 	}
 	b = NewBloom(0.01, 1000, 2)
 	b.Add([]byte("hello"))
-	if got := bitsOf(&b.links[0].bits); b.links[0].n != 11072 || !slices.Equal(got, []int{1905, 2749, 2837, 3681, 6469, 7401, 10189, 11033}) {
-		t.Errorf("Bloom: %d %v", b.links[0].n, got)
+	if got := bitsOf(&b.subFilters[0].bits); b.subFilters[0].n != 11072 || !slices.Equal(got, []int{1905, 2749, 2837, 3681, 6469, 7401, 10189, 11033}) {
+		t.Errorf("Bloom: %d %v", b.subFilters[0].n, got)
 	}
 	b = NewBloom(0.01, 10, 2)
 	for i := 0; b.items < 25; i++ {
 		b.Add(fmt.Append(nil, i))
 	}
-	if l := b.links; len(l) != 2 || l[0].hashes != 8 || l[1].hashes != 9 || l[1].n != 256 {
-		t.Errorf("Bloom: links %+v", l)
+	if l := b.subFilters; len(l) != 2 || l[0].hashes != 8 || l[1].hashes != 9 || l[1].n != 256 {
+		t.Errorf("Bloom: sub-filters %+v", l)
 	}
 	c := NewCuckoo(8, 2, 20, 1)
 	for _, item := range []string{"hello", "world", "hello"} {
@@ -67,12 +67,12 @@ func TestSameBytesAsRedis(t *testing.T) {
 	for i := range 100 {
 		d.Add(float64(i+1), 1)
 	}
-	if got := fmt.Sprint(d.joined().nodes); got != "[{1 1} {2.5 2} {7 7} {21.5 22} {56 47} {87 15} {96.5 4} {99 1} {100 1}]" {
+	if got := fmt.Sprint(d.mergedView().centroids); got != "[{1 1} {2.5 2} {7 7} {21.5 22} {56 47} {87 15} {96.5 4} {99 1} {100 1}]" {
 		t.Errorf("digest: %s", got)
 	}
 }
 
-// No filter forgets an item, and few are found that were never added.
+// Neither filter has false negatives, and the Bloom filter has few false positives.
 func TestFilters(t *testing.T) {
 	b, c := NewBloom(0.01, 100, 2), NewCuckoo(1024, 2, 20, 1)
 	const n = 20_000
@@ -85,17 +85,17 @@ func TestFilters(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	wrong := 0
+	falsePositives := 0
 	for i := range n {
 		if item := fmt.Append(nil, "item", i); !b.Has(item) || !c.Has(item) {
-			t.Fatalf("item %d is forgotten", i)
+			t.Fatalf("false negative for item %d", i)
 		}
 		if b.Has(fmt.Append(nil, "other", i)) {
-			wrong++
+			falsePositives++
 		}
 	}
-	if wrong > n/50 {
-		t.Errorf("%d of %d were never added", wrong, n)
+	if falsePositives > n/50 {
+		t.Errorf("%d false positives in %d lookups", falsePositives, n)
 	}
 	for i := range n {
 		if !c.Delete(fmt.Append(nil, "item", i)) {
@@ -107,7 +107,7 @@ func TestFilters(t *testing.T) {
 	}
 }
 
-// A frozen value does not change, nor does a change of it show in the other.
+// A snapshot and its original are independent, and identical updates give identical states.
 func TestFreeze(t *testing.T) {
 	b := NewBloom(0.01, 1_000_000, 2)
 	m := NewCounts(100_000, 5)
@@ -141,7 +141,7 @@ func TestFreeze(t *testing.T) {
 	}
 }
 
-// The most frequent items are found, and the same on a replica that got the value in between.
+// Top finds the most frequent items, and a replica loaded from a mid-run dump ends with the same list.
 func TestTop(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	top := NewTop(10, 200, 5, 0.9)
@@ -163,7 +163,7 @@ func TestTop(t *testing.T) {
 	names, counts := top.List()
 	for i := range 5 {
 		if !slices.Contains([]string{"1", "2", "3", "4", "5", "6"}, string(names[i])) {
-			t.Errorf("%s with %d is among the first", names[i], counts[i])
+			t.Errorf("%s with count %d should not be in the top five", names[i], counts[i])
 		}
 	}
 	a, b := top.List()
@@ -173,7 +173,7 @@ func TestTop(t *testing.T) {
 	}
 }
 
-// Quantiles of many numbers are nearly right.
+// Quantile and CDF estimates are within 1% on 100,000 normally distributed values.
 func TestDigest(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	d := NewDigest(100)
@@ -187,17 +187,17 @@ func TestDigest(t *testing.T) {
 		got := d.Quantile(q)
 		at, _ := slices.BinarySearch(all, got)
 		if math.Abs(float64(at)/float64(len(all))-q) > 0.01 {
-			t.Errorf("quantile %v is %v, which is that of %v", q, got, float64(at)/float64(len(all)))
+			t.Errorf("Quantile(%v) = %v, whose true quantile is %v", q, got, float64(at)/float64(len(all)))
 		}
 		if back := d.Below(got) / d.Weight(); math.Abs(back-q) > 0.01 {
-			t.Errorf("%v of all are below quantile %v", back, q)
+			t.Errorf("CDF = %v at quantile %v", back, q)
 		}
 	}
 }
 
-// A long list finds its items by an index, as a search would.
+// The index of a large Top-K heap returns the correct position of every item.
 func TestTopIndex(t *testing.T) {
-	top := NewTop(4*indexFrom, 5000, 3, 0.9)
+	top := NewTop(4*minIndexedItems, 5000, 3, 0.9)
 	draw := rand.New(rand.NewPCG(1, 2))
 	for i := range 20_000 {
 		top.Add(strconv.AppendInt(nil, int64(draw.ExpFloat64()*1000), 10), uint32(1+i%3))
@@ -206,8 +206,8 @@ func TestTopIndex(t *testing.T) {
 		}
 	}
 	for i, h := range top.heap {
-		if h.count > 0 && top.find(h.print, h.name) != i {
-			t.Fatalf("%s is at %d, not %d", h.name, i, top.find(h.print, h.name))
+		if h.count > 0 && top.find(h.fingerprint, h.name) != i {
+			t.Fatalf("%s is at %d, not %d", h.name, i, top.find(h.fingerprint, h.name))
 		}
 	}
 	if len(top.index.at) > len(top.heap) || top.Has([]byte("none")) {

@@ -5,11 +5,11 @@ import (
 	"hash/maphash"
 )
 
-// indexFrom is how many items a list must have for an index to be worth it.
-const indexFrom = 1 << 8
+// minIndexedItems is the heap size at which lookups use a topIndex instead of linear search.
+const minIndexedItems = 1 << 8
 
-// topIndex says where in the heap of a long list an item is, by a hash of its name. That two of a
-// million items have the same, with a seed that nobody knows, is too unlikely to matter.
+// topIndex maps the hash of an item's name to its heap position. With a random seed, 64-bit collisions
+// among a million items are negligible.
 type topIndex struct {
 	seed maphash.Seed
 	at   map[uint64]int32
@@ -23,24 +23,24 @@ func newTopIndex(heap []topItem) *topIndex {
 	return x
 }
 
-// put notes that item i of the heap has come to its place.
+// put records the position of heap[i].
 func (x *topIndex) put(heap []topItem, i int) {
 	if x != nil && heap[i].count > 0 {
 		x.at[maphash.Bytes(x.seed, heap[i].name)] = int32(i)
 	}
 }
 
-// forget notes that an item leaves the heap.
-func (x *topIndex) forget(h *topItem) {
+// remove deletes h from the index.
+func (x *topIndex) remove(h *topItem) {
 	if x != nil && h.count > 0 {
 		delete(x.at, maphash.Bytes(x.seed, h.name))
 	}
 }
 
-// find returns where an item is; -1 if it is not there.
+// find returns the heap position of item, or -1.
 func (x *topIndex) find(heap []topItem, item []byte) int {
-	i, there := x.at[maphash.Bytes(x.seed, item)]
-	if !there || !bytes.Equal(heap[i].name, item) {
+	i, ok := x.at[maphash.Bytes(x.seed, item)]
+	if !ok || !bytes.Equal(heap[i].name, item) {
 		return -1
 	}
 	return int(i)
