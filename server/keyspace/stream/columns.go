@@ -10,89 +10,91 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/lzf"
 )
 
-// A node to which nothing will be appended is kept as columns if it is a table: no
-// entry is deleted and all have the fields of the master entry. In order:
+// A full node uses the columnar encoding if it has no tombstones and every entry has the fields of the
+// master entry. The format is:
 //
 //	uvarint  number of entries
 //	uvarint  number of fields
-//	run      milliseconds
-//	varint   a sequence number, see foretell
-//	run      sequence numbers, as what they are off
-//	run      lengths of the fields' names
-//	columns  one for each field
-//	uvarint  length of the text
-//	uvarint  length of the text by LZF, 0 if it is as it is
-//	text     the fields' names, then the text of the columns
+//	run      millisecond parts of the IDs
+//	varint   sequence reset value, see encodeSeqResiduals
+//	run      sequence number residuals
+//	run      field name lengths
+//	columns  one per field
+//	uvarint  text length
+//	uvarint  LZF-compressed text length, 0 if uncompressed
+//	text     the field names, then the text of each column
 //
-// A run is one of package bitpack, with a number for each entry, field or word. A
-// column begins with its kind.
+// A run is an integer array encoded by package bitpack. Each column starts with a kind byte.
 const (
-	// up to decimalsMax: numbers with at most that many decimals. A run with the numbers
-	// times the power of ten that makes integers of them, and if the kind is not 0, a
-	// run that tells how many decimals each has.
+	// A kind k from 0 to maxDecimals is a numeric column with at most k decimal places. It holds a run
+	// of the values times 10^k and, if k > 0, a run of each value's number of decimal places.
 
-	kindWords = 0xfe // uvarint number of words, run of their lengths, run of which it is; text: the words
-	kindText  = 0xff // run of lengths; text: one value after the other
+	// kindDict is dictionary-encoded: a uvarint dictionary size, a run of string lengths and a run of
+	// indexes. The strings are in the text section.
+	kindDict = 0xfe
+	// kindText is a run of value lengths. The values are in the text section.
+	kindText = 0xff
 )
 
 const (
-	columnsMin  = 8       // fewer entries are not worth it
-	cellsMax    = 8 << 10 // more values, or ids, are not made columns: what that takes is kept
-	wordsMax    = 16      // more words are text
-	textMin     = 64      // shorter text is not compressed
-	decimalsMax = 18      // 10^18 is the largest power of ten that an int64 holds
+	minColumnarRows   = 8       // smaller nodes do not benefit
+	maxCells          = 8 << 10 // limits values plus ID parts, to bound the scratch buffers
+	maxDictSize       = 16      // a column with more distinct values uses kindText
+	minCompressedText = 64      // shorter text is not compressed
+	maxDecimals       = 18      // 10^18 is the largest power of ten that an int64 holds
 )
 
-// columns makes columns of nodes and nodes of columns. What it holds is scratch.
-type columns struct {
-	lp    []byte // the node that is read
-	cells []cell // column by column
+// columnCodec converts nodes between listpacks and the columnar encoding. Its fields are reusable
+// scratch buffers.
+type columnCodec struct {
+	lp    []byte // the node being encoded
+	cells []cell // in column-major order
 	run   []int64
-	more  []int64
-	words []listpack.Element
+	aux   []int64
+	dict  []listpack.Element
 	text  []byte
 
-	cols []column // those that are made a node of
+	cols []column // the columns being decoded
 	nums []int64
 }
 
-// cell is a value: a number (n with some decimals) or text.
+// cell is one field value: the fixed-point number n/10^decimals, or text.
 type cell struct {
 	n        int64
-	at       uint32 // where it is in the node
+	at       uint32 // offset in the listpack
 	decimals int8   // text if negative
 }
 
-// pack appends the columns of a node to dst; false if it is none that can be columns.
-func (c *columns) pack(z *lzf.Compressor, dst, lp []byte) ([]byte, bool) {
+// pack appends the columnar encoding of lp to dst. It returns false if the node is not eligible.
+func (c *columnCodec) pack(z *lzf.Compressor, dst, lp []byte) ([]byte, bool) {
 	m := masterOf(lp)
 	rows := int(m.valid)
-	if m.deleted != 0 || rows < columnsMin || rows > cellsMax/(m.fields+2) {
+	if m.deleted != 0 || rows < minColumnarRows || rows > maxCells/(m.fields+2) {
 		return dst, false
 	}
 	c.lp, c.text = lp, c.text[:0]
-	c.run, c.more = resize(c.run, rows), resize(c.more, rows)
-	ms, seq := c.run, c.more
+	c.run, c.aux = resize(c.run, rows), resize(c.aux, rows)
+	ms, seq := c.run, c.aux
 	if !c.read(&m, ms, seq) {
 		return dst, false
 	}
 	dst = binary.AppendUvarint(dst, uint64(rows))
 	dst = binary.AppendUvarint(dst, uint64(m.fields))
 	dst = bitpack.Append(dst, ms)
-	dst = binary.AppendVarint(dst, foretell(ms, seq))
+	dst = binary.AppendVarint(dst, encodeSeqResiduals(ms, seq))
 	dst = bitpack.Append(dst, seq)
 	dst = c.names(dst, &m)
 	for cells := c.cells; len(cells) > 0; cells = cells[rows:] {
 		dst = c.column(dst, cells[:rows])
 	}
-	c.lp = nil // the node is not kept for us
-	clear(c.words)
+	c.lp = nil // do not retain the node
+	clear(c.dict)
 	return c.packText(z, dst), true
 }
 
-// read takes the ids and values from the entries; false if one has other fields than
-// the master entry.
-func (c *columns) read(m *master, ms, seq []int64) bool {
+// read extracts the IDs and values of all entries. It returns false if an entry's fields differ from
+// the master entry's.
+func (c *columnCodec) read(m *masterEntry, ms, seq []int64) bool {
 	lp, rows := c.lp, len(ms)
 	c.cells = resize(c.cells, rows*m.fields)
 	at := listpack.Next(lp, m.end)
@@ -106,19 +108,19 @@ func (c *columns) read(m *master, ms, seq []int64) bool {
 		seq[i], at = intAt(lp, at)
 		for to := i; to < len(c.cells); to += rows {
 			e, next := listpack.Step(lp, at)
-			n, decimals := number(&e)
+			n, decimals := parseDecimal(&e)
 			c.cells[to] = cell{n, uint32(at), decimals}
 			at = next
 		}
-		_, at = intAt(lp, at) // how many elements these were
+		_, at = intAt(lp, at) // skip the trailing element count
 	}
 	return at < 0
 }
 
-// foretell replaces sequence numbers by their difference from the expected ones: one
-// more than the last, or, when the milliseconds change, the number that came when that first
-// happened. For ids that the server generated all differences are zero.
-func foretell(ms, seq []int64) (reset int64) {
+// encodeSeqResiduals replaces each sequence number after the first with its difference from a
+// prediction: the previous number plus one or, when the millisecond changes, reset. reset is the
+// sequence number at the first such change. For server-generated IDs all residuals are zero.
+func encodeSeqResiduals(ms, seq []int64) (reset int64) {
 	for i := len(ms) - 1; i > 0; i-- {
 		if ms[i] != ms[i-1] {
 			reset = seq[i]
@@ -134,8 +136,8 @@ func foretell(ms, seq []int64) (reset int64) {
 	return reset
 }
 
-// names puts the fields' names into the text.
-func (c *columns) names(dst []byte, m *master) []byte {
+// names appends the field name lengths to dst and the names to c.text.
+func (c *columnCodec) names(dst []byte, m *masterEntry) []byte {
 	c.run = resize(c.run, m.fields)
 	at := m.fieldsAt
 	for i := range c.run {
@@ -148,24 +150,24 @@ func (c *columns) names(dst []byte, m *master) []byte {
 }
 
 // column appends the column of a field.
-func (c *columns) column(dst []byte, cells []cell) []byte {
+func (c *columnCodec) column(dst []byte, cells []cell) []byte {
 	c.run = resize(c.run, len(cells))
-	if decimals, ok := c.numbers(cells); ok {
+	if decimals, ok := c.scaleNumbers(cells); ok {
 		dst = bitpack.Append(append(dst, byte(decimals)), c.run)
 		if decimals == 0 {
 			return dst
 		}
-		return bitpack.Append(dst, c.more)
+		return bitpack.Append(dst, c.aux)
 	}
-	if c.isWords(cells) {
-		dst = append(dst, kindWords)
-		dst = binary.AppendUvarint(dst, uint64(len(c.words)))
-		c.more = resize(c.more, len(c.words))
-		for i, w := range c.words {
-			c.more[i] = int64(w.Len())
+	if c.buildDict(cells) {
+		dst = append(dst, kindDict)
+		dst = binary.AppendUvarint(dst, uint64(len(c.dict)))
+		c.aux = resize(c.aux, len(c.dict))
+		for i, w := range c.dict {
+			c.aux[i] = int64(w.Len())
 			c.text = w.Append(c.text)
 		}
-		return bitpack.Append(bitpack.Append(dst, c.more), c.run)
+		return bitpack.Append(bitpack.Append(dst, c.aux), c.run)
 	}
 	for i := range cells {
 		e := listpack.Get(c.lp, int(cells[i].at))
@@ -175,15 +177,15 @@ func (c *columns) column(dst []byte, cells []cell) []byte {
 	return bitpack.Append(append(dst, kindText), c.run)
 }
 
-// numbers fills run with integers, and more with how many decimals each has, if all
-// are numbers. It returns how many decimals that are at the most.
-func (c *columns) numbers(cells []cell) (decimals int8, ok bool) {
-	c.more = resize(c.more, len(cells))
+// scaleNumbers converts a numeric column to a common fixed-point scale, which it returns. It stores the
+// scaled values in c.run and their original decimal places in c.aux. It fails on text or overflow.
+func (c *columnCodec) scaleNumbers(cells []cell) (decimals int8, ok bool) {
+	c.aux = resize(c.aux, len(cells))
 	for i := range cells {
 		if cells[i].decimals < 0 {
 			return 0, false
 		}
-		c.run[i], c.more[i] = cells[i].n, int64(cells[i].decimals)
+		c.run[i], c.aux[i] = cells[i].n, int64(cells[i].decimals)
 		decimals = max(decimals, cells[i].decimals)
 	}
 	if decimals == 0 {
@@ -199,12 +201,12 @@ func (c *columns) numbers(cells []cell) (decimals int8, ok bool) {
 }
 
 // powers are the powers of ten.
-var powers = [decimalsMax + 1]int64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9,
+var powers = [maxDecimals + 1]int64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9,
 	1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18}
 
-// number returns the integer that e is without its decimal point, and how many
-// decimals it has: -1 if it is no number, or one written as we would not.
-func number(e *listpack.Element) (n int64, decimals int8) {
+// parseDecimal parses e as the fixed-point number n/10^decimals. decimals is -1 if e is not a number or
+// would not format back to the same text.
+func parseDecimal(e *listpack.Element) (n int64, decimals int8) {
 	if e.IsInt {
 		return e.Int, 0
 	}
@@ -213,7 +215,7 @@ func number(e *listpack.Element) (n int64, decimals int8) {
 	if minus {
 		digits = digits[1:]
 	}
-	if len(digits) < len("0.0") || len(digits) > decimalsMax || digits[0] == '0' && digits[1] != '.' {
+	if len(digits) < len("0.0") || len(digits) > maxDecimals || digits[0] == '0' && digits[1] != '.' {
 		return 0, -1
 	}
 	point := 0
@@ -237,33 +239,33 @@ func number(e *listpack.Element) (n int64, decimals int8) {
 	return n, decimals
 }
 
-// isWords fills words with what the cells are, if that is only a few, and run with
-// which each is.
-func (c *columns) isWords(cells []cell) bool {
-	clear(c.words)
-	c.words = c.words[:0]
+// buildDict dictionary-encodes cells, storing the distinct values in c.dict and the indexes in c.run.
+// It returns false if there are too many distinct values.
+func (c *columnCodec) buildDict(cells []cell) bool {
+	clear(c.dict)
+	c.dict = c.dict[:0]
 	for i := range cells {
 		e := listpack.Get(c.lp, int(cells[i].at))
-		which := slices.IndexFunc(c.words, func(w listpack.Element) bool {
+		which := slices.IndexFunc(c.dict, func(w listpack.Element) bool {
 			return w.IsInt == e.IsInt && w.Int == e.Int && bytes.Equal(w.Str, e.Str)
 		})
 		if which < 0 {
-			if len(c.words) == min(wordsMax, len(cells)/2) {
+			if len(c.dict) == min(maxDictSize, len(cells)/2) {
 				return false
 			}
-			which, c.words = len(c.words), append(c.words, e)
+			which, c.dict = len(c.dict), append(c.dict, e)
 		}
 		c.run[i] = int64(which)
 	}
 	return true
 }
 
-// packText appends the text.
-func (c *columns) packText(z *lzf.Compressor, dst []byte) []byte {
+// packText appends the text section, LZF-compressed if that saves at least 1/8.
+func (c *columnCodec) packText(z *lzf.Compressor, dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(c.text)))
-	if len(c.text) >= textMin {
+	if len(c.text) >= minCompressedText {
 		at := len(dst)
-		dst = append(dst, 0, 0, 0) // room for the length
+		dst = append(dst, 0, 0, 0) // reserve space for the length
 		if out, ok := z.Append(dst, c.text, len(c.text)-len(c.text)/8); ok {
 			n := len(out) - len(dst)
 			size := binary.PutUvarint(out[at:], uint64(n))
@@ -274,5 +276,5 @@ func (c *columns) packText(z *lzf.Compressor, dst []byte) []byte {
 	return append(append(dst, 0), c.text...)
 }
 
-// resize returns s with n places, whatever they hold.
+// resize returns s with length n and unspecified contents.
 func resize[E any](s []E, n int) []E { return slices.Grow(s[:0], n)[:n] }

@@ -8,14 +8,14 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/lzf"
 )
 
-// rowsOf returns how many entries a packed node has.
+// rowsOf returns the number of entries in a columnar node.
 func rowsOf(packed []byte) int64 {
 	n, _ := binary.Uvarint(packed)
 	return int64(n)
 }
 
-// firstID returns the id of the first entry of the packed node of id first.
-func (c *columns) firstID(packed []byte, first ID) ID {
+// firstID returns the ID of the first entry of a columnar node whose base ID is first.
+func (c *columnCodec) firstID(packed []byte, first ID) ID {
 	r := reader{src: packed}
 	rows := r.uvarint()
 	r.uvarint()
@@ -27,16 +27,16 @@ func (c *columns) firstID(packed []byte, first ID) ID {
 	return ID{first.MS + uint64(ms[0]), first.Seq + uint64(seq[0])}
 }
 
-// unpack appends to dst the listpack that pack made columns of.
-func (c *columns) unpack(dst, packed []byte) []byte {
+// unpack decodes a columnar node and appends the listpack to dst.
+func (c *columnCodec) unpack(dst, packed []byte) []byte {
 	r := reader{src: packed}
 	rows, fields := r.uvarint(), r.uvarint()
-	c.nums = resize(c.nums, (fields+1)*(2*rows+wordsMax)+fields)
+	c.nums = resize(c.nums, (fields+1)*(2*rows+maxDictSize)+fields)
 	r.nums = c.nums
 	ms := r.run(rows)
 	reset := r.varint()
 	seq := r.run(rows)
-	retell(ms, seq, reset)
+	decodeSeqResiduals(ms, seq, reset)
 	names := r.run(fields)
 	c.cols = resize(c.cols, fields)
 	for i := range c.cols {
@@ -55,7 +55,7 @@ func (c *columns) unpack(dst, packed []byte) []byte {
 		text = text[n:]
 	}
 	for i := range c.cols {
-		text = c.cols[i].take(text)
+		text = c.cols[i].takeText(text)
 	}
 	dst = listpack.AddInt(dst, 0)
 	for i := range rows {
@@ -70,8 +70,8 @@ func (c *columns) unpack(dst, packed []byte) []byte {
 	return listpack.Finish(dst, at, fields+4+rows*(fields+4))
 }
 
-// retell undoes foretell.
-func retell(ms, seq []int64, reset int64) {
+// decodeSeqResiduals is the inverse of encodeSeqResiduals.
+func decodeSeqResiduals(ms, seq []int64, reset int64) {
 	for i := 1; i < len(ms); i++ {
 		if ms[i] == ms[i-1] {
 			seq[i] += seq[i-1] + 1
@@ -81,43 +81,43 @@ func retell(ms, seq []int64, reset int64) {
 	}
 }
 
-// column is a column that is read.
+// column is the decoding state of one column.
 type column struct {
-	kind    byte
-	run     []int64 // the numbers; which word; the lengths
-	scale   []int64 // how many decimals the numbers have; the lengths of the words
-	written []byte  // the text that is left
-	words   [wordsMax][]byte
+	kind  byte
+	run   []int64 // by kind: scaled numbers, dictionary indexes or value lengths
+	scale []int64 // by kind: decimal places or dictionary string lengths
+	text  []byte  // text not yet consumed
+	dict  [maxDictSize][]byte
 }
 
-// take gives the column its part of the text, and returns what is behind it.
-func (c *column) take(text []byte) (rest []byte) {
+// takeText consumes this column's part of the text section and returns the rest.
+func (c *column) takeText(text []byte) (rest []byte) {
 	switch c.kind {
-	case kindWords:
+	case kindDict:
 		for i, n := range c.scale {
-			c.words[i], text = text[:n], text[n:]
+			c.dict[i], text = text[:n], text[n:]
 		}
 	case kindText:
 		all := int64(0)
 		for _, n := range c.run {
 			all += n
 		}
-		c.written, text = text[:all], text[all:]
+		c.text, text = text[:all], text[all:]
 	}
 	return text
 }
 
-// add appends the value of an entry to a listpack. Entries come one after the other.
+// add appends the value in the given row to a listpack. It must be called in row order.
 func (c *column) add(dst []byte, row int) []byte {
 	n := c.run[row]
 	switch {
 	case c.kind == 0:
 		return listpack.AddInt(dst, n)
-	case c.kind == kindWords:
-		return listpack.AddElement(dst, c.words[n])
+	case c.kind == kindDict:
+		return listpack.AddElement(dst, c.dict[n])
 	case c.kind == kindText:
-		s := c.written[:n]
-		c.written = c.written[n:]
+		s := c.text[:n]
+		c.text = c.text[n:]
 		return listpack.AddElement(dst, s)
 	}
 	decimals := int(c.scale[row])
@@ -132,7 +132,7 @@ func (c *column) add(dst []byte, row int) []byte {
 
 // addDecimal appends n with a decimal point before the last decimals digits.
 func addDecimal(dst []byte, n int64, decimals int) []byte {
-	var buf [decimalsMax + len("-0.")]byte
+	var buf [maxDecimals + len("-0.")]byte
 	rest, at := uint64(max(n, -n)), len(buf)
 	for i := 0; i <= decimals || rest > 0; i++ {
 		if i == decimals {
@@ -150,10 +150,10 @@ func addDecimal(dst []byte, n int64, decimals int) []byte {
 	return listpack.AddElement(dst, buf[at:])
 }
 
-// reader is the place up to which columns have been read.
+// reader decodes a columnar node sequentially.
 type reader struct {
 	src  []byte
-	nums []int64 // room for runs
+	nums []int64 // backing array for decoded runs
 }
 
 func (r *reader) uvarint() int {
@@ -174,12 +174,12 @@ func (r *reader) run(n int) (run []int64) {
 	return run
 }
 
-// column reads all of a column but its text.
+// column decodes a column except for its text.
 func (r *reader) column(rows int) (c column) {
 	c.kind = r.src[0]
 	r.src = r.src[1:]
 	switch c.kind {
-	case kindWords:
+	case kindDict:
 		c.scale = r.run(r.uvarint())
 		c.run = r.run(rows)
 	case 0, kindText:
@@ -191,7 +191,7 @@ func (r *reader) column(rows int) (c column) {
 	return c
 }
 
-// text returns the text, in buf if it was compressed.
+// text decodes the text section into buf.
 func (r *reader) text(buf []byte) []byte {
 	size, packed := r.uvarint(), r.uvarint()
 	if packed == 0 {
@@ -199,7 +199,7 @@ func (r *reader) text(buf []byte) []byte {
 	}
 	text, err := lzf.AppendDecompress(buf, r.src[:packed], size)
 	if err != nil {
-		panic("stream: text we compressed does not unpack: " + err.Error())
+		panic("stream: cannot decompress column text: " + err.Error())
 	}
 	return text
 }

@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// nodeOf makes a node of entries that all have those fields.
+// nodeOf builds a node whose entries all have the given fields.
 func nodeOf(first ID, fields []string, rows int, id func(i int) ID, value func(i, col int) []byte) []byte {
 	pairs := make([][]byte, 2*len(fields))
 	for col, f := range fields {
@@ -31,8 +31,8 @@ func nodeOf(first ID, fields []string, rows int, id func(i int) ID, value func(i
 	return lp
 }
 
-// values are what a column may hold.
-var values = map[string]func(t *rapid.T) []byte{
+// valueGens holds a value generator for each kind of test column.
+var valueGens = map[string]func(t *rapid.T) []byte{
 	"small": func(t *rapid.T) []byte { return strconv.AppendInt(nil, rapid.Int64Range(-300, 300).Draw(t, "n"), 10) },
 	"any":   func(t *rapid.T) []byte { return strconv.AppendInt(nil, rapid.Int64().Draw(t, "n"), 10) },
 	"cents": func(t *rapid.T) []byte {
@@ -53,9 +53,8 @@ var values = map[string]func(t *rapid.T) []byte{
 	},
 }
 
-// Nodes whose entries have the same fields come back from columns as they were,
-// whatever the values.
-func TestColumnsComeBack(t *testing.T) {
+// The columnar encoding round-trips any node whose entries share the same fields.
+func TestColumnsRoundTrip(t *testing.T) {
 	var p Packer
 	kinds := []string{"small", "any", "cents", "float", "word", "text", "odd"}
 	rapid.Check(t, func(t *rapid.T) {
@@ -65,7 +64,7 @@ func TestColumnsComeBack(t *testing.T) {
 		first := id
 		stepMS := rapid.Uint64Range(0, 20).Draw(t, "step ms")
 		stepSeq := rapid.Uint64Range(0, 2).Draw(t, "step seq")
-		lp := nodeOf(first, fields, rapid.IntRange(columnsMin, 120).Draw(t, "rows"), func(i int) ID {
+		lp := nodeOf(first, fields, rapid.IntRange(minColumnarRows, 120).Draw(t, "rows"), func(i int) ID {
 			if i == 0 {
 				return id
 			}
@@ -75,10 +74,10 @@ func TestColumnsComeBack(t *testing.T) {
 				id.Seq += 1 + stepSeq
 			}
 			return id
-		}, func(_, col int) []byte { return values[columns[col]](t) })
+		}, func(_, col int) []byte { return valueGens[columns[col]](t) })
 		out, ok := p.columns.pack(&p.lzf, []byte("before"), lp)
 		if !ok {
-			t.Fatalf("no columns were made of %q", lp)
+			t.Fatalf("columnar encoding rejected %q", lp)
 		}
 		back := p.columns.unpack([]byte("before"), out[len("before"):])
 		if !bytes.Equal(back, append([]byte("before"), lp...)) {
@@ -91,21 +90,21 @@ func TestColumnsComeBack(t *testing.T) {
 	})
 }
 
-// Whatever passes for a node comes back as it was.
+// Every node that passes checkNode survives a compression round trip.
 func FuzzNodesComeBack(f *testing.F) {
-	f.Add(sensors(20))
-	f.Add(orders(12))
-	f.Add(wide(sensors(10)))
+	f.Add(sensorNode(20))
+	f.Add(orderNode(12))
+	f.Add(nonCanonical(sensorNode(10)))
 	f.Fuzz(func(t *testing.T, lp []byte) {
 		if _, _, err := checkNode(lp, ID{}); err != nil {
 			return
 		}
 		var p Packer
-		form, out := p.smaller(lp, len(lp))
+		form, out := p.compress(lp, len(lp))
 		if form == asListpack {
 			return
 		}
-		n := node{lp: bytes.Clone(out), plain: uint32(len(lp)), form: form}
+		n := node{lp: bytes.Clone(out), rawSize: uint32(len(lp)), form: form}
 		if back := p.read(&n); !bytes.Equal(back, lp) {
 			t.Fatalf("form %d: %q came back as %q", form, lp, back)
 		}
@@ -115,8 +114,8 @@ func FuzzNodesComeBack(f *testing.F) {
 	})
 }
 
-// sensors is a node as an application that measures things makes it.
-func sensors(rows int) []byte {
+// sensorNode builds a node of typical numeric sensor readings.
+func sensorNode(rows int) []byte {
 	rng := rand.New(rand.NewPCG(1, 2))
 	id := ID{MS: 1_700_000_000_000}
 	first := id
@@ -133,8 +132,8 @@ func sensors(rows int) []byte {
 	})
 }
 
-// orders is a node with texts.
-func orders(rows int) []byte {
+// orderNode builds a node of order events with text values.
+func orderNode(rows int) []byte {
 	rng := rand.New(rand.NewPCG(1, 2))
 	first := ID{MS: 1_700_000_000_000}
 	return nodeOf(first, []string{"event", "user", "payload"}, rows, func(i int) ID { return ID{first.MS + uint64(i/10), uint64(i % 10)} },
@@ -149,16 +148,16 @@ func orders(rows int) []byte {
 		})
 }
 
-// What nodes take, as columns and by LZF alone.
+// The columnar encoding is smaller than LZF on typical data.
 func TestSizeOfColumns(t *testing.T) {
 	var p Packer
 	for _, c := range []struct {
 		name string
 		lp   []byte
-		most float64 // of what LZF makes of it
+		most float64 // maximum size relative to LZF
 	}{
-		{"sensors", sensors(100), 0.35},
-		{"orders", orders(60), 0.85},
+		{"sensors", sensorNode(100), 0.35},
+		{"orders", orderNode(60), 0.85},
 	} {
 		compressed, _ := p.lzf.Append(nil, c.lp, len(c.lp))
 		columns, ok := p.columns.pack(&p.lzf, nil, c.lp)
@@ -169,8 +168,8 @@ func TestSizeOfColumns(t *testing.T) {
 	}
 }
 
-// What is no table, or written in another way than ours, is kept as it is or by LZF.
-func TestNoColumns(t *testing.T) {
+// Nodes with mixed fields, tombstones, few entries or non-canonical integers fall back to LZF.
+func TestFallbackToLZF(t *testing.T) {
 	var p Packer
 	first := ID{MS: 1}
 	words := func(i, _ int) []byte { return []byte(strings.Repeat("word", i%3)) }
@@ -180,27 +179,27 @@ func TestNoColumns(t *testing.T) {
 	m := masterOf(deleted)
 	deleted = listpack.ReplaceInt(deleted, listpack.Next(deleted, m.end), flagSameFields|flagDeleted)
 	for name, lp := range map[string][]byte{
-		"other fields":   appendEntry(bytes.Clone(table), first, id(50), [][]byte{[]byte("g"), nil}),
-		"deleted":        setCounts(deleted, m.valid-1, 1),
-		"few entries":    nodeOf(first, []string{"f"}, columnsMin-1, id, func(int, int) []byte { return bytes.Repeat([]byte("w"), 60) }),
-		"other integers": wide(table),
+		"other fields":          appendEntry(bytes.Clone(table), first, id(50), [][]byte{[]byte("g"), nil}),
+		"deleted":               setCounts(deleted, m.valid-1, 1),
+		"few entries":           nodeOf(first, []string{"f"}, minColumnarRows-1, id, func(int, int) []byte { return bytes.Repeat([]byte("w"), 60) }),
+		"non-canonical integer": nonCanonical(table),
 	} {
 		if _, _, err := checkNode(lp, first); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		form, out := p.smaller(lp, len(lp))
+		form, out := p.compress(lp, len(lp))
 		if form != asLZF {
 			t.Errorf("%s: form %d", name, form)
 		}
-		n := node{lp: bytes.Clone(out), plain: uint32(len(lp)), form: form}
+		n := node{lp: bytes.Clone(out), rawSize: uint32(len(lp)), form: form}
 		if back := p.read(&n); !bytes.Equal(back, lp) {
 			t.Errorf("%s: %q came back as %q", name, lp, back)
 		}
 	}
 }
 
-// wide writes the number of deleted entries, 0, with two bytes where one would do.
-func wide(lp []byte) []byte {
+// nonCanonical re-encodes the deleted count, 0, in two bytes instead of one.
+func nonCanonical(lp []byte) []byte {
 	at := listpack.Next(lp, listpack.First(lp))
 	out := append(bytes.Clone(lp[:at]), 0xc0, 0, 2)
 	out = append(out, lp[at+2:]...)
@@ -208,7 +207,7 @@ func wide(lp []byte) []byte {
 	return out
 }
 
-// A stream that is trimmed to whole nodes is not unpacked for it.
+// Trimming whole columnar nodes does not decompress them.
 func TestTrimmedWithoutUnpacking(t *testing.T) {
 	var p Packer
 	s := New()
@@ -217,23 +216,23 @@ func TestTrimmedWithoutUnpacking(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if n := s.Trim(&p, Trim{MaxLen: 550, Approx: true}); n != 400 || s.FirstID() != (ID{400, 1}) || p.from != nil {
-		t.Errorf("%d entries trimmed, the first is %v, unpacked: %t", n, s.FirstID(), p.from != nil)
+	if n := s.Trim(&p, Trim{MaxLen: 550, Approx: true}); n != 400 || s.FirstID() != (ID{400, 1}) || p.cachedSrc != nil {
+		t.Errorf("%d entries trimmed, the first is %v, unpacked: %t", n, s.FirstID(), p.cachedSrc != nil)
 	}
 }
 
 func BenchmarkColumns(b *testing.B) {
-	for name, lp := range map[string][]byte{"sensors": sensors(100), "orders": orders(60)} {
+	for name, lp := range map[string][]byte{"sensors": sensorNode(100), "orders": orderNode(60)} {
 		var p Packer
 		b.Run(name+"/pack", func(b *testing.B) {
 			for b.Loop() {
-				p.smaller(lp, len(lp))
+				p.compress(lp, len(lp))
 			}
 		})
 		b.Run(name+"/unpack", func(b *testing.B) {
 			out, _ := p.columns.pack(&p.lzf, nil, lp)
 			for b.Loop() {
-				p.proof = p.columns.unpack(p.proof[:0], out)
+				p.verifyBuf = p.columns.unpack(p.verifyBuf[:0], out)
 			}
 		})
 		b.Run(name+"/lzf", func(b *testing.B) {
@@ -243,9 +242,9 @@ func BenchmarkColumns(b *testing.B) {
 		})
 		b.Run(name+"/unlzf", func(b *testing.B) {
 			out, _ := p.lzf.Append(nil, lp, len(lp))
-			n := node{lp: out, plain: uint32(len(lp)), form: asLZF}
+			n := node{lp: out, rawSize: uint32(len(lp)), form: asLZF}
 			for b.Loop() {
-				p.proof = p.unpack(p.proof[:0], &n)
+				p.verifyBuf = p.unpack(p.verifyBuf[:0], &n)
 			}
 		})
 	}

@@ -1,36 +1,32 @@
-// Package stream is the value of a stream: entries in the order of their ids, and
-// the consumer groups that read them.
+// Package stream implements the Redis stream type: entries ordered by ID, and the consumer groups that
+// read them.
 //
 //	s := stream.New()
-//	id, err := s.Add(&packer, stream.Limits{}, id, fields)
+//	err := s.Add(&packer, stream.Limits{}, id, fields)
 //	for it := s.Range(&packer, from, to); it.Next(); {
-//		reply(it.Entry())
+//		reply(it.ID())
 //	}
 //
 // # Layout
 //
-// Entries lie in nodes of about a hundred, listpacks in the very format of Redis,
-// so that RDB and DUMP are theirs byte for byte. Only the last node grows; one that
-// is full is kept smaller, where that saves something: as columns if all its entries
-// have the same fields (columns.go), else compressed as a snapshot would write it.
-// Reading unpacks it, see [Packer]. Nodes, the entries pending in a group and those
-// pending for a consumer are each kept in a tree by id (tree.go). Where the valid entries
-// of the first node begin is remembered: a stream that is trimmed with each addition does
-// not read again what it deleted. An entry of two short numbers takes 4 bytes as columns,
-// and 19 in Redis.
+// Entries are stored in nodes of about a hundred. A node is a listpack in Redis's format, so RDB files
+// and DUMP payloads are byte-identical to Redis's. Only the last node grows. A full node is compressed
+// if that saves space: in a columnar encoding if all its entries have the same fields (columns.go),
+// otherwise with LZF, as in an RDB file. A [Packer] decompresses nodes for reading. An entry with two
+// small numbers takes 4 bytes in the columnar encoding and 19 in Redis.
 //
-// Released entries (released.go), the order of pending entries by idle time (idle.go) and
-// idempotency ids (idempotence.go) are kept in such trees, too.
+// The nodes and the pending entries lists (PELs) of groups and consumers are B+ trees keyed by ID
+// (tree.go). So are the indexes of released entries (released.go), of pending entries by idle time
+// (idle.go) and of idempotency IDs (idempotence.go). The offset of the first live entry is cached, so a
+// stream trimmed on every XADD does not rescan its tombstones.
 //
-// # Freezing
+// # Snapshots
 //
-// [Stream.Freeze] copies the head of the value and shares the rest. Everything
-// below the head carries the token of the value that may change it; after a freeze
-// both values have new tokens, and a value copies what has another token before it
-// changes it. So a frozen stream may be read by another goroutine, with a
-// Packer of its own, while the original changes.
-//
-// Nothing here is otherwise safe for concurrent use.
+// [Stream.Freeze] takes a copy-on-write snapshot: it copies the Stream struct and shares the rest.
+// Every shared structure carries an owner token. Freeze gives both streams new tokens, and a stream
+// copies any structure with a different token before modifying it. Another goroutine may therefore read
+// the snapshot, using its own Packer, while the original is modified. Otherwise nothing here is safe
+// for concurrent use.
 //
 // Source: https://redis.io/docs/latest/develop/data-types/streams/
 package stream

@@ -7,12 +7,11 @@ import (
 	"unsafe"
 )
 
-// ReadUnknown is the EntriesRead of a group if it is not known how many entries it has read.
+// ReadUnknown is the value of Group.EntriesRead when the count is unknown.
 const ReadUnknown = -1
 
-// Group is a consumer group: how far it has read, and what was delivered to its
-// consumers and is not acknowledged. It is got from its Stream, to be read with
-// Group, to be changed with EditGroup.
+// Group is a consumer group: its read position, its consumers and its pending entries list (PEL). Use
+// [Stream.Group] to read one and [Stream.EditGroup] to modify one.
 type Group struct {
 	// LastID is the last id delivered, EntriesRead the number of entries up to it, or
 	// ReadUnknown.
@@ -24,23 +23,23 @@ type Group struct {
 	pel       tree[Pending]
 	idle      idleIndex
 	released  releaseQueue
-	consumers []*Consumer // by slot; nil: a free one
-	order     []uint32    // slots by name of the consumer
+	consumers []*Consumer // indexed by consumer slot; nil if the slot is free
+	order     []uint32    // consumer slots, sorted by consumer name
 }
 
-// Pending is what is known of an entry that was delivered and not acknowledged.
+// Pending is the PEL record of an entry that was delivered but not acknowledged.
 type Pending struct {
 	DeliveredAt int64 // Unix ms
 	Deliveries  uint64
-	slot        uint32 // of the consumer that has it
+	slot        uint32 // the owning consumer's index in Group.consumers
 	serial      uint32 // see idleIndex
 }
 
-// Consumer is a consumer of a group. It is got from its Group, to be read with
-// Consumer, to be changed with EditConsumer.
+// Consumer is a member of a consumer group. Use [Group.Consumer] to read one and [Group.EditConsumer]
+// to modify one.
 type Consumer struct {
 	SeenAt   int64 // Unix ms of the last attempt to read
-	ActiveAt int64 // Unix ms of the last one that got something; -1: never
+	ActiveAt int64 // Unix ms of the last successful read, or -1
 
 	owner *token
 	name  []byte
@@ -50,10 +49,10 @@ type Consumer struct {
 
 func compare(a, b []byte) int { return bytes.Compare(a, b) }
 
-// Groups returns the groups in the order of their names, to be read.
+// Groups returns the groups sorted by name. They must not be modified.
 func (s *Stream) Groups() []*Group { return s.groups }
 
-// Group returns a group to be read, nil if there is none of that name.
+// Group returns the named group for reading, or nil if it does not exist.
 func (s *Stream) Group(name []byte) *Group {
 	if i, ok := s.group(name); ok {
 		return s.groups[i]
@@ -64,8 +63,8 @@ func (s *Stream) Group(name []byte) *Group {
 // GroupIndex returns the position of a group in Groups.
 func (s *Stream) GroupIndex(name []byte) (int, bool) { return s.group(name) }
 
-// EditGroup returns a group to be changed, until the next freeze; nil if there is
-// none of that name.
+// EditGroup returns the named group, or nil if it does not exist. The result may be modified until the
+// next Freeze.
 func (s *Stream) EditGroup(name []byte) *Group {
 	i, ok := s.group(name)
 	if !ok {
@@ -89,11 +88,10 @@ func (s *Stream) ownGroups() {
 	}
 }
 
-// CreateGroup adds a group, which it returns to be changed; nil if there is one of
-// that name.
+// CreateGroup adds a group and returns it for modification. It returns nil if the name is taken.
 func (s *Stream) CreateGroup(name []byte, last ID, read int64) *Group {
-	i, there := s.group(name)
-	if there {
+	i, exists := s.group(name)
+	if exists {
 		return nil
 	}
 	s.ownGroups()
@@ -102,14 +100,14 @@ func (s *Stream) CreateGroup(name []byte, last ID, read int64) *Group {
 	return g
 }
 
-// DestroyGroup removes a group and reports whether it was there.
+// DestroyGroup removes the named group and reports whether it existed.
 func (s *Stream) DestroyGroup(name []byte) bool {
-	i, there := s.group(name)
-	if there {
+	i, exists := s.group(name)
+	if exists {
 		s.ownGroups()
 		s.groups = slices.Delete(s.groups, i, i+1)
 	}
-	return there
+	return exists
 }
 
 func (g *Group) memory() int64 {
@@ -140,10 +138,10 @@ func (g *Group) PendingRange() (first, last ID, ok bool) {
 	return first, c.id(), true
 }
 
-// ConsumerCount returns how many consumers there are.
+// ConsumerCount returns the number of consumers.
 func (g *Group) ConsumerCount() int { return len(g.order) }
 
-// Consumers returns the consumers in the order of their names, to be read.
+// Consumers iterates over the consumers in name order. They must not be modified.
 func (g *Group) Consumers() iter.Seq[*Consumer] {
 	return func(yield func(*Consumer) bool) {
 		for _, slot := range g.order {
@@ -160,7 +158,7 @@ func (g *Group) consumer(name []byte) (int, bool) {
 	})
 }
 
-// Consumer returns a consumer to be read, nil if there is none of that name.
+// Consumer returns the named consumer for reading, or nil if it does not exist.
 func (g *Group) Consumer(name []byte) *Consumer {
 	if i, ok := g.consumer(name); ok {
 		return g.consumers[g.order[i]]
@@ -168,7 +166,7 @@ func (g *Group) Consumer(name []byte) *Consumer {
 	return nil
 }
 
-// EditConsumer returns a consumer to be changed; nil if there is none of that name.
+// EditConsumer returns the named consumer for modification, or nil if it does not exist.
 func (g *Group) EditConsumer(name []byte) *Consumer {
 	if i, ok := g.consumer(name); ok {
 		return g.edit(g.order[i])
@@ -187,11 +185,11 @@ func (g *Group) edit(slot uint32) *Consumer {
 	return c
 }
 
-// CreateConsumer adds a consumer seen now, which it returns to be changed; nil if
-// there is one of that name.
+// CreateConsumer adds a consumer with SeenAt set to now and returns it for modification. It returns nil
+// if the name is taken.
 func (g *Group) CreateConsumer(name []byte, now int64) *Consumer {
-	i, there := g.consumer(name)
-	if there {
+	i, exists := g.consumer(name)
+	if exists {
 		return nil
 	}
 	slot := slices.Index(g.consumers, nil)
@@ -205,11 +203,10 @@ func (g *Group) CreateConsumer(name []byte, now int64) *Consumer {
 	return c
 }
 
-// DeleteConsumer removes a consumer with what it has pending, and returns how many
-// entries that was.
+// DeleteConsumer removes a consumer and its pending entries, and returns the number of those entries.
 func (g *Group) DeleteConsumer(name []byte) int {
-	i, there := g.consumer(name)
-	if !there {
+	i, exists := g.consumer(name)
+	if !exists {
 		return 0
 	}
 	c := g.consumers[g.order[i]]
@@ -228,7 +225,7 @@ func (c *Consumer) Name() []byte { return c.name }
 // PendingCount returns how many entries the consumer has pending.
 func (c *Consumer) PendingCount() int { return c.pel.count }
 
-// Pending returns what is known of a pending entry; false if id is not pending.
+// Pending returns the PEL record for id, or false if id is not pending.
 func (g *Group) Pending(id ID) (Pending, bool) {
 	p, ok := g.pel.get(id)
 	if !ok {
@@ -237,8 +234,8 @@ func (g *Group) Pending(id ID) (Pending, bool) {
 	return *p, true
 }
 
-// Holder returns the consumer who has p, to be read. For a released entry it returns a
-// consumer with an empty name that is not part of the group.
+// Holder returns the consumer that owns p, for reading. For an entry released by XNACK it returns a
+// placeholder with an empty name.
 func (g *Group) Holder(p Pending) *Consumer {
 	if p.Released() {
 		return &Consumer{slot: releasedSlot}
@@ -246,22 +243,22 @@ func (g *Group) Holder(p Pending) *Consumer {
 	return g.consumers[p.slot]
 }
 
-// All returns what is pending from an id on, in order. The group may not change
-// meanwhile: use NextPending where it does.
+// All iterates in order over the pending entries with ID >= from. The group must not be modified during
+// the iteration; use NextPending for that.
 func (g *Group) All(from ID) iter.Seq2[ID, *Pending] { return g.pel.from(from) }
 
-// All returns the ids the consumer has pending from an id on, in order.
+// All iterates in order over the consumer's pending IDs >= from.
 func (c *Consumer) All(from ID) iter.Seq2[ID, *struct{}] { return c.pel.from(from) }
 
-// Held walks over what one consumer has pending. It is valid until the group changes.
+// Held is an iterator over the PEL of a consumer or group. It is valid until the group is modified.
 type Held struct {
 	group *Group
 	all   cursor[Pending]
 	own   cursor[struct{}]
 }
 
-// Held returns a walk over what c has pending from an id on; over what all have if c is
-// nil.
+// Held returns an iterator over c's pending entries with ID >= from. If c is nil, it covers the whole
+// group.
 func (g *Group) Held(c *Consumer, from ID) Held {
 	h := Held{group: g}
 	h.all.depth, h.own.depth = -1, -1
@@ -289,7 +286,7 @@ func (h *Held) Next() (id ID, p *Pending, ok bool) {
 	return id, p, true
 }
 
-// from returns the items from an id on.
+// from iterates in order over the items with key >= id.
 func (t *tree[V]) from(id ID) iter.Seq2[ID, *V] {
 	return func(yield func(ID, *V) bool) {
 		for c := t.seek(id); c.valid(); c.next() {
@@ -300,7 +297,7 @@ func (t *tree[V]) from(id ID) iter.Seq2[ID, *V] {
 	}
 }
 
-// NextPending returns the first pending entry from an id on; false if there is none.
+// NextPending returns the first pending entry with ID >= from, or false if there is none.
 func (g *Group) NextPending(from ID) (ID, Pending, bool) {
 	c := g.pel.seek(from)
 	if !c.valid() {
@@ -309,8 +306,7 @@ func (g *Group) NextPending(from ID) (ID, Pending, bool) {
 	return c.id(), *c.val(), true
 }
 
-// NextPending returns the first id the consumer has pending from an id on; false if
-// there is none.
+// NextPending returns the consumer's first pending ID >= from, or false if there is none.
 func (c *Consumer) NextPending(from ID) (ID, bool) {
 	at := c.pel.seek(from)
 	if !at.valid() {
@@ -319,31 +315,31 @@ func (c *Consumer) NextPending(from ID) (ID, bool) {
 	return at.id(), true
 }
 
-// Deliver makes id pending for a consumer of the group, c, even if another one had it. c is one
-// that may be changed.
+// Deliver makes id pending for c, taking it from any previous owner. c must come from EditConsumer or
+// CreateConsumer.
 func (g *Group) Deliver(id ID, c *Consumer, at int64, deliveries uint64) {
 	p := Pending{DeliveredAt: at, Deliveries: deliveries, slot: c.slot}
-	old, there := g.pel.get(id)
-	if there {
+	old, exists := g.pel.get(id)
+	if exists {
 		g.idle.remove(g.owner, old)
 	}
-	if g.idle.add(g.owner, id, &p); there && old.slot == c.slot {
+	if g.idle.add(g.owner, id, &p); exists && old.slot == c.slot {
 		g.pel.put(g.owner, id, p)
 		return
-	} else if there {
-		g.disown(id, old.slot)
+	} else if exists {
+		g.unassign(id, old.slot)
 	}
 	g.pel.put(g.owner, id, p)
 	c.pel.put(g.owner, id, struct{}{})
 }
 
-// Ack takes id out of what is pending and reports whether it was.
+// Ack removes id from the PEL and reports whether it was pending.
 func (g *Group) Ack(id ID) bool {
-	p, there := g.pel.get(id)
-	if !there {
+	p, exists := g.pel.get(id)
+	if !exists {
 		return false
 	}
 	g.idle.remove(g.owner, p)
-	g.disown(id, p.slot)
+	g.unassign(id, p.slot)
 	return g.pel.remove(g.owner, id)
 }

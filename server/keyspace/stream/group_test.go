@@ -9,93 +9,92 @@ import (
 	"pgregory.net/rapid"
 )
 
-// twinGroup is a group as simple as can be.
-type twinGroup struct {
-	pending   map[ID]twinPending
+// modelGroup is a map-based reference implementation of Group.
+type modelGroup struct {
+	pending   map[ID]modelPending
 	consumers map[string]bool
 }
 
-type twinPending struct {
+type modelPending struct {
 	holder     string
 	at         int64
 	deliveries uint64
 }
 
-func (tw *twinGroup) clone() *twinGroup {
-	return &twinGroup{maps.Clone(tw.pending), maps.Clone(tw.consumers)}
+func (m *modelGroup) clone() *modelGroup {
+	return &modelGroup{maps.Clone(m.pending), maps.Clone(m.consumers)}
 }
 
-// Groups behave like maps of what is pending, of which each consumer has its share,
-// and those of a frozen stream stay as they were.
-func TestGroupIsAMapOfWhatIsPending(t *testing.T) {
+// Under random operations the group and consumer PELs match the model, and snapshots do not change.
+func TestGroupMatchesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s, groups := New(), map[string]*twinGroup{}
+		s, groups := New(), map[string]*modelGroup{}
 		var frozen []*Stream
-		var frozenTwins []map[string]*twinGroup
+		var frozenModels []map[string]*modelGroup
 		for i := range rapid.IntRange(1, 200).Draw(t, "steps") {
 			name := rapid.SampledFrom([]string{"g", "h"}).Draw(t, "group")
 			switch op := rapid.IntRange(0, 99).Draw(t, "op"); {
 			case op < 5:
-				_, there := groups[name]
-				if (s.CreateGroup([]byte(name), ID{}, 0) == nil) != there {
+				_, exists := groups[name]
+				if (s.CreateGroup([]byte(name), ID{}, 0) == nil) != exists {
 					t.Fatalf("create %s", name)
 				}
-				if !there {
-					groups[name] = &twinGroup{map[ID]twinPending{}, map[string]bool{}}
+				if !exists {
+					groups[name] = &modelGroup{map[ID]modelPending{}, map[string]bool{}}
 				}
 			case op < 7:
-				_, there := groups[name]
-				if s.DestroyGroup([]byte(name)) != there {
+				_, exists := groups[name]
+				if s.DestroyGroup([]byte(name)) != exists {
 					t.Fatalf("destroy %s", name)
 				}
 				delete(groups, name)
 			case op < 12:
 				frozen = append(frozen, s.Freeze().(*Stream))
-				twins := map[string]*twinGroup{}
-				for name, tw := range groups {
-					twins[name] = tw.clone()
+				models := map[string]*modelGroup{}
+				for name, m := range groups {
+					models[name] = m.clone()
 				}
-				frozenTwins = append(frozenTwins, twins)
+				frozenModels = append(frozenModels, models)
 			default:
 				g := s.EditGroup([]byte(name))
-				if tw, there := groups[name]; (g != nil) != there {
+				if m, exists := groups[name]; (g != nil) != exists {
 					t.Fatalf("group %s", name)
-				} else if there {
-					workOnGroup(t, g, tw, int64(i))
+				} else if exists {
+					randomGroupOp(t, g, m, int64(i))
 				}
 			}
 		}
 		checkGroups(t, s, groups)
 		for i := range frozen {
-			checkGroups(t, frozen[i], frozenTwins[i])
+			checkGroups(t, frozen[i], frozenModels[i])
 		}
 	})
 }
 
-func workOnGroup(t *rapid.T, g *Group, tw *twinGroup, now int64) {
+func randomGroupOp(t *rapid.T, g *Group, m *modelGroup, now int64) {
 	name := rapid.SampledFrom([]string{"a", "b", "c", "d"}).Draw(t, "consumer")
 	id := ID{rapid.Uint64Range(0, 150).Draw(t, "id"), 0}
 	switch op := rapid.IntRange(0, 9).Draw(t, "group op"); {
 	case op < 6:
 		c := g.EditConsumer([]byte(name))
-		if (c != nil) != tw.consumers[name] {
+		if (c != nil) != m.consumers[name] {
 			t.Fatalf("consumer %s", name)
 		}
 		if c == nil {
 			c = g.CreateConsumer([]byte(name), now)
-			tw.consumers[name] = true
+			m.consumers[name] = true
 		}
 		g.Deliver(id, c, now, uint64(op))
-		tw.pending[id] = twinPending{name, now, uint64(op)}
+		m.pending[id] = modelPending{name, now, uint64(op)}
 	case op < 9:
-		_, there := tw.pending[id]
-		if g.Ack(id) != there {
+		_, exists := m.pending[id]
+		if g.Ack(id) != exists {
 			t.Fatalf("ack %v", id)
 		}
-		delete(tw.pending, id)
+		delete(m.pending, id)
 	default:
 		n := 0
-		maps.DeleteFunc(tw.pending, func(_ ID, p twinPending) bool {
+		maps.DeleteFunc(m.pending, func(_ ID, p modelPending) bool {
 			if p.holder == name {
 				n++
 			}
@@ -104,22 +103,22 @@ func workOnGroup(t *rapid.T, g *Group, tw *twinGroup, now int64) {
 		if got := g.DeleteConsumer([]byte(name)); got != n {
 			t.Fatalf("delete %s: %d, want %d", name, got, n)
 		}
-		delete(tw.consumers, name)
+		delete(m.consumers, name)
 	}
 }
 
-func checkGroups(t *rapid.T, s *Stream, groups map[string]*twinGroup) {
+func checkGroups(t *rapid.T, s *Stream, groups map[string]*modelGroup) {
 	if len(s.Groups()) != len(groups) {
 		t.Fatalf("%d groups, want %d", len(s.Groups()), len(groups))
 	}
 	for _, g := range s.Groups() {
-		tw := groups[string(g.Name())]
-		ids := slices.SortedFunc(maps.Keys(tw.pending), ID.Compare)
+		m := groups[string(g.Name())]
+		ids := slices.SortedFunc(maps.Keys(m.pending), ID.Compare)
 		i, held := 0, 0
 		for id, p := range g.All(ID{}) {
-			got := twinPending{string(g.Holder(*p).Name()), p.DeliveredAt, p.Deliveries}
-			if id != ids[i] || got != tw.pending[id] {
-				t.Fatalf("%v is %v, want %v %v", id, got, ids[i], tw.pending[ids[i]])
+			got := modelPending{string(g.Holder(*p).Name()), p.DeliveredAt, p.Deliveries}
+			if id != ids[i] || got != m.pending[id] {
+				t.Fatalf("%v is %v, want %v %v", id, got, ids[i], m.pending[ids[i]])
 			}
 			i++
 		}
@@ -128,27 +127,27 @@ func checkGroups(t *rapid.T, s *Stream, groups map[string]*twinGroup) {
 			names = append(names, string(c.Name()))
 			n := 0
 			for id := range c.All(ID{}) {
-				if tw.pending[id].holder != string(c.Name()) {
+				if m.pending[id].holder != string(c.Name()) {
 					t.Fatalf("%s has %v", c.Name(), id)
 				}
 				n++
 			}
 			if n != c.PendingCount() {
-				t.Fatalf("%s has %d entries and says %d", c.Name(), n, c.PendingCount())
+				t.Fatalf("%s has %d entries, PendingCount = %d", c.Name(), n, c.PendingCount())
 			}
 			held += n
 		}
-		want := slices.Sorted(maps.Keys(tw.consumers))
+		want := slices.Sorted(maps.Keys(m.consumers))
 		if i != len(ids) || g.PendingCount() != i || held != i || fmt.Sprint(names) != fmt.Sprint(want) {
-			t.Fatalf("%d pending, %d said, %d held, want %d; consumers %v, want %v",
+			t.Fatalf("%d pending, PendingCount = %d, %d owned by consumers, want %d; consumers %v, want %v",
 				i, g.PendingCount(), held, len(ids), names, want)
 		}
 	}
 }
 
-// A stream whose last id was set back may begin a node with an id that an earlier one
-// had: nothing of that one is remembered.
-func TestNodeOfAnIDThatWasThereBefore(t *testing.T) {
+// After XSETID lowers the last ID, a new node may reuse the base ID of a removed one. The cached
+// deletedPrefix must not carry over.
+func TestReusedNodeID(t *testing.T) {
 	var p Packer
 	s := New()
 	pairs := [][]byte{[]byte("f"), []byte("v")}
@@ -172,7 +171,7 @@ func TestNodeOfAnIDThatWasThereBefore(t *testing.T) {
 	}
 }
 
-// RadixNodes agrees with what Redis says of the same keys.
+// RadixNodes matches the radix-tree-nodes count that Redis reports for the same keys.
 func TestRadixNodes(t *testing.T) {
 	tests := []struct {
 		ids  []ID

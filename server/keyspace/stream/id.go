@@ -6,16 +6,16 @@ import (
 	"strconv"
 )
 
-// ID is the id of an entry: a time in Unix milliseconds and a number within it.
+// ID is a stream entry ID: a Unix time in milliseconds and a sequence number.
 type ID struct{ MS, Seq uint64 }
 
-// MaxID is the last possible id; the zero ID is before the first possible one.
+// MaxID is the largest ID. The zero ID is smaller than any valid entry ID.
 var MaxID = ID{math.MaxUint64, math.MaxUint64}
 
 // IDLen is the length of an id as bytes.
 const IDLen = 16
 
-// Compare returns -1, 0 or 1 as a comes before, is, or comes after b.
+// Compare returns -1, 0 or 1 if a is less than, equal to or greater than b.
 func (a ID) Compare(b ID) int {
 	switch {
 	case a == b:
@@ -32,7 +32,7 @@ func (a ID) Less(b ID) bool { return a.MS < b.MS || a.MS == b.MS && a.Seq < b.Se
 // IsZero reports whether a is 0-0.
 func (a ID) IsZero() bool { return a == ID{} }
 
-// Next returns the id that follows; false, and 0-0, if a is the last.
+// Next returns the successor of a, or 0-0 and false if a is MaxID.
 func (a ID) Next() (ID, bool) {
 	switch {
 	case a.Seq < math.MaxUint64:
@@ -43,7 +43,7 @@ func (a ID) Next() (ID, bool) {
 	return ID{}, false
 }
 
-// Prev returns the id before a; false, and the last id, if a is 0-0.
+// Prev returns the predecessor of a, or MaxID and false if a is 0-0.
 func (a ID) Prev() (ID, bool) {
 	switch {
 	case a.Seq > 0:
@@ -64,7 +64,7 @@ func (a ID) Append(dst []byte) []byte {
 // String returns the id as text, ms-seq.
 func (a ID) String() string { return string(a.Append(nil)) }
 
-// sharedBytes is how many bytes a and b have in common at their begin.
+// sharedBytes returns the length of the common prefix of a and b in big-endian encoding.
 func (a ID) sharedBytes(b ID) int {
 	if x := a.MS ^ b.MS; x != 0 {
 		return bits.LeadingZeros64(x) / 8

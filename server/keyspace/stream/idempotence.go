@@ -17,7 +17,7 @@ const (
 
 // Idempotence holds the settings and counters of XADD IDMP.
 type Idempotence struct {
-	Seconds    uint64 // an id expires this long after the time in its entry's id
+	Seconds    uint64 // lifetime of an idempotency ID, from its entry's timestamp
 	MaxSize    uint64 // maximum number of ids for each producer
 	Added      uint64 // ids ever recorded
 	Duplicates uint64 // duplicates ever detected
@@ -36,7 +36,7 @@ type Record struct {
 // Producer holds the idempotency ids of one producer. It has at least one.
 type Producer struct {
 	Name    string
-	records tree[Record] // by serial number, in Seq
+	records tree[Record] // keyed by ID{Seq: serial number}
 	byIID   tree[uint64] // nameKey of the idempotency id → serial number
 }
 
@@ -54,11 +54,12 @@ func (p *Producer) Records() iter.Seq[Record] {
 	}
 }
 
-// producerTable holds the idempotency ids of a stream, in trees so that it can be frozen.
+// producerTable holds the idempotency IDs of a stream. It uses copy-on-write trees to support
+// snapshots.
 type producerTable struct {
-	producers tree[Producer] // by nameKey
+	producers tree[Producer] // keyed by nameKey of the producer name
 	byAge     tree[ID]       // {time of the entry, serial number} → key of the producer
-	serial    uint64         // of the last record
+	serial    uint64         // serial number of the newest record
 	bytes     int64          // total length of names and ids
 }
 
@@ -69,7 +70,7 @@ func nameKey[T string | []byte](name T) ID {
 }
 
 func (t *producerTable) memory() int64 {
-	const perProducer, perRecord = 2 * 96, 80 // a producer's root pages; the items of its trees
+	const perProducer, perRecord = 2 * 96, 80 // bytes for a producer's root pages and a record's tree items
 	return t.bytes + t.producers.memory() + t.byAge.memory() +
 		int64(t.producers.count)*perProducer + int64(t.byAge.count)*perRecord
 }
@@ -90,7 +91,7 @@ func (t *producerTable) remove(o *token, key ID, serial uint64) {
 // Idempotence returns the settings and counters.
 func (s *Stream) Idempotence() Idempotence { return s.idempotence }
 
-// UsesIdempotence reports whether the stream has any state of XADD IDMP that a new stream lacks.
+// UsesIdempotence reports whether the stream has any non-default XADD IDMP state.
 func (s *Stream) UsesIdempotence() bool {
 	return s.idempotence != defaultIdempotence() || s.ProducerCount() > 0
 }
@@ -108,13 +109,14 @@ func (s *Stream) ConfigureIdempotence(seconds, maxSize uint64) bool {
 	return true
 }
 
-// CountDuplicate counts an XADD that added nothing.
+// CountDuplicate counts an XADD that was deduplicated.
 func (s *Stream) CountDuplicate() { s.idempotence.Duplicates++ }
 
 // ProducerCount returns the number of producers, including those whose ids have expired.
 func (s *Stream) ProducerCount() int { return s.iids.producers.count }
 
-// Producers returns the producers, to be read, in an order that depends only on their names.
+// Producers iterates over the producers in an order that depends only on their names. They must not be
+// modified.
 func (s *Stream) Producers() iter.Seq[*Producer] {
 	return func(yield func(*Producer) bool) {
 		for _, p := range s.iids.producers.from(ID{}) {
@@ -125,7 +127,8 @@ func (s *Stream) Producers() iter.Seq[*Producer] {
 	}
 }
 
-// expired reports whether the id of an entry with time ms has expired at now, in Unix ms.
+// expired reports whether the idempotency ID of an entry with timestamp ms has expired at now. Both are
+// Unix milliseconds.
 func (s *Stream) expired(ms, now uint64) bool {
 	return ms <= now && now-ms >= s.idempotence.Seconds*1000
 }
@@ -167,7 +170,7 @@ func (s *Stream) Record(producer, iid []byte, entry ID) {
 	s.record(producer, iid, entry)
 }
 
-// record reports whether the id is new.
+// record stores an idempotency ID without updating the counters, and reports whether it is new.
 func (s *Stream) record(producer, iid []byte, entry ID) bool {
 	t, key, iidKey := &s.iids, nameKey(producer), nameKey(iid)
 	isNew := true
@@ -220,7 +223,7 @@ func (s *Stream) LoadIdempotence(i Idempotence) error {
 // LoadRecord adds the next id of a producer, oldest first. It changes no counter.
 func (s *Stream) LoadRecord(producer, iid []byte, entry ID) error {
 	if !s.record(producer, iid, entry) {
-		return errTwice
+		return errDuplicate
 	}
 	return nil
 }

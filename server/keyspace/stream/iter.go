@@ -2,27 +2,27 @@ package stream
 
 import "github.com/vedette-ha/vedette/internal/encoding/listpack"
 
-// Iter walks over the entries of a range. It is valid until the stream changes, or
-// its Packer reads another node.
+// Iter iterates over a range of entries. It is valid until the stream is modified or its Packer reads
+// another node.
 type Iter struct {
-	stream   *Stream
-	packer   *Packer
-	cur      cursor[node]
-	from, to ID
-	backward bool
-	begun    bool
+	stream     *Stream
+	packer     *Packer
+	cur        cursor[node]
+	from, to   ID
+	backward   bool
+	nodeLoaded bool
 
 	lp    []byte // the current node
 	first ID
-	m     master
-	entry // the current one
+	m     masterEntry
+	entry // the current entry
 
-	left  int // pairs of it not taken yet
-	field int // the next of the master's fields, where they are the entry's
-	data  int // the next element of the entry
+	left  int // unread field-value pairs of the entry
+	field int // offset of the next master entry field, with flagSameFields
+	data  int // offset of the entry's next element
 }
 
-// Range returns an Iter over the entries from from to to, both included.
+// Range returns an iterator over the entries with IDs in [from, to].
 func (s *Stream) Range(p *Packer, from, to ID) Iter {
 	it := Iter{stream: s, packer: p, from: from, to: to}
 	it.cur = s.nodes.floor(from)
@@ -32,7 +32,7 @@ func (s *Stream) Range(p *Packer, from, to ID) Iter {
 	return it
 }
 
-// RevRange is Range from the end.
+// RevRange is like Range but iterates in descending order.
 func (s *Stream) RevRange(p *Packer, from, to ID) Iter {
 	return Iter{stream: s, packer: p, from: from, to: to, backward: true, cur: s.nodes.floor(to)}
 }
@@ -58,7 +58,7 @@ func (it *Iter) Next() bool {
 				return true
 			}
 		}
-		it.begun = false
+		it.nodeLoaded = false
 		if it.backward {
 			it.cur.prev()
 		} else {
@@ -68,32 +68,31 @@ func (it *Iter) Next() bool {
 	return false
 }
 
-// step returns the place of the next entry of the node, -1 if there is none.
+// step returns the offset of the next entry in the current node, or -1.
 func (it *Iter) step() int {
 	switch {
-	case !it.begun:
+	case !it.nodeLoaded:
 		it.lp, it.first = it.packer.read(it.cur.val()), it.cur.id()
 		it.m = masterOf(it.lp)
-		it.begun = true
+		it.nodeLoaded = true
 		if it.backward {
-			return before(it.lp, len(it.lp)-1)
+			return prevEntry(it.lp, len(it.lp)-1)
 		}
-		return it.stream.begin(it.lp, &it.m, it.first)
+		return it.stream.scanStart(it.lp, &it.m, it.first)
 	case it.backward:
-		return before(it.lp, it.at)
+		return prevEntry(it.lp, it.at)
 	}
 	elements := it.left
-	if !it.same() {
+	if !it.sameFields() {
 		elements *= 2
 	}
 	return skip(it.lp, it.data, elements+1)
 }
 
-// Pair returns the next field of the current entry, and its value. There are as
-// many as Pairs says.
+// Pair returns the next field and value of the current entry. It may be called Pairs() times.
 func (it *Iter) Pair() (field, value listpack.Element) {
 	it.left--
-	if it.same() {
+	if it.sameFields() {
 		field = listpack.Get(it.lp, it.field)
 		it.field = listpack.Next(it.lp, it.field)
 	} else {

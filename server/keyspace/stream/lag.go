@@ -1,8 +1,7 @@
 package stream
 
-// What a group has read is counted: EntriesRead is how many entries were ever added
-// up to its LastID. The counter is not always known; these are Redis's rules for
-// when it is.
+// A group's EntriesRead is the number of entries ever added up to its LastID. It cannot always be
+// determined; this file follows Redis's rules for when it can.
 //
 // Source: https://redis.io/docs/latest/commands/xinfo-groups/
 
@@ -12,7 +11,7 @@ func (s *Stream) Lag(g *Group) (int64, bool) {
 		return 0, true
 	}
 	read := g.EntriesRead
-	if !s.counts(g) {
+	if !s.entriesReadValid(g) {
 		read = s.readUpTo(g.LastID)
 	}
 	return int64(s.added) - read, read != ReadUnknown
@@ -20,7 +19,7 @@ func (s *Stream) Lag(g *Group) (int64, bool) {
 
 // Advance makes id, the next entry after g.LastID, the last one delivered to g.
 func (s *Stream) Advance(g *Group, id ID) {
-	if s.counts(g) {
+	if s.entriesReadValid(g) {
 		g.EntriesRead++
 	} else {
 		g.EntriesRead = s.readUpTo(id)
@@ -28,20 +27,20 @@ func (s *Stream) Advance(g *Group, id ID) {
 	g.LastID = id
 }
 
-// counts reports whether EntriesRead is right and each entry that the group has yet to
-// read adds one to it: nothing behind LastID was trimmed or deleted.
-func (s *Stream) counts(g *Group) bool {
+// entriesReadValid reports whether g.EntriesRead is accurate and can be incremented per read, which
+// requires that no entry after g.LastID was trimmed or deleted.
+func (s *Stream) entriesReadValid(g *Group) bool {
 	return g.EntriesRead != ReadUnknown && g.EntriesRead <= int64(s.added) &&
-		!g.LastID.Less(s.first) && !s.deletedFrom(g.LastID)
+		!g.LastID.Less(s.first) && !s.hasTombstonesFrom(g.LastID)
 }
 
-// deletedFrom reports whether an entry from id on was deleted from within.
-func (s *Stream) deletedFrom(id ID) bool {
+// hasTombstonesFrom reports whether XDEL left a gap in the stream at or after id.
+func (s *Stream) hasTombstonesFrom(id ID) bool {
 	return s.length > 0 && !s.maxDeleted.IsZero() && !s.maxDeleted.Less(s.first) && !s.maxDeleted.Less(id)
 }
 
-// readUpTo returns how many entries were ever added up to id, if that can be told
-// from the ends of the stream, else ReadUnknown.
+// readUpTo returns the number of entries ever added up to id, or ReadUnknown if the stream's metadata
+// does not determine it.
 func (s *Stream) readUpTo(id ID) int64 {
 	switch {
 	case s.added == 0:

@@ -6,9 +6,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Lag is the number of entries that a group has yet to read, or it is unknown,
-// whatever was deleted and trimmed.
-func TestLagIsWhatIsLeftToRead(t *testing.T) {
+// After any deletions and trims, Lag is either unknown or equal to the number of unread entries.
+func TestLagEqualsUnreadEntries(t *testing.T) {
 	var p Packer
 	rapid.Check(t, func(t *rapid.T) {
 		s := New()
@@ -44,7 +43,8 @@ func TestLagIsWhatIsLeftToRead(t *testing.T) {
 	})
 }
 
-// A counter beyond what was ever added is not believed: XSETID may lower that number.
+// An EntriesRead above the entries-added count, which XSETID can lower, makes the lag unknown instead
+// of negative.
 func TestLagIsNeverNegative(t *testing.T) {
 	var p Packer
 	s := New()

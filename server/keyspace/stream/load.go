@@ -5,7 +5,7 @@ import (
 	"iter"
 )
 
-// Head has the fields of a stream, without its entries and groups.
+// Head is the metadata of a stream.
 type Head struct {
 	Length       uint64
 	LastID       ID
@@ -14,15 +14,15 @@ type Head struct {
 	Added        uint64
 }
 
-// Head returns the head of the stream.
+// Head returns the stream's metadata.
 func (s *Stream) Head() Head {
 	return Head{Length: s.length, LastID: s.last, FirstID: s.first, MaxDeletedID: s.maxDeleted, Added: s.added}
 }
 
-// Node is a node as it is kept, see [Packer.Unpack].
+// Node is a node in its stored, possibly compressed, form; see [Packer.Unpack].
 type Node struct {
-	LZF  []byte // the listpack, compressed, if that is how it is kept
-	Size int    // of the listpack
+	LZF  []byte // the compressed listpack if the node is stored as LZF, otherwise nil
+	Size int    // uncompressed listpack size in bytes
 	node *node
 }
 
@@ -45,16 +45,15 @@ func (s *Stream) EachNode() iter.Seq2[ID, Node] {
 func (p *Packer) Unpack(n Node) []byte { return p.read(n.node) }
 
 var (
-	errNodeOrder = errors.New("the nodes of a stream are out of order")
-	errLength    = errors.New("a stream has another number of entries than it says")
-	errLastID    = errors.New("the last id of a stream is before that of its last entry")
-	errTwice     = errors.New("a stream has something twice that it has once")
-	errHolder    = errors.New("a consumer of a stream has an entry its group does not have pending, or another consumer has")
+	errNodeOrder    = errors.New("the nodes of a stream are out of order")
+	errLength       = errors.New("stream length does not match the number of entries")
+	errLastID       = errors.New("stream last ID is smaller than the ID of its last entry")
+	errDuplicate    = errors.New("stream has a duplicate group, consumer, pending entry or idempotency ID")
+	errPendingOwner = errors.New("stream consumers' pending entries do not match their group's")
 )
 
-// LoadNode appends a node from outside, behind all others; lp is the stream's from
-// then on. If p is not nil, the node before is compressed. When all are loaded,
-// LoadHead has to be called.
+// LoadNode validates and appends a deserialized node, taking ownership of lp. If p is non-nil, it
+// compresses the previous node. Call LoadHead after the last node.
 func (s *Stream) LoadNode(p *Packer, first ID, lp []byte) error {
 	valid, last, err := checkNode(lp, first)
 	if err != nil {
@@ -74,7 +73,7 @@ func (s *Stream) LoadNode(p *Packer, first ID, lp []byte) error {
 	return nil
 }
 
-// LoadHead sets the fields of a stream whose nodes are loaded.
+// LoadHead validates and sets the stream's metadata after its nodes are loaded.
 func (s *Stream) LoadHead(h Head) error {
 	if h.Length != s.length {
 		return errLength
@@ -86,26 +85,26 @@ func (s *Stream) LoadHead(h Head) error {
 	return nil
 }
 
-// LoadGroup adds a group from outside, to which LoadPending and LoadConsumer then
-// add. counted is false if the format does not say how many entries the group has read.
+// LoadGroup adds a deserialized group, to be filled by LoadPending and LoadConsumer. counted is false
+// if the RDB format lacks the entries-read counter.
 func (s *Stream) LoadGroup(name []byte, last ID, read int64, counted bool) (*Group, error) {
 	if !counted {
 		read = s.readUpTo(last)
 	}
 	g := s.CreateGroup(name, last, read)
 	if g == nil {
-		return nil, errTwice
+		return nil, errDuplicate
 	}
 	return g, nil
 }
 
-// nobody is the slot of an entry whose consumer is not loaded yet.
-const nobody = ^uint32(0)
+// unassignedSlot is the consumer slot of a pending entry whose consumer is not yet loaded.
+const unassignedSlot = ^uint32(0)
 
 // LoadPending adds a pending entry whose consumer is not known yet.
 func (g *Group) LoadPending(id ID, deliveredAt int64, deliveries uint64) error {
-	if !g.pel.put(g.owner, id, Pending{DeliveredAt: deliveredAt, Deliveries: deliveries, slot: nobody}) {
-		return errTwice
+	if !g.pel.put(g.owner, id, Pending{DeliveredAt: deliveredAt, Deliveries: deliveries, slot: unassignedSlot}) {
+		return errDuplicate
 	}
 	return nil
 }
@@ -114,28 +113,28 @@ func (g *Group) LoadPending(id ID, deliveredAt int64, deliveries uint64) error {
 func (g *Group) LoadConsumer(name []byte, seenAt, activeAt int64) (*Consumer, error) {
 	c := g.CreateConsumer(name, seenAt)
 	if c == nil {
-		return nil, errTwice
+		return nil, errDuplicate
 	}
 	c.ActiveAt = activeAt
 	return c, nil
 }
 
-// LoadHeld gives a consumer a pending entry of the group.
+// LoadHeld assigns an entry added by LoadPending to consumer c.
 func (g *Group) LoadHeld(c *Consumer, id ID) error {
 	p, ok := g.pel.edit(g.owner, id)
-	if !ok || p.slot != nobody {
-		return errHolder
+	if !ok || p.slot != unassignedSlot {
+		return errPendingOwner
 	}
 	p.slot = c.slot
 	c.pel.put(g.owner, id, struct{}{})
 	return nil
 }
 
-// LoadDone ends the loading of a group: no entry may be left without a consumer.
+// LoadDone verifies that every pending entry of a loaded group is assigned to a consumer or released.
 func (g *Group) LoadDone() error {
 	for _, p := range g.pel.from(ID{}) {
-		if p.slot == nobody {
-			return errHolder
+		if p.slot == unassignedSlot {
+			return errPendingOwner
 		}
 	}
 	return nil

@@ -6,27 +6,25 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/listpack"
 )
 
-// A node's listpack begins with the master entry: how many entries are valid, how
-// many are deleted, how many fields the first one had, those fields, and 0. Then
-// come the entries: flags, milliseconds and sequence number as differences to the
-// node's id, the number of fields (not with flagSameFields), fields and values in
-// turn (with flagSameFields only the values), and how many elements these were, by
-// which one walks backwards.
+// A node's listpack starts with the master entry: live count, deleted count, number of fields in the
+// first entry, those field names, and 0. Each following entry holds its flags, the ms and seq deltas
+// from the node's base ID, the field count, alternating fields and values, and finally its element
+// count for backward traversal. With flagSameFields, the field count and names are omitted.
 const (
 	flagDeleted    = 1
 	flagSameFields = 2
 )
 
-// master is what a node begins with.
-type master struct {
+// masterEntry is the decoded header of a node.
+type masterEntry struct {
 	valid, deleted int64
-	fields         int // how many
+	fields         int // number of field names
 	fieldsAt       int
-	end            int // the 0 behind them
+	end            int // offset of the terminating 0
 }
 
 // masterOf reads the master entry of lp.
-func masterOf(lp []byte) (m master) {
+func masterOf(lp []byte) (m masterEntry) {
 	at := listpack.First(lp)
 	m.valid, at = intAt(lp, at)
 	m.deleted, at = intAt(lp, at)
@@ -36,15 +34,15 @@ func masterOf(lp []byte) (m master) {
 	return m
 }
 
-// intAt returns the integer at at and the next place.
+// intAt returns the integer at offset at, and the offset of the next element.
 func intAt(lp []byte, at int) (int64, int) {
-	if b := lp[at]; b < 0x80 { // most are one byte, and the size behind it
+	if b := lp[at]; b < 0x80 { // fast path: a 7-bit integer and its one-byte backlen
 		return int64(b), orEnd(lp, at+2)
 	}
 	return listpack.Get(lp, at).Int, listpack.Next(lp, at)
 }
 
-// endOfListpack is the byte behind the last element.
+// endOfListpack is the listpack terminator byte.
 const endOfListpack = 0xff
 
 func orEnd(lp []byte, at int) int {
@@ -54,8 +52,8 @@ func orEnd(lp []byte, at int) int {
 	return at
 }
 
-// skip returns the place n elements on, -1 behind the last. The common sizes of
-// elements are known here: skipping is what readers do most.
+// skip advances n elements from offset at and returns the new offset, or -1 at the end. It decodes the
+// common encodings inline because skipping dominates reads.
 func skip(lp []byte, at, n int) int {
 	for ; n > 0; n-- {
 		switch b := lp[at]; {
@@ -72,15 +70,14 @@ func skip(lp []byte, at, n int) int {
 	return orEnd(lp, at)
 }
 
-// setCounts writes how many entries are valid and deleted.
+// setCounts updates the live and deleted counts in the master entry.
 func setCounts(lp []byte, valid, deleted int64) []byte {
 	at := listpack.First(lp)
 	lp = listpack.ReplaceInt(lp, at, valid)
 	return listpack.ReplaceInt(lp, listpack.Next(lp, at), deleted)
 }
 
-// newNode returns a node's listpack with the fields of the pairs it begins with and
-// no entry yet.
+// newNode returns a listpack containing only a master entry with the field names in pairs.
 func newNode(pairs [][]byte) []byte {
 	lp := listpack.AppendEmpty(make([]byte, 0, 64))
 	lp = listpack.AppendInt(lp, 0)
@@ -93,7 +90,7 @@ func newNode(pairs [][]byte) []byte {
 }
 
 // hasFields reports whether the fields of pairs are those of the master entry.
-func (m *master) hasFields(lp []byte, pairs [][]byte) bool {
+func (m *masterEntry) hasFields(lp []byte, pairs [][]byte) bool {
 	if m.fields != len(pairs)/2 {
 		return false
 	}
@@ -107,7 +104,7 @@ func (m *master) hasFields(lp []byte, pairs [][]byte) bool {
 	return true
 }
 
-// appendEntry appends an entry to the node of id first.
+// appendEntry appends an entry to the node whose base ID is first.
 func appendEntry(lp []byte, first, id ID, pairs [][]byte) []byte {
 	m := masterOf(lp)
 	fields := int64(len(pairs) / 2)
@@ -133,35 +130,35 @@ func appendEntry(lp []byte, first, id ID, pairs [][]byte) []byte {
 	return listpack.AppendInt(lp, 2*fields+4)
 }
 
-// entry is an entry of a node.
+// entry is the decoded header of a stream entry.
 type entry struct {
 	id     ID
-	at     int // where its flags are
+	at     int // offset of the flags element
 	flags  int64
-	pairs  int // of fields and values
-	dataAt int // its first field, or value if the fields are the master's
+	pairs  int // number of field-value pairs
+	dataAt int // offset of the first field, or of the first value with flagSameFields
 }
 
-func (e *entry) deleted() bool { return e.flags&flagDeleted != 0 }
-func (e *entry) same() bool    { return e.flags&flagSameFields != 0 }
+func (e *entry) deleted() bool    { return e.flags&flagDeleted != 0 }
+func (e *entry) sameFields() bool { return e.flags&flagSameFields != 0 }
 
-// elements is how many elements hold the entry's fields and values.
+// elements returns the number of listpack elements that hold the fields and values.
 func (e *entry) elements() int {
-	if e.same() {
+	if e.sameFields() {
 		return e.pairs
 	}
 	return 2 * e.pairs
 }
 
-// entryAt reads the entry that begins at at.
-func entryAt(lp []byte, m *master, first ID, at int) (e entry) {
+// entryAt decodes the entry at offset at.
+func entryAt(lp []byte, m *masterEntry, first ID, at int) (e entry) {
 	e.at = at
 	e.flags, at = intAt(lp, at)
 	ms, at := intAt(lp, at)
 	seq, at := intAt(lp, at)
 	e.id = ID{first.MS + uint64(ms), first.Seq + uint64(seq)}
 	e.pairs = m.fields
-	if !e.same() {
+	if !e.sameFields() {
 		var n int64
 		n, at = intAt(lp, at)
 		e.pairs = int(n)
@@ -170,12 +167,11 @@ func entryAt(lp []byte, m *master, first ID, at int) (e entry) {
 	return e
 }
 
-// after returns where the entry behind e is, -1 if there is none.
-func (e *entry) after(lp []byte) int { return skip(lp, e.dataAt, e.elements()+1) }
+// nextEntry returns the offset of the entry after e, or -1.
+func (e *entry) nextEntry(lp []byte) int { return skip(lp, e.dataAt, e.elements()+1) }
 
-// before returns where the entry before the one at at (or before the end) is, -1 if
-// there is none.
-func before(lp []byte, at int) int {
+// prevEntry returns the offset of the entry that ends at offset at, or -1 if there is none.
+func prevEntry(lp []byte, at int) int {
 	at = listpack.Prev(lp, at)
 	n := listpack.Get(lp, at).Int
 	if n == 0 {
@@ -187,34 +183,32 @@ func before(lp []byte, at int) int {
 	return at
 }
 
-// findIn returns the entry of that id in a node, from the one at at on, if it is
-// valid.
-func findIn(lp []byte, m *master, first, id ID, at int) (entry, bool) {
+// findIn searches a node for the live entry with the given ID, starting at offset at.
+func findIn(lp []byte, m *masterEntry, first, id ID, at int) (entry, bool) {
 	for at >= 0 {
 		e := entryAt(lp, m, first, at)
 		if !e.id.Less(id) {
 			return e, e.id == id && !e.deleted()
 		}
-		at = e.after(lp)
+		at = e.nextEntry(lp)
 	}
 	return entry{}, false
 }
 
-// lastID is the id of the last entry, deleted or not, of a node.
+// lastID returns the ID of a node's last entry, even if it is deleted.
 func lastID(lp []byte, first ID) ID {
-	at := before(lp, len(lp)-1)
+	at := prevEntry(lp, len(lp)-1)
 	if at < 0 {
 		return first
 	}
-	e := entryAt(lp, &master{}, first, at)
+	e := entryAt(lp, &masterEntry{}, first, at)
 	return e.id
 }
 
 var errNode = errors.New("a node of a stream is corrupt")
 
-// checkNode checks a node from outside from end to end. What passes is safe for all
-// functions here. It returns how many entries are valid, and the id of the last, be it
-// valid or not.
+// checkNode fully validates an untrusted node, making it safe for the rest of the package. It returns
+// the number of live entries and the ID of the last entry, deleted or not.
 func checkNode(lp []byte, first ID) (valid int64, last ID, err error) {
 	if listpack.Validate(lp) != nil {
 		return 0, ID{}, errNode
@@ -227,11 +221,11 @@ func checkNode(lp []byte, first ID) (valid int64, last ID, err error) {
 	}
 	v, d := int64(0), int64(0)
 	for ; c.left > 0 && !c.bad; last = c.id {
-		gone := c.entry(first, fields)
+		deleted := c.entry(first, fields)
 		if c.bad || c.id.Less(first) || v+d > 0 && !last.Less(c.id) {
 			return 0, ID{}, errNode
 		}
-		if gone {
+		if deleted {
 			d++
 		} else {
 			v++
@@ -243,13 +237,12 @@ func checkNode(lp []byte, first ID) (valid int64, last ID, err error) {
 	return valid, last, nil
 }
 
-// checker walks through the elements of a node that may be anything. bad says that
-// there was none left, or one of the wrong kind.
+// checker reads the elements of an untrusted node. It sets bad if an element is missing or malformed.
 type checker struct {
 	lp   []byte
 	at   int
-	left int // elements
-	id   ID  // of the last entry
+	left int // remaining elements
+	id   ID  // ID of the entry last read
 	bad  bool
 }
 
@@ -275,7 +268,7 @@ func (c *checker) int() int64 {
 	return e.Int
 }
 
-// count reads how many groups of per elements follow.
+// count reads an item count and checks that enough elements remain, given per elements for each item.
 func (c *checker) count(per int) int {
 	n := c.int()
 	if n < 0 || n > int64(c.left/per) {
@@ -285,8 +278,8 @@ func (c *checker) count(per int) int {
 	return int(n)
 }
 
-// entry walks over one entry; gone says that it is deleted.
-func (c *checker) entry(first ID, fields int) (gone bool) {
+// entry validates one entry and reports whether it is deleted.
+func (c *checker) entry(first ID, fields int) (deleted bool) {
 	before := c.left
 	flags := c.int()
 	ms, seq := c.int(), c.int()

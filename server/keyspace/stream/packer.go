@@ -7,15 +7,15 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/lzf"
 )
 
-// node is a node of a stream: a listpack (see node.go), as it is or made smaller.
+// node is a listpack of entries (see node.go), possibly compressed.
 type node struct {
-	owner *token // whose lp is, if it is plain: it may be edited in place
-	lp    []byte // in that form
-	plain uint32 // length of the listpack, if it is in another form
-	form  form
+	owner   *token // the stream that may modify an uncompressed lp in place
+	lp      []byte // encoded according to form
+	rawSize uint32 // uncompressed size; set only if the node is compressed
+	form    form
 }
 
-// form is how a node is kept.
+// form is the storage encoding of a node.
 type form uint8
 
 const (
@@ -24,30 +24,30 @@ const (
 	asLZF           // the listpack, compressed
 )
 
-// size is the length of the listpack.
+// size returns the uncompressed size of the listpack.
 func (n *node) size() int {
 	if n.form == asListpack {
 		return len(n.lp)
 	}
-	return int(n.plain)
+	return int(n.rawSize)
 }
 
-// Packer makes the nodes of streams small and unpacks them. It remembers the node it
-// unpacked last, and keeps tables, 256 KiB and more, once it has packed. The zero value
-// is ready; one goroutine may use it at a time.
+// Packer compresses and decompresses stream nodes. It caches the last decompressed node and, once it
+// has compressed one, retains at least 256 KiB of tables. The zero value is ready to use. It is not
+// safe for concurrent use.
 type Packer struct {
-	lzf     lzf.Compressor
-	columns columns
-	out     []byte // what was packed last
-	proof   []byte // and unpacked again
-	from    []byte // the packed form of what opened holds; never changed, so it says what that is
-	open    []byte
+	lzf       lzf.Compressor
+	columns   columnCodec
+	out       []byte // output of the last compression
+	verifyBuf []byte // out decoded again, for the round-trip check
+	cachedSrc []byte // compressed source of cached; immutable, so its address is the cache key
+	cached    []byte
 }
 
 const (
-	packMin = 128      // shorter listpacks are not packed
-	packMax = 64 << 10 // nor are longer ones: unpacking them for one entry would take too long
-	keptMax = 1 << 20  // how much room a Packer keeps between nodes
+	minPackBytes   = 128      // smaller listpacks are not compressed
+	maxPackBytes   = 64 << 10 // larger ones would be too slow to decompress for one entry
+	maxCachedBytes = 1 << 20  // largest decompression buffer that is reused
 )
 
 // read returns the listpack of n, valid until the next call, or the next change of
@@ -56,29 +56,28 @@ func (p *Packer) read(n *node) []byte {
 	if n.form == asListpack {
 		return n.lp
 	}
-	if len(p.from) == len(n.lp) && &p.from[0] == &n.lp[0] {
-		return p.open
+	if len(p.cachedSrc) == len(n.lp) && &p.cachedSrc[0] == &n.lp[0] {
+		return p.cached
 	}
-	if cap(p.open) > keptMax {
-		p.open = nil
+	if cap(p.cached) > maxCachedBytes {
+		p.cached = nil
 	}
-	p.open, p.from = p.unpack(p.open[:0], n), n.lp
-	return p.open
+	p.cached, p.cachedSrc = p.unpack(p.cached[:0], n), n.lp
+	return p.cached
 }
 
 func (p *Packer) unpack(dst []byte, n *node) []byte {
 	if n.form == asColumns {
 		return p.columns.unpack(dst, n.lp)
 	}
-	lp, err := lzf.AppendDecompress(dst, n.lp, int(n.plain))
+	lp, err := lzf.AppendDecompress(dst, n.lp, int(n.rawSize))
 	if err != nil {
-		panic("stream: a node we compressed does not unpack: " + err.Error())
+		panic("stream: cannot decompress node: " + err.Error())
 	}
 	return lp
 }
 
-// entries returns how many entries of n are valid, which for columns takes no
-// unpacking.
+// entries returns the number of live entries in n. A columnar node is not decoded for this.
 func (p *Packer) entries(n *node) int64 {
 	if n.form == asColumns {
 		return rowsOf(n.lp)
@@ -88,15 +87,15 @@ func (p *Packer) entries(n *node) int64 {
 	return valid
 }
 
-// pack makes n, to which nothing will be appended, as small as it gets. The listpack
-// of n may be shared.
+// pack compresses a full node, or else trims its spare capacity. It does not modify the listpack, which
+// may be shared.
 func (p *Packer) pack(n *node) {
 	if n.form != asListpack {
 		return
 	}
-	if size := len(n.lp); size >= packMin && size <= packMax {
-		if form, out := p.smaller(n.lp, size-size/8); form != asListpack {
-			*n = node{owner: n.owner, lp: bytes.Clone(out), plain: uint32(size), form: form}
+	if size := len(n.lp); size >= minPackBytes && size <= maxPackBytes {
+		if form, out := p.compress(n.lp, size-size/8); form != asListpack {
+			*n = node{owner: n.owner, lp: bytes.Clone(out), rawSize: uint32(size), form: form}
 			return
 		}
 	}
@@ -105,15 +104,15 @@ func (p *Packer) pack(n *node) {
 	}
 }
 
-// smaller returns a form in which lp is at most limit bytes long, valid until the next
-// call. Columns are unpacked again and compared with lp, since a listpack from outside may be
-// written in another way than ours, and would not come back as it was.
-func (p *Packer) smaller(lp []byte, limit int) (form, []byte) {
+// compress encodes lp in at most limit bytes, or returns asListpack. The result is valid until the next
+// call. The columnar encoding is verified by a round trip, because a loaded listpack may use
+// non-canonical encodings that it would not reproduce.
+func (p *Packer) compress(lp []byte, limit int) (form, []byte) {
 	out, ok := p.columns.pack(&p.lzf, p.out[:0], lp)
 	p.out = out
 	if ok && len(out) <= limit {
-		p.proof = p.columns.unpack(p.proof[:0], out)
-		if bytes.Equal(p.proof, lp) {
+		p.verifyBuf = p.columns.unpack(p.verifyBuf[:0], out)
+		if bytes.Equal(p.verifyBuf, lp) {
 			return asColumns, out
 		}
 	}

@@ -1,7 +1,7 @@
 package stream
 
-// RadixNodes returns how many nodes Redis's radix tree has for the keys of our
-// nodes: what XINFO STREAM tells. It takes time in proportion to their number.
+// RadixNodes returns the number of radix tree nodes that Redis would use for this stream, for XINFO
+// STREAM. It takes time linear in the number of stream nodes.
 func (s *Stream) RadixNodes() int {
 	c := s.nodes.first()
 	if !c.valid() {
@@ -17,15 +17,14 @@ func (s *Stream) RadixNodes() int {
 	return r.nodes
 }
 
-// radixCount counts the nodes of a radix tree whose keys come in order. Each key is
-// an empty node, each place where keys part a node, and the bytes between two of
-// these, if there are any, one too.
+// radixCount counts the nodes of a radix tree from its sorted keys. There is one node per key, one per
+// branching point, and one per non-empty compressed path between them.
 type radixCount struct {
-	path  []int // lengths of the prefixes where keys part, up to the last key
+	path  []int // depths of the branching points and leaf on the last key's path
 	nodes int
 }
 
-// add counts a key that has shared bytes in common with the one before.
+// add counts a key whose common prefix with the previous key is shared bytes long.
 func (r *radixCount) add(shared int) {
 	r.close(shared)
 	if len(r.path) == 0 || r.path[len(r.path)-1] < shared {
@@ -36,8 +35,7 @@ func (r *radixCount) add(shared int) {
 	r.nodes++
 }
 
-// close counts what leads to the places on the path that are longer than shared,
-// and takes them off.
+// close pops the path entries deeper than shared and counts the compressed nodes that lead to them.
 func (r *radixCount) close(shared int) {
 	for n := len(r.path); n > 0 && r.path[n-1] > shared; n = len(r.path) {
 		at := r.path[n-1]

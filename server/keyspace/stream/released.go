@@ -6,7 +6,7 @@ import "iter"
 // are claimed in the order of their release.
 
 // releasedSlot is the consumer slot of a released entry.
-const releasedSlot = nobody - 1
+const releasedSlot = unassignedSlot - 1
 
 // releaseQueue orders the released entries of a group.
 type releaseQueue struct {
@@ -32,16 +32,16 @@ func (p Pending) Released() bool { return p.slot == releasedSlot }
 
 // Release makes id pending without a consumer, and puts it last among the released entries.
 func (g *Group) Release(id ID, deliveries uint64) {
-	if old, there := g.pel.get(id); there {
+	if old, exists := g.pel.get(id); exists {
 		g.idle.remove(g.owner, old)
-		g.disown(id, old.slot)
+		g.unassign(id, old.slot)
 	}
 	g.pel.put(g.owner, id, Pending{Deliveries: deliveries, slot: releasedSlot})
 	g.released.push(g.owner, id)
 }
 
-// disown removes a pending entry from its consumer, or from the released entries.
-func (g *Group) disown(id ID, slot uint32) {
+// unassign removes a pending entry from its consumer, or from the released entries.
+func (g *Group) unassign(id ID, slot uint32) {
 	if slot == releasedSlot {
 		g.released.remove(g.owner, id)
 		return
@@ -67,8 +67,8 @@ func (g *Group) Released() iter.Seq[ID] {
 // LoadReleased marks an entry of LoadPending as released. Call it in the order of release.
 func (g *Group) LoadReleased(id ID) error {
 	p, ok := g.pel.edit(g.owner, id)
-	if !ok || p.slot != nobody {
-		return errHolder
+	if !ok || p.slot != unassignedSlot {
+		return errPendingOwner
 	}
 	p.slot, p.DeliveredAt = releasedSlot, 0
 	g.released.push(g.owner, id)

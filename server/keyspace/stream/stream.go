@@ -9,14 +9,14 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// Stream is a stream with its consumer groups: a keyspace.Object. It is made by
-// New. Methods that change it, or what they return, are for its owner alone.
+// Stream is a stream with its consumer groups. It implements keyspace.Object. Create one with New. Only
+// the owning goroutine may modify it or its groups and consumers.
 type Stream struct {
 	owner *token
 	nodes tree[node]
 	bytes int64 // capacity of all nodes
 
-	gone gone
+	deletedPrefix deletedPrefix
 
 	length     uint64
 	last       ID
@@ -24,27 +24,26 @@ type Stream struct {
 	maxDeleted ID
 	added      uint64
 
-	groups      []*Group // by name
-	groupsOwner *token   // who may change the slice
+	groups      []*Group // sorted by name
+	groupsOwner *token   // copy-on-write owner of the groups slice
 
 	idempotence Idempotence
 	configured  bool // ConfigureIdempotence was called
 	iids        producerTable
 }
 
-// gone says that the first node begins with entries that were deleted: those up to so
-// many bytes behind its master entry. They are passed over at once, so that a stream
-// that is trimmed with each addition does not read them all again and again.
-type gone struct {
+// deletedPrefix caches the extent of the tombstones at the start of the first node, so that a stream
+// trimmed on every XADD does not rescan them.
+type deletedPrefix struct {
 	node  ID
-	bytes int // 0: nothing is known
+	bytes int // offset of the first live entry from masterEntry.end; 0 if unknown
 }
 
-// begin returns where the entries of the node of id first begin, as far as they may be
-// valid; -1 if there are none.
-func (s *Stream) begin(lp []byte, m *master, first ID) int {
-	if s.gone.bytes > 0 && s.gone.node == first {
-		return orEnd(lp, m.end+s.gone.bytes)
+// scanStart returns the offset at which to start scanning the node with base ID first, skipping known
+// tombstones. It returns -1 if no entries remain.
+func (s *Stream) scanStart(lp []byte, m *masterEntry, first ID) int {
+	if s.deletedPrefix.bytes > 0 && s.deletedPrefix.node == first {
+		return orEnd(lp, m.end+s.deletedPrefix.bytes)
 	}
 	return listpack.Next(lp, m.end)
 }
@@ -92,15 +91,15 @@ func (s *Stream) MemoryUsage(int) int64 {
 	return n
 }
 
-// memory is about what a tree takes, in bytes.
+// memory returns the approximate size of the tree in bytes.
 func (t *tree[V]) memory() int64 {
 	var p page[V]
 	var v V
-	pages := (int64(t.count) + pageMax - 1) / pageMax
+	pages := (int64(t.count) + maxPageLen - 1) / maxPageLen
 	return int64(t.count)*int64(IDLen+unsafe.Sizeof(v)) + pages*int64(unsafe.Sizeof(p)+IDLen+8)
 }
 
-// FreeEffort implements keyspace.Object: what Redis estimates.
+// FreeEffort implements keyspace.Object with Redis's estimate.
 func (s *Stream) FreeEffort() int {
 	effort := 2 * s.nodes.count
 	if len(s.groups) > 0 {
@@ -124,8 +123,7 @@ func (s *Stream) Added() uint64 { return s.added }
 // Nodes returns the number of nodes.
 func (s *Stream) Nodes() int { return s.nodes.count }
 
-// SetIDs is what XSETID does: last is the new last id; the others are left as they
-// are if nil.
+// SetIDs implements XSETID. It sets the last ID, and the other two values if they are non-nil.
 func (s *Stream) SetIDs(last ID, added *uint64, maxDeleted *ID) {
 	s.last = last
 	if added != nil {
@@ -136,8 +134,7 @@ func (s *Stream) SetIDs(last ID, added *uint64, maxDeleted *ID) {
 	}
 }
 
-// Limits are when a node is full: stream-node-max-bytes and
-// stream-node-max-entries. Zero is no limit.
+// Limits holds stream-node-max-bytes and stream-node-max-entries. Zero means no limit.
 type Limits struct{ NodeBytes, NodeEntries int }
 
 func (l Limits) bytes() int {
@@ -150,14 +147,14 @@ func (l Limits) bytes() int {
 // ErrTooLarge means that an entry does not fit into a node.
 var ErrTooLarge = errors.New("stream: elements are too large to be stored")
 
-// Add appends an entry. pairs are its fields and values in turn; id must be after
-// LastID. The only error is ErrTooLarge.
+// Add appends an entry. pairs holds alternating fields and values, and id must be greater than LastID.
+// The only possible error is ErrTooLarge.
 func (s *Stream) Add(p *Packer, l Limits, id ID, pairs [][]byte) error {
 	payload := 0
 	for _, e := range pairs {
 		payload += len(e)
 	}
-	const perElement, perEntry = 10, 256 // more than what comes on top
+	const perElement, perEntry = 10, 256 // upper bounds on the encoding overhead, in bytes
 	encoded := payload + 2*perElement*len(pairs) + perEntry
 	if payload > listpack.SizeMax || encoded > listpack.SizeMax {
 		return ErrTooLarge
@@ -171,8 +168,8 @@ func (s *Stream) Add(p *Packer, l Limits, id ID, pairs [][]byte) error {
 		first, n = s.nodes.editLast(s.owner)
 		s.bytes += int64(cap(n.lp))
 	}
-	lp := s.open(p, n)
-	s.set(n, appendEntry(lp, first, id, pairs))
+	lp := s.mutableListpack(p, n)
+	s.setListpack(n, appendEntry(lp, first, id, pairs))
 	s.added++
 	s.last = id
 	if s.length++; s.length == 1 {
@@ -181,7 +178,7 @@ func (s *Stream) Add(p *Packer, l Limits, id ID, pairs [][]byte) error {
 	return nil
 }
 
-// isFull reports whether an entry of that size must begin a node of its own.
+// isFull reports whether an entry of the given size needs a new node.
 func (s *Stream) isFull(p *Packer, n *node, l Limits, payload, encoded int) bool {
 	if size := n.size(); size+payload >= l.bytes() || size+encoded > listpack.SizeMax {
 		return true
@@ -196,8 +193,9 @@ func (s *Stream) isFull(p *Packer, n *node, l Limits, payload, encoded int) bool
 	return valid+deleted >= int64(l.NodeEntries)
 }
 
-// open returns the listpack of n, a node that is ours, to be edited and set.
-func (s *Stream) open(p *Packer, n *node) []byte {
+// mutableListpack returns n's listpack for modification, copying it if it is shared or compressed.
+// Store the result with setListpack.
+func (s *Stream) mutableListpack(p *Packer, n *node) []byte {
 	if n.form == asListpack && n.owner == s.owner {
 		return n.lp
 	}
@@ -205,29 +203,29 @@ func (s *Stream) open(p *Packer, n *node) []byte {
 	return append(make([]byte, 0, len(lp)+len(lp)/8), lp...)
 }
 
-// set makes lp, which is ours, the listpack of n.
-func (s *Stream) set(n *node, lp []byte) {
+// setListpack stores the unshared listpack lp in n and updates the memory accounting.
+func (s *Stream) setListpack(n *node, lp []byte) {
 	s.bytes += int64(cap(lp)) - int64(cap(n.lp))
 	*n = node{owner: s.owner, lp: lp}
 }
 
 func (s *Stream) pack(p *Packer, n *node) {
-	was := cap(n.lp)
+	oldCap := cap(n.lp)
 	p.pack(n)
-	s.bytes += int64(cap(n.lp)) - int64(was)
+	s.bytes += int64(cap(n.lp)) - int64(oldCap)
 }
 
-// drop removes the node of that id.
+// drop removes the node with the given base ID.
 func (s *Stream) drop(id ID) {
 	n, _ := s.nodes.get(id)
 	s.bytes -= int64(cap(n.lp))
-	if s.gone.node == id {
-		s.gone = gone{}
+	if s.deletedPrefix.node == id {
+		s.deletedPrefix = deletedPrefix{}
 	}
 	s.nodes.remove(s.owner, id)
 }
 
-// Delete deletes entries and returns how many there were.
+// Delete deletes the entries with the given IDs and returns the number that existed.
 func (s *Stream) Delete(p *Packer, ids []ID) int {
 	n, wasFirst := 0, false
 	for _, id := range ids {
@@ -257,12 +255,12 @@ func (s *Stream) deleteOne(p *Packer, id ID) bool {
 		return true
 	}
 	n, _ := s.nodes.edit(s.owner, first)
-	lp := listpack.ReplaceInt(s.open(p, n), e.at, e.flags|flagDeleted)
-	s.set(n, setCounts(lp, m.valid-1, m.deleted+1))
+	lp := listpack.ReplaceInt(s.mutableListpack(p, n), e.at, e.flags|flagDeleted)
+	s.setListpack(n, setCounts(lp, m.valid-1, m.deleted+1))
 	return true
 }
 
-// findFirst finds the first entry again, after deletions.
+// findFirst recomputes s.first after deletions.
 func (s *Stream) findFirst(p *Packer) {
 	s.first = ID{}
 	if c := s.nodes.first(); c.valid() && c.val().form == asColumns {
@@ -275,12 +273,12 @@ func (s *Stream) findFirst(p *Packer) {
 	}
 	s.first = it.id
 	if c := s.nodes.first(); it.first == c.id() {
-		s.gone = gone{it.first, it.at - it.m.end}
+		s.deletedPrefix = deletedPrefix{it.first, it.at - it.m.end}
 	}
 }
 
-// LastValid returns the id of the last entry, false if there is none. Unlike LastID
-// it is that of an entry that is there.
+// LastValid returns the ID of the last live entry, or false if the stream is empty. LastID, in
+// contrast, may refer to a deleted entry.
 func (s *Stream) LastValid(p *Packer) (ID, bool) {
 	it := s.RevRange(p, ID{}, MaxID)
 	if !it.Next() {
@@ -289,8 +287,8 @@ func (s *Stream) LastValid(p *Packer) (ID, bool) {
 	return it.ID(), true
 }
 
-// FirstStored returns the id of the first entry in the first node, be it deleted or
-// not; the last possible id if there is none.
+// FirstStored returns the ID of the first stored entry, even if it is a tombstone, or MaxID if there is
+// none.
 func (s *Stream) FirstStored() ID {
 	c := s.nodes.first()
 	if !c.valid() {
@@ -299,15 +297,14 @@ func (s *Stream) FirstStored() ID {
 	return c.id()
 }
 
-// Has reports whether there is an entry of that id.
+// Has reports whether an entry with the given ID exists.
 func (s *Stream) Has(p *Packer, id ID) bool {
 	_, _, _, ok := s.find(p, id)
 	return ok
 }
 
-// find returns the entry of that id, if it is valid, with the id and the master entry of
-// its node.
-func (s *Stream) find(p *Packer, id ID) (e entry, first ID, m master, ok bool) {
+// find returns the live entry with the given ID, and the base ID and master entry of its node.
+func (s *Stream) find(p *Packer, id ID) (e entry, first ID, m masterEntry, ok bool) {
 	if id.Less(s.first) || s.last.Less(id) {
 		return e, first, m, false
 	}
@@ -318,11 +315,11 @@ func (s *Stream) find(p *Packer, id ID) (e entry, first ID, m master, ok bool) {
 	first = c.id()
 	lp := p.read(c.val())
 	m = masterOf(lp)
-	e, ok = findIn(lp, &m, first, id, s.begin(lp, &m, first))
+	e, ok = findIn(lp, &m, first, id, s.scanStart(lp, &m, first))
 	return e, first, m, ok
 }
 
-// group finds the place of a group, and whether it is there.
+// group returns the index or insertion point of the named group, and whether it exists.
 func (s *Stream) group(name []byte) (int, bool) {
 	return slices.BinarySearchFunc(s.groups, name, func(g *Group, name []byte) int {
 		return compare(g.name, name)

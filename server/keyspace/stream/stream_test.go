@@ -10,33 +10,33 @@ import (
 	"pgregory.net/rapid"
 )
 
-// twin is a stream as simple as can be.
-type twin struct {
-	entries    []twinEntry
+// model is a slice-based reference implementation of Stream.
+type model struct {
+	entries    []modelEntry
 	last       ID
 	maxDeleted ID
 	added      int
 }
 
-type twinEntry struct {
+type modelEntry struct {
 	id    ID
-	pairs string // as fmt prints them
+	pairs string // formatted with %q
 }
 
-func (tw *twin) clone() *twin {
-	c := *tw
-	c.entries = slices.Clone(tw.entries)
+func (m *model) clone() *model {
+	c := *m
+	c.entries = slices.Clone(m.entries)
 	return &c
 }
 
-func (tw *twin) remove(id ID) bool {
-	i := slices.IndexFunc(tw.entries, func(e twinEntry) bool { return e.id == id })
+func (m *model) remove(id ID) bool {
+	i := slices.IndexFunc(m.entries, func(e modelEntry) bool { return e.id == id })
 	if i < 0 {
 		return false
 	}
-	tw.entries = slices.Delete(tw.entries, i, i+1)
-	if tw.maxDeleted.Less(id) {
-		tw.maxDeleted = id
+	m.entries = slices.Delete(m.entries, i, i+1)
+	if m.maxDeleted.Less(id) {
+		m.maxDeleted = id
 	}
 	return true
 }
@@ -54,31 +54,31 @@ func drawPairs(t *rapid.T) [][]byte {
 	return pairs
 }
 
-// A stream behaves like a list of entries, and what is frozen stays as it was.
-func TestStreamIsAListOfEntries(t *testing.T) {
+// Under random operations a Stream matches the model, and snapshots do not change.
+func TestStreamMatchesModel(t *testing.T) {
 	var p Packer
 	rapid.Check(t, func(t *rapid.T) {
-		s, tw := New(), &twin{}
+		s, m := New(), &model{}
 		l := Limits{
 			NodeBytes:   rapid.SampledFrom([]int{0, 100, 4096}).Draw(t, "bytes"),
 			NodeEntries: rapid.SampledFrom([]int{0, 1, 10, 100}).Draw(t, "entries"),
 		}
 		var frozen []*Stream
-		var frozenTwins []*twin
+		var frozenModels []*model
 		for range rapid.IntRange(1, 300).Draw(t, "steps") {
 			switch op := rapid.IntRange(0, 99).Draw(t, "op"); {
 			case op < 70:
-				add(t, s, tw, &p, l)
+				add(t, s, m, &p, l)
 			case op < 85:
 				var ids []ID
 				n := 0
 				for range rapid.IntRange(1, 4).Draw(t, "n") {
 					id := ID{1, rapid.Uint64Range(0, 40).Draw(t, "seq")}
-					if len(tw.entries) > 0 && rapid.Bool().Draw(t, "there") {
-						id = tw.entries[rapid.IntRange(0, len(tw.entries)-1).Draw(t, "which")].id
+					if len(m.entries) > 0 && rapid.Bool().Draw(t, "there") {
+						id = m.entries[rapid.IntRange(0, len(m.entries)-1).Draw(t, "which")].id
 					}
 					ids = append(ids, id)
-					if tw.remove(id) {
+					if m.remove(id) {
 						n++
 					}
 				}
@@ -86,69 +86,69 @@ func TestStreamIsAListOfEntries(t *testing.T) {
 					t.Fatalf("Delete %v: %d, want %d", ids, got, n)
 				}
 			case op < 95:
-				trim(t, s, tw, &p)
+				trim(t, s, m, &p)
 			default:
 				frozen = append(frozen, s.Freeze().(*Stream))
-				frozenTwins = append(frozenTwins, tw.clone())
+				frozenModels = append(frozenModels, m.clone())
 			}
-			checkHead(t, s, tw)
+			checkHead(t, s, m)
 		}
-		checkStream(t, s, tw, &p)
+		checkStream(t, s, m, &p)
 		for i := range frozen {
-			checkStream(t, frozen[i], frozenTwins[i], &p)
+			checkStream(t, frozen[i], frozenModels[i], &p)
 		}
 	})
 }
 
-func add(t *rapid.T, s *Stream, tw *twin, p *Packer, l Limits) {
-	id := ID{tw.last.MS + rapid.Uint64Range(0, 2).Draw(t, "ms"), rapid.Uint64Range(0, 9).Draw(t, "seq")}
-	if !tw.last.Less(id) {
-		id, _ = tw.last.Next()
+func add(t *rapid.T, s *Stream, m *model, p *Packer, l Limits) {
+	id := ID{m.last.MS + rapid.Uint64Range(0, 2).Draw(t, "ms"), rapid.Uint64Range(0, 9).Draw(t, "seq")}
+	if !m.last.Less(id) {
+		id, _ = m.last.Next()
 	}
 	pairs := drawPairs(t)
 	if err := s.Add(p, l, id, pairs); err != nil {
 		t.Fatal(err)
 	}
-	tw.entries = append(tw.entries, twinEntry{id, fmt.Sprintf("%q", pairs)})
-	tw.last = id
-	tw.added++
+	m.entries = append(m.entries, modelEntry{id, fmt.Sprintf("%q", pairs)})
+	m.last = id
+	m.added++
 }
 
-func trim(t *rapid.T, s *Stream, tw *twin, p *Packer) {
+func trim(t *rapid.T, s *Stream, m *model, p *Packer) {
 	tr := Trim{ByID: rapid.Bool().Draw(t, "by id")}
 	tr.Approx = rapid.Bool().Draw(t, "approx")
 	tr.Limit = rapid.SampledFrom([]int{0, 0, 5}).Draw(t, "limit")
 	tr.MaxLen = rapid.Uint64Range(0, 150).Draw(t, "maxlen")
-	tr.MinID = ID{rapid.Uint64Range(0, tw.last.MS+1).Draw(t, "minid"), 3}
+	tr.MinID = ID{rapid.Uint64Range(0, m.last.MS+1).Draw(t, "minid"), 3}
 	want := 0
 	if tr.ByID {
-		for want < len(tw.entries) && tw.entries[want].id.Less(tr.MinID) {
+		for want < len(m.entries) && m.entries[want].id.Less(tr.MinID) {
 			want++
 		}
 	} else {
-		want = max(0, len(tw.entries)-int(tr.MaxLen))
+		want = max(0, len(m.entries)-int(tr.MaxLen))
 	}
 	got := s.Trim(p, tr)
 	exact := !tr.Approx && tr.Limit == 0
 	if exact && got != want || got > want || tr.Limit > 0 && !tr.Approx && got > tr.Limit+want {
 		t.Fatalf("%+v: %d, want %d", tr, got, want)
 	}
-	tw.entries = tw.entries[got:]
+	m.entries = m.entries[got:]
 }
 
-func checkHead(t *rapid.T, s *Stream, tw *twin) {
+func checkHead(t *rapid.T, s *Stream, m *model) {
 	first := ID{}
-	if len(tw.entries) > 0 {
-		first = tw.entries[0].id
+	if len(m.entries) > 0 {
+		first = m.entries[0].id
 	}
-	want := Head{uint64(len(tw.entries)), tw.last, first, tw.maxDeleted, uint64(tw.added)}
+	want := Head{uint64(len(m.entries)), m.last, first, m.maxDeleted, uint64(m.added)}
 	if s.Head() != want {
 		t.Fatalf("head %+v, want %+v", s.Head(), want)
 	}
 }
 
-func checkStream(t *rapid.T, s *Stream, tw *twin, p *Packer) {
-	checkHead(t, s, tw)
+func checkStream(t *rapid.T, s *Stream, m *model, p *Packer) {
+	checkHead(t, s, m)
 	held := int64(0)
 	for id, n := range s.nodes.from(ID{}) {
 		held += int64(cap(n.lp))
@@ -160,30 +160,30 @@ func checkStream(t *rapid.T, s *Stream, tw *twin, p *Packer) {
 		t.Fatalf("%d bytes counted, %d held", s.bytes, held)
 	}
 	it := s.Range(p, ID{}, MaxID)
-	compareEntries(t, &it, tw.entries)
-	if len(tw.entries) == 0 {
+	compareEntries(t, &it, m.entries)
+	if len(m.entries) == 0 {
 		return
 	}
 	for range 5 {
-		i := rapid.IntRange(0, len(tw.entries)-1).Draw(t, "from")
-		j := rapid.IntRange(0, len(tw.entries)-1).Draw(t, "to")
+		i := rapid.IntRange(0, len(m.entries)-1).Draw(t, "from")
+		j := rapid.IntRange(0, len(m.entries)-1).Draw(t, "to")
 		if j < i {
 			i, j = j, i
 		}
-		it := s.Range(p, tw.entries[i].id, tw.entries[j].id)
-		compareEntries(t, &it, tw.entries[i:j+1])
-		it = s.RevRange(p, tw.entries[i].id, tw.entries[j].id)
-		back := slices.Clone(tw.entries[i : j+1])
+		it := s.Range(p, m.entries[i].id, m.entries[j].id)
+		compareEntries(t, &it, m.entries[i:j+1])
+		it = s.RevRange(p, m.entries[i].id, m.entries[j].id)
+		back := slices.Clone(m.entries[i : j+1])
 		slices.Reverse(back)
 		compareEntries(t, &it, back)
 	}
 }
 
-func compareEntries(t *rapid.T, it *Iter, want []twinEntry) {
+func compareEntries(t *rapid.T, it *Iter, want []modelEntry) {
 	n := 0
 	for ; it.Next(); n++ {
 		if n == len(want) {
-			t.Fatalf("entry %v is too many", it.ID())
+			t.Fatalf("unexpected extra entry %v", it.ID())
 		}
 		id, took := it.ID(), rapid.IntRange(0, it.Pairs()).Draw(t, "take")
 		if n%3 == 0 {
@@ -203,9 +203,9 @@ func compareEntries(t *rapid.T, it *Iter, want []twinEntry) {
 	}
 }
 
-// A frozen stream is read by another goroutine while the original changes in every
-// way. Run with -race.
-func TestFrozenStreamIsReadWhileTheOriginalChanges(t *testing.T) {
+// A snapshot can be read while the original's entries and groups are modified concurrently. Run with
+// -race.
+func TestSnapshotConcurrentRead(t *testing.T) {
 	var p Packer
 	s := New()
 	g := s.CreateGroup([]byte("g"), ID{}, 0)

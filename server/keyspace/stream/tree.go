@@ -2,35 +2,34 @@ package stream
 
 import "slices"
 
-// token is whose a page is: the value that may change it in place. It has a size so
-// that each has an address of its own.
+// token identifies the copy-on-write owner of a structure. Its size is non-zero so that each token has
+// a distinct address.
 type token struct{ _ byte }
 
-// pageMax is how many items, or pages, a page holds.
-const pageMax = 64
+// maxPageLen is the maximum number of items or children in a page.
+const maxPageLen = 64
 
-// tree maps ids to values, in order. Pages are shared between a tree and the copies
-// of its struct: a change copies one that has another token first. The
-// zero tree is empty.
+// tree is a copy-on-write B+ tree keyed by ID. Copies of the struct share pages, and a write first
+// copies any page owned by another token. The zero value is empty.
 type tree[V any] struct {
 	root  *page[V]
 	count int
 }
 
-// page is a leaf, with items, or a branch, with pages. ids are the items' keys, or
-// lower bounds of the pages: what page i holds is from ids[i] up to below ids[i+1].
+// page is a tree node. In a leaf, ids are the keys of vals. In a branch, child i holds the keys in
+// [ids[i], ids[i+1]).
 type page[V any] struct {
-	owner *token
-	ids   []ID
-	vals  []V
-	kids  []*page[V] // nil in a leaf
+	owner    *token
+	ids      []ID
+	vals     []V
+	children []*page[V] // nil in a leaf
 }
 
-// find is the place of id in a leaf, and whether it is there.
+// find returns the index or insertion point of id, and whether it exists.
 func (p *page[V]) find(id ID) (int, bool) {
 	lo, hi := 0, len(p.ids)
 	if hi > 0 && p.ids[hi-1].Less(id) {
-		return hi, false // most often something is appended
+		return hi, false // fast path for appends
 	}
 	for lo < hi {
 		mid := int(uint(lo+hi) / 2)
@@ -43,21 +42,21 @@ func (p *page[V]) find(id ID) (int, bool) {
 	return lo, lo < len(p.ids) && p.ids[lo] == id
 }
 
-// kidFor is the place of the page of a branch that holds id if any does.
-func (p *page[V]) kidFor(id ID) int {
-	i, there := p.find(id)
-	if there {
+// childFor returns the index of the child whose range contains id.
+func (p *page[V]) childFor(id ID) int {
+	i, exists := p.find(id)
+	if exists {
 		return i
 	}
 	return max(i-1, 0)
 }
 
-// own is p if o may change it, else a copy that o may change.
-func (p *page[V]) own(o *token) *page[V] {
+// mutable returns p if o owns it, and otherwise a copy owned by o.
+func (p *page[V]) mutable(o *token) *page[V] {
 	if p.owner == o {
 		return p
 	}
-	return &page[V]{owner: o, ids: slices.Clone(p.ids), vals: slices.Clone(p.vals), kids: slices.Clone(p.kids)}
+	return &page[V]{owner: o, ids: slices.Clone(p.ids), vals: slices.Clone(p.vals), children: slices.Clone(p.children)}
 }
 
 // get returns the value of id. It may be read until the tree changes.
@@ -66,8 +65,8 @@ func (t *tree[V]) get(id ID) (*V, bool) {
 	if p == nil {
 		return nil, false
 	}
-	for p.kids != nil {
-		p = p.kids[p.kidFor(id)]
+	for p.children != nil {
+		p = p.children[p.childFor(id)]
 	}
 	i, ok := p.find(id)
 	if !ok {
@@ -76,32 +75,32 @@ func (t *tree[V]) get(id ID) (*V, bool) {
 	return &p.vals[i], true
 }
 
-// edit returns the value of id to be changed in place, valid until the next change
-// of the tree or a freeze.
+// edit returns the value of id for in-place modification. It is valid until the next modification or
+// snapshot.
 func (t *tree[V]) edit(o *token, id ID) (*V, bool) {
 	if _, ok := t.get(id); !ok {
 		return nil, false
 	}
-	t.root = t.root.own(o)
+	t.root = t.root.mutable(o)
 	p := t.root
-	for p.kids != nil {
-		i := p.kidFor(id)
-		p.kids[i] = p.kids[i].own(o)
-		p = p.kids[i]
+	for p.children != nil {
+		i := p.childFor(id)
+		p.children[i] = p.children[i].mutable(o)
+		p = p.children[i]
 	}
 	i, _ := p.find(id)
 	return &p.vals[i], true
 }
 
-// put makes v the value of id and reports whether id is new.
+// put stores v at id and reports whether id is new.
 func (t *tree[V]) put(o *token, id ID, v V) bool {
 	if t.root == nil {
 		t.root = &page[V]{owner: o}
 	}
-	t.root = t.root.own(o)
+	t.root = t.root.mutable(o)
 	right, isNew := t.root.put(o, id, v)
 	if right != nil {
-		t.root = &page[V]{owner: o, ids: []ID{t.root.ids[0], right.ids[0]}, kids: []*page[V]{t.root, right}}
+		t.root = &page[V]{owner: o, ids: []ID{t.root.ids[0], right.ids[0]}, children: []*page[V]{t.root, right}}
 	}
 	if isNew {
 		t.count++
@@ -109,24 +108,23 @@ func (t *tree[V]) put(o *token, id ID, v V) bool {
 	return isNew
 }
 
-// put is tree.put below p, which o owns. What does not fit is split off to the
-// right.
+// put inserts into the subtree of p, which o must own. If p splits, it returns the new right sibling.
 func (p *page[V]) put(o *token, id ID, v V) (right *page[V], isNew bool) {
-	if p.kids == nil {
-		i, there := p.find(id)
-		if there {
+	if p.children == nil {
+		i, exists := p.find(id)
+		if exists {
 			p.vals[i] = v
 			return nil, false
 		}
 		return p.insert(o, i, id, v, nil), true
 	}
-	i := p.kidFor(id)
-	kid := p.kids[i].own(o)
-	p.kids[i] = kid
+	i := p.childFor(id)
+	child := p.children[i].mutable(o)
+	p.children[i] = child
 	if id.Less(p.ids[i]) {
 		p.ids[i] = id
 	}
-	split, isNew := kid.put(o, id, v)
+	split, isNew := child.put(o, id, v)
 	if split == nil {
 		return nil, isNew
 	}
@@ -134,41 +132,41 @@ func (p *page[V]) put(o *token, id ID, v V) (right *page[V], isNew bool) {
 	return p.insert(o, i+1, split.ids[0], none, split), isNew
 }
 
-// insert puts an item, or a page, at place i. A full page is split: in the middle,
-// but where something is appended, so that trees that only grow have full pages.
-func (p *page[V]) insert(o *token, i int, id ID, v V, kid *page[V]) (right *page[V]) {
-	if len(p.ids) == pageMax {
-		at := pageMax / 2
-		if i == pageMax {
-			at = pageMax
+// insert adds an item or child at index i. A full page is split in the middle, or at the end when
+// appending, so that append-only trees have full pages.
+func (p *page[V]) insert(o *token, i int, id ID, v V, child *page[V]) (right *page[V]) {
+	if len(p.ids) == maxPageLen {
+		at := maxPageLen / 2
+		if i == maxPageLen {
+			at = maxPageLen
 		}
 		right = p.split(o, at)
 		if i >= at {
-			right.place(i-at, id, v, kid)
+			right.insertAt(i-at, id, v, child)
 			return right
 		}
 	}
-	p.place(i, id, v, kid)
+	p.insertAt(i, id, v, child)
 	return right
 }
 
-func (p *page[V]) place(i int, id ID, v V, kid *page[V]) {
+func (p *page[V]) insertAt(i int, id ID, v V, child *page[V]) {
 	p.ids = slices.Insert(p.ids, i, id)
-	if kid != nil {
-		p.kids = slices.Insert(p.kids, i, kid)
+	if child != nil {
+		p.children = slices.Insert(p.children, i, child)
 		return
 	}
 	p.vals = slices.Insert(p.vals, i, v)
 }
 
-// split moves what is from at on to a page of its own.
+// split moves the entries at index at and above to a new page.
 func (p *page[V]) split(o *token, at int) *page[V] {
 	r := &page[V]{owner: o, ids: slices.Clone(p.ids[at:])}
 	p.ids = p.ids[:at]
-	if p.kids != nil {
-		r.kids = append(make([]*page[V], 0, pageMax-at+1), p.kids[at:]...)
-		clear(p.kids[at:])
-		p.kids = p.kids[:at]
+	if p.children != nil {
+		r.children = append(make([]*page[V], 0, maxPageLen-at+1), p.children[at:]...)
+		clear(p.children[at:])
+		p.children = p.children[:at]
 		return r
 	}
 	r.vals = slices.Clone(p.vals[at:])
@@ -177,16 +175,16 @@ func (p *page[V]) split(o *token, at int) *page[V] {
 	return r
 }
 
-// remove takes id out and reports whether it was there.
+// remove deletes id and reports whether it existed.
 func (t *tree[V]) remove(o *token, id ID) bool {
 	if _, ok := t.get(id); !ok {
 		return false
 	}
-	t.root = t.root.own(o)
+	t.root = t.root.mutable(o)
 	t.root.remove(o, id)
 	t.count--
-	for t.root != nil && t.root.kids != nil && len(t.root.kids) == 1 {
-		t.root = t.root.kids[0]
+	for t.root != nil && t.root.children != nil && len(t.root.children) == 1 {
+		t.root = t.root.children[0]
 	}
 	if t.count == 0 {
 		t.root = nil
@@ -194,52 +192,51 @@ func (t *tree[V]) remove(o *token, id ID) bool {
 	return true
 }
 
-// remove takes id, which is there, out of what is below p, which o owns.
+// remove deletes id, which must exist, from the subtree of p, which o must own.
 func (p *page[V]) remove(o *token, id ID) {
-	if p.kids == nil {
+	if p.children == nil {
 		i, _ := p.find(id)
 		p.ids = slices.Delete(p.ids, i, i+1)
 		p.vals = slices.Delete(p.vals, i, i+1)
 		return
 	}
-	i := p.kidFor(id)
-	kid := p.kids[i].own(o)
-	p.kids[i] = kid
-	kid.remove(o, id)
-	switch n := len(kid.ids); {
+	i := p.childFor(id)
+	child := p.children[i].mutable(o)
+	p.children[i] = child
+	child.remove(o, id)
+	switch n := len(child.ids); {
 	case n == 0:
-		p.dropKid(i)
-	case n >= pageMax/4:
-	case i > 0 && len(p.kids[i-1].ids)+n <= pageMax*3/4:
+		p.dropChild(i)
+	case n >= maxPageLen/4:
+	case i > 0 && len(p.children[i-1].ids)+n <= maxPageLen*3/4:
 		p.merge(o, i-1)
-	case i+1 < len(p.kids) && len(p.kids[i+1].ids)+n <= pageMax*3/4:
+	case i+1 < len(p.children) && len(p.children[i+1].ids)+n <= maxPageLen*3/4:
 		p.merge(o, i)
 	}
 }
 
-func (p *page[V]) dropKid(i int) {
+func (p *page[V]) dropChild(i int) {
 	p.ids = slices.Delete(p.ids, i, i+1)
-	p.kids = slices.Delete(p.kids, i, i+1)
+	p.children = slices.Delete(p.children, i, i+1)
 }
 
-// merge makes one of the pages i and i+1.
+// merge merges children i and i+1.
 func (p *page[V]) merge(o *token, i int) {
-	left, right := p.kids[i].own(o), p.kids[i+1]
+	left, right := p.children[i].mutable(o), p.children[i+1]
 	left.ids = append(left.ids, right.ids...)
 	left.vals = append(left.vals, right.vals...)
-	left.kids = append(left.kids, right.kids...)
-	p.kids[i] = left
-	p.dropKid(i + 1)
+	left.children = append(left.children, right.children...)
+	p.children[i] = left
+	p.dropChild(i + 1)
 }
 
-// depthMax is deeper than any tree gets: two neighbouring pages hold three quarters
-// of pageMax at least.
-const depthMax = 10
+// maxDepth is an upper bound on the tree height, which merging of underfull pages keeps low.
+const maxDepth = 10
 
-// cursor is a place in a tree. It is valid until the tree changes.
+// cursor is a position in a tree, valid until the tree is modified.
 type cursor[V any] struct {
-	path  [depthMax]step[V]
-	depth int // of the leaf; -1: no place
+	path  [maxDepth]step[V]
+	depth int // index of the leaf in path; -1 if the cursor is invalid
 }
 
 type step[V any] struct {
@@ -247,10 +244,9 @@ type step[V any] struct {
 	at   int
 }
 
-// seek returns a cursor at the first item from id on; it is invalid if there is
-// none.
+// seek returns a cursor at the first key >= id, or an invalid cursor.
 func (t *tree[V]) seek(id ID) (c cursor[V]) {
-	c.descend(t.root, func(p *page[V]) int { return p.kidFor(id) })
+	c.descend(t.root, func(p *page[V]) int { return p.childFor(id) })
 	if c.valid() {
 		leaf := &c.path[c.depth]
 		leaf.at, _ = leaf.page.find(id)
@@ -262,14 +258,14 @@ func (t *tree[V]) seek(id ID) (c cursor[V]) {
 	return c
 }
 
-// floor returns a cursor at the last item up to id; it is invalid if there is none.
+// floor returns a cursor at the last key <= id, or an invalid cursor.
 func (t *tree[V]) floor(id ID) (c cursor[V]) {
-	c.descend(t.root, func(p *page[V]) int { return p.kidFor(id) })
+	c.descend(t.root, func(p *page[V]) int { return p.childFor(id) })
 	if c.valid() {
 		leaf := &c.path[c.depth]
-		i, there := leaf.page.find(id)
+		i, exists := leaf.page.find(id)
 		leaf.at = i
-		if !there {
+		if !exists {
 			c.prev()
 		}
 	}
@@ -294,10 +290,10 @@ func (c *cursor[V]) descend(p *page[V], choose func(*page[V]) int) {
 		c.depth++
 		s := &c.path[c.depth]
 		s.page, s.at = p, choose(p)
-		if p.kids == nil {
+		if p.children == nil {
 			return
 		}
-		p = p.kids[s.at]
+		p = p.children[s.at]
 	}
 }
 
@@ -305,13 +301,13 @@ func (c *cursor[V]) valid() bool { return c.depth >= 0 }
 
 func (c *cursor[V]) id() ID { s := &c.path[c.depth]; return s.page.ids[s.at] }
 
-// val returns the value at the cursor, to be read.
+// val returns the value at the cursor. It must not be modified.
 func (c *cursor[V]) val() *V { s := &c.path[c.depth]; return &s.page.vals[s.at] }
 
-// next goes to the next item; behind the last the cursor becomes invalid.
+// next advances the cursor, which becomes invalid after the last item.
 func (c *cursor[V]) next() { c.move(1) }
 
-// prev goes to the item before; before the first the cursor becomes invalid.
+// prev moves the cursor back. It becomes invalid before the first item.
 func (c *cursor[V]) prev() { c.move(-1) }
 
 func (c *cursor[V]) move(by int) {
@@ -322,11 +318,11 @@ func (c *cursor[V]) move(by int) {
 			continue
 		}
 		for ; d < c.depth; d++ {
-			kid := s.page.kids[s.at]
+			child := s.page.children[s.at]
 			s = &c.path[d+1]
-			s.page, s.at = kid, 0
+			s.page, s.at = child, 0
 			if by < 0 {
-				s.at = len(kid.ids) - 1
+				s.at = len(child.ids) - 1
 			}
 		}
 		return
@@ -334,18 +330,18 @@ func (c *cursor[V]) move(by int) {
 	c.depth = -1
 }
 
-// editLast returns the last item, its value to be changed in place; nil if there is
-// none.
+// editLast returns the last key and its value for in-place modification. The value is nil if the tree
+// is empty.
 func (t *tree[V]) editLast(o *token) (ID, *V) {
 	if t.root == nil {
 		return ID{}, nil
 	}
-	t.root = t.root.own(o)
+	t.root = t.root.mutable(o)
 	p := t.root
-	for p.kids != nil {
-		i := len(p.kids) - 1
-		p.kids[i] = p.kids[i].own(o)
-		p = p.kids[i]
+	for p.children != nil {
+		i := len(p.children) - 1
+		p.children[i] = p.children[i].mutable(o)
+		p = p.children[i]
 	}
 	i := len(p.ids) - 1
 	return p.ids[i], &p.vals[i]

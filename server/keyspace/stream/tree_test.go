@@ -8,15 +8,14 @@ import (
 	"pgregory.net/rapid"
 )
 
-// A tree behaves like a map with sorted keys, and copies made of it stay as they
-// were.
+// A tree behaves like a sorted map, and its snapshots do not change.
 func TestTreeIsASortedMap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		o := new(token)
 		var tr tree[int]
-		twin := map[ID]int{}
+		ref := map[ID]int{}
 		var frozen []tree[int]
-		var frozenTwins []map[ID]int
+		var frozenModels []map[ID]int
 		span := rapid.SampledFrom([]uint64{8, 300, 5000}).Draw(t, "span")
 		next := uint64(0)
 		for i := range rapid.IntRange(1, 800).Draw(t, "steps") {
@@ -27,52 +26,52 @@ func TestTreeIsASortedMap(t *testing.T) {
 				id = ID{span + next, 0}
 				fallthrough
 			case op < 60:
-				_, there := twin[id]
-				if isNew := tr.put(o, id, i); isNew == there {
-					t.Fatalf("put %v: new %v, there %v", id, isNew, there)
+				_, exists := ref[id]
+				if isNew := tr.put(o, id, i); isNew == exists {
+					t.Fatalf("put %v: new %v, existed %v", id, isNew, exists)
 				}
-				twin[id] = i
+				ref[id] = i
 			case op < 90:
-				if len(twin) > 0 && op < 85 {
-					keys := slices.SortedFunc(maps.Keys(twin), ID.Compare)
+				if len(ref) > 0 && op < 85 {
+					keys := slices.SortedFunc(maps.Keys(ref), ID.Compare)
 					id = keys[rapid.IntRange(0, min(len(keys)-1, 9)).Draw(t, "which")]
 				}
-				_, there := twin[id]
-				if got := tr.remove(o, id); got != there {
-					t.Fatalf("remove %v: %v, want %v", id, got, there)
+				_, exists := ref[id]
+				if got := tr.remove(o, id); got != exists {
+					t.Fatalf("remove %v: %v, want %v", id, got, exists)
 				}
-				delete(twin, id)
+				delete(ref, id)
 			case op < 97:
 				v, ok := tr.edit(o, id)
-				want, there := twin[id]
-				if ok != there || ok && *v != want {
+				want, exists := ref[id]
+				if ok != exists || ok && *v != want {
 					t.Fatalf("edit %v", id)
 				}
 				if ok {
 					*v++
-					twin[id]++
+					ref[id]++
 				}
 			default:
 				frozen = append(frozen, tr)
-				frozenTwins = append(frozenTwins, maps.Clone(twin))
+				frozenModels = append(frozenModels, maps.Clone(ref))
 				o = new(token)
 			}
 		}
-		checkTree(t, &tr, twin)
+		checkTree(t, &tr, ref)
 		for i := range frozen {
-			checkTree(t, &frozen[i], frozenTwins[i])
+			checkTree(t, &frozen[i], frozenModels[i])
 		}
 	})
 }
 
-func checkTree(t *rapid.T, tr *tree[int], twin map[ID]int) {
-	keys := slices.SortedFunc(maps.Keys(twin), ID.Compare)
+func checkTree(t *rapid.T, tr *tree[int], ref map[ID]int) {
+	keys := slices.SortedFunc(maps.Keys(ref), ID.Compare)
 	if tr.count != len(keys) {
 		t.Fatalf("count %d, want %d", tr.count, len(keys))
 	}
 	i := 0
 	for id, v := range tr.from(ID{}) {
-		if id != keys[i] || *v != twin[id] {
+		if id != keys[i] || *v != ref[id] {
 			t.Fatalf("item %d is %v, want %v", i, id, keys[i])
 		}
 		i++

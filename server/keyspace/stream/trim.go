@@ -2,62 +2,62 @@ package stream
 
 import "github.com/vedette-ha/vedette/internal/encoding/listpack"
 
-// Trim says which entries a stream loses: those before MinID, if ByID, else
-// the oldest beyond MaxLen.
+// Trim specifies which entries to trim: those below MinID if ByID is set, otherwise the oldest in
+// excess of MaxLen.
 type Trim struct {
 	ByID   bool
 	MaxLen uint64
 	MinID  ID
-	Approx bool // whole nodes only
-	Limit  int  // how many entries may go; 0: no limit
+	Approx bool // remove only whole nodes
+	Limit  int  // maximum entries to remove; 0 means no limit
 }
 
-// Trim deletes entries at the begin and returns how many. Like Redis it removes
-// whole nodes, then marks entries of the next one as deleted.
+// Trim deletes the oldest entries and returns their number. Like Redis, it removes whole nodes and then
+// marks entries of the next node as deleted.
 func (s *Stream) Trim(p *Packer, t Trim) int {
-	gone := 0
+	deleted := 0
 	for s.nodes.count > 0 && (t.ByID || s.length > t.MaxLen) {
 		c := s.nodes.first()
 		first := c.id()
 		valid := p.entries(c.val())
-		if t.Limit > 0 && gone+int(valid) > t.Limit {
+		if t.Limit > 0 && deleted+int(valid) > t.Limit {
 			break
 		}
 		if t.ByID && lastID(p.read(c.val()), first).Less(t.MinID) || !t.ByID && s.length-uint64(valid) >= t.MaxLen {
 			s.drop(first)
 			s.length -= uint64(valid)
-			gone += int(valid)
+			deleted += int(valid)
 			continue
 		}
 		if !t.Approx {
-			gone += s.trimNode(p, first, &t)
+			deleted += s.trimNode(p, first, &t)
 		}
 		break
 	}
-	if gone > 0 {
+	if deleted > 0 {
 		s.findFirst(p)
 	}
-	return gone
+	return deleted
 }
 
-// trimNode marks entries of the node of id first as deleted, and returns how many.
-func (s *Stream) trimNode(p *Packer, first ID, t *Trim) (gone int) {
+// trimNode marks leading entries of the node with base ID first as deleted, and returns their number.
+func (s *Stream) trimNode(p *Packer, first ID, t *Trim) (deleted int) {
 	n, _ := s.nodes.edit(s.owner, first)
-	lp := s.open(p, n)
+	lp := s.mutableListpack(p, n)
 	m := masterOf(lp)
-	for at := s.begin(lp, &m, first); at >= 0; {
+	for at := s.scanStart(lp, &m, first); at >= 0; {
 		e := entryAt(lp, &m, first, at)
 		if t.ByID && !e.id.Less(t.MinID) || !t.ByID && s.length <= t.MaxLen {
 			break
 		}
-		at = e.after(lp)
+		at = e.nextEntry(lp)
 		if e.deleted() {
 			continue
 		}
-		lp = listpack.ReplaceInt(lp, e.at, e.flags|flagDeleted) // as long as before
+		lp = listpack.ReplaceInt(lp, e.at, e.flags|flagDeleted) // same size, so offsets stay valid
 		s.length--
-		gone++
+		deleted++
 	}
-	s.set(n, setCounts(lp, m.valid-int64(gone), m.deleted+int64(gone)))
-	return gone
+	s.setListpack(n, setCounts(lp, m.valid-int64(deleted), m.deleted+int64(deleted)))
+	return deleted
 }
