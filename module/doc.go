@@ -1,15 +1,15 @@
-// Package module is for commands of one's own in Go, which a server runs as a WebAssembly module.
-// docs/modules.md explains it. A module is a program whose main does nothing:
+// Package module is the SDK for writing custom commands in Go, which the server runs as a WebAssembly
+// module. See docs/modules.md. A module is a main package with an empty main function:
 //
 //	//go:wasmexport key.delif
 //	func delIf() { … }
 //
 //	func main() {}
 //
-// It is built with
+// Build it with:
 //
 //	GOOS=wasip1 GOARCH=wasm go build -buildmode=c-shared -o delif.wasm
 //	vedette module pack delif.wasm delif.jsonl
 //
-// C has vedette.h instead, and Rust vedette.rs, next to this file.
+// For C and Rust, use vedette.h and vedette.rs in this directory.
 package module

@@ -51,7 +51,7 @@ func at(b []byte) (unsafe.Pointer, uint32) {
 	return unsafe.Pointer(unsafe.SliceData(b)), uint32(len(b))
 }
 
-// Args returns the words of the command, its name included.
+// Args returns the command's arguments, including its name.
 func Args() (words [][]byte) {
 	buf := make([]byte, hostArgs(nil, 0))
 	p, room := at(buf)
@@ -64,22 +64,22 @@ func Args() (words [][]byte) {
 	return words
 }
 
-// Value is a map of bytes that the server holds under a key. Changes are carried out when the
-// command has ended without an error.
+// Value is a handle to a custom-type value: a map of byte strings that the server stores under a key.
+// Changes are committed when the command succeeds.
 type Value int32
 
-// Open returns the value under a key. typ is the number of its type among the lines {"type": …} of the
-// description, from 0. ok is false if the server refuses: the command fails with its error.
+// Open returns the value at key. typ is the zero-based index of its {"type": …} line in the module
+// description. If ok is false, the command fails with the server's error.
 func Open(key []byte, typ int) (v Value, ok bool) {
 	p, n := at(key)
 	v = Value(hostOpen(p, n, uint32(typ)))
 	return v, v >= 0
 }
 
-// Version is that of the layout in which the value is stored.
+// Version returns the layout version of the stored value.
 func (v Value) Version() int { return int(hostVersion(int32(v))) }
 
-// Len is the number of fields.
+// Len returns the number of fields.
 func (v Value) Len() int { return int(hostSize(int32(v))) }
 
 // Get returns the data of a field.
@@ -95,20 +95,20 @@ func (v Value) Get(field []byte) (data []byte, there bool) {
 	return data, true
 }
 
-// Put gives a field its data.
+// Put sets a field.
 func (v Value) Put(field, data []byte) {
 	p, n := at(field)
 	from, size := at(data)
 	hostPut(int32(v), p, n, from, size)
 }
 
-// Del deletes a field, and reports whether it was there.
+// Del deletes a field and reports whether it existed.
 func (v Value) Del(field []byte) bool {
 	p, n := at(field)
 	return hostDel(int32(v), p, n) == 1
 }
 
-// Scan visits some fields and returns the cursor to go on with: begin with 0, and 0 is the end.
+// Scan visits a batch of fields and returns the next cursor. Iteration starts and ends with cursor 0.
 func (v Value) Scan(cursor uint64, visit func(field, data []byte)) uint64 {
 	buf := make([]byte, 64<<10)
 	p, room := at(buf)
@@ -149,7 +149,7 @@ func Call(words ...[]byte) []byte {
 	return reply[:size]
 }
 
-// The reply, or the next part of it.
+// Each Reply function writes the command's reply, or the next element of an array or map.
 
 // ReplyInt replies with an integer.
 func ReplyInt(v int64) { hostReply('i', unsafe.Pointer(&v), 8) }
@@ -160,14 +160,14 @@ func ReplyDouble(v float64) { hostReply('d', unsafe.Pointer(&v), 8) }
 // ReplyBytes replies with a string.
 func ReplyBytes(s []byte) { replyText('$', s) }
 
-// ReplyStatus replies with a word such as OK.
+// ReplyStatus replies with a simple string such as OK.
 func ReplyStatus(s string) { replyText('+', []byte(s)) }
 
-// ReplyError replies with an error, which begins with a word in capitals. As the whole reply it takes
-// back what the command has changed of values.
+// ReplyError replies with an error, which starts with an upper-case prefix such as ERR. A top-level
+// error discards the command's uncommitted changes to Values.
 func ReplyError(s string) { replyText('-', []byte(s)) }
 
-// ReplyNull replies with nothing.
+// ReplyNull replies with a null.
 func ReplyNull() { hostReply('_', nil, 0) }
 
 // ReplyArray begins an array: n replies must follow.
@@ -181,13 +181,14 @@ func replyText(kind uint32, s []byte) {
 	hostReply(kind, p, n)
 }
 
-// Block has the command wait for its keys and run again from its start; 0 is for ever.
+// Block blocks the command on its keys for up to ms milliseconds (0 means forever). The command is
+// re-executed when one of the keys changes.
 func Block(ms int64) { hostBlock(ms) }
 
-// Now is the time of the command in Unix milliseconds.
+// Now returns the command's timestamp in Unix milliseconds.
 func Now() int64 { return hostNow() }
 
-// Random returns any number.
+// Random returns a random number.
 func Random() uint64 { return hostRandom() }
 
 // Log writes a line into the server's log; level is 0 (debug) to 3 (warning).
