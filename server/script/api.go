@@ -10,9 +10,10 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// The table redis: https://redis.io/docs/latest/develop/programmability/lua-api/
+// This file implements the redis.* Lua API:
+// https://redis.io/docs/latest/develop/programmability/lua-api/
 
-// What redis.set_repl takes.
+// Flags for redis.set_repl.
 const (
 	replNone    = 0
 	replAOF     = 1
@@ -20,11 +21,11 @@ const (
 	replAll     = replAOF | replReplica
 )
 
-// newVM returns an interpreter whose libraries scripts cannot change.
+// newVM returns an interpreter whose standard libraries are read-only.
 func (e *Engine) newVM() *lua.State {
 	vm := lua.New(limits())
 	vm.SetHook(0, e.poll)
-	vm.Seed(rand.Int64()) // only effects are replicated: scripts may draw
+	vm.Seed(rand.Int64()) // randomness is safe because only effects are replicated
 	each(vm.Globals(), func(_, v lua.Value) {
 		if t := v.Table(); t != nil && t != vm.Globals() {
 			t.SetReadOnly(true)
@@ -33,7 +34,7 @@ func (e *Engine) newVM() *lua.State {
 	return vm
 }
 
-// protect makes a table of globals read-only, and reading a name it does not have an error.
+// protect makes globals read-only and turns reads of undefined names into errors.
 func protect(vm *lua.State, globals *lua.Table) {
 	meta := vm.NewTable(0, 1)
 	meta.SetStr("__index", vm.Function(func(c lua.Call) int {
@@ -45,8 +46,9 @@ func protect(vm *lua.State, globals *lua.Table) {
 	globals.SetReadOnly(true)
 }
 
-// constants fills in what both a library that is loaded and a script that runs may use.
-func (e *Engine) constants(vm *lua.State, t *lua.Table) {
+// addCommonAPI adds redis.log and the constants, which are available both while a library loads and at
+// run time.
+func (e *Engine) addCommonAPI(vm *lua.State, t *lua.Table) {
 	t.SetStr("log", vm.Function(e.log).Value())
 	for level, name := range []string{"LOG_DEBUG", "LOG_VERBOSE", "LOG_NOTICE", "LOG_WARNING"} {
 		t.SetStr(name, lua.Int(level))
@@ -58,11 +60,11 @@ func (e *Engine) constants(vm *lua.State, t *lua.Table) {
 	t.SetStr("VALKEY_VERSION_NUM", lua.Int(versionNumber(valkeyVersion)))
 }
 
-// valkeyVersion is the version of Valkey whose scripting API the table server provides. Scripts
-// written for Valkey check it, and SERVER_NAME, before they use that API.
+// valkeyVersion is the Valkey version whose scripting API the `server` table provides. Scripts written
+// for Valkey check it and SERVER_NAME before using that API.
 const valkeyVersion = "9.1.0"
 
-// versionNumber is 0x00070204 for 7.2.4.
+// versionNumber packs a version into an integer, such as 0x00070204 for 7.2.4.
 func versionNumber(version string) (n int) {
 	for part := range strings.SplitSeq(version, ".") {
 		v, _ := resp.ParseInt([]byte(part))
@@ -71,10 +73,10 @@ func versionNumber(version string) (n int) {
 	return n
 }
 
-// api makes the table redis of scripts that run.
+// api builds the `redis` table that scripts see at run time.
 func (e *Engine) api(vm *lua.State) *lua.Table {
 	t := vm.NewTable(0, 32)
-	e.constants(vm, t)
+	e.addCommonAPI(vm, t)
 	for name, fn := range map[string]lua.GoFunc{
 		"call":          func(c lua.Call) int { return e.call(c, true) },
 		"pcall":         func(c lua.Call) int { return e.call(c, false) },
@@ -95,33 +97,33 @@ func (e *Engine) api(vm *lua.State) *lua.Table {
 	return t
 }
 
-// evalAPI adds what only EVAL's scripts have: remains of the debugger and of the time when
-// scripts were replicated as such.
+// evalAPI adds the EVAL-only compatibility stubs for the Lua debugger and for verbatim script
+// replication.
 func evalAPI(vm *lua.State, t *lua.Table) {
 	t.SetStr("replicate_commands", vm.Function(func(c lua.Call) int { return c.Return(lua.Bool(true)) }).Value())
 	t.SetStr("breakpoint", vm.Function(func(c lua.Call) int { return c.Return(lua.Bool(false)) }).Value())
 	t.SetStr("debug", vm.Function(func(lua.Call) int { return 0 }).Value())
 }
 
-// errorTable is how scripts see an error.
+// errorTable returns {err = text}, the Lua representation of an error reply.
 func errorTable(vm *lua.State, text string) lua.Value {
 	t := vm.NewTable(0, 2)
 	t.SetStr("err", vm.Text(text))
 	return t.Value()
 }
 
-// fail raises an error of the table's own functions.
+// fail raises an ERR error from an API function.
 func fail(c lua.Call, text string) int { return c.Throw(errorTable(c.State(), "ERR "+text)) }
 
-// redis.call(command, ...), and redis.pcall, which returns errors instead of raising them
+// call implements redis.call(command, ...) and, if raise is false, redis.pcall.
 func (e *Engine) call(c lua.Call, raise bool) int {
 	vm := c.State()
-	problem := e.takeArgs(c)
-	if problem != "" {
+	errMsg := e.copyArgs(c)
+	if errMsg != "" {
 		if raise {
-			return fail(c, problem)
+			return fail(c, errMsg)
 		}
-		return c.Return(errorTable(vm, "ERR "+problem))
+		return c.Return(errorTable(vm, "ERR "+errMsg))
 	}
 	reply := e.command(vm, e.args)
 	if reply[0] != '-' {
@@ -140,14 +142,15 @@ func (e *Engine) call(c lua.Call, raise bool) int {
 	return c.Return(failed)
 }
 
-// largeReply is from where on the memory that a reply takes as tables matters, in bytes.
+// largeReply is the reply size, in bytes, from which the memory cost of converting it to Lua tables is
+// significant.
 const largeReply = 16 << 10
 
-// maxNumber is more than a number takes as text.
-const maxNumber = 32
+// maxNumberLen is an upper bound on the length of a formatted number.
+const maxNumberLen = 32
 
-// takeArgs copies the arguments of a call to e.args.
-func (e *Engine) takeArgs(c lua.Call) (problem string) {
+// copyArgs copies the arguments of a call to e.args.
+func (e *Engine) copyArgs(c lua.Call) (errMsg string) {
 	args := c.Args()
 	if len(args) == 0 {
 		return "Please specify at least one argument for this redis lib call"
@@ -155,7 +158,7 @@ func (e *Engine) takeArgs(c lua.Call) (problem string) {
 	size := 0
 	for _, a := range args {
 		s, _ := a.Str()
-		size += max(len(s), maxNumber)
+		size += max(len(s), maxNumberLen)
 	}
 	if cap(e.buf) < size {
 		e.buf = make([]byte, 0, size)
@@ -173,14 +176,14 @@ func (e *Engine) takeArgs(c lua.Call) (problem string) {
 		}
 		e.args = append(e.args, buf[from:len(buf):len(buf)])
 	}
-	if cap(buf) > maxKept {
+	if cap(buf) > maxRetainedBuf {
 		e.buf = nil
 	}
 	return ""
 }
 
-// maxKept is how much memory for arguments is kept between calls, in bytes.
-const maxKept = 64 << 10
+// maxRetainedBuf is the largest argument buffer, in bytes, that is reused between calls.
+const maxRetainedBuf = 64 << 10
 
 // redis.sha1hex(text)
 func sha1hex(c lua.Call) int {
@@ -192,7 +195,7 @@ func sha1hex(c lua.Call) int {
 	return c.Return(c.State().Text(SHA([]byte(text))))
 }
 
-// SHA is the name of a script: the SHA-1 of its text in hexadecimal digits.
+// SHA returns the hexadecimal SHA-1 digest that identifies a script.
 func SHA(text []byte) string {
 	sum := sha1.Sum(text)
 	return hex.EncodeToString(sum[:])
@@ -235,16 +238,16 @@ func (e *Engine) log(c lua.Call) int {
 	}
 	var line []byte
 	for _, a := range c.Args()[1:] {
-		if s, ok := a.ToString(); ok && len(line) < maxLog {
-			line = append(append(line, s[:min(len(s), maxLog)]...), ' ')
+		if s, ok := a.ToString(); ok && len(line) < maxLogLen {
+			line = append(append(line, s[:min(len(s), maxLogLen)]...), ' ')
 		}
 	}
-	e.Host.Log(int(level), string(line[:min(max(len(line)-1, 0), maxLog)]))
+	e.Host.Log(int(level), string(line[:min(max(len(line)-1, 0), maxLogLen)]))
 	return 0
 }
 
-// maxLog is how long a line of the log may be, in bytes.
-const maxLog = 1024
+// maxLogLen is the maximum length of a redis.log message, in bytes.
+const maxLogLen = 1024
 
 // redis.setresp(version)
 func (e *Engine) setresp(c lua.Call) int {
@@ -275,8 +278,8 @@ func (e *Engine) setRepl(c lua.Call) int {
 
 // redis.acl_check_cmd(command, ...)
 func (e *Engine) aclCheckCmd(c lua.Call) int {
-	if problem := e.takeArgs(c); problem != "" {
-		return fail(c, problem)
+	if errMsg := e.copyArgs(c); errMsg != "" {
+		return fail(c, errMsg)
 	}
 	allowed, known := e.Host.Allowed(e.args)
 	if !known {

@@ -8,75 +8,73 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// Host is the server as scripts see it. All methods are called on the goroutine that runs
-// the script, while it runs.
+// Host is the interface that scripts need from the server. Its methods are called only while a script
+// is running, on the script's goroutine.
 type Host interface {
-	// Call runs a command and returns its reply, or why it does not run, in the version of
-	// RESP that SetProtocol chose last. Both args and the reply are lent until the next call.
-	// due asks for a Poll at once: commands take time that the script does not count.
-	Call(args [][]byte) (reply []byte, due bool)
-	// SetProtocol chooses the version of RESP, 2 or 3, for the replies to come. A script
-	// begins with 2.
+	// Call executes a command and returns its reply or error in the RESP version last set by
+	// SetProtocol. args and reply are valid only until the next call. pollDue requests an immediate
+	// Poll, since the interpreter does not account for time spent in commands.
+	Call(args [][]byte) (reply []byte, pollDue bool)
+	// SetProtocol sets the RESP version, 2 or 3, for subsequent replies. Each script starts with 2.
 	SetProtocol(version int)
-	// Propagate says whether the append-only file and replicas get the writes to
-	// come. A script begins with both.
+	// Propagate sets whether subsequent writes go to the AOF and to replicas. Each script starts with
+	// both enabled.
 	Propagate(file, replicas bool)
-	// Allowed reports whether the script's user may run a command, and whether there is
-	// such a command.
+	// Allowed reports whether the ACL permits the script's user to run a command, and whether the
+	// command exists.
 	Allowed(args [][]byte) (allowed, known bool)
 	// Log writes a line; level is one of redis.LOG_DEBUG (0) to redis.LOG_WARNING (3).
 	Log(level int, text string)
-	// Poll is called about once in a millisecond. Its error ends the script.
+	// Poll is called about once per millisecond. An error aborts the script.
 	Poll() error
-	// Fault tells of a fault of the interpreter, which cost one call.
+	// Fault reports a recovered interpreter panic, which failed the current call.
 	Fault(cause any, stack []byte)
 }
 
-// Engine runs the scripts of one server. The zero value with a Host is ready; what it needs
-// is made when the first script comes.
+// Engine runs a server's scripts and functions. It is ready for use once Host is set; interpreters are
+// created lazily.
 type Engine struct {
 	Host    OwnHost
-	Version string // of Redis, as scripts are told
-	// Admit says why a function's command cannot be offered, while its library is loaded. nil: each
-	// can be.
+	Version string // Redis version reported to scripts
+	// Admit, if not nil, validates the command that a function registers while its library loads.
 	Admit func(*Function) error
 
 	scripts   scripts
 	libraries libraries
 
-	loading *Library // whose code registers functions now; nil while none is loaded
-	away    bool     // the Host works for a script: see guard
-	resp3   bool     // what the script that runs said with redis.setresp
+	loading *Library // library being loaded, or nil
+	inHost  bool     // a call into Host is in progress; see guard
+	resp3   bool     // the running script called redis.setresp(3)
 
-	// The words of the command that is called, and the memory they are in.
+	// Arguments of the current redis.call, and their backing buffer.
 	args [][]byte
 	buf  []byte
 
-	opened opened
-	words  [3][]byte // see word
+	handles valueHandles
+	argBufs [3][]byte // see bytesArg
 }
 
-// limits keep one server's scripts from taking the machine.
+// limits returns the resource limits that keep scripts from exhausting the host.
 func limits() lua.Limits { return lua.Limits{} }
 
-// Failure is why a script has no result. Its text goes to the client.
+// Failure is the error reply of a failed script.
 type Failure struct {
 	Text    string
-	Counted bool // the command that failed has been counted as an error already
+	Counted bool // the failed command already counted it in the error stats
 }
 
 func (f *Failure) Error() string { return f.Text }
 
-// Eval runs a script and writes what it returns.
+// Eval runs a script and writes its result to out.
 func (e *Engine) Eval(s *Script, keys, args [][]byte, out *resp.Writer) *Failure {
 	c := &e.scripts
 	err := e.guard(&c.vm, func() error {
 		if s.vm != c.vm {
-			if err := e.translate(s); err != nil {
+			if err := e.loadIntoVM(s); err != nil {
 				return err
 			}
 		}
-		// No script can hold these tables after it has ended: one of each serves all.
+		// A script cannot retain KEYS or ARGV, so all scripts reuse the same two tables.
 		fill(c.keys, keys)
 		fill(c.argv, args)
 		return e.run(c.vm, s.fn, out)
@@ -84,7 +82,7 @@ func (e *Engine) Eval(s *Script, keys, args [][]byte, out *resp.Writer) *Failure
 	return failure(err, s.SHA)
 }
 
-// Call runs a function of a library and writes what it returns.
+// Call runs a library function and writes its result to out.
 func (e *Engine) Call(f *Function, keys, args [][]byte, out *resp.Writer) *Failure {
 	l := &e.libraries
 	err := e.guard(&l.vm, func() error {
@@ -93,20 +91,20 @@ func (e *Engine) Call(f *Function, keys, args [][]byte, out *resp.Writer) *Failu
 				return err
 			}
 		}
-		return e.run(l.vm, f.fn, out, words(l.vm, keys), words(l.vm, args))
+		return e.run(l.vm, f.fn, out, stringTable(l.vm, keys), stringTable(l.vm, args))
 	})
 	return failure(err, f.Name)
 }
 
-// run calls fn and writes what it returns.
+// run calls fn and writes its result to out.
 func (e *Engine) run(vm *lua.State, fn *lua.Function, out *resp.Writer, args ...lua.Value) error {
-	err := e.answer(vm, fn, out, args)
-	e.opened.forget()
+	err := e.callAndReply(vm, fn, out, args)
+	e.handles.reset()
 	vm.Settle()
 	return err
 }
 
-func (e *Engine) answer(vm *lua.State, fn *lua.Function, out *resp.Writer, args []lua.Value) error {
+func (e *Engine) callAndReply(vm *lua.State, fn *lua.Function, out *resp.Writer, args []lua.Value) error {
 	vm.ResetSettings()
 	if e.resp3 {
 		e.resp3 = false
@@ -122,26 +120,26 @@ func (e *Engine) answer(vm *lua.State, fn *lua.Function, out *resp.Writer, args 
 	}
 	if t := result.Table(); t != nil {
 		if text, ok := t.GetStr("err").Str(); ok {
-			return &Failure{Text: line(text), Counted: t.GetStr(countedField).Truthy()}
+			return &Failure{Text: cutAtNUL(text), Counted: t.GetStr(countedField).Truthy()}
 		}
 	}
 	w := writer{out: out, from: len(out.Buf), resp3: e.resp3, poll: e.poll}
 	w.value(result)
-	if w.ended != nil {
+	if w.err != nil {
 		out.Buf = out.Buf[:w.from]
-		return w.ended
+		return w.err
 	}
 	return nil
 }
 
-// words makes a table of strings.
-func words(vm *lua.State, all [][]byte) lua.Value {
+// stringTable returns a Lua array of the given strings.
+func stringTable(vm *lua.State, all [][]byte) lua.Value {
 	t := vm.NewTable(0, 0)
 	fill(t, all)
 	return t.Value()
 }
 
-// fill makes t a table of strings, in memory of their own.
+// fill replaces t's contents with copies of the given strings.
 func fill(t *lua.Table, all [][]byte) {
 	size := 0
 	for _, w := range all {
@@ -155,11 +153,12 @@ func fill(t *lua.Table, all [][]byte) {
 	}
 }
 
-// countedField marks an error table whose error the server has counted. Scripts see it in
-// Redis, too.
+// countedField marks an error table that is already counted in the error stats. As in Redis, scripts
+// can see the field.
 const countedField = "ignore_error_stats_update"
 
-// failure puts into words what ended a script, and where; nil if nothing did.
+// failure converts a script error to a Failure that includes its source location. It returns nil if err
+// is nil.
 func failure(err error, name string) *Failure {
 	if err == nil {
 		return nil
@@ -167,7 +166,7 @@ func failure(err error, name string) *Failure {
 	if f, ok := err.(*Failure); ok {
 		return f
 	}
-	f := &Failure{Text: line(message(err))}
+	f := &Failure{Text: cutAtNUL(message(err))}
 	var at *lua.Error
 	if !errors.As(err, &at) {
 		return f
@@ -181,7 +180,7 @@ func failure(err error, name string) *Failure {
 	return f
 }
 
-// message is what a script's error says, with its prefix.
+// message returns the text of a script error, including the error prefix.
 func message(err error) string {
 	var at *lua.Error
 	if !errors.As(err, &at) {
@@ -202,11 +201,11 @@ func message(err error) string {
 	return "ERR " + at.Error()
 }
 
-// hostError is the word of the server that ended a script.
+// hostError formats an error from the server as a RESP error message.
 func hostError(err error) string {
-	var told *resp.Error
-	if errors.As(err, &told) {
-		return told.Error()
+	var respErr *resp.Error
+	if errors.As(err, &respErr) {
+		return respErr.Error()
 	}
 	return "ERR " + err.Error()
 }

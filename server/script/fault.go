@@ -7,24 +7,23 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// A fault of the interpreter or of its libraries costs the call in which it shows. Nobody knows
-// what state it left the interpreter in, so the next call gets a new one. What panics in the
-// server goes on: it may have left data half changed. See docs/decisions/0018-a-fault-costs-one-call.md.
+// A panic in the interpreter or its libraries fails only the current call. The interpreter's state is
+// then unknown, so the next call gets a new one. Panics in the server are not recovered, because they
+// may have left data partially modified. See docs/decisions/0018-a-fault-costs-one-call.md.
 
-var errFault = resp.Errorf("ERR The script met a fault of the interpreter and was ended. The server's log says more")
+var errFault = resp.Errorf("ERR The script was aborted by an internal interpreter error. See the server log for details")
 
-// guard calls f, which works with the interpreter vm. It returns what f returns, or why f did
-// not get to its end.
+// guard calls f, which uses *vm. If the interpreter panics, guard discards it and returns errFault.
 func (e *Engine) guard(vm **lua.State, f func() error) (err error) {
 	defer func() {
-		if e.away {
+		if e.inHost {
 			return
 		}
 		r := recover()
 		if r == nil {
 			return
 		}
-		if limit, ok := r.(*lua.Error); ok { // met between two calls
+		if limit, ok := r.(*lua.Error); ok { // a limit was exceeded outside a Lua call
 			err = limit
 			return
 		}
@@ -38,27 +37,27 @@ func (e *Engine) guard(vm **lua.State, f func() error) (err error) {
 
 // command runs a command on the server.
 func (e *Engine) command(vm *lua.State, args [][]byte) []byte {
-	e.away = true
-	reply, due := e.Host.Call(args)
-	e.away = false
-	if due {
+	e.inHost = true
+	reply, pollDue := e.Host.Call(args)
+	e.inHost = false
+	if pollDue {
 		vm.PauseSoon()
 	}
 	return reply
 }
 
-// poll asks the server whether the script may go on.
-func (e *Engine) poll() error { return e.ask(e.Host.Poll) }
+// poll asks the server whether the script may continue.
+func (e *Engine) poll() error { return e.callHost(e.Host.Poll) }
 
-func (e *Engine) ask(server func() error) error {
-	e.away = true
+func (e *Engine) callHost(server func() error) error {
+	e.inHost = true
 	err := server()
-	e.away = false
+	e.inHost = false
 	return err
 }
 
-// quiet is the Host of a library that is only tried.
-type quiet struct{ OwnHost }
+// noopHost is the Host used when a library is loaded only for validation.
+type noopHost struct{ OwnHost }
 
-func (quiet) Log(int, string)   {}
-func (quiet) Fault(any, []byte) {}
+func (noopHost) Log(int, string)   {}
+func (noopHost) Fault(any, []byte) {}

@@ -6,7 +6,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// Flags are what a script or function says about itself.
+// Flags are the flags declared by a script or function.
 type Flags uint8
 
 // The flags, in the order FUNCTION LIST shows them.
@@ -16,16 +16,15 @@ const (
 	AllowStale
 	NoCluster
 	AllowCrossSlotKeys
-	// Undeclared marks a script without a "#!" line. What it may do is decided command by
-	// command.
+	// Undeclared marks a script without a shebang. Restrictions are then checked per command.
 	Undeclared
 )
 
-var flagWords = [...]string{"no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"}
+var flagNames = [...]string{"no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"}
 
-// Words lists the flags that are set, as they are written.
+// Words returns the names of the flags that are set.
 func (f Flags) Words() (words []string) {
-	for i, w := range flagWords {
+	for i, w := range flagNames {
 		if f&(1<<i) != 0 {
 			words = append(words, w)
 		}
@@ -34,7 +33,7 @@ func (f Flags) Words() (words []string) {
 }
 
 func parseFlag(word string) (Flags, bool) {
-	for i, w := range flagWords {
+	for i, w := range flagNames {
 		if w == word {
 			return 1 << i, true
 		}
@@ -42,27 +41,27 @@ func parseFlag(word string) (Flags, bool) {
 	return 0, false
 }
 
-// headerMark begins the line in which a script says what it is.
-const headerMark = "#!"
+// shebang starts a script's metadata line.
+const shebang = "#!"
 
-// cutHeader takes the "#!" line off a script and splits it as a typed command is split, quotes
-// taken off. The rest keeps the line's end, so that errors name the right line.
+// cutHeader removes the shebang line and splits it like an inline command. rest keeps the newline, so
+// that line numbers in errors stay correct.
 func cutHeader(source string) (words []string, rest string, ok bool) {
 	line, _, ok := strings.Cut(source, "\n")
 	if !ok {
 		return nil, "", false
 	}
 	var p resp.Parser
-	args, _, _ := p.Next([]byte(line+"\n"), &resp.Limits{InlineMax: len(line) + 1}) // none if quotes are left open
+	args, _, _ := p.Next([]byte(line+"\n"), &resp.Limits{InlineMax: len(line) + 1}) // nil on unbalanced quotes
 	for _, arg := range args {
 		words = append(words, string(arg))
 	}
 	return words, source[len(line):], true
 }
 
-// ParseHeader reads the first line of a script for EVAL.
+// ParseHeader parses the optional shebang line of an EVAL script.
 func ParseHeader(source string) (flags Flags, code string, err error) {
-	if !strings.HasPrefix(source, headerMark) {
+	if !strings.HasPrefix(source, shebang) {
 		return Undeclared, source, nil
 	}
 	words, code, ok := cutHeader(source)
@@ -94,9 +93,9 @@ func ParseHeader(source string) (flags Flags, code string, err error) {
 	return flags, code, nil
 }
 
-// parseLibraryHeader reads the first line of a library.
+// parseLibraryHeader parses the shebang line of a library.
 func parseLibraryHeader(source string) (name, code string, err error) {
-	if !strings.HasPrefix(source, headerMark) {
+	if !strings.HasPrefix(source, shebang) {
 		return "", "", resp.Errorf("ERR Missing library metadata")
 	}
 	words, code, ok := cutHeader(source)
@@ -121,7 +120,7 @@ func parseLibraryHeader(source string) (name, code string, err error) {
 	if !validName(name) {
 		return "", "", errName
 	}
-	if engine := words[0][len(headerMark):]; !strings.EqualFold(engine, "lua") {
+	if engine := words[0][len(shebang):]; !strings.EqualFold(engine, "lua") {
 		return "", "", resp.Errorf("ERR Engine '%s' not found", engine)
 	}
 	return name, code, nil
@@ -129,7 +128,7 @@ func parseLibraryHeader(source string) (name, code string, err error) {
 
 var errName = resp.Errorf("ERR Library names can only contain letters, numbers, or underscores(_) and must be at least one character long")
 
-// validName reports whether a library or a function may be called so.
+// validName reports whether name is a valid library or function name.
 func validName(name string) bool {
 	for _, c := range []byte(name) {
 		if (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && c != '_' {

@@ -11,51 +11,50 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// Library is the code that FUNCTION LOAD brought, and the functions it registered.
+// Library is a library loaded by FUNCTION LOAD, with the functions it registered.
 type Library struct {
 	Name, Code string
 	Functions  []*Function // sorted by name
 
-	vm *lua.State // that its functions are for
+	vm *lua.State // interpreter that the functions were compiled for
 }
 
-// Function is what FCALL calls.
+// Function is a library function, callable with FCALL.
 type Function struct {
 	Name        string
-	Description *string // nil: none was given
+	Description *string // nil if not given
 	Flags       Flags
-	Command     *Command // nil: none
+	Command     *Command // nil unless the function registers a command
 
 	library *Library
 	fn      *lua.Function
 }
 
-// libraries are those of one server. Names of functions are compared without their case,
-// those of libraries with it.
+// libraries holds a server's libraries. Function names are case-insensitive; library names are
+// case-sensitive.
 type libraries struct {
 	vm        *lua.State
 	byName    map[string]*Library
 	functions map[string]*Function // by lower-case name
-	commands  map[string]*Function // those that have one, by its lower-case name
-	bytes     int                  // of all code
-	changed   bool                 // libraries came or went since memory was counted
+	commands  map[string]*Function // by lower-case command name
+	bytes     int                  // sum of Library.memory
+	changed   bool                 // libraries were added or removed since memory was last measured
 }
 
-// loadTime is how long the code of a library that a client brings may take to register its
-// functions.
-const loadTime = 500 * time.Millisecond
+// loadTimeout limits how long a client's library may run to register its functions.
+const loadTimeout = 500 * time.Millisecond
 
 var (
-	errLoadTime  = errors.New("FUNCTION LOAD timeout")
-	errNoLibrary = resp.Errorf("ERR Library not found")
+	errLoadTimeout = errors.New("FUNCTION LOAD timeout")
+	errNoLibrary   = resp.Errorf("ERR Library not found")
 )
 
-// LoadTime returns what ends the loading of a library when a client may not wait longer.
-func LoadTime() (ended func() error) {
+// LoadTime returns a poll function for Load that fails once loadTimeout has elapsed.
+func LoadTime() (poll func() error) {
 	began := time.Now()
 	return func() error {
-		if time.Since(began) > loadTime {
-			return errLoadTime
+		if time.Since(began) > loadTimeout {
+			return errLoadTimeout
 		}
 		return nil
 	}
@@ -74,10 +73,10 @@ func (e *Engine) Libraries() []*Library {
 	return slices.SortedFunc(maps.Values(e.libraries.byName), func(a, b *Library) int { return strings.Compare(a.Name, b.Name) })
 }
 
-// Load runs a library's code and adds it, in the place of one with its name if replace is
-// set. ended is asked about once in a millisecond; its error ends the code. After an error
-// everything is as it was.
-func (e *Engine) Load(code []byte, replace bool, ended func() error) (*Library, error) {
+// Load runs a library's code and adds the library, replacing one of the same name if replace is set.
+// poll is called about once per millisecond, and an error from it aborts the load. On error, nothing is
+// changed.
+func (e *Engine) Load(code []byte, replace bool, poll func() error) (*Library, error) {
 	name, body, err := parseLibraryHeader(string(code))
 	if err != nil {
 		return nil, err
@@ -87,7 +86,7 @@ func (e *Engine) Load(code []byte, replace bool, ended func() error) (*Library, 
 		return nil, resp.Errorf("ERR Library '%s' already exists", name)
 	}
 	lib := &Library{Name: name, Code: string(code)}
-	if err := e.guard(&e.libraries.vm, func() error { return e.register(lib, body, ended) }); err != nil {
+	if err := e.guard(&e.libraries.vm, func() error { return e.register(lib, body, poll) }); err != nil {
 		return nil, err
 	}
 	if old != nil {
@@ -95,7 +94,7 @@ func (e *Engine) Load(code []byte, replace bool, ended func() error) (*Library, 
 	}
 	if err := e.libraries.add(lib); err != nil {
 		if old != nil {
-			_ = e.libraries.add(old) // it was there before
+			_ = e.libraries.add(old) // cannot conflict: it was just removed
 		}
 		return nil, err
 	}
@@ -103,35 +102,35 @@ func (e *Engine) Load(code []byte, replace bool, ended func() error) (*Library, 
 	return lib, nil
 }
 
-// reload runs a library's code once more: the interpreter that had its functions is gone.
+// reload reruns a library's code after its interpreter was discarded.
 func (e *Engine) reload(lib *Library) error {
 	_, body, err := parseLibraryHeader(lib.Code)
 	if err != nil {
 		return err
 	}
-	again := &Library{Name: lib.Name, Code: lib.Code}
-	if err := e.register(again, body, e.poll); err != nil {
+	reloaded := &Library{Name: lib.Name, Code: lib.Code}
+	if err := e.register(reloaded, body, e.poll); err != nil {
 		return err
 	}
 	for _, f := range lib.Functions {
-		i := slices.IndexFunc(again.Functions, func(g *Function) bool { return g.Name == f.Name })
+		i := slices.IndexFunc(reloaded.Functions, func(g *Function) bool { return g.Name == f.Name })
 		if i < 0 {
 			return resp.Errorf("ERR Function not found")
 		}
-		f.fn = again.Functions[i].fn
+		f.fn = reloaded.Functions[i].fn
 	}
-	lib.vm = again.vm
+	lib.vm = reloaded.vm
 	return nil
 }
 
-// open makes the interpreter of libraries.
+// open creates the interpreter shared by all libraries.
 func (l *libraries) open(e *Engine) {
 	l.vm = e.newVM()
 	redis := e.api(l.vm)
 	redis.SetReadOnly(true)
 	l.vm.SetGlobal("redis", redis.Value())
 	l.vm.SetGlobal("server", redis.Value())
-	l.vm.SetGlobal("vedette", e.ownAPI(l.vm))
+	l.vm.SetGlobal("vedette", e.vedetteAPI(l.vm))
 	protect(l.vm, l.vm.Globals())
 	vm := l.vm
 	vm.SetRoots(func(yield func(*lua.Function) bool) {
@@ -143,18 +142,18 @@ func (l *libraries) open(e *Engine) {
 	})
 }
 
-// register runs a library's code, which sees nothing but what it takes to register.
-func (e *Engine) register(lib *Library, body string, ended func() error) error {
+// register runs a library's top-level code in an environment restricted to the registration API.
+func (e *Engine) register(lib *Library, body string, poll func() error) error {
 	l := &e.libraries
 	if l.vm == nil {
 		l.open(e)
 	}
 	lib.vm = l.vm
 	vm := l.vm
-	vm.SetHook(0, func() error { return e.ask(ended) }) // no function runs, which poll would ask about
+	vm.SetHook(0, func() error { return e.callHost(poll) }) // e.poll requires a running function
 	defer vm.SetHook(0, e.poll)
 	redis, env := l.vm.NewTable(0, 8), l.vm.NewTable(0, 40)
-	e.constants(l.vm, redis)
+	e.addCommonAPI(l.vm, redis)
 	redis.SetStr("register_function", l.vm.Function(e.registerFunction).Value())
 	protect(l.vm, redis)
 	env.SetStr("redis", redis.Value())
@@ -174,7 +173,7 @@ func (e *Engine) register(lib *Library, body string, ended func() error) error {
 		return resp.Errorf("ERR No functions registered")
 	}
 	slices.SortFunc(lib.Functions, func(a, b *Function) int { return strings.Compare(a.Name, b.Name) })
-	each(l.vm.Globals(), func(name, v lua.Value) { env.Set(name, v) }) // its functions see everything
+	each(l.vm.Globals(), func(name, v lua.Value) { env.Set(name, v) }) // its functions get all globals
 	return nil
 }
 
@@ -201,7 +200,7 @@ func (l *libraries) add(lib *Library) error {
 	return nil
 }
 
-// memory is about what the server keeps of a library besides its compiled code, in bytes.
+// memory estimates the library's size in bytes, excluding compiled code.
 func (lib *Library) memory() int {
 	return len(lib.Code) + scriptOverhead*(1+len(lib.Functions))
 }
@@ -229,7 +228,7 @@ func (e *Engine) Delete(name []byte) error {
 // DeleteAll removes all libraries.
 func (e *Engine) DeleteAll() { e.libraries = libraries{} }
 
-// Codes are the sources of all libraries, for snapshots.
+// Codes returns the source code of all libraries, for snapshots.
 func (e *Engine) Codes() (codes [][]byte) {
 	for _, lib := range e.Libraries() {
 		codes = append(codes, []byte(lib.Code))
@@ -237,18 +236,18 @@ func (e *Engine) Codes() (codes [][]byte) {
 	return codes
 }
 
-// Policy is what Restore does with the libraries that are there.
+// Policy selects how Restore treats existing libraries.
 type Policy int
 
 // The policies of FUNCTION RESTORE.
 const (
-	Append  Policy = iota // they stay; one that comes again is an error
-	Replace               // those that come again are replaced
-	Clear                 // they go
+	Append  Policy = iota // keep them; a name conflict is an error
+	Replace               // overwrite on a name conflict
+	Clear                 // delete them first
 )
 
-// Restore adds libraries, with ended as for Load. After an error everything is as it was.
-func (e *Engine) Restore(codes [][]byte, policy Policy, ended func() error) error {
+// Restore loads several libraries atomically. poll is as for Load.
+func (e *Engine) Restore(codes [][]byte, policy Policy, poll func() error) error {
 	before := e.libraries
 	if policy == Clear {
 		e.libraries = libraries{}
@@ -262,11 +261,11 @@ func (e *Engine) Restore(codes [][]byte, policy Policy, ended func() error) erro
 			err = resp.Errorf("ERR Library %s already exists", name)
 		}
 		if err == nil {
-			_, err = e.Load(code, policy == Replace, ended)
+			_, err = e.Load(code, policy == Replace, poll)
 		}
 		if err != nil {
 			if policy != Clear {
-				before.vm = e.libraries.vm // a fault may have cost it
+				before.vm = e.libraries.vm // a panic may have discarded the old one
 			}
 			e.libraries = before
 			return err
@@ -284,14 +283,14 @@ func (e *Engine) registerFunction(c lua.Call) int {
 		return fail(c, "wrong number of arguments to redis.register_function")
 	}
 	f := &Function{library: e.loading}
-	var problem string
+	var errMsg string
 	if c.Len() == 1 {
-		problem = f.fromTable(c.Arg(1).Table())
+		errMsg = f.fromTable(c.Arg(1).Table())
 	} else {
-		problem = f.fromPair(c.Arg(1), c.Arg(2))
+		errMsg = f.fromPair(c.Arg(1), c.Arg(2))
 	}
-	if problem != "" {
-		return fail(c, problem)
+	if errMsg != "" {
+		return fail(c, errMsg)
 	}
 	if !validName(f.Name) {
 		return c.Throw(errorTable(c.State(), errName.Error()))
@@ -311,7 +310,7 @@ func (e *Engine) registerFunction(c lua.Call) int {
 	return 0
 }
 
-func (f *Function) fromPair(name, callback lua.Value) (problem string) {
+func (f *Function) fromPair(name, callback lua.Value) (errMsg string) {
 	var ok bool
 	if f.Name, ok = name.ToString(); !ok {
 		return "first argument to redis.register_function must be a string"
@@ -322,51 +321,51 @@ func (f *Function) fromPair(name, callback lua.Value) (problem string) {
 	return ""
 }
 
-func (f *Function) fromTable(t *lua.Table) (problem string) {
+func (f *Function) fromTable(t *lua.Table) (errMsg string) {
 	if t == nil {
 		return "calling redis.register_function with a single argument is only applicable to Lua table (representing named arguments)."
 	}
 	named := false
 	each(t, func(k, v lua.Value) {
-		if problem != "" {
+		if errMsg != "" {
 			return
 		}
 		ok := true
 		switch key, _ := k.Str(); key {
 		case "function_name":
 			if f.Name, ok = v.ToString(); !ok {
-				problem = "function_name argument given to redis.register_function must be a string"
+				errMsg = "function_name argument given to redis.register_function must be a string"
 			}
 			named = true
 		case "description":
 			text, ok := v.ToString()
 			if !ok {
-				problem = "description argument given to redis.register_function must be a string"
+				errMsg = "description argument given to redis.register_function must be a string"
 			}
 			f.Description = &text
 		case "callback":
 			if f.fn = v.Function(); f.fn == nil {
-				problem = "callback argument given to redis.register_function must be a function"
+				errMsg = "callback argument given to redis.register_function must be a function"
 			}
 		case "flags":
-			problem = f.setFlags(v.Table())
+			errMsg = f.setFlags(v.Table())
 		case "command":
-			problem = f.setCommand(v.Table())
+			errMsg = f.setCommand(v.Table())
 		default:
-			problem = "unknown argument given to redis.register_function"
+			errMsg = "unknown argument given to redis.register_function"
 		}
 	})
 	switch {
-	case problem != "":
+	case errMsg != "":
 	case !named:
-		problem = "redis.register_function must get a function name argument"
+		errMsg = "redis.register_function must get a function name argument"
 	case f.fn == nil:
-		problem = "redis.register_function must get a callback argument"
+		errMsg = "redis.register_function must get a callback argument"
 	}
-	return problem
+	return errMsg
 }
 
-func (f *Function) setFlags(t *lua.Table) (problem string) {
+func (f *Function) setFlags(t *lua.Table) (errMsg string) {
 	if t == nil {
 		return "flags argument to redis.register_function must be a table representing function flags"
 	}
@@ -381,9 +380,10 @@ func (f *Function) setFlags(t *lua.Table) (problem string) {
 	return ""
 }
 
-// Check reports whether a library's code can be loaded, on any goroutine, with ended as for Load.
-func Check(code []byte, ended func() error) error {
-	e := Engine{Host: quiet{}}
-	_, err := e.Load(code, false, ended)
+// Check returns an error if a library's code cannot be loaded. It is safe to call from any goroutine.
+// poll is as for Load.
+func Check(code []byte, poll func() error) error {
+	e := Engine{Host: noopHost{}}
+	_, err := e.Load(code, false, poll)
 	return err
 }

@@ -2,36 +2,37 @@ package script
 
 import "github.com/vedette-ha/vedette/internal/lua"
 
-// Memory is what INFO shows of scripts. Sizes are in bytes.
+// Memory holds the scripting statistics for INFO. Sizes are in bytes.
 type Memory struct {
-	Scripts, ScriptBytes, ScriptVM                 int // EVAL's
-	Evicted                                        int // of EVAL's, since the start
-	Libraries, Functions, LibraryBytes, FunctionVM int // FUNCTION's
+	Scripts, ScriptBytes, ScriptVM                 int // EVAL scripts
+	Evicted                                        int // scripts evicted from the cache since startup
+	Libraries, Functions, LibraryBytes, FunctionVM int // function libraries
 }
 
-// Memory returns the present figures.
+// Memory returns the current statistics.
 func (e *Engine) Memory() Memory {
 	e.Settle()
 	return Memory{
-		Scripts: len(e.scripts.bySHA), ScriptBytes: e.scripts.bytes, ScriptVM: used(e.scripts.vm),
+		Scripts: len(e.scripts.bySHA), ScriptBytes: e.scripts.bytes, ScriptVM: usedBytes(e.scripts.vm),
 		Evicted:   e.scripts.evicted,
 		Libraries: len(e.libraries.byName), Functions: len(e.libraries.functions),
-		LibraryBytes: e.libraries.bytes, FunctionVM: used(e.libraries.vm),
+		LibraryBytes: e.libraries.bytes, FunctionVM: usedBytes(e.libraries.vm),
 	}
 }
 
-// Kept is how much of it counts for maxmemory: what clients make the server keep. An interpreter
-// that keeps nothing belongs to the server itself.
+// Kept returns the bytes that count toward maxmemory: code and state retained for clients, excluding
+// the interpreters' base size.
 func (e *Engine) Kept() int64 {
-	return int64(e.scripts.bytes + e.libraries.bytes + kept(e.scripts.vm) + kept(e.libraries.vm))
+	return int64(e.scripts.bytes + e.libraries.bytes + retainedBytes(e.scripts.vm) + retainedBytes(e.libraries.vm))
 }
 
-// Settle looks for memory that functions have let go of. Call it now and then, between commands.
+// Settle updates the accounting for memory that functions have released. Call it periodically, between
+// commands.
 func (e *Engine) Settle() {
 	vm := e.libraries.vm
 	switch {
 	case vm == nil:
-	case e.libraries.changed: // counted once, however many libraries came and went
+	case e.libraries.changed: // one recount covers any number of library changes
 		vm.Count()
 	default:
 		vm.Settle()
@@ -39,12 +40,12 @@ func (e *Engine) Settle() {
 	e.libraries.changed = false
 }
 
-// idle is about what an interpreter takes whose libraries keep nothing, in bytes.
-const idle = 64 << 10
+// baseVMBytes is the approximate size of an interpreter with no user state.
+const baseVMBytes = 64 << 10
 
-func kept(vm *lua.State) int { return max(used(vm)-idle, 0) }
+func retainedBytes(vm *lua.State) int { return max(usedBytes(vm)-baseVMBytes, 0) }
 
-func used(vm *lua.State) int {
+func usedBytes(vm *lua.State) int {
 	if vm == nil {
 		return 0
 	}

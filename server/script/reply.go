@@ -12,14 +12,14 @@ import (
 
 // Conversions: https://redis.io/docs/latest/develop/programmability/lua-api/#data-type-conversion
 
-// reader turns a command's reply, which our own server wrote, into Lua values.
+// reader converts a RESP reply into Lua values. The reply comes from this server and is not validated.
 type reader struct {
 	state *lua.State
 	buf   []byte
 	pos   int
 }
 
-// line returns what stands between the type and the line's end.
+// line consumes the rest of the current line and returns it without the CRLF.
 func (r *reader) line() []byte {
 	rest := r.buf[r.pos:]
 	n := bytes.IndexByte(rest, '\r')
@@ -27,7 +27,7 @@ func (r *reader) line() []byte {
 	return rest[:n]
 }
 
-// count reads a length; -1 is the absence of a value.
+// count reads a length, or -1 for a null.
 func (r *reader) count() int {
 	n := 0
 	for {
@@ -93,13 +93,13 @@ func (r *reader) value() lua.Value {
 		return r.mapping()
 	case '~':
 		return r.set()
-	case '|': // attributes are about the reply that follows them
+	case '|': // skip attributes, which precede the actual reply
 		for range 2 * r.count() {
 			r.value()
 		}
 		return r.value()
 	}
-	panic("script: a reply of type " + strconv.Quote(string(kind)))
+	panic("script: unexpected reply type " + strconv.Quote(string(kind)))
 }
 
 func (r *reader) tagged(tag string, v lua.Value) lua.Value {
@@ -144,27 +144,27 @@ func (r *reader) set() lua.Value {
 }
 
 const (
-	// maxDepth is how deeply the tables of a reply may be nested.
+	// maxDepth is the maximum table nesting in a script's reply.
 	maxDepth = 7995
-	// maxReply is how large a script's reply may become, in bytes: a few small tables that
-	// contain each other often are enough to fill any memory.
+	// maxReply limits a script's reply, in bytes. A few small tables that reference each other
+	// repeatedly could otherwise exhaust memory.
 	maxReply = 512 << 20
 )
 
-// writer writes what a script returned as a reply.
+// writer encodes a script's return value as RESP.
 type writer struct {
 	out   *resp.Writer
-	from  int  // where the reply begins in out
+	from  int  // offset of the reply in out
 	resp3 bool // the script has called redis.setresp(3)
 	depth int
 
 	poll   func() error
-	tables int   // written so far
-	ended  error // what poll said: nothing more is written
+	tables int   // number of tables written
+	err    error // error from poll; stops further output
 }
 
-// pollEvery is after how many tables of a reply the host is asked whether to go on.
-const pollEvery = 4096
+// pollInterval is the number of tables written between polls of the host.
+const pollInterval = 4096
 
 func (w *writer) value(v lua.Value) {
 	switch v.Type() {
@@ -190,16 +190,16 @@ func (w *writer) value(v lua.Value) {
 	}
 }
 
-// line is what of a string a reply of one line has: in C it ends at a NUL.
-func line(s string) string {
+// cutAtNUL truncates s at the first NUL, as Redis's C strings do for single-line replies.
+func cutAtNUL(s string) string {
 	s, _, _ = strings.Cut(s, "\x00")
 	return s
 }
 
-// lineEnds keeps what a script calls a number in one line.
+// lineEnds replaces CR and LF, which would break the framing of a big number reply.
 var lineEnds = strings.NewReplacer("\r", " ", "\n", " ")
 
-// truncate converts as a C compiler for x86 does.
+// truncate converts f to an integer like a C cast on x86.
 func truncate(f float64) int64 {
 	if f >= -1<<63 && f < 1<<63 {
 		return int64(f)
@@ -208,10 +208,10 @@ func truncate(f float64) int64 {
 }
 
 func (w *writer) table(t *lua.Table) {
-	if w.tables++; w.tables%pollEvery == 0 && w.ended == nil {
-		w.ended = w.poll()
+	if w.tables++; w.tables%pollInterval == 0 && w.err == nil {
+		w.err = w.poll()
 	}
-	if w.ended != nil {
+	if w.err != nil {
 		return
 	}
 	if w.depth == maxDepth || len(w.out.Buf)-w.from > maxReply {
@@ -225,17 +225,17 @@ func (w *writer) table(t *lua.Table) {
 	}
 }
 
-// tagged writes a table that says by a field what it stands for.
+// tagged writes t and returns true if it has a field that selects a RESP type, such as err, ok or map.
 func (w *writer) tagged(t *lua.Table) bool {
 	if t.IsList() {
 		return false
 	}
 	if s, ok := t.GetStr("err").Str(); ok {
-		w.out.Error(line(s))
+		w.out.Error(cutAtNUL(s))
 		return true
 	}
 	if s, ok := t.GetStr("ok").Str(); ok {
-		w.out.Status(line(s))
+		w.out.Status(cutAtNUL(s))
 		return true
 	}
 	if f, ok := t.GetStr("double").Float(); ok {
@@ -256,7 +256,7 @@ func (w *writer) tagged(t *lua.Table) bool {
 		return true
 	}
 	if s, ok := t.GetStr("big_number").Str(); ok {
-		w.out.BigNumber(lineEnds.Replace(line(s)))
+		w.out.BigNumber(lineEnds.Replace(cutAtNUL(s)))
 		return true
 	}
 	if m := t.GetStr("verbatim_string").Table(); m != nil {

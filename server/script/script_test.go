@@ -13,15 +13,15 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/growth"
 )
 
-// server answers what scripts call: GET gives its argument back, FAIL an error.
-type server struct {
+// fakeHost returns canned replies: GET echoes its argument, and unknown commands fail.
+type fakeHost struct {
 	OwnHost
-	resp3, kept bool
-	calls, logs []string
-	stop        time.Time // when scripts are ended; zero never
+	resp3, noPropagation bool
+	calls, logs          []string
+	stop                 time.Time // deadline for scripts; zero means none
 }
 
-func (s *server) Call(args [][]byte) ([]byte, bool) {
+func (s *fakeHost) Call(args [][]byte) ([]byte, bool) {
 	var words []string
 	for _, a := range args {
 		words = append(words, string(a))
@@ -45,16 +45,16 @@ func (s *server) Call(args [][]byte) ([]byte, bool) {
 	return w.Buf, false
 }
 
-func (s *server) SetProtocol(version int)                { s.resp3 = version == 3 }
-func (s *server) Propagate(file, replicas bool)          { s.kept = !file && !replicas }
-func (s *server) Allowed([][]byte) (allowed, known bool) { return true, true }
-func (s *server) Log(_ int, text string)                 { s.logs = append(s.logs, text) }
+func (s *fakeHost) SetProtocol(version int)                { s.resp3 = version == 3 }
+func (s *fakeHost) Propagate(file, replicas bool)          { s.noPropagation = !file && !replicas }
+func (s *fakeHost) Allowed([][]byte) (allowed, known bool) { return true, true }
+func (s *fakeHost) Log(_ int, text string)                 { s.logs = append(s.logs, text) }
 
-func (s *server) Fault(cause any, _ []byte) { s.logs = append(s.logs, fmt.Sprint(cause)) }
+func (s *fakeHost) Fault(cause any, _ []byte) { s.logs = append(s.logs, fmt.Sprint(cause)) }
 
 var errEnd = resp.NewError("ERR ended")
 
-func (s *server) Poll() error {
+func (s *fakeHost) Poll() error {
 	if !s.stop.IsZero() && time.Now().After(s.stop) {
 		return errEnd
 	}
@@ -79,7 +79,7 @@ func (e *Engine) eval(t testing.TB, source string, args ...string) string {
 }
 
 func TestEval(t *testing.T) {
-	e := &Engine{Host: new(server), Version: "7.2.4"}
+	e := &Engine{Host: new(fakeHost), Version: "7.2.4"}
 	for _, c := range [][2]string{
 		{"return 1", ":1"},
 		{"return redis.call('GET', 1.5)", "$3 1.5"},
@@ -102,9 +102,9 @@ func TestEval(t *testing.T) {
 	}
 }
 
-// Nothing of one script is there for the next.
-func TestScriptsLeaveNothing(t *testing.T) {
-	e := &Engine{Host: new(server)}
+// A script cannot leave state behind for the next one.
+func TestScriptsAreIsolated(t *testing.T) {
+	e := &Engine{Host: new(fakeHost)}
 	for _, attempt := range []string{
 		"x = 1", "_G.x = 1", "rawset(_G, 'x', 1)", "string.x = 1", "redis.x = 1", "getmetatable('').x = 1",
 		"getmetatable(_G).__index = function() return 1 end", "setmetatable(_G, nil)", "setmetatable(string, {})",
@@ -113,35 +113,35 @@ func TestScriptsLeaveNothing(t *testing.T) {
 		"cjson.encode_max_depth(1) error('no harm')", "loadstring('x = 1')()", "pcall(function() string.format = nil end) error('no harm')",
 	} {
 		if got := e.eval(t, attempt); !strings.HasPrefix(got, "-") {
-			t.Errorf("%s answers %s", attempt, got)
+			t.Errorf("%s returned %s, want an error", attempt, got)
 		}
 	}
 	if got := e.eval(t, "return cjson.encode_max_depth()"); got != ":1000" {
 		t.Errorf("cjson.encode_max_depth() is %s", got)
 	}
 	if got := e.eval(t, "return {rawget(_G, 'x') or 0, string.x or 0, redis.x or 0, KEYS.x or 0, string.format('%d', 1), ('').x or 0}"); got != "*6 :0 :0 :0 :0 $1 1 :0" {
-		t.Errorf("something was left: %s", got)
+		t.Errorf("state leaked: %s", got)
 	}
 }
 
-// Scripts that were only evaluated make room for new ones; those that were loaded stay.
+// Scripts cached by EVAL are evicted; those from SCRIPT LOAD are not.
 func TestCacheIsBounded(t *testing.T) {
-	e := &Engine{Host: new(server)}
+	e := &Engine{Host: new(fakeHost)}
 	kept, err := e.Compile([]byte("return 'kept'"), true)
 	if err != nil {
 		t.Fatal(err)
 	}
 	first := e.Find([]byte("return 0"))
-	for i := range maxEvaluated + 10 {
+	for i := range maxEvalScripts + 10 {
 		e.eval(t, "return "+strings.Repeat(" ", i)+"0")
 		if i == 0 {
 			first = e.Find([]byte("return 0"))
 		}
 	}
 	if e.FindSHA([]byte(kept.SHA)) != kept || first == nil || e.FindSHA([]byte(first.SHA)) != nil {
-		t.Error("the wrong scripts have gone")
+		t.Error("the wrong scripts were evicted")
 	}
-	if n := e.Memory().Scripts; n != maxEvaluated+1 {
+	if n := e.Memory().Scripts; n != maxEvalScripts+1 {
 		t.Errorf("%d scripts are cached", n)
 	}
 	e.Flush()
@@ -158,9 +158,9 @@ func library(name string, functions ...string) []byte {
 	return []byte(code)
 }
 
-// Whatever fails leaves all libraries as they were, with what their functions remember.
+// A failed load or restore leaves all libraries unchanged, including their functions' state.
 func TestLibraries(t *testing.T) {
-	e := &Engine{Host: new(server)}
+	e := &Engine{Host: new(fakeHost)}
 	load := func(code []byte, replace bool, want string) {
 		t.Helper()
 		_, err := e.Load(code, replace, LoadTime())
@@ -194,18 +194,18 @@ func TestLibraries(t *testing.T) {
 	}
 	count(":1\r\n")
 	if !slices.EqualFunc(codes, e.Codes(), slices.Equal) {
-		t.Error("other libraries came back")
+		t.Error("restored libraries differ from the dump")
 	}
 	if err := errors.Join(e.Delete([]byte("a")), e.Delete([]byte("b"))); err != nil || e.Memory().LibraryBytes != 0 {
 		t.Errorf("after Delete: %v, %+v", err, e.Memory())
 	}
 	if err := Check([]byte("#!lua name=x\nwhile true do end"), LoadTime()); err == nil || !strings.HasSuffix(err.Error(), "ERR FUNCTION LOAD timeout") {
-		t.Errorf("a library that does not end: %v", err)
+		t.Errorf("library with an infinite loop: %v", err)
 	}
 }
 
-// surroundings lists all that the next script will find, functions by their identity.
-func (e *Engine) surroundings(t testing.TB) string {
+// dumpGlobals dumps all state reachable by the next script, identifying functions by address.
+func (e *Engine) dumpGlobals(t testing.TB) string {
 	t.Helper()
 	e.eval(t, "return 1")
 	vm := e.scripts.vm
@@ -213,7 +213,7 @@ func (e *Engine) surroundings(t testing.TB) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ofStrings, err := vm.Call(fn)
+	stringMeta, err := vm.Call(fn)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -235,11 +235,11 @@ func (e *Engine) surroundings(t testing.TB) string {
 		})
 	}
 	visit("_G", vm.Globals().Value())
-	visit("of strings", ofStrings[0])
+	visit("string metatable", stringMeta[0])
 	return b.String()
 }
 
-// Any script ends, or is ended, and the next one finds everything as it was.
+// Every script terminates or is aborted, and leaves the global state unchanged.
 func FuzzEval(f *testing.F) {
 	for _, s := range []string{"return 1", "while true do end", "local t = {} t[1] = t return t", "return string.rep('x', 1e9)",
 		"local function f() return f() end f()", "local function f() f() end f()", "return cjson.decode('[[[1]]]')",
@@ -251,9 +251,9 @@ func FuzzEval(f *testing.F) {
 		"return ('a'):rep(30):match(('a*'):rep(30) .. 'b')"} {
 		f.Add(s)
 	}
-	host := new(server)
+	host := new(fakeHost)
 	e := &Engine{Host: host}
-	before := e.surroundings(f)
+	before := e.dumpGlobals(f)
 	f.Fuzz(func(t *testing.T, source string) {
 		host.calls, host.logs, host.stop = nil, nil, time.Now().Add(50*time.Millisecond)
 		began := growth.ProcessTime()
@@ -265,16 +265,16 @@ func FuzzEval(f *testing.F) {
 		if got := e.eval(t, "return {#KEYS, #ARGV, ARGV[1], ARGV[2]}", "b", "c"); got != "*4 :0 :2 $1 b $1 c" {
 			t.Errorf("the next script is given %s", got)
 		}
-		if after := e.surroundings(t); after != before {
+		if after := e.dumpGlobals(t); after != before {
 			t.Errorf("the next script finds\n%s\nthe first one found\n%s", after, before)
 		}
 	})
 }
 
-// A fault of the interpreter costs one call: it is told, and the next call finds all scripts
-// and functions. A fault of the server goes on.
-func TestFaultsCostOneCall(t *testing.T) {
-	s := &faulty{}
+// An interpreter panic is reported and fails only the current call; scripts and functions remain
+// usable. A panic in the server propagates.
+func TestInterpreterPanicFailsOneCall(t *testing.T) {
+	s := &panickingHost{}
 	e := &Engine{Host: s}
 	if _, err := e.Load(library("l", "f"), false, LoadTime()); err != nil {
 		t.Fatal(err)
@@ -299,34 +299,34 @@ func TestFaultsCostOneCall(t *testing.T) {
 		t.Errorf("the function answers %q, %v", w.Buf, failed)
 	}
 	if s.faults != 5 {
-		t.Errorf("%d faults were told", s.faults)
+		t.Errorf("%d panics were reported, want 5", s.faults)
 	}
 	defer func() {
 		if recover() == nil {
-			t.Error("a fault of the server was hidden")
+			t.Error("a server panic was swallowed")
 		}
 	}()
 	e.eval(t, "return pcall(redis.call, 'PANIC')")
 }
 
-// faulty is a server whose log panics as an interpreter with a mistake would.
-type faulty struct {
-	server
+// panickingHost panics in Log, to simulate an interpreter bug.
+type panickingHost struct {
+	fakeHost
 	faults int
 }
 
-func (*faulty) Log(int, string)     { panic("a mistake") }
-func (s *faulty) Fault(any, []byte) { s.faults++ }
-func (s *faulty) Call(args [][]byte) ([]byte, bool) {
+func (*panickingHost) Log(int, string)     { panic("a mistake") }
+func (s *panickingHost) Fault(any, []byte) { s.faults++ }
+func (s *panickingHost) Call(args [][]byte) ([]byte, bool) {
 	if string(args[0]) == "PANIC" {
-		panic("half a command")
+		panic("panic in a command")
 	}
-	return s.server.Call(args)
+	return s.fakeHost.Call(args)
 }
 
-// No user of functions changes what others see: globals are as EVAL's.
-func TestFunctionsLeaveNothing(t *testing.T) {
-	e := &Engine{Host: new(server)}
+// Functions cannot modify shared state: their globals are read-only, as for EVAL.
+func TestFunctionsAreIsolated(t *testing.T) {
+	e := &Engine{Host: new(fakeHost)}
 	for i, attempt := range []string{
 		"x = 1", "tostring = nil", "_G.x = 1", "rawset(_G, 'tostring', 1)", "loadstring('tostring = 1')()",
 		"assert(load(function() x = nil end))", "loadstring('rawset(_G, \"x\", 1)')()", "loadstring('return _G')().x = 1",
@@ -348,11 +348,11 @@ func TestFunctionsLeaveNothing(t *testing.T) {
 	}
 	var w resp.Writer
 	if failed := e.Call(e.Function([]byte("f")), nil, nil, &w); failed != nil || string(w.Buf) != "*3\r\n$1\r\n1\r\n:1000\r\n:1\r\n" {
-		t.Errorf("something was left: %q, %v", w.Buf, failed)
+		t.Errorf("state leaked: %q, %v", w.Buf, failed)
 	}
 }
 
-// A library may log while it is loaded, wherever that is; our own data are loaded without haste.
+// Check allows a library to log while loading, and imposes no timeout of its own.
 func TestLibrariesAreChecked(t *testing.T) {
 	code := []byte("#!lua name=l\nredis.log(redis.LOG_NOTICE, 'here') for i = 1, 1e7 do end redis.register_function('f', function() end)")
 	if err := Check(code, func() error { return nil }); err != nil {
@@ -360,9 +360,9 @@ func TestLibrariesAreChecked(t *testing.T) {
 	}
 }
 
-// What functions keep is counted while they keep it, and is limited.
-func TestMemoryOfLibraries(t *testing.T) {
-	e := &Engine{Host: new(server)}
+// Memory retained by functions is accounted for until it is released.
+func TestLibraryMemoryAccounting(t *testing.T) {
+	e := &Engine{Host: new(fakeHost)}
 	code := `#!lua name=l
 local kept = {}
 redis.register_function('keep', function() for i = 1, 10000 do kept[#kept + 1] = ('x'):rep(1000) .. i end end)
@@ -376,7 +376,7 @@ redis.register_function('forget', function() kept = {} end)`
 	for i := 1; i <= 3; i++ {
 		call("keep")
 		if got := e.Memory().FunctionVM; got < i*8e6 || got > i*13e6 || e.Kept() < int64(i*8e6) {
-			t.Errorf("%d times 10 MB are %d bytes", i, got)
+			t.Errorf("%d x 10 MB is accounted as %d bytes", i, got)
 		}
 	}
 	if failed := call("forget"); failed != nil {

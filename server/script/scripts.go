@@ -8,57 +8,57 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// Script is a script that EVAL or SCRIPT LOAD brought.
+// Script is a script cached by EVAL or SCRIPT LOAD.
 type Script struct {
-	SHA   string // its name
+	SHA   string // hexadecimal SHA-1 of the source
 	Flags Flags
 
-	source string
-	vm     *lua.State // that fn is for
-	fn     *lua.Function
-	recent *list.Element // in scripts.recent; nil for one that was loaded
+	source  string
+	vm      *lua.State // interpreter that fn was compiled for
+	fn      *lua.Function
+	lruElem *list.Element // element of scripts.lru; nil if pinned by SCRIPT LOAD
 }
 
 // Source returns the text of the script.
 func (s *Script) Source() string { return s.source }
 
-// scripts are those that EVALSHA knows.
+// scripts is the script cache.
 type scripts struct {
-	vm       *lua.State
-	keys     *lua.Table // KEYS
-	argv     *lua.Table // ARGV
-	bySHA    map[string]*Script
-	bySource map[string]*Script
-	latest   *Script   // that FindSHA has found
-	recent   list.List // of those that only EVAL brought, the latest first
-	bytes    int       // of all sources
-	evicted  int       // that only EVAL brought, to make room for others
+	vm        *lua.State
+	keys      *lua.Table // KEYS
+	argv      *lua.Table // ARGV
+	bySHA     map[string]*Script
+	bySource  map[string]*Script
+	lastFound *Script   // most recent FindSHA hit
+	lru       list.List // scripts cached only by EVAL, most recently used first
+	bytes     int       // total size of the sources, with overhead
+	evicted   int       // number of LRU evictions
 }
 
-// maxEvaluated is how many scripts are kept that were only evaluated. Some programs write
-// arguments into the text of their scripts; those that SCRIPT LOAD brought are for good.
-const maxEvaluated = 500
+// maxEvalScripts limits the scripts cached by EVAL, because some applications embed arguments in the
+// script text. Scripts from SCRIPT LOAD are never evicted.
+const maxEvalScripts = 500
 
-// scriptOverhead is what a script takes besides its source and its code, in bytes.
+// scriptOverhead is a script's memory cost beyond its source and bytecode, in bytes.
 const scriptOverhead = 256
 
-// Find returns the script with this source; nil if it has not been seen.
+// Find returns the cached script with the given source, or nil.
 func (e *Engine) Find(source []byte) *Script { return e.scripts.bySource[string(source)] }
 
-// FindSHA returns the script with this name, in digits of either case.
+// FindSHA returns the cached script with the given digest, in either letter case, or nil.
 func (e *Engine) FindSHA(sha []byte) *Script {
 	c := &e.scripts
-	if c.latest != nil && c.latest.SHA == string(sha) {
-		return c.latest
+	if c.lastFound != nil && c.lastFound.SHA == string(sha) {
+		return c.lastFound
 	}
 	if s := c.bySHA[string(sha)]; s != nil {
-		c.latest = s
+		c.lastFound = s
 		return s
 	}
 	return c.bySHA[strings.ToLower(string(sha))]
 }
 
-// Compile makes a script known and returns it. With keep it stays until Flush.
+// Compile compiles and caches a script. If keep is set, the script is pinned until Flush.
 func (e *Engine) Compile(source []byte, keep bool) (*Script, error) {
 	c := &e.scripts
 	s := c.bySource[string(source)]
@@ -69,31 +69,31 @@ func (e *Engine) Compile(source []byte, keep bool) (*Script, error) {
 		}
 		c.add(s)
 	}
-	if keep && s.recent != nil {
-		c.recent.Remove(s.recent)
-		s.recent = nil
+	if keep && s.lruElem != nil {
+		c.lru.Remove(s.lruElem)
+		s.lruElem = nil
 	}
 	e.Used(s)
 	return s, nil
 }
 
-// Used notes that a script is called.
+// Used marks s as most recently used.
 func (e *Engine) Used(s *Script) {
-	if s.recent != nil {
-		e.scripts.recent.MoveToFront(s.recent)
+	if s.lruElem != nil {
+		e.scripts.lru.MoveToFront(s.lruElem)
 	}
 }
 
 func (e *Engine) compile(source string) (*Script, error) {
 	s := &Script{SHA: SHA([]byte(source)), source: source}
-	if err := e.guard(&e.scripts.vm, func() error { return e.translate(s) }); err != nil {
+	if err := e.guard(&e.scripts.vm, func() error { return e.loadIntoVM(s) }); err != nil {
 		return nil, err
 	}
 	return s, nil
 }
 
-// translate makes a script's source a function of the interpreter that there is.
-func (e *Engine) translate(s *Script) error {
+// loadIntoVM compiles s for the current interpreter.
+func (e *Engine) loadIntoVM(s *Script) error {
 	flags, code, err := ParseHeader(s.source)
 	if err != nil {
 		return err
@@ -110,7 +110,7 @@ func (e *Engine) translate(s *Script) error {
 	return nil
 }
 
-// open makes the interpreter of scripts.
+// open creates the interpreter shared by all EVAL scripts.
 func (c *scripts) open(e *Engine) {
 	c.vm = e.newVM()
 	c.keys, c.argv = c.vm.NewTable(0, 0), c.vm.NewTable(0, 0)
@@ -138,10 +138,10 @@ func (c *scripts) add(s *Script) {
 	}
 	c.bySHA[s.SHA], c.bySource[s.source] = s, s
 	c.bytes += len(s.source) + scriptOverhead
-	s.recent = c.recent.PushFront(s)
-	if c.recent.Len() > maxEvaluated {
+	s.lruElem = c.lru.PushFront(s)
+	if c.lru.Len() > maxEvalScripts {
 		c.evicted++
-		c.remove(c.recent.Back().Value.(*Script))
+		c.remove(c.lru.Back().Value.(*Script))
 	}
 }
 
@@ -149,11 +149,11 @@ func (c *scripts) remove(s *Script) {
 	delete(c.bySHA, s.SHA)
 	delete(c.bySource, s.source)
 	c.bytes -= len(s.source) + scriptOverhead
-	c.recent.Remove(s.recent)
-	if c.latest == s {
-		c.latest = nil
+	c.lru.Remove(s.lruElem)
+	if c.lastFound == s {
+		c.lastFound = nil
 	}
 }
 
-// Flush forgets all scripts.
+// Flush empties the script cache.
 func (e *Engine) Flush() { e.scripts = scripts{evicted: e.scripts.evicted} }

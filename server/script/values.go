@@ -7,24 +7,25 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// The table vedette, which functions have and Redis does not: values of types of one's own.
+// This file implements the `vedette` Lua table, a Vedette extension that gives functions access to
+// custom-type values.
 
-// opened are the values that the function which runs has opened. Functions hold their numbers, and
-// may keep one that is of no use any more.
-type opened struct {
+// valueHandles holds the values opened by the running function. Lua refers to them by handle number.
+// Numbers are never reused, because a function may retain a stale handle.
+type valueHandles struct {
 	values []Value
-	first  int // number of the first
+	first  int // handle of values[0]
 }
 
-// forget ends the use of all.
-func (o *opened) forget() {
+// reset invalidates all handles.
+func (o *valueHandles) reset() {
 	o.first += len(o.values)
 	clear(o.values)
 	o.values = o.values[:0]
 }
 
-// ownAPI makes the table.
-func (e *Engine) ownAPI(vm *lua.State) lua.Value {
+// vedetteAPI builds the `vedette` table.
+func (e *Engine) vedetteAPI(vm *lua.State) lua.Value {
 	methods, meta, t := vm.NewTable(0, 8), vm.NewTable(0, 2), vm.NewTable(0, 2)
 	for name, method := range map[string]func(lua.Call, Value) int{
 		"get": e.valueGet, "put": e.valuePut, "del": e.valueDel, "scan": e.valueScan, "len": e.valueLen, "version": e.valueVersion,
@@ -42,27 +43,27 @@ func (e *Engine) ownAPI(vm *lua.State) lua.Value {
 
 // vedette.now(): Unix time in ms
 func (e *Engine) now(c lua.Call) int {
-	e.away = true
+	e.inHost = true
 	now := e.Host.Now()
-	e.away = false
+	e.inHost = false
 	return c.Return(lua.Number(float64(now)))
 }
 
 // vedette.open(key, type [, version])
 func (e *Engine) open(c lua.Call, meta *lua.Table) int {
-	key := e.word(c, 1)
+	key := e.bytesArg(c, 1)
 	name, ok := c.Arg(2).Str()
 	version, isNumber := c.Arg(3).Float()
 	if !ok || !isNumber && !c.Arg(3).IsNil() || version != float64(int(version)) {
-		return fail(c, "vedette.open needs a key, the name of a type and, if it is not 0, the version of its layout")
+		return fail(c, "vedette.open requires a key, a type name and an optional layout version")
 	}
-	e.away = true
+	e.inHost = true
 	v, err := e.Host.Open(key, Type{name, int(version)})
-	e.away = false
+	e.inHost = false
 	if err != nil {
 		return raise(c, err)
 	}
-	o := &e.opened
+	o := &e.handles
 	o.values = append(o.values, v)
 	t := c.State().NewTable(1, 0)
 	t.SetInt(1, lua.Int(o.first+len(o.values)-1))
@@ -71,25 +72,25 @@ func (e *Engine) open(c lua.Call, meta *lua.Table) int {
 	return c.Return(t.Value())
 }
 
-// raise throws an error of the server.
+// raise throws a server error as a Lua error.
 func raise(c lua.Call, err error) int { return c.Throw(errorTable(c.State(), hostError(err))) }
 
-// valueOf is the value whose method is called.
+// valueOf returns the Value for the receiver of a method call.
 func (e *Engine) valueOf(c lua.Call) Value {
-	o := &e.opened
+	o := &e.handles
 	if t := c.Arg(1).Table(); t != nil {
 		n, ok := t.GetInt(1).Float()
 		if i := int(n) - o.first; ok && i >= 0 && i < len(o.values) {
 			return o.values[i]
 		}
 	}
-	fail(c, "this is no value that the function has opened with vedette.open")
+	fail(c, "invalid value handle: it must come from vedette.open in the current call")
 	return nil
 }
 
-// word is an argument as bytes, valid until the next call of word for the same one.
-func (e *Engine) word(c lua.Call, i int) []byte {
-	buf := e.words[i-1][:0]
+// bytesArg returns argument i as bytes. The result is valid until the next call with the same i.
+func (e *Engine) bytesArg(c lua.Call, i int) []byte {
+	buf := e.argBufs[i-1][:0]
 	if s, ok := c.Arg(i).Str(); ok {
 		buf = append(buf, s...)
 	} else if f, ok := c.Arg(i).Float(); ok {
@@ -97,19 +98,19 @@ func (e *Engine) word(c lua.Call, i int) []byte {
 	} else {
 		fail(c, "keys, fields and data must be strings or numbers")
 	}
-	if e.words[i-1] = nil; cap(buf) <= maxKept {
-		e.words[i-1] = buf
+	if e.argBufs[i-1] = nil; cap(buf) <= maxRetainedBuf {
+		e.argBufs[i-1] = buf
 	}
 	return buf
 }
 
-// value:get(field): its data, or nil
+// value:get(field) returns the field's data, or nil.
 func (e *Engine) valueGet(c lua.Call, v Value) int {
-	field := e.word(c, 2)
-	e.away = true
-	data, there := v.Get(field)
-	e.away = false
-	if !there {
+	field := e.bytesArg(c, 2)
+	e.inHost = true
+	data, ok := v.Get(field)
+	e.inHost = false
+	if !ok {
 		return c.Return(lua.Nil)
 	}
 	c.State().Work(len(data))
@@ -118,10 +119,10 @@ func (e *Engine) valueGet(c lua.Call, v Value) int {
 
 // value:put(field, data)
 func (e *Engine) valuePut(c lua.Call, v Value) int {
-	field, data := e.word(c, 2), e.word(c, 3)
-	e.away = true
+	field, data := e.bytesArg(c, 2), e.bytesArg(c, 3)
+	e.inHost = true
 	err := v.Put(field, data)
-	e.away = false
+	e.inHost = false
 	if err != nil {
 		return raise(c, err)
 	}
@@ -129,35 +130,35 @@ func (e *Engine) valuePut(c lua.Call, v Value) int {
 	return 0
 }
 
-// value:del(field): whether it was there
+// value:del(field) returns whether the field existed.
 func (e *Engine) valueDel(c lua.Call, v Value) int {
-	field := e.word(c, 2)
-	e.away = true
-	there, err := v.Del(field)
-	e.away = false
+	field := e.bytesArg(c, 2)
+	e.inHost = true
+	ok, err := v.Del(field)
+	e.inHost = false
 	if err != nil {
 		return raise(c, err)
 	}
-	return c.Return(lua.Bool(there))
+	return c.Return(lua.Bool(ok))
 }
 
 // value:len()
 func (e *Engine) valueLen(c lua.Call, v Value) int {
-	e.away = true
+	e.inHost = true
 	n := v.Len()
-	e.away = false
+	e.inHost = false
 	return c.Return(lua.Int(n))
 }
 
 // value:version()
 func (e *Engine) valueVersion(c lua.Call, v Value) int {
-	e.away = true
+	e.inHost = true
 	n := v.Version()
-	e.away = false
+	e.inHost = false
 	return c.Return(lua.Int(n))
 }
 
-// value:scan(cursor): the next cursor, a string, and a list of fields, each with its data after it
+// value:scan(cursor) returns the next cursor as a string, and a flat list of field, data pairs.
 func (e *Engine) valueScan(c lua.Call, v Value) int {
 	text, _ := c.Arg(2).ToString()
 	cursor, err := strconv.ParseUint(text, 10, 64)
@@ -165,9 +166,9 @@ func (e *Engine) valueScan(c lua.Call, v Value) int {
 		return fail(c, "invalid cursor")
 	}
 	var found [][]byte
-	e.away = true
+	e.inHost = true
 	next := v.Scan(cursor, func(field, data []byte) { found = append(found, field, data) })
-	e.away = false
+	e.inHost = false
 	vm := c.State()
 	list := vm.Build(func() lua.Value {
 		t := vm.NewTable(len(found), 0)

@@ -10,17 +10,17 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// Command is the command under whose name a function can be called, too.
+// Command describes a top-level command that invokes a function, as an alternative to FCALL.
 type Command struct {
-	Name  string // family.command, in any case
-	Arity int    // as COMMAND INFO shows it: with the name, and -n is at least n
-	// Where the keys are among the words, counted from the name: see COMMAND INFO. FirstKey 0: there
-	// are none.
+	Name  string // family.command, case-insensitive
+	Arity int    // as in COMMAND INFO: includes the name, and -n means at least n
+	// Key positions as in COMMAND INFO, where the command name is 0. FirstKey is 0 if there are no
+	// keys.
 	FirstKey, LastKey, KeyStep int
-	Categories                 []string // of ACL rules, besides those that follow from the flags
+	Categories                 []string // ACL categories beyond those implied by the flags
 }
 
-// Offered lists the functions that have a command, sorted by library and name.
+// Offered returns the functions that register a command, sorted by library and name.
 func (e *Engine) Offered() []*Function {
 	return slices.SortedFunc(maps.Values(e.libraries.commands), func(a, b *Function) int {
 		return cmp.Or(strings.Compare(a.library.Name, b.library.Name), strings.Compare(a.Name, b.Name))
@@ -30,12 +30,12 @@ func (e *Engine) Offered() []*Function {
 // Library returns the name of the function's library.
 func (f *Function) Library() string { return f.library.Name }
 
-// setCommand reads what a function says of its command.
-func (f *Function) setCommand(t *lua.Table) (problem string) {
+// setCommand parses the `command` argument of redis.register_function.
+func (f *Function) setCommand(t *lua.Table) (errMsg string) {
 	if t == nil {
 		return "command argument given to redis.register_function must be a table"
 	}
-	cmd := &Command{KeyStep: 1, LastKey: noNumber}
+	cmd := &Command{KeyStep: 1, LastKey: unsetInt}
 	each(t, func(k, v lua.Value) {
 		key, _ := k.Str()
 		ok := true
@@ -43,45 +43,45 @@ func (f *Function) setCommand(t *lua.Table) (problem string) {
 		case "name":
 			cmd.Name, ok = v.Str()
 		case "arity":
-			cmd.Arity, ok = whole(v)
+			cmd.Arity, ok = toInt(v)
 		case "first_key":
-			cmd.FirstKey, ok = whole(v)
+			cmd.FirstKey, ok = toInt(v)
 		case "last_key":
-			cmd.LastKey, ok = whole(v)
+			cmd.LastKey, ok = toInt(v)
 		case "key_step":
-			cmd.KeyStep, ok = whole(v)
+			cmd.KeyStep, ok = toInt(v)
 		case "categories":
-			cmd.Categories, ok = strs(v.Table())
+			cmd.Categories, ok = toStrings(v.Table())
 		default:
 			ok = false
 		}
-		if !ok && problem == "" {
-			problem = "the field " + key + " of a command is unknown, or of another type"
+		if !ok && errMsg == "" {
+			errMsg = "the field " + key + " of a command is unknown or has the wrong type"
 		}
 	})
-	if cmd.LastKey == noNumber {
+	if cmd.LastKey == unsetInt {
 		cmd.LastKey = cmd.FirstKey
 	}
 	switch {
-	case problem != "":
+	case errMsg != "":
 	case cmd.Name == "" || cmd.Arity == 0:
-		problem = "a command needs a name and an arity"
+		errMsg = "a command needs a name and an arity"
 	case cmd.LastKey >= 0 && cmd.LastKey < cmd.FirstKey:
-		problem = "the last key of a command comes before the first"
+		errMsg = "the last key of a command comes before the first"
 	}
 	f.Command = cmd
-	return problem
+	return errMsg
 }
 
-// noNumber stands for a number that was not given.
-const noNumber = 1 << 30
+// unsetInt marks a field that was not specified.
+const unsetInt = 1 << 30
 
-func whole(v lua.Value) (int, bool) {
+func toInt(v lua.Value) (int, bool) {
 	f, ok := v.Float()
-	return int(f), ok && f == float64(int(f)) && f > -noNumber && f < noNumber
+	return int(f), ok && f == float64(int(f)) && f > -unsetInt && f < unsetInt
 }
 
-func strs(t *lua.Table) (all []string, ok bool) {
+func toStrings(t *lua.Table) (all []string, ok bool) {
 	if t == nil {
 		return nil, false
 	}
@@ -95,7 +95,7 @@ func strs(t *lua.Table) (all []string, ok bool) {
 	return all, true
 }
 
-// commandKey is the name by which a function's command is found; "" if it has none.
+// commandKey returns the lower-case name of f's command, or "" if it has none.
 func (f *Function) commandKey() string {
 	if f.Command == nil {
 		return ""
@@ -103,7 +103,7 @@ func (f *Function) commandKey() string {
 	return strings.ToLower(f.Command.Name)
 }
 
-// admit asks the server whether a function's command can be offered.
+// admit asks the server whether f's command can be registered.
 func (e *Engine) admit(f *Function) error {
 	if f.Command == nil || e.Admit == nil {
 		return nil
