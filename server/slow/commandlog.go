@@ -5,7 +5,7 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 )
 
-// COMMANDLOG is SLOWLOG with two more logs: of large requests, and of large replies.
+// COMMANDLOG extends SLOWLOG with logs of large requests and large replies.
 
 // WantsSizes reports whether a request or its reply is large enough for AddSizes.
 func (l *Log) WantsSizes(cmd *command.Command, request, reply int64) bool {
@@ -15,7 +15,7 @@ func (l *Log) WantsSizes(cmd *command.Command, request, reply int64) bool {
 
 func exceeds(size, limit int64) bool { return limit >= 0 && size >= limit }
 
-// AddSizes records a command whose request or reply has too many bytes.
+// AddSizes logs a command whose request or reply size reaches its threshold.
 func (l *Log) AddSizes(e Entry, request, reply int64) {
 	if exceeds(request, l.cfg.CommandlogRequestBytes) {
 		l.requests.add(e, request, l.cfg.CommandlogRequestMaxLen)
@@ -48,7 +48,7 @@ func (l *Log) commandLogCommands() []command.Row {
 			ctx.Help(
 				"GET <count> <type>",
 				"    Return the newest <count> entries of a log, or all for -1. <type> is slow,",
-				"    large-request or large-reply. The large logs have bytes instead of microseconds.",
+				"    large-request or large-reply. The last two report bytes, not microseconds.",
 				"LEN <type>",
 				"    Return the number of entries in a log.",
 				"RESET <type>",

@@ -1,3 +1,2 @@
-// Package slow remembers what took long: commands, for SLOWLOG, and whatever else held up the loop, for
-// LATENCY.
+// Package slow implements SLOWLOG, COMMANDLOG and the latency monitor (LATENCY).
 package slow

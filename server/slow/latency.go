@@ -12,37 +12,37 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// Monitor remembers delays by event, for LATENCY.
+// Monitor is the latency monitor. It records latency spikes by event.
 type Monitor struct {
 	cfg    *config.Config
 	table  func() *command.Table
 	events map[string]*event
 }
 
-// history is how many spikes of one event are kept.
-const history = 160
+// maxSpikes is the number of samples kept per event.
+const maxSpikes = 160
 
 type event struct {
 	spikes []spike // oldest first
 	max    int64   // ms
 }
 
-// spike is the worst of one second.
-type spike struct{ at, ms int64 } // Unix s; ms
+// spike is the highest latency recorded within one second.
+type spike struct{ at, ms int64 } // time in Unix seconds; latency in ms
 
-// NewMonitor returns a Monitor that has seen nothing. The configuration may change later. table returns
-// the commands, which LATENCY HISTOGRAM is about.
+// NewMonitor returns an empty Monitor that follows later changes to cfg. table returns the command
+// table, for LATENCY HISTOGRAM.
 func NewMonitor(cfg *config.Config, table func() *command.Table) *Monitor {
 	return &Monitor{cfg: cfg, table: table, events: make(map[string]*event)}
 }
 
-// Wants reports whether something took long enough.
+// Wants reports whether took reaches latency-monitor-threshold.
 func (m *Monitor) Wants(took time.Duration) bool {
 	limit := m.cfg.LatencyMonitorThreshold
 	return limit > 0 && took >= time.Duration(limit)*time.Millisecond
 }
 
-// EventOf returns the event that a command belongs to.
+// EventOf returns the latency event name for cmd.
 func EventOf(cmd *command.Command) string {
 	if cmd.Has(command.Fast) {
 		return "fast-command"
@@ -50,7 +50,7 @@ func EventOf(cmd *command.Command) string {
 	return "command"
 }
 
-// Add notes a delay; several within one second count as the worst of them. now is in Unix ms.
+// Add records a latency sample, keeping only the highest per second. now is in Unix ms.
 func (m *Monitor) Add(name string, now int64, took time.Duration) {
 	at, ms := now/1000, took.Milliseconds()
 	e := m.events[name]
@@ -63,13 +63,13 @@ func (m *Monitor) Add(name string, now int64, took time.Duration) {
 		e.spikes[n-1].ms = max(e.spikes[n-1].ms, ms)
 		return
 	}
-	if len(e.spikes) == history {
+	if len(e.spikes) == maxSpikes {
 		e.spikes = append(e.spikes[:0], e.spikes[1:]...)
 	}
 	e.spikes = append(e.spikes, spike{at, ms})
 }
 
-// Commands are those of https://redis.io/docs/latest/commands/latency/
+// Commands returns the LATENCY subcommands. See https://redis.io/docs/latest/commands/latency/
 func (m *Monitor) Commands() []command.Row {
 	return []command.Row{
 		{Name: "LATENCY LATEST", Run: m.cmdLatest},
@@ -82,7 +82,7 @@ func (m *Monitor) Commands() []command.Row {
 	}
 }
 
-// names lists the events in order.
+// names returns the sorted event names.
 func (m *Monitor) names() []string {
 	var names []string
 	for name := range m.events {
@@ -192,7 +192,8 @@ func (e *event) graph(name string, now int64) string {
 	return b.String()
 }
 
-// graphCell is one character of a column of height v of top, in row (1 lowest).
+// graphCell returns the character at row (1 is the bottom) of a bar with value v, on a scale from 0 to
+// top.
 func graphCell(v, top int64, row int) byte {
 	level := 1
 	if top > 0 {
@@ -244,15 +245,15 @@ func (m *Monitor) cmdDoctor(ctx *command.Ctx) error {
 	return nil
 }
 
-// advice says where to look.
+// advice returns the LATENCY DOCTOR hint for an event.
 func advice(event string) string {
 	switch event {
 	case "command":
-		return "SLOWLOG GET shows which commands took long; commands over many elements hold everybody up."
+		return "SLOWLOG GET shows the slow commands; commands that process many elements block all clients."
 	case "fast-command":
-		return "Commands that should be quick were not: look for other load on this machine."
+		return "Commands that should be fast were slow: check for other load on this host."
 	case "expire-cycle":
-		return "Many keys expire at once: spread their times."
+		return "Many keys expire at the same time: add jitter to their TTLs."
 	}
 	return ""
 }
@@ -306,17 +307,17 @@ func writeHistogram(o *resp.Writer, cmd *command.Command) {
 func cmdMonitorHelp(ctx *command.Ctx) error {
 	ctx.Help(
 		"DOCTOR",
-		"    Say in words what slowed the server down.",
+		"    Return a human-readable latency report.",
 		"GRAPH <event>",
-		"    Draw the delays of one kind.",
+		"    Draw an ASCII latency graph for <event>.",
 		"HISTORY <event>",
-		"    List the delays of one kind with their times.",
+		"    List the timestamped latency samples for <event>.",
 		"LATEST",
-		"    Show the last and the worst delay of each kind.",
+		"    Show the latest and the highest latency of each event.",
 		"RESET [<event> ...]",
-		"    Forget the delays of these kinds, or all.",
+		"    Reset the samples of the given events (default: all).",
 		"HISTOGRAM [COMMAND ...]",
-		"    Show how long calls of these commands, or of all, took: counts up to each time.",
+		"    Show cumulative latency histograms of the given commands (default: all).",
 	)
 	return nil
 }

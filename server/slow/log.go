@@ -9,13 +9,13 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// How much of one slow command is kept.
+// Limits on the arguments stored per entry.
 const (
-	maxArgs = 32
-	maxArg  = 128 // bytes
+	maxArgs   = 32
+	maxArgLen = 128 // bytes
 )
 
-// Log keeps the commands that took long, for SLOWLOG.
+// Log holds the slow log, and the large-request and large-reply logs.
 type Log struct {
 	cfg *config.Config
 	entries
@@ -28,26 +28,26 @@ type entries struct {
 	nextID int64
 }
 
-// Entry is a command of a Log.
+// Entry is a logged command.
 type Entry struct {
 	At         int64 // Unix s
 	Took       time.Duration
-	Args       [][]byte // copied, and cut to a bounded size
-	Addr, Name string   // of the client
+	Args       [][]byte // copied and truncated when logged
+	Addr, Name string   // client address and name
 	id         int64
 	value      int64 // microseconds or bytes
 }
 
-// NewLog returns an empty Log. The configuration may change later.
+// NewLog returns an empty Log that follows later changes to cfg.
 func NewLog(cfg *config.Config) *Log { return &Log{cfg: cfg} }
 
-// Wants reports whether a command took long enough.
+// Wants reports whether a command belongs in the slow log.
 func (l *Log) Wants(cmd *command.Command, took time.Duration) bool {
 	limit := l.cfg.SlowlogLogSlowerThan
 	return limit >= 0 && took >= time.Duration(limit)*time.Microsecond && !cmd.Has(command.SkipSlowlog)
 }
 
-// Add notes a command.
+// Add adds an entry to the slow log.
 func (l *Log) Add(e Entry) { l.add(e, e.Took.Microseconds(), l.cfg.SlowlogMaxLen) }
 
 func (l *entries) add(e Entry, value, maxLen int64) {
@@ -60,7 +60,7 @@ func (l *entries) add(e Entry, value, maxLen int64) {
 	l.trim(int(maxLen))
 }
 
-// trim keeps the newest n.
+// trim drops all but the newest n entries.
 func (l *entries) trim(n int) {
 	if extra := len(l.all) - n; extra > 0 {
 		l.all = append(l.all[:0], l.all[extra:]...)
@@ -75,13 +75,14 @@ func clipArgs(args [][]byte) [][]byte {
 		case i == n-1 && n < len(args):
 			kept[i] = fmt.Appendf(nil, "... (%d more arguments)", len(args)-n+1)
 		default:
-			kept[i] = []byte(resp.Shorten(args[i], maxArg))
+			kept[i] = []byte(resp.Shorten(args[i], maxArgLen))
 		}
 	}
 	return kept
 }
 
-// Commands: https://redis.io/docs/latest/commands/?group=server&name=slowlog
+// Commands returns the SLOWLOG and COMMANDLOG subcommands. See
+// https://redis.io/docs/latest/commands/?group=server&name=slowlog
 func (l *Log) Commands() []command.Row {
 	return append(l.commandLogCommands(), []command.Row{
 		{Name: "SLOWLOG GET", Run: func(ctx *command.Ctx) error {
@@ -145,13 +146,13 @@ func (e *Entry) write(o *resp.Writer) {
 func cmdLogHelp(ctx *command.Ctx) error {
 	ctx.Help(
 		"GET [<count>]",
-		"    Show the newest <count> slow commands: 10 unless told, -1 for all. Each has",
-		"    an id, its Unix time, the microseconds it took, its words, the address of the",
-		"    client and the client's name.",
+		"    Show the newest <count> entries (default 10; -1 for all). Each entry has an",
+		"    ID, a Unix timestamp, the duration in microseconds, the arguments, and the",
+		"    client's address and name.",
 		"LEN",
-		"    Count the slow commands that are kept.",
+		"    Return the length of the slow log.",
 		"RESET",
-		"    Forget all slow commands.",
+		"    Clear the slow log.",
 	)
 	return nil
 }

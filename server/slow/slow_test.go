@@ -10,8 +10,8 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// answer runs a command as a client sends it.
-func answer(t *testing.T, rows []command.Row, line string) string {
+// runCommand executes a command line and returns the raw reply or the error text.
+func runCommand(t *testing.T, rows []command.Row, line string) string {
 	t.Helper()
 	args := strings.Fields(line)
 	for _, row := range rows {
@@ -31,7 +31,7 @@ func answer(t *testing.T, rows []command.Row, line string) string {
 	return ""
 }
 
-// The log has the newest commands, cut to a size, and numbers them on when it forgets some.
+// The slow log keeps the newest entries, truncates long arguments, and does not reuse IDs.
 func TestLog(t *testing.T) {
 	cfg := config.New()
 	cfg.SlowlogLogSlowerThan, cfg.SlowlogMaxLen = 1000, 2
@@ -43,23 +43,23 @@ func TestLog(t *testing.T) {
 	for _, word := range []string{"a", "b", strings.Repeat("c", 200)} {
 		l.Add(Entry{At: 5, Took: time.Millisecond, Args: [][]byte{[]byte("GET"), []byte(word)}, Addr: "x:1", Name: "me"})
 	}
-	got := answer(t, l.Commands(), "SLOWLOG GET")
+	got := runCommand(t, l.Commands(), "SLOWLOG GET")
 	if !strings.HasPrefix(got, "*2\r\n*6\r\n:2\r\n:5\r\n:1000\r\n*2\r\n$3\r\nGET\r\n") || !strings.Contains(got, "(72 more bytes)") || !strings.Contains(got, "$1\r\nb\r\n$3\r\nx:1\r\n$2\r\nme\r\n") {
 		t.Errorf("SLOWLOG GET: %q", got)
 	}
 	cfg.SlowlogMaxLen = 0
 	l.Add(Entry{})
-	if got := answer(t, l.Commands(), "SLOWLOG LEN"); got != ":0\r\n" {
+	if got := runCommand(t, l.Commands(), "SLOWLOG LEN"); got != ":0\r\n" {
 		t.Errorf("with slowlog-max-len 0 there are %q", got)
 	}
 }
 
-// Of each second the worst delay counts, and the last 160 of them.
+// The monitor keeps the highest latency per second, for the last 160 samples.
 func TestMonitor(t *testing.T) {
 	cfg := config.New()
 	m := NewMonitor(cfg, nil)
 	if m.Wants(time.Hour) {
-		t.Error("without a threshold everything is noted")
+		t.Error("events are recorded although the monitor is disabled")
 	}
 	if cfg.LatencyMonitorThreshold = 10; m.Wants(9*time.Millisecond) || !m.Wants(10*time.Millisecond) {
 		t.Error("latency-monitor-threshold 10 is not 10 ms")
@@ -68,10 +68,10 @@ func TestMonitor(t *testing.T) {
 		m.Add("expire-cycle", second*1000, 12*time.Millisecond)
 		m.Add("expire-cycle", second*1000+500, 11*time.Millisecond)
 	}
-	if got := answer(t, m.Commands(), "LATENCY LATEST"); got != "*1\r\n*4\r\n$12\r\nexpire-cycle\r\n:199\r\n:12\r\n:12\r\n" {
+	if got := runCommand(t, m.Commands(), "LATENCY LATEST"); got != "*1\r\n*4\r\n$12\r\nexpire-cycle\r\n:199\r\n:12\r\n:12\r\n" {
 		t.Errorf("LATENCY LATEST: %q", got)
 	}
-	if got := answer(t, m.Commands(), "LATENCY HISTORY expire-cycle"); !strings.HasPrefix(got, "*160\r\n*2\r\n:40\r\n:12\r\n") {
+	if got := runCommand(t, m.Commands(), "LATENCY HISTORY expire-cycle"); !strings.HasPrefix(got, "*160\r\n*2\r\n:40\r\n:12\r\n") {
 		t.Errorf("LATENCY HISTORY: %.40q", got)
 	}
 }
@@ -93,7 +93,7 @@ _##
 987
 sss
 `
-	if got := answer(t, m.Commands(), "LATENCY GRAPH command"); !strings.Contains(got, want) {
+	if got := runCommand(t, m.Commands(), "LATENCY GRAPH command"); !strings.Contains(got, want) {
 		t.Errorf("%s\nwant\n%s", got, want)
 	}
 }
