@@ -6,37 +6,38 @@ import (
 	"strings"
 )
 
-// A little assembler: modules for tests, without a compiler.
+// A minimal WebAssembly assembler, so that tests can build modules without a compiler.
 
-// source is a module that imports all functions of the server, in their order.
+// source describes a test module. It imports all host functions, in order.
 type source struct {
 	description string
 	functions   []sourceFunction
-	pages       uint32 // of memory; 0: one
+	pages       uint32 // initial memory size; 0 means one page
 	table       []uint32
-	data        string // at address 0
+	data        string // initial memory contents at address 0
 }
 
 type sourceFunction struct {
-	export string // "": none
-	params string // i: 32 bits, l: 64 bits
+	export string // export name, or ""
+	params string // one letter each: i for i32, l for i64
 	result string
 	locals string
-	groups string // the locals as the file has them, if not ""
-	body   []byte // without its end
+	groups string // if set, raw local declarations that override locals
+	body   []byte // without the final end opcode
 }
 
-// imported is the number of a function of the server, own that of one of the module.
+// imported returns the index of a host function. localFunc returns the index of the module's nth
+// function.
 func imported(name string) uint32 {
-	return uint32(slices.IndexFunc(functions(), func(f function) bool { return f.name == name }))
+	return uint32(slices.IndexFunc(hostFuncs(), func(f hostFunc) bool { return f.name == name }))
 }
 
-func own(n int) uint32 { return uint32(len(functions())-1) + uint32(n) } // the last is the counter's
+func localFunc(n int) uint32 { return uint32(len(hostFuncs())-1) + uint32(n) } // $poll is not imported
 
 func (s source) file() []byte {
 	var types, imports, funcs, exports, code []byte
-	offered := functions()
-	offered = offered[:len(offered)-1]
+	hostFns := hostFuncs()
+	hostFns = hostFns[:len(hostFns)-1]
 	signature := func(params, result string) {
 		types = append(types, 0x60)
 		for _, words := range []string{params, result} {
@@ -44,7 +45,7 @@ func (s source) file() []byte {
 			types = append(types, valueTypes(words)...)
 		}
 	}
-	for i, f := range offered {
+	for i, f := range hostFns {
 		signature(f.params, f.results)
 		imports = appendName(appendName(imports, hostModule), f.name)
 		imports = appendU32(append(imports, kindFunction), uint32(i))
@@ -53,9 +54,9 @@ func (s source) file() []byte {
 	exported := 1
 	for i, f := range s.functions {
 		signature(f.params, f.result)
-		funcs = appendU32(funcs, uint32(len(offered)+i))
+		funcs = appendU32(funcs, uint32(len(hostFns)+i))
 		if f.export != "" {
-			exports = appendU32(append(appendName(exports, f.export), kindFunction), own(i))
+			exports = appendU32(append(appendName(exports, f.export), kindFunction), localFunc(i))
 			exported++
 		}
 		body := []byte{byte(len(f.locals))}
@@ -70,14 +71,14 @@ func (s source) file() []byte {
 	}
 	vector := func(n int, items []byte) []byte { return append(appendU32(nil, uint32(n)), items...) }
 	out := []byte(preamble)
-	out = appendSection(out, typeSection, vector(len(offered)+len(s.functions), types))
-	out = appendSection(out, importSection, vector(len(offered), imports))
+	out = appendSection(out, typeSection, vector(len(hostFns)+len(s.functions), types))
+	out = appendSection(out, importSection, vector(len(hostFns), imports))
 	out = appendSection(out, functionSection, vector(len(s.functions), funcs))
 	if s.table != nil {
 		out = appendSection(out, tableSection, appendU32([]byte{1, 0x70, 0}, uint32(len(s.table))))
 	}
 	out = appendSection(out, memorySection, appendU32([]byte{1, 0}, max(s.pages, 1)))
-	out = appendSection(out, globalSection, []byte{1, 0x7e, 1, opI64Const, 0, opEnd}) // one, of 64 bits
+	out = appendSection(out, globalSection, []byte{1, 0x7e, 1, opI64Const, 0, opEnd}) // one i64 global
 	out = appendSection(out, exportSection, vector(exported, exports))
 	if s.table != nil {
 		elements := appendU32([]byte{1, 0, opI32Const, 0, opEnd}, uint32(len(s.table)))
@@ -93,7 +94,7 @@ func (s source) file() []byte {
 	return appendSection(out, customSection, append(appendName(nil, descriptionSection), s.description...))
 }
 
-// code joins instructions and their operands: bytes, and what the functions below return.
+// code concatenates opcodes (ints) and encoded instructions (byte slices).
 func code(parts ...any) (b []byte) {
 	for _, p := range parts {
 		switch p := p.(type) {
@@ -102,13 +103,13 @@ func code(parts ...any) (b []byte) {
 		case []byte:
 			b = append(b, p...)
 		default:
-			panic(fmt.Sprintf("%T is no code", p))
+			panic(fmt.Sprintf("unsupported code part %T", p))
 		}
 	}
 	return b
 }
 
-// i32 and i64 put a constant on the stack, call calls a function of the server with constants.
+// i32 and i64 encode an instruction that pushes a constant.
 func i32(v int) []byte { return appendSigned([]byte{opI32Const}, int64(v)) }
 func i64(v int) []byte { return appendSigned([]byte{opI64Const}, int64(v)) }
 
@@ -122,7 +123,7 @@ func appendSigned(b []byte, v int64) []byte {
 func invoke(name string, args ...int) (b []byte) {
 	i := imported(name)
 	for at, a := range args {
-		if functions()[i].params[at] == 'l' {
+		if hostFuncs()[i].params[at] == 'l' {
 			b = append(b, i64(a)...)
 		} else {
 			b = append(b, i32(a)...)
@@ -133,7 +134,7 @@ func invoke(name string, args ...int) (b []byte) {
 
 const drop, unreachable = 0x1a, 0x00
 
-// describeCommands is a description with one type and commands that write.
+// describeCommands returns a module description with one type and the given write commands.
 func describeCommands(module string, commands ...string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "{\"module\":%q,\"version\":3}\n{\"type\":\"testvalue\",\"version\":2}\n", module)

@@ -5,56 +5,56 @@ import (
 	"fmt"
 )
 
-// Fault is what is wrong with a file, and where.
+// Fault is a format error in a module binary.
 type Fault struct {
-	Offset int // in bytes, from the beginning of the file
+	Offset int // byte offset in the file
 	What   string
 }
 
 func (f *Fault) Error() string { return fmt.Sprintf("%s, at byte %d", f.What, f.Offset) }
 
-// reader reads the binary format of WebAssembly. After the first fault it returns zeros, and
-// err says what was wrong: callers look at it where they would loop or keep something.
+// reader parses the WebAssembly binary format. Errors are sticky: after the first one, reads return
+// zeros. Callers must check err before looping or retaining a result.
 //
 // https://webassembly.github.io/spec/core/binary/
 type reader struct {
 	data []byte
-	at   int
-	from int // offset of data in the file, for err
+	pos  int
+	base int // offset of data in the file, for err
 	err  *Fault
 }
 
 func (r *reader) fail(what string) {
 	if r.err == nil {
-		r.err = &Fault{r.from + r.at, what}
+		r.err = &Fault{r.base + r.pos, what}
 	}
-	r.at = len(r.data)
+	r.pos = len(r.data)
 }
 
-func (r *reader) left() int { return len(r.data) - r.at }
+func (r *reader) left() int { return len(r.data) - r.pos }
 
-const truncated = "the file ends too early"
+const truncated = "unexpected end of file"
 
 func (r *reader) byte() byte {
-	if r.at >= len(r.data) {
+	if r.pos >= len(r.data) {
 		r.fail(truncated)
 		return 0
 	}
-	r.at++
-	return r.data[r.at-1]
+	r.pos++
+	return r.data[r.pos-1]
 }
 
-// bytes returns the next n bytes, which are part of the file.
+// bytes returns the next n bytes without copying.
 func (r *reader) bytes(n int) []byte {
 	if n < 0 || n > r.left() {
 		r.fail(truncated)
 		return nil
 	}
-	r.at += n
-	return r.data[r.at-n : r.at : r.at]
+	r.pos += n
+	return r.data[r.pos-n : r.pos : r.pos]
 }
 
-// u32 reads a number of at most 32 bits; each byte has seven of them, the lowest first.
+// u32 reads an unsigned 32-bit LEB128 integer.
 func (r *reader) u32() uint32 {
 	var v uint64
 	for shift := 0; shift < 35; shift += 7 {
@@ -71,9 +71,9 @@ func (r *reader) u32() uint32 {
 	return 0
 }
 
-// signed passes over a signed number, which has at most that many bytes.
-func (r *reader) signed(most int) {
-	for range most {
+// skipSigned skips a signed LEB128 integer of at most limit bytes.
+func (r *reader) skipSigned(limit int) {
+	for range limit {
 		if r.byte() < 0x80 {
 			return
 		}
@@ -81,11 +81,12 @@ func (r *reader) signed(most int) {
 	r.fail("a number is too long")
 }
 
-// count reads how many things follow, each of at least one byte.
+// count reads a vector length and checks it against the remaining input, at one byte or more per
+// element.
 func (r *reader) count() int {
 	n := r.u32()
 	if int64(n) > int64(r.left()) {
-		r.fail("more is announced than the file has")
+		r.fail("declared length exceeds the remaining input")
 		return 0
 	}
 	return int(n)
@@ -94,16 +95,16 @@ func (r *reader) count() int {
 // name reads a string.
 func (r *reader) name() string { return string(r.bytes(r.count())) }
 
-// section is a part of the file.
+// section is a section of a WebAssembly binary.
 type section struct {
 	id   byte
 	from int // offset of body in the file
 	body []byte
 }
 
-func (s *section) reader() *reader { return &reader{data: s.body, from: s.from} }
+func (s *section) reader() *reader { return &reader{data: s.body, base: s.from} }
 
-// The sections, by the numbers they have in a file.
+// Section IDs.
 const (
 	customSection byte = iota
 	typeSection
@@ -120,28 +121,28 @@ const (
 	dataCountSection
 )
 
-// preamble begins every file: a name and the version of the format.
+// preamble is the magic number and format version.
 const preamble = "\x00asm\x01\x00\x00\x00"
 
-// sections takes a file apart.
+// sections splits a binary into its sections.
 func sections(file []byte) ([]section, error) {
 	if len(file) < len(preamble) || string(file[:4]) != preamble[:4] {
-		return nil, &Fault{0, "this is no WebAssembly module"}
+		return nil, &Fault{0, "not a WebAssembly module"}
 	}
 	if string(file[:len(preamble)]) != preamble {
-		return nil, &Fault{4, "this is no WebAssembly module of version 1"}
+		return nil, &Fault{4, "not a version 1 WebAssembly module"}
 	}
 	var all []section
-	r := reader{data: file, at: len(preamble)}
+	r := reader{data: file, pos: len(preamble)}
 	for r.left() > 0 && r.err == nil {
 		id := r.byte()
 		if id > dataCountSection {
-			r.at--
+			r.pos--
 			r.fail(fmt.Sprintf("unknown section %d", id))
 			break
 		}
 		body := r.bytes(int(r.u32()))
-		all = append(all, section{id, r.at - len(body), body})
+		all = append(all, section{id, r.pos - len(body), body})
 	}
 	if r.err != nil {
 		return nil, r.err

@@ -8,98 +8,98 @@ import (
 	"github.com/vedette-ha/vedette/server/script"
 )
 
-// call is one run of one command.
+// call holds the state of one module command invocation.
 type call struct {
-	host   Host // nil while a module starts
+	host   Host // nil during module initialization
 	poll   func() error
 	polled time.Time
 	args   [][]byte
-	values []script.Value // by the numbers that the module has for them
+	values []script.Value // indexed by handle
 	wait   int64
 
-	refused error   // what the server refused first: the command fails with it
-	again   int     // how often it has refused something since
-	moved   int     // bytes that were copied since others could speak
-	answer  replies // of the module
-	reply   []byte  // of the last command that the module called
-	words   [][]byte
-	buf     []byte // of words
+	hostErr      error // first error from the host; the command fails with it
+	hostErrCount int
+	bytesCopied  int          // since the last copy-triggered poll
+	output       replyBuilder // the module's reply
+	reply        []byte       // reply of the module's last nested command
+	callArgs     [][]byte
+	buf          []byte // backs callArgs
 
-	away  any    // not nil while the server works for the module
-	stack []byte // where it stopped
+	inHost any    // non-nil during a call into the server
+	stack  []byte // stack trace of a panic in the server
 }
 
 func (c *call) begin(args [][]byte, host Host, out *resp.Writer) {
 	c.host, c.poll, c.polled = host, nil, time.Time{}
-	c.args, c.wait, c.again, c.moved = args, Replied, 0, 0
-	c.answer = replies{out: out, from: len(out.Buf), open: c.answer.open[:0]}
+	c.args, c.wait, c.hostErrCount, c.bytesCopied = args, Replied, 0, 0
+	c.output = replyBuilder{out: out, from: len(out.Buf), open: c.output.open[:0]}
 }
 
-// kept is how large the memory may be that a call leaves for the next, in bytes.
-const kept = 64 << 10
+// maxRetainedBuf is the largest buffer, in bytes, that is reused between calls.
+const maxRetainedBuf = 64 << 10
 
-// end forgets what belongs to the call.
+// end clears the per-call state.
 func (c *call) end() {
 	clear(c.values)
-	clear(c.words)
-	c.host, c.args, c.refused, c.reply, c.values, c.words = nil, nil, nil, nil, c.values[:0], c.words[:0]
-	c.answer.out = nil
-	if cap(c.buf) > kept {
+	clear(c.callArgs)
+	c.host, c.args, c.hostErr, c.reply, c.values, c.callArgs = nil, nil, nil, nil, c.values[:0], c.callArgs[:0]
+	c.output.out = nil
+	if cap(c.buf) > maxRetainedBuf {
 		c.buf = nil
 	}
 }
 
 var errNoReply = errors.New("the command ended without a complete reply")
 
-// verdict is what comes of a command that has returned: an error if it failed.
-func (c *call) verdict() error {
+// result returns the error, if any, of a command that returned without trapping.
+func (c *call) result() error {
 	switch {
-	case c.refused != nil:
-		return c.refused
-	case c.answer.failed != nil:
-		return c.answer.failed
-	case c.wait == Replied && !c.answer.done:
+	case c.hostErr != nil:
+		return c.hostErr
+	case c.output.failed != nil:
+		return c.output.failed
+	case c.wait == Replied && !c.output.done:
 		return resp.NewError("ERR " + errNoReply.Error())
 	}
 	return nil
 }
 
-// refusalsMost is how often a module may go on after the server has refused something.
-const refusalsMost = 10000
+// maxHostErrors is the number of host errors that a module may ignore in one call.
+const maxHostErrors = 10000
 
-// refuse notes why the server does not do what the module asks. One that does not care is ended.
-func (c *call) refuse(err error) {
-	if c.refused == nil {
-		c.refused = err
+// recordHostErr records an error from the host, and traps if the module keeps ignoring errors.
+func (c *call) recordHostErr(err error) {
+	if c.hostErr == nil {
+		c.hostErr = err
 	}
-	if c.again++; c.again > refusalsMost {
-		stop(c.refused)
+	if c.hostErrCount++; c.hostErrCount > maxHostErrors {
+		trap(c.hostErr)
 	}
 }
 
-// replies checks that a module's replies are one whole one.
-type replies struct {
+// replyBuilder checks that a module's reply calls form exactly one complete reply.
+type replyBuilder struct {
 	out    *resp.Writer
-	from   int   // where it begins in out
-	open   []int // how many parts are missing, of each array within arrays
+	from   int   // offset of the reply in out
+	open   []int // elements still expected by each open aggregate
 	done   bool
-	failed error // the reply is an error
+	failed error // set if the top-level reply is an error
 }
 
 // Limits of a reply.
 const (
-	nestingMost = 128
-	replyMost   = 512 << 20
+	maxReplyDepth = 128
+	maxReplyBytes = 512 << 20
 )
 
-// next prepares for one more part, which consists of a number of parts itself.
-func (r *replies) next(parts int) error {
+// next accounts for one more reply element, which has the given number of children.
+func (r *replyBuilder) next(parts int) error {
 	switch {
 	case r.done:
 		return errors.New("the command replied twice")
-	case len(r.open) == nestingMost:
-		return errors.New("a reply has too many arrays within arrays")
-	case len(r.out.Buf)-r.from > replyMost:
+	case len(r.open) == maxReplyDepth:
+		return errors.New("a reply is nested too deeply")
+	case len(r.out.Buf)-r.from > maxReplyBytes:
 		return errors.New("a reply is too long")
 	}
 	if n := len(r.open); n > 0 {

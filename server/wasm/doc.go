@@ -1,13 +1,13 @@
-// Package wasm runs modules: commands of one's own, in WebAssembly. It has no sockets and no keys:
-// its [Host] holds the values and runs the commands that modules call.
+// Package wasm runs WebAssembly modules, which implement custom commands. It has no access to sockets
+// or keys: its [Host] stores the values and executes the commands that modules call.
 //
-// A module is a file whose section "vedette" says what commands and types it has. [Compile] reads
-// it, adds a counter that lets the server speak while a module runs (counter.go), and makes machine
-// code. [Program.Run] runs a command. Whatever a module does, at worst this call fails: the next one
-// gets a new instance.
+// A module declares its commands and types in a custom section named "vedette". [Compile] parses the
+// binary, instruments it with fuel metering so that the server can interrupt it (instrument.go), and
+// compiles it to machine code. [Program.Run] runs a command. A misbehaving module can at worst fail the
+// current call; the next call gets a new instance.
 //
-// Reading order: module.go (what a file says of itself), program.go (from a file to a command that
-// runs), imports.go (what modules can call).
+// Reading order: module.go (module metadata), program.go (compiling and running), imports.go (host
+// functions).
 //
-// docs/modules.md is for those who write modules.
+// Module authors should read docs/modules.md.
 package wasm

@@ -17,20 +17,20 @@ import (
 	"github.com/vedette-ha/vedette/server/script"
 )
 
-// What modules can call. Each function gets its parameters in a stack, and leaves its result there.
-// Bytes are an address in the module's memory and a length; where a function gives some, it writes
-// as many as there is room for, and returns how many there are.
+// This file implements the host functions that modules import. Each reads its parameters from a stack
+// slice and stores its result there. Byte strings are passed as an address and a length in the module's
+// linear memory. A function that returns bytes writes as many as fit and returns the full length.
 
-// function is one that modules import.
-type function struct {
+// hostFunc is a function that modules can import.
+type hostFunc struct {
 	name    string
-	params  string // i: 32 bits, l: 64 bits
+	params  string // one letter each: i for i32, l for i64
 	results string
 	run     func(*Program, memory, []uint64)
 }
 
-func functions() []function {
-	return []function{
+func hostFuncs() []hostFunc {
+	return []hostFunc{
 		{"args", "ii", "i", (*Program).args},
 		{"open", "iii", "i", (*Program).open},
 		{"version", "i", "i", (*Program).version},
@@ -49,13 +49,13 @@ func functions() []function {
 	}
 }
 
-// offer makes the functions known to the runtime.
-func (p *Program) offer(ctx context.Context) error {
+// registerHostFuncs registers the host functions with the runtime.
+func (p *Program) registerHostFuncs(ctx context.Context) error {
 	b := p.runtime.NewHostModuleBuilder(hostModule)
-	for _, f := range functions() {
+	for _, f := range hostFuncs() {
 		run := f.run
 		b.NewFunctionBuilder().WithGoModuleFunction(api.GoModuleFunc(func(_ context.Context, m api.Module, stack []uint64) {
-			defer p.keepStack()
+			defer p.savePanicStack()
 			run(p, memory{m.Memory()}, stack)
 		}), valueTypes(f.params), valueTypes(f.results)).Export(f.name)
 	}
@@ -74,29 +74,30 @@ func valueTypes(letters string) (types []api.ValueType) {
 	return types
 }
 
-// keepStack keeps where the server stopped, if it did: what it had begun is half done, and goes on
-// as a panic when the engine has returned.
-func (p *Program) keepStack() {
-	if p.call.away != nil {
+// savePanicStack saves the stack trace if the server panicked inside a host function. The server's
+// state may be inconsistent, so the panic is raised again after the runtime returns.
+func (p *Program) savePanicStack() {
+	if p.call.inHost != nil {
 		p.call.stack = debug.Stack()
 	}
 }
 
-// stop ends the module's run.
-func stop(cause error) { panic(&ended{cause}) }
+// trap aborts the module's execution.
+func trap(cause error) { panic(&trapError{cause}) }
 
-// host is the server, for a function that needs a command to run.
+// host returns the Host. It traps during module initialization, when there is none.
 func (p *Program) host() Host {
 	if p.call.host == nil {
-		stop(errors.New("the module asks for data while it starts"))
+		trap(errors.New("the module cannot access data during initialization"))
 	}
 	return p.call.host
 }
 
-// memory is the memory of a module.
+// memory is a module's linear memory.
 type memory struct{ api.Memory }
 
-// view returns bytes of the module, which are its own: they are valid until it runs again.
+// view returns a slice of linear memory, valid until the module resumes. It traps if the range is out
+// of bounds.
 func (m memory) view(at, n uint64) []byte {
 	if uint32(n) == 0 {
 		return nil
@@ -106,23 +107,23 @@ func (m memory) view(at, n uint64) []byte {
 			return b
 		}
 	}
-	stop(fmt.Errorf("%d bytes at address %#x are outside of its memory", uint32(n), uint32(at)))
+	trap(fmt.Errorf("%d bytes at address %#x are outside of its memory", uint32(n), uint32(at)))
 	return nil
 }
 
-// give writes what there is room for, and returns how much there is.
-func (m memory) give(at, room uint64, data []byte) uint64 {
-	copy(m.view(at, min(uint64(uint32(room)), uint64(len(data)))), data)
+// copyOut copies as much of data as fits into the module's buffer and returns len(data).
+func (m memory) copyOut(at, capacity uint64, data []byte) uint64 {
+	copy(m.view(at, min(uint64(uint32(capacity)), uint64(len(data)))), data)
 	return uint64(len(data))
 }
 
-// args(buf, cap) → len: all words of the command, each after its length in four bytes
+// args(buf, cap) → len writes the command's arguments, each with a 4-byte length prefix.
 func (p *Program) args(m memory, s []uint64) {
 	need := 0
 	for _, a := range p.call.args {
 		need += 4 + len(a)
 	}
-	if room := int(uint32(s[1])); room >= need {
+	if capacity := int(uint32(s[1])); capacity >= need {
 		buf := m.view(s[0], uint64(need))[:0]
 		for _, a := range p.call.args {
 			buf = append(binary.LittleEndian.AppendUint32(buf, uint32(len(a))), a...)
@@ -131,46 +132,46 @@ func (p *Program) args(m memory, s []uint64) {
 	s[0] = uint64(need)
 }
 
-const none = math.MaxUint32 // -1 for the module
+const minusOne = math.MaxUint32 // -1 as an i32
 
-// open(key, len, type) → value: -1 if the server refuses
+// open(key, len, type) → value returns a handle, or -1 on error.
 func (p *Program) open(m memory, s []uint64) {
 	host, t := p.host(), uint32(s[2])
 	if int64(t) >= int64(len(p.Types)) {
-		stop(fmt.Errorf("it has no type %d", t))
+		trap(fmt.Errorf("unknown type index %d", t))
 	}
-	if len(p.call.values) >= valuesMost {
-		stop(errors.New("it opens too many values"))
+	if len(p.call.values) >= maxOpenValues {
+		trap(errors.New("too many open values"))
 	}
 	key := m.view(s[0], s[1])
-	p.call.away = host
+	p.call.inHost = host
 	v, err := host.Open(key, p.Types[t])
-	p.call.away = nil
+	p.call.inHost = nil
 	if err != nil {
-		p.call.refuse(err)
-		s[0] = none
+		p.call.recordHostErr(err)
+		s[0] = minusOne
 		return
 	}
 	s[0] = uint64(len(p.call.values))
 	p.call.values = append(p.call.values, v)
 }
 
-// valuesMost is how many values a call may open.
-const valuesMost = 1 << 20
+// maxOpenValues limits the values opened by one call.
+const maxOpenValues = 1 << 20
 
-// value is what open returned a number for; nil if it refused.
+// value resolves a handle. It returns nil for the -1 of a failed open.
 func (p *Program) value(number uint64) script.Value {
 	n := uint32(number)
-	if n == none && p.call.refused != nil {
+	if n == minusOne && p.call.hostErr != nil {
 		return nil
 	}
 	if int64(n) >= int64(len(p.call.values)) {
-		stop(fmt.Errorf("it has opened no value %d", int32(n)))
+		trap(fmt.Errorf("invalid value handle %d", int32(n)))
 	}
 	return p.call.values[n]
 }
 
-// version(value) → version of the layout in which the value is stored
+// version(value) → layout version of the stored value
 func (p *Program) version(_ memory, s []uint64) {
 	v := p.value(s[0])
 	s[0] = 0
@@ -188,18 +189,18 @@ func (p *Program) size(_ memory, s []uint64) {
 	}
 }
 
-// get(value, field, len, buf, cap) → len: -1 if it is not there
+// get(value, field, len, buf, cap) → len, or -1 if the field does not exist
 func (p *Program) get(m memory, s []uint64) {
 	v, field := p.value(s[0]), m.view(s[1], s[2])
-	s[0] = none
+	s[0] = minusOne
 	if v == nil {
 		return
 	}
-	p.call.away = v
-	data, there := v.Get(field)
-	p.call.away = nil
-	if there {
-		s[0] = m.give(s[3], s[4], data)
+	p.call.inHost = v
+	data, ok := v.Get(field)
+	p.call.inHost = nil
+	if ok {
+		s[0] = m.copyOut(s[3], s[4], data)
 		p.copied(min(len(data), int(uint32(s[4]))))
 	}
 }
@@ -210,22 +211,22 @@ func (p *Program) put(m memory, s []uint64) {
 	if v == nil {
 		return
 	}
-	p.call.away = v
+	p.call.inHost = v
 	err := v.Put(field, data)
-	p.call.away = nil
+	p.call.inHost = nil
 	if err != nil {
-		p.call.refuse(err)
+		p.call.recordHostErr(err)
 	}
 	p.copied(len(data))
 }
 
-// copiedMost is how many bytes the server copies for a module before others may speak.
-const copiedMost = 4 << 20
+// copyBytesPerPoll is the number of bytes that host functions may copy between polls.
+const copyBytesPerPoll = 4 << 20
 
-// copied counts bytes that a function has copied: a few calls can take as long as many rounds.
+// copied accounts for n bytes copied by a host function, which take time but consume no fuel.
 func (p *Program) copied(n int) {
-	if p.call.moved += n; p.call.moved >= copiedMost {
-		p.call.moved = 0
+	if p.call.bytesCopied += n; p.call.bytesCopied >= copyBytesPerPoll {
+		p.call.bytesCopied = 0
 		p.poll(0)
 	}
 }
@@ -237,97 +238,97 @@ func (p *Program) del(m memory, s []uint64) {
 	if v == nil {
 		return
 	}
-	p.call.away = v
-	there, err := v.Del(field)
-	p.call.away = nil
+	p.call.inHost = v
+	ok, err := v.Del(field)
+	p.call.inHost = nil
 	if err != nil {
-		p.call.refuse(err)
-	} else if there {
+		p.call.recordHostErr(err)
+	} else if ok {
 		s[0] = 1
 	}
 }
 
-// scan(value, cursor, buf, cap) → cursor. The buffer begins with the number of bytes that follow:
-// fields and data, each after its length. If there is no room for them, nothing but this number is
-// written, and the cursor is the same.
+// scan(value, cursor, buf, cap) → cursor writes a 4-byte total length, followed by length-prefixed
+// fields and data. If they do not fit, only the total is written and the cursor is unchanged.
 func (p *Program) scan(m memory, s []uint64) {
-	v, cursor, room := p.value(s[0]), s[1], int(uint32(s[3]))
-	if room < 4 {
-		stop(errors.New("scan needs room for four bytes"))
+	v, cursor, capacity := p.value(s[0]), s[1], int(uint32(s[3]))
+	if capacity < 4 {
+		trap(errors.New("the scan buffer must be at least 4 bytes"))
 	}
 	c := &p.call
 	c.buf = append(c.buf[:0], 0, 0, 0, 0)
 	next := uint64(0)
 	if v != nil {
-		c.away = v
+		c.inHost = v
 		next = v.Scan(cursor, func(field, data []byte) {
 			for _, b := range [][]byte{field, data} {
 				c.buf = append(binary.LittleEndian.AppendUint32(c.buf, uint32(len(b))), b...)
 			}
 		})
-		c.away = nil
+		c.inHost = nil
 	}
 	binary.LittleEndian.PutUint32(c.buf, uint32(len(c.buf)-4))
-	if len(c.buf) > room {
+	if len(c.buf) > capacity {
 		next = cursor
 		c.buf = c.buf[:4]
 	}
-	m.give(s[2], s[3], c.buf)
+	m.copyOut(s[2], s[3], c.buf)
 	s[0] = next
 	p.copied(len(c.buf))
 }
 
-// call(words, len, buf, cap) → len. Without words it gives the last reply once more.
+// call(args, len, buf, cap) → len executes a command. With no arguments, it returns the previous
+// reply again.
 func (p *Program) command(m memory, s []uint64) {
 	host, c := p.host(), &p.call
 	if uint32(s[1]) == 0 {
-		s[0] = m.give(s[2], s[3], c.reply)
+		s[0] = m.copyOut(s[2], s[3], c.reply)
 		return
 	}
 	c.buf = append(c.buf[:0], m.view(s[0], s[1])...)
-	c.words = c.words[:0]
+	c.callArgs = c.callArgs[:0]
 	for rest := c.buf; len(rest) > 0; {
 		if len(rest) < 4 || uint64(binary.LittleEndian.Uint32(rest)) > uint64(len(rest)-4) {
-			stop(errors.New("the words of a call are longer than it says"))
+			trap(errors.New("call arguments exceed the given length"))
 		}
 		n := 4 + int(binary.LittleEndian.Uint32(rest))
-		c.words = append(c.words, rest[4:n:n])
+		c.callArgs = append(c.callArgs, rest[4:n:n])
 		rest = rest[n:]
 	}
-	c.away = host
-	reply, due := host.Call(c.words)
-	c.away = nil
+	c.inHost = host
+	reply, pollDue := host.Call(c.callArgs)
+	c.inHost = nil
 	if c.reply = nil; len(reply) > int(uint32(s[3])) {
-		c.reply = append(c.reply, reply...) // the module will ask for it again
+		c.reply = append(c.reply, reply...) // the module will retry with a larger buffer
 	}
-	s[0] = m.give(s[2], s[3], reply)
-	if due {
-		p.ask(time.Now())
+	s[0] = m.copyOut(s[2], s[3], reply)
+	if pollDue {
+		p.pollHost(time.Now())
 	}
 }
 
 // The kinds of replies.
 const (
 	replyInt    = 'i' // eight bytes
-	replyDouble = 'd' // likewise
+	replyDouble = 'd' // eight bytes
 	replyString = '$'
 	replyStatus = '+'
 	replyError  = '-'
 	replyNull   = '_'
-	replyArray  = '*' // the length is the number of replies that follow
-	replyMap    = '%' // likewise, of pairs
+	replyArray  = '*' // len is the number of elements that follow
+	replyMap    = '%' // len is the number of pairs that follow
 )
 
 // reply(kind, data, len)
 func (p *Program) reply(m memory, s []uint64) {
 	p.host()
 	kind, n := uint32(s[0]), uint32(s[2])
-	r := &p.call.answer
+	r := &p.call.output
 	parts := 0
 	switch {
 	case kind != replyArray && kind != replyMap:
 	case n > math.MaxInt32/2:
-		stop(errors.New("a reply has too many parts"))
+		trap(errors.New("a reply has too many elements"))
 	case kind == replyMap:
 		parts = 2 * int(n)
 	default:
@@ -335,12 +336,12 @@ func (p *Program) reply(m memory, s []uint64) {
 	}
 	top := len(r.open) == 0
 	if err := r.next(parts); err != nil {
-		stop(err)
+		trap(err)
 	}
 	switch kind {
 	case replyInt, replyDouble:
 		if n != 8 {
-			stop(errors.New("a number has eight bytes"))
+			trap(errors.New("a numeric reply must be 8 bytes"))
 		}
 		if bits := binary.LittleEndian.Uint64(m.view(s[1], s[2])); kind == replyInt {
 			r.out.Int(int64(bits))
@@ -364,14 +365,14 @@ func (p *Program) reply(m memory, s []uint64) {
 	case replyMap:
 		r.out.Map(int(n))
 	default:
-		stop(fmt.Errorf("there is no reply of kind %d", kind))
+		trap(fmt.Errorf("unknown reply kind %d", kind))
 	}
 	if kind == replyString {
 		p.copied(int(n))
 	}
 }
 
-// block(ms): the command waits for its keys, and runs again
+// block(ms) blocks the command on its keys. It is re-executed when one of them changes.
 func (p *Program) block(_ memory, s []uint64) {
 	p.host()
 	if p.call.wait = int64(s[0]); p.call.wait < 0 { // a deadline that has passed
@@ -388,15 +389,15 @@ func (p *Program) now(_ memory, s []uint64) {
 	s[0] = uint64(p.call.host.Now())
 }
 
-// Levels of the log, as scripts have them.
+// levelNotice equals redis.LOG_NOTICE in Lua.
 const levelNotice = 2
 
-// textMost is how long a line of a module is in the log, in bytes.
-const textMost = 1024
+// maxLogLen is the maximum length of a module's log message, in bytes.
+const maxLogLen = 1024
 
 // log(level, text, len)
 func (p *Program) logLine(m memory, s []uint64) {
-	p.log(int(min(uint32(s[0]), levelNotice+1)), string(m.view(s[1], min(uint64(uint32(s[2])), textMost))))
+	p.log(int(min(uint32(s[0]), levelNotice+1)), string(m.view(s[1], min(uint64(uint32(s[2])), maxLogLen))))
 }
 
 func (p *Program) log(level int, text string) {
@@ -408,11 +409,11 @@ func (p *Program) log(level int, text string) {
 	}
 }
 
-// poll is called every ten thousand rounds, with the number of functions that are within each other. It
-// asks the server once in a millisecond or less often whether the module may go on.
+// poll is called with the current call depth whenever the fuel runs out. It polls the server at most
+// once per millisecond.
 func (p *Program) poll(depth uint32) {
-	if depth > depthMost {
-		stop(errors.New("stack overflow"))
+	if depth > maxCallDepth {
+		trap(errors.New("stack overflow"))
 	}
 	c := &p.call
 	now := time.Now()
@@ -420,22 +421,22 @@ func (p *Program) poll(depth uint32) {
 		c.polled = now
 	}
 	if now.Sub(c.polled) >= time.Millisecond {
-		p.ask(now)
+		p.pollHost(now)
 	}
 }
 
-// ask asks the server whether the module may go on.
-func (p *Program) ask(now time.Time) {
+// pollHost asks the server whether the module may continue, and traps if not.
+func (p *Program) pollHost(now time.Time) {
 	c := &p.call
-	ask := c.poll
-	if ask == nil {
-		ask = c.host.Poll
+	poll := c.poll
+	if poll == nil {
+		poll = c.host.Poll
 	}
-	c.away = ask
-	err := ask()
-	c.away = nil
+	c.inHost = poll
+	err := poll()
+	c.inHost = nil
 	if err != nil {
-		stop(err)
+		trap(err)
 	}
 	c.polled = now
 }

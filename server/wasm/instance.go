@@ -12,42 +12,42 @@ import (
 	"github.com/tetratelabs/wazero/api"
 )
 
-// instance is a module with a memory, which runs commands.
+// instance is an instantiated module, with its own linear memory.
 type instance struct {
-	api.Module                // nil: there is none
-	commands   []api.Function // by their numbers
+	api.Module                // nil if there is no instance
+	commands   []api.Function // indexed like Module.Commands
 }
 
-// startTime is how long the code may take that a module runs when it is loaded.
-const startTime = time.Minute
+// startTimeout limits the run time of a module's initialization code.
+const startTimeout = time.Minute
 
-// start makes an instance. What a module runs then can do nothing but compute; refusal, which is asked
-// from time to time, may end it.
-func (p *Program) start(refusal func() error) (in instance, err error) {
-	deadline := time.Now().Add(startTime)
+// start creates an instance. Initialization code cannot access data. check is polled periodically, and
+// an error from it aborts initialization.
+func (p *Program) start(check func() error) (in instance, err error) {
+	deadline := time.Now().Add(startTimeout)
 	poll := func() error {
-		if err := refusal(); err != nil {
+		if err := check(); err != nil {
 			return err
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("the module was not ready after %v", startTime)
+			return fmt.Errorf("the module was not ready after %v", startTimeout)
 		}
 		return nil
 	}
 	p.call = call{poll: poll, polled: time.Now(), args: p.opt.Args}
 	defer func() {
-		if p.call.away == nil { // else the server has stopped in its midst
+		if p.call.inHost == nil { // do not recover a panic in the server
 			if r := recover(); r != nil {
 				err = &Crash{Module: p.Name, Cause: fmt.Sprint(r)}
 			}
 		}
 		p.call = call{}
 	}()
-	out := &lines{p: p}
+	out := &logWriter{p: p}
 	conf := wazero.NewModuleConfig().WithName("").WithStartFunctions("_initialize").
 		WithRandSource(rand.Reader).WithSysWalltime().WithSysNanotime().WithStdout(out).WithStderr(out)
 	m, err := p.runtime.InstantiateModule(withMemory(context.Background()), p.code, conf)
-	if p.call.away != nil {
+	if p.call.inHost != nil {
 		panic(fmt.Sprintf("%v, while module %s starts\n%s", err, p.Name, p.call.stack))
 	}
 	if err != nil {
@@ -60,66 +60,67 @@ func (p *Program) start(refusal func() error) (in instance, err error) {
 	return in, nil
 }
 
-// use has commands run in an instance.
+// use makes in the current instance.
 func (p *Program) use(in instance) {
-	p.instance, p.taken = in, 0
+	p.instance, p.memoryBytes = in, 0
 	if in.Module != nil {
 		p.measure()
 	}
 }
 
-// Memory is how many bytes of memory the module has taken.
-func (p *Program) Memory() int { return p.taken }
+// Memory returns the size of the module's linear memory in bytes.
+func (p *Program) Memory() int { return p.memoryBytes }
 
 func (p *Program) measure() {
 	if mem := p.instance.Memory(); mem != nil {
-		p.taken = int(mem.Size())
+		p.memoryBytes = int(mem.Size())
 	}
 }
 
-// renewal is the making of the instance that follows a crash, on another goroutine. Nothing else may
-// use the call of the program until it is done.
+// renewal tracks the background creation of a new instance after a crash. It has exclusive use of
+// Program.call until it is done.
 type renewal struct {
 	state atomic.Int32
-	done  chan struct{} // closed when next and err are there; nil if none was begun
+	done  chan struct{} // closed once next and err are set; nil if not started
 	next  instance
 	err   error
 }
 
 // The states of a renewal.
 const (
-	idle    int32 = iota
-	renewed       // it is being made
-	closed        // the program is: who makes it gives back what the program has
+	idle     int32 = iota
+	renewing       // an instance is being created
+	closed         // the program is closed; a renewal in progress closes the runtime
 )
 
-// Crashed reports whether the next call needs a new instance, which nobody makes yet.
+// Crashed reports whether the program has no instance and no replacement has been started.
 func (p *Program) Crashed() bool { return p.instance.Module == nil && p.renewal.done == nil }
 
-// Renewing reports whether the next call would have to wait for its instance.
-func (p *Program) Renewing() bool { return p.renewal.state.Load() == renewed }
+// Renewing reports whether a replacement instance is still being created.
+func (p *Program) Renewing() bool { return p.renewal.state.Load() == renewing }
 
-// Renewal makes a new instance after a crash, until ctx ends: work, which may run on another goroutine.
-// Some modules need a tenth of a second for it. Calls that come earlier wait.
+// Renewal returns a function that creates a new instance after a crash, unless ctx is canceled. It may
+// run on another goroutine, since some modules take 100 ms to initialize. Calls to Run block until it
+// finishes.
 func (p *Program) Renewal(ctx context.Context) (work func()) {
 	r := &p.renewal
 	r.done = make(chan struct{})
-	r.state.Store(renewed)
+	r.state.Store(renewing)
 	return func() {
 		r.next, r.err = p.start(func() error {
 			if r.state.Load() == closed {
-				return fmt.Errorf("the module is gone")
+				return fmt.Errorf("the module was unloaded")
 			}
 			return ctx.Err()
 		})
-		if !r.state.CompareAndSwap(renewed, idle) {
+		if !r.state.CompareAndSwap(renewing, idle) {
 			p.runtime.Close(context.Background())
 		}
 		close(r.done)
 	}
 }
 
-// renew gets the instance that a call needs.
+// renew installs a new instance, waiting for the background renewal if there is one.
 func (p *Program) renew(poll func() error) error {
 	r := &p.renewal
 	if r.done == nil {
@@ -134,9 +135,9 @@ func (p *Program) renew(poll func() error) error {
 	return err
 }
 
-// Close gives back what the program has. It does not run any more.
+// Close releases the program's resources. The program cannot run afterwards.
 func (p *Program) Close() {
-	if p.runtime != nil && p.renewal.state.Swap(closed) != renewed {
+	if p.runtime != nil && p.renewal.state.Swap(closed) != renewing {
 		p.runtime.Close(context.Background())
 	}
 }

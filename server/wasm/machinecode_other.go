@@ -2,5 +2,5 @@
 
 package wasm
 
-// MachineCode reports whether this process may make machine code.
+// MachineCode reports whether modules can be compiled to machine code.
 func MachineCode() bool { return false }

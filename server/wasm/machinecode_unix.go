@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sys/cpu"
 )
 
-// MachineCode reports whether this process may make machine code. Where it may not, as under
-// systemd's MemoryDenyWriteExecute, or on an amd64 CPU without SSE4.1, which the compiler
-// requires, modules are interpreted.
+// MachineCode reports whether modules can be compiled to machine code. They are interpreted otherwise,
+// for example under systemd's MemoryDenyWriteExecute, or on an amd64 CPU without SSE4.1, which the
+// compiler requires.
 func MachineCode() bool {
 	if !(runtime.GOARCH == "amd64" && cpu.X86.HasSSE41) && runtime.GOARCH != "arm64" {
 		return false

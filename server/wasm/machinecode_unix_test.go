@@ -13,7 +13,7 @@ func TestNoMachineCodeWithoutSSE41(t *testing.T) {
 	if runtime.GOARCH != "amd64" {
 		t.Skip("not amd64")
 	}
-	defer func(has bool) { cpu.X86.HasSSE41 = has }(cpu.X86.HasSSE41)
+	defer func(builtins bool) { cpu.X86.HasSSE41 = builtins }(cpu.X86.HasSSE41)
 	if cpu.X86.HasSSE41 = false; MachineCode() {
 		t.Error("the compiler is used without SSE4.1")
 	}

@@ -6,20 +6,20 @@ import (
 	"github.com/tetratelabs/wazero/experimental"
 )
 
-// growing is a module's memory. It gets twice the room when it is full: a module that asks for one
-// page after the other would otherwise have all of it copied each time.
-type growing struct {
+// linearMemory backs a module's memory. It doubles its capacity when full, so that growing one page at
+// a time does not copy everything each time.
+type linearMemory struct {
 	bytes []byte
-	most  uint64
+	limit uint64
 }
 
 // Reallocate implements experimental.LinearMemory.
-func (g *growing) Reallocate(size uint64) []byte {
-	if size > g.most {
+func (g *linearMemory) Reallocate(size uint64) []byte {
+	if size > g.limit {
 		return nil
 	}
 	if size > uint64(cap(g.bytes)) {
-		more := make([]byte, size, min(2*size, g.most))
+		more := make([]byte, size, min(2*size, g.limit))
 		copy(more, g.bytes)
 		g.bytes = more
 	}
@@ -28,11 +28,11 @@ func (g *growing) Reallocate(size uint64) []byte {
 }
 
 // Free implements experimental.LinearMemory.
-func (g *growing) Free() { g.bytes = nil }
+func (g *linearMemory) Free() { g.bytes = nil }
 
-// withMemory has the modules that are started with the context use such memory.
+// withMemory returns a context that makes new instances use linearMemory.
 func withMemory(ctx context.Context) context.Context {
-	return experimental.WithMemoryAllocator(ctx, experimental.MemoryAllocatorFunc(func(_, most uint64) experimental.LinearMemory {
-		return &growing{most: most}
+	return experimental.WithMemoryAllocator(ctx, experimental.MemoryAllocatorFunc(func(_, limit uint64) experimental.LinearMemory {
+		return &linearMemory{limit: limit}
 	}))
 }

@@ -11,27 +11,27 @@ import (
 	"github.com/vedette-ha/vedette/server/script"
 )
 
-// Module is what a file says of itself.
+// Module is the metadata that a module binary declares.
 type Module struct {
 	Name     string
 	Version  int
 	Types    []script.Type
-	Commands []*frontend.Doc // in the order of the file
+	Commands []*frontend.Doc // in declaration order
 }
 
-// descriptionSection has the lines of a description: JSON for the module, for each type and for
-// each command.
+// descriptionSection names the custom section with the module's description: one line of JSON each for
+// the module, its types and its commands.
 const descriptionSection = "vedette"
 
 // Limits of a description.
 const (
-	mostLines = 1000
-	nameMost  = 64
-	typeName  = 9    // letters
-	lastType  = 1023 // version, as files have it
+	maxDescriptionLines = 1000
+	maxNameLen          = 64
+	typeNameLen         = 9    // characters
+	maxTypeVersion      = 1023 // limited by the RDB format
 )
 
-// Read reads what a module's file says of itself.
+// Read parses the metadata of a module binary.
 func Read(file []byte) (*Module, error) {
 	all, err := sections(file)
 	if err != nil {
@@ -56,7 +56,7 @@ func describe(all []section) (*Module, error) {
 	return ReadDescription(text)
 }
 
-// ReadDescription reads the lines that describe a module.
+// ReadDescription parses a module description in JSON Lines format.
 func ReadDescription(text []byte) (*Module, error) {
 	m, n := new(Module), 0
 	for line := range bytes.Lines(text) {
@@ -64,8 +64,8 @@ func ReadDescription(text []byte) (*Module, error) {
 		if line = bytes.TrimSpace(line); len(line) == 0 {
 			continue
 		}
-		if n > mostLines {
-			return nil, fmt.Errorf("the description has more than %d lines", mostLines)
+		if n > maxDescriptionLines {
+			return nil, fmt.Errorf("the description has more than %d lines", maxDescriptionLines)
 		}
 		if err := m.add(line); err != nil {
 			return nil, fmt.Errorf("line %d of the description: %s", n, strings.TrimPrefix(err.Error(), "ERR "))
@@ -92,13 +92,13 @@ func (m *Module) add(line []byte) error {
 	}
 	switch {
 	case head.Module != nil && m.Name != "":
-		return fmt.Errorf("the module has a name already")
+		return fmt.Errorf("duplicate module line")
 	case head.Module != nil:
-		if !isName(*head.Module) || len(*head.Module) > nameMost {
-			return fmt.Errorf("a module's name has at most %d letters, digits, '-' and '_'", nameMost)
+		if !isName(*head.Module) || len(*head.Module) > maxNameLen {
+			return fmt.Errorf("a module name must be at most %d letters, digits, '-' or '_'", maxNameLen)
 		}
 		if head.Version < 0 {
-			return fmt.Errorf("a version is not negative")
+			return fmt.Errorf("a version must not be negative")
 		}
 		m.Name, m.Version = *head.Module, head.Version
 	case head.Type != nil:
@@ -109,7 +109,7 @@ func (m *Module) add(line []byte) error {
 			return err
 		}
 		if slices.ContainsFunc(m.Commands, func(d *frontend.Doc) bool { return strings.EqualFold(d.Name, doc.Name) }) {
-			return fmt.Errorf("the command %s comes twice", doc.Name)
+			return fmt.Errorf("duplicate command %s", doc.Name)
 		}
 		m.Commands = append(m.Commands, doc)
 	}
@@ -118,12 +118,12 @@ func (m *Module) add(line []byte) error {
 
 func (m *Module) addType(t script.Type) error {
 	switch {
-	case len(t.Name) != typeName || !isName(t.Name):
-		return fmt.Errorf("a type's name has %d letters, digits, '-' and '_'", typeName)
-	case t.Version < 0 || t.Version > lastType:
-		return fmt.Errorf("a type's version is a number from 0 to %d", lastType)
+	case len(t.Name) != typeNameLen || !isName(t.Name):
+		return fmt.Errorf("a type name must be %d letters, digits, '-' or '_'", typeNameLen)
+	case t.Version < 0 || t.Version > maxTypeVersion:
+		return fmt.Errorf("a type version must be between 0 and %d", maxTypeVersion)
 	case slices.ContainsFunc(m.Types, func(o script.Type) bool { return o.Name == t.Name }):
-		return fmt.Errorf("the type %s comes twice", t.Name)
+		return fmt.Errorf("duplicate type %s", t.Name)
 	}
 	m.Types = append(m.Types, t)
 	return nil
@@ -133,7 +133,7 @@ func isName(s string) bool {
 	return s != "" && strings.Trim(strings.ToLower(s), "abcdefghijklmnopqrstuvwxyz0123456789-_") == ""
 }
 
-// Pack returns a module's file with another description.
+// Pack returns a copy of a module binary with its description added or replaced.
 func Pack(file, description []byte) ([]byte, error) {
 	if _, err := ReadDescription(description); err != nil {
 		return nil, err

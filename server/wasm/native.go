@@ -7,28 +7,29 @@ import (
 	"strings"
 )
 
-// Native says what to do with a module that was made for Redis's C interface; nil if the file is
-// none. has names the commands of this server that have a dot in their names, as those of modules.
-func Native(file []byte, has []string) error {
+// Native returns an explanatory error if file is a native (ELF) Redis module, and nil otherwise.
+// builtins lists the server's dotted command names; the error mentions those that the module also
+// contains.
+func Native(file []byte, builtins []string) error {
 	if !bytes.HasPrefix(file, []byte("\x7fELF")) {
 		return nil
 	}
-	text := "it is machine code for Redis. This server takes WebAssembly modules (docs/modules.md)"
-	counts := familiesIn(file, has)
+	text := "it is a native Redis module. This server loads only WebAssembly modules (docs/modules.md)"
+	counts := familiesIn(file, builtins)
 	var families []string
 	for family, n := range counts {
 		families = append(families, fmt.Sprintf("%s.* (%d)", family, n))
 	}
 	if slices.Sort(families); len(families) > 0 {
-		text += ", and has commands of this module itself: " + strings.Join(families, ", ")
+		text += ", and has these commands of the module built in: " + strings.Join(families, ", ")
 	}
 	return fmt.Errorf("%s", text)
 }
 
-// familiesIn counts the commands whose names are in a file, by what is before the dot.
-func familiesIn(file []byte, has []string) map[string]int {
+// familiesIn counts the builtins whose names occur in file, grouped by the prefix before the dot.
+func familiesIn(file []byte, builtins []string) map[string]int {
 	byFamily := make(map[string][]string)
-	for _, name := range has {
+	for _, name := range builtins {
 		if family, word, ok := strings.Cut(strings.ToUpper(name), "."); ok {
 			byFamily[family] = append(byFamily[family], word)
 		}
@@ -40,7 +41,7 @@ func familiesIn(file []byte, has []string) map[string]int {
 			return counts
 		}
 		at += next
-		// Names may follow each other without anything between them.
+		// Names may be adjacent, with no separator.
 		const longest = 32
 		before := bytes.ToUpper(file[max(at-longest, 0):at])
 		after := bytes.ToUpper(file[at+1 : min(at+1+longest, len(file))])

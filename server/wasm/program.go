@@ -14,39 +14,39 @@ import (
 	"github.com/vedette-ha/vedette/server/script"
 )
 
-// Host is the server as a module sees it, while one of its commands runs.
+// Host is the server interface available to a running module command.
 type Host = script.OwnHost
 
-// Options are what a server lets modules do.
+// Options configures a Program.
 type Options struct {
-	Memory      int      // bytes that a module may have, in pages of 64 KiB
-	Interpreted bool     // machine code cannot be made: see MachineCode
-	Args        [][]byte // what args gives the module while it starts
-	// Log writes what a module says while no command of it runs.
+	Memory      int      // memory limit in bytes, rounded down to 64 KiB pages
+	Interpreted bool     // use the interpreter; see MachineCode
+	Args        [][]byte // returned by the args import during initialization
+	// Log receives the module's log output outside of commands.
 	Log func(level int, text string)
 }
 
-// Program is a module that is ready to run. Its methods are for one goroutine at a time.
+// Program is a compiled module. It is not safe for concurrent use.
 type Program struct {
 	*Module
 	Calls   uint64
 	Crashes uint64
 
-	opt      Options
-	runtime  wazero.Runtime
-	code     wazero.CompiledModule
-	instance instance // empty after a crash
-	taken    int      // bytes of its memory, as last seen
-	renewal  renewal
+	opt         Options
+	runtime     wazero.Runtime
+	code        wazero.CompiledModule
+	instance    instance // empty after a crash
+	memoryBytes int      // linear memory size when last measured
+	renewal     renewal
 
 	call call
 }
 
-// Compile makes a program of a module's file. It takes up to seconds for a large one, until ctx ends,
-// and can run beside everything else.
+// Compile compiles and instantiates a module binary. This can take seconds for a large module; it may
+// run on any goroutine and is canceled by ctx.
 func Compile(ctx context.Context, file []byte, opt Options) (p *Program, err error) {
 	defer func() {
-		if r := recover(); r != nil { // of the compiler: see docs/decisions/0018-a-fault-costs-one-call.md
+		if r := recover(); r != nil { // compiler panic; see docs/decisions/0018-a-fault-costs-one-call.md
 			p, err = nil, fmt.Errorf("the module cannot be compiled: %v", r)
 		}
 	}()
@@ -58,12 +58,12 @@ func Compile(ctx context.Context, file []byte, opt Options) (p *Program, err err
 	if err != nil {
 		return nil, err
 	}
-	counted, err := addCounter(file, all, opt.Memory)
+	instrumented, err := instrument(file, all, opt.Memory)
 	if err != nil {
 		return nil, err
 	}
 	p = &Program{Module: m, opt: opt}
-	if err := p.compile(ctx, counted); err != nil {
+	if err := p.compile(ctx, instrumented); err != nil {
 		p.Close()
 		return nil, err
 	}
@@ -79,7 +79,7 @@ func (p *Program) compile(ctx context.Context, file []byte) error {
 	if _, err := wasi_snapshot_preview1.Instantiate(ctx, p.runtime); err != nil {
 		return err
 	}
-	if err := p.offer(ctx); err != nil {
+	if err := p.registerHostFuncs(ctx); err != nil {
 		return err
 	}
 	var err error
@@ -101,13 +101,12 @@ func (p *Program) compile(ctx context.Context, file []byte) error {
 	return err
 }
 
-// Replied is what [Program.Run] returns for a command that does not wait.
+// Replied is returned by [Program.Run] for a command that does not block.
 const Replied = -1
 
-// Run runs the command of that number and writes its reply. If it returns a time in milliseconds
-// instead of Replied, the command waits for its keys so long, and runs again from its start when one
-// of them has changed; 0 is for ever. The error is for the client: a *Crash, or what the module or
-// the server said.
+// Run executes the command with the given index and writes its reply. If wait is not Replied, the
+// command must block on its keys for up to wait milliseconds (0 means forever) and be re-executed when
+// one changes. err is suitable as a client reply: a *Crash, or an error from the module or the server.
 func (p *Program) Run(command int, args [][]byte, host Host, out *resp.Writer) (wait int64, err error) {
 	if p.instance.Module == nil {
 		if err := p.renew(host.Poll); err != nil {
@@ -116,23 +115,23 @@ func (p *Program) Run(command int, args [][]byte, host Host, out *resp.Writer) (
 		}
 	}
 	if p.call.host != nil {
-		return Replied, resp.Errorf("ERR module %s: a command of it is running already", p.Name)
+		return Replied, resp.Errorf("ERR module %s: one of its commands is already running", p.Name)
 	}
 	p.Calls++
 	c := &p.call
 	c.begin(args, host, out)
 	err = p.instance.commands[command].CallWithStack(context.Background(), nil)
-	if c.away != nil {
+	if c.inHost != nil {
 		panic(fmt.Sprintf("%v, in a call of module %s\n%s", err, p.Name, c.stack))
 	}
 	crashed := err != nil
 	if crashed {
 		err = p.failure(err)
 	} else {
-		err = c.verdict()
+		err = c.result()
 	}
 	if wait = c.wait; wait != Replied {
-		out.Buf = out.Buf[:c.answer.from] // it begins anew
+		out.Buf = out.Buf[:c.output.from] // discard the output; the command will be re-executed
 	}
 	c.end()
 	if crashed {
@@ -142,16 +141,16 @@ func (p *Program) Run(command int, args [][]byte, host Host, out *resp.Writer) (
 	return wait, err
 }
 
-// Crash is the end of a call that the module did not get through.
+// Crash is the error for a call that trapped or was aborted.
 type Crash struct {
 	Module string
 	Cause  string
-	Trace  string // the functions that ran
+	Trace  string // WebAssembly stack trace
 }
 
 func (c *Crash) Error() string { return "ERR module " + c.Module + ": " + c.Cause }
 
-// crashed throws the instance away: nobody knows in what state it is.
+// crashed discards the instance, whose state is unknown after a trap.
 func (p *Program) crashed(err error) error {
 	p.Crashes++
 	if p.instance.Module != nil {
@@ -161,33 +160,33 @@ func (p *Program) crashed(err error) error {
 	return err
 }
 
-// failure makes the engine's word for the end of a call ours.
+// failure converts a wazero error to a *Crash.
 func (p *Program) failure(err error) error {
 	cause, trace, _ := strings.Cut(err.Error(), "\n")
-	var ended *ended
-	if errors.As(err, &ended) {
-		cause = strings.TrimPrefix(ended.cause.Error(), "ERR ")
+	var trapErr *trapError
+	if errors.As(err, &trapErr) {
+		cause = strings.TrimPrefix(trapErr.cause.Error(), "ERR ")
 	}
 	cause = strings.TrimSuffix(strings.TrimPrefix(cause, "wasm error: "), " (recovered by wazero)")
 	return &Crash{Module: p.Name, Cause: cause, Trace: trace}
 }
 
-// ended is the panic that ends a module's run.
-type ended struct{ cause error }
+// trapError is the panic value with which trap aborts a module.
+type trapError struct{ cause error }
 
-func (e *ended) Error() string { return e.cause.Error() }
+func (e *trapError) Error() string { return e.cause.Error() }
 
-// lines takes what a module writes to its standard output, and to that for errors: into the log.
-type lines struct {
+// logWriter forwards a module's stdout and stderr to the log, line by line.
+type logWriter struct {
 	p    *Program
 	rest []byte
 }
 
-func (l *lines) Write(b []byte) (int, error) {
+func (l *logWriter) Write(b []byte) (int, error) {
 	l.rest = append(l.rest, b...)
 	for {
 		line, rest, whole := strings.Cut(string(l.rest), "\n")
-		if !whole && len(l.rest) < textMost {
+		if !whole && len(l.rest) < maxLogLen {
 			return len(b), nil
 		}
 		l.p.log(levelNotice, line)

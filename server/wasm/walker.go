@@ -2,79 +2,79 @@ package wasm
 
 import "fmt"
 
-// walker copies instructions, with the new numbers of functions, and adds the counter.
+// walker copies instructions, remapping function indexes and injecting fuel checks.
 //
 // https://webassembly.github.io/spec/core/binary/instructions.html
 type walker struct {
-	*counter
+	*instrumenter
 	r     *reader
-	head  []byte // the size of a function's locals, and the counter if it calls others
+	head  []byte // local declarations, plus the prologue of a non-leaf function
 	out   []byte
-	calls bool // an instruction calls a function
+	calls bool // the function contains a call
 }
 
-// The instructions that need a look.
+// Opcodes that have immediates or need special handling.
 const (
-	opBlock       = 0x02
-	opLoop        = 0x03
-	opIf          = 0x04
-	opEnd         = 0x0b
-	opReturn      = 0x0f
-	opBr          = 0x0c
-	opBrIf        = 0x0d
-	opBrTable     = 0x0e
-	opCall        = 0x10
-	opCallTable   = 0x11
-	opSelectTyped = 0x1c
-	opLocalGet    = 0x20
-	opLocalTee    = 0x22
-	opGlobalGet   = 0x23
-	opGlobalSet   = 0x24
-	opTableGet    = 0x25
-	opTableSet    = 0x26
-	opFirstMemory = 0x28 // loads and stores
-	opLastMemory  = 0x3e
-	opMemorySize  = 0x3f
-	opMemoryGrow  = 0x40
-	opI32Const    = 0x41
-	opI64Const    = 0x42
-	opF32Const    = 0x43
-	opF64Const    = 0x44
-	opLastPlain   = 0xc4
-	opRefNull     = 0xd0
-	opRefIsNull   = 0xd1
-	opRefFunc     = 0xd2
-	opMore        = 0xfc // a second number says which
-	opVector      = 0xfd // likewise
+	opBlock        = 0x02
+	opLoop         = 0x03
+	opIf           = 0x04
+	opEnd          = 0x0b
+	opReturn       = 0x0f
+	opBr           = 0x0c
+	opBrIf         = 0x0d
+	opBrTable      = 0x0e
+	opCall         = 0x10
+	opCallIndirect = 0x11
+	opSelectTyped  = 0x1c
+	opLocalGet     = 0x20
+	opLocalTee     = 0x22
+	opGlobalGet    = 0x23
+	opGlobalSet    = 0x24
+	opTableGet     = 0x25
+	opTableSet     = 0x26
+	opFirstMemory  = 0x28 // loads and stores
+	opLastMemory   = 0x3e
+	opMemorySize   = 0x3f
+	opMemoryGrow   = 0x40
+	opI32Const     = 0x41
+	opI64Const     = 0x42
+	opF32Const     = 0x43
+	opF64Const     = 0x44
+	opLastPlain    = 0xc4
+	opRefNull      = 0xd0
+	opRefIsNull    = 0xd1
+	opRefFunc      = 0xd2
+	opMisc         = 0xfc // prefix, followed by a sub-opcode
+	opVector       = 0xfd // SIMD prefix, followed by a sub-opcode
 )
 
-// function copies the body of a function into head and out. block is the type of one with its results.
+// function rewrites a function body into head and out. block is the block type for its results.
 func (w *walker) function(block []byte) {
 	w.head, w.out, w.calls = w.head[:0], w.out[:0], false
 	groups, before := w.r.count(), w.locals
 	for range groups {
 		w.locals += uint64(w.r.u32())
 		w.r.byte()
-		if w.locals-before > localsMost || w.locals > allLocalsMost {
+		if w.locals-before > maxLocals || w.locals > maxTotalLocals {
 			w.r.fail("there are too many local variables")
 			return
 		}
 	}
-	w.head = append(w.head, w.r.data[:w.r.at]...)
+	w.head = append(w.head, w.r.data[:w.r.pos]...)
 	w.expression()
 	if w.r.err == nil && w.r.left() > 0 {
-		w.r.fail("a function goes on behind its end")
+		w.r.fail("trailing bytes after a function body")
 	}
-	if w.calls { // a recursion has to be counted; whatever else is called comes back
-		w.head = append(append(append(w.head, w.sequence...), w.enter...), block...)
+	if w.calls { // leaf functions cannot recurse, so they need no prologue
+		w.head = append(append(append(w.head, w.fuelCheck...), w.enter...), block...)
 		w.out = append(w.out, w.leave...)
 	}
 }
 
-// expression copies instructions up to the end that belongs to them.
+// expression copies instructions through the matching end opcode.
 func (w *walker) expression() {
 	for depth := 1; depth > 0 && w.r.err == nil; {
-		at := w.r.at
+		at := w.r.pos
 		op := w.r.byte()
 		switch op {
 		case opBlock, opLoop, opIf:
@@ -84,28 +84,28 @@ func (w *walker) expression() {
 		}
 		w.operands(op)
 		switch op {
-		case opCall, opRefFunc: // written already
+		case opCall, opRefFunc: // already emitted by operands
 		case opReturn:
 			w.out = appendU32(append(w.out, opBr), uint32(depth-1))
 		default:
-			w.out = append(w.out, w.r.data[at:w.r.at]...)
+			w.out = append(w.out, w.r.data[at:w.r.pos]...)
 		}
 		if op == opLoop {
-			w.out = append(w.out, w.sequence...)
+			w.out = append(w.out, w.fuelCheck...)
 		}
 	}
 }
 
-// operands passes over what follows an instruction. Those of functions it writes itself.
+// operands skips an instruction's immediates. It emits call and ref.func itself, with remapped indexes.
 func (w *walker) operands(op byte) {
 	r := w.r
 	switch {
 	case op == opBlock, op == opLoop, op == opIf:
-		r.signed(5)
+		r.skipSigned(5)
 	case op == opCall, op == opRefFunc:
 		w.calls = w.calls || op == opCall
-		w.out = appendU32(append(w.out, op), w.shifted(r.u32()))
-	case op == opCallTable:
+		w.out = appendU32(append(w.out, op), w.remapFunc(r.u32()))
+	case op == opCallIndirect:
 		w.calls = true
 		r.u32()
 		r.u32()
@@ -127,15 +127,15 @@ func (w *walker) operands(op byte) {
 	case op == opMemorySize, op == opMemoryGrow, op == opRefNull:
 		r.byte()
 	case op == opI32Const:
-		r.signed(5)
+		r.skipSigned(5)
 	case op == opI64Const:
-		r.signed(10)
+		r.skipSigned(10)
 	case op == opF32Const:
 		r.bytes(4)
 	case op == opF64Const:
 		r.bytes(8)
-	case op == opMore:
-		w.more()
+	case op == opMisc:
+		w.misc()
 	case op == opVector:
 		w.vector()
 	case op <= 0x01, op == 0x05, op == opEnd, op == opReturn, op == 0x1a, op == 0x1b, opMemoryGrow < op && op <= opLastPlain, op == opRefIsNull:
@@ -146,13 +146,13 @@ func (w *walker) operands(op byte) {
 
 func (w *walker) unknown(op uint32) {
 	if w.r.err == nil {
-		w.r.fail(fmt.Sprintf("unknown instruction %#x: version 2 of WebAssembly is understood", op))
+		w.r.fail(fmt.Sprintf("unknown instruction %#x: only WebAssembly 2.0 is supported", op))
 	}
 }
 
-// more passes over the operands of conversions, and of work on tables and on parts of the memory. Such
-// work is counted.
-func (w *walker) more() {
+// misc skips the immediates of a 0xfc instruction (conversions, bulk memory and table operations), and
+// emits a fuel check for bulk operations.
+func (w *walker) misc() {
 	const (
 		lastConversion = 7
 		memoryInit     = 8
@@ -169,10 +169,10 @@ func (w *walker) more() {
 	case op == memoryInit, op == memoryCopy, op == tableInit, op == tableCopy:
 		w.r.u32()
 		w.r.u32()
-		w.out = append(w.out, w.bulk...)
+		w.out = append(w.out, w.bulkFuelCheck...)
 	case op == memoryFill, op == tableFill:
 		w.r.u32()
-		w.out = append(w.out, w.bulk...)
+		w.out = append(w.out, w.bulkFuelCheck...)
 	case op == dataDrop, op == elemDrop, tableCopy < op && op < tableFill:
 		w.r.u32()
 	default:
@@ -180,19 +180,19 @@ func (w *walker) more() {
 	}
 }
 
-// vector passes over the operands of instructions on 128 bits.
+// vector skips the immediates of a SIMD instruction.
 func (w *walker) vector() {
 	const (
-		lastMemory  = 11
-		constant    = 12
-		shuffle     = 13
-		firstLane   = 21
-		lastLane    = 34
-		firstLoad   = 84 // of one lane, or a store
-		lastLoad    = 91
-		loadZero32  = 92
-		loadZero64  = 93
-		lastOfThese = 255
+		lastMemory = 11
+		constant   = 12
+		shuffle    = 13
+		firstLane  = 21
+		lastLane   = 34
+		firstLoad  = 84 // single-lane loads and stores
+		lastLoad   = 91
+		loadZero32 = 92
+		loadZero64 = 93
+		lastOp     = 255
 	)
 	memory := func() { w.r.u32(); w.r.u32() }
 	switch op := w.r.u32(); {
@@ -205,12 +205,12 @@ func (w *walker) vector() {
 	case firstLoad <= op && op <= lastLoad:
 		memory()
 		w.r.byte()
-	case op > lastOfThese:
+	case op > lastOp:
 		w.unknown(op)
 	}
 }
 
-// number copies a number.
+// number copies an unsigned LEB128 integer.
 func (w *walker) number() { w.out = appendU32(w.out, w.r.u32()) }
 
 // copy copies n bytes.

@@ -2,92 +2,93 @@ package wasm
 
 import "slices"
 
-// A module that runs cannot be interrupted from outside. So it is changed when it is loaded: each
-// loop, and each function that calls others, first takes one from a counter, and calls the server
-// when nothing is left. In the text format:
+// Running WebAssembly code cannot be preempted, so modules are instrumented with fuel metering at load
+// time. Every loop iteration and every non-leaf function decrements a fuel counter, and polls the
+// server when it reaches zero. In the text format:
 //
-//	global.get $rounds  i32.const 1  i32.sub  global.set $rounds
-//	global.get $rounds  i32.eqz
-//	if  global.get $depth  call $poll  i32.const 10000  global.set $rounds  end
+//	global.get $fuel  i32.const 1  i32.sub  global.set $fuel
+//	global.get $fuel  i32.eqz
+//	if  global.get $depth  call $poll  i32.const 10000  global.set $fuel  end
 //
-// A function that calls others also counts how deep they are within each other, since an endless
-// recursion would cost hundreds of megabytes before the engine ends it. "return" becomes a branch to
-// the end of the block:
+// Non-leaf functions also track the call depth, because infinite recursion would use hundreds of
+// megabytes before the runtime stopped it. The body is wrapped in a block, and "return" becomes a
+// branch to its end:
 //
 //	global.get $depth  i32.const 1  i32.add  global.set $depth
 //	block  …  end
 //	global.get $depth  i32.const 1  i32.sub  global.set $depth
 //
-// An instruction that fills or copies any number of bytes or entries takes a round for each 64 of them
-// first, and calls the server if none is left. Their number is its last operand, which $length keeps meanwhile.
+// Bulk fill and copy instructions are charged in advance, one unit of fuel per 64 bytes or entries. The
+// count is their last operand, which is saved in $length during the check.
 //
-// $poll becomes the last of the imported functions: the numbers of all that follow grow by one.
+// $poll is added as the last import, so the index of every function defined in the module increases by
+// one.
 
-// rounds is how often a module goes on before it calls the server.
-const rounds = 10000
+// fuelPerPoll is the fuel that a module consumes between calls to $poll.
+const fuelPerPoll = 10000
 
-// depthMost is how many functions may be within each other when the server is called: rounds more are
-// possible. Readers of nested data have some ten thousands.
-const depthMost = 50000
+// maxCallDepth limits the call depth. It is checked only when polling, so it can be exceeded by up to
+// fuelPerPoll. Parsers of nested data need a few tens of thousands of frames.
+const maxCallDepth = 50000
 
-// Names of what is imported for the counter.
+// Module and function name of the injected $poll import.
 const (
 	hostModule = "vedette"
 	pollImport = "poll "
 )
 
-// Limits of a module, besides its memory.
+// Module limits, in addition to module-max-memory.
 const (
-	pageSize  = 64 << 10
-	tableMost = 1 << 20 // entries of a table, of eight bytes
+	pageSize     = 64 << 10
+	maxTableSize = 1 << 20 // entries of 8 bytes each
 
-	// Local variables of a function, as browsers have it, and of all. The engine makes a list of them,
-	// which a file of a few bytes could make as long as memory is large.
-	localsMost    = 50000
-	allLocalsMost = 1 << 24
+	// Limits on local variables per function (as in browsers) and per module. The runtime allocates an
+	// entry for each, so a tiny file could otherwise exhaust memory.
+	maxLocals      = 50000
+	maxTotalLocals = 1 << 24
 )
 
-// counter adds the counter to one module.
-type counter struct {
-	imported uint32 // functions
-	globals  uint32 // imported, and its own
+// instrumenter adds fuel metering to one module.
+type instrumenter struct {
+	imported uint32 // number of imported functions
+	globals  uint32 // number of globals before instrumentation
 	types    []functionType
-	typeOf   []uint32 // the numbers of its own functions' types
-	pages    uint32   // of memory that the module may have
-	locals   uint64   // of all functions
+	typeOf   []uint32 // type index of each function defined in the module
+	pages    uint32   // memory limit in pages
+	locals   uint64   // total across all functions
 
-	sequence, enter, leave []byte // see above: what comes before a round, a block and its end
-	bulk                   []byte // and before an instruction that fills or copies
+	fuelCheck, enter, leave []byte // injected code: fuel check, prologue and epilogue
+	bulkFuelCheck           []byte // injected before bulk fill and copy instructions
 }
 
-// functionType is the parameters and results of functions.
+// functionType holds the result types of a function signature.
 type functionType struct {
 	results []byte
-	block   []byte // the type of a block with these results
+	block   []byte // encoded block type with the same results
 }
 
-// order is that of sections in a file.
-func order() []byte {
+// sectionOrder returns the section IDs in the order required in a binary.
+func sectionOrder() []byte {
 	return []byte{typeSection, importSection, functionSection, tableSection, memorySection, globalSection,
 		exportSection, startSection, elementSection, dataCountSection, codeSection, dataSection}
 }
 
-// addCounter returns the file with a counter, and with tables and a memory that stay within
-// limits. What only debuggers read is left out.
-func addCounter(file []byte, all []section, memory int) ([]byte, error) {
-	found, err := inOrder(all)
+// instrument returns the binary with fuel metering added and its table and memory limits clamped.
+// Custom sections are dropped, except for function names.
+func instrument(file []byte, all []section, memory int) ([]byte, error) {
+	found, err := indexSections(all)
 	if err != nil {
 		return nil, err
 	}
-	c := counter{pages: uint32(min(memory/pageSize, 1<<16))}
+	c := instrumenter{pages: uint32(min(memory/pageSize, 1<<16))}
 	out := make([]byte, 0, len(file)+len(file)/8)
 	out = append(out, preamble...)
-	for _, id := range order() {
+	for _, id := range sectionOrder() {
 		s := found[id]
 		if s == nil && id != typeSection && id != importSection && id != globalSection {
 			continue
 		}
-		if s == nil { // $poll and $rounds need it
+		if s == nil { // needed for $poll and $fuel
 			s = &section{id: id, body: []byte{0}}
 		}
 		body, fault := c.section(s)
@@ -104,25 +105,25 @@ func addCounter(file []byte, all []section, memory int) ([]byte, error) {
 	return out, nil
 }
 
-// inOrder returns the sections by number, those for tools apart.
-func inOrder(all []section) (found [dataCountSection + 1]*section, err error) {
-	order, last := order(), -1
+// indexSections checks the order of the non-custom sections and returns them by ID.
+func indexSections(all []section) (found [dataCountSection + 1]*section, err error) {
+	order, last := sectionOrder(), -1
 	for i := range all {
 		s := &all[i]
 		if s.id == customSection {
 			continue
 		}
-		place := slices.Index(order, s.id)
-		if place <= last {
-			return found, &Fault{s.from, "a section comes twice, or too late"}
+		pos := slices.Index(order, s.id)
+		if pos <= last {
+			return found, &Fault{s.from, "duplicate or out-of-order section"}
 		}
-		found[s.id], last = s, place
+		found[s.id], last = s, pos
 	}
 	return found, nil
 }
 
-// section returns the new form of a section.
-func (c *counter) section(s *section) ([]byte, *Fault) {
+// section returns the instrumented body of s.
+func (c *instrumenter) section(s *section) ([]byte, *Fault) {
 	r := s.reader()
 	var out []byte
 	switch s.id {
@@ -136,15 +137,15 @@ func (c *counter) section(s *section) ([]byte, *Fault) {
 		}
 		out = s.body
 	case tableSection:
-		out = limited(r, true, tableMost, "a table has too many entries")
+		out = clampLimits(r, true, maxTableSize, "a table has too many entries")
 	case memorySection:
-		out = limited(r, false, c.pages, "the module wants more memory than module-max-memory")
+		out = clampLimits(r, false, c.pages, "the module requires more memory than module-max-memory")
 	case globalSection:
-		out = c.ownGlobals(r)
+		out = c.rewriteGlobals(r)
 	case exportSection:
 		out = c.exports(r)
 	case startSection:
-		out = appendU32(nil, c.shifted(r.u32()))
+		out = appendU32(nil, c.remapFunc(r.u32()))
 	case elementSection:
 		out = c.elements(r)
 	case codeSection:
@@ -155,24 +156,24 @@ func (c *counter) section(s *section) ([]byte, *Fault) {
 		return s.body, nil
 	}
 	if r.err == nil && r.left() > 0 {
-		r.fail("a section is longer than what it has")
+		r.fail("trailing bytes in section")
 	}
 	return out, r.err
 }
 
-// functionTypes copies the types, and adds that of $poll, and those of blocks with several results.
-func (c *counter) functionTypes(r *reader) []byte {
+// functionTypes copies the type section, adding types for $poll and for multi-value blocks.
+func (c *instrumenter) functionTypes(r *reader) []byte {
 	const function, i32 = 0x60, 0x7f
 	n := r.count()
-	from := r.at
+	from := r.pos
 	for range n {
 		if r.byte() != function && r.err == nil {
-			r.fail("a type is none of a function")
+			r.fail("expected a function type")
 		}
 		r.bytes(r.count())
 		c.types = append(c.types, functionType{results: r.bytes(r.count())})
 	}
-	copied := r.data[from:r.at]
+	copied := r.data[from:r.pos]
 	added := []byte{function, 1, i32, 0}
 	number := uint32(n) + 1
 	for i := range c.types {
@@ -194,8 +195,8 @@ func (c *counter) functionTypes(r *reader) []byte {
 // noResult is the type of a block without results.
 const noResult = 0x40
 
-// shifted is the new number of a function.
-func (c *counter) shifted(function uint32) uint32 {
+// remapFunc returns a function's index after $poll has been inserted.
+func (c *instrumenter) remapFunc(function uint32) uint32 {
 	if function < c.imported {
 		return function
 	}
@@ -210,29 +211,29 @@ const (
 	kindGlobal
 )
 
-func (c *counter) imports(r *reader) []byte {
+func (c *instrumenter) imports(r *reader) []byte {
 	n := r.u32()
-	rest := r.at
+	rest := r.pos
 	for i := uint32(0); i < n && r.err == nil; i++ {
 		from, name := r.name(), r.name()
 		switch kind := r.byte(); {
 		case r.err != nil:
 		case kind != kindFunction:
-			r.fail("the module imports " + from + "." + name + ", which is no function: only functions can be imported")
+			r.fail("the module imports " + from + "." + name + ", which is not a function: only functions can be imported")
 		case from == hostModule && name == pollImport:
-			r.fail("the module has a counter already")
+			r.fail("the module is already instrumented")
 		default:
 			r.u32()
 			c.imported++
 		}
 	}
-	out := append(appendU32(nil, n+1), r.data[rest:r.at]...)
+	out := append(appendU32(nil, n+1), r.data[rest:r.pos]...)
 	out = appendName(appendName(out, hostModule), pollImport)
 	return appendU32(append(out, kindFunction), uint32(len(c.types)))
 }
 
-// limited copies the limits of tables or memories, with a maximum that the module may have.
-func limited(r *reader, table bool, most uint32, tooMany string) []byte {
+// clampLimits copies a table or memory section, capping each maximum size at limit.
+func clampLimits(r *reader, table bool, limit uint32, tooMany string) []byte {
 	n := r.count()
 	out := appendU32(nil, uint32(n))
 	for range n {
@@ -242,24 +243,24 @@ func limited(r *reader, table bool, most uint32, tooMany string) []byte {
 		if table {
 			out = append(out, r.byte())
 		}
-		at, flags := r.at, r.byte()
+		at, flags := r.pos, r.byte()
 		if flags > 1 {
-			r.fail("shared memory is not offered")
+			r.fail("shared memory is not supported")
 		}
-		least, top := r.u32(), most
+		minimum, top := r.u32(), limit
 		if flags == 1 {
 			top = r.u32()
 		}
-		if r.err == nil && least > most {
-			r.at = at
+		if r.err == nil && minimum > limit {
+			r.pos = at
 			r.fail(tooMany)
 		}
-		out = appendU32(appendU32(append(out, 1), least), min(top, most))
+		out = appendU32(appendU32(append(out, 1), minimum), min(top, limit))
 	}
 	return out
 }
 
-func (c *counter) ownGlobals(r *reader) []byte {
+func (c *instrumenter) rewriteGlobals(r *reader) []byte {
 	n := r.count()
 	body := make([]byte, 0, r.left()+8)
 	for range n {
@@ -267,12 +268,12 @@ func (c *counter) ownGlobals(r *reader) []byte {
 			break
 		}
 		body = append(body, r.byte(), r.byte())
-		w := walker{counter: c, r: r, out: body}
+		w := walker{instrumenter: c, r: r, out: body}
 		w.expression()
 		body = w.out
 		c.globals++
 	}
-	for _, first := range []uint32{rounds, 0, 0} { // $rounds, $depth, $length
+	for _, first := range []uint32{fuelPerPoll, 0, 0} { // $fuel, $depth, $length
 		body = append(body, 0x7f, 1, opI32Const)
 		body = append(appendS32(body, first), opEnd)
 	}
@@ -280,22 +281,22 @@ func (c *counter) ownGlobals(r *reader) []byte {
 	return append(appendU32(nil, uint32(n+3)), body...)
 }
 
-// makeSequences writes the instructions that are added.
-func (c *counter) makeSequences() {
+// makeSequences assembles the injected instruction sequences.
+func (c *instrumenter) makeSequences() {
 	const i32Add, i32Sub, i32Eqz, i32Less, i32Shift = 0x6a, 0x6b, 0x45, 0x48, 0x76
 	get, set := appendU32([]byte{opGlobalGet}, c.globals), appendU32([]byte{opGlobalSet}, c.globals)
 	getDepth, setDepth := appendU32([]byte{opGlobalGet}, c.globals+1), appendU32([]byte{opGlobalSet}, c.globals+1)
 	getLength, setLength := appendU32([]byte{opGlobalGet}, c.globals+2), appendU32([]byte{opGlobalSet}, c.globals+2)
 	poll := slices.Concat([]byte{opIf, noResult}, getDepth,
-		appendU32([]byte{opCall}, c.imported), appendS32([]byte{opI32Const}, rounds), set, []byte{opEnd})
-	c.sequence = slices.Concat(get, []byte{opI32Const, 1, i32Sub}, set, get, []byte{i32Eqz}, poll)
-	c.bulk = slices.Concat(setLength, get, getLength, []byte{opI32Const, 6, i32Shift, i32Sub}, set,
+		appendU32([]byte{opCall}, c.imported), appendS32([]byte{opI32Const}, fuelPerPoll), set, []byte{opEnd})
+	c.fuelCheck = slices.Concat(get, []byte{opI32Const, 1, i32Sub}, set, get, []byte{i32Eqz}, poll)
+	c.bulkFuelCheck = slices.Concat(setLength, get, getLength, []byte{opI32Const, 6, i32Shift, i32Sub}, set,
 		get, []byte{opI32Const, 1, i32Less}, poll, getLength)
 	c.enter = slices.Concat(getDepth, []byte{opI32Const, 1, i32Add}, setDepth, []byte{opBlock})
 	c.leave = slices.Concat(getDepth, []byte{opI32Const, 1, i32Sub}, setDepth, []byte{opEnd})
 }
 
-// appendS32 appends a signed number that is not negative.
+// appendS32 appends a non-negative value as signed LEB128.
 func appendS32(b []byte, v uint32) []byte {
 	for ; v >= 0x40; v >>= 7 {
 		b = append(b, byte(v)|0x80)
@@ -303,7 +304,7 @@ func appendS32(b []byte, v uint32) []byte {
 	return append(b, byte(v))
 }
 
-func (c *counter) exports(r *reader) []byte {
+func (c *instrumenter) exports(r *reader) []byte {
 	n := r.count()
 	out := appendU32(nil, uint32(n))
 	for range n {
@@ -314,7 +315,7 @@ func (c *counter) exports(r *reader) []byte {
 		kind, index := r.byte(), r.u32()
 		switch {
 		case kind == kindFunction:
-			index = c.shifted(index)
+			index = c.remapFunc(index)
 		case kind == kindGlobal && index >= c.globals:
 			r.fail("an unknown global variable is exported")
 		}
@@ -323,8 +324,9 @@ func (c *counter) exports(r *reader) []byte {
 	return out
 }
 
-// elements copies what is put into tables. The lowest bits of the first number say what follows.
-func (c *counter) elements(r *reader) []byte {
+// elements copies the element section, remapping function indexes. Each segment starts with flags that
+// determine its layout.
+func (c *instrumenter) elements(r *reader) []byte {
 	n := r.count()
 	out := appendU32(nil, uint32(n))
 	for range n {
@@ -337,7 +339,7 @@ func (c *counter) elements(r *reader) []byte {
 		}
 		out = appendU32(out, flags)
 		isPassive, hasIndex, hasExpressions := flags&1 != 0, flags&2 != 0, flags&4 != 0
-		w := walker{counter: c, r: r, out: out}
+		w := walker{instrumenter: c, r: r, out: out}
 		if !isPassive {
 			if hasIndex {
 				w.number()
@@ -356,7 +358,7 @@ func (c *counter) elements(r *reader) []byte {
 			if hasExpressions {
 				w.expression()
 			} else {
-				w.out = appendU32(w.out, c.shifted(r.u32()))
+				w.out = appendU32(w.out, c.remapFunc(r.u32()))
 			}
 		}
 		out = w.out
@@ -364,19 +366,19 @@ func (c *counter) elements(r *reader) []byte {
 	return out
 }
 
-// data copies what the memory begins with.
-func (c *counter) data(r *reader) []byte {
-	const passive, ofMemory = 1, 2
-	w := walker{counter: c, r: r}
+// data copies the data section.
+func (c *instrumenter) data(r *reader) []byte {
+	const passive, withMemoryIndex = 1, 2
+	w := walker{instrumenter: c, r: r}
 	n := r.count()
 	w.out = appendU32(make([]byte, 0, len(r.data)), uint32(n))
 	for range n {
 		kind := r.u32()
-		if kind > ofMemory {
-			r.fail("data have unknown flags")
+		if kind > withMemoryIndex {
+			r.fail("a data segment has unknown flags")
 		}
 		w.out = appendU32(w.out, kind)
-		if kind == ofMemory {
+		if kind == withMemoryIndex {
 			w.number()
 		}
 		if kind != passive {
@@ -391,18 +393,18 @@ func (c *counter) data(r *reader) []byte {
 	return w.out
 }
 
-func (c *counter) code(r *reader) []byte {
+func (c *instrumenter) code(r *reader) []byte {
 	n := r.count()
 	out := appendU32(make([]byte, 0, r.left()+r.left()/8), uint32(n))
-	w := walker{counter: c}
+	w := walker{instrumenter: c}
 	for i := range n {
 		size := int(r.u32())
-		from := r.from + r.at
+		from := r.base + r.pos
 		body := r.bytes(size)
 		if r.err != nil {
 			break
 		}
-		w.r = &reader{data: body, from: from}
+		w.r = &reader{data: body, base: from}
 		if i >= len(c.typeOf) || int64(c.typeOf[i]) >= int64(len(c.types)) {
 			w.r.fail("a function has no type")
 		} else {
@@ -418,30 +420,30 @@ func (c *counter) code(r *reader) []byte {
 	return out
 }
 
-// names returns the section with the names of functions, which the traces of crashes show, in its
-// new form, and nothing for all other sections of its kind.
-func (c *counter) names(s *section) []byte {
-	const ofFunctions = 1
+// names returns the "name" custom section, reduced to the remapped function names that crash traces
+// need. It returns nil for any other custom section.
+func (c *instrumenter) names(s *section) []byte {
+	const functionNames = 1
 	r := s.reader()
 	if r.name() != "name" {
 		return nil
 	}
 	for r.err == nil && r.left() > 0 {
 		id, part := r.byte(), r.bytes(int(r.u32()))
-		if r.err != nil || id != ofFunctions {
+		if r.err != nil || id != functionNames {
 			continue
 		}
 		p := reader{data: part}
 		n := p.count()
 		list := appendU32(nil, uint32(n))
 		for range n {
-			list = appendU32(list, c.shifted(p.u32()))
+			list = appendU32(list, c.remapFunc(p.u32()))
 			list = appendName(list, p.name())
 			if p.err != nil {
 				return nil
 			}
 		}
-		return appendSection(nil, customSection, appendSection(appendName(nil, "name"), ofFunctions, list))
+		return appendSection(nil, customSection, appendSection(appendName(nil, "name"), functionNames, list))
 	}
 	return nil
 }

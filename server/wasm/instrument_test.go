@@ -11,34 +11,34 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// Random modules give the same results with and without the counter.
-func TestCounterChangesNoResult(t *testing.T) {
+// Random modules produce the same results with and without instrumentation.
+func TestInstrumentationPreservesResults(t *testing.T) {
 	for seed := range uint64(100) {
 		g := &generator{Rand: rand.New(rand.NewPCG(seed, 0))}
 		file := g.module()
-		counted := count(t, file)
+		instrumented := mustInstrument(t, file)
 		for _, param := range []uint64{0, 1, 1 << 31} {
 			want, wantMemory := execute(t, file, param)
-			got, gotMemory := execute(t, counted, param)
+			got, gotMemory := execute(t, instrumented, param)
 			if got != want || !bytes.Equal(gotMemory, wantMemory) {
-				t.Errorf("seed %d, f(%d): result %d with the counter, %d without; equal memory: %v",
+				t.Errorf("seed %d, f(%d): result %d with instrumentation, %d without; equal memory: %v",
 					seed, param, got, want, bytes.Equal(gotMemory, wantMemory))
 			}
 		}
 	}
 }
 
-func count(t testing.TB, file []byte) []byte {
+func mustInstrument(t testing.TB, file []byte) []byte {
 	t.Helper()
 	all, err := sections(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	counted, err := addCounter(file, all, 1<<20)
+	instrumented, err := instrument(file, all, 1<<20)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return counted
+	return instrumented
 }
 
 // execute calls the function f of a module, and returns its result and the memory.
@@ -47,7 +47,7 @@ func execute(t *testing.T, file []byte, param uint64) (uint64, []byte) {
 	p := &Program{Module: &Module{}, runtime: interpreter(t)}
 	defer p.Close()
 	p.call.poll = func() error { return nil }
-	if err := p.offer(t.Context()); err != nil {
+	if err := p.registerHostFuncs(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	m, err := p.runtime.Instantiate(t.Context(), file)
@@ -66,13 +66,14 @@ func interpreter(t testing.TB) wazero.Runtime {
 	return wazero.NewRuntimeWithConfig(t.Context(), wazero.NewRuntimeConfigInterpreter())
 }
 
-// generator writes random functions that end.
+// generator generates random functions that always terminate.
 type generator struct {
 	*rand.Rand
-	function int // that is written
+	function int // index of the function being generated
 }
 
-// Functions have a parameter, and locals: two for numbers, and one for each loop around the place.
+// Each generated function has one parameter, two scratch locals, and one counter local per loop nesting
+// level.
 const (
 	generated = 4
 	loops     = 3
@@ -80,14 +81,14 @@ const (
 )
 
 func (g *generator) module() []byte {
-	s := source{description: "{}", table: []uint32{own(generated - 1), own(generated - 2)}}
+	s := source{description: "{}", table: []uint32{localFunc(generated - 1), localFunc(generated - 2)}}
 	for g.function = range generated {
 		s.functions = append(s.functions, sourceFunction{params: "i", result: "l", locals: "il" + "iii",
 			body: code(g.statements(0, 4), g.long(2))})
 	}
 	s.functions[0].export = "f"
-	s.functions = append(s.functions, sourceFunction{params: "i", result: "li", // returns early, or not
-		body: code(opLocalGet, 0, opCall, int(own(generated-1)), opLocalGet, 0, opLocalGet, 0, opIf, 0x40, i64(1), i32(2), opReturn, opEnd)})
+	s.functions = append(s.functions, sourceFunction{params: "i", result: "li", // multi-value, with a conditional return
+		body: code(opLocalGet, 0, opCall, int(localFunc(generated-1)), opLocalGet, 0, opLocalGet, 0, opIf, 0x40, i64(1), i32(2), opReturn, opEnd)})
 	return s.file()
 }
 
@@ -119,19 +120,19 @@ func (g *generator) statement(depth int) []byte {
 		return code(g.int(2), i32(0xfff8), 0x71, g.long(2), store64, 0, 0)
 	case 3:
 		return code(g.int(1), opIf, blockVoid, g.statements(depth+1, 3), opElse, g.statements(depth+1, 3), opEnd)
-	case 4: // leaves the block early, by a table
+	case 4: // early exit through br_table
 		return code(opBlock, blockVoid, opBlock, blockVoid, g.int(1), opBrTable, 1, 0, 1, opEnd, g.statements(depth+1, 2), opEnd)
 	case 5:
 		counter := firstLoop + depth
 		return code(i32(1+g.IntN(6)), localSet, counter, opLoop, blockVoid, g.statements(depth+1, 3),
 			opLocalGet, counter, i32(1), 0x6b, opLocalTee, counter, opBrIf, 0, opEnd)
 	case 6:
-		return code(i32(64), i32(g.IntN(200)), i32(g.IntN(50)), opMore, 11, 0) // memory.fill
+		return code(i32(64), i32(g.IntN(200)), i32(g.IntN(50)), opMisc, 11, 0) // memory.fill
 	}
 	return code(g.long(3), localSet, 2)
 }
 
-// int leaves a number of 32 bits on the stack.
+// int generates an i32 expression.
 func (g *generator) int(depth int) []byte {
 	if depth > 0 {
 		switch g.IntN(4) {
@@ -149,7 +150,7 @@ func (g *generator) int(depth int) []byte {
 	return code(opLocalGet, g.IntN(2))
 }
 
-// long leaves a number of 64 bits on the stack.
+// long generates an i64 expression.
 func (g *generator) long(depth int) []byte {
 	if depth > 0 {
 		switch g.IntN(7) {
@@ -158,19 +159,19 @@ func (g *generator) long(depth int) []byte {
 		case 1:
 			return code(g.int(depth-1), 0xac+g.IntN(2))
 		case 2:
-			return code(g.int(depth-1), i32(0xfff8), 0x71, 0x29, 0, 0) // from memory
+			return code(g.int(depth-1), i32(0xfff8), 0x71, 0x29, 0, 0) // i64.load
 		case 3:
 			if g.function+1 < generated {
 				next := g.function + 1 + g.IntN(generated-g.function-1)
-				return code(g.int(depth-1), opCall, int(own(next)))
+				return code(g.int(depth-1), opCall, int(localFunc(next)))
 			}
 		case 5:
 			if g.function < generated-1 {
-				return code(g.int(depth-1), opCall, int(own(generated)), drop)
+				return code(g.int(depth-1), opCall, int(localFunc(generated)), drop)
 			}
 		case 4:
-			if g.function < generated-2 { // by the table, whose functions call nothing that calls them
-				return code(g.int(depth-1), i32(g.IntN(2)), opCallTable, len(functions())-1, 0)
+			if g.function < generated-2 { // indirect call; the table's functions cannot recurse
+				return code(g.int(depth-1), i32(g.IntN(2)), opCallIndirect, len(hostFuncs())-1, 0)
 			}
 		}
 	}
@@ -180,7 +181,7 @@ func (g *generator) long(depth int) []byte {
 	return code(opLocalGet, 2)
 }
 
-// What wazero takes, it takes with the counter, too.
+// Any module that wazero accepts is still valid after instrumentation.
 func FuzzModule(f *testing.F) {
 	for seed := range uint64(5) {
 		f.Add((&generator{Rand: rand.New(rand.NewPCG(seed, 1))}).module())
@@ -198,23 +199,23 @@ func FuzzModule(f *testing.F) {
 		if err != nil {
 			return
 		}
-		counted, err := addCounter(file, all, 1<<20)
+		instrumented, err := instrument(file, all, 1<<20)
 		if err != nil || valid(t, file) != nil {
 			return
 		}
-		if err := valid(t, counted); err != nil {
-			t.Errorf("with a counter the module is not valid: %v", err)
+		if err := valid(t, instrumented); err != nil {
+			t.Errorf("the instrumented module is invalid: %v", err)
 		}
 	})
 }
 
-// Whatever a module passes to the server, the call is answered, and so is the next one.
+// Arbitrary host function arguments never crash the server or break the next call.
 func FuzzImports(f *testing.F) {
 	src := source{functions: []sourceFunction{{export: "t.good", body: invoke("reply", '+', 0, 0)}}}
 	names := []string{"t.good"}
-	offered := functions()
-	for _, fn := range offered[:len(offered)-1] {
-		// The parameters are in the second word of the command, eight bytes each.
+	hostFns := hostFuncs()
+	for _, fn := range hostFns[:len(hostFns)-1] {
+		// The parameters come from the command's second argument, 8 bytes each.
 		body := code(invoke("args", 0, pageSize), drop)
 		for at, l := range fn.params {
 			load := 0x28
@@ -233,17 +234,17 @@ func FuzzImports(f *testing.F) {
 	src.description = describeCommands("fuzzed", names...)
 	p := compile(f, src)
 	f.Add(uint8(1), []byte("123456781234567812345678123456781234567812345678"))
-	for i := range offered {
+	for i := range hostFns {
 		f.Add(uint8(i), make([]byte, 48))
 		f.Add(uint8(i), bytes.Repeat([]byte{8, 0, 0, 0, 0, 0, 0, 0}, 6))
 		f.Add(uint8(i), bytes.Repeat([]byte{255}, 48))
 	}
 	f.Fuzz(func(t *testing.T, command uint8, params []byte) {
-		host := &server{values: map[string]*value{}}
+		host := &fakeHost{values: map[string]*value{}}
 		out := resp.Writer{}
 		_, _ = p.Run(int(command)%len(names), [][]byte{[]byte("t.fuzz"), params}, host, &out)
 		if got := run(p, host, 0); got != "+\r\n" {
-			t.Errorf("the next call answered %q", got)
+			t.Errorf("the next call replied %q", got)
 		}
 	})
 }
