@@ -6,7 +6,7 @@ import (
 )
 
 //go:wasmimport vedette args
-func hostArgs(buf unsafe.Pointer, room uint32) uint32
+func hostArgs(buf unsafe.Pointer, capacity uint32) uint32
 
 //go:wasmimport vedette open
 func hostOpen(key unsafe.Pointer, size, typ uint32) int32
@@ -18,7 +18,7 @@ func hostVersion(value int32) uint32
 func hostSize(value int32) uint32
 
 //go:wasmimport vedette get
-func hostGet(value int32, field unsafe.Pointer, size uint32, buf unsafe.Pointer, room uint32) int32
+func hostGet(value int32, field unsafe.Pointer, size uint32, buf unsafe.Pointer, capacity uint32) int32
 
 //go:wasmimport vedette put
 func hostPut(value int32, field unsafe.Pointer, size uint32, data unsafe.Pointer, length uint32)
@@ -27,10 +27,10 @@ func hostPut(value int32, field unsafe.Pointer, size uint32, data unsafe.Pointer
 func hostDel(value int32, field unsafe.Pointer, size uint32) uint32
 
 //go:wasmimport vedette scan
-func hostScan(value int32, cursor uint64, buf unsafe.Pointer, room uint32) uint64
+func hostScan(value int32, cursor uint64, buf unsafe.Pointer, capacity uint32) uint64
 
 //go:wasmimport vedette call
-func hostCall(words unsafe.Pointer, size uint32, buf unsafe.Pointer, room uint32) uint32
+func hostCall(args unsafe.Pointer, size uint32, buf unsafe.Pointer, capacity uint32) uint32
 
 //go:wasmimport vedette reply
 func hostReply(kind uint32, data unsafe.Pointer, size uint32)
@@ -47,21 +47,21 @@ func hostRandom() uint64
 //go:wasmimport vedette log
 func hostLog(level uint32, text unsafe.Pointer, size uint32)
 
-func at(b []byte) (unsafe.Pointer, uint32) {
+func ptrLen(b []byte) (unsafe.Pointer, uint32) {
 	return unsafe.Pointer(unsafe.SliceData(b)), uint32(len(b))
 }
 
 // Args returns the command's arguments, including its name.
-func Args() (words [][]byte) {
+func Args() (args [][]byte) {
 	buf := make([]byte, hostArgs(nil, 0))
-	p, room := at(buf)
-	hostArgs(p, room)
+	p, capacity := ptrLen(buf)
+	hostArgs(p, capacity)
 	for len(buf) > 0 {
 		n := 4 + binary.LittleEndian.Uint32(buf)
-		words = append(words, buf[4:n])
+		args = append(args, buf[4:n])
 		buf = buf[n:]
 	}
-	return words
+	return args
 }
 
 // Value is a handle to a custom-type value: a map of byte strings that the server stores under a key.
@@ -71,7 +71,7 @@ type Value int32
 // Open returns the value at key. typ is the zero-based index of its {"type": …} line in the module
 // description. If ok is false, the command fails with the server's error.
 func Open(key []byte, typ int) (v Value, ok bool) {
-	p, n := at(key)
+	p, n := ptrLen(key)
 	v = Value(hostOpen(p, n, uint32(typ)))
 	return v, v >= 0
 }
@@ -83,68 +83,68 @@ func (v Value) Version() int { return int(hostVersion(int32(v))) }
 func (v Value) Len() int { return int(hostSize(int32(v))) }
 
 // Get returns the data of a field.
-func (v Value) Get(field []byte) (data []byte, there bool) {
-	p, n := at(field)
+func (v Value) Get(field []byte) (data []byte, ok bool) {
+	p, n := ptrLen(field)
 	size := hostGet(int32(v), p, n, nil, 0)
 	if size < 0 {
 		return nil, false
 	}
 	data = make([]byte, size)
-	to, room := at(data)
-	hostGet(int32(v), p, n, to, room)
+	to, capacity := ptrLen(data)
+	hostGet(int32(v), p, n, to, capacity)
 	return data, true
 }
 
 // Put sets a field.
 func (v Value) Put(field, data []byte) {
-	p, n := at(field)
-	from, size := at(data)
+	p, n := ptrLen(field)
+	from, size := ptrLen(data)
 	hostPut(int32(v), p, n, from, size)
 }
 
 // Del deletes a field and reports whether it existed.
 func (v Value) Del(field []byte) bool {
-	p, n := at(field)
+	p, n := ptrLen(field)
 	return hostDel(int32(v), p, n) == 1
 }
 
 // Scan visits a batch of fields and returns the next cursor. Iteration starts and ends with cursor 0.
 func (v Value) Scan(cursor uint64, visit func(field, data []byte)) uint64 {
 	buf := make([]byte, 64<<10)
-	p, room := at(buf)
-	next := hostScan(int32(v), cursor, p, room)
-	if need := 4 + binary.LittleEndian.Uint32(buf); need > room {
+	p, capacity := ptrLen(buf)
+	next := hostScan(int32(v), cursor, p, capacity)
+	if need := 4 + binary.LittleEndian.Uint32(buf); need > capacity {
 		buf = make([]byte, need)
-		p, room = at(buf)
-		next = hostScan(int32(v), cursor, p, room)
+		p, capacity = ptrLen(buf)
+		next = hostScan(int32(v), cursor, p, capacity)
 	}
-	word := func() []byte {
+	nextItem := func() []byte {
 		n := 4 + binary.LittleEndian.Uint32(buf)
 		w := buf[4:n]
 		buf = buf[n:]
 		return w
 	}
 	for buf = buf[4 : 4+binary.LittleEndian.Uint32(buf)]; len(buf) > 0; {
-		field := word()
-		visit(field, word())
+		field := nextItem()
+		visit(field, nextItem())
 	}
 	return next
 }
 
 // Call runs a command and returns its reply in RESP.
-func Call(words ...[]byte) []byte {
+func Call(args ...[]byte) []byte {
 	var request []byte
-	for _, w := range words {
+	for _, w := range args {
 		request = append(binary.LittleEndian.AppendUint32(request, uint32(len(w))), w...)
 	}
-	p, n := at(request)
+	p, n := ptrLen(request)
 	reply := make([]byte, 256)
-	to, room := at(reply)
-	size := hostCall(p, n, to, room)
-	if size > room {
+	to, capacity := ptrLen(reply)
+	size := hostCall(p, n, to, capacity)
+	if size > capacity {
 		reply = make([]byte, size)
-		to, room = at(reply)
-		hostCall(nil, 0, to, room)
+		to, capacity = ptrLen(reply)
+		hostCall(nil, 0, to, capacity)
 	}
 	return reply[:size]
 }
@@ -177,7 +177,7 @@ func ReplyArray(n int) { hostReply('*', nil, uint32(n)) }
 func ReplyMap(n int) { hostReply('%', nil, uint32(n)) }
 
 func replyText(kind uint32, s []byte) {
-	p, n := at(s)
+	p, n := ptrLen(s)
 	hostReply(kind, p, n)
 }
 
@@ -193,6 +193,6 @@ func Random() uint64 { return hostRandom() }
 
 // Log writes a line into the server's log; level is 0 (debug) to 3 (warning).
 func Log(level int, text string) {
-	p, n := at([]byte(text))
+	p, n := ptrLen([]byte(text))
 	hostLog(uint32(level), p, n)
 }

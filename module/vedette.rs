@@ -1,4 +1,4 @@
-// Commands of one's own for a Vedette server, in Rust. docs/modules.md explains it.
+// Rust SDK for writing custom Vedette commands. See docs/modules.md.
 //
 //     mod vedette;
 //     vedette::describe!(r#"{"module":"hello","version":1}
@@ -28,7 +28,7 @@ extern "C" {
     fn log(level: u32, text: *const u8, len: u32);
 }
 
-/// Puts the lines of the description into the module.
+/// Embeds the module description in the binary.
 macro_rules! describe {
     ($text:expr) => {
         #[link_section = "vedette"]
@@ -56,7 +56,7 @@ fn take_words(mut buf: &[u8]) -> Vec<Vec<u8>> {
     words
 }
 
-/// The words of the command, its name included.
+/// Returns the command's arguments, including its name.
 pub fn words() -> Vec<Vec<u8>> {
     unsafe {
         let mut buf = vec![0; args(std::ptr::null_mut(), 0) as usize];
@@ -65,19 +65,19 @@ pub fn words() -> Vec<Vec<u8>> {
     }
 }
 
-/// A map of bytes that the server holds under a key.
+/// A handle to a custom-type value: a map of byte strings that the server stores under a key.
 pub struct Value(i32);
 
 impl Value {
-    /// The value under a key. kind is the number of its type among the lines {"type": …} of the
-    /// description, from 0. None: the server refuses, and the command fails with its error.
+    /// Opens the value at key. kind is the zero-based index of its {"type": …} line in the
+    /// description. On None, the command fails with the server's error.
     pub fn open(key: &[u8], kind: u32) -> Option<Value> {
         let v = unsafe { open(key.as_ptr(), key.len() as u32, kind) };
         if v < 0 { None } else { Some(Value(v)) }
     }
-    /// The version of the layout in which the value is stored.
+    /// Returns the layout version of the stored value.
     pub fn version(&self) -> u32 { unsafe { version(self.0) } }
-    /// The number of fields.
+    /// Returns the number of fields.
     pub fn len(&self) -> u32 { unsafe { size(self.0) } }
     pub fn get(&self, field: &[u8]) -> Option<Vec<u8>> {
         unsafe {
@@ -94,12 +94,12 @@ impl Value {
     pub fn put(&self, field: &[u8], data: &[u8]) {
         unsafe { put(self.0, field.as_ptr(), field.len() as u32, data.as_ptr(), data.len() as u32) }
     }
-    /// Deletes a field, and says whether it was there.
+    /// Deletes a field and returns whether it existed.
     pub fn del(&self, field: &[u8]) -> bool {
         unsafe { del(self.0, field.as_ptr(), field.len() as u32) == 1 }
     }
-    /// Some fields, each with its data after it, and the cursor to go on with: begin with 0, and 0 is
-    /// the end.
+    /// Returns the next cursor and a batch of alternating fields and data. Iteration starts and ends
+    /// with cursor 0.
     pub fn scan(&self, cursor: u64) -> (u64, Vec<Vec<u8>>) {
         let mut buf = vec![0u8; 64 << 10];
         loop {
@@ -132,21 +132,21 @@ pub fn run(command: &[&[u8]]) -> Vec<u8> {
     out
 }
 
-// The reply, or the next part of it.
+// Each reply function writes the command's reply, or the next element of an array or map.
 fn reply_text(kind: char, s: &[u8]) { unsafe { reply(kind as u32, s.as_ptr(), s.len() as u32) } }
 pub fn reply_int(n: i64) { reply_text('i', &n.to_le_bytes()) }
 pub fn reply_double(n: f64) { reply_text('d', &n.to_le_bytes()) }
 pub fn reply_bytes(s: &[u8]) { reply_text('$', s) }
 pub fn reply_status(s: &str) { reply_text('+', s.as_bytes()) }
-/// As the whole reply it takes back what the command has changed of values.
+/// A top-level error discards the command's uncommitted changes to Values.
 pub fn reply_error(s: &str) { reply_text('-', s.as_bytes()) }
 pub fn reply_null() { reply_text('_', &[]) }
-/// n replies follow.
+/// Starts an array; n replies must follow.
 pub fn reply_array(n: u32) { unsafe { reply('*' as u32, std::ptr::null(), n) } }
-/// n pairs of replies follow.
+/// Starts a map; n pairs of replies must follow.
 pub fn reply_map(n: u32) { unsafe { reply('%' as u32, std::ptr::null(), n) } }
 
-/// The command waits for its keys, and runs again from its start; 0 is for ever.
+/// Blocks on the command's keys for up to ms (0: forever). The command is re-executed when one changes.
 pub fn wait(ms: i64) { unsafe { block(ms) } }
 pub fn time() -> i64 { unsafe { now() } }
 pub fn any() -> u64 { unsafe { random() } }

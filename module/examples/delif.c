@@ -1,5 +1,5 @@
-// KEY.DELIF key value: deletes a string if it has this value, which a lock needs: who holds it may
-// delete it, and nobody else.
+// KEY.DELIF key value deletes a string key only if it has the given value. This compare-and-delete
+// ensures that a lock is released only by its holder.
 
 #include "../vedette.h"
 
@@ -17,11 +17,11 @@ void delif(void) {
 		return;
 	uint8_t *end = vedette_add(vedette_add(words, "GET", 3), w[1].data, w[1].len);
 	uint32_t len = vedette_call(words, end - words, reply, sizeof reply);
-	if (reply[0] == '-') { // a list, say
+	if (reply[0] == '-') { // for example WRONGTYPE
 		vedette_reply('-', reply + 1, len - 3);
 		return;
 	}
-	// The reply is $, the length, a line end, the value, and a line end.
+	// The reply is a bulk string: $<length> CRLF <value> CRLF.
 	uint32_t at = 0;
 	while (at < sizeof reply && reply[at++] != '\n')
 		;

@@ -1,7 +1,7 @@
-// LIMITER.HIT key limit window: may this happen once more? At most limit times within any window
-// milliseconds, as a sliding window estimates it from two fixed ones: 24 bytes a key, whatever the
-// limit. The reply has three numbers: 1 or 0, how often it may still happen, and the milliseconds
-// until it is worth another try.
+// LIMITER.HIT key limit window is a rate limiter that allows limit events per window milliseconds.
+// It approximates a sliding window from two fixed windows, using 24 bytes per key for any limit.
+// The reply has three integers: allowed (1 or 0), the remaining quota, and the retry delay in
+// milliseconds.
 
 #include "../vedette.h"
 
@@ -13,12 +13,12 @@ VEDETTE_LINE({"name":"LIMITER.HIT","summary":"Counts an event, unless there were
 	"arguments":[{"name":"key","type":"key","key_spec_index":0},{"name":"limit","type":"integer"},{"name":"window","type":"integer"}]});
 
 struct state {
-	uint64_t window; // its number since 1970
-	uint64_t now;    // events in it
-	uint64_t before; // in the one before
+	uint64_t window; // index of the current window since the Unix epoch
+	uint64_t now;    // events in the current window
+	uint64_t before; // events in the previous window
 };
 
-// Values of an old window go by themselves.
+// Sets a TTL, so that keys with only old windows expire.
 static void expire(vedette_word key, uint64_t ms) {
 	static uint8_t words[4096];
 	char digits[20];

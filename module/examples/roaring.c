@@ -1,11 +1,11 @@
-// A set of numbers of 32 bits, as a type of its own. The upper 16 bits of a number are a field of the
-// value, whose data are the lower ones of all such numbers: sorted, two bytes each, or 65536 bits once
-// there are 4096. So a sparse set is small, and a change writes 8 KiB at most.
+// A roaring bitmap (a set of 32-bit integers) as a custom type. The upper 16 bits select a field, whose
+// container holds the lower 16 bits: a sorted uint16 array, or a 65536-bit bitmap from 4096 members on.
+// Sparse sets are therefore small, and changing a member writes at most 8 KiB.
 //
-// ROARING.ADD key number [number ...]    how many are new
-// ROARING.DEL key number [number ...]    how many were there
+// ROARING.ADD key number [number ...]    number of members added
+// ROARING.DEL key number [number ...]    number of members removed
 // ROARING.HAS key number                 1 or 0
-// ROARING.COUNT key                      how many there are
+// ROARING.COUNT key                      cardinality
 
 #include "../vedette.h"
 
@@ -24,16 +24,16 @@ VEDETTE_LINE({"name":"ROARING.COUNT","summary":"Counts the numbers of a set.","a
 	"key_specs":[{"flags":["RO","ACCESS"],"begin_search":{"index":{"pos":1}},"find_keys":{"range":{"lastkey":0,"step":1,"limit":0}}}],
 	"arguments":[{"name":"key","type":"key","key_spec_index":0}]});
 
-// Numbers at most in a list, and bytes of a bitmap. Only its length tells a list from a bitmap.
+// Maximum array length, and bitmap size in bytes. A container's size alone identifies its kind.
 enum { LIST = 4095, BITS = 8192 };
 
 static uint8_t args[60000];
 static vedette_word w[8000];
 
-// The part of the value that is looked at.
+// The currently loaded container.
 static uint16_t list[LIST + 1];
 static uint8_t bits[BITS];
-static int count; // in list; -1: bits has the numbers
+static int count; // length of list, or -1 if the container is a bitmap
 
 static void load(int32_t value, uint16_t upper) {
 	int32_t len = vedette_get(value, &upper, 2, bits, BITS);
@@ -51,7 +51,7 @@ static void store(int32_t value, uint16_t upper) {
 		vedette_put(value, &upper, 2, list, 2 * count);
 }
 
-// The place of a number in the list, or where it would be.
+// Returns the index of low in list, or its insertion point.
 static int place(uint16_t low) {
 	int from = 0, to = count;
 	while (from < to) {
@@ -79,7 +79,7 @@ static int ones(const uint8_t *bitmap) {
 }
 
 static void add(uint16_t low) {
-	if (count == LIST) { // a bitmap is no larger now
+	if (count == LIST) { // convert: a bitmap is now no larger than the array
 		for (int i = 0; i < BITS; i++)
 			bits[i] = 0;
 		for (int i = 0; i < count; i++)
@@ -104,7 +104,7 @@ static void drop(uint16_t low) {
 		return;
 	}
 	bits[low >> 3] &= ~(1 << (low & 7));
-	if (ones(bits) > LIST / 2) // half: so that it does not change its form with each number
+	if (ones(bits) > LIST / 2) // hysteresis, to avoid converting back and forth
 		return;
 	count = 0;
 	for (int i = 0; i < 8 * BITS; i++)
@@ -182,7 +182,7 @@ void roaring_count(void) {
 			vedette_reply_error("ERR the value is too large");
 			return;
 		}
-		for (uint8_t *at = found + 4; at < found + 4 + size;) { // 4 bytes, 2 of the field, 4 bytes, data
+		for (uint8_t *at = found + 4; at < found + 4 + size;) { // 4-byte length, 2-byte field, 4-byte length, data
 			uint32_t len = at[6] | at[7] << 8;
 			sum += len == BITS ? ones(at + 10) : len / 2;
 			at += 10 + len;
