@@ -1,5 +1,4 @@
-// Package errno has the texts that the C library gives errors of the system, as Redis
-// shows them in replies and in its log.
+// Package errno formats system errors like C's strerror, as Redis shows them in replies and logs.
 package errno
 
 import (
@@ -8,8 +7,8 @@ import (
 	"syscall"
 )
 
-// Text is that of the C library for an error of the system, such as "Connection
-// refused"; ok is false if err is none.
+// Text returns the strerror text for err, such as "Connection refused". ok is false if err does not
+// wrap a syscall.Errno.
 func Text(err error) (text string, ok bool) {
 	var no syscall.Errno
 	if !errors.As(err, &no) {
@@ -19,7 +18,7 @@ func Text(err error) (text string, ok bool) {
 	return strings.ToUpper(s[:1]) + s[1:], true
 }
 
-// Error is err in the words of [Text], where they say it, and else err itself.
+// Error returns an error with the message from [Text], or err unchanged if it is not a system error.
 func Error(err error) error {
 	if text, ok := Text(err); ok {
 		return errors.New(text)
