@@ -1,8 +1,7 @@
-// Package hugepages gets memory that is about to be filled in the large pages of the kernel
-// (2 MB in place of 4 KB): there are five hundred times fewer faults on the way, and fewer
-// misses when it is looked up later. The kernel zeroes such a page whole when it is first
-// touched, which takes milliseconds on some machines. So this is for loading a data set, when
-// nobody waits for a single command.
+// Package hugepages requests transparent huge pages (2 MB instead of 4 KB) for memory that is about to
+// be filled. This causes about 500 times fewer page faults, and fewer TLB misses later. The kernel
+// zeroes a whole huge page on first access, which takes milliseconds on some hosts, so use this only
+// while loading a dataset, when command latency does not matter.
 //
-// Where the kernel has none to give, or is not Linux, nothing happens.
+// It has no effect if huge pages are unavailable or the OS is not Linux.
 package hugepages

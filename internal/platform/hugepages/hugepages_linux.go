@@ -13,48 +13,49 @@ import (
 
 const (
 	pageBytes = 2 << 20
-	// worthwhile is how much memory is to be filled at least.
-	worthwhile = 64 << 20
+	// minHeapBytes is the smallest size for which Heap requests huge pages.
+	minHeapBytes = 64 << 20
 )
 
-// Prefer asks for large pages behind p, which has not been touched.
+// Prefer requests huge pages for p, which must not have been accessed yet.
 func Prefer(p []byte) { _ = unix.Madvise(p, unix.MADV_HUGEPAGE) }
 
-// Heap asks for large pages behind the next n bytes by which the Go heap grows. done ends
-// that; what has been filled stays as it is.
+// Heap requests huge pages for the next n bytes of Go heap growth. Calling done cancels the request;
+// pages already filled are unaffected.
 //
-// The heap grows at its end, so a piece of n bytes that is allocated and let go without having
-// been touched is where it will grow.
+// To find the address range, Heap allocates n bytes and releases them untouched. The heap then grows
+// into that range.
 func Heap(n int64) (done func()) {
-	n = min(n, most())
-	if n < worthwhile {
+	n = min(n, maxProbeBytes())
+	if n < minHeapBytes {
 		return func() {}
 	}
-	at := free(int(n))
+	at := probeHeap(int(n))
 	advise(at, n, unix.MADV_HUGEPAGE)
-	runtime.GC()                                          // gives it back
-	return func() { advise(at, n, unix.MADV_NOHUGEPAGE) } // else pages that the heap returns come back
+	runtime.GC() // frees the probe allocation
+	// Without this, the kernel would repopulate pages that the Go runtime has released.
+	return func() { advise(at, n, unix.MADV_NOHUGEPAGE) }
 }
 
-// free allocates n bytes that are not zeroed, hence not touched, and returns where they are.
-// Nothing holds them.
-func free(n int) (at uintptr) {
+// probeHeap allocates n bytes without zeroing or retaining them, and returns their address.
+func probeHeap(n int) (at uintptr) {
 	var b strings.Builder
 	b.Grow(n)
 	b.WriteByte(0)
 	return uintptr(unsafe.Pointer(unsafe.StringData(b.String())))
 }
 
-// advise tells the kernel about the whole pages from at on, which may have been unmapped.
+// advise calls madvise on the whole huge pages in [at, at+n). It ignores errors, because the range may
+// be unmapped.
 func advise(at uintptr, n int64, advice int) {
 	from := (at + pageBytes - 1) &^ (pageBytes - 1)
 	to := (at + uintptr(n)) &^ (pageBytes - 1)
 	_, _, _ = unix.Syscall(unix.SYS_MADVISE, from, to-from, uintptr(advice))
 }
 
-// most is how much address space may be asked for without harm: the Go runtime ends the process
-// if it does not get it.
-func most() int64 {
+// maxProbeBytes returns how much address space is safe to allocate. The Go runtime aborts the process
+// if an allocation fails.
+func maxProbeBytes() int64 {
 	var info unix.Sysinfo_t
 	var space unix.Rlimit
 	strict, err := os.ReadFile("/proc/sys/vm/overcommit_memory")

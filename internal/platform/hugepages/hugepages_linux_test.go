@@ -1,6 +1,6 @@
 //go:build !race
 
-// The race detector has memory of its own for all that is allocated.
+// The race detector's shadow memory would distort the RSS measurement.
 
 package hugepages
 
@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// The heap grows by memory that is still the kernel's, and keeps what is put there.
+// Heap does not make the reserved range resident, and data allocated afterward stays intact.
 func TestHeap(t *testing.T) {
 	before := resident(t)
 	done := Heap(1 << 30)
@@ -30,7 +30,7 @@ func TestHeap(t *testing.T) {
 	}
 }
 
-// resident is how much memory the process has, in bytes.
+// resident returns the process's RSS in bytes.
 func resident(t *testing.T) int {
 	t.Helper()
 	text, err := os.ReadFile("/proc/self/statm")

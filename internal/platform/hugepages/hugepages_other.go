@@ -2,8 +2,8 @@
 
 package hugepages
 
-// Prefer does nothing here.
+// Prefer is a no-op on this platform.
 func Prefer([]byte) {}
 
-// Heap does nothing here.
+// Heap is a no-op on this platform.
 func Heap(int64) (done func()) { return func() {} }
