@@ -2,10 +2,10 @@
 
 package offheap
 
-// New returns a page.
+// New allocates a page on the Go heap.
 func New() *Page { return new(Page) }
 
-// Huge returns some pages, at least one.
+// Huge returns a single ordinary page on this platform.
 func Huge(int) []*Page { return []*Page{New()} }
 
 // Free leaves p to the garbage collector.

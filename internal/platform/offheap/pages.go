@@ -1,9 +1,9 @@
-// Package offheap gets memory in pieces of 1 MiB, outside the Go heap where the platform allows: the
-// collector neither scans it nor counts it in its goal. No pointer to the Go heap may lie in it.
+// Package offheap allocates 1 MiB pages, outside the Go heap where the platform allows. The garbage
+// collector neither scans them nor counts them toward its heap goal. They must not contain Go pointers.
 package offheap
 
-// Size is how many bytes a page has.
+// Size is the page size in bytes.
 const Size = 1 << 20
 
-// Page is a zeroed piece of memory.
+// Page is a block of memory, initially zero.
 type Page [Size]byte

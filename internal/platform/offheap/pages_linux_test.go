@@ -1,6 +1,6 @@
 //go:build !race
 
-// The race detector has memory of its own, whose page faults would be counted.
+// The race detector's shadow memory would add page faults.
 
 package offheap
 
@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// Each load of a data set ends by giving back the pages that were mapped ahead.
+// Mapping and freeing unused pages does not fault them in. Every dataset load ends by freeing such
+// pages.
 func TestUnusedPagesAreNeverTouched(t *testing.T) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -20,11 +21,11 @@ func TestUnusedPagesAreNeverTouched(t *testing.T) {
 		Free(p)
 	}
 	if got := faults(t) - before; got >= n/4 {
-		t.Errorf("%d page faults for %d pages that nobody used", got, n)
+		t.Errorf("%d page faults for %d unused pages", got, n)
 	}
 }
 
-// faults is how often the kernel had to find memory for this thread.
+// faults returns the calling thread's minor page fault count.
 func faults(t *testing.T) int {
 	t.Helper()
 	var usage syscall.Rusage

@@ -8,10 +8,9 @@ import (
 	"github.com/vedette-ha/vedette/internal/platform/hugepages"
 )
 
-// New maps a page. The kernel zeroes it as it is touched, so a page costs
-// nothing until it is used, and no pause when it is. Where mapping fails (there
-// is a limit to the number of mappings), the Go heap is asked instead, which
-// ends the process if there is no memory at all.
+// New maps a page. The kernel zeroes it lazily, so it costs nothing until used and causes no long
+// pause. If mmap fails, for example at the limit on mappings, New falls back to the Go heap, which
+// aborts the process if memory is exhausted.
 func New() *Page {
 	b, err := mapPage()
 	if err != nil {
@@ -24,7 +23,7 @@ func mapPage() ([]byte, error) {
 	return syscall.Mmap(-1, 0, Size, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE)
 }
 
-// Huge maps up to n pages, at least one, in huge pages of the kernel if it has any.
+// Huge maps between 1 and n pages, backed by transparent huge pages if available.
 func Huge(n int) (pages []*Page) {
 	var mapped [][]byte
 	for range n {
@@ -32,7 +31,7 @@ func Huge(n int) (pages []*Page) {
 			mapped = append(mapped, b)
 		}
 	}
-	for _, b := range mapped { // a *Page would be touched by slicing it, and stay small
+	for _, b := range mapped { // slicing a *Page would touch it and fault in a small page
 		hugepages.Prefer(b)
 		pages = append(pages, (*Page)(b))
 	}
@@ -42,10 +41,9 @@ func Huge(n int) (pages []*Page) {
 	return pages
 }
 
-// Free gives p back. A page that came from the Go heap is not known to
-// Munmap, and goes the way of all garbage.
+// Free unmaps p. Munmap rejects a page from the Go heap, which is left to the garbage collector.
 func Free(p *Page) {
-	if p != nil { // else slicing checks it by reading, and the kernel has to find memory for that
+	if p != nil { // avoids the implicit nil check, whose read would fault the page in
 		_ = syscall.Munmap(p[:])
 	}
 }
