@@ -1,18 +1,16 @@
-// Package proctitle changes what ps shows of a process.
+// Package proctitle sets the process title shown by ps.
 //
-// The kernel shows the memory in which it handed over the command line, so that is
-// written over; where that is too short for a title, the environment behind it, too,
-// which the kernel then reads on into. [Take] must therefore run before anything
-// keeps an argument.
+// It overwrites the original argv memory and, if the title is longer, the environment that follows it.
+// [Take] must therefore run before any code retains a string from os.Args.
 package proctitle
 
 // titleMax bounds a title, in bytes.
 const titleMax = 255
 
-// Area is the memory of the command line. A nil Area has none.
+// Area is the memory that holds the process title. Set is a no-op on a nil Area.
 type Area struct{ mem []byte }
 
-// Set changes the title. What does not fit is cut off.
+// Set changes the title, truncating it if necessary.
 func (a *Area) Set(title string) {
 	if a == nil {
 		return

@@ -6,9 +6,8 @@ import (
 	"unsafe"
 )
 
-// Take makes the arguments independent of the memory they came in, and returns that,
-// with the environment's behind it, of which the runtime has made a copy. It is nil if
-// the arguments do not lie there one after the other.
+// Take copies os.Args to the heap and returns the original argv and environment memory. The runtime
+// already has its own copy of the environment. Take returns nil if the arguments are not contiguous.
 func Take() *Area {
 	if len(os.Args) == 0 || os.Args[0] == "" {
 		return nil

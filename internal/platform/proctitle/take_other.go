@@ -2,5 +2,5 @@
 
 package proctitle
 
-// Take returns nil: there is no way to change the title here.
+// Take returns nil, because this platform is not supported.
 func Take() *Area { return nil }
