@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// ProcessTime is the processor time that this process has used. Other programs do not count, and
-// virtual time does not hide it.
+// ProcessTime returns the CPU time used by this process. It is unaffected by other processes and by
+// synctest's fake clock.
 func ProcessTime() time.Duration {
 	var u syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // it fails only for wrong arguments
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // fails only on invalid arguments
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }

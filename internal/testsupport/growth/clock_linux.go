@@ -6,8 +6,8 @@ import (
 	"unsafe"
 )
 
-// ThreadTime is the processor time that the thread has used. What it waits for, as when other
-// processes have the processor, is not in it. Lock the goroutine to its thread.
+// ThreadTime returns the CPU time used by the calling thread. The caller must lock its goroutine to the
+// thread.
 func ThreadTime() time.Duration {
 	const threadClock = 3 // CLOCK_THREAD_CPUTIME_ID
 	var ts syscall.Timespec

@@ -4,5 +4,5 @@ package growth
 
 import "time"
 
-// ThreadTime is the time of day: other systems do not tell what a thread has used.
+// ThreadTime falls back to wall-clock time on platforms other than Linux.
 func ThreadTime() time.Duration { return time.Duration(time.Now().UnixNano()) }

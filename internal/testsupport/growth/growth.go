@@ -1,9 +1,8 @@
-// Package growth is for tests. It finds work that costs the square of what it is done for: ten
-// times as many clients, or keys, may cost ten times as much, and not a hundred times.
+// Package growth helps tests detect quadratic complexity: ten times as many clients or keys should cost
+// about ten times as much, not a hundred.
 //
-// It compares processor time of the thread, so other processes do not disturb it, and takes
-// the best of several tries, so that the caches of the processor and the collector of garbage
-// do not, either.
+// It measures thread CPU time to exclude other processes, and takes the best of several runs to reduce
+// noise from CPU caches and the garbage collector.
 package growth
 
 import (
@@ -14,30 +13,29 @@ import (
 )
 
 const (
-	// most is how much more ten times as many may cost: more than 10, since what is more does
-	// not fit the caches of the processor as well.
-	most = 15
-	// What costs more than that is measured again with twice as many, up to tries times. A
-	// square is past surely by then, which caches that others fill do not explain (35 was
-	// seen); twice running is enough, and once is not: a busy machine may disturb a measurement.
-	surely, tries = 50, 4
-	// enough is what the smaller number should cost at least, to be measured well.
-	enough = 300 * time.Microsecond
-	// patience is what making the things may cost.
-	patience = 10 * time.Second
+	// linearRatio is the cost ratio accepted outright for a tenfold input. It exceeds 10 because larger
+	// inputs cause more cache misses.
+	linearRatio = 15
+	// A higher ratio is remeasured with twice the input, up to maxTries times. Quadratic work then
+	// exceeds quadraticRatio, which cache contention alone does not (35 has been observed). Failing
+	// early takes two such results in a row, because a busy host can distort one.
+	quadraticRatio, maxTries = 50, 4
+	// minCost is the shortest duration that can be measured reliably.
+	minCost = 300 * time.Microsecond
+	// maxSetupTime limits the CPU time of one call to prepare.
+	maxSetupTime = 10 * time.Second
 )
 
-// Linear fails the test if work for ten times n things costs much more than ten times what it
-// costs for n, or for a larger number if that is too fast to tell. What it costs for one is
-// taken off both. prepare makes the things, and returns the work that is measured, which runs
-// once.
+// Linear fails the test if the work for 10n items costs far more than ten times the work for n. It
+// increases n if the work is too fast to measure, and subtracts the fixed cost measured for one item.
+// prepare sets up the items and returns the function to measure, which runs once.
 func Linear(t *testing.T, n int, prepare func(n int) (work func())) {
 	t.Helper()
 	if raced {
-		t.Skip("measured without the race detector")
+		t.Skip("the race detector distorts timings")
 	}
 	if !isLinear(t, n, prepare) {
-		t.Error("this grows faster than the work")
+		t.Error("cost grows faster than linearly")
 	}
 }
 
@@ -49,8 +47,8 @@ func isLinear(t *testing.T, n int, prepare func(n int) (work func())) bool {
 	once := func(n int) time.Duration {
 		start := ThreadTime()
 		work := prepare(n)
-		if took := ThreadTime() - start; took > patience {
-			t.Fatalf("it costs %v to make %d of them", took, n)
+		if took := ThreadTime() - start; took > maxSetupTime {
+			t.Fatalf("setup took %v for %d items", took, n)
 		}
 		runtime.GC()
 		start = ThreadTime()
@@ -59,19 +57,19 @@ func isLinear(t *testing.T, n int, prepare func(n int) (work func())) bool {
 	}
 	fixed := min(once(1), once(1))
 	cost := func(n int) time.Duration { return min(once(n), once(n)) - fixed }
-	few := cost(n)
-	for ; few < enough; few = cost(n) {
+	smallCost := cost(n)
+	for ; smallCost < minCost; smallCost = cost(n) {
 		n *= 2
 	}
-	for try, past := 1, false; ; try++ {
-		many := cost(10 * n)
-		times := float64(many) / float64(few)
-		t.Logf("%d cost %v, %d cost %v: %.1f times as much", n, few, 10*n, many, times)
-		if times <= most || try == tries || past && times > surely {
-			return times <= surely
+	for try, exceededBefore := 1, false; ; try++ {
+		largeCost := cost(10 * n)
+		ratio := float64(largeCost) / float64(smallCost)
+		t.Logf("%d cost %v, %d cost %v: %.1f times as much", n, smallCost, 10*n, largeCost, ratio)
+		if ratio <= linearRatio || try == maxTries || exceededBefore && ratio > quadraticRatio {
+			return ratio <= quadraticRatio
 		}
-		past = times > surely
+		exceededBefore = ratio > quadraticRatio
 		n *= 2
-		few = cost(n)
+		smallCost = cost(n)
 	}
 }

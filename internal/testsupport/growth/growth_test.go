@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// A square is told from work that grows as it should, however fast that is.
+// isLinear distinguishes quadratic from linear work, even if the work is very fast.
 func TestLinear(t *testing.T) {
 	spin := func(steps int) func() {
 		return func() {
@@ -18,19 +18,19 @@ func TestLinear(t *testing.T) {
 		}
 	}
 	if !isLinear(t, 100, func(n int) func() { return spin(n) }) {
-		t.Error("n is no square")
+		t.Error("linear work was reported as quadratic")
 	}
 	if isLinear(t, 100, func(n int) func() { return spin(100*n + n*n) }) {
-		t.Error("a square is not found")
+		t.Error("quadratic work was not detected")
 	}
 }
 
-// A clock that stood still would let every limit on work pass.
+// ProcessTime must advance, or every CPU time limit in other tests would pass vacuously.
 func TestProcessTimeCountsWork(t *testing.T) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	if runtime.GOOS != "linux" {
-		t.Skip("only Linux tells what a thread has used")
+		t.Skip("thread CPU time is measured only on Linux")
 	}
 	const work = 100 * time.Millisecond
 	before := ProcessTime()

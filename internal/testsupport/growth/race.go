@@ -2,5 +2,5 @@
 
 package growth
 
-// raced is whether the race detector watches: it changes what things cost.
+// raceEnabled reports whether the race detector, which distorts timings, is on.
 const raced = true
