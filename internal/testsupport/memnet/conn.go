@@ -8,12 +8,12 @@ import (
 	"time"
 )
 
-// conn is what a program holds of an end.
+// conn implements net.Conn for one end of a link.
 type conn struct{ end *end }
 
 func (c *conn) Read(b []byte) (n int, err error) {
 	e := c.end
-	err = e.await(&e.readBy, func(time.Time) (bool, error) {
+	err = e.await(&e.readDeadline, func(time.Time) (bool, error) {
 		if len(b) == 0 {
 			return true, nil
 		}
@@ -28,8 +28,8 @@ func (c *conn) Read(b []byte) (n int, err error) {
 
 func (c *conn) Write(b []byte) (n int, err error) {
 	e := c.end
-	err = e.await(&e.writeBy, func(now time.Time) (bool, error) {
-		for { // a part that was sent may have brought a reset back already
+	err = e.await(&e.writeDeadline, func(now time.Time) (bool, error) {
+		for { // retry, because a partial write may already have triggered a reset
 			k, err := e.write(b[n:], now)
 			n += k
 			if n == len(b) || err != nil {
@@ -43,16 +43,16 @@ func (c *conn) Write(b []byte) (n int, err error) {
 	return n, c.opError("write", err)
 }
 
-// Unread reports whether bytes have arrived that nobody has read.
+// Unread reports whether received data is waiting to be read.
 func (c *conn) Unread() bool {
 	e := c.end
 	e.link.net.mu.Lock()
 	defer e.link.net.mu.Unlock()
-	e.link.settle(time.Now())
+	e.link.deliverDue(time.Now())
 	return len(e.arrived) > 0
 }
 
-// Close closes both directions. What was written still arrives.
+// Close closes both directions. Data already written is still delivered.
 func (c *conn) Close() error {
 	e := c.end
 	e.link.net.mu.Lock()
@@ -64,7 +64,7 @@ func (c *conn) Close() error {
 	return nil
 }
 
-// CloseWrite tells the peer that no more bytes come; reading goes on.
+// CloseWrite half-closes the connection: the peer gets EOF, and reads still work.
 func (c *conn) CloseWrite() error {
 	e := c.end
 	e.link.net.mu.Lock()
@@ -72,11 +72,11 @@ func (c *conn) CloseWrite() error {
 	if e.closed {
 		return c.opError("close", net.ErrClosed)
 	}
-	if !e.wrote {
-		e.wrote = true
+	if !e.writeClosed {
+		e.writeClosed = true
 		now := time.Now()
 		e.send(segment{kind: finSegment}, now)
-		e.link.settle(now)
+		e.link.deliverDue(now)
 		e.link.notify()
 	}
 	return nil
@@ -100,10 +100,10 @@ func (c *conn) setDeadlines(read, write *time.Time) error {
 		return c.opError("set", net.ErrClosed)
 	}
 	if read != nil {
-		e.readBy = *read
+		e.readDeadline = *read
 	}
 	if write != nil {
-		e.writeBy = *write
+		e.writeDeadline = *write
 	}
 	e.link.notify()
 	return nil
@@ -119,28 +119,27 @@ func (c *conn) opError(op string, err error) error {
 	return &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: err}
 }
 
-// await calls try until it is done or fails, each time something has changed. A
-// deadline that has passed comes first, as in package net. A frozen host waits for
-// its thaw, whatever the deadline.
-func (e *end) await(by *time.Time, try func(now time.Time) (done bool, err error)) error {
+// await retries try on every state change until it finishes or fails. As in package net, an expired
+// deadline takes priority. On a frozen host, await blocks until the thaw regardless of the deadline.
+func (e *end) await(deadline *time.Time, try func(now time.Time) (done bool, err error)) error {
 	n := e.link.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for {
 		now := time.Now()
-		e.link.settle(now)
+		e.link.deliverDue(now)
 		if e.closed {
 			return e.closedError()
 		}
 		until := e.link.nextDue()
 		if !e.host.frozen {
-			if !by.IsZero() && !now.Before(*by) {
+			if !deadline.IsZero() && !now.Before(*deadline) {
 				return os.ErrDeadlineExceeded
 			}
 			if done, err := try(now); done || err != nil {
 				return err
 			}
-			until = earlier(e.link.nextDue(), *by)
+			until = earlier(e.link.nextDue(), *deadline)
 		}
 		wake := e.link.waiting()
 		n.mu.Unlock()
@@ -164,7 +163,7 @@ func (e *end) read(b []byte) (n int, err error) {
 		n = copy(b, e.arrived)
 		e.arrived = e.arrived[n:]
 		e.bytes -= n
-		e.link.notify() // the peer has room
+		e.link.notify() // wake a peer blocked on a full buffer
 		return n, nil
 	case e.eof:
 		return 0, io.EOF
@@ -174,24 +173,24 @@ func (e *end) read(b []byte) (n int, err error) {
 	return 0, nil
 }
 
-// write sends as much of b as there is room for.
+// write sends as much of b as fits in the peer's buffer.
 func (e *end) write(b []byte, now time.Time) (n int, err error) {
 	switch {
 	case e.reset && !e.eof:
 		return 0, syscall.ECONNRESET
-	case e.reset, e.wrote:
+	case e.reset, e.writeClosed:
 		return 0, syscall.EPIPE
 	}
 	n = min(len(b), BufferBytes-e.peer.bytes)
 	if n > 0 {
 		e.send(segment{kind: dataSegment, data: append([]byte(nil), b[:n]...)}, now)
-		e.link.settle(now)
+		e.link.deliverDue(now)
 		e.link.notify()
 	}
 	return n, nil
 }
 
-// earlier returns the earlier of two times of which zero means never.
+// earlier returns the earlier of a and b, treating the zero time as never.
 func earlier(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
 		return b
@@ -199,7 +198,7 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
-// waitFor waits for wake, or until a time if that is not zero.
+// waitFor blocks until wake is closed or the time until is reached. A zero until means no timeout.
 func waitFor(wake <-chan struct{}, now, until time.Time) {
 	if until.IsZero() {
 		<-wake

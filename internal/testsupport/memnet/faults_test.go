@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// Bytes caught by a cut arrive, in order, once it has healed; so do bytes written
-// meanwhile. One direction may be cut alone.
+// Data in flight or written during a partition arrives in order after it heals. A one-way partition
+// does not affect the reverse direction.
 func TestCutAndHeal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := New(1)
@@ -37,7 +37,7 @@ func TestCutAndHeal(t *testing.T) {
 	})
 }
 
-// readFor returns what arrives within d.
+// readFor returns the data received within d.
 func readFor(c net.Conn, d time.Duration) string {
 	c.SetReadDeadline(time.Now().Add(d))
 	var got []byte
@@ -81,8 +81,7 @@ func TestDelayAndJitter(t *testing.T) {
 	}
 }
 
-// A frozen host takes connections and bytes until buffers are full, and answers
-// all of it after the thaw; its deadlines do not pass meanwhile.
+// A frozen host buffers incoming data up to BufferBytes, and reads it only after the thaw.
 func TestFreeze(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := New(1)
@@ -113,8 +112,8 @@ func TestFreeze(t *testing.T) {
 	})
 }
 
-// The kernel of a frozen host accepts; the program gets the connection at the thaw,
-// or, if it is killed, never.
+// Dialing a frozen host succeeds, but Accept returns only after the thaw. If the host is killed
+// instead, the connection is reset.
 func TestDialFrozen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := New(1)
@@ -154,11 +153,11 @@ func TestKillAndReset(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
 		fault func(n *Network)
-		want  string // what the peer reads, having been sent "last"
+		want  string // results of the peer's two reads after "last" was sent
 	}{
 		{"kill", func(n *Network) { n.Host(bob).Kill() }, "4 ok; 0 EOF"},
 		{"reset", func(n *Network) { n.Host(bob).Reset() }, "4 ok; 0 connection reset by peer"},
-		{"kill behind a cut", func(n *Network) { n.Cut(alice, bob); n.Host(bob).Kill() }, "4 ok; 0 i/o timeout (timeout)"},
+		{"kill during a partition", func(n *Network) { n.Cut(alice, bob); n.Host(bob).Kill() }, "4 ok; 0 i/o timeout (timeout)"},
 		{"power off", func(n *Network) { n.Host(bob).PowerOff() }, "4 ok; 0 i/o timeout (timeout)"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -174,7 +173,7 @@ func TestKillAndReset(t *testing.T) {
 					t.Errorf("peer: %s, want %s", got, tc.want)
 				}
 				if _, err := b.Read(buf); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
-					t.Errorf("own program: %v", err)
+					t.Errorf("read on the failed host: %v", err)
 				}
 			})
 		})

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Host is a machine on the network. Safe for concurrent use.
+// Host is a simulated host on the network. Safe for concurrent use.
 type Host struct {
 	net *Network
 	ip  string
@@ -19,9 +19,9 @@ type Host struct {
 	// Guarded by net.mu.
 	listeners map[int]*listener
 	nextPort  int
-	exists    bool // it was named with Network.Host, not just by a dialler or a cut
-	frozen    bool // its programs do not run
-	off       bool // nothing reaches or leaves it
+	exists    bool // created by Network.Host, not merely referenced by a dial or fault
+	frozen    bool // its processes are suspended
+	off       bool // powered off: it neither sends nor receives
 }
 
 const (
@@ -34,9 +34,9 @@ const (
 // IP returns the host's address.
 func (h *Host) IP() string { return h.ip }
 
-// Listen listens on "ip:port", ":port" or "0.0.0.0:port"; port 0 picks a free one.
-// Whatever the ip, the listener takes what is sent to the host's own address and
-// from itself to 127.0.0.1. The error is that of an address in use.
+// Listen listens on "ip:port", ":port" or "0.0.0.0:port"; port 0 picks a free one. The IP is ignored:
+// the listener accepts connections to the host's address and local connections to 127.0.0.1. Listen
+// fails with EADDRINUSE if the port is taken.
 func (h *Host) Listen(addr string) (net.Listener, error) {
 	_, port, err := splitAddr(addr)
 	if err != nil {
@@ -56,10 +56,9 @@ func (h *Host) Listen(addr string) (net.Listener, error) {
 	return l, nil
 }
 
-// Dial connects to "ip:port" from this host. Its type fits the Dial functions that
-// clients take; only TCP networks are known. Nobody listening: connection refused.
-// Host unknown, switched off, cut off: it waits for ctx, at most as long as Linux
-// does.
+// Dial connects to "ip:port" from this host, like net.Dialer.DialContext for TCP. The connection is
+// refused if the port has no listener. If the target is unknown, powered off or partitioned, Dial
+// blocks until ctx is done or Linux's connect timeout expires.
 func (h *Host) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	c, err := h.dial(ctx, network, addr)
 	if err != nil {
@@ -68,9 +67,9 @@ func (h *Host) Dial(ctx context.Context, network, addr string) (net.Conn, error)
 	return c, nil
 }
 
-// Kill closes every connection and listener of the host, as the death of its
-// processes would, frozen ones included: peers read what was sent and then the end.
-// Dialling it is refused until something listens again.
+// Kill simulates the death of the host's processes, even frozen ones, by closing all its connections
+// and listeners. Peers read any data already sent, then EOF. Dials are refused until the host listens
+// again.
 func (h *Host) Kill() {
 	h.net.change(func() {
 		h.frozen = false
@@ -81,7 +80,7 @@ func (h *Host) Kill() {
 	})
 }
 
-// Reset resets every connection of the host; its listeners stay.
+// Reset resets all of the host's connections but keeps its listeners open.
 func (h *Host) Reset() {
 	h.net.change(func() {
 		for _, e := range h.ends() {
@@ -91,27 +90,25 @@ func (h *Host) Reset() {
 	})
 }
 
-// PowerOff makes the host vanish without closing anything: its connections hang, dialling it
-// hangs; what it sent and has not arrived is lost. Its own programs see closed
-// connections and listeners at once.
+// PowerOff simulates a power loss. Peers are not notified: their connections and dials hang, and data
+// in flight from the host is lost. Code on the host itself immediately sees closed connections and
+// listeners.
 func (h *Host) PowerOff() {
 	h.net.change(func() {
 		h.off, h.frozen = true, false
 		h.closeListeners()
 		for _, e := range h.ends() {
-			e.peer.lose()
-			e.vanish()
+			e.peer.dropInFlight()
+			e.closeSilently()
 		}
 	})
 }
 
-// PowerOn undoes PowerOff. Peers that still hold connections of before find them
-// reset when they have written something.
+// PowerOn undoes PowerOff. A peer that writes to an old connection gets a reset.
 func (h *Host) PowerOn() { h.net.change(func() { h.off = false }) }
 
-// Freeze stops the host's programs at the network, as SIGSTOP would: their reads,
-// writes, accepts and dials hang, deadlines included. Peers can connect, while the
-// backlog has room, and write until the buffers are full.
+// Freeze simulates SIGSTOP: the host's reads, writes, accepts and dials block, ignoring deadlines.
+// Peers can still connect until the accept backlog is full, and write until the buffers are full.
 func (h *Host) Freeze() { h.net.change(func() { h.frozen = true }) }
 
 // Thaw undoes Freeze.
@@ -127,16 +124,16 @@ func (h *Host) dial(ctx context.Context, network, addr string) (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	giveUp := time.NewTimer(connectTimeout)
-	defer giveUp.Stop()
+	timeout := time.NewTimer(connectTimeout)
+	defer timeout.Stop()
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
 	to := h
 	if ip != netip.AddrFrom4([4]byte{127, 0, 0, 1}) {
 		to = h.net.host(ip.String())
 	}
-	trip := h.net.travel(h, to) + h.net.travel(to, h)
-	if err := h.pass(ctx, trip, giveUp.C); err != nil {
+	trip := h.net.latency(h, to) + h.net.latency(to, h)
+	if err := h.sleep(ctx, trip, timeout.C); err != nil {
 		return nil, err
 	}
 	for {
@@ -144,16 +141,16 @@ func (h *Host) dial(ctx context.Context, network, addr string) (*conn, error) {
 		if c != nil || err != nil {
 			return c, err
 		}
-		if err := h.await(ctx, h.net.wake, giveUp.C); err != nil {
+		if err := h.await(ctx, h.net.wake, timeout.C); err != nil {
 			return nil, err
 		}
 	}
 }
 
-// connect makes a connection if it can be made now. Neither result: wait for a
-// change of the network.
+// connect tries to establish a connection without blocking. It returns nil, nil if the caller should
+// retry after the network changes.
 func (h *Host) connect(to *Host, port int) (*conn, error) {
-	if h.frozen || !h.net.open(h, to) || !h.net.open(to, h) {
+	if h.frozen || !h.net.reachable(h, to) || !h.net.reachable(to, h) {
 		return nil, nil
 	}
 	l := to.listeners[port]
@@ -169,19 +166,19 @@ func (h *Host) connect(to *Host, port int) (*conn, error) {
 	return &conn{near}, nil
 }
 
-// pass waits for d; it is called, and returns, with the network locked.
-func (h *Host) pass(ctx context.Context, d time.Duration, giveUp <-chan time.Time) error {
+// sleep waits for d. The caller must hold net.mu, which is released while waiting.
+func (h *Host) sleep(ctx context.Context, d time.Duration, timeout <-chan time.Time) error {
 	if d == 0 {
 		return context.Cause(ctx)
 	}
 	arrived := make(chan struct{})
 	t := time.AfterFunc(d, func() { close(arrived) })
 	defer t.Stop()
-	return h.await(ctx, arrived, giveUp)
+	return h.await(ctx, arrived, timeout)
 }
 
-// await waits for wake; it is called, and returns, with the network locked.
-func (h *Host) await(ctx context.Context, wake <-chan struct{}, giveUp <-chan time.Time) error {
+// await waits for wake. The caller must hold net.mu, which is released while waiting.
+func (h *Host) await(ctx context.Context, wake <-chan struct{}, timeout <-chan time.Time) error {
 	h.net.mu.Unlock()
 	defer h.net.mu.Lock()
 	select {
@@ -189,18 +186,17 @@ func (h *Host) await(ctx context.Context, wake <-chan struct{}, giveUp <-chan ti
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-giveUp:
+	case <-timeout:
 		return os.NewSyscallError("connect", syscall.ETIMEDOUT)
 	}
 }
 
-// What follows is called with net.mu held.
+// The methods below require net.mu.
 
-// up reports whether the host takes part in the network.
+// up reports whether the host exists and is powered on.
 func (h *Host) up() bool { return h.exists && !h.off }
 
-// freePort returns a port nobody listens on. Ports of connections are not reused
-// before all others have been.
+// freePort returns an ephemeral port that has no listener. Ports are assigned round-robin.
 func (h *Host) freePort() int {
 	for range lastPort - firstEphemeral {
 		port := h.nextPort
@@ -214,7 +210,7 @@ func (h *Host) freePort() int {
 	panic("memnet: " + h.ip + " listens on every port")
 }
 
-// ends returns the host's ends of connections, in the order of making.
+// ends returns the host's open connection endpoints, in creation order.
 func (h *Host) ends() (ends []*end) {
 	for _, l := range h.net.links {
 		for i := range l.ends {

@@ -6,17 +6,17 @@ import (
 	"sync/atomic"
 )
 
-// Life is the network of one life of a process on a host: after [Life.End] nothing it
-// does reaches anybody, though it may go on a little before it is stopped.
+// Life is the network access of one incarnation of a process on a host. After [Life.End] the process
+// can no longer reach any peer, even if its goroutines are still running.
 type Life struct {
 	host *Host
 	dead atomic.Bool
 }
 
-// NewLife begins a life on h.
+// NewLife starts a new process incarnation on h.
 func NewLife(h *Host) *Life { return &Life{host: h} }
 
-// Dial is [Host.Dial] while the process lives.
+// Dial is like [Host.Dial] but fails after [Life.End].
 func (l *Life) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	if l.dead.Load() {
 		return nil, net.ErrClosed
@@ -29,10 +29,10 @@ func (l *Life) Dial(ctx context.Context, network, addr string) (net.Conn, error)
 	return conn, err
 }
 
-// Ended reports that the process is dead.
+// Ended reports whether [Life.End] was called.
 func (l *Life) Ended() bool { return l.dead.Load() }
 
-// End kills the process: its connections are reset.
+// End simulates killing the process and closes the host's connections.
 func (l *Life) End() {
 	l.dead.Store(true)
 	l.host.Kill()

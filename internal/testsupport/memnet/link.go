@@ -2,41 +2,39 @@ package memnet
 
 import "time"
 
-// BufferBytes is how much one direction of a connection holds: what was written
-// and not read.
+// BufferBytes is the maximum amount of unread data in each direction of a connection.
 const BufferBytes = 64 << 10
 
-// link is a connection: two ends and what travels between them. All of it is
-// guarded by net.mu.
+// link is a connection: two endpoints and the segments in flight between them. It is guarded by net.mu.
 type link struct {
 	net  *Network
 	ends [2]end
-	wake chan struct{} // closed and replaced when an end should look again; nil: nobody waits
+	wake chan struct{} // closed to wake blocked readers and writers; nil if there are none
 }
 
-// end is one end of a link, with the bytes that travel towards it.
+// end is one endpoint of a link, including its inbound data.
 type end struct {
 	link *link
 	peer *end
 	host *Host
 	port int
 
-	flight  []segment // on the way to this end, in order
-	arrived []byte    // received and not read
-	bytes   int       // of flight and arrived together
-	eof     bool      // the peer writes no more, and all it wrote has arrived
-	reset   bool      // the peer, or a fault, has reset the connection
-	closed  bool      // by its own program, or its host's death
-	wrote   bool      // closed for writing
+	inFlight    []segment // inbound segments, in order
+	arrived     []byte    // received and not read
+	bytes       int       // total size of inFlight and arrived
+	eof         bool      // the peer's FIN has arrived
+	reset       bool      // the peer, or a fault, has reset the connection
+	closed      bool      // closed locally, or by a host failure
+	writeClosed bool
 
-	readBy, writeBy time.Time // deadlines; zero for none
+	readDeadline, writeDeadline time.Time // zero means no deadline
 }
 
-// segment is what travels: bytes, or the end of them.
+// segment is a unit of transmission: data, a FIN or an RST.
 type segment struct {
 	kind segmentKind
 	data []byte
-	due  time.Time // arrives then, or later if the path is cut
+	due  time.Time // arrival time, unless the path is partitioned
 }
 
 type segmentKind int
@@ -56,28 +54,28 @@ func newLink(n *Network, a *Host, aPort int, b *Host, bPort int) (*end, *end) {
 	return &l.ends[0], &l.ends[1]
 }
 
-// settle lets arrive what is due, at both ends: an arrival may send a reset back.
-func (l *link) settle(now time.Time) {
+// deliverDue delivers all due segments in both directions, including any resets they trigger.
+func (l *link) deliverDue(now time.Time) {
 	for l.ends[0].receive(now) || l.ends[1].receive(now) {
 		l.notify()
 	}
 }
 
-// nextDue returns when the next segment arrives, zero if none is on its way.
+// nextDue returns the next segment's arrival time, or zero if none can be delivered.
 func (l *link) nextDue() (at time.Time) {
 	for i := range l.ends {
 		e := &l.ends[i]
-		if len(e.flight) == 0 || !l.net.open(e.peer.host, e.host) {
+		if len(e.inFlight) == 0 || !l.net.reachable(e.peer.host, e.host) {
 			continue
 		}
-		if due := e.flight[0].due; at.IsZero() || due.Before(at) {
+		if due := e.inFlight[0].due; at.IsZero() || due.Before(at) {
 			at = due
 		}
 	}
 	return at
 }
 
-// notify has both ends look again.
+// notify wakes the goroutines blocked on either end.
 func (l *link) notify() {
 	if l.wake != nil {
 		close(l.wake)
@@ -92,25 +90,26 @@ func (l *link) waiting() <-chan struct{} {
 	return l.wake
 }
 
-// send puts a segment on its way to the peer. It arrives after those before it.
+// send queues a segment for in-order delivery to the peer.
 func (e *end) send(s segment, now time.Time) {
 	p := e.peer
-	s.due = now.Add(e.link.net.travel(e.host, p.host))
-	if n := len(p.flight); n > 0 && s.due.Before(p.flight[n-1].due) {
-		s.due = p.flight[n-1].due
+	s.due = now.Add(e.link.net.latency(e.host, p.host))
+	if n := len(p.inFlight); n > 0 && s.due.Before(p.inFlight[n-1].due) {
+		s.due = p.inFlight[n-1].due
 	}
-	p.flight = append(p.flight, s)
+	p.inFlight = append(p.inFlight, s)
 	p.bytes += len(s.data)
 }
 
-// receive takes one segment that is due, if the path is open.
+// receive processes the next segment if it is due and the path is not partitioned, and reports whether
+// it did.
 func (e *end) receive(now time.Time) bool {
-	if len(e.flight) == 0 || now.Before(e.flight[0].due) || !e.link.net.open(e.peer.host, e.host) {
+	if len(e.inFlight) == 0 || now.Before(e.inFlight[0].due) || !e.link.net.reachable(e.peer.host, e.host) {
 		return false
 	}
-	s := e.flight[0]
-	e.flight[0] = segment{}
-	e.flight = e.flight[1:]
+	s := e.inFlight[0]
+	e.inFlight[0] = segment{}
+	e.inFlight = e.inFlight[1:]
 	switch {
 	case s.kind == rstSegment:
 		e.reset = true
@@ -118,15 +117,15 @@ func (e *end) receive(now time.Time) bool {
 		e.eof = true
 	case e.closed || e.reset:
 		e.bytes -= len(s.data)
-		e.send(segment{kind: rstSegment}, now) // nobody is there
+		e.send(segment{kind: rstSegment}, now) // data for a closed socket triggers an RST
 	default:
 		e.arrived = append(e.arrived, s.data...)
 	}
 	return true
 }
 
-// shut closes e for its program. The peer is told with a segment of kind last; a
-// FIN becomes a reset if bytes are left unread, as in Linux.
+// shut closes e and sends the peer a segment of kind last. As in Linux, a FIN becomes an RST if there
+// is unread data.
 func (e *end) shut(last segmentKind) {
 	if e.closed {
 		return
@@ -135,28 +134,28 @@ func (e *end) shut(last segmentKind) {
 	if len(e.arrived) > 0 {
 		last = rstSegment
 	}
-	if !e.wrote || last == rstSegment {
+	if !e.writeClosed || last == rstSegment {
 		e.send(segment{kind: last}, now)
 	}
-	e.vanish()
-	e.link.settle(now)
+	e.closeSilently()
+	e.link.deliverDue(now)
 }
 
-// vanish closes e without telling the peer.
-func (e *end) vanish() {
-	e.closed, e.wrote = true, true
+// closeSilently closes e without notifying the peer.
+func (e *end) closeSilently() {
+	e.closed, e.writeClosed = true, true
 	e.bytes -= len(e.arrived)
 	e.arrived = nil
 	e.link.notify()
 	if e.peer.closed {
-		e.link.net.forget(e.link)
+		e.link.net.removeLink(e.link)
 	}
 }
 
-// lose drops what is on its way to e.
-func (e *end) lose() {
-	for _, s := range e.flight {
+// dropInFlight discards the segments in flight to e.
+func (e *end) dropInFlight() {
+	for _, s := range e.inFlight {
 		e.bytes -= len(s.data)
 	}
-	e.flight = nil
+	e.inFlight = nil
 }

@@ -2,8 +2,8 @@ package memnet
 
 import "net"
 
-// backlogMax is the number of connections that wait to be accepted; a dialler
-// beyond them waits too, as with Linux's SYN queue. Redis's tcp-backlog.
+// backlogMax is the size of the accept queue, matching Redis's default tcp-backlog. As in Linux, dials
+// block while it is full.
 const backlogMax = 511
 
 type listener struct {
@@ -13,7 +13,7 @@ type listener struct {
 	// Guarded by host.net.mu.
 	backlog []*end
 	closed  bool
-	wake    chan struct{} // closed and replaced when Accept should look again
+	wake    chan struct{} // closed and replaced to wake Accept
 }
 
 func (l *listener) Accept() (net.Conn, error) {
@@ -27,7 +27,7 @@ func (l *listener) Accept() (net.Conn, error) {
 		if len(l.backlog) > 0 && !l.host.frozen {
 			e := l.backlog[0]
 			l.backlog = l.backlog[1:]
-			n.wakeDiallers()
+			n.wakeDialers()
 			return &conn{e}, nil
 		}
 		own, all := l.wake, n.wake
@@ -47,13 +47,13 @@ func (l *listener) Close() error {
 		return &net.OpError{Op: "close", Net: "tcp", Addr: l.Addr(), Err: net.ErrClosed}
 	}
 	l.shut()
-	l.host.net.wakeDiallers()
+	l.host.net.wakeDialers()
 	return nil
 }
 
 func (l *listener) Addr() net.Addr { return l.host.addr(l.port) }
 
-// What follows is called with the network locked.
+// The methods below require the network's mutex.
 
 func (l *listener) shut() {
 	l.closed = true
@@ -70,7 +70,7 @@ func (l *listener) notify() {
 	l.wake = make(chan struct{})
 }
 
-func (n *Network) wakeDiallers() {
+func (n *Network) wakeDialers() {
 	close(n.wake)
 	n.wake = make(chan struct{})
 }

@@ -11,8 +11,8 @@ type Network struct {
 	mu    sync.Mutex // guards everything in the network; never held while waiting
 	hosts map[string]*Host
 	paths map[[2]*Host]*path
-	links []*link       // connections with an end that is not closed, in order of making
-	wake  chan struct{} // closed and replaced when a dialler should look again
+	links []*link       // connections with at least one open end, in creation order
+	wake  chan struct{} // closed and replaced to wake blocked dialers
 	rand  *rand.Rand
 }
 
@@ -22,7 +22,7 @@ type path struct {
 	delay, jitter time.Duration
 }
 
-// New returns a network without hosts. Seed makes its jitter repeatable.
+// New returns an empty network. seed makes its jitter deterministic.
 func New(seed uint64) *Network {
 	return &Network{
 		hosts: make(map[string]*Host),
@@ -32,20 +32,20 @@ func New(seed uint64) *Network {
 	}
 }
 
-// Host returns the host with an IP address, which is created when first named.
+// Host returns the host with the given IP address, creating it on first use.
 func (n *Network) Host(ip string) *Host {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	h := n.host(ip)
 	if !h.exists {
 		h.exists = true
-		n.wakeDiallers()
+		n.wakeDialers()
 	}
 	return h
 }
 
-// Cut stops all bytes between two hosts, in both directions: new connections hang
-// until their deadline, bytes under way wait for [Network.Heal].
+// Cut partitions two hosts in both directions. Dials block until their deadline, and data in flight is
+// held until [Network.Heal].
 func (n *Network) Cut(a, b string) {
 	n.change(func() {
 		n.path(n.host(a), n.host(b)).cut = true
@@ -53,12 +53,12 @@ func (n *Network) Cut(a, b string) {
 	})
 }
 
-// CutOneWay stops the bytes from one host to another; the other direction works.
+// CutOneWay blocks traffic from one host to another, but not in the reverse direction.
 func (n *Network) CutOneWay(from, to string) {
 	n.change(func() { n.path(n.host(from), n.host(to)).cut = true })
 }
 
-// Heal undoes Cut and CutOneWay between two hosts; what waited arrives.
+// Heal removes any partition between two hosts. Held data is then delivered.
 func (n *Network) Heal(a, b string) {
 	n.change(func() {
 		n.path(n.host(a), n.host(b)).cut = false
@@ -66,7 +66,7 @@ func (n *Network) Heal(a, b string) {
 	})
 }
 
-// HealAll undoes every cut.
+// HealAll removes all partitions.
 func (n *Network) HealAll() {
 	n.change(func() {
 		for _, p := range n.paths {
@@ -75,7 +75,7 @@ func (n *Network) HealAll() {
 	})
 }
 
-// Isolate cuts a host off from every other host that exists.
+// Isolate partitions a host from all other existing hosts.
 func (n *Network) Isolate(ip string) {
 	n.change(func() {
 		alone := n.host(ip)
@@ -86,15 +86,15 @@ func (n *Network) Isolate(ip string) {
 	})
 }
 
-// Reaches reports whether bytes get from one host to another and back.
+// Reaches reports whether two hosts can communicate in both directions.
 func (n *Network) Reaches(a, b string) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.open(n.host(a), n.host(b)) && n.open(n.host(b), n.host(a))
+	return n.reachable(n.host(a), n.host(b)) && n.reachable(n.host(b), n.host(a))
 }
 
-// Delay sets how long bytes travel from one host to another: delay plus a random
-// part of jitter. Order is kept. The default is none.
+// Delay sets the one-way latency between two hosts to delay plus a random amount below jitter. Delivery
+// stays in order. The default latency is zero.
 func (n *Network) Delay(from, to string, delay, jitter time.Duration) {
 	n.change(func() {
 		p := n.path(n.host(from), n.host(to))
@@ -102,14 +102,13 @@ func (n *Network) Delay(from, to string, delay, jitter time.Duration) {
 	})
 }
 
-// change lets arrive what is due, changes the state of the network, and has
-// all that wait look again.
+// change delivers all due segments, runs do with the network locked, and wakes all blocked operations.
 func (n *Network) change(do func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	now := time.Now()
 	for _, l := range n.links {
-		l.settle(now)
+		l.deliverDue(now)
 	}
 	do()
 	for _, l := range n.links {
@@ -119,7 +118,7 @@ func (n *Network) change(do func()) {
 	n.wake = make(chan struct{})
 }
 
-// What follows is called with mu held.
+// The methods below require mu.
 
 func (n *Network) host(ip string) *Host {
 	h := n.hosts[ip]
@@ -140,13 +139,13 @@ func (n *Network) path(from, to *Host) *path {
 	return p
 }
 
-// open reports whether bytes get from one host to the other.
-func (n *Network) open(from, to *Host) bool {
+// reachable reports whether traffic can flow in the given direction.
+func (n *Network) reachable(from, to *Host) bool {
 	return from.up() && to.up() && !n.path(from, to).cut
 }
 
-// travel draws how long something takes from one host to another.
-func (n *Network) travel(from, to *Host) time.Duration {
+// latency returns a one-way latency between two hosts, including random jitter.
+func (n *Network) latency(from, to *Host) time.Duration {
 	p := n.path(from, to)
 	d := p.delay
 	if p.jitter > 0 {
@@ -155,8 +154,8 @@ func (n *Network) travel(from, to *Host) time.Duration {
 	return d
 }
 
-// forget drops links whose both ends are closed.
-func (n *Network) forget(l *link) {
+// removeLink removes l after both of its ends have closed.
+func (n *Network) removeLink(l *link) {
 	for i, other := range n.links {
 		if other == l {
 			n.links = append(n.links[:i], n.links[i+1:]...)

@@ -40,7 +40,7 @@ func pair(t *testing.T, n *Network) (a, b net.Conn) {
 	return a, b
 }
 
-// tcpPair is pair over the machine's loopback interface.
+// tcpPair is like pair but uses real TCP on the loopback interface.
 func tcpPair(t *testing.T) (a, b net.Conn) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -58,7 +58,7 @@ func tcpPair(t *testing.T) (a, b net.Conn) {
 	return a, b
 }
 
-// outcome names what a program can tell an error by.
+// outcome renders the byte count and error class of an I/O call, for comparison.
 func outcome(n int, err error) string {
 	word := "other: " + fmt.Sprint(err)
 	for _, known := range []error{io.EOF, os.ErrDeadlineExceeded, net.ErrClosed,
@@ -77,13 +77,12 @@ func outcome(n int, err error) string {
 	return fmt.Sprint(n, " ", word)
 }
 
-// What a program sees of the connection is what it sees of TCP on this machine:
-// the same steps are taken on both.
-func TestAsTCP(t *testing.T) {
+// The same operations give the same results on memnet and on real loopback TCP.
+func TestBehavesLikeTCP(t *testing.T) {
 	read := func(c net.Conn) string { return outcome(c.Read(make([]byte, 100))) }
 	write := func(c net.Conn) string { return outcome(c.Write([]byte("hello"))) }
 	for name, script := range map[string]func(a, b net.Conn, settle func()) []string{
-		"bytes then end": func(a, b net.Conn, settle func()) []string {
+		"data then EOF": func(a, b net.Conn, settle func()) []string {
 			w := write(a)
 			a.Close()
 			settle()
@@ -111,7 +110,7 @@ func TestAsTCP(t *testing.T) {
 			settle()
 			return []string{r, w, read(a), write(a)}
 		},
-		"own close": func(a, b net.Conn, settle func()) []string {
+		"local close": func(a, b net.Conn, settle func()) []string {
 			a.Close()
 			return []string{read(a), write(a), outcome(0, a.Close())}
 		},
@@ -170,7 +169,7 @@ func TestDial(t *testing.T) {
 		from := n.Host(alice)
 		_, err = from.Dial(short, "tcp", bob+":6380")
 		if !errors.Is(err, syscall.ECONNREFUSED) {
-			t.Errorf("nobody listens: %v", err)
+			t.Errorf("no listener: %v", err)
 		}
 		c, err := from.Dial(short, "tcp", bob+":6379")
 		if err != nil {
@@ -191,17 +190,18 @@ func TestDial(t *testing.T) {
 		if _, err := from.Dial(short, "tcp", "no-name:1"); !errors.As(err, new(*net.DNSError)) {
 			t.Errorf("name: %v", err)
 		}
-		// Without a deadline a silent address costs what it costs on Linux.
+		// Without a deadline, dialing an unreachable address fails after Linux's connect timeout.
 		start := time.Now()
 		_, err = from.Dial(t.Context(), "tcp", "10.9.9.9:1")
 		if !errors.Is(err, syscall.ETIMEDOUT) || time.Since(start) != connectTimeout {
-			t.Errorf("silent host: %v after %v", err, time.Since(start))
+			t.Errorf("unreachable host: %v after %v", err, time.Since(start))
 		}
 	})
 }
 
-// A host that is off does not answer; a dead process on a live host refuses.
-func TestSilentAndRefused(t *testing.T) {
+// Dialing a powered-off or partitioned host times out. A reachable host without a listener refuses the
+// connection.
+func TestDialTimeoutOrRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := New(1)
 		h := n.Host(bob)
@@ -224,7 +224,7 @@ func TestSilentAndRefused(t *testing.T) {
 			{"off", h.PowerOff, "0 other: dial tcp 10.0.0.2:1: context deadline exceeded (timeout)", time.Second},
 			{"on again", h.PowerOn, "0 connection refused", 0},
 			{"frozen", h.Freeze, "0 connection refused", 0},
-			{"thawed and cut off", func() { h.Thaw(); n.Isolate(bob) }, "0 other: dial tcp 10.0.0.2:1: context deadline exceeded (timeout)", time.Second},
+			{"thawed and partitioned", func() { h.Thaw(); n.Isolate(bob) }, "0 other: dial tcp 10.0.0.2:1: context deadline exceeded (timeout)", time.Second},
 			{"healed", n.HealAll, "0 connection refused", 0},
 		} {
 			step.do()
@@ -267,7 +267,7 @@ func TestAcceptEndsWithListener(t *testing.T) {
 	}
 }
 
-// A megabyte crosses in both directions at once, delayed, with a cut in between.
+// A megabyte is transferred in both directions concurrently, despite latency and a temporary partition.
 func TestBulk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := New(1)
@@ -298,7 +298,7 @@ func TestBulk(t *testing.T) {
 	})
 }
 
-// Bytes that have arrived and were not read can be seen, those on their way cannot.
+// Unread reports data that has arrived, but not data still in flight.
 func TestUnread(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := New(1)
@@ -321,8 +321,8 @@ func TestUnread(t *testing.T) {
 	})
 }
 
-// A write larger than the buffer, to a peer that is gone, ends: the reset comes while it
-// is under way.
+// A write larger than the buffer to a closed peer fails instead of blocking, because the reset arrives
+// mid-write.
 func TestLongWriteToAClosedPeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := pair(t, New(1))
