@@ -13,18 +13,18 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// Serve answers every command that comes to l with what answer makes of it, until l is closed.
-func Serve(l net.Listener, answer func(args []string) string) {
+// Serve runs a fake RESP server on l until l is closed. handler returns the raw reply to each command.
+func Serve(l net.Listener, handler func(args []string) string) {
 	for {
 		c, err := l.Accept()
 		if err != nil {
 			return
 		}
-		go serveConn(c, answer)
+		go serveConn(c, handler)
 	}
 }
 
-func serveConn(c net.Conn, answer func(args []string) string) {
+func serveConn(c net.Conn, handler func(args []string) string) {
 	defer c.Close()
 	in := resp.NewReader(c, resp.DefaultReaderLimits())
 	for {
@@ -36,14 +36,14 @@ func serveConn(c net.Conn, answer func(args []string) string) {
 		for i, a := range v.Array {
 			args[i] = a.Text()
 		}
-		if _, err := c.Write([]byte(answer(args))); err != nil {
+		if _, err := c.Write([]byte(handler(args))); err != nil {
 			return
 		}
 	}
 }
 
-// InOneLine shows a reply: numbers, "strings", words such as OK, nil, [arrays] and {maps}. A
-// double has a d behind it.
+// InOneLine formats a reply on one line: numbers, "strings", statuses such as OK, nil, [arrays] and
+// {maps}. Doubles get the suffix d.
 func InOneLine(v resp.Value) string {
 	if v.IsNull() {
 		return "nil"
@@ -68,8 +68,8 @@ func InOneLine(v resp.Value) string {
 	return v.Text()
 }
 
-// Ask runs a command, in which words may be quoted, and returns the reply in one line; do is that of a
-// client.
+// Ask splits line into arguments, which may be quoted, and runs them with do, a client's Do method. It
+// returns the reply formatted by [InOneLine].
 func Ask(t testing.TB, do func(context.Context, ...any) (resp.Value, error), line string) string {
 	t.Helper()
 	words, err := conf.SplitArgs(line)
@@ -81,24 +81,24 @@ func Ask(t testing.TB, do func(context.Context, ...any) (resp.Value, error), lin
 		args[i] = words[i]
 	}
 	v, err := do(t.Context(), args...)
-	var refused *resp.Error
-	if errors.As(err, &refused) {
-		return "-" + refused.Error()
+	var replyErr *resp.Error
+	if errors.As(err, &replyErr) {
+		return "-" + replyErr.Error()
 	} else if err != nil {
 		t.Fatalf("%s: %v", line, err)
 	}
 	return InOneLine(v)
 }
 
-// patience is how long Eventually waits: only a test that fails does.
-const patience = 20 * time.Second
+// eventuallyTimeout is generous, because only a failing test waits that long.
+const eventuallyTimeout = 20 * time.Second
 
-// Eventually waits until something is so.
+// Eventually polls until ok returns true, and fails the test on timeout.
 func Eventually(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); !ok(); time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(eventuallyTimeout); !ok(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("waited in vain: %s", what)
+			t.Fatalf("timed out waiting for: %s", what)
 		}
 	}
 }

@@ -19,7 +19,8 @@ func AsRedis7(reply string) string {
 	return withoutPairs(withoutPairs(reply, idempotenceFields, 6), nackedField, 1)
 }
 
-// withoutPairs removes what follows the third group of re from a map, and corrects its length.
+// withoutPairs removes the key-value pairs that follow re's third group from a raw map reply, and
+// adjusts the map's length header.
 func withoutPairs(reply string, re *regexp.Regexp, pairs int) string {
 	return re.ReplaceAllStringFunc(reply, func(match string) string {
 		m := re.FindStringSubmatch(match)

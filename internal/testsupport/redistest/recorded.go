@@ -15,15 +15,16 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// Script is a file of integration/testdata/differential, without the parts that need more than
-// one connection. What redis-server answered is kept next to it, in NAME.replies.
+// Script is a test script from integration/testdata/differential, without the sections that need
+// several connections. The replies recorded from redis-server are stored next to it in NAME.replies.
 type Script struct {
 	Lines []Line
 	path  string // without .txt
-	sum   string // of the text, which the replies belong to
+	sum   string // SHA-256 of the script, to detect stale recordings
 }
 
-// Line is a command, or none where everything begins again.
+// Line is a command in a Script. A Line without Args starts a new section, which resets the server
+// state.
 type Line struct {
 	Number int
 	Args   []string
@@ -33,8 +34,7 @@ type Line struct {
 
 var otherConnection = regexp.MustCompile(`^[0-9]+(>>|>|<|=|x)`)
 
-// ReadScript reads a script. What a line may begin with is said in
-// integration/differential_test.go.
+// ReadScript reads a script. See integration/differential_test.go for the line prefixes.
 func ReadScript(t testing.TB, dir, name string) *Script {
 	t.Helper()
 	s := &Script{path: filepath.Join(dir, name)}
@@ -71,21 +71,21 @@ func parseLine(number int, line string) Line {
 	return l
 }
 
-// longReply is from how many bytes on only the sum of a reply is kept.
+// longReply is the size in bytes above which only a reply's hash is recorded.
 const longReply = 2000
 
-// kept is what is kept of a reply to a line.
-func (l *Line) kept(reply string) string {
+// recordedForm returns reply as it is stored in a recording.
+func (l *Line) recordedForm(reply string) string {
 	if len(reply) > longReply && l.mode == "" {
 		return fmt.Sprintf("%c, %d bytes: %x", reply[0], len(reply), sha256.Sum256([]byte(reply)))
 	}
 	return reply
 }
 
-const changing = "?" // precedes the first byte of a reply that is not always the same
+const nondeterministic = "?" // marks a nondeterministic reply; only its type byte is recorded
 
-// Record keeps what redis-server answered, by the number of the line. It was asked twice, at
-// different times.
+// Record saves redis-server's replies, keyed by line number. first and second come from separate runs,
+// to detect nondeterministic replies.
 func (s *Script) Record(t testing.TB, first, second map[int]string) {
 	t.Helper()
 	var b strings.Builder
@@ -95,9 +95,9 @@ func (s *Script) Record(t testing.TB, first, second map[int]string) {
 		lines[s.Lines[i].Number] = &s.Lines[i]
 	}
 	for _, n := range slices.Sorted(maps.Keys(first)) {
-		reply := strconv.Quote(lines[n].kept(first[n]))
+		reply := strconv.Quote(lines[n].recordedForm(first[n]))
 		if first[n] != second[n] {
-			reply = changing + first[n][:1]
+			reply = nondeterministic + first[n][:1]
 		}
 		fmt.Fprintln(&b, n, reply)
 	}
@@ -106,7 +106,7 @@ func (s *Script) Record(t testing.TB, first, second map[int]string) {
 	}
 }
 
-// Compare holds replies of ours, by the number of the line, against those of redis-server.
+// Compare checks Vedette's replies, keyed by line number, against the recorded ones.
 func (s *Script) Compare(t testing.TB, ours map[int]string) {
 	t.Helper()
 	theirs := s.recorded(t)
@@ -115,7 +115,7 @@ func (s *Script) Compare(t testing.TB, ours map[int]string) {
 		if !ok || l.Args == nil || l.mode == "!" {
 			continue
 		}
-		got = l.kept(AsRedis7(got))
+		got = l.recordedForm(AsRedis7(got))
 		if want := theirs[l.Number]; !l.equal(got, want) {
 			t.Errorf("%s.txt:%d: %s\n  vedette %.500q\n  redis   %.500q", filepath.Base(s.path), l.Number, l.text, got, want)
 		}
@@ -126,18 +126,18 @@ func (l *Line) equal(got, want string) bool {
 	switch {
 	case got == "" || want == "":
 		return false
-	case l.mode == "?" || strings.HasPrefix(want, changing):
-		return got[0] == strings.TrimPrefix(want, changing)[0]
+	case l.mode == "?" || strings.HasPrefix(want, nondeterministic):
+		return got[0] == strings.TrimPrefix(want, nondeterministic)[0]
 	case l.mode == "~":
-		return inOrder(got) == inOrder(want)
+		return sortLines(got) == sortLines(want)
 	case l.mode == "":
 		return got == want
 	}
 	return got != want
 }
 
-// inOrder is a reply whose order does not matter: its words sorted.
-func inOrder(raw string) string {
+// sortLines sorts the lines of a raw reply, for order-insensitive comparison.
+func sortLines(raw string) string {
 	words := strings.Split(raw, "\r\n")
 	slices.Sort(words)
 	return strings.Join(words, "\r\n")
@@ -157,7 +157,7 @@ func (s *Script) recorded(t testing.TB) map[int]string {
 	for _, line := range lines[2:] {
 		number, reply, _ := strings.Cut(line, " ")
 		n, _ := strconv.Atoi(number)
-		if !strings.HasPrefix(reply, changing) {
+		if !strings.HasPrefix(reply, nondeterministic) {
 			if reply, err = strconv.Unquote(reply); err != nil {
 				t.Fatalf("%s.replies: %q: %v", s.path, line, err)
 			}

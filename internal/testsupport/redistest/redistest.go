@@ -1,5 +1,4 @@
-// Package redistest starts real redis-server processes, against which tests compare
-// our behaviour. For tests only.
+// Package redistest starts real redis-server processes for differential tests. For tests only.
 package redistest
 
 import (
@@ -12,8 +11,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/tools/child"
 )
 
-// FreePort returns a port of 127.0.0.1 that nobody listens on, and that no other test and no outgoing
-// connection is given until the test ends.
+// FreePort returns an unused port on 127.0.0.1. Until the test ends, it is not assigned to another test
+// or to an outgoing connection.
 func FreePort(t testing.TB) int {
 	t.Helper()
 	ports := child.NewPorts()
@@ -25,7 +24,7 @@ func FreePort(t testing.TB) int {
 	return port
 }
 
-// Program returns the path of redis-server. Without it the test is skipped.
+// Program returns the path of redis-server, or skips the test if it is not installed.
 func Program(t testing.TB) string {
 	t.Helper()
 	path, err := exec.LookPath("redis-server")
@@ -35,15 +34,15 @@ func Program(t testing.TB) string {
 	return path
 }
 
-// Start runs redis-server on a free port of 127.0.0.1, without persistence, and
-// returns its address. More arguments are directives, as on its command line. The
-// process ends with the test. Without redis-server the test is skipped.
+// Start runs redis-server on a free port of 127.0.0.1, without persistence, and returns its address.
+// directives are extra command-line arguments. The process is killed when the test ends. Start skips
+// the test if redis-server is not installed.
 func Start(t testing.TB, directives ...string) (addr string) {
 	t.Helper()
 	return start(t, nil, append([]string{"--save", "", "--appendonly", "no"}, directives...))
 }
 
-// StartSentinel is Start for Redis Sentinel with a configuration file.
+// StartSentinel is like [Start] but runs Redis Sentinel with the given configuration file.
 func StartSentinel(t testing.TB, file string) (addr string) {
 	t.Helper()
 	return start(t, []string{file, "--sentinel"}, nil)
