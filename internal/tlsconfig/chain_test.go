@@ -49,8 +49,8 @@ func greet(t *testing.T, server *Identity, conf *tls.Config) error {
 // wherever the certificates in between stand.
 func TestCertificatesComeWithTheirChain(t *testing.T) {
 	root := testca.New(t)
-	first := root.Under("first")
-	second := first.Under("second")
+	first := root.Intermediate("first")
+	second := first.Intermediate("second")
 	other := open(t, files(root, "other"))
 	cert, key := second.Issue("node", time.Hour)
 	for name, f := range map[string]Files{
@@ -84,7 +84,7 @@ func TestCertificatesComeWithTheirChain(t *testing.T) {
 // not count. Alone, it can only be there to be trusted.
 func TestAuthoritiesInBetween(t *testing.T) {
 	ours, public := testca.New(t), testca.New(t)
-	issuer := public.Under("issuer")
+	issuer := public.Intermediate("issuer")
 	stranger, strangerKey := issuer.Issue("stranger", time.Hour)
 	for name, c := range map[string]struct {
 		trusted string

@@ -1,5 +1,5 @@
-// Package testca is a certificate authority for tests: it writes the PEM files that a
-// server or a client needs into a folder.
+// Package testca provides a certificate authority for tests. It writes server and client PEM files to a
+// temporary directory.
 package testca
 
 import (
@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// CA is an authority. Its certificate is in File.
+// CA is a certificate authority. File is the path of its certificate.
 type CA struct {
 	File string
 
@@ -27,19 +27,19 @@ type CA struct {
 	key  *ecdsa.PrivateKey
 }
 
-// New makes an authority whose files go away with the test.
+// New returns a self-signed CA whose files are removed when the test ends.
 func New(t testing.TB) *CA {
 	t.Helper()
 	return newCA(t, "authority", nil)
 }
 
-// Under makes an authority that this one signed.
-func (ca *CA) Under(name string) *CA {
+// Intermediate returns a new intermediate CA signed by ca.
+func (ca *CA) Intermediate(name string) *CA {
 	ca.t.Helper()
 	return newCA(ca.t, name, ca)
 }
 
-// newCA makes an authority, signed by another one or by itself.
+// newCA returns a CA signed by signer, or self-signed if signer is nil.
 func newCA(t testing.TB, name string, signer *CA) *CA {
 	ca := &CA{t: t, dir: t.TempDir(), key: newKey(t)}
 	ca.File = filepath.Join(ca.dir, "ca.crt")
@@ -63,13 +63,14 @@ func newCA(t testing.TB, name string, signer *CA) *CA {
 	return ca
 }
 
-// Issue writes name.crt and name.key, for 127.0.0.1 and localhost, good for a while.
-func (ca *CA) Issue(name string, good time.Duration) (cert, key string) {
+// Issue writes name.crt and name.key, a certificate for 127.0.0.1 and localhost that expires after
+// validFor, and returns their paths.
+func (ca *CA) Issue(name string, validFor time.Duration) (cert, key string) {
 	ca.t.Helper()
 	k := newKey(ca.t)
 	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{
 		SerialNumber: big.NewInt(time.Now().UnixNano()), Subject: pkix.Name{CommonName: name},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(good),
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(validFor),
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, DNSNames: []string{"localhost"},
