@@ -1,7 +1,7 @@
-// Package bit makes a number of yes or no, for which Go has no conversion.
+// Package bit converts a bool to an int.
 package bit
 
-// Of is 1 for true and 0 for false.
+// Of returns 1 for true and 0 for false.
 func Of(b bool) int {
 	if b {
 		return 1
