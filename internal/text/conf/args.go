@@ -7,13 +7,12 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/quoted"
 )
 
-// ErrUnbalanced says that a quote was left open, or that something other than
-// a blank follows a closing quote.
+// ErrUnbalanced reports an unclosed quote, or a closing quote that is not followed by white space.
 var ErrUnbalanced = errors.New("unbalanced quotes")
 
-// SplitArgs splits a line into arguments and takes their quotes off. A quoted
-// part may start inside an argument (a"b c" is one argument, "ab c"), but must
-// end with it. A blank line has no arguments. A NUL ends the line, as it does for Redis.
+// SplitArgs splits a line into unquoted arguments. A quote may open in the middle of an argument (a"b
+// c" is the single argument "ab c") but must close at its end. A blank line has no arguments. As in
+// Redis, a NUL ends the line.
 //
 // The only error is [ErrUnbalanced].
 func SplitArgs(line string) ([]string, error) {
@@ -65,8 +64,7 @@ func Quote(arg string) string {
 	return string(append(b, '"'))
 }
 
-// QuoteIfNeeded is Quote for an argument that [SplitArgs] would not return
-// unchanged when it stands bare, and arg itself otherwise.
+// QuoteIfNeeded is like [Quote] but returns arg unchanged if it is safe without quotes.
 func QuoteIfNeeded(arg string) string {
 	if arg == "" || arg[0] == '#' {
 		return Quote(arg)

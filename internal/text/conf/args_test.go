@@ -10,7 +10,7 @@ import (
 func TestSplitArgs(t *testing.T) {
 	tests := []struct {
 		line string
-		want []string // nil: unbalanced
+		want []string // nil means ErrUnbalanced
 	}{
 		{"", []string{}},
 		{" \t ", []string{}},
@@ -66,8 +66,7 @@ func TestQuote(t *testing.T) {
 	}
 }
 
-// Whatever SplitArgs makes of a line, quoting the arguments and splitting again
-// gives the same arguments; and any bytes survive quoting.
+// Arbitrary bytes, and the arguments of any valid line, round-trip through Quote and SplitArgs.
 func FuzzQuote(f *testing.F) {
 	for _, s := range []string{"port 6379", `a "b\x00" 'c\''`, "\xff\x00", `"`, "a\tb\rc", "# x"} {
 		f.Add(s)

@@ -2,13 +2,11 @@ package conf
 
 import "strings"
 
-// maxTypos is how many letters may differ before a known name is no longer
-// worth suggesting.
+// maxTypos is the largest edit distance at which a name is suggested.
 const maxTypos = 3
 
-// Nearest returns the known name closest to what somebody typed, or "" when
-// none is close: at most three edits, and fewer than half of its letters.
-// Case does not count. Of several equally close the first one is returned.
+// Nearest returns the known name closest to typed, ignoring case, or "" if none is close. A close name
+// needs at most three edits, and fewer than half its length. Ties go to the first name.
 func Nearest(typed string, known []string) string {
 	typed = strings.ToLower(typed)
 	best, bestDist := "", maxTypos+1
@@ -21,9 +19,8 @@ func Nearest(typed string, known []string) string {
 	return best
 }
 
-// editDistance counts the insertions, deletions, replacements and swaps of
-// neighbours that turn a into b. A distance of limit or more may be reported
-// as any number from limit on.
+// editDistance returns the number of insertions, deletions, substitutions and adjacent transpositions
+// that turn a into b. If that is at least limit, it may return any value >= limit.
 func editDistance(a, b string, limit int) int {
 	if diff := len(a) - len(b); diff >= limit || -diff >= limit {
 		return limit

@@ -10,19 +10,19 @@ import (
 	"strings"
 )
 
-// Limits on what is read: far above any real file, low enough that a wrong
-// path (a data file, a device) or a file that includes itself ends with an error.
+// Input limits. They far exceed any real configuration, but turn a wrong path (a data file, a device)
+// or an include cycle into an error.
 const (
 	MaxFileBytes    = 16 << 20
 	MaxLineBytes    = 1 << 20
 	MaxIncludeDepth = 16
-	maxIncludeFiles = 1024 // in all, so that files including each other cannot fan out
+	maxIncludeFiles = 1024 // in total, to bound the fan-out of nested includes
 )
 
-// Pos is where a directive stands.
+// Pos is the source position of a directive.
 type Pos struct {
-	File string // as it was opened, or a description such as "command line"
-	Line int    // from 1
+	File string // path as opened, or a description such as "command line"
+	Line int    // 1-based
 }
 
 func (p Pos) String() string { return fmt.Sprintf("%s:%d", p.File, p.Line) }
@@ -32,13 +32,13 @@ type Directive struct {
 	Pos  Pos
 	Name string   // in lower case
 	Args []string // without their quotes
-	Text string   // the line as written, without surrounding blanks
+	Text string   // the original line, trimmed
 
-	Included  bool // its file is one that another includes
-	Generated bool // it stands below [Marker]: a rewrite has put it there
+	Included  bool // comes from an included file
+	Generated bool // follows [Marker], so it was added by a rewrite
 }
 
-// Error is a line that cannot be used, with its position.
+// Error describes an invalid line and its position.
 type Error struct {
 	Pos  Pos
 	Text string // the line
@@ -49,7 +49,7 @@ func (e *Error) Error() string { return e.Pos.String() + ": " + e.Err.Error() }
 
 func (e *Error) Unwrap() error { return e.Err }
 
-// Errorf makes the error of this directive.
+// Errorf returns an [*Error] at d's position.
 func (d Directive) Errorf(format string, args ...any) *Error {
 	return &Error{Pos: d.Pos, Text: d.Text, Err: fmt.Errorf(format, args...)}
 }
@@ -62,14 +62,14 @@ var (
 	errTooManyFiles   = fmt.Errorf("more than %d included files", maxIncludeFiles)
 )
 
-// Load reads the file at path and those it includes. An include stands for the
-// directives of its file at its place; its path is relative to the working
-// directory, as in Redis, and may be a pattern, which may match nothing.
+// Load reads the file at path and expands includes in place. As in Redis, include paths are relative to
+// the working directory. Both path and include paths may be glob patterns, which need not match any
+// file.
 //
-// So may path be one. An unusable line is an [*Error]; a file that cannot be read is an
-// error of package os for the first file and an [*Error] for an included one.
+// An invalid line or an unreadable included file yields an [*Error]. An unreadable top-level file
+// yields the error from package os.
 func Load(path string) ([]Directive, error) {
-	paths, err := matching(path)
+	paths, err := expandGlob(path)
 	if err != nil {
 		return nil, err
 	}
@@ -86,40 +86,40 @@ func Load(path string) ([]Directive, error) {
 	return p.out, nil
 }
 
-// Survey is what [Load] returns to a process that works in dir, without the lines and files that
-// cannot be read.
+// Survey is a best-effort [Load]: it resolves includes relative to dir, and skips invalid lines and
+// unreadable files.
 func Survey(path, dir string) []Directive {
 	text, err := readFile(path)
 	if err != nil {
 		return nil
 	}
-	p := parser{dir: dir, survey: true}
+	p := parser{dir: dir, bestEffort: true}
 	_ = p.parse(path, text, 0)
 	return p.out
 }
 
-// patternLetters are those that make a path a pattern.
-const patternLetters = "*?["
+// globChars are the characters that make a path a glob pattern.
+const globChars = "*?["
 
-// matching are the files a path stands for: itself, or what matches it as a pattern. A star
-// stands for no hidden file: editors leave some.
-func matching(path string) ([]string, error) {
-	if !strings.ContainsAny(path, patternLetters) {
+// expandGlob returns the files that match path, or path itself if it is not a pattern. Wildcards do not
+// match hidden files, such as editor swap files.
+func expandGlob(path string) ([]string, error) {
+	if !strings.ContainsAny(path, globChars) {
 		return []string{path}, nil
 	}
 	matches, err := filepath.Glob(path)
-	if _, closed := os.ReadDir(filepath.Dir(path)); len(matches) == 0 && errors.Is(closed, os.ErrPermission) {
-		return nil, closed // it may have lines, and they would not be in force
+	if _, dirErr := os.ReadDir(filepath.Dir(path)); len(matches) == 0 && errors.Is(dirErr, os.ErrPermission) {
+		return nil, dirErr // do not silently ignore files in an unreadable directory
 	}
 	slices.Sort(matches)
-	hides := strings.HasPrefix(filepath.Base(path), ".")
+	wantHidden := strings.HasPrefix(filepath.Base(path), ".")
 	return slices.DeleteFunc(matches, func(m string) bool {
-		return !hides && strings.HasPrefix(filepath.Base(m), ".")
+		return !wantHidden && strings.HasPrefix(filepath.Base(m), ".")
 	}), err
 }
 
-// LoadReader is [Load] for a configuration that is no file, such as standard
-// input; name stands for it in positions.
+// LoadReader is like [Load] but reads from r, such as standard input. name is the file name used in
+// positions.
 func LoadReader(name string, r io.Reader) ([]Directive, error) {
 	text, err := readAll(r)
 	if err != nil {
@@ -128,7 +128,7 @@ func LoadReader(name string, r io.Reader) ([]Directive, error) {
 	return Parse(name, text)
 }
 
-// Parse is [Load] for text already read; file stands for it in positions.
+// Parse is like [Load] but parses text. file is the name used in positions.
 func Parse(file, text string) ([]Directive, error) {
 	var p parser
 	if err := p.parse(file, text, 0); err != nil {
@@ -138,10 +138,10 @@ func Parse(file, text string) ([]Directive, error) {
 }
 
 type parser struct {
-	out      []Directive
-	included int
-	dir      string // that relative includes are in; "": the working directory
-	survey   bool   // what cannot be read is left out
+	out        []Directive
+	included   int
+	dir        string // base for relative includes; "" means the working directory
+	bestEffort bool   // skip invalid lines and unreadable files
 }
 
 func (p *parser) parse(file, text string, depth int) error {
@@ -153,7 +153,7 @@ func (p *parser) parse(file, text string, depth int) error {
 			ok, err = false, p.include(d, depth+1)
 		}
 		switch {
-		case err != nil && !p.survey:
+		case err != nil && !p.bestEffort:
 			return err
 		case err != nil || !ok:
 			generated = generated || strings.TrimSpace(raw) == Marker
@@ -176,7 +176,7 @@ func parseLine(raw string, pos Pos) (d Directive, ok bool, err error) {
 		d.Text = text[:80] + "…"
 		return d, false, d.Errorf("%w", errLineTooLong)
 	}
-	if err := checkLetters(text); err != nil {
+	if err := checkLookalikes(text); err != nil {
 		return d, false, d.Errorf("%w", err)
 	}
 	args, err := SplitArgs(text)
@@ -194,7 +194,7 @@ func (p *parser) include(d Directive, depth int) error {
 	if depth > MaxIncludeDepth {
 		return d.Errorf("%w", errTooDeep)
 	}
-	paths, err := matching(p.from(d.Args[0]))
+	paths, err := expandGlob(p.resolve(d.Args[0]))
 	if err != nil {
 		return d.Errorf("include %s: %w", d.Args[0], err)
 	}
@@ -203,7 +203,7 @@ func (p *parser) include(d Directive, depth int) error {
 			return d.Errorf("%w", errTooManyFiles)
 		}
 		text, err := readFile(path)
-		if err != nil && p.survey {
+		if err != nil && p.bestEffort {
 			continue
 		}
 		if err != nil {
@@ -216,20 +216,20 @@ func (p *parser) include(d Directive, depth int) error {
 	return nil
 }
 
-// from is the path of an include as this process finds it.
-func (p *parser) from(path string) string {
+// resolve resolves an include path relative to p.dir.
+func (p *parser) resolve(path string) string {
 	if p.dir == "" || filepath.IsAbs(path) {
 		return path
 	}
 	dir := p.dir
-	if strings.ContainsAny(path, patternLetters) {
+	if strings.ContainsAny(path, globChars) {
 		dir = strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`).Replace(dir)
 	}
 	return filepath.Join(dir, path)
 }
 
-// ReadText reads a file that people write: a configuration, or users. Byte order marks and
-// UTF-16 become plain UTF-8.
+// ReadText reads a hand-edited file, such as a configuration or ACL file. It converts UTF-16 to UTF-8
+// and strips any byte order mark.
 func ReadText(path string) (string, error) {
 	b, err := os.ReadFile(path)
 	return decode(b), err

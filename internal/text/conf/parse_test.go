@@ -29,7 +29,7 @@ func TestParseErrorsNameTheLine(t *testing.T) {
 		"port 1\na \"b":                          `f:2: Unbalanced quotes in configuration line`,
 		"a " + strings.Repeat("x", MaxLineBytes): "f:1: line longer than 1048576 bytes",
 		"\n\ninclude /nonexistent/x":             "f:3: can't open config file '/nonexistent/x': open /nonexistent/x: no such file or directory",
-		"include [":                              "", // a pattern that is malformed
+		"include [":                              "", // malformed glob pattern
 	} {
 		_, err := Parse("f", text)
 		var e *Error
@@ -70,13 +70,12 @@ func TestInclude(t *testing.T) {
 	}
 	got, err = Load(dir + "/d*.inc")
 	if err != nil || len(got) != 2 || got[0].Pos.File != dir+"/d1.inc" || got[1].Pos.File != dir+"/d2.inc" {
-		t.Errorf("a pattern is %v, %v", got, err)
+		t.Errorf("Load(glob) = %v, %v", got, err)
 	}
 }
 
-// Files that include themselves end with an error and not with the stack.
-// A folder that this user may not read could have lines that matter.
-func TestIncludeOfAClosedFolder(t *testing.T) {
+// A glob in an unreadable directory is an error, because the directory may contain configuration files.
+func TestGlobInUnreadableDirectory(t *testing.T) {
 	if os.Geteuid() == 0 {
 		t.Skip("root may read everything")
 	}
@@ -89,6 +88,7 @@ func TestIncludeOfAClosedFolder(t *testing.T) {
 	}
 }
 
+// Include cycles and excessive includes yield an error instead of a stack overflow.
 func TestIncludeIsBounded(t *testing.T) {
 	dir := t.TempDir()
 	self := filepath.Join(dir, "self.conf")
@@ -119,14 +119,13 @@ func TestLoadReportsAMissingFile(t *testing.T) {
 	}
 }
 
-func TestLoadRefusesWhatNeverEnds(t *testing.T) {
+func TestLoadRejectsEndlessFile(t *testing.T) {
 	if _, err := Load("/dev/zero"); !errors.Is(err, errFileTooLong) {
 		t.Errorf("Load(/dev/zero) = %v, want %v", err, errFileTooLong)
 	}
 }
 
-// Every directive of a text can be written back from its name and arguments so
-// that it parses to itself again.
+// Parsed directives round-trip through Quote and Parse.
 func FuzzParse(f *testing.F) {
 	for _, s := range []string{
 		"port 6379\n# c\nsave 900 1 300 10\n", "a \"b\\x00\" 'c'\r\n", "include x\n", "\x00\n\"",
@@ -135,7 +134,7 @@ func FuzzParse(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		if strings.Contains(strings.ToLower(text), "include") {
-			return // it would read files
+			return // includes would read real files
 		}
 		got, err := Parse("f", text)
 		if err != nil {

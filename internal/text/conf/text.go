@@ -9,10 +9,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/quoted"
 )
 
-// decode makes UTF-8 without a byte order mark of the text of a file, as editors on Windows
-// and PowerShell write it: UTF-8 and UTF-16 with a mark, and UTF-16 without one, which every
-// second zero byte of the first directive gives away. Lines that end in a carriage return
-// alone end in a line feed. Other text stays as it is.
+// decode converts file contents with [UTF8], and changes CR-only line endings to LF.
 func decode(b []byte) string {
 	text := UTF8(b)
 	if strings.Contains(text, "\r") && !strings.Contains(text, "\n") {
@@ -21,7 +18,9 @@ func decode(b []byte) string {
 	return text
 }
 
-// UTF8 is text in UTF-8 of what such editors write; the ends of lines stay as they are.
+// UTF8 converts text saved by Windows editors or PowerShell to UTF-8 without a byte order mark (BOM).
+// It detects UTF-16 by its BOM, or by alternating zero bytes at the start. Other input, and line
+// endings, are unchanged.
 func UTF8(b []byte) string {
 	if rest, ok := strings.CutPrefix(string(b), "\xef\xbb\xbf"); ok {
 		return rest
@@ -29,7 +28,7 @@ func UTF8(b []byte) string {
 	if len(b) < 4 {
 		return string(b)
 	}
-	high, low := 0, 1 // where the bytes of a character are
+	high, low := 0, 1 // byte order within a UTF-16 code unit
 	switch {
 	case b[0] == 0xfe && b[1] == 0xff, b[0] == 0 && b[1] != 0 && b[2] == 0 && b[3] != 0:
 	case b[0] == 0xff && b[1] == 0xfe, b[0] != 0 && b[1] == 0 && b[2] != 0 && b[3] == 0:
@@ -47,8 +46,8 @@ func UTF8(b []byte) string {
 	return string(utf16.Decode(units))
 }
 
-// invisible names the characters that look like a blank, or like nothing, and are none to
-// the grammar.
+// invisible describes r if it is an invisible or space-like character that the parser does not treat as
+// white space. Otherwise it returns "".
 func invisible(r rune) string {
 	switch {
 	case r == 0x00a0, r == 0x202f, r == 0x2007:
@@ -63,7 +62,7 @@ func invisible(r rune) string {
 	return ""
 }
 
-// looksEmpty reports whether a line shows nothing but blanks, or a comment.
+// looksEmpty reports whether a line is blank or a comment, ignoring invisible characters.
 func looksEmpty(line string) bool {
 	line = strings.TrimLeftFunc(line, func(r rune) bool { return strings.ContainsRune(" \t\r\n", r) || invisible(r) != "" })
 	return line == "" || line[0] == '#'
@@ -71,11 +70,11 @@ func looksEmpty(line string) bool {
 
 const curlyQuotes = "“”„‟‘’‚‛«»"
 
-// checkLetters finds what an editor or a web page put in the place of a blank or a quote:
-// it would become part of a name or a password without anybody seeing it. In straight quotes such
-// a character is allowed.
-func checkLetters(line string) error {
-	quote, start, count := byte(0), true, 0 // the quote that is open; an argument begins
+// checkLookalikes rejects Unicode lookalikes of spaces and quotes, as inserted by editors and web
+// pages. They would otherwise silently become part of a name or password. They are allowed inside
+// straight quotes.
+func checkLookalikes(line string) error {
+	quote, start, count := byte(0), true, 0 // the open quote, if any; whether an argument starts here
 	for i := 0; i < len(line); count++ {
 		r, size := utf8.DecodeRuneInString(line[i:])
 		c := line[i]
@@ -92,10 +91,10 @@ func checkLetters(line string) error {
 			quote = c
 		case c < utf8.RuneSelf:
 		case invisible(r) != "":
-			return fmt.Errorf("character %d of this line is %s (U+%04X): replace it by a plain blank, or put the value in quotes if it is meant",
+			return fmt.Errorf("character %d of this line is %s (U+%04X): replace it with a regular space, or quote the value if it is intentional",
 				count+1, invisible(r), r)
 		case start && strings.ContainsRune(curlyQuotes, r):
-			return fmt.Errorf("character %d of this line is a curly quote, %c (U+%04X): use a straight one, \", or put the value in quotes if it is meant",
+			return fmt.Errorf("character %d of this line is a curly quote, %c (U+%04X): use a straight quote (\"), or quote the value if it is intentional",
 				count+1, r, r)
 		}
 		start = quoted.IsSpace(c)

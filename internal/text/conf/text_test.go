@@ -9,7 +9,7 @@ import (
 	"unicode/utf16"
 )
 
-// A file means the same however an editor saved it.
+// A file parses identically in every supported encoding.
 func TestLoadReadsEveryEncoding(t *testing.T) {
 	const text = "port 7000\r\n# it’s a comment\u00a0\r\n\u00a0\r\nrequirepass \"pä“ss\u00a0\"\r\n"
 	want, err := Parse("f", text)
@@ -26,8 +26,8 @@ func TestLoadReadsEveryEncoding(t *testing.T) {
 		return string(b)
 	}
 	for name, saved := range map[string]string{
-		"UTF-8 with a mark": "\ufeff" + text, "old Mac": strings.ReplaceAll(text, "\n", ""), "UTF-16LE": wide("\xff\xfe", 1, 0), "UTF-16BE": wide("\xfe\xff", 0, 1),
-		"UTF-16LE without a mark": wide("", 1, 0), "UTF-16BE without a mark": wide("", 0, 1),
+		"UTF-8 with BOM": "\ufeff" + text, "old Mac": strings.ReplaceAll(text, "\n", ""), "UTF-16LE": wide("\xff\xfe", 1, 0), "UTF-16BE": wide("\xfe\xff", 0, 1),
+		"UTF-16LE without BOM": wide("", 1, 0), "UTF-16BE without BOM": wide("", 0, 1),
 	} {
 		path := filepath.Join(t.TempDir(), "f")
 		if err := os.WriteFile(path, []byte(saved), 0o600); err != nil {
@@ -47,9 +47,8 @@ func TestLoadReadsEveryEncoding(t *testing.T) {
 	}
 }
 
-// Letters that look like blanks and quotes and are none are named with their place, unless
-// somebody put them in quotes.
-func TestInvisibleAndCurlyLetters(t *testing.T) {
+// Unquoted lookalikes of spaces and quotes are reported with their column.
+func TestUnicodeLookalikes(t *testing.T) {
 	for line, want := range map[string]string{
 		"port\u00a07000":           "character 5 of this line is a non-breaking space (U+00A0)",
 		"port 7000\u200b":          "character 10 of this line is an invisible character (U+200B)",

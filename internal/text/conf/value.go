@@ -12,7 +12,7 @@ var (
 	errNotMemory = errors.New("argument must be a memory value")
 )
 
-// ParseBool reads yes or no, in any case.
+// ParseBool parses "yes" or "no", ignoring case.
 func ParseBool(s string) (bool, error) {
 	switch {
 	case strings.EqualFold(s, "yes"):
@@ -23,7 +23,7 @@ func ParseBool(s string) (bool, error) {
 	return false, errNotBool
 }
 
-// FormatBool is yes or no.
+// FormatBool returns "yes" or "no".
 func FormatBool(v bool) string {
 	if v {
 		return "yes"
@@ -31,9 +31,9 @@ func FormatBool(v bool) string {
 	return "no"
 }
 
-// ParseMemory reads a number of bytes with an optional unit in any case: b,
-// k and kb (1000 and 1024), m and mb, g and gb. No sign, no fraction. No digits
-// are 0, and what is above 2^64-1 is 2^64-1, as Redis reads them.
+// ParseMemory parses a byte count with an optional case-insensitive unit: b, k (1000), kb (1024), m,
+// mb, g or gb. Signs and fractions are invalid. As in Redis, a missing number means 0, and values
+// saturate at 2^64-1.
 func ParseMemory(s string) (uint64, error) {
 	digits := strings.TrimRight(s, "bBkKmMgG")
 	unit, ok := memoryUnit(strings.ToLower(s[len(digits):]))
@@ -73,8 +73,8 @@ func memoryUnit(s string) (bytes uint64, ok bool) {
 	return 0, false
 }
 
-// ParseMemoryPercent reads a number of bytes as [ParseMemory] does, or a
-// percentage such as 5%, which comes back negative (-5), as Redis keeps it.
+// ParseMemoryPercent is like [ParseMemory] but also accepts a percentage. As in Redis, percentages are
+// represented as negative numbers: 5% is -5.
 func ParseMemoryPercent(s string) (int64, error) {
 	if p, ok := strings.CutSuffix(s, "%"); ok {
 		n, err := strconv.ParseUint(p, 10, 31)
@@ -90,8 +90,8 @@ func ParseMemoryPercent(s string) (int64, error) {
 	return int64(n), nil
 }
 
-// FormatMemory writes a number of bytes the way a rewritten file shows it:
-// with the largest of gb, mb, kb that divides it, and bare otherwise.
+// FormatMemory formats a byte count for a rewritten file, using the largest of gb, mb and kb that
+// divides it evenly, or no unit.
 func FormatMemory(n uint64) string {
 	for _, u := range []struct {
 		bytes uint64

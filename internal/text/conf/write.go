@@ -10,14 +10,12 @@ import (
 	"github.com/vedette-ha/vedette/internal/platform/atomicfile"
 )
 
-// WriteAtomic replaces the file at path by data so that a crash at any instant
-// leaves the old text or the new one: a temporary file next to it, fsync, rename,
-// fsync of the directory. An existing file keeps its mode; a new one gets perm.
-// A symbolic link is followed and stays.
+// WriteAtomic atomically replaces the file at path with data: it writes and fsyncs a temporary file,
+// renames it, and fsyncs the directory. An existing file keeps its mode; a new one gets perm. Symbolic
+// links are followed, not replaced.
 //
-// Where the directory does not allow that but the file itself can be written
-// (a single file mounted into a container), it is written in place and fsynced,
-// which a crash may tear.
+// If the file is writable but cannot be replaced, such as a single file mounted into a container, it is
+// overwritten in place and fsynced. A crash can then leave it partially written.
 func WriteAtomic(path string, data []byte, perm os.FileMode) error {
 	if real, err := filepath.EvalSymlinks(path); err == nil {
 		path = real
@@ -26,7 +24,7 @@ func WriteAtomic(path string, data []byte, perm os.FileMode) error {
 		perm = st.Mode().Perm()
 	}
 	err := atomicfile.WriteBytes(path, atomicfile.Options{Perm: perm}, data)
-	if onlyInPlace(err) {
+	if shouldWriteInPlace(err) {
 		return overwriteFile(path, data)
 	}
 	if err != nil {
@@ -35,9 +33,9 @@ func WriteAtomic(path string, data []byte, perm os.FileMode) error {
 	return nil
 }
 
-// onlyInPlace reports that a failed replacement is worth a try in place: the
-// directory is not writable, or the file is a mount point.
-func onlyInPlace(err error) bool {
+// shouldWriteInPlace reports whether err indicates that the directory is not writable or the file is a
+// mount point.
+func shouldWriteInPlace(err error) bool {
 	for _, e := range []error{syscall.EACCES, syscall.EPERM, syscall.EROFS,
 		syscall.EBUSY, syscall.EXDEV} {
 		if errors.Is(err, e) {

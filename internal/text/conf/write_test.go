@@ -50,7 +50,7 @@ func TestOverwriteFile(t *testing.T) {
 	}
 }
 
-// A file in a directory that allows no new files is written in place.
+// A writable file in a read-only directory is overwritten in place.
 func TestWriteAtomicInPlaceWhereOnlyTheFileIsWritable(t *testing.T) {
 	if os.Getuid() == 0 {
 		t.Skip("the superuser may write anywhere")
