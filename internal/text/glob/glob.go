@@ -1,16 +1,15 @@
-// Package glob matches strings against Redis's patterns, those of KEYS, SCAN,
-// PSUBSCRIBE and CONFIG GET: "*" any bytes, "?" one byte, "[abc]", "[^abc]" and
-// "[a-z]" one byte of a class, "\" takes the special meaning from the next byte.
+// Package glob implements the Redis glob patterns used by KEYS, SCAN, PSUBSCRIBE and CONFIG GET. "*"
+// matches any bytes, "?" one byte, and "[abc]", "[^abc]" and "[a-z]" one byte of a class; "\" escapes
+// the next byte.
 //
-// The semantics are Redis 7.2's to the letter, oddities included: a class need not
-// be closed, a trailing "\" matches itself, and only the empty pattern matches the
-// empty string. The work is bounded by the product of both lengths, whatever the
-// pattern.
+// The semantics match Redis 7.2 exactly, including quirks: a class need not be closed, a trailing "\"
+// matches itself, and only the empty pattern matches the empty string. Matching takes O(len(pattern) ×
+// len(s)) time in the worst case.
 //
 // Source: https://redis.io/docs/latest/commands/keys/
 package glob
 
-// Text is what patterns and subjects are made of.
+// Text is the type constraint for patterns and input strings.
 type Text interface{ ~string | ~[]byte }
 
 // Match reports whether pattern matches the whole of s.
@@ -19,17 +18,17 @@ func Match[P, S Text](pattern P, s S) bool { return match(pattern, s, false) }
 // MatchFold is [Match] with ASCII letters compared regardless of case.
 func MatchFold[P, S Text](pattern P, s S) bool { return match(pattern, s, true) }
 
-// match walks both texts once. When it is stuck it goes back to the last "*" and
-// lets that take one byte more. Going back further cannot help: whatever an
-// earlier "*" could take, the last one can take too.
+// match scans pattern and s together. On a mismatch it backtracks to the most recent "*" and lets it
+// consume one more byte. Backtracking further is unnecessary, because that "*" can absorb anything an
+// earlier one could.
 func match[P, S Text](pattern P, s S, fold bool) bool {
 	if len(s) == 0 {
 		return len(pattern) == 0
 	}
 	var (
 		i, j  int      // offsets in pattern and s
-		star  = -1     // offset behind the last "*", -1 without one
-		taken = len(s) // offset in s where what the last "*" takes ends
+		star  = -1     // pattern offset after the most recent "*", or -1
+		taken = len(s) // offset in s where that star's match ends
 	)
 	for j < len(s) {
 		if i < len(pattern) && pattern[i] == '*' {
@@ -61,8 +60,8 @@ func skipStars[P Text](pattern P, i int) int {
 	return i
 }
 
-// matchOne matches c against the element at pattern[i], which is not a "*", and
-// returns the offset behind that element.
+// matchOne matches c against the element at pattern[i], which is not a "*", and returns the offset
+// after that element.
 func matchOne[P Text](pattern P, i int, c byte, fold bool) (next int, ok bool) {
 	switch pattern[i] {
 	case '?':
@@ -77,8 +76,8 @@ func matchOne[P Text](pattern P, i int, c byte, fold bool) (next int, ok bool) {
 	return i + 1, equal(pattern[i], c, fold)
 }
 
-// matchClass matches c against the class whose first byte behind "[" is at
-// pattern[i]. A class that is not closed ends with the pattern.
+// matchClass matches c against the character class whose contents start at pattern[i]. An unclosed
+// class extends to the end of the pattern.
 func matchClass[P Text](pattern P, i int, c byte, fold bool) (next int, ok bool) {
 	negated := i < len(pattern) && pattern[i] == '^'
 	if negated {
@@ -89,7 +88,7 @@ func matchClass[P Text](pattern P, i int, c byte, fold bool) (next int, ok bool)
 		left := len(pattern) - i
 		switch {
 		case pattern[i] == '\\' && left >= 2:
-			// Not folded, as in Redis.
+			// Escaped bytes are case-sensitive, as in Redis.
 			found = found || pattern[i+1] == c
 			i += 2
 		case left >= 3 && pattern[i+1] == '-':
@@ -106,8 +105,8 @@ func matchClass[P Text](pattern P, i int, c byte, fold bool) (next int, ok bool)
 	return i, found != negated
 }
 
-// inRange takes the ends of a range in either order. They are folded after being
-// put in order, as in Redis.
+// inRange reports whether c is between from and to, given in either order. As in Redis, case folding
+// happens after the bounds are ordered.
 func inRange(from, to, c byte, fold bool) bool {
 	if from > to {
 		from, to = to, from

@@ -38,7 +38,7 @@ func TestMatch(t *testing.T) {
 	}
 }
 
-// A pattern made to explode costs no more than both lengths multiplied.
+// A pathological pattern does not cause exponential backtracking.
 func TestWorkIsBounded(t *testing.T) {
 	pattern := strings.Repeat("a*", 10_000) + "b"
 	s := strings.Repeat("a", 50_000)
@@ -51,8 +51,8 @@ func TestWorkIsBounded(t *testing.T) {
 	}
 }
 
-// twin tries every way a "*" can go.
-func twin(p, s string, fold bool) bool {
+// naiveMatch is a reference implementation that tries every expansion of each "*".
+func naiveMatch(p, s string, fold bool) bool {
 	if s == "" {
 		return strings.Trim(p, "*") == ""
 	}
@@ -60,64 +60,64 @@ func twin(p, s string, fold bool) bool {
 		return false
 	}
 	if p[0] == '*' {
-		return twin(p[1:], s, fold) || twin(p, s[1:], fold)
+		return naiveMatch(p[1:], s, fold) || naiveMatch(p, s[1:], fold)
 	}
-	set, rest := twinElement(p)
+	set, rest := naiveElement(p)
 	for _, r := range set {
 		a, b, c := r.from, r.to, s[0]
 		if fold && !r.exact {
-			a, b, c = twinLower(a), twinLower(b), twinLower(c)
+			a, b, c = naiveLower(a), naiveLower(b), naiveLower(c)
 		}
 		if a <= c && c <= b {
-			return !set[0].not && twin(rest, s[1:], fold)
+			return !set[0].not && naiveMatch(rest, s[1:], fold)
 		}
 	}
-	return len(set) > 0 && set[0].not && twin(rest, s[1:], fold)
+	return len(set) > 0 && set[0].not && naiveMatch(rest, s[1:], fold)
 }
 
-type twinRange struct {
+type byteRange struct {
 	from, to   byte
 	exact, not bool
 }
 
-// twinElement reads the first element of p as a set of ranges.
-func twinElement(p string) (set []twinRange, rest string) {
+// naiveElement parses the first element of p as a set of byte ranges.
+func naiveElement(p string) (set []byteRange, rest string) {
 	switch {
 	case p[0] == '?':
-		return []twinRange{{from: 0, to: 255, exact: true}}, p[1:]
+		return []byteRange{{from: 0, to: 255, exact: true}}, p[1:]
 	case p[0] == '\\' && len(p) > 1:
-		return []twinRange{{from: p[1], to: p[1]}}, p[2:]
+		return []byteRange{{from: p[1], to: p[1]}}, p[2:]
 	case p[0] != '[':
-		return []twinRange{{from: p[0], to: p[0]}}, p[1:]
+		return []byteRange{{from: p[0], to: p[0]}}, p[1:]
 	}
 	p, not := strings.CutPrefix(p[1:], "^")
 	if not {
-		set = append(set, twinRange{from: 1, to: 0, exact: true, not: true})
+		set = append(set, byteRange{from: 1, to: 0, exact: true, not: true})
 	}
 	for p != "" && p[0] != ']' {
 		switch {
 		case p[0] == '\\' && len(p) > 1:
-			set = append(set, twinRange{from: p[1], to: p[1], exact: true})
+			set = append(set, byteRange{from: p[1], to: p[1], exact: true})
 			p = p[2:]
 		case len(p) > 2 && p[1] == '-':
-			set = append(set, twinRange{from: min(p[0], p[2]), to: max(p[0], p[2])})
+			set = append(set, byteRange{from: min(p[0], p[2]), to: max(p[0], p[2])})
 			p = p[3:]
 		default:
-			set = append(set, twinRange{from: p[0], to: p[0]})
+			set = append(set, byteRange{from: p[0], to: p[0]})
 			p = p[1:]
 		}
 	}
 	return set, strings.TrimPrefix(p, "]")
 }
 
-func twinLower(c byte) byte {
+func naiveLower(c byte) byte {
 	if c > 127 {
 		return c
 	}
 	return strings.ToLower(string(rune(c)))[0]
 }
 
-// Match agrees with a version that tries everything.
+// Match agrees with the naive reference implementation.
 func FuzzMatch(f *testing.F) {
 	for _, seed := range [][2]string{{"a*b?[c-e]", "axxbyd"}, {"[^a-]", "b"}, {"\\*[\\]]", "*]"}, {"*a*b*c", "xaxbxc"}, {"[A-z]", "Q"}} {
 		f.Add(seed[0], seed[1])
@@ -127,7 +127,7 @@ func FuzzMatch(f *testing.F) {
 			return
 		}
 		for _, fold := range []bool{false, true} {
-			want := twin(p, s, fold)
+			want := naiveMatch(p, s, fold)
 			if s == "" {
 				want = p == ""
 			}
@@ -138,7 +138,7 @@ func FuzzMatch(f *testing.F) {
 	})
 }
 
-// KEYS of redis-server finds what Match matches, CONFIG GET what MatchFold does.
+// Match agrees with redis-server's KEYS, and MatchFold with its CONFIG GET.
 func TestAgreesWithRedis(t *testing.T) {
 	addr := redistest.Start(t)
 	c, err := net.Dial("tcp", addr)
@@ -167,7 +167,7 @@ func TestAgreesWithRedis(t *testing.T) {
 			got[v.Text()] = true
 		}
 		for _, s := range subjects {
-			// KEYS takes a lone "*" as "all", before any matching.
+			// KEYS special-cases "*", so it also returns the empty key.
 			if want := Match(p, s) || p == "*"; got[s] != want {
 				t.Errorf("pattern %q, key %q: Redis %v, ours %v", p, s, got[s], want)
 			}
@@ -188,7 +188,7 @@ func TestAgreesWithRedis(t *testing.T) {
 	}
 }
 
-// patterns returns every pattern of up to three of the elements that matter.
+// patterns returns all combinations of up to three representative pattern elements.
 func patterns() (all []string) {
 	elements := []string{"", "*", "?", "a", "b", "[a-c]", "[^a]", "[", "]", "[^", "\\", "-", "^", "[a-", "[]", "[\\]]", "\\*"}
 	for _, x := range elements {
