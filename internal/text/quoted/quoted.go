@@ -1,15 +1,16 @@
-// Package quoted reads words in the way of Redis's configuration files and of commands typed as a
-// line: white space separates them, and quotes keep it.
+// Package quoted tokenizes arguments as Redis does in configuration files and inline commands: white
+// space separates them, except inside quotes.
 package quoted
 
-// EndsWord and IsSpace differ in \v and \f, which separate words but do not end one, as in Redis.
+// EndsWord reports whether c terminates an unquoted word. As in Redis, \v and \f are skipped between
+// words (see IsSpace) but do not terminate one.
 func EndsWord(c byte) bool { return c == ' ' || c == '\t' || c == '\n' || c == '\r' }
 
 func IsSpace(c byte) bool { return EndsWord(c) || c == '\v' || c == '\f' }
 
-// Append appends the word at line[i:] to dst, without its quotes and with its escapes decoded. It
-// returns the offset behind the word, or -1 if it is malformed: a quote may open in the middle of
-// a word (a"b c" is ab c), but must close at its end.
+// Append appends the word at line[i:] to dst, removing quotes and decoding escapes. It returns the
+// offset after the word, or -1 if the word is malformed. A quote may open in the middle of a word (a"b
+// c" is ab c) but must close at its end.
 func Append[Text string | []byte](dst []byte, line Text, i int) ([]byte, int) {
 	for ; i < len(line) && !EndsWord(line[i]); i++ {
 		c := line[i]
