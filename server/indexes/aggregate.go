@@ -9,10 +9,10 @@ import (
 
 // FT.AGGREGATE index query [options]
 func (s *Set) cmdFTAggregate(ctx *command.Ctx) error {
-	return s.answerAggregate(ctx, command.CopyArgs(ctx.Args[2:]), nil)
+	return s.execAggregate(ctx, command.CopyArgs(ctx.Args[2:]), nil)
 }
 
-func (s *Set) answerAggregate(ctx *command.Ctx, args [][]byte, p *profile) error {
+func (s *Set) execAggregate(ctx *command.Ctx, args [][]byte, p *profile) error {
 	ix, err := s.queriedIndex(ctx)
 	if err != nil {
 		return err
@@ -26,12 +26,12 @@ func (s *Set) answerAggregate(ctx *command.Ctx, args [][]byte, p *profile) error
 	}
 	q := s.newQuery(ctx, ix, a.Timeout)
 	defer q.finally()
-	if err := a.Begin(ix.Index, q.order(p), s.cellsOf(ix)); err != nil {
+	if err := a.Begin(ix.Index, q.order(p), s.cellLoader(ix)); err != nil {
 		return resp.NewError(err.Error())
 	}
 	q.searches = a.Searches()
 	q.distribute(a)
-	w := q.answerRows(a, p)
+	w := q.newRowsReply(a, p)
 	if a.Cursor {
 		w.cursor, w.count = &rowCursor{name: string(ctx.Args[1]), q: q, rows: a}, a.ReadCount
 	}
@@ -41,10 +41,10 @@ func (s *Set) answerAggregate(ctx *command.Ctx, args [][]byte, p *profile) error
 
 // FT.HYBRID index SEARCH query [options] VSIM @field $vector [options] [COMBINE ...] [steps]
 func (s *Set) cmdFTHybrid(ctx *command.Ctx) error {
-	return s.answerHybrid(ctx, command.CopyArgs(ctx.Args[2:]), nil)
+	return s.execHybrid(ctx, command.CopyArgs(ctx.Args[2:]), nil)
 }
 
-func (s *Set) answerHybrid(ctx *command.Ctx, args [][]byte, p *profile) error {
+func (s *Set) execHybrid(ctx *command.Ctx, args [][]byte, p *profile) error {
 	ix, err := s.queriedIndex(ctx)
 	if err != nil {
 		return err
@@ -55,26 +55,27 @@ func (s *Set) answerHybrid(ctx *command.Ctx, args [][]byte, p *profile) error {
 	}
 	q := s.newQuery(ctx, ix, h.Timeout)
 	defer q.finally()
-	if err := h.Begin(ix.Index, q.order(p), s.cellsOf(ix)); err != nil {
+	if err := h.Begin(ix.Index, q.order(p), s.cellLoader(ix)); err != nil {
 		return resp.NewError(err.Error())
 	}
-	q.searches, q.warns = h.Searches(), true
+	q.searches, q.canWarn = h.Searches(), true
 	q.distribute(h)
-	w := q.answerRows(h.Aggregation, p)
+	w := q.newRowsReply(h.Aggregation, p)
 	w.hybrid = h
 	q.run(w.step, w.reply)
 	return nil
 }
 
-// cellsOf returns what reads the documents of an index.
-func (s *Set) cellsOf(ix *index) func(key []byte, path string) search.Cell {
-	return func(key []byte, path string) search.Cell { return s.cell(ix, key, path) }
+// cellLoader returns the callback through which an aggregation loads document fields.
+func (s *Set) cellLoader(ix *index) func(key []byte, path string) search.Cell {
+	return func(key []byte, path string) search.Cell { return s.loadCell(ix, key, path) }
 }
 
-// cell returns what a path has in a document: with * a list of all names and values.
-func (s *Set) cell(ix *index, key []byte, path string) search.Cell {
-	e, there := s.space.DB(DB).Stored(key)
-	if !there {
+// loadCell returns the value at path in the document at key. For the path *, it returns a list of all
+// names and values.
+func (s *Set) loadCell(ix *index, key []byte, path string) search.Cell {
+	e, exists := s.space.DB(DB).Stored(key)
+	if !exists {
 		return search.Cell{}
 	}
 	if path == "*" && !ix.JSON {
@@ -93,7 +94,7 @@ func (s *Set) cell(ix *index, key []byte, path string) search.Cell {
 	return s.cellOf(ix, e, path)
 }
 
-// cellOf returns what a path has in a document.
+// cellOf returns the value at path in e.
 func (s *Set) cellOf(ix *index, e keyspace.Entry, path string) search.Cell {
 	if text, ok := s.fieldText(ix, e, path, plainText); ok {
 		return search.TextCell(string(text))

@@ -23,19 +23,19 @@ func (s *Set) cmdFTAlter(ctx *command.Ctx) error {
 	if len(args) < 4 || !resp.Is(args[0], "SCHEMA") || !resp.Is(args[1], "ADD") {
 		return resp.Errorf("ALTER must be followed by SCHEMA ADD and fields")
 	}
-	words := append(command.CopyArgs(ix.words), command.CopyArgs(args[2:])...)
-	changed, err := newIndex(words)
+	createArgs := append(command.CopyArgs(ix.createArgs), command.CopyArgs(args[2:])...)
+	changed, err := newIndex(createArgs)
 	if err != nil {
 		return err
 	}
-	if err := s.permitDefining(ctx, ix); err != nil {
+	if err := s.checkTemporaryACL(ctx, ix); err != nil {
 		return err
 	}
-	scan := keyScan{completeFields: len(ix.Fields), recovers: ix.recovers}
-	if ix.scans {
+	scan := keyScan{completeFields: len(ix.Fields), recovering: ix.recovering}
+	if ix.scanning {
 		scan.completeFields = ix.completeFields
 	}
-	ix.words, ix.paths = changed.words, changed.paths
+	ix.createArgs, ix.paths = changed.createArgs, changed.paths
 	if reads := ix.FilterReads(changed.Fields[len(ix.Fields):]); !ix.Extend(changed.Definition) || reads {
 		scan.completeFields = 0
 	}
@@ -45,17 +45,17 @@ func (s *Set) cmdFTAlter(ctx *command.Ctx) error {
 	return nil
 }
 
-// FT.ALIASADD alias index, and FT.ALIASUPDATE alike
+// FT.ALIASADD | FT.ALIASUPDATE alias index
 func (s *Set) cmdFTAliasAdd(ctx *command.Ctx) error {
 	alias := string(ctx.Args[1])
 	ix := s.byName[string(ctx.Args[2])]
 	if ix == nil {
 		return resp.Errorf("Unknown index name (or name is an alias itself)")
 	}
-	if err := s.permit(ctx, ix, false); err != nil {
+	if err := s.checkACL(ctx, ix, false); err != nil {
 		return err
 	}
-	if old := s.aliases[alias]; old != nil && s.permit(ctx, old, false) != nil {
+	if old := s.aliases[alias]; old != nil && s.checkACL(ctx, old, false) != nil {
 		return errIndexPerm
 	}
 	if s.aliases[alias] != nil && ctx.Cmd.Name == "FT.ALIASADD" || s.byName[alias] != nil {
@@ -73,7 +73,7 @@ func (s *Set) cmdFTAliasDel(ctx *command.Ctx) error {
 	if ix == nil {
 		return errNoAlias
 	}
-	if err := s.permit(ctx, ix, false); err != nil {
+	if err := s.checkACL(ctx, ix, false); err != nil {
 		return err
 	}
 	delete(s.aliases, string(ctx.Args[1]))
@@ -89,8 +89,8 @@ func (s *Set) cmdFTAliasList(ctx *command.Ctx) error {
 		return err
 	}
 	var names []string
-	for name, of := range s.aliases {
-		if of == ix {
+	for name, target := range s.aliases {
+		if target == ix {
 			names = append(names, name)
 		}
 	}
@@ -117,7 +117,7 @@ func (s *Set) cmdFTTagVals(ctx *command.Ctx) error {
 	}
 	var (
 		tags Pieces
-		from []byte // the tag with which the next slice begins
+		from []byte // tag at which the next time slice resumes
 		n    int
 	)
 	q := s.newQuery(ctx, ix, search.DefaultTimeout)
@@ -143,7 +143,7 @@ func (s *Set) cmdFTTagVals(ctx *command.Ctx) error {
 	return nil
 }
 
-// FT.EXPLAIN index query [DIALECT n], and FT.EXPLAINCLI alike
+// FT.EXPLAIN | FT.EXPLAINCLI index query [DIALECT n]
 func (s *Set) cmdFTExplain(ctx *command.Ctx) error {
 	ix, err := s.queriedIndex(ctx)
 	if err != nil {

@@ -53,40 +53,41 @@ var examples = []string{
 	"FT.PROFILE i SEARCH LIMITED QUERY red|blue NOCONTENT", "FT.PROFILE i AGGREGATE QUERY * LOAD 1 @t",
 }
 
-var oddArguments = []string{"", "0", "-1", "0.5", "1.5", "3", "nan", "inf", "2147483647", "9223372036854775807", "1e308", "@", "*", "\xff"}
+var edgeCaseArguments = []string{"", "0", "-1", "0.5", "1.5", "3", "nan", "inf", "2147483647", "9223372036854775807", "1e308", "@", "*", "\xff"}
 
 func split(t *testing.T, line string) []string {
 	t.Helper()
-	words, err := conf.SplitArgs(line)
+	argv, err := conf.SplitArgs(line)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return words
+	return argv
 }
 
-// survives sends a command, and fails the test if the server panics.
-func (n *server) survives(words ...string) {
+// mustNotPanic sends a command and fails the test if the server panics.
+func (n *server) mustNotPanic(argv ...string) {
 	n.t.Helper()
-	args := make([]any, len(words))
-	for i, w := range words {
+	args := make([]any, len(argv))
+	for i, w := range argv {
 		args[i] = w
 	}
 	if _, err := n.c.Do(n.t.Context(), args...); err != nil && strings.Contains(err.Error(), "internal error") {
-		n.t.Errorf("%.300q: %v", words, err)
+		n.t.Errorf("%.300q: %v", argv, err)
 	}
 }
 
 func (n *server) run(lines ...string) {
 	n.t.Helper()
 	for _, line := range lines {
-		if got := n.ask(line); strings.HasPrefix(got, "-") {
+		if got := n.do(line); strings.HasPrefix(got, "-") {
 			n.t.Fatalf("%.200s: %s", line, got)
 		}
 	}
 }
 
-// Each argument of each command is removed or replaced by odd values, also in a truncated command.
-func TestOddArguments(t *testing.T) {
+// No command panics when it is truncated, or when any argument is removed or replaced by an edge-case
+// value.
+func TestMalformedArgumentsDoNotPanic(t *testing.T) {
 	for _, row := range new(indexes.Set).Commands() {
 		if !slices.ContainsFunc(examples, func(e string) bool { return strings.HasPrefix(e+" ", row.Name+" ") }) {
 			t.Errorf("%s has no example", row.Name)
@@ -94,26 +95,26 @@ func TestOddArguments(t *testing.T) {
 	}
 	n := start(t)
 	for _, example := range examples {
-		words := split(t, example)
-		writes := strings.Contains(n.ask("COMMAND INFO "+words[0]), "write")
+		argv := split(t, example)
+		writes := strings.Contains(n.do("COMMAND INFO "+argv[0]), "write")
 		n.run(fixture...)
-		try := func(words []string) {
-			n.survives(words...)
-			if writes && !strings.Contains(words[0], "CREATE") {
-				n.survives("FT.SEARCH", "i", "*")
+		try := func(argv []string) {
+			n.mustNotPanic(argv...)
+			if writes && !strings.Contains(argv[0], "CREATE") {
+				n.mustNotPanic("FT.SEARCH", "i", "*")
 				n.run(fixture...)
 			} else if writes {
-				n.survives("FT.SEARCH", "j", "*")
-				n.survives("FT.DROPINDEX", "j")
+				n.mustNotPanic("FT.SEARCH", "j", "*")
+				n.mustNotPanic("FT.DROPINDEX", "j")
 			}
 		}
-		for i := 1; i < len(words); i++ {
-			try(words[:i])
-			try(slices.Delete(slices.Clone(words), i, i+1))
-			for _, odd := range oddArguments {
-				changed := slices.Replace(slices.Clone(words), i, i+1, odd)
+		for i := 1; i < len(argv); i++ {
+			try(argv[:i])
+			try(slices.Delete(slices.Clone(argv), i, i+1))
+			for _, value := range edgeCaseArguments {
+				changed := slices.Replace(slices.Clone(argv), i, i+1, value)
 				try(changed)
-				if i+2 < len(words) {
+				if i+2 < len(argv) {
 					try(changed[:i+2])
 				}
 			}
@@ -121,7 +122,7 @@ func TestOddArguments(t *testing.T) {
 	}
 }
 
-// Queries and expressions are random sequences of the tokens of their languages.
+// Queries and expressions built from random token sequences never cause a panic.
 func TestGeneratedQueries(t *testing.T) {
 	query := strings.Split(`red shoe the a | | ( ) - ~ * " ' % sho* *oe w'?e*' @t: @g:{ } @g:{a} @n:[0_3] @n>1 @p:[1_2_5_km] @z: @t|g: $v $e \ "" `+
 		`@s:[WITHIN_$s] @v:[VECTOR_RANGE_9_$v] ismissing(@g) =>[KNN_1_@v_$v] =>{$slop:1} =>{$inorder:true} =>{$weight:nan} =>{$ef_runtime:-1}`, " ")
@@ -143,15 +144,15 @@ func TestGeneratedQueries(t *testing.T) {
 	for i := range cases {
 		q, dialect := text(query), []string{"DIALECT", strconv.Itoa(1 + i%2)}
 		params := slices.Concat(dialect, []string{"PARAMS", "6", "v", "AB", "e", "", "s", "POLYGON ((0 0, 0 2, 2 2, 2 0, 0 0))"})
-		n.survives(slices.Concat([]string{"FT.SEARCH", "i", q}, options[i%len(options)], params)...)
-		n.survives(slices.Concat([][]string{{"FT.EXPLAIN", "i", q}, {"FT.PROFILE", "i", "SEARCH", "QUERY", q},
+		n.mustNotPanic(slices.Concat([]string{"FT.SEARCH", "i", q}, options[i%len(options)], params)...)
+		n.mustNotPanic(slices.Concat([][]string{{"FT.EXPLAIN", "i", q}, {"FT.PROFILE", "i", "SEARCH", "QUERY", q},
 			{"FT.AGGREGATE", "i", q, "ADDSCORES"}, {"FT.HYBRID", "i", "SEARCH", q, "VSIM", "@v", "$v", "FILTER", text(query)},
 			{"FT.AGGREGATE", "i", "*", "APPLY", text(expression)}}[i/2%5], params)...)
-		n.survives(slices.Concat([]string{"FT.SPELLCHECK", "i", q}, dialect)...)
+		n.mustNotPanic(slices.Concat([]string{"FT.SPELLCHECK", "i", q}, dialect)...)
 	}
 }
 
-// A document that exceeds a limit of the index is indexed or counted as a failure, also after a reload.
+// A very large document is either indexed or counted as an indexing failure, before and after a reload.
 func TestOversizedDocuments(t *testing.T) {
 	list := func(item string, n int) string { return "[" + strings.Repeat(item+",", n-1) + item + "]" }
 	n := start(t, "enable-debug-command yes")
@@ -171,10 +172,10 @@ func TestOversizedDocuments(t *testing.T) {
 	} {
 		n.run("FLUSHALL", "FT.CREATE i ON JSON SCHEMA "+test.field, `JSON.SET `+strings.Repeat("k", 70000)+` $ '{"f":`+test.value+`}'`)
 		for range 2 {
-			if got, want := n.ask("FT.SEARCH i * LIMIT 0 0"), fmt.Sprintf("[%d]", test.indexed); got != want {
+			if got, want := n.do("FT.SEARCH i * LIMIT 0 0"), fmt.Sprintf("[%d]", test.indexed); got != want {
 				t.Errorf("%s: %s, want %s", test.field, got, want)
 			}
-			if got := n.ask("FT.INFO i"); !strings.Contains(got, fmt.Sprint(`"hash_indexing_failures" `, 1-test.indexed)) {
+			if got := n.do("FT.INFO i"); !strings.Contains(got, fmt.Sprint(`"hash_indexing_failures" `, 1-test.indexed)) {
 				t.Errorf("%s: %.900s", test.field, got)
 			}
 			n.run("DEBUG RELOAD")

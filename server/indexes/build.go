@@ -8,28 +8,30 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// scanBatch is how many keys are taken from the keyspace at a time.
+// scanBatch is the number of keys fetched per keyspace scan call.
 const scanBatch = 16
 
-// keyScan is a pass over the keys that an index may cover.
+// keyScan is the state of an incremental keyspace scan for an index's documents.
 type keyScan struct {
-	scans   bool // the pass is not finished
-	cursor  uint64
-	wrapped bool        // the cursor has returned to 0
-	queued  changedKeys // found, and not visited yet
-	scanned int         // keys that the cursor has passed
+	scanning bool
+	cursor   uint64
+	wrapped  bool     // the cursor has returned to 0
+	queued   keyQueue // keys fetched but not yet visited
+	scanned  int      // keys examined so far
 
-	// completeFields is how many of the first fields are indexed for all documents meanwhile. It is 0, and
-	// documents may be missing, unless the scan only fills fields that FT.ALTER has added.
+	// completeFields is the number of leading schema fields that are already fully indexed. It is
+	// nonzero only while backfilling fields added by FT.ALTER; otherwise whole documents may be
+	// missing.
 	completeFields int
-	// recovers is set if the index existed before the dataset was replaced: clients expect it to be there.
-	recovers bool
+	// recovering is set when rebuilding an existing index, for example after a load. Clients expect
+	// such an index to be available.
+	recovering bool
 }
 
-// walk visits keys until the scan is finished or more returns false. visit may delete keys.
-func (s *Set) walk(ix *index, more func() bool, visit func(key []byte)) {
-	for goesOn := true; goesOn; goesOn = more() {
-		if key, ok := ix.queued.take(); ok {
+// scanKeys visits keys until the scan finishes or more returns false. visit may delete keys.
+func (s *Set) scanKeys(ix *index, more func() bool, visit func(key []byte)) {
+	for proceed := true; proceed; proceed = more() {
+		if key, ok := ix.queued.pop(); ok {
 			visit(key)
 			continue
 		}
@@ -37,7 +39,8 @@ func (s *Set) walk(ix *index, more func() bool, visit func(key []byte)) {
 			ix.keyScan = keyScan{}
 			return
 		}
-		// The filter also sees the keys of slots that are being imported, and deletes no expired key.
+		// Collect keys in the filter callback, which also sees importing slots and does not trigger
+		// lazy expiry.
 		ix.cursor = s.space.DB(DB).ScanMatch(ix.cursor, scanBatch, func(e keyspace.Entry) bool {
 			if ix.scanned++; ix.covers(e) {
 				ix.queued.add(e.Key())
@@ -48,37 +51,37 @@ func (s *Set) walk(ix *index, more func() bool, visit func(key []byte)) {
 	}
 }
 
-// covers reports whether a key has the type and a prefix of the index.
+// covers reports whether e matches the index's key type and prefixes.
 func (ix *index) covers(e keyspace.Entry) bool {
 	return (ix.JSON && e.Kind() == keyspace.JSON || !ix.JSON && e.Kind() == keyspace.Hash) && ix.Wants(e.Key())
 }
 
-// scanFor continues to index the keys that existed before the index or its newest fields. Those that have
-// changed since are indexed already.
-func (s *Set) scanFor(ix *index, more func() bool) {
+// backfill continues indexing the keys that predate the index or its newest fields. Keys modified since
+// then are already indexed.
+func (s *Set) backfill(ix *index, more func() bool) {
 	began := s.host.Mono()
-	s.walk(ix, more, func(key []byte) {
+	s.scanKeys(ix, more, func(key []byte) {
 		if !ix.UpToDate(key) && !s.unaffected(ix, key) {
 			s.reindex(ix, key)
 		}
 	})
-	ix.took += s.host.Mono() - began
+	ix.indexingTime += s.host.Mono() - began
 }
 
-// unaffected reports whether an indexed document has nothing for the fields that FT.ALTER has added.
+// unaffected reports whether an indexed document needs no reindexing for the fields added by FT.ALTER.
 func (s *Set) unaffected(ix *index, key []byte) bool {
 	if ix.completeFields == 0 || !ix.Has(key) {
 		return false
 	}
-	e, there := s.space.DB(DB).Stored(key)
-	return there && s.readDocument(ix, e) && !ix.Concerns(&s.doc, ix.completeFields)
+	e, exists := s.space.DB(DB).Stored(key)
+	return exists && s.readDocument(ix, e) && !ix.Concerns(&s.doc, ix.completeFields)
 }
 
-// beginScan starts a scan. It is finished immediately if there are no keys.
+// beginScan starts a keyspace scan, unless there are no keys to scan.
 func (s *Set) beginScan(ix *index, scan keyScan) {
 	db := s.space.DB(DB)
 	if ix.keyScan = (keyScan{}); db.Len() > 0 || db.HiddenKeys() != nil || s.host.Loading() {
-		ix.keyScan, ix.scans = scan, true
+		ix.keyScan, ix.scanning = scan, true
 	}
 }
 
@@ -87,29 +90,30 @@ func (s *Set) rebuild(ix *index) {
 	s.dropCursors(ix)
 	ix.Reset()
 	ix.fieldTimers = fieldTimers{}
-	s.beginScan(ix, keyScan{recovers: true})
+	s.beginScan(ix, keyScan{recovering: true})
 }
 
-// Rescan rebuilds all indexes, since the dataset has been replaced.
+// Rescan rebuilds all indexes after the dataset has been replaced.
 func (s *Set) Rescan() {
-	s.forgetDropped()
-	s.changed = changedKeys{}
+	s.abandonDrops()
+	s.changed = keyQueue{}
 	for _, ix := range s.all {
 		ix.poisoned = nil
 		s.rebuild(ix)
 	}
 }
 
-// Recovering reports whether an index is incomplete because the dataset has been loaded or replaced. FT.CREATE
-// and FT.ALTER do not count: they reach all replicas at once, and would leave no server ready.
+// Recovering reports whether an index is incomplete because the dataset was loaded or replaced. Builds
+// for FT.CREATE and FT.ALTER do not count: they run on all replicas simultaneously, which would leave
+// no server ready.
 func (s *Set) Recovering() bool {
-	return slices.ContainsFunc(s.all, func(ix *index) bool { return ix.recovers })
+	return slices.ContainsFunc(s.all, func(ix *index) bool { return ix.recovering })
 }
 
 // Building returns how many indexes are incomplete, for any reason.
 func (s *Set) Building() (n int) {
 	for _, ix := range s.all {
-		if ix.scans {
+		if ix.scanning {
 			n++
 		}
 	}
@@ -121,13 +125,13 @@ var errPoisoned = errors.New("Internal error while indexing the document, see th
 // reindex makes an index reflect the current value of a key.
 func (s *Set) reindex(ix *index, key []byte) {
 	defer s.containPanic(ix, key)
-	e, there := s.space.DB(DB).Stored(key)
+	e, exists := s.space.DB(DB).Stored(key)
 	next := int64(keyspace.NoExpire)
-	if there {
+	if exists {
 		next = nextFieldExpiry(e, s.space.Now())
 	}
 	switch ix.fieldTimers.set(key, next); {
-	case !there:
+	case !exists:
 		delete(ix.poisoned, string(key))
 		ix.Delete(key)
 		return
@@ -143,14 +147,14 @@ func (s *Set) reindex(ix *index, key []byte) {
 		ix.lastUse = s.host.Mono()
 	}
 	if ix.Worn() {
-		s.log.Info().Str("index", ix.name).Msg("An index has had four billion changes, and is rebuilt")
+		s.log.Info().Str("index", ix.name).Msg("Rebuilding a search index that ran out of document IDs after four billion updates")
 		s.rebuild(ix)
 	}
 }
 
-// containPanic turns a panic while indexing a key into an indexing failure. Otherwise the document would end
-// the master and its replicas, and again at every start. The index may be inconsistent, so it is rebuilt
-// without that key. The dataset is not affected: indexing only reads it.
+// containPanic turns a panic while indexing a key into an indexing failure. Otherwise the document
+// would crash the master and its replicas, and again on every restart. The index may be inconsistent,
+// so it is rebuilt without that key. The dataset is unaffected because indexing only reads it.
 func (s *Set) containPanic(ix *index, key []byte) {
 	cause := recover()
 	if cause == nil {

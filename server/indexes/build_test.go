@@ -11,23 +11,23 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// idleHost is a master whose clock stands still.
-type idleHost struct{ Host }
+// stubHost is a fake master with a frozen clock.
+type stubHost struct{ Host }
 
-func (idleHost) Mono() time.Duration { return 0 }
-func (idleHost) Loading() bool       { return false }
-func (idleHost) MayDelete() bool     { return true }
+func (stubHost) Mono() time.Duration { return 0 }
+func (stubHost) Loading() bool       { return false }
+func (stubHost) MayDelete() bool     { return true }
 
-// A bug that makes indexing panic costs the documents that trigger it, and the rebuild terminates.
+// A panic during indexing excludes only the offending document, and the resulting rebuild terminates.
 func TestPanicWhileIndexingIsAFailure(t *testing.T) {
 	space, log := keyspace.New(keyspace.Options{Databases: 1}), zerolog.Nop()
 	defer space.Close()
-	for key, text := range map[string]string{"good": `{"t":"a"}`, "bad": `{"t":`} { // no command stores invalid JSON
+	for key, text := range map[string]string{"good": `{"t":"a"}`, "bad": `{"t":`} { // invalid JSON, which no command could store, triggers the panic
 		if err := space.DB(DB).SetBlob([]byte(key), keyspace.JSON, keyspace.Raw, []byte(text), keyspace.SetOpt{}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	s := New(idleHost{}, space, config.New(), &log)
+	s := New(stubHost{}, space, config.New(), &log)
 	defer s.Clear()
 	if err := s.Define(bytes.Fields([]byte("FT.CREATE i ON JSON SCHEMA $.t TAG"))); err != nil {
 		t.Fatal(err)

@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	schema   = "SCHEMA t TEXT g TAG n NUMERIC v VECTOR FLAT 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2"
-	building = "-LOADING The search index is being built"
-	late     = "-Timeout limit was reached"
+	schema        = "SCHEMA t TEXT g TAG n NUMERIC v VECTOR FLAT 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2"
+	buildingReply = "-LOADING The search index is being built"
+	timeoutReply  = "-Timeout limit was reached"
 )
 
 // fill writes the documents x:1 to x:count. Only x:1 has the word "unique" and the vector AA.
@@ -38,14 +38,14 @@ func (n *server) atomically(lines ...string) string {
 	return redistest.InOneLine(last)
 }
 
-// complete repeats a query while the index is being built, and returns its first other reply.
-func (n *server) complete(query string) (got string) {
+// queryAfterBuild retries a query until it stops returning -LOADING, and returns the reply.
+func (n *server) queryAfterBuild(query string) (got string) {
 	n.t.Helper()
-	redistest.Eventually(n.t, "the index is built", func() bool { got = n.ask(query); return got != building })
+	redistest.Eventually(n.t, "the index is built", func() bool { got = n.do(query); return got != buildingReply })
 	return got
 }
 
-// While an index is built, every kind of query gets the complete result or -LOADING.
+// During an index build, every query type returns either the complete result or -LOADING.
 func TestNoPartialResultsDuringBuild(t *testing.T) {
 	n := start(t, "enable-debug-command yes", "search-timeout 0")
 	n.fill(3000)
@@ -58,21 +58,22 @@ func TestNoPartialResultsDuringBuild(t *testing.T) {
 		"FT.TAGVALS i g",
 		"FT.SPELLCHECK i shoa",
 	}
-	plain := func(reply string) string { before, _, _ := strings.Cut(reply, `"execution_time"`); return before }
+	stripTiming := func(reply string) string { before, _, _ := strings.Cut(reply, `"execution_time"`); return before }
 	for _, query := range queries {
-		want := plain(n.complete(query))
+		want := stripTiming(n.queryAfterBuild(query))
 		for _, cause := range [][]string{{"DEBUG RELOAD"}, {"SWAPDB 0 1", "SWAPDB 0 1"}, {"FT.DROPINDEX i", "FT.CREATE i " + schema}} {
-			if got := plain(n.atomically(append(cause, query)...)); got != want && got != building {
+			if got := stripTiming(n.atomically(append(cause, query)...)); got != want && got != buildingReply {
 				t.Errorf("%s in one transaction with %s: %s, want %s", query, cause, got, want)
 			}
-			if got := plain(n.complete(query)); got != want {
+			if got := stripTiming(n.queryAfterBuild(query)); got != want {
 				t.Errorf("%s after %s: %s, want %s", query, cause, got, want)
 			}
 		}
 	}
 }
 
-// A rebuild makes the server unready. FT.CREATE does not, but sentinels hear of both.
+// A rebuild marks the server as not ready, but FT.CREATE and FT.ALTER do not. INFO reports all builds
+// to sentinels.
 func TestBuildIsReported(t *testing.T) {
 	n := start(t, "enable-debug-command yes")
 	n.fill(10)
@@ -84,8 +85,8 @@ func TestBuildIsReported(t *testing.T) {
 		if !strings.Contains(got, "vedette_indexes_building:1") || strings.Contains(got, "not_ready:rebuilding search indexes") != test.unready {
 			t.Errorf("after %s: %s", test.cause, got)
 		}
-		n.complete("FT.TAGVALS i g")
-		if got := n.ask("INFO replication"); strings.Contains(got, "building") {
+		n.queryAfterBuild("FT.TAGVALS i g")
+		if got := n.do("INFO replication"); strings.Contains(got, "building") {
 			t.Errorf("after the build: %s", got)
 		}
 	}
@@ -96,7 +97,7 @@ func TestAlterKeepsTheIndex(t *testing.T) {
 	n := start(t, "search-timeout 0")
 	n.run("FT.CREATE i " + schema)
 	n.fill(10000)
-	n.complete("FT.TAGVALS i g")
+	n.queryAfterBuild("FT.TAGVALS i g")
 	if got := n.atomically("FT.ALTER i SCHEMA ADD m NUMERIC", "FT.SEARCH i red LIMIT 0 0"); got != "[10000]" {
 		t.Errorf("a query for an old field: %s", got)
 	}
@@ -107,29 +108,30 @@ func TestAlterKeepsTheIndex(t *testing.T) {
 		{"FT.ALTER i SCHEMA ADD z TAG INDEXMISSING", "FT.SEARCH i ismissing(@z) LIMIT 0 0 DIALECT 2", "[10000]"},
 	} {
 		n.run(test[0])
-		if got := n.complete(test[1]); got != test[2] {
+		if got := n.queryAfterBuild(test[1]); got != test[2] {
 			t.Errorf("%s after %s: %s, want %s", test[1], test[0], got, test[2])
 		}
 	}
 }
 
-// DD deletes what the finished index would have had, except what is written after the drop.
+// FT.DROPINDEX DD during a build deletes exactly the keys that the finished index would contain.
 func TestDropDuringBuild(t *testing.T) {
 	n := start(t)
 	n.fill(3000)
 	n.run("HSET x:invalid n text", "HSET x:filtered n -1", "SET x:string 1", "HSET y:1 n 1")
 	n.atomically(`FT.CREATE i PREFIX 1 x: FILTER "@n != -1" `+schema, "HSET x:new n 1", "FT.DROPINDEX i DD")
-	if got := n.ask("DBSIZE") + " " + n.ask("EXISTS x:invalid x:filtered x:string y:1"); got != "4 4" {
-		t.Errorf("keys that are left, and those that should be: %s", got)
+	if got := n.do("DBSIZE") + " " + n.do("EXISTS x:invalid x:filtered x:string y:1"); got != "4 4" {
+		t.Errorf("DBSIZE and count of expected surviving keys = %s, want 4 4", got)
 	}
 }
 
-// A query that is stopped at its timeout fails, unless the reply can carry a warning and ON_TIMEOUT allows it.
-func TestLateQueries(t *testing.T) {
+// A query that times out fails, unless the reply can carry a warning and ON_TIMEOUT allows partial
+// results.
+func TestQueryTimeout(t *testing.T) {
 	n := start(t)
 	n.run("FT.CREATE i " + schema)
 	n.fill(10000)
-	n.complete("FT.SEARCH i * TIMEOUT 0")
+	n.queryAfterBuild("FT.SEARCH i * TIMEOUT 0")
 	slow := `"` + strings.Repeat("%%%12345%%%|", 10) + `red"`
 	for _, protocol := range []string{"2", "3"} {
 		for _, policy := range []string{"return", "fail"} {
@@ -141,19 +143,19 @@ func TestLateQueries(t *testing.T) {
 				`FT.SEARCH i "(` + slow[1:len(slow)-1] + `)=>[KNN 1 @v $v]"`: false,
 				"FT.HYBRID i SEARCH " + slow + " VSIM @v $v":                 true,
 			} {
-				got := n.ask(query + " PARAMS 2 v AA DIALECT 2 TIMEOUT 1")
-				if !strings.Contains(got, late[1:]) || (got != late) != (warns && policy == "return") {
+				got := n.do(query + " PARAMS 2 v AA DIALECT 2 TIMEOUT 1")
+				if !strings.Contains(got, timeoutReply[1:]) || (got != timeoutReply) != (warns && policy == "return") {
 					t.Errorf("RESP%s, %s, %.14s...%s: %.200s", protocol, policy, query, query[len(query)-14:], got)
 				}
 			}
 		}
 	}
-	if got := n.ask("FT.SEARCH i 12* NOCONTENT") + n.ask("FT.SEARCH i *12* NOCONTENT TIMEOUT 0"); strings.Count(got, "Max prefix expansions") != 1 {
-		t.Errorf("only the second pattern has more than 200 words: %s", got)
+	if got := n.do("FT.SEARCH i 12* NOCONTENT") + n.do("FT.SEARCH i *12* NOCONTENT TIMEOUT 0"); strings.Count(got, "Max prefix expansions") != 1 {
+		t.Errorf("want one warning, as only the second pattern expands to over 200 terms: %s", got)
 	}
 }
 
-// A cursor returns every document once, although all are updated between its reads.
+// A cursor returns every document exactly once, even if all are updated between reads.
 func TestUpdatesDuringQuery(t *testing.T) {
 	n := start(t, "search-timeout 0")
 	n.run("FT.CREATE i " + schema)
@@ -168,8 +170,8 @@ func TestUpdatesDuringQuery(t *testing.T) {
 			break
 		}
 		n.fill(300)
-		if got := n.ask("FT.SEARCH i * LIMIT 0 0"); got != "[300]" {
-			t.Fatalf("a later query counts %s", got)
+		if got := n.do("FT.SEARCH i * LIMIT 0 0"); got != "[300]" {
+			t.Fatalf("a new query returned %s, want [300]", got)
 		}
 	}
 	for i := 1; i <= 300; i++ {

@@ -10,7 +10,7 @@ import (
 	"github.com/vedette-ha/vedette/server/search"
 )
 
-// Commands are those of https://redis.io/docs/latest/commands/?group=search
+// Commands returns the command table entries for https://redis.io/docs/latest/commands/?group=search
 func (s *Set) Commands() []command.Row {
 	return []command.Row{
 		{Name: "FT.CREATE", Run: s.cmdFTCreate},
@@ -39,18 +39,19 @@ func (s *Set) Commands() []command.Row {
 		{Name: "FT.DICTDEL", Run: s.cmdFTDictDel},
 		{Name: "FT.DICTDUMP", Run: s.cmdFTDictDump},
 		{Name: "FT.SPELLCHECK", Run: s.cmdFTSpellCheck},
-		// What a master of Redis 8 says to its replicas.
-		{Name: "FT._CREATEIFNX", Run: unlessDone(s.cmdFTCreate)},
-		{Name: "FT._ALTERIFNX", Run: unlessDone(s.cmdFTAlter)},
-		{Name: "FT._DROPINDEXIFX", Run: unlessDone(s.cmdFTDropIndex)},
-		{Name: "FT._DROPIFX", Run: unlessDone(s.cmdFTDrop)},
-		{Name: "FT._ALIASADDIFNX", Run: unlessDone(s.cmdFTAliasAdd)},
-		{Name: "FT._ALIASDELIFX", Run: unlessDone(s.cmdFTAliasDel)},
+		// Internal commands that a Redis 8 master propagates to its replicas.
+		{Name: "FT._CREATEIFNX", Run: idempotent(s.cmdFTCreate)},
+		{Name: "FT._ALTERIFNX", Run: idempotent(s.cmdFTAlter)},
+		{Name: "FT._DROPINDEXIFX", Run: idempotent(s.cmdFTDropIndex)},
+		{Name: "FT._DROPIFX", Run: idempotent(s.cmdFTDrop)},
+		{Name: "FT._ALIASADDIFNX", Run: idempotent(s.cmdFTAliasAdd)},
+		{Name: "FT._ALIASDELIFX", Run: idempotent(s.cmdFTAliasDel)},
 	}
 }
 
-// unlessDone makes a command one that may come twice. Other errors remain, so that a replica reports them.
-func unlessDone(run func(*command.Ctx) error) func(*command.Ctx) error {
+// idempotent wraps a command so that it replies OK if its change is already applied. Other errors pass
+// through, so that a replica reports them.
+func idempotent(run func(*command.Ctx) error) func(*command.Ctx) error {
 	return func(ctx *command.Ctx) error {
 		err := run(ctx)
 		if !alreadyDone(err) {
@@ -62,21 +63,21 @@ func unlessDone(run func(*command.Ctx) error) func(*command.Ctx) error {
 }
 
 func alreadyDone(err error) bool {
-	return err == errIsThere || err == errNoIndex || err == errAliasExists || err == errNoAlias ||
+	return err == errIndexExists || err == errNoIndex || err == errAliasExists || err == errNoAlias ||
 		err != nil && strings.HasPrefix(err.Error(), "Duplicate field in schema")
 }
 
-// The errors that clients look for: they are those of RediSearch 2, and have no code in front.
+// Clients match on these texts. They follow RediSearch 2, which omits the ERR prefix.
 var (
 	errNoIndex     = resp.NewError("Unknown index name")
 	errIndexDB     = resp.NewError("Cannot create index on db != 0")
-	errIsThere     = resp.NewError("Index already exists")
+	errIndexExists = resp.NewError("Index already exists")
 	errAliasExists = resp.Errorf("Alias already exists")
 	errNoAlias     = resp.Errorf("Alias does not exist")
 	errIndexPerm   = resp.NewError("NOPERM User does not have the required permissions to query the index")
 )
 
-// findIndex finds an index by its name or an alias, for a user who may read all of its keys.
+// findIndex looks up an index by name or alias and checks that the user may read all its keys.
 func (s *Set) findIndex(ctx *command.Ctx, name []byte) (*index, error) {
 	ix := s.byName[string(name)]
 	if ix == nil {
@@ -85,12 +86,12 @@ func (s *Set) findIndex(ctx *command.Ctx, name []byte) (*index, error) {
 	if ix == nil {
 		return nil, errNoIndex
 	}
-	return ix, s.permit(ctx, ix, false)
+	return ix, s.checkACL(ctx, ix, false)
 }
 
-// permit returns an error unless the user may read all keys of the index, or with writes change
-// them.
-func (s *Set) permit(ctx *command.Ctx, ix *index, writes bool) error {
+// checkACL returns an error unless the user may read (or, if writes is set, write) every key under the
+// index's prefixes.
+func (s *Set) checkACL(ctx *command.Ctx, ix *index, writes bool) error {
 	for _, p := range ix.Prefixes {
 		if !s.host.MayUse(ctx, p, writes) {
 			return errIndexPerm
@@ -99,12 +100,13 @@ func (s *Set) permit(ctx *command.Ctx, ix *index, writes bool) error {
 	return nil
 }
 
-// permitDefining returns an error if the index deletes keys when it expires, and the user may not.
-func (s *Set) permitDefining(ctx *command.Ctx, ix *index) error {
+// checkTemporaryACL requires read and write access for a TEMPORARY index, because its expiry deletes
+// the keys.
+func (s *Set) checkTemporaryACL(ctx *command.Ctx, ix *index) error {
 	if ix.Temporary == 0 {
 		return nil
 	}
-	return cmp.Or(s.permit(ctx, ix, false), s.permit(ctx, ix, true))
+	return cmp.Or(s.checkACL(ctx, ix, false), s.checkACL(ctx, ix, true))
 }
 
 // FT.CREATE index [ON HASH | JSON] [PREFIX n prefix ...] ... SCHEMA field [AS name] type ...
@@ -113,16 +115,16 @@ func (s *Set) cmdFTCreate(ctx *command.Ctx) error {
 		return errIndexDB
 	}
 	if s.byName[string(ctx.Args[1])] != nil {
-		return errIsThere
+		return errIndexExists
 	}
 	ix, err := newIndex(ctx.Args)
 	if err != nil {
 		return err
 	}
-	if err := s.permitDefining(ctx, ix); err != nil {
+	if err := s.checkTemporaryACL(ctx, ix); err != nil {
 		return err
 	}
-	if shadowed := s.aliases[ix.name]; shadowed != nil && s.permit(ctx, shadowed, false) != nil {
+	if shadowed := s.aliases[ix.name]; shadowed != nil && s.checkACL(ctx, shadowed, false) != nil {
 		return errIndexPerm
 	}
 	if s.addIndex(ix); !ix.SkipScan {
@@ -133,13 +135,13 @@ func (s *Set) cmdFTCreate(ctx *command.Ctx) error {
 	return nil
 }
 
-// newIndex makes an index of the words of FT.CREATE.
-func newIndex(words [][]byte) (*index, error) {
-	def, err := search.ParseDefinition(words[2:])
+// newIndex creates an index from a full FT.CREATE command.
+func newIndex(args [][]byte) (*index, error) {
+	def, err := search.ParseDefinition(args[2:])
 	if err != nil {
 		return nil, resp.NewError(err.Error())
 	}
-	ix := &index{name: string(words[1]), words: command.CopyArgs(words)}
+	ix := &index{name: string(args[1]), createArgs: command.CopyArgs(args)}
 	for i := range def.Fields {
 		if !def.JSON {
 			break
@@ -167,18 +169,18 @@ func (s *Set) cmdFTDrop(ctx *command.Ctx) error {
 	return s.dropIndex(ctx, len(ctx.Args) < 3 || !resp.Is(ctx.Args[2], "KEEPDOCS") && !resp.Is(ctx.Args[2], "_FORCEKEEPDOCS"))
 }
 
-func (s *Set) dropIndex(ctx *command.Ctx, documents bool) error {
+func (s *Set) dropIndex(ctx *command.Ctx, deleteDocs bool) error {
 	ix, err := s.findIndex(ctx, ctx.Args[1])
 	if err != nil {
 		return err
 	}
-	if !documents {
+	if !deleteDocs {
 		s.removeIndex(ix)
 		ctx.AddDirty(1)
 		ctx.Out.Status("OK")
 		return nil
 	}
-	if err := s.permit(ctx, ix, true); err != nil {
+	if err := s.checkACL(ctx, ix, true); err != nil {
 		return err
 	}
 	s.dropWithDocuments(ctx, ix)

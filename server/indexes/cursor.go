@@ -10,7 +10,7 @@ import (
 	"github.com/vedette-ha/vedette/server/search"
 )
 
-// maxCursors is how many cursors an index may have.
+// maxCursors limits the open cursors per index.
 const maxCursors = 128
 
 var errTooManyCursors = resp.NewError("Too many cursors allocated for index")
@@ -19,15 +19,15 @@ var errTooManyCursors = resp.NewError("Too many cursors allocated for index")
 // as SORTBY needs them all.
 type rowCursor struct {
 	id        int64  // 0 until the first reply
-	name      string // of the index, or the alias that the query used
+	name      string // index name or alias that the query used
 	q         *query
 	rows      *search.Aggregation
 	stopTimer func() // nil while a read is running
-	gone      bool
+	deleted   bool
 }
 
-// keepCursor suspends a cursor until its next read, and returns its id.
-func (s *Set) keepCursor(cur *rowCursor) int64 {
+// suspendCursor parks a cursor until its next read and returns its ID.
+func (s *Set) suspendCursor(cur *rowCursor) int64 {
 	if cur.id == 0 {
 		for cur.id == 0 || s.cursors[cur.id] != nil {
 			cur.id = rand.Int64N(1<<31-1) + 1
@@ -35,19 +35,19 @@ func (s *Set) keepCursor(cur *rowCursor) int64 {
 		s.cursors[cur.id] = cur
 		cur.q.ix.cursors++
 	}
-	cur.q.kept = true
-	cur.q.ix.StopCompaction() // it could not finish while the cursor exists
+	cur.q.ownedByCursor = true
+	cur.q.ix.StopCompaction() // the cursor's snapshot would keep compaction from finishing
 	cur.stopTimer = s.host.After(time.Duration(cur.rows.MaxIdle)*time.Millisecond, func() { s.dropCursor(cur) })
 	return cur.id
 }
 
-// dropCursor deletes a cursor. A read that is running finishes, and releases the query.
+// dropCursor deletes a cursor. If a read is in progress, that read releases the query when it ends.
 func (s *Set) dropCursor(cur *rowCursor) {
-	if cur.id != 0 && !cur.gone {
+	if cur.id != 0 && !cur.deleted {
 		delete(s.cursors, cur.id)
 		cur.q.ix.cursors--
 	}
-	if cur.gone = true; cur.stopTimer != nil {
+	if cur.deleted = true; cur.stopTimer != nil {
 		cur.stopTimer()
 		cur.q.release()
 	}
@@ -62,7 +62,7 @@ func (s *Set) idleCursors() (n int) {
 	return n
 }
 
-// dropRetainingCursors deletes the cursors that keep old versions of documents, which eviction cannot free.
+// dropRetainingCursors deletes the cursors that pin old document versions, which eviction cannot free.
 func (s *Set) dropRetainingCursors(ix *index) {
 	for _, cur := range s.cursors {
 		if cur.q.ix == ix && cur.q.snapshot.Retains() {
@@ -94,7 +94,7 @@ func (s *Set) cmdFTCursor(ctx *command.Ctx) error {
 	if cur != nil && cur.q.ix != ix {
 		if cur.name != string(ctx.Args[2]) {
 			cur = nil
-		} else if err := s.permit(ctx, cur.q.ix, false); err != nil { // the alias has been moved
+		} else if err := s.checkACL(ctx, cur.q.ix, false); err != nil { // the alias now points to another index
 			return err
 		}
 	}
@@ -122,15 +122,15 @@ func (s *Set) cmdFTCursor(ctx *command.Ctx) error {
 func (s *Set) readCursor(ctx *command.Ctx, cur *rowCursor) {
 	cur.stopTimer()
 	q := cur.q
-	cur.stopTimer, q.kept = nil, false
-	q.ctx, q.warns, q.deadline = ctx, ctx.Out.RESP3, s.host.Mono()+q.timeout
+	cur.stopTimer, q.ownedByCursor = nil, false
+	q.ctx, q.canWarn, q.deadline = ctx, ctx.Out.RESP3, s.host.Mono()+q.timeout
 	defer s.host.Finally(ctx, func() {
-		if !q.kept {
+		if !q.ownedByCursor {
 			s.dropCursor(cur)
 			q.release()
 		}
 	})
-	w := &rowsAnswer{query: q, rows: cur.rows, cursor: cur, count: cur.rows.ReadCount}
+	w := &rowsReply{query: q, rows: cur.rows, cursor: cur, count: cur.rows.ReadCount}
 	w.out.RESP3 = ctx.Out.RESP3
 	if len(ctx.Args) > 5 && resp.Is(ctx.Args[4], "COUNT") {
 		if n, err := strconv.Atoi(string(ctx.Args[5])); err == nil && n > 0 {

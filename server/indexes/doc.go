@@ -1,6 +1,7 @@
-// Package indexes keeps the indexes over the keys of database 0, and has the commands FT.*.
+// Package indexes maintains search indexes over the keys of database 0 and implements the FT.*
+// commands.
 //
-// A [Set] reads the documents of keys that change, and answers queries in slices, between which other
-// clients are served. It runs on the server's loop. What an index holds, and how a query finds its
-// documents, is the work of package search, which knows neither keys nor clients.
+// A [Set] reindexes keys as they change and runs queries in time slices, between which other clients
+// are served. It runs on the server's event loop. The index data structures and the query engine are in
+// package search, which is independent of the keyspace and of clients.
 package indexes

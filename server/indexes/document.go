@@ -10,8 +10,8 @@ import (
 	"github.com/vedette-ha/vedette/server/search"
 )
 
-// readDocument fills doc with what an index needs of a key. It returns false if the index
-// does not cover the key.
+// readDocument extracts the indexed fields of e into s.doc. It returns false if e does not belong in
+// the index.
 func (s *Set) readDocument(ix *index, e keyspace.Entry) bool {
 	if !ix.Passes(e.Key(), func(path string) search.Cell { return s.cellOf(ix, e, path) }) {
 		return false
@@ -90,7 +90,7 @@ func (s *Set) readHashDocument(ix *index, e keyspace.Entry) {
 	}
 	if ix.ScoreField != "" {
 		if val, ok := s.hashField(e, ix.ScoreField); ok {
-			d.Score = scoreOf(val, ix.Score)
+			d.Score = parseScore(val, ix.Score)
 		}
 	}
 	if ix.LanguageField != "" {
@@ -100,11 +100,11 @@ func (s *Set) readHashDocument(ix *index, e keyspace.Entry) {
 	}
 }
 
-func scoreOf(val []byte, otherwise float64) float64 {
+func parseScore(val []byte, fallback float64) float64 {
 	if f, err := strconv.ParseFloat(string(val), 64); err == nil && f >= 0 && f <= 1 {
 		return f
 	}
-	return otherwise
+	return fallback
 }
 
 func jsonRoot(e keyspace.Entry) json.Value {
@@ -128,7 +128,7 @@ func (s *Set) readJSONDocument(ix *index, e keyspace.Entry) {
 			v.Wrong = err.Error()
 		}
 	}
-	one := func(path string) (json.Value, bool) {
+	firstMatch := func(path string) (json.Value, bool) {
 		p, err := json.ParsePath([]byte(path))
 		if path == "" || err != nil {
 			return json.Value{}, false
@@ -136,27 +136,27 @@ func (s *Set) readJSONDocument(ix *index, e keyspace.Entry) {
 		v, ok, err := p.First(root)
 		return v, ok && err == nil
 	}
-	if v, ok := one(ix.ScoreField); ok && (v.Type() == json.Number || v.Type() == json.Integer) {
-		d.Score = scoreOf(v.AppendTo(nil), ix.Score)
+	if v, ok := firstMatch(ix.ScoreField); ok && (v.Type() == json.Number || v.Type() == json.Integer) {
+		d.Score = parseScore(v.AppendTo(nil), ix.Score)
 	}
-	if v, ok := one(ix.LanguageField); ok && v.Type() == json.String {
+	if v, ok := firstMatch(ix.LanguageField); ok && v.Type() == json.String {
 		if l := string(v.AppendString(nil)); search.IsLanguage(l) {
 			d.Language = l
 		}
 	}
 }
 
-// addJSON adds a JSON value to what a field has. Members of arrays count one by one.
-func addJSON(f *search.Field, v *search.Value, found json.Value, outer bool) {
+// addJSON appends a JSON value to v, flattening a top-level array.
+func addJSON(f *search.Field, v *search.Value, found json.Value, topLevel bool) {
 	t := found.Type()
 	number := t == json.Number || t == json.Integer
 	switch {
 	case t == json.Null:
-	case f.Type == search.Vector && t == json.Array && outer:
+	case f.Type == search.Vector && t == json.Array && topLevel:
 		addJSONVector(f, v, found)
-	case t == json.Array && outer:
-		found.Each(func(_ int, _ []byte, one json.Value) bool {
-			addJSON(f, v, one, false)
+	case t == json.Array && topLevel:
+		found.Each(func(_ int, _ []byte, elem json.Value) bool {
+			addJSON(f, v, elem, false)
 			return v.Wrong == ""
 		})
 	case f.Type == search.Numeric && number:
@@ -170,17 +170,17 @@ func addJSON(f *search.Field, v *search.Value, found json.Value, outer bool) {
 	}
 }
 
-// addJSONVector adds a list of numbers, or a list of such lists.
+// addJSONVector appends one vector (an array of numbers) or an array of vectors.
 func addJSONVector(f *search.Field, v *search.Value, list json.Value) {
 	var vector []byte
-	list.Each(func(_ int, _ []byte, one json.Value) bool {
-		switch t := one.Type(); t {
+	list.Each(func(_ int, _ []byte, elem json.Value) bool {
+		switch t := elem.Type(); t {
 		case json.Array:
-			addJSONVector(f, v, one)
+			addJSONVector(f, v, elem)
 		case json.Number, json.Integer:
-			vector = f.AppendNumber(vector, one.Float())
+			vector = f.AppendNumber(vector, elem.Float())
 		default:
-			v.Wrong = "Invalid vector: " + t.String() + " among its numbers"
+			v.Wrong = "Invalid vector: " + t.String() + " element is not a number"
 		}
 		return v.Wrong == ""
 	})

@@ -9,30 +9,30 @@ import (
 )
 
 const (
-	// dropAtOnce is how many documents are deleted between looks at the clock.
-	dropAtOnce = 16
-	// deletingSlice is how long documents are deleted in one turn.
-	deletingSlice = time.Millisecond
-	// deletingRetry is how long deletion waits while writes are paused.
-	deletingRetry = 100 * time.Millisecond
+	// deleteBatch is the number of documents deleted between yield checks.
+	deleteBatch = 16
+	// deleteTimeSlice limits the time spent deleting per event-loop iteration.
+	deleteTimeSlice = time.Millisecond
+	// deleteRetryInterval is the retry delay while writes are paused.
+	deleteRetryInterval = 100 * time.Millisecond
 )
 
 var errAbandoned = resp.NewError("The index was dropped, but the dataset or the role changed before all its documents were deleted")
 
 // deletion is the state of an index whose documents are being deleted.
 type deletion struct {
-	spared    map[string]bool // keys written since, while the scan is running
-	local     bool            // a client of a writable replica has asked for it
+	excluded  map[string]bool // keys written after the drop, which the running scan must skip
+	local     bool            // requested by a client of a writable replica
 	abandoned bool
 }
 
-// dropWithDocuments implements DD. The deletion continues if the client disconnects.
+// dropWithDocuments implements FT.DROPINDEX DD. The deletion continues if the client disconnects.
 func (s *Set) dropWithDocuments(ctx *command.Ctx, ix *index) {
 	ctx.AddDirty(1)
 	ctx.Effect([]byte("FT.DROPINDEX"), []byte(ix.name))
 	ix.local = s.host.IsReplica()
 	s.beginDrop(ix)
-	s.host.InSlices(ctx, func(more func() bool) bool { return s.drop(ix, more) }, func() error {
+	s.host.InSlices(ctx, func(more func() bool) bool { return s.stepDrop(ix, more) }, func() error {
 		if ix.abandoned {
 			return errAbandoned
 		}
@@ -41,78 +41,79 @@ func (s *Set) dropWithDocuments(ctx *command.Ctx, ix *index) {
 	})
 }
 
-// beginDrop removes an index and starts to delete its documents, including those that it has not indexed yet.
-// Replicas receive a DEL for them. A document that is written meanwhile stays: see [Set.spare].
+// beginDrop removes an index and starts deleting its documents, including those not yet indexed. The
+// deletions are propagated as DEL. Documents written in the meantime are kept; see
+// [Set.excludeFromDrop].
 func (s *Set) beginDrop(ix *index) {
-	s.unlist(ix)
+	s.unregister(ix)
 	ix.KeepKeys()
 	pending := s.changed
 	for pending.next < len(pending.ends) {
-		if key, _ := pending.take(); ix.Wants(key) {
-			ix.Delete(key) // its current value decides
+		if key, _ := pending.pop(); ix.Wants(key) {
+			ix.Delete(key) // the indexed version is stale; recheck the current value
 			ix.queued.add(key)
-			ix.wrapped, ix.scans = ix.wrapped || !ix.scans, true
+			ix.wrapped, ix.scanning = ix.wrapped || !ix.scanning, true
 		}
 	}
 	if ix.stopTimer != nil {
 		ix.stopTimer()
 	}
 	s.dropped = append(s.dropped, ix)
-	s.dropLater(ix, 0)
+	s.scheduleDrop(ix, 0)
 }
 
-// spare excludes a key from the deletion, because it has changed since the index was dropped.
-func (s *Set) spare(ix *index, key []byte) {
-	if ix.Delete(key); !ix.scans || !ix.Wants(key) || ix.spared[string(key)] {
+// excludeFromDrop exempts a key from deletion because it changed after the index was dropped.
+func (s *Set) excludeFromDrop(ix *index, key []byte) {
+	if ix.Delete(key); !ix.scanning || !ix.Wants(key) || ix.excluded[string(key)] {
 		return
 	}
-	if _, there := s.space.DB(DB).Stored(key); there {
-		if ix.spared == nil {
-			ix.spared = map[string]bool{}
+	if _, exists := s.space.DB(DB).Stored(key); exists {
+		if ix.excluded == nil {
+			ix.excluded = map[string]bool{}
 		}
-		ix.spared[string(key)] = true
+		ix.excluded[string(key)] = true
 	}
 }
 
-// dropLater continues the deletion in the background. A server that has become a replica abandons it: the
-// keys are its master's now.
-func (s *Set) dropLater(ix *index, wait time.Duration) {
+// scheduleDrop continues the deletion in the background. A server that has become a replica abandons
+// it, because its master now controls the dataset.
+func (s *Set) scheduleDrop(ix *index, wait time.Duration) {
 	ix.stopTimer = s.host.After(wait, func() {
 		switch {
 		case s.host.IsReplica() && !ix.local:
-			s.forgetDropped()
+			s.abandonDrops()
 		case !s.host.MayDelete():
-			s.dropLater(ix, deletingRetry)
-		case !s.drop(ix, s.within(deletingSlice)):
-			s.dropLater(ix, 0)
+			s.scheduleDrop(ix, deleteRetryInterval)
+		case !s.stepDrop(ix, s.timeSlice(deleteTimeSlice)):
+			s.scheduleDrop(ix, 0)
 		}
 	})
 }
 
-// drop deletes documents of a dropped index, and reports whether that is finished.
-func (s *Set) drop(ix *index, more func() bool) (done bool) {
+// stepDrop deletes a dropped index's documents for one time slice and reports whether it has finished.
+func (s *Set) stepDrop(ix *index, more func() bool) (done bool) {
 	if !slices.Contains(s.dropped, ix) {
 		return true
 	}
-	if ix.scans {
-		s.walk(ix, more, func(key []byte) {
-			e, there := s.space.DB(DB).Stored(key)
-			if there && !ix.spared[string(key)] && !ix.poisoned[string(key)] && s.readDocument(ix, e) && ix.Accepts(&s.doc) {
+	if ix.scanning {
+		s.scanKeys(ix, more, func(key []byte) {
+			e, exists := s.space.DB(DB).Stored(key)
+			if exists && !ix.excluded[string(key)] && !ix.poisoned[string(key)] && s.readDocument(ix, e) && ix.Accepts(&s.doc) {
 				s.deleteDocuments(ix, key)
 			}
 		})
-		if ix.scans {
+		if ix.scanning {
 			return false
 		}
 	}
-	for goesOn := true; ix.Len() > 0 && goesOn; goesOn = more() {
-		s.deleteDocuments(ix, ix.First(dropAtOnce)...)
+	for proceed := true; ix.Len() > 0 && proceed; proceed = more() {
+		s.deleteDocuments(ix, ix.First(deleteBatch)...)
 	}
 	if ix.Len() > 0 {
 		return false
 	}
 	s.dropped = slices.DeleteFunc(s.dropped, func(o *index) bool { return o == ix })
-	ix.end()
+	ix.release()
 	return true
 }
 
@@ -127,11 +128,11 @@ func (s *Set) deleteDocuments(ix *index, keys ...[]byte) {
 	s.host.Delete(keys)
 }
 
-// forgetDropped abandons all deletions: the keys are not the same any more.
-func (s *Set) forgetDropped() {
+// abandonDrops cancels all pending document deletions after a dataset or role change.
+func (s *Set) abandonDrops() {
 	for _, ix := range s.dropped {
 		ix.abandoned = true
-		ix.end()
+		ix.release()
 	}
 	s.dropped = nil
 }

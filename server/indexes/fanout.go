@@ -10,10 +10,10 @@ import (
 	"github.com/vedette-ha/vedette/server/search"
 )
 
-// What the commands do differently as a part of a query over all shards of a cluster: see package fanout.
+// Support for running FT.* commands across all shards of a Redis Cluster; see package fanout.
 
-// Applied reports whether a command that changes a definition has failed with err only because its
-// change is already in place.
+// Applied reports whether a definition-changing command failed with err only because its change had
+// already been applied.
 func (s *Set) Applied(ctx *command.Ctx, err error) bool {
 	if err == errIndexPerm {
 		return false
@@ -25,11 +25,11 @@ func (s *Set) Applied(ctx *command.Ctx, err error) bool {
 	}
 	switch ctx.Cmd.Name {
 	case "FT.CREATE":
-		return ix != nil && slices.EqualFunc(ix.words[2:], args, bytes.Equal)
+		return ix != nil && slices.EqualFunc(ix.createArgs[2:], args, bytes.Equal)
 	case "FT.ALTER":
 		fields := args[slices.IndexFunc(args, func(a []byte) bool { return resp.Is(a, "ADD") })+1:]
-		return ix != nil && len(fields) > 1 && len(fields) < min(len(args), len(ix.words)) &&
-			slices.EqualFunc(ix.words[len(ix.words)-len(fields):], fields, bytes.Equal)
+		return ix != nil && len(fields) > 1 && len(fields) < min(len(args), len(ix.createArgs)) &&
+			slices.EqualFunc(ix.createArgs[len(ix.createArgs)-len(fields):], fields, bytes.Equal)
 	case "FT.DROPINDEX", "FT.DROP":
 		return err == errNoIndex
 	case "FT.ALIASADD":
@@ -40,8 +40,8 @@ func (s *Set) Applied(ctx *command.Ctx, err error) bool {
 	return false
 }
 
-// shardRanking prepares a search that is one shard's part, and returns where the ranks of its hits go;
-// nil for other searches.
+// shardRanking configures a search that runs as one shard's part of a fan-out, and returns the Ranking
+// that collects its sort keys. It returns nil for other searches.
 func shardRanking(ctx *command.Ctx, r *search.Request, found *search.Search) *fanout.Ranking {
 	part := fanout.PartOf(ctx.Session)
 	if !part.OnShard() {
@@ -53,8 +53,8 @@ func shardRanking(ctx *command.Ctx, r *search.Request, found *search.Search) *fa
 	return ranking
 }
 
-// rank notes a hit that has been written.
-func (a *answer) rank(h *search.Hit) {
+// recordRank saves a written hit's sort key for the coordinator.
+func (a *searchReply) recordRank(h *search.Hit) {
 	if a.ranking != nil {
 		by, distance := a.found.Rank(h)
 		a.ranking.Hits = append(a.ranking.Hits, fanout.Rank{Missing: !by.There, Number: by.Number, Text: by.Text, Distance: distance})
@@ -67,7 +67,8 @@ type distributed interface {
 	AsCoordinator(rows [][]byte)
 }
 
-// distribute prepares an aggregation that has begun for its part in a fan-out, if it has one.
+// distribute configures an aggregation, after Begin, as a shard or coordinator if the command is part
+// of a fan-out.
 func (q *query) distribute(a distributed) {
 	switch part := fanout.PartOf(q.ctx.Session); {
 	case part.OnShard():

@@ -7,8 +7,9 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/hash"
 )
 
-// A hash field is invisible as soon as it expires, but may be deleted much later, and on a replica only by the
-// master. So an index knows when each document next loses a field, and a query first reindexes those that are due.
+// An expired hash field is invisible immediately but may be deleted much later; a replica waits for its
+// master to delete it. Each index therefore tracks every document's next field expiry, and a query
+// first reindexes the documents that are due.
 
 // fieldTimers is a min-heap with one timer for each hash that has field TTLs.
 type fieldTimers struct {
@@ -48,7 +49,7 @@ func (t *fieldTimers) Pop() any {
 	return nil
 }
 
-// set schedules key. keyspace.NoExpire removes its timer.
+// set schedules the timer for key, or removes it if at is keyspace.NoExpire.
 func (t *fieldTimers) set(key []byte, at int64) {
 	switch timer := t.byKey[string(key)]; {
 	case timer == nil && at != keyspace.NoExpire:
@@ -62,7 +63,7 @@ func (t *fieldTimers) set(key []byte, at int64) {
 	}
 }
 
-// nextFieldExpiry returns a time before which no further field of e expires, or keyspace.NoExpire.
+// nextFieldExpiry returns a lower bound on the next field expiry time in e, or keyspace.NoExpire.
 func nextFieldExpiry(e keyspace.Entry, now int64) int64 {
 	h, ok := e.Object().(*hash.Hash)
 	switch {
@@ -86,7 +87,8 @@ func hasLiveFields(e keyspace.Entry, now int64) bool {
 	return !ok || h.Expiring() < h.Len() || h.Live(now) > 0
 }
 
-// expireFields reindexes the documents that have lost a field before now, and reports whether none is left.
+// expireFields reindexes documents with a field that expired before now. It returns false if it
+// yielded.
 func (s *Set) expireFields(ix *index, now int64, more func() bool) (done bool) {
 	for t := &ix.fieldTimers; t.Len() > 0 && t.timers[0].at < min(now, s.space.Now()); {
 		if s.reindex(ix, []byte(t.timers[0].key)); !more() {

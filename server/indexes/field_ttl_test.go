@@ -7,7 +7,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
-// Nothing deletes the fields here, as on a replica.
+// Expired hash fields stop matching even if they are not deleted, as on a replica.
 func TestExpiredFieldsDoNotMatch(t *testing.T) {
 	n := start(t, "enable-debug-command yes")
 	n.run("DEBUG SET-ACTIVE-EXPIRE 0", "FT.CREATE i SCHEMA g TAG n NUMERIC", "MULTI")
@@ -16,15 +16,15 @@ func TestExpiredFieldsDoNotMatch(t *testing.T) {
 	}
 	n.run("HEXPIRE x:0 1000 FIELDS 1 n", "EXEC")
 	redistest.Eventually(t, "only live fields match", func() bool {
-		return n.ask("FT.SEARCH i @g:{a} LIMIT 0 0")+n.ask(`FT.SEARCH i "@n:[1 1]" LIMIT 0 0`)+n.ask("FT.SEARCH i * LIMIT 0 0") == "[10][10][20]"
+		return n.do("FT.SEARCH i @g:{a} LIMIT 0 0")+n.do(`FT.SEARCH i "@n:[1 1]" LIMIT 0 0`)+n.do("FT.SEARCH i * LIMIT 0 0") == "[10][10][20]"
 	})
 }
 
-// RESP2 has no place for the warning that a pattern was truncated.
+// Pattern expansion is not truncated in RESP2, whose replies cannot carry a warning.
 func TestPatternsAreCompleteInRESP2(t *testing.T) {
 	n := start(t, "search-timeout 0")
 	n.run("FT.CREATE i SCHEMA g TAG", `EVAL "for i=1,500 do redis.call('HSET', i, 'g', 'tag'..i) end" 0`)
-	if got := n.ask("FT.SEARCH i @g:{tag*} LIMIT 0 0") + n.ask("FT.SEARCH i -@g:{tag*} LIMIT 0 0"); got != "[500][0]" {
+	if got := n.do("FT.SEARCH i @g:{tag*} LIMIT 0 0") + n.do("FT.SEARCH i -@g:{tag*} LIMIT 0 0"); got != "[500][0]" {
 		t.Error(got)
 	}
 }

@@ -8,10 +8,12 @@ import (
 	"github.com/vedette-ha/vedette/server/persist"
 )
 
-// graphCommand begins the value of an [rdb.AuxGraph]: GRAPH index field chunk. No client can send it.
+// graphCommand is the pseudo-command stored in an [rdb.AuxGraph] field: GRAPH index field chunk.
+// Clients cannot send it.
 const graphCommand = "GRAPH"
 
-// Graphs returns the graphs of all vector fields, for a snapshot. They follow [Set.Definitions].
+// Graphs returns the snapshot aux fields for all vector graphs. They must be written after
+// [Set.Definitions].
 func (s *Set) Graphs() (all []persist.Aux) {
 	for _, ix := range s.all {
 		for i := range ix.Fields {
@@ -32,7 +34,7 @@ func (s *Set) Graphs() (all []persist.Aux) {
 	return all
 }
 
-// loadGraph takes the arguments of a graphCommand. A graph that is not usable is rebuilt.
+// loadGraph handles a graphCommand. An unusable graph is rebuilt.
 func (s *Set) loadGraph(args [][]byte) {
 	if ix := s.byName[string(args[1])]; ix != nil && len(args) == 4 {
 		if i := ix.Field(string(args[2])); i >= 0 {
@@ -41,18 +43,20 @@ func (s *Set) loadGraph(args [][]byte) {
 	}
 }
 
-// links reports whether there is work on the graphs of an index that can be done now. After a load the scan
-// comes first: queries wait for it, and a saved graph needs all vectors.
-func (ix *index) links() bool { return ix.Unlinked() && !(ix.scans && (ix.recovers || ix.Restoring())) }
+// canLink reports whether the index has pending graph work that may run now. After a load the keyspace
+// scan goes first, because queries wait for it and a saved graph needs all vectors.
+func (ix *index) canLink() bool {
+	return ix.Unlinked() && !(ix.scanning && (ix.recovering || ix.Restoring()))
+}
 
-// LinkOne adds one vector to each graph that is behind. Each write pays this, so that writers cannot outrun
-// the graphs.
+// LinkOne inserts one pending vector into each graph. It runs on every write as backpressure, so that
+// writers cannot outpace graph construction.
 func (s *Set) LinkOne() {
 	if s.host.Loading() {
 		return
 	}
 	for _, ix := range s.all {
-		if ix.links() {
+		if ix.canLink() {
 			ix.Link(func() bool { return false })
 		}
 	}

@@ -10,10 +10,10 @@ import (
 	"github.com/vedette-ha/vedette/server/search"
 )
 
-// sortText returns what a document is sorted by, if that is no number.
+// sortText returns a document's sort key for a non-numeric field.
 func (s *Set) sortText(ix *index, name string, key []byte) (string, bool) {
-	e, there := s.space.DB(DB).Stored(key)
-	if !there {
+	e, exists := s.space.DB(DB).Stored(key)
+	if !exists {
 		return "", false
 	}
 	i := ix.Field(trimAt(name))
@@ -31,17 +31,17 @@ func trimAt(name string) string {
 	return name
 }
 
-// textForm is how a value of a JSON document becomes text.
+// textForm selects how JSONPath matches are formatted.
 type textForm byte
 
 const (
-	plainText textForm = iota // the first that a path finds; strings without quotes
-	firstJSON                 // the same, as JSON
-	listJSON                  // the list of all that a path finds
+	plainText textForm = iota // first match, with strings unquoted
+	firstJSON                 // first match as JSON
+	listJSON                  // JSON array of all matches
 )
 
-// form is that of the fields of a reply.
-func (a *answer) form() textForm {
+// form returns the format for field values in the reply.
+func (a *searchReply) form() textForm {
 	switch {
 	case a.ix.JSON && a.r.Dialect >= 3:
 		return listJSON
@@ -51,7 +51,7 @@ func (a *answer) form() textForm {
 	return plainText
 }
 
-// fieldText returns the value of a hash's field, or what a path finds in a document.
+// fieldText returns the value of a hash field or JSONPath as text.
 func (s *Set) fieldText(ix *index, e keyspace.Entry, path string, form textForm) (text []byte, ok bool) {
 	if !ix.JSON {
 		if e.Kind() != keyspace.Hash {
@@ -86,22 +86,22 @@ func (s *Set) fieldText(ix *index, e keyspace.Entry, path string, form textForm)
 	return text, ok
 }
 
-// hit is a document of the reply: its key and the fields that are shown.
+// hit is a result document with its key and the fields to return.
 type hit struct {
 	*search.Hit
 	key    []byte
-	fields []shown
+	fields []replyField
 }
 
-// shown is a field of the reply. With FORMAT EXPAND its value is JSON.
-type shown struct {
+// replyField is a returned field. With FORMAT EXPAND its value is JSON.
+type replyField struct {
 	name  string
 	value []byte
 	json  bool
 }
 
-// writeHit writes a document: with RESP3 a map, else its parts one behind the other.
-func (a *answer) writeHit(h *hit) {
+// writeHit writes a document as a map in RESP3, or as consecutive array elements in RESP2.
+func (a *searchReply) writeHit(h *hit) {
 	o, r := &a.out.Writer, a.r
 	name := func(string) {}
 	if o.RESP3 {
@@ -141,7 +141,7 @@ func (a *answer) writeHit(h *hit) {
 	}
 }
 
-// writeJSON writes a value as RESP3 has it: objects as maps, numbers as numbers.
+// writeJSON writes a JSON value using native RESP3 types.
 func writeJSON(o *resp.Writer, v json.Value) {
 	switch v.Type() {
 	case json.Null:
@@ -165,28 +165,28 @@ func writeJSON(o *resp.Writer, v json.Value) {
 		} else {
 			o.Array(v.Len())
 		}
-		v.Each(func(_ int, name []byte, one json.Value) bool {
+		v.Each(func(_ int, name []byte, elem json.Value) bool {
 			if isObject {
 				o.Bulk(json.Text(name).AppendString(nil))
 			}
-			writeJSON(o, one)
+			writeJSON(o, elem)
 			return true
 		})
 	}
 }
 
-func (a *answer) writeScore(h *hit) {
+func (a *searchReply) writeScore(h *hit) {
 	if a.r.ExplainScore {
 		a.out.Array(2)
 		a.out.Double(h.Score)
-		a.out.BulkString("the sum of what its words add, times the score of the document")
+		a.out.BulkString("sum of the term scores, multiplied by the document score")
 		return
 	}
 	a.out.Double(h.Score)
 }
 
-func (a *answer) writePayload(h *hit) {
-	if e, there := a.s.space.DB(DB).Stored(h.key); there && a.ix.PayloadField != "" {
+func (a *searchReply) writePayload(h *hit) {
+	if e, exists := a.s.space.DB(DB).Stored(h.key); exists && a.ix.PayloadField != "" {
 		if text, ok := a.s.fieldText(a.ix, e, a.ix.PayloadField, plainText); ok {
 			a.out.Bulk(text)
 			return
@@ -195,7 +195,7 @@ func (a *answer) writePayload(h *hit) {
 	a.out.Null()
 }
 
-func (a *answer) writeSortKey(h *hit) {
+func (a *searchReply) writeSortKey(h *hit) {
 	o := &a.out
 	switch {
 	case !h.Sort.There:
@@ -207,30 +207,30 @@ func (a *answer) writeSortKey(h *hit) {
 	}
 }
 
-// fields returns what is shown of a document.
-func (a *answer) fields(e keyspace.Entry, h *search.Hit) (all []shown) {
+// fields loads the fields of a document that the reply includes.
+func (a *searchReply) fields(e keyspace.Entry, h *search.Hit) (all []replyField) {
 	r, ix := a.r, a.ix
 	add := func(name string, value []byte) {
-		all = append(all, shown{name: name, value: value})
+		all = append(all, replyField{name: name, value: value})
 		a.size += len(name) + len(value)
 	}
 	addPath := func(name, path string) {
 		if text, ok := a.s.fieldText(ix, e, path, a.form()); ok {
 			if !r.Expand {
-				text = a.marks.Text(path, text)
+				text = a.highlighter.Text(path, text)
 			}
 			add(name, text)
 			all[len(all)-1].json = r.Expand
 		}
 	}
-	far := a.found.Distances(h)
+	distances := a.found.Distances(h)
 	if r.HasReturns {
 		for _, out := range r.Returns {
-			if a.size > answerMost {
+			if a.size > maxReplyBytes {
 				break
 			}
-			if i := slices.IndexFunc(far, func(d search.Distance) bool { return d.Name == out.Path }); i >= 0 {
-				add(out.Name, []byte(search.FormatNumber(far[i].Far)))
+			if i := slices.IndexFunc(distances, func(d search.Distance) bool { return d.Name == out.Path }); i >= 0 {
+				add(out.Name, []byte(search.FormatNumber(distances[i].Far)))
 			} else if i := ix.Field(out.Path); i >= 0 {
 				addPath(out.Name, ix.Fields[i].Path)
 			} else {
@@ -239,12 +239,12 @@ func (a *answer) fields(e keyspace.Entry, h *search.Hit) (all []shown) {
 		}
 		return all
 	}
-	for _, d := range far {
+	for _, d := range distances {
 		add(d.Name, []byte(search.FormatNumber(d.Far)))
 	}
 	if !ix.JSON {
 		if e.Kind() == keyspace.Hash {
-			a.s.eachField(e, func(name, value []byte) { add(string(name), a.marks.Text(string(name), value)) })
+			a.s.eachField(e, func(name, value []byte) { add(string(name), a.highlighter.Text(string(name), value)) })
 		}
 		return all
 	}

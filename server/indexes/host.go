@@ -7,49 +7,50 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 )
 
-// Host is what a Set asks of the server, beyond what commands find in their context.
+// Host provides the server facilities that a Set needs beyond the command context.
 type Host interface {
-	// Mono is the time since the server started.
+	// Mono returns the monotonic time since the server started.
 	Mono() time.Duration
-	// After calls do once d has passed, unless the function that it returns is called before.
+	// After schedules do to run after d and returns a function that cancels it.
 	After(d time.Duration, do func()) (cancel func())
-	// Loading reports whether a data set is being loaded: [Set.Rescan] follows.
+	// Loading reports whether a dataset is being loaded. The server calls [Set.Rescan] afterward.
 	Loading() bool
 	// IsReplica reports whether the server has a master.
 	IsReplica() bool
-	// Room returns how many bytes are left below maxmemory. It is negative above it.
+	// Room returns the headroom below maxmemory in bytes; it is negative when over the limit.
 	Room() int64
-	// MayDelete reports whether the server may delete keys that no client has named: a replica waits
-	// for its master, and everybody for the end of a pause.
+	// MayDelete reports whether the server may initiate key deletions. It may not as a replica or while
+	// writes are paused.
 	MayDelete() bool
 	// Delete deletes keys of database 0 as DEL does.
 	Delete(keys [][]byte)
-	// Changed counts n changes, and has replicas and the append-only file get a command for them.
+	// Changed adds n to the dirty counter and propagates command to replicas and the AOF.
 	Changed(n, db int, command ...[]byte)
-	// MayUse reports whether the user who sent a command may read, or with writes change, all keys
-	// that begin with prefix.
+	// MayUse reports whether the command's user may read (or, if writes is set, write) every key with
+	// the given prefix.
 	MayUse(ctx *command.Ctx, prefix []byte, writes bool) bool
-	// IdleOnShards calls then later with the shortest [Set.Idle] of all shards. It returns false, and does not call
-	// it, if indexes are local to this server.
+	// IdleOnShards asynchronously passes the minimum [Set.Idle] across all shards to the callback. If
+	// indexes are local to this server, it returns false and never invokes the callback.
 	IdleOnShards(name string, then func(idle time.Duration)) bool
-	// Configure is CONFIG SET with one directive.
+	// Configure runs CONFIG SET for one directive.
 	Configure(ctx *command.Ctx, name, value string) error
 
-	// InSlices has a command do what may take long. It calls step until that returns true, and then
-	// reply; between the steps, which go on while more returns true, other clients are served. Only ctx.Out
-	// may be used of the context by then. In a transaction or a script all is done at once.
+	// InSlices runs a long command incrementally. It calls step until step reports done, then calls
+	// reply. Each step works while more returns true, and other clients are served between steps. The
+	// callbacks may use only ctx.Out from the context. In a transaction or script, the work runs to
+	// completion without yielding.
 	InSlices(ctx *command.Ctx, step func(more func() bool) (done bool), reply func() error)
-	// Finally calls do when the work of InSlices ends, before the reply or because the client has gone. It
-	// does so immediately if the command is not waiting.
+	// Finally calls do when InSlices ends, either before the reply or on client disconnect. It calls do
+	// immediately if the command is not suspended.
 	Finally(ctx *command.Ctx, do func())
-	// Extend makes sure that a long reply has room for more.
+	// Extend ensures that a chunked reply has buffer space for more output.
 	Extend(*Pieces)
-	// Send adds a long reply to what reply writes.
+	// Send appends a chunked reply to the client's output.
 	Send(*command.Ctx, *Pieces)
 }
 
-// Pieces are a long reply, or the main part of it, that is written in slices. What is full stays as it is,
-// and goes to the client without being copied.
+// Pieces is a chunked buffer for a large reply that is written incrementally. Full chunks are immutable
+// and are sent to the client without copying.
 type Pieces struct {
 	resp.Writer
 	Full [][]byte

@@ -13,7 +13,7 @@ import (
 	"github.com/vedette-ha/vedette/server/search"
 )
 
-// writePairs writes a map whose values are numbers or texts.
+// writePairs writes alternating names and values, without a map header.
 func writePairs(o *resp.Writer, all ...any) {
 	for i := 0; i < len(all); i += 2 {
 		o.BulkString(all[i].(string))
@@ -41,7 +41,7 @@ func (s *Set) cmdFTInfo(ctx *command.Ctx) error {
 	if err != nil {
 		return err
 	}
-	s.host.InSlices(ctx, s.follow, func() error {
+	s.host.InSlices(ctx, s.indexChangedKeys, func() error {
 		if s.byName[ix.name] != ix {
 			return errNoIndex
 		}
@@ -55,10 +55,10 @@ func (s *Set) writeInfo(o *resp.Writer, ix *index) {
 	st := ix.Stats()
 	const mb = 1 << 20
 	megabytes := func(n int64) float64 { return float64(n) / mb }
-	each := func(sum, n int) float64 { return float64(sum) / float64(max(n, 1)) }
-	own := bit.Of(ix.OwnStopWords != nil)
-	o.Map(34 + own)
-	writePairs(o, "index_name", ix.name, "index_options", ix.optionWords())
+	average := func(sum, n int) float64 { return float64(sum) / float64(max(n, 1)) }
+	hasStopWords := bit.Of(ix.OwnStopWords != nil)
+	o.Map(34 + hasStopWords)
+	writePairs(o, "index_name", ix.name, "index_options", ix.optionNames())
 	ix.writeDefinition(o)
 	o.BulkString("attributes")
 	o.Array(len(ix.Fields))
@@ -71,21 +71,22 @@ func (s *Set) writeInfo(o *resp.Writer, ix *index) {
 		"doc_table_size_mb", megabytes(st.Table), "sortable_values_size_mb", megabytes(st.Columns), "key_table_size_mb", megabytes(st.KeyTable),
 		"tag_overhead_sz_mb", megabytes(st.Tags), "text_overhead_sz_mb", megabytes(st.Words),
 		"total_index_memory_sz_mb", megabytes(ix.Memory()), "geoshapes_sz_mb", megabytes(st.Shapes),
-		"records_per_doc_avg", each(st.Postings, st.Documents), "bytes_per_record_avg", each(int(st.Lists), st.Postings),
-		"offsets_per_term_avg", each(st.Places, st.Postings), "offset_bits_per_record_avg", each(st.PlaceBits, st.Places),
-		"hash_indexing_failures", ix.Failures.Count, "total_indexing_time", float64(ix.took.Microseconds())/1000,
-		"indexing", bit.Of(ix.scans || ix.Unlinked()), "percent_indexed", s.shareIndexed(ix), "number_of_uses", ix.uses, "cleaning", bit.Of(ix.Dirty()))
+		"records_per_doc_avg", average(st.Postings, st.Documents), "bytes_per_record_avg", average(int(st.Lists), st.Postings),
+		"offsets_per_term_avg", average(st.Places, st.Postings), "offset_bits_per_record_avg", average(st.PlaceBits, st.Places),
+		"hash_indexing_failures", ix.Failures.Count, "total_indexing_time", float64(ix.indexingTime.Microseconds())/1000,
+		"indexing", bit.Of(ix.scanning || ix.Unlinked()), "percent_indexed", s.fractionIndexed(ix), "number_of_uses", ix.uses, "cleaning", bit.Of(ix.Dirty()))
 	o.BulkString("gc_stats")
 	o.Map(8) // clients read the first seven by position
-	writePairs(o, "bytes_collected", ix.Collected.Bytes, "total_ms_run", ix.cleaning.total.Milliseconds(), "total_cycles", ix.Collected.Cycles,
-		"average_cycle_time_ms", each(int(ix.cleaning.total.Microseconds()), ix.Collected.Cycles)/1000,
-		"last_run_time_ms", ix.cleaning.lastCycle.Milliseconds(),
-		// These count conflicts of a forked collector with writers. Cleaning runs on the loop, and has none.
+	writePairs(o, "bytes_collected", ix.Collected.Bytes, "total_ms_run", ix.gcTime.total.Milliseconds(), "total_cycles", ix.Collected.Cycles,
+		"average_cycle_time_ms", average(int(ix.gcTime.total.Microseconds()), ix.Collected.Cycles)/1000,
+		"last_run_time_ms", ix.gcTime.lastCycle.Milliseconds(),
+		// RediSearch counts conflicts between its forked GC and writers here. Our GC runs on the event
+		// loop, so there are none.
 		"gc_numeric_trees_missed", 0, "gc_blocks_denied", 0, "dead_documents", st.Dead)
 	o.BulkString("cursor_stats")
 	o.Map(4)
 	writePairs(o, "global_idle", s.idleCursors(), "global_total", len(s.cursors), "index_capacity", maxCursors, "index_total", ix.cursors)
-	if own == 1 {
+	if hasStopWords == 1 {
 		writePairs(o, "stopwords_list", ix.OwnStopWords)
 	}
 	o.BulkString("dialect_stats")
@@ -105,7 +106,7 @@ func (s *Set) AppendInfo(b []byte) []byte {
 	for _, ix := range s.all {
 		documents, failures, cycles = documents+ix.Len(), failures+ix.Failures.Count, cycles+ix.Collected.Cycles
 		vectors, collected = vectors+ix.Stats().Vectors, collected+ix.Collected.Bytes
-		indexing, cleaning = indexing+ix.took, cleaning+ix.cleaning.total
+		indexing, cleaning = indexing+ix.indexingTime, cleaning+ix.gcTime.total
 		for i := range ix.Fields {
 			fields[ix.Fields[i].Type]++
 		}
@@ -125,31 +126,31 @@ func (s *Set) AppendInfo(b []byte) []byte {
 		"search_total_queries_refused_loading", s.counts.refused, "search_errors_indexing_failures", failures)
 }
 
-// shareIndexed is how far the first scan of an index has come.
-func (s *Set) shareIndexed(ix *index) float64 {
+// fractionIndexed returns the progress of the index build, from 0 to 1.
+func (s *Set) fractionIndexed(ix *index) float64 {
 	switch {
-	case !ix.scans && !ix.Unlinked():
+	case !ix.scanning && !ix.Unlinked():
 		return 1
-	case !ix.scans: // only the graph is behind
+	case !ix.scanning: // only vector graph insertions remain
 		return 0.99
 	}
 	return min(float64(ix.scanned)/float64(max(s.space.DB(DB).Len(), 1)), 0.99)
 }
 
-func (ix *index) optionWords() []string {
-	words := []string{}
+func (ix *index) optionNames() []string {
+	names := []string{}
 	for _, f := range []struct {
 		on   bool
 		word string
 	}{{ix.NoFrequencies, "NOFREQS"}, {ix.NoFields, "NOFIELDS"}, {ix.NoOffsets, "NOOFFSETS"}, {ix.NoHighlight, "NOHL"}, {ix.MaxTextFields, "MAXTEXTFIELDS"}} {
 		if f.on {
-			words = append(words, f.word)
+			names = append(names, f.word)
 		}
 	}
-	return words
+	return names
 }
 
-// writeDefinition writes what documents are indexed. Clients of RESP2 read it by position.
+// writeDefinition writes the index_definition section. RESP2 clients read it by position.
 func (ix *index) writeDefinition(o *resp.Writer) {
 	kind := "HASH"
 	if ix.JSON {
@@ -208,7 +209,7 @@ func writeAttribute(o *resp.Writer, f *search.Field) {
 	}
 }
 
-// writeFailures writes what could not be indexed, in all and by field.
+// writeFailures writes the indexing failure statistics, overall and per field.
 func (ix *index) writeFailures(o *resp.Writer) {
 	writeFailure(o, &ix.Failures.Failure)
 	o.BulkString("field statistics")

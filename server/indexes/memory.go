@@ -6,7 +6,7 @@ import (
 	"github.com/vedette-ha/vedette/server/search"
 )
 
-// Memory is what the indexes, dictionaries, queries and cursors take, in bytes.
+// Memory returns the bytes used by indexes, dictionaries, queries and cursors.
 func (s *Set) Memory() (n int64) {
 	n = s.dictionaryBytes + s.queryBytes
 	for _, ix := range s.all {
@@ -18,7 +18,7 @@ func (s *Set) Memory() (n int64) {
 	return n
 }
 
-// Footprint returns the bytes that are mapped outside the Go heap, used or not, and those on it.
+// Footprint returns the mapped off-heap bytes, whether in use or not, and the Go heap bytes.
 func (s *Set) Footprint() (mapped, heap int64) {
 	heap = s.dictionaryBytes + s.queryBytes
 	for _, list := range [][]*index{s.all, s.dropped} {
@@ -30,26 +30,26 @@ func (s *Set) Footprint() (mapped, heap int64) {
 	return mapped, heap
 }
 
-// Above maxmemory, each unit of time spent indexing is followed by cleaningFactor units of cleaning, so that
-// writers cannot outrun it.
-const cleaningFactor, maxCleaningDebt = 4, 8 * time.Millisecond
+// Above maxmemory, garbage collection gets gcFactor times the time spent indexing, so that writers
+// cannot outpace it.
+const gcFactor, maxGCDebt = 4, 8 * time.Millisecond
 
-// Reclaim is called while memory exceeds maxmemory. The postings of a deleted document remain until its index is
-// cleaned, so Reclaim cleans for a while, and estimates how many more bytes will be freed without evicting a
-// key. With all, it cleans indexes that have little to gain, too.
+// Reclaim is called while memory exceeds maxmemory. A deleted document's postings remain until garbage
+// collection, so Reclaim runs GC briefly and returns an estimate of the further bytes that will be
+// freed without eviction. If all is set, it also collects indexes with little garbage.
 func (s *Set) Reclaim(all bool) (pending int64) {
 	if !s.On() {
 		return 0
 	}
 	s.Follow()
-	more := s.within(s.cleaningDebt)
-	s.cleaningDebt = 0
+	more := s.timeSlice(s.gcDebt)
+	s.gcDebt = 0
 	for _, ix := range s.all {
-		if ix.cursors > 0 && uint64(ix.RetainedMemory()) > s.cfg.MaxMemory/rowShare {
+		if ix.cursors > 0 && uint64(ix.RetainedMemory()) > s.cfg.MaxMemory/queryMemoryDivisor {
 			s.dropRetainingCursors(ix)
 		}
-		if ix.Reclaim(all); ix.Dirty() || s.compacts(ix) {
-			s.clean(ix, more)
+		if ix.Reclaim(all); ix.Dirty() || s.canCompact(ix) {
+			s.stepGC(ix, more)
 		}
 		pending += ix.Reclaim(false)
 	}
@@ -59,18 +59,18 @@ func (s *Set) Reclaim(all bool) (pending int64) {
 	return pending
 }
 
-// cleaningTime is the time that cleaning an index has taken.
-type cleaningTime struct{ total, lastCycle, thisCycle time.Duration }
+// gcTime records the time spent garbage-collecting an index.
+type gcTime struct{ total, lastCycle, thisCycle time.Duration }
 
-// compacts reports whether an index needs compaction, and reflects its keys closely enough for that.
-func (s *Set) compacts(ix *index) bool { return !ix.scans && !s.Behind() && ix.Compacting() }
+// canCompact reports whether an index needs compaction and is up to date with the keyspace.
+func (s *Set) canCompact(ix *index) bool { return !ix.scanning && !s.Behind() && ix.Compacting() }
 
-// clean does a slice of cleaning or compaction.
-func (s *Set) clean(ix *index, more func() bool) {
-	t, began, cycles := &ix.cleaning, s.host.Mono(), ix.Collected.Cycles
-	if s.compacts(ix) {
+// stepGC runs one time slice of garbage collection or compaction.
+func (s *Set) stepGC(ix *index, more func() bool) {
+	t, began, cycles := &ix.gcTime, s.host.Mono(), ix.Collected.Cycles
+	if s.canCompact(ix) {
 		ix.Compact(more, func(key []byte) *search.Document {
-			if e, there := s.space.DB(DB).Stored(key); there && s.readDocument(ix, e) {
+			if e, exists := s.space.DB(DB).Stored(key); exists && s.readDocument(ix, e) {
 				return &s.doc
 			}
 			return nil

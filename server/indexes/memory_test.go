@@ -10,8 +10,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
-// number returns a field of INFO.
-func (n *server) number(field string) int {
+// infoInt returns an integer field from INFO.
+func (n *server) infoInt(field string) int {
 	n.t.Helper()
 	v, err := n.c.Do(n.t.Context(), "INFO", "default", "search")
 	if err != nil {
@@ -35,10 +35,10 @@ func uniqueWords(doc int) string {
 
 // Evicting or deleting a document frees its part of the index.
 func TestIndexMemoryIsReturned(t *testing.T) {
-	const room = 2 << 20
+	const headroom = 2 << 20
 	n := start(t, "maxmemory-policy allkeys-lru")
 	n.run("FT.CREATE i SCHEMA t TEXT NOSTEM", "HSET 0 t first")
-	limit := n.number("used_memory") + room
+	limit := n.infoInt("used_memory") + headroom
 	n.run(fmt.Sprint("CONFIG SET maxmemory ", limit))
 	full := 0
 	for i := range 300 {
@@ -49,46 +49,47 @@ func TestIndexMemoryIsReturned(t *testing.T) {
 				n.run(fmt.Sprintf("HSET %d t %q", i-j, uniqueWords(-j)))
 			}
 		}
-		if full == 0 && n.number("evicted_keys") > 0 {
+		if full == 0 && n.infoInt("evicted_keys") > 0 {
 			full = i
 		}
 	}
-	if keys, _ := strconv.Atoi(n.ask("DBSIZE")); full == 0 || keys < full/2 || n.number("used_memory") > limit+room/4 {
-		t.Errorf("%d keys are left, %d did fit; %d bytes are used of %d", keys, full, n.number("used_memory"), limit)
+	if keys, _ := strconv.Atoi(n.do("DBSIZE")); full == 0 || keys < full/2 || n.infoInt("used_memory") > limit+headroom/4 {
+		t.Errorf("%d keys remain, %d fit before eviction began; used_memory %d, maxmemory %d", keys, full, n.infoInt("used_memory"), limit)
 	}
 	n.run("CONFIG SET maxmemory 0")
 	for i := range 300 {
 		n.run(fmt.Sprint("DEL ", i))
 	}
-	redistest.Eventually(t, "the index is small", func() bool { return n.number("mem_search_indexes") < room/8 })
+	redistest.Eventually(t, "the index memory is freed", func() bool { return n.infoInt("mem_search_indexes") < headroom/8 })
 }
 
-// Cursors count for maxmemory. One that has to keep too many rows is refused; others keep few.
+// Cursor memory counts toward maxmemory. Streaming cursors use little; those that buffer too many rows
+// get -OOM.
 func TestCursorMemory(t *testing.T) {
 	n := start(t, "search-timeout 0")
 	n.run("FT.CREATE i " + schema)
 	n.fill(3000)
-	n.complete("FT.TAGVALS i g")
-	const room = 4 << 20
-	n.run(fmt.Sprint("CONFIG SET maxmemory ", n.number("used_memory")+room))
+	n.queryAfterBuild("FT.TAGVALS i g")
+	const headroom = 4 << 20
+	n.run(fmt.Sprint("CONFIG SET maxmemory ", n.infoInt("used_memory")+headroom))
 	for range 16 {
 		n.run("FT.AGGREGATE i * LOAD * WITHCURSOR COUNT 1")
 	}
-	if got := n.number("search_used_memory_queries"); got == 0 || got > 16<<10 {
+	if got := n.infoInt("search_used_memory_queries"); got == 0 || got > 16<<10 {
 		t.Errorf("16 cursors without SORTBY take %d bytes", got)
 	}
 	got := ""
 	for i := 0; i < 16 && !strings.HasPrefix(got, "-"); i++ {
-		got = n.ask("FT.AGGREGATE i * LOAD * SORTBY 1 @n MAX 3000 WITHCURSOR COUNT 1")
+		got = n.do("FT.AGGREGATE i * LOAD * SORTBY 1 @n MAX 3000 WITHCURSOR COUNT 1")
 	}
-	if used := n.number("search_used_memory_queries"); !strings.HasPrefix(got, "-OOM") || used < room/4 || used > room {
+	if used := n.infoInt("search_used_memory_queries"); !strings.HasPrefix(got, "-OOM") || used < headroom/4 || used > headroom {
 		t.Errorf("cursors with SORTBY take %d bytes, and the last reply is %.100s", used, got)
 	}
-	if got := n.ask("FT.INFO i"); strings.Contains(got, `"global_idle" 0`) || strings.Contains(got, `"global_total" 0`) {
-		t.Errorf("FT.INFO has no cursors: %s", got)
+	if got := n.do("FT.INFO i"); strings.Contains(got, `"global_idle" 0`) || strings.Contains(got, `"global_total" 0`) {
+		t.Errorf("FT.INFO reports no cursors: %s", got)
 	}
 	n.run("FT.DROPINDEX i")
-	if got := n.number("search_used_memory_queries") + n.number("search_global_total"); got != 0 {
+	if got := n.infoInt("search_used_memory_queries") + n.infoInt("search_global_total"); got != 0 {
 		t.Errorf("cursors outlive their index: %d", got)
 	}
 }

@@ -7,16 +7,16 @@ import (
 )
 
 // A user without permission for the keys of an index gets NOPERM from every command that names it.
-func TestEveryCommandChecksItsIndex(t *testing.T) {
+func TestEveryCommandChecksIndexACL(t *testing.T) {
 	n := start(t)
 	n.run(fixture...)
 	n.run("ACL SETUSER u on nopass +@all ~a:*", "AUTH u x")
 	for _, example := range examples {
-		words := split(t, example)
-		if !slices.Contains(words, "i") && !slices.Contains(words, "alias") && !slices.Contains(words, "TEMPORARY") {
+		args := split(t, example)
+		if !slices.Contains(args, "i") && !slices.Contains(args, "alias") && !slices.Contains(args, "TEMPORARY") {
 			continue
 		}
-		if got := n.ask(example); !strings.HasPrefix(got, "-NOPERM") {
+		if got := n.do(example); !strings.HasPrefix(got, "-NOPERM") {
 			t.Errorf("%s: %s", example, got)
 		}
 	}
@@ -26,7 +26,7 @@ func TestIndirectAccess(t *testing.T) {
 	n := start(t)
 	n.run(fixture...)
 	n.run("FT.CREATE own PREFIX 1 a: SCHEMA t TEXT", "FT.CREATE short PREFIX 1 r: TEMPORARY 1000 SCHEMA t TEXT")
-	reply := n.ask("FT.AGGREGATE alias * LOAD * WITHCURSOR COUNT 1")
+	reply := n.do("FT.AGGREGATE alias * LOAD * WITHCURSOR COUNT 1")
 	id := strings.Trim(reply[strings.LastIndex(reply, " "):], " ]")
 	n.run("FT.ALIASUPDATE alias own", "FT.ALIASADD second i", "ACL SETUSER u on nopass +@all ~a:* %R~r:*", "AUTH u x")
 	for _, test := range [][2]string{
@@ -41,7 +41,7 @@ func TestIndirectAccess(t *testing.T) {
 		{"AUTH default x", "OK"},
 		{"FT.CURSOR READ alias " + id, "[[1 "},
 	} {
-		if got := n.ask(test[0]); !strings.HasPrefix(got, test[1]) {
+		if got := n.do(test[0]); !strings.HasPrefix(got, test[1]) {
 			t.Errorf("%s: %s, want %s", test[0], got, test[1])
 		}
 	}

@@ -11,40 +11,40 @@ import (
 	"github.com/vedette-ha/vedette/server/search"
 )
 
-// profile is what FT.PROFILE tells of a query, next to its reply. A nil one tells nothing.
+// profile collects the FT.PROFILE data for a query. A nil profile writes nothing.
 type profile struct {
 	s             *Set
 	began, parsed time.Duration
-	ofShard       *resp.Value // the first shard's profile, on a coordinator, which does not search
-	limited       bool        // without the parts of unions
+	shardProfile  *resp.Value // on a coordinator, which runs no search itself: the first shard's profile
+	limited       bool        // LIMITED: omit the children of unions
 }
 
 // FT.PROFILE index SEARCH | AGGREGATE | HYBRID [LIMITED] QUERY query [options]
 func (s *Set) cmdFTProfile(ctx *command.Ctx) error {
 	args := command.CopyArgs(ctx.Args[2:])
-	answer := map[string]func(*command.Ctx, [][]byte, *profile) error{
-		"search": s.answerSearch, "aggregate": s.answerAggregate, "hybrid": s.answerHybrid}[strings.ToLower(string(args[0]))]
+	exec := map[string]func(*command.Ctx, [][]byte, *profile) error{
+		"search": s.execSearch, "aggregate": s.execAggregate, "hybrid": s.execHybrid}[strings.ToLower(string(args[0]))]
 	p := &profile{s: s, began: s.host.Mono()}
 	if part := fanout.PartOf(ctx.Session); part.Merging() {
-		p.ofShard = &part.Gathered[0].Profile
+		p.shardProfile = &part.Gathered[0].Profile
 	}
 	args = args[1:]
 	if p.limited = len(args) > 0 && resp.Is(args[0], "LIMITED"); p.limited {
 		args = args[1:]
 	}
-	if answer == nil || len(args) < 2 || !resp.Is(args[0], "QUERY") {
-		return resp.Errorf("FT.PROFILE takes an index, SEARCH, AGGREGATE or HYBRID, QUERY, and what the command takes")
+	if exec == nil || len(args) < 2 || !resp.Is(args[0], "QUERY") {
+		return resp.Errorf("FT.PROFILE expects: index SEARCH|AGGREGATE|HYBRID [LIMITED] QUERY query [options]")
 	}
-	return answer(ctx, args[1:], p)
+	return exec(ctx, args[1:], p)
 }
 
-func (p *profile) hasParsed() {
+func (p *profile) markParsed() {
 	if p != nil {
 		p.parsed = p.s.host.Mono()
 	}
 }
 
-// begin begins the reply: that of the query has to follow.
+// begin writes the FT.PROFILE reply header. The query's own reply must follow.
 func (p *profile) begin(o *resp.Writer) {
 	if p == nil {
 		return
@@ -57,16 +57,16 @@ func (p *profile) begin(o *resp.Writer) {
 	o.BulkString("Results")
 }
 
-// write ends the reply. With RESP2 it has pairs of names and values, with RESP3 maps.
+// write completes the reply with the profile: name-value pairs in RESP2, maps in RESP3.
 func (p *profile) write(o *resp.Writer, searches ...*search.Search) {
 	if p == nil {
 		return
 	}
-	if p.ofShard != nil {
+	if p.shardProfile != nil {
 		if o.RESP3 {
 			o.BulkString("Profile")
 		}
-		fanout.Write(o, *p.ofShard)
+		fanout.Write(o, *p.shardProfile)
 		return
 	}
 	const names = 3
@@ -96,32 +96,32 @@ func (p *profile) write(o *resp.Writer, searches ...*search.Search) {
 	}
 }
 
-// writePart writes a part with those that it consists of. With RESP2 these follow one by one, since clients
-// read them so.
+// writePart writes a query node and its children. In RESP2 the children are not wrapped in an array, as
+// clients expect.
 func (p *profile) writePart(o *resp.Writer, part *search.QueryPart) {
-	kids := part.Kids
+	children := part.Kids
 	if p.limited && part.Type == "UNION" {
-		kids = nil
+		children = nil
 	}
 	names := 3 + bit.Of(part.Text != "")
 	if o.RESP3 {
-		o.Map(names + bit.Of(len(kids) > 0))
+		o.Map(names + bit.Of(len(children) > 0))
 	} else {
-		o.Array(2*names + bit.Of(len(kids) > 0) + len(kids))
+		o.Array(2*names + bit.Of(len(children) > 0) + len(children))
 	}
 	writePairs(o, "Type", part.Type)
 	if part.Text != "" {
 		writePairs(o, "Term", part.Text)
 	}
 	writePairs(o, "Counter", part.Asked, "Size", part.Size)
-	if len(kids) == 0 {
+	if len(children) == 0 {
 		return
 	}
 	o.BulkString("Child iterators")
 	if o.RESP3 {
-		o.Array(len(kids))
+		o.Array(len(children))
 	}
-	for i := range kids {
-		p.writePart(o, &kids[i])
+	for i := range children {
+		p.writePart(o, &children[i])
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/server/search"
 )
 
-// queriedIndex is findIndex with the error that queries answer for an index that does not exist.
+// queriedIndex is like findIndex, but returns the "no such index" error that query commands use.
 func (s *Set) queriedIndex(ctx *command.Ctx) (*index, error) {
 	ix, err := s.findIndex(ctx, ctx.Args[1])
 	if err == errNoIndex {
@@ -19,11 +19,11 @@ func (s *Set) queriedIndex(ctx *command.Ctx) (*index, error) {
 
 // FT.SEARCH index query [options]
 func (s *Set) cmdFTSearch(ctx *command.Ctx) error {
-	return s.answerSearch(ctx, command.CopyArgs(ctx.Args[2:]), nil)
+	return s.execSearch(ctx, command.CopyArgs(ctx.Args[2:]), nil)
 }
 
-// answerSearch answers a query to the index that is the first argument of the command. p may be nil.
-func (s *Set) answerSearch(ctx *command.Ctx, args [][]byte, p *profile) error {
+// execSearch runs FT.SEARCH on the index named by ctx.Args[1]. p may be nil.
+func (s *Set) execSearch(ctx *command.Ctx, args [][]byte, p *profile) error {
 	ix, err := s.queriedIndex(ctx)
 	if err != nil {
 		return err
@@ -33,7 +33,7 @@ func (s *Set) answerSearch(ctx *command.Ctx, args [][]byte, p *profile) error {
 		return resp.NewError(err.Error())
 	}
 	if r.Expand && (!ix.JSON || !ctx.Out.RESP3) {
-		return resp.Errorf("FORMAT EXPAND is for indexes of JSON documents, and for clients of RESP3")
+		return resp.Errorf("FORMAT EXPAND requires a JSON index and RESP3")
 	}
 	q := s.newQuery(ctx, ix, r.Timeout)
 	defer q.finally()
@@ -43,74 +43,74 @@ func (s *Set) answerSearch(ctx *command.Ctx, args [][]byte, p *profile) error {
 	if err != nil {
 		return resp.NewError(err.Error())
 	}
-	s.usedIndex(ix, r.Dialect)
+	s.recordQuery(ix, r.Dialect)
 	q.searches = []*search.Search{found}
-	a := &answer{query: q, r: r, found: found, profile: p}
+	a := &searchReply{query: q, r: r, found: found, profile: p}
 	a.out.RESP3, a.ranking = ctx.Out.RESP3, shardRanking(ctx, r, found)
-	p.hasParsed()
+	p.markParsed()
 	q.run(a.step, a.reply)
 	return nil
 }
 
-// usedIndex notes a query.
-func (s *Set) usedIndex(ix *index, dialect int) {
+// recordQuery updates the usage statistics and the index's idle time.
+func (s *Set) recordQuery(ix *index, dialect int) {
 	ix.uses++
 	s.counts.queries++
 	ix.dialects[dialect] = true
 	ix.lastUse = s.host.Mono()
 }
 
-// answer is the reply of FT.SEARCH.
-type answer struct {
+// searchReply builds the FT.SEARCH reply incrementally.
+type searchReply struct {
 	*query
-	r        *search.Request
-	found    *search.Search
-	marks    *search.Marker
-	searched bool
-	out      Pieces
-	hits     int // in out
-	size     int // bytes of their fields
-	profile  *profile
-	ranking  *fanout.Ranking // nil unless this is one shard's part
+	r           *search.Request
+	found       *search.Search
+	highlighter *search.Marker
+	searched    bool
+	out         Pieces
+	hits        int // hits written to out
+	size        int // total bytes of returned fields
+	profile     *profile
+	ranking     *fanout.Ranking // nil unless running on a shard in a fan-out
 }
 
-// answerMost is how many bytes of fields one reply may have: RETURN can name one again and again.
-const answerMost = 1 << 30
+// maxReplyBytes limits the field data in one reply, since RETURN can repeat a field many times.
+const maxReplyBytes = 1 << 30
 
-var errAnswer = resp.Errorf("The reply has more than %d MB: ask for fewer documents with LIMIT, or for fewer fields with RETURN", answerMost>>20)
+var errReplyTooLarge = resp.Errorf("The reply has more than %d MB: ask for fewer documents with LIMIT, or for fewer fields with RETURN", maxReplyBytes>>20)
 
-// step searches, and then writes what was found, until more returns false.
-func (a *answer) step(more func() bool) (done bool) {
+// step runs the search and then writes the hits, yielding when more returns false.
+func (a *searchReply) step(more func() bool) (done bool) {
 	if !a.searched {
-		if !a.found.Step(a.limited(more)) {
-			if a.inTime() {
+		if !a.found.Step(a.withDeadline(more)) {
+			if a.beforeDeadline() {
 				return false
 			}
-			a.expire()
+			a.handleTimeout()
 		}
-		a.searched, a.marks = true, a.found.Marker(a.r)
+		a.searched, a.highlighter = true, a.found.Marker(a.r)
 	}
 	return a.err != nil || a.found.Sort(more) && a.write(more)
 }
 
-// write writes the hits. A document that has gone since it was found is left out.
-func (a *answer) write(more func() bool) (done bool) {
-	for a.size <= answerMost {
+// write encodes the hits, skipping documents deleted since they matched.
+func (a *searchReply) write(more func() bool) (done bool) {
+	for a.size <= maxReplyBytes {
 		key, h, ok := a.found.Next()
 		if !ok {
 			return true
 		}
-		e, there := a.s.space.DB(DB).Peek(key)
-		if !there {
+		e, exists := a.s.space.DB(DB).Peek(key)
+		if !exists {
 			continue
 		}
-		one := hit{Hit: h, key: key}
+		result := hit{Hit: h, key: key}
 		if !a.r.NoContent {
-			one.fields = a.fields(e, h)
+			result.fields = a.fields(e, h)
 		}
 		a.s.host.Extend(&a.out)
-		a.writeHit(&one)
-		a.rank(h)
+		a.writeHit(&result)
+		a.recordRank(h)
 		if a.hits++; !more() {
 			return false
 		}
@@ -119,9 +119,9 @@ func (a *answer) write(more func() bool) (done bool) {
 }
 
 // reply sends what step has written.
-func (a *answer) reply() error {
-	if a.size > answerMost {
-		return errAnswer
+func (a *searchReply) reply() error {
+	if a.size > maxReplyBytes {
+		return errReplyTooLarge
 	}
 	o, r := a.ctx.Out, a.r
 	a.profile.begin(o)
@@ -132,8 +132,8 @@ func (a *answer) reply() error {
 		}
 		beginResults(o, a.found.Total, a.hits, a.warnings(), format)
 	} else {
-		each := 1 + bit.Of(r.WithScores) + bit.Of(r.WithPayloads) + bit.Of(r.WithSortKeys) + bit.Of(!r.NoContent)
-		o.Array(1 + each*a.hits)
+		perHit := 1 + bit.Of(r.WithScores) + bit.Of(r.WithPayloads) + bit.Of(r.WithSortKeys) + bit.Of(!r.NoContent)
+		o.Array(1 + perHit*a.hits)
 		o.Int(int64(a.found.Total))
 	}
 	a.s.host.Send(a.ctx, &a.out)

@@ -8,43 +8,42 @@ import (
 	"github.com/vedette-ha/vedette/server/search"
 )
 
-// rowsAnswer is the reply of commands whose results are rows.
-type rowsAnswer struct {
+// rowsReply incrementally builds the reply to FT.AGGREGATE, FT.HYBRID or FT.CURSOR READ.
+type rowsReply struct {
 	*query
 	rows     *search.Aggregation
-	hybrid   *search.Hybrid // of FT.HYBRID, whose reply has another form
-	cursor   *rowCursor     // that has the rest; nil: all rows come at once
-	cursorID int64          // for the reply; 0: no rows are left
-	count    int            // rows to write; -1: all
+	hybrid   *search.Hybrid // set for FT.HYBRID, which has its own reply format
+	cursor   *rowCursor     // nil without WITHCURSOR
+	cursorID int64          // ID to return; 0 if the cursor is exhausted
+	count    int            // rows to write; -1 for all
 	began    time.Duration
 	computed bool // all rows have been computed
 	out      Pieces
-	open     [][]search.Cell // what is left of the row that is being written, and of the lists in it
+	stack    [][]search.Cell // unwritten cells of the current row and its nested lists
 	written  int
 	size     int // bytes in out
 	profile  *profile
 }
 
-// answerRows begins the reply of an aggregation.
-func (q *query) answerRows(a *search.Aggregation, p *profile) *rowsAnswer {
-	q.s.usedIndex(q.ix, a.Dialect)
-	w := &rowsAnswer{query: q, rows: a, count: -1, began: q.s.host.Mono(), profile: p}
+func (q *query) newRowsReply(a *search.Aggregation, p *profile) *rowsReply {
+	q.s.recordQuery(q.ix, a.Dialect)
+	w := &rowsReply{query: q, rows: a, count: -1, began: q.s.host.Mono(), profile: p}
 	w.out.RESP3 = q.ctx.Out.RESP3
-	p.hasParsed()
+	p.markParsed()
 	return w
 }
 
 const (
 	rowBatch        = 1024 // rows that are computed before they are written
-	writtenPerCheck = 1024 // bytes between two looks at the clock
+	writtenPerCheck = 1024 // bytes written between yield checks
 )
 
 // step computes and writes rows until more returns false.
-func (w *rowsAnswer) step(more func() bool) (done bool) {
+func (w *rowsReply) step(more func() bool) (done bool) {
 	defer func() { w.charge(w.rows.Memory()) }()
 	for w.write(more) {
-		if left := w.rows.Pending() > 0; left || w.computed {
-			w.finish(left)
+		if remaining := w.rows.Pending() > 0; remaining || w.computed {
+			w.finish(remaining)
 			return true
 		}
 		if w.compute(more); w.err != nil || !more() {
@@ -54,53 +53,55 @@ func (w *rowsAnswer) step(more func() bool) (done bool) {
 	return false
 }
 
-// compute produces some rows. For a cursor that is one more than the reply needs, which shows that rows are left.
-func (w *rowsAnswer) compute(more func() bool) {
+// compute produces a batch of rows. For a cursor it computes one extra row to detect whether any
+// remain.
+func (w *rowsReply) compute(more func() bool) {
 	wanted := rowBatch
 	if w.count >= 0 {
 		wanted = min(w.count-w.written, rowBatch) + 1
 	}
 	w.rows.Budget = w.s.rowBudget() + w.memory
 	if w.rows.Searching() {
-		more = w.limited(more)
+		more = w.withDeadline(more)
 	}
 	var err error
 	w.computed, err = w.rows.Step(func() bool { return w.rows.Pending() < wanted && more() })
 	if err != nil {
 		w.err = resp.NewError(err.Error())
-	} else if w.rows.Searching() && !w.inTime() {
-		w.expire()
+	} else if w.rows.Searching() && !w.beforeDeadline() {
+		w.handleTimeout()
 		if w.err == nil {
 			w.rows.Stop()
 		}
 	}
 }
 
-// rowShare: queries may always use one part in rowShare of maxmemory, since a cache is always full.
-const rowShare = 10
+// Queries may always use 1/queryMemoryDivisor of maxmemory, because a server used as a cache has no
+// headroom.
+const queryMemoryDivisor = 10
 
-// rowBudget returns how many more bytes all aggregations together may keep.
+// rowBudget returns how many more bytes all aggregations combined may buffer.
 func (s *Set) rowBudget() int64 {
 	if s.cfg.MaxMemory == 0 {
 		return math.MaxInt64 / 2
 	}
-	return max(min(s.host.Room(), math.MaxInt64/2), int64(s.cfg.MaxMemory/rowShare)-s.queryBytes, 0)
+	return max(min(s.host.Room(), math.MaxInt64/2), int64(s.cfg.MaxMemory/queryMemoryDivisor)-s.queryBytes, 0)
 }
 
-// write writes the rows that are ready and wanted. It returns false if it was interrupted. Its time does not
-// count for the timeout.
-func (w *rowsAnswer) write(more func() bool) (done bool) {
+// write encodes the available rows, up to w.count. It returns false if it yielded. Time spent here does
+// not count toward the timeout.
+func (w *rowsReply) write(more func() bool) (done bool) {
 	began := w.s.host.Mono()
 	defer func() { w.deadline += w.s.host.Mono() - began }()
-	for checked := w.size; len(w.open) > 0 || w.rows.Pending() > 0 && w.written != w.count; {
+	for checked := w.size; len(w.stack) > 0 || w.rows.Pending() > 0 && w.written != w.count; {
 		w.s.host.Extend(&w.out)
 		before := len(w.out.Buf)
-		if len(w.open) == 0 {
+		if len(w.stack) == 0 {
 			rows, _ := w.rows.Rows(1)
 			w.beginRow(rows[0])
 		}
 		w.writeCells()
-		if w.size += len(w.out.Buf) - before; w.size > answerMost {
+		if w.size += len(w.out.Buf) - before; w.size > maxReplyBytes {
 			w.err = resp.NewError(search.ErrRows.Error())
 		}
 		if w.size-checked >= writtenPerCheck || w.err != nil {
@@ -113,20 +114,20 @@ func (w *rowsAnswer) write(more func() bool) (done bool) {
 }
 
 // finish suspends the cursor if rows are left.
-func (w *rowsAnswer) finish(left bool) {
+func (w *rowsReply) finish(remaining bool) {
 	switch cur := w.cursor; {
-	case cur == nil || !left:
-	case cur.gone:
+	case cur == nil || !remaining:
+	case cur.deleted:
 		w.err = resp.Errorf("Cursor not found, id: %d", cur.id)
 	case cur.id == 0 && w.ix.cursors >= maxCursors:
 		w.err = errTooManyCursors
 	default:
-		w.cursorID = w.s.keepCursor(cur)
+		w.cursorID = w.s.suspendCursor(cur)
 	}
 }
 
 // reply sends what step has written.
-func (w *rowsAnswer) reply() error {
+func (w *rowsReply) reply() error {
 	o, cur := w.ctx.Out, w.cursor
 	w.profile.begin(o)
 	if cur != nil {
@@ -156,15 +157,15 @@ func (w *rowsAnswer) reply() error {
 	return nil
 }
 
-// total is the number before the rows, which means nothing with a cursor.
-func (w *rowsAnswer) total() int {
+// total returns the result count that precedes the rows. With a cursor it covers only this batch.
+func (w *rowsReply) total() int {
 	if w.cursor != nil {
 		return w.written
 	}
 	return w.rows.Total()
 }
 
-// beginResults begins the reply of RESP3 to a query. n results must follow.
+// beginResults writes the header of a RESP3 query reply. n results must follow.
 func beginResults(o *resp.Writer, total, n int, warnings []string, format string) {
 	o.Map(5)
 	o.BulkString("attributes")
@@ -175,38 +176,38 @@ func beginResults(o *resp.Writer, total, n int, warnings []string, format string
 }
 
 // wrapsRows reports whether each row is inside another map.
-func (w *rowsAnswer) wrapsRows() bool { return w.out.RESP3 && w.hybrid == nil }
+func (w *rowsReply) wrapsRows() bool { return w.out.RESP3 && w.hybrid == nil }
 
-func (w *rowsAnswer) beginRow(row []search.Cell) {
+func (w *rowsReply) beginRow(row []search.Cell) {
 	if w.wrapsRows() {
 		w.out.Map(2)
 		w.out.BulkString("extra_attributes")
 	}
 	w.out.Map(len(row) / 2)
-	w.open = append(w.open, row)
+	w.stack = append(w.stack, row)
 }
 
 // cellBatch is how many cells are written in one call. TOLIST may put millions in one row.
 const cellBatch = 64
 
-// writeCells continues the row that has been begun.
-func (w *rowsAnswer) writeCells() {
-	for n := 0; n < cellBatch && len(w.open) > 0; n++ {
-		last := len(w.open) - 1
-		if len(w.open[last]) == 0 {
-			w.open = w.open[:last]
+// writeCells writes the next batch of cells of the current row.
+func (w *rowsReply) writeCells() {
+	for n := 0; n < cellBatch && len(w.stack) > 0; n++ {
+		last := len(w.stack) - 1
+		if len(w.stack[last]) == 0 {
+			w.stack = w.stack[:last]
 			continue
 		}
-		c := w.open[last][0]
-		w.open[last] = w.open[last][1:]
+		c := w.stack[last][0]
+		w.stack[last] = w.stack[last][1:]
 		if list, ok := c.List(); ok {
 			w.out.Array(len(list))
-			w.open = append(w.open, list)
+			w.stack = append(w.stack, list)
 		} else {
 			w.out.BulkString(c.String())
 		}
 	}
-	if len(w.open) > 0 {
+	if len(w.stack) > 0 {
 		return
 	}
 	if w.written++; w.wrapsRows() {

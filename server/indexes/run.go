@@ -16,7 +16,7 @@ const (
 	// minBuildWait is how long a query waits for an index that is being built, unless its timeout is longer.
 	// It is below the default read timeout of common clients.
 	minBuildWait = 2 * time.Second
-	// atomicBuildWait replaces it in a transaction or script, where all other clients wait, too.
+	// atomicBuildWait is the limit inside a transaction or script, which blocks all other clients.
 	atomicBuildWait = 5 * time.Millisecond
 )
 
@@ -25,30 +25,30 @@ var (
 	errDropped  = resp.NewError("The index was dropped while the query was running")
 )
 
-// query is the state that all such commands share.
+// query is the execution state common to all commands that read an index.
 type query struct {
 	s        *Set
 	ctx      *command.Ctx
 	ix       *index
 	snapshot *search.Snapshot
-	searches []*search.Search // nil: the command may depend on every field
+	searches []*search.Search // if nil, the command may depend on every field
 	timeout  time.Duration
 	arrived  int64 // Unix ms
-	warns    bool  // the reply has a place for warnings
+	canWarn  bool  // the reply format can carry warnings
 
-	started  bool          // the index was ready
-	deadline time.Duration // of the wait for the index, and then of the search
-	late     bool          // the search was stopped at the deadline
-	kept     bool          // a cursor has taken over the snapshot and the memory
-	memory   int64         // counted in Set.queryBytes
-	err      error
+	started       bool          // the wait for the index has ended
+	deadline      time.Duration // applies first to the wait for the index, then to the search
+	timedOut      bool          // the search was stopped at the deadline
+	ownedByCursor bool          // a cursor has taken over the snapshot and the memory
+	memory        int64         // counted in Set.queryBytes
+	err           error
 
 	shardWarnings []string // see distribute
 }
 
 // newQuery begins a query. The caller defers [query.finally]. timeout is in milliseconds.
 func (s *Set) newQuery(ctx *command.Ctx, ix *index, timeout int64) *query {
-	return &query{s: s, ctx: ctx, ix: ix, snapshot: ix.Snapshot(), timeout: s.timeLimit(timeout), warns: ctx.Out.RESP3, arrived: ctx.Now}
+	return &query{s: s, ctx: ctx, ix: ix, snapshot: ix.Snapshot(), timeout: s.timeLimit(timeout), canWarn: ctx.Out.RESP3, arrived: ctx.Now}
 }
 
 // order returns the options that every search of the query has.
@@ -59,7 +59,7 @@ func (q *query) order(p *profile) search.Order {
 // finally releases the query when its command ends, with or without a reply.
 func (q *query) finally() {
 	q.s.host.Finally(q.ctx, func() {
-		if !q.kept {
+		if !q.ownedByCursor {
 			q.release()
 		}
 	})
@@ -70,7 +70,7 @@ func (q *query) release() {
 	q.charge(0)
 }
 
-// charge sets how many bytes the query holds.
+// charge sets the query's accounted memory to n bytes.
 func (q *query) charge(n int64) {
 	q.s.queryBytes += n - q.memory
 	q.memory = n
@@ -93,8 +93,8 @@ func (q *query) run(step func(more func() bool) (done bool), reply func() error)
 			q.err = errDropped
 		case q.started || q.start(more):
 			done := step(more)
-			for _, one := range q.searches {
-				if err := one.Err(); err != nil {
+			for _, sub := range q.searches {
+				if err := sub.Err(); err != nil {
 					q.err = resp.NewError(err.Error())
 				}
 			}
@@ -112,19 +112,19 @@ func (q *query) run(step func(more func() bool) (done bool), reply func() error)
 	})
 }
 
-// start helps to bring the index up to date, and reports whether the search can begin.
+// start performs pending indexing work and reports whether the search can begin.
 func (q *query) start(more func() bool) bool {
 	s := q.s
 	if q.needsScan() && !s.host.Loading() {
-		s.scanFor(q.ix, func() bool { return more() && q.inTime() })
+		s.backfill(q.ix, func() bool { return more() && q.beforeDeadline() })
 	}
 	if q.needsScan() {
-		if s.host.Loading() || !q.inTime() {
+		if s.host.Loading() || !q.beforeDeadline() {
 			q.err = errBuilding
 		}
 		return false
 	}
-	if !s.follow(more) || !s.expireFields(q.ix, q.arrived, more) || !q.snapshot.Valid() {
+	if !s.indexChangedKeys(more) || !s.expireFields(q.ix, q.arrived, more) || !q.snapshot.Valid() {
 		return false
 	}
 	q.snapshot.Hidden = s.space.DB(DB).HiddenKeys()
@@ -132,38 +132,40 @@ func (q *query) start(more func() bool) bool {
 	return true
 }
 
-// needsScan reports whether the result depends on something that the scan of the index has yet to add.
+// needsScan reports whether the result depends on data that the index's backfill scan has not yet
+// added.
 func (q *query) needsScan() bool {
 	ix := q.ix
-	return ix.scans && (ix.completeFields == 0 || q.searches == nil ||
+	return ix.scanning && (ix.completeFields == 0 || q.searches == nil ||
 		slices.ContainsFunc(q.searches, func(s *search.Search) bool { return s.Uses(ix.completeFields) }))
 }
 
-func (q *query) inTime() bool { return q.s.host.Mono() < q.deadline }
+func (q *query) beforeDeadline() bool { return q.s.host.Mono() < q.deadline }
 
-// limited adds the deadline to more. It reads the clock rarely, since more ends each slice anyway.
-func (q *query) limited(more func() bool) func() bool {
+// withDeadline wraps more to also enforce the deadline. It checks the clock only every 16th call, since
+// more already bounds each time slice.
+func (q *query) withDeadline(more func() bool) func() bool {
 	calls := 0
 	return func() bool {
 		calls++
-		return more() && (calls%16 != 0 || q.inTime())
+		return more() && (calls%16 != 0 || q.beforeDeadline())
 	}
 }
 
-// expire notes that the search is unfinished at its deadline. That is an error unless the reply can say so
-// and the results so far are of use.
-func (q *query) expire() {
-	q.late = true
+// handleTimeout records that the search missed its deadline. The query fails unless ON_TIMEOUT allows
+// partial results, the reply can carry a warning, and the partial results are useful (not KNN).
+func (q *query) handleTimeout() {
+	q.timedOut = true
 	q.s.counts.timedOut++
-	if q.s.cfg.Search.FailLate || !q.warns || len(q.searches) == 1 && q.searches[0].IsKNN() {
-		q.err = errSearchLate
+	if q.s.cfg.Search.FailLate || !q.canWarn || len(q.searches) == 1 && q.searches[0].IsKNN() {
+		q.err = errSearchTimeout
 	}
 }
 
 // warnings returns the reasons why the result is partial.
 func (q *query) warnings() (all []string) {
-	if q.late {
-		all = append(all, errSearchLate.Error())
+	if q.timedOut {
+		all = append(all, errSearchTimeout.Error())
 	}
 	if slices.ContainsFunc(q.searches, (*search.Search).Truncated) {
 		all = append(all, "Max prefix expansions limit was reached")

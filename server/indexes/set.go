@@ -15,8 +15,8 @@ import (
 	"github.com/vedette-ha/vedette/server/search"
 )
 
-// Set is the indexes of FT.CREATE. They follow the keys of database 0: Touch notes each that
-// changes, and after the command the indexes read what it holds by then.
+// Set holds all search indexes and keeps them in sync with database 0. Touch queues each modified key,
+// and the key's final value is indexed after the command completes.
 type Set struct {
 	host  Host
 	space *keyspace.Space
@@ -24,20 +24,20 @@ type Set struct {
 	log   *zerolog.Logger
 
 	byName  map[string]*index
-	all     []*index // by name
+	all     []*index // sorted by name
 	aliases map[string]*index
-	dropped []*index // whose documents are being deleted
-	changed changedKeys
-	doc     search.Document      // used again for each
+	dropped []*index // dropped indexes whose documents are still being deleted
+	changed keyQueue
+	doc     search.Document      // scratch buffer for readDocument
 	cursors map[int64]*rowCursor // by id
 
-	queryBytes   int64 // rows of running aggregations and of cursors
-	counts       struct{ queries, timedOut, refused int64 }
-	cleaningDebt time.Duration // see Reclaim
-	passive      bool          // see noteRole
-	activeSince  time.Duration
+	queryBytes  int64 // memory held by the rows of running aggregations and cursors
+	counts      struct{ queries, timedOut, refused int64 }
+	gcDebt      time.Duration // see Reclaim
+	passive     bool          // the server may not delete keys; see trackRole
+	activeSince time.Duration
 
-	dictionaries    map[string]*search.Dictionary // of FT.SPELLCHECK
+	dictionaries    map[string]*search.Dictionary // FT.SPELLCHECK dictionaries
 	dictionaryBytes int64
 }
 
@@ -47,33 +47,33 @@ func New(h Host, space *keyspace.Space, cfg *config.Config, log *zerolog.Logger)
 		byName: map[string]*index{}, aliases: map[string]*index{}, cursors: map[int64]*rowCursor{}}
 }
 
-// index is one index with its name.
+// index is a search.Index with its name and server-side state.
 type index struct {
 	*search.Index
-	name  string
-	words [][]byte // FT.CREATE as it came, for files and replicas
+	name       string
+	createArgs [][]byte // the FT.CREATE command, for snapshots and replicas
 	keyScan
 	deletion
-	fieldTimers fieldTimers
-	poisoned    map[string]bool // keys whose indexing has panicked
-	took        time.Duration   // in indexing
-	cleaning    cleaningTime
-	uses        int64         // queries
-	lastUse     time.Duration // when there was a query or a write
-	stopTimer   func()        // the one that ends a temporary index
-	cursors     int
-	dialects    [5]bool      // that they came in
-	paths       []*json.Path // of the fields, with JSON
+	fieldTimers  fieldTimers
+	poisoned     map[string]bool // keys whose indexing has panicked
+	indexingTime time.Duration
+	gcTime       gcTime
+	uses         int64         // number of queries
+	lastUse      time.Duration // time of the last query or write
+	stopTimer    func()        // cancels the TEMPORARY expiry or background deletion timer
+	cursors      int
+	dialects     [5]bool      // query dialects used so far
+	paths        []*json.Path // parsed path of each field in a JSON index
 }
 
-// changedKeys are keys to look at, behind each other.
-type changedKeys struct {
+// keyQueue is a FIFO queue of keys packed into one buffer.
+type keyQueue struct {
 	bytes []byte
 	ends  []int
-	next  int // to be looked at
+	next  int // index in ends of the next key to pop
 }
 
-func (k *changedKeys) add(key []byte) {
+func (k *keyQueue) add(key []byte) {
 	if n := len(k.ends); n > k.next {
 		from := 0
 		if n > 1 {
@@ -87,11 +87,11 @@ func (k *changedKeys) add(key []byte) {
 	k.ends = append(k.ends, len(k.bytes))
 }
 
-func (k *changedKeys) take() (key []byte, ok bool) {
+func (k *keyQueue) pop() (key []byte, ok bool) {
 	if k.next == len(k.ends) {
 		k.bytes, k.ends, k.next = k.bytes[:0], k.ends[:0], 0
 		if cap(k.bytes) > 1<<20 {
-			*k = changedKeys{}
+			*k = keyQueue{}
 		}
 		return nil, false
 	}
@@ -103,19 +103,19 @@ func (k *changedKeys) take() (key []byte, ok bool) {
 	return k.bytes[from:k.ends[k.next-1]], true
 }
 
-// DB is the database that indexes look at.
+// DB is the only database that is indexed.
 const DB = 0
 
-// On reports whether there are indexes.
+// On reports whether any index exists.
 func (s *Set) On() bool { return len(s.all)+len(s.dropped) > 0 }
 
-// Touch notes a key that has changed.
+// Touch queues a modified key for reindexing.
 func (s *Set) Touch(db int, key []byte) {
-	if db != DB || s.host.Loading() { // then all is looked at afterwards
+	if db != DB || s.host.Loading() { // all keys are rescanned after a load
 		return
 	}
 	for _, ix := range s.dropped {
-		s.spare(ix, key)
+		s.excludeFromDrop(ix, key)
 	}
 	for _, ix := range s.all {
 		if ix.Wants(key) {
@@ -126,36 +126,37 @@ func (s *Set) Touch(db int, key []byte) {
 }
 
 const (
-	// indexingSlice is how long indexing goes on in one turn. Keys that the turn's commands have changed
-	// are indexed in addition.
+	// indexingSlice limits background indexing per event-loop iteration. Indexing the keys that the
+	// iteration's commands modified does not count toward it.
 	indexingSlice = 200 * time.Microsecond
-	// maxChangedKeys is how many changed keys may wait to be indexed; then clients wait, too.
+	// maxChangedKeys bounds the reindex queue. Beyond it, indexing stops yielding, which applies
+	// backpressure to clients.
 	maxChangedKeys = 10000
 )
 
-// within answers true until the budget is spent, for work done in slices.
-func (s *Set) within(budget time.Duration) func() bool {
+// timeSlice returns a callback that reports true until budget has elapsed.
+func (s *Set) timeSlice(budget time.Duration) func() bool {
 	end := s.host.Mono() + budget
 	return func() bool { return s.host.Mono() < end }
 }
 
-// Behind reports whether keys have changed that the indexes have not read again.
+// Behind reports whether modified keys are waiting to be reindexed.
 func (s *Set) Behind() bool { return len(s.changed.ends) > 0 }
 
-// Follow brings the indexes up to date. What one command has changed is indexed before the next
-// runs, unless it has changed very many keys.
+// Follow reindexes modified keys. A command's changes are indexed before the next command runs, unless
+// they exceed one time slice.
 func (s *Set) Follow() {
 	if s.Behind() {
 		began := s.host.Mono()
-		s.follow(func() bool { return s.host.Mono() < began+indexingSlice })
-		s.cleaningDebt = min(s.cleaningDebt+cleaningFactor*(s.host.Mono()-began), maxCleaningDebt)
+		s.indexChangedKeys(func() bool { return s.host.Mono() < began+indexingSlice })
+		s.gcDebt = min(s.gcDebt+gcFactor*(s.host.Mono()-began), maxGCDebt)
 	}
 }
 
-func (s *Set) follow(more func() bool) (done bool) {
+func (s *Set) indexChangedKeys(more func() bool) (done bool) {
 	k := &s.changed
 	for {
-		key, ok := k.take()
+		key, ok := k.pop()
 		if !ok {
 			return true
 		}
@@ -163,7 +164,7 @@ func (s *Set) follow(more func() bool) (done bool) {
 			if ix.Wants(key) {
 				began := s.host.Mono()
 				s.reindex(ix, key)
-				ix.took += s.host.Mono() - began
+				ix.indexingTime += s.host.Mono() - began
 			}
 		}
 		if left := len(k.ends) - k.next; left > 0 && left < maxChangedKeys && !more() {
@@ -172,31 +173,33 @@ func (s *Set) follow(more func() bool) (done bool) {
 	}
 }
 
-// Busy reports whether there is work for the loop, which then does not sleep.
+// Busy reports whether background work is pending, in which case the event loop must not sleep.
 func (s *Set) Busy() bool {
-	return s.On() && (s.Behind() || slices.ContainsFunc(s.all, func(ix *index) bool { return ix.scans || ix.Unlinked() || ix.Dirty() || s.compacts(ix) || ix.Sparse() }))
+	return s.On() && (s.Behind() || slices.ContainsFunc(s.all, func(ix *index) bool {
+		return ix.scanning || ix.Unlinked() || ix.Dirty() || s.canCompact(ix) || ix.Sparse()
+	}))
 }
 
-// Step goes on with what takes long: scans of new indexes, and cleaning.
+// Step runs one time slice of background work: index builds, graph insertion and garbage collection.
 func (s *Set) Step() {
 	if !s.On() {
 		return
 	}
-	s.noteRole()
+	s.trackRole()
 	s.Follow()
 	if s.host.Loading() {
 		return
 	}
-	more := s.within(indexingSlice)
+	more := s.timeSlice(indexingSlice)
 	for _, ix := range s.all {
-		if ix.links() { // before the scan adds more
+		if ix.canLink() { // drain pending vectors before the scan adds more
 			began := s.host.Mono()
 			ix.Link(more)
-			ix.took += s.host.Mono() - began
-		} else if ix.scans {
-			s.scanFor(ix, more)
-		} else if ix.Dirty() || s.compacts(ix) {
-			s.clean(ix, more)
+			ix.indexingTime += s.host.Mono() - began
+		} else if ix.scanning {
+			s.backfill(ix, more)
+		} else if ix.Dirty() || s.canCompact(ix) {
+			s.stepGC(ix, more)
 		} else if ix.Sparse() {
 			ix.Lonely(s.changed.add)
 		}
@@ -206,45 +209,45 @@ func (s *Set) Step() {
 	}
 }
 
-// Clear forgets all indexes and dictionaries.
+// Clear removes all indexes and dictionaries.
 func (s *Set) Clear() {
-	s.forgetDropped()
+	s.abandonDrops()
 	for _, ix := range s.all {
 		s.dropCursors(ix)
-		ix.end()
+		ix.release()
 	}
 	clear(s.byName)
 	clear(s.aliases)
-	s.all, s.changed = nil, changedKeys{}
+	s.all, s.changed = nil, keyQueue{}
 	s.dictionaries, s.dictionaryBytes = nil, 0
 }
 
-// end gives up what an index holds.
-func (ix *index) end() {
+// release frees the index's memory and stops its timer.
+func (ix *index) release() {
 	ix.Close()
 	if ix.stopTimer != nil {
 		ix.stopTimer()
 	}
 }
 
-// addIndex begins to follow the keys for an index.
+// addIndex registers an index so that it receives key changes.
 func (s *Set) addIndex(ix *index) {
 	s.byName[ix.name] = ix
 	at, _ := slices.BinarySearchFunc(s.all, ix.name, func(o *index, name string) int { return cmp.Compare(o.name, name) })
 	s.all = slices.Insert(s.all, at, ix)
 	if ix.Temporary > 0 {
-		s.endLater(ix)
+		s.scheduleExpiry(ix)
 	}
 }
 
-// removeIndex forgets an index, and gives up what it holds.
+// removeIndex unregisters and frees an index.
 func (s *Set) removeIndex(ix *index) {
-	s.unlist(ix)
-	ix.end()
+	s.unregister(ix)
+	ix.release()
 }
 
-// unlist forgets the name of an index, its aliases and its cursors.
-func (s *Set) unlist(ix *index) {
+// unregister removes an index's name, aliases and cursors.
+func (s *Set) unregister(ix *index) {
 	s.dropCursors(ix)
 	delete(s.byName, ix.name)
 	maps.DeleteFunc(s.aliases, func(_ string, o *index) bool { return o == ix })

@@ -37,16 +37,16 @@ func connect(t *testing.T, addr string) *server {
 	return &server{t, addr, c}
 }
 
-// ask runs a command, and returns the reply in one line.
-func (n *server) ask(line string) string {
+// do runs a command and returns the reply formatted on one line.
+func (n *server) do(line string) string {
 	n.t.Helper()
 	return redistest.Ask(n.t, n.c.Do, line)
 }
 
-var writeSearch = flag.Bool("write-search", false, "write what TestSearchScripts answers into its scripts")
+var writeSearch = flag.Bool("write-search", false, "update the expected replies in the TestSearchScripts testdata")
 
-// TestSearchScripts runs the scripts of testdata: a line is a command, and the line behind it,
-// which begins with "=", what it answers. An empty line deletes all keys and indexes.
+// TestSearchScripts runs the scripts in testdata. Each command line is followed by its expected reply,
+// prefixed with "=". An empty line deletes all keys and indexes.
 func TestSearchScripts(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
@@ -57,8 +57,8 @@ func TestSearchScripts(t *testing.T) {
 	}
 }
 
-// times are what a reply says of itself, and never twice the same.
-var times = regexp.MustCompile(`("execution_time") [^]}]+`)
+// executionTimeRE matches the nondeterministic timing in a reply.
+var executionTimeRE = regexp.MustCompile(`("execution_time") [^]}]+`)
 
 func runSearchScript(t *testing.T, file string) {
 	n := start(t)
@@ -71,14 +71,14 @@ func runSearchScript(t *testing.T, file string) {
 	for i, line := range strings.Split(strings.TrimSuffix(string(text), "\n"), "\n") {
 		switch {
 		case line == "":
-			n.ask("FLUSHALL")
+			n.do("FLUSHALL")
 		case line[0] == '=':
 			if want := strings.TrimSpace(line[1:]); got != want && !*writeSearch {
-				t.Errorf("%s:%d: %s\n answers %s\n not     %s", file, i+1, command, got, want)
+				t.Errorf("%s:%d: %s\n got  %s\n want %s", file, i+1, command, got, want)
 			}
 			continue
 		case line[0] != '#':
-			command, got = line, times.ReplaceAllString(strings.TrimSpace(n.ask(line)), "$1 0")
+			command, got = line, executionTimeRE.ReplaceAllString(strings.TrimSpace(n.do(line)), "$1 0")
 			if !strings.HasPrefix(line, "HELLO") {
 				line += "\n= " + got
 			}
@@ -92,19 +92,19 @@ func runSearchScript(t *testing.T, file string) {
 	}
 }
 
-// An index knows what became of its keys, however that came about.
-func TestIndexesFollowTheirKeys(t *testing.T) {
+// An index reflects every kind of key change: writes, renames, expiry, SWAPDB and reloads.
+func TestIndexTracksKeyChanges(t *testing.T) {
 	n := start(t, "enable-debug-command yes")
-	found := func(after, want string) {
+	expectResult := func(after, want string) {
 		t.Helper()
-		if got := n.ask("FT.SEARCH i @t:{a} NOCONTENT"); got != want {
+		if got := n.do("FT.SEARCH i @t:{a} NOCONTENT"); got != want {
 			t.Errorf("after %s: %s, want %s", after, got, want)
 		}
 	}
-	n.ask("HSET x:0 t a")
-	n.ask("FT.CREATE i PREFIX 1 x: SCHEMA t TAG n NUMERIC")
-	redistest.Eventually(t, "the scan is over", func() bool { return strings.Contains(n.ask("FT.INFO i"), `"indexing" 0`) })
-	found("FT.CREATE", `[1 "x:0"]`)
+	n.do("HSET x:0 t a")
+	n.do("FT.CREATE i PREFIX 1 x: SCHEMA t TAG n NUMERIC")
+	redistest.Eventually(t, "the initial scan finishes", func() bool { return strings.Contains(n.do("FT.INFO i"), `"indexing" 0`) })
+	expectResult("FT.CREATE", `[1 "x:0"]`)
 	for _, step := range [][2]string{
 		{"DEL x:0", "[0]"},
 		{"HSET x:1 t a,b n 1", `[1 "x:1"]`},
@@ -125,22 +125,22 @@ func TestIndexesFollowTheirKeys(t *testing.T) {
 		{"DEBUG RELOAD", `[1 "x:7"]`},
 		{"MOVE x:7 1", "[0]"},
 	} {
-		if got := n.ask(step[0]); got[0] == '-' {
+		if got := n.do(step[0]); got[0] == '-' {
 			t.Errorf("%s: %s", step[0], got)
 		}
 		if strings.Contains(step[0], "EXPIRE") || strings.Contains(step[0], "SWAP") || strings.Contains(step[0], "RELOAD") {
-			redistest.Eventually(t, step[0], func() bool { return n.ask("FT.SEARCH i @t:{a} NOCONTENT") == step[1] })
+			redistest.Eventually(t, step[0], func() bool { return n.do("FT.SEARCH i @t:{a} NOCONTENT") == step[1] })
 		}
-		found(step[0], step[1])
+		expectResult(step[0], step[1])
 	}
-	n.ask("FLUSHALL")
-	if got := n.ask("FT._LIST"); got != "[]" {
-		t.Errorf("after FLUSHALL there is %s", got)
+	n.do("FLUSHALL")
+	if got := n.do("FT._LIST"); got != "[]" {
+		t.Errorf("FT._LIST after FLUSHALL = %s, want []", got)
 	}
 }
 
-// FILTER of FT.CREATE decides which documents are in the index, also when they change.
-func TestFilterOfAnIndex(t *testing.T) {
+// The FT.CREATE FILTER selects the indexed documents and is re-evaluated on every update.
+func TestIndexFilter(t *testing.T) {
 	n := start(t)
 	for _, step := range [][2]string{
 		{`FT.CREATE bad FILTER "@a >" SCHEMA t TAG`, "-Syntax error at offset 4 near "},
@@ -155,52 +155,52 @@ func TestFilterOfAnIndex(t *testing.T) {
 		{`JSON.SET d:1 $.state '"shut"'`, "OK"},
 		{"FT.SEARCH j * NOCONTENT", "[0]"},
 	} {
-		if got := n.ask(step[0]); got != step[1] {
+		if got := n.do(step[0]); got != step[1] {
 			t.Errorf("%s: %s, want %s", step[0], got, step[1])
 		}
 	}
 }
 
-// Who may not read all keys of an index gets nothing from it.
-func TestIndexesAndUsers(t *testing.T) {
+// Searching an index requires read permission for all of its keys.
+func TestSearchRequiresKeyPermissions(t *testing.T) {
 	n := start(t)
-	n.ask("FT.CREATE i PREFIX 1 app:a: SCHEMA t TAG")
+	n.do("FT.CREATE i PREFIX 1 app:a: SCHEMA t TAG")
 	for rule, ok := range map[string]bool{"~*": true, "~app:*": true, "~app:a:*": true, "%R~app:a:*": true, "~app:a:1*": false, "~app:b:*": false,
 		"%W~*": false, "~*a:*": false, "": false} {
-		n.ask("ACL SETUSER u reset on nopass +@all " + rule)
+		n.do("ACL SETUSER u reset on nopass +@all " + rule)
 		other := connect(t, n.addr)
-		other.ask("AUTH u x")
-		if got := other.ask("FT.SEARCH i *"); (got == "[0]") != ok {
-			t.Errorf("with %q the answer is %s", rule, got)
+		other.do("AUTH u x")
+		if got := other.do("FT.SEARCH i *"); (got == "[0]") != ok {
+			t.Errorf("ACL rule %q: unexpected reply %s", rule, got)
 		}
 	}
 }
 
-// A query that is going on is answered when its index goes.
-func TestIndexGoesDuringQuery(t *testing.T) {
+// A running query still gets a reply if its index is removed.
+func TestIndexDroppedDuringQuery(t *testing.T) {
 	n := start(t)
 	other := connect(t, n.addr)
 	for range 3 {
-		n.ask("FT.CREATE i SCHEMA t TEXT n NUMERIC")
-		n.ask(`EVAL "for i=1,20000 do redis.call('HSET', i, 't', 'red shoe ' .. i, 'n', i) end" 0`)
+		n.do("FT.CREATE i SCHEMA t TEXT n NUMERIC")
+		n.do(`EVAL "for i=1,20000 do redis.call('HSET', i, 't', 'red shoe ' .. i, 'n', i) end" 0`)
 		done := make(chan string)
-		go func() { done <- other.ask("FT.SEARCH i red SORTBY t LIMIT 0 1 NOCONTENT") }()
-		redistest.Eventually(t, "the query has come", func() bool { return strings.Contains(n.ask("CLIENT LIST"), "cmd=ft.search") })
-		n.ask("FLUSHALL")
+		go func() { done <- other.do("FT.SEARCH i red SORTBY t LIMIT 0 1 NOCONTENT") }()
+		redistest.Eventually(t, "the server receives the query", func() bool { return strings.Contains(n.do("CLIENT LIST"), "cmd=ft.search") })
+		n.do("FLUSHALL")
 		<-done
 	}
 }
 
-// Who may only read documents does not delete them by their index, and an alias belongs to those who
-// may read what it names.
-func TestIndexesOfOthers(t *testing.T) {
+// A read-only user cannot delete documents by dropping their index, and changing an alias requires read
+// access to its target.
+func TestDropAndAliasPermissions(t *testing.T) {
 	n := start(t)
-	n.ask("HSET x:1 t a")
-	n.ask("FT.CREATE i PREFIX 1 x: SCHEMA t TAG")
-	n.ask("FT.ALIASADD name i")
-	n.ask("ACL SETUSER reader on nopass +@all %R~x:*")
-	n.ask("ACL SETUSER stranger on nopass +@all ~y:*")
-	n.ask("FT.CREATE own PREFIX 1 y: SCHEMA t TAG")
+	n.do("HSET x:1 t a")
+	n.do("FT.CREATE i PREFIX 1 x: SCHEMA t TAG")
+	n.do("FT.ALIASADD name i")
+	n.do("ACL SETUSER reader on nopass +@all %R~x:*")
+	n.do("ACL SETUSER stranger on nopass +@all ~y:*")
+	n.do("FT.CREATE own PREFIX 1 y: SCHEMA t TAG")
 	const refused = "-NOPERM User does not have the required permissions to query the index"
 	for _, test := range [][3]string{
 		{"reader", "FT.SEARCH i * NOCONTENT", `[1 "x:1"]`},
@@ -215,30 +215,30 @@ func TestIndexesOfOthers(t *testing.T) {
 		{"reader", "FT.ALIASDEL name", "OK"},
 		{"default", "FT.SEARCH i * NOCONTENT", `[1 "x:1"]`},
 	} {
-		n.ask("AUTH " + test[0] + " x")
-		if got := n.ask(test[1]); got != test[2] {
-			t.Errorf("%s: %s answers %s, want %s", test[0], test[1], got, test[2])
+		n.do("AUTH " + test[0] + " x")
+		if got := n.do(test[1]); got != test[2] {
+			t.Errorf("user %s: %s returned %s, want %s", test[0], test[1], got, test[2])
 		}
 	}
 }
 
-// FT.PROFILE answers the query, and tells how often each part of it was asked for documents.
+// FT.PROFILE returns the query results and a call count for each query node.
 func TestProfiles(t *testing.T) {
 	n := start(t)
-	n.ask("FT.CREATE i SCHEMA t TEXT n NUMERIC v VECTOR FLAT 6 TYPE INT8 DIM 1 DISTANCE_METRIC L2")
-	n.ask("HSET a t red n 1 v A")
+	n.do("FT.CREATE i SCHEMA t TEXT n NUMERIC v VECTOR FLAT 6 TYPE INT8 DIM 1 DISTANCE_METRIC L2")
+	n.do("HSET a t red n 1 v A")
 	for _, hello := range []string{"HELLO 2", "HELLO 3"} {
-		n.ask(hello)
+		n.do(hello)
 		for command, want := range map[string][]string{
 			`FT.PROFILE i SEARCH QUERY "red @n:[0 2]" NOCONTENT`:           {`"a"`, `"Total profile time"`, `"Parsing time"`, `"INTERSECT" "Counter" 2 "Size" 1 "Child iterators"`, `"Term" "red"`},
 			`FT.PROFILE i SEARCH LIMITED QUERY "red|blue"`:                 {`"UNION" "Counter" 2 "Size" 1`},
 			`FT.PROFILE i AGGREGATE QUERY * LOAD 1 @t`:                     {`"red"`, `"WILDCARD"`},
 			`FT.PROFILE i HYBRID QUERY SEARCH red VSIM @v $v PARAMS 2 v A`: {`"__key" "a"`, `"Vector iterators profile"`, `"the 10 nearest"`},
 		} {
-			got := n.ask(command)
+			got := n.do(command)
 			for _, part := range want {
 				if !strings.Contains(got, part) {
-					t.Errorf("%s, %s: %s, and not %s", hello, command, got, part)
+					t.Errorf("%s, %s: reply %s does not contain %s", hello, command, got, part)
 				}
 			}
 			if limited := strings.Contains(command, "LIMITED"); limited == strings.Contains(got, `"Term"`) && strings.Contains(command, "SEARCH") {
@@ -248,33 +248,33 @@ func TestProfiles(t *testing.T) {
 	}
 }
 
-// What takes many slices: all tags are listed once, and the documents of a dropped index go although
-// the client has left, but for one that is written again.
+// Covers operations that span many time slices. FT.TAGVALS lists each tag once, and FT.DROPINDEX DD
+// finishes after its client disconnects but keeps a key rewritten in the meantime.
 func TestManyDocuments(t *testing.T) {
 	const many = 50_000
 	n := start(t)
-	n.ask("FT.CREATE i PREFIX 1 x: SCHEMA t TAG")
-	n.ask(fmt.Sprintf(`EVAL "for i = 1, %d do redis.call('HSET', 'x:' .. i, 't', i) end" 0`, many))
-	n.ask("FT.SEARCH i * LIMIT 0 0") // it waits for the index
+	n.do("FT.CREATE i PREFIX 1 x: SCHEMA t TAG")
+	n.do(fmt.Sprintf(`EVAL "for i = 1, %d do redis.call('HSET', 'x:' .. i, 't', i) end" 0`, many))
+	n.do("FT.SEARCH i * LIMIT 0 0") // waits for indexing to finish
 	tags, err := n.c.Do(t.Context(), "FT.TAGVALS", "i", "t")
-	different := map[string]bool{}
+	distinct := map[string]bool{}
 	for _, tag := range tags.Array {
-		different[tag.Text()] = true
+		distinct[tag.Text()] = true
 	}
-	if err != nil || len(tags.Array) != many || len(different) != many {
-		t.Errorf("%d tags, %d different ones: %v", len(tags.Array), len(different), err)
+	if err != nil || len(tags.Array) != many || len(distinct) != many {
+		t.Errorf("got %d tags, %d distinct: %v", len(tags.Array), len(distinct), err)
 	}
-	leaves, err := net.Dial("tcp", n.addr)
+	conn, err := net.Dial("tcp", n.addr)
 	if err != nil {
 		t.Fatal(err)
 	}
-	fmt.Fprint(leaves, "FT.DROPINDEX i DD\r\n")
-	leaves.Close()
-	redistest.Eventually(t, "the index is gone", func() bool { return n.ask("FT._LIST") == "[]" })
+	fmt.Fprint(conn, "FT.DROPINDEX i DD\r\n")
+	conn.Close()
+	redistest.Eventually(t, "the index is gone", func() bool { return n.do("FT._LIST") == "[]" })
 	last := fmt.Sprint("x:", many)
-	n.ask("HSET " + last + " t new")
-	redistest.Eventually(t, "the documents are gone", func() bool { return n.ask("DBSIZE") == "1" })
-	if got := n.ask("HGET " + last + " t"); got != `"new"` {
-		t.Errorf("what was written after the drop is %s", got)
+	n.do("HSET " + last + " t new")
+	redistest.Eventually(t, "the documents are gone", func() bool { return n.do("DBSIZE") == "1" })
+	if got := n.do("HGET " + last + " t"); got != `"new"` {
+		t.Errorf("value written after the drop = %s, want new", got)
 	}
 }

@@ -12,20 +12,20 @@ import (
 	"github.com/vedette-ha/vedette/server/search"
 )
 
-var errSearchLate = resp.NewError("Timeout limit was reached")
+var errSearchTimeout = resp.NewError("Timeout limit was reached")
 
-// searchSettings are the defaults for queries. Patterns are truncated only if the reply warns of that, or the
-// operator has changed the limit.
-func (s *Set) searchSettings(warns bool) *search.Settings {
+// searchSettings returns the query defaults. Pattern expansion is truncated only if the reply can carry
+// a warning or the operator has changed the limit.
+func (s *Set) searchSettings(canWarn bool) *search.Settings {
 	c := s.cfg.Search
-	if !warns && c.MaxExpansions == config.DefaultMaxExpansions {
+	if !canWarn && c.MaxExpansions == config.DefaultMaxExpansions {
 		c.MaxExpansions = search.MaxExpansions
 	}
 	return &search.Settings{Dialect: c.Dialect, MinPrefix: c.MinPrefix, MaxExpansions: c.MaxExpansions, MaxResults: c.MaxResults,
 		MaxIdle: int64(c.CursorMaxIdle)}
 }
 
-// timeLimit returns how long a query may take that asks for ms milliseconds; 0 is as long as it needs.
+// timeLimit converts a request's TIMEOUT in milliseconds to a duration. 0 means unlimited.
 func (s *Set) timeLimit(ms int64) time.Duration {
 	if ms == search.DefaultTimeout {
 		ms = s.cfg.Search.Timeout
@@ -33,7 +33,7 @@ func (s *Set) timeLimit(ms int64) time.Duration {
 	return time.Duration(cmp.Or(ms, math.MaxInt32)) * time.Millisecond
 }
 
-// searchOptions are the names that FT.CONFIG has for directives.
+// searchOptions maps FT.CONFIG option names to configuration directives.
 func searchOptions() [][2]string {
 	return [][2]string{
 		{"TIMEOUT", "search-timeout"},
@@ -66,7 +66,7 @@ func (s *Set) cmdFTConfig(ctx *command.Ctx) error {
 	case len(ctx.Args) != 4:
 		return resp.BadArity("ft.config|set")
 	case len(found) != 1:
-		return resp.Errorf("There is no option `%.64s` that can be set", name)
+		return resp.Errorf("Unknown or read-only option `%.64s`", name)
 	}
 	if err := s.host.Configure(ctx, found[0][1], string(ctx.Args[3])); err != nil {
 		return err

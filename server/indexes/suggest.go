@@ -13,7 +13,7 @@ import (
 
 // FT.SUGGET key prefix [FUZZY] [WITHSCORES] [WITHPAYLOADS] [MAX n]
 func (s *Set) cmdFTSugGet(ctx *command.Ctx) error {
-	most, fuzzy, scores, payloads := 5, false, false, false
+	limit, fuzzy, scores, payloads := 5, false, false, false
 	for rest := ctx.Args[3:]; len(rest) > 0; rest = rest[1:] {
 		switch {
 		case resp.Is(rest[0], "FUZZY"):
@@ -27,24 +27,24 @@ func (s *Set) cmdFTSugGet(ctx *command.Ctx) error {
 			if err != nil || n < 1 || n > math.MaxInt32 {
 				return resp.Errorf("ERR invalid MAX")
 			}
-			most, rest = n, rest[1:]
+			limit, rest = n, rest[1:]
 		default:
 			return resp.ErrSyntax
 		}
 	}
-	e, there, err := ctx.ReadKind(ctx.Args[1], keyspace.Suggestions)
+	e, exists, err := ctx.ReadKind(ctx.Args[1], keyspace.Suggestions)
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		ctx.Out.Array(0)
 		return nil
 	}
 	set, frozen := e.Object().(*suggest.Set), false
-	find := set.Search(string(ctx.Args[2]), fuzzy, most)
+	find := set.Search(string(ctx.Args[2]), fuzzy, limit)
 	s.host.InSlices(ctx, func(more func() bool) bool {
 		done := find.Step(more)
-		if !done && !frozen { // others may change it now
+		if !done && !frozen { // snapshot the set, since other clients may modify it once we yield
 			set.Freeze()
 			frozen = true
 		}
@@ -52,15 +52,15 @@ func (s *Set) cmdFTSugGet(ctx *command.Ctx) error {
 	}, func() error {
 		found := find.Found()
 		ctx.Out.Array(len(found) * (1 + bit.Of(scores) + bit.Of(payloads)))
-		for _, one := range found {
-			ctx.Out.BulkString(one.Text)
+		for _, match := range found {
+			ctx.Out.BulkString(match.Text)
 			if scores {
-				ctx.Out.Double(one.Score)
+				ctx.Out.Double(match.Score)
 			}
-			if payloads && one.Payload == "" {
+			if payloads && match.Payload == "" {
 				ctx.Out.Null()
 			} else if payloads {
-				ctx.Out.BulkString(one.Payload)
+				ctx.Out.BulkString(match.Payload)
 			}
 		}
 		return nil

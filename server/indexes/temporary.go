@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// endLater schedules the expiry of a temporary index.
-func (s *Set) endLater(ix *index) {
-	most := time.Duration(ix.Temporary) * time.Second
+// scheduleExpiry starts the idle timer of a temporary index.
+func (s *Set) scheduleExpiry(ix *index) {
+	timeout := time.Duration(ix.Temporary) * time.Second
 	ix.lastUse = s.host.Mono()
-	ix.stopTimer = s.host.After(most, func() { s.endUnused(ix, most) })
+	ix.stopTimer = s.host.After(timeout, func() { s.expireIfIdle(ix, timeout) })
 }
 
-// noteRole restarts the idle time of temporary indexes while this server may not delete keys, and when that
-// ends. A replica does not see the queries of its master, and a paused server may receive none.
-func (s *Set) noteRole() {
+// trackRole keeps resetting the idle time of temporary indexes until this server may delete keys again.
+// A replica does not see its master's queries, and a paused server may receive none.
+func (s *Set) trackRole() {
 	passive := !s.host.MayDelete()
 	if passive || s.passive {
 		s.activeSince = s.host.Mono()
@@ -22,32 +22,33 @@ func (s *Set) noteRole() {
 	s.passive = passive
 }
 
-// Idle returns for how long an index has not been used; the longest possible time if there is no such index.
+// Idle returns the time since an index was last used, or the maximum duration if it does not exist.
 func (s *Set) Idle(name string) time.Duration {
 	ix := s.byName[name]
-	switch s.noteRole(); {
+	switch s.trackRole(); {
 	case ix == nil:
 		return math.MaxInt64
-	case ix.scans:
+	case ix.scanning:
 		return 0
 	}
 	return s.host.Mono() - max(ix.lastUse, s.activeSince)
 }
 
-// endUnused drops an index with its documents if it has been idle for most on all shards, or checks again later.
-func (s *Set) endUnused(ix *index, most time.Duration) {
-	decide := func(elsewhere time.Duration) {
+// expireIfIdle drops an index and its documents if it has been idle for timeout on all shards.
+// Otherwise it reschedules the check.
+func (s *Set) expireIfIdle(ix *index, timeout time.Duration) {
+	decide := func(shardIdle time.Duration) {
 		if s.byName[ix.name] != ix {
 			return
 		}
-		if left := most - min(s.Idle(ix.name), elsewhere); left > 0 {
-			ix.stopTimer = s.host.After(left, func() { s.endUnused(ix, most) })
+		if left := timeout - min(s.Idle(ix.name), shardIdle); left > 0 {
+			ix.stopTimer = s.host.After(left, func() { s.expireIfIdle(ix, timeout) })
 			return
 		}
 		s.host.Changed(1, DB, []byte("FT.DROPINDEX"), []byte(ix.name))
 		s.beginDrop(ix)
 	}
-	if s.Idle(ix.name) < most || !s.host.IdleOnShards(ix.name, decide) {
-		decide(most)
+	if s.Idle(ix.name) < timeout || !s.host.IdleOnShards(ix.name, decide) {
+		decide(timeout)
 	}
 }

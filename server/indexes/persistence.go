@@ -11,11 +11,11 @@ import (
 	"github.com/vedette-ha/vedette/server/search"
 )
 
-// Definitions returns what a snapshot has of indexes and s.dictionaries: the commands that make them.
-// Commands with many words are only put together when they are written.
+// Definitions returns the snapshot aux fields with the commands that recreate all indexes, aliases and
+// dictionaries. Large commands are encoded lazily, as the snapshot is written.
 func (s *Set) Definitions() (all []persist.Aux) {
 	for _, ix := range s.all {
-		all = append(all, persist.Aux{Key: rdb.AuxIndex, Value: string(resp.AppendCommand(nil, ix.words...))})
+		all = append(all, persist.Aux{Key: rdb.AuxIndex, Value: string(resp.AppendCommand(nil, ix.createArgs...))})
 		if ix.Synonyms.Len() > 0 {
 			all = append(all, persist.Aux{Key: rdb.AuxIndex, Later: synonymCommands(ix.name, ix.Synonyms.Groups())})
 		}
@@ -32,9 +32,10 @@ func (s *Set) Definitions() (all []persist.Aux) {
 func synonymCommands(index string, groups []search.SynonymGroup) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for _, g := range groups {
-			// Without SKIPINITIALSCAN the first word might be taken for it.
-			words := append([]string{"FT.SYNUPDATE", index, g.Name, "SKIPINITIALSCAN"}, g.Words...)
-			if !yield(string(resp.AppendCommandString(nil, words...))) {
+			// Always pass SKIPINITIALSCAN, so that the first synonym cannot be mistaken for that
+			// option.
+			args := append([]string{"FT.SYNUPDATE", index, g.Name, "SKIPINITIALSCAN"}, g.Words...)
+			if !yield(string(resp.AppendCommandString(nil, args...))) {
 				return
 			}
 		}
@@ -44,15 +45,15 @@ func synonymCommands(index string, groups []search.SynonymGroup) iter.Seq[string
 func dictionaryCommands(name string, parts []search.Part) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for _, p := range parts {
-			words := slices.AppendSeq([]string{"FT.DICTADD", name}, p.Words())
-			if !yield(string(resp.AppendCommandString(nil, words...))) {
+			args := slices.AppendSeq([]string{"FT.DICTADD", name}, p.Words())
+			if !yield(string(resp.AppendCommandString(nil, args...))) {
 				return
 			}
 		}
 	}
 }
 
-// Define executes a command of [Set.Definitions].
+// Define executes a command produced by [Set.Definitions].
 func (s *Set) Define(args [][]byte) error {
 	name := string(args[1])
 	switch {
@@ -74,7 +75,7 @@ func (s *Set) Define(args [][]byte) error {
 			return err
 		}
 		s.addIndex(ix)
-		s.beginScan(ix, keyScan{recovers: true})
+		s.beginScan(ix, keyScan{recovering: true})
 	}
 	return nil
 }

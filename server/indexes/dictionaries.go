@@ -15,7 +15,7 @@ func (s *Set) cmdFTSynUpdate(ctx *command.Ctx) error {
 		return err
 	}
 	group, words := string(ctx.Args[2]), ctx.Args[3:]
-	if resp.Is(words[0], "SKIPINITIALSCAN") { // queries look for synonyms, so there is nothing to scan
+	if resp.Is(words[0], "SKIPINITIALSCAN") { // synonyms are expanded at query time, so no scan is needed
 		words = words[1:]
 	}
 	if len(words) == 0 {
@@ -47,8 +47,8 @@ func (s *Set) cmdFTSynDump(ctx *command.Ctx) error {
 	return nil
 }
 
-// wordsAtOnce is how many words of a dictionary are changed between looks at the clock.
-const wordsAtOnce = 256
+// dictionaryBatch is the number of words added or deleted between yield checks.
+const dictionaryBatch = 256
 
 // FT.DICTADD dictionary word [word ...]
 func (s *Set) cmdFTDictAdd(ctx *command.Ctx) error {
@@ -60,18 +60,18 @@ func (s *Set) cmdFTDictDel(ctx *command.Ctx) error {
 	return s.changeDictionary(ctx, (*search.Dictionary).Delete)
 }
 
-// changeDictionary changes many words in slices. Each is told as a command of its own.
+// changeDictionary adds or deletes words incrementally. Each batch is propagated as a separate command.
 func (s *Set) changeDictionary(ctx *command.Ctx, change func(*search.Dictionary, [][]byte) int) error {
 	args, db, sum := command.CopyArgs(ctx.Args), ctx.DBIndex, 0
 	words := args[2:]
 	ctx.NoEffect()
 	s.host.InSlices(ctx, func(more func() bool) bool {
 		for len(words) > 0 {
-			some := words[:min(len(words), wordsAtOnce)]
-			words = words[len(some):]
-			if n := s.changeWords(string(args[1]), some, change); n > 0 {
+			batch := words[:min(len(words), dictionaryBatch)]
+			words = words[len(batch):]
+			if n := s.changeWords(string(args[1]), batch, change); n > 0 {
 				sum += n
-				s.host.Changed(n, db, append([][]byte{args[0], args[1]}, some...)...)
+				s.host.Changed(n, db, append([][]byte{args[0], args[1]}, batch...)...)
 			}
 			if !more() {
 				break
@@ -85,7 +85,7 @@ func (s *Set) changeDictionary(ctx *command.Ctx, change func(*search.Dictionary,
 	return nil
 }
 
-// changeWords changes a dictionary, which is there as long as it has words.
+// changeWords applies change to a dictionary, creating it on demand and deleting it when empty.
 func (s *Set) changeWords(name string, words [][]byte, change func(*search.Dictionary, [][]byte) int) int {
 	d := s.dictionaries[name]
 	if d == nil {
@@ -105,7 +105,7 @@ func (s *Set) changeWords(name string, words [][]byte, change func(*search.Dicti
 	return n
 }
 
-// dictionary returns a dictionary; an empty one if there is none of that name.
+// dictionary returns the named dictionary, or an empty one if it does not exist.
 func (s *Set) dictionary(name string) *search.Dictionary {
 	if d := s.dictionaries[name]; d != nil {
 		return d
@@ -159,20 +159,20 @@ func (s *Set) cmdFTSpellCheck(ctx *command.Ctx) error {
 	q := s.newQuery(ctx, ix, search.DefaultTimeout)
 	defer q.finally()
 	q.run(func(more func() bool) bool {
-		done := check.Step(q.limited(more))
-		if !done && !q.inTime() {
-			q.warns = false
-			q.expire()
+		done := check.Step(q.withDeadline(more))
+		if !done && !q.beforeDeadline() {
+			q.canWarn = false
+			q.handleTimeout()
 		}
 		return done
 	}, func() error {
-		writeUnknown(ctx.Out, check.Unknown)
+		writeMisspellings(ctx.Out, check.Unknown)
 		return nil
 	})
 	return nil
 }
 
-func writeUnknown(o *resp.Writer, all []search.Unknown) {
+func writeMisspellings(o *resp.Writer, all []search.Unknown) {
 	if o.RESP3 {
 		o.Map(1)
 		o.BulkString("results")
