@@ -1,10 +1,11 @@
-// Package array is the value of an array: strings at indexes from 0 to [MaxIndex], with holes.
+// Package array implements the array data type: a sparse array of strings with indexes from 0 to
+// [MaxIndex].
 //
-// The elements are kept in a 64-way radix tree with path compression. A node stores only the
-// children that exist, so memory is proportional to the number of elements, whatever their indexes.
+// Elements are stored in a 64-way radix tree with path compression. A node stores only the children
+// that exist, so memory is proportional to the number of elements, regardless of their indexes.
 //
-// [Array.Freeze] shares all nodes. Each node names the array that may change it in place; any
-// other array copies it first. A frozen array can therefore be read by another goroutine.
+// [Array.Freeze] takes a copy-on-write snapshot. Each node records the array that may modify it in
+// place; any other array copies it first. A snapshot can therefore be read by another goroutine.
 //
 // Source: https://redis.io/docs/latest/develop/data-types/arrays/
 package array
@@ -28,25 +29,26 @@ type Array struct {
 	// last. MaxIndex+1 means that no index is left.
 	Next uint64
 
-	owner *token
+	owner *ownerToken
 	root  *node
 	count int
 	nodes int
 	bytes int64 // total length of the values
 }
 
-// token identifies an owner. It is not empty, so that each has its own address.
-type token struct{ _ byte }
+// ownerToken identifies the array that owns a node. Its size is nonzero so that each token has a
+// distinct address.
+type ownerToken struct{ _ byte }
 
 const (
 	digitBits       = 6
 	minLeafCapacity = 4 // saves two reallocations as a leaf fills
 )
 
-// node covers the indexes that equal base above the digit at shift. A leaf has shift 0 and at
-// least one value. A branch has at least two children.
+// node covers the indexes that share base's bits above the 6-bit digit at shift. A leaf has shift 0 and
+// at least one value. A branch has at least two children.
 type node struct {
-	owner    *token
+	owner    *ownerToken
 	base     uint64
 	used     uint64 // bit d is set if digit d has a value or a child
 	shift    uint8
@@ -66,7 +68,7 @@ func (n *node) locate(i uint64) (bit uint64, at int) {
 }
 
 // New returns an empty array.
-func New() *Array { return &Array{owner: new(token)} }
+func New() *Array { return &Array{owner: new(ownerToken)} }
 
 // Kind implements keyspace.Object.
 func (a *Array) Kind() keyspace.Kind { return keyspace.Array }
@@ -85,14 +87,14 @@ func (a *Array) FreeEffort() int { return a.count }
 
 // MemoryUsage implements keyspace.Object. It is not sampled.
 func (a *Array) MemoryUsage(int) int64 {
-	const perNode, perValue = int64(unsafe.Sizeof(node{})) + 8 + 16*minLeafCapacity, 16 + 8 // with rounding by the allocator
+	const perNode, perValue = int64(unsafe.Sizeof(node{})) + 8 + 16*minLeafCapacity, 16 + 8 // includes allocator rounding
 	return int64(unsafe.Sizeof(*a)) + int64(a.nodes)*perNode + int64(a.count)*perValue + a.bytes
 }
 
 // Freeze implements keyspace.Object.
 func (a *Array) Freeze() keyspace.Object {
 	f := *a
-	a.owner, f.owner = new(token), new(token)
+	a.owner, f.owner = new(ownerToken), new(ownerToken)
 	return &f
 }
 
@@ -119,8 +121,8 @@ func (a *Array) Get(i uint64) (string, bool) {
 	return "", false
 }
 
-// own makes *link a node that a may change, and returns it.
-func (a *Array) own(link **node) *node {
+// mutable returns *link for writing, first replacing it with a copy if it is shared.
+func (a *Array) mutable(link **node) *node {
 	if n := *link; n.owner != a.owner {
 		c := *n
 		c.owner, c.values, c.children = a.owner, slices.Clone(n.values), slices.Clone(n.children)
@@ -134,7 +136,7 @@ func (a *Array) newNode(i uint64, shift uint8) *node {
 	return &node{owner: a.owner, shift: shift, base: i >> shift >> digitBits << digitBits << shift}
 }
 
-// Set stores value at index i, at most MaxIndex, and reports whether that was a hole.
+// Set stores value at index i, which must be at most MaxIndex, and reports whether the element is new.
 func (a *Array) Set(i uint64, value string) bool {
 	n := a.leaf(i)
 	bit, at := n.locate(i)
@@ -150,7 +152,7 @@ func (a *Array) Set(i uint64, value string) bool {
 	return true
 }
 
-// leaf returns the leaf that covers i, ready to be changed. It creates the leaf if necessary.
+// leaf returns a writable leaf that covers i, creating it if necessary.
 func (a *Array) leaf(i uint64) *node {
 	link := &a.root
 	for *link != nil {
@@ -160,7 +162,7 @@ func (a *Array) leaf(i uint64) *node {
 			branch.children = append(make([]*node, 0, 2), old)
 			*link = branch
 		}
-		n := a.own(link)
+		n := a.mutable(link)
 		if n.shift == 0 {
 			return n
 		}
@@ -187,12 +189,12 @@ func (a *Array) Delete(i uint64) bool {
 	return ok
 }
 
-// remove removes index i, which exists, below *link.
+// remove removes index i, which must exist, from the subtree at *link.
 func (a *Array) remove(link **node, i uint64) {
-	n := a.own(link)
+	n := a.mutable(link)
 	bit, at := n.locate(i)
 	if n.shift == 0 {
-		n.values = without(n.values, at)
+		n.values = deleteAndShrink(n.values, at)
 		if n.used &^= bit; n.used == 0 {
 			*link = nil
 			a.nodes--
@@ -203,25 +205,25 @@ func (a *Array) remove(link **node, i uint64) {
 		return
 	}
 	n.used &^= bit
-	if n.children = without(n.children, at); len(n.children) == 1 {
+	if n.children = deleteAndShrink(n.children, at); len(n.children) == 1 {
 		*link = n.children[0]
 		a.nodes--
 	}
 }
 
-// without deletes s[at], and releases the memory of a slice that is mostly unused.
-func without[T any](s []T, at int) []T {
+// deleteAndShrink deletes s[at] and reallocates s if most of its capacity is unused.
+func deleteAndShrink[T any](s []T, at int) []T {
 	if s = slices.Delete(s, at, at+1); len(s) < cap(s)/4 {
 		return slices.Clone(s)
 	}
 	return s
 }
 
-// All returns all elements by rising index.
+// All iterates over all elements in ascending index order.
 func (a *Array) All() iter.Seq2[uint64, string] { return a.Range(0, MaxIndex) }
 
-// Range returns the elements from index from to index to, both included; backwards if from > to.
-// The array must not change meanwhile.
+// Range iterates over the inclusive index range [from, to], in reverse if from > to. The array must not
+// be modified during iteration.
 func (a *Array) Range(from, to uint64) iter.Seq2[uint64, string] {
 	return func(yield func(uint64, string) bool) {
 		if a.root != nil {
@@ -251,7 +253,7 @@ func (n *node) walk(low, high uint64, backwards bool, yield func(uint64, string)
 	return true
 }
 
-// Ceiling returns the lowest index in use from index from on.
+// Ceiling returns the lowest occupied index >= from.
 func (a *Array) Ceiling(from uint64) (uint64, bool) {
 	for i := range a.Range(from, MaxIndex) {
 		return i, true
@@ -259,7 +261,7 @@ func (a *Array) Ceiling(from uint64) (uint64, bool) {
 	return 0, false
 }
 
-// DeleteRange removes the elements from index low to index high, both included.
+// DeleteRange removes the elements in the inclusive range [low, high].
 func (a *Array) DeleteRange(low, high uint64) {
 	for {
 		i, ok := a.Ceiling(low)
@@ -271,7 +273,7 @@ func (a *Array) DeleteRange(low, high uint64) {
 	}
 }
 
-// Capacity returns how many elements the leaves from index low to index high have room for.
+// Capacity returns the total element capacity of the leaves that overlap [low, high].
 func (a *Array) Capacity(low, high uint64) int { return a.root.capacity(low, high) }
 
 func (n *node) capacity(low, high uint64) int {

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// An array agrees with a map at dense, sparse and extreme indexes, and so does every frozen copy.
+// An array and all its snapshots match a map model at dense, sparse and extreme indexes.
 func TestAgreesWithMap(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	index := func() uint64 {
@@ -22,7 +22,7 @@ func TestAgreesWithMap(t *testing.T) {
 	frozen := map[*Array]map[uint64]string{a: model}
 	for step := range 20000 {
 		i, j := index(), index()
-		_, there := model[i]
+		_, exists := model[i]
 		switch n := r.IntN(200); {
 		case n == 0:
 			frozen[a.Freeze().(*Array)] = maps.Clone(model)
@@ -30,12 +30,12 @@ func TestAgreesWithMap(t *testing.T) {
 			a.DeleteRange(i, j)
 			maps.DeleteFunc(model, func(k uint64, _ string) bool { return i <= k && k <= j })
 		case n < 80:
-			if delete(model, i); a.Delete(i) != there {
-				t.Fatalf("Delete(%d) = %v", i, !there)
+			if delete(model, i); a.Delete(i) != exists {
+				t.Fatalf("Delete(%d) = %v", i, !exists)
 			}
 		default:
-			if model[i] = strconv.Itoa(step); a.Set(i, model[i]) == there {
-				t.Fatalf("Set(%d) = %v", i, there)
+			if model[i] = strconv.Itoa(step); a.Set(i, model[i]) == exists {
+				t.Fatalf("Set(%d) = %v", i, exists)
 			}
 		}
 	}
