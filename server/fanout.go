@@ -34,16 +34,16 @@ func fanoutPlanOf(name string, args [][]byte) (fanoutPlan, bool) {
 		"FT.DICTADD", "FT.DICTDEL", "FT._CREATEIFNX", "FT._ALTERIFNX", "FT._DROPINDEXIFX", "FT._DROPIFX", "FT._ALIASADDIFNX", "FT._ALIASDELIFX":
 		return fanoutPlan{defines: true}, true
 	case "FT.SEARCH":
-		return fanoutPlan{merge: fanout.Hits}, true
+		return fanoutPlan{merge: fanout.MergeSearch}, true
 	case "FT.AGGREGATE", "FT.HYBRID":
 		return fanoutPlan{}, true
 	case "FT.INFO":
-		return fanoutPlan{merge: fanout.Info, counts: true}, true
+		return fanoutPlan{merge: fanout.MergeInfo, counts: true}, true
 	case "FT.SPELLCHECK":
-		return fanoutPlan{merge: fanout.Spelling}, true
+		return fanoutPlan{merge: fanout.MergeSpellcheck}, true
 	case "FT.PROFILE":
 		if len(args) > 2 && resp.Is(args[2], "SEARCH") {
-			return fanoutPlan{merge: fanout.Hits, profile: true}, true
+			return fanoutPlan{merge: fanout.MergeSearch, profile: true}, true
 		}
 		return fanoutPlan{profile: true}, true
 	case "FT.TAGVALS", "TS.QUERYINDEX", "TS.QUERYLABELS":

@@ -14,24 +14,24 @@ import (
 // Shard is a master that takes part in a call.
 type Shard struct {
 	ID, Addr string
-	Slots    []byte // a bitmap; nil for a command that does not depend on slots
-	Optional bool   // it has no slots, so its failure does not fail the call
+	Slots    []byte // expected slot bitmap; nil if the command does not depend on slots
+	Optional bool   // the shard owns no slots, so its failure is ignored
 }
 
 // Call is one command for all shards.
 type Call struct {
 	Shards  []Shard
-	User    string // whose permissions apply
+	User    string // ACL user that the command runs as
 	Args    [][]byte
 	Options client.Options
 	Timeout time.Duration // for connecting and for BEGIN; the command itself may take longer
 }
 
-// Unchanged is the reply of a shard that already has the definition that a command asks for. The
-// error that a single node would return follows.
+// Unchanged prefixes the reply of a shard that already has the requested definition. The rest of the
+// reply is the error that a standalone node would return.
 const Unchanged = "UNCHANGED "
 
-// Query runs a read-only command on all shards concurrently. The first failure ends it.
+// Query runs a read-only command on all shards concurrently. The first failure cancels the rest.
 func (p *Pool) Query(ctx context.Context, call *Call) ([]Reply, error) {
 	if err := p.acquire(ctx); err != nil {
 		return nil, err
@@ -40,7 +40,7 @@ func (p *Pool) Query(ctx context.Context, call *Call) ([]Reply, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	replies := make([]Reply, len(call.Shards))
-	each(len(replies), func(i int) {
+	parallel(len(replies), func(i int) {
 		c, err := p.begin(ctx, call, &call.Shards[i])
 		if err == nil {
 			replies[i], err = p.finish(ctx, c, call)
@@ -52,9 +52,9 @@ func (p *Pool) Query(ctx context.Context, call *Call) ([]Reply, error) {
 	return replies, context.Cause(ctx)
 }
 
-// Define runs a command that changes a definition. Nothing changes unless all shards are reachable.
-// The first shard decides between conflicting commands: the others follow only if it accepts. After a
-// failure halfway, the same command completes the change.
+// Define runs a command that changes a definition, such as FT.CREATE. Nothing changes unless all shards
+// are reachable. The first shard arbitrates between conflicting commands: the others run a command only
+// if it succeeds there. After a partial failure, retrying the command completes the change.
 func (p *Pool) Define(ctx context.Context, call *Call) (resp.Value, error) {
 	if err := p.acquire(ctx); err != nil {
 		return resp.Value{}, err
@@ -62,7 +62,7 @@ func (p *Pool) Define(ctx context.Context, call *Call) (resp.Value, error) {
 	defer p.release()
 	n := len(call.Shards)
 	conns, replies, errs := make([]*conn, n), make([]Reply, n), make([]error, n)
-	each(n, func(i int) { conns[i], errs[i] = p.begin(ctx, call, &call.Shards[i]) })
+	parallel(n, func(i int) { conns[i], errs[i] = p.begin(ctx, call, &call.Shards[i]) })
 	run := func(i int) {
 		if c := conns[i]; c != nil {
 			conns[i] = nil
@@ -80,7 +80,7 @@ func (p *Pool) Define(ctx context.Context, call *Call) (resp.Value, error) {
 	if run(0); errs[0] != nil {
 		return resp.Value{}, errs[0]
 	}
-	each(n, run)
+	parallel(n, run)
 	if addr, err := call.firstError(errs); err != nil {
 		return resp.Value{}, resp.Errorf("%v (on shard %s; other shards have applied the command, so repeat it)", err, addr)
 	}
@@ -96,7 +96,8 @@ func (call *Call) firstError(errs []error) (addr string, err error) {
 	return "", nil
 }
 
-// combine returns the reply of the shard that changed most.
+// combine returns the reply that reports the most changes, or the standalone error if every shard
+// replied Unchanged.
 func combine(replies []Reply) (best resp.Value, err error) {
 	for _, r := range replies {
 		switch text := r.Value.Text(); {
@@ -123,7 +124,7 @@ func (p *Pool) acquire(ctx context.Context) error {
 
 func (p *Pool) release() { <-p.calls }
 
-func each(n int, do func(i int)) {
+func parallel(n int, do func(i int)) {
 	var wg sync.WaitGroup
 	for i := range n {
 		wg.Go(func() { do(i) })
@@ -143,7 +144,7 @@ func (p *Pool) begin(ctx context.Context, call *Call, shard *Shard) (*conn, erro
 		if !pooled {
 			var err error
 			if c, err = dial(timed, key, o); err != nil {
-				return nil, failure(ctx, shard.Addr, err)
+				return nil, shardError(ctx, shard.Addr, err)
 			}
 		}
 		v, err := c.Do(timed, "CLUSTER", "FANOUT", "BEGIN", call.User, shard.Slots)
@@ -154,13 +155,13 @@ func (p *Pool) begin(ctx context.Context, call *Call, shard *Shard) (*conn, erro
 			p.put(c)
 			return nil, err
 		}
-		if c.Close(); !pooled || timed.Err() != nil { // an idle connection may have been closed long ago
-			return nil, failure(ctx, shard.Addr, err)
+		if c.Close(); !pooled || timed.Err() != nil { // retry only if a pooled connection turned out to be stale
+			return nil, shardError(ctx, shard.Addr, err)
 		}
 	}
 }
 
-// finish runs the command and END, and gives the connection back.
+// finish sends the command and END, then returns the connection to the pool.
 func (p *Pool) finish(ctx context.Context, c *conn, call *Call) (r Reply, err error) {
 	args := make([]any, len(call.Args))
 	for i := range args {
@@ -174,7 +175,7 @@ func (p *Pool) finish(ctx context.Context, c *conn, call *Call) (r Reply, err er
 	}
 	if err != nil && r.Exported.Err() == nil {
 		c.Close()
-		return Reply{}, failure(ctx, c.key.addr, err)
+		return Reply{}, shardError(ctx, c.key.addr, err)
 	}
 	if p.put(c); r.Value.Err() != nil {
 		return Reply{}, r.Value.Err()
@@ -182,16 +183,16 @@ func (p *Pool) finish(ctx context.Context, c *conn, call *Call) (r Reply, err er
 	return r, err
 }
 
-// forClient reports whether an error is meant for the client. It need not be a reply on the connection
-// that returned it: it may be why the call was cancelled.
-func forClient(err error) bool { return errors.As(err, new(*resp.Error)) }
+// isReplyError reports whether err is a RESP error that can be forwarded to the client. It may be the
+// call's cancellation cause rather than a reply on this connection.
+func isReplyError(err error) bool { return errors.As(err, new(*resp.Error)) }
 
-// failure is the client's error for a shard that gave no reply.
-func failure(ctx context.Context, addr string, err error) error {
+// shardError returns the client-facing error for a shard that did not reply.
+func shardError(ctx context.Context, addr string, err error) error {
 	switch {
-	case forClient(context.Cause(ctx)):
+	case isReplyError(context.Cause(ctx)):
 		return context.Cause(ctx)
-	case forClient(err):
+	case isReplyError(err):
 		return err
 	case errors.Is(err, resp.ErrReplyTooBig):
 		return resp.Errorf("ERR The result of shard %s is too large to merge", addr)

@@ -9,21 +9,21 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/bit"
 )
 
-// Ranking is what a shard exports of FT.SEARCH, next to its ordinary reply: how to order the hits of
-// all shards, and which of them the client asked for.
+// Ranking is the merge metadata that a shard exports with its FT.SEARCH reply: each hit's sort key and
+// the requested page.
 type Ranking struct {
 	Offset, Count int
-	Nearest       int // the k of a KNN query: only that many hits count; -1 for other queries
+	Nearest       int // k of a KNN query, which caps the merged hits; otherwise -1
 	Descending    bool
 	Hits          []Rank // in the order of the reply
 }
 
 // Rank is the sort key of a hit.
 type Rank struct {
-	Missing  bool // it has no value, and comes last
+	Missing  bool // the hit has no sort key and sorts last
 	Number   float64
 	Text     string
-	Distance float64 // of a KNN query
+	Distance float64 // vector distance in a KNN query
 }
 
 const (
@@ -31,7 +31,7 @@ const (
 	rankValues    = 4
 )
 
-// Export writes the ranking. Numbers are sent as their bits, so that nothing is rounded.
+// Export encodes the ranking. Floats are sent as their bit patterns to avoid rounding.
 func (r *Ranking) Export(o *resp.Writer) {
 	o.Array(rankingHeader + rankValues*len(r.Hits))
 	for _, n := range []int{r.Offset, r.Count, r.Nearest, bit.Of(r.Descending)} {
@@ -54,14 +54,14 @@ func importRanking(v resp.Value) (r Ranking) {
 	return r
 }
 
-// hit is a hit with its part of the reply.
+// hit pairs a sort key with the hit's elements in the shard's reply.
 type hit struct {
 	Rank
 	values []resp.Value
 }
 
-// Hits merges the replies to FT.SEARCH. Equal hits keep the order of their shards, so pages do not overlap.
-func Hits(replies []Reply) resp.Value {
+// MergeSearch merges FT.SEARCH replies. Ties keep shard order, so pages do not overlap.
+func MergeSearch(replies []Reply) resp.Value {
 	var (
 		all      []hit
 		total    int64
@@ -96,7 +96,7 @@ func Hits(replies []Reply) resp.Value {
 	return v
 }
 
-// searchParts returns the total of a reply to FT.SEARCH, and the values of its hits.
+// searchParts splits an FT.SEARCH reply into its total count and its hits.
 func searchParts(v resp.Value) (total *resp.Value, hits []resp.Value) {
 	if v.Kind == resp.KindMap {
 		return field(v, "total_results"), field(v, "results").Array
@@ -104,7 +104,7 @@ func searchParts(v resp.Value) (total *resp.Value, hits []resp.Value) {
 	return &v.Array[0], v.Array[1:]
 }
 
-// page returns the hits that the client asked for.
+// page sorts the hits and applies the KNN limit and LIMIT.
 func (r *Ranking) page(all []hit) []hit {
 	if r.Nearest >= 0 && len(all) > r.Nearest {
 		slices.SortStableFunc(all, func(a, b hit) int { return cmp.Compare(a.Distance, b.Distance) })

@@ -10,10 +10,11 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// Merge makes one reply of those of all shards, which are in the client's protocol. It may change them.
+// Merge combines the shards' replies, which use the client's RESP version, into one. It may modify
+// them.
 type Merge func([]Reply) resp.Value
 
-// Write encodes a value as it was received.
+// Write re-encodes a received value with its original RESP type.
 func Write(o *resp.Writer, v resp.Value) {
 	switch {
 	case v.Null && v.Kind == resp.KindArray:
@@ -67,7 +68,7 @@ func ByKey(replies []Reply) resp.Value {
 	return v
 }
 
-// field returns the value of a name in a map, or in an array of names and values; nil if it is missing.
+// field looks up name in a map or a flat name-value array. It returns nil if name is missing.
 func field(v resp.Value, name string) *resp.Value {
 	for i := 0; i+1 < len(v.Array); i += 2 {
 		if string(v.Array[i].Str) == name {
@@ -82,13 +83,13 @@ func number(v resp.Value) float64 {
 	return f
 }
 
-// setNumber changes a number and keeps its type.
+// setNumber sets v to f, preserving its RESP type.
 func setNumber(v *resp.Value, f float64) {
 	v.Int, v.Str = int64(f), strconv.AppendFloat(nil, f, 'f', -1, 64)
 }
 
-// Info merges the replies to FT.INFO. Counts and sizes are added up.
-func Info(replies []Reply) resp.Value {
+// MergeInfo merges FT.INFO replies, summing counts and sizes.
+func MergeInfo(replies []Reply) resp.Value {
 	all := make([]resp.Value, len(replies))
 	for i, r := range replies {
 		all[i] = r.Value
@@ -97,7 +98,7 @@ func Info(replies []Reply) resp.Value {
 	return all[0]
 }
 
-// mergeFields merges maps with the same names into the first.
+// mergeFields merges maps field by field into maps[0].
 func mergeFields(maps []resp.Value) {
 	for pair := range slices.Chunk(maps[0].Array, 2) {
 		name := pair[0].Text()

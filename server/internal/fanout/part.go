@@ -1,22 +1,22 @@
-// Package fanout runs one command on all shards of a cluster and merges the replies.
+// Package fanout runs one command on all shards of a Redis Cluster and merges the replies.
 //
-// The node that receives the command is the coordinator. It sends three commands to the master of
-// every shard, including its own:
+// The node that receives the command is the coordinator. It sends three commands to the master of every
+// shard, including its own:
 //
 //	CLUSTER FANOUT BEGIN user slots
 //	the client's command
 //	CLUSTER FANOUT END
 //
-// BEGIN and END fail unless the shard has exactly the slots that the coordinator expects, so every
-// slot is counted once. Between them the command runs as a [Part]: it covers the shard's own keys,
-// with the permissions of the user, and leaves what the merge needs for the reply to END.
+// BEGIN and END fail unless the shard owns exactly the slots that the coordinator expects, so every
+// slot is counted once. Between them the command runs as a [Part], on the shard's own keys and with the
+// user's permissions. Any extra data needed for merging is returned in the reply to END.
 //
-// The package knows connections and replies, but neither keys nor sessions.
+// The package handles connections and replies; it does not depend on the keyspace or sessions.
 package fanout
 
 import "github.com/vedette-ha/vedette/internal/resp"
 
-// Part is the role of a command in a fan-out. It belongs to the server's loop.
+// Part is a command's role in a fan-out: shard or coordinator. Only the event loop may access it.
 type Part struct {
 	// On a shard: Export is set by the command. It writes the reply to END.
 	Export func(*resp.Writer)
@@ -32,7 +32,7 @@ type Reply struct {
 	Profile  resp.Value // see SplitProfiles
 }
 
-// PartOf returns the part that a session's command plays; nil outside a fan-out.
+// PartOf returns the fan-out role of a session's current command, or nil outside a fan-out.
 func PartOf(session any) *Part {
 	if s, ok := session.(interface{ FanoutPart() *Part }); ok {
 		return s.FanoutPart()
@@ -40,8 +40,8 @@ func PartOf(session any) *Part {
 	return nil
 }
 
-// OnShard reports whether the command computes the part of one shard. p may be nil.
+// OnShard reports whether the command computes one shard's partial result. p may be nil.
 func (p *Part) OnShard() bool { return p != nil && p.Gathered == nil }
 
-// Merging reports whether the command merges the parts of all shards. p may be nil.
+// Merging reports whether the command merges the shards' partial results. p may be nil.
 func (p *Part) Merging() bool { return p != nil && p.Gathered != nil }

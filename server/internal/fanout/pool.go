@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// maxCalls is how many fan-outs run concurrently, and so how many connections a shard gets from
-	// one node. Further ones wait.
+	// maxCalls limits concurrent fan-outs, and thus the connections from this node to each shard.
+	// Additional calls wait.
 	maxCalls = 32
 	// maxIdle is how long an unused connection is kept.
 	maxIdle = time.Minute
@@ -28,7 +28,7 @@ type Pool struct {
 	closed bool
 }
 
-// poolKey distinguishes connections that cannot replace each other.
+// poolKey identifies a group of interchangeable connections.
 type poolKey struct {
 	addr, user, password string
 	resp3                bool
@@ -70,7 +70,7 @@ func (p *Pool) put(c *conn) {
 	}
 }
 
-// Run closes connections that stay idle, and all of them when ctx ends.
+// Run closes idle connections periodically, and all pooled connections when ctx is canceled.
 func (p *Pool) Run(ctx context.Context) {
 	tick := time.NewTicker(maxIdle)
 	defer tick.Stop()
@@ -100,7 +100,7 @@ func (p *Pool) expire(all bool) (expired []*conn) {
 	return expired
 }
 
-// dial connects to a shard, and makes sure that it knows the protocol before it gets a command.
+// dial connects to a shard and verifies that it supports CLUSTER FANOUT.
 func dial(ctx context.Context, key poolKey, o client.Options) (*conn, error) {
 	c, err := client.Dial(ctx, "tcp", key.addr, o)
 	if err == nil {

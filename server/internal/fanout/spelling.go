@@ -7,9 +7,9 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// Spelling merges the replies to FT.SPELLCHECK. A term is misspelled if no shard knows it. The score
-// of a suggestion is the mean of its scores on the shards.
-func Spelling(replies []Reply) resp.Value {
+// MergeSpellcheck merges FT.SPELLCHECK replies. A term is misspelled only if every shard reports it. A
+// suggestion's score is its mean across shards.
+func MergeSpellcheck(replies []Reply) resp.Value {
 	v := replies[0].Value
 	terms, width := spellingTerms(&v)
 	var kept []resp.Value
@@ -23,7 +23,7 @@ func Spelling(replies []Reply) resp.Value {
 	return v
 }
 
-// spellingTerms returns the terms of a reply, and how many values each has.
+// spellingTerms returns a reply's list of terms and the number of RESP elements per term.
 func spellingTerms(v *resp.Value) (terms *resp.Value, width int) {
 	if v.Kind == resp.KindMap {
 		return field(*v, "results"), 2
@@ -38,7 +38,7 @@ func spellingTerm(term []resp.Value) (word string, suggestions *resp.Value) {
 	return term[0].Text(), &term[1]
 }
 
-// suggestionsFor returns the suggestions of each shard that does not know a word.
+// suggestionsFor returns the suggestions from each shard that reports word as misspelled.
 func suggestionsFor(word string, replies []Reply) (lists [][]resp.Value) {
 	for _, r := range replies {
 		terms, width := spellingTerms(&r.Value)
