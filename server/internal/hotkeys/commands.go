@@ -25,10 +25,10 @@ func (t *Tracker) Commands() []command.Row {
 type options struct {
 	byCPU, byBytes         counters // nil if the metric is not tracked
 	count, seconds, sample int64
-	slots                  *[slot.Count]bool // nil: all
+	slots                  *[slot.Count]bool // nil selects all slots
 }
 
-func number(name string, arg []byte, low, high int64) (int64, error) {
+func parseIntInRange(name string, arg []byte, low, high int64) (int64, error) {
 	n, ok := resp.ParseInt(arg)
 	if !ok || n < low || n > high {
 		return 0, resp.Errorf("ERR %s must be between %d and %d", name, low, high)
@@ -36,18 +36,18 @@ func number(name string, arg []byte, low, high int64) (int64, error) {
 	return n, nil
 }
 
-// parse reads the option that args begins with, and returns the rest.
+// parse parses the first option in args and returns the remaining arguments.
 func (o *options) parse(args [][]byte) (rest [][]byte, err error) {
 	if len(args) < 2 {
 		return nil, resp.ErrSyntax
 	}
 	switch name := strings.ToUpper(string(args[0])); name {
 	case "COUNT":
-		o.count, err = number(name, args[1], 1, 64)
+		o.count, err = parseIntInRange(name, args[1], 1, 64)
 	case "DURATION":
-		o.seconds, err = number(name, args[1], 1, 1000000)
+		o.seconds, err = parseIntInRange(name, args[1], 1, 1000000)
 	case "SAMPLE":
-		o.sample, err = number(name, args[1], 1, 1<<31-1)
+		o.sample, err = parseIntInRange(name, args[1], 1, 1<<31-1)
 	case "METRICS", "SLOTS":
 		n, ok := resp.ParseInt(args[1])
 		if !ok || n < 1 || n > int64(len(args)-2) {
@@ -80,7 +80,7 @@ func (o *options) parseMetrics(names [][]byte) error {
 func (o *options) parseSlots(args [][]byte) error {
 	o.slots = new([slot.Count]bool)
 	for _, arg := range args {
-		n, err := number("slot", arg, 0, slot.Count-1)
+		n, err := parseIntInRange("slot", arg, 0, slot.Count-1)
 		if err != nil {
 			return err
 		}
@@ -168,7 +168,7 @@ func (t *Tracker) cmdGet(ctx *command.Ctx) error {
 	return nil
 }
 
-// report is the body of a map.
+// report buffers the entries of a map reply and counts them for its header.
 type report struct {
 	resp.Writer
 	fields int

@@ -19,11 +19,11 @@ import (
 
 const (
 	maxCounters = 4096 // for each metric
-	maxKeyBytes = 1024 // longer keys are shortened
+	maxKeyBytes = 1024 // longer keys are truncated
 )
 
-// counters sums a metric by key. When it is full it drops the smaller half, so a sum is a lower
-// bound: exact for a key that was never dropped. A nil map counts nothing.
+// counters sums a metric by key. When full, it evicts the half with the smallest sums, so each sum is a
+// lower bound, exact if the key was never evicted. A nil map ignores additions.
 type counters map[string]int64
 
 func (m counters) add(key []byte, n int64) {
@@ -39,7 +39,7 @@ func (m counters) add(key []byte, n int64) {
 	m[name] += n
 }
 
-// ranked returns the keys by falling sum.
+// ranked returns the keys in descending order of their sums.
 func (m counters) ranked() []string {
 	return slices.SortedFunc(maps.Keys(m), func(a, b string) int {
 		if m[a] != m[b] {
@@ -49,7 +49,7 @@ func (m counters) ranked() []string {
 	})
 }
 
-// totals are the sums over commands.
+// totals accumulates CPU time and network bytes across commands.
 type totals struct {
 	cpu   time.Duration
 	bytes int64
@@ -84,8 +84,8 @@ func (t *Tracker) stop(now int64) {
 	t.s.usage = process.Usage{System: usage.System - t.s.usage.System, User: usage.User - t.s.usage.User}
 }
 
-// Record counts a command of an active session. Its keys share its cost equally. Commands that
-// run other commands are counted through those.
+// Record accounts for a command in the active session, splitting its cost equally among its keys.
+// Scripts and EXEC are skipped because their nested commands are recorded.
 func (t *Tracker) Record(now int64, cmd *command.Command, args [][]byte, took time.Duration, bytes int64) {
 	if t.Expire(now); !t.Active() || cmd.Script || cmd.Name == "EXEC" {
 		return
