@@ -6,7 +6,7 @@ import (
 	"strconv"
 )
 
-// The flags of an index.
+// Index flags.
 const (
 	hasStopWords = 0x8
 	hasSynonyms  = 0x100
@@ -14,7 +14,7 @@ const (
 	storesAll = 0x53
 )
 
-// The types of fields.
+// Field types.
 const (
 	fieldText     = 1
 	fieldNumeric  = 2
@@ -27,35 +27,35 @@ const (
 // versionIndexAll is the first layout with INDEXALL.
 const versionIndexAll = 24
 
-// index converts one definition. Its output is valid unless it is bad.
+// index converts one index definition. Its output is valid only if failed is false.
 type index struct {
 	reader
 	output
-	version int
-	name    string
-	words   []string // of FT.CREATE, up to SCHEMA; empty until the definition has begun plausibly
-	schema  []string
+	version    int
+	name       string
+	createArgs []string // FT.CREATE arguments before SCHEMA; empty until a plausible header is read
+	schema     []string
 }
 
 func (x *index) read() {
 	x.name = x.text()
 	flags, fields := x.uint(), x.count()
-	if x.bad = x.bad || fields == 0; x.bad {
+	if x.failed = x.failed || fields == 0; x.failed {
 		return
 	}
-	x.words = []string{"FT.CREATE", x.name}
-	for ; fields > 0 && !x.bad; fields-- {
+	x.createArgs = []string{"FT.CREATE", x.name}
+	for ; fields > 0 && !x.failed; fields-- {
 		x.field()
 	}
 	x.rule()
 	if flags&hasStopWords != 0 {
-		x.counted("STOPWORDS", x.list(x.raw))
+		x.addListOption("STOPWORDS", x.list(x.raw))
 	}
-	x.command(slices.Concat(x.words, []string{"SCHEMA"}, x.schema)...)
+	x.command(slices.Concat(x.createArgs, []string{"SCHEMA"}, x.schema)...)
 	if flags&hasSynonyms != 0 {
 		x.synonyms()
 	}
-	if x.uint() != 0 { // a temporary index deletes its documents, which must not happen early
+	if x.uint() != 0 { // omit TEMPORARY: expiring too early would delete the documents
 		x.dropf("TEMPORARY of the search index %.64q: it is permanent now", x.name)
 	}
 	if flags&storesAll != storesAll {
@@ -66,36 +66,36 @@ func (x *index) read() {
 	}
 }
 
-func (x *index) counted(option string, items []string) {
-	x.words = append(append(x.words, option, strconv.Itoa(len(items))), items...)
+func (x *index) addListOption(option string, items []string) {
+	x.createArgs = append(append(x.createArgs, option, strconv.Itoa(len(items))), items...)
 }
 
-// rule reads which keys are documents.
+// rule reads the schema rule, which selects the keys to index.
 func (x *index) rule() {
 	on := x.text()
-	x.bad = x.bad || on != "HASH" && on != "JSON"
-	x.words = append(x.words, "ON", on)
+	x.failed = x.failed || on != "HASH" && on != "JSON"
+	x.createArgs = append(x.createArgs, "ON", on)
 	if prefixes := x.list(x.text); len(prefixes) > 0 {
-		x.counted("PREFIX", prefixes)
+		x.addListOption("PREFIX", prefixes)
 	}
 	for _, option := range []string{"FILTER", "LANGUAGE_FIELD", "SCORE_FIELD", "PAYLOAD_FIELD"} {
 		if value, ok := x.optional(); ok {
-			x.words = append(x.words, option, value)
+			x.createArgs = append(x.createArgs, option, value)
 		}
 	}
-	x.words = append(x.words, "SCORE", x.float())
+	x.createArgs = append(x.createArgs, "SCORE", x.float())
 	if language := x.uint(); language != 0 {
 		x.dropf("LANGUAGE (number %d) of the search index %.64q: it stems English now. Create it again with its language", language, x.name)
 	}
 	if x.version >= versionIndexAll && x.uint() != 0 {
-		x.words = append(x.words, "INDEXALL", "ENABLE")
+		x.createArgs = append(x.createArgs, "INDEXALL", "ENABLE")
 	}
 }
 
 // synonyms reads each word with its groups.
 func (x *index) synonyms() {
 	groups := map[string][]string{}
-	for n := x.count(); n > 0 && !x.bad; n-- {
+	for n := x.count(); n > 0 && !x.failed; n-- {
 		word := x.text()
 		for _, group := range x.list(x.text) {
 			groups[group] = append(groups[group], word)
@@ -106,7 +106,7 @@ func (x *index) synonyms() {
 	}
 }
 
-func (x *index) add(words ...string) { x.schema = append(x.schema, words...) }
+func (x *index) add(args ...string) { x.schema = append(x.schema, args...) }
 
 func (x *index) field() {
 	name := x.text()
@@ -118,10 +118,10 @@ func (x *index) field() {
 		x.add("AS", name)
 	}
 	kind, options := x.uint(), x.uint()
-	x.uint() // position among the sortable fields
+	x.uint() // skip the index among sortable fields
 	switch kind {
 	case fieldText:
-		x.uint() // position among the text fields
+		x.uint() // skip the index among text fields
 		x.add("TEXT", "WEIGHT", x.float())
 	case fieldNumeric:
 		x.add("NUMERIC")
@@ -134,7 +134,7 @@ func (x *index) field() {
 	case fieldGeoShape:
 		x.add("GEOSHAPE", x.oneOf("FLAT", "SPHERICAL"))
 	default:
-		x.bad = true
+		x.failed = true
 	}
 	for _, o := range fieldOptions {
 		if options&o.bit != 0 && kind&o.kinds != 0 {
@@ -150,7 +150,7 @@ var fieldOptions = [...]struct {
 	words      []string
 }{
 	{0x2, fieldText, []string{"NOSTEM"}},
-	{0x8, fieldText, []string{"PHONETIC", "dm:en"}}, // all matchers are the same
+	{0x8, fieldText, []string{"PHONETIC", "dm:en"}}, // all phonetic matchers behave the same
 	{0x40, fieldText | fieldTag, []string{"WITHSUFFIXTRIE"}},
 	{0x100, fieldText | fieldTag, []string{"INDEXEMPTY"}},
 	{0x200, anyField, []string{"INDEXMISSING"}},
@@ -162,7 +162,7 @@ var fieldOptions = [...]struct {
 func (x *index) tag() {
 	x.add("TAG")
 	flags, separator := x.uint(), x.raw()
-	if separator != "" && separator[0] != 0 { // JSON has none by default
+	if separator != "" && separator[0] != 0 { // JSON tags have no separator by default
 		x.add("SEPARATOR", separator[:1])
 	}
 	if flags&1 != 0 {
@@ -171,19 +171,19 @@ func (x *index) tag() {
 }
 
 func (x *index) vector() {
-	x.uint() // bytes of a vector
+	x.uint() // skip the vector size in bytes
 	algorithm := x.oneOf("FLAT", "", "HNSW")
 	if algorithm == "HNSW" {
-		x.bad = x.bad || x.uint() != 1 // another graph, such as SVS-VAMANA
-		x.uint()                       // threshold of the background indexing
+		x.failed = x.failed || x.uint() != 1 // reject other graph algorithms, such as SVS-VAMANA
+		x.uint()                             // skip the background indexing threshold
 	}
 	args := []string{"TYPE", x.oneOf("FLOAT32", "FLOAT64", "BFLOAT16", "FLOAT16", "INT8", "UINT8"),
 		"DIM", x.number(), "DISTANCE_METRIC", x.oneOf("L2", "IP", "COSINE")}
-	x.uint() // several vectors in a document, which follows from the path
+	x.uint() // skip the multi-value flag, which the path implies
 	if algorithm == "HNSW" {
 		args = append(args, "M", x.number(), "EF_CONSTRUCTION", x.number(), "EF_RUNTIME", x.number(), "EPSILON", x.float())
 	}
-	x.bad = x.bad || algorithm == ""
+	x.failed = x.failed || algorithm == ""
 	x.add("VECTOR", algorithm, strconv.Itoa(len(args)))
 	x.add(args...)
 }

@@ -1,8 +1,9 @@
-// Package searchaux converts what the search module of Redis stores in an RDB file, its index definitions
-// and dictionaries, to the commands that create them. The indexes themselves are rebuilt from the keys.
+// Package searchaux converts the index definitions and dictionaries that RediSearch stores in an RDB
+// file into the commands that create them. The index contents are rebuilt from the keys.
 //
-// The layout is known for versions 24 and 25 (Redis 8.0 to 8.4). Other versions are read as far as they
-// match it: each part carries its type, so a mismatch is detected. Whatever is not carried over is reported.
+// The layout is known for versions 24 and 25 (Redis 8.0 to 8.4). Other versions are parsed on a
+// best-effort basis: every value is type-tagged, so a mismatch is detected. Anything that is not
+// converted is reported.
 package searchaux
 
 import (
@@ -14,7 +15,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// Convert returns the commands, in RESP, for the auxiliary data of any module, and describes what they omit.
+// Convert translates a module's aux data into RESP-encoded commands. dropped describes anything that
+// could not be converted.
 func Convert(a *rdb.ModuleAux) (commands [][]byte, dropped []string) {
 	var out output
 	switch {
@@ -34,28 +36,28 @@ type output struct {
 	dropped  []string
 }
 
-func (o *output) command(words ...string) {
-	o.commands = append(o.commands, resp.AppendCommandString(nil, words...))
+func (o *output) command(args ...string) {
+	o.commands = append(o.commands, resp.AppendCommandString(nil, args...))
 }
 
 func (o *output) dropf(format string, args ...any) {
 	o.dropped = append(o.dropped, fmt.Sprintf(format, args...))
 }
 
-// indexes converts all definitions. Nothing marks the end of one, so after a definition that cannot be read it
-// looks for the next position at which one can.
+// indexes converts all index definitions. Definitions have no delimiter, so after a parse failure it
+// resynchronizes by trying each following position.
 func (o *output) indexes(a *rdb.ModuleAux) {
 	r := reader{parts: a.Parts}
 	count, found := r.uint(), uint64(0)
 	for rest, aligned := r.parts, true; len(rest) > 0; {
 		ix := index{reader: reader{parts: rest}, version: a.Version}
-		if ix.read(); !ix.bad {
+		if ix.read(); !ix.failed {
 			o.commands, o.dropped = append(o.commands, ix.commands...), append(o.dropped, ix.dropped...)
 			rest, aligned = ix.parts, true
 			found++
 			continue
 		}
-		if aligned && len(ix.words) > 0 {
+		if aligned && len(ix.createArgs) > 0 {
 			o.dropf("the search index %.64q, whose definition (layout version %d) cannot be read. Create it again with FT.CREATE", ix.name, a.Version)
 		} else if aligned {
 			o.dropf("unknown settings of search indexes (layout version %d). Compare FT.INFO with the source", a.Version)
@@ -67,46 +69,47 @@ func (o *output) indexes(a *rdb.ModuleAux) {
 	}
 }
 
-// dictionaryChunk is how many words one command adds.
+// dictionaryChunk limits the arguments of each generated FT.DICTADD.
 const dictionaryChunk = 1000
 
-// dictionaries converts the dictionaries of FT.DICTADD: each has a name, and words with a score.
+// dictionaries converts FT.DICTADD dictionaries, each stored as a name and a list of scored words.
 func (o *output) dictionaries(a *rdb.ModuleAux) {
 	r := reader{parts: a.Parts}
 	for range r.count() {
-		words := []string{"FT.DICTADD", r.text()}
-		for n := r.count(); n > 0 && !r.bad; n-- {
-			words = append(words, r.text())
-			if r.float(); n == 1 || len(words) == dictionaryChunk {
-				o.command(words...)
-				words = words[:2]
+		args := []string{"FT.DICTADD", r.text()}
+		for n := r.count(); n > 0 && !r.failed; n-- {
+			args = append(args, r.text())
+			if r.float(); n == 1 || len(args) == dictionaryChunk {
+				o.command(args...)
+				args = args[:2]
 			}
 		}
 	}
-	if r.bad || len(r.parts) > 0 {
+	if r.failed || len(r.parts) > 0 {
 		o.commands = nil
 		o.dropf("the search dictionaries, whose layout (version %d) cannot be read. Add them again with FT.DICTADD", a.Version)
 	}
 }
 
-// reader takes parts one by one. After a part of the wrong type it is bad, and returns zeros.
+// reader consumes type-tagged module values. A type mismatch sets failed, after which all reads return
+// zero values.
 type reader struct {
-	parts []rdb.ModulePart
-	bad   bool
+	parts  []rdb.ModulePart
+	failed bool
 }
 
 func (r *reader) next(code byte) (p rdb.ModulePart) {
-	if r.bad = r.bad || len(r.parts) == 0; r.bad {
+	if r.failed = r.failed || len(r.parts) == 0; r.failed {
 		return p
 	}
 	have := r.parts[0].Code
-	if r.bad = have != code && (have != rdb.ModuleSigned || code != rdb.ModuleUint); !r.bad {
+	if r.failed = have != code && (have != rdb.ModuleSigned || code != rdb.ModuleUint); !r.failed {
 		p, r.parts = r.parts[0], r.parts[1:]
 	}
 	return p
 }
 
-// uint takes an integer. Redis marks signed ones as unsigned, too.
+// uint reads an integer with either tag, since Redis also tags signed integers as unsigned.
 func (r *reader) uint() uint64   { return r.next(rdb.ModuleUint).Int }
 func (r *reader) number() string { return strconv.FormatUint(r.uint(), 10) }
 func (r *reader) float() string {
@@ -114,32 +117,32 @@ func (r *reader) float() string {
 }
 func (r *reader) raw() string { return string(r.next(rdb.ModuleString).String) }
 
-// text takes a string that ends in a zero byte.
+// text reads a NUL-terminated string.
 func (r *reader) text() string {
 	s, ok := bytes.CutSuffix(r.next(rdb.ModuleString).String, []byte{0})
-	r.bad = r.bad || !ok
+	r.failed = r.failed || !ok
 	return string(s)
 }
 
-// count takes the number of items that follow.
+// count reads an item count and checks it against the remaining input.
 func (r *reader) count() int {
 	n := r.uint()
 	if n > uint64(len(r.parts)) {
-		r.bad = true
+		r.failed = true
 		return 0
 	}
 	return int(n)
 }
 
-// list takes a count and as many strings.
+// list reads a count followed by that many strings.
 func (r *reader) list(item func() string) (all []string) {
-	for n := r.count(); n > 0 && !r.bad; n-- {
+	for n := r.count(); n > 0 && !r.failed; n-- {
 		all = append(all, item())
 	}
 	return all
 }
 
-// optional takes 0, or 1 and a text.
+// optional reads a presence flag (0 or 1) and, if it is set, a string.
 func (r *reader) optional() (string, bool) {
 	if r.oneOf("", "set") == "" {
 		return "", false
@@ -147,11 +150,11 @@ func (r *reader) optional() (string, bool) {
 	return r.text(), true
 }
 
-// oneOf takes an index into names.
+// oneOf reads an enum value and returns its entry in names.
 func (r *reader) oneOf(names ...string) string {
 	n := r.uint()
 	if n >= uint64(len(names)) {
-		r.bad = true
+		r.failed = true
 		return ""
 	}
 	return names[n]

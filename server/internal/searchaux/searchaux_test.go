@@ -7,7 +7,8 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// partsOf makes a part of each byte: a letter is a string, "." a double, and others are integers.
+// partsOf maps each byte to a module value: a letter to a string, "." to a double, and anything else to
+// an integer.
 func partsOf(b []byte) (parts []rdb.ModulePart) {
 	for _, c := range b {
 		p := rdb.ModulePart{Code: rdb.ModuleUint, Int: uint64(c)}
@@ -24,13 +25,13 @@ func partsOf(b []byte) (parts []rdb.ModulePart) {
 	return parts
 }
 
-// Any parts give well-formed commands, and no announced index disappears without a report.
+// Arbitrary input yields only well-formed commands, and index data is never dropped silently.
 func FuzzConvert(f *testing.F) {
-	const sound = "\x01i\x53\x01f\x00\x01\x00\x00\x00.H\x01p\x00\x00\x00\x00.\x00\x00\x00\x01a"
-	if commands, dropped := Convert(&rdb.ModuleAux{Name: "ft_index0", Version: 24, Parts: partsOf([]byte(sound))}); len(commands) != 2 || dropped != nil {
+	const valid = "\x01i\x53\x01f\x00\x01\x00\x00\x00.H\x01p\x00\x00\x00\x00.\x00\x00\x00\x01a"
+	if commands, dropped := Convert(&rdb.ModuleAux{Name: "ft_index0", Version: 24, Parts: partsOf([]byte(valid))}); len(commands) != 2 || dropped != nil {
 		f.Fatalf("%q, dropped %q", commands, dropped)
 	}
-	f.Add([]byte(sound))
+	f.Add([]byte(valid))
 	f.Add([]byte("\x01d\x02a.b."))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		for _, name := range []string{"ft_index0", "scdtype00"} {
