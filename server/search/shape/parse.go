@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// The most that a shape may have. To compare two of the largest takes some milliseconds.
+// Shape size limits. Comparing two shapes of maximum size takes a few milliseconds.
 const (
-	cornersMost = 500
-	ringsMost   = 100
+	maxVertices = 500
+	maxRings    = 100
 )
 
-// Parse reads a shape as well-known text: POINT (x y), or POLYGON ((x y, x y, ...), ...), where rings after
-// the first are holes. Unless it is flat, x is a longitude and y a latitude.
+// Parse parses well-known text (WKT): POINT (x y) or POLYGON ((x y, x y, ...), ...), where rings after
+// the first are holes. Unless flat is set, x is a longitude and y a latitude.
 func Parse(text string, flat bool) (*Shape, error) {
 	p := &parser{rest: text, s: &Shape{flat: flat}}
 	kind := strings.ToUpper(p.word())
@@ -25,13 +25,13 @@ func Parse(text string, flat bool) (*Shape, error) {
 	case "POLYGON":
 		err = p.polygon()
 	default:
-		err = fmt.Errorf("a shape is a POINT or a POLYGON, not %.32q", kind)
+		err = fmt.Errorf("a shape must be a POINT or a POLYGON, not %.32q", kind)
 	}
-	if err == nil && p.next() != 0 {
+	if err == nil && p.peek() != 0 {
 		err = p.unexpected()
 	}
 	if err == nil {
-		err = p.s.place()
+		err = p.s.finalize()
 	}
 	if err != nil {
 		return nil, err
@@ -40,22 +40,22 @@ func Parse(text string, flat bool) (*Shape, error) {
 }
 
 type parser struct {
-	rest    string
-	s       *Shape
-	corners int
+	rest     string
+	s        *Shape
+	vertices int
 }
 
-// next returns the character that comes next, behind spaces; 0 at the end.
-func (p *parser) next() byte {
+// peek skips whitespace and returns the next byte, or 0 at the end of input.
+func (p *parser) peek() byte {
 	if p.rest = strings.TrimLeft(p.rest, " \t\r\n"); p.rest == "" {
 		return 0
 	}
 	return p.rest[0]
 }
 
-// word reads up to a space or a sign.
+// word consumes input up to the next whitespace, parenthesis or comma.
 func (p *parser) word() string {
-	p.next()
+	p.peek()
 	end := strings.IndexAny(p.rest, " \t\r\n(),")
 	if end < 0 {
 		end = len(p.rest)
@@ -65,8 +65,8 @@ func (p *parser) word() string {
 	return w
 }
 
-func (p *parser) take(sign byte) bool {
-	if p.next() != sign {
+func (p *parser) accept(c byte) bool {
+	if p.peek() != c {
 		return false
 	}
 	p.rest = p.rest[1:]
@@ -74,97 +74,97 @@ func (p *parser) take(sign byte) bool {
 }
 
 func (p *parser) unexpected() error {
-	return fmt.Errorf("a shape is written as POLYGON ((1 1, 1 2, 2 1, 1 1)): not understood from %.32q on", p.rest)
+	return fmt.Errorf("WKT syntax error near %.32q: expected a shape such as POLYGON ((1 1, 1 2, 2 1, 1 1))", p.rest)
 }
 
 func (p *parser) polygon() error {
-	if !p.take('(') {
+	if !p.accept('(') {
 		return p.unexpected()
 	}
-	for more := true; more; more = p.take(',') {
-		if len(p.s.rings) == ringsMost {
-			return fmt.Errorf("a polygon has at most %d holes", ringsMost-1)
+	for more := true; more; more = p.accept(',') {
+		if len(p.s.rings) == maxRings {
+			return fmt.Errorf("a polygon can have at most %d holes", maxRings-1)
 		}
-		if err := p.ring(3, cornersMost); err != nil {
+		if err := p.ring(3, maxVertices); err != nil {
 			return err
 		}
 	}
-	if !p.take(')') {
+	if !p.accept(')') {
 		return p.unexpected()
 	}
 	return nil
 }
 
-// ring reads places in parentheses. The last one of a polygon is the first again.
-func (p *parser) ring(least, most int) error {
-	if !p.take('(') {
+// ring parses a parenthesized list of points. A polygon ring must end with its first point.
+func (p *parser) ring(minLen, maxLen int) error {
+	if !p.accept('(') {
 		return p.unexpected()
 	}
 	var ring []vec
-	for more := true; more; more = p.take(',') {
+	for more := true; more; more = p.accept(',') {
 		x, err1 := strconv.ParseFloat(p.word(), 64)
 		y, err2 := strconv.ParseFloat(p.word(), 64)
-		if err1 != nil || err2 != nil || math.Abs(x) > numberMost || math.Abs(y) > numberMost || x != x || y != y {
+		if err1 != nil || err2 != nil || math.Abs(x) > maxCoordinate || math.Abs(y) > maxCoordinate || x != x || y != y {
 			return p.unexpected()
 		}
-		v, err := p.s.at(x, y)
+		v, err := p.s.toVec(x, y)
 		if err != nil {
 			return err
 		}
 		if len(ring) == 0 || ring[len(ring)-1] != v {
 			ring = append(ring, v)
 		}
-		if p.corners++; p.corners > most+ringsMost {
-			return fmt.Errorf("a shape has at most %d corners", most)
+		if p.vertices++; p.vertices > maxLen+maxRings {
+			return fmt.Errorf("a shape can have at most %d vertices", maxLen)
 		}
 	}
-	if !p.take(')') {
+	if !p.accept(')') {
 		return p.unexpected()
 	}
-	if n := len(ring); least > 1 && n > 1 {
+	if n := len(ring); minLen > 1 && n > 1 {
 		if ring[0] != ring[n-1] {
-			return fmt.Errorf("a ring ends where it begins")
+			return fmt.Errorf("a ring must end at its starting point")
 		}
 		ring = ring[:n-1]
 	}
-	if len(ring) < least || len(ring) > most {
-		return fmt.Errorf("a ring has %d corners at least, and %d at most", least, most)
+	if len(ring) < minLen || len(ring) > maxLen {
+		return fmt.Errorf("a ring must have between %d and %d vertices", minLen, maxLen)
 	}
 	p.s.rings = append(p.s.rings, ring)
 	return nil
 }
 
-// numberMost is the largest number on a plane whose square is computed well.
-const numberMost = 1e9
+// maxCoordinate limits planar coordinates so that their squares stay accurate.
+const maxCoordinate = 1e9
 
-// at returns the vector of a place.
-func (s *Shape) at(x, y float64) (vec, error) {
+// toVec converts coordinates to the vector representation.
+func (s *Shape) toVec(x, y float64) (vec, error) {
 	if s.flat {
 		return vec{x, y, 1}, nil
 	}
 	if math.Abs(x) > 180 || math.Abs(y) > 90 {
-		return vec{}, fmt.Errorf("a place has a longitude from -180 to 180 and a latitude from -90 to 90: %v %v", x, y)
+		return vec{}, fmt.Errorf("longitude must be from -180 to 180 and latitude from -90 to 90: %v %v", x, y)
 	}
 	sinX, cosX := math.Sincos(x * math.Pi / 180)
 	sinY, cosY := math.Sincos(y * math.Pi / 180)
 	return vec{cosY * cosX, cosY * sinX, sinY}, nil
 }
 
-// place computes what follows from the rings.
-func (s *Shape) place() error {
-	if s.centre = (vec{0, 0, 1}); !s.flat {
-		s.centre = vec{}
+// finalize computes the center and bounding box from the rings.
+func (s *Shape) finalize() error {
+	if s.center = (vec{0, 0, 1}); !s.flat {
+		s.center = vec{}
 		for _, v := range s.rings[0] {
 			for i := range v {
-				s.centre[i] += v[i]
+				s.center[i] += v[i]
 			}
 		}
 		for i := range s.rings[0] {
-			if s.centre.dot(&s.rings[0][i]) <= touch {
-				return fmt.Errorf("a polygon is smaller than half of the earth")
+			if s.center.dot(&s.rings[0][i]) <= epsilon {
+				return fmt.Errorf("a polygon must be smaller than a hemisphere")
 			}
 		}
 	}
-	s.surround()
+	s.computeBox()
 	return nil
 }

@@ -6,10 +6,10 @@ import (
 	"slices"
 )
 
-// Relation is how a shape that was found lies to the one of a query.
+// Relation is a spatial predicate between a stored shape and a query shape.
 type Relation byte
 
-// The relations. Edges belong to a shape.
+// Spatial relations. A shape includes its boundary.
 const (
 	Within Relation = iota
 	Contains
@@ -17,16 +17,16 @@ const (
 	Disjoint
 )
 
-// String returns the word of the query language.
+// String returns the relation's query keyword.
 func (r Relation) String() string {
 	return [...]string{"WITHIN", "CONTAINS", "INTERSECTS", "DISJOINT"}[r]
 }
 
-// Holds reports whether a stored shape, in the form of [Shape.AppendTo], lies so to s.
+// Holds reports whether the stored shape, encoded by [Shape.AppendTo], has relation r to s.
 func (r Relation) Holds(stored []byte, s *Shape) bool {
 	o := Shape{flat: s.flat}
 	o.readBox(stored)
-	if !o.box.meets(&s.box) {
+	if !o.box.intersects(&s.box) {
 		return r == Disjoint
 	}
 	o.readRings(stored)
@@ -36,12 +36,12 @@ func (r Relation) Holds(stored []byte, s *Shape) bool {
 	case Contains:
 		return s.within(&o)
 	case Intersects:
-		return o.meets(s)
+		return o.intersects(s)
 	}
-	return !o.meets(s)
+	return !o.intersects(s)
 }
 
-// Effort is how many pairs of corners there are to compare with a stored shape.
+// Effort estimates the cost of comparing s with a stored shape, in vertex pairs.
 func (s *Shape) Effort(stored []byte) (n int) {
 	for _, ring := range s.rings {
 		n += len(ring)
@@ -51,8 +51,8 @@ func (s *Shape) Effort(stored []byte) (n int) {
 
 func (s *Shape) isPoint() bool { return len(s.rings[0]) == 1 }
 
-// edges visits the sides of all rings until visit returns false, and reports whether it visited all.
-func (s *Shape) edges(visit func(a, b *vec) bool) bool {
+// eachEdge visits the edges of all rings until visit returns false, and reports whether it visited all.
+func (s *Shape) eachEdge(visit func(a, b *vec) bool) bool {
 	for _, ring := range s.rings {
 		for i := range ring {
 			if !visit(&ring[i], &ring[(i+1)%len(ring)]) {
@@ -63,13 +63,13 @@ func (s *Shape) edges(visit func(a, b *vec) bool) bool {
 	return true
 }
 
-// inside reports whether v lies in the shape, and not outside or in a hole: a line from it to a place far
-// outside crosses the sides an odd number of times.
-func (s *Shape) inside(v *vec) bool {
-	if s.centre.dot(v) <= 0 {
-		return false // on the other side of the earth
+// containsPoint reports whether v is inside the shape and not in a hole. It uses ray casting: a ray
+// from v to an exterior point must cross an odd number of edges.
+func (s *Shape) containsPoint(v *vec) bool {
+	if s.center.dot(v) <= 0 {
+		return false // in the opposite hemisphere
 	}
-	out := outside(&s.centre)
+	out := exteriorPoint(&s.center)
 	line := v.cross(&out)
 	odd := false
 	for _, ring := range s.rings {
@@ -89,35 +89,34 @@ func (s *Shape) inside(v *vec) bool {
 	return odd
 }
 
-// outside returns a place at a right angle to the centre of a shape, which is smaller than half of the
-// earth. On a plane it is infinitely far to the right.
-func outside(centre *vec) vec {
-	if centre[0] == 0 && centre[1] == 0 {
+// exteriorPoint returns a point 90 degrees from center, which is outside the shape because shapes are
+// smaller than a hemisphere. On a plane, it is the point at infinity in the +x direction.
+func exteriorPoint(center *vec) vec {
+	if center[0] == 0 && center[1] == 0 {
 		return vec{1, 0, 0}
 	}
-	return vec{-centre[1], centre[0], 0}
+	return vec{-center[1], center[0], 0}
 }
 
-// touch is how near a place may be to a side to lie on it: less than a hundredth of a millimetre on the
-// earth.
-const touch = 1e-12
+// epsilon is the tolerance within which a point counts as on an edge: less than 0.01 mm on the earth.
+const epsilon = 1e-12
 
-// line is that through two places, without an end.
+// line is an infinite line or great circle, represented by its normal vector.
 type line struct {
 	vec
-	near float64
+	tolerance float64
 }
 
 func lineOf(a, b *vec) line {
 	l := line{vec: a.cross(b)}
-	l.near = touch * touch * l.dot(&l.vec)
+	l.tolerance = epsilon * epsilon * l.dot(&l.vec)
 	return l
 }
 
-// side returns on which side of the line a place is: -1 right, 1 left, 0 on it.
+// side returns -1 if v is right of the line, 1 if it is left of it, and 0 if it is on it.
 func (l *line) side(v *vec) int {
 	switch d := l.dot(v); {
-	case d*d <= l.near*v.dot(v):
+	case d*d <= l.tolerance*v.dot(v):
 		return 0
 	case d > 0:
 		return 1
@@ -125,26 +124,26 @@ func (l *line) side(v *vec) int {
 	return -1
 }
 
-// isOn reports whether v lies on the side from a to b, whose line is l.
-func (l *line) isOn(v, a, b *vec) bool {
+// onSegment reports whether v lies on the segment ab of l.
+func (l *line) onSegment(v, a, b *vec) bool {
 	if l.side(v) != 0 {
 		return false
 	}
 	back, ahead := vec{a[0] - v[0], a[1] - v[1], a[2] - v[2]}, vec{b[0] - v[0], b[1] - v[1], b[2] - v[2]}
-	return back.dot(&ahead) <= touch*touch
+	return back.dot(&ahead) <= epsilon*epsilon
 }
 
 func (s *Shape) onEdge(v *vec) bool {
-	return !s.edges(func(a, b *vec) bool {
+	return !s.eachEdge(func(a, b *vec) bool {
 		l := lineOf(a, b)
-		return !l.isOn(v, a, b)
+		return !l.onSegment(v, a, b)
 	})
 }
 
-// pairs visits a side of s and one of o where the line of the first divides or touches the second, until
-// visit returns false.
-func (s *Shape) pairs(o *Shape, visit func(l *line, a, b, c, d *vec) bool) bool {
-	return s.edges(func(a, b *vec) bool {
+// eachEdgePair visits each edge ab of s with each edge cd of o that the line through ab crosses or
+// touches, until visit returns false.
+func (s *Shape) eachEdgePair(o *Shape, visit func(l *line, a, b, c, d *vec) bool) bool {
+	return s.eachEdge(func(a, b *vec) bool {
 		l := lineOf(a, b)
 		for _, ring := range o.rings {
 			c := &ring[len(ring)-1]
@@ -162,19 +161,20 @@ func (s *Shape) pairs(o *Shape, visit func(l *line, a, b, c, d *vec) bool) bool 
 	})
 }
 
-// crosses reports whether a side crosses another, and does not only touch it.
+// crosses reports whether edge ab properly crosses edge cd, rather than only touching it.
 func (l *line) crosses(a, b, c, d *vec) bool {
 	m := lineOf(c, d)
 	ofA, ofB, ofC, ofD := m.side(a), m.side(b), l.side(c), l.side(d)
-	// If C and B are on different sides, one crosses here what the other crosses on the far side of the earth.
+	// If ofC != ofB, each arc meets the other's great circle at antipodal points, so the arcs do not
+	// cross.
 	return ofA*ofB < 0 && ofC*ofD < 0 && ofC == ofB
 }
 
-// meets reports whether the shapes have a place in common: edges that do, or one lies in the other.
-func (s *Shape) meets(o *Shape) bool {
-	return s.inside(&o.rings[0][0]) || o.inside(&s.rings[0][0]) || !s.pairs(o, func(l *line, a, b, c, d *vec) bool {
+// intersects reports whether the shapes share a point: their edges meet or one contains the other.
+func (s *Shape) intersects(o *Shape) bool {
+	return s.containsPoint(&o.rings[0][0]) || o.containsPoint(&s.rings[0][0]) || !s.eachEdgePair(o, func(l *line, a, b, c, d *vec) bool {
 		m := lineOf(c, d)
-		return !l.crosses(a, b, c, d) && !l.isOn(c, a, b) && !l.isOn(d, a, b) && !m.isOn(a, c, d) && !m.isOn(b, c, d)
+		return !l.crosses(a, b, c, d) && !l.onSegment(c, a, b) && !l.onSegment(d, a, b) && !m.onSegment(a, c, d) && !m.onSegment(b, c, d)
 	})
 }
 
@@ -182,46 +182,46 @@ func (s *Shape) meets(o *Shape) bool {
 func (s *Shape) within(o *Shape) bool {
 	if s.isPoint() || o.isPoint() {
 		v := &s.rings[0][0]
-		return s.isPoint() && (o.inside(v) || o.onEdge(v))
+		return s.isPoint() && (o.containsPoint(v) || o.onEdge(v))
 	}
-	return s.pairs(o, func(l *line, a, b, c, d *vec) bool { return !l.crosses(a, b, c, d) }) &&
-		s.parts(o, func(v *vec) bool { return o.inside(v) || o.onEdge(v) }) &&
-		o.parts(s, func(v *vec) bool { return !s.inside(v) || s.onEdge(v) }) && // else a hole, or a bay, reaches into s
-		o.inside(s.inner()) // else s fills a hole
+	return s.eachEdgePair(o, func(l *line, a, b, c, d *vec) bool { return !l.crosses(a, b, c, d) }) &&
+		s.eachSegmentMidpoint(o, func(v *vec) bool { return o.containsPoint(v) || o.onEdge(v) }) &&
+		o.eachSegmentMidpoint(s, func(v *vec) bool { return !s.containsPoint(v) || s.onEdge(v) }) && // no hole or concavity of o extends into s
+		o.containsPoint(s.interiorPoint()) // s does not exactly fill a hole of o
 }
 
-// inner returns a place in the shape, right at its edge.
-func (s *Shape) inner() *vec {
+// interiorPoint returns a point just inside the shape's first edge.
+func (s *Shape) interiorPoint() *vec {
 	a, b := &s.rings[0][0], &s.rings[0][1]
-	m, left := s.middle(a, b), a.cross(b)
+	m, left := s.midpoint(a, b), a.cross(b)
 	if s.flat {
 		left[2] = 0
 	}
-	for _, way := range []float64{1e-6, -1e-6} {
-		if v := (vec{m[0] + way*left[0], m[1] + way*left[1], m[2] + way*left[2]}); s.inside(&v) {
+	for _, offset := range []float64{1e-6, -1e-6} {
+		if v := (vec{m[0] + offset*left[0], m[1] + offset*left[1], m[2] + offset*left[2]}); s.containsPoint(&v) {
 			return &v
 		}
 	}
 	return m
 }
 
-// parts visits the middle of each part of a side, until visit returns false. The corners of o divide the
-// sides, so that a part which crosses no side of o lies in o or outside.
-func (s *Shape) parts(o *Shape, visit func(v *vec) bool) bool {
-	var stops []vec
-	return s.edges(func(a, b *vec) bool {
-		stops = append(stops[:0], *a, *b)
+// eachSegmentMidpoint splits the edges of s at the vertices of o and visits each segment's midpoint
+// until visit returns false. A segment that crosses no edge of o is entirely inside or outside o.
+func (s *Shape) eachSegmentMidpoint(o *Shape, visit func(v *vec) bool) bool {
+	var splits []vec
+	return s.eachEdge(func(a, b *vec) bool {
+		splits = append(splits[:0], *a, *b)
 		l := lineOf(a, b)
 		for _, ring := range o.rings {
 			for i := range ring {
-				if l.isOn(&ring[i], a, b) {
-					stops = append(stops, ring[i])
+				if l.onSegment(&ring[i], a, b) {
+					splits = append(splits, ring[i])
 				}
 			}
 		}
-		slices.SortFunc(stops, func(c, d vec) int { return cmp.Compare(a.far(&c), a.far(&d)) })
-		for i := range stops[1:] {
-			if c, d := &stops[i], &stops[i+1]; c.far(d) > touch*touch && !visit(s.middle(c, d)) {
+		slices.SortFunc(splits, func(c, d vec) int { return cmp.Compare(a.distSquared(&c), a.distSquared(&d)) })
+		for i := range splits[1:] {
+			if c, d := &splits[i], &splits[i+1]; c.distSquared(d) > epsilon*epsilon && !visit(s.midpoint(c, d)) {
 				return false
 			}
 		}
@@ -229,13 +229,13 @@ func (s *Shape) parts(o *Shape, visit func(v *vec) bool) bool {
 	})
 }
 
-// far returns the square of the distance, through the earth.
-func (a *vec) far(b *vec) float64 {
+// distSquared returns the squared Euclidean (chord) distance.
+func (a *vec) distSquared(b *vec) float64 {
 	d := vec{a[0] - b[0], a[1] - b[1], a[2] - b[2]}
 	return d.dot(&d)
 }
 
-func (s *Shape) middle(a, b *vec) *vec {
+func (s *Shape) midpoint(a, b *vec) *vec {
 	m, size := vec{a[0] + b[0], a[1] + b[1], a[2] + b[2]}, 2.0
 	if !s.flat {
 		size = math.Sqrt(m.dot(&m))

@@ -1,12 +1,13 @@
-// Package shape compares points and polygons, on a plane or on the earth. It is pure.
+// Package shape evaluates spatial predicates on points and polygons, in planar or spherical
+// coordinates. It performs no I/O.
 //
 // Source: https://redis.io/docs/latest/develop/ai/search-and-query/advanced-concepts/geo/
 //
-// # One form for both
+// # Representation
 //
-// A place on the earth is the vector from the centre to it, of length 1. A place on a plane is the vector
-// (x, y, 1). Three vectors turn left or right as their determinant is positive or negative: this is so for
-// lines on a plane, and for great circles on a sphere. All else here follows from it.
+// A point on the sphere is a 3-D unit vector. A point on the plane is the homogeneous vector (x, y, 1).
+// In both cases the sign of the determinant of three points gives their orientation (left or right
+// turn), so the same algorithms work for straight lines and great circles.
 package shape
 
 import (
@@ -14,7 +15,7 @@ import (
 	"math"
 )
 
-// vec is a place.
+// vec is a point as a 3-D vector.
 type vec [3]float64
 
 func (a *vec) cross(b *vec) vec {
@@ -25,57 +26,57 @@ func (a *vec) dot(b *vec) float64 { return a[0]*b[0] + a[1]*b[1] + a[2]*b[2] }
 
 // Shape is a point, or a polygon that may have holes.
 type Shape struct {
-	flat   bool    // it lies on a plane
-	rings  [][]vec // the first is the outer one. None repeats its first place. A point is one place
-	centre vec     // about the middle; on a plane (0, 0, 1)
+	flat   bool    // planar rather than spherical
+	rings  [][]vec // outer ring first, without closing vertices; a point is a one-vertex ring
+	center vec     // approximate center direction; (0, 0, 1) if flat
 	box    box
 }
 
-// box is what surrounds a shape.
-type box struct{ least, most vec }
+// box is an axis-aligned bounding box.
+type box struct{ lo, hi vec }
 
-func (b *box) add(v *vec, around float64) {
+func (b *box) add(v *vec, margin float64) {
 	for i := range v {
-		b.least[i], b.most[i] = min(b.least[i], v[i]-around), max(b.most[i], v[i]+around)
+		b.lo[i], b.hi[i] = min(b.lo[i], v[i]-margin), max(b.hi[i], v[i]+margin)
 	}
 }
 
-func (b *box) meets(o *box) bool {
-	for i := range b.least {
-		if b.least[i] > o.most[i] || o.least[i] > b.most[i] {
+func (b *box) intersects(o *box) bool {
+	for i := range b.lo {
+		if b.lo[i] > o.hi[i] || o.lo[i] > b.hi[i] {
 			return false
 		}
 	}
 	return true
 }
 
-// surround computes the box. The centre must be there.
-func (s *Shape) surround() {
-	far := math.Inf(1)
-	s.box = box{vec{far, far, far}, vec{-far, -far, -far}}
+// computeBox computes the bounding box. s.center must already be set.
+func (s *Shape) computeBox() {
+	inf := math.Inf(1)
+	s.box = box{vec{inf, inf, inf}, vec{-inf, -inf, -inf}}
 	ring := s.rings[0]
 	for i := range ring {
 		bulge := 0.0
-		if next := &ring[(i+1)%len(ring)]; !s.flat { // a great circle leaves the box of its ends
+		if next := &ring[(i+1)%len(ring)]; !s.flat { // an arc bulges beyond the box of its endpoints
 			d := vec{next[0] - ring[i][0], next[1] - ring[i][1], next[2] - ring[i][2]}
 			bulge = d.dot(&d) / 4
 		}
 		s.box.add(&ring[i], bulge)
 		s.box.add(&ring[(i+1)%len(ring)], bulge)
 	}
-	for i := 0; i < 6 && !s.flat && len(ring) > 1; i++ { // and so does what lies around a pole
+	for i := 0; i < 6 && !s.flat && len(ring) > 1; i++ { // the interior may contain the sphere's extreme point on an axis
 		var pole vec
 		pole[i/2] = float64(i%2*2 - 1)
-		if s.inside(&pole) {
+		if s.containsPoint(&pole) {
 			s.box.add(&pole, 0)
 		}
 	}
 }
 
-// AppendTo appends the shape in the form that [Relation.Holds] reads.
+// AppendTo appends the binary encoding that [Relation.Holds] reads.
 func (s *Shape) AppendTo(dst []byte) []byte {
 	dst = append(dst, byte(len(s.rings)))
-	for _, v := range []vec{s.centre, s.box.least, s.box.most} {
+	for _, v := range []vec{s.center, s.box.lo, s.box.hi} {
 		dst = v.appendTo(dst)
 	}
 	for _, ring := range s.rings {
@@ -88,8 +89,8 @@ func (s *Shape) AppendTo(dst []byte) []byte {
 }
 
 const (
-	vecBytes = 24
-	headSize = 1 + 3*vecBytes
+	vecBytes   = 24
+	headerSize = 1 + 3*vecBytes
 )
 
 func (a *vec) appendTo(dst []byte) []byte {
@@ -106,15 +107,15 @@ func readVec(b []byte) (v vec) {
 	return v
 }
 
-// readBox reads all but the rings.
+// readBox decodes only the header: the center and bounding box.
 func (s *Shape) readBox(b []byte) {
-	s.centre = readVec(b[1:])
+	s.center = readVec(b[1:])
 	s.box = box{readVec(b[1+vecBytes:]), readVec(b[1+2*vecBytes:])}
 }
 
 func (s *Shape) readRings(b []byte) {
 	n := int(b[0])
-	for b = b[headSize:]; n > 0; n-- {
+	for b = b[headerSize:]; n > 0; n-- {
 		ring := make([]vec, binary.LittleEndian.Uint16(b))
 		b = b[2:]
 		for i := range ring {

@@ -17,15 +17,16 @@ func parse(t testing.TB, text string, flat bool) *Shape {
 	return s
 }
 
-// cells is a shape made of squares of a chessboard, whose relations are plain.
-type cells struct {
+// gridShape is a polygon made of unit grid cells, whose relations are easy to compute from the cell
+// set.
+type gridShape struct {
 	set  map[[2]int]bool
 	text string
 }
 
-// randomCells is a row of columns, upright or lying, or a frame around a hole.
-func randomCells(rnd *rand.Rand) cells {
-	c := cells{set: map[[2]int]bool{}}
+// randomGridShape returns a histogram-shaped polygon, possibly transposed, or a square with a hole.
+func randomGridShape(rnd *rand.Rand) gridShape {
+	c := gridShape{set: map[[2]int]bool{}}
 	x, y := rnd.IntN(4), rnd.IntN(4)
 	if rnd.IntN(4) == 0 {
 		n := 3 + rnd.IntN(3)
@@ -39,46 +40,46 @@ func randomCells(rnd *rand.Rand) cells {
 		c.text = "POLYGON (" + square(x, y, n) + "," + square(x+hx, y+hy, 1) + ")"
 		return c
 	}
-	lying := rnd.IntN(2) == 0
-	var corners []string
-	corner := func(a, b int) {
-		if lying {
+	transposed := rnd.IntN(2) == 0
+	var vertices []string
+	vertex := func(a, b int) {
+		if transposed {
 			a, b = b, a
 		}
-		corners = append(corners, fmt.Sprintf("%d %d", x+a, y+b))
+		vertices = append(vertices, fmt.Sprintf("%d %d", x+a, y+b))
 	}
 	n := 1 + rnd.IntN(4)
-	corner(0, 0)
+	vertex(0, 0)
 	for i := range n {
 		h := 1 + rnd.IntN(4)
-		corner(i, h)
-		corner(i+1, h)
+		vertex(i, h)
+		vertex(i+1, h)
 		for j := range h {
-			if lying {
+			if transposed {
 				c.set[[2]int{x + j, y + i}] = true
 			} else {
 				c.set[[2]int{x + i, y + j}] = true
 			}
 		}
 	}
-	corner(n, 0)
-	corner(0, 0)
-	c.text = "POLYGON ((" + strings.Join(corners, ", ") + "))"
+	vertex(n, 0)
+	vertex(0, 0)
+	c.text = "POLYGON ((" + strings.Join(vertices, ", ") + "))"
 	return c
 }
 
-func (c *cells) within(o *cells) bool {
-	for at, there := range c.set {
-		if there && !o.set[at] {
+func (c *gridShape) within(o *gridShape) bool {
+	for at, filled := range c.set {
+		if filled && !o.set[at] {
 			return false
 		}
 	}
 	return true
 }
 
-func (c *cells) meets(o *cells) bool {
-	for a, there := range c.set {
-		for dx := -1; dx <= 1 && there; dx++ {
+func (c *gridShape) intersects(o *gridShape) bool {
+	for a, filled := range c.set {
+		for dx := -1; dx <= 1 && filled; dx++ {
 			for dy := -1; dy <= 1; dy++ {
 				if o.set[[2]int{a[0] + dx, a[1] + dy}] {
 					return true
@@ -89,28 +90,28 @@ func (c *cells) meets(o *cells) bool {
 	return false
 }
 
-// Shapes lie to each other as the squares do that they consist of, edges that touch included.
-func TestRelationsOfSquares(t *testing.T) {
-	held := [4]int{}
+// Polygon relations match those computed from grid cells, including when edges only touch.
+func TestRelationsMatchGridModel(t *testing.T) {
+	positives := [4]int{}
 	for seed := range uint64(20000) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
-		a, b := randomCells(rnd), randomCells(rnd)
+		a, b := randomGridShape(rnd), randomGridShape(rnd)
 		stored, query := parse(t, a.text, true).AppendTo(nil), parse(t, b.text, true)
-		for r, want := range map[Relation]bool{Within: a.within(&b), Contains: b.within(&a), Intersects: a.meets(&b), Disjoint: !a.meets(&b)} {
+		for r, want := range map[Relation]bool{Within: a.within(&b), Contains: b.within(&a), Intersects: a.intersects(&b), Disjoint: !a.intersects(&b)} {
 			if got := r.Holds(stored, query); got != want {
 				t.Fatalf("seed %d: %s %s %s is %v", seed, a.text, r, b.text, got)
 			}
 			if want {
-				held[r]++
+				positives[r]++
 			}
 		}
 	}
-	if min(held[0], held[1], held[2], held[3]) < 100 {
-		t.Errorf("hardly tested: %v", held)
+	if min(positives[0], positives[1], positives[2], positives[3]) < 100 {
+		t.Errorf("too few positive cases per relation: %v", positives)
 	}
 }
 
-// On the earth, sides are great circles, and there is no edge of the map.
+// Spherical edges are great-circle arcs, and shapes may span the antimeridian or a pole.
 func TestRelationsOnEarth(t *testing.T) {
 	const (
 		fiji   = "POLYGON ((176 -20, -178 -20, -178 -15, 176 -15, 176 -20))"
@@ -128,7 +129,7 @@ func TestRelationsOnEarth(t *testing.T) {
 		{"POINT (0 -17)", Within, fiji, false},
 		{"POINT (0 17)", Within, fiji, false},
 		{"POINT (0 90)", Within, arctic, true},
-		{"POINT (45 72)", Within, arctic, false}, // the side from 0 to 90 degrees passes north of it
+		{"POINT (45 72)", Within, arctic, false}, // the edge from longitude 0 to 90 passes north of this point
 		{"POINT (45 89)", Within, arctic, true},
 		{"POINT (45 -89)", Within, arctic, false},
 		{arctic, Contains, "POLYGON ((0 85, 120 85, -120 85, 0 85))", true},
@@ -153,7 +154,7 @@ func TestRelationsOnEarth(t *testing.T) {
 	}
 }
 
-// What is no shape is refused, and all else is one that meets itself.
+// Every input is either rejected or parses to a shape that intersects itself.
 func FuzzParse(f *testing.F) {
 	for _, text := range []string{"POINT (1 2)", "polygon((1 1,1 2,2 1,1 1),(1.1 1.1, 1.1 1.2, 1.2 1.1, 1.1 1.1))", "POLYGON ((1 1, 1 2, 1 1))",
 		"POINT (181 0)", "POINT (nan inf)", "POLYGON ((0 0, 90 0, 180 0, -90 0, 0 0))", "LINE (1 2)", "POINT 1 2", "POINT (1 2) x"} {
@@ -166,23 +167,24 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		if stored := s.AppendTo(nil); !Intersects.Holds(stored, s) || Disjoint.Holds(stored, s) {
-			t.Errorf("%q does not meet itself", text)
+			t.Errorf("%q does not intersect itself", text)
 		}
 	})
 }
 
-// BenchmarkRelations compares the largest shapes: one lies in the hole of the other, so that all sides count.
+// BenchmarkRelations compares two maximum-size shapes. One lies in the other's hole, so every edge is
+// tested.
 func BenchmarkRelations(b *testing.B) {
-	circle := func(r float64, corners int) string {
+	circle := func(r float64, vertices int) string {
 		var all []string
-		for i := range corners {
-			sin, cos := math.Sincos(2 * math.Pi * float64(i) / float64(corners))
+		for i := range vertices {
+			sin, cos := math.Sincos(2 * math.Pi * float64(i) / float64(vertices))
 			all = append(all, fmt.Sprint(r*cos, " ", r*sin))
 		}
 		return "(" + strings.Join(append(all, all[0]), ",") + ")"
 	}
-	s := parse(b, "POLYGON ("+circle(10, cornersMost/2)+","+circle(9, cornersMost/2)+")", true)
-	stored := parse(b, "POLYGON ("+circle(8, cornersMost)+")", true).AppendTo(nil)
+	s := parse(b, "POLYGON ("+circle(10, maxVertices/2)+","+circle(9, maxVertices/2)+")", true)
+	stored := parse(b, "POLYGON ("+circle(8, maxVertices)+")", true).AppendTo(nil)
 	for _, r := range []Relation{Within, Intersects} {
 		b.Run(r.String(), func(b *testing.B) {
 			for b.Loop() {
