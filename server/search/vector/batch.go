@@ -15,7 +15,7 @@ const (
 	batchBlock = 32
 )
 
-// batchKernel returns the kernel for these rows; nil if there is none.
+// batchKernel returns the batch kernel for this row format, or nil if there is none.
 func (r *rows) batchKernel(k kernels) batchKernel {
 	switch {
 	case r.size < batchBlock:
@@ -30,18 +30,18 @@ func (r *rows) batchKernel(k kernels) batchKernel {
 	return k.dotFloat32Batch
 }
 
-// distances returns the distance of each place from a row. The result is valid until the next call
-// with w. A distance does not depend on the other places in the call.
-func (d *Dense) distances(w *work, row []byte, places []uint32) []float32 {
-	n := len(places)
-	if len(w.far) < n+2*batchRows {
-		w.far, w.rows = make([]float32, 2*(n+batchRows)), make([]*byte, 2*(n+batchRows))
+// distances returns the distance from row to the vector in each slot. The result is valid until the
+// next call with w. Distances do not depend on how slots are batched.
+func (d *Dense) distances(w *scratch, row []byte, slots []uint32) []float32 {
+	n := len(slots)
+	if len(w.dists) < n+2*batchRows {
+		w.dists, w.rows = make([]float32, 2*(n+batchRows)), make([]*byte, 2*(n+batchRows))
 	}
-	out := w.far[:n]
+	out := w.dists[:n]
 	if d.batch == nil || n == 0 {
-		for i, p := range places {
-			if i+ahead < n {
-				prefetch(d.bytes.at(places[i+ahead]))
+		for i, p := range slots {
+			if i+prefetchDistance < n {
+				prefetch(d.bytes.at(slots[i+prefetchDistance]))
 			}
 			out[i] = d.distance(row, d.bytes.at(p))
 		}
@@ -49,31 +49,32 @@ func (d *Dense) distances(w *work, row []byte, places []uint32) []float32 {
 	}
 	padded := (n + batchRows - 1) &^ (batchRows - 1)
 	rows := w.rows[:padded+batchRows]
-	for i, p := range places {
+	for i, p := range slots {
 		rows[i] = d.bytes.first(p)
 	}
 	for i := n; i < len(rows); i++ {
 		rows[i] = &row[0]
 	}
-	whole := d.size &^ (batchBlock - 1)
-	d.batch(row[:whole], &rows[0], &out[0], padded)
-	d.finishBatch(row, whole, places, out)
+	aligned := d.size &^ (batchBlock - 1)
+	d.batch(row[:aligned], &rows[0], &out[0], padded)
+	d.finishBatch(row, aligned, slots, out)
 	return out
 }
 
-// ahead is how many rows before its turn a row is prefetched.
-const ahead = 2
+// prefetchDistance is how many rows ahead to prefetch.
+const prefetchDistance = 2
 
-// finishBatch turns the sums over the first whole bytes into distances.
-func (d *Dense) finishBatch(row []byte, whole int, places []uint32, out []float32) {
+// finishBatch converts the kernel's sums over the block-aligned prefix into distances, adding the
+// remaining bytes.
+func (d *Dense) finishBatch(row []byte, aligned int, slots []uint32, out []float32) {
 	n := d.size
 	switch {
 	case d.Storage == Q8:
 		unit := scalar(row[n+scalarBytes:]) * (1.0 / (127 * 127))
-		for i, p := range places {
+		for i, p := range slots {
 			other := d.bytes.at(p)
-			if whole < n {
-				out[i] += float32(d.kernels.dotInt8(row[whole:n], other[whole:n]))
+			if aligned < n {
+				out[i] += float32(d.kernels.dotInt8(row[aligned:n], other[aligned:n]))
 			}
 			dot := out[i] * unit * scalar(other[n+scalarBytes:])
 			if out[i] = 1 - dot; d.Metric == L2 {
@@ -81,27 +82,27 @@ func (d *Dense) finishBatch(row []byte, whole int, places []uint32, out []float3
 			}
 		}
 	case d.Metric == L2:
-		for i := 0; whole < n && i < len(out); i++ {
-			out[i] += plainL2Float32(row[whole:n], d.bytes.at(places[i])[whole:n])
+		for i := 0; aligned < n && i < len(out); i++ {
+			out[i] += plainL2Float32(row[aligned:n], d.bytes.at(slots[i])[aligned:n])
 		}
 	default:
 		for i := range out {
-			if whole < n {
-				out[i] += plainDotFloat32(row[whole:n], d.bytes.at(places[i])[whole:n])
+			if aligned < n {
+				out[i] += plainDotFloat32(row[aligned:n], d.bytes.at(slots[i])[aligned:n])
 			}
 			out[i] = 1 - out[i]
 		}
 	}
 }
 
-// unseen returns the neighbours of a place that w has not seen, and marks them as seen. The result
-// is valid until the next call.
-func (d *Dense) unseen(w *work, p uint32, layer int) []uint32 {
+// visitNeighbors returns the unvisited neighbors of p and marks them as visited. The result is valid
+// until the next call.
+func (d *Dense) visitNeighbors(w *scratch, p uint32, layer int) []uint32 {
 	links := d.links(p, layer)
 	from := len(w.visited)
 	fresh, seen := slices.Grow(w.visited, len(links))[:from+len(links)], w.seen
 	n := from
-	for _, l := range links { // without a branch on the bit, which is unpredictable
+	for _, l := range links { // avoids an unpredictable branch on the visited bit
 		if l == 0 {
 			break
 		}
@@ -114,7 +115,7 @@ func (d *Dense) unseen(w *work, p uint32, layer int) []uint32 {
 	return fresh[from:n]
 }
 
-// prefetchLinks is prefetch for a record of links.
+// prefetchLinks prefetches an adjacency list.
 func prefetchLinks(links []uint32) {
 	prefetch(unsafe.Slice((*byte)(unsafe.Pointer(&links[0])), 4*len(links)))
 }

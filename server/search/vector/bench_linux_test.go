@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-var size = flag.Int("vectors", 20000, "how many vectors BenchmarkGraph has")
+var size = flag.Int("vectors", 20000, "number of vectors in BenchmarkGraph")
 
-// cpuTime is the processor time of this thread, which other processes do not change much.
+// cpuTime returns this thread's CPU time, which is mostly unaffected by other processes.
 func cpuTime() time.Duration {
 	var t unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &t); err != nil {
@@ -21,10 +21,10 @@ func cpuTime() time.Duration {
 	return time.Duration(t.Nano())
 }
 
-// Insertions, searches with their recall, and memory, for vectors of 384 numbers that follow
-// from 24 hidden ones, in processor time.
+// BenchmarkGraph measures insertion and search CPU time, recall and memory for 384-dimensional vectors
+// with 24 latent dimensions.
 func BenchmarkGraph(b *testing.B) {
-	c := newCloud(7, 384, 24, 0)
+	c := newEmbeddingGenerator(7, 384, 24, 0)
 	all := make([][]byte, *size+100)
 	for i := range all {
 		all[i] = Append(nil, Float32, c.next()...)

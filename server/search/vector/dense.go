@@ -5,46 +5,45 @@ import (
 )
 
 const (
-	rowPage  = 256 << 10 // bytes
-	linkPage = 16 << 10  // a change may copy one for each vector it links
+	rowPage  = 256 << 10 // page size in bytes
+	linkPage = 16 << 10  // small, because an update may copy one page per neighbor
 )
 
-// A change costs at most changeMax: the bytes of the vectors that are compared, and
-// compareBytes for each comparison. From then on links are made without looking much. Only
-// vectors with thousands of links, or tens of thousands of numbers, come that far.
+// updateBudget bounds the cost of one graph update, counted as vector bytes compared plus compareBytes
+// per comparison. Past the budget, links are chosen with minimal searching. Only vectors with thousands
+// of links or tens of thousands of dimensions reach it.
 const (
-	changeMax    = 48 << 20 // some 4 ms
+	updateBudget = 48 << 20 // about 4 ms
 	compareBytes = 512
-	// linksKept is how many links a vector has in a layer at most, whatever Links says: each
-	// change of one looks through them.
-	linksKept = 512
+	// maxEffectiveLinks caps Options.Links, because every link update scans the adjacency list.
+	maxEffectiveLinks = 512
 )
 
-// Dense holds vectors in the places 0 to Len−1.
+// Dense stores vectors in the contiguous slots 0 to Len−1.
 type Dense struct {
 	*rows
 	n int
-	// linked is how many places, from 0 on, are in the graph. It is below n only in an [Index].
+	// Slots [0, linked) are in the graph. linked can be less than n only in an [Index].
 	linked int
 	bytes  pages[byte]
-	// base has the links of each vector in layer 0, as places + 1, the unused ones zero, and
-	// last its first record in upper, + 1. Such a record has the links in one layer above, and
-	// last the record of the next layer, + 1.
-	base  pages[uint32]
-	upper pages[uint32]
-	free  uint32 // the first free record of upper, + 1. It names the next one
-	used  int    // records of upper that were ever used
-	entry uint32 // the place where every search begins
-	top   int    // its layer
-	work  *work
-	// changes counts the changes that a suspended [Query] must adapt to, and swaps those among them that
-	// can move a vector to a higher place.
+	// base holds each vector's layer-0 adjacency list as slot+1, padded with zeros. A record's last
+	// element is 1 + the index of the vector's layer-1 record in upper, or 0. Records in upper have the
+	// same layout and chain to the next layer.
+	base    pages[uint32]
+	upper   pages[uint32]
+	free    uint32 // 1 + head of the free list of upper records
+	used    int    // number of upper records ever allocated
+	entry   uint32 // slot of the HNSW entry point
+	top     int    // top layer of the entry point
+	scratch *scratch
+	// changes counts the mutations that a suspended [Query] must handle. swaps counts those that can
+	// move a vector to a higher slot.
 	changes, swaps int
 }
 
-// NewDense returns an empty one.
+// NewDense returns an empty Dense.
 func NewDense(o Options) (*Dense, error) {
-	if err := o.complete(); err != nil {
+	if err := o.normalize(); err != nil {
 		return nil, err
 	}
 	d := &Dense{rows: newRows(o, fastKernels())}
@@ -56,26 +55,26 @@ func NewDense(o Options) (*Dense, error) {
 // Len returns the number of vectors.
 func (d *Dense) Len() int { return d.n }
 
-// Append adds a vector in the place Len. layer is the highest one it is in: as a rule 0, and
-// each higher one with a quarter of the probability. ef is BuildEF for this vector; 0: the usual.
+// Append inserts a vector at slot Len. layer is its top layer: usually 0, with each higher layer a
+// quarter as likely. A nonzero ef overrides BuildEF.
 func (d *Dense) Append(vector []byte, layer, ef int) {
 	d.store(vector)
 	d.linkNext(layer, ef)
 }
 
-// store adds a vector in the place Len, outside the graph.
+// store appends a vector without inserting it into the graph.
 func (d *Dense) store(vector []byte) {
 	d.bytes.resize(d.n + 1)
-	d.put(d.bytes.own(uint32(d.n)), vector)
+	d.encode(d.bytes.mutable(uint32(d.n)), vector)
 	d.n++
 	d.changes++
 }
 
 // linkNext adds the first unlinked vector to the graph.
 func (d *Dense) linkNext(layer, ef int) {
-	d.begin()
-	d.place(layer)
-	d.enter(uint32(d.linked-1), layer, ef)
+	d.beginUpdate()
+	d.addNode(layer)
+	d.insertNode(uint32(d.linked-1), layer, ef)
 }
 
 // unlinkAll discards the graph.
@@ -84,23 +83,23 @@ func (d *Dense) unlinkAll() {
 	d.linked, d.free, d.used, d.entry, d.top = 0, 0, 0, 0, 0
 }
 
-// begin allows a change its share of work.
-func (d *Dense) begin() {
-	d.lend().left = changeMax
+// beginUpdate starts a graph update with a full work budget.
+func (d *Dense) beginUpdate() {
+	d.getScratch().budget = updateBudget
 	d.changes++
 }
 
-// measureFor is distances for a change, which pays for them.
-func (d *Dense) measureFor(row []byte, places []uint32) []float32 {
-	d.work.left -= len(places) * (d.width + compareBytes)
-	return d.distances(d.work, row, places)
+// budgetedDistances is like distances, but charges the current update's budget.
+func (d *Dense) budgetedDistances(row []byte, slots []uint32) []float32 {
+	d.scratch.budget -= len(slots) * (d.width + compareBytes)
+	return d.distances(d.scratch, row, slots)
 }
 
-// tired reports whether a change has done its share of work.
-func (d *Dense) tired() bool { return d.work.left < 0 }
+// overBudget reports whether the current update has exhausted its budget.
+func (d *Dense) overBudget() bool { return d.scratch.budget < 0 }
 
-// place makes the first unlinked vector a node of the graph, without links.
-func (d *Dense) place(layer int) {
+// addNode allocates empty adjacency lists for the first unlinked vector.
+func (d *Dense) addNode(layer int) {
 	p := uint32(d.linked)
 	d.linked++
 	d.changes++
@@ -110,16 +109,16 @@ func (d *Dense) place(layer int) {
 	d.base.resize(d.linked)
 	below := uint32(0)
 	for i := range layer {
-		record := d.newUpper() // may move the others
-		r := d.base.own(p)
+		record := d.newUpper() // may reallocate existing records
+		r := d.base.mutable(p)
 		if i > 0 {
-			r = d.upper.own(below)
+			r = d.upper.mutable(below)
 		}
 		r[len(r)-1], below = record+1, record
 	}
 }
 
-// newUpper returns a record of upper that is zero.
+// newUpper allocates a zeroed record in upper and returns its index.
 func (d *Dense) newUpper() uint32 {
 	if d.free == 0 {
 		d.used++
@@ -127,37 +126,37 @@ func (d *Dense) newUpper() uint32 {
 		return uint32(d.used - 1)
 	}
 	record := d.free - 1
-	r := d.upper.own(record)
+	r := d.upper.mutable(record)
 	d.free = r[len(r)-1]
 	clear(r)
 	return record
 }
 
-// Replace gives a place another vector. It stays in its layers.
+// Replace overwrites the vector in slot p and relinks it, keeping its top layer.
 func (d *Dense) Replace(p uint32, vector []byte, ef int) {
-	d.begin()
+	d.beginUpdate()
 	layer := d.Layer(p)
-	d.leave(p)
-	d.put(d.bytes.own(p), vector)
-	d.enter(p, layer, ef)
+	d.detachNode(p)
+	d.encode(d.bytes.mutable(p), vector)
+	d.insertNode(p, layer, ef)
 }
 
-// Remove removes the vector in a place. The last one takes the place.
+// Remove removes the vector in slot p and moves the last vector into that slot.
 func (d *Dense) Remove(p uint32) { d.remove(p, func(_, _ uint32) {}) }
 
-// remove removes the vector in a place, and calls moved for each vector that fills a gap: the last
-// one of the graph, and then the last one outside it.
+// remove removes the vector in slot p. It calls moved for each vector relocated to fill a gap: the last
+// linked vector, then the last unlinked one.
 func (d *Dense) remove(p uint32, moved func(from, to uint32)) {
-	d.begin()
+	d.beginUpdate()
 	fill := func(last int) {
 		if from := uint32(last); from != p {
-			copy(d.bytes.own(p), d.bytes.at(from))
+			copy(d.bytes.mutable(p), d.bytes.at(from))
 			moved(from, p)
 			p = from
 		}
 	}
 	if int(p) < d.linked {
-		d.leave(p)
+		d.detachNode(p)
 		d.linked--
 		if !d.Flat {
 			if d.freeUpper(p); int(p) != d.linked {
@@ -170,38 +169,38 @@ func (d *Dense) remove(p uint32, moved func(from, to uint32)) {
 	d.n--
 	fill(d.n)
 	d.bytes.resize(d.n)
-	clear(d.work.rows) // they may point into a page that was dropped
+	clear(d.scratch.rows) // these pointers could keep a dropped page alive
 }
 
 func (d *Dense) freeUpper(p uint32) {
-	links := d.base.own(p)
+	links := d.base.mutable(p)
 	record := links[len(links)-1]
 	links[len(links)-1] = 0
 	for record != 0 {
-		r := d.upper.own(record - 1)
+		r := d.upper.mutable(record - 1)
 		next := r[len(r)-1]
 		r[len(r)-1], d.free = d.free, record
 		record = next
 	}
 }
 
-// move gives the links of a vector to another place.
+// move transfers a node's links to another slot and updates its neighbors.
 func (d *Dense) move(from, to uint32) {
 	for layer := range d.Layer(from) + 1 {
-		for _, l := range linked(d.links(from, layer)) {
-			links := d.ownLinks(l-1, layer)
+		for _, l := range usedLinks(d.links(from, layer)) {
+			links := d.mutableLinks(l-1, layer)
 			links[slices.Index(links, from+1)] = to + 1
 		}
 	}
-	copy(d.base.own(to), d.base.at(from))
-	clear(d.base.own(from))
+	copy(d.base.mutable(to), d.base.at(from))
+	clear(d.base.mutable(from))
 	if d.entry == from || to < d.entry && d.Layer(to) == d.top {
 		d.entry = to
 	}
 }
 
-// links returns those of a vector in one of its layers, the unused ones last, to be read before
-// the next change.
+// links returns p's zero-padded adjacency list in a layer. It is read-only and valid until the next
+// mutation.
 func (d *Dense) links(p uint32, layer int) []uint32 {
 	r := d.base.at(p)
 	for range layer {
@@ -210,29 +209,29 @@ func (d *Dense) links(p uint32, layer int) []uint32 {
 	return r[:len(r)-1]
 }
 
-// ownLinks is links, to write to.
-func (d *Dense) ownLinks(p uint32, layer int) []uint32 {
+// mutableLinks is like links, but returns a writable list, copying a shared page if needed.
+func (d *Dense) mutableLinks(p uint32, layer int) []uint32 {
 	if layer == 0 {
-		r := d.base.own(p)
+		r := d.base.mutable(p)
 		return r[:len(r)-1]
 	}
 	r := d.base.at(p)
 	for range layer - 1 {
 		r = d.upper.at(r[len(r)-1] - 1)
 	}
-	r = d.upper.own(r[len(r)-1] - 1)
+	r = d.upper.mutable(r[len(r)-1] - 1)
 	return r[:len(r)-1]
 }
 
-// linked returns the links that are used.
-func linked(links []uint32) []uint32 {
+// usedLinks strips the zero padding from an adjacency list.
+func usedLinks(links []uint32) []uint32 {
 	if n := slices.Index(links, 0); n >= 0 {
 		return links[:n]
 	}
 	return links
 }
 
-// Layer returns the highest layer that a vector is in.
+// Layer returns the top layer of the vector in slot p.
 func (d *Dense) Layer(p uint32) int {
 	if d.Flat {
 		return 0
@@ -244,33 +243,33 @@ func (d *Dense) Layer(p uint32) int {
 	return layer
 }
 
-// Numbers appends those of a vector, as exact as they are stored.
-func (d *Dense) Numbers(dst []float64, p uint32) []float64 { return d.numbers(dst, d.bytes.at(p)) }
+// Numbers appends the components of the vector in slot p, at their stored precision.
+func (d *Dense) Numbers(dst []float64, p uint32) []float64 { return d.decode(dst, d.bytes.at(p)) }
 
-// Distance returns that of two places.
-func (d *Dense) Distance(p, q uint32) float64 { return d.far(d.bytes.at(p), q) }
+// Distance returns the distance between the vectors in slots p and q.
+func (d *Dense) Distance(p, q uint32) float64 { return d.distanceTo(d.bytes.at(p), q) }
 
-// Width returns how many bytes a vector takes, without its links.
+// Width returns the stored size of one vector in bytes, excluding links.
 func (d *Dense) Width() int { return d.width }
 
-// Top returns the highest layer there is.
+// Top returns the graph's top layer.
 func (d *Dense) Top() int { return d.top }
 
-// Memory returns the bytes that all vectors and their links take.
+// Memory returns the size of all vectors and links in bytes.
 func (d *Dense) Memory() int64 {
 	const head = 512
 	total := head + d.bytes.bytes(1) + d.base.bytes(4) + d.upper.bytes(4)
-	if d.work != nil {
-		total += d.work.bytes()
+	if d.scratch != nil {
+		total += d.scratch.bytes()
 	}
 	return total
 }
 
-// Freeze returns the vectors as they are now, in constant time. Both may change from then on
-// without the other showing it, and one may be read on another goroutine.
+// Freeze returns a copy-on-write snapshot in constant time. d and the snapshot can then be modified
+// independently, and either may be read on another goroutine.
 func (d *Dense) Freeze() *Dense {
 	f := *d
 	f.bytes, f.base, f.upper = d.bytes.freeze(), d.base.freeze(), d.upper.freeze()
-	f.work = nil
+	f.scratch = nil
 	return &f
 }

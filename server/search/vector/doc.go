@@ -1,19 +1,20 @@
-// Package vector finds the vectors that are nearest to another one. It knows no RESP, no keys
-// and no clock, and starts no goroutine.
+// Package vector implements nearest neighbor search over vectors. It has no dependency on RESP, keys or
+// the clock, and starts no goroutines.
 //
 //	x, err := vector.New(vector.Options{Dim: 384, Metric: vector.Cosine})
-//	x.Set(7, blob)                       // 384 numbers of 4 bytes, little endian
-//	best := x.Nearest(query, 10, 0, nil) // the nearest first
+//	x.Set(7, blob)                       // 384 little-endian float32s
+//	best := x.Nearest(query, 10, 0, nil) // nearest first
 //
-// An [Index] has vectors by numbers of the caller's. Below it is [Dense], which keeps n vectors
-// in the places 0 to n−1: when one is removed, the last takes its place. Vector sets use that.
+// An [Index] addresses vectors by caller-assigned IDs. It is built on [Dense], which stores n vectors
+// in slots 0 to n−1 and fills a removed vector's slot with the last vector. Vector sets use Dense
+// directly. A row is the stored encoding of a vector.
 //
-// The graph is HNSW by Malkov and Yashunin. Links are always mutual, so that a vector can be
-// removed at once. Vectors and links lie in pages without pointers. [Dense.Freeze] returns the
-// vectors as they are now, in constant time; changes copy the pages they touch.
+// The graph is HNSW (Malkov and Yashunin). Links are always bidirectional, so a vector can be removed
+// immediately, without tombstones. Vectors and links are stored in pointer-free pages. [Dense.Freeze]
+// takes a copy-on-write snapshot in constant time.
 //
-// Nothing is safe for concurrent use, but a frozen value may be read on another goroutine.
+// No type is safe for concurrent use, but a snapshot may be read on another goroutine.
 //
-// Read on in this order: pages.go, rows.go (a vector in bytes), dense.go, batch.go (distances),
-// walk.go, join.go and part.go (links made and taken away), index.go, query.go (the search), saved.go.
+// Suggested reading order: pages.go, rows.go (encoding), dense.go, batch.go (distances), walk.go,
+// insert.go, remove.go, index.go, query.go (search), saved.go.
 package vector

@@ -5,8 +5,8 @@ import (
 	"math/bits"
 )
 
-// The loops over two vectors of one length, in plain Go. Assembler has the same ones; both add
-// in an order of their own, so that results of floats differ by rounding.
+// Portable Go distance kernels for two vectors of equal length. The assembly versions sum in a
+// different order, so floating-point results may differ by rounding.
 
 func plainDotFloat32(a, b []byte) float32 {
 	var s0, s1, s2, s3 float32
@@ -94,7 +94,7 @@ func plainDotInt8(a, b []byte) (s int32) {
 	return s
 }
 
-// dotUint8 has no assembler: few use it.
+// dotUint8 has no assembly version because UINT8 is rarely used.
 func dotUint8(a, b []byte) (s uint32) {
 	b = b[:len(a)]
 	for i := range a {
@@ -103,8 +103,8 @@ func dotUint8(a, b []byte) (s uint32) {
 	return s
 }
 
-// plainDiffering returns how many bits differ. There are whole words.
-func plainDiffering(a, b []byte) (n int32) {
+// plainHamming returns the Hamming distance. The length must be a multiple of 8 bytes.
+func plainHamming(a, b []byte) (n int32) {
 	b = b[:len(a)]
 	for ; len(a) >= 8; a, b = a[8:], b[8:] {
 		n += int32(bits.OnesCount64(le.Uint64(a) ^ le.Uint64(b)))
@@ -112,14 +112,13 @@ func plainDiffering(a, b []byte) (n int32) {
 	return n
 }
 
-// inBlocks returns a loop that leaves whole blocks of some bytes to one function, and what is
-// left to another.
-func inBlocks[T int32 | float32 | float64](block int, whole, rest func(a, b []byte) T) func(a, b []byte) T {
+// inBlocks returns a kernel that passes the block-aligned prefix to bulk and the remainder to tail.
+func inBlocks[T int32 | float32 | float64](block int, bulk, tail func(a, b []byte) T) func(a, b []byte) T {
 	return func(a, b []byte) T {
 		n := len(a) &^ (block - 1)
 		if n == len(a) {
-			return whole(a, b)
+			return bulk(a, b)
 		}
-		return whole(a[:n], b[:n]) + rest(a[n:], b[n:])
+		return bulk(a[:n], b[:n]) + tail(a[n:], b[n:])
 	}
 }

@@ -2,8 +2,8 @@ package vector
 
 import "golang.org/x/sys/cpu"
 
-// fastKernels returns those in assembler if the processor has what they need. Every one with
-// AVX2 and FMA converts numbers of 16 bits, too.
+// fastKernels returns the assembly kernels if the CPU has AVX2 and FMA. Every such CPU also supports
+// float16 conversion (F16C).
 func fastKernels() kernels {
 	if !cpu.X86.HasAVX2 || !cpu.X86.HasFMA {
 		return plainKernels()
@@ -18,7 +18,7 @@ func fastKernels() kernels {
 		dotBFloat16: inBlocks(16, dotBFloat16AVX2, plainDotBFloat16),
 		l2BFloat16:  inBlocks(16, l2BFloat16AVX2, plainL2BFloat16),
 		dotInt8:     inBlocks(16, dotInt8AVX2, plainDotInt8),
-		differing:   plainDiffering,
+		hamming:     plainHamming,
 
 		dotFloat32Batch: dotFloat32BatchAVX2,
 		l2Float32Batch:  l2Float32BatchAVX2,
@@ -62,7 +62,7 @@ func l2Float32BatchAVX2(query []byte, rows **byte, out *float32, n int)
 //go:noescape
 func dotInt8BatchAVX2(query []byte, rows **byte, out *float32, n int)
 
-// prefetch has the processor get a row from memory while it does something else.
+// prefetch asks the CPU to load row into its cache.
 //
 //go:noescape
 func prefetch(row []byte)

@@ -1,6 +1,6 @@
 package vector
 
-// fastKernels returns those in assembler, for instructions that every such processor has.
+// fastKernels returns the NEON kernels, which every arm64 CPU supports.
 func fastKernels() kernels {
 	return kernels{
 		dotFloat32:  inBlocks(64, dotFloat32NEON, plainDotFloat32),
@@ -12,7 +12,7 @@ func fastKernels() kernels {
 		dotBFloat16: inBlocks(32, dotBFloat16NEON, plainDotBFloat16),
 		l2BFloat16:  inBlocks(32, l2BFloat16NEON, plainL2BFloat16),
 		dotInt8:     inBlocks(32, dotInt8NEON, plainDotInt8),
-		differing:   plainDiffering,
+		hamming:     plainHamming,
 	}
 }
 
@@ -43,7 +43,7 @@ func l2BFloat16NEON(a, b []byte) float32
 //go:noescape
 func dotInt8NEON(a, b []byte) int32
 
-// prefetch has the processor get a row from memory while it does something else.
+// prefetch asks the CPU to load row into its cache.
 //
 //go:noescape
 func prefetch(row []byte)

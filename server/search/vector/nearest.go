@@ -2,24 +2,23 @@ package vector
 
 import "slices"
 
-// SearchEF is how many candidates a search keeps unless told.
+// SearchEF is the default candidate list size of a search.
 const SearchEF = 10
 
-// Search says how to look for neighbours.
+// Search holds the parameters of a nearest neighbor search.
 type Search struct {
 	K     int
-	EF    int  // candidates that are kept, K at least; the more, the surer are the best found
-	Exact bool // look at all
-	// Allow reports whether a place may be found; nil: all may. Most is how many are looked at
-	// in layer 0 at most; 0: all.
+	EF    int  // candidate list size, at least K; larger values improve recall
+	Exact bool // use brute force
+	// Allow, if not nil, filters results by slot. Most, if not 0, limits the nodes visited in layer 0.
 	Allow func(p uint32) bool
 	Most  int
 }
 
-// Nearest returns the vectors that are nearest to query, by their places, the nearest first.
+// Nearest returns the nearest neighbors of query, nearest first. Match.ID is the slot.
 func (d *Dense) Nearest(query []byte, s Search) []Match { return d.nearest(d.query(query), s) }
 
-// NearestTo is Nearest for the vector in a place.
+// NearestTo is like Nearest, using the vector in slot p as the query.
 func (d *Dense) NearestTo(p uint32, s Search) []Match { return d.nearest(d.bytes.at(p), s) }
 
 func (d *Dense) nearest(row []byte, s Search) []Match {
@@ -27,11 +26,11 @@ func (d *Dense) nearest(row []byte, s Search) []Match {
 		return nil
 	}
 	q := d.search(row, Request{K: min(s.K, d.n), EF: s.EF, Exact: s.Exact, Owner: ownerIf(s.Allow)})
-	q.most = s.Most
+	q.maxVisits = s.Most
 	return q.matches()
 }
 
-// ownerIf makes each vector its own owner, if allow is nil or true for it.
+// ownerIf adapts an optional filter to Request.Owner, with each vector as its own owner.
 func ownerIf(allow func(id uint32) bool) func(uint32) (uint32, bool) {
 	if allow == nil {
 		return nil
@@ -39,12 +38,12 @@ func ownerIf(allow func(id uint32) bool) func(uint32) (uint32, bool) {
 	return func(id uint32) (uint32, bool) { return id, allow(id) }
 }
 
-// far returns the distance of a place from a row.
-func (d *Dense) far(row []byte, p uint32) float64 {
+// distanceTo returns the distance from row to the vector in slot p.
+func (d *Dense) distanceTo(row []byte, p uint32) float64 {
 	if d.exact != nil {
 		return d.clamp(d.exact(row, d.bytes.at(p)))
 	}
-	return d.clamp(float64(d.distances(d.lend(), row, []uint32{p})[0]))
+	return d.clamp(float64(d.distances(d.getScratch(), row, []uint32{p})[0]))
 }
 
 func sortMatches(all []Match) {

@@ -7,9 +7,9 @@ import (
 
 var le = binary.LittleEndian
 
-// Append appends numbers to a vector in bytes, as t has them. Those that do not fit are cut.
-func Append(dst []byte, t Type, numbers ...float64) []byte {
-	for _, x := range numbers {
+// Append encodes components as type t and appends them to dst. Out-of-range values saturate.
+func Append(dst []byte, t Type, components ...float64) []byte {
+	for _, x := range components {
 		switch t {
 		case Float32:
 			dst = le.AppendUint32(dst, math.Float32bits(float32(x)))
@@ -28,8 +28,8 @@ func Append(dst []byte, t Type, numbers ...float64) []byte {
 	return dst
 }
 
-// number returns number i of a vector in bytes.
-func (t Type) number(v []byte, i int) float64 {
+// component decodes component i of an encoded vector.
+func (t Type) component(v []byte, i int) float64 {
 	switch t {
 	case Float32:
 		return float64(math.Float32frombits(le.Uint32(v[i*4:])))
@@ -51,12 +51,12 @@ func fromBFloat16(h uint16) float32 { return math.Float32frombits(uint32(h) << 1
 func toBFloat16(x float32) uint16 {
 	b := math.Float32bits(x)
 	if x != x {
-		return uint16(b>>16) | 0x40 // stays no number
+		return uint16(b>>16) | 0x40 // keep it a NaN
 	}
 	return uint16((b + 0x7fff + b>>16&1) >> 16)
 }
 
-// The parts of a number of 16 bits: a sign, 5 bits of exponent, 10 of fraction.
+// A float16 has 1 sign bit, 5 exponent bits and 10 fraction bits.
 const (
 	halfInf      = 0x7c00
 	halfFraction = 0x3ff
@@ -70,7 +70,7 @@ func fromFloat16(h uint16) float32 {
 	case rest > halfFraction:
 		return math.Float32frombits(sign | (rest<<13 + (127-15)<<23))
 	}
-	return math.Float32frombits(sign | math.Float32bits(float32(rest)*(1.0/(1<<24)))) // below 2⁻¹⁴
+	return math.Float32frombits(sign | math.Float32bits(float32(rest)*(1.0/(1<<24)))) // subnormal
 }
 
 // toFloat16 rounds to the nearest, ties to even.
@@ -80,7 +80,7 @@ func toFloat16(x float32) uint16 {
 	switch {
 	case rest > 0x7f800000:
 		return sign | halfInf | 0x200
-	case rest >= 0x477ff000: // 65520 and more
+	case rest >= 0x477ff000: // 65520 and above overflow
 		return sign | halfInf
 	case rest >= (127-14)<<23:
 		rest -= (127 - 15) << 23

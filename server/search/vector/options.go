@@ -2,10 +2,10 @@ package vector
 
 import "errors"
 
-// Type is how the numbers of a vector come, little endian.
+// Type is the element type of a vector. Elements are little-endian.
 type Type uint8
 
-// The types of numbers.
+// Element types.
 const (
 	Float32 Type = iota
 	Float64
@@ -15,29 +15,29 @@ const (
 	Uint8
 )
 
-// Size returns the bytes of a number.
+// Size returns the size of one element in bytes.
 func (t Type) Size() int {
 	return [...]int{Float32: 4, Float64: 8, BFloat16: 2, Float16: 2, Int8: 1, Uint8: 1}[t]
 }
 
-// Metric says what near means. A small distance is near.
+// Metric is a distance function. Smaller distances mean more similar vectors.
 type Metric uint8
 
-// The metrics.
+// Distance metrics.
 const (
 	L2           Metric = iota // the square of the Euclidean distance
 	InnerProduct               // 1 − the dot product
 	Cosine                     // 1 − the cosine
 )
 
-// Storage is how exactly vectors are stored.
+// Storage is the quantization applied to stored vectors.
 type Storage uint8
 
-// The ways to store vectors. Q8 is for floats, Binary for numbers of Float32 by Cosine.
+// Quantization modes. Q8 requires a floating-point type; Binary requires Float32 and Cosine.
 const (
 	Exact  Storage = iota
-	Q8             // a byte for each number
-	Binary         // a bit for each number
+	Q8             // 8 bits per component
+	Binary         // 1 bit per component
 )
 
 // The limits and defaults of [Options].
@@ -49,20 +49,20 @@ const (
 	LayersMax = 16 // above layer 0
 )
 
-// Options are those of an index. They stay what they are.
+// Options configure an index and cannot be changed later.
 type Options struct {
-	Dim     int // how many numbers a vector has
+	Dim     int // number of dimensions
 	Type    Type
 	Metric  Metric
 	Storage Storage
-	Flat    bool // there is no graph: every search looks at all vectors
-	Links   int  // M: of a vector in a layer, twice as many in layer 0; 0: Links
-	BuildEF int  // the candidates for links that are looked at; 0: BuildEF
+	Flat    bool // build no graph; every search is brute force
+	Links   int  // HNSW M: links per node and layer, doubled in layer 0; 0 for the default
+	BuildEF int  // candidate list size during insertion; 0 for the default
 }
 
 var errOptions = errors.New("vector: options out of range")
 
-func (o *Options) complete() error {
+func (o *Options) normalize() error {
 	if o.Links == 0 {
 		o.Links = Links
 	}

@@ -2,18 +2,18 @@ package vector
 
 import "slices"
 
-// pages holds records of one width, numbered from 0 on, in pages without pointers. Two values
-// may share pages until one of them writes.
+// pages is a copy-on-write array of fixed-width records, stored in pointer-free pages.
 type pages[T any] struct {
-	width int // of a record
-	shift int // 1<<shift records are a page
+	width int // elements per record
+	shift int // log2 of the records per page
 	all   [][]T
-	// lent says that somebody else reads all, and shared which of its pages.
-	lent   bool
-	shared []bool
+	// tableShared is set while the page table (all) is shared with a snapshot. Once the table is
+	// copied, shared marks the pages that are still shared.
+	tableShared bool
+	shared      []bool
 }
 
-// newPages makes pages of about size Ts.
+// newPages returns an empty array with about size elements per page.
 func newPages[T any](width, size int) pages[T] {
 	p := pages[T]{width: width}
 	for width<<(p.shift+1) <= size {
@@ -22,41 +22,41 @@ func newPages[T any](width, size int) pages[T] {
 	return p
 }
 
-// at returns record i, to be read before the next change.
+// at returns record i, read-only and valid until the next mutation.
 func (p *pages[T]) at(i uint32) []T {
 	shift := p.shift & 31
 	from := int(i&(1<<shift-1)) * p.width
 	return p.all[i>>shift][from : from+p.width : from+p.width]
 }
 
-// first returns the first element of record i, to be read before the next change.
+// first returns the first element of record i, read-only and valid until the next mutation.
 func (p *pages[T]) first(i uint32) *T {
 	shift := p.shift & 31
 	return &p.all[i>>shift][int(i&(1<<shift-1))*p.width]
 }
 
-// own returns record i, to write to.
-func (p *pages[T]) own(i uint32) []T {
-	p.ownList()
+// mutable returns record i for writing, first copying its page if it is shared.
+func (p *pages[T]) mutable(i uint32) []T {
+	p.unshareTable()
 	if k := i >> p.shift; p.shared != nil && p.shared[k] {
 		p.all[k], p.shared[k] = slices.Clone(p.all[k]), false
 	}
 	return p.at(i)
 }
 
-func (p *pages[T]) ownList() {
-	if p.lent {
-		p.all, p.lent = slices.Clone(p.all), false
+func (p *pages[T]) unshareTable() {
+	if p.tableShared {
+		p.all, p.tableShared = slices.Clone(p.all), false
 		p.shared = slices.Repeat([]bool{true}, len(p.all))
 	}
 }
 
-// smallPages is up to how many pages the last one grows as it fills. Later ones are allocated whole.
+// The first smallPages pages grow on demand. Later pages are allocated at full size.
 const smallPages = 8
 
-// resize makes room for n records. Those that are new are zero.
+// resize grows or shrinks the array to hold n records. Newly allocated records are zero.
 func (p *pages[T]) resize(n int) {
-	p.ownList()
+	p.unshareTable()
 	full := 1 << p.shift
 	need := (n + full - 1) >> p.shift
 	for len(p.all) > need {
@@ -90,13 +90,13 @@ func (p *pages[T]) resize(n int) {
 	}
 }
 
-// freeze returns the records as they are now.
+// freeze returns a copy-on-write snapshot.
 func (p *pages[T]) freeze() pages[T] {
-	p.lent, p.shared = true, nil
+	p.tableShared, p.shared = true, nil
 	return *p
 }
 
-// bytes returns the memory of all pages; size is that of a T.
+// bytes returns the memory used by all pages, given the size of a T.
 func (p *pages[T]) bytes(size int) int64 {
 	const header = 24
 	total := int64(cap(p.all)) * header

@@ -2,44 +2,44 @@ package vector
 
 import "math"
 
-// Request describes a search for the owners of the nearest vectors. An owner is a number of the
-// caller's, such as a document; its distance is that of its nearest vector.
+// Request describes a nearest neighbor search. Results are owners: caller-defined IDs, such as document
+// IDs, that may have several vectors. An owner's distance is that of its nearest vector.
 type Request struct {
-	K       int     // how many owners; 0: all within Radius
-	Radius  float64 // with K 0
-	Epsilon float64 // the graph is followed this share beyond Radius
-	EF      int     // candidates that a graph search keeps, K at least
+	K       int     // number of results, or 0 for a range search
+	Radius  float64 // used if K is 0
+	Epsilon float64 // a range search explores the graph up to Radius*(1+Epsilon)
+	EF      int     // candidate list size of a graph search, at least K
 	Exact   bool    // compare with every vector
 	Shared  bool    // an owner may have several vectors
-	// AllOwned says that Owner accepts every vector that is there when the search begins. A graph search
-	// then looks up the owners of its results only.
+	// AllOwned promises that Owner accepts every vector present when the search starts. A graph search
+	// then calls Owner only for its results.
 	AllOwned bool
 
 	// Owner returns the owner of a vector, and false if it must not be returned.
 	Owner func(id uint32) (owner uint32, ok bool)
-	// Only, if it is not nil, lists the vectors to compare with. Each call appends some of them;
-	// the last call appends none.
+	// Only, if not nil, restricts the search to the vector IDs it supplies. Each call appends a batch;
+	// an empty batch marks the end.
 	Only func(ids []uint32) []uint32
-	// Found receives the results. With K they come once each, the farthest first. Those within a
-	// radius come in no order, and an owner may repeat.
+	// Found receives the results. A KNN search reports each owner once, farthest first. A range search
+	// is unordered and may repeat an owner.
 	Found func(owner uint32, distance float64)
 }
 
-// Query is a search that can be suspended. The vectors may change while it is.
+// Query is a resumable search. The index may be modified while the query is suspended.
 type Query struct {
-	r       Request
-	d       *Dense
-	x       *Index // nil: the ids are places
-	w       *work  // taken from d until the search ends
-	row     []byte
-	phase   phase
-	cursor  int  // a scan has compared the places from here on
-	most    int  // places that the graph search may look at; 0: all
-	inRange int  // vectors found within the radius
-	spent   int  // bytes compared since more was last called
-	byPlace bool // the beam has places instead of owners: see Request.AllOwned
-	changes int  // d.changes when the search last ran
-	swaps   int
+	r         Request
+	d         *Dense
+	x         *Index   // nil when searching a Dense, where IDs are slots
+	w         *scratch // borrowed from d until the search ends
+	row       []byte
+	phase     phase
+	cursor    int  // scans run downward; slots >= cursor are done
+	maxVisits int  // limit on visited graph nodes; 0 for unlimited
+	inRange   int  // vectors found within the radius
+	spent     int  // bytes compared since more was last called
+	bySlot    bool // the beam holds slots instead of owners; see Request.AllOwned
+	changes   int  // d.changes when the search last ran
+	swaps     int
 }
 
 type phase uint8
@@ -47,7 +47,7 @@ type phase uint8
 const (
 	scanUnlinked phase = iota // compare with the vectors that are not in the graph yet
 	walkGraph
-	mergeBeam // move the graph's results to the others
+	mergeBeam // merge the graph search's candidates into the results
 	scanAll
 	scanListed
 	report
@@ -55,21 +55,21 @@ const (
 )
 
 const (
-	// yieldBytes is how much a search compares between two calls of more: about 50 µs.
+	// yieldBytes is the vector data compared between yield checks: about 50 µs of work.
 	yieldBytes = 1 << 20
-	// scanRows is how many vectors a scan compares in one batch at most.
+	// scanRows is the maximum batch size of a scan.
 	scanRows = 1024
-	// resumedMost is how many results resume may have to index by owner in one step. Larger searches do
-	// that from the start.
-	resumedMost = 1 << 14
-	// looksPerCandidate is about how many vectors a graph search compares for each candidate that it
-	// keeps. With fewer vectors than that, a scan is faster, and exact.
-	looksPerCandidate = 16
-	// rangeShare: if more than one vector in so many lies within the radius, a scan is faster.
-	rangeShare = 8
+	// maxResumeResults limits the results that resume must index by owner in one step. Larger searches
+	// maintain that index from the start.
+	maxResumeResults = 1 << 14
+	// comparesPerCandidate estimates a graph search's comparisons per unit of EF. If the graph has
+	// fewer vectors than it would compare, a scan is both faster and exact.
+	comparesPerCandidate = 16
+	// A range search switches to a scan once more than 1/rangeScanRatio of the vectors match.
+	rangeScanRatio = 8
 )
 
-// Search begins a search for the neighbours of a vector of Size bytes.
+// Search starts a search for the neighbors of vector, which must have Size bytes.
 func (x *Index) Search(vector []byte, r Request) *Query {
 	r.Exact = r.Exact || x.saved != nil
 	q := x.d.search(x.d.query(vector), r)
@@ -79,9 +79,9 @@ func (x *Index) Search(vector []byte, r Request) *Query {
 
 func (d *Dense) search(row []byte, r Request) *Query {
 	r.EF = max(r.EF, r.K, SearchEF)
-	r.Shared = r.Shared || r.EF > resumedMost
-	q := &Query{r: r, d: d, w: d.lend(), row: row, cursor: d.n, changes: d.changes, swaps: d.swaps}
-	d.work = nil
+	r.Shared = r.Shared || r.EF > maxResumeResults
+	q := &Query{r: r, d: d, w: d.getScratch(), row: row, cursor: d.n, changes: d.changes, swaps: d.swaps}
+	d.scratch = nil
 	q.w.results.reset(r.K)
 	if r.K == 0 {
 		q.w.results.bound = float32(r.Radius)
@@ -92,7 +92,7 @@ func (d *Dense) search(row []byte, r Request) *Query {
 	switch {
 	case r.Only != nil:
 		q.phase = scanListed
-	case d.Flat || r.Exact || d.linked/looksPerCandidate < r.EF:
+	case d.Flat || r.Exact || d.linked/comparesPerCandidate < r.EF:
 		q.phase = scanAll
 	}
 	if r.Shared {
@@ -101,8 +101,7 @@ func (d *Dense) search(row []byte, r Request) *Query {
 	return q
 }
 
-// Step continues until the search is complete (true) or more, which is called periodically, returns
-// false.
+// Step runs the search until it completes or more returns false, and reports whether it completed.
 func (q *Query) Step(more func() bool) (done bool) {
 	if q.phase != finished && q.changes != q.d.changes {
 		q.resume()
@@ -128,7 +127,7 @@ func (q *Query) Step(more func() bool) (done bool) {
 		}
 		if q.spent >= yieldBytes && q.phase != finished {
 			if q.spent = 0; !more() {
-				q.resolveOwners() // places are valid only until the next change
+				q.resolveOwners() // slots may change while the search is suspended
 				return false
 			}
 		}
@@ -136,8 +135,9 @@ func (q *Query) Step(more func() bool) (done bool) {
 	return true
 }
 
-// resume adapts to changes. A removal only moves vectors to lower places, so a scan, which goes
-// down, misses none, but may meet one twice. A graph search merely takes a different path.
+// resume handles mutations made while the query was suspended. A removal only moves vectors to lower
+// slots, so a downward scan misses none but may see one twice. A graph search just takes a different
+// path.
 func (q *Query) resume() {
 	q.changes, q.r.Shared = q.d.changes, true
 	q.w.results.allowRepeats()
@@ -149,65 +149,65 @@ func (q *Query) resume() {
 	}
 }
 
-// beginScan abandons the graph, and compares with every vector.
+// beginScan falls back from the graph search to a full scan.
 func (q *Query) beginScan() {
 	q.w.results.allowRepeats()
-	q.phase, q.cursor, q.byPlace = scanAll, q.d.n, false
+	q.phase, q.cursor, q.bySlot = scanAll, q.d.n, false
 }
 
-// scan compares the next batch of places, and reports whether it had already reached floor.
+// scan compares the next batch of slots and reports whether the cursor had already reached floor.
 func (q *Query) scan(floor int) (done bool) {
 	if q.cursor <= floor {
 		return true
 	}
 	from := max(floor, q.cursor-min(scanRows, yieldBytes/q.d.width+1))
-	// Each of the rows that are compared together reads its own part sequentially, which is a
-	// quarter faster than reading adjacent rows.
-	places, part := q.w.places[:0], (q.cursor-from)/batchRows
+	// Interleave the slots so that each of the kernel's four lanes reads its own sequential range. This
+	// is 25% faster than comparing adjacent rows.
+	slots, part := q.w.slots[:0], (q.cursor-from)/batchRows
 	for p := from; p < from+part; p++ {
-		places = append(places, uint32(p), uint32(p+part), uint32(p+2*part), uint32(p+3*part))
+		slots = append(slots, uint32(p), uint32(p+part), uint32(p+2*part), uint32(p+3*part))
 	}
 	for p := from + batchRows*part; p < q.cursor; p++ {
-		places = append(places, uint32(p))
+		slots = append(slots, uint32(p))
 	}
-	q.w.places, q.cursor = places, from
-	q.compare(places)
+	q.w.slots, q.cursor = slots, from
+	q.compare(slots)
 	return false
 }
 
 func (q *Query) scanListed() {
-	ids := q.r.Only(q.w.places[:0])
-	if q.w.places = ids; len(ids) == 0 {
+	ids := q.r.Only(q.w.slots[:0])
+	if q.w.slots = ids; len(ids) == 0 {
 		q.phase = report
 	}
-	places := ids[:0]
+	slots := ids[:0]
 	for _, id := range ids {
-		if p, ok := q.x.places[id]; ok {
-			places = append(places, p)
+		if p, ok := q.x.slots[id]; ok {
+			slots = append(slots, p)
 		}
 	}
-	q.compare(places)
+	q.compare(slots)
 }
 
-// compare offers places as results.
-func (q *Query) compare(places []uint32) {
-	q.spent += len(places) * (q.d.width + compareBytes)
+// compare computes the distances for slots and adds the qualifying ones to the results.
+func (q *Query) compare(slots []uint32) {
+	q.spent += len(slots) * (q.d.width + compareBytes)
 	results := &q.w.results
-	for i, far := range q.d.distances(q.w, q.row, places) {
-		if far > results.bound {
+	for i, dist := range q.d.distances(q.w, q.row, slots) {
+		if dist > results.bound {
 			continue
 		}
-		if owner, ok := q.owner(places[i]); ok && q.r.K > 0 {
-			results.offer(rankAt(q.exact(far, places[i]), owner))
+		if owner, ok := q.owner(slots[i]); ok && q.r.K > 0 {
+			results.offer(rankAt(q.exact(dist, slots[i]), owner))
 		} else if ok {
-			q.reportWithin(owner, q.exact(far, places[i]))
+			q.reportWithin(owner, q.exact(dist, slots[i]))
 		}
 	}
 }
 
 func (q *Query) owner(p uint32) (owner uint32, ok bool) {
 	if q.x != nil {
-		p = *q.x.numbers.first(p)
+		p = *q.x.ids.first(p)
 	}
 	if q.r.Owner == nil {
 		return p, true
@@ -215,12 +215,12 @@ func (q *Query) owner(p uint32) (owner uint32, ok bool) {
 	return q.r.Owner(p)
 }
 
-// exact returns the distance of a place with the precision of the vectors' type.
-func (q *Query) exact(far float32, p uint32) float64 {
+// exact returns the distance to slot p at the full precision of the element type.
+func (q *Query) exact(dist float32, p uint32) float64 {
 	if q.d.exact != nil {
 		return q.d.exact(q.row, q.d.bytes.at(p))
 	}
-	return float64(far)
+	return float64(dist)
 }
 
 func (q *Query) reportWithin(owner uint32, distance float64) {
@@ -236,16 +236,16 @@ func (q *Query) beginWalk() {
 	if w.beam.reset(q.r.EF); q.r.Shared {
 		w.beam.allowRepeats()
 	}
-	q.byPlace = q.r.AllOwned && !q.r.Shared && q.r.K > 0 && q.r.EF <= scanRows // resolveOwners is one step
+	q.bySlot = q.r.AllOwned && !q.r.Shared && q.r.K > 0 && q.r.EF <= scanRows // EF is bounded because resolveOwners cannot yield
 	if q.d.linked > 0 {
 		start := q.d.descend(w, q.row, 0)
-		w.see(start.place())
-		q.admit(start.distance(), start.place())
+		w.markVisited(start.slot())
+		q.admit(start.distance(), start.slot())
 	}
 }
 
-// walk searches layer 0 for up to yieldBytes. It follows the candidates that are among the nearest
-// EF or within the radius, including those that must not be returned.
+// walk advances the layer-0 beam search by up to yieldBytes of work. It expands candidates that are
+// among the nearest EF or within the radius, even if the filter excludes them from the results.
 func (q *Query) walk() {
 	d, w := q.d, q.w
 	reach := float32(math.Inf(-1))
@@ -253,75 +253,75 @@ func (q *Query) walk() {
 		reach = float32(q.r.Radius * (1 + q.r.Epsilon))
 	}
 	for q.spent < yieldBytes {
-		if len(w.next) == 0 || q.most > 0 && len(w.visited) >= q.most || w.next[0].distance() > max(w.beam.bound, reach) {
+		if len(w.next) == 0 || q.maxVisits > 0 && len(w.visited) >= q.maxVisits || w.next[0].distance() > max(w.beam.bound, reach) {
 			q.endWalk()
 			return
 		}
-		if q.inRange > d.n/rangeShare {
+		if q.inRange > d.n/rangeScanRatio {
 			q.beginScan()
 			return
 		}
-		p := w.next.pop().place()
+		p := w.next.pop().slot()
 		if int(p) >= d.linked {
 			continue // removed while the search was suspended
 		}
-		fresh := d.unseen(w, p, 0)
-		if len(w.next) > 0 && int(w.next[0].place()) < d.linked {
-			prefetchLinks(d.base.at(w.next[0].place()))
+		fresh := d.visitNeighbors(w, p, 0)
+		if len(w.next) > 0 && int(w.next[0].slot()) < d.linked {
+			prefetchLinks(d.base.at(w.next[0].slot()))
 		}
 		q.spent += (len(fresh) + 1) * (d.width + compareBytes)
-		for i, far := range d.distances(w, q.row, fresh) {
-			if !(far > w.beam.bound) || far <= reach {
-				q.admit(far, fresh[i])
+		for i, dist := range d.distances(w, q.row, fresh) {
+			if !(dist > w.beam.bound) || dist <= reach {
+				q.admit(dist, fresh[i])
 			}
 		}
 	}
 }
 
-func (q *Query) admit(far float32, p uint32) {
+func (q *Query) admit(dist float32, p uint32) {
 	owner, ok := p, true
-	if !q.byPlace {
+	if !q.bySlot {
 		owner, ok = q.owner(p)
 	}
 	if !ok {
-		q.w.next.push(nearAt(far, p))
+		q.w.next.push(makeCandidate(dist, p))
 		return
 	}
-	distance := q.exact(far, p)
+	distance := q.exact(dist, p)
 	if q.r.K == 0 {
 		q.reportWithin(owner, distance)
 	}
 	e, beam := rankAt(distance, owner), &q.w.beam
-	if q.r.K > 0 && far == beam.bound && beam.len() == beam.limit && e.before(beam.heap[0]) == 0 {
+	if q.r.K > 0 && dist == beam.bound && beam.len() == beam.limit && e.before(beam.heap[0]) == 0 {
 		return // otherwise the search would visit all copies of a vector
 	}
-	if q.w.next.push(nearAt(far, p)); q.w.next[0].place() == p {
+	if q.w.next.push(makeCandidate(dist, p)); q.w.next[0].slot() == p {
 		prefetchLinks(q.d.base.at(p))
 	}
 	beam.offer(e)
 }
 
-// resolveOwners replaces the places in the beam with their owners.
+// resolveOwners replaces the slots in the beam with their owners.
 func (q *Query) resolveOwners() {
-	if !q.byPlace {
+	if !q.bySlot {
 		return
 	}
 	beam := &q.w.beam
 	entries := beam.heap
-	q.byPlace = false
+	q.bySlot = false
 	beam.reset(beam.limit)
-	for _, e := range entries { // the heap grows behind the entry that is read
+	for _, e := range entries { // safe in place: the new heap never overtakes the read position
 		if owner, ok := q.owner(e.owner); ok {
 			beam.offer(ranked{e.key, owner})
 		}
 	}
 }
 
-// endWalk falls back to a scan if the search ran out of candidates before it had EF owners: the
-// others may be unreachable, as happens among many equal vectors.
+// endWalk falls back to a scan if the search ran out of candidates before finding EF owners. Part of
+// the graph may be unreachable, as happens with many duplicate vectors.
 func (q *Query) endWalk() {
 	switch {
-	case q.w.beam.len() < q.r.EF && (q.most == 0 || len(q.w.visited) < q.most):
+	case q.w.beam.len() < q.r.EF && (q.maxVisits == 0 || len(q.w.visited) < q.maxVisits):
 		q.beginScan()
 	case q.r.K == 0:
 		q.phase = report
@@ -336,12 +336,12 @@ const rankBytes = 4096
 func (q *Query) merge() {
 	beam := &q.w.beam
 	for ; len(beam.heap) > 0 && q.spent < yieldBytes; q.spent += rankBytes {
-		last := len(beam.heap) - 1 // outdated entries lose against the current ones
+		last := len(beam.heap) - 1 // offer discards stale entries in favor of current ones
 		e, ok := beam.heap[last], true
 		if beam.heap = beam.heap[:last]; float32(e.distance()) > q.w.results.bound {
 			continue
 		}
-		if q.byPlace {
+		if q.bySlot {
 			e.owner, ok = q.owner(e.owner)
 		}
 		if ok {
@@ -360,14 +360,14 @@ func (q *Query) report() {
 		q.r.Found(e.owner, q.d.clamp(e.distance()))
 	}
 	if len(w.results.heap) == 0 {
-		w.forget()
+		w.clearVisited()
 		w.beam.reset(0)
 		w.results.reset(0)
-		q.phase, q.d.work = finished, w
+		q.phase, q.d.scratch = finished, w
 	}
 }
 
-// matches runs a search to its end, and returns the results, the nearest first.
+// matches runs the search to completion and returns the results, nearest first.
 func (q *Query) matches() []Match {
 	found := make([]Match, 0, q.r.K)
 	q.r.Found = func(id uint32, distance float64) { found = append(found, Match{id, distance}) }

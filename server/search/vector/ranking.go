@@ -5,7 +5,7 @@ import (
 	"math/bits"
 )
 
-// ranked is an owner with its distance, as an integer of the same order. NaN is last.
+// ranked is an owner and its distance, encoded as an order-preserving integer. NaN sorts last.
 type ranked struct {
 	key   uint64
 	owner uint32
@@ -23,21 +23,22 @@ func (r ranked) distance() float64 {
 	return math.Float64frombits(r.key ^ (uint64(int64(^r.key)>>63) | 1<<63))
 }
 
-// before returns 1 if r is nearer than o, else 0. Equal distances are in the order of the owners.
+// before returns 1 if r is nearer than o, and 0 otherwise. Ties are broken by owner ID.
 func (r ranked) before(o ranked) int {
 	_, borrow := bits.Sub64(uint64(r.owner), uint64(o.owner), 0)
 	_, borrow = bits.Sub64(r.key, o.key, borrow)
 	return int(borrow)
 }
 
-// ranking keeps the nearest owners of those that are offered.
+// ranking is a bounded top-k heap of the nearest owners.
 type ranking struct {
 	limit int
-	heap  []ranked // the farthest first
-	// keys has the current key of each owner in the heap. Other entries are outdated, and the first
-	// never is. It is nil while no owner can be offered twice.
+	heap  []ranked // max-heap by distance
+	// keys maps each owner to its current key. Heap entries with another key are stale and are deleted
+	// lazily; the root is never stale. keys is nil while owners cannot repeat.
 	keys map[uint32]uint64
-	// bound is the largest distance that can still enter, rounded; +Inf until the ranking is full.
+	// bound is the largest distance that can still be admitted, rounded to float32. It is +Inf until
+	// the ranking is full.
 	bound float32
 }
 
@@ -45,7 +46,7 @@ func (r *ranking) reset(limit int) {
 	*r = ranking{limit: limit, heap: r.heap[:0], bound: float32(math.Inf(1))}
 }
 
-// allowRepeats prepares for owners that are offered more than once: the nearest offer counts.
+// allowRepeats enables deduplication, keeping each owner's smallest distance.
 func (r *ranking) allowRepeats() {
 	if r.keys == nil {
 		r.keys = make(map[uint32]uint64, len(r.heap))
@@ -68,7 +69,7 @@ func (r *ranking) offer(e ranked) {
 	case full && e.before(r.heap[0]) == 0:
 		return
 	case r.keys != nil:
-		if was, there := r.keys[e.owner]; there && was <= e.key {
+		if prev, ok := r.keys[e.owner]; ok && prev <= e.key {
 			return
 		}
 		r.keys[e.owner] = e.key
@@ -77,7 +78,7 @@ func (r *ranking) offer(e ranked) {
 			r.pop()
 		}
 	case full:
-		r.sink(e)
+		r.replaceTop(e)
 	default:
 		r.push(e)
 	}
@@ -99,7 +100,7 @@ func (r *ranking) pop() ranked {
 
 func (r *ranking) dropOutdated() {
 	for len(r.heap) > 0 {
-		if key, there := r.keys[r.heap[0].owner]; there && key == r.heap[0].key {
+		if key, ok := r.keys[r.heap[0].owner]; ok && key == r.heap[0].key {
 			return
 		}
 		r.dropFirst()
@@ -109,7 +110,7 @@ func (r *ranking) dropOutdated() {
 func (r *ranking) dropFirst() {
 	last := r.heap[len(r.heap)-1]
 	if r.heap = r.heap[:len(r.heap)-1]; len(r.heap) > 0 {
-		r.sink(last)
+		r.replaceTop(last)
 	}
 }
 
@@ -122,17 +123,17 @@ func (r *ranking) push(e ranked) {
 	h[i] = e
 }
 
-// sink replaces the first entry with e.
-func (r *ranking) sink(e ranked) {
+// replaceTop replaces the root with e and sifts it down.
+func (r *ranking) replaceTop(e ranked) {
 	h, i := r.heap, 0
-	for down := 1; down < len(h); down = 2*i + 1 {
-		if down+1 < len(h) {
-			down += h[down].before(h[down+1])
+	for child := 1; child < len(h); child = 2*i + 1 {
+		if child+1 < len(h) {
+			child += h[child].before(h[child+1])
 		}
-		if e.before(h[down]) == 0 {
+		if e.before(h[child]) == 0 {
 			break
 		}
-		h[i], i = h[down], down
+		h[i], i = h[child], child
 	}
 	h[i] = e
 }

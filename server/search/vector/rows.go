@@ -2,15 +2,15 @@ package vector
 
 import "math"
 
-// kernels are the loops over two vectors, the fastest that this machine has.
+// kernels is a set of distance functions, selected for the host CPU.
 type kernels struct {
 	dotFloat32, l2Float32   func(a, b []byte) float32
 	dotFloat64, l2Float64   func(a, b []byte) float64
 	dotFloat16, l2Float16   func(a, b []byte) float32
 	dotBFloat16, l2BFloat16 func(a, b []byte) float32
-	dotInt8, differing      func(a, b []byte) int32
+	dotInt8, hamming        func(a, b []byte) int32
 
-	dotFloat32Batch, l2Float32Batch, dotInt8Batch batchKernel // nil: none
+	dotFloat32Batch, l2Float32Batch, dotInt8Batch batchKernel // nil if unavailable
 }
 
 func plainKernels() kernels {
@@ -19,26 +19,25 @@ func plainKernels() kernels {
 		dotFloat64: plainDotFloat64, l2Float64: plainL2Float64,
 		dotFloat16: plainDotFloat16, l2Float16: plainL2Float16,
 		dotBFloat16: plainDotBFloat16, l2BFloat16: plainL2BFloat16,
-		dotInt8: plainDotInt8, differing: plainDiffering,
+		dotInt8: plainDotInt8, hamming: plainHamming,
 	}
 }
 
-// rows is how the vectors of an index lie in memory: the numbers, and behind them one or two
-// numbers of four bytes that belong to the vector.
+// rows describes the stored format of a vector: its components, followed by up to two 4-byte scalars.
 //
-//	Cosine        the norm. Floats are divided by it; Int8 and Uint8 are not
-//	Q8            by Cosine the norm, by L2 the sum of the squares of what is stored; and the
-//	              largest number, for which 127 stands
-//	L2 of bytes   the sum of their squares
+//	Cosine            the norm; float components are normalized, Int8 and Uint8 are not
+//	Q8                the norm (Cosine) or the quantized sum of squares (L2), then the
+//	                  largest magnitude, which is quantized to 127
+//	L2, Int8 or Uint8 the sum of squares
 type rows struct {
 	Options
-	size  int // bytes of the numbers
-	width int // bytes of a row
-	// distance is that between two rows. Rows of Float64 have an exact one, too.
+	size  int // bytes of components
+	width int // bytes per row, including scalars
+	// distance compares two rows. exact is its double-precision version, set only for Float64.
 	distance func(a, b []byte) float32
 	exact    func(a, b []byte) float64
 	kernels  kernels
-	batch    batchKernel // nil: none
+	batch    batchKernel // nil if unavailable
 }
 
 const scalarBytes = 4
@@ -56,12 +55,12 @@ func newRows(o Options, k kernels) *rows {
 		r.size = (o.Dim + 63) / 64 * 8
 	}
 	r.width = r.size + scalars*scalarBytes
-	r.distance, r.kernels, r.batch = r.measure(k), k, r.batchKernel(k)
+	r.distance, r.kernels, r.batch = r.distanceFunc(k), k, r.batchKernel(k)
 	return r
 }
 
-// measure returns the distance between rows.
-func (r *rows) measure(k kernels) func(a, b []byte) float32 {
+// distanceFunc returns the distance function for this row format.
+func (r *rows) distanceFunc(k kernels) func(a, b []byte) float32 {
 	n := r.size
 	switch {
 	case r.Storage == Q8:
@@ -74,7 +73,7 @@ func (r *rows) measure(k kernels) func(a, b []byte) float32 {
 		return func(a, b []byte) float32 { return 1 - dot(a, b) }
 	case r.Storage == Binary:
 		unit := 2 / float32(r.Dim)
-		return func(a, b []byte) float32 { return float32(k.differing(a[:n], b[:n])) * unit }
+		return func(a, b []byte) float32 { return float32(k.hamming(a[:n], b[:n])) * unit }
 	case r.Type == Float64:
 		r.exact = func(a, b []byte) float64 { return 1 - k.dotFloat64(a[:n], b[:n]) }
 		if r.Metric == L2 {
@@ -82,9 +81,9 @@ func (r *rows) measure(k kernels) func(a, b []byte) float32 {
 		}
 		return func(a, b []byte) float32 { return float32(r.exact(a, b)) }
 	case r.Type == Int8:
-		return r.measureBytes(func(a, b []byte) float64 { return float64(k.dotInt8(a, b)) })
+		return r.byteDistanceFunc(func(a, b []byte) float64 { return float64(k.dotInt8(a, b)) })
 	case r.Type == Uint8:
-		return r.measureBytes(func(a, b []byte) float64 { return float64(dotUint8(a, b)) })
+		return r.byteDistanceFunc(func(a, b []byte) float64 { return float64(dotUint8(a, b)) })
 	}
 	dot, l2 := k.dotFloat32, k.l2Float32
 	switch r.Type {
@@ -99,7 +98,7 @@ func (r *rows) measure(k kernels) func(a, b []byte) float32 {
 	return func(a, b []byte) float32 { return 1 - dot(a[:n], b[:n]) }
 }
 
-func (r *rows) measureBytes(dot func(a, b []byte) float64) func(a, b []byte) float32 {
+func (r *rows) byteDistanceFunc(dot func(a, b []byte) float64) func(a, b []byte) float32 {
 	n := r.size
 	switch r.Metric {
 	case L2:
@@ -126,11 +125,11 @@ func scalar(b []byte) float32           { return math.Float32frombits(le.Uint32(
 func putScalar(b []byte, x float32)     { le.PutUint32(b, math.Float32bits(x)) }
 func (r *rows) norm(row []byte) float32 { return scalar(row[r.size:]) }
 
-// put makes row that of a vector, which has the bytes of Dim numbers.
-func (r *rows) put(row, vector []byte) {
+// encode converts an input vector of Dim components into its stored form in row.
+func (r *rows) encode(row, vector []byte) {
 	squares := 0.0
 	if r.width > r.size {
-		squares = r.squares(vector)
+		squares = r.sumSquares(vector)
 	}
 	if r.Metric != Cosine && r.Storage != Q8 {
 		if copy(row, vector); r.width > r.size {
@@ -145,11 +144,11 @@ func (r *rows) put(row, vector []byte) {
 	putScalar(row[r.size:], float32(norm))
 	switch {
 	case r.Storage == Q8:
-		r.putQ8(row, vector, norm)
+		r.encodeQ8(row, vector, norm)
 	case r.Storage == Binary:
 		clear(row[:r.size])
 		for i := range r.Dim {
-			if r.Type.number(vector, i) > 0 {
+			if r.Type.component(vector, i) > 0 {
 				row[i/8] |= 1 << (i % 8)
 			}
 		}
@@ -161,14 +160,13 @@ func (r *rows) put(row, vector []byte) {
 		}
 	default:
 		for i := range r.Dim {
-			Append(row[:i*r.Type.Size()], r.Type, r.Type.number(vector, i)/norm)
+			Append(row[:i*r.Type.Size()], r.Type, r.Type.component(vector, i)/norm)
 		}
 	}
 }
 
-// squares returns the sum of the squares of a vector's numbers.
-func (r *rows) squares(vector []byte) (sum float64) {
-	if r.Type == Float32 { // the common type, without a call for each number
+func (r *rows) sumSquares(vector []byte) (sum float64) {
+	if r.Type == Float32 { // fast path that avoids a call per component
 		for v := vector[:r.Dim*4]; len(v) >= 4; v = v[4:] {
 			x := float64(scalar(v))
 			sum += x * x
@@ -176,16 +174,16 @@ func (r *rows) squares(vector []byte) (sum float64) {
 		return sum
 	}
 	for i := range r.Dim {
-		x := r.Type.number(vector, i)
+		x := r.Type.component(vector, i)
 		sum += x * x
 	}
 	return sum
 }
 
-func (r *rows) putQ8(row, vector []byte, norm float64) {
-	var magnitude uint64 // the bits of non-negative floats have their order, with NaN last
+func (r *rows) encodeQ8(row, vector []byte, norm float64) {
+	var magnitude uint64 // non-negative floats sort like their bit patterns, with NaN last
 	for i := range r.Dim {
-		magnitude = max(magnitude, math.Float64bits(r.Type.number(vector, i))&^(1<<63))
+		magnitude = max(magnitude, math.Float64bits(r.Type.component(vector, i))&^(1<<63))
 	}
 	largest := math.Float64frombits(magnitude) / norm
 	putScalar(row[r.size+scalarBytes:], float32(largest))
@@ -193,7 +191,7 @@ func (r *rows) putQ8(row, vector []byte, norm float64) {
 		clear(row[:r.size])
 	} else {
 		for i := range r.Dim {
-			row[i] = byte(int8(math.Round(r.Type.number(vector, i) / norm * 127 / largest)))
+			row[i] = byte(int8(math.Round(r.Type.component(vector, i) / norm * 127 / largest)))
 		}
 	}
 	if r.Metric == L2 {
@@ -202,8 +200,8 @@ func (r *rows) putQ8(row, vector []byte, norm float64) {
 	}
 }
 
-// numbers returns a row as it came, or nearly so.
-func (r *rows) numbers(dst []float64, row []byte) []float64 {
+// decode appends the original components of row, subject to quantization and rounding error.
+func (r *rows) decode(dst []float64, row []byte) []float64 {
 	norm := 1.0
 	if r.Metric == Cosine && r.Type < Int8 {
 		norm = float64(r.norm(row))
@@ -215,7 +213,7 @@ func (r *rows) numbers(dst []float64, row []byte) []float64 {
 		case Binary:
 			dst = append(dst, float64(row[i/8]>>(i%8)&1)*2-1)
 		default:
-			dst = append(dst, r.Type.number(row, i)*norm)
+			dst = append(dst, r.Type.component(row, i)*norm)
 		}
 	}
 	return dst

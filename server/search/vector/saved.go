@@ -7,13 +7,13 @@ import (
 	"slices"
 )
 
-// A saved graph has the links of an index without its vectors. Each node is identified by a
-// fingerprint of its vector, so the graph can be applied to whichever vectors are present later.
-// It is a sequence of chunks:
+// A saved graph contains an index's links but not its vectors. Each node is identified by a fingerprint
+// of its vector, so the graph can be applied to whichever vectors are present later. It is a sequence
+// of chunks:
 //
-//	chunk  version, Room(1), number of the first node (uvarints); nodes; CRC-32C of all that
-//	node   fingerprint (8 bytes), highest layer (1 byte); for each layer from 0 on: the number of
-//	       links and the numbers of the linked nodes (uvarints)
+//	chunk  version, max links per upper layer, index of first node (uvarints); nodes; CRC-32C
+//	node   fingerprint (8 bytes), top layer (1 byte); for each layer starting at 0: the link
+//	       count and the indexes of the linked nodes (uvarints)
 const (
 	savedVersion = 1
 	chunkBytes   = 64 << 10
@@ -26,8 +26,8 @@ func fingerprint(row []byte) uint64 {
 
 func checksum(b []byte) uint32 { return crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)) }
 
-// SaveGraph returns the graph as it is now, in chunks for [Index.LoadGraph]. It takes constant time.
-// The sequence may be read on another goroutine; a chunk is valid until the next.
+// SaveGraph snapshots the graph in constant time and returns it as chunks for [Index.LoadGraph]. The
+// sequence may be read on another goroutine. Each chunk is valid until the next is read.
 func (x *Index) SaveGraph() iter.Seq[[]byte] {
 	if x.saved != nil {
 		return slices.Values(x.saved.chunks)
@@ -51,7 +51,7 @@ func (d *Dense) appendNode(b []byte, p uint32) []byte {
 	top := d.Layer(p)
 	b = append(le.AppendUint64(b, fingerprint(d.bytes.at(p))), byte(top))
 	for layer := range top + 1 {
-		links := linked(d.links(p, layer))
+		links := usedLinks(d.links(p, layer))
 		b = binary.AppendUvarint(b, uint64(len(links)))
 		for _, l := range links {
 			b = binary.AppendUvarint(b, uint64(l-1))
@@ -64,24 +64,24 @@ func (d *Dense) appendNode(b []byte, p uint32) []byte {
 type savedGraph struct {
 	chunks  [][]byte
 	bytes   int64
-	decoded int // chunks
+	decoded int // number of chunks decoded
 	nodes   []savedNode
-	first   map[uint64]uint32 // by fingerprint: a node without a vector, + 1
-	limit   int               // the places from here on have no saved node; -1: not known yet
-	adopted int               // nodes with a vector
-	checked int               // nodes that repair has looked at
+	first   map[uint64]uint32 // fingerprint → 1 + index of the first unmatched node
+	limit   int               // slots >= limit have no saved node; -1 until restoring starts
+	adopted int               // number of nodes matched to a vector
+	checked int               // number of nodes examined by repair
 }
 
 type savedNode struct {
-	links   []byte // from the highest layer's number on
-	same    uint32 // the next node with this fingerprint, + 1
-	id      uint32 // of its vector
-	place   uint32 // that the vector had when it was adopted
+	links   []byte // encoded node, starting at its top layer byte
+	nextDup uint32 // 1 + index of the next node with the same fingerprint
+	id      uint32 // ID of the matched vector
+	slot    uint32 // the vector's slot when it was matched
 	adopted bool
 }
 
-// LoadGraph takes the next chunk of a saved graph, and keeps it. The caller then adds all vectors with
-// [Index.Add] before it calls [Index.Link]. What is damaged or does not fit the vectors is rebuilt.
+// LoadGraph buffers the next chunk of a saved graph without copying it. The caller must [Index.Add] all
+// vectors before calling [Index.Link]. Links that are corrupt or do not match the vectors are rebuilt.
 func (x *Index) LoadGraph(chunk []byte) {
 	if x.d.Flat || x.d.linked > 0 {
 		return
@@ -97,7 +97,7 @@ func (x *Index) LoadGraph(chunk []byte) {
 func (x *Index) Restoring() bool { return x.saved != nil }
 
 func (s *savedGraph) memory() int64 {
-	const perNode = 64 // its savedNode and its entry in first
+	const perNode = 64 // one savedNode and one map entry
 	return s.bytes + int64(len(s.nodes))*perNode
 }
 
@@ -116,7 +116,7 @@ func (x *Index) restore() (cost int) {
 	case s.checked == 0 && d.linked < s.limit:
 		x.adopt()
 		return d.width + d.Room(0)*compareBytes
-	case s.adopted < len(s.nodes)-len(s.nodes)/staleShare:
+	case s.adopted < len(s.nodes)-len(s.nodes)/staleRatio:
 		d.unlinkAll()
 		x.saved = nil
 	case s.checked < len(s.nodes):
@@ -128,35 +128,35 @@ func (x *Index) restore() (cost int) {
 	return 0
 }
 
-// staleShare: a graph that has lost more than one node in so many is rebuilt, and a node that has lost
-// more than one link in so many is linked again.
-const staleShare = 4
+// A graph that has lost more than 1/staleRatio of its nodes is rebuilt. A node that has lost more than
+// 1/staleRatio of its links is reinserted.
+const staleRatio = 4
 
-// decode appends the nodes of a chunk, and reports whether it is sound.
-func (s *savedGraph) decode(chunk []byte, room int) bool {
+// decode appends the nodes of a chunk and reports whether the chunk is valid.
+func (s *savedGraph) decode(chunk []byte, maxLinks int) bool {
 	end := len(chunk) - crc32.Size
 	if end < 0 || checksum(chunk[:end]) != le.Uint32(chunk[end:]) {
 		return false
 	}
 	r := varints{rest: chunk[:end]}
-	if r.next() != savedVersion || r.next() != uint64(room) || r.next() != uint64(len(s.nodes)) {
+	if r.next() != savedVersion || r.next() != uint64(maxLinks) || r.next() != uint64(len(s.nodes)) {
 		return false
 	}
 	for len(r.rest) > 8 {
-		sum := le.Uint64(r.rest)
+		fp := le.Uint64(r.rest)
 		r.rest = r.rest[8:]
-		if len(s.nodes) == cap(s.nodes) { // append would copy them several times as often
+		if len(s.nodes) == cap(s.nodes) { // double the capacity; append's slower growth would copy more often
 			s.nodes = slices.Grow(s.nodes, len(s.nodes))
 		}
-		s.nodes = append(s.nodes, savedNode{links: r.rest, same: s.first[sum]})
-		s.first[sum] = uint32(len(s.nodes))
+		s.nodes = append(s.nodes, savedNode{links: r.rest, nextDup: s.first[fp]})
+		s.first[fp] = uint32(len(s.nodes))
 		top := r.next()
 		if top > LayersMax {
 			return false
 		}
 		for range top + 1 {
 			n := r.next()
-			if n > uint64(2*room) {
+			if n > uint64(2*maxLinks) {
 				return false
 			}
 			for range n {
@@ -183,76 +183,76 @@ func (r *varints) next() uint64 {
 	return v
 }
 
-// adopt gives the first unlinked vector its saved links to the vectors that were adopted before it.
-// Each link is checked as it is made, so the graph is consistent whatever the chunks say. A vector
-// without a saved node moves behind the others.
+// adopt matches the first unlinked vector to its saved node and restores its links to previously
+// matched vectors. Each link is validated, so corrupt input cannot make the graph inconsistent. A
+// vector without a saved node is swapped to the end.
 func (x *Index) adopt() {
 	s, d := x.saved, x.d
 	p := uint32(d.linked)
-	sum := fingerprint(d.bytes.at(p))
-	at := s.first[sum]
+	fp := fingerprint(d.bytes.at(p))
+	at := s.first[fp]
 	if at == 0 {
 		s.limit--
 		x.swap(p, uint32(s.limit))
 		return
 	}
 	node := &s.nodes[at-1]
-	s.first[sum] = node.same
+	s.first[fp] = node.nextDup
 	r := varints{rest: node.links}
 	top := int(r.next())
-	d.place(top)
+	d.addNode(top)
 	if p == 0 || top > d.top {
 		d.entry, d.top = p, top
 	}
 	for layer := range top + 1 {
 		for range r.next() {
 			if other := r.next(); other < uint64(len(s.nodes)) && s.nodes[other].adopted {
-				if q, ok := x.placeOf(&s.nodes[other]); ok {
+				if q, ok := x.slotOf(&s.nodes[other]); ok {
 					d.connect(p, q, layer)
 				}
 			}
 		}
 	}
-	node.id, node.place, node.adopted = *x.numbers.first(p), p, true
+	node.id, node.slot, node.adopted = *x.ids.first(p), p, true
 	s.adopted++
 }
 
-// placeOf returns where the vector of an adopted node is. Only a deletion moves it.
-func (x *Index) placeOf(node *savedNode) (p uint32, ok bool) {
-	if int(node.place) < x.d.n && *x.numbers.first(node.place) == node.id {
-		return node.place, true
+// slotOf returns the current slot of a matched node's vector. Only a deletion can have moved it.
+func (x *Index) slotOf(node *savedNode) (p uint32, ok bool) {
+	if int(node.slot) < x.d.n && *x.ids.first(node.slot) == node.id {
+		return node.slot, true
 	}
-	p, ok = x.places[node.id]
+	p, ok = x.slots[node.id]
 	return p, ok
 }
 
-// connect links the latest vector of the graph with an earlier one, if both can have the link.
+// connect links the newest node p with an earlier node q, if the link is valid and both have capacity.
 func (d *Dense) connect(p, q uint32, layer int) {
 	if q >= p || layer > 0 && d.Layer(q) < layer {
 		return
 	}
 	mine, theirs := d.links(p, layer), d.links(q, layer)
 	if mine[len(mine)-1] == 0 && theirs[len(theirs)-1] == 0 && !slices.Contains(mine, q+1) {
-		d.add(p, q, layer)
-		d.add(q, p, layer)
+		d.addLink(p, q, layer)
+		d.addLink(q, p, layer)
 	}
 }
 
-// repair links a vector again if it has lost too many of its saved neighbours, and returns the cost.
+// repair reinserts a vector that has lost too many of its saved neighbors, and returns the cost.
 func (x *Index) repair(node *savedNode) (cost int) {
 	d := x.d
-	p, ok := x.placeOf(node)
+	p, ok := x.slotOf(node)
 	if !node.adopted || !ok || int(p) >= d.linked {
 		return compareBytes
 	}
 	r := varints{rest: node.links}
 	r.next()
-	if had, has := int(r.next()), len(linked(d.links(p, 0))); has > 0 && has >= had-had/staleShare {
+	if savedDegree, degree := int(r.next()), len(usedLinks(d.links(p, 0))); degree > 0 && degree >= savedDegree-savedDegree/staleRatio {
 		return compareBytes
 	}
-	d.begin()
+	d.beginUpdate()
 	layer := d.Layer(p)
-	d.leave(p)
-	d.enter(p, layer, 0)
+	d.detachNode(p)
+	d.insertNode(p, layer, 0)
 	return yieldBytes
 }

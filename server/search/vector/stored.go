@@ -6,14 +6,14 @@ import (
 	"slices"
 )
 
-// How a graph goes into files and comes back.
+// Accessors for serializing and deserializing a Dense.
 
-// ErrGraph means that the links of a graph that was read are damaged, or too many.
-var ErrGraph = errors.New("the graph of vectors is damaged")
+// ErrGraph is returned when a loaded graph has invalid links or too many links.
+var ErrGraph = errors.New("the vector graph is corrupt")
 
-// Stored returns the numbers of a vector as they are stored, its norm, and the largest number
-// for Q8. It is for Cosine.
-func (d *Dense) Stored(p uint32) (numbers []byte, norm, largest float32) {
+// Stored returns the stored components of the vector in slot p, its norm and, for Q8, its quantization
+// range. It requires the Cosine metric.
+func (d *Dense) Stored(p uint32) (components []byte, norm, largest float32) {
 	row := d.bytes.at(p)
 	if d.Storage == Q8 {
 		largest = scalar(row[d.size+scalarBytes:])
@@ -21,41 +21,41 @@ func (d *Dense) Stored(p uint32) (numbers []byte, norm, largest float32) {
 	return row[:d.size:d.size], d.norm(row), largest
 }
 
-// Linked returns the places that one is linked with in a layer.
+// Linked returns the slots of p's neighbors in a layer.
 func (d *Dense) Linked(p uint32, layer int) []uint32 {
-	all := slices.Clone(linked(d.links(p, layer)))
+	all := slices.Clone(usedLinks(d.links(p, layer)))
 	for i := range all {
 		all[i]--
 	}
 	return all
 }
 
-// AppendStored adds what Stored returned, without links. It reports false if it cannot be.
-// Once all are there, SetLinks and Linked complete the graph.
-func (d *Dense) AppendStored(numbers []byte, norm, largest float32, layer int) bool {
+// AppendStored appends a vector returned by Stored, without links, and reports whether it is valid.
+// After the last vector, call SetLinks and Complete to finish the graph.
+func (d *Dense) AppendStored(components []byte, norm, largest float32, layer int) bool {
 	bad := func(x float32) bool { return !(x >= 0) || math.IsInf(float64(x), 0) }
-	if len(numbers) != d.size || layer < 0 || layer > LayersMax || bad(norm) || bad(largest) || d.Metric != Cosine {
+	if len(components) != d.size || layer < 0 || layer > LayersMax || bad(norm) || bad(largest) || d.Metric != Cosine {
 		return false
 	}
 	d.bytes.resize(d.n + 1)
-	row := d.bytes.own(uint32(d.n))
-	copy(row, numbers)
+	row := d.bytes.mutable(uint32(d.n))
+	copy(row, components)
 	putScalar(row[d.size:], norm)
 	if d.Storage == Q8 {
 		putScalar(row[d.size+scalarBytes:], largest)
 	}
 	d.n++
-	d.place(layer)
+	d.addNode(layer)
 	return true
 }
 
-// SetLinks gives a place its links in a layer.
-func (d *Dense) SetLinks(p uint32, layer int, places []uint32) error {
-	links := d.ownLinks(p, layer)
-	if len(places) > len(links) {
+// SetLinks sets p's neighbors in a layer.
+func (d *Dense) SetLinks(p uint32, layer int, slots []uint32) error {
+	links := d.mutableLinks(p, layer)
+	if len(slots) > len(links) {
 		return ErrGraph
 	}
-	for i, q := range places {
+	for i, q := range slots {
 		if q == p || int(q) >= d.n || slices.Contains(links[:i], q+1) {
 			return ErrGraph
 		}
@@ -64,8 +64,7 @@ func (d *Dense) SetLinks(p uint32, layer int, places []uint32) error {
 	return nil
 }
 
-// Complete makes a graph whose links were all set ready for use, with an entry in the highest
-// layer.
+// Complete validates the links from SetLinks and sets the entry point, which must be in the top layer.
 func (d *Dense) Complete(entry uint32) error {
 	if d.n == 0 {
 		return nil
@@ -76,8 +75,8 @@ func (d *Dense) Complete(entry uint32) error {
 	d.entry, d.top = entry, d.Layer(entry)
 	for p := range uint32(d.n) {
 		for layer := range d.Layer(p) + 1 {
-			for _, l := range linked(d.links(p, layer)) {
-				if d.Layer(l-1) < layer || !slices.Contains(linked(d.links(l-1, layer)), p+1) {
+			for _, l := range usedLinks(d.links(p, layer)) {
+				if d.Layer(l-1) < layer || !slices.Contains(usedLinks(d.links(l-1, layer)), p+1) {
 					return ErrGraph
 				}
 			}
@@ -86,26 +85,26 @@ func (d *Dense) Complete(entry uint32) error {
 	return nil
 }
 
-// Build makes the graph anew, for vectors that have none.
+// Build discards all links and rebuilds the graph.
 func (d *Dense) Build() {
 	layers := make([]int, d.n)
 	for p := range layers {
 		layers[p] = d.Layer(uint32(p))
 		for layer := range layers[p] + 1 {
-			clear(d.ownLinks(uint32(p), layer))
+			clear(d.mutableLinks(uint32(p), layer))
 		}
 	}
 	for p, layer := range layers {
-		d.begin()
+		d.beginUpdate()
 		d.linked = p + 1
-		d.enter(uint32(p), layer, 0)
+		d.insertNode(uint32(p), layer, 0)
 	}
 }
 
-// Room returns how many links a place may have in a layer.
+// Room returns the maximum number of links per node in a layer.
 func (d *Dense) Room(layer int) int {
 	if layer == 0 {
-		return 2 * min(d.Options.Links, linksKept)
+		return 2 * min(d.Options.Links, maxEffectiveLinks)
 	}
-	return min(d.Options.Links, linksKept)
+	return min(d.Options.Links, maxEffectiveLinks)
 }

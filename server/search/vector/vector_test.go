@@ -5,26 +5,26 @@ import (
 	"testing"
 )
 
-// cloud draws vectors whose numbers follow from few hidden ones, as those of texts and pictures
-// do: around some centres, if there are any.
-type cloud struct {
+// embeddingGenerator generates vectors from a few latent dimensions, like text and image embeddings,
+// optionally clustered around centers.
+type embeddingGenerator struct {
 	r       *rand.Rand
 	mix     [][]float64
-	centres [][]float64
+	centers [][]float64
 }
 
-func newCloud(seed uint64, dim, hidden, centres int) *cloud {
-	c := &cloud{r: rand.New(rand.NewPCG(seed, 1))}
-	for range hidden {
+func newEmbeddingGenerator(seed uint64, dim, latent, centers int) *embeddingGenerator {
+	c := &embeddingGenerator{r: rand.New(rand.NewPCG(seed, 1))}
+	for range latent {
 		c.mix = append(c.mix, c.normal(dim, 1))
 	}
-	for range centres {
-		c.centres = append(c.centres, c.normal(hidden, 3))
+	for range centers {
+		c.centers = append(c.centers, c.normal(latent, 3))
 	}
 	return c
 }
 
-func (c *cloud) normal(n int, scale float64) []float64 {
+func (c *embeddingGenerator) normal(n int, scale float64) []float64 {
 	v := make([]float64, n)
 	for i := range v {
 		v[i] = c.r.NormFloat64() * scale
@@ -32,15 +32,15 @@ func (c *cloud) normal(n int, scale float64) []float64 {
 	return v
 }
 
-func (c *cloud) next() []float64 {
-	hidden := c.normal(len(c.mix), 1)
-	if len(c.centres) > 0 {
-		for i, x := range c.centres[c.r.IntN(len(c.centres))] {
-			hidden[i] += x
+func (c *embeddingGenerator) next() []float64 {
+	latent := c.normal(len(c.mix), 1)
+	if len(c.centers) > 0 {
+		for i, x := range c.centers[c.r.IntN(len(c.centers))] {
+			latent[i] += x
 		}
 	}
 	v := c.normal(len(c.mix[0]), 0.1)
-	for i, h := range hidden {
+	for i, h := range latent {
 		for j, x := range c.mix[i] {
 			v[j] += h * x
 		}
@@ -48,7 +48,7 @@ func (c *cloud) next() []float64 {
 	return v
 }
 
-// recall returns which share of the true k nearest is found.
+// recall returns the fraction of the true k nearest neighbors that searches find.
 func recall(x *Index, queries [][]byte, k, ef int) float64 {
 	hits := 0
 	for _, q := range queries {
@@ -67,8 +67,8 @@ func recall(x *Index, queries [][]byte, k, ef int) float64 {
 
 func TestRecall(t *testing.T) {
 	const n, dim = 3000, 32
-	for _, centres := range []int{0, 30} {
-		c := newCloud(1, dim, 16, centres)
+	for _, centers := range []int{0, 30} {
+		c := newEmbeddingGenerator(1, dim, 16, centers)
 		x, err := New(Options{Dim: dim, Metric: Cosine})
 		if err != nil {
 			t.Fatal(err)
@@ -81,7 +81,7 @@ func TestRecall(t *testing.T) {
 			queries = append(queries, Append(nil, Float32, c.next()...))
 		}
 		if got := recall(x, queries, 10, 100); got < 0.97 {
-			t.Errorf("%d centres: recall %.3f", centres, got)
+			t.Errorf("%d centers: recall %.3f", centers, got)
 		}
 	}
 }
