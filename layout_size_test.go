@@ -31,7 +31,7 @@ func outsized() map[string]int {
 		"integration/sentinel_directives_test.go:TestSentinelDirectives":      72,
 		"integration/tls_change_test.go:TestChangingToTLSAndBack":             95,
 		"internal/lua/machine.go:State.execute":                               417,
-		"internal/lua/pattern.go:matcher.follow":                              84,
+		"internal/lua/pattern.go:matcher.matchItems":                          84,
 		"sentinel/config/read_test.go:TestRewrite":                            73,
 		"sentinel/dashboard/dashboard_test.go:TestOpenAPIDescribesTheAnswers": 73,
 	}

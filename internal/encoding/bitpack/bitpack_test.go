@@ -56,9 +56,9 @@ func TestSizes(t *testing.T) {
 		return run
 	}
 	for _, c := range []struct {
-		name string
-		run  []int64
-		most int // bytes
+		name    string
+		run     []int64
+		maxSize int // bytes
 	}{
 		{"none", nil, 0},
 		{"one", []int64{5}, 2},
@@ -68,8 +68,8 @@ func TestSizes(t *testing.T) {
 		{"up to 1000", fill(func(i int64) int64 { return i * 37 % 1000 }), 3 + 125},
 		{"the widest", fill(func(i int64) int64 { return math.MinInt64 + i*i%2*math.MaxInt64 }), 11 + 800},
 	} {
-		if n := len(Append(nil, c.run)); n > c.most {
-			t.Errorf("%s: %d bytes, more than %d", c.name, n, c.most)
+		if n := len(Append(nil, c.run)); n > c.maxSize {
+			t.Errorf("%s: %d bytes, more than %d", c.name, n, c.maxSize)
 		}
 	}
 }

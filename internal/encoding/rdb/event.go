@@ -60,7 +60,7 @@ type Record struct {
 	// caller calls [Reader.Keep].
 	Value Value
 
-	// More is true if the value continues in the next record. See ReaderOptions.ChunkSize.
+	// More is true if the value continues in the next record. See ReaderOptions.Pieces.
 	More bool
 }
 

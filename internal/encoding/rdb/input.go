@@ -33,8 +33,8 @@ type input struct {
 
 	version int // RDB version, or 0 until the header is read
 
-	trustLengths bool   // ReaderOptions.Trusted
-	chunkSize    uint64 // ReaderOptions.ChunkSize
+	trustLengths bool   // ReaderOptions.Own
+	chunkSize    uint64 // ReaderOptions.Pieces
 	remaining    collectionState
 	computeCRC   bool
 	crc          uint64 // checksum of all input before buf[crcPos]

@@ -14,11 +14,11 @@ type ReaderOptions struct {
 	// rejected immediately and each string needs only one allocation.
 	Size int64
 
-	// Trusted means that this process wrote the snapshot, so declared lengths can be allocated up
+	// Own means that this process wrote the snapshot, so declared lengths can be allocated up
 	// front. This avoids copying a large string as it grows, which stalls all goroutines.
 	Own bool
 
-	// ChunkSize is the maximum number of collection elements per Record; a quicklist yields one node
+	// Pieces is the maximum number of collection elements per Record; a quicklist yields one node
 	// per Record. Larger collections span several records. 0 means no limit.
 	Pieces int
 }

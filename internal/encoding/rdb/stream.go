@@ -223,7 +223,7 @@ func (in *input) streamGroup(t Type) StreamGroup {
 	return g
 }
 
-// preallocIfTrusted returns a slice with capacity n if ReaderOptions.Trusted is set, and nil otherwise.
+// preallocIfTrusted returns a slice with capacity n if ReaderOptions.Own is set, and nil otherwise.
 func preallocIfTrusted[T any](in *input, n uint64) []T {
 	if !in.trustLengths || n == 0 || in.err != nil {
 		return nil

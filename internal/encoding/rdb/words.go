@@ -7,7 +7,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/listpack"
 )
 
-// Flatten returns the contents of v as strings, regardless of encoding: the string itself, list
+// Words returns the contents of v as strings, regardless of encoding: the string itself, list
 // elements, set members, alternating hash fields and values, or alternating sorted set members and
 // scores. It returns nil for a stream. The result may alias v.
 func (v *Value) Words() [][]byte {

@@ -31,7 +31,7 @@ const (
 // prepare sets up the items and returns the function to measure, which runs once.
 func Linear(t *testing.T, n int, prepare func(n int) (work func())) {
 	t.Helper()
-	if raced {
+	if raceEnabled {
 		t.Skip("the race detector distorts timings")
 	}
 	if !isLinear(t, n, prepare) {

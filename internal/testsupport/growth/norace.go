@@ -2,4 +2,4 @@
 
 package growth
 
-const raced = false
+const raceEnabled = false

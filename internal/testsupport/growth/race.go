@@ -3,4 +3,4 @@
 package growth
 
 // raceEnabled reports whether the race detector, which distorts timings, is on.
-const raced = true
+const raceEnabled = true
