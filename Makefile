@@ -18,7 +18,7 @@ ONE_BUILD = CGO_ENABLED=0 $(GO) test -pgo=off -vet=off -count=1
 # It also skips three slow packages that start no goroutine, in their code or their tests.
 RACE_TESTS = -race -cpu 1 $(shell $(GO) list ./... | grep -vE '/integration|/(server/cluster|internal/lua|keyspace/json)$$')
 
-.PHONY: build demo test test-long test-crash test-again test-paused chaos nightly check vulncheck contents bench bench-sentinel profile fuzz image install deb release clean help
+.PHONY: build demo test test-long test-crash test-again test-paused chaos nightly check api vulncheck contents bench bench-sentinel profile fuzz image install deb release clean help
 
 build: ## build ./vedette, a static binary
 	CGO_ENABLED=0 $(GO) build -buildvcs=auto -trimpath -ldflags '$(LDFLAGS)' -o vedette .
@@ -83,10 +83,15 @@ nightly: ## the simulator lives through SEEDS=10000 schedules of faults; then ma
 
 # What these compile serves the tests, too.
 check: export CGO_ENABLED = 0
-check: ## formatting, vet, staticcheck
+check: ## formatting, vet, staticcheck, and apidiff against the released Go API
 	@test -z "$$(gofmt -l .)" || { echo 'gofmt would change:'; gofmt -l .; exit 1; }
 	$(GO) vet -pgo=off ./...
 	$(GO) tool staticcheck ./...
+	$(GO) run ./integration/internal/apicheck
+
+api: export CGO_ENABLED = 0
+api: ## accept additions to the public Go API: rewrites api/added.txt
+	$(GO) run ./integration/internal/apicheck -accept
 
 VULNDB ?= https://vuln.go.dev
 vulncheck: ## compare what is in the binary with the list of known vulnerabilities, if VULNDB=URL can be reached

@@ -134,6 +134,7 @@ func own() map[string][]string {
 		"internal/encoding/xxh3":         {},
 		"internal/platform/atomicfile":   {},
 		"internal/text/plural":           {},
+		"integration/internal/apicheck":  {},
 		"internal/slot":                  {},
 		"internal/frontend/tracking":     {"internal/resp"},
 		"internal/web":                   {"internal/ordered"},

@@ -1,0 +1,67 @@
+package main
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"golang.org/x/exp/apidiff"
+)
+
+type fixedImporter struct{ *types.Package }
+
+func (i fixedImporter) Import(string) (*types.Package, error) { return i.Package, nil }
+
+// buildModule type-checks a public package p, which may use an internal package q.
+func buildModule(t *testing.T, public, internal string) *apidiff.Module {
+	t.Helper()
+	var pkg *types.Package
+	for _, src := range [][2]string{
+		{"/internal/q", "package q; const Used = 0; " + internal},
+		{"/p", `package p; import "q"; const _ = q.Used; ` + public},
+	} {
+		fset := token.NewFileSet()
+		file, err := parser.ParseFile(fset, "", src[1], 0)
+		if err == nil {
+			pkg, err = (&types.Config{Importer: fixedImporter{pkg}}).Check(modulePath+src[0], fset, []*ast.File{file}, nil)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	return &apidiff.Module{Path: modulePath, Packages: []*types.Package{pkg}}
+}
+
+func TestCompare(t *testing.T) {
+	const typ, fn, alias = "type T struct{ A int };", "func F([]*T) {};", "type T = q.U;"
+	path := filepath.Join(t.TempDir(), "api.zip")
+	if err := writeBaseline(path, buildModule(t, typ+fn, "")); err != nil {
+		t.Fatal(err)
+	}
+	released, err := readBaseline(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, tt := range []struct{ public, internal, broken, added string }{
+		{typ + fn, "", "", ""},
+		{typ + fn + "func G() {}", "", "", "./p.G: added"},
+		{typ, "", "./p.F: removed", ""},
+		{typ + "func F([]T) {}", "", "./p.F: type changed", ""},
+		{typ + "func F(...*T) {}", "", "./p.F: type changed", ""},
+		{"type T struct{ A int64 };" + fn, "", "./p.T.A: type changed", ""},
+		{"type T int;" + fn, "", "./p.T: type changed", ""},
+		{alias + fn, "type U struct{ A int }", "", ""},
+		{alias + fn, "type U struct{ B int }", "./p.T.A: removed", ""},
+		{alias + fn, "type U struct{ A int; b []int }", "./p.T: old is comparable, new is not", ""},
+		{typ + "func F([]*q.U) {}", "type U struct{ A int }", "./p.F: type changed", ""},
+	} {
+		broken, added := compare(released, buildModule(t, tt.public, tt.internal))
+		if strings.Join(broken, "\n") != tt.broken || strings.Join(added, "\n") != tt.added {
+			t.Errorf("%s / %s: broken %q, added %q; want %q, %q", tt.public, tt.internal, broken, added, tt.broken, tt.added)
+		}
+	}
+}
