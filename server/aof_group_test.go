@@ -14,31 +14,31 @@ import (
 	"github.com/vedette-ha/vedette/server/persist/aof/frail"
 )
 
-// What is in the file and not on disk is flushed when a reader asks for it, though nobody writes:
-// here because appendfsync was everysec for a moment.
-func TestReaderNeedsNoGroup(t *testing.T) {
+// A read of data that is not fsynced yet triggers an immediate fsync instead of waiting for a group
+// commit. The test creates such data by briefly setting appendfsync everysec.
+func TestReadDoesNotWaitForGroupCommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := startFrail(t, frail.New("/data"), func(c *config.Config) { c.AppendFsync = config.FsyncAlways })
+		f := startCrashServer(t, frail.New("/data"), func(c *config.Config) { c.AppendFsync = config.FsyncAlways })
 		c := f.dial()
-		c.wants(t, []string{"SET a 1", "CONFIG SET appendfsync everysec", "SET a 2"}, "+OK", "+OK", "+OK")
-		f.srv.loop.Post(func() { // as if fifty clients had written, on a slow disk
+		c.expectReplies(t, []string{"SET a 1", "CONFIG SET appendfsync everysec", "SET a 2"}, "+OK", "+OK", "+OK")
+		f.srv.loop.Post(func() { // simulate 50 writers on a slow disk
 			f.srv.aof.Group = pace.Flushes{}
 			f.srv.aof.Group.Begin(50, 0)
 			f.srv.aof.Group.Took(time.Second)
 		})
 		began := time.Now()
-		c.wants(t, []string{"CONFIG SET appendfsync always", "EXISTS a"}, "+OK", ":1")
+		c.expectReplies(t, []string{"CONFIG SET appendfsync always", "EXISTS a"}, "+OK", ":1")
 		if took := time.Since(began); took > 0 {
-			t.Errorf("it waited for %v", took)
+			t.Errorf("the read was delayed by %v", took)
 		}
-		f.end()
+		f.shutdown()
 	})
 }
 
-// A flush knows how many of its clients the one before it has served, too. One that waits in two ways
-// counts once.
-func TestClientsOfTwoFlushes(t *testing.T) {
-	s := direct(t).srv
+// Flushed counts the clients that also waited for the previous fsync. A client that is both held and
+// pending counts once.
+func TestFsyncCountsRepeatClients(t *testing.T) {
+	s := newDirectSession(t).srv
 	a, b, c := s.newSession(), s.newSession(), s.newSession()
 	for i, flush := range []struct {
 		held, pending []*session
@@ -50,12 +50,12 @@ func TestClientsOfTwoFlushes(t *testing.T) {
 	} {
 		s.held.sessions, s.pendingOut = flush.held, flush.pending
 		if got := (aofHost{s}).Flushed(1 + i); got != flush.again {
-			t.Errorf("flush %d: %d clients again, want %d", 1+i, got, flush.again)
+			t.Errorf("fsync %d: %d repeat clients, want %d", 1+i, got, flush.again)
 		}
 	}
 }
 
-// What a full disk does not take waits in memory, and INFO says so.
+// When the disk is full, AOF data is buffered in memory and reported by INFO.
 func TestUnwrittenBytesAreCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := frail.New("/data")
@@ -66,10 +66,10 @@ func TestUnwrittenBytesAreCounted(t *testing.T) {
 			}
 			return nil
 		}
-		f := startFrail(t, disk, func(*config.Config) {})
+		f := startCrashServer(t, disk, func(*config.Config) {})
 		writer, c := f.dial(), f.dial()
 		full.Store(true)
-		go writer.ask("SET a " + strings.Repeat("v", 5000))
+		go writer.do("SET a " + strings.Repeat("v", 5000))
 		time.Sleep(5 * time.Second)
 		for _, name := range []string{"mem_aof_buffer", "mem_not_counted_for_evict"} {
 			if n, _ := strconv.Atoi(c.field(t, name)); n < 5000 {
@@ -79,8 +79,8 @@ func TestUnwrittenBytesAreCounted(t *testing.T) {
 		full.Store(false)
 		time.Sleep(5 * time.Second)
 		if got := c.field(t, "mem_aof_buffer"); got != "0" {
-			t.Errorf("mem_aof_buffer is %s when all is written", got)
+			t.Errorf("mem_aof_buffer is %s after the disk recovered, want 0", got)
 		}
-		f.end()
+		f.shutdown()
 	})
 }

@@ -15,14 +15,14 @@ import (
 	"github.com/vedette-ha/vedette/server/persist/aof/frail"
 )
 
-// field is what INFO says of name.
-func (c *frailClient) field(t *testing.T, name string) string {
+// field returns the value of an INFO field.
+func (c *crashClient) field(t *testing.T, name string) string {
 	t.Helper()
 	section := "persistence"
 	if strings.HasPrefix(name, "mem_") {
 		section = "memory"
 	}
-	if _, err := c.ask("INFO " + section); err != nil {
+	if _, err := c.do("INFO " + section); err != nil {
 		t.Fatal(err)
 	}
 	value := "no " + name
@@ -40,8 +40,8 @@ func (c *frailClient) field(t *testing.T, name string) string {
 	}
 }
 
-// wants sends lines that come in one turn, and compares the first line of each reply.
-func (c *frailClient) wants(t *testing.T, lines []string, replies ...string) {
+// expectReplies pipelines lines in a single write and checks the first line of each reply.
+func (c *crashClient) expectReplies(t *testing.T, lines []string, replies ...string) {
 	t.Helper()
 	if _, err := c.conn.Write([]byte(strings.Join(lines, "\r\n") + "\r\n")); err != nil {
 		t.Fatal(err)
@@ -59,29 +59,29 @@ const (
 	rewriteScheduled = "+Background append only file rewriting scheduled"
 )
 
-// BGREWRITEAOF works without appendonly: behind another snapshot, too, and the server can
-// end meanwhile.
+// BGREWRITEAOF works with appendonly off, even when scheduled behind a BGSAVE or interrupted by a
+// shutdown.
 func TestRewriteWithoutAppendOnly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := frail.New("/data")
-		f := startFrail(t, disk, func(c *config.Config) { c.AppendOnly = false })
+		f := startCrashServer(t, disk, func(c *config.Config) { c.AppendOnly = false })
 		c := f.dial()
-		c.wants(t, []string{"SET a 1", "BGSAVE", "BGREWRITEAOF"}, "+OK", saveStarted, rewriteScheduled)
+		c.expectReplies(t, []string{"SET a 1", "BGSAVE", "BGREWRITEAOF"}, "+OK", saveStarted, rewriteScheduled)
 		time.Sleep(5 * time.Second)
 		if !slices.Contains(disk.Files(), "/data/appendonlydir/appendonly.aof.manifest") {
 			t.Errorf("nothing was written: %q\n%s", disk.Files(), f.log)
 		}
-		c.wants(t, []string{"BGREWRITEAOF", "SHUTDOWN NOSAVE"}, rewriteStarted)
+		c.expectReplies(t, []string{"BGREWRITEAOF", "SHUTDOWN NOSAVE"}, rewriteStarted)
 		<-f.done
 		if !strings.Contains(f.log.String(), "ready to exit") {
-			t.Errorf("no orderly end:\n%s", f.log)
+			t.Errorf("the shutdown was not graceful:\n%s", f.log)
 		}
 	})
 }
 
-// A rewrite that fails leaves nothing on a disk that may be full. One that is given up on
-// purpose has not failed.
-func TestRewriteThatDoesNotSucceed(t *testing.T) {
+// A failed or aborted rewrite leaves no files behind, since the disk may be full. An abort is not
+// reported as a failure.
+func TestFailedOrAbortedRewrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := frail.New("/data")
 		var failing atomic.Bool
@@ -91,39 +91,39 @@ func TestRewriteThatDoesNotSucceed(t *testing.T) {
 			}
 			return nil
 		}
-		f := startFrail(t, disk, func(*config.Config) {})
+		f := startCrashServer(t, disk, func(*config.Config) {})
 		c := f.dial()
 		before := disk.Files()
-		c.wants(t, []string{"BGREWRITEAOF", "CONFIG SET appendonly no"}, rewriteStarted, "+OK")
+		c.expectReplies(t, []string{"BGREWRITEAOF", "CONFIG SET appendonly no"}, rewriteStarted, "+OK")
 		for name, want := range map[string]string{"aof_last_bgrewrite_status": "ok", "aof_current_rewrite_time_sec": "-1"} {
 			if got := c.field(t, name); got != want {
-				t.Errorf("given up: %s:%s, want %s", name, got, want)
+				t.Errorf("after abort: %s:%s, want %s", name, got, want)
 			}
 		}
 		time.Sleep(time.Second)
 		if after := disk.Files(); !slices.Equal(after, before) {
-			t.Errorf("given up: the folder has %q, want %q", after, before)
+			t.Errorf("after abort: the directory has %q, want %q", after, before)
 		}
-		c.wants(t, []string{"CONFIG SET appendonly yes"}, "+OK")
+		c.expectReplies(t, []string{"CONFIG SET appendonly yes"}, "+OK")
 		time.Sleep(time.Second)
 		failing.Store(true)
 		before = disk.Files()
 		for range 3 {
-			c.wants(t, []string{"BGREWRITEAOF", "SET a 1"}, rewriteStarted, "+OK")
+			c.expectReplies(t, []string{"BGREWRITEAOF", "SET a 1"}, rewriteStarted, "+OK")
 			time.Sleep(time.Second)
 		}
 		if got := c.field(t, "aof_last_bgrewrite_status"); got != "err" {
 			t.Errorf("failed: aof_last_bgrewrite_status:%s", got)
 		}
 		if after := disk.Files(); !slices.Equal(after, before) {
-			t.Errorf("failed: the folder has %q, want %q", after, before)
+			t.Errorf("after failure: the directory has %q, want %q", after, before)
 		}
 	})
 }
 
-// CONFIG SET appendonly yes fails where no file can be made. Behind another snapshot INFO
-// shows that the file is still to come.
-func TestSwitchedOnAtRunTime(t *testing.T) {
+// CONFIG SET appendonly yes fails if the AOF cannot be created. During a BGSAVE, INFO reports the
+// rewrite as scheduled.
+func TestEnableAOFAtRuntime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := frail.New("/data")
 		var failing atomic.Bool
@@ -133,15 +133,15 @@ func TestSwitchedOnAtRunTime(t *testing.T) {
 			}
 			return nil
 		}
-		f := startFrail(t, disk, func(c *config.Config) { c.AppendOnly = false })
+		f := startCrashServer(t, disk, func(c *config.Config) { c.AppendOnly = false })
 		c := f.dial()
 		failing.Store(true)
-		c.wants(t, []string{"CONFIG SET appendonly yes"}, "-ERR CONFIG SET failed")
+		c.expectReplies(t, []string{"CONFIG SET appendonly yes"}, "-ERR CONFIG SET failed")
 		if got := c.field(t, "aof_enabled"); got != "0" {
 			t.Errorf("aof_enabled:%s", got)
 		}
 		failing.Store(false)
-		c.wants(t, []string{"BGSAVE", "CONFIG SET appendonly yes", "INFO persistence"}, saveStarted, "+OK", "$")
+		c.expectReplies(t, []string{"BGSAVE", "CONFIG SET appendonly yes", "INFO persistence"}, saveStarted, "+OK", "$")
 		text := make([]byte, 1500)
 		n, _ := c.br.Read(text)
 		if !strings.Contains(string(text[:n]), "aof_rewrite_scheduled:1") {
@@ -149,46 +149,45 @@ func TestSwitchedOnAtRunTime(t *testing.T) {
 		}
 		time.Sleep(5 * time.Second)
 		if !slices.Contains(disk.Files(), "/data/appendonlydir/appendonly.aof.1.base.rdb") {
-			t.Errorf("there is no base: %q\n%s", disk.Files(), f.log)
+			t.Errorf("the AOF base file is missing: %q\n%s", disk.Files(), f.log)
 		}
 	})
 }
 
-// slowFolder is a disk whose SyncDir waits while it is held.
-type slowFolder struct {
+// blockingSyncDisk is a disk whose SyncDir blocks while held is set.
+type blockingSyncDisk struct {
 	*frail.Disk
 	held atomic.Bool
 	wait chan struct{}
 }
 
-func (d *slowFolder) SyncDir(name string) error {
+func (d *blockingSyncDisk) SyncDir(name string) error {
 	if d.held.Load() {
 		<-d.wait
 	}
 	return d.Disk.SyncDir(name)
 }
 
-// A server that ends while the manifest is replaced has everything on disk, whichever
-// manifest the next one finds.
+// A shutdown during the manifest swap loses no data, whichever manifest the next start finds.
 func TestShutdownWhileRewritePublishes(t *testing.T) {
 	for seed := range uint64(10) {
 		synctest.Test(t, func(t *testing.T) {
-			disk := &slowFolder{Disk: frail.New("/data"), wait: make(chan struct{})}
-			f := startFrail(t, disk, func(c *config.Config) { c.AppendFsync = config.FsyncEverySec })
+			disk := &blockingSyncDisk{Disk: frail.New("/data"), wait: make(chan struct{})}
+			f := startCrashServer(t, disk, func(c *config.Config) { c.AppendFsync = config.FsyncEverySec })
 			c := f.dial()
 			disk.held.Store(true)
-			c.wants(t, []string{"BGREWRITEAOF"}, rewriteStarted)
+			c.expectReplies(t, []string{"BGREWRITEAOF"}, rewriteStarted)
 			time.Sleep(500 * time.Millisecond)
-			c.wants(t, []string{"SET a 1", "SHUTDOWN"}, "+OK")
+			c.expectReplies(t, []string{"SET a 1", "SHUTDOWN"}, "+OK")
 			synctest.Wait()
 			close(disk.wait)
 			<-f.done
 			left := disk.CutPower(rand.New(rand.NewPCG(seed, 1)))
-			next := startFrail(t, left, func(*config.Config) {})
-			if got, err := next.dial().ask("GET a"); got != "$1" {
+			next := startCrashServer(t, left, func(*config.Config) {})
+			if got, err := next.dial().do("GET a"); got != "$1" {
 				t.Errorf("seed %d: GET a: %q, %v\n%s", seed, got, err, fmt.Sprint(left.Files()))
 			}
-			next.end()
+			next.shutdown()
 		})
 	}
 }

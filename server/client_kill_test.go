@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// CLIENT KILL MAXAGE ends the connections that are as old, and spares the younger ones.
+// CLIENT KILL MAXAGE closes only connections that have reached the given age.
 func TestKillByAge(t *testing.T) {
-	hostile(t, unchanged, func(t *testing.T, v *virtual) {
-		old := v.wire()
-		old.ask("PING")
+	withVirtualServer(t, defaultConfig, func(t *testing.T, v *virtualServer) {
+		old := v.newClient()
+		old.do("PING")
 		time.Sleep(10 * time.Second)
-		w := v.wire()
+		w := v.newClient()
 		for line, want := range map[string]string{
 			"CLIENT KILL MAXAGE x":                 "-ERR maxage is not an integer or out of range",
 			"CLIENT KILL MAXAGE 0":                 "-ERR maxage should be greater than 0",
@@ -19,13 +19,13 @@ func TestKillByAge(t *testing.T) {
 			"CLIENT KILL MAXAGE 10 TYPE pubsub":    ":0",
 			"CLIENT KILL MAXAGE 999999999999 ID 1": ":0",
 		} {
-			if got := w.ask("%s", line); got != want {
+			if got := w.do("%s", line); got != want {
 				t.Errorf("%s: %s, want %s", line, got, want)
 			}
 		}
-		if got := w.ask("CLIENT KILL MAXAGE 10 SKIPME no"); got != ":1" {
+		if got := w.do("CLIENT KILL MAXAGE 10 SKIPME no"); got != ":1" {
 			t.Errorf("CLIENT KILL MAXAGE 10: %s, want :1", got)
 		}
-		old.ends()
+		old.expectClosed()
 	})
 }

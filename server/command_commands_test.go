@@ -2,9 +2,9 @@ package server
 
 import "testing"
 
-// Every command says in one sentence what it does, for redis-cli's help.
+// Every command has a summary for redis-cli's help.
 func TestSummaries(t *testing.T) {
-	s := direct(t).srv
+	s := newDirectSession(t).srv
 	for _, cmd := range s.table.All() {
 		if cmd.Doc.Summary == "" {
 			t.Errorf("%s has no summary", cmd.Name)

@@ -38,13 +38,13 @@ func TestPanicInReadOnlyCommand(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := oursWith(t, func(s *Server) { s.table.Lookup([]byte("STRLEN")).Run = run })
+			n := startServerWith(t, func(s *Server) { s.table.Lookup([]byte("STRLEN")).Run = run })
 			n.want("STRLEN k", failed)
 			n.want("MULTI", "OK")
 			for _, line := range []string{"INCR n", "STRLEN k", "INCR n"} {
 				n.want(line, "QUEUED")
 			}
-			if got := n.said("EXEC"); !strings.HasPrefix(got, "[1 ") || !strings.Contains(got, failed) || !strings.HasSuffix(got, " 2]") {
+			if got := n.doFlat("EXEC"); !strings.HasPrefix(got, "[1 ") || !strings.Contains(got, failed) || !strings.HasSuffix(got, " 2]") {
 				t.Errorf("EXEC = %s", got)
 			}
 			n.want("EVAL return(redis.pcall('STRLEN','k').err) 0", failed)

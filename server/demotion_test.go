@@ -11,7 +11,7 @@ import (
 )
 
 // dialWire opens a raw connection, sends commands, and expects +OK for each.
-func dialWire(t *testing.T, n *testServer, commands ...string) *wire {
+func dialWire(t *testing.T, n *testServer, commands ...string) *wireClient {
 	t.Helper()
 	conn, err := net.Dial("tcp", n.addr)
 	if err != nil {
@@ -21,14 +21,14 @@ func dialWire(t *testing.T, n *testServer, commands ...string) *wire {
 	_ = conn.SetDeadline(time.Now().Add(20 * time.Second))
 	w := newWire(t, conn)
 	for _, command := range commands {
-		w.says(command + "\r\n")
-		w.hears("+OK\r\n")
+		w.send(command + "\r\n")
+		w.expect("+OK\r\n")
 	}
 	return w
 }
 
 // wantClosed expects the server to close the connection after exactly these bytes.
-func wantClosed(t *testing.T, w *wire, last string) {
+func wantClosed(t *testing.T, w *wireClient, last string) {
 	t.Helper()
 	if got, err := io.ReadAll(w.br); string(got) != last || err != nil {
 		t.Errorf("got %q, %v; want %q and a closed connection", got, err, last)
@@ -36,10 +36,10 @@ func wantClosed(t *testing.T, w *wire, last string) {
 }
 
 func replicatedPair(t *testing.T) (master, replica *testServer) {
-	master, replica = ours(t, func(c *config.Config) { c.ReplDisklessSyncDelay = 0 }), ours(t, nil)
-	replica.follow(master)
+	master, replica = startServer(t, func(c *config.Config) { c.ReplDisklessSyncDelay = 0 }), startServer(t, nil)
+	replica.replicaOf(master)
 	master.do("SET k v")
-	replica.inStep(master)
+	replica.waitInSync(master)
 	return master, replica
 }
 
@@ -54,8 +54,8 @@ func TestReplicaRedirectsCapableClients(t *testing.T) {
 		{"READONLY", "+OK\r\n"}, {"GET k", "$1\r\nv\r\n"}, {"SET k w", redirect},
 		{"READWRITE", "+OK\r\n"}, {"GET k", redirect},
 	} {
-		w.says(step[0] + "\r\n")
-		w.hears(step[1])
+		w.send(step[0] + "\r\n")
+		w.expect(step[1])
 	}
 	if got := replica.do("CLIENT LIST"); strings.Count(got, "capa=r") != 1 {
 		t.Errorf("CLIENT LIST: %s", got)
@@ -72,19 +72,19 @@ func TestPausedWritersLeaveTheFormerMaster(t *testing.T) {
 			plain, script, idle := dialWire(t, master), dialWire(t, master), dialWire(t, master, "SET idle 1")
 			capable, popping := dialWire(t, master, "CLIENT CAPA redirect"), dialWire(t, master, "CLIENT CAPA redirect")
 			queued := dialWire(t, master, "CLIENT CAPA redirect", "MULTI")
-			queued.says("SET k w\r\n")
-			queued.hears("+QUEUED\r\n")
-			popping.says("BLPOP list 0\r\n")
+			queued.send("SET k w\r\n")
+			queued.expect("+QUEUED\r\n")
+			popping.send("BLPOP list 0\r\n")
 			eventually(t, "BLPOP blocks", func() bool { return master.info("blocked_clients") == "1" })
-			replica.inStep(master)
+			replica.waitInSync(master)
 			if how == "FAILOVER by a sentinel" {
 				master.do("PUBLISH __sentinel__:hello x")
 			}
 			master.do("CLIENT PAUSE 60000 WRITE")
-			plain.says("PING\r\nSET k w\r\n")
-			script.says("EVAL \"return redis.call('SET', 'k', 'w')\" 0\r\n")
-			capable.says("SET k w\r\n")
-			queued.says("EXEC\r\n")
+			plain.send("PING\r\nSET k w\r\n")
+			script.send("EVAL \"return redis.call('SET', 'k', 'w')\" 0\r\n")
+			capable.send("SET k w\r\n")
+			queued.send("EXEC\r\n")
 			eventually(t, "writers are paused", func() bool { return master.info("blocked_clients") == "5" })
 			if how == "REPLICAOF" {
 				replica.do("REPLICAOF NO ONE")
@@ -97,25 +97,25 @@ func TestPausedWritersLeaveTheFormerMaster(t *testing.T) {
 				master.do("CLIENT UNPAUSE") // the pause continues until the sentinel kills clients
 			}
 			late := dialWire(t, master, "CLIENT SETNAME late")
-			late.says("SET k w\r\n")
+			late.send("SET k w\r\n")
 			eventually(t, "a new writer is paused", func() bool { return strings.Contains(master.do("CLIENT LIST NAME late"), "flags=b") })
 			master.do("CLIENT KILL ID 999999")
 			master.do("CLIENT UNPAUSE")
 			wantClosed(t, plain, "+PONG\r\n")
 			wantClosed(t, script, "")
 			wantClosed(t, late, "")
-			for _, w := range []*wire{capable, popping, queued} {
-				w.hears(redirect)
-				w.says("PING\r\n")
-				w.hears("+PONG\r\n")
+			for _, w := range []*wireClient{capable, popping, queued} {
+				w.expect(redirect)
+				w.send("PING\r\n")
+				w.expect("+PONG\r\n")
 			}
 			if how != "REPLICAOF" {
-				idle.says("SET k w\r\n")
+				idle.send("SET k w\r\n")
 				wantClosed(t, idle, "")
 			}
 			fresh := dialWire(t, master)
-			fresh.says("SET k w\r\n")
-			fresh.hears("-READONLY")
+			fresh.send("SET k w\r\n")
+			fresh.expect("-READONLY")
 			replica.want("GET k", "v")
 		})
 	}
@@ -124,7 +124,7 @@ func TestPausedWritersLeaveTheFormerMaster(t *testing.T) {
 func TestShutdownFailoverPromotesAReplica(t *testing.T) {
 	master, replica := replicatedPair(t)
 	w := dialWire(t, master, "SET last 1")
-	w.says("SHUTDOWN NOSAVE FAILOVER\r\n")
+	w.send("SHUTDOWN NOSAVE FAILOVER\r\n")
 	wantClosed(t, w, "")
 	if role := replica.info("role"); role != "master" {
 		t.Errorf("the replica has role:%s", role)
@@ -137,7 +137,7 @@ func TestShutdownFailoverDoesNotBypassSentinels(t *testing.T) {
 	master, replica := replicatedPair(t)
 	master.do("PUBLISH __sentinel__:hello x")
 	w := dialWire(t, master)
-	w.says("SHUTDOWN NOSAVE FAILOVER\r\n")
+	w.send("SHUTDOWN NOSAVE FAILOVER\r\n")
 	wantClosed(t, w, "")
 	if role := replica.info("role"); role != "slave" {
 		t.Errorf("the replica has role:%s", role)
@@ -145,7 +145,7 @@ func TestShutdownFailoverDoesNotBypassSentinels(t *testing.T) {
 }
 
 func TestAvailabilityZone(t *testing.T) {
-	n := ours(t, nil)
+	n := startServer(t, nil)
 	if got := dialRaw(t, n).do("HELLO"); strings.Contains(got, "availability_zone") {
 		t.Errorf("HELLO without a zone: %s", got)
 	}

@@ -9,23 +9,23 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// diverge makes the next write of the master fail on a writable replica.
+// diverge makes a replicated write fail on a writable replica.
 func diverge(master, replica *testServer) {
 	master.do("DEL list")
-	replica.inStep(master)
+	replica.waitInSync(master)
 	replica.do("SET list string")
 	master.do("RPUSH list x")
-	replica.inStep(master)
+	replica.waitInSync(master)
 }
 
 func writable(c *config.Config) { c.ReplicaReadOnly, c.ReplDisklessSyncDelay = false, 0 }
 
-// A replica that has skipped a write is not in sync until it has copied all data, which it does by itself, each
-// time a little later.
+// A replica that skipped a write is out of sync until the next full sync, which it starts automatically
+// with increasing backoff.
 func TestDivergedReplicaResynchronizes(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, ours starter) {
-		master, replica := ours(t, writable), ours(t, writable)
-		replica.follow(master)
+	inVirtualTime(t, func(t *testing.T, startServer starter) {
+		master, replica := startServer(t, writable), startServer(t, writable)
+		replica.replicaOf(master)
 		for _, delay := range []time.Duration{5 * time.Second, 10 * time.Second} {
 			diverge(master, replica)
 			time.Sleep(delay - time.Second)
@@ -39,31 +39,32 @@ func TestDivergedReplicaResynchronizes(t *testing.T) {
 	})
 }
 
-// The divergence outlives a restart. After a promotion, the other replicas copy all data.
-func TestDivergenceIsNotForgotten(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, ours starter) {
-		master, replica, other := ours(t, writable), ours(t, writable), ours(t, nil)
-		replica.follow(master)
-		other.follow(master)
+// Divergence survives a restart. If the diverged replica is promoted, the other replicas do a full
+// sync.
+func TestDivergencePersists(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, startServer starter) {
+		master, replica, other := startServer(t, writable), startServer(t, writable), startServer(t, nil)
+		replica.replicaOf(master)
+		other.replicaOf(master)
 		diverge(master, replica)
 		replica.do("SAVE")
 		host, _, _ := net.SplitHostPort(master.addr)
-		restarted := ours(t, func(c *config.Config) {
+		restarted := startServer(t, func(c *config.Config) {
 			c.Dir, c.ReplicaOf = copyDump(t, replica), config.Endpoint{Host: host, Port: 6379}
 		})
-		restarted.inStep(master)
+		restarted.waitInSync(master)
 		restarted.want("TYPE list", "list")
 
 		replica.do("REPLICAOF NO ONE")
-		other.follow(replica)
+		other.replicaOf(replica)
 		other.want("TYPE list", "string")
 	})
 }
 
-// A replica is ready only when it has had its master's data.
+// A replica is not ready until its first sync completes.
 func TestReplicaThatNeverSynchronizedIsNotReady(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, ours starter) {
-		master, replica := ours(t, nil), ours(t, nil)
+	inVirtualTime(t, func(t *testing.T, startServer starter) {
+		master, replica := startServer(t, nil), startServer(t, nil)
 		master.do("CONFIG SET requirepass secret")
 		replica.do("REPLICAOF " + strings.Replace(master.addr, ":", " ", 1))
 		time.Sleep(3 * time.Second)
@@ -71,6 +72,6 @@ func TestReplicaThatNeverSynchronizedIsNotReady(t *testing.T) {
 			t.Error("ready without the master's password")
 		}
 		replica.do("CONFIG SET masterauth secret")
-		eventually(t, "it is ready", func() bool { return replica.info("vedette_not_ready") == "" })
+		eventually(t, "the replica is ready", func() bool { return replica.info("vedette_not_ready") == "" })
 	})
 }

@@ -11,19 +11,19 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// Under virtual time the clock stands at this, in ms.
-const bubbleStart = "946684800000"
+// virtualEpochMs is the initial time in a synctest bubble, in Unix ms.
+const virtualEpochMs = "946684800000"
 
-// follow makes the wire a replica's, one like us unless it says otherwise of itself,
-// and returns once the stream begins.
-func (w *wire) follow(about ...string) {
+// startSync performs the replica handshake and skips the snapshot. replconf overrides the announced
+// capabilities, which default to field TTL support.
+func (w *wireClient) startSync(replconf ...string) {
 	w.t.Helper()
-	if len(about) == 0 {
-		about = []string{"capa", "field-ttl"}
+	if len(replconf) == 0 {
+		replconf = []string{"capa", "field-ttl"}
 	}
-	w.says("REPLCONF listening-port 1 capa eof capa psync2 " + strings.Join(about, " ") + "\r\n")
-	w.hears("+OK\r\n")
-	w.says("PSYNC ? -1\r\n")
+	w.send("REPLCONF listening-port 1 capa eof capa psync2 " + strings.Join(replconf, " ") + "\r\n")
+	w.expect("+OK\r\n")
+	w.send("PSYNC ? -1\r\n")
 	if line := w.line(); !strings.HasPrefix(line, "+FULLRESYNC ") {
 		w.t.Fatalf("PSYNC: %q", line)
 	}
@@ -32,15 +32,15 @@ func (w *wire) follow(about ...string) {
 		head = w.line()
 	}
 	if mark, ok := strings.CutPrefix(head, "$EOF:"); ok {
-		w.until(mark)
+		w.skipUntil(mark)
 	} else {
 		n, _ := strconv.Atoi(head[1:])
 		_, _ = io.CopyN(io.Discard, w.br, int64(n))
 	}
-	w.says("REPLCONF ACK 0\r\n")
+	w.send("REPLCONF ACK 0\r\n")
 }
 
-func (w *wire) line() string {
+func (w *wireClient) line() string {
 	w.t.Helper()
 	_ = w.conn.SetReadDeadline(time.Now().Add(time.Minute))
 	s, err := w.br.ReadString('\n')
@@ -50,8 +50,8 @@ func (w *wire) line() string {
 	return strings.TrimRight(s, "\r\n")
 }
 
-// until skips everything up to and including mark.
-func (w *wire) until(mark string) {
+// skipUntil discards input up to and including mark.
+func (w *wireClient) skipUntil(mark string) {
 	w.t.Helper()
 	seen := ""
 	for !strings.HasSuffix(seen, mark) {
@@ -65,13 +65,13 @@ func (w *wire) until(mark string) {
 	}
 }
 
-// next is the next command of the stream, its words separated by spaces.
-func (w *wire) next() string {
+// nextCommand returns the next command in the replication stream, with arguments joined by spaces.
+func (w *wireClient) nextCommand() string {
 	w.t.Helper()
 	head := w.line()
 	n, err := strconv.Atoi(strings.TrimPrefix(head, "*"))
 	if err != nil {
-		w.t.Fatalf("no command: %q", head)
+		w.t.Fatalf("got %q, want a command", head)
 	}
 	var argv []string
 	for range n {
@@ -85,44 +85,42 @@ func (w *wire) next() string {
 	return strings.Join(argv, " ")
 }
 
-// While writes are paused the stream stands still: what expires looks gone, and goes
-// when the pause ends.
+// Nothing is propagated during a write pause. Expired keys are hidden, and deleted once the pause ends.
 func TestNothingExpiresWhilePaused(t *testing.T) {
-	hostile(t, unchanged, func(t *testing.T, v *virtual) {
-		replica, client := v.wire(), v.wire()
-		replica.follow()
-		client.says("SET k v PX 50\r\nSET l v PX 50\r\nCLIENT PAUSE 2000 WRITE\r\n")
-		client.hears("+OK\r\n+OK\r\n+OK\r\n")
+	withVirtualServer(t, defaultConfig, func(t *testing.T, v *virtualServer) {
+		replica, client := v.newClient(), v.newClient()
+		replica.startSync()
+		client.send("SET k v PX 50\r\nSET l v PX 50\r\nCLIENT PAUSE 2000 WRITE\r\n")
+		client.expect("+OK\r\n+OK\r\n+OK\r\n")
 		for _, want := range []string{"SELECT 0", "SET k v PXAT 946684800050", "SET l v PXAT 946684800050"} {
-			if got := replica.next(); got != want {
-				t.Errorf("told %q, want %q", got, want)
+			if got := replica.nextCommand(); got != want {
+				t.Errorf("propagated %q, want %q", got, want)
 			}
 		}
 		time.Sleep(time.Second)
-		client.says("GET k\r\nEXISTS l\r\nDBSIZE\r\n")
-		client.hears("$-1\r\n:0\r\n:2\r\n")
+		client.send("GET k\r\nEXISTS l\r\nDBSIZE\r\n")
+		client.expect("$-1\r\n:0\r\n:2\r\n")
 		pausedUntil := time.Now().Add(time.Second)
 		for range 2 {
-			if got := replica.next(); !strings.HasPrefix(got, "DEL ") {
-				t.Errorf("told %q", got)
+			if got := replica.nextCommand(); !strings.HasPrefix(got, "DEL ") {
+				t.Errorf("propagated %q, want DEL", got)
 			}
 		}
 		if time.Now().Before(pausedUntil) {
-			t.Errorf("%v before the pause ended", time.Until(pausedUntil))
+			t.Errorf("keys were deleted %v before the pause ended", time.Until(pausedUntil))
 		}
-		client.says("DBSIZE\r\n")
-		client.hears(":0\r\n")
+		client.send("DBSIZE\r\n")
+		client.expect(":0\r\n")
 	})
 }
 
-// What a replica is told of each command that changes data: absolute times instead of
-// relative ones, results instead of what depends on the moment, nothing of what
-// changed nothing, and several effects of one command as one transaction.
+// Writes are propagated deterministically: relative times become absolute, nondeterministic commands
+// become their results, no-ops are omitted, and multiple effects are wrapped in a transaction.
 func TestEffects(t *testing.T) {
 	const far = "4102444800000"
 	dump := `"\x00\x03abd\n\x005!\xdf\xe7:\x89ox"`
 	raw := "\x00\x03abd\n\x005!\xdf\xe7:\x89ox"
-	// setup | command -> stream
+	// Each case has setup commands, the command under test, and the expected replication stream.
 	tests := []struct{ setup, do, want string }{
 		{"", "SET k v", "SET k v"},
 		{"", "set k v", "set k v"},
@@ -238,7 +236,7 @@ func TestEffects(t *testing.T) {
 		{"GEOADD g 1 1 a", "GEOSEARCHSTORE h g FROMMEMBER a BYRADIUS 1 km", "GEOSEARCHSTORE h g FROMMEMBER a BYRADIUS 1 km"},
 		{"", "SETBIT k 7 1", "SETBIT k 7 1"},
 		{"SETBIT k 7 1", "SETBIT k 7 1", ""},
-		{"", "SETBIT k 7 0", "SETBIT k 7 0"}, // it is longer now
+		{"", "SETBIT k 7 0", "SETBIT k 7 0"}, // extends the string
 		{"SET k a", "BITFIELD k GET u8 0", ""},
 		{"SET k a", "BITFIELD k SET u8 0 97", ""},
 		{"SET k a", "BITFIELD k INCRBY u8 0 1 GET u8 0", "BITFIELD k INCRBY u8 0 1 GET u8 0"},
@@ -282,7 +280,7 @@ func TestEffects(t *testing.T) {
 		{"XADD s 1-1 f v;XGROUP CREATE s g 0;XREADGROUP GROUP g c STREAMS s >;XDEL s 1-1", "XAUTOCLAIM s g d 0 0",
 			"MULTI;XCLAIM s g c 0 1-1 TIME 946684800000 RETRYCOUNT 1 FORCE JUSTID LASTID 1-1;XGROUP CREATECONSUMER s g d;EXEC"},
 		{"XGROUP CREATE s g 0 MKSTREAM;XGROUP CREATECONSUMER s g c", "XCLAIM s g c 0 1-1 LASTID 5-5", "XGROUP SETID s g 5-5 ENTRIESREAD -1"},
-		// a key whose time has come goes before the command that finds it
+		// The DEL for an expired key precedes the command that accessed it.
 		{"DEBUG SET-ACTIVE-EXPIRE 0;SET k v PXAT 1", "GET k", "DEL k"},
 		{"DEBUG SET-ACTIVE-EXPIRE 0;SET k v PXAT 1;DEBUG RELOAD", "GET k", "DEL k"},
 		{"DEBUG SET-ACTIVE-EXPIRE 0;SET k v PXAT 1", "INCR k", "MULTI;DEL k;INCR k;EXEC"},
@@ -299,14 +297,14 @@ func TestEffects(t *testing.T) {
 		{"", "MULTI;SET a 1;DISCARD", ""},
 		{"", "SELECT 1;SET a 1;SELECT 0;SET a 2", "SELECT 1;SET a 1;SELECT 0;SET a 2"},
 	}
-	hostile(t, func(c *config.Config) { c.EnableDebugCommand = config.ActionYes }, func(t *testing.T, v *virtual) {
-		replica, client := v.wire(), v.wire()
-		replica.follow()
+	withVirtualServer(t, func(c *config.Config) { c.EnableDebugCommand = config.ActionYes }, func(t *testing.T, v *virtualServer) {
+		replica, client := v.newClient(), v.newClient()
+		replica.startSync()
 		n := 0
 		run := func(lines string) {
 			for line := range strings.SplitSeq(lines, ";") {
 				if line != "" {
-					client.says(line + "\r\n")
+					client.send(line + "\r\n")
 				}
 			}
 		}
@@ -315,23 +313,23 @@ func TestEffects(t *testing.T) {
 			mark := fmt.Sprintf("PUBLISH mark %d", n)
 			run(mark)
 			var all []string
-			for cmd := replica.next(); cmd != mark; cmd = replica.next() {
+			for cmd := replica.nextCommand(); cmd != mark; cmd = replica.nextCommand() {
 				all = append(all, cmd)
 			}
 			return strings.Join(all, ";")
 		}
 		go func() { _, _ = io.Copy(io.Discard, client.br) }()
 		run("SET first 1")
-		effects() // with its SELECT
+		effects() // discard the initial SELECT and SET
 		for _, tc := range tests {
 			run("FLUSHALL;" + tc.setup)
 			effects()
 			run(tc.do)
 			if got := effects(); got != tc.want {
-				t.Errorf("%s; %s\n  told %q\n  want %q", tc.setup, tc.do, got, tc.want)
+				t.Errorf("%s; %s\n   got %q\n  want %q", tc.setup, tc.do, got, tc.want)
 			}
 		}
-		if now := strconv.FormatInt(time.Now().UnixMilli(), 10); now != bubbleStart {
+		if now := strconv.FormatInt(time.Now().UnixMilli(), 10); now != virtualEpochMs {
 			t.Errorf("the clock moved to %s", now)
 		}
 	})

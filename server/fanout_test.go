@@ -25,7 +25,7 @@ type shardedTest struct {
 const slotsPerShard = 5462
 
 func newShardedTest(t *testing.T, prepare func(i int, s *Server)) *shardedTest {
-	s := &shardedTest{t: t, single: ours(t, nil)}
+	s := &shardedTest{t: t, single: startServer(t, nil)}
 	for i := range 3 {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
@@ -44,7 +44,7 @@ func newShardedTest(t *testing.T, prepare func(i int, s *Server)) *shardedTest {
 			}
 		})
 		n.want("AUTH secret", "OK")
-		eventually(t, "it has started", func() bool { return n.do("PING") == "PONG" })
+		eventually(t, "the node has started", func() bool { return n.do("PING") == "PONG" })
 		n.want(fmt.Sprint("CLUSTER SET-CONFIG-EPOCH ", i+1), "OK")
 		n.want(fmt.Sprint("CLUSTER ADDSLOTSRANGE ", i*slotsPerShard, " ", min((i+1)*slotsPerShard, slot.Count)-1), "OK")
 		for _, other := range s.nodes {
@@ -75,7 +75,7 @@ func vectorOf(x, y float32) string {
 
 // fill creates an index through one node, 60 documents, and 9 series.
 func (s *shardedTest) fill() {
-	s.same(s.nodes[1], "FT.CREATE i PREFIX 1 doc: SCHEMA t TEXT g TAG n NUMERIC s TEXT SORTABLE v VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2")
+	s.checkSameReply(s.nodes[1], "FT.CREATE i PREFIX 1 doc: SCHEMA t TEXT g TAG n NUMERIC s TEXT SORTABLE v VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2")
 	for i := range 60 {
 		s.write("HSET", fmt.Sprint("doc:", i), "t", fmt.Sprint("hello word", i), "g", fmt.Sprint("g", i%7), "n", fmt.Sprint(i*37%61),
 			"s", fmt.Sprint("s", i*11%61), "v", vectorOf(float32(i), 1))
@@ -87,16 +87,16 @@ func (s *shardedTest) fill() {
 	}
 }
 
-// exactly writes a reply with its types.
-func exactly(v resp.Value) string {
+// formatTyped formats a reply including its RESP types.
+func formatTyped(v resp.Value) string {
 	text := fmt.Sprintf("%c%s", v.Kind, v.Str)
 	for _, e := range v.Array {
-		text += "(" + exactly(e) + ")"
+		text += "(" + formatTyped(e) + ")"
 	}
 	return text
 }
 
-func queryWords(line string) []string {
+func queryArgs(line string) []string {
 	argv := strings.Fields(line)
 	for i := range argv {
 		argv[i] = strings.ReplaceAll(strings.ReplaceAll(argv[i], "~", " "), "BLOB", vectorOf(20.3, 1))
@@ -104,11 +104,12 @@ func queryWords(line string) []string {
 	return argv
 }
 
-// same checks that a node replies as the single server does. In line, ~ is a space within a word.
-func (s *shardedTest) same(n *testServer, line string) {
+// checkSameReply checks that a node and the single server give the same reply. In line, ~ stands for a
+// space within an argument.
+func (s *shardedTest) checkSameReply(n *testServer, line string) {
 	s.t.Helper()
-	want, _ := s.single.send(queryWords(line)...)
-	got, _ := n.send(queryWords(line)...)
+	want, _ := s.single.send(queryArgs(line)...)
+	got, _ := n.send(queryArgs(line)...)
 	for _, v := range []*resp.Value{&want, &got} {
 		if at := slices.IndexFunc(v.Array, func(e resp.Value) bool { return e.Text() == "execution_time" }); at >= 0 {
 			v.Array = v.Array[:at]
@@ -117,8 +118,8 @@ func (s *shardedTest) same(n *testServer, line string) {
 			v.Array = v.Array[:len(v.Array)-1]
 		}
 	}
-	if exactly(got) != exactly(want) {
-		s.t.Errorf("%s:\n got %.600q\nwant %.600q", line, exactly(got), exactly(want))
+	if formatTyped(got) != formatTyped(want) {
+		s.t.Errorf("%s:\n got %.600q\nwant %.600q", line, formatTyped(got), formatTyped(want))
 	}
 }
 
@@ -143,7 +144,7 @@ func shardedQueries() []string {
 	}
 }
 
-// A cluster replies as one server with all the data does.
+// A cluster gives the same replies as a single server that has all the data.
 func TestFanout(t *testing.T) {
 	s := newShardedTest(t, nil)
 	s.fill()
@@ -152,7 +153,7 @@ func TestFanout(t *testing.T) {
 			n.do("HELLO " + protocol)
 		}
 		for i, line := range shardedQueries() {
-			s.same(s.nodes[i%3], line)
+			s.checkSameReply(s.nodes[i%3], line)
 		}
 		if info, _ := s.nodes[0].send("FT.INFO", "i"); !strings.Contains(flat(info), "num_docs 60 ") {
 			t.Errorf("FT.INFO: %s", flat(info))
@@ -160,7 +161,7 @@ func TestFanout(t *testing.T) {
 		s.nodes[0].wantPrefix("FT.SPELLCHECK i hallo", map[string]string{"2": "[[TERM hallo [[1 hello]]]]", "3": "[results [hallo [[hello 1]]]]"}[protocol])
 	}
 	t.Run("cursor", func(t *testing.T) {
-		v, _ := s.nodes[0].send(queryWords("FT.AGGREGATE i * LOAD 1 @n WITHCURSOR COUNT 25")...)
+		v, _ := s.nodes[0].send(queryArgs("FT.AGGREGATE i * LOAD 1 @n WITHCURSOR COUNT 25")...)
 		rows := len(v.Array[0].Array) - 1
 		for v.Array[1].Int != 0 {
 			v, _ = s.nodes[0].send("FT.CURSOR", "READ", "i", v.Array[1].Text())
@@ -177,7 +178,7 @@ func TestFanout(t *testing.T) {
 }
 
 func (s *shardedTest) local(i int) *testServer {
-	n := s.nodes[i].another()
+	n := s.nodes[i].newClient()
 	n.want("AUTH secret", "OK")
 	n.want("CLUSTER FANOUT LOCAL", "OK")
 	return n
@@ -188,10 +189,10 @@ func (s *shardedTest) definitions() {
 	for _, line := range []string{"FT.CREATE j PREFIX 1 j: SCHEMA t TEXT", "FT.CREATE j SCHEMA other TAG", "FT.ALTER j SCHEMA ADD n NUMERIC",
 		"FT.ALIASADD a j", "FT.SYNUPDATE j g x y", "FT.DICTADD d x y", "FT.DICTDEL d x", "FT.ALIASDEL a", "FT.DROPINDEX j"} {
 		for _, n := range s.nodes[:2] { // the second time nothing changes
-			s.same(n, line)
+			s.checkSameReply(n, line)
 		}
 		for _, query := range []string{"FT._LIST", "FT.EXPLAIN a @n:[1~2]", "FT.SYNDUMP j", "FT.DICTDUMP d"} {
-			s.same(local, query)
+			s.checkSameReply(local, query)
 		}
 	}
 	// A definition that only one shard has is completed by repeating it.
@@ -205,7 +206,7 @@ func (s *shardedTest) permissions() {
 	for _, n := range s.nodes[:2] {
 		n.want("ACL SETUSER app on >pw ~* +@all", "OK")
 	}
-	app := s.nodes[0].another()
+	app := s.nodes[0].newClient()
 	app.want("AUTH app pw", "OK")
 	for _, rules := range []string{"", "on ~other:* +@all", "allkeys -@search -@timeseries"} {
 		if rules != "" {
@@ -215,7 +216,7 @@ func (s *shardedTest) permissions() {
 		app.wantPrefix("TS.QUERYINDEX a=1", "NOPERM")
 	}
 	s.nodes[2].want("ACL SETUSER app +@all", "OK")
-	s.same(app, "FT.SEARCH i * LIMIT 0 0")
+	s.checkSameReply(app, "FT.SEARCH i * LIMIT 0 0")
 	// Naming another user adds no permissions.
 	s.nodes[0].want("ACL SETUSER app resetkeys", "OK")
 	app.want("CLUSTER FANOUT LOCAL", "OK")
@@ -223,20 +224,20 @@ func (s *shardedTest) permissions() {
 	app.wantPrefix("FT.SEARCH i *", "NOPERM")
 }
 
-// migration moves slots atomically while queries run, and then leaves a slot open.
+// migration runs queries during an atomic slot migration, and then with a slot in the MIGRATING state.
 func (s *shardedTest) migration() {
 	from, to := s.nodes[0], s.nodes[1]
 	from.want("CLUSTER MIGRATESLOTS SLOTSRANGE 0 3000 NODE "+to.do("CLUSTER MYID"), "OK")
 	eventually(s.t, "the slots have moved", func() bool {
 		for line, want := range map[string]string{"FT.SEARCH i * LIMIT 0 0": "[60]", "FT.AGGREGATE i * GROUPBY 0 REDUCE COUNT 0 AS n": "[1 [n 60]]",
 			"TS.MRANGE 10 10 FILTER a=1 GROUPBY a REDUCE count": "[[a=1  [[10 9]]]]"} {
-			if got := s.nodes[2].said(line); got != want && !strings.HasPrefix(got, "TRYAGAIN") {
+			if got := s.nodes[2].doFlat(line); got != want && !strings.HasPrefix(got, "TRYAGAIN") {
 				s.t.Fatalf("%s: %s", line, got)
 			}
 		}
 		return strings.Contains(s.nodes[2].do("CLUSTER NODES"), " 3001-5461")
 	})
-	s.same(from, "FT.SEARCH i * SORTBY n LIMIT 0 100 NOCONTENT")
+	s.checkSameReply(from, "FT.SEARCH i * SORTBY n LIMIT 0 100 NOCONTENT")
 	from.want("CLUSTER SETSLOT 4000 MIGRATING "+to.do("CLUSTER MYID"), "OK")
 	to.wantPrefix("FT.SEARCH i *", "TRYAGAIN")
 	from.want("CLUSTER SETSLOT 4000 STABLE", "OK")
@@ -246,17 +247,17 @@ func (s *shardedTest) failures() {
 	n := s.nodes[0]
 	n.wantPrefix("EVAL return(redis.call('TS.QUERYINDEX','a=1')) 0", "ERR TS.QUERYINDEX involves all shards")
 	s.nodes[2].do("CLIENT KILL TYPE normal") // idle connections are replaced
-	s.same(n, "FT.SEARCH i * LIMIT 0 0")
+	s.checkSameReply(n, "FT.SEARCH i * LIMIT 0 0")
 	s.nodes[2].want("CONFIG SET maxclients 1", "OK")
 	s.nodes[2].do("CLIENT KILL TYPE normal")
 	for _, line := range []string{"FT.SEARCH i *", "TS.MGET FILTER a=1", "FT.CREATE new SCHEMA t TEXT"} {
-		if v, ok := n.send(queryWords(line)...); ok {
+		if v, ok := n.send(queryArgs(line)...); ok {
 			s.t.Errorf("%s succeeds without a shard: %s", line, flat(v))
 		}
 	}
 	n.wantPrefix("FT._LIST", "[half i]")
 	n.want("CONFIG SET cluster-fanout no", "OK")
-	if got, want := n.said("FT.SEARCH i * LIMIT 0 0"), s.local(0).said("FT.SEARCH i * LIMIT 0 0"); got != want || got == "[60]" {
+	if got, want := n.doFlat("FT.SEARCH i * LIMIT 0 0"), s.local(0).doFlat("FT.SEARCH i * LIMIT 0 0"); got != want || got == "[60]" {
 		s.t.Errorf("per node: %s, want %s", got, want)
 	}
 	n.want("CONFIG SET cluster-fanout yes", "OK")

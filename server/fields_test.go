@@ -6,30 +6,30 @@ import (
 	"time"
 )
 
-// Fields that expire go without anybody asking for them, their hash with the last
-// one, and replicas are told.
-func TestFieldsExpireByThemselves(t *testing.T) {
-	hostile(t, unchanged, func(t *testing.T, v *virtual) {
-		replica, client := v.wire(), v.wire()
-		replica.follow()
-		client.says("HSET h a 1 b 2\r\nHPEXPIRE h 300 FIELDS 1 a\r\nHPEXPIRE h 900 FIELDS 1 b\r\n")
-		client.hears(":2\r\n*1\r\n:1\r\n*1\r\n:1\r\n")
+// Expired hash fields are deleted in the background and the deletions are propagated. The hash is
+// deleted with its last field.
+func TestActiveFieldExpiry(t *testing.T) {
+	withVirtualServer(t, defaultConfig, func(t *testing.T, v *virtualServer) {
+		replica, client := v.newClient(), v.newClient()
+		replica.startSync()
+		client.send("HSET h a 1 b 2\r\nHPEXPIRE h 300 FIELDS 1 a\r\nHPEXPIRE h 900 FIELDS 1 b\r\n")
+		client.expect(":2\r\n*1\r\n:1\r\n*1\r\n:1\r\n")
 		time.Sleep(2 * time.Second)
-		client.says("DBSIZE\r\n")
-		client.hears(":0\r\n")
+		client.send("DBSIZE\r\n")
+		client.expect(":0\r\n")
 		for _, want := range []string{"SELECT 0", "HSET h a 1 b 2", "HPEXPIREAT h 946684800300 FIELDS 1 a",
 			"HPEXPIREAT h 946684800900 FIELDS 1 b", "HDEL h a", "HDEL h b"} {
-			if got := replica.next(); got != want {
-				t.Errorf("told %q, want %q", got, want)
+			if got := replica.nextCommand(); got != want {
+				t.Errorf("propagated %q, want %q", got, want)
 			}
 		}
 		if got := client.info("expired_subkeys"); got != "2" {
 			t.Errorf("expired_subkeys:%s, want 2", got)
 		}
-		client.ask("CONFIG RESETSTAT")
-		client.ask("HSET h a 1")
-		client.ask("HEXPIRE h 100 FIELDS 1 a")
-		client.ask("PING") // what is left of HEXPIRE's reply
+		client.do("CONFIG RESETSTAT")
+		client.do("HSET h a 1")
+		client.do("HEXPIRE h 100 FIELDS 1 a")
+		client.do("PING") // reads the rest of HEXPIRE's reply
 		client.line()
 		if got := client.info("db0"); got != "keys=1,expires=0,avg_ttl=0,subexpiry=1" {
 			t.Errorf("db0:%s", got)
@@ -40,8 +40,8 @@ func TestFieldsExpireByThemselves(t *testing.T) {
 	})
 }
 
-// answering is a replica's own port, which answers whatever it is sent.
-func (v *virtual) answering(port, answer string) {
+// serveFixedReply simulates a replica's listening port that sends the same reply to every request.
+func (v *virtualServer) serveFixedReply(port, reply string) {
 	v.t.Helper()
 	ln, err := v.host.Listen("10.0.0.2:" + port)
 	if err != nil {
@@ -55,58 +55,57 @@ func (v *virtual) answering(port, answer string) {
 				return
 			}
 			_, _ = conn.Read(make([]byte, 100))
-			_, _ = io.WriteString(conn, answer)
+			_, _ = io.WriteString(conn, reply)
 			conn.Close()
 		}
 	}()
 }
 
-// A replica that has not said it knows such fields is dropped when there are some. As long
-// as there are, it waits until it has answered whether it knows a command that came with
-// them.
+// A replica that has not announced field TTL support is dropped when the first field TTL is set. While
+// any exist, it can sync only after passing the HPEXPIREAT probe.
 func TestOldReplicaWaitsWhileFieldsExpire(t *testing.T) {
-	hostile(t, unchanged, func(t *testing.T, v *virtual) {
-		v.answering("72", "-ERR unknown command 'HPEXPIREAT', with args beginning with: \r\n")
-		v.answering("74", "-ERR wrong number of arguments for 'hpexpireat' command\r\n")
-		ours, redis, client := v.wire(), v.wire(), v.wire()
-		ours.follow()
-		redis.follow("capa", "later")
-		client.says("HSET h a 1\r\n")
-		client.hears(":1\r\n")
-		for _, w := range []*wire{ours, redis} {
+	withVirtualServer(t, defaultConfig, func(t *testing.T, v *virtualServer) {
+		v.serveFixedReply("72", "-ERR unknown command 'HPEXPIREAT', with args beginning with: \r\n")
+		v.serveFixedReply("74", "-ERR wrong number of arguments for 'hpexpireat' command\r\n")
+		vedette, redis, client := v.newClient(), v.newClient(), v.newClient()
+		vedette.startSync()
+		redis.startSync("capa", "later")
+		client.send("HSET h a 1\r\n")
+		client.expect(":1\r\n")
+		for _, w := range []*wireClient{vedette, redis} {
 			for _, want := range []string{"SELECT 0", "HSET h a 1"} {
-				if got := w.next(); got != want {
-					t.Errorf("told %q, want %q", got, want)
+				if got := w.nextCommand(); got != want {
+					t.Errorf("propagated %q, want %q", got, want)
 				}
 			}
 		}
-		client.says("HPEXPIRE h 60000 FIELDS 1 a\r\n")
-		client.hears("*1\r\n:1\r\n")
-		if got := ours.next(); got != "HPEXPIREAT h 946684860000 FIELDS 1 a" {
-			t.Errorf("told %q", got)
+		client.send("HPEXPIRE h 60000 FIELDS 1 a\r\n")
+		client.expect("*1\r\n:1\r\n")
+		if got := vedette.nextCommand(); got != "HPEXPIREAT h 946684860000 FIELDS 1 a" {
+			t.Errorf("propagated %q, want HPEXPIREAT", got)
 		}
-		redis.ends()
-		asks := func(about, want string) {
+		redis.expectClosed()
+		expectPSync := func(replconf, want string) {
 			t.Helper()
-			again := v.wire()
-			again.says("REPLCONF capa eof capa psync2 " + about + "\r\n")
-			again.hears("+OK\r\n")
-			again.says("PSYNC ? -1\r\n")
-			again.hears(want)
+			again := v.newClient()
+			again.send("REPLCONF capa eof capa psync2 " + replconf + "\r\n")
+			again.expect("+OK\r\n")
+			again.send("PSYNC ? -1\r\n")
+			again.expect(want)
 			again.conn.Close()
 		}
 		refused := `-NOMASTERLINK This replica does not support the data set: key "h" in database 0 is a hash with field TTLs`
 		const probing = "-NOMASTERLINK Checking"
-		asks("listening-port 72", probing)
-		asks("listening-port 74", probing)
-		asks("listening-port 80 version 8.1.0", refused) // Valkey
-		v.answering("75", "-ERR wrong number of arguments for 'hpexpireat' command\r\n")
-		asks("ip-address 10.9.9.9 listening-port 75", probing)
+		expectPSync("listening-port 72", probing)
+		expectPSync("listening-port 74", probing)
+		expectPSync("listening-port 80 version 8.1.0", refused) // Valkey
+		v.serveFixedReply("75", "-ERR wrong number of arguments for 'hpexpireat' command\r\n")
+		expectPSync("ip-address 10.9.9.9 listening-port 75", probing)
 		time.Sleep(time.Second)
-		asks("listening-port 72", refused)
-		asks("listening-port 74", "+FULLRESYNC ")
-		asks("ip-address 10.9.9.9 listening-port 75", "+FULLRESYNC ") // asked at its own address, not where it sent us
+		expectPSync("listening-port 72", refused)
+		expectPSync("listening-port 74", "+FULLRESYNC ")
+		expectPSync("ip-address 10.9.9.9 listening-port 75", "+FULLRESYNC ") // probed at its source IP, not the announced one
 		time.Sleep(time.Minute)
-		v.wire().follow("version", "8.1.0") // the hash is gone
+		v.newClient().startSync("version", "8.1.0") // the hash has expired
 	})
 }

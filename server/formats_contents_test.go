@@ -17,7 +17,7 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// eachRecordedWriter runs test with the directory of what each Redis or Valkey version has produced.
+// eachRecordedWriter runs test on the recordings directory of each Redis and Valkey version.
 func eachRecordedWriter(t *testing.T, test func(t *testing.T, dir string)) {
 	found, _ := filepath.Glob("../../shared/facts/recorded/*/dumps.jsonl")
 	if len(found) == 0 {
@@ -29,7 +29,8 @@ func eachRecordedWriter(t *testing.T, test func(t *testing.T, dir string)) {
 	}
 }
 
-// jsonValues returns the values of a file of recordings, with numbers as text, and each character as a byte.
+// jsonValues decodes a recording. Numbers become strings, and each character of a string becomes one
+// byte.
 func jsonValues(t *testing.T, path string) (all []map[string]any) {
 	t.Helper()
 	text, err := os.ReadFile(path)
@@ -172,8 +173,8 @@ func (n *testServer) streamOf(key string) any {
 	return s
 }
 
-// holdsValue compares a key with its recorded type and value.
-func (n *testServer) holdsValue(key string, kind, want any) {
+// checkValue compares a key with its recorded type and value.
+func (n *testServer) checkValue(key string, kind, want any) {
 	n.t.Helper()
 	if got := n.tree("TYPE", key); got != kind {
 		n.t.Errorf("%q has the type %s, want %s", key, got, kind)
@@ -192,8 +193,8 @@ func cloned(v any) any {
 	return v
 }
 
-// holds compares the whole data set with recorded contents.
-func (n *testServer) holds(contents map[string]any) {
+// checkDataset compares the whole dataset with the recorded contents.
+func (n *testServer) checkDataset(contents map[string]any) {
 	n.t.Helper()
 	keys := map[string]int{}
 	libraries := []any{}
@@ -206,7 +207,7 @@ func (n *testServer) holds(contents map[string]any) {
 		keys[db]++
 		want := v.([]any)
 		n.want("SELECT "+db, "OK")
-		if n.holdsValue(key, want[0], want[2]); n.tree("PEXPIRETIME", key) != want[1] {
+		if n.checkValue(key, want[0], want[2]); n.tree("PEXPIRETIME", key) != want[1] {
 			n.t.Errorf("%q expires at %s, want %s", key, n.tree("PEXPIRETIME", key), want[1])
 		}
 	}

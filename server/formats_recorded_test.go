@@ -19,8 +19,9 @@ import (
 
 const emptySnapshot = "REDIS0010\xff\x00\x00\x00\x00\x00\x00\x00\x00"
 
-// playMaster answers each PSYNC on ln with a snapshot and a stream, and counts them.
-func playMaster(t *testing.T, ln net.Listener, snapshot, stream string) (syncs *atomic.Int32) {
+// fakeMaster replies to each PSYNC on ln with the given snapshot and stream. It returns a counter of
+// the syncs.
+func fakeMaster(t *testing.T, ln net.Listener, snapshot, stream string) (syncs *atomic.Int32) {
 	syncs = new(atomic.Int32)
 	t.Cleanup(func() { ln.Close() })
 	go func() {
@@ -29,7 +30,7 @@ func playMaster(t *testing.T, ln net.Listener, snapshot, stream string) (syncs *
 			if err != nil {
 				return
 			}
-			if asked := psyncOf(conn); strings.Contains(asked, " ") {
+			if asked := serveUntilPSync(conn); strings.Contains(asked, " ") {
 				syncs.Add(1)
 				go fmt.Fprintf(conn, "+FULLRESYNC %s 0\r\n$%d\r\n%s%s", strings.Repeat("c", 40), len(snapshot), snapshot, stream)
 				_, _ = io.Copy(io.Discard, conn)
@@ -47,7 +48,7 @@ func (n *testServer) replicate(snapshot, stream string) {
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	playMaster(n.t, ln, snapshot, stream)
+	fakeMaster(n.t, ln, snapshot, stream)
 	n.want("REPLICAOF "+strings.Replace(ln.Addr().String(), ":", " ", 1), "OK")
 	eventually(n.t, "the stream is applied", func() bool {
 		return n.info("master_link_status") == "up" && n.info("slave_repl_offset") == fmt.Sprint(len(stream))
@@ -74,22 +75,22 @@ func fileText(t *testing.T, path string) string {
 	return string(text)
 }
 
-// Every payload restores, reaches a replica, and survives our own DUMP.
+// Every recorded DUMP payload can be restored, is replicated, and survives another DUMP and RESTORE.
 func TestRecordedPayloads(t *testing.T) {
 	eachRecordedWriter(t, func(t *testing.T, dir string) {
-		master, replica := ours(t, nil), ours(t, nil)
-		replica.follow(master)
+		master, replica := startServer(t, nil), startServer(t, nil)
+		replica.replicaOf(master)
 		dumps := jsonValues(t, dir+"/dumps.jsonl")
 		for i, d := range dumps {
 			payload, _ := hex.DecodeString(d["payload"].(string))
 			master.tree("RESTORE", i, 0, payload)
 			master.tree("RESTORE", fmt.Sprint("again", i), 0, master.tree("DUMP", i))
 		}
-		replica.inStep(master)
+		replica.waitInSync(master)
 		for i, d := range dumps {
 			for _, n := range []*testServer{master, replica} {
-				n.holdsValue(fmt.Sprint(i), d["type"], d["value"])
-				n.holdsValue(fmt.Sprint("again", i), d["type"], d["value"])
+				n.checkValue(fmt.Sprint(i), d["type"], d["value"])
+				n.checkValue(fmt.Sprint("again", i), d["type"], d["value"])
 			}
 		}
 	})
@@ -113,14 +114,14 @@ func TestRecordedFiles(t *testing.T) {
 					check(t, inspect.CheckRDB(io.Discard, name+".rdb", nil))
 					check(t, inspect.Scan(name+".rdb", nil, inspect.NewJSON(io.Discard).Add))
 				}
-				n := ours(t, func(c *config.Config) {
+				n := startServer(t, func(c *config.Config) {
 					c.Dir, c.AppendOnly, c.AppendFsync, c.EnableDebugCommand = data, isAOF, config.FsyncNo, config.ActionYes
 				})
-				n.holds(want)
-				n.reloads(func() { n.holds(want) })
+				n.checkDataset(want)
+				n.checkReloads(func() { n.checkDataset(want) })
 				if !isAOF {
 					n.replicate(fileText(t, name+".rdb"), "")
-					n.holds(want)
+					n.checkDataset(want)
 				}
 			})
 		}
@@ -134,8 +135,9 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// reloads sends the data set through an RDB file and through commands. The digest must not change.
-func (n *testServer) reloads(verify func()) {
+// checkReloads round-trips the dataset through an RDB file and a command-only AOF. The digest must not
+// change.
+func (n *testServer) checkReloads(verify func()) {
 	n.t.Helper()
 	digest := n.do("DEBUG DIGEST")
 	rewritten := func() bool { return n.info("aof_rewrite_in_progress")+n.info("aof_rewrite_scheduled") == "00" }
@@ -155,15 +157,16 @@ func TestRecordedStreams(t *testing.T) {
 	eachRecordedWriter(t, func(t *testing.T, dir string) {
 		for _, c := range jsonValues(t, dir+"/streams.jsonl") {
 			t.Run(c["case"].(string), func(t *testing.T) {
-				n := ours(t, nil)
+				n := startServer(t, nil)
 				n.replicate(fileText(t, dir+"/empty-snapshot.rdb"), c["stream"].(string))
-				n.holds(c["contents"].(map[string]any))
+				n.checkDataset(c["contents"].(map[string]any))
 			})
 		}
 	})
 }
 
-// The replicas of two masters that migrate slots have, between them, each key that was not flushed, once.
+// After recorded slot migrations between two masters, each key that was not flushed exists on exactly
+// one of their replicas.
 func TestRecordedClusterStreams(t *testing.T) {
 	eachRecordedWriter(t, func(t *testing.T, dir string) {
 		owners, streams := map[string]string{}, map[string][]byte{}
@@ -178,7 +181,7 @@ func TestRecordedClusterStreams(t *testing.T) {
 			}
 		}
 		for side, stream := range streams {
-			n, keys := ours(t, nil), 0
+			n, keys := startServer(t, nil), 0
 			n.replicate(emptySnapshot, string(stream))
 			for key, owner := range owners {
 				if owner == side {

@@ -12,7 +12,7 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// moduleAux returns the auxiliary data of a module. Strings get a zero byte; []byte do not.
+// moduleAux encodes an RDB module aux record. string parts are NUL-terminated; []byte parts are not.
 func moduleAux(name string, version uint64, parts ...any) string {
 	const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 	for i := range name {
@@ -34,7 +34,7 @@ func moduleAux(name string, version uint64, parts ...any) string {
 	return string(append(b, 0))
 }
 
-// The indexes in a file of Redis work after the start, and the log names what is dropped.
+// Search indexes load from a Redis RDB file, and unsupported parts are logged as dropped.
 func TestSearchIndexesOfRedis(t *testing.T) {
 	file := "REDIS0013" + moduleAux("ft_index0", 25, 3,
 		"trees", 0x53|0x8|0x100, 6,
@@ -49,8 +49,8 @@ func TestSearchIndexesOfRedis(t *testing.T) {
 		"docs", 0x53, 1, "tag", 1, "$.tag", 8, 0, -1, 0, []byte{0}, "JSON", 1, "", 0, 0, 0, 0, 1.0, 9, 0, 60000, 0,
 	) + moduleAux("scdtype00", 2, 1, "words", 2, "ash", 1.0, "elm", 1.0) + moduleAux("other-aux", 0, "x") + moduleAux("empty-aux", 0, 0) +
 		"\xf3\x01meta\x02\x07\x00" + "\x04\x03t:1\x03\x01n\x08tall oak\x04kind\x03A;B\x06height\x019\xff" + emptySnapshot[10:]
-	var server *virtual
-	hostile(t, func(c *config.Config) { check(t, os.WriteFile(c.Dir+"/dump.rdb", []byte(file), 0o600)) }, func(t *testing.T, v *virtual) {
+	var server *virtualServer
+	withVirtualServer(t, func(c *config.Config) { check(t, os.WriteFile(c.Dir+"/dump.rdb", []byte(file), 0o600)) }, func(t *testing.T, v *virtualServer) {
 		server = v
 		time.Sleep(time.Second)
 		for line, want := range map[string]string{
@@ -58,7 +58,7 @@ func TestSearchIndexesOfRedis(t *testing.T) {
 			"FT.SEARCH trees @kind:{B} NOCONTENT": "*2", "FT.SEARCH trees @kind:{b} NOCONTENT": "*1",
 			"FT._LIST": "*2", "FT.DICTDUMP words": "*2",
 		} {
-			if got := v.wire().ask("%s", line); got != want {
+			if got := v.newClient().do("%s", line); got != want {
 				t.Errorf("%s: %s, want %s", line, got, want)
 			}
 		}
@@ -71,7 +71,7 @@ func TestSearchIndexesOfRedis(t *testing.T) {
 		}
 	}
 	if n := strings.Count(log, "Dropped while loading"); n != 6 || t.Failed() {
-		t.Errorf("%d things were dropped:\n%s", n, log)
+		t.Errorf("%d items were dropped, want 6:\n%s", n, log)
 	}
 }
 
@@ -80,9 +80,9 @@ func TestSearchCommandsOfRedis(t *testing.T) {
 	stream := streamOfLines("_FT._CREATEIFNX a SCHEMA f TEXT", "_FT._CREATEIFNX a SCHEMA f TEXT", "_FT._CREATEIFNX b SCHEMA f TEXT",
 		"_FT._ALTERIFNX a SCHEMA ADD g TAG", "_FT._ALTERIFNX a SCHEMA ADD g TAG", "_FT._ALIASADDIFNX x a", "_FT._ALIASADDIFNX x a",
 		"_FT._ALIASDELIFX y", "_FT.SYNUPDATE a 1 oak elm", "_FT._DROPINDEXIFX b _FORCEKEEPDOCS", "_FT._DROPIFX b _FORCEKEEPDOCS", "HSET k g t")
-	replica := ours(t, nil)
+	replica := startServer(t, nil)
 	replica.replicate(emptySnapshot, stream)
-	loaded := ours(t, func(c *config.Config) {
+	loaded := startServer(t, func(c *config.Config) {
 		c.AppendOnly = true
 		check(t, os.WriteFile(c.Dir+"/appendonly.aof", []byte(stream), 0o600))
 	})

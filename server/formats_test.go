@@ -23,7 +23,7 @@ func debuggable(c *config.Config) {
 	c.EnableDebugCommand, c.AppendFsync = config.ActionYes, config.FsyncNo
 }
 
-// newerValues are commands that make the key k need an RDB version.
+// newerValues maps command sequences to the RDB version that key k needs afterwards.
 func newerValues() map[string]int {
 	return map[string]int{
 		"XADD k 1-1 f v;XGROUP CREATE k g 0;XREADGROUP GROUP g c STREAMS k >":                                  10,
@@ -38,10 +38,11 @@ func newerValues() map[string]int {
 	}
 }
 
-// Files have the oldest version that holds their data, and every way to copy a value keeps it.
+// RDB files use the oldest version that can hold the data, and values survive DUMP, replication and
+// reloads.
 func TestOldestVersionIsWritten(t *testing.T) {
 	for lines, version := range newerValues() {
-		n, replica := ours(t, debuggable), ours(t, debuggable)
+		n, replica := startServer(t, debuggable), startServer(t, debuggable)
 		saved := func(want int) {
 			t.Helper()
 			n.want("SAVE", "OK")
@@ -50,10 +51,10 @@ func TestOldestVersionIsWritten(t *testing.T) {
 			}
 		}
 		for line := range strings.SplitSeq(lines, ";") {
-			n.tree(anys(line)...)
+			n.tree(splitArgs(line)...)
 		}
 		saved(version)
-		replica.follow(n)
+		replica.replicaOf(n)
 		payload := n.tree("DUMP", "k").(string)
 		if got := rdb.DumpVersion([]byte(payload)); got != version && (got != rdb.Version || version != rdb.VersionFieldTTL) {
 			t.Errorf("%s: payload of version %d", lines, got)
@@ -62,32 +63,33 @@ func TestOldestVersionIsWritten(t *testing.T) {
 		if got := n.list("DEBUG", "DIGEST-VALUE", "copy"); n.do("PTTL k") == "-1" && got[0] != n.list("DEBUG", "DIGEST-VALUE", "k")[0] {
 			t.Errorf("%s: RESTORE changed the value", lines)
 		}
-		replica.inStep(n)
+		replica.waitInSync(n)
 		replica.want("DEBUG DIGEST", n.do("DEBUG DIGEST"))
-		n.reloads(func() { saved(version) })
+		n.checkReloads(func() { saved(version) })
 		n.want("DEL k copy", "2")
 		saved(rdb.Version)
 	}
 }
 
-func anys(line string) (args []any) {
+func splitArgs(line string) (args []any) {
 	for _, w := range strings.Fields(line) {
 		args = append(args, w)
 	}
 	return args
 }
 
-// replicaOfBytes makes v the replica of a master that always sends these bytes.
-func (v *virtual) replicaOfBytes(snapshot, stream string) (client *wire, syncs func() int32) {
+// replicateFake makes v a replica of a fake master that always sends the given snapshot and stream.
+func (v *virtualServer) replicateFake(snapshot, stream string) (client *wireClient, syncs func() int32) {
 	ln, err := v.host.Listen("10.0.0.2:7")
 	check(v.t, err)
-	client = v.wire()
-	syncs = playMaster(v.t, ln, snapshot, stream).Load
-	client.ask("REPLICAOF 10.0.0.2 7")
+	client = v.newClient()
+	syncs = fakeMaster(v.t, ln, snapshot, stream).Load
+	client.do("REPLICAOF 10.0.0.2 7")
 	return client, syncs
 }
 
-// A snapshot that cannot be loaded is requested ever more rarely, the data stay, and INFO has the cause.
+// If the snapshot cannot be loaded, the replica retries with backoff, keeps its data, and reports the
+// cause in INFO.
 func TestUnreadableSnapshotBacksOff(t *testing.T) {
 	for snapshot, cause := range map[string]string{
 		"REDIS0016\x21\x03oak\xff" + emptySnapshot[10:]:            `the value of key "oak" in database 0 has the unknown type 33`,
@@ -96,9 +98,9 @@ func TestUnreadableSnapshotBacksOff(t *testing.T) {
 		"REDIS0010\xff12345678":                                    "wrong checksum",
 		"REDIS0010\xfe\x20\x00\x01k\x01v\xff" + emptySnapshot[10:]: "is in database 32",
 	} {
-		hostile(t, unchanged, func(t *testing.T, v *virtual) {
-			v.wire().ask("SET mine 1")
-			client, syncs := v.replicaOfBytes(snapshot, "")
+		withVirtualServer(t, defaultConfig, func(t *testing.T, v *virtualServer) {
+			v.newClient().do("SET mine 1")
+			client, syncs := v.replicateFake(snapshot, "")
 			time.Sleep(2 * time.Minute)
 			if n := syncs(); n < 3 || n > 8 || client.infoInt("master_sync_failures") != int(n) {
 				t.Errorf("%s: %d snapshots in two minutes, master_sync_failures:%s", cause, n, client.info("master_sync_failures"))
@@ -106,28 +108,28 @@ func TestUnreadableSnapshotBacksOff(t *testing.T) {
 			if got := client.info("master_link_error"); !strings.HasPrefix(got, "the master's snapshot cannot be loaded") || !strings.Contains(got, cause) {
 				t.Errorf("master_link_error:%s, want %s", got, cause)
 			}
-			if got := client.ask("DBSIZE"); got != ":1" {
+			if got := client.do("DBSIZE"); got != ":1" {
 				t.Errorf("DBSIZE %s", got)
 			}
 		})
 	}
 }
 
-// A master that fails while it writes the snapshot forks for each attempt, too.
+// Interrupted transfers also back off, because each attempt makes a Redis master fork.
 func TestBrokenTransferBacksOff(t *testing.T) {
-	hostile(t, unchanged, func(t *testing.T, v *virtual) {
+	withVirtualServer(t, defaultConfig, func(t *testing.T, v *virtualServer) {
 		ln, err := v.host.Listen("10.0.0.2:7")
 		check(t, err)
 		defer ln.Close()
 		go func() {
 			for conn, err := ln.Accept(); err == nil; conn, err = ln.Accept() {
-				psyncOf(conn)
+				serveUntilPSync(conn)
 				fmt.Fprintf(conn, "+FULLRESYNC %s 0\r\n", strings.Repeat("c", 40))
 				conn.Close()
 			}
 		}()
-		client := v.wire()
-		client.ask("REPLICAOF 10.0.0.2 7")
+		client := v.newClient()
+		client.do("REPLICAOF 10.0.0.2 7")
 		time.Sleep(2 * time.Minute)
 		if n := client.infoInt("master_sync_failures"); n < 3 || n > 8 {
 			t.Errorf("%d attempts in two minutes", n)
@@ -135,7 +137,7 @@ func TestBrokenTransferBacksOff(t *testing.T) {
 	})
 }
 
-// Nothing is applied from a command on that would make the following ones change the wrong database.
+// Replication halts at a failing command if later commands would otherwise modify the wrong database.
 func TestStreamHalts(t *testing.T) {
 	inDB40 := "REDIS0010\xfa\x0erepl-stream-db\x0240\x00\x04kept\x011\xff" + emptySnapshot[10:]
 	for _, c := range []struct{ snapshot, lines string }{
@@ -146,10 +148,10 @@ func TestStreamHalts(t *testing.T) {
 		{inDB40, "PING;FLUSHDB"},
 		{inDB40, "SELECT 0;DEL kept;SET kept 1;SELECT -1;FLUSHDB"},
 	} {
-		hostile(t, unchanged, func(t *testing.T, v *virtual) {
-			client, syncs := v.replicaOfBytes(c.snapshot, streamOfLines(strings.Split(c.lines, ";")...))
+		withVirtualServer(t, defaultConfig, func(t *testing.T, v *virtualServer) {
+			client, syncs := v.replicateFake(c.snapshot, streamOfLines(strings.Split(c.lines, ";")...))
 			time.Sleep(time.Minute)
-			got := fmt.Sprint(client.ask("EXISTS kept"), client.ask("DBSIZE"), client.info("master_link_status"), " ", syncs())
+			got := fmt.Sprint(client.do("EXISTS kept"), client.do("DBSIZE"), client.info("master_link_status"), " ", syncs())
 			if reason := client.info("master_link_error"); got != ":1:1down 4" || !strings.HasPrefix(reason, "the master's stream cannot be applied") {
 				t.Errorf("%s: kept, keys, link and synchronizations: %s (%s)", c.lines, got, reason)
 			}
@@ -157,16 +159,16 @@ func TestStreamHalts(t *testing.T) {
 	}
 }
 
-// The commands of slot migrations are applied by replicas and from their append-only files, and refused to clients.
+// Slot migration commands are accepted from the master and from the AOF, but not from clients.
 func TestSlotCommandsOfAMaster(t *testing.T) {
 	x, y := slot.Of([]byte("x")), slot.Of([]byte("y"))
-	n := ours(t, func(c *config.Config) { debuggable(c); c.AppendOnly = true })
+	n := startServer(t, func(c *config.Config) { debuggable(c); c.AppendOnly = true })
 	n.want("TRIMSLOTS RANGES 1 0 16383", errOnlyReplicated.Error())
 	n.replicate(emptySnapshot, streamOfLines("MSET {x}a 1 {x}b 1 {y}a 1 {z}a 1", "CLUSTER SYNCSLOTS ACK",
 		"CLUSTER SETSLOT 1 MIGRATING id TIMEOUT 100", "CLUSTER FAILOVER FORCE REPLICAID id", fmt.Sprint("CLUSTER FLUSHSLOT ", y, " ASYNC"),
 		"MULTI", fmt.Sprint("TRIMSLOTS RANGES 2 0 0 ", x, " ", x), "CLUSTER SYNCSLOTS CONF a b", "EXEC"))
 	for range 2 {
-		if got := n.ask("KEYS *"); !strings.Contains(got, "{z}a") || n.do("DBSIZE") != "1" {
+		if got := n.doQuoted("KEYS *"); !strings.Contains(got, "{z}a") || n.do("DBSIZE") != "1" {
 			t.Errorf("keys %s", got)
 		}
 		n.want("REPLICAOF NO ONE", "OK")
@@ -175,7 +177,7 @@ func TestSlotCommandsOfAMaster(t *testing.T) {
 	}
 }
 
-// A cluster node deletes a slot's keys by its lists, and has one database.
+// In cluster mode, CLUSTER FLUSHSLOT deletes keys using the per-slot index.
 func TestSlotCommandsInACluster(t *testing.T) {
 	n := newShardedTest(t, nil).nodes[slot.Of([]byte("x"))/slotsPerShard]
 	n.want("MSET {x}a 1 {x}b 1", "OK")
@@ -191,18 +193,18 @@ func TestClusterReplicaHaltsAtSelect(t *testing.T) {
 	n := newShardedTest(t, func(i int, s *Server) { first = cmp.Or(first, s) }).nodes[0]
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	check(t, err)
-	playMaster(t, ln, emptySnapshot, streamOfLines("SET {b}kept 1", "SELECT 1", "SET {b}wrong 1", "FLUSHDB"))
+	fakeMaster(t, ln, emptySnapshot, streamOfLines("SET {b}kept 1", "SELECT 1", "SET {b}wrong 1", "FLUSHDB"))
 	check(t, first.loop.Do(func() error {
 		_, err := first.repl.Replicaof(bytes.Split([]byte(ln.Addr().String()), []byte(":")), false, "", first.loop.Now())
 		first.applyReplActions()
 		return err
 	}))
-	eventually(t, "it names the cause", func() bool { return strings.Contains(n.info("master_link_error"), "cluster-databases") })
+	eventually(t, "INFO reports the cause", func() bool { return strings.Contains(n.info("master_link_error"), "cluster-databases") })
 	n.want("DBSIZE", "1")
 }
 
-// typesIn returns the header of a snapshot, and its keys with their values' times.
-func typesIn(t *testing.T, snapshot string) string {
+// summarizeRDB returns a snapshot's header, followed by its keys and their field expiry times.
+func summarizeRDB(t *testing.T, snapshot string) string {
 	t.Helper()
 	got := snapshot[:rdb.HeaderLen]
 	for r := rdb.NewReader(strings.NewReader(snapshot), rdb.ReaderOptions{}); ; {
@@ -220,42 +222,42 @@ func typesIn(t *testing.T, snapshot string) string {
 // valkeyHash is the layout of a hash whose field a expires at 4102444800000, as Valkey 9 has it.
 const valkeyHash = "\x01\x01a\x01v\x00\xd8\xc3\x2c\xbb\x03\x00\x00"
 
-// A Valkey 9 replica gets field TTLs in its own format, while another replica gets ours, and it is
-// refused what it cannot hold.
+// A Valkey 9 replica gets field TTLs in Valkey's RDB format, while other replicas get the Redis format.
+// It is rejected if the dataset has a type it does not support.
 func TestValkeyReplica(t *testing.T) {
-	hostile(t, func(c *config.Config) { c.ReplDisklessSyncDelay = 1 }, func(t *testing.T, v *virtual) {
-		client, valkey, other := v.wire(), v.wire(), v.wire()
-		client.ask("HSETEX h PXAT 4102444800000 FIELDS 1 a v")
-		for w, about := range map[*wire]string{valkey: "version 9.1.0", other: "capa field-ttl capa rdb-14"} {
-			w.ask("REPLCONF listening-port 1 capa eof capa psync2 %s", about)
-			w.says("PSYNC ? -1\r\n")
+	withVirtualServer(t, func(c *config.Config) { c.ReplDisklessSyncDelay = 1 }, func(t *testing.T, v *virtualServer) {
+		client, valkey, other := v.newClient(), v.newClient(), v.newClient()
+		client.do("HSETEX h PXAT 4102444800000 FIELDS 1 a v")
+		for w, about := range map[*wireClient]string{valkey: "version 9.1.0", other: "capa field-ttl capa rdb-14"} {
+			w.do("REPLCONF listening-port 1 capa eof capa psync2 %s", about)
+			w.send("PSYNC ? -1\r\n")
 		}
-		for w, want := range map[*wire]string{valkey: "VALKEY080", other: "REDIS0012"} {
+		for w, want := range map[*wireClient]string{valkey: "VALKEY080", other: "REDIS0012"} {
 			got := w.snapshot()
-			if typesIn(t, got) != want+" h[4102444800000]" || strings.Contains(got, "\x16\x01h"+valkeyHash) != (w == valkey) {
+			if summarizeRDB(t, got) != want+" h[4102444800000]" || strings.Contains(got, "\x16\x01h"+valkeyHash) != (w == valkey) {
 				t.Errorf("snapshot %q, want %s", got, want)
 			}
 		}
-		client.says(string(request("RESTORE", "r", "0", string(rdb.AppendDumpRaw(nil, rdb.TypeValkeyHash, []byte(valkeyHash), 80)))))
-		client.hears("+OK\r\n")
+		client.send(string(request("RESTORE", "r", "0", string(rdb.AppendDumpRaw(nil, rdb.TypeValkeyHash, []byte(valkeyHash), 80)))))
+		client.expect("+OK\r\n")
 		plain := rdb.AppendDumpRaw(nil, rdb.TypeHash, []byte("\x01\x01a\x01v"), rdb.Version)
 		for _, want := range []string{"MULTI", "SELECT 0", "RESTORE r 0 " + string(plain), "HPEXPIREAT r 4102444800000 FIELDS 1 a", "EXEC"} {
-			if got := valkey.next(); got != want {
+			if got := valkey.nextCommand(); got != want {
 				t.Errorf("propagated %q, want %q", got, want)
 			}
 		}
-		client.ask("ARSET list 0 x")
-		valkey.ends()
-		again := v.wire()
-		again.ask("REPLCONF version 9.1.0")
-		if got := again.ask("PSYNC ? -1"); !strings.Contains(got, `key "list" in database 0 is an array`) || client.info("connected_slaves") != "1" {
+		client.do("ARSET list 0 x")
+		valkey.expectClosed()
+		again := v.newClient()
+		again.do("REPLCONF version 9.1.0")
+		if got := again.do("PSYNC ? -1"); !strings.Contains(got, `key "list" in database 0 is an array`) || client.info("connected_slaves") != "1" {
 			t.Errorf("PSYNC: %s; %s replicas", got, client.info("connected_slaves"))
 		}
 	})
 }
 
 // snapshot reads the reply to PSYNC up to the stream, and returns the snapshot.
-func (w *wire) snapshot() string {
+func (w *wireClient) snapshot() string {
 	mark, found := "", false
 	for !found {
 		mark, found = strings.CutPrefix(w.line(), "$EOF:")
@@ -266,13 +268,14 @@ func (w *wire) snapshot() string {
 		check(w.t, err)
 		got = append(got, b)
 	}
-	w.says("REPLCONF ACK 0\r\n")
+	w.send("REPLCONF ACK 0\r\n")
 	return strings.TrimSuffix(string(got), mark)
 }
 
-// MIGRATE writes Valkey's format to Valkey 9, and says why another target refuses a key, which then stays.
+// MIGRATE uses Valkey's format for a Valkey 9 target. If a target rejects the key, the error explains
+// why and the key is kept.
 func TestMigrateFieldTTLs(t *testing.T) {
-	n := ours(t, nil)
+	n := startServer(t, nil)
 	for _, c := range []struct{ info, hello, want string }{
 		{"+valkey_version:9.1.0", "-ERR", "OK"},
 		{"-NOPERM", "*4\r\n+server\r\n+valkey\r\n+version\r\n+9.0.1", "OK"},
@@ -295,29 +298,29 @@ func TestMigrateFieldTTLs(t *testing.T) {
 		n.want("HSETEX h PXAT 4102444800000 FIELDS 1 a v", "1")
 		n.want("MIGRATE "+strings.Replace(ln.Addr().String(), ":", " ", 1)+" h 0 5000 AUTH secret", c.want)
 		if stays := n.do("EXISTS h") == "1"; stays == (c.want == "OK") {
-			t.Errorf("%s: the key stays: %v", c.info, stays)
+			t.Errorf("%s: key still exists = %v", c.info, stays)
 		}
 	}
 }
 
 func TestConvertForAnotherServer(t *testing.T) {
-	n := ours(t, nil)
+	n := startServer(t, nil)
 	n.want("HSETEX h PXAT 4102444800000 FIELDS 1 a v", "1")
 	n.want("SAVE", "OK")
 	from, to := n.dir+"/dump.rdb", t.TempDir()+"/new.rdb"
 	if _, err := inspect.Convert(from, to, "redis-7.0"); err == nil || !strings.Contains(err.Error(), `key "h" in database 0 is a hash with field TTLs`) {
 		t.Errorf("for Redis 7.0: %v", err)
 	}
-	_, err := inspect.Convert(from, to, "valkey-9") // so the failure has left no file
+	_, err := inspect.Convert(from, to, "valkey-9") // also checks that the failure left no file
 	check(t, err)
-	if got := fileText(t, to); typesIn(t, got) != "VALKEY080 h[4102444800000]" || !strings.Contains(got, "\x16\x01h"+valkeyHash) {
+	if got := fileText(t, to); summarizeRDB(t, got) != "VALKEY080 h[4102444800000]" || !strings.Contains(got, "\x16\x01h"+valkeyHash) {
 		t.Errorf("converted to %q", got)
 	}
 	if _, err := inspect.Convert(from, from, "valkey-9"); err == nil {
 		t.Error("an existing file was overwritten")
 	}
 	check(t, os.Rename(to, from))
-	ours(t, func(c *config.Config) { c.Dir = copyDump(t, n) }).want("HGET h a", "v")
+	startServer(t, func(c *config.Config) { c.Dir = copyDump(t, n) }).want("HGET h a", "v")
 }
 
 func TestConvertRefusesWhatTheTargetCannotLoad(t *testing.T) {
@@ -326,7 +329,7 @@ func TestConvertRefusesWhatTheTargetCannotLoad(t *testing.T) {
 		"vector set":   {"VADD", "v", "VALUES", "1", "1", "a"},
 	} {
 		dir := t.TempDir()
-		n := ours(t, func(c *config.Config) { c.Dir = dir })
+		n := startServer(t, func(c *config.Config) { c.Dir = dir })
 		n.send(argv...)
 		n.want("SAVE", "OK")
 		if _, err := inspect.Convert(filepath.Join(dir, "dump.rdb"), filepath.Join(dir, "new.rdb"), "redis-7.0"); err == nil || !strings.Contains(err.Error(), want) {

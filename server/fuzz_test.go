@@ -15,9 +15,8 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// FuzzDispatch sends arbitrary bytes to a server: it must not panic, whatever is
-// refused must not hold up others, and the connection itself must still be served or
-// be closed.
+// FuzzDispatch sends arbitrary bytes to a server, which must not panic, stall other clients or fail to
+// shut down.
 func FuzzDispatch(f *testing.F) {
 	for _, seed := range []string{
 		"PING\r\n", "*2\r\n$3\r\nGET\r\n$1\r\nk\r\n", "*1\r\n$-2\r\n", "SET k v EX 10\r\nGETEX k PERSIST\r\nAPPEND k x\r\n",
@@ -32,12 +31,12 @@ func FuzzDispatch(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if tooMuch(data) {
+		if unsafeFuzzInput(data) {
 			t.Skip()
 		}
-		begun := growth.ProcessTime()
+		started := growth.ProcessTime()
 		defer func() {
-			if d := growth.ProcessTime() - begun; d > 2*time.Second {
+			if d := growth.ProcessTime() - started; d > 2*time.Second {
 				t.Errorf("took %v: %q", d, data)
 			}
 		}()
@@ -58,21 +57,22 @@ func FuzzDispatch(f *testing.F) {
 		go func() { _, _ = io.Copy(io.Discard, hostile) }()
 		_ = hostile.SetWriteDeadline(time.Now().Add(5 * time.Second))
 		_, _ = hostile.Write(data)
-		answersPing(t, other)
+		checkPing(t, other)
 		hostile.Close()
-		answersPing(t, other)
+		checkPing(t, other)
 		other.Close()
 		stop()
 		select {
 		case <-done:
 		case <-time.After(20 * time.Second):
-			t.Fatal("the server does not end")
+			t.Fatal("the server did not shut down")
 		}
 	})
 }
 
-// tooMuch keeps out what may rightly take long, end the server, or reach out of it.
-func tooMuch(data []byte) bool {
+// unsafeFuzzInput reports whether data may contain a command that is legitimately slow, stops the
+// server, or has external effects.
+func unsafeFuzzInput(data []byte) bool {
 	lower := strings.ToLower(string(data))
 	for _, word := range []string{"debug", "shutdown", "replicaof", "slaveof", "config", "save", "pause", "requirepass", "setrange", "failover"} {
 		if strings.Contains(lower, word) {
@@ -83,7 +83,7 @@ func tooMuch(data []byte) bool {
 }
 
 func serveFuzzed(t *testing.T, ln net.Listener) (stop func(), done chan error) {
-	return serveFuzzedWith(t, ln, unchanged)
+	return serveFuzzedWith(t, ln, defaultConfig)
 }
 
 func serveFuzzedWith(t *testing.T, ln net.Listener, change func(*config.Config)) (stop func(), done chan error) {
@@ -100,7 +100,7 @@ func serveFuzzedWith(t *testing.T, ln net.Listener, change func(*config.Config))
 	return cancel, done
 }
 
-func answersPing(t *testing.T, conn net.Conn) {
+func checkPing(t *testing.T, conn net.Conn) {
 	t.Helper()
 	_ = conn.SetDeadline(time.Now().Add(20 * time.Second))
 	if _, err := io.WriteString(conn, "PING\r\n"); err != nil {
@@ -108,7 +108,7 @@ func answersPing(t *testing.T, conn net.Conn) {
 	}
 	var b [64]byte
 	n, err := io.ReadAtLeast(conn, b[:], len("+PONG\r\n"))
-	// Somebody may have killed it, or made it a stranger: that is an answer too.
+	// A closed connection is acceptable: the input may have killed this client or changed its user.
 	if err != nil && !strings.Contains(err.Error(), "EOF") && !strings.Contains(err.Error(), "reset") ||
 		err == nil && !strings.HasPrefix(string(b[:n]), "+PONG\r\n") {
 		t.Fatalf("PING: %q, %v", b[:n], err)

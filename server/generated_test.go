@@ -36,7 +36,7 @@ func fixtures() []string {
 	}
 }
 
-// Values for arguments: the ordinary ones let a command get far enough to meet an extreme one.
+// Argument values. Ordinary values get a command through enough validation to reach an extreme one.
 var (
 	ordinaryValues = map[string][]string{
 		"integer": {"1", "1", "2", "2", "3", "10", "0"},
@@ -49,14 +49,14 @@ var (
 		"$[-9223372036854775808:9223372036854775807:9223372036854775807]", "$..[?(@>1e308)]", "[[", "null", "{}", "[1e308]"}
 )
 
-// argument is an entry of a command's description.
+// argument is an argument specification from COMMAND DOCS.
 type argument struct {
 	Name, Type, Token  string
 	Optional, Multiple bool
 	Arguments          []argument
 }
 
-// generator makes commands from their descriptions.
+// generator builds random commands from their argument specifications.
 type generator struct {
 	*rand.Rand
 	group string
@@ -64,7 +64,7 @@ type generator struct {
 
 func (g *generator) pick(from []string) string { return from[g.IntN(len(from))] }
 
-func (g *generator) words(all []argument) (argv []string) {
+func (g *generator) args(all []argument) (argv []string) {
 	for _, a := range all {
 		n := 1
 		if a.Optional && g.IntN(3) > 0 {
@@ -87,9 +87,9 @@ func (g *generator) value(a argument) []string {
 	case a.Type == "pure-token":
 		return nil
 	case a.Type == "block":
-		return g.words(a.Arguments)
+		return g.args(a.Arguments)
 	case a.Type == "oneof":
-		return g.words(a.Arguments[g.IntN(len(a.Arguments)):][:1])
+		return g.args(a.Arguments[g.IntN(len(a.Arguments)):][:1])
 	case a.Type == "key":
 		return []string{g.pick([]string{g.group, g.group, g.group, "other", fmt.Sprint(g.group, g.IntN(8))})}
 	case g.IntN(4) == 0:
@@ -100,7 +100,7 @@ func (g *generator) value(a argument) []string {
 	return []string{g.pick(ordinaryValues["string"])}
 }
 
-// mutate replaces, drops or repeats a word.
+// mutate replaces or duplicates an argument, or truncates the command.
 func (g *generator) mutate(argv []string) []string {
 	argv, at := slices.Clone(argv), 1+g.IntN(len(argv)-1)
 	switch g.IntN(8) {
@@ -187,13 +187,13 @@ func TestGeneratedCommands(t *testing.T) {
 	change := func(c *config.Config) {
 		c.EnableDebugCommand, c.AppendOnly, c.MaxMemory, c.ProtoMaxBulkLen = config.ActionYes, true, 8<<20, 1<<20
 	}
-	master, replica := ours(t, change), ours(t, func(c *config.Config) { c.EnableDebugCommand = config.ActionYes })
-	replica.follow(master)
-	resp3 := master.another()
+	master, replica := startServer(t, change), startServer(t, func(c *config.Config) { c.EnableDebugCommand = config.ActionYes })
+	replica.replicaOf(master)
+	resp3 := master.newClient()
 	resp3.do("HELLO 3")
 	compare := func(what string) {
 		t.Helper()
-		replica.inStep(master)
+		replica.waitInSync(master)
 		if got, want := replica.state(), master.state(); got != want {
 			t.Fatalf("%s: the replica has %s, the master %s", what, got, want)
 		}
@@ -208,8 +208,8 @@ func TestGeneratedCommands(t *testing.T) {
 			for i := range 24 * len(docs) {
 				d := docs[g.IntN(len(docs))]
 				var args []argument
-				_ = json.Unmarshal(d.Arguments, &args) // some have none
-				[]*testServer{master, resp3}[i%2].try(append(strings.Fields(d.Name), g.words(args)...))
+				_ = json.Unmarshal(d.Arguments, &args) // some commands have no arguments
+				[]*testServer{master, resp3}[i%2].try(append(strings.Fields(d.Name), g.args(args)...))
 			}
 			compare(fmt.Sprint("seed ", seed, ", ", group))
 		}
@@ -234,7 +234,7 @@ func TestGeneratedCommands(t *testing.T) {
 	}
 }
 
-// exampleCommands returns the commands of a page of examples that have arguments and do not block.
+// exampleCommands returns the non-blocking commands with arguments from an examples file.
 func exampleCommands(t *testing.T, page string) (all [][]string) {
 	text, err := os.ReadFile("command/testdata/examples/" + page + ".txt")
 	if err != nil {
@@ -252,7 +252,7 @@ func exampleCommands(t *testing.T, page string) (all [][]string) {
 
 // Generic commands work on a key of every type, and the fixtures have all types.
 func TestGenericCommandsKnowEveryType(t *testing.T) {
-	n := ours(t, func(c *config.Config) { c.EnableDebugCommand = config.ActionYes })
+	n := startServer(t, func(c *config.Config) { c.EnableDebugCommand = config.ActionYes })
 	for _, line := range fixtures() {
 		n.do(line)
 	}
@@ -262,10 +262,10 @@ func TestGenericCommandsKnowEveryType(t *testing.T) {
 	types := make(map[string]bool)
 	for _, v := range keys.Array {
 		key := v.Text()
-		name, digest := n.do("TYPE "+key), n.said("DEBUG DIGEST-VALUE "+key)
+		name, digest := n.do("TYPE "+key), n.doFlat("DEBUG DIGEST-VALUE "+key)
 		types[name] = true
 		for _, spelling := range []string{name, strings.ToLower(name), strings.ToUpper(name)} {
-			if got := n.said("SCAN 0 COUNT 1000 MATCH " + key + " TYPE " + spelling); got != "[0 ["+key+"]]" {
+			if got := n.doFlat("SCAN 0 COUNT 1000 MATCH " + key + " TYPE " + spelling); got != "[0 ["+key+"]]" {
 				t.Errorf("SCAN TYPE %s = %s", spelling, got)
 			}
 		}
@@ -276,7 +276,7 @@ func TestGenericCommandsKnowEveryType(t *testing.T) {
 			}
 		}
 		n.do("SELECT 1")
-		if n.said("DEBUG DIGEST-VALUE renamed") != digest {
+		if n.doFlat("DEBUG DIGEST-VALUE renamed") != digest {
 			t.Errorf("the copy of a %s differs", name)
 		}
 		n.want("UNLINK renamed", "1")

@@ -11,11 +11,11 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// A snapshot carries the graph of a vector field to a reload and to a replica. The graph is so poor that
-// one built in another order would give other results.
+// Snapshots preserve a vector field's HNSW graph across a reload and a full sync. The test uses a
+// low-recall graph, so rebuilding it in another order would change the results.
 func TestSnapshotsCarryTheGraph(t *testing.T) {
 	debug := func(c *config.Config) { c.EnableDebugCommand = config.ActionYes }
-	master, replica := ours(t, debug), ours(t, debug)
+	master, replica := startServer(t, debug), startServer(t, debug)
 	master.do("FT.CREATE i SCHEMA v VECTOR HNSW 10 TYPE FLOAT32 DIM 32 DISTANCE_METRIC COSINE M 4 EF_CONSTRUCTION 10")
 	r := rand.New(rand.NewPCG(1, 1))
 	for i := range 600 {
@@ -40,18 +40,18 @@ func TestSnapshotsCarryTheGraph(t *testing.T) {
 	if results(master) != want {
 		t.Error("the graph differs after a reload")
 	}
-	replica.follow(master)
-	replica.inStep(master)
+	replica.replicaOf(master)
+	replica.waitInSync(master)
 	if results(replica) != want {
 		t.Error("the graph differs after a full sync")
 	}
 }
 
-// In a turn that is too old, a client that links vectors executes one command and then lets others in.
+// Once the time slice is used up, a client that inserts vectors yields after each command.
 func TestVectorWritesYield(t *testing.T) {
 	for _, argv := range [][]string{{"HSET", "", "v", "abcd"}, {"VADD", "", "FP32", "abcd", "e"}} {
-		h := newHall(t, 1)
-		c := h.enter(1, strings.Fields("FT.CREATE i PREFIX 1 HSET SCHEMA v VECTOR HNSW 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2")...)[0]
+		h := newLooplessServer(t, 1)
+		c := h.addClients(1, strings.Fields("FT.CREATE i PREFIX 1 HSET SCHEMA v VECTOR HNSW 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2")...)[0]
 		var pipeline []byte
 		for i := range 10 {
 			argv[1] = fmt.Sprint(argv[0], i)
@@ -61,12 +61,12 @@ func TestVectorWritesYield(t *testing.T) {
 		c.consume(pipeline)
 		for want := 1; want <= 10; want++ {
 			if got := h.space.DB(0).Len(); got != want {
-				t.Fatalf("%s: %d commands were executed in %d turns", argv[0], got, want)
+				t.Fatalf("%s: %d commands executed in %d iterations", argv[0], got, want)
 			}
 			h.resumeYielded()
 		}
 		if len(h.yielded) > 0 || h.indexes.Busy() {
-			t.Errorf("%s: work is left", argv[0])
+			t.Errorf("%s: indexing work is still pending", argv[0])
 		}
 	}
 }

@@ -14,16 +14,16 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// hall is a server without a loop, for any number of clients.
-type hall struct {
+// looplessServer is a server whose event loop is driven manually by the test.
+type looplessServer struct {
 	*Server
 	t *testing.T
 }
 
-func newHall(t *testing.T, databases int) hall {
+func newLooplessServer(t *testing.T, databases int) looplessServer {
 	cfg := config.New()
 	cfg.Dir, cfg.SlowlogLogSlowerThan, cfg.Databases = t.TempDir(), -1, databases
-	cfg.SavePoints = nil // FLUSHALL would begin to write a file, and nobody waits for that
+	cfg.SavePoints = nil // FLUSHALL would otherwise write an RDB file
 	cfg.ACLFile = filepath.Join(cfg.Dir, "users.acl")
 	if err := os.WriteFile(cfg.ACLFile, nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -32,11 +32,11 @@ func newHall(t *testing.T, databases int) hall {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return hall{s, t}
+	return looplessServer{s, t}
 }
 
-// enters is n clients that come and send the same.
-func (h hall) enter(n int, argv ...string) []*session {
+// addClients connects n clients, each of which sends argv if it is given.
+func (h looplessServer) addClients(n int, argv ...string) []*session {
 	all := make([]*session, n)
 	for i := range all {
 		c := h.newSession()
@@ -44,14 +44,14 @@ func (h hall) enter(n int, argv ...string) []*session {
 		h.addSession(c)
 		all[i] = c
 		if len(argv) > 0 {
-			h.say(c, argv...)
+			h.exec(c, argv...)
 		}
 	}
 	return all
 }
 
-// say is one turn of the loop with a client's command.
-func (h hall) say(c *session, argv ...string) {
+// exec runs one command in a simulated event-loop iteration.
+func (h looplessServer) exec(c *session, argv ...string) {
 	h.startIteration()
 	c.consume(request(argv...))
 	h.resumeSessions()
@@ -62,14 +62,14 @@ func (h hall) say(c *session, argv ...string) {
 	h.evictSessions()
 }
 
-// leave is the end of many connections, in no order.
-func (h hall) leave(all []*session) {
+// closeAll disconnects the clients in random order.
+func (h looplessServer) closeAll(all []*session) {
 	for _, i := range rand.New(rand.NewPCG(1, 2)).Perm(len(all)) {
 		all[i].close(closePeerHangup)
 	}
 }
 
-// names are a command, and n different words after it.
+// names returns command followed by n distinct arguments.
 func names(n int, command ...string) []string {
 	for i := range n {
 		command = append(command, fmt.Sprint("name:", i))
@@ -77,7 +77,7 @@ func names(n int, command ...string) []string {
 	return command
 }
 
-// pairs is names with a value for each.
+// pairs is like names, with a value after each name.
 func pairs(n int, command ...string) []string {
 	for i := range n {
 		command = append(command, fmt.Sprint("name:", i), "value")
@@ -85,206 +85,206 @@ func pairs(n int, command ...string) []string {
 	return command
 }
 
-// Ten times as much of anything that clients can have many of costs about ten times as much:
-// nothing that is done for one of them looks at all.
+// Cost is linear in the number of clients, keys, subscriptions and so on: no per-item operation scans
+// all items.
 func TestCostGrowsWithTheWork(t *testing.T) {
 	for _, test := range []struct {
 		name    string
 		n       int
-		prepare func(h hall, n int) (work func())
+		prepare func(h looplessServer, n int) (work func())
 	}{
-		{"clients leave", 200, func(h hall, n int) func() {
-			all := h.enter(n)
-			return func() { h.leave(all) }
+		{"clients disconnect", 200, func(h looplessServer, n int) func() {
+			all := h.addClients(n)
+			return func() { h.closeAll(all) }
 		}},
-		{"CLIENT LIST", 100, func(h hall, n int) func() {
-			c := h.enter(n)[0]
-			return func() { h.say(c, "CLIENT", "LIST") }
+		{"CLIENT LIST", 100, func(h looplessServer, n int) func() {
+			c := h.addClients(n)[0]
+			return func() { h.exec(c, "CLIENT", "LIST") }
 		}},
-		{"CLIENT KILL", 200, func(h hall, n int) func() {
-			c := h.enter(n)[0]
-			return func() { h.say(c, "CLIENT", "KILL", "TYPE", "normal") }
+		{"CLIENT KILL", 200, func(h looplessServer, n int) func() {
+			c := h.addClients(n)[0]
+			return func() { h.exec(c, "CLIENT", "KILL", "TYPE", "normal") }
 		}},
-		{"clients leave with patterns of their own", 20, func(h hall, n int) func() {
-			all := h.enter(n)
+		{"pattern subscribers disconnect", 20, func(h looplessServer, n int) func() {
+			all := h.addClients(n)
 			for i, c := range all {
-				h.say(c, names(20, "PSUBSCRIBE", fmt.Sprint(i))...)
+				h.exec(c, names(20, "PSUBSCRIBE", fmt.Sprint(i))...)
 				for j := range 20 {
-					h.say(c, "PSUBSCRIBE", fmt.Sprint(i, ":", j))
+					h.exec(c, "PSUBSCRIBE", fmt.Sprint(i, ":", j))
 				}
 			}
-			return func() { h.leave(all) }
+			return func() { h.closeAll(all) }
 		}},
-		{"clients leave a channel", 200, func(h hall, n int) func() {
-			all := h.enter(n, "SUBSCRIBE", "news")
-			return func() { h.leave(all) }
+		{"channel subscribers disconnect", 200, func(h looplessServer, n int) func() {
+			all := h.addClients(n, "SUBSCRIBE", "news")
+			return func() { h.closeAll(all) }
 		}},
-		{"a message for many", 100, func(h hall, n int) func() {
-			h.enter(n, "SUBSCRIBE", "news")
-			c := h.enter(1)[0]
-			return func() { h.say(c, "PUBLISH", "news", "hello") }
+		{"publish to many subscribers", 100, func(h looplessServer, n int) func() {
+			h.addClients(n, "SUBSCRIBE", "news")
+			c := h.addClients(1)[0]
+			return func() { h.exec(c, "PUBLISH", "news", "hello") }
 		}},
-		{"subscribe and unsubscribe", 100, func(h hall, n int) func() {
-			c := h.enter(1)[0]
+		{"subscribe and unsubscribe", 100, func(h looplessServer, n int) func() {
+			c := h.addClients(1)[0]
 			return func() {
 				for _, k := range []string{"", "P", "S"} {
-					h.say(c, names(n, k+"SUBSCRIBE")...)
-					h.say(c, k+"UNSUBSCRIBE")
+					h.exec(c, names(n, k+"SUBSCRIBE")...)
+					h.exec(c, k+"UNSUBSCRIBE")
 				}
 			}
 		}},
-		{"watched keys change", 100, func(h hall, n int) func() {
-			c := h.enter(1)[0]
-			h.say(h.enter(1)[0], names(n, "WATCH")...)
+		{"watched keys change", 100, func(h looplessServer, n int) func() {
+			c := h.addClients(1)[0]
+			h.exec(h.addClients(1)[0], names(n, "WATCH")...)
 			set := pairs(n, "MSET")
-			return func() { h.say(c, set...) }
+			return func() { h.exec(c, set...) }
 		}},
-		{"watch and unwatch", 100, func(h hall, n int) func() {
-			c, watch := h.enter(1)[0], names(n, "WATCH")
+		{"watch and unwatch", 100, func(h looplessServer, n int) func() {
+			c, watch := h.addClients(1)[0], names(n, "WATCH")
 			return func() {
-				h.say(c, watch...)
-				h.say(c, "UNWATCH")
+				h.exec(c, watch...)
+				h.exec(c, "UNWATCH")
 			}
 		}},
-		{"many watch one key", 100, func(h hall, n int) func() {
-			all := h.enter(n)
+		{"many clients watch one key", 100, func(h looplessServer, n int) func() {
+			all := h.addClients(n)
 			return func() {
 				for _, c := range all {
-					h.say(c, "WATCH", "key")
+					h.exec(c, "WATCH", "key")
 				}
-				h.say(all[0], "SET", "key", "1")
-				h.leave(all)
+				h.exec(all[0], "SET", "key", "1")
+				h.closeAll(all)
 			}
 		}},
-		{"a transaction", 100, func(h hall, n int) func() {
-			c := h.enter(1)[0]
+		{"a transaction", 100, func(h looplessServer, n int) func() {
+			c := h.addClients(1)[0]
 			return func() {
-				h.say(c, "MULTI")
+				h.exec(c, "MULTI")
 				for range n {
-					h.say(c, "INCR", "key")
+					h.exec(c, "INCR", "key")
 				}
-				h.say(c, "EXEC")
+				h.exec(c, "EXEC")
 			}
 		}},
-		{"clients leave in a pause", 200, func(h hall, n int) func() {
-			h.enter(1, "CLIENT", "PAUSE", "100000")
-			all := h.enter(n, "GET", "key")
-			return func() { h.leave(all) }
+		{"paused clients disconnect", 200, func(h looplessServer, n int) func() {
+			h.addClients(1, "CLIENT", "PAUSE", "100000")
+			all := h.addClients(n, "GET", "key")
+			return func() { h.closeAll(all) }
 		}},
-		{"clients wait for a key", 100, func(h hall, n int) func() {
-			all := h.enter(n)
+		{"clients wait for a key", 100, func(h looplessServer, n int) func() {
+			all := h.addClients(n)
 			return func() {
 				for _, c := range all {
-					h.say(c, "BLPOP", "list", "0")
+					h.exec(c, "BLPOP", "list", "0")
 				}
-				h.say(h.enter(1)[0], names(n/2, "RPUSH", "list")...)
-				h.leave(all)
+				h.exec(h.addClients(1)[0], names(n/2, "RPUSH", "list")...)
+				h.closeAll(all)
 			}
 		}},
-		{"a client waits for keys", 100, func(h hall, n int) func() {
-			all, wait := h.enter(2), append(names(n, "BLPOP"), "0")
+		{"a client waits for keys", 100, func(h looplessServer, n int) func() {
+			all, wait := h.addClients(2), append(names(n, "BLPOP"), "0")
 			return func() {
-				h.say(all[0], wait...)
-				h.say(all[1], "RPUSH", "name:5", "x")
+				h.exec(all[0], wait...)
+				h.exec(all[1], "RPUSH", "name:5", "x")
 			}
 		}},
-		{"clients wait for replicas", 100, func(h hall, n int) func() {
-			all := h.enter(n)
+		{"clients wait for replicas", 100, func(h looplessServer, n int) func() {
+			all := h.addClients(n)
 			return func() {
 				for _, c := range all {
-					h.say(c, "WAIT", "1", "0")
+					h.exec(c, "WAIT", "1", "0")
 				}
-				h.leave(all)
+				h.closeAll(all)
 			}
 		}},
-		{"users are loaded again", 50, func(h hall, n int) func() {
+		{"ACL LOAD", 50, func(h looplessServer, n int) func() {
 			var before, after strings.Builder
 			for i := range n {
 				fmt.Fprintf(&before, "user u%d on nopass +@all ~a*\n", i)
 				fmt.Fprintf(&after, "user u%d on nopass +@all ~b*\n", i)
 			}
-			admin, all := h.enter(1)[0], h.enter(n)
+			admin, all := h.addClients(1)[0], h.addClients(n)
 			h.writeUsers(before.String())
-			h.say(admin, "ACL", "LOAD")
+			h.exec(admin, "ACL", "LOAD")
 			for i, c := range all {
-				h.say(c, "AUTH", fmt.Sprint("u", i), "")
+				h.exec(c, "AUTH", fmt.Sprint("u", i), "")
 			}
 			h.writeUsers(after.String())
 			return func() {
-				h.say(admin, "ACL", "LOAD")
+				h.exec(admin, "ACL", "LOAD")
 				if h.sessions.Len() != 1 {
 					h.t.Errorf("%d sessions are left", h.sessions.Len())
 				}
 			}
 		}},
-		{"users are deleted", 50, func(h hall, n int) func() {
-			admin, all := h.enter(1)[0], h.enter(n)
+		{"users are deleted", 50, func(h looplessServer, n int) func() {
+			admin, all := h.addClients(1)[0], h.addClients(n)
 			for i, c := range all {
-				h.say(admin, "ACL", "SETUSER", fmt.Sprint("name:", i), "on", "nopass", "+@all")
-				h.say(c, "AUTH", fmt.Sprint("name:", i), "")
+				h.exec(admin, "ACL", "SETUSER", fmt.Sprint("name:", i), "on", "nopass", "+@all")
+				h.exec(c, "AUTH", fmt.Sprint("name:", i), "")
 			}
-			return func() { h.say(admin, names(n, "ACL", "DELUSER")...) }
+			return func() { h.exec(admin, names(n, "ACL", "DELUSER")...) }
 		}},
-		{"a user with many rules", 100, func(h hall, n int) func() {
+		{"a user with many rules", 100, func(h looplessServer, n int) func() {
 			set := []string{"ACL", "SETUSER", "u"}
 			for i := range n {
 				set = append(set, fmt.Sprint("~", i), fmt.Sprint("&", i), fmt.Sprint(">", i))
 			}
-			c := h.enter(1)[0]
-			return func() { h.say(c, set...) }
+			c := h.addClients(1)[0]
+			return func() { h.exec(c, set...) }
 		}},
-		{"many cache one key", 100, func(h hall, n int) func() {
-			h.enter(1, "SET", "key", "1")
-			all := h.enter(n, "CLIENT", "TRACKING", "on")
+		{"many clients track one key", 100, func(h looplessServer, n int) func() {
+			h.addClients(1, "SET", "key", "1")
+			all := h.addClients(n, "CLIENT", "TRACKING", "on")
 			for _, c := range all {
 				c.out.RESP3 = true
 			}
 			return func() {
 				for range 2 {
 					for _, c := range all {
-						h.say(c, "GET", "key")
+						h.exec(c, "GET", "key")
 					}
-					h.say(all[0], "SET", "key", "2")
+					h.exec(all[0], "SET", "key", "2")
 				}
 			}
 		}},
-		{"many hear of a prefix, and leave", 100, func(h hall, n int) func() {
-			all := h.enter(n, "CLIENT", "TRACKING", "on", "BCAST", "PREFIX", "user:")
-			return func() { h.leave(all) }
+		{"BCAST clients disconnect", 100, func(h looplessServer, n int) func() {
+			all := h.addClients(n, "CLIENT", "TRACKING", "on", "BCAST", "PREFIX", "user:")
+			return func() { h.closeAll(all) }
 		}},
-		{"prefixes of many clients", 100, func(h hall, n int) func() {
-			all := h.enter(n)
+		{"prefixes of many clients", 100, func(h looplessServer, n int) func() {
+			all := h.addClients(n)
 			for i, c := range all {
-				h.say(c, "CLIENT", "TRACKING", "on", "BCAST", "PREFIX", fmt.Sprintf("%06d", i))
+				h.exec(c, "CLIENT", "TRACKING", "on", "BCAST", "PREFIX", fmt.Sprintf("%06d", i))
 			}
 			return func() {
 				for i, c := range all {
-					h.say(c, "SET", fmt.Sprintf("%06d", i), "1")
+					h.exec(c, "SET", fmt.Sprintf("%06d", i), "1")
 				}
-				h.leave(all)
+				h.closeAll(all)
 			}
 		}},
-		{"prefixes of one client", 50, func(h hall, n int) func() {
-			c, on := h.enter(1)[0], []string{"CLIENT", "TRACKING", "on", "BCAST"}
+		{"prefixes of one client", 50, func(h looplessServer, n int) func() {
+			c, on := h.addClients(1)[0], []string{"CLIENT", "TRACKING", "on", "BCAST"}
 			for i := range min(n, 1000) {
 				on = append(on, "PREFIX", fmt.Sprintf("%06d", i))
 			}
-			return func() { h.say(c, on...) }
+			return func() { h.exec(c, on...) }
 		}},
-		{"clients hold too much", 100, func(h hall, n int) func() {
+		{"client eviction", 100, func(h looplessServer, n int) func() {
 			h.cfg.MaxMemoryClients = int64(n) * 1500
-			all := h.enter(n)
+			all := h.addClients(n)
 			return func() {
 				for _, c := range all {
-					h.say(c, "MULTI")
-					h.say(c, "SET", "key", strings.Repeat("x", 1000))
+					h.exec(c, "MULTI")
+					h.exec(c, "SET", "key", strings.Repeat("x", 1000))
 				}
 			}
 		}},
-		{"keys expire", 100, func(h hall, n int) func() {
-			c := h.enter(1)[0]
+		{"keys expire", 100, func(h looplessServer, n int) func() {
+			c := h.addClients(1)[0]
 			for i := range n {
-				h.say(c, "SET", fmt.Sprint("name:", i), "x", "PX", "1")
+				h.exec(c, "SET", fmt.Sprint("name:", i), "x", "PX", "1")
 			}
 			return func() {
 				h.space.SetNow(h.loop.TurnWall + 1000)
@@ -293,66 +293,66 @@ func TestCostGrowsWithTheWork(t *testing.T) {
 				}
 			}
 		}},
-		{"quantiles of a digest", 100, func(h hall, n int) func() {
-			c, add, ask := h.enter(1)[0], []string{"TDIGEST.ADD", "d"}, []string{"TDIGEST.QUANTILE", "d"}
+		{"quantiles of a digest", 100, func(h looplessServer, n int) func() {
+			c, add, ask := h.addClients(1)[0], []string{"TDIGEST.ADD", "d"}, []string{"TDIGEST.QUANTILE", "d"}
 			for i := range n {
 				add, ask = append(add, fmt.Sprint(i)), append(ask, "0.7")
 			}
-			h.say(c, "TDIGEST.CREATE", "d", "COMPRESSION", "1000000")
-			h.say(c, add...)
-			return func() { h.say(c, ask...) }
+			h.exec(c, "TDIGEST.CREATE", "d", "COMPRESSION", "1000000")
+			h.exec(c, add...)
+			return func() { h.exec(c, ask...) }
 		}},
-		{"labels of a series", 100, func(h hall, n int) func() {
-			c := h.enter(1)[0]
-			h.say(c, pairs(n, "TS.CREATE", "s", "LABELS")...)
-			return func() { h.say(c, "TS.INFO", "s") }
+		{"labels of a series", 100, func(h looplessServer, n int) func() {
+			c := h.addClients(1)[0]
+			h.exec(c, pairs(n, "TS.CREATE", "s", "LABELS")...)
+			return func() { h.exec(c, "TS.INFO", "s") }
 		}},
-		{"a patch for an object", 100, func(h hall, n int) func() {
-			c, members := h.enter(1)[0], make([]string, n)
+		{"JSON.MERGE of a large object", 100, func(h looplessServer, n int) func() {
+			c, members := h.addClients(1)[0], make([]string, n)
 			for i := range n {
 				members[i] = fmt.Sprintf(`"name%d":%d`, i, i)
 			}
 			document := "{" + strings.Join(members, ",") + "}"
-			h.say(c, "JSON.SET", "d", "$", document)
-			return func() { h.say(c, "JSON.MERGE", "d", "$", document) }
+			h.exec(c, "JSON.SET", "d", "$", document)
+			return func() { h.exec(c, "JSON.MERGE", "d", "$", document) }
 		}},
-		{"databases", 100, func(h hall, n int) func() {
-			c := h.enter(1)[0]
+		{"databases", 100, func(h looplessServer, n int) func() {
+			c := h.addClients(1)[0]
 			return func() {
 				for i := range n {
-					h.say(c, "SELECT", fmt.Sprint(i))
-					h.say(c, "SET", "key", "x")
+					h.exec(c, "SELECT", fmt.Sprint(i))
+					h.exec(c, "SET", "key", "x")
 				}
-				h.say(c, "INFO", "keyspace")
-				h.say(c, "FLUSHALL")
+				h.exec(c, "INFO", "keyspace")
+				h.exec(c, "FLUSHALL")
 			}
 		}},
-		{"libraries", 20, func(h hall, n int) func() {
-			c := h.enter(1)[0]
-			for i := range n { // not measured: each change of a library counts the memory of all
-				h.say(c, "FUNCTION", "LOAD", fmt.Sprintf("#!lua name=l%d\nredis.register_function('f%d', function() return 1 end)", i, i))
+		{"libraries", 20, func(h looplessServer, n int) func() {
+			c := h.addClients(1)[0]
+			for i := range n { // not measured: each load recounts the memory of all libraries
+				h.exec(c, "FUNCTION", "LOAD", fmt.Sprintf("#!lua name=l%d\nredis.register_function('f%d', function() return 1 end)", i, i))
 			}
 			return func() {
-				h.say(c, "FUNCTION", "LIST")
+				h.exec(c, "FUNCTION", "LIST")
 				for i := range n {
-					h.say(c, "FCALL", fmt.Sprint("f", i), "0")
-				}
-			}
-		}},
-		{"scripts", 20, func(h hall, n int) func() {
-			c := h.enter(1)[0]
-			return func() {
-				for i := range n {
-					h.say(c, "EVAL", fmt.Sprint("return ", i), "0")
+					h.exec(c, "FCALL", fmt.Sprint("f", i), "0")
 				}
 			}
 		}},
-		{"keys", 100, func(h hall, n int) func() {
-			c, set, del := h.enter(1)[0], pairs(n, "MSET"), names(n, "DEL")
+		{"scripts", 20, func(h looplessServer, n int) func() {
+			c := h.addClients(1)[0]
 			return func() {
-				h.say(c, set...)
-				h.say(c, "KEYS", "*")
-				h.say(c, del...)
+				for i := range n {
+					h.exec(c, "EVAL", fmt.Sprint("return ", i), "0")
+				}
+			}
+		}},
+		{"keys", 100, func(h looplessServer, n int) func() {
+			c, set, del := h.addClients(1)[0], pairs(n, "MSET"), names(n, "DEL")
+			return func() {
+				h.exec(c, set...)
+				h.exec(c, "KEYS", "*")
+				h.exec(c, del...)
 			}
 		}},
 	} {
@@ -362,13 +362,13 @@ func TestCostGrowsWithTheWork(t *testing.T) {
 				if test.name == "databases" {
 					databases = n
 				}
-				return test.prepare(newHall(t, databases), n)
+				return test.prepare(newLooplessServer(t, databases), n)
 			})
 		})
 	}
 }
 
-func (h hall) writeUsers(text string) {
+func (h looplessServer) writeUsers(text string) {
 	if err := os.WriteFile(h.cfg.ACLFile, []byte(text), 0o600); err != nil {
 		h.t.Fatal(err)
 	}

@@ -14,11 +14,11 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// A large value keeps the memory it came in. What follows in the same packet, or comes
-// later, does not change it, nor does it change what follows.
-func TestLargeValuesKeepTheirMemory(t *testing.T) {
-	hostile(t, unchanged, func(t *testing.T, v *virtual) {
-		w := v.wire()
+// A large value takes ownership of its input buffer. The value and the commands that follow it must not
+// overwrite each other.
+func TestLargeValuesAdoptInputBuffer(t *testing.T) {
+	withVirtualServer(t, defaultConfig, func(t *testing.T, v *virtualServer) {
+		w := v.newClient()
 		value := bytes.Repeat([]byte("0123456789abcdef"), 3*minLargeSize/16)
 		var all []byte
 		add := func(args ...string) {
@@ -37,33 +37,33 @@ func TestLargeValuesKeepTheirMemory(t *testing.T) {
 		add("BITOP", "NOT", "e", "e")
 		add("ECHO", "done")
 		go func() {
-			for len(all) > 0 { // in pieces that end anywhere
+			for len(all) > 0 { // chunks do not align with commands
 				n := min(len(all), 777_777)
 				_, _ = w.conn.Write(all[:n])
 				all = all[n:]
 			}
 		}()
-		w.hears(fmt.Sprintf("+OK\r\n:%d\r\n+OK\r\n+OK\r\n:%d\r\n:%d\r\n:%d\r\n$4\r\ndone\r\n",
+		w.expect(fmt.Sprintf("+OK\r\n:%d\r\n+OK\r\n+OK\r\n:%d\r\n:%d\r\n:%d\r\n$4\r\ndone\r\n",
 			len(value)+4, len(value)+4, len(value), len(value)))
 		for key, want := range map[string][]byte{
 			"a": append(value[:len(value):len(value)], "tail"...), "b": value,
 			"c": append(value[:len(value):len(value)], "tail"...), "d": value, "e": value,
 		} {
-			w.says("GET " + key + "\r\n")
-			w.hears(fmt.Sprintf("$%d\r\n", len(want)))
+			w.send("GET " + key + "\r\n")
+			w.expect(fmt.Sprintf("$%d\r\n", len(want)))
 			got := make([]byte, len(want)+2)
 			_ = w.conn.SetReadDeadline(time.Now().Add(time.Minute))
 			if _, err := io.ReadFull(w.br, got); err != nil || !bytes.Equal(got[:len(want)], want) {
-				t.Errorf("%s is not what was set (%v)", key, err)
+				t.Errorf("%s has the wrong value (%v)", key, err)
 			}
 		}
 	})
 }
 
-// Threads read large arguments to where the values keep them. Whatever comes with them, in pieces
-// that end anywhere, stays what it is.
+// I/O threads read large arguments directly into their final buffers. Data stays intact however the
+// input is split.
 func TestThreadsReadLargeArguments(t *testing.T) {
-	n := ours(t, func(cfg *config.Config) { cfg.IOThreads = 3 })
+	n := startServer(t, func(cfg *config.Config) { cfg.IOThreads = 3 })
 	for client := range 4 {
 		t.Run(strconv.Itoa(client), func(t *testing.T) {
 			t.Parallel()
@@ -81,7 +81,7 @@ func TestThreadsReadLargeArguments(t *testing.T) {
 }
 
 // expectLargeValue sets a random value, appends to it, and gets it back.
-func expectLargeValue(t *testing.T, w *wire, key string, size int) {
+func expectLargeValue(t *testing.T, w *wireClient, key string, size int) {
 	value := make([]byte, size)
 	for i := range value {
 		value[i] = byte(rand.Uint32())
@@ -97,9 +97,9 @@ func expectLargeValue(t *testing.T, w *wire, key string, size int) {
 		}
 	}()
 	want := append(value, value[:1000]...)
-	w.hears(fmt.Sprintf("+OK\r\n:%d\r\n$%d\r\n", len(want), len(want)))
+	w.expect(fmt.Sprintf("+OK\r\n:%d\r\n$%d\r\n", len(want), len(want)))
 	got := make([]byte, len(want)+2)
 	if _, err := io.ReadFull(w.br, got); err != nil || !bytes.Equal(got[:len(want)], want) {
-		t.Fatalf("another value came back (%v)", err)
+		t.Fatalf("GET returned the wrong value (%v)", err)
 	}
 }

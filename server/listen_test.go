@@ -28,7 +28,7 @@ func startOnPort(t testing.TB, cfg *config.Config) (*Server, int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	spreadForTests(t, s)
+	configureTestIOThreads(t, s)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- s.Run(ctx) }()
@@ -53,8 +53,8 @@ func dialPort(t *testing.T, port int) *client.Conn {
 	return c
 }
 
-// CONFIG SET port moves the listener, keeps who is connected, and goes back to what
-// worked when the new port is taken.
+// CONFIG SET port moves the listener and keeps existing connections. It rolls back if the new port is
+// in use.
 func TestConfigSetPort(t *testing.T) {
 	_, old := startOnPort(t, config.New())
 	c := dialPort(t, old)
@@ -67,7 +67,7 @@ func TestConfigSetPort(t *testing.T) {
 	_, err = c.Do(t.Context(), "CONFIG", "SET", "port", takenPort)
 	want := "ERR CONFIG SET failed (possibly related to argument 'port') - Unable to listen on this port. Check server logs."
 	if err == nil || err.Error() != want {
-		t.Errorf("a taken port: %v, want %s", err, want)
+		t.Errorf("port in use: %v, want %s", err, want)
 	}
 	dialPort(t, old)
 	port := redistest.FreePort(t)
@@ -78,15 +78,14 @@ func TestConfigSetPort(t *testing.T) {
 		t.Error(err)
 	}
 	if _, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", old)); err == nil {
-		t.Error("the old port still answers")
+		t.Error("the old port still accepts connections")
 	}
 	if _, err := c.Do(t.Context(), "PING"); err != nil {
-		t.Errorf("who was connected: %v", err)
+		t.Errorf("PING on the existing connection: %v", err)
 	}
 }
 
-// rename-command gives a command another name or takes it away. One that Redis has and
-// we have not may be named as well.
+// rename-command renames or disables a command. An unknown name is a configuration error.
 func TestRenameCommand(t *testing.T) {
 	cfg := config.New()
 	cfg.RenamedCommands = renames(t, "rename-command CONFIG HIDDEN\nrename-command FLUSHALL ''\nrename-command bgrewriteaof ''")
@@ -97,7 +96,7 @@ func TestRenameCommand(t *testing.T) {
 	}
 	for _, name := range []string{"CONFIG", "FLUSHALL"} {
 		if _, err := c.Do(t.Context(), name, "x"); err == nil {
-			t.Errorf("%s still answers", name)
+			t.Errorf("%s is still available", name)
 		}
 	}
 	bad := config.New()
@@ -117,8 +116,8 @@ func renames(t *testing.T, text string) []conf.Directive {
 	return lines
 }
 
-// A port that somebody else has ends the start, named as in Redis, and nothing is said of the data.
-func TestTakenPortEndsTheStart(t *testing.T) {
+// Startup fails with the same error as Redis if a port is in use.
+func TestPortInUseFailsStartup(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -17,8 +17,8 @@ import (
 	"github.com/vedette-ha/vedette/server/persist/aof"
 )
 
-// What it takes to load half a million writes of five types: as commands, in any order and as a
-// rewrite leaves them, and as a snapshot.
+// BenchmarkLoading loads 500,000 writes of five types from an interleaved AOF, a rewritten AOF and an
+// RDB file.
 func BenchmarkLoading(b *testing.B) {
 	cfg := config.New()
 	cfg.Dir = b.TempDir()
@@ -68,7 +68,7 @@ func BenchmarkLoading(b *testing.B) {
 	}
 }
 
-// mixedWrites are n commands that add a value of 90 bytes each.
+// mixedWrites returns n encoded commands that each add a 90-byte value.
 func mixedWrites(n int) (out []byte) {
 	r := rand.New(rand.NewPCG(1, 2))
 	value := make([]byte, 90)

@@ -15,8 +15,8 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// A start that fails is logged as redis-server 7.0.15 logs it, with our words behind.
-func TestFailedStartIsRedis(t *testing.T) {
+// Load errors are logged with the text of redis-server 7.0.15, optionally followed by more detail.
+func TestLoadErrorsMatchRedis(t *testing.T) {
 	const (
 		manifest = "appendonlydir/appendonly.aof.manifest"
 		base     = "appendonlydir/appendonly.aof.1.base.aof"
@@ -25,7 +25,7 @@ func TestFailedStartIsRedis(t *testing.T) {
 		set      = "*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n1\r\n"
 	)
 	tests := []struct {
-		files []string // name, text, name, text …
+		files []string // alternating file names and contents
 		want  string
 	}{
 		{[]string{manifest, both, base, set + "garbage", incr, ""}, "Bad file format reading the append only file appendonly.aof.1.base.aof: " +
@@ -62,16 +62,16 @@ func TestFailedStartIsRedis(t *testing.T) {
 			}
 			quoted := strings.NewReplacer("<", `\u003c`, ">", `\u003e`).Replace(tt.want)
 			if !strings.Contains(log.String(), `"message":"`+tt.want) && !strings.Contains(log.String(), `"message":"`+quoted) {
-				t.Errorf("no line begins with it:\n%s", log.String())
+				t.Errorf("no log line starts with the expected text:\n%s", log.String())
 			}
 		})
 	}
 }
 
-// What a server cannot even begin with is said in Redis's words, too.
-func TestFailedStartHasRedissText(t *testing.T) {
+// Errors from New use the same text as Redis.
+func TestStartupErrorsMatchRedis(t *testing.T) {
 	dir := t.TempDir()
-	var first *Server // its lock on nodes.conf must not be collected
+	var first *Server // kept alive so that the GC does not release its nodes.conf lock
 	start := func(change func(c *config.Config)) error {
 		cfg := config.New()
 		cfg.Dir, cfg.Port, cfg.ClusterConfigFile = dir, 0, "nodes.conf"

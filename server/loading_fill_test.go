@@ -19,9 +19,9 @@ import (
 	"github.com/vedette-ha/vedette/server/persist/aof"
 )
 
-// A collection that is built ahead is the one that its commands make. Within transactions
-// nothing is built ahead.
-func TestFillsAreWhatTheirCommandsMake(t *testing.T) {
+// Collections prebuilt by the loader equal those built by replaying the commands. The reference run
+// wraps each command in a transaction, which disables prebuilding.
+func TestPrebuiltCollectionsMatchReplay(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	for range 15 {
 		cfg := config.New()
@@ -32,49 +32,49 @@ func TestFillsAreWhatTheirCommandsMake(t *testing.T) {
 			t.Fatal(err)
 		}
 		var plain, wrapped []byte
-		for _, c := range drawFills(r) {
+		for _, c := range randomFillCommands(r) {
 			plain = resp.AppendCommandString(plain, c...)
 			wrapped = resp.AppendCommandString(wrapped, "MULTI")
 			wrapped = resp.AppendCommandString(wrapped, c...)
 			wrapped = resp.AppendCommandString(wrapped, "EXEC")
 		}
 		got, changes := valuesOf(t, s, plain)
-		want, asMany := valuesOf(t, s, wrapped)
-		if changes != asMany {
-			t.Errorf("%d changes in place of %d", changes, asMany)
+		want, wantChanges := valuesOf(t, s, wrapped)
+		if changes != wantChanges {
+			t.Errorf("%d changes, want %d", changes, wantChanges)
 		}
 		for key, v := range want {
 			if got[key] != v {
-				t.Errorf("limits %d and %d: %s is %s, by its commands %s", cfg.SetMaxIntsetEntries, cfg.SetMaxListpackEntries, key, got[key], v)
+				t.Errorf("limits %d and %d: %s is %s, want %s", cfg.SetMaxIntsetEntries, cfg.SetMaxListpackEntries, key, got[key], v)
 			}
 		}
 		if len(got) != len(want) {
-			t.Errorf("%d keys in place of %d", len(got), len(want))
+			t.Errorf("%d keys, want %d", len(got), len(want))
 		}
 		s.cleanup()
 	}
 }
 
-// drawFills draws commands that fill collections, and a few that get in their way.
-func drawFills(r *rand.Rand) (cmds [][]string) {
+// randomFillCommands returns commands that fill collections, mixed with a few that prevent prebuilding.
+func randomFillCommands(r *rand.Rand) (cmds [][]string) {
 	for i := range 30 {
 		verb := []string{"RPUSH", "SADD", "HSET", "hmset", "ZADD"}[r.IntN(5)]
-		key, most, argv := fmt.Sprint(verb, i), r.IntN(60), r.IntN(3)
+		key, maxLen, textMode := fmt.Sprint(verb, i), r.IntN(60), r.IntN(3)
 		draw := func(n int) string {
-			if argv == 0 || argv == 1 && r.IntN(20) > 0 {
+			if textMode == 0 || textMode == 1 && r.IntN(20) > 0 {
 				return strconv.Itoa(n)
 			}
-			return string(bytes.Repeat([]byte{'a' + byte(n%26)}, 1+r.IntN(most+1))) + strconv.Itoa(n)
+			return string(bytes.Repeat([]byte{'a' + byte(n%26)}, 1+r.IntN(maxLen+1))) + strconv.Itoa(n)
 		}
 		if r.IntN(6) == 0 {
-			cmds = append(cmds, []string{verb, key, "1", "2"}) // it is there
+			cmds = append(cmds, []string{verb, key, "1", "2"}) // the key already exists
 		}
 		n := 0
 		for range 1 + r.IntN(4) {
 			cmd := []string{verb, key}
 			for range 10 + r.IntN(90) {
 				if n++; r.IntN(2000) == 0 {
-					n-- // twice
+					n-- // duplicate element
 				}
 				switch verb {
 				case "RPUSH", "SADD":
@@ -94,8 +94,8 @@ func drawFills(r *rand.Rand) (cmds [][]string) {
 	return cmds
 }
 
-// valuesOf loads commands and describes each key's value: its encoding, and all that is in it.
-// changes is how many the server counts.
+// valuesOf loads commands as an AOF. It returns each key's encoding and contents, and the increase of
+// the dirty counter.
 func valuesOf(t *testing.T, s *Server, commands []byte) (values map[string]string, changes int) {
 	t.Helper()
 	path := filepath.Join(s.cfg.Dir, "commands")

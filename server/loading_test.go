@@ -13,9 +13,9 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// While the data set is loaded, clients are told so, and what may run runs.
+// During a load, only commands flagged as loading-safe run. The rest get -LOADING.
 func TestLoading(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, ours starter) {
+	inVirtualTime(t, func(t *testing.T, startServer starter) {
 		dir := t.TempDir()
 		writeRDB(t, filepath.Join(dir, "dump.rdb"), func(w *rdb.Writer) {
 			w.Aux("used-mem", "12345")
@@ -25,7 +25,7 @@ func TestLoading(t *testing.T) {
 				w.StringKey(rdb.NoMeta(), fmt.Appendf(nil, "key%d", i), []byte("value"))
 			}
 		})
-		n := ours(t, func(c *config.Config) { c.Dir, c.KeyLoadDelay = dir, 1_000 })
+		n := startServer(t, func(c *config.Config) { c.Dir, c.KeyLoadDelay = dir, 1_000 })
 		const loading = "LOADING Redis is loading the dataset in memory"
 		n.want("GET key1", loading)
 		n.want("PING", loading)
@@ -45,52 +45,52 @@ func TestLoading(t *testing.T) {
 				t.Errorf("%s = %q", field, got)
 			}
 		}
-		eventually(t, "it is loaded", func() bool { return n.info("loading") == "0" })
+		eventually(t, "loading finishes", func() bool { return n.info("loading") == "0" })
 		n.want("DBSIZE", "900")
 		n.want("PING", "PONG")
 		if n.info("loading_start_time") != "" {
-			t.Error("loading fields without loading")
+			t.Error("INFO still has loading fields after the load")
 		}
 	})
 }
 
-// With repl-diskless-load swapdb a replica keeps its old data until the new is complete,
-// and answers from it if it is an earlier state of the new.
-func TestLoadBeside(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, ours starter) {
-		master := ours(t, func(c *config.Config) { c.ReplBacklogSize = config.MinBacklogBytes })
+// With repl-diskless-load swapdb, a replica keeps its old dataset until the load completes. It serves
+// reads from it if the replication ID is unchanged.
+func TestLoadSwapDB(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, startServer starter) {
+		master := startServer(t, func(c *config.Config) { c.ReplBacklogSize = config.MinBacklogBytes })
 		for i := range 400 {
 			master.want(fmt.Sprintf("SET key%d value", i), "OK")
 		}
-		replica := ours(t, func(c *config.Config) { c.ReplDisklessLoad, c.KeyLoadDelay = config.DisklessLoadSwapDB, 1000 })
+		replica := startServer(t, func(c *config.Config) { c.ReplDisklessLoad, c.KeyLoadDelay = config.DisklessLoadSwapDB, 1000 })
 		replica.want("SET old data", "OK")
-		watcher := replica.another()
+		watcher := replica.newClient()
 		watcher.want("WATCH key1", "OK")
 		host, port, _ := net.SplitHostPort(master.addr)
 		replica.want("REPLICAOF "+host+" "+port, "OK")
-		eventually(t, "it loads", func() bool { return replica.info("loading") == "1" })
+		eventually(t, "loading starts", func() bool { return replica.info("loading") == "1" })
 		if got := replica.info("async_loading"); got != "0" {
 			t.Errorf("async_loading:%s", got)
 		}
 		replica.want("GET old", "LOADING Redis is loading the dataset in memory")
-		replica.inStep(master)
+		replica.waitInSync(master)
 		replica.want("EXISTS old", "0")
 		replica.want("DBSIZE", "400")
 		watcher.want("MULTI", "OK")
 		watcher.want("PING", "QUEUED")
 		watcher.want("EXEC", "(nil)")
 
-		replica.want("REPLICAOF 127.0.0.1 1", "OK") // nobody there
+		replica.want("REPLICAOF 127.0.0.1 1", "OK") // an unreachable master
 		master.want("SET key0 "+strings.Repeat("v", 100_000), "OK")
 		replica.want("REPLICAOF "+host+" "+port, "OK")
-		eventually(t, "it loads beside", func() bool { return replica.info("async_loading") == "1" })
+		eventually(t, "async loading starts", func() bool { return replica.info("async_loading") == "1" })
 		if got := replica.info("loading"); got != "0" {
 			t.Errorf("loading:%s", got)
 		}
 		replica.want("GET key0", "value")
 		replica.want("PING", "PONG")
 		replica.want("SAVE", "LOADING Redis is loading the dataset in memory")
-		replica.inStep(master)
+		replica.waitInSync(master)
 		replica.want("STRLEN key0", "100000")
 	})
 }

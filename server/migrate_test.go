@@ -5,9 +5,9 @@ import (
 	"testing"
 )
 
-// The connection to another server is kept for the next MIGRATE, and INFO says so.
+// MIGRATE caches its connection and reports it in INFO.
 func TestMigrateKeepsItsConnection(t *testing.T) {
-	from, to := ours(t, nil), ours(t, nil)
+	from, to := startServer(t, nil), startServer(t, nil)
 	host, port, _ := net.SplitHostPort(to.addr)
 	for _, key := range []string{"a", "b"} {
 		from.want("SET "+key+" 1", "OK")

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// CLUSTER MIGRATION IMPORT moves slots with the new kinds of state, and reports success and failure.
+// CLUSTER MIGRATION IMPORT preserves array cursors, idempotency IDs and XNACKed entries, and reports
+// success and failure.
 func TestMigrationImport(t *testing.T) {
 	s := newShardedTest(t, nil)
 	from, to := s.nodes[0], s.nodes[1] // {b} is slot 3300
@@ -19,7 +20,7 @@ func TestMigrationImport(t *testing.T) {
 		t.Helper()
 		task := to.do("CLUSTER MIGRATION IMPORT 3300 3300")
 		eventually(t, "the import is "+state, func() bool {
-			return strings.Contains(to.said("CLUSTER MIGRATION STATUS ID "+task), "operation import state "+state)
+			return strings.Contains(to.doFlat("CLUSTER MIGRATION STATUS ID "+task), "operation import state "+state)
 		})
 	}
 	from.want("ACL SETUSER default -cluster|migrateslots", "OK")
@@ -34,7 +35,7 @@ func TestMigrationImport(t *testing.T) {
 		"CLUSTER SLOT-STATS ORDERBY key-count LIMIT 1": "[[3300 [key-count 2]]]",
 		"CLUSTER SLOT-STATS SLOTSRANGE 3299 3301":      "[[3300 [key-count 2]]]",
 	} {
-		if got := to.said(query); !strings.Contains(got, want) {
+		if got := to.doFlat(query); !strings.Contains(got, want) {
 			t.Errorf("%s: %s", query, got)
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// A master with nothing but an append-only file says when that is gone, until what it has is
-// what it is to have; and it says nothing where nothing is missing.
+// An AOF-only master reports a missing AOF in INFO until the files are restored or FLUSHALL accepts the
+// loss. Otherwise it reports nothing.
 func TestMissingAppendOnlyFile(t *testing.T) {
 	const manifest = "appendonlydir/appendonly.aof.manifest"
 	dir := t.TempDir()
@@ -23,7 +23,7 @@ func TestMissingAppendOnlyFile(t *testing.T) {
 		before func() error
 		config func(*config.Config)
 		misses string
-		do     string // then
+		do     string // command to run after startup
 	}{
 		{name: "the first start", do: "SET a 1"},
 		{name: "a restart"},
@@ -43,7 +43,7 @@ func TestMissingAppendOnlyFile(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			n := ours(t, func(c *config.Config) {
+			n := startServer(t, func(c *config.Config) {
 				c.Dir, c.AppendOnly = dir, true
 				if start.config != nil {
 					start.config(c)
@@ -63,19 +63,19 @@ func TestMissingAppendOnlyFile(t *testing.T) {
 	}
 }
 
-// A server that has got the data of a master lacks nothing any more.
+// A full sync clears vedette_started_without.
 func TestNothingIsMissingAfterASynchronization(t *testing.T) {
 	dir := t.TempDir()
 	text := []byte("7 1700000000 dump.rdb\n")
 	if err := os.WriteFile(filepath.Join(dir, "vedette-data"), text, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	n := ours(t, func(c *config.Config) { c.Dir = dir })
+	n := startServer(t, func(c *config.Config) { c.Dir = dir })
 	if got := n.info("vedette_started_without"); got != "dump.rdb" {
 		t.Errorf("vedette_started_without:%s", got)
 	}
-	master := ours(t, nil)
-	n.follow(master)
+	master := startServer(t, nil)
+	n.replicaOf(master)
 	if got := n.info("vedette_started_without"); got != "" {
 		t.Errorf("after a full synchronization: %s", got)
 	}

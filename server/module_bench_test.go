@@ -10,8 +10,8 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// What commands of modules cost without the socket: sixteen calls in a packet, on many keys. The same
-// work by Lua is in BenchmarkScripts.
+// BenchmarkModules measures module commands without network I/O, in pipelines of 16 over many keys.
+// BenchmarkScripts has the Lua equivalents.
 func BenchmarkModules(b *testing.B) {
 	for _, bc := range []struct{ module, line string }{
 		{"limiter", "LIMITER.HIT key:%012d 1000000000 1000000000"},
@@ -20,7 +20,7 @@ func BenchmarkModules(b *testing.B) {
 	} {
 		b.Run(bc.module, func(b *testing.B) {
 			const keys, pipeline = 100_000, 16
-			c := direct(b)
+			c := newDirectSession(b)
 			c.srv.cfg.LoadModules = []config.Module{{Path: example(b, bc.module)}}
 			if c.srv.code.LoadModules(); c.srv.table.Lookup([]byte(strings.Fields(bc.line)[0])) == nil {
 				b.Fatal("the module was not loaded")

@@ -8,12 +8,12 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// New filters and series have the options that directives ask for, on replicas with other
-// directives, too.
+// New filters and time series use the master's configured defaults, even on replicas with a different
+// configuration.
 func TestModuleDefaults(t *testing.T) {
 	debug := func(c *config.Config) { c.EnableDebugCommand = config.ActionYes }
-	master, replica := ours(t, debug), ours(t, debug)
-	replica.follow(master)
+	master, replica := startServer(t, debug), startServer(t, debug)
+	replica.replicaOf(master)
 	ask := func(n *testServer, line string) string {
 		var args []any
 		for _, word := range strings.Fields(line) {
@@ -37,7 +37,7 @@ func TestModuleDefaults(t *testing.T) {
 	for _, line := range []string{"BF.ADD b x", "CF.ADD c x", "TS.ADD s 1 2 LABELS kind x", "TS.ADD s 2 2.1", "TS.ADD s 14 5", "TS.CREATE t"} {
 		master.do(line)
 	}
-	replica.inStep(master)
+	replica.waitInSync(master)
 	for line, want := range map[string]string{
 		"BF.INFO b CAPACITY":                       "[300]",
 		"CF.INFO c":                                "[Size 64 Number of buckets 2 Number of filters 1 Number of items inserted 1 Number of items deleted 0 Bucket size 4 Expansion rate 4 Max iterations 7]",
@@ -57,7 +57,7 @@ func TestModuleDefaults(t *testing.T) {
 	}
 }
 
-// flat is a reply as one line.
+// flat formats a reply on one line.
 func flat(v resp.Value) string {
 	if len(v.Array) == 0 {
 		return v.Text()

@@ -16,7 +16,7 @@ func withModules(c *config.Config) {
 	c.EnableModuleCommand, c.EnableDebugCommand = config.ActionYes, config.ActionYes
 }
 
-// example is the path of an example's file.
+// example returns the path of an example module.
 func example(t testing.TB, name string) string {
 	t.Helper()
 	path, err := filepath.Abs("../module/examples/" + name + ".wasm")
@@ -26,9 +26,9 @@ func example(t testing.TB, name string) string {
 	return path
 }
 
-// The examples do what they say.
+// The example modules behave as documented.
 func TestModuleExamples(t *testing.T) {
-	n := ours(t, withModules)
+	n := startServer(t, withModules)
 	for _, name := range []string{"limiter", "delif", "roaring"} {
 		n.want("MODULE LOAD "+example(t, name)+" some argument", "OK")
 	}
@@ -55,23 +55,23 @@ func TestModuleExamples(t *testing.T) {
 		{"TYPE set", "vdroaring"},
 		{"MODULE UNLOAD roaring", "ERR Error unloading module: no such module with that name"},
 	} {
-		if got := n.said(step[0]); got != step[1] {
+		if got := n.doFlat(step[0]); got != step[1] {
 			t.Errorf("%s: %s, want %s", step[0], got, step[1])
 		}
 	}
 	if got := n.do("ROARING.HAS set 7"); !strings.HasPrefix(got, "ERR unknown command") {
-		t.Errorf("a command that was unloaded answers %s", got)
+		t.Errorf("unloaded command returned %s", got)
 	}
-	if got := n.said("LIMITER.HIT user 2 1000000000"); !strings.HasPrefix(got, "[0 0 ") {
-		t.Errorf("a limit that is reached answers %s", got)
+	if got := n.doFlat("LIMITER.HIT user 2 1000000000"); !strings.HasPrefix(got, "[0 0 ") {
+		t.Errorf("LIMITER.HIT over the limit = %s", got)
 	}
 	if got := n.do("PTTL user"); len(got) < 9 {
 		t.Errorf("the limiter's key expires in %s ms", got)
 	}
 }
 
-// said is do for replies of any kind.
-func (n *testServer) said(line string) string {
+// doFlat is like do, but also formats array replies.
+func (n *testServer) doFlat(line string) string {
 	n.t.Helper()
 	var args []any
 	for _, w := range strings.Fields(line) {
@@ -84,12 +84,12 @@ func (n *testServer) said(line string) string {
 	return flat(v)
 }
 
-// A set with more than 4096 numbers of a kind changes its form, and back.
+// A roaring container converts between array and bitmap form at around 4096 values.
 func TestRoaringExampleIsASet(t *testing.T) {
-	n := ours(t, withModules)
+	n := startServer(t, withModules)
 	n.want("MODULE LOAD "+example(t, "roaring"), "OK")
 	dense := "ROARING.ADD dense"
-	for i := range 4096 { // as a list, they would be as long as a bitmap
+	for i := range 4096 { // at this size an array is as large as a bitmap
 		dense += fmt.Sprint(" ", i)
 	}
 	n.want(dense, "4096")
@@ -116,22 +116,22 @@ func TestRoaringExampleIsASet(t *testing.T) {
 	n.want("ROARING.HAS set 14997", "0")
 }
 
-// Code and values are the same on replicas, and after a start from either form of the files.
-func TestModulesAreData(t *testing.T) {
-	master, early, late := ours(t, func(c *config.Config) { withModules(c); c.AppendOnly = true }), ours(t, withModules), ours(t, withModules)
-	early.follow(master)
+// Module code and values are replicated, and survive RDB and AOF reloads.
+func TestModulesReplicateAndPersist(t *testing.T) {
+	master, early, late := startServer(t, func(c *config.Config) { withModules(c); c.AppendOnly = true }), startServer(t, withModules), startServer(t, withModules)
+	early.replicaOf(master)
 	master.want("MODULE LOAD "+example(t, "roaring"), "OK")
 	master.want("ROARING.ADD set 1 2 3 400000", "4")
-	late.want("MODULE LOAD "+example(t, "delif"), "OK") // which its master does not have
-	late.follow(master)
+	late.want("MODULE LOAD "+example(t, "delif"), "OK") // the master does not have this module
+	late.replicaOf(master)
 	master.want("ROARING.DEL set 3", "1")
-	early.inStep(master)
-	late.inStep(master)
+	early.waitInSync(master)
+	late.waitInSync(master)
 	for _, n := range []*testServer{early, late} {
 		n.want("ROARING.COUNT set", "3")
 		n.want("MODULE LOAD "+example(t, "delif"), "READONLY You can't write against a read only replica.")
 		if got := n.do("KEY.DELIF a b"); !strings.HasPrefix(got, "ERR unknown command") {
-			t.Errorf("a module that the master does not have answers %s", got)
+			t.Errorf("command of a module that the master lacks returned %s", got)
 		}
 		if got := n.do("DEBUG DIGEST"); got != master.do("DEBUG DIGEST") {
 			t.Error("a replica differs")
@@ -143,24 +143,24 @@ func TestModulesAreData(t *testing.T) {
 		master.want("ROARING.COUNT set", "3")
 	}
 	master.want("MODULE UNLOAD roaring", "OK")
-	early.inStep(master)
+	early.waitInSync(master)
 	if got := early.do("ROARING.COUNT set"); !strings.HasPrefix(got, "ERR unknown command") {
-		t.Errorf("a command that the master unloaded answers %s", got)
+		t.Errorf("command unloaded on the master returned %s", got)
 	}
 	early.want("TYPE set", "vdroaring")
 }
 
-// In the middle of writes the module is replaced and a replica takes over: nothing answered is lost.
+// No acknowledged write is lost when a module is replaced and a failover happens under load.
 func TestModuleFailsOverAndIsReplaced(t *testing.T) {
-	master, replica := ours(t, withModules), ours(t, withModules)
-	replica.follow(master)
+	master, replica := startServer(t, withModules), startServer(t, withModules)
+	replica.replicaOf(master)
 	path := example(t, "roaring")
 	master.want("MODULE LOAD "+path, "OK")
-	writer := master.another()
-	begun, last := make(chan bool), make(chan int)
+	writer := master.newClient()
+	started, last := make(chan bool), make(chan int)
 	go func() {
 		for n := 0; ; n++ {
-			ctx, cancel := context.WithTimeout(context.Background(), patience)
+			ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 			_, err := writer.c.Do(ctx, "ROARING.ADD", "k", fmt.Sprint(n))
 			cancel()
 			if err != nil {
@@ -168,30 +168,30 @@ func TestModuleFailsOverAndIsReplaced(t *testing.T) {
 				return
 			}
 			if n == 50 {
-				close(begun)
+				close(started)
 			}
 		}
 	}()
-	<-begun
+	<-started
 	master.want("MODULE LOAD "+path+" another time", "OK")
 	master.want("FAILOVER TIMEOUT 10000", "OK")
-	answered := <-last
-	master.inStep(replica)
-	replica.want("ROARING.COUNT k", fmt.Sprint(answered))
+	acked := <-last
+	master.waitInSync(replica)
+	replica.want("ROARING.COUNT k", fmt.Sprint(acked))
 	replica.want("ROARING.ADD k 4000000", "1")
-	if !strings.Contains(replica.said("MODULE LIST"), "[another time]") {
-		t.Error("the new master has the module as it was before")
+	if !strings.Contains(replica.doFlat("MODULE LIST"), "[another time]") {
+		t.Error("the new master has the old version of the module")
 	}
 }
 
-// What cannot be loaded is refused with the reason, and does not keep a server from starting.
+// An invalid module is rejected with a reason and does not prevent startup.
 func TestModulesThatCannotBeLoaded(t *testing.T) {
 	dir := t.TempDir()
 	native := filepath.Join(dir, "rejson.so")
 	if err := os.WriteFile(native, []byte("\x7fELF JSON.SET\x00JSON.GET\x00"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	n := ours(t, func(c *config.Config) {
+	n := startServer(t, func(c *config.Config) {
 		withModules(c)
 		c.LoadModules = []config.Module{{Path: filepath.Join(dir, "missing.wasm")}, {Path: example(t, "delif"), Args: []string{"x"}}}
 	})
@@ -207,7 +207,7 @@ func TestModulesThatCannotBeLoaded(t *testing.T) {
 			t.Errorf("%s: %s", line, got)
 		}
 	}
-	closed := ours(t, nil)
+	closed := startServer(t, nil)
 	if got := closed.do("MODULE LOAD x"); !strings.HasPrefix(got, "ERR MODULE command not allowed") {
 		t.Errorf("without enable-module-command: %s", got)
 	}

@@ -10,30 +10,29 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// Documents, sketches and time series are the same on a replica that came before the writes, on
-// one that came in their middle, and after a start from either form of the files.
-func TestModuleTypesEverywhere(t *testing.T) {
+// Module data types survive streaming replication, a full sync and an RDB reload.
+func TestModuleTypesReplicateAndPersist(t *testing.T) {
 	debug := func(c *config.Config) { c.EnableDebugCommand = config.ActionYes }
-	master, early, late := ours(t, debug), ours(t, debug), ours(t, debug)
-	early.follow(master)
+	master, early, late := startServer(t, debug), startServer(t, debug), startServer(t, debug)
+	early.replicaOf(master)
 	for i, name := range examplePages() {
 		if i == 1 {
-			late.follow(master)
+			late.replicaOf(master)
 		}
-		master.playExamples(name)
+		master.runExamples(name)
 	}
-	early.inStep(master)
-	late.inStep(master)
+	early.waitInSync(master)
+	late.waitInSync(master)
 	want := master.do("DEBUG DIGEST")
 	for key, kind := range map[string]string{"jsond": "ReJSON-RL", "sketchesb": "MBbloom--", "sketchesc": "MBbloomCF",
 		"sketchesm": "CMSk-TYPE", "sketchest": "TopK-TYPE", "sketchesa": "TDIS-TYPE", "timeseriesa": "TSDB-TYPE", "vectorss": "vectorset", "suggestionss": "trietype0"} {
 		master.want("TYPE "+key, kind)
 	}
 	if got := early.do("DEBUG DIGEST"); got != want {
-		t.Error("the replica from the beginning differs")
+		t.Error("the replica attached before the writes differs")
 	}
 	if got := late.do("DEBUG DIGEST"); got != want {
-		t.Error("the replica that came later differs")
+		t.Error("the replica attached during the writes differs")
 	}
 	master.do("DEBUG RELOAD")
 	if got := master.do("DEBUG DIGEST"); got != want {
@@ -45,8 +44,8 @@ func examplePages() []string {
 	return []string{"json", "sketches", "timeseries", "vectors", "suggestions"}
 }
 
-// playExamples sends the commands of a page of examples. Their keys begin with its name.
-func (n *testServer) playExamples(name string) {
+// runExamples runs the commands in an examples file, prefixing each key with name.
+func (n *testServer) runExamples(name string) {
 	text, err := os.ReadFile("command/testdata/examples/" + name + ".txt")
 	if err != nil {
 		n.t.Fatal(err)
@@ -64,14 +63,14 @@ func (n *testServer) playExamples(name string) {
 	}
 }
 
-// Values of all types can be written as commands: so they go into an append-only file without RDB, and to
-// the target of a move.
+// Every type can be serialized as commands, as needed for slot migration and for an AOF without an RDB
+// preamble.
 func TestModuleTypesAsCommands(t *testing.T) {
-	n := ours(t, func(c *config.Config) {
+	n := startServer(t, func(c *config.Config) {
 		c.EnableDebugCommand, c.AppendOnly, c.AOFUseRDBPreamble = config.ActionYes, true, false
 	})
 	for _, name := range examplePages() {
-		n.playExamples(name)
+		n.runExamples(name)
 	}
 	n.load(counters)
 	n.want("COUNTER.HIT own a b a", "3")
@@ -83,9 +82,9 @@ func TestModuleTypesAsCommands(t *testing.T) {
 	n.want("DEBUG DIGEST", want)
 }
 
-// A user may have the commands of one type only: each category has commands.
+// A user can be limited to one type's ACL category, and no category is empty.
 func TestModuleCategories(t *testing.T) {
-	s := ours(t, func(*config.Config) {})
+	s := startServer(t, func(*config.Config) {})
 	s.want("ACL SETUSER documents on nopass ~* -@all +@json", "OK")
 	s.want("ACL DRYRUN documents JSON.GET d", "OK")
 	for _, category := range acl.Categories() {
@@ -95,9 +94,9 @@ func TestModuleCategories(t *testing.T) {
 	}
 }
 
-// A place of a TOPK list that was free is so after loading, too: nothing is driven out of it.
-func TestFreePlacesOfTopLists(t *testing.T) {
-	n := ours(t, func(c *config.Config) { c.EnableDebugCommand = config.ActionYes })
+// Empty TOPK slots stay empty after a reload, so adding an item expels nothing.
+func TestTopKEmptySlotsSurviveReload(t *testing.T) {
+	n := startServer(t, func(c *config.Config) { c.EnableDebugCommand = config.ActionYes })
 	n.want("TOPK.RESERVE top 3", "OK")
 	n.want("DEBUG RELOAD", "OK")
 	if v, err := n.c.Do(t.Context(), "TOPK.ADD", "top", "a"); err != nil || !v.Array[0].Null {

@@ -12,10 +12,10 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// newerWrite draws a write of Redis 8 or Valkey 9 whose effect Redis 7.0 can express. step gives
-// rising entry ids.
+// newerWrite returns a random Redis 8 or Valkey 9 write whose effect Redis 7.0 can express. step
+// provides increasing stream IDs.
 func newerWrite(r *rand.Rand, step int) string {
-	pick := func(argv ...string) string { return argv[r.IntN(len(argv))] }
+	pick := func(choices ...string) string { return choices[r.IntN(len(choices))] }
 	key := func() string { return pick("a", "b", "c", "d") }
 	value := func() string { return pick("1", "2", "37", "oak") }
 	id := func() string { return fmt.Sprint(max(step-r.IntN(120), 1)) }
@@ -39,29 +39,30 @@ func newerWrite(r *rand.Rand, step int) string {
 	)
 }
 
-// The new writes leave the same data on our replica, in the AOF, and on a replica of Redis 7.0.
+// Redis 8 and Valkey 9 writes produce the same data on a Vedette replica, in the AOF, and on a Redis
+// 7.0 replica.
 func TestNewerWritesReachOlderReplicas(t *testing.T) {
 	for name, start := range map[string]func(*testing.T) *testServer{
-		"vedette": func(t *testing.T) *testServer { return ours(t, nil) }, "redis": theirs,
+		"vedette": func(t *testing.T) *testServer { return startServer(t, nil) }, "redis": startRedis,
 	} {
 		t.Run(name, func(t *testing.T) {
 			replica := start(t)
-			master := ours(t, func(c *config.Config) {
+			master := startServer(t, func(c *config.Config) {
 				c.EnableDebugCommand, c.AppendOnly, c.StreamNodeMaxEntries = config.ActionYes, true, 8
 			})
-			replica.follow(master)
+			replica.replicaOf(master)
 			master.do("GEOADD geo 1 1 m 0.5 0.2 n")
 			master.do("XGROUP CREATE s g 0 MKSTREAM")
 			master.do("XGROUP CREATE s h 0")
 			state := func(n *testServer) (all string) {
 				for _, key := range []string{"a", "b", "c", "d"} {
-					all += n.ask("GET "+key) + n.ask("ZCOUNT "+key+" 1 inf") + n.ask("PEXPIRETIME "+key) + "\n"
+					all += n.doQuoted("GET "+key) + n.doQuoted("ZCOUNT "+key+" 1 inf") + n.doQuoted("PEXPIRETIME "+key) + "\n"
 				}
 				for _, query := range []string{"XRANGE s - +", "XPENDING s g", "XPENDING s h"} {
-					all += n.ask(query) + "\n"
+					all += n.doQuoted(query) + "\n"
 				}
 				if name == "vedette" {
-					all += regexp.MustCompile(`max-deleted-entry-id \S+`).FindString(n.said("XINFO STREAM s"))
+					all += regexp.MustCompile(`max-deleted-entry-id \S+`).FindString(n.doFlat("XINFO STREAM s"))
 				}
 				return all
 			}
@@ -74,24 +75,24 @@ func TestNewerWritesReachOlderReplicas(t *testing.T) {
 				if step%100 != 0 {
 					continue
 				}
-				if replica.inStep(master); state(replica) != state(master) {
+				if replica.waitInSync(master); state(replica) != state(master) {
 					t.Fatalf("after step %d the replica has\n%s\nthe master\n%s", step, state(replica), state(master))
 				}
 			}
 			want := state(master) + master.do("DEBUG DIGEST")
 			if master.want("DEBUG LOADAOF", "OK"); state(master)+master.do("DEBUG DIGEST") != want {
-				t.Error("the AOF has other data")
+				t.Error("the data differs after loading the AOF")
 			}
 		})
 	}
 }
 
-// Released entries, idempotency ids and the cursor of an array count in the digest, and survive
-// every way in which data is copied.
+// XNACKed entries, idempotency IDs and array cursors affect the digest, and survive a full sync and AOF
+// and RDB reloads.
 func TestNewerStateSurvives(t *testing.T) {
 	for _, preamble := range []string{"yes", "no"} {
 		debug := func(c *config.Config) { c.EnableDebugCommand = config.ActionYes }
-		n, replica := ours(t, debug), ours(t, debug)
+		n, replica := startServer(t, debug), startServer(t, debug)
 		n.do("CONFIG SET aof-use-rdb-preamble " + preamble)
 		digest := ""
 		for _, line := range []string{"XADD s 1 f v", "XADD s 2 f v", "XGROUP CREATE s g 0\nXNACK s g FAIL IDS 2 2 1 FORCE",
@@ -105,7 +106,7 @@ func TestNewerStateSurvives(t *testing.T) {
 				t.Errorf("%s does not change the digest", line)
 			}
 		}
-		replica.follow(n)
+		replica.replicaOf(n)
 		replica.want("DEBUG DIGEST", digest)
 		n.do("CONFIG SET appendonly yes")
 		eventually(t, "the AOF is rewritten", func() bool {
@@ -120,17 +121,17 @@ func TestNewerStateSurvives(t *testing.T) {
 
 // A blocked XREADGROUP CLAIM wakes when an entry has been idle long enough, or is released.
 func TestClaimWakesBlockedReader(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, ours starter) {
-		n := ours(t, nil)
+	inVirtualTime(t, func(t *testing.T, startServer starter) {
+		n := startServer(t, nil)
 		n.do("XADD s 1 f v")
 		n.do("XGROUP CREATE s g 0")
 		n.do("XREADGROUP GROUP g first STREAMS s >")
-		if got := n.said("XREADGROUP GROUP g second CLAIM 700 BLOCK 900 STREAMS s >"); got != "[[s [[1-0 [f v] 700 1]]]]" {
+		if got := n.doFlat("XREADGROUP GROUP g second CLAIM 700 BLOCK 900 STREAMS s >"); got != "[[s [[1-0 [f v] 700 1]]]]" {
 			t.Errorf("the reader got %s", got)
 		}
-		other := n.another()
+		other := n.newClient()
 		time.AfterFunc(100*time.Millisecond, func() { other.do("XNACK s g FAIL IDS 1 1") })
-		if got := n.ask("XREADGROUP GROUP g third CLAIM 700 BLOCK 200 STREAMS s >"); !strings.Contains(got, "1-0") {
+		if got := n.doQuoted("XREADGROUP GROUP g third CLAIM 700 BLOCK 200 STREAMS s >"); !strings.Contains(got, "1-0") {
 			t.Errorf("after XNACK the reader got %s", got)
 		}
 		n.do("XDEL s 1")
@@ -138,19 +139,19 @@ func TestClaimWakesBlockedReader(t *testing.T) {
 	})
 }
 
-// An idempotency id holds on a promoted replica, for as long as the master's directive said, and
-// its memory is freed afterwards.
+// An idempotency ID stays valid on a promoted replica for the duration configured on the master. Its
+// memory is then freed.
 func TestIdempotencyIDsExpire(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, ours starter) {
-		master, n := ours(t, func(c *config.Config) { c.StreamIdmpDuration = 30 }), ours(t, nil)
-		n.follow(master)
+	inVirtualTime(t, func(t *testing.T, startServer starter) {
+		master, n := startServer(t, func(c *config.Config) { c.StreamIdmpDuration = 30 }), startServer(t, nil)
+		n.replicaOf(master)
 		first := master.do("XADD s IDMP p i * f v")
 		master.do("XADD s IDMP " + strings.Repeat("q", 50000) + " i * f v")
-		n.inStep(master)
+		n.waitInSync(master)
 		n.do("REPLICAOF NO ONE")
 		n.want("XADD s IDMP p i * f v", first)
 		time.Sleep(30 * time.Second)
-		if info := n.said("XINFO STREAM s"); !strings.Contains(info, "pids-tracked 0 iids-tracked 0 iids-added 2 iids-duplicates 1") {
+		if info := n.doFlat("XINFO STREAM s"); !strings.Contains(info, "pids-tracked 0 iids-tracked 0 iids-added 2 iids-duplicates 1") {
 			t.Errorf("XINFO STREAM: %s", info)
 		}
 		if n.do("XADD s IDMP p i * f v") == first {
@@ -163,14 +164,14 @@ func TestIdempotencyIDsExpire(t *testing.T) {
 }
 
 func TestCommandLogAndHotKeys(t *testing.T) {
-	n := ours(t, func(c *config.Config) { c.CommandlogRequestBytes, c.CommandlogReplyBytes = 500, 500 })
+	n := startServer(t, func(c *config.Config) { c.CommandlogRequestBytes, c.CommandlogReplyBytes = 500, 500 })
 	n.do("HOTKEYS START METRICS 1 NET COUNT 1")
 	n.do("SET small v")
 	n.do("SET large " + strings.Repeat("v", 500))
 	n.do("GET large")
 	for query, want := range map[string]string{"COMMANDLOG GET -1 large-request": " 530 [SET large", "COMMANDLOG GET -1 large-reply": " 508 [GET large]",
 		"HOTKEYS GET": "by-net-bytes [large 1067]"} {
-		if got := n.said(query); !strings.Contains(got, want) || strings.Contains(got, "small") {
+		if got := n.doFlat(query); !strings.Contains(got, want) || strings.Contains(got, "small") {
 			t.Errorf("%s: %s", query, got)
 		}
 	}
@@ -178,7 +179,7 @@ func TestCommandLogAndHotKeys(t *testing.T) {
 
 // SET reads the key for a comparison, so a user who may only write cannot probe its value.
 func TestComparisonNeedsReadPermission(t *testing.T) {
-	n := ours(t, nil)
+	n := startServer(t, nil)
 	n.do("ACL SETUSER writer on nopass %W~* +@all")
 	n.want("ACL DRYRUN writer SET k v", "OK")
 	if n.do("ACL DRYRUN writer SET k v IFEQ old") == "OK" {
@@ -186,9 +187,10 @@ func TestComparisonNeedsReadPermission(t *testing.T) {
 	}
 }
 
-// Events name the fields that changed, and tell a replaced value from a modified one.
+// Keyspace notifications name the changed fields, and distinguish overwriting a value from modifying
+// it.
 func TestNewerKeyspaceEvents(t *testing.T) {
-	n := ours(t, nil)
+	n := startServer(t, nil)
 	n.do("CONFIG SET notify-keyspace-events EhocT")
 	listener := dialRaw(t, n)
 	listener.do("PSUBSCRIBE", "__*")
@@ -206,9 +208,9 @@ func TestNewerKeyspaceEvents(t *testing.T) {
 	}
 }
 
-// BGSAVE CANCEL ends a save without a file, and without stopping writes.
+// BGSAVE CANCEL leaves no file and does not count as a failed save.
 func TestCancelBackgroundSave(t *testing.T) {
-	n := ours(t, nil)
+	n := startServer(t, nil)
 	n.do("CONFIG SET rdb-key-save-delay 60000000")
 	n.do("MSET a 1 b 2")
 	n.do("BGSAVE")

@@ -19,16 +19,16 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// patience is how long a peer may take for anything.
-const patience = 20 * time.Second
+// testTimeout limits any single operation in these tests.
+const testTimeout = 20 * time.Second
 
-// testServer is a server under test, ours or a real one, with a connection for commands.
+// testServer is a Vedette or Redis server under test, with a client connection.
 type testServer struct {
 	t    *testing.T
 	addr string
 	c    *client.Conn
-	dir  string // of ours
-	dial dialer // leads to it
+	dir  string // data directory; Vedette only
+	dial dialer // connects to this server
 }
 
 type (
@@ -36,20 +36,20 @@ type (
 	starter = func(*testing.T, func(*config.Config)) *testServer
 )
 
-// ours starts a server in this process, and waits until it has loaded its files.
-func ours(t *testing.T, change func(*config.Config)) *testServer {
+// startServer starts an in-process server and waits until it has loaded its data.
+func startServer(t *testing.T, change func(*config.Config)) *testServer {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	n := serve(t, Options{Listeners: []net.Listener{ln}}, new(net.Dialer).DialContext, change)
-	eventually(t, "it has loaded its files", func() bool { return !strings.HasPrefix(n.do("PING"), "LOADING") })
+	eventually(t, "loading finishes", func() bool { return !strings.HasPrefix(n.do("PING"), "LOADING") })
 	return n
 }
 
-// oursWith starts a server that prepare has modified.
-func oursWith(t *testing.T, prepare func(*Server)) *testServer {
+// startServerWith starts a server after calling prepare on it.
+func startServerWith(t *testing.T, prepare func(*Server)) *testServer {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -58,9 +58,9 @@ func oursWith(t *testing.T, prepare func(*Server)) *testServer {
 	return serve(t, Options{Listeners: []net.Listener{ln}}, new(net.Dialer).DialContext, nil, prepare)
 }
 
-// inVirtualTime runs a test that has to act before something is over, as a load or the life of a key. Its
-// ours starts servers on a network in memory, and time passes only while the test waits.
-func inVirtualTime(t *testing.T, test func(t *testing.T, ours starter)) {
+// inVirtualTime runs a timing-sensitive test in a synctest bubble, where time advances only while all
+// goroutines are blocked. The starter passed to test uses an in-memory network.
+func inVirtualTime(t *testing.T, test func(t *testing.T, startServer starter)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		network, started := memnet.New(1), 0
@@ -95,7 +95,7 @@ func serve(t *testing.T, o Options, dial dialer, change func(*config.Config), pr
 		p(s)
 	}
 	if !o.Virtual {
-		spreadForTests(t, s)
+		configureTestIOThreads(t, s)
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	done := make(chan error)
@@ -106,11 +106,11 @@ func serve(t *testing.T, o Options, dial dialer, change func(*config.Config), pr
 			t.Errorf("server: %v", err)
 		}
 	})
-	return testServer{t: t, addr: addr.String(), dir: cfg.Dir, dial: dial}.another()
+	return testServer{t: t, addr: addr.String(), dir: cfg.Dir, dial: dial}.newClient()
 }
 
-// theirs starts a redis-server.
-func theirs(t *testing.T) *testServer {
+// startRedis starts a redis-server.
+func startRedis(t *testing.T) *testServer {
 	t.Helper()
 	return connectNode(t, redistest.Start(t, "--repl-diskless-sync-delay", "0"))
 }
@@ -118,11 +118,11 @@ func theirs(t *testing.T) *testServer {
 // connectNode connects to a server on loopback.
 func connectNode(t *testing.T, addr string) *testServer {
 	t.Helper()
-	return testServer{t: t, addr: addr, dial: new(net.Dialer).DialContext}.another()
+	return testServer{t: t, addr: addr, dial: new(net.Dialer).DialContext}.newClient()
 }
 
-// another is the same server with a connection of its own.
-func (n testServer) another() *testServer {
+// newClient returns a copy of n with a new connection.
+func (n testServer) newClient() *testServer {
 	n.t.Helper()
 	var err error
 	if n.c, err = client.Dial(n.t.Context(), "tcp", n.addr, client.Options{Dial: n.dial}); err != nil {
@@ -132,10 +132,10 @@ func (n testServer) another() *testServer {
 	return &n
 }
 
-// do runs a command given as words; an error is its text.
+// do runs a space-separated command and returns the reply, or the error reply, as text.
 func (n *testServer) do(line string) string {
 	n.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	var args []any
 	for _, w := range strings.Fields(line) {
@@ -158,13 +158,13 @@ func (n *testServer) do(line string) string {
 	return v.Text()
 }
 
-// ask runs a command, in which words may be quoted, and returns the reply in one line.
-func (n *testServer) ask(line string) string {
+// doQuoted runs a command whose arguments may be quoted, and returns the reply on one line.
+func (n *testServer) doQuoted(line string) string {
 	n.t.Helper()
 	return redistest.Ask(n.t, n.c.Do, line)
 }
 
-// info is one field of INFO.
+// info returns the value of an INFO field.
 func (n *testServer) info(field string) string {
 	for line := range strings.SplitSeq(n.do("INFO everything"), "\r\n") {
 		if v, ok := strings.CutPrefix(line, field+":"); ok {
@@ -174,20 +174,20 @@ func (n *testServer) info(field string) string {
 	return ""
 }
 
-// follow makes n a replica of m and waits until it is in step.
-func (n *testServer) follow(m *testServer) {
+// replicaOf makes n a replica of m and waits until it is in sync.
+func (n *testServer) replicaOf(m *testServer) {
 	n.t.Helper()
 	host, port, _ := net.SplitHostPort(m.addr)
 	if got := n.do("REPLICAOF " + host + " " + port); got != "OK" {
 		n.t.Fatalf("REPLICAOF: %s", got)
 	}
-	n.inStep(m)
+	n.waitInSync(m)
 }
 
-// inStep waits until n has all that m has.
-func (n *testServer) inStep(m *testServer) {
+// waitInSync waits until n has reached m's replication offset.
+func (n *testServer) waitInSync(m *testServer) {
 	n.t.Helper()
-	eventually(n.t, "the replica has all its master has", func() bool {
+	eventually(n.t, "the replica is in sync", func() bool {
 		return n.info("master_link_status") == "up" && n.info("master_replid") == m.info("master_replid") &&
 			n.info("slave_repl_offset") == m.info("master_repl_offset")
 	})
@@ -205,13 +205,14 @@ func (n *testServer) want(line, want string) {
 	}
 }
 
-// mixes are the pairs of master and replica that must work.
-func mixes(t *testing.T, run func(t *testing.T, master, replica *testServer)) {
-	us := func(t *testing.T) *testServer { return ours(t, nil) }
+// forEachServerPair runs a subtest for each master and replica combination of Vedette and Redis that
+// involves Vedette.
+func forEachServerPair(t *testing.T, run func(t *testing.T, master, replica *testServer)) {
+	startVedette := func(t *testing.T) *testServer { return startServer(t, nil) }
 	for _, m := range []struct {
 		name            string
 		master, replica func(*testing.T) *testServer
-	}{{"ours-ours", us, us}, {"ours-redis", us, theirs}, {"redis-ours", theirs, us}} {
+	}{{"ours-ours", startVedette, startVedette}, {"ours-redis", startVedette, startRedis}, {"redis-ours", startRedis, startVedette}} {
 		t.Run(m.name, func(t *testing.T) { run(t, m.master(t), m.replica(t)) })
 	}
 }

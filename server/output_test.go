@@ -7,32 +7,32 @@ import (
 	"github.com/vedette-ha/vedette/internal/netpoll"
 )
 
-// straw is a connection that takes only a few bytes at a time.
-type straw struct {
+// throttledConn is a connection that accepts only budget bytes before it would block.
+type throttledConn struct {
 	nowhere
-	most int
-	got  []byte
+	budget int
+	got    []byte
 }
 
-func (s *straw) Send(p []byte) (int, error) {
-	n := min(s.most, len(p))
-	s.got, s.most = append(s.got, p[:n]...), s.most-n
+func (s *throttledConn) Send(p []byte) (int, error) {
+	n := min(s.budget, len(p))
+	s.got, s.budget = append(s.got, p[:n]...), s.budget-n
 	if n == 0 {
 		return 0, netpoll.ErrAgain
 	}
 	return n, nil
 }
 
-func (s *straw) WantWrite(bool) {}
+func (s *throttledConn) WantWrite(bool) {}
 
-// Large replies and small ones leave in order, whatever the socket takes, and what the session
-// holds is counted. Each buffer is given up once it is sent.
-func TestLargeRepliesAreNotMoved(t *testing.T) {
-	c := direct(t)
+// Large and small replies stay in order across partial writes. Pending output is accounted for, and
+// each buffer is released once sent.
+func TestLargeRepliesAreChunked(t *testing.T) {
+	c := newDirectSession(t)
 	value := bytes.Repeat([]byte("0123456789abcdef"), 10_000)
 	c.turn(request("SET", "large", string(value)))
 	c.turn(request("SET", "small", "x"))
-	conn := &straw{}
+	conn := &throttledConn{}
 	c.conn = conn
 	var want []byte
 	for range 5 {
@@ -44,7 +44,7 @@ func TestLargeRepliesAreNotMoved(t *testing.T) {
 		t.Errorf("%d full buffers, %d bytes pending, %d of memory", len(c.full.bufs), c.pendingBytes(), c.memory())
 	}
 	for len(conn.got) < len(want) {
-		conn.most = 70_000
+		conn.budget = 70_000
 		c.flush()
 		if c.pendingBytes() != len(want)-len(conn.got) {
 			t.Fatalf("%d bytes pending after %d of %d", c.pendingBytes(), len(conn.got), len(want))

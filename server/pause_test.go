@@ -9,14 +9,13 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// The data of a paused replica stand still: what its master sends waits, and takes effect when
-// the pause ends.
+// A paused replica buffers the replication stream and applies it when the pause ends.
 func TestPausedReplica(t *testing.T) {
-	master := ours(t, nil)
-	replica := ours(t, nil)
-	replica.follow(master)
+	master := startServer(t, nil)
+	replica := startServer(t, nil)
+	replica.replicaOf(master)
 	master.want("SET a before", "OK")
-	replica.inStep(master)
+	replica.waitInSync(master)
 	replica.want("CLIENT PAUSE 100000 WRITE", "OK")
 	master.want("SET a after", "OK")
 	eventually(t, "the write has arrived", func() bool {
@@ -24,32 +23,31 @@ func TestPausedReplica(t *testing.T) {
 	})
 	replica.want("GET a", "before")
 	replica.want("CLIENT UNPAUSE", "OK")
-	replica.inStep(master)
+	replica.waitInSync(master)
 	replica.want("GET a", "after")
 }
 
-// Who waits for the append-only file hears that it is switched off; who waits for those of
-// replicas goes on.
+// Disabling appendonly fails a WAITAOF that is waiting for the local AOF.
 func TestWaitAOFWhenSwitchedOff(t *testing.T) {
-	n := ours(t, func(c *config.Config) { c.AppendOnly, c.AppendFsync = true, config.FsyncNo })
-	waits := n.another()
+	n := startServer(t, func(c *config.Config) { c.AppendOnly, c.AppendFsync = true, config.FsyncNo })
+	waits := n.newClient()
 	waits.want("SET a 1", "OK")
 	done := make(chan string)
 	go func() { done <- waits.do("WAITAOF 1 0 0") }()
-	eventually(t, "it waits", func() bool { return n.info("blocked_clients") == "1" })
+	eventually(t, "WAITAOF blocks", func() bool { return n.info("blocked_clients") == "1" })
 	n.want("CONFIG SET appendonly no", "OK")
 	if got := <-done; got != "ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled." {
 		t.Error(got)
 	}
 }
 
-// Sentinels hear from a paused server for how long it is paused. What they tell each other meanwhile
-// leaves its offset where it is.
-func TestPausedAnswersSentinels(t *testing.T) {
-	n := ours(t, func(c *config.Config) { c.ReplPingPeriod = 3600 }) // a PING to the replicas moves the offset
-	sentinel := n.another()
+// A paused server still replies to sentinels and reports the remaining pause time. Hello messages do
+// not advance its offset.
+func TestPausedServerRepliesToSentinels(t *testing.T) {
+	n := startServer(t, func(c *config.Config) { c.ReplPingPeriod = 3600 }) // a PING to the replicas moves the offset
+	sentinel := n.newClient()
 	sentinel.want("PUBLISH __sentinel__:hello here", "0")
-	ours(t, nil).follow(n) // there is an offset
+	startServer(t, nil).replicaOf(n) // start the replication stream
 	n.want("CLIENT PAUSE 100000000 ALL", "OK")
 	field := func(name string) string {
 		for line := range strings.Lines(sentinel.do("INFO")) {
@@ -68,37 +66,37 @@ func TestPausedAnswersSentinels(t *testing.T) {
 	if left, _ := strconv.Atoi(field("paused_timeout_milliseconds")); left < 90000000 || left > 100000000 || field("paused_actions") != "all" {
 		t.Errorf("paused for another %d ms: %q", left, field("paused_actions"))
 	}
-	n.another().want("CLIENT UNPAUSE", "OK") // who ends it is not held back, either
+	n.newClient().want("CLIENT UNPAUSE", "OK") // CLIENT UNPAUSE is also exempt from the pause
 }
 
-// A server that is paused with SILENT does not answer sentinels, either, until that ends.
+// CLIENT PAUSE SILENT also delays replies to sentinels.
 func TestSilentPause(t *testing.T) {
-	n := ours(t, nil)
-	sentinel := n.another()
+	n := startServer(t, nil)
+	sentinel := n.newClient()
 	sentinel.want("PUBLISH __sentinel__:hello here", "0")
 	began := time.Now()
 	n.want("CLIENT PAUSE 300 SILENT", "OK")
 	sentinel.want("PING", "PONG")
 	if waited := time.Since(began); waited < 250*time.Millisecond { // the server's clock counts whole milliseconds
-		t.Errorf("PING was answered after %v", waited)
+		t.Errorf("PING returned after only %v", waited)
 	}
 	n.want("CLIENT PAUSE 100000000 SILENT", "OK")
-	n.another().want("CLIENT UNPAUSE", "OK")
+	n.newClient().want("CLIENT UNPAUSE", "OK")
 	sentinel.want("PING", "PONG")
 }
 
-// A replica says why it has no link to its master, until it has one.
+// A replica reports master_link_error until its link is up.
 func TestLinkError(t *testing.T) {
-	master := ours(t, func(c *config.Config) { c.RequirePass = "secret" })
-	replica := ours(t, nil)
+	master := startServer(t, func(c *config.Config) { c.RequirePass = "secret" })
+	replica := startServer(t, nil)
 	host, port, _ := strings.Cut(master.addr, ":")
 	replica.want("REPLICAOF "+host+" "+port, "OK")
-	eventually(t, "it says why", func() bool { return strings.HasPrefix(replica.info("master_link_error"), "NOAUTH") })
+	eventually(t, "master_link_error is NOAUTH", func() bool { return strings.HasPrefix(replica.info("master_link_error"), "NOAUTH") })
 	replica.want("CONFIG SET masterauth wrong", "OK")
-	eventually(t, "it says why", func() bool { return strings.HasPrefix(replica.info("master_link_error"), "WRONGPASS") })
+	eventually(t, "master_link_error is WRONGPASS", func() bool { return strings.HasPrefix(replica.info("master_link_error"), "WRONGPASS") })
 	replica.want("CONFIG SET masterauth secret", "OK")
 	eventually(t, "the link is up", func() bool { return replica.info("master_link_status") == "up" })
 	if reason := replica.info("master_link_error"); reason != "" {
-		t.Errorf("with a link: %s", reason)
+		t.Errorf("master_link_error while connected: %s", reason)
 	}
 }

@@ -10,10 +10,11 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// While a large JSON document, or the value of a RESTORE, is read, other clients are served, and the sender's next commands wait for it.
-func TestLargePayloadsMakeNobodyWait(t *testing.T) {
-	hostile(t, unchanged, func(t *testing.T, v *virtual) {
-		for range cap(v.s.workerSem) { // no goroutine gets to it yet
+// While a large JSON or RESTORE payload is parsed, other clients are served and the sender's later
+// commands wait.
+func TestLargePayloadsDoNotBlockOthers(t *testing.T) {
+	withVirtualServer(t, defaultConfig, func(t *testing.T, v *virtualServer) {
+		for range cap(v.s.workerSem) { // keep background workers from starting
 			v.s.workerSem <- struct{}{}
 		}
 		const elements = minBackgroundPayload / 4
@@ -23,7 +24,7 @@ func TestLargePayloadsMakeNobodyWait(t *testing.T) {
 			list.Elements = append(list.Elements, []byte(fmt.Sprint(i)))
 		}
 		dump := string(new(rdb.Appender).AppendDump(nil, list, rdb.Version))
-		w, other := v.wire(), v.wire()
+		w, other := v.newClient(), v.newClient()
 		var all []byte
 		for _, args := range [][]string{
 			{"SET", "text", "v"},
@@ -32,7 +33,7 @@ func TestLargePayloadsMakeNobodyWait(t *testing.T) {
 			{"JSON.SET", "doc", "$[1]", doc},
 			{"JSON.ARRLEN", "doc", ".[1]"},
 			{"JSON.SET", "doc", "$", doc + "]"},
-			{"JSON.SET", "doc", "$", `["short"]`}, // not the long one from before, which was refused
+			{"JSON.SET", "doc", "$", `["short"]`}, // must not reuse the rejected payload above
 			{"JSON.ARRLEN", "doc"},
 			{"JSON.SET", "text", "$", doc},
 			{"MULTI"}, {"JSON.SET", "doc", "$", doc}, {"EXEC"},
@@ -45,23 +46,23 @@ func TestLargePayloadsMakeNobodyWait(t *testing.T) {
 			all = resp.AppendCommandString(all, args...)
 		}
 		go func() { _, _ = w.conn.Write(all) }()
-		w.hears("+OK\r\n")
+		w.expect("+OK\r\n")
 		synctest.Wait()
-		other.says("EXISTS doc text\r\n")
-		other.hears(":1\r\n")
+		other.send("EXISTS doc text\r\n")
+		other.expect(":1\r\n")
 		for range cap(v.s.workerSem) {
 			<-v.s.workerSem
 		}
-		w.hears(fmt.Sprintf("+OK\r\n:%d\r\n+OK\r\n:%d\r\n", elements+1, elements+1))
+		w.expect(fmt.Sprintf("+OK\r\n:%d\r\n+OK\r\n:%d\r\n", elements+1, elements+1))
 		if line := w.line(); !strings.HasPrefix(line, "-") {
-			t.Errorf("a text with a bracket too many: %q", line)
+			t.Errorf("JSON with an extra bracket: %q, want an error", line)
 		}
-		w.hears("+OK\r\n:1\r\n")
+		w.expect("+OK\r\n:1\r\n")
 		if line := w.line(); !strings.HasPrefix(line, "-") {
-			t.Errorf("a key of another type: %q", line)
+			t.Errorf("key of the wrong type: %q, want an error", line)
 		}
-		w.hears(fmt.Sprintf("+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n:%d\r\n", elements+1))
-		w.hears("+OK\r\n-BUSYKEY Target key name already exists.\r\n-ERR DUMP payload version or checksum are wrong\r\n")
-		w.hears(fmt.Sprintf(":%d\r\n", len(list.Elements)))
+		w.expect(fmt.Sprintf("+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n:%d\r\n", elements+1))
+		w.expect("+OK\r\n-BUSYKEY Target key name already exists.\r\n-ERR DUMP payload version or checksum are wrong\r\n")
+		w.expect(fmt.Sprintf(":%d\r\n", len(list.Elements)))
 	})
 }

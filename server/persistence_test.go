@@ -20,7 +20,7 @@ import (
 	"github.com/vedette-ha/vedette/server/persist"
 )
 
-// contentsOf reads a snapshot file: "db/key" to value.
+// contentsOf reads an RDB file into a map from "db/key" to value.
 func contentsOf(t *testing.T, path string) map[string]string {
 	t.Helper()
 	keys := make(map[string]string)
@@ -36,7 +36,7 @@ func contentsOf(t *testing.T, path string) map[string]string {
 	return keys
 }
 
-// writeRDB makes a snapshot file by hand.
+// writeRDB writes an RDB file whose body is produced by fill.
 func writeRDB(t *testing.T, path string, fill func(w *rdb.Writer)) {
 	t.Helper()
 	var b stdbytes.Buffer
@@ -51,8 +51,7 @@ func writeRDB(t *testing.T, path string, fill func(w *rdb.Writer)) {
 	}
 }
 
-// pipeline sends commands at once, so that they run in one turn or nearly so, and
-// waits for their replies.
+// pipeline sends cmds in a single write, so that they run back to back, and waits for the replies.
 func (n *testServer) pipeline(cmds ...string) {
 	n.t.Helper()
 	conn, err := n.dial(n.t.Context(), "tcp", n.addr)
@@ -67,7 +66,7 @@ func (n *testServer) pipeline(cmds ...string) {
 	go conn.Write(out)
 	var got []byte
 	for buf := make([]byte, 1<<16); !stdbytes.HasSuffix(got, []byte("through\r\n")); {
-		_ = conn.SetReadDeadline(time.Now().Add(patience))
+		_ = conn.SetReadDeadline(time.Now().Add(testTimeout))
 		c, err := conn.Read(buf)
 		if err != nil {
 			n.t.Fatal(err)
@@ -76,17 +75,16 @@ func (n *testServer) pipeline(cmds ...string) {
 	}
 }
 
-// saved waits until no snapshot is being made.
-func (n *testServer) saved() {
+// waitSaved waits until no background save is running.
+func (n *testServer) waitSaved() {
 	n.t.Helper()
 	eventually(n.t, "the save has ended", func() bool { return n.info("rdb_bgsave_in_progress") == "0" })
 }
 
-// The file holds exactly what was there when BGSAVE ran, whatever is written, deleted
-// or flushed while it is made.
-func TestSnapshotIsExact(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, ours starter) {
-		n := ours(t, func(c *config.Config) { c.RDBKeySaveDelay = 50 }) // µs, so that the changes come first
+// BGSAVE writes a point-in-time snapshot, despite concurrent writes, deletions and flushes.
+func TestSnapshotIsPointInTime(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, startServer starter) {
+		n := startServer(t, func(c *config.Config) { c.RDBKeySaveDelay = 50 }) // µs, so that the save outlasts the changes
 		const keys = 9000
 		want := make(map[string]string)
 		var fill, change []string
@@ -114,7 +112,7 @@ func TestSnapshotIsExact(t *testing.T) {
 		if n.info("rdb_bgsave_in_progress") != "1" {
 			t.Error("the save was over before the changes: nothing was tested")
 		}
-		n.saved()
+		n.waitSaved()
 		n.want("LASTSAVE", n.info("rdb_last_save_time"))
 		got := contentsOf(t, filepath.Join(n.dir, "dump.rdb"))
 		if len(got) != len(want) {
@@ -127,16 +125,16 @@ func TestSnapshotIsExact(t *testing.T) {
 			}
 		}
 		if wrong > 0 {
-			t.Errorf("%d keys are not what they were", wrong)
+			t.Errorf("%d keys differ from their values at BGSAVE time", wrong)
 		}
 	})
 }
 
-// What is saved comes back; what has expired meanwhile does not.
+// Saved keys are loaded again, except those that have since expired.
 func TestSaveAndLoad(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, ours starter) {
+	inVirtualTime(t, func(t *testing.T, startServer starter) {
 		dir := t.TempDir()
-		n := ours(t, func(c *config.Config) { c.Dir, c.SavePoints = dir, []config.SavePoint{{Seconds: 3600, Changes: 1}} })
+		n := startServer(t, func(c *config.Config) { c.Dir, c.SavePoints = dir, []config.SavePoint{{Seconds: 3600, Changes: 1}} })
 		n.want("SET a 1", "OK")
 		n.want("SET later x PXAT 99999999999999", "OK")
 		n.want("SET soon x PX 1", "OK")
@@ -147,8 +145,8 @@ func TestSaveAndLoad(t *testing.T) {
 			t.Errorf("changes: %s", got)
 		}
 		time.Sleep(2 * time.Millisecond)
-		m := ours(t, func(c *config.Config) { c.Dir, c.EnableDebugCommand = dir, config.ActionYes })
-		eventually(t, "it is loaded", func() bool { return m.info("loading") == "0" })
+		m := startServer(t, func(c *config.Config) { c.Dir, c.EnableDebugCommand = dir, config.ActionYes })
+		eventually(t, "loading finishes", func() bool { return m.info("loading") == "0" })
 		m.want("GET a", "1")
 		m.want("OBJECT ENCODING a", "int")
 		m.want("PEXPIRETIME later", "99999999999999")
@@ -171,8 +169,7 @@ func TestSaveAndLoad(t *testing.T) {
 	})
 }
 
-// A file that is not sound, or holds what cannot be held here, ends the start, and is
-// left as it is.
+// A corrupt or unsupported RDB file fails startup and is left unmodified.
 func TestBadFileIsRefused(t *testing.T) {
 	good := filepath.Join(t.TempDir(), "good.rdb")
 	writeRDB(t, good, func(w *rdb.Writer) {
@@ -181,32 +178,32 @@ func TestBadFileIsRefused(t *testing.T) {
 			w.StringKey(rdb.NoMeta(), fmt.Appendf(nil, "key%d", i), []byte("some value"))
 		}
 	})
-	sound, err := os.ReadFile(good)
+	valid, err := os.ReadFile(good)
 	if err != nil {
 		t.Fatal(err)
 	}
-	made := func(fill func(w *rdb.Writer)) []byte {
+	build := func(fill func(w *rdb.Writer)) []byte {
 		writeRDB(t, good, fill)
 		b, _ := os.ReadFile(good)
 		return b
 	}
-	flipped := stdbytes.Clone(sound)
+	flipped := stdbytes.Clone(valid)
 	flipped[len(flipped)/2] ^= 1
 	tests := []struct {
 		name     string
 		contents []byte
-		reason   string // in the log
+		reason   string // expected in the log
 	}{
-		{"cut short", sound[:len(sound)/2], "at offset"},
+		{"truncated", valid[:len(valid)/2], "at offset"},
 		{"a bit flipped", flipped, "at offset"},
 		{"empty", nil, "at offset 0: Unexpected EOF reading RDB file"},
-		{"a version to come", []byte("REDIS0099"), "Can't handle RDB format version"},
-		{"a hash with a field twice", made(func(w *rdb.Writer) {
+		{"future version", []byte("REDIS0099"), "Can't handle RDB format version"},
+		{"duplicate hash field", build(func(w *rdb.Writer) {
 			w.SelectDB(3)
 			elements := [][]byte{[]byte("x"), []byte("1"), []byte("x"), []byte("2")}
 			w.Key(rdb.NoMeta(), []byte("myhash"), rdb.Value{Kind: rdb.KindHash, Type: rdb.TypeHash, Elements: elements})
 		}), `key \"myhash\" in database 3: it holds an element twice`},
-		{"a large set with a member twice", made(func(w *rdb.Writer) {
+		{"duplicate member in a large set", build(func(w *rdb.Writer) {
 			w.SelectDB(0)
 			elements := [][]byte{[]byte("member 7")}
 			for i := range 1000 {
@@ -217,16 +214,16 @@ func TestBadFileIsRefused(t *testing.T) {
 				w.StringKey(rdb.NoMeta(), fmt.Append(nil, "key", i), make([]byte, 100))
 			}
 		}), `key \"myset\" in database 0: it holds an element twice`},
-		{"a database too many", made(func(w *rdb.Writer) {
+		{"database out of range", build(func(w *rdb.Writer) {
 			w.SelectDB(16)
 			w.StringKey(rdb.NoMeta(), []byte("k"), []byte("v"))
 		}), "there are only 16"},
-		{"a key twice", made(func(w *rdb.Writer) {
+		{"duplicate key", build(func(w *rdb.Writer) {
 			w.SelectDB(0)
 			w.StringKey(rdb.NoMeta(), []byte("k"), []byte("v"))
 			w.StringKey(rdb.NoMeta(), []byte("k"), []byte("w"))
 		}), "twice"},
-		{"a function", made(func(w *rdb.Writer) { w.Function([]byte("#!lua name=x")) }), "function"},
+		{"a function", build(func(w *rdb.Writer) { w.Function([]byte("#!lua name=x")) }), "function"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -246,7 +243,7 @@ func TestBadFileIsRefused(t *testing.T) {
 				t.Errorf("Run = %v, ready %v", err, ready)
 			}
 			if !strings.Contains(log.String(), tt.reason) {
-				t.Errorf("the log does not say %q:\n%s", tt.reason, log.String())
+				t.Errorf("the log does not contain %q:\n%s", tt.reason, log.String())
 			}
 			if after, _ := os.ReadFile(path); !stdbytes.Equal(after, tt.contents) {
 				t.Error("the file was changed")
@@ -255,14 +252,14 @@ func TestBadFileIsRefused(t *testing.T) {
 	}
 }
 
-// rdb-del-sync-files leaves no file behind that was made for a replica alone.
+// rdb-del-sync-files deletes an RDB file that was created only for replication.
 func TestSyncFileIsDropped(t *testing.T) {
 	for _, drop := range []bool{false, true} {
 		t.Run(fmt.Sprint(drop), func(t *testing.T) {
-			master := ours(t, func(c *config.Config) { c.ReplDisklessSync, c.RDBDelSyncFiles = false, drop })
+			master := startServer(t, func(c *config.Config) { c.ReplDisklessSync, c.RDBDelSyncFiles = false, drop })
 			master.want("SET a 1", "OK")
-			replica := ours(t, nil)
-			replica.follow(master)
+			replica := startServer(t, nil)
+			replica.replicaOf(master)
 			replica.want("GET a", "1")
 			_, err := os.Stat(filepath.Join(master.dir, "dump.rdb"))
 			if gone := err != nil; gone != drop {
@@ -272,19 +269,19 @@ func TestSyncFileIsDropped(t *testing.T) {
 	}
 }
 
-// A file that is made for replicas alone is given up when the last of them is gone, unless
-// there are save points.
-func TestSnapshotNobodyWaitsFor(t *testing.T) {
+// The snapshot of a disk-based sync is canceled when the last replica disconnects, unless save points
+// are configured.
+func TestUnneededSnapshotIsCanceled(t *testing.T) {
 	for _, points := range [][]config.SavePoint{nil, {{Seconds: 3600, Changes: 1000}}} {
 		t.Run(fmt.Sprint(points), func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T, ours starter) {
-				master := ours(t, func(c *config.Config) {
+			inVirtualTime(t, func(t *testing.T, startServer starter) {
+				master := startServer(t, func(c *config.Config) {
 					c.ReplDisklessSync, c.RDBKeySaveDelay, c.SavePoints = false, 30_000, points
 				})
 				for i := range 20 {
 					master.want(fmt.Sprintf("SET key%d value", i), "OK")
 				}
-				replica := ours(t, nil)
+				replica := startServer(t, nil)
 				host, port, _ := net.SplitHostPort(master.addr)
 				replica.want("REPLICAOF "+host+" "+port, "OK")
 				eventually(t, "the snapshot begins", func() bool { return master.info("rdb_bgsave_in_progress") == "1" })
@@ -293,7 +290,7 @@ func TestSnapshotNobodyWaitsFor(t *testing.T) {
 				eventually(t, "the snapshot ends", func() bool { return master.info("rdb_bgsave_in_progress") == "0" })
 				_, err := os.Stat(filepath.Join(master.dir, "dump.rdb"))
 				if ok := err == nil; ok != (points != nil) {
-					t.Errorf("the file is there: %v", ok)
+					t.Errorf("file exists = %v", ok)
 				}
 				if got := master.info("rdb_last_bgsave_status"); got != "ok" {
 					t.Errorf("rdb_last_bgsave_status:%s", got)
@@ -303,16 +300,16 @@ func TestSnapshotNobodyWaitsFor(t *testing.T) {
 	}
 }
 
-// A failed save refuses writes, and PING with them, until one succeeds.
+// After a failed save, writes and PING are rejected until a save succeeds.
 func TestFailedSaveStopsWrites(t *testing.T) {
-	n := ours(t, func(c *config.Config) { c.SavePoints = []config.SavePoint{{Seconds: 3600, Changes: 1}} })
+	n := startServer(t, func(c *config.Config) { c.SavePoints = []config.SavePoint{{Seconds: 3600, Changes: 1}} })
 	path := filepath.Join(n.dir, "dump.rdb")
 	if err := os.Mkdir(path, 0o755); err != nil {
 		t.Fatal(err)
 	}
 	n.want("SET a 1", "OK")
 	n.want("BGSAVE", "Background saving started")
-	n.saved()
+	n.waitSaved()
 	if got := n.info("rdb_last_bgsave_status"); got != "err" {
 		t.Errorf("status %s", got)
 	}
@@ -329,13 +326,12 @@ func TestFailedSaveStopsWrites(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.want("BGSAVE", "Background saving started")
-	n.saved()
+	n.waitSaved()
 	n.want("SET a 3", "OK")
 }
 
-// FLUSHALL gives up a save of what is gone, and has the empty data set on disk before it answers,
-// where save points are set: also within a transaction or script, and next to a rewrite of the
-// append-only file.
+// FLUSHALL aborts a running save. With save points, it also saves the empty dataset before replying,
+// even from a script or during an AOF rewrite.
 func TestFlushAllSaves(t *testing.T) {
 	for _, tt := range []struct {
 		before, flush, reply string
@@ -348,7 +344,7 @@ func TestFlushAllSaves(t *testing.T) {
 		{"BGREWRITEAOF", "FLUSHALL", "OK", true},
 	} {
 		t.Run(fmt.Sprintf("%s %s points %v", tt.before, tt.flush, tt.points), func(t *testing.T) {
-			n := ours(t, func(c *config.Config) {
+			n := startServer(t, func(c *config.Config) {
 				c.RDBKeySaveDelay = 60_000_000
 				if tt.points {
 					c.SavePoints = []config.SavePoint{{Seconds: 3600, Changes: 1000}}
@@ -362,7 +358,7 @@ func TestFlushAllSaves(t *testing.T) {
 				t.Fatalf("the file after the reply: %v", err)
 			}
 			if tt.points && len(contentsOf(t, path)) > 0 {
-				t.Error("what was flushed is in the file")
+				t.Error("the file contains flushed keys")
 			}
 			if got := n.info("rdb_changes_since_last_save"); (got == "0") != tt.points {
 				t.Errorf("%s changes since the last save", got)
@@ -375,10 +371,9 @@ func TestFlushAllSaves(t *testing.T) {
 	}
 }
 
-// A replica that comes in the turn of a BGSAVE shares its snapshot: both get the same
-// bytes.
+// A PSYNC in the same event-loop iteration as a BGSAVE shares its snapshot, byte for byte.
 func TestSharedSnapshot(t *testing.T) {
-	n := ours(t, func(c *config.Config) { c.ReplDisklessSync = true })
+	n := startServer(t, func(c *config.Config) { c.ReplDisklessSync = true })
 	for i := range 100 {
 		n.want(fmt.Sprintf("SET key%d value", i), "OK")
 	}
@@ -388,7 +383,7 @@ func TestSharedSnapshot(t *testing.T) {
 	}
 	defer conn.Close()
 	_, _ = io.WriteString(conn, "CLIENT REPLY OFF\r\nREPLCONF capa eof capa psync2\r\nBGSAVE\r\nPSYNC ? -1\r\n")
-	_ = conn.SetReadDeadline(time.Now().Add(patience))
+	_ = conn.SetReadDeadline(time.Now().Add(testTimeout))
 	var got []byte
 	var mark []byte
 	for buf := make([]byte, 4096); mark == nil || stdbytes.Count(got, mark) < 2; {
@@ -403,35 +398,34 @@ func TestSharedSnapshot(t *testing.T) {
 	}
 	start := stdbytes.Index(got, []byte("REDIS0"))
 	end := stdbytes.LastIndex(got, mark)
-	n.saved()
+	n.waitSaved()
 	file, err := os.ReadFile(filepath.Join(n.dir, "dump.rdb"))
 	if err != nil || !stdbytes.Equal(file, got[start:end]) {
 		t.Errorf("%v: %d bytes saved, %d sent", err, len(file), end-start)
 	}
 	if !stdbytes.Contains(file, []byte("repl-id")) {
-		t.Error("the file does not tell the replication id")
+		t.Error("the file has no replication ID")
 	}
 }
 
-// A replica's restart goes on from its file with a partial resynchronization, and a
-// master's restart takes its replicas back.
-func TestRestartContinuesHistory(t *testing.T) {
+// A replica restarted from its RDB file resyncs partially.
+func TestReplicaRestartResyncsPartially(t *testing.T) {
 	dir := t.TempDir()
-	master := ours(t, nil)
+	master := startServer(t, nil)
 	host, port, _ := net.SplitHostPort(master.addr)
 	start := func(c *config.Config) {
 		c.Dir = dir
 		c.ReplicaOf = config.Endpoint{Host: host, Port: atoi(port)}
 	}
-	replica := ours(t, start)
-	replica.inStep(master)
+	replica := startServer(t, start)
+	replica.waitInSync(master)
 	master.want("SET a 1 PX 1", "OK")
 	master.want("SET b 2", "OK")
-	replica.inStep(master)
-	replica.ends("SHUTDOWN SAVE")
+	replica.waitInSync(master)
+	replica.shutdownWith("SHUTDOWN SAVE")
 	master.want("SET c 3", "OK")
-	again := ours(t, start)
-	again.inStep(master)
+	again := startServer(t, start)
+	again.waitInSync(master)
 	again.want("GET c", "3")
 	again.want("EXISTS a", "0")
 	if f, p := master.info("sync_full"), master.info("sync_partial_ok"); f != "1" || p != "1" {
@@ -439,22 +433,22 @@ func TestRestartContinuesHistory(t *testing.T) {
 	}
 }
 
-// A master that comes back takes its replicas on from where they are, and has them
-// delete what expired while it was away.
-func TestRestartedMasterContinues(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, ours starter) {
+// A restarted master accepts partial resyncs, and propagates deletions for keys that expired while it
+// was down.
+func TestMasterRestartResyncsPartially(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, startServer starter) {
 		dir := t.TempDir()
-		master := ours(t, func(c *config.Config) { c.Dir = dir })
-		replica := ours(t, nil)
-		replica.follow(master)
+		master := startServer(t, func(c *config.Config) { c.Dir = dir })
+		replica := startServer(t, nil)
+		replica.replicaOf(master)
 		master.want("SET stays 1", "OK")
 		master.want("SET soon 1 PX 300", "OK")
-		replica.inStep(master)
-		master.ends("SHUTDOWN SAVE NOW")
+		replica.waitInSync(master)
+		master.shutdownWith("SHUTDOWN SAVE NOW")
 		eventually(t, "the key has expired", func() bool { return replica.do("EXISTS soon") == "0" })
 		replica.want("DBSIZE", "2")
-		again := ours(t, func(c *config.Config) { c.Dir = dir })
-		replica.follow(again)
+		again := startServer(t, func(c *config.Config) { c.Dir = dir })
+		replica.replicaOf(again)
 		eventually(t, "the key is deleted", func() bool { return replica.do("DBSIZE") == "1" })
 		if f, p := again.info("sync_full"), again.info("sync_partial_ok"); f != "0" || p != "1" {
 			t.Errorf("%s full and %s partial synchronizations", f, p)

@@ -21,11 +21,11 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// virtual is a server in a bubble, with one client.
-type virtual struct {
+// virtualServer is a server running in virtual time, with one client connection.
+type virtualServer struct {
 	t    *testing.T
 	s    *Server
-	host *memnet.Host // of the clients
+	host *memnet.Host // the host that clients dial from
 	conn net.Conn
 	br   *bufio.Reader
 	dir  string
@@ -35,7 +35,7 @@ type virtual struct {
 }
 
 // startVirtual starts a server on an in-memory network, in virtual time.
-func startVirtual(t *testing.T, change func(*config.Config)) *virtual {
+func startVirtual(t *testing.T, change func(*config.Config)) *virtualServer {
 	t.Helper()
 	network := memnet.New(1)
 	ln, err := network.Host("10.0.0.1").Listen(":6379")
@@ -45,7 +45,7 @@ func startVirtual(t *testing.T, change func(*config.Config)) *virtual {
 	cfg := config.New()
 	cfg.Dir, cfg.ProtectedMode, cfg.SavePoints, cfg.ReplDisklessSyncDelay = t.TempDir(), false, nil, 0
 	change(cfg)
-	v := &virtual{t: t, host: network.Host("10.0.0.2"), dir: cfg.Dir, log: &strings.Builder{}, done: make(chan error, 1)}
+	v := &virtualServer{t: t, host: network.Host("10.0.0.2"), dir: cfg.Dir, log: &strings.Builder{}, done: make(chan error, 1)}
 	s, err := New(Options{Config: cfg, Log: zerolog.New(zerolog.SyncWriter(v.log)), Listeners: []net.Listener{ln}, Virtual: true,
 		Dial: network.Host("10.0.0.1").Dial})
 	if err != nil {
@@ -58,7 +58,7 @@ func startVirtual(t *testing.T, change func(*config.Config)) *virtual {
 	return v
 }
 
-func (v *virtual) dial() (net.Conn, *bufio.Reader) {
+func (v *virtualServer) dial() (net.Conn, *bufio.Reader) {
 	v.t.Helper()
 	conn, err := v.host.Dial(v.t.Context(), "tcp", "10.0.0.1:6379")
 	if err != nil {
@@ -69,7 +69,7 @@ func (v *virtual) dial() (net.Conn, *bufio.Reader) {
 }
 
 // want sends a command and expects a reply of one line.
-func (v *virtual) want(line, want string) {
+func (v *virtualServer) want(line, want string) {
 	v.t.Helper()
 	fmt.Fprintf(v.conn, "%s\r\n", line)
 	got, err := v.br.ReadString('\n')
@@ -78,15 +78,15 @@ func (v *virtual) want(line, want string) {
 	}
 }
 
-// ended waits for the end of the server.
-func (v *virtual) ended() {
+// waitExit waits for Run to return.
+func (v *virtualServer) waitExit() {
 	v.t.Helper()
 	if err := <-v.done; err != nil {
 		v.t.Error(err)
 	}
 }
 
-func (v *virtual) savedAt() time.Time {
+func (v *virtualServer) savedAt() time.Time {
 	info, err := os.Stat(filepath.Join(v.dir, "dump.rdb"))
 	if err != nil {
 		return time.Time{}
@@ -94,7 +94,7 @@ func (v *virtual) savedAt() time.Time {
 	return info.ModTime()
 }
 
-// A save point saves when enough changes are old enough, and after a failure tries again
+// A save point triggers once both its change count and its time are reached. A failed save is retried
 // after five seconds.
 func TestSavePoints(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -124,24 +124,25 @@ func TestSavePoints(t *testing.T) {
 		if err := os.Mkdir(path, 0o755); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(4 * time.Second) // it fails
+		time.Sleep(4 * time.Second) // the save fails
 		v.want("SET d 1", "-"+resp.ErrBGSave.Error())
 		if err := os.Remove(path); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(4 * time.Second) // and is repeated
+		time.Sleep(4 * time.Second) // the save is retried
 		synctest.Wait()
 		v.want("SET d 1", "+OK")
 		v.stop(nil)
-		v.ended()
-		if got := contentsOf(t, path); len(got) != 4 { // the last save
+		v.waitExit()
+		if got := contentsOf(t, path); len(got) != 4 { // written at shutdown
 			t.Errorf("saved %v", got)
 		}
 	})
 }
 
-// lagging connects a replica that gets everything and acknowledges what ack says.
-func (v *virtual) lagging() (ack func(offset int)) {
+// laggingReplica connects a fake replica that reads the whole stream but acknowledges only when ack is
+// called.
+func (v *virtualServer) laggingReplica() (ack func(offset int)) {
 	conn, br := v.dial()
 	fmt.Fprint(conn, "REPLCONF capa eof\r\n")
 	if line, err := br.ReadString('\n'); line != "+OK\r\n" {
@@ -162,50 +163,49 @@ func (v *virtual) lagging() (ack func(offset int)) {
 	return ack
 }
 
-func (v *virtual) waits(d time.Duration) {
+func (v *virtualServer) expectRunningAfter(d time.Duration) {
 	v.t.Helper()
 	time.Sleep(d)
 	select {
 	case err := <-v.done:
-		v.t.Fatalf("ended already: %v\n%s", err, v.log)
+		v.t.Fatalf("the server exited early: %v\n%s", err, v.log)
 	default:
 	}
 }
 
-// SHUTDOWN waits for a replica that lags behind, with writes held back, until it has
-// all, or shutdown-timeout is over, or the shutdown is called off.
+// SHUTDOWN pauses writes and waits until a lagging replica catches up or shutdown-timeout expires.
 func TestShutdownWaitsForReplicas(t *testing.T) {
 	tests := []struct {
 		name string
-		then func(v *virtual, ack func(int))
-		took time.Duration // at most
+		then func(v *virtualServer, ack func(int))
+		took time.Duration // upper bound
 		log  string
 	}{
-		{"acknowledged", func(v *virtual, ack func(int)) { ack(1 << 20) }, time.Second, "1 of 1 replicas are in sync"},
-		{"timed out", func(*virtual, func(int)) {}, 11 * time.Second, "0 of 1 replicas are in sync"},
+		{"acknowledged", func(v *virtualServer, ack func(int)) { ack(1 << 20) }, time.Second, "1 of 1 replicas are in sync"},
+		{"timed out", func(*virtualServer, func(int)) {}, 11 * time.Second, "0 of 1 replicas are in sync"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				v := startVirtual(t, func(*config.Config) {})
-				ack := v.lagging()
+				ack := v.laggingReplica()
 				v.want("SET a 1", "+OK")
 				fmt.Fprint(v.conn, "SHUTDOWN\r\n")
 				writer, replies := v.dial()
-				v.waits(time.Second)
+				v.expectRunningAfter(time.Second)
 				fmt.Fprint(writer, "SET b 2\r\n")
-				v.waits(time.Second)
+				v.expectRunningAfter(time.Second)
 				start := time.Now()
 				tt.then(v, ack)
-				v.ended()
+				v.waitExit()
 				if took := time.Since(start); took > tt.took {
 					t.Errorf("took %v", took)
 				}
 				if line, err := replies.ReadString('\n'); err == nil {
-					t.Errorf("a write during the shutdown was answered %q", line)
+					t.Errorf("a write during the shutdown got the reply %q", line)
 				}
 				if !strings.Contains(v.log.String(), tt.log) {
-					t.Errorf("the log does not say %q:\n%s", tt.log, v.log)
+					t.Errorf("the log does not contain %q:\n%s", tt.log, v.log)
 				}
 			})
 		})
@@ -215,33 +215,33 @@ func TestShutdownWaitsForReplicas(t *testing.T) {
 func TestShutdownAbort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := startVirtual(t, func(*config.Config) {})
-		v.lagging()
+		v.laggingReplica()
 		v.want("SET a 1", "+OK")
 		waiting, replies := v.dial()
 		fmt.Fprint(waiting, "SHUTDOWN\r\n")
-		v.waits(time.Second)
+		v.expectRunningAfter(time.Second)
 		v.want("SHUTDOWN ABORT", "+OK")
 		if line, err := replies.ReadString('\n'); line != "-ERR Errors trying to SHUTDOWN. Check logs.\r\n" {
-			t.Errorf("SHUTDOWN answered %q, %v", line, err)
+			t.Errorf("SHUTDOWN = %q, %v", line, err)
 		}
 		v.want("SET b 1", "+OK")
 		v.want("SHUTDOWN ABORT", "-ERR No shutdown in progress.")
 		fmt.Fprint(v.conn, "SHUTDOWN NOW\r\n")
 		start := time.Now()
-		v.ended()
+		v.waitExit()
 		if took := time.Since(start); took > 0 {
 			t.Errorf("SHUTDOWN NOW waited %v", took)
 		}
 	})
 }
 
-// received is the cause with which a context ends on a signal.
-type received syscall.Signal
+// signalCause is a context cancellation cause that simulates a signal.
+type signalCause syscall.Signal
 
-func (r received) Error() string            { return "a signal" }
-func (r received) Received() syscall.Signal { return syscall.Signal(r) }
+func (r signalCause) Error() string            { return "a signal" }
+func (r signalCause) Received() syscall.Signal { return syscall.Signal(r) }
 
-// A signal ends the server as shutdown-on-sigterm and shutdown-on-sigint say.
+// Shutdown on a signal honors shutdown-on-sigterm and shutdown-on-sigint.
 func TestShutdownBySignal(t *testing.T) {
 	tests := []struct {
 		sig   syscall.Signal
@@ -255,8 +255,8 @@ func TestShutdownBySignal(t *testing.T) {
 					c.SavePoints = []config.SavePoint{{Seconds: 3600, Changes: 1}}
 				})
 				v.want("SET a 1", "+OK")
-				v.stop(received(tt.sig))
-				v.ended()
+				v.stop(signalCause(tt.sig))
+				v.waitExit()
 				if saved := !v.savedAt().IsZero(); saved != tt.saves {
 					t.Errorf("saved: %v", saved)
 				}
@@ -265,36 +265,36 @@ func TestShutdownBySignal(t *testing.T) {
 	}
 }
 
-// againReceived is a SIGTERM that more may follow.
-type againReceived struct {
-	signals chan syscall.Signal
-	wentOn  atomic.Int32
+// repeatedSignalCause simulates a SIGTERM that further signals may follow.
+type repeatedSignalCause struct {
+	signals  chan syscall.Signal
+	canceled atomic.Int32
 }
 
-func (*againReceived) Error() string                  { return "a signal" }
-func (*againReceived) Received() syscall.Signal       { return syscall.SIGTERM }
-func (r *againReceived) Again() <-chan syscall.Signal { return r.signals }
-func (r *againReceived) WentOn()                      { r.wentOn.Add(1) }
+func (*repeatedSignalCause) Error() string                  { return "a signal" }
+func (*repeatedSignalCause) Received() syscall.Signal       { return syscall.SIGTERM }
+func (r *repeatedSignalCause) Again() <-chan syscall.Signal { return r.signals }
+func (r *repeatedSignalCause) WentOn()                      { r.canceled.Add(1) }
 
-// An end that was called off can be asked for by another signal.
+// After SHUTDOWN ABORT, another signal starts a new shutdown.
 func TestShutdownBySecondSignal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := startVirtual(t, func(c *config.Config) { c.ShutdownOnSIGTERM = 0 })
-		v.lagging()
+		v.laggingReplica()
 		v.want("SET a 1", "+OK")
-		again := &againReceived{signals: make(chan syscall.Signal, 1)}
+		again := &repeatedSignalCause{signals: make(chan syscall.Signal, 1)}
 		v.stop(again)
-		v.waits(time.Second)
+		v.expectRunningAfter(time.Second)
 		v.want("SHUTDOWN ABORT", "+OK")
-		v.waits(time.Second)
+		v.expectRunningAfter(time.Second)
 		v.want("SET b 1", "+OK")
 		again.signals <- syscall.SIGINT
-		v.waits(time.Second)
-		v.want("SHUTDOWN ABORT", "+OK") // it was under way
-		if n := again.wentOn.Load(); n != 2 {
-			t.Errorf("the sender heard %d times that the server goes on, want 2", n)
+		v.expectRunningAfter(time.Second)
+		v.want("SHUTDOWN ABORT", "+OK") // proves that a shutdown was in progress
+		if n := again.canceled.Load(); n != 2 {
+			t.Errorf("WentOn was called %d times, want 2", n)
 		}
 		again.signals <- syscall.SIGTERM
-		v.ended()
+		v.waitExit()
 	})
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-var update = flag.Bool("update", false, "write the lists of docs/protocol.md")
+var update = flag.Bool("update", false, "regenerate the lists in docs/protocol.md")
 
 // docs/protocol.md lists every command and directive with its state.
 func TestProtocolDocumentIsTrue(t *testing.T) {
@@ -37,7 +37,7 @@ func TestProtocolDocumentIsTrue(t *testing.T) {
 	}
 }
 
-// section replaces what stands between the markers of a name.
+// section replaces the text between the begin and end markers for name.
 func section(t *testing.T, doc, name, body string) string {
 	t.Helper()
 	begin, end := "<!-- begin "+name+" -->\n", "<!-- end "+name+" -->"
@@ -48,7 +48,7 @@ func section(t *testing.T, doc, name, body string) string {
 	return doc[:i+len(begin)] + body + doc[j:]
 }
 
-// commandList is a table with a row a group: what is there, what is not.
+// commandList returns a Markdown table of the implemented and missing commands in each group.
 func commandList(t *testing.T) string {
 	s, err := New(Options{Config: config.New(), Log: zerolog.Nop(), Virtual: true})
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// A large buffer is remembered for some seconds, and forgotten then.
+// A peak buffer size is reported for recentSeconds and then expires.
 func TestRecentBuffers(t *testing.T) {
 	s := &Server{}
 	big, small := &session{srv: s, in: make([]byte, 10, 5000)}, &session{srv: s, in: make([]byte, 10, 100)}
@@ -33,9 +33,9 @@ func TestRecentBuffers(t *testing.T) {
 	}
 }
 
-// Turns of the loop, and the time of commands in them, are counted and can be cleared.
-func TestTurnsAreCounted(t *testing.T) {
-	n := ours(t, func(c *config.Config) { c.EnableDebugCommand = config.ActionYes })
+// INFO counts event-loop iterations and command time, and CONFIG RESETSTAT resets them.
+func TestIterationsAreCounted(t *testing.T) {
+	n := startServer(t, func(c *config.Config) { c.EnableDebugCommand = config.ActionYes })
 	count := func(field string) int {
 		v, err := strconv.Atoi(n.info(field))
 		if err != nil {
@@ -46,7 +46,7 @@ func TestTurnsAreCounted(t *testing.T) {
 	turns := count("eventloop_cycles")
 	n.want("DEBUG SLEEP 0.2", "OK")
 	if now := count("eventloop_cycles"); now <= turns {
-		t.Errorf("%d turns, then %d", turns, now)
+		t.Errorf("eventloop_cycles went from %d to %d", turns, now)
 	}
 	if cmds, all := count("eventloop_duration_cmd_sum"), count("eventloop_duration_sum"); cmds < 200_000 || all < cmds {
 		t.Errorf("commands took %d µs of %d", cmds, all)

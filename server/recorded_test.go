@@ -17,18 +17,19 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-var record = flag.Bool("record", false, "have redis-server answer the scripts of integration/testdata/differential, and keep its replies")
+var record = flag.Bool("record", false, "record redis-server's replies to the scripts in integration/testdata/differential")
 
-// scriptsDir has the scripts that the integration tests send to us and to redis-server.
+// scriptsDir holds the differential test scripts, which the integration tests run against Vedette and
+// redis-server.
 const scriptsDir = "../integration/testdata/differential/"
 
-// recorded are the scripts whose replies are kept next to them, in NAME.replies.
+// recorded lists the scripts that have recorded replies, in NAME.replies.
 var recorded = []string{"bitmap", "generic", "geo", "hash", "hyperloglog", "lcs", "list", "multi", "set", "sort",
 	"stream", "string", "zset"}
 
-// TestRecordedReplies compares what commands answer with what redis-server answered, on any
-// machine. Parts of scripts that need more than one connection are left to the integration
-// tests. Time is virtual: what TTL answers does not depend on how long a command had to wait.
+// TestRecordedReplies compares replies with those recorded from redis-server, so Redis need not be
+// installed. Parts that need several connections are left to the integration tests. Virtual time keeps
+// TTL replies deterministic.
 func TestRecordedReplies(t *testing.T) {
 	if *record {
 		recordReplies(t)
@@ -39,38 +40,38 @@ func TestRecordedReplies(t *testing.T) {
 			script := redistest.ReadScript(t, scriptsDir, name)
 			synctest.Test(t, func(t *testing.T) {
 				v := startVirtual(t, func(c *config.Config) { c.EnableDebugCommand = config.ActionYes })
-				defer v.ended()
+				defer v.waitExit()
 				defer v.stop(nil)
-				script.Compare(t, (&answering{v.conn, v.br}).run(t, script))
+				script.Compare(t, (&scriptClient{v.conn, v.br}).run(t, script))
 			})
 		})
 	}
 }
 
-// recordReplies has redis-server answer the scripts.
+// recordReplies runs the scripts against redis-server and saves the replies.
 func recordReplies(t *testing.T) {
 	conn, err := net.Dial("tcp", redistest.Start(t, "--enable-debug-command", "yes"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	server := &answering{conn, bufio.NewReader(conn)}
+	server := &scriptClient{conn, bufio.NewReader(conn)}
 	for _, name := range recorded {
 		script := redistest.ReadScript(t, scriptsDir, name)
 		first := server.run(t, script)
-		time.Sleep(1100 * time.Millisecond) // what depends on the time is not kept
+		time.Sleep(1100 * time.Millisecond) // so that time-dependent replies differ and are excluded
 		script.Record(t, first, server.run(t, script))
 	}
 }
 
-// answering is a server at the other end of a connection.
-type answering struct {
+// scriptClient runs differential test scripts over a connection.
+type scriptClient struct {
 	conn net.Conn
 	br   *bufio.Reader
 }
 
-// run returns the replies to a script, by the number of the line.
-func (s *answering) run(t *testing.T, script *redistest.Script) map[int]string {
+// run executes a script and returns the replies by line number.
+func (s *scriptClient) run(t *testing.T, script *redistest.Script) map[int]string {
 	t.Helper()
 	replies := make(map[int]string)
 	s.do(t, "FLUSHALL")
@@ -86,7 +87,7 @@ func (s *answering) run(t *testing.T, script *redistest.Script) map[int]string {
 	return replies
 }
 
-func (s *answering) do(t *testing.T, args ...string) string {
+func (s *scriptClient) do(t *testing.T, args ...string) string {
 	t.Helper()
 	_ = s.conn.SetDeadline(time.Now().Add(30 * time.Second))
 	if _, err := s.conn.Write(resp.AppendCommandString(nil, args...)); err != nil {
@@ -99,7 +100,7 @@ func (s *answering) do(t *testing.T, args ...string) string {
 	return raw.String()
 }
 
-// copyReply copies one reply in RESP2 as it is.
+// copyReply copies one RESP2 reply verbatim.
 func copyReply(to *bytes.Buffer, br *bufio.Reader) error {
 	line, err := br.ReadString('\n')
 	if err != nil {

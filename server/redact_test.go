@@ -7,9 +7,9 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// With hide-user-data-from-log errors in the log do not show what clients stored or sent.
+// hide-user-data-from-log redacts keys, values and arguments in logged errors.
 func TestLogWithoutUserData(t *testing.T) {
-	s := direct(t).srv
+	s := newDirectSession(t).srv
 	for text, want := range map[string]string{
 		`the value of key "a\"b" has too many elements`:                    `the value of key (redacted) has too many elements`,
 		"ERR unknown command 'x', with args beginning with: 'it's' 'two' ": "ERR unknown command (redacted) ",
@@ -27,13 +27,13 @@ func TestLogWithoutUserData(t *testing.T) {
 		}
 	}
 	if err := s.forLog(nil); err != nil {
-		t.Errorf("no error becomes %v", err)
+		t.Errorf("forLog(nil) = %v", err)
 	}
 }
 
-// The slow log and MONITOR do not tell who the users are.
-func TestUsersAreNotShown(t *testing.T) {
-	s := direct(t).srv
+// The slow log and MONITOR redact ACL user names.
+func TestUserNamesAreRedacted(t *testing.T) {
+	s := newDirectSession(t).srv
 	for _, sub := range []string{"SETUSER", "DELUSER", "GETUSER"} {
 		args := [][]byte{[]byte("ACL"), []byte(sub), []byte("alice")}
 		shown := s.redactArgs(s.table.Named([]byte("acl|"+sub)), args)

@@ -15,8 +15,8 @@ func TestOlderReplicaSkipsNoCommand(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			master, replica := ours(t, nil), theirs(t)
-			replica.follow(master)
+			master, replica := startServer(t, nil), startRedis(t)
+			replica.replicaOf(master)
 			for _, line := range lines {
 				master.do(line)
 			}
@@ -26,8 +26,8 @@ func TestOlderReplicaSkipsNoCommand(t *testing.T) {
 }
 
 func TestFailoverRefusesDivergedRedis(t *testing.T) {
-	master, replica := ours(t, nil), theirs(t)
-	replica.follow(master)
+	master, replica := startServer(t, nil), startRedis(t)
+	replica.replicaOf(master)
 	master.want("JSON.SET j $ 1", "OK")
 	_, port, _ := net.SplitHostPort(replica.addr)
 	eventually(t, "FAILOVER is refused", func() bool {

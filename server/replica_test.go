@@ -16,14 +16,13 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// A replica gets what is there, then the stream, and after a cut only what it
-// missed.
+// A replica does a full sync, applies the stream, and resyncs partially after a disconnect.
 func TestReplication(t *testing.T) {
-	mixes(t, func(t *testing.T, master, replica *testServer) {
+	forEachServerPair(t, func(t *testing.T, master, replica *testServer) {
 		master.do("SET key value")
 		master.do("SELECT 5")
 		master.do("SET five 5 EX 1000")
-		replica.follow(master)
+		replica.replicaOf(master)
 		master.do("INCR streamed")
 		master.do("MULTI")
 		master.do("INCR streamed")
@@ -40,7 +39,7 @@ func TestReplication(t *testing.T) {
 			t.Fatalf("killed %s links", killed)
 		}
 		master.do("SET missed 1")
-		replica.inStep(master)
+		replica.waitInSync(master)
 		replica.want("GET missed", "1")
 		if got := master.info("sync_full") + " " + master.info("sync_partial_ok"); got != "1 1" {
 			t.Errorf("full and partial synchronizations %s, want 1 1", got)
@@ -48,17 +47,17 @@ func TestReplication(t *testing.T) {
 	})
 }
 
-// After a promotion the old master continues as replica, and so does a sub-replica.
+// After a promotion, the old master and a sub-replica both resync partially.
 func TestPromotion(t *testing.T) {
-	mixes(t, func(t *testing.T, master, replica *testServer) {
-		sub := ours(t, nil)
+	forEachServerPair(t, func(t *testing.T, master, replica *testServer) {
+		sub := startServer(t, nil)
 		master.do("SET key value")
-		replica.follow(master)
-		sub.follow(replica)
+		replica.replicaOf(master)
+		sub.replicaOf(replica)
 		replica.want("REPLICAOF NO ONE", "OK")
 		replica.do("SET key promoted")
-		master.follow(replica)
-		sub.inStep(replica)
+		master.replicaOf(replica)
+		sub.waitInSync(replica)
 		for _, n := range []*testServer{master, sub} {
 			n.want("GET key", "promoted")
 		}
@@ -68,19 +67,19 @@ func TestPromotion(t *testing.T) {
 	})
 }
 
-// FAILOVER hands over without losing an acknowledged write, and back.
+// FAILOVER loses no acknowledged write, in either direction.
 func TestFailoverCommand(t *testing.T) {
-	mixes(t, func(t *testing.T, master, replica *testServer) {
-		replica.follow(master)
+	forEachServerPair(t, func(t *testing.T, master, replica *testServer) {
+		replica.replicaOf(master)
 		master.want("SET n 0", "OK")
 		acked := 0
 		for range 2 {
-			writer := master.another()
+			writer := master.newClient()
 			last := make(chan int, 1)
 			first := acked + 1 // on a busy machine a round may end before its first write
 			go func() {
 				for n := first; t.Context().Err() == nil; n++ {
-					ctx, cancel := context.WithTimeout(context.Background(), patience)
+					ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 					v, err := writer.c.Do(ctx, "SET", "n", n)
 					cancel()
 					if err != nil || v.Err() != nil {
@@ -92,7 +91,7 @@ func TestFailoverCommand(t *testing.T) {
 			time.Sleep(20 * time.Millisecond)
 			master.want("FAILOVER TIMEOUT 10000", "OK")
 			acked = <-last
-			master.inStep(replica)
+			master.waitInSync(replica)
 			master.want("GET n", fmt.Sprint(acked))
 			replica.want("GET n", fmt.Sprint(acked))
 			if master.info("role")+replica.info("role") != "slavemaster" {
@@ -109,27 +108,25 @@ func TestFailoverCommand(t *testing.T) {
 	})
 }
 
-// A client that waits while FAILOVER hands over sees its connection end, as all clients do, and
-// no error before that: some applications take one for a reason to die.
-func TestFailoverEndsWaits(t *testing.T) {
-	master, replica := ours(t, nil), ours(t, nil)
-	replica.follow(master)
+// FAILOVER disconnects blocked clients without an error reply, because some applications exit on one.
+func TestFailoverDisconnectsBlockedClients(t *testing.T) {
+	master, replica := startServer(t, nil), startServer(t, nil)
+	replica.replicaOf(master)
 	conn, err := net.Dial("tcp", master.addr)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
 	fmt.Fprint(conn, "BLPOP k 0\r\n")
-	eventually(t, "the client waits", func() bool { return master.info("blocked_clients") == "1" })
+	eventually(t, "the client blocks", func() bool { return master.info("blocked_clients") == "1" })
 	master.want("FAILOVER", "OK")
-	_ = conn.SetReadDeadline(time.Now().Add(patience))
+	_ = conn.SetReadDeadline(time.Now().Add(testTimeout))
 	if said, err := io.ReadAll(conn); len(said) > 0 || errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("the client hears %q and %v", said, err)
+		t.Errorf("got %q, %v; want a closed connection", said, err)
 	}
 }
 
-// Whatever goes wrong before a snapshot is safe, the old data stays and nothing is
-// left in the directory.
+// A failed full sync keeps the old dataset and leaves no temporary files.
 func TestBrokenFullSyncKeepsData(t *testing.T) {
 	id := strings.Repeat("a", 40)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -144,25 +141,25 @@ func TestBrokenFullSyncKeepsData(t *testing.T) {
 			if err != nil {
 				return
 			}
-			psyncOf(conn)
+			serveUntilPSync(conn)
 			fmt.Fprintf(conn, "+FULLRESYNC %s 7\r\n", id)
 			switch n {
-			case 0: // cut in the middle
+			case 0: // truncated
 				fmt.Fprint(conn, "$1000\r\nREDIS0010")
 				conn.Close()
-			case 1: // damaged
+			case 1: // corrupt
 				fmt.Fprint(conn, "$20\r\nREDIS0010\xff12345678xx")
-			default: // whole, but with the value of a module
+			default: // complete, but has an unsupported module value
 				fmt.Fprint(conn, "$26\r\nREDIS0010\xfe\x00\x07\x01l\x01\x01e\xff\x00\x00\x00\x00\x00\x00\x00\x00\x00")
 			}
-			_, _ = io.Copy(io.Discard, conn) // until the replica has had enough
+			_, _ = io.Copy(io.Discard, conn) // until the replica disconnects
 			conn.Close()
 			tried <- n
 		}
 	}()
-	master, replica := ours(t, nil), ours(t, nil)
+	master, replica := startServer(t, nil), startServer(t, nil)
 	master.do("SET key value")
-	replica.follow(master)
+	replica.replicaOf(master)
 	id1 := replica.info("master_replid")
 	host, port, _ := net.SplitHostPort(ln.Addr().String())
 	replica.do("REPLICAOF " + host + " " + port)
@@ -172,7 +169,7 @@ func TestBrokenFullSyncKeepsData(t *testing.T) {
 	if got := replica.info("master_replid"); got != id1 {
 		t.Errorf("id %s, want %s", got, id1)
 	}
-	replica.follow(master)
+	replica.replicaOf(master)
 	if got := replica.info("sync_full"); got != "0" {
 		t.Error(got)
 	}
@@ -181,8 +178,8 @@ func TestBrokenFullSyncKeepsData(t *testing.T) {
 	}
 }
 
-// A transaction that is cut off is not applied, and asked for again from its start.
-func TestCutTransaction(t *testing.T) {
+// A partially received transaction is not applied, and the replica requests it again from its start.
+func TestTruncatedTransaction(t *testing.T) {
 	id := strings.Repeat("b", 40)
 	before := string(resp.AppendCommandString(nil, "INCR", "n"))
 	half := string(resp.AppendCommandString(nil, "MULTI")) + before
@@ -200,11 +197,11 @@ func TestCutTransaction(t *testing.T) {
 			if err != nil {
 				return
 			}
-			asked <- psyncOf(conn)
+			asked <- serveUntilPSync(conn)
 			if n == 0 {
 				fmt.Fprintf(conn, "+FULLRESYNC %s 100\r\n$%d\r\n%s", id, len(rdbEmpty), rdbEmpty)
 				fmt.Fprint(conn, before+half)
-				time.Sleep(200 * time.Millisecond) // the replica has it all
+				time.Sleep(200 * time.Millisecond) // let the replica read everything
 				conn.Close()
 				continue
 			}
@@ -212,12 +209,12 @@ func TestCutTransaction(t *testing.T) {
 			defer conn.Close()
 		}
 	}()
-	replica := ours(t, nil)
+	replica := startServer(t, nil)
 	host, port, _ := net.SplitHostPort(ln.Addr().String())
 	replica.do("REPLICAOF " + host + " " + port)
 	<-asked
 	if got, want := <-asked, fmt.Sprintf("%s %d", id, 100+len(before)+1); got != want {
-		t.Errorf("asked for %s, want %s", got, want)
+		t.Errorf("PSYNC %s, want %s", got, want)
 	}
 	eventually(t, "the transaction is applied", func() bool { return replica.do("GET n") == "2" })
 	if got, want := replica.info("slave_repl_offset"), fmt.Sprint(100+len(before+half+rest)); got != want {
@@ -225,8 +222,7 @@ func TestCutTransaction(t *testing.T) {
 	}
 }
 
-// Commands of the master's stream that fail here are counted, and the others of their
-// transaction take effect.
+// Replicated commands that fail are counted, and the rest of their transaction is still applied.
 func TestUnknownCommandsOfTheMaster(t *testing.T) {
 	rdbEmpty := "REDIS0010\xff\x00\x00\x00\x00\x00\x00\x00\x00"
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -240,19 +236,19 @@ func TestUnknownCommandsOfTheMaster(t *testing.T) {
 			return
 		}
 		defer conn.Close()
-		psyncOf(conn)
+		serveUntilPSync(conn)
 		fmt.Fprintf(conn, "+FULLRESYNC %s 0\r\n$%d\r\n%s", strings.Repeat("c", 40), len(rdbEmpty), rdbEmpty)
 		for _, line := range []string{"GRAPH.QUERY g 1", "MULTI", "GRAPH.QUERY g 2", "SET a 1", "EXEC", "LPUSH a x", "SET b 1"} {
 			_, _ = conn.Write(resp.AppendCommandString(nil, strings.Fields(line)...))
 		}
 		_, _ = io.Copy(io.Discard, conn)
 	}()
-	replica := ours(t, nil)
+	replica := startServer(t, nil)
 	host, port, _ := net.SplitHostPort(ln.Addr().String())
 	replica.do("REPLICAOF " + host + " " + port)
 	eventually(t, "the last command is applied", func() bool { return replica.do("GET b") == "1" })
 	if got := replica.do("GET a"); got != "1" {
-		t.Errorf("of the transaction came %s", got)
+		t.Errorf("GET a = %s, want the transaction's value 1", got)
 	}
 	for _, field := range []string{"slave_skipped_commands", "unexpected_error_replies"} {
 		if got := replica.info(field); got != "3" {
@@ -261,8 +257,8 @@ func TestUnknownCommandsOfTheMaster(t *testing.T) {
 	}
 }
 
-// psyncOf plays a master up to PSYNC and returns what was asked for.
-func psyncOf(conn net.Conn) string {
+// serveUntilPSync acts as a master during the handshake and returns the PSYNC arguments.
+func serveUntilPSync(conn net.Conn) string {
 	var p resp.Parser
 	lim := resp.DefaultLimits()
 	var buf []byte
@@ -294,19 +290,19 @@ func psyncOf(conn net.Conn) string {
 
 // A replica never deletes an expired key itself; its clients do not see it.
 func TestReplicaExpiry(t *testing.T) {
-	master, replica := ours(t, nil), ours(t, nil)
-	replica.follow(master)
+	master, replica := startServer(t, nil), startServer(t, nil)
+	replica.replicaOf(master)
 	master.do("SET gone soon PX 50")
 	master.do("WAIT 1 10000")
 	eventually(t, "the key is gone for clients", func() bool { return replica.do("GET gone") == "(nil)" })
-	eventually(t, "the master tells", func() bool { return replica.do("DBSIZE") == "0" })
-	replica.inStep(master)
+	eventually(t, "the master propagates the deletion", func() bool { return replica.do("DBSIZE") == "0" })
+	replica.waitInSync(master)
 }
 
-// Both ways of sending a snapshot carry many keys, while writes go on.
+// Diskless and disk-based full syncs both work under concurrent writes.
 func TestFullSyncUnderWrites(t *testing.T) {
 	for _, diskless := range []bool{true, false} {
-		master := ours(t, func(c *config.Config) { c.ReplDisklessSync = diskless })
+		master := startServer(t, func(c *config.Config) { c.ReplDisklessSync = diskless })
 		for i := range 3000 {
 			if err := master.c.Send("SET", fmt.Sprintf("key:%d", i), strings.Repeat("v", 100+i%1000)); err != nil {
 				t.Fatal(err)
@@ -320,9 +316,9 @@ func TestFullSyncUnderWrites(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		for _, replica := range []*testServer{ours(t, nil), ours(t, func(c *config.Config) { c.ReplDisklessLoad = config.DisklessLoadSwapDB }), theirs(t)} {
+		for _, replica := range []*testServer{startServer(t, nil), startServer(t, func(c *config.Config) { c.ReplDisklessLoad = config.DisklessLoadSwapDB }), startRedis(t)} {
 			stop, done := make(chan struct{}), make(chan struct{})
-			writer := master.another()
+			writer := master.newClient()
 			go func() {
 				defer close(done)
 				for i := 0; ; i++ {
@@ -340,7 +336,7 @@ func TestFullSyncUnderWrites(t *testing.T) {
 			eventually(t, "the link is up", func() bool { return replica.info("master_link_status") == "up" })
 			close(stop)
 			<-done
-			replica.inStep(master)
+			replica.waitInSync(master)
 			sameStrings(t, master, replica)
 		}
 	}
@@ -366,28 +362,28 @@ func sameStrings(t *testing.T, a, b *testServer) {
 	}
 }
 
-// A replica needs no more rights than the manual says.
+// The documented ACL permissions are sufficient for a replica.
 func TestReplicaUser(t *testing.T) {
-	mixes(t, func(t *testing.T, master, replica *testServer) {
+	forEachServerPair(t, func(t *testing.T, master, replica *testServer) {
 		master.want("ACL SETUSER replica on >pw +psync +replconf +ping", "OK")
 		master.want("ACL SETUSER default off", "OK")
 		replica.want("CONFIG SET masteruser replica masterauth pw", "OK")
 		master.want("SET a 1", "OK")
-		replica.follow(master)
-		replica.inStep(master)
+		replica.replicaOf(master)
+		replica.waitInSync(master)
 		replica.want("GET a", "1")
 	})
 }
 
-// A password changes at the replica first, then at the master: a link that breaks meanwhile
-// comes back.
+// A password can be rotated on the replica first and then on the master. The link can reconnect at each
+// step.
 func TestMasterAuthChanges(t *testing.T) {
-	for name, start := range map[string]func(*testing.T) *testServer{"ours": func(t *testing.T) *testServer { return ours(t, nil) }, "redis": theirs} {
+	for name, start := range map[string]func(*testing.T) *testServer{"ours": func(t *testing.T) *testServer { return startServer(t, nil) }, "redis": startRedis} {
 		t.Run(name, func(t *testing.T) {
-			master, replica := start(t), ours(t, nil)
+			master, replica := start(t), startServer(t, nil)
 			master.want("CONFIG SET requirepass one", "OK")
 			replica.want("CONFIG SET masterauth one", "OK")
-			replica.follow(master)
+			replica.replicaOf(master)
 			for i, change := range []func(){
 				func() { replica.want("CONFIG SET masterauth two", "OK") },
 				func() { master.want("CONFIG SET requirepass two", "OK") },
@@ -395,7 +391,7 @@ func TestMasterAuthChanges(t *testing.T) {
 				change()
 				replica.want("CLIENT KILL TYPE master", "1")
 				master.want(fmt.Sprintf("SET key %d", i), "OK")
-				replica.inStep(master)
+				replica.waitInSync(master)
 				replica.want("GET key", fmt.Sprint(i))
 			}
 		})

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// Only the newest files of former masters stay, whatever the folder is called.
-func TestForgetsOldFilesOfFormerMasters(t *testing.T) {
+// Only the newest rescue files are kept, even if the directory name has glob characters.
+func TestPruneRescueFiles(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "a[b")
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
@@ -25,6 +25,6 @@ func TestForgetsOldFilesOfFormerMasters(t *testing.T) {
 		left = append(left, e.Name())
 	}
 	if want := []string{"dump.rdb", "dump.rdb.alone-3", "dump.rdb.alone-4", "dump.rdb.alone-5", "other"}; !slices.Equal(left, want) {
-		t.Errorf("%q stay, not %q", left, want)
+		t.Errorf("remaining files %q, want %q", left, want)
 	}
 }

@@ -9,107 +9,107 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// faulty is a server whose log panics, as an interpreter with a mistake would.
-type faulty struct{ scriptHost }
+// panickingHost panics in Log to simulate an interpreter bug.
+type panickingHost struct{ scriptHost }
 
-func (faulty) Log(int, string) { panic("a mistake") }
+func (panickingHost) Log(int, string) { panic("a mistake") }
 
-// A fault of the interpreter costs the call. What the script wrote before stays, and replicas
-// get it in one piece.
-func TestFaultOfTheInterpreter(t *testing.T) {
-	hostile(t, unchanged, func(t *testing.T, v *virtual) {
-		replica, client := v.wire(), v.wire()
-		replica.follow()
+// An interpreter panic fails only that call. The script's earlier writes are kept and propagated as one
+// transaction.
+func TestInterpreterPanic(t *testing.T) {
+	withVirtualServer(t, defaultConfig, func(t *testing.T, v *virtualServer) {
+		replica, client := v.newClient(), v.newClient()
+		replica.startSync()
 		ready := make(chan bool)
-		v.s.loop.Post(func() { v.s.code.Engine.Host = faulty{scriptHost{v.s}}; close(ready) })
+		v.s.loop.Post(func() { v.s.code.Engine.Host = panickingHost{scriptHost{v.s}}; close(ready) })
 		<-ready
 		for i := range 2 {
-			got := client.ask(`EVAL "redis.call('incr','a') redis.call('incr','b') redis.log(3,'') redis.call('incr','c')" 0`)
+			got := client.do(`EVAL "redis.call('incr','a') redis.call('incr','b') redis.log(3,'') redis.call('incr','c')" 0`)
 			if !strings.HasPrefix(got, "-ERR The script met a fault") {
-				t.Errorf("the script answers %q", got)
+				t.Errorf("EVAL = %q", got)
 			}
-			if got := client.ask("EXISTS a b c"); got != ":2" {
-				t.Errorf("%s keys are there", got)
+			if got := client.do("EXISTS a b c"); got != ":2" {
+				t.Errorf("EXISTS = %s, want 2", got)
 			}
 			for _, want := range []string{"MULTI", "SELECT 0", "INCR a", "INCR b", "EXEC"} {
 				if i > 0 && want == "SELECT 0" {
 					continue
 				}
-				if got := replica.next(); !strings.EqualFold(got, want) {
-					t.Errorf("told %q, want %q", got, want)
+				if got := replica.nextCommand(); !strings.EqualFold(got, want) {
+					t.Errorf("propagated %q, want %q", got, want)
 				}
 			}
 		}
 		if n := client.info("contained_faults"); n != "2" {
-			t.Errorf("%s faults are counted", n)
+			t.Errorf("contained_faults = %s, want 2", n)
 		}
 	})
 }
 
-// A script that has written goes on when its only replica leaves.
+// min-replicas-to-write is checked only before a script's first write.
 func TestReplicasAreCountedBeforeTheFirstWrite(t *testing.T) {
-	hostile(t, func(c *config.Config) { c.EnableDebugCommand = config.ActionYes }, func(t *testing.T, v *virtual) {
-		client := v.wire()
-		client.ask("SET before 1")
+	withVirtualServer(t, func(c *config.Config) { c.EnableDebugCommand = config.ActionYes }, func(t *testing.T, v *virtualServer) {
+		client := v.newClient()
+		client.do("SET before 1")
 		script := `EVAL "redis.call('set','a',1) redis.call('config','set','min-replicas-to-write',1) return redis.call('set','b',1)" 0`
-		client.ask("DEBUG SET-DISABLE-DENY-SCRIPTS 1")
-		if got := client.ask("%s", script); got != "+OK" {
-			t.Errorf("the second write answers %q", got)
+		client.do("DEBUG SET-DISABLE-DENY-SCRIPTS 1")
+		if got := client.do("%s", script); got != "+OK" {
+			t.Errorf("the second write returned %q", got)
 		}
-		if got := client.ask("%s", script); !strings.HasPrefix(got, "-NOREPLICAS") {
-			t.Errorf("the next script answers %q", got)
+		if got := client.do("%s", script); !strings.HasPrefix(got, "-NOREPLICAS") {
+			t.Errorf("the next script returned %q", got)
 		}
 	})
 }
 
-// The work on many libraries, together, is no script that runs for too long: nobody could end it.
-func TestManyLibrariesAreNoBusyScript(t *testing.T) {
-	hostile(t, unchanged, func(t *testing.T, v *virtual) {
+// Many library loads must not add up to a busy script, which could not be killed.
+func TestLibraryLoadsDoNotTriggerBusy(t *testing.T) {
+	withVirtualServer(t, defaultConfig, func(t *testing.T, v *virtualServer) {
 		time.Sleep(time.Minute)
-		client := v.wire()
+		client := v.newClient()
 		for range 3000 {
-			if got := client.ask(`FUNCTION LOAD "#!lua name=l\nlocal x=1 +"`); !strings.HasPrefix(got, "-ERR Error compiling function") {
-				t.Fatalf("FUNCTION LOAD answers %q", got)
+			if got := client.do(`FUNCTION LOAD "#!lua name=l\nlocal x=1 +"`); !strings.HasPrefix(got, "-ERR Error compiling function") {
+				t.Fatalf("FUNCTION LOAD = %q", got)
 			}
 		}
 	})
 }
 
-// DEBUG SET-DISABLE-DENY-SCRIPTS opens what harms nobody within a script, and nothing else.
-func TestScriptsMayCallMore(t *testing.T) {
-	hostile(t, func(c *config.Config) { c.EnableDebugCommand = config.ActionYes }, func(t *testing.T, v *virtual) {
-		client := v.wire()
+// DEBUG SET-DISABLE-DENY-SCRIPTS allows only the noscript commands that are safe inside a script.
+func TestDisableDenyScripts(t *testing.T) {
+	withVirtualServer(t, func(c *config.Config) { c.EnableDebugCommand = config.ActionYes }, func(t *testing.T, v *virtualServer) {
+		client := v.newClient()
 		const refused = "-ERR This Redis command is not allowed from script"
 		for _, c := range [][2]string{
 			{"'debug','sleep',0", "+OK"}, {"'client','setname','x'", "+OK"}, {"'config','set','hz',20", "+OK"},
 			{"'debug','reload'", refused}, {"'client','reply','off'", refused}, {"'save'", refused},
 		} {
 			script := `EVAL "return redis.call(` + c[0] + `)" 0`
-			client.ask("DEBUG SET-DISABLE-DENY-SCRIPTS 0")
-			if got := client.ask("%s", script); !strings.HasPrefix(got, refused) {
-				t.Errorf("%s answers %q", c[0], got)
+			client.do("DEBUG SET-DISABLE-DENY-SCRIPTS 0")
+			if got := client.do("%s", script); !strings.HasPrefix(got, refused) {
+				t.Errorf("%s returned %q", c[0], got)
 			}
-			client.ask("DEBUG SET-DISABLE-DENY-SCRIPTS 1")
-			if got := client.ask("%s", script); !strings.HasPrefix(got, c[1]) {
-				t.Errorf("%s answers %q with the switch on", c[0], got)
+			client.do("DEBUG SET-DISABLE-DENY-SCRIPTS 1")
+			if got := client.do("%s", script); !strings.HasPrefix(got, c[1]) {
+				t.Errorf("%s returned %q with SET-DISABLE-DENY-SCRIPTS 1", c[0], got)
 			}
 		}
 	})
 }
 
-// Time stands still within a script or transaction, and sets are sorted for scripts.
-func TestScriptsAnswerTheSameAgain(t *testing.T) {
-	hostile(t, unchanged, func(t *testing.T, v *virtual) {
-		client := v.wire()
-		client.ask("SADD s delta alpha charlie")
+// Time is frozen within a script or transaction, and SORT orders sets deterministically for scripts.
+func TestScriptsAreDeterministic(t *testing.T) {
+	withVirtualServer(t, defaultConfig, func(t *testing.T, v *virtualServer) {
+		client := v.newClient()
+		client.do("SADD s delta alpha charlie")
 		for _, c := range [][2]string{
 			{`EVAL "return redis.call('sort','s','by','nosort','limit',0,1)[1]" 0`, "$5"},
 			{`EVAL "return redis.status_reply(table.concat(redis.call('sort','s','by','nosort','desc')))" 0`, "+deltacharliealpha"},
 			{`EVAL "return redis.pcall('xread','count',1,'block',0,'streams','s','$')" 0`, "-ERR XREAD command is not allowed with BLOCK option from scripts"},
 			{`EVAL "return redis.pcall('xread','streams','block','$')" 0`, "$-1"},
 		} {
-			if got := client.ask("%s", c[0]); got != c[1] {
-				t.Errorf("%s answers %q, want %q", c[0], got, c[1])
+			if got := client.do("%s", c[0]); got != c[1] {
+				t.Errorf("%s = %q, want %q", c[0], got, c[1])
 			}
 			if strings.HasPrefix(c[1], "$5") {
 				client.line()
@@ -121,27 +121,27 @@ func TestScriptsAnswerTheSameAgain(t *testing.T) {
 			close(ready)
 		})
 		<-ready
-		client.says("MULTI\r\nTIME\r\nEVAL \"return redis.call('time')\" 0\r\nTIME\r\nEXEC\r\n")
-		client.until("*3\r\n")
-		var told [3]string
-		for i := range told {
+		client.send("MULTI\r\nTIME\r\nEVAL \"return redis.call('time')\" 0\r\nTIME\r\nEXEC\r\n")
+		client.skipUntil("*3\r\n")
+		var got [3]string
+		for i := range got {
 			for range 5 {
-				told[i] += client.line()
+				got[i] += client.line()
 			}
 		}
-		if told[0] != told[1] || told[1] != told[2] {
-			t.Errorf("a transaction is told %q", told)
+		if got[0] != got[1] || got[1] != got[2] {
+			t.Errorf("TIME changed within a transaction: %q", got)
 		}
 	})
 }
 
-// sends is a connection on which a client has sent something, once.
-type sends struct {
+// cannedConn is a stub connection with fixed input that records its output.
+type cannedConn struct {
 	nowhere
 	in, out []byte
 }
 
-func (c *sends) Read(p []byte) (int, error) {
+func (c *cannedConn) Read(p []byte) (int, error) {
 	if len(c.in) == 0 {
 		return 0, netpoll.ErrAgain
 	}
@@ -150,25 +150,25 @@ func (c *sends) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-func (c *sends) Send(p []byte) (int, error) {
+func (c *cannedConn) Send(p []byte) (int, error) {
 	c.out = append(c.out, p...)
 	return len(p), nil
 }
 
-// What was read ahead is in no socket any more. It is executed all the same when a script before it does
-// not end: it may be the SCRIPT KILL.
+// Input buffered by readAhead is invisible to the poller. It must still run during a busy script,
+// because it may be the SCRIPT KILL.
 func TestReadAheadBehindALongScript(t *testing.T) {
-	s := direct(t).srv
+	s := newDirectSession(t).srv
 	s.cfg.BusyReplyThreshold = 1
 	var evs []netpoll.Event
-	conns := []*sends{{in: request("EVAL", "while true do end", "0")}, {in: request("GET", "key")}, {in: request("SCRIPT", "KILL")}}
+	conns := []*cannedConn{{in: request("EVAL", "while true do end", "0")}, {in: request("GET", "key")}, {in: request("SCRIPT", "KILL")}}
 	for _, conn := range conns {
 		c := s.newSession()
 		c.conn = conn
 		s.addSession(c)
 		evs = append(evs, netpoll.Event{Owner: c, Readable: true})
 	}
-	giveUp := time.AfterFunc(patience, func() { s.scripts.shutdownSignaled.Store(true) })
+	giveUp := time.AfterFunc(testTimeout, func() { s.scripts.shutdownSignaled.Store(true) })
 	defer giveUp.Stop()
 	s.startIteration()
 	s.handleAll(evs)

@@ -13,9 +13,8 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// What a command costs with the socket: fifty connections that send packets of commands
-// and wait for the replies, client and kernel included. The programs that say more are
-// in integration/bench; this one can be profiled with the server.
+// BenchmarkServing measures commands over 50 TCP connections, including client and kernel time.
+// integration/bench is more thorough, but this benchmark can be profiled in-process.
 func BenchmarkServing(b *testing.B) {
 	for _, bc := range []struct{ command, reply string }{
 		{"GET key:%012d", "$3\r\nxxx\r\n"},
@@ -48,7 +47,7 @@ func BenchmarkServing(b *testing.B) {
 	}
 }
 
-// exchange sends a packet and reads the bytes of its replies, again and again.
+// exchange repeatedly sends packet and reads the given number of reply bytes.
 func exchange(b *testing.B, port int, packet []byte, replies, times int) {
 	nc, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", port))
 	if err != nil {

@@ -15,9 +15,9 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// A server that ends while it loads must not save what it has so far.
+// A shutdown during loading must not save the partial dataset.
 func TestShutdownWhileLoadingKeepsFile(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, ours starter) {
+	inVirtualTime(t, func(t *testing.T, startServer starter) {
 		dir := t.TempDir()
 		path := filepath.Join(dir, "dump.rdb")
 		writeRDB(t, path, func(w *rdb.Writer) {
@@ -27,19 +27,19 @@ func TestShutdownWhileLoadingKeepsFile(t *testing.T) {
 			}
 		})
 		before, _ := os.ReadFile(path)
-		n := ours(t, func(c *config.Config) {
+		n := startServer(t, func(c *config.Config) {
 			c.Dir, c.KeyLoadDelay, c.SavePoints = dir, 10_000, []config.SavePoint{{Seconds: 1, Changes: 1}}
 		})
 		n.want("GET key1", "LOADING Redis is loading the dataset in memory")
-		n.ends("SHUTDOWN SAVE")
+		n.shutdownWith("SHUTDOWN SAVE")
 		if after, _ := os.ReadFile(path); !slices.Equal(before, after) {
 			t.Error("the file was changed")
 		}
 	})
 }
 
-// ends sends a command that ends the server: the connection closes without a reply.
-func (n *testServer) ends(line string) {
+// shutdownWith sends a SHUTDOWN command and expects the connection to close without a reply.
+func (n *testServer) shutdownWith(line string) {
 	n.t.Helper()
 	conn, err := n.dial(n.t.Context(), "tcp", n.addr)
 	if err != nil {
@@ -47,7 +47,7 @@ func (n *testServer) ends(line string) {
 	}
 	defer conn.Close()
 	fmt.Fprintf(conn, "%s\r\nSET after shutdown\r\n", line)
-	_ = conn.SetReadDeadline(time.Now().Add(patience))
+	_ = conn.SetReadDeadline(time.Now().Add(testTimeout))
 	if got, err := io.ReadAll(conn); err != nil && !isReset(err) || len(got) > 0 {
 		n.t.Errorf("%s: %q, %v", line, got, err)
 	}
@@ -55,7 +55,7 @@ func (n *testServer) ends(line string) {
 
 func isReset(err error) bool { return strings.Contains(err.Error(), "reset") }
 
-// SHUTDOWN saves as it is told, or else as the save points say.
+// SHUTDOWN honors SAVE and NOSAVE. By default it saves only if save points are configured.
 func TestShutdownSaves(t *testing.T) {
 	tests := []struct {
 		line   string
@@ -70,13 +70,13 @@ func TestShutdownSaves(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(fmt.Sprintf("%s/%v", tt.line, tt.points), func(t *testing.T) {
-			n := ours(t, func(c *config.Config) {
+			n := startServer(t, func(c *config.Config) {
 				if tt.points {
 					c.SavePoints = []config.SavePoint{{Seconds: 3600, Changes: 100}}
 				}
 			})
 			n.want("SET before shutdown", "OK")
-			n.ends(tt.line)
+			n.shutdownWith(tt.line)
 			_, err := os.Stat(filepath.Join(n.dir, "dump.rdb"))
 			if (err == nil) != tt.saves {
 				t.Fatalf("file: %v", err)
@@ -91,9 +91,9 @@ func TestShutdownSaves(t *testing.T) {
 	}
 }
 
-// A final save that fails keeps the server up, unless it is forced.
+// If the final save fails, the server keeps running unless FORCE is given.
 func TestShutdownFails(t *testing.T) {
-	n := ours(t, func(c *config.Config) { c.SavePoints = []config.SavePoint{{Seconds: 3600, Changes: 1}} })
+	n := startServer(t, func(c *config.Config) { c.SavePoints = []config.SavePoint{{Seconds: 3600, Changes: 1}} })
 	if err := os.Mkdir(filepath.Join(n.dir, "dump.rdb"), 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -102,7 +102,7 @@ func TestShutdownFails(t *testing.T) {
 	n.want("SAVE", "ERR")
 	n.want("GET a", "1")
 	n.want("SHUTDOWN ABORT", "ERR No shutdown in progress.")
-	n.ends("SHUTDOWN FORCE")
+	n.shutdownWith("SHUTDOWN FORCE")
 	if names := listing(t, n.dir); names != "dump.rdb" {
 		t.Errorf("left over: %s", names)
 	}
@@ -116,22 +116,22 @@ func listing(t *testing.T, dir string) string {
 	}
 	var names []string
 	for _, e := range entries {
-		if !strings.HasPrefix(e.Name(), "vedette-data") { // a note about the others
+		if !strings.HasPrefix(e.Name(), "vedette-data") { // ignore the marker file of package missing
 			names = append(names, e.Name())
 		}
 	}
 	return strings.Join(names, " ")
 }
 
-// A save that is under way when the server ends leaves nothing behind.
+// A shutdown aborts a running save and leaves no files behind.
 func TestShutdownAbortsSave(t *testing.T) {
-	n := ours(t, func(c *config.Config) { c.RDBKeySaveDelay = 60_000_000 })
+	n := startServer(t, func(c *config.Config) { c.RDBKeySaveDelay = 60_000_000 })
 	n.want("SET a 1", "OK")
 	n.want("BGSAVE", "Background saving started")
 	n.want("BGSAVE", "ERR Background save already in progress")
 	n.want("BGSAVE SCHEDULE", "ERR Background save already in progress")
 	n.want("SAVE", "ERR Background save already in progress")
-	n.ends("SHUTDOWN NOSAVE")
+	n.shutdownWith("SHUTDOWN NOSAVE")
 	if names := listing(t, n.dir); names != "" {
 		t.Errorf("left over: %s", names)
 	}

@@ -5,8 +5,7 @@ import (
 	"testing"
 )
 
-// The link to a master comes from bind-source-addr, or, where that is no address of this
-// machine, from any.
+// The dialer binds to bind-source-addr, and falls back to the default if this host lacks that address.
 func TestSourceDialer(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -13,16 +13,16 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/growth"
 )
 
-var stallKeys = flag.Int("stall.keys", 100_000, "how many keys BenchmarkLongestStall has")
+var stallKeys = flag.Int("stall.keys", 100_000, "number of keys for BenchmarkLongestStall")
 
-// The longest processor time one command takes on a large keyspace and in collections
-// that grow to a tenth of it, and the longest time the collector stopped all for:
+// BenchmarkLongestStall reports the worst CPU time of a single command and the longest GC pause, on a
+// large keyspace with collections a tenth of its size:
 //
 //	go test ./server -run - -bench LongestStall -benchtime 1x -args -stall.keys 10000000
 func BenchmarkLongestStall(b *testing.B) {
 	keys := *stallKeys
 	rng := rand.New(rand.NewPCG(1, 2))
-	c := direct(b)
+	c := newDirectSession(b)
 	n := func(i int) string { return strconv.Itoa(i) }
 	key := func(i int) string { return "key:" + n(i) }
 	some := func() string { return key(rng.IntN(keys)) }
@@ -46,10 +46,10 @@ func BenchmarkLongestStall(b *testing.B) {
 		{"DEL", keys * 9 / 10, func(i int) []string { return []string{"DEL", key(i)} }},
 	} {
 		b.Run(s.name, func(b *testing.B) {
-			runtime.LockOSThread() // its time is measured's
+			runtime.LockOSThread() // CPU time is measured per thread
 			defer runtime.UnlockOSThread()
 			for range b.N {
-				paused := collectorPauses()
+				paused := gcPauses()
 				longest, over := time.Duration(0), 0
 				for i := range s.n {
 					packet := request(s.args(i)...)
@@ -69,8 +69,8 @@ func BenchmarkLongestStall(b *testing.B) {
 	}
 }
 
-// collectorPauses counts the times the collector has stopped everything, by length.
-func collectorPauses() *metrics.Float64Histogram {
+// gcPauses returns a copy of the histogram of stop-the-world GC pauses.
+func gcPauses() *metrics.Float64Histogram {
 	sample := []metrics.Sample{{Name: "/sched/pauses/total/gc:seconds"}}
 	metrics.Read(sample)
 	h := sample[0].Value.Float64Histogram()
@@ -80,7 +80,7 @@ func collectorPauses() *metrics.Float64Histogram {
 
 // longestSince returns the upper bound, in seconds, of the longest pause since before.
 func longestSince(before *metrics.Float64Histogram) float64 {
-	now := collectorPauses()
+	now := gcPauses()
 	for i := len(now.Counts) - 1; i >= 0; i-- {
 		if now.Counts[i] > before.Counts[i] {
 			if up := now.Buckets[i+1]; !math.IsInf(up, 1) {

@@ -2,7 +2,7 @@ package server
 
 import "testing"
 
-// What is done to streams all the time allocates nothing, but for a node now and then.
+// Common stream commands do not allocate, apart from an occasional new node.
 func TestNoAllocationsOfStreams(t *testing.T) {
 	for _, args := range [][]string{
 		{"XADD", "s", "*", "f", "some value"}, {"XADD", "s", "MAXLEN", "~", "500", "*", "f", "v"}, {"XADD", "s", "MAXLEN", "50", "*", "f", "v"},
@@ -13,7 +13,7 @@ func TestNoAllocationsOfStreams(t *testing.T) {
 		{"XACK", "s", "g", "1-1"}, {"XPENDING", "s", "g"}, {"XPENDING", "s", "g", "-", "+", "10"}, {"XDEL", "s", "1-1"},
 		{"XAUTOCLAIM", "s", "g", "c", "0", "0", "COUNT", "5"},
 	} {
-		c := direct(t)
+		c := newDirectSession(t)
 		c.turn(request("XGROUP", "CREATE", "s", "g", "0", "MKSTREAM"))
 		c.turn(request("XGROUP", "CREATE", "none", "g", "0", "MKSTREAM"))
 		for range 300 {

@@ -15,15 +15,15 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// spreadForTests has threads read and write the sockets of a server that runs on real ones as
-// VEDETTE_TEST_IO_THREADS says: a value for io-threads, or "random" for another number of them
-// every few milliseconds. So all tests here are tests of the threads, too.
-func spreadForTests(tb testing.TB, s *Server) {
+// configureTestIOThreads applies VEDETTE_TEST_IO_THREADS, so that any test on real sockets can exercise
+// the I/O threads. The value is an io-threads setting, or "random" to change the count every few
+// milliseconds.
+func configureTestIOThreads(tb testing.TB, s *Server) {
 	tb.Helper()
 	switch asked := os.Getenv("VEDETTE_TEST_IO_THREADS"); asked {
 	case "":
 	case "random":
-		s.cfg.IOThreads = 1 // the rule stays out of it
+		s.cfg.IOThreads = 1 // disable automatic scaling
 		var next time.Duration
 		s.turn = func() {
 			if now := s.loop.Mono(); now >= next {
@@ -42,9 +42,9 @@ func spreadForTests(tb testing.TB, s *Server) {
 	}
 }
 
-// Who sends on behind a script that does not end is in nobody's way, though one thread reads
-// from all: the script can be killed.
-func TestUnreadBytesAreInNobodysWay(t *testing.T) {
+// A client that keeps sending behind its own endless script must not stall the shared I/O thread.
+// SCRIPT KILL must get through.
+func TestUnreadInputDoesNotBlockScriptKill(t *testing.T) {
 	cfg := config.New()
 	cfg.IOThreads, cfg.BusyReplyThreshold = 2, 1
 	_, port := startOnPort(t, cfg)
@@ -69,15 +69,15 @@ func TestUnreadBytesAreInNobodysWay(t *testing.T) {
 	}
 }
 
-// A client that has hung up while it waits takes nothing out of a list, whichever socket or thread the
-// loop hears first.
-func TestWhoHasHungUpTakesNothing(t *testing.T) {
+// A blocked client that has disconnected pops no element, even if the event loop sees the push before
+// the disconnect.
+func TestDisconnectedClientPopsNothing(t *testing.T) {
 	for _, threads := range []int{1, 3} {
-		t.Run(strconv.Itoa(threads), func(t *testing.T) { hungUpTakesNothing(t, threads) })
+		t.Run(strconv.Itoa(threads), func(t *testing.T) { testDisconnectedPop(t, threads) })
 	}
 }
 
-func hungUpTakesNothing(t *testing.T, threads int) {
+func testDisconnectedPop(t *testing.T, threads int) {
 	cfg := config.New()
 	cfg.IOThreads = threads
 	s, port := startOnPort(t, cfg)
@@ -109,9 +109,9 @@ func hungUpTakesNothing(t *testing.T, threads int) {
 		await("name=producer"+key+" ", "CLIENT", "LIST")
 		worker := send("BLPOP", key, "0")
 		await("blocked_clients:1\r", "INFO", "clients")
-		s.loop.Post(func() { // the loop is away while both happen
+		s.loop.Post(func() { // block the event loop during both the close and the push
 			push := request("RPUSH", key, "job")
-			_, _ = producer.Write(push[:1]) // so its socket is reported first
+			_, _ = producer.Write(push[:1]) // so that the producer's socket is reported first
 			worker.Close()
 			_, _ = producer.Write(push[1:])
 			runtime.Gosched()
@@ -119,7 +119,7 @@ func hungUpTakesNothing(t *testing.T, threads int) {
 		await("cmdstat_rpush:calls="+strconv.Itoa(round+1)+",", "INFO", "commandstats")
 		await("blocked_clients:0\r", "INFO", "clients")
 		if reply, _ := observer.Do(t.Context(), "LINDEX", key, 0); reply.Text() != "job" {
-			t.Fatalf("round %d: the job is gone", round)
+			t.Fatalf("round %d: the pushed element was lost", round)
 		}
 	}
 }

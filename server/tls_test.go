@@ -17,9 +17,8 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// secured opens a TLS port on a server, ours or Redis's, and has it speak TLS with its
-// master.
-func (n *testServer) secured(ca *testca.CA, name string) (port string) {
+// enableTLS opens a TLS port and enables tls-replication on a Vedette or Redis server.
+func (n *testServer) enableTLS(ca *testca.CA, name string) (port string) {
 	n.t.Helper()
 	cert, key := ca.Issue(name, time.Hour)
 	n.want("CONFIG SET tls-cert-file "+cert+" tls-key-file "+key+" tls-ca-cert-file "+ca.File, "OK")
@@ -29,7 +28,7 @@ func (n *testServer) secured(ca *testca.CA, name string) (port string) {
 	return port
 }
 
-// dialTLS connects to a TLS port with a certificate of ca's.
+// dialTLS connects to a TLS port with a client certificate issued by ca.
 func dialTLS(t *testing.T, ca *testca.CA, port string) *client.Conn {
 	t.Helper()
 	cert, key := ca.Issue("client", time.Hour)
@@ -47,20 +46,20 @@ func dialTLS(t *testing.T, ca *testca.CA, port string) *client.Conn {
 	return c
 }
 
-// The TLS port serves next to the plain one and follows its certificate; it can be opened and
-// closed while clients are served. What cannot be is refused and changes nothing.
+// The TLS port can be opened and closed at runtime, alongside the plaintext port. Invalid settings and
+// certificates are rejected without effect.
 func TestTLSPort(t *testing.T) {
 	ca := testca.New(t)
 	s, port := startOnPort(t, config.New())
 	plain := connectNode(t, fmt.Sprintf("127.0.0.1:%d", port))
 	const refused = "ERR CONFIG SET failed (possibly related to argument '%s') - Unable to update TLS configuration. Check server logs."
 	plain.want("CONFIG SET tls-port 1", fmt.Sprintf(refused, "tls-port"))
-	tlsPort := plain.secured(ca, "one")
+	tlsPort := plain.enableTLS(ca, "one")
 	first := &testServer{t: t, addr: "TLS", c: dialTLS(t, ca, tlsPort)}
 	first.want("SET a "+strings.Repeat("x", 1<<20), "OK")
 	plain.want("STRLEN a", "1048576")
 	if got := len(first.do("GET a")); got != 1<<20 {
-		t.Errorf("reads %d bytes", got)
+		t.Errorf("GET returned %d bytes", got)
 	}
 	plain.want("CONFIG SET tls-cert-file /nowhere", fmt.Sprintf(refused, "tls-cert-file"))
 	again := &testServer{t: t, addr: "TLS", c: dialTLS(t, ca, tlsPort)}
@@ -69,7 +68,7 @@ func TestTLSPort(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := s.identity.Load().Refresh(); err == nil {
-		t.Error("takes half a certificate")
+		t.Error("Refresh accepted an invalid certificate")
 	}
 	again = &testServer{t: t, addr: "TLS", c: dialTLS(t, ca, tlsPort)}
 	again.want("PING", "PONG")
@@ -77,25 +76,25 @@ func TestTLSPort(t *testing.T) {
 	first.want("PING", "PONG")
 }
 
-// A replica follows its master over TLS, ours and Redis's either way.
+// Replication works over TLS, including to and from Redis.
 func TestTLSReplication(t *testing.T) {
 	ca := testca.New(t)
-	us := func(t *testing.T) *testServer {
+	startVedette := func(t *testing.T) *testServer {
 		_, port := startOnPort(t, config.New())
 		return connectNode(t, fmt.Sprintf("127.0.0.1:%d", port))
 	}
 	for name, sides := range map[string][2]func(*testing.T) *testServer{
-		"ours-ours": {us, us}, "ours-redis": {us, theirs}, "redis-ours": {theirs, us},
+		"ours-ours": {startVedette, startVedette}, "ours-redis": {startVedette, startRedis}, "redis-ours": {startRedis, startVedette},
 	} {
 		t.Run(name, func(t *testing.T) {
 			master, replica := sides[0](t), sides[1](t)
-			port := master.secured(ca, "master")
-			replica.secured(ca, "replica")
+			port := master.enableTLS(ca, "master")
+			replica.enableTLS(ca, "replica")
 			master.want("SET a 1", "OK")
 			replica.want("REPLICAOF 127.0.0.1 "+port, "OK")
-			replica.inStep(master)
+			replica.waitInSync(master)
 			master.want("SET b 2", "OK")
-			replica.inStep(master)
+			replica.waitInSync(master)
 			replica.want("GET b", "2")
 		})
 	}

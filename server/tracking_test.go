@@ -7,70 +7,70 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// resp3 changes the protocol.
-func (w *wire) resp3() {
+// resp3 switches the connection to RESP3.
+func (w *wireClient) resp3() {
 	w.t.Helper()
-	w.says("HELLO 3\r\n")
-	w.until("search\r\n") // the last module
-	w.until("args\r\n*0\r\n")
+	w.send("HELLO 3\r\n")
+	w.skipUntil("search\r\n") // the last module
+	w.skipUntil("args\r\n*0\r\n")
 }
 
-// caching is a client that speaks RESP3 and tracks.
-func (v *virtual) caching(options string) *wire {
+// trackingClient returns a RESP3 client with CLIENT TRACKING enabled.
+func (v *virtualServer) trackingClient(options string) *wireClient {
 	v.t.Helper()
-	w := v.wire()
+	w := v.newClient()
 	w.resp3()
-	w.says("CLIENT TRACKING on" + options + "\r\n")
-	w.hears("+OK\r\n")
+	w.send("CLIENT TRACKING on" + options + "\r\n")
+	w.expect("+OK\r\n")
 	return w
 }
 
-// dropped reads one invalidation of one key.
-func (w *wire) dropped() string {
+// readInvalidation reads a single-key invalidation message and returns the key.
+func (w *wireClient) readInvalidation() string {
 	w.t.Helper()
-	w.hears(">2\r\n$10\r\ninvalidate\r\n*1\r\n")
+	w.expect(">2\r\n$10\r\ninvalidate\r\n*1\r\n")
 	w.line()
 	return w.line()
 }
 
-// With more keys than tracking-table-max-keys some client has to drop one.
+// Exceeding tracking-table-max-keys invalidates one of the tracked keys.
 func TestTrackingTableIsLimited(t *testing.T) {
-	hostile(t, func(c *config.Config) { c.TrackingTableMaxKeys = 3 }, func(t *testing.T, v *virtual) {
-		w := v.caching("")
+	withVirtualServer(t, func(c *config.Config) { c.TrackingTableMaxKeys = 3 }, func(t *testing.T, v *virtualServer) {
+		w := v.trackingClient("")
 		held := map[string]bool{}
 		for _, key := range strings.Fields("a b c d e f") {
-			w.says("EXISTS " + key + "\r\n")
-			w.hears(":0\r\n")
+			w.send("EXISTS " + key + "\r\n")
+			w.expect(":0\r\n")
 			if held[key] = true; len(held) > 3 {
-				key := w.dropped()
+				key := w.readInvalidation()
 				if !held[key] {
-					t.Errorf("told to drop %q, of %v", key, held)
+					t.Errorf("invalidated %q, want one of %v", key, held)
 				}
 				delete(held, key)
 			}
 		}
-		other := v.wire()
+		other := v.newClient()
 		if n := other.infoInt("tracking_total_keys"); n != 3 {
 			t.Errorf("%d keys are tracked, want 3", n)
 		}
 		for key := range held {
-			other.ask("SET %s 1", key)
-			if got := w.dropped(); got != key {
-				t.Errorf("told to drop %q, want %q", got, key)
+			other.do("SET %s 1", key)
+			if got := w.readInvalidation(); got != key {
+				t.Errorf("invalidated %q, want %q", got, key)
 			}
 		}
 	})
 }
 
-// The table goes with the last client that tracks.
-func TestTrackingEndsWithItsClients(t *testing.T) {
-	hostile(t, unchanged, func(t *testing.T, v *virtual) {
-		w, b, other := v.caching(""), v.caching(" BCAST PREFIX a"), v.wire()
-		w.says("EXISTS k\r\n")
-		w.hears(":0\r\n")
-		b.says("CLIENT INFO\r\n")
-		b.until(" flags=")
-		b.hears("tB ")
+// The tracking table is freed when the last tracking client disconnects.
+func TestTrackingTableIsFreed(t *testing.T) {
+	withVirtualServer(t, defaultConfig, func(t *testing.T, v *virtualServer) {
+		w, b, other := v.trackingClient(""), v.trackingClient(" BCAST PREFIX a"), v.newClient()
+		w.send("EXISTS k\r\n")
+		w.expect(":0\r\n")
+		b.send("CLIENT INFO\r\n")
+		b.skipUntil(" flags=")
+		b.expect("tB ")
 		all := func() (n [4]int) {
 			for i, name := range []string{"tracking_clients", "tracking_total_keys", "tracking_total_items", "tracking_total_prefixes"} {
 				n[i] = other.infoInt(name)
@@ -80,22 +80,22 @@ func TestTrackingEndsWithItsClients(t *testing.T) {
 		if got := all(); got != [4]int{2, 1, 1, 1} {
 			t.Errorf("clients, keys, items, prefixes: %v", got)
 		}
-		other.ask("CLIENT KILL TYPE normal")
-		w.ends()
+		other.do("CLIENT KILL TYPE normal")
+		w.expectClosed()
 		if got := all(); got != [4]int{} {
 			t.Errorf("afterwards: %v", got)
 		}
 	})
 }
 
-// Who has cached something asks again after a change of the server's role: it may have
-// been what the new master never had.
+// A role change invalidates all client-side caches, which may hold writes that the new master never
+// received.
 func TestRoleChangeInvalidatesAll(t *testing.T) {
-	hostile(t, unchanged, func(t *testing.T, v *virtual) {
-		w := v.caching("")
+	withVirtualServer(t, defaultConfig, func(t *testing.T, v *virtualServer) {
+		w := v.trackingClient("")
 		for _, master := range []string{"127.0.0.1 1", "no one"} {
-			v.wire().ask("REPLICAOF %s", master)
-			w.hears(">2\r\n$10\r\ninvalidate\r\n_\r\n")
+			v.newClient().do("REPLICAOF %s", master)
+			w.expect(">2\r\n$10\r\ninvalidate\r\n_\r\n")
 		}
 	})
 }

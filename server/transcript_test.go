@@ -51,7 +51,7 @@ func (s *byteString) UnmarshalJSON(text []byte) error {
 	return err
 }
 
-// transcriptLine is a line of a transcript.
+// transcriptLine is one recorded request with its replies and keyspace events.
 type transcriptLine struct {
 	Case          string
 	Send          []byteString
@@ -60,8 +60,8 @@ type transcriptLine struct {
 	Varies        []string
 }
 
-// valkeyDifferences returns our replies to the requests, by prefix, to which Valkey replies
-// differently from Redis. docs/redis-8.md lists them.
+// valkeyDifferences maps request prefixes to Vedette's reply where Valkey differs from Redis.
+// docs/redis-8.md lists these cases.
 func valkeyDifferences() map[string]string {
 	return map[string]string{
 		"HEXPIRE field-expiry:h 5 FIELDS 2": "-ERR wrong number of arguments",
@@ -139,7 +139,7 @@ func (c *rawConn) events() (all []string) {
 func TestTranscripts(t *testing.T) {
 	for _, server := range []string{"redis-8.8", "valkey-9.1"} {
 		all := recordedLines[transcriptLine](t, server, "transcript.jsonl")
-		n := ours(t, nil)
+		n := startServer(t, nil)
 		n.do("CONFIG SET notify-keyspace-events EA")
 		listener := dialRaw(t, n)
 		listener.do("PSUBSCRIBE", "__*")
@@ -180,7 +180,7 @@ func (e *transcriptLine) check(t *testing.T, server string, c, listener *rawConn
 	if slices.Contains(e.Varies, "reply") {
 		numbers := regexp.MustCompile(`\d+`)
 		got, want = numbers.ReplaceAllString(got, "N"), numbers.ReplaceAllString(want, "N")
-		if slices.Contains(args, "DUMP") { // it has the version of the writer
+		if slices.Contains(args, "DUMP") { // the payload includes the server's RDB version
 			got, want = got[:1], want[:1]
 		}
 	}
@@ -211,13 +211,13 @@ func (c *recordedCommand) tokens() (all []string) {
 	return all
 }
 
-// We have every command and option of the Redis version that we report.
+// Every command and option of the reported Redis version is supported.
 func TestReportedVersionIsComplete(t *testing.T) {
-	n := ours(t, nil)
+	n := startServer(t, nil)
 	described := make(map[string]recordedCommand)
 	for _, d := range frontend.OfServer.Docs() {
 		var c recordedCommand
-		_ = json.Unmarshal(d.Arguments, &c.Arguments) // some have none
+		_ = json.Unmarshal(d.Arguments, &c.Arguments) // some commands have no arguments
 		described[strings.ToLower(strings.Replace(d.Name, " ", "|", 1))] = c
 	}
 	parts := func(version string) (numbers []int) {
@@ -235,7 +235,7 @@ func TestReportedVersionIsComplete(t *testing.T) {
 			t.Errorf("%s of Redis %s is missing", theirs.Name, theirs.Since)
 			continue
 		}
-		if theirs.Name == "cluster|syncslots" { // only Redis nodes send it, and its words are ignored
+		if theirs.Name == "cluster|syncslots" { // only Redis nodes send it, and its arguments are ignored
 			continue
 		}
 		c := described[theirs.Name]

@@ -14,7 +14,7 @@ import (
 
 func withDebug(c *config.Config) { c.EnableDebugCommand = config.ActionYes }
 
-// repeated joins n words, each formatted with its number.
+// repeated returns n space-prefixed copies of format, with # replaced by the index.
 func repeated(format string, n int) string {
 	var b strings.Builder
 	for i := range n {
@@ -25,14 +25,14 @@ func repeated(format string, n int) string {
 
 func (n *testServer) wantPrefix(line, want string) {
 	n.t.Helper()
-	if got := n.said(line); !strings.HasPrefix(got, want) {
+	if got := n.doFlat(line); !strings.HasPrefix(got, want) {
 		n.t.Errorf("%.80s: %.200s, want %s", line, got, want)
 	}
 }
 
-// States that take many commands to reach can be loaded.
+// Bloom filters and t-digests in extreme states survive a reload.
 func TestExtremeSketchesLoad(t *testing.T) {
-	n := ours(t, withDebug)
+	n := startServer(t, withDebug)
 	n.want("BF.RESERVE links 0.01 1 EXPANSION 1", "OK")
 	n.do("BF.MADD links" + repeated("#", 4000))
 	n.wantPrefix("BF.INFO links FILTERS", "[10")
@@ -45,7 +45,7 @@ func TestExtremeSketchesLoad(t *testing.T) {
 		n.do("TDIGEST.MERGE heavy 1 heavy")
 	}
 	n.want("TDIGEST.MERGE heavy 1 heavy", "ERR T-Digest: overflow detected")
-	if got := n.said("TDIGEST.QUANTILE wide 0.2 0.4 0.5 0.6"); strings.Contains(got, "n") { // nan or inf
+	if got := n.doFlat("TDIGEST.QUANTILE wide 0.2 0.4 0.5 0.6"); strings.Contains(got, "n") { // nan or inf
 		t.Errorf("quantiles of finite numbers: %s", got)
 	}
 	want := n.state()
@@ -55,10 +55,10 @@ func TestExtremeSketchesLoad(t *testing.T) {
 }
 
 // A write that can never fit is refused, evicts nothing, and does not reach the replica.
-func TestWhatCannotFitEvictsNothing(t *testing.T) {
-	n := ours(t, func(c *config.Config) { withDebug(c); c.MaxMemory, c.MaxMemoryPolicy = 8<<20, config.AllKeysLRU })
-	replica := ours(t, withDebug)
-	replica.follow(n)
+func TestOversizedWriteEvictsNothing(t *testing.T) {
+	n := startServer(t, func(c *config.Config) { withDebug(c); c.MaxMemory, c.MaxMemoryPolicy = 8<<20, config.AllKeysLRU })
+	replica := startServer(t, withDebug)
+	replica.replicaOf(n)
 	n.want("BF.RESERVE bloom 0.01 400 EXPANSION 32768", "OK")
 	n.want("CF.RESERVE cuckoo 512 EXPANSION 32768", "OK")
 	n.want("JSON.SET doc $ [0"+strings.Repeat(",0", 5000)+"]", "OK")
@@ -71,13 +71,13 @@ func TestWhatCannotFitEvictsNothing(t *testing.T) {
 	n.do("CF.INSERT cuckoo ITEMS" + repeated("#", 600))
 	n.wantPrefix("BF.ADD bloom more", "OOM ")
 	n.want("DBSIZE", "3")
-	if replica.inStep(n); replica.state() != n.state() {
+	if replica.waitInSync(n); replica.state() != n.state() {
 		t.Error("the replica differs")
 	}
 }
 
-func TestLabelsAreCountedAndReturned(t *testing.T) {
-	n := ours(t, nil)
+func TestLabelMemoryAccounting(t *testing.T) {
+	n := startServer(t, nil)
 	used := func() int { size, _ := strconv.Atoi(n.info("mem_objects_bytes")); return size }
 	for i := range 10 {
 		n.want(fmt.Sprint("TS.CREATE k", i, " LABELS", repeated(fmt.Sprint("l# v", i), 100)), "OK")
@@ -90,13 +90,13 @@ func TestLabelsAreCountedAndReturned(t *testing.T) {
 	n.want("EXPIRE k4 100", "1")
 	n.want("DEL"+repeated("k#", 10), "9")
 	if got := used(); got != 0 {
-		t.Errorf("%d bytes are not returned", got)
+		t.Errorf("%d bytes still counted after deletion", got)
 	}
 }
 
-// Writes whose work is a multiple of their size are refused.
+// Writes that would cause excessive work for their size are rejected.
 func TestAmplifiedWritesAreRefused(t *testing.T) {
-	n := ours(t, nil)
+	n := startServer(t, nil)
 	n.want(`JSON.SET j $ [{"s":[]}`+strings.Repeat(`,{"s":[]}`, 20_000)+"]", "OK")
 	for _, name := range []string{"SET", "MERGE", "MSET", "ARRAPPEND"} {
 		n.wantPrefix("JSON."+name+` j $[*].s "`+strings.Repeat("x", 5000)+`"`, "ERR the value in 20001 places")
@@ -109,11 +109,12 @@ func TestAmplifiedWritesAreRefused(t *testing.T) {
 	n.wantPrefix("TDIGEST.MERGE d 1000"+repeated("d", 1000), "ERR T-Digest: too many nodes")
 }
 
-// A long range query leaves the loop, and has the same result as in a transaction.
+// A long range query runs in the background and gives the same result as it does inline in a
+// transaction.
 func TestLongRangesRunInTheBackground(t *testing.T) {
 	var server *Server
-	n := oursWith(t, func(s *Server) { server = s })
-	other := n.another()
+	n := startServerWith(t, func(s *Server) { server = s })
+	other := n.newClient()
 	for _, key := range []string{"a", "b"} {
 		n.do("TS.ADD " + key + " 0 1 LABELS l 1")
 		n.do("TS.ADD " + key + " 20000 2")
@@ -124,11 +125,11 @@ func TestLongRangesRunInTheBackground(t *testing.T) {
 			server.workerSem <- struct{}{}
 		}
 		reply := make(chan string, 1)
-		go func() { reply <- n.said(line) }()
+		go func() { reply <- n.doFlat(line) }()
 		eventually(t, "the query waits", func() bool { return other.info("blocked_clients") == "1" })
 		other.do("MULTI")
 		other.do(line)
-		want := other.said("EXEC")
+		want := other.doFlat("EXEC")
 		other.do("TS.INCRBY a 1 TIMESTAMP 20000")
 		for range cap(server.workerSem) {
 			<-server.workerSem
@@ -142,8 +143,8 @@ func TestLongRangesRunInTheBackground(t *testing.T) {
 // A compacted series equals the aggregation of all samples, whatever the retention of its source, the
 // order of arrival, and reloads.
 func TestCompactionMatchesAggregation(t *testing.T) {
-	n, replica := ours(t, withDebug), ours(t, withDebug)
-	replica.follow(n)
+	n, replica := startServer(t, withDebug), startServer(t, withDebug)
+	replica.replicaOf(n)
 	names, r := series.AggregatorNames[1:], rand.New(rand.NewPCG(1, 2))
 	n.want("TS.CREATE all DUPLICATE_POLICY last", "OK")
 	n.want("TS.CREATE short RETENTION 60 CHUNK_SIZE 48 DUPLICATE_POLICY last", "OK")
@@ -161,14 +162,14 @@ func TestCompactionMatchesAggregation(t *testing.T) {
 		}
 		n.do(strings.ReplaceAll(line, "KEY", "all"))
 		if n.do(strings.ReplaceAll(line, "KEY", "short")); now%130 == 0 {
-			replica.inStep(n)
+			replica.waitInSync(n)
 			replica.want("DEBUG RELOAD", "OK")
 		}
 	}
 	for _, name := range names {
 		want, _ := n.send("TS.RANGE", "all", "-", "+", "AGGREGATION", name, "200", "COUNT", "5")
 		got, _ := n.send("TS.RANGE", name, "-", "+")
-		if name == "count" { // COUNT after it is another word
+		if name == "count" { // the aggregator has the same name as the COUNT option
 			want.Array = want.Array[:5]
 		}
 		for i, p := range want.Array {
@@ -181,28 +182,28 @@ func TestCompactionMatchesAggregation(t *testing.T) {
 	if info, _ := n.send("TS.INFO", "short"); info.Array[1].Int > 150 {
 		t.Errorf("the source keeps %d samples", info.Array[1].Int)
 	}
-	if replica.inStep(n); replica.state() != n.state() {
+	if replica.waitInSync(n); replica.state() != n.state() {
 		t.Error("the replica differs")
 	}
 }
 
-// A rule ends with either of its keys, however that goes away.
-func TestRulesEndWithTheirKeys(t *testing.T) {
-	n := ours(t, nil)
+// A compaction rule is deleted when its source or destination key is removed in any way.
+func TestCompactionRuleIsDeletedWithKey(t *testing.T) {
+	n := startServer(t, nil)
 	for _, remove := range []string{"DEL KEY", "UNLINK KEY", "PEXPIREAT KEY 1", "MOVE KEY 1", "SET KEY x", "RENAME spare KEY", "COPY spare KEY REPLACE"} {
 		for gone, left := range map[string]string{"src": "dst", "dst": "src"} {
 			for _, line := range []string{"FLUSHALL", "TS.CREATE src", "TS.CREATE dst", "TS.CREATE spare",
 				"TS.CREATERULE src dst AGGREGATION sum 10", "TS.ADD src 1 1", strings.ReplaceAll(remove, "KEY", gone)} {
 				n.do(line)
 			}
-			if info := n.said("TS.INFO " + left); strings.Contains(info, gone) {
+			if info := n.doFlat("TS.INFO " + left); strings.Contains(info, gone) {
 				t.Errorf("%s of %s: %s", remove, gone, info)
 			}
 			n.do("DEL " + gone)
 			n.want("TS.CREATE "+gone, "OK")
 			n.want("TS.CREATERULE src dst AGGREGATION count 10", "OK")
 			n.do("TS.MADD src 11 7 src 21 7")
-			if got := n.said("TS.RANGE dst - +"); got != "[[10 1]]" {
+			if got := n.doFlat("TS.RANGE dst - +"); got != "[[10 1]]" {
 				t.Errorf("%s of %s: the new rule writes %s", remove, gone, got)
 			}
 		}
@@ -210,7 +211,7 @@ func TestRulesEndWithTheirKeys(t *testing.T) {
 }
 
 func TestIncrementsAreIgnored(t *testing.T) {
-	n := ours(t, nil)
+	n := startServer(t, nil)
 	n.want("TS.INCRBY k 1 TIMESTAMP 100 IGNORE 5 5 DUPLICATE_POLICY last", "100")
 	n.want("TS.INCRBY k 1 TIMESTAMP 101", "100")
 	n.want("TS.DECRBY k 6 TIMESTAMP 102", "102")
@@ -218,12 +219,12 @@ func TestIncrementsAreIgnored(t *testing.T) {
 }
 
 func TestArrPopWithFormatIsReplicated(t *testing.T) {
-	n, replica := ours(t, nil), ours(t, nil)
-	replica.follow(n)
-	resp3 := n.another()
+	n, replica := startServer(t, nil), startServer(t, nil)
+	replica.replicaOf(n)
+	resp3 := n.newClient()
 	for _, line := range []string{"HELLO 3", "JSON.SET j $ [1,2]", "JSON.ARRPOP j FORMAT EXPAND $"} {
 		resp3.do(line)
 	}
-	replica.inStep(n)
+	replica.waitInSync(n)
 	replica.want("JSON.GET j", "[1]")
 }

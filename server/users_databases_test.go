@@ -8,7 +8,7 @@ import (
 
 // No path lets a user access a database that its rules exclude.
 func TestDatabasePermissions(t *testing.T) {
-	n := ours(t, nil)
+	n := startServer(t, nil)
 	n.want("ACL SETUSER one on nopass ~* &* +@all db=1,2", "OK")
 	n.want("ACL SETUSER two on nopass ~* +@all db=0 (+select db=1)", "OK")
 	n.want("ACL SETUSER sorter on nopass ~list +@all db=0 (~* +@all db=1)", "OK")
@@ -27,7 +27,7 @@ func TestDatabasePermissions(t *testing.T) {
 		{"AUTH sorter x", "+OK"}, {"SORT list GET other*", "-ERR GET option of SORT denied"},
 	} {
 		if step[0] != "" {
-			w.says(step[0] + "\r\n")
+			w.send(step[0] + "\r\n")
 		}
 		if got := w.line(); !strings.HasPrefix(got, step[1]) {
 			t.Fatalf("%s: %q, want %q", step[0], got, step[1])
@@ -38,7 +38,7 @@ func TestDatabasePermissions(t *testing.T) {
 // Every command that reads or writes data is denied to a user without databases.
 func TestDatabasePermissionsCoverTheCommandTable(t *testing.T) {
 	var s *Server
-	n := oursWith(t, func(started *Server) { s = started })
+	n := startServerWith(t, func(started *Server) { s = started })
 	n.want("ACL SETUSER none on nopass ~* &* +@all resetdbs", "OK")
 	for _, cmd := range s.table.All() {
 		categories := " " + strings.Join(cmd.Categories(), " ") + " "
@@ -55,12 +55,12 @@ func TestDatabasePermissionsCoverTheCommandTable(t *testing.T) {
 }
 
 func TestLeastRecentlyModifiedIgnoresReads(t *testing.T) {
-	hostile(t, unchanged, func(t *testing.T, v *virtual) {
-		c := v.wire()
-		c.ask("CONFIG SET maxmemory-policy allkeys-lrm")
-		c.ask("SET k v")
+	withVirtualServer(t, defaultConfig, func(t *testing.T, v *virtualServer) {
+		c := v.newClient()
+		c.do("CONFIG SET maxmemory-policy allkeys-lrm")
+		c.do("SET k v")
 		time.Sleep(10 * time.Second)
-		c.says("STRLEN k\r\nOBJECT IDLETIME k\r\nAPPEND k w\r\nOBJECT IDLETIME k\r\n")
-		c.hears(":1\r\n:10\r\n:2\r\n:0\r\n")
+		c.send("STRLEN k\r\nOBJECT IDLETIME k\r\nAPPEND k w\r\nOBJECT IDLETIME k\r\n")
+		c.expect(":1\r\n:10\r\n:2\r\n:0\r\n")
 	})
 }

@@ -12,12 +12,11 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// A server is as open as its file says: what a stranger may do, and somebody with a
-// password.
-func TestUsersOfAFile(t *testing.T) {
+// requirepass and "user default" lines determine access before and after AUTH.
+func TestUsersFromConfigFile(t *testing.T) {
 	const hashOfX = "#2d711642b726b04401627ca9fbac32f5c8530fb1903cc4db02258717921a4881"
 	const noAuth = "-NOAUTH Authentication required.\r\n"
-	for text, want := range map[string][2]string{ // what PING answers at first, and after AUTH x
+	for text, want := range map[string][2]string{ // PING replies before and after AUTH x
 		"":                                      {"+PONG\r\n", "+PONG\r\n"},
 		"requirepass x":                         {noAuth, "+PONG\r\n"},
 		"requirepass y":                         {noAuth, noAuth},
@@ -28,17 +27,17 @@ func TestUsersOfAFile(t *testing.T) {
 		"requirepass x\nuser default on +@all":    {noAuth, noAuth},
 		"user default off":                        {noAuth, noAuth},
 	} {
-		hostile(t, func(c *config.Config) {
+		withVirtualServer(t, func(c *config.Config) {
 			from := configOf(t, text)
 			c.RequirePass, c.Users = from.RequirePass, from.Users
-		}, func(t *testing.T, v *virtual) {
-			w := v.wire()
-			w.says("PING\r\n")
-			w.hears(want[0])
-			w.says("AUTH x\r\n")
+		}, func(t *testing.T, v *virtualServer) {
+			w := v.newClient()
+			w.send("PING\r\n")
+			w.expect(want[0])
+			w.send("AUTH x\r\n")
 			w.line()
-			w.says("PING\r\n")
-			w.hears(want[1])
+			w.send("PING\r\n")
+			w.expect(want[1])
 		})
 	}
 }
@@ -56,8 +55,8 @@ func configOf(t *testing.T, text string) *config.Config {
 	return c
 }
 
-// An aclfile is read at the start, and again by ACL LOAD, which ends the sessions of users
-// that are gone; a wrong line is named, and nothing changes.
+// The aclfile is read at startup and by ACL LOAD, which disconnects deleted users. An invalid line is
+// reported by number and changes nothing.
 func TestACLFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "users.acl")
 	write := func(text string) {
@@ -67,21 +66,21 @@ func TestACLFile(t *testing.T) {
 		}
 	}
 	write("user default on nopass ~* &* +@all\nuser alice on >x ~a:* +@all\n")
-	hostile(t, func(c *config.Config) { c.ACLFile = path }, func(t *testing.T, v *virtual) {
-		w, alice := v.wire(), v.wire()
-		alice.says("AUTH alice x\r\nSET a:1 x\r\nSET b x\r\n")
-		alice.hears("+OK\r\n+OK\r\n-NOPERM No permissions to access a key\r\n")
+	withVirtualServer(t, func(c *config.Config) { c.ACLFile = path }, func(t *testing.T, v *virtualServer) {
+		w, alice := v.newClient(), v.newClient()
+		alice.send("AUTH alice x\r\nSET a:1 x\r\nSET b x\r\n")
+		alice.expect("+OK\r\n+OK\r\n-NOPERM No permissions to access a key\r\n")
 		write("user bob on\nuser alice nonsense\n")
-		w.says("ACL LOAD\r\n")
+		w.send("ACL LOAD\r\n")
 		if line := w.line(); !strings.HasPrefix(line, "-ERR "+path+":2: ") {
 			t.Errorf("ACL LOAD: %s", line)
 		}
-		alice.says("ACL WHOAMI\r\n")
-		alice.hears("$5\r\nalice\r\n")
+		alice.send("ACL WHOAMI\r\n")
+		alice.expect("$5\r\nalice\r\n")
 		write("user bob on nopass ~* +@all\n")
-		w.says("ACL LOAD\r\nACL SAVE\r\n")
-		w.hears("+OK\r\n+OK\r\n")
-		alice.ends()
+		w.send("ACL LOAD\r\nACL SAVE\r\n")
+		w.expect("+OK\r\n+OK\r\n")
+		alice.expectClosed()
 	})
 	if text, _ := os.ReadFile(path); !strings.HasPrefix(string(text), "user bob on nopass") {
 		t.Errorf("ACL SAVE wrote %s", text)
@@ -89,23 +88,23 @@ func TestACLFile(t *testing.T) {
 	c := config.New()
 	c.ACLFile, c.Users = path, []config.User{{Name: "carol"}}
 	if _, err := New(Options{Config: c, Log: zerolog.Nop()}); err == nil {
-		t.Error("starts with users in two places")
+		t.Error("New accepted both aclfile and user directives")
 	}
 }
 
-// Whoever loses the right to a channel is disconnected, and only then.
-func TestSubscribersLoseTheirRight(t *testing.T) {
-	hostile(t, unchanged, func(t *testing.T, v *virtual) {
-		w, one, other := v.wire(), v.wire(), v.wire()
-		w.says("ACL SETUSER a on nopass +@all &x* &y*\r\n")
-		w.hears("+OK\r\n")
-		one.says("AUTH a -\r\nSUBSCRIBE x1\r\n")
-		one.hears("+OK\r\n*3\r\n$9\r\nsubscribe\r\n$2\r\nx1\r\n:1\r\n")
-		other.says("AUTH a -\r\nPSUBSCRIBE y*\r\n")
-		other.hears("+OK\r\n*3\r\n$10\r\npsubscribe\r\n$2\r\ny*\r\n:1\r\n")
-		w.says("ACL SETUSER a resetchannels &y*\r\nPUBLISH y1 hello\r\n")
-		w.hears("+OK\r\n:1\r\n")
-		one.ends()
-		other.hears("*4\r\n$8\r\npmessage\r\n$2\r\ny*\r\n$2\r\ny1\r\n$5\r\nhello\r\n")
+// Only subscribers that lose access to a subscribed channel are disconnected.
+func TestChannelRevocationDisconnects(t *testing.T) {
+	withVirtualServer(t, defaultConfig, func(t *testing.T, v *virtualServer) {
+		w, one, other := v.newClient(), v.newClient(), v.newClient()
+		w.send("ACL SETUSER a on nopass +@all &x* &y*\r\n")
+		w.expect("+OK\r\n")
+		one.send("AUTH a -\r\nSUBSCRIBE x1\r\n")
+		one.expect("+OK\r\n*3\r\n$9\r\nsubscribe\r\n$2\r\nx1\r\n:1\r\n")
+		other.send("AUTH a -\r\nPSUBSCRIBE y*\r\n")
+		other.expect("+OK\r\n*3\r\n$10\r\npsubscribe\r\n$2\r\ny*\r\n:1\r\n")
+		w.send("ACL SETUSER a resetchannels &y*\r\nPUBLISH y1 hello\r\n")
+		w.expect("+OK\r\n:1\r\n")
+		one.expectClosed()
+		other.expect("*4\r\n$8\r\npmessage\r\n$2\r\ny*\r\n$2\r\ny1\r\n$5\r\nhello\r\n")
 	})
 }

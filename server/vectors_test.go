@@ -19,11 +19,11 @@ func randomVector(r *rand.Rand, dim int) []byte {
 	return vector.Append(nil, vector.Float32, numbers...)
 }
 
-// A replica that comes in the middle of writes has the elements and the graph of its master, and
-// goes on with both when it becomes the master.
+// A replica attached during writes has the same vector set elements and graph as its master, also after
+// promotion.
 func TestReplicaHasTheSameGraph(t *testing.T) {
 	debug := func(c *config.Config) { c.EnableDebugCommand = config.ActionYes }
-	master, replica := ours(t, debug), ours(t, debug)
+	master, replica := startServer(t, debug), startServer(t, debug)
 	r := rand.New(rand.NewPCG(8, 8))
 	write := func(n *testServer, times int) {
 		for range times {
@@ -36,9 +36,9 @@ func TestReplicaHasTheSameGraph(t *testing.T) {
 		}
 	}
 	write(master, 400)
-	replica.follow(master)
+	replica.replicaOf(master)
 	write(master, 400)
-	replica.inStep(master)
+	replica.waitInSync(master)
 	same := func() {
 		t.Helper()
 		if master.do("DEBUG DIGEST") != replica.do("DEBUG DIGEST") {
@@ -46,7 +46,7 @@ func TestReplicaHasTheSameGraph(t *testing.T) {
 		}
 		for i := range 300 {
 			if a, b := master.do(fmt.Sprint("VLINKS v e", i)), replica.do(fmt.Sprint("VLINKS v e", i)); a != b {
-				t.Fatalf("e%d is linked with\n%s\n%s", i, a, b)
+				t.Fatalf("the links of e%d differ:\n%s\n%s", i, a, b)
 			}
 		}
 	}
@@ -54,16 +54,16 @@ func TestReplicaHasTheSameGraph(t *testing.T) {
 	master.do("DEBUG RELOAD")
 	same()
 	replica.do("REPLICAOF NO ONE")
-	master.follow(replica)
+	master.replicaOf(replica)
 	write(replica, 200)
-	master.inStep(replica)
+	master.waitInSync(replica)
 	same()
 }
 
-// A search that reads much is answered beside the loop with what a transaction answers, which
-// cannot wait, and the commands behind it come after it.
-func TestLongSearchRunsBeside(t *testing.T) {
-	n := ours(t, nil)
+// An expensive VSIM runs in the background and gives the same result as it does inline in a
+// transaction. Later pipelined commands wait for it.
+func TestLongSearchRunsInBackground(t *testing.T) {
+	n := startServer(t, nil)
 	const dim, elements = 16384, 270 // 17.7 MB
 	r := rand.New(rand.NewPCG(9, 9))
 	for i := range elements {
@@ -88,9 +88,9 @@ func TestLongSearchRunsBeside(t *testing.T) {
 		}
 		replies = append(replies, v)
 	}
-	within, beside := replies[2].Array[0], replies[3]
-	if len(beside.Array) != 2*elements || !reflect.DeepEqual(within, beside) {
-		t.Errorf("%d names and scores, and %d in a transaction", len(beside.Array), len(within.Array))
+	inline, background := replies[2].Array[0], replies[3]
+	if len(background.Array) != 2*elements || !reflect.DeepEqual(inline, background) {
+		t.Errorf("%d names and scores, and %d in a transaction", len(background.Array), len(inline.Array))
 	}
 	if replies[5].Text() != "0" {
 		t.Errorf("after DEL there are %s elements", replies[5].Text())

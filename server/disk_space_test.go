@@ -7,9 +7,9 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// Until the disk has answered, nobody is told that it is full.
-func TestRoomIsUnknownAtFirst(t *testing.T) {
-	h := newHall(t, 1)
+// INFO omits dir_free_bytes until the first poll completes, rather than reporting a full disk.
+func TestDiskSpaceIsInitiallyUnknown(t *testing.T) {
+	h := newLooplessServer(t, 1)
 	h.cfg.SavePoints = config.New().SavePoints
 	h.pollDiskSpace()
 	if text := string(h.infoPersistence(nil)); strings.Contains(text, "dir_free_bytes") {

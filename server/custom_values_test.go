@@ -9,7 +9,8 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// counters is a library with commands of its own, and a type: counters with a total.
+// counters is a function library that defines custom commands and a custom type: named counters with a
+// total.
 const counters = `#!lua name=counters
 local function open(key) return vedette.open(key, 'counters1', 1) end
 redis.register_function{function_name='hit', command={name='counter.hit', arity=-3, first_key=1},
@@ -43,8 +44,8 @@ func (n *testServer) load(library string) {
 	}
 }
 
-// sums is what COUNTER.TOTAL answers.
-func (n *testServer) sums(key string) string {
+// counterTotals returns the reply of COUNTER.TOTAL.
+func (n *testServer) counterTotals(key string) string {
 	v, err := n.c.Do(n.t.Context(), "COUNTER.TOTAL", key)
 	if err != nil {
 		return err.Error()
@@ -52,20 +53,20 @@ func (n *testServer) sums(key string) string {
 	return flat(v)
 }
 
-// Values of own types are the same on a replica that came before the writes and on one that came
-// later, after a start from either form of the files, and where a script is told to fail.
-func TestOwnValuesEverywhere(t *testing.T) {
+// Values of custom types survive streaming replication, a full sync, and RDB and AOF reloads, even when
+// a script fails midway.
+func TestCustomValuesReplicateAndPersist(t *testing.T) {
 	debug := func(c *config.Config) { c.EnableDebugCommand = config.ActionYes }
-	master, early, late := ours(t, func(c *config.Config) { debug(c); c.AppendOnly = true }), ours(t, debug), ours(t, debug)
-	early.follow(master)
+	master, early, late := startServer(t, func(c *config.Config) { debug(c); c.AppendOnly = true }), startServer(t, debug), startServer(t, debug)
+	early.replicaOf(master)
 	master.load(counters)
 	master.want("COUNTER.HIT small a b a", "3")
 	master.want("counter.hit small c", "4")
 	master.want("TYPE small", "counters1")
-	for i := range 40 { // grows out of its cell
+	for i := range 40 { // outgrows the inline encoding
 		master.do(fmt.Sprintf("COUNTER.HIT large %s%d x%d", strings.Repeat("long", 5), i, i%7))
 	}
-	late.follow(master)
+	late.replicaOf(master)
 	for i := range 45 {
 		master.do(fmt.Sprintf("COUNTER.DROP large %s%d", strings.Repeat("long", 5), i))
 	}
@@ -79,25 +80,25 @@ func TestOwnValuesEverywhere(t *testing.T) {
 
 	master.want("COUNTER.HIT small fail", "ERR no such counter")
 	if got := master.do("COUNTER.HIT small call"); !strings.Contains(got, "too late") {
-		t.Errorf("a call that ends after a write answers %s", got)
+		t.Errorf("call that fails after a write returned %s", got)
 	}
-	master.want("GET small:called", "5") // and what was collected before it
+	master.want("GET small:called", "5") // changes buffered before the SET are applied too
 	if got := master.do("FCALL cheat 1 small"); !strings.Contains(got, "not allowed from read-only") {
-		t.Errorf("a function without writes answers %s", got)
+		t.Errorf("no-writes function returned %s", got)
 	}
 	master.do("SET text 1")
 	if got := master.do("COUNTER.HIT text a"); !strings.HasPrefix(got, "WRONGTYPE") {
-		t.Errorf("a string answers %s", got)
+		t.Errorf("COUNTER.HIT on a string = %s", got)
 	}
 
-	early.inStep(master)
-	late.inStep(master)
+	early.waitInSync(master)
+	late.waitInSync(master)
 	want := master.do("DEBUG DIGEST")
 	for _, n := range []*testServer{master, early, late} {
-		if got := n.sums("small"); got != "[5 5 5 1]" {
+		if got := n.counterTotals("small"); got != "[5 5 5 1]" {
 			t.Errorf("the counters are %s", got)
 		}
-		if got := n.sums("large"); got != "[80 40 8 1]" {
+		if got := n.counterTotals("large"); got != "[80 40 8 1]" {
 			t.Errorf("the large counters are %s", got)
 		}
 		if got := n.do("DEBUG DIGEST"); got != want {
@@ -111,14 +112,14 @@ func TestOwnValuesEverywhere(t *testing.T) {
 			t.Errorf("after %s the master differs", line)
 		}
 	}
-	if got := master.sums("large"); got != "[80 40 8 1]" {
-		t.Errorf("after a start the counters are %s", got)
+	if got := master.counterTotals("large"); got != "[80 40 8 1]" {
+		t.Errorf("after reloading, the counters are %s", got)
 	}
 }
 
-// A call may change more than one MODULE APPLY does, and the key keeps its time to live.
-func TestOwnValuesThatAreReplaced(t *testing.T) {
-	n := ours(t, nil)
+// A call can make more changes than fit in one MODULE APPLY, and the key keeps its TTL.
+func TestCustomValueBulkReplace(t *testing.T) {
+	n := startServer(t, nil)
 	n.load(`#!lua name=replaced
 redis.register_function{function_name='fill', command={name='replaced.fill', arity=4, first_key=1}, callback=function(keys, args)
   local v = vedette.open(keys[1], 'replaced-')
@@ -138,20 +139,20 @@ end}`)
 	n.want("EXISTS k", "0")
 }
 
-// In the middle of writes by an own command a replica takes over: nothing answered is lost, and the
-// new master has the command.
-func TestOwnValuesFailOver(t *testing.T) {
+// A failover during custom command writes loses no acknowledged write, and the new master has the
+// command.
+func TestCustomValuesFailOver(t *testing.T) {
 	debug := func(c *config.Config) { c.EnableDebugCommand = config.ActionYes }
-	master, replica := ours(t, debug), ours(t, debug)
-	replica.follow(master)
+	master, replica := startServer(t, debug), startServer(t, debug)
+	replica.replicaOf(master)
 	master.load(counters)
-	answered := 0
+	acked := 0
 	for range 3 {
-		writer := master.another()
-		begun, last := make(chan bool), make(chan int)
+		writer := master.newClient()
+		started, last := make(chan bool), make(chan int)
 		go func(n int) {
 			for first := n; ; n++ {
-				ctx, cancel := context.WithTimeout(context.Background(), patience)
+				ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 				_, err := writer.c.Do(ctx, "COUNTER.HIT", "k", fmt.Sprint("f", n%100))
 				cancel()
 				if err != nil {
@@ -159,28 +160,28 @@ func TestOwnValuesFailOver(t *testing.T) {
 					return
 				}
 				if n == first+50 {
-					close(begun)
+					close(started)
 				}
 			}
-		}(answered)
-		<-begun
+		}(acked)
+		<-started
 		master.want("FAILOVER TIMEOUT 10000", "OK")
-		answered = <-last
-		master.inStep(replica)
+		acked = <-last
+		master.waitInSync(replica)
 		master, replica = replica, master
 		if got := master.do("DEBUG DIGEST"); got != replica.do("DEBUG DIGEST") {
 			t.Fatal("the replica differs")
 		}
-		want := fmt.Sprintf("[%d %d %d 1]", answered, answered, min(answered, 100)+1)
-		if got := master.sums("k"); got != want {
+		want := fmt.Sprintf("[%d %d %d 1]", acked, acked, min(acked, 100)+1)
+		if got := master.counterTotals("k"); got != want {
 			t.Fatalf("the counters are %s, want %s", got, want)
 		}
 	}
 }
 
-// What the server tells of commands, and who may use them, holds for those that were added.
-func TestOwnCommands(t *testing.T) {
-	n := ours(t, nil)
+// COMMAND introspection and ACLs cover custom commands.
+func TestCustomCommands(t *testing.T) {
+	n := startServer(t, nil)
 	n.want("ACL SETUSER early on nopass ~* -@all +counter.hit", "ERR Error in ACL SETUSER modifier '+counter.hit': Unknown command or category name in ACL")
 	n.want("ACL SETUSER reader on nopass ~a* -@all +@read", "OK")
 	if got := n.do("COUNTER.HIT a b"); !strings.HasPrefix(got, "ERR unknown command") {
@@ -213,18 +214,18 @@ func TestOwnCommands(t *testing.T) {
 			args = append(args, word)
 		}
 		if got := ask(args...); got != c.want {
-			t.Errorf("%s answers\n%s, want\n%s", c.line, got, c.want)
+			t.Errorf("%s returned\n%s, want\n%s", c.line, got, c.want)
 		}
 	}
 	if got := ask("FUNCTION", "LOAD", strings.ReplaceAll(strings.ReplaceAll(counters, "name=counters", "name=other"), "counter.hit", "json.set")); !strings.Contains(got, "Command 'JSON.SET' already exists") {
-		t.Errorf("a name that is taken: %s", got)
+		t.Errorf("duplicate command name: %s", got)
 	}
 	n.want("MULTI", "OK")
 	n.want("COUNTER.HIT a b", "QUEUED")
 	n.want("FUNCTION DELETE counters", "QUEUED")
 	n.want("COUNTER.HIT a b", "QUEUED")
 	if got := ask("EXEC"); !strings.HasPrefix(got, "[1 OK ") || !strings.Contains(got, "unknown command") {
-		t.Errorf("a transaction answers %s", got)
+		t.Errorf("EXEC = %s", got)
 	}
 	n.want("COMMAND COUNT", count)
 	if got := n.do("COUNTER.HIT a b"); !strings.HasPrefix(got, "ERR unknown command") {

@@ -26,13 +26,13 @@ func badVersion(t *testing.T, version string) string {
 	return path
 }
 
-// At startup the higher version wins, whether the data or loadmodule has it.
+// At startup the higher module version wins, whether it comes from the dataset or from loadmodule.
 func TestLoadModuleKeepsAnUpgrade(t *testing.T) {
-	first := ours(t, withModules)
+	first := startServer(t, withModules)
 	first.want("MODULE LOAD "+badVersion(t, "2"), "OK")
 	first.want("SAVE", "OK")
 	for configured, want := range map[string]string{"1": "2", "3": "3"} {
-		n := ours(t, func(c *config.Config) {
+		n := startServer(t, func(c *config.Config) {
 			c.Dir, c.LoadModules = first.dir, []config.Module{{Path: badVersion(t, configured)}}
 		})
 		if info := n.do("INFO modules"); !strings.Contains(info, "name=bad,ver="+want) {
@@ -42,13 +42,14 @@ func TestLoadModuleKeepsAnUpgrade(t *testing.T) {
 }
 
 // A transaction or a script that arrives while a module compiles runs completely.
-func TestNothingRunsHalfwayWhileCompiling(t *testing.T) {
+func TestAtomicityWhileModuleCompiles(t *testing.T) {
 	for lines, want := range map[string]string{
 		"MULTI;SET a 1;BAD.NOT k;EXEC":                                    "[OK 1]",
 		"EVAL redis.call('SET','a',1)return(redis.call('BAD.NOT','k')) 0": "1",
 	} {
-		// The module is restored as from a master, in the same turn as the commands that follow.
-		other := oursWith(t, func(s *Server) {
+		// Restore the module as a full sync would, in the same event-loop iteration as the following
+		// commands.
+		other := startServerWith(t, func(s *Server) {
 			restore := s.table.Lookup([]byte("ECHO"))
 			echo := restore.Run
 			restore.Run = func(ctx *command.Ctx) error {
@@ -80,7 +81,7 @@ func TestNothingRunsHalfwayWhileCompiling(t *testing.T) {
 // A module can be killed after a write, unlike a function.
 func TestModuleIsKilledAfterAWrite(t *testing.T) {
 	for _, isModule := range []bool{true, false} {
-		c := direct(t)
+		c := newDirectSession(t)
 		host := scriptHost{c.srv}
 		c.ctx.Begin(c.srv.table.Lookup([]byte("FCALL")), nil)
 		if err := host.Begin(&c.ctx, extensions.Code{IsFunction: true, IsModule: isModule}); err != nil {

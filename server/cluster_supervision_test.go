@@ -10,10 +10,10 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// A node takes the orders of sentinels from sentinels only, and keeps on disk what it promised. An
-// operator whose sentinels are gone gets it back.
-func TestClusterOrders(t *testing.T) {
-	n := ours(t, func(cfg *config.Config) { cfg.ClusterEnabled = true })
+// A node accepts supervision commands only from sentinels, and persists them before replying. If the
+// sentinels are lost, an operator can release the node with CLUSTER FREE.
+func TestClusterSupervisionCommands(t *testing.T) {
+	n := startServer(t, func(cfg *config.Config) { cfg.ClusterEnabled = true })
 	onDisk := func(word string) bool {
 		text, err := os.ReadFile(filepath.Join(n.dir, "nodes.conf"))
 		return err == nil && strings.Contains(string(text), word)
@@ -31,7 +31,7 @@ func TestClusterOrders(t *testing.T) {
 	expect("CLUSTER OBEY c0ffee x", "ERR value is not an integer")
 	expect("CLUSTER OBEY c0ffee 1", "OK")
 	if !onDisk(" authority c0ffee:1") {
-		t.Error("the promise was answered before it was on disk")
+		t.Error("CLUSTER OBEY was acknowledged before it was persisted")
 	}
 	expect("SET a 1", "OK")
 	const epoch = 1<<40 + 1<<16
@@ -39,7 +39,7 @@ func TestClusterOrders(t *testing.T) {
 	expect(fmt.Sprintf(lead, "1"), "NOTYET ")
 	expect(fmt.Sprintf(lead, n.info("cluster_question")), "OK")
 	if !onDisk(fmt.Sprintf(" %d connected 0-16383", epoch)) {
-		t.Error("the epoch was answered before it was on disk")
+		t.Error("the epoch was acknowledged before it was persisted")
 	}
 	expect("SET a 2", "OK")
 	for _, line := range []string{"CLUSTER DELSLOTS 5", "CLUSTER SETSLOT 5 NODE x", "CLUSTER BUMPEPOCH", "CLUSTER FAILOVER TAKEOVER", "CLUSTER RESET"} {
@@ -53,10 +53,10 @@ func TestClusterOrders(t *testing.T) {
 	expect("GET a", "2")
 }
 
-// What a transaction changed is on disk, and told to other nodes, before EXEC is answered: redis-cli --cluster
-// fix goes on with another node then, which must know the new epoch.
-func TestClusterTransactionIsKept(t *testing.T) {
-	n := ours(t, func(cfg *config.Config) { cfg.ClusterEnabled = true })
+// Cluster changes made in a transaction are persisted and broadcast before EXEC replies. redis-cli
+// --cluster fix relies on this, because the next node it contacts must know the new epoch.
+func TestClusterTransactionIsPersisted(t *testing.T) {
+	n := startServer(t, func(cfg *config.Config) { cfg.ClusterEnabled = true })
 	for slot := range 20 {
 		n.do("MULTI")
 		n.do(fmt.Sprint("CLUSTER ADDSLOTS ", slot))
@@ -64,7 +64,7 @@ func TestClusterTransactionIsKept(t *testing.T) {
 		n.do("EXEC")
 		text, err := os.ReadFile(filepath.Join(n.dir, "nodes.conf"))
 		if want := strings.TrimSuffix(fmt.Sprint("connected 0-", slot), "-0"); err != nil || !strings.Contains(string(text), want+"\n") {
-			t.Fatalf("EXEC was answered when nodes.conf had, instead of %q:\n%s%v", want, text, err)
+			t.Fatalf("nodes.conf lacks %q after the EXEC reply:\n%s%v", want, text, err)
 		}
 	}
 }

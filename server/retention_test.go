@@ -8,10 +8,11 @@ import (
 	"testing"
 )
 
-// Whatever clients send is not kept because it was refused, slow or wrong: a few words of it do.
-func TestLittleIsRememberedOfHugeWords(t *testing.T) {
+// Huge arguments of denied, slow or invalid commands are not retained in full, for example by the slow
+// log or ACL LOG.
+func TestHugeArgumentsAreNotRetained(t *testing.T) {
 	const size, times = 100 << 10, 12
-	admin := direct(t)
+	admin := newDirectSession(t)
 	s := admin.srv
 	s.cfg.SlowlogLogSlowerThan = 0
 	s.cfg.LatencyMonitorThreshold = 1
@@ -24,7 +25,7 @@ func TestLittleIsRememberedOfHugeWords(t *testing.T) {
 		runtime.GC()
 		var m runtime.MemStats
 		runtime.ReadMemStats(&m)
-		return int(m.HeapAlloc) - s.spareOut.Bytes // which are limited: see TestSpareBuffers
+		return int(m.HeapAlloc) - s.spareOut.Bytes // exclude the buffer pool, which is bounded
 	}
 	before := heap()
 	for _, argv := range [][]string{
@@ -36,7 +37,7 @@ func TestLittleIsRememberedOfHugeWords(t *testing.T) {
 		{"EVAL", "return redis.error_reply(ARGV[1]..' x')", "0", "*"}, {"EVAL", "error(ARGV[1])", "0", "*"}, {"EVAL", "return redis.call(ARGV[1])", "0", "*"},
 		{"FCALL", "*", "0"}, {"WATCH", "a*"}, {"UNWATCH"}, {"SUBSCRIBE", "a*"}, {"UNSUBSCRIBE"}, {"PSUBSCRIBE", "a*"}, {"PUNSUBSCRIBE"},
 		{"MULTI"}, {"SET", "*", "x"}, {"SET", "a*", "x"}, {"DISCARD"}, {"REPLCONF", "*", "*"}, {"SLOWLOG", "*"}, {"MEMORY", "USAGE", "a*"}, {"DEBUG", "*"},
-		append([]string{"MGET"}, append(slices.Repeat([]string{"a"}, 100), "a*")...), {"AUTH", "*", "x"}, // last: who guesses has to wait
+		append([]string{"MGET"}, append(slices.Repeat([]string{"a"}, 100), "a*")...), {"AUTH", "*", "x"}, // last, because failed AUTH is throttled
 	} {
 		for i := range times {
 			sent := make([]string, len(argv))
@@ -50,13 +51,13 @@ func TestLittleIsRememberedOfHugeWords(t *testing.T) {
 		}
 		now := heap()
 		switch grown := now - before; argv[0] {
-		case "WATCH", "SUBSCRIBE", "PSUBSCRIBE", "SET": // kept as long as it holds, and counted
+		case "WATCH", "SUBSCRIBE", "PSUBSCRIBE", "SET": // legitimately retained, so it must be accounted for
 			if n := c.memory(); grown > size && n < times*size {
-				t.Errorf("%q: the session is counted with %d bytes", argv, n)
+				t.Errorf("%q: the session accounts for only %d bytes", argv, n)
 			}
 		default:
-			if grown > times/3*size { // the last one may still be there
-				t.Errorf("%q: %d KB are kept", argv, grown>>10)
+			if grown > times/3*size { // allow for the most recent command
+				t.Errorf("%q: %d KB retained", argv, grown>>10)
 			}
 		}
 		before = now

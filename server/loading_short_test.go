@@ -10,20 +10,19 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// Clients do not hear of a load that is over in milliseconds: those of a replica that gets small
-// data sets wait.
-func TestSmallLoadsAreNotHeardOf(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, ours starter) {
-		masters := []*testServer{ours(t, nil), ours(t, nil)}
+// While a replica loads a small dataset, clients wait briefly instead of getting -LOADING.
+func TestShortLoadCausesNoLoadingError(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, startServer starter) {
+		masters := []*testServer{startServer(t, nil), startServer(t, nil)}
 		for _, m := range masters {
 			m.want("SET k v", "OK")
 		}
-		replica := ours(t, func(c *config.Config) { c.KeyLoadDelay = 20_000 }) // µs
-		replica.follow(masters[0])
-		replica.inStep(masters[0])
+		replica := startServer(t, func(c *config.Config) { c.KeyLoadDelay = 20_000 }) // µs
+		replica.replicaOf(masters[0])
+		replica.waitInSync(masters[0])
 		var done atomic.Bool
-		heard := make(chan string)
-		reader := replica.another()
+		replies := make(chan string)
+		reader := replica.newClient()
 		go func() {
 			wrong := ""
 			for ; !done.Load(); time.Sleep(time.Millisecond) {
@@ -31,16 +30,16 @@ func TestSmallLoadsAreNotHeardOf(t *testing.T) {
 					wrong = got
 				}
 			}
-			heard <- wrong
+			replies <- wrong
 		}()
 		for i := range 6 {
 			m := masters[(i+1)%2]
 			host, port, _ := net.SplitHostPort(m.addr)
 			replica.want("REPLICAOF "+host+" "+port, "OK")
-			replica.inStep(m)
+			replica.waitInSync(m)
 		}
 		done.Store(true)
-		if got := <-heard; got != "" {
+		if got := <-replies; got != "" {
 			t.Error(got)
 		}
 		if got := masters[0].info("sync_full"); got == "1" {

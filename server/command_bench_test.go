@@ -11,10 +11,10 @@ import (
 	"github.com/vedette-ha/vedette/server/script"
 )
 
-// What a command costs without the socket: sixteen in a packet, on values as
-// redis-benchmark makes them and on large ones.
+// BenchmarkCommands measures commands without network I/O, in pipelines of 16, on redis-benchmark-style
+// values and on large ones.
 func BenchmarkCommands(b *testing.B) {
-	c := direct(b)
+	c := newDirectSession(b)
 	for i := range 20000 {
 		c.turn(request("RPUSH", "biglist", fmt.Sprint("element:", i)))
 	}
@@ -67,7 +67,7 @@ func BenchmarkCommands(b *testing.B) {
 	}
 }
 
-// What scripts cost without the socket: sixteen calls in a packet, as applications make them.
+// BenchmarkScripts measures typical application scripts without network I/O, in pipelines of 16.
 func BenchmarkScripts(b *testing.B) {
 	for _, bc := range []struct{ name, script, args string }{
 		{"empty", `return 1`, "1 key:%012d"},
@@ -87,7 +87,7 @@ return cjson.encode({all[1], all[2], #all})`, "1 key:%012d 10 60000"},
 	} {
 		b.Run(bc.name, func(b *testing.B) {
 			const keys, pipeline = 100_000, 16
-			c := direct(b)
+			c := newDirectSession(b)
 			c.turn(request("SCRIPT", "LOAD", bc.script))
 			packets := make([][]byte, keys/pipeline)
 			for i := range packets {
@@ -106,7 +106,7 @@ return cjson.encode({all[1], all[2], #all})`, "1 key:%012d 10 60000"},
 	}
 }
 
-// What commands on random members of a large collection cost: 100 000 of them.
+// BenchmarkLargeCollections measures commands on random members of 100,000-member collections.
 func BenchmarkLargeCollections(b *testing.B) {
 	const members, pipeline = 100_000, 16
 	for _, bc := range []struct {
@@ -123,7 +123,7 @@ func BenchmarkLargeCollections(b *testing.B) {
 		{"LPUSH", func(n, _ string) []string { return []string{"LPUSH", "list", "value:" + n} }},
 	} {
 		b.Run(bc.name, func(b *testing.B) {
-			c := direct(b)
+			c := newDirectSession(b)
 			rng := rand.New(rand.NewPCG(1, 2))
 			var packets [][]byte
 			for range 2 * members / pipeline {
