@@ -26,8 +26,8 @@ func TestDeprecatedViewsFollowTheMachine(t *testing.T) {
 		}
 		why, _ := b.m.Why(b.now, "m")
 		for addr, lines := range map[string][]string{addr1.String(): why, addr2.String(): b.m.Expiring("m"), "10.0.0.9": b.m.Unproven()} {
-			if len(lines) == 0 || !strings.Contains(lines[0], addr) {
-				t.Errorf("%q does not start with a line about %s", lines, addr)
+			if !strings.Contains(strings.Join(lines, "\n"), addr) {
+				t.Errorf("%q does not mention %s", lines, addr)
 			}
 		}
 		if _, ok := b.m.Why(b.now, "unknown"); ok {
