@@ -1,6 +1,6 @@
-// Package board shows a Redis Cluster in a browser, as one of its nodes sees it: which node has which
-// slots, which master each replica follows, what is wrong and what helps. A cluster has no sentinels,
-// so each node has this page at its http-port.
+// Package board renders an HTML status page for a Redis Cluster from one node's view: slot ownership,
+// replicas, and findings with their remedies. A cluster need not have sentinels, so every node serves
+// the page on its http-port.
 package board
 
 import (
@@ -16,16 +16,16 @@ import (
 //go:embed page.html
 var page string
 
-// colours is how many colours the page has for shards.
-const colours = 6
+// numColors is the number of shard colors defined in page.html.
+const numColors = 6
 
-// Board writes the page.
+// Board renders the cluster status page.
 type Board struct{ page *template.Template }
 
-// New reads the template.
+// New parses the page template and returns a Board.
 func New() *Board { return &Board{template.Must(template.New("page").Parse(page))} }
 
-// view is what the template is given.
+// view is the data passed to the template.
 type view struct {
 	Via      string
 	Health   string
@@ -37,18 +37,18 @@ type shard struct {
 	Colour   int
 	Slots    int
 	Runs     []diagnosis.SlotRange
-	Text     string // of the runs
+	Text     string // the slot ranges, formatted for display
 	Master   *diagnosis.ClusterNode
 	Replicas []*diagnosis.ClusterNode
 }
 
-// Width is for the picture of the slots.
+// Width returns the width of r in the slot diagram, in slots.
 func (s shard) Width(r diagnosis.SlotRange) int { return r.Last - r.First + 1 }
 
-// runsMost is how many runs of slots a shard is shown with in words.
-const runsMost = 6
+// maxListedRanges is the maximum number of slot ranges listed for a shard.
+const maxListedRanges = 6
 
-// Write shows the view of one node.
+// Write renders the page for c, one node's view of the cluster.
 func (b *Board) Write(w http.ResponseWriter, c *diagnosis.Cluster) error {
 	v := view{Via: c.Via, Findings: diagnosis.JudgeCluster(c)}
 	health := diagnosis.Healthy
@@ -62,17 +62,17 @@ func (b *Board) Write(w http.ResponseWriter, c *diagnosis.Cluster) error {
 			continue
 		}
 		s := shard{Slots: n.Count(), Runs: n.Slots, Master: n, Replicas: c.Replicas(n.ID)}
-		for _, r := range n.Slots[:min(len(n.Slots), runsMost)] {
+		for _, r := range n.Slots[:min(len(n.Slots), maxListedRanges)] {
 			s.Text += r.String() + " "
 		}
-		if len(n.Slots) > runsMost {
+		if len(n.Slots) > maxListedRanges {
 			s.Text += "…"
 		}
 		v.Shards = append(v.Shards, s)
 	}
 	slices.SortStableFunc(v.Shards, func(a, b shard) int { return a.first() - b.first() })
 	for i := range v.Shards {
-		v.Shards[i].Colour = i % colours
+		v.Shards[i].Colour = i % numColors
 	}
 	var out bytes.Buffer
 	if err := b.page.Execute(&out, v); err != nil {
@@ -85,7 +85,7 @@ func (b *Board) Write(w http.ResponseWriter, c *diagnosis.Cluster) error {
 	return err
 }
 
-// first is the shard's first slot; those without any come last.
+// first returns the shard's first slot as a sort key. Shards without slots sort last.
 func (s shard) first() int {
 	if len(s.Runs) == 0 {
 		return diagnosis.SlotCount
@@ -93,13 +93,13 @@ func (s shard) first() int {
 	return s.Runs[0].First
 }
 
-// State is what the page says of a node.
+// State returns the status label for n.
 func (s shard) State(n *diagnosis.ClusterNode) string {
 	switch {
 	case n.Is("fail"):
 		return "failed"
 	case n.Is("fail?"):
-		return "does not answer"
+		return "not responding"
 	case n.Is("handshake"):
 		return "joins"
 	case n.Is("myself"):
