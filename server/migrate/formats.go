@@ -12,25 +12,26 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// Redis and Valkey encode hashes with field TTLs differently, so the target is identified before the first one.
+// Redis and Valkey encode hashes with field TTLs differently, so MIGRATE identifies the target before
+// sending such a hash.
 
 func hasFieldTTLs(v keyspace.Value) bool { return v.RDBVersion() == rdb.VersionFieldTTL }
 
-// identify finds out whether the target is Valkey 9, if a key depends on that. It asks with INFO, and with
-// HELLO if the user may not. The error is that of the connection.
+// identify detects whether the target is Valkey 9 or later, if any key's encoding depends on it. It
+// uses INFO, or HELLO if INFO is denied. It returns only connection errors.
 func (m *migration) identify(ctx context.Context) error {
 	if m.conn.identified || !slices.ContainsFunc(m.keys, func(k sentKey) bool { return hasFieldTTLs(k.value) }) {
 		return nil
 	}
 	if auth := m.auth(); auth != nil {
-		if _, err := m.ask(ctx, auth); err != nil { // if it is refused, the next AUTH reports that
+		if _, err := m.roundTrip(ctx, auth); err != nil { // a wrong password is reported by the next AUTH
 			return err
 		}
 	}
-	v, err := m.ask(ctx, resp.AppendCommandString(nil, "INFO", "server"))
+	v, err := m.roundTrip(ctx, resp.AppendCommandString(nil, "INFO", "server"))
 	_, version, _ := strings.Cut(v.Text(), "valkey_version:")
 	if err == nil && v.Err() != nil {
-		v, err = m.ask(ctx, resp.AppendCommandString(nil, "HELLO", "2"))
+		v, err = m.roundTrip(ctx, resp.AppendCommandString(nil, "HELLO", "2"))
 		if pairs := v.Array; len(pairs) >= 4 && pairs[1].Text() == "valkey" {
 			version = pairs[3].Text()
 		}
@@ -41,8 +42,8 @@ func (m *migration) identify(ctx context.Context) error {
 	return err
 }
 
-// ask sends a command and returns its reply, which may be an error reply.
-func (m *migration) ask(ctx context.Context, command []byte) (resp.Value, error) {
+// roundTrip sends a command and returns its reply, which may be an error reply.
+func (m *migration) roundTrip(ctx context.Context, command []byte) (resp.Value, error) {
 	if err := m.write(command); err != nil {
 		return resp.Value{}, err
 	}
@@ -55,12 +56,12 @@ func (m *migration) ask(ctx context.Context, command []byte) (resp.Value, error)
 	return v, err
 }
 
-// payload returns the payload of a key for the other server.
+// payload serializes k in the DUMP format that the target needs.
 func (m *migration) payload(k *sentKey, compress bool) []byte {
 	switch c := m.conn; {
 	case c.valkey9 && hasFieldTTLs(k.value):
 		return c.dump.DumpIn(rdb.VersionValkey, k.value, compress)
-	case m.inCluster: // all keys of the slot follow
+	case m.inCluster: // the slot's other keys will be migrated too
 		return c.dump.DumpKey(k.key, k.value, compress)
 	}
 	return m.conn.dump.Dump(k.value, compress)
@@ -75,7 +76,7 @@ func explain(err error, k *sentKey) error {
 	case version > rdb.Version:
 		return resp.Errorf("%v. Key %.64q is %s", err, k.key, rdb.Requirement(version))
 	case codec.Type(k.value, rdb.Version) == rdb.TypeModule2:
-		return resp.Errorf("%v. Key %.64q has the type %s, which needs a module there", err, k.key, k.value.Kind)
+		return resp.Errorf("%v. Key %.64q has the type %s, which needs a module on the target", err, k.key, k.value.Kind)
 	}
 	return resp.Errorf("%v. Key %.64q needs Redis 7.0 or later", err, k.key)
 }

@@ -1,5 +1,5 @@
-// Package migrate has MIGRATE, which sends keys to another server by RESTORE. Whole slots move by
-// package node.
+// Package migrate implements MIGRATE, which transfers keys to another server with RESTORE. Atomic slot
+// migration is in package node.
 package migrate
 
 import (
@@ -17,88 +17,90 @@ import (
 	"github.com/vedette-ha/vedette/server/loop"
 )
 
-// migration is one MIGRATE that is being executed.
+// migration is the state of one MIGRATE command.
 //
-// A goroutine talks to the other server. Meanwhile reads go on, and writes are paused as by CLIENT
-// PAUSE WRITE, so that the values which are deleted at the end are the ones that were sent. In a
-// transaction, where a command may not wait, the whole server stands still, as Redis always does.
+// A background goroutine talks to the target. Reads continue meanwhile, but writes are paused as with
+// CLIENT PAUSE WRITE, so that the values deleted at the end are the ones that were sent. In a
+// transaction, MIGRATE blocks the whole server, as it always does in Redis.
 type migration struct {
 	options
-	db        int
-	word      string // RESTORE, or what the owner of an open slot takes
-	inCluster bool
-	keys      []sentKey
-	conn      *connection // nil until there is one
-	dial      client.DialFunc
-	sent      bool     // the keys were sent, and the answer has yet to come
-	done      bool     // the answer has come, too
-	gone      [][]byte // keys that the other server has taken
-	err       error    // what the client is told; nil OK
+	db             int
+	restoreCommand string // RESTORE, or RESTORE-ASKING in cluster mode
+	inCluster      bool
+	keys           []sentKey
+	conn           *connection // nil until connected
+	dial           client.DialFunc
+	sent           bool     // the keys were sent and the replies are pending
+	done           bool     // the fast path has read all replies
+	restored       [][]byte // keys that the target accepted
+	err            error    // error for the client; nil means OK
 }
 
-// options are the words of MIGRATE.
+// options holds the parsed arguments of MIGRATE.
 type options struct {
 	addr           string
-	dbThere        int64
-	timeout        time.Duration // of each step: connect, write, read
+	targetDB       int64
+	timeout        time.Duration // applies to each connect, write and read
 	copy, replace  bool
-	user, password []byte // password nil: no AUTH; user nil: the default one
+	user, password []byte // a nil password skips AUTH; a nil user means the default user
 	names          [][]byte
 }
 
-// sentKey is a key to be sent: what RESTORE gets.
+// sentKey holds the RESTORE arguments for one key.
 type sentKey struct {
 	key   []byte
-	ttl   int64 // ms, 0 none
+	ttl   int64 // milliseconds; 0 means no expiry
 	value keyspace.Value
 }
 
-// connection is a connection to another server, kept for the next MIGRATE.
+// connection is a connection to a target, cached between MIGRATE commands.
 type connection struct {
 	*client.Conn
-	db   int64 // selected there; -1 not known
-	used time.Duration
-	dump command.Dumper
+	db       int64 // selected database; -1 if unknown
+	lastUsed time.Duration
+	dump     command.Dumper
 
 	identified bool
 	valkey9    bool // the other server is Valkey 9 or later
 }
 
 const (
-	// keptFor is how long a connection is kept for the next MIGRATE.
-	keptFor = 10 * time.Second
-	// connsKept is how many are kept.
-	connsKept = 64
+	// connIdleTimeout is how long an unused connection stays cached.
+	connIdleTimeout = 10 * time.Second
+	// maxCachedConns limits the size of the connection cache.
+	maxCachedConns = 64
 	// defaultTimeout is used if the command's timeout is zero or less.
 	defaultTimeout = time.Second
-	// chunk is how many bytes must be written within the timeout.
-	chunk = 64 << 10
+	// chunkSize is the number of bytes that each write timeout applies to.
+	chunkSize = 64 << 10
 )
 
-// Host is the server as MIGRATE sees it.
+// Host is the interface that MIGRATE needs from the server.
 type Host interface {
-	// Dialer returns what reaches another server.
+	// Dialer returns the function used to connect to a target.
 	Dialer() client.DialFunc
-	// PauseWrites holds writes back until ResumeWrites.
+	// PauseWrites pauses client writes until ResumeWrites is called.
 	PauseWrites()
 	ResumeWrites()
-	// Delete deletes keys, here and on replicas. late says that the command has waited meanwhile.
+	// Delete deletes keys and propagates the deletion. late is set if the command completed
+	// asynchronously.
 	Delete(db int, keys [][]byte, late bool)
 }
 
-// Sender has the command, and the connections that it keeps. It belongs to the server's loop.
+// Sender implements MIGRATE and its connection cache. It is owned by the server's event loop.
 type Sender struct {
 	host  Host
 	loop  *loop.Loop
 	conns map[string]*connection // by address
 }
 
-// New makes a Sender, which has to be closed.
+// New returns a Sender. The caller must close it.
 func New(host Host, l *loop.Loop) *Sender {
 	return &Sender{host: host, loop: l, conns: make(map[string]*connection)}
 }
 
-// Commands: https://redis.io/docs/latest/commands/migrate/
+// Commands returns the command table entry for MIGRATE; see
+// https://redis.io/docs/latest/commands/migrate/
 func (s *Sender) Commands() []command.Row {
 	return []command.Row{{Name: "MIGRATE", Run: s.cmdMigrate}}
 }
@@ -110,54 +112,54 @@ func (s *Sender) cmdMigrate(ctx *command.Ctx) error {
 	if err != nil {
 		return err
 	}
-	m := &migration{options: o, db: ctx.DBIndex, dial: s.host.Dialer(), keys: takeKeys(ctx, o.names)}
-	if m.word = "RESTORE"; ctx.Opt.Cluster {
-		m.word, m.inCluster = "RESTORE-ASKING", true
+	m := &migration{options: o, db: ctx.DBIndex, dial: s.host.Dialer(), keys: snapshotKeys(ctx, o.names)}
+	if m.restoreCommand = "RESTORE"; ctx.Opt.Cluster {
+		m.restoreCommand, m.inCluster = "RESTORE-ASKING", true
 	}
 	if len(m.keys) == 0 {
 		ctx.Out.Status("NOKEY")
 		return nil
 	}
-	m.conn = s.take(o.addr)
+	m.conn = s.takeConn(o.addr)
 	reply := func() error {
 		if m.err == nil {
 			ctx.Out.Status("OK")
 		}
 		return m.err
 	}
-	running, compress := s.loop.Context(), ctx.Opt.RDBCompression
-	if m.quick(running, compress) || !ctx.Session.MayWait() {
-		m.run(running, compress)
-		s.end(m, false)
+	serverCtx, compress := s.loop.Context(), ctx.Opt.RDBCompression
+	if m.tryFastPath(serverCtx, compress) || !ctx.Session.MayWait() {
+		m.run(serverCtx, compress)
+		s.finish(m, false)
 		ctx.NoEffect()
 		return reply()
 	}
-	answer := ctx.Session.Later(nil) // if the session ends early, only the answer is dropped
+	respond := ctx.Session.Later(nil) // the migration completes even if the client disconnects
 	s.host.PauseWrites()
 	s.loop.Go(func() {
-		m.run(running, compress)
+		m.run(serverCtx, compress)
 		s.loop.Post(func() {
-			s.end(m, true)
+			s.finish(m, true)
 			s.host.ResumeWrites()
-			answer(reply)
+			respond(reply)
 		})
 	})
 	return nil
 }
 
-// end deletes what the other server has taken, and keeps the connection.
-func (s *Sender) end(m *migration, late bool) {
+// finish caches the connection and, unless COPY was given, deletes the keys that the target accepted.
+func (s *Sender) finish(m *migration, late bool) {
 	if m.conn != nil {
-		s.keep(m.addr, m.conn)
+		s.cacheConn(m.addr, m.conn)
 	}
-	if !m.copy && len(m.gone) > 0 {
-		s.host.Delete(m.db, m.gone, late)
+	if !m.copy && len(m.restored) > 0 {
+		s.host.Delete(m.db, m.restored, late)
 	}
 }
 
-// takeKeys takes the keys there are. Small values are copied and big ones frozen,
-// so that a goroutine can read them.
-func takeKeys(ctx *command.Ctx, names [][]byte) (keys []sentKey) {
+// snapshotKeys captures the named keys that exist, so that another goroutine can read them. Small
+// values are copied; large ones use copy-on-write snapshots.
+func snapshotKeys(ctx *command.Ctx, names [][]byte) (keys []sentKey) {
 	for _, name := range names {
 		e, ok := ctx.Find(name)
 		if !ok {
@@ -206,7 +208,7 @@ func parseOptions(args [][]byte) (o options, err error) {
 	if !ok {
 		return o, resp.ErrNotInteger
 	}
-	if o.dbThere, ok = resp.ParseInt(args[4]); !ok {
+	if o.targetDB, ok = resp.ParseInt(args[4]); !ok {
 		return o, resp.ErrNotInteger
 	}
 	if o.timeout = time.Duration(timeout) * time.Millisecond; o.timeout <= 0 {
@@ -217,22 +219,22 @@ func parseOptions(args [][]byte) (o options, err error) {
 	return o, nil
 }
 
-// run sends the keys. A connection that was kept may have been closed: that is tried
-// once more with a new one.
+// run performs the migration. It retries once on a new connection, since the target may have closed a
+// cached one.
 func (m *migration) run(ctx context.Context, compress bool) {
 	if m.done {
 		return
 	}
-	again := m.attempt(ctx, compress)
-	if again {
-		m.err, m.gone = nil, nil
+	retry := m.attempt(ctx, compress)
+	if retry {
+		m.err, m.restored = nil, nil
 		m.attempt(ctx, compress)
 	}
 }
 
-// attempt sends the keys and reads the replies. again says that nothing has been
-// answered and another attempt may do better.
-func (m *migration) attempt(ctx context.Context, compress bool) (again bool) {
+// attempt sends the keys and reads the replies. It returns true if the connection failed before any key
+// was acknowledged, so that a retry may succeed.
+func (m *migration) attempt(ctx context.Context, compress bool) (retry bool) {
 	if m.conn == nil && !m.connect(ctx) {
 		return false
 	}
@@ -252,7 +254,7 @@ func (m *migration) attempt(ctx context.Context, compress bool) (again bool) {
 	return m.receive(ctx)
 }
 
-// The texts are Redis's.
+// These error texts match Redis.
 var (
 	errConnect = resp.Errorf("IOERR error or timeout connecting to the client")
 	errWrite   = resp.Errorf("IOERR error or timeout writing to target instance")
@@ -266,7 +268,7 @@ func (m *migration) connect(ctx context.Context) bool {
 	if err != nil {
 		m.err = errConnect
 		if errors.Is(err, syscall.ECONNREFUSED) {
-			m.err = errWrite // what Redis finds out when it writes
+			m.err = errWrite // Redis reports a refused connection as a write error
 		}
 		return false
 	}
@@ -274,42 +276,42 @@ func (m *migration) connect(ctx context.Context) bool {
 	return true
 }
 
-// drop closes a connection whose replies are out of step.
+// drop closes the connection after an I/O error, when replies can no longer be matched to commands.
 func (m *migration) drop() {
 	m.conn.Close()
 	m.conn = nil
 }
 
-// auth returns the command AUTH, or nothing without a password.
+// auth returns the encoded AUTH command, or nil if there is no password.
 func (m *migration) auth() []byte {
 	if m.password == nil {
 		return nil
 	}
-	words := [][]byte{[]byte("AUTH")}
+	args := [][]byte{[]byte("AUTH")}
 	if m.user != nil {
-		words = append(words, m.user)
+		args = append(args, m.user)
 	}
-	return resp.AppendCommand(nil, append(words, m.password)...)
+	return resp.AppendCommand(nil, append(args, m.password)...)
 }
 
 // send writes AUTH, SELECT and a RESTORE for each key.
 func (m *migration) send(compress bool) error {
 	out := m.auth()
-	if m.conn.db != m.dbThere {
-		out = resp.AppendCommand(out, []byte("SELECT"), strconv.AppendInt(nil, m.dbThere, 10))
+	if m.conn.db != m.targetDB {
+		out = resp.AppendCommand(out, []byte("SELECT"), strconv.AppendInt(nil, m.targetDB, 10))
 	}
 	for i := range m.keys {
 		k := &m.keys[i]
-		dump, words := m.payload(k, compress), [][]byte(nil)
+		dump, args := m.payload(k, compress), [][]byte(nil)
 		if m.replace {
-			words = [][]byte{[]byte("REPLACE")}
+			args = [][]byte{[]byte("REPLACE")}
 		}
-		out = resp.AppendArrayHeader(out, 4+len(words))
-		for _, word := range [][]byte{[]byte(m.word), k.key, strconv.AppendInt(nil, k.ttl, 10)} {
-			out = resp.AppendBulk(out, word)
+		out = resp.AppendArrayHeader(out, 4+len(args))
+		for _, arg := range [][]byte{[]byte(m.restoreCommand), k.key, strconv.AppendInt(nil, k.ttl, 10)} {
+			out = resp.AppendBulk(out, arg)
 		}
 		out = append(strconv.AppendInt(append(out, '$'), int64(len(dump)), 10), "\r\n"...)
-		if len(dump) >= chunk { // not copied: that may hold up all goroutines
+		if len(dump) >= chunkSize { // write directly, since a large copy could stall all goroutines
 			for _, p := range [][]byte{out, dump} {
 				if err := m.write(p); err != nil {
 					return err
@@ -318,10 +320,10 @@ func (m *migration) send(compress bool) error {
 			out, dump = out[:0], nil
 		}
 		out = append(append(out, dump...), "\r\n"...)
-		for _, word := range words {
-			out = resp.AppendBulk(out, word)
+		for _, arg := range args {
+			out = resp.AppendBulk(out, arg)
 		}
-		if len(out) < chunk && i < len(m.keys)-1 {
+		if len(out) < chunkSize && i < len(m.keys)-1 {
 			continue
 		}
 		if err := m.write(out); err != nil {
@@ -332,14 +334,14 @@ func (m *migration) send(compress bool) error {
 	return nil
 }
 
-// write writes p, a chunk within a timeout.
+// write writes p, applying the timeout to each chunk.
 func (m *migration) write(p []byte) error {
 	nc := m.conn.NetConn()
 	for len(p) > 0 {
 		if err := nc.SetWriteDeadline(time.Now().Add(m.timeout)); err != nil {
 			return err
 		}
-		n, err := nc.Write(p[:min(len(p), chunk)])
+		n, err := nc.Write(p[:min(len(p), chunkSize)])
 		if err != nil {
 			return err
 		}
@@ -348,53 +350,53 @@ func (m *migration) write(p []byte) error {
 	return nil
 }
 
-// receive reads the replies. The first error that the other server answers is the
-// client's; keys that it takes all the same are gone.
-func (m *migration) receive(ctx context.Context) (again bool) {
-	var head error // of AUTH or SELECT
+// receive reads the replies. The first error reply is returned to the client, but keys that were
+// restored successfully still count as migrated.
+func (m *migration) receive(ctx context.Context) (retry bool) {
+	var replyErr error // an AUTH or SELECT error here fails every key
 	read := func() (failed, ok bool) {
 		ctx, stop := context.WithTimeout(ctx, m.timeout)
 		defer stop()
 		v, err := m.conn.Receive(ctx)
 		if err != nil && v.Err() == nil {
 			m.drop()
-			again = head == nil && m.err == nil && len(m.gone) == 0 && !isTimeout(err)
+			retry = replyErr == nil && m.err == nil && len(m.restored) == 0 && !isTimeout(err)
 			if m.err == nil {
 				m.err = errRead
 			}
 			return false, false
 		}
-		if err != nil && head == nil {
-			head = resp.NewError("ERR Target instance replied with error: " + v.Err().Error())
+		if err != nil && replyErr == nil {
+			replyErr = resp.NewError("ERR Target instance replied with error: " + v.Err().Error())
 		}
 		return err != nil, true
 	}
 	if m.password != nil {
 		if _, ok := read(); !ok {
-			return again
+			return retry
 		}
 	}
-	if m.conn.db != m.dbThere {
+	if m.conn.db != m.targetDB {
 		if _, ok := read(); !ok {
-			return again
+			return retry
 		}
 	}
 	for i := range m.keys {
-		prelude := head
+		setupErr := replyErr
 		failed, ok := read()
 		if !ok {
-			return again && i == 0
+			return retry && i == 0
 		}
-		if failed || prelude != nil {
+		if failed || setupErr != nil {
 			if m.err == nil {
-				m.err = explain(head, &m.keys[i])
+				m.err = explain(replyErr, &m.keys[i])
 			}
-			head = prelude
+			replyErr = setupErr
 			continue
 		}
-		m.gone = append(m.gone, m.keys[i].key)
+		m.restored = append(m.restored, m.keys[i].key)
 	}
-	m.conn.db = m.dbThere
+	m.conn.db = m.targetDB
 	if m.err != nil {
 		m.conn.db = -1
 	}
@@ -406,35 +408,35 @@ func isTimeout(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded) || errors.As(err, &timeout) && timeout.Timeout()
 }
 
-// take returns a connection that was kept, nil if there is none. It is the caller's.
-func (s *Sender) take(addr string) *connection {
+// takeConn removes and returns the cached connection to addr, or nil.
+func (s *Sender) takeConn(addr string) *connection {
 	conn := s.conns[addr]
 	delete(s.conns, addr)
 	return conn
 }
 
-// keep keeps a connection for a while.
-func (s *Sender) keep(addr string, conn *connection) {
+// cacheConn caches conn for connIdleTimeout, evicting another connection if the cache is full.
+func (s *Sender) cacheConn(addr string, conn *connection) {
 	for other, c := range s.conns {
-		if other == addr || len(s.conns) >= connsKept {
+		if other == addr || len(s.conns) >= maxCachedConns {
 			c.Close()
 			delete(s.conns, other)
 		}
 	}
-	conn.used = s.loop.Mono()
+	conn.lastUsed = s.loop.Mono()
 	s.conns[addr] = conn
-	s.loop.After(keptFor, func() {
-		if s.conns[addr] == conn && s.loop.Mono()-conn.used >= keptFor {
+	s.loop.After(connIdleTimeout, func() {
+		if s.conns[addr] == conn && s.loop.Mono()-conn.lastUsed >= connIdleTimeout {
 			conn.Close()
 			delete(s.conns, addr)
 		}
 	})
 }
 
-// Kept is how many connections are kept.
+// Kept returns the number of cached connections.
 func (s *Sender) Kept() int { return len(s.conns) }
 
-// Close closes the connections that are kept.
+// Close closes all cached connections.
 func (s *Sender) Close() {
 	for _, c := range s.conns {
 		c.Close()

@@ -9,8 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// answersWithin waits until that many lines have arrived, and reads nothing.
-func answersWithin(c *net.TCPConn, lines int, limit time.Duration) (all bool) {
+// repliesReady waits up to limit for the given number of reply lines and reports whether they arrived.
+// It peeks without consuming them.
+func repliesReady(c *net.TCPConn, lines int, limit time.Duration) (all bool) {
 	raw, err := c.SyscallConn()
 	if err != nil {
 		return false
@@ -21,7 +22,8 @@ func answersWithin(c *net.TCPConn, lines int, limit time.Duration) (all bool) {
 		for left := limit; left > 0; left = time.Until(end) {
 			wait := unix.NsecToTimespec(int64(left))
 			ready := unix.PollFd{Fd: int32(fd), Events: unix.POLLIN}
-			// The runtime is not told of this wait: else the loop would often have to wait for a processor, too.
+			// Use a raw syscall so that the event loop keeps its P and does not have to wait for the Go
+			// scheduler afterward.
 			n, _, errno := unix.RawSyscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&ready)), 1, uintptr(unsafe.Pointer(&wait)), 0, 0, 0)
 			if errno == unix.EINTR {
 				continue
@@ -31,7 +33,7 @@ func answersWithin(c *net.TCPConn, lines int, limit time.Duration) (all bool) {
 			}
 			got, _, err := unix.Recvfrom(int(fd), buf[:], unix.MSG_PEEK|unix.MSG_DONTWAIT)
 			if err != nil || got == 0 {
-				break // the caller finds out why, on a goroutine that can wait
+				break // the slow path reports the error
 			}
 			if all = bytes.Count(buf[:got], []byte("\r\n")) >= lines; all {
 				break
