@@ -9,14 +9,15 @@ import (
 	"github.com/vedette-ha/vedette/internal/diagnosis"
 )
 
-// View is how this node sees its cluster. The loop takes it, others read the text.
+// View is a snapshot of this node's view of the cluster. It is captured on the event loop and parsed on
+// another goroutine.
 type View struct {
 	diagnosis.Cluster
-	text string // of CLUSTER NODES
+	text string // CLUSTER NODES output
 	port int
 }
 
-// View takes it.
+// View captures the current cluster view. It must be called on the event loop.
 func (n *Node) View() *View {
 	v := &View{text: strings.Join(n.Lines(n.Nodes(), false), "\n"), port: n.cfg.Port}
 	if n.cfg.Port == 0 {
@@ -26,7 +27,8 @@ func (n *Node) View() *View {
 	return v
 }
 
-// Read completes the view. A node that has met nobody does not know its own address: it is at host.
+// Read parses the captured output into Nodes and Via. host is the fallback address for a node without
+// peers, which does not know its own IP address.
 func (v *View) Read(host string) {
 	v.Via = net.JoinHostPort(host, strconv.Itoa(v.port))
 	v.Nodes = diagnosis.ReadNodes(v.text, v.Via)

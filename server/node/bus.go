@@ -14,32 +14,32 @@ import (
 	buswire "github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
-// bus is how this node reaches the others, and they reach it.
+// bus holds the listeners, pending dials and buffers of the cluster bus.
 type bus struct {
-	listeners *frontend.Listeners                  // nil: it is alone
-	place     frontend.Place                       // of these
-	given     bool                                 // they are not those of the configuration
-	serving   bool                                 // the data is there
-	dials     map[*cluster.Link]context.CancelFunc // that go on
-	in        []byte                               // lent to a link for one read
-	toWrite   []*busLink                           // in this turn
-	queued    int                                  // bytes, on all links together
+	listeners *frontend.Listeners                  // nil if the bus is not listening
+	addrs     frontend.Place                       // addresses that the listeners are bound to
+	external  bool                                 // the listeners were passed to Listen instead of opened from the configuration
+	serving   bool                                 // the dataset is loaded
+	dials     map[*cluster.Link]context.CancelFunc // dials in progress
+	readBuf   []byte                               // shared by all links; valid for one read
+	toWrite   []*busLink                           // links to flush in this event-loop iteration
+	queued    int                                  // unsent bytes across all links
 
-	// The packet that was written last, and its bytes: a broadcast writes one to many links.
+	// The last packet sent and its encoding, cached so that a broadcast is encoded only once.
 	packet *buswire.Packet
 	bytes  []byte
 
-	deaf   bool // to packets of the type deafTo, for tests
-	deafTo int
+	dropPackets bool // drop incoming packets of type dropType; for tests
+	dropType    int
 
-	strangerAt time.Duration // when somebody without the secret was last reported
+	authWarnedAt time.Duration // time of the last cluster-secret warning
 }
 
-// Listen accepts other nodes: on the listeners that are given, or else where the configuration says. It is
-// called before a long load of data, which a taken port would make useless. A node that is not told to
-// listen stays alone.
-func (n *Node) Listen(given []net.Listener) error {
-	n.bus.given = given != nil
+// Listen starts the cluster bus on the given listeners, or on the configured addresses if there are
+// none. Call it before loading the dataset, so that a port conflict is detected early. Without it, the
+// node cannot join a cluster.
+func (n *Node) Listen(listeners []net.Listener) error {
+	n.bus.external = listeners != nil
 	l := frontend.NewListeners(n.log)
 	l.Greet = n.host.Greet
 	l.Arrive = func(nc net.Conn) {
@@ -47,42 +47,42 @@ func (n *Node) Listen(given []net.Listener) error {
 			nc.Close()
 		}
 	}
-	n.bus.place, n.bus.listeners = n.busPlace(), l
-	if n.bus.given {
-		l.Use(n.loop.Context(), given)
+	n.bus.addrs, n.bus.listeners = n.busAddrs(), l
+	if n.bus.external {
+		l.Use(n.loop.Context(), listeners)
 		return nil
 	}
 	if n.cfg.ClusterSecret == "" && !n.onlyLoopback() {
-		n.log.Warn().Msgf("Whoever reaches port %d can take slots of this cluster. Set cluster-secret, if all nodes have it, or close the port to others", n.busPort())
+		n.log.Warn().Msgf("Anyone who can connect to port %d can take over slots of this cluster. Set cluster-secret if all nodes support it, or firewall the port", n.busPort())
 	}
-	return l.Open(n.loop.Context(), n.bus.place)
+	return l.Open(n.loop.Context(), n.bus.addrs)
 }
 
-// busPlace is where other nodes are accepted.
-func (n *Node) busPlace() frontend.Place {
-	place := frontend.Place{Bind: n.cfg.Bind, Backlog: n.cfg.TCPBacklog, Kind: "cluster"}
+// busAddrs returns the configured listen addresses of the cluster bus.
+func (n *Node) busAddrs() frontend.Place {
+	addrs := frontend.Place{Bind: n.cfg.Bind, Backlog: n.cfg.TCPBacklog, Kind: "cluster"}
 	if n.cfg.TLS.Cluster {
-		place.TLSPort = n.busPort()
+		addrs.TLSPort = n.busPort()
 	} else {
-		place.Port = n.busPort()
+		addrs.Port = n.busPort()
 	}
-	return place
+	return addrs
 }
 
-// moveBus follows a change of the configuration.
-func (n *Node) moveBus() {
-	place := n.busPlace()
-	if n.bus.listeners == nil || n.bus.given || reflect.DeepEqual(place, n.bus.place) {
+// rebindBus reopens the bus listeners if their configured addresses changed.
+func (n *Node) rebindBus() {
+	addrs := n.busAddrs()
+	if n.bus.listeners == nil || n.bus.external || reflect.DeepEqual(addrs, n.bus.addrs) {
 		return
 	}
-	rebind := !slices.Equal(place.Bind, n.bus.place.Bind)
-	n.bus.place = place
-	if err := n.bus.listeners.Move(n.loop.Context(), place, rebind); err != nil {
-		n.log.Warn().Err(err).Msg("Other nodes of the cluster cannot reach this one")
+	rebind := !slices.Equal(addrs.Bind, n.bus.addrs.Bind)
+	n.bus.addrs = addrs
+	if err := n.bus.listeners.Move(n.loop.Context(), addrs, rebind); err != nil {
+		n.log.Warn().Err(err).Msg("Cannot rebind the cluster bus. Other nodes cannot connect to this node")
 	}
 }
 
-// onlyLoopback reports whether other machines cannot reach this server.
+// onlyLoopback reports whether the server binds only loopback addresses.
 func (n *Node) onlyLoopback() bool {
 	return !slices.ContainsFunc(n.cfg.Bind, func(host string) bool {
 		ip := net.ParseIP(strings.TrimPrefix(host, "-"))
@@ -90,8 +90,8 @@ func (n *Node) onlyLoopback() bool {
 	})
 }
 
-// accept takes another node's connection. A node that still loads its data must not look alive, so
-// it refuses all.
+// accept handles an inbound bus connection. Connections are refused while the dataset is loading, so
+// that the node does not appear healthy.
 func (n *Node) accept(nc net.Conn) {
 	if !n.bus.serving || n.Crowded() {
 		nc.Close()
@@ -107,19 +107,19 @@ func hostOf(addr string) string {
 	return host
 }
 
-// openLink makes nc a link of the loop, nil if it cannot.
+// openLink registers nc with the event loop's poller. It returns nil on failure.
 func (n *Node) openLink(nc net.Conn) *busLink {
 	b := &busLink{node: n}
 	conn, err := n.loop.Poller.Add(nc, b)
 	if err != nil {
-		n.log.Warn().Err(err).Msg("A connection of the cluster bus cannot be used")
+		n.log.Warn().Err(err).Msg("Cannot register a cluster bus connection")
 		return nil
 	}
 	b.conn = conn
 	return b
 }
 
-// dial connects to another node on a goroutine of its own.
+// dial connects to another node in a background goroutine.
 func (n *Node) dial(a cluster.Dial) {
 	ctx, cancel := context.WithTimeout(n.loop.Context(), max(time.Duration(n.cfg.ClusterNodeTimeout)*time.Millisecond, time.Second))
 	n.bus.dials[a.Link] = cancel
@@ -127,13 +127,13 @@ func (n *Node) dial(a cluster.Dial) {
 	n.loop.Go(func() {
 		defer cancel()
 		nc, err := dial(ctx, "tcp", net.JoinHostPort(a.Host, strconv.Itoa(a.Port)))
-		if !n.loop.Post(func() { n.dialled(a.Link, nc, err) }) && err == nil {
+		if !n.loop.Post(func() { n.dialDone(a.Link, nc, err) }) && err == nil {
 			nc.Close()
 		}
 	})
 }
 
-func (n *Node) dialled(l *cluster.Link, nc net.Conn, err error) {
+func (n *Node) dialDone(l *cluster.Link, nc net.Conn, err error) {
 	_, wanted := n.bus.dials[l]
 	delete(n.bus.dials, l)
 	var b *busLink
@@ -152,21 +152,21 @@ func (n *Node) dialled(l *cluster.Link, nc net.Conn, err error) {
 	n.Connected(l, hostOf(b.conn.RemoteAddr()), hostOf(b.conn.LocalAddr()), n.now())
 }
 
-// hangUp ends a connection, or the try to get one.
-func (n *Node) hangUp(l *cluster.Link) {
+// closeLink closes l or cancels its pending dial.
+func (n *Node) closeLink(l *cluster.Link) {
 	if cancel := n.bus.dials[l]; cancel != nil {
 		delete(n.bus.dials, l)
 		cancel()
 	}
 	if b, ok := l.Conn.(*busLink); ok && !b.closed {
-		b.flush() // the reason may be in it
+		b.flush() // pending packets may tell the peer why
 		if !b.closed {
 			b.close()
 		}
 	}
 }
 
-// send writes a packet to a link at the end of the turn.
+// send encodes and queues a packet. It is written at the end of the event-loop iteration.
 func (n *Node) send(a cluster.Send) {
 	if a.Packet != n.bus.packet {
 		n.bus.packet, n.bus.bytes = a.Packet, a.Packet.Append(nil)
@@ -178,7 +178,7 @@ func (n *Node) send(a cluster.Send) {
 	a.Link.Conn.(*busLink).send(n.bus.bytes, t == buswire.Publish || t == buswire.PublishShard)
 }
 
-// flushLinks writes each link that has something to be written, once.
+// flushLinks flushes each link that has pending output.
 func (n *Node) flushLinks() {
 	for i, b := range n.bus.toWrite {
 		n.bus.toWrite[i] = nil
@@ -190,16 +190,16 @@ func (n *Node) flushLinks() {
 	n.bus.packet, n.bus.bytes = nil, nil
 }
 
-// warnStranger reports who does not know cluster-secret, now and then.
-func (n *Node) warnStranger(b *busLink) {
+// warnUnauthenticated logs a peer that failed the cluster-secret check, at most once per minute.
+func (n *Node) warnUnauthenticated(b *busLink) {
 	const pause = time.Minute
-	if now := n.loop.Mono(); n.bus.strangerAt == 0 || now-n.bus.strangerAt > pause {
-		n.bus.strangerAt = now
-		n.log.Warn().Msgf("%s does not know the cluster-secret of this node, and is not let in", b.conn.RemoteAddr())
+	if now := n.loop.Mono(); n.bus.authWarnedAt == 0 || now-n.bus.authWarnedAt > pause {
+		n.bus.authWarnedAt = now
+		n.log.Warn().Msgf("Rejected a cluster bus connection from %s: wrong or missing cluster-secret", b.conn.RemoteAddr())
 	}
 }
 
-// Close ends what the node has opened.
+// Close closes the bus listeners and links, and unlocks nodes.conf.
 func (n *Node) Close() {
 	if n.bus.listeners != nil {
 		n.bus.listeners.Close()
@@ -207,7 +207,7 @@ func (n *Node) Close() {
 	n.DisconnectAll()
 	for _, a := range n.Take() {
 		if a, ok := a.(cluster.HangUp); ok {
-			n.hangUp(a.Link)
+			n.closeLink(a.Link)
 		}
 	}
 	n.file.lock.Close()

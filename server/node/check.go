@@ -9,22 +9,22 @@ import (
 	"github.com/vedette-ha/vedette/server/cluster"
 )
 
-// CheckFile returns why a nodes.conf cannot be used, and the line, 0 if it is about none; nil
-// if it can.
+// CheckFile validates the contents of a nodes.conf. On error it also returns the line number, or 0 if
+// no single line is at fault.
 func CheckFile(text []byte) (line int, err error) {
 	opt := cluster.Options{NewID: newID, Offset: func() int64 { return 0 },
 		Silence: func() time.Duration { return 0 }}
-	if _, err = cluster.Load(asSaved(text), cluster.Config{}, opt, time.Now()); err != nil {
+	if _, err = cluster.Load(toUTF8(text), cluster.Config{}, opt, time.Now()); err != nil {
 		_, _ = fmt.Sscanf(err.Error(), "line %d:", &line)
 	}
 	return line, err
 }
 
-// asSaved is a nodes.conf in UTF-8, which somebody may have saved with an editor on Windows.
-func asSaved(text []byte) []byte { return []byte(conf.UTF8(text)) }
+// toUTF8 normalizes the encoding of a nodes.conf, which may have been saved by a Windows editor.
+func toUTF8(text []byte) []byte { return []byte(conf.UTF8(text)) }
 
-// IsFile reports whether a text looks like a nodes.conf, sound or not.
+// IsFile reports whether text looks like a nodes.conf, even a corrupt one.
 func IsFile(text []byte) bool {
-	s := string(asSaved(text))
+	s := string(toUTF8(text))
 	return strings.Contains(s, "\nvars currentEpoch ") || strings.Contains(s, " myself,")
 }

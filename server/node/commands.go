@@ -12,7 +12,8 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 )
 
-// Commands: https://redis.io/docs/latest/commands/?group=cluster
+// Commands returns the command table entries of the cluster commands; see
+// https://redis.io/docs/latest/commands/?group=cluster
 func (n *Node) Commands() []command.Row {
 	rows := []command.Row{
 		{Name: "ASKING", Run: cmdAsking},
@@ -33,11 +34,11 @@ func (n *Node) Commands() []command.Row {
 		{Name: "CLUSTER DEFINITIONS", Run: n.cmdDefinitions},
 		{Name: "CLUSTER HELP", Run: cmdClusterHelp},
 	}
-	n.whileVotesDecide(rows)
-	rows = slices.Concat(rows, n.clusterViews(), n.clusterOrders(), n.moveCommands())
+	n.restrictUnderSupervision(rows)
+	rows = slices.Concat(rows, n.readOnlyCommands(), n.sentinelCommands(), n.migrationCommands())
 	if !n.cfg.ClusterEnabled {
 		for i := range rows {
-			if rows[i].Name != "CLUSTER KEYSLOT" { // as in Valkey
+			if rows[i].Name != "CLUSTER KEYSLOT" { // KEYSLOT also works outside cluster mode, as in Valkey
 				rows[i].Run = func(*command.Ctx) error { return errDisabled }
 			}
 		}
@@ -49,8 +50,9 @@ func (n *Node) Commands() []command.Row {
 
 var errDisabled = resp.Errorf("ERR This instance has cluster support disabled")
 
-// changesCluster is for commands after which the cluster is another one. They are answered
-// when nodes.conf says so and the other nodes have been told; in a transaction, EXEC is.
+// changesCluster wraps a command that modifies the cluster configuration. Its reply is deferred until
+// the change is saved to nodes.conf and broadcast. In a transaction, the EXEC reply is deferred
+// instead.
 func (n *Node) changesCluster(run func(*command.Ctx) error) func(*command.Ctx) error {
 	return func(ctx *command.Ctx) error {
 		mark := len(ctx.Out.Buf)
@@ -60,44 +62,46 @@ func (n *Node) changesCluster(run func(*command.Ctx) error) func(*command.Ctx) e
 		if c := clientOf(ctx); err == nil && c.InExec() {
 			c.InCluster().changed = true
 		} else if err == nil {
-			n.file.holdReply(ctx, mark)
+			n.file.deferReply(ctx, mark)
 		}
 		return err
 	}
 }
 
-// Executed is called after the commands of a transaction, whose replies begin at mark.
+// Executed must be called after EXEC. If the transaction changed the cluster configuration, it defers
+// the reply, which starts at offset mark of the output buffer.
 func (n *Node) Executed(ctx *command.Ctx, mark int) {
 	if c := clientOf(ctx).InCluster(); c.changed {
 		c.changed = false
-		n.file.holdReply(ctx, mark)
+		n.file.deferReply(ctx, mark)
 	}
 }
 
-// holdReply keeps what was written since mark until all that was to be written is in the file.
-func (f *nodesFile) holdReply(ctx *command.Ctx, mark int) {
+// deferReply withholds the output after offset mark until all pending writes of nodes.conf complete.
+func (f *nodesFile) deferReply(ctx *command.Ctx, mark int) {
 	if f.idle() || !ctx.Session.MayWait() {
 		return
 	}
 	o := ctx.Out
 	reply := bytes.Clone(o.Buf[mark:])
 	o.Buf = o.Buf[:mark]
-	f.answer(ctx.Session, f.idle, func(error) error {
+	f.replyWhen(ctx.Session, f.idle, func(error) error {
 		o.Buf = append(o.Buf, reply...)
 		return nil
 	})
 }
 
-// answer makes a client wait until there is true, or the file cannot be written.
-func (f *nodesFile) answer(c command.Client, there func() bool, reply func(error) error) {
-	answer := c.Later(nil)
-	f.wait(there, func(err error) { answer(func() error { return reply(err) }) })
+// replyWhen blocks client c until done returns true or a write of nodes.conf fails, and then calls
+// reply.
+func (f *nodesFile) replyWhen(c command.Client, done func() bool, reply func(error) error) {
+	respond := c.Later(nil)
+	f.wait(done, func(err error) { respond(func() error { return reply(err) }) })
 }
 
-// answerSource replies to the source of a move when all is in the file. If that cannot be written, it
-// closes the connection: no reply would be true.
-func (f *nodesFile) answerSource(c Client, reply func()) {
-	f.answer(c, f.idle, func(err error) error {
+// replyToSource replies to a migration source once nodes.conf is saved. If the save fails, the outcome
+// is unknown, so it closes the connection instead.
+func (f *nodesFile) replyToSource(c Client, reply func()) {
+	f.replyWhen(c, f.idle, func(err error) error {
 		if err != nil {
 			c.HangUp()
 		} else {
@@ -107,8 +111,8 @@ func (f *nodesFile) answerSource(c Client, reply func()) {
 	})
 }
 
-// changed answers a command of which the text of the error is Redis's, without "ERR ".
-func changed(ctx *command.Ctx, err error) error {
+// replyOK replies OK if err is nil, and otherwise returns err with an ERR prefix.
+func replyOK(ctx *command.Ctx, err error) error {
 	if err != nil {
 		return resp.NewError("ERR " + err.Error())
 	}
@@ -158,7 +162,7 @@ func slotArgs(args [][]byte) (slots []int, err error) {
 	return slots, nil
 }
 
-// slotRanges reads pairs of a first and a last slot.
+// slotRanges expands the command's start-slot end-slot pairs into a list of slots.
 func slotRanges(ctx *command.Ctx) (slots []int, err error) {
 	if len(ctx.Args)%2 != 0 {
 		return nil, resp.BadArity(ctx.Cmd.Full)
@@ -173,7 +177,7 @@ func slotRanges(ctx *command.Ctx) (slots []int, err error) {
 		}
 		for n := ends[i]; n <= ends[i+1]; n++ {
 			if slots = append(slots, n); len(slots) > slot.Count {
-				return slots, nil // some come twice: who uses them says which
+				return slots, nil // the list has duplicates, which the caller reports
 			}
 		}
 	}
@@ -186,7 +190,7 @@ func (n *Node) cmdAddSlots(ctx *command.Ctx) error {
 	if err != nil {
 		return err
 	}
-	return changed(ctx, n.AddSlots(slots))
+	return replyOK(ctx, n.AddSlots(slots))
 }
 
 // CLUSTER ADDSLOTSRANGE start-slot end-slot [start-slot end-slot ...]
@@ -195,7 +199,7 @@ func (n *Node) cmdAddSlotsRange(ctx *command.Ctx) error {
 	if err != nil {
 		return err
 	}
-	return changed(ctx, n.AddSlots(slots))
+	return replyOK(ctx, n.AddSlots(slots))
 }
 
 // CLUSTER DELSLOTS slot [slot ...]
@@ -204,7 +208,7 @@ func (n *Node) cmdDelSlots(ctx *command.Ctx) error {
 	if err != nil {
 		return err
 	}
-	return changed(ctx, n.DelSlots(slots))
+	return replyOK(ctx, n.DelSlots(slots))
 }
 
 // CLUSTER DELSLOTSRANGE start-slot end-slot [start-slot end-slot ...]
@@ -213,12 +217,12 @@ func (n *Node) cmdDelSlotsRange(ctx *command.Ctx) error {
 	if err != nil {
 		return err
 	}
-	return changed(ctx, n.DelSlots(slots))
+	return replyOK(ctx, n.DelSlots(slots))
 }
 
 // CLUSTER FLUSHSLOTS
 func (n *Node) cmdFlushSlots(ctx *command.Ctx) error {
-	return changed(ctx, n.FlushSlots(n.space.DB(0).Len()))
+	return replyOK(ctx, n.FlushSlots(n.space.DB(0).Len()))
 }
 
 // CLUSTER SETSLOT slot IMPORTING node-id | MIGRATING node-id | NODE node-id | STABLE
@@ -230,7 +234,7 @@ func (n *Node) cmdSetSlot(ctx *command.Ctx) error {
 	if err != nil {
 		return err
 	}
-	if clientOf(ctx).MayWait() { // in a transaction the next tick does it
+	if clientOf(ctx).MayWait() { // in a transaction, the next tick replicates the change
 		defer n.replicateMigrating(number)
 	}
 	id := ""
@@ -239,26 +243,26 @@ func (n *Node) cmdSetSlot(ctx *command.Ctx) error {
 	}
 	switch word := ctx.Args[3]; {
 	case resp.Is(word, "MIGRATING") && id != "":
-		return changed(ctx, n.SetMigrating(number, id))
+		return replyOK(ctx, n.SetMigrating(number, id))
 	case resp.Is(word, "IMPORTING") && id != "":
-		if n.Outdated(number) && clientOf(ctx).MayWait() { // redis-cli does not try again
+		if n.Outdated(number) && clientOf(ctx).MayWait() { // delete stale keys now, since redis-cli does not retry
 			n.deleteOutdated()
 		}
-		return changed(ctx, n.SetImporting(number, id))
+		return replyOK(ctx, n.SetImporting(number, id))
 	case resp.Is(word, "STABLE") && len(ctx.Args) == 4:
 		n.SetStable(number)
-		return changed(ctx, nil)
+		return replyOK(ctx, nil)
 	case resp.Is(word, "NODE") && id != "":
 		imported := n.Importing(number) != nil && id == n.Myself().ID
 		err := n.SetOwner(number, id, n.slotLen(number))
 		n.releaseSlots()
 		if err == nil && imported {
 			n.step()
-			return n.kept(ctx, func() bool { // the source gives the slot up when we say so
+			return n.replyWhenSaved(ctx, func() bool { // the source gives up the slot after our OK
 				return n.Keeps(number) || n.Owner(number) != n.Myself()
 			})
 		}
-		return changed(ctx, err)
+		return replyOK(ctx, err)
 	}
 	return resp.Errorf("ERR Invalid CLUSTER SETSLOT action or number of arguments. Try CLUSTER HELP")
 }
@@ -280,12 +284,12 @@ func (n *Node) cmdSetConfigEpoch(ctx *command.Ctx) error {
 	if !ok {
 		return resp.ErrNotInteger
 	}
-	return changed(ctx, n.SetConfigEpoch(epoch))
+	return replyOK(ctx, n.SetConfigEpoch(epoch))
 }
 
 // CLUSTER FORGET node-id
 func (n *Node) cmdForget(ctx *command.Ctx) error {
-	return changed(ctx, n.Forget(string(ctx.Args[2])))
+	return replyOK(ctx, n.Forget(string(ctx.Args[2])))
 }
 
 // CLUSTER RESET [HARD | SOFT]
@@ -300,7 +304,7 @@ func (n *Node) cmdClusterReset(ctx *command.Ctx) error {
 	if n.repl.Loads() {
 		return resp.ErrLoading
 	}
-	copies, former := !n.Myself().IsMaster(), n.slotsToRedirect()
+	wasReplica, former := !n.Myself().IsMaster(), n.slotsToRedirect()
 	err := n.Reset(hard, n.space.DB(0).Len())
 	if err == nil {
 		n.former = former
@@ -308,10 +312,10 @@ func (n *Node) cmdClusterReset(ctx *command.Ctx) error {
 	if err == nil && hard {
 		n.leaveSentinels()
 	}
-	if err == nil && copies {
+	if err == nil && wasReplica {
 		n.host.DeleteAll()
 	}
-	return changed(ctx, err)
+	return replyOK(ctx, err)
 }
 
 // CLUSTER SAVECONFIG
@@ -324,15 +328,16 @@ func (n *Node) cmdSaveConfig(ctx *command.Ctx) error {
 	default:
 		n.Hurry()
 	}
-	return n.kept(ctx, f.idle)
+	return n.replyWhenSaved(ctx, f.idle)
 }
 
-// kept answers OK when nodes.conf has what there asks for.
-func (n *Node) kept(ctx *command.Ctx, there func() bool) error {
+// replyWhenSaved replies OK once done reports that the change is in nodes.conf. If the client cannot
+// block, the file is written synchronously.
+func (n *Node) replyWhenSaved(ctx *command.Ctx, done func() bool) error {
 	c, f := clientOf(ctx), &n.file
 	reply := func(err error) error {
 		if err != nil {
-			return resp.Errorf("ERR error saving the cluster node config: %v", reason(err))
+			return resp.Errorf("ERR error saving the cluster node config: %v", stripPath(err))
 		}
 		ctx.Out.Status("OK")
 		return nil
@@ -340,14 +345,14 @@ func (n *Node) kept(ctx *command.Ctx, there func() bool) error {
 	if !c.MayWait() {
 		return reply(f.writeNow(n.File()))
 	}
-	f.answer(c, there, reply)
+	f.replyWhen(c, done, reply)
 	return nil
 }
 
 // CLUSTER MEET ip port [cluster-bus-port]
 func (n *Node) cmdClusterMeet(ctx *command.Ctx) error {
 	if n.bus.listeners == nil {
-		return resp.Errorf("ERR Other nodes cannot reach this server: the program that runs it gave it listeners of its own, and none is for them")
+		return resp.Errorf("ERR Other nodes cannot reach this server: the embedding program supplied no cluster bus listener")
 	}
 	if len(ctx.Args) > 5 {
 		return resp.BadSubcommand("CLUSTER", ctx.Args[1])
@@ -356,7 +361,7 @@ func (n *Node) cmdClusterMeet(ctx *command.Ctx) error {
 	if !ok {
 		return resp.Errorf("ERR Invalid TCP base port specified: %s", ctx.Args[3])
 	}
-	busPort := port + busPortAbove
+	busPort := port + busPortOffset
 	if len(ctx.Args) == 5 {
 		if busPort, ok = resp.ParseInt(ctx.Args[4]); !ok {
 			return resp.Errorf("ERR Invalid TCP bus port specified: %s", ctx.Args[4])
@@ -373,22 +378,22 @@ func (n *Node) cmdClusterMeet(ctx *command.Ctx) error {
 
 // CLUSTER REPLICATE node-id
 func (n *Node) cmdReplicate(ctx *command.Ctx) error {
-	return changed(ctx, n.Replicate(string(ctx.Args[2]), n.space.DB(0).Len()))
+	return replyOK(ctx, n.Replicate(string(ctx.Args[2]), n.space.DB(0).Len()))
 }
 
 // CLUSTER FAILOVER [FORCE | TAKEOVER]
 func (n *Node) cmdClusterFailover(ctx *command.Ctx) error {
-	how := cluster.Coordinated
+	mode := cluster.Coordinated
 	switch {
 	case len(ctx.Args) == 2:
 	case len(ctx.Args) == 3 && resp.Is(ctx.Args[2], "FORCE"):
-		how = cluster.Force
+		mode = cluster.Force
 	case len(ctx.Args) == 3 && resp.Is(ctx.Args[2], "TAKEOVER"):
-		how = cluster.Takeover
+		mode = cluster.Takeover
 	case len(ctx.Args) == 3:
 		return resp.ErrSyntax
 	default:
 		return resp.BadSubcommand("CLUSTER", ctx.Args[1])
 	}
-	return changed(ctx, n.Failover(how))
+	return replyOK(ctx, n.Failover(mode))
 }

@@ -11,59 +11,59 @@ import (
 )
 
 const (
-	// busPortAbove is how far the port of the bus lies above the one for clients.
-	busPortAbove = 10000
-	maxPort      = 65535
+	// busPortOffset is added to the client port to get the default bus port.
+	busPortOffset = 10000
+	maxPort       = 65535
 )
 
-// busPort is where this node listens for others.
+// busPort returns the port that the cluster bus listens on.
 func (n *Node) busPort() int {
 	c := n.cfg
 	if c.TLS.Cluster {
-		return cmp.Or(c.ClusterPort, c.TLSPort+busPortAbove)
+		return cmp.Or(c.ClusterPort, c.TLSPort+busPortOffset)
 	}
-	return cmp.Or(c.ClusterPort, c.Port+busPortAbove)
+	return cmp.Or(c.ClusterPort, c.Port+busPortOffset)
 }
 
-// clusterConfig is what the directives say of this node.
+// clusterConfig builds a cluster.Config from the server configuration.
 func (n *Node) clusterConfig() (cluster.Config, error) {
 	c := n.cfg
 	plain, secure := cmp.Or(c.ClusterAnnouncePort, c.Port), cmp.Or(c.ClusterAnnounceTLSPort, c.TLSPort)
-	real := c.Port
+	listenPort := c.Port
 	at := cluster.Address{IP: c.ClusterAnnounceIP, Hostname: c.ClusterAnnounceHostname, Port: plain, OtherPort: secure}
 	if c.TLS.Cluster {
-		real, at.Port, at.OtherPort = c.TLSPort, secure, plain
+		listenPort, at.Port, at.OtherPort = c.TLSPort, secure, plain
 	}
-	at.BusPort = cmp.Or(c.ClusterAnnounceBusPort, c.ClusterPort, real+busPortAbove)
+	at.BusPort = cmp.Or(c.ClusterAnnounceBusPort, c.ClusterPort, listenPort+busPortOffset)
 	conf := cluster.Config{Announce: at, HumanName: c.ClusterAnnounceNodeName, NodeTimeout: time.Duration(c.ClusterNodeTimeout) * time.Millisecond,
 		FullCoverage: c.ClusterFullCoverage, NoFailover: c.ClusterNoFailover, ValidityFactor: c.ClusterValidityFactor,
 		PingInterval: time.Duration(c.ClusterPingInterval) * time.Millisecond, ReplPingPeriod: time.Duration(c.ReplPingPeriod) * time.Second,
 		ReplicaMigration: c.ClusterReplicaMigration, MigrationBarrier: c.ClusterMigrationBarrier,
 		SyncMoves: c.AppendOnly && c.AppendFsync == config.FsyncAlways}
-	if c.ClusterPort == 0 && real+busPortAbove > maxPort {
-		return conf, fmt.Errorf("port %d is too high for cluster mode, which needs the port %d above it, too: use one up to %d, or set cluster-port",
-			real, busPortAbove, maxPort-busPortAbove)
+	if c.ClusterPort == 0 && listenPort+busPortOffset > maxPort {
+		return conf, fmt.Errorf("port %d is too high for cluster mode, because the cluster bus listens on port + %d: use a port up to %d, or set cluster-port",
+			listenPort, busPortOffset, maxPort-busPortOffset)
 	}
 	return conf, nil
 }
 
-// Reconfigure applies a change of the directives.
+// Reconfigure applies a changed server configuration.
 func (n *Node) Reconfigure() {
 	conf, err := n.clusterConfig()
 	if err != nil {
-		n.log.Warn().Err(err).Msg("The cluster is not told of the new port")
+		n.log.Warn().Err(err).Msg("Cannot announce the new port to the cluster")
 		return
 	}
 	n.Configure(conf)
-	n.moveBus()
+	n.rebindBus()
 	n.step()
 }
 
 var errOtherDatabases = errors.New("You can't have keys in a DB different than DB 0 when in Cluster mode. Exiting.")
 
-// adoptData makes the table of slots agree with the keys that were loaded: what nobody has is
-// ours, and what somebody else has is open until its keys have moved there.
-func (n *Node) adoptData() error {
+// reconcileSlotsWithData checks the loaded keys against the slot map. A master claims unassigned slots
+// that have local keys, and marks other nodes' slots that have local keys as importing.
+func (n *Node) reconcileSlotsWithData() error {
 	for i := 1; i < n.space.Databases(); i++ {
 		if n.space.DB(i).Len() > 0 {
 			return errOtherDatabases
@@ -73,12 +73,12 @@ func (n *Node) adoptData() error {
 		return nil
 	}
 	db := n.space.DB(0)
-	if n.moves.unsettled = n.AwaitsLog(); !n.moves.unsettled {
-		n.settleStaged(db.StagedSlots())
+	if n.migration.stagedUnresolved = n.AwaitsLog(); !n.migration.stagedUnresolved {
+		n.resolveStaged(db.StagedSlots())
 	}
 	n.Outdate(db.OutdatedSlots())
 	n.deleteSlots(n.OutdatedSlots())
-	n.reopen()
+	n.markForeignSlotsImporting()
 	var unassigned []int
 	for slot := range cluster.Slots {
 		if n.slotLen(slot) > 0 && n.Owner(slot) == nil {
@@ -95,9 +95,9 @@ func (n *Node) adoptData() error {
 	return nil
 }
 
-// reopen sets slots to importing of which a new master has keys and others are the owners. They were
-// moving: only the master before it knew.
-func (n *Node) reopen() {
+// markForeignSlotsImporting marks as importing each slot that has local keys but another owner. Such
+// keys come from a migration that only the previous master knew about.
+func (n *Node) markForeignSlotsImporting() {
 	open := 0
 	for slot := range cluster.Slots {
 		owner := n.Owner(slot)

@@ -5,7 +5,7 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 )
 
-// DebugCommands are the subcommands of DEBUG for tests of a cluster.
+// DebugCommands returns the DEBUG subcommands used by cluster tests.
 func (n *Node) DebugCommands() []command.Row {
 	return []command.Row{
 		{Name: "CLUSTERLINK", Run: n.cmdDebugClusterLink},
@@ -45,7 +45,7 @@ func (n *Node) cmdDebugDropPackets(ctx *command.Ctx) error {
 	if !ok {
 		return resp.ErrNotInteger
 	}
-	n.bus.deaf, n.bus.deafTo = t >= 0, int(t)
+	n.bus.dropPackets, n.bus.dropType = t >= 0, int(t)
 	ctx.Out.Status("OK")
 	return nil
 }

@@ -19,7 +19,7 @@ func (n *Node) cmdDefinitions(ctx *command.Ctx) error {
 		}
 	}
 	ctx.Out.Array(len(commands))
-	for _, encoded := range commands { // each is an array in RESP already
+	for _, encoded := range commands { // already RESP-encoded
 		ctx.Out.Buf = append(ctx.Out.Buf, encoded...)
 	}
 	return nil

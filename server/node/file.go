@@ -15,21 +15,21 @@ import (
 	"github.com/vedette-ha/vedette/server/cluster"
 )
 
-// nodesFile is nodes.conf. A goroutine writes it; the State says when.
+// nodesFile writes nodes.conf in the background at the request of the cluster.State.
 type nodesFile struct {
 	node    *Node
 	path    string
-	disk    sync.Mutex     // held while something is written
-	lock    *os.File       // the file itself, which is locked: nobody else may use it
-	failed  bool           // the last try to write it
-	writing int            // goroutines that do, or did and the loop has not heard of it
-	ongoing sync.WaitGroup // what they write
+	mu      sync.Mutex     // serializes writes
+	lock    *os.File       // the open file, with an flock that keeps other nodes from using it
+	failed  bool           // the last save failed
+	writing int            // writes whose completion the event loop has not yet handled
+	writers sync.WaitGroup // background writes in progress
 	waiting []nodesWaiter
 }
 
-// nodesWaiter waits for something to be in the file, or for an error.
+// nodesWaiter is a callback waiting for a change to be persisted, or for a write error.
 type nodesWaiter struct {
-	there func() bool
+	done  func() bool
 	reply func(error)
 }
 
@@ -65,18 +65,19 @@ func (n *Node) load(conf cluster.Config, opt cluster.Options) error {
 	if len(text) == 0 {
 		n.State = cluster.New(conf, opt)
 		n.log.Info().Msg("No cluster configuration found, I'm " + n.Myself().ID)
-	} else if n.State, err = cluster.Load(asSaved(text), conf, opt, n.now()); err != nil {
-		return fmt.Errorf("Unrecoverable error: corrupted cluster config file. %s: %w. `vedette check %s` says what helps", n.file.path, err, n.file.path)
+	} else if n.State, err = cluster.Load(toUTF8(text), conf, opt, n.now()); err != nil {
+		return fmt.Errorf("Unrecoverable error: corrupted cluster config file. %s: %w. Run `vedette check %s` for advice", n.file.path, err, n.file.path)
 	} else {
 		n.log.Info().Msg("Node configuration loaded, I'm " + n.Myself().ID)
 	}
 	if err := n.file.write(n.File()); err != nil {
-		return err // one who cannot keep it must not begin
+		return err // refuse to start if nodes.conf is not writable
 	}
 	return nil
 }
 
-// relock locks the file at path, which may be another one than before.
+// relock locks the file now at f.path. An atomic rewrite replaces the inode, so the lock must be taken
+// again.
 func (f *nodesFile) relock() error {
 	file, err := os.OpenFile(f.path, os.O_RDWR|os.O_CREATE|os.O_APPEND, nodesFileMode)
 	if err != nil {
@@ -87,7 +88,7 @@ func (f *nodesFile) relock() error {
 		file.Close()
 		switch {
 		case own:
-			return nil // written in place
+			return nil // rewritten in place, so we still hold the lock
 		case errors.Is(err, unix.EWOULDBLOCK):
 			return errNodesInUse
 		}
@@ -107,53 +108,53 @@ func sameFile(a, b *os.File) bool {
 }
 
 func (f *nodesFile) write(text []byte) error {
-	f.disk.Lock()
-	defer f.disk.Unlock()
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	if err := conf.WriteAtomic(f.path, text, nodesFileMode); err != nil {
 		return err
 	}
 	return f.relock()
 }
 
-// writeNow is for a transaction or a script, which cannot wait for a goroutine.
+// writeNow writes the file synchronously, for a transaction or script that cannot block.
 func (f *nodesFile) writeNow(text []byte) error {
-	f.ongoing.Wait()
+	f.writers.Wait()
 	return f.write(text)
 }
 
-// save has the file replaced, and tells the State.
+// save rewrites the file in the background and reports the result to the State.
 func (f *nodesFile) save(text []byte) {
-	f.aside(func() error { return f.write(text) }, func(err error) {
+	f.writeAsync(func() error { return f.write(text) }, func(err error) {
 		f.failed = err != nil
 		f.node.Saved(err, f.node.now())
 		f.node.step()
-		f.answerWaiting(err)
+		f.notifyWaiters(err)
 	})
 }
 
-// note has a line added to the file, and tells the State.
-func (f *nodesFile) note(line []byte) {
-	f.aside(func() error { return f.add(line) }, func(err error) {
+// appendAsync appends to the file in the background and reports the result to the State.
+func (f *nodesFile) appendAsync(line []byte) {
+	f.writeAsync(func() error { return f.appendLine(line) }, func(err error) {
 		f.node.Noted(err, f.node.now())
 		f.node.step()
-		f.answerWaiting(nil) // after an error the whole file is being written
+		f.notifyWaiters(nil) // a failed append triggers a full rewrite, so waiters keep waiting
 	})
 }
 
-func (f *nodesFile) add(line []byte) error {
-	f.disk.Lock()
-	defer f.disk.Unlock()
+func (f *nodesFile) appendLine(line []byte) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	_, err := f.lock.Write(line)
 	return err
 }
 
-// aside writes on a goroutine, and then calls done on the loop.
-func (f *nodesFile) aside(write func() error, done func(error)) {
+// writeAsync runs write in a goroutine, and then calls done on the event loop.
+func (f *nodesFile) writeAsync(write func() error, done func(error)) {
 	f.writing++
-	f.ongoing.Add(1)
+	f.writers.Add(1)
 	f.node.loop.Go(func() {
 		err := write()
-		f.ongoing.Done()
+		f.writers.Done()
 		f.node.loop.Post(func() {
 			f.writing--
 			done(err)
@@ -161,16 +162,16 @@ func (f *nodesFile) aside(write func() error, done func(error)) {
 	})
 }
 
-// wait calls reply when there is true after something was written, or when that failed.
-func (f *nodesFile) wait(there func() bool, reply func(error)) {
-	f.waiting = append(f.waiting, nodesWaiter{there, reply})
+// wait calls reply after the first write that fails or makes done return true.
+func (f *nodesFile) wait(done func() bool, reply func(error)) {
+	f.waiting = append(f.waiting, nodesWaiter{done, reply})
 }
 
-func (f *nodesFile) answerWaiting(err error) {
+func (f *nodesFile) notifyWaiters(err error) {
 	waiting := f.waiting
 	f.waiting = nil
 	for _, w := range waiting {
-		if err != nil || w.there() {
+		if err != nil || w.done() {
 			w.reply(err)
 		} else {
 			f.waiting = append(f.waiting, w)
@@ -178,14 +179,14 @@ func (f *nodesFile) answerWaiting(err error) {
 	}
 }
 
-// FileFails reports whether the last try to write nodes.conf failed.
+// FileFails reports whether the last attempt to save nodes.conf failed.
 func (n *Node) FileFails() bool { return n.file.failed }
 
-// idle tells whether all that was to be written is there.
+// idle reports whether no write is in flight.
 func (f *nodesFile) idle() bool { return f.writing == 0 }
 
-// reason is an error without the paths of temporary files.
-func reason(err error) error {
+// stripPath unwraps an fs.PathError, to keep temporary file names out of replies.
+func stripPath(err error) error {
 	var path *fs.PathError
 	if errors.As(err, &path) {
 		return path.Err

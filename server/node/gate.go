@@ -10,20 +10,21 @@ import (
 // gate closed: it accepts no writes and serves no full synchronization. A replica with newer data refuses to
 // synchronize, and is elected or promoted by the sentinels.
 
-// electionTimeouts is how many times cluster-node-timeout the gate stays closed, in addition to startup-gate-timeout,
-// for a replica with newer data. That is enough for three elections.
+// electionTimeouts extends startup-gate-timeout, in multiples of cluster-node-timeout, while a replica
+// has newer data. It allows for three elections.
 const electionTimeouts = 5
 
-// StartsGated reports whether this node closes the startup gate.
+// StartsGated reports whether this node starts with the startup gate closed.
 func (n *Node) StartsGated() bool {
 	me := n.Myself()
 	return n.repl.Config().GateTimeout > 0 && me.SlotCount() > 0 && len(n.Replicas(me)) > 0
 }
 
-// CloseGate is called when the dataset is loaded. In no-loss mode, terms take the place of the gate.
+// CloseGate closes the startup gate, if needed, once the dataset is loaded. No-loss mode uses its terms
+// for fencing instead.
 func (n *Node) CloseGate() {
 	if n.StartsGated() && !n.repl.Keeping() {
-		n.log.Info().Msg("Writes wait until this master's data have been compared with its replicas'")
+		n.log.Info().Msg("Writes are blocked until this master's dataset has been compared with its replicas")
 		n.repl.RecordLineage()
 		n.gateSince = n.loop.Now()
 		n.repl.CloseGate(n.gateSince.Add(n.repl.Config().GateTimeout))
@@ -32,7 +33,8 @@ func (n *Node) CloseGate() {
 	}
 }
 
-// recordLineage makes the datasets of a shard comparable as soon as it has a replica.
+// recordLineage starts tracking replication history once the shard has a replica, so that its datasets
+// can be compared.
 func (n *Node) recordLineage() {
 	if me := n.Myself(); !n.repl.RecordsLineage() && (!me.IsMaster() || len(n.Replicas(me)) > 0) {
 		n.repl.RecordLineage()

@@ -1,10 +1,11 @@
-// Package node makes a data server a node of a Redis Cluster. Package cluster decides; this one does
-// what is decided: it has the bus, nodes.conf, the subcommands of CLUSTER, and the moves of slots. It
-// knows keys and the replication stream, but no sessions: [Host] and [Client] are all that it asks of
-// the server.
+// Package node runs a data server as a Redis Cluster node. It performs the I/O for the state machine in
+// package cluster, and implements the cluster bus, nodes.conf, the CLUSTER subcommands and atomic slot
+// migration. It uses the keyspace and the replication stream directly, and the rest of the server
+// through [Host] and [Client].
 //
-// Reading order: node.go (the actions), route.go (whether a command runs here), bus.go and link.go,
-// file.go, move.go. Everything belongs to the server's loop, but for the goroutine of a move.
+// Suggested reading order: node.go (executing actions), route.go (redirects), bus.go and link.go,
+// file.go, migration.go. All state is owned by the server's event loop; a migration does its network
+// I/O in a separate goroutine.
 package node
 
 import (
@@ -18,35 +19,37 @@ import (
 	"github.com/vedette-ha/vedette/server/persist"
 )
 
-// Host is the server as its node sees it.
+// Host is the interface that a Node needs from the server.
 type Host interface {
-	// Greet does the handshake of TLS with another node. Dialer returns what reaches one.
+	// Greet performs the TLS handshake on an inbound bus connection. Dialer returns the dial function
+	// for outbound connections.
 	Greet(ctx context.Context, nc net.Conn) (net.Conn, error)
 	Dialer(tls bool) tlsconfig.Dial
 
-	// Replicate does what the replication Node has decided.
+	// Replicate executes the pending actions of the replication state machine.
 	Replicate()
-	// Tell sends a command to replicas and the append-only file.
+	// Tell propagates a command to the replicas and the AOF.
 	Tell(command ...[]byte)
-	// Command returns a command by the name that replicas get, or nil.
+	// Command looks up a command by its name in the replication stream. It returns nil if the name is
+	// unknown.
 	Command(name []byte) *command.Command
 	// Definitions returns the commands that create the modules and search indexes.
 	Definitions() []persist.Aux
-	// HearsSentinels reports whether a sentinel has sent something lately.
+	// HearsSentinels reports whether a sentinel has sent a command recently.
 	HearsSentinels() bool
 
-	// Delete deletes keys, here and on replicas. DeleteAll deletes them all.
+	// Delete deletes keys and propagates the deletion. DeleteAll deletes every key.
 	Delete(keys [][]byte)
 	DeleteAll()
-	// Snapshot begins to write the keys of slots, as they are now, to w as commands. ended gets the
-	// result. The error is keyspace.ErrSnapshotOpen while that is not possible yet.
+	// Snapshot starts streaming a point-in-time snapshot of slots to w, encoded as commands. The result
+	// is sent on ended. It returns keyspace.ErrSnapshotOpen if another snapshot is in progress.
 	Snapshot(slots []int, w io.Writer) (ended <-chan error, giveUp func(), err error)
 
-	// Paused reports whether writes are held back, for any reason.
+	// Paused reports whether writes are paused for any reason.
 	Paused() bool
 	PauseWrites(until time.Time)
 	ResumeWrites()
-	// Released lets commands run again that were refused with [ErrHeld].
+	// Released retries the commands that were blocked with [ErrHeld].
 	Released()
 	// Publish delivers a message to the subscribers of this server.
 	Publish(channel, message []byte, sharded bool)
@@ -55,7 +58,7 @@ type Host interface {
 	Left(elsewhere func(name string) bool)
 }
 
-// Client is a session of the server, which [command.Ctx].Session is.
+// Client is a client session. [command.Ctx].Session implements it.
 type Client interface {
 	command.Client
 	InCluster() *ClientState
@@ -63,19 +66,19 @@ type Client interface {
 	CameByTLS() bool
 	InExec() bool
 	HangUp()
-	// AwaitCopies holds the reply back until all copies have the data, in no-loss operation.
+	// AwaitCopies, in no-loss mode, delays the reply until all in-sync replicas have the data.
 	AwaitCopies()
-	// AwaitDisk replies like WAITAOF when the append-only file has the client's writes, or OK if there
-	// is none that is flushed.
+	// AwaitDisk replies like WAITAOF once the client's writes are fsynced. It replies OK if there is no
+	// AOF that is fsynced.
 	AwaitDisk(timeout time.Duration) error
 }
 
-// ClientState is what the cluster remembers of a client.
+// ClientState is the per-connection cluster state.
 type ClientState struct {
-	Asking       bool     // the next command may touch a slot that is being imported
-	ReadsReplica bool     // READONLY: it reads slots of our master here
-	Receives     *Arrival // slots that come on this connection; nil: none
-	changed      bool     // a command of its transaction has changed the cluster
+	Asking       bool     // ASKING: the next command may access an importing slot
+	ReadsReplica bool     // READONLY: the client may read from this replica
+	Receives     *Arrival // incoming slot migration on this connection, or nil
+	changed      bool     // the current transaction changed the cluster configuration
 }
 
 func clientOf(ctx *command.Ctx) Client { return ctx.Session.(Client) }

@@ -22,7 +22,7 @@ import (
 	"github.com/vedette-ha/vedette/server/loop"
 )
 
-// The cluster of these tests: masters A and B, and their replicas.
+// Node IDs of the test cluster: masters A and B, each with one replica.
 const (
 	idA  = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa0"
 	idA1 = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa1"
@@ -30,13 +30,13 @@ const (
 	idB1 = "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb1"
 )
 
-// logEpoch returns the i-th epoch that the sentinels assign.
-func logEpoch(i int) int { return 1<<40 + i<<16 }
+// assignedEpoch returns the i-th epoch that the sentinels assign.
+func assignedEpoch(i int) int { return 1<<40 + i<<16 }
 
 // fakeHost runs a Node without a server or a bus. Writes of nodes.conf complete only in settle, so a test
 // controls what happens while one is in flight.
 type fakeHost struct {
-	Host    // methods that no test needs panic
+	Host    // nil, so unimplemented methods panic
 	t       *testing.T
 	n       *Node
 	stream  []string // the messages sent to replicas
@@ -47,7 +47,7 @@ type fakeHost struct {
 func newFakeHost(t *testing.T, self string, supervised bool) *fakeHost {
 	epochA, epochB, authority := 1, 2, ""
 	if supervised {
-		epochA, epochB, authority = logEpoch(1), logEpoch(2), " authority c0ffee:1"
+		epochA, epochB, authority = assignedEpoch(1), assignedEpoch(2), " authority c0ffee:1"
 	}
 	text := ""
 	for i, node := range [][2]string{
@@ -78,7 +78,7 @@ func newFakeHost(t *testing.T, self string, supervised bool) *fakeHost {
 	}
 	t.Cleanup(func() { l.End(); l.Wait(); h.n.Close(); space.Close() })
 	h.settle()
-	time.Sleep(3 * time.Second) // a master does not serve right after its start
+	time.Sleep(3 * time.Second) // skip the master's startup delay
 	l.StartTurn()
 	h.n.Reconfigure()
 	h.settle()
@@ -92,7 +92,7 @@ func (*fakeHost) Released()                   {}
 func (*fakeHost) Left(func(string) bool)      {}
 func (*fakeHost) Publish(_, _ []byte, _ bool) {}
 
-// settle runs turns of the loop until nodes.conf is written.
+// settle runs event-loop iterations until nodes.conf is written.
 func (h *fakeHost) settle() {
 	for again := true; again; again = !h.n.file.idle() {
 		synctest.Wait()
@@ -103,12 +103,12 @@ func (h *fakeHost) settle() {
 	}
 }
 
-// lead returns a sentinel's order to be the master of slots.
-func (h *fakeHost) lead(epoch int, slots string) string {
-	return fmt.Sprintf("LEAD c0ffee 1 %d %d %s", logEpoch(epoch), h.n.loop.TurnWall, slots)
+// leadCommand returns the CLUSTER LEAD subcommand that assigns slots to this node.
+func (h *fakeHost) leadCommand(epoch int, slots string) string {
+	return fmt.Sprintf("LEAD c0ffee 1 %d %d %s", assignedEpoch(epoch), h.n.loop.TurnWall, slots)
 }
 
-// fakeClient is a connection with the name of a sentinel.
+// fakeClient is a connection whose client name identifies it as a sentinel.
 type fakeClient struct {
 	Client
 	h     *fakeHost

@@ -8,29 +8,29 @@ import (
 	buswire "github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
-// busLink is a connection of the cluster bus, as the loop drives it.
+// busLink is a non-blocking cluster bus connection driven by the event loop.
 type busLink struct {
 	node *Node
 	link *cluster.Link
 	conn netpoll.Conn
 
-	in []byte // the beginning of a packet
+	in []byte // partially received packet
 
-	// What has to be written. Messages wait until everything else has gone, so that they never
-	// make a node look dead.
-	writing   []byte // was begun
+	// Output queues. Control packets take priority over Pub/Sub messages, so that heavy publishing
+	// cannot delay heartbeats.
+	writing   []byte // unwritten rest of the current batch
 	packets   [][]byte
 	messages  [][]byte
 	queued    int
 	wantWrite bool
-	isQueued  bool // in bus.toWrite
+	isQueued  bool // whether the link is in bus.toWrite
 	closed    bool
 }
 
-// busWrite is how much goes to the socket at once, or is taken from it.
-const busWrite = 64 << 10
+// busIOSize is the size in bytes of the read buffer and of a write batch.
+const busIOSize = 64 << 10
 
-// Handle handles an event of the poller whose owner is a connection of the bus.
+// Handle processes a poller event for a cluster bus connection.
 func Handle(ev *netpoll.Event) {
 	b := ev.Owner.(*busLink)
 	if ev.Writable && !b.closed {
@@ -41,27 +41,27 @@ func Handle(ev *netpoll.Event) {
 	}
 }
 
-// read takes what has arrived, once, and handles the whole packets in it.
+// read does one socket read and handles all complete packets.
 func (b *busLink) read() {
 	n := b.node
-	size, err := b.conn.Read(n.bus.in)
+	size, err := b.conn.Read(n.bus.readBuf)
 	if err != nil {
 		if !errors.Is(err, netpoll.ErrAgain) {
-			b.lost()
+			b.fail()
 		}
 		return
 	}
-	buf := n.bus.in[:size]
+	buf := n.bus.readBuf[:size]
 	if len(b.in) > 0 {
 		b.in = append(b.in, buf...)
 		buf = b.in
 	}
-	used, err := b.handle(buf)
+	used, err := b.handlePackets(buf)
 	switch {
 	case b.closed:
 	case err != nil:
 		n.log.Warn().Err(err).Msgf("Bad message length or signature received on the cluster bus from %s", b.conn.RemoteAddr())
-		b.lost()
+		b.fail()
 	case used == len(buf):
 		b.in = nil
 	case len(b.in) > 0:
@@ -71,57 +71,59 @@ func (b *busLink) read() {
 	}
 }
 
-// handle takes whole packets from buf and returns how many bytes they had. An error means that
-// no more can be understood.
-func (b *busLink) handle(buf []byte) (used int, err error) {
+// handlePackets processes the complete packets in buf and returns the number of bytes consumed. An
+// error means that framing is lost and the link must be closed.
+func (b *busLink) handlePackets(buf []byte) (used int, err error) {
 	for !b.closed && len(buf)-used >= buswire.HeadBytes {
-		length, err := buswire.Length(buf[used:], b.messageMost())
+		length, err := buswire.Length(buf[used:], b.maxMessageSize())
 		if err != nil {
 			return used, err
 		}
 		if len(buf)-used < length {
 			break
 		}
-		b.packet(buf[used : used+length])
+		b.handlePacket(buf[used : used+length])
 		used += length
 	}
 	return used, nil
 }
 
-// messageMost is how long a message may be. Somebody who is no node that we know gets little memory.
-func (b *busLink) messageMost() int {
-	most := int(b.node.cfg.ProtoMaxBulkLen)
+// maxMessageSize returns the limit in bytes for a Pub/Sub payload. Unidentified peers are limited to 1
+// MiB.
+func (b *busLink) maxMessageSize() int {
+	limit := int(b.node.cfg.ProtoMaxBulkLen)
 	if b.link.Node == nil {
-		return min(most, 1<<20)
+		return min(limit, 1<<20)
 	}
-	return most
+	return limit
 }
 
-// packet handles one. What cannot be understood is ignored, as other versions may know more.
-func (b *busLink) packet(bytes []byte) {
+// handlePacket authenticates, decodes and processes one packet. Undecodable packets are skipped for
+// forward compatibility.
+func (b *busLink) handlePacket(bytes []byte) {
 	n := b.node
 	if secret := n.cfg.ClusterSecret; secret != "" && !buswire.Sealed(bytes, []byte(secret)) {
-		n.warnStranger(b)
-		b.lost()
+		n.warnUnauthenticated(b)
+		b.fail()
 		return
 	}
 	p, err := buswire.Parse(bytes)
 	if err != nil {
 		if !errors.Is(err, buswire.ErrUnknown) {
-			n.log.Warn().Err(err).Msgf("A packet of the cluster bus from %s makes no sense", b.conn.RemoteAddr())
+			n.log.Warn().Err(err).Msgf("Ignoring a malformed cluster bus packet from %s", b.conn.RemoteAddr())
 		}
 		return
 	}
-	if n.bus.deaf && int(p.Type) == n.bus.deafTo {
+	if n.bus.dropPackets && int(p.Type) == n.bus.dropType {
 		return
 	}
 	n.Received(b.link, p, n.now())
-	n.step() // p is only valid as long as the bytes are
+	n.step() // run the actions now, since p aliases the read buffer
 }
 
 // send queues a packet. The bytes may be shared with other links.
 func (b *busLink) send(packet []byte, message bool) {
-	if b.closed { // by an earlier packet of the same decision
+	if b.closed { // an earlier send in the same batch of actions closed the link
 		return
 	}
 	if message {
@@ -129,7 +131,7 @@ func (b *busLink) send(packet []byte, message bool) {
 	} else {
 		b.packets = append(b.packets, packet)
 	}
-	b.count(len(packet))
+	b.addQueued(len(packet))
 	if limit := b.node.cfg.ClusterLinkSendbufLimit; limit > 0 && uint64(b.queued) > limit {
 		b.node.log.Warn().Msgf("Freeing cluster link to %s: it exceeds cluster-link-sendbuf-limit", b.conn.RemoteAddr())
 		b.close()
@@ -142,13 +144,13 @@ func (b *busLink) send(packet []byte, message bool) {
 	}
 }
 
-// count notes that more bytes wait, or fewer.
-func (b *busLink) count(bytes int) {
+// addQueued adjusts the unsent byte counts of the link and the bus.
+func (b *busLink) addQueued(bytes int) {
 	b.queued += bytes
 	b.node.bus.queued += bytes
 }
 
-// flush writes what the socket takes, and asks to be told when it takes more.
+// flush writes as much as the socket accepts, and polls for writability if output remains.
 func (b *busLink) flush() {
 	for b.queued > 0 {
 		if len(b.writing) == 0 {
@@ -156,11 +158,11 @@ func (b *busLink) flush() {
 		}
 		n, err := b.conn.Write(b.writing)
 		if err != nil && !errors.Is(err, netpoll.ErrAgain) {
-			b.lost()
+			b.fail()
 			return
 		}
 		b.writing = b.writing[n:]
-		b.count(-n)
+		b.addQueued(-n)
 		if err != nil || len(b.writing) > 0 {
 			break
 		}
@@ -171,8 +173,8 @@ func (b *busLink) flush() {
 	}
 }
 
-// refill takes the next packets, some at a time: a whole queue of messages would be in the way
-// of what comes meanwhile.
+// refill moves the next batch of packets to b.writing. Batches are bounded so that queued Pub/Sub
+// messages do not block new control packets.
 func (b *busLink) refill() {
 	queue := &b.packets
 	if len(*queue) == 0 {
@@ -180,7 +182,7 @@ func (b *busLink) refill() {
 	}
 	taken := 0
 	b.writing = nil
-	for taken < len(*queue) && (taken == 0 || len(b.writing)+len((*queue)[taken]) <= busWrite) {
+	for taken < len(*queue) && (taken == 0 || len(b.writing)+len((*queue)[taken]) <= busIOSize) {
 		if taken == 0 {
 			b.writing = (*queue)[0]
 		} else {
@@ -193,8 +195,8 @@ func (b *busLink) refill() {
 	}
 }
 
-// lost ends a connection that is of no use, and tells the State.
-func (b *busLink) lost() {
+// fail closes a broken link and reports it to the State.
+func (b *busLink) fail() {
 	if !b.closed {
 		b.close()
 		b.node.Lost(b.link, b.node.now())
@@ -203,7 +205,7 @@ func (b *busLink) lost() {
 
 func (b *busLink) close() {
 	b.closed = true
-	b.count(-b.queued)
+	b.addQueued(-b.queued)
 	b.packets, b.messages, b.writing, b.in = nil, nil, nil, nil
 	b.conn.Close()
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/vedette-ha/vedette/server/cluster"
 )
 
-// Measures is what metrics show of the cluster, in the form of INFO: the text of CLUSTER INFO, and what
-// that does not count.
+// Measures returns the cluster metrics in INFO format: the CLUSTER INFO fields plus some extra
+// counters.
 func (n *Node) Measures() []byte {
 	open, failed := 0, 0
 	for i := range slot.Count {
@@ -21,5 +21,5 @@ func (n *Node) Measures() []byte {
 		}
 	}
 	return info.Append([]byte(n.Info()), "cluster_slots_open", open, "cluster_nodes_failed", failed, "cluster_links", len(n.Links()),
-		"cluster_failovers", n.takeovers)
+		"cluster_failovers", n.promotions)
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/vedette-ha/vedette/server/loop"
 )
 
-// Node is this server as a node of a cluster. Package cluster decides; here is what carries it out.
+// Node is the cluster component of a server. It executes the actions of the embedded cluster.State.
 type Node struct {
 	*cluster.State // nil before [Node.Open]
 
@@ -29,48 +29,50 @@ type Node struct {
 
 	file nodesFile
 	bus  bus
-	// held are the slots that were served here when somebody looked last.
-	held buswire.Slots
-	// outdated are the slots whose keys are being deleted, and untold those of them that replicas
-	// do not know of; see deleteSlots.
-	outdated, untold []int
-	wasStaged        map[int]bool // the previous state of untold slots; see undoUntold
-	moves            moves
-	// exported are the slots whose handover our master has begun, until it deletes their keys.
+	// shardSlots holds our shard's slots as of the last call to releaseSlots.
+	shardSlots buswire.Slots
+	// outdated lists the slots whose stale keys are being deleted. unpropagated is the subset not yet
+	// announced to the replicas. See deleteSlots.
+	outdated, unpropagated []int
+	wasStaged              map[int]bool // previous state of each unpropagated slot; see undoUnpropagated
+	migration              migrationState
+	// exported holds the slots that our master has started to hand over but whose keys it has not yet
+	// deleted.
 	exported buswire.Slots
-	// imported are the slots that our master has taken recently; see settleImports.
+	// imported holds the slots that our master imported recently; see expireImports.
 	imported   buswire.Slots
 	importedAt time.Time
-	// migrating holds the target's ID for each MIGRATING slot, as the replication stream has it.
+	// migrating maps each MIGRATING slot to its target's ID, as last recorded in the replication
+	// stream.
 	migrating map[int]string
 	// gateSince is when the timeout of the startup gate began.
 	gateSince time.Time
-	demotion  *followOrder // see retryDemotion
-	// sentinels are those that have published a hello here, the most recent last.
-	sentinels []heardSentinel
-	// takeovers counts how often this server, a replica, became the master of its shard.
-	takeovers int
+	demotion  *followCommand // see retryDemotion
+	// sentinels lists the senders of hello messages, most recent last.
+	sentinels []knownSentinel
+	// promotions counts how many times this node was promoted to master of its shard.
+	promotions int
 	// rolePending is set while replication lags behind the role in State; see deferRole.
 	rolePending bool
 	former      formerSlots
 	resave      resave
 }
 
-// tick is how often the state of the cluster is looked at.
-const tick = 100 * time.Millisecond
+// tickInterval is the period of the cluster's timer tasks.
+const tickInterval = 100 * time.Millisecond
 
-// New makes the node of a server. Only its commands may be used before [Node.Open]; they refuse
-// everybody unless cluster-enabled says yes.
+// New returns the cluster component of a server. Before [Node.Open], only its commands may be used;
+// they return an error unless cluster-enabled is set.
 func New(host Host, cfg *config.Config, log *zerolog.Logger, l *loop.Loop, space *keyspace.Space, repl *replication.Node) *Node {
 	return &Node{host: host, cfg: cfg, log: log, loop: l, space: space, repl: repl, migrating: map[int]string{}, wasStaged: map[int]bool{}}
 }
 
-// newID returns the name of a node or of a move.
+// newID returns a random ID for a node, shard or migration.
 func newID() string { return string(replication.NewReplID()) }
 
-// Open reads nodes.conf, or begins a new one.
+// Open loads nodes.conf, creating it if necessary.
 func (n *Node) Open() error {
-	n.bus.dials, n.bus.in = make(map[*cluster.Link]context.CancelFunc), make([]byte, busWrite)
+	n.bus.dials, n.bus.readBuf = make(map[*cluster.Link]context.CancelFunc), make([]byte, busIOSize)
 	conf, err := n.clusterConfig()
 	if err != nil {
 		return err
@@ -86,7 +88,7 @@ func (n *Node) Open() error {
 		return err
 	}
 	if m := n.Myself().Master; m != nil && m.IP != "" {
-		n.cfg.ReplicaOf = n.masterAddr(m) // the server follows it as if the configuration said so
+		n.cfg.ReplicaOf = n.masterAddr(m) // start as if replicaof were configured
 	}
 	n.releaseSlots()
 	return nil
@@ -101,28 +103,30 @@ func (n *Node) usableOffset() int64 {
 	return int64(n.repl.Stream().Offset())
 }
 
-// Start begins what only makes sense with the data set there.
+// Start begins accepting bus connections and running periodic tasks. Call it once the dataset is
+// loaded.
 func (n *Node) Start() error {
-	if err := n.adoptData(); err != nil {
+	if err := n.reconcileSlotsWithData(); err != nil {
 		return err
 	}
 	n.bus.serving = true
-	n.loop.Every(func() time.Duration { return tick }, func() {
+	n.loop.Every(func() time.Duration { return tickInterval }, func() {
 		n.Tick(n.now())
 		n.retryDemotion()
 		n.step()
-		n.heedLog()
-		n.callSentinels()
+		n.applySentinelDecision()
+		n.alertIfRequestPending()
 		n.listPredecessors()
 		n.recordLineage()
 		n.updateGate()
 		n.replicateAllMigrating()
-		n.settleImports()
+		n.expireImports()
 	})
 	return nil
 }
 
-// EndTurn does what has become due in a turn of the loop, and writes to the other nodes.
+// EndTurn runs deferred work and flushes the bus links. Call it at the end of each event-loop
+// iteration.
 func (n *Node) EndTurn() {
 	n.applyPendingRole()
 	n.expireRedirects()
@@ -130,38 +134,38 @@ func (n *Node) EndTurn() {
 	n.flushLinks()
 }
 
-// now is the time of this turn.
+// now returns the cached wall-clock time of this event-loop iteration.
 func (n *Node) now() time.Time { return time.UnixMilli(n.loop.TurnWall) }
 
-// step brings the state up to date after a change, and does what it asks for.
+// step advances the state machine and executes its actions until none remain.
 func (n *Node) step() {
 	n.Turn(n.now())
 	for actions := n.Take(); len(actions) > 0; actions = n.Take() {
 		for _, a := range actions {
-			n.do(a)
+			n.execute(a)
 		}
 	}
 }
 
-func (n *Node) do(a cluster.Action) {
+func (n *Node) execute(a cluster.Action) {
 	switch a := a.(type) {
 	case cluster.Send:
 		n.send(a)
 	case cluster.Dial:
 		n.dial(a)
 	case cluster.HangUp:
-		n.hangUp(a.Link)
+		n.closeLink(a.Link)
 	case cluster.Deliver:
 		n.host.Publish(a.Channel, a.Message, a.Sharded)
 	case cluster.Save:
 		n.file.save(a.Text)
 		n.releaseSlots()
 	case cluster.Note:
-		n.file.note(a.Text)
+		n.file.appendAsync(a.Text)
 	case cluster.Follow:
-		n.follow(a.Master)
+		n.becomeReplicaOf(a.Master)
 	case cluster.Lead:
-		n.lead()
+		n.becomeMaster()
 	case cluster.PauseWrites:
 		n.pauseWrites(a.Until)
 	case cluster.ResumeWrites:
@@ -183,14 +187,14 @@ func (n *Node) do(a cluster.Action) {
 	}
 }
 
-// releaseSlots notices which slots are not served here any more. Who listens to their channels
-// or watches their keys would not hear of what happens to them elsewhere.
+// releaseSlots detects slots that our shard has lost and notifies the server. Clients that subscribe,
+// block or WATCH in those slots would otherwise miss changes on the new owner.
 func (n *Node) releaseSlots() {
-	left := n.held.Without(n.Held())
-	if n.bus.serving && len(n.Held().Without(&n.held)) > 0 {
+	left := n.shardSlots.Without(n.Held())
+	if n.bus.serving && len(n.Held().Without(&n.shardSlots)) > 0 {
 		n.resave.gained = true
 	}
-	n.held = *n.Held()
+	n.shardSlots = *n.Held()
 	if len(left) > 0 {
 		n.resave.lostAt = n.loop.Now()
 		n.host.Left(func(name string) bool {

@@ -14,20 +14,19 @@ import (
 	buswire "github.com/vedette-ha/vedette/server/cluster/wire"
 )
 
-// The keys of slots that another master took are hidden at once, and deleted little by little.
-// Replicas hear of both in the replication stream, so whoever takes this server's place, this
-// server after a restart too, finishes it.
+// When another master takes a slot, its local keys are hidden immediately and deleted incrementally.
+// Both steps are propagated, so that a promoted replica or a restarted master can finish the deletion.
 
 const (
-	// deleteSlice is how long keys of lost slots are deleted in one turn.
-	deleteSlice = time.Millisecond
-	// deleteAtOnce is how many of them are deleted between two looks at the clock.
-	deleteAtOnce = 32
-	// deletePause is how long to wait while writes are held back.
-	deletePause = 10 * time.Millisecond
+	// deleteTimeSlice is the time budget for deleting stale keys in one event-loop iteration.
+	deleteTimeSlice = time.Millisecond
+	// deleteBatchSize is the number of keys deleted between clock checks.
+	deleteBatchSize = 32
+	// deleteRetryDelay is the retry interval while writes are paused.
+	deleteRetryDelay = 10 * time.Millisecond
 )
 
-// deleteSlots begins to delete the keys of slots that another master took.
+// deleteSlots hides the keys of lost slots and schedules their incremental deletion.
 func (n *Node) deleteSlots(slots []int) {
 	db := n.space.DB(0)
 	for _, slot := range slots {
@@ -36,58 +35,59 @@ func (n *Node) deleteSlots(slots []int) {
 		}
 		db.OutdateSlot(slot)
 	}
-	n.untold = append(n.untold, slots...)
-	goesOn := len(n.outdated) > 0
-	if n.outdated = append(n.outdated, slots...); !goesOn && len(slots) > 0 {
-		n.loop.After(0, n.deleteSome)
+	n.unpropagated = append(n.unpropagated, slots...)
+	running := len(n.outdated) > 0
+	if n.outdated = append(n.outdated, slots...); !running && len(slots) > 0 {
+		n.loop.After(0, n.deleteStep)
 	}
 }
 
-// A PING in the replication stream and the append-only file can have a message that begins so, and
-// names slots of which the keys are old, come from another node, or have come. Redis takes it for any
-// other PING.
+// Prefixes of the slot control messages in the replication stream and the AOF. They mark slots as
+// stale, staged for import, revealed after import, and so on. Each is sent as the argument of a PING,
+// which Redis ignores.
 const (
-	outdatedMark = "outdated slots "
-	stagedMark   = "staged slots "
-	shownMark    = "shown slots "
-	promiseMark  = "slots that may be taken by epoch " // 7 0-99
-	exportMark   = "exported slots "                   // their handover has begun
-	ownerMark    = "slots owned by "                   // ID 7 0-99
+	outdatedPrefix = "outdated slots "
+	stagedPrefix   = "staged slots "
+	revealedPrefix = "shown slots "
+	promisePrefix  = "slots that may be taken by epoch " // followed by an epoch and slots
+	exportPrefix   = "exported slots "                   // the handover of these slots has begun
+	ownerPrefix    = "slots owned by "                   // followed by a node ID, an epoch and slots
 )
 
-// tellOutdated lets replicas hide the keys, too. Those that come later in the stream are new. It names the
-// owners first: a replica that is promoted before it hears of them on the bus must not claim the empty slots.
-func (n *Node) tellOutdated() {
+// propagateOutdated tells the replicas to hide the stale keys; keys written later in the stream are
+// valid. It sends the new owners first, so that a replica promoted before it learns them from the bus
+// does not claim the empty slots.
+func (n *Node) propagateOutdated() {
 	byOwner := map[string][]int{}
-	for _, slot := range n.untold {
+	for _, slot := range n.unpropagated {
 		if owner := n.Owner(slot); owner != nil && owner != n.Myself() {
 			byOwner[owner.ID] = append(byOwner[owner.ID], slot)
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(byOwner)) {
-		n.tellSlots(fmt.Sprintf("%s%s %d ", ownerMark, id, n.Node(id).ConfigEpoch), byOwner[id])
+		n.propagateSlots(fmt.Sprintf("%s%s %d ", ownerPrefix, id, n.Node(id).ConfigEpoch), byOwner[id])
 	}
-	n.tellSlots(outdatedMark, n.untold)
-	n.untold = nil
+	n.propagateSlots(outdatedPrefix, n.unpropagated)
+	n.unpropagated = nil
 	clear(n.wasStaged)
 }
 
-// undoUntold reverts deleteSlots as far as it is not in the replication stream. A replica must be in the state that
-// its offset implies, because it may continue with a partial resynchronization.
-func (n *Node) undoUntold() {
+// undoUnpropagated reverts the effects of deleteSlots that are not yet in the replication stream. A
+// replica's state must match its offset, because it may do a partial resync.
+func (n *Node) undoUnpropagated() {
 	db := n.space.DB(0)
 	for slot, staged := range n.wasStaged {
 		if db.StageSlot(slot); !staged {
 			db.ShowSlot(slot)
 		}
 	}
-	n.untold = nil
+	n.unpropagated = nil
 	clear(n.wasStaged)
 }
 
-// leftBehind returns the slots whose keys the previous master has not deleted, although it has migrated them away,
-// or their source has overridden its claim.
-func (n *Node) leftBehind() (slots []int) {
+// leftoverSlots returns the slots with stale keys that the previous master did not get to delete: slots
+// that it exported, and imports that the source reclaimed.
+func (n *Node) leftoverSlots() (slots []int) {
 	for slot := range cluster.Slots {
 		if owner := n.Owner(slot); (n.exported.Has(slot) || n.imported.Has(slot)) && owner != nil && owner != n.Myself() && n.slotLen(slot) > 0 {
 			slots = append(slots, slot)
@@ -96,33 +96,35 @@ func (n *Node) leftBehind() (slots []int) {
 	return slots
 }
 
-// importSettles is how long after an import a connected replica would have heard that the source has overridden it.
-const importSettles = time.Minute
+// importGracePeriod is the time within which a connected replica would learn that the source reclaimed
+// an imported slot.
+const importGracePeriod = time.Minute
 
-// settleImports forgets imports that can no longer be overridden.
-func (n *Node) settleImports() {
+// expireImports clears n.imported once the source can no longer reclaim those slots.
+func (n *Node) expireImports() {
 	switch {
 	case n.importedAt.IsZero():
 	case !n.Up() || n.repl.LinkState() != replication.LinkConnected:
 		n.importedAt = n.loop.Now()
-	case n.loop.Now().Sub(n.importedAt) > importSettles:
+	case n.loop.Now().Sub(n.importedAt) > importGracePeriod:
 		n.imported, n.importedAt = buswire.Slots{}, time.Time{}
 	}
 }
 
-// tellPromise lets replicas know that slots may be ours by this epoch the next moment.
-func (n *Node) tellPromise(c Client, epoch uint64) {
-	n.tellSlots(promiseMark+strconv.FormatUint(epoch, 10)+" ", c.InCluster().Receives.slots)
+// propagatePromise tells the replicas that this master is about to claim the imported slots in the
+// given epoch.
+func (n *Node) propagatePromise(c Client, epoch uint64) {
+	n.propagateSlots(promisePrefix+strconv.FormatUint(epoch, 10)+" ", c.InCluster().Receives.slots)
 	c.Wrote()
 }
 
-// Hear handles the message of a PING of our master, or of a file.
+// Hear applies a slot control message from a PING in the replication stream, the AOF or an RDB file.
 func (n *Node) Hear(message string) {
-	if text, ok := strings.CutPrefix(message, migratingMark); ok {
-		n.hearMigrating(text)
+	if text, ok := strings.CutPrefix(message, migratingPrefix); ok {
+		n.applyMigratingMessage(text)
 		return
 	}
-	if text, ok := strings.CutPrefix(message, promiseMark); ok {
+	if text, ok := strings.CutPrefix(message, promisePrefix); ok {
 		epoch, slots, _ := strings.Cut(text, " ")
 		if by, err := strconv.ParseUint(epoch, 10, 63); err == nil {
 			taken, _ := cluster.ParseSlots(slots)
@@ -130,7 +132,7 @@ func (n *Node) Hear(message string) {
 		}
 		return
 	}
-	if text, ok := strings.CutPrefix(message, ownerMark); ok {
+	if text, ok := strings.CutPrefix(message, ownerPrefix); ok {
 		var id, ranges string
 		var epoch uint64
 		if _, err := fmt.Sscan(text, &id, &epoch, &ranges); err == nil {
@@ -142,8 +144,8 @@ func (n *Node) Hear(message string) {
 	db := n.space.DB(0)
 	outdate := func(slot int) { db.OutdateSlot(slot); n.exported.Remove(slot); n.imported.Remove(slot) }
 	show := func(slot int) { db.ShowSlot(slot); n.imported.Add(slot); n.importedAt = n.loop.Now() }
-	for mark, change := range map[string]func(slot int){outdatedMark: outdate, exportMark: n.exported.Add, stagedMark: db.StageSlot, shownMark: show} {
-		if text, ok := strings.CutPrefix(message, mark); ok {
+	for prefix, change := range map[string]func(slot int){outdatedPrefix: outdate, exportPrefix: n.exported.Add, stagedPrefix: db.StageSlot, revealedPrefix: show} {
+		if text, ok := strings.CutPrefix(message, prefix); ok {
 			slots, _ := cluster.ParseSlots(text)
 			for _, slot := range slots {
 				change(slot)
@@ -152,30 +154,31 @@ func (n *Node) Hear(message string) {
 	}
 }
 
-// deleteSome deletes as many of these keys as a turn has time for. Replicas delete them, too.
-func (n *Node) deleteSome() {
+// deleteStep runs deleteOutdated and reschedules itself until no stale keys remain.
+func (n *Node) deleteStep() {
 	n.deleteOutdated()
 	switch {
 	case len(n.outdated) == 0:
 	case !n.mayWrite():
-		n.loop.After(deletePause, n.deleteSome)
+		n.loop.After(deleteRetryDelay, n.deleteStep)
 	default:
-		n.loop.After(deleteSlice, n.deleteSome) // half the time is for others
+		n.loop.After(deleteTimeSlice, n.deleteStep) // use at most half of the event loop's time
 	}
 }
 
 // mayWrite reports whether the node may change the dataset and append to the replication stream.
 func (n *Node) mayWrite() bool { return !n.host.Paused() && !n.rolePending }
 
-// deleteOutdated does so, but not while writes are held back.
+// deleteOutdated deletes stale keys for one time slice and propagates the deletions. It does nothing
+// while writes are paused.
 func (n *Node) deleteOutdated() {
 	db := n.space.DB(0)
 	if !n.mayWrite() {
 		return
 	}
 	n.releaseSlots() // blocked clients get MOVED before their keys disappear
-	n.tellOutdated()
-	for more := n.loop.Within(deleteSlice); len(n.outdated) > 0 && more(); {
+	n.propagateOutdated()
+	for more := n.loop.Within(deleteTimeSlice); len(n.outdated) > 0 && more(); {
 		slot := n.outdated[0]
 		if !n.Outdated(slot) || db.SlotLen(slot) == 0 {
 			n.Deleted(slot)
@@ -186,12 +189,12 @@ func (n *Node) deleteOutdated() {
 			break
 		}
 		var keys [][]byte
-		db.SlotKeys(slot, deleteAtOnce, func(key []byte) { keys = append(keys, bytes.Clone(key)) })
+		db.SlotKeys(slot, deleteBatchSize, func(key []byte) { keys = append(keys, bytes.Clone(key)) })
 		n.host.Delete(keys)
 	}
 }
 
-// slotLen is how many keys a slot has here, without those that nobody sees.
+// slotLen returns the number of visible keys in slot, which is 0 for a stale or staged slot.
 func (n *Node) slotLen(slot int) int {
 	if n.Outdated(slot) || n.space.DB(0).IsStaged(slot) {
 		return 0

@@ -10,8 +10,8 @@ func TestReplicaUndoesUnreplicatedDeletion(t *testing.T) {
 		h := newFakeHost(t, idA, false)
 		db := h.n.space.DB(0)
 		db.StageSlot(9000)
-		h.n.settleStaged([]int{9000}) // as after a restart during a migration
-		h.n.follow(h.n.Node(idA1))
+		h.n.resolveStaged([]int{9000}) // as after a restart during a migration
+		h.n.becomeReplicaOf(h.n.Node(idA1))
 		h.settle()
 		if !db.IsStaged(9000) || len(h.stream) > 0 {
 			t.Errorf("staged: %v, stream: %q", db.IsStaged(9000), h.stream)

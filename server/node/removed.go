@@ -6,12 +6,13 @@ import (
 	"github.com/vedette-ha/vedette/server/cluster"
 )
 
-// A node leaves its cluster by CLUSTER RESET. Clients with an old slot map still send it commands, and most of them
-// report -CLUSTERDOWN to the application. So it keeps redirecting them, until they have left or the node is reused.
+// A node leaves its cluster through CLUSTER RESET. Clients with a stale slot map still send it
+// commands, and most would surface -CLUSTERDOWN to the application. The node therefore keeps
+// redirecting them until the traffic stops or it is reused.
 
-// redirectIdle is how long after the last redirection the clients count as gone. It is limited because the
-// addresses get stale.
-const redirectIdle = 10 * time.Minute
+// redirectIdleTimeout is how long the former slot map is kept after its last use. It expires because
+// the addresses become stale.
+const redirectIdleTimeout = 10 * time.Minute
 
 // formerSlots is the slot map of the cluster that this node has left.
 type formerSlots struct {
@@ -19,7 +20,8 @@ type formerSlots struct {
 	usedAt time.Time
 }
 
-// slotsToRedirect returns what to keep across a reset.
+// slotsToRedirect returns the slot map to keep across CLUSTER RESET. It is empty if this node still
+// owns slots.
 func (n *Node) slotsToRedirect() formerSlots {
 	if n.Myself().SlotCount() > 0 {
 		return formerSlots{}
@@ -27,19 +29,20 @@ func (n *Node) slotsToRedirect() formerSlots {
 	return formerSlots{ranges: n.Ranges(), usedAt: n.loop.Now()}
 }
 
-// expireRedirects drops the former slot map when it must not be used any more.
+// expireRedirects drops the former slot map once it is idle or the node is reused.
 func (n *Node) expireRedirects() {
-	if n.former.ranges != nil && (!n.Outside() || n.loop.Now().Sub(n.former.usedAt) > redirectIdle) {
+	if n.former.ranges != nil && (!n.Outside() || n.loop.Now().Sub(n.former.usedAt) > redirectIdleTimeout) {
 		n.former = formerSlots{}
 	}
 }
 
-// refusalWithoutOwner is the error for a slot that no known node owns.
-func (n *Node) refusalWithoutOwner(c Client, number int) error {
+// unassignedSlotError returns MOVED if the former slot map has an owner for the slot, and CLUSTERDOWN
+// otherwise.
+func (n *Node) unassignedSlotError(c Client, number int) error {
 	for _, r := range n.former.ranges {
 		if r.First <= number && number <= r.Last && r.Owner.IP != "" {
 			n.former.usedAt = n.loop.Now()
-			return n.sendTo(c, "MOVED", number, r.Owner)
+			return n.redirectTo(c, "MOVED", number, r.Owner)
 		}
 	}
 	return errUnserved

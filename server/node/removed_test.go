@@ -21,16 +21,16 @@ func (c *fakeClient) wantRefusal(prefix string) {
 
 func TestRemovedNodeRedirects(t *testing.T) {
 	for name, end := range map[string]func(c *fakeClient){
-		"clients have left": func(*fakeClient) { time.Sleep(redirectIdle + time.Second) },
-		"it gets slots":     func(c *fakeClient) { c.want("ADDSLOTS 1", "+OK"); c.want("DELSLOTS 1", "+OK") },
-		"it is reset again": func(c *fakeClient) { c.want("RESET", "+OK") },
+		"idle timeout":   func(*fakeClient) { time.Sleep(redirectIdleTimeout + time.Second) },
+		"slots assigned": func(c *fakeClient) { c.want("ADDSLOTS 1", "+OK"); c.want("DELSLOTS 1", "+OK") },
+		"second reset":   func(c *fakeClient) { c.want("RESET", "+OK") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := newFakeHost(t, idA1, false).client()
 				c.want("RESET HARD", "+OK")
 				for range 3 {
-					time.Sleep(redirectIdle / 2)
+					time.Sleep(redirectIdleTimeout / 2)
 					c.wantRefusal("MOVED 12182 127.0.0.1:7001")
 				}
 				end(c)

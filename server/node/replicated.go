@@ -7,8 +7,8 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 )
 
-// withReplicated adds to the rows what they do when a Valkey master propagates them. Outside cluster mode
-// that is nothing.
+// withReplicated adds handling for the CLUSTER subcommands that a Valkey master propagates to its
+// replicas. Outside cluster mode they are ignored.
 func (n *Node) withReplicated(rows []command.Row) {
 	for i := range rows {
 		var replicated func(args [][]byte)
@@ -34,8 +34,8 @@ func (n *Node) withReplicated(rows []command.Row) {
 	}
 }
 
-// replicatedSetSlot notes which slots the master migrates, to continue after a failover. A new owner is
-// learned from the bus.
+// replicatedSetSlot records the master's MIGRATING state, so that the migration can continue after a
+// failover. Ownership changes are learned from the bus.
 func (n *Node) replicatedSetSlot(args [][]byte) {
 	slot, err := slotArg(args[0])
 	if err != nil {
@@ -51,7 +51,7 @@ func (n *Node) replicatedSetSlot(args [][]byte) {
 // replicatedFailover handles FORCE REPLICAID id, by which a master that shuts down chooses its successor.
 func (n *Node) replicatedFailover(args [][]byte) {
 	chosen := len(args) == 3 && resp.Is(args[1], "REPLICAID") && string(args[2]) == n.Myself().ID
-	live := n.repl.LinkState() == replication.LinkConnected // not an append-only file
+	live := n.repl.LinkState() == replication.LinkConnected // false during AOF replay
 	if !chosen || !live || !n.VotesDecide() {
 		return
 	}

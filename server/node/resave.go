@@ -8,10 +8,10 @@ import "time"
 // resaveDelay is how long a shard that has lost slots waits for further migrations, and for the target's save.
 const resaveDelay = 2 * time.Second
 
-// resave is why the RDB file does not match the slots of this shard.
+// resave tracks the slot changes that make the RDB file out of date.
 type resave struct {
 	gained bool
-	lostAt time.Time // zero: no slot has left
+	lostAt time.Time // when a slot was last lost; zero if none
 }
 
 // TakeResave reports whether a snapshot should start now because slots have migrated. The caller must start it.
@@ -21,7 +21,7 @@ func (n *Node) TakeResave() bool {
 		r.gained = false
 		return true
 	}
-	if r.lostAt.IsZero() || n.loop.Now().Sub(r.lostAt) < resaveDelay || len(n.moves.queue)+len(n.outdated) > 0 {
+	if r.lostAt.IsZero() || n.loop.Now().Sub(r.lostAt) < resaveDelay || len(n.migration.queue)+len(n.outdated) > 0 {
 		return false
 	}
 	r.lostAt = time.Time{}

@@ -10,9 +10,9 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// What the cluster decides about this server's role and data.
+// This file applies cluster role changes to replication and to the dataset.
 
-// masterAddr is where a master is followed: over TLS if tls-replication says so.
+// masterAddr returns the address for replicating from m, using its TLS port if tls-replication is set.
 func (n *Node) masterAddr(m *cluster.Node) config.Endpoint {
 	port := m.Port
 	if tls := n.cfg.TLS; tls.Replication != tls.Cluster && m.OtherPort != 0 {
@@ -21,31 +21,31 @@ func (n *Node) masterAddr(m *cluster.Node) config.Endpoint {
 	return config.Endpoint{Host: m.IP, Port: port}
 }
 
-// follow makes this server a replica of m, wherever that is now.
-func (n *Node) follow(m *cluster.Node) {
-	n.undoUntold()
-	if !n.deferRole() && m.IP != "" { // else it comes again when the address is known
+// becomeReplicaOf starts replicating from m at its current address.
+func (n *Node) becomeReplicaOf(m *cluster.Node) {
+	n.undoUnpropagated()
+	if !n.deferRole() && m.IP != "" { // Follow is issued again once the address is known
 		at := n.masterAddr(m)
 		n.setMaster(at.Host, strconv.Itoa(at.Port))
 	}
 }
 
-// lead makes it a master, which finishes what the last one had begun to delete. One without slots has
-// left its shard.
-func (n *Node) lead() {
+// becomeMaster promotes this server and resumes the previous master's key deletions and migrations.
+// Without slots, the node has left its shard, which is not counted as a failover.
+func (n *Node) becomeMaster() {
 	if n.deferRole() {
 		return
 	}
 	if *n.Held() != (buswire.Slots{}) {
-		n.takeovers++
+		n.promotions++
 	}
 	n.setMaster("no", "one")
-	n.settleStaged(n.space.DB(0).StagedSlots())
-	slots := append(n.space.DB(0).OutdatedSlots(), n.leftBehind()...)
+	n.resolveStaged(n.space.DB(0).StagedSlots())
+	slots := append(n.space.DB(0).OutdatedSlots(), n.leftoverSlots()...)
 	n.exported, n.imported = buswire.Slots{}, buswire.Slots{}
 	n.Outdate(slots)
 	n.deleteSlots(slots)
-	n.reopen()
+	n.markForeignSlotsImporting()
 	n.resumeMigrating()
 }
 
@@ -61,33 +61,33 @@ func (n *Node) applyPendingRole() {
 	switch me := n.Myself(); {
 	case !n.rolePending:
 	case me.IsMaster():
-		n.lead()
+		n.becomeMaster()
 	case me.Master != nil:
-		n.follow(me.Master)
+		n.becomeReplicaOf(me.Master)
 	}
 }
 
-// Retire prepares the end of this server, and tells whether to wait for a replica that takes over.
+// Retire begins a graceful shutdown, and reports whether to wait for a failover to a replica.
 func (n *Node) Retire() bool {
 	n.Leave(n.now())
 	n.step()
 	return n.Retiring()
 }
 
-// Retiring reports whether that is still going on.
+// Retiring reports whether the failover started by Retire is still in progress.
 func (n *Node) Retiring() bool { return n.HandingOver(n.now()) }
 
 func (n *Node) setMaster(host, port string) {
 	if n.repl.Keeping() {
-		return // sentinels say whom it follows, by the orders of no-loss operation
+		return // in no-loss mode the sentinels set the master with NOLOSS commands
 	}
 	if _, err := n.repl.Replicaof([][]byte{[]byte(host), []byte(port)}, false, "cluster", n.loop.Now()); err != nil {
-		n.log.Warn().Err(err).Msgf("Cannot follow %s", net.JoinHostPort(host, port))
+		n.log.Warn().Err(err).Msgf("Cannot replicate from %s", net.JoinHostPort(host, port))
 	}
 	n.host.Replicate()
 }
 
-// pauseWrites holds writes back while a replica takes over, and keeps the offset where it is.
+// pauseWrites pauses writes and freezes the replication offset during a manual failover.
 func (n *Node) pauseWrites(until time.Time) {
 	n.repl.Hush(n.loop.Now().Add(until.Sub(n.now())))
 	n.host.PauseWrites(until)

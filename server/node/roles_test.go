@@ -8,7 +8,7 @@ import (
 	"github.com/vedette-ha/vedette/replication"
 )
 
-// beginLoad completes the replica's attempt to synchronize with a snapshot.
+// beginLoad completes the replica's handshake with a full sync, leaving it in the loading state.
 func (h *fakeHost) beginLoad() *replication.FullSync {
 	conn, _ := net.Pipe()
 	full := &replication.FullSync{Conn: &replication.MasterConn{Conn: conn}, ReplID: replication.NewReplID(), Offset: 100}

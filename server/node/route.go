@@ -13,8 +13,8 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// Serves reports whether a command may run here as far as slots go. It is all that the usual
-// command has to do with the cluster; false only means that [Node.Refusal] must have a look.
+// Serves is the routing fast path. It reports whether all keys of a command are in one slot that this
+// node serves. If it returns false, [Node.Refusal] decides.
 func (n *Node) Serves(cmd *command.Command, args [][]byte) bool {
 	w := &cmd.Slots
 	if w.First == 0 {
@@ -33,8 +33,8 @@ func (n *Node) Serves(cmd *command.Command, args [][]byte) bool {
 	return n.Route(number)&cluster.Serve != 0
 }
 
-// A redirection is why a command cannot run on this node, or not now. Unlike other errors it
-// is all that EXEC answers.
+// A redirection is a routing error, such as MOVED, ASK, TRYAGAIN or CLUSTERDOWN. Unlike other errors,
+// it replaces the entire EXEC reply.
 type redirection struct {
 	reply  *resp.Error
 	reason redirectReason
@@ -43,8 +43,8 @@ type redirection struct {
 type redirectReason int
 
 const (
-	slotElsewhere redirectReason = iota // or nowhere, or not whole
-	slotsDiffer
+	slotElsewhere redirectReason = iota // also for unassigned and partly migrated slots
+	crossSlot
 	clusterDown
 	clusterReadOnly
 )
@@ -52,59 +52,60 @@ const (
 func (r redirection) Error() string { return r.reply.Error() }
 func (r redirection) Unwrap() error { return r.reply }
 
-// IsRedirection reports whether an error is one.
+// IsRedirection reports whether err is a cluster routing error.
 func IsRedirection(err error) bool { return errors.As(err, new(redirection)) }
 
-// The texts are Redis's.
+// Routing errors. Except for errOutdated, the texts match Redis.
 var (
 	errUnserved  = redirection{resp.Errorf("CLUSTERDOWN Hash slot not served"), slotElsewhere}
-	errCrossSlot = redirection{resp.Errorf("CROSSSLOT Keys in request don't hash to the same slot"), slotsDiffer}
+	errCrossSlot = redirection{resp.Errorf("CROSSSLOT Keys in request don't hash to the same slot"), crossSlot}
 	errDown      = redirection{resp.Errorf("CLUSTERDOWN The cluster is down"), clusterDown}
 	errDownRead  = redirection{resp.Errorf("CLUSTERDOWN The cluster is down and only accepts read commands"), clusterReadOnly}
-	errOutdated  = redirection{resp.Errorf("TRYAGAIN Old keys of this slot are still being deleted"), slotElsewhere}
+	errOutdated  = redirection{resp.Errorf("TRYAGAIN Stale keys of this slot are still being deleted"), slotElsewhere}
 	errTryAgain  = redirection{resp.Errorf("TRYAGAIN Multiple keys request during rehashing of slot"), slotElsewhere}
 )
 
-// Request is what a command, or all of a transaction, has to do with slots.
+// Request describes a command or a whole transaction for slot routing.
 type Request struct {
-	Words    [][]byte // keys, or channels
-	Channels bool     // they are channels
-	Migrates bool     // it is MIGRATE
+	Words    [][]byte // keys or shard channels
+	Channels bool     // Words holds shard channels
+	Migrates bool     // the command is MIGRATE
 	Writes   bool
-	Asks     bool // ASKING was sent before, or is part of the command
+	Asks     bool // preceded by ASKING, or the command implies it
 }
 
-// differs reports whether the words are in several slots.
-func (q *Request) differs() bool {
+// isCrossSlot reports whether the keys hash to more than one slot.
+func (q *Request) isCrossSlot() bool {
 	first := slot.Of(q.Words[0])
-	return slices.ContainsFunc(q.Words[1:], func(word []byte) bool { return slot.Of(word) != first })
+	return slices.ContainsFunc(q.Words[1:], func(key []byte) bool { return slot.Of(key) != first })
 }
 
-// Refusal is why a command may not run that Serves has left to it; nil if it may.
+// Refusal is the routing slow path, used when Serves returns false. It returns the redirect or error
+// for q, or nil if q may execute locally.
 func (n *Node) Refusal(c Client, q *Request) error {
 	if len(q.Words) == 0 {
 		return nil
 	}
 	if r := c.InCluster().Receives; r != nil {
-		return r.refusal(q)
+		return r.checkRequest(q)
 	}
 	number := slot.Of(q.Words[0])
 	owner := n.Owner(number)
 	switch {
 	case owner == nil:
-		return n.refusalWithoutOwner(c, number)
-	case q.differs():
+		return n.unassignedSlotError(c, number)
+	case q.isCrossSlot():
 		return errCrossSlot
 	}
-	if err := n.refusalWhileDown(q); err != nil {
+	if err := n.checkClusterDown(q); err != nil {
 		return err
 	}
 	if !q.Channels && (n.Outdated(number) || n.space.DB(0).IsOutdated(number)) && n.Held().Has(number) {
 		return errOutdated
 	}
 	if !q.Channels && n.Holds(number) {
-		if n.moves.late {
-			return errSlotLate
+		if n.migration.pauseExpired {
+			return errPauseExpired
 		}
 		return ErrHeld
 	}
@@ -113,12 +114,12 @@ func (n *Node) Refusal(c Client, q *Request) error {
 		if q.Migrates {
 			return nil
 		}
-		here, several := q.stored(n.space.DB(0))
+		existing, several := q.countExisting(n.space.DB(0))
 		switch {
-		case to != nil && here == len(q.Words), from != nil && q.Asks && (!several || here == len(q.Words)):
+		case to != nil && existing == len(q.Words), from != nil && q.Asks && (!several || existing == len(q.Words)):
 			return nil
-		case to != nil && here == 0:
-			return n.sendTo(c, "ASK", number, to)
+		case to != nil && existing == 0:
+			return n.redirectTo(c, "ASK", number, to)
 		case to != nil, from != nil && q.Asks:
 			return errTryAgain
 		}
@@ -127,11 +128,12 @@ func (n *Node) Refusal(c Client, q *Request) error {
 	if owner == me || owner == me.Master && !q.Writes && (c.InCluster().ReadsReplica || q.Channels) {
 		return nil
 	}
-	return n.sendTo(c, "MOVED", number, owner)
+	return n.redirectTo(c, "MOVED", number, owner)
 }
 
-// refusalWhileDown is why nothing is answered, or only reads are, while slots are missing.
-func (n *Node) refusalWhileDown(q *Request) error {
+// checkClusterDown returns CLUSTERDOWN if the cluster is down and the configuration does not allow q in
+// that state.
+func (n *Node) checkClusterDown(q *Request) error {
 	cfg := n.cfg
 	switch {
 	case n.Up(), q.Channels && cfg.ClusterShardPubsubDown:
@@ -144,25 +146,26 @@ func (n *Node) refusalWhileDown(q *Request) error {
 	return nil
 }
 
-// stored is how many of the keys are here, and whether there is more than one of them.
-func (q *Request) stored(db *keyspace.DB) (here int, several bool) {
+// countExisting returns how many of the keys exist in db, and whether q names more than one distinct
+// key.
+func (q *Request) countExisting(db *keyspace.DB) (existing int, several bool) {
 	for _, key := range q.Words {
-		if _, there := db.Peek(key); there {
-			here++
+		if _, ok := db.Peek(key); ok {
+			existing++
 		}
 		several = several || string(key) != string(q.Words[0])
 	}
-	return here, several
+	return existing, several
 }
 
-// sendTo is the error that sends a client to another node.
-func (n *Node) sendTo(c Client, word string, number int, to *cluster.Node) error {
+// redirectTo returns a MOVED or ASK error that points to the given node.
+func (n *Node) redirectTo(c Client, kind string, number int, to *cluster.Node) error {
 	host, port := n.endpointOf(c, to)
-	return redirection{resp.NewError(fmt.Sprintf("%s %d %s:%d", word, number, host, port)), slotElsewhere}
+	return redirection{resp.NewError(fmt.Sprintf("%s %d %s:%d", kind, number, host, port)), slotElsewhere}
 }
 
-// endpointOf is where a client finds a node: as cluster-preferred-endpoint-type says, and with
-// TLS if that is how the client came.
+// endpointOf returns the address to advertise to client c for a node. It honors
+// cluster-preferred-endpoint-type, and uses the TLS port if c uses TLS.
 func (n *Node) endpointOf(c Client, to *cluster.Node) (host string, port int) {
 	switch n.cfg.ClusterEndpointType {
 	case config.EndpointIP:
@@ -178,8 +181,8 @@ func (n *Node) endpointOf(c Client, to *cluster.Node) (host string, port int) {
 	return host, port
 }
 
-// InScript is what a script is told for the refusal of one of its commands; nil if that is no
-// redirection.
+// InScript converts a routing error to the error that a script receives. It returns nil for any other
+// error.
 func InScript(refusal error) error {
 	var r redirection
 	switch {
@@ -193,7 +196,8 @@ func InScript(refusal error) error {
 	return resp.Errorf("ERR Script attempted to access a non local key in a cluster node")
 }
 
-// RefusalOfWait is why a client must stop waiting for keys: their slot has left. nil if it may go on.
+// RefusalOfWait returns the error with which to unblock a client whose slot is no longer served here,
+// or nil if it may stay blocked.
 func (n *Node) RefusalOfWait(c Client, q *Request) error {
 	if len(q.Words) == 0 {
 		return nil
@@ -202,7 +206,7 @@ func (n *Node) RefusalOfWait(c Client, q *Request) error {
 	if n.Importing(number) != nil {
 		return nil
 	}
-	if err := n.refusalWhileDown(q); err != nil {
+	if err := n.checkClusterDown(q); err != nil {
 		return err
 	}
 	switch owner := n.Owner(number); owner {
@@ -211,6 +215,6 @@ func (n *Node) RefusalOfWait(c Client, q *Request) error {
 	case n.Myself():
 		return nil
 	default:
-		return n.sendTo(c, "MOVED", number, owner)
+		return n.redirectTo(c, "MOVED", number, owner)
 	}
 }

@@ -80,15 +80,15 @@ func TestLostSlotIsHiddenThenDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newFakeHost(t, idA, true)
 		c := h.client()
-		c.want(h.lead(1, "0-8191"), "+OK")
+		c.want(h.leadCommand(1, "0-8191"), "+OK")
 		h.set("{b}lost", "{f}kept") // slots 3300 and 3168
-		c.send(h.lead(3, "0-3299,3301-8191"))
+		c.send(h.leadCommand(3, "0-3299,3301-8191"))
 		if count := h.n.slotLen(3300); count != 0 {
 			t.Errorf("%d keys of the lost slot are visible", count)
 		}
 		time.Sleep(time.Second)
 		h.settle()
-		if want := []string{outdatedMark + "3300", "DEL {b}lost"}; !slices.Equal(h.stream, want) || h.n.space.DB(0).Len() != 1 {
+		if want := []string{outdatedPrefix + "3300", "DEL {b}lost"}; !slices.Equal(h.stream, want) || h.n.space.DB(0).Len() != 1 {
 			t.Errorf("replicas got %q, want %q; %d keys remain", h.stream, want, h.n.space.DB(0).Len())
 		}
 	})

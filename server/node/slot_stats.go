@@ -16,7 +16,7 @@ func (n *Node) cmdSlotStats(ctx *command.Ctx) (err error) {
 	var slots []int
 	switch args := ctx.Args[2:]; {
 	case resp.Is(args[0], "SLOTSRANGE") && len(args) == 3:
-		slots, err = rangesOf(args[1:])
+		slots, err = parseSlotRanges(args[1:])
 		slots = slices.DeleteFunc(slots, n.ofOtherShard)
 	case resp.Is(args[0], "ORDERBY"):
 		slots, err = n.slotsByKeyCount(args[1:])

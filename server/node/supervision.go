@@ -14,37 +14,40 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 )
 
-// What a node knows of the sentinels that supervise it, and how an operator ends their supervision.
+// This file tracks the supervising sentinels for INFO, and lets an operator end supervision.
 
-// heardSentinel is the sender of a hello message. Any client that may publish can forge one, so it is only reported.
-type heardSentinel struct {
-	id, addr string
-	log      string // the sentinels that this node was under at the time
-	at       time.Time
+// knownSentinel is the sender of a hello message. Any client that may publish can forge one, so it is
+// informational only.
+type knownSentinel struct {
+	id, addr   string
+	supervisor string // ID of this node's supervising sentinel cluster at the time
+	at         time.Time
 }
 
 const (
-	maxHeardSentinels = 16
+	maxKnownSentinels = 16
 	maxHelloBytes     = 1024
 	helloFields       = 8 // ip,port,id,epoch,name,master-ip,master-port,master-epoch
 )
 
 // HearHello records the sender of a message on the sentinels' hello channel, if it is about a shard.
 func (n *Node) HearHello(message []byte) {
-	log, _ := n.Authority()
-	if log == "" || len(message) > maxHelloBytes {
+	supervisor, _ := n.Authority()
+	if supervisor == "" || len(message) > maxHelloBytes {
 		return
 	}
 	f := strings.Split(string(message), ",")
 	if len(f) != helloFields || !strings.Contains(f[4], "/") {
 		return
 	}
-	s := heardSentinel{id: f[2], addr: net.JoinHostPort(f[0], f[1]), log: log, at: n.loop.Now()}
+	s := knownSentinel{id: f[2], addr: net.JoinHostPort(f[0], f[1]), supervisor: supervisor, at: n.loop.Now()}
 	if strings.ContainsFunc(s.addr, func(r rune) bool { return r <= ' ' || r > '~' || r == '=' }) {
 		return
 	}
-	n.sentinels = slices.DeleteFunc(n.sentinels, func(old heardSentinel) bool { return old.id == s.id || old.addr == s.addr || old.log != log })
-	if len(n.sentinels) == maxHeardSentinels {
+	n.sentinels = slices.DeleteFunc(n.sentinels, func(old knownSentinel) bool {
+		return old.id == s.id || old.addr == s.addr || old.supervisor != supervisor
+	})
+	if len(n.sentinels) == maxKnownSentinels {
 		n.sentinels = slices.Delete(n.sentinels, 0, 1)
 	}
 	n.sentinels = append(n.sentinels, s)
@@ -53,13 +56,13 @@ func (n *Node) HearHello(message []byte) {
 // AppendSupervision appends to INFO cluster whether a majority of sentinels has confirmed this master recently, and
 // when each sentinel was last heard.
 func (n *Node) AppendSupervision(b []byte) []byte {
-	log, _ := n.Authority()
-	if log == "" {
+	supervisor, _ := n.Authority()
+	if supervisor == "" {
 		return b
 	}
 	b = info.Append(b, "cluster_confirmed", bit.Of(n.Myself().IsMaster() && n.HearsLog()))
 	for i, s := range n.sentinels {
-		if s.log == log {
+		if s.supervisor == supervisor {
 			age := strconv.FormatInt(n.loop.Now().Sub(s.at).Milliseconds(), 10)
 			b = info.Append(b, "cluster_sentinel"+strconv.Itoa(i), "addr="+s.addr+",last_hello_ms="+age)
 		}
@@ -73,24 +76,24 @@ func (n *Node) Released() bool {
 	return change > 0 && n.VotesDecide()
 }
 
-// CLUSTER FREE [FORCE sentinels]
+// CLUSTER FREE [FORCE sentinel-cluster-id]
 //
-// With FORCE, connected sentinels are no obstacle, and only the change of the named ones ends: newer sentinels may
-// supervise the other nodes already.
+// FORCE works even while sentinels are connected. It ends only the named sentinel cluster's
+// supervision, because a new one may already supervise the other nodes.
 func (n *Node) freeByOperator(ctx *command.Ctx) error {
 	var err error
 	switch _, change := n.Authority(); {
 	case len(ctx.Args) == 4:
 		err = n.Free(cluster.Order{Log: string(ctx.Args[3]), Change: change + change%2}, cluster.Last{Decided: true})
 	case n.host.HearsSentinels():
-		return resp.Errorf("ERR Sentinels are connected. SENTINEL REMOVE gives the cluster back to its nodes")
+		return resp.Errorf("ERR Sentinels are connected. Use SENTINEL REMOVE to end supervision")
 	default:
 		err = n.FreeByHand()
 	}
 	if err == nil {
 		n.endNoLoss()
 	}
-	return n.obeyed(ctx, err)
+	return n.replyToSentinel(ctx, err)
 }
 
 // endNoLoss ends no-loss mode, which blocks writes and role changes without sentinels.
@@ -99,14 +102,14 @@ func (n *Node) endNoLoss() {
 		return
 	}
 	hadTerm := n.repl.Leads()
-	_ = n.repl.NoLoss([][]byte{[]byte("OFF")}, n.loop.Now()) // refused only with a term
+	_ = n.repl.NoLoss([][]byte{[]byte("OFF")}, n.loop.Now()) // can fail only if a term is passed
 	n.host.Replicate()
-	switch me := n.Myself(); { // the cluster's role was not applied while sentinels chose it
+	switch me := n.Myself(); { // apply the cluster role, which no-loss mode overrode
 	case me.Master != nil:
-		n.follow(me.Master)
+		n.becomeReplicaOf(me.Master)
 	case me.IsMaster() && !n.repl.IsMaster():
-		n.lead()
+		n.becomeMaster()
 	case me.IsMaster() && !hadTerm:
-		n.CloseGate() // it has restarted, perhaps with older data than its replicas
+		n.CloseGate() // this master restarted, perhaps with older data than its replicas
 	}
 }

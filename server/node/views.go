@@ -11,11 +11,11 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// listSlice is how long the loop looks for the keys of slots in one turn.
-const listSlice = time.Millisecond
+// listTimeSlice is the time budget for indexing keys by slot in one event-loop iteration.
+const listTimeSlice = time.Millisecond
 
-// clusterViews are the subcommands of CLUSTER that change nothing.
-func (n *Node) clusterViews() []command.Row {
+// readOnlyCommands returns the CLUSTER subcommands that do not change state.
+func (n *Node) readOnlyCommands() []command.Row {
 	return []command.Row{
 		{Name: "CLUSTER INFO", Run: func(ctx *command.Ctx) error {
 			ctx.Out.Verbatim("txt", n.Info())
@@ -43,8 +43,8 @@ func (n *Node) clusterViews() []command.Row {
 	}
 }
 
-// otherPort reports whether a client is told the other port of nodes: it came without TLS and
-// the bus has it, or the reverse.
+// otherPort reports whether to advertise Address.OtherPort to c, because only one of c and the bus uses
+// TLS.
 func (n *Node) otherPort(c Client) bool { return c.CameByTLS() != n.cfg.TLS.Cluster }
 
 // CLUSTER NODES
@@ -92,8 +92,7 @@ func (n *Node) cmdClusterSlots(ctx *command.Ctx) error {
 	return nil
 }
 
-// writeNode describes a node as CLUSTER SLOTS does: where it is, its id, and what else there
-// is to know of its address.
+// writeNode writes a CLUSTER SLOTS node entry: endpoint, port, ID and address metadata.
 func (n *Node) writeNode(ctx *command.Ctx, node *cluster.Node) {
 	host, port := n.endpointOf(clientOf(ctx), node)
 	o, kind := ctx.Out, n.cfg.ClusterEndpointType
@@ -172,7 +171,7 @@ func (n *Node) writeShardNode(ctx *command.Ctx, node *cluster.Node) {
 	}
 }
 
-// Unsent is how many bytes wait on all links of the bus.
+// Unsent returns the number of bytes queued on all bus links.
 func (n *Node) Unsent() int64 { return int64(n.bus.queued) }
 
 // CLUSTER LINKS
@@ -236,30 +235,30 @@ func (n *Node) cmdCountKeysInSlot(ctx *command.Ctx) error {
 // CLUSTER GETKEYSINSLOT slot count
 func (n *Node) cmdGetKeysInSlot(ctx *command.Ctx) error {
 	number, ok1 := resp.ParseInt(ctx.Args[2])
-	most, ok2 := resp.ParseInt(ctx.Args[3])
+	limit, ok2 := resp.ParseInt(ctx.Args[3])
 	if !ok1 || !ok2 {
 		return resp.ErrNotInteger
 	}
-	if number < 0 || number >= slot.Count || most < 0 {
+	if number < 0 || number >= slot.Count || limit < 0 {
 		return resp.Errorf("ERR Invalid slot or number of keys")
 	}
 	db, c := n.space.DB(0), clientOf(ctx)
-	count := int(min(most, slotKeysMost))
-	more := n.loop.Within(listSlice)
+	count := int(min(limit, maxSlotKeys))
+	more := n.loop.Within(listTimeSlice)
 	if !c.MayWait() {
 		more = nil
 	}
 	if n.slotLen(int(number)) == 0 || db.ListSlots(more) {
 		return n.writeSlotKeys(ctx.Out, int(number), count)
 	}
-	gone := false
-	answer := c.Later(func() { gone = true })
-	var list func() // a slice a turn
+	disconnected := false
+	respond := c.Later(func() { disconnected = true })
+	var list func() // runs for one time slice per event-loop iteration
 	list = func() {
 		switch {
-		case gone:
-		case db.ListSlots(n.loop.Within(listSlice)):
-			answer(func() error { return n.writeSlotKeys(ctx.Out, int(number), count) })
+		case disconnected:
+		case db.ListSlots(n.loop.Within(listTimeSlice)):
+			respond(func() error { return n.writeSlotKeys(ctx.Out, int(number), count) })
 		default:
 			n.loop.After(time.Microsecond, list)
 		}
@@ -268,12 +267,12 @@ func (n *Node) cmdGetKeysInSlot(ctx *command.Ctx) error {
 	return nil
 }
 
-// slotKeysMost stands for all keys that a slot can have.
-const slotKeysMost = 1 << 32
+// maxSlotKeys is an upper bound on the number of keys in a slot.
+const maxSlotKeys = 1 << 32
 
 func (n *Node) writeSlotKeys(o *resp.Writer, number, count int) error {
-	there := n.slotLen(number)
-	if o.Array(min(count, there)); there > 0 {
+	total := n.slotLen(number)
+	if o.Array(min(count, total)); total > 0 {
 		n.space.DB(0).SlotKeys(number, count, func(key []byte) { o.Bulk(key) })
 	}
 	return nil
@@ -283,35 +282,35 @@ func (n *Node) writeSlotKeys(o *resp.Writer, number, count int) error {
 func cmdClusterHelp(ctx *command.Ctx) error {
 	ctx.Help(
 		"ADDSLOTS <slot> [<slot> ...]",
-		"    Give slots without an owner to this node.",
+		"    Assign unassigned slots to this node.",
 		"ADDSLOTSRANGE <start slot> <end slot> [<start slot> <end slot> ...]",
-		"    ADDSLOTS for all slots from a first to a last one.",
+		"    Like ADDSLOTS, for inclusive slot ranges.",
 		"BUMPEPOCH",
-		"    Make this node's claim to its slots the newest.",
+		"    Give this node the highest config epoch.",
 		"CANCELSLOTMIGRATIONS",
-		"    End the moves of slots from this node.",
+		"    Cancel this node's outgoing slot migrations.",
 		"COUNT-FAILURE-REPORTS <node-id>",
-		"    Count the masters that say that a node has failed.",
+		"    Count the masters that report a node as failing.",
 		"COUNTKEYSINSLOT <slot>",
 		"    Count the keys of a slot on this node.",
 		"DELSLOTS <slot> [<slot> ...]",
-		"    Forget who owns slots.",
+		"    Mark slots as unassigned in this node's view.",
 		"DELSLOTSRANGE <start slot> <end slot> [<start slot> <end slot> ...]",
-		"    DELSLOTS for all slots from a first to a last one.",
+		"    Like DELSLOTS, for inclusive slot ranges.",
 		"FAILOVER [FORCE|TAKEOVER]",
 		"    Make this replica the master of its shard.",
 		"FANOUT LOCAL",
 		"    Limit the search and time series commands of this connection to this node.",
 		"FLUSHSLOTS",
-		"    Forget the slots of this node, which must be empty.",
+		"    Unassign all slots of this node, which must have no keys.",
 		"FORGET <node-id>",
 		"    Remove another node.",
 		"FREE [FORCE <sentinels-id>]",
-		"    Let votes decide again, after the loss of the sentinels that led this node.",
+		"    End sentinel supervision and re-enable elections, after the sentinels are lost.",
 		"GETKEYSINSLOT <slot> <count>",
-		"    Name up to <count> keys of a slot on this node.",
+		"    Return up to <count> keys of a slot on this node.",
 		"GETSLOTMIGRATIONS",
-		"    List the moves of slots from and to this node.",
+		"    List this node's incoming and outgoing slot migrations.",
 		"INFO",
 		"    Show the state of the cluster.",
 		"KEYSLOT <key>",
@@ -321,33 +320,33 @@ func cmdClusterHelp(ctx *command.Ctx) error {
 		"MEET <ip> <port> [<bus-port>]",
 		"    Join the cluster of another node.",
 		"MIGRATESLOTS SLOTSRANGE <start slot> <end slot> [<start slot> <end slot> ...] NODE <node-id> [SLOTSRANGE ...]",
-		"    Move slots with their keys to another master.",
+		"    Atomically migrate slots and their keys to another master.",
 		"MIGRATION IMPORT <start slot> <end slot> [...] | STATUS (ID <id>|ALL) | CANCEL (ID <id>|ALL)",
-		"    Move slots from another master to this one; show or cancel migrations.",
+		"    Import slots from another master, or show or cancel migrations.",
 		"MYID",
-		"    Show the id of this node.",
+		"    Show this node's ID.",
 		"MYSHARDID",
-		"    Show the id that this node shares with its master or replicas.",
+		"    Show this node's shard ID.",
 		"NODES",
-		"    List the nodes, in the form of nodes.conf.",
+		"    List the nodes in nodes.conf format.",
 		"REPLICAS <node-id>",
 		"    List the replicas of a node.",
 		"REPLICATE <node-id>",
 		"    Make this node a replica.",
 		"RESET [HARD|SOFT]",
-		"    Forget the cluster; HARD: also who this node is.",
+		"    Forget all other nodes and slots. HARD also resets the node ID and epochs.",
 		"SAVECONFIG",
 		"    Write nodes.conf.",
 		"SET-CONFIG-EPOCH <epoch>",
-		"    Give a new node its first epoch.",
+		"    Set the initial config epoch of a new node.",
 		"SETSLOT <slot> (IMPORTING <node-id>|MIGRATING <node-id>|STABLE|NODE <node-id>)",
-		"    Open a slot, close it, or give it to a node.",
+		"    Set a slot's migration state or owner.",
 		"SHARDS",
 		"    Show each master with its slots and replicas.",
 		"SLOT-STATS SLOTSRANGE <start slot> <end slot> | ORDERBY key-count [LIMIT <count>] [ASC|DESC]",
 		"    Show the number of keys in the slots of this shard.",
 		"SLOTS",
-		"    Show which nodes have which slots.",
+		"    Show the mapping of slots to nodes.",
 	)
 	return nil
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/vedette-ha/vedette/server/config"
 )
 
-// An operator sees in CLUSTER LINKS which node does not read.
-func TestLinksShowWhatWaits(t *testing.T) {
+// CLUSTER LINKS reports unsent bytes, so that an operator can find a peer that is not reading.
+func TestClusterLinksReportsSendBuffer(t *testing.T) {
 	text := strings.Repeat("a", 40) + " 10.0.0.1:7000@17000 myself,master - 0 0 1 connected\n" +
 		strings.Repeat("b", 40) + " 10.0.0.2:7000@17000 master - 0 0 2 connected\nvars currentEpoch 2 lastVoteEpoch 0\n"
 	now := time.Now()
@@ -43,8 +43,9 @@ func TestLinksShowWhatWaits(t *testing.T) {
 	}
 }
 
-// A link may be closed while more packets for it are on their way. Nothing would ever take them off the count.
-func TestClosedLinkTakesNothing(t *testing.T) {
+// Packets sent to a closed link must not count as unsent bytes, because nothing would ever subtract
+// them.
+func TestClosedLinkQueuesNothing(t *testing.T) {
 	n := &Node{cfg: config.New()}
 	b := &busLink{node: n, closed: true}
 	if b.send(make([]byte, 1234), false); n.Unsent() != 0 {

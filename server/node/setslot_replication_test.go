@@ -14,10 +14,10 @@ func TestKeyByKeyMigrationClearsExportMark(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			h := newFakeHost(t, idA1, false)
 			h.set("{a}1")
-			if h.n.Hear(exportMark + "15495"); len(h.n.leftBehind()) != 1 {
+			if h.n.Hear(exportPrefix + "15495"); len(h.n.leftoverSlots()) != 1 {
 				t.Fatal("the exported slot would be kept")
 			}
-			if open(h.n); len(h.n.leftBehind()) != 0 {
+			if open(h.n); len(h.n.leftoverSlots()) != 0 {
 				t.Errorf("%s: the remaining keys would be deleted", name)
 			}
 		})

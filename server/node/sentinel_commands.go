@@ -13,22 +13,23 @@ import (
 	"github.com/vedette-ha/vedette/server/command"
 )
 
-// clusterOrders are the subcommands of CLUSTER by which sentinels lead a cluster. They are answered when
-// nodes.conf has what they changed.
-func (n *Node) clusterOrders() []command.Row {
+// sentinelCommands returns the CLUSTER subcommands that supervising sentinels send. Each replies only
+// after its changes are saved to nodes.conf.
+func (n *Node) sentinelCommands() []command.Row {
 	return []command.Row{
 		{Name: "CLUSTER OBEY", Run: n.cmdObey},
-		{Name: "CLUSTER LEAD", Run: n.addressed(7, n.cmdLead)},
-		{Name: "CLUSTER FOLLOW", Run: n.addressed(6, n.cmdFollow)},
+		{Name: "CLUSTER LEAD", Run: n.checkRecipient(7, n.cmdLead)},
+		{Name: "CLUSTER FOLLOW", Run: n.checkRecipient(6, n.cmdFollow)},
 		{Name: "CLUSTER FREE", Run: n.cmdFree},
 	}
 }
 
-// addressed checks the option NODE node-id, which follows the first arity words of an order and names its recipient.
-func (n *Node) addressed(arity int, run func(*command.Ctx) error) func(*command.Ctx) error {
+// checkRecipient wraps a command to reject it if the optional NODE node-id, after the first arity
+// arguments, names another node.
+func (n *Node) checkRecipient(arity int, run func(*command.Ctx) error) func(*command.Ctx) error {
 	return func(ctx *command.Ctx) error {
 		switch option := ctx.Args[arity:]; {
-		case len(option) == 0: // an older sentinel
+		case len(option) == 0: // older sentinels omit NODE
 		case len(option) != 2 || !resp.Is(option[0], "NODE"):
 			return resp.ErrSyntax
 		case string(option[1]) != n.Myself().ID:
@@ -38,12 +39,13 @@ func (n *Node) addressed(arity int, run func(*command.Ctx) error) func(*command.
 	}
 }
 
-var errNoSentinel = resp.Errorf("ERR Only sentinels give this order")
+var errNotSentinel = resp.Errorf("ERR Only sentinels may send this command")
 
-// orderArg reads the id of the sentinels and the number of the change, which begin each order.
-func orderArg(ctx *command.Ctx) (o cluster.Order, err error) {
+// parseFencingToken checks that the client is a sentinel, and parses the sentinel cluster ID and change
+// number that start each sentinel command.
+func parseFencingToken(ctx *command.Ctx) (o cluster.Order, err error) {
 	if !strings.HasPrefix(clientOf(ctx).Name(), frontend.SentinelName) {
-		return o, errNoSentinel
+		return o, errNotSentinel
 	}
 	o.Log = string(ctx.Args[2])
 	o.Change, err = epochArg(ctx.Args[3])
@@ -58,7 +60,7 @@ func epochArg(arg []byte) (uint64, error) {
 	return uint64(n), nil
 }
 
-// slotsArg reads slots; an empty word are none.
+// slotsArg parses a list of slot ranges. An empty argument means no slots.
 func slotsArg(arg []byte) ([]int, error) {
 	if len(arg) == 0 {
 		return nil, nil
@@ -70,8 +72,9 @@ func slotsArg(arg []byte) ([]int, error) {
 	return slots, nil
 }
 
-// obeyed answers an order.
-func (n *Node) obeyed(ctx *command.Ctx, err error) error {
+// replyToSentinel replies with err, or applies the command's effects and replies OK once they are
+// persisted.
+func (n *Node) replyToSentinel(ctx *command.Ctx, err error) error {
 	switch {
 	case errors.Is(err, cluster.ErrNotYet):
 		return resp.Errorf("NOTYET %s", err)
@@ -80,7 +83,7 @@ func (n *Node) obeyed(ctx *command.Ctx, err error) error {
 	}
 	n.step()
 	n.releaseSlots()
-	n.heedLog()
+	n.applySentinelDecision()
 	n.updateGate()
 	if !n.Saving() {
 		ctx.Out.Status("OK")
@@ -89,18 +92,18 @@ func (n *Node) obeyed(ctx *command.Ctx, err error) error {
 	return n.cmdSaveConfig(ctx)
 }
 
-// CLUSTER OBEY sentinels change
+// CLUSTER OBEY sentinel-cluster-id change-number
 func (n *Node) cmdObey(ctx *command.Ctx) error {
-	o, err := orderArg(ctx)
+	o, err := parseFencingToken(ctx)
 	if err != nil {
 		return err
 	}
-	return n.obeyed(ctx, n.Obey(o))
+	return n.replyToSentinel(ctx, n.Obey(o))
 }
 
-// CLUSTER LEAD sentinels change epoch question slots [NODE node-id]
+// CLUSTER LEAD sentinel-cluster-id change-number epoch challenge slots [NODE node-id]
 func (n *Node) cmdLead(ctx *command.Ctx) error {
-	o, err := orderArg(ctx)
+	o, err := parseFencingToken(ctx)
 	if err != nil {
 		return err
 	}
@@ -108,7 +111,7 @@ func (n *Node) cmdLead(ctx *command.Ctx) error {
 	if err != nil {
 		return err
 	}
-	asked, ok := resp.ParseInt(ctx.Args[5])
+	challenge, ok := resp.ParseInt(ctx.Args[5])
 	if !ok {
 		return resp.ErrNotInteger
 	}
@@ -117,14 +120,14 @@ func (n *Node) cmdLead(ctx *command.Ctx) error {
 		return err
 	}
 	if err := n.CheckLead(slots, n.space.DB(0).IsStaged); err != nil {
-		return n.obeyed(ctx, err)
+		return n.replyToSentinel(ctx, err)
 	}
-	return n.obeyed(ctx, n.LeadBy(o, epoch, time.UnixMilli(asked), slots))
+	return n.replyToSentinel(ctx, n.LeadBy(o, epoch, time.UnixMilli(challenge), slots))
 }
 
-// CLUSTER FOLLOW sentinels change epoch master-id [NODE node-id]
+// CLUSTER FOLLOW sentinel-cluster-id change-number epoch master-id [NODE node-id]
 func (n *Node) cmdFollow(ctx *command.Ctx) error {
-	o, err := orderArg(ctx)
+	o, err := parseFencingToken(ctx)
 	if err != nil {
 		return err
 	}
@@ -132,18 +135,19 @@ func (n *Node) cmdFollow(ctx *command.Ctx) error {
 	if err != nil {
 		return err
 	}
-	return n.obeyed(ctx, n.tryFollow(&followOrder{o, epoch, string(ctx.Args[5])}))
+	return n.replyToSentinel(ctx, n.tryFollow(&followCommand{o, epoch, string(ctx.Args[5])}))
 }
 
-// followOrder holds the arguments of CLUSTER FOLLOW.
-type followOrder struct {
+// followCommand holds the arguments of CLUSTER FOLLOW.
+type followCommand struct {
 	cluster.Order
 	epoch  uint64
 	master string
 }
 
-// tryFollow executes the order, or keeps it for retryDemotion.
-func (n *Node) tryFollow(o *followOrder) error {
+// tryFollow executes CLUSTER FOLLOW. If the new master appears to be in another shard, it saves the
+// command for retryDemotion.
+func (n *Node) tryFollow(o *followCommand) error {
 	n.demotion = nil
 	if err := n.CheckFollow(o.master); err != nil {
 		n.demotion = o
@@ -152,20 +156,21 @@ func (n *Node) tryFollow(o *followOrder) error {
 	return n.FollowBy(o.Order, o.epoch, o.master)
 }
 
-// retryDemotion repeats an order that came before the bus had told this master of its successor. In no-loss mode the
-// sentinels do not repeat it, because NOLOSS FOLLOW has changed the role that INFO reports.
+// retryDemotion retries a CLUSTER FOLLOW that arrived before this master learned of its successor from
+// the bus. In no-loss mode the sentinels do not resend it, because NOLOSS FOLLOW has already changed
+// the role that INFO reports.
 func (n *Node) retryDemotion() {
 	if o := n.demotion; o != nil && n.Myself().IsMaster() && n.LogDecides() && n.Myself().SlotCount() > 0 {
-		_ = n.tryFollow(o) // an outdated order changes nothing
+		_ = n.tryFollow(o) // a stale command has no effect
 	} else {
 		n.demotion = nil
 	}
 }
 
-// CLUSTER FREE [sentinels change [epoch [slots]]]
+// CLUSTER FREE [sentinel-cluster-id change-number [epoch [slots]]]
 //
-// The epoch and the slots are the last that the log gave to this node, 0 and none if it does not lead;
-// without an epoch the log had decided nothing. For the forms that operators use, see freeByOperator.
+// epoch and slots are this node's final assignment, or 0 and empty if it is not a master. epoch is
+// omitted if no slot map was committed. For the forms that operators use, see freeByOperator.
 func (n *Node) cmdFree(ctx *command.Ctx) error {
 	if len(ctx.Args) == 2 || len(ctx.Args) == 4 && resp.Is(ctx.Args[2], "FORCE") {
 		return n.freeByOperator(ctx)
@@ -173,7 +178,7 @@ func (n *Node) cmdFree(ctx *command.Ctx) error {
 	if len(ctx.Args) == 3 || len(ctx.Args) > 6 {
 		return resp.BadArity(ctx.Cmd.Full)
 	}
-	o, err := orderArg(ctx)
+	o, err := parseFencingToken(ctx)
 	if err != nil {
 		return err
 	}
@@ -189,41 +194,42 @@ func (n *Node) cmdFree(ctx *command.Ctx) error {
 		}
 	}
 	if n.CheckLead(last.Slots, n.space.DB(0).IsStaged) != nil {
-		last.Epoch, last.Slots = 0, nil // they are for the node that had this address before
+		last.Epoch, last.Slots = 0, nil // the assignment is for the previous node at this address
 	}
-	return n.obeyed(ctx, n.Free(o, last))
+	return n.replyToSentinel(ctx, n.Free(o, last))
 }
 
-// AppendInfo is what INFO tells sentinels: who this node is, the last change of who decides, and if
-// it obeys sentinels which ones, in which epoch its shard is led, and what an order to lead has to name.
+// AppendInfo appends the INFO fields that sentinels read: the node ID and change number and, under
+// supervision, the supervisor ID, shard epoch, lease challenge and pending migration request.
 func (n *Node) AppendInfo(b []byte) []byte {
-	log, change := n.Authority()
+	supervisor, change := n.Authority()
 	b = info.Append(b, "cluster_node", n.Myself().ID, "cluster_change", change, "cluster_named_orders", 1)
 	if n.Outside() {
 		b = info.Append(b, "cluster_alone", 1)
 	}
-	if log == "" && n.VotesDecide() {
+	if supervisor == "" && n.VotesDecide() {
 		return b
 	}
 	epoch := n.Myself().ConfigEpoch
 	if m := n.Myself().Master; m != nil {
 		epoch = m.ConfigEpoch
 	}
-	if log != "" {
-		b = info.Append(b, "cluster_sentinels", log)
+	if supervisor != "" {
+		b = info.Append(b, "cluster_sentinels", supervisor)
 	}
 	b = info.Append(b, "cluster_epoch", epoch)
-	if asked, wanted := n.Question(); wanted {
-		b = info.Append(b, "cluster_question", asked.UnixMilli())
+	if challenge, wanted := n.Question(); wanted {
+		b = info.Append(b, "cluster_question", challenge.UnixMilli())
 	}
-	if wish := n.wish(); wish != "" {
-		b = info.Append(b, "cluster_wish", wish)
+	if request := n.pendingRequest(); request != "" {
+		b = info.Append(b, "cluster_wish", request)
 	}
 	return b
 }
 
-// whileVotesDecide refuses what would interfere with sentinels that lead the cluster.
-func (n *Node) whileVotesDecide(rows []command.Row) {
+// restrictUnderSupervision wraps the commands that change slots, epochs or roles, so that they fail
+// while sentinels supervise the cluster.
+func (n *Node) restrictUnderSupervision(rows []command.Row) {
 	for i := range rows {
 		run := rows[i].Run
 		switch name := strings.TrimPrefix(rows[i].Name, "CLUSTER "); name {
@@ -239,23 +245,23 @@ func (n *Node) whileVotesDecide(rows []command.Row) {
 	}
 }
 
-// allowedUnderSupervision reports whether a command changes no owner: it is for a node that joins or leaves the
-// cluster, or closes a slot.
+// allowedUnderSupervision reports whether a restricted command is safe because it changes no slot
+// owner: it adds or removes a node, or marks a slot stable.
 func (n *Node) allowedUnderSupervision(name string, ctx *command.Ctx) bool {
-	log, _ := n.Authority()
+	supervisor, _ := n.Authority()
 	switch name {
 	case "REPLICATE":
-		return log == ""
+		return supervisor == ""
 	case "SETSLOT":
 		return len(ctx.Args) == 4 && resp.Is(ctx.Args[3], "STABLE")
-	case "RESET": // HARD: it is another node then
+	case "RESET": // HARD gives the node a new ID
 		return n.Myself().SlotCount() == 0 && len(ctx.Args) == 3 && resp.Is(ctx.Args[2], "HARD")
 	}
 	return false
 }
 
-// leaveSentinels is for a node that has left its cluster. It is nobody's copy of the data any more, and
-// sentinels that still watch it are told to look.
+// leaveSentinels is called when this node leaves its cluster. It leaves the no-loss in-sync set and
+// prompts any monitoring sentinels to poll INFO.
 func (n *Node) leaveSentinels() {
 	n.repl.LeaveSet()
 	n.host.Replicate()

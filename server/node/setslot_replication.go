@@ -12,14 +12,15 @@ import (
 // A master replicates which of its slots are MIGRATING, and to which node. A promoted replica then continues to reply
 // ASK for keys that have moved, and knows that its remaining keys are the only copies.
 
-// migratingMark begins the message of a PING. The slot follows, and the target's ID unless the slot is stable again.
-const migratingMark = "migrating slot "
+// migratingPrefix starts a control message in a replicated PING. It is followed by the slot and the
+// target's ID, which is empty if the slot is stable again.
+const migratingPrefix = "migrating slot "
 
 func migratingMessage(slot int, target string) string {
-	return migratingMark + strconv.Itoa(slot) + " " + target
+	return migratingPrefix + strconv.Itoa(slot) + " " + target
 }
 
-// replicateMigrating tells the replicas if the state of a slot has changed.
+// replicateMigrating propagates the MIGRATING state of slot to the replicas if it has changed.
 func (n *Node) replicateMigrating(slot int) {
 	target := ""
 	if to := n.Migrating(slot); to != nil {
@@ -31,7 +32,8 @@ func (n *Node) replicateMigrating(slot int) {
 	}
 }
 
-// replicateAllMigrating covers changes that came over the bus, or while writes were paused.
+// replicateAllMigrating propagates the state changes that were caused by bus packets or made while
+// writes were paused.
 func (n *Node) replicateAllMigrating() {
 	for _, slot := range slices.AppendSeq(n.MigratingSlots(), maps.Keys(n.migrating)) {
 		n.replicateMigrating(slot)
@@ -48,8 +50,8 @@ func (n *Node) setMigrating(slot int, target string) {
 	}
 }
 
-// hearMigrating handles what follows migratingMark in a message.
-func (n *Node) hearMigrating(text string) {
+// applyMigratingMessage applies the part of a control message after migratingPrefix.
+func (n *Node) applyMigratingMessage(text string) {
 	number, target, _ := strings.Cut(text, " ")
 	if slot, err := slotArg([]byte(number)); err == nil {
 		n.setMigrating(slot, target)

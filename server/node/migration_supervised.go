@@ -1,0 +1,251 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/vedette-ha/vedette/internal/frontend"
+	"github.com/vedette-ha/vedette/internal/info"
+	"github.com/vedette-ha/vedette/internal/resp"
+	"github.com/vedette-ha/vedette/server/cluster"
+)
+
+// This file implements the migration handover under sentinel supervision. The source publishes a
+// request in INFO and notifies the sentinels through Pub/Sub. They commit or reject the reassignment in
+// the Raft log. Both nodes learn the outcome from their next CLUSTER LEAD. Until then the source keeps
+// the slots paused and the target keeps the staged keys.
+
+// assignRequest asks the sentinels to reassign slots to target. A request without slots only gives this
+// node a new epoch, and registers target as a shard if it is not one yet.
+type assignRequest struct {
+	target    *cluster.Node
+	epoch     uint64 // the target's config epoch
+	slots     []int
+	migration *outgoingMigration // the migration that is paused awaiting the decision, or nil
+	// decided is closed when this node learns the decision.
+	decided chan struct{}
+}
+
+const (
+	// preflightTimeout limits the wait for the sentinels at the start of a migration.
+	preflightTimeout = 10 * time.Second
+	// prePauseTimeout limits the handover steps that run before the slots are paused.
+	prePauseTimeout = 30 * time.Second
+)
+
+var (
+	errSentinelTimeout   = errors.New("no sentinel responded. The sentinels must be running, and all of them must support slot migration")
+	errSentinelsRejected = errors.New("the sentinels rejected the migration because of a concurrent failover or migration. Try again")
+	errDemoted           = errors.New("this node is no longer a master. See CLUSTER NODES for the current slot owner")
+)
+
+// pendingRequest encodes the pending assignRequest for the INFO field cluster_wish. It returns "" if
+// there is none.
+func (n *Node) pendingRequest() string {
+	q := n.migration.request
+	switch {
+	case !n.MayAskLog():
+		return ""
+	case n.MustRenew():
+		return fmt.Sprint(n.Myself().ConfigEpoch)
+	case q == nil:
+		return "" // only the source submits the request
+	case q.target == nil:
+		return fmt.Sprint(n.Myself().ConfigEpoch)
+	}
+	return strings.TrimSpace(fmt.Sprintf("%d %s %s %d %d %s", n.Myself().ConfigEpoch, q.target.ID, q.target.IP, q.target.Port, q.epoch,
+		cluster.FormatSlots(q.slots)))
+}
+
+func (n *Node) alertIfRequestPending() {
+	if n.pendingRequest() != "" {
+		n.alertSentinels()
+	}
+}
+
+// alertSentinels publishes a message that makes the sentinels poll INFO immediately.
+func (n *Node) alertSentinels() {
+	n.host.Publish([]byte(frontend.HelloChannel), []byte("noloss"), false)
+}
+
+// submitRequest exposes q to the sentinels as soon as nodes.conf records that a decision is pending.
+func (n *Node) submitRequest(q *assignRequest) {
+	n.migration.request = q
+	n.step()
+	n.alertIfRequestPending()
+	n.file.wait(n.file.idle, func(error) { n.alertIfRequestPending() })
+}
+
+// preflight submits an empty request before any keys are sent. This verifies that the sentinels can
+// commit, and registers the target as a shard.
+func (m *outgoingMigration) preflight(ctx context.Context) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, preflightTimeout, errSentinelTimeout)
+	defer cancel()
+	var q *assignRequest
+	if err := m.retryOnLoop(ctx, func() error {
+		n := m.node
+		if n.AwaitsLog() {
+			return errNotReady
+		}
+		n.AskLog()
+		q = &assignRequest{target: n.Node(m.to), decided: make(chan struct{})}
+		n.submitRequest(q)
+		return nil
+	}); err != nil {
+		return err
+	}
+	select {
+	case <-q.decided:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// prepareCommit makes the source and the target persist that a decision is pending, before clients are
+// paused. It returns the target's config epoch.
+func (m *outgoingMigration) prepareCommit(ctx context.Context, t *targetConn) (targetEpoch uint64, err error) {
+	var epoch uint64
+	if err := m.retryOnLoop(ctx, func() error {
+		n := m.node
+		if n.AwaitsLog() || !n.HearsLog() {
+			return errNotReady
+		}
+		m.prepared, epoch = true, n.Myself().ConfigEpoch
+		n.AskLog()
+		n.step()
+		return nil
+	}); err != nil {
+		return 0, err
+	}
+	if targetEpoch, err = t.await(ctx, epoch); err != nil {
+		return 0, fmt.Errorf("target error: %w", err)
+	}
+	return targetEpoch, nil
+}
+
+// await sends RECEIVESLOTS AWAIT and returns the epoch during which the target will keep the staged
+// keys. An older version may reply with a later epoch, in which it has already dropped them, so the
+// reply must match the target's epoch before the request.
+func (t *targetConn) await(ctx context.Context, sourceEpoch uint64) (uint64, error) {
+	before, err := t.Do(ctx, "CLUSTER", "INFO")
+	if err != nil && before.Err() == nil { // ignore error replies, since an ACL may deny CLUSTER INFO
+		return 0, err
+	}
+	v, err := t.Do(ctx, "CLUSTER", "RECEIVESLOTS", "AWAIT", fmt.Sprint(sourceEpoch))
+	if err == nil && info.Int(info.Map(before.Text())["cluster_my_epoch"], v.Int) != v.Int {
+		err = errSentinelsRejected
+	}
+	return uint64(v.Int), err
+}
+
+// handOverBySentinels asks the sentinels to reassign the paused slots to the target, and waits for
+// their decision.
+func (m *outgoingMigration) handOverBySentinels(ctx context.Context, t *targetConn, targetEpoch uint64, replicas int) error {
+	if err := t.awaitDurable(ctx, replicas, durabilityTimeout); err != nil {
+		return err
+	}
+	var q *assignRequest
+	if err := m.retryOnLoop(ctx, func() error {
+		n := m.node
+		switch {
+		case n.migration.pauseExpired:
+			return errHandoverTimeout
+		case !n.AwaitsLog():
+			return errSentinelsRejected // this shard was assigned a new epoch in the meantime
+		}
+		q = &assignRequest{target: n.Node(m.to), epoch: targetEpoch, slots: m.slots, migration: m, decided: make(chan struct{})}
+		m.committing = true
+		n.submitRequest(q)
+		return nil
+	}); err != nil {
+		return err
+	}
+	select { // no timeout: only the sentinels can determine the owner
+	case <-q.decided:
+	case <-m.node.loop.Context().Done():
+		return context.Canceled
+	}
+	return m.node.loop.Do(func() error {
+		switch n := m.node; {
+		case !n.Myself().IsMaster():
+			return errDemoted
+		case n.Owner(m.slots[0]) == n.Myself():
+			return errSentinelsRejected
+		}
+		return nil
+	})
+}
+
+// awaitSlots handles RECEIVESLOTS AWAIT. It replies with this node's epoch and guarantees to keep the
+// staged keys while that epoch is current. The sentinels reassign the slots only in that epoch, so a
+// commit proves that the source may delete its keys.
+func (n *Node) awaitSlots(o *resp.Writer, c Client, epoch uint64) error {
+	r := c.InCluster().Receives
+	if err := n.CanReceive(r.slots, r.from); err != nil {
+		return migrationErrorReply(err)
+	}
+	if !n.LogDecides() {
+		return resp.Errorf("ERR This node is not supervised by sentinels")
+	}
+	r.sourceEpoch = epoch
+	n.setState(r.record, stateHandover, "")
+	n.AskLog()
+	n.step()
+	promised := n.Myself().ConfigEpoch // another migration may change it before the reply is sent
+	n.file.replyToSource(c, func() { o.Int(int64(promised)) })
+	return nil
+}
+
+// applySentinelDecision completes or aborts the migrations that the sentinels have decided.
+func (n *Node) applySentinelDecision() {
+	for _, r := range slices.Clone(n.migration.incoming) {
+		switch {
+		case r.sourceEpoch == 0:
+		case n.Owner(r.slots[0]) == n.Myself():
+			r.taken = true
+			n.removeIncoming(r)
+			n.revealWhenSaved(r)
+		case n.AwaitsLog():
+			if n.migration.request == nil && n.Overruled(r.slots[0], r.sourceEpoch) { // confirm with the sentinels before deleting keys
+				n.submitRequest(&assignRequest{decided: make(chan struct{})})
+			}
+		default:
+			n.discard(r, errSentinelsRejected)
+		}
+	}
+	if n.migration.stagedUnresolved && !n.AwaitsLog() {
+		n.migration.stagedUnresolved = false
+		n.resolveStaged(n.orphanedStagedSlots())
+	}
+	switch q := n.migration.request; {
+	case q != nil && !n.AwaitsLog():
+		n.migration.request = nil
+		close(q.decided)
+		if q.migration != nil {
+			q.migration.unpause()
+		}
+	case q == nil && n.AwaitsLog() && !n.MustRenew() && !slices.ContainsFunc(n.migration.incoming, func(r *Arrival) bool { return r.sourceEpoch != 0 }) &&
+		(len(n.migration.queue) == 0 || !n.migration.queue[0].prepared):
+		n.WithdrawQuestion()
+	}
+}
+
+// orphanedStagedSlots returns the staged slots that belong to no active incoming migration.
+func (n *Node) orphanedStagedSlots() []int {
+	return slices.DeleteFunc(n.space.DB(0).StagedSlots(), func(slot int) bool {
+		return slices.ContainsFunc(n.migration.incoming, func(r *Arrival) bool { return r.slotSet[slot] })
+	})
+}
+
+// migrationErrorReply converts err to a NOTYET reply if it is retryable, and to an ERR reply otherwise.
+func migrationErrorReply(err error) error {
+	if errors.Is(err, cluster.ErrNotYet) {
+		return resp.Errorf("NOTYET %s", err)
+	}
+	return resp.NewError("ERR " + err.Error())
+}
