@@ -79,9 +79,9 @@ func TestBytesPerSample(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	count := 0.0
 	for _, c := range []struct {
-		name string
-		next func() float64
-		most float64
+		name     string
+		next     func() float64
+		maxBytes float64
 	}{
 		{"constant", func() float64 { return 21.5 }, 0.6},
 		{"counter", func() float64 { count += float64(r.IntN(20)); return count }, 2.5},
@@ -100,7 +100,7 @@ func TestBytesPerSample(t *testing.T) {
 		}
 		per := float64(s.MemoryUsage(0)) / n
 		t.Logf("%s: %.2f bytes a sample", c.name, per)
-		if per > c.most {
+		if per > c.maxBytes {
 			t.Errorf("%s: %.2f bytes a sample", c.name, per)
 		}
 	}

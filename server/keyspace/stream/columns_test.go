@@ -91,7 +91,7 @@ func TestColumnsRoundTrip(t *testing.T) {
 }
 
 // Every node that passes checkNode survives a compression round trip.
-func FuzzNodesComeBack(f *testing.F) {
+func FuzzNodeRoundTrip(f *testing.F) {
 	f.Add(sensorNode(20))
 	f.Add(orderNode(12))
 	f.Add(nonCanonical(sensorNode(10)))
@@ -152,9 +152,9 @@ func orderNode(rows int) []byte {
 func TestSizeOfColumns(t *testing.T) {
 	var p Packer
 	for _, c := range []struct {
-		name string
-		lp   []byte
-		most float64 // maximum size relative to LZF
+		name     string
+		lp       []byte
+		maxRatio float64 // maximum size relative to LZF
 	}{
 		{"sensors", sensorNode(100), 0.35},
 		{"orders", orderNode(60), 0.85},
@@ -162,7 +162,7 @@ func TestSizeOfColumns(t *testing.T) {
 		compressed, _ := p.lzf.Append(nil, c.lp, len(c.lp))
 		columns, ok := p.columns.pack(&p.lzf, nil, c.lp)
 		t.Logf("%s: %d bytes, %d by LZF, %d as columns", c.name, len(c.lp), len(compressed), len(columns))
-		if !ok || float64(len(columns)) > c.most*float64(len(compressed)) {
+		if !ok || float64(len(columns)) > c.maxRatio*float64(len(compressed)) {
 			t.Errorf("%s: %d bytes as columns, %d by LZF", c.name, len(columns), len(compressed))
 		}
 	}
