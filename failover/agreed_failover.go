@@ -100,7 +100,7 @@ func (b Select) apply(a *Agreed, e Command) Result {
 	switch {
 	case b.Pick.IsZero() || b.Pick == m.Addr || slices.Contains(c.Lost, b.Pick):
 		return Result{Reason: BadValue, Text: "target"}
-	case m.keeps() && !m.Safety.has(b.Copy) && !c.AcceptLoss && !m.Settings.PreferAvailability && !failpoint.Made(failpoint.AnyTarget):
+	case m.keeps() && !m.Safety.has(b.Copy) && !c.AcceptLoss && !m.Settings.PreferAvailability && !failpoint.Enabled(failpoint.AnyTarget):
 		return Result{Reason: BadValue, Text: lacksWrites}
 	}
 	b.chooseLeader(m)
@@ -122,7 +122,7 @@ func (b Select) chooseLeader(m *Master) {
 		return
 	}
 	last := m.Safety.Term
-	if len(m.Claim.Lost) > 0 && failpoint.Made(failpoint.SameTerm) {
+	if len(m.Claim.Lost) > 0 && failpoint.Enabled(failpoint.SameTerm) {
 		last--
 	}
 	m.chooseLeader(Copy{Addr: b.Pick, ID: b.Copy}, last)

@@ -266,7 +266,7 @@ func (b ClusterFreed) apply(a *Agreed, _ Command) Result {
 // forgetFreed forgets the clusters of which every node is free: they may be taken over again.
 func (a *Agreed) forgetFreed() {
 	a.Clusters = slices.DeleteFunc(a.Clusters, func(c Cluster) bool {
-		return c.Ending() && (len(c.Nodes) == 0 || failpoint.Made(failpoint.ForgetEarly))
+		return c.Ending() && (len(c.Nodes) == 0 || failpoint.Enabled(failpoint.ForgetEarly))
 	})
 }
 

@@ -332,7 +332,7 @@ func (b CopySet) apply(a *Agreed, _ Command) Result {
 	switch {
 	case m == nil:
 		return Result{Reason: NoSuchMaster}
-	case !m.led() || (m.Safety.Term != b.Term || m.Safety.Version != b.Version) && !failpoint.Made(failpoint.OldRequest):
+	case !m.led() || (m.Safety.Term != b.Term || m.Safety.Version != b.Version) && !failpoint.Enabled(failpoint.OldRequest):
 		return Result{Reason: Outdated}
 	}
 	s, least := m.Safety, m.Settings.minCopies()

@@ -10,7 +10,7 @@ import (
 
 // The tests of clusters that sentinels lead find what the log must not decide.
 func TestFailpointsAreFound(t *testing.T) {
-	for _, m := range []failpoint.Mistake{failpoint.OldGive, failpoint.TellAll, failpoint.ForgetEarly} {
+	for _, m := range []failpoint.Bug{failpoint.OldGive, failpoint.TellAll, failpoint.ForgetEarly} {
 		m.MustBeFound(t, "^Test(Apply(Give|Cluster)|Scripts)$")
 	}
 }

@@ -29,7 +29,7 @@ func (b ClusterGive) master() string { return b.Name }
 func (b ClusterGive) apply(a *Agreed, _ Command) Result {
 	m := a.Master(b.Name)
 	switch {
-	case m == nil || m.Shard == nil || m.Shard.Epoch != b.Epoch && !failpoint.Made(failpoint.OldGive):
+	case m == nil || m.Shard == nil || m.Shard.Epoch != b.Epoch && !failpoint.Enabled(failpoint.OldGive):
 		return Result{Reason: Outdated}
 	case m.undecided():
 		return Result{Reason: Claimed}
@@ -41,7 +41,7 @@ func (b ClusterGive) apply(a *Agreed, _ Command) Result {
 	switch to := a.shardAt(cluster, b.To); {
 	case b.To.IsZero() || to == b.Name || err != nil: // it gets an answer in any case
 	case b.Slots != "":
-		if t := a.Master(to); t != nil && (t.Shard.Epoch == b.Led || failpoint.Made(failpoint.OldGive)) && !t.undecided() && m.cede(slots) {
+		if t := a.Master(to); t != nil && (t.Shard.Epoch == b.Led || failpoint.Enabled(failpoint.OldGive)) && !t.undecided() && m.cede(slots) {
 			t.gain(slots)
 			t.leadShard(a.epochForTarget(t))
 			successor = to

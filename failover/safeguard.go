@@ -46,7 +46,7 @@ func (m *Machine) safeguard(w *watch) {
 		m.announceNoLoss(w, "-no-loss-impossible", "#the master does not know no-loss operation")
 	case m.unconfirmed(w), n.info.Loading: // see confirm
 	case !m.quorum.PreInherit && slices.ContainsFunc(w.nodes, w.aheadOfLog): // see reclaim
-	case failpoint.Made(failpoint.ResumeTerm) && s.Leader.ID == is.Copy && is.Term == s.Term && !is.Leads:
+	case failpoint.Enabled(failpoint.ResumeTerm) && s.Leader.ID == is.Copy && is.Term == s.Term && !is.Leads:
 		m.instruct(w, n, true)
 	case !w.agreed.led() || s.Leader.ID != is.Copy || is.Term > s.Term || is.Term == s.Term && !is.Leads,
 		is.Recovered && s.Term <= n.spentTerm: // its disk may have forgotten that it led
@@ -57,7 +57,7 @@ func (m *Machine) safeguard(w *watch) {
 		m.instruct(w, n, false)
 		m.bind(w)
 	default:
-		if is.Wish != nil && (is.Version == s.Version && m.now.Sub(n.standingAt) < freshWish || failpoint.Made(failpoint.OldRequest)) {
+		if is.Wish != nil && (is.Version == s.Version && m.now.Sub(n.standingAt) < freshWish || failpoint.Enabled(failpoint.OldRequest)) {
 			m.propose(w, CopySet{Name: w.name, Term: s.Term, Version: s.Version, Set: is.Wish, Why: is.Why})
 		}
 		m.bind(w)
@@ -160,7 +160,7 @@ func (m *Machine) NoLossBeginning(name string) *Beginning {
 
 // lacks reports whether n is known to lack answered writes.
 func (m *Machine) lacks(w *watch, n *node) bool {
-	return w.agreed.keeps() && !m.obeysOthers(w, n) && !n.infoAt.IsZero() && !m.complete(w, n) && !failpoint.Made(failpoint.AnyTarget)
+	return w.agreed.keeps() && !m.obeysOthers(w, n) && !n.infoAt.IsZero() && !m.complete(w, n) && !failpoint.Enabled(failpoint.AnyTarget)
 }
 
 // givesUp reports whether a copy that lacks answered writes may lead: availability is preferred, and

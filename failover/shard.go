@@ -102,7 +102,7 @@ func (m *Machine) leadShard(w *watch) {
 		now.seq = m.send(n, PurposeShard, true, m.shardOrder(w, n, Addr{}))
 		w.affirmed = now
 	}
-	if n.info.Shard.Epoch != shard.Epoch && !n.sdown.down && !failpoint.Made(failpoint.TellAll) {
+	if n.info.Shard.Epoch != shard.Epoch && !n.sdown.down && !failpoint.Enabled(failpoint.TellAll) {
 		return // the leader first, unless it is down: only a replica that obeys can take its place
 	}
 	for _, r := range w.nodes {

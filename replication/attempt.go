@@ -367,7 +367,7 @@ func (h *handshake) exchangeTerms() error {
 	if digits, ok := strings.CutPrefix(s, "+"); ok {
 		h.term, _ = strconv.ParseUint(digits, 10, 63)
 	}
-	if (h.term == 0 || h.term < h.minTerm) && !failpoint.Made(failpoint.OldStream) {
+	if (h.term == 0 || h.term < h.minTerm) && !failpoint.Enabled(failpoint.OldStream) {
 		h.logf(Notice, "MASTER %s is not the active master of no-loss term %d or later: %s", h.addr, h.minTerm, s)
 		return errStaleTerm
 	}

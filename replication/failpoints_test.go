@@ -10,7 +10,7 @@ import (
 
 // The no-loss tests must detect each seeded bug.
 func TestFailpointsAreFound(t *testing.T) {
-	for _, m := range []failpoint.Mistake{failpoint.AnyTarget, failpoint.SilentDrop, failpoint.OldStream, failpoint.ShortBase, failpoint.NoUnion,
+	for _, m := range []failpoint.Bug{failpoint.AnyTarget, failpoint.SilentDrop, failpoint.OldStream, failpoint.ShortBase, failpoint.NoUnion,
 		failpoint.OldRequest, failpoint.ResumeTerm, failpoint.KeepCopy, failpoint.KeepTail, failpoint.SameTerm, failpoint.ShortPromise, failpoint.LateCount,
 		failpoint.ForgetPromise} {
 		m.MustBeFound(t, "^Test(NoLossInvariants|LeaseOfReads|PromiseNotToLead)$", "-seeds", "5000")

@@ -36,7 +36,7 @@ func (n *Node) Leased(now time.Time) bool {
 	l := &n.noLoss.lease
 	if l.markerEnd != 0 && n.Confirmed() >= l.markerEnd {
 		l.markerEnd, l.expiresAt = 0, l.requestedAt.Add(leaseDuration)
-		if failpoint.Made(failpoint.LateCount) {
+		if failpoint.Enabled(failpoint.LateCount) {
 			l.expiresAt = now.Add(leaseDuration)
 		}
 	}
@@ -73,7 +73,7 @@ func (n *Node) disconnectForPromotion(now time.Time) {
 // caller must sample now after reading the lease marker.
 func (n *Node) Promise(now time.Time) {
 	n.noLoss.promisedUntil = now.Add(promiseDuration)
-	if failpoint.Made(failpoint.ShortPromise) {
+	if failpoint.Enabled(failpoint.ShortPromise) {
 		n.noLoss.promisedUntil = now
 	}
 }

@@ -288,7 +288,7 @@ func (n *Node) Attempted(a *Attempt, o Outcome, err error, now time.Time) {
 // term.
 func (n *Node) acceptTerm(a *Attempt) bool {
 	k := &n.noLoss
-	if !k.enabled || failpoint.Made(failpoint.OldStream) {
+	if !k.enabled || failpoint.Enabled(failpoint.OldStream) {
 		return true
 	}
 	if a.term == 0 || a.term < k.highestTerm {

@@ -264,7 +264,7 @@ func (m *model) connect(n *modelNode) {
 	n.attempt = nil
 	if a.noLossCommand != nil {
 		term, err := master.Meet(&p, splitArgs(fmt.Sprint(a.noLossCommand[2], " ", a.noLossCommand[3], " ", a.noLossCommand[4])))
-		if a.term = term; err != nil || (term == 0 || term < a.minTerm) && !failpoint.Made(failpoint.OldStream) {
+		if a.term = term; err != nil || (term == 0 || term < a.minTerm) && !failpoint.Enabled(failpoint.OldStream) {
 			fail(errStaleTerm)
 			return
 		}
@@ -330,7 +330,7 @@ func (m *model) crash(n *modelNode) {
 	saved, data, old, loads := n.Possession(), n.data, n.Node, n.full != nil
 	m.boot(n)
 	if loads || m.r.IntN(2) == 0 {
-		if failpoint.Made(failpoint.KeepCopy) {
+		if failpoint.Enabled(failpoint.KeepCopy) {
 			n.RestoreNoLoss(saved, m.now)
 		}
 		return

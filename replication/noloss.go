@@ -135,7 +135,7 @@ func (n *Node) RestoreNoLoss(p Possession, now time.Time) {
 	}
 	n.noLoss.copyID, n.noLoss.highestTerm, n.noLoss.restored = p.Copy, p.Promised, true
 	n.noLoss.recovery, n.noLoss.peers = recovery{pending: true, fenced: true}, p.Peers
-	if p.Bound && !failpoint.Made(failpoint.ForgetPromise) {
+	if p.Bound && !failpoint.Enabled(failpoint.ForgetPromise) {
 		n.Promise(now)
 	}
 }
@@ -176,7 +176,7 @@ func (n *Node) Meet(p *Peer, args [][]byte) (term uint64, err error) {
 	if len(args[1]) > replIDLen || len(args[2]) > replIDLen {
 		return 0, resp.ErrSyntax
 	}
-	if n.noLoss.enabled && replicaTerm > n.noLoss.highestTerm && !failpoint.Made(failpoint.OldStream) {
+	if n.noLoss.enabled && replicaTerm > n.noLoss.highestTerm && !failpoint.Enabled(failpoint.OldStream) {
 		if replicaTerm > n.noLoss.highestTerm+maxTermJump {
 			return 0, errTermSuperseded
 		}
@@ -192,7 +192,9 @@ func (n *Node) Keeping() bool { return n.noLoss.enabled }
 func (n *Node) Leads() bool   { return n.noLoss.term != 0 }
 
 // LocalReads reports whether reads are served without confirmation from the replicas.
-func (n *Node) LocalReads() bool { return n.noLoss.localReads || failpoint.Made(failpoint.LocalRead) }
+func (n *Node) LocalReads() bool {
+	return n.noLoss.localReads || failpoint.Enabled(failpoint.LocalRead)
+}
 
 // Obstacle returns the reason why the active master cannot serve clients, or "" if it can. Either the
 // in-sync set is too small, or a member has been unresponsive for longer than the sentinels need to

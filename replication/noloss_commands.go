@@ -94,7 +94,7 @@ func (n *Node) becomeActiveMaster(term uint64, id string, l masterState, now tim
 		return errCopyIDMismatch
 	case k.enabled && k.term == term:
 		return nil // duplicate command
-	case k.isSuperseded(term), term == k.highestTerm && !failpoint.Made(failpoint.ResumeTerm):
+	case k.isSuperseded(term), term == k.highestTerm && !failpoint.Enabled(failpoint.ResumeTerm):
 		return errTermSuperseded
 	case n.link.loading != nil:
 		return resp.ErrLoading

@@ -20,11 +20,11 @@ func (n *Node) Confirmed() Offset {
 	}
 	at := n.stream.Offset()
 	for _, m := range k.members {
-		if m.ID == k.copyID || !m.committed && failpoint.Made(failpoint.NoUnion) {
+		if m.ID == k.copyID || !m.committed && failpoint.Enabled(failpoint.NoUnion) {
 			continue
 		}
 		r := n.replicaByCopyID(m.ID)
-		if r == nil && failpoint.Made(failpoint.SilentDrop) {
+		if r == nil && failpoint.Enabled(failpoint.SilentDrop) {
 			continue
 		}
 		if r == nil {
@@ -178,7 +178,7 @@ func (n *Node) admitReplicas(now time.Time) {
 		if s := k.backoffs[r.copyID]; s != nil && now.Before(s.until) {
 			continue
 		}
-		if failpoint.Made(failpoint.ShortBase) {
+		if failpoint.Enabled(failpoint.ShortBase) {
 			end = r.ackOffset
 		}
 		c := Copy{ID: r.copyID, Addr: addrOf(r.Addr())}

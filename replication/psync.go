@@ -55,7 +55,7 @@ func (s *Stream) Decide(q Request) Refusal {
 		if s.id2 == "" || !strings.EqualFold(string(q.ID), string(s.id2)) {
 			return OtherHistory
 		}
-		if q.Offset > s.secondOffset() && !failpoint.Made(failpoint.KeepTail) {
+		if q.Offset > s.secondOffset() && !failpoint.Enabled(failpoint.KeepTail) {
 			return PastSecondID
 		}
 	}

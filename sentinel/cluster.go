@@ -111,7 +111,7 @@ func (c *cluster) begin(ctx context.Context) error {
 		return err
 	}
 	last := slices.Max(append(changes, 0))
-	if failpoint.Made(failpoint.SameNumbers) {
+	if failpoint.Enabled(failpoint.SameNumbers) {
 		last = 0
 	}
 	return c.propose(ctx, failover.ClusterBegin{Name: c.Name, Change: last + 1 + last%2, Masters: addrs})
@@ -228,7 +228,7 @@ func (p *promises) collect(ctx context.Context) error {
 
 // most reports whether most masters have promised, if that is to be enough.
 func (p *promises) most() bool {
-	return failpoint.Made(failpoint.MostMasters) && len(p.promised) > len(p.named)/2
+	return failpoint.Enabled(failpoint.MostMasters) && len(p.promised) > len(p.named)/2
 }
 
 func (p *promises) ownerOf(id string) diagnosis.ClusterNode {

@@ -10,7 +10,7 @@ import (
 
 // The tests of clusters find what sentinels must not do when they take one over.
 func TestFailpointsAreFound(t *testing.T) {
-	for _, m := range []failpoint.Mistake{failpoint.MostMasters, failpoint.SameNumbers} {
+	for _, m := range []failpoint.Bug{failpoint.MostMasters, failpoint.SameNumbers} {
 		m.MustBeFound(t, "^Test(AllMastersPromise|MastersPromiseLate)$")
 	}
 }

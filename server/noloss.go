@@ -176,7 +176,7 @@ func (n *noLoss) executed(c *session, cmd *command.Command, wrote bool) {
 	if !c.accessesKeys(cmd) && !(cmd.Name == "EXEC" && c.execAccessedKeys) {
 		return
 	}
-	c.accessedKeys = wrote || !failpoint.Made(failpoint.DirtyRead)
+	c.accessedKeys = wrote || !failpoint.Enabled(failpoint.DirtyRead)
 	if !wrote {
 		n.lastRead = n.srv.repl.Stream().Offset()
 	}
@@ -190,12 +190,12 @@ func (c *session) accessesKeys(cmd *command.Command) bool {
 // needsReadBarrier reports whether reads at the given offset still need confirmation. An ACK for a
 // later offset proves that this server was still the master when they executed.
 func (n *noLoss) needsReadBarrier(at replication.Offset) bool {
-	return n.isMaster && !n.alone && n.lastRead == at && !n.srv.repl.LocalReads() && !failpoint.Made(failpoint.SeenOnly)
+	return n.isMaster && !n.alone && n.lastRead == at && !n.srv.repl.LocalReads() && !failpoint.Enabled(failpoint.SeenOnly)
 }
 
 // mustHold reports whether c's output must wait for ACKs from the in-sync replicas.
 func (n *noLoss) mustHold(c *session) bool {
-	if !c.accessedKeys || c.class == classReplica || failpoint.Made(failpoint.EarlyReply) || failpoint.Made(failpoint.BareTarget) && c.isMigrationSource() {
+	if !c.accessedKeys || c.class == classReplica || failpoint.Enabled(failpoint.EarlyReply) || failpoint.Enabled(failpoint.BareTarget) && c.isMigrationSource() {
 		return false
 	}
 	if n.alone || n.srv.repl.Confirmed() >= n.srv.requiredOffset() {

@@ -102,8 +102,8 @@ func (s *sharded) remove(ctx context.Context, a *tool.Admin, via, name string) e
 		for _, m := range masters {
 			slots = append(slots, m.Slots)
 		}
-		for _, t := range tool.Leave(slots, slices.IndexFunc(masters, func(m tool.Master) bool { return m.ID == id })) {
-			if err := tool.MoveAtOnce(ctx, t.Slots, masters[t.From].Node, masters[t.To].Node); err != nil {
+		for _, t := range tool.PlanDrain(slots, slices.IndexFunc(masters, func(m tool.Master) bool { return m.ID == id })) {
+			if err := tool.MigrateAtomically(ctx, t.Slots, masters[t.From].Node, masters[t.To].Node); err != nil {
 				return err
 			}
 		}

@@ -134,7 +134,7 @@ func removeNode(c *cli.Context, std Streams) error {
 			case len(masters) == 1:
 				return nil, fmt.Errorf("%s is the only master of its cluster", node)
 			default:
-				return shards.Leave(slotsOf(masters), from), nil
+				return shards.PlanDrain(slotsOf(masters), from), nil
 			}
 		})
 	})

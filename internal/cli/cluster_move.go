@@ -48,7 +48,7 @@ interruption, and the next call, or vedette cluster fix, closes it.`,
 				if to < 0 {
 					return nil, fmt.Errorf("%s is no master of this cluster. Its masters are %s", c.String("to"), names(masters))
 				}
-				return shards.ToOne(masters, slots, to)
+				return shards.PlanMove(masters, slots, to)
 			})
 		},
 	}
@@ -185,12 +185,12 @@ func transfer(c *cli.Context, std Streams, a *shards.Admin, addr string, plan pl
 	keys, totals := make([][]int, len(transfers)), make([]int, len(transfers))
 	for i, t := range transfers {
 		from, to := masters[t.From], masters[t.To]
-		if keys[i], err = shards.KeysOf(c.Context, from.Node, t.Slots); err != nil {
+		if keys[i], err = shards.CountKeys(c.Context, from.Node, t.Slots); err != nil {
 			return err
 		}
 		totals[i] = sum(keys[i])
 		done[i] = transferred{From: from.Addr, To: to.Addr, Slots: shards.FormatSlots(t.Slots), Keys: totals[i]}
-		expected, err := shards.Expect(c.Context, from.Node, done[i].Keys)
+		expected, err := shards.EstimateDuration(c.Context, from.Node, done[i].Keys)
 		if err != nil {
 			return err
 		}
@@ -238,9 +238,9 @@ func carry(ctx context.Context, masters []shards.Master, t shards.Transfer, keys
 	began := time.Now()
 	defer progress.end()
 	done.AtOnce = true
-	for _, part := range shards.Parts(t.Slots, keys, keysTogether) {
-		err := shards.MoveAtOnce(ctx, part, from, to)
-		if errors.Is(err, shards.ErrKeyByKey) {
+	for _, part := range shards.SplitBatches(t.Slots, keys, keysTogether) {
+		err := shards.MigrateAtomically(ctx, part, from, to)
+		if errors.Is(err, shards.ErrAtomicUnsupported) {
 			done.AtOnce = false
 			err = keyByKey(ctx, masters, part, from, to)
 		}

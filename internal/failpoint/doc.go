@@ -1,57 +1,58 @@
-// Package failpoint has the mistakes that no-loss operation, and a node of a cluster, must not make. Tests seed one at a time
-// and see whether the simulator finds it. Only a build with the tag "failpoints" can make them.
+// Package failpoint defines seeded bugs in no-loss mode and in the cluster protocol. Tests enable one
+// at a time to verify that the simulators detect it. Failpoints can be enabled only in builds with the
+// "failpoints" tag.
 package failpoint
 
-// Mistake is the name of one.
-type Mistake string
+// Bug names a seeded bug.
+type Bug string
 
-// All mistakes. What is said is what happens when it is made.
+// The seeded bugs. Each comment describes the faulty behavior.
 const (
-	AnyTarget  Mistake = "any-target"  // a copy that is not in the set is promoted
-	EarlyReply Mistake = "early-reply" // an answer does not wait for the copies
-	SilentDrop Mistake = "silent-drop" // the master stops waiting for a copy by itself
-	OldStream  Mistake = "old-stream"  // a replica follows a master of an older term
-	LocalRead  Mistake = "local-read"  // a read is not confirmed
-	DirtyRead  Mistake = "dirty-read"  // a read shows what is not acknowledged yet
-	ShortBase  Mistake = "short-base"  // a copy joins that lacks what was answered before
-	NoUnion    Mistake = "no-union"    // the master does not wait for a copy that it wished in
-	OldRequest Mistake = "old-request" // the log accepts a wish of an earlier set or term
-	ResumeTerm Mistake = "resume-term" // a master that restarted goes on in its old term
-	KeepCopy   Mistake = "keep-copy"   // a process that lost data keeps the name of its copy
-	KeepTail   Mistake = "keep-tail"   // the old master keeps what nobody has acknowledged
-	SameTerm   Mistake = "same-term"   // a second choice within one failover begins no new term
-	SeenOnly   Mistake = "seen-only"   // a read waits only until what it saw is acknowledged
+	AnyTarget  Bug = "any-target"  // a replica outside the in-sync set is promoted
+	EarlyReply Bug = "early-reply" // a reply does not wait for the in-sync replicas
+	SilentDrop Bug = "silent-drop" // the master unilaterally stops waiting for an in-sync replica
+	OldStream  Bug = "old-stream"  // a replica replicates from a master of an older term
+	LocalRead  Bug = "local-read"  // a read is served without confirming the master's role
+	DirtyRead  Bug = "dirty-read"  // a read returns unacknowledged writes
+	ShortBase  Bug = "short-base"  // a replica joins the in-sync set while missing acknowledged writes
+	NoUnion    Bug = "no-union"    // the master does not wait for a replica that it proposed for the in-sync set
+	OldRequest Bug = "old-request" // sentinels accept a proposal based on an older in-sync set or term
+	ResumeTerm Bug = "resume-term" // a restarted master resumes its old term
+	KeepCopy   Bug = "keep-copy"   // a process that lost data keeps its copy ID
+	KeepTail   Bug = "keep-tail"   // the old master keeps its unacknowledged writes
+	SameTerm   Bug = "same-term"   // choosing a second replica within one failover starts no new term
+	SeenOnly   Bug = "seen-only"   // a read waits only for the writes it observed to be acknowledged
 
-	ShortPromise  Mistake = "short-promise"  // a replica promises less than its leader counts on
-	LateCount     Mistake = "late-count"     // a lease counts from the answer, not from the question
-	ForgetPromise Mistake = "forget-promise" // an orderly restart forgets the promise
+	ShortPromise  Bug = "short-promise"  // a replica grants a shorter lease than its master assumes
+	LateCount     Bug = "late-count"     // a lease is measured from the reply instead of the request
+	ForgetPromise Bug = "forget-promise" // a graceful restart forgets a granted lease
 
-	EarlyVote      Mistake = "early-vote"      // a master's vote leaves before the disk has it
-	SecondVote     Mistake = "second-vote"     // a master votes twice in an epoch
-	OldClaim       Mistake = "old-claim"       // an older claim to a slot wins
-	DeleteOwn      Mistake = "delete-own"      // keys are deleted whose slot is still served here
-	EndMoves       Mistake = "end-moves"       // the failover of one end of a move closes the slot at the other
-	YieldTaken     Mistake = "yield-taken"     // a slot goes back to the node it was moved from, which has not heard
-	BreakPromise   Mistake = "break-promise"   // a replica that takes over does not know what slots its master was taking
-	QuietSuccessor Mistake = "quiet-successor" // a master that was replaced does not say by whom
+	EarlyVote      Bug = "early-vote"      // a master sends its vote before persisting it
+	SecondVote     Bug = "second-vote"     // a master votes twice in an epoch
+	OldClaim       Bug = "old-claim"       // an older claim to a slot wins
+	DeleteOwn      Bug = "delete-own"      // a node deletes the keys of a slot that it still serves
+	EndMoves       Bug = "end-moves"       // a failover at one end of a migration cancels it at the other
+	YieldTaken     Bug = "yield-taken"     // a migrated slot reverts to a source with a stale view
+	BreakPromise   Bug = "break-promise"   // a promoted replica ignores the slots that its master was about to claim
+	QuietSuccessor Bug = "quiet-successor" // a demoted master does not announce its successor
 
-	PromiseInMemory Mistake = "promise-in-memory" // a node forgets by a restart that it obeys a log
-	LateVotes       Mistake = "late-votes"        // a replica that obeys a log still counts votes
-	BusTakes        Mistake = "bus-takes"         // a master that obeys a log still loses slots to the bus
-	CountOn         Mistake = "count-on"          // a node that obeys no log yet takes the epoch after one of the log's
-	AnyChange       Mistake = "any-change"        // an order of an earlier change is obeyed
-	FreeForgets     Mistake = "free-forgets"      // a node that is free again forgets what the log gave last
-	AnySet          Mistake = "any-set"           // a node that obeys one set of sentinels accepts another
-	OldOrder        Mistake = "old-order"         // an order is obeyed that is older than the last one
-	FreeByHand      Mistake = "free-by-hand"      // after CLUSTER FREE by hand a node keeps its epoch
-	TellAll         Mistake = "tell-all"          // others are told of a new leader before it leads
-	MostMasters     Mistake = "most-masters"      // most masters have to promise that they obey a log, not all
-	SameNumbers     Mistake = "same-numbers"      // a second change gives the epochs of the first one again
-	ForgetEarly     Mistake = "forget-early"      // the sentinels forget a cluster before each node is free
-	OldGive         Mistake = "old-give"          // the log gives slots though one of both masters was replaced meanwhile
-	GiveUpHold      Mistake = "give-up-hold"      // the source of a move serves again though the log may still decide
-	OpenHold        Mistake = "open-hold"         // the source of a move serves the slots while the log decides
-	BareTarget      Mistake = "bare-target"       // slots move before the target's replicas have the keys
-	KeepGiven       Mistake = "keep-given"        // a replica that leads keeps the keys of slots that its master gave away
-	ResumeMove      Mistake = "resume-move"       // a node that restarts while the log decides on a move leads on in its old epoch
+	PromiseInMemory Bug = "promise-in-memory" // a node does not persist that it is supervised
+	LateVotes       Bug = "late-votes"        // a supervised replica still counts votes
+	BusTakes        Bug = "bus-takes"         // a supervised master loses slots to claims on the bus
+	CountOn         Bug = "count-on"          // a node not yet supervised bumps its epoch past a sentinel-assigned one
+	AnyChange       Bug = "any-change"        // a command with an older change number is executed
+	FreeForgets     Bug = "free-forgets"      // a node ignores its final assignment when supervision ends
+	AnySet          Bug = "any-set"           // a supervised node accepts a second sentinel cluster
+	OldOrder        Bug = "old-order"         // a command with an older epoch is executed
+	FreeByHand      Bug = "free-by-hand"      // a manual CLUSTER FREE does not raise the epoch
+	TellAll         Bug = "tell-all"          // replicas are repointed before the new master is promoted
+	MostMasters     Bug = "most-masters"      // supervision starts once a majority of the masters accepts it, instead of all
+	SameNumbers     Bug = "same-numbers"      // a second supervision reuses the epochs of the first
+	ForgetEarly     Bug = "forget-early"      // sentinels forget a cluster before releasing every node
+	OldGive         Bug = "old-give"          // sentinels commit a migration after its source or target failed over
+	GiveUpHold      Bug = "give-up-hold"      // a migration source resumes serving while the decision is pending
+	OpenHold        Bug = "open-hold"         // a migration source does not pause the slots during the handover
+	BareTarget      Bug = "bare-target"       // slots are handed over before the target's replicas have the keys
+	KeepGiven       Bug = "keep-given"        // a promoted replica keeps the keys of slots that its master migrated away
+	ResumeMove      Bug = "resume-move"       // a node that restarts with a migration decision pending serves in its old epoch
 )

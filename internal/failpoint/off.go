@@ -2,5 +2,5 @@
 
 package failpoint
 
-// Made reports whether this build makes m: never.
-func Made(Mistake) bool { return false }
+// Enabled always returns false in builds without the failpoints tag.
+func Enabled(Bug) bool { return false }

@@ -4,8 +4,8 @@ package failpoint
 
 import "os"
 
-// made is chosen by the test that starts this process.
-var made = Mistake(os.Getenv("VEDETTE_MISTAKE"))
+// enabled is the seeded bug selected by the parent test process.
+var enabled = Bug(os.Getenv("VEDETTE_MISTAKE"))
 
-// Made reports whether this process makes m.
-func Made(m Mistake) bool { return m == made }
+// Enabled reports whether the seeded bug m is enabled in this process.
+func Enabled(m Bug) bool { return m == enabled }

@@ -51,7 +51,7 @@ func isSupervisedEpoch(epoch uint64) bool { return epoch/epochsPerChange%2 == 1 
 // while it is supervised, or once it has seen a supervised epoch, which means that a sentinel has yet
 // to contact it.
 func (s *State) VotesDecide() bool {
-	return s.authority.supervisor == "" && (!isSupervisedEpoch(s.currentEpoch) || failpoint.Made(failpoint.CountOn))
+	return s.authority.supervisor == "" && (!isSupervisedEpoch(s.currentEpoch) || failpoint.Enabled(failpoint.CountOn))
 }
 
 // Led returns the error for commands that are unavailable under sentinel supervision, or nil if the

@@ -33,7 +33,7 @@ func (s *State) handleUpdate(c *wire.Claim) {
 // filterClaim returns the slots that a claim is allowed to win. On a supervised master that excludes
 // its own slots. A newer claim to those fences this node, since the sentinels may have replaced it.
 func (s *State) filterClaim(epoch uint64, claims *wire.Slots) *wire.Slots {
-	if s.authority.supervisor == "" || !s.self.IsMaster() || failpoint.Made(failpoint.BusTakes) {
+	if s.authority.supervisor == "" || !s.self.IsMaster() || failpoint.Enabled(failpoint.BusTakes) {
 		return claims
 	}
 	rest, ours := *claims, wire.Slots{}

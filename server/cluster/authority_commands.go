@@ -37,7 +37,7 @@ func (s *State) checkFencingToken(o Order) error {
 		return errors.New("This node is not supervised by sentinels")
 	case a.supervisor != o.Log:
 		return errors.New("This node is supervised by another sentinel cluster")
-	case a.change != o.Change && !failpoint.Made(failpoint.AnyChange):
+	case a.change != o.Change && !failpoint.Enabled(failpoint.AnyChange):
 		return errStaleCommand
 	}
 	return nil
@@ -53,7 +53,7 @@ func (s *State) Obey(o Order) error {
 		return nil // duplicate command
 	case !isSupervisorID(o.Log) || !isSupervisedEpoch(o.Change*epochsPerChange) || o.Change > maxChange:
 		return errors.New("Invalid sentinel cluster ID or change number")
-	case a.supervisor != "" && a.supervisor != o.Log && !failpoint.Made(failpoint.AnySet):
+	case a.supervisor != "" && a.supervisor != o.Log && !failpoint.Enabled(failpoint.AnySet):
 		return errors.New("This node is supervised by another sentinel cluster")
 	case o.Change <= a.change, o.Change <= s.highestEpoch()/epochsPerChange:
 		return errStaleCommand
@@ -61,7 +61,7 @@ func (s *State) Obey(o Order) error {
 		return errors.New("Slots are open on this node. Finish migrating them first, for example with redis-cli --cluster fix")
 	}
 	s.authority = authority{supervisor: o.Log, change: o.Change}
-	if !failpoint.Made(failpoint.LateVotes) {
+	if !failpoint.Enabled(failpoint.LateVotes) {
 		s.election = election{}
 	}
 	s.resetManualFailover()
@@ -88,9 +88,9 @@ func (s *State) LeadBy(o Order, epoch uint64, asked time.Time, slots []int) erro
 	master := s.self.shardMaster()
 	contested := slices.ContainsFunc(slots, a.contested.Has)
 	switch {
-	case epoch/epochsPerChange != o.Change && !failpoint.Made(failpoint.AnyChange):
+	case epoch/epochsPerChange != o.Change && !failpoint.Enabled(failpoint.AnyChange):
 		return errors.New("Invalid epoch: it does not match the change number")
-	case epoch < master.ConfigEpoch && !failpoint.Made(failpoint.OldOrder), contested && epoch < a.rivalEpoch && !asked.After(a.rivalSeenAt), epoch == master.ConfigEpoch && master != s.self:
+	case epoch < master.ConfigEpoch && !failpoint.Enabled(failpoint.OldOrder), contested && epoch < a.rivalEpoch && !asked.After(a.rivalSeenAt), epoch == master.ConfigEpoch && master != s.self:
 		return errStaleCommand
 	case asked.After(s.now) || s.since(asked) > s.leaseDuration():
 		return notYet("the lease challenge has expired")
@@ -133,7 +133,7 @@ func (s *State) assignSlots(slots []int) {
 		case owner == s.self:
 			s.setOwner(slot, s.handoverTarget(slot))
 			lost = append(lost, slot)
-		case promoted && !failpoint.Made(failpoint.KeepGiven):
+		case promoted && !failpoint.Enabled(failpoint.KeepGiven):
 			lost = append(lost, slot)
 		}
 	}
@@ -255,11 +255,11 @@ func (s *State) Free(o Order, last Last) error {
 	case o.Change <= a.change:
 		return errStaleCommand
 	}
-	if last.Epoch > s.self.shardMaster().ConfigEpoch && !failpoint.Made(failpoint.FreeForgets) {
+	if last.Epoch > s.self.shardMaster().ConfigEpoch && !failpoint.Enabled(failpoint.FreeForgets) {
 		s.self.ConfigEpoch = last.Epoch
 		s.assignSlots(last.Slots)
 	}
-	s.endSupervision(o.Change, last.Decided && !failpoint.Made(failpoint.FreeForgets))
+	s.endSupervision(o.Change, last.Decided && !failpoint.Enabled(failpoint.FreeForgets))
 	return nil
 }
 
@@ -270,7 +270,7 @@ func (s *State) FreeByHand() error {
 		return errors.New("No sentinels lead this cluster")
 	}
 	last := max(s.authority.change, s.highestEpoch()/epochsPerChange)
-	s.endSupervision(last+2-last%2, !failpoint.Made(failpoint.FreeByHand)) // next even change number
+	s.endSupervision(last+2-last%2, !failpoint.Enabled(failpoint.FreeByHand)) // next even change number
 	return nil
 }
 

@@ -39,7 +39,7 @@ func (s *State) WithdrawQuestion() {
 
 // AwaitsLog reports whether the migration decision recorded by AskLog is still pending.
 func (s *State) AwaitsLog() bool {
-	return s.authority.decisionEpoch != 0 && (s.HearsLog() || !failpoint.Made(failpoint.GiveUpHold))
+	return s.authority.decisionEpoch != 0 && (s.HearsLog() || !failpoint.Enabled(failpoint.GiveUpHold))
 }
 
 // MayAskLog reports whether the effect of AskLog is persisted in nodes.conf, so that the request may be
@@ -52,7 +52,7 @@ func (s *State) MayAskLog() bool {
 // migration decision was pending.
 func (s *State) MustRenew() bool {
 	a := &s.authority
-	return a.restarted && a.decisionEpoch == s.self.ConfigEpoch && !failpoint.Made(failpoint.ResumeMove)
+	return a.restarted && a.decisionEpoch == s.self.ConfigEpoch && !failpoint.Enabled(failpoint.ResumeMove)
 }
 
 // HearsLog reports whether a sentinel renewed this master's lease recently. A migration must not pause

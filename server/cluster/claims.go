@@ -22,7 +22,7 @@ func (s *State) learnSlots(l *Link, n *Node, p *wire.Packet) {
 // node. n may have missed the end of the migration and raised its epoch for other slots. Accepting its
 // claim would lose the keys.
 func (s *State) defendImportedSlots(n *Node, p *wire.Packet) {
-	if failpoint.Made(failpoint.YieldTaken) {
+	if failpoint.Enabled(failpoint.YieldTaken) {
 		return
 	}
 	older := false
@@ -126,7 +126,7 @@ func (s *State) applyClaim(n *Node, epoch uint64, claims *wire.Slots) {
 		if s.slots.importing[slot] != nil && owner != nil { // the resharding tool decides the owner
 			continue
 		}
-		if owner != nil && !s.slots.disowned.Has(slot) && owner.ConfigEpoch >= epoch && !failpoint.Made(failpoint.OldClaim) {
+		if owner != nil && !s.slots.disowned.Has(slot) && owner.ConfigEpoch >= epoch && !failpoint.Enabled(failpoint.OldClaim) {
 			continue
 		}
 		if s.halfMigrated(slot, n) {
@@ -134,7 +134,7 @@ func (s *State) applyClaim(n *Node, epoch uint64, claims *wire.Slots) {
 			s.slots.importing[slot] = n
 		} else if owner == master {
 			lost = append(lost, slot)
-			if failpoint.Made(failpoint.DeleteOwn) {
+			if failpoint.Enabled(failpoint.DeleteOwn) {
 				continue
 			}
 		}

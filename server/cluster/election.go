@@ -155,13 +155,13 @@ func (s *State) handleVoteRequest(r *Node, p *wire.Packet) {
 	switch {
 	case p.CurrentEpoch < s.currentEpoch:
 		refuse("its epoch is stale")
-	case s.lastVoteEpoch >= s.currentEpoch && !failpoint.Made(failpoint.SecondVote):
+	case s.lastVoteEpoch >= s.currentEpoch && !failpoint.Enabled(failpoint.SecondVote):
 		refuse("already voted in this epoch")
 	case r.IsMaster() || m == nil:
 		refuse("it is a master, or its master is not known")
 	case m.Flags&Failed == 0 && p.Marks&wire.Forced == 0:
 		refuse("its master is up")
-	case (m.votedFor != r || p.Marks&wire.Forced == 0) && s.since(m.votedAt) < 2*s.conf.NodeTimeout && !failpoint.Made(failpoint.SecondVote):
+	case (m.votedFor != r || p.Marks&wire.Forced == 0) && s.since(m.votedAt) < 2*s.conf.NodeTimeout && !failpoint.Enabled(failpoint.SecondVote):
 		refuse("already voted for a replica of its master recently")
 	case s.hasNewerOwner(p):
 		refuse("a slot that it claims has a newer owner")
@@ -169,7 +169,7 @@ func (s *State) handleVoteRequest(r *Node, p *wire.Packet) {
 		m.votedAt, m.votedFor, m.votedEpoch = s.now, r, s.currentEpoch
 		s.lastVoteEpoch = s.currentEpoch
 		s.persist.dirty, s.persist.urgent = true, true
-		if failpoint.Made(failpoint.EarlyVote) {
+		if failpoint.Enabled(failpoint.EarlyVote) {
 			s.send(r.outbound, s.packet(wire.AuthAck))
 		}
 		s.persist.next.votes = append(s.persist.next.votes, r)

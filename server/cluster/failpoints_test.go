@@ -12,7 +12,7 @@ import (
 func TestFailpointsAreFound(t *testing.T) {
 	const electionTests, supervisionTests = "^Test(World[^C]|Vote|Migrat|Claims)", "^Test(Obey|Supervised|Staged|Promot|MasterLease|Successor|Free|LateNode|WorldChanges)"
 	const migrationTests = "^Test(PromotedReplicaClaimsStagedSlots|RestartWithPendingMigrationDecision)$"
-	for m, tests := range map[failpoint.Mistake]string{
+	for m, tests := range map[failpoint.Bug]string{
 		failpoint.EarlyVote: electionTests, failpoint.SecondVote: electionTests, failpoint.OldClaim: electionTests, failpoint.DeleteOwn: electionTests,
 		failpoint.EndMoves: electionTests, failpoint.YieldTaken: electionTests, failpoint.QuietSuccessor: electionTests,
 		failpoint.PromiseInMemory: supervisionTests, failpoint.LateVotes: supervisionTests, failpoint.BusTakes: supervisionTests, failpoint.CountOn: supervisionTests,

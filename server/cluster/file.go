@@ -26,7 +26,7 @@ func (s *State) File() []byte {
 	if slots := s.OutdatedSlots(); len(slots) > 0 {
 		b = append(append(b, " outdated-slots "...), FormatSlots(slots)...)
 	}
-	if s.authority.change > 0 && !failpoint.Made(failpoint.PromiseInMemory) {
+	if s.authority.change > 0 && !failpoint.Enabled(failpoint.PromiseInMemory) {
 		b = append(append(b, " authority "...), s.authority.text()...)
 	}
 	if s.authority.decisionEpoch > 0 {

@@ -95,7 +95,7 @@ func (s *State) Saved(err error, now time.Time) {
 		return
 	}
 	stepsDown := f.saved.master == "" && f.writing.master != "" && f.saved.slots != (wire.Slots{})
-	if stepsDown && !failpoint.Made(failpoint.QuietSuccessor) {
+	if stepsDown && !failpoint.Enabled(failpoint.QuietSuccessor) {
 		s.announceNewMaster()
 	}
 	newRole := f.saved.master != f.writing.master

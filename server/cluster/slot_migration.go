@@ -164,7 +164,7 @@ func (s *State) MasterYielded(slots []int, to string, epoch uint64) {
 // claimStagedSlots, called on promotion, takes the slots recorded by Promise unless another node has a
 // newer claim.
 func (s *State) claimStagedSlots() {
-	if s.VotesDecide() && !failpoint.Made(failpoint.BreakPromise) {
+	if s.VotesDecide() && !failpoint.Enabled(failpoint.BreakPromise) {
 		for slot, epoch := range s.slots.staged {
 			if owner := s.slots.owner[slot]; owner == nil || owner.ConfigEpoch < epoch {
 				s.setOwner(slot, s.self)

@@ -66,7 +66,7 @@ func (t *slotTable) release(n *Node) {
 // replacePeer redirects migrations to or from n to its promoted replica by, which has the migrated
 // keys. If by is nil, the migrations are canceled.
 func (t *slotTable) replacePeer(n, by *Node) {
-	if failpoint.Made(failpoint.EndMoves) {
+	if failpoint.Enabled(failpoint.EndMoves) {
 		by = nil
 	}
 	for _, open := range []map[int]*Node{t.migrating, t.importing, t.importedFrom} {

@@ -323,7 +323,7 @@ func (m *outgoingMigration) pause() error {
 		return errNotReady
 	}
 	slots := m.slots
-	if failpoint.Made(failpoint.OpenHold) {
+	if failpoint.Enabled(failpoint.OpenHold) {
 		slots = nil
 	}
 	m.pauseTimer, m.capturing = n.pauseSlots(slots, m.to), false
@@ -445,7 +445,7 @@ func (t *targetConn) awaitDurable(ctx context.Context, replicas int, timeout tim
 		return err
 	case len(v.Array) > 0 && v.Array[0].Int == 0:
 		return errTargetFsyncTimeout
-	case replicas == 0 || failpoint.Made(failpoint.BareTarget):
+	case replicas == 0 || failpoint.Enabled(failpoint.BareTarget):
 		return nil
 	}
 	v, err = t.Do(ctx, "WAIT", replicas, timeout.Milliseconds())

@@ -37,7 +37,7 @@ const (
 func (d *clusterDemo) perform(ctx context.Context, name, title string, do func(ctx context.Context, a *clusterAct) error) error {
 	a := &clusterAct{Name: name}
 	d.screen.Print("", d.screen.Paint.Bold("  "+title), "")
-	began, before := time.Now(), make([]shards.Seen, len(d.writers))
+	began, before := time.Now(), make([]shards.ClientStats, len(d.writers))
 	for i, w := range d.writers {
 		w.mu.Lock()
 		before[i] = w.saw

@@ -37,7 +37,7 @@ type shardWriter struct {
 
 	mu  sync.Mutex // guards the rest
 	log probe.Log
-	saw shards.Seen
+	saw shards.ClientStats
 	sum clientSum
 }
 
@@ -48,7 +48,7 @@ type clientSum struct {
 	Failed  int          `json:"errors"`
 	Longest drill.Millis `json:"longest_wait_ms"`
 	Lost    int          `json:"lost"` // answered, and not there at the end
-	shards.Seen
+	shards.ClientStats
 }
 
 // findTags looks for tags whose slots are from first to last, evenly spread.
@@ -131,7 +131,7 @@ func (w *shardWriter) run(ctx context.Context) {
 		a := probe.Write{Seq: seq, At: time.Now(), Node: node}
 		a.Took = a.At.Sub(began)
 		w.note(a, err)
-		if now := w.client.Saw.Tried; err == nil {
+		if now := w.client.Stats.Retried; err == nil {
 			if now > tried && a.At.Sub(last) > worthTelling { // else it was the machine that was busy
 				w.shown(a.At.Sub(last), a.At, node)
 			}
@@ -153,7 +153,7 @@ func valueOf(seq int) string { return "write " + strconv.Itoa(seq) }
 func (w *shardWriter) note(a probe.Write, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.saw = w.client.Saw
+	w.saw = w.client.Stats
 	if err != nil {
 		w.log.Failures = append(w.log.Failures, a)
 		return
@@ -162,10 +162,10 @@ func (w *shardWriter) note(a probe.Write, err error) {
 }
 
 // since is what a client got and saw after a time, at which it had seen before.
-func (w *shardWriter) since(began time.Time, before shards.Seen) clientSum {
+func (w *shardWriter) since(began time.Time, before shards.ClientStats) clientSum {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	sum := clientSum{Name: w.name, Seen: shards.Seen{Moved: w.saw.Moved - before.Moved, Asked: w.saw.Asked - before.Asked, Tried: w.saw.Tried - before.Tried}}
+	sum := clientSum{Name: w.name, ClientStats: shards.ClientStats{Moved: w.saw.Moved - before.Moved, Asked: w.saw.Asked - before.Asked, Retried: w.saw.Retried - before.Retried}}
 	for _, a := range w.log.Acks {
 		if a.At.After(began) {
 			sum.Writes++
@@ -184,7 +184,7 @@ func (d *clusterDemo) lookUp(ctx context.Context) error {
 	c := d.newClient()
 	defer c.Close()
 	for i, w := range d.writers {
-		w.sum = w.since(time.Time{}, shards.Seen{})
+		w.sum = w.since(time.Time{}, shards.ClientStats{})
 		byTag := make([][]probe.Write, len(w.tags))
 		for _, a := range w.log.Acks {
 			byTag[a.Seq%len(w.tags)] = append(byTag[a.Seq%len(w.tags)], a)
@@ -233,7 +233,7 @@ func clientTable(r *clusterResult, p screen.Painter) []string {
 	lines := []string{p.Bold(row("", "writes", "errors", "longest wait", "MOVED", "ASK", "again", "lost"))}
 	for _, c := range r.Clients {
 		lines = append(lines, row(c.Name, report.Thousands(c.Writes), strconv.Itoa(c.Failed), c.Longest.String()+" ms", strconv.Itoa(c.Moved),
-			strconv.Itoa(c.Asked), strconv.Itoa(c.Tried), strconv.Itoa(c.Lost)))
+			strconv.Itoa(c.Asked), strconv.Itoa(c.Retried), strconv.Itoa(c.Lost)))
 	}
 	return append(lines, "",
 		p.Dim("  MOVED: a node said that a slot has another master. ASK: a key had left already, and"),

@@ -94,15 +94,16 @@ func (a *Admin) inspectNew(ctx context.Context, t topology, addr string) (m *mem
 	return m, nil
 }
 
-// checkReplicates returns an error unless m can become a replica of master, or is one. A nil master is any.
+// checkReplicates returns an error unless m is, or can become, a replica of master. A nil master
+// matches any master.
 func checkReplicates(m, master *member) error {
 	switch {
 	case master != nil && master.ID == m.ID:
-		return refusef("%s cannot replicate itself", m.endpoint)
+		return permanentf("%s cannot replicate itself", m.endpoint)
 	case m.isMaster() && (len(m.Slots) > 0 || m.hasKeys()):
-		return refusef("%s is a master with keys or slots, and cannot become a replica", m.endpoint)
+		return permanentf("%s is a master with keys or slots, and cannot become a replica", m.endpoint)
 	case !m.isMaster() && master != nil && m.Master != master.ID:
-		return refusef("%s is a replica of another master. To move it, remove it from the cluster first", m.endpoint)
+		return permanentf("%s is a replica of another master. To move it, remove it from the cluster first", m.endpoint)
 	}
 	return nil
 }
@@ -129,7 +130,7 @@ func (a *Admin) join(ctx context.Context, entry, m *member) error {
 		}
 		for _, peer := range t.liveMasters() {
 			if peer.sees(m.ID) == nil || joined.sees(peer.ID) == nil {
-				return fmt.Errorf("%v and %s have not met", peer, m.endpoint)
+				return fmt.Errorf("%v and %s have not completed their handshake", peer, m.endpoint)
 			}
 		}
 		return nil
@@ -144,8 +145,8 @@ func (a *Admin) provision(ctx context.Context, from, to *member, master bool) er
 	return err
 }
 
-// replicate makes an empty member a replica, and waits until it has the data. A nil master is the one with the
-// fewest replicas.
+// replicate makes an empty member a replica and waits for its initial sync. If master is nil, it picks
+// the master with the fewest replicas.
 func (a *Admin) replicate(ctx context.Context, via, id string, master *member) error {
 	var m *member
 	if err := a.awaitGossip(ctx, func() error {
@@ -160,10 +161,10 @@ func (a *Admin) replicate(ctx context.Context, via, id string, master *member) e
 		}
 		to := master
 		if to == nil {
-			to = t.neediest()
+			to = t.masterWithFewestReplicas()
 		}
 		if to == nil {
-			return refusef("the cluster has no live master with slots for %v to replicate", m)
+			return permanentf("the cluster has no live master with slots for %v to replicate", m)
 		}
 		_, err = a.do(ctx, m, "CLUSTER", "REPLICATE", to.ID)
 		return err
@@ -187,5 +188,5 @@ func (m *member) checkSynced() error {
 	case m.Info.LinkError != "":
 		return fmt.Errorf("%v has no link to its master: %s", m, m.Info.LinkError)
 	}
-	return fmt.Errorf("%v does not have its master's data yet", m)
+	return fmt.Errorf("%v has not finished syncing with its master", m)
 }

@@ -24,7 +24,7 @@ type Admin struct {
 	SyncTimeout time.Duration
 	// DryRun makes operations stop after their checks.
 	DryRun bool
-	// Progress receives steps, warnings and the reasons of long waits. It may be nil.
+	// Progress, if not nil, receives progress messages, warnings and the reasons for long waits.
 	Progress func(line string)
 }
 
@@ -35,13 +35,13 @@ const (
 )
 
 const (
-	// gossipTimeouts is how many times Admin.Timeout the nodes may take to agree on a change.
+	// gossipTimeouts is the time allowed for the nodes to converge, as a multiple of Admin.Timeout.
 	gossipTimeouts = 3
 
-	firstPoll     = 20 * time.Millisecond
-	maxPoll       = 500 * time.Millisecond
-	firstProgress = 2 * time.Second
-	progressEvery = 5 * time.Second
+	firstPoll        = 20 * time.Millisecond
+	maxPoll          = 500 * time.Millisecond
+	firstProgress    = 2 * time.Second
+	progressInterval = 5 * time.Second
 )
 
 func (a *Admin) timeout() time.Duration { return cmp.Or(a.Timeout, DefaultTimeout) }
@@ -70,7 +70,7 @@ func WithTimeout(o client.Options, d time.Duration) client.Options {
 			return nil, err
 		}
 		c := timeoutConn{nc, d}
-		_ = c.SetDeadline(time.Time{}) // for the TLS handshake, which fails as well if this does
+		_ = c.SetDeadline(time.Time{}) // bounds the TLS handshake, which also surfaces any error here
 		return c, nil
 	}
 	return o
@@ -98,12 +98,12 @@ type nodeError struct {
 func (e nodeError) Error() string { return e.addr + ": " + client.Reason(e.err) }
 func (e nodeError) Unwrap() error { return e.err }
 
-// refusal is an error that a retry cannot fix.
-type refusal struct{ error }
+// permanentError marks an error that a retry cannot fix.
+type permanentError struct{ error }
 
-func (r refusal) Unwrap() error { return r.error }
+func (r permanentError) Unwrap() error { return r.error }
 
-func refusef(format string, args ...any) error { return refusal{fmt.Errorf(format, args...)} }
+func permanentf(format string, args ...any) error { return permanentError{fmt.Errorf(format, args...)} }
 
 // hasPrefix reports whether err is an error reply with one of the prefixes.
 func hasPrefix(err error, prefixes ...string) bool {
@@ -112,10 +112,12 @@ func hasPrefix(err error, prefixes ...string) bool {
 }
 
 func isPermanent(err error) bool {
-	return errors.As(err, new(refusal)) || hasPrefix(err, "NOAUTH", "WRONGPASS", "NOPERM")
+	return errors.As(err, new(permanentError)) || hasPrefix(err, "NOAUTH", "WRONGPASS", "NOPERM")
 }
 
-func mentions(err error, text string) bool { return err != nil && strings.Contains(err.Error(), text) }
+func errorContains(err error, text string) bool {
+	return err != nil && strings.Contains(err.Error(), text)
+}
 
 func dial(ctx context.Context, addr string, o client.Options) (*client.Conn, error) {
 	conn, err := client.Dial(ctx, "tcp", addr, o)
@@ -125,14 +127,15 @@ func dial(ctx context.Context, addr string, o client.Options) (*client.Conn, err
 	return conn, nil
 }
 
-// pipeline sends commands on a new connection. The first error reply is an error.
+// pipeline sends commands on a new connection. It returns the replies, and the first error reply as an
+// error.
 func pipeline(ctx context.Context, addr string, o client.Options, commands ...[]any) ([]resp.Value, error) {
 	conn, err := dial(ctx, addr, o)
 	if err != nil {
 		return nil, err
 	}
 	defer conn.Close()
-	replies, err := flight(ctx, conn, commands)
+	replies, err := sendBatch(ctx, conn, commands)
 	if err != nil {
 		return replies, nodeError{addr, err}
 	}
@@ -148,7 +151,7 @@ func (a *Admin) do(ctx context.Context, m *member, command ...any) (resp.Value, 
 	return replies[0], nil
 }
 
-// transaction sends commands to a node in MULTI and EXEC. The first one that fails is an error.
+// transaction runs commands on m inside MULTI/EXEC and returns the first error.
 func (a *Admin) transaction(ctx context.Context, m *member, commands ...[]any) error {
 	replies, err := pipeline(ctx, m.endpoint, a.ClientOptions(), slices.Concat([][]any{{"MULTI"}}, commands, [][]any{{"EXEC"}})...)
 	if err != nil {
@@ -165,7 +168,7 @@ func (a *Admin) transaction(ctx context.Context, m *member, commands ...[]any) e
 // connect opens a connection to a node. The caller closes it.
 func (a *Admin) connect(ctx context.Context, m *member) (Node, error) {
 	conn, err := dial(ctx, m.endpoint, a.ClientOptions())
-	return Node{ID: m.ID, Addr: m.Addr, Conn: conn, login: loginOf(a.Options)}, err
+	return Node{ID: m.ID, Addr: m.Addr, Conn: conn, credentials: credentialsOf(a.Options)}, err
 }
 
 func (a *Admin) awaitGossip(ctx context.Context, try func() error) error {
@@ -176,8 +179,8 @@ func (a *Admin) awaitSync(ctx context.Context, try func() error) error {
 	return retry(ctx, cmp.Or(a.SyncTimeout, DefaultSyncTimeout), a.Progress, try)
 }
 
-// retry calls try until it succeeds or fails permanently, or until limit has passed; zero leaves that to ctx.
-// progress may be nil.
+// retry calls try with exponential backoff until it succeeds, fails permanently or exceeds limit. If
+// limit is zero, only ctx bounds it. progress may be nil.
 func retry(ctx context.Context, limit time.Duration, progress func(string), try func() error) error {
 	start, nextReport := time.Now(), firstProgress
 	var last error
@@ -195,9 +198,9 @@ func retry(ctx context.Context, limit time.Duration, progress func(string), try 
 		}
 		if progress != nil && elapsed >= nextReport && ctx.Err() == nil {
 			progress("Waiting: " + last.Error())
-			nextReport = elapsed + progressEvery
+			nextReport = elapsed + progressInterval
 		}
-		if ended := pause(ctx, delay); ended != nil {
+		if ended := sleep(ctx, delay); ended != nil {
 			return fmt.Errorf("%w: %w", ended, last)
 		}
 	}

@@ -18,9 +18,9 @@ import (
 func TestWrongAddress(t *testing.T) {
 	const good, bad = "10.0.0.1:7000", "10.0.0.2:7000"
 	operations := map[string]func(context.Context, *Admin) error{
-		"add to it": func(ctx context.Context, a *Admin) error { return a.Add(ctx, bad, []string{good}, Role{}) },
-		"add it":    func(ctx context.Context, a *Admin) error { return a.Add(ctx, good, []string{bad}, Role{}) },
-		"remove":    func(ctx context.Context, a *Admin) error { return second(a.Remove(ctx, "", bad, nil)) },
+		"add via bad address": func(ctx context.Context, a *Admin) error { return a.Add(ctx, bad, []string{good}, Role{}) },
+		"add bad address":     func(ctx context.Context, a *Admin) error { return a.Add(ctx, good, []string{bad}, Role{}) },
+		"remove":              func(ctx context.Context, a *Admin) error { return second(a.Remove(ctx, "", bad, nil)) },
 		"replace": func(ctx context.Context, a *Admin) error {
 			return second(a.Replace(ctx, Replacement{Old: good, New: bad}))
 		},
@@ -58,7 +58,7 @@ func TestWrongAddress(t *testing.T) {
 					}
 					start := time.Now()
 					err := run(t.Context(), &Admin{Options: client.Options{Dial: network.Host("10.0.0.9").Dial}})
-					if !mentions(err, bad) || !mentions(err, tt.want) || time.Since(start) > 2*DefaultTimeout {
+					if !errorContains(err, bad) || !errorContains(err, tt.want) || time.Since(start) > 2*DefaultTimeout {
 						t.Errorf("after %v: %v", time.Since(start), err)
 					}
 				})
@@ -74,18 +74,18 @@ func TestCheckCapacity(t *testing.T) {
 	for _, tt := range []struct {
 		name        string
 		used, limit int64
-		keys        []int // from each of two sources
+		keys        []int // keys migrated from each of the two sources
 		fits        bool
 	}{
 		{"no limit", 500, 0, []int{100, 100}, true},
 		{"exactly", 500, 1000, []int{50, 0}, true},
 		{"one key more", 500, 1000, []int{51, 0}, false},
-		{"only together too much", 500, 1000, []int{30, 30}, false},
+		{"only the sum exceeds the limit", 500, 1000, []int{30, 30}, false},
 		{"empty slots to a full target", 1200, 1000, []int{0, 0}, true},
 	} {
 		usage := []memoryUsage{source, source, {addr: "target", used: tt.used, limit: tt.limit}}
 		err := checkCapacity(usage, []Transfer{{From: 0, To: 2}, {From: 1, To: 2}}, tt.keys)
-		if (err == nil) != tt.fits || err != nil && !mentions(err, "target uses") {
+		if (err == nil) != tt.fits || err != nil && !errorContains(err, "target uses") {
 			t.Errorf("%s: %v", tt.name, err)
 		}
 	}
@@ -116,15 +116,15 @@ func TestPlanSlots(t *testing.T) {
 		name           string
 		nodes          []string
 		edit           func(topology)
-		want, withLoss string // a part of the only repair's action; "!" marks a blocked one
+		want, withLoss string // substring of the expected repair's action; a "!" prefix means blocked
 	}{
 		{"uncovered and empty", []string{a, b}, nil, "Assign them to a:1.", ""},
 		{"uncovered with keys", []string{a, b}, func(t topology) { t[1].keys = map[int]int{100: 1} }, "Assign them to b:1.", ""},
 		{"keys on two masters", []string{a, b}, func(t topology) { t[0].keys, t[1].keys = map[int]int{100: 1}, map[int]int{100: 2} },
 			"Assign them to b:1, and move their keys there from a:1", ""},
-		{"a dead replica hides nothing", []string{a, b, "c slave,fail a"}, nil, "Assign them to a:1.", ""},
-		{"a dead master without slots may", []string{a, b, "c master,fail -"}, nil, "!may be on c:1", "Assign"},
-		{"so may an orphaned replica", []string{a, b, "c slave -"}, func(t topology) { t[2].info["db0"] = "keys=1" }, "!may be on c:1", "Assign"},
+		{"dead replica does not block the repair", []string{a, b, "c slave,fail a"}, nil, "Assign them to a:1.", ""},
+		{"dead master without slots may hold the keys", []string{a, b, "c master,fail -"}, nil, "!may be on c:1", "Assign"},
+		{"orphaned replica may hold the keys", []string{a, b, "c slave -"}, func(t topology) { t[2].info["db0"] = "keys=1" }, "!may be on c:1", "Assign"},
 		{"dead owner", []string{a, b, "c master,fail - 100"}, nil, "!--accept-data-loss", "Assign"},
 		{"dead owner with a live replica", []string{a, b, "c master,fail - 100", "d slave c"}, func(t topology) { t[3].info["db0"] = "keys=1" }, "!TAKEOVER to d:1", ""},
 		{"dead owner with an empty replica", []string{a, b, "c master,fail - 100", "d slave c"}, nil, "!would discard", ""},
@@ -155,7 +155,7 @@ func TestPlanSlots(t *testing.T) {
 func TestReplicaWithNewerDataIsNotRemoved(t *testing.T) {
 	top := topologyOf("a master - 0-16383", "b slave a")
 	top[1].info = map[string]string{"db0": "keys=1", "master_repl_offset": "100", "master_link_status": "down"}
-	if err := top.checkRemovable(top[1]); !mentions(err, "last copy") {
+	if err := top.checkRemovable(top[1]); !errorContains(err, "last copy") {
 		t.Error(err)
 	}
 	top[0].info["master_repl_offset"] = "100"

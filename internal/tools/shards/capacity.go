@@ -9,11 +9,11 @@ import (
 	"github.com/vedette-ha/vedette/internal/info"
 )
 
-// memoryUsage is that of one node, in bytes.
+// memoryUsage describes a node's memory use. Sizes are in bytes.
 type memoryUsage struct {
 	addr    string
-	used    int64 // what maxmemory applies to
-	limit   int64 // maxmemory; 0: none
+	used    int64 // memory counted against maxmemory
+	limit   int64 // maxmemory; 0 means unlimited
 	dataset int64
 	keys    int64
 }

@@ -16,34 +16,34 @@ import (
 )
 
 const (
-	// tryPatience is how long one node may take: a dead one may not even refuse.
-	tryPatience = time.Second
-	// againPause is the rest before something is tried again that the cluster cannot do yet.
-	againPause = 20 * time.Millisecond
-	// mapAge is how old the map must be before it is asked for because one slot has moved.
-	mapAge = 100 * time.Millisecond
+	// requestTimeout limits one request, since a dead node may not even refuse the connection.
+	requestTimeout = time.Second
+	// retryDelay is the delay before retrying after a transient error.
+	retryDelay = 20 * time.Millisecond
+	// minRefreshInterval rate-limits the slot map refreshes that MOVED triggers.
+	minRefreshInterval = 100 * time.Millisecond
 )
 
-// Client sends each command to the node that has the slot of its key, and goes where nodes send it.
-// Its methods are for one goroutine at a time.
+// Client is a minimal cluster client that routes commands by slot and follows redirects. It is not safe
+// for concurrent use.
 type Client struct {
-	Saw     Seen
-	options client.Options
-	nodes   []string // host:port of all that are known; the first one is asked for the map next
-	owner   [slot.Count]string
-	conns   map[string]*client.Conn
-	stale   bool      // a node said so
-	learned time.Time // when the map came
+	Stats       ClientStats
+	options     client.Options
+	nodes       []string // known host:port addresses, queried round-robin for the slot map
+	owner       [slot.Count]string
+	conns       map[string]*client.Conn
+	stale       bool // a MOVED was received since the last refresh
+	refreshedAt time.Time
 }
 
-// Seen counts what a client met, and its library hides from an application.
-type Seen struct {
-	Moved int `json:"moved"` // "this slot is elsewhere now"
-	Asked int `json:"asked"` // "this key has already left for elsewhere"
-	Tried int `json:"tried"` // answers that a node could not give yet, and connections that broke
+// ClientStats counts the redirects and retries that a client library would hide from the application.
+type ClientStats struct {
+	Moved   int `json:"moved"` // MOVED redirects
+	Asked   int `json:"asked"` // ASK redirects
+	Retried int `json:"tried"` // transient errors and broken connections
 }
 
-// NewClient connects to nobody yet. One node that answers is enough.
+// NewClient returns a Client that connects lazily. One reachable seed node is enough.
 func NewClient(nodes []string, o client.Options) *Client {
 	return &Client{nodes: slices.Clone(nodes), options: o, conns: map[string]*client.Conn{}}
 }
@@ -51,22 +51,22 @@ func NewClient(nodes []string, o client.Options) *Client {
 // Close closes all connections.
 func (c *Client) Close() {
 	for addr := range c.conns {
-		c.hangUp(addr)
+		c.closeConn(addr)
 	}
 }
 
-func (c *Client) hangUp(addr string) {
+func (c *Client) closeConn(addr string) {
 	if conn := c.conns[addr]; conn != nil {
 		conn.Close()
 		delete(c.conns, addr)
 	}
 }
 
-// Do sends a command about a key, again and again until it is answered or ctx ends. An error reply
-// that is the application's own is returned at once. node is who answered.
+// Do sends a command to the owner of key, following redirects and retrying transient errors until ctx
+// is done. Other error replies are returned immediately. node is the address that replied.
 func (c *Client) Do(ctx context.Context, key string, args ...any) (v resp.Value, node string, err error) {
-	if c.stale && time.Since(c.learned) > mapAge {
-		_ = c.refresh(ctx) // the old one serves, too
+	if c.stale && time.Since(c.refreshedAt) > minRefreshInterval {
+		_ = c.refresh(ctx) // on error, keep using the old slot map
 	}
 	number, asking := slot.Of([]byte(key)), false
 	node = c.owner[number]
@@ -86,28 +86,28 @@ func (c *Client) Do(ctx context.Context, key string, args ...any) (v resp.Value,
 		case err == nil, ctx.Err() != nil:
 			return v, node, err
 		case redirect == "MOVED":
-			c.Saw.Moved++
+			c.Stats.Moved++
 			c.owner[number], c.stale = to, true
 			node, asking = to, false
 			continue
 		case redirect == "ASK":
-			c.Saw.Asked++
+			c.Stats.Asked++
 			node, asking = to, true
 			continue
-		case v.Err() != nil && !passes(v):
+		case v.Err() != nil && !isTransient(v):
 			return v, node, err
 		}
-		c.Saw.Tried++
+		c.Stats.Retried++
 		node, asking = "", false
-		if failed := pause(ctx, againPause); failed != nil {
+		if failed := sleep(ctx, retryDelay); failed != nil {
 			return v, node, errors.Join(failed, err)
 		}
 	}
 }
 
-// try asks one node once.
+// try sends a command to addr once, preceded by ASKING if asking is set.
 func (c *Client) try(ctx context.Context, addr string, asking bool, args []any) (v resp.Value, err error) {
-	ctx, cancel := context.WithTimeout(ctx, tryPatience)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	conn := c.conns[addr]
 	if conn == nil {
@@ -123,57 +123,59 @@ func (c *Client) try(ctx context.Context, addr string, asking bool, args []any) 
 		v, err = conn.Do(ctx, args...)
 	}
 	if err != nil && v.Err() == nil {
-		c.hangUp(addr)
+		c.closeConn(addr)
 	}
 	return v, err
 }
 
-// refresh asks the nodes in turn who has which slot.
+// refresh reloads the slot map from the first node that responds.
 func (c *Client) refresh(ctx context.Context) (err error) {
 	for range c.nodes {
 		addr := c.nodes[0]
 		c.nodes = append(c.nodes[1:], addr)
 		var v resp.Value
 		if v, err = c.try(ctx, addr, false, []any{"CLUSTER", "SLOTS"}); err == nil {
-			c.learn(addr, v)
+			c.updateSlotMap(addr, v)
 			return nil
 		}
 	}
 	return err
 }
 
-// learn takes in the answer to CLUSTER SLOTS of the node at addr.
-func (c *Client) learn(addr string, v resp.Value) {
-	c.owner, c.stale, c.learned = [slot.Count]string{}, false, time.Now()
-	for _, run := range v.Array {
-		if len(run.Array) < 3 {
+// updateSlotMap applies a CLUSTER SLOTS reply from the node at addr.
+func (c *Client) updateSlotMap(addr string, v resp.Value) {
+	c.owner, c.stale, c.refreshedAt = [slot.Count]string{}, false, time.Now()
+	for _, slotRange := range v.Array {
+		if len(slotRange.Array) < 3 {
 			continue
 		}
-		for i, n := range run.Array[2:] {
+		for i, n := range slotRange.Array[2:] {
 			if len(n.Array) < 2 {
 				continue
 			}
-			at := place(addr, n.Array[0].Text(), strconv.FormatInt(n.Array[1].Int, 10))
+			at := nodeAddr(addr, n.Array[0].Text(), strconv.FormatInt(n.Array[1].Int, 10))
 			if !slices.Contains(c.nodes, at) {
 				c.nodes = append(c.nodes, at)
 			}
-			for s := max(0, run.Array[0].Int); i == 0 && s <= min(run.Array[1].Int, slot.Count-1); s++ {
+			for s := max(0, slotRange.Array[0].Int); i == 0 && s <= min(slotRange.Array[1].Int, slot.Count-1); s++ {
 				c.owner[s] = at
 			}
 		}
 	}
 }
 
-// place is the address of a node that another one at addr names. An empty host is that one's.
-func place(addr, host, port string) string {
+// nodeAddr joins a host and port reported by the node at addr. An empty or unknown host means the host
+// of addr.
+func nodeAddr(addr, host, port string) string {
 	if host == "" || host == "?" {
 		host, _, _ = net.SplitHostPort(addr)
 	}
 	return net.JoinHostPort(host, port)
 }
 
-// Redirection reads "MOVED 3999 127.0.0.1:6381" and "ASK 3999 127.0.0.1:6381" of the node at addr.
-func Redirection(addr string, v resp.Value) (to, word string) {
+// Redirection parses a reply such as "MOVED 3999 127.0.0.1:6381" from the node at addr. It returns the
+// target address and "MOVED" or "ASK", or empty strings for any other reply.
+func Redirection(addr string, v resp.Value) (to, kind string) {
 	if v.Err() == nil {
 		return "", ""
 	}
@@ -185,17 +187,17 @@ func Redirection(addr string, v resp.Value) (to, word string) {
 	if i < 0 {
 		return "", ""
 	}
-	return place(addr, strings.Trim(f[2][:i], "[]"), f[2][i+1:]), f[0]
+	return nodeAddr(addr, strings.Trim(f[2][:i], "[]"), f[2][i+1:]), f[0]
 }
 
-// passes reports whether an error reply is about the state of the cluster, which changes.
-func passes(v resp.Value) bool {
-	word, _, _ := strings.Cut(v.Text(), " ")
-	return slices.Contains([]string{"TRYAGAIN", "CLUSTERDOWN", "LOADING", "MASTERDOWN", "READONLY"}, word)
+// isTransient reports whether an error reply describes a temporary cluster condition.
+func isTransient(v resp.Value) bool {
+	prefix, _, _ := strings.Cut(v.Text(), " ")
+	return slices.Contains([]string{"TRYAGAIN", "CLUSTERDOWN", "LOADING", "MASTERDOWN", "READONLY"}, prefix)
 }
 
-// pause returns early if ctx ends.
-func pause(ctx context.Context, d time.Duration) error {
+// sleep waits for d, or returns an error if ctx is done first.
+func sleep(ctx context.Context, d time.Duration) error {
 	select {
 	case <-ctx.Done():
 		return context.Cause(ctx)

@@ -16,7 +16,8 @@ func DefinitionQueries() [][]any {
 	return [][]any{{"ACL", "LIST"}, {"FUNCTION", "LIST", "WITHCODE"}, {"FT._LIST"}}
 }
 
-// ReadDefinitions returns the definitions of a node. It omits a kind for which the node replied with an error.
+// ReadDefinitions parses a node's ACL users, function libraries, search indexes and modules. It omits
+// any kind whose query failed.
 func ReadDefinitions(i *diagnosis.Info, replies []resp.Value) diagnosis.Definitions {
 	d := diagnosis.Definitions{}
 	read := func(kind diagnosis.DefinitionKind, reply resp.Value, entry func(resp.Value) (name, content string)) {
@@ -36,7 +37,9 @@ func ReadDefinitions(i *diagnosis.Info, replies []resp.Value) diagnosis.Definiti
 		}
 		return name, strings.Join(slices.Sorted(strings.SplitSeq(rules, " ")), " ")
 	})
-	read(diagnosis.FunctionLibrary, replies[1], func(v resp.Value) (name, code string) { return text(v, "library_name"), text(v, "library_code") })
+	read(diagnosis.FunctionLibrary, replies[1], func(v resp.Value) (name, code string) {
+		return fieldText(v, "library_name"), fieldText(v, "library_code")
+	})
 	read(diagnosis.SearchIndex, replies[2], func(v resp.Value) (name, _ string) { return v.Text(), "" })
 	if i.Vedette && !i.Loading {
 		d[diagnosis.Module] = map[string]string{}
@@ -72,7 +75,7 @@ func (a *Admin) fixDefinitions(ctx context.Context, t topology) (repairs []Repai
 			for _, n := range d.Lacks {
 				err = errors.Join(err, a.copyDefinition(ctx, &d, t.byID(d.Has[0].ID), t.byID(n.ID)))
 			}
-			if r.Done = err == nil; err != nil { // the others can still be copied
+			if r.Done = err == nil; err != nil { // continue with the remaining definitions
 				r.Blocked, r.Action, err = true, "Copying it failed: "+strings.ReplaceAll(err.Error(), "\n", "; "), nil
 			}
 		}

@@ -1,10 +1,10 @@
-// Package shards works with a Redis Cluster through its nodes, for the tools of an operator.
+// Package shards implements Redis Cluster administration for the command-line tools.
 //
 //	err := shards.Create(ctx, shards.Plan{Nodes: nodes, Replicas: 1})
 //	c := shards.NewClient([]string{"10.0.0.1:7000"}, client.Options{})
-//	v, err := c.Do(ctx, key, "SET", key, value)     // as the libraries of applications do
-//	err = shards.Move(ctx, slots, from, to, others) // as redis-cli --cluster reshard does
-//	repairs, err := admin.Fix(ctx, addr, false)     // or Add, Remove, Replace, Free: see [Admin]
+//	v, node, err := c.Do(ctx, key, "SET", key, value)     // follows redirects
+//	keys, err := shards.Move(ctx, slots, from, to, others) // like redis-cli --cluster reshard
+//	repairs, err := admin.Fix(ctx, addr, false)           // also Add, Remove, Replace and Free
 //
-// The nodes may be ours or Redis's.
+// It works with both Vedette and Redis nodes.
 package shards

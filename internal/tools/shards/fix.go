@@ -14,8 +14,9 @@ import (
 // migration in progress looks like a fault.
 const settleTime = 500 * time.Millisecond
 
-// Fix assigns uncovered slots, closes open slots, and copies missing definitions. It returns what it has found, also
-// with an error. acceptLoss permits giving up the keys on dead nodes, and the hidden one of two versions of a key.
+// Fix assigns uncovered slots, closes open slots and copies missing definitions. It returns the repairs
+// found so far even on error. acceptLoss permits discarding the keys on dead nodes and, of a duplicated
+// key, the version that clients do not see.
 func (a *Admin) Fix(ctx context.Context, via string, acceptLoss bool) (repairs []Repair, err error) {
 	t, plan, err := a.stablePlan(ctx, via, acceptLoss)
 	if err != nil {
@@ -93,7 +94,7 @@ func (a *Admin) stablePlan(ctx context.Context, via string, acceptLoss bool) (t 
 			plan = nil
 			return err
 		}
-		if err := pause(ctx, settleTime); err != nil {
+		if err := sleep(ctx, settleTime); err != nil {
 			return err
 		}
 		if t, plan, err = a.planOnce(ctx, via, acceptLoss); err != nil {
@@ -123,7 +124,8 @@ func (a *Admin) planOnce(ctx context.Context, via string, acceptLoss bool) (topo
 	return t, t.planSlots(acceptLoss), nil
 }
 
-// countForeignKeys sets m.keys. A Vedette does not count keys that it is deleting or receiving.
+// countForeignKeys fills m.keys with the key counts of slots that m does not own. Vedette nodes exclude
+// keys that are being deleted or staged for import.
 func (a *Admin) countForeignKeys(ctx context.Context, m *member) error {
 	m.keys = map[int]int{}
 	if !m.hasKeys() {
@@ -140,7 +142,7 @@ func (a *Admin) countForeignKeys(ctx context.Context, m *member) error {
 			foreign = append(foreign, slot)
 		}
 	}
-	counts, err := KeysOf(ctx, n, foreign)
+	counts, err := CountKeys(ctx, n, foreign)
 	for i, count := range counts {
 		if count > 0 {
 			m.keys[foreign[i]] = count
@@ -200,8 +202,8 @@ func (a *Admin) cover(ctx context.Context, r *slotRepair) error {
 func (a *Admin) closeSlot(ctx context.Context, r *slotRepair, acceptLoss bool) error {
 	err := a.awaitGossip(ctx, func() error {
 		err := a.tryCloseSlot(ctx, r, acceptLoss)
-		if err != nil && !mentions(err, "CLUSTERDOWN") && !mentions(err, "Try again") {
-			return refusal{err}
+		if err != nil && !errorContains(err, "CLUSTERDOWN") && !errorContains(err, "Try again") {
+			return permanentError{err}
 		}
 		return err
 	})
@@ -215,8 +217,8 @@ func (a *Admin) closeSlot(ctx context.Context, r *slotRepair, acceptLoss bool) e
 
 func (a *Admin) tryCloseSlot(ctx context.Context, r *slotRepair, acceptLoss bool) error {
 	slot := r.slots[0]
-	setSlot := func(m *member, words ...any) error {
-		_, err := a.do(ctx, m, append([]any{"CLUSTER", "SETSLOT", slot}, words...)...)
+	setSlot := func(m *member, args ...any) error {
+		_, err := a.do(ctx, m, append([]any{"CLUSTER", "SETSLOT", slot}, args...)...)
 		if m != r.owner && isDemoted(err) {
 			return nil
 		}
@@ -240,11 +242,11 @@ func (a *Admin) tryCloseSlot(ctx context.Context, r *slotRepair, acceptLoss bool
 		return err
 	}
 	for _, m := range r.holders {
-		for _, word := range []string{"IMPORTING", "NODE"} { // MIGRATE needs the slot open, and an owner for it
-			if m.sentinelLog() != "" {
-				break // a supervised node refuses both. It has opened the slot itself
+		for _, arg := range []string{"IMPORTING", "NODE"} { // MIGRATE needs the slot open, and an owner for it
+			if m.supervisorID() != "" {
+				break // a supervised node rejects both, and has opened the slot itself
 			}
-			if err := setSlot(m, word, r.owner.ID); err != nil {
+			if err := setSlot(m, arg, r.owner.ID); err != nil {
 				return err
 			}
 		}

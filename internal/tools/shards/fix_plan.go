@@ -30,9 +30,9 @@ const (
 type slotRepair struct {
 	Repair
 	slots   []int
-	owner   *member  // of the slots afterwards
-	source  *member  // that is migrating the slot to owner, or nil
-	holders topology // other masters that have the slots open, or keys of them
+	owner   *member  // owner of the slots after the repair
+	source  *member  // node that is migrating the slot to owner, or nil
+	holders topology // other masters that have the slots open or have keys in them
 }
 
 func blocked(kind, problem, advice string) slotRepair {
@@ -93,7 +93,7 @@ func (t topology) planOpenSlot(slot int, owner *member, acceptLoss bool) slotRep
 				continue
 			}
 			if peer.up() && !peer.isMaster() {
-				peer = cmp.Or(t.byID(peer.Master), peer) // it has been failed over
+				peer = cmp.Or(t.byID(peer.Master), peer) // the peer was demoted by a failover
 			}
 			switch pending := len(t.liveReplicasOf(peer)) > 0; {
 			case peer.up() && peer.isMaster() && peer != owner && m == owner && o.Leave:
@@ -186,10 +186,10 @@ func (t topology) assign(slots []int) (plan []slotRepair) {
 	return plan
 }
 
-// abbreviate formats sorted slots for a sentence.
+// abbreviate formats sorted slots for a message, truncating the list after five ranges.
 func abbreviate(slots []int) string {
 	const maxRanges = 5
-	ranges := runs(slots)
+	ranges := toRanges(slots)
 	if len(ranges) <= maxRanges {
 		return FormatSlots(slots)
 	}

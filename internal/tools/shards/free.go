@@ -49,7 +49,8 @@ func (t topology) planFree(force bool) (topology, error) {
 	if err := t.checkReachable(); err != nil && !force {
 		return nil, fmt.Errorf("%w. It may be in contact with the sentinels; --force releases the other nodes anyway", err)
 	}
-	// A node may only have heard of the sentinels, and CLUSTER FREE of older versions leaves no-loss mode on.
+	// Include nodes that know of the supervision only through gossip, and nodes that an older version's
+	// CLUSTER FREE left in no-loss mode.
 	nodes := t.live().filter(func(m *member) bool { return m.supervised() || m.noLoss() })
 	nodes = append(nodes.filter((*member).isMaster), nodes.filter(func(m *member) bool { return !m.isMaster() })...)
 	if force {
@@ -58,7 +59,7 @@ func (t topology) planFree(force bool) (topology, error) {
 	if confirmed := nodes.filter(func(m *member) bool { return m.Info.Supervision.Confirmed }); len(confirmed) > 0 {
 		// A node that was down during an earlier run still waits for the lost sentinels, while new ones supervise the rest.
 		stale := nodes.filter(func(m *member) bool {
-			return m.sentinelLog() != "" && !slices.ContainsFunc(confirmed, func(c *member) bool { return c.sentinelLog() == m.sentinelLog() })
+			return m.supervisorID() != "" && !slices.ContainsFunc(confirmed, func(c *member) bool { return c.supervisorID() == m.supervisorID() })
 		})
 		if len(stale) == 0 {
 			return nil, fmt.Errorf("the sentinels are alive: they have confirmed %v within cluster-node-timeout. "+
@@ -99,18 +100,19 @@ func (t topology) checkAcknowledgedWrites() error {
 	return nil
 }
 
-// release names the sentinels, so that it cannot end the supervision of new ones that have taken over meanwhile.
+// release ends supervision and no-loss mode on m. It passes the sentinel cluster ID, so that it cannot
+// affect new sentinels that have taken over meanwhile.
 func (a *Admin) release(ctx context.Context, m *member) error {
-	if m.Info.Supervision.Known && m.sentinelLog() != "" {
-		_, err := a.do(ctx, m, "CLUSTER", "FREE", "FORCE", m.sentinelLog())
+	if m.Info.Supervision.Known && m.supervisorID() != "" {
+		_, err := a.do(ctx, m, "CLUSTER", "FREE", "FORCE", m.supervisorID())
 		return err
 	}
-	now, err := inspect(ctx, m.endpoint, a.ClientOptions()) // the bus may have told it of the end
-	if err != nil || now.sentinelLog() != m.sentinelLog() {
+	now, err := inspect(ctx, m.endpoint, a.ClientOptions()) // m may have learned from the bus that supervision ended
+	if err != nil || now.supervisorID() != m.supervisorID() {
 		return err
 	}
 	if now.supervised() {
-		if _, err := a.do(ctx, m, "CLUSTER", "FREE"); err != nil && !mentions(err, "No sentinels lead") {
+		if _, err := a.do(ctx, m, "CLUSTER", "FREE"); err != nil && !errorContains(err, "No sentinels lead") {
 			return err
 		}
 	}

@@ -47,7 +47,7 @@ func (a *Admin) collectKeys(ctx context.Context, k keyMerge, from, to *member) (
 func (k *keyMerge) run(ctx context.Context) error {
 	var conflicts []string
 	for {
-		v, err := k.from.Conn.Do(ctx, "CLUSTER", "GETKEYSINSLOT", k.slot, len(conflicts)+keysAtOnce)
+		v, err := k.from.Conn.Do(ctx, "CLUSTER", "GETKEYSINSLOT", k.slot, len(conflicts)+migrateBatchSize)
 		if err != nil {
 			return err
 		}
@@ -55,7 +55,7 @@ func (k *keyMerge) run(ctx context.Context) error {
 		if len(keys) == 0 {
 			break
 		}
-		if _, err = k.from.Conn.Do(ctx, migrateCommand(k.to, k.auth, keys)...); !mentions(err, "BUSYKEY") {
+		if _, err = k.from.Conn.Do(ctx, migrateCommand(k.to, k.auth, keys)...); !errorContains(err, "BUSYKEY") {
 			if err != nil {
 				return err
 			}
@@ -79,12 +79,12 @@ func (k *keyMerge) run(ctx context.Context) error {
 
 // moveKey moves one key. If the target has it, one version is dropped, provided that both are equal or acceptLoss is set.
 func (k *keyMerge) moveKey(ctx context.Context, key string) (moved bool, err error) {
-	if _, err = k.from.Conn.Do(ctx, migrateCommand(k.to, k.auth, []string{key})...); !mentions(err, "BUSYKEY") {
+	if _, err = k.from.Conn.Do(ctx, migrateCommand(k.to, k.auth, []string{key})...); !errorContains(err, "BUSYKEY") {
 		return err == nil, err
 	}
 	var payloads [2]string
 	for i, n := range []Node{k.from, k.to} {
-		replies, err := flight(ctx, n.Conn, [][]any{{"ASKING"}, {"DUMP", key}})
+		replies, err := sendBatch(ctx, n.Conn, [][]any{{"ASKING"}, {"DUMP", key}})
 		if err != nil {
 			return false, err
 		}
@@ -96,7 +96,7 @@ func (k *keyMerge) moveKey(ctx context.Context, key string) (moved bool, err err
 	case k.sourceServes:
 		_, err = k.from.Conn.Do(ctx, migrateCommand(k.to, append([]any{"REPLACE"}, k.auth...), []string{key})...)
 	default:
-		_, err = flight(ctx, k.from.Conn, [][]any{{"ASKING"}, {"DEL", key}})
+		_, err = sendBatch(ctx, k.from.Conn, [][]any{{"ASKING"}, {"DEL", key}})
 	}
 	return err == nil, err
 }

@@ -10,16 +10,16 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// Node is a node that one talks to.
+// Node is a cluster node with an open connection.
 type Node struct {
 	ID   string
 	Addr string // host:port
 	Conn *client.Conn
 
-	login []any // the arguments of AUTH; nil: no password
+	credentials []any // AUTH arguments; nil if there is no password
 }
 
-func loginOf(o client.Options) []any {
+func credentialsOf(o client.Options) []any {
 	switch {
 	case o.Password == "":
 		return nil
@@ -29,24 +29,24 @@ func loginOf(o client.Options) []any {
 	return []any{o.Username, o.Password}
 }
 
-// migrateAuth returns the options with which MIGRATE logs in at the target. A target without a password gets none,
-// since it would reject them.
+// migrateAuth returns the AUTH or AUTH2 option for MIGRATE. It returns nil for a target without a
+// password, which would reject the option.
 func migrateAuth(ctx context.Context, to Node) []any {
-	if to.login == nil {
+	if to.credentials == nil {
 		return nil
 	}
-	if _, err := to.Conn.Do(ctx, append([]any{"AUTH"}, to.login...)...); err != nil {
+	if _, err := to.Conn.Do(ctx, append([]any{"AUTH"}, to.credentials...)...); err != nil {
 		return nil
 	}
-	if len(to.login) == 1 {
-		return append([]any{"AUTH"}, to.login...)
+	if len(to.credentials) == 1 {
+		return append([]any{"AUTH"}, to.credentials...)
 	}
-	return append([]any{"AUTH2"}, to.login...)
+	return append([]any{"AUTH2"}, to.credentials...)
 }
 
 func migrateCommand(to Node, options []any, keys []string) []any {
 	host, port, _ := net.SplitHostPort(to.Addr)
-	command := append([]any{"MIGRATE", host, port, "", 0, strconv.Itoa(migratePatience)}, options...)
+	command := append([]any{"MIGRATE", host, port, "", 0, strconv.Itoa(migrateTimeoutMillis)}, options...)
 	command = append(command, "KEYS")
 	for _, key := range keys {
 		command = append(command, key)
@@ -62,15 +62,15 @@ func texts(v resp.Value) (list []string) {
 }
 
 const (
-	// keysAtOnce is how many keys one MIGRATE takes: both nodes are busy with them meanwhile.
-	keysAtOnce = 100
-	// migratePatience is how long the source may wait for the target.
-	migratePatience = 5000 // ms
+	// migrateBatchSize is the number of keys per MIGRATE, which bounds how long both nodes are blocked.
+	migrateBatchSize = 100
+	// migrateTimeoutMillis is the timeout argument of MIGRATE.
+	migrateTimeoutMillis = 5000
 )
 
-// Move gives slots with their keys to another master, key by key, while clients use them. others are
-// the masters that learn at once who has them; all the rest hear of it. All slots are open at the
-// same time, so give it some tens.
+// Move migrates slots key by key while they stay online. The masters in others are told the new owner
+// directly; the remaining nodes learn it through gossip. All the slots are open at the same time, so
+// pass no more than a few dozen.
 func Move(ctx context.Context, slots []int, from, to Node, others []Node) (keys int, err error) {
 	if err := setSlots(ctx, slots, to, "IMPORTING", from.ID); err != nil {
 		return 0, err
@@ -81,7 +81,7 @@ func Move(ctx context.Context, slots []int, from, to Node, others []Node) (keys 
 	if keys, err = moveKeys(ctx, slots, from, to); err != nil {
 		return keys, fmt.Errorf("move keys from %s to %s: %w", from.Addr, to.Addr, err)
 	}
-	for _, n := range append([]Node{to, from}, others...) { // the new owner first: else the slots have none if we die here
+	for _, n := range append([]Node{to, from}, others...) { // new owner first, so that an interruption leaves no slot unowned
 		err := setSlots(ctx, slots, n, "NODE", to.ID)
 		if err != nil && (n.ID == to.ID || !isDemoted(err)) {
 			return keys, err
@@ -91,28 +91,28 @@ func Move(ctx context.Context, slots []int, from, to Node, others []Node) (keys 
 }
 
 // isDemoted reports whether CLUSTER SETSLOT failed because the node has lost its last slot, and become a replica.
-func isDemoted(err error) bool { return mentions(err, "only with masters") }
+func isDemoted(err error) bool { return errorContains(err, "only with masters") }
 
 func setSlots(ctx context.Context, slots []int, at Node, what, id string) error {
 	var commands [][]any
 	for _, s := range slots {
 		commands = append(commands, []any{"CLUSTER", "SETSLOT", s, what, id})
 	}
-	if _, err := flight(ctx, at.Conn, commands); err != nil {
+	if _, err := sendBatch(ctx, at.Conn, commands); err != nil {
 		return fmt.Errorf("CLUSTER SETSLOT … %s at %s: %w", what, at.Addr, err)
 	}
 	return nil
 }
 
-// moveKeys goes on until the slots are empty at the source.
+// moveKeys migrates batches of keys until the slots are empty on the source.
 func moveKeys(ctx context.Context, slots []int, from, to Node) (moved int, err error) {
 	auth := migrateAuth(ctx, to)
 	for ctx.Err() == nil {
-		var ask, move [][]any
+		var queries, move [][]any
 		for _, s := range slots {
-			ask = append(ask, []any{"CLUSTER", "GETKEYSINSLOT", s, keysAtOnce})
+			queries = append(queries, []any{"CLUSTER", "GETKEYSINSLOT", s, migrateBatchSize})
 		}
-		names, err := flight(ctx, from.Conn, ask)
+		names, err := sendBatch(ctx, from.Conn, queries)
 		if err != nil {
 			return moved, err
 		}
@@ -126,15 +126,15 @@ func moveKeys(ctx context.Context, slots []int, from, to Node) (moved int, err e
 		if len(move) == 0 {
 			return moved, nil
 		}
-		if _, err := flight(ctx, from.Conn, move); err != nil {
+		if _, err := sendBatch(ctx, from.Conn, move); err != nil {
 			return moved, err
 		}
 	}
 	return moved, context.Cause(ctx)
 }
 
-// flight sends several commands at once. The first error reply is an error.
-func flight(ctx context.Context, conn *client.Conn, commands [][]any) (answers []resp.Value, err error) {
+// sendBatch pipelines commands on conn. It returns the replies, and the first error reply as an error.
+func sendBatch(ctx context.Context, conn *client.Conn, commands [][]any) (replies []resp.Value, err error) {
 	for _, c := range commands {
 		if err := conn.Send(c...); err != nil {
 			return nil, err
@@ -151,7 +151,7 @@ func flight(ctx context.Context, conn *client.Conn, commands [][]any) (answers [
 		if err == nil {
 			err = v.Err()
 		}
-		answers = append(answers, v)
+		replies = append(replies, v)
 	}
-	return answers, err
+	return replies, err
 }

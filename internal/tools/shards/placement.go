@@ -2,8 +2,8 @@ package shards
 
 import "net"
 
-// placement returns for each node the index of its shard's master. Replicas are assigned in turn, and then exchanged
-// as long as that puts fewer nodes of a shard on the same host.
+// placement returns the index of each node's master. Replicas are assigned round-robin, then swapped as
+// long as that reduces the number of nodes of a shard that share a host.
 func (p *Plan) placement() []int {
 	type place struct {
 		shard int

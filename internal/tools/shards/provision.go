@@ -11,9 +11,9 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// Provision copies to a new node what no slot migration carries: the ACL users that it lacks and, for a master,
-// functions, modules and search indexes. It may be repeated. What cannot be read is reported as a warning; if the
-// new node refuses something, that is an error.
+// Provision copies to a new node the state that slot migration does not transfer: missing ACL users
+// and, for a master, functions, modules and search indexes. It is idempotent. Items that cannot be read
+// produce warnings; an item that the new node rejects is an error.
 func Provision(ctx context.Context, from, to string, master bool, o client.Options) (warnings []string, err error) {
 	p, err := openProvisioning(ctx, from, to, o)
 	if err != nil {
@@ -32,7 +32,7 @@ func Provision(ctx context.Context, from, to string, master bool, o client.Optio
 type provisioning struct {
 	from, to *client.Conn
 	warnings []string
-	copied   int // users and definitions
+	copied   int // number of users and definitions copied
 }
 
 func openProvisioning(ctx context.Context, from, to string, o client.Options) (p *provisioning, err error) {
@@ -98,7 +98,7 @@ func (p *provisioning) copyFunctions(ctx context.Context) error {
 	if err == nil && want.Text() != has.Text() {
 		_, err = p.to.Do(ctx, "FUNCTION", "RESTORE", want.Text(), "REPLACE")
 	}
-	if err != nil && strings.Contains(err.Error(), "payload version") { // between Redis and Vedette
+	if err != nil && strings.Contains(err.Error(), "payload version") { // the dump formats of Redis and Vedette may differ
 		p.warnings = append(p.warnings, fmt.Sprintf("functions were not copied: %v", err))
 		return nil
 	}
@@ -114,8 +114,8 @@ func (p *provisioning) copyDefinitions(ctx context.Context, wanted func(command 
 	// shards that already have them.
 	_, _ = p.to.Do(ctx, "CLUSTER", "FANOUT", "LOCAL")
 	for _, definition := range want.Array {
-		command := wordsOf(definition)
-		if !wanted(command) || slices.ContainsFunc(has.Array, func(v resp.Value) bool { return sameDefinition(wordsOf(v), command) }) {
+		command := argsOf(definition)
+		if !wanted(command) || slices.ContainsFunc(has.Array, func(v resp.Value) bool { return sameDefinition(argsOf(v), command) }) {
 			continue
 		}
 		if _, err := p.to.Do(ctx, command...); err != nil {
@@ -126,8 +126,8 @@ func (p *provisioning) copyDefinitions(ctx context.Context, wanted func(command 
 	return nil
 }
 
-// sameDefinition reports whether two commands define the same thing: a module with the same code, whatever its path,
-// or an index of the same name, which an operator may have created in other words.
+// sameDefinition reports whether two commands define the same object: a module with the same code,
+// regardless of its path, or an index with the same name, regardless of its options.
 func sameDefinition(a, b []any) bool {
 	switch {
 	case len(a) < 3 || len(b) < 3:
@@ -139,9 +139,9 @@ func sameDefinition(a, b []any) bool {
 	return slices.Equal(a, b)
 }
 
-func wordsOf(v resp.Value) (words []any) {
-	for _, word := range v.Array {
-		words = append(words, word.Text())
+func argsOf(v resp.Value) (args []any) {
+	for _, arg := range v.Array {
+		args = append(args, arg.Text())
 	}
-	return words
+	return args
 }

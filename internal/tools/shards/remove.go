@@ -36,7 +36,7 @@ func (a *Admin) Remove(ctx context.Context, via, node string, drain func(addr, i
 	if a.DryRun {
 		return true, nil
 	}
-	return true, a.expel(ctx, t[0].endpoint, m.ID, IsNodeID(node))
+	return true, a.removeMember(ctx, t[0].endpoint, m.ID, IsNodeID(node))
 }
 
 // locate surveys the cluster, and finds a node in it. m is nil if the node is not a member.
@@ -70,10 +70,10 @@ func (a *Admin) locate(ctx context.Context, via, node string) (t topology, m *me
 func (t topology) checkRemovable(m *member) error {
 	if !m.up() {
 		if slots := t.strandedSlots(m); len(slots) > 0 {
-			return refusef("%v is down and still owns %d slots. %s", m, len(slots), t.recoveryAdvice(m))
+			return permanentf("%v is down and still owns %d slots. %s", m, len(slots), t.recoveryAdvice(m))
 		}
 		if len(t.openSlotsOf(m)) > 0 {
-			return refusef("%v is down and may have keys of an unfinished slot migration. Run vedette cluster fix %s first", m, t[0].endpoint)
+			return permanentf("%v is down and may have keys of an unfinished slot migration. Run vedette cluster fix %s first", m, t[0].endpoint)
 		}
 		return nil
 	}
@@ -83,11 +83,11 @@ func (t topology) checkRemovable(m *member) error {
 		return nil
 	case master == nil:
 		if m.hasKeys() && slices.ContainsFunc(t.claims(), func(owners topology) bool { return len(owners) == 0 }) {
-			return refusef("%v has no master, and its keys may be the last copy of slots that no live master owns", m)
+			return permanentf("%v has no master, and its keys may be the last copy of slots that no live master owns", m)
 		}
 	case !master.up():
 		if len(t.strandedSlots(master)) > 0 {
-			return refusef("the master of %v is down, so this replica may have the last copy of its data. %s", m, t.recoveryAdvice(master))
+			return permanentf("the master of %v is down, so this replica may have the last copy of its data. %s", m, t.recoveryAdvice(master))
 		}
 	case len(master.Slots) == 0:
 	case !m.linkUp() && m.hasKeys() && m.info["master_sync_in_progress"] != "1" && m.offset() > master.offset():
@@ -110,10 +110,10 @@ func (t topology) recoveryAdvice(dead *member) string {
 		best := slices.MaxFunc(replicas, func(a, b *member) int { return cmp.Compare(a.offset(), b.offset()) })
 		return fmt.Sprintf("Restart it, or wait for the failover. If no replica is elected, send CLUSTER FAILOVER TAKEOVER to %v", best)
 	case t.supervised():
-		return "Restart it or one of its replicas. If their data are permanently lost, " + endSupervision +
+		return "Restart it or one of its replicas. If their data is permanently lost, " + endSupervision +
 			", and run vedette cluster fix --accept-data-loss " + t[0].endpoint
 	}
-	return "Restart it or one of its replicas. If their data are permanently lost, run vedette cluster fix --accept-data-loss " + t[0].endpoint
+	return "Restart it or one of its replicas. If their data is permanently lost, run vedette cluster fix --accept-data-loss " + t[0].endpoint
 }
 
 const endSupervision = "end the supervision with SENTINEL REMOVE (vedette cluster free if the sentinels are lost)"
@@ -130,10 +130,10 @@ func (m *member) inSyncSet() (addrs []string) {
 
 // checkInSyncSet returns an error if a master in no-loss mode depends on this replica.
 func checkInSyncSet(master, replica *member) error {
-	set, least := master.inSyncSet(), int(info.Int(master.info["noloss_min_copies"], 0))
-	if len(set) <= least && slices.Contains(set, replica.Addr) {
-		return refusef("%v would refuse all writes without %v: no-loss mode needs %d in-sync servers. Use vedette cluster replace, "+
-			"or add a replica first: vedette cluster add --replica --master %[1]v %[1]v NEW-HOST:PORT", master, replica, least)
+	set, minCopies := master.inSyncSet(), int(info.Int(master.info["noloss_min_copies"], 0))
+	if len(set) <= minCopies && slices.Contains(set, replica.Addr) {
+		return permanentf("%v would refuse all writes without %v: no-loss mode needs %d in-sync servers. Use vedette cluster replace, "+
+			"or add a replica first: vedette cluster add --replica --master %[1]v %[1]v NEW-HOST:PORT", master, replica, minCopies)
 	}
 	return nil
 }
@@ -150,9 +150,10 @@ func (t topology) openSlotsOf(m *member) (slots []int) {
 	return slots
 }
 
-// expel removes a member without slots. A second run must find it after any step: by its address it is found until
-// it is reset, by its ID until it is forgotten. resetFirst chooses the order accordingly.
-func (a *Admin) expel(ctx context.Context, via, id string, resetFirst bool) error {
+// removeMember resets a member without slots and makes the other nodes forget it. A rerun must be able
+// to find the node after either step. Its address works until the reset and its ID until it is
+// forgotten, so resetFirst is set if it was named by ID.
+func (a *Admin) removeMember(ctx context.Context, via, id string, resetFirst bool) error {
 	var t topology
 	var m *member
 	if err := a.awaitGossip(ctx, func() (err error) {
@@ -165,10 +166,10 @@ func (a *Admin) expel(ctx context.Context, via, id string, resetFirst bool) erro
 		if err := cmp.Or(t.checkReachable(), t.checkRemovable(m), t.checkSlotless(m)); err != nil {
 			return err
 		}
-		if err := a.deleteOutdatedKeys(ctx, m); err != nil { // while it has replicas, which no-loss mode needs for that
+		if err := a.deleteOutdatedKeys(ctx, m); err != nil { // first, since no-loss mode needs the replicas to accept FLUSHALL
 			return err
 		}
-		return a.rehomeReplicas(ctx, t, m)
+		return a.reassignReplicas(ctx, t, m)
 	}); err != nil || m == nil {
 		return err
 	}
@@ -207,7 +208,7 @@ func (a *Admin) deleteOutdatedKeys(ctx context.Context, m *member) error {
 		return err
 	}
 	if len(m.keys) > 0 {
-		return refusef("%v has keys in %d slots that it does not own, and they may exist nowhere else. Run vedette cluster fix %[1]v", m, len(m.keys))
+		return permanentf("%v has keys in %d slots that it does not own, and they may exist nowhere else. Run vedette cluster fix %[1]v", m, len(m.keys))
 	}
 	_, err := a.do(ctx, m, "FLUSHALL", "ASYNC")
 	return err
@@ -219,7 +220,7 @@ func (a *Admin) forget(ctx context.Context, t topology, m *member) error {
 		if peer == m || peer.sees(m.ID) == nil {
 			continue
 		}
-		if _, err := a.do(ctx, peer, "CLUSTER", "FORGET", m.ID); err != nil && !mentions(err, "Unknown node") {
+		if _, err := a.do(ctx, peer, "CLUSTER", "FORGET", m.ID); err != nil && !errorContains(err, "Unknown node") {
 			return err
 		}
 	}
@@ -234,7 +235,7 @@ func (a *Admin) reset(ctx context.Context, m *member) error {
 	return a.awaitSync(ctx, func() error {
 		_, err := a.do(ctx, m, "CLUSTER", "RESET", "HARD")
 		if err != nil && !hasPrefix(err, "LOADING") {
-			return refusal{err}
+			return permanentError{err}
 		}
 		if err == nil && m.supervised() {
 			a.disconnectSentinels(ctx, m)
@@ -255,31 +256,31 @@ func (a *Admin) disconnectSentinels(ctx context.Context, m *member) {
 	}
 }
 
-// rehomeReplicas takes one step towards moving the replicas of a leaving master to other masters. It returns nil
+// reassignReplicas takes one step towards moving the replicas of a leaving master to other masters. It returns nil
 // only if nothing was left to do.
 //
 // A supervised replica cannot change its shard, so it is reset and joins again under a new ID. Until it replicates
 // it looks like any empty master. A script in its cache marks it, so that a second run recognizes it.
-func (a *Admin) rehomeReplicas(ctx context.Context, t topology, leaving *member) error {
+func (a *Admin) reassignReplicas(ctx context.Context, t topology, leaving *member) error {
 	marker := "-- vedette cluster remove " + leaving.ID
-	to := t.neediest()
+	to := t.masterWithFewestReplicas()
 	for _, m := range t {
 		var err error
-		switch follows := m.Master == leaving.ID; {
+		switch isReplica := m.Master == leaving.ID; {
 		case m == leaving:
 			continue
-		case follows && m.lostAddress():
+		case isReplica && m.lostAddress():
 			if !slices.ContainsFunc(t.live(), func(n *member) bool { return n.Addr == m.Addr }) && a.isMarked(ctx, m, marker) {
 				return fmt.Errorf("%s has not joined again", m.Addr)
 			}
 			err = a.forget(ctx, t, m)
 		case !m.up():
 			continue
-		case !follows && (!m.isMaster() || len(m.Slots) > 0 || !a.isMarked(ctx, m, marker)):
+		case !isReplica && (!m.isMaster() || len(m.Slots) > 0 || !a.isMarked(ctx, m, marker)):
 			continue
 		case to == nil:
-			return refusef("%v has replicas, and there is no other master with slots for them", leaving)
-		case follows && m.sentinelLog() != "":
+			return permanentf("%v has replicas, and there is no other master with slots for them", leaving)
+		case isReplica && m.supervisorID() != "":
 			err = a.rejoin(ctx, m, to, marker)
 		default:
 			_, err = a.do(ctx, m, "CLUSTER", "REPLICATE", to.ID)

@@ -12,16 +12,17 @@ import (
 	"github.com/vedette-ha/vedette/internal/client"
 )
 
-// Replacement describes which node takes the place of which.
+// Replacement holds the parameters of [Admin.Replace].
 type Replacement struct {
 	Old string // address or node ID
 	New string // address
 	Via string // any live node; needed if Old is dead or a node ID
-	// Master is the node that has succeeded Old, a dead master. The cluster may not remember which one that is.
+	// Master is the node that was promoted in place of Old, if Old is a dead master. The cluster may no
+	// longer record that.
 	Master string
 
-	// Sentinels supervise the cluster. If there are none here, the addresses that the nodes report are used, without
-	// a password: any client that may publish can forge those.
+	// Sentinels lists the addresses of the supervising sentinels. If it is empty, the addresses that
+	// the nodes report are used without a password, because any client that may publish can forge them.
 	Sentinels       []string
 	SentinelOptions client.Options
 
@@ -29,7 +30,8 @@ type Replacement struct {
 }
 
 const (
-	// failoverRetry is longer than a node or a sentinel tries a coordinated failover.
+	// failoverRetry is the interval between failover requests. It exceeds the coordinated failover
+	// timeout of nodes and sentinels.
 	failoverRetry = 12 * time.Second
 	// failoverTimeout allows three attempts. Each pauses the shard's writes.
 	failoverTimeout = 3*failoverRetry - time.Second
@@ -86,10 +88,11 @@ func (a *Admin) Replace(ctx context.Context, r Replacement) (replaced bool, err 
 	if old.up() {
 		via = old.endpoint // the others may have forgotten it already
 	}
-	return true, a.expel(ctx, via, old.ID, IsNodeID(r.Old))
+	return true, a.removeMember(ctx, via, old.ID, IsNodeID(r.Old))
 }
 
-// locateOld is locate. After an earlier run only the new node may still lead to the cluster.
+// locateOld is like locate, but can enter the cluster through the new node, since an earlier run may
+// have removed the old one.
 func (a *Admin) locateOld(ctx context.Context, r *Replacement) (t topology, old *member, err error) {
 	via := r.Via
 	if m, err := inspect(ctx, r.New, a.ClientOptions()); via == "" && err == nil && !m.alone() {
@@ -135,7 +138,7 @@ func (a *Admin) awaitPromotion(ctx context.Context, t topology, old *member) (to
 			}
 			err := fmt.Errorf("%v is down and still owns slots. %s", m, t.recoveryAdvice(m))
 			if len(t.liveReplicasOf(m)) == 0 {
-				return refusal{err}
+				return permanentError{err}
 			}
 			return err
 		}
@@ -144,8 +147,8 @@ func (a *Admin) awaitPromotion(ctx context.Context, t topology, old *member) (to
 	return t, err
 }
 
-// shardMaster returns the live master of the old node's shard. It is nil if the old node is a master of its own
-// without slots, in which case the new node becomes one.
+// shardMaster returns the live master of the old node's shard. It returns nil if the old node is a
+// master without slots, in which case the new node becomes one too.
 func (a *Admin) shardMaster(ctx context.Context, r *Replacement, t topology, old, next *member) (master *member, err error) {
 	masters := t.liveMasters()
 	switch {
@@ -157,7 +160,7 @@ func (a *Admin) shardMaster(ctx context.Context, r *Replacement, t topology, old
 	case r.Master != "":
 		return a.findMaster(ctx, t, r.Master)
 	default:
-		return cmp.Or(masters.byID(next.Master), a.successor(ctx, t, old), t.neediest()), nil
+		return cmp.Or(masters.byID(next.Master), a.successor(ctx, t, old), t.masterWithFewestReplicas()), nil
 	}
 	if r.Master != "" {
 		return nil, fmt.Errorf("--master is only for a dead master that has been failed over, and the shard of %v is known", old)
@@ -172,7 +175,7 @@ func (a *Admin) successor(ctx context.Context, t topology, old *member) *member 
 	for _, shard := range v.Array {
 		var ids []string
 		for _, n := range field(shard, "nodes").Array {
-			ids = append(ids, text(n, "id"))
+			ids = append(ids, fieldText(n, "id"))
 		}
 		if same := masters.filter(func(m *member) bool { return len(m.Slots) > 0 && slices.Contains(ids, m.ID) }); len(same) > 0 && slices.Contains(ids, old.ID) {
 			return same[0]
@@ -181,7 +184,8 @@ func (a *Admin) successor(ctx context.Context, t topology, old *member) *member 
 	return nil
 }
 
-// checkReplacement finds what would stop the replacement halfway, before anything changes.
+// checkReplacement checks, before anything changes, for problems that would stop the replacement
+// halfway.
 func (a *Admin) checkReplacement(ctx context.Context, r *Replacement, t topology, old, next, master *member) error {
 	if master == nil {
 		if !next.isMaster() || len(next.Slots) > 0 {
@@ -211,7 +215,7 @@ func (a *Admin) checkReplacement(ctx context.Context, r *Replacement, t topology
 	}
 	if t.supervised() {
 		if !next.Info.Vedette {
-			return fmt.Errorf("%s is not a Vedette, and the sentinels would not promote it", r.New)
+			return fmt.Errorf("%s is not a Vedette server, so the sentinels would not promote it", r.New)
 		}
 		if _, _, err := a.findShard(ctx, r, old); err != nil {
 			return err
@@ -221,7 +225,8 @@ func (a *Admin) checkReplacement(ctx context.Context, r *Replacement, t topology
 	return nil
 }
 
-// takeOver brings the shard to where the old node is dispensable.
+// takeOver syncs the new node and, if the old node is the master, fails over to the new node. The old
+// node can then be removed.
 func (a *Admin) takeOver(ctx context.Context, r *Replacement, t topology, old, next, master *member) error {
 	via := next.endpoint
 	if master.ID != next.ID {
@@ -258,7 +263,7 @@ func (a *Admin) awaitShard(ctx context.Context, via, masterID string, replicas [
 		live := t.live()
 		master := live.byID(masterID)
 		if master == nil || !master.isMaster() {
-			return refusef("the shard's master has changed or failed meanwhile. Run the command again")
+			return permanentf("the shard's master has changed or failed meanwhile. Run the command again")
 		}
 		for _, id := range replicas {
 			m := live.byID(id)
@@ -281,9 +286,10 @@ func (a *Admin) awaitShard(ctx context.Context, via, masterID string, replicas [
 	})
 }
 
-// failOver promotes next. It never forces that: the old master pauses writes until next has all of them.
+// failOver promotes next by a coordinated failover, never a forced one: the old master pauses writes
+// until next has caught up.
 func (a *Admin) failOver(ctx context.Context, r *Replacement, oldID string, next *member) error {
-	var due time.Time // of the next request
+	var due time.Time // time of the next failover request
 	var refused error
 	return retry(ctx, failoverTimeout, a.Progress, func() error {
 		t, err := a.survey(ctx, next.endpoint)
@@ -295,7 +301,7 @@ func (a *Admin) failOver(ctx context.Context, r *Replacement, oldID string, next
 		case m.isMaster():
 			return nil
 		case old == nil || m.Master != oldID:
-			return refusef("the shard's master has changed or failed meanwhile. Run the command again")
+			return permanentf("the shard's master has changed or failed meanwhile. Run the command again")
 		case !time.Now().Before(due):
 			due = time.Now().Add(failoverRetry)
 			if refused = a.requestFailover(ctx, r, old, m); refused != nil {
@@ -322,7 +328,7 @@ func (a *Admin) requestFailover(ctx context.Context, r *Replacement, old, m *mem
 	ip, port, _ := net.SplitHostPort(next.Addr)
 	_, err = pipeline(ctx, sentinel, a.sentinelOptions(r), []any{"SENTINEL", "FAILOVER", name, "TO", ip, port, "COORDINATED"})
 	if hasPrefix(err, "TOOSOON") {
-		return refusal{err}
+		return permanentError{err}
 	}
 	return err
 }
@@ -343,7 +349,7 @@ func (a *Admin) findShard(ctx context.Context, r *Replacement, master *member) (
 			sentinels = append(sentinels, s.Addr)
 		}
 	}
-	err = fmt.Errorf("%v has not heard from any", master)
+	err = fmt.Errorf("%v has not heard from any sentinel", master)
 	for _, addr := range sentinels {
 		replies, failed := pipeline(ctx, addr, a.sentinelOptions(r), []any{"SENTINEL", "MASTERS"})
 		if err = failed; err != nil {
@@ -351,8 +357,8 @@ func (a *Admin) findShard(ctx context.Context, r *Replacement, master *member) (
 		}
 		err = fmt.Errorf("%s has no quorum, or no shard whose master is %v", addr, master)
 		for _, shard := range replies[0].Array {
-			if text(shard, "runid") == master.Info.RunID && text(shard, "no-quorum") == "" {
-				return addr, text(shard, "name"), nil
+			if fieldText(shard, "runid") == master.Info.RunID && fieldText(shard, "no-quorum") == "" {
+				return addr, fieldText(shard, "name"), nil
 			}
 		}
 	}

@@ -15,32 +15,34 @@ import (
 	"github.com/vedette-ha/vedette/internal/info"
 )
 
-// member is a node of a cluster. If it is up, its role, slots and open slots are its own report.
+// member is a cluster node. If it is reachable, its role and slots come from its own CLUSTER NODES
+// output, and otherwise from a peer's.
 type member struct {
 	diagnosis.ClusterNode
 	endpoint string // the address to dial, which may be a host name
-	ip       string // that endpoint resolved to
-	err      error  // why it is not up
+	ip       string // IP address that endpoint resolved to
+	err      error  // why the node is unreachable; nil if it is up
 
-	// Set if it is up.
+	// The node's CLUSTER NODES and INFO output, if it is up.
 	view []diagnosis.ClusterNode
 	info map[string]string
-	// keys holds the number of keys in each slot that a master has keys of without owning it; see countForeignKeys.
+	// keys holds the key counts of slots that this master does not own; see countForeignKeys.
 	keys map[int]int
 }
 
 // errDisplaced means that a node's address belongs to another node now.
 var errDisplaced = errors.New("another node responds at this address")
 
-func (m *member) up() bool            { return m.err == nil }
-func (m *member) isMaster() bool      { return m.Is("master") }
-func (m *member) hasKeys() bool       { return m.info["db0"] != "" }
-func (m *member) linkUp() bool        { return m.info["master_link_status"] == "up" }
-func (m *member) offset() int64       { return info.Int(m.info["master_repl_offset"], 0) }
-func (m *member) alone() bool         { return len(m.view) == 1 }
-func (m *member) sentinelLog() string { return m.info["cluster_sentinels"] }
+func (m *member) up() bool             { return m.err == nil }
+func (m *member) isMaster() bool       { return m.Is("master") }
+func (m *member) hasKeys() bool        { return m.info["db0"] != "" }
+func (m *member) linkUp() bool         { return m.info["master_link_status"] == "up" }
+func (m *member) offset() int64        { return info.Int(m.info["master_repl_offset"], 0) }
+func (m *member) alone() bool          { return len(m.view) == 1 }
+func (m *member) supervisorID() string { return m.info["cluster_sentinels"] }
 
-// supervised reports whether the node is under sentinels, or has heard that its cluster is.
+// supervised reports whether sentinels supervise m, or m has learned through gossip that they supervise
+// its cluster.
 func (m *member) supervised() bool { return m.info["cluster_epoch"] != "" }
 
 func (m *member) noLoss() bool {
@@ -71,14 +73,14 @@ func readView(ctx context.Context, conn *client.Conn, addr string) (me diagnosis
 	v, err := conn.Do(ctx, "CLUSTER", "NODES")
 	switch {
 	case hasPrefix(err, "ERR"):
-		return me, nil, refusef("%s is not a cluster node: %w", addr, err)
+		return me, nil, permanentf("%s is not a cluster node: %w", addr, err)
 	case err != nil:
 		return me, nil, nodeError{addr, err}
 	}
 	view = slices.DeleteFunc(diagnosis.ReadNodes(v.Text(), addr), func(n diagnosis.ClusterNode) bool { return n.Is("handshake") })
 	i := slices.IndexFunc(view, func(n diagnosis.ClusterNode) bool { return n.Is("myself") })
 	if i < 0 {
-		return me, nil, refusef("%s is not a cluster node: its reply to CLUSTER NODES does not list it", addr)
+		return me, nil, permanentf("%s is not a cluster node: its reply to CLUSTER NODES does not list it", addr)
 	}
 	return view[i], view, nil
 }
@@ -147,7 +149,7 @@ func (a *Admin) survey(ctx context.Context, addr string) (topology, error) {
 	return t, context.Cause(ctx)
 }
 
-// contact replaces what a peer says of m with m's own report.
+// contact connects to m and replaces the information from its peer with m's own state.
 func (a *Admin) contact(ctx context.Context, m *member) {
 	if m.Is("noaddr") {
 		m.err = fmt.Errorf("node %s has no address", m.ID)
@@ -248,8 +250,9 @@ func (t topology) strandedSlots(m *member) (slots []int) {
 	return slices.Compact(slots)
 }
 
-// neediest returns the live master with slots that has the fewest live replicas, or nil.
-func (t topology) neediest() *member {
+// masterWithFewestReplicas considers only live nodes, and masters that own slots. It returns nil if
+// there are none.
+func (t topology) masterWithFewestReplicas() *member {
 	masters := t.liveMasters().filter(func(m *member) bool { return len(m.Slots) > 0 })
 	if len(masters) == 0 {
 		return nil

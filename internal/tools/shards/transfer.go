@@ -16,18 +16,18 @@ import (
 	"github.com/vedette-ha/vedette/internal/slot"
 )
 
-// SlotCount is how many slots a cluster has.
+// SlotCount is the number of hash slots.
 const SlotCount = slot.Count
 
-// Master is a master with its slots, in order.
+// Master is a connected master and its slots, in ascending order.
 type Master struct {
 	Node
 	Slots []int
 	Open  []int // migrating or importing
 }
 
-// Masters connects to all masters of the cluster that the node at addr belongs to, except dead ones without slots.
-// Close them.
+// Masters connects to all masters in the cluster of the node at addr, skipping dead masters without
+// slots. The caller must call CloseMasters.
 func Masters(ctx context.Context, addr string, o client.Options) (masters []Master, err error) {
 	defer func() {
 		if err != nil {
@@ -59,7 +59,7 @@ func Masters(ctx context.Context, addr string, o client.Options) (masters []Mast
 }
 
 func connectMaster(ctx context.Context, n *diagnosis.ClusterNode, o client.Options) (m Master, err error) {
-	m = Master{Node: Node{ID: n.ID, Addr: n.Addr, login: loginOf(o)}, Slots: expand(n.Slots)}
+	m = Master{Node: Node{ID: n.ID, Addr: n.Addr, credentials: credentialsOf(o)}, Slots: expand(n.Slots)}
 	if m.Conn, err = dial(ctx, m.Addr, o); err != nil {
 		return m, err
 	}
@@ -87,20 +87,20 @@ func NodeID(ctx context.Context, addr string, o client.Options) (string, error) 
 	return me.ID, err
 }
 
-// CloseMasters closes their connections.
+// CloseMasters closes the connections opened by Masters.
 func CloseMasters(masters []Master) {
 	for _, m := range masters {
 		m.Conn.Close()
 	}
 }
 
-// Transfer is slots that go from one master to another: their places in a list of masters.
+// Transfer is a planned slot migration. From and To are indexes into a list of masters.
 type Transfer struct {
 	From, To int
 	Slots    []int
 }
 
-// OpenSlots returns the slots of the transfers that a master has open.
+// OpenSlots returns the slots in transfers that are already migrating or importing on some master.
 func OpenSlots(masters []Master, transfers []Transfer) (open []int) {
 	for _, m := range masters {
 		for _, slot := range m.Open {
@@ -112,16 +112,16 @@ func OpenSlots(masters []Master, transfers []Transfer) (open []int) {
 	return open
 }
 
-// ToOne says what must move for masters[to] to have all these slots.
-func ToOne(masters []Master, slots []int, to int) (transfers []Transfer, err error) {
+// PlanMove returns the transfers needed for masters[to] to own all the given slots.
+func PlanMove(masters []Master, slots []int, to int) (transfers []Transfer, err error) {
 	owned := 0
 	for from, m := range masters {
-		some := slices.DeleteFunc(slices.Clone(slots), func(slot int) bool {
+		subset := slices.DeleteFunc(slices.Clone(slots), func(slot int) bool {
 			_, has := slices.BinarySearch(m.Slots, slot)
 			return !has
 		})
-		if owned += len(some); from != to && len(some) > 0 {
-			transfers = append(transfers, Transfer{From: from, To: to, Slots: some})
+		if owned += len(subset); from != to && len(subset) > 0 {
+			transfers = append(transfers, Transfer{From: from, To: to, Slots: subset})
 		}
 	}
 	if owned < len(slots) {
@@ -130,8 +130,8 @@ func ToOne(masters []Master, slots []int, to int) (transfers []Transfer, err err
 	return transfers, nil
 }
 
-// Balance says what must move for all masters to have the same number of slots, give or take one.
-// slots are those of each master.
+// Balance returns the transfers that equalize the masters' slot counts to within one. slots[i] holds
+// the slots of master i.
 func Balance(slots [][]int) (transfers []Transfer) {
 	total, order := 0, make([]int, len(slots))
 	for i := range slots {
@@ -139,38 +139,38 @@ func Balance(slots [][]int) (transfers []Transfer) {
 		order[i] = i
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(len(slots[b]), len(slots[a])) })
-	lack := make([]int, len(slots)) // below zero: too many
-	for rank, i := range order {    // who has most keeps one more if it does not come out even
+	deficit := make([]int, len(slots)) // negative for a surplus
+	for rank, i := range order {       // the largest masters keep the remainder
 		share := total / len(slots)
 		if rank < total%len(slots) {
 			share++
 		}
-		lack[i] = share - len(slots[i])
+		deficit[i] = share - len(slots[i])
 	}
 	to := 0
 	for from := range slots {
 		left := slots[from]
-		for lack[from] < 0 {
-			for lack[to] <= 0 {
+		for deficit[from] < 0 {
+			for deficit[to] <= 0 {
 				to++
 			}
-			n := min(-lack[from], lack[to])
+			n := min(-deficit[from], deficit[to])
 			transfers = append(transfers, Transfer{from, to, left[len(left)-n:]})
 			left = left[:len(left)-n]
-			lack[from] += n
-			lack[to] -= n
+			deficit[from] += n
+			deficit[to] -= n
 		}
 	}
 	return transfers
 }
 
-// KeysOf is how many keys each of some slots has at a node.
-func KeysOf(ctx context.Context, n Node, slots []int) (keys []int, err error) {
-	var ask [][]any
+// CountKeys returns the number of keys that n has in each of the slots.
+func CountKeys(ctx context.Context, n Node, slots []int) (keys []int, err error) {
+	var queries [][]any
 	for _, slot := range slots {
-		ask = append(ask, []any{"CLUSTER", "COUNTKEYSINSLOT", slot})
+		queries = append(queries, []any{"CLUSTER", "COUNTKEYSINSLOT", slot})
 	}
-	counts, err := flight(ctx, n.Conn, ask)
+	counts, err := sendBatch(ctx, n.Conn, queries)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", n.Addr, err)
 	}
@@ -180,48 +180,50 @@ func KeysOf(ctx context.Context, n Node, slots []int) (keys []int, err error) {
 	return keys, nil
 }
 
-// Parts cuts slots into runs that have at most that many keys each, if more than one slot. A node can
-// send nothing else, such as its data to a new replica, while a part is on its way.
-func Parts(slots, keys []int, most int) (parts [][]int) {
+// SplitBatches splits slots into batches of at most maxKeys keys; a single slot may exceed the limit.
+// Batches should be small, because a node cannot send another snapshot, such as a full sync, while it
+// sends one.
+func SplitBatches(slots, keys []int, maxKeys int) (batches [][]int) {
 	from, n := 0, 0
 	for i := range slots {
-		if n > 0 && n+keys[i] > most {
-			parts = append(parts, slots[from:i])
+		if n > 0 && n+keys[i] > maxKeys {
+			batches = append(batches, slots[from:i])
 			from, n = i, 0
 		}
 		n += keys[i]
 	}
 	if from < len(slots) {
-		parts = append(parts, slots[from:])
+		batches = append(batches, slots[from:])
 	}
-	return parts
+	return batches
 }
 
-// ErrKeyByKey says that one of two nodes cannot move slots at once: [Move] works.
-var ErrKeyByKey = errors.New("these nodes move slots key by key")
+// ErrAtomicUnsupported means that the source or the target lacks atomic slot migration. Use [Move]
+// instead.
+var ErrAtomicUnsupported = errors.New("these nodes do not support atomic slot migration")
 
 const (
-	// moveTries is how often a move is tried. One that fails has changed nothing.
-	moveTries = 25
-	movePause = 400 * time.Millisecond
-	// movePoll is how often a source is asked how far it is.
-	movePoll = 20 * time.Millisecond
-	// answerTime is how long a source has for an answer.
-	answerTime = 10 * time.Second
+	// maxMigrationAttempts limits retries, which are safe because a failed migration changes nothing.
+	maxMigrationAttempts = 25
+	migrationRetryDelay  = 400 * time.Millisecond
+	// migrationPollInterval is how often the source is polled for the migration's state.
+	migrationPollInterval = 20 * time.Millisecond
+	// replyTimeout limits the wait for each reply from the source.
+	replyTimeout = 10 * time.Second
 )
 
-// MoveAtOnce moves slots while clients use them: they belong to the source with all their keys, and then
-// to the target. If ctx ends first, the move is cancelled.
-func MoveAtOnce(ctx context.Context, slots []int, from, to Node) (err error) {
+// MigrateAtomically migrates slots with CLUSTER MIGRATESLOTS. The source serves all their keys until
+// ownership switches to the target. If ctx is done first, the migration is canceled.
+func MigrateAtomically(ctx context.Context, slots []int, from, to Node) (err error) {
 	args := []any{"MIGRATESLOTS", "SLOTSRANGE"}
-	for _, r := range runs(slots) {
+	for _, r := range toRanges(slots) {
 		args = append(args, r.First, r.Last)
 	}
 	args = append(args, "NODE", to.ID)
-	for range moveTries {
+	for range maxMigrationAttempts {
 		var v resp.Value
-		if v, err = askPatiently(ctx, from, args...); err == nil {
-			err = awaitMove(ctx, slots[0], from, to)
+		if v, err = doClusterCommand(ctx, from, args...); err == nil {
+			err = awaitMigration(ctx, slots[0], from, to)
 		} else if v.Err() == nil {
 			return fmt.Errorf("%s: %w", from.Addr, err) // the connection has failed
 		}
@@ -229,47 +231,50 @@ func MoveAtOnce(ctx context.Context, slots []int, from, to Node) (err error) {
 		case err == nil || ctx.Err() != nil:
 			return err
 		case strings.Contains(strings.ToLower(err.Error()), "unknown subcommand"):
-			return ErrKeyByKey
-		case mentions(err, "maxmemory"):
+			return ErrAtomicUnsupported
+		case errorContains(err, "maxmemory"):
 			return fmt.Errorf("move slots from %s to %s: %w", from.Addr, to.Addr, err)
 		}
-		if failed := pause(ctx, movePause); failed != nil {
+		if failed := sleep(ctx, migrationRetryDelay); failed != nil {
 			return failed
 		}
 	}
 	return fmt.Errorf("move slots from %s to %s: %w", from.Addr, to.Addr, err)
 }
 
-// awaitMove returns when the source says how its last move to a node has ended.
-func awaitMove(ctx context.Context, first int, from, to Node) error {
+// awaitMigration polls the source until its latest migration of these slots finishes. first is the
+// lowest slot.
+func awaitMigration(ctx context.Context, first int, from, to Node) error {
 	for {
-		v, err := askPatiently(ctx, from, "GETSLOTMIGRATIONS")
+		v, err := doClusterCommand(ctx, from, "GETSLOTMIGRATIONS")
 		if err != nil {
 			return fmt.Errorf("%s: %w", from.Addr, err)
 		}
 		for _, m := range v.Array { // the newest first
-			if text(m, "operation") != "EXPORT" || text(m, "target_node") != to.ID || !begins(text(m, "slot_ranges"), first) {
+			if fieldText(m, "operation") != "EXPORT" || fieldText(m, "target_node") != to.ID || !startsAtSlot(fieldText(m, "slot_ranges"), first) {
 				continue
 			}
-			switch state := text(m, "state"); state {
+			switch state := fieldText(m, "state"); state {
 			case "success":
 				return nil
 			case "failed", "cancelled":
-				return errors.New(cmp.Or(text(m, "message"), state))
+				return errors.New(cmp.Or(fieldText(m, "message"), state))
 			}
 			break
 		}
-		if failed := pause(ctx, movePoll); failed != nil {
-			return cancelled(ctx, from, failed)
+		if failed := sleep(ctx, migrationPollInterval); failed != nil {
+			return cancelMigrations(ctx, from, failed)
 		}
 	}
 }
 
-func begins(ranges string, slot int) bool { return strings.HasPrefix(ranges, strconv.Itoa(slot)+"-") }
+func startsAtSlot(ranges string, slot int) bool {
+	return strings.HasPrefix(ranges, strconv.Itoa(slot)+"-")
+}
 
-func text(m resp.Value, name string) string { return field(m, name).Text() }
+func fieldText(m resp.Value, name string) string { return field(m, name).Text() }
 
-// field returns a value of a map in RESP2.
+// field returns the value for name in a RESP2 map, which is a flat array of names and values.
 func field(m resp.Value, name string) resp.Value {
 	for i := 0; i+1 < len(m.Array); i += 2 {
 		if m.Array[i].Text() == name {
@@ -279,23 +284,24 @@ func field(m resp.Value, name string) resp.Value {
 	return resp.Value{}
 }
 
-// cancelled ends the moves of a source, since nobody waits for them any more.
-func cancelled(ctx context.Context, from Node, why error) error {
-	if _, err := askPatiently(ctx, from, "CANCELSLOTMIGRATIONS"); err != nil {
-		return fmt.Errorf("%w; %s was not told, and may move these slots to the end: %w", why, from.Addr, err)
+// cancelMigrations cancels the source's migrations after an interruption, and returns reason.
+func cancelMigrations(ctx context.Context, from Node, reason error) error {
+	if _, err := doClusterCommand(ctx, from, "CANCELSLOTMIGRATIONS"); err != nil {
+		return fmt.Errorf("%w; could not cancel the migration on %s, so it may still complete: %w", reason, from.Addr, err)
 	}
-	return why
+	return reason
 }
 
-// askPatiently waits for an answer although ctx has ended: or the connection would be of no more use.
-func askPatiently(ctx context.Context, n Node, words ...any) (resp.Value, error) {
-	ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), answerTime)
+// doClusterCommand runs a CLUSTER subcommand. It ignores cancellation of ctx, because abandoning a
+// reply would make the connection unusable.
+func doClusterCommand(ctx context.Context, n Node, args ...any) (resp.Value, error) {
+	ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), replyTimeout)
 	defer stop()
-	return n.Conn.Do(ctx, append([]any{"CLUSTER"}, words...)...)
+	return n.Conn.Do(ctx, append([]any{"CLUSTER"}, args...)...)
 }
 
-// runs are the ranges in a list of slots.
-func runs(slots []int) (ranges []diagnosis.SlotRange) {
+// toRanges groups sorted slots into contiguous ranges.
+func toRanges(slots []int) (ranges []diagnosis.SlotRange) {
 	for _, slot := range slots {
 		if last := len(ranges) - 1; last >= 0 && ranges[last].Last+1 == slot {
 			ranges[last].Last = slot
@@ -306,11 +312,11 @@ func runs(slots []int) (ranges []diagnosis.SlotRange) {
 	return ranges
 }
 
-// FormatSlots writes slots, which are in order, as 5,7-9.
+// FormatSlots formats sorted slots as ranges, such as 5,7-9.
 func FormatSlots(slots []int) string {
-	var words []string
-	for _, r := range runs(slots) {
-		words = append(words, r.String())
+	var parts []string
+	for _, r := range toRanges(slots) {
+		parts = append(parts, r.String())
 	}
-	return strings.Join(words, ",")
+	return strings.Join(parts, ",")
 }

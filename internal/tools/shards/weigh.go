@@ -10,24 +10,24 @@ import (
 	"github.com/vedette-ha/vedette/internal/info"
 )
 
-// Weight is what masters are to have the same share of.
+// Weight is the metric that rebalancing equalizes across masters.
 type Weight string
 
-// The weights. Nobody counts bytes and commands for each slot: a slot has its part of its master's,
-// by the number of keys.
+// Rebalancing metrics. Servers do not track bytes or commands per slot, so a master's total is divided
+// among its slots by key count.
 const (
 	ByKeys  Weight = "keys"
 	ByBytes Weight = "bytes"
-	ByLoad  Weight = "load" // commands a second
+	ByLoad  Weight = "load" // commands per second
 )
 
-// loadTime is how long commands are counted.
-const loadTime = time.Second
+// loadSampleTime is the sampling period for ByLoad.
+const loadSampleTime = time.Second
 
 // Weigh returns the weight of each slot of the masters.
 func Weigh(ctx context.Context, masters []Master, by Weight) (weights [][]float64, err error) {
 	for _, m := range masters {
-		keys, err := KeysOf(ctx, m.Node, m.Slots)
+		keys, err := CountKeys(ctx, m.Node, m.Slots)
 		if err != nil {
 			return nil, err
 		}
@@ -52,21 +52,21 @@ func Weigh(ctx context.Context, masters []Master, by Weight) (weights [][]float6
 
 func measure(ctx context.Context, n Node, by Weight) (float64, error) {
 	if by == ByBytes {
-		return number(ctx, n, "memory", "used_memory_dataset")
+		return infoNumber(ctx, n, "memory", "used_memory_dataset")
 	}
-	before, err := number(ctx, n, "stats", "total_commands_processed")
+	before, err := infoNumber(ctx, n, "stats", "total_commands_processed")
 	if err != nil {
 		return 0, err
 	}
-	if err := pause(ctx, loadTime); err != nil {
+	if err := sleep(ctx, loadSampleTime); err != nil {
 		return 0, err
 	}
-	after, err := number(ctx, n, "stats", "total_commands_processed")
+	after, err := infoNumber(ctx, n, "stats", "total_commands_processed")
 	return after - before, err
 }
 
-// number is a field of INFO.
-func number(ctx context.Context, n Node, section, name string) (float64, error) {
+// infoNumber returns the value of a numeric INFO field.
+func infoNumber(ctx context.Context, n Node, section, name string) (float64, error) {
 	v, err := n.Conn.Do(ctx, "INFO", section)
 	if err != nil {
 		return 0, fmt.Errorf("%s: %w", n.Addr, err)
@@ -76,66 +76,66 @@ func number(ctx context.Context, n Node, section, name string) (float64, error) 
 			return strconv.ParseFloat(f.Value, 64)
 		}
 	}
-	return 0, fmt.Errorf("%s does not tell %s", n.Addr, name)
+	return 0, fmt.Errorf("%s does not report %s in INFO", n.Addr, name)
 }
 
-// almost is for sums that rounding makes a little too large.
-const almost = 0.999
+// roundingMargin keeps floating-point error from making a useless transfer look like an improvement.
+const roundingMargin = 0.999
 
-// tolerance is by how much a master may be above its share and keep its slots.
+// tolerance is the fraction by which a master may exceed the mean weight without being rebalanced.
 const tolerance = 0.02
 
-// BalanceBy says what must move for all masters to have about the same weight. slots are those of each
-// master, weights those of the slots. A slot stays if moving it would make the difference no smaller.
+// BalanceBy returns the transfers that roughly equalize the masters' weights. weights[i][j] is the
+// weight of slots[i][j], on master i. A slot is moved only if that reduces the imbalance.
 func BalanceBy(slots [][]int, weights [][]float64) (transfers []Transfer) {
-	share, over := 0.0, make([]float64, len(slots)) // above zero: too much
+	share, excess := 0.0, make([]float64, len(slots)) // each master's weight above the mean
 	for i := range weights {
 		for _, w := range weights[i] {
-			over[i] += w
+			excess[i] += w
 			share += w / float64(len(slots))
 		}
 	}
-	for i := range over {
-		over[i] -= share
+	for i := range excess {
+		excess[i] -= share
 	}
 	for from := range slots {
-		if over[from] > share*tolerance {
-			transfers = append(transfers, shed(from, slots[from], weights[from], over)...)
+		if excess[from] > share*tolerance {
+			transfers = append(transfers, shed(from, slots[from], weights[from], excess)...)
 		}
 	}
 	return transfers
 }
 
-// shed gives away the last slots of a master until it has its share. It fills one other master after the
-// other, so that slots stay together: every client loads the list of their ranges.
-func shed(from int, slots []int, weights, over []float64) (transfers []Transfer) {
-	moves := make([][]int, len(over))
+// shed reassigns a master's highest slots until it is down to the mean weight. It fills one target at a
+// time to keep ranges contiguous, since every client loads the list of ranges.
+func shed(from int, slots []int, weights, excess []float64) (transfers []Transfer) {
+	moves := make([][]int, len(excess))
 	to, end := from, len(slots) // the slots before end are undecided
-	for i := len(slots) - 1; i >= 0 && over[from] > 0; i-- {
+	for i := len(slots) - 1; i >= 0 && excess[from] > 0; i-- {
 		w := weights[i]
 		if w == 0 {
-			continue // it goes where its neighbour goes
+			continue // an empty slot stays with its neighbor
 		}
-		if over[to]+w/2 > 0 {
-			to = slices.Index(over, slices.Min(over))
+		if excess[to]+w/2 > 0 {
+			to = slices.Index(excess, slices.Min(excess))
 		}
-		if w/2 <= over[from] && w < (over[from]-over[to])*almost { // else it would only change who has too much
+		if w/2 <= excess[from] && w < (excess[from]-excess[to])*roundingMargin { // otherwise the imbalance would only shift to the target
 			moves[to] = append(moves[to], slots[i:end]...)
-			over[from], over[to] = over[from]-w, over[to]+w
+			excess[from], excess[to] = excess[from]-w, excess[to]+w
 		}
 		end = i
 	}
-	for to, some := range moves {
-		if len(some) > 0 {
-			slices.Sort(some)
-			transfers = append(transfers, Transfer{from, to, some})
+	for to, subset := range moves {
+		if len(subset) > 0 {
+			slices.Sort(subset)
+			transfers = append(transfers, Transfer{from, to, subset})
 		}
 	}
 	return transfers
 }
 
-// Leave says where the slots of a master go that leaves: an equal number to each other one.
-func Leave(slots [][]int, from int) (transfers []Transfer) {
+// PlanDrain returns the transfers that spread all slots of master from evenly over the other masters.
+func PlanDrain(slots [][]int, from int) (transfers []Transfer) {
 	others, left := len(slots)-1, slots[from]
 	for to := range slots {
 		if to == from {
@@ -150,18 +150,18 @@ func Leave(slots [][]int, from int) (transfers []Transfer) {
 	return transfers
 }
 
-// What moves at once: measured with small keys and with large ones.
+// Atomic migration throughput, as measured with small keys and with large keys.
 const (
 	keysPerSecond  = 100_000
 	bytesPerSecond = 50 << 20
 )
 
-// Expect is about how long some of a master's keys take to move at once.
-func Expect(ctx context.Context, n Node, keys int) (time.Duration, error) {
+// EstimateDuration estimates how long an atomic migration of the given number of keys from n takes.
+func EstimateDuration(ctx context.Context, n Node, keys int) (time.Duration, error) {
 	if keys == 0 {
 		return 0, nil
 	}
-	bytes, err := number(ctx, n, "memory", "used_memory_dataset")
+	bytes, err := infoNumber(ctx, n, "memory", "used_memory_dataset")
 	if err != nil {
 		return 0, err
 	}

@@ -12,7 +12,7 @@ func TestBalanceBy(t *testing.T) {
 		weights [][]float64
 		want    string
 	}{
-		{"one has all", [][]float64{{10, 10, 10, 10}, {0, 0}, {}}, "[{0 1 [3]} {0 2 [2]}]"},
+		{"all weight on one master", [][]float64{{10, 10, 10, 10}, {0, 0}, {}}, "[{0 1 [3]} {0 2 [2]}]"},
 		{"even", [][]float64{{1, 1, 1, 1}, {2, 2}, {}}, "[{0 2 [3]} {1 2 [5]}]"},
 		{"one big slot", [][]float64{{100, 0, 0, 0}, {0, 0}, {}}, "[]"},
 		{"nothing", [][]float64{{0, 0, 0, 0}, {0, 0}, {}}, "[]"},
@@ -23,13 +23,13 @@ func TestBalanceBy(t *testing.T) {
 	}
 }
 
-func TestLeave(t *testing.T) {
-	if got := fmt.Sprint(Leave([][]int{{0, 1}, {2, 3, 4, 5, 6}, {7}}, 1)); got != "[{1 0 [2 3]} {1 2 [4 5 6]}]" {
+func TestPlanDrain(t *testing.T) {
+	if got := fmt.Sprint(PlanDrain([][]int{{0, 1}, {2, 3, 4, 5, 6}, {7}}, 1)); got != "[{1 0 [2 3]} {1 2 [4 5 6]}]" {
 		t.Error(got)
 	}
 }
 
-// Slots move in runs, also if some are empty and several masters get them.
+// BalanceBy moves contiguous ranges, even with empty slots and several targets.
 func TestBalanceByKeepsSlotsTogether(t *testing.T) {
 	slots, weights := make([][]int, 3), make([][]float64, 3)
 	for i := range 900 {

@@ -91,12 +91,12 @@ func (h *hands) move(ctx context.Context, o drill.Order, to string) error {
 	if place < 0 {
 		return fmt.Errorf("%s is no master of its cluster", to)
 	}
-	transfers, err := shards.ToOne(masters, h.slots, place)
+	transfers, err := shards.PlanMove(masters, h.slots, place)
 	if err != nil {
 		return err
 	}
 	for _, t := range transfers {
-		if err := shards.MoveAtOnce(ctx, t.Slots, masters[t.From].Node, masters[place].Node); err != nil {
+		if err := shards.MigrateAtomically(ctx, t.Slots, masters[t.From].Node, masters[place].Node); err != nil {
 			return err
 		}
 	}

@@ -12,20 +12,20 @@ import (
 	"github.com/vedette-ha/vedette/internal/testsupport/redistest"
 )
 
-// Nodes whose keys would be lost are refused, and nothing has changed by then.
+// Create rejects nodes whose keys would be lost, before it modifies any node.
 func TestCreateRefusesNodesWithData(t *testing.T) {
 	const line = "%040d 10.0.0.%[1]d:7000@17000 %s - 0 0 1 connected %s\n"
 	node := func(id int, slots string) string { return fmt.Sprintf(line, id, "myself,master", slots) }
 	other := func(id int) string { return fmt.Sprintf(line, id, "master", "") }
 	for _, tt := range []struct {
-		name, first, second string // CLUSTER NODES
-		keys                int    // of the first
+		name, first, second string // first and second are CLUSTER NODES replies
+		keys                int    // key count of the first node
 		want                string
 	}{
-		{"a whole cluster", node(1, "0-16383"), node(2, ""), 5, "10.0.0.1:7000: it has the slots [0-16383], and would get 0-8191"},
-		{"the slots of another", node(1, ""), node(2, "0-8191"), 0, "10.0.0.2:7000: it has the slots [0-8191]"},
+		{"owns all slots", node(1, "0-16383"), node(2, ""), 5, "10.0.0.1:7000: it owns slots [0-16383] but would be assigned 0-8191"},
+		{"owns another node's slots", node(1, ""), node(2, "0-8191"), 0, "10.0.0.2:7000: it owns slots [0-8191]"},
 		{"keys without slots", node(1, ""), node(2, ""), 1, "10.0.0.1:7000: it has keys"},
-		{"of another cluster", node(1, ""), node(2, "") + other(3), 0, "10.0.0.2:7000: it belongs to a cluster, with 10.0.0.3:7000"},
+		{"member of another cluster", node(1, ""), node(2, "") + other(3), 0, "10.0.0.2:7000: it belongs to a cluster, with 10.0.0.3:7000"},
 		{"one node twice", node(1, ""), node(1, ""), 0, "10.0.0.2:7000: it is the same node as 10.0.0.1:7000"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -47,7 +47,7 @@ func TestCreateRefusesNodesWithData(t *testing.T) {
 						case "DBSIZE":
 							return fmt.Sprintf(":%d\r\n", tt.keys*(1-i))
 						default:
-							t.Errorf("%s is told %s", host, command)
+							t.Errorf("%s received unexpected command %s", host, command)
 							return "-ERR no\r\n"
 						}
 					})
@@ -57,7 +57,7 @@ func TestCreateRefusesNodesWithData(t *testing.T) {
 					t.Errorf("%v, want %s", err, tt.want)
 				}
 				if d := time.Since(start); d > time.Second {
-					t.Errorf("it took %v", d)
+					t.Errorf("Create took %v", d)
 				}
 			})
 		})
