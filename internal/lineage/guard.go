@@ -12,7 +12,7 @@ const (
 	GuardOn          Guard = "on"          // a replica, or a master whose role is confirmed
 	GuardWaiting     Guard = "waiting"     // a master that accepts no writes until it is confirmed
 	GuardUnconfirmed Guard = "unconfirmed" // a master that serves because no sentinel reached it in time
-	GuardRefusing    Guard = "refusing"    // a replica that keeps its data, which its master lacks
+	GuardRefusing    Guard = "refusing"    // a replica that refuses to sync because its master lacks some of its writes
 )
 
 // Stop is vedette_last_stop in INFO replication: how the previous process ended, and what became of
@@ -21,17 +21,17 @@ type Stop string
 
 // The ways in which the previous process may have ended.
 const (
-	StopUnknown  Stop = "unknown"  // it was not monitored, or the directory is new
-	StopCrashed  Stop = "crashed"  // without a graceful shutdown
-	StopClean    Stop = "clean"    // gracefully, and all its data were loaded
-	StopUnsaved  Stop = "unsaved"  // gracefully, but without saving all its data
-	StopReplaced Stop = "replaced" // gracefully, and its files were replaced afterwards
+	StopUnknown  Stop = "unknown"  // the process was not monitored, or the directory is new
+	StopCrashed  Stop = "crashed"  // no graceful shutdown
+	StopClean    Stop = "clean"    // graceful shutdown, and all data was reloaded
+	StopUnsaved  Stop = "unsaved"  // graceful shutdown, but some data was not saved
+	StopReplaced Stop = "replaced" // graceful shutdown, but the data files were replaced afterward
 )
 
 // Messages that a data server publishes on the sentinels' hello channel.
 const (
-	NoteHandover = "handover" // a master asks to be replaced before it stops; INFO confirms it
-	NoteStopped  = "stopped " // followed by the run ID of a process that is ending gracefully
+	NoteHandover = "handover" // a master requests a failover before shutdown; INFO confirms the request
+	NoteStopped  = "stopped " // followed by the run ID of a process that is shutting down gracefully
 )
 
 // DiscardReportTime is how long INFO shows a dataset whose writes a full synchronization has discarded.

@@ -1,10 +1,10 @@
-// Package lineage compares datasets by their replication history. It is pure.
+// Package lineage compares datasets by their replication history. It performs no I/O.
 //
-// A replication ID names one branch of history. A promotion or a restart of the master starts a new
-// branch at the current offset, so offsets grow along a chain of branches. Two datasets hold the same
-// writes up to the offset at which their chains part.
+// A replication ID identifies one branch of history. A promotion or a master restart starts a new
+// branch at the current offset, so offsets increase along a chain of branches. Two datasets hold the
+// same writes up to the offset at which their chains diverge.
 //
-// Data servers and sentinels both decide with [Compare] which dataset may replace another.
+// Data servers and sentinels both use [Compare] to decide whether one dataset may replace another.
 package lineage
 
 import "slices"
@@ -12,15 +12,15 @@ import "slices"
 // Branch is the part of a history that was written under one replication ID.
 type Branch struct {
 	ID    string `json:"id"`
-	Start int64  `json:"start,omitempty"` // offset at which it left its parent
+	Start int64  `json:"start,omitempty"` // offset at which the branch forked from its parent
 	Epoch uint64 `json:"epoch,omitempty"` // config-epoch in which it began; only sentinels know it
 }
 
 // Chain is a branch followed by its known ancestors, newest first. Chains are immutable.
 type Chain []Branch
 
-// MaxBranches is how many branches a data server remembers. With it [Dataset.String] fits into an
-// AOF annotation, which Redis limits to 1024 bytes.
+// MaxBranches is the number of branches that a data server retains. It keeps [Dataset.String] within
+// Redis's 1024-byte limit for an AOF annotation.
 const MaxBranches = 15
 
 // Root returns the chain of a replication ID whose ancestors are unknown.
@@ -63,11 +63,12 @@ func (c Chain) Graft(known Chain) Chain {
 // Dataset says which writes a server holds. The zero value is a dataset of unknown history.
 type Dataset struct {
 	Chain  Chain
-	Offset int64 // it has the replication stream up to here
-	// Written is where its last write ends. Only PING and Pub/Sub messages follow, so
-	// Written <= Offset. For a server that does not report it, it equals Offset.
+	Offset int64 // replication offset
+	// Written is the offset at the end of the last write. Only PING and Pub/Sub messages follow it, so
+	// Written <= Offset. It equals Offset for a server that does not report it.
 	Written int64
-	// Empty is set if it holds nothing, so that an unrelated dataset can replace it without loss.
+	// Empty is set if the dataset holds no data, so that an unrelated dataset can replace it without
+	// loss.
 	Empty bool
 	// Skipped is set if a command of the stream failed on this replica, first at SkippedAt.
 	// Compare ignores both: they say how the stream was applied, not how much of it arrived.
@@ -149,7 +150,7 @@ func Shared(a, b Dataset) (offset int64, related bool) {
 	return 0, false
 }
 
-// end returns up to which offset d has the stream of its i-th branch.
+// end returns the offset up to which d contains the stream of its i-th branch.
 func (d Dataset) end(i int) int64 {
 	end := d.Offset
 	for _, b := range d.Chain[:i] {
@@ -158,7 +159,8 @@ func (d Dataset) end(i int) int64 {
 	return end
 }
 
-// Clip returns the part of d that lies on chain: an empty dataset if they are unrelated.
+// Clip truncates d to the history that it shares with chain. It returns an empty dataset if they are
+// unrelated.
 func (d Dataset) Clip(chain Chain) Dataset {
 	shared, related := Shared(d, Dataset{Chain: chain, Offset: d.Offset})
 	if !related {

@@ -11,19 +11,19 @@ import (
 
 func id(n int) string { return fmt.Sprintf("%040x", n) }
 
-// twin is a dataset with the list of its writes.
-type twin struct {
+// model pairs a Dataset with the explicit list of its writes, as a reference for Compare.
+type model struct {
 	Dataset
 	writes []int
 }
 
-func (a twin) hasMore(b twin) bool {
+func (a model) hasMore(b model) bool {
 	return slices.ContainsFunc(a.writes, func(w int) bool { return !slices.Contains(b.writes, w) })
 }
 
 // drawHistory returns every state of a random tree of branches.
-func drawHistory(t *rapid.T) []twin {
-	states := []twin{{Dataset: Dataset{Chain: Root(id(0)), Empty: true}}}
+func drawHistory(t *rapid.T) []model {
+	states := []model{{Dataset: Dataset{Chain: Root(id(0)), Empty: true}}}
 	for step := 1; step < MaxBranches; step++ {
 		s := states[len(states)-1]
 		switch rapid.SampledFrom([]string{"write", "write", "ping", "fork", "wipe"}).Draw(t, "step") {
@@ -36,7 +36,7 @@ func drawHistory(t *rapid.T) []twin {
 			s = rapid.SampledFrom(states).Draw(t, "from")
 			s.Chain = s.Chain.Fork(id(step), s.Offset)
 		case "wipe":
-			s = twin{Dataset: Dataset{Chain: Root(id(step)), Empty: true}}
+			s = model{Dataset: Dataset{Chain: Root(id(step)), Empty: true}}
 		}
 		states = append(states, s)
 	}

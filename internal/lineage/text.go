@@ -28,24 +28,24 @@ func (d Dataset) String() string {
 	return string(b)
 }
 
-// Parse reads what String wrote. Malformed text gives a dataset of unknown history.
+// Parse parses the output of [Dataset.String]. Malformed text yields a dataset of unknown history.
 func Parse(text string) Dataset {
-	words := strings.SplitN(text, ",", 3+MaxBranches)
-	if len(words) < 4 {
+	fields := strings.SplitN(text, ",", 3+MaxBranches)
+	if len(fields) < 4 {
 		return Dataset{}
 	}
 	valid := true
-	offset := func(word string) int64 {
-		n, err := strconv.ParseUint(word, 10, 62)
+	offset := func(field string) int64 {
+		n, err := strconv.ParseUint(field, 10, 62)
 		valid = valid && err == nil
 		return int64(n)
 	}
-	d := Dataset{Offset: offset(words[0]), Written: offset(words[1])}
-	if words[2] != "-1" {
-		d.Skipped, d.SkippedAt = true, offset(words[2])
+	d := Dataset{Offset: offset(fields[0]), Written: offset(fields[1])}
+	if fields[2] != "-1" {
+		d.Skipped, d.SkippedAt = true, offset(fields[2])
 	}
-	for _, word := range words[3:] {
-		id, start, _ := strings.Cut(word, "@")
+	for _, field := range fields[3:] {
+		id, start, _ := strings.Cut(field, "@")
 		valid = valid && IsID(id)
 		d.Chain = append(d.Chain, Branch{ID: id, Start: offset(start)})
 	}
