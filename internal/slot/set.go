@@ -6,24 +6,24 @@ import (
 	"strings"
 )
 
-// Set is some slots, true for those that are in it.
+// Set is a set of hash slots, indexed by slot number.
 type Set [Count]bool
 
-// ParseSet reads what String writes.
+// ParseSet parses the output of [Set.String].
 func ParseSet(text string) (*Set, error) {
 	var s Set
 	if text == "" {
 		return &s, nil
 	}
-	for run := range strings.SplitSeq(text, ",") {
-		first, last, isRun := strings.Cut(run, "-")
-		if !isRun {
+	for part := range strings.SplitSeq(text, ",") {
+		first, last, isRange := strings.Cut(part, "-")
+		if !isRange {
 			last = first
 		}
 		from, err1 := strconv.ParseUint(first, 10, 16)
 		to, err2 := strconv.ParseUint(last, 10, 16)
 		if err1 != nil || err2 != nil || from > to || to >= Count {
-			return nil, fmt.Errorf("%q is no slot and no run of slots", run)
+			return nil, fmt.Errorf("%q is not a valid slot or slot range", part)
 		}
 		for ; from <= to; from++ {
 			s[from] = true
@@ -32,22 +32,22 @@ func ParseSet(text string) (*Set, error) {
 	return &s, nil
 }
 
-// String writes the slots as 0-99,200. No slots are an empty text.
+// String formats the set as ranges, such as 0-99,200. An empty set yields "".
 func (s *Set) String() string {
-	var words []string
+	var parts []string
 	for i := 0; i < Count; i++ {
 		if !s[i] {
 			continue
 		}
-		word := strconv.Itoa(i)
+		part := strconv.Itoa(i)
 		first := i
 		for i+1 < Count && s[i+1] {
 			i++
 		}
 		if i > first {
-			word += "-" + strconv.Itoa(i)
+			part += "-" + strconv.Itoa(i)
 		}
-		words = append(words, word)
+		parts = append(parts, part)
 	}
-	return strings.Join(words, ",")
+	return strings.Join(parts, ",")
 }

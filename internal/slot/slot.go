@@ -1,4 +1,4 @@
-// Package slot says in which of the slots of a Redis Cluster a key lies.
+// Package slot maps keys to Redis Cluster hash slots.
 //
 // Source: https://redis.io/docs/latest/operate/oss_and_stack/reference/cluster-spec/
 package slot
@@ -11,13 +11,12 @@ import (
 // Count is the number of slots.
 const Count = 16384
 
-// Of returns the slot of a key. If the key has a tag, such as {user1}, that alone counts, so
-// that keys with the same tag share a slot.
-func Of(key []byte) int { return int(crc(tag(key)) & (Count - 1)) }
+// Of returns the hash slot of key. If the key has a hash tag, such as {user1}, only the tag is hashed.
+func Of(key []byte) int { return int(crc(hashTag(key)) & (Count - 1)) }
 
-// tag is the part of a key that counts: what stands between the first { and the next }, if
-// that is something.
-func tag(key []byte) []byte {
+// hashTag returns the bytes between the first { and the next }, or the whole key if the tag is missing
+// or empty.
+func hashTag(key []byte) []byte {
 	open := bytes.IndexByte(key, '{')
 	if open < 0 {
 		return key
@@ -28,12 +27,12 @@ func tag(key []byte) []byte {
 	return key
 }
 
-// polynomial is that of the CRC16 called XMODEM.
+// polynomial is the CRC-16/XMODEM polynomial.
 const polynomial = 0x1021
 
-// remainders holds, at [n][b], the CRC of a byte b with n zeros behind it. A CRC is linear:
-// that of eight bytes is the sum of eight such values, which do not wait for each other.
-var remainders = func() (t [8][256]uint16) {
+// crcTables holds the slicing-by-8 lookup tables: entry [n][b] is the CRC of byte b followed by n zero
+// bytes. The CRC of eight bytes is the XOR of eight independent lookups.
+var crcTables = func() (t [8][256]uint16) {
 	for b := range 256 {
 		r := uint16(b) << 8
 		for range 8 {
@@ -52,7 +51,7 @@ var remainders = func() (t [8][256]uint16) {
 }()
 
 func crc(b []byte) uint16 {
-	t, r := &remainders, uint16(0)
+	t, r := &crcTables, uint16(0)
 	for ; len(b) >= 8; b = b[8:] {
 		v := binary.BigEndian.Uint64(b) ^ uint64(r)<<48
 		r = t[7][v>>56] ^ t[6][v>>48&255] ^ t[5][v>>40&255] ^ t[4][v>>32&255] ^

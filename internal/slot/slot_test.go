@@ -5,11 +5,11 @@ import (
 	"testing"
 )
 
-// The slots are those that redis-server's CLUSTER KEYSLOT answers.
-func TestSlotsAreThoseOfRedis(t *testing.T) {
+// The expected slots come from CLUSTER KEYSLOT on redis-server.
+func TestSlotsMatchRedis(t *testing.T) {
 	for key, want := range map[string]int{
 		"": 0, "123456789": 12739, "foo": 12182, "{user}x": 5474, "{}x{a}": 684,
-		"user": 5474, "a{user}b{c}": 5474, "{{user}": slow("{user"), "a{b": slow("a{b"), "a}b{c": slow("a}b{c"),
+		"user": 5474, "a{user}b{c}": 5474, "{{user}": bitwiseSlot("{user"), "a{b": bitwiseSlot("a{b"), "a}b{c": bitwiseSlot("a}b{c"),
 	} {
 		if got := Of([]byte(key)); got != want {
 			t.Errorf("slot of %q is %d, want %d", key, got, want)
@@ -17,19 +17,19 @@ func TestSlotsAreThoseOfRedis(t *testing.T) {
 	}
 }
 
-// Eight bytes at a time give the same as one bit at a time.
+// The table-driven CRC matches a bitwise reference implementation.
 func FuzzOf(f *testing.F) {
 	for n := range 40 {
 		f.Add(strings.Repeat("\xa5key:", 8)[:n])
 	}
 	f.Fuzz(func(t *testing.T, key string) {
-		if got, want := Of([]byte(key)), slow(string(tag([]byte(key)))); got != want {
+		if got, want := Of([]byte(key)), bitwiseSlot(string(hashTag([]byte(key)))); got != want {
 			t.Errorf("slot of %q is %d, want %d", key, got, want)
 		}
 	})
 }
 
-func slow(key string) int {
+func bitwiseSlot(key string) int {
 	r := uint16(0)
 	for _, c := range []byte(key) {
 		r ^= uint16(c) << 8
