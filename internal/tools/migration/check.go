@@ -16,10 +16,10 @@ import (
 
 // The levels of a finding.
 const (
-	Blocker   = "blocker"   // would fail or be lost
-	Warning   = "warning"   // would behave differently
-	Unchecked = "unchecked" // the server refused to tell
-	Note      = "note"      // a limit of the check itself
+	Blocker   = "blocker"   // something would fail or be lost on the target
+	Warning   = "warning"   // something would behave differently on the target
+	Unchecked = "unchecked" // the server did not provide the information
+	Note      = "note"      // a limitation of the check itself
 )
 
 // Finding is one result of [Check].
@@ -53,8 +53,8 @@ func (r *Report) Count(level string) (n int) {
 // CheckOptions are the options of [Check].
 type CheckOptions struct {
 	Target   Target
-	Rate     int   // keys per second; 0: unlimited
-	MaxKeys  int64 // 0: all
+	Rate     int   // keys per second; 0 means unlimited
+	MaxKeys  int64 // maximum number of keys to scan; 0 means all
 	Progress Progress
 }
 
@@ -63,10 +63,10 @@ type checker struct {
 	*server
 	report   Report
 	role     frontend.Role
-	commands map[string]frontend.Doc // ours, and those that ACL rules may name
+	commands map[string]frontend.Doc // Vedette's commands, plus those that ACL rules may name
 }
 
-// Check reads a server or sentinel, and lists what would not carry over to the target.
+// Check inspects a server or sentinel and reports incompatibilities with the target.
 func Check(ctx context.Context, e Endpoint, o CheckOptions) (*Report, error) {
 	s, err := connect(ctx, e)
 	if err != nil {
@@ -108,8 +108,8 @@ func (c *checker) add(level, area, subject, format string, args ...any) {
 // toVedette reports whether the target is Vedette.
 func (c *checker) toVedette() bool { return c.Target.product == vedette }
 
-// need adds a blocker if the target lacks a feature that is in use.
-func (c *checker) need(f feature, area, subject string) {
+// requireFeature adds a blocker if the target lacks a feature that is in use.
+func (c *checker) requireFeature(f feature, area, subject string) {
 	if !c.toVedette() && !c.Target.has(f.since) {
 		c.add(Blocker, area, subject, "%s: %s; %s", f.what, f.since, f.remedy)
 	}
@@ -148,7 +148,7 @@ func (c *checker) checkCommands(ctx context.Context) error {
 				c.add(Warning, "commands", name, "called %d times; it is not built into Vedette, so %s may lack it", calls, c.Target)
 			}
 		case c.toVedette() || c.Target.has(s):
-		case s == since{} || strings.HasPrefix(name, "client|"): // sentinels and client libraries do without
+		case s == since{} || strings.HasPrefix(name, "client|"): // sentinels and client libraries tolerate their absence
 			c.add(Warning, "commands", name, "called %d times; %s", calls, s)
 		default:
 			c.add(Blocker, "commands", name, "called %d times; %s. Once clients have stopped using it, send CONFIG RESETSTAT", calls, s)
@@ -170,7 +170,7 @@ func (c *checker) checkModules(ctx context.Context) error {
 		case product != vedette:
 			c.add(Blocker, "modules", name, "Vedette cannot load native modules")
 		default:
-			c.need(featureByID("custom"), "modules", name)
+			c.requireFeature(featureByID("custom"), "modules", name)
 		}
 	}
 	return err
@@ -187,7 +187,7 @@ func (c *checker) checkFunctions(ctx context.Context) error {
 		if engine := f["engine"].Text(); !strings.EqualFold(engine, "lua") {
 			c.add(Blocker, "functions", name, "the engine %s is not Lua", engine)
 		} else if rdb.UsesServerTable([]byte(f["library_code"].Text())) {
-			c.need(featureByID("lua-server"), "functions", name)
+			c.requireFeature(featureByID("lua-server"), "functions", name)
 		}
 	}
 	return err
@@ -199,7 +199,7 @@ func (c *checker) checkIndexes(ctx context.Context) error {
 	}
 	v, err := c.do(ctx, "FT._LIST")
 	for _, name := range texts(v) {
-		c.need(featureByID("index"), "indexes", name)
+		c.requireFeature(featureByID("index"), "indexes", name)
 	}
 	return err
 }
@@ -210,7 +210,7 @@ func (c *checker) checkSentinel(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	groups := map[string][]string{} // masters, by their other sentinels
+	groups := map[string][]string{} // master names, grouped by the set of peer sentinels
 	for _, master := range v.Array {
 		f := fields(master)
 		name := f["name"].Text()

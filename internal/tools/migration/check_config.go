@@ -56,8 +56,8 @@ func (c *checker) tryDirective(name, value string, known bool) {
 	case strings.Contains(foreignDefaults, " "+name+"="+value+" ") || !known && (value == "no" || value == "0"):
 	default:
 		for _, idle := range cfg.Idle() {
-			_, why, _ := strings.Cut(idle, " ")
-			c.add(Warning, "directives", name, "accepted, but has no effect %s", why)
+			_, reason, _ := strings.Cut(idle, " ")
+			c.add(Warning, "directives", name, "accepted, but has no effect %s", reason)
 		}
 	}
 }
@@ -65,11 +65,11 @@ func (c *checker) tryDirective(name, value string, known bool) {
 func (c *checker) checkUsers(ctx context.Context) error {
 	v, err := c.do(ctx, "ACL", "LIST")
 	for _, line := range texts(v) {
-		words := strings.Fields(line)
-		if len(words) < 2 {
+		args := strings.Fields(line)
+		if len(args) < 2 {
 			continue
 		}
-		user := acl.Line{Name: words[1], Rules: words[2:]}
+		user := acl.Line{Name: args[1], Rules: args[2:]}
 		if !c.toVedette() {
 			c.checkRules(user)
 		} else if product, _ := c.product(); product == vedette {
@@ -88,7 +88,7 @@ func (c *checker) checkRules(user acl.Line) {
 		needs := since{"7.0", "7.2"}
 		switch name := strings.TrimLeft(rule, "+-"); {
 		case rule == "resetdbs" || strings.HasPrefix(rule, "db="):
-			c.need(featureByID("acl-databases"), "users", user.Name)
+			c.requireFeature(featureByID("acl-databases"), "users", user.Name)
 		case name == rule:
 		case name == "@array":
 			needs = since{"8.8", ""}

@@ -17,8 +17,8 @@ type tally struct {
 	example string
 }
 
-// census has the kinds of keys seen: by the reply of TYPE, and by the id of a feature.
-type census struct{ types, features map[string]tally }
+// keyStats counts the scanned keys by TYPE reply and by feature ID.
+type keyStats struct{ types, features map[string]tally }
 
 func count(m map[string]tally, kind string, db int, key string) {
 	t := m[kind]
@@ -35,16 +35,16 @@ func (t tally) String() string {
 	return fmt.Sprintf("%d keys, such as %s", t.keys, t.example)
 }
 
-var errEnough = errors.New("enough keys")
+var errKeyLimit = errors.New("key limit reached")
 
 func (c *checker) checkKeys(ctx context.Context) error {
-	seen, limit := census{map[string]tally{}, map[string]tally{}}, &limiter{perSecond: c.Rate}
-	defer c.judge(seen)
+	seen, limit := keyStats{map[string]tally{}, map[string]tally{}}, &limiter{perSecond: c.Rate}
+	defer c.reportKeyFindings(seen)
 	var total int64
 	for _, db := range c.databases() {
 		total += db.keys
 		if db.fieldTTLs > 0 {
-			c.need(featureByID("field-ttl"), "keys", fmt.Sprintf("%d in database %d", db.fieldTTLs, db.index))
+			c.requireFeature(featureByID("field-ttl"), "keys", fmt.Sprintf("%d in database %d", db.fieldTTLs, db.index))
 		}
 		if db.index > 0 && c.mode() == "cluster" {
 			c.add(Blocker, "keys", fmt.Sprintf("%d in database %d", db.keys, db.index), "a Vedette cluster has only database 0")
@@ -53,13 +53,13 @@ func (c *checker) checkKeys(ctx context.Context) error {
 	for _, db := range c.databases() {
 		err := c.scan(ctx, db.index, limit, func(keys []string) error {
 			if c.MaxKeys > 0 && c.report.Keys >= c.MaxKeys {
-				return errEnough
+				return errKeyLimit
 			}
 			c.report.Keys += int64(len(keys))
 			c.Progress(c.report.Keys, total)
 			return c.classify(ctx, seen, db.index, keys)
 		})
-		if err == errEnough {
+		if err == errKeyLimit {
 			c.add(Unchecked, "keys", "", "only %d of about %d keys were read", c.report.Keys, total)
 			break
 		} else if errors.As(err, new(*resp.Error)) {
@@ -71,13 +71,13 @@ func (c *checker) checkKeys(ctx context.Context) error {
 	return nil
 }
 
-// unreadable is the entry of census.features for keys with an error reply.
+// unreadable is the entry in keyStats.features for keys that returned an error.
 const unreadable = "unreadable"
 
-func (c *checker) classify(ctx context.Context, seen census, db int, keys []string) error {
+func (c *checker) classify(ctx context.Context, seen keyStats, db int, keys []string) error {
 	var commands [][]any
 	if c.mode() == "cluster" {
-		commands = append(commands, []any{"READONLY"}) // for a replica
+		commands = append(commands, []any{"READONLY"}) // the node may be a replica
 	}
 	for _, key := range keys {
 		commands = append(commands, []any{"TYPE", key})
@@ -110,8 +110,8 @@ func (c *checker) classify(ctx context.Context, seen census, db int, keys []stri
 	return err
 }
 
-// expiredIDs returns the feature of a stream that still holds expired idempotency ids. XINFO does not count
-// them, so the type of its payload decides.
+// expiredIDs returns the "idempotence" feature if a stream still holds expired idempotency IDs. XINFO
+// does not count them, so it checks the RDB type of the DUMP payload.
 func (c *checker) expiredIDs(ctx context.Context, key string) ([]string, error) {
 	replies, err := c.pipeline(ctx, [][]any{{"DUMP", key}})
 	if err != nil {
@@ -131,9 +131,9 @@ func streamFeatures(v resp.Value) (ids []string) {
 	if v.Err() != nil {
 		return []string{unreadable}
 	}
-	const byDefault = 100 // of both settings
+	const defaultValue = 100 // default of idmp-duration and idmp-maxsize
 	f := fields(v)
-	if seconds, ok := f["idmp-duration"]; ok && (seconds.Int != byDefault || f["idmp-maxsize"].Int != byDefault || f["pids-tracked"].Int > 0) {
+	if seconds, ok := f["idmp-duration"]; ok && (seconds.Int != defaultValue || f["idmp-maxsize"].Int != defaultValue || f["pids-tracked"].Int > 0) {
 		ids = append(ids, "idempotence")
 	}
 	if slices.ContainsFunc(f["groups"].Array, func(group resp.Value) bool { return fields(group)["nacked-count"].Int > 0 }) {
@@ -142,7 +142,7 @@ func streamFeatures(v resp.Value) (ids []string) {
 	return ids
 }
 
-func (c *checker) judge(seen census) {
+func (c *checker) reportKeyFindings(seen keyStats) {
 	all := features()
 	product, _ := c.product()
 	for _, name := range slices.Sorted(maps.Keys(seen.types)) {
@@ -150,9 +150,9 @@ func (c *checker) judge(seen census) {
 		switch i := slices.IndexFunc(all, func(f feature) bool { return slices.Contains(f.types, name) }); {
 		case name == "none": // deleted since SCAN
 		case i >= 0:
-			c.need(all[i], "keys", subject)
+			c.requireFeature(all[i], "keys", subject)
 		case product == vedette:
-			c.need(featureByID("custom"), "keys", subject)
+			c.requireFeature(featureByID("custom"), "keys", subject)
 		default:
 			c.add(Blocker, "keys", subject, "Vedette cannot load this type; delete these keys, or store them as another type")
 		}
@@ -161,7 +161,7 @@ func (c *checker) judge(seen census) {
 		if id == unreadable {
 			c.add(Unchecked, "keys", seen.features[id].String(), "the server replied with an error, for example for lack of permissions")
 		} else {
-			c.need(featureByID(id), "keys", seen.features[id].String())
+			c.requireFeature(featureByID(id), "keys", seen.features[id].String())
 		}
 	}
 }

@@ -37,8 +37,8 @@ func run(t *testing.T, addr, script string) resp.Value {
 	var last resp.Value
 	for line := range strings.SplitSeq(script, "; ") {
 		var args []any
-		for _, word := range strings.Split(line, " ") {
-			args = append(args, strings.ReplaceAll(word, "·", " "))
+		for _, arg := range strings.Split(line, " ") {
+			args = append(args, strings.ReplaceAll(arg, "·", " "))
 		}
 		var err error
 		if last, err = s.do(t.Context(), args...); err != nil {
@@ -48,7 +48,8 @@ func run(t *testing.T, addr, script string) resp.Value {
 	return last
 }
 
-// wantFindings checks a server. Each of want begins one finding, and only notes may remain.
+// wantFindings runs Check and expects one finding for each prefix in want. Any other finding must be a
+// note.
 func wantFindings(t *testing.T, e Endpoint, to string, want ...string) {
 	t.Helper()
 	target, err := ParseTarget(to)
@@ -72,7 +73,7 @@ func wantFindings(t *testing.T, e Endpoint, to string, want ...string) {
 	}
 }
 
-// Expired idempotency ids are invisible in XINFO, but block the way back until they are freed.
+// Expired idempotency IDs are invisible in XINFO, but block migration to Valkey until they are freed.
 func TestCheckFindsExpiredIdempotencyIDs(t *testing.T) {
 	addr := vedettetest.Start(t).Addr()
 	run(t, addr, "XADD e 1-1 f v; XIDMPRECORD e p 1 1-1; CONFIG RESETSTAT")
@@ -81,7 +82,7 @@ func TestCheckFindsExpiredIdempotencyIDs(t *testing.T) {
 	wantFindings(t, endpoint(addr), "valkey-9.1")
 }
 
-func TestCheckTheWayBack(t *testing.T) {
+func TestCheckMigrationFromVedette(t *testing.T) {
 	addr := vedettetest.Start(t).Addr()
 	run(t, addr, "SET s v; XADD plain * f v")
 	for range 2 { // the first check must not leave findings for the second
@@ -128,10 +129,11 @@ func recordedCommands(t *testing.T, product string) (names []string) {
 	return names
 }
 
-// A server with the recorded defaults has only the findings that were planted.
+// A fake server with the recorded defaults of Redis or Valkey produces only the findings that the test
+// injects.
 func TestCheckRecordedServers(t *testing.T) {
 	for product, version := range map[string]string{"redis-8.8": "redis_version:8.8.0", "valkey-9.1": "redis_version:7.2.4\r\nvalkey_version:9.1.0"} {
-		array := func(words ...string) string { return string(resp.AppendCommandString(nil, words...)) }
+		array := func(args ...string) string { return string(resp.AppendCommandString(nil, args...)) }
 		bulk := func(s string) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(s), s) }
 		var directives []string
 		for _, line := range recording(t, product, "config.tsv") {
@@ -165,7 +167,8 @@ func TestCheckRecordedServers(t *testing.T) {
 	}
 }
 
-// What the targets are said to have agrees with the real servers. They have no bundled modules.
+// commandSince and directiveSince match real servers. Module features are skipped, because these
+// servers were run without modules.
 func TestTargetsAgreeWithServers(t *testing.T) {
 	for _, product := range []string{"redis-7.0", "redis-8.8", "valkey-9.1"} {
 		t.Run(product, func(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 // dataset is one side of a comparison: a server, or the masters of a cluster.
 type dataset struct {
 	seed    *server
-	servers []*server // those that hold the keys
+	servers []*server // the servers that hold the keys
 	owners  []*server // by slot; nil for a single server
 	opened  map[string]*server
 }
@@ -44,7 +44,8 @@ func (d *dataset) open(ctx context.Context, e Endpoint) (*server, error) {
 		return nil, err
 	}
 	d.opened[e.Addr] = s
-	// Either may be refused. The first keeps our reads out of eviction; the second is for cluster replicas.
+	// Error replies are ignored. NO-TOUCH keeps our reads from affecting LRU/LFU eviction, and READONLY
+	// allows reads on cluster replicas.
 	_, err = s.pipeline(ctx, [][]any{{"CLIENT", "NO-TOUCH", "ON"}, {"READONLY"}})
 	return s, err
 }
@@ -55,7 +56,8 @@ func (d *dataset) close() {
 	}
 }
 
-// readSlots makes d the whole cluster of its seed, and reports whether a slot has a new owner.
+// readSlots loads the slot map from the seed and connects to all masters. It reports whether any slot
+// changed owner since the last call.
 func (d *dataset) readSlots(ctx context.Context) (changed bool, err error) {
 	v, err := d.seed.do(ctx, "CLUSTER", "SLOTS")
 	if err != nil {
@@ -94,7 +96,7 @@ func (d *dataset) owner(key string) *server {
 	return d.owners[slot.Of([]byte(key))]
 }
 
-// read returns the fingerprints of keys. Without values, only their kinds are set.
+// read returns the fingerprints of keys. If values is false, it reads only their types.
 func (d *dataset) read(ctx context.Context, db int, keys []string, values bool, limit *limiter) ([]fingerprint, error) {
 	results := make([]fingerprint, len(keys))
 	for _, s := range d.servers {
@@ -108,7 +110,7 @@ func (d *dataset) read(ctx context.Context, db int, keys []string, values bool, 
 				if r.key = key; values {
 					results[i] = r.read()
 				} else {
-					results[i].kind = r.ask("TYPE", key).Text()
+					results[i].kind = r.do("TYPE", key).Text()
 				}
 			})
 		}

@@ -17,8 +17,8 @@ import (
 type fingerprint struct {
 	kind    string // the reply of TYPE
 	value   [sha256.Size]byte
-	expires int64  // Unix ms; 0: never
-	opaque  bool   // value is that of the DUMP payload, which may differ for equal contents
+	expires int64  // Unix milliseconds; 0 means no expiry
+	opaque  bool   // value hashes the DUMP payload, which may differ for equal contents
 	failure string // the error reply, if the key could not be read
 }
 
@@ -37,14 +37,15 @@ type keyReader struct {
 	send func(commands [][]any) []resp.Value
 
 	absoluteTTL bool // the server has PEXPIRETIME
-	fieldTTLs   bool // it may have hashes with field TTLs
+	fieldTTLs   bool // the server may have hashes with field TTLs
 
 	sum    hash.Hash
 	result fingerprint
 }
 
-// askAll returns the replies to commands. After an error they are empty, which ends every loop.
-func (r *keyReader) askAll(commands ...[]any) []resp.Value {
+// doAll returns the replies to commands. After an error it returns empty replies, which terminates the
+// callers' paging loops.
+func (r *keyReader) doAll(commands ...[]any) []resp.Value {
 	if r.result.failure == "" {
 		replies := r.send(commands)
 		for _, v := range replies {
@@ -59,7 +60,7 @@ func (r *keyReader) askAll(commands ...[]any) []resp.Value {
 	return make([]resp.Value, len(commands))
 }
 
-func (r *keyReader) ask(args ...any) resp.Value { return r.askAll(args)[0] }
+func (r *keyReader) do(args ...any) resp.Value { return r.doAll(args)[0] }
 
 func (r *keyReader) read() fingerprint {
 	r.sum = sha256.New()
@@ -67,7 +68,7 @@ func (r *keyReader) read() fingerprint {
 	if r.absoluteTTL {
 		ttl = "PEXPIRETIME"
 	}
-	head := r.askAll([]any{"TYPE", r.key}, []any{ttl, r.key})
+	head := r.doAll([]any{"TYPE", r.key}, []any{ttl, r.key})
 	r.result.kind = head[0].Text()
 	if r.result.expires = max(head[1].Int, 0); !r.absoluteTTL && head[1].Int >= 0 {
 		r.result.expires += time.Now().UnixMilli()
@@ -94,18 +95,18 @@ func (r *keyReader) readValue() {
 		r.readStream()
 	case "array":
 		r.readIndexed(func(from uint64) resp.Value {
-			return r.ask("ARSCAN", r.key, strconv.FormatUint(from, 10), "18446744073709551614", "LIMIT", pageElements)
+			return r.do("ARSCAN", r.key, strconv.FormatUint(from, 10), "18446744073709551614", "LIMIT", pageElements)
 		}, r.add)
-		r.add(r.ask("ARNEXT", r.key))
+		r.add(r.do("ARNEXT", r.key))
 	case "TSDB-TYPE":
 		r.readIndexed(func(from uint64) resp.Value {
-			return r.ask("TS.RANGE", r.key, strconv.FormatUint(from, 10), "+", "COUNT", pageElements)
+			return r.do("TS.RANGE", r.key, strconv.FormatUint(from, 10), "+", "COUNT", pageElements)
 		}, r.addNumber)
 	case "ReJSON-RL":
-		r.sum.Write(canonicalJSON(r.ask("JSON.GET", r.key).Str))
+		r.sum.Write(canonicalJSON(r.do("JSON.GET", r.key).Str))
 	default:
-		const footer = 10 // the writer's version, and a checksum
-		payload := r.ask("DUMP", r.key).Str
+		const footer = 10 // RDB version and checksum
+		payload := r.do("DUMP", r.key).Str
 		r.sum.Write(payload[:max(len(payload)-footer, 0)])
 		r.result.opaque = true
 	}
@@ -123,11 +124,11 @@ func appendValue(b []byte, v resp.Value) []byte {
 
 func (r *keyReader) add(v resp.Value) { r.sum.Write(appendValue(nil, v)) }
 
-// addNumber adds a float by its value: servers format them differently.
+// addNumber hashes a float in canonical form, because servers format floats differently.
 func (r *keyReader) addNumber(v resp.Value) {
 	if f, err := strconv.ParseFloat(v.Text(), 64); err == nil {
 		if f == 0 {
-			f = 0 // not -0
+			f = 0 // normalize -0
 		}
 		v = resp.Value{Str: strconv.AppendFloat(nil, f, 'g', -1, 64)}
 	}
@@ -136,8 +137,8 @@ func (r *keyReader) addNumber(v resp.Value) {
 
 func (r *keyReader) readString() {
 	for from := 0; ; from += pageBytes {
-		page := r.ask("GETRANGE", r.key, from, from+pageBytes-1).Str
-		if from == 0 && len(page) < pageBytes && hll.Valid(page) { // equal registers have many encodings
+		page := r.do("GETRANGE", r.key, from, from+pageBytes-1).Str
+		if from == 0 && len(page) < pageBytes && hll.Valid(page) { // normalize, since the same HyperLogLog has many encodings
 			if dense, err := hll.ToDense(bytes.Clone(page)); err == nil {
 				hll.Cache(dense, 0)
 				page = dense
@@ -152,7 +153,7 @@ func (r *keyReader) readString() {
 // readRanks reads a list, or with a width of 2 the members and scores of a sorted set.
 func (r *keyReader) readRanks(width int, command string, options ...any) {
 	for from := 0; ; from += pageElements {
-		page := r.ask(append([]any{command, r.key, from, from + pageElements - 1}, options...)...).Array
+		page := r.do(append([]any{command, r.key, from, from + pageElements - 1}, options...)...).Array
 		for i, v := range page {
 			if i%width == 1 {
 				r.addNumber(v)
@@ -172,7 +173,7 @@ func (r *keyReader) readUnordered(width int, command string) {
 	seen := map[[16]byte]struct{}{}
 	var total [16]byte
 	for cursor := "0"; ; {
-		v := r.ask(command, r.key, cursor, "COUNT", pageElements)
+		v := r.do(command, r.key, cursor, "COUNT", pageElements)
 		page := at(v, 1).Array
 		var times resp.Value
 		if width == 2 && r.fieldTTLs && len(page) > 1 {
@@ -180,7 +181,7 @@ func (r *keyReader) readUnordered(width int, command string) {
 			for i := 0; i+1 < len(page); i += 2 {
 				args = append(args, page[i].Str)
 			}
-			times = r.ask(args...)
+			times = r.do(args...)
 		}
 		for i := 0; i+width <= len(page); i += width {
 			element := appendValue(nil, resp.Value{Array: page[i : i+width]})
@@ -233,13 +234,13 @@ func (r *keyReader) readStream() {
 			from = "(" + at(entries[len(entries)-1], 0).Text()
 		}
 	}
-	pages(func(from string) resp.Value { return r.ask("XRANGE", r.key, from, "+", "COUNT", pageElements) })
-	r.add(fields(r.ask("XINFO", "STREAM", r.key))["last-generated-id"])
-	for _, group := range r.ask("XINFO", "GROUPS", r.key).Array {
+	pages(func(from string) resp.Value { return r.do("XRANGE", r.key, from, "+", "COUNT", pageElements) })
+	r.add(fields(r.do("XINFO", "STREAM", r.key))["last-generated-id"])
+	for _, group := range r.do("XINFO", "GROUPS", r.key).Array {
 		f := fields(group)
 		r.add(f["name"])
 		r.add(f["last-delivered-id"])
-		pages(func(from string) resp.Value { return r.ask("XPENDING", r.key, f["name"].Str, from, "+", pageElements) })
+		pages(func(from string) resp.Value { return r.do("XPENDING", r.key, f["name"].Str, from, "+", pageElements) })
 	}
 }
 
@@ -251,6 +252,6 @@ func canonicalJSON(text []byte) []byte {
 	if d.Decode(&document) != nil {
 		return text
 	}
-	sorted, _ := json.Marshal(document) // it was JSON
+	sorted, _ := json.Marshal(document) // cannot fail for decoded JSON
 	return sorted
 }

@@ -17,8 +17,8 @@ type suspect struct {
 
 const (
 	maxStates = 64
-	// patience is the number of Settle periods for which a changing key is read again.
-	patience = 5
+	// maxSettlePeriods is the number of Settle periods for which a changing key is rechecked.
+	maxSettlePeriods = 5
 	// pollsPerSettle is how often an unchanged key is read in one period.
 	pollsPerSettle = 4
 	// burst is the number of immediate repetitions for keys that keep changing.
@@ -41,7 +41,7 @@ func (v *verifier) suspect(db int, key string) {
 //   - different, if neither side has changed for Settle and replication between them has caught up;
 //   - otherwise unverified.
 func (v *verifier) recheck(ctx context.Context) error {
-	deadline := time.Now().Add(patience * v.Settle)
+	deadline := time.Now().Add(maxSettlePeriods * v.Settle)
 	var written map[string]int64 // the replication offsets after a round, by replication id
 	for round := 0; v.numSuspects > 0; round++ {
 		if err := v.refresh(ctx); err != nil {
@@ -76,7 +76,7 @@ func (v *verifier) recheck(ctx context.Context) error {
 	return nil
 }
 
-// offsets returns the highest replication offset of each history.
+// offsets returns the highest offset for each replication ID.
 func (v *verifier) offsets() map[string]int64 {
 	highest := map[string]int64{}
 	for _, s := range slices.Concat(v.sides[0].servers, v.sides[1].servers) {
@@ -101,7 +101,7 @@ func (v *verifier) poll(ctx context.Context, db int, keys []string) error {
 		}
 		var now [2][]fingerprint
 		for j := range v.sides {
-			side := (i + j) % 2 // either may be the one that lags
+			side := (i + j) % 2 // alternate the order, since either side may lag
 			var err error
 			if now[side], err = v.sides[side].read(ctx, db, keys, true, v.limit); err != nil {
 				return err
@@ -169,7 +169,8 @@ func (v *verifier) decide(db int, key string, began time.Time, lagging, last boo
 	}
 	a, b := s.states[0][len(s.states[0])-1], s.states[1][len(s.states[1])-1]
 	reason, settled := v.difference(a, b), began.Sub(s.changed) >= v.Settle
-	// A key that one side has never had, while the other always had it, differs however it changes.
+	// A key that was always missing on one side counts as different, even if it keeps changing on the
+	// other.
 	absent := func(side int) bool {
 		return len(s.states[side]) == 1 && s.states[side][0].kind == missing
 	}

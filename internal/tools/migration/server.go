@@ -23,7 +23,7 @@ import (
 type Endpoint struct {
 	Addr    string
 	Client  client.Options
-	Timeout time.Duration // to connect, and for each reply
+	Timeout time.Duration // applies to the dial and to each reply
 }
 
 // server is a connection to one server or sentinel.
@@ -168,7 +168,7 @@ func (s *server) scan(ctx context.Context, db int, limit *limiter, each func(key
 	}
 }
 
-// limiter spaces out work. It does not save up unused time.
+// limiter is a rate limiter without burst capacity.
 type limiter struct {
 	perSecond int // 0: unlimited
 	next      time.Time
@@ -177,7 +177,7 @@ type limiter struct {
 // maxBatch is the number of keys in one pipeline.
 const maxBatch = 100
 
-// batch returns the keys for at most a tenth of a second.
+// batch returns the batch size: at most 100 ms worth of keys at the configured rate.
 func (l *limiter) batch() int {
 	if l.perSecond == 0 {
 		return maxBatch
@@ -219,7 +219,7 @@ func fields(v resp.Value) map[string]resp.Value {
 	return m
 }
 
-// at returns an element of an array; the zero Value if it is too short.
+// at returns element i of an array reply, or the zero Value if i is out of range.
 func at(v resp.Value, i int) resp.Value {
 	if i < 0 || i >= len(v.Array) {
 		return resp.Value{}

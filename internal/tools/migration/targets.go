@@ -38,7 +38,8 @@ func ParseTarget(name string) (Target, error) {
 	return Target{}, fmt.Errorf("unknown target %q: use one of %s", name, strings.Join(Targets(), ", "))
 }
 
-// since has the first versions of Redis and Valkey that have something; "" if none has.
+// since holds the first Redis and Valkey versions that support a feature. An empty version means
+// unsupported.
 type since struct{ redis, valkey string }
 
 func (t Target) has(s since) bool {
@@ -108,7 +109,7 @@ func featureByID(id string) feature {
 	return all[slices.IndexFunc(all, func(f feature) bool { return f.id == id })]
 }
 
-// Table returns what can go back where, as Markdown.
+// Table returns a Markdown table of the Redis and Valkey versions that can load each kind of data.
 func Table() string {
 	text := "| data | Redis | Valkey | for other targets |\n| --- | --- | --- | --- |\n"
 	for _, f := range features() {
@@ -117,7 +118,7 @@ func Table() string {
 	return text
 }
 
-// commandSince returns the servers that have one of our commands.
+// commandSince returns the first Redis and Valkey versions that support a Vedette command.
 func commandSince(d frontend.Doc) since {
 	name := commandName(d)
 	container, _, _ := strings.Cut(name, "|")
@@ -146,7 +147,8 @@ func commandSince(d frontend.Doc) since {
 
 func commandName(d frontend.Doc) string { return strings.ToLower(strings.Replace(d.Name, " ", "|", 1)) }
 
-// directiveSince returns the servers that accept one of our directives with a value.
+// directiveSince returns the first Redis and Valkey versions that accept a directive with the given
+// value.
 func directiveSince(name, value string) since {
 	hasPrefix := func(prefixes string) bool {
 		return slices.ContainsFunc(strings.Fields(prefixes), func(p string) bool { return strings.HasPrefix(name, p) })

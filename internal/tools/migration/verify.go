@@ -16,7 +16,7 @@ type VerifyOptions struct {
 	Rate         int           // keys, or pages of big keys, per second; 0: unlimited
 	Settle       time.Duration // how long a difference must persist
 	TTLTolerance time.Duration
-	MaxListed    int // of differences, and of unverified keys
+	MaxListed    int // maximum length of Differences and of UnverifiedKeys
 	Progress     Progress
 }
 
@@ -73,7 +73,8 @@ func Verify(ctx context.Context, a, b Endpoint, o VerifyOptions) (*Comparison, e
 	return &v.result, nil
 }
 
-// chooseScope extends a cluster node to its cluster, unless both nodes belong to the same one.
+// chooseScope decides what to compare. A cluster node stands for its whole cluster, unless both nodes
+// are in the same cluster.
 func (v *verifier) chooseScope(ctx context.Context) error {
 	a, b := v.sides[0].seed, v.sides[1].seed
 	if id := a.info["run_id"]; id != "" && id == b.info["run_id"] {

@@ -46,7 +46,7 @@ func wantDifferences(t *testing.T, a, b, fill string, changes map[string]string)
 	}
 }
 
-// The changes to big keys are beyond their first page.
+// Verify compares Redis with Vedette, and detects changes beyond the first page of large keys.
 func TestVerifyAcrossImplementations(t *testing.T) {
 	loop := strings.ReplaceAll("for i=1,1200 do redis.call('RPUSH','list',i) redis.call('SADD','set','m'..i) redis.call('HSET','hash',i,i) "+
 		"redis.call('ZADD','zset',i/10,i) redis.call('XADD','stream',i..'-0','f',i) redis.call('PFADD','hll',i) end", " ", "·")
@@ -72,7 +72,7 @@ func TestVerifyClusterAgainstServer(t *testing.T) {
 	wantDifferences(t, vedettetest.Start(t).Addr(), vedettetest.StartCluster(t).Addr(), "SET a 1; SET b 2", map[string]string{"b": "DEL b"})
 }
 
-// Writes in flight are not differences, and do not hide one.
+// In-flight writes are not reported as differences, and do not mask a real difference.
 func TestVerifyWhileClientsWrite(t *testing.T) {
 	master, replica := redistest.Start(t, "--repl-diskless-sync-delay", "0"), vedettetest.Start(t, "replica-read-only no").Addr()
 	host, port, _ := net.SplitHostPort(master)
@@ -96,7 +96,7 @@ func TestVerifyWhileClientsWrite(t *testing.T) {
 	})
 	redistest.Eventually(t, "writes arrive", func() bool { return !run(t, replica, "GET k150").IsNull() })
 	r := verify(t, master, replica)
-	all := slices.Concat(r.Differences, r.UnverifiedKeys) // a lagging replica leaves it unverified
+	all := slices.Concat(r.Differences, r.UnverifiedKeys) // replica lag can leave the key unverified
 	if !slices.ContainsFunc(all, func(m Mismatch) bool { return m.Key == `"stable"` }) ||
 		slices.ContainsFunc(r.Differences, func(m Mismatch) bool { return m.Key != `"stable"` }) {
 		t.Errorf("got %+v", r)
