@@ -10,8 +10,7 @@ import (
 
 var errCBOR = errors.New("invalid CBOR")
 
-// FromCBOR returns the text of a document in CBOR (RFC 8949), where arrays of equal numbers may
-// be typed ones (RFC 8746).
+// FromCBOR converts a CBOR document (RFC 8949) to canonical JSON. It supports typed arrays (RFC 8746).
 func FromCBOR(data []byte) ([]byte, error) {
 	c := cborReader{data: data}
 	text, err := c.value(nil, 0)
@@ -21,7 +20,7 @@ func FromCBOR(data []byte) ([]byte, error) {
 	if len(c.data) > 0 {
 		return nil, errCBOR
 	}
-	return Append(nil, text) // for members that are there twice
+	return Append(nil, text) // removes duplicate keys
 }
 
 type cborReader struct{ data []byte }
@@ -38,7 +37,7 @@ const (
 	cborSimple
 )
 
-// head reads the first byte of an item and the number that belongs to it.
+// head reads the initial byte of a CBOR item and its argument.
 func (c *cborReader) head() (major, info byte, n uint64, err error) {
 	if len(c.data) == 0 {
 		return 0, 0, 0, errCBOR
@@ -101,9 +100,9 @@ func (c *cborReader) string(dst []byte, n uint64) ([]byte, error) {
 	return Quote(dst, s), nil
 }
 
-func (c *cborReader) members(dst []byte, n uint64, named bool, depth int) ([]byte, error) {
+func (c *cborReader) members(dst []byte, n uint64, isObject bool, depth int) ([]byte, error) {
 	open, end := byte('['), byte(']')
-	if named {
+	if isObject {
 		open, end = '{', '}'
 	}
 	dst = append(dst, open)
@@ -112,7 +111,7 @@ func (c *cborReader) members(dst []byte, n uint64, named bool, depth int) ([]byt
 			dst = append(dst, ',')
 		}
 		var err error
-		if named {
+		if isObject {
 			major, _, size, headErr := c.head()
 			if headErr != nil || major != cborText {
 				return dst, errCBOR
@@ -137,7 +136,7 @@ func cborSimpleValue(dst []byte, info byte, n uint64) ([]byte, error) {
 	case 22, 23:
 		return append(dst, "null"...), nil
 	case 25:
-		f = half(uint16(n))
+		f = decodeFloat16(uint16(n))
 	case 26:
 		f = float64(math.Float32frombits(uint32(n)))
 	case 27:
@@ -155,8 +154,8 @@ func finite(dst []byte, f float64) ([]byte, error) {
 	return AppendFloat(dst, f), nil
 }
 
-// half is a float of 16 bits.
-func half(b uint16) float64 {
+// decodeFloat16 decodes an IEEE 754 half-precision float.
+func decodeFloat16(b uint16) float64 {
 	exponent, fraction := int(b>>10&31), float64(b&1023)
 	var f float64
 	switch exponent {
@@ -173,7 +172,8 @@ func half(b uint16) float64 {
 	return f
 }
 
-// typedArrays says for each tag of a typed array how to write an element of some bytes.
+// typedArrays maps each typed-array tag to its element size and a function that formats one element as
+// JSON.
 var typedArrays = map[uint64]struct {
 	size  int
 	write func(dst, element []byte) ([]byte, error)
@@ -198,7 +198,7 @@ var typedArrays = map[uint64]struct {
 	79: {8, func(dst, e []byte) ([]byte, error) {
 		return strconv.AppendInt(dst, int64(binary.LittleEndian.Uint64(e)), 10), nil
 	}},
-	84: {2, func(dst, e []byte) ([]byte, error) { return finite(dst, half(binary.LittleEndian.Uint16(e))) }},
+	84: {2, func(dst, e []byte) ([]byte, error) { return finite(dst, decodeFloat16(binary.LittleEndian.Uint16(e))) }},
 	85: {4, func(dst, e []byte) ([]byte, error) {
 		return finite(dst, float64(math.Float32frombits(binary.LittleEndian.Uint32(e))))
 	}},

@@ -2,13 +2,12 @@ package json
 
 import "slices"
 
-// Edit returns what becomes of match i, and false if it goes away. v has the changes of the
-// matches that lie in it.
+// Edit returns the new value for match i, or false to delete it. v already includes the edits of
+// matches nested in it.
 type Edit func(i int, v Value) (Value, bool)
 
-// Change applies edit to all matches, to those that lie in others first. It reports false if
-// nothing is left of the document, which is as it was then. Only what lies on the way to a
-// match is written anew.
+// Change applies edit to all matches, innermost first. If the root is to be deleted, it returns false
+// and does not replace the root. Only the parts on the path to a match are rewritten.
 func (d *Doc) Change(m *Matches, edit Edit) bool {
 	if m.Len() == 0 {
 		return true
@@ -20,7 +19,7 @@ func (d *Doc) Change(m *Matches, edit Edit) bool {
 		}
 		edit = func(int, Value) (Value, bool) { return Value{}, false }
 	}
-	d.room = nil
+	d.scratch = nil
 	e := editor{matches: m, edit: edit, owner: d.owner}
 	root, keep := e.value(d.root, m.sorted(), 0)
 	if keep {
@@ -29,17 +28,17 @@ func (d *Doc) Change(m *Matches, edit Edit) bool {
 	return keep
 }
 
-// Replace puts v in the place of a single match in a document that is one text. It reports false
-// if the matches are others: see [Doc.Change].
+// Replace is a fast path that replaces the match of a static path in a flat document with v. In other
+// cases it returns false; use [Doc.Change] then.
 func (d *Doc) Replace(m *Matches, v Value) bool {
 	if m.to == 0 {
 		return false
 	}
 	old := d.root.text
-	text := slices.Grow(d.room, len(old)-(m.to-m.from)+v.Size())
-	d.room = nil
+	text := slices.Grow(d.scratch, len(old)-(m.to-m.from)+v.Size())
+	d.scratch = nil
 	text = v.AppendTo(append(text, old[:m.from]...))
-	d.root = whole(append(text, old[m.to:]...), d.owner)
+	d.root = buildValue(append(text, old[m.to:]...), d.owner)
 	return true
 }
 
@@ -49,7 +48,7 @@ type editor struct {
 	owner   *owner
 }
 
-// value changes v, in which the matches lie; depth is the length of its own place.
+// value applies the edits for matches, which are at or inside v. depth is the nesting depth of v.
 func (e *editor) value(v Value, matches []int, depth int) (Value, bool) {
 	itself := len(e.matches.At(matches[0])) == depth
 	inside := matches
@@ -69,24 +68,24 @@ func (e *editor) value(v Value, matches []int, depth int) (Value, bool) {
 	return v, true
 }
 
-// text changes the members of a container that is one text.
+// text applies the edits inside a container stored as flat text.
 func (e *editor) text(v Value, matches []int, depth int) Value {
-	named := v.text[0] == '{'
+	isObject := v.text[0] == '{'
 	out := make([]byte, 1, len(v.text)+64)
 	out[0] = v.text[0]
 	if len(matches) == 1 {
-		out = e.oneMember(out, v.members(), named, matches, depth)
+		out = e.oneMember(out, v.members(), isObject, matches, depth)
 	} else {
-		out, _ = e.members(out, v.members(), named, 0, matches, depth)
+		out, _ = e.members(out, v.members(), isObject, 0, matches, depth)
 	}
-	return whole(append(out, v.text[len(v.text)-1]), e.owner)
+	return buildValue(append(out, v.text[len(v.text)-1]), e.owner)
 }
 
-// oneMember is members for a single match: what lies before and behind it is copied at once.
-func (e *editor) oneMember(dst, members []byte, named bool, matches []int, depth int) []byte {
-	begin := placeOf(members, named, int(e.matches.At(matches[0])[depth]))
+// oneMember is the single-match fast path of members. It copies the surrounding text in bulk.
+func (e *editor) oneMember(dst, members []byte, isObject bool, matches []int, depth int) []byte {
+	begin := memberOffset(members, isObject, int(e.matches.At(matches[0])[depth]))
 	from := begin
-	if named {
+	if isObject {
 		from = skipString(members, begin) + 1
 	}
 	end := skip(members, from)
@@ -98,11 +97,11 @@ func (e *editor) oneMember(dst, members []byte, named bool, matches []int, depth
 	return append(v.AppendTo(append(dst, members[:from]...)), members[end:]...)
 }
 
-// members appends members with their changes to dst, the first of which has the number first,
-// and returns how many are left.
-func (e *editor) members(dst, members []byte, named bool, first int, matches []int, depth int) ([]byte, int) {
+// members appends the edited members to dst and returns how many remain. first is the index of the
+// first member in its container.
+func (e *editor) members(dst, members []byte, isObject bool, first int, matches []int, depth int) ([]byte, int) {
 	begin, left := len(dst), 0
-	eachIn(members, named, first, func(i int, name []byte, v Value) bool {
+	eachIn(members, isObject, first, func(i int, name []byte, v Value) bool {
 		keep, n := true, e.inMember(matches, i, depth)
 		if n > 0 {
 			v, keep = e.value(v, matches[:n], depth+1)
@@ -114,7 +113,7 @@ func (e *editor) members(dst, members []byte, named bool, first int, matches []i
 		if left++; len(dst) > begin {
 			dst = append(dst, ',')
 		}
-		if named {
+		if isObject {
 			dst = append(append(dst, name...), ':')
 		}
 		dst = v.AppendTo(dst)
@@ -123,7 +122,7 @@ func (e *editor) members(dst, members []byte, named bool, first int, matches []i
 	return dst, left
 }
 
-// inMember returns how many of the matches lie in member i, or are it.
+// inMember returns the number of leading matches that are at or inside member i.
 func (e *editor) inMember(matches []int, i, depth int) int {
 	n := 0
 	for n < len(matches) && e.matches.At(matches[n])[depth] == int32(i) {
@@ -132,61 +131,61 @@ func (e *editor) inMember(matches []int, i, depth int) int {
 	return n
 }
 
-// node changes the members of a node.
+// node applies the edits inside a tree node.
 func (e *editor) node(n *node, matches []int, depth int) Value {
 	n = n.mutable(e.owner)
-	var pieces []piece // nil: as many as before
+	var chunks []chunk // stays nil while the chunk count is unchanged
 	first := 0
-	for i := range n.pieces {
-		p := &n.pieces[i]
+	for i := range n.chunks {
+		p := &n.chunks[i]
 		end, in := first+p.len, 0
 		for in < len(matches) && int(e.matches.At(matches[in])[depth]) < end {
 			in++
 		}
 		if in > 0 {
-			changed := e.piece(p, n.kind == Object, first, matches[:in], depth)
-			if pieces == nil && len(changed) == 1 {
+			changed := e.chunk(p, n.kind == Object, first, matches[:in], depth)
+			if chunks == nil && len(changed) == 1 {
 				*p = changed[0]
 			} else {
-				if pieces == nil {
-					pieces = append(make([]piece, 0, len(n.pieces)+len(changed)), n.pieces[:i]...)
+				if chunks == nil {
+					chunks = append(make([]chunk, 0, len(n.chunks)+len(changed)), n.chunks[:i]...)
 				}
-				pieces = append(pieces, changed...)
+				chunks = append(chunks, changed...)
 			}
-		} else if pieces != nil {
-			pieces = append(pieces, *p)
+		} else if chunks != nil {
+			chunks = append(chunks, *p)
 		}
 		matches, first = matches[in:], end
 	}
-	if pieces != nil {
-		n.pieces = pieces
+	if chunks != nil {
+		n.chunks = chunks
 	}
-	return n.settle()
+	return n.normalize()
 }
 
-// piece returns what becomes of a piece.
-func (e *editor) piece(p *piece, named bool, first int, matches []int, depth int) []piece {
+// chunk applies the edits inside p and returns the chunks that replace it.
+func (e *editor) chunk(p *chunk, isObject bool, first int, matches []int, depth int) []chunk {
 	if p.child == nil {
-		text, left := e.members(nil, p.members, named, first, matches, depth)
-		return recut(text, left, named, e.owner)
+		text, left := e.members(nil, p.members, isObject, first, matches, depth)
+		return rechunk(text, left, isObject, e.owner)
 	}
 	v, keep := e.value(Value{node: p.child}, matches, depth+1)
 	switch {
 	case !keep:
 		return nil
 	case v.node != nil:
-		return []piece{{members: p.members, child: v.node, len: 1, marks: p.marks}}
+		return []chunk{{members: p.members, child: v.node, len: 1, keyHashes: p.keyHashes}}
 	}
-	return recut(v.AppendTo(slices.Clone(p.members)), 1, named, e.owner)
+	return rechunk(v.AppendTo(slices.Clone(p.members)), 1, isObject, e.owner)
 }
 
-// recut makes pieces of n members: one, unless they are none or too many bytes.
-func recut(members []byte, n int, named bool, o *owner) []piece {
+// rechunk builds chunks from n members, splitting them only if they exceed TextMax bytes.
+func rechunk(members []byte, n int, isObject bool, o *owner) []chunk {
 	if n == 0 {
 		return nil
 	}
 	if len(members) <= TextMax {
-		return []piece{newPiece(members, n, named)}
+		return []chunk{newChunk(members, n, isObject)}
 	}
-	return cut(nil, members, named, o)
+	return splitChunks(nil, members, isObject, o)
 }

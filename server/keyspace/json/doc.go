@@ -1,28 +1,25 @@
-// Package json holds JSON documents, finds what a path names in them, and changes it.
-// It knows no RESP.
+// Package json stores JSON documents and queries and updates them by path. It is independent of RESP.
 //
-// # How a document is kept
+// # Storage
 //
-// As its text, written in one way only, so that equal strings and equal numbers have equal
-// bytes:
+// A document is stored as canonical JSON text, so equal strings and equal numbers have identical bytes:
 //
-//   - no spaces; the members of an object in the order in which they came, each name once;
-//   - strings as UTF-8, with escapes for quotes, backslashes and control characters alone;
-//   - integers of up to 64 bits as digits; other numbers as the shortest text that reads
-//     back, always with a fraction or an exponent.
+//   - There is no whitespace. Object keys are unique and in insertion order.
+//   - Strings are UTF-8, with only quotes, backslashes and control characters escaped.
+//   - Integers of up to 64 bits are plain digits. Other numbers use the shortest form that round-trips,
+//     always with a fraction or an exponent.
 //
-// A document of up to [TextMax] bytes is one text, which the keyspace keeps in a cell. A
-// larger one is a [Doc]: a tree whose nodes are its large arrays and objects, cut into
-// pieces of some kilobytes. So a change writes one piece anew, and a snapshot shares all
-// others.
+// A document of up to [TextMax] bytes is flat text, which the keyspace stores inline. A larger one is a
+// [Doc]: a copy-on-write tree with a node for each large array or object, split into chunks of a few
+// kilobytes. An update rewrites one chunk, and a snapshot shares the rest.
 //
-// # How it is read and changed
+// # Queries and updates
 //
-// A [Value] is a document or a part of one. [ParsePath] understands both dialects of paths,
-// [Path.Each] visits the matches, and [Change] applies a function to all of them at once.
+// A [Value] is a document or a part of one. [ParsePath] accepts JSONPath and RedisJSON's legacy syntax,
+// [Path.Each] visits the matches, and [Doc.Change] edits all matches in one pass.
 //
 //	path, err := json.ParsePath([]byte("$..price"))
-//	err = path.Each(root, func(place json.Place, v json.Value) bool { … })
+//	err = path.Each(root, func(pos json.Place, v json.Value) bool { … })
 //
-// Read on in this order: value.go, tree.go, path.go, match.go, filter.go, change.go.
+// Suggested reading order: value.go, tree.go, path.go, match.go, filter.go, change.go.
 package json

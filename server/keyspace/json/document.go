@@ -6,36 +6,36 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// Doc is a document that can be changed; a [keyspace.Object] if it is large. Not safe for
-// concurrent use; see [Doc.Freeze].
+// Doc is a mutable JSON document. Large documents are stored in the keyspace as a Doc, which implements
+// [keyspace.Object]. It is not safe for concurrent use; see [Doc.Freeze].
 type Doc struct {
-	root  Value
-	owner *owner // nil until the document is frozen: nobody else has its nodes
-	room  []byte // lent: see Editable
+	root    Value
+	owner   *owner // copy-on-write token; nil until the first Freeze
+	scratch []byte // caller's buffer; see Editable
 }
 
-// New returns the document that text says, which [Append] has written. It may keep text if it
-// is small.
-func New(text []byte) *Doc { return &Doc{root: whole(text, nil)} }
+// New returns a document for the canonical JSON text produced by [Append]. A small text is retained,
+// not copied.
+func New(text []byte) *Doc { return &Doc{root: buildValue(text, nil)} }
 
-// Editable returns the document that text says, to change it once. The new text may lie in room, which
-// is empty.
-func Editable(text, room []byte) *Doc { return &Doc{root: whole(text, nil), room: room} }
+// Editable is like New, for a document that will be modified once. The result may be built in scratch,
+// which must have length zero.
+func Editable(text, scratch []byte) *Doc { return &Doc{root: buildValue(text, nil), scratch: scratch} }
 
 // Root returns the whole document.
 func (d *Doc) Root() Value { return d.root }
 
-// Text returns the text of a document that is no tree; nil for others.
+// Text returns the text of a flat document, or nil if it is stored as a tree.
 func (d *Doc) Text() []byte { return d.root.text }
 
-// Of returns the value of a text that [Append] has written. The value may be put into several places
-// and documents. A small text is kept, not copied.
+// Of returns a Value for the canonical JSON text produced by [Append]. It may be inserted at several
+// positions and in several documents. A small text is retained, not copied.
 func Of(text []byte) Value {
 	if len(text) <= TextMax {
 		return Text(text)
 	}
-	// The owner is new, so that each place copies the value before it changes it.
-	return whole(text, new(owner))
+	// A fresh owner token forces every user to copy the value before modifying it.
+	return buildValue(text, new(owner))
 }
 
 // Kind implements [keyspace.Object].
@@ -52,11 +52,11 @@ func (d *Doc) Len() int {
 	return d.root.Len()
 }
 
-// perPiece is about what a piece takes besides its text.
-const perPiece = int64(unsafe.Sizeof(piece{})) + 128
+// chunkOverhead is the approximate size of a chunk excluding its text, in bytes.
+const chunkOverhead = int64(unsafe.Sizeof(chunk{})) + 128
 
-// MemoryUsage implements [keyspace.Object]. It is exact without samples, and else an
-// estimate that takes no time.
+// MemoryUsage implements [keyspace.Object]. It is exact if samples is zero, and a constant-time
+// estimate otherwise.
 func (d *Doc) MemoryUsage(samples int) int64 {
 	own := int64(unsafe.Sizeof(*d))
 	switch {
@@ -66,7 +66,7 @@ func (d *Doc) MemoryUsage(samples int) int64 {
 		return own + d.root.node.memory()
 	}
 	size := int64(d.root.node.size)
-	return own + size + size/pieceAim*perPiece
+	return own + size + size/targetChunkBytes*chunkOverhead
 }
 
 // FreeEffort implements [keyspace.Object].
@@ -74,10 +74,10 @@ func (d *Doc) FreeEffort() int {
 	if d.root.node == nil {
 		return 1
 	}
-	return d.root.node.size / pieceAim
+	return d.root.node.size / targetChunkBytes
 }
 
-// Freeze implements [keyspace.Object]: both documents copy what they change from now on.
+// Freeze returns a copy-on-write snapshot in constant time.
 func (d *Doc) Freeze() keyspace.Object {
 	d.owner = new(owner)
 	return &Doc{root: d.root, owner: new(owner)}

@@ -7,21 +7,21 @@ import (
 	"unicode/utf8"
 )
 
-// holds reports whether a condition is true for v.
-func (w *walker) holds(t *term, v Value) bool {
-	if w.work -= conditionWork; w.work < 0 {
-		return false // the walk ends with an error
+// evalCondition reports whether the filter condition t is true for v.
+func (w *walker) evalCondition(t *term, v Value) bool {
+	if w.budget -= conditionWork; w.budget < 0 {
+		return false // the caller reports errWorkLimit
 	}
 	switch t.op {
 	case "||", "&&":
 		for i := range t.args {
-			if w.holds(&t.args[i], v) == (t.op == "||") {
+			if w.evalCondition(&t.args[i], v) == (t.op == "||") {
 				return t.op == "||"
 			}
 		}
 		return t.op == "&&"
 	case "!":
-		return !w.holds(&t.args[0], v)
+		return !w.evalCondition(&t.args[0], v)
 	case "":
 		found := !t.isPath
 		w.eachOf(t, v, func(Value) bool {
@@ -30,15 +30,15 @@ func (w *walker) holds(t *term, v Value) bool {
 		})
 		return found
 	}
-	if t.compares() {
-		return w.compared(t, v)
+	if t.isComparison() {
+		return w.evalComparison(t, v)
 	}
-	result, ok := w.value(t, v)
-	return ok && !(t.isTest() && !result.IsTrue())
+	result, ok := w.eval(t, v)
+	return ok && !(t.isBoolean() && !result.IsTrue())
 }
 
-// compares reports whether t compares two values.
-func (t *term) compares() bool {
+// isComparison reports whether t compares two values.
+func (t *term) isComparison() bool {
 	switch t.op {
 	case "==", "!=", "<", "<=", ">", ">=", "=~", "in", "subsetof", "anyof", "noneof", "sizeof", "empty":
 		return true
@@ -46,31 +46,31 @@ func (t *term) compares() bool {
 	return false
 }
 
-// isTest reports whether t is true or false, by its kind.
-func (t *term) isTest() bool {
+// isBoolean reports whether t is an operator or function that yields a boolean.
+func (t *term) isBoolean() bool {
 	switch t.op {
 	case "||", "&&", "!", "match()", "search()":
 		return true
 	}
-	return t.compares()
+	return t.isComparison()
 }
 
-// compared reports whether a comparison holds for one of the values on the left and one of those
-// on the right. A path without a match is unequal to everything.
-func (w *walker) compared(t *term, v Value) bool {
+// evalComparison reports whether the comparison holds for any pair of left and right values. A path
+// with no match is unequal to everything.
+func (w *walker) evalComparison(t *term, v Value) bool {
 	left, right := &t.args[0], &t.args[1]
-	some, holds := false, false
+	anyPair, holds := false, false
 	w.eachOf(left, v, func(a Value) bool {
 		w.eachOf(right, v, func(b Value) bool {
-			some = true
-			w.work -= a.Size() + b.Size()
-			holds = w.work >= 0 && w.pair(t, a, b)
-			return !holds && w.work >= 0
+			anyPair = true
+			w.budget -= a.Size() + b.Size()
+			holds = w.budget >= 0 && w.comparePair(t, a, b)
+			return !holds && w.budget >= 0
 		})
-		return !holds && w.work >= 0
+		return !holds && w.budget >= 0
 	})
-	if !some && t.op == "!=" {
-		return w.work >= 0 && (left.isPath || right.isPath)
+	if !anyPair && t.op == "!=" {
+		return w.budget >= 0 && (left.isPath || right.isPath)
 	}
 	return holds
 }
@@ -78,7 +78,7 @@ func (w *walker) compared(t *term, v Value) bool {
 // eachOf visits the values of a term until visit returns false.
 func (w *walker) eachOf(t *term, v Value, visit func(Value) bool) {
 	if !t.isPath || t.static {
-		if result, ok := w.value(t, v); ok {
+		if result, ok := w.eval(t, v); ok {
 			visit(result)
 		}
 		return
@@ -86,30 +86,30 @@ func (w *walker) eachOf(t *term, v Value, visit func(Value) bool) {
 	if t.fromRoot {
 		v = w.root
 	}
-	inner := walker{root: w.root, work: w.work}
+	inner := walker{root: w.root, budget: w.budget}
 	inner.visit = func(_ Place, match Value) bool {
-		w.work = inner.work
+		w.budget = inner.budget
 		more := visit(match)
-		inner.work = w.work
+		inner.budget = w.budget
 		return more
 	}
-	_ = inner.walk(v, t.path) // if it is too much work, w has none left
-	w.work = inner.work
+	_ = inner.walk(v, t.path) // an exhausted budget is propagated below
+	w.budget = inner.budget
 }
 
-// pair compares two values.
-func (w *walker) pair(t *term, a, b Value) bool {
+// comparePair applies t's comparison operator to a and b.
+func (w *walker) comparePair(t *term, a, b Value) bool {
 	switch t.op {
 	case "==":
-		return same(a, b)
+		return numericEqual(a, b)
 	case "!=":
-		return !same(a, b)
+		return !numericEqual(a, b)
 	case "=~":
 		return w.matches(t.pattern, a, b, "", "")
 	case "in":
 		return w.isIn(a, b)
 	case "subsetof", "anyof", "noneof":
-		return w.related(t.op, a, b)
+		return w.evalSetOp(t.op, a, b)
 	case "sizeof":
 		n, ok := sizeOf(a)
 		return ok && isNumber(b.Type()) && float64(n) == math.Trunc(b.Float())
@@ -132,20 +132,20 @@ func (w *walker) pair(t *term, a, b Value) bool {
 	return order >= 0
 }
 
-// isIn reports whether an array has an element.
+// isIn reports whether array contains element.
 func (w *walker) isIn(element, array Value) bool {
-	w.work -= array.Size()
-	return w.work >= 0 && array.Type() == Array &&
-		!array.Each(func(_ int, _ []byte, v Value) bool { return !same(element, v) })
+	w.budget -= array.Size()
+	return w.budget >= 0 && array.Type() == Array &&
+		!array.Each(func(_ int, _ []byte, v Value) bool { return !numericEqual(element, v) })
 }
 
-// related compares two arrays as sets.
-func (w *walker) related(op string, a, b Value) bool {
+// evalSetOp evaluates subsetof, anyof or noneof on two arrays.
+func (w *walker) evalSetOp(op string, a, b Value) bool {
 	if a.Type() != Array || b.Type() != Array {
 		return false
 	}
-	// Look for an element that decides.
-	decided := !a.Each(func(_ int, _ []byte, v Value) bool { return w.isIn(v, b) == (op == "subsetof") && w.work >= 0 })
+	// Stop at the first element that determines the result.
+	decided := !a.Each(func(_ int, _ []byte, v Value) bool { return w.isIn(v, b) == (op == "subsetof") && w.budget >= 0 })
 	return decided == (op == "anyof")
 }
 
@@ -160,35 +160,35 @@ func sizeOf(v Value) (int, bool) {
 	return v.Len(), true
 }
 
-// same is Equal, where an integer equals the same float.
-func same(a, b Value) bool { return alike(a, b, true) }
+// numericEqual is like Equal but compares numbers by value, so 3 equals 3.0.
+func numericEqual(a, b Value) bool { return deepEqual(a, b, true) }
 
-// expression is a regular expression; nil: a bad one, which is found nowhere.
-type expression struct {
+// regex is a compiled regular expression. Regexp is nil for an invalid pattern, which matches nothing.
+type regex struct {
 	*regexp.Regexp
-	states int // how many of them it may be in for each byte that it reads
+	states int // estimated NFA size, which bounds the work per input byte
 }
 
 const (
-	patternBytesMax  = 1000 // of the text of an expression
-	patternStatesMax = 10_000
-	compileWork      = 200 // bytes that stand for making a state
+	maxPatternBytes  = 1000
+	maxPatternStates = 10_000
+	compileWork      = 200 // budget charged per state for compiling
 )
 
-// expressionOf reads a regular expression, and puts it between two others. One that is too large has more than patternStatesMax
-// states, and is found nowhere.
-func expressionOf(pattern Value, before, behind string) expression {
+// compileRegex compiles prefix+pattern+suffix. An oversized pattern gives a regex that matches nothing
+// and has states > maxPatternStates.
+func compileRegex(pattern Value, prefix, suffix string) regex {
 	text := string(pattern.AppendString(nil))
-	if len(text) > patternBytesMax {
-		return expression{states: patternStatesMax + 1}
+	if len(text) > maxPatternBytes {
+		return regex{states: maxPatternStates + 1}
 	}
 	tree, err := syntax.Parse(text, syntax.Perl)
 	if err != nil {
-		return expression{states: len(text)}
+		return regex{states: len(text)}
 	}
-	e := expression{states: statesOf(tree)}
-	if e.states <= patternStatesMax {
-		e.Regexp, _ = regexp.Compile(before + text + behind)
+	e := regex{states: statesOf(tree)}
+	if e.states <= maxPatternStates {
+		e.Regexp, _ = regexp.Compile(prefix + text + suffix)
 	}
 	return e
 }
@@ -204,18 +204,19 @@ func statesOf(re *syntax.Regexp) int {
 	return n
 }
 
-// matches searches a string for a regular expression, which is read here if it is not a literal.
-func (w *walker) matches(literal *expression, text, pattern Value, before, behind string) bool {
+// matches reports whether text matches pattern. literal is the precompiled pattern, or nil to compile
+// it now.
+func (w *walker) matches(literal *regex, text, pattern Value, prefix, suffix string) bool {
 	if text.Type() != String || pattern.Type() != String {
 		return false
 	}
 	e := literal
 	if e == nil {
-		read := expressionOf(pattern, before, behind)
+		read := compileRegex(pattern, prefix, suffix)
 		e = &read
-		w.work -= e.states * compileWork
+		w.budget -= e.states * compileWork
 	}
-	if w.work -= text.Size() * e.states; w.work < 0 || e.Regexp == nil {
+	if w.budget -= text.Size() * e.states; w.budget < 0 || e.Regexp == nil {
 		return false
 	}
 	return e.Match(text.AppendString(nil))

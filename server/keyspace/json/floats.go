@@ -9,13 +9,13 @@ import (
 
 // Floats is a format of floating-point numbers.
 type Floats struct {
-	Name     string
-	fraction int // bits
-	lowest   int // exponent of a number with all bits
-	largest  float64
+	Name         string
+	mantissaBits int
+	minExponent  int // exponent of the smallest normal number
+	largest      float64
 }
 
-// FloatFormats are those that JSON.SET knows.
+// FloatFormats lists the formats that JSON.SET supports.
 var FloatFormats = []Floats{
 	{"FP16", 10, -14, 65504},
 	{"BF16", 7, -126, 0x1.fep127},
@@ -23,7 +23,7 @@ var FloatFormats = []Floats{
 	{"FP64", 52, -1022, math.MaxFloat64},
 }
 
-// Round appends v to dst, where arrays that have nothing but numbers get numbers of a format.
+// Round appends v to dst, rounding the elements of all-numeric arrays to format f.
 func (f *Floats) Round(dst []byte, v Value) ([]byte, error) {
 	if !v.IsContainer() {
 		return v.AppendTo(dst), nil
@@ -49,24 +49,23 @@ func (f *Floats) Round(dst []byte, v Value) ([]byte, error) {
 	return append(dst, end), err
 }
 
-// round appends the number of the format that is nearest to v, with as many digits as it takes to
-// tell it from others.
+// round rounds v to the nearest value in format f and appends it with enough digits to round-trip.
 func (f *Floats) round(dst []byte, v Value) ([]byte, error) {
 	x := v.Float()
 	if x != 0 {
-		last := math.Ldexp(1, max(math.Ilogb(x), f.lowest)-f.fraction)
+		last := math.Ldexp(1, max(math.Ilogb(x), f.minExponent)-f.mantissaBits)
 		x = math.RoundToEven(x/last) * last
 	}
 	if math.Abs(x) > f.largest {
 		return dst, fmt.Errorf("value out of range for %s", f.Name)
 	}
-	if f.fraction <= 23 {
+	if f.mantissaBits <= 23 {
 		x, _ = strconv.ParseFloat(string(strconv.AppendFloat(nil, x, 'g', -1, 32)), 64)
 	}
 	return AppendFloat(dst, x), nil
 }
 
-// FloatsOf returns the format with a name, in letters of any case.
+// FloatsOf returns the format with the given case-insensitive name, or nil.
 func FloatsOf(name []byte) *Floats {
 	for i := range FloatFormats {
 		if bytes.EqualFold(name, []byte(FloatFormats[i].Name)) {

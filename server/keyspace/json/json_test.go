@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// canonical returns text as documents have it.
+// canonical returns the canonical form of the JSON text.
 func canonical(t testing.TB, text string) string {
 	t.Helper()
 	out, err := Append(nil, []byte(text))
@@ -38,8 +38,8 @@ func TestAppend(t *testing.T) {
 	}
 }
 
-// An object with many names, some of them twice.
-func TestManyNames(t *testing.T) {
+// Duplicate keys in a large object keep their first position and last value.
+func TestDuplicateKeysInLargeObject(t *testing.T) {
 	var in, want strings.Builder
 	for i := range 1000 {
 		fmt.Fprintf(&in, `"n%d":%d,`, i%600, i)
@@ -56,7 +56,7 @@ func TestManyNames(t *testing.T) {
 	}
 }
 
-func TestAppendRefuses(t *testing.T) {
+func TestAppendSyntaxErrors(t *testing.T) {
 	for in, want := range map[string]string{
 		``:                        "EOF while parsing a value at line 1 column 0",
 		`{"a":}`:                  "expected value at line 1 column 6",
@@ -117,7 +117,7 @@ func decode(t testing.TB, text []byte) (v any) {
 	return v
 }
 
-// What Append writes says the same as what it read, and Append leaves it alone.
+// Append preserves the meaning of its input and is idempotent.
 func FuzzAppend(f *testing.F) {
 	f.Add([]byte(`{"a":[1,2.5,"x\u0041"],"a":null}`))
 	f.Add([]byte(`[1e400,-0,"\ud83d\ude00"]`))

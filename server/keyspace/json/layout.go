@@ -1,15 +1,15 @@
 package json
 
-// TextLimit is the most bytes of text that are put together for one reply.
+// TextLimit is the maximum size of the JSON text built for one reply, in bytes.
 const TextLimit = 512 << 20
 
-// Layout is how a value is written for people.
+// Layout holds the pretty-printing options of JSON.GET.
 type Layout struct{ Indent, Newline, Space []byte }
 
-// Plain reports whether the layout is that of documents.
+// Plain reports whether the layout adds no whitespace.
 func (l *Layout) Plain() bool { return len(l.Indent)+len(l.Newline)+len(l.Space) == 0 }
 
-// Append appends v. It may end where the text is longer than [TextLimit].
+// Append appends the formatted v to dst. The output may be truncated once it exceeds [TextLimit].
 func (l *Layout) Append(dst []byte, v Value) []byte { return l.append(dst, v, 0) }
 
 func (l *Layout) append(dst []byte, v Value, depth int) []byte {

@@ -8,44 +8,45 @@ import (
 )
 
 const (
-	// A path may read workMin bytes, some tenths of a second, and a large document
-	// workTimes: .. reads a value for each level that it lies deep.
-	workMin   = 1 << 26
-	workTimes = 16
+	// Path evaluation has a work budget, measured in bytes read: baseBudget (a few hundred
+	// milliseconds) plus budgetPerByte times the document size. Recursive descent (..) reads a value
+	// once per nesting level.
+	baseBudget    = 1 << 26
+	budgetPerByte = 16
 
-	// How many bytes stand for coming to a value, and for looking at a condition of a filter.
+	// Budget charged for visiting a value and for evaluating a filter condition.
 	visitWork     = 16
 	conditionWork = 64
 
-	// MatchesMax is how many places a command may change.
+	// MatchesMax is the maximum number of values that one command may modify.
 	MatchesMax = 1 << 20
 )
 
 var (
-	errWork = errors.New("the path takes too long: it reads the document again and again")
-	// ErrMatches says that a path matches more than MatchesMax values.
+	errWorkLimit = errors.New("the path takes too long: evaluation exceeded the work limit")
+	// ErrMatches is returned when a path matches more than MatchesMax values.
 	ErrMatches = fmt.Errorf("the path matches more than %d values", MatchesMax)
 	errStopped = errors.New("stopped")
 )
 
-// Place says where a value lies in a document: its number among the members at each level.
+// Place is the position of a value in a document: its member index at each nesting level.
 type Place []int32
 
-// Each visits what the path names in the document root, until visit returns false. place is
-// valid during the call. The error says that the path names too much.
-func (p *Path) Each(root Value, visit func(place Place, v Value) bool) error {
-	w := walker{root: root, visit: visit, work: workMin + workTimes*root.Size()}
+// Each calls visit for each match in root until it returns false. pos is valid only during the call.
+// Each returns an error if evaluation exceeds the work budget.
+func (p *Path) Each(root Value, visit func(pos Place, v Value) bool) error {
+	w := walker{root: root, visit: visit, budget: baseBudget + budgetPerByte*root.Size()}
 	var err error
 	if p.result != nil {
-		w.calculate(p.result)
+		w.evalQuery(p.result)
 	} else {
 		err = w.walk(root, p.steps)
 	}
 	switch {
 	case err == errStopped:
 		return nil
-	case err == nil && w.work < 0: // a filter had to give up
-		return errWork
+	case err == nil && w.budget < 0: // a filter exhausted the budget
+		return errWorkLimit
 	}
 	return err
 }
@@ -65,20 +66,20 @@ func (p *Path) First(root Value) (v Value, ok bool, err error) {
 
 // follow returns the match of a static path.
 func follow(v Value, steps []step) (Value, bool) {
-	var room [8]int32
-	v, _, ok := locate(v, steps, room[:0])
+	var scratch [8]int32
+	v, _, ok := locate(v, steps, scratch[:0])
 	return v, ok
 }
 
-// locate is walk for a static path. It appends where the match lies to place.
-func locate(v Value, steps []step, place Place) (Value, Place, bool) {
+// locate resolves a static path and appends the position of the match to pos.
+func locate(v Value, steps []step, pos Place) (Value, Place, bool) {
 	for i := range steps {
 		s, at, ok := &steps[i], -1, true
 		switch t := v.Type(); {
 		case t == Object && len(s.names) == 1:
 			at, v = v.Member(s.names[0])
-		case t == Array && len(s.places) == 1:
-			if at = s.places[0]; at < 0 { // from the end
+		case t == Array && len(s.indexes) == 1:
+			if at = s.indexes[0]; at < 0 { // from the end
 				at += v.Len()
 			}
 			if at >= 0 {
@@ -88,25 +89,25 @@ func locate(v Value, steps []step, place Place) (Value, Place, bool) {
 		if at < 0 || !ok {
 			return Value{}, nil, false
 		}
-		place = append(place, int32(at))
+		pos = append(pos, int32(at))
 	}
-	return v, place, true
+	return v, pos, true
 }
 
 type walker struct {
-	root  Value
-	place Place
-	visit func(Place, Value) bool
-	work  int // bytes left to read
+	root   Value
+	pos    Place
+	visit  func(Place, Value) bool
+	budget int // remaining work, in bytes read
 }
 
-// walk visits what steps name in v.
+// walk visits the matches of steps in v.
 func (w *walker) walk(v Value, steps []step) error {
-	if w.work -= v.ownSize() + visitWork; w.work < 0 {
-		return errWork
+	if w.budget -= v.ownSize() + visitWork; w.budget < 0 {
+		return errWorkLimit
 	}
 	if len(steps) == 0 {
-		if !w.visit(w.place, v) {
+		if !w.visit(w.pos, v) {
 			return errStopped
 		}
 		return nil
@@ -115,45 +116,45 @@ func (w *walker) walk(v Value, steps []step) error {
 		return nil
 	}
 	s := &steps[0]
-	if err := w.selected(v, s, steps[1:]); err != nil || !s.below {
+	if err := w.applySelector(v, s, steps[1:]); err != nil || !s.recursive {
 		return err
 	}
 	return w.members(v, func(member Value) (bool, []step) { return member.IsContainer(), steps })
 }
 
-// into walks on in member i of a value.
-func (w *walker) into(i int, member Value, steps []step) error {
-	w.place = append(w.place, int32(i))
+// descend continues the walk in member, whose index is i.
+func (w *walker) descend(i int, member Value, steps []step) error {
+	w.pos = append(w.pos, int32(i))
 	err := w.walk(member, steps)
-	w.place = w.place[:len(w.place)-1]
+	w.pos = w.pos[:len(w.pos)-1]
 	return err
 }
 
-// members walks on in those members that choose wants, with the steps that it returns.
+// members descends into each member that choose accepts, using the steps it returns.
 func (w *walker) members(v Value, choose func(Value) (bool, []step)) (err error) {
 	v.Each(func(i int, _ []byte, member Value) bool {
 		if wanted, steps := choose(member); wanted {
-			err = w.into(i, member, steps)
+			err = w.descend(i, member, steps)
 		}
 		return err == nil
 	})
 	return err
 }
 
-// selected walks on in those members that s selects.
-func (w *walker) selected(v Value, s *step, rest []step) error {
+// applySelector descends into the members of v that s selects.
+func (w *walker) applySelector(v Value, s *step, rest []step) error {
 	switch {
-	case s.all:
+	case s.wildcard:
 		return w.members(v, func(Value) (bool, []step) { return true, rest })
 	case s.filter != nil:
-		return w.members(v, func(member Value) (bool, []step) { return w.holds(s.filter, member), rest })
+		return w.members(v, func(member Value) (bool, []step) { return w.evalCondition(s.filter, member), rest })
 	case v.Type() == Object:
 		for n, name := range s.names {
-			if err := w.again(n, v); err != nil {
+			if err := w.chargeLookup(n, v); err != nil {
 				return err
 			}
 			if i, member := v.Member(name); i >= 0 {
-				if err := w.into(i, member, rest); err != nil {
+				if err := w.descend(i, member, rest); err != nil {
 					return err
 				}
 			}
@@ -164,11 +165,11 @@ func (w *walker) selected(v Value, s *step, rest []step) error {
 		i := -1
 		return w.members(v, func(Value) (bool, []step) {
 			i++
-			return i >= from && i < to && (i-from)%s.slice.every == 0, rest
+			return i >= from && i < to && (i-from)%s.slice.stride == 0, rest
 		})
 	}
-	for n, i := range s.places {
-		if err := w.again(n, v); err != nil {
+	for n, i := range s.indexes {
+		if err := w.chargeLookup(n, v); err != nil {
 			return err
 		}
 		if i < 0 {
@@ -178,7 +179,7 @@ func (w *walker) selected(v Value, s *step, rest []step) error {
 			continue
 		}
 		if member, ok := v.At(i); ok {
-			if err := w.into(i, member, rest); err != nil {
+			if err := w.descend(i, member, rest); err != nil {
 				return err
 			}
 		}
@@ -186,74 +187,74 @@ func (w *walker) selected(v Value, s *step, rest []step) error {
 	return nil
 }
 
-// again counts the work of looking for another member of v: number n of a step, from zero.
-func (w *walker) again(n int, v Value) error {
+// chargeLookup charges the budget for the n-th key or index lookup of one step in v. Lookup 0 is
+// already charged by walk.
+func (w *walker) chargeLookup(n int, v Value) error {
 	if n > 0 {
-		w.work -= min(v.ownSize(), TextMax)
+		w.budget -= min(v.ownSize(), TextMax)
 	}
-	if w.work < 0 {
-		return errWork
+	if w.budget < 0 {
+		return errWorkLimit
 	}
 	return nil
 }
 
-// bounds returns which elements of n the slice takes.
+// bounds returns the range [from, to) that the slice selects in an array of n elements.
 func (s *slice) bounds(n int) (from, to int) {
 	to = n
 	if s.from != nil {
-		from = inArray(*s.from, n)
+		from = clampIndex(*s.from, n)
 	}
 	if s.to != nil {
-		to = inArray(*s.to, n)
+		to = clampIndex(*s.to, n)
 	}
 	return from, to
 }
 
-// inArray brings i, which counts from the end if it is negative, between 0 and n.
-func inArray(i, n int) int {
+// clampIndex resolves a negative index from the end and clamps the result to [0, n].
+func clampIndex(i, n int) int {
 	if i < 0 {
 		i += n
 	}
 	return min(max(i, 0), n)
 }
 
-// Matches are the places of a document that a path names, in the order of the path.
+// Matches holds the positions that a path matched, in evaluation order.
 type Matches struct {
-	places []int32
-	ends   []int // of each place in places
-	// from and to are where a single match lies in the text of a document that is no tree; 0
-	// and 0 if that is not known.
+	indexes []int32
+	ends    []int // end offset of each position in indexes
+	// from and to are the byte range of a single match in a flat document, or both 0 if unknown.
 	from, to int
-	room     struct { // for the place of a single match
+	inline   struct { // avoids allocations for a single match
 		place [4]int32
 		end   [1]int
 	}
 }
 
-// Find returns all matches, each once: $..a..b may come to a value in several ways.
+// Find returns all matches without duplicates. A path such as $..a..b can reach a value more than once.
 func (p *Path) Find(root Value) (*Matches, error) {
 	return p.FindIf(root, func(Value) bool { return true })
 }
 
-// FindIf is Find for those matches that wanted wants; it is asked once for each match.
+// FindIf is like Find but keeps only the matches accepted by wanted, which is called once per match.
 func (p *Path) FindIf(root Value, wanted func(Value) bool) (*Matches, error) {
 	if p.Static {
 		m := &Matches{}
-		v, place, ok := locate(root, p.steps, m.room.place[:0])
+		v, pos, ok := locate(root, p.steps, m.inline.place[:0])
 		if !ok || !wanted(v) {
 			return m, nil
 		}
-		m.places, m.ends = place, append(m.room.end[:0], len(place))
-		if root.node == nil { // v is a part of the same text
+		m.indexes, m.ends = pos, append(m.inline.end[:0], len(pos))
+		if root.node == nil { // v.text is a subslice of root.text
 			m.from = cap(root.text) - cap(v.text)
 			m.to = m.from + len(v.text)
 		}
 		return m, nil
 	}
 	m, values := &Matches{}, []Value(nil)
-	err := p.Each(root, func(place Place, v Value) bool {
-		m.places = append(m.places, place...)
-		m.ends = append(m.ends, len(m.places))
+	err := p.Each(root, func(pos Place, v Value) bool {
+		m.indexes = append(m.indexes, pos...)
+		m.ends = append(m.ends, len(m.indexes))
 		values = append(values, v)
 		return len(m.ends) <= MatchesMax
 	})
@@ -263,10 +264,10 @@ func (p *Path) FindIf(root Value, wanted func(Value) bool) (*Matches, error) {
 	if err != nil {
 		return nil, err
 	}
-	return m.only(m.repeated(), func(i int) bool { return wanted(values[i]) }), nil
+	return m.filter(m.duplicates(), func(i int) bool { return wanted(values[i]) }), nil
 }
 
-// Outermost returns those matches that do not lie in others.
+// Outermost returns the matches that are not nested in another match.
 func (m *Matches) Outermost() *Matches {
 	if m.Len() < 2 {
 		return m
@@ -274,16 +275,16 @@ func (m *Matches) Outermost() *Matches {
 	inside := make(map[int]bool)
 	var outer Place
 	for n, i := range m.sorted() {
-		if place := m.At(i); n > 0 && len(place) >= len(outer) && slices.Equal(place[:len(outer)], outer) {
+		if pos := m.At(i); n > 0 && len(pos) >= len(outer) && slices.Equal(pos[:len(outer)], outer) {
 			inside[i] = true
 		} else {
-			outer = place
+			outer = pos
 		}
 	}
-	return m.only(nil, func(i int) bool { return !inside[i] })
+	return m.filter(nil, func(i int) bool { return !inside[i] })
 }
 
-// sorted returns the numbers of the matches in the order of their places.
+// sorted returns the indexes of the matches in document order.
 func (m *Matches) sorted() []int {
 	order := make([]int, m.Len())
 	for i := range order {
@@ -297,36 +298,36 @@ func (m *Matches) sorted() []int {
 	return order
 }
 
-// repeated returns which matches come a second time.
-func (m *Matches) repeated() (again map[int]bool) {
+// duplicates returns the indexes of matches that repeat an earlier one.
+func (m *Matches) duplicates() (dups map[int]bool) {
 	order := m.sorted()
 	for i := 1; i < len(order); i++ {
 		if slices.Equal(m.At(order[i-1]), m.At(order[i])) {
-			if again == nil {
-				again = make(map[int]bool)
+			if dups == nil {
+				dups = make(map[int]bool)
 			}
-			again[order[i]] = true
+			dups[order[i]] = true
 		}
 	}
-	return again
+	return dups
 }
 
-// only returns the matches that are not left out and that wanted wants.
-func (m *Matches) only(left map[int]bool, wanted func(i int) bool) *Matches {
-	some := &Matches{}
+// filter returns the matches that are not in excluded and that wanted accepts.
+func (m *Matches) filter(excluded map[int]bool, wanted func(i int) bool) *Matches {
+	kept := &Matches{}
 	for i := range m.Len() {
-		if !left[i] && wanted(i) {
-			some.places = append(some.places, m.At(i)...)
-			some.ends = append(some.ends, len(some.places))
+		if !excluded[i] && wanted(i) {
+			kept.indexes = append(kept.indexes, m.At(i)...)
+			kept.ends = append(kept.ends, len(kept.indexes))
 		}
 	}
-	return some
+	return kept
 }
 
 // Len returns the number of matches.
 func (m *Matches) Len() int { return len(m.ends) }
 
-// Depth returns how many levels the deepest match lies below the root.
+// Depth returns the nesting depth of the deepest match.
 func (m *Matches) Depth() int {
 	depth := 0
 	for i := range m.ends {
@@ -335,11 +336,11 @@ func (m *Matches) Depth() int {
 	return depth
 }
 
-// At returns the place of match i.
+// At returns the position of match i.
 func (m *Matches) At(i int) Place {
 	from := 0
 	if i > 0 {
 		from = m.ends[i-1]
 	}
-	return m.places[from:m.ends[i]]
+	return m.indexes[from:m.ends[i]]
 }

@@ -6,7 +6,7 @@ import (
 	"strconv"
 )
 
-// safeDigits is how many digits every int64 has room for.
+// safeDigits is the number of decimal digits that always fit in an int64.
 const safeDigits = 18
 
 func (p *parser) number() error {
@@ -21,15 +21,15 @@ func (p *parser) number() error {
 		p.at = p.at - digits + 1
 		return p.fail("invalid number")
 	}
-	whole := true
+	isInt := true
 	if p.at < len(p.src) && p.src[p.at] == '.' {
-		whole = false
+		isInt = false
 		if p.at++; p.digits() == 0 {
 			return p.unexpected("EOF while parsing a value", "invalid number")
 		}
 	}
 	if p.at < len(p.src) && p.src[p.at]|0x20 == 'e' {
-		whole = false
+		isInt = false
 		if p.at++; p.at < len(p.src) && (p.src[p.at] == '+' || p.src[p.at] == '-') {
 			p.at++
 		}
@@ -38,7 +38,7 @@ func (p *parser) number() error {
 		}
 	}
 	text := p.src[from:p.at]
-	if whole && (len(text) <= safeDigits || isInteger(text)) && string(text) != "-0" {
+	if isInt && (len(text) <= safeDigits || isInteger(text)) && string(text) != "-0" {
 		p.dst = append(p.dst, text...)
 		return nil
 	}
@@ -50,7 +50,7 @@ func (p *parser) number() error {
 	return nil
 }
 
-// isInteger reports whether text, digits with or without a minus, fits 64 bits.
+// isInteger reports whether the decimal text fits in an int64 or a uint64.
 func isInteger(text []byte) bool {
 	if _, err := strconv.ParseInt(string(text), 10, 64); err == nil {
 		return true
@@ -67,8 +67,8 @@ func (p *parser) digits() int {
 	return p.at - from
 }
 
-// AppendFloat appends a finite number as documents have it: the shortest text that reads
-// back, with a fraction or an exponent, so that it is no integer.
+// AppendFloat appends the finite number f in canonical form: the shortest text that round-trips, with a
+// fraction or exponent to distinguish it from an integer.
 func AppendFloat(dst []byte, f float64) []byte {
 	if a := math.Abs(f); a != 0 && (a < 1e-5 || a >= 1e16) {
 		from := len(dst)

@@ -10,11 +10,10 @@ import (
 	"unicode/utf8"
 )
 
-// DepthMax is how many arrays and objects may lie in each other.
+// DepthMax is the maximum nesting depth of arrays and objects.
 const DepthMax = 127
 
-// SyntaxError says what is wrong with a JSON text, and where. Lines and columns count
-// from one, columns in bytes.
+// SyntaxError describes invalid JSON. Line and Column are one-based, and Column counts bytes.
 type SyntaxError struct {
 	Reason       string
 	Line, Column int
@@ -24,10 +23,8 @@ func (e *SyntaxError) Error() string {
 	return fmt.Sprintf("%s at line %d column %d", e.Reason, e.Line, e.Column)
 }
 
-// Append checks the JSON text src and appends it to dst in the form in which documents
-// are kept: without spaces, each number and each string written in the one way that the
-// package doc describes, and each name once in an object: the last value counts. src may
-// begin with a byte order mark.
+// Append validates the JSON text src and appends its canonical form (see the package comment) to dst.
+// For duplicate object keys the last value wins. src may start with a byte order mark.
 func Append(dst, src []byte) ([]byte, error) {
 	p := parser{src: bytes.TrimPrefix(src, []byte("\xef\xbb\xbf")), dst: dst}
 	if err := p.document(); err != nil {
@@ -41,10 +38,9 @@ type parser struct {
 	at    int
 	dst   []byte
 	depth int
-	// begins has where in dst the members of the open objects begin, those of the
-	// innermost last.
-	begins []int
-	table  []int // lent by repeatsInTable
+	// memberStarts is a stack of the offsets in dst of the members of all open objects.
+	memberStarts []int
+	table        []int // scratch space for hasDuplicateKeysHashed
 }
 
 func (p *parser) document() error {
@@ -57,7 +53,7 @@ func (p *parser) document() error {
 	return nil
 }
 
-// fail blames the byte at p.at.
+// fail returns a SyntaxError at offset p.at.
 func (p *parser) fail(reason string) error {
 	before := p.src[:min(p.at, len(p.src))]
 	line := 1 + bytes.Count(before, []byte{'\n'})
@@ -80,7 +76,7 @@ func (p *parser) space() {
 	}
 }
 
-// next skips white space and returns the byte behind it; 0 at the end.
+// next skips whitespace and peeks at the next byte. It returns 0 at the end of input.
 func (p *parser) next() byte {
 	if p.at < len(p.src) && p.src[p.at] > ' ' {
 		return p.src[p.at]
@@ -162,22 +158,22 @@ func (p *parser) array() error {
 }
 
 func (p *parser) object() error {
-	begin, first := len(p.dst), len(p.begins)
+	begin, first := len(p.dst), len(p.memberStarts)
 	p.dst = append(p.dst, '{')
 	if p.next() == '}' {
 		return p.close('}')
 	}
 	for {
-		p.begins = append(p.begins, len(p.dst))
+		p.memberStarts = append(p.memberStarts, len(p.dst))
 		if err := p.member(); err != nil {
 			return err
 		}
 		switch c := p.next(); {
 		case c == '}':
-			if members := p.begins[first:]; p.repeats(members) {
-				p.dst = lastOfEach(p.dst, begin, members)
+			if members := p.memberStarts[first:]; p.hasDuplicateKeys(members) {
+				p.dst = dedupKeys(p.dst, begin, members)
 			}
-			p.begins = p.begins[:first]
+			p.memberStarts = p.memberStarts[:first]
 			return p.close('}')
 		case c != ',':
 			return p.unexpected("EOF while parsing an object", "expected `,` or `}`")
@@ -218,14 +214,13 @@ func (p *parser) close(bracket byte) error {
 	return nil
 }
 
-// fewNames is up to how many members are compared with each other, not by a table.
-const fewNames = 12
+// maxLinearKeys is the object size up to which keys are compared pairwise instead of hashed.
+const maxLinearKeys = 12
 
-// repeats reports whether two of the members that begin at the places in p.dst have one
-// name.
-func (p *parser) repeats(members []int) bool {
-	if len(members) > fewNames {
-		return p.repeatsInTable(members)
+// hasDuplicateKeys reports whether any two members, given by their offsets in p.dst, have the same key.
+func (p *parser) hasDuplicateKeys(members []int) bool {
+	if len(members) > maxLinearKeys {
+		return p.hasDuplicateKeysHashed(members)
 	}
 	for i, at := range members {
 		name := nameAt(p.dst, at)
@@ -238,11 +233,11 @@ func (p *parser) repeats(members []int) bool {
 	return false
 }
 
-// seed is for the hashes of names, which never leave the process.
+// seed is used to hash object keys. The hashes never leave the process.
 var seed = maphash.MakeSeed()
 
-// repeatsInTable is repeats with a hash table of the members' places.
-func (p *parser) repeatsInTable(members []int) bool {
+// hasDuplicateKeysHashed implements hasDuplicateKeys with an open-addressing hash table.
+func (p *parser) hasDuplicateKeysHashed(members []int) bool {
 	size := 2 << bits.Len(uint(len(members)))
 	p.table = slices.Grow(p.table[:0], size)[:size]
 	clear(p.table)
@@ -259,9 +254,9 @@ func (p *parser) repeatsInTable(members []int) bool {
 	return false
 }
 
-// lastOfEach writes the object that begins at begin anew: a name has the place of its first
-// member and the value of its last.
-func lastOfEach(text []byte, begin int, members []int) []byte {
+// dedupKeys rewrites the object at offset begin so that each key has the position of its first
+// occurrence and the value of its last.
+func dedupKeys(text []byte, begin int, members []int) []byte {
 	last := make(map[string]int, len(members))
 	for _, at := range members {
 		last[string(nameAt(text, at))] = at
@@ -285,10 +280,10 @@ func lastOfEach(text []byte, begin int, members []int) []byte {
 	return text
 }
 
-// nameAt returns the name with its quotes that begins at i.
+// nameAt returns the quoted key at offset i.
 func nameAt(text []byte, i int) []byte { return text[i:skipString(text, i)] }
 
-// plain says which bytes of a string need no second look: ASCII that is written as it is.
+// plain marks the ASCII bytes that need no escaping in a string.
 var plain = func() (t [256]bool) {
 	for c := byte(' '); c < utf8.RuneSelf; c++ {
 		t[c] = c != '"' && c != '\\'
@@ -387,7 +382,7 @@ func (p *parser) hex4() (rune, error) {
 	return rune(n), nil
 }
 
-// appendRune appends one character of a string as documents have it.
+// appendRune appends r with canonical escaping.
 func appendRune(dst []byte, r rune) []byte {
 	switch r {
 	case '"', '\\':

@@ -6,37 +6,38 @@ import (
 	"strconv"
 )
 
-// Path names parts of a document.
+// Path is a parsed JSONPath, legacy path or expression query.
 type Path struct {
-	// Legacy is the dialect in which a path means its first match.
+	// Legacy is set for the RedisJSON v1 syntax, in which a path selects only its first match.
 	Legacy bool
-	// Static is whether the path can have one match only: no wildcard, slice, filter or
-	// search below.
-	Static bool
-	steps  []step
-	room   [1]step // for the first of them
-	result *term   // of a query that calculates; it has no steps
+	// Static is set if the path has at most one match: it has no wildcard, union, slice, filter or
+	// recursive descent.
+	Static      bool
+	steps       []step
+	inlineSteps [1]step // initial backing array for steps
+	result      *term   // set instead of steps for an expression query
 }
 
-// step selects among the members of a value, or, if below is set, of all values in it, too.
+// step is one path segment. It selects members of a value and, if recursive is set, of all its
+// descendants.
 type step struct {
-	below  bool
-	all    bool
-	names  [][]byte // with quotes
-	places []int    // negative: from the end
-	slice  *slice
-	filter *term
+	recursive bool
+	wildcard  bool
+	names     [][]byte // quoted object keys
+	indexes   []int    // negative values count from the end
+	slice     *slice
+	filter    *term
 }
 
-// slice is [from:to:every]; nil: not given.
+// slice is the selector [from:to:stride]. An omitted bound is nil.
 type slice struct {
 	from, to *int
-	every    int
+	stride   int
 }
 
-// PathError says where a path is wrong.
+// PathError is a syntax error in a path.
 type PathError struct {
-	Position int // from one
+	Position int // one-based byte offset
 	Reason   string
 }
 
@@ -45,27 +46,27 @@ func (e *PathError) Error() string {
 }
 
 const (
-	// filterDepthMax is how deep filters may lie in each other.
-	filterDepthMax = 16
+	// maxFilterDepth limits the nesting of filters and parentheses.
+	maxFilterDepth = 16
 
-	// stepsMax is how many steps a path may have.
-	stepsMax = 1000
+	// maxSteps limits the number of segments in a path.
+	maxSteps = 1000
 )
 
-// ParsePath understands both dialects: JSONPath if text is $ or begins with "$." or "$[",
-// legacy otherwise.
+// ParsePath parses text as JSONPath if it is "$" or starts with "$." or "$[", and as a legacy path
+// otherwise.
 func ParsePath(text []byte) (*Path, error) {
 	p, err := ParseQuery(text)
 	if err == nil && p.result != nil {
-		return nil, &PathError{1, "expected a path: only JSON.GET, JSON.MGET and JSON.RESP calculate"}
+		return nil, &PathError{1, "expected a path: only JSON.GET, JSON.MGET and JSON.RESP accept expressions"}
 	}
 	return p, err
 }
 
-// ParseQuery is ParsePath for commands that only read. They also take what calculates a value,
-// such as "$.a + 1" or "$.list.length()".
+// ParseQuery is like ParsePath but also accepts expressions such as "$.a + 1" or "$.list.length()".
+// Read-only commands use it.
 func ParseQuery(text []byte) (*Path, error) {
-	// These would be names of members in the legacy dialect.
+	// These expressions would otherwise parse as legacy member names.
 	calculates := bytes.HasPrefix(text, []byte("-$")) || bytes.HasPrefix(text, []byte("+$")) || string(text) == "$~"
 	p, err := parsePath(text)
 	if err == nil && !calculates {
@@ -89,7 +90,7 @@ func ParseQuery(text []byte) (*Path, error) {
 func parsePath(text []byte) (*Path, error) {
 	s := pathScanner{text: text}
 	p := &Path{}
-	p.steps = p.room[:0]
+	p.steps = p.inlineSteps[:0]
 	switch {
 	case len(text) > 0 && text[0] == '$' && (len(text) == 1 || text[1] == '.' || text[1] == '['):
 		s.at = 1
@@ -113,11 +114,11 @@ func parsePath(text []byte) (*Path, error) {
 	return p, nil
 }
 
-// Root reports whether the path names the whole document.
+// Root reports whether the path selects the whole document.
 func (p *Path) Root() bool { return len(p.steps) == 0 && p.result == nil }
 
-// Parent returns a static path, which is not the root, without its last step, and the name in
-// that step, with quotes; nil if it is a number.
+// Parent splits a static, non-root path into its parent and the quoted key of its last step. name is
+// nil if that step is an array index.
 func (p *Path) Parent() (parent *Path, name []byte) {
 	last := len(p.steps) - 1
 	if names := p.steps[last].names; len(names) > 0 {
@@ -128,7 +129,7 @@ func (p *Path) Parent() (parent *Path, name []byte) {
 
 func static(steps []step) bool {
 	for i := range steps {
-		if s := &steps[i]; s.below || len(s.names)+len(s.places) != 1 {
+		if s := &steps[i]; s.recursive || len(s.names)+len(s.indexes) != 1 {
 			return false
 		}
 	}
@@ -139,9 +140,9 @@ type pathScanner struct {
 	text      []byte
 	at        int
 	legacy    bool
-	depth     int // of filters and parentheses
-	filters   int // of them, filters: "@" is the value that is looked at
-	operators int // so far, of those that calculate
+	depth     int // nesting depth of filters and parentheses
+	filters   int // nesting depth of filters; "@" is valid only if positive
+	operators int // arithmetic operators and function calls parsed so far
 }
 
 func (s *pathScanner) fail(reason string, args ...any) error {
@@ -171,7 +172,8 @@ func (s *pathScanner) take(word string) bool {
 	return true
 }
 
-// steps appends steps as long as there are any; a path in a filter ends before other text.
+// steps parses path segments and appends them. Inside an expression, the path ends at the first token
+// that is not a segment.
 func (s *pathScanner) steps(steps []step) ([]step, error) {
 	for {
 		s.space()
@@ -184,7 +186,7 @@ func (s *pathScanner) steps(steps []step) ([]step, error) {
 		switch {
 		case s.take(".."):
 			next, err = s.afterDot()
-			next.below = true
+			next.recursive = true
 		case s.take("."):
 			next, err = s.afterDot()
 		case s.peek() == '[':
@@ -197,12 +199,12 @@ func (s *pathScanner) steps(steps []step) ([]step, error) {
 		if err != nil {
 			return nil, err
 		}
-		if s.peek() == '(' && s.depth > 0 { // the name was that of a function
+		if s.peek() == '(' && s.depth > 0 { // a method call, not a member name
 			s.at = before
 			return steps, nil
 		}
-		if steps = append(steps, next); len(steps) > stepsMax {
-			return nil, s.fail("more than %d steps", stepsMax)
+		if steps = append(steps, next); len(steps) > maxSteps {
+			return nil, s.fail("more than %d steps", maxSteps)
 		}
 	}
 }
@@ -210,7 +212,7 @@ func (s *pathScanner) steps(steps []step) ([]step, error) {
 func (s *pathScanner) afterDot() (step, error) {
 	switch s.space(); {
 	case s.take("*"):
-		return step{all: true}, nil
+		return step{wildcard: true}, nil
 	case s.peek() == '[':
 		return s.bracket()
 	}
@@ -218,7 +220,7 @@ func (s *pathScanner) afterDot() (step, error) {
 	return step{names: [][]byte{name}}, err
 }
 
-// unquoted says which bytes a name without quotes may have.
+// unquoted marks the bytes allowed in an unquoted member name.
 var unquoted = func() (t [256]bool) {
 	for c := range t {
 		t[c] = '0' <= c && c <= '9' || 'a' <= c|0x20 && c|0x20 <= 'z' && c < 0x80 || c >= 0x80
@@ -235,7 +237,7 @@ func (s *pathScanner) name() ([]byte, error) {
 		s.at++
 	}
 	for !s.legacy && s.at > from+1 && s.text[s.at-1] == '~' {
-		s.at-- // it asks for the names of members
+		s.at-- // a trailing ~ is the keys operator
 	}
 	if s.at == from {
 		return nil, s.fail("expected a name")
@@ -243,7 +245,7 @@ func (s *pathScanner) name() ([]byte, error) {
 	return Quote(nil, s.text[from:s.at]), nil
 }
 
-// bracket reads [ … ].
+// bracket parses a bracketed selector.
 func (s *pathScanner) bracket() (step, error) {
 	s.at++
 	s.space()
@@ -252,7 +254,7 @@ func (s *pathScanner) bracket() (step, error) {
 	switch c := s.peek(); {
 	case c == '*':
 		s.at++
-		next.all = true
+		next.wildcard = true
 	case c == '?':
 		s.at++
 		next.filter, err = s.filter()
@@ -263,7 +265,7 @@ func (s *pathScanner) bracket() (step, error) {
 			return err
 		})
 	default:
-		err = s.placesOrSlice(&next)
+		err = s.indexesOrSlice(&next)
 	}
 	if err != nil {
 		return step{}, err
@@ -274,11 +276,11 @@ func (s *pathScanner) bracket() (step, error) {
 	return next, nil
 }
 
-// list reads items with commas between.
+// list parses a comma-separated list of items.
 func (s *pathScanner) list(item func() error) error {
 	for {
 		if s.space(); s.at == len(s.text) {
-			return s.fail("expected more")
+			return s.fail("unexpected end of path")
 		}
 		if err := item(); err != nil {
 			return err
@@ -289,8 +291,7 @@ func (s *pathScanner) list(item func() error) error {
 	}
 }
 
-// quoted reads a name or a string in single or double quotes, and returns it as documents
-// have it.
+// quoted parses a single- or double-quoted string and returns it as canonical JSON.
 func (s *pathScanner) quoted() ([]byte, error) {
 	quote, from := s.peek(), s.at
 	if quote != '\'' && quote != '"' {
@@ -319,8 +320,8 @@ func (s *pathScanner) quoted() ([]byte, error) {
 	return nil, s.fail("expected %c", quote)
 }
 
-// appendEscape appends what stands for a backslash and c. A backslash before a letter that
-// JSON does not know is one: regular expressions have them.
+// appendEscape appends the JSON form of the escape sequence \c. An escape that JSON lacks keeps its
+// backslash as a literal, for use in regular expressions.
 func appendEscape(text []byte, c byte) []byte {
 	switch {
 	case c == '\'':
@@ -333,7 +334,7 @@ func appendEscape(text []byte, c byte) []byte {
 	return append(text, c)
 }
 
-func (s *pathScanner) placesOrSlice(next *step) error {
+func (s *pathScanner) indexesOrSlice(next *step) error {
 	first, err := s.integer()
 	if err != nil {
 		return err
@@ -345,7 +346,7 @@ func (s *pathScanner) placesOrSlice(next *step) error {
 	if first == nil {
 		return s.fail("expected a name, a number, '*', ':' or '?'")
 	}
-	next.places = append(next.places, *first)
+	next.indexes = append(next.indexes, *first)
 	if !s.take(",") {
 		return nil
 	}
@@ -355,7 +356,7 @@ func (s *pathScanner) placesOrSlice(next *step) error {
 			err = s.fail("expected a number")
 		}
 		if err == nil {
-			next.places = append(next.places, *n)
+			next.indexes = append(next.indexes, *n)
 		}
 		return err
 	})
@@ -363,7 +364,7 @@ func (s *pathScanner) placesOrSlice(next *step) error {
 
 func (s *pathScanner) slice(from *int) (*slice, error) {
 	s.at++
-	sl := &slice{from: from, every: 1}
+	sl := &slice{from: from, stride: 1}
 	var err error
 	if sl.to, err = s.integer(); err != nil {
 		return nil, err
@@ -373,14 +374,14 @@ func (s *pathScanner) slice(from *int) (*slice, error) {
 	}
 	every, err := s.integer()
 	if err == nil && every != nil {
-		if sl.every = *every; sl.every < 1 {
+		if sl.stride = *every; sl.stride < 1 {
 			err = s.fail("expected a positive step")
 		}
 	}
 	return sl, err
 }
 
-// integer reads a number, if one comes next.
+// integer parses an optional integer. It returns nil if there is none.
 func (s *pathScanner) integer() (*int, error) {
 	s.space()
 	from := s.at

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// matches returns the texts of all matches, with commas between.
+// matches evaluates path on doc and returns the matches joined by commas.
 func matches(t testing.TB, path, doc string) string {
 	t.Helper()
 	p, err := ParseQuery([]byte(path))
@@ -52,7 +52,7 @@ func TestPaths(t *testing.T) {
 	}
 }
 
-func TestPathsRefused(t *testing.T) {
+func TestPathSyntaxErrors(t *testing.T) {
 	for path, want := range map[string]string{
 		`$.`:                              "position 3, expected a name",
 		`$.a b`:                           "position 5, expected '.', '..' or '['",
@@ -65,7 +65,7 @@ func TestPathsRefused(t *testing.T) {
 		`$[?("a")]`:                       "position 9, expected a comparison",
 		`$[99999999999999999999]`:         "position 3, invalid number",
 		strings.Repeat(".a", 1001):        "more than 1000 steps",
-		"$" + strings.Repeat("[?(@", 100): "too many filters in each other",
+		"$" + strings.Repeat("[?(@", 100): "filters are nested too deeply",
 	} {
 		if _, err := ParsePath([]byte(path)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.20s: %v, want %s", path, err, want)
@@ -73,7 +73,7 @@ func TestPathsRefused(t *testing.T) {
 	}
 }
 
-// Filters with what Redis 8.10 knows besides comparisons.
+// Filters support the operators and functions of Redis 8.10 beyond plain comparisons.
 func TestFilters(t *testing.T) {
 	for _, c := range []struct{ doc, path, want string }{
 		{`[{"a":1,"b":1},{"b":2},{"a":1},{"c":3}]`, `$[?!@.a]`, `{"b":2},{"c":3}`},
@@ -106,8 +106,8 @@ func TestFilters(t *testing.T) {
 	}
 }
 
-// Queries that calculate a value.
-func TestCalculations(t *testing.T) {
+// ParseQuery accepts expressions, which evaluate correctly; ParsePath rejects them.
+func TestExpressionQueries(t *testing.T) {
 	const doc = `{"a":2,"b":4,"arr":[1,2,3],"obj":{"x":1,"y":2},"books":[{"t":"a","price":30},{"t":"b","price":5}],"s":"größe","big":9223372036854775807}`
 	for path, want := range map[string]string{
 		`$.a + 1`: `3`, `$.a * $.b`: `8`, `($.a + $.b) / 2`: `3.0`, `$.arr.length()`: `3`, `length($.arr)`: `3`, `$.a / 0`: ``, `$.a % 0`: ``,
@@ -122,18 +122,18 @@ func TestCalculations(t *testing.T) {
 			t.Errorf("%s: %s, want %s", path, got, want)
 		}
 		if p, err := ParsePath([]byte(path)); path != `($.a)` && err == nil {
-			t.Errorf("%s is a path with %d steps", path, len(p.steps))
+			t.Errorf("ParsePath accepted %s, with %d steps", path, len(p.steps))
 		}
 	}
 	for _, path := range []string{`$.obj~.x`, `$.obj~~`, `$.obj.keys()~`, `$.a +`, `$.a.nothing()`, `@.a + 1`, `5 +`, `"x"`, strings.Repeat("($.a+", 20),
 		"$.a" + strings.Repeat(" + 1", 1001), "$.a" + strings.Repeat(".value()", 1001)} {
 		if _, err := ParseQuery([]byte(path)); err == nil {
-			t.Errorf("%.40s is a query", path)
+			t.Errorf("ParseQuery accepted %.40s", path)
 		}
 	}
 }
 
-// Arrays of numbers get numbers of a format.
+// Round converts all-numeric arrays to the given floating-point format.
 func TestFloats(t *testing.T) {
 	for _, c := range []struct{ format, doc, want string }{
 		{"fp16", `[[1,2,3,4e3],[5,6.0,7,8]]`, `[[1.0,2.0,3.0,4000.0],[5.0,6.0,7.0,8.0]]`},
@@ -151,7 +151,7 @@ func TestFloats(t *testing.T) {
 	}
 }
 
-// A path that would visit a document for hours ends soon, with an error.
+// Repeated recursive descent that would run for hours fails quickly with an error.
 func TestWorkIsLimited(t *testing.T) {
 	doc := New([]byte(strings.Repeat("[", 60) + strings.Repeat("]", 60)))
 	for _, path := range []string{strings.Repeat("..*", 60), `$..[?(@..*..*..*..*..*..x)]`} {
@@ -160,12 +160,12 @@ func TestWorkIsLimited(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := p.Find(doc.Root()); err == nil {
-			t.Errorf("%.30s has an end", path)
+			t.Errorf("%.30s did not exceed the work limit", path)
 		}
 	}
 }
 
-// So does one whose filters or numbers would look at a value very often.
+// The work limit also covers long filters, long index lists and expensive regular expressions.
 func TestWorkOfStepsIsLimited(t *testing.T) {
 	doc := New([]byte("[" + strings.Repeat(`"`+strings.Repeat("x", 50)+`",`, 9999) + "1]"))
 	for _, path := range []string{
@@ -179,11 +179,11 @@ func TestWorkOfStepsIsLimited(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := p.Find(doc.Root()); err == nil {
-			t.Errorf("%.30s has an end", path)
+			t.Errorf("%.30s did not exceed the work limit", path)
 		}
 	}
 	if _, err := ParsePath([]byte(`$[?(@=~"` + strings.Repeat("(x?){1000}", 30) + `y")]`)); err == nil {
-		t.Error("an expression with 30 000 states is read")
+		t.Error("a regular expression with 30,000 states was accepted")
 	}
 }
 
@@ -201,7 +201,7 @@ func FuzzPath(f *testing.F) {
 		if p.result != nil {
 			_ = p.Each(doc.Root(), func(_ Place, v Value) bool {
 				if _, err := Append(nil, v.AppendTo(nil)); err != nil {
-					t.Errorf("%q calculates %s: %v", path, v.AppendTo(nil), err)
+					t.Errorf("%q evaluates to invalid JSON %s: %v", path, v.AppendTo(nil), err)
 				}
 				return true
 			})

@@ -2,10 +2,10 @@ package json
 
 import "bytes"
 
-// What is done on the text of values, or on members: what lies between the brackets of an
-// array or an object, with commas between.
+// The functions in this file scan canonical JSON text without validating it. A members argument is the
+// comma-separated text between the brackets of an array or object.
 
-// skipString returns the place behind the string that begins at i.
+// skipString returns the offset just past the string that starts at i.
 func skipString(text []byte, i int) int {
 	for i++; ; i++ {
 		switch text[i] {
@@ -17,7 +17,7 @@ func skipString(text []byte, i int) int {
 	}
 }
 
-// skip returns the place behind the value that begins at i.
+// skip returns the offset just past the value that starts at i.
 func skip(text []byte, i int) int {
 	switch text[i] {
 	case '"':
@@ -31,8 +31,7 @@ func skip(text []byte, i int) int {
 	return i
 }
 
-// brackets says what a byte outside a string does to the depth: 1, -1, or nothing; a quote
-// has 2.
+// brackets maps a byte outside a string to its change in nesting depth. The value 2 marks a quote.
 var brackets = [256]int8{'{': 1, '[': 1, '}': -1, ']': -1, '"': 2}
 
 func skipContainer(text []byte, i int) int {
@@ -49,7 +48,7 @@ func skipContainer(text []byte, i int) int {
 	}
 }
 
-// Depth returns how many arrays and objects lie in each other in a text, or in members.
+// Depth returns the maximum nesting depth in a JSON value or member list.
 func Depth(text []byte) int {
 	depth, deepest := 0, 0
 	for i := 0; i < len(text); i++ {
@@ -66,10 +65,10 @@ func Depth(text []byte) int {
 }
 
 // count returns the number of members.
-func count(members []byte, named bool) int {
+func count(members []byte, isObject bool) int {
 	n := 0
 	for i := 0; i < len(members); n++ {
-		if named {
+		if isObject {
 			i = skipString(members, i) + 1
 		}
 		i = skip(members, i) + 1
@@ -77,12 +76,12 @@ func count(members []byte, named bool) int {
 	return n
 }
 
-// eachIn visits the members, the first of which has the number first, until visit returns
-// false, and reports whether it came to the end.
-func eachIn(members []byte, named bool, first int, visit func(int, []byte, Value) bool) bool {
+// eachIn calls visit for each member, numbered from first, until it returns false. It reports whether
+// the iteration completed.
+func eachIn(members []byte, isObject bool, first int, visit func(int, []byte, Value) bool) bool {
 	for i := 0; i < len(members); first++ {
 		var name []byte
-		if named {
+		if isObject {
 			end := skipString(members, i)
 			name, i = members[i:end], end+1
 		}
@@ -107,7 +106,8 @@ func elementAt(members []byte, n int) (Value, bool) {
 	return Value{}, false
 }
 
-// memberIn returns the member with a name, and its number; -1 if there is none.
+// memberIn returns the index and value of the member with the quoted key name. The index is -1 if it is
+// missing.
 func memberIn(members, name []byte) (int, Value) {
 	for i, n := 0, 0; i < len(members); n++ {
 		found := bytes.HasPrefix(members[i:], name)
@@ -121,12 +121,12 @@ func memberIn(members, name []byte) (int, Value) {
 	return -1, Value{}
 }
 
-// placeOf returns where member n begins; behind the end, with room for a comma, if there are
-// no more than n.
-func placeOf(members []byte, named bool, n int) int {
+// memberOffset returns the offset of member n. If n is the member count, it returns the offset that an
+// appended member would have.
+func memberOffset(members []byte, isObject bool, n int) int {
 	i := 0
 	for ; n > 0; n-- {
-		if named {
+		if isObject {
 			i = skipString(members, i) + 1
 		}
 		i = skip(members, i) + 1

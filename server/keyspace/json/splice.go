@@ -5,24 +5,23 @@ import (
 	"slices"
 )
 
-// Splice puts members in the place of those from number from up to, but not including,
-// number to. v is an array or an object, and members are the text that lies between the
-// brackets of another.
+// Splice replaces members [from, to) of the array or object v with members, which is comma-separated
+// JSON text without brackets.
 func (d *Doc) Splice(v Value, from, to int, members []byte) Value {
 	if v.node != nil {
 		return v.node.splice(d.owner, from, to, members)
 	}
-	old, named := v.members(), v.text[0] == '{'
-	begin, end := placeOf(old, named, from), placeOf(old, named, to)
+	old, isObject := v.members(), v.text[0] == '{'
+	begin, end := memberOffset(old, isObject, from), memberOffset(old, isObject, to)
 	text := make([]byte, 0, len(v.text)+len(members)+2)
 	text = append(text, v.text[0])
 	text = appendRun(text, old[:max(begin-1, 0)])
 	text = appendRun(text, members)
 	text = appendRun(text, old[min(end, len(old)):])
-	return whole(append(text, v.text[len(v.text)-1]), d.owner)
+	return buildValue(append(text, v.text[len(v.text)-1]), d.owner)
 }
 
-// appendRun appends a run of members to a text that ends in one, or in an open bracket.
+// appendRun appends members to the text of an unterminated container, adding a comma if needed.
 func appendRun(text, run []byte) []byte {
 	if len(text) > 1 && len(run) > 0 {
 		text = append(text, ',')
@@ -30,35 +29,34 @@ func appendRun(text, run []byte) []byte {
 	return append(text, run...)
 }
 
-// splice is [Doc.Splice] for a node. It writes the pieces anew in which the changed members
-// begin and end.
+// splice implements [Doc.Splice] for a node. It rewrites only the chunks at the two ends of the range.
 func (n *node) splice(o *owner, from, to int, members []byte) Value {
 	n = n.mutable(o)
-	named := n.kind == Object
-	i, first := n.pieceOf(from)
-	if last := len(n.pieces) - 1; i > last && last >= 0 && n.pieces[last].child == nil && n.pieces[last].size() < pieceAim {
-		i, first = last, first-n.pieces[last].len
+	isObject := n.kind == Object
+	i, first := n.chunkOf(from)
+	if last := len(n.chunks) - 1; i > last && last >= 0 && n.chunks[last].child == nil && n.chunks[last].size() < targetChunkBytes {
+		i, first = last, first-n.chunks[last].len
 	}
-	k, behind := n.pieceOf(to)
+	k, endFirst := n.chunkOf(to)
 	var head, tail []byte
-	if i < len(n.pieces) && n.pieces[i].child == nil {
-		p := n.pieces[i].members
-		head = p[:max(placeOf(p, named, from-first)-1, 0)]
+	if i < len(n.chunks) && n.chunks[i].child == nil {
+		p := n.chunks[i].members
+		head = p[:max(memberOffset(p, isObject, from-first)-1, 0)]
 	}
-	if k < len(n.pieces) && n.pieces[k].child == nil && (to > behind || k == i) {
-		p := n.pieces[k].members
-		tail = p[min(placeOf(p, named, to-behind), len(p)):]
+	if k < len(n.chunks) && n.chunks[k].child == nil && (to > endFirst || k == i) {
+		p := n.chunks[k].members
+		tail = p[min(memberOffset(p, isObject, to-endFirst), len(p)):]
 		k++
 	}
 	text := joinMembers(head, members, tail)
-	n.pieces = slices.Replace(n.pieces, i, max(i, k), recut(text, count(text, named), named, o)...)
-	return n.settle()
+	n.chunks = slices.Replace(n.chunks, i, max(i, k), rechunk(text, count(text, isObject), isObject, o)...)
+	return n.normalize()
 }
 
-// Put gives the member of an object with a name, which comes with its quotes, a value.
+// Put sets the member of object with the quoted key name to v, and returns the updated object.
 func (d *Doc) Put(object Value, name []byte, v Value) Value {
 	if i, _ := object.Member(name); i >= 0 {
-		m := &Matches{places: []int32{int32(i)}, ends: []int{1}}
+		m := &Matches{indexes: []int32{int32(i)}, ends: []int{1}}
 		e := editor{matches: m, owner: d.owner, edit: func(int, Value) (Value, bool) { return v, true }}
 		object, _ = e.value(object, []int{0}, 0)
 		return object
@@ -67,8 +65,8 @@ func (d *Doc) Put(object Value, name []byte, v Value) Value {
 	return d.Splice(object, n, n, v.AppendTo(append(bytes.Clone(name), ':')))
 }
 
-// Merge returns what v becomes by a merge patch (RFC 7396): members that are null in the
-// patch go away. Members that were there change in one go, and new ones come behind them.
+// Merge applies a JSON merge patch (RFC 7396) to v and returns the result. A null in the patch deletes
+// a member. Existing members are updated in one pass, and new ones are appended.
 func (d *Doc) Merge(v, patch Value) Value {
 	if patch.Type() != Object {
 		return patch
@@ -76,13 +74,13 @@ func (d *Doc) Merge(v, patch Value) Value {
 	if v.Type() != Object {
 		v = Text([]byte("{}"))
 	}
-	there, place := &Matches{}, v.finder(patch)
+	existing, indexOf := &Matches{}, v.finder(patch)
 	var changes []Value
 	var added []byte
 	patch.Each(func(_ int, name []byte, change Value) bool {
-		if i := place(name); i >= 0 {
-			there.places = append(there.places, int32(i))
-			there.ends = append(there.ends, len(there.places))
+		if i := indexOf(name); i >= 0 {
+			existing.indexes = append(existing.indexes, int32(i))
+			existing.ends = append(existing.ends, len(existing.indexes))
 			changes = append(changes, change)
 		} else if change.Type() != Null {
 			if len(added) > 0 {
@@ -94,10 +92,10 @@ func (d *Doc) Merge(v, patch Value) Value {
 		return true
 	})
 	if len(changes) > 0 {
-		e := editor{matches: there, owner: d.owner, edit: func(i int, old Value) (Value, bool) {
+		e := editor{matches: existing, owner: d.owner, edit: func(i int, old Value) (Value, bool) {
 			return d.Merge(old, changes[i]), changes[i].Type() != Null
 		}}
-		v, _ = e.value(v, there.sorted(), 0)
+		v, _ = e.value(v, existing.sorted(), 0)
 	}
 	if len(added) > 0 {
 		n := v.Len()
@@ -106,23 +104,23 @@ func (d *Doc) Merge(v, patch Value) Value {
 	return v
 }
 
-// finder returns a function that finds the place of a member of v by its name, -1 if there is
-// none, for as many names as other has.
+// finder returns a function that maps a key to its member index in v, or -1. It builds a hash index
+// only if both v and other, which supplies the keys, are large.
 func (v Value) finder(other Value) func(name []byte) int {
-	const few = 1 << 10 // bytes of an object that is read each time
-	if min(v.Size(), other.Size()) < few {
+	const minIndexedBytes = 1 << 10 // smaller objects use a linear scan per lookup
+	if min(v.Size(), other.Size()) < minIndexedBytes {
 		return func(name []byte) int {
 			i, _ := v.Member(name)
 			return i
 		}
 	}
-	places := make(map[string]int, v.Len())
+	indexes := make(map[string]int, v.Len())
 	v.Each(func(i int, name []byte, _ Value) bool {
-		places[string(name)] = i
+		indexes[string(name)] = i
 		return true
 	})
 	return func(name []byte) int {
-		if i, there := places[string(name)]; there {
+		if i, existing := indexes[string(name)]; existing {
 			return i
 		}
 		return -1

@@ -2,23 +2,23 @@ package json
 
 import "bytes"
 
-// term is a part of a filter, or of a query that calculates: a literal, a path, or an operator
-// or a function with what it is applied to.
+// term is an AST node of a filter or expression query: a literal, a path, or an operator or function
+// with its arguments.
 type term struct {
-	op       string // "": a literal or a path; "f()": a function
+	op       string // operator; "name()" for a function; "" for a literal or path
 	args     []term
 	literal  Value
 	path     []step
 	isPath   bool
-	fromRoot bool        // the path begins at "$", not at "@"
-	static   bool        // the path has one match at most
-	pattern  *expression // what strings are searched for, if it is a literal
+	fromRoot bool   // the path begins at "$", not at "@"
+	static   bool   // the path has one match at most
+	pattern  *regex // precompiled if the pattern argument is a literal
 }
 
-// operatorsMax is how many operators and functions a path may have that calculate.
-const operatorsMax = 1000
+// maxOperators limits the arithmetic operators and function calls in a path.
+const maxOperators = 1000
 
-// levels are the operators between two terms, those that bind weakest first.
+// levels lists the binary operators from lowest to highest precedence.
 var levels = [...][]string{
 	{"||"},
 	{"&&"},
@@ -27,8 +27,8 @@ var levels = [...][]string{
 	{"*", "/", "%"},
 }
 
-// comparing is the level of what gives true or false for two values.
-const comparing = 2
+// comparisonLevel is the index of the comparison operators in levels.
+const comparisonLevel = 2
 
 // filter reads the condition of [?( … )].
 func (s *pathScanner) filter() (*term, error) {
@@ -41,7 +41,7 @@ func (s *pathScanner) filter() (*term, error) {
 	return &t, s.needCondition(&t)
 }
 
-// calculation reads a whole text as an expression.
+// calculation parses the entire input as an expression.
 func (s *pathScanner) calculation() (t term, failed *PathError) {
 	t, err := s.expression()
 	if err == nil {
@@ -56,7 +56,7 @@ func (s *pathScanner) calculation() (t term, failed *PathError) {
 	return t, nil
 }
 
-// needCondition returns an error for a literal, which says nothing about a value.
+// needCondition returns an error if t is a bare literal, which is not a valid condition.
 func (s *pathScanner) needCondition(t *term) error {
 	if t.op == "" && !t.isPath {
 		return s.fail("expected a comparison")
@@ -65,39 +65,39 @@ func (s *pathScanner) needCondition(t *term) error {
 }
 
 func (s *pathScanner) expression() (term, error) {
-	if s.depth == filterDepthMax {
-		return term{}, s.fail("too many filters in each other")
+	if s.depth == maxFilterDepth {
+		return term{}, s.fail("filters are nested too deeply")
 	}
 	s.depth++
 	defer func() { s.depth-- }()
 	return s.level(0)
 }
 
-// level reads terms with the operators of a level between them, or of those that bind more.
+// level parses an expression whose operators have precedence n or higher.
 func (s *pathScanner) level(n int) (term, error) {
 	if n == len(levels) {
 		return s.signed()
 	}
 	not := false
-	for s.space(); n == comparing && s.take("!"); s.space() {
+	for s.space(); n == comparisonLevel && s.take("!"); s.space() {
 		not = !not
 	}
 	left, err := s.level(n + 1)
 	for op := s.operator(n, err); op != ""; op = s.operator(n, err) {
-		if n < comparing {
+		if n < comparisonLevel {
 			err = s.needCondition(&left)
 		}
 		var right term
 		if err == nil {
 			right, err = s.level(n + 1)
 		}
-		if err == nil && n < comparing {
+		if err == nil && n < comparisonLevel {
 			err = s.needCondition(&right)
 		}
 		if err == nil {
 			left, err = s.join(op, left, right, n)
 		}
-		if n == comparing {
+		if n == comparisonLevel {
 			break
 		}
 	}
@@ -108,7 +108,8 @@ func (s *pathScanner) level(n int) (term, error) {
 	return left, err
 }
 
-// operator takes an operator of a level; "" if none comes next, or after an error.
+// operator consumes an operator of the given precedence level. It returns "" if there is none or err is
+// non-nil.
 func (s *pathScanner) operator(level int, err error) string {
 	if err != nil {
 		return ""
@@ -122,15 +123,15 @@ func (s *pathScanner) operator(level int, err error) string {
 		if op[0] < 'a' || op[0] > 'z' || !unquoted[s.peek()] {
 			return op
 		}
-		s.at = from // a longer word
+		s.at = from // only a prefix of a longer word
 	}
 	return ""
 }
 
-// join makes one term of two.
+// join builds the AST node for a binary operator.
 func (s *pathScanner) join(op string, left, right term, level int) (term, error) {
 	switch {
-	case level < comparing && left.op == op:
+	case level < comparisonLevel && left.op == op:
 		left.args = append(left.args, right)
 		return left, nil
 	case op == "size":
@@ -142,32 +143,32 @@ func (s *pathScanner) join(op string, left, right term, level int) (term, error)
 	if op == "=~" {
 		return t, s.compile(&t, "", "")
 	}
-	if level > comparing {
+	if level > comparisonLevel {
 		return t, s.count()
 	}
 	return t, nil
 }
 
 func (s *pathScanner) count() error {
-	if s.operators++; s.operators > operatorsMax {
-		return s.fail("more than %d operators and functions", operatorsMax)
+	if s.operators++; s.operators > maxOperators {
+		return s.fail("more than %d operators and functions", maxOperators)
 	}
 	return nil
 }
 
-// compile reads the regular expression that t searches for, if it is a literal.
-func (s *pathScanner) compile(t *term, before, behind string) error {
+// compile precompiles t's pattern argument if it is a string literal.
+func (s *pathScanner) compile(t *term, prefix, suffix string) error {
 	if len(t.args) != 2 || t.args[1].op != "" || t.args[1].isPath || t.args[1].literal.Type() != String {
 		return nil
 	}
-	e := expressionOf(t.args[1].literal, before, behind)
-	if t.pattern = &e; e.states > patternStatesMax {
+	e := compileRegex(t.args[1].literal, prefix, suffix)
+	if t.pattern = &e; e.states > maxPatternStates {
 		return s.fail("the regular expression is too large")
 	}
 	return nil
 }
 
-// signed reads an operand with what stands before and behind it: signs and methods.
+// signed parses an operand with its unary signs and trailing method calls.
 func (s *pathScanner) signed() (term, error) {
 	sign := ""
 	for s.space(); s.peek() == '+' || s.peek() == '-' && !s.digitNext(); s.space() {
@@ -206,13 +207,13 @@ func (s *pathScanner) digitNext() bool {
 	return s.at+1 < len(s.text) && '0' <= s.text[s.at+1] && s.text[s.at+1] <= '9'
 }
 
-// function takes the name of a function and the parenthesis behind it; "" if none comes next.
+// function consumes a known function name and its opening parenthesis. It returns "" if there is none.
 func (s *pathScanner) function() string {
 	end := s.at
 	for end < len(s.text) && 'a' <= s.text[end] && s.text[end] <= 'z' {
 		end++
 	}
-	name := string(s.text[s.at:min(end, s.at+functionNameMax+1)])
+	name := string(s.text[s.at:min(end, s.at+maxFunctionName+1)])
 	if _, known := functions[name]; !known || end == len(s.text) || s.text[end] != '(' {
 		return ""
 	}
@@ -220,7 +221,7 @@ func (s *pathScanner) function() string {
 	return name
 }
 
-// call reads the arguments of a function, behind those that it has already.
+// call parses a function's arguments. args holds the receiver of a method call, if any.
 func (s *pathScanner) call(name string, args ...term) (term, error) {
 	if s.space(); !s.take(")") {
 		if err := s.list(func() error {
@@ -300,7 +301,7 @@ func (s *pathScanner) container() (term, error) {
 	return s.literal(from, text)
 }
 
-// literal is the value that text says, which begins at from.
+// literal parses text as a JSON literal. from is its offset, for error reporting.
 func (s *pathScanner) literal(from int, text []byte) (term, error) {
 	value, err := Append(nil, text)
 	if err != nil {

@@ -8,90 +8,88 @@ import (
 )
 
 const (
-	// TextMax is up to how many bytes a document is one text. A larger array or object has
-	// a node, also within a document.
+	// TextMax is the maximum size in bytes of an array or object stored as flat text. A larger one
+	// becomes a tree node, at any nesting level.
 	TextMax = 8 << 10
 
-	// pieceAim is how large the pieces of a node become when it is cut. They may grow to
-	// TextMax.
-	pieceAim = TextMax / 2
+	// targetChunkBytes is the chunk size used when splitting. Chunks may then grow to TextMax.
+	targetChunkBytes = TextMax / 2
 )
 
-// owner tells who may change a node in place: only a document that has the same one.
+// owner is a copy-on-write token. A document may modify in place only the nodes that carry its token.
 type owner struct{ _ byte }
 
-// node is a large array or object, cut into pieces.
+// node is a large array or object, split into chunks.
 type node struct {
-	owner  *owner
-	kind   Type // Array or Object
-	len    int  // members
-	size   int  // bytes of the text, brackets included
-	own    int  // those of them that are not in nodes below
-	pieces []piece
+	owner   *owner
+	kind    Type // Array or Object
+	len     int  // number of members
+	size    int  // bytes of the text, brackets included
+	ownSize int  // bytes of text excluding child nodes
+	chunks  []chunk
 }
 
-// piece is a run of members, or a single one that has a node of its own. Its text never
-// changes: it is replaced.
-type piece struct {
-	members []byte // with commas between; of a child: its name and the colon
+// chunk is a run of members as text, or a single large member with a child node. Its text is immutable;
+// updates replace it.
+type chunk struct {
+	members []byte // comma-separated members; with a child, only the key and colon
 	child   *node
 	len     int
-	// marks are sorted hashes of the names, so that a member of a large object is found
-	// without reading all names.
-	marks []uint16
+	// keyHashes holds the sorted hashes of the object keys, so that a lookup can skip most chunks.
+	keyHashes []uint16
 }
 
-func (p *piece) size() int {
+func (p *chunk) size() int {
 	if p.child != nil {
 		return len(p.members) + p.child.size
 	}
 	return len(p.members)
 }
 
-// whole is the value of a text that may be large.
-func whole(text []byte, o *owner) Value {
+// buildValue returns the Value for text, building a tree if it is a large container.
+func buildValue(text []byte, o *owner) Value {
 	if len(text) <= TextMax || text[0] != '{' && text[0] != '[' {
 		return Text(text)
 	}
 	n := &node{owner: o, kind: Text(text).Type()}
-	n.pieces = cut(nil, text[1:len(text)-1], n.kind == Object, o)
+	n.chunks = splitChunks(nil, text[1:len(text)-1], n.kind == Object, o)
 	n.measure()
 	return Value{node: n}
 }
 
-// measure counts anew what the pieces hold.
+// measure recomputes the node's cached sizes from its chunks.
 func (n *node) measure() {
-	n.len, n.size, n.own = 0, 2+max(len(n.pieces)-1, 0), len(n.pieces)
-	for i := range n.pieces {
-		n.len += n.pieces[i].len
-		n.size += n.pieces[i].size()
-		n.own += len(n.pieces[i].members)
+	n.len, n.size, n.ownSize = 0, 2+max(len(n.chunks)-1, 0), len(n.chunks)
+	for i := range n.chunks {
+		n.len += n.chunks[i].len
+		n.size += n.chunks[i].size()
+		n.ownSize += len(n.chunks[i].members)
 	}
 }
 
-// cut appends the pieces of members, whose text it copies.
-func cut(pieces []piece, members []byte, named bool, o *owner) []piece {
+// splitChunks copies members into new chunks and appends them to chunks.
+func splitChunks(chunks []chunk, members []byte, isObject bool, o *owner) []chunk {
 	begin, run := 0, 0
 	flush := func(end int) {
 		if run > 0 {
-			pieces = append(pieces, newPiece(members[begin:end-1], run, named))
+			chunks = append(chunks, newChunk(members[begin:end-1], run, isObject))
 		}
 		run = 0
 	}
 	for i := 0; i < len(members); {
 		value := i
-		if named {
+		if isObject {
 			value = skipString(members, i) + 1
 		}
 		end := skip(members, value)
-		if v := whole(members[value:end], o); v.node != nil {
+		if v := buildValue(members[value:end], o); v.node != nil {
 			flush(i)
-			pieces = append(pieces, childPiece(members[i:value], v.node))
+			chunks = append(chunks, childChunk(members[i:value], v.node))
 			i = end + 1
 			begin = i
 			continue
 		}
-		if run > 0 && end-begin > pieceAim {
+		if run > 0 && end-begin > targetChunkBytes {
 			flush(i)
 			begin = i
 		}
@@ -99,34 +97,34 @@ func cut(pieces []piece, members []byte, named bool, o *owner) []piece {
 		i = end + 1
 	}
 	flush(len(members) + 1)
-	return pieces
+	return chunks
 }
 
-func newPiece(members []byte, n int, named bool) piece {
-	p := piece{members: bytes.Clone(members), len: n}
-	if !named {
+func newChunk(members []byte, n int, isObject bool) chunk {
+	p := chunk{members: bytes.Clone(members), len: n}
+	if !isObject {
 		return p
 	}
-	p.marks = make([]uint16, 0, n)
+	p.keyHashes = make([]uint16, 0, n)
 	eachIn(members, true, 0, func(_ int, name []byte, _ Value) bool {
-		p.marks = append(p.marks, mark(name))
+		p.keyHashes = append(p.keyHashes, keyHash(name))
 		return true
 	})
-	slices.Sort(p.marks)
+	slices.Sort(p.keyHashes)
 	return p
 }
 
-// childPiece is the piece of one large member; name comes with its colon, and is empty in
-// an array.
-func childPiece(name []byte, child *node) piece {
-	p := piece{members: bytes.Clone(name), child: child, len: 1}
+// childChunk returns the chunk for one large member. name is its quoted key and colon, or empty in an
+// array.
+func childChunk(name []byte, child *node) chunk {
+	p := chunk{members: bytes.Clone(name), child: child, len: 1}
 	if len(name) > 0 {
-		p.marks = []uint16{mark(name[:len(name)-1])}
+		p.keyHashes = []uint16{keyHash(name[:len(name)-1])}
 	}
 	return p
 }
 
-func mark(name []byte) uint16 { return uint16(maphash.Bytes(seed, name)) }
+func keyHash(name []byte) uint16 { return uint16(maphash.Bytes(seed, name)) }
 
 func (n *node) appendTo(dst []byte) []byte {
 	open, end := byte('['), byte(']')
@@ -134,12 +132,12 @@ func (n *node) appendTo(dst []byte) []byte {
 		open, end = '{', '}'
 	}
 	dst = append(slices.Grow(dst, n.size), open)
-	for i := range n.pieces {
+	for i := range n.chunks {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		dst = append(dst, n.pieces[i].members...)
-		if c := n.pieces[i].child; c != nil {
+		dst = append(dst, n.chunks[i].members...)
+		if c := n.chunks[i].child; c != nil {
 			dst = c.appendTo(dst)
 		}
 	}
@@ -148,8 +146,8 @@ func (n *node) appendTo(dst []byte) []byte {
 
 func (n *node) each(visit func(i int, name []byte, v Value) bool) bool {
 	first := 0
-	for i := range n.pieces {
-		p := &n.pieces[i]
+	for i := range n.chunks {
+		p := &n.chunks[i]
 		if p.child != nil {
 			if !visit(first, p.name(), Value{node: p.child}) {
 				return false
@@ -162,8 +160,8 @@ func (n *node) each(visit func(i int, name []byte, v Value) bool) bool {
 	return true
 }
 
-// name is that of a child, with its quotes; nil in an array.
-func (p *piece) name() []byte {
+// name returns the quoted key of the child node, or nil in an array.
+func (p *chunk) name() []byte {
 	if len(p.members) == 0 {
 		return nil
 	}
@@ -171,32 +169,33 @@ func (p *piece) name() []byte {
 }
 
 func (n *node) at(i int) (Value, bool) {
-	k, first := n.pieceOf(i)
-	if k == len(n.pieces) {
+	k, first := n.chunkOf(i)
+	if k == len(n.chunks) {
 		return Value{}, false
 	}
-	if p := &n.pieces[k]; p.child == nil {
+	if p := &n.chunks[k]; p.child == nil {
 		return elementAt(p.members, i-first)
 	}
-	return Value{node: n.pieces[k].child}, true
+	return Value{node: n.chunks[k].child}, true
 }
 
-// pieceOf returns which piece has member i, and the number of that piece's first member.
-func (n *node) pieceOf(i int) (piece, first int) {
-	for k := range n.pieces {
-		if i < first+n.pieces[k].len {
+// chunkOf returns the index of the chunk that holds member i, and the index of that chunk's first
+// member.
+func (n *node) chunkOf(i int) (index, first int) {
+	for k := range n.chunks {
+		if i < first+n.chunks[k].len {
 			return k, first
 		}
-		first += n.pieces[k].len
+		first += n.chunks[k].len
 	}
-	return len(n.pieces), first
+	return len(n.chunks), first
 }
 
 func (n *node) member(name []byte) (int, Value) {
-	m, first := mark(name), 0
-	for i := range n.pieces {
-		p := &n.pieces[i]
-		if _, may := slices.BinarySearch(p.marks, m); may {
+	m, first := keyHash(name), 0
+	for i := range n.chunks {
+		p := &n.chunks[i]
+		if _, candidate := slices.BinarySearch(p.keyHashes, m); candidate {
 			if p.child != nil && bytes.Equal(p.name(), name) {
 				return first, Value{node: p.child}
 			}
@@ -211,12 +210,12 @@ func (n *node) member(name []byte) (int, Value) {
 	return -1, Value{}
 }
 
-// memory returns the bytes the node takes, all below it included.
+// memory returns the size of the subtree in bytes.
 func (n *node) memory() int64 {
-	total := int64(unsafe.Sizeof(*n)) + int64(cap(n.pieces))*int64(unsafe.Sizeof(piece{}))
-	for i := range n.pieces {
-		p := &n.pieces[i]
-		total += int64(cap(p.members)) + int64(cap(p.marks))*2
+	total := int64(unsafe.Sizeof(*n)) + int64(cap(n.chunks))*int64(unsafe.Sizeof(chunk{}))
+	for i := range n.chunks {
+		p := &n.chunks[i]
+		total += int64(cap(p.members)) + int64(cap(p.keyHashes))*2
 		if p.child != nil {
 			total += p.child.memory()
 		}
@@ -224,51 +223,51 @@ func (n *node) memory() int64 {
 	return total
 }
 
-// mutable returns the node, or a copy if another document has it, too.
+// mutable returns n if o owns it, and otherwise a copy owned by o.
 func (n *node) mutable(o *owner) *node {
 	if n.owner == o {
 		return n
 	}
 	c := *n
-	c.owner, c.pieces = o, slices.Clone(n.pieces)
+	c.owner, c.chunks = o, slices.Clone(n.chunks)
 	return &c
 }
 
-// settle puts the node in order after a change, and returns it as a value: one text, if it
-// has become small.
-func (n *node) settle() Value {
+// normalize updates n after an edit and returns its Value. It flattens a node that has become small and
+// coalesces fragmented chunks.
+func (n *node) normalize() Value {
 	n.measure()
-	if n.size <= pieceAim {
+	if n.size <= targetChunkBytes {
 		return Text(n.appendTo(nil))
 	}
-	if len(n.pieces) >= 8 && n.size/len(n.pieces) < pieceAim/8 {
-		n.join()
+	if len(n.chunks) >= 8 && n.size/len(n.chunks) < targetChunkBytes/8 {
+		n.coalesce()
 	}
 	return Value{node: n}
 }
 
-// join makes one piece of several small ones.
-func (n *node) join() {
-	joined := n.pieces[:0:0]
-	for i := 0; i < len(n.pieces); {
-		members, count := n.pieces[i].members, n.pieces[i].len
+// coalesce merges adjacent small chunks.
+func (n *node) coalesce() {
+	joined := n.chunks[:0:0]
+	for i := 0; i < len(n.chunks); {
+		members, count := n.chunks[i].members, n.chunks[i].len
 		k := i + 1
-		for ; n.pieces[i].child == nil && k < len(n.pieces) && n.pieces[k].child == nil &&
-			len(members)+n.pieces[k].size() < pieceAim; k++ {
-			members = joinMembers(members, n.pieces[k].members)
-			count += n.pieces[k].len
+		for ; n.chunks[i].child == nil && k < len(n.chunks) && n.chunks[k].child == nil &&
+			len(members)+n.chunks[k].size() < targetChunkBytes; k++ {
+			members = joinMembers(members, n.chunks[k].members)
+			count += n.chunks[k].len
 		}
 		if k == i+1 {
-			joined = append(joined, n.pieces[i])
+			joined = append(joined, n.chunks[i])
 		} else {
-			joined = append(joined, newPiece(members, count, n.kind == Object))
+			joined = append(joined, newChunk(members, count, n.kind == Object))
 		}
 		i = k
 	}
-	n.pieces = joined
+	n.chunks = joined
 }
 
-// joinMembers puts runs of members behind each other, each of which may be empty.
+// joinMembers joins the non-empty member lists with commas.
 func joinMembers(runs ...[]byte) []byte {
 	return bytes.Join(slices.DeleteFunc(runs, func(r []byte) bool { return len(r) == 0 }), []byte{','})
 }

@@ -11,14 +11,14 @@ import (
 // Value is a JSON value: a document, or a part of one. It is valid until the document
 // changes.
 type Value struct {
-	text []byte // unless node is set
+	text []byte // canonical JSON; unused if node is set
 	node *node  // a large array or object
 }
 
-// Text is the value that text says, which [Append] has written.
+// Text wraps the canonical JSON text produced by [Append] in a Value.
 func Text(text []byte) Value { return Value{text: text} }
 
-// Type is what a value is.
+// Type is the type of a JSON value.
 type Type byte
 
 // The types of values. A number without a fraction and an exponent is an Integer.
@@ -32,12 +32,12 @@ const (
 	Object
 )
 
-// String returns the word that JSON.TYPE answers.
+// String returns the name that JSON.TYPE reports.
 func (t Type) String() string {
 	return [...]string{"null", "boolean", "integer", "number", "string", "array", "object"}[t]
 }
 
-// Type returns what v is.
+// Type returns the type of v.
 func (v Value) Type() Type {
 	if v.node != nil {
 		return v.node.kind
@@ -73,10 +73,10 @@ func (v Value) Size() int {
 	return len(v.text)
 }
 
-// ownSize is Size without the members that have nodes of their own.
+// ownSize is like Size but excludes child nodes.
 func (v Value) ownSize() int {
 	if v.node != nil {
-		return v.node.own
+		return v.node.ownSize
 	}
 	return len(v.text)
 }
@@ -100,8 +100,8 @@ func (v Value) Len() int {
 // members is the text between the brackets.
 func (v Value) members() []byte { return v.text[1 : len(v.text)-1] }
 
-// Each visits the elements of an array, or the members of an object, whose names come with
-// their quotes, until visit returns false. It reports whether it came to the end.
+// Each calls visit for each array element or object member until it returns false, and reports whether
+// the iteration completed. name is the quoted key, or nil in an array.
 func (v Value) Each(visit func(i int, name []byte, v Value) bool) bool {
 	if v.node != nil {
 		return v.node.each(visit)
@@ -109,7 +109,7 @@ func (v Value) Each(visit func(i int, name []byte, v Value) bool) bool {
 	return eachIn(v.members(), v.text[0] == '{', 0, visit)
 }
 
-// At returns element i of an array, from zero, if there is one.
+// At returns element i of an array, or false if i is out of range.
 func (v Value) At(i int) (Value, bool) {
 	if v.node != nil {
 		return v.node.at(i)
@@ -117,8 +117,8 @@ func (v Value) At(i int) (Value, bool) {
 	return elementAt(v.members(), i)
 }
 
-// Member returns the member of an object with a name, which comes with its quotes, and its
-// place; -1 if there is none.
+// Member returns the index and value of the object member with the quoted key name. The index is -1 if
+// it is missing.
 func (v Value) Member(name []byte) (int, Value) {
 	if v.node != nil {
 		return v.node.member(name)
@@ -129,13 +129,13 @@ func (v Value) Member(name []byte) (int, Value) {
 // IsTrue reports whether v is true.
 func (v Value) IsTrue() bool { return v.node == nil && v.text[0] == 't' }
 
-// Float returns a number.
+// Float returns the number v as a float64.
 func (v Value) Float() float64 {
 	f, _ := strconv.ParseFloat(string(v.text), 64)
 	return f
 }
 
-// AppendString appends a string as it is, without quotes and escapes.
+// AppendString appends the unquoted, unescaped contents of the string v.
 func (v Value) AppendString(dst []byte) []byte { return unquote(dst, v.text) }
 
 // StringLen returns the number of bytes that AppendString appends.
@@ -153,7 +153,7 @@ func (v Value) StringLen() int {
 	return n
 }
 
-// Quote appends s as the text of a string. What is no UTF-8 becomes the character for that.
+// Quote appends s as a canonical JSON string, replacing invalid UTF-8 with U+FFFD.
 func Quote(dst, s []byte) []byte {
 	dst = append(slices.Grow(dst, len(s)+2), '"')
 	for len(s) > 0 {
@@ -170,7 +170,7 @@ func Quote(dst, s []byte) []byte {
 	return append(dst, '"')
 }
 
-// unquote appends what a string says.
+// unquote appends the decoded contents of a canonical JSON string.
 func unquote(dst, text []byte) []byte {
 	inner := text[1 : len(text)-1]
 	for {
@@ -193,12 +193,11 @@ func unquote(dst, text []byte) []byte {
 	}
 }
 
-// Equal reports whether two values are the same: members of objects in any order, and 3 is
-// not 3.0.
-func Equal(a, b Value) bool { return alike(a, b, false) }
+// Equal reports whether a and b are deeply equal. Key order is ignored, but 3 does not equal 3.0.
+func Equal(a, b Value) bool { return deepEqual(a, b, false) }
 
-// alike is Equal; with numbers, 3 is 3.0.
-func alike(a, b Value, numbers bool) bool {
+// deepEqual implements Equal. If numbers is set, integers and floats are compared by value.
+func deepEqual(a, b Value, numbers bool) bool {
 	t := a.Type()
 	if numbers && isNumber(t) && isNumber(b.Type()) {
 		return compareNumbers(a, b) == 0
@@ -218,14 +217,14 @@ func alike(a, b Value, numbers bool) bool {
 	if t == Object {
 		return a.Each(func(_ int, name []byte, v Value) bool {
 			i, other := b.Member(name)
-			return i >= 0 && alike(v, other, numbers)
+			return i >= 0 && deepEqual(v, other, numbers)
 		})
 	}
 	next := b.elements()
-	return a.Each(func(_ int, _ []byte, v Value) bool { return alike(v, next(), numbers) })
+	return a.Each(func(_ int, _ []byte, v Value) bool { return deepEqual(v, next(), numbers) })
 }
 
-// elements returns a function that returns one element after the other.
+// elements returns a pull iterator over the elements of an array.
 func (v Value) elements() func() Value {
 	all := make([]Value, 0, v.Len())
 	v.Each(func(_ int, _ []byte, e Value) bool {
@@ -239,11 +238,11 @@ func (v Value) elements() func() Value {
 	}
 }
 
-// wholeMax is beyond which a float may stand for several integers.
-const wholeMax = 1 << 53
+// maxExactInt is the magnitude above which float64 cannot represent every integer.
+const maxExactInt = 1 << 53
 
-// compare says how two values of one type are ordered, where an integer equals the same
-// float, and whether they can be compared at all.
+// compare orders two numbers, or two other scalars of the same type. It returns false if the values are
+// not comparable.
 func compare(a, b Value) (int, bool) {
 	ta, tb := a.Type(), b.Type()
 	switch {
@@ -263,7 +262,7 @@ func isNumber(t Type) bool { return t == Integer || t == Number }
 
 func compareNumbers(a, b Value) int {
 	x, y := a.Float(), b.Float()
-	if x == y && math.Abs(x) >= wholeMax && a.Type() == Integer && b.Type() == Integer {
+	if x == y && math.Abs(x) >= maxExactInt && a.Type() == Integer && b.Type() == Integer {
 		return compareDigits(a.text, b.text)
 	}
 	switch {
@@ -275,7 +274,7 @@ func compareNumbers(a, b Value) int {
 	return 0
 }
 
-// compareDigits compares two large integers of one sign.
+// compareDigits compares the decimal text of two integers with the same sign.
 func compareDigits(a, b []byte) int {
 	sign := 1
 	if a[0] == '-' {

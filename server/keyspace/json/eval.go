@@ -5,7 +5,7 @@ import (
 	"strconv"
 )
 
-// functions are those that queries can call, with how many arguments they take.
+// functions maps each query function to its minimum and maximum number of arguments.
 var functions = map[string][2]int{
 	"length": {1, 1}, "count": {1, 1}, "value": {1, 1}, "keys": {1, 1},
 	"match": {2, 2}, "search": {2, 2}, "concat": {1, math.MaxInt},
@@ -14,12 +14,13 @@ var functions = map[string][2]int{
 	"min": {1, 1}, "max": {1, 1}, "avg": {1, 1}, "sum": {1, 1}, "stddev": {1, 1},
 }
 
-// functionNameMax is how long their names are.
-const functionNameMax = len("ceiling")
+// maxFunctionName is the length of the longest function name.
+const maxFunctionName = len("ceiling")
 
-// calculate visits the result of a query. Names and extended lists come one by one.
-func (w *walker) calculate(t *term) {
-	result, ok := w.value(t, w.root)
+// evalQuery evaluates an expression query and visits its result. The results of ~, keys() and append()
+// are visited element by element.
+func (w *walker) evalQuery(t *term) {
+	result, ok := w.eval(t, w.root)
 	switch {
 	case !ok:
 	case t.isList():
@@ -29,16 +30,16 @@ func (w *walker) calculate(t *term) {
 	}
 }
 
-// isList reports whether t makes several values, which value returns as an array.
+// isList reports whether t yields multiple values, which eval returns as an array.
 func (t *term) isList() bool { return t.op == "~" || t.op == "keys()" || t.op == "append()" }
 
-// value returns what t is for v. There is none if a path has no match or several, and if something
-// cannot be calculated: that is no error, and no condition holds for it.
-func (w *walker) value(t *term, v Value) (Value, bool) {
+// eval evaluates t with v as the current node. It returns false if the result is undefined, for example
+// if a path does not have exactly one match. That is not an error, but makes a condition false.
+func (w *walker) eval(t *term, v Value) (Value, bool) {
 	if t.isPath {
-		return w.match(t, v)
+		return w.singleMatch(t, v)
 	}
-	if w.work -= visitWork; w.work < 0 {
+	if w.budget -= visitWork; w.budget < 0 {
 		return Value{}, false
 	}
 	switch t.op {
@@ -51,8 +52,8 @@ func (w *walker) value(t *term, v Value) (Value, bool) {
 	case "~", "keys()":
 		return w.keys(&t.args[0], v), len(t.args) == 1
 	}
-	if t.isTest() && t.op[len(t.op)-1] != ')' {
-		return boolean(w.holds(t, v)), true
+	if t.isBoolean() && t.op[len(t.op)-1] != ')' {
+		return boolean(w.evalCondition(t, v)), true
 	}
 	if limits := functions[t.op[:len(t.op)-2]]; len(t.args) < limits[0] || len(t.args) > limits[1] {
 		return Value{}, false
@@ -60,13 +61,13 @@ func (w *walker) value(t *term, v Value) (Value, bool) {
 	return w.call(t, v)
 }
 
-// match returns the only match of a path.
-func (w *walker) match(t *term, v Value) (result Value, ok bool) {
+// singleMatch returns the match of path t, or false unless there is exactly one.
+func (w *walker) singleMatch(t *term, v Value) (result Value, ok bool) {
 	if t.fromRoot {
 		v = w.root
 	}
 	if t.static {
-		w.work -= min(v.ownSize(), TextMax)
+		w.budget -= min(v.ownSize(), TextMax)
 		return follow(v, t.path)
 	}
 	n := 0
@@ -89,7 +90,7 @@ func float(f float64) (Value, bool) {
 	return Text(AppendFloat(nil, f)), true
 }
 
-// int64Of returns an integer that fits.
+// int64Of returns v as an int64, or false if it is not an integer in that range.
 func (v Value) int64Of() (int64, bool) {
 	if v.Type() != Integer {
 		return 0, false
@@ -99,15 +100,15 @@ func (v Value) int64Of() (int64, bool) {
 }
 
 func (w *walker) arithmetic(t *term, v Value) (Value, bool) {
-	a, ok := w.value(&t.args[0], v)
-	b, ok2 := w.value(&t.args[1], v)
+	a, ok := w.eval(&t.args[0], v)
+	b, ok2 := w.eval(&t.args[1], v)
 	if !ok || !ok2 || !isNumber(a.Type()) || !isNumber(b.Type()) {
 		return Value{}, false
 	}
-	n, whole := a.int64Of()
-	m, whole2 := b.int64Of()
-	if whole && whole2 && t.op != "/" {
-		if result, ok := wholeResult(t.op, n, m); ok {
+	n, isInt := a.int64Of()
+	m, isInt2 := b.int64Of()
+	if isInt && isInt2 && t.op != "/" {
+		if result, ok := checkedIntOp(t.op, n, m); ok {
 			return integer(result)
 		}
 	}
@@ -125,8 +126,8 @@ func (w *walker) arithmetic(t *term, v Value) (Value, bool) {
 	return float(math.Mod(x, y))
 }
 
-// wholeResult calculates with integers; false if the result does not fit.
-func wholeResult(op string, a, b int64) (int64, bool) {
+// checkedIntOp applies op to two integers. It returns false on overflow or modulo by zero.
+func checkedIntOp(op string, a, b int64) (int64, bool) {
 	switch op {
 	case "+":
 		return a + b, (a+b > a) == (b > 0)
@@ -143,37 +144,37 @@ func wholeResult(op string, a, b int64) (int64, bool) {
 }
 
 func (w *walker) signed(t *term, v Value) (Value, bool) {
-	a, ok := w.value(&t.args[0], v)
+	a, ok := w.eval(&t.args[0], v)
 	if !ok || !isNumber(a.Type()) || t.op == "pos" {
 		return a, ok && isNumber(a.Type())
 	}
-	if n, whole := a.int64Of(); whole && n != math.MinInt64 {
+	if n, isInt := a.int64Of(); isInt && n != math.MinInt64 {
 		return integer(-n)
 	}
 	return float(-a.Float())
 }
 
-// keys returns an array of the names of all objects that t finds.
+// keys returns an array of the keys of all objects that t matches.
 func (w *walker) keys(t *term, v Value) Value {
 	names := []byte{'['}
 	w.eachOf(t, v, func(object Value) bool {
 		if object.Type() == Object {
 			object.Each(func(_ int, name []byte, _ Value) bool {
 				names = w.appendElement(names, Text(name))
-				return w.work >= 0
+				return w.budget >= 0
 			})
 		}
-		return w.work >= 0
+		return w.budget >= 0
 	})
 	return Text(append(names, ']'))
 }
 
-// appendElement appends an element to an array without its end.
+// appendElement appends v to the text of an unterminated array and charges the work budget.
 func (w *walker) appendElement(array []byte, v Value) []byte {
-	if w.work -= v.Size() + visitWork; len(array)+v.Size() > TextLimit {
-		w.work = -1
+	if w.budget -= v.Size() + visitWork; len(array)+v.Size() > TextLimit {
+		w.budget = -1
 	}
-	if w.work < 0 {
+	if w.budget < 0 {
 		return array
 	}
 	if len(array) > 1 {
@@ -182,10 +183,10 @@ func (w *walker) appendElement(array []byte, v Value) []byte {
 	return v.AppendTo(array)
 }
 
-// list returns the array that t finds. Several matches are the elements of one.
+// list evaluates t as an array. Multiple path matches are collected into one.
 func (w *walker) list(t *term, v Value) (Value, bool) {
 	if !t.isPath || t.static {
-		array, ok := w.value(t, v)
+		array, ok := w.eval(t, v)
 		return array, ok && array.Type() == Array
 	}
 	array, n, last := []byte{'['}, 0, Value{}
@@ -193,7 +194,7 @@ func (w *walker) list(t *term, v Value) (Value, bool) {
 		array = w.appendElement(array, match)
 		last = match
 		n++
-		return w.work >= 0
+		return w.budget >= 0
 	})
 	if n == 1 && last.Type() == Array {
 		return last, true
@@ -206,18 +207,18 @@ func (w *walker) call(t *term, v Value) (Value, bool) {
 	case "count()":
 		return w.count(&t.args[0], v)
 	case "value()":
-		return w.value(&t.args[0], v)
+		return w.eval(&t.args[0], v)
 	case "match()", "search()", "concat()":
 		return w.callOnStrings(t, v)
 	case "length()":
-		a, ok := w.value(&t.args[0], v)
+		a, ok := w.eval(&t.args[0], v)
 		if !ok {
 			return a, false
 		}
 		n, ok := sizeOf(a)
 		return Text(strconv.AppendInt(nil, int64(n), 10)), ok
 	case "abs()", "ceiling()", "floor()":
-		a, ok := w.value(&t.args[0], v)
+		a, ok := w.eval(&t.args[0], v)
 		if !ok || !isNumber(a.Type()) {
 			return a, false
 		}
@@ -227,7 +228,7 @@ func (w *walker) call(t *term, v Value) (Value, bool) {
 	if !ok {
 		return array, false
 	}
-	w.work -= array.Size()
+	w.budget -= array.Size()
 	switch t.op {
 	case "first()":
 		return array.At(0)
@@ -236,16 +237,16 @@ func (w *walker) call(t *term, v Value) (Value, bool) {
 	case "index()":
 		return w.index(array, &t.args[1], v)
 	case "append()":
-		return w.extended(array, t.args[1:], v)
+		return w.evalAppend(array, t.args[1:], v)
 	}
 	return aggregate(t.op, array)
 }
 
-// count returns how many values t finds.
+// count returns the number of values that t yields.
 func (w *walker) count(t *term, v Value) (Value, bool) {
 	n := 0
 	if t.isList() {
-		if array, ok := w.value(t, v); ok {
+		if array, ok := w.eval(t, v); ok {
 			n = array.Len()
 		}
 		return integer(int64(n))
@@ -261,11 +262,11 @@ func (w *walker) callOnStrings(t *term, v Value) (Value, bool) {
 	joined := []byte{'"'}
 	var parts []Value
 	for i := range t.args {
-		part, ok := w.value(&t.args[i], v)
+		part, ok := w.eval(&t.args[i], v)
 		if !ok || part.Type() != String || len(joined) > TextLimit {
 			return Value{}, false
 		}
-		w.work -= part.Size()
+		w.budget -= part.Size()
 		if t.op == "concat()" {
 			joined = append(joined, part.text[1:len(part.text)-1]...)
 		} else {
@@ -282,9 +283,9 @@ func (w *walker) callOnStrings(t *term, v Value) (Value, bool) {
 }
 
 func rounded(op string, a Value) (Value, bool) {
-	n, whole := a.int64Of()
+	n, isInt := a.int64Of()
 	switch {
-	case whole && op == "abs()" && n < 0:
+	case isInt && op == "abs()" && n < 0:
 		return Text(strconv.AppendInt(nil, -n, 10)), n != math.MinInt64
 	case a.Type() == Integer:
 		return a, true
@@ -298,7 +299,7 @@ func rounded(op string, a Value) (Value, bool) {
 
 // index returns an element of an array; a negative number counts from the end.
 func (w *walker) index(array Value, at *term, v Value) (Value, bool) {
-	n, ok := w.value(at, v)
+	n, ok := w.eval(at, v)
 	if !ok || !isNumber(n.Type()) {
 		return n, false
 	}
@@ -312,12 +313,12 @@ func (w *walker) index(array Value, at *term, v Value) (Value, bool) {
 	return array.At(int(i))
 }
 
-// extended returns an array with more elements. An argument with several values is one element.
-func (w *walker) extended(array Value, more []term, v Value) (Value, bool) {
+// evalAppend implements append(). An argument with multiple values is appended as one nested array.
+func (w *walker) evalAppend(array Value, more []term, v Value) (Value, bool) {
 	text := array.AppendTo(nil)
 	text = text[:len(text)-1]
 	for i := range more {
-		element, ok := w.value(&more[i], v)
+		element, ok := w.eval(&more[i], v)
 		if !ok {
 			if element, ok = w.list(&more[i], v); !ok {
 				return element, false
@@ -325,29 +326,29 @@ func (w *walker) extended(array Value, more []term, v Value) (Value, bool) {
 		}
 		text = w.appendElement(text, element)
 	}
-	return Text(append(text, ']')), w.work >= 0
+	return Text(append(text, ']')), w.budget >= 0
 }
 
-// aggregate calculates with the elements of an array, which must all be numbers.
+// aggregate computes min, max, avg, stddev or sum over an array, whose elements must all be numbers.
 func aggregate(op string, array Value) (Value, bool) {
-	var least, most Value
-	n, sum, whole := 0, int64(0), true
+	var minVal, maxVal Value
+	n, sum, isInt := 0, int64(0), true
 	total, mean, squares := 0.0, 0.0, 0.0
 	if !array.Each(func(_ int, _ []byte, v Value) bool {
 		if !isNumber(v.Type()) {
 			return false
 		}
-		if n == 0 || compareNumbers(v, least) < 0 {
-			least = v
+		if n == 0 || compareNumbers(v, minVal) < 0 {
+			minVal = v
 		}
-		if n == 0 || compareNumbers(v, most) > 0 {
-			most = v
+		if n == 0 || compareNumbers(v, maxVal) > 0 {
+			maxVal = v
 		}
 		n++
-		if m, ok := v.int64Of(); whole && ok {
-			sum, whole = wholeResult("+", sum, m)
+		if m, ok := v.int64Of(); isInt && ok {
+			sum, isInt = checkedIntOp("+", sum, m)
 		} else {
-			whole = false
+			isInt = false
 		}
 		x := v.Float()
 		total += x
@@ -360,14 +361,14 @@ func aggregate(op string, array Value) (Value, bool) {
 	}
 	switch {
 	case op == "min()":
-		return least, true
+		return minVal, true
 	case op == "max()":
-		return most, true
+		return maxVal, true
 	case op == "avg()":
 		return float(total / float64(n))
 	case op == "stddev()":
 		return float(math.Sqrt(squares / float64(n)))
-	case whole:
+	case isInt:
 		return integer(sum)
 	}
 	return float(total)
