@@ -1,10 +1,11 @@
-// Package vectors holds vector sets: elements with a name, a vector and, if wanted, attributes
-// in JSON, found by the direction of their vectors. It knows no RESP.
+// Package vectors implements Redis vector sets: named elements with a vector and optional JSON
+// attributes, searched by cosine similarity. It is independent of RESP.
 //
-// The vectors and their graph are a [vector.Dense], which numbers them without gaps. Two tables
-// lead from names to these places and back. What layers of the graph an element is in follows
-// from its name, so that equal commands on equal sets give equal graphs, on replicas, too.
+// The vectors and their HNSW graph are stored in a [vector.Dense], which gives each element a dense
+// index (its "place" in the API). Two hash tables map names to indexes and back. An element's HNSW
+// level is derived from its name, so graph construction is deterministic and replicas build the same
+// graph.
 //
-// Read on in this order: set.go, project.go (REDUCE), filter.go and evaluate.go (the language of
-// FILTER), load.go (how files have a set).
+// Suggested reading order: set.go, project.go (REDUCE), filter.go and evaluate.go (FILTER expressions),
+// load.go (RDB serialization).
 package vectors

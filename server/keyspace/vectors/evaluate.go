@@ -17,7 +17,7 @@ const (
 	list
 )
 
-// result is what a term stands for.
+// result is the value of an evaluated term.
 type result struct {
 	kind   kind
 	number float64
@@ -25,11 +25,11 @@ type result struct {
 	list   []result
 }
 
-// matcher evaluates a filter for one element after the other.
+// matcher evaluates a filter. It is reused across elements.
 type matcher struct {
 	root       *term
 	attributes json.Value
-	plain      []byte // attributes that were written in another way
+	canonical  []byte // scratch buffer for canonicalizing attributes
 }
 
 func (f *Filter) matcher() *matcher { return &matcher{root: f.root} }
@@ -37,18 +37,18 @@ func (f *Filter) matcher() *matcher { return &matcher{root: f.root} }
 // Matches reports whether the filter holds for attributes.
 func (f *Filter) Matches(attributes []byte) bool { return f.matcher().matches(attributes, false) }
 
-// matches reports whether the filter holds for attributes; plain says that they are as
-// [json.Append] writes them.
-func (m *matcher) matches(attributes []byte, plain bool) bool {
+// matches reports whether attributes satisfy the filter. canonical means that they are already in the
+// form produced by [json.Append].
+func (m *matcher) matches(attributes []byte, canonical bool) bool {
 	if len(attributes) == 0 {
 		return false
 	}
-	if !plain {
+	if !canonical {
 		var err error
-		if m.plain, err = json.Append(m.plain[:0], attributes); err != nil {
+		if m.canonical, err = json.Append(m.canonical[:0], attributes); err != nil {
 			return false
 		}
-		attributes = m.plain
+		attributes = m.canonical
 	}
 	if attributes[0] != '{' {
 		return false
@@ -89,13 +89,13 @@ func (m *matcher) evaluate(t *term) (result, error) {
 	return t.operator.apply(left, right), nil
 }
 
-// valueOf returns a value in JSON. Lists may have scalars only.
+// valueOf converts a JSON scalar or, if lists is set, an array of scalars to a result.
 func valueOf(v json.Value, lists bool) (result, error) {
 	switch t := v.Type(); {
 	case t == json.Null:
 		return result{}, nil
 	case t == json.Boolean:
-		return truth(v.IsTrue()), nil
+		return boolResult(v.IsTrue()), nil
 	case t == json.Integer || t == json.Number:
 		return result{kind: number, number: v.Float()}, nil
 	case t == json.String:
@@ -114,7 +114,7 @@ func valueOf(v json.Value, lists bool) (result, error) {
 	return result{}, errMissing
 }
 
-func truth(b bool) result {
+func boolResult(b bool) result {
 	if b {
 		return result{kind: number, number: 1}
 	}
@@ -125,7 +125,7 @@ func (r *result) isTrue() bool {
 	return r.kind == list || r.kind == str && len(r.text) > 0 || r.kind == number && r.number != 0
 }
 
-// float returns what stands for r among numbers.
+// float coerces r to a number. A non-numeric value gives 0.
 func (r *result) float() float64 {
 	if r.kind == str {
 		x, err := strconv.ParseFloat(string(r.text), 64)
@@ -141,22 +141,22 @@ func (op operator) apply(a, b result) result {
 	x, y := a.float(), b.float()
 	switch op {
 	case opOr:
-		return truth(a.isTrue() || b.isTrue())
+		return boolResult(a.isTrue() || b.isTrue())
 	case opAnd:
-		return truth(a.isTrue() && b.isTrue())
+		return boolResult(a.isTrue() && b.isTrue())
 	case opNot:
-		return truth(!b.isTrue())
+		return boolResult(!b.isTrue())
 	case opEqual:
-		return truth(equal(&a, &b))
+		return boolResult(equal(&a, &b))
 	case opUnequal:
-		return truth(!equal(&a, &b))
+		return boolResult(!equal(&a, &b))
 	case opIn:
-		return truth(contains(&b, &a))
+		return boolResult(contains(&b, &a))
 	case opGreater, opGreaterEqual, opLess, opLessEqual:
 		if a.kind == str && b.kind == str {
 			x, y = float64(bytes.Compare(a.text, b.text)), 0
 		}
-		return truth(op == opGreater && x > y || op == opGreaterEqual && x >= y || op == opLess && x < y || op == opLessEqual && x <= y)
+		return boolResult(op == opGreater && x > y || op == opGreaterEqual && x >= y || op == opLess && x < y || op == opLessEqual && x <= y)
 	}
 	return result{kind: number, number: op.calculate(x, y)}
 }
@@ -187,7 +187,7 @@ func equal(a, b *result) bool {
 	return a.float() == b.float()
 }
 
-// contains reports whether x is in a list, or a part of a string.
+// contains implements the in operator: list membership or substring search.
 func contains(in, x *result) bool {
 	if in.kind == str {
 		return x.kind == str && bytes.Contains(in.text, x.text)

@@ -7,29 +7,29 @@ import (
 	"strings"
 )
 
-// The limits of an expression.
+// Limits on FILTER expressions.
 const (
-	filterBytes = 16 << 10
-	filterDepth = 64 // brackets, and operators that wait for their right side
+	maxFilterBytes = 16 << 10
+	maxFilterDepth = 64 // parser recursion: parentheses and pending operators
 )
 
 // Filter is an expression about the attributes of an element, such as
 // .year > 1980 and .genre in ["drama", "comedy"].
 type Filter struct{ root *term }
 
-// FilterError says where an expression is wrong.
+// FilterError is a syntax error in a FILTER expression.
 type FilterError struct{ Near string }
 
 func (e *FilterError) Error() string { return "syntax error in FILTER expression near: " + e.Near }
 
 var errMissing = errors.New("a field is missing")
 
-// term is a part of an expression: a constant, a list, a field, or an operator with its sides.
+// term is an AST node: a constant, a list, a field, or an operator with its operands.
 type term struct {
 	operator operator
-	left     *term // nil for not
+	left     *term // nil for opNot
 	right    *term
-	field    []byte // with quotes, as in JSON
+	field    []byte // JSON-quoted field name
 	constant result
 	list     []*term
 }
@@ -58,8 +58,7 @@ const (
 	opNot
 )
 
-// operators are the words and signs of the language, longer ones first, and how tightly they
-// bind.
+// operators lists the operator tokens, longest first, with their precedence (binding power).
 var operators = []struct {
 	text string
 	op   operator
@@ -71,18 +70,18 @@ var operators = []struct {
 	{"/", opDivide, 5}, {"%", opModulo, 5}, {"!", opNot, 7},
 }
 
-const bindNot = 7
+const precedenceNot = 7
 
-// filterParser reads an expression. rest is what is still to be read.
+// filterParser is a precedence-climbing parser. rest is the unparsed input.
 type filterParser struct {
 	rest  []byte
 	depth int
 }
 
-// ParseFilter reads an expression. The error is a *FilterError.
+// ParseFilter parses a FILTER expression. Any error is a *FilterError.
 func ParseFilter(text []byte) (*Filter, error) {
 	p := filterParser{rest: text}
-	if len(text) > filterBytes {
+	if len(text) > maxFilterBytes {
 		return nil, p.fail()
 	}
 	root, err := p.expression(1)
@@ -102,8 +101,8 @@ func (p *filterParser) fail() error {
 
 func (p *filterParser) space() { p.rest = bytes.TrimLeft(p.rest, " \t\r\n") }
 
-// operator returns the one that comes next, which stays; its length is 0 if there is none.
-func (p *filterParser) operator() (op operator, bind, length int) {
+// operator peeks at the next operator. length is 0 if there is none.
+func (p *filterParser) operator() (op operator, prec, length int) {
 	p.space()
 	for _, o := range operators {
 		n := len(o.text)
@@ -120,22 +119,22 @@ func isDigit(c byte) bool  { return '0' <= c && c <= '9' }
 
 func isNameByte(c byte) bool { return isLetter(c) || isDigit(c) || c == '_' || c == '-' }
 
-// expression reads operators that bind at least as tightly as bind says, with their sides.
-func (p *filterParser) expression(bind int) (*term, error) {
-	if p.depth++; p.depth > filterDepth {
+// expression parses an expression whose operators have precedence prec or higher.
+func (p *filterParser) expression(prec int) (*term, error) {
+	if p.depth++; p.depth > maxFilterDepth {
 		return nil, p.fail()
 	}
 	defer func() { p.depth-- }()
 	left, err := p.operand()
 	for err == nil {
-		op, tight, length := p.operator()
-		if length == 0 || tight < bind || op == opNot {
+		op, opPrec, length := p.operator()
+		if length == 0 || opPrec < prec || op == opNot {
 			return left, nil
 		}
 		p.rest = p.rest[length:]
-		next := tight + 1
+		next := opPrec + 1
 		if op == opPower {
-			next = tight // from right to left
+			next = opPrec // right-associative
 		}
 		var right *term
 		right, err = p.expression(next)
@@ -151,7 +150,7 @@ func (p *filterParser) operand() (*term, error) {
 		return nil, p.fail()
 	case op == opNot && length > 0:
 		p.rest = p.rest[length:]
-		right, err := p.expression(bindNot)
+		right, err := p.expression(precedenceNot)
 		return &term{operator: opNot, right: right}, err
 	case p.rest[0] == '(':
 		p.rest = p.rest[1:]
@@ -219,7 +218,7 @@ func (p *filterParser) constant() (*term, error) {
 	n := 0
 	for n < len(p.rest) && (isNameByte(p.rest[n]) || p.rest[n] == '.' || p.rest[n] == '+' && (n == 0 || p.rest[n-1]|0x20 == 'e')) {
 		if p.rest[n] == '-' && n > 0 && p.rest[n-1]|0x20 != 'e' {
-			break // 5-3
+			break // a subtraction, as in 5-3
 		}
 		n++
 	}
@@ -236,7 +235,7 @@ func (p *filterParser) constant() (*term, error) {
 	return &term{constant: result{kind: number, number: x}}, nil
 }
 
-// text reads a string, in which a backslash takes the next byte as it is.
+// text parses a string literal, in which a backslash escapes the next byte.
 func (p *filterParser) text(quote byte) (*term, error) {
 	var s []byte
 	for i := 1; i < len(p.rest); i++ {

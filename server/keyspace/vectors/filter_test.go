@@ -43,7 +43,7 @@ func TestFilterErrors(t *testing.T) {
 	for _, expression := range []string{"", " ", "(1", "1)", "1 2", ". > 1", ".a >", "> 1", "[1", "[1 2]", "[.a]", "'abc", "and", "abc", ".a = 1",
 		deep, strings.Repeat("not ", 1000) + "1", strings.Repeat("1**", 1000) + "1", strings.Repeat(" ", 1<<20), "0x1f", "nan", "inf", "1_000"} {
 		if _, err := ParseFilter([]byte(expression)); err == nil {
-			t.Errorf("%.20q is no error", expression)
+			t.Errorf("%.20q parsed without an error", expression)
 		}
 	}
 }
@@ -58,7 +58,7 @@ func FuzzFilter(f *testing.F) {
 		}
 		got := filter.Matches([]byte(attributes))
 		if both, err := ParseFilter([]byte("(" + expression + ") and 1")); err == nil && both.Matches([]byte(attributes)) != got {
-			t.Errorf("%q is %v, but not in brackets", expression, got)
+			t.Errorf("%q is %v, but differs when parenthesized", expression, got)
 		}
 	})
 }

@@ -8,34 +8,35 @@ import (
 	"github.com/vedette-ha/vedette/server/search/vector"
 )
 
-// ErrDamaged means that a set that was read is damaged.
+// ErrDamaged is returned when a serialized vector set is corrupt.
 var ErrDamaged = errors.New("a vector set is damaged")
 
-// Node is an element as files have it.
+// Node is the RDB representation of an element.
 type Node struct {
-	ID            uint64 // from 1 on
+	ID            uint64 // at least 1
 	Name          []byte
 	Attributes    []byte
-	Numbers       []byte // as they are stored
+	Numbers       []byte // vector components in storage format
 	Norm, Largest float32
-	Links         [][]uint64 // the ids of the neighbours in each layer
+	Links         [][]uint64 // neighbor IDs in each HNSW layer
 }
 
-// Loader makes a set of what files have. Its nodes come in any order.
+// Loader builds a Set from deserialized nodes, which may arrive in any order.
 type Loader struct {
 	set   *Set
 	ids   []idAt
-	links []uint64 // of all nodes: see Add
+	links []uint64 // per node and layer: a count, then the neighbor IDs
 	top   int      // the highest layer so far
-	entry uint32   // the first place in it
+	entry uint32   // HNSW entry point: the first element in the top layer
 }
 
 type idAt struct {
 	id uint64
-	at uint32 // the place
+	at uint32 // element index
 }
 
-// NewLoader begins with an empty set. matrix is the one that reduces vectors, if Input is set.
+// NewLoader returns a Loader for an empty set. matrix is the REDUCE projection matrix, used if o.Input
+// is non-zero.
 func NewLoader(o Options, matrix []byte) (*Loader, error) {
 	s, err := New(o)
 	if err != nil || o.Input != 0 && !s.setMatrix(matrix) {
@@ -44,15 +45,15 @@ func NewLoader(o Options, matrix []byte) (*Loader, error) {
 	return &Loader{set: s, top: -1}, nil
 }
 
-// Add adds a node. Nothing of it is kept.
+// Add adds a node. It does not retain n or its slices.
 func (l *Loader) Add(n *Node) error {
 	s, layer := l.set, len(n.Links)-1
-	if _, twice := s.places.Get(n.Name); twice {
+	if _, dup := s.indexByName.Get(n.Name); dup {
 		return ErrDamaged
 	}
 	p := uint32(s.Len())
-	s.enter(n.Name, n.Attributes)
-	if !s.near.AppendStored(n.Numbers, n.Norm, n.Largest, layer) {
+	s.register(n.Name, n.Attributes)
+	if !s.graph.AppendStored(n.Numbers, n.Norm, n.Largest, layer) {
 		return ErrDamaged
 	}
 	l.ids = append(l.ids, idAt{n.ID, p})
@@ -66,10 +67,11 @@ func (l *Loader) Add(n *Node) error {
 	return nil
 }
 
-// gapsMost is how many ids there may be for each node if a table has them all.
-const gapsMost = 8
+// maxIDSparsity is the largest ratio of highest ID to node count at which byID uses a direct lookup
+// table instead of binary search.
+const maxIDSparsity = 8
 
-// byID returns a function that finds the place of an id.
+// byID returns a function that maps a node ID to its element index.
 func (l *Loader) byID() (find func(id uint64) (at uint32, ok bool), err error) {
 	all := slices.Clone(l.ids)
 	slices.SortFunc(all, func(a, b idAt) int { return cmp.Compare(a.id, b.id) })
@@ -78,7 +80,7 @@ func (l *Loader) byID() (find func(id uint64) (at uint32, ok bool), err error) {
 			return nil, ErrDamaged
 		}
 	}
-	if n := len(all); n == 0 || all[n-1].id > uint64(n)*gapsMost {
+	if n := len(all); n == 0 || all[n-1].id > uint64(n)*maxIDSparsity {
 		return func(id uint64) (uint32, bool) {
 			i, ok := slices.BinarySearchFunc(all, id, func(a idAt, id uint64) int { return cmp.Compare(a.id, id) })
 			if !ok {
@@ -87,43 +89,43 @@ func (l *Loader) byID() (find func(id uint64) (at uint32, ok bool), err error) {
 			return all[i].at, true
 		}, nil
 	}
-	places := make([]uint32, all[len(all)-1].id+1) // plus one
+	indexes := make([]uint32, all[len(all)-1].id+1) // index + 1; zero means absent
 	for _, one := range all {
-		places[one.id] = one.at + 1
+		indexes[one.id] = one.at + 1
 	}
 	return func(id uint64) (uint32, bool) {
-		if id >= uint64(len(places)) || places[id] == 0 {
+		if id >= uint64(len(indexes)) || indexes[id] == 0 {
 			return 0, false
 		}
-		return places[id] - 1, true
+		return indexes[id] - 1, true
 	}, nil
 }
 
-// Set returns the set once all nodes are there. If its graph has more links than there is room
-// for, it is made anew.
+// Set links the added nodes and returns the set. If any node has more neighbors than its layer allows,
+// it rebuilds the graph.
 func (l *Loader) Set() (*Set, error) {
 	find, err := l.byID()
 	if err != nil {
 		return nil, err
 	}
-	near, rest := l.set.near, l.links
+	near, rest := l.set.graph, l.links
 	tooMany := false
-	var places []uint32
+	var indexes []uint32
 	for p := range uint32(near.Len()) {
 		for layer := range near.Layer(p) + 1 {
 			links := rest[1 : 1+rest[0]]
 			rest = rest[1+rest[0]:]
-			places = places[:0]
+			indexes = indexes[:0]
 			for _, id := range links {
 				at, ok := find(id)
 				if !ok {
 					return nil, ErrDamaged
 				}
-				places = append(places, at)
+				indexes = append(indexes, at)
 			}
-			if len(places) > near.Room(layer) {
+			if len(indexes) > near.Room(layer) {
 				tooMany = true
-			} else if err := near.SetLinks(p, layer, places); err != nil {
+			} else if err := near.SetLinks(p, layer, indexes); err != nil {
 				return nil, err
 			}
 		}
@@ -135,18 +137,18 @@ func (l *Loader) Set() (*Set, error) {
 	return l.set, near.Complete(l.entry)
 }
 
-// EachNode visits all elements, in the order of their places, with links as places + 1. What a
-// node has is valid until the next.
+// EachNode visits all elements in index order, using index + 1 as the node ID. n is valid only during
+// the call.
 func (s *Set) EachNode(visit func(n *Node)) {
 	var n Node
 	for p := range uint32(s.Len()) {
 		n.ID = uint64(p) + 1
-		n.Name, n.Attributes, _ = s.text(p).parts()
-		n.Numbers, n.Norm, n.Largest = s.near.Stored(p)
-		n.Links = slices.Grow(n.Links[:0], vector.LayersMax+1)[:s.near.Layer(p)+1]
+		n.Name, n.Attributes, _ = s.meta(p).parts()
+		n.Numbers, n.Norm, n.Largest = s.graph.Stored(p)
+		n.Links = slices.Grow(n.Links[:0], vector.LayersMax+1)[:s.graph.Layer(p)+1]
 		for layer := range n.Links {
 			n.Links[layer] = n.Links[layer][:0]
-			for _, q := range s.near.Linked(p, layer) {
+			for _, q := range s.graph.Linked(p, layer) {
 				n.Links[layer] = append(n.Links[layer], uint64(q)+1)
 			}
 		}

@@ -6,10 +6,11 @@ import (
 	"math/bits"
 )
 
-// MatrixMax is how many numbers the matrix of a set may have that reduces its vectors.
+// MatrixMax is the maximum number of entries in a REDUCE projection matrix.
 const MatrixMax = 16 << 20
 
-// reduce returns a vector of Dim numbers. One of Input numbers is multiplied with the matrix.
+// reduce projects vec from Input to Dim dimensions. A vector that needs no projection is returned
+// unchanged.
 func (s *Set) reduce(vec []byte) []byte {
 	const size = 4
 	if s.Input == 0 || len(vec) == s.Dim*size && s.Dim != s.Input {
@@ -30,8 +31,8 @@ func (s *Set) reduce(vec []byte) []byte {
 		}
 		return out
 	}
-	// All signs of row i follow from those of the rows with one bit less, so that sums and
-	// differences of pairs, of pairs of pairs and so on do (the Walsh–Hadamard transform).
+	// The default matrix is a truncated Hadamard matrix, so multiply with the fast Walsh–Hadamard
+	// transform.
 	for step := 1; step < len(in); step *= 2 {
 		for i := 0; i < len(in); i += 2 * step {
 			for j := i; j < i+step; j++ {
@@ -46,7 +47,7 @@ func (s *Set) reduce(vec []byte) []byte {
 	return out
 }
 
-// matrixAt returns a number of the usual matrix.
+// matrixAt returns an entry of the default projection matrix, a scaled Hadamard matrix.
 func matrixAt(row, column, input int) float32 {
 	unit := float32(1 / math.Sqrt(float64(input)))
 	if bits.OnesCount(uint(row&column))%2 == 1 {
@@ -55,7 +56,8 @@ func matrixAt(row, column, input int) float32 {
 	return unit
 }
 
-// Matrix returns the matrix in bytes, row after row; nil if vectors are not reduced.
+// Matrix returns the projection matrix as row-major little-endian float32 values, or nil without
+// REDUCE.
 func (s *Set) Matrix() []byte {
 	if s.Input == 0 {
 		return nil
@@ -73,18 +75,19 @@ func (s *Set) Matrix() []byte {
 	return b
 }
 
-// setMatrix takes a matrix that was read. It is kept only if it is not the usual one.
+// setMatrix loads a projection matrix and reports whether its size is valid. The matrix is stored only
+// if it differs from the default.
 func (s *Set) setMatrix(b []byte) bool {
 	if s.Input < s.Dim || s.Input*s.Dim > MatrixMax || len(b) != s.Input*s.Dim*4 {
 		return false
 	}
-	usual := true
+	isDefault := true
 	matrix := make([]float32, s.Input*s.Dim)
 	for i := range matrix {
 		matrix[i] = math.Float32frombits(binary.LittleEndian.Uint32(b[i*4:]))
-		usual = usual && math.Abs(float64(matrix[i]-matrixAt(i/s.Input, i%s.Input, s.Input))) < 1e-5
+		isDefault = isDefault && math.Abs(float64(matrix[i]-matrixAt(i/s.Input, i%s.Input, s.Input))) < 1e-5
 	}
-	if !usual {
+	if !isDefault {
 		s.matrix = matrix
 	}
 	return true

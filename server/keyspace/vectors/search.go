@@ -7,19 +7,19 @@ import (
 	"github.com/vedette-ha/vedette/server/search/vector"
 )
 
-// Query says what to search for, and how.
+// Query holds the parameters of a similarity search.
 type Query struct {
-	Vector  []byte // of Dim or of Input numbers; nil: the one in Place
+	Vector  []byte // Dim or Input components; nil to use the element at index Place
 	Place   uint32
 	Count   int
-	EF      int     // candidates that are kept
-	Exact   bool    // look at all elements
-	Filter  *Filter // nil: none
-	Look    int     // with a filter: the most elements to look at
-	Epsilon float64 // the score may be lower than 1 by so much
+	EF      int     // size of the HNSW candidate list
+	Exact   bool    // use a brute-force scan
+	Filter  *Filter // optional
+	Look    int     // maximum elements to examine when filtering
+	Epsilon float64 // drop results with a score below 1-Epsilon
 }
 
-// Found is an element that was found.
+// Found is a search result. Place is the element index.
 type Found struct {
 	Place uint32
 	Score float64 // 1: the same direction, 0: the opposite one
@@ -34,16 +34,16 @@ func (s *Set) Search(q *Query) []Found {
 	if q.Filter != nil {
 		m := q.Filter.matcher()
 		v.Allow = func(p uint32) bool {
-			_, attributes, plain := s.text(p).parts()
-			return m.matches(attributes, plain)
+			_, attributes, canonical := s.meta(p).parts()
+			return m.matches(attributes, canonical)
 		}
 		v.Most = q.Look
 	}
 	var near []vector.Match
 	if q.Vector == nil {
-		near = s.near.NearestTo(q.Place, v)
+		near = s.graph.NearestTo(q.Place, v)
 	} else {
-		near = s.near.Nearest(s.reduce(q.Vector), v)
+		near = s.graph.Nearest(s.reduce(q.Vector), v)
 	}
 	found := make([]Found, 0, len(near))
 	for _, m := range near {
@@ -56,36 +56,36 @@ func (s *Set) Search(q *Query) []Found {
 	return found
 }
 
-// Effort is about how many bytes a search reads.
+// Effort estimates the cost of a search, expressed in bytes read.
 func (s *Set) Effort(q *Query) int {
 	const (
-		step       = 512  // bytes that stand for ranking one vector
-		attributes = 2000 // bytes that stand for the work of a filter
+		step       = 512  // fixed cost of ranking one vector
+		attributes = 2000 // cost of evaluating the filter once
 	)
-	looks := min(q.EF*s.near.Room(1), s.Len()) // about half of each candidate's links are new
-	each := s.near.Width() + step
+	visits := min(q.EF*s.graph.Room(1), s.Len()) // about half of each candidate's neighbors are unvisited
+	each := s.graph.Width() + step
 	if q.Exact {
-		looks = s.Len()
+		visits = s.Len()
 	}
 	if q.Filter != nil {
 		each += attributes
 		if !q.Exact {
-			looks = min(max(looks, q.Look), s.Len())
+			visits = min(max(visits, q.Look), s.Len())
 		}
 	}
-	return looks * each
+	return visits * each
 }
 
-// Names returns the first names for which within is true, in the order of their bytes; n at
-// most, unless it is negative.
+// Names returns the first n names, in lexicographic order, that within accepts. A negative n means no
+// limit.
 func (s *Set) Names(n int, within func(name []byte) bool) (names [][]byte) {
-	const few = 1000
-	for name := range s.places.All() {
+	const slack = 1000
+	for name := range s.indexByName.All() {
 		if !within(name) {
 			continue
 		}
 		names = append(names, name)
-		if n >= 0 && len(names) >= 2*n+few { // half of them stay
+		if n >= 0 && len(names) >= 2*n+slack { // prune to bound memory use
 			slices.SortFunc(names, bytes.Compare)
 			names = names[:n]
 		}
