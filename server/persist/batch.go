@@ -8,38 +8,35 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// BatchBytes is how many bytes a batch holds before it should be sent. A single
-// record may make it larger.
+// BatchBytes is the size at which a batch should be sent. A single record may exceed it.
 const BatchBytes = 64 << 10
 
-// Object is a value that is not bytes: it writes its own layout. Both methods
-// are called on the encoder's goroutine while the loop goes on, so they may only
-// look at memory that no longer changes.
+// Object is a value that serializes itself. Its methods run on the encoder's goroutine, concurrently
+// with the event loop, so they may read only immutable memory.
 type Object interface {
-	// RDBType is the type whose layout WriteRDB writes in that version.
+	// RDBType returns the RDB type that WriteRDB produces for the given RDB version.
 	RDBType(version int) rdb.Type
 
-	// WriteRDB writes the value through w's Put methods. Errors stick to w.
+	// WriteRDB writes the value with w's Put methods. Errors are recorded in w.
 	WriteRDB(w *rdb.Writer)
 }
 
-// Batch is a run of snapshot records, copied to one piece of memory that is used
-// again; only values added by reference stay where they are. One goroutine at a
-// time may use it.
+// Batch is a sequence of snapshot records, copied into one reusable buffer except for values added by
+// reference. It is not safe for concurrent use.
 type Batch struct {
-	buf     []byte // records, one after the other; see add
-	strings [][]byte
-	objects []Object
-	records int
-	kept    int // bytes kept alive outside buf
+	buf      []byte // encoded records; see add
+	strings  [][]byte
+	objects  []Object
+	records  int
+	refBytes int // size of the values referenced outside buf
 }
 
-// The forms a record has in a batch: how its value is given.
+// Record tags, which indicate where the value is stored.
 const (
-	valueInline = iota // after the key
-	valueString        // the next of strings
-	valueObject        // the next of objects
-	valueBlob          // kind and encoding, then inline
+	valueInline = iota // in buf, after the key
+	valueString        // next element of Batch.strings
+	valueObject        // next element of Batch.objects
+	valueBlob          // in buf, preceded by its kind and encoding
 )
 
 // AddString adds a key with a string. Key and value are copied.
@@ -57,27 +54,26 @@ func (b *Batch) AddBlob(db int, m rdb.Meta, key []byte, k keyspace.Kind, e keysp
 	b.buf = append(b.buf, blob...)
 }
 
-// AddStringRef adds a key with a string that stays where it is: nobody may change
-// it until the batch has been written. For values too big to copy.
+// AddStringRef adds a key whose string value is too large to copy. The value must not be modified until
+// the batch has been written.
 func (b *Batch) AddStringRef(db int, m rdb.Meta, key, value []byte) {
 	b.add(valueString, db, m, key)
 	b.strings = append(b.strings, value)
-	b.kept += min(len(value), keptMax)
+	b.refBytes += min(len(value), maxRefBytes)
 }
 
-// AddObject adds a key with a value that writes itself. size is about how many
-// bytes of memory o keeps alive, or could.
+// AddObject adds a key whose value serializes itself. size estimates the bytes that o may keep alive.
 func (b *Batch) AddObject(db int, m rdb.Meta, key []byte, o Object, size int) {
 	b.add(valueObject, db, m, key)
 	b.objects = append(b.objects, o)
-	b.kept += min(size, keptMax)
+	b.refBytes += min(size, maxRefBytes)
 }
 
-// keptMax is what a single value counts for at most: a huge one must not make what
-// follows it look like too much.
-const keptMax = 1 << 20
+// maxRefBytes caps the size charged for one referenced value, so that a single huge value does not trip
+// the queue limits for later batches.
+const maxRefBytes = 1 << 20
 
-// add appends what all records begin with: form, database, meta, key.
+// add appends the common record header: tag, database, metadata and key.
 func (b *Batch) add(form byte, db int, m rdb.Meta, key []byte) {
 	b.records++
 	b.buf = append(b.buf, form)
@@ -89,17 +85,16 @@ func (b *Batch) add(form byte, db int, m rdb.Meta, key []byte) {
 	b.buf = append(b.buf, key...)
 }
 
-// Records is how many records were added.
+// Records returns the number of records in the batch.
 func (b *Batch) Records() int { return b.records }
 
-// Size is about how many bytes the batch keeps from being freed.
-func (b *Batch) Size() int { return len(b.buf) + b.kept }
+// Size estimates the memory retained by the batch, in bytes.
+func (b *Batch) Size() int { return len(b.buf) + b.refBytes }
 
 // Full reports whether the batch should be sent before more is added.
 func (b *Batch) Full() bool { return b.Size() >= BatchBytes }
 
-// reset empties the batch for its next use. Memory one huge record left behind is
-// not kept.
+// reset empties the batch for reuse, dropping a buffer that a huge record has enlarged.
 func (b *Batch) reset() {
 	if cap(b.buf) > 4*BatchBytes {
 		b.buf = nil
@@ -108,10 +103,10 @@ func (b *Batch) reset() {
 	clear(b.strings)
 	clear(b.objects)
 	b.strings, b.objects = b.strings[:0], b.objects[:0]
-	b.records, b.kept = 0, 0
+	b.records, b.refBytes = 0, 0
 }
 
-// writeTo writes all records. Errors stick to w.
+// writeTo writes all records. Errors are recorded in w.
 func (b *Batch) writeTo(w *rdb.Writer) {
 	in := batchReader{rest: b.buf}
 	strings, objects := b.strings, b.objects
@@ -141,8 +136,7 @@ func (b *Batch) writeTo(w *rdb.Writer) {
 	}
 }
 
-// batchReader takes a batch apart. What it reads was written by Batch: it panics
-// on anything else.
+// batchReader decodes a Batch's buffer. It panics on malformed input.
 type batchReader struct{ rest []byte }
 
 func (r *batchReader) uvarint() uint64 {

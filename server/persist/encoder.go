@@ -12,29 +12,29 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 )
 
-// Header is what a snapshot says before its first key.
+// Header is the part of an RDB that precedes the first key.
 type Header struct {
-	Aux       []Aux    // in this order
+	Aux       []Aux    // written in order
 	Functions [][]byte // sources of function libraries
-	Sizes     []Size   // of the databases that hold keys
+	Sizes     []Size   // one per non-empty database
 }
 
-// Aux is a fact about the whole snapshot, such as redis-ver or repl-id.
+// Aux is an RDB aux field, such as redis-ver or repl-id.
 type Aux struct {
 	Key, Value string
-	// Later, if it is not nil, makes several of the same key in place of Value. It is called when they
-	// are written, on another goroutine than the caller's.
+	// Later, if not nil, replaces Value and lazily yields one or more values for Key. It runs on the
+	// encoder's goroutine.
 	Later iter.Seq[string]
 }
 
-// Size says how many keys a database holds as the snapshot begins. It is written
-// as a hint and need not be exact.
+// Size is a database's key count at the start of the snapshot. It is only a resize hint and need not be
+// exact.
 type Size struct {
 	DB             int
 	Keys, Volatile uint64
 }
 
-// keys is how many keys the header announces in all.
+// keys returns the sum of the key count hints.
 func (h Header) keys() (n int64) {
 	for _, s := range h.Sizes {
 		n += int64(s.Keys)
@@ -42,7 +42,7 @@ func (h Header) keys() (n int64) {
 	return n
 }
 
-// writeTo writes the header. Errors stick to w.
+// writeTo writes the header. Errors are recorded in w.
 func (h Header) writeTo(w *rdb.Writer) {
 	w.Header()
 	for _, a := range h.Aux {
@@ -63,36 +63,33 @@ func (h Header) writeTo(w *rdb.Writer) {
 	}
 }
 
-// EncoderOptions bound an Encoder. The zero value is sensible, without spilling.
+// EncoderOptions configures an Encoder. The zero value uses the default limits and no spill file.
 type EncoderOptions struct {
 	RDB rdb.Options
 
-	// Soft is how many bytes may wait before what writers add goes to a file in
-	// SpillDir, if that is set; the walker holds back from half of it on.
-	// 0: DefaultSoft.
+	// Soft is the queue size, in bytes, above which batches are spilled to SpillDir, if set. Ready
+	// returns false above half of it. Zero means DefaultSoft.
 	Soft int
 
-	// Hard is how many bytes may wait before the snapshot is given up.
-	// 0: DefaultHard.
+	// Hard is the queue size, in bytes, above which the snapshot is aborted. Zero means DefaultHard.
 	Hard int
 
-	// SpillDir is where a file takes what writers add faster than the sink reads:
-	// old values of keys that change during the snapshot. "": no such file; of use
-	// only if the sink can be slower than the disk.
+	// SpillDir is the directory for the spill file, or "" to disable spilling. The file absorbs the old
+	// values of keys modified during the snapshot when the sink cannot keep up. It helps only if the
+	// sink can be slower than the disk.
 	SpillDir string
 
-	// Room, if set, is called each time Ready has become true after it was false, to
-	// wake a loop that sleeps. It is called on other goroutines than the loop's and
-	// must not wait.
+	// Room, if set, is called whenever Ready changes from false to true, to wake the event loop. It may
+	// be called from other goroutines and must not block.
 	Room func()
 }
 
-// The bounds of what waits between the loop and the encoder's goroutine.
+// Limits for the queue between the event loop and the encoder's goroutine.
 const (
-	DefaultSoft = 8 << 20  // half of it feeds a disk for some milliseconds
+	DefaultSoft = 8 << 20  // bytes; half of this keeps a disk busy for a few milliseconds
 	DefaultHard = 64 << 20 // bytes
-	queueLength = 4096     // batches; full before Hard only if they are tiny
-	freeLength  = 64       // batches kept for use; as many as wait while the walker holds back
+	queueLength = 4096     // batches; reached before Hard only if they are tiny
+	freeLength  = 64       // free list size; equals the batches queued under backpressure
 )
 
 // Errors that end a snapshot.
@@ -101,32 +98,31 @@ var (
 	ErrAborted = errors.New("persist: snapshot aborted")
 )
 
-// errFinished is what Send returns after Finish; sending then is the caller's bug.
+// errFinished is returned by Send after Finish, which indicates a bug in the caller.
 var errFinished = errors.New("persist: the snapshot is finished")
 
-// Encoder turns batches of records into one RDB stream. The loop calls Batch,
-// Ready, Send, Finish and Abort; another goroutine calls Run, once. Progress may
-// be read from anywhere.
+// Encoder turns batches of records into one RDB stream. The event loop calls Batch, Ready, Send, Finish
+// and Abort; another goroutine calls Run once. Progress may be read from any goroutine.
 type Encoder struct {
 	Progress Progress
 
-	header Header
-	o      EncoderOptions
-	queue  chan *Batch   // closed by Finish
-	free   chan *Batch   // batches to use again; what does not fit is left to the collector
-	queued atomic.Int64  // bytes sent and not yet written
-	excess chan struct{} // wakes the spiller; holds one wake-up
-	held   atomic.Bool   // Ready said no and the walker waits for room
-	room   chan struct{} // wakes SendWait; holds one wake-up
+	header          Header
+	o               EncoderOptions
+	queue           chan *Batch   // closed by Finish
+	free            chan *Batch   // free list; overflow is left to the GC
+	queued          atomic.Int64  // bytes sent and not yet written
+	spillWake       chan struct{} // wakes runSpill; capacity 1
+	producerWaiting atomic.Bool   // Ready returned false, so the producer needs a wakeup
+	spaceWake       chan struct{} // wakes SendWait; capacity 1
 
-	finished bool // the loop's own: Finish was called
+	finished bool // Finish was called; accessed only by the producer
 
-	over     chan struct{} // closed when nothing more is taken
-	overOnce sync.Once
-	err      error // why; set before over is closed
+	done     chan struct{} // closed when the snapshot has ended
+	doneOnce sync.Once
+	err      error // reason; set before done is closed
 }
 
-// NewEncoder returns an Encoder of one snapshot.
+// NewEncoder returns an Encoder for a single snapshot.
 func NewEncoder(h Header, o EncoderOptions) *Encoder {
 	if o.Soft == 0 {
 		o.Soft = DefaultSoft
@@ -135,13 +131,13 @@ func NewEncoder(h Header, o EncoderOptions) *Encoder {
 		o.Hard = DefaultHard
 	}
 	e := &Encoder{
-		header: h,
-		o:      o,
-		queue:  make(chan *Batch, queueLength),
-		free:   make(chan *Batch, freeLength),
-		excess: make(chan struct{}, 1),
-		room:   make(chan struct{}, 1),
-		over:   make(chan struct{}),
+		header:    h,
+		o:         o,
+		queue:     make(chan *Batch, queueLength),
+		free:      make(chan *Batch, freeLength),
+		spillWake: make(chan struct{}, 1),
+		spaceWake: make(chan struct{}, 1),
+		done:      make(chan struct{}),
 	}
 	e.Progress.KeysTotal.Store(h.keys())
 	return e
@@ -153,51 +149,50 @@ func (e *Encoder) Batch() *Batch {
 	case b := <-e.free:
 		return b
 	default:
-		return &Batch{buf: make([]byte, 0, BatchBytes+BatchBytes/16)} // a last record fits, too
+		return &Batch{buf: make([]byte, 0, BatchBytes+BatchBytes/16)} // slack for the last record
 	}
 }
 
-// Ready reports whether the walker may add more. It is false while enough waits
-// to be written; old values of keys about to change are sent all the same. It is
-// true when the snapshot is over, so that the next Send says so.
+// Ready reports whether the keyspace scan may send more batches. It returns false while the queue is
+// backed up; old values of keys about to be modified are sent regardless. It returns true once the
+// snapshot has ended, so that the next Send reports the error.
 func (e *Encoder) Ready() bool {
-	if e.hasRoom() || e.ended() {
+	if e.hasCapacity() || e.ended() {
 		return true
 	}
-	e.held.Store(true)
-	if e.hasRoom() || e.ended() { // this may have changed before held was set, and then nobody would wake us
-		e.held.Store(false)
+	e.producerWaiting.Store(true)
+	if e.hasCapacity() || e.ended() { // recheck to avoid a lost wakeup
+		e.producerWaiting.Store(false)
 		return true
 	}
 	return false
 }
 
-func (e *Encoder) hasRoom() bool {
+func (e *Encoder) hasCapacity() bool {
 	return e.queued.Load() <= int64(e.o.Soft/2) && len(e.queue) < queueLength/2
 }
 
-// release tells a walker that waits that there is room.
-func (e *Encoder) release() {
-	if !e.held.CompareAndSwap(true, false) {
+// wakeProducer wakes the producer if it is waiting for queue capacity.
+func (e *Encoder) wakeProducer() {
+	if !e.producerWaiting.CompareAndSwap(true, false) {
 		return
 	}
 	select {
-	case e.room <- struct{}{}:
-	default: // woken already
+	case e.spaceWake <- struct{}{}:
+	default: // a wakeup is already pending
 	}
 	if e.o.Room != nil {
 		e.o.Room()
 	}
 }
 
-// Send hands b over; it does not belong to the caller any more, whatever the
-// result. It never waits. An error means that the snapshot is over: ErrOverrun if
-// too much waits already, else what made Run return.
+// Send queues b without blocking, and takes ownership of it even on failure. An error means that the
+// snapshot has ended: ErrOverrun if the queue is over its limit, and otherwise Run's error.
 func (e *Encoder) Send(b *Batch) error {
-	if err := e.admit(); err != nil {
+	if err := e.checkOpen(); err != nil {
 		return err
 	}
-	// What waits decides, not b: a single value may be larger than any bound.
+	// Check the queue without counting b, because a single value may exceed any limit.
 	if e.queued.Load() > int64(e.o.Hard) {
 		return e.overrun()
 	}
@@ -209,27 +204,26 @@ func (e *Encoder) Send(b *Batch) error {
 	}
 	if waiting > int64(e.o.Soft) {
 		select {
-		case e.excess <- struct{}{}:
-		default: // woken already
+		case e.spillWake <- struct{}{}:
+		default: // a wakeup is already pending
 		}
 	}
 	return nil
 }
 
-// SendWait is Send for a caller that is free to wait for room. Run must be running
-// or about to.
+// SendWait is like Send but blocks until the queue has capacity. Run must be running or about to start.
 func (e *Encoder) SendWait(b *Batch) error {
 	for !e.Ready() {
 		select {
-		case <-e.room:
-		case <-e.over:
+		case <-e.spaceWake:
+		case <-e.done:
 		}
 	}
 	return e.Send(b)
 }
 
-// admit returns why nothing more is taken, if that is so.
-func (e *Encoder) admit() error {
+// checkOpen returns an error if the encoder no longer accepts batches.
+func (e *Encoder) checkOpen() error {
 	if e.ended() {
 		return e.err
 	}
@@ -241,7 +235,7 @@ func (e *Encoder) admit() error {
 
 func (e *Encoder) ended() bool {
 	select {
-	case <-e.over:
+	case <-e.done:
 		return true
 	default:
 		return false
@@ -253,8 +247,8 @@ func (e *Encoder) overrun() error {
 	return e.err
 }
 
-// Finish says that the last batch was sent: Run writes the end of the snapshot
-// and returns. Further calls do nothing.
+// Finish signals that the last batch has been sent, so that Run writes the RDB trailer and returns. It
+// is idempotent.
 func (e *Encoder) Finish() {
 	if e.finished {
 		return
@@ -263,25 +257,25 @@ func (e *Encoder) Finish() {
 	close(e.queue)
 }
 
-// Abort makes Run return err (nil: ErrAborted) as soon as the sink lets it. It
-// may be called from any goroutine, at any time, also after the end.
+// Abort makes Run return err, or ErrAborted if err is nil, once any pending write returns. It may be
+// called from any goroutine, even after the snapshot has ended.
 func (e *Encoder) Abort(err error) {
 	if err == nil {
 		err = ErrAborted
 	}
-	e.overOnce.Do(func() {
+	e.doneOnce.Do(func() {
 		e.err = err
-		close(e.over)
-		e.release()
+		close(e.done)
+		e.wakeProducer()
 	})
 }
 
-// Run writes the snapshot to w until Finish, and returns nil once w has taken the
-// last byte. It returns early with w's first error, the cause of ctx's end, or
-// what Abort was given; later calls of Send get the same error. Run cannot
-// interrupt a Write: a sink that can block for long watches ctx too.
+// Run writes the snapshot to w, and returns nil once Finish has been called and everything is written.
+// It returns early with w's first error, ctx's cancellation cause, or the error passed to Abort; later
+// calls to Send return the same error. Run cannot interrupt a Write, so a sink that can block must
+// watch ctx itself.
 func (e *Encoder) Run(ctx context.Context, w io.Writer) error {
-	defer e.Abort(errFinished) // after success: nothing more is taken
+	defer e.Abort(errFinished) // reject further batches after success
 	stop := context.AfterFunc(ctx, func() { e.Abort(context.Cause(ctx)) })
 	defer stop()
 
@@ -292,7 +286,7 @@ func (e *Encoder) Run(ctx context.Context, w io.Writer) error {
 	if s.dir != "" {
 		wg.Go(func() { e.runSpill(&s, drained) })
 	}
-	out := rdb.NewWriter(&counted{w: w, n: &e.Progress.Bytes}, e.o.RDB)
+	out := rdb.NewWriter(&countingWriter{w: w, n: &e.Progress.Bytes}, e.o.RDB)
 	e.header.writeTo(out)
 	err := e.drain(out)
 	if err != nil {
@@ -319,7 +313,7 @@ func (e *Encoder) Run(ctx context.Context, w io.Writer) error {
 func (e *Encoder) drain(out *rdb.Writer) error {
 	for {
 		select {
-		case <-e.over:
+		case <-e.done:
 			return e.err
 		case b, ok := <-e.queue:
 			if !ok {
@@ -332,7 +326,7 @@ func (e *Encoder) drain(out *rdb.Writer) error {
 	}
 }
 
-// write writes one batch and makes it free.
+// write encodes one batch and recycles it.
 func (e *Encoder) write(out *rdb.Writer, b *Batch) error {
 	size, records := b.Size(), b.Records()
 	b.writeTo(out)
@@ -341,22 +335,22 @@ func (e *Encoder) write(out *rdb.Writer, b *Batch) error {
 	b.reset()
 	select {
 	case e.free <- b:
-	default: // enough of them
+	default: // the free list is full
 	}
-	if e.hasRoom() {
-		e.release()
+	if e.hasCapacity() {
+		e.wakeProducer()
 	}
 	return out.Err()
 }
 
-// counted adds to n what w takes, and lets others run each time. Without that the loop could wait 10 ms for
-// a processor: the scheduler interrupts nobody earlier who has no need to wait.
-type counted struct {
+// countingWriter adds the bytes written to n, and yields after each write. Otherwise the event loop
+// could wait 10 ms for a CPU, which is how long Go lets a busy goroutine run before preempting it.
+type countingWriter struct {
 	w io.Writer
 	n *atomic.Int64
 }
 
-func (c *counted) Write(p []byte) (int, error) {
+func (c *countingWriter) Write(p []byte) (int, error) {
 	n, err := c.w.Write(p)
 	c.n.Add(int64(n))
 	runtime.Gosched()

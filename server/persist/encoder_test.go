@@ -17,7 +17,7 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace"
 )
 
-// keysOf reads a snapshot and returns "db/key" to value and expiry.
+// keysOf parses an RDB and returns a map from "db/key" to the formatted value and metadata.
 func keysOf(t *testing.T, p []byte) map[string]string {
 	t.Helper()
 	keys := make(map[string]string)
@@ -33,14 +33,14 @@ func keysOf(t *testing.T, p []byte) map[string]string {
 		if rec, ok := ev.(*rdb.Record); ok {
 			name := fmt.Sprintf("%d/%s", rec.DB, rec.Key)
 			if _, twice := keys[name]; twice {
-				t.Errorf("%s comes twice", name)
+				t.Errorf("duplicate key %s", name)
 			}
 			keys[name] = fmt.Sprintf("%s %q %v", rec.Value.String, rec.Value.Elements, rec.Meta)
 		}
 	}
 }
 
-// pair is an Object: a list of two.
+// pair is an Object that serializes as a two-element list.
 type pair [2]string
 
 func (p pair) RDBType(int) rdb.Type { return rdb.TypeList }
@@ -65,7 +65,7 @@ func start(ctx context.Context, e *Encoder, w io.Writer) chan error {
 	return done
 }
 
-// All forms of records arrive, whatever the order of their databases.
+// Every kind of record round-trips, even when databases are interleaved.
 func TestEncoderWritesSnapshot(t *testing.T) {
 	e := NewEncoder(testHeader(), EncoderOptions{RDB: rdb.Options{Compress: true}})
 	var out bytes.Buffer
@@ -103,8 +103,8 @@ func TestEncoderWritesSnapshot(t *testing.T) {
 	}
 }
 
-// A small collection is copied into the batch, without allocation, and written packed
-// or, for version 10, as its members.
+// A small collection is copied into the batch without allocating. A set is written as a listpack, or
+// element by element for RDB version 10.
 func TestBatchOfBlobs(t *testing.T) {
 	lp := listpack.Append(listpack.Append(listpack.New(), []byte("a")), []byte("12"))
 	for version, want := range map[int]rdb.Type{10: rdb.TypeSet, 11: rdb.TypeSetListpack} {
@@ -143,7 +143,7 @@ func TestBatchOfBlobs(t *testing.T) {
 	}
 }
 
-// stuckSink takes nothing until it is released.
+// stuckSink blocks all writes until release is closed.
 type stuckSink struct {
 	release chan struct{}
 	out     bytes.Buffer
@@ -154,7 +154,7 @@ func (s *stuckSink) Write(p []byte) (int, error) {
 	return s.out.Write(p)
 }
 
-// sendKeys sends n batches of one string of size bytes each, named from first on.
+// sendKeys sends n batches, each with one string of size bytes. Keys are numbered from first.
 func sendKeys(e *Encoder, first, n, size int) error {
 	for i := range n {
 		b := e.Batch()
@@ -166,8 +166,8 @@ func sendKeys(e *Encoder, first, n, size int) error {
 	return nil
 }
 
-// A sink that stands still makes the walker hold back, and is over when writers go
-// on all the same; nobody waits.
+// A stalled sink makes Ready false. Further sends abort the snapshot with ErrOverrun instead of
+// blocking.
 func TestStuckSinkEndsSnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := NewEncoder(Header{}, EncoderOptions{Soft: 1 << 20, Hard: 2 << 20})
@@ -192,14 +192,14 @@ func TestStuckSinkEndsSnapshot(t *testing.T) {
 	})
 }
 
-// What writers add while a sink is slow goes through a file, and all of it arrives.
+// Batches are spilled to disk while the sink is stalled, and all of them reach the output.
 func TestSlowSinkSpills(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		e := NewEncoder(testHeader(), EncoderOptions{Soft: 100_000, Hard: 400_000, SpillDir: dir})
 		sink := &stuckSink{release: make(chan struct{})}
 		done := start(t.Context(), e, sink)
-		for i := range 30 { // 3 MB, in steps the spiller can follow
+		for i := range 30 { // 3 MB, slowly enough for runSpill to keep up
 			if err := sendKeys(e, 10*i, 10, 10_000); err != nil {
 				t.Fatalf("step %d: %v", i, err)
 			}
@@ -209,7 +209,7 @@ func TestSlowSinkSpills(t *testing.T) {
 			}
 		}
 		if names, _ := os.ReadDir(dir); len(names) != 0 {
-			t.Errorf("the spill file has a name: %v", names)
+			t.Errorf("the spill file was not unlinked: %v", names)
 		}
 		e.Finish()
 		close(sink.release)
@@ -229,7 +229,7 @@ func TestSlowSinkSpills(t *testing.T) {
 	})
 }
 
-// If the spill file cannot be had the snapshot is over.
+// The snapshot is aborted if the spill file cannot be created.
 func TestSpillFileFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := NewEncoder(Header{}, EncoderOptions{Soft: 1 << 10, SpillDir: "/nonexistent/for/vedette"})
@@ -244,9 +244,9 @@ func TestSpillFileFails(t *testing.T) {
 	})
 }
 
-// A snapshot ends with its context, with Abort, and with the sink, and Send says
-// the same as Run.
-func TestEncoderEnds(t *testing.T) {
+// Context cancellation, Abort and a sink error each end the snapshot, and Send and Run return the same
+// error.
+func TestEncoderAborts(t *testing.T) {
 	boom := errors.New("boom")
 	tests := []struct {
 		name string
@@ -287,18 +287,18 @@ func (s *slowSink) Write(p []byte) (int, error) {
 	return s.out.Write(p)
 }
 
-// A walker that held back is told when there is room again.
-func TestRoomWakesTheWalker(t *testing.T) {
+// The Room callback wakes a waiting producer when the queue has capacity again.
+func TestRoomWakesProducer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		room := make(chan struct{}, 1)
 		e := NewEncoder(Header{}, EncoderOptions{Soft: 200_000, Room: func() { room <- struct{}{} }})
 		var sink slowSink
 		done := start(t.Context(), e, &sink)
 		for i := range 50 {
-			if synctest.Wait(); !e.Ready() { // room that comes during the call is reported, too, and then in vain
+			if synctest.Wait(); !e.Ready() { // wait first: a drain concurrent with Ready could cause a spurious wakeup
 				<-room
 				if !e.Ready() {
-					t.Error("told of room that is not there")
+					t.Error("woken, but Ready is false")
 				}
 			}
 			if err := sendKeys(e, i, 1, 50_000); err != nil {
@@ -312,7 +312,7 @@ func TestRoomWakesTheWalker(t *testing.T) {
 	})
 }
 
-// SAVE waits for the disk and holds little in memory meanwhile.
+// SendWait, as used by SAVE, blocks on a slow sink and keeps the queue bounded.
 func TestSendWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := NewEncoder(Header{}, EncoderOptions{Soft: 200_000})
@@ -335,7 +335,7 @@ func TestSendWait(t *testing.T) {
 	})
 }
 
-// failAfter fails from the n-th write on.
+// failAfter fails every write after the first n.
 type failAfter struct{ n int }
 
 func (f *failAfter) Write(p []byte) (int, error) {
@@ -345,7 +345,7 @@ func (f *failAfter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// One sink that fails is left out; the other gets everything.
+// Failed sinks are dropped, and the remaining sink receives all data.
 func TestFanout(t *testing.T) {
 	var out bytes.Buffer
 	var failed []string

@@ -5,21 +5,21 @@ import (
 	"io"
 )
 
-// ErrNoSink says that every sink of a Fanout has failed.
+// ErrNoSink is returned when every sink of a Fanout has failed.
 var ErrNoSink = errors.New("persist: no sink is left")
 
-// Fanout is a sink that passes each byte to several. One that fails is left out
-// from then on; the snapshot fails when none is left.
+// Fanout is an io.Writer that duplicates writes to several sinks. It drops a sink that fails, and fails
+// only when none is left.
 type Fanout struct {
-	sinks  []io.Writer // nil: failed
-	left   int
-	failed func(i int, err error)
+	sinks   []io.Writer // nil for a sink that has failed
+	active  int
+	onError func(i int, err error)
 }
 
-// NewFanout returns a Fanout to sinks. failed is told, on the goroutine that
-// writes, which one failed and why; it may be nil.
+// NewFanout returns a Fanout to sinks. failed, if not nil, is called on the writing goroutine with the
+// index and error of each sink that fails.
 func NewFanout(failed func(i int, err error), sinks ...io.Writer) *Fanout {
-	return &Fanout{sinks: append([]io.Writer(nil), sinks...), left: len(sinks), failed: failed}
+	return &Fanout{sinks: append([]io.Writer(nil), sinks...), active: len(sinks), onError: failed}
 }
 
 // Write implements io.Writer. Its only error is ErrNoSink.
@@ -32,7 +32,7 @@ func (f *Fanout) Write(p []byte) (int, error) {
 			f.drop(i, err)
 		}
 	}
-	if f.left == 0 {
+	if f.active == 0 {
 		return 0, ErrNoSink
 	}
 	return len(p), nil
@@ -40,8 +40,8 @@ func (f *Fanout) Write(p []byte) (int, error) {
 
 func (f *Fanout) drop(i int, err error) {
 	f.sinks[i] = nil
-	f.left--
-	if f.failed != nil {
-		f.failed(i, err)
+	f.active--
+	if f.onError != nil {
+		f.onError(i, err)
 	}
 }

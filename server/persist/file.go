@@ -12,29 +12,28 @@ import (
 	"github.com/vedette-ha/vedette/internal/platform/atomicfile"
 )
 
-// FsyncEvery is after how many bytes rdb-save-incremental-fsync and its like flush a file.
+// FsyncEvery is the number of bytes between fsyncs with rdb-save-incremental-fsync and
+// aof-rewrite-incremental-fsync.
 const FsyncEvery = 4 << 20
 
-// FileOptions say how SaveFile writes.
+// FileOptions configures SaveFile.
 type FileOptions struct {
-	// FsyncEvery is after how many bytes the file is flushed to disk on the way, so
-	// that the last flush is short; 0: only at the end. Redis has 4 MiB with
-	// rdb-save-incremental-fsync.
+	// FsyncEvery is the number of bytes between incremental fsyncs, which keep the final one short.
+	// Zero means a single fsync at the end. Redis uses 4 MiB with rdb-save-incremental-fsync.
 	FsyncEvery int64
 }
 
-// SaveFile writes a file so that path holds either what it held before or all of
-// the new contents, on disk. write fills temp-<pid>-<name>.rdb in the same directory;
-// only if it and every step after it succeeds does that take the name. On an error
-// the temporary file is removed. Nobody else may save to path at the same time; others
-// may save next to it, also from a process that has our pid in another container.
+// SaveFile replaces path atomically and durably. write fills temp-<pid>-<name>.rdb in the same
+// directory, which is renamed to path on success and removed on failure. Concurrent saves to the same
+// path are not allowed. Saves to other files in the directory are safe, even from a process with the
+// same PID in another container.
 //
-// A Write that fails fails the save, even if write does not return its error.
+// A failed Write fails the save, even if write ignores the error.
 func SaveFile(path string, o FileOptions, write func(w io.Writer) error) error {
 	dir, name := filepath.Dir(path), strings.TrimSuffix(filepath.Base(path), ".rdb")
 	temp := filepath.Join(dir, fmt.Sprintf("temp-%d-%s.rdb", os.Getpid(), name))
 	err := atomicfile.Write(path, dataFileOptions(temp), func(f *os.File) error {
-		w := &syncingFile{f: f, every: o.FsyncEvery}
+		w := &syncingFile{f: f, syncInterval: o.FsyncEvery}
 		if err := write(w); err != nil {
 			return err
 		}
@@ -47,12 +46,12 @@ func SaveFile(path string, o FileOptions, write func(w io.Writer) error) error {
 	return nil
 }
 
-// abandonedAfter is how long nobody has written to a temporary file whose process is taken for
-// dead: pids do not tell, since the process may be in another container.
+// abandonedAfter is the time since its last modification after which a temporary file counts as
+// abandoned. The PID cannot be checked, because the writer may be in another container.
 const abandonedAfter = 10 * time.Minute
 
-// dropAbandoned deletes what processes that died have left of saves to the same file: a few
-// crashes would fill the disk.
+// dropAbandoned deletes the temporary files of crashed saves to the same file, which could otherwise
+// fill the disk.
 func dropAbandoned(dir, name string) {
 	files, _ := os.ReadDir(dir)
 	for _, f := range files {
@@ -67,8 +66,7 @@ func dropAbandoned(dir, name string) {
 	}
 }
 
-// ReplaceFile writes a small file so that path holds either what it held before or text, on
-// disk.
+// ReplaceFile replaces the contents of a small file atomically and durably.
 func ReplaceFile(path string, text []byte) error {
 	return atomicfile.WriteBytes(path, dataFileOptions(path+".new"), text)
 }
@@ -77,20 +75,19 @@ func dataFileOptions(temp string) atomicfile.Options {
 	return atomicfile.Options{Perm: 0o644, Temp: temp, RequireDirSync: true}
 }
 
-// syncingFile flushes a file to disk after every bytes. Its first error
-// sticks.
+// syncingFile is a writer that fsyncs every syncInterval bytes. Errors are sticky.
 type syncingFile struct {
-	f        *os.File
-	every    int64 // 0: never
-	unsynced int64
-	err      error
+	f            *os.File
+	syncInterval int64 // 0 disables incremental fsync
+	unsynced     int64
+	err          error
 }
 
 func (w *syncingFile) Write(p []byte) (n int, err error) {
 	for len(p) > 0 && w.err == nil {
 		step := len(p)
-		if w.every > 0 {
-			step = int(min(int64(step), w.every-w.unsynced))
+		if w.syncInterval > 0 {
+			step = int(min(int64(step), w.syncInterval-w.unsynced))
 		}
 		var wrote int
 		wrote, w.err = w.f.Write(p[:step])
@@ -101,10 +98,10 @@ func (w *syncingFile) Write(p []byte) (n int, err error) {
 	return n, w.err
 }
 
-// wrote counts n bytes written, and flushes when it is time.
+// wrote accounts for n written bytes and fsyncs if syncInterval is reached.
 func (w *syncingFile) wrote(n int64) {
 	w.unsynced += n
-	if w.every > 0 && w.unsynced >= w.every && w.err == nil {
+	if w.syncInterval > 0 && w.unsynced >= w.syncInterval && w.err == nil {
 		w.err = w.f.Sync()
 		w.unsynced = 0
 	}

@@ -53,7 +53,7 @@ func TestSaveFileReplaces(t *testing.T) {
 	}
 }
 
-// While it is written the old contents are there, and the new under another name.
+// During a save, the path keeps its old contents and the new data goes to a temporary file.
 func TestSaveFileIsAtomic(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "dump.rdb")
@@ -92,7 +92,7 @@ func TestSaveFileFails(t *testing.T) {
 		{"the writer fails", path, write(boom, "new"), boom},
 		{"the directory is missing", filepath.Join(dir, "none", "dump.rdb"), write(nil), fs.ErrNotExist},
 		{"the name is taken by a directory", taken, write(nil, "new"), nil},
-		{"a write fails and the writer goes on", path, func(w io.Writer) error {
+		{"the writer ignores a failed write", path, func(w io.Writer) error {
 			w.(*syncingFile).f.Close()
 			w.Write([]byte("new"))
 			return nil
@@ -160,11 +160,11 @@ func TestSaveAndLoad(t *testing.T) {
 	}
 }
 
-// Records of databases in any order, behind all hints, are what Redis reads too.
+// redis-check-rdb accepts an RDB with all resize hints up front and databases interleaved.
 func TestRedisAcceptsSnapshot(t *testing.T) {
 	tool, err := exec.LookPath("redis-check-rdb")
 	if err != nil {
-		t.Skip("no redis-check-rdb to ask")
+		t.Skip("redis-check-rdb is not installed")
 	}
 	path := filepath.Join(t.TempDir(), "dump.rdb")
 	e := NewEncoder(testHeader(), EncoderOptions{RDB: rdb.Options{Compress: true}})
@@ -184,7 +184,7 @@ func TestRedisAcceptsSnapshot(t *testing.T) {
 	}
 }
 
-// A file that is missing, damaged or none of ours is told apart, and left alone.
+// Load distinguishes missing, corrupt and non-RDB files, and does not modify them.
 func TestLoadErrors(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "dump.rdb")
@@ -200,16 +200,16 @@ func TestLoadErrors(t *testing.T) {
 		name     string
 		contents []byte
 		apply    error
-		corrupt  string // what a CorruptError says
+		corrupt  string // expected CorruptError text
 		want     error
 	}{
 		{"sound", good, nil, "", nil},
 		{"empty", []byte{}, nil, "at offset 0: Unexpected EOF reading RDB file", nil},
-		{"cut short", good[:len(good)-20], nil, "Unexpected EOF reading RDB file", nil},
+		{"truncated", good[:len(good)-20], nil, "Unexpected EOF reading RDB file", nil},
 		{"a byte changed", changed, nil, "at offset", nil},
-		{"something else", []byte("*1\r\n$4\r\nPING\r\n"), nil, "at offset 0: Wrong signature trying to load DB from file", nil},
-		{"a version to come", []byte("REDIS0099"), nil, "Can't handle RDB format version", nil},
-		{"refused by the receiver", good, refuse, "", refuse},
+		{"not an RDB file", []byte("*1\r\n$4\r\nPING\r\n"), nil, "at offset 0: Wrong signature trying to load DB from file", nil},
+		{"future version", []byte("REDIS0099"), nil, "Can't handle RDB format version", nil},
+		{"apply fails", good, refuse, "", refuse},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -241,7 +241,7 @@ func TestLoadErrors(t *testing.T) {
 	}
 }
 
-// A save deletes what dead processes have left of saves to the same file, and nothing else.
+// A save deletes stale temporary files for the same path, and nothing else.
 func TestSaveDropsAbandonedFiles(t *testing.T) {
 	dir := t.TempDir()
 	long := time.Now().Add(-time.Hour)
@@ -252,7 +252,7 @@ func TestSaveDropsAbandonedFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		if name == kept[0] {
-			continue // somebody writes it now
+			continue // keep a recent mtime, as for a save in progress
 		}
 		if err := os.Chtimes(path, long, long); err != nil {
 			t.Fatal(err)
@@ -266,7 +266,7 @@ func TestSaveDropsAbandonedFiles(t *testing.T) {
 	}
 	for _, name := range kept {
 		if _, err := os.Stat(filepath.Join(dir, name)); err != nil {
-			t.Errorf("gone, too: %v", err)
+			t.Errorf("wrongly deleted: %v", err)
 		}
 	}
 }

@@ -9,11 +9,11 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 )
 
-// CorruptError says that a file is not a whole, sound snapshot of a version known
-// here. The file is left as it is.
+// CorruptError reports an RDB file that is truncated, corrupt or of an unsupported version. The file is
+// not modified.
 type CorruptError struct {
 	Path string
-	Err  *rdb.Error // where and why
+	Err  *rdb.Error // offset and reason
 }
 
 func (e *CorruptError) Error() string { return fmt.Sprintf("load %s: %v", e.Path, e.Err) }
@@ -21,8 +21,8 @@ func (e *CorruptError) Error() string { return fmt.Sprintf("load %s: %v", e.Path
 // Unwrap returns the *rdb.Error.
 func (e *CorruptError) Unwrap() error { return e.Err }
 
-// Loader reads a snapshot file event by event. One goroutine uses it; Progress
-// may be read from anywhere.
+// Loader reads an RDB file as a sequence of events. It is not safe for concurrent use, except for
+// reading Progress.
 type Loader struct {
 	Progress Progress
 
@@ -31,8 +31,8 @@ type Loader struct {
 	r    *rdb.Reader
 }
 
-// Open opens the snapshot at path. The error wraps fs.ErrNotExist if there is
-// none. Its contents are not looked at before Next. o.Size is set from the file.
+// Open opens the RDB file at path and sets o.Size from it. The error wraps fs.ErrNotExist if the file
+// is missing. Nothing is parsed until Next.
 func Open(path string, o rdb.ReaderOptions) (*Loader, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -49,8 +49,8 @@ func Open(path string, o rdb.ReaderOptions) (*Loader, error) {
 	return NewLoader(f, path, info.Size(), o), nil
 }
 
-// NewLoader returns a Loader of f, which is open and size bytes long. Something else may
-// follow the snapshot: see [Loader.Offset].
+// NewLoader returns a Loader for the open file f of the given size. Other data may follow the RDB; see
+// [Loader.Offset].
 func NewLoader(f io.ReadCloser, path string, size int64, o rdb.ReaderOptions) *Loader {
 	o.Size = size
 	l := &Loader{path: path, f: f, r: rdb.NewReader(f, o)}
@@ -58,20 +58,19 @@ func NewLoader(f io.ReadCloser, path string, size int64, o rdb.ReaderOptions) *L
 	return l
 }
 
-// Path is the file's name, as it was given.
+// Path returns the path that the Loader was created with.
 func (l *Loader) Path() string { return l.path }
 
-// Offset is how many bytes have been consumed: at the end the length of the snapshot.
+// Offset returns the number of bytes consumed. After io.EOF, that is the length of the RDB.
 func (l *Loader) Offset() int64 { return l.r.Offset() }
 
-// Next returns the next event, as rdb.Reader.Next does: io.EOF at the end of a
-// sound snapshot, a *CorruptError if it is none, another error if the file cannot
-// be read.
+// Next returns the next event, like rdb.Reader.Next. The error is io.EOF at the end of a valid RDB, a
+// *CorruptError for an invalid one, or an I/O error.
 func (l *Loader) Next() (rdb.Event, error) {
 	ev, err := l.r.Next()
 	l.Progress.Bytes.Store(l.r.Offset())
 	if err != nil {
-		return nil, l.explain(err)
+		return nil, l.wrapError(err)
 	}
 	switch ev := ev.(type) {
 	case *rdb.Record:
@@ -82,11 +81,11 @@ func (l *Loader) Next() (rdb.Event, error) {
 	return ev, nil
 }
 
-// Keep leaves the Elements of the last record to the caller for good.
+// Keep transfers ownership of the last record's Elements to the caller.
 func (l *Loader) Keep() { l.r.Keep() }
 
-// explain adds the file to an error of the reader.
-func (l *Loader) explain(err error) error {
+// wrapError adds the path to a reader error, and distinguishes corruption from I/O errors.
+func (l *Loader) wrapError(err error) error {
 	var at *rdb.Error
 	if !errors.As(err, &at) {
 		return err // io.EOF
@@ -100,8 +99,8 @@ func (l *Loader) explain(err error) error {
 // Close closes the file.
 func (l *Loader) Close() error { return l.f.Close() }
 
-// Load reads the whole snapshot at path and gives apply each event. It stops at
-// the first error, its own (as Open and Next have them) or apply's.
+// Load reads the RDB file at path and calls apply for each event. It returns the first error from Open,
+// Next or apply.
 func Load(path string, o rdb.ReaderOptions, apply func(rdb.Event) error) error {
 	l, err := Open(path, o)
 	if err != nil {

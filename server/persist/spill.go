@@ -8,34 +8,33 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 )
 
-// spill is the file that takes records while the sink is too slow for them. They
-// are RDB already, so the file ends up in the stream as it is: the order of
-// records does not matter, as each key comes once and names its database.
+// spill is a temporary file that buffers records while the sink is too slow. They are already
+// RDB-encoded, so the file is appended to the stream verbatim. Order does not matter, because each key
+// occurs once and carries its database.
 //
-// The spiller owns it until it ends, then Run does.
+// It is owned by runSpill until that returns, and then by Run.
 type spill struct {
 	dir string
-	f   *os.File // nil until needed; has no name any more
+	f   *os.File // created on demand, and unlinked immediately
 	w   *rdb.Writer
 }
 
-// runSpill moves batches from the queue to the spill file whenever more than Soft
-// bytes wait. It ends when drained is closed, because the queue is empty, or with
-// the snapshot. If the file cannot be written the snapshot is over.
+// runSpill moves batches from the queue to the spill file whenever more than Soft bytes are queued. It
+// returns when drained is closed or the snapshot ends. A write error aborts the snapshot.
 func (e *Encoder) runSpill(s *spill, drained <-chan struct{}) {
 	for {
 		select {
-		case <-e.over:
+		case <-e.done:
 			return
 		case <-drained:
 			return
-		case <-e.excess:
+		case <-e.spillWake:
 		}
 		for e.queued.Load() > int64(e.o.Soft) {
 			select {
-			case <-e.over:
+			case <-e.done:
 				return
-			case <-drained: // what still counts as waiting is being written
+			case <-drained: // Run has taken all remaining batches
 				return
 			case b, ok := <-e.queue:
 				if !ok {
@@ -60,7 +59,7 @@ func (e *Encoder) spillBatch(s *spill, b *Batch) error {
 	return e.write(s.w, b)
 }
 
-// open creates the file and takes its name away, so that no crash leaves it.
+// open creates the file and unlinks it, so that a crash leaves nothing behind.
 func (s *spill) open(o rdb.Options) error {
 	f, err := os.CreateTemp(s.dir, "temp-spill-*.rdb")
 	if err != nil {
@@ -70,7 +69,7 @@ func (s *spill) open(o rdb.Options) error {
 		f.Close()
 		return err
 	}
-	o.NoChecksum = true // the stream it goes into has one
+	o.NoChecksum = true // the main stream computes the checksum
 	s.f, s.w = f, rdb.NewWriter(f, o)
 	return nil
 }
