@@ -16,18 +16,19 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
 )
 
-// WriteCommands writes the snapshot that encode makes as RDB to w as commands: a base
-// for `aof-use-rdb-preamble no`. One value at a time is in memory, and of a collection only some elements.
+// WriteCommands converts the RDB produced by encode into commands and writes them to w, as a base file
+// for `aof-use-rdb-preamble no`. It streams, holding only one value, or part of a large collection, in
+// memory.
 func WriteCommands(w io.Writer, encode func(io.Writer) error) error {
 	from, to := io.Pipe()
 	made := make(chan error, 1)
 	go func() {
-		err := encode(inSteps{to})
+		err := encode(chunkedWriter{to})
 		to.CloseWithError(err)
 		made <- err
 	}()
 	out := &commandWriter{w: bufio.NewWriterSize(w, bufferSize)}
-	err := out.all(rdb.NewReader(from, rdb.ReaderOptions{SkipChecksum: true, Own: true, Pieces: pieceElements}))
+	err := out.convert(rdb.NewReader(from, rdb.ReaderOptions{SkipChecksum: true, Own: true, Pieces: pieceElements}))
 	from.CloseWithError(err)
 	if encodeErr := <-made; encodeErr != nil {
 		return encodeErr
@@ -35,13 +36,13 @@ func WriteCommands(w io.Writer, encode func(io.Writer) error) error {
 	return err
 }
 
-// inSteps hands on some bytes at a time. To copy many at once cannot be interrupted, and if the garbage
-// collector begins meanwhile, everybody waits.
-type inSteps struct{ w io.Writer }
+// chunkedWriter splits large writes. A large memory copy cannot be preempted, so it would stall all
+// goroutines if the GC tried to stop the world.
+type chunkedWriter struct{ w io.Writer }
 
-func (s inSteps) Write(p []byte) (n int, err error) {
-	for some := range slices.Chunk(p, bufferSize) {
-		done, err := s.w.Write(some)
+func (s chunkedWriter) Write(p []byte) (n int, err error) {
+	for chunk := range slices.Chunk(p, bufferSize) {
+		done, err := s.w.Write(chunk)
 		if n += done; err != nil {
 			return n, err
 		}
@@ -49,26 +50,26 @@ func (s inSteps) Write(p []byte) (n int, err error) {
 	return n, nil
 }
 
-// bufferSize is how many bytes are written at once, if there are as many.
+// bufferSize is the write buffer and chunk size, in bytes.
 const bufferSize = 64 << 10
 
-// commandWriter writes values as the commands that make them.
+// commandWriter writes values as the commands that recreate them.
 type commandWriter struct {
 	w   *bufio.Writer
 	buf []byte
-	db  int // selected; -1: none yet
+	db  int // selected database, or -1
 	err error
 }
 
 const (
-	// wordsPerCommand is how many words one command adds at most. With its name and the key they are as many
-	// as a parser reads without taking memory for them.
-	wordsPerCommand = resp.KeptArgs - 2
-	// pieceElements is how many elements of a large collection are in memory: as many as some commands add.
-	pieceElements = 8 * wordsPerCommand
+	// argsPerCommand limits the element arguments of one command, so that with its name and key it can
+	// be parsed without allocating.
+	argsPerCommand = resp.KeptArgs - 2
+	// pieceElements is the number of elements of a large collection held in memory at a time.
+	pieceElements = 8 * argsPerCommand
 )
 
-func (w *commandWriter) all(in *rdb.Reader) error {
+func (w *commandWriter) convert(in *rdb.Reader) error {
 	w.db = -1
 	for w.err == nil {
 		ev, err := in.Next()
@@ -96,8 +97,8 @@ func (w *commandWriter) command(args ...string) {
 	w.put(resp.AppendCommandString(w.buf[:0], args...))
 }
 
-// lastly writes a command whose last argument may be large: that one is not copied.
-func (w *commandWriter) lastly(last []byte, args ...[]byte) {
+// commandWithPayload writes a command with a potentially large last argument, without copying it.
+func (w *commandWriter) commandWithPayload(last []byte, args ...[]byte) {
 	head := resp.AppendArrayHeader(w.buf[:0], len(args)+1)
 	for _, a := range args {
 		head = resp.AppendBulk(head, a)
@@ -128,14 +129,14 @@ func (w *commandWriter) record(r *rdb.Record) {
 	key, v := r.Key, &r.Value
 	switch v.Kind {
 	case rdb.KindString:
-		w.lastly(v.String, []byte("SET"), key)
+		w.commandWithPayload(v.String, []byte("SET"), key)
 	case rdb.KindList:
 		w.add("RPUSH", key, 1, v)
 	case rdb.KindSet:
 		w.add("SADD", key, 1, v)
 	case rdb.KindHash:
 		w.add("HMSET", key, 2, v)
-		w.fieldTimes(key, v)
+		w.fieldExpiries(key, v)
 	case rdb.KindZSet:
 		w.add("ZADD", key, 2, v)
 	case rdb.KindStream:
@@ -153,12 +154,12 @@ func (w *commandWriter) record(r *rdb.Record) {
 }
 
 func (w *commandWriter) array(key []byte, v *rdb.Value) {
-	words := [][]byte{[]byte("ARMSET"), key}
+	args := [][]byte{[]byte("ARMSET"), key}
 	for i, e := range v.Elements {
-		words = append(words, strconv.AppendUint(nil, v.Indexes[i], 10), e)
-		if len(words) >= wordsPerCommand || i == len(v.Elements)-1 {
-			w.put(resp.AppendCommand(w.buf[:0], words...))
-			words = words[:2]
+		args = append(args, strconv.AppendUint(nil, v.Indexes[i], 10), e)
+		if len(args) >= argsPerCommand || i == len(v.Elements)-1 {
+			w.put(resp.AppendCommand(w.buf[:0], args...))
+			args = args[:2]
 		}
 	}
 	if v.Next > 0 {
@@ -172,10 +173,10 @@ func (w *commandWriter) json(key []byte, v *rdb.Value) {
 		w.err = err
 		return
 	}
-	w.lastly(text, []byte("JSON.SET"), key, []byte{'$'})
+	w.commandWithPayload(text, []byte("JSON.SET"), key, []byte{'$'})
 }
 
-// restore writes a value for which there is no other command.
+// restore writes a RESTORE for a value that no other command can recreate.
 func (w *commandWriter) restore(key []byte, v *rdb.Value) {
 	version := rdb.Version
 	switch v.Type {
@@ -184,28 +185,28 @@ func (w *commandWriter) restore(key []byte, v *rdb.Value) {
 	case rdb.TypeStreamReleased:
 		version = rdb.VersionArrays
 	}
-	w.lastly(new(rdb.Appender).AppendDump(nil, *v, version), []byte("RESTORE"), key, []byte{'0'})
+	w.commandWithPayload(new(rdb.Appender).AppendDump(nil, *v, version), []byte("RESTORE"), key, []byte{'0'})
 }
 
-// add writes elements, each of them per words, in short commands.
+// add writes a collection as commands of bounded size. per is the number of arguments per element.
 func (w *commandWriter) add(name string, key []byte, per int, v *rdb.Value) {
-	words := v.Words()
+	args := v.Words()
 	if v.Kind == rdb.KindZSet {
-		scoresFirst(words)
+		scoresFirst(args)
 	}
-	for some := range slices.Chunk(words, wordsPerCommand/per*per) {
-		w.put(resp.AppendCommand(w.buf[:0], append([][]byte{[]byte(name), key}, some...)...))
-	}
-}
-
-// scoresFirst changes the order of members and scores: ZADD wants it so.
-func scoresFirst(words [][]byte) {
-	for i := 0; i+1 < len(words); i += 2 {
-		words[i], words[i+1] = words[i+1], words[i]
+	for chunk := range slices.Chunk(args, argsPerCommand/per*per) {
+		w.put(resp.AppendCommand(w.buf[:0], append([][]byte{[]byte(name), key}, chunk...)...))
 	}
 }
 
-func (w *commandWriter) fieldTimes(key []byte, v *rdb.Value) {
+// scoresFirst swaps member, score pairs into the order that ZADD expects.
+func scoresFirst(args [][]byte) {
+	for i := 0; i+1 < len(args); i += 2 {
+		args[i], args[i+1] = args[i+1], args[i]
+	}
+}
+
+func (w *commandWriter) fieldExpiries(key []byte, v *rdb.Value) {
 	for i, ms := range v.Times {
 		if ms >= 0 {
 			w.command("HPEXPIREAT", string(key), strconv.FormatInt(ms, 10), "FIELDS", "1", string(v.Elements[2*i]))
@@ -214,7 +215,7 @@ func (w *commandWriter) fieldTimes(key []byte, v *rdb.Value) {
 }
 
 func (w *commandWriter) stream(key []byte, v *rdb.Value) {
-	if v.Type >= rdb.TypeStreamIdempotent { // no command sets the counters, or records an id of a deleted entry
+	if v.Type >= rdb.TypeStreamIdempotent { // no command can restore its counters or deleted entries' IDs
 		w.restore(key, v)
 		return
 	}
@@ -245,7 +246,7 @@ func (w *commandWriter) stream(key []byte, v *rdb.Value) {
 		w.put(resp.AppendCommand(w.buf[:0], args...))
 	}
 	placehold(last)
-	if s.Len() == 0 && len(dangling) == 0 { // a stream that was emptied: an entry that goes at once
+	if s.Len() == 0 && len(dangling) == 0 { // create an empty stream by adding an entry with MAXLEN 0
 		id := s.LastID()
 		if id.IsZero() {
 			id = stream.ID{Seq: 1}
@@ -279,8 +280,8 @@ func danglingIDs(s *stream.Stream, p *stream.Packer) (ids []stream.ID) {
 	return slices.Compact(ids)
 }
 
-// removePlaceholders deletes those that follow the first entry, and trims the others: XDEL would raise
-// max-deleted-entry-id, which XSETID cannot reset to zero.
+// removePlaceholders deletes the placeholders after the first real entry and trims those before it.
+// XDEL on the latter would raise max-deleted-entry-id, which XSETID cannot reset to zero.
 func (w *commandWriter) removePlaceholders(key string, s *stream.Stream, deleted []stream.ID) {
 	for _, id := range deleted {
 		w.command("XDEL", key, id.String())

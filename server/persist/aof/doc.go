@@ -1,27 +1,25 @@
-// Package aof keeps the append-only file: every write of a server as commands, in the
-// files and the layout of Redis 7. It knows files and bytes; it runs no command, and it
-// does not decide when something is written or flushed to disk.
+// Package aof implements the on-disk format of the append-only file (AOF), compatible with Redis 7's
+// multi-part AOF. It deals only with files: it executes no commands and does not decide when to write
+// or fsync.
 //
-// An append-only file is a [Folder] with
+// An AOF is a directory ([Folder]) that contains:
 //
-//   - a base: the whole data set at one moment, as an RDB file or as commands;
-//   - increments: the writes since then, one file after the other, of which the last
-//     one grows ([Log]);
-//   - the [Manifest], which names the others. What it does not name is not there: files
-//     are complete and on disk before they are named, and replaced ones are deleted only
-//     after a manifest without them is on disk.
+//   - a base file: a snapshot of the dataset, as RDB or as commands;
+//   - incremental files: the writes since the snapshot, appended to the last file ([Log]);
+//   - the [Manifest], which lists the other files. Unlisted files are ignored. Files are fsynced before
+//     they are listed, and deleted only after a manifest that supersedes them is durable.
 //
-// A rewrite makes a new base. It begins an increment and takes the snapshot at the same
-// moment, so that they fit together without a gap. Until one manifest replaces the old files
-// by the new ones, the writes go to both:
+// A rewrite creates a new base file. It starts a new incremental file at the same instant as the
+// snapshot, so that there is no gap. Writes go to both the old and the new incremental file until the
+// new manifest is in place:
 //
-//	log, err := folder.Begin()                          // takes the writes from now on
-//	size, err := folder.Create(temp, 0, writeSnapshot)
+//	log, err := dir.Begin() // receives all later writes
+//	size, err := dir.Create(temp, 0, writeSnapshot)
 //	err = log.Sync()
-//	base, err := folder.Publish(temp, RDB, log)
+//	base, err := dir.Publish(temp, RDB, log)
 //
-// [Reader] takes the commands out of a file. Package inspect checks and repairs files. All
-// access to the disk goes through [FS], so that tests can take the power away at any point.
+// [Reader] parses the commands in a file. Package inspect checks and repairs files. All disk access
+// goes through [FS], so that tests can simulate power loss at any point.
 //
 // Source: https://redis.io/docs/latest/operate/oss_and_stack/management/persistence/
 package aof

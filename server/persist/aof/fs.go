@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// FS is the disk as this package uses it. [Disk] is the real one.
+// FS abstracts the file system. [Disk] is the real implementation.
 type FS interface {
 	// OpenFile opens a file as [os.OpenFile] does.
 	OpenFile(name string, flag int) (File, error)
@@ -18,7 +18,7 @@ type FS interface {
 	Rename(from, to string) error
 	Link(from, to string) error
 	Remove(name string) error
-	// SyncDir brings the names in a folder to disk.
+	// SyncDir fsyncs a directory.
 	SyncDir(name string) error
 }
 
@@ -27,18 +27,18 @@ type File interface {
 	io.ReadWriteSeeker
 	io.Closer
 	Truncate(size int64) error
-	// Sync brings the contents to disk. After an error nobody knows what is there.
+	// Sync fsyncs the file. After an error, its contents on disk are undefined.
 	Sync() error
 	Size() (int64, error)
-	// Lock keeps other processes from locking the file until it is closed. The error is
-	// ErrInUse if one of them was faster.
+	// Lock takes an exclusive advisory lock until the file is closed. It returns ErrInUse if another
+	// process holds the lock.
 	Lock() error
 }
 
-// ErrInUse says that another server writes the same append-only file.
+// ErrInUse means that another server has locked the AOF.
 var ErrInUse = errors.New("another server uses it")
 
-// Disk is the file system of the machine.
+// Disk implements FS with the operating system's file system.
 type Disk struct{}
 
 // OpenFile implements FS.
@@ -93,5 +93,5 @@ func (f diskFile) Lock() error {
 	if errors.Is(err, unix.EWOULDBLOCK) {
 		return ErrInUse
 	}
-	return err // of a file system without locks, too: the caller decides
+	return err // includes "locks not supported", which the caller may ignore
 }

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Sync implements File. Times of access and change may be lost: nobody needs them.
+// Sync implements File with fdatasync, since timestamps need not be durable.
 func (f diskFile) Sync() error {
 	for {
 		err := unix.Fdatasync(int(f.Fd()))
@@ -18,9 +18,8 @@ func (f diskFile) Sync() error {
 	}
 }
 
-// WriteQuick is Write for a few bytes that only go to the memory of the system. Go's own way
-// prepares for a call that blocks: it wakes another thread each time, which costs more than
-// the write.
+// WriteQuick is like Write, for small writes that only reach the page cache. It uses a raw system call,
+// because Go's handling of blocking calls wakes another thread, which costs more than the write.
 func (f diskFile) WriteQuick(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil

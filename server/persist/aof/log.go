@@ -7,10 +7,10 @@ import (
 	"sync/atomic"
 )
 
-// Log is the increment that grows. One goroutine uses it at a time.
+// Log is an incremental file that is open for appending. It is not safe for concurrent use.
 type Log struct {
 	Entry Entry
-	path  atomic.Pointer[string] // Publish changes it while somebody writes
+	path  atomic.Pointer[string] // atomic because Publish renames the file during writes
 	f     File
 	size  int64
 }
@@ -30,14 +30,14 @@ func openLog(disk FS, path string, e Entry, flag int) (*Log, error) {
 	return l, nil
 }
 
-// Size is how many bytes the file holds.
+// Size returns the file size in bytes.
 func (l *Log) Size() int64 { return l.size }
 
-// Write appends whole commands. What an error leaves of them is cut off again, so that
-// the file ends behind a command as long as the disk obeys.
+// Write appends complete commands. After a partial write, it tries to truncate the file back to the
+// last command boundary.
 func (l *Log) Write(p []byte) error { return l.write(p, l.f.Write) }
 
-// WriteQuick is Write for few bytes while nothing holds up the disk: see the file's own.
+// WriteQuick is like Write, for small writes that are not expected to block. See diskFile.WriteQuick.
 func (l *Log) WriteQuick(p []byte) error {
 	if f, ok := l.f.(interface{ WriteQuick([]byte) (int, error) }); ok {
 		return l.write(p, f.WriteQuick)
@@ -55,15 +55,15 @@ func (l *Log) write(p []byte, write func([]byte) (int, error)) error {
 		return nil
 	}
 	if n > 0 {
-		if cutErr := l.cut(l.size); cutErr != nil {
-			return fmt.Errorf("append to %s: %w (and half a command is left at its end: %v)", *l.path.Load(), err, cutErr)
+		if cutErr := l.truncate(l.size); cutErr != nil {
+			return fmt.Errorf("append to %s: %w (and a partial command is left at its end: %v)", *l.path.Load(), err, cutErr)
 		}
 	}
 	return fmt.Errorf("append to %s: %w", *l.path.Load(), err)
 }
 
-// cut shortens the file.
-func (l *Log) cut(size int64) error {
+// truncate shortens the file and seeks to its new end.
+func (l *Log) truncate(size int64) error {
 	if err := l.f.Truncate(size); err != nil {
 		return err
 	}
@@ -74,14 +74,14 @@ func (l *Log) cut(size int64) error {
 	return err
 }
 
-// Sync brings the file to disk. After an error the file must not be trusted, even if a
-// later call succeeds: the system reports what it has lost only once.
+// Sync fsyncs the file. After an error the file must not be trusted, even if a later call succeeds,
+// because the kernel reports a writeback error only once.
 func (l *Log) Sync() error {
 	if err := l.f.Sync(); err != nil {
-		return fmt.Errorf("flush %s to disk: %w", *l.path.Load(), err)
+		return fmt.Errorf("fsync %s: %w", *l.path.Load(), err)
 	}
 	return nil
 }
 
-// Close closes the file as it is.
+// Close closes the file without an fsync.
 func (l *Log) Close() error { return l.f.Close() }

@@ -10,35 +10,35 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/conf"
 )
 
-// Type says what a file of the manifest is for.
+// Type is the role of a file in the manifest.
 type Type byte
 
-// The types, as the manifest writes them.
+// File types, with the letters used in the manifest.
 const (
 	Base      Type = 'b'
 	Increment Type = 'i'
-	History   Type = 'h' // replaced, and to be deleted
+	History   Type = 'h' // superseded by a rewrite, pending deletion
 )
 
 // Entry is one file of a manifest.
 type Entry struct {
-	Name string // without a folder
+	Name string // file name without a directory
 	Seq  int64
 	Type Type
 }
 
 // Manifest lists the files of an append-only file in the order they are loaded.
 type Manifest struct {
-	Base       Entry // Name "": none
+	Base       Entry // Name is "" if there is no base file
 	Increments []Entry
 	History    []Entry
 }
 
-// ManifestError says which line of a manifest cannot be used.
+// ManifestError reports an invalid manifest.
 type ManifestError struct {
-	Line   int // from 1; 0: the file as a whole
+	Line   int // 1-based; 0 refers to the whole file
 	Text   string
-	Says   string // what Redis says of it
+	Says   string // Redis's message for this error
 	Reason string
 }
 
@@ -49,33 +49,33 @@ func (e *ManifestError) Error() string {
 	return fmt.Sprintf("line %d: %s: %.200q", e.Line, e.Reason, e.Text)
 }
 
-// RedisLines returns the lines that Redis logs about it: people search for them.
+// RedisLines returns the lines that Redis logs for this error, which operators search for.
 func (e *ManifestError) RedisLines() []string {
 	lines := []string{"*** FATAL AOF MANIFEST FILE ERROR ***"}
-	if e.Line > 0 && e.Says != saysTooLong {
+	if e.Line > 0 && e.Says != msgTooLong {
 		lines = append(lines, fmt.Sprintf("Reading the manifest file, at line %d", e.Line), fmt.Sprintf(">>> '%.200s'", e.Text))
 	}
 	return append(lines, e.Says)
 }
 
-// What Redis says of manifests.
+// Redis's messages for invalid manifests.
 const (
-	saysEmpty     = "Found an empty AOF manifest"
-	saysTooLong   = "The AOF manifest file contains too long line"
-	saysFormat    = "Invalid AOF manifest file format"
-	saysType      = "Unknown AOF file type"
-	saysPath      = "File can't be a path, just a filename"
-	saysDuplicate = "Found duplicate base file information"
-	saysOrder     = "Found a non-monotonic sequence number"
+	msgEmpty     = "Found an empty AOF manifest"
+	msgTooLong   = "The AOF manifest file contains too long line"
+	msgFormat    = "Invalid AOF manifest file format"
+	msgType      = "Unknown AOF file type"
+	msgPath      = "File can't be a path, just a filename"
+	msgDuplicate = "Found duplicate base file information"
+	msgOrder     = "Found a non-monotonic sequence number"
 )
 
-// flawedEntry is why a line cannot be used, in Redis's words and in ours.
-type flawedEntry struct{ says, reason string }
+// entryError describes an invalid manifest line, with Redis's message and a more specific reason.
+type entryError struct{ redisMsg, reason string }
 
-func (e flawedEntry) Error() string { return e.reason }
+func (e entryError) Error() string { return e.reason }
 
-// manifestLineMax is Redis's limit of a line, in bytes with its end.
-const manifestLineMax = 1024
+// maxManifestLine is Redis's line length limit in bytes, including the newline.
+const maxManifestLine = 1024
 
 // ParseManifest reads a manifest. The error is a *ManifestError.
 func ParseManifest(text []byte) (Manifest, error) {
@@ -83,81 +83,81 @@ func ParseManifest(text []byte) (Manifest, error) {
 	line := 0
 	for raw := range bytes.Lines(text) {
 		line++
-		fail := func(why flawedEntry) error {
-			return &ManifestError{Line: line, Text: strings.TrimRight(string(raw), "\r\n"), Says: why.says, Reason: why.reason}
+		fail := func(entryErr entryError) error {
+			return &ManifestError{Line: line, Text: strings.TrimRight(string(raw), "\r\n"), Says: entryErr.redisMsg, Reason: entryErr.reason}
 		}
-		if len(raw) > manifestLineMax {
-			return Manifest{}, fail(flawedEntry{saysTooLong, "it is too long"})
+		if len(raw) > maxManifestLine {
+			return Manifest{}, fail(entryError{msgTooLong, "the line is too long"})
 		}
 		if raw[0] == '#' {
 			continue
 		}
 		if raw[len(raw)-1] != '\n' {
-			return Manifest{}, fail(flawedEntry{saysTooLong, "the end of the line is missing: the file is cut off"})
+			return Manifest{}, fail(entryError{msgTooLong, "missing newline: the file is truncated"})
 		}
 		e, err := parseEntry(strings.TrimRight(string(raw), "\r\n"))
 		if err == nil {
 			err = m.add(e)
 		}
 		if err != nil {
-			why, known := err.(flawedEntry)
+			entryErr, known := err.(entryError)
 			if !known {
-				why = flawedEntry{saysFormat, err.Error()}
+				entryErr = entryError{msgFormat, err.Error()}
 			}
-			return Manifest{}, fail(why)
+			return Manifest{}, fail(entryErr)
 		}
 	}
 	if m.empty() && len(m.History) == 0 {
-		return Manifest{}, &ManifestError{Says: saysEmpty, Reason: "it names no file"}
+		return Manifest{}, &ManifestError{Says: msgEmpty, Reason: "the manifest lists no files"}
 	}
 	return m, nil
 }
 
-// parseEntry reads "file NAME seq N type T". Further pairs are for later versions.
+// parseEntry parses "file NAME seq N type T". Unknown keys are ignored for forward compatibility.
 func parseEntry(line string) (e Entry, err error) {
-	words, err := conf.SplitArgs(line)
+	args, err := conf.SplitArgs(line)
 	if err != nil {
 		return e, err
 	}
-	if len(words) < 6 || len(words)%2 != 0 {
-		return e, errors.New("it is not of the form: file NAME seq NUMBER type b, h or i")
+	if len(args) < 6 || len(args)%2 != 0 {
+		return e, errors.New("expected: file NAME seq NUMBER type b|h|i")
 	}
-	for i := 0; i < len(words); i += 2 {
-		value := words[i+1]
-		switch strings.ToLower(words[i]) {
+	for i := 0; i < len(args); i += 2 {
+		value := args[i+1]
+		switch strings.ToLower(args[i]) {
 		case "file":
 			e.Name = value
 		case "seq":
 			if e.Seq, err = strconv.ParseInt(value, 10, 64); err != nil || e.Seq < 1 {
-				return e, errors.New("seq is not a number above 0")
+				return e, errors.New("seq must be a positive integer")
 			}
 		case "type":
 			if len(value) != 1 || !strings.Contains("bhi", value) {
-				return e, flawedEntry{saysType, "the type is none of b, h and i"}
+				return e, entryError{msgType, "type must be b, h or i"}
 			}
 			e.Type = Type(value[0])
 		}
 	}
 	switch {
 	case e.Name == "" || e.Seq == 0 || e.Type == 0:
-		return e, errors.New("it lacks one of file, seq and type")
+		return e, errors.New("file, seq and type are all required")
 	case strings.ContainsAny(e.Name, "/\x00") || e.Name == "." || e.Name == "..":
-		return e, flawedEntry{saysPath, "the file must be a name without a path"}
+		return e, entryError{msgPath, "the file must be a name without a path"}
 	}
 	return e, nil
 }
 
-// add puts an entry where it belongs.
+// add adds e to the manifest, checking for a duplicate base file and the sequence order.
 func (m *Manifest) add(e Entry) error {
 	switch e.Type {
 	case Base:
 		if m.Base.Name != "" {
-			return flawedEntry{saysDuplicate, "a second base"}
+			return entryError{msgDuplicate, "a second base file"}
 		}
 		m.Base = e
 	case Increment:
 		if n := len(m.Increments); n > 0 && m.Increments[n-1].Seq >= e.Seq {
-			return flawedEntry{saysOrder, "the increments are not in the order of seq"}
+			return entryError{msgOrder, "incremental files are not in seq order"}
 		}
 		m.Increments = append(m.Increments, e)
 	case History:
@@ -169,7 +169,7 @@ func (m *Manifest) add(e Entry) error {
 // empty reports whether there is nothing to load.
 func (m *Manifest) empty() bool { return m.Base.Name == "" && len(m.Increments) == 0 }
 
-// Files are the files to load, in order.
+// Files returns the files to load, in order.
 func (m *Manifest) Files() []Entry {
 	var all []Entry
 	if m.Base.Name != "" {
@@ -178,13 +178,13 @@ func (m *Manifest) Files() []Entry {
 	return append(all, m.Increments...)
 }
 
-// clone is a copy that shares nothing.
+// clone returns a deep copy.
 func (m *Manifest) clone() Manifest {
 	return Manifest{Base: m.Base, Increments: append([]Entry(nil), m.Increments...),
 		History: append([]Entry(nil), m.History...)}
 }
 
-// String is the text of the file.
+// String returns the manifest in its file format.
 func (m *Manifest) String() string {
 	var b strings.Builder
 	line := func(e Entry) {

@@ -14,17 +14,17 @@ func TestManifest(t *testing.T) {
 		t.Errorf("%q, %v", m.String(), err)
 	}
 	if _, err := ParseManifest([]byte("file a seq 1 type i startoffset 7\n")); err != nil {
-		t.Errorf("what later versions add: %v", err)
+		t.Errorf("unknown key from a newer version: %v", err)
 	}
 	const good = "file a seq 2 type i\n"
 	for bad, want := range map[string]string{
-		"":                                           "names no file",
+		"":                                           "lists no files",
 		good + "foo bar\n":                           "line 2",
 		good + "file b seq 1 type i\n":               "order",
 		good + "file b seq 3 type x\n":               "type",
 		good + "file b seq x type i\n":               "seq",
 		good + "file ../b seq 3 type i\n":            "without a path",
-		good + "file b seq 3 type i":                 "cut off",
+		good + "file b seq 3 type i":                 "truncated",
 		good + "file 'b seq 3 type i\n":              "quotes",
 		good + strings.Repeat("x", 2000):             "too long",
 		"file a seq 1 type b\nfile b seq 2 type b\n": "second base",
@@ -36,7 +36,7 @@ func TestManifest(t *testing.T) {
 	}
 }
 
-// Any bytes are a manifest, which written and read again is the same, or an error.
+// Any input is either rejected or parses to a manifest that round-trips.
 func FuzzManifest(f *testing.F) {
 	f.Add([]byte("file a.1.base.rdb seq 1 type b\nfile \"a \\x00\" seq 1 type i\n"))
 	f.Add([]byte("# x\nfile a seq 1 type h\n"))
@@ -46,7 +46,7 @@ func FuzzManifest(f *testing.F) {
 			return
 		}
 		again, err := ParseManifest([]byte(m.String()))
-		if len(m.String()) < manifestLineMax && (err != nil || !reflect.DeepEqual(m, again)) {
+		if len(m.String()) < maxManifestLine && (err != nil || !reflect.DeepEqual(m, again)) {
 			t.Errorf("%q becomes %q: %v", text, m.String(), err)
 		}
 	})

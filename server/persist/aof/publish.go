@@ -7,16 +7,16 @@ import (
 	"os"
 )
 
-// Create makes a file that is on disk with all its contents, and returns its size. One
-// that failed goes. every is after how many bytes it is flushed on the way, so that the
-// last flush is short; 0: only at the end.
-func (f *Folder) Create(name string, every int64, fill func(io.Writer) error) (size int64, err error) {
+// Create writes and fsyncs a new file, and returns its size. The file is removed on failure. If
+// syncInterval is not zero, it also fsyncs after every syncInterval bytes, to keep the final fsync
+// short.
+func (f *Folder) Create(name string, syncInterval int64, fill func(io.Writer) error) (size int64, err error) {
 	path := f.Path(name)
 	file, err := f.disk.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC)
 	if err != nil {
 		return 0, err
 	}
-	w := &flushingWriter{f: file, every: every}
+	w := &syncingWriter{f: file, syncInterval: syncInterval}
 	if err = fill(w); err == nil {
 		err = w.err
 	}
@@ -33,15 +33,15 @@ func (f *Folder) Create(name string, every int64, fill func(io.Writer) error) (s
 	return w.size, nil
 }
 
-// flushingWriter writes a file and flushes it now and then. Its first error sticks.
-type flushingWriter struct {
-	f           File
-	every       int64
-	size, ahead int64 // written, and not flushed of that
-	err         error
+// syncingWriter is a writer that fsyncs every syncInterval bytes. Errors are sticky.
+type syncingWriter struct {
+	f              File
+	syncInterval   int64
+	size, unsynced int64 // bytes written in total and since the last fsync
+	err            error
 }
 
-func (w *flushingWriter) Write(p []byte) (int, error) {
+func (w *syncingWriter) Write(p []byte) (int, error) {
 	if w.err != nil {
 		return 0, w.err
 	}
@@ -50,27 +50,27 @@ func (w *flushingWriter) Write(p []byte) (int, error) {
 		err = io.ErrShortWrite
 	}
 	w.size += int64(n)
-	w.ahead += int64(n)
-	if err == nil && w.every > 0 && w.ahead >= w.every {
-		w.ahead, err = 0, w.f.Sync()
+	w.unsynced += int64(n)
+	if err == nil && w.syncInterval > 0 && w.unsynced >= w.syncInterval {
+		w.unsynced, err = 0, w.f.Sync()
 	}
 	w.err = err
 	return n, err
 }
 
-// TempBase is the name for a base that is being written.
+// TempBase returns the temporary name of a base file that is being written.
 func (f *Folder) TempBase() string { return tempPrefix + f.name + ".base" }
 
-// Publish makes temp, a file of the folder that is on disk, the base, and log, which
-// continues it and may go on to grow, the only increment. It returns the base's name. What
-// was there before is deleted by [Folder.DropHistory].
+// Publish atomically switches the manifest to the base file temp, which must already be fsynced, and
+// the incremental file log, which may still be receiving writes. It returns the base file's final name.
+// [Folder.DropHistory] deletes the superseded files.
 func (f *Folder) Publish(temp string, form Form, log *Log) (string, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.closed {
 		return "", fs.ErrClosed
 	}
-	m := f.succession(log.Entry)
+	m := f.nextManifest(log.Entry)
 	suffix := ".rdb"
 	if form == Commands {
 		suffix = ".aof"
@@ -87,15 +87,15 @@ func (f *Folder) Publish(temp string, form Form, log *Log) (string, error) {
 		return "", err
 	}
 	log.path.Store(&path)
-	if err := f.disk.SyncDir(f.dir); err != nil { // the names before the manifest that has them
+	if err := f.disk.SyncDir(f.dir); err != nil { // the renames must be durable before the manifest
 		return "", err
 	}
 	return m.Base.Name, f.commit(m)
 }
 
-// succession is the manifest of a new base, without its name, that log continues: all
-// that is older becomes history.
-func (f *Folder) succession(log Entry) Manifest {
+// nextManifest returns the manifest for a new base file followed by log, with all current files moved
+// to History. The caller sets the base file's name.
+func (f *Folder) nextManifest(log Entry) Manifest {
 	m := Manifest{Base: Entry{Seq: 1, Type: Base}, History: f.manifest.clone().History}
 	retire := func(e Entry) {
 		e.Type = History

@@ -9,18 +9,19 @@ import (
 	"github.com/vedette-ha/vedette/internal/text/bit"
 )
 
-// Error says at which byte of a file what is wrong.
+// Error reports truncation or corruption in an AOF file.
 type Error struct {
-	File   string // as the caller calls it
-	Offset int64  // where the element begins that cannot be used: all before it is sound
+	File   string // name passed to NewReader
+	Offset int64  // start of the unusable data; everything before it is valid
 	Reason string
 
-	// CutOff tells that the file just ends too early, as after a crash: what is before
-	// Offset is all that was written completely.
+	// CutOff is true if the file is merely truncated, as after a crash. All complete writes are before
+	// Offset.
 	CutOff bool
-	// At is how far the reader came, behind Offset.
+	// At is the offset at which the error was detected, at or after Offset.
 	At int64
-	// Command is where the command begins that cannot be used: behind Offset within a transaction.
+	// Command is the offset of the offending command. Inside a transaction, it can be greater than
+	// Offset.
 	Command int64
 }
 
@@ -28,16 +29,16 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("%s: at offset %d: %s", e.File, e.Offset, e.Reason)
 }
 
-// Command is a command, or a remark: a line that begins with '#'.
+// Command is an AOF entry: a command or an annotation (a line that starts with '#').
 type Command struct {
-	Args   [][]byte // valid until the next call; nil: a remark
-	Remark []byte   // without '#' and the end of the line
-	Offset int64    // where it begins
-	Lines  int      // how many lines it has
+	Args   [][]byte // valid until the next call to Next; nil for an annotation
+	Remark []byte   // annotation text, without '#' and the line ending
+	Offset int64    // file offset of the entry
+	Lines  int      // number of protocol lines
 }
 
-// Reader takes the commands out of a file. The memory it holds is a few times the
-// longest command's, whatever lengths a damaged file claims.
+// Reader parses the entries of an AOF file. Its memory use is a small multiple of the longest command,
+// regardless of the lengths that a corrupt file declares.
 type Reader struct {
 	src  io.Reader
 	name string
@@ -48,26 +49,25 @@ type Reader struct {
 	eof      bool
 
 	args  [][]byte
-	multi int64 // offset of the transaction that is open; -1: none
+	multi int64 // offset of the open MULTI, or -1
 }
 
-// readAhead is how many bytes are read at once.
+// readAhead is the read buffer size in bytes.
 const readAhead = 256 << 10
 
-// NewReader returns a Reader of src, which begins at offset from of the file called name.
+// NewReader returns a Reader for src, which is positioned at offset from in the named file.
 func NewReader(src io.Reader, name string, from int64) *Reader {
 	return &Reader{src: src, name: name, base: from, buf: make([]byte, readAhead), multi: -1}
 }
 
-// Offset is how much of the file has been returned.
+// Offset returns the file offset after the last entry returned.
 func (r *Reader) Offset() int64 { return r.base + int64(r.pos) }
 
-// InTransaction reports whether a transaction is open: its commands count only when it
-// is complete.
+// InTransaction reports whether a MULTI is open. Its commands must not take effect unless EXEC follows.
 func (r *Reader) InTransaction() bool { return r.multi >= 0 }
 
-// Next returns the next entry; io.EOF at the end of a sound file, an *Error for one that
-// is not, another error if it cannot be read.
+// Next returns the next entry. The error is io.EOF at the end of a valid file, an *Error for an invalid
+// one, or an I/O error.
 func (r *Reader) Next() (Command, error) {
 	for {
 		if r.pos == r.end && r.eof {
@@ -76,14 +76,14 @@ func (r *Reader) Next() (Command, error) {
 		e, n, need, bad := r.parse(r.buf[r.pos:r.end])
 		switch {
 		case bad != nil:
-			return Command{}, r.broken(bad)
+			return Command{}, r.corruptError(bad)
 		case n > 0:
 			e.Offset = r.Offset()
 			r.pos += n
-			r.follow(e)
+			r.trackMulti(e)
 			return e, nil
 		case r.eof:
-			return Command{}, r.cutOff()
+			return Command{}, r.truncatedError()
 		}
 		if err := r.fill(need); err != nil {
 			return Command{}, fmt.Errorf("read %s: %w", r.name, err)
@@ -91,8 +91,8 @@ func (r *Reader) Next() (Command, error) {
 	}
 }
 
-// follow keeps whether a transaction is open.
-func (r *Reader) follow(e Command) {
+// trackMulti updates the transaction state on MULTI and EXEC.
+func (r *Reader) trackMulti(e Command) {
 	if len(e.Args) != 1 {
 		return
 	}
@@ -104,7 +104,7 @@ func (r *Reader) follow(e Command) {
 	}
 }
 
-// atEnd is what follows the last entry.
+// atEnd returns io.EOF, or an *Error if the file ends inside a transaction.
 func (r *Reader) atEnd() error {
 	if r.multi < 0 {
 		return io.EOF
@@ -113,8 +113,8 @@ func (r *Reader) atEnd() error {
 		Reason: "the file ends within a transaction"}
 }
 
-// cutOff is the error for an entry that the file ends in.
-func (r *Reader) cutOff() error {
+// truncatedError returns the error for a file that ends in the middle of an entry.
+func (r *Reader) truncatedError() error {
 	at := r.Offset()
 	if r.multi >= 0 {
 		at = r.multi
@@ -123,32 +123,34 @@ func (r *Reader) cutOff() error {
 		Reason: "the file ends within a command"}
 }
 
-// flaw is why bytes are no command, and which of them is wrong.
-type flaw struct {
-	at     int // from the start of the command
+// syntaxError is the position and cause of a parse error.
+type syntaxError struct {
+	at     int // relative to the start of the command
 	reason string
 }
 
-func flawf(at int, format string, args ...any) *flaw { return &flaw{at, fmt.Sprintf(format, args...)} }
+func syntaxErrorf(at int, format string, args ...any) *syntaxError {
+	return &syntaxError{at, fmt.Sprintf(format, args...)}
+}
 
-// broken is the error for bytes that are no command. Zeros up to the end are what some
-// file systems leave after a power cut where a command was being written.
-func (r *Reader) broken(bad *flaw) error {
+// corruptError converts a parse error to an *Error. If only zeros remain, it reports truncation
+// instead, because some file systems zero-fill unwritten data after a power loss.
+func (r *Reader) corruptError(bad *syntaxError) error {
 	at := r.Offset()
 	zeros, err := r.onlyZeros(r.buf[r.pos+bad.at : r.end])
 	if err != nil {
 		return fmt.Errorf("read %s: %w", r.name, err)
 	}
 	if zeros {
-		e := r.cutOff().(*Error)
-		e.Reason = "only zeros follow, as after a power cut"
+		e := r.truncatedError().(*Error)
+		e.Reason = "only zeros follow, as after a power loss"
 		return e
 	}
 	return &Error{File: r.name, Offset: at, At: at + int64(bad.at), Command: at, Reason: bad.reason}
 }
 
-// onlyZeros reports whether rest and all that follows in the file are zeros. The reader
-// cannot go on afterwards.
+// onlyZeros reports whether rest and the remainder of the file are all zeros. It consumes the input, so
+// the Reader is unusable afterwards.
 func (r *Reader) onlyZeros(rest []byte) (bool, error) {
 	var block [4 << 10]byte
 	for {
@@ -166,8 +168,8 @@ func (r *Reader) onlyZeros(rest []byte) (bool, error) {
 	}
 }
 
-// fill reads more, so that need bytes wait if the file has them. No more is allocated
-// than twice what has arrived.
+// fill reads more input, aiming for need buffered bytes. The buffer grows to at most twice the data
+// actually read.
 func (r *Reader) fill(need int) error {
 	have := r.end - r.pos
 	if r.pos > 0 {
@@ -179,7 +181,7 @@ func (r *Reader) fill(need int) error {
 	case have == len(r.buf):
 		r.buf = append(r.buf, make([]byte, min(max(need-have, readAhead), max(have, readAhead)))...)
 	case len(r.buf) > 4*readAhead && need <= readAhead && have <= readAhead:
-		r.buf = append(make([]byte, 0, readAhead), r.buf[:have]...)[:readAhead] // behind a huge command
+		r.buf = append(make([]byte, 0, readAhead), r.buf[:have]...)[:readAhead] // shrink after a huge command
 	}
 	for {
 		n, err := r.src.Read(r.buf[r.end:])
@@ -196,24 +198,24 @@ func (r *Reader) fill(need int) error {
 	}
 }
 
-// parse reads the command at the start of b. n is its length, 0 if b ends before it does:
-// then it has at least need bytes.
-func (r *Reader) parse(b []byte) (c Command, n, need int, bad *flaw) {
+// parse parses the entry at the start of b and returns its length n. If b is incomplete, n is 0 and
+// need is a lower bound on the entry's length.
+func (r *Reader) parse(b []byte) (c Command, n, need int, bad *syntaxError) {
 	if len(b) == 0 {
 		return c, 0, 1, nil
 	}
 	if b[0] == '#' {
-		return parseRemark(b)
+		return parseAnnotation(b)
 	}
 	if b[0] != '*' {
-		return c, 0, 0, flawf(0, "a command must begin with '*', there is %q", b[0])
+		return c, 0, 0, syntaxErrorf(0, "a command must begin with '*', got %q", b[0])
 	}
-	count, at, bad := number(b, 0)
+	count, at, bad := parseLength(b, 0)
 	if at == 0 {
 		return c, 0, len(b) + 1, bad
 	}
 	if count < 1 {
-		return c, 0, 0, flawf(1, "a command without words")
+		return c, 0, 0, syntaxErrorf(1, "empty command")
 	}
 	args := r.args[:0]
 	for range count {
@@ -221,9 +223,9 @@ func (r *Reader) parse(b []byte) (c Command, n, need int, bad *flaw) {
 			return c, 0, len(b) + 1, nil
 		}
 		if b[at] != '$' {
-			return c, 0, 0, flawf(at, "a word must begin with '$', there is %q at offset %d", b[at], r.Offset()+int64(at))
+			return c, 0, 0, syntaxErrorf(at, "an argument must begin with '$', got %q at offset %d", b[at], r.Offset()+int64(at))
 		}
-		size, from, bad := number(b, at)
+		size, from, bad := parseLength(b, at)
 		if from == 0 {
 			return c, 0, len(b) + 1, bad
 		}
@@ -232,53 +234,53 @@ func (r *Reader) parse(b []byte) (c Command, n, need int, bad *flaw) {
 			return c, 0, to + 2, nil
 		}
 		if b[to] != '\r' || b[to+1] != '\n' {
-			return c, 0, 0, flawf(to+bit.Of(b[to] == '\r'), "a word of %d bytes does not end where it should, at offset %d",
+			return c, 0, 0, syntaxErrorf(to+bit.Of(b[to] == '\r'), "an argument of %d bytes is not followed by CRLF, at offset %d",
 				size, r.Offset()+int64(to))
 		}
 		args = append(args, b[from:to:to])
 		at = to + 2
 	}
 	r.args = args
-	if cap(args) > keptArgs {
+	if cap(args) > maxRetainedArgs {
 		r.args = nil
 	}
 	return Command{Args: args, Lines: 1 + 2*len(args)}, at, 0, nil
 }
 
-// keptArgs is how long a list of arguments is kept for the next command.
-const keptArgs = 64 << 10
+// maxRetainedArgs is the capacity of the largest argument slice that is reused.
+const maxRetainedArgs = 64 << 10
 
-// remarkMax bounds a remark, in bytes.
-const remarkMax = 64 << 10
+// maxAnnotationLen is the maximum length of an annotation, in bytes.
+const maxAnnotationLen = 64 << 10
 
-func parseRemark(b []byte) (c Command, n, need int, bad *flaw) {
+func parseAnnotation(b []byte) (c Command, n, need int, bad *syntaxError) {
 	end := bytes.IndexByte(b, '\n')
 	if nul := bytes.IndexByte(b, 0); nul >= 0 && (end < 0 || nul < end) {
-		return c, 0, 0, flawf(nul, "a remark with a zero byte")
+		return c, 0, 0, syntaxErrorf(nul, "NUL byte in an annotation")
 	}
 	switch {
-	case end > remarkMax || end < 0 && len(b) > remarkMax:
-		return c, 0, 0, flawf(0, "a remark without an end")
+	case end > maxAnnotationLen || end < 0 && len(b) > maxAnnotationLen:
+		return c, 0, 0, syntaxErrorf(0, "unterminated annotation")
 	case end < 0:
 		return c, 0, len(b) + 1, nil
 	}
 	return Command{Remark: bytes.TrimSuffix(b[1:end], []byte{'\r'}), Lines: 1}, end + 1, 0, nil
 }
 
-// number reads the line b[at:], a byte and a number, and returns the offset behind it; 0
-// if the line is not complete or has a flaw.
-func number(b []byte, at int) (v, next int, bad *flaw) {
+// parseLength parses the "*N" or "$N" line at b[at:]. next is the offset after it, or 0 if the line is
+// incomplete or invalid.
+func parseLength(b []byte, at int) (v, next int, bad *syntaxError) {
 	for i := at + 1; i < len(b); i++ {
 		d := b[i] - '0'
 		switch {
 		case d <= 9 && i-at <= 12:
 			v = v*10 + int(d)
 		case b[i] != '\r' || i == at+1:
-			return 0, 0, flawf(i, "%.20q is no length", b[at+1:min(len(b), at+21)])
+			return 0, 0, syntaxErrorf(i, "invalid length %.20q", b[at+1:min(len(b), at+21)])
 		case i+1 == len(b):
 			return 0, 0, nil
 		case b[i+1] != '\n':
-			return 0, 0, flawf(i+1, "a length without an end of line")
+			return 0, 0, syntaxErrorf(i+1, "a length is not followed by CRLF")
 		default:
 			return v, i + 2, nil
 		}

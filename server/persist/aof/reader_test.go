@@ -12,12 +12,12 @@ import (
 	"github.com/vedette-ha/vedette/internal/resp"
 )
 
-// command is a line of words as a file has it.
+// command encodes a space-separated command as RESP.
 func command(line string) string {
 	return string(resp.AppendCommandString(nil, strings.Fields(line)...))
 }
 
-// read takes everything out of a file.
+// read returns all entries in a file as strings.
 func read(r io.Reader) (got []string, err error) {
 	in := NewReader(r, "f.aof", 0)
 	for {
@@ -55,35 +55,36 @@ func TestReader(t *testing.T) {
 	}
 }
 
-// Wherever a file is cut off, all complete commands are found, and the place behind them.
-func TestReaderOfACutOffFile(t *testing.T) {
+// For a file truncated at any byte, the error reports the offset after the last complete command or
+// transaction.
+func TestReaderTruncatedFile(t *testing.T) {
 	parts := []string{command("SET a 1"), "#TS:1\r\n", command("MULTI") + command("INCR a") + command("EXEC"), command("DEL a")}
 	whole := strings.Join(parts, "")
 	for n := range len(whole) {
-		sound := 0
+		validLen := 0
 		for _, p := range parts {
-			if sound+len(p) > n {
+			if validLen+len(p) > n {
 				break
 			}
-			sound += len(p)
+			validLen += len(p)
 		}
 		for _, tail := range []string{"", "\x00", strings.Repeat("\x00", 10_000)} {
 			_, err := read(strings.NewReader(whole[:n] + tail))
-			if n == sound && tail == "" {
+			if n == validLen && tail == "" {
 				if err != io.EOF {
 					t.Errorf("%d bytes: %v", n, err)
 				}
 				continue
 			}
 			var bad *Error
-			if !errors.As(err, &bad) || !bad.CutOff || bad.Offset != int64(sound) {
-				t.Errorf("%d bytes and %d zeros: %v, want sound up to %d", n, len(tail), err, sound)
+			if !errors.As(err, &bad) || !bad.CutOff || bad.Offset != int64(validLen) {
+				t.Errorf("%d bytes and %d zeros: %v, want valid up to %d", n, len(tail), err, validLen)
 			}
 		}
 	}
 }
 
-func TestReaderRefuses(t *testing.T) {
+func TestReaderRejectsCorruptInput(t *testing.T) {
 	good := command("SET a 1")
 	for _, bad := range []string{"garbage\r\n", "*0\r\n", "*-1\r\n", "*1\r\n+OK\r\n", "*1\r\n$4\r\nPINGxx", "*1\n$4\r\nPING\r\n",
 		"*x\r\n", "*1\r\n$-1\r\n", "*1\r\n$\r\n", "\x00\x00*1\r\n$4\r\nPING\r\n"} {
@@ -95,8 +96,8 @@ func TestReaderRefuses(t *testing.T) {
 	}
 }
 
-// A length that is only claimed costs nothing.
-func TestReaderBelievesNoLength(t *testing.T) {
+// A huge declared length does not cause large allocations.
+func TestReaderDoesNotTrustLengths(t *testing.T) {
 	got := testing.AllocsPerRun(1, func() {
 		_, err := read(strings.NewReader("*2000000000\r\n$3\r\nSET\r\n$99999999999\r\nx"))
 		var e *Error
@@ -109,22 +110,22 @@ func TestReaderBelievesNoLength(t *testing.T) {
 	}
 }
 
-// Any bytes are commands, or an error behind the last of them; what was read, written
-// again, is the same file.
+// Any input parses to commands followed by EOF or an *Error, with offsets that are consistent with the
+// input.
 func FuzzReader(f *testing.F) {
 	f.Add([]byte(command("SET a 1") + "#x\r\n" + command("MULTI") + command("DEL a") + command("EXEC")))
 	f.Add([]byte("*1\r\n$4\r\nPI"))
 	f.Add([]byte("*3\r\n$3\r\nSET\r\n\x00\x00"))
 	f.Fuzz(func(t *testing.T, file []byte) {
 		in := NewReader(iotest.OneByteReader(bytes.NewReader(file)), "f", 0)
-		sound := int64(0)
+		validLen := int64(0)
 		for {
 			c, err := in.Next()
 			var bad *Error
 			switch {
 			case err == nil:
 				if c.Args == nil {
-					sound = in.Offset()
+					validLen = in.Offset()
 					continue
 				}
 				again := resp.AppendCommand(nil, c.Args...)
@@ -132,7 +133,7 @@ func FuzzReader(f *testing.F) {
 					t.Fatalf("%q is longer than %q", again, file[c.Offset:in.Offset()])
 				}
 				if !in.InTransaction() {
-					sound = in.Offset()
+					validLen = in.Offset()
 				}
 				continue
 			case err == io.EOF:
@@ -140,8 +141,8 @@ func FuzzReader(f *testing.F) {
 					t.Fatalf("the end at %d of %d", in.Offset(), len(file))
 				}
 			case errors.As(err, &bad):
-				if bad.CutOff && bad.Offset > sound || bad.Offset > int64(len(file)) {
-					t.Fatalf("%v, sound up to %d", err, sound)
+				if bad.CutOff && bad.Offset > validLen || bad.Offset > int64(len(file)) {
+					t.Fatalf("%v, valid up to %d", err, validLen)
 				}
 			default:
 				t.Fatal(err)

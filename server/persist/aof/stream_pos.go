@@ -7,75 +7,75 @@ import (
 	"strconv"
 )
 
-// StreamPos is where the replication stream was when a file was written.
+// StreamPos is the replication position that corresponds to the end of a file.
 //
-// It does not follow from the length of the commands: parts of the stream are left out, and a
-// replica adds writes of its own. So a remark behind the writes of each turn tells it. The remark
-// counts if nothing follows it: then a restart, even after a crash, continues with a partial
-// resynchronization. If a Redis has written to the file since, its commands follow the last remark,
-// and replicas copy all data.
+// It cannot be derived from the file's size, because parts of the stream are omitted and a writable
+// replica adds its own writes. An annotation after each event-loop iteration's writes therefore records
+// it. The annotation is valid only if no command follows; a restart, even after a crash, can then use a
+// partial resync. If Redis has since appended commands to the file, a full sync is needed.
 type StreamPos struct {
-	ID     string // of the stream; "" unknown
-	Offset int64  // -1 unknown
-	DB     int    // the selected one
+	ID     string // replication ID, or "" if unknown
+	Offset int64  // replication offset, or -1 if unknown
+	DB     int    // selected database
 
-	goesOn string // the ID that later remarks leave out; "" none yet
+	impliedID string // replication ID implied by short annotations, or ""
 }
 
-// The remarks. At an orderly end all is on disk: id, offset and selected database follow. On the
-// way the first of a file begins with the id of this boot, since after a power cut parts of the
-// last second may be missing, which only a full synchronization mends. Later ones leave both
-// ids out.
+// Prefixes of the position annotations. The final form is written at a graceful shutdown, when
+// everything is fsynced, and has the replication ID, offset and selected database. While running, the
+// first annotation uses the full form, which adds the kernel's boot ID: after a power loss, parts of
+// the last second may be missing, which only a full sync can repair. Later annotations use the short
+// form, which omits both IDs.
 const (
-	historyAtEnd  = "REPL:"
-	historyOnWay  = "REPL@"
-	historyGoesOn = "@"
+	finalPosPrefix = "REPL:"
+	fullPosPrefix  = "REPL@"
+	shortPosPrefix = "@"
 )
 
-// ReplIDLength is the number of digits of a replication id.
+// ReplIDLength is the length of a replication ID in hexadecimal digits.
 const ReplIDLength = 40
 
-// Append appends p as a remark. before is the ID in the file's last remark on the way, "" for
-// none; atEnd says that all of the file is on disk, and nothing will follow.
+// Append appends p to b as an annotation. before is the ID in the file's last full-form annotation, or
+// "". atEnd selects the final form, for a file that is fsynced and receives no more writes.
 func (p StreamPos) Append(b []byte, before string, atEnd bool) []byte {
 	switch {
 	case atEnd:
-		b = fmt.Appendf(b, "#%s%s ", historyAtEnd, p.ID)
+		b = fmt.Appendf(b, "#%s%s ", finalPosPrefix, p.ID)
 	case p.ID == before:
-		b = append(b, "#"+historyGoesOn...)
+		b = append(b, "#"+shortPosPrefix...)
 	default:
-		b = fmt.Appendf(b, "#%s%s %s ", historyOnWay, bootID(), p.ID)
+		b = fmt.Appendf(b, "#%s%s %s ", fullPosPrefix, bootID(), p.ID)
 	}
 	b = strconv.AppendInt(b, p.Offset, 10)
 	b = strconv.AppendInt(append(b, ' '), int64(p.DB), 10)
 	return append(b, "\r\n"...)
 }
 
-// Read takes the position out of a remark, if it has one.
-func (p *StreamPos) Read(remark []byte) {
-	at, boot, ok := parsePosition(remark)
+// Read updates p from an annotation, if that holds a valid position.
+func (p *StreamPos) Read(annotation []byte) {
+	at, boot, ok := parsePosition(annotation)
 	switch {
-	case bytes.HasPrefix(remark, []byte(historyGoesOn)):
-		at.ID = p.goesOn
-	case bytes.HasPrefix(remark, []byte(historyOnWay)):
+	case bytes.HasPrefix(annotation, []byte(shortPosPrefix)):
+		at.ID = p.impliedID
+	case bytes.HasPrefix(annotation, []byte(fullPosPrefix)):
 		if boot == "" || boot != bootID() {
 			at.ID = ""
 		}
-		p.goesOn = at.ID
+		p.impliedID = at.ID
 	}
 	if ok && len(at.ID) == ReplIDLength {
 		p.ID, p.Offset, p.DB = at.ID, at.Offset, at.DB
 	}
 }
 
-// parsePosition reads any of the three remarks. The IDs are empty where the remark leaves them out.
-func parsePosition(remark []byte) (at StreamPos, boot string, ok bool) {
+// parsePosition parses any of the three position annotations. Omitted IDs are returned as "".
+func parsePosition(annotation []byte) (at StreamPos, boot string, ok bool) {
 	var text []byte
-	if rest, ok := bytes.CutPrefix(remark, []byte(historyGoesOn)); ok {
+	if rest, ok := bytes.CutPrefix(annotation, []byte(shortPosPrefix)); ok {
 		text = rest
-	} else if rest, ok := bytes.CutPrefix(remark, []byte(historyAtEnd)); ok {
+	} else if rest, ok := bytes.CutPrefix(annotation, []byte(finalPosPrefix)); ok {
 		at.ID, text = cutWord(rest)
-	} else if rest, ok := bytes.CutPrefix(remark, []byte(historyOnWay)); ok {
+	} else if rest, ok := bytes.CutPrefix(annotation, []byte(fullPosPrefix)); ok {
 		boot, rest = cutWord(rest)
 		at.ID, text = cutWord(rest)
 	}
@@ -86,7 +86,7 @@ func parsePosition(remark []byte) (at StreamPos, boot string, ok bool) {
 	return at, boot, err1 == nil && err2 == nil && at.Offset >= 0 && at.DB >= 0
 }
 
-// Forget is for a command that follows the last remark.
+// Forget invalidates p. Call it when a command follows the last annotation.
 func (p *StreamPos) Forget() { p.ID, p.Offset = "", -1 }
 
 func cutWord(b []byte) (word string, rest []byte) {
@@ -94,7 +94,7 @@ func cutWord(b []byte) (word string, rest []byte) {
 	return string(first), rest
 }
 
-// bootID names the time since the machine has started; "" where that is not known.
+// bootID returns the kernel's boot ID, or "" if it is unavailable.
 func bootID() string {
 	id, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {

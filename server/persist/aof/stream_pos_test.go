@@ -5,15 +5,15 @@ import (
 	"testing"
 )
 
-// A position counts if nothing follows it, and the machine has not lost its power since.
+// A position is valid only if no command follows it and, unless it is final, the host has not rebooted.
 func TestStreamPos(t *testing.T) {
 	one, two := strings.Repeat("1", ReplIDLength), strings.Repeat("2", ReplIDLength)
 	boot := bootID()
 	if boot == "" {
-		t.Skip("this system does not tell when it was started")
+		t.Skip("this system has no boot ID")
 	}
 	for _, tt := range []struct {
-		file string // remarks; a "*" is a command
+		file string // comma-separated annotations; "*" stands for a command
 		id   string
 		at   int64
 	}{

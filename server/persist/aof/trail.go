@@ -6,26 +6,26 @@ import (
 	"github.com/vedette-ha/vedette/internal/lineage"
 )
 
-// lineageRemark precedes the text of a [lineage.Dataset]. A monitored server writes one at the start of
-// each file and whenever its replication ID changes.
-const lineageRemark = "LINEAGE "
+// lineagePrefix starts an annotation that holds a [lineage.Dataset]. A server monitored by sentinels
+// writes one at the start of each file and whenever its replication ID changes.
+const lineagePrefix = "LINEAGE "
 
 // AppendLineage appends d as an annotation.
 func AppendLineage(b []byte, d lineage.Dataset) []byte {
-	return append(b, "#"+lineageRemark+d.String()+"\r\n"...)
+	return append(b, "#"+lineagePrefix+d.String()+"\r\n"...)
 }
 
-// Trail follows the lineage of a dataset while its files are read. Unlike a [StreamPos] it survives a
-// power cut and a truncated tail: it says which writes the dataset holds at least. That is enough to
-// compare it with others, but not to continue the stream.
+// Trail tracks a dataset's lineage (replication history) while its files are loaded. Unlike a
+// [StreamPos], it stays valid after a power loss or a truncated tail, because it is a lower bound on
+// the writes that the dataset holds. That is enough to compare datasets, but not for a partial resync.
 type Trail struct {
 	Dataset lineage.Dataset // as of the last annotation
-	Extra   int64           // bytes of writes after that
+	Extra   int64           // bytes of write commands after the last annotation
 }
 
-// Remark takes in an annotation.
-func (t *Trail) Remark(remark []byte) {
-	if text, ok := bytes.CutPrefix(remark, []byte(lineageRemark)); ok {
+// Remark updates t from an annotation.
+func (t *Trail) Remark(annotation []byte) {
+	if text, ok := bytes.CutPrefix(annotation, []byte(lineagePrefix)); ok {
 		*t = Trail{Dataset: lineage.Parse(string(text))}
 		return
 	}
@@ -33,10 +33,10 @@ func (t *Trail) Remark(remark []byte) {
 	if !d.Known() {
 		return
 	}
-	at, _, ok := parsePosition(remark)
+	at, _, ok := parsePosition(annotation)
 	switch {
 	case !ok:
-	case at.ID != "" && at.ID != d.Chain.ID(), at.Offset < d.Offset: // an older version continued the file
+	case at.ID != "" && at.ID != d.Chain.ID(), at.Offset < d.Offset: // an older Vedette version appended to the file
 		*t = Trail{}
 	case t.Extra > 0:
 		d.Offset, d.Written, t.Extra = at.Offset, at.Offset, 0
@@ -45,7 +45,7 @@ func (t *Trail) Remark(remark []byte) {
 	}
 }
 
-// Command takes in a command of size bytes.
+// Command accounts for a command of size bytes.
 func (t *Trail) Command(name []byte, size int64) {
 	if t.Dataset.Known() && !bytes.EqualFold(name, []byte("PUBLISH")) && !bytes.EqualFold(name, []byte("SELECT")) {
 		t.Extra += size

@@ -20,23 +20,23 @@ import (
 
 const dir, name = "/data/aof", "a.aof"
 
-// writer is a server reduced to a number that only grows: each write says the next one,
-// and a base says how far it has come.
+// writer models a server whose dataset is a single counter. Each write logs the next value, and a base
+// file holds the current one.
 type writer struct {
-	t      *testing.T
-	folder *aof.Folder
-	log    *aof.Log
-	last   int // written
-	sure   int // on disk
+	t       *testing.T
+	aofDir  *aof.Folder
+	log     *aof.Log
+	last    int // last value written
+	durable int // last value fsynced
 }
 
-// start opens what is there and tells how far that goes.
+// start opens the AOF and replays it to recover the counter.
 func start(t *testing.T, disk aof.FS) (*writer, error) {
 	f, err := aof.Take(disk, dir, name)
 	if err != nil {
 		return nil, err
 	}
-	w := &writer{t: t, folder: f}
+	w := &writer{t: t, aofDir: f}
 	m := f.Manifest()
 	for _, e := range m.Files() {
 		file, err := disk.OpenFile(f.Path(e.Name), os.O_RDONLY)
@@ -63,7 +63,7 @@ func start(t *testing.T, disk aof.FS) (*writer, error) {
 			return nil, err
 		}
 	}
-	w.sure = w.last
+	w.durable = w.last
 	if err := f.DropTemporary(); err != nil {
 		return w, err
 	}
@@ -82,20 +82,19 @@ func (w *writer) write() error {
 func (w *writer) sync() error {
 	err := w.log.Sync()
 	if err == nil {
-		w.sure = w.last
+		w.durable = w.last
 	}
 	return err
 }
 
-// rewrite makes a new base of now, while writes go on: to the old files, and to the new
-// increment.
+// rewrite performs an AOF rewrite, with one concurrent write to both incremental files.
 func (w *writer) rewrite() error {
-	next, err := w.folder.Begin()
+	next, err := w.aofDir.Begin()
 	if err != nil {
 		return err
 	}
 	base := resp.AppendCommandString(nil, "BASE", strconv.Itoa(w.last))
-	_, err = w.folder.Create(w.folder.TempBase(), 8, func(out io.Writer) error {
+	_, err = w.aofDir.Create(w.aofDir.TempBase(), 8, func(out io.Writer) error {
 		if err := w.write(); err != nil {
 			return err
 		}
@@ -109,18 +108,18 @@ func (w *writer) rewrite() error {
 		err = next.Sync()
 	}
 	if err == nil {
-		_, err = w.folder.Publish(w.folder.TempBase(), aof.Commands, next)
+		_, err = w.aofDir.Publish(w.aofDir.TempBase(), aof.Commands, next)
 	}
 	if err != nil {
 		return err
 	}
 	w.log.Close()
 	w.log = next
-	return w.folder.DropHistory()
+	return w.aofDir.DropHistory()
 }
 
-// live does some work until the disk fails.
-func (w *writer) live(r *rand.Rand, steps int) error {
+// runRandomOps performs random writes, fsyncs and rewrites until one fails.
+func (w *writer) runRandomOps(r *rand.Rand, steps int) error {
 	for range steps {
 		var err error
 		switch n := r.IntN(10); {
@@ -138,14 +137,14 @@ func (w *writer) live(r *rand.Rand, steps int) error {
 	return nil
 }
 
-// Whatever happens at whichever call, the next start finds all that was flushed and
-// nothing out of order; after a kill, all that was written.
-func TestNothingIsLost(t *testing.T) {
+// After a crash at any file system call, recovery finds every fsynced write, in order. After a process
+// kill without power loss, it finds every write.
+func TestCrashRecovery(t *testing.T) {
 	for seed := range uint64(500) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		disk := frail.New("/data")
-		sure := 0
-		for life := range 5 {
+		durable := 0
+		for run := range 5 {
 			at := 1 + r.IntN(80)
 			kill := r.IntN(2) == 0
 			disk.Fail = func(call int, _, _ string) error {
@@ -156,18 +155,18 @@ func TestNothingIsLost(t *testing.T) {
 			}
 			w, err := start(t, disk)
 			if err == nil {
-				err = w.live(r, 40)
+				err = w.runRandomOps(r, 40)
 			}
 			if w != nil {
-				if w.last < sure {
-					t.Fatalf("seed %d, life %d: %d is there, %d was on disk", seed, life, w.last, sure)
+				if w.last < durable {
+					t.Fatalf("seed %d, run %d: recovered %d, but %d was durable", seed, run, w.last, durable)
 				}
-				sure = w.sure
+				durable = w.durable
 				if kill {
-					sure = w.last
+					durable = w.last
 				}
 			} else if !errors.Is(err, syscall.EIO) {
-				t.Fatalf("seed %d, life %d: %v", seed, life, err)
+				t.Fatalf("seed %d, run %d: %v", seed, run, err)
 			}
 			if kill {
 				disk = disk.Kill()
@@ -176,19 +175,19 @@ func TestNothingIsLost(t *testing.T) {
 			}
 		}
 		w, err := start(t, disk)
-		if err != nil || w.last < sure {
-			t.Fatalf("seed %d: at the end: %v; %+v, want %d", seed, err, w, sure)
+		if err != nil || w.last < durable {
+			t.Fatalf("seed %d: at the end: %v; %+v, want %d", seed, err, w, durable)
 		}
 		if err := w.rewrite(); err != nil {
 			t.Fatalf("seed %d: a rewrite at the end: %v", seed, err)
 		}
-		if files := disk.Files(); len(files) != 4 { // base, increment, manifest, lock
+		if files := disk.Files(); len(files) != 4 { // base, incremental, manifest and lock files
 			t.Fatalf("seed %d: left behind: %v", seed, files)
 		}
 	}
 }
 
-// A full disk takes half a command; that half goes, and when there is room the writes go on.
+// A partial write to a full disk is rolled back, and writes resume once space is available.
 func TestFullDisk(t *testing.T) {
 	disk := frail.New("/data")
 	w, err := start(t, disk)
@@ -202,37 +201,37 @@ func TestFullDisk(t *testing.T) {
 	if !errors.Is(err, syscall.ENOSPC) {
 		t.Fatal(err)
 	}
-	was := w.last
+	before := w.last
 	disk.Room = 1000
 	if err := w.write(); err != nil {
 		t.Fatal(err)
 	}
-	if w, err = start(t, disk.Kill()); err != nil || w.last != was+1 {
-		t.Errorf("%+v, %v; want %d", w, err, was+1)
+	if w, err = start(t, disk.Kill()); err != nil || w.last != before+1 {
+		t.Errorf("%+v, %v; want %d", w, err, before+1)
 	}
 }
 
-func TestTwoServersOnOneFolder(t *testing.T) {
+func TestDirectoryLock(t *testing.T) {
 	disk := frail.New("/data")
 	w, err := start(t, disk)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err := start(t, disk); !errors.Is(err, aof.ErrInUse) || !strings.Contains(err.Error(), dir) {
-		t.Errorf("the second: %v", err)
+		t.Errorf("second server: %v", err)
 	}
-	w.folder.Close()
+	w.aofDir.Close()
 	if _, err := start(t, disk); err != nil {
-		t.Errorf("after the first: %v", err)
+		t.Errorf("after the first server closed: %v", err)
 	}
 }
 
-// Files without a manifest are no empty append-only file.
+// Data files without a manifest are an error, not an empty AOF.
 func TestLostManifest(t *testing.T) {
 	disk := frail.New("/data")
 	w, err := start(t, disk)
 	if err == nil {
-		err = w.live(rand.New(rand.NewPCG(1, 1)), 100)
+		err = w.runRandomOps(rand.New(rand.NewPCG(1, 1)), 100)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -241,16 +240,16 @@ func TestLostManifest(t *testing.T) {
 	if err := disk.Remove(dir + "/" + name + ".manifest"); err != nil {
 		t.Fatal(err)
 	}
-	was := disk.Files()
+	before := disk.Files()
 	if _, err := start(t, disk); err == nil || !strings.Contains(err.Error(), "put the manifest back") {
 		t.Error(err)
 	}
-	if !slices.Equal(was, disk.Files()) {
-		t.Errorf("%v before, %v now", was, disk.Files())
+	if !slices.Equal(before, disk.Files()) {
+		t.Errorf("%v before, %v now", before, disk.Files())
 	}
 }
 
-// What goes wrong with a file is told by the name that it has by now.
+// Errors use a file's final name after Publish has renamed it.
 func TestErrorsNameTheFile(t *testing.T) {
 	disk := frail.New("/data")
 	w, err := start(t, disk)
@@ -262,13 +261,13 @@ func TestErrorsNameTheFile(t *testing.T) {
 	}
 	disk.Fail = func(int, string, string) error { return syscall.EIO }
 	for _, err := range []error{w.log.Write([]byte("x")), w.log.Sync()} {
-		if path := w.folder.Path(w.log.Entry.Name); err == nil || !strings.Contains(err.Error(), " "+path) || !slices.Contains(disk.Files(), path) {
+		if path := w.aofDir.Path(w.log.Entry.Name); err == nil || !strings.Contains(err.Error(), " "+path) || !slices.Contains(disk.Files(), path) {
 			t.Errorf("%v, want %s of %v", err, path, disk.Files())
 		}
 	}
 }
 
-// The single file of Redis 6 becomes the base, wherever the power goes.
+// Migrating a Redis 6 single-file AOF survives a power loss at any step.
 func TestAdopt(t *testing.T) {
 	for call := range 30 {
 		disk := frail.New("/data")
@@ -291,13 +290,13 @@ func TestAdopt(t *testing.T) {
 			adopt()
 		}
 		if w, err := start(t, disk); err != nil || w.last != 7 {
-			t.Fatalf("cut at call %d: %+v, %v; %v", call, w, err, disk.Files())
+			t.Fatalf("power loss at call %d: %+v, %v; %v", call, w, err, disk.Files())
 		}
 	}
 }
 
-// A lock file that root has made, for check-aof, does not keep the server of another user out,
-// and still locks.
+// A read-only lock file, as left by running check-aof as root, can still be locked by the server's
+// user.
 func TestLockOfAnotherUser(t *testing.T) {
 	disk := frail.New("/data")
 	f, err := aof.Take(disk, dir, name)
@@ -307,7 +306,7 @@ func TestLockOfAnotherUser(t *testing.T) {
 	refused := false
 	disk.Fail = func(_ int, op, path string) error {
 		if op == "open" && strings.HasSuffix(path, ".lock") && !refused {
-			refused = true // to write
+			refused = true // deny only the read-write open
 			return syscall.EACCES
 		}
 		return nil
@@ -323,19 +322,19 @@ func TestLockOfAnotherUser(t *testing.T) {
 	f.Close()
 }
 
-// foreign is a disk on which nobody may make a file.
-type foreign struct{ aof.FS }
+// noCreateFS denies permission to create files.
+type noCreateFS struct{ aof.FS }
 
-func (f foreign) OpenFile(path string, flag int) (aof.File, error) {
+func (f noCreateFS) OpenFile(path string, flag int) (aof.File, error) {
 	if flag&os.O_CREATE != 0 {
 		return nil, &fs.PathError{Op: "open", Path: path, Err: fs.ErrPermission}
 	}
 	return f.FS.OpenFile(path, flag)
 }
 
-// A folder of somebody else, which has no lock file yet, is refused for what it is.
-func TestFolderOfAnotherUser(t *testing.T) {
-	if _, err := aof.Take(foreign{frail.New("/data")}, dir, name); !errors.Is(err, fs.ErrPermission) {
+// Take returns a permission error for another user's directory that has no lock file yet.
+func TestDirectoryOfAnotherUser(t *testing.T) {
+	if _, err := aof.Take(noCreateFS{frail.New("/data")}, dir, name); !errors.Is(err, fs.ErrPermission) {
 		t.Error(err)
 	}
 }

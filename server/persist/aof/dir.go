@@ -11,42 +11,41 @@ import (
 	"sync"
 )
 
-// Folder is the files of one append-only file. Its methods may be called from any
-// goroutine; they wait for the disk.
+// Folder is the directory of a multi-part AOF. Its methods are safe for concurrent use and block on
+// disk I/O.
 type Folder struct {
 	disk FS
-	dir  string // appenddirname, with its path
+	dir  string // path of appenddirname
 	name string // appendfilename
 
-	mu       sync.Mutex // guards what follows, and the manifest on disk
+	mu       sync.Mutex // guards the fields below and the manifest file
 	manifest Manifest
 	unsaved  bool // the manifest was found under its temporary name
-	lock     File // nil: not locked
+	lock     File // lock file, or nil if not locked
 	closed   bool
 	nextSeq  int64
 }
 
-// Form is how a base is written.
+// Form is the format of a base file.
 type Form int
 
-// The forms of a base.
+// Base file formats.
 const (
 	RDB      Form = iota // aof-use-rdb-preamble yes
-	Commands             // as commands, like the increments
+	Commands             // RESP commands, like the incremental files
 )
 
-// The parts of names, as in Redis.
+// File name components, as in Redis.
 const (
 	manifestSuffix  = ".manifest"
 	incrementSuffix = ".incr.aof"
 	tempPrefix      = "temp-"
-	lockSuffix      = ".lock" // ours: Redis does not look at it
+	lockSuffix      = ".lock" // Vedette only; Redis ignores the lock file
 )
 
-// Open reads the manifest in folder dir of the append-only file called name. It changes
-// nothing on disk. A folder that is not there is an append-only file without files; one
-// that has files and no manifest is an error, since a server would start without its
-// data.
+// Open reads the manifest of the AOF with the given name in dir, without modifying anything. A missing
+// directory is an empty AOF. Data files without a manifest are an error, because the server would
+// otherwise start without its data.
 func Open(disk FS, dir, name string) (*Folder, error) {
 	f := &Folder{disk: disk, dir: dir, name: name, nextSeq: 1}
 	if err := f.read(); err != nil {
@@ -55,12 +54,12 @@ func Open(disk FS, dir, name string) (*Folder, error) {
 	return f, nil
 }
 
-// Take is Open for a server that will write: the folder is made if it is not there, and
-// is ours until [Folder.Close]. The error wraps ErrInUse if another server has it. A file
-// system without locks does not stop anybody.
+// Take is like Open, but for writing: it creates the directory if needed and locks it until
+// [Folder.Close]. The error wraps ErrInUse if another server holds the lock. On a file system without
+// lock support, Take proceeds unlocked.
 func Take(disk FS, dir, name string) (*Folder, error) {
 	f := &Folder{disk: disk, dir: dir, name: name, nextSeq: 1}
-	err := f.take()
+	err := f.acquireLock()
 	if err == nil {
 		err = f.read()
 	}
@@ -75,7 +74,7 @@ func (f *Folder) read() error {
 	text, err := f.readAll(f.name + manifestSuffix)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		err = f.openUnnamed()
+		err = f.openWithoutManifest()
 	case err == nil:
 		if f.manifest, err = ParseManifest(text); err != nil {
 			err = fmt.Errorf("%s: %w", f.Path(f.name+manifestSuffix), err)
@@ -89,13 +88,13 @@ func (f *Folder) read() error {
 	return err
 }
 
-func (f *Folder) take() error {
-	if err := f.make(); err != nil {
+func (f *Folder) acquireLock() error {
+	if err := f.ensureDir(); err != nil {
 		return err
 	}
 	path := f.Path(f.name + lockSuffix)
 	file, err := f.disk.OpenFile(path, os.O_RDWR|os.O_CREATE)
-	if errors.Is(err, fs.ErrPermission) { // perhaps made by root, for check-aof
+	if errors.Is(err, fs.ErrPermission) { // root may have created it by running check-aof
 		if made, readErr := f.disk.OpenFile(path, os.O_RDONLY); readErr == nil {
 			file, err = made, nil
 		}
@@ -111,7 +110,7 @@ func (f *Folder) take() error {
 	return nil
 }
 
-// Close gives up the lock, so that another server can take the folder.
+// Close releases the directory lock.
 func (f *Folder) Close() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -122,18 +121,18 @@ func (f *Folder) Close() {
 	}
 }
 
-// Stop is Close for a server that goes on without the append-only file: it deletes temporary
-// files, and makes the later steps of a rewrite that is under way fail.
+// Stop is like Close, for disabling the AOF at run time. It also deletes temporary files. The remaining
+// steps of any rewrite in progress fail.
 func (f *Folder) Stop() {
 	f.mu.Lock()
 	f.closed = true
-	_ = f.dropTemporary() // the next start tries again
+	_ = f.dropTemporary() // retried at the next startup
 	f.mu.Unlock()
 	f.Close()
 }
 
-// manifestMax bounds what is read as a manifest, in bytes.
-const manifestMax = 16 << 20
+// maxManifestSize limits how much of a manifest is read, in bytes.
+const maxManifestSize = 16 << 20
 
 func (f *Folder) readAll(name string) ([]byte, error) {
 	file, err := f.disk.OpenFile(f.Path(name), os.O_RDONLY)
@@ -141,28 +140,28 @@ func (f *Folder) readAll(name string) ([]byte, error) {
 		return nil, err
 	}
 	defer file.Close()
-	text, err := io.ReadAll(io.LimitReader(file, manifestMax))
+	text, err := io.ReadAll(io.LimitReader(file, maxManifestSize))
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", f.Path(name), err)
 	}
 	return text, nil
 }
 
-// openUnnamed looks at a folder without a manifest. Three things lead there: nothing was
-// ever written; the first [Folder.Publish] or the move of a single file was cut short,
-// and its temporary manifest shows how far it came; the manifest was lost.
-func (f *Folder) openUnnamed() error {
-	names, err := f.names()
+// openWithoutManifest handles a directory with no manifest. There are three cases: nothing was ever
+// written; the first [Folder.Publish] or [Folder.Adopt] was interrupted, and the temporary manifest
+// shows how far it got; or the manifest was lost.
+func (f *Folder) openWithoutManifest() error {
+	names, err := f.listFiles()
 	if err != nil {
 		return err
 	}
 	if text, err := f.readAll(tempPrefix + f.name + manifestSuffix); err == nil {
 		m, err := ParseManifest(text)
 		if err != nil {
-			return nil // it was being written: nothing had its name yet
+			return nil // partially written, so no file has been renamed yet
 		}
 		for _, e := range m.Files() {
-			if _, there := names[e.Name]; !there {
+			if _, ok := names[e.Name]; !ok {
 				return nil
 			}
 		}
@@ -171,7 +170,7 @@ func (f *Folder) openUnnamed() error {
 	}
 	for name, size := range names {
 		if size == 0 {
-			continue // begun, and not named yet when the server died
+			continue // created, but not yet in a manifest at the time of the crash
 		}
 		if kind, ours := f.kind(name); ours && (kind == "base.rdb" || kind == "base.aof" || kind == "incr.aof") {
 			return fmt.Errorf("%s holds %s but no %s: put the manifest back, or move the files away to start without them",
@@ -181,14 +180,15 @@ func (f *Folder) openUnnamed() error {
 	return nil
 }
 
-// kind takes the name of a file of ours apart: what follows appendfilename and a number.
+// kind returns the part of a file name after appendfilename and the sequence number, such as
+// "incr.aof", and whether the file belongs to this AOF.
 func (f *Folder) kind(name string) (kind string, ours bool) {
 	rest, ours := strings.CutPrefix(name, f.name+".")
 	return strings.TrimLeft(rest, "0123456789."), ours
 }
 
-// names is the files in the folder, with their sizes.
-func (f *Folder) names() (map[string]int64, error) {
+// listFiles returns the sizes of the files in the directory, by name.
+func (f *Folder) listFiles() (map[string]int64, error) {
 	entries, err := f.disk.ReadDir(f.dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -205,10 +205,10 @@ func (f *Folder) names() (map[string]int64, error) {
 	return names, nil
 }
 
-// Path is where the file called name lies.
+// Path returns the path of the named file in the directory.
 func (f *Folder) Path(name string) string { return filepath.Join(f.dir, name) }
 
-// Manifest is what the folder holds now.
+// Manifest returns a copy of the current manifest.
 func (f *Folder) Manifest() Manifest {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -222,20 +222,20 @@ func (f *Folder) Empty() bool {
 	return f.manifest.empty()
 }
 
-// Unmoved reports whether the manifest names nothing but the single file of Redis 6, which is
-// not in the folder yet: the server that began to move it there was interrupted. See [Folder.Adopt].
+// Unmoved reports whether the migration of a Redis 6 single-file AOF was interrupted: the manifest
+// lists only that file, but it is not in the directory yet. See [Folder.Adopt].
 func (f *Folder) Unmoved() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.manifest.Base.Name != f.name || len(f.manifest.Increments) > 0 {
 		return false
 	}
-	names, err := f.names()
-	_, there := names[f.name]
-	return err == nil && !there
+	names, err := f.listFiles()
+	_, ok := names[f.name]
+	return err == nil && !ok
 }
 
-// Last opens the newest increment to go on with it. Without one the first begins.
+// Last opens the newest incremental file for appending, creating one if there is none.
 func (f *Folder) Last() (*Log, error) {
 	f.mu.Lock()
 	n := len(f.manifest.Increments)
@@ -253,7 +253,7 @@ func (f *Folder) Last() (*Log, error) {
 	return openLog(f.disk, f.Path(e.Name), e, 0)
 }
 
-// Cut shortens a file to size bytes: what follows is half a command.
+// Cut truncates the named file to size bytes, to remove an incomplete command.
 func (f *Folder) Cut(name string, size int64) error {
 	l, err := openLog(f.disk, f.Path(name), Entry{}, 0)
 	if err != nil {
@@ -263,14 +263,14 @@ func (f *Folder) Cut(name string, size int64) error {
 	if l.size <= size {
 		return nil
 	}
-	if err := l.cut(size); err != nil {
+	if err := l.truncate(size); err != nil {
 		return err
 	}
 	return l.Sync()
 }
 
-// Next begins the next increment. Its name is in the manifest when Next returns: all
-// that was written before must be on disk.
+// Next creates the next incremental file and adds it to the manifest. The caller must have fsynced all
+// earlier writes.
 func (f *Folder) Next() (*Log, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -288,8 +288,7 @@ func (f *Folder) Next() (*Log, error) {
 	return l, nil
 }
 
-// Begin begins an increment that is temporary until [Folder.Publish] brings the base
-// that it continues.
+// Begin creates the incremental file for a rewrite. It has a temporary name until [Folder.Publish].
 func (f *Folder) Begin() (*Log, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -300,7 +299,7 @@ func (f *Folder) begin(prefix string) (*Log, error) {
 	if f.closed {
 		return nil, fs.ErrClosed
 	}
-	if err := f.make(); err != nil {
+	if err := f.ensureDir(); err != nil {
 		return nil, err
 	}
 	e := Entry{Name: fmt.Sprintf("%s.%d%s", f.name, f.nextSeq, incrementSuffix), Seq: f.nextSeq, Type: Increment}
@@ -311,7 +310,7 @@ func (f *Folder) begin(prefix string) (*Log, error) {
 	return l, err
 }
 
-// Discard deletes an increment of [Folder.Begin] that is still temporary.
+// Discard deletes an unpublished incremental file created by [Folder.Begin].
 func (f *Folder) Discard(log *Log) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -320,8 +319,8 @@ func (f *Folder) Discard(log *Log) {
 	}
 }
 
-// make creates the folder if it is not there.
-func (f *Folder) make() error {
+// ensureDir durably creates the directory if it does not exist.
+func (f *Folder) ensureDir() error {
 	err := f.disk.Mkdir(f.dir)
 	if errors.Is(err, fs.ErrExist) {
 		return nil
@@ -332,7 +331,7 @@ func (f *Folder) make() error {
 	return f.disk.SyncDir(filepath.Dir(f.dir))
 }
 
-// stage writes the manifest to come under its temporary name.
+// stage writes m to the temporary manifest file.
 func (f *Folder) stage(m Manifest) error {
 	_, err := f.Create(tempPrefix+f.name+manifestSuffix, 0, func(w io.Writer) error {
 		_, err := io.WriteString(w, m.String())
@@ -341,11 +340,11 @@ func (f *Folder) stage(m Manifest) error {
 	return err
 }
 
-// ErrUncertain says that a new manifest is there, but that after a power cut it may be the
-// old one: neither the old files nor the new ones may be trusted alone.
-var ErrUncertain = errors.New("it may not be on disk")
+// ErrUncertain means that the new manifest was renamed into place but the directory fsync failed. A
+// power loss could leave either manifest, so neither set of files can be relied on alone.
+var ErrUncertain = errors.New("it may not be durable")
 
-// commit gives the staged manifest its name.
+// commit renames the staged manifest into place and fsyncs the directory.
 func (f *Folder) commit(m Manifest) error {
 	path := f.Path(f.name + manifestSuffix)
 	if err := f.disk.Rename(f.Path(tempPrefix+f.name+manifestSuffix), path); err != nil {
@@ -365,7 +364,7 @@ func (f *Folder) write(m Manifest) error {
 	return f.commit(m)
 }
 
-// DropHistory deletes the files that are not needed any more.
+// DropHistory deletes the files superseded by a rewrite.
 func (f *Folder) DropHistory() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -382,8 +381,8 @@ func (f *Folder) DropHistory() error {
 	return f.write(m)
 }
 
-// DropTemporary deletes what a server that died in the middle of a rewrite has left.
-// Call it with the lock held, before anything new is begun.
+// DropTemporary deletes the files left by a crash during a rewrite. Call it after Take, before starting
+// a new rewrite.
 func (f *Folder) DropTemporary() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -391,14 +390,14 @@ func (f *Folder) DropTemporary() error {
 }
 
 func (f *Folder) dropTemporary() error {
-	names, err := f.names()
+	names, err := f.listFiles()
 	if err != nil || f.unsaved {
 		return err
 	}
 	staged := tempPrefix + f.name + manifestSuffix
 	if text, err := f.readAll(staged); err == nil && f.manifest.empty() {
 		m, _ := ParseManifest(text)
-		for _, e := range m.Files() { // some of a publication that was cut short have their names
+		for _, e := range m.Files() { // an interrupted Publish may have renamed some files already
 			if err := f.disk.Remove(f.Path(e.Name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return err
 			}
@@ -407,21 +406,20 @@ func (f *Folder) dropTemporary() error {
 	for name := range names {
 		temp, isTemp := strings.CutPrefix(name, tempPrefix)
 		if kind, ours := f.kind(temp); isTemp && ours && (kind == "base" || kind == "incr.aof") {
-			_ = f.disk.Remove(f.Path(name)) // the next start tries again
+			_ = f.disk.Remove(f.Path(name)) // retried at the next startup
 		}
 	}
-	if _, there := names[staged]; there {
+	if _, ok := names[staged]; ok {
 		return f.disk.Remove(f.Path(staged))
 	}
 	return nil
 }
 
-// Adopt makes the single file at path, as Redis 6 has it, the base of a folder that has
-// none.
+// Adopt moves the Redis 6 single-file AOF at path into an empty directory, as its base file.
 func (f *Folder) Adopt(path string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if err := f.make(); err != nil {
+	if err := f.ensureDir(); err != nil {
 		return err
 	}
 	m := Manifest{Base: Entry{Name: f.name, Seq: 1, Type: Base}}
