@@ -1,5 +1,5 @@
-// Package frail is a disk in memory for tests: it can lose its power, which takes away
-// what was not flushed, run full, and fail at any call.
+// Package frail is an in-memory file system with fault injection, for tests. It can simulate power
+// loss, a full disk, and an error from any call.
 package frail
 
 import (
@@ -16,52 +16,51 @@ import (
 	"github.com/vedette-ha/vedette/server/persist/aof"
 )
 
-// Disk implements aof.FS. It may be used by several goroutines.
+// Disk implements aof.FS. It is safe for concurrent use.
 type Disk struct {
 	mu      sync.Mutex
 	names   map[string]*inode
-	onDisk  map[string]*inode // at the last SyncDir of each folder
-	journal []change          // what happened to names since
+	onDisk  map[string]*inode // entries as of each directory's last SyncDir
+	journal []change          // directory changes that are not yet durable
 
 	calls int
-	// Fail is asked before each call, with the number of the call, and makes it fail
-	// with what it returns. Nil: nothing fails.
+	// Fail, if not nil, is called before each operation with its sequence number. A non-nil result
+	// fails the operation.
 	Fail func(call int, op, name string) error
-	// Room is how many bytes the disk holds; 0: no limit.
-	Room int64
-	off  bool
+	// Room is the disk's capacity in bytes; 0 means unlimited.
+	Room    int64
+	crashed bool
 }
 
-// inode is a file, or a folder.
+// inode is a file or directory.
 type inode struct {
 	data   []byte
-	synced []byte // at the last Sync
-	folder bool
+	synced []byte // contents as of the last Sync
+	isDir  bool
 	locked bool
 }
 
-// change is one step of what happened to names: the name is of node now, nil: gone.
+// change is a directory update that links name to node, or unlinks it if node is nil.
 type change struct {
 	name string
 	node *inode
 }
 
-// New returns an empty disk with the folder dir.
+// New returns a disk that contains only the directory dir.
 func New(dir string) *Disk {
 	d := &Disk{names: map[string]*inode{}, onDisk: map[string]*inode{}}
-	d.names[dir] = &inode{folder: true}
+	d.names[dir] = &inode{isDir: true}
 	d.onDisk[dir] = d.names[dir]
 	return d
 }
 
-// CutPower returns the disk as it is found afterwards; the old one fails from now on.
-// What was flushed is there. Of the rest, names changed in the order they were changed up
-// to some moment, and files hold some part of what was appended, perhaps with zeros
-// behind it.
+// CutPower simulates a power loss and returns the disk as seen after reboot; operations on d then fail.
+// Fsynced data survives, along with a random prefix of the pending directory changes and of each file's
+// unsynced data, which may be followed by zeros.
 func (d *Disk) CutPower(r *rand.Rand) *Disk {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.off = true
+	d.crashed = true
 	after := &Disk{names: map[string]*inode{}, onDisk: map[string]*inode{}}
 	names := d.onDisk
 	for _, c := range d.journal[:r.IntN(len(d.journal)+1)] {
@@ -72,15 +71,15 @@ func (d *Disk) CutPower(r *rand.Rand) *Disk {
 		}
 	}
 	for name, n := range names {
-		data := n.left(r)
-		after.names[name] = &inode{data: data, synced: slices.Clone(data), folder: n.folder}
+		data := n.afterPowerLoss(r)
+		after.names[name] = &inode{data: data, synced: slices.Clone(data), isDir: n.isDir}
 		after.onDisk[name] = after.names[name]
 	}
 	return after
 }
 
-// left is what a power cut leaves of a file.
-func (n *inode) left(r *rand.Rand) []byte {
+// afterPowerLoss returns the file contents that survive a power loss.
+func (n *inode) afterPowerLoss(r *rand.Rand) []byte {
 	if len(n.data) <= len(n.synced) {
 		return slices.Clone(n.synced)
 	}
@@ -91,21 +90,21 @@ func (n *inode) left(r *rand.Rand) []byte {
 	return append(slices.Clone(written), make([]byte, len(n.data)-len(written))...)
 }
 
-// Kill returns the disk as the next process finds it when this one was killed: all that
-// was written is there, and the locks are gone. The old one fails from now on.
+// Kill simulates killing the process and returns the disk as the next process sees it: all writes
+// survive and locks are released. Operations on d then fail.
 func (d *Disk) Kill() *Disk {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.off = true
+	d.crashed = true
 	after := &Disk{names: map[string]*inode{}, onDisk: map[string]*inode{}}
 	for name, n := range d.names {
-		after.names[name] = &inode{data: n.data, synced: slices.Clone(n.data), folder: n.folder}
+		after.names[name] = &inode{data: n.data, synced: slices.Clone(n.data), isDir: n.isDir}
 		after.onDisk[name] = after.names[name]
 	}
 	return after
 }
 
-// Calls is how many there were.
+// Calls returns the number of operations so far.
 func (d *Disk) Calls() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -117,7 +116,7 @@ func (d *Disk) Files() (names []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for name, n := range d.names {
-		if !n.folder {
+		if !n.isDir {
 			names = append(names, name)
 		}
 	}
@@ -125,18 +124,18 @@ func (d *Disk) Files() (names []string) {
 	return names
 }
 
-// Put makes a file that is on disk.
+// Put creates a file that is already durable.
 func (d *Disk) Put(name string, data []byte) {
 	n := &inode{data: slices.Clone(data), synced: slices.Clone(data)}
 	d.names[name], d.onDisk[name] = n, n
 }
 
-// begin is the start of every call. The lock is held when it returns nil.
+// begin counts an operation and applies fault injection. On success, it returns with d.mu held.
 func (d *Disk) begin(op, name string) error {
 	d.mu.Lock()
 	d.calls++
 	err := error(nil)
-	if d.off {
+	if d.crashed {
 		err = syscall.EIO
 	} else if d.Fail != nil {
 		err = d.Fail(d.calls, op, name)
@@ -204,7 +203,7 @@ func (d *Disk) Mkdir(name string) error {
 	if d.names[name] != nil {
 		return &fs.PathError{Op: "mkdir", Path: name, Err: fs.ErrExist}
 	}
-	d.set(name, &inode{folder: true})
+	d.set(name, &inode{isDir: true})
 	return nil
 }
 
@@ -218,7 +217,7 @@ func (d *Disk) Rename(from, to string) error {
 	if n == nil {
 		return &fs.PathError{Op: "rename", Path: from, Err: fs.ErrNotExist}
 	}
-	d.set(to, n) // a power cut between the two leaves both names, which is harder than in life
+	d.set(to, n) // stricter than a real rename: a power loss here leaves both names
 	d.set(from, nil)
 	return nil
 }
@@ -270,7 +269,7 @@ func (d *Disk) SyncDir(name string) error {
 	return nil
 }
 
-// used is how many bytes all files take.
+// used returns the total size of all files in bytes.
 func (d *Disk) used() (sum int64) {
 	seen := map[*inode]bool{}
 	for _, n := range d.names {
@@ -284,11 +283,11 @@ func (d *Disk) used() (sum int64) {
 
 // file is an open file.
 type file struct {
-	d    *Disk
-	n    *inode
-	name string
-	at   int64
-	lock bool
+	d      *Disk
+	n      *inode
+	name   string
+	offset int64
+	lock   bool
 }
 
 func (f *file) Read(p []byte) (int, error) {
@@ -296,11 +295,11 @@ func (f *file) Read(p []byte) (int, error) {
 		return 0, err
 	}
 	defer f.d.mu.Unlock()
-	if f.at >= int64(len(f.n.data)) {
+	if f.offset >= int64(len(f.n.data)) {
 		return 0, io.EOF
 	}
-	n := copy(p, f.n.data[f.at:])
-	f.at += int64(n)
+	n := copy(p, f.n.data[f.offset:])
+	f.offset += int64(n)
 	return n, nil
 }
 
@@ -315,8 +314,8 @@ func (f *file) Write(p []byte) (n int, err error) {
 			n, err = int(max(free, 0)), &fs.PathError{Op: "write", Path: f.name, Err: syscall.ENOSPC}
 		}
 	}
-	f.n.data = append(f.n.data[:f.at:f.at], p[:n]...)
-	f.at += int64(n)
+	f.n.data = append(f.n.data[:f.offset:f.offset], p[:n]...)
+	f.offset += int64(n)
 	return n, err
 }
 
@@ -325,13 +324,13 @@ func (f *file) Seek(offset int64, whence int) (int64, error) {
 	defer f.d.mu.Unlock()
 	switch whence {
 	case io.SeekStart:
-		f.at = offset
+		f.offset = offset
 	case io.SeekCurrent:
-		f.at += offset
+		f.offset += offset
 	case io.SeekEnd:
-		f.at = int64(len(f.n.data)) + offset
+		f.offset = int64(len(f.n.data)) + offset
 	}
-	return f.at, nil
+	return f.offset, nil
 }
 
 func (f *file) Truncate(size int64) error {
@@ -377,7 +376,7 @@ func (f *file) Close() error {
 	return nil
 }
 
-// info is what ReadDir reports of a file.
+// info implements fs.FileInfo for ReadDir.
 type info struct {
 	name string
 	n    *inode
@@ -385,7 +384,7 @@ type info struct {
 
 func (i info) Name() string       { return i.name }
 func (i info) Size() int64        { return int64(len(i.n.data)) }
-func (i info) Mode() fs.FileMode  { return map[bool]fs.FileMode{true: fs.ModeDir}[i.n.folder] }
+func (i info) Mode() fs.FileMode  { return map[bool]fs.FileMode{true: fs.ModeDir}[i.n.isDir] }
 func (i info) ModTime() time.Time { return time.Time{} }
-func (i info) IsDir() bool        { return i.n.folder }
+func (i info) IsDir() bool        { return i.n.isDir }
 func (i info) Sys() any           { return nil }
