@@ -15,20 +15,20 @@ import (
 	"github.com/vedette-ha/vedette/server/persist/aof"
 )
 
-// AOFOptions say what CheckAOF does besides checking.
+// AOFOptions configures CheckAOF.
 type AOFOptions struct {
-	// Fix cuts off what is behind the last sound command of the last file.
+	// Fix truncates the last file after its last valid command.
 	Fix bool
-	// Until, if not 0, cuts off all that was written after that Unix time in seconds,
-	// where the file says when it was written (aof-timestamp-enabled).
+	// Until, if not 0, truncates all writes after this Unix time in seconds. It requires timestamp
+	// annotations (aof-timestamp-enabled).
 	Until int64
-	// Confirm is asked before a file is shortened.
+	// Confirm is called for approval before Fix truncates a file.
 	Confirm  func(question string) bool
 	Progress Progress
 }
 
-// CheckAOF reads an append-only file and writes what it finds to out. path is a manifest, a
-// folder with one, or a single file. Before a file is shortened it is copied.
+// CheckAOF validates an AOF and writes a report to out. path is a manifest, a directory that contains
+// one, or a single file. A file is backed up before it is truncated.
 func CheckAOF(out io.Writer, path string, o AOFOptions) error {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -51,11 +51,11 @@ func cannotOpen(path string, err error) error {
 	return fmt.Errorf("Cannot open file %s: %w", path, errno.Error(err)) //nolint:staticcheck // Redis's text
 }
 
-// manifestIn finds the manifest of a folder, or of the folder of append-only files in it.
+// manifestIn finds the manifest in dir or in its appendonlydir subdirectory.
 func manifestIn(dir string) (string, error) {
 	for _, pattern := range []string{"*.manifest", "appendonlydir/*.manifest"} {
 		found, _ := filepath.Glob(filepath.Join(dir, pattern))
-		found = slicesWithout(found, "temp-")
+		found = withoutPrefix(found, "temp-")
 		if len(found) == 1 {
 			return found[0], nil
 		}
@@ -63,15 +63,15 @@ func manifestIn(dir string) (string, error) {
 			return "", fmt.Errorf("%s holds several manifests; name one: %s", dir, strings.Join(found, ", "))
 		}
 	}
-	for _, folder := range []string{dir, filepath.Join(dir, "appendonlydir")} { // patterns pass over what is closed
-		if _, err := os.ReadDir(folder); errors.Is(err, os.ErrPermission) {
-			return "", cannotOpen(folder, err)
+	for _, aofDir := range []string{dir, filepath.Join(dir, "appendonlydir")} { // Glob ignores permission errors
+		if _, err := os.ReadDir(aofDir); errors.Is(err, os.ErrPermission) {
+			return "", cannotOpen(aofDir, err)
 		}
 	}
 	return "", fmt.Errorf("%s holds no manifest of an append-only file", dir)
 }
 
-func slicesWithout(paths []string, prefix string) (kept []string) {
+func withoutPrefix(paths []string, prefix string) (kept []string) {
 	for _, p := range paths {
 		if !strings.HasPrefix(filepath.Base(p), prefix) {
 			kept = append(kept, p)
@@ -80,7 +80,7 @@ func slicesWithout(paths []string, prefix string) (kept []string) {
 	return kept
 }
 
-// isManifest tells a manifest from an append-only file by its first line.
+// isManifest reports whether path is a manifest, judging by its first non-comment line.
 func isManifest(path string) bool {
 	f, err := os.Open(path)
 	if err != nil {
@@ -107,10 +107,10 @@ func (c *aofCheck) parts(path string) error {
 	fmt.Fprintln(c.out, "Start checking Multi Part AOF")
 	dir, name := filepath.Split(path)
 	open := aof.Open
-	if c.Fix || c.Until != 0 { // not while a server writes
+	if c.Fix || c.Until != 0 { // take the lock, so that no server is writing
 		open = aof.Take
 	}
-	folder, err := open(aof.Disk{}, filepath.Clean(dir), strings.TrimSuffix(name, ".manifest"))
+	aofDir, err := open(aof.Disk{}, filepath.Clean(dir), strings.TrimSuffix(name, ".manifest"))
 	var bad *aof.ManifestError
 	if errors.As(err, &bad) {
 		fmt.Fprintln(c.out, strings.Join(bad.RedisLines(), "\n"))
@@ -118,21 +118,21 @@ func (c *aofCheck) parts(path string) error {
 	if err != nil {
 		return err
 	}
-	defer folder.Close()
-	m := folder.Manifest()
+	defer aofDir.Close()
+	m := aofDir.Manifest()
 	files := m.Files()
 	for i, e := range files {
 		kind := "INCR"
 		if e.Type == aof.Base {
 			kind = "BASE"
-			if _, err := os.Stat(folder.Path(e.Name)); err != nil {
-				return cannotOpen(folder.Path(e.Name), err)
+			if _, err := os.Stat(aofDir.Path(e.Name)); err != nil {
+				return cannotOpen(aofDir.Path(e.Name), err)
 			}
-			fmt.Fprintf(c.out, "Start to check BASE AOF (%s format).\n", format(folder.Path(e.Name)))
+			fmt.Fprintf(c.out, "Start to check BASE AOF (%s format).\n", format(aofDir.Path(e.Name)))
 		} else if i == 0 || files[i-1].Type == aof.Base {
 			fmt.Fprintln(c.out, "Start to check INCR files.")
 		}
-		if err := c.file(kind+" ", folder.Path(e.Name), e.Name, i == len(files)-1); err != nil {
+		if err := c.file(kind+" ", aofDir.Path(e.Name), e.Name, i == len(files)-1); err != nil {
 			return err
 		}
 	}
@@ -158,7 +158,7 @@ func hasPreamble(path string) bool {
 	return rdb.HasMagic(magic)
 }
 
-// file checks one file, called name in what is written, behind its kind.
+// file checks one file. kind and name label it in the report.
 func (c *aofCheck) file(kind, path, name string, last bool) error {
 	f, err := os.Open(path)
 	if err != nil {
@@ -185,18 +185,18 @@ func (c *aofCheck) file(kind, path, name string, last bool) error {
 			return err
 		}
 	}
-	sound, line, bad, err := c.commands(f, name, from, newPace(c.Progress, info.Size()))
+	validEnd, line, bad, err := c.commands(f, name, from, newProgressThrottle(c.Progress, info.Size()))
 	if err != nil {
 		return err
 	}
 	if c.Until != 0 && bad == nil {
-		return c.until(kind, path, name, sound, info.Size(), last)
+		return c.truncateToTimestamp(kind, path, name, validEnd, info.Size(), last)
 	}
 	if bad != nil {
-		fmt.Fprintln(c.out, complaint(f, info.Size(), name, bad))
+		fmt.Fprintln(c.out, describeError(f, info.Size(), name, bad))
 	}
 	fmt.Fprintf(c.out, "AOF analyzed: filename=%s, size=%d, ok_up_to=%d, ok_up_to_line=%d, diff=%d\n",
-		name, info.Size(), sound, line, info.Size()-sound)
+		name, info.Size(), validEnd, line, info.Size()-validEnd)
 	if bad == nil {
 		fmt.Fprintf(c.out, "%sAOF %s is valid\n", kind, name)
 		return nil
@@ -209,49 +209,49 @@ func (c *aofCheck) file(kind, path, name string, last bool) error {
 		fmt.Fprintf(c.out, "Failed to truncate AOF %s because it is not the last file\n", name)
 		return ErrBad
 	}
-	question := fmt.Sprintf("This will shrink the AOF %s from %d bytes, with %d bytes, to %d bytes", name, info.Size(), info.Size()-sound, sound)
-	if err := c.cut(path, question, sound); err != nil {
+	question := fmt.Sprintf("This will shrink the AOF %s from %d bytes, with %d bytes, to %d bytes", name, info.Size(), info.Size()-validEnd, validEnd)
+	if err := c.truncate(path, question, validEnd); err != nil {
 		return err
 	}
 	fmt.Fprintf(c.out, "Successfully truncated AOF %s\n", name)
 	return nil
 }
 
-// commands reads the commands from offset from on. sound is where the last whole command or
-// transaction ends, or the first that is too new begins; line the number of its line.
-func (c *aofCheck) commands(f io.Reader, name string, from int64, pace *pace) (sound int64, line int, bad *aof.Error, err error) {
+// commands parses the file from offset from. validEnd is the offset after the last complete command or
+// transaction, excluding any newer than Until. line is the line number reached.
+func (c *aofCheck) commands(f io.Reader, name string, from int64, throttle *progressThrottle) (validEnd int64, line int, bad *aof.Error, err error) {
 	in := aof.NewReader(f, name, from)
-	sound, line = from, 1
+	validEnd, line = from, 1
 	for {
 		open := in.InTransaction()
 		cmd, err := in.Next()
-		pace.at(in.Offset())
+		throttle.update(in.Offset())
 		switch {
 		case errors.Is(err, io.EOF):
 			return in.Offset(), line, nil, nil
 		case errors.As(err, &bad):
-			return sound, line, bad, nil
+			return validEnd, line, bad, nil
 		case err != nil:
 			return 0, 0, nil, err
 		}
 		if at, isTime := bytes.CutPrefix(cmd.Remark, []byte("TS:")); isTime && c.Until != 0 {
 			if t, err := strconv.ParseInt(string(at), 10, 64); err == nil && t > c.Until {
-				return sound, line, nil, nil
+				return validEnd, line, nil, nil
 			}
 		}
 		line += cmd.Lines
-		if bad := misplaced(cmd, name, open); bad != nil {
-			return sound, line, bad, nil
+		if bad := checkMultiNesting(cmd, name, open); bad != nil {
+			return validEnd, line, bad, nil
 		}
 		if !in.InTransaction() {
-			sound = in.Offset()
+			validEnd = in.Offset()
 		}
 	}
 }
 
-// misplaced returns what is wrong with a MULTI within a transaction, open before it, or an EXEC
-// without one. A server passes over both.
-func misplaced(cmd aof.Command, name string, open bool) *aof.Error {
+// checkMultiNesting returns an error for a nested MULTI or an EXEC without MULTI; open is the state
+// before cmd. The server ignores both when loading.
+func checkMultiNesting(cmd aof.Command, name string, open bool) *aof.Error {
 	if len(cmd.Args) != 1 {
 		return nil
 	}
@@ -264,8 +264,8 @@ func misplaced(cmd aof.Command, name string, open bool) *aof.Error {
 	return nil
 }
 
-// until cuts off what is too new.
-func (c *aofCheck) until(kind, path, name string, keep, size int64, last bool) error {
+// truncateToTimestamp truncates the file at offset keep, for AOFOptions.Until.
+func (c *aofCheck) truncateToTimestamp(kind, path, name string, keep, size int64, last bool) error {
 	switch {
 	case keep == size:
 		fmt.Fprintf(c.out, "Truncate nothing in AOF %s to timestamp %d\n%sAOF %[1]s is valid\n", name, c.Until, kind)
@@ -275,33 +275,33 @@ func (c *aofCheck) until(kind, path, name string, keep, size int64, last bool) e
 		return ErrBad
 	case !last:
 		fmt.Fprintf(c.out, "Failed to truncate AOF %s to timestamp %d to offset %d because it is not the last file.\n"+
-			"Newer files follow: take their lines out of the manifest first, and keep a copy.\n",
+			"Newer files follow: back up the manifest and remove their lines from it first.\n",
 			name, c.Until, keep)
 		return ErrBad
 	}
-	if err := c.cut(path, "", keep); err != nil {
+	if err := c.truncate(path, "", keep); err != nil {
 		return err
 	}
 	fmt.Fprintf(c.out, "Successfully truncated AOF %s to timestamp %d\n", name, c.Until)
 	return nil
 }
 
-// ErrDeclined says that the user did not want a file to be changed.
+// ErrDeclined is returned when the user does not confirm a truncation.
 var ErrDeclined = errors.New("Aborting...") //nolint:staticcheck // Redis's text
 
-// cut shortens a file, of which a copy stays.
-func (c *aofCheck) cut(path, question string, size int64) error {
+// truncate backs up a file and truncates it, asking first unless question is empty.
+func (c *aofCheck) truncate(path, question string, size int64) error {
 	if question != "" {
 		fmt.Fprintln(c.out, question)
 		if !c.Confirm("Continue? [y/N]: ") {
 			return ErrDeclined
 		}
 	}
-	copied, err := keepCopy(path)
+	copied, err := backUp(path)
 	if err != nil {
 		return fmt.Errorf("nothing was changed: copy %s: %w", path, err)
 	}
-	fmt.Fprintf(c.out, "The file as it was is kept as %s\n", copied)
+	fmt.Fprintf(c.out, "The original file was backed up as %s\n", copied)
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return err
@@ -313,8 +313,8 @@ func (c *aofCheck) cut(path, question string, size int64) error {
 	return f.Sync()
 }
 
-// keepCopy copies a file to a name next to it that is not taken.
-func keepCopy(path string) (string, error) {
+// backUp copies a file to an unused name in the same directory.
+func backUp(path string) (string, error) {
 	from, err := os.Open(path)
 	if err != nil {
 		return "", err

@@ -33,8 +33,9 @@ func TargetVersion(target string) (int, bool) {
 	return 0, false
 }
 
-// Convert writes the RDB file from to the new file to, for a target of [TargetVersion]. If that cannot load a
-// key or a function library, it writes nothing and names it. The warnings say what the target needs, or will not get.
+// Convert rewrites the RDB file from as a new file to, in a version that target can load (see
+// [TargetVersion]). If the target cannot load a key or function library, nothing is written and the
+// error names it. The warnings list required modules and dropped data.
 func Convert(from, to, target string) (warnings []string, err error) {
 	version, ok := TargetVersion(target)
 	if !ok {
@@ -70,7 +71,7 @@ func (c *converter) event(ev rdb.Event) error {
 		c.w.Aux(string(ev.Key), string(ev.Value))
 	case *rdb.Function:
 		if first, _, _ := bytes.Cut(ev.Code, []byte("\n")); strings.HasPrefix(c.target, "redis") && rdb.UsesServerTable(ev.Code) {
-			return fmt.Errorf("the function library %.64q uses Lua's table server, which Redis lacks: write redis instead", first)
+			return fmt.Errorf("the function library %.64q uses the Lua table 'server', which Redis lacks: use 'redis' instead", first)
 		}
 		c.w.Function(ev.Code)
 	case *rdb.SelectDB:
@@ -101,7 +102,7 @@ func (c *converter) record(r *rdb.Record) error {
 		c.w.Key(r.Meta, r.Key, r.Value)
 		return c.w.Err()
 	}
-	v, err := codec.Read(&r.Value, &codec.Limits{}) // the type may be newer than the contents need
+	v, err := codec.Read(&r.Value, &codec.Limits{}) // re-encode: the contents may fit an older RDB type
 	if errors.Is(err, codec.ErrEmpty) {
 		return nil
 	}

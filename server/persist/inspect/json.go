@@ -12,7 +12,7 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/stream"
 )
 
-// JSON writes keys as JSON, one object a line.
+// JSON writes keys as JSON Lines, one object per key.
 type JSON struct{ enc *json.Encoder }
 
 // NewJSON returns a JSON that writes to out.
@@ -22,7 +22,8 @@ func NewJSON(out io.Writer) *JSON {
 	return &JSON{enc}
 }
 
-// text is bytes as JSON has them: a string, or, where they are no UTF-8, {"base64": "…"}.
+// text is a byte string that marshals as a JSON string, or as {"base64": "…"} if it is not valid
+// UTF-8.
 type text []byte
 
 // MarshalJSON implements json.Marshaler.
@@ -42,8 +43,8 @@ type jsonKey struct {
 	Value    any    `json:"value"`
 }
 
-// pair is a field or a member with what belongs to it: names may be there twice in no
-// object, but need not be text.
+// pair is a field or member with its value or score. Pairs are listed in an array rather than an
+// object, because names may be binary.
 type pair struct {
 	Field  text  `json:"field,omitempty"`
 	Member text  `json:"member,omitempty"`
@@ -91,14 +92,14 @@ func jsonValue(v *rdb.Value) (any, error) {
 	if v.Kind >= rdb.KindBloom {
 		return jsonSketch(v)
 	}
-	words := v.Words()
+	elems := v.Words()
 	switch v.Kind {
 	case rdb.KindString:
-		return text(words[0]), nil
+		return text(elems[0]), nil
 	case rdb.KindHash:
-		pairs := make([]pair, 0, len(words)/2)
-		for i := 0; i+1 < len(words); i += 2 {
-			p := pair{Field: words[i], Value: words[i+1]}
+		pairs := make([]pair, 0, len(elems)/2)
+		for i := 0; i+1 < len(elems); i += 2 {
+			p := pair{Field: elems[i], Value: elems[i+1]}
 			if v.Times != nil {
 				p.Expire = max(v.Times[i/2], 0)
 			}
@@ -106,14 +107,14 @@ func jsonValue(v *rdb.Value) (any, error) {
 		}
 		return pairs, nil
 	case rdb.KindZSet:
-		pairs := make([]pair, 0, len(words)/2)
-		for i := 0; i+1 < len(words); i += 2 {
-			pairs = append(pairs, pair{Member: words[i], Score: words[i+1]})
+		pairs := make([]pair, 0, len(elems)/2)
+		for i := 0; i+1 < len(elems); i += 2 {
+			pairs = append(pairs, pair{Member: elems[i], Score: elems[i+1]})
 		}
 		return pairs, nil
 	}
-	list := make([]text, len(words))
-	for i, w := range words {
+	list := make([]text, len(elems))
+	for i, w := range elems {
 		list[i] = w
 	}
 	return list, nil

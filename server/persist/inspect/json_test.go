@@ -11,7 +11,7 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/sketch"
 )
 
-// The samples of a time series and the items of a sketch are told.
+// The JSON export includes a time series' samples and a Bloom filter's item count.
 func TestJSONOfSketches(t *testing.T) {
 	temperatures := series.New(series.Options{ChunkSize: series.ChunkSizeDefault}, []series.Label{{Name: "room", Value: "7"}})
 	for i, v := range []float64{1.5, 2} {

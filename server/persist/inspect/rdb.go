@@ -12,10 +12,10 @@ import (
 	"github.com/vedette-ha/vedette/server/codec"
 )
 
-// ErrBad says that a file is not sound; what is wrong has been written.
+// ErrBad means that the file is invalid. The details have been written to the report.
 var ErrBad = errors.New("the file is not valid")
 
-// CheckRDB reads the file at path from end to end and writes what it finds to out.
+// CheckRDB validates the RDB file at path and writes a report to out.
 func CheckRDB(out io.Writer, path string, progress Progress) error {
 	fmt.Fprintf(out, "[offset 0] Checking RDB file %s\n", resp.Printable(path))
 	f, err := os.Open(path)
@@ -35,9 +35,9 @@ func checkSnapshot(out io.Writer, f *os.File, progress Progress) (length int64, 
 	}
 	in := rdb.NewReader(f, rdb.ReaderOptions{Size: info.Size()})
 	c := snapshotCheck{skipped: map[string]bool{}}
-	pace := newPace(progress, info.Size())
+	throttle := newProgressThrottle(progress, info.Size())
 	for {
-		pace.at(in.Offset())
+		throttle.update(in.Offset())
 		ev, err := in.Next()
 		if err == nil {
 			err = c.event(out, in.Offset(), ev)
@@ -45,7 +45,7 @@ func checkSnapshot(out io.Writer, f *os.File, progress Progress) (length int64, 
 		switch {
 		case errors.Is(err, io.EOF):
 			checksum := "Checksum OK"
-			if unsummed(f, in.Offset()) {
+			if checksumDisabled(f, in.Offset()) {
 				checksum = "RDB file was saved with checksum disabled: no check performed."
 			}
 			fmt.Fprintf(out, "[offset %d] %s\n[offset %[1]d] \\o/ RDB looks OK! \\o/\n", in.Offset(), checksum)
@@ -58,8 +58,8 @@ func checkSnapshot(out io.Writer, f *os.File, progress Progress) (length int64, 
 	}
 }
 
-// unsummed reports whether zeros stand for the checksum of a snapshot that ends at end.
-func unsummed(f *os.File, end int64) bool {
+// checksumDisabled reports whether the RDB that ends at offset end has an all-zero checksum.
+func checksumDisabled(f *os.File, end int64) bool {
 	var sum [8]byte
 	_, err := f.ReadAt(sum[:], end-int64(len(sum)))
 	return err == nil && sum == [8]byte{}
@@ -69,7 +69,7 @@ func unsummed(f *os.File, end int64) bool {
 type snapshotCheck struct {
 	keys, expires, expired int
 	last                   []byte          // key that was read last
-	skipped                map[string]bool // what has been reported
+	skipped                map[string]bool // unsupported items already reported
 }
 
 func (c *snapshotCheck) event(out io.Writer, at int64, ev rdb.Event) error {

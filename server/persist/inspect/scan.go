@@ -14,37 +14,37 @@ import (
 	"github.com/vedette-ha/vedette/internal/encoding/rdb"
 )
 
-// Key is what an RDB file holds of one key.
+// Key is an RDB record with its size.
 type Key struct {
 	*rdb.Record
-	Bytes    int64 // it takes in the file
-	Elements int64 // of a string: its length
+	Bytes    int64 // encoded size in the file
+	Elements int64 // element count, or the length of a string
 }
 
-// Progress is called now and then with how many bytes have been read, and how many there are. It may be
-// nil.
+// Progress is called periodically with the bytes read and the total size. It may be nil.
 type Progress func(done, size int64)
 
-// pace keeps a Progress from being told too often.
-type pace struct {
-	tell Progress
-	size int64
-	told time.Time
+// progressThrottle rate-limits calls to a Progress.
+type progressThrottle struct {
+	report     Progress
+	size       int64
+	lastReport time.Time
 }
 
-const progressEvery = 100 * time.Millisecond
+const progressInterval = 100 * time.Millisecond
 
-func newPace(tell Progress, size int64) *pace { return &pace{tell, size, time.Now()} }
+func newProgressThrottle(report Progress, size int64) *progressThrottle {
+	return &progressThrottle{report, size, time.Now()}
+}
 
-func (p *pace) at(done int64) {
-	if p.tell != nil && time.Since(p.told) > progressEvery {
-		p.told = time.Now()
-		p.tell(done, p.size)
+func (p *progressThrottle) update(done int64) {
+	if p.report != nil && time.Since(p.lastReport) > progressInterval {
+		p.lastReport = time.Now()
+		p.report(done, p.size)
 	}
 }
 
-// Scan reads an RDB file and gives each key to each. Something may follow the snapshot, as in
-// an append-only file.
+// Scan calls each for every key in an RDB file. Trailing data, as in an AOF, is ignored.
 func Scan(path string, progress Progress, each func(Key) error) error {
 	f, err := os.Open(path)
 	if err != nil {
@@ -56,7 +56,7 @@ func Scan(path string, progress Progress, each func(Key) error) error {
 		return err
 	}
 	in := rdb.NewReader(f, rdb.ReaderOptions{Size: info.Size()})
-	pace := newPace(progress, info.Size())
+	throttle := newProgressThrottle(progress, info.Size())
 	for at := int64(0); ; at = in.Offset() {
 		ev, err := in.Next()
 		if errors.Is(err, io.EOF) {
@@ -72,11 +72,11 @@ func Scan(path string, progress Progress, each func(Key) error) error {
 		if err := each(Key{r, in.Offset() - at, elements(&r.Value)}); err != nil {
 			return err
 		}
-		pace.at(in.Offset())
+		throttle.update(in.Offset())
 	}
 }
 
-// elements counts what a value holds.
+// elements returns a value's element count, or a string's length.
 func elements(v *rdb.Value) (n int64) {
 	per := int64(1)
 	if v.Kind == rdb.KindHash || v.Kind == rdb.KindZSet && v.Blob != nil {
@@ -87,7 +87,7 @@ func elements(v *rdb.Value) (n int64) {
 		return int64(len(v.String))
 	case v.Kind == rdb.KindStream:
 		return int64(v.Stream.Length)
-	case v.Packed != nil: // the first number, or the second
+	case v.Packed != nil: // the count is the first part, or the second in a vector set
 		parts := *v.Packed
 		if v.Kind == rdb.KindVectors {
 			_, _ = parts.Next()
@@ -113,24 +113,24 @@ func elements(v *rdb.Value) (n int64) {
 	return int64(len(v.Elements)) / per
 }
 
-// Entry is a key among the largest.
+// Entry describes one of the keys tracked by Largest.
 type Entry struct {
 	DB       int
 	Key      string
 	Kind     rdb.Kind
 	Bytes    int64
 	Elements int64
-	ExpireAt int64  // Unix ms; -1 never
-	Type     string // what TYPE answers
+	ExpireAt int64  // Unix ms, or -1 for no expiry
+	Type     string // as reported by TYPE
 }
 
-// Largest keeps the keys that take most.
+// Largest tracks the N keys with the largest encoded size.
 type Largest struct {
 	N    int
 	keys []Entry // unsorted, up to 2N
 }
 
-// Add takes note of a key.
+// Add considers k for the top N.
 func (l *Largest) Add(k Key) {
 	if len(l.keys) >= 2*l.N {
 		l.trim()
@@ -148,20 +148,19 @@ func (l *Largest) trim() {
 	l.keys = l.keys[:min(len(l.keys), l.N)]
 }
 
-// Keys returns them, the largest first.
+// Keys returns the tracked keys, largest first.
 func (l *Largest) Keys() []Entry {
 	l.trim()
 	return l.keys
 }
 
-// Group is the keys that have something in common.
+// Group holds the totals for the keys of one type or prefix.
 type Group struct {
 	Name                  string
 	Keys, Volatile, Bytes int64
 }
 
-// Summary counts keys and bytes by type and by prefix: what comes before the first
-// separator.
+// Summary counts keys and bytes by type and by key prefix, which ends at the first Separator.
 type Summary struct {
 	Separator string
 	All       Group
@@ -170,13 +169,14 @@ type Summary struct {
 }
 
 const (
-	// prefixesMax bounds how many prefixes are counted apart; the others are one.
-	prefixesMax = 100_000
-	// NoPrefix and OtherPrefixes stand for keys without a separator, and for too many prefixes.
+	// maxPrefixes limits the number of distinct prefixes that are tracked.
+	maxPrefixes = 100_000
+	// NoPrefix is the group of keys without a separator. OtherPrefixes collects the prefixes beyond
+	// maxPrefixes.
 	NoPrefix, OtherPrefixes = "(none)", "(others)"
 )
 
-// Add takes note of a key.
+// Add adds k to the totals.
 func (s *Summary) Add(k Key) {
 	if s.types == nil {
 		s.types, s.prefixes = map[string]*Group{}, map[string]*Group{}
@@ -187,7 +187,7 @@ func (s *Summary) Add(k Key) {
 	} else {
 		prefix += s.Separator
 	}
-	if s.prefixes[prefix] == nil && len(s.prefixes) >= prefixesMax {
+	if s.prefixes[prefix] == nil && len(s.prefixes) >= maxPrefixes {
 		prefix = OtherPrefixes
 	}
 	for _, g := range []*Group{&s.All, group(s.types, k.Value.TypeName()), group(s.prefixes, prefix)} {

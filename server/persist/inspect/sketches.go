@@ -13,14 +13,14 @@ import (
 	"github.com/vedette-ha/vedette/server/keyspace/suggest"
 )
 
-// jsonSeries is a time series. A value is text where JSON has no number for it.
+// jsonSeries is a time series. NaN and infinite values are encoded as strings.
 type jsonSeries struct {
 	Labels  map[string]string `json:"labels"`
 	Samples [][2]any          `json:"samples"`
 }
 
-// jsonSketch is the value of a type that is a module in Redis. For most of them only the number of
-// items is known.
+// jsonSketch returns the JSON form of a type that Redis implements as a module. For most, that is only
+// the item count.
 func jsonSketch(v *rdb.Value) (any, error) {
 	value, err := codec.Read(v, &codec.Limits{})
 	if err != nil {

@@ -7,9 +7,8 @@ import (
 	"testing"
 )
 
-// What is wrong is said as redis-check-aof 7.0.15 says it, at the same offset, with our words
-// behind.
-func TestComplaints(t *testing.T) {
+// Errors have the same text and offset as in redis-check-aof 7.0.15, followed by Vedette's reason.
+func TestErrorsMatchRedis(t *testing.T) {
 	for text, want := range map[string]string{
 		"*3\r\n$3\r\nSET\r\n$1\r\nb\r\n$12\r\n123":   "0x              19: Expected to read 14 bytes, got 3 bytes (",
 		"*3\r\n$3\r\nSETxx$1\r\nb\r\n":               `0x               8: Expected \r\n, got: 7878 (`,

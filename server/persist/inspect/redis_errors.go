@@ -9,24 +9,24 @@ import (
 	"github.com/vedette-ha/vedette/server/persist/aof"
 )
 
-// complaint is the line that redis-check-aof has for what is wrong with the append-only file
-// called name, and ours behind it. People look for that line, so it says where Redis noticed.
-func complaint(f io.ReaderAt, size int64, name string, bad *aof.Error) string {
+// describeError returns redis-check-aof's message for an AOF error, followed by Vedette's reason.
+// Operators search for that message, so it uses the offset that Redis would report.
+func describeError(f io.ReaderAt, size int64, name string, bad *aof.Error) string {
 	r := redisReader{at: bad.Command, size: size}
 	r.in = bufio.NewReader(io.NewSectionReader(f, bad.Command, size-bad.Command))
-	says := r.command()
+	msg := r.command()
 	switch {
-	case says == "" && bad.Command == size:
-		says = fmt.Sprintf("0x%16x: Reached EOF before reading EXEC for MULTI", size)
-	case says == notACommand:
-		says = "AOF " + name + " format error"
-	case says == "":
+	case msg == "" && bad.Command == size:
+		msg = fmt.Sprintf("0x%16x: Reached EOF before reading EXEC for MULTI", size)
+	case msg == notACommand:
+		msg = "AOF " + name + " format error"
+	case msg == "":
 		return fmt.Sprintf("0x%16x: %s", bad.At, bad.Reason)
 	}
-	return says + " (" + bad.Reason + ")"
+	return msg + " (" + bad.Reason + ")"
 }
 
-// redisReader follows a command as redis-check-aof reads it.
+// redisReader reparses a command the way redis-check-aof does.
 type redisReader struct {
 	in       *bufio.Reader
 	at, size int64
@@ -34,20 +34,20 @@ type redisReader struct {
 
 const notACommand = "not a command"
 
-// command returns what Redis says of the command; "" nothing.
+// command returns Redis's error message for the command, or "" if there is none.
 func (r *redisReader) command() string {
-	count, says := r.length('*')
-	for i := int64(0); i < count && says == "" && r.at < r.size; i++ {
-		says = r.word()
+	count, msg := r.length('*')
+	for i := int64(0); i < count && msg == "" && r.at < r.size; i++ {
+		msg = r.bulk()
 	}
-	return says
+	return msg
 }
 
-func (r *redisReader) word() string {
-	n, says := r.length('$')
+func (r *redisReader) bulk() string {
+	n, msg := r.length('$')
 	switch {
-	case says != "":
-		return says
+	case msg != "":
+		return msg
 	case r.at+n+2 > r.size:
 		return fmt.Sprintf("0x%16x: Expected to read %d bytes, got %d bytes", r.at, n+2, r.size-r.at)
 	}
@@ -57,8 +57,8 @@ func (r *redisReader) word() string {
 	return r.newline(start)
 }
 
-// length reads a line of a mark and a number.
-func (r *redisReader) length(mark byte) (n int64, says string) {
+// length reads a "*N" or "$N" line that must start with mark.
+func (r *redisReader) length(mark byte) (n int64, msg string) {
 	start := r.at
 	switch b, err := r.in.ReadByte(); {
 	case err != nil:
@@ -79,7 +79,7 @@ func (r *redisReader) length(mark byte) (n int64, says string) {
 	return n, r.newline(start)
 }
 
-// newline reads the end of what began at start.
+// newline reads the CRLF that ends the element at offset start.
 func (r *redisReader) newline(start int64) string {
 	var end [2]byte
 	_, _ = io.ReadFull(r.in, end[:])
