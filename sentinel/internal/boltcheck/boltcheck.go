@@ -35,7 +35,7 @@ const (
 	freelistPage = 0x10
 
 	bucketElement = 0x01
-	longFreelist  = 0xFFFF // as a count: the first id is the count
+	longFreelist  = 0xFFFF // count value meaning that the first element holds the real count
 )
 
 func u16(b []byte) uint64 { return uint64(binary.NativeEndian.Uint16(b)) }
@@ -170,7 +170,8 @@ func (c *checker) checkTree(id uint64, firstKey []byte) error {
 	return c.checkNode(id, page, firstKey)
 }
 
-// checkNode relies on bbolt packing keys and values directly behind the element array.
+// checkNode validates a branch or leaf page. It relies on bbolt packing keys and values directly after
+// the element array.
 func (c *checker) checkNode(id uint64, page, firstKey []byte) error {
 	invalid := corrupt("page %d is invalid", id)
 	kind, count := u16(page[8:]), u16(page[10:])
